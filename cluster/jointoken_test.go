@@ -53,7 +53,7 @@ func TestJoinTokens(t *testing.T) {
 			want  string
 		}{
 			3: {once, "the join token has been used: 1 of 1 times, last by node " + string(b.ID())},
-			4: {short, "the join token has expired: it ended on"},
+			4: {short, "the join token has expired: it was valid until"},
 			5: {revoked, "the join token is wrong: the cluster has no token"},
 			6: {offlineToken(), "the join token is wrong: the cluster has no token"},
 		} {

@@ -124,12 +124,12 @@ func TestStrangersAreRefusedAndToldWhy(t *testing.T) {
 			want  string
 			quiet bool
 		}{
-			{name: "none", want: "no certificate was shown; a node gets its certificate when it joins"},
+			{name: "none", want: "no certificate was presented; a node gets its certificate when it joins"},
 			{name: "expired", shown: []tls.Certificate{certificateOf(t, ours, "n7", time.Now().Add(-91*24*time.Hour))}, as: "n7", want: "that of node n7 ended on "},
 			{name: "another cluster's", shown: []tls.Certificate{certificateOf(t, theirs, "n7", time.Now())}, as: "n7", want: "belongs to cluster " + string(theirs.Cluster()) + ", this is cluster " + string(ours.Cluster())},
-			{name: "an impostor's", shown: []tls.Certificate{certificateOf(t, impostor, "n7", time.Now())}, as: "n7", want: "no authority of the cluster has signed"},
+			{name: "an impostor's", shown: []tls.Certificate{certificateOf(t, impostor, "n7", time.Now())}, as: "n7", want: "no CA of the cluster has signed"},
 			{name: "for another node", shown: []tls.Certificate{certificateOf(t, ours, "n7", time.Now())}, as: "n8", want: "node n7 claims to be n8"},
-			{name: "the authority's own", shown: []tls.Certificate{pairOf(impostor.Certificate, key)}, as: "n7", want: "is not one of a Tocsin node"},
+			{name: "the authority's own", shown: []tls.Certificate{pairOf(impostor.Certificate, key)}, as: "n7", want: "does not belong to a Tocsin node"},
 			{name: "a newcomer's", shown: []tls.Certificate{pairOf(provisional, key)}, as: "n7", want: "not a member of a cluster yet", quiet: true},
 		} {
 			if c.name == "the authority's own" {

@@ -82,7 +82,7 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 			}
 			r.Logf("node %d waits for: %s", n.i, n.Status().Node.Waiting)
 		}
-		if s := none.Status(); !strings.Contains(s.Node.Waiting, "the cluster is closed and no join token was shown") ||
+		if s := none.Status(); !strings.Contains(s.Node.Waiting, "the cluster is closed and no join token was presented") ||
 			!strings.Contains(s.Node.Next, "--cluster.join-token-file") {
 			r.Errorf("a node without a token waits for %q", s.Node.Waiting)
 		}

@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// backOff and maxBackOff are the waits between tries to reach a peer.
+	// minBackoff and maxBackoff limit the delay between attempts to reach a peer.
 	backOff    = 100 * time.Millisecond
 	maxBackOff = time.Second
-	// settledAge is how old an update must be to be part of a regular comparison: newer ones may
-	// still be on their way.
+	// settledAge is the minimum age of the updates in a periodic comparison. Newer ones may still
+	// be in transit.
 	settledAge = 30 * time.Second
-	// compareCostFactor: before a requested comparison the link waits this many times as long as the
-	// last one took, and a second at least.
+	// compareCostFactor limits the cost of requested comparisons. The link waits this many times as
+	// long as the last one took, and at least a second.
 	compareCostFactor = 20
-	// maxPeerSilence is how long a peer that answers may send no requests. After that it probably does
-	// not reach this node, which then fetches its alerts.
+	// maxPeerSilence is how long a responsive peer may send no requests before this node assumes
+	// that the peer cannot reach it, and fetches the peer's alerts.
 	maxPeerSilence = 5 * time.Second
 )
 
@@ -52,8 +52,8 @@ func (l *link) runComparer(ctx context.Context) {
 	}
 }
 
-// waitForCompare waits for most, or after least until a comparison is requested. It returns at once
-// when a peer that answered stops answering.
+// waitForCompare waits for at least minDelay, and then until a comparison is requested or maxDelay
+// has passed. It returns immediately if the peer goes down. ok is false if ctx is canceled.
 func (l *link) waitForCompare(ctx context.Context, least, most time.Duration) (asked, ok bool) {
 	end, earliest := time.NewTimer(most), time.NewTimer(least)
 	defer end.Stop()
@@ -77,7 +77,7 @@ func (l *link) waitForCompare(ctx context.Context, least, most time.Duration) (a
 	return true, true
 }
 
-// reconcile makes both sides have the same alerts.
+// reconcile runs one comparison and transfers the differences.
 func (l *link) reconcile(ctx context.Context, horizon int64) error {
 	if err := l.runBefore(ctx); err != nil {
 		return err
@@ -104,7 +104,7 @@ func (l *link) reconcile(ctx context.Context, horizon int64) error {
 	return nil
 }
 
-// runBefore calls Options.Before, unless the peer answers already.
+// runOnConnect calls Options.OnConnect, unless the peer is already up.
 func (l *link) runBefore(ctx context.Context) error {
 	if l.isUp() || l.x.opts.Before == nil {
 		return nil
@@ -117,7 +117,8 @@ func (l *link) runBefore(ctx context.Context) error {
 	return l.x.opts.Before(ctx, p)
 }
 
-// begin skips the feed for a peer that did not answer: the comparison brings everything.
+// beginCompare returns the current invalidation count. If the peer is down, it also skips the feed,
+// because the comparison covers it.
 func (l *link) begin() (doubts uint64) {
 	f := l.x.feed
 	f.mu.Lock()
@@ -130,7 +131,7 @@ func (l *link) begin() (doubts uint64) {
 	return l.invalidations
 }
 
-// reached is called when the peer answers: changes are sent from now on.
+// markUp records that the peer responds, which starts the sender.
 func (l *link) reached() {
 	l.mu.Lock()
 	was := l.up
@@ -141,8 +142,7 @@ func (l *link) reached() {
 	}
 }
 
-// matched is called when both have the same alerts. It counts only if nothing was invalidated since
-// the comparison began.
+// markCompared records a completed comparison, unless the link was invalidated after beginCompare.
 func (l *link) matched(doubts uint64) {
 	l.mu.Lock()
 	was := l.compared
@@ -150,12 +150,12 @@ func (l *link) matched(doubts uint64) {
 	is := l.compared
 	l.mu.Unlock()
 	if is && !was {
-		l.x.opts.Logger.Info("alerts are in step with a node", "peer", model.NodeID(l.id))
-		l.x.setSynced("this node has the alerts of the others")
+		l.x.opts.Logger.Info("Alerts in sync with peer", "peer", model.NodeID(l.id))
+		l.x.setSynced("Received alerts from peers")
 	}
 }
 
-// settle exchanges what differs in the buckets that the answer is about.
+// repair transfers the differences in the buckets that c covers.
 func (l *link) settle(ctx context.Context, c *contrast, from int) error {
 	p := plan{own: make(map[uint64]Entry)}
 	own, theirs := c.differ.listing(l.x.opts.Store), make([][]Entry, buckets)
@@ -186,14 +186,14 @@ func (l *link) settle(ctx context.Context, c *contrast, from int) error {
 	return nil
 }
 
-// plan is what has to be done so that both have the same.
+// plan lists the transfers that bring two nodes in sync.
 type plan struct {
 	push, pull, refresh []uint64
 	moves               []State
-	own                 map[uint64]Entry // of the bucket at hand
+	own                 map[uint64]Entry // entries of the current bucket
 }
 
-// weigh adds the work that one bucket needs.
+// addBucket adds the transfers that one bucket needs.
 func (p *plan) weigh(own, theirs []Entry) {
 	clear(p.own)
 	for _, e := range own {
@@ -217,7 +217,7 @@ func (p *plan) weigh(own, theirs []Entry) {
 		case o.Updated < t.Updated:
 			p.pull = append(p.pull, t.Hash)
 		default:
-			// Both are of one time: either may lack something.
+			// The update times are equal, so either side may lack something.
 			p.pull, p.push = append(p.pull, t.Hash), append(p.push, t.Hash)
 		}
 	}
@@ -228,7 +228,7 @@ func (p *plan) weigh(own, theirs []Entry) {
 	}
 }
 
-// maxPull is how many alerts are asked for in one question.
+// maxPull limits the alerts in one pull request.
 const maxPull = 16384
 
 // pull fetches alerts.
@@ -250,22 +250,22 @@ func (l *link) pull(ctx context.Context, hashes []uint64) error {
 	return nil
 }
 
-// buckets is how many parts the alerts are compared in. With 50,000 alerts a
-// difference in one costs a listing of about fifty.
+// buckets is the number of checksums in a comparison. With 50,000 alerts, one differing alert costs
+// a listing of about 50.
 const buckets = 1024
 
-// bucketOf takes the upper bits: the store uses the lower ones.
+// bucketOf uses the upper bits of the hash, because the store uses the lower ones.
 func bucketOf(hash uint64) int { return int(hash >> (64 - 10)) }
 
-// always is the horizon that leaves nothing out.
+// noHorizon includes all alerts in a comparison.
 const always = math.MaxInt64
 
-// sums is a checksum of each bucket. It does not depend on the order of alerts.
+// sums holds one order-independent checksum per bucket.
 type sums [buckets]uint64
 
-// sumsOf adds the offered alerts up that were last updated at the horizon or
-// before. Alerts that are refreshed all the time are on their way at any moment;
-// a horizon in the past compares what should have arrived.
+// sumsOf computes the checksums of the offered alerts that were last updated at or before horizon.
+// Some refreshes are in transit at any moment, so a horizon in the past compares only those that
+// should have arrived.
 func sumsOf(s Store, horizon int64) *sums {
 	var out sums
 	for e := range s.Entries() {
@@ -276,7 +276,7 @@ func sumsOf(s Store, horizon int64) *sums {
 	return &out
 }
 
-// mix spreads every bit of a state over the sum.
+// mix hashes a state so that every input bit affects the whole result.
 func mix(s State) uint64 {
 	h := s.Hash
 	for _, v := range [...]uint64{uint64(s.Updated), uint64(s.Ends), s.Sum} {
@@ -287,13 +287,13 @@ func mix(s State) uint64 {
 	return h ^ h>>32
 }
 
-// differing is a set of buckets.
+// bucketSet is a bitmap of buckets.
 type differing [buckets / 8]byte
 
 func (d *differing) add(b int)      { d[b/8] |= 1 << (b % 8) }
 func (d *differing) has(b int) bool { return d[b/8]&(1<<(b%8)) != 0 }
 
-// listing is the alerts of the differing buckets, by bucket.
+// listing returns the entries of the buckets in d, indexed by bucket.
 func (d *differing) listing(s Store) [][]Entry {
 	out := make([][]Entry, buckets)
 	for e := range s.Entries() {
@@ -304,19 +304,20 @@ func (d *differing) listing(s Store) [][]Entry {
 	return out
 }
 
-// verdict is what to do about a state that a peer has.
+// action is how to handle a state received from a peer.
 type verdict uint8
 
 const (
-	// keep: it is the same, or ours is newer.
+	// actionKeep means that the local state is the same or newer.
 	keep verdict = iota
-	// move: only the end and the time of update are newer.
+	// actionRefresh means that only the timestamps are newer.
 	move
-	// take: merge it as a whole.
+	// actionMerge means that the whole alert must be merged.
 	take
 )
 
-// judge compares a peer's state with ours, if we have one.
+// chooseAction compares a peer's state with the local one. known is false if there is no local
+// state.
 func judge(own State, known bool, theirs State) verdict {
 	switch {
 	case !known || own.Sum != theirs.Sum:

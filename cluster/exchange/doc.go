@@ -1,80 +1,68 @@
-// Package exchange keeps the alerts of all nodes the same: what is posted to one
-// of them, behind a load balancer or by a source that reaches no other, is on all
-// within milliseconds, and a node that was away gets what it missed.
+// Package exchange replicates alerts between nodes, outside Raft. An alert posted to one node
+// reaches all others within milliseconds, and a node that was unreachable receives what it missed.
 //
-// It owns the protocol between two nodes, what is sent when, and the bounds on
-// all of it. It must not know what an alert is: it works on States (hash, end,
-// time of update, checksum) and bodies that the Store writes and reads, and the
-// Store merges. Nor does it know how nodes find or authenticate each other: it
-// gets peers, a dial function and a listener.
+// The package does not interpret alerts. It works with States and with opaque bodies, which the
+// Store encodes and merges. Discovery and authentication are left to the caller.
 //
-// # What is sent when
+// # Pushes and refreshes
 //
-// Transitions (new, changed, resolved) are pushed with their bodies, at once and all that are
-// waiting together; what comes while a push is under way goes with the next. Refreshes are
-// sent every second, as states of 32 bytes without bodies: where nothing but the end has moved
-// the peer moves it too, and only if it knows the alert otherwise it asks for the body. A
-// refresh of an alert that would be over at a peer within seconds does not wait for its
-// second. Where all sources reach all nodes there are thus no bodies for refreshes at all. The
-// message of each second goes out even if it is empty: it finds out that a peer is gone, or
-// has restarted.
+// A transition (an alert that is new, changed or resolved) is pushed immediately with its body.
+// Transitions that arrive during a push are batched into the next one.
 //
-// The comparison brings everything else: checksums of 1024 buckets, then listings of those
-// that differ, then what either side lacks, in both directions. It is done when a peer is
-// first reached, whenever it was out of reach, when the peer or this process was restarted or
-// stopped for a while, when a queue overflowed, and once a minute as a precaution. That last
-// one leaves out what was updated during the last 30 s, because where thousands of alerts are
-// refreshed some are always on their way.
+// Refreshes are sent once per second as 32-byte states. If only the timestamps differ, the peer
+// updates them; otherwise it requests the body. A refresh is sent immediately if the alert is about
+// to expire on a peer. The periodic message is sent even when empty, to detect peers that are down
+// or have restarted.
 //
-// Alerts from peers are not forwarded. A peer that somebody else does not reach is named in
-// that node's messages; a node that reaches it then compares with it about once a second, and
-// so the two get each other's alerts through a third. A peer that answers but never asks is
-// compared with in the same way: it does not reach us.
+// # Comparisons
+//
+// A comparison repairs everything else. The nodes compare checksums of 1024 buckets, list the
+// buckets that differ, and transfer the missing alerts in both directions. It runs on first
+// contact, after a peer was unreachable, after either process was restarted or suspended, and after
+// a queue overflow. It also runs once a minute as a precaution, ignoring updates of the last 30 s,
+// which may still be in transit.
+//
+// Alerts from peers are not forwarded. Instead, each request lists the peers that its sender cannot
+// reach. A node that can reach such a peer compares with it about once a second, so alerts cross a
+// partial partition through a third node. The same applies to a peer that responds but sends no
+// requests.
 //
 // # Queues
 //
-// One feed holds the hashes of what has changed here, transitions and refreshes
-// apart, each bounded; each peer has a position in it. So a peer that is slow,
-// hung or cut costs no memory and holds nobody up. One for which refreshes were
-// dropped, or transitions, is compared with: nothing is lost, and both are
-// counted. Transitions go before refreshes. A message has the newest state of an
-// alert, never an older one after a newer one.
+// One bounded feed holds the hashes of changed alerts, and each peer has a position in it. A slow
+// or unreachable peer therefore uses no extra memory and delays no other. A peer that falls off the
+// end of the feed is compared instead. Transitions are sent before refreshes, and a message always
+// carries an alert's newest state.
 //
 // # Merging
 //
-// Which state is newer is the Store's rule: the later time of update, and where
-// two are equal something that is the same on all nodes. What peers send is not
-// forwarded, except where the merge makes something that neither of the two had,
-// such as the newer state with an earlier start: then all peers get it. So nodes that
-// reach each other end with the same alerts to the last bit.
+// The Store decides which state is newer, by update time and then by a deterministic tie-break. If
+// a merge produces a state that neither node had, such as the newer state with an earlier start, it
+// is pushed to all peers. Nodes that reach each other thus converge on identical alerts.
 //
-// Resolved alerts are sent as transitions, and to nodes that have an older
-// state. To a node that does not know them they are offered only while somebody
-// still needs their resolved notification (Entry.Offer); else a node that has let one
-// go would get it back.
+// A resolved alert is sent as a transition, and to nodes that have an older state. It is offered to
+// a node that does not know it only while a resolved notification is pending (see Entry.Offer).
+// Otherwise a node would get back alerts that it has already deleted.
 //
 // # Clocks
 //
-// A post is stamped by the node that takes it in, and is always newer than all that this node
-// has heard of. So the order in which one alert's sources speak to nodes in step is kept,
-// however their clocks differ. It can be reversed only by posts to two nodes that follow each
-// other faster than they are exchanged (milliseconds for a transition, a second for a refresh)
-// or during a cut: then the node whose clock is ahead wins. If a resolve is posted to a node 2
-// s behind, while a refresh posted elsewhere is not there yet, the alert keeps firing,
-// everywhere, until the source repeats the resolve or the end of the refresh is reached: late,
-// but never a resolve that was not meant. If a firing state is posted to a node behind, right
-// after a resolve elsewhere that has not arrived there, the alert stays resolved until its
-// source posts again. The cluster's clock keeps nodes together better than that.
+// The node that receives a post gives it a timestamp later than any that it has seen. Posts to
+// nodes that are in sync therefore keep their order, whatever the clock skew. Two posts can be
+// reordered only if they reach different nodes during a partition, or faster than they are
+// exchanged. Then the node whose clock is ahead wins. If a resolve loses, the alert fires until the
+// source repeats the resolve or the alert expires. If a firing state loses, the alert stays
+// resolved until the source posts it again.
 //
-// # Bounds that are known
+// # Known limitations
 //
-// An alert that this node keeps, and a peer does not because of its limit of
-// alerts of one name, is offered to it in every comparison. A resolved alert that
-// a node has collected is forgotten there: if a peer was cut off since before it
-// resolved, and has received an end far in the future, it fires again until then.
+// An alert that a peer rejects because of its per-name limit is offered again in every comparison.
+// A resolved alert can fire again until its old end time, if it was deleted here while a peer that
+// still has it firing was partitioned.
 //
-// Invariants: I17 (a refresh that reaches one node reaches its peers before the
-// alert times out there; an older state never replaces a newer one), I18 (no
-// goroutine outlives Run, no connection a peer). For I1 and I2 a node can ask
-// whether it receives what the others receive (Synced, InStep).
+// # Invariants
+//
+// The package upholds I17 (a refresh reaches the peers before the alert expires there, and an older
+// state never replaces a newer one) and I18 (no goroutine outlives Run). For I1 and I2, Synced and
+// IsInSync report whether this node receives the same alerts as the others. See `tocsin help
+// invariants`.
 package exchange

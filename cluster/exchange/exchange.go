@@ -16,8 +16,7 @@ import (
 	"tocsin/cluster/transport"
 )
 
-// Exchange keeps the alerts of this node and its peers the same. All methods
-// may be called from several goroutines.
+// Exchange keeps the alerts of this node and its peers in sync. It is safe for concurrent use.
 type Exchange struct {
 	opts    Options
 	feed    *feed
@@ -26,17 +25,17 @@ type Exchange struct {
 	// boot identifies this run of the process.
 	boot uint64
 	born time.Time
-	// lastLook is when Run last looked around, in nanoseconds since born.
+	// lastPoll is when Run last polled Options.Peers, in nanoseconds since started.
 	lastLook atomic.Int64
 
 	synced chan struct{}
 	settle sync.Once // closes synced
 
-	// links are replaced as a whole, by Run.
+	// links is replaced as a whole, and only by Run.
 	links atomic.Pointer[[]*link]
 }
 
-// New makes an exchange that does nothing before Run.
+// New returns an Exchange that is idle until Run is called.
 func New(opts Options) *Exchange {
 	opts.fill()
 	x := &Exchange{
@@ -50,20 +49,17 @@ func New(opts Options) *Exchange {
 }
 
 const (
-	// idle is how long a connection may be silent; every round uses it.
+	// idleTimeout closes unused connections. A live link sends a request in every round.
 	idle = 30 * time.Second
-	// lookEvery is how often the peers are looked up.
+	// pollInterval is how often Options.Peers is polled.
 	lookEvery = 200 * time.Millisecond
-	// frozen is how late a look may be before the process counts as having
-	// been stopped.
+	// suspendedGap is the gap between two polls that indicates that the process was suspended.
 	frozen = 3 * time.Second
 )
 
-// Changed queues alerts that were posted to this node: those that are new or
-// changed, and those that are merely refreshed. What peers sent to this node does
-// not belong here. Urgent refreshes do not wait for their round: their alerts
-// would soon be over at a peer. It does not wait for anything, and keeps no
-// reference.
+// Changed queues the hashes of alerts that were posted to this node. Do not call it for alerts
+// received from peers. If urgent is set, the refreshes are sent immediately, because the alerts
+// would soon expire on a peer. Changed does not block or retain the slices.
 func (x *Exchange) Changed(transitions, refreshes []uint64, urgent bool) {
 	if len(transitions)+len(refreshes) == 0 {
 		return
@@ -81,15 +77,14 @@ func (x *Exchange) Changed(transitions, refreshes []uint64, urgent bool) {
 	}
 }
 
-// Synced is closed once this node's alerts have been compared with those of a
-// living peer, or there is nobody to ask, or nobody has answered for
-// Options.Patience.
+// Synced returns a channel that is closed once the first comparison has completed, there are no
+// peers to expect, or Options.SyncTimeout has passed.
 func (x *Exchange) Synced() <-chan struct{} { return x.synced }
 
-// InStep reports whether this node receives what the others receive: that there are no
-// others, or that one at least has been compared with since it was last out of
-// reach, and this process was not stopped meanwhile. If not, an alert that has
-// ended here may have been refreshed elsewhere.
+// IsInSync reports whether this node receives the same alerts as the others. That is the case if it
+// has no peers and expects none, or if at least one peer has been compared since it was last
+// unreachable and this process has not been suspended since. Otherwise, an alert that expired here
+// may have been refreshed elsewhere.
 func (x *Exchange) InStep() bool {
 	if x.sinceLastLook() > frozen {
 		return false
@@ -102,8 +97,8 @@ func (x *Exchange) sinceLastLook() time.Duration {
 	return time.Since(x.born) - time.Duration(x.lastLook.Load())
 }
 
-// Run exchanges alerts until ctx ends; then it sends the peers what they have not
-// received yet, for a second at most. It closes Options.Listener.
+// Run exchanges alerts until ctx is canceled, and then flushes pending changes for at most a
+// second. It closes Options.Listener.
 func (x *Exchange) Run(ctx context.Context) error {
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var server, links sync.WaitGroup
@@ -117,14 +112,14 @@ func (x *Exchange) Run(ctx context.Context) error {
 	return nil
 }
 
-// look starts a link for every peer that there is and ends those of the others.
+// pollPeers keeps one link running per peer until ctx is canceled.
 func (x *Exchange) look(ctx context.Context, links *sync.WaitGroup) {
 	x.lastLook.Store(int64(time.Since(x.born)))
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	for {
 		if late := x.sinceLastLook(); late > frozen {
-			x.opts.Logger.Warn("this process did not run for a while; its alerts are compared with those of the other nodes", "for", late)
+			x.opts.Logger.Warn("Process was suspended; comparing alerts with peers", "duration", late)
 			for _, l := range x.list() {
 				l.processStopped()
 			}
@@ -170,17 +165,17 @@ func (x *Exchange) match(ctx context.Context, wg *sync.WaitGroup, peers []Peer) 
 	}
 }
 
-// checkPatience gives up waiting for a first comparison.
+// checkSyncTimeout closes Synced if there is no reason to wait for a first comparison any longer.
 func (x *Exchange) checkPatience() {
 	switch alone := !x.opts.Expected && len(x.list()) == 0; {
 	case alone:
-		x.setSynced("there are no other nodes to get alerts from")
+		x.setSynced("No peers to fetch alerts from")
 	case time.Since(x.born) >= x.opts.Patience:
-		x.setSynced("no other node has sent its alerts yet; going on without them")
+		x.setSynced("No peer has sent its alerts yet; continuing without them")
 	}
 }
 
-// setSynced closes Synced and says why.
+// setSynced closes Synced and logs msg, the first time that it is called.
 func (x *Exchange) setSynced(why string) {
 	x.settle.Do(func() {
 		x.opts.Logger.Info(why, "after", time.Since(x.born))
@@ -199,7 +194,7 @@ func (x *Exchange) link(id string) *link {
 	return nil
 }
 
-// unreachable are the peers that this node does not reach.
+// unreachable returns the IDs of up to maxUnreachable peers that this node cannot reach.
 func (x *Exchange) unreachable() []string {
 	var out []string
 	for _, l := range x.list() {
@@ -210,31 +205,30 @@ func (x *Exchange) unreachable() []string {
 	return out
 }
 
-// feed is what this node has to send: the hashes of alerts that changed, in two
-// queues that all links read at their own pace. Only hashes are kept, so a
-// message always has the newest state, and a peer that is slow costs nothing:
-// what it has not read when the queue is full is lost for it, and it learns of the loss.
+// feed holds the hashes of changed alerts in two ring buffers, which each link reads at its own
+// pace. Storing only hashes means that a message always carries the newest state. A link that falls
+// too far behind loses entries, and is told how many.
 type feed struct {
-	mu          sync.Mutex // taken before a link's
+	mu          sync.Mutex // acquired before link.mu
 	transitions queue      // guarded by mu
 	refreshes   queue      // guarded by mu
 }
 
-// queue is a ring of the newest hashes: number n is at n % limit.
+// queue is a ring buffer of hashes. Element n is at index n % limit.
 type queue struct {
 	added  uint64
 	hashes []uint64
 	limit  int
 }
 
-// position is how far a link has read.
+// position is how far a link has read the feed.
 type position struct{ transitions, refreshes uint64 }
 
 func newFeed(limit int) *feed {
 	return &feed{transitions: queue{limit: limit}, refreshes: queue{limit: limit}}
 }
 
-// end is behind all that was added. The caller has the lock.
+// end returns the position after the newest entries. The caller must hold f.mu.
 func (f *feed) end() position { return position{f.transitions.end(), f.refreshes.end()} }
 
 func (q *queue) end() uint64 { return q.added }
@@ -250,8 +244,8 @@ func (q *queue) add(hashes []uint64) {
 	}
 }
 
-// read adds up to limit hashes from the position on to dst, and says where to go on
-// and how many were lost before that.
+// read appends up to limit hashes to dst, starting at position from. It returns the next position
+// and the number of hashes that were overwritten before they could be read.
 func (q *queue) read(dst []uint64, from uint64, limit int) (_ []uint64, next, lost uint64) {
 	oldest := max(from, q.added-uint64(len(q.hashes)))
 	for next = oldest; next < min(q.added, oldest+uint64(limit)); next++ {
@@ -260,40 +254,39 @@ func (q *queue) read(dst []uint64, from uint64, limit int) (_ []uint64, next, lo
 	return dst, next, oldest - from
 }
 
-// State is which state of an alert a node has: enough to say whether two nodes
-// have the same, and to bring one up to date where only the end has moved.
+// State summarizes one version of an alert. It suffices to compare two versions, and to update one
+// if only the timestamps differ.
 type State struct {
 	// Hash identifies the alert.
 	Hash uint64
 	// Updated and Ends are nanoseconds since the Unix epoch.
 	Updated, Ends int64
-	// Sum is a checksum of all that is not said here.
+	// Sum is a checksum of the rest of the alert.
 	Sum uint64
 }
 
-// Entry is an alert in a node's listing.
+// Entry is an element of a node's alert listing.
 type Entry struct {
 	State
-	// Offer: a node that does not know the alert should get it. Alerts
-	// that are over and done with are kept for a while and not offered.
+	// Offer is set if a node that lacks the alert should receive it. Resolved alerts that need no
+	// further notification are kept for a while but not offered.
 	Offer bool
 }
 
-// Store is the alerts of this node. Its methods are called by several
-// goroutines; none may wait for another node.
+// Store holds this node's alerts. Its methods are called concurrently, and must not wait for
+// another node.
 type Store interface {
-	// Entries goes through all alerts.
+	// Entries iterates over all alerts.
 	Entries() iter.Seq[Entry]
-	// State is the state of one alert, if it is known.
+	// State returns the state of an alert, if it exists.
 	State(hash uint64) (State, bool)
-	// AppendBody writes an alert behind dst and says which state that is. It
-	// is false, and dst as it was, if the alert is not known or cannot be
-	// written.
+	// AppendBody appends the encoding of an alert to dst and returns the state that it encoded. If
+	// the alert does not exist or cannot be encoded, it returns dst unchanged and false.
 	AppendBody(dst []byte, hash uint64) ([]byte, State, bool)
-	// Take merges alerts as AppendBody wrote them, and counts those that it
-	// cannot read. It keeps no reference to the bodies.
+	// Merge merges alerts encoded by AppendBody, and returns how many it could not decode. It must
+	// not retain bodies.
 	Take(bodies [][]byte) (refused int)
-	// Move merges states of alerts that are known with the same Sum.
+	// Refresh merges the timestamps of alerts that exist with the same Sum.
 	Move(states []State)
 }
 
@@ -303,44 +296,40 @@ type Peer struct {
 	Address string // host:port
 }
 
-// Options are what an Exchange is made of. Zero durations mean the default.
+// Options configures an Exchange. Zero values select the defaults.
 type Options struct {
 	// Self is this node's ID.
 	Self  string
 	Store Store
-	// Peers are the other nodes as far as they are known now. It is called
-	// several times a second.
+	// Peers returns the currently known peers. It is called several times a second.
 	Peers func() []Peer
-	// Expected: there are others, even if Peers does not know of them yet.
+	// ExpectPeers is set if there are other nodes, even if Peers does not return them yet.
 	Expected bool
-	// Before is done first with a peer that is reached again, or for the first
-	// time: nothing goes over between the two before it has succeeded. It is
-	// bounded by Timeout; nil: nothing. The program above informs the peer there
-	// what has to be known before the alerts that it is about.
+	// OnConnect, if set, is called whenever a peer becomes reachable, with Timeout as its deadline.
+	// The link transfers no alerts until it succeeds. Use it to send data that the peer needs
+	// before the alerts.
 	Before func(ctx context.Context, p Peer) error
-	// Dial and Listener are the connections between nodes of one cluster.
+	// Dial and Listener provide authenticated connections between the nodes.
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 	Listener net.Listener
 
-	// Round is how often refreshes are sent and each peer is asked for a sign
-	// of life. Default 1 s.
+	// RefreshInterval is how often refreshes are sent, which also probes each peer. The default is
+	// 1 s.
 	Round time.Duration
-	// CompareEvery is how often each peer's alerts are compared with ours for
-	// no reason. Default 60 s.
+	// CompareInterval is the interval of periodic comparisons. The default is 1 min.
 	CompareEvery time.Duration
-	// Timeout bounds every question to a peer. Default 5 s.
+	// Timeout limits each request to a peer. The default is 5 s.
 	Timeout time.Duration
-	// Patience is how long Synced waits for a peer. Default 5 s.
+	// SyncTimeout is how long Synced waits for a first comparison. The default is 5 s.
 	Patience time.Duration
-	// Queue is how many transitions, and how many refreshes, are kept for a
-	// peer that is slow. Default 131072.
+	// QueueSize is how many transitions, and how many refreshes, are kept for a slow peer. The
+	// default is 131072.
 	Queue int
 
-	// Now is the wall clock that the alerts' times of update come from;
-	// default time.Now.
+	// Now returns the wall clock that timestamps alerts. The default is time.Now.
 	Now        func() time.Time
 	Logger     *slog.Logger          // default: discard
-	Registerer prometheus.Registerer // nil: none
+	Registerer prometheus.Registerer // optional
 }
 
 func (o *Options) fill() {

@@ -11,28 +11,28 @@ import (
 	"tocsin/fsm/model"
 )
 
-// link is this node's side of the exchange with one peer. One goroutine sends changes, another
-// compares all alerts. While the peer does not answer nothing is sent: the comparison after that
-// brings everything.
+// link is this node's side of the exchange with one peer. One goroutine sends changes and another
+// runs comparisons. Nothing is sent while the peer is down, because the next comparison covers it.
 type link struct {
 	x  *Exchange
 	id string
-	// wake has the sender look at the feed at once; compareNow asks for a comparison.
+	// wake makes the sender read the feed, and compareNow requests a comparison.
 	wake, compareNow chan struct{}
 	stop             context.CancelFunc
 
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards the fields below
 	address string
 	read    position
-	// since is when the oldest unsent transition was added; zero if there is none.
+	// since is when the oldest unsent transition was added, or zero if there is none.
 	since time.Time
-	// urgent: refreshes are sent without waiting for the next round.
+	// urgent is set if refreshes must not wait for the next round.
 	urgent bool
-	// up: the peer answers. compared: its alerts were compared since it last failed to answer.
+	// up is set while the peer responds. compared is set once a comparison has completed since the
+	// last invalidation.
 	up, compared bool
 	// invalidations counts how often compared was reset.
 	invalidations uint64
-	// boot is the number of the peer's process; peerAskedAt is when the peer last sent a request.
+	// boot identifies the peer's process. lastRequest is when the peer last sent a request.
 	boot        uint64
 	peerAskedAt time.Time
 }
@@ -44,7 +44,7 @@ func newLink(x *Exchange, p Peer) *link {
 	}
 }
 
-// start runs the link until stop is called or ctx ends.
+// start runs the link until stop is called or ctx is canceled.
 func (l *link) start(ctx context.Context, wg *sync.WaitGroup) {
 	ctx, l.stop = context.WithCancel(ctx)
 	wg.Go(func() { l.runSender(ctx) })
@@ -63,7 +63,8 @@ func (l *link) inStep() bool {
 	return l.up && l.compared
 }
 
-// behind reports whether the peer has lacked alerts for longer than a second.
+// isBehind reports whether the peer is down, has not been compared, or has lacked a transition for
+// more than a second.
 func (l *link) behind() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,7 +77,7 @@ func (l *link) moveTo(address string) {
 	l.address = address
 }
 
-// notify has the sender look at the feed. The caller has the feed's lock.
+// notify wakes the sender. The caller must hold the feed's lock.
 func (l *link) notify(transitions, urgent bool) {
 	l.mu.Lock()
 	if transitions && l.since.IsZero() {
@@ -87,8 +88,7 @@ func (l *link) notify(transitions, urgent bool) {
 	signal(l.wake)
 }
 
-// requestCompare asks for a comparison although the peer answers. Until then the alerts count as
-// not compared.
+// requestCompare marks the peer as out of sync and requests a comparison.
 func (l *link) requestCompare() {
 	l.mu.Lock()
 	l.compared = false
@@ -97,8 +97,8 @@ func (l *link) requestCompare() {
 	signal(l.compareNow)
 }
 
-// processStopped is called when this process did not run for a while. That is an outage which
-// nobody noticed, so the link starts over, beginning with Options.Before.
+// resetAfterSuspend treats a suspension of this process as an outage, so the link starts over with
+// Options.OnConnect.
 func (l *link) processStopped() {
 	l.mu.Lock()
 	l.up, l.compared = false, false
@@ -114,7 +114,7 @@ func signal(c chan struct{}) {
 	}
 }
 
-// failed is called when the peer did not answer.
+// markDown records a failed request.
 func (l *link) failed(err error) {
 	l.mu.Lock()
 	was := l.up
@@ -122,12 +122,12 @@ func (l *link) failed(err error) {
 	l.invalidations++
 	l.mu.Unlock()
 	if was {
-		l.x.opts.Logger.Warn("alerts are not exchanged with a node: it does not answer", "peer", model.NodeID(l.id), "err", err)
+		l.x.opts.Logger.Warn("Alert exchange with peer failed", "peer", model.NodeID(l.id), "err", err)
 		signal(l.compareNow)
 	}
 }
 
-// answered stores the number of the peer's process. A new process may lack what the old one got.
+// observeBoot records the peer's boot number, and requests a comparison if the peer has restarted.
 func (l *link) answered(boot uint64) {
 	l.mu.Lock()
 	fresh := l.boot != 0 && l.boot != boot
@@ -138,10 +138,10 @@ func (l *link) answered(boot uint64) {
 	}
 }
 
-// finalSendTime is how long a stopping node goes on sending what it has received.
+// flushTimeout is how long a stopping node keeps sending pending changes.
 const finalSendTime = time.Second
 
-// runSender sends changes to the peer at once.
+// runSender sends transitions as they arrive, and refreshes once per round.
 func (l *link) runSender(ctx context.Context) {
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -166,8 +166,8 @@ func (l *link) runSender(ctx context.Context) {
 	}
 }
 
-// checkHeard asks for a comparison if the peer answers but never sends requests: it may not reach
-// this node.
+// checkPeerSilence requests a comparison if the peer responds but sends no requests, which suggests
+// that it cannot reach this node.
 func (l *link) checkHeard() {
 	l.mu.Lock()
 	deaf := l.up && time.Since(l.peerAskedAt) > maxPeerSilence
@@ -177,13 +177,13 @@ func (l *link) checkHeard() {
 	}
 }
 
-// The most hashes that are read from the feed at a time.
+// Limits on the hashes read from the feed at a time.
 const (
 	maxTransitions = 2048
 	maxRefreshes   = 8192
 )
 
-// send sends all transitions, and then refreshes if they are due.
+// send sends all pending transitions and then, if due is set, the refreshes.
 func (l *link) send(ctx context.Context, due bool) error {
 	for {
 		hashes, since, urgent := l.nextTransitions()
@@ -207,8 +207,8 @@ func (l *link) send(ctx context.Context, due bool) error {
 	return l.send(ctx, true)
 }
 
-// nextTransitions takes unsent transitions from the feed. If some were dropped there, a comparison
-// brings them.
+// nextTransitions reads unsent transitions from the feed. It requests a comparison if any were
+// lost.
 func (l *link) nextTransitions() (hashes []uint64, since time.Time, urgent bool) {
 	f := l.x.feed
 	f.mu.Lock()
@@ -275,7 +275,7 @@ func (l *link) push(ctx context.Context, hashes []uint64) error {
 	return nil
 }
 
-// refresh sends states, and then the bodies that the peer wants to have.
+// refresh sends states, and then the bodies that the peer requests.
 func (l *link) refresh(ctx context.Context, hashes []uint64) error {
 	b := slices.Grow(l.x.question(), stateBytes*len(hashes))
 	for _, h := range hashes {
@@ -294,12 +294,12 @@ func (l *link) refresh(ctx context.Context, hashes []uint64) error {
 	return l.push(ctx, wanted)
 }
 
-// question is a request that has only its head.
+// newRequest returns an encoded request header.
 func (x *Exchange) question() []byte {
 	return head{from: x.opts.Self, boot: x.boot, cut: x.unreachable()}.append(nil)
 }
 
-// ask sends a request and updates the metrics.
+// call sends a request and returns a reader positioned after the response's header.
 func (l *link) ask(ctx context.Context, kind uint8, question []byte) (*reader, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.x.opts.Timeout)
 	defer cancel()

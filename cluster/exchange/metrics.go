@@ -2,9 +2,9 @@ package exchange
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// metrics are the exchange's.
 type metrics struct {
 	bytes, messages          *prometheus.CounterVec // direction, kind
 	alertsSent, taken, moved prometheus.Counter
@@ -15,24 +15,31 @@ type metrics struct {
 	sentBy, receivedBy       [kindPull + 1]traffic
 }
 
-// traffic is the counters of one direction and kind.
+// traffic holds the counters for one direction and kind.
 type traffic struct{ bytes, messages prometheus.Counter }
 
 func newMetrics(x *Exchange) *metrics {
+	f := promauto.With(x.opts.Registerer)
+	counters := func(name, help string, labels ...string) *prometheus.CounterVec {
+		return f.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
+	}
+	counter := func(name, help string) prometheus.Counter {
+		return f.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+	}
 	m := &metrics{
-		bytes:      counters("tocsin_exchange_bytes_total", "Bytes of messages with other nodes about alerts, without frames.", "direction", "kind"),
-		messages:   counters("tocsin_exchange_messages_total", "Messages with other nodes about alerts: questions and answers.", "direction", "kind"),
-		alertsSent: counter("tocsin_exchange_alerts_sent_total", "Alerts that other nodes were sent with all they say."),
-		taken:      counter("tocsin_exchange_alerts_received_total", "Alerts of other nodes that were merged with all they say."),
-		moved:      counter("tocsin_exchange_refreshes_received_total", "Alerts of which another node moved only the end and the time of update."),
-		refused:    counter("tocsin_exchange_alerts_unreadable_total", "Alerts of other nodes that could not be read."),
-		shed:       counter("tocsin_exchange_refreshes_shed_total", "Refreshes that a peer was too slow for; a full comparison brings them."),
-		overflows:  counter("tocsin_exchange_transitions_overflowed_total", "New and changed alerts that a peer was too slow for; a full comparison brings them."),
-		fullSyncs:  counter("tocsin_exchange_full_syncs_total", "Full comparisons of alerts with another node: at a join, after a cut, on doubt."),
-		sweeps:     counter("tocsin_exchange_sweeps_total", "Regular comparisons of alerts with another node."),
-		lag: prometheus.NewHistogram(prometheus.HistogramOpts{
+		bytes:      counters("tocsin_exchange_bytes_total", "Bytes of alert exchange messages, excluding framing.", "direction", "kind"),
+		messages:   counters("tocsin_exchange_messages_total", "Number of alert exchange requests and responses.", "direction", "kind"),
+		alertsSent: counter("tocsin_exchange_alerts_sent_total", "Number of full alerts pushed to peers."),
+		taken:      counter("tocsin_exchange_alerts_received_total", "Number of full alerts merged from peers."),
+		moved:      counter("tocsin_exchange_refreshes_received_total", "Number of timestamp-only updates merged from peers."),
+		refused:    counter("tocsin_exchange_alerts_unreadable_total", "Number of alerts from peers that could not be decoded."),
+		shed:       counter("tocsin_exchange_refreshes_shed_total", "Number of refreshes dropped because a peer was too slow. A full comparison recovers them."),
+		overflows:  counter("tocsin_exchange_transitions_overflowed_total", "Number of new or changed alerts dropped because a peer was too slow. A full comparison recovers them."),
+		fullSyncs:  counter("tocsin_exchange_full_syncs_total", "Number of full alert comparisons with a peer, for example after a join or a partition."),
+		sweeps:     counter("tocsin_exchange_sweeps_total", "Number of periodic alert comparisons with a peer."),
+		lag: f.NewHistogram(prometheus.HistogramOpts{
 			Name:    "tocsin_exchange_lag_seconds",
-			Help:    "How long after a new or changed alert came in another node had it.",
+			Help:    "Time from receiving a new or changed alert until a peer has it.",
 			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
 		}),
 	}
@@ -40,25 +47,15 @@ func newMetrics(x *Exchange) *metrics {
 		m.sentBy[kind] = traffic{m.bytes.WithLabelValues("sent", name), m.messages.WithLabelValues("sent", name)}
 		m.receivedBy[kind] = traffic{m.bytes.WithLabelValues("received", name), m.messages.WithLabelValues("received", name)}
 	}
-	if r := x.opts.Registerer; r != nil {
-		r.MustRegister(m.bytes, m.messages, m.alertsSent, m.taken, m.moved, m.refused, m.shed, m.overflows, m.fullSyncs, m.sweeps, m.lag,
-			gauge("tocsin_exchange_peers", "Other nodes that alerts are exchanged with.", func() float64 { return float64(len(x.list())) }),
-			gauge("tocsin_exchange_peers_behind", "Other nodes that do not answer, are not compared with yet, or lack a change for more than a second.", x.behind),
-		)
-	}
+	f.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "tocsin_exchange_peers",
+		Help: "Number of peers in the alert exchange.",
+	}, func() float64 { return float64(len(x.list())) })
+	f.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "tocsin_exchange_peers_behind",
+		Help: "Number of peers that are down, have not been compared yet, or have lacked a change for more than a second.",
+	}, x.behind)
 	return m
-}
-
-func counters(name, help string, labels ...string) *prometheus.CounterVec {
-	return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
-}
-
-func counter(name, help string) prometheus.Counter {
-	return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
-}
-
-func gauge(name, help string, value func() float64) prometheus.GaugeFunc {
-	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value)
 }
 
 func (x *Exchange) behind() float64 {
@@ -81,7 +78,7 @@ func (t *traffic) count(body []byte) {
 	}
 }
 
-// known is the kind, or 0, which is not counted, for one that does not exist.
+// validKind returns kind if it exists, and otherwise 0, which is not counted.
 func known(kind uint8) uint8 {
 	if kind > kindPull {
 		return 0
@@ -89,7 +86,7 @@ func known(kind uint8) uint8 {
 	return kind
 }
 
-// compared counts a comparison that was done.
+// countComparison counts a completed comparison.
 func (m *metrics) compared(horizon int64) {
 	if horizon == always {
 		m.fullSyncs.Inc()

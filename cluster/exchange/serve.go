@@ -9,7 +9,7 @@ import (
 	"tocsin/cluster/transport"
 )
 
-// serve answers a peer's question.
+// serve handles a peer's request.
 func (x *Exchange) serve(_ context.Context, kind uint8, body []byte) ([]byte, error) {
 	x.metrics.received(kind, body)
 	r := &reader{rest: body}
@@ -29,7 +29,7 @@ func (x *Exchange) serve(_ context.Context, kind uint8, body []byte) ([]byte, er
 	case kindPull:
 		out = x.servePull(out, r)
 	default:
-		return nil, &transport.RemoteError{Code: transport.CodeRefused, Message: "unknown kind of question"}
+		return nil, &transport.RemoteError{Code: transport.CodeRefused, Message: "unknown request kind"}
 	}
 	if r.err != nil {
 		return nil, &transport.RemoteError{Code: transport.CodeRefused, Message: r.err.Error()}
@@ -38,8 +38,8 @@ func (x *Exchange) serve(_ context.Context, kind uint8, body []byte) ([]byte, er
 	return out, nil
 }
 
-// heardOf notes who asked. Of the nodes that it does not reach we fetch what they
-// have, if we reach them, so that it gets it from us.
+// observeRequest records contact with the sender. It also requests a comparison with each peer that
+// the sender cannot reach but this node can, so that the sender gets that peer's alerts from here.
 func (x *Exchange) heardOf(h head) {
 	if l := x.link(h.from); l != nil {
 		l.mu.Lock()
@@ -110,8 +110,8 @@ func (x *Exchange) servePull(out []byte, r *reader) []byte {
 	return out
 }
 
-// receive merges a peer's alerts. Where that makes something that neither of the
-// two had, such as the newer state from an earlier start on, all peers get it.
+// receive merges a peer's alerts. A merge result that neither node had before is queued for all
+// peers.
 func (x *Exchange) receive(records []record) {
 	var bodies [][]byte
 	var moves, before, theirs []State

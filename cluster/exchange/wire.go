@@ -6,16 +6,16 @@ import (
 	"slices"
 )
 
-// The kinds of question. The numbers are part of the wire format.
+// The kinds of request. The numbers are part of the wire format.
 const (
-	// kindPush: alerts with their bodies. The answer is empty.
+	// kindPush carries alerts with their bodies. The response is empty.
 	kindPush uint8 = iota + 1
-	// kindRefresh: states. The answer has the hashes whose bodies are wanted.
-	// Also without any states it is a sign of life.
+	// kindRefresh carries states, or nothing as a heartbeat. The response lists the hashes whose
+	// bodies the peer needs.
 	kindRefresh
-	// kindCompare: sums. The answer lists the buckets that differ.
+	// kindCompare carries bucket checksums. The response lists the buckets that differ.
 	kindCompare
-	// kindPull: hashes. The answer has their bodies.
+	// kindPull carries hashes. The response has their bodies.
 	kindPull
 )
 
@@ -23,12 +23,11 @@ var kindNames = map[uint8]string{kindPush: "push", kindRefresh: "refresh", kindC
 
 const (
 	wireVersion = 1
-	// maxCut bounds how many unreachable nodes are named, maxID an ID.
+	// maxUnreachable limits the peers listed in a header, and maxID limits the length of an ID.
 	maxCut = 16
 	maxID  = 255
-	// chunk is what a message is filled up to, in bytes, so that it passes a
-	// slow line within the time a question has. Listings may be larger: there
-	// is more of them at once, after a join.
+	// chunkBytes is the target size of a message, small enough to cross a slow link within the
+	// request timeout. Listings use larger chunks, because a joining node needs many of them.
 	chunk        = 256 << 10
 	chunkListing = 1 << 20
 	stateBytes   = 4 * 8
@@ -37,12 +36,13 @@ const (
 
 var errWire = errors.New("malformed message")
 
-// head opens every question.
+// header starts every request.
 type head struct {
-	// from is the asking node; boot identifies its process.
+	// from is the sender's ID, and boot identifies its process.
 	from string
 	boot uint64
-	// cut are the nodes that it does not reach. A node that does may help.
+	// unreachable lists the peers that the sender cannot reach, so that the receiver can relay
+	// their alerts.
 	cut []string
 }
 
@@ -56,7 +56,7 @@ func (h head) append(b []byte) []byte {
 	return b
 }
 
-// appendText writes up to maxID bytes.
+// appendText appends a length byte and at most maxID bytes of s.
 func appendText(b []byte, s string) []byte {
 	s = s[:min(len(s), maxID)]
 	return append(append(b, byte(len(s))), s...)
@@ -76,7 +76,8 @@ func appendHashes(b []byte, hashes []uint64) []byte {
 	return b
 }
 
-// appendRecord writes an alert's state and body; b as it is if there is none.
+// appendRecord appends an alert's state and body. It returns b unchanged if the alert does not
+// exist.
 func appendRecord(b []byte, s Store, hash uint64) []byte {
 	var room [stateBytes + 4]byte
 	start := len(b)
@@ -90,7 +91,7 @@ func appendRecord(b []byte, s Store, hash uint64) []byte {
 	return out
 }
 
-// reader takes a message apart. After the first error all it returns is zero.
+// reader decodes a message. After the first error, all methods return zero values.
 type reader struct {
 	rest []byte
 	err  error
@@ -176,7 +177,7 @@ func (r *reader) hashes() []uint64 {
 	return out
 }
 
-// record is an alert as it comes in; the body is memory of the message.
+// record is a received alert. body aliases the message.
 type record struct {
 	State
 	body []byte
@@ -190,7 +191,8 @@ func (r *reader) records() []record {
 	return out
 }
 
-// comparison is a question of kindCompare: the sums of the buckets from one on.
+// compareRequest is the body of kindCompare. It holds the checksums of the buckets starting at
+// from.
 type comparison struct {
 	horizon int64
 	from    int
@@ -215,8 +217,7 @@ func (r *reader) comparison() *comparison {
 	return c
 }
 
-// contrast is the answer to a comparison: which buckets differ, up to but
-// without next, and what is in them.
+// compareResponse lists the differing buckets below next, and their entries.
 type contrast struct {
 	next    int
 	differ  differing

@@ -9,7 +9,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/big"
 	"net/url"
@@ -18,22 +17,21 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Authority signs the certificates of a cluster's nodes.
+// CA is a certificate authority that signs the certificates of one cluster's nodes.
 type Authority struct {
 	Certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
 
-// How long certificates are good. A node renews its own after two thirds.
+// Certificate lifetimes. A node renews its certificate after two thirds of NodeLifetime.
 const (
 	NodeLife      = 90 * 24 * time.Hour
 	AuthorityLife = 20 * 365 * 24 * time.Hour
-	// backdated is how much earlier than now a certificate begins: programs that
-	// look at it from outside may have clocks that are behind.
+	// backdating is subtracted from NotBefore, for external tools whose clocks are behind.
 	backdated = 24 * time.Hour
 )
 
-// NewAuthority makes an authority for a cluster. Error: ErrBadName.
+// NewCA generates a CA for a cluster. It returns ErrBadName if the ID does not fit a certificate.
 func NewAuthority(cluster model.ClusterID, now time.Time) (*Authority, error) {
 	name := Name{Cluster: cluster}
 	if err := name.check(); err != nil {
@@ -61,7 +59,7 @@ func NewAuthority(cluster model.ClusterID, now time.Time) (*Authority, error) {
 	return &Authority{Certificate: cert, key: key}, nil
 }
 
-// Cluster is the one that the authority is for.
+// Cluster returns the CA's cluster.
 func (a *Authority) Cluster() model.ClusterID {
 	name, err := NameOf(a.Certificate)
 	if err != nil {
@@ -70,11 +68,11 @@ func (a *Authority) Cluster() model.ClusterID {
 	return name.Cluster
 }
 
-// Fingerprint is the authority's, as people and tokens name it.
+// Fingerprint returns the fingerprint of the CA's certificate.
 func (a *Authority) Fingerprint() Fingerprint { return FingerprintOf(a.Certificate) }
 
-// Sign makes the certificate of a node from what it asked for. Errors:
-// ErrBadRequest, ErrBadName.
+// Sign issues a node certificate for r. It returns ErrBadName if the node ID does not fit a
+// certificate.
 func (a *Authority) Sign(r Request, now time.Time) (*x509.Certificate, error) {
 	name := Name{Cluster: a.Cluster(), Node: r.Node}
 	if err := name.check(); err != nil || r.Node == "" {
@@ -91,18 +89,18 @@ func (a *Authority) Sign(r Request, now time.Time) (*x509.Certificate, error) {
 	}, a.Certificate, r.Key, a.key)
 }
 
-// Issued is when a node's certificate was signed.
+// IssuedAt returns the time at which a node certificate was signed.
 func Issued(c *x509.Certificate) time.Time { return c.NotBefore.Add(backdated) }
 
-// Due is when a node's certificate needs renewal: after two thirds of its life, counted from
-// when it was signed.
+// RenewAt returns the time at which a node certificate is due for renewal: two thirds of the way
+// from IssuedAt to its expiry.
 func Due(c *x509.Certificate) time.Time {
 	issued := Issued(c)
 	return issued.Add(c.NotAfter.Sub(issued) / 3 * 2)
 }
 
-// Provisional is a certificate that says nothing: a node that has no other yet
-// needs one to speak TLS at all.
+// NewProvisional returns a self-signed certificate that names no cluster. A node that has not
+// enrolled yet needs one to use TLS at all.
 func Provisional(node model.NodeID, key *ecdsa.PrivateKey, now time.Time) (*x509.Certificate, error) {
 	template := &x509.Certificate{
 		SerialNumber: serial(),
@@ -115,11 +113,11 @@ func Provisional(node model.NodeID, key *ecdsa.PrivateKey, now time.Time) (*x509
 	return create(template, template, &key.PublicKey, key)
 }
 
-// NewKey makes a private key of the kind that all certificates here have.
+// NewKey generates an ECDSA P-256 key, the only key type that this package uses.
 func NewKey() (*ecdsa.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make a private key: %w", err)
+		return nil, fmt.Errorf("generate a private key: %w", err)
 	}
 	return key, nil
 }
@@ -131,7 +129,7 @@ func create(template, parent *x509.Certificate, key *ecdsa.PublicKey, signer *ec
 	}
 	c, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("read the certificate that was just signed: %w", err)
+		return nil, fmt.Errorf("parse the new certificate: %w", err)
 	}
 	return c, nil
 }
@@ -146,37 +144,36 @@ func serial() *big.Int {
 // Fingerprint is the SHA-256 of a certificate.
 type Fingerprint [sha256.Size]byte
 
-// FingerprintOf is that of c.
+// FingerprintOf returns the fingerprint of c.
 func FingerprintOf(c *x509.Certificate) Fingerprint { return sha256.Sum256(c.Raw) }
 
-// IsZero reports whether there is none.
+// IsZero reports whether f is unset.
 func (f Fingerprint) IsZero() bool { return f == Fingerprint{} }
 
-// String is the first 16 digits and tells authorities apart for people.
+// String returns the first 16 hexadecimal digits, which identify a CA in output.
 func (f Fingerprint) String() string { return hex.EncodeToString(f[:8]) }
 
-// MarshalKey is the authority's private key, to be kept where nobody but the
-// members of the cluster can read it.
+// MarshalKey returns the CA's private key in PKCS #8 form. Only members of the cluster may be able
+// to read it.
 func (a *Authority) MarshalKey() ([]byte, error) { return MarshalKey(a.key) }
 
-// ParseAuthority is the authority of a certificate and what MarshalKey gave.
-// Error: ErrMalformed.
+// ParseCA parses a DER certificate and the output of CA.MarshalKey. It returns ErrMalformed.
 func ParseAuthority(certificate, key []byte) (*Authority, error) {
 	c, err := x509.ParseCertificate(certificate)
 	if err != nil {
-		return nil, fmt.Errorf("%w certificate of an authority: %w", ErrMalformed, err)
+		return nil, fmt.Errorf("%w CA certificate: %w", ErrMalformed, err)
 	}
 	k, err := ParseKey(key)
 	if err != nil {
 		return nil, err
 	}
 	if !k.PublicKey.Equal(c.PublicKey) || !c.IsCA {
-		return nil, fmt.Errorf("%w authority: the key is not the certificate's", ErrMalformed)
+		return nil, fmt.Errorf("%w CA: the key does not match the certificate", ErrMalformed)
 	}
 	return &Authority{Certificate: c, key: k}, nil
 }
 
-// MarshalKey is a private key in PKCS #8 form.
+// MarshalKey encodes a private key in PKCS #8 form.
 func MarshalKey(k *ecdsa.PrivateKey) ([]byte, error) {
 	b, err := x509.MarshalPKCS8PrivateKey(k)
 	if err != nil {
@@ -185,8 +182,8 @@ func MarshalKey(k *ecdsa.PrivateKey) ([]byte, error) {
 	return b, nil
 }
 
-// ParseKey reads what MarshalKey wrote. Error: ErrMalformed. It never says what
-// it read.
+// parseKey parses the output of MarshalKey. It returns ErrMalformed, and never includes the input
+// in an error.
 func ParseKey(b []byte) (*ecdsa.PrivateKey, error) {
 	k, err := x509.ParsePKCS8PrivateKey(b)
 	if err != nil {
@@ -194,22 +191,21 @@ func ParseKey(b []byte) (*ecdsa.PrivateKey, error) {
 	}
 	key, ok := k.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("%w private key: %w", ErrMalformed, errors.New("it is not of the kind that is used here"))
+		return nil, fmt.Errorf("%w private key: not an ECDSA key", ErrMalformed)
 	}
 	return key, nil
 }
 
-// Authorities are those of a cluster, as its state keeps them: a Ring whose
-// public parts are certificates and whose secrets are their keys. One without a
-// secret is trusted and signs nothing.
+// CARing holds a cluster's CAs, as stored in the replicated state. Each item's Public is a
+// certificate and its Secret is the private key. A CA without a key is trusted but cannot sign.
 type Authorities struct {
-	Ring
-	// Fresh is when nodes were last asked to renew all certificates that are
-	// older; zero if never.
+	Ring // embedded to flatten the JSON
+	// RenewBefore makes nodes renew every certificate issued before this time. It is zero if that
+	// was never requested.
 	Fresh time.Time `json:"fresh,omitzero"`
 }
 
-// Item is the authority in a ring.
+// Item returns the CA as a ring item.
 func (a *Authority) Item(now time.Time) (Item, error) {
 	key, err := a.MarshalKey()
 	if err != nil {
@@ -218,8 +214,8 @@ func (a *Authority) Item(now time.Time) (Item, error) {
 	return Item{ID: a.Fingerprint().String(), Public: a.Certificate.Raw, Secret: key, Added: now.UnixMilli()}, nil
 }
 
-// Open is what the authorities are good for: all are trusted, and the one in use
-// signs; nil if its key is not there. Error: ErrMalformed.
+// Open returns all CAs as a trust bundle, and the CA in use as the signer. The signer is nil if its
+// key is missing. Open returns ErrMalformed.
 func (a Authorities) Open() (Bundle, *Authority, error) {
 	raw := make([][]byte, len(a.Items))
 	for i, it := range a.Items {
@@ -237,28 +233,28 @@ func (a Authorities) Open() (Bundle, *Authority, error) {
 	return bundle, signer, err
 }
 
-// Encode is the form that is kept.
+// Encode returns the stored form of a.
 func (a Authorities) Encode() []byte { return encode(a) }
 
-// ParseAuthorities reads what Encode wrote. Error: ErrMalformed.
+// ParseCARing parses the output of CARing.Encode. It returns ErrMalformed.
 func ParseAuthorities(b []byte) (Authorities, error) {
 	var a Authorities
-	return a, decode(b, &a, "authorities")
+	return a, decode(b, &a, "CA ring")
 }
 
-// Encode is the form that is kept.
+// Encode returns the stored form of r.
 func (r Ring) Encode() []byte { return encode(r) }
 
-// ParseRing reads what Encode wrote. Error: ErrMalformed.
+// ParseRing parses the output of Ring.Encode. It returns ErrMalformed.
 func ParseRing(b []byte) (Ring, error) {
 	var r Ring
-	return r, decode(b, &r, "ring of keys")
+	return r, decode(b, &r, "key ring")
 }
 
 func encode(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic("BUG: " + err.Error()) // bytes, strings and times only
+		panic("BUG: " + err.Error()) // the types contain only bytes, strings and times
 	}
 	return b
 }
@@ -270,33 +266,32 @@ func decode(b []byte, to any, what string) error {
 	return nil
 }
 
-// Bundle are the authorities that a node trusts: one, or several while one
-// takes the place of another.
+// Bundle holds the CA certificates that a node trusts. There are several only during a rotation.
 type Bundle []*x509.Certificate
 
-// maxBundle bounds the authorities of a bundle.
+// maxBundle limits the CAs in a bundle.
 const maxBundle = 8
 
-// ParseBundle reads certificates. Error: ErrMalformed.
+// ParseBundle parses DER-encoded CA certificates. It returns ErrMalformed.
 func ParseBundle(certificates [][]byte) (Bundle, error) {
 	if len(certificates) == 0 || len(certificates) > maxBundle {
-		return nil, fmt.Errorf("%w bundle of %d authorities", ErrMalformed, len(certificates))
+		return nil, fmt.Errorf("%w bundle of %d CAs", ErrMalformed, len(certificates))
 	}
 	var out Bundle
 	for _, b := range certificates {
 		c, err := x509.ParseCertificate(b)
 		if err != nil {
-			return nil, fmt.Errorf("%w certificate of an authority: %w", ErrMalformed, err)
+			return nil, fmt.Errorf("%w CA certificate: %w", ErrMalformed, err)
 		}
 		if name, err := NameOf(c); err != nil || name.Node != "" || !c.IsCA {
-			return nil, fmt.Errorf("%w bundle: it has a certificate that is not an authority's", ErrMalformed)
+			return nil, fmt.Errorf("%w bundle: it contains a certificate that is not a Tocsin CA", ErrMalformed)
 		}
 		out = append(out, c)
 	}
 	return out, nil
 }
 
-// Raw are the certificates, for ParseBundle.
+// Raw returns the certificates in the form that ParseBundle accepts.
 func (b Bundle) Raw() [][]byte {
 	out := make([][]byte, len(b))
 	for i, c := range b {
@@ -305,7 +300,7 @@ func (b Bundle) Raw() [][]byte {
 	return out
 }
 
-// Has reports whether the authority is among them.
+// Has reports whether b contains the CA with fingerprint f.
 func (b Bundle) Has(f Fingerprint) bool {
 	for _, c := range b {
 		if FingerprintOf(c) == f {
@@ -315,7 +310,7 @@ func (b Bundle) Has(f Fingerprint) bool {
 	return false
 }
 
-// Cluster is the cluster of the authorities; "" if they are not of one.
+// Cluster returns the cluster of the CAs, or "" unless all belong to the same one.
 func (b Bundle) Cluster() model.ClusterID {
 	var id model.ClusterID
 	for i, c := range b {
@@ -328,7 +323,7 @@ func (b Bundle) Cluster() model.ClusterID {
 	return id
 }
 
-// Signer is the authority that has signed c, nil if none of them has.
+// Signer returns the CA certificate in b that signed c, or nil.
 func (b Bundle) Signer(c *x509.Certificate) *x509.Certificate {
 	for _, a := range b {
 		if c.CheckSignatureFrom(a) == nil {
@@ -338,21 +333,20 @@ func (b Bundle) Signer(c *x509.Certificate) *x509.Certificate {
 	return nil
 }
 
-// Vetting is what a node's certificate is held against.
+// VerifyOptions holds the parameters of Bundle.Verify.
 type Vetting struct {
 	Cluster model.ClusterID
 	Now     time.Time
-	// Removed reports whether a node was removed from the cluster. May be nil.
+	// Removed, if set, reports whether a node was removed from the cluster.
 	Removed func(model.NodeID) bool
 }
 
-// Vet says whose certificate it is that the other side showed, or why it is
-// refused: ErrNoCertificate, ErrForeign, ErrOtherCluster, ErrUnknownAuthority,
-// ErrExpired, or ErrRemoved, with the name. That the other side has the certificate's key is for
-// TLS to prove.
+// Verify checks a peer's certificate and returns the name in it. Proving possession of the key is
+// left to TLS. Errors wrap ErrNoCertificate, ErrProvisional, ErrForeign, ErrOtherCluster,
+// ErrUnknownCA, ErrExpired or ErrRemoved. With ErrRemoved, the name is returned too.
 //
-// The start of a certificate's validity is not checked: that would only keep out a node whose
-// clock is behind, and an authority of the cluster has signed it anyway.
+// NotBefore is not checked. The cluster's own CA signed the certificate, so the check would only
+// lock out nodes whose clocks are behind.
 func (b Bundle) Vet(shown []*x509.Certificate, v Vetting) (Name, error) {
 	if len(shown) == 0 {
 		return Name{}, ErrNoCertificate
@@ -363,7 +357,7 @@ func (b Bundle) Vet(shown []*x509.Certificate, v Vetting) (Name, error) {
 	case err != nil:
 		return Name{}, err
 	case name.Node == "" || c.IsCA:
-		return Name{}, fmt.Errorf("%w: it is an authority's", ErrForeign)
+		return Name{}, fmt.Errorf("%w: it is a CA certificate", ErrForeign)
 	case name.Cluster != v.Cluster:
 		return Name{}, fmt.Errorf("%w: node %s belongs to cluster %s, this is cluster %s",
 			ErrOtherCluster, name.Node, name.Cluster, v.Cluster)
@@ -373,10 +367,10 @@ func (b Bundle) Vet(shown []*x509.Certificate, v Vetting) (Name, error) {
 	case signer == nil:
 		return Name{}, fmt.Errorf("%w of node %s", ErrUnknownAuthority, name.Node)
 	case v.Now.After(c.NotAfter):
-		return Name{}, fmt.Errorf("%w: that of node %s ended on %s; the clock here says %s",
+		return Name{}, fmt.Errorf("%w: node %s was valid until %s; the local time is %s",
 			ErrExpired, name.Node, stamp(c.NotAfter), stamp(v.Now))
 	case v.Now.After(signer.NotAfter):
-		return Name{}, fmt.Errorf("%w: that of the authority of node %s ended on %s; the clock here says %s",
+		return Name{}, fmt.Errorf("%w: the CA of node %s was valid until %s; the local time is %s",
 			ErrExpired, name.Node, stamp(signer.NotAfter), stamp(v.Now))
 	case v.Removed != nil && v.Removed(name.Node):
 		return name, fmt.Errorf("%w: %s", ErrRemoved, name.Node)

@@ -6,84 +6,84 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The reasons for which a certificate is refused.
+// Reasons for refusing a certificate.
 var (
-	// ErrNoCertificate says that the other side showed none.
-	ErrNoCertificate = errors.New("no certificate was shown")
-	// ErrProvisional says that a node has no certificate of a cluster yet.
+	// ErrNoCertificate means that the peer presented no certificate.
+	ErrNoCertificate = errors.New("no certificate was presented")
+	// ErrProvisional means that the peer has not enrolled yet.
 	ErrProvisional = errors.New("the node is not a member of a cluster yet")
-	// ErrForeign says that a certificate is none of Tocsin's.
-	ErrForeign = errors.New("the certificate is not one of a Tocsin node")
-	// ErrOtherCluster says that a certificate belongs to another cluster.
-	ErrOtherCluster = errors.New("the certificate is of another cluster")
-	// ErrUnknownAuthority says that a certificate claims to be of this cluster,
-	// but none of its authorities has signed it.
-	ErrUnknownAuthority = errors.New("no authority of the cluster has signed the certificate")
-	// ErrExpired says that a certificate's time is over.
+	// ErrForeign means that a certificate is not a Tocsin node certificate.
+	ErrForeign = errors.New("the certificate does not belong to a Tocsin node")
+	// ErrOtherCluster means that a certificate belongs to another cluster.
+	ErrOtherCluster = errors.New("the certificate belongs to another cluster")
+	// ErrUnknownCA means that a certificate names this cluster, but none of the cluster's CAs
+	// signed it.
+	ErrUnknownAuthority = errors.New("no CA of the cluster has signed the certificate")
+	// ErrExpired means that a certificate or its CA has expired.
 	ErrExpired = errors.New("the certificate has expired")
-	// ErrRemoved says that a certificate is of a node that was removed.
+	// ErrRemoved means that a certificate belongs to a removed node.
 	ErrRemoved = errors.New("the node was removed from the cluster")
 )
 
-// The reasons for which a token is refused.
+// Reasons for refusing a join token.
 var (
-	// ErrNotToken says that a text is no join token at all.
+	// ErrNotToken means that a text does not have the prefix of a join token.
 	ErrNotToken = model.Errorf(model.ErrInvalid, "this is not a join token")
-	// ErrMistyped says that a token was not copied whole or has a wrong letter.
-	ErrMistyped = model.Errorf(model.ErrInvalid, "the join token has a typing error, or was not copied whole")
-	// ErrNewerToken says that a token was made by a newer version.
-	ErrNewerToken = model.Errorf(model.ErrInvalid, "the join token was made by a newer version of Tocsin")
-	// ErrWrongToken says that the two sides do not know the same secret.
+	// ErrMistyped means that a token is truncated or fails its checksum.
+	ErrMistyped = model.Errorf(model.ErrInvalid, "the join token is mistyped or incomplete")
+	// ErrNewerToken means that a token has a format that this version does not know.
+	ErrNewerToken = model.Errorf(model.ErrInvalid, "the join token was created by a newer version of Tocsin")
+	// ErrWrongToken means that the two sides have different secrets.
 	ErrWrongToken = errors.New("the join token is wrong")
-	// ErrTokenExpired says that a token's time is over.
+	// ErrTokenExpired means that a token has expired.
 	ErrTokenExpired = errors.New("the join token has expired")
-	// ErrTokenUsed says that a token was used as often as it may be.
+	// ErrTokenUsed means that a token has reached its use limit.
 	ErrTokenUsed = errors.New("the join token has been used")
-	// ErrTokenVoid says that the authority which a token names was replaced.
-	ErrTokenVoid = errors.New("the join token is void: the cluster's authority was replaced after it was made")
-	// ErrTokenNeeded says that the cluster is closed and no token was shown.
-	ErrTokenNeeded = errors.New("the cluster is closed and no join token was shown")
+	// ErrTokenVoid means that the CA named in a token has been retired.
+	ErrTokenVoid = errors.New("the join token is void: the cluster's CA was replaced after it was created")
+	// ErrTokenNeeded means that the cluster requires a token and none was presented.
+	ErrTokenNeeded = errors.New("the cluster is closed and no join token was presented")
 )
 
 var (
-	// ErrBadName says that an ID cannot be put into a certificate.
-	ErrBadName = errors.New("not an ID that a certificate can hold")
-	// ErrBadRequest says that a request for a certificate is malformed.
-	ErrBadRequest = errors.New("malformed request for a certificate")
-	// ErrMalformed says that kept bytes are not what they should be.
+	// ErrBadName means that an ID is too long or has characters that a certificate cannot hold.
+	ErrBadName = errors.New("invalid ID for a certificate")
+	// ErrBadRequest means that a certificate request is malformed.
+	ErrBadRequest = errors.New("malformed certificate request")
+	// ErrMalformed means that stored or received data cannot be parsed.
 	ErrMalformed = errors.New("malformed")
 )
 
-// next is what to do about each reason, for a person at either end.
+// hints maps each reason to its most likely fix. Operators read them on both sides of a refusal.
 var next = []struct {
 	err  error
 	text string
 }{
-	{ErrRemoved, "to bring it back, stop it and start it with an empty data folder"},
-	{ErrExpired, "look at the clocks of both machines; if they are right, give the node a new certificate with `tocsin raft join ADDRESS --join-token-file FILE` on it"},
-	{ErrOtherCluster, "give each cluster its own peers; a node that is to change the cluster starts with an empty data folder"},
-	{ErrUnknownAuthority, "if the node was away while the authority was replaced, run `tocsin raft join ADDRESS --join-token-file FILE` on it; if not, somebody may be in between"},
+	{ErrRemoved, "to bring it back, stop it and start it with an empty data directory"},
+	{ErrExpired, "check the clocks of both machines; if they are right, give the node a new certificate with `tocsin raft join ADDRESS --join-token-file FILE` on it"},
+	{ErrOtherCluster, "give each cluster its own peers; to move a node to another cluster, start it with an empty data directory"},
+	{ErrUnknownAuthority, "if the node was down while the CA was replaced, run `tocsin raft join ADDRESS --join-token-file FILE` on it; otherwise the connection may be intercepted"},
 	{ErrProvisional, "a node gets its certificate when it joins: `tocsin raft join ADDRESS --join-token-file FILE` on it"},
 	{ErrForeign, "nodes with --cluster.tls-config and nodes without it cannot be mixed"},
 	{ErrNoCertificate, "a node gets its certificate when it joins: `tocsin raft join ADDRESS --join-token-file FILE` on it"},
 	{ErrMistyped, "copy the file that `tocsin raft token create` wrote"},
-	{ErrNotToken, "a token begins with " + prefix + " and is made with `tocsin raft token create`"},
-	{ErrNewerToken, "make the token with this version, or upgrade this node"},
-	{ErrWrongToken, "make a new one with `tocsin raft token create` on a member; founders all need the same file"},
-	{ErrTokenExpired, "make a new one with `tocsin raft token create` on a member"},
-	{ErrTokenVoid, "make a new one with `tocsin raft token create` on a member"},
-	{ErrTokenUsed, "make a new one with `tocsin raft token create` on a member, with --uses if it is for several nodes"},
-	{ErrTokenNeeded, "start the node with --cluster.join-token-file, or run `tocsin raft join ADDRESS --join-token-file FILE` on it; `tocsin raft token create` on a member makes a token"},
+	{ErrNotToken, "a token begins with " + prefix + " and is created with `tocsin raft token create`"},
+	{ErrNewerToken, "create the token with this version, or upgrade this node"},
+	{ErrWrongToken, "create a new one with `tocsin raft token create` on a member; all initial members need the same file"},
+	{ErrTokenExpired, "create a new one with `tocsin raft token create` on a member"},
+	{ErrTokenVoid, "create a new one with `tocsin raft token create` on a member"},
+	{ErrTokenUsed, "create a new one with `tocsin raft token create` on a member, with --uses if it is for several nodes"},
+	{ErrTokenNeeded, "start the node with --cluster.join-token-file, or run `tocsin raft join ADDRESS --join-token-file FILE` on it; create a token with `tocsin raft token create` on a member"},
 }
 
-// advised is an error that brings its own next step.
+// hinter is an error that carries its own hint.
 type advised interface {
 	error
 	Next() string
 }
 
-// Explain returns the reason for a refusal and what to do about it, without any text from the
-// refused side. Both are "" if that is not known.
+// Explain returns the reason for a refusal and its hint. Neither contains text supplied by the
+// refused peer. Both are empty for an unknown error.
 func Explain(err error) (reason, step string) {
 	if own, ok := errors.AsType[advised](err); ok {
 		return own.Error(), own.Next()
@@ -96,23 +96,23 @@ func Explain(err error) (reason, step string) {
 	return "", ""
 }
 
-// Next is what to do about err, "" if that is not known.
+// Hint returns the most likely fix for err, or "" if none is known.
 func Next(err error) string {
 	_, step := Explain(err)
 	return step
 }
 
-// advisedError is an error of which is known what to do about it.
+// hintedError attaches a hint to an error.
 type advisedError struct {
 	error
 	next string
 }
 
-// Next is for Explain.
+// Hint implements hinter.
 func (e *advisedError) Next() string { return e.next }
 
-// Unwrap is the error without the advice.
+// Unwrap returns the error without the hint.
 func (e *advisedError) Unwrap() error { return e.error }
 
-// WithAdvice is err with what to do about it, for Next.
+// WithHint wraps err so that Hint and Explain return hint for it.
 func WithAdvice(err error, next string) error { return &advisedError{err, next} }

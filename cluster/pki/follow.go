@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// Grant is what a node gets when it enrols.
+// Grant holds the credentials that a node receives when it enrolls.
 type Grant struct {
 	Certificate *x509.Certificate
 	Key         *ecdsa.PrivateKey
 	Bundle      Bundle
 	Gossip      Ring
-	// Rev is the log index at which the authorities were last changed.
+	// Rev is the log index of the last change to the CAs.
 	Rev uint64
 }
 
-// Adopt has this node show and believe what it was granted, from now on and
-// after a restart. Error: pki.ErrMalformed, and those of Keep.
+// Adopt makes g this node's identity and saves it. It returns ErrMalformed, ErrUnknownCA or an
+// error from Options.Save.
 func (t *Trust) Adopt(g Grant) error {
 	key, err := MarshalKey(g.Key)
 	if err != nil {
@@ -39,12 +39,12 @@ func (t *Trust) Adopt(g Grant) error {
 	return t.save()
 }
 
-// Follow brings this node in line with the authorities and the gossip keys of
-// the replicated state: it trusts all authorities, and shows a certificate of
-// the one in use, signed by itself. It reports whether anything has changed.
-// rev is the log index at which they were last changed: a node that joins goes through
-// older states, whose authorities may have been replaced, and does not follow those.
-// Call it when the state has changed, and now and then.
+// Follow updates this node from the CAs and gossip keys in the replicated state, and reports
+// whether anything changed. The node trusts all the CAs, and issues itself a certificate from the
+// CA in use when one is due. Call Follow after each change of the state, and periodically.
+//
+// rev is the log index of the last change to the CAs. A joining node replays older states, whose
+// CAs may have been retired, so a rev older than the current one is ignored.
 func (t *Trust) Follow(state Authorities, rev uint64, gossip Ring) (changed bool, err error) {
 	changed, err = t.follow(state, rev, gossip)
 	if err != nil {
@@ -88,7 +88,7 @@ func (k kept) equal(o kept) bool {
 		k.Gossip.Using == o.Gossip.Using && slices.Equal(k.Gossip.IDs(), o.Gossip.IDs())
 }
 
-// isDue reports whether the node needs another certificate. t.mu is held.
+// needsRenewal reports whether the node needs a new certificate. The caller must hold t.mu.
 func (t *Trust) isDue(bundle Bundle, signer *Authority, fresh time.Time) bool {
 	if t.leaf == nil {
 		return true
@@ -104,11 +104,11 @@ func (t *Trust) isDue(bundle Bundle, signer *Authority, fresh time.Time) bool {
 	}
 }
 
-// sign makes a new key and a certificate for it.
+// renew stores a new key and certificate in k.
 func (t *Trust) sign(by *Authority, k *kept, fresh time.Time) error {
 	now := t.opts.Now()
 	if now.Before(fresh) {
-		now = fresh // by the clock of who asked for it
+		now = fresh // the clock of the node that requested renewal is ahead
 	}
 	key, err := NewKey()
 	if err != nil {
@@ -122,38 +122,36 @@ func (t *Trust) sign(by *Authority, k *kept, fresh time.Time) error {
 		return err
 	}
 	k.Certificate = c.Raw
-	t.opts.Logger.Info("this node has a new certificate", "authority", by.Fingerprint(), "ends", c.NotAfter)
+	t.opts.Logger.Info("Issued new node certificate", "ca", by.Fingerprint(), "expires", c.NotAfter)
 	return nil
 }
 
-// Forget has this node be without a certificate again.
+// Forget discards this node's identity in memory and returns to the provisional certificate.
 func (t *Trust) Forget() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.kept, t.bundle, t.leaf, t.shown, t.dirty = kept{}, nil, nil, t.provisional, false
 }
 
-// kept is what a node keeps of its certificate, in its data folder and nowhere
-// else. It is secret.
+// identity is the secret data that a node saves in its data directory, and nowhere else.
 type kept struct {
-	// Key is in PKCS #8, Certificate and Bundle are in DER.
+	// Key is in PKCS #8 form. Certificate and Bundle are DER-encoded.
 	Key         []byte   `json:"key"`
 	Certificate []byte   `json:"certificate"`
 	Bundle      [][]byte `json:"bundle"`
-	// Gossip are the keys of the gossip, so that a node that has lost its state
-	// finds the others.
+	// Gossip holds the gossip keys, so that a node that has lost its state can find its peers.
 	Gossip Ring `json:"gossip"`
-	// Rev is that of a Grant, or of the state that was followed since.
+	// Rev is the log index of the last change to the CAs that this node has seen.
 	Rev uint64 `json:"rev"`
 }
 
-// maxKept bounds what is read.
+// maxIdentityBytes limits the saved data that is parsed.
 const maxKept = 64 << 10
 
 func parseKept(b []byte) (kept, error) {
 	var k kept
 	if len(b) > maxKept || json.Unmarshal(b, &k) != nil {
-		return kept{}, fmt.Errorf("%w file of the node's certificate", ErrMalformed)
+		return kept{}, fmt.Errorf("%w node certificate file", ErrMalformed)
 	}
 	return k, nil
 }
@@ -161,13 +159,13 @@ func parseKept(b []byte) (kept, error) {
 func (k kept) encode() []byte {
 	b, err := json.Marshal(k)
 	if err != nil {
-		panic("BUG: " + err.Error()) // bytes and strings only
+		panic("BUG: " + err.Error()) // identity contains only bytes, strings and numbers
 	}
 	return append(b, '\n')
 }
 
-// NameIn is who the certificate in a kept file is for. Errors: pki.ErrMalformed,
-// pki.ErrUnknownAuthority, and those of pki.NameOf.
+// SavedName returns the name in the certificate of saved data (see Options.Saved). It returns
+// ErrMalformed, ErrUnknownCA or an error from NameOf.
 func NameIn(b []byte) (Name, error) {
 	k, err := parseKept(b)
 	if err != nil {

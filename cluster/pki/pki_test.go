@@ -78,7 +78,7 @@ func TestVet(t *testing.T) {
 		"none":              {want: pki.ErrNoCertificate},
 		"expired": {
 			shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(pki.NodeLife + time.Minute),
-			want: pki.ErrExpired, says: "node n1 ended on 2030-04-02 03:04 UTC; the clock here says 2030-04-02 03:05 UTC",
+			want: pki.ErrExpired, says: "node n1 was valid until 2030-04-02 03:04 UTC; the local time is 2030-04-02 03:05 UTC",
 		},
 		"of another cluster": {
 			shown: []*x509.Certificate{certificate(t, blue, "n1", now)},

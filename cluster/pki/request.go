@@ -22,19 +22,18 @@ type Request struct {
 	Key  *ecdsa.PublicKey
 }
 
-// NewRequest is the wire form of a request, which proves that the node has the
-// key.
+// NewRequest returns a DER-encoded certificate request, which proves possession of key.
 func NewRequest(node model.NodeID, key *ecdsa.PrivateKey) ([]byte, error) {
 	b, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{
 		Subject: pkix.Name{CommonName: string(node)},
 	}, key)
 	if err != nil {
-		return nil, fmt.Errorf("ask for a certificate: %w", err)
+		return nil, fmt.Errorf("create a certificate request: %w", err)
 	}
 	return b, nil
 }
 
-// ParseRequest reads and checks a request. Error: ErrBadRequest.
+// ParseRequest parses and verifies a certificate request. It returns ErrBadRequest.
 func ParseRequest(b []byte) (Request, error) {
 	r, err := x509.ParseCertificateRequest(b)
 	if err != nil {
@@ -54,19 +53,19 @@ func ParseRequest(b []byte) (Request, error) {
 	return out, nil
 }
 
-// Name is who a certificate is for.
+// Name identifies the subject of a certificate.
 type Name struct {
 	Cluster model.ClusterID
-	// Node is "" in the certificate of an authority.
+	// Node is empty in a CA certificate.
 	Node model.NodeID
 }
 
 const scheme = "tocsin"
 
-// maxName bounds a cluster's and a node's ID in a certificate.
+// maxName limits the length of a cluster or node ID in a certificate.
 const maxName = 128
 
-// String is the URI form.
+// String returns the name as a URI.
 func (n Name) String() string { return n.uri().String() }
 
 func (n Name) uri() *url.URL {
@@ -77,7 +76,7 @@ func (n Name) uri() *url.URL {
 	return u
 }
 
-// check refuses what does not come back out of a URI as it went in.
+// check returns ErrBadName if n would not survive a round trip through a URI.
 func (n Name) check() error {
 	if n.Cluster == "" || !plain(string(n.Cluster)) || !plain(string(n.Node)) {
 		return fmt.Errorf("%w: cluster %q, node %q", ErrBadName, n.Cluster, n.Node)
@@ -97,8 +96,8 @@ func plain(s string) bool {
 	return true
 }
 
-// NameOf reads who c is for. Errors: ErrForeign, if it is no certificate of ours;
-// ErrProvisional.
+// NameOf returns the subject of c. It returns ErrProvisional for a provisional certificate, and
+// ErrForeign if c is not a Tocsin certificate.
 func NameOf(c *x509.Certificate) (Name, error) {
 	if len(c.URIs) != 1 || c.URIs[0].Scheme != scheme {
 		return Name{}, fmt.Errorf("%w: it names no Tocsin cluster", ErrForeign)
@@ -114,28 +113,27 @@ func NameOf(c *x509.Certificate) (Name, error) {
 	return n, nil
 }
 
-// TokenKey is derived from a token's secret.
+// TokenKey is a key for proofs, derived from a token, a password or a shared secret.
 type TokenKey [sha256.Size]byte
 
-// String shows nothing of it.
+// String hides the key.
 func (TokenKey) String() string { return "(secret)" }
 
-// GoString shows nothing of it.
+// GoString hides the key.
 func (TokenKey) GoString() string { return "(secret)" }
 
-// Side says who proves something.
+// Side identifies the author of a proof.
 type Side string
 
-// The two sides of a connection.
+// The two sides of a connection. The values are part of the wire format.
 const (
 	SideAsking    Side = "asking"
 	SideAnswering Side = "answering"
 )
 
-// Proof shows that its maker knows the token, to whoever knows it too, and to
-// nobody else: it holds for one side of one connection, which binding names
-// (TLS' exported keying material, so that nobody can stand in between), and for
-// what was said on it.
+// Proof returns a MAC that proves knowledge of k without revealing it. It is valid only for one
+// side, for the connection identified by binding (see Binding), and for the given transcript, so it
+// cannot be replayed or relayed.
 func (k TokenKey) Proof(side Side, binding, said []byte) []byte {
 	return k.proof(side, binding, sha256.Sum256(said))
 }
@@ -149,8 +147,7 @@ func (k TokenKey) proof(side Side, binding []byte, digest [sha256.Size]byte) []b
 	return h.Sum(nil)
 }
 
-// Proves reports whether proof is the one of that side. It takes as long for a
-// wrong one as for a right one.
+// Verify reports whether proof is valid for the given side. It compares in constant time.
 func (k TokenKey) Proves(proof []byte, side Side, binding, said []byte) bool {
 	return equal(proof, k.Proof(side, binding, said)) == 1
 }

@@ -10,40 +10,39 @@ import (
 	"time"
 )
 
-// Ring is a set of secrets of which one is used and the others are accepted. It
-// changes one step at a time, so that at every moment any two nodes that are a
-// step apart understand each other:
+// Ring is a set of secrets, of which one is in use and all are accepted. A rotation proceeds in
+// steps, so that two nodes that are one step apart can always communicate:
 //
-//	add a new one → all accept it → use it → all use it → drop the others
+//	add the new item → all nodes accept it → use it → all nodes use it → drop the old items
 //
-// A ring is a value: the methods return the next one.
+// The methods do not modify the receiver.
 type Ring struct {
-	// Items are named by ID, oldest first.
+	// Items is ordered oldest first.
 	Items []Item `json:"items"`
-	// Using is the ID of the one in use.
+	// Using is the ID of the item in use.
 	Using string `json:"using"`
 }
 
 // Item is one secret of a ring.
 type Item struct {
 	ID string `json:"id"`
-	// Public may be shown; of an authority its certificate.
+	// Public is the non-secret part. For a CA, it is the certificate.
 	Public []byte `json:"public,omitempty"`
 	Secret []byte `json:"secret,omitempty"`
-	// Added is when, in milliseconds since 1970.
+	// Added is a Unix time in milliseconds.
 	Added int64 `json:"added,omitempty"`
 }
 
-// maxRing bounds a ring; more are only there while one takes another's place.
+// maxRing limits the items in a ring.
 const maxRing = 4
 
-// Report is what a node says of its copy of a ring.
+// Report lists the IDs that a node accepts, and the one that it uses.
 type Report struct {
 	Accepts []string `json:"accepts"`
 	Uses    string   `json:"uses"`
 }
 
-// Get is the item with that ID.
+// Get returns the item with the given ID.
 func (r Ring) Get(id string) (Item, bool) {
 	i := slices.IndexFunc(r.Items, func(it Item) bool { return it.ID == id })
 	if i < 0 {
@@ -52,10 +51,10 @@ func (r Ring) Get(id string) (Item, bool) {
 	return r.Items[i], true
 }
 
-// Current is the item in use.
+// Current returns the item in use.
 func (r Ring) Current() (Item, bool) { return r.Get(r.Using) }
 
-// IDs are those of the items.
+// IDs returns the IDs of all items.
 func (r Ring) IDs() []string {
 	out := make([]string, len(r.Items))
 	for i, it := range r.Items {
@@ -64,11 +63,11 @@ func (r Ring) IDs() []string {
 	return out
 }
 
-// Changing reports whether one item is taking another's place.
+// IsRotating reports whether a rotation is in progress.
 func (r Ring) Changing() bool { return len(r.Items) > 1 }
 
-// Add begins to replace the item in use by a new one. It reports false where
-// another replacement is under way.
+// Add returns a ring that starts a rotation to it. It reports false if a rotation is already in
+// progress.
 func (r Ring) Add(it Item) (Ring, bool) {
 	if r.Changing() || len(r.Items) >= maxRing {
 		return r, false
@@ -80,26 +79,26 @@ func (r Ring) Add(it Item) (Ring, bool) {
 	return next, true
 }
 
-// Step is the next action.
+// Step is the condition that a rotation is waiting for.
 type Step uint8
 
-// The steps of a replacement.
+// The steps of a rotation.
 const (
-	// StepNone: nothing to do.
+	// StepNone means that no rotation is in progress.
 	StepNone Step = iota
-	// StepAccept: some nodes do not accept the new item yet.
+	// StepAccept means that some nodes do not accept the new item yet.
 	StepAccept
-	// StepUse: some nodes do not use the new item yet.
+	// StepUse means that some nodes do not use the new item yet.
 	StepUse
 )
 
-// String is a phrase for people.
+// String describes the step to users.
 func (s Step) String() string {
 	return [...]string{"at rest", "waiting until all nodes accept the new one", "waiting until all nodes use the new one"}[s]
 }
 
-// Advance is the next ring, given what all nodes of the cluster reported, and
-// whether it differs from r. The step says what it waits for otherwise.
+// Advance takes the next step of a rotation if the reports of all nodes allow it. It returns the
+// resulting ring, whether that differs from r, and the step that the rotation now waits for.
 func (r Ring) Advance(all []Report) (next Ring, changed bool, waits Step) {
 	if !r.Changing() {
 		return r, false, StepNone
@@ -121,43 +120,42 @@ func every(all []Report, ok func(Report) bool) bool {
 	return !slices.ContainsFunc(all, func(n Report) bool { return !ok(n) })
 }
 
-// NewGossipKey is a key for a Ring of gossip keys.
+// NewGossipKey returns a random gossip key as a ring item.
 func NewGossipKey(now time.Time) Item {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // never fails
 	return GossipItem(key, now)
 }
 
-// GossipItem is a gossip key in a Ring. Its ID says nothing of it.
+// gossipItem returns key as a ring item. The ID does not reveal the key.
 func GossipItem(key []byte, now time.Time) Item {
 	sum := sha256.Sum256(append([]byte("tocsin gossip key\x00"), key...))
 	return Item{ID: hex.EncodeToString(sum[:8]), Secret: key, Added: now.UnixMilli()}
 }
 
-// SharedKeys are derived from the secrets of a configuration, one from each. Two nodes
-// show each other with them that they have the same configuration, whatever else in it
-// differs. The secrets must be such that nobody can guess them: a proof can be tried out
-// by whoever receives it.
+// SharedKeys holds one key for each secret in a configuration. Two nodes use them to prove that
+// they have secrets in common, even if the rest of their configurations differs. The secrets must
+// have high entropy, because the receiver of a proof can test guesses offline.
 type SharedKeys []TokenKey
 
-// MaxShared bounds the keys of a node, and the proofs that it looks at.
+// MaxShared limits the keys that a node derives and the proofs that it checks.
 const MaxShared = 32
 
-// NewSharedKeys derives the keys of the first MaxShared secrets.
+// NewSharedKeys derives keys from the first MaxShared secrets.
 func NewSharedKeys(secrets []string) SharedKeys {
 	keys := make(SharedKeys, 0, min(len(secrets), MaxShared))
 	for _, s := range secrets[:min(len(secrets), MaxShared)] {
 		k, err := hkdf.Key(sha256.New, []byte(s), nil, "tocsin shared secret 1", sha256.Size)
 		if err != nil {
-			panic("BUG: " + err.Error()) // a key of this length is always possible
+			panic("BUG: " + err.Error()) // cannot fail for this length
 		}
 		keys = append(keys, TokenKey(k))
 	}
 	return keys
 }
 
-// Proofs has a proof for each key, as TokenKey.Proof makes it. They are sorted by
-// value, so that their order says nothing about the configuration.
+// Proofs returns the TokenKey.Proof of each key. They are sorted by value, so that their order
+// reveals nothing about the configuration.
 func (ks SharedKeys) Proofs(side Side, binding, said []byte) [][]byte {
 	digest := sha256.Sum256(said)
 	out := make([][]byte, len(ks))
@@ -168,8 +166,7 @@ func (ks SharedKeys) Proofs(side Side, binding, said []byte) [][]byte {
 	return out
 }
 
-// Proven counts the keys that one of the proofs was made with. It takes as long for
-// wrong proofs as for right ones.
+// CountProven returns how many keys match one of the proofs. It compares in constant time.
 func (ks SharedKeys) Proven(proofs [][]byte, side Side, binding, said []byte) (count int) {
 	if len(proofs) > MaxShared {
 		return 0

@@ -8,26 +8,26 @@ import (
 	"time"
 )
 
-// Server is the configuration for the handshakes of others with this node, for
-// now: ask for it each time.
+// ServerConfig returns the current TLS configuration for incoming connections. Call it for each
+// handshake.
 func (t *Trust) Server() (*tls.Config, error) {
 	if t.opts.Own != nil {
 		return t.opts.Own.server()
 	}
 	cfg := t.config()
-	// Whatever certificate is shown is looked at by Vet, after the handshake.
+	// Verify checks the certificate after the handshake.
 	cfg.ClientAuth = tls.RequestClientCert
 	return cfg, nil
 }
 
-// Client is the configuration for this node's handshakes with others. It believes
-// everything: Vet must be called after each handshake.
+// ClientConfig returns the current TLS configuration for outgoing connections. It accepts any
+// certificate, so the caller must call Verify after each handshake.
 func (t *Trust) Client() (*tls.Config, error) {
 	if t.opts.Own != nil {
 		return t.opts.Own.client()
 	}
 	cfg := t.config()
-	cfg.InsecureSkipVerify = true // Vet does it, with reasons in words
+	cfg.InsecureSkipVerify = true // Verify checks the certificate, and can explain a refusal
 	cfg.ServerName = "tocsin"
 	return cfg, nil
 }
@@ -39,14 +39,13 @@ func (t *Trust) config() *tls.Config {
 	return &tls.Config{
 		Certificates: []tls.Certificate{shown},
 		MinVersion:   tls.VersionTLS13,
-		// Every connection shows its certificates.
+		// Disable resumption, so that every connection presents its certificate.
 		SessionTicketsDisabled: true,
 	}
 }
 
-// Vet says whose the other side of a connection is, or why it is not welcome.
-// The name is empty with the operator's own certificates, which name no nodes.
-// Errors: ErrNotEnrolled, and those of pki.Bundle.Vet.
+// Verify checks the peer of a connection and returns its name. The name is empty with external
+// certificates. It returns ErrNotEnrolled or an error from Bundle.Verify.
 func (t *Trust) Vet(s tls.ConnectionState) (Name, error) {
 	if t.opts.Own != nil {
 		return Name{}, t.opts.Own.vet(s)
@@ -62,30 +61,30 @@ func (t *Trust) Vet(s tls.ConnectionState) (Name, error) {
 	})
 }
 
-// Binding names a connection, so that what is proven on it is proven nowhere
-// else.
+// Binding returns the TLS channel binding of a connection. A proof that includes it is invalid on
+// any other connection.
 func Binding(s tls.ConnectionState) ([]byte, error) {
 	return s.ExportKeyingMaterial("EXPORTER-tocsin-enrol-1", nil, 32)
 }
 
-// Refusals says who was refused and why, once a peer and minute.
+// Refusals counts refused peers and logs each kind of refusal at most once a minute per host. It is
+// safe for concurrent use.
 type Refusals struct {
 	Logger *slog.Logger
 
-	mu    sync.Mutex // guards the rest
+	mu    sync.Mutex // guards the fields below
 	said  map[string]time.Time
 	count uint64
 }
 
-// The bounds of these log lines.
+// Limits for the log messages of Refusals.
 const (
 	sayAgain = time.Minute
 	maxPeers = 1024
 )
 
-// Say says what happened to the peer at an address, with the reason and what to
-// do about it, unless something was said of that peer within a minute. args are
-// a log's.
+// Log counts a refusal and logs msg with the address, the reason and its hint, unless msg was
+// logged for the same host within the last minute. args are additional slog attributes.
 func (r *Refusals) Say(what string, from net.Addr, reason error, args ...any) {
 	host := hostOf(from)
 	if !r.isTime(what + host) {
@@ -98,7 +97,7 @@ func (r *Refusals) Say(what string, from net.Addr, reason error, args ...any) {
 	r.Logger.Warn(what, args...)
 }
 
-// Count is how many refusals there were, said or not.
+// Count returns the number of refusals, including those that were not logged.
 func (r *Refusals) Count() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

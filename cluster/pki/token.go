@@ -16,20 +16,20 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Token lets a node into a cluster: it says which cluster is the right one, and
-// holds a secret that shows the cluster that the node may join.
+// Token is a join token. It identifies the cluster to the joining node, and holds a secret that
+// authorizes the node to join.
 type Token struct {
-	// ID names the token in lists and logs. It is no secret.
+	// ID identifies the token in lists and logs. It is not secret.
 	ID TokenID
-	// Authority is the cluster's; zero in a token that was made before the
-	// cluster was.
+	// CA is the fingerprint of the cluster's CA. It is zero if the token was created before the
+	// cluster.
 	Authority Fingerprint
-	// Expires is when the token ends; zero if it does not by itself. Seconds.
+	// Expires has a resolution of one second. It is zero if the token never expires.
 	Expires time.Time
 	secret  [secretBytes]byte
 }
 
-// TokenID names a token.
+// TokenID identifies a Token.
 type TokenID [6]byte
 
 const (
@@ -38,15 +38,16 @@ const (
 	tokenBytes  = 6 + sha256.Size + 8 + secretBytes + sumBytes
 	prefix      = "tocsin-join-1-"
 	family      = "tocsin-join-"
-	// MaxTokenText bounds the text of a token with the white space around it.
+	// MaxTokenText is the maximum length in bytes of a token's text, including surrounding white
+	// space.
 	MaxTokenText = 1024
 )
 
-// tokenText has neither 0, 1, 8 nor 9, which look like letters.
+// tokenEncoding omits 0, 1, 8 and 9, which resemble letters.
 var tokenText = base32.StdEncoding.WithPadding(base32.NoPadding)
 
-// NewToken makes a token with a new secret. authority is zero for a token of a
-// cluster that is not founded yet.
+// NewToken returns a token with a random ID and secret. ca is zero if the cluster has not been
+// bootstrapped yet.
 func NewToken(authority Fingerprint, expires time.Time) Token {
 	t := Token{Authority: authority}
 	if !expires.IsZero() {
@@ -57,10 +58,10 @@ func NewToken(authority Fingerprint, expires time.Time) Token {
 	return t
 }
 
-// String is the token's ID, hexadecimal.
+// String returns the ID in hexadecimal.
 func (id TokenID) String() string { return hex.EncodeToString(id[:]) }
 
-// ParseTokenID reads what String wrote. Error: ErrNotToken.
+// ParseTokenID parses the output of TokenID.String. It returns ErrNotToken.
 func ParseTokenID(s string) (id TokenID, err error) {
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != len(id) {
@@ -69,23 +70,23 @@ func ParseTokenID(s string) (id TokenID, err error) {
 	return TokenID(b), nil
 }
 
-// String is the token's ID, so that a token that gets into a log is no secret.
+// String returns only the token's ID, so that printing a token does not leak its secret.
 func (t Token) String() string { return "join token " + t.ID.String() }
 
-// GoString is String.
+// GoString implements fmt.GoStringer without leaking the secret.
 func (t Token) GoString() string { return t.String() }
 
-// LogValue is what a log shows.
+// LogValue implements slog.LogValuer without leaking the secret.
 func (t Token) LogValue() slog.Value { return slog.StringValue(t.String()) }
 
-// Text is the token as people copy it, the secret included.
+// Text returns the text that users copy. It includes the secret.
 func (t Token) Text() string {
 	b := append(t.public(), t.secret[:]...)
 	sum := sha256.Sum256(append([]byte(prefix), b...))
 	return prefix + strings.ToLower(tokenText.EncodeToString(append(b, sum[:sumBytes]...)))
 }
 
-// public is all of the token but its secret.
+// public encodes the token without its secret.
 func (t Token) public() []byte {
 	b := append([]byte(nil), t.ID[:]...)
 	b = append(b, t.Authority[:]...)
@@ -96,9 +97,8 @@ func (t Token) public() []byte {
 	return binary.BigEndian.AppendUint64(b, expires)
 }
 
-// ParseToken reads what Text wrote; white space around it and capitals do no
-// harm. Errors: ErrNotToken, ErrNewerToken, ErrMistyped. None of them shows what
-// was read.
+// ParseToken parses the output of Token.Text, ignoring case and surrounding white space. It returns
+// ErrNotToken, ErrNewerToken or ErrMistyped, and never includes the input in an error.
 func ParseToken(text string) (Token, error) {
 	if len(text) > MaxTokenText {
 		return Token{}, ErrNotToken
@@ -132,8 +132,8 @@ func ParseToken(text string) (Token, error) {
 	return t, nil
 }
 
-// Key is what the cluster keeps of a token: enough to know who has it. It
-// depends on all of the token, so that a token with another end does not fit.
+// Key derives the key that the cluster stores instead of the token. It depends on every field, so
+// changing the expiry invalidates the token.
 func (t Token) Key() TokenKey {
 	return TokenKey(t.derive("tocsin join 1\x00"+string(t.public()), sha256.Size))
 }
@@ -141,39 +141,38 @@ func (t Token) Key() TokenKey {
 func (t Token) derive(info string, n int) []byte {
 	b, err := hkdf.Key(sha256.New, t.secret[:], nil, info, n)
 	if err != nil {
-		panic("BUG: " + err.Error()) // only for more bytes than SHA-256 can give
+		panic("BUG: " + err.Error()) // fails only if n exceeds the limit of HKDF
 	}
 	return b
 }
 
-// Admission is what a cluster keeps of a join token: enough to let nodes in with
-// it, and not the token itself. It is a value; its methods return the next one.
+// Admission is the cluster's record of a join token. It suffices to verify the token but not to
+// reconstruct it. Its methods do not modify the receiver.
 type Admission struct {
 	Key     []byte    `json:"key"`
 	Created time.Time `json:"created"`
-	// Expires is zero if the token does not end by itself.
+	// Expires is zero if the token never expires.
 	Expires time.Time `json:"expires,omitzero"`
-	// Uses is how many nodes may join with it; 0: any number.
+	// Uses is how many nodes may join with the token. Zero means no limit.
 	Uses int   `json:"uses,omitempty"`
 	Used []Use `json:"used,omitempty"`
-	// By is who made it, for people.
+	// By names the token's creator, for display.
 	By string `json:"by,omitempty"`
-	// Authority is the fingerprint of the one that the token names: without it
-	// among the cluster's, nobody can use the token any more. Empty of a token
-	// that names none, or that a release before this field has made.
+	// CA is the fingerprint in the token, or empty if the token has none. The token is void once
+	// that CA is retired.
 	Authority string `json:"authority,omitempty"`
 }
 
-// Use is one node that has joined.
+// Use records that a node joined with a token.
 type Use struct {
 	Node model.NodeID `json:"node"`
 	At   time.Time    `json:"at"`
 }
 
-// maxUsed bounds the uses that are remembered of a token without a limit.
+// maxUsed limits the uses that are recorded for a token without a use limit.
 const maxUsed = 256
 
-// AdmissionOf is what to keep of a token.
+// NewAdmission returns the record to store for t.
 func AdmissionOf(t Token, uses int, by string, now time.Time) Admission {
 	key := t.Key()
 	a := Admission{Key: key[:], Created: now.UTC().Truncate(time.Second), Expires: t.Expires, Uses: uses, By: by}
@@ -183,15 +182,15 @@ func AdmissionOf(t Token, uses int, by string, now time.Time) Admission {
 	return a
 }
 
-// Admit records that a node joins with the token, or says why it may not: ErrWrongToken,
-// ErrTokenExpired, ErrTokenUsed. A node that has joined with it may come again: its answer may
-// have been lost. proven says whether it has proven that it knows the token.
+// Admit returns a copy of a that records the node's use of the token. proven indicates that the
+// node has proved that it knows the secret. A node may repeat its request, because the response may
+// have been lost. Errors wrap ErrWrongToken, ErrTokenExpired or ErrTokenUsed.
 func (a Admission) Admit(node model.NodeID, proven bool, now time.Time) (Admission, error) {
 	switch {
 	case !proven:
 		return a, fmt.Errorf("%w: the node does not know its secret", ErrWrongToken)
 	case a.Expired(now):
-		return a, fmt.Errorf("%w: it ended on %s; the clock here says %s", ErrTokenExpired, stamp(a.Expires), stamp(now))
+		return a, fmt.Errorf("%w: it was valid until %s; the local time is %s", ErrTokenExpired, stamp(a.Expires), stamp(now))
 	case slices.ContainsFunc(a.Used, func(u Use) bool { return u.Node == node }):
 		return a, nil
 	case a.Uses > 0 && len(a.Used) >= a.Uses:
@@ -205,27 +204,27 @@ func (a Admission) Admit(node model.NodeID, proven bool, now time.Time) (Admissi
 	return a, nil
 }
 
-// Void reports whether the authority that the token names is none of these any more.
+// IsVoid reports whether the token names a CA that is no longer in the ring.
 func (a Admission) Void(all Authorities) bool {
 	return a.Authority != "" && !slices.ContainsFunc(all.Items, func(it Item) bool { return it.ID == a.Authority })
 }
 
-// Expired reports whether the token's time is over.
+// IsExpired reports whether the token has expired.
 func (a Admission) Expired(now time.Time) bool { return !a.Expires.IsZero() && now.After(a.Expires) }
 
-// TokenKey is what proofs are held against. Error: ErrMalformed.
+// TokenKey returns the key for verifying proofs, or ErrMalformed.
 func (a Admission) TokenKey() (TokenKey, error) {
 	if len(a.Key) != len(TokenKey{}) {
-		return TokenKey{}, fmt.Errorf("%w record of a join token", ErrMalformed)
+		return TokenKey{}, fmt.Errorf("%w join token record", ErrMalformed)
 	}
 	return TokenKey(a.Key), nil
 }
 
-// Encode is the form that is kept.
+// Encode returns the stored form of a.
 func (a Admission) Encode() []byte { return encode(a) }
 
-// ParseAdmission reads what Encode wrote. Error: ErrMalformed.
+// ParseAdmission parses the output of Admission.Encode. It returns ErrMalformed.
 func ParseAdmission(b []byte) (Admission, error) {
 	var a Admission
-	return a, decode(b, &a, "record of a join token")
+	return a, decode(b, &a, "join token record")
 }

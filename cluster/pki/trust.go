@@ -1,32 +1,3 @@
-// Package pki decides which nodes trust each other: by the cluster's own certificate authority,
-// its nodes' certificates, join tokens, and rings of keys that are replaced one step at a time.
-// It must not know Raft, gossip or connections, nor how a node asks for its certificate.
-//
-// # Certificates and tokens
-//
-// All but Trust is pure: no clock, no file, no network.
-//
-// A node's certificate names its cluster and its ID in one URI, tocsin://<cluster>/<node>, and is
-// signed by an authority of the cluster directly. Host names and addresses are not in it, because
-// a node is its ID and may move.
-//
-// A join token proves that both sides know the same secret, and neither reveals it: see Proof. The
-// cluster keeps only a key that is derived from the token. Where there is no token, nodes prove to
-// each other that they have the same configuration, by the secrets in it: see SharedKeys.
-//
-// # Trust
-//
-// Trust is what this node shows the others, and which of them it believes. A node without a certificate
-// speaks TLS with a provisional one that says nothing, until it enrols. From then on it follows the
-// authorities in the replicated state: it trusts all of them, and signs its own certificate with
-// the one in use. Every member can do that, because its state has the authority's key. So a machine
-// that was switched off for a year renews its certificate alone, and so does the last one left.
-//
-// Certificates are vetted after the handshake: TLS proves that the other side has the key, Vet says
-// whether it is welcome, and explains why not. TLS has only numbers for that.
-//
-// With the operator's own certificates (--cluster.tls-config) the handshake decides everything and
-// nobody enrols.
 package pki
 
 import (
@@ -42,45 +13,44 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Trust is what one node shows and believes. All methods may be called from
-// several goroutines.
+// Trust holds this node's certificate and the CAs that it trusts. It is safe for concurrent use.
 type Trust struct {
 	opts        Options
 	provisional tls.Certificate
-	saving      sync.Mutex // of what is kept; before mu
+	saving      sync.Mutex // serializes calls of Options.Save; acquired before mu
 
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards the fields below
 	kept    kept
 	shown   tls.Certificate
-	leaf    *x509.Certificate // of shown; nil while provisional
+	leaf    *x509.Certificate // leaf of presented; nil while provisional
 	bundle  Bundle
 	removed map[model.NodeID]bool
-	dirty   bool // kept is not written yet
+	dirty   bool // identity has unsaved changes
 }
 
-// Options say how a Trust is made. All but Own are needed.
+// Options configures a Trust. All fields except Saved and External are required.
 type Options struct {
 	Node model.NodeID
-	// Kept is what Keep was last called with, nil if it never was. Keep writes
-	// so that a crash leaves the old or the new.
+	// Saved is the data last passed to Save, or nil. Save must replace it atomically.
 	Kept []byte
 	Keep func([]byte) error
-	// Now is the wall clock.
+	// Now returns the wall clock time.
 	Now    func() time.Time
 	Logger *slog.Logger
-	// Own are the operator's certificates; nil: the cluster's.
+	// External, if set, replaces the cluster's CA with operator-provided certificates.
 	Own *Own
 }
 
 var (
-	// ErrNotEnrolled says that this node has no certificate yet, so it cannot
-	// judge those of others.
-	ErrNotEnrolled = errors.New("this node has no certificate of a cluster yet")
-	// ErrNoTLS says that a connection has no TLS.
+	// ErrNotEnrolled means that this node has no certificate yet, so it cannot verify those of
+	// other nodes.
+	ErrNotEnrolled = errors.New("this node has no cluster certificate yet")
+	// ErrNoTLS means that a connection does not use TLS.
 	ErrNoTLS = errors.New("the connection has no TLS")
 )
 
-// Open reads what was kept. Unreadable data is logged, and the node has to enrol again.
+// Open returns a Trust loaded from opts.Saved. If that data is unreadable, Open logs an error and
+// the node must enroll again.
 func Open(opts Options) (*Trust, error) {
 	t := &Trust{opts: opts, removed: make(map[model.NodeID]bool)}
 	key, err := NewKey()
@@ -101,7 +71,7 @@ func Open(opts Options) (*Trust, error) {
 		err = t.use(k)
 	}
 	if err != nil {
-		opts.Logger.Error("the node's certificate cannot be read; the node needs a new one", "err", err)
+		opts.Logger.Error("Failed to read node certificate; the node must enroll again", "err", err)
 	}
 	return t, nil
 }
@@ -110,7 +80,8 @@ func pair(c *x509.Certificate, key *ecdsa.PrivateKey) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{c.Raw}, PrivateKey: key, Leaf: c}
 }
 
-// use takes over what is or was kept. t.mu is held, or t not shared yet.
+// use validates k and makes it the current identity. The caller must hold t.mu, unless t is not
+// shared yet.
 func (t *Trust) use(k kept) error {
 	bundle, err := ParseBundle(k.Bundle)
 	if err != nil {
@@ -125,14 +96,14 @@ func (t *Trust) use(k kept) error {
 		return err
 	}
 	if !key.PublicKey.Equal(leaf.PublicKey) || bundle.Cluster() == "" {
-		return fmt.Errorf("%w: certificate, key and authorities do not belong together", ErrMalformed)
+		return fmt.Errorf("%w: certificate, key and CAs do not match", ErrMalformed)
 	}
 	t.kept, t.bundle, t.leaf, t.shown = k, bundle, leaf, pair(leaf, key)
 	return nil
 }
 
-// save writes what has not been written yet. A disk that hangs must hold up no
-// handshake, so t.mu is not held.
+// save writes unsaved changes. It does not hold t.mu while writing, so that a hung disk cannot
+// block handshakes.
 func (t *Trust) save() error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
@@ -152,8 +123,8 @@ func (t *Trust) save() error {
 	return err
 }
 
-// Cluster is the cluster that this node has a certificate of, "" if it has none,
-// or only one under an ID that it had before.
+// Cluster returns the cluster named in this node's certificate. It returns "" if there is no
+// certificate, or if it was issued for an earlier ID of this node.
 func (t *Trust) Cluster() model.ClusterID {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -167,23 +138,22 @@ func (t *Trust) Cluster() model.ClusterID {
 	return name.Cluster
 }
 
-// Bundle are the authorities that this node trusts, none before it has a
-// certificate.
+// Bundle returns the CAs that this node trusts. It is empty until the node has a certificate.
 func (t *Trust) Bundle() Bundle {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.bundle
 }
 
-// GossipKeys are those that were handed out at enrolment, or followed since.
+// GossipKeys returns the latest gossip keys passed to Adopt or Follow.
 func (t *Trust) GossipKeys() Ring {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.kept.Gossip
 }
 
-// Certificate is this node's, nil while it has none; with the operator's own,
-// the one in the file.
+// Certificate returns this node's certificate, or nil if it has none. With external certificates,
+// it returns the server certificate.
 func (t *Trust) Certificate() *x509.Certificate {
 	if t.opts.Own != nil {
 		return t.opts.Own.certificate()
@@ -193,10 +163,10 @@ func (t *Trust) Certificate() *x509.Certificate {
 	return t.leaf
 }
 
-// External reports whether the certificates are the operator's own.
+// IsExternal reports whether the node uses operator-provided certificates.
 func (t *Trust) External() bool { return t.opts.Own != nil }
 
-// Report is what this node accepts and uses of the authorities.
+// Report returns the CAs that this node accepts, and the one that signed its certificate.
 func (t *Trust) Report() Report {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -212,7 +182,7 @@ func (t *Trust) Report() Report {
 	return r
 }
 
-// SetRemoved says which nodes were removed from the cluster.
+// SetRemoved sets the nodes that were removed from the cluster. It retains ids.
 func (t *Trust) SetRemoved(ids map[model.NodeID]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -225,20 +195,19 @@ func (t *Trust) isRemoved(id model.NodeID) bool {
 	return t.removed[id]
 }
 
-// Own are the operator's own certificates. Both functions are asked for every
-// handshake, so files may be replaced at any time.
+// ExternalCerts supplies operator-provided certificates. Both functions are called for every
+// handshake, so the files can be replaced at any time.
 type Own struct {
-	// ServerConfig must demand and verify the certificate of every client, and have a
-	// GetCertificate.
+	// ServerConfig must require and verify client certificates, and must set GetCertificate.
 	ServerConfig func() (*tls.Config, error)
-	// ClientConfig must verify the certificate of the other node.
+	// ClientConfig must verify the server's certificate.
 	ClientConfig func() (*tls.Config, error)
 }
 
 func (o *Own) server() (*tls.Config, error) {
 	cfg, err := o.ServerConfig()
 	if err != nil {
-		return nil, fmt.Errorf("load the server's part of --cluster.tls-config: %w", err)
+		return nil, fmt.Errorf("load the server section of --cluster.tls-config: %w", err)
 	}
 	return cfg, nil
 }
@@ -246,13 +215,12 @@ func (o *Own) server() (*tls.Config, error) {
 func (o *Own) client() (*tls.Config, error) {
 	cfg, err := o.ClientConfig()
 	if err != nil {
-		return nil, fmt.Errorf("load the client's part of --cluster.tls-config: %w", err)
+		return nil, fmt.Errorf("load the client section of --cluster.tls-config: %w", err)
 	}
 	return cfg, nil
 }
 
-// vet leaves the judgement to the handshake; but that there was one to judge is
-// made sure of.
+// verify checks only that the peer presented a certificate. The handshake has already verified it.
 func (o *Own) vet(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 {
 		return ErrNoCertificate
@@ -260,7 +228,7 @@ func (o *Own) vet(s tls.ConnectionState) error {
 	return nil
 }
 
-// certificate is the server's, nil if it cannot be read.
+// certificate returns the server certificate, or nil if it cannot be loaded.
 func (o *Own) certificate() *x509.Certificate {
 	cfg, err := o.ServerConfig()
 	if err != nil || cfg.GetCertificate == nil {

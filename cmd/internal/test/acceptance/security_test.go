@@ -72,7 +72,7 @@ func TestClosedCluster(t *testing.T) {
 	host := testkit.Loopback()
 	stranger := testkit.Launch(t, testkit.NodeOptions{Name: "stranger", Config: config(hook, routing{}), Flags: flagsOf(host)})
 	if !testkit.Eventually(20*time.Second, 50*time.Millisecond, func() bool {
-		return strings.Contains(stranger.Log.Text(), "the cluster is closed and no join token was shown")
+		return strings.Contains(stranger.Log.Text(), "the cluster is closed and no join token was presented")
 	}) {
 		t.Errorf("the stranger was not told why it is refused:\n%s", stranger.Log.Text())
 	}
