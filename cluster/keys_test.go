@@ -183,14 +183,14 @@ func TestCertificatesOfMachinesThatWereOff(t *testing.T) {
 		nodes := r.trio(secure)
 		r.sameState(nodes...)
 		stopAll(nodes...)
-		time.Sleep(2 * pki.NodeLife)
+		time.Sleep(2 * pki.NodeLifetime)
 		for i := range nodes {
 			nodes[i] = r.start(i+1, secure, peers(1, 2, 3))
 		}
 		r.until(20*time.Second, "ready", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
 		for _, n := range nodes {
 			n.put("again" + string(n.ID()))
-			if s := n.CA.Security(context.Background()); time.Until(s.Certificate.Ends.Time) < pki.NodeLife/2 {
+			if s := n.CA.Security(context.Background()); time.Until(s.Certificate.Ends.Time) < pki.NodeLifetime/2 {
 				r.Errorf("node %d has a certificate until %s", n.i, s.Certificate.Ends)
 			}
 		}
@@ -260,7 +260,7 @@ func TestKeysThatCannotBeReadAreSaidOnce(t *testing.T) {
 				r.Fatal(err)
 			}
 		}
-		put(pki.Authorities{Ring: pki.Ring{Items: []pki.Item{{ID: "x", Public: []byte("no certificate")}}, Using: "x"}}.Encode())
+		put(pki.CARing{Ring: pki.Ring{Items: []pki.Item{{ID: "x", Public: []byte("no certificate")}}, Using: "x"}}.Encode())
 		time.Sleep(10 * time.Minute)
 		if said := strings.Count(r.log(1), "Failed to advance key rotation"); said != 1 {
 			r.Errorf("said %d times in ten minutes, want once", said)

@@ -138,7 +138,7 @@ type Security struct {
 	// JoinToken is the optional token with which this node joins or bootstraps a cluster.
 	JoinToken *pki.Token
 	// Own holds certificates that the operator supplies instead of the cluster's CA.
-	Own *pki.Own
+	Own *pki.ExternalCerts
 	// OverInjected enables TLS over Options.Transports, which otherwise have none. It is for tests.
 	OverInjected bool
 	// Proofs is enroll.Options.Proofs.

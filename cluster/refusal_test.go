@@ -19,13 +19,13 @@ import (
 )
 
 // authorityOf is the authority of a node's cluster, key and all.
-func authorityOf(t *testing.T, n *node) *pki.Authority {
+func authorityOf(t *testing.T, n *node) *pki.CA {
 	t.Helper()
 	r, ok := n.machine.View().Record(model.RecordPKI, "authorities")
 	if !ok {
 		t.Fatal("the state has no authority")
 	}
-	a, err := pki.ParseAuthorities(r.Body)
+	a, err := pki.ParseCARing(r.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func authorityOf(t *testing.T, n *node) *pki.Authority {
 	return signer
 }
 
-func certificateOf(t *testing.T, a *pki.Authority, id model.NodeID, at time.Time) tls.Certificate {
+func certificateOf(t *testing.T, a *pki.CA, id model.NodeID, at time.Time) tls.Certificate {
 	t.Helper()
 	key, err := pki.NewKey()
 	if err != nil {
@@ -108,12 +108,12 @@ func TestStrangersAreRefusedAndToldWhy(t *testing.T) {
 			return !r.knock(7, 1, transport.ProtocolRPC, []tls.Certificate{ours}, "n7").Refused
 		})
 		ours, theirs := authorityOf(t, a), authorityOf(t, blue)
-		impostor, err := pki.NewAuthority(ours.Cluster(), time.Now())
+		impostor, err := pki.NewCA(ours.Cluster(), time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
 		key, _ := pki.NewKey()
-		provisional, err := pki.Provisional("n7", key, time.Now())
+		provisional, err := pki.NewProvisional("n7", key, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -253,7 +253,7 @@ func TestRemovedNodesAreNotForgotten(t *testing.T) {
 		rest := remove(nodes)
 		time.Sleep(5 * time.Second)
 		stopAll(nodes...)
-		time.Sleep(3 * pki.NodeLife)
+		time.Sleep(3 * pki.NodeLifetime)
 		for i, n := range rest {
 			rest[i] = r.start(n.i, secure, peers(1, 2, 3))
 		}

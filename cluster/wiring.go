@@ -24,7 +24,7 @@ func (n *Node) wire(listeners []net.Listener) error {
 	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTimeout}
 	options := transport.MuxOptions{Listeners: listeners, IsKnownHost: known, Logger: n.log}
 	if n.trust != nil {
-		dialer.TLS, options.TLS = n.trust.Client, n.trust.Server
+		dialer.TLS, options.TLS = n.trust.ClientConfig, n.trust.ServerConfig
 		options.OnHandshakeError = func(from net.Addr, err error) { n.port.HandshakeFailed(from, err) }
 	}
 	n.mux = transport.NewMux(options)

@@ -36,7 +36,7 @@ func readIdentitySources(dir string, log consensus.Contents) (identitySources, e
 	}
 	b, err := os.ReadFile(filepath.Join(dir, CredentialsFile))
 	if err == nil {
-		src.certificate, _ = pki.NameIn(b) // an invalid certificate names no node
+		src.certificate, _ = pki.SavedName(b) // an invalid certificate names no node
 	}
 	return src, nil
 }

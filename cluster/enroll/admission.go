@@ -99,7 +99,7 @@ func (srv *Server) countSecrets(c applicant) (cred credential, proven, total int
 			continue
 		}
 		keys := pki.NewSharedKeys(p.Secrets)
-		count := keys.Proven(c.envelope.Shared, c.conn.other, c.conn.binding, c.envelope.Body)
+		count := keys.CountProven(c.envelope.Shared, c.conn.other, c.conn.binding, c.envelope.Body)
 		if cred.shared == nil || 2*count > len(keys) {
 			cred, proven, total = credential{shared: keys}, count, len(keys)
 		}
@@ -181,7 +181,7 @@ func (srv *Server) authorize(ctx context.Context, from applicant, node model.Nod
 		return credential{key: key}, "join token " + token, err
 	}
 	if presented := from.conn.tls; len(presented.PeerCertificates) > 0 {
-		if name, err := srv.ca.opts.Trust.Vet(presented); err == nil {
+		if name, err := srv.ca.opts.Trust.Verify(presented); err == nil {
 			if name.Node != node && srv.hasMember(node) {
 				return credential{}, "", errIsMember
 			}
@@ -244,7 +244,7 @@ func (srv *Server) useToken(ctx context.Context, from applicant, node model.Node
 		if err != nil {
 			return nil, err
 		}
-		if own, _, _ := srv.ca.authorities(); a.Void(own) {
+		if own, _, _ := srv.ca.authorities(); a.IsVoid(own) {
 			return nil, pki.ErrTokenVoid // the applicant would not trust the current CA
 		}
 		if len(next.Used) == len(a.Used) && next.Used[len(next.Used)-1] == a.Used[len(a.Used)-1] {

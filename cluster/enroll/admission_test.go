@@ -15,7 +15,7 @@ func TestAStrangersAddressIsNoCommand(t *testing.T) {
 		"":                           "admit IP:PORT`",
 	} {
 		e := &unprovenError{reasonNotAdmitted, given}
-		if next := e.Next(); !strings.Contains(next, want) {
+		if next := e.Hint(); !strings.Contains(next, want) {
 			t.Errorf("%q: %s", given, next)
 		}
 	}

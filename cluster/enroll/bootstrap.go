@@ -30,8 +30,8 @@ var errTokenOfExistingCluster = errors.New("the join token belongs to an existin
 
 // bootstrapAuthority returns the CA of the cluster that this node bootstraps, creating it on first
 // use.
-func (ca *CA) bootstrapAuthority(cluster model.ClusterID) (*pki.Authority, error) {
-	if t := ca.opts.JoinToken; t != nil && !t.Authority.IsZero() {
+func (ca *CA) bootstrapAuthority(cluster model.ClusterID) (*pki.CA, error) {
+	if t := ca.opts.JoinToken; t != nil && !t.CA.IsZero() {
 		return nil, errTokenOfExistingCluster
 	}
 	ca.mu.Lock()
@@ -39,7 +39,7 @@ func (ca *CA) bootstrapAuthority(cluster model.ClusterID) (*pki.Authority, error
 	if ca.bootstrapCA != nil && ca.bootstrapCA.Cluster() == cluster {
 		return ca.bootstrapCA, nil
 	}
-	a, err := pki.NewAuthority(cluster, ca.opts.Now())
+	a, err := pki.NewCA(cluster, ca.opts.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (ca *CA) checkBootstrapGrant(g *grantMessage, key *ecdsa.PrivateKey, cluste
 	if err != nil {
 		return pki.Grant{}, fmt.Errorf("parse certificate: %w", err)
 	}
-	name, err := bundle.Vet([]*x509.Certificate{c}, pki.Vetting{Cluster: cluster, Now: ca.opts.Now()})
+	name, err := bundle.Verify([]*x509.Certificate{c}, pki.VerifyOptions{Cluster: cluster, Now: ca.opts.Now()})
 	if err != nil {
 		return pki.Grant{}, err
 	}
@@ -147,7 +147,7 @@ func (ca *CA) InitState(t *consensus.Term) error {
 	switch {
 	case ca.opts.Trust == nil:
 		return nil
-	case ca.opts.Trust.External():
+	case ca.opts.Trust.IsExternal():
 		return ca.initGossipKey(t)
 	}
 	if _, _, ok := ca.authorities(); ok {
@@ -167,9 +167,9 @@ func (ca *CA) InitState(t *consensus.Term) error {
 		command.PutRecord{Record: model.RecordPKI, Name: recordGossip, Body: gossip.Encode()},
 		command.PutRecord{Record: model.RecordPolicy, Name: recordJoin, Body: encodePolicy(policy)},
 	}
-	if token != nil && token.Authority.IsZero() {
+	if token != nil && token.CA.IsZero() {
 		cmds = append(cmds, command.PutRecord{
-			Record: model.RecordJoinToken, Name: token.ID.String(), Body: pki.AdmissionOf(*token, 0, "bootstrap", ca.opts.Now()).Encode(),
+			Record: model.RecordJoinToken, Name: token.ID.String(), Body: pki.NewAdmission(*token, 0, "bootstrap", ca.opts.Now()).Encode(),
 		})
 	}
 	if _, err := t.Propose(t.Context(), cmds...); err != nil {
@@ -193,9 +193,9 @@ func (ca *CA) initGossipKey(t *consensus.Term) error {
 	return nil
 }
 
-func (ca *CA) initialAuthorities() (pki.Authorities, error) {
+func (ca *CA) initialAuthorities() (pki.CARing, error) {
 	cluster := ca.opts.Machine.View().Cluster()
-	var a pki.Authorities
+	var a pki.CARing
 	for _, c := range ca.opts.Trust.Bundle() {
 		if name, err := pki.NameOf(c); err == nil && name.Cluster == cluster {
 			id := pki.FingerprintOf(c).String()

@@ -70,9 +70,9 @@ type CA struct {
 	guesses   guessLimit    // shared by Client and Server
 	changed   chan struct{} // signaled when the replicated records change
 
-	mu           sync.Mutex     // guards the fields below
-	bootstrapCA  *pki.Authority // the CA of the cluster being bootstrapped
-	gossipReport pki.Report     // the gossip keys that this node uses
+	mu           sync.Mutex // guards the fields below
+	bootstrapCA  *pki.CA    // the CA of the cluster being bootstrapped
+	gossipReport pki.Report // the gossip keys that this node uses
 }
 
 // NewCA returns a CA. Nothing runs before Run.
@@ -100,7 +100,7 @@ func (ca *CA) Cluster() model.ClusterID {
 
 // IsDisabled reports whether the cluster has no CA of its own, because TLS is off or the operator
 // supplies the certificates.
-func (ca *CA) IsDisabled() bool { return ca.opts.Trust == nil || ca.opts.Trust.External() }
+func (ca *CA) IsDisabled() bool { return ca.opts.Trust == nil || ca.opts.Trust.IsExternal() }
 
 // Run calls Sync whenever the replicated records change, and at least once a minute, until ctx
 // ends.
@@ -115,11 +115,11 @@ func (ca *CA) Run(ctx context.Context) {
 // HasNoCertificate reports whether this node has yet to enroll. Members refuse its connections
 // until it does.
 func (ca *CA) HasNoCertificate() bool {
-	return ca.opts.Trust != nil && !ca.opts.Trust.External() && ca.opts.Trust.Cluster() == ""
+	return ca.opts.Trust != nil && !ca.opts.Trust.IsExternal() && ca.opts.Trust.Cluster() == ""
 }
 
 // UsesExternalCertificates reports whether the operator supplies the certificates. Join tokens and
 // configuration secrets then admit no node.
 func (ca *CA) UsesExternalCertificates() bool {
-	return ca.opts.Trust != nil && ca.opts.Trust.External()
+	return ca.opts.Trust != nil && ca.opts.Trust.IsExternal()
 }

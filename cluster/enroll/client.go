@@ -153,20 +153,20 @@ func (cl *Client) checkGrant(e *conn, g *grantMessage, key *ecdsa.PrivateKey, to
 	}
 	cluster := bundle.Cluster()
 	pinned := cl.trust.Bundle()
-	vetting := pki.Vetting{Cluster: cluster, Now: cl.ca.opts.Now()}
-	if token != nil && !token.Authority.IsZero() && !bundle.Has(token.Authority) {
+	vetting := pki.VerifyOptions{Cluster: cluster, Now: cl.ca.opts.Now()}
+	if token != nil && !token.CA.IsZero() && !bundle.Has(token.CA) {
 		return pki.Grant{}, fmt.Errorf("%w: it does not match the remote CA; the token belongs to another cluster, or the CA has been rotated",
 			pki.ErrWrongToken)
 	}
 	if own := want.Cluster; own != "" && own != cluster {
 		return pki.Grant{}, fmt.Errorf("%w: this node belongs to cluster %s, the remote node to cluster %s", transport.ErrOtherCluster, own, cluster)
 	}
-	if _, err := bundle.Vet(e.tls.PeerCertificates, vetting); err != nil {
+	if _, err := bundle.Verify(e.tls.PeerCertificates, vetting); err != nil {
 		return pki.Grant{}, err
 	}
 	// A node that knows its cluster accepts a different CA only with a token.
 	if token == nil && want.Cluster != "" && pinned.Cluster() == cluster {
-		if _, err := pinned.Vet(e.tls.PeerCertificates, vetting); err != nil {
+		if _, err := pinned.Verify(e.tls.PeerCertificates, vetting); err != nil {
 			return pki.Grant{}, err
 		}
 	}
@@ -174,7 +174,7 @@ func (cl *Client) checkGrant(e *conn, g *grantMessage, key *ecdsa.PrivateKey, to
 	if err != nil {
 		return pki.Grant{}, fmt.Errorf("parse certificate: %w", err)
 	}
-	name, err := bundle.Vet([]*x509.Certificate{c}, vetting)
+	name, err := bundle.Verify([]*x509.Certificate{c}, vetting)
 	if err != nil {
 		return pki.Grant{}, fmt.Errorf("verify the issued certificate: %w", err)
 	}
@@ -255,7 +255,7 @@ func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pk
 		return nil, nil, err
 	}
 	defer closeConn()
-	switch name, err := cl.trust.Vet(e.tls); {
+	switch name, err := cl.trust.Verify(e.tls); {
 	case err == nil && name.Node == cl.self:
 		return nil, nil, ErrSelf
 	case err == nil:
@@ -263,13 +263,13 @@ func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pk
 	}
 	grant, _, err := cl.requestGrant(e, cmp.Or(token, cl.token), pki.Name{Node: node})
 	if errors.Is(err, errUnprovenPeer) {
-		err = pki.WithAdvice(err, "if it is, run `tocsin raft token create` on a member and pass the token with --join-token-file")
+		err = pki.WithHint(err, "if it is, run `tocsin raft token create` on a member and pass the token with --join-token-file")
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	trust, err = pki.Open(pki.Options{
-		Node: node, Keep: func(b []byte) error { credentials = b; return nil }, Now: cl.ca.opts.Now, Logger: cl.ca.opts.Logger,
+		Node: node, Save: func(b []byte) error { credentials = b; return nil }, Now: cl.ca.opts.Now, Logger: cl.ca.opts.Logger,
 	})
 	if err == nil {
 		err = trust.Adopt(grant)

@@ -76,7 +76,7 @@ func (cl *Client) prove(e *conn, token *pki.Token) (credential, error) {
 	if err != nil || len(resp.Share) == 0 {
 		return cred, err
 	}
-	key, err := pace.Agree(pki.SideAsking, resp.Share)
+	key, err := pace.Agree(pki.SideClient, resp.Share)
 	// The next message lets the other side test its guess, even if it never responds.
 	if err == nil && cl.ca.guesses.take() {
 		cred.key, cred.onMatch = &key, sync.OnceFunc(cl.ca.guesses.refund)
@@ -92,7 +92,7 @@ func (srv *Server) handleKeyAgreement(ctx context.Context, from applicant) error
 	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && srv.ca.guesses.isAvailable() &&
 		(!srv.ca.JoinPolicy().OpenUntil.IsZero() || srv.isExpected(ctx, from)) {
 		pace := pki.NewPace(active.Passwords, from.conn.binding)
-		key, err := pace.Agree(pki.SideAnswering, from.request.Share)
+		key, err := pace.Agree(pki.SideServer, from.request.Share)
 		if err != nil {
 			return err
 		}

@@ -105,7 +105,7 @@ func newConn(c net.Conn, isClient bool) (*conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("compute TLS channel binding: %w", err)
 	}
-	ec := &conn{Conn: c, tls: s, binding: binding, own: pki.SideAnswering, other: pki.SideAsking}
+	ec := &conn{Conn: c, tls: s, binding: binding, own: pki.SideServer, other: pki.SideClient}
 	if isClient {
 		ec.own, ec.other = ec.other, ec.own
 	}
@@ -164,7 +164,7 @@ func (ec *conn) receive(v any) (envelope, error) {
 
 // provesKey reports whether the sender of s knows key.
 func (ec *conn) provesKey(s envelope, key pki.TokenKey) bool {
-	return key.Proves(s.Proof, ec.other, ec.binding, s.Body)
+	return key.Verify(s.Proof, ec.other, ec.binding, s.Body)
 }
 
 // provesCredential reports whether the sender of s knows the token of cred, or most of its secrets.
@@ -172,7 +172,7 @@ func (ec *conn) provesCredential(s envelope, cred credential) bool {
 	if cred.key != nil {
 		return ec.provesKey(s, *cred.key)
 	}
-	return 2*cred.shared.Proven(s.Shared, ec.other, ec.binding, s.Body) > len(cred.shared)
+	return 2*cred.shared.CountProven(s.Shared, ec.other, ec.binding, s.Body) > len(cred.shared)
 }
 
 // roundTrip sends req and reads the response. proven is set if the server proved cred too. A refusal
@@ -192,11 +192,11 @@ func (ec *conn) roundTrip(req request, cred credential) (resp response, proven b
 	case err != nil:
 		return resp, false, fmt.Errorf("read enrollment response: %w", err)
 	case resp.OtherCluster:
-		return resp, false, pki.WithAdvice(fmt.Errorf("%w: %s", transport.ErrOtherCluster, resp.Refused), resp.Advice)
+		return resp, false, pki.WithHint(fmt.Errorf("%w: %s", transport.ErrOtherCluster, resp.Refused), resp.Advice)
 	case resp.Reason != "":
 		return resp, false, fmt.Errorf("%w: %w", errRefused, &unprovenError{resp.Reason, req.Address})
 	case resp.Refused != "":
-		return resp, false, pki.WithAdvice(fmt.Errorf("%w: %s", errRefused, resp.Refused), resp.Advice)
+		return resp, false, pki.WithHint(fmt.Errorf("%w: %s", errRefused, resp.Refused), resp.Advice)
 	}
 	return resp, proven, nil
 }

@@ -59,7 +59,7 @@ func connPair(t *testing.T) (isClient, answers *conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := pki.Provisional("x", key, time.Now())
+	c, err := pki.NewProvisional("x", key, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,15 +20,15 @@ const (
 )
 
 // authorities returns the CAs in the replicated state, their revision, and whether there are any.
-func (ca *CA) authorities() (pki.Authorities, uint64, bool) {
+func (ca *CA) authorities() (pki.CARing, uint64, bool) {
 	rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordAuthorities)
 	if !ok {
-		return pki.Authorities{}, 0, false
+		return pki.CARing{}, 0, false
 	}
-	a, err := pki.ParseAuthorities(rec.Body)
+	a, err := pki.ParseCARing(rec.Body)
 	if err != nil {
 		ca.opts.Logger.Error("Failed to read the cluster CA", "err", err)
-		return pki.Authorities{}, rec.Rev, false
+		return pki.CARing{}, rec.Rev, false
 	}
 	return a, rec.Rev, true
 }
@@ -67,9 +67,9 @@ func (ca *CA) putRecord(ctx context.Context, kind model.RecordKind, name string,
 }
 
 // requireAuthorities returns the cluster's CAs, or an error that explains why there are none.
-func (ca *CA) requireAuthorities() (pki.Authorities, error) {
+func (ca *CA) requireAuthorities() (pki.CARing, error) {
 	if ca.IsDisabled() {
-		return pki.Authorities{}, ErrExternalCertificates
+		return pki.CARing{}, ErrExternalCertificates
 	}
 	a, _, ok := ca.authorities()
 	if !ok {

@@ -45,8 +45,8 @@ func (e *unprovenError) Error() string {
 	}
 }
 
-// Next returns advice for the operator; see pki.Next.
-func (e *unprovenError) Next() string {
+// Hint returns advice for the operator; see pki.Next.
+func (e *unprovenError) Hint() string {
 	switch e.reason {
 	case reasonNotAdmitted:
 		return fmt.Sprintf("run `tocsin raft admit %s` on a member", sanitizeAddress(e.address))

@@ -57,7 +57,7 @@ func (ca *CA) RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyK
 		}
 		cmd = command.PutRecord{Record: model.RecordPKI, Name: recordAuthorities, BaseRev: rev, Body: next.Encode()}
 	case model.KeyCertificates:
-		a.Fresh = ca.opts.Now().UTC().Truncate(time.Second)
+		a.RenewBefore = ca.opts.Now().UTC().Truncate(time.Second)
 		cmd = command.PutRecord{Record: model.RecordPKI, Name: recordAuthorities, BaseRev: rev, Body: a.Encode()}
 	default:
 		return fmt.Errorf("%w: %q", ErrKeyKind, kind)
@@ -66,8 +66,8 @@ func (ca *CA) RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyK
 }
 
 // withNewAuthority returns a with a new CA that will replace the active one.
-func withNewAuthority(a pki.Authorities, cluster model.ClusterID, now time.Time) (pki.Authorities, error) {
-	fresh, err := pki.NewAuthority(cluster, now)
+func withNewAuthority(a pki.CARing, cluster model.ClusterID, now time.Time) (pki.CARing, error) {
+	fresh, err := pki.NewCA(cluster, now)
 	if err != nil {
 		return a, err
 	}
@@ -79,7 +79,7 @@ func withNewAuthority(a pki.Authorities, cluster model.ClusterID, now time.Time)
 	if !ok {
 		return a, ErrRotationInProgress
 	}
-	return pki.Authorities{Ring: ring, Fresh: a.Fresh}, nil
+	return pki.CARing{Ring: ring, RenewBefore: a.RenewBefore}, nil
 }
 
 // Security returns the status of the certificates, keys and join policy. During a rotation it
@@ -89,11 +89,11 @@ func (ca *CA) Security(ctx context.Context) model.Security {
 	if ca.opts.Trust == nil {
 		return s
 	}
-	s.Own = ca.opts.Trust.External()
+	s.Own = ca.opts.Trust.IsExternal()
 	if c := ca.opts.Trust.Certificate(); c != nil {
 		s.Certificate = &model.Certificate{Ends: model.At(c.NotAfter)}
 		if !s.Own {
-			s.Certificate.Issued, s.Certificate.Due = model.At(pki.Issued(c)), model.At(pki.Due(c))
+			s.Certificate.Issued, s.Certificate.Due = model.At(pki.IssuedAt(c)), model.At(pki.RenewAt(c))
 		}
 	}
 	if s.Own {
@@ -106,7 +106,7 @@ func (ca *CA) Security(ctx context.Context) model.Security {
 	}
 	gossip, _ := ca.gossipRing()
 	var all []memberKeys
-	if a.Changing() || gossip.Changing() {
+	if a.IsRotating() || gossip.IsRotating() {
 		all = ca.fetchMemberKeys(ctx)
 	}
 	s.Keys = append(s.Keys,
@@ -117,7 +117,7 @@ func (ca *CA) Security(ctx context.Context) model.Security {
 
 // ringStatus returns the status of one ring.
 func ringStatus(kind model.KeyKind, r pki.Ring, all []memberKeys, report func(memberKeys) pki.Report) model.KeyStatus {
-	s := model.KeyStatus{Kind: kind, Using: r.Using, Changing: r.Changing()}
+	s := model.KeyStatus{Kind: kind, Using: r.Using, Changing: r.IsRotating()}
 	if !s.Changing {
 		return s
 	}
@@ -231,7 +231,7 @@ func (ca *CA) advanceKeys(t *consensus.Term) error {
 		return ca.InitState(t)
 	}
 	gossip, gossipRev := ca.gossipRing()
-	if !a.Changing() && !gossip.Changing() {
+	if !a.IsRotating() && !gossip.IsRotating() {
 		return ca.renewAuthority(t, a, rev)
 	}
 	all := ca.fetchMemberKeys(t.Context())
@@ -244,7 +244,7 @@ func (ca *CA) advanceKeys(t *consensus.Term) error {
 	if !changed {
 		return nil
 	}
-	return ca.putKeys(t, model.KeyCA, recordAuthorities, rev, next, pki.Authorities{Ring: next, Fresh: a.Fresh}.Encode())
+	return ca.putKeys(t, model.KeyCA, recordAuthorities, rev, next, pki.CARing{Ring: next, RenewBefore: a.RenewBefore}.Encode())
 }
 
 // putKeys writes the next step of a rotation to the replicated state.
@@ -253,7 +253,7 @@ func (ca *CA) putKeys(t *consensus.Term, kind model.KeyKind, record string, rev 
 	if err != nil {
 		return err
 	}
-	if next.Changing() {
+	if next.IsRotating() {
 		ca.opts.Logger.Info("All nodes accept the new key; switching to it", "kind", kind, "using", next.Using)
 	} else {
 		ca.opts.Logger.Info("All nodes use the new key; dropping the old key", "kind", kind, "using", next.Using)
@@ -262,9 +262,9 @@ func (ca *CA) putKeys(t *consensus.Term, kind model.KeyKind, record string, rev 
 }
 
 // renewAuthority starts to rotate a CA that is past two thirds of its lifetime.
-func (ca *CA) renewAuthority(t *consensus.Term, a pki.Authorities, rev uint64) error {
+func (ca *CA) renewAuthority(t *consensus.Term, a pki.CARing, rev uint64) error {
 	_, signer, err := a.Open()
-	if err != nil || signer != nil && ca.opts.Now().Before(pki.Due(signer.Certificate)) {
+	if err != nil || signer != nil && ca.opts.Now().Before(pki.RenewAt(signer.Certificate)) {
 		return err
 	}
 	next, err := withNewAuthority(a, ca.opts.Machine.View().Cluster(), ca.opts.Now())

@@ -107,7 +107,7 @@ func (srv *Server) serveConn(ctx context.Context, c net.Conn, limit *transport.C
 	}
 	busy := errors.Is(err, errNoCA) || errors.Is(err, errBehind) || errors.Is(err, errNoConfiguration) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, bootstrap.ErrNotReady)
 	if !busy {
-		srv.ca.opts.Refusals.Say("Refused a joining node", c.RemoteAddr(), err, "node", truncate(string(from.request.Node)), "name", truncate(from.request.Name))
+		srv.ca.opts.Refusals.Log("Refused a joining node", c.RemoteAddr(), err, "node", truncate(string(from.request.Node)), "name", truncate(from.request.Name))
 		if from.request.Kind == kindJoin {
 			srv.refused.add(from, err)
 		}
@@ -156,7 +156,7 @@ func refusalResponse(err error, busy bool) response {
 	if e, ok := errors.AsType[*unprovenError](err); ok {
 		return response{Reason: e.reason}
 	}
-	return response{Refused: err.Error(), Advice: pki.Next(err), Busy: busy, OtherCluster: errors.Is(err, pki.ErrOtherCluster)}
+	return response{Refused: err.Error(), Advice: pki.Hint(err), Busy: busy, OtherCluster: errors.Is(err, pki.ErrOtherCluster)}
 }
 
 // maxLoggedBytes limits untrusted text in the log.

@@ -24,7 +24,7 @@ func (ca *CA) Sync() {
 		removed[id] = true
 	}
 	ca.opts.Trust.SetRemoved(removed)
-	if !ca.opts.Trust.External() {
+	if !ca.opts.Trust.IsExternal() {
 		if a, rev, ok := ca.authorities(); ok {
 			ring, _ := ca.gossipRing()
 			if _, err := ca.opts.Trust.Follow(a, rev, ring); err != nil {

@@ -46,7 +46,7 @@ func (ca *CA) CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.D
 	}
 	now := ca.opts.Now()
 	t := pki.NewToken(signer.Fingerprint(), now.Add(ttl))
-	kept := pki.AdmissionOf(t, uses, actor.Name, now)
+	kept := pki.NewAdmission(t, uses, actor.Name, now)
 	out := describeToken(t.ID.String(), kept)
 	out.Text = t.Text()
 	cmd := command.PutRecord{Record: model.RecordJoinToken, Name: out.ID, Body: kept.Encode()}
@@ -74,7 +74,7 @@ func (ca *CA) JoinTokens() []model.JoinToken {
 			continue
 		}
 		t := describeToken(r.Name, a)
-		t.Expired, t.Void = a.Expired(ca.opts.Now()), a.Void(own)
+		t.Expired, t.Void = a.IsExpired(ca.opts.Now()), a.IsVoid(own)
 		out = append(out, t)
 	}
 	slices.SortFunc(out, func(a, b model.JoinToken) int {

@@ -11,8 +11,8 @@ import (
 
 const (
 	// minBackoff and maxBackoff limit the delay between attempts to reach a peer.
-	backOff    = 100 * time.Millisecond
-	maxBackOff = time.Second
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = time.Second
 	// settledAge is the minimum age of the updates in a periodic comparison. Newer ones may still
 	// be in transit.
 	settledAge = 30 * time.Second
@@ -27,26 +27,26 @@ const (
 // runComparer compares this node's alerts with the peer's: when the peer is first reached, after
 // each failure, on request, and at regular intervals.
 func (l *link) runComparer(ctx context.Context) {
-	wait, horizon := backOff, int64(always)
+	wait, horizon := minBackoff, int64(noHorizon)
 	for {
 		began := time.Now()
 		err := l.reconcile(ctx, horizon)
 		if ctx.Err() != nil {
 			return
 		}
-		least, most := max(time.Second, compareCostFactor*time.Since(began)), l.x.opts.CompareEvery
+		minDelay, maxDelay := max(time.Second, compareCostFactor*time.Since(began)), l.x.opts.CompareInterval
 		if err != nil {
-			l.failed(err)
-			least, most, wait = wait, wait, min(2*wait, maxBackOff)
+			l.markDown(err)
+			minDelay, maxDelay, wait = wait, wait, min(2*wait, maxBackoff)
 		} else {
-			wait = backOff
+			wait = minBackoff
 		}
-		asked, ok := l.waitForCompare(ctx, least, most)
+		requested, ok := l.waitForCompare(ctx, minDelay, maxDelay)
 		if !ok {
 			return
 		}
-		horizon = always
-		if !asked && l.inStep() {
+		horizon = noHorizon
+		if !requested && l.isInSync() {
 			horizon = l.x.opts.Now().Add(-settledAge).UnixNano()
 		}
 	}
@@ -54,22 +54,22 @@ func (l *link) runComparer(ctx context.Context) {
 
 // waitForCompare waits for at least minDelay, and then until a comparison is requested or maxDelay
 // has passed. It returns immediately if the peer goes down. ok is false if ctx is canceled.
-func (l *link) waitForCompare(ctx context.Context, least, most time.Duration) (asked, ok bool) {
-	end, earliest := time.NewTimer(most), time.NewTimer(least)
+func (l *link) waitForCompare(ctx context.Context, minDelay, maxDelay time.Duration) (requested, ok bool) {
+	end, earliest := time.NewTimer(maxDelay), time.NewTimer(minDelay)
 	defer end.Stop()
 	defer earliest.Stop()
 	up := l.isUp()
-	for early := true; early || !asked; {
+	for early := true; early || !requested; {
 		select {
 		case <-l.compareNow:
-			asked = true
+			requested = true
 			if up && !l.isUp() {
 				return true, true
 			}
 		case <-earliest.C:
 			early = false
 		case <-end.C:
-			return asked, true
+			return requested, true
 		case <-ctx.Done():
 			return false, false
 		}
@@ -79,34 +79,34 @@ func (l *link) waitForCompare(ctx context.Context, least, most time.Duration) (a
 
 // reconcile runs one comparison and transfers the differences.
 func (l *link) reconcile(ctx context.Context, horizon int64) error {
-	if err := l.runBefore(ctx); err != nil {
+	if err := l.runOnConnect(ctx); err != nil {
 		return err
 	}
-	doubts := l.begin()
+	invalidations := l.beginCompare()
 	for from := 0; from < buckets; {
-		q := comparison{horizon: horizon, from: from, sums: *sumsOf(l.x.opts.Store, horizon)}
-		answer, err := l.ask(ctx, kindCompare, q.append(l.x.question()))
+		q := compareRequest{horizon: horizon, from: from, sums: *sumsOf(l.x.opts.Store, horizon)}
+		response, err := l.call(ctx, kindCompare, q.append(l.x.newRequest()))
 		if err != nil {
 			return err
 		}
-		c := answer.contrast()
-		if answer.err != nil || c.next <= from || c.next > buckets {
-			return errWire
+		c := response.compareResponse()
+		if response.err != nil || c.next <= from || c.next > buckets {
+			return errMalformed
 		}
-		l.reached()
-		if err := l.settle(ctx, c, from); err != nil {
+		l.markUp()
+		if err := l.repair(ctx, c, from); err != nil {
 			return err
 		}
 		from = c.next
 	}
-	l.x.metrics.compared(horizon)
-	l.matched(doubts)
+	l.x.metrics.countComparison(horizon)
+	l.markCompared(invalidations)
 	return nil
 }
 
 // runOnConnect calls Options.OnConnect, unless the peer is already up.
-func (l *link) runBefore(ctx context.Context) error {
-	if l.isUp() || l.x.opts.Before == nil {
+func (l *link) runOnConnect(ctx context.Context) error {
+	if l.isUp() || l.x.opts.OnConnect == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.x.opts.Timeout)
@@ -114,12 +114,12 @@ func (l *link) runBefore(ctx context.Context) error {
 	l.mu.Lock()
 	p := Peer{ID: l.id, Address: l.address}
 	l.mu.Unlock()
-	return l.x.opts.Before(ctx, p)
+	return l.x.opts.OnConnect(ctx, p)
 }
 
 // beginCompare returns the current invalidation count. If the peer is down, it also skips the feed,
 // because the comparison covers it.
-func (l *link) begin() (doubts uint64) {
+func (l *link) beginCompare() (invalidations uint64) {
 	f := l.x.feed
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -132,7 +132,7 @@ func (l *link) begin() (doubts uint64) {
 }
 
 // markUp records that the peer responds, which starts the sender.
-func (l *link) reached() {
+func (l *link) markUp() {
 	l.mu.Lock()
 	was := l.up
 	l.up = true
@@ -143,10 +143,10 @@ func (l *link) reached() {
 }
 
 // markCompared records a completed comparison, unless the link was invalidated after beginCompare.
-func (l *link) matched(doubts uint64) {
+func (l *link) markCompared(invalidations uint64) {
 	l.mu.Lock()
 	was := l.compared
-	l.compared = l.up && l.invalidations == doubts
+	l.compared = l.up && l.invalidations == invalidations
 	is := l.compared
 	l.mu.Unlock()
 	if is && !was {
@@ -156,19 +156,19 @@ func (l *link) matched(doubts uint64) {
 }
 
 // repair transfers the differences in the buckets that c covers.
-func (l *link) settle(ctx context.Context, c *contrast, from int) error {
+func (l *link) repair(ctx context.Context, c *compareResponse, from int) error {
 	p := plan{own: make(map[uint64]Entry)}
 	own, theirs := c.differ.listing(l.x.opts.Store), make([][]Entry, buckets)
 	for _, e := range c.entries {
-		theirs[bucketOf(e.Hash)] = append(theirs[bucketOf(e.Hash)], e)
+		theirs[bucketOf(e.State.Hash)] = append(theirs[bucketOf(e.State.Hash)], e)
 	}
 	for b := from; b < c.next; b++ {
 		if c.differ.has(b) {
-			p.weigh(own[b], theirs[b])
+			p.addBucket(own[b], theirs[b])
 		}
 	}
-	if len(p.moves) > 0 {
-		l.x.opts.Store.Move(p.moves)
+	if len(p.refreshLocal) > 0 {
+		l.x.opts.Store.Refresh(p.refreshLocal)
 	}
 	if err := l.pull(ctx, p.pull); err != nil {
 		return err
@@ -189,36 +189,36 @@ func (l *link) settle(ctx context.Context, c *contrast, from int) error {
 // plan lists the transfers that bring two nodes in sync.
 type plan struct {
 	push, pull, refresh []uint64
-	moves               []State
+	refreshLocal        []State
 	own                 map[uint64]Entry // entries of the current bucket
 }
 
 // addBucket adds the transfers that one bucket needs.
-func (p *plan) weigh(own, theirs []Entry) {
+func (p *plan) addBucket(own, theirs []Entry) {
 	clear(p.own)
 	for _, e := range own {
-		p.own[e.Hash] = e
+		p.own[e.State.Hash] = e
 	}
 	for _, t := range theirs {
-		o, known := p.own[t.Hash]
-		delete(p.own, t.Hash)
+		o, known := p.own[t.State.Hash]
+		delete(p.own, t.State.Hash)
 		switch {
 		case !known:
 			if t.Offer {
-				p.pull = append(p.pull, t.Hash)
+				p.pull = append(p.pull, t.State.Hash)
 			}
 		case o.State == t.State:
-		case judge(o.State, true, t.State) == move:
-			p.moves = append(p.moves, t.State)
-		case o.Sum == t.Sum:
-			p.refresh = append(p.refresh, t.Hash)
-		case o.Updated > t.Updated:
-			p.push = append(p.push, t.Hash)
-		case o.Updated < t.Updated:
-			p.pull = append(p.pull, t.Hash)
+		case chooseAction(o.State, true, t.State) == actionRefresh:
+			p.refreshLocal = append(p.refreshLocal, t.State)
+		case o.State.Sum == t.State.Sum:
+			p.refresh = append(p.refresh, t.State.Hash)
+		case o.State.Updated > t.State.Updated:
+			p.push = append(p.push, t.State.Hash)
+		case o.State.Updated < t.State.Updated:
+			p.pull = append(p.pull, t.State.Hash)
 		default:
 			// The update times are equal, so either side may lack something.
-			p.pull, p.push = append(p.pull, t.Hash), append(p.push, t.Hash)
+			p.pull, p.push = append(p.pull, t.State.Hash), append(p.push, t.State.Hash)
 		}
 	}
 	for h, e := range p.own {
@@ -234,15 +234,15 @@ const maxPull = 16384
 // pull fetches alerts.
 func (l *link) pull(ctx context.Context, hashes []uint64) error {
 	for len(hashes) > 0 {
-		q := appendHashes(l.x.question(), hashes[:min(len(hashes), maxPull)])
-		answer, err := l.ask(ctx, kindPull, q)
+		q := appendHashes(l.x.newRequest(), hashes[:min(len(hashes), maxPull)])
+		response, err := l.call(ctx, kindPull, q)
 		if err != nil {
 			return err
 		}
-		done := int(answer.uint32())
-		records := answer.records()
-		if answer.err != nil || done <= 0 || done > len(hashes) {
-			return errWire
+		done := int(response.uint32())
+		records := response.records()
+		if response.err != nil || done <= 0 || done > len(hashes) {
+			return errMalformed
 		}
 		l.x.receive(records)
 		hashes = hashes[done:]
@@ -258,7 +258,7 @@ const buckets = 1024
 func bucketOf(hash uint64) int { return int(hash >> (64 - 10)) }
 
 // noHorizon includes all alerts in a comparison.
-const always = math.MaxInt64
+const noHorizon = math.MaxInt64
 
 // sums holds one order-independent checksum per bucket.
 type sums [buckets]uint64
@@ -269,8 +269,8 @@ type sums [buckets]uint64
 func sumsOf(s Store, horizon int64) *sums {
 	var out sums
 	for e := range s.Entries() {
-		if e.Offer && e.Updated <= horizon {
-			out[bucketOf(e.Hash)] += mix(e.State)
+		if e.Offer && e.State.Updated <= horizon {
+			out[bucketOf(e.State.Hash)] += mix(e.State)
 		}
 	}
 	return &out
@@ -288,16 +288,16 @@ func mix(s State) uint64 {
 }
 
 // bucketSet is a bitmap of buckets.
-type differing [buckets / 8]byte
+type bucketSet [buckets / 8]byte
 
-func (d *differing) add(b int)      { d[b/8] |= 1 << (b % 8) }
-func (d *differing) has(b int) bool { return d[b/8]&(1<<(b%8)) != 0 }
+func (d *bucketSet) add(b int)      { d[b/8] |= 1 << (b % 8) }
+func (d *bucketSet) has(b int) bool { return d[b/8]&(1<<(b%8)) != 0 }
 
 // listing returns the entries of the buckets in d, indexed by bucket.
-func (d *differing) listing(s Store) [][]Entry {
+func (d *bucketSet) listing(s Store) [][]Entry {
 	out := make([][]Entry, buckets)
 	for e := range s.Entries() {
-		if b := bucketOf(e.Hash); d.has(b) {
+		if b := bucketOf(e.State.Hash); d.has(b) {
 			out[b] = append(out[b], e)
 		}
 	}
@@ -305,26 +305,26 @@ func (d *differing) listing(s Store) [][]Entry {
 }
 
 // action is how to handle a state received from a peer.
-type verdict uint8
+type action uint8
 
 const (
 	// actionKeep means that the local state is the same or newer.
-	keep verdict = iota
+	actionKeep action = iota
 	// actionRefresh means that only the timestamps are newer.
-	move
+	actionRefresh
 	// actionMerge means that the whole alert must be merged.
-	take
+	actionMerge
 )
 
 // chooseAction compares a peer's state with the local one. known is false if there is no local
 // state.
-func judge(own State, known bool, theirs State) verdict {
+func chooseAction(own State, known bool, theirs State) action {
 	switch {
 	case !known || own.Sum != theirs.Sum:
-		return take
+		return actionMerge
 	case theirs.Updated > own.Updated, theirs.Updated == own.Updated && theirs.Ends > own.Ends:
-		return move
+		return actionRefresh
 	default:
-		return keep
+		return actionKeep
 	}
 }

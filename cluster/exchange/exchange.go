@@ -23,13 +23,13 @@ type Exchange struct {
 	client  *transport.Client
 	metrics *metrics
 	// boot identifies this run of the process.
-	boot uint64
-	born time.Time
+	boot    uint64
+	started time.Time
 	// lastPoll is when Run last polled Options.Peers, in nanoseconds since started.
-	lastLook atomic.Int64
+	lastPoll atomic.Int64
 
-	synced chan struct{}
-	settle sync.Once // closes synced
+	synced     chan struct{}
+	syncedOnce sync.Once // closes synced
 
 	// links is replaced as a whole, and only by Run.
 	links atomic.Pointer[[]*link]
@@ -37,24 +37,24 @@ type Exchange struct {
 
 // New returns an Exchange that is idle until Run is called.
 func New(opts Options) *Exchange {
-	opts.fill()
+	opts.setDefaults()
 	x := &Exchange{
-		opts: opts, feed: newFeed(opts.Queue), boot: rand.Uint64(), born: time.Now(),
+		opts: opts, feed: newFeed(opts.QueueSize), boot: rand.Uint64(), started: time.Now(),
 		synced: make(chan struct{}),
 	}
 	x.links.Store(new([]*link))
 	x.metrics = newMetrics(x)
-	x.client = &transport.Client{Dial: opts.Dial, WriteTimeout: opts.Timeout, IdleTimeout: idle}
+	x.client = &transport.Client{Dial: opts.Dial, WriteTimeout: opts.Timeout, IdleTimeout: idleTimeout}
 	return x
 }
 
 const (
 	// idleTimeout closes unused connections. A live link sends a request in every round.
-	idle = 30 * time.Second
+	idleTimeout = 30 * time.Second
 	// pollInterval is how often Options.Peers is polled.
-	lookEvery = 200 * time.Millisecond
+	pollInterval = 200 * time.Millisecond
 	// suspendedGap is the gap between two polls that indicates that the process was suspended.
-	frozen = 3 * time.Second
+	suspendedGap = 3 * time.Second
 )
 
 // Changed queues the hashes of alerts that were posted to this node. Do not call it for alerts
@@ -64,12 +64,12 @@ func (x *Exchange) Changed(transitions, refreshes []uint64, urgent bool) {
 	if len(transitions)+len(refreshes) == 0 {
 		return
 	}
-	hasten := len(transitions) > 0 || urgent
+	sendNow := len(transitions) > 0 || urgent
 	x.feed.mu.Lock()
 	defer x.feed.mu.Unlock()
 	x.feed.transitions.add(transitions)
 	x.feed.refreshes.add(refreshes)
-	if !hasten {
+	if !sendNow {
 		return
 	}
 	for _, l := range *x.links.Load() {
@@ -85,16 +85,16 @@ func (x *Exchange) Synced() <-chan struct{} { return x.synced }
 // has no peers and expects none, or if at least one peer has been compared since it was last
 // unreachable and this process has not been suspended since. Otherwise, an alert that expired here
 // may have been refreshed elsewhere.
-func (x *Exchange) InStep() bool {
-	if x.sinceLastLook() > frozen {
+func (x *Exchange) IsInSync() bool {
+	if x.sinceLastPoll() > suspendedGap {
 		return false
 	}
-	links := x.list()
-	return len(links) == 0 && !x.opts.Expected || slices.ContainsFunc(links, (*link).inStep)
+	links := x.allLinks()
+	return len(links) == 0 && !x.opts.ExpectPeers || slices.ContainsFunc(links, (*link).isInSync)
 }
 
-func (x *Exchange) sinceLastLook() time.Duration {
-	return time.Since(x.born) - time.Duration(x.lastLook.Load())
+func (x *Exchange) sinceLastPoll() time.Duration {
+	return time.Since(x.started) - time.Duration(x.lastPoll.Load())
 }
 
 // Run exchanges alerts until ctx is canceled, and then flushes pending changes for at most a
@@ -102,9 +102,9 @@ func (x *Exchange) sinceLastLook() time.Duration {
 func (x *Exchange) Run(ctx context.Context) error {
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var server, links sync.WaitGroup
-	s := &transport.Server{Handler: x.serve, MaxRunning: 4, MaxConns: 32, WriteTimeout: x.opts.Timeout, IdleTimeout: idle, Logger: x.opts.Logger}
+	s := &transport.Server{Handler: x.serve, MaxRunning: 4, MaxConns: 32, WriteTimeout: x.opts.Timeout, IdleTimeout: idleTimeout, Logger: x.opts.Logger}
 	server.Go(func() { s.Serve(serving, x.opts.Listener) })
-	x.look(ctx, &links)
+	x.pollPeers(ctx, &links)
 	links.Wait()
 	stop()
 	server.Wait()
@@ -113,20 +113,20 @@ func (x *Exchange) Run(ctx context.Context) error {
 }
 
 // pollPeers keeps one link running per peer until ctx is canceled.
-func (x *Exchange) look(ctx context.Context, links *sync.WaitGroup) {
-	x.lastLook.Store(int64(time.Since(x.born)))
-	tick := time.NewTicker(lookEvery)
+func (x *Exchange) pollPeers(ctx context.Context, links *sync.WaitGroup) {
+	x.lastPoll.Store(int64(time.Since(x.started)))
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		if late := x.sinceLastLook(); late > frozen {
-			x.opts.Logger.Warn("Process was suspended; comparing alerts with peers", "duration", late)
-			for _, l := range x.list() {
-				l.processStopped()
+		if gap := x.sinceLastPoll(); gap > suspendedGap {
+			x.opts.Logger.Warn("Process was suspended; comparing alerts with peers", "duration", gap)
+			for _, l := range x.allLinks() {
+				l.resetAfterSuspend()
 			}
 		}
-		x.lastLook.Store(int64(time.Since(x.born)))
-		x.match(ctx, links, x.opts.Peers())
-		x.checkPatience()
+		x.lastPoll.Store(int64(time.Since(x.started)))
+		x.updateLinks(ctx, links, x.opts.Peers())
+		x.checkSyncTimeout()
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -135,18 +135,18 @@ func (x *Exchange) look(ctx context.Context, links *sync.WaitGroup) {
 	}
 }
 
-func (x *Exchange) match(ctx context.Context, wg *sync.WaitGroup, peers []Peer) {
-	old := x.list()
+func (x *Exchange) updateLinks(ctx context.Context, wg *sync.WaitGroup, peers []Peer) {
+	old := x.allLinks()
 	fresh := make([]*link, 0, len(peers))
 	for _, p := range peers {
 		if p.ID == x.opts.Self {
 			continue
 		}
-		l := x.link(p.ID)
+		l := x.findLink(p.ID)
 		if l == nil {
 			l = newLink(x, p)
 		}
-		l.moveTo(p.Address)
+		l.setAddress(p.Address)
 		fresh = append(fresh, l)
 	}
 	if slices.Equal(old, fresh) {
@@ -166,27 +166,27 @@ func (x *Exchange) match(ctx context.Context, wg *sync.WaitGroup, peers []Peer) 
 }
 
 // checkSyncTimeout closes Synced if there is no reason to wait for a first comparison any longer.
-func (x *Exchange) checkPatience() {
-	switch alone := !x.opts.Expected && len(x.list()) == 0; {
+func (x *Exchange) checkSyncTimeout() {
+	switch alone := !x.opts.ExpectPeers && len(x.allLinks()) == 0; {
 	case alone:
 		x.setSynced("No peers to fetch alerts from")
-	case time.Since(x.born) >= x.opts.Patience:
+	case time.Since(x.started) >= x.opts.SyncTimeout:
 		x.setSynced("No peer has sent its alerts yet; continuing without them")
 	}
 }
 
 // setSynced closes Synced and logs msg, the first time that it is called.
-func (x *Exchange) setSynced(why string) {
-	x.settle.Do(func() {
-		x.opts.Logger.Info(why, "after", time.Since(x.born))
+func (x *Exchange) setSynced(msg string) {
+	x.syncedOnce.Do(func() {
+		x.opts.Logger.Info(msg, "after", time.Since(x.started))
 		close(x.synced)
 	})
 }
 
-func (x *Exchange) list() []*link { return *x.links.Load() }
+func (x *Exchange) allLinks() []*link { return *x.links.Load() }
 
-func (x *Exchange) link(id string) *link {
-	for _, l := range x.list() {
+func (x *Exchange) findLink(id string) *link {
+	for _, l := range x.allLinks() {
 		if l.id == id {
 			return l
 		}
@@ -197,8 +197,8 @@ func (x *Exchange) link(id string) *link {
 // unreachable returns the IDs of up to maxUnreachable peers that this node cannot reach.
 func (x *Exchange) unreachable() []string {
 	var out []string
-	for _, l := range x.list() {
-		if !l.isUp() && len(out) < maxCut {
+	for _, l := range x.allLinks() {
+		if !l.isUp() && len(out) < maxUnreachable {
 			out = append(out, l.id)
 		}
 	}
@@ -267,7 +267,7 @@ type State struct {
 
 // Entry is an element of a node's alert listing.
 type Entry struct {
-	State
+	State State
 	// Offer is set if a node that lacks the alert should receive it. Resolved alerts that need no
 	// further notification are kept for a while but not offered.
 	Offer bool
@@ -285,9 +285,9 @@ type Store interface {
 	AppendBody(dst []byte, hash uint64) ([]byte, State, bool)
 	// Merge merges alerts encoded by AppendBody, and returns how many it could not decode. It must
 	// not retain bodies.
-	Take(bodies [][]byte) (refused int)
+	Merge(bodies [][]byte) (refused int)
 	// Refresh merges the timestamps of alerts that exist with the same Sum.
-	Move(states []State)
+	Refresh(states []State)
 }
 
 // Peer is another node.
@@ -304,27 +304,27 @@ type Options struct {
 	// Peers returns the currently known peers. It is called several times a second.
 	Peers func() []Peer
 	// ExpectPeers is set if there are other nodes, even if Peers does not return them yet.
-	Expected bool
+	ExpectPeers bool
 	// OnConnect, if set, is called whenever a peer becomes reachable, with Timeout as its deadline.
 	// The link transfers no alerts until it succeeds. Use it to send data that the peer needs
 	// before the alerts.
-	Before func(ctx context.Context, p Peer) error
+	OnConnect func(ctx context.Context, p Peer) error
 	// Dial and Listener provide authenticated connections between the nodes.
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 	Listener net.Listener
 
 	// RefreshInterval is how often refreshes are sent, which also probes each peer. The default is
 	// 1 s.
-	Round time.Duration
+	RefreshInterval time.Duration
 	// CompareInterval is the interval of periodic comparisons. The default is 1 min.
-	CompareEvery time.Duration
+	CompareInterval time.Duration
 	// Timeout limits each request to a peer. The default is 5 s.
 	Timeout time.Duration
 	// SyncTimeout is how long Synced waits for a first comparison. The default is 5 s.
-	Patience time.Duration
+	SyncTimeout time.Duration
 	// QueueSize is how many transitions, and how many refreshes, are kept for a slow peer. The
 	// default is 131072.
-	Queue int
+	QueueSize int
 
 	// Now returns the wall clock that timestamps alerts. The default is time.Now.
 	Now        func() time.Time
@@ -332,16 +332,16 @@ type Options struct {
 	Registerer prometheus.Registerer // optional
 }
 
-func (o *Options) fill() {
+func (o *Options) setDefaults() {
 	for d, def := range map[*time.Duration]time.Duration{
-		&o.Round: time.Second, &o.CompareEvery: time.Minute, &o.Timeout: 5 * time.Second, &o.Patience: 5 * time.Second,
+		&o.RefreshInterval: time.Second, &o.CompareInterval: time.Minute, &o.Timeout: 5 * time.Second, &o.SyncTimeout: 5 * time.Second,
 	} {
 		if *d <= 0 {
 			*d = def
 		}
 	}
-	if o.Queue <= 0 {
-		o.Queue = 1 << 17
+	if o.QueueSize <= 0 {
+		o.QueueSize = 1 << 17
 	}
 	if o.Now == nil {
 		o.Now = time.Now

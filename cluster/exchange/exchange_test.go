@@ -124,7 +124,7 @@ func TestLateJoinerGetsAll(t *testing.T) {
 // TestNotOfferedIsNotGiven: an alert that is over and told stays where it is,
 // but a node that has an older state of it is told the end.
 func TestNotOfferedIsNotGiven(t *testing.T) {
-	bubble(t, 2, func(o *exchange.Options) { o.CompareEvery = 10 * time.Second }, func(r *rig) {
+	bubble(t, 2, func(o *exchange.Options) { o.CompareInterval = 10 * time.Second }, func(r *rig) {
 		r.inStep()
 		a, b := r.nodes[0], r.nodes[1]
 		a.mu.Lock()
@@ -155,7 +155,7 @@ func TestHeal(t *testing.T) {
 			r.nodes[1].post(hashes(2000, 100)...)
 			r.nodes[1].refresh(hashes(0, 100)...)
 			time.Sleep(length)
-			if length > 10*time.Second && (r.nodes[0].InStep() || !r.nodes[1].InStep()) {
+			if length > 10*time.Second && (r.nodes[0].IsInSync() || !r.nodes[1].IsInSync()) {
 				t.Error("in step are not those that hear each other")
 			}
 			r.net.Heal()
@@ -181,7 +181,7 @@ func TestThirdNodeHelps(t *testing.T) {
 
 // TestOverflow: a peer that was slow loses nothing.
 func TestOverflow(t *testing.T) {
-	bubble(t, 2, func(o *exchange.Options) { o.Queue = 50 }, func(r *rig) {
+	bubble(t, 2, func(o *exchange.Options) { o.QueueSize = 50 }, func(r *rig) {
 		r.inStep()
 		r.nodes[0].post(hashes(0, 1000)...)
 		r.until(5*time.Second, "the peer has all", r.equal)
@@ -246,16 +246,16 @@ func TestSynced(t *testing.T) {
 		bubble(t, 1, nil, func(r *rig) {
 			began := time.Now()
 			<-r.nodes[0].Synced()
-			if time.Since(began) != 0 || !r.nodes[0].InStep() {
+			if time.Since(began) != 0 || !r.nodes[0].IsInSync() {
 				t.Errorf("a node without others waited %s", time.Since(began))
 			}
 		})
 	})
 	t.Run("nobody answers", func(t *testing.T) {
-		bubble(t, 1, func(o *exchange.Options) { o.Expected = true }, func(r *rig) {
+		bubble(t, 1, func(o *exchange.Options) { o.ExpectPeers = true }, func(r *rig) {
 			began := time.Now()
 			<-r.nodes[0].Synced()
-			if took := time.Since(began); took < 5*time.Second || took > 6*time.Second || r.nodes[0].InStep() {
+			if took := time.Since(began); took < 5*time.Second || took > 6*time.Second || r.nodes[0].IsInSync() {
 				t.Errorf("waited %s", took)
 			}
 		})

@@ -34,12 +34,12 @@ type link struct {
 	invalidations uint64
 	// boot identifies the peer's process. lastRequest is when the peer last sent a request.
 	boot        uint64
-	peerAskedAt time.Time
+	lastRequest time.Time
 }
 
 func newLink(x *Exchange, p Peer) *link {
 	return &link{
-		x: x, id: p.ID, address: p.Address, peerAskedAt: time.Now(),
+		x: x, id: p.ID, address: p.Address, lastRequest: time.Now(),
 		wake: make(chan struct{}, 1), compareNow: make(chan struct{}, 1),
 	}
 }
@@ -57,7 +57,7 @@ func (l *link) isUp() bool {
 	return l.up
 }
 
-func (l *link) inStep() bool {
+func (l *link) isInSync() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.up && l.compared
@@ -65,13 +65,13 @@ func (l *link) inStep() bool {
 
 // isBehind reports whether the peer is down, has not been compared, or has lacked a transition for
 // more than a second.
-func (l *link) behind() bool {
+func (l *link) isBehind() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.up || !l.compared || !l.since.IsZero() && time.Since(l.since) > time.Second
 }
 
-func (l *link) moveTo(address string) {
+func (l *link) setAddress(address string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.address = address
@@ -99,7 +99,7 @@ func (l *link) requestCompare() {
 
 // resetAfterSuspend treats a suspension of this process as an outage, so the link starts over with
 // Options.OnConnect.
-func (l *link) processStopped() {
+func (l *link) resetAfterSuspend() {
 	l.mu.Lock()
 	l.up, l.compared = false, false
 	l.invalidations++
@@ -115,7 +115,7 @@ func signal(c chan struct{}) {
 }
 
 // markDown records a failed request.
-func (l *link) failed(err error) {
+func (l *link) markDown(err error) {
 	l.mu.Lock()
 	was := l.up
 	l.up, l.compared = false, false
@@ -128,25 +128,25 @@ func (l *link) failed(err error) {
 }
 
 // observeBoot records the peer's boot number, and requests a comparison if the peer has restarted.
-func (l *link) answered(boot uint64) {
+func (l *link) observeBoot(boot uint64) {
 	l.mu.Lock()
-	fresh := l.boot != 0 && l.boot != boot
+	restarted := l.boot != 0 && l.boot != boot
 	l.boot = boot
 	l.mu.Unlock()
-	if fresh {
+	if restarted {
 		l.requestCompare()
 	}
 }
 
 // flushTimeout is how long a stopping node keeps sending pending changes.
-const finalSendTime = time.Second
+const flushTimeout = time.Second
 
 // runSender sends transitions as they arrive, and refreshes once per round.
 func (l *link) runSender(ctx context.Context) {
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(finalSendTime, cancel) })()
-	round := time.NewTicker(l.x.opts.Round)
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(flushTimeout, cancel) })()
+	round := time.NewTicker(l.x.opts.RefreshInterval)
 	defer round.Stop()
 	for ctx.Err() == nil {
 		due := false
@@ -154,25 +154,25 @@ func (l *link) runSender(ctx context.Context) {
 		case <-l.wake:
 		case <-round.C:
 			due = true
-			l.checkHeard()
+			l.checkPeerSilence()
 		case <-ctx.Done():
 		}
 		if !l.isUp() {
 			continue
 		}
 		if err := l.send(sending, due); err != nil {
-			l.failed(err)
+			l.markDown(err)
 		}
 	}
 }
 
 // checkPeerSilence requests a comparison if the peer responds but sends no requests, which suggests
 // that it cannot reach this node.
-func (l *link) checkHeard() {
+func (l *link) checkPeerSilence() {
 	l.mu.Lock()
-	deaf := l.up && time.Since(l.peerAskedAt) > maxPeerSilence
+	silent := l.up && time.Since(l.lastRequest) > maxPeerSilence
 	l.mu.Unlock()
-	if deaf {
+	if silent {
 		signal(l.compareNow)
 	}
 }
@@ -254,9 +254,9 @@ func unique(hashes []uint64) []uint64 {
 func (l *link) push(ctx context.Context, hashes []uint64) error {
 	for len(hashes) > 0 {
 		// Most alerts take less than 512 bytes.
-		b := slices.Grow(l.x.question(), min(chunk+chunk/8, 512*len(hashes)))
+		b := slices.Grow(l.x.newRequest(), min(chunkBytes+chunkBytes/8, 512*len(hashes)))
 		empty, sent := len(b), 0
-		for len(hashes) > 0 && len(b) < chunk {
+		for len(hashes) > 0 && len(b) < chunkBytes {
 			was := len(b)
 			b = appendRecord(b, l.x.opts.Store, hashes[0])
 			if len(b) > was {
@@ -267,7 +267,7 @@ func (l *link) push(ctx context.Context, hashes []uint64) error {
 		if len(b) == empty {
 			continue
 		}
-		if _, err := l.ask(ctx, kindPush, b); err != nil {
+		if _, err := l.call(ctx, kindPush, b); err != nil {
 			return err
 		}
 		l.x.metrics.alertsSent.Add(float64(sent))
@@ -277,49 +277,49 @@ func (l *link) push(ctx context.Context, hashes []uint64) error {
 
 // refresh sends states, and then the bodies that the peer requests.
 func (l *link) refresh(ctx context.Context, hashes []uint64) error {
-	b := slices.Grow(l.x.question(), stateBytes*len(hashes))
+	b := slices.Grow(l.x.newRequest(), stateBytes*len(hashes))
 	for _, h := range hashes {
 		if s, ok := l.x.opts.Store.State(h); ok {
 			b = appendState(b, s)
 		}
 	}
-	answer, err := l.ask(ctx, kindRefresh, b)
+	response, err := l.call(ctx, kindRefresh, b)
 	if err != nil {
 		return err
 	}
-	wanted := answer.hashes()
-	if answer.err != nil {
-		return answer.err
+	wanted := response.hashes()
+	if response.err != nil {
+		return response.err
 	}
 	return l.push(ctx, wanted)
 }
 
 // newRequest returns an encoded request header.
-func (x *Exchange) question() []byte {
-	return head{from: x.opts.Self, boot: x.boot, cut: x.unreachable()}.append(nil)
+func (x *Exchange) newRequest() []byte {
+	return header{from: x.opts.Self, boot: x.boot, unreachable: x.unreachable()}.append(nil)
 }
 
 // call sends a request and returns a reader positioned after the response's header.
-func (l *link) ask(ctx context.Context, kind uint8, question []byte) (*reader, error) {
+func (l *link) call(ctx context.Context, kind uint8, request []byte) (*reader, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.x.opts.Timeout)
 	defer cancel()
 	l.mu.Lock()
 	address := l.address
 	l.mu.Unlock()
-	l.x.metrics.sent(kind, question)
-	answer, err := l.x.client.Call(ctx, address, kind, question)
+	l.x.metrics.sent(kind, request)
+	response, err := l.x.client.Call(ctx, address, kind, request)
 	if err != nil {
-		if refusal := (*transport.RemoteError)(nil); errors.As(err, &refusal) {
+		if remoteErr := (*transport.RemoteError)(nil); errors.As(err, &remoteErr) {
 			l.x.metrics.received(kind, nil)
 		}
 		return nil, err
 	}
-	l.x.metrics.received(kind, answer)
-	r := &reader{rest: answer}
+	l.x.metrics.received(kind, response)
+	r := &reader{rest: response}
 	boot := r.uint64()
 	if r.err != nil {
 		return nil, r.err
 	}
-	l.answered(boot)
+	l.observeBoot(boot)
 	return r, nil
 }

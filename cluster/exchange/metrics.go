@@ -6,13 +6,13 @@ import (
 )
 
 type metrics struct {
-	bytes, messages          *prometheus.CounterVec // direction, kind
-	alertsSent, taken, moved prometheus.Counter
-	refused                  prometheus.Counter
-	shed, overflows          prometheus.Counter
-	fullSyncs, sweeps        prometheus.Counter
-	lag                      prometheus.Histogram
-	sentBy, receivedBy       [kindPull + 1]traffic
+	bytes, messages               *prometheus.CounterVec // direction, kind
+	alertsSent, merged, refreshed prometheus.Counter
+	unreadable                    prometheus.Counter
+	shed, overflows               prometheus.Counter
+	fullSyncs, sweeps             prometheus.Counter
+	lag                           prometheus.Histogram
+	sentBy, receivedBy            [kindPull + 1]traffic
 }
 
 // traffic holds the counters for one direction and kind.
@@ -30,9 +30,9 @@ func newMetrics(x *Exchange) *metrics {
 		bytes:      counters("tocsin_exchange_bytes_total", "Bytes of alert exchange messages, excluding framing.", "direction", "kind"),
 		messages:   counters("tocsin_exchange_messages_total", "Number of alert exchange requests and responses.", "direction", "kind"),
 		alertsSent: counter("tocsin_exchange_alerts_sent_total", "Number of full alerts pushed to peers."),
-		taken:      counter("tocsin_exchange_alerts_received_total", "Number of full alerts merged from peers."),
-		moved:      counter("tocsin_exchange_refreshes_received_total", "Number of timestamp-only updates merged from peers."),
-		refused:    counter("tocsin_exchange_alerts_unreadable_total", "Number of alerts from peers that could not be decoded."),
+		merged:     counter("tocsin_exchange_alerts_received_total", "Number of full alerts merged from peers."),
+		refreshed:  counter("tocsin_exchange_refreshes_received_total", "Number of timestamp-only updates merged from peers."),
+		unreadable: counter("tocsin_exchange_alerts_unreadable_total", "Number of alerts from peers that could not be decoded."),
 		shed:       counter("tocsin_exchange_refreshes_shed_total", "Number of refreshes dropped because a peer was too slow. A full comparison recovers them."),
 		overflows:  counter("tocsin_exchange_transitions_overflowed_total", "Number of new or changed alerts dropped because a peer was too slow. A full comparison recovers them."),
 		fullSyncs:  counter("tocsin_exchange_full_syncs_total", "Number of full alert comparisons with a peer, for example after a join or a partition."),
@@ -50,18 +50,18 @@ func newMetrics(x *Exchange) *metrics {
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "tocsin_exchange_peers",
 		Help: "Number of peers in the alert exchange.",
-	}, func() float64 { return float64(len(x.list())) })
+	}, func() float64 { return float64(len(x.allLinks())) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "tocsin_exchange_peers_behind",
 		Help: "Number of peers that are down, have not been compared yet, or have lacked a change for more than a second.",
-	}, x.behind)
+	}, x.countBehind)
 	return m
 }
 
-func (x *Exchange) behind() float64 {
+func (x *Exchange) countBehind() float64 {
 	n := 0
-	for _, l := range x.list() {
-		if l.behind() {
+	for _, l := range x.allLinks() {
+		if l.isBehind() {
 			n++
 		}
 	}
@@ -69,7 +69,7 @@ func (x *Exchange) behind() float64 {
 }
 
 func (m *metrics) sent(kind uint8, body []byte)     { m.sentBy[kind].count(body) }
-func (m *metrics) received(kind uint8, body []byte) { m.receivedBy[known(kind)].count(body) }
+func (m *metrics) received(kind uint8, body []byte) { m.receivedBy[validKind(kind)].count(body) }
 
 func (t *traffic) count(body []byte) {
 	if t.messages != nil {
@@ -79,7 +79,7 @@ func (t *traffic) count(body []byte) {
 }
 
 // validKind returns kind if it exists, and otherwise 0, which is not counted.
-func known(kind uint8) uint8 {
+func validKind(kind uint8) uint8 {
 	if kind > kindPull {
 		return 0
 	}
@@ -87,8 +87,8 @@ func known(kind uint8) uint8 {
 }
 
 // countComparison counts a completed comparison.
-func (m *metrics) compared(horizon int64) {
-	if horizon == always {
+func (m *metrics) countComparison(horizon int64) {
+	if horizon == noHorizon {
 		m.fullSyncs.Inc()
 	} else {
 		m.sweeps.Inc()

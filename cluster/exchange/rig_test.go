@@ -85,7 +85,7 @@ func (s *toys) AppendBody(dst []byte, hash uint64) ([]byte, exchange.State, bool
 	return append(dst, make([]byte, s.padding)...), t.state(), true
 }
 
-func (s *toys) Take(bodies [][]byte) (refused int) {
+func (s *toys) Merge(bodies [][]byte) (refused int) {
 	for _, b := range bodies {
 		if len(b) < 40 {
 			refused++
@@ -100,7 +100,7 @@ func (s *toys) Take(bodies [][]byte) (refused int) {
 	return refused
 }
 
-func (s *toys) Move(states []exchange.State) {
+func (s *toys) Refresh(states []exchange.State) {
 	for _, st := range states {
 		s.mu.Lock()
 		t := s.alerts[st.Hash]
@@ -188,7 +188,7 @@ func (r *rig) open(i int) {
 	}
 	n.metrics = prometheus.NewRegistry()
 	o := exchange.Options{
-		Self: n.id, Store: n.toys, Dial: host.Dial, Listener: listener, Expected: r.sizes > 1,
+		Self: n.id, Store: n.toys, Dial: host.Dial, Listener: listener, ExpectPeers: r.sizes > 1,
 		Peers:      func() []exchange.Peer { return r.peers(i) },
 		Registerer: n.metrics,
 		Logger:     slog.New(slog.NewTextHandler(r.Output(), nil)).With("node", n.id),
@@ -255,7 +255,7 @@ func (r *rig) inStep() {
 	r.Helper()
 	r.until(10*time.Second, "all nodes are in step", func() bool {
 		for _, n := range r.nodes {
-			if n.value(r.T, "tocsin_exchange_peers_behind") != 0 || !n.InStep() {
+			if n.value(r.T, "tocsin_exchange_peers_behind") != 0 || !n.IsInSync() {
 				return false
 			}
 		}

@@ -13,8 +13,8 @@ import (
 func (x *Exchange) serve(_ context.Context, kind uint8, body []byte) ([]byte, error) {
 	x.metrics.received(kind, body)
 	r := &reader{rest: body}
-	if h := r.head(); r.err == nil {
-		x.heardOf(h)
+	if h := r.header(); r.err == nil {
+		x.observeRequest(h)
 	}
 	out := binary.LittleEndian.AppendUint64(nil, x.boot)
 	switch kind {
@@ -40,15 +40,15 @@ func (x *Exchange) serve(_ context.Context, kind uint8, body []byte) ([]byte, er
 
 // observeRequest records contact with the sender. It also requests a comparison with each peer that
 // the sender cannot reach but this node can, so that the sender gets that peer's alerts from here.
-func (x *Exchange) heardOf(h head) {
-	if l := x.link(h.from); l != nil {
+func (x *Exchange) observeRequest(h header) {
+	if l := x.findLink(h.from); l != nil {
 		l.mu.Lock()
-		l.peerAskedAt = time.Now()
+		l.lastRequest = time.Now()
 		l.mu.Unlock()
-		l.answered(h.boot)
+		l.observeBoot(h.boot)
 	}
-	for _, id := range h.cut {
-		if l := x.link(id); l != nil && l.isUp() {
+	for _, id := range h.unreachable {
+		if l := x.findLink(id); l != nil && l.isUp() {
 			signal(l.compareNow)
 		}
 	}
@@ -59,29 +59,29 @@ func (x *Exchange) serveRefresh(out []byte, r *reader) []byte {
 	if r.err != nil {
 		return out
 	}
-	var moves []State
+	var refreshes []State
 	for _, s := range states {
 		own, known := x.opts.Store.State(s.Hash)
-		switch judge(own, known, s) {
-		case move:
-			moves = append(moves, s)
-		case take:
+		switch chooseAction(own, known, s) {
+		case actionRefresh:
+			refreshes = append(refreshes, s)
+		case actionMerge:
 			if !known || s.Updated >= own.Updated {
 				out = binary.LittleEndian.AppendUint64(out, s.Hash)
 			}
 		}
 	}
-	x.move(moves)
+	x.applyRefreshes(refreshes)
 	return out
 }
 
 func (x *Exchange) serveCompare(out []byte, r *reader) []byte {
-	q := r.comparison()
+	q := r.compareRequest()
 	if r.err != nil {
 		return out
 	}
 	own := sumsOf(x.opts.Store, q.horizon)
-	var c contrast
+	var c compareResponse
 	for b := q.from; b < buckets; b++ {
 		if own[b] != q.sums[b] {
 			c.differ.add(b)
@@ -89,7 +89,7 @@ func (x *Exchange) serveCompare(out []byte, r *reader) []byte {
 	}
 	listing := c.differ.listing(x.opts.Store)
 	for c.next = q.from; c.next < buckets; c.next++ {
-		if len(c.entries)*entryBytes >= chunkListing {
+		if len(c.entries)*entryBytes >= listingChunkBytes {
 			break
 		}
 		c.entries = append(c.entries, listing[c.next]...)
@@ -100,9 +100,9 @@ func (x *Exchange) serveCompare(out []byte, r *reader) []byte {
 func (x *Exchange) servePull(out []byte, r *reader) []byte {
 	hashes := r.hashes()
 	done, at := 0, len(out)
-	out = slices.Grow(out, min(chunk+chunk/8, 512*len(hashes)))
+	out = slices.Grow(out, min(chunkBytes+chunkBytes/8, 512*len(hashes)))
 	out = binary.LittleEndian.AppendUint32(out, 0)
-	for done < len(hashes) && len(out) < chunk {
+	for done < len(hashes) && len(out) < chunkBytes {
 		out = appendRecord(out, x.opts.Store, hashes[done])
 		done++
 	}
@@ -114,38 +114,38 @@ func (x *Exchange) servePull(out []byte, r *reader) []byte {
 // peers.
 func (x *Exchange) receive(records []record) {
 	var bodies [][]byte
-	var moves, before, theirs []State
+	var refreshes, before, theirs []State
 	for i := range records {
-		own, known := x.opts.Store.State(records[i].Hash)
-		switch judge(own, known, records[i].State) {
-		case take:
+		own, known := x.opts.Store.State(records[i].state.Hash)
+		switch chooseAction(own, known, records[i].state) {
+		case actionMerge:
 			bodies = append(bodies, records[i].body)
-			before, theirs = append(before, own), append(theirs, records[i].State)
-		case move:
-			moves = append(moves, records[i].State)
+			before, theirs = append(before, own), append(theirs, records[i].state)
+		case actionRefresh:
+			refreshes = append(refreshes, records[i].state)
 		}
 	}
-	x.move(moves)
+	x.applyRefreshes(refreshes)
 	if len(bodies) == 0 {
 		return
 	}
-	if n := x.opts.Store.Take(bodies); n > 0 {
-		x.metrics.refused.Add(float64(n))
+	if n := x.opts.Store.Merge(bodies); n > 0 {
+		x.metrics.unreadable.Add(float64(n))
 	}
-	x.metrics.taken.Add(float64(len(bodies)))
-	var made []uint64
+	x.metrics.merged.Add(float64(len(bodies)))
+	var merged []uint64
 	for i, t := range theirs {
 		own, known := x.opts.Store.State(t.Hash)
 		if known && own != before[i] && own != t {
-			made = append(made, t.Hash)
+			merged = append(merged, t.Hash)
 		}
 	}
-	x.Changed(made, nil, false)
+	x.Changed(merged, nil, false)
 }
 
-func (x *Exchange) move(states []State) {
+func (x *Exchange) applyRefreshes(states []State) {
 	if len(states) > 0 {
-		x.opts.Store.Move(states)
-		x.metrics.moved.Add(float64(len(states)))
+		x.opts.Store.Refresh(states)
+		x.metrics.refreshed.Add(float64(len(states)))
 	}
 }

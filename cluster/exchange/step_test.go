@@ -24,7 +24,7 @@ func mute(id string) func(*exchange.Options) {
 // TestPeerThatDoesNotReachUs: what it is posted is fetched.
 func TestPeerThatDoesNotReachUs(t *testing.T) {
 	bubble(t, 2, mute("n1"), func(r *rig) {
-		r.until(5*time.Second, "one of them is in step", r.nodes[0].InStep)
+		r.until(5*time.Second, "one of them is in step", r.nodes[0].IsInSync)
 		for i := range 3 {
 			r.nodes[1].post(hashes(i, 1)...)
 			r.until(7*time.Second, "its alert is fetched", r.equal)
@@ -38,7 +38,7 @@ func TestPeerThatDoesNotReachUs(t *testing.T) {
 // nobody, is noticed by its first answer.
 func TestNewLifeOfAPeer(t *testing.T) {
 	bubble(t, 2, mute("n1"), func(r *rig) {
-		r.until(5*time.Second, "one of them is in step", r.nodes[0].InStep)
+		r.until(5*time.Second, "one of them is in step", r.nodes[0].IsInSync)
 		r.nodes[0].post(hashes(0, 10)...)
 		r.until(time.Second, "the peer has all", r.equal)
 		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1500 * time.Millisecond)))
@@ -69,12 +69,12 @@ func TestProcessThatStoodStill(t *testing.T) {
 		full := n.value(t, "tocsin_exchange_full_syncs_total")
 		still.Store(true)
 		time.Sleep(10 * time.Second)
-		if n.InStep() {
+		if n.IsInSync() {
 			t.Error("a process that stands still takes itself for in step")
 		}
 		time.Sleep(12 * time.Second)
-		if !n.InStep() || n.value(t, "tocsin_exchange_full_syncs_total") != full+1 {
-			t.Errorf("in step: %v; %v comparisons after %v", n.InStep(), n.value(t, "tocsin_exchange_full_syncs_total"), full)
+		if !n.IsInSync() || n.value(t, "tocsin_exchange_full_syncs_total") != full+1 {
+			t.Errorf("in step: %v; %v comparisons after %v", n.IsInSync(), n.value(t, "tocsin_exchange_full_syncs_total"), full)
 		}
 	})
 }
@@ -91,7 +91,7 @@ func TestNotInStepBeforeAllIsThere(t *testing.T) {
 		r.net.Heal()
 		r.net.Delay(a.ip, b.ip, 100*time.Millisecond)
 		r.until(10*time.Second, "the node is in step", func() bool {
-			in := a.InStep()
+			in := a.IsInSync()
 			if n := len(a.clone()); in && n != 100 {
 				t.Fatalf("in step with %d alerts", n)
 			}
@@ -107,7 +107,7 @@ func TestBefore(t *testing.T) {
 	var done atomic.Int64
 	refuse.Store(true)
 	bubble(t, 2, func(o *exchange.Options) {
-		o.Before = func(context.Context, exchange.Peer) error {
+		o.OnConnect = func(context.Context, exchange.Peer) error {
 			if refuse.Load() {
 				return errors.New("not yet")
 			}
@@ -147,7 +147,7 @@ func TestBeforeAfterAFreeze(t *testing.T) {
 	var done atomic.Int64
 	var freeze atomic.Bool
 	bubble(t, 2, func(o *exchange.Options) {
-		o.Before = func(context.Context, exchange.Peer) error {
+		o.OnConnect = func(context.Context, exchange.Peer) error {
 			if o.Self == "n0" {
 				done.Add(1)
 			}

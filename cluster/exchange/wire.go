@@ -24,33 +24,33 @@ var kindNames = map[uint8]string{kindPush: "push", kindRefresh: "refresh", kindC
 const (
 	wireVersion = 1
 	// maxUnreachable limits the peers listed in a header, and maxID limits the length of an ID.
-	maxCut = 16
-	maxID  = 255
+	maxUnreachable = 16
+	maxID          = 255
 	// chunkBytes is the target size of a message, small enough to cross a slow link within the
 	// request timeout. Listings use larger chunks, because a joining node needs many of them.
-	chunk        = 256 << 10
-	chunkListing = 1 << 20
-	stateBytes   = 4 * 8
-	entryBytes   = stateBytes + 1
+	chunkBytes        = 256 << 10
+	listingChunkBytes = 1 << 20
+	stateBytes        = 4 * 8
+	entryBytes        = stateBytes + 1
 )
 
-var errWire = errors.New("malformed message")
+var errMalformed = errors.New("malformed message")
 
 // header starts every request.
-type head struct {
+type header struct {
 	// from is the sender's ID, and boot identifies its process.
 	from string
 	boot uint64
 	// unreachable lists the peers that the sender cannot reach, so that the receiver can relay
 	// their alerts.
-	cut []string
+	unreachable []string
 }
 
-func (h head) append(b []byte) []byte {
+func (h header) append(b []byte) []byte {
 	b = appendText(append(b, wireVersion), h.from)
 	b = binary.LittleEndian.AppendUint64(b, h.boot)
-	b = append(b, byte(len(h.cut)))
-	for _, id := range h.cut {
+	b = append(b, byte(len(h.unreachable)))
+	for _, id := range h.unreachable {
 		b = appendText(b, id)
 	}
 	return b
@@ -79,13 +79,13 @@ func appendHashes(b []byte, hashes []uint64) []byte {
 // appendRecord appends an alert's state and body. It returns b unchanged if the alert does not
 // exist.
 func appendRecord(b []byte, s Store, hash uint64) []byte {
-	var room [stateBytes + 4]byte
+	var placeholder [stateBytes + 4]byte
 	start := len(b)
-	out, state, ok := s.AppendBody(append(b, room[:]...), hash)
+	out, state, ok := s.AppendBody(append(b, placeholder[:]...), hash)
 	if !ok {
 		return b
 	}
-	body := out[start+len(room):]
+	body := out[start+len(placeholder):]
 	appendState(out[start:start], state)
 	binary.LittleEndian.PutUint32(out[start+stateBytes:], uint32(len(body)))
 	return out
@@ -99,7 +99,7 @@ type reader struct {
 
 func (r *reader) bytes(n int) []byte {
 	if r.err != nil || n < 0 || n > len(r.rest) {
-		r.err = errWire
+		r.err = errMalformed
 		return nil
 	}
 	b := r.rest[:n]
@@ -143,20 +143,20 @@ func (r *reader) state() State {
 
 func (r *reader) more() bool { return r.err == nil && len(r.rest) > 0 }
 
-func (r *reader) head() head {
+func (r *reader) header() header {
 	if v := r.byte(); v != wireVersion {
-		r.err = errWire
+		r.err = errMalformed
 	}
-	h := head{from: r.text(), boot: r.uint64()}
+	h := header{from: r.text(), boot: r.uint64()}
 	n := int(r.byte())
-	if n > maxCut {
-		r.err = errWire
+	if n > maxUnreachable {
+		r.err = errMalformed
 	}
 	for range n {
 		if r.err != nil {
 			break
 		}
-		h.cut = append(h.cut, r.text())
+		h.unreachable = append(h.unreachable, r.text())
 	}
 	return h
 }
@@ -179,36 +179,36 @@ func (r *reader) hashes() []uint64 {
 
 // record is a received alert. body aliases the message.
 type record struct {
-	State
-	body []byte
+	state State
+	body  []byte
 }
 
 func (r *reader) records() []record {
 	var out []record
 	for r.more() {
-		out = append(out, record{State: r.state(), body: r.bytes(int(r.uint32()))})
+		out = append(out, record{state: r.state(), body: r.bytes(int(r.uint32()))})
 	}
 	return out
 }
 
 // compareRequest is the body of kindCompare. It holds the checksums of the buckets starting at
 // from.
-type comparison struct {
+type compareRequest struct {
 	horizon int64
 	from    int
 	sums    sums
 }
 
-func (c *comparison) append(b []byte) []byte {
+func (c *compareRequest) append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(c.horizon))
 	b = binary.LittleEndian.AppendUint16(b, uint16(c.from))
 	return appendHashes(b, c.sums[c.from:])
 }
 
-func (r *reader) comparison() *comparison {
-	c := &comparison{horizon: int64(r.uint64()), from: int(r.uint16())}
+func (r *reader) compareRequest() *compareRequest {
+	c := &compareRequest{horizon: int64(r.uint64()), from: int(r.uint16())}
 	if c.from >= buckets || len(r.rest) != 8*(buckets-c.from) {
-		r.err = errWire
+		r.err = errMalformed
 		return c
 	}
 	for i := c.from; i < buckets; i++ {
@@ -218,13 +218,13 @@ func (r *reader) comparison() *comparison {
 }
 
 // compareResponse lists the differing buckets below next, and their entries.
-type contrast struct {
+type compareResponse struct {
 	next    int
-	differ  differing
+	differ  bucketSet
 	entries []Entry
 }
 
-func (c *contrast) append(b []byte) []byte {
+func (c *compareResponse) append(b []byte) []byte {
 	b = slices.Grow(b, 2+len(c.differ)+entryBytes*len(c.entries))
 	b = binary.LittleEndian.AppendUint16(b, uint16(c.next))
 	b = append(b, c.differ[:]...)
@@ -239,8 +239,8 @@ func (c *contrast) append(b []byte) []byte {
 	return b
 }
 
-func (r *reader) contrast() *contrast {
-	c := &contrast{next: int(r.uint16())}
+func (r *reader) compareResponse() *compareResponse {
+	c := &compareResponse{next: int(r.uint16())}
 	copy(c.differ[:], r.bytes(len(c.differ)))
 	c.entries = make([]Entry, 0, len(r.rest)/entryBytes)
 	for r.more() {

@@ -10,34 +10,34 @@ import (
 
 func TestMessagesKeepAll(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		h := head{
+		h := header{
 			from: rapid.StringN(0, 20, maxID).Draw(rt, "from"), boot: rapid.Uint64().Draw(rt, "boot"),
-			cut: rapid.SliceOfN(rapid.StringN(0, 5, maxID), 0, maxCut).Draw(rt, "cut"),
+			unreachable: rapid.SliceOfN(rapid.StringN(0, 5, maxID), 0, maxUnreachable).Draw(rt, "cut"),
 		}
-		q := comparison{horizon: rapid.Int64().Draw(rt, "horizon"), from: rapid.IntRange(0, buckets-1).Draw(rt, "from")}
+		q := compareRequest{horizon: rapid.Int64().Draw(rt, "horizon"), from: rapid.IntRange(0, buckets-1).Draw(rt, "from")}
 		for i := q.from; i < buckets; i++ {
 			q.sums[i] = uint64(i)
 		}
 		r := &reader{rest: q.append(h.append(nil))}
-		if got := r.head(); got.from != h.from || got.boot != h.boot || len(got.cut) != len(h.cut) {
+		if got := r.header(); got.from != h.from || got.boot != h.boot || len(got.unreachable) != len(h.unreachable) {
 			rt.Fatalf("head %+v, read %+v", h, got)
 		}
-		if got := r.comparison(); r.err != nil || !reflect.DeepEqual(*got, q) {
+		if got := r.compareRequest(); r.err != nil || !reflect.DeepEqual(*got, q) {
 			rt.Fatalf("comparison from %d, read from %d: %v", q.from, got.from, r.err)
 		}
-		c := contrast{next: rapid.IntRange(0, buckets).Draw(rt, "next")}
+		c := compareResponse{next: rapid.IntRange(0, buckets).Draw(rt, "next")}
 		for range rapid.IntRange(0, 5).Draw(rt, "entries") {
 			e := Entry{State: State{rapid.Uint64().Draw(rt, "hash"), rapid.Int64().Draw(rt, "updated"), rapid.Int64().Draw(rt, "ends"), rapid.Uint64().Draw(rt, "sum")}, Offer: rapid.Bool().Draw(rt, "offer")}
 			c.entries = append(c.entries, e)
-			c.differ.add(bucketOf(e.Hash))
+			c.differ.add(bucketOf(e.State.Hash))
 		}
 		r = &reader{rest: c.append(nil)}
-		got := r.contrast()
+		got := r.compareResponse()
 		if r.err != nil || got.next != c.next || got.differ != c.differ || len(got.entries) != len(c.entries) {
 			rt.Fatalf("contrast %+v, read %+v: %v", c, got, r.err)
 		}
 		for i := range c.entries {
-			if got.entries[i] != c.entries[i] || !got.differ.has(bucketOf(c.entries[i].Hash)) {
+			if got.entries[i] != c.entries[i] || !got.differ.has(bucketOf(c.entries[i].State.Hash)) {
 				rt.Fatalf("entry %+v, read %+v", c.entries[i], got.entries[i])
 			}
 		}
@@ -92,9 +92,9 @@ func TestQueue(t *testing.T) {
 }
 
 func FuzzServe(f *testing.F) {
-	h := head{from: "a", cut: []string{"b"}}.append(nil)
+	h := header{from: "a", unreachable: []string{"b"}}.append(nil)
 	f.Add(kindPush, appendHashes(h, []uint64{1, 2, 3, 4, 5}))
-	f.Add(kindCompare, (&comparison{}).append(h))
+	f.Add(kindCompare, (&compareRequest{}).append(h))
 	f.Add(kindPull, appendHashes(h, []uint64{1}))
 	f.Add(kindRefresh, appendState(h, State{Hash: 1}))
 	x := New(Options{Store: nothing{}})
@@ -114,5 +114,5 @@ func (nothing) Entries() iter.Seq[Entry] { return func(func(Entry) bool) {} }
 func (nothing) State(uint64) (State, bool) { return State{}, false }
 
 func (nothing) AppendBody(dst []byte, _ uint64) ([]byte, State, bool) { return dst, State{}, false }
-func (nothing) Take(bodies [][]byte) int                              { return len(bodies) }
-func (nothing) Move([]State)                                          {}
+func (nothing) Merge(bodies [][]byte) int                             { return len(bodies) }
+func (nothing) Refresh([]State)                                       {}

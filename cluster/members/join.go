@@ -210,7 +210,7 @@ func (m *Manager) requestJoin(ctx context.Context, via []string) error {
 func explainJoinError(at string, err error) error {
 	var r *transport.RemoteError
 	if errors.As(err, &r) && r.Code == transport.CodeNotLeader && r.Message == "" {
-		return pki.WithAdvice(
+		return pki.WithHint(
 			fmt.Errorf("a quorum, which the cluster needs to add a node: %s knows no leader", at),
 			"start the missing members; if most of them are permanently lost, see `tocsin help recover`")
 	}

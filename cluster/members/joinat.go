@@ -62,7 +62,7 @@ func parseJoinToken(tokenText string) (*pki.Token, error) {
 	}
 	t, err := pki.ParseToken(tokenText)
 	if err != nil {
-		return nil, fmt.Errorf("%w; %s", err, pki.Next(err))
+		return nil, fmt.Errorf("%w; %s", err, pki.Hint(err))
 	}
 	return &t, nil
 }

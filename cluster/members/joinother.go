@@ -155,14 +155,14 @@ func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *
 		return "", err
 	}
 	if node.Address == m.address() {
-		return "", pki.WithAdvice(fmt.Errorf("both nodes advertise the address %s", node.Address), adviseAddress)
+		return "", pki.WithHint(fmt.Errorf("both nodes advertise the address %s", node.Address), adviseAddress)
 	}
 	// Use the advertised address, as this node will once it is a member.
 	response, err := client.Call(ctx, node.Address, transport.KindCheckJoin, body)
 	refusal, refused := errors.AsType[*transport.RemoteError](err)
 	switch {
 	case err != nil && !refused:
-		return "", pki.WithAdvice(fmt.Errorf("the remote node advertises %s: %w", node.Address, err), adviseAddress)
+		return "", pki.WithHint(fmt.Errorf("the remote node advertises %s: %w", node.Address, err), adviseAddress)
 	case refused && refusal.Code == transport.CodeNotLeader && refusal.Message == "":
 		return "", errors.New("the cluster has no leader; start its missing members")
 	case refused && refusal.Code == transport.CodeNotLeader:
@@ -180,7 +180,7 @@ const adviseAddress = "open the cluster port in the firewall, or restart the nod
 func (m *Manager) guestClient(id model.NodeID, trust *pki.Trust) *transport.Client {
 	dialer := m.opts.Dialer
 	if trust != nil {
-		dialer.TLS = trust.Client
+		dialer.TLS = trust.ClientConfig
 	}
 	port := transport.NewPort(transport.PortOptions{
 		Dialer: dialer, Trust: trust, Refusals: &pki.Refusals{Logger: m.log}, Now: m.opts.Now, Logger: m.log,

@@ -18,7 +18,7 @@ func waitFor(err error) waitReason {
 	if err == nil {
 		return waitReason{}
 	}
-	return waitReason{err.Error(), pki.Next(err)}
+	return waitReason{err.Error(), pki.Hint(err)}
 }
 
 // waitState holds the current waitReason.

@@ -18,21 +18,21 @@ import (
 )
 
 // CA is a certificate authority that signs the certificates of one cluster's nodes.
-type Authority struct {
+type CA struct {
 	Certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
 
 // Certificate lifetimes. A node renews its certificate after two thirds of NodeLifetime.
 const (
-	NodeLife      = 90 * 24 * time.Hour
-	AuthorityLife = 20 * 365 * 24 * time.Hour
+	NodeLifetime = 90 * 24 * time.Hour
+	caLifetime   = 20 * 365 * 24 * time.Hour
 	// backdating is subtracted from NotBefore, for external tools whose clocks are behind.
-	backdated = 24 * time.Hour
+	backdating = 24 * time.Hour
 )
 
 // NewCA generates a CA for a cluster. It returns ErrBadName if the ID does not fit a certificate.
-func NewAuthority(cluster model.ClusterID, now time.Time) (*Authority, error) {
+func NewCA(cluster model.ClusterID, now time.Time) (*CA, error) {
 	name := Name{Cluster: cluster}
 	if err := name.check(); err != nil {
 		return nil, err
@@ -42,25 +42,25 @@ func NewAuthority(cluster model.ClusterID, now time.Time) (*Authority, error) {
 		return nil, err
 	}
 	template := &x509.Certificate{
-		SerialNumber:          serial(),
+		SerialNumber:          newSerial(),
 		Subject:               pkix.Name{Organization: []string{"Tocsin"}, CommonName: "Tocsin cluster " + string(cluster)},
 		URIs:                  []*url.URL{name.uri()},
-		NotBefore:             now.Add(-backdated),
-		NotAfter:              now.Add(AuthorityLife),
+		NotBefore:             now.Add(-backdating),
+		NotAfter:              now.Add(caLifetime),
 		IsCA:                  true,
 		BasicConstraintsValid: true,
 		MaxPathLenZero:        true,
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
-	cert, err := create(template, template, &key.PublicKey, key)
+	cert, err := createCertificate(template, template, &key.PublicKey, key)
 	if err != nil {
 		return nil, err
 	}
-	return &Authority{Certificate: cert, key: key}, nil
+	return &CA{Certificate: cert, key: key}, nil
 }
 
 // Cluster returns the CA's cluster.
-func (a *Authority) Cluster() model.ClusterID {
+func (a *CA) Cluster() model.ClusterID {
 	name, err := NameOf(a.Certificate)
 	if err != nil {
 		return ""
@@ -69,48 +69,48 @@ func (a *Authority) Cluster() model.ClusterID {
 }
 
 // Fingerprint returns the fingerprint of the CA's certificate.
-func (a *Authority) Fingerprint() Fingerprint { return FingerprintOf(a.Certificate) }
+func (a *CA) Fingerprint() Fingerprint { return FingerprintOf(a.Certificate) }
 
 // Sign issues a node certificate for r. It returns ErrBadName if the node ID does not fit a
 // certificate.
-func (a *Authority) Sign(r Request, now time.Time) (*x509.Certificate, error) {
+func (a *CA) Sign(r Request, now time.Time) (*x509.Certificate, error) {
 	name := Name{Cluster: a.Cluster(), Node: r.Node}
 	if err := name.check(); err != nil || r.Node == "" {
 		return nil, fmt.Errorf("%w: node %q", ErrBadName, r.Node)
 	}
-	return create(&x509.Certificate{
-		SerialNumber: serial(),
+	return createCertificate(&x509.Certificate{
+		SerialNumber: newSerial(),
 		Subject:      pkix.Name{Organization: []string{"Tocsin"}, CommonName: string(r.Node)},
 		URIs:         []*url.URL{name.uri()},
-		NotBefore:    now.Add(-backdated),
-		NotAfter:     now.Add(NodeLife),
+		NotBefore:    now.Add(-backdating),
+		NotAfter:     now.Add(NodeLifetime),
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, a.Certificate, r.Key, a.key)
 }
 
 // IssuedAt returns the time at which a node certificate was signed.
-func Issued(c *x509.Certificate) time.Time { return c.NotBefore.Add(backdated) }
+func IssuedAt(c *x509.Certificate) time.Time { return c.NotBefore.Add(backdating) }
 
 // RenewAt returns the time at which a node certificate is due for renewal: two thirds of the way
 // from IssuedAt to its expiry.
-func Due(c *x509.Certificate) time.Time {
-	issued := Issued(c)
+func RenewAt(c *x509.Certificate) time.Time {
+	issued := IssuedAt(c)
 	return issued.Add(c.NotAfter.Sub(issued) / 3 * 2)
 }
 
 // NewProvisional returns a self-signed certificate that names no cluster. A node that has not
 // enrolled yet needs one to use TLS at all.
-func Provisional(node model.NodeID, key *ecdsa.PrivateKey, now time.Time) (*x509.Certificate, error) {
+func NewProvisional(node model.NodeID, key *ecdsa.PrivateKey, now time.Time) (*x509.Certificate, error) {
 	template := &x509.Certificate{
-		SerialNumber: serial(),
+		SerialNumber: newSerial(),
 		Subject:      pkix.Name{Organization: []string{"Tocsin"}, CommonName: "not a member yet: " + string(node)},
 		URIs:         []*url.URL{Name{Node: node}.uri()},
-		NotBefore:    now.Add(-backdated),
-		NotAfter:     now.Add(AuthorityLife),
+		NotBefore:    now.Add(-backdating),
+		NotAfter:     now.Add(caLifetime),
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 	}
-	return create(template, template, &key.PublicKey, key)
+	return createCertificate(template, template, &key.PublicKey, key)
 }
 
 // NewKey generates an ECDSA P-256 key, the only key type that this package uses.
@@ -122,7 +122,7 @@ func NewKey() (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
-func create(template, parent *x509.Certificate, key *ecdsa.PublicKey, signer *ecdsa.PrivateKey) (*x509.Certificate, error) {
+func createCertificate(template, parent *x509.Certificate, key *ecdsa.PublicKey, signer *ecdsa.PrivateKey) (*x509.Certificate, error) {
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key, signer)
 	if err != nil {
 		return nil, fmt.Errorf("sign a certificate: %w", err)
@@ -134,7 +134,7 @@ func create(template, parent *x509.Certificate, key *ecdsa.PublicKey, signer *ec
 	return c, nil
 }
 
-func serial() *big.Int {
+func newSerial() *big.Int {
 	b := make([]byte, 16)
 	_, _ = rand.Read(b) // never fails
 	b[0] &= 0x7f
@@ -155,22 +155,22 @@ func (f Fingerprint) String() string { return hex.EncodeToString(f[:8]) }
 
 // MarshalKey returns the CA's private key in PKCS #8 form. Only members of the cluster may be able
 // to read it.
-func (a *Authority) MarshalKey() ([]byte, error) { return MarshalKey(a.key) }
+func (a *CA) MarshalKey() ([]byte, error) { return MarshalKey(a.key) }
 
 // ParseCA parses a DER certificate and the output of CA.MarshalKey. It returns ErrMalformed.
-func ParseAuthority(certificate, key []byte) (*Authority, error) {
+func ParseCA(certificate, key []byte) (*CA, error) {
 	c, err := x509.ParseCertificate(certificate)
 	if err != nil {
 		return nil, fmt.Errorf("%w CA certificate: %w", ErrMalformed, err)
 	}
-	k, err := ParseKey(key)
+	k, err := parseKey(key)
 	if err != nil {
 		return nil, err
 	}
 	if !k.PublicKey.Equal(c.PublicKey) || !c.IsCA {
 		return nil, fmt.Errorf("%w CA: the key does not match the certificate", ErrMalformed)
 	}
-	return &Authority{Certificate: c, key: k}, nil
+	return &CA{Certificate: c, key: k}, nil
 }
 
 // MarshalKey encodes a private key in PKCS #8 form.
@@ -184,7 +184,7 @@ func MarshalKey(k *ecdsa.PrivateKey) ([]byte, error) {
 
 // parseKey parses the output of MarshalKey. It returns ErrMalformed, and never includes the input
 // in an error.
-func ParseKey(b []byte) (*ecdsa.PrivateKey, error) {
+func parseKey(b []byte) (*ecdsa.PrivateKey, error) {
 	k, err := x509.ParsePKCS8PrivateKey(b)
 	if err != nil {
 		return nil, fmt.Errorf("%w private key", ErrMalformed)
@@ -198,15 +198,15 @@ func ParseKey(b []byte) (*ecdsa.PrivateKey, error) {
 
 // CARing holds a cluster's CAs, as stored in the replicated state. Each item's Public is a
 // certificate and its Secret is the private key. A CA without a key is trusted but cannot sign.
-type Authorities struct {
+type CARing struct {
 	Ring // embedded to flatten the JSON
 	// RenewBefore makes nodes renew every certificate issued before this time. It is zero if that
 	// was never requested.
-	Fresh time.Time `json:"fresh,omitzero"`
+	RenewBefore time.Time `json:"fresh,omitzero"`
 }
 
 // Item returns the CA as a ring item.
-func (a *Authority) Item(now time.Time) (Item, error) {
+func (a *CA) Item(now time.Time) (Item, error) {
 	key, err := a.MarshalKey()
 	if err != nil {
 		return Item{}, err
@@ -216,7 +216,7 @@ func (a *Authority) Item(now time.Time) (Item, error) {
 
 // Open returns all CAs as a trust bundle, and the CA in use as the signer. The signer is nil if its
 // key is missing. Open returns ErrMalformed.
-func (a Authorities) Open() (Bundle, *Authority, error) {
+func (a CARing) Open() (Bundle, *CA, error) {
 	raw := make([][]byte, len(a.Items))
 	for i, it := range a.Items {
 		raw[i] = it.Public
@@ -229,16 +229,16 @@ func (a Authorities) Open() (Bundle, *Authority, error) {
 	if !ok || len(it.Secret) == 0 {
 		return bundle, nil, nil
 	}
-	signer, err := ParseAuthority(it.Public, it.Secret)
+	signer, err := ParseCA(it.Public, it.Secret)
 	return bundle, signer, err
 }
 
 // Encode returns the stored form of a.
-func (a Authorities) Encode() []byte { return encode(a) }
+func (a CARing) Encode() []byte { return encode(a) }
 
 // ParseCARing parses the output of CARing.Encode. It returns ErrMalformed.
-func ParseAuthorities(b []byte) (Authorities, error) {
-	var a Authorities
+func ParseCARing(b []byte) (CARing, error) {
+	var a CARing
 	return a, decode(b, &a, "CA ring")
 }
 
@@ -259,9 +259,9 @@ func encode(v any) []byte {
 	return b
 }
 
-func decode(b []byte, to any, what string) error {
+func decode(b []byte, to any, kind string) error {
 	if err := json.Unmarshal(b, to); err != nil {
-		return fmt.Errorf("%w %s", ErrMalformed, what)
+		return fmt.Errorf("%w %s", ErrMalformed, kind)
 	}
 	return nil
 }
@@ -334,7 +334,7 @@ func (b Bundle) Signer(c *x509.Certificate) *x509.Certificate {
 }
 
 // VerifyOptions holds the parameters of Bundle.Verify.
-type Vetting struct {
+type VerifyOptions struct {
 	Cluster model.ClusterID
 	Now     time.Time
 	// Removed, if set, reports whether a node was removed from the cluster.
@@ -347,11 +347,11 @@ type Vetting struct {
 //
 // NotBefore is not checked. The cluster's own CA signed the certificate, so the check would only
 // lock out nodes whose clocks are behind.
-func (b Bundle) Vet(shown []*x509.Certificate, v Vetting) (Name, error) {
-	if len(shown) == 0 {
+func (b Bundle) Verify(chain []*x509.Certificate, v VerifyOptions) (Name, error) {
+	if len(chain) == 0 {
 		return Name{}, ErrNoCertificate
 	}
-	c := shown[0]
+	c := chain[0]
 	name, err := NameOf(c)
 	switch {
 	case err != nil:
@@ -365,17 +365,17 @@ func (b Bundle) Vet(shown []*x509.Certificate, v Vetting) (Name, error) {
 	signer := b.Signer(c)
 	switch {
 	case signer == nil:
-		return Name{}, fmt.Errorf("%w of node %s", ErrUnknownAuthority, name.Node)
+		return Name{}, fmt.Errorf("%w of node %s", ErrUnknownCA, name.Node)
 	case v.Now.After(c.NotAfter):
 		return Name{}, fmt.Errorf("%w: node %s was valid until %s; the local time is %s",
-			ErrExpired, name.Node, stamp(c.NotAfter), stamp(v.Now))
+			ErrExpired, name.Node, formatTime(c.NotAfter), formatTime(v.Now))
 	case v.Now.After(signer.NotAfter):
 		return Name{}, fmt.Errorf("%w: the CA of node %s was valid until %s; the local time is %s",
-			ErrExpired, name.Node, stamp(signer.NotAfter), stamp(v.Now))
+			ErrExpired, name.Node, formatTime(signer.NotAfter), formatTime(v.Now))
 	case v.Removed != nil && v.Removed(name.Node):
 		return name, fmt.Errorf("%w: %s", ErrRemoved, name.Node)
 	}
 	return name, nil
 }
 
-func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }

@@ -18,7 +18,7 @@ var (
 	ErrOtherCluster = errors.New("the certificate belongs to another cluster")
 	// ErrUnknownCA means that a certificate names this cluster, but none of the cluster's CAs
 	// signed it.
-	ErrUnknownAuthority = errors.New("no CA of the cluster has signed the certificate")
+	ErrUnknownCA = errors.New("no CA of the cluster has signed the certificate")
 	// ErrExpired means that a certificate or its CA has expired.
 	ErrExpired = errors.New("the certificate has expired")
 	// ErrRemoved means that a certificate belongs to a removed node.
@@ -55,19 +55,19 @@ var (
 )
 
 // hints maps each reason to its most likely fix. Operators read them on both sides of a refusal.
-var next = []struct {
+var hints = []struct {
 	err  error
 	text string
 }{
 	{ErrRemoved, "to bring it back, stop it and start it with an empty data directory"},
 	{ErrExpired, "check the clocks of both machines; if they are right, give the node a new certificate with `tocsin raft join ADDRESS --join-token-file FILE` on it"},
 	{ErrOtherCluster, "give each cluster its own peers; to move a node to another cluster, start it with an empty data directory"},
-	{ErrUnknownAuthority, "if the node was down while the CA was replaced, run `tocsin raft join ADDRESS --join-token-file FILE` on it; otherwise the connection may be intercepted"},
+	{ErrUnknownCA, "if the node was down while the CA was replaced, run `tocsin raft join ADDRESS --join-token-file FILE` on it; otherwise the connection may be intercepted"},
 	{ErrProvisional, "a node gets its certificate when it joins: `tocsin raft join ADDRESS --join-token-file FILE` on it"},
 	{ErrForeign, "nodes with --cluster.tls-config and nodes without it cannot be mixed"},
 	{ErrNoCertificate, "a node gets its certificate when it joins: `tocsin raft join ADDRESS --join-token-file FILE` on it"},
 	{ErrMistyped, "copy the file that `tocsin raft token create` wrote"},
-	{ErrNotToken, "a token begins with " + prefix + " and is created with `tocsin raft token create`"},
+	{ErrNotToken, "a token begins with " + tokenPrefix + " and is created with `tocsin raft token create`"},
 	{ErrNewerToken, "create the token with this version, or upgrade this node"},
 	{ErrWrongToken, "create a new one with `tocsin raft token create` on a member; all initial members need the same file"},
 	{ErrTokenExpired, "create a new one with `tocsin raft token create` on a member"},
@@ -77,18 +77,18 @@ var next = []struct {
 }
 
 // hinter is an error that carries its own hint.
-type advised interface {
+type hinter interface {
 	error
-	Next() string
+	Hint() string
 }
 
 // Explain returns the reason for a refusal and its hint. Neither contains text supplied by the
 // refused peer. Both are empty for an unknown error.
-func Explain(err error) (reason, step string) {
-	if own, ok := errors.AsType[advised](err); ok {
-		return own.Error(), own.Next()
+func Explain(err error) (reason, hint string) {
+	if own, ok := errors.AsType[hinter](err); ok {
+		return own.Error(), own.Hint()
 	}
-	for _, n := range next {
+	for _, n := range hints {
 		if errors.Is(err, n.err) {
 			return n.err.Error(), n.text
 		}
@@ -97,22 +97,22 @@ func Explain(err error) (reason, step string) {
 }
 
 // Hint returns the most likely fix for err, or "" if none is known.
-func Next(err error) string {
-	_, step := Explain(err)
-	return step
+func Hint(err error) string {
+	_, hint := Explain(err)
+	return hint
 }
 
 // hintedError attaches a hint to an error.
-type advisedError struct {
+type hintedError struct {
 	error
-	next string
+	hint string
 }
 
 // Hint implements hinter.
-func (e *advisedError) Next() string { return e.next }
+func (e *hintedError) Hint() string { return e.hint }
 
 // Unwrap returns the error without the hint.
-func (e *advisedError) Unwrap() error { return e.error }
+func (e *hintedError) Unwrap() error { return e.error }
 
 // WithHint wraps err so that Hint and Explain return hint for it.
-func WithAdvice(err error, next string) error { return &advisedError{err, next} }
+func WithHint(err error, hint string) error { return &hintedError{err, hint} }

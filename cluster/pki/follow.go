@@ -27,10 +27,10 @@ func (t *Trust) Adopt(g Grant) error {
 		return err
 	}
 	if g.Bundle.Signer(g.Certificate) == nil {
-		return fmt.Errorf("adopt a certificate: %w", ErrUnknownAuthority)
+		return fmt.Errorf("adopt a certificate: %w", ErrUnknownCA)
 	}
 	t.mu.Lock()
-	err = t.use(kept{Key: key, Certificate: g.Certificate.Raw, Bundle: g.Bundle.Raw(), Gossip: g.Gossip, Rev: g.Rev})
+	err = t.use(identity{Key: key, Certificate: g.Certificate.Raw, Bundle: g.Bundle.Raw(), Gossip: g.Gossip, Rev: g.Rev})
 	t.dirty = t.dirty || err == nil
 	t.mu.Unlock()
 	if err != nil {
@@ -45,7 +45,7 @@ func (t *Trust) Adopt(g Grant) error {
 //
 // rev is the log index of the last change to the CAs. A joining node replays older states, whose
 // CAs may have been retired, so a rev older than the current one is ignored.
-func (t *Trust) Follow(state Authorities, rev uint64, gossip Ring) (changed bool, err error) {
+func (t *Trust) Follow(state CARing, rev uint64, gossip Ring) (changed bool, err error) {
 	changed, err = t.follow(state, rev, gossip)
 	if err != nil {
 		return changed, err
@@ -53,27 +53,27 @@ func (t *Trust) Follow(state Authorities, rev uint64, gossip Ring) (changed bool
 	return changed, t.save()
 }
 
-func (t *Trust) follow(state Authorities, rev uint64, gossip Ring) (changed bool, err error) {
+func (t *Trust) follow(state CARing, rev uint64, gossip Ring) (changed bool, err error) {
 	bundle, signer, err := state.Open()
 	if err != nil {
 		return false, err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if rev < t.kept.Rev {
+	if rev < t.identity.Rev {
 		return false, nil
 	}
-	next := t.kept
+	next := t.identity
 	next.Bundle, next.Rev = bundle.Raw(), rev
 	if len(gossip.Items) > 0 {
 		next.Gossip = gossip
 	}
-	if signer != nil && t.isDue(bundle, signer, state.Fresh) {
-		if err := t.sign(signer, &next, state.Fresh); err != nil {
+	if signer != nil && t.needsRenewal(bundle, signer, state.RenewBefore) {
+		if err := t.renew(signer, &next, state.RenewBefore); err != nil {
 			return false, err
 		}
 	}
-	if t.leaf == nil && next.Certificate == nil || next.equal(t.kept) {
+	if t.leaf == nil && next.Certificate == nil || next.equal(t.identity) {
 		return false, nil
 	}
 	if err := t.use(next); err != nil {
@@ -83,13 +83,13 @@ func (t *Trust) follow(state Authorities, rev uint64, gossip Ring) (changed bool
 	return true, nil
 }
 
-func (k kept) equal(o kept) bool {
+func (k identity) equal(o identity) bool {
 	return slices.Equal(k.Certificate, o.Certificate) && slices.EqualFunc(k.Bundle, o.Bundle, slices.Equal) &&
 		k.Gossip.Using == o.Gossip.Using && slices.Equal(k.Gossip.IDs(), o.Gossip.IDs())
 }
 
 // needsRenewal reports whether the node needs a new certificate. The caller must hold t.mu.
-func (t *Trust) isDue(bundle Bundle, signer *Authority, fresh time.Time) bool {
+func (t *Trust) needsRenewal(bundle Bundle, signer *CA, renewBefore time.Time) bool {
 	if t.leaf == nil {
 		return true
 	}
@@ -100,21 +100,21 @@ func (t *Trust) isDue(bundle Bundle, signer *Authority, fresh time.Time) bool {
 	case t.leaf.CheckSignatureFrom(signer.Certificate) != nil:
 		return true
 	default:
-		return !t.opts.Now().Before(Due(t.leaf)) || Issued(t.leaf).Before(fresh)
+		return !t.opts.Now().Before(RenewAt(t.leaf)) || IssuedAt(t.leaf).Before(renewBefore)
 	}
 }
 
 // renew stores a new key and certificate in k.
-func (t *Trust) sign(by *Authority, k *kept, fresh time.Time) error {
+func (t *Trust) renew(signer *CA, k *identity, renewBefore time.Time) error {
 	now := t.opts.Now()
-	if now.Before(fresh) {
-		now = fresh // the clock of the node that requested renewal is ahead
+	if now.Before(renewBefore) {
+		now = renewBefore // the clock of the node that requested renewal is ahead
 	}
 	key, err := NewKey()
 	if err != nil {
 		return err
 	}
-	c, err := by.Sign(Request{Node: t.opts.Node, Key: &key.PublicKey}, now)
+	c, err := signer.Sign(Request{Node: t.opts.Node, Key: &key.PublicKey}, now)
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (t *Trust) sign(by *Authority, k *kept, fresh time.Time) error {
 		return err
 	}
 	k.Certificate = c.Raw
-	t.opts.Logger.Info("Issued new node certificate", "ca", by.Fingerprint(), "expires", c.NotAfter)
+	t.opts.Logger.Info("Issued new node certificate", "ca", signer.Fingerprint(), "expires", c.NotAfter)
 	return nil
 }
 
@@ -130,11 +130,11 @@ func (t *Trust) sign(by *Authority, k *kept, fresh time.Time) error {
 func (t *Trust) Forget() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.kept, t.bundle, t.leaf, t.shown, t.dirty = kept{}, nil, nil, t.provisional, false
+	t.identity, t.bundle, t.leaf, t.presented, t.dirty = identity{}, nil, nil, t.provisional, false
 }
 
 // identity is the secret data that a node saves in its data directory, and nowhere else.
-type kept struct {
+type identity struct {
 	// Key is in PKCS #8 form. Certificate and Bundle are DER-encoded.
 	Key         []byte   `json:"key"`
 	Certificate []byte   `json:"certificate"`
@@ -146,17 +146,17 @@ type kept struct {
 }
 
 // maxIdentityBytes limits the saved data that is parsed.
-const maxKept = 64 << 10
+const maxIdentityBytes = 64 << 10
 
-func parseKept(b []byte) (kept, error) {
-	var k kept
-	if len(b) > maxKept || json.Unmarshal(b, &k) != nil {
-		return kept{}, fmt.Errorf("%w node certificate file", ErrMalformed)
+func parseIdentity(b []byte) (identity, error) {
+	var k identity
+	if len(b) > maxIdentityBytes || json.Unmarshal(b, &k) != nil {
+		return identity{}, fmt.Errorf("%w node certificate file", ErrMalformed)
 	}
 	return k, nil
 }
 
-func (k kept) encode() []byte {
+func (k identity) encode() []byte {
 	b, err := json.Marshal(k)
 	if err != nil {
 		panic("BUG: " + err.Error()) // identity contains only bytes, strings and numbers
@@ -166,8 +166,8 @@ func (k kept) encode() []byte {
 
 // SavedName returns the name in the certificate of saved data (see Options.Saved). It returns
 // ErrMalformed, ErrUnknownCA or an error from NameOf.
-func NameIn(b []byte) (Name, error) {
-	k, err := parseKept(b)
+func SavedName(b []byte) (Name, error) {
+	k, err := parseIdentity(b)
 	if err != nil {
 		return Name{}, err
 	}
@@ -180,7 +180,7 @@ func NameIn(b []byte) (Name, error) {
 		return Name{}, fmt.Errorf("%w certificate: %w", ErrMalformed, err)
 	}
 	if bundle.Signer(leaf) == nil {
-		return Name{}, ErrUnknownAuthority
+		return Name{}, ErrUnknownCA
 	}
 	return NameOf(leaf)
 }

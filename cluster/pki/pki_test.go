@@ -16,9 +16,9 @@ import (
 
 var now = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 
-func authority(t *testing.T, cluster model.ClusterID) *pki.Authority {
+func authority(t *testing.T, cluster model.ClusterID) *pki.CA {
 	t.Helper()
-	a, err := pki.NewAuthority(cluster, now)
+	a, err := pki.NewCA(cluster, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func authority(t *testing.T, cluster model.ClusterID) *pki.Authority {
 }
 
 // certificate is that of a node, made in the way that nodes do.
-func certificate(t *testing.T, a *pki.Authority, node model.NodeID, at time.Time) *x509.Certificate {
+func certificate(t *testing.T, a *pki.CA, node model.NodeID, at time.Time) *x509.Certificate {
 	t.Helper()
 	key, err := pki.NewKey()
 	if err != nil {
@@ -58,7 +58,7 @@ func TestVet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	provisional, err := pki.Provisional("n1", key, now)
+	provisional, err := pki.NewProvisional("n1", key, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,21 +74,21 @@ func TestVet(t *testing.T) {
 		"of the successor":  {shown: []*x509.Certificate{certificate(t, successor, "n1", now)}},
 		"clock an hour off": {shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(-time.Hour)},
 		"clock at 1970":     {shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: time.Unix(0, 0)},
-		"last minute":       {shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(pki.NodeLife - time.Minute)},
+		"last minute":       {shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(pki.NodeLifetime - time.Minute)},
 		"none":              {want: pki.ErrNoCertificate},
 		"expired": {
-			shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(pki.NodeLife + time.Minute),
+			shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(pki.NodeLifetime + time.Minute),
 			want: pki.ErrExpired, says: "node n1 was valid until 2030-04-02 03:04 UTC; the local time is 2030-04-02 03:05 UTC",
 		},
 		"of another cluster": {
 			shown: []*x509.Certificate{certificate(t, blue, "n1", now)},
 			want:  pki.ErrOtherCluster, says: "node n1 belongs to cluster blue, this is cluster red",
 		},
-		"of an impostor": {shown: []*x509.Certificate{certificate(t, impostor, "n1", now)}, want: pki.ErrUnknownAuthority},
+		"of an impostor": {shown: []*x509.Certificate{certificate(t, impostor, "n1", now)}, want: pki.ErrUnknownCA},
 		// The right one behind the wrong one does not help.
 		"an impostor's first": {
 			shown: []*x509.Certificate{certificate(t, impostor, "n1", now), certificate(t, ours, "n1", now)},
-			want:  pki.ErrUnknownAuthority,
+			want:  pki.ErrUnknownCA,
 		},
 		"the authority itself": {shown: []*x509.Certificate{ours.Certificate}, want: pki.ErrForeign},
 		"provisional":          {shown: []*x509.Certificate{provisional}, want: pki.ErrProvisional},
@@ -99,7 +99,7 @@ func TestVet(t *testing.T) {
 		if at.IsZero() {
 			at = now
 		}
-		who, err := bundle.Vet(c.shown, pki.Vetting{
+		who, err := bundle.Verify(c.shown, pki.VerifyOptions{
 			Cluster: "red", Now: at, Removed: func(id model.NodeID) bool { return id == "gone" },
 		})
 		if !errors.Is(err, c.want) || c.want == nil && who != (pki.Name{Cluster: "red", Node: "n1"}) {
@@ -108,7 +108,7 @@ func TestVet(t *testing.T) {
 		if err != nil && !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: says %q, want %q in it", name, err, c.says)
 		}
-		if err != nil && pki.Next(err) == "" {
+		if err != nil && pki.Hint(err) == "" {
 			t.Errorf("%s: nothing is said on what to do about %v", name, err)
 		}
 	}
@@ -120,11 +120,11 @@ func TestCertificatesOfNodesSignNothing(t *testing.T) {
 	if c.IsCA || c.KeyUsage&x509.KeyUsageCertSign != 0 {
 		t.Error("the certificate of a node may sign others")
 	}
-	if life := c.NotAfter.Sub(pki.Issued(c)); life != pki.NodeLife {
-		t.Errorf("good for %v, want %v", life, pki.NodeLife)
+	if life := c.NotAfter.Sub(pki.IssuedAt(c)); life != pki.NodeLifetime {
+		t.Errorf("good for %v, want %v", life, pki.NodeLifetime)
 	}
-	if want := now.Add(60 * 24 * time.Hour); !pki.Due(c).Equal(want) {
-		t.Errorf("due at %v, want %v", pki.Due(c), want)
+	if want := now.Add(60 * 24 * time.Hour); !pki.RenewAt(c).Equal(want) {
+		t.Errorf("due at %v, want %v", pki.RenewAt(c), want)
 	}
 	// And the standard library agrees with all of it.
 	pool := x509.NewCertPool()
@@ -136,7 +136,7 @@ func TestCertificatesOfNodesSignNothing(t *testing.T) {
 
 func TestBadNamesAreRefused(t *testing.T) {
 	for _, id := range []string{"", "a/b", "a b", "ä", "a@b", "a%2fb", strings.Repeat("a", 129)} {
-		if _, err := pki.NewAuthority(model.ClusterID(id), now); !errors.Is(err, pki.ErrBadName) {
+		if _, err := pki.NewCA(model.ClusterID(id), now); !errors.Is(err, pki.ErrBadName) {
 			t.Errorf("authority of %q: %v", id, err)
 		}
 		key, _ := pki.NewKey()
@@ -175,7 +175,7 @@ func TestAuthorityIsKeptWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := pki.ParseAuthority(a.Certificate.Raw, key)
+	again, err := pki.ParseCA(a.Certificate.Raw, key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,10 +183,10 @@ func TestAuthorityIsKeptWhole(t *testing.T) {
 	if (pki.Bundle{a.Certificate}).Signer(c) == nil {
 		t.Error("an authority that was kept signs otherwise than before")
 	}
-	if _, err := pki.ParseAuthority(b.Certificate.Raw, key); !errors.Is(err, pki.ErrMalformed) {
+	if _, err := pki.ParseCA(b.Certificate.Raw, key); !errors.Is(err, pki.ErrMalformed) {
 		t.Errorf("the key of another: %v", err)
 	}
-	if _, err := pki.ParseAuthority(a.Certificate.Raw, key[:20]); !errors.Is(err, pki.ErrMalformed) {
+	if _, err := pki.ParseCA(a.Certificate.Raw, key[:20]); !errors.Is(err, pki.ErrMalformed) {
 		t.Errorf("half a key: %v", err)
 	}
 }

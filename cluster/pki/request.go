@@ -47,7 +47,7 @@ func ParseRequest(b []byte) (Request, error) {
 		return Request{}, fmt.Errorf("%w: the key is not on the curve P-256", ErrBadRequest)
 	}
 	out := Request{Node: model.NodeID(r.Subject.CommonName), Key: key}
-	if out.Node == "" || !plain(string(out.Node)) {
+	if out.Node == "" || !isValidID(string(out.Node)) {
 		return Request{}, fmt.Errorf("%w: %w", ErrBadRequest, ErrBadName)
 	}
 	return out, nil
@@ -78,13 +78,13 @@ func (n Name) uri() *url.URL {
 
 // check returns ErrBadName if n would not survive a round trip through a URI.
 func (n Name) check() error {
-	if n.Cluster == "" || !plain(string(n.Cluster)) || !plain(string(n.Node)) {
+	if n.Cluster == "" || !isValidID(string(n.Cluster)) || !isValidID(string(n.Node)) {
 		return fmt.Errorf("%w: cluster %q, node %q", ErrBadName, n.Cluster, n.Node)
 	}
 	return nil
 }
 
-func plain(s string) bool {
+func isValidID(s string) bool {
 	if len(s) > maxName {
 		return false
 	}
@@ -127,29 +127,29 @@ type Side string
 
 // The two sides of a connection. The values are part of the wire format.
 const (
-	SideAsking    Side = "asking"
-	SideAnswering Side = "answering"
+	SideClient Side = "asking"
+	SideServer Side = "answering"
 )
 
 // Proof returns a MAC that proves knowledge of k without revealing it. It is valid only for one
 // side, for the connection identified by binding (see Binding), and for the given transcript, so it
 // cannot be replayed or relayed.
-func (k TokenKey) Proof(side Side, binding, said []byte) []byte {
-	return k.proof(side, binding, sha256.Sum256(said))
+func (k TokenKey) Proof(side Side, binding, transcript []byte) []byte {
+	return k.proof(side, binding, sha256.Sum256(transcript))
 }
 
 func (k TokenKey) proof(side Side, binding []byte, digest [sha256.Size]byte) []byte {
 	h := hmac.New(sha256.New, k[:])
 	h.Write([]byte("tocsin proof 1\x00" + string(side) + "\x00"))
-	bound := sha256.Sum256(binding)
-	h.Write(bound[:])
+	bindingSum := sha256.Sum256(binding)
+	h.Write(bindingSum[:])
 	h.Write(digest[:])
 	return h.Sum(nil)
 }
 
 // Verify reports whether proof is valid for the given side. It compares in constant time.
-func (k TokenKey) Proves(proof []byte, side Side, binding, said []byte) bool {
-	return equal(proof, k.Proof(side, binding, said)) == 1
+func (k TokenKey) Verify(proof []byte, side Side, binding, transcript []byte) bool {
+	return equal(proof, k.Proof(side, binding, transcript)) == 1
 }
 
 func equal(a, b []byte) int { return subtle.ConstantTimeCompare(a, b) }

@@ -64,12 +64,12 @@ func (r Ring) IDs() []string {
 }
 
 // IsRotating reports whether a rotation is in progress.
-func (r Ring) Changing() bool { return len(r.Items) > 1 }
+func (r Ring) IsRotating() bool { return len(r.Items) > 1 }
 
 // Add returns a ring that starts a rotation to it. It reports false if a rotation is already in
 // progress.
 func (r Ring) Add(it Item) (Ring, bool) {
-	if r.Changing() || len(r.Items) >= maxRing {
+	if r.IsRotating() || len(r.Items) >= maxRing {
 		return r, false
 	}
 	next := Ring{Items: append(slices.Clone(r.Items), it), Using: r.Using}
@@ -100,7 +100,7 @@ func (s Step) String() string {
 // Advance takes the next step of a rotation if the reports of all nodes allow it. It returns the
 // resulting ring, whether that differs from r, and the step that the rotation now waits for.
 func (r Ring) Advance(all []Report) (next Ring, changed bool, waits Step) {
-	if !r.Changing() {
+	if !r.IsRotating() {
 		return r, false, StepNone
 	}
 	newest := r.Items[len(r.Items)-1]
@@ -124,11 +124,11 @@ func every(all []Report, ok func(Report) bool) bool {
 func NewGossipKey(now time.Time) Item {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // never fails
-	return GossipItem(key, now)
+	return gossipItem(key, now)
 }
 
 // gossipItem returns key as a ring item. The ID does not reveal the key.
-func GossipItem(key []byte, now time.Time) Item {
+func gossipItem(key []byte, now time.Time) Item {
 	sum := sha256.Sum256(append([]byte("tocsin gossip key\x00"), key...))
 	return Item{ID: hex.EncodeToString(sum[:8]), Secret: key, Added: now.UnixMilli()}
 }
@@ -156,8 +156,8 @@ func NewSharedKeys(secrets []string) SharedKeys {
 
 // Proofs returns the TokenKey.Proof of each key. They are sorted by value, so that their order
 // reveals nothing about the configuration.
-func (ks SharedKeys) Proofs(side Side, binding, said []byte) [][]byte {
-	digest := sha256.Sum256(said)
+func (ks SharedKeys) Proofs(side Side, binding, transcript []byte) [][]byte {
+	digest := sha256.Sum256(transcript)
 	out := make([][]byte, len(ks))
 	for i, k := range ks {
 		out[i] = k.proof(side, binding, digest)
@@ -167,11 +167,11 @@ func (ks SharedKeys) Proofs(side Side, binding, said []byte) [][]byte {
 }
 
 // CountProven returns how many keys match one of the proofs. It compares in constant time.
-func (ks SharedKeys) Proven(proofs [][]byte, side Side, binding, said []byte) (count int) {
+func (ks SharedKeys) CountProven(proofs [][]byte, side Side, binding, transcript []byte) (count int) {
 	if len(proofs) > MaxShared {
 		return 0
 	}
-	for _, own := range ks.Proofs(side, binding, said) {
+	for _, own := range ks.Proofs(side, binding, transcript) {
 		found := 0
 		for _, p := range proofs {
 			found |= equal(p, own)

@@ -9,10 +9,10 @@ import (
 )
 
 func TestSharedKeys(t *testing.T) {
-	binding, said := []byte("connection 1"), []byte("may I join?")
+	binding, transcript := []byte("connection 1"), []byte("may I join?")
 	member := pki.NewSharedKeys([]string{"one", "two", "three"})
 	proofs := func(secrets ...string) [][]byte {
-		return pki.NewSharedKeys(secrets).Proofs(pki.SideAsking, binding, said)
+		return pki.NewSharedKeys(secrets).Proofs(pki.SideClient, binding, transcript)
 	}
 	for name, test := range map[string]struct {
 		proofs [][]byte
@@ -26,18 +26,18 @@ func TestSharedKeys(t *testing.T) {
 		"malformed":                 {[][]byte{nil, {1}, bytes.Repeat([]byte{0}, 32)}, 0},
 		"more than are looked at":   {slices.Repeat(proofs("one", "two", "three"), 20), 0},
 	} {
-		if got := member.Proven(test.proofs, pki.SideAsking, binding, said); got != test.want {
+		if got := member.CountProven(test.proofs, pki.SideClient, binding, transcript); got != test.want {
 			t.Errorf("%s: %d proven, want %d", name, got, test.want)
 		}
 	}
 	right := proofs("one", "two", "three")
-	if member.Proven(right, pki.SideAnswering, binding, said) != 0 {
+	if member.CountProven(right, pki.SideServer, binding, transcript) != 0 {
 		t.Error("proofs can be sent back to who made them")
 	}
-	if member.Proven(right, pki.SideAsking, []byte("connection 2"), said) != 0 {
+	if member.CountProven(right, pki.SideClient, []byte("connection 2"), transcript) != 0 {
 		t.Error("proofs hold on another connection")
 	}
-	if member.Proven(right, pki.SideAsking, binding, []byte("something else")) != 0 {
+	if member.CountProven(right, pki.SideClient, binding, []byte("something else")) != 0 {
 		t.Error("proofs hold for another question")
 	}
 	if !slices.IsSortedFunc(right, bytes.Compare) {
@@ -51,9 +51,9 @@ func BenchmarkSharedKeys(b *testing.B) {
 	for i := range secrets {
 		secrets[i] = string(rune('a' + i))
 	}
-	keys, said := pki.NewSharedKeys(secrets), make([]byte, 60<<10)
-	wrong := pki.NewSharedKeys([]string{"x"}).Proofs(pki.SideAsking, nil, said)
+	keys, transcript := pki.NewSharedKeys(secrets), make([]byte, 60<<10)
+	wrong := pki.NewSharedKeys([]string{"x"}).Proofs(pki.SideClient, nil, transcript)
 	for b.Loop() {
-		keys.Proven(slices.Repeat(wrong, pki.MaxShared), pki.SideAsking, nil, said)
+		keys.CountProven(slices.Repeat(wrong, pki.MaxShared), pki.SideClient, nil, transcript)
 	}
 }

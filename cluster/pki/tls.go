@@ -10,9 +10,9 @@ import (
 
 // ServerConfig returns the current TLS configuration for incoming connections. Call it for each
 // handshake.
-func (t *Trust) Server() (*tls.Config, error) {
-	if t.opts.Own != nil {
-		return t.opts.Own.server()
+func (t *Trust) ServerConfig() (*tls.Config, error) {
+	if t.opts.External != nil {
+		return t.opts.External.server()
 	}
 	cfg := t.config()
 	// Verify checks the certificate after the handshake.
@@ -22,9 +22,9 @@ func (t *Trust) Server() (*tls.Config, error) {
 
 // ClientConfig returns the current TLS configuration for outgoing connections. It accepts any
 // certificate, so the caller must call Verify after each handshake.
-func (t *Trust) Client() (*tls.Config, error) {
-	if t.opts.Own != nil {
-		return t.opts.Own.client()
+func (t *Trust) ClientConfig() (*tls.Config, error) {
+	if t.opts.External != nil {
+		return t.opts.External.client()
 	}
 	cfg := t.config()
 	cfg.InsecureSkipVerify = true // Verify checks the certificate, and can explain a refusal
@@ -34,10 +34,10 @@ func (t *Trust) Client() (*tls.Config, error) {
 
 func (t *Trust) config() *tls.Config {
 	t.mu.Lock()
-	shown := t.shown
+	presented := t.presented
 	t.mu.Unlock()
 	return &tls.Config{
-		Certificates: []tls.Certificate{shown},
+		Certificates: []tls.Certificate{presented},
 		MinVersion:   tls.VersionTLS13,
 		// Disable resumption, so that every connection presents its certificate.
 		SessionTicketsDisabled: true,
@@ -46,9 +46,9 @@ func (t *Trust) config() *tls.Config {
 
 // Verify checks the peer of a connection and returns its name. The name is empty with external
 // certificates. It returns ErrNotEnrolled or an error from Bundle.Verify.
-func (t *Trust) Vet(s tls.ConnectionState) (Name, error) {
-	if t.opts.Own != nil {
-		return Name{}, t.opts.Own.vet(s)
+func (t *Trust) Verify(s tls.ConnectionState) (Name, error) {
+	if t.opts.External != nil {
+		return Name{}, t.opts.External.verify(s)
 	}
 	t.mu.Lock()
 	bundle := t.bundle
@@ -56,7 +56,7 @@ func (t *Trust) Vet(s tls.ConnectionState) (Name, error) {
 	if len(bundle) == 0 {
 		return Name{}, ErrNotEnrolled
 	}
-	return bundle.Vet(s.PeerCertificates, Vetting{
+	return bundle.Verify(s.PeerCertificates, VerifyOptions{
 		Cluster: bundle.Cluster(), Now: t.opts.Now(), Removed: t.isRemoved,
 	})
 }
@@ -72,29 +72,29 @@ func Binding(s tls.ConnectionState) ([]byte, error) {
 type Refusals struct {
 	Logger *slog.Logger
 
-	mu    sync.Mutex // guards the fields below
-	said  map[string]time.Time
-	count uint64
+	mu         sync.Mutex // guards the fields below
+	lastLogged map[string]time.Time
+	count      uint64
 }
 
 // Limits for the log messages of Refusals.
 const (
-	sayAgain = time.Minute
-	maxPeers = 1024
+	refusalLogInterval = time.Minute
+	maxRefusalKeys     = 1024
 )
 
 // Log counts a refusal and logs msg with the address, the reason and its hint, unless msg was
 // logged for the same host within the last minute. args are additional slog attributes.
-func (r *Refusals) Say(what string, from net.Addr, reason error, args ...any) {
+func (r *Refusals) Log(msg string, from net.Addr, reason error, args ...any) {
 	host := hostOf(from)
-	if !r.isTime(what + host) {
+	if !r.allow(msg + host) {
 		return
 	}
 	args = append(args, "address", host, "reason", reason)
-	if next := Next(reason); next != "" {
-		args = append(args, "next", next)
+	if hint := Hint(reason); hint != "" {
+		args = append(args, "next", hint)
 	}
-	r.Logger.Warn(what, args...)
+	r.Logger.Warn(msg, args...)
 }
 
 // Count returns the number of refusals, including those that were not logged.
@@ -104,28 +104,28 @@ func (r *Refusals) Count() uint64 {
 	return r.count
 }
 
-func (r *Refusals) isTime(key string) bool {
+func (r *Refusals) allow(key string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.count++
 	now := time.Now()
-	if at, ok := r.said[key]; ok && now.Sub(at) < sayAgain {
+	if at, ok := r.lastLogged[key]; ok && now.Sub(at) < refusalLogInterval {
 		return false
 	}
-	if r.said == nil {
-		r.said = make(map[string]time.Time)
+	if r.lastLogged == nil {
+		r.lastLogged = make(map[string]time.Time)
 	}
-	if len(r.said) >= maxPeers {
-		for k, at := range r.said {
-			if now.Sub(at) >= sayAgain {
-				delete(r.said, k)
+	if len(r.lastLogged) >= maxRefusalKeys {
+		for k, at := range r.lastLogged {
+			if now.Sub(at) >= refusalLogInterval {
+				delete(r.lastLogged, k)
 			}
 		}
 	}
-	if len(r.said) >= maxPeers {
+	if len(r.lastLogged) >= maxRefusalKeys {
 		return false
 	}
-	r.said[key] = now
+	r.lastLogged[key] = now
 	return true
 }
 

@@ -23,7 +23,7 @@ type Token struct {
 	ID TokenID
 	// CA is the fingerprint of the cluster's CA. It is zero if the token was created before the
 	// cluster.
-	Authority Fingerprint
+	CA Fingerprint
 	// Expires has a resolution of one second. It is zero if the token never expires.
 	Expires time.Time
 	secret  [secretBytes]byte
@@ -36,20 +36,20 @@ const (
 	secretBytes = 20
 	sumBytes    = 5
 	tokenBytes  = 6 + sha256.Size + 8 + secretBytes + sumBytes
-	prefix      = "tocsin-join-1-"
-	family      = "tocsin-join-"
+	tokenPrefix = "tocsin-join-1-"
+	tokenFamily = "tocsin-join-"
 	// MaxTokenText is the maximum length in bytes of a token's text, including surrounding white
 	// space.
 	MaxTokenText = 1024
 )
 
 // tokenEncoding omits 0, 1, 8 and 9, which resemble letters.
-var tokenText = base32.StdEncoding.WithPadding(base32.NoPadding)
+var tokenEncoding = base32.StdEncoding.WithPadding(base32.NoPadding)
 
 // NewToken returns a token with a random ID and secret. ca is zero if the cluster has not been
 // bootstrapped yet.
-func NewToken(authority Fingerprint, expires time.Time) Token {
-	t := Token{Authority: authority}
+func NewToken(ca Fingerprint, expires time.Time) Token {
+	t := Token{CA: ca}
 	if !expires.IsZero() {
 		t.Expires = time.Unix(expires.Unix(), 0).UTC()
 	}
@@ -82,14 +82,14 @@ func (t Token) LogValue() slog.Value { return slog.StringValue(t.String()) }
 // Text returns the text that users copy. It includes the secret.
 func (t Token) Text() string {
 	b := append(t.public(), t.secret[:]...)
-	sum := sha256.Sum256(append([]byte(prefix), b...))
-	return prefix + strings.ToLower(tokenText.EncodeToString(append(b, sum[:sumBytes]...)))
+	sum := sha256.Sum256(append([]byte(tokenPrefix), b...))
+	return tokenPrefix + strings.ToLower(tokenEncoding.EncodeToString(append(b, sum[:sumBytes]...)))
 }
 
 // public encodes the token without its secret.
 func (t Token) public() []byte {
 	b := append([]byte(nil), t.ID[:]...)
-	b = append(b, t.Authority[:]...)
+	b = append(b, t.CA[:]...)
 	var expires uint64
 	if !t.Expires.IsZero() {
 		expires = uint64(t.Expires.Unix())
@@ -104,27 +104,27 @@ func ParseToken(text string) (Token, error) {
 		return Token{}, ErrNotToken
 	}
 	text = strings.ToLower(strings.TrimSpace(text))
-	if !strings.HasPrefix(text, family) {
+	if !strings.HasPrefix(text, tokenFamily) {
 		return Token{}, ErrNotToken
 	}
-	body, ok := strings.CutPrefix(text, prefix)
+	body, ok := strings.CutPrefix(text, tokenPrefix)
 	if !ok {
-		if v, _, found := strings.Cut(strings.TrimPrefix(text, family), "-"); found && v > "1" && len(v) <= 3 {
+		if v, _, found := strings.Cut(strings.TrimPrefix(text, tokenFamily), "-"); found && v > "1" && len(v) <= 3 {
 			return Token{}, ErrNewerToken
 		}
 		return Token{}, ErrMistyped
 	}
-	b, err := tokenText.DecodeString(strings.ToUpper(body))
+	b, err := tokenEncoding.DecodeString(strings.ToUpper(body))
 	if err != nil || len(b) != tokenBytes {
 		return Token{}, ErrMistyped
 	}
-	sum := sha256.Sum256(append([]byte(prefix), b[:tokenBytes-sumBytes]...))
-	if string(sum[:sumBytes]) != string(b[tokenBytes-sumBytes:]) || strings.ToLower(tokenText.EncodeToString(b)) != body {
+	sum := sha256.Sum256(append([]byte(tokenPrefix), b[:tokenBytes-sumBytes]...))
+	if string(sum[:sumBytes]) != string(b[tokenBytes-sumBytes:]) || strings.ToLower(tokenEncoding.EncodeToString(b)) != body {
 		return Token{}, ErrMistyped
 	}
 	var t Token
 	b = b[copy(t.ID[:], b):]
-	b = b[copy(t.Authority[:], b):]
+	b = b[copy(t.CA[:], b):]
 	if expires := binary.BigEndian.Uint64(b); expires > 0 && expires < 1<<40 {
 		t.Expires = time.Unix(int64(expires), 0).UTC()
 	}
@@ -160,7 +160,7 @@ type Admission struct {
 	By string `json:"by,omitempty"`
 	// CA is the fingerprint in the token, or empty if the token has none. The token is void once
 	// that CA is retired.
-	Authority string `json:"authority,omitempty"`
+	CA string `json:"authority,omitempty"`
 }
 
 // Use records that a node joined with a token.
@@ -173,11 +173,11 @@ type Use struct {
 const maxUsed = 256
 
 // NewAdmission returns the record to store for t.
-func AdmissionOf(t Token, uses int, by string, now time.Time) Admission {
+func NewAdmission(t Token, uses int, by string, now time.Time) Admission {
 	key := t.Key()
 	a := Admission{Key: key[:], Created: now.UTC().Truncate(time.Second), Expires: t.Expires, Uses: uses, By: by}
-	if !t.Authority.IsZero() {
-		a.Authority = t.Authority.String()
+	if !t.CA.IsZero() {
+		a.CA = t.CA.String()
 	}
 	return a
 }
@@ -189,13 +189,13 @@ func (a Admission) Admit(node model.NodeID, proven bool, now time.Time) (Admissi
 	switch {
 	case !proven:
 		return a, fmt.Errorf("%w: the node does not know its secret", ErrWrongToken)
-	case a.Expired(now):
-		return a, fmt.Errorf("%w: it was valid until %s; the local time is %s", ErrTokenExpired, stamp(a.Expires), stamp(now))
+	case a.IsExpired(now):
+		return a, fmt.Errorf("%w: it was valid until %s; the local time is %s", ErrTokenExpired, formatTime(a.Expires), formatTime(now))
 	case slices.ContainsFunc(a.Used, func(u Use) bool { return u.Node == node }):
 		return a, nil
 	case a.Uses > 0 && len(a.Used) >= a.Uses:
 		last := a.Used[len(a.Used)-1]
-		return a, fmt.Errorf("%w: %d of %d times, last by node %s on %s", ErrTokenUsed, len(a.Used), a.Uses, last.Node, stamp(last.At))
+		return a, fmt.Errorf("%w: %d of %d times, last by node %s on %s", ErrTokenUsed, len(a.Used), a.Uses, last.Node, formatTime(last.At))
 	}
 	a.Used = append(slices.Clone(a.Used), Use{Node: node, At: now.UTC().Truncate(time.Second)})
 	if a.Uses == 0 && len(a.Used) > maxUsed {
@@ -205,12 +205,12 @@ func (a Admission) Admit(node model.NodeID, proven bool, now time.Time) (Admissi
 }
 
 // IsVoid reports whether the token names a CA that is no longer in the ring.
-func (a Admission) Void(all Authorities) bool {
-	return a.Authority != "" && !slices.ContainsFunc(all.Items, func(it Item) bool { return it.ID == a.Authority })
+func (a Admission) IsVoid(ring CARing) bool {
+	return a.CA != "" && !slices.ContainsFunc(ring.Items, func(it Item) bool { return it.ID == a.CA })
 }
 
 // IsExpired reports whether the token has expired.
-func (a Admission) Expired(now time.Time) bool { return !a.Expires.IsZero() && now.After(a.Expires) }
+func (a Admission) IsExpired(now time.Time) bool { return !a.Expires.IsZero() && now.After(a.Expires) }
 
 // TokenKey returns the key for verifying proofs, or ErrMalformed.
 func (a Admission) TokenKey() (TokenKey, error) {

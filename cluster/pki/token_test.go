@@ -71,20 +71,20 @@ func TestProof(t *testing.T) {
 	other := pki.NewToken(pki.Fingerprint{}, now)
 	later := token
 	later.Expires = now.Add(time.Hour)
-	key, binding, said := token.Key(), []byte("this connection"), []byte("my request")
-	proof := key.Proof(pki.SideAsking, binding, said)
-	if !key.Proves(proof, pki.SideAsking, binding, said) {
+	key, binding, transcript := token.Key(), []byte("this connection"), []byte("my request")
+	proof := key.Proof(pki.SideClient, binding, transcript)
+	if !key.Verify(proof, pki.SideClient, binding, transcript) {
 		t.Error("the right proof proves nothing")
 	}
 	for name, ok := range map[string]bool{
-		"another token":                    other.Key().Proves(proof, pki.SideAsking, binding, said),
-		"a token with another end":         later.Key().Proves(proof, pki.SideAsking, binding, said),
-		"the other side's":                 key.Proves(proof, pki.SideAnswering, binding, said),
-		"another connection":               key.Proves(proof, pki.SideAsking, []byte("another"), said),
-		"something else said":              key.Proves(proof, pki.SideAsking, binding, []byte("x")),
-		"bytes moved from one to the next": key.Proves(proof, pki.SideAsking, []byte("this connectionm"), []byte("y request")),
-		"nothing":                          key.Proves(nil, pki.SideAsking, binding, said),
-		"half of it":                       key.Proves(proof[:16], pki.SideAsking, binding, said),
+		"another token":                    other.Key().Verify(proof, pki.SideClient, binding, transcript),
+		"a token with another end":         later.Key().Verify(proof, pki.SideClient, binding, transcript),
+		"the other side's":                 key.Verify(proof, pki.SideServer, binding, transcript),
+		"another connection":               key.Verify(proof, pki.SideClient, []byte("another"), transcript),
+		"something else said":              key.Verify(proof, pki.SideClient, binding, []byte("x")),
+		"bytes moved from one to the next": key.Verify(proof, pki.SideClient, []byte("this connectionm"), []byte("y request")),
+		"nothing":                          key.Verify(nil, pki.SideClient, binding, transcript),
+		"half of it":                       key.Verify(proof[:16], pki.SideClient, binding, transcript),
 	} {
 		if ok {
 			t.Errorf("%s counts as a proof", name)
@@ -109,7 +109,7 @@ func FuzzParseToken(f *testing.F) {
 
 func TestRingNeverLosesAnybody(t *testing.T) {
 	ring, ok := pki.Ring{}.Add(pki.Item{ID: "a"})
-	if !ok || ring.Using != "a" || ring.Changing() {
+	if !ok || ring.Using != "a" || ring.IsRotating() {
 		t.Fatalf("first: %+v", ring)
 	}
 	ring, ok = ring.Add(pki.Item{ID: "b"})
@@ -143,7 +143,7 @@ func TestRingNeverLosesAnybody(t *testing.T) {
 			}
 		}
 	}
-	if changes != 2 || ring.Using != "b" || ring.Changing() {
+	if changes != 2 || ring.Using != "b" || ring.IsRotating() {
 		t.Errorf("%d changes to %+v, want 2 to b alone", changes, ring)
 	}
 	if _, changed, waits := ring.Advance(reports(nodes)); changed || waits != pki.StepNone {

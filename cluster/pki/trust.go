@@ -17,28 +17,28 @@ import (
 type Trust struct {
 	opts        Options
 	provisional tls.Certificate
-	saving      sync.Mutex // serializes calls of Options.Save; acquired before mu
+	saveMu      sync.Mutex // serializes calls of Options.Save; acquired before mu
 
-	mu      sync.Mutex // guards the fields below
-	kept    kept
-	shown   tls.Certificate
-	leaf    *x509.Certificate // leaf of presented; nil while provisional
-	bundle  Bundle
-	removed map[model.NodeID]bool
-	dirty   bool // identity has unsaved changes
+	mu        sync.Mutex // guards the fields below
+	identity  identity
+	presented tls.Certificate
+	leaf      *x509.Certificate // leaf of presented; nil while provisional
+	bundle    Bundle
+	removed   map[model.NodeID]bool
+	dirty     bool // identity has unsaved changes
 }
 
 // Options configures a Trust. All fields except Saved and External are required.
 type Options struct {
 	Node model.NodeID
 	// Saved is the data last passed to Save, or nil. Save must replace it atomically.
-	Kept []byte
-	Keep func([]byte) error
+	Saved []byte
+	Save  func([]byte) error
 	// Now returns the wall clock time.
 	Now    func() time.Time
 	Logger *slog.Logger
 	// External, if set, replaces the cluster's CA with operator-provided certificates.
-	Own *Own
+	External *ExternalCerts
 }
 
 var (
@@ -57,16 +57,16 @@ func Open(opts Options) (*Trust, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := Provisional(opts.Node, key, opts.Now())
+	c, err := NewProvisional(opts.Node, key, opts.Now())
 	if err != nil {
 		return nil, err
 	}
-	t.provisional = pair(c, key)
-	t.shown = t.provisional
-	if len(opts.Kept) == 0 {
+	t.provisional = keyPair(c, key)
+	t.presented = t.provisional
+	if len(opts.Saved) == 0 {
 		return t, nil
 	}
-	k, err := parseKept(opts.Kept)
+	k, err := parseIdentity(opts.Saved)
 	if err == nil {
 		err = t.use(k)
 	}
@@ -76,13 +76,13 @@ func Open(opts Options) (*Trust, error) {
 	return t, nil
 }
 
-func pair(c *x509.Certificate, key *ecdsa.PrivateKey) tls.Certificate {
+func keyPair(c *x509.Certificate, key *ecdsa.PrivateKey) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{c.Raw}, PrivateKey: key, Leaf: c}
 }
 
 // use validates k and makes it the current identity. The caller must hold t.mu, unless t is not
 // shared yet.
-func (t *Trust) use(k kept) error {
+func (t *Trust) use(k identity) error {
 	bundle, err := ParseBundle(k.Bundle)
 	if err != nil {
 		return err
@@ -91,30 +91,30 @@ func (t *Trust) use(k kept) error {
 	if err != nil {
 		return fmt.Errorf("read the node's certificate: %w", err)
 	}
-	key, err := ParseKey(k.Key)
+	key, err := parseKey(k.Key)
 	if err != nil {
 		return err
 	}
 	if !key.PublicKey.Equal(leaf.PublicKey) || bundle.Cluster() == "" {
 		return fmt.Errorf("%w: certificate, key and CAs do not match", ErrMalformed)
 	}
-	t.kept, t.bundle, t.leaf, t.shown = k, bundle, leaf, pair(leaf, key)
+	t.identity, t.bundle, t.leaf, t.presented = k, bundle, leaf, keyPair(leaf, key)
 	return nil
 }
 
 // save writes unsaved changes. It does not hold t.mu while writing, so that a hung disk cannot
 // block handshakes.
 func (t *Trust) save() error {
-	t.saving.Lock()
-	defer t.saving.Unlock()
+	t.saveMu.Lock()
+	defer t.saveMu.Unlock()
 	t.mu.Lock()
-	k, dirty := t.kept, t.dirty
+	k, dirty := t.identity, t.dirty
 	t.dirty = false
 	t.mu.Unlock()
 	if !dirty {
 		return nil
 	}
-	err := t.opts.Keep(k.encode())
+	err := t.opts.Save(k.encode())
 	if err != nil {
 		t.mu.Lock()
 		t.dirty = true
@@ -149,14 +149,14 @@ func (t *Trust) Bundle() Bundle {
 func (t *Trust) GossipKeys() Ring {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.kept.Gossip
+	return t.identity.Gossip
 }
 
 // Certificate returns this node's certificate, or nil if it has none. With external certificates,
 // it returns the server certificate.
 func (t *Trust) Certificate() *x509.Certificate {
-	if t.opts.Own != nil {
-		return t.opts.Own.certificate()
+	if t.opts.External != nil {
+		return t.opts.External.certificate()
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -164,7 +164,7 @@ func (t *Trust) Certificate() *x509.Certificate {
 }
 
 // IsExternal reports whether the node uses operator-provided certificates.
-func (t *Trust) External() bool { return t.opts.Own != nil }
+func (t *Trust) IsExternal() bool { return t.opts.External != nil }
 
 // Report returns the CAs that this node accepts, and the one that signed its certificate.
 func (t *Trust) Report() Report {
@@ -197,14 +197,14 @@ func (t *Trust) isRemoved(id model.NodeID) bool {
 
 // ExternalCerts supplies operator-provided certificates. Both functions are called for every
 // handshake, so the files can be replaced at any time.
-type Own struct {
+type ExternalCerts struct {
 	// ServerConfig must require and verify client certificates, and must set GetCertificate.
 	ServerConfig func() (*tls.Config, error)
 	// ClientConfig must verify the server's certificate.
 	ClientConfig func() (*tls.Config, error)
 }
 
-func (o *Own) server() (*tls.Config, error) {
+func (o *ExternalCerts) server() (*tls.Config, error) {
 	cfg, err := o.ServerConfig()
 	if err != nil {
 		return nil, fmt.Errorf("load the server section of --cluster.tls-config: %w", err)
@@ -212,7 +212,7 @@ func (o *Own) server() (*tls.Config, error) {
 	return cfg, nil
 }
 
-func (o *Own) client() (*tls.Config, error) {
+func (o *ExternalCerts) client() (*tls.Config, error) {
 	cfg, err := o.ClientConfig()
 	if err != nil {
 		return nil, fmt.Errorf("load the client section of --cluster.tls-config: %w", err)
@@ -221,7 +221,7 @@ func (o *Own) client() (*tls.Config, error) {
 }
 
 // verify checks only that the peer presented a certificate. The handshake has already verified it.
-func (o *Own) vet(s tls.ConnectionState) error {
+func (o *ExternalCerts) verify(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 {
 		return ErrNoCertificate
 	}
@@ -229,7 +229,7 @@ func (o *Own) vet(s tls.ConnectionState) error {
 }
 
 // certificate returns the server certificate, or nil if it cannot be loaded.
-func (o *Own) certificate() *x509.Certificate {
+func (o *ExternalCerts) certificate() *x509.Certificate {
 	cfg, err := o.ServerConfig()
 	if err != nil || cfg.GetCertificate == nil {
 		return nil

@@ -27,8 +27,8 @@ func open(t *testing.T, id model.NodeID, kept []byte) *node {
 	n := &node{now: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)}
 	var err error
 	n.Trust, err = pki.Open(pki.Options{
-		Node: id, Kept: kept, Now: func() time.Time { return n.now }, Logger: slog.New(slog.DiscardHandler),
-		Keep: func(b []byte) error {
+		Node: id, Saved: kept, Now: func() time.Time { return n.now }, Logger: slog.New(slog.DiscardHandler),
+		Save: func(b []byte) error {
 			if n.full == nil {
 				n.kept = b
 			}
@@ -41,9 +41,9 @@ func open(t *testing.T, id model.NodeID, kept []byte) *node {
 	return n
 }
 
-func authorities(t *testing.T, cluster model.ClusterID, now time.Time) pki.Authorities {
+func authorities(t *testing.T, cluster model.ClusterID, now time.Time) pki.CARing {
 	t.Helper()
-	a, err := pki.NewAuthority(cluster, now)
+	a, err := pki.NewCA(cluster, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,10 +52,10 @@ func authorities(t *testing.T, cluster model.ClusterID, now time.Time) pki.Autho
 		t.Fatal(err)
 	}
 	ring, _ := pki.Ring{}.Add(it)
-	return pki.Authorities{Ring: ring}
+	return pki.CARing{Ring: ring}
 }
 
-func follow(t *testing.T, n *node, a pki.Authorities) bool {
+func follow(t *testing.T, n *node, a pki.CARing) bool {
 	t.Helper()
 	changed, err := n.Follow(a, 1, pki.Ring{})
 	if err != nil {
@@ -97,7 +97,7 @@ func TestMemberKeepsItsCertificateUpByItself(t *testing.T) {
 	if !follow(t, n, a) || n.Certificate().Equal(first) || !n.Certificate().NotAfter.After(first.NotAfter) {
 		t.Error("not renewed after two thirds of its life")
 	}
-	a.Fresh = n.now.Add(time.Minute).Truncate(time.Second) // of a clock that is ahead
+	a.RenewBefore = n.now.Add(time.Minute).Truncate(time.Second) // of a clock that is ahead
 	second := n.Certificate()
 	if !follow(t, n, a) || n.Certificate().Equal(second) || follow(t, n, a) {
 		t.Error("not renewed once when all certificates were to be")
@@ -142,22 +142,22 @@ func shake(t *testing.T, client, server *node) (byClient, byServer error) {
 	a, b := net.Pipe()
 	defer a.Close()
 	defer b.Close()
-	cfg, err := server.Server()
+	cfg, err := server.ServerConfig()
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := tls.Server(b, cfg)
 	done := make(chan error, 1)
 	go func() { done <- s.HandshakeContext(t.Context()) }()
-	if cfg, err = client.Client(); err != nil {
+	if cfg, err = client.ClientConfig(); err != nil {
 		t.Fatal(err)
 	}
 	c := tls.Client(a, cfg)
 	if err := errors.Join(c.HandshakeContext(t.Context()), <-done); err != nil {
 		t.Fatal(err)
 	}
-	_, byClient = client.Vet(c.ConnectionState())
-	_, byServer = server.Vet(s.ConnectionState())
+	_, byClient = client.Verify(c.ConnectionState())
+	_, byServer = server.Verify(s.ConnectionState())
 	return byClient, byServer
 }
 
@@ -196,7 +196,7 @@ func TestRefusalsAreSaidOnceAMinuteAndPeer(t *testing.T) {
 	r := &pki.Refusals{Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	for i := range 10 {
 		for _, host := range []string{"10.0.0.1", "10.0.0.2"} {
-			r.Say("refused", &net.TCPAddr{IP: net.ParseIP(host), Port: 1000 + i}, pki.ErrExpired)
+			r.Log("refused", &net.TCPAddr{IP: net.ParseIP(host), Port: 1000 + i}, pki.ErrExpired)
 		}
 	}
 	if got := strings.Count(log.String(), "refused"); got != 2 || r.Count() != 20 || !strings.Contains(log.String(), "next=") {

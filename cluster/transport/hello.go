@@ -180,7 +180,7 @@ func (p *Port) checkNode(claimed, certified model.NodeID, alertsOnly bool) error
 	if certified != "" && certified != claimed {
 		return fmt.Errorf("node %s claims to be %s: %w", certified, claimed, ErrOtherNode)
 	}
-	if t := p.opts.Trust; t == nil || !t.External() || alertsOnly {
+	if t := p.opts.Trust; t == nil || !t.IsExternal() || alertsOnly {
 		return nil
 	}
 	if _, removed := p.opts.Removed()[claimed]; removed {
@@ -200,7 +200,7 @@ func (p *Port) verifyPeer(c net.Conn, alertsOnly bool) (model.NodeID, error) {
 	if !ok {
 		return "", pki.ErrNoTLS
 	}
-	name, err := p.opts.Trust.Vet(s)
+	name, err := p.opts.Trust.Verify(s)
 	if alertsOnly && errors.Is(err, pki.ErrRemoved) {
 		err = nil
 	}
@@ -211,7 +211,7 @@ func (p *Port) verifyPeer(c net.Conn, alertsOnly bool) (model.NodeID, error) {
 func (p *Port) refuse(c net.Conn, msg string, reason error) error {
 	// These two errors are routine while a node is joining.
 	if !errors.Is(reason, pki.ErrProvisional) && !errors.Is(reason, pki.ErrNotEnrolled) {
-		p.opts.Refusals.Say(msg, c.RemoteAddr(), reason)
+		p.opts.Refusals.Log(msg, c.RemoteAddr(), reason)
 	}
 	own := p.opts.Self()
 	own.Refused, own.Removed, own.Reason = true, errors.Is(reason, pki.ErrRemoved), WithHint(reason)
@@ -228,7 +228,7 @@ func (p *Port) sendRefusal(c net.Conn, own Hello) {
 
 // WithHint returns the error's text, followed by its hint if it has one.
 func WithHint(reason error) string {
-	if next := pki.Next(reason); next != "" {
+	if next := pki.Hint(reason); next != "" {
 		return reason.Error() + "; " + next
 	}
 	return reason.Error()
@@ -243,7 +243,7 @@ func (p *Port) handleRefusal(remote Hello, from net.Addr) error {
 		err = fmt.Errorf("%w: %s: %w", errRefusedByPeer, name, pki.ErrRemoved)
 	}
 	if p.opts.Trust != nil && p.opts.Trust.Certificate() != nil {
-		p.opts.Refusals.Say("Peer refused this node", from, err, "node", remote.Node)
+		p.opts.Refusals.Log("Peer refused this node", from, err, "node", remote.Node)
 	}
 	return err
 }

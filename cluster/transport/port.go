@@ -108,7 +108,7 @@ func (p *Port) CloseRefused() (retryAfter time.Duration) {
 	for _, c := range p.conns.all() {
 		at, isRemoved := removed[c.node]
 		switch _, err := p.verifyPeer(c.Conn, c.alertsOnly); {
-		case errors.Is(err, pki.ErrUnknownAuthority):
+		case errors.Is(err, pki.ErrUnknownCA):
 		case !isRemoved || c.alertsOnly:
 			continue
 		case now.Sub(at) < closeDelay:
@@ -125,8 +125,8 @@ func (p *Port) CloseRefused() (retryAfter time.Duration) {
 // HandshakeFailed logs a failed TLS handshake if the operator should know about it. With
 // operator-provided certificates, an expired certificate fails at this stage.
 func (p *Port) HandshakeFailed(from net.Addr, err error) {
-	if errors.Is(err, errNotTLS) || p.opts.Trust.External() && !errors.Is(err, io.EOF) {
-		p.opts.Refusals.Say(msgRefusedIncoming, from, err)
+	if errors.Is(err, errNotTLS) || p.opts.Trust.IsExternal() && !errors.Is(err, io.EOF) {
+		p.opts.Refusals.Log(msgRefusedIncoming, from, err)
 	}
 }
 

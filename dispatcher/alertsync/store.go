@@ -93,8 +93,8 @@ func (s *Store) AppendBody(dst []byte, hash uint64) ([]byte, exchange.State, boo
 	return out, stateOf(a), len(out) > len(dst)
 }
 
-// Take merges alerts received from another node, and returns the number that could not be decoded.
-func (s *Store) Take(bodies [][]byte) (refused int) {
+// Merge merges alerts received from another node, and returns the number that could not be decoded.
+func (s *Store) Merge(bodies [][]byte) (refused int) {
 	batch := make([]alert.Alert, 0, len(bodies))
 	for _, b := range bodies {
 		a, err := alert.ReadWire(b)
@@ -108,9 +108,9 @@ func (s *Store) Take(bodies [][]byte) (refused int) {
 	return refused
 }
 
-// Move applies refreshes received from another node. It ignores those whose content differs from
+// Refresh applies refreshes received from another node. It ignores those whose content differs from
 // the local alert.
-func (s *Store) Move(states []exchange.State) {
+func (s *Store) Refresh(states []exchange.State) {
 	batch := make([]alert.Alert, 0, len(states))
 	for _, state := range states {
 		r, ok := s.alerts.Get(model.AlertHash(state.Hash))

@@ -36,7 +36,7 @@ func benchPair(b *testing.B, stores [2]*alert.Store) (exchanges [2]*exchange.Exc
 	for i, store := range stores {
 		port := &Store{alerts: store, now: time.Now, merge: func(as []alert.Alert) alert.PutResult { return store.Merge(time.Now(), as) }}
 		exchanges[i] = exchange.New(exchange.Options{
-			Self: string(rune('a' + i)), Store: port, Dial: dial, Listener: listeners[i], Expected: true,
+			Self: string(rune('a' + i)), Store: port, Dial: dial, Listener: listeners[i], ExpectPeers: true,
 			Peers: func() []exchange.Peer {
 				return []exchange.Peer{{ID: string(rune('a' + 1 - i)), Address: listeners[1-i].Addr().String()}}
 			},
@@ -104,7 +104,7 @@ func BenchmarkEntries50k(b *testing.B) {
 	var sum uint64
 	for b.Loop() {
 		for e := range p.Entries() {
-			sum += e.Sum
+			sum += e.State.Sum
 		}
 	}
 }

@@ -46,7 +46,7 @@ func newSwarm(t rapid.TB, size int, skews []time.Duration) *swarm {
 			t.Fatal(err)
 		}
 		n.Exchange = exchange.New(exchange.Options{
-			Self: n.ip, Store: n.store, Dial: s.net.Host(n.ip).Dial, Listener: listener, Expected: true, Now: n.now,
+			Self: n.ip, Store: n.store, Dial: s.net.Host(n.ip).Dial, Listener: listener, ExpectPeers: true, Now: n.now,
 			Peers: func() []exchange.Peer { return s.peers(size) },
 		})
 		n.store.Subscribe(n.Exchange)

@@ -91,7 +91,7 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		Entries:           func() iter.Seq[*model.Entry] { return n.machine.View().Entries() },
 		Claims:            func() iter.Seq[*model.Entry] { return n.machine.View().Claims() },
 		IsPermanent:       isPermanent,
-		InSync:            func() bool { return n.exchange.InStep() },
+		InSync:            func() bool { return n.exchange.IsInSync() },
 		IsBehind:          func(err error) bool { return errors.Is(err, consensus.ErrBehind) },
 		ClusterID:         func() model.ClusterID { return n.machine.View().Cluster() },
 		StartTime:         n.cluster.Now().Add(-time.Since(n.opts.Started)),

@@ -17,16 +17,16 @@ const exchangeStopTimeout = 3 * time.Second
 func (n *Node) startExchange() {
 	alerts := alertsync.NewStore(n.alerts, n.dispatcher.Merge, n.cluster.Now)
 	n.exchange = exchange.New(exchange.Options{
-		Self:       string(n.cluster.ID()),
-		Store:      alerts,
-		Peers:      n.exchangePeers,
-		Expected:   len(n.opts.Settings.Cluster.Peers) > 0 || n.joinState.IsPending(),
-		Before:     n.swapOverlays,
-		Dial:       n.joinState.GateDial(n.cluster.DialExchange),
-		Listener:   n.joinState.GateListener(n.cluster.ExchangeListener()),
-		Now:        n.cluster.Now,
-		Logger:     n.cluster.WithNodeNames(n.opts.Logger),
-		Registerer: n.opts.Registerer,
+		Self:        string(n.cluster.ID()),
+		Store:       alerts,
+		Peers:       n.exchangePeers,
+		ExpectPeers: len(n.opts.Settings.Cluster.Peers) > 0 || n.joinState.IsPending(),
+		OnConnect:   n.swapOverlays,
+		Dial:        n.joinState.GateDial(n.cluster.DialExchange),
+		Listener:    n.joinState.GateListener(n.cluster.ExchangeListener()),
+		Now:         n.cluster.Now,
+		Logger:      n.cluster.WithNodeNames(n.opts.Logger),
+		Registerer:  n.opts.Registerer,
 	})
 	cancel := alerts.Subscribe(n.exchange)
 	n.startTask("alert exchange", exchangeStopTimeout, n.exchange.Run)

@@ -42,7 +42,7 @@ func (n *Node) clusterSecurity() (cluster.Security, error) {
 		n.opts.Logger.Warn("Failed to read the join token; continuing with the existing certificate", "err", err)
 		return s, nil
 	}
-	if next := pki.Next(err); next != "" {
+	if next := pki.Hint(err); next != "" {
 		err = fmt.Errorf("%w; %s", err, next)
 	}
 	return s, err
@@ -51,7 +51,7 @@ func (n *Node) clusterSecurity() (cluster.Security, error) {
 // ownCertificates loads --cluster.tls-config. As with Alertmanager, a new node does not start if
 // the file is unusable, so that the person who installs it sees the error. A node that has a
 // configuration starts anyway, and notifies without a quorum until the files are restored.
-func (n *Node) ownCertificates(path string) (*pki.Own, error) {
+func (n *Node) ownCertificates(path string) (*pki.ExternalCerts, error) {
 	n.tlsFile = tlsfile.New(path)
 	err := n.tlsFile.Check()
 	if err != nil && n.machine.View().Config() == nil {
@@ -63,5 +63,5 @@ func (n *Node) ownCertificates(path string) (*pki.Own, error) {
 			"err", err, "next", "restore the files; they are read for each connection, so no restart is needed")
 	}
 	n.startTask("TLS file check", closeTimeout, n.tlsFile.Run)
-	return &pki.Own{ServerConfig: n.tlsFile.ServerConfig, ClientConfig: n.tlsFile.ClientConfig}, nil
+	return &pki.ExternalCerts{ServerConfig: n.tlsFile.ServerConfig, ClientConfig: n.tlsFile.ClientConfig}, nil
 }

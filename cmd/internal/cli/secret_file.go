@@ -56,7 +56,7 @@ func readJoinToken(file string, stdin io.Reader) (string, error) {
 		return "", fmt.Errorf("read join token: %w", err)
 	}
 	if _, err := pki.ParseToken(string(b)); err != nil {
-		return "", fmt.Errorf("read join token from %s: %w\nHint: %s", file, err, pki.Next(err))
+		return "", fmt.Errorf("read join token from %s: %w\nHint: %s", file, err, pki.Hint(err))
 	}
 	return strings.TrimSpace(string(b)), nil
 }
