@@ -107,12 +107,12 @@ func (s *Server) peers(ctx context.Context) ([]string, error) {
 	api := testkit.NewClient(s.URL)
 	defer api.Close()
 	var status testkit.Status
-	if err := api.Ask(ctx, http.MethodGet, "/api/v2/status", nil, &status); err != nil {
+	if err := api.DoJSON(ctx, http.MethodGet, "/api/v2/status", nil, &status); err != nil {
 		return nil, err
 	}
 	var out []string
 	for _, p := range status.Cluster.Peers {
 		out = append(out, p.Address)
 	}
-	return out, api.Ask(ctx, http.MethodGet, "/-/ready", nil, nil)
+	return out, api.DoJSON(ctx, http.MethodGet, "/-/ready", nil, nil)
 }

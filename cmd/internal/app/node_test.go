@@ -84,13 +84,13 @@ func hook(t *testing.T) (url string, got <-chan *testkit.Message) {
 	t.Helper()
 	pages := make(chan *testkit.Message, 100)
 	sink := testkit.NewSink(t, "hook")
-	sink.Answer(func(_ int, m *testkit.Message) testkit.Answer {
+	sink.Respond(func(_ int, m *testkit.Message) testkit.SinkResponse {
 		if m == nil {
 			t.Error("a request that is no message")
 		} else {
 			pages <- m
 		}
-		return testkit.Answer{}
+		return testkit.SinkResponse{}
 	})
 	return sink.URL, pages
 }

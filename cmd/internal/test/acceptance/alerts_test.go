@@ -48,7 +48,7 @@ func now(t *testing.T, what string, check func() (bool, string)) {
 	t.Helper()
 	var got string
 	limit := time.Duration(0)
-	if testkit.Tested(t).Oracle {
+	if testkit.UnderTest(t).Oracle {
 		limit = time.Second
 	}
 	if !testkit.Eventually(limit, 20*time.Millisecond, func() (ok bool) { ok, got = check(); return ok }) {
@@ -80,7 +80,7 @@ func TestAlertGetReturnsCurrentAlertStatus(t *testing.T) {
 	}
 	post(target)
 	status("new alert", "active", nil, nil)
-	id := n.MustSilence(t, testkit.Mute("alertname", "slow", time.Minute))
+	id := n.MustSilence(t, testkit.NewSilence("alertname", "slow", time.Minute))
 	status("silenced", "suppressed", []string{id}, nil)
 	post(source)
 	status("silenced and inhibited", "suppressed", []string{id}, []string{testkit.Fingerprint(source.Labels)})
@@ -110,7 +110,7 @@ func TestFilterAlertRequest(t *testing.T) {
 			t.Fatalf("POST alerts: %v", r)
 		}
 	}
-	n.MustSilence(t, testkit.Mute("n", "4", time.Minute))
+	n.MustSilence(t, testkit.NewSilence("n", "4", time.Minute))
 	now(t, "suppressed alerts", func() (bool, string) {
 		got := listed(t, n, "active=false")
 		return got == "14", "listed " + got + ", want 14"
@@ -184,17 +184,17 @@ func TestMergeAlerts(t *testing.T) {
 	a := testkit.A("alertname", "m")
 	g := group("alertname", "m")
 
-	s.Post(1, a.From(1).Note("v", "1"))
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a.From(1).Note("v", "1")}, Group: g})
+	s.Post(1, a.From(1).Annotate("v", "1"))
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a.From(1).Annotate("v", "1")}, Group: g})
 	// A later start belongs to the same incident; the annotations are the
 	// newest ones.
-	s.Post(2.8, a.From(2).Note("v", "2"))
-	s.Want(hook, 4, 4+soon, testkit.Told{Firing: []testkit.Alert{a.From(1).Note("v", "2")}, Group: g})
-	s.Post(4.5, a.From(3).To(4.5).Note("v", "3"))
-	s.Want(hook, 5, 5+soon, testkit.Told{Resolved: []testkit.Alert{a.From(1).To(4.5).Note("v", "3")}, Group: g})
+	s.Post(2.8, a.From(2).Annotate("v", "2"))
+	s.Want(hook, 4, 4+soon, testkit.Notification{Firing: []testkit.Alert{a.From(1).Annotate("v", "2")}, Group: g})
+	s.Post(4.5, a.From(3).To(4.5).Annotate("v", "3"))
+	s.Want(hook, 5, 5+soon, testkit.Notification{Resolved: []testkit.Alert{a.From(1).To(4.5).Annotate("v", "3")}, Group: g})
 	// After the end it is another incident.
-	s.Post(6.3, a.From(6).Note("v", "4"))
-	s.Want(hook, 7, 7.3+soon, testkit.Told{Firing: []testkit.Alert{a.From(6).Note("v", "4")}, Group: g})
+	s.Post(6.3, a.From(6).Annotate("v", "4"))
+	s.Want(hook, 7, 7.3+soon, testkit.Notification{Firing: []testkit.Alert{a.From(6).Annotate("v", "4")}, Group: g})
 	s.Run(8.5)
 }
 
@@ -206,7 +206,7 @@ func TestMergeAlertsWithEndsAt(t *testing.T) {
 	g := group("alertname", "m")
 
 	s.Post(1, a.From(1).To(4.5))
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a.From(1)}, Group: g})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a.From(1)}, Group: g})
 	// A shorter end does not take back what was promised before…
 	s.Post(2.5, a.From(2).To(3.5))
 	s.At(2.7, "look", func() {
@@ -220,6 +220,6 @@ func TestMergeAlertsWithEndsAt(t *testing.T) {
 		}
 	})
 	// …so it ends by itself at the later one.
-	s.Want(hook, 5, 5+soon, testkit.Told{Resolved: []testkit.Alert{a.From(1).To(4.5)}, Group: g})
+	s.Want(hook, 5, 5+soon, testkit.Notification{Resolved: []testkit.Alert{a.From(1).To(4.5)}, Group: g})
 	s.Run(7.5)
 }

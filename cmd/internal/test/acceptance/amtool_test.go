@@ -176,7 +176,7 @@ func TestAmtoolSilences(t *testing.T) {
 	a.same("silence query --expired", a.ok("silence", "query", "-q", "--expired"), id)
 	unknown := "11111111-1111-1111-1111-111111111111"
 	a.fails("404", "silence", "update", "-c", "x", unknown)
-	if testkit.Tested(t).Older(27) {
+	if testkit.UnderTest(t).OlderThan(27) {
 		a.fails("[500]", "silence", "expire", unknown)
 	} else {
 		a.fails("404", "silence", "expire", unknown)
@@ -187,7 +187,7 @@ func TestAmtoolSilenceImport(t *testing.T) {
 	t.Parallel()
 	a := newAmtool(t, amtoolConfig)
 	silence := func(name string, end time.Time) string {
-		s := testkit.Mute("alertname", name, 0)
+		s := testkit.NewSilence("alertname", name, 0)
 		s.StartsAt, s.EndsAt, s.ID = end.Add(-time.Hour), end, "22222222-2222-2222-2222-22222222222"+name
 		text, err := json.Marshal(s)
 		if err != nil {
@@ -265,7 +265,7 @@ func TestAmtoolRoutes(t *testing.T) {
 	t.Parallel()
 	a := newAmtool(t, amtoolConfig)
 	routes := func(args ...string) []string { return append([]string{"config", "routes"}, args...) }
-	if !testkit.Tested(t).Older(28) {
+	if !testkit.UnderTest(t).OlderThan(28) {
 		// amtool 0.25 cannot read the configuration of any newer server, which
 		// shows settings that it does not know; it is given the file.
 		file := "--config.file=" + filepath.Join(a.node.Dir, "config.yml")
@@ -317,10 +317,10 @@ func TestAmtoolReadsItsVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := backend.AlertmanagerVersion; !testkit.Tested(t).Oracle && st.VersionInfo.Version != want {
+	if want := backend.AlertmanagerVersion; !testkit.UnderTest(t).Oracle && st.VersionInfo.Version != want {
 		t.Errorf("the version is %q, want that of the Alertmanager whose API it is, %s", st.VersionInfo.Version, want)
 	}
-	if _, ok := a.node.Metric("tocsin_build_info"); !ok && !testkit.Tested(t).Oracle {
+	if _, ok := a.node.Metric("tocsin_build_info"); !ok && !testkit.UnderTest(t).Oracle {
 		t.Error("no metric has Tocsin's own version")
 	}
 	o := a.exec("silence", "query", "-q")

@@ -47,7 +47,7 @@ func stateOf(t *testing.T, n *testkit.Node) (s nodeState) {
 
 func snapshot(t *testing.T, args ...string) (out saved) {
 	t.Helper()
-	argv := testkit.Tested(t).Tool(append([]string{"snapshot", "-o", "json"}, args...)...)
+	argv := testkit.UnderTest(t).Tool(append([]string{"snapshot", "-o", "json"}, args...)...)
 	b, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).Output()
 	if err != nil {
 		t.Fatalf("%v: %v\n%s", argv, err, b)
@@ -78,7 +78,7 @@ func startWriters(nodes []*testkit.Node) *writers {
 					return
 				case <-tick.C:
 				}
-				if _, r := nodes[i%len(nodes)].PutSilence(testkit.Mute("alertname", fmt.Sprintf("w%d-%d", i, k), time.Hour)); r.Code == http.StatusOK {
+				if _, r := nodes[i%len(nodes)].PutSilence(testkit.NewSilence("alertname", fmt.Sprintf("w%d-%d", i, k), time.Hour)); r.Code == http.StatusOK {
 					w.acked.Add(1)
 				}
 			}
@@ -133,14 +133,14 @@ func TestBackupUnderLoadFoundsTheSameState(t *testing.T) {
 	if m := last.Manifest; !ok || m.Index != at.Node.Applied || m.StateHash != at.Node.StateHash || m.Cluster != at.Cluster.ID {
 		t.Errorf("the backup at rest is %+v, the nodes are %+v", m, at)
 	}
-	early := testkit.Tested(t).Tool("snapshot", "restore", filepath.Join(dir, "backup3"), "--storage.path", filepath.Join(dir, "early"))
+	early := testkit.UnderTest(t).Tool("snapshot", "restore", filepath.Join(dir, "backup3"), "--storage.path", filepath.Join(dir, "early"))
 	if out, err := exec.CommandContext(t.Context(), early[0], early[1:]...).CombinedOutput(); err == nil || !strings.Contains(string(out), "the cluster has a quorum") {
 		t.Errorf("a second cluster beside the one that lives: %v\n%s", err, out)
 	}
 	old.Terminate(t)
 	for i, s := range append(files, last) {
 		found := filepath.Join(dir, fmt.Sprint("found", i))
-		argv := testkit.Tested(t).Tool("snapshot", "restore", filepath.Join(dir, fmt.Sprint("backup", i)), "--storage.path", found)
+		argv := testkit.UnderTest(t).Tool("snapshot", "restore", filepath.Join(dir, fmt.Sprint("backup", i)), "--storage.path", found)
 		out, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).CombinedOutput()
 		want := fmt.Sprintf("index %d, hash %s", s.Manifest.Index, s.Manifest.StateHash)
 		if err != nil || !strings.Contains(string(out), want) {

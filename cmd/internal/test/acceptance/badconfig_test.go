@@ -74,7 +74,7 @@ func (b badConfig) refused(t *testing.T, said string) {
 	if strings.Contains(said, "goroutine ") || strings.Contains(said, "panic:") {
 		t.Errorf("the refusal is a crash: %s", said)
 	}
-	if b.line == 0 || testkit.Tested(t).Oracle {
+	if b.line == 0 || testkit.UnderTest(t).Oracle {
 		return
 	}
 	if !strings.Contains(said, fmt.Sprintf("line %d", b.line)) && !strings.Contains(said, fmt.Sprintf("config.yml:%d", b.line)) {
@@ -95,7 +95,7 @@ func TestBadConfigOnReload(t *testing.T) {
 	}
 	hash, _ := n.Metric("alertmanager_config_hash")
 	for i, b := range badConfigs {
-		if b.crashes > 0 && testkit.Tested(t).Oracle {
+		if b.crashes > 0 && testkit.UnderTest(t).Oracle {
 			continue
 		}
 		t.Run(b.name, func(t *testing.T) {
@@ -152,7 +152,7 @@ func stays(t *testing.T, n *testkit.Node, before testkit.Status, hash float64) {
 	if v, ok := n.Metric("alertmanager_config_last_reload_successful"); !ok || v != 0 {
 		t.Errorf("config_last_reload_successful is %v (%v), want 0", v, ok)
 	}
-	if v, _ := n.Metric("alertmanager_config_hash"); v != hash && !testkit.Tested(t).Oracle {
+	if v, _ := n.Metric("alertmanager_config_hash"); v != hash && !testkit.UnderTest(t).Oracle {
 		t.Errorf("config_hash went from %v to %v", hash, v)
 	}
 	if st, err := n.Status(); err != nil || st.Config.Original != before.Config.Original {
@@ -209,7 +209,7 @@ func TestZoneDataIsInTheProgram(t *testing.T) {
 	}
 	// No place where Go looks for it is left.
 	without := `mount -t tmpfs tmpfs /usr/share; GOROOT=/none exec "$@"`
-	argv := append([]string{"--mount", "sh", "-ec", without, "sh"}, testkit.Tested(t).Tool("config", "check", file)...)
+	argv := append([]string{"--mount", "sh", "-ec", without, "sh"}, testkit.UnderTest(t).Tool("config", "check", file)...)
 	if out, err := exec.CommandContext(t.Context(), testkit.NeedTool(t, "unshare"), argv...).CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}

@@ -89,7 +89,7 @@ func TestDataFolderInUse(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "locking its data folder")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
-	id := n.MustSilence(t, testkit.Mute("a", "b", time.Hour))
+	id := n.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 	second := testkit.Launch(t, testkit.NodeOptions{Name: "second", Dir: n.Dir})
 	ends(t, second.Process)
 	if !testkit.Containing(n.Dir)(second.Log.Text()) || !testkit.Containing("another")(second.Log.Text()) {
@@ -98,5 +98,5 @@ func TestDataFolderInUse(t *testing.T) {
 	if state, err := silenceState(n, id); state != "active" {
 		t.Errorf("the first server's silence afterwards is %q (%v)", state, err)
 	}
-	n.MustSilence(t, testkit.Mute("a", "c", time.Hour))
+	n.MustSilence(t, testkit.NewSilence("a", "c", time.Hour))
 }

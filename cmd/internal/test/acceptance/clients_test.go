@@ -26,7 +26,7 @@ import (
 func seenByOthers(t *testing.T) *testkit.Node {
 	t.Helper()
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
-	n.MustSilence(t, testkit.Mute("host", "b", time.Hour))
+	n.MustSilence(t, testkit.NewSilence("host", "b", time.Hour))
 	for _, host := range []string{"a", "b"} {
 		if r := n.PostAlerts(testkit.APIAlert{Labels: map[string]string{"alertname": "x", "host": host}}); r.Code != http.StatusOK {
 			t.Fatal(r)

@@ -19,9 +19,9 @@ func TestClusterDeduplication(t *testing.T) {
 	a := testkit.A("alertname", "once").From(1)
 	g := group("alertname", "once")
 	s.Post(1, a)
-	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: g, Reason: reason(t, "first notification")})
+	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: g, Reason: reason(t, "first notification")})
 	s.Post(6.3, a.To(6.3))
-	s.Want(hook, 7, 8, testkit.Told{Resolved: []testkit.Alert{a.To(6.3)}, Group: g, Reason: reason(t, "all alerts resolved")})
+	s.Want(hook, 7, 8, testkit.Notification{Resolved: []testkit.Alert{a.To(6.3)}, Group: g, Reason: reason(t, "all alerts resolved")})
 	s.Run(12.5)
 }
 
@@ -35,13 +35,13 @@ func TestClusterWithShortIntervals(t *testing.T) {
 	a, b := testkit.A("alertname", "once", "n", "a").From(1), testkit.A("alertname", "once", "n", "b").From(3)
 	g := group("alertname", "once")
 	s.Post(1, a)
-	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: g, Reason: "first notification"})
+	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: g, Reason: "first notification"})
 	s.Post(3.3, b)
-	s.Want(hook, 4, 5, testkit.Told{Firing: []testkit.Alert{a, b}, Group: g, Reason: "new alerts added"})
+	s.Want(hook, 4, 5, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g, Reason: "new alerts added"})
 	s.Post(5.3, a.To(5.3))
-	s.Want(hook, 6, 7, testkit.Told{Firing: []testkit.Alert{b}, Resolved: []testkit.Alert{a.To(5.3)}, Group: g, Reason: "some alerts resolved"})
+	s.Want(hook, 6, 7, testkit.Notification{Firing: []testkit.Alert{b}, Resolved: []testkit.Alert{a.To(5.3)}, Group: g, Reason: "some alerts resolved"})
 	s.Post(8.3, b.To(8.3))
-	s.Want(hook, 9, 10, testkit.Told{Resolved: []testkit.Alert{b.To(8.3)}, Group: g, Reason: "all alerts resolved"})
+	s.Want(hook, 9, 10, testkit.Notification{Resolved: []testkit.Alert{b.To(8.3)}, Group: g, Reason: "all alerts resolved"})
 	s.Run(15)
 }
 
@@ -56,7 +56,7 @@ func TestClusterVSInstance(t *testing.T) {
 		at := float64(push) * 1.2
 		var alerts []testkit.Alert
 		for i := range 2 * push {
-			alerts = append(alerts, testkit.A("push", fmt.Sprint(push), "instance", fmt.Sprintf("h%02d", i), "alertname", "x").Note("n", fmt.Sprint(i*i)).From(at))
+			alerts = append(alerts, testkit.A("push", fmt.Sprint(push), "instance", fmt.Sprintf("h%02d", i), "alertname", "x").Annotate("n", fmt.Sprint(i*i)).From(at))
 		}
 		s.Post(at, alerts...)
 		s.At(at, "post to the single node", func() {
@@ -64,7 +64,7 @@ func TestClusterVSInstance(t *testing.T) {
 				node.Post(t, a.API(s.Zero()))
 			}
 		})
-		told := testkit.Told{Firing: alerts, Group: group("push", fmt.Sprint(push)), Reason: reason(t, "first notification")}
+		told := testkit.Notification{Firing: alerts, Group: group("push", fmt.Sprint(push)), Reason: reason(t, "first notification")}
 		s.Want(single, at+1, at+2, told)
 		s.Want(triple, at+1, at+2, told)
 	}
@@ -99,7 +99,7 @@ func TestClusterGrowsAndAgrees(t *testing.T) {
 		t.Errorf("the nodes' names are %v, want three", names)
 	}
 	// A silence made on one node is on the others, changes and ends there too.
-	id := c.Nodes[0].MustSilence(t, testkit.Mute("alertname", "x", time.Hour))
+	id := c.Nodes[0].MustSilence(t, testkit.NewSilence("alertname", "x", time.Hour))
 	state := func(want string) {
 		t.Helper()
 		for _, n := range c.Nodes {

@@ -26,7 +26,7 @@ func TestReceiverTest(t *testing.T) {
 	if got := hook.Accepted(); len(got) != 2 || got[1].Message.Status != "resolved" || got[1].Message.GroupKey != got[0].Message.GroupKey {
 		t.Errorf("the receiver got %+v", got)
 	}
-	hook.Refuse(403)
+	hook.RespondWith(403)
 	if out, err := tool(t, "receiver", "test", "hook", "--address", n.Base); err == nil || !strings.Contains(out, "FAILED") || !strings.Contains(out, "403") {
 		t.Errorf("%v: %s", err, out)
 	}
@@ -45,7 +45,7 @@ func TestNextAddress(t *testing.T) {
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 	addresses := "127.0.0.1:1," + n.Base
 	mustTool(t, "silence", "add", "x", "-c", "new disks", "-d", "1h", "--address", addresses)
-	id := n.MustSilence(t, testkit.Mute("alertname", "y", time.Hour))
+	id := n.MustSilence(t, testkit.NewSilence("alertname", "y", time.Hour))
 	mustTool(t, "silence", "extend", id[:8], "+1h", "--address", addresses)
 	mustTool(t, "silence", "expire", "alertname=x", "--address", addresses)
 	s, err := n.Silence(id)

@@ -40,7 +40,7 @@ func TestNobodyHoldsPagesUp(t *testing.T) {
 	t.Logf("the costliest silence has %d alternatives", most)
 	var known []testkit.APIAlert // with short names: these need not cost anything
 	for i := range 100 {
-		known = append(known, testkit.A("alertname", "known", "i", fmt.Sprint(i)).Note("text", strings.Repeat("x", 50000)).API(time.Now()))
+		known = append(known, testkit.A("alertname", "known", "i", fmt.Sprint(i)).Annotate("text", strings.Repeat("x", 50000)).API(time.Now()))
 	}
 	if r := n.PostAlerts(known...); r.Code != http.StatusOK {
 		t.Fatal(r)

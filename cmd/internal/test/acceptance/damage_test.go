@@ -99,7 +99,7 @@ func TestDamageAlone(t *testing.T) {
 func damageAlone(t *testing.T, pattern string, d damage) {
 	hook := testkit.NewSink(t, "hook")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
-	id := n.MustSilence(t, testkit.Mute("alertname", "muted", time.Hour))
+	id := n.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
 	old := testkit.A("alertname", "old").API(time.Now())
 	n.PostAlerts(old, testkit.A("alertname", "muted").API(time.Now()))
 	if !hook.Await(1, 3*time.Second) {
@@ -123,7 +123,7 @@ func damageAlone(t *testing.T, pattern string, d damage) {
 	if !back {
 		t.Errorf("the silence afterwards is %q (%v), want it active", state, err)
 	}
-	n.MustSilence(t, testkit.Mute("a", "b", time.Hour))
+	n.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 	n.PostAlerts(old, testkit.A("alertname", "muted").API(time.Now()), testkit.A("alertname", "new").API(time.Now()))
 	if !hook.Await(2, 5*time.Second) {
 		t.Fatal("no notification after the damage")
@@ -155,7 +155,7 @@ func damageInACluster(t *testing.T, pattern string) {
 	hook := testkit.NewSink(t, "hook")
 	c := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
 	c.AwaitVoters(t, 3, 10*time.Second) // or the others may have no quorum without the victim
-	id := c.Nodes[0].MustSilence(t, testkit.Mute("alertname", "muted", time.Hour))
+	id := c.Nodes[0].MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
 	old := testkit.A("alertname", "old").API(time.Now())
 	c.Post(t, old)
 	if !hook.Await(1, 5*time.Second) {
@@ -165,7 +165,7 @@ func damageInACluster(t *testing.T, pattern string) {
 	victim.Terminate(t, 10*time.Second)
 	path := hit(t, victim, pattern, damages[0])
 	// While it is away the others go on.
-	late := c.Nodes[1].MustSilence(t, testkit.Mute("alertname", "late", time.Hour))
+	late := c.Nodes[1].MustSilence(t, testkit.NewSilence("alertname", "late", time.Hour))
 	victim.Restart(t)
 	setAside(t, victim, path)
 	c.AwaitMembers(t, 3, 15*time.Second)
@@ -200,7 +200,7 @@ func TestFounderLosesEverything(t *testing.T) {
 	testkit.SkipOracle(t, 0, noDamage)
 	hook := testkit.NewSink(t, "hook")
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
-	id := c.Nodes[1].MustSilence(t, testkit.Mute("alertname", "muted", time.Hour))
+	id := c.Nodes[1].MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
 	founder := c.Nodes[0]
 	founder.Terminate(t, 10*time.Second)
 	for _, what := range []string{"state.db", "raft log"} {
@@ -220,7 +220,7 @@ func TestFounderLosesEverything(t *testing.T) {
 	}
 	c.AwaitMembers(t, 3, 15*time.Second)
 	c.AwaitAgreement(t, 5*time.Second)
-	own := founder.MustSilence(t, testkit.Mute("a", "b", time.Hour))
+	own := founder.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 	if !testkit.Eventually(3*time.Second, 50*time.Millisecond, func() bool { state, _ := silenceState(c.Nodes[2], own); return state == "active" }) {
 		t.Error("what is written on the founder is not on the others: there are two clusters")
 	}
@@ -238,7 +238,7 @@ func voters(t *testing.T, c *testkit.Cluster, recovered *testkit.Node) {
 	c.AwaitVoters(t, 3, 5*time.Second)
 	c.Nodes[1].Kill()
 	ok := testkit.Eventually(15*time.Second, 200*time.Millisecond, func() bool {
-		agreed, _ := recovered.Agree(testkit.Mute("a", "b", time.Hour))
+		agreed, _ := recovered.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour))
 		return agreed
 	})
 	if !ok {
@@ -254,8 +254,8 @@ func TestForeignDataFolder(t *testing.T) {
 	cfg := config(testkit.NewSink(t, "hook"), routing{})
 	home := testkit.StartNode(t, testkit.NodeOptions{Name: "home", Config: cfg})
 	stranger := testkit.StartNode(t, testkit.NodeOptions{Name: "stranger", Config: cfg})
-	mine := home.MustSilence(t, testkit.Mute("a", "home", time.Hour))
-	theirs := stranger.MustSilence(t, testkit.Mute("a", "stranger", time.Hour))
+	mine := home.MustSilence(t, testkit.NewSilence("a", "home", time.Hour))
+	theirs := stranger.MustSilence(t, testkit.NewSilence("a", "stranger", time.Hour))
 	stranger.Terminate(t, 10*time.Second)
 	stranger.Relaunch(t, "--cluster.peer="+home.Peer)
 
@@ -278,7 +278,7 @@ func TestForeignDataFolder(t *testing.T) {
 			t.Error("a silence of the cluster came to the stranger")
 		}
 	}
-	home.MustSilence(t, testkit.Mute("a", "still", time.Hour))
+	home.MustSilence(t, testkit.NewSilence("a", "still", time.Hour))
 }
 
 // TestDataOfANewerVersion raises the number of the layout in a file: the server

@@ -64,7 +64,7 @@ func TestFullDisk(t *testing.T) {
 	testkit.SkipOracle(t, 0, "saying that the disk is full")
 	hook := testkit.NewSink(t, "hook")
 	n, disk := smallDisk(t, config(hook, routing{wait: "100ms"}))
-	before := n.MustSilence(t, testkit.Mute("alertname", "muted", time.Hour))
+	before := n.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
 	page := func(name string, limit time.Duration) {
 		t.Helper()
 		told := len(hook.Accepted())
@@ -80,10 +80,10 @@ func TestFullDisk(t *testing.T) {
 	page("before", 3*time.Second)
 	filler := fill(t, disk)
 
-	var last testkit.Reply
+	var last testkit.Response
 	full := testkit.Eventually(20*time.Second, 5*time.Millisecond, func() bool {
 		agreed := false
-		agreed, last = n.Agree(testkit.Mute("a", "b", time.Hour))
+		agreed, last = n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour))
 		return !agreed
 	})
 	if !full || last.Code != 200 && last.Code != 503 {
@@ -105,7 +105,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	healed := testkit.Eventually(60*time.Second, 200*time.Millisecond, func() bool {
-		agreed, _ := n.Agree(testkit.Mute("a", "c", time.Hour))
+		agreed, _ := n.PutReplicatedSilence(testkit.NewSilence("a", "c", time.Hour))
 		return agreed
 	})
 	if !healed || !n.Running() {

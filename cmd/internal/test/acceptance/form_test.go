@@ -36,10 +36,10 @@ func TestFormTogether(t *testing.T) {
 	s := testkit.NewScenario(t, c)
 	a := testkit.A("alertname", "formed").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
 	s.Run(6)
 
-	id := c.Nodes[1].MustSilence(t, testkit.Mute("a", "b", time.Hour))
+	id := c.Nodes[1].MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 	for _, n := range c.Nodes {
 		if !testkit.Eventually(2*time.Second, 20*time.Millisecond, func() bool { state, _ := silenceState(n, id); return state == "active" }) {
 			t.Errorf("%s does not show a silence of the cluster after 2 s", n.Name)
@@ -64,13 +64,13 @@ func TestWithoutClustering(t *testing.T) {
 	s := testkit.NewScenario(t, &testkit.Cluster{Nodes: []*testkit.Node{n}})
 	a := testkit.A("alertname", "alone").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
 	s.Run(4)
 	st, err := n.Status()
 	if err != nil || st.Cluster.Status != "disabled" || len(st.Cluster.Peers) != 0 {
 		t.Errorf("the status is %+v (%v), want disabled without peers", st.Cluster, err)
 	}
-	n.MustSilence(t, testkit.Mute("a", "b", time.Hour))
+	n.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 }
 
 // TestWaitsForItsPeers starts a node whose peer is not there: it says what it
@@ -82,12 +82,12 @@ func TestWaitsForItsPeers(t *testing.T) {
 	hook := testkit.NewSink(t, "hook")
 	host := testkit.Loopback()
 	n := testkit.StartNode(t, testkit.NodeOptions{
-		Name: "waiting", Config: config(hook, routing{}), Hasty: true, Flags: []string{"--cluster.peer=" + host + ":9094"},
+		Name: "waiting", Config: config(hook, routing{}), NoWait: true, Flags: []string{"--cluster.peer=" + host + ":9094"},
 	})
 	if r := n.PostAlerts(testkit.A("alertname", "early").API(time.Now())); r.Code != http.StatusOK {
 		t.Errorf("POST alerts to a waiting node: %v", r)
 	}
-	if agreed, r := n.Agree(testkit.Mute("a", "b", time.Hour)); agreed || r.Code != http.StatusOK {
+	if agreed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour)); agreed || r.Code != http.StatusOK {
 		t.Errorf("POST silence to a waiting node: %v (agreed on: %v), want an emergency silence", r, agreed)
 	}
 	if _, said := n.Log.Wait(15*time.Second, testkit.Containing("This node has no cluster", "no response from "+host+":9094")); !said {
@@ -100,7 +100,7 @@ func TestWaitsForItsPeers(t *testing.T) {
 	c := &testkit.Cluster{Nodes: []*testkit.Node{first, n}}
 	c.AwaitMembers(t, 2, 15*time.Second)
 	id := ""
-	if !testkit.Eventually(10*time.Second, 100*time.Millisecond, func() bool { id, _ = n.PutSilence(testkit.Mute("a", "b", time.Hour)); return id != "" }) {
+	if !testkit.Eventually(10*time.Second, 100*time.Millisecond, func() bool { id, _ = n.PutSilence(testkit.NewSilence("a", "b", time.Hour)); return id != "" }) {
 		t.Fatal("the node that waited takes no writes 10 s after its peer came")
 	}
 	if !testkit.Eventually(2*time.Second, 20*time.Millisecond, func() bool { state, _ := silenceState(first, id); return state == "active" }) {
@@ -118,7 +118,7 @@ func TestReloadReachesAll(t *testing.T) {
 	c := s.Cluster
 	a, b := testkit.A("alertname", "a").From(1), testkit.A("alertname", "b").From(5)
 	s.Post(1, a)
-	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
 	s.At(4, "reload the third node with another receiver", func() {
 		c.Nodes[2].WriteConfig(t, config(second, routing{repeat: "2h"}))
 		if !c.Nodes[2].Reload(t) {
@@ -134,8 +134,8 @@ func TestReloadReachesAll(t *testing.T) {
 	})
 	s.Post(5, b)
 	// The new receiver has been told nothing yet, so it is told what fires.
-	s.Want(second, 4, 5, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
-	s.Want(second, 6, 7, testkit.Told{Firing: []testkit.Alert{b}, Group: b.Labels})
+	s.Want(second, 4, 5, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
+	s.Want(second, 6, 7, testkit.Notification{Firing: []testkit.Alert{b}, Group: b.Labels})
 	s.Run(10)
 }
 
@@ -147,7 +147,7 @@ func TestReadYourWrites(t *testing.T) {
 	c := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 	for round := range 10 {
 		for _, n := range c.Nodes {
-			id := n.MustSilence(t, testkit.Mute("round", fmt.Sprint(round), time.Hour))
+			id := n.MustSilence(t, testkit.NewSilence("round", fmt.Sprint(round), time.Hour))
 			if state, err := silenceState(n, id); state != "active" {
 				t.Fatalf("%s shows its own silence as %q (%v) at once, want active", n.Name, state, err)
 			}

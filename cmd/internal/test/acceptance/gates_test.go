@@ -32,7 +32,7 @@ func TestHelpEscalation(t *testing.T) {
 	}
 	d.says("node3", "tocsin why Ignored", "Webhook of receiver leads notified")
 
-	d.sinks["oncall"].Refuse(http.StatusServiceUnavailable)
+	d.sinks["oncall"].RespondWith(http.StatusServiceUnavailable)
 	d.nodes["node2"].Kill()
 	c.Post(t, firingAlert("Refused"), resolvedAlert("Ignored"))
 	d.notified("sms", "Refused", "firing")

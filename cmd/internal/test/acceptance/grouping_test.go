@@ -16,7 +16,7 @@ func TestBatching(t *testing.T) {
 
 	s.Post(1, a("1").From(1))
 	s.Post(1.5, a("5"))
-	s.Want(hook, 2, 2+soon, testkit.Told{
+	s.Want(hook, 2, 2+soon, testkit.Notification{
 		Firing: []testkit.Alert{a("1").From(1), a("5").FromIn(1.5, 2)},
 		Key:    "{}:{}", Reason: reason(t, "first notification"),
 	})
@@ -24,8 +24,8 @@ func TestBatching(t *testing.T) {
 	s.Post(3.3, a("3").From(3.1), a("2").From(3.2))
 	s.Post(3.5, a("4").From(3))
 	all := []testkit.Alert{a("1").From(1), a("2").From(3.2), a("3").From(3.1), a("4").From(3), a("5").FromIn(1.5, 2)}
-	s.Want(hook, 4, 4+soon, testkit.Told{Firing: all, Key: "{}:{}", Reason: reason(t, "new alerts added")})
-	s.Want(hook, 7, 7+soon, testkit.Told{Firing: all, Key: "{}:{}", Reason: reason(t, "repeat interval elapsed")})
+	s.Want(hook, 4, 4+soon, testkit.Notification{Firing: all, Key: "{}:{}", Reason: reason(t, "new alerts added")})
+	s.Want(hook, 7, 7+soon, testkit.Notification{Firing: all, Key: "{}:{}", Reason: reason(t, "repeat interval elapsed")})
 	s.Run(9)
 }
 
@@ -51,7 +51,7 @@ func TestGroupsApart(t *testing.T) {
 		{z, z.Labels, `{}/{sev="low"}:{alertname="x", host="1", sev="low"}`, 2},
 		{z, group("alertname", "x"), `{}/{sev=~"lo."}:{alertname="x"}`, 3},
 	} {
-		s.Want(hook, g.from, g.from+soon, testkit.Told{Firing: []testkit.Alert{g.a}, Group: g.labels, Key: g.key})
+		s.Want(hook, g.from, g.from+soon, testkit.Notification{Firing: []testkit.Alert{g.a}, Group: g.labels, Key: g.key})
 	}
 	s.Run(5.5)
 }
@@ -60,10 +60,10 @@ func TestRepeat(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
 	s := one(t, config(hook, routing{repeat: "1500ms"}))
-	a := testkit.A("alertname", "again", "a", "b").Note("summary", "still there").Link("http://prometheus.test/graph").From(1)
+	a := testkit.A("alertname", "again", "a", "b").Annotate("summary", "still there").Link("http://prometheus.test/graph").From(1)
 
 	s.Post(1, a)
-	told := testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "again"), Key: `{}:{alertname="again"}`}
+	told := testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "again"), Key: `{}:{alertname="again"}`}
 	for i, why := range []string{"first notification", "repeat interval elapsed", "repeat interval elapsed"} {
 		told.Reason = reason(t, why)
 		s.Want(hook, float64(2+2*i), float64(2+2*i)+soon, told)
@@ -79,11 +79,11 @@ func TestRetry(t *testing.T) {
 	good, bad := testkit.NewSink(t, "good"), testkit.NewSink(t, "bad")
 	s := one(t, config(nil, routing{receiver: fmt.Sprintf("webhook_configs:\n- url: %s\n- url: %s\n", good.URL, bad.URL)}))
 	a := testkit.A("alertname", "retry").From(1)
-	told := testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "retry")}
+	told := testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "retry")}
 
-	bad.Refuse(503)
+	bad.RespondWith(503)
 	s.Post(1, a)
-	s.At(4.5, "let the second receiver recover", func() { bad.Refuse(0) })
+	s.At(4.5, "let the second receiver recover", func() { bad.RespondWith(0) })
 	// Each integration keeps its own account: the first is told once.
 	s.Want(good, 2, 2+soon, told)
 	s.Want(bad, 4.5, 9, told)
@@ -96,7 +96,7 @@ func TestRetry(t *testing.T) {
 	if first := tries[0].At.Sub(s.Zero()).Seconds(); first < 2 || first > 2+soon {
 		t.Errorf("the failing receiver was first asked at %.3f s, want 2 to %v", first, 2+soon)
 	}
-	if testkit.Tested(t).Oracle {
+	if testkit.UnderTest(t).Oracle {
 		return
 	}
 	for _, try := range tries {
@@ -109,7 +109,7 @@ func TestRetry(t *testing.T) {
 func TestRefusedForGood(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	hook.Refuse(400)
+	hook.RespondWith(400)
 	s := one(t, config(hook, routing{interval: "3s"}))
 	s.Post(1, testkit.A("alertname", "refused").From(1))
 	s.Watch(hook)
@@ -117,7 +117,7 @@ func TestRefusedForGood(t *testing.T) {
 	// It may take a shorter message, which is tried once. After that a 4xx is not tried
 	// again before the group's next turn.
 	want := 2
-	if testkit.Tested(t).Oracle {
+	if testkit.UnderTest(t).Oracle {
 		want = 1
 	}
 	if n := len(hook.Arrivals()); n != want {
@@ -129,16 +129,16 @@ func TestWebhookTimeout(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 28, "the webhook's timeout")
 	hook := testkit.NewSink(t, "hook")
-	hook.Answer(func(try int, _ *testkit.Message) testkit.Answer {
+	hook.Respond(func(try int, _ *testkit.Message) testkit.SinkResponse {
 		if try == 1 {
-			return testkit.Answer{After: 20 * time.Second}
+			return testkit.SinkResponse{Delay: 20 * time.Second}
 		}
-		return testkit.Answer{}
+		return testkit.SinkResponse{}
 	})
 	s := one(t, config(nil, routing{interval: "10s", receiver: fmt.Sprintf("webhook_configs:\n- url: %s\n  timeout: 1s\n", hook.URL)}))
 	a := testkit.A("alertname", "slow").From(1)
 	s.Post(1, a)
-	s.Want(hook, 3, 5, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "slow")})
+	s.Want(hook, 3, 5, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "slow")})
 	s.Run(7)
 	if n := len(hook.Arrivals()); n != 2 {
 		t.Errorf("the receiver was asked %d times, want 2: one that timed out, one that arrived", n)
@@ -154,8 +154,8 @@ func TestResolved(t *testing.T) {
 
 	// Nobody says when it ends, so it ends by the resolve timeout.
 	s.Post(1, a.From(0.5))
-	s.Want(hook, 1.5, 1.6+soon, testkit.Told{Firing: []testkit.Alert{a.From(0.5)}, Group: g})
-	s.Want(hook, 4, 4+soon, testkit.Told{
+	s.Want(hook, 1.5, 1.6+soon, testkit.Notification{Firing: []testkit.Alert{a.From(0.5)}, Group: g})
+	s.Want(hook, 4, 4+soon, testkit.Notification{
 		Resolved: []testkit.Alert{a.From(0.5).ToIn(3.5, 4)}, Group: g,
 		Reason: reason(t, "all alerts resolved"),
 	})
@@ -171,20 +171,20 @@ func TestResolvedFilter(t *testing.T) {
 	g := group("alertname", "f")
 
 	s.Post(1, a, b)
-	first := testkit.Told{Firing: []testkit.Alert{a, b}, Group: g, Reason: reason(t, "first notification")}
+	first := testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g, Reason: reason(t, "first notification")}
 	s.Want(both, 2, 2+soon, first)
 	s.Want(firingOnly, 2, 2+soon, first)
 	s.Post(2.5, a.To(2.5))
-	s.Want(both, 3, 3+soon, testkit.Told{
+	s.Want(both, 3, 3+soon, testkit.Notification{
 		Firing: []testkit.Alert{b}, Resolved: []testkit.Alert{a.To(2.5)}, Group: g,
 		Reason: reason(t, "some alerts resolved"),
 	})
 	s.Post(4.3, b.To(4.3))
-	s.Want(both, 5, 5+soon, testkit.Told{Resolved: []testkit.Alert{b.To(4.3)}, Group: g, Reason: reason(t, "all alerts resolved")})
+	s.Want(both, 5, 5+soon, testkit.Notification{Resolved: []testkit.Alert{b.To(4.3)}, Group: g, Reason: reason(t, "all alerts resolved")})
 	// The group is over for both receivers, though one was not told so: what
 	// fires now is a first notification again.
 	s.Post(6.3, a.From(6.3))
-	again := testkit.Told{Firing: []testkit.Alert{a.From(6.3)}, Group: g, Reason: reason(t, "first notification")}
+	again := testkit.Notification{Firing: []testkit.Alert{a.From(6.3)}, Group: g, Reason: reason(t, "first notification")}
 	s.Want(both, 7, 7.3+soon, again)
 	s.Want(firingOnly, 7, 7.3+soon, again)
 	s.Run(9.5)

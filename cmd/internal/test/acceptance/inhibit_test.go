@@ -22,13 +22,13 @@ func TestInhibiting(t *testing.T) {
 	source := testkit.A("alertname", "down", "severity", "critical", "service", "a").From(2.3)
 
 	s.Post(1, target, other)
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{target, other}})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{target, other}})
 	// The source appears: the target is told no more, but not as resolved.
 	s.Post(2.5, source)
-	s.Want(hook, 3, 3+soon, testkit.Told{Firing: []testkit.Alert{source, other}, Reason: reason(t, "new alerts added")})
+	s.Want(hook, 3, 3+soon, testkit.Notification{Firing: []testkit.Alert{source, other}, Reason: reason(t, "new alerts added")})
 	// The source is over: the target, which fired all the time, is told again.
 	s.Post(4.3, source.To(4.3))
-	s.Want(hook, 5, 5+soon, testkit.Told{
+	s.Want(hook, 5, 5+soon, testkit.Notification{
 		Firing: []testkit.Alert{target, other}, Resolved: []testkit.Alert{source.To(4.3)},
 		Reason: reason(t, "new alerts added"),
 	})
@@ -44,10 +44,10 @@ func TestAlwaysInhibiting(t *testing.T) {
 
 	s.Post(1, source)
 	s.Post(1.2, target)
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{source}})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{source}})
 	// Both end at once: nothing inhibits any more, so both ends are told.
 	s.Post(3.3, source.To(3.3), target.To(3.3))
-	s.Want(hook, 4, 4+soon, testkit.Told{
+	s.Want(hook, 4, 4+soon, testkit.Notification{
 		Resolved: []testkit.Alert{source.To(3.3), target.To(3.3)},
 		Reason:   reason(t, "all alerts resolved"),
 	})
@@ -63,7 +63,7 @@ func TestEmptyInhibitionRule(t *testing.T) {
 	// A rule that matches everything has every alert on both its sides, and
 	// such alerts do not inhibit one another.
 	s.Post(1, a, b)
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a, b}})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a, b}})
 	s.Run(4)
 }
 
@@ -80,8 +80,8 @@ func TestInhibitingByOneself(t *testing.T) {
 	b := testkit.A("alertname", "b", "kind", "t", "mute", "1").From(1)
 	strong := testkit.A("alertname", "c", "kind", "s", "mute", "1").From(2.3)
 	s.Post(1, a, b)
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a, b}})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a, b}})
 	s.Post(2.5, strong)
-	s.Want(hook, 3, 3+soon, testkit.Told{Firing: []testkit.Alert{strong}})
+	s.Want(hook, 3, 3+soon, testkit.Notification{Firing: []testkit.Alert{strong}})
 	s.Run(5)
 }

@@ -27,7 +27,7 @@ func breakNodes(t *testing.T, c *testkit.Cluster) {
 	victims := []*testkit.Node{c.Nodes[rand.N(3)]}
 	for _, n := range c.Nodes {
 		var s testkit.State
-		err := n.Ask(t.Context(), http.MethodGet, testkit.StatusPath, nil, &s)
+		err := n.DoJSON(t.Context(), http.MethodGet, testkit.StatusPath, nil, &s)
 		if err == nil && s.Cluster.Leader != nil && s.Cluster.Leader.ID == s.Node.ID && n != victims[0] {
 			victims = [][]*testkit.Node{victims, {n}, {n}, {n, victims[0]}}[rand.N(4)]
 			break

@@ -75,7 +75,7 @@ func group(pairs ...string) map[string]string { return testkit.A(pairs...).Label
 // reason is why a notification was sent, where the server tells it.
 func reason(t *testing.T, text string) string {
 	t.Helper()
-	if testkit.Tested(t).Older(30) {
+	if testkit.UnderTest(t).OlderThan(30) {
 		return ""
 	}
 	return text

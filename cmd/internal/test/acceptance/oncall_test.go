@@ -17,7 +17,7 @@ import (
 // tocsinAt runs a command against a node. It must succeed; the result is its standard output.
 func tocsinAt(t *testing.T, n *testkit.Node, args ...string) string {
 	t.Helper()
-	line := testkit.Tested(t).Tool(append(args, "--address", n.Base)...)
+	line := testkit.UnderTest(t).Tool(append(args, "--address", n.Base)...)
 	cmd := exec.CommandContext(t.Context(), line[0], line[1:]...)
 	var said strings.Builder
 	cmd.Stderr = &said

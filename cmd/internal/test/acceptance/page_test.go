@@ -121,7 +121,7 @@ func (d *deployment) run(machine, line string) (string, error) {
 		d.install(strings.Split(machine, ","))
 		return "", nil
 	}
-	cmd := exec.Command("sh", "-c", `tocsin() { "$0" "$@"; }; `+d.local(clusterOf(machine), line), testkit.Tested(d.t).Tool()[0])
+	cmd := exec.Command("sh", "-c", `tocsin() { "$0" "$@"; }; `+d.local(clusterOf(machine), line), testkit.UnderTest(d.t).Tool()[0])
 	cmd.Env = append(os.Environ(), "TOCSIN_ADDRESS="+d.host(machine)+":9093")
 	out, err := cmd.CombinedOutput()
 	return string(out), err

@@ -105,9 +105,9 @@ func silenceUntil(t *testing.T, c *testkit.Cluster, cut func() error) []string {
 	t.Helper()
 	comment := func(n int) string { return fmt.Sprint(c.Nodes[0].PID(), "-", n) }
 	agreed := func(n int) bool {
-		s := testkit.Mute("a", "b", time.Hour)
+		s := testkit.NewSilence("a", "b", time.Hour)
 		s.Comment = comment(n)
-		ok, _ := c.Nodes[0].Agree(s)
+		ok, _ := c.Nodes[0].PutReplicatedSilence(s)
 		return ok
 	}
 	if !testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool { return agreed(0) }) {
@@ -135,7 +135,7 @@ func silenceUntil(t *testing.T, c *testkit.Cluster, cut func() error) []string {
 // fillLog brings the Raft log over its limit of 8 MiB, and leaves the state small.
 func fillLog(t *testing.T, n *testkit.Node) {
 	t.Helper()
-	s := testkit.Mute("a", "b", time.Hour)
+	s := testkit.NewSilence("a", "b", time.Hour)
 	s.StartsAt = s.StartsAt.Add(time.Minute) // a pending silence is changed in place
 	for i := range 17 {
 		s.Comment = fmt.Sprint(i, strings.Repeat("x", 512<<10))

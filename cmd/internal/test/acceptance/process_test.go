@@ -15,8 +15,8 @@ import (
 func TestWorksFromTheFirstRequest(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{wait: "1ms"}), Hasty: true})
-	id, r := n.PutSilence(testkit.Mute("alertname", "muted", time.Hour))
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{wait: "1ms"}), NoWait: true})
+	id, r := n.PutSilence(testkit.NewSilence("alertname", "muted", time.Hour))
 	if id == "" {
 		t.Errorf("POST silence at once: %v", r)
 	}
@@ -45,7 +45,7 @@ func TestReload(t *testing.T) {
 	s := one(t, config(hook, routing{groupBy: "[]", interval: "4s"}))
 	a, b := testkit.A("alertname", "a").From(1), testkit.A("alertname", "b").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a}})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a}})
 	s.At(3, "reload", func() {
 		if !s.Cluster.Nodes[0].Reload(t) {
 			t.Error("the reload failed")
@@ -54,7 +54,7 @@ func TestReload(t *testing.T) {
 	// The group's next turn would be at 6 s; the reload moves it to 7 s, and
 	// what was told before it is not told again.
 	s.Post(4.5, b)
-	s.Want(hook, 7, 7+soon, testkit.Told{Firing: []testkit.Alert{a, b}, Reason: reason(t, "new alerts added")})
+	s.Want(hook, 7, 7+soon, testkit.Notification{Firing: []testkit.Alert{a, b}, Reason: reason(t, "new alerts added")})
 	s.Run(10)
 }
 
@@ -66,7 +66,7 @@ func TestReloadOverHTTP(t *testing.T) {
 	a := testkit.A("alertname", "a").From(1)
 	g := group("alertname", "a")
 	s.Post(1, a)
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: g})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: g})
 	s.At(3.5, "reload with another receiver", func() {
 		n.WriteConfig(t, config(second, routing{}))
 		if r := n.HTTPReload(); r.Code != http.StatusOK || r.Body != "" {
@@ -79,12 +79,12 @@ func TestReloadOverHTTP(t *testing.T) {
 			t.Errorf("GET /-/reload: %v, want 405", r)
 		}
 	})
-	if testkit.Tested(t).Oracle {
+	if testkit.UnderTest(t).Oracle {
 		// An Alertmanager knows an integration by its place, so it holds that
 		// the new receiver was told.
 		s.Watch(second)
 	} else {
-		s.Want(second, 3.5, 3.5+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: g, Reason: "first notification"})
+		s.Want(second, 3.5, 3.5+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: g, Reason: "first notification"})
 	}
 	s.Run(6.5)
 }
@@ -144,8 +144,8 @@ func TestColdStart(t *testing.T) {
 		})
 		// The delay began at some time until now.
 		up := time.Since(s.Zero()).Seconds()
-		s.Want(hook, 5, 5+up+soon, testkit.Told{Firing: []testkit.Alert{a}})
-		s.Want(hook, 8, 8+up+soon, testkit.Told{Firing: []testkit.Alert{a, b}})
+		s.Want(hook, 5, 5+up+soon, testkit.Notification{Firing: []testkit.Alert{a}})
+		s.Want(hook, 8, 8+up+soon, testkit.Notification{Firing: []testkit.Alert{a, b}})
 	})
 	s.Post(2, a)
 	s.At(2.5, "reload", func() { // which must not wait for the end of the delay
@@ -183,7 +183,7 @@ func TestWebWithPrefix(t *testing.T) {
 	}))
 	a := testkit.A("alertname", "a").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "a")})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "a")})
 	s.Run(3.5)
 
 	root := testkit.NewClient(strings.TrimSuffix(s.Cluster.Nodes[0].Base, "/foo"))

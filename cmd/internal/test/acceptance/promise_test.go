@@ -17,13 +17,13 @@ func TestSlowReceiverIsToldOnce(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "telling a receiver once that is slower than the peer timeout")
 	hook := testkit.NewSink(t, "hook")
-	hook.Answer(func(int, *testkit.Message) testkit.Answer { return testkit.Answer{After: 4 * time.Second} })
+	hook.Respond(func(int, *testkit.Message) testkit.SinkResponse { return testkit.SinkResponse{Delay: 4 * time.Second} })
 	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{
 		Config: config(hook, routing{interval: "10s"}), Flags: []string{"--cluster.peer-timeout=1s"},
 	}))
 	a := testkit.A("alertname", "slow").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "slow")})
+	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "slow")})
 	s.Run(15)
 	if n := len(hook.Arrivals()); n != 1 {
 		t.Errorf("the receiver was asked %d times, want once", n)
@@ -34,11 +34,11 @@ func TestReloadWhileSending(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "finishing a notification that was begun before a reload")
 	hook := testkit.NewSink(t, "hook")
-	hook.Answer(func(int, *testkit.Message) testkit.Answer { return testkit.Answer{After: 4 * time.Second} })
+	hook.Respond(func(int, *testkit.Message) testkit.SinkResponse { return testkit.SinkResponse{Delay: 4 * time.Second} })
 	s := one(t, config(hook, routing{}))
 	a := testkit.A("alertname", "a").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "a")})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "a")})
 	s.At(2.9, "reload while the receiver has not answered yet", func() {
 		began := time.Now()
 		if !s.Cluster.Nodes[0].Reload(t) {
@@ -58,7 +58,7 @@ func TestStopWhileSending(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "finishing a notification before it ends")
 	hook := testkit.NewSink(t, "hook")
-	hook.Answer(func(int, *testkit.Message) testkit.Answer { return testkit.Answer{After: time.Second} })
+	hook.Respond(func(int, *testkit.Message) testkit.SinkResponse { return testkit.SinkResponse{Delay: time.Second} })
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
 	a := testkit.A("alertname", "a").API(time.Now())
 	n.PostAlerts(a)
@@ -85,7 +85,7 @@ func TestBehindALoadBalancer(t *testing.T) {
 	g := group("alertname", "lb")
 	s.PostTo(0, 1, a)
 	s.PostTo(1, 1.1, b)
-	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a, b}, Group: g})
+	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g})
 	s.At(2.5, "look everywhere", func() {
 		for _, n := range s.Cluster.Nodes {
 			if list, err := n.Alerts(); err != nil || len(list) != 2 {
@@ -94,9 +94,9 @@ func TestBehindALoadBalancer(t *testing.T) {
 		}
 	})
 	s.PostTo(2, 3.3, a.To(3.3))
-	s.Want(hook, 4, 5, testkit.Told{Firing: []testkit.Alert{b}, Resolved: []testkit.Alert{a.To(3.3)}, Group: g})
+	s.Want(hook, 4, 5, testkit.Notification{Firing: []testkit.Alert{b}, Resolved: []testkit.Alert{a.To(3.3)}, Group: g})
 	s.PostTo(0, 6.3, b.To(6.3))
-	s.Want(hook, 7, 8, testkit.Told{Resolved: []testkit.Alert{b.To(6.3)}, Group: g})
+	s.Want(hook, 7, 8, testkit.Notification{Resolved: []testkit.Alert{b.To(6.3)}, Group: g})
 	s.Run(13)
 }
 
@@ -112,12 +112,12 @@ func TestFiresAgainAfterSilence(t *testing.T) {
 	g := group("alertname", "a")
 	var id string
 	s.Post(1, a.From(1))
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a.From(1)}, Group: g})
-	s.At(3.3, "silence", func() { id = n.MustSilence(t, testkit.Mute("alertname", "a", time.Hour)) })
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a.From(1)}, Group: g})
+	s.At(3.3, "silence", func() { id = n.MustSilence(t, testkit.NewSilence("alertname", "a", time.Hour)) })
 	s.Post(4.3, a.From(1).To(4.3))
 	s.At(6.3, "end the silence", func() { n.DeleteSilence(id) })
 	s.Post(7.3, a.From(7.3))
-	s.Want(hook, 7.3, 8.3+soon, testkit.Told{Firing: []testkit.Alert{a.From(7.3)}, Group: g})
+	s.Want(hook, 7.3, 8.3+soon, testkit.Notification{Firing: []testkit.Alert{a.From(7.3)}, Group: g})
 	s.Run(10.5)
 }
 
@@ -125,7 +125,7 @@ func TestSilenceSurvivesKill(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "keeping a silence through kill -9")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
-	id := n.MustSilence(t, testkit.Mute("a", "b", time.Hour))
+	id := n.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 	n.Kill()
 	n.Restart(t)
 	if state, err := silenceState(n, id); state != "active" {
@@ -141,7 +141,7 @@ func TestKillAllAndRestart(t *testing.T) {
 	hook := testkit.NewSink(t, "hook")
 	s, stays, ends := killAll(t, hook)
 	s.Post(14, stays, ends)
-	s.Want(hook, 14, 17, testkit.Told{Resolved: []testkit.Alert{ends}, Group: ends.Labels})
+	s.Want(hook, 14, 17, testkit.Notification{Resolved: []testkit.Alert{ends}, Group: ends.Labels})
 	s.Run(22)
 	s.Cluster.AwaitAgreement(t, 5*time.Second)
 }
@@ -153,7 +153,7 @@ func TestEndedWhileDown(t *testing.T) {
 	testkit.SkipOracle(t, 0, "keeping alerts")
 	hook := testkit.NewSink(t, "hook")
 	s, _, ends := killAll(t, hook)
-	s.Want(hook, 8, 20, testkit.Told{Resolved: []testkit.Alert{ends}, Group: ends.Labels})
+	s.Want(hook, 8, 20, testkit.Notification{Resolved: []testkit.Alert{ends}, Group: ends.Labels})
 	s.Run(25)
 }
 
@@ -178,7 +178,7 @@ func TestThirtyGroupsKilled(t *testing.T) {
 			a = a.To(3600)
 		}
 		all = append(all, a)
-		s.Want(hook, 2, 3+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+		s.Want(hook, 2, 3+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
 	}
 	s.Post(1, all...)
 	// The groups have their turns at 4 s and at 6 s.
@@ -193,7 +193,7 @@ func TestThirtyGroupsKilled(t *testing.T) {
 		if i < 5 {
 			a = said[i]
 		}
-		s.Want(hook, 5, 22, testkit.Told{Resolved: []testkit.Alert{a}, Group: a.Labels})
+		s.Want(hook, 5, 22, testkit.Notification{Resolved: []testkit.Alert{a}, Group: a.Labels})
 	}
 	s.Run(26)
 }
@@ -216,7 +216,7 @@ func killAll(t *testing.T, hook *testkit.Sink) (s *testkit.Scenario, stays, ends
 	stays, ends = testkit.A("alertname", "stays").From(1).To(3600), testkit.A("alertname", "ends").From(1).To(7)
 	s.Post(1, stays, ends)
 	for _, a := range []testkit.Alert{stays, ends} {
-		s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+		s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
 	}
 	s.At(5, "kill all", func() {
 		for _, n := range s.Cluster.Nodes {
@@ -238,7 +238,7 @@ func TestFailover(t *testing.T) {
 	for _, name := range []string{"a", "b", "c", "d", "e", "f", "g", "h"} {
 		a := testkit.A("alertname", name).From(1)
 		alerts = append(alerts, a)
-		s.Want(hook, 2, 10, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+		s.Want(hook, 2, 10, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
 	}
 	s.Post(1, alerts...)
 	var elected time.Time
@@ -260,12 +260,12 @@ func TestKilledWhileSending(t *testing.T) {
 	testkit.SkipOracle(t, 0, "taking over a notification that was begun")
 	hook := testkit.NewSink(t, "hook")
 	begun := make(chan *testkit.Message, 1)
-	hook.Answer(func(try int, m *testkit.Message) testkit.Answer {
+	hook.Respond(func(try int, m *testkit.Message) testkit.SinkResponse {
 		if try == 1 {
 			begun <- m
-			return testkit.Answer{After: time.Minute}
+			return testkit.SinkResponse{Delay: time.Minute}
 		}
-		return testkit.Answer{}
+		return testkit.SinkResponse{}
 	})
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{})})
 	c.Post(t, testkit.A("alertname", "a").API(time.Now()))
@@ -336,7 +336,7 @@ func TestTakesOverAlertmanagersData(t *testing.T) {
 	hook := testkit.NewSink(t, "hook")
 	o := testkit.NodeOptions{Name: "alertmanager", Dir: t.TempDir(), Config: config(hook, routing{wait: "100ms"}), Program: old}
 	am := testkit.StartNode(t, o)
-	id := am.MustSilence(t, testkit.Mute("alertname", "muted", time.Hour))
+	id := am.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
 	told, muted := testkit.A("alertname", "told").API(time.Now()), testkit.A("alertname", "muted").API(time.Now())
 	am.PostAlerts(told, muted)
 	if !hook.Await(1, 5*time.Second) {

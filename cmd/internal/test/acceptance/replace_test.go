@@ -122,7 +122,7 @@ func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 	}
 	for i := range r.hosts {
 		others := slices.DeleteFunc([]int{0, 1, 2}, func(j int) bool { return j == i })
-		r.start(i, testkit.NodeOptions{Program: r.old, Flags: append(r.flags(i, others), "--cluster.peer-timeout=3s"), Hasty: true})
+		r.start(i, testkit.NodeOptions{Program: r.old, Flags: append(r.flags(i, others), "--cluster.peer-timeout=3s"), NoWait: true})
 	}
 	stop := make(chan struct{})
 	var posting sync.WaitGroup
@@ -138,7 +138,7 @@ func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 	r.start(0, testkit.NodeOptions{Flags: append(r.flags(0, nil), wait)})
 	r.fire("first phase")
 	r.told("firing", "first phase")
-	id := r.nodes[2].MustSilence(t, testkit.Mute("alertname", "silenced", time.Hour))
+	id := r.nodes[2].MustSilence(t, testkit.NewSilence("alertname", "silenced", time.Hour))
 
 	r.stop(1)
 	r.start(1, testkit.NodeOptions{Flags: append(r.flags(1, []int{0}), wait)})

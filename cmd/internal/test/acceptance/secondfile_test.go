@@ -47,7 +47,7 @@ func killLeader(t *testing.T, c *testkit.Cluster) *testkit.Node {
 	t.Helper()
 	old := leaderOf(t, c)
 	var active struct{ Rev float64 }
-	if err := old.Ask(t.Context(), http.MethodGet, "/api/tocsin/v1/config", nil, &active); err != nil {
+	if err := old.DoJSON(t.Context(), http.MethodGet, "/api/tocsin/v1/config", nil, &active); err != nil {
 		t.Fatal(err)
 	}
 	old.Kill()

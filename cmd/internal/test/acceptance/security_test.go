@@ -19,7 +19,7 @@ import (
 // tool runs a command of the program under test, and gives what it wrote.
 func tool(t *testing.T, args ...string) (out string, err error) {
 	t.Helper()
-	argv := testkit.Tested(t).Tool(args...)
+	argv := testkit.UnderTest(t).Tool(args...)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
@@ -119,7 +119,7 @@ func TestClosedCluster(t *testing.T) {
 		n.AwaitServing(t)
 	}
 	c.AwaitMembers(t, 4, 15*time.Second)
-	c.Nodes[3].MustSilence(t, testkit.Mute("a", "b", time.Hour))
+	c.Nodes[3].MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 	if got := secureStatus(t, api); got.Join.Require != "token" || got.Keys[0].Changing || got.Keys[1].Changing {
 		t.Errorf("security %+v", got)
 	}

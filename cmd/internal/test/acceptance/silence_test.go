@@ -12,7 +12,7 @@ func TestAddSilence(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 	yes := true
-	want := testkit.Mute("alertname", "x", time.Hour)
+	want := testkit.NewSilence("alertname", "x", time.Hour)
 	want.Matchers = append(want.Matchers, testkit.APIMatcher{Name: "host", Value: "a.*", IsRegex: true, IsEqual: &yes})
 	before := time.Now().Add(-time.Millisecond)
 	id := n.MustSilence(t, want)
@@ -80,12 +80,12 @@ func TestSilencing(t *testing.T) {
 	g := group("alertname", "x")
 
 	s.Post(1, a, b)
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a, b}, Group: g})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g})
 	s.At(2.9, "silence host a until 5.3 s", func() {
-		s.Cluster.Nodes[0].MustSilence(t, testkit.Mute("host", "a", time.Until(s.Zero().Add(testkit.Seconds(5.3)))))
+		s.Cluster.Nodes[0].MustSilence(t, testkit.NewSilence("host", "a", time.Until(s.Zero().Add(testkit.Seconds(5.3)))))
 	})
-	s.Want(hook, 4, 4+soon, testkit.Told{Firing: []testkit.Alert{b}, Group: g, Reason: reason(t, "repeat interval elapsed")})
-	s.Want(hook, 6, 6+soon, testkit.Told{Firing: []testkit.Alert{a, b}, Group: g, Reason: reason(t, "new alerts added")})
+	s.Want(hook, 4, 4+soon, testkit.Notification{Firing: []testkit.Alert{b}, Group: g, Reason: reason(t, "repeat interval elapsed")})
+	s.Want(hook, 6, 6+soon, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g, Reason: reason(t, "new alerts added")})
 	s.Run(7.7)
 }
 
@@ -95,14 +95,14 @@ func TestSilenceDelete(t *testing.T) {
 	s := one(t, config(hook, routing{}))
 	a := testkit.A("alertname", "x").From(1)
 	var id string
-	s.At(0.5, "silence everything of x", func() { id = s.Cluster.Nodes[0].MustSilence(t, testkit.Mute("alertname", "x", time.Hour)) })
+	s.At(0.5, "silence everything of x", func() { id = s.Cluster.Nodes[0].MustSilence(t, testkit.NewSilence("alertname", "x", time.Hour)) })
 	s.Post(1, a)
 	s.At(3.4, "end the silence", func() {
 		if r := s.Cluster.Nodes[0].DeleteSilence(id); r.Code != http.StatusOK {
 			t.Errorf("DELETE: %v", r)
 		}
 	})
-	s.Want(hook, 4, 4+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "x"), Reason: reason(t, "first notification")})
+	s.Want(hook, 4, 4+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "x"), Reason: reason(t, "first notification")})
 	s.Run(6.5)
 }
 
@@ -114,7 +114,7 @@ func TestSilenceTakesTurns(t *testing.T) {
 	a := testkit.A("alertname", "x").From(1)
 	// A pending silence begins by itself.
 	s.At(0, "silence from 1.5 s to 2.5 s", func() {
-		mute := testkit.Mute("alertname", "x", 0)
+		mute := testkit.NewSilence("alertname", "x", 0)
 		mute.StartsAt, mute.EndsAt = s.Zero().Add(testkit.Seconds(1.5)), s.Zero().Add(testkit.Seconds(2.5))
 		id := n.MustSilence(t, mute)
 		if state, err := silenceState(n, id); state != "pending" {
@@ -122,6 +122,6 @@ func TestSilenceTakesTurns(t *testing.T) {
 		}
 	})
 	s.Post(1, a)
-	s.Want(hook, 3, 3+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "x")})
+	s.Want(hook, 3, 3+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "x")})
 	s.Run(5)
 }

@@ -36,7 +36,7 @@ func TestCommandsOnANodeThatIsBehind(t *testing.T) {
 	if out, err := run(rest[0], "config", "apply", bad); err != nil {
 		t.Fatalf("apply: %v\n%s", err, out)
 	}
-	id := rest[0].MustSilence(t, testkit.Mute("alertname", "loud", time.Hour))
+	id := rest[0].MustSilence(t, testkit.NewSilence("alertname", "loud", time.Hour))
 	for _, n := range rest {
 		n.Signal(t, syscall.SIGSTOP)
 	}

@@ -85,10 +85,10 @@ func TestMigrateCheckReadsAnAlertmanager(t *testing.T) {
 	hook := testkit.NewSink(t, "hook")
 	am := testkit.StartNode(t, testkit.NodeOptions{
 		Name: "alertmanager", Dir: t.TempDir(), Config: config(hook, routing{}), Program: testkit.NeedTool(t, "prometheus-alertmanager"),
-		Flags: []string{"--cluster.peer=127.0.0.1:1"}, Hasty: true,
+		Flags: []string{"--cluster.peer=127.0.0.1:1"}, NoWait: true,
 	})
-	am.MustSilence(t, testkit.Mute("alertname", "muted", time.Hour))
-	argv := testkit.Tested(t).Tool("migrate", "check", "--url", am.Base, "--config", filepath.Join(am.Dir, "config.yml"))
+	am.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
+	argv := testkit.UnderTest(t).Tool("migrate", "check", "--url", am.Base, "--config", filepath.Join(am.Dir, "config.yml"))
 	out, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).CombinedOutput()
 	if err != nil {
 		t.Errorf("it ended with %v, but there is nothing to do\n%s", err, out)

@@ -73,7 +73,7 @@ func (d teamDesk) followHelp(here *strings.Replacer) {
 		putFile(d.T, d.dir, m[1], m[2])
 	}
 	for _, line := range regexp.MustCompile(`(?m)^    (tocsin|amtool) .*`).FindAllString(page, -1) {
-		cmd := exec.CommandContext(d.Context(), "sh", "-c", strings.Replace(line, "    tocsin", `"$0"`, 1), testkit.Tested(d).Tool()[0])
+		cmd := exec.CommandContext(d.Context(), "sh", "-c", strings.Replace(line, "    tocsin", `"$0"`, 1), testkit.UnderTest(d).Tool()[0])
 		cmd.Dir, cmd.Env = d.dir, append(os.Environ(), "TOCSIN_ADDRESS="+d.n.Base, "TOCSIN_TOKEN_FILE=")
 		out, err := cmd.CombinedOutput()
 		if changes := cmd.ProcessState.ExitCode() == 2 && strings.Contains(string(out), "+++ new/teams/db.yml"); err != nil && !changes {
@@ -145,7 +145,7 @@ func (d teamDesk) silences() {
 	}
 	d.as("ann", 303, "POST /silence-extend?by=1h&id="+own[0].ID, "")
 	d.as("ann", 200, "DELETE /api/v2/silence/"+own[0].ID, "")
-	other := d.n.MustSilence(d, testkit.Mute("alertname", "Other", time.Hour))
+	other := d.n.MustSilence(d, testkit.NewSilence("alertname", "Other", time.Hour))
 	answers(d.T, d.n, false, "silence update "+other+" -c mine"+ann, "for the team db")
 	for _, route := range []string{"DELETE /api/v2/silence/", "POST /silence-expire?id=", "POST /silence-extend?by=1h&id="} {
 		d.as("ann", 403, route+other, "")

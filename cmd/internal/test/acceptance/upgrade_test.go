@@ -136,7 +136,7 @@ var jsonBody = http.Header{"Content-Type": {"application/json"}}
 func (r *replacing) mixed(i int) {
 	r.t.Helper()
 	for _, n := range r.nodes {
-		id := n.MustSilence(r.t, testkit.Mute("alertname", "nobody", time.Hour))
+		id := n.MustSilence(r.t, testkit.NewSilence("alertname", "nobody", time.Hour))
 		if got := n.DeleteSilence(id); got.Code != http.StatusOK {
 			r.t.Errorf("%s: end a silence: %v", n.Name, got)
 		}

@@ -17,7 +17,7 @@ func TestAddUTF8Alerts(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 27, utf8Names)
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{wait: "1ms"})})
-	a := testkit.A("alertname", "x", "größe", "XL", "a b.c", "1", "😀", "yes").Note("übersicht", "läuft")
+	a := testkit.A("alertname", "x", "größe", "XL", "a b.c", "1", "😀", "yes").Annotate("übersicht", "läuft")
 	b := testkit.A("alertname", "x", "größe", "S")
 	if r := n.PostAlerts(a.API(time.Now()), b.API(time.Now())); r.Code != http.StatusOK {
 		t.Fatalf("POST alerts: %v", r)
@@ -53,11 +53,11 @@ func TestCannotAddUTF8AlertsInClassicMode(t *testing.T) {
 	good := testkit.A("alertname", "good")
 	for what, bad := range map[string]testkit.Alert{
 		"a label's name":       testkit.A("alertname", "x", "größe", "XL"),
-		"an annotation's name": testkit.A("alertname", "x").Note("a b", "c"),
+		"an annotation's name": testkit.A("alertname", "x").Annotate("a b", "c"),
 	} {
 		r := n.PostAlerts(bad.API(time.Now()), good.API(time.Now()))
 		want := "invalid label set"
-		if len(bad.Notes) > 0 {
+		if len(bad.Annotations) > 0 {
 			want = "invalid annotation"
 		}
 		if r.Code != http.StatusBadRequest || !strings.Contains(r.Body, want) {
@@ -74,7 +74,7 @@ func TestAddUTF8Silences(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 27, utf8Names)
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{wait: "1ms"})})
-	mute := testkit.Mute("größe 😀", "X|L", time.Minute)
+	mute := testkit.NewSilence("größe 😀", "X|L", time.Minute)
 	mute.Matchers[0].IsRegex = true
 	id := n.MustSilence(t, mute)
 	if s, err := n.Silence(id); err != nil || s.Matchers[0].Name != "größe 😀" || s.Matchers[0].Value != "X|L" {
@@ -95,9 +95,9 @@ func TestAddUTF8Silences(t *testing.T) {
 func TestCannotAddUTF8SilencesInClassicMode(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{}), Flags: []string{testkit.ClassicMode}})
-	_, r := n.PutSilence(testkit.Mute("größe", "XL", time.Minute))
+	_, r := n.PutSilence(testkit.NewSilence("größe", "XL", time.Minute))
 	want := "invalid silence: invalid label matcher"
-	if testkit.Tested(t).Older(27) {
+	if testkit.UnderTest(t).OlderThan(27) {
 		want = "silence invalid: invalid label matcher"
 	}
 	if r.Code != http.StatusBadRequest || !strings.Contains(r.Body, want) {
@@ -120,10 +120,10 @@ func TestSendAlertsToUTF8Route(t *testing.T) {
 	a := testkit.A("größe", "XL", "😀", "yes", "alertname", "x").From(1)
 	b := testkit.A("größe", "S", "alertname", "x").From(1)
 	s.Post(1, a, b)
-	s.Want(far, 2, 2+soon, testkit.Told{
+	s.Want(far, 2, 2+soon, testkit.Notification{
 		Firing: []testkit.Alert{a}, Group: group("größe", "XL", "😀", "yes"), Receiver: "far ☎",
 		Key: `{}/{größe=~"X.*"}:{größe="XL", 😀="yes"}`,
 	})
-	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{b}, Group: group("größe", "S")})
+	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{b}, Group: group("größe", "S")})
 	s.Run(3.5)
 }

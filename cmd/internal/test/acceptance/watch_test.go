@@ -17,7 +17,7 @@ func TestClusterDeduplicationWithDefaults(t *testing.T) {
 	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{interval: "5s"})}))
 	a := testkit.A("alertname", "once").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "once")})
+	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "once")})
 	s.Run(36) // the last node's turn would be 30 s after the first one's
 }
 
@@ -31,11 +31,11 @@ func TestWithoutQuorum(t *testing.T) {
 	s := testkit.NewScenario(t, c)
 	before, after := testkit.A("alertname", "before").From(1), testkit.A("alertname", "after").From(4)
 	s.Post(1, before)
-	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{before}, Group: before.Labels})
+	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{before}, Group: before.Labels})
 	s.At(3.5, "kill two nodes", func() { c.Nodes[0].Kill(); c.Nodes[1].Kill() })
 	s.Post(4, after)
 	// Claim timeout 3 s, hold 2 s, and rank times 2 s for those still seen.
-	s.Want(hook, 5, 16, testkit.Told{Firing: []testkit.Alert{after}, Group: after.Labels})
+	s.Want(hook, 5, 16, testkit.Notification{Firing: []testkit.Alert{after}, Group: after.Labels})
 	s.At(9, "try to write", func() { refusesWrites(t, c.Nodes[2]) })
 	s.At(18, "start them again", func() {
 		c.Nodes[0].Relaunch(t)
@@ -45,7 +45,7 @@ func TestWithoutQuorum(t *testing.T) {
 	})
 	s.At(25, "write again", func() {
 		for _, n := range c.Nodes {
-			n.MustSilence(t, testkit.Mute("a", "b", time.Hour))
+			n.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 			if v, ok := n.Metric("tocsin_degraded"); !ok || v != 0 {
 				t.Errorf("tocsin_degraded of %s is %v (%v) afterwards, want 0", n.Name, v, ok)
 			}
@@ -53,7 +53,7 @@ func TestWithoutQuorum(t *testing.T) {
 	})
 	s.Post(27.3, before.To(27.3), after.To(27.3))
 	for _, a := range []testkit.Alert{before.To(27.3), after.To(27.3)} {
-		s.Want(hook, 27.3, 30, testkit.Told{Resolved: []testkit.Alert{a}, Group: a.Labels})
+		s.Want(hook, 27.3, 30, testkit.Notification{Resolved: []testkit.Alert{a}, Group: a.Labels})
 	}
 	s.Run(34)
 	c.AwaitAgreement(t, 5*time.Second)
@@ -68,7 +68,7 @@ func refusesWrites(t *testing.T, n *testkit.Node) {
 	if r.Code != http.StatusServiceUnavailable || r.Header.Get("Retry-After") == "" {
 		t.Errorf("a new token without a quorum: %v with Retry-After %q, want 503 with one", r, r.Header.Get("Retry-After"))
 	}
-	if agreed, r := n.Agree(testkit.Mute("a", "b", time.Hour)); agreed || r.Code != http.StatusOK {
+	if agreed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour)); agreed || r.Code != http.StatusOK {
 		t.Errorf("POST silence without a quorum: %v (agreed on: %v), want an emergency silence", r, agreed)
 	}
 	if took := time.Since(began); took > 2*time.Second {

@@ -21,7 +21,7 @@ func TestWhy(t *testing.T) {
 	s := testkit.NewScenario(t, c)
 	a := testkit.A("alertname", "paged").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "paged")})
+	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "paged")})
 	s.At(5, "ask why", func() {
 		for _, n := range c.Nodes {
 			tellsWhy(t, n)
@@ -39,7 +39,7 @@ func tellsWhy(t *testing.T, n *testkit.Node) {
 			Steps []struct{ Kind, Text string }
 		}
 	}
-	if err := n.Ask(t.Context(), http.MethodGet, "/api/tocsin/v1/why?filter=alertname%3Dpaged", nil, &answer); err != nil {
+	if err := n.DoJSON(t.Context(), http.MethodGet, "/api/tocsin/v1/why?filter=alertname%3Dpaged", nil, &answer); err != nil {
 		t.Error(err)
 		return
 	}

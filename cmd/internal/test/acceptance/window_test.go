@@ -51,7 +51,7 @@ func leaderOf(t *testing.T, c *testkit.Cluster) *testkit.Node {
 	t.Helper()
 	leads := func(n *testkit.Node) bool {
 		var status struct{ Node struct{ State string } }
-		return n.Ask(t.Context(), http.MethodGet, "/api/tocsin/v1/status", nil, &status) == nil && status.Node.State == "leader"
+		return n.DoJSON(t.Context(), http.MethodGet, "/api/tocsin/v1/status", nil, &status) == nil && status.Node.State == "leader"
 	}
 	var i int
 	if !testkit.Eventually(time.Minute, 20*time.Millisecond, func() bool { i = slices.IndexFunc(c.Nodes, leads); return i >= 0 }) {

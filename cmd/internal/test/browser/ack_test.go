@@ -14,7 +14,7 @@ func TestAcknowledge(t *testing.T) {
 	c := startCluster(t)
 	p := open(t, site(t, c.Nodes[0])+"/")
 	for _, name := range []string{"DiskFull", "Slow", "Down"} {
-		c.Post(t, testkit.A("alertname", name, "severity", "critical").Note("summary", name+" it is").API(time.Now()))
+		c.Post(t, testkit.A("alertname", name, "severity", "critical").Annotate("summary", name+" it is").API(time.Now()))
 		p.awaitText("#sec-crit", name+" it is")
 	}
 	p.press("ja")

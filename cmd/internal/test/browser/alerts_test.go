@@ -29,7 +29,7 @@ func TestSilence(t *testing.T) {
 	p := open(t, site(t, c.Nodes[1])+"/")
 	p.awaitText("#groups", "Nothing is firing")
 
-	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical", "cluster", "eu-1").Note("summary", "The disk of db1 is full").API(time.Now()))
+	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical", "cluster", "eu-1").Annotate("summary", "The disk of db1 is full").API(time.Now()))
 	p.awaitText("#sec-crit", "The disk of db1 is full")
 
 	p.click("#sec-crit .what")
@@ -67,7 +67,7 @@ func TestSeveral(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(config, testkit.NewSink(t, "team").URL)})
 	for _, at := range []string{"db1", "db2", "db3"} {
-		n.PostAlerts(testkit.A("alertname", "Down"+at, "severity", "warning", "cluster", "eu-1").Note("summary", at+" is down").API(time.Now()))
+		n.PostAlerts(testkit.A("alertname", "Down"+at, "severity", "warning", "cluster", "eu-1").Annotate("summary", at+" is down").API(time.Now()))
 	}
 	p := open(t, site(t, n)+"/")
 	p.awaitText("#groups", "db1 is down")

@@ -14,7 +14,7 @@ func TestNodeDies(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	advertiseSites(t, c)
-	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical", "cluster", "eu-1").Note("summary", "The disk of db1 is full").API(time.Now()))
+	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical", "cluster", "eu-1").Annotate("summary", "The disk of db1 is full").API(time.Now()))
 	p := open(t, site(t, c.Nodes[0])+"/?q=disk")
 	p.awaitText("#sec-crit", "The disk of db1 is full")
 	p.click("#sec-crit .what")

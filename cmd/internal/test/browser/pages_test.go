@@ -30,7 +30,7 @@ func TestPages(t *testing.T) {
 	c := startCluster(t)
 	n := c.Nodes[0]
 	c.Post(t, incident()...)
-	n.MustSilence(t, testkit.Mute("alertname", "Muted", time.Hour))
+	n.MustSilence(t, testkit.NewSilence("alertname", "Muted", time.Hour))
 
 	p := open(t, site(t, n)+"/")
 	p.signInAsAdmin(n)
@@ -59,7 +59,7 @@ func incident() []testkit.APIAlert {
 	now := time.Now()
 	var out []testkit.APIAlert
 	add := func(summary string, ago time.Duration, labels ...string) {
-		out = append(out, testkit.A(labels...).Note("summary", summary, "runbook_url", "https://runbooks.example.com/x").Link("http://prom1:9090/graph").From(-ago.Seconds()).API(now))
+		out = append(out, testkit.A(labels...).Annotate("summary", summary, "runbook_url", "https://runbooks.example.com/x").Link("http://prom1:9090/graph").From(-ago.Seconds()).API(now))
 	}
 	add("The disk of db1 is full", 4*time.Minute, "alertname", "DiskFull", "severity", "critical", "cluster", "eu-west-1", "instance", "db1")
 	add("Nobody can pay: the card provider answers 0 of 212 requests", time.Minute, "alertname", "PaymentProviderDown", "severity", "critical", "cluster", "eu-west-1")

@@ -17,12 +17,12 @@ import (
 func TestSignIn(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical").Note("summary", "The disk of db1 is full").API(time.Now()))
+	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical").Annotate("summary", "The disk of db1 is full").API(time.Now()))
 	node, other := c.Nodes[0], c.Nodes[1]
 	var made struct{ Secret string }
 	ask := func(method, path string, in, out any) {
 		t.Helper()
-		if err := node.Ask(t.Context(), method, "/api/tocsin/v1/"+path, in, out); err != nil {
+		if err := node.DoJSON(t.Context(), method, "/api/tocsin/v1/"+path, in, out); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -70,7 +70,7 @@ func TestOneSignIn(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	var made struct{ Secret string }
-	if err := c.Nodes[0].Ask(t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "ann", "role": "operator"}, &made); err != nil {
+	if err := c.Nodes[0].DoJSON(t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "ann", "role": "operator"}, &made); err != nil {
 		t.Fatal(err)
 	}
 	advertiseSites(t, c, "--web.cookie-domain="+domain)

@@ -59,7 +59,7 @@ func advertiseSites(t *testing.T, c *testkit.Cluster, flags ...string) {
 func (p *tab) signInAsAdmin(n *testkit.Node) {
 	p.t.Helper()
 	var made struct{ Secret string }
-	if err := n.Ask(p.t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "root", "role": "admin"}, &made); err != nil {
+	if err := n.DoJSON(p.t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "root", "role": "admin"}, &made); err != nil {
 		p.t.Fatal(err)
 	}
 	p.click("footer a[href=sign-in]")

@@ -165,7 +165,7 @@ func frozenBefore(pause float64, story func(Plan) Story) Scenario {
 	return Scenario{
 		Name: "sender frozen 40 s before a send", Plan: Plan{From: breaks, To: breaks + pause + 6}, Story: story, Want: clean(usual + 12),
 		// Every message makes a connection.
-		Prepare: func(_ context.Context, w *World) error { w.Sink.CloseEach(); return nil },
+		Prepare: func(_ context.Context, w *World) error { w.Sink.DisableKeepAlives(); return nil },
 		Steps: []Step{
 			step(breaks, "the next sender freezes when it connects", func(w *World) {
 				w.Watch(func(from, to byte, frame []byte) {

@@ -18,7 +18,7 @@ func TestLinearizableUnderPartitions(t *testing.T) {
 	testkit.NeedRoot(t)
 	testkit.NeedTool(t, "ip")
 	testkit.SkipOracle(t, 0, "Alertmanager's nodes do not agree")
-	w, err := newWorld(t.Context(), System{Name: Tocsin, Argv: testkit.Tested(t).Argv}, "linear", t.TempDir(), t.ArtifactDir())
+	w, err := newWorld(t.Context(), System{Name: Tocsin, Argv: testkit.UnderTest(t).Argv}, "linear", t.TempDir(), t.ArtifactDir())
 	defer w.close()
 	if err == nil {
 		err = w.launch(t.Context())

@@ -7,4 +7,4 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-func TestMain(m *testing.M) { os.Exit(testkit.Apart(m.Run)) }
+func TestMain(m *testing.M) { os.Exit(testkit.RunIsolated(m.Run)) }

@@ -70,7 +70,7 @@ func newNode(h *Host, sys System, dir string, all []*Host, logs string) (*Node, 
 		n.flags = append(n.flags, "--cluster.peer-name="+h.Name, fmt.Sprintf("--raft.bootstrap-expect=%d", len(all)),
 			fmt.Sprintf("--web.listen-address=127.0.0.1:%d", webPort))
 	}
-	n.admin = testkit.NewClientBy(own, h.Dial)
+	n.admin = testkit.NewClientWithDialer(own, h.Dial)
 	return n, nil
 }
 
@@ -139,7 +139,7 @@ const askLimit = 5 * time.Second
 func (n *Node) Do(ctx context.Context, method, path string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
-	if err := n.admin.Ask(ctx, method, path, in, out); err != nil {
+	if err := n.admin.DoJSON(ctx, method, path, in, out); err != nil {
 		return fmt.Errorf("ask %s: %w", n.Name, err)
 	}
 	return nil

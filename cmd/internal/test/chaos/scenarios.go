@@ -119,10 +119,10 @@ func killedHolding() Scenario {
 // it before the message is answered, which takes a while longer.
 func (w *World) strike(do func(*Node) error, answer time.Duration) {
 	struck := false
-	w.Sink.Answer(func(_ int, m *testkit.Message) testkit.Answer {
+	w.Sink.Respond(func(_ int, m *testkit.Message) testkit.SinkResponse {
 		a, err := tellingOf(m)
 		if struck || err != nil {
-			return testkit.Answer{}
+			return testkit.SinkResponse{}
 		}
 		for _, n := range w.Nodes {
 			if n.Name == a.Node {
@@ -131,10 +131,10 @@ func (w *World) strike(do func(*Node) error, answer time.Duration) {
 				if err := do(n); err != nil {
 					w.Note("strike: %v", err)
 				}
-				return testkit.Answer{After: answer}
+				return testkit.SinkResponse{Delay: answer}
 			}
 		}
-		return testkit.Answer{}
+		return testkit.SinkResponse{}
 	})
 }
 
@@ -248,19 +248,19 @@ func reach() []Scenario {
 
 func receivers() []Scenario {
 	// answers makes the receiver answer in a way for a time.
-	answers := func(name string, length, most float64, ans testkit.Answer) Scenario {
+	answers := func(name string, length, most float64, ans testkit.SinkResponse) Scenario {
 		return Scenario{Name: name, Plan: Plan{From: breaks, To: breaks + length, Length: most}, Steps: []Step{
-			step(breaks, name, func(w *World) { w.Sink.Answer(func(int, *testkit.Message) testkit.Answer { return ans }) }),
-			step(breaks+length, "the receiver is well", func(w *World) { w.Sink.Answer(nil) }),
+			step(breaks, name, func(w *World) { w.Sink.Respond(func(int, *testkit.Message) testkit.SinkResponse { return ans }) }),
+			step(breaks+length, "the receiver is well", func(w *World) { w.Sink.Respond(nil) }),
 		}}
 	}
 	return []Scenario{
 		{Name: "receiver cut from one node", Plan: long, Settle: leads, Want: clean(usual + 12), Steps: []Step{
 			step(breaks, "receiver cut", func(w *World) { w.Both(w.Victim.Last, sinkHost, Link{Cut: true}) }), heal(mended),
 		}},
-		answers("receiver down for 100 s", 100, 210, testkit.Answer{Code: 503}),
-		answers("receiver answers 429 for 40 s", 40, 0, testkit.Answer{Code: 429, Header: http.Header{"Retry-After": {"5"}}}),
-		answers("receiver takes 8 s to answer", 40, 0, testkit.Answer{After: 8 * time.Second}),
+		answers("receiver down for 100 s", 100, 210, testkit.SinkResponse{Code: 503}),
+		answers("receiver answers 429 for 40 s", 40, 0, testkit.SinkResponse{Code: 429, Header: http.Header{"Retry-After": {"5"}}}),
+		answers("receiver takes 8 s to answer", 40, 0, testkit.SinkResponse{Delay: 8 * time.Second}),
 	}
 }
 

@@ -26,7 +26,7 @@ func TestCutCable(t *testing.T) {
 	s.post("lonely", c.Nodes[2])
 	s.told("during", 5*time.Second, 1, 2)
 	s.told("lonely", 15*time.Second, 1, 1)
-	id := c.Nodes[0].MustSilence(t, testkit.Mute("alertname", "other", time.Hour))
+	id := c.Nodes[0].MustSilence(t, testkit.NewSilence("alertname", "other", time.Hour))
 	s.lonelyOne(c.Nodes[2])
 	time.Sleep(5 * time.Second)
 
@@ -157,7 +157,7 @@ func (s *cableStory) lonelyOne(n *testkit.Node) {
 	if v, ok := n.Metric("tocsin_degraded"); !ok || v != 1 {
 		s.t.Errorf("tocsin_degraded of %s is %v (%v) while it is cut off, want 1", n.Name, v, ok)
 	}
-	if agreed, r := n.Agree(testkit.Mute("a", "b", 2*time.Hour)); agreed || r.Code != http.StatusOK {
+	if agreed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", 2*time.Hour)); agreed || r.Code != http.StatusOK {
 		s.t.Errorf("POST silence to the cut-off node: %v (agreed on: %v), want an emergency silence", r, agreed)
 	}
 	for _, other := range s.c.Nodes[:2] {

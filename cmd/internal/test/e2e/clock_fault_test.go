@@ -16,7 +16,7 @@ import (
 func TestClockSteps(t *testing.T) {
 	t.Parallel()
 	s := newFaultyStory(t, "")
-	mute := testkit.Mute("alertname", "muted", 30*time.Minute)
+	mute := testkit.NewSilence("alertname", "muted", 30*time.Minute)
 	s.c.Nodes[0].MustSilence(t, mute)
 	s.repeat("steady", "muted")
 	s.told("steady", 5*time.Second, 1, 1)

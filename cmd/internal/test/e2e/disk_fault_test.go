@@ -93,7 +93,7 @@ func (s *faultyStory) brokenDisk(role string, victim *testkit.Node, begin func()
 	rest := s.others(victim)
 	s.within(10*time.Second, "the others have a leader and take writes", func() bool {
 		l := s.leads(rest[0])
-		agreed, _ := rest[0].Agree(testkit.Mute("alertname", "nothing", time.Hour))
+		agreed, _ := rest[0].PutReplicatedSilence(testkit.NewSilence("alertname", "nothing", time.Hour))
 		return l != nil && l != victim && s.leads(rest[1]) == l && agreed
 	})
 	s.within(5*time.Second, "it has heard that they are well", func() bool {
@@ -154,7 +154,7 @@ func writing(to *testkit.Node) (stop func()) {
 			case <-over:
 				return
 			case <-time.After(50 * time.Millisecond):
-				to.PutSilence(testkit.Mute("alertname", "nothing", time.Hour)) // refused in the end
+				to.PutSilence(testkit.NewSilence("alertname", "nothing", time.Hour)) // refused in the end
 			}
 		}
 	}()

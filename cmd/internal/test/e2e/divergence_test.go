@@ -24,7 +24,7 @@ func TestDivergence(t *testing.T) {
 		"receivers: [{ name: hook, webhook_configs: [{ url: '" + hook.URL + "' }] }]\n"})
 	prom := monitorCluster(t, c)
 	victim := c.Nodes[2]
-	silence := victim.MustSilence(t, testkit.Mute("service", "original", time.Hour))
+	silence := victim.MustSilence(t, testkit.NewSilence("service", "original", time.Hour))
 	victim.Terminate(t, 15*time.Second)
 	path := filepath.Join(victim.Dir, "state.db")
 	content, err := os.ReadFile(path)

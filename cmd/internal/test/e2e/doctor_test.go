@@ -40,7 +40,7 @@ func newClinic(t testing.TB, name, prefix string) *clinic {
 	}
 	cluster := &testkit.Cluster{Nodes: c.nodes}
 	cluster.AwaitVoters(t, 3, 20*time.Second)
-	cluster.AwaitAnswers(t, 3, 10*time.Second)
+	cluster.AwaitReachable(t, 3, 10*time.Second)
 	return c
 }
 
@@ -48,7 +48,7 @@ func (c *clinic) start(name string, last int, wrap []string, flags ...string) *t
 	c.t.Helper()
 	c.ns[name] = c.host(name, last)
 	o := testkit.NodeOptions{
-		Hasty: c.hasty, Name: name, Wrap: append(slices.Clone(c.ns[name]), wrap...), Dir: c.folder(name), Host: c.addr(last),
+		NoWait: c.hasty, Name: name, Wrap: append(slices.Clone(c.ns[name]), wrap...), Dir: c.folder(name), Host: c.addr(last),
 		Config: "route: { receiver: hook, group_wait: 0s }\nreceivers: [{ name: hook, webhook_configs: [{ url: '" + c.hook.URL + "' }] }]\n",
 		Flags: append([]string{
 			"--web.listen-address=" + "0.0.0.0:9093", "--cluster.listen-address=" + c.addr(last) + ":9094", "--cluster.peer-name=" + name,
@@ -79,7 +79,7 @@ func (c *clinic) folder(name string) string {
 // code.
 func (c *clinic) ask(on string, args ...string) (found []doctor.Check, code int) {
 	c.t.Helper()
-	argv := append(slices.Clone(c.ns[on]), testkit.Tested(c.t).Argv[0], "doctor", "-o", "json", "--address", inHost)
+	argv := append(slices.Clone(c.ns[on]), testkit.UnderTest(c.t).Argv[0], "doctor", "-o", "json", "--address", inHost)
 	cmd := exec.Command(argv[0], append(argv[1:], args...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

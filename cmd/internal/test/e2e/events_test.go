@@ -54,7 +54,7 @@ func TestEvents(t *testing.T) {
 			"event_recorder: { file_outputs: [{ path: events.jsonl }] }\n",
 	})
 	file := filepath.Join(n.Dir, "events.jsonl")
-	n.MustSilence(t, testkit.Mute("alertname", "quiet", time.Hour))
+	n.MustSilence(t, testkit.NewSilence("alertname", "quiet", time.Hour))
 	n.PostAlerts(
 		testkit.APIAlert{Labels: map[string]string{"alertname": "loud", "severity": "page"}},
 		testkit.APIAlert{Labels: map[string]string{"alertname": "quiet"}},

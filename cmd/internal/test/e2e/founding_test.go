@@ -201,7 +201,7 @@ func TestWithoutUDP(t *testing.T) {
 // command runs a command of the program under test, and gives what it wrote.
 func command(t testing.TB, args ...string) (out string, err error) {
 	t.Helper()
-	argv := testkit.Tested(t).Tool(args...)
+	argv := testkit.UnderTest(t).Tool(args...)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	b, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()

@@ -52,7 +52,7 @@ func TestGuide(t *testing.T) {
 	}
 	guideAlert(t, nodes)
 	guideMail(t, nodes, posted)
-	guideFounderDies(t, nodes, func() testkit.Reply {
+	guideFounderDies(t, nodes, func() testkit.Response {
 		return lb.Do(http.MethodPost, "/api/v1/alerts", strings.ReplaceAll(string(body), "TestAlert", "NextAlert"), nil)
 	})
 }
@@ -135,7 +135,7 @@ exec "$@"`
 	wrap := append(slices.Clone(host), "sh", "-ec", setup, t.TempDir(), guideFile(t, "alertmanager.yml"))
 	n.Process = testkit.Start(t, testkit.Spec{
 		Name: fmt.Sprint("node", i),
-		Argv: slices.Concat(wrap, testkit.Tested(t).Argv, flags),
+		Argv: slices.Concat(wrap, testkit.UnderTest(t).Argv, flags),
 		Env:  []string{"SSL_CERT_FILE=" + n.mail.CA},
 	})
 	n.Client = testkit.NewClient("http://" + l.addr(9+i) + ":9093")
@@ -238,7 +238,7 @@ func guideMail(t *testing.T, nodes []*guideNode, posted time.Time) {
 // guideFounderDies kills the first node, which founded the cluster, and posts another alert.
 // It is mailed once. By then the turns of the second and third node at the first alert are
 // over, and nobody has mailed that again.
-func guideFounderDies(t *testing.T, nodes []*guideNode, post func() testkit.Reply) {
+func guideFounderDies(t *testing.T, nodes []*guideNode, post func() testkit.Response) {
 	t.Helper()
 	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { live, ok := nodes[0].Metric("tocsin_claims_live"); return ok && live == 0 }) {
 		t.Error("nobody has noted that the first alert was mailed")

@@ -26,7 +26,7 @@ type namedHost struct {
 
 // command returns the argv that runs a command line, which starts with "tocsin", on the host.
 func (h *namedHost) command(line string) []string {
-	return slices.Concat(h.wrap, testkit.Tested(h.t).Tool(strings.Fields(line)[1:]...))
+	return slices.Concat(h.wrap, testkit.UnderTest(h.t).Tool(strings.Fields(line)[1:]...))
 }
 
 func (h *namedHost) startServer() {
@@ -76,7 +76,7 @@ receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 		hosts, s.c.Nodes = append(hosts, h), append(s.c.Nodes, h.node)
 	}
 	node1, node2, node3 := hosts[0], hosts[1], hosts[2]
-	node2.node.MustSilence(t, testkit.Mute("alertname", "Muted", time.Hour))
+	node2.node.MustSilence(t, testkit.NewSilence("alertname", "Muted", time.Hour))
 	s.post("Muted", node2.node)
 	s.post("Before", node2.node)
 	s.told("Before", 30*time.Second, 1, 1)

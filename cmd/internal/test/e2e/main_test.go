@@ -8,5 +8,5 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	os.Exit(testkit.Apart(func() int { return testkit.Main(m) }))
+	os.Exit(testkit.RunIsolated(func() int { return testkit.Main(m) }))
 }

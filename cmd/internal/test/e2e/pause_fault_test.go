@@ -35,10 +35,10 @@ func TestPausedBeforeSend(t *testing.T) {
 	}
 	sender := 0
 	s.within(10*time.Second, "somebody connects", func() bool {
-		sender, err = gate.Dialling(pids...)
+		sender, err = gate.Dialing(pids...)
 		return sender != 0 || err != nil
 	})
-	if err != nil || sender == 0 || !trap.Spring(sender) {
+	if err != nil || sender == 0 || !trap.Trigger(sender) {
 		t.Fatalf("pause the sender %d: %v", sender, err)
 	}
 	gate.Open()
@@ -69,11 +69,11 @@ func TestPausedAfterSend(t *testing.T) {
 
 // springAt stops the sender of the first message before it is answered.
 func (s *faultyStory) springAt(trap *fault.Trap, answer time.Duration) {
-	s.hook.Answer(func(_ int, m *testkit.Message) testkit.Answer {
-		if n := s.c.Sender(m); n != nil && trap.Spring(n.PID()) {
-			return testkit.Answer{After: answer}
+	s.hook.Respond(func(_ int, m *testkit.Message) testkit.SinkResponse {
+		if n := s.c.Sender(m); n != nil && trap.Trigger(n.PID()) {
+			return testkit.SinkResponse{Delay: answer}
 		}
-		return testkit.Answer{}
+		return testkit.SinkResponse{}
 	})
 }
 
@@ -82,16 +82,16 @@ func (s *faultyStory) springAt(trap *fault.Trap, answer time.Duration) {
 func (s *faultyStory) whilePaused(trap *fault.Trap, most int) {
 	s.t.Helper()
 	s.t.Cleanup(func() {
-		if pid := trap.Sprung(); pid != 0 {
+		if pid := trap.PausedPID(); pid != 0 {
 			_ = fault.Resume(pid) // or it could not end well
 		}
 	})
-	s.within(10*time.Second, "the sender is stopped", func() bool { return trap.Sprung() != 0 })
+	s.within(10*time.Second, "the sender is stopped", func() bool { return trap.PausedPID() != 0 })
 	// The claim's life and the doubt about it, or an election if it led.
-	s.within(18*time.Second, "another node tells the beginning", func() bool { return s.byAnother("firing", trap.Sprung()) })
-	s.endWithout(trap.Sprung())
-	s.within(8*time.Second, "another node tells the end", func() bool { return s.byAnother("resolved", trap.Sprung()) })
-	<-trap.Over()
+	s.within(18*time.Second, "another node tells the beginning", func() bool { return s.byAnother("firing", trap.PausedPID()) })
+	s.endWithout(trap.PausedPID())
+	s.within(8*time.Second, "another node tells the end", func() bool { return s.byAnother("resolved", trap.PausedPID()) })
+	<-trap.Done()
 	noError(s.t, trap.Err())
 	time.Sleep(8 * time.Second) // two turns of the groups, and what the sender had in mind
 	s.well(20 * time.Second)

@@ -26,7 +26,7 @@ func trio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Cluster {
 			"--web.listen-address=" + addr + ":9093", "--cluster.listen-address=" + addr + ":9094",
 			"--web.external-url=http://" + name + ".test/",
 		}, flags...)
-		if testkit.Tested(t).Oracle {
+		if testkit.UnderTest(t).Oracle {
 			// Its turns at a group must be over before the group's next one,
 			// or it tells twice.
 			own = append(own, "--cluster.peer-timeout=500ms")
@@ -162,7 +162,7 @@ func judgeHook(t *testing.T, hook *testkit.Sink, began map[string]time.Time) {
 	if !slices.Equal(got, want) {
 		t.Errorf("the webhooks were %q, want %q", got, want)
 	}
-	if len(ids) != len(want) && !testkit.Tested(t).Oracle {
+	if len(ids) != len(want) && !testkit.UnderTest(t).Oracle {
 		t.Errorf("the webhooks have the delivery IDs %v, want four", slices.Collect(maps.Keys(ids)))
 	}
 }

@@ -77,16 +77,16 @@ func write(path string) error {
 
 // child is a process that faults are made in.
 type child struct {
-	t       *testing.T
-	cmd     *exec.Cmd
-	in      *os.File
-	answers chan string // closed when it has ended
+	t         *testing.T
+	cmd       *exec.Cmd
+	in        *os.File
+	responses chan string // closed when it has ended
 }
 
 func start(t *testing.T) *child {
 	t.Helper()
 	testkit.Need(t, os.Geteuid() == 0, "faults in processes need root")
-	c := &child{t: t, cmd: exec.Command(os.Args[0]), answers: make(chan string, 16)}
+	c := &child{t: t, cmd: exec.Command(os.Args[0]), responses: make(chan string, 16)}
 	c.cmd.Env = append(os.Environ(), envChild+"=1")
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	c.cmd.Stderr = os.Stderr
@@ -107,9 +107,9 @@ func start(t *testing.T) *child {
 	go func() {
 		defer close(ended)
 		for lines := bufio.NewScanner(out); lines.Scan(); {
-			c.answers <- lines.Text()
+			c.responses <- lines.Text()
 		}
-		close(c.answers)
+		close(c.responses)
 		_ = c.cmd.Wait() // killed
 	}()
 	t.Cleanup(func() {
@@ -124,29 +124,29 @@ func start(t *testing.T) *child {
 
 func (c *child) pid() int { return c.cmd.Process.Pid }
 
-// tell gives it something to do.
-func (c *child) tell(format string, args ...any) {
+// send gives it something to do.
+func (c *child) send(format string, args ...any) {
 	c.t.Helper()
 	if _, err := fmt.Fprintf(c.in, format+"\n", args...); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// answer is what it said; ok is false if it said nothing within limit.
-func (c *child) answer(limit time.Duration) (line string, ok bool) {
+// receive is what it said; ok is false if it said nothing within limit.
+func (c *child) receive(limit time.Duration) (line string, ok bool) {
 	select {
-	case line, ok = <-c.answers:
+	case line, ok = <-c.responses:
 		return line, ok
 	case <-time.After(limit):
 		return "", false
 	}
 }
 
-// ask is tell and answer.
-func (c *child) ask(format string, args ...any) string {
+// call is tell and answer.
+func (c *child) call(format string, args ...any) string {
 	c.t.Helper()
-	c.tell(format, args...)
-	line, ok := c.answer(20 * time.Second)
+	c.send(format, args...)
+	line, ok := c.receive(20 * time.Second)
 	if !ok {
 		c.t.Fatalf("no answer to %q", format)
 	}
@@ -156,11 +156,11 @@ func (c *child) ask(format string, args ...any) string {
 // done is what is answered when the outcome is err.
 func done(err error) string { return "done: " + reason(err) }
 
-// possible ends the test if a fault cannot be made on this machine: skipped or,
+// requireSupported ends the test if a fault cannot be made on this machine: skipped or,
 // where everything is required, failed.
-func possible(t *testing.T, err error) {
+func requireSupported(t *testing.T, err error) {
 	t.Helper()
-	if errors.Is(err, fault.ErrRefused) {
+	if errors.Is(err, fault.ErrUnsupported) {
 		testkit.Need(t, false, err.Error())
 	}
 	if err != nil {

@@ -19,14 +19,14 @@ import (
 // looks like from inside. Not safe for concurrent use.
 type Clock struct {
 	pid      int
-	at       int64  // where the code is in the process
+	addr     int64  // where the code is in the process
 	original []byte // what the kernel had there
 }
 
 // OpenClock finds the clock of a running process.
 func OpenClock(pid int) (*Clock, error) {
 	if machineCode == nil {
-		return nil, refused("move a clock", errors.New("no code for this kind of processor"))
+		return nil, unsupported("move a clock", errors.New("no code for this kind of processor"))
 	}
 	lo, hi, err := vdso(pid)
 	if err != nil {
@@ -34,7 +34,7 @@ func OpenClock(pid int) (*Clock, error) {
 	}
 	image := make([]byte, hi-lo)
 	c := &Clock{pid: pid}
-	if err := c.memory(os.O_RDONLY, func(f *os.File) error {
+	if err := c.withMemory(os.O_RDONLY, func(f *os.File) error {
 		_, err := io.ReadFull(io.NewSectionReader(f, lo, hi-lo), image)
 		return err
 	}); err != nil {
@@ -42,12 +42,12 @@ func OpenClock(pid int) (*Clock, error) {
 	}
 	offset, size, err := clockGettime(image)
 	if err != nil {
-		return nil, refused(fmt.Sprintf("find the clock of process %d", pid), err)
+		return nil, unsupported(fmt.Sprintf("find the clock of process %d", pid), err)
 	}
 	if need := len(machineCode(0)); size < need {
-		return nil, refused("move a clock", fmt.Errorf("the kernel's code has %d bytes, and %d are needed", size, need))
+		return nil, unsupported("move a clock", fmt.Errorf("the kernel's code has %d bytes, and %d are needed", size, need))
 	}
-	c.at = lo + int64(offset)
+	c.addr = lo + int64(offset)
 	c.original = image[offset : offset+size]
 	return c, nil
 }
@@ -76,19 +76,19 @@ func (c *Clock) write(code []byte) (done bool, err error) {
 		return false, errors.Join(err, Resume(c.pid))
 	}
 	defer func() { err = errors.Join(err, Resume(c.pid)) }()
-	clear, err := allThreads(c.pid, c.elsewhere)
-	if err != nil || !clear {
+	outside, err := allThreads(c.pid, c.isOutsideCode)
+	if err != nil || !outside {
 		return false, err
 	}
-	err = c.memory(os.O_RDWR, func(f *os.File) error {
-		_, err := f.WriteAt(code, c.at)
+	err = c.withMemory(os.O_RDWR, func(f *os.File) error {
+		_, err := f.WriteAt(code, c.addr)
 		return err
 	})
 	return err == nil, err
 }
 
-// elsewhere reports whether a stopped thread is outside of the clock's code.
-func (c *Clock) elsewhere(dir string) (bool, error) {
+// isOutsideCode reports whether a stopped thread is outside of the clock's code.
+func (c *Clock) isOutsideCode(dir string) (bool, error) {
 	data, err := os.ReadFile(dir + "/syscall")
 	if err != nil {
 		return false, err
@@ -101,19 +101,19 @@ func (c *Clock) elsewhere(dir string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("%s/syscall: %w", dir, err)
 	}
-	return pc < uint64(c.at) || pc >= uint64(c.at)+uint64(len(c.original)), nil
+	return pc < uint64(c.addr) || pc >= uint64(c.addr)+uint64(len(c.original)), nil
 }
 
-// memory opens the process's memory for do.
-func (c *Clock) memory(flag int, do func(*os.File) error) error {
+// withMemory opens the process's memory for do.
+func (c *Clock) withMemory(flag int, do func(*os.File) error) error {
 	what := fmt.Sprintf("write into process %d", c.pid)
 	f, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", c.pid), flag, 0)
 	if err != nil {
-		return refused(what, err)
+		return unsupported(what, err)
 	}
 	defer f.Close()
 	if err := do(f); err != nil {
-		return refused(what, err)
+		return unsupported(what, err)
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func vdso(pid int) (lo, hi int64, err error) {
 			return lo, hi, err
 		}
 	}
-	return 0, 0, refused(fmt.Sprintf("find the clock of process %d", pid), errors.New("the kernel has mapped no code"))
+	return 0, 0, unsupported(fmt.Sprintf("find the clock of process %d", pid), errors.New("the kernel has mapped no code"))
 }
 
 // clockGettime finds the function that programs read the clock with.

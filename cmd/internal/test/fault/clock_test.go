@@ -19,7 +19,7 @@ func read(c *child) reading {
 	c.t.Helper()
 	r := reading{before: time.Now()}
 	var wall int64
-	if _, err := fmt.Sscan(c.ask("clock"), &wall, (*int64)(&r.mono)); err != nil {
+	if _, err := fmt.Sscan(c.call("clock"), &wall, (*int64)(&r.mono)); err != nil {
 		c.t.Fatal(err)
 	}
 	r.after = time.Now()
@@ -32,7 +32,7 @@ func TestClock(t *testing.T) {
 	c, other := start(t), start(t)
 	read(c) // so it runs
 	clock, err := fault.OpenClock(c.pid())
-	possible(t, err)
+	requireSupported(t, err)
 	last := read(c)
 	for _, offset := range []time.Duration{
 		time.Hour, -time.Hour, 0, 250 * time.Millisecond, -1500 * time.Millisecond, -time.Nanosecond, 24 * 365 * time.Hour, 0,
@@ -56,12 +56,12 @@ func TestClock(t *testing.T) {
 	}
 }
 
-func TestClockOfNobody(t *testing.T) {
+func TestClockOfExitedProcess(t *testing.T) {
 	t.Parallel()
 	c := start(t)
 	read(c) // so it runs
 	clock, err := fault.OpenClock(c.pid())
-	possible(t, err)
+	requireSupported(t, err)
 	check(t, fault.Kill(c.pid()))
 	if err := clock.Step(time.Hour); err == nil {
 		t.Error("the clock of a process that has ended was moved")

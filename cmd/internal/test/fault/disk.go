@@ -20,28 +20,28 @@ type Disk struct {
 	// Dir is the folder that it is mounted on.
 	Dir string
 
-	image  string
-	keeper *exec.Cmd
-	hold   io.Closer // the keeper cleans up when this is closed
-	end    error     // how Close ended
-	closed bool
+	image        string
+	cleaner      *exec.Cmd
+	cleanerStdin io.Closer // the keeper cleans up when this is closed
+	closeErr     error     // how Close ended
+	closed       bool
 }
 
-// filler is the file that takes the space of a full disk.
-const filler = ".filler"
+// fillerName is the file that takes the space of a full disk.
+const fillerName = ".filler"
 
-// keep is what the keeper does: it waits for the end of its input, which comes
+// cleanerScript is what the keeper does: it waits for the end of its input, which comes
 // when the process that made the disk closes it or ends, however it ends; then it
 // thaws and unmounts. A frozen disk that nobody can thaw would keep the processes
 // on it from dying for ever.
-const keep = `cat >/dev/null; "$1" --unfreeze "$0" 2>/dev/null; umount --lazy "$0" 2>/dev/null; rm -f "$2"; exit 0`
+const cleanerScript = `cat >/dev/null; "$1" --unfreeze "$0" 2>/dev/null; umount --lazy "$0" 2>/dev/null; rm -f "$2"; exit 0`
 
 // MakeDisk mounts a new disk of size bytes, 16 MiB at least, on the folder dir,
 // which it makes. The image lies beside the folder. It is a disk with a journal
 // and with nothing set aside for root.
 func MakeDisk(dir string, size int64) (*Disk, error) {
 	if os.Geteuid() != 0 {
-		return nil, refused("make a disk", os.ErrPermission)
+		return nil, unsupported("make a disk", os.ErrPermission)
 	}
 	d := &Disk{Dir: dir, image: filepath.Clean(dir) + ".img"}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -53,7 +53,7 @@ func MakeDisk(dir string, size int64) (*Disk, error) {
 	if err := d.mount(); err != nil {
 		return nil, errors.Join(err, remove(d.image))
 	}
-	if err := d.startKeeper(); err != nil {
+	if err := d.startCleaner(); err != nil {
 		return nil, errors.Join(err, unix.Unmount(dir, unix.MNT_DETACH), remove(d.image))
 	}
 	return d, nil
@@ -73,25 +73,25 @@ func (d *Disk) format(size int64) error {
 
 func (d *Disk) mount() error {
 	if err := run("mount", "-t", "ext4", "-o", "loop,noatime", d.image, d.Dir); err != nil {
-		return refused("mount a disk", err)
+		return unsupported("mount a disk", err)
 	}
 	_ = os.Remove(filepath.Join(d.Dir, "lost+found")) // it has no meaning here
 	return os.Chmod(d.Dir, 0o700)
 }
 
-func (d *Disk) startKeeper() error {
-	thaw, err := tool("fsfreeze")
+func (d *Disk) startCleaner() error {
+	thaw, err := lookTool("fsfreeze")
 	if err != nil {
 		return err
 	}
-	d.keeper = exec.Command("sh", "-c", keep, d.Dir, thaw, d.image)
+	d.cleaner = exec.Command("sh", "-c", cleanerScript, d.Dir, thaw, d.image)
 	// A signal to the group of the test must not end it, nor keep a folder busy.
-	d.keeper.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	d.keeper.Dir = "/"
-	if d.hold, err = d.keeper.StdinPipe(); err != nil {
+	d.cleaner.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	d.cleaner.Dir = "/"
+	if d.cleanerStdin, err = d.cleaner.StdinPipe(); err != nil {
 		return fmt.Errorf("start the keeper of a disk: %w", err)
 	}
-	if err := d.keeper.Start(); err != nil {
+	if err := d.cleaner.Start(); err != nil {
 		return fmt.Errorf("start the keeper of a disk: %w", err)
 	}
 	return nil
@@ -100,7 +100,7 @@ func (d *Disk) startKeeper() error {
 // Fill takes all space that is left: from now on writes that need space fail with
 // ENOSPC.
 func (d *Disk) Fill() error {
-	f, err := os.OpenFile(filepath.Join(d.Dir, filler), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	f, err := os.OpenFile(filepath.Join(d.Dir, fillerName), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("fill a disk: %w", err)
 	}
@@ -137,7 +137,7 @@ func (d *Disk) Free() error {
 	}
 	defer dir.Close()
 	// Space that a file had is there to be used once the removal is on disk.
-	if err := errors.Join(remove(filepath.Join(d.Dir, filler)), unix.Syncfs(int(dir.Fd()))); err != nil {
+	if err := errors.Join(remove(filepath.Join(d.Dir, fillerName)), unix.Syncfs(int(dir.Fd()))); err != nil {
 		return fmt.Errorf("free a disk: %w", err)
 	}
 	return nil
@@ -147,7 +147,7 @@ func (d *Disk) Free() error {
 // in which nothing can end it. Reads of what is in memory go on.
 func (d *Disk) Freeze() error {
 	if err := d.ioctl(fifreeze); err != nil {
-		return refused("freeze a disk", err)
+		return unsupported("freeze a disk", err)
 	}
 	return nil
 }
@@ -186,7 +186,7 @@ func (d *Disk) PowerOff() error {
 	// EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH of linux/ext4.h.
 	const shutdown, noLogFlush = 0x8004587d, 2
 	if err := unix.IoctlSetPointerInt(int(f.Fd()), shutdown, noLogFlush); err != nil {
-		return refused("power a disk off", err)
+		return unsupported("power a disk off", err)
 	}
 	return nil
 }
@@ -211,15 +211,15 @@ func (d *Disk) PowerOn() error {
 // and that is an error. Close may be called more than once.
 func (d *Disk) Close() error {
 	if d.closed {
-		return d.end
+		return d.closeErr
 	}
 	d.closed = true
-	d.end = errors.Join(d.Thaw(), d.unmount(), d.hold.Close(), d.keeper.Wait(), remove(d.image))
-	return d.end
+	d.closeErr = errors.Join(d.Thaw(), d.unmount(), d.cleanerStdin.Close(), d.cleaner.Wait(), remove(d.image))
+	return d.closeErr
 }
 
 func (d *Disk) unmount() error {
-	for deadline := time.Now().Add(settle); ; time.Sleep(poll) {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(pollInterval) {
 		err := unix.Unmount(d.Dir, 0)
 		if err == nil {
 			return nil
@@ -232,7 +232,7 @@ func (d *Disk) unmount() error {
 
 // run runs a program that says nothing unless it fails.
 func run(name string, args ...string) error {
-	path, err := tool(name)
+	path, err := lookTool(name)
 	if err != nil {
 		return err
 	}

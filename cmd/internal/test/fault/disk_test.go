@@ -17,7 +17,7 @@ func newDisk(t *testing.T) *fault.Disk {
 	t.Helper()
 	testkit.Need(t, os.Geteuid() == 0, "making disks needs root")
 	d, err := fault.MakeDisk(filepath.Join(t.TempDir(), "disk"), 16<<20)
-	possible(t, err)
+	requireSupported(t, err)
 	t.Cleanup(func() { check(t, d.Close()) })
 	return d
 }
@@ -36,16 +36,16 @@ func TestFullDisk(t *testing.T) {
 	d := newDisk(t)
 	c := start(t)
 	file := filepath.Join(d.Dir, "file")
-	if got := c.ask("write %s", file); got != done(nil) {
+	if got := c.call("write %s", file); got != done(nil) {
 		t.Fatalf("a write to the new disk: %s", got)
 	}
 	for range 2 {
-		possible(t, d.Fill())
-		if got := c.ask("write %s", file); got != done(syscall.ENOSPC) {
+		requireSupported(t, d.Fill())
+		if got := c.call("write %s", file); got != done(syscall.ENOSPC) {
 			t.Errorf("a write to the full disk: %s, want %s", got, done(syscall.ENOSPC))
 		}
 		check(t, d.Free())
-		if got := c.ask("write %s", file); got != done(nil) {
+		if got := c.call("write %s", file); got != done(nil) {
 			t.Errorf("a write after there is space: %s", got)
 		}
 	}
@@ -61,7 +61,7 @@ func TestPowerCutLosesWhatWasNotSynced(t *testing.T) {
 	check(t, errors.Join(err, f.Sync()))
 	_, err = f.WriteAt([]byte("only written"), 0)
 	check(t, errors.Join(err, f.Close()))
-	possible(t, d.PowerOff())
+	requireSupported(t, d.PowerOff())
 	check(t, d.PowerOn())
 	if b, err := os.ReadFile(f.Name()); string(b) != "synced" {
 		t.Errorf("the file has %q: %v", b, err)
@@ -73,17 +73,17 @@ func TestFrozenDisk(t *testing.T) {
 	d := newDisk(t)
 	c := start(t)
 	file := filepath.Join(d.Dir, "file")
-	c.ask("write %s", file)
-	possible(t, d.Freeze())
-	c.tell("write %s", file)
-	if got, ok := c.answer(500 * time.Millisecond); ok {
+	c.call("write %s", file)
+	requireSupported(t, d.Freeze())
+	c.send("write %s", file)
+	if got, ok := c.receive(500 * time.Millisecond); ok {
 		t.Fatalf("a write to the frozen disk: %s, want no answer", got)
 	}
 	if _, err := os.ReadFile(file); err != nil {
 		t.Errorf("read from the frozen disk: %v", err)
 	}
 	check(t, d.Thaw())
-	if got, ok := c.answer(10 * time.Second); got != done(nil) {
+	if got, ok := c.receive(10 * time.Second); got != done(nil) {
 		t.Errorf("the write after the thaw: %q (%v)", got, ok)
 	}
 	check(t, d.Thaw()) // it is not frozen
@@ -96,7 +96,7 @@ func TestCloseFrozenDisk(t *testing.T) {
 	if !mounted(t, d.Dir) {
 		t.Fatalf("%s is not mounted", d.Dir)
 	}
-	possible(t, d.Freeze())
+	requireSupported(t, d.Freeze())
 	check(t, d.Close())
 	if mounted(t, d.Dir) {
 		t.Errorf("%s is mounted after Close", d.Dir)
@@ -107,14 +107,14 @@ func TestCloseFrozenDisk(t *testing.T) {
 	}
 }
 
-// TestDiskOutlivesNobody kills a process that has frozen a disk: the disk must go
+// TestDiskDiesWithItsOwner kills a process that has frozen a disk: the disk must go
 // with it.
-func TestDiskOutlivesNobody(t *testing.T) {
+func TestDiskDiesWithItsOwner(t *testing.T) {
 	t.Parallel()
 	c := start(t)
 	dir := filepath.Join(t.TempDir(), "disk")
-	if got := c.ask("freeze %s", dir); got != done(nil) {
-		testkit.Need(t, !strings.Contains(got, fault.ErrRefused.Error()), got)
+	if got := c.call("freeze %s", dir); got != done(nil) {
+		testkit.Need(t, !strings.Contains(got, fault.ErrUnsupported.Error()), got)
 		t.Fatalf("make and freeze a disk: %s", got)
 	}
 	if !mounted(t, dir) {
@@ -154,14 +154,14 @@ func TestFailSync(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSPC} {
 		f, err := fault.FailSync(c.pid(), fault.Sync{Errno: errno})
-		possible(t, err)
+		requireSupported(t, err)
 		for range 3 {
-			if got := c.ask("write %s", file); got != done(errno) {
+			if got := c.call("write %s", file); got != done(errno) {
 				t.Errorf("a sync that must fail: %s, want %s", got, done(errno))
 			}
 		}
 		check(t, f.Stop())
-		if got := c.ask("write %s", file); got != done(nil) {
+		if got := c.call("write %s", file); got != done(nil) {
 			t.Errorf("a sync after the fault: %s", got)
 		}
 		check(t, f.Stop())
@@ -174,9 +174,9 @@ func TestSlowSync(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	const delay = 700 * time.Millisecond
 	f, err := fault.FailSync(c.pid(), fault.Sync{Delay: delay})
-	possible(t, err)
+	requireSupported(t, err)
 	began := time.Now()
-	if got := c.ask("write %s", file); got != done(nil) {
+	if got := c.call("write %s", file); got != done(nil) {
 		t.Errorf("a slow sync: %s", got)
 	}
 	if took := time.Since(began); took < delay {
@@ -190,13 +190,13 @@ func TestStopInDelay(t *testing.T) {
 	t.Parallel()
 	c := start(t)
 	f, err := fault.FailSync(c.pid(), fault.Sync{Delay: time.Hour})
-	possible(t, err)
-	c.tell("write %s", filepath.Join(t.TempDir(), "file"))
-	if got, ok := c.answer(300 * time.Millisecond); ok {
+	requireSupported(t, err)
+	c.send("write %s", filepath.Join(t.TempDir(), "file"))
+	if got, ok := c.receive(300 * time.Millisecond); ok {
 		t.Errorf("a sync that must hang: %s", got)
 	}
 	check(t, f.Stop())
-	if got, ok := c.answer(10 * time.Second); !ok {
+	if got, ok := c.receive(10 * time.Second); !ok {
 		t.Errorf("a sync still hangs after the fault (%s)", got)
 	}
 }
@@ -210,11 +210,11 @@ func TestFailSyncRefuses(t *testing.T) {
 		}
 	}
 	f, err := fault.FailSync(c.pid(), fault.Sync{Errno: syscall.EIO})
-	possible(t, err)
-	if _, err := fault.FailSync(c.pid(), fault.Sync{Errno: syscall.EIO}); !errors.Is(err, fault.ErrRefused) {
-		t.Errorf("a process traced twice: %v, want %v", err, fault.ErrRefused)
+	requireSupported(t, err)
+	if _, err := fault.FailSync(c.pid(), fault.Sync{Errno: syscall.EIO}); !errors.Is(err, fault.ErrUnsupported) {
+		t.Errorf("a process traced twice: %v, want %v", err, fault.ErrUnsupported)
 	}
-	if got := c.ask("write %s", filepath.Join(t.TempDir(), "file")); got != done(syscall.EIO) {
+	if got := c.call("write %s", filepath.Join(t.TempDir(), "file")); got != done(syscall.EIO) {
 		t.Errorf("after a refused second fault a sync says %s", got)
 	}
 	check(t, fault.Kill(c.pid()))

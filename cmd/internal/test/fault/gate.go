@@ -26,9 +26,9 @@ type Gate struct {
 	open chan struct{}
 }
 
-// gateQueue is the shortest queue of connections that wait to be accepted; the
+// gateBacklog is the shortest queue of connections that wait to be accepted; the
 // kernel lets in one more than it is told.
-const gateQueue = 0
+const gateBacklog = 0
 
 // NewGate listens on an IPv4 address, shut. Accept waits until Open.
 func NewGate(address string) (*Gate, error) {
@@ -36,7 +36,7 @@ func NewGate(address string) (*Gate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make a gate: %w", err)
 	}
-	l, err := shortQueue(want)
+	l, err := listenWithMinBacklog(want)
 	if err != nil {
 		return nil, fmt.Errorf("make a gate on %s: %w", address, err)
 	}
@@ -51,12 +51,12 @@ func NewGate(address string) (*Gate, error) {
 		}
 		g.fill = append(g.fill, c)
 	}
-	return nil, errors.Join(refused("shut a gate", errors.New("the kernel lets all connections in")), g.Close())
+	return nil, errors.Join(unsupported("shut a gate", errors.New("the kernel lets all connections in")), g.Close())
 }
 
-// shortQueue is a listener with as short a queue as there is; package net would
+// listenWithMinBacklog is a listener with as short a queue as there is; package net would
 // give it the longest.
-func shortQueue(at netip.AddrPort) (net.Listener, error) {
+func listenWithMinBacklog(at netip.AddrPort) (net.Listener, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func shortQueue(at netip.AddrPort) (net.Listener, error) {
 	err = errors.Join(
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1),
 		unix.Bind(fd, &unix.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()}),
-		unix.Listen(fd, gateQueue),
+		unix.Listen(fd, gateBacklog),
 	)
 	if err != nil {
 		return nil, err
@@ -103,11 +103,11 @@ func (g *Gate) Close() error {
 	return g.Listener.Close()
 }
 
-// Dialling is the one of the processes that tries to get through the gate; zero
+// Dialing is the one of the processes that tries to get through the gate; zero
 // if none does.
-func (g *Gate) Dialling(pids ...int) (pid int, err error) {
+func (g *Gate) Dialing(pids ...int) (pid int, err error) {
 	for _, pid := range pids {
-		yes, err := dialling(pid, g.addr)
+		yes, err := isDialing(pid, g.addr)
 		if yes || err != nil {
 			return pid, err
 		}
@@ -118,7 +118,7 @@ func (g *Gate) Dialling(pids ...int) (pid int, err error) {
 // synSent is the state of a connection that is being made, in /proc/net/tcp.
 const synSent = "02"
 
-func dialling(pid int, to netip.AddrPort) (bool, error) {
+func isDialing(pid int, to netip.AddrPort) (bool, error) {
 	table, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp", pid))
 	if err != nil {
 		return false, fmt.Errorf("list the connections of process %d: %w", pid, err)
@@ -126,7 +126,7 @@ func dialling(pid int, to netip.AddrPort) (bool, error) {
 	var inodes []string
 	for line := range bytes.Lines(table) {
 		words := strings.Fields(string(line))
-		if len(words) > 9 && words[3] == synSent && words[2] == kernelForm(to) {
+		if len(words) > 9 && words[3] == synSent && words[2] == procNetAddr(to) {
 			inodes = append(inodes, "socket:["+words[9]+"]")
 		}
 	}
@@ -144,9 +144,9 @@ func dialling(pid int, to netip.AddrPort) (bool, error) {
 	}), nil
 }
 
-// kernelForm is an address as the kernel writes it: four bytes as a number of
+// procNetAddr is an address as the kernel writes it: four bytes as a number of
 // this machine's order, and the port.
-func kernelForm(a netip.AddrPort) string {
+func procNetAddr(a netip.AddrPort) string {
 	ip := a.Addr().As4()
 	return fmt.Sprintf("%08X:%04X", binary.NativeEndian.Uint32(ip[:]), a.Port())
 }

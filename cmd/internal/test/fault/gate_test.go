@@ -16,24 +16,24 @@ func TestGate(t *testing.T) {
 	t.Parallel()
 	c, other := start(t), start(t)
 	g, err := fault.NewGate("127.0.0.1:0")
-	possible(t, err)
+	requireSupported(t, err)
 	t.Cleanup(func() { _ = g.Close() })
-	if pid, err := g.Dialling(other.pid(), c.pid()); pid != 0 || err != nil {
+	if pid, err := g.Dialing(other.pid(), c.pid()); pid != 0 || err != nil {
 		t.Errorf("before anybody dials %d does (%v)", pid, err)
 	}
-	c.tell("dial %s", g.Addr())
+	c.send("dial %s", g.Addr())
 	var pid int
 	testkit.Eventually(5*time.Second, time.Millisecond, func() bool {
-		pid, err = g.Dialling(other.pid(), c.pid())
+		pid, err = g.Dialing(other.pid(), c.pid())
 		return pid != 0 || err != nil
 	})
 	if pid != c.pid() || err != nil {
 		t.Fatalf("%d dials (%v), want %d", pid, err, c.pid())
 	}
-	if got, ok := c.answer(1500 * time.Millisecond); ok {
+	if got, ok := c.receive(1500 * time.Millisecond); ok {
 		t.Fatalf("a dial through a shut gate: %s", got)
 	}
-	possible(t, fault.Pause(c.pid()))
+	requireSupported(t, fault.Pause(c.pid()))
 	g.Open()
 	arrived := make(chan net.Addr)
 	go func() {
@@ -61,7 +61,7 @@ func TestGate(t *testing.T) {
 		}
 	}
 	check(t, fault.Resume(c.pid()))
-	if got, _ := c.answer(10 * time.Second); got != done(nil) {
+	if got, _ := c.receive(10 * time.Second); got != done(nil) {
 		t.Errorf("the dial after the gate was opened: %q", got)
 	}
 	check(t, g.Close())

@@ -16,8 +16,8 @@ func Pause(pid int) error {
 	if err := signal(pid, unix.SIGSTOP); err != nil {
 		return err
 	}
-	return everyThread(pid, "stopped", func(dir string) (bool, error) {
-		s, err := state(dir)
+	return awaitAllThreads(pid, "stopped", func(dir string) (bool, error) {
+		s, err := threadState(dir)
 		return slices.Contains([]byte("TtDZX"), s), err
 	})
 }
@@ -35,13 +35,13 @@ func Kill(pid int) error {
 		return nil
 	}
 	if err != nil {
-		return refused(fmt.Sprintf("open process %d", pid), err)
+		return unsupported(fmt.Sprintf("open process %d", pid), err)
 	}
 	defer unix.Close(fd)
 	if err := unix.PidfdSendSignal(fd, unix.SIGKILL, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
-		return refused(fmt.Sprintf("kill process %d", pid), err)
+		return unsupported(fmt.Sprintf("kill process %d", pid), err)
 	}
-	for deadline := time.Now().Add(settle); ; {
+	for deadline := time.Now().Add(waitTimeout); ; {
 		left := max(0, time.Until(deadline))
 		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(left.Milliseconds()))
 		switch {
@@ -50,7 +50,7 @@ func Kill(pid int) error {
 		case err != nil && !errors.Is(err, unix.EINTR):
 			return fmt.Errorf("wait for the end of process %d: %w", pid, err)
 		case left == 0:
-			return fmt.Errorf("process %d is still there %v after SIGKILL", pid, settle)
+			return fmt.Errorf("process %d is still there %v after SIGKILL", pid, waitTimeout)
 		}
 	}
 }
@@ -58,7 +58,7 @@ func Kill(pid int) error {
 func signal(pid int, sig unix.Signal) error {
 	switch err := unix.Kill(pid, sig); {
 	case errors.Is(err, unix.EPERM):
-		return refused(fmt.Sprintf("send %v to process %d", sig, pid), err)
+		return unsupported(fmt.Sprintf("send %v to process %d", sig, pid), err)
 	case err != nil:
 		return fmt.Errorf("send %v to process %d: %w", sig, pid, err)
 	}

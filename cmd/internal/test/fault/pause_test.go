@@ -12,16 +12,16 @@ import (
 func TestPause(t *testing.T) {
 	t.Parallel()
 	c := start(t)
-	c.ask("hello")
+	c.call("hello")
 	for range 3 {
-		possible(t, fault.Pause(c.pid()))
-		c.tell("hello")
-		if got, ok := c.answer(200 * time.Millisecond); ok {
+		requireSupported(t, fault.Pause(c.pid()))
+		c.send("hello")
+		if got, ok := c.receive(200 * time.Millisecond); ok {
 			t.Errorf("a paused process says %q", got)
 		}
 		check(t, fault.Pause(c.pid())) // it is so already
 		check(t, fault.Resume(c.pid()))
-		if _, ok := c.answer(10 * time.Second); !ok {
+		if _, ok := c.receive(10 * time.Second); !ok {
 			t.Error("a process says nothing after its pause")
 		}
 	}
@@ -32,12 +32,12 @@ func TestKill(t *testing.T) {
 	t.Parallel()
 	for _, paused := range []bool{false, true} {
 		c := start(t)
-		c.ask("hello")
+		c.call("hello")
 		if paused {
 			check(t, fault.Pause(c.pid()))
 		}
 		check(t, fault.Kill(c.pid()))
-		if got, ok := c.answer(10 * time.Second); ok {
+		if got, ok := c.receive(10 * time.Second); ok {
 			t.Errorf("a killed process says %q", got)
 		}
 		check(t, fault.Kill(c.pid()))
@@ -50,7 +50,7 @@ func TestTrap(t *testing.T) {
 	a, b := start(t), start(t)
 	const length = 600 * time.Millisecond
 	trap := fault.NewTrap(length)
-	if pid := trap.Sprung(); pid != 0 {
+	if pid := trap.PausedPID(); pid != 0 {
 		t.Errorf("a new trap has sprung on %d", pid)
 	}
 	began := time.Now()
@@ -58,7 +58,7 @@ func TestTrap(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range 8 {
 		wg.Go(func() {
-			if trap.Spring([]*child{a, b}[i%2].pid()) {
+			if trap.Trigger([]*child{a, b}[i%2].pid()) {
 				sprung.Add(1)
 			}
 		})
@@ -68,24 +68,24 @@ func TestTrap(t *testing.T) {
 		t.Fatalf("the trap sprang %d times", n)
 	}
 	caught, free := a, b
-	if trap.Sprung() == b.pid() {
+	if trap.PausedPID() == b.pid() {
 		caught, free = b, a
 	}
-	free.ask("hello")
+	free.call("hello")
 	// What wakes may answer before anybody hears that the trap is over.
-	got := caught.ask("hello")
+	got := caught.call("hello")
 	if took := time.Since(began); took < length {
 		t.Errorf("after %v in the trap, which is for %v, a process says %q", took, length, got)
 	}
-	<-trap.Over()
+	<-trap.Done()
 	check(t, trap.Err())
 }
 
-func TestTrapOnNobody(t *testing.T) {
+func TestTrapOnExitedProcess(t *testing.T) {
 	t.Parallel()
 	trap := fault.NewTrap(time.Hour)
-	trap.Spring(1 << 30)
-	<-trap.Over()
+	trap.Trigger(1 << 30)
+	<-trap.Done()
 	if trap.Err() == nil {
 		t.Error("a trap that caught nobody says nothing of it")
 	}

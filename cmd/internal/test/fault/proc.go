@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// poll is how often the state of a process is looked at, and settle for how long
+// pollInterval is how often the state of a process is looked at, and settle for how long
 // at most: a busy machine needs some of it.
 const (
-	poll   = time.Millisecond
-	settle = 10 * time.Second
+	pollInterval = time.Millisecond
+	waitTimeout  = 10 * time.Second
 )
 
 // threads are the folders in /proc of a process's threads.
@@ -33,16 +33,16 @@ func threads(pid int) ([]string, error) {
 	return out, nil
 }
 
-// everyThread asks check of every thread of a process until all say yes. A
+// awaitAllThreads asks check of every thread of a process until all say yes. A
 // thread that ends meanwhile counts as a yes.
-func everyThread(pid int, what string, check func(dir string) (bool, error)) error {
-	for deadline := time.Now().Add(settle); ; time.Sleep(poll) {
+func awaitAllThreads(pid int, what string, check func(dir string) (bool, error)) error {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(pollInterval) {
 		all, err := allThreads(pid, check)
 		if err != nil || all {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("process %d: not every thread is %s after %v", pid, what, settle)
+			return fmt.Errorf("process %d: not every thread is %s after %v", pid, what, waitTimeout)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func allThreads(pid int, check func(dir string) (bool, error)) (bool, error) {
 	for _, dir := range dirs {
 		yes, err := check(dir)
 		switch {
-		case ended(err):
+		case isGone(err):
 		case err != nil:
 			return false, err
 		case !yes:
@@ -65,15 +65,15 @@ func allThreads(pid int, check func(dir string) (bool, error)) (bool, error) {
 	return true, nil
 }
 
-// ended reports whether an error says that there is no such process or thread any
+// isGone reports whether an error says that there is no such process or thread any
 // more.
-func ended(err error) bool {
+func isGone(err error) bool {
 	return errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ESRCH)
 }
 
-// state is the letter that says what a thread does: R runs, S sleeps, D waits for
+// threadState is the letter that says what a thread does: R runs, S sleeps, D waits for
 // a disk, T is stopped, t is stopped by a tracer, Z and X have ended.
-func state(dir string) (byte, error) {
+func threadState(dir string) (byte, error) {
 	data, err := os.ReadFile(dir + "/stat")
 	if err != nil {
 		return 0, err
@@ -86,8 +86,8 @@ func state(dir string) (byte, error) {
 	return data[i+2], nil
 }
 
-// field is a line of /proc/…/status.
-func field(dir, name string) (string, error) {
+// statusField is a line of /proc/…/status.
+func statusField(dir, name string) (string, error) {
 	data, err := os.ReadFile(dir + "/status")
 	if err != nil {
 		return "", err
@@ -102,7 +102,7 @@ func field(dir, name string) (string, error) {
 
 // tracer is the ID of the process that traces a thread; 0 is nobody.
 func tracer(dir string) (int, error) {
-	v, err := field(dir, "TracerPid")
+	v, err := statusField(dir, "TracerPid")
 	if err != nil {
 		return 0, err
 	}

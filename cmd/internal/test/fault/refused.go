@@ -7,17 +7,17 @@ import (
 	"path/filepath"
 )
 
-// ErrRefused: the machine cannot make this fault, or the user may not.
-var ErrRefused = errors.New("this machine does not allow the fault")
+// ErrUnsupported: the machine cannot make this fault, or the user may not.
+var ErrUnsupported = errors.New("this machine does not allow the fault")
 
-// refused is an ErrRefused that says what was refused, and by what.
-func refused(what string, cause error) error {
-	return fmt.Errorf("%s: %w: %w", what, ErrRefused, cause)
+// unsupported is an ErrRefused that says what was refused, and by what.
+func unsupported(what string, cause error) error {
+	return fmt.Errorf("%s: %w: %w", what, ErrUnsupported, cause)
 }
 
-// tool is the path of an installed program, also where the path of the user has
+// lookTool is the path of an installed program, also where the path of the user has
 // no folders of administration.
-func tool(name string) (string, error) {
+func lookTool(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	for _, dir := range []string{"/usr/sbin", "/sbin"} {
 		if err != nil {
@@ -25,7 +25,7 @@ func tool(name string) (string, error) {
 		}
 	}
 	if err != nil {
-		return "", refused("find "+name, err)
+		return "", unsupported("find "+name, err)
 	}
 	return path, nil
 }

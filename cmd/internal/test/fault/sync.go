@@ -24,7 +24,7 @@ type Sync struct {
 type SyncFault struct {
 	pid    int
 	strace *exec.Cmd
-	said   *os.File      // what strace said; removed already
+	stderr *os.File      // what strace said; removed already
 	done   chan struct{} // closed when strace has ended
 }
 
@@ -32,37 +32,37 @@ type SyncFault struct {
 // all of its threads, from now until Stop. It traces the process with strace,
 // which makes all of its system calls slower by some microseconds.
 func FailSync(pid int, how Sync) (*SyncFault, error) {
-	inject, err := how.inject()
+	inject, err := how.straceArgs()
 	if err != nil {
 		return nil, err
 	}
-	path, err := tool("strace")
+	path, err := lookTool("strace")
 	if err != nil {
 		return nil, err
 	}
 	f := &SyncFault{pid: pid, done: make(chan struct{})}
-	if f.said, err = os.CreateTemp("", "strace-"); err != nil {
+	if f.stderr, err = os.CreateTemp("", "strace-"); err != nil {
 		return nil, fmt.Errorf("trace process %d: %w", pid, err)
 	}
-	_ = os.Remove(f.said.Name()) // the open file is enough
+	_ = os.Remove(f.stderr.Name()) // the open file is enough
 	f.strace = exec.Command(path, "-f", "-qq", "-o", "/dev/null", "-p", fmt.Sprint(pid),
 		"-e", "trace=fsync,fdatasync", "-e", "signal=none", "-e", "inject=fsync,fdatasync"+inject)
-	f.strace.Stderr = f.said
+	f.strace.Stderr = f.stderr
 	// With the death of its tracer a process goes on untraced.
 	f.strace.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	if err := f.strace.Start(); err != nil {
-		return nil, errors.Join(fmt.Errorf("start strace: %w", err), f.said.Close())
+		return nil, errors.Join(fmt.Errorf("start strace: %w", err), f.stderr.Close())
 	}
-	go f.follow()
-	if err := f.attached(); err != nil {
+	go f.reap()
+	if err := f.awaitAttached(); err != nil {
 		return nil, errors.Join(err, f.Stop())
 	}
 	return f, nil
 }
 
-// follow waits for the end of strace. It tries out the kernel with children of
+// reap waits for the end of strace. It tries out the kernel with children of
 // its own when it begins; one that is ended just then leaves them behind.
-func (f *SyncFault) follow() {
+func (f *SyncFault) reap() {
 	defer close(f.done)
 	pid := f.strace.Process.Pid
 	for unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
@@ -72,15 +72,15 @@ func (f *SyncFault) follow() {
 	_ = f.strace.Wait()               // a refusal is read from what it said
 }
 
-// complaint is what strace said.
-func (f *SyncFault) complaint() error {
+// straceError is what strace said.
+func (f *SyncFault) straceError() error {
 	text := make([]byte, 1000)
-	n, _ := f.said.ReadAt(text, 0) // less than that is there
+	n, _ := f.stderr.ReadAt(text, 0) // less than that is there
 	return errors.New(strings.TrimSpace(string(text[:n])))
 }
 
-// inject is the tampering in the language of strace.
-func (s Sync) inject() (string, error) {
+// straceArgs is the tampering in the language of strace.
+func (s Sync) straceArgs() (string, error) {
 	var b strings.Builder
 	if s.Errno != 0 {
 		name := unix.ErrnoName(s.Errno)
@@ -101,12 +101,12 @@ func (s Sync) inject() (string, error) {
 	return b.String(), nil
 }
 
-// attached waits until strace traces every thread.
-func (f *SyncFault) attached() error {
-	return everyThread(f.pid, "traced", func(dir string) (bool, error) {
+// awaitAttached waits until strace traces every thread.
+func (f *SyncFault) awaitAttached() error {
+	return awaitAllThreads(f.pid, "traced", func(dir string) (bool, error) {
 		select {
 		case <-f.done:
-			return false, refused(fmt.Sprintf("trace process %d", f.pid), f.complaint())
+			return false, unsupported(fmt.Sprintf("trace process %d", f.pid), f.straceError())
 		default:
 		}
 		by, err := tracer(dir)
@@ -117,25 +117,25 @@ func (f *SyncFault) attached() error {
 // Stop ends the fault: from when it returns all syncs of the process are honest.
 // It may be called more than once, and after the end of the process.
 func (f *SyncFault) Stop() error {
-	defer f.said.Close()
+	defer f.stderr.Close()
 	// A strace that is told to end lets go of what it traces first. One that
 	// waits for a delay of its own is not kept from that.
 	_ = f.strace.Process.Signal(syscall.SIGTERM) // or it has ended
 	select {
 	case <-f.done:
-	case <-time.After(settle):
+	case <-time.After(waitTimeout):
 		_ = f.strace.Process.Kill()
 		<-f.done
 	}
-	err := everyThread(f.pid, "let go", func(dir string) (bool, error) {
+	err := awaitAllThreads(f.pid, "let go", func(dir string) (bool, error) {
 		by, err := tracer(dir)
 		if err != nil {
 			return false, err
 		}
-		s, err := state(dir)
+		s, err := threadState(dir)
 		return by != f.strace.Process.Pid && s != 't', err
 	})
-	if ended(err) {
+	if isGone(err) {
 		return nil // and all of its syncs with it
 	}
 	return err

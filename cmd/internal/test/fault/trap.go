@@ -23,7 +23,7 @@ type Trap struct {
 	length time.Duration
 
 	once sync.Once
-	over chan struct{}
+	done chan struct{}
 
 	mu  sync.Mutex
 	pid int
@@ -32,43 +32,43 @@ type Trap struct {
 
 // NewTrap makes a trap that pauses for a length of time.
 func NewTrap(length time.Duration) *Trap {
-	return &Trap{length: length, over: make(chan struct{})}
+	return &Trap{length: length, done: make(chan struct{})}
 }
 
-// Spring pauses a process if the trap has not sprung yet, and reports whether it
+// Trigger pauses a process if the trap has not sprung yet, and reports whether it
 // did so now. It returns when the process is stopped.
-func (t *Trap) Spring(pid int) (now bool) {
+func (t *Trap) Trigger(pid int) (now bool) {
 	t.once.Do(func() {
 		now = true
 		err := Pause(pid)
-		t.note(pid, err)
+		t.record(pid, err)
 		if err != nil {
-			close(t.over)
+			close(t.done)
 			return
 		}
 		time.AfterFunc(t.length, func() {
-			t.note(pid, Resume(pid))
-			close(t.over)
+			t.record(pid, Resume(pid))
+			close(t.done)
 		})
 	})
 	return now
 }
 
-func (t *Trap) note(pid int, err error) {
+func (t *Trap) record(pid int, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.pid, t.err = pid, err
 }
 
-// Sprung is the process that was paused; zero if none was yet.
-func (t *Trap) Sprung() (pid int) {
+// PausedPID is the process that was paused; zero if none was yet.
+func (t *Trap) PausedPID() (pid int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.pid
 }
 
-// Over is closed when the pause is over.
-func (t *Trap) Over() <-chan struct{} { return t.over }
+// Done is closed when the pause is over.
+func (t *Trap) Done() <-chan struct{} { return t.done }
 
 // Err says whether the pause or its end failed.
 func (t *Trap) Err() error {

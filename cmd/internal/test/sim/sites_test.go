@@ -250,7 +250,7 @@ func (s *site) cutTo(ips ...string) {
 // silence silences an alertname for a day, and returns the ID.
 func (m *machine) silence(name string) string {
 	var made struct{ SilenceID string }
-	m.call("POST", "/api/v2/silences", testkit.Mute("alertname", name, 24*time.Hour), &made)
+	m.call("POST", "/api/v2/silences", testkit.NewSilence("alertname", name, 24*time.Hour), &made)
 	return made.SilenceID
 }
 

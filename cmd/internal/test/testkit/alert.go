@@ -12,9 +12,9 @@ import (
 // Alert is an alert of a scenario, to be posted or to be told. Times are seconds
 // on the scenario's time line. Methods return changed copies.
 type Alert struct {
-	Labels map[string]string
-	Notes  map[string]string
-	URL    string
+	Labels      map[string]string
+	Annotations map[string]string
+	URL         string
 
 	start, end span
 }
@@ -39,14 +39,14 @@ func pairMap(pairs []string) map[string]string {
 	return m
 }
 
-// Note adds annotations, given as name, value…
-func (a Alert) Note(pairs ...string) Alert {
-	notes := maps.Clone(a.Notes)
+// Annotate adds annotations, given as name, value…
+func (a Alert) Annotate(pairs ...string) Alert {
+	notes := maps.Clone(a.Annotations)
 	if notes == nil {
 		notes = map[string]string{}
 	}
 	maps.Copy(notes, pairMap(pairs))
-	a.Notes = notes
+	a.Annotations = notes
 	return a
 }
 
@@ -82,21 +82,21 @@ func (a Alert) Link(url string) Alert {
 
 // API is the alert as it is posted, on a time line that began at zero.
 func (a Alert) API(zero time.Time) APIAlert {
-	out := APIAlert{Labels: a.Labels, Annotations: a.Notes, GeneratorURL: a.URL}
+	out := APIAlert{Labels: a.Labels, Annotations: a.Annotations, GeneratorURL: a.URL}
 	if a.start.set {
-		t := moment(zero, a.start.lo)
+		t := timeAt(zero, a.start.lo)
 		out.StartsAt = &t
 	}
 	if a.end.set {
-		t := moment(zero, a.end.lo)
+		t := timeAt(zero, a.end.lo)
 		out.EndsAt = &t
 	}
 	return out
 }
 
-// moment is a point of the time line to the millisecond, as every API carries
+// timeAt is a point of the time line to the millisecond, as every API carries
 // it.
-func moment(zero time.Time, at float64) time.Time {
+func timeAt(zero time.Time, at float64) time.Time {
 	return zero.Add(Seconds(at)).Round(time.Millisecond).UTC()
 }
 
@@ -126,8 +126,8 @@ func Fingerprint(labels map[string]string) string {
 	return fmt.Sprintf("%016x", h.Sum64())
 }
 
-// shared is what all maps agree on.
-func shared(all []map[string]string) map[string]string {
+// commonPairs is what all maps agree on.
+func commonPairs(all []map[string]string) map[string]string {
 	if len(all) == 0 {
 		return map[string]string{}
 	}

@@ -39,18 +39,18 @@ type APIGroup struct {
 
 // APISilence is a silence as it is posted, and as it is listed.
 type APISilence struct {
-	ID        string       `json:"id,omitempty"`
-	Matchers  []APIMatcher `json:"matchers"`
-	StartsAt  time.Time    `json:"startsAt"`
-	EndsAt    time.Time    `json:"endsAt"`
-	UpdatedAt *time.Time   `json:"updatedAt,omitempty"`
-	CreatedBy string       `json:"createdBy"`
-	Comment   string       `json:"comment"`
-	Status    *SilenceInfo `json:"status,omitempty"`
+	ID        string         `json:"id,omitempty"`
+	Matchers  []APIMatcher   `json:"matchers"`
+	StartsAt  time.Time      `json:"startsAt"`
+	EndsAt    time.Time      `json:"endsAt"`
+	UpdatedAt *time.Time     `json:"updatedAt,omitempty"`
+	CreatedBy string         `json:"createdBy"`
+	Comment   string         `json:"comment"`
+	Status    *SilenceStatus `json:"status,omitempty"`
 }
 
-// SilenceInfo is where a silence stands.
-type SilenceInfo struct {
+// SilenceStatus is where a silence stands.
+type SilenceStatus struct {
 	State string `json:"state"`
 }
 
@@ -62,8 +62,8 @@ type APIMatcher struct {
 	IsEqual *bool  `json:"isEqual,omitempty"`
 }
 
-// Mute is a silence of alerts that have a label's value, for some time from now.
-func Mute(name, value string, length time.Duration) APISilence {
+// NewSilence is a silence of alerts that have a label's value, for some time from now.
+func NewSilence(name, value string, length time.Duration) APISilence {
 	now := time.Now()
 	return APISilence{
 		Matchers:  []APIMatcher{{Name: name, Value: value}},

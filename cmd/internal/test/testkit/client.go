@@ -22,28 +22,28 @@ type Client struct {
 	http *http.Client
 }
 
-// requestLimit bounds every request.
-const requestLimit = 15 * time.Second
+// requestTimeout bounds every request.
+const requestTimeout = 15 * time.Second
 
 // Dial opens a connection, as http.Transport's DialContext.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 // NewClient makes a client. It does not follow redirections.
-func NewClient(base string) *Client { return NewClientBy(base, nil) }
+func NewClient(base string) *Client { return NewClientWithDialer(base, nil) }
 
-// NewClientBy is NewClient by way of connections that dial makes.
-func NewClientBy(base string, dial Dial) *Client {
+// NewClientWithDialer is NewClient by way of connections that dial makes.
+func NewClientWithDialer(base string, dial Dial) *Client {
 	// A transport of its own that goes nowhere but straight: no proxy.
 	tr := &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: 30 * time.Second}
 	return &Client{Base: strings.TrimRight(base, "/"), http: &http.Client{
 		Transport:     tr,
-		Timeout:       requestLimit,
+		Timeout:       requestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }
 
-// Reply is an answer.
-type Reply struct {
+// Response is an answer.
+type Response struct {
 	Code   int
 	Body   string
 	Header http.Header
@@ -52,7 +52,7 @@ type Reply struct {
 }
 
 // String is for messages.
-func (r Reply) String() string {
+func (r Response) String() string {
 	if r.Err != nil {
 		return r.Err.Error()
 	}
@@ -64,14 +64,14 @@ func (r Reply) String() string {
 }
 
 // Do makes a request. The content type is JSON's if there is a body.
-func (c *Client) Do(method, path, body string, header http.Header) Reply {
+func (c *Client) Do(method, path, body string, header http.Header) Response {
 	return c.send(context.Background(), method, path, body, header)
 }
 
-func (c *Client) send(ctx context.Context, method, path, body string, header http.Header) Reply {
+func (c *Client) send(ctx context.Context, method, path, body string, header http.Header) Response {
 	req, err := http.NewRequestWithContext(ctx, method, c.Base+path, strings.NewReader(body))
 	if err != nil {
-		return Reply{Err: err}
+		return Response{Err: err}
 	}
 	if body != "" {
 		req.Header.Set("Content-Type", "application/json")
@@ -81,19 +81,19 @@ func (c *Client) send(ctx context.Context, method, path, body string, header htt
 	}
 	res, err := c.http.Do(req)
 	if err != nil {
-		return Reply{Err: err}
+		return Response{Err: err}
 	}
 	defer res.Body.Close()
 	data, err := io.ReadAll(res.Body)
-	return Reply{Code: res.StatusCode, Body: string(data), Header: res.Header, Err: err}
+	return Response{Code: res.StatusCode, Body: string(data), Header: res.Header, Err: err}
 }
 
 // Get is a GET request.
-func (c *Client) Get(path string) Reply { return c.Do(http.MethodGet, path, "", nil) }
+func (c *Client) Get(path string) Response { return c.Do(http.MethodGet, path, "", nil) }
 
-// Ask makes a request whose body is the JSON of in, unless that is nil. The answer has
+// DoJSON makes a request whose body is the JSON of in, unless that is nil. The answer has
 // to be 2xx. Its JSON is decoded into out, unless that is nil.
-func (c *Client) Ask(ctx context.Context, method, path string, in, out any) error {
+func (c *Client) DoJSON(ctx context.Context, method, path string, in, out any) error {
 	body := ""
 	if in != nil {
 		body = encode(in)
@@ -111,22 +111,22 @@ func (c *Client) Ask(ctx context.Context, method, path string, in, out any) erro
 	return nil
 }
 
-// fetch decodes the JSON answer of a GET into v.
-func (c *Client) fetch(path string, v any) error {
-	return c.Ask(context.Background(), http.MethodGet, path, nil, v)
+// getJSON decodes the JSON answer of a GET into v.
+func (c *Client) getJSON(path string, v any) error {
+	return c.DoJSON(context.Background(), http.MethodGet, path, nil, v)
 }
 
 // Close closes the connections that wait for another request.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // PostAlerts sends alerts.
-func (c *Client) PostAlerts(alerts ...APIAlert) Reply {
+func (c *Client) PostAlerts(alerts ...APIAlert) Response {
 	return c.Do(http.MethodPost, "/api/v2/alerts", encode(alerts), nil)
 }
 
 // PutSilence creates or changes a silence and gives its ID, which is empty if
 // the reply is not 200.
-func (c *Client) PutSilence(s APISilence) (id string, r Reply) {
+func (c *Client) PutSilence(s APISilence) (id string, r Response) {
 	r = c.Do(http.MethodPost, "/api/v2/silences", encode(s), nil)
 	var got struct{ SilenceID string }
 	if r.Code == http.StatusOK {
@@ -137,9 +137,9 @@ func (c *Client) PutSilence(s APISilence) (id string, r Reply) {
 	return got.SilenceID, r
 }
 
-// Agree is PutSilence that reports whether the cluster has the silence: without a quorum a node
+// PutReplicatedSilence is PutSilence that reports whether the cluster has the silence: without a quorum a node
 // takes one by itself.
-func (c *Client) Agree(s APISilence) (agreed bool, r Reply) {
+func (c *Client) PutReplicatedSilence(s APISilence) (agreed bool, r Response) {
 	id, r := c.PutSilence(s)
 	if r.Err != nil || r.Code != http.StatusOK || id == "" {
 		return false, r
@@ -159,7 +159,7 @@ func (c *Client) MustSilence(t testing.TB, s APISilence) string {
 }
 
 // DeleteSilence expires a silence.
-func (c *Client) DeleteSilence(id string) Reply {
+func (c *Client) DeleteSilence(id string) Response {
 	return c.Do(http.MethodDelete, "/api/v2/silence/"+id, "", nil)
 }
 
@@ -167,35 +167,35 @@ func (c *Client) DeleteSilence(id string) Reply {
 // is given as filter=… and escaped here.
 func (c *Client) Alerts(query ...string) ([]APIAlert, error) {
 	var out []APIAlert
-	err := c.fetch("/api/v2/alerts"+queryString(query), &out)
+	err := c.getJSON("/api/v2/alerts"+queryString(query), &out)
 	return out, err
 }
 
 // Groups are the groups of alerts that the query selects.
 func (c *Client) Groups(query ...string) ([]APIGroup, error) {
 	var out []APIGroup
-	err := c.fetch("/api/v2/alerts/groups"+queryString(query), &out)
+	err := c.getJSON("/api/v2/alerts/groups"+queryString(query), &out)
 	return out, err
 }
 
 // Silences are the silences that the query selects.
 func (c *Client) Silences(query ...string) ([]APISilence, error) {
 	var out []APISilence
-	err := c.fetch("/api/v2/silences"+queryString(query), &out)
+	err := c.getJSON("/api/v2/silences"+queryString(query), &out)
 	return out, err
 }
 
 // Silence is one silence.
 func (c *Client) Silence(id string) (APISilence, error) {
 	var out APISilence
-	err := c.fetch("/api/v2/silence/"+id, &out)
+	err := c.getJSON("/api/v2/silence/"+id, &out)
 	return out, err
 }
 
 // Status is the node's status.
 func (c *Client) Status() (Status, error) {
 	var out Status
-	err := c.fetch("/api/v2/status", &out)
+	err := c.getJSON("/api/v2/status", &out)
 	return out, err
 }
 

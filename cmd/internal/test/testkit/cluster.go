@@ -87,10 +87,10 @@ func (c *Cluster) Sender(m *Message) *Node {
 }
 
 // AwaitMembers waits until every running node lists exactly want peers.
-func (c *Cluster) AwaitMembers(t testing.TB, want int, limit time.Duration) {
+func (c *Cluster) AwaitMembers(t testing.TB, want int, timeout time.Duration) {
 	t.Helper()
 	var seen []int
-	ok := Eventually(limit, 50*time.Millisecond, func() bool {
+	ok := Eventually(timeout, 50*time.Millisecond, func() bool {
 		seen = seen[:0]
 		for _, n := range c.Running() {
 			st, err := n.Status()
@@ -102,7 +102,7 @@ func (c *Cluster) AwaitMembers(t testing.TB, want int, limit time.Duration) {
 		return len(seen) > 0 && !slices.ContainsFunc(seen, func(k int) bool { return k != want })
 	})
 	if !ok {
-		t.Fatalf("the nodes list %v peers, want %d each within %v", seen, want, limit)
+		t.Fatalf("the nodes list %v peers, want %d each within %v", seen, want, timeout)
 	}
 }
 
@@ -136,10 +136,10 @@ func (c *Cluster) Terminate(t testing.TB) {
 	t.Helper()
 	var wg sync.WaitGroup
 	for _, n := range c.Running() {
-		wg.Go(func() { n.Terminate(t, stopLimit) })
+		wg.Go(func() { n.Terminate(t, stopTimeout) })
 	}
 	wg.Wait()
 }
 
-// stopLimit is how long a node may take to end after SIGTERM.
-const stopLimit = 15 * time.Second
+// stopTimeout is how long a node may take to end after SIGTERM.
+const stopTimeout = 15 * time.Second

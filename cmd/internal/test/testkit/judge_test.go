@@ -17,17 +17,17 @@ var zero = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 func at(s float64) time.Time { return zero.Add(Seconds(s)) }
 
-func rightTold() Told {
-	return Told{
-		Firing:   []Alert{A("alertname", "x", "instance", "a").From(1).Note("n", "1")},
-		Resolved: []Alert{A("alertname", "x", "instance", "b").FromIn(1, 1.2).To(1.5).Note("n", "1")},
+func wantedNotification() Notification {
+	return Notification{
+		Firing:   []Alert{A("alertname", "x", "instance", "a").From(1).Annotate("n", "1")},
+		Resolved: []Alert{A("alertname", "x", "instance", "b").FromIn(1, 1.2).To(1.5).Annotate("n", "1")},
 		Group:    map[string]string{"alertname": "x"},
 		Reason:   "first notification",
 		Key:      "k",
 	}
 }
 
-func rightMessage() *Message {
+func matchingMessage() *Message {
 	a := map[string]string{"alertname": "x", "instance": "a"}
 	b := map[string]string{"alertname": "x", "instance": "b"}
 	note := map[string]string{"n": "1"}
@@ -45,18 +45,18 @@ func rightMessage() *Message {
 
 func arrival(when float64, m *Message) Arrival { return Arrival{At: at(when), Message: m, Code: 200} }
 
-func TestJudgeTakesTheRightMessage(t *testing.T) {
-	wants := []want{{lo: 2, hi: 2.5, told: rightTold()}}
+func TestCheckArrivalsAcceptsMatchingMessage(t *testing.T) {
+	wants := []want{{lo: 2, hi: 2.5, notification: wantedNotification()}}
 	got := []Arrival{
-		{At: at(2), Message: rightMessage(), Code: 503}, // refused, so not told
-		arrival(2.2, rightMessage()),
+		{At: at(2), Message: matchingMessage(), Code: 503}, // refused, so not told
+		arrival(2.2, matchingMessage()),
 	}
-	if p := judge(zero, wants, got); len(p) > 0 {
+	if p := checkArrivals(zero, wants, got); len(p) > 0 {
 		t.Errorf("problems with the right message: %q", p)
 	}
 }
 
-func TestJudgeNamesWhatIsWrong(t *testing.T) {
+func TestCheckArrivalsReportsEachDifference(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil func(m *Message)
 		says  string
@@ -88,10 +88,10 @@ func TestJudgeNamesWhatIsWrong(t *testing.T) {
 		"resolved start gone": {func(m *Message) { m.Alerts[1].StartsAt = at(0.9) }, "startsAt"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := rightMessage()
+			m := matchingMessage()
 			m.Alerts[0].Labels = maps.Clone(m.Alerts[0].Labels)
 			c.spoil(m)
-			text := strings.Join(judge(zero, []want{{lo: 2, hi: 2.5, told: rightTold()}}, []Arrival{arrival(2.2, m)}), "\n")
+			text := strings.Join(checkArrivals(zero, []want{{lo: 2, hi: 2.5, notification: wantedNotification()}}, []Arrival{arrival(2.2, m)}), "\n")
 			if !strings.Contains(text, c.says) || !strings.Contains(text, "unwanted notification") || !strings.Contains(text, "was not told") {
 				t.Errorf("the judge says %q, want %q in it", text, c.says)
 			}
@@ -99,43 +99,43 @@ func TestJudgeNamesWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestJudgeCountsAndTimes(t *testing.T) {
-	wants := []want{{lo: 2, hi: 2.5, told: rightTold()}}
+func TestCheckArrivalsCountsAndTimes(t *testing.T) {
+	wants := []want{{lo: 2, hi: 2.5, notification: wantedNotification()}}
 	for name, c := range map[string]struct {
 		got  []Arrival
 		says []string
 	}{
 		"nothing":   {nil, []string{"was not told"}},
-		"early":     {[]Arrival{arrival(1.99, rightMessage())}, []string{"it came at 1.990 s", "was not told"}},
-		"late":      {[]Arrival{arrival(2.51, rightMessage())}, []string{"it came at 2.510 s", "was not told"}},
-		"twice":     {[]Arrival{arrival(2.1, rightMessage()), arrival(2.2, rightMessage())}, []string{"unwanted notification at 2.200 s"}},
-		"extra":     {[]Arrival{arrival(2.1, rightMessage()), arrival(9, rightMessage())}, []string{"unwanted notification at 9.000 s"}},
-		"refused":   {[]Arrival{{At: at(2.2), Message: rightMessage(), Code: 500}}, []string{"was not told"}},
-		"gone away": {[]Arrival{{At: at(2.2), Message: rightMessage()}}, []string{"was not told"}},
-		"nonsense":  {[]Arrival{arrival(2.1, rightMessage()), {At: at(3), Problem: "no JSON", Code: 200}}, []string{"no JSON"}},
+		"early":     {[]Arrival{arrival(1.99, matchingMessage())}, []string{"it came at 1.990 s", "was not told"}},
+		"late":      {[]Arrival{arrival(2.51, matchingMessage())}, []string{"it came at 2.510 s", "was not told"}},
+		"twice":     {[]Arrival{arrival(2.1, matchingMessage()), arrival(2.2, matchingMessage())}, []string{"unwanted notification at 2.200 s"}},
+		"extra":     {[]Arrival{arrival(2.1, matchingMessage()), arrival(9, matchingMessage())}, []string{"unwanted notification at 9.000 s"}},
+		"refused":   {[]Arrival{{At: at(2.2), Message: matchingMessage(), Code: 500}}, []string{"was not told"}},
+		"gone away": {[]Arrival{{At: at(2.2), Message: matchingMessage()}}, []string{"was not told"}},
+		"nonsense":  {[]Arrival{arrival(2.1, matchingMessage()), {At: at(3), Problem: "no JSON", Code: 200}}, []string{"no JSON"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			text := strings.Join(judge(zero, wants, c.got), "\n")
-			for _, says := range c.says {
-				if !strings.Contains(text, says) {
-					t.Errorf("the judge says %q, want %q in it", text, says)
+			text := strings.Join(checkArrivals(zero, wants, c.got), "\n")
+			for _, wantText := range c.says {
+				if !strings.Contains(text, wantText) {
+					t.Errorf("the judge says %q, want %q in it", text, wantText)
 				}
 			}
 		})
 	}
 }
 
-func TestJudgeIDs(t *testing.T) {
+func TestCheckIDs(t *testing.T) {
 	with := func(code int, id string) Arrival {
 		return Arrival{Code: code, Header: http.Header{"Idempotency-Key": {id}}}
 	}
-	if p := judgeIDs([]Arrival{with(503, "a"), with(0, "a"), with(200, "a"), with(200, "b")}); len(p) > 0 {
+	if p := checkIDs([]Arrival{with(503, "a"), with(0, "a"), with(200, "a"), with(200, "b")}); len(p) > 0 {
 		t.Errorf("problems with a retried and another message: %q", p)
 	}
-	if p := judgeIDs([]Arrival{with(200, "a"), with(200, "a")}); len(p) != 1 {
+	if p := checkIDs([]Arrival{with(200, "a"), with(200, "a")}); len(p) != 1 {
 		t.Errorf("the same ID accepted twice gives %q, want one problem", p)
 	}
-	if p := judgeIDs([]Arrival{{Code: 200}}); len(p) != 1 {
+	if p := checkIDs([]Arrival{{Code: 200}}); len(p) != 1 {
 		t.Errorf("a notification without an ID gives %q, want one problem", p)
 	}
 }

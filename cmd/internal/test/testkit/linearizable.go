@@ -33,7 +33,7 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, length time.Dura
 	}
 	var wg sync.WaitGroup
 	var done atomic.Bool
-	again := func(pause time.Duration, do func()) {
+	repeat := func(pause time.Duration, do func()) {
 		wg.Go(func() {
 			for ; !done.Load(); time.Sleep(rand.N(pause)) {
 				do()
@@ -49,15 +49,15 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, length time.Dura
 		clients = append(clients, func() *Client { return n })
 	}
 	for _, node := range clients {
-		s := farSilence()
+		s := futureSilence()
 		s.ID = c.Nodes[0].MustSilence(t, s)
 		ids = append(ids, s.ID)
-		again(30*time.Millisecond, func() { h.changeSilence(node(), &s) })
+		repeat(30*time.Millisecond, func() { h.changeSilence(node(), &s) })
 	}
 	c.AwaitAgreement(t, 10*time.Second)
 	for _, n := range h.nodes {
-		again(100*time.Millisecond, func() { h.read(n, ids) })
-		again(300*time.Millisecond, func() { h.applyConfig(n) })
+		repeat(100*time.Millisecond, func() { h.read(n, ids) })
+		repeat(300*time.Millisecond, func() { h.applyConfig(n) })
 	}
 	faults := 0
 	for end := time.Now().Add(length); time.Now().Before(end); faults++ {
@@ -72,10 +72,10 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, length time.Dura
 	h.check(t, faults)
 }
 
-// farSilence begins in two hours. Without a quorum a node neither makes such a one nor extends it,
+// futureSilence begins in two hours. Without a quorum a node neither makes such a one nor extends it,
 // so the answer 200 is the cluster's.
-func farSilence() APISilence {
-	s := Mute("a", "b", 3*time.Hour)
+func futureSilence() APISilence {
+	s := NewSilence("a", "b", 3*time.Hour)
 	s.StartsAt, s.Comment = s.StartsAt.Add(2*time.Hour), "0 "
 	return s
 }
@@ -83,8 +83,8 @@ func farSilence() APISilence {
 // register is a silence or the configuration. Only the configuration counts its changes.
 type register struct{ value, rev int }
 
-// access is a request with its answer.
-type access struct {
+// operation is a request with its answer.
+type operation struct {
 	key  string // the ID of a silence; empty for the configuration
 	kind string // read, write, unknown (a write that may count), unchanged, conflict
 	base int    // the version that a write is based on, or 0
@@ -92,7 +92,7 @@ type access struct {
 }
 
 // step is what one machine would do.
-func (a access) step(r register) (possible bool, next register) {
+func (a operation) step(r register) (possible bool, next register) {
 	fits := a.base == 0 || a.base == r.rev
 	switch {
 	case a.kind == "read", a.kind == "unchanged":
@@ -124,7 +124,7 @@ func (h *history) anyNode() *Client { return h.nodes[rand.N(len(h.nodes))] }
 
 func (h *history) now() int64 { return int64(time.Since(h.begin)) }
 
-func (h *history) add(call int64, a access) {
+func (h *history) add(call int64, a operation) {
 	op := porcupine.Operation{Input: a, Call: call, Return: h.now()}
 	if a.kind == "unknown" {
 		op.Return = math.MaxInt32 * int64(time.Second)
@@ -138,13 +138,13 @@ func (h *history) add(call int64, a access) {
 }
 
 // notWritten reports whether a write has certainly not counted.
-func notWritten(r Reply) bool {
-	said := r.String()
-	return strings.Contains(said, "connection refused") || strings.Contains(said, "nothing was written") || strings.Contains(said, "nothing can be written")
+func notWritten(r Response) bool {
+	text := r.String()
+	return strings.Contains(text, "connection refused") || strings.Contains(text, "nothing was written") || strings.Contains(text, "nothing can be written")
 }
 
 func (h *history) changeSilence(n *Client, s *APISilence) {
-	a := access{key: s.ID, kind: "write", register: register{value: numberIn(s.Comment) + 1}}
+	a := operation{key: s.ID, kind: "write", register: register{value: leadingNumber(s.Comment) + 1}}
 	s.Comment = fmt.Sprint(a.value, " ", strings.Repeat("x", 8<<10)) // large, so that there are snapshots
 	s.EndsAt = s.EndsAt.Add(time.Second)
 	call := h.now()
@@ -157,7 +157,7 @@ func (h *history) changeSilence(n *Client, s *APISilence) {
 	}
 }
 
-func numberIn(text string) int {
+func leadingNumber(text string) int {
 	word, _, _ := strings.Cut(text, " ")
 	n, _ := strconv.Atoi(word)
 	return n
@@ -165,7 +165,7 @@ func numberIn(text string) int {
 
 const configPath = "/api/tocsin/v1/config"
 
-var hours = regexp.MustCompile(`resolve_timeout: (\d)h`)
+var resolveTimeoutHours = regexp.MustCompile(`resolve_timeout: (\d)h`)
 
 type version struct {
 	Rev       int
@@ -175,7 +175,7 @@ type version struct {
 
 // applyConfig applies one of four texts; half of the time only over the version that the node has.
 func (h *history) applyConfig(n *Client) {
-	a := access{kind: "unknown", register: register{value: 1 + rand.N(4)}}
+	a := operation{kind: "unknown", register: register{value: 1 + rand.N(4)}}
 	var v version
 	if rand.N(2) == 0 && json.Unmarshal([]byte(n.Get(configPath).Body), &v) == nil {
 		a.base = v.Rev
@@ -196,19 +196,19 @@ func (h *history) applyConfig(n *Client) {
 
 func (h *history) read(n *Client, ids []string) {
 	call := h.now()
-	if id, _ := n.PutSilence(farSilence()); id == "" {
+	if id, _ := n.PutSilence(futureSilence()); id == "" {
 		return
 	}
 	for _, id := range ids {
 		if s, err := n.Silence(id); err == nil {
-			h.add(call, access{key: id, kind: "read", register: register{value: numberIn(s.Comment)}})
+			h.add(call, operation{key: id, kind: "read", register: register{value: leadingNumber(s.Comment)}})
 		}
 	}
 	var v version
 	if r := n.Get(configPath); r.Code == http.StatusOK && json.Unmarshal([]byte(r.Body), &v) == nil {
-		a := access{kind: "read", register: register{rev: v.Rev}}
-		if m := hours.FindStringSubmatch(v.YAML); m != nil {
-			a.value = numberIn(m[1])
+		a := operation{kind: "read", register: register{rev: v.Rev}}
+		if m := resolveTimeoutHours.FindStringSubmatch(v.YAML); m != nil {
+			a.value = leadingNumber(m[1])
 		}
 		h.add(call, a)
 	}
@@ -221,11 +221,11 @@ func (h *history) check(t testing.TB, faults int) {
 			name, first = "configuration", register{rev: 1}
 		}
 		for _, op := range ops {
-			kinds[op.Input.(access).kind]++
+			kinds[op.Input.(operation).kind]++
 		}
 		model := porcupine.Model{
 			Init:              func() any { return first },
-			Step:              func(state, in, _ any) (bool, any) { return in.(access).step(state.(register)) },
+			Step:              func(state, in, _ any) (bool, any) { return in.(operation).step(state.(register)) },
 			DescribeOperation: func(in, _ any) string { return fmt.Sprintf("%+v", in) },
 		}
 		result, info := porcupine.CheckOperationsVerbose(model, ops, time.Minute)
@@ -234,8 +234,8 @@ func (h *history) check(t testing.TB, faults int) {
 			t.Errorf("%s: too few answers to tell", name)
 		}
 		if result != porcupine.Ok {
-			page := filepath.Join(t.ArtifactDir(), name+".html")
-			t.Errorf("%s: no order fits the answers; with -artifacts see %s (%v)", name, page, porcupine.VisualizePath(model, info, page))
+			file := filepath.Join(t.ArtifactDir(), name+".html")
+			t.Errorf("%s: no order fits the answers; with -artifacts see %s (%v)", name, file, porcupine.VisualizePath(model, info, file))
 		}
 	}
 }

@@ -81,13 +81,13 @@ func (l *Log) Mark() int {
 
 // Wait is the first line that match accepts, waiting up to limit for it; ok is
 // false if there was none by then or by the end of the output.
-func (l *Log) Wait(limit time.Duration, match func(string) bool) (line string, ok bool) {
-	return l.WaitAfter(0, limit, match)
+func (l *Log) Wait(timeout time.Duration, match func(string) bool) (line string, ok bool) {
+	return l.WaitAfter(0, timeout, match)
 }
 
 // WaitAfter is Wait for the lines behind a mark.
-func (l *Log) WaitAfter(mark int, limit time.Duration, match func(string) bool) (line string, ok bool) {
-	deadline := time.NewTimer(limit)
+func (l *Log) WaitAfter(mark int, timeout time.Duration, match func(string) bool) (line string, ok bool) {
+	deadline := time.NewTimer(timeout)
 	defer deadline.Stop()
 	for {
 		l.mu.Lock()

@@ -23,9 +23,9 @@ type Namespaces struct {
 	Processes bool
 }
 
-// Apart runs a suite in network and mount namespaces of its own, with the server
+// RunIsolated runs a suite in network and mount namespaces of its own, with the server
 // under test prepared. It returns the exit code for the process.
-func Apart(suite func() int) int { return Namespaces{Prepare: Prepare}.Run(suite) }
+func RunIsolated(suite func() int) int { return Namespaces{Prepare: Prepare}.Run(suite) }
 
 // Run runs a suite, as root in the namespaces, by running this program again
 // there. Without root the suite runs as it is, and its tests say that they need
@@ -41,17 +41,17 @@ func (n Namespaces) Run(suite func() int) int {
 		return suite()
 	}
 	if os.Getenv(envInside) == "" {
-		return n.inside()
+		return n.reexec()
 	}
-	if err := lonely(); err != nil {
+	if err := checkIsolated(); err != nil {
 		fmt.Fprintln(os.Stderr, "refusing to run:", err)
 		return 1
 	}
 	return suite()
 }
 
-// lonely reports why this network namespace is not one for the tests.
-func lonely() error {
+// checkIsolated reports why this network namespace is not one for the tests.
+func checkIsolated() error {
 	out, err := exec.Command("ip", "route", "show", "default").CombinedOutput()
 	switch {
 	case err != nil:
@@ -63,8 +63,8 @@ func lonely() error {
 	}
 }
 
-// inside runs this program again in the namespaces, with an empty /run.
-func (n Namespaces) inside() int {
+// reexec runs this program again in the namespaces, with an empty /run.
+func (n Namespaces) reexec() int {
 	args := []string{"--net", "--mount"}
 	run := `exec "$0" "$@"`
 	if n.Processes {

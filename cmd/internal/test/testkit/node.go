@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// startLimit is how long a node may take until it listens, and again until its
+// startTimeout is how long a node may take until it listens, and again until its
 // status names its peers.
-const startLimit = 30 * time.Second
+const startTimeout = 30 * time.Second
 
 // Node is one server process with its API.
 type Node struct {
@@ -48,8 +48,8 @@ type NodeOptions struct {
 	Env []string
 	// Prefix is the path at which the API is served, such as /foo.
 	Prefix string
-	// Hasty does not wait until the node is ready and has its configuration.
-	Hasty bool
+	// NoWait does not wait until the node is ready and has its configuration.
+	NoWait bool
 	// Program is the path of an Alertmanager to start in place of the server
 	// under test.
 	Program string
@@ -71,7 +71,7 @@ func Launch(t testing.TB, o NodeOptions) *Node {
 	if o.Config != "" {
 		n.WriteConfig(t, o.Config)
 	}
-	prog := Tested(t)
+	prog := UnderTest(t)
 	if o.Program != "" {
 		var err error
 		if prog, err = identify([]string{o.Program}); err != nil {
@@ -93,7 +93,7 @@ func StartNode(t testing.TB, o NodeOptions) *Node {
 	n.AwaitServing(t)
 	t.Cleanup(func() {
 		if n.Running() {
-			n.Terminate(t, stopLimit)
+			n.Terminate(t, stopTimeout)
 		}
 	})
 	return n
@@ -103,15 +103,15 @@ func StartNode(t testing.TB, o NodeOptions) *Node {
 func (n *Node) AwaitServing(t testing.TB) {
 	t.Helper()
 	n.AwaitListening(t)
-	if n.opts.Hasty {
+	if n.opts.NoWait {
 		return
 	}
-	configured := Eventually(startLimit, 20*time.Millisecond, func() bool {
+	configured := Eventually(startTimeout, 20*time.Millisecond, func() bool {
 		st, err := n.Status()
 		return err == nil && st.Config.Original != "" && n.Get("/-/ready").Code == 200
 	})
 	if !configured {
-		t.Fatalf("%s is not ready with a configuration within %v", n.Name, startLimit)
+		t.Fatalf("%s is not ready with a configuration within %v", n.Name, startTimeout)
 	}
 }
 
@@ -119,9 +119,9 @@ func (n *Node) AwaitServing(t testing.TB) {
 // as a stranger would: from its log and its status.
 func (n *Node) AwaitListening(t testing.TB) {
 	t.Helper()
-	addr, ok := n.Address(startLimit)
+	addr, ok := n.Address(startTimeout)
 	if !ok {
-		t.Fatalf("%s did not say where it listens within %v", n.Name, startLimit)
+		t.Fatalf("%s did not say where it listens within %v", n.Name, startTimeout)
 	}
 	if n.opts.Host != "" {
 		addr = n.opts.Host + addr[strings.LastIndex(addr, ":"):]
@@ -136,10 +136,10 @@ func (n *Node) AwaitListening(t testing.TB) {
 func (n *Node) awaitPeers(t testing.TB) {
 	t.Helper()
 	var st Status
-	ok := Eventually(startLimit, 50*time.Millisecond, func() bool {
+	ok := Eventually(startTimeout, 50*time.Millisecond, func() bool {
 		var err error
 		st, err = n.Status()
-		if err != nil && n.opts.Hasty {
+		if err != nil && n.opts.NoWait {
 			// A node that cannot complete its join responds with 503 to other machines.
 			return n.Get("/api/v2/status").Code == http.StatusServiceUnavailable
 		}
@@ -147,7 +147,7 @@ func (n *Node) awaitPeers(t testing.TB) {
 	})
 	switch {
 	case !ok:
-		t.Fatalf("status of %s names no peers within %v (got %+v)", n.Name, startLimit, st)
+		t.Fatalf("status of %s names no peers within %v (got %+v)", n.Name, startTimeout, st)
 	case len(st.Cluster.Peers) == 1:
 		n.Peer = st.Cluster.Peers[0].Address
 	}
@@ -178,7 +178,7 @@ func nodeFlags(p Program, o NodeOptions) []string {
 	for _, f := range o.Flags {
 		switch {
 		case !strings.Contains(f, "=") && slices.ContainsFunc(own, func(d [2]string) bool { return d[0] == f }):
-		case p.Older(27) && f == ClassicMode: // it knows no other mode
+		case p.OlderThan(27) && f == ClassicMode: // it knows no other mode
 		default:
 			argv = append(argv, f)
 		}
@@ -212,8 +212,8 @@ func (n *Node) Reload(t testing.TB) (loaded bool) {
 			return true
 		}
 		after, _ := n.Metric(stamp)
-		_, said := n.Log.WaitAfter(mark, 0, Containing("Completed loading of configuration file"))
-		loaded = after != before || said
+		_, logged := n.Log.WaitAfter(mark, 0, Containing("Completed loading of configuration file"))
+		loaded = after != before || logged
 		return loaded
 	})
 	if !done {
@@ -223,7 +223,7 @@ func (n *Node) Reload(t testing.TB) (loaded bool) {
 }
 
 // HTTPReload asks for a reload through the API.
-func (n *Node) HTTPReload() Reply { return n.Do(http.MethodPost, "/-/reload", "", nil) }
+func (n *Node) HTTPReload() Response { return n.Do(http.MethodPost, "/-/reload", "", nil) }
 
 // Restart starts the node again after its end, on the same data folder and with
 // the same flags and more.
@@ -248,8 +248,8 @@ func (n *Node) Relaunch(t testing.TB, more ...string) {
 }
 
 // Eventually asks check every so often until it is true, for limit at most.
-func Eventually(limit, every time.Duration, check func() bool) bool {
-	deadline := time.Now().Add(limit)
+func Eventually(timeout, every time.Duration, check func() bool) bool {
+	deadline := time.Now().Add(timeout)
 	for {
 		if check() {
 			return true

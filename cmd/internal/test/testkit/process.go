@@ -88,7 +88,7 @@ func Run(spec Spec) (*Process, error) {
 		if err != nil {
 			return nil, fmt.Errorf("start %s: %w", spec.Name, err)
 		}
-		read = func() { p.follow(stdout, stderr, spec.tee) }
+		read = func() { p.readOutput(stdout, stderr, spec.tee) }
 	}
 	p.Started = time.Now()
 	if err := p.cmd.Start(); err != nil {
@@ -98,8 +98,8 @@ func Run(spec Spec) (*Process, error) {
 	return p, nil
 }
 
-// follow reads the output to its end and then waits for the process.
-func (p *Process) follow(stdout, stderr io.Reader, tee io.WriteCloser) {
+// readOutput reads the output to its end and then waits for the process.
+func (p *Process) readOutput(stdout, stderr io.Reader, tee io.WriteCloser) {
 	out := make(chan struct{})
 	go func() { defer close(out); p.Out.consume(stdout, nil) }()
 	if tee != nil {
@@ -162,11 +162,11 @@ func (p *Process) Send(sig syscall.Signal) error {
 
 // Wait waits up to limit for the end; ok is false if it still runs then. Code
 // is -1 when a signal ended it.
-func (p *Process) Wait(limit time.Duration) (code int, ok bool) {
+func (p *Process) Wait(timeout time.Duration) (code int, ok bool) {
 	select {
 	case <-p.done:
 		return p.cmd.ProcessState.ExitCode(), true
-	case <-time.After(limit):
+	case <-time.After(timeout):
 		return 0, false
 	}
 }
@@ -175,8 +175,8 @@ var listening = regexp.MustCompile(`Listening on.*\baddress="?([^\s"]+)`)
 
 // Address is where a server says that it listens, waiting up to limit for it; ok is
 // false if it has not said so by then or by its end.
-func (p *Process) Address(limit time.Duration) (address string, ok bool) {
-	line, ok := p.Log.Wait(limit, listening.MatchString)
+func (p *Process) Address(timeout time.Duration) (address string, ok bool) {
+	line, ok := p.Log.Wait(timeout, listening.MatchString)
 	if !ok {
 		return "", false
 	}
@@ -185,13 +185,13 @@ func (p *Process) Address(limit time.Duration) (address string, ok bool) {
 
 // Terminate asks it to end with SIGTERM; it must do so within limit, with exit
 // code 0.
-func (p *Process) Terminate(t testing.TB, limit time.Duration) {
+func (p *Process) Terminate(t testing.TB, timeout time.Duration) {
 	t.Helper()
 	p.Signal(t, syscall.SIGTERM)
-	code, ok := p.Wait(limit)
+	code, ok := p.Wait(timeout)
 	switch {
 	case !ok:
-		t.Errorf("%s still runs %v after SIGTERM", p.Name, limit)
+		t.Errorf("%s still runs %v after SIGTERM", p.Name, timeout)
 		p.Kill()
 	case code != 0:
 		t.Errorf("%s ended with exit code %d after SIGTERM, want 0", p.Name, code)

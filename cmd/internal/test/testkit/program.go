@@ -40,9 +40,9 @@ type Program struct {
 	Minor int
 }
 
-// Older reports whether it is an Alertmanager older than version 0.minor. Ours
+// OlderThan reports whether it is an Alertmanager older than version 0.minor. Ours
 // is never older.
-func (p Program) Older(minor int) bool { return p.Oracle && p.Minor < minor }
+func (p Program) OlderThan(minor int) bool { return p.Oracle && p.Minor < minor }
 
 // Tool is the argv of a sub-command of our binary, such as "version".
 func (p Program) Tool(args ...string) []string {
@@ -102,18 +102,18 @@ func build(to string) error {
 	return nil
 }
 
-// Tested is the server that the environment names. It ends the test if there is
+// UnderTest is the server that the environment names. It ends the test if there is
 // none.
-func Tested(t testing.TB) Program {
+func UnderTest(t testing.TB) Program {
 	t.Helper()
-	p, err := tested()
+	p, err := underTest()
 	if err != nil {
 		t.Fatalf("find the server under test: %v", err)
 	}
 	return p
 }
 
-var tested = sync.OnceValues(func() (Program, error) {
+var underTest = sync.OnceValues(func() (Program, error) {
 	if argv := strings.Fields(os.Getenv(EnvArgv)); len(argv) > 0 {
 		return identify(argv)
 	}
@@ -158,15 +158,15 @@ func Need(t testing.TB, have bool, why string) {
 	t.Helper()
 	switch {
 	case have:
-	case RequireAll():
+	case requireAll():
 		t.Fatalf("cannot run here, and everything is required: %s", why)
 	default:
 		t.Skipf("cannot run here: %s", why)
 	}
 }
 
-// RequireAll reports whether nothing may be skipped.
-func RequireAll() bool {
+// requireAll reports whether nothing may be skipped.
+func requireAll() bool {
 	return os.Getenv("CI") == "true" || os.Getenv(EnvRequireAll) == "1"
 }
 
@@ -193,7 +193,7 @@ func NeedRoot(t testing.TB) {
 // with minor 0 what no Alertmanager does. It never skips for ours.
 func SkipOracle(t testing.TB, minor int, what string) {
 	t.Helper()
-	p := Tested(t)
+	p := UnderTest(t)
 	switch {
 	case !p.Oracle:
 	case minor == 0:

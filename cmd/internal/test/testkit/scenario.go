@@ -23,19 +23,19 @@ type Scenario struct {
 
 type action struct {
 	at   float64
-	what string
+	name string
 	do   func()
 }
 
 // want is a notification that one sink must be told between two times.
 type want struct {
-	sink   *Sink
-	lo, hi float64
-	told   Told
+	sink         *Sink
+	lo, hi       float64
+	notification Notification
 }
 
-// lateness is how late an action may begin without being mentioned.
-const lateness = 150 * time.Millisecond
+// latenessThreshold is how late an action may begin without being mentioned.
+const latenessThreshold = 150 * time.Millisecond
 
 // NewScenario makes an empty time line for a cluster, which may be nil until an
 // action sets it.
@@ -78,11 +78,11 @@ func (s *Scenario) api(alerts []Alert) []APIAlert {
 }
 
 // Want says that a sink must be told something between two times.
-func (s *Scenario) Want(sink *Sink, lo, hi float64, told Told) {
+func (s *Scenario) Want(sink *Sink, lo, hi float64, n Notification) {
 	if !slices.Contains(s.sinks, sink) {
 		s.Watch(sink)
 	}
-	s.wants = append(s.wants, want{sink, lo, hi, told})
+	s.wants = append(s.wants, want{sink, lo, hi, n})
 }
 
 // Run lets the time line pass until its end, which must lie behind everything
@@ -94,18 +94,18 @@ func (s *Scenario) Run(end float64) {
 		return int((a.at - b.at) * 1e6)
 	})
 	for _, a := range s.actions {
-		s.until(a.at)
+		s.sleepUntil(a.at)
 		s.late = max(s.late, time.Since(s.zero)-Seconds(a.at))
 		a.do()
 		if s.t.Failed() {
-			s.t.Logf("failed in the action %q at %v s", a.what, a.at)
+			s.t.Logf("failed in the action %q at %v s", a.name, a.at)
 		}
 	}
-	s.until(end)
+	s.sleepUntil(end)
 	s.check(end)
 }
 
-func (s *Scenario) until(at float64) { time.Sleep(time.Until(s.zero.Add(Seconds(at)))) }
+func (s *Scenario) sleepUntil(at float64) { time.Sleep(time.Until(s.zero.Add(Seconds(at)))) }
 
 func (s *Scenario) check(end float64) {
 	s.t.Helper()
@@ -120,63 +120,63 @@ func (s *Scenario) check(end float64) {
 				wants = append(wants, w)
 			}
 		}
-		for _, problem := range judge(s.zero, wants, sink.Arrivals()) {
+		for _, problem := range checkArrivals(s.zero, wants, sink.Arrivals()) {
 			ok = false
 			s.t.Errorf("%s: %s", sink.Name, problem)
 		}
-		if !Tested(s.t).Oracle {
-			for _, problem := range judgeIDs(sink.Arrivals()) {
+		if !UnderTest(s.t).Oracle {
+			for _, problem := range checkIDs(sink.Arrivals()) {
 				s.t.Errorf("%s: %s", sink.Name, problem)
 			}
 		}
 	}
-	if !ok && s.late > lateness {
+	if !ok && s.late > latenessThreshold {
 		s.t.Logf("note: this machine is busy; an action began %v late", s.late)
 	}
 }
 
-// judge compares what a sink was told with what it should have been told. Only
+// checkArrivals compares what a sink was told with what it should have been told. Only
 // accepted requests count. Each arrival is given to the first want that it
 // satisfies.
-func judge(zero time.Time, wants []want, arrivals []Arrival) []string {
+func checkArrivals(zero time.Time, wants []want, arrivals []Arrival) []string {
 	var problems []string
 	open := slices.Clone(wants)
-	var strays []Arrival
+	var unexpected []Arrival
 	for _, a := range arrivals {
 		if a.Problem != "" {
-			problems = append(problems, fmt.Sprintf("a request at %s is no notification: %s", on(zero, a.At), a.Problem))
+			problems = append(problems, fmt.Sprintf("a request at %s is no notification: %s", formatOffset(zero, a.At), a.Problem))
 			continue
 		}
 		if !a.Accepted() {
 			continue
 		}
 		i := slices.IndexFunc(open, func(w want) bool {
-			return w.covers(zero, a.At) && len(w.told.differences(a.Message, zero)) == 0
+			return w.covers(zero, a.At) && len(w.notification.differences(a.Message, zero)) == 0
 		})
 		if i < 0 {
-			strays = append(strays, a)
+			unexpected = append(unexpected, a)
 			continue
 		}
 		open = slices.Delete(open, i, i+1)
 	}
-	for _, a := range strays {
-		problems = append(problems, stray(zero, open, a))
+	for _, a := range unexpected {
+		problems = append(problems, describeUnexpected(zero, open, a))
 	}
 	for _, w := range open {
-		problems = append(problems, fmt.Sprintf("was not told between %.2f and %.2f s: %v", w.lo, w.hi, w.told))
+		problems = append(problems, fmt.Sprintf("was not told between %.2f and %.2f s: %v", w.lo, w.hi, w.notification))
 	}
 	return problems
 }
 
-// stray describes an arrival that nobody wanted, against the open want of which
+// describeUnexpected describes an arrival that nobody wanted, against the open want of which
 // it differs least.
-func stray(zero time.Time, open []want, a Arrival) string {
-	text := fmt.Sprintf("unwanted notification at %s: %s", on(zero, a.At), a.Message)
+func describeUnexpected(zero time.Time, open []want, a Arrival) string {
+	text := fmt.Sprintf("unwanted notification at %s: %s", formatOffset(zero, a.At), a.Message)
 	var nearest []string
 	for _, w := range open {
-		d := w.told.differences(a.Message, zero)
+		d := w.notification.differences(a.Message, zero)
 		if !w.covers(zero, a.At) {
-			d = append(d, fmt.Sprintf("it came at %s, want between %.2f and %.2f s", on(zero, a.At), w.lo, w.hi))
+			d = append(d, fmt.Sprintf("it came at %s, want between %.2f and %.2f s", formatOffset(zero, a.At), w.lo, w.hi))
 		}
 		if nearest == nil || len(d) < len(nearest) {
 			nearest = d
@@ -193,11 +193,11 @@ func (w want) covers(zero, at time.Time) bool {
 	return s >= w.lo && s <= w.hi
 }
 
-func on(zero, at time.Time) string { return fmt.Sprintf("%.3f s", at.Sub(zero).Seconds()) }
+func formatOffset(zero, at time.Time) string { return fmt.Sprintf("%.3f s", at.Sub(zero).Seconds()) }
 
-// judgeIDs checks the delivery IDs: every request has one, retries of a message
+// checkIDs checks the delivery IDs: every request has one, retries of a message
 // have the same, and different messages have different ones.
-func judgeIDs(arrivals []Arrival) []string {
+func checkIDs(arrivals []Arrival) []string {
 	var problems []string
 	seen := map[string]bool{}
 	for _, a := range arrivals {

@@ -22,17 +22,17 @@ type Sink struct {
 
 	mu       sync.Mutex
 	arrivals []Arrival
-	answer   func(try int, m *Message) Answer
-	over     chan struct{} // closed by Close
+	respond  func(try int, m *Message) SinkResponse
+	closed   chan struct{} // closed by Close
 	srv      *httptest.Server
 }
 
-// Answer says how a sink treats a request.
-type Answer struct {
+// SinkResponse says how a sink treats a request.
+type SinkResponse struct {
 	// Code is the status; 0 is 200.
 	Code int
-	// After is how long the answer takes.
-	After  time.Duration
+	// Delay is how long the answer takes.
+	Delay  time.Duration
 	Header http.Header
 }
 
@@ -97,7 +97,7 @@ func NewSinkAt(t testing.TB, name, addr string) *Sink {
 
 // NewSinkOn starts a sink on a listener. The caller must call Close.
 func NewSinkOn(name string, l net.Listener) *Sink {
-	s := &Sink{Name: name, URL: "http://" + l.Addr().String() + "/" + name, over: make(chan struct{})}
+	s := &Sink{Name: name, URL: "http://" + l.Addr().String() + "/" + name, closed: make(chan struct{})}
 	s.srv = &httptest.Server{Listener: l, Config: &http.Server{Handler: s, ReadHeaderTimeout: 10 * time.Second}}
 	s.srv.Start()
 	return s
@@ -105,26 +105,26 @@ func NewSinkOn(name string, l net.Listener) *Sink {
 
 // Close ends the sink. Who waits for an answer gets none.
 func (s *Sink) Close() {
-	close(s.over)
+	close(s.closed)
 	s.srv.CloseClientConnections()
 	s.srv.Close()
 }
 
-// CloseEach makes every message need a connection of its own.
-func (s *Sink) CloseEach() { s.srv.Config.SetKeepAlivesEnabled(false) }
+// DisableKeepAlives makes every message need a connection of its own.
+func (s *Sink) DisableKeepAlives() { s.srv.Config.SetKeepAlivesEnabled(false) }
 
-// Answer sets how requests are treated from now on. Try counts all requests of
+// Respond sets how requests are treated from now on. Try counts all requests of
 // the sink from 1.
-func (s *Sink) Answer(f func(try int, m *Message) Answer) {
+func (s *Sink) Respond(f func(try int, m *Message) SinkResponse) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answer = f
+	s.respond = f
 }
 
-// Refuse makes the sink answer all requests with a code from now on; 0 makes it
+// RespondWith makes the sink answer all requests with a code from now on; 0 makes it
 // take them again.
-func (s *Sink) Refuse(code int) {
-	s.Answer(func(int, *Message) Answer { return Answer{Code: code} })
+func (s *Sink) RespondWith(code int) {
+	s.Respond(func(int, *Message) SinkResponse { return SinkResponse{Code: code} })
 }
 
 // ServeHTTP takes one notification.
@@ -146,35 +146,35 @@ func (s *Sink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			a.Message = &m
 		}
 	}
-	i, ans := s.begin(a)
+	i, resp := s.record(a)
 	select {
-	case <-time.After(ans.After):
+	case <-time.After(resp.Delay):
 	case <-r.Context().Done():
 		return
-	case <-s.over:
+	case <-s.closed:
 		return
 	}
-	if ans.Code == 0 {
-		ans.Code = http.StatusOK
+	if resp.Code == 0 {
+		resp.Code = http.StatusOK
 	}
-	for k, v := range ans.Header {
+	for k, v := range resp.Header {
 		w.Header()[k] = v
 	}
 	s.mu.Lock()
-	s.arrivals[i].Code = ans.Code
+	s.arrivals[i].Code = resp.Code
 	s.mu.Unlock()
-	w.WriteHeader(ans.Code)
+	w.WriteHeader(resp.Code)
 }
 
-// begin keeps a request and decides its answer.
-func (s *Sink) begin(a Arrival) (int, Answer) {
+// record keeps a request and decides its answer.
+func (s *Sink) record(a Arrival) (int, SinkResponse) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.arrivals = append(s.arrivals, a)
-	if s.answer == nil {
-		return len(s.arrivals) - 1, Answer{}
+	if s.respond == nil {
+		return len(s.arrivals) - 1, SinkResponse{}
 	}
-	return len(s.arrivals) - 1, s.answer(len(s.arrivals), a.Message)
+	return len(s.arrivals) - 1, s.respond(len(s.arrivals), a.Message)
 }
 
 // Arrivals are all requests so far, in the order in which they came.
@@ -190,6 +190,6 @@ func (s *Sink) Accepted() []Arrival {
 }
 
 // Await waits until the sink has accepted n notifications.
-func (s *Sink) Await(n int, limit time.Duration) bool {
-	return Eventually(limit, 20*time.Millisecond, func() bool { return len(s.Accepted()) >= n })
+func (s *Sink) Await(n int, timeout time.Duration) bool {
+	return Eventually(timeout, 20*time.Millisecond, func() bool { return len(s.Accepted()) >= n })
 }

@@ -30,15 +30,15 @@ type State struct {
 
 func (c *Client) state() (State, error) {
 	var out State
-	err := c.fetch(StatusPath, &out)
+	err := c.getJSON(StatusPath, &out)
 	return out, err
 }
 
 // AwaitVoters waits until all running nodes count want voters and know who
 // leads. Before that the loss of a node may be the loss of the quorum.
-func (c *Cluster) AwaitVoters(t testing.TB, want int, limit time.Duration) {
+func (c *Cluster) AwaitVoters(t testing.TB, want int, timeout time.Duration) {
 	t.Helper()
-	ok := Eventually(limit, 50*time.Millisecond, func() bool {
+	ok := Eventually(timeout, 50*time.Millisecond, func() bool {
 		for _, n := range c.Running() {
 			st, err := n.state()
 			if err != nil || st.Cluster.Leader == nil || st.Cluster.Quorum.Voters != want {
@@ -48,15 +48,15 @@ func (c *Cluster) AwaitVoters(t testing.TB, want int, limit time.Duration) {
 		return true
 	})
 	if !ok {
-		t.Fatalf("not all nodes count %d voters within %v", want, limit)
+		t.Fatalf("not all nodes count %d voters within %v", want, timeout)
 	}
 }
 
-// AwaitAnswers waits until all running nodes know that want voters answer the
+// AwaitReachable waits until all running nodes know that want voters answer the
 // leader, which a follower is told every other second.
-func (c *Cluster) AwaitAnswers(t testing.TB, want int, limit time.Duration) {
+func (c *Cluster) AwaitReachable(t testing.TB, want int, timeout time.Duration) {
 	t.Helper()
-	ok := Eventually(limit, 50*time.Millisecond, func() bool {
+	ok := Eventually(timeout, 50*time.Millisecond, func() bool {
 		for _, n := range c.Running() {
 			if st, err := n.state(); err != nil || st.Cluster.Quorum.Reachable != want {
 				return false
@@ -65,33 +65,33 @@ func (c *Cluster) AwaitAnswers(t testing.TB, want int, limit time.Duration) {
 		return true
 	})
 	if !ok {
-		t.Fatalf("not all nodes say that %d voters answer within %v", want, limit)
+		t.Fatalf("not all nodes say that %d voters answer within %v", want, timeout)
 	}
 }
 
 // AwaitSettled waits until all running nodes know what was told before: no claim lives
 // any more, and all have applied the same entries.
-func (c *Cluster) AwaitSettled(t testing.TB, limit time.Duration) {
+func (c *Cluster) AwaitSettled(t testing.TB, timeout time.Duration) {
 	t.Helper()
-	if !Eventually(limit, 50*time.Millisecond, func() bool { return !slices.ContainsFunc(c.Running(), (*Node).claims) }) {
-		t.Errorf("a claim still lives after %v", limit)
+	if !Eventually(timeout, 50*time.Millisecond, func() bool { return !slices.ContainsFunc(c.Running(), (*Node).hasLiveClaims) }) {
+		t.Errorf("a claim still lives after %v", timeout)
 	}
-	c.AwaitAgreement(t, limit)
+	c.AwaitAgreement(t, timeout)
 }
 
-// claims reports whether somebody is about to tell something, as far as the node knows.
+// hasLiveClaims reports whether somebody is about to tell something, as far as the node knows.
 // Who tells it knows from before the message until it has noted the answer.
-func (n *Node) claims() bool {
+func (n *Node) hasLiveClaims() bool {
 	live, ok := n.Metric("tocsin_claims_live")
 	return !ok || live > 0
 }
 
 // AwaitAgreement waits until all running nodes have applied the same entries,
 // and checks that all have the same state then.
-func (c *Cluster) AwaitAgreement(t testing.TB, limit time.Duration) {
+func (c *Cluster) AwaitAgreement(t testing.TB, timeout time.Duration) {
 	t.Helper()
 	var seen string
-	ok := Eventually(limit, 50*time.Millisecond, func() bool {
+	ok := Eventually(timeout, 50*time.Millisecond, func() bool {
 		seen = ""
 		byIndex, nodes := map[uint64]string{}, c.Running()
 		for _, n := range nodes {
@@ -109,6 +109,6 @@ func (c *Cluster) AwaitAgreement(t testing.TB, limit time.Duration) {
 		return len(byIndex) == 1
 	})
 	if !ok {
-		t.Errorf("the nodes are not at one within %v:%s", limit, seen)
+		t.Errorf("the nodes are not at one within %v:%s", timeout, seen)
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Told is a notification that a scenario wants. Whatever it does not name must
+// Notification is a notification that a scenario wants. Whatever it does not name must
 // follow from what it names: status, counts, common labels and annotations,
 // fingerprints.
-type Told struct {
+type Notification struct {
 	Firing, Resolved []Alert
 	// Group are the group labels.
 	Group map[string]string
@@ -21,14 +21,14 @@ type Told struct {
 	// Reason is the reason for the notification; empty: not looked at.
 	// Alertmanagers before 0.30 do not give one.
 	Reason string
-	// Any allows further alerts, and leaves what follows from the alerts
+	// AllowExtra allows further alerts, and leaves what follows from the alerts
 	// unchecked. For scenarios about counts and times only.
-	Any bool
+	AllowExtra bool
 }
 
 // differences are all that is wrong with a message; none if it is the wanted
 // one.
-func (w Told) differences(m *Message, zero time.Time) []string {
+func (w Notification) differences(m *Message, zero time.Time) []string {
 	d := &diffs{zero: zero}
 	d.text("version", m.Version, "4")
 	d.text("receiver", m.Receiver, orElse(w.Receiver, "hook"))
@@ -56,7 +56,7 @@ func (w Told) differences(m *Message, zero time.Time) []string {
 	return d.list
 }
 
-func (w Told) compareAlerts(d *diffs, m *Message) {
+func (w Notification) compareAlerts(d *diffs, m *Message) {
 	got := map[string]MessageAlert{}
 	for _, a := range m.Alerts {
 		id := labelString(a.Labels)
@@ -65,24 +65,24 @@ func (w Told) compareAlerts(d *diffs, m *Message) {
 		}
 		got[id] = a
 	}
-	d.order(m.Alerts)
+	d.checkOrder(m.Alerts)
 	for _, want := range w.Firing {
 		d.alert(got, want, "firing")
 	}
 	for _, want := range w.Resolved {
 		d.alert(got, want, "resolved")
 	}
-	if w.Any {
+	if w.AllowExtra {
 		return
 	}
 	for id, a := range got {
 		d.add("unwanted alert %s (%s)", id, a.Status)
 	}
-	d.pairs("commonLabels", m.CommonLabels, shared(w.each(func(a Alert) map[string]string { return a.Labels })))
-	d.pairs("commonAnnotations", m.CommonAnnotations, shared(w.each(func(a Alert) map[string]string { return a.Notes })))
+	d.pairs("commonLabels", m.CommonLabels, commonPairs(w.collect(func(a Alert) map[string]string { return a.Labels })))
+	d.pairs("commonAnnotations", m.CommonAnnotations, commonPairs(w.collect(func(a Alert) map[string]string { return a.Annotations })))
 }
 
-func (w Told) each(f func(Alert) map[string]string) []map[string]string {
+func (w Notification) collect(f func(Alert) map[string]string) []map[string]string {
 	var out []map[string]string
 	for _, list := range [][]Alert{w.Firing, w.Resolved} {
 		for _, a := range list {
@@ -93,7 +93,7 @@ func (w Told) each(f func(Alert) map[string]string) []map[string]string {
 }
 
 // String is what the notification says, in short.
-func (w Told) String() string {
+func (w Notification) String() string {
 	return fmt.Sprintf("firing %v resolved %v", w.Firing, w.Resolved)
 }
 
@@ -131,7 +131,7 @@ func (d *diffs) alert(got map[string]MessageAlert, want Alert, status string) {
 	d.text(id+" status", a.Status, status)
 	d.text(id+" fingerprint", a.Fingerprint, Fingerprint(want.Labels))
 	d.text(id+" generatorURL", a.GeneratorURL, want.URL)
-	d.pairs(id+" annotations", a.Annotations, want.Notes)
+	d.pairs(id+" annotations", a.Annotations, want.Annotations)
 	if !want.start.set {
 		panic("BUG: the wanted alert " + id + " says no start")
 	}
@@ -148,8 +148,8 @@ func (d *diffs) alert(got map[string]MessageAlert, want Alert, status string) {
 	}
 }
 
-// order checks that the alerts are sorted by job and then instance.
-func (d *diffs) order(alerts []MessageAlert) {
+// checkOrder checks that the alerts are sorted by job and then instance.
+func (d *diffs) checkOrder(alerts []MessageAlert) {
 	for i := 1; i < len(alerts); i++ {
 		a, b := alerts[i-1].Labels, alerts[i].Labels
 		if cmp.Or(cmp.Compare(a["job"], b["job"]), cmp.Compare(a["instance"], b["instance"])) > 0 {
@@ -161,7 +161,7 @@ func (d *diffs) order(alerts []MessageAlert) {
 // time compares a time with one on the time line: exactly to the millisecond, or
 // within the span.
 func (d *diffs) time(what string, got time.Time, want span) {
-	lo, hi := moment(d.zero, want.lo), moment(d.zero, want.hi)
+	lo, hi := timeAt(d.zero, want.lo), timeAt(d.zero, want.hi)
 	if got.Before(lo) || got.After(hi) {
 		d.add("%s is at %.3f s, want %s", what, got.Sub(d.zero).Seconds(), want)
 	}
