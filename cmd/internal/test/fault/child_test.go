@@ -16,7 +16,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// envChild is set in a process that faults are made in: this program again.
+// envChild is set when the test binary runs as the target of faults.
 const envChild = "TOCSIN_FAULT_CHILD"
 
 func TestMain(m *testing.M) {
@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// serve does what it is told, a line at a time, and answers each with a line.
+// serve executes one command per input line and responds to each with a line.
 func serve() {
 	began := time.Now()
 	in := bufio.NewScanner(os.Stdin)
@@ -47,7 +47,7 @@ func serve() {
 			if c, err = net.Dial("tcp4", words[1]); err == nil {
 				err = c.Close()
 			}
-		case "freeze": // a disk of its own, which it leaves so
+		case "freeze": // creates a disk and leaves it frozen
 			if disk, err = fault.MakeDisk(words[1], 16<<20); err == nil {
 				err = disk.Freeze()
 			}
@@ -56,7 +56,7 @@ func serve() {
 	}
 }
 
-// reason is an error as it is told to the parent.
+// reason formats an error for the parent.
 func reason(err error) string {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {
@@ -75,12 +75,12 @@ func write(path string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// child is a process that faults are made in.
+// child is the target of faults.
 type child struct {
 	t         *testing.T
 	cmd       *exec.Cmd
 	in        *os.File
-	responses chan string // closed when it has ended
+	responses chan string // closed when the child has exited
 }
 
 func start(t *testing.T) *child {
@@ -124,7 +124,7 @@ func start(t *testing.T) *child {
 
 func (c *child) pid() int { return c.cmd.Process.Pid }
 
-// send gives it something to do.
+// send sends a command to the child.
 func (c *child) send(format string, args ...any) {
 	c.t.Helper()
 	if _, err := fmt.Fprintf(c.in, format+"\n", args...); err != nil {
@@ -132,7 +132,7 @@ func (c *child) send(format string, args ...any) {
 	}
 }
 
-// receive is what it said; ok is false if it said nothing within limit.
+// receive returns the next response, or false if none arrives within limit.
 func (c *child) receive(limit time.Duration) (line string, ok bool) {
 	select {
 	case line, ok = <-c.responses:
@@ -142,22 +142,21 @@ func (c *child) receive(limit time.Duration) (line string, ok bool) {
 	}
 }
 
-// call is tell and answer.
+// call sends a command and returns the response.
 func (c *child) call(format string, args ...any) string {
 	c.t.Helper()
 	c.send(format, args...)
 	line, ok := c.receive(20 * time.Second)
 	if !ok {
-		c.t.Fatalf("no answer to %q", format)
+		c.t.Fatalf("no response to %q", format)
 	}
 	return line
 }
 
-// done is what is answered when the outcome is err.
+// done returns the response to a command that ended with err.
 func done(err error) string { return "done: " + reason(err) }
 
-// requireSupported ends the test if a fault cannot be made on this machine: skipped or,
-// where everything is required, failed.
+// requireSupported skips the test if this machine does not allow the fault. See testkit.Need.
 func requireSupported(t *testing.T, err error) {
 	t.Helper()
 	if errors.Is(err, fault.ErrUnsupported) {

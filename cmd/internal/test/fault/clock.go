@@ -12,21 +12,20 @@ import (
 	"time"
 )
 
-// Clock is the wall clock that one process sees. Programs written in Go read it
-// from code that the kernel maps into every process (vDSO); a Clock writes other
-// code there, into that process's own copy. The monotonic clock, timers, the
-// kernel and all other processes are left alone, so it is what a step of NTP
-// looks like from inside. Not safe for concurrent use.
+// Clock controls the wall clock of one process. Go programs read the time through the vDSO, and a
+// Clock patches the process's private copy of that code. The monotonic clock, timers and other
+// processes are unaffected, so the process sees the equivalent of an NTP step. A Clock is not safe
+// for concurrent use.
 type Clock struct {
 	pid      int
-	addr     int64  // where the code is in the process
-	original []byte // what the kernel had there
+	addr     int64  // address of clock_gettime in the process
+	original []byte // unpatched code
 }
 
 // OpenClock finds the clock of a running process.
 func OpenClock(pid int) (*Clock, error) {
 	if machineCode == nil {
-		return nil, unsupported("move a clock", errors.New("no code for this kind of processor"))
+		return nil, unsupported("move a clock", errors.New("unsupported architecture"))
 	}
 	lo, hi, err := vdso(pid)
 	if err != nil {
@@ -52,9 +51,8 @@ func OpenClock(pid int) (*Clock, error) {
 	return c, nil
 }
 
-// Step sets how far the process's wall clock is ahead of the machine's, or with a
-// negative offset behind; zero makes it true again. Threads of the process stand
-// still for some milliseconds.
+// Step sets the offset of the process's wall clock from the machine's. Zero restores the real time.
+// The process is paused for a few milliseconds.
 func (c *Clock) Step(offset time.Duration) error {
 	code := c.original
 	if offset != 0 {
@@ -66,11 +64,11 @@ func (c *Clock) Step(offset time.Duration) error {
 			return err
 		}
 	}
-	return fmt.Errorf("step the clock of process %d: a thread is reading it each time", c.pid)
+	return fmt.Errorf("step the clock of process %d: a thread was in clock_gettime on every attempt", c.pid)
 }
 
-// write replaces the code while no thread runs; done is false if one was stopped
-// inside of it.
+// write pauses the process and replaces the code. done is false if a thread was paused inside that
+// code.
 func (c *Clock) write(code []byte) (done bool, err error) {
 	if err := Pause(c.pid); err != nil {
 		return false, errors.Join(err, Resume(c.pid))
@@ -87,7 +85,7 @@ func (c *Clock) write(code []byte) (done bool, err error) {
 	return err == nil, err
 }
 
-// isOutsideCode reports whether a stopped thread is outside of the clock's code.
+// isOutsideCode reports whether a stopped thread is outside clock_gettime.
 func (c *Clock) isOutsideCode(dir string) (bool, error) {
 	data, err := os.ReadFile(dir + "/syscall")
 	if err != nil {
@@ -104,7 +102,7 @@ func (c *Clock) isOutsideCode(dir string) (bool, error) {
 	return pc < uint64(c.addr) || pc >= uint64(c.addr)+uint64(len(c.original)), nil
 }
 
-// withMemory opens the process's memory for do.
+// withMemory calls do with the process's memory file.
 func (c *Clock) withMemory(flag int, do func(*os.File) error) error {
 	what := fmt.Sprintf("write into process %d", c.pid)
 	f, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", c.pid), flag, 0)
@@ -118,7 +116,7 @@ func (c *Clock) withMemory(flag int, do func(*os.File) error) error {
 	return nil
 }
 
-// vdso is where the kernel's code lies in a process.
+// vdso returns the address range of the vDSO in a process.
 func vdso(pid int) (lo, hi int64, err error) {
 	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid))
 	if err != nil {
@@ -130,10 +128,10 @@ func vdso(pid int) (lo, hi int64, err error) {
 			return lo, hi, err
 		}
 	}
-	return 0, 0, unsupported(fmt.Sprintf("find the clock of process %d", pid), errors.New("the kernel has mapped no code"))
+	return 0, 0, unsupported(fmt.Sprintf("find the clock of process %d", pid), errors.New("no vDSO is mapped"))
 }
 
-// clockGettime finds the function that programs read the clock with.
+// clockGettime locates clock_gettime in a vDSO image.
 func clockGettime(image []byte) (offset, size int, err error) {
 	f, err := elf.NewFile(bytes.NewReader(image))
 	if err != nil {
@@ -148,5 +146,5 @@ func clockGettime(image []byte) (offset, size int, err error) {
 			return int(s.Value), int(s.Size), nil
 		}
 	}
-	return 0, 0, errors.New("the kernel's code has no __vdso_clock_gettime")
+	return 0, 0, errors.New("the vDSO has no __vdso_clock_gettime")
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// machineCode is a clock_gettime(clock, timespec) for CLOCK_REALTIME with an
-// offset: it asks the kernel, and for clock 0 adds seconds and nanoseconds.
+// machineCode returns an implementation of clock_gettime(clock, timespec) that makes the system
+// call and adds offset if the clock is CLOCK_REALTIME.
 var machineCode = func(offset time.Duration) []byte {
 	sec, nsec := int64(offset/time.Second), int64(offset%time.Second)
 	if nsec < 0 {

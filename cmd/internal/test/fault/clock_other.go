@@ -4,5 +4,5 @@ package fault
 
 import "time"
 
-// machineCode: there is none for this processor.
+// machineCode is nil because this architecture is not supported.
 var machineCode func(offset time.Duration) []byte

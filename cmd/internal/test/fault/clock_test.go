@@ -8,7 +8,7 @@ import (
 	"tocsin/cmd/internal/test/fault"
 )
 
-// reading is what a process says of its clocks, and when it was asked.
+// reading holds the clocks of a process and the times around the request for them.
 type reading struct {
 	wall          time.Time
 	mono          time.Duration // since its start
@@ -30,7 +30,7 @@ func read(c *child) reading {
 func TestClock(t *testing.T) {
 	t.Parallel()
 	c, other := start(t), start(t)
-	read(c) // so it runs
+	read(c) // wait until it is running
 	clock, err := fault.OpenClock(c.pid())
 	requireSupported(t, err)
 	last := read(c)
@@ -59,7 +59,7 @@ func TestClock(t *testing.T) {
 func TestClockOfExitedProcess(t *testing.T) {
 	t.Parallel()
 	c := start(t)
-	read(c) // so it runs
+	read(c) // wait until it is running
 	clock, err := fault.OpenClock(c.pid())
 	requireSupported(t, err)
 	check(t, fault.Kill(c.pid()))

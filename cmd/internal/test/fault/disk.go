@@ -14,31 +14,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Disk is an ext4 file system in a file of its own, mounted on a folder. Its
-// methods are not safe for concurrent use.
+// Disk is an ext4 file system on a loop device. It is not safe for concurrent use.
 type Disk struct {
-	// Dir is the folder that it is mounted on.
+	// Dir is the mount point.
 	Dir string
 
 	image        string
 	cleaner      *exec.Cmd
-	cleanerStdin io.Closer // the keeper cleans up when this is closed
-	closeErr     error     // how Close ended
+	cleanerStdin io.Closer // closing it triggers the cleaner
+	closeErr     error
 	closed       bool
 }
 
-// fillerName is the file that takes the space of a full disk.
+// fillerName is the file that Fill writes.
 const fillerName = ".filler"
 
-// cleanerScript is what the keeper does: it waits for the end of its input, which comes
-// when the process that made the disk closes it or ends, however it ends; then it
-// thaws and unmounts. A frozen disk that nobody can thaw would keep the processes
-// on it from dying for ever.
+// cleanerScript waits for EOF on its input, which comes when the disk's owner closes it or exits
+// for any reason. It then thaws and unmounts the disk. Otherwise processes blocked on a frozen disk
+// could never be killed.
 const cleanerScript = `cat >/dev/null; "$1" --unfreeze "$0" 2>/dev/null; umount --lazy "$0" 2>/dev/null; rm -f "$2"; exit 0`
 
-// MakeDisk mounts a new disk of size bytes, 16 MiB at least, on the folder dir,
-// which it makes. The image lies beside the folder. It is a disk with a journal
-// and with nothing set aside for root.
+// MakeDisk creates dir and mounts a new disk of size bytes (at least 16 MiB) on it. The image file
+// is next to dir. The file system has a journal and no reserved blocks.
 func MakeDisk(dir string, size int64) (*Disk, error) {
 	if os.Geteuid() != 0 {
 		return nil, unsupported("make a disk", os.ErrPermission)
@@ -67,7 +64,7 @@ func (d *Disk) format(size int64) error {
 	if err := errors.Join(f.Truncate(size), f.Close()); err != nil {
 		return fmt.Errorf("make a disk: %w", err)
 	}
-	// All of it is written now, so that nothing writes in the background later.
+	// Disable lazy initialization, so that nothing writes in the background later.
 	return run("mkfs.ext4", "-q", "-m", "0", "-J", "size=4", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.image)
 }
 
@@ -75,7 +72,7 @@ func (d *Disk) mount() error {
 	if err := run("mount", "-t", "ext4", "-o", "loop,noatime", d.image, d.Dir); err != nil {
 		return unsupported("mount a disk", err)
 	}
-	_ = os.Remove(filepath.Join(d.Dir, "lost+found")) // it has no meaning here
+	_ = os.Remove(filepath.Join(d.Dir, "lost+found")) // tests expect an empty directory
 	return os.Chmod(d.Dir, 0o700)
 }
 
@@ -85,20 +82,19 @@ func (d *Disk) startCleaner() error {
 		return err
 	}
 	d.cleaner = exec.Command("sh", "-c", cleanerScript, d.Dir, thaw, d.image)
-	// A signal to the group of the test must not end it, nor keep a folder busy.
+	// The cleaner must survive signals to the test's process group, and keep no directory busy.
 	d.cleaner.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	d.cleaner.Dir = "/"
 	if d.cleanerStdin, err = d.cleaner.StdinPipe(); err != nil {
-		return fmt.Errorf("start the keeper of a disk: %w", err)
+		return fmt.Errorf("start disk cleaner: %w", err)
 	}
 	if err := d.cleaner.Start(); err != nil {
-		return fmt.Errorf("start the keeper of a disk: %w", err)
+		return fmt.Errorf("start disk cleaner: %w", err)
 	}
 	return nil
 }
 
-// Fill takes all space that is left: from now on writes that need space fail with
-// ENOSPC.
+// Fill uses up all free space, so that writes that allocate fail with ENOSPC.
 func (d *Disk) Fill() error {
 	f, err := os.OpenFile(filepath.Join(d.Dir, fillerName), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -118,33 +114,32 @@ func (d *Disk) Fill() error {
 			buf = buf[:len(buf)/2]
 		case err != nil:
 			return fmt.Errorf("fill a disk: %w", err)
-		case total > info.Size(): // a mistake must not fill the machine
-			return errors.Join(errors.New("fill a disk: more fits on it than it has"), d.Free())
+		case total > info.Size(): // never fill the host's disk by mistake
+			return errors.Join(errors.New("fill a disk: wrote more than the size of the image"), d.Free())
 		}
 	}
-	// What was only promised space has it now; what does not fit is no loss.
+	// Force delayed allocations. Data that does not fit can be dropped.
 	if err := f.Sync(); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("fill a disk: %w", err)
 	}
 	return nil
 }
 
-// Free gives the space back that Fill took. The disk must not be frozen.
+// Free undoes Fill. The disk must not be frozen.
 func (d *Disk) Free() error {
 	dir, err := os.Open(d.Dir)
 	if err != nil {
 		return fmt.Errorf("free a disk: %w", err)
 	}
 	defer dir.Close()
-	// Space that a file had is there to be used once the removal is on disk.
+	// The space is reusable only after the removal is synced.
 	if err := errors.Join(remove(filepath.Join(d.Dir, fillerName)), unix.Syncfs(int(dir.Fd()))); err != nil {
 		return fmt.Errorf("free a disk: %w", err)
 	}
 	return nil
 }
 
-// Freeze makes the disk hang: whoever writes or syncs waits until Thaw, in a state
-// in which nothing can end it. Reads of what is in memory go on.
+// Freeze blocks writes and syncs uninterruptibly until Thaw. Cached reads still work.
 func (d *Disk) Freeze() error {
 	if err := d.ioctl(fifreeze); err != nil {
 		return unsupported("freeze a disk", err)
@@ -152,7 +147,7 @@ func (d *Disk) Freeze() error {
 	return nil
 }
 
-// Thaw ends Freeze; a disk that is not frozen stays as it is.
+// Thaw undoes Freeze. It does nothing if the disk is not frozen.
 func (d *Disk) Thaw() error {
 	if err := d.ioctl(fithaw); err != nil && !errors.Is(err, unix.EINVAL) {
 		return fmt.Errorf("thaw a disk: %w", err)
@@ -175,8 +170,8 @@ func (d *Disk) ioctl(request uint) error {
 	return unix.IoctlSetInt(int(f.Fd()), request, 0)
 }
 
-// PowerOff stops the file system at once, without writing its journal: what was not synced is lost,
-// and every call on it fails.
+// PowerOff shuts the file system down without flushing its journal. Unsynced data is lost, and all
+// further operations fail.
 func (d *Disk) PowerOff() error {
 	f, err := os.Open(d.Dir)
 	if err != nil {
@@ -191,7 +186,7 @@ func (d *Disk) PowerOff() error {
 	return nil
 }
 
-// PowerOn mounts the disk again. The processes that used it must have ended.
+// PowerOn mounts the disk again. The processes that used it must have exited.
 func (d *Disk) PowerOn() error {
 	if err := d.unmount(); err != nil {
 		return err
@@ -206,9 +201,8 @@ func (d *Disk) PowerOn() error {
 	return d.mount()
 }
 
-// Close thaws and unmounts the disk and removes its image. Processes that use it
-// must have ended; if one still does after 10 s, the disk is taken out of sight
-// and that is an error. Close may be called more than once.
+// Close thaws and unmounts the disk and removes its image. If the disk is still busy after 10 s,
+// Close detaches it and returns an error. Close may be called more than once.
 func (d *Disk) Close() error {
 	if d.closed {
 		return d.closeErr
@@ -230,7 +224,7 @@ func (d *Disk) unmount() error {
 	}
 }
 
-// run runs a program that says nothing unless it fails.
+// run runs a program, and includes its output in the error if it fails.
 func run(name string, args ...string) error {
 	path, err := lookTool(name)
 	if err != nil {
@@ -242,7 +236,7 @@ func run(name string, args ...string) error {
 	return nil
 }
 
-// remove removes a file that may be gone already.
+// remove removes a file if it exists.
 func remove(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

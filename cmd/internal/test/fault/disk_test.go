@@ -49,7 +49,7 @@ func TestFullDisk(t *testing.T) {
 			t.Errorf("a write after there is space: %s", got)
 		}
 	}
-	check(t, d.Free()) // nothing to give back
+	check(t, d.Free()) // Free is idempotent
 }
 
 func TestPowerCutLosesWhatWasNotSynced(t *testing.T) {
@@ -77,7 +77,7 @@ func TestFrozenDisk(t *testing.T) {
 	requireSupported(t, d.Freeze())
 	c.send("write %s", file)
 	if got, ok := c.receive(500 * time.Millisecond); ok {
-		t.Fatalf("a write to the frozen disk: %s, want no answer", got)
+		t.Fatalf("a write to the frozen disk: %s, want no response", got)
 	}
 	if _, err := os.ReadFile(file); err != nil {
 		t.Errorf("read from the frozen disk: %v", err)
@@ -89,7 +89,7 @@ func TestFrozenDisk(t *testing.T) {
 	check(t, d.Thaw()) // it is not frozen
 }
 
-// TestCloseFrozenDisk closes a disk in its worst state.
+// TestCloseFrozenDisk checks that Close thaws the disk first.
 func TestCloseFrozenDisk(t *testing.T) {
 	t.Parallel()
 	d := newDisk(t)
@@ -103,12 +103,11 @@ func TestCloseFrozenDisk(t *testing.T) {
 	}
 	left, err := os.ReadDir(filepath.Dir(d.Dir))
 	if err != nil || len(left) != 1 || left[0].Name() != "disk" {
-		t.Errorf("beside the folder lies %v (%v), want nothing", left, err)
+		t.Errorf("files left next to the mount point: %v (%v), want nothing", left, err)
 	}
 }
 
-// TestDiskDiesWithItsOwner kills a process that has frozen a disk: the disk must go
-// with it.
+// TestDiskDiesWithItsOwner kills a process that has frozen a disk. The disk must be removed.
 func TestDiskDiesWithItsOwner(t *testing.T) {
 	t.Parallel()
 	c := start(t)
@@ -126,7 +125,7 @@ func TestDiskDiesWithItsOwner(t *testing.T) {
 		return !mounted(t, dir) && errors.Is(err, os.ErrNotExist)
 	})
 	if !gone {
-		t.Error("10 s after the death of its maker the disk is still there")
+		t.Error("the disk still exists 10 s after its owner was killed")
 	}
 }
 
@@ -206,7 +205,7 @@ func TestFailSyncRefuses(t *testing.T) {
 	c := start(t)
 	for _, how := range []fault.Sync{{}, {Delay: -time.Second}, {Delay: time.Nanosecond}, {Errno: 9999}} {
 		if _, err := fault.FailSync(c.pid(), how); err == nil {
-			t.Errorf("FailSync(%+v) is no error", how)
+			t.Errorf("FailSync(%+v) succeeded", how)
 		}
 	}
 	f, err := fault.FailSync(c.pid(), fault.Sync{Errno: syscall.EIO})
@@ -215,11 +214,11 @@ func TestFailSyncRefuses(t *testing.T) {
 		t.Errorf("a process traced twice: %v, want %v", err, fault.ErrUnsupported)
 	}
 	if got := c.call("write %s", filepath.Join(t.TempDir(), "file")); got != done(syscall.EIO) {
-		t.Errorf("after a refused second fault a sync says %s", got)
+		t.Errorf("after a refused second fault a sync returned %s", got)
 	}
 	check(t, fault.Kill(c.pid()))
 	check(t, f.Stop()) // after the end of the process
 	if _, err := fault.FailSync(c.pid(), fault.Sync{Errno: syscall.EIO}); err == nil {
-		t.Error("FailSync of a process that has ended is no error")
+		t.Error("FailSync of a process that has exited succeeded")
 	}
 }

@@ -1,27 +1,21 @@
-// Package fault breaks things under a real, unmodified process: its disk, its
-// clock, its time on the processor, its life. It is for tests, on Linux as root.
+// Package fault injects faults into real, unmodified processes. It is for tests, and needs Linux
+// and root.
 //
-//   - Disk is a file system of its own, on a loop device, that can be filled and
-//     frozen; a data folder on it meets a full or a hanging disk.
-//   - FailSync makes fsync and fdatasync of a running process fail, or take long.
-//   - Clock moves the wall clock that one running process sees.
-//   - Pause and Resume stop and continue a process; Trap does so at a moment of a
-//     delivery.
-//   - Kill ends a process and waits for its end.
+//   - Disk is a file system that can be filled, frozen or powered off.
+//   - FailSync makes fsync and fdatasync fail or stall.
+//   - Clock steps the wall clock of one process.
+//   - Pause, Resume and Kill stop, continue and kill a process.
+//   - Trap and Gate pause a sender at a chosen point of a delivery.
 //
-// The package knows nothing of the servers that it is used on, and not of
-// package testing: everything returns errors.
+// The package guarantees the following:
 //
-// What holds:
+//  1. A fault is in effect when the function that starts it returns nil, and is over when
+//     the function that stops it returns.
+//  2. If the machine or the user's privileges do not allow a fault, the error wraps
+//     ErrUnsupported and nothing is changed.
+//  3. Disk and sync faults do not outlive the process that injected them, however it exits.
+//     Pauses and clock steps do, so start their targets with a parent death signal.
 //
-//  1. When a function that begins a fault returns without error, the fault is
-//     there; when the function that ends it returns, it is over.
-//  2. What the machine or the user's rights do not allow is ErrRefused, with what
-//     was refused, and nothing is changed.
-//  3. A fault does not outlive the process that made it: a frozen disk is thawed
-//     and unmounted and a traced process let go when that ends, however it does.
-//     A process that is paused, or whose clock was moved, stays so; those who use
-//     Pause and Clock start their processes with a parent death signal.
-//  4. Processes are addressed by their ID alone; the caller knows that it is one
-//     of its own that still runs.
+// Processes are identified only by PID. The caller must ensure that the PID belongs to one of its
+// own running processes.
 package fault

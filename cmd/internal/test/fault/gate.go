@@ -15,22 +15,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Gate is a TCP listener that can be shut: a connection to it is then neither
-// made nor refused, as if its first packet were lost. The kernel of the dialling
-// side repeats that packet after 1 s, 3 s, 7 s and so on; so a dial goes on by
-// itself some time after the gate is open, even while its process is stopped.
+// Gate is a TCP listener that starts shut: connections are neither accepted nor refused, as if
+// their SYN were lost. The client's kernel retransmits the SYN after 1 s, 3 s, 7 s and so on, so a
+// dial completes some time after Open, even if its process is stopped.
 type Gate struct {
 	net.Listener
 	addr netip.AddrPort
-	fill []net.Conn // what makes the queue of waiting connections full
+	fill []net.Conn // connections that fill the backlog
 	open chan struct{}
 }
 
-// gateBacklog is the shortest queue of connections that wait to be accepted; the
-// kernel lets in one more than it is told.
+// gateBacklog is the smallest listen backlog. The kernel admits one more connection than this.
 const gateBacklog = 0
 
-// NewGate listens on an IPv4 address, shut. Accept waits until Open.
+// NewGate returns a shut gate on an IPv4 address. Accept blocks until Open.
 func NewGate(address string) (*Gate, error) {
 	want, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -54,8 +52,7 @@ func NewGate(address string) (*Gate, error) {
 	return nil, errors.Join(unsupported("shut a gate", errors.New("the kernel lets all connections in")), g.Close())
 }
 
-// listenWithMinBacklog is a listener with as short a queue as there is; package net would
-// give it the longest.
+// listenWithMinBacklog listens with gateBacklog. Package net always uses the maximum.
 func listenWithMinBacklog(at netip.AddrPort) (net.Listener, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -79,7 +76,7 @@ func isTimeout(err error) bool {
 	return errors.As(err, &ne) && ne.Timeout()
 }
 
-// Open lets all connections in from now on. It can be called once.
+// Open admits connections. It must be called at most once.
 func (g *Gate) Open() {
 	for _, c := range g.fill {
 		_ = c.Close() // Accept will see that they are closed
@@ -87,13 +84,13 @@ func (g *Gate) Open() {
 	close(g.open)
 }
 
-// Accept waits until the gate is open, and for a connection.
+// Accept waits until the gate is open and returns the next connection.
 func (g *Gate) Accept() (net.Conn, error) {
 	<-g.open
 	return g.Listener.Accept()
 }
 
-// Close ends the gate, open or shut. Nobody may call Open any more.
+// Close closes the listener. Open must not be called afterwards.
 func (g *Gate) Close() error {
 	select {
 	case <-g.open:
@@ -103,8 +100,7 @@ func (g *Gate) Close() error {
 	return g.Listener.Close()
 }
 
-// Dialing is the one of the processes that tries to get through the gate; zero
-// if none does.
+// Dialing returns the first of pids that is connecting to the gate, or 0 if none is.
 func (g *Gate) Dialing(pids ...int) (pid int, err error) {
 	for _, pid := range pids {
 		yes, err := isDialing(pid, g.addr)
@@ -115,7 +111,7 @@ func (g *Gate) Dialing(pids ...int) (pid int, err error) {
 	return 0, nil
 }
 
-// synSent is the state of a connection that is being made, in /proc/net/tcp.
+// synSent is the SYN_SENT state in /proc/net/tcp.
 const synSent = "02"
 
 func isDialing(pid int, to netip.AddrPort) (bool, error) {
@@ -144,8 +140,7 @@ func isDialing(pid int, to netip.AddrPort) (bool, error) {
 	}), nil
 }
 
-// procNetAddr is an address as the kernel writes it: four bytes as a number of
-// this machine's order, and the port.
+// procNetAddr formats an address as in /proc/net/tcp, with the IP in native byte order.
 func procNetAddr(a netip.AddrPort) string {
 	ip := a.Addr().As4()
 	return fmt.Sprintf("%08X:%04X", binary.NativeEndian.Uint32(ip[:]), a.Port())

@@ -9,9 +9,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestGate dials a gate that is shut: nothing is seen on the other side but that
-// one process dials; once it is open the dial succeeds, even if its process was
-// stopped meanwhile.
+// TestGate checks that a dial to a shut gate hangs and is visible to Dialing, and that it completes
+// after Open even if its process is paused.
 func TestGate(t *testing.T) {
 	t.Parallel()
 	c, other := start(t), start(t)
@@ -19,7 +18,7 @@ func TestGate(t *testing.T) {
 	requireSupported(t, err)
 	t.Cleanup(func() { _ = g.Close() })
 	if pid, err := g.Dialing(other.pid(), c.pid()); pid != 0 || err != nil {
-		t.Errorf("before anybody dials %d does (%v)", pid, err)
+		t.Errorf("Dialing returned %d before any dial (%v)", pid, err)
 	}
 	c.send("dial %s", g.Addr())
 	var pid int
@@ -47,8 +46,8 @@ func TestGate(t *testing.T) {
 			_ = conn.Close()
 		}
 	}()
-	// The first are what held the gate shut; the last is the paused process,
-	// whose kernel goes on dialling.
+	// The first connections filled the backlog. The last is from the paused process, whose kernel
+	// keeps retransmitting.
 	quiet := false
 	for n := 0; !quiet; {
 		select {
@@ -73,7 +72,7 @@ func TestGateNeedsAnAddress(t *testing.T) {
 	t.Parallel()
 	for _, address := range []string{"", "localhost:1", "203.0.113.1:1"} {
 		if g, err := fault.NewGate(address); err == nil {
-			t.Errorf("NewGate(%q) is no error", address)
+			t.Errorf("NewGate(%q) succeeded", address)
 			_ = g.Close()
 		}
 	}

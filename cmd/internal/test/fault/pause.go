@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Pause stops a process, as a stalled virtual machine would, and returns when
-// none of its threads runs any more. One that waits for a hanging disk counts as
-// stopped. The kernel goes on serving its sockets.
+// Pause stops a process, like a stalled virtual machine, and waits until none of its threads runs.
+// A thread in uninterruptible sleep counts as stopped. The kernel keeps serving the process's
+// sockets.
 func Pause(pid int) error {
 	if err := signal(pid, unix.SIGSTOP); err != nil {
 		return err
@@ -22,13 +22,12 @@ func Pause(pid int) error {
 	})
 }
 
-// Resume lets a stopped process go on. It is none of its business if it was not
-// stopped.
+// Resume continues a stopped process. It has no effect on a running one.
 func Resume(pid int) error { return signal(pid, unix.SIGCONT) }
 
-// Kill ends a process at once and waits until it has ended. It fails if the
-// process is still there after 10 s, as one is that waits for a hanging disk. A
-// process that is already gone is no error.
+// Kill kills a process and waits for it to exit. It fails if the process still exists after 10 s,
+// for example because it is blocked on a frozen disk. It is not an error if the process has already
+// exited.
 func Kill(pid int) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ESRCH) {

@@ -17,12 +17,12 @@ func TestPause(t *testing.T) {
 		requireSupported(t, fault.Pause(c.pid()))
 		c.send("hello")
 		if got, ok := c.receive(200 * time.Millisecond); ok {
-			t.Errorf("a paused process says %q", got)
+			t.Errorf("a paused process responded %q", got)
 		}
-		check(t, fault.Pause(c.pid())) // it is so already
+		check(t, fault.Pause(c.pid())) // already paused
 		check(t, fault.Resume(c.pid()))
 		if _, ok := c.receive(10 * time.Second); !ok {
-			t.Error("a process says nothing after its pause")
+			t.Error("a process did not respond after its pause")
 		}
 	}
 	check(t, fault.Resume(c.pid())) // it is not paused
@@ -38,20 +38,20 @@ func TestKill(t *testing.T) {
 		}
 		check(t, fault.Kill(c.pid()))
 		if got, ok := c.receive(10 * time.Second); ok {
-			t.Errorf("a killed process says %q", got)
+			t.Errorf("a killed process responded %q", got)
 		}
 		check(t, fault.Kill(c.pid()))
 	}
 }
 
-// TestTrap springs a trap from several sides at once: one pause.
+// TestTrap checks that concurrent calls of Trigger cause one pause.
 func TestTrap(t *testing.T) {
 	t.Parallel()
 	a, b := start(t), start(t)
 	const length = 600 * time.Millisecond
 	trap := fault.NewTrap(length)
 	if pid := trap.PausedPID(); pid != 0 {
-		t.Errorf("a new trap has sprung on %d", pid)
+		t.Errorf("a new trap has paused %d", pid)
 	}
 	began := time.Now()
 	var sprung atomic.Int32
@@ -65,17 +65,17 @@ func TestTrap(t *testing.T) {
 	}
 	wg.Wait()
 	if n := sprung.Load(); n != 1 {
-		t.Fatalf("the trap sprang %d times", n)
+		t.Fatalf("the trap was triggered %d times", n)
 	}
 	caught, free := a, b
 	if trap.PausedPID() == b.pid() {
 		caught, free = b, a
 	}
 	free.call("hello")
-	// What wakes may answer before anybody hears that the trap is over.
+	// The resumed process may respond before Done is closed.
 	got := caught.call("hello")
 	if took := time.Since(began); took < length {
-		t.Errorf("after %v in the trap, which is for %v, a process says %q", took, length, got)
+		t.Errorf("after %v in the trap, which is for %v, a process responded %q", took, length, got)
 	}
 	<-trap.Done()
 	check(t, trap.Err())
@@ -87,6 +87,6 @@ func TestTrapOnExitedProcess(t *testing.T) {
 	trap.Trigger(1 << 30)
 	<-trap.Done()
 	if trap.Err() == nil {
-		t.Error("a trap that caught nobody says nothing of it")
+		t.Error("Err is nil for a process that has exited")
 	}
 }

@@ -12,14 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pollInterval is how often the state of a process is looked at, and settle for how long
-// at most: a busy machine needs some of it.
+// Process state is polled. The timeout is generous because the machine may be busy.
 const (
 	pollInterval = time.Millisecond
 	waitTimeout  = 10 * time.Second
 )
 
-// threads are the folders in /proc of a process's threads.
+// threads returns the /proc directories of a process's threads.
 func threads(pid int) ([]string, error) {
 	dir := fmt.Sprintf("/proc/%d/task", pid)
 	entries, err := os.ReadDir(dir)
@@ -33,8 +32,8 @@ func threads(pid int) ([]string, error) {
 	return out, nil
 }
 
-// awaitAllThreads asks check of every thread of a process until all say yes. A
-// thread that ends meanwhile counts as a yes.
+// awaitAllThreads polls until check is true for every thread of a process. Threads that exit are
+// ignored.
 func awaitAllThreads(pid int, what string, check func(dir string) (bool, error)) error {
 	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(pollInterval) {
 		all, err := allThreads(pid, check)
@@ -65,20 +64,19 @@ func allThreads(pid int, check func(dir string) (bool, error)) (bool, error) {
 	return true, nil
 }
 
-// isGone reports whether an error says that there is no such process or thread any
-// more.
+// isGone reports whether err means that the process or thread has exited.
 func isGone(err error) bool {
 	return errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ESRCH)
 }
 
-// threadState is the letter that says what a thread does: R runs, S sleeps, D waits for
-// a disk, T is stopped, t is stopped by a tracer, Z and X have ended.
+// threadState returns the state letter of a thread: R (running), S (sleeping), D (disk wait), T
+// (stopped), t (stopped by a tracer), Z or X (exited).
 func threadState(dir string) (byte, error) {
 	data, err := os.ReadFile(dir + "/stat")
 	if err != nil {
 		return 0, err
 	}
-	// The name before it is in brackets and may hold anything.
+	// The state follows the command name, which is in parentheses and may contain any character.
 	i := bytes.LastIndexByte(data, ')')
 	if i < 0 || i+2 >= len(data) {
 		return 0, fmt.Errorf("%s/stat has no state: %q", dir, data)
@@ -86,7 +84,7 @@ func threadState(dir string) (byte, error) {
 	return data[i+2], nil
 }
 
-// statusField is a line of /proc/…/status.
+// statusField returns a field of the status file in dir.
 func statusField(dir, name string) (string, error) {
 	data, err := os.ReadFile(dir + "/status")
 	if err != nil {
@@ -100,7 +98,7 @@ func statusField(dir, name string) (string, error) {
 	return "", fmt.Errorf("%s/status has no %s", dir, name)
 }
 
-// tracer is the ID of the process that traces a thread; 0 is nobody.
+// tracer returns the PID that traces a thread, or 0 if it is not traced.
 func tracer(dir string) (int, error) {
 	v, err := statusField(dir, "TracerPid")
 	if err != nil {

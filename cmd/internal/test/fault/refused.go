@@ -7,16 +7,16 @@ import (
 	"path/filepath"
 )
 
-// ErrUnsupported: the machine cannot make this fault, or the user may not.
+// ErrUnsupported means that the machine or the user's privileges do not allow a fault.
 var ErrUnsupported = errors.New("this machine does not allow the fault")
 
-// unsupported is an ErrRefused that says what was refused, and by what.
+// unsupported wraps ErrUnsupported with the operation and its cause.
 func unsupported(what string, cause error) error {
 	return fmt.Errorf("%s: %w: %w", what, ErrUnsupported, cause)
 }
 
-// lookTool is the path of an installed program, also where the path of the user has
-// no folders of administration.
+// lookTool returns the path of a program. It also searches the sbin directories, which may not be
+// in PATH.
 func lookTool(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	for _, dir := range []string{"/usr/sbin", "/sbin"} {

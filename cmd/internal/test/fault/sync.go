@@ -12,25 +12,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sync says what becomes of fsync and fdatasync.
+// Sync describes a fault in fsync and fdatasync.
 type Sync struct {
-	// Errno is how they fail, without reaching the disk; zero: they do not.
+	// Errno, if not zero, is returned without syncing.
 	Errno syscall.Errno
-	// Delay is how long each takes before it does anything; whole microseconds.
+	// Delay is added before each call. It must be a whole number of microseconds.
 	Delay time.Duration
 }
 
-// SyncFault is a process whose syncs are tampered with.
+// SyncFault is a sync fault in effect.
 type SyncFault struct {
 	pid    int
 	strace *exec.Cmd
-	stderr *os.File      // what strace said; removed already
-	done   chan struct{} // closed when strace has ended
+	stderr *os.File      // strace's standard error, already unlinked
+	done   chan struct{} // closed when strace has exited
 }
 
-// FailSync tampers with every fsync and fdatasync of a running process, and of
-// all of its threads, from now until Stop. It traces the process with strace,
-// which makes all of its system calls slower by some microseconds.
+// FailSync injects a fault into every fsync and fdatasync of a running process until Stop. It uses
+// strace, which slows all of the process's system calls by a few microseconds.
 func FailSync(pid int, how Sync) (*SyncFault, error) {
 	inject, err := how.straceArgs()
 	if err != nil {
@@ -48,7 +47,7 @@ func FailSync(pid int, how Sync) (*SyncFault, error) {
 	f.strace = exec.Command(path, "-f", "-qq", "-o", "/dev/null", "-p", fmt.Sprint(pid),
 		"-e", "trace=fsync,fdatasync", "-e", "signal=none", "-e", "inject=fsync,fdatasync"+inject)
 	f.strace.Stderr = f.stderr
-	// With the death of its tracer a process goes on untraced.
+	// If the tracer dies, the process continues untraced.
 	f.strace.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	if err := f.strace.Start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("start strace: %w", err), f.stderr.Close())
@@ -60,26 +59,26 @@ func FailSync(pid int, how Sync) (*SyncFault, error) {
 	return f, nil
 }
 
-// reap waits for the end of strace. It tries out the kernel with children of
-// its own when it begins; one that is ended just then leaves them behind.
+// reap waits for strace to exit and kills its process group. At startup strace forks children to
+// probe the kernel, and leaks them if it is killed at that moment.
 func (f *SyncFault) reap() {
 	defer close(f.done)
 	pid := f.strace.Process.Pid
 	for unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
 		continue
 	}
-	_ = unix.Kill(-pid, unix.SIGKILL) // its group; nobody else can have the number yet
-	_ = f.strace.Wait()               // a refusal is read from what it said
+	_ = unix.Kill(-pid, unix.SIGKILL) // the PID cannot be reused before Wait
+	_ = f.strace.Wait()               // errors are read from stderr
 }
 
-// straceError is what strace said.
+// straceError returns strace's standard error as an error.
 func (f *SyncFault) straceError() error {
 	text := make([]byte, 1000)
-	n, _ := f.stderr.ReadAt(text, 0) // less than that is there
+	n, _ := f.stderr.ReadAt(text, 0) // a short read is expected
 	return errors.New(strings.TrimSpace(string(text[:n])))
 }
 
-// straceArgs is the tampering in the language of strace.
+// straceArgs returns the fault as a suffix for strace's inject option.
 func (s Sync) straceArgs() (string, error) {
 	var b strings.Builder
 	if s.Errno != 0 {
@@ -114,20 +113,19 @@ func (f *SyncFault) awaitAttached() error {
 	})
 }
 
-// Stop ends the fault: from when it returns all syncs of the process are honest.
-// It may be called more than once, and after the end of the process.
+// Stop removes the fault, so that syncs work normally when it returns. It may be called more than
+// once, and after the process has exited.
 func (f *SyncFault) Stop() error {
 	defer f.stderr.Close()
-	// A strace that is told to end lets go of what it traces first. One that
-	// waits for a delay of its own is not kept from that.
-	_ = f.strace.Process.Signal(syscall.SIGTERM) // or it has ended
+	// On SIGTERM strace detaches before it exits, even during an injected delay.
+	_ = f.strace.Process.Signal(syscall.SIGTERM) // it may have exited already
 	select {
 	case <-f.done:
 	case <-time.After(waitTimeout):
 		_ = f.strace.Process.Kill()
 		<-f.done
 	}
-	err := awaitAllThreads(f.pid, "let go", func(dir string) (bool, error) {
+	err := awaitAllThreads(f.pid, "detached", func(dir string) (bool, error) {
 		by, err := tracer(dir)
 		if err != nil {
 			return false, err
@@ -136,7 +134,7 @@ func (f *SyncFault) Stop() error {
 		return by != f.strace.Process.Pid && s != 't', err
 	})
 	if isGone(err) {
-		return nil // and all of its syncs with it
+		return nil // the process has exited
 	}
 	return err
 }

@@ -5,20 +5,15 @@ import (
 	"time"
 )
 
-// Trap pauses one sender once, at a moment of a delivery that a receiver, or
-// whoever watches, can tell from outside. The moments:
+// Trap pauses a sender once, at one of three points of a delivery:
 //
-//   - before: the sender has decided to send and no connection is open. Shut a
-//     Gate in front of the receiver, wait until Gate.Dialling names the sender,
-//     Spring, and open the gate again.
-//   - during: a receiver calls Spring when it has the request, and holds its
-//     answer until Over.
-//   - after: a receiver calls Spring when it has the request, and answers at
-//     once: the answer lies in the sender's socket, and the sender has not seen
-//     it. Spring returns when the sender is stopped, so it cannot be too late, as
-//     it may be where it is called after the answer was written.
+//   - Before it connects: put a Gate in front of the receiver, wait until Gate.Dialing returns
+//     the sender, call Trigger, and open the gate.
+//   - During the request: the receiver calls Trigger and delays its response until Done.
+//   - After the request: the receiver calls Trigger and responds at once, so the response waits
+//     unread in the sender's socket. Calling Trigger after responding could be too late.
 //
-// Safe for concurrent use.
+// A Trap is safe for concurrent use.
 type Trap struct {
 	length time.Duration
 
@@ -30,13 +25,13 @@ type Trap struct {
 	err error
 }
 
-// NewTrap makes a trap that pauses for a length of time.
+// NewTrap returns a trap that pauses a process for the given duration.
 func NewTrap(length time.Duration) *Trap {
 	return &Trap{length: length, done: make(chan struct{})}
 }
 
-// Trigger pauses a process if the trap has not sprung yet, and reports whether it
-// did so now. It returns when the process is stopped.
+// Trigger pauses the process on the first call, and reports whether this was the first call. It
+// returns once the process is stopped.
 func (t *Trap) Trigger(pid int) (now bool) {
 	t.once.Do(func() {
 		now = true
@@ -60,17 +55,17 @@ func (t *Trap) record(pid int, err error) {
 	t.pid, t.err = pid, err
 }
 
-// PausedPID is the process that was paused; zero if none was yet.
+// PausedPID returns the process that the trap paused, or 0 before Trigger.
 func (t *Trap) PausedPID() (pid int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.pid
 }
 
-// Done is closed when the pause is over.
+// Done returns a channel that is closed when the pause is over.
 func (t *Trap) Done() <-chan struct{} { return t.done }
 
-// Err says whether the pause or its end failed.
+// Err returns the error from pausing or resuming the process.
 func (t *Trap) Err() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Alert is an alert of a scenario, to be posted or to be told. Times are seconds
-// on the scenario's time line. Methods return changed copies.
+// Alert is an alert that a scenario posts or expects. Times are seconds on the scenario's timeline.
+// Methods return modified copies.
 type Alert struct {
 	Labels      map[string]string
 	Annotations map[string]string
@@ -19,18 +19,18 @@ type Alert struct {
 	start, end span
 }
 
-// span is a time that is known, or known to lie between two times, or not set.
+// span is an optional range of times. An exact time has lo == hi.
 type span struct {
 	set    bool
 	lo, hi float64
 }
 
-// A is an alert with labels, given as name, value, name, value…
+// A returns an alert with the given label names and values, which alternate.
 func A(pairs ...string) Alert { return Alert{Labels: pairMap(pairs)} }
 
 func pairMap(pairs []string) map[string]string {
 	if len(pairs)%2 != 0 {
-		panic(fmt.Sprintf("BUG: %d words are not pairs: %q", len(pairs), pairs))
+		panic(fmt.Sprintf("BUG: odd number of arguments (%d): %q", len(pairs), pairs))
 	}
 	m := map[string]string{}
 	for i := 0; i < len(pairs); i += 2 {
@@ -39,7 +39,7 @@ func pairMap(pairs []string) map[string]string {
 	return m
 }
 
-// Annotate adds annotations, given as name, value…
+// Annotate adds the given annotation names and values, which alternate.
 func (a Alert) Annotate(pairs ...string) Alert {
 	notes := maps.Clone(a.Annotations)
 	if notes == nil {
@@ -50,25 +50,25 @@ func (a Alert) Annotate(pairs ...string) Alert {
 	return a
 }
 
-// From sets the start; a told alert must have exactly that start.
+// From sets the start time. A notified alert must match it exactly.
 func (a Alert) From(at float64) Alert {
 	a.start = span{true, at, at}
 	return a
 }
 
-// FromIn is for alerts that are told: the start lies between two times.
+// FromIn sets the range in which the start time of a notified alert must lie.
 func (a Alert) FromIn(lo, hi float64) Alert {
 	a.start = span{true, lo, hi}
 	return a
 }
 
-// To sets the end; an alert told as resolved must have exactly that end.
+// To sets the end time. An alert notified as resolved must match it exactly.
 func (a Alert) To(at float64) Alert {
 	a.end = span{true, at, at}
 	return a
 }
 
-// ToIn is for alerts that are told: the end lies between two times.
+// ToIn sets the range in which the end time of a notified alert must lie.
 func (a Alert) ToIn(lo, hi float64) Alert {
 	a.end = span{true, lo, hi}
 	return a
@@ -80,7 +80,7 @@ func (a Alert) Link(url string) Alert {
 	return a
 }
 
-// API is the alert as it is posted, on a time line that began at zero.
+// API converts the alert for posting, on a timeline that starts at zero.
 func (a Alert) API(zero time.Time) APIAlert {
 	out := APIAlert{Labels: a.Labels, Annotations: a.Annotations, GeneratorURL: a.URL}
 	if a.start.set {
@@ -94,13 +94,12 @@ func (a Alert) API(zero time.Time) APIAlert {
 	return out
 }
 
-// timeAt is a point of the time line to the millisecond, as every API carries
-// it.
+// timeAt converts a point on the timeline to a time, with the API's millisecond precision.
 func timeAt(zero time.Time, at float64) time.Time {
 	return zero.Add(Seconds(at)).Round(time.Millisecond).UTC()
 }
 
-// String names the alert by its labels.
+// String returns the alert's labels.
 func (a Alert) String() string { return labelString(a.Labels) }
 
 func labelString(labels map[string]string) string {
@@ -116,8 +115,8 @@ func labelString(labels map[string]string) string {
 	return b.String()
 }
 
-// Fingerprint is Alertmanager's fingerprint of a label set: FNV-1a over name,
-// 255, value, 255 in the order of the names, as 16 hexadecimal digits.
+// Fingerprint returns Alertmanager's fingerprint of a label set as 16 hexadecimal digits. It is
+// FNV-1a over name, 255, value, 255, in name order.
 func Fingerprint(labels map[string]string) string {
 	h := fnv.New64a()
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
@@ -126,7 +125,7 @@ func Fingerprint(labels map[string]string) string {
 	return fmt.Sprintf("%016x", h.Sum64())
 }
 
-// commonPairs is what all maps agree on.
+// commonPairs returns the entries that are equal in all maps.
 func commonPairs(all []map[string]string) map[string]string {
 	if len(all) == 0 {
 		return map[string]string{}

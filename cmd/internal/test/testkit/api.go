@@ -2,9 +2,9 @@ package testkit
 
 import "time"
 
-// The bodies of API v2, as far as the tests look at them.
+// These types hold the fields of API v2 that the tests use.
 
-// APIAlert is an alert as it is posted, and as it is listed.
+// APIAlert is a posted or listed alert.
 type APIAlert struct {
 	Labels       map[string]string `json:"labels"`
 	Annotations  map[string]string `json:"annotations,omitempty"`
@@ -17,7 +17,7 @@ type APIAlert struct {
 	Receivers    []Named           `json:"receivers,omitempty"`
 }
 
-// AlertStatus is what becomes of an alert.
+// AlertStatus is the state of an alert and the reasons that it is muted.
 type AlertStatus struct {
 	State       string   `json:"state"`
 	SilencedBy  []string `json:"silencedBy"`
@@ -25,7 +25,7 @@ type AlertStatus struct {
 	MutedBy     []string `json:"mutedBy"`
 }
 
-// Named is something with a name.
+// Named is a reference to a receiver.
 type Named struct {
 	Name string `json:"name"`
 }
@@ -37,7 +37,7 @@ type APIGroup struct {
 	Alerts   []APIAlert        `json:"alerts"`
 }
 
-// APISilence is a silence as it is posted, and as it is listed.
+// APISilence is a posted or listed silence.
 type APISilence struct {
 	ID        string         `json:"id,omitempty"`
 	Matchers  []APIMatcher   `json:"matchers"`
@@ -49,7 +49,7 @@ type APISilence struct {
 	Status    *SilenceStatus `json:"status,omitempty"`
 }
 
-// SilenceStatus is where a silence stands.
+// SilenceStatus is the state of a silence.
 type SilenceStatus struct {
 	State string `json:"state"`
 }
@@ -62,7 +62,7 @@ type APIMatcher struct {
 	IsEqual *bool  `json:"isEqual,omitempty"`
 }
 
-// NewSilence is a silence of alerts that have a label's value, for some time from now.
+// NewSilence returns a silence for one label value that starts now.
 func NewSilence(name, value string, length time.Duration) APISilence {
 	now := time.Now()
 	return APISilence{
@@ -74,7 +74,7 @@ func NewSilence(name, value string, length time.Duration) APISilence {
 	}
 }
 
-// Status is the answer of GET /status.
+// Status is the response to GET /api/v2/status.
 type Status struct {
 	Cluster struct {
 		Name   string `json:"name"`

@@ -15,25 +15,24 @@ import (
 	"time"
 )
 
-// Client speaks the HTTP API of one node. Safe for concurrent use.
+// Client calls the HTTP API of one node. It is safe for concurrent use.
 type Client struct {
-	// Base is the URL before /api/v2, without a slash at its end.
+	// Base is the URL before /api/v2, without a trailing slash.
 	Base string
 	http *http.Client
 }
 
-// requestTimeout bounds every request.
 const requestTimeout = 15 * time.Second
 
-// Dial opens a connection, as http.Transport's DialContext.
+// Dial opens a connection, like http.Transport.DialContext.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-// NewClient makes a client. It does not follow redirections.
+// NewClient returns a client that does not follow redirects.
 func NewClient(base string) *Client { return NewClientWithDialer(base, nil) }
 
-// NewClientWithDialer is NewClient by way of connections that dial makes.
+// NewClientWithDialer is like NewClient, but connects with dial.
 func NewClientWithDialer(base string, dial Dial) *Client {
-	// A transport of its own that goes nowhere but straight: no proxy.
+	// Unlike the default transport, this one ignores proxy settings.
 	tr := &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: 30 * time.Second}
 	return &Client{Base: strings.TrimRight(base, "/"), http: &http.Client{
 		Transport:     tr,
@@ -42,16 +41,16 @@ func NewClientWithDialer(base string, dial Dial) *Client {
 	}}
 }
 
-// Response is an answer.
+// Response is the result of an HTTP request.
 type Response struct {
 	Code   int
 	Body   string
 	Header http.Header
-	// Err is set when there was no answer; then Code is 0.
+	// Err is set if the request failed. Code is 0 if there was no response.
 	Err error
 }
 
-// String is for messages.
+// String summarizes the response for failure messages.
 func (r Response) String() string {
 	if r.Err != nil {
 		return r.Err.Error()
@@ -63,7 +62,7 @@ func (r Response) String() string {
 	return fmt.Sprintf("%d %q", r.Code, body)
 }
 
-// Do makes a request. The content type is JSON's if there is a body.
+// Do sends a request. The content type defaults to JSON if there is a body.
 func (c *Client) Do(method, path, body string, header http.Header) Response {
 	return c.send(context.Background(), method, path, body, header)
 }
@@ -88,11 +87,11 @@ func (c *Client) send(ctx context.Context, method, path, body string, header htt
 	return Response{Code: res.StatusCode, Body: string(data), Header: res.Header, Err: err}
 }
 
-// Get is a GET request.
+// Get sends a GET request.
 func (c *Client) Get(path string) Response { return c.Do(http.MethodGet, path, "", nil) }
 
-// DoJSON makes a request whose body is the JSON of in, unless that is nil. The answer has
-// to be 2xx. Its JSON is decoded into out, unless that is nil.
+// DoJSON sends in as JSON and decodes the response into out. Either may be nil. A status other than
+// 2xx is an error.
 func (c *Client) DoJSON(ctx context.Context, method, path string, in, out any) error {
 	body := ""
 	if in != nil {
@@ -111,12 +110,11 @@ func (c *Client) DoJSON(ctx context.Context, method, path string, in, out any) e
 	return nil
 }
 
-// getJSON decodes the JSON answer of a GET into v.
 func (c *Client) getJSON(path string, v any) error {
 	return c.DoJSON(context.Background(), http.MethodGet, path, nil, v)
 }
 
-// Close closes the connections that wait for another request.
+// Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // PostAlerts sends alerts.
@@ -124,8 +122,8 @@ func (c *Client) PostAlerts(alerts ...APIAlert) Response {
 	return c.Do(http.MethodPost, "/api/v2/alerts", encode(alerts), nil)
 }
 
-// PutSilence creates or changes a silence and gives its ID, which is empty if
-// the reply is not 200.
+// PutSilence creates or updates a silence and returns its ID, which is empty unless the status is
+// 200.
 func (c *Client) PutSilence(s APISilence) (id string, r Response) {
 	r = c.Do(http.MethodPost, "/api/v2/silences", encode(s), nil)
 	var got struct{ SilenceID string }
@@ -137,8 +135,8 @@ func (c *Client) PutSilence(s APISilence) (id string, r Response) {
 	return got.SilenceID, r
 }
 
-// PutReplicatedSilence is PutSilence that reports whether the cluster has the silence: without a quorum a node
-// takes one by itself.
+// PutReplicatedSilence is like PutSilence, but reports whether the silence was committed. Without a
+// quorum, a node creates a local emergency silence instead.
 func (c *Client) PutReplicatedSilence(s APISilence) (agreed bool, r Response) {
 	id, r := c.PutSilence(s)
 	if r.Err != nil || r.Code != http.StatusOK || id == "" {
@@ -148,7 +146,7 @@ func (c *Client) PutReplicatedSilence(s APISilence) (agreed bool, r Response) {
 	return made.Code == http.StatusOK && !strings.Contains(made.Body, "(emergency silence"), r
 }
 
-// MustSilence is PutSilence that must succeed.
+// MustSilence is like PutSilence, but fails the test on error.
 func (c *Client) MustSilence(t testing.TB, s APISilence) string {
 	t.Helper()
 	id, r := c.PutSilence(s)
@@ -163,44 +161,43 @@ func (c *Client) DeleteSilence(id string) Response {
 	return c.Do(http.MethodDelete, "/api/v2/silence/"+id, "", nil)
 }
 
-// Alerts are the alerts that the query selects, such as "active=false"; a filter
-// is given as filter=… and escaped here.
+// Alerts lists alerts. Each query is an unescaped name=value pair, such as "active=false".
 func (c *Client) Alerts(query ...string) ([]APIAlert, error) {
 	var out []APIAlert
 	err := c.getJSON("/api/v2/alerts"+queryString(query), &out)
 	return out, err
 }
 
-// Groups are the groups of alerts that the query selects.
+// Groups lists alert groups. See Alerts for query.
 func (c *Client) Groups(query ...string) ([]APIGroup, error) {
 	var out []APIGroup
 	err := c.getJSON("/api/v2/alerts/groups"+queryString(query), &out)
 	return out, err
 }
 
-// Silences are the silences that the query selects.
+// Silences lists silences. See Alerts for query.
 func (c *Client) Silences(query ...string) ([]APISilence, error) {
 	var out []APISilence
 	err := c.getJSON("/api/v2/silences"+queryString(query), &out)
 	return out, err
 }
 
-// Silence is one silence.
+// Silence returns the silence with the given ID.
 func (c *Client) Silence(id string) (APISilence, error) {
 	var out APISilence
 	err := c.getJSON("/api/v2/silence/"+id, &out)
 	return out, err
 }
 
-// Status is the node's status.
+// Status returns the node's status.
 func (c *Client) Status() (Status, error) {
 	var out Status
 	err := c.getJSON("/api/v2/status", &out)
 	return out, err
 }
 
-// Metric is the sum of a metric's series; ok is false if it has none. The name
-// may end with labels that must be there: name{a="b"}.
+// Metric returns the sum of a metric's series, and whether it has any. The name may end with
+// required labels, as in name{a="b"}.
 func (c *Client) Metric(name string) (sum float64, ok bool) {
 	r := c.Get("/metrics")
 	if r.Code != http.StatusOK {
@@ -238,7 +235,7 @@ func encode(v any) string {
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(v); err != nil {
-		panic("BUG: the tests' own types encode: " + err.Error())
+		panic("BUG: encode request: " + err.Error())
 	}
 	return b.String()
 }

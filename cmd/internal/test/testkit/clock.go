@@ -2,7 +2,7 @@ package testkit
 
 import "time"
 
-// Seconds is a number of seconds as a duration.
+// Seconds converts a number of seconds to a duration.
 func Seconds(s float64) time.Duration {
 	return time.Duration(s * float64(time.Second))
 }

@@ -15,8 +15,8 @@ import (
 // Cluster is one or more nodes with the same configuration.
 type Cluster struct{ Nodes []*Node }
 
-// StartCluster grows a cluster from one node to n: each joins through the first,
-// and all must list all of them within 2 s a member.
+// StartCluster starts n nodes one by one, each joining through the first. All nodes must list each
+// other within 2 s per member.
 func StartCluster(t testing.TB, n int, o NodeOptions) *Cluster {
 	t.Helper()
 	c := &Cluster{}
@@ -33,9 +33,9 @@ func StartCluster(t testing.TB, n int, o NodeOptions) *Cluster {
 	return c
 }
 
-// StartFixed is StartCluster for nodes that will be ended and started again:
-// each has a loopback address of its own that it keeps, lists all others as its
-// peers, and shows its name as the host of its external URL. With o.Dir, each has a folder in that.
+// StartFixed is like StartCluster, for nodes that the test will restart. Each node keeps its own
+// loopback address and uses its name as the host of its external URL. If o.Dir is set, each node
+// gets a subdirectory of it.
 func StartFixed(t testing.TB, n int, o NodeOptions) *Cluster {
 	t.Helper()
 	hosts := make([]string, n)
@@ -56,8 +56,7 @@ func StartFixed(t testing.TB, n int, o NodeOptions) *Cluster {
 			"--web.listen-address="+hosts[i]+":9093", "--cluster.listen-address="+hosts[i]+":9094",
 			"--web.external-url=http://"+own.Name+".test/", "--cluster.peer-name="+own.Name)
 		for j := range n {
-			// The first knows nobody at first, or it would not found the
-			// cluster.
+			// The first node gets no peers, so that it bootstraps the cluster.
 			if j != i && i != 0 {
 				own.Flags = append(own.Flags, "--cluster.peer="+hosts[j]+":9094")
 			}
@@ -69,13 +68,13 @@ func StartFixed(t testing.TB, n int, o NodeOptions) *Cluster {
 	return c
 }
 
-// Loopback is a loopback address that nobody else uses, by chance.
+// Loopback returns a random loopback address, which is unlikely to be in use.
 func Loopback() string {
 	n := rand.Uint32()
 	return fmt.Sprintf("127.%d.%d.%d", 64+n>>24%64, n>>16%256, 1+n%254)
 }
 
-// Sender is the node that sent a message, by its external URL; nil if unknown.
+// Sender identifies the node that sent m by its external URL. It returns nil if none matches.
 func (c *Cluster) Sender(m *Message) *Node {
 	for _, n := range c.Nodes {
 		name, _, _ := strings.Cut(n.Name, "+")
@@ -106,7 +105,7 @@ func (c *Cluster) AwaitMembers(t testing.TB, want int, timeout time.Duration) {
 	}
 }
 
-// Running are the nodes that run.
+// Running returns the nodes that have not exited.
 func (c *Cluster) Running() []*Node {
 	var out []*Node
 	for _, n := range c.Nodes {
@@ -117,7 +116,7 @@ func (c *Cluster) Running() []*Node {
 	return out
 }
 
-// Post sends alerts to every running node at once; all must accept them.
+// Post sends alerts to all running nodes concurrently. Every node must accept them.
 func (c *Cluster) Post(t testing.TB, alerts ...APIAlert) {
 	t.Helper()
 	var wg sync.WaitGroup
@@ -131,7 +130,7 @@ func (c *Cluster) Post(t testing.TB, alerts ...APIAlert) {
 	wg.Wait()
 }
 
-// Terminate ends all running nodes at once; each must end well.
+// Terminate stops all running nodes concurrently. Each must exit with code 0.
 func (c *Cluster) Terminate(t testing.TB) {
 	t.Helper()
 	var wg sync.WaitGroup
@@ -141,5 +140,5 @@ func (c *Cluster) Terminate(t testing.TB) {
 	wg.Wait()
 }
 
-// stopTimeout is how long a node may take to end after SIGTERM.
+// stopTimeout is how long a node may take to exit after SIGTERM.
 const stopTimeout = 15 * time.Second

@@ -1,17 +1,14 @@
-// Package testkit drives the real server from outside: it builds the binary, starts
-// and ends processes, grows clusters, records what receivers are told, and runs
-// scenarios on a time line.
+// Package testkit drives the server binary in black-box tests. It builds the binary, starts and
+// stops nodes and clusters, records notifications, and runs scenarios on a timeline.
 //
-// It knows the server only by its command line, its standard error, its HTTP
-// API and the requests that it makes. It imports nothing of ours, so that it can
-// be pointed at any server with Alertmanager's command line (see EnvArgv) to
-// prove that the tests themselves are right.
+// It uses only the server's command line, standard error, HTTP API and outgoing requests, and
+// imports none of Tocsin's packages. The tests can therefore be validated against an Alertmanager
+// (see EnvArgv).
 //
-// A scenario is strict: every notification that arrives must be one that was
-// wanted, in its window of time, with exactly the wanted alerts, statuses, start
-// and end times, labels and annotations; every wanted one must arrive; and
-// nothing else may arrive until the scenario's end.
+// Scenarios are strict. Every expected notification must arrive in its time window, with exactly
+// the expected alerts, statuses, times, labels and annotations. Any other notification is a
+// failure.
 //
-// Processes that it starts die with the test (parent death signal), and are
-// only ever ended by their own process ID.
+// Child processes have a parent death signal, so they never outlive the test. They are signaled
+// only by PID.
 package testkit

@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// These tests are inside the package because they prove its judge, which nobody
-// outside should call: each spoils one thing in a message that is right, and the
-// judge must name it.
+// These tests verify the scenario checker. Each corrupts one aspect of a correct message, and the
+// checker must report it.
 
 var zero = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
@@ -48,7 +47,7 @@ func arrival(when float64, m *Message) Arrival { return Arrival{At: at(when), Me
 func TestCheckArrivalsAcceptsMatchingMessage(t *testing.T) {
 	wants := []want{{lo: 2, hi: 2.5, notification: wantedNotification()}}
 	got := []Arrival{
-		{At: at(2), Message: matchingMessage(), Code: 503}, // refused, so not told
+		{At: at(2), Message: matchingMessage(), Code: 503}, // rejected, so it does not count
 		arrival(2.2, matchingMessage()),
 	}
 	if p := checkArrivals(zero, wants, got); len(p) > 0 {
@@ -92,8 +91,8 @@ func TestCheckArrivalsReportsEachDifference(t *testing.T) {
 			m.Alerts[0].Labels = maps.Clone(m.Alerts[0].Labels)
 			c.spoil(m)
 			text := strings.Join(checkArrivals(zero, []want{{lo: 2, hi: 2.5, notification: wantedNotification()}}, []Arrival{arrival(2.2, m)}), "\n")
-			if !strings.Contains(text, c.says) || !strings.Contains(text, "unwanted notification") || !strings.Contains(text, "was not told") {
-				t.Errorf("the judge says %q, want %q in it", text, c.says)
+			if !strings.Contains(text, c.says) || !strings.Contains(text, "unwanted notification") || !strings.Contains(text, "missing notification") {
+				t.Errorf("problems are %q, want %q in it", text, c.says)
 			}
 		})
 	}
@@ -105,20 +104,20 @@ func TestCheckArrivalsCountsAndTimes(t *testing.T) {
 		got  []Arrival
 		says []string
 	}{
-		"nothing":   {nil, []string{"was not told"}},
-		"early":     {[]Arrival{arrival(1.99, matchingMessage())}, []string{"it came at 1.990 s", "was not told"}},
-		"late":      {[]Arrival{arrival(2.51, matchingMessage())}, []string{"it came at 2.510 s", "was not told"}},
+		"nothing":   {nil, []string{"missing notification"}},
+		"early":     {[]Arrival{arrival(1.99, matchingMessage())}, []string{"it came at 1.990 s", "missing notification"}},
+		"late":      {[]Arrival{arrival(2.51, matchingMessage())}, []string{"it came at 2.510 s", "missing notification"}},
 		"twice":     {[]Arrival{arrival(2.1, matchingMessage()), arrival(2.2, matchingMessage())}, []string{"unwanted notification at 2.200 s"}},
 		"extra":     {[]Arrival{arrival(2.1, matchingMessage()), arrival(9, matchingMessage())}, []string{"unwanted notification at 9.000 s"}},
-		"refused":   {[]Arrival{{At: at(2.2), Message: matchingMessage(), Code: 500}}, []string{"was not told"}},
-		"gone away": {[]Arrival{{At: at(2.2), Message: matchingMessage()}}, []string{"was not told"}},
+		"refused":   {[]Arrival{{At: at(2.2), Message: matchingMessage(), Code: 500}}, []string{"missing notification"}},
+		"gone away": {[]Arrival{{At: at(2.2), Message: matchingMessage()}}, []string{"missing notification"}},
 		"nonsense":  {[]Arrival{arrival(2.1, matchingMessage()), {At: at(3), Problem: "no JSON", Code: 200}}, []string{"no JSON"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text := strings.Join(checkArrivals(zero, wants, c.got), "\n")
 			for _, wantText := range c.says {
 				if !strings.Contains(text, wantText) {
-					t.Errorf("the judge says %q, want %q in it", text, wantText)
+					t.Errorf("problems are %q, want %q in it", text, wantText)
 				}
 			}
 		})

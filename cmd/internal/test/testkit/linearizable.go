@@ -18,13 +18,13 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// CheckLinearizable changes the configuration and silences through all nodes of c, and fails the test
-// unless all responses fit one order of the changes. For the given length of time it calls fault again
-// and again, with pauses; fault must undo its damage before it returns. The nodes must keep their
-// addresses, and run config as version 1, which must have no global section.
+// CheckLinearizable updates the configuration and silences through all nodes of c, and fails the
+// test unless the history is linearizable. It calls fault repeatedly for the given duration; fault
+// must undo its damage before it returns. The nodes must keep their addresses and run config as
+// version 1. config must have no global section.
 //
-// A node serves a read from its own state, which may be stale. But it has all that was acknowledged
-// before a write that it has acknowledged itself (I14). So a read here is a write and then a GET.
+// A node serves reads from its local state, which may be stale. But once it has acknowledged a
+// write, it has applied all earlier ones (I14). A read is therefore a write followed by a GET.
 func CheckLinearizable(t testing.TB, c *Cluster, config string, length time.Duration, fault func()) {
 	t.Helper()
 	h := &history{begin: time.Now(), config: config}
@@ -43,7 +43,8 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, length time.Dura
 	stop := func() { done.Store(true); wg.Wait() }
 	defer stop() // in case fault ends the test
 	var ids []string
-	// Clients that choose a node by chance soon all wait for a frozen one, so others keep to theirs.
+	// Clients that pick a random node soon all block on a frozen one, so add one fixed client per
+	// node.
 	clients := []func() *Client{h.anyNode, h.anyNode}
 	for _, n := range h.nodes {
 		clients = append(clients, func() *Client { return n })
@@ -72,26 +73,26 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, length time.Dura
 	h.check(t, faults)
 }
 
-// futureSilence begins in two hours. Without a quorum a node neither makes such a one nor extends it,
-// so the answer 200 is the cluster's.
+// futureSilence returns a silence that starts in two hours. A node without a quorum neither creates
+// nor extends such a silence, so a 200 response means that it was committed.
 func futureSilence() APISilence {
 	s := NewSilence("a", "b", 3*time.Hour)
 	s.StartsAt, s.Comment = s.StartsAt.Add(2*time.Hour), "0 "
 	return s
 }
 
-// register is a silence or the configuration. Only the configuration counts its changes.
+// register models a silence or the configuration. Only the configuration has a rev.
 type register struct{ value, rev int }
 
-// operation is a request with its answer.
+// operation is a request and its response.
 type operation struct {
 	key  string // the ID of a silence; empty for the configuration
-	kind string // read, write, unknown (a write that may count), unchanged, conflict
+	kind string // read, write, unknown (a write that may have been applied), unchanged or conflict
 	base int    // the version that a write is based on, or 0
 	register
 }
 
-// step is what one machine would do.
+// step is the sequential specification that the history is checked against.
 func (a operation) step(r register) (possible bool, next register) {
 	fits := a.base == 0 || a.base == r.rev
 	switch {
@@ -110,7 +111,7 @@ func (a operation) step(r register) (possible bool, next register) {
 	}
 }
 
-// history is what the clients have seen.
+// history records the operations of all clients.
 type history struct {
 	begin  time.Time
 	config string
@@ -137,7 +138,7 @@ func (h *history) add(call int64, a operation) {
 	h.ops[a.key] = append(h.ops[a.key], op)
 }
 
-// notWritten reports whether a write has certainly not counted.
+// notWritten reports whether a write was definitely not applied.
 func notWritten(r Response) bool {
 	text := r.String()
 	return strings.Contains(text, "connection refused") || strings.Contains(text, "nothing was written") || strings.Contains(text, "nothing can be written")
@@ -145,7 +146,7 @@ func notWritten(r Response) bool {
 
 func (h *history) changeSilence(n *Client, s *APISilence) {
 	a := operation{key: s.ID, kind: "write", register: register{value: leadingNumber(s.Comment) + 1}}
-	s.Comment = fmt.Sprint(a.value, " ", strings.Repeat("x", 8<<10)) // large, so that there are snapshots
+	s.Comment = fmt.Sprint(a.value, " ", strings.Repeat("x", 8<<10)) // large enough to trigger snapshots
 	s.EndsAt = s.EndsAt.Add(time.Second)
 	call := h.now()
 	id, r := n.PutSilence(*s)
@@ -173,7 +174,8 @@ type version struct {
 	Unchanged bool
 }
 
-// applyConfig applies one of four texts; half of the time only over the version that the node has.
+// applyConfig applies one of four configurations. Half of the writes are conditional on the node's
+// current version.
 func (h *history) applyConfig(n *Client) {
 	a := operation{kind: "unknown", register: register{value: 1 + rand.N(4)}}
 	var v version
@@ -231,11 +233,11 @@ func (h *history) check(t testing.TB, faults int) {
 		result, info := porcupine.CheckOperationsVerbose(model, ops, time.Minute)
 		t.Logf("%s after %d faults: %s, %v", name, faults, result, kinds)
 		if kinds["read"] < 10 || kinds["write"] < 10 {
-			t.Errorf("%s: too few answers to tell", name)
+			t.Errorf("%s: too few successful operations for a meaningful check", name)
 		}
 		if result != porcupine.Ok {
 			file := filepath.Join(t.ArtifactDir(), name+".html")
-			t.Errorf("%s: no order fits the answers; with -artifacts see %s (%v)", name, file, porcupine.VisualizePath(model, info, file))
+			t.Errorf("%s: history is not linearizable; with -artifacts see %s (%v)", name, file, porcupine.VisualizePath(model, info, file))
 		}
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// maxLines bounds what is kept of a process's output: the newest lines.
+// maxLines limits the output kept per process. The oldest lines are dropped first.
 const maxLines = 20000
 
-// Log keeps the lines that a process writes. Safe for concurrent use.
+// Log collects the output of a process. It is safe for concurrent use.
 type Log struct {
 	mu      sync.Mutex
 	lines   []string
@@ -22,8 +22,7 @@ type Log struct {
 
 func newLog() *Log { return &Log{more: make(chan struct{})} }
 
-// consume reads lines from r until it ends, copying each to tee if that is not
-// nil.
+// consume reads lines from r until EOF, and copies them to tee unless it is nil.
 func (l *Log) consume(r io.Reader, tee io.Writer) {
 	br := bufio.NewReader(r)
 	for {
@@ -56,36 +55,36 @@ func (l *Log) add(line string) {
 	l.more = make(chan struct{})
 }
 
-// Lines are the lines kept so far.
+// Lines returns the lines collected so far.
 func (l *Log) Lines() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return append([]string(nil), l.lines...)
 }
 
-// Text is all lines kept so far.
+// Text returns Lines as one string.
 func (l *Log) Text() string { return strings.Join(l.Lines(), "\n") }
 
-// Tail is the last n lines.
+// Tail returns the last n lines.
 func (l *Log) Tail(n int) string {
 	lines := l.Lines()
 	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }
 
-// Mark is a place in the log, for WaitAfter.
+// Mark returns the current position in the log, for WaitAfter.
 func (l *Log) Mark() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.dropped + len(l.lines)
 }
 
-// Wait is the first line that match accepts, waiting up to limit for it; ok is
-// false if there was none by then or by the end of the output.
+// Wait returns the first line that matches. It returns false if the timeout expires or the output
+// ends first.
 func (l *Log) Wait(timeout time.Duration, match func(string) bool) (line string, ok bool) {
 	return l.WaitAfter(0, timeout, match)
 }
 
-// WaitAfter is Wait for the lines behind a mark.
+// WaitAfter is like Wait, but skips the lines before mark.
 func (l *Log) WaitAfter(mark int, timeout time.Duration, match func(string) bool) (line string, ok bool) {
 	deadline := time.NewTimer(timeout)
 	defer deadline.Stop()
@@ -113,8 +112,7 @@ func (l *Log) WaitAfter(mark int, timeout time.Duration, match func(string) bool
 	}
 }
 
-// Containing is a match for Log.Wait: the line has all of the words, in any
-// case.
+// Containing returns a matcher for lines that contain all of the words, ignoring case.
 func Containing(words ...string) func(string) bool {
 	return func(line string) bool {
 		line = strings.ToLower(line)

@@ -8,32 +8,30 @@ import (
 	"syscall"
 )
 
-// envInside is set in the process that runs in its own namespaces.
+// envInside is set in the process that runs inside the namespaces.
 const envInside = "TOCSIN_TEST_INSIDE"
 
-// Namespaces are those that a suite gets which makes networks and mounts: nothing
-// that the tests make can be left behind or reach the outside.
+// Namespaces runs a suite in new network and mount namespaces, so that its networks and mounts
+// cannot leak or reach the outside.
 type Namespaces struct {
-	// Prepare makes what the suite needs and the namespaces have not: the module's
-	// files, the proxy of the Go modules. It leaves word of it in the environment;
-	// as it is called inside, too, it does nothing where that word is there. What
-	// it returns is called when the suite has ended.
+	// Prepare does the setup that needs the host's network, such as building the binary, and
+	// records the result in the environment. It is called again inside the namespaces, where it
+	// must find that record and do nothing. cleanup runs after the suite.
 	Prepare func() (cleanup func(), err error)
-	// Processes gives the suite a process namespace, too: what it started ends with it.
+	// Processes adds a PID namespace, so that all child processes exit with the suite.
 	Processes bool
 }
 
-// RunIsolated runs a suite in network and mount namespaces of its own, with the server
-// under test prepared. It returns the exit code for the process.
+// RunIsolated prepares the server under test and runs a suite in new network and mount namespaces.
+// It returns the exit code.
 func RunIsolated(suite func() int) int { return Namespaces{Prepare: Prepare}.Run(suite) }
 
-// Run runs a suite, as root in the namespaces, by running this program again
-// there. Without root the suite runs as it is, and its tests say that they need
-// it. It returns the exit code for the process.
+// Run re-executes the test binary in the namespaces and returns the exit code. Without root it runs
+// the suite directly, and tests that need root report that themselves.
 func (n Namespaces) Run(suite func() int) int {
 	cleanup, err := n.Prepare()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "prepare what is under test:", err)
+		fmt.Fprintln(os.Stderr, "prepare the suite:", err)
 		return 1
 	}
 	defer cleanup()
@@ -50,26 +48,25 @@ func (n Namespaces) Run(suite func() int) int {
 	return suite()
 }
 
-// checkIsolated reports why this network namespace is not one for the tests.
+// checkIsolated returns an error if this network namespace has a default route.
 func checkIsolated() error {
 	out, err := exec.Command("ip", "route", "show", "default").CombinedOutput()
 	switch {
 	case err != nil:
 		return fmt.Errorf("ip route show default: %w: %s", err, out)
 	case len(strings.TrimSpace(string(out))) > 0:
-		return fmt.Errorf("this network leads somewhere: %s", out)
+		return fmt.Errorf("the network namespace has a default route: %s", out)
 	default:
 		return nil
 	}
 }
 
-// reexec runs this program again in the namespaces, with an empty /run.
+// reexec runs the test binary in the namespaces, with an empty /run.
 func (n Namespaces) reexec() int {
 	args := []string{"--net", "--mount"}
 	run := `exec "$0" "$@"`
 	if n.Processes {
-		// The shell stays: the first process of a process namespace is who reaps in
-		// it, and at its end the others end.
+		// Keep the shell as PID 1. It reaps orphans, and its exit kills all other processes.
 		args = append(args, "--pid", "--fork", "--kill-child", "--mount-proc")
 		run = `"$0" "$@"`
 	}
@@ -80,7 +77,7 @@ func (n Namespaces) reexec() int {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	err := cmd.Run()
 	if cmd.ProcessState == nil {
-		fmt.Fprintln(os.Stderr, "make namespaces for the tests:", err)
+		fmt.Fprintln(os.Stderr, "create namespaces for the tests:", err)
 		return 1
 	}
 	return cmd.ProcessState.ExitCode()

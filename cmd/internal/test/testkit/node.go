@@ -12,49 +12,45 @@ import (
 	"time"
 )
 
-// startTimeout is how long a node may take until it listens, and again until its
-// status names its peers.
+// startTimeout applies to each phase of a node's start: listening, listing peers, being ready.
 const startTimeout = 30 * time.Second
 
-// Node is one server process with its API.
+// Node is a server process and a client for its API.
 type Node struct {
 	*Process
 	*Client
-	// Dir is its data folder; its configuration is config.yml in it.
+	// Dir is the data directory. It also holds the configuration file, config.yml.
 	Dir string
-	// Peer is the address that others may give as --cluster.peer; empty
-	// without clustering.
+	// Peer is the node's address for --cluster.peer, or empty if clustering is disabled.
 	Peer string
 
 	opts   NodeOptions
 	oracle bool
 }
 
-// NodeOptions say how a node is started.
+// NodeOptions configures how a node is started.
 type NodeOptions struct {
-	// Name is for messages and logs; default "node".
+	// Name appears in messages and logs. The default is "node".
 	Name string
-	// Config is the text of the configuration; empty keeps the file that is
-	// there.
+	// Config is the configuration text. If it is empty, the existing file is kept.
 	Config string
-	// Dir is the data folder; default a new temporary one.
+	// Dir is the data directory. The default is a new temporary directory.
 	Dir string
-	// Flags are added, in the form --name=value; they take the place of the
-	// testkit's own of the same name, and "--name" alone removes that.
+	// Flags are extra flags of the form --name=value. They override default flags of the same name,
+	// and a bare "--name" removes the default.
 	Flags []string
-	// Wrap stands before the command: ip netns exec NS, unshare …
+	// Wrap is a command prefix, such as "ip netns exec NS".
 	Wrap []string
 	// Env is added to the environment.
 	Env []string
 	// Prefix is the path at which the API is served, such as /foo.
 	Prefix string
-	// NoWait does not wait until the node is ready and has its configuration.
+	// NoWait skips waiting until the node is ready and has a configuration.
 	NoWait bool
 	// Program is the path of an Alertmanager to start in place of the server
 	// under test.
 	Program string
-	// Host replaces the host that the node says it listens on, where that is
-	// not one to dial.
+	// Host replaces the host of the logged listen address, if that cannot be dialed.
 	Host string
 }
 
@@ -84,9 +80,8 @@ func Launch(t testing.TB, o NodeOptions) *Node {
 	return n
 }
 
-// StartNode starts a node and waits until its API answers and names its peers.
-// If the node still runs at the end of the test it must then end well on
-// SIGTERM.
+// StartNode starts a node and waits until its API responds and lists its peers. If the node is
+// still running when the test ends, it must exit cleanly on SIGTERM.
 func StartNode(t testing.TB, o NodeOptions) *Node {
 	t.Helper()
 	n := Launch(t, o)
@@ -115,13 +110,13 @@ func (n *Node) AwaitServing(t testing.TB) {
 	}
 }
 
-// AwaitListening waits until the API of a launched node answers, and learns its addresses
-// as a stranger would: from its log and its status.
+// AwaitListening waits until the API of a launched node responds. It reads the node's addresses
+// from its log and status.
 func (n *Node) AwaitListening(t testing.TB) {
 	t.Helper()
 	addr, ok := n.Address(startTimeout)
 	if !ok {
-		t.Fatalf("%s did not say where it listens within %v", n.Name, startTimeout)
+		t.Fatalf("%s did not log its listen address within %v", n.Name, startTimeout)
 	}
 	if n.opts.Host != "" {
 		addr = n.opts.Host + addr[strings.LastIndex(addr, ":"):]
@@ -129,7 +124,7 @@ func (n *Node) AwaitListening(t testing.TB) {
 	n.Client = NewClient("http://" + addr + n.opts.Prefix)
 	n.awaitPeers(t)
 	if n.oracle {
-		time.Sleep(200 * time.Millisecond) // it listens before it handles signals
+		time.Sleep(200 * time.Millisecond) // Alertmanager listens before it handles signals
 	}
 }
 
@@ -147,7 +142,7 @@ func (n *Node) awaitPeers(t testing.TB) {
 	})
 	switch {
 	case !ok:
-		t.Fatalf("status of %s names no peers within %v (got %+v)", n.Name, startTimeout, st)
+		t.Fatalf("status of %s lists no peers within %v (got %+v)", n.Name, startTimeout, st)
 	case len(st.Cluster.Peers) == 1:
 		n.Peer = st.Cluster.Peers[0].Address
 	}
@@ -158,8 +153,8 @@ func (n *Node) awaitPeers(t testing.TB) {
 	}
 }
 
-// nodeFlags is the command line, its own flags first. They are the ones
-// that Alertmanager's own acceptance tests use, in the same form.
+// nodeFlags returns the default flags followed by o.Flags. The defaults are those of Alertmanager's
+// acceptance tests, in the same form.
 func nodeFlags(p Program, o NodeOptions) []string {
 	own := [][2]string{
 		{"--config.file", filepath.Join(o.Dir, "config.yml")},
@@ -178,7 +173,7 @@ func nodeFlags(p Program, o NodeOptions) []string {
 	for _, f := range o.Flags {
 		switch {
 		case !strings.Contains(f, "=") && slices.ContainsFunc(own, func(d [2]string) bool { return d[0] == f }):
-		case p.OlderThan(27) && f == ClassicMode: // it knows no other mode
+		case p.OlderThan(27) && f == ClassicMode: // older versions have no other mode
 		default:
 			argv = append(argv, f)
 		}
@@ -186,7 +181,7 @@ func nodeFlags(p Program, o NodeOptions) []string {
 	return argv
 }
 
-// ClassicMode is the flag for names of the old alphabet only.
+// ClassicMode is the flag that disables UTF-8 label names.
 const ClassicMode = "--enable-feature=classic-mode"
 
 // WriteConfig replaces the configuration file.
@@ -197,9 +192,7 @@ func (n *Node) WriteConfig(t testing.TB, text string) {
 	}
 }
 
-// Reload tells the node to read its configuration again, and returns when it has
-// done so: its counter of successful loads has changed, or it says that the last
-// one failed.
+// Reload sends SIGHUP, waits for the reload, and reports whether it succeeded.
 func (n *Node) Reload(t testing.TB) (loaded bool) {
 	t.Helper()
 	const stamp = "alertmanager_config_last_reload_success_timestamp_seconds"
@@ -222,22 +215,21 @@ func (n *Node) Reload(t testing.TB) (loaded bool) {
 	return loaded
 }
 
-// HTTPReload asks for a reload through the API.
+// HTTPReload requests a reload through the API.
 func (n *Node) HTTPReload() Response { return n.Do(http.MethodPost, "/-/reload", "", nil) }
 
-// Restart starts the node again after its end, on the same data folder and with
-// the same flags and more.
+// Restart starts a stopped node with the same data directory and flags, plus more.
 func (n *Node) Restart(t testing.TB, more ...string) {
 	t.Helper()
 	n.Relaunch(t, more...)
 	n.AwaitServing(t)
 }
 
-// Relaunch is Restart without waiting until it serves.
+// Relaunch is like Restart, but does not wait until the node serves.
 func (n *Node) Relaunch(t testing.TB, more ...string) {
 	t.Helper()
 	if n.Running() {
-		t.Fatalf("start %s again: it still runs", n.Name)
+		t.Fatalf("restart %s: still running", n.Name)
 	}
 	o := n.opts
 	o.Config = ""
@@ -247,7 +239,7 @@ func (n *Node) Relaunch(t testing.TB, more ...string) {
 	n.Process, n.opts = again.Process, again.opts
 }
 
-// Eventually asks check every so often until it is true, for limit at most.
+// Eventually polls check and reports whether it returned true before the timeout.
 func Eventually(timeout, every time.Duration, check func() bool) bool {
 	deadline := time.Now().Add(timeout)
 	for {

@@ -14,33 +14,31 @@ import (
 	"time"
 )
 
-// EnvLogs names a folder that gets the whole output of every process that was
-// started; without it only the end of the output of a failed test is shown.
+// EnvLogs names a directory that receives the full standard error of every process. By default only
+// failed tests show output, and only its last lines.
 const EnvLogs = "TOCSIN_TEST_LOGS"
 
-// Process is a program that was started for a test. It dies with the test's own
-// process at the latest.
+// Process is a child process of a test. It is killed when the test binary exits.
 type Process struct {
 	Name string
 	// Log is its standard error, Out its standard output.
 	Log, Out *Log
-	// Started is when it was started.
-	Started time.Time
+	Started  time.Time
 
 	cmd  *exec.Cmd
-	done chan struct{} // closed when it has ended and its output is read
+	done chan struct{} // closed once the process has exited and its output is read
 }
 
-// Spec says what to start.
+// Spec describes a process to start.
 type Spec struct {
 	Name string
 	Argv []string
 	// Env is added to the test's own environment.
 	Env []string
 	Dir string
-	// Quiet: do not show the output when the test fails.
+	// Quiet suppresses the output when the test fails.
 	Quiet bool
-	// Output gets all that the process writes. Then Log and Out stay empty.
+	// Output, if set, receives all output instead of Process.Log and Process.Out.
 	Output *os.File
 
 	tee io.WriteCloser // gets a copy of Log; may be nil
@@ -63,18 +61,16 @@ func Start(t testing.TB, spec Spec) *Process {
 	return p
 }
 
-// Run starts a program. The caller must see to it that it ends.
+// Run starts a program. The caller must stop it.
 func Run(spec Spec) (*Process, error) {
 	p := &Process{Name: spec.Name, Log: newLog(), Out: newLog(), done: make(chan struct{})}
 	p.cmd = exec.Command(spec.Argv[0], spec.Argv[1:]...)
 	p.cmd.Dir = spec.Dir
 	p.cmd.Env = append(os.Environ(), spec.Env...)
-	// The runtime keeps its threads, so the thread that forks lives as long as
-	// this process and the death signal comes only with its end. In a process
-	// group of its own, whose parent lives, a frozen process is not woken by the
-	// kernel. It stays in the session of the tests: the kernel shares processors
-	// between sessions, so one of its own would compete with all compilers at once,
-	// whatever their priority.
+	// The runtime keeps its threads, so the death signal comes only when this process exits. In its
+	// own process group with a live parent, a stopped child is not resumed by the kernel. The child
+	// stays in the test's session: the kernel shares CPU time between sessions, so in a new one it
+	// would compete with concurrent compilers regardless of their priority.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	read := p.wait
 	if spec.Output != nil {
@@ -98,7 +94,7 @@ func Run(spec Spec) (*Process, error) {
 	return p, nil
 }
 
-// readOutput reads the output to its end and then waits for the process.
+// readOutput reads the output until EOF and then waits for the process.
 func (p *Process) readOutput(stdout, stderr io.Reader, tee io.WriteCloser) {
 	out := make(chan struct{})
 	go func() { defer close(out); p.Out.consume(stdout, nil) }()
@@ -117,7 +113,7 @@ func (p *Process) wait() {
 	_ = p.cmd.Wait() // the exit code is read from the process's state
 }
 
-// teeFile is the file for a process's whole output, or nil.
+// teeFile opens the process's log file in EnvLogs, or returns nil if that is unset.
 func teeFile(t testing.TB, name string) io.WriteCloser {
 	dir := os.Getenv(EnvLogs)
 	if dir == "" {
@@ -131,10 +127,10 @@ func teeFile(t testing.TB, name string) io.WriteCloser {
 	return f
 }
 
-// PID is the process ID.
+// PID returns the process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Running reports whether it has not ended yet.
+// Running reports whether the process has not exited yet.
 func (p *Process) Running() bool {
 	select {
 	case <-p.done:
@@ -144,7 +140,7 @@ func (p *Process) Running() bool {
 	}
 }
 
-// Signal is Send for a test.
+// Signal is like Send, but fails the test on error.
 func (p *Process) Signal(t testing.TB, sig syscall.Signal) {
 	t.Helper()
 	if err := p.Send(sig); err != nil {
@@ -152,7 +148,7 @@ func (p *Process) Signal(t testing.TB, sig syscall.Signal) {
 	}
 }
 
-// Send sends a signal; one for an ended process is lost.
+// Send sends a signal. It is not an error if the process has exited.
 func (p *Process) Send(sig syscall.Signal) error {
 	if err := p.cmd.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("send %v to %s: %w", sig, p.Name, err)
@@ -160,8 +156,8 @@ func (p *Process) Send(sig syscall.Signal) error {
 	return nil
 }
 
-// Wait waits up to limit for the end; ok is false if it still runs then. Code
-// is -1 when a signal ended it.
+// Wait returns the exit code, which is -1 if a signal killed the process. It returns false if the
+// timeout expires first.
 func (p *Process) Wait(timeout time.Duration) (code int, ok bool) {
 	select {
 	case <-p.done:
@@ -173,8 +169,8 @@ func (p *Process) Wait(timeout time.Duration) (code int, ok bool) {
 
 var listening = regexp.MustCompile(`Listening on.*\baddress="?([^\s"]+)`)
 
-// Address is where a server says that it listens, waiting up to limit for it; ok is
-// false if it has not said so by then or by its end.
+// Address returns the listen address that a server logs. It returns false if the timeout expires or
+// the process exits first.
 func (p *Process) Address(timeout time.Duration) (address string, ok bool) {
 	line, ok := p.Log.Wait(timeout, listening.MatchString)
 	if !ok {
@@ -183,8 +179,7 @@ func (p *Process) Address(timeout time.Duration) (address string, ok bool) {
 	return listening.FindStringSubmatch(line)[1], true
 }
 
-// Terminate asks it to end with SIGTERM; it must do so within limit, with exit
-// code 0.
+// Terminate sends SIGTERM. The process must exit with code 0 before the timeout.
 func (p *Process) Terminate(t testing.TB, timeout time.Duration) {
 	t.Helper()
 	p.Signal(t, syscall.SIGTERM)
@@ -194,12 +189,12 @@ func (p *Process) Terminate(t testing.TB, timeout time.Duration) {
 		t.Errorf("%s still runs %v after SIGTERM", p.Name, timeout)
 		p.Kill()
 	case code != 0:
-		t.Errorf("%s ended with exit code %d after SIGTERM, want 0", p.Name, code)
+		t.Errorf("%s exited with code %d after SIGTERM, want 0", p.Name, code)
 	}
 }
 
-// Kill ends it at once and waits for the end.
+// Kill kills the process and waits for it to exit.
 func (p *Process) Kill() {
-	_ = p.cmd.Process.Kill() // it may have ended by itself
+	_ = p.cmd.Process.Kill() // it may have exited already
 	<-p.done
 }

@@ -16,42 +16,39 @@ import (
 	"time"
 )
 
-// The environment that says which server is tested. With neither, the server is
+// These environment variables control the tests. Unless EnvBinary or EnvArgv is set, the server is
 // built from this module.
 const (
-	// EnvBinary is the path of a tocsin binary that was built already.
+	// EnvBinary is the path of a prebuilt tocsin binary.
 	EnvBinary = "TOCSIN_BINARY"
-	// EnvArgv is the command, with its first arguments separated by spaces,
-	// that takes Alertmanager's flags: "prometheus-alertmanager", or
-	// "bin/tocsin server".
+	// EnvArgv is a space-separated command that accepts Alertmanager's flags, such as
+	// "prometheus-alertmanager" or "bin/tocsin server".
 	EnvArgv = "TOCSIN_TEST_ARGV"
-	// EnvRequireAll makes whatever would be skipped fail instead, as CI=true
-	// does.
+	// EnvRequireAll turns skipped tests into failures, as CI=true does.
 	EnvRequireAll = "TOCSIN_REQUIRE_ALL"
 )
 
 // Program is the server under test.
 type Program struct {
-	// Argv is what stands before the flags.
+	// Argv is the command line before the flags.
 	Argv []string
-	// Oracle: it is an Alertmanager, not ours.
+	// Oracle is set if the program is an Alertmanager.
 	Oracle bool
 	// Minor is the x of an Alertmanager of version 0.x.
 	Minor int
 }
 
-// OlderThan reports whether it is an Alertmanager older than version 0.minor. Ours
-// is never older.
+// OlderThan reports whether p is an Alertmanager older than 0.minor. It is false for Tocsin.
 func (p Program) OlderThan(minor int) bool { return p.Oracle && p.Minor < minor }
 
-// Tool is the argv of a sub-command of our binary, such as "version".
+// Tool returns the command line for a tocsin subcommand, such as "version".
 func (p Program) Tool(args ...string) []string {
 	return append([]string{p.Argv[0]}, args...)
 }
 
-// Main is a TestMain: it builds the server unless the environment names one,
-// lets enough tests run side by side (they mostly wait, but three nodes take a tenth of
-// a processor, and a browser more), runs them, and returns the exit code.
+// Main implements TestMain. It builds the server unless the environment names one, runs the tests
+// and returns the exit code. By default six tests run in parallel: they mostly wait, but three
+// nodes use a tenth of a CPU, and a browser uses more.
 func Main(m *testing.M) int {
 	flag.Parse()
 	if f := flag.Lookup("test.parallel"); f != nil && f.Value.String() == f.DefValue {
@@ -66,8 +63,8 @@ func Main(m *testing.M) int {
 	return m.Run()
 }
 
-// Prepare sees to it that the environment names a server: it builds ours into a
-// temporary folder if need be. The returned function removes the folder.
+// Prepare builds the server into a temporary directory and sets EnvBinary, unless the environment
+// already names a server. The returned function removes the directory.
 func Prepare() (func(), error) {
 	if os.Getenv(EnvBinary) != "" || os.Getenv(EnvArgv) != "" {
 		return func() {}, nil
@@ -85,7 +82,7 @@ func Prepare() (func(), error) {
 	return cleanup, os.Setenv(EnvBinary, bin)
 }
 
-// build compiles the module's cmd/tocsin, as it is released, without cgo.
+// build compiles cmd/tocsin without cgo, like a release.
 func build(to string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
@@ -102,8 +99,7 @@ func build(to string) error {
 	return nil
 }
 
-// UnderTest is the server that the environment names. It ends the test if there is
-// none.
+// UnderTest returns the server that the environment names, and fails the test if there is none.
 func UnderTest(t testing.TB) Program {
 	t.Helper()
 	p, err := underTest()
@@ -126,7 +122,7 @@ var underTest = sync.OnceValues(func() (Program, error) {
 
 var versionLine = regexp.MustCompile(`^alertmanager, version 0\.(\d+)`)
 
-// identify asks a command for its version to learn what it is.
+// identify runs a command with --version to detect an Alertmanager.
 func identify(argv []string) (Program, error) {
 	path, err := exec.LookPath(argv[0])
 	if err != nil {
@@ -152,25 +148,25 @@ func identify(argv []string) (Program, error) {
 	return p, err
 }
 
-// Need skips the test, saying why, unless have. Where everything is required
-// (CI=true or EnvRequireAll) it fails instead: a silent skip is a hole.
+// Need skips the test with the reason why unless have is true. With CI=true or EnvRequireAll it
+// fails the test instead, since a skip would go unnoticed.
 func Need(t testing.TB, have bool, why string) {
 	t.Helper()
 	switch {
 	case have:
 	case requireAll():
-		t.Fatalf("cannot run here, and everything is required: %s", why)
+		t.Fatalf("cannot run here, and skipping is not allowed: %s", why)
 	default:
 		t.Skipf("cannot run here: %s", why)
 	}
 }
 
-// requireAll reports whether nothing may be skipped.
+// requireAll reports whether skipping a test is a failure.
 func requireAll() bool {
 	return os.Getenv("CI") == "true" || os.Getenv(EnvRequireAll) == "1"
 }
 
-// NeedTool is the path of a program that must be installed, see Need.
+// NeedTool returns the path of a required program. See Need.
 func NeedTool(t testing.TB, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
@@ -183,14 +179,14 @@ func NeedTool(t testing.TB, name string) string {
 	return path
 }
 
-// NeedRoot requires that the test runs as root, see Need.
+// NeedRoot requires the test to run as root. See Need.
 func NeedRoot(t testing.TB) {
 	t.Helper()
 	Need(t, os.Geteuid() == 0, "this needs root (namespaces, mounts)")
 }
 
-// SkipOracle skips what an Alertmanager older than 0.minor does not have, or
-// with minor 0 what no Alertmanager does. It never skips for ours.
+// SkipOracle skips the test on an Alertmanager older than 0.minor, or on any Alertmanager if minor
+// is 0. It never skips on Tocsin.
 func SkipOracle(t testing.TB, minor int, what string) {
 	t.Helper()
 	p := UnderTest(t)

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// Scenario is a time line: what is done when, and what the receivers must then
-// be told. Built and run by one goroutine.
+// Scenario is a timeline of actions and expected notifications. It is not safe for concurrent use.
 type Scenario struct {
 	Cluster *Cluster
 
@@ -27,40 +26,38 @@ type action struct {
 	do   func()
 }
 
-// want is a notification that one sink must be told between two times.
+// want is a notification that a sink must receive between lo and hi.
 type want struct {
 	sink         *Sink
 	lo, hi       float64
 	notification Notification
 }
 
-// latenessThreshold is how late an action may begin without being mentioned.
+// latenessThreshold is the delay of an action above which a failure mentions machine load.
 const latenessThreshold = 150 * time.Millisecond
 
-// NewScenario makes an empty time line for a cluster, which may be nil until an
-// action sets it.
+// NewScenario returns an empty scenario. c may be nil if an action sets Cluster.
 func NewScenario(t testing.TB, c *Cluster) *Scenario {
 	return &Scenario{t: t, Cluster: c}
 }
 
-// Zero is the beginning of the time line; set once Run has been called.
+// Zero returns the start of the timeline. It is valid once Run has been called.
 func (s *Scenario) Zero() time.Time { return s.zero }
 
-// Watch says which sinks belong to the scenario. What arrives there and is not
-// wanted is a failure.
+// Watch adds sinks to the scenario. Any unexpected notification to them is a failure.
 func (s *Scenario) Watch(sinks ...*Sink) { s.sinks = append(s.sinks, sinks...) }
 
-// At does something at a time.
+// At schedules an action.
 func (s *Scenario) At(at float64, what string, do func()) {
 	s.actions = append(s.actions, action{at, what, do})
 }
 
-// Post posts alerts to every node at a time.
+// Post schedules posting alerts to every node.
 func (s *Scenario) Post(at float64, alerts ...Alert) {
 	s.At(at, "post alerts", func() { s.Cluster.Post(s.t, s.api(alerts)...) })
 }
 
-// PostTo posts alerts to one node at a time.
+// PostTo schedules posting alerts to one node.
 func (s *Scenario) PostTo(node int, at float64, alerts ...Alert) {
 	s.At(at, fmt.Sprintf("post alerts to node %d", node), func() {
 		if r := s.Cluster.Nodes[node].PostAlerts(s.api(alerts)...); r.Code != 200 {
@@ -77,7 +74,7 @@ func (s *Scenario) api(alerts []Alert) []APIAlert {
 	return out
 }
 
-// Want says that a sink must be told something between two times.
+// Want expects the sink to receive n between lo and hi.
 func (s *Scenario) Want(sink *Sink, lo, hi float64, n Notification) {
 	if !slices.Contains(s.sinks, sink) {
 		s.Watch(sink)
@@ -85,8 +82,8 @@ func (s *Scenario) Want(sink *Sink, lo, hi float64, n Notification) {
 	s.wants = append(s.wants, want{sink, lo, hi, n})
 }
 
-// Run lets the time line pass until its end, which must lie behind everything
-// on it, and then compares what was told with what was wanted.
+// Run plays the timeline until end, which must be after all actions and expectations. It then
+// compares the received notifications with the expected ones.
 func (s *Scenario) Run(end float64) {
 	s.t.Helper()
 	s.zero = time.Now().Round(time.Millisecond)
@@ -135,16 +132,15 @@ func (s *Scenario) check(end float64) {
 	}
 }
 
-// checkArrivals compares what a sink was told with what it should have been told. Only
-// accepted requests count. Each arrival is given to the first want that it
-// satisfies.
+// checkArrivals compares a sink's accepted requests with the expected notifications and returns the
+// problems. Each arrival is matched to the first expectation that it satisfies.
 func checkArrivals(zero time.Time, wants []want, arrivals []Arrival) []string {
 	var problems []string
 	open := slices.Clone(wants)
 	var unexpected []Arrival
 	for _, a := range arrivals {
 		if a.Problem != "" {
-			problems = append(problems, fmt.Sprintf("a request at %s is no notification: %s", formatOffset(zero, a.At), a.Problem))
+			problems = append(problems, fmt.Sprintf("a request at %s is not a notification: %s", formatOffset(zero, a.At), a.Problem))
 			continue
 		}
 		if !a.Accepted() {
@@ -163,13 +159,12 @@ func checkArrivals(zero time.Time, wants []want, arrivals []Arrival) []string {
 		problems = append(problems, describeUnexpected(zero, open, a))
 	}
 	for _, w := range open {
-		problems = append(problems, fmt.Sprintf("was not told between %.2f and %.2f s: %v", w.lo, w.hi, w.notification))
+		problems = append(problems, fmt.Sprintf("missing notification between %.2f and %.2f s: %v", w.lo, w.hi, w.notification))
 	}
 	return problems
 }
 
-// describeUnexpected describes an arrival that nobody wanted, against the open want of which
-// it differs least.
+// describeUnexpected describes how an arrival differs from the closest unmet expectation.
 func describeUnexpected(zero time.Time, open []want, a Arrival) string {
 	text := fmt.Sprintf("unwanted notification at %s: %s", formatOffset(zero, a.At), a.Message)
 	var nearest []string
@@ -183,7 +178,7 @@ func describeUnexpected(zero time.Time, open []want, a Arrival) string {
 		}
 	}
 	if nearest != nil {
-		text += "\n    against what was wanted: " + strings.Join(nearest, "\n      ")
+		text += "\n    closest expectation: " + strings.Join(nearest, "\n      ")
 	}
 	return text
 }
@@ -195,8 +190,7 @@ func (w want) covers(zero, at time.Time) bool {
 
 func formatOffset(zero, at time.Time) string { return fmt.Sprintf("%.3f s", at.Sub(zero).Seconds()) }
 
-// checkIDs checks the delivery IDs: every request has one, retries of a message
-// have the same, and different messages have different ones.
+// checkIDs checks that every request has a delivery ID and that no ID is accepted twice.
 func checkIDs(arrivals []Arrival) []string {
 	var problems []string
 	seen := map[string]bool{}
@@ -215,7 +209,7 @@ func checkIDs(arrivals []Arrival) []string {
 	return problems
 }
 
-// String is the message in short.
+// String summarizes the message.
 func (m *Message) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s to %s, group %s:", m.Status, m.Receiver, m.GroupKey)

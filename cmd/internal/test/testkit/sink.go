@@ -13,11 +13,10 @@ import (
 	"time"
 )
 
-// Sink is a webhook receiver that keeps what it is told. Safe for concurrent
-// use.
+// Sink is a webhook receiver that records its requests. It is safe for concurrent use.
 type Sink struct {
 	Name string
-	// URL is where to tell it.
+	// URL is the webhook URL.
 	URL string
 
 	mu       sync.Mutex
@@ -27,28 +26,27 @@ type Sink struct {
 	srv      *httptest.Server
 }
 
-// SinkResponse says how a sink treats a request.
+// SinkResponse describes how a sink responds to a request.
 type SinkResponse struct {
-	// Code is the status; 0 is 200.
+	// Code is the status code. The default is 200.
 	Code int
-	// Delay is how long the answer takes.
+	// Delay is how long the sink waits before it responds.
 	Delay  time.Duration
 	Header http.Header
 }
 
-// Arrival is one request that a sink got.
+// Arrival is a request that a sink received.
 type Arrival struct {
-	// At is when it came in.
 	At     time.Time
 	Header http.Header
-	// Message is its body; nil with Problem set when it is none.
+	// Message is the decoded body. If the request is invalid, it is nil and Problem is set.
 	Message *Message
 	Problem string
-	// Code is what the sink answered; 0 if the sender went away first.
+	// Code is the status of the response, or 0 if the sender disconnected first.
 	Code int
 }
 
-// Accepted reports whether the sender was told that it arrived.
+// Accepted reports whether the sink responded with 2xx.
 func (a Arrival) Accepted() bool { return a.Code/100 == 2 }
 
 // Message is the body of a webhook, version 4.
@@ -103,31 +101,30 @@ func NewSinkOn(name string, l net.Listener) *Sink {
 	return s
 }
 
-// Close ends the sink. Who waits for an answer gets none.
+// Close stops the sink. Pending requests get no response.
 func (s *Sink) Close() {
 	close(s.closed)
 	s.srv.CloseClientConnections()
 	s.srv.Close()
 }
 
-// DisableKeepAlives makes every message need a connection of its own.
+// DisableKeepAlives forces a new connection for every request.
 func (s *Sink) DisableKeepAlives() { s.srv.Config.SetKeepAlivesEnabled(false) }
 
-// Respond sets how requests are treated from now on. Try counts all requests of
-// the sink from 1.
+// Respond sets the function that chooses the response to later requests. try is the number of the
+// request, counting all of the sink's requests from 1.
 func (s *Sink) Respond(f func(try int, m *Message) SinkResponse) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.respond = f
 }
 
-// RespondWith makes the sink answer all requests with a code from now on; 0 makes it
-// take them again.
+// RespondWith sets the status code for later requests. 0 restores the default.
 func (s *Sink) RespondWith(code int) {
 	s.Respond(func(int, *Message) SinkResponse { return SinkResponse{Code: code} })
 }
 
-// ServeHTTP takes one notification.
+// ServeHTTP records a notification and responds to it.
 func (s *Sink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a := Arrival{At: time.Now(), Header: r.Header.Clone()}
 	body, err := io.ReadAll(io.LimitReader(r.Body, 64<<20))
@@ -166,7 +163,7 @@ func (s *Sink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(resp.Code)
 }
 
-// record keeps a request and decides its answer.
+// record stores a request, and returns its index and the response to send.
 func (s *Sink) record(a Arrival) (int, SinkResponse) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -177,14 +174,14 @@ func (s *Sink) record(a Arrival) (int, SinkResponse) {
 	return len(s.arrivals) - 1, s.respond(len(s.arrivals), a.Message)
 }
 
-// Arrivals are all requests so far, in the order in which they came.
+// Arrivals returns all requests so far, in order of arrival.
 func (s *Sink) Arrivals() []Arrival {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.arrivals)
 }
 
-// Accepted are the requests that were answered with 2xx.
+// Accepted returns the requests that got a 2xx response.
 func (s *Sink) Accepted() []Arrival {
 	return slices.DeleteFunc(s.Arrivals(), func(a Arrival) bool { return !a.Accepted() })
 }

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// StatusPath is where our admin API tells a State.
+// StatusPath is the admin API endpoint that returns a State.
 const StatusPath = "/api/tocsin/v1/status"
 
-// State is what our admin API tells of a node's part in the cluster.
+// State is a node's view of the cluster.
 type State struct {
 	Node struct {
 		ID      string `json:"id"`
@@ -34,8 +34,8 @@ func (c *Client) state() (State, error) {
 	return out, err
 }
 
-// AwaitVoters waits until all running nodes count want voters and know who
-// leads. Before that the loss of a node may be the loss of the quorum.
+// AwaitVoters waits until all running nodes count want voters and know the leader. Until then,
+// losing one node may lose the quorum.
 func (c *Cluster) AwaitVoters(t testing.TB, want int, timeout time.Duration) {
 	t.Helper()
 	ok := Eventually(timeout, 50*time.Millisecond, func() bool {
@@ -52,8 +52,8 @@ func (c *Cluster) AwaitVoters(t testing.TB, want int, timeout time.Duration) {
 	}
 }
 
-// AwaitReachable waits until all running nodes know that want voters answer the
-// leader, which a follower is told every other second.
+// AwaitReachable waits until all running nodes report want reachable voters. Followers learn that
+// number from the leader every two seconds.
 func (c *Cluster) AwaitReachable(t testing.TB, want int, timeout time.Duration) {
 	t.Helper()
 	ok := Eventually(timeout, 50*time.Millisecond, func() bool {
@@ -65,29 +65,29 @@ func (c *Cluster) AwaitReachable(t testing.TB, want int, timeout time.Duration) 
 		return true
 	})
 	if !ok {
-		t.Fatalf("not all nodes say that %d voters answer within %v", want, timeout)
+		t.Fatalf("not all nodes report %d reachable voters within %v", want, timeout)
 	}
 }
 
-// AwaitSettled waits until all running nodes know what was told before: no claim lives
-// any more, and all have applied the same entries.
+// AwaitSettled waits until all earlier notifications are in every running node's ledger: no claim
+// is live, and all nodes have applied the same entries.
 func (c *Cluster) AwaitSettled(t testing.TB, timeout time.Duration) {
 	t.Helper()
 	if !Eventually(timeout, 50*time.Millisecond, func() bool { return !slices.ContainsFunc(c.Running(), (*Node).hasLiveClaims) }) {
-		t.Errorf("a claim still lives after %v", timeout)
+		t.Errorf("a claim is still live after %v", timeout)
 	}
 	c.AwaitAgreement(t, timeout)
 }
 
-// hasLiveClaims reports whether somebody is about to tell something, as far as the node knows.
-// Who tells it knows from before the message until it has noted the answer.
+// hasLiveClaims reports whether the node knows of a notification in progress. The sender knows of
+// its claim from before it sends until it has recorded the result.
 func (n *Node) hasLiveClaims() bool {
 	live, ok := n.Metric("tocsin_claims_live")
 	return !ok || live > 0
 }
 
-// AwaitAgreement waits until all running nodes have applied the same entries,
-// and checks that all have the same state then.
+// AwaitAgreement waits until all running nodes have applied the same entries, and checks that their
+// states are equal.
 func (c *Cluster) AwaitAgreement(t testing.TB, timeout time.Duration) {
 	t.Helper()
 	var seen string
@@ -109,6 +109,6 @@ func (c *Cluster) AwaitAgreement(t testing.TB, timeout time.Duration) {
 		return len(byIndex) == 1
 	})
 	if !ok {
-		t.Errorf("the nodes are not at one within %v:%s", timeout, seen)
+		t.Errorf("the nodes did not converge within %v:%s", timeout, seen)
 	}
 }

@@ -7,27 +7,25 @@ import (
 	"time"
 )
 
-// Notification is a notification that a scenario wants. Whatever it does not name must
-// follow from what it names: status, counts, common labels and annotations,
-// fingerprints.
+// Notification is an expected notification. Its status, common labels, common annotations and
+// fingerprints are derived from its alerts and checked too.
 type Notification struct {
 	Firing, Resolved []Alert
-	// Group are the group labels.
+	// Group holds the group labels.
 	Group map[string]string
-	// Receiver is the receiver's name; default "hook".
+	// Receiver is the receiver's name. The default is "hook".
 	Receiver string
-	// Key is the group key; empty: not looked at.
+	// Key is the group key. If it is empty, any key matches.
 	Key string
-	// Reason is the reason for the notification; empty: not looked at.
-	// Alertmanagers before 0.30 do not give one.
+	// Reason is the notification reason, which Alertmanager sends since 0.30. If it is empty, any
+	// reason matches.
 	Reason string
-	// AllowExtra allows further alerts, and leaves what follows from the alerts
-	// unchecked. For scenarios about counts and times only.
+	// AllowExtra permits further alerts, and skips the checks of common labels and annotations. Use
+	// it only in scenarios about counts and times.
 	AllowExtra bool
 }
 
-// differences are all that is wrong with a message; none if it is the wanted
-// one.
+// differences lists how m differs from w.
 func (w Notification) differences(m *Message, zero time.Time) []string {
 	d := &diffs{zero: zero}
 	d.text("version", m.Version, "4")
@@ -92,7 +90,7 @@ func (w Notification) collect(f func(Alert) map[string]string) []map[string]stri
 	return out
 }
 
-// String is what the notification says, in short.
+// String summarizes the notification.
 func (w Notification) String() string {
 	return fmt.Sprintf("firing %v resolved %v", w.Firing, w.Resolved)
 }
@@ -119,7 +117,7 @@ func (d *diffs) pairs(what string, got, want map[string]string) {
 	}
 }
 
-// alert compares one wanted alert and takes it out of got.
+// alert compares one expected alert and removes it from got.
 func (d *diffs) alert(got map[string]MessageAlert, want Alert, status string) {
 	id := want.String()
 	a, ok := got[id]
@@ -133,7 +131,7 @@ func (d *diffs) alert(got map[string]MessageAlert, want Alert, status string) {
 	d.text(id+" generatorURL", a.GeneratorURL, want.URL)
 	d.pairs(id+" annotations", a.Annotations, want.Annotations)
 	if !want.start.set {
-		panic("BUG: the wanted alert " + id + " says no start")
+		panic("BUG: the wanted alert " + id + " has no start")
 	}
 	d.time(id+" startsAt", a.StartsAt, want.start)
 	switch {
@@ -142,7 +140,7 @@ func (d *diffs) alert(got map[string]MessageAlert, want Alert, status string) {
 			d.add("%s endsAt is %v, want none: it fires", id, a.EndsAt)
 		}
 	case !want.end.set:
-		panic("BUG: the wanted resolved alert " + id + " says no end")
+		panic("BUG: the wanted resolved alert " + id + " has no end")
 	default:
 		d.time(id+" endsAt", a.EndsAt, want.end)
 	}
@@ -153,13 +151,12 @@ func (d *diffs) checkOrder(alerts []MessageAlert) {
 	for i := 1; i < len(alerts); i++ {
 		a, b := alerts[i-1].Labels, alerts[i].Labels
 		if cmp.Or(cmp.Compare(a["job"], b["job"]), cmp.Compare(a["instance"], b["instance"])) > 0 {
-			d.add("alert %s stands before %s", labelString(a), labelString(b))
+			d.add("alert %s is sorted before %s", labelString(a), labelString(b))
 		}
 	}
 }
 
-// time compares a time with one on the time line: exactly to the millisecond, or
-// within the span.
+// time checks that got lies within want, to the millisecond.
 func (d *diffs) time(what string, got time.Time, want span) {
 	lo, hi := timeAt(d.zero, want.lo), timeAt(d.zero, want.hi)
 	if got.Before(lo) || got.After(hi) {
@@ -167,7 +164,7 @@ func (d *diffs) time(what string, got time.Time, want span) {
 	}
 }
 
-// String is the span in seconds.
+// String formats the span in seconds.
 func (s span) String() string {
 	if s.lo == s.hi {
 		return fmt.Sprintf("%.3f s", s.lo)
