@@ -139,3 +139,8 @@ func commonPairs(all []map[string]string) map[string]string {
 	}
 	return out
 }
+
+// Seconds converts a number of seconds to a duration.
+func Seconds(s float64) time.Duration {
+	return time.Duration(s * float64(time.Second))
+}

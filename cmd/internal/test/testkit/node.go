@@ -238,17 +238,3 @@ func (n *Node) Relaunch(t testing.TB, more ...string) {
 	again := Launch(t, o)
 	n.Process, n.opts = again.Process, again.opts
 }
-
-// Eventually polls check and reports whether it returned true before the timeout.
-func Eventually(timeout, every time.Duration, check func() bool) bool {
-	deadline := time.Now().Add(timeout)
-	for {
-		if check() {
-			return true
-		}
-		if time.Now().After(deadline) {
-			return false
-		}
-		time.Sleep(every)
-	}
-}

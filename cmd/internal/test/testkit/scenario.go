@@ -208,13 +208,3 @@ func checkIDs(arrivals []Arrival) []string {
 	}
 	return problems
 }
-
-// String summarizes the message.
-func (m *Message) String() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s to %s, group %s:", m.Status, m.Receiver, m.GroupKey)
-	for _, a := range m.Alerts {
-		fmt.Fprintf(&b, " %s%s", a.Status, labelString(a.Labels))
-	}
-	return b.String()
-}

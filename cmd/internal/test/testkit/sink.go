@@ -2,6 +2,7 @@ package testkit
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -189,4 +190,14 @@ func (s *Sink) Accepted() []Arrival {
 // Await waits until the sink has accepted n notifications.
 func (s *Sink) Await(n int, timeout time.Duration) bool {
 	return Eventually(timeout, 20*time.Millisecond, func() bool { return len(s.Accepted()) >= n })
+}
+
+// String summarizes the message.
+func (m *Message) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s to %s, group %s:", m.Status, m.Receiver, m.GroupKey)
+	for _, a := range m.Alerts {
+		fmt.Fprintf(&b, " %s%s", a.Status, labelString(a.Labels))
+	}
+	return b.String()
 }

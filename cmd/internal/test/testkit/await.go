@@ -112,3 +112,17 @@ func (c *Cluster) AwaitAgreement(t testing.TB, timeout time.Duration) {
 		t.Errorf("the nodes did not converge within %v:%s", timeout, seen)
 	}
 }
+
+// Eventually polls check and reports whether it returned true before the timeout.
+func Eventually(timeout, every time.Duration, check func() bool) bool {
+	deadline := time.Now().Add(timeout)
+	for {
+		if check() {
+			return true
+		}
+		if time.Now().After(deadline) {
+			return false
+		}
+		time.Sleep(every)
+	}
+}

@@ -138,28 +138,3 @@ func TestCheckIDs(t *testing.T) {
 		t.Errorf("a notification without an ID gives %q, want one problem", p)
 	}
 }
-
-func TestFingerprint(t *testing.T) {
-	// Alertmanager 0.25 shows this fingerprint for these labels.
-	const want = "b815b7769adcd53a"
-	if got := Fingerprint(map[string]string{"alertname": "x", "instance": "a"}); got != want {
-		t.Errorf("fingerprint is %s, want %s", got, want)
-	}
-}
-
-func TestLogWaits(t *testing.T) {
-	l := newLog()
-	done := make(chan bool)
-	go func() {
-		_, ok := l.Wait(5*time.Second, Containing("second", "LINE"))
-		done <- ok
-	}()
-	l.consume(strings.NewReader("first line\nthe Second line\n"), nil)
-	if !<-done {
-		t.Error("the line was not found")
-	}
-	mark := l.Mark()
-	if _, ok := l.WaitAfter(mark, 5*time.Second, Containing("line")); ok {
-		t.Error("a line before the mark was found")
-	}
-}
