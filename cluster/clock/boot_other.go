@@ -6,6 +6,5 @@ import "time"
 
 var started = time.Now()
 
-// SinceBoot is the time since the process was started. It may not count what the
-// machine slept.
+// SinceBoot returns the time since the process started. It may exclude time spent suspended.
 func SinceBoot() time.Duration { return time.Since(started) }

@@ -1,27 +1,3 @@
-// Package clock is a node's corrected wall clock: its own, unless most other nodes contradict it.
-//
-// It owns the decision (Judge, a pure function) and the clock that follows it. It is given
-// measurements, and must not know how they are taken or which nodes vote.
-//
-// It keeps I16: a wall clock that is wrong or is set, by any amount, changes neither what is
-// notified nor when. Alerts' ends, silences, time intervals and the leader's stamps use Clock.Now.
-//
-// It computes with bases. A base is a wall clock's time minus this node's monotonic time, and it
-// is constant until somebody sets that clock. So measurements of different moments can be
-// compared, and a paused process sees no jump. Only raw wall clocks are compared, never corrected
-// ones, so that nodes cannot pull each other along.
-//
-// The rules:
-//
-//   - Three or more clocks, from a majority of the voters: their median is right. A node uses
-//     its own clock while that is within Tolerance of the median.
-//   - Fewer clocks: the time that either node has used so far counts as one more clock, if a
-//     majority once agreed with it.
-//   - No other node is reachable: a jump is ignored for holdTime, if a majority agreed before.
-//     The monotonic clock counts sleep, so a machine that slept sees no jump.
-//   - A single node, or one that never had a majority, uses its own clock.
-//
-// A jump of more than Step is never accepted before the next measurement.
 package clock
 
 import (
@@ -33,7 +9,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Options say what a Clock reads.
+// Options configures a Clock.
 type Options struct {
 	// Wall is the machine's wall clock; default time.Now.
 	Wall func() time.Time
@@ -50,19 +26,19 @@ type Clock struct {
 	now   atomic.Pointer[course]
 	steps chan struct{}
 
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards the fields below
 	heard   map[model.NodeID]sample
 	verdict Verdict
-	judged  time.Duration // when, by Elapsed
+	judged  time.Duration // Elapsed at the last call of Judge
 }
 
-// course is what Now follows until the next judgement.
+// source is what Now reads until the next call of Judge.
 type course struct {
 	base Base
-	own  bool // the own wall clock, while it stays near base
+	own  bool // use the machine's clock while it stays near base
 }
 
-// New makes a clock that follows the machine's until it has readings of other clocks.
+// New returns a Clock that follows the machine's clock until it has measurements of other clocks.
 func New(o Options) *Clock {
 	if o.Wall == nil {
 		o.Wall = time.Now
@@ -79,7 +55,7 @@ func New(o Options) *Clock {
 	return c
 }
 
-// read is the machine's wall clock now, its base, and the time elapsed.
+// read returns the machine's wall time, its base, and the elapsed time.
 func (c *Clock) read() (time.Time, Base, time.Duration) {
 	wall, elapsed := c.opts.Wall().Round(0), c.opts.Elapsed()
 	return wall, Base(wall.UnixNano() - int64(elapsed)), elapsed
@@ -102,23 +78,23 @@ func (c *Clock) Now() time.Time {
 	return time.Unix(0, int64(by.base)+int64(elapsed)).In(wall.Location())
 }
 
-// Steps gets a value when Now has seen the machine's clock jump: it is time to
-// ask the others.
+// Steps returns a channel that is signaled when Now sees the machine's clock jump. The receiver
+// should then measure the other clocks.
 func (c *Clock) Steps() <-chan struct{} { return c.steps }
 
-// Elapsed is the time on the clock that nobody sets.
+// Elapsed returns the reading of the monotonic clock, Options.Elapsed.
 func (c *Clock) Elapsed() time.Duration { return c.opts.Elapsed() }
 
-// Report is what a node reports of its clock when it is asked.
+// Report is a clock reading for another node.
 type Report struct {
-	// Wall is its wall clock in nanoseconds since 1970, Believed the time that it uses, Sure
-	// whether a majority agreed with that once, Corrected whether that is not its own.
+	// Wall is the machine's time and Believed is the time that the node uses, both in Unix
+	// nanoseconds. Confirmed is set if a majority once agreed with Believed. Corrected is set if
+	// Believed does not come from the machine's clock.
 	Wall      int64 `json:"wall"`
 	Believed  int64 `json:"believed"`
 	Sure      bool  `json:"sure,omitempty"`
 	Corrected bool  `json:"corrected,omitempty"`
-	// Skew is by how many nanoseconds its wall clock is ahead of the median,
-	// as it judges itself.
+	// Skew is the node's own estimate of how far its clock is ahead of the median, in nanoseconds.
 	Skew int64 `json:"skew,omitempty"`
 }
 
@@ -138,8 +114,8 @@ func (c *Clock) Report() Report {
 	}
 }
 
-// Observe records another node's reading; it was asked at sent and
-// the answer came at received, both by Elapsed.
+// Observe records another node's report. sent and received are the values of Elapsed when the
+// request was sent and the response arrived.
 func (c *Clock) Observe(from model.NodeID, t Report, sent, received time.Duration) {
 	s, ok := newSample(t, sent, received)
 	if !ok {
@@ -152,8 +128,8 @@ func (c *Clock) Observe(from model.NodeID, t Report, sent, received time.Duratio
 	}
 }
 
-// Judge decides which time to use, from the clocks of those named that were heard lately, and
-// forgets the others. voters is how many there are in the cluster, 0 if that is not known.
+// Judge decides which time to use, from the recent measurements of the nodes for which among
+// returns true. voters is the number of voters in the cluster, or 0 if unknown.
 func (c *Clock) Judge(voters int, among func(model.NodeID) bool) Verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,33 +148,32 @@ func (c *Clock) Judge(voters int, among func(model.NodeID) bool) Verdict {
 	return c.verdict
 }
 
-// Standing is how the clocks stand.
+// Status describes the clocks that this node has measured.
 type Standing struct {
-	// Skew is by how much the machine's wall clock is ahead of the median of
-	// the clocks that are compared; 0 where fewer than three are.
+	// Skew is how far the machine's clock is ahead of the median. It is 0 if fewer than three
+	// clocks are compared and the time is not corrected.
 	Skew time.Duration
-	// Corrected: Now returns another time than the machine's.
+	// Corrected is set if Now does not return the machine's time.
 	Corrected bool
-	// Clocks is how many are compared, this one included.
+	// Clocks is the number of clocks compared, including this one.
 	Clocks int
 	Peers  map[model.NodeID]PeerClock
 }
 
-// PeerClock is another node's clock.
+// PeerClock describes another node's clock.
 type PeerClock struct {
-	// Offset is by how much its wall clock is ahead of this machine's, Skew of
+	// Offset is how far the peer's clock is ahead of this machine's. Skew is how far it is ahead of
 	// the median.
 	Offset, Skew time.Duration
-	// Error bounds how far the two may be off, from the time that the
-	// measurement took.
+	// Error is the maximum measurement error, half of the round-trip time.
 	Error time.Duration
-	// Corrected: it uses another time than its own clock's. Reported is its skew as it judges
-	// itself.
+	// Corrected is set if the peer does not use its machine's time. Reported is the peer's own
+	// estimate of its skew.
 	Corrected bool
 	Reported  time.Duration
 }
 
-// Standing is how the clocks stand now.
+// Status returns the current status.
 func (c *Clock) Standing() Standing {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -223,16 +198,13 @@ func (c *Clock) Standing() Standing {
 	return s
 }
 
-// The worth of a measurement.
 const (
-	// maxTrip is the longest round trip that counts: half of it is how far off
-	// the measurement may be.
+	// maxRoundTrip limits the measurement error, which is half of the round trip.
 	maxTrip = time.Second
-	// freshFor is how long a clock counts as heard, forgetAfter when it is
-	// dropped.
+	// A sample is used for sampleFreshTTL, and deleted after sampleTTL.
 	freshFor    = 15 * time.Second
 	forgetAfter = time.Minute
-	// bestFor is how long a better measurement is preferred to a later one.
+	// bestSampleTTL is how long a more precise sample is preferred to a newer one.
 	bestFor = 10 * time.Second
 )
 
@@ -240,12 +212,13 @@ const (
 type sample struct {
 	vote      Vote
 	trip      time.Duration
-	at        time.Duration // by Elapsed
+	at        time.Duration // value of Elapsed
 	corrected bool
 	reported  time.Duration
 }
 
-// newSample places an answer in the middle of its round trip.
+// newSample assumes that t was taken in the middle of the round trip. It reports false if the round
+// trip was too long.
 func newSample(t Report, sent, received time.Duration) (sample, bool) {
 	trip := received - sent
 	if trip < 0 || trip > maxTrip {
@@ -258,15 +231,15 @@ func newSample(t Report, sent, received time.Duration) (sample, bool) {
 	}, true
 }
 
-// replaces reports whether s is better than old: it is more exact, or the old one is too old,
-// or they cannot both be right, or the node uses another time now.
+// replaces reports whether s should replace old: s is at least as precise, old is stale, the two
+// contradict each other, or the peer's state has changed.
 func (s sample) replaces(old sample) bool {
 	return s.trip <= old.trip || s.at-old.at > bestFor ||
 		!near(s.vote.Wall, old.vote.Wall, (s.trip+old.trip)/2) ||
 		s.corrected != old.corrected || s.vote.Sure != old.vote.Sure
 }
 
-// Sleep waits for d or the end of ctx, and reports whether ctx is still valid.
+// Sleep waits for d and reports true, or reports false as soon as ctx is done.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -5,68 +5,65 @@ import (
 	"time"
 )
 
-// Base is what a wall clock shows, in nanoseconds since 1970, less the time that
-// has passed on this node's monotonic clock.
+// Base is a wall clock's reading in Unix nanoseconds, minus this node's monotonic time.
 type Base int64
 
-// Sub is the time by which b is ahead of o.
+// Sub returns how far b is ahead of o.
 func (b Base) Sub(o Base) time.Duration { return time.Duration(b - o) }
 
-// The bounds of belief.
 const (
-	// Step is how far a wall clock may jump between two looks and be followed
-	// at once.
+	// MaxStep is the largest jump of the machine's clock that is followed immediately.
 	Step = 2 * time.Second
-	// Tolerance is how far from the others a node's own clock may be and count.
+	// Tolerance is how far the machine's clock may be from the median and still be used.
 	Tolerance = 5 * time.Second
-	// return to one's own clock, and corrections of a correction, come at less
-	// than these, so that nothing flaps and time does not tremble.
+	// These provide hysteresis. A corrected node returns to its own clock only within
+	// returnTolerance of the median, and keeps its correction while that is within maxJitter.
 	backWithin = Tolerance / 2
 	tremble    = 500 * time.Millisecond
-	// holdTime is how long a jump is ignored on a node that reaches no other.
+	// holdTimeout is how long a node that reaches no peer ignores a jump.
 	holdTime = 6 * time.Hour
 )
 
-// Vote is one other node's clock.
+// Vote is a measurement of another node's clock.
 type Vote struct {
-	// Wall is its wall clock, Believed the time that it uses.
+	// Wall is the node's machine clock, and Believed is the time that it uses.
 	Wall, Believed Base
-	// Sure: a majority agreed once with the time that it uses.
+	// Confirmed is set if a majority once agreed with Believed.
 	Sure bool
 }
 
 // Belief is the time that a node uses.
 type Belief struct {
 	Base Base
-	// Sure: a majority agreed with it once, and nothing since said otherwise.
+	// Confirmed is set if a majority once agreed with Base and it has not been contradicted since.
 	Sure bool
-	// Corrected: Base is not the node's own clock.
+	// Corrected is set if Base is not the machine's clock.
 	Corrected bool
-	// Alone is how long the own clock has contradicted Base with nobody to ask;
-	// 0 if the others had contradicted it already.
+	// Alone is how long the machine's clock has contradicted Base with no peer to consult. It stays
+	// 0 if peers had already outvoted that clock.
 	Alone time.Duration
 }
 
-// Evidence is what is known of all clocks at a moment.
+// Evidence is the input of Judge.
 type Evidence struct {
 	Own    Base
 	Heard  []Vote
-	Voters int // of the cluster, 0 if not known
+	Voters int // voters in the cluster, or 0 if unknown
 	Before Belief
-	// Passed is the time since the last judgement.
+	// Elapsed is the time since the previous verdict.
 	Passed time.Duration
 }
 
-// Verdict is what follows from it.
+// Verdict is the result of Judge.
 type Verdict struct {
 	Belief
-	// Median is that of the clocks that were compared; the own clock if they
-	// were fewer than three. Clocks is how many were.
+	// Median is the median of the compared clocks, or the machine's clock if there were fewer than
+	// three. Clocks is the number of clocks, including this one.
 	Median Base
 	Clocks int
 }
 
-// Judge decides which time to use. The package's comment has the rules.
+// Judge decides which time to use. See the package comment for the rules.
 func Judge(e Evidence) Verdict {
 	clocks := []Base{e.Own}
 	for _, v := range e.Heard {
@@ -92,8 +89,8 @@ func Judge(e Evidence) Verdict {
 	return out
 }
 
-// past is what was right so far by a majority's word: this node's, or else that
-// of a node that it reaches. A node without others has nobody's word.
+// lastConfirmed returns the time that a majority last confirmed, according to this node or else a
+// peer. A single-node cluster has none.
 func (e Evidence) past() (Base, bool) {
 	if e.Voters == 1 && len(e.Heard) == 0 {
 		return 0, false
@@ -109,7 +106,7 @@ func (e Evidence) past() (Base, bool) {
 	return 0, false
 }
 
-// follow is the belief when the median is known.
+// follow returns the belief for a known median.
 func (e Evidence) follow(med Base) Belief {
 	within := Tolerance
 	if e.Before.Corrected {
@@ -126,14 +123,14 @@ func (e Evidence) follow(med Base) Belief {
 	return b
 }
 
-// alone is the belief when only past measurements are known.
+// alone returns the belief of a node that reaches no peer.
 func (e Evidence) alone() Belief {
 	if near(e.Own, e.Before.Base, Tolerance) {
 		return Belief{Base: e.Own, Sure: true}
 	}
 	b := e.Before
 	if b.Corrected && b.Alone == 0 {
-		return b // the others had said so
+		return b // peers have already outvoted the machine's clock
 	}
 	b.Corrected, b.Alone = true, b.Alone+max(1, e.Passed)
 	if b.Alone > holdTime {
@@ -142,8 +139,7 @@ func (e Evidence) alone() Belief {
 	return b
 }
 
-// agreed reports whether a majority of the voters, and two clocks at least, are
-// where b is.
+// isConfirmed reports whether a majority of the voters, and at least two clocks, agree with b.
 func agreed(clocks []Base, b Base, voters int) bool {
 	n := 0
 	for _, c := range clocks {
@@ -154,8 +150,8 @@ func agreed(clocks []Base, b Base, voters int) bool {
 	return n >= 2 && n > voters/2
 }
 
-// median is the middle one; of two, the one closer to what was believed, for
-// between two groups of clocks that disagree there is no time that is right.
+// median returns the middle value. Of two middle values it picks the one closer to the previous
+// belief, because the average of two groups that disagree would be wrong for both.
 func median(of []Base, before Belief) Base {
 	s := slices.Clone(of)
 	slices.Sort(s)

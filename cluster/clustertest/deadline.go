@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// deadline is a point in time that may move while somebody waits for it.
+// deadline is a point in time that can be changed while a goroutine waits for it.
 type deadline struct {
 	mu    sync.Mutex
 	at    time.Time
@@ -28,9 +28,8 @@ func (d *deadline) get() (time.Time, <-chan struct{}) {
 	return d.at, d.moved
 }
 
-// wait returns when there is reason to look again: after pause (0 = never), or
-// when one of the channels is closed, or the deadline moved. It reports false
-// if the deadline has passed.
+// wait blocks until pause has elapsed (0 disables it), a or b is closed, or the deadline is
+// changed. It reports false if the deadline has passed.
 func (d *deadline) wait(pause time.Duration, a, b <-chan struct{}) bool {
 	at, moved := d.get()
 	var over, again <-chan time.Time

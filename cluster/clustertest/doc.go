@@ -1,18 +1,11 @@
-// Package clustertest is a network in memory, for tests of whole nodes inside a
-// testing/synctest bubble: packets and streams between hosts that can be cut,
-// healed, slowed down and made lossy per direction, and hosts that can be killed
-// or stand still. A single stream can be late.
+// Package clustertest provides an in-memory network for testing whole nodes in a testing/synctest
+// bubble. Links can be partitioned, delayed and made lossy, hosts can be killed or frozen, and a
+// single stream can be held back.
 //
-// It owns what happens to bytes on their way. It must not know what they mean, nor
-// what a node is: it gives out listeners, dialers and ports for packets.
+// Streams behave like TCP: no data is lost or reordered, data written during a partition arrives
+// when it heals, and a killed host's connections are reset. Packets behave like UDP.
 //
-// All waiting is on channels and timers of the bubble, so a test's time goes on
-// only when everything stands still. What is lost is drawn from the seed, and what
-// is done to many connections is done in the order in which they were opened: the
-// same calls at the same times do the same. Streams behave as TCP does, as far as
-// nodes can tell: nothing of a stream is lost or out of order, what was written
-// into a cut arrives when it heals, and a killed host's connections are reset.
-//
-// A Network and all that it gives out may be used by several goroutines. It has no
-// goroutines of its own.
+// The network is deterministic. Losses are drawn from a seed, and operations on many connections
+// follow the order in which they were opened. It starts no goroutines and waits only on channels
+// and timers, so it does not block the fake clock. All types are safe for concurrent use.
 package clustertest

@@ -2,16 +2,17 @@ package clustertest
 
 import "slices"
 
-// hold stops one direction of one stream: see Network.HoldStream.
+// hold stops one direction of one stream. See Network.HoldStream.
 type hold struct {
 	link link
-	skip int   // writes that still pass
+	skip int   // writes to let through first
 	half *half // nil until a write is held
 }
 
-// HoldStream makes one stream from one host to another late. The next skip writes between them pass.
-// The write after those does not arrive, nor what follows it on its stream, until release is called.
-// All other streams go on, and Heal does not end it. release reports whether a stream was held.
+// HoldStream delays one stream from one host to another. The next skip writes between the hosts
+// pass. The write after those, and everything that follows it on the same stream, is held until
+// release is called. Other streams are unaffected, and Heal does not end the hold. release reports
+// whether a stream was held.
 func (n *Network) HoldStream(from, to string, skip int) (release func() bool) {
 	h := &hold{link: link{from, to, TCP}, skip: skip}
 	n.mu.Lock()
@@ -26,7 +27,7 @@ func (n *Network) HoldStream(from, to string, skip int) (release func() bool) {
 	}
 }
 
-// countWrite lets the holds of a stream's link count a write to it.
+// countWrite counts a write toward the holds on the stream's link.
 func (n *Network) countWrite(to *half) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -40,7 +41,7 @@ func (n *Network) countWrite(to *half) {
 	}
 }
 
-// streamState is state for one direction of a stream. A stream that is held counts as cut.
+// streamState is like state for one direction of a stream. A held stream counts as cut.
 func (n *Network) streamState(of *half) (fault, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

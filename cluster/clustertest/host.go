@@ -8,20 +8,17 @@ import (
 	"sync"
 )
 
-// Host is one machine on a Network. Only IPv4 addresses are understood.
+// Host is a machine on a Network. Only IPv4 is supported.
 type Host struct {
 	net  *Network
 	ip   string
 	life int
 }
 
-// IP is the host's address.
-func (h *Host) IP() string { return h.ip }
-
-// Address is the host's address with a port.
+// Address returns the host's address with the given port.
 func (h *Host) Address(port int) string { return net.JoinHostPort(h.ip, strconv.Itoa(port)) }
 
-// Listen accepts streams on a port. A port that is listened on is an error.
+// Listen accepts streams on a port. It fails if the port is in use.
 func (h *Host) Listen(port int) (net.Listener, error) {
 	if err := h.living(); err != nil {
 		return nil, err
@@ -42,8 +39,7 @@ func (h *Host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return h.net.dial(ctx, h, address)
 }
 
-// Resolve finds the addresses of a name made with Network.Name; of an IP,
-// itself.
+// Resolve returns the addresses registered with Network.Name. An IP address resolves to itself.
 func (h *Host) Resolve(_ context.Context, host string) ([]string, error) {
 	if net.ParseIP(host) != nil {
 		return []string{host}, nil
@@ -65,7 +61,7 @@ type listener struct {
 	once    sync.Once
 }
 
-// Accept waits for the next stream.
+// Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.backlog:
@@ -75,7 +71,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close stops accepting and resets what was not accepted yet.
+// Close stops accepting and resets the connections in the backlog.
 func (l *listener) Close() error {
 	l.once.Do(func() {
 		l.net.mu.Lock()
@@ -96,14 +92,14 @@ func (l *listener) Close() error {
 	return nil
 }
 
-// Addr is what is listened on.
+// Addr implements net.Listener.
 func (l *listener) Addr() net.Addr { return addr(l.address) }
 
 // addr is an IP:port as a net.Addr.
 type addr string
 
-// Network is what TCP addresses say.
+// Network implements net.Addr.
 func (a addr) Network() string { return "tcp" }
 
-// String is IP:port.
+// String implements net.Addr.
 func (a addr) String() string { return string(a) }

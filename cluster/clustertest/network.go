@@ -14,19 +14,18 @@ import (
 	"time"
 )
 
-// Network connects hosts. Faults are per direction: a link is from one host to
-// another. What was sent on a stream over a cut link arrives when the link
-// heals, as with TCP; packets are lost.
+// Network connects hosts. Faults apply to links, and a link is one direction between two hosts. On
+// a cut link, stream data is delayed until the link heals, and packets are lost.
 type Network struct {
-	mu        sync.Mutex // guards all
+	mu        sync.Mutex // guards the fields below
 	rng       *rand.Rand
 	links     map[link]fault
 	listeners map[string]*listener
 	packets   map[string]*packets
-	conns     map[*conn]uint64 // by when they were opened
+	conns     map[*conn]uint64 // values are the order of opening
 	opened    uint64
 	names     map[string][]string
-	lives     map[string]int // how often a host was killed
+	lives     map[string]int // number of times each host was killed
 	resets    map[string]bool
 	frozen    map[string]bool
 	holds     []*hold
@@ -34,17 +33,17 @@ type Network struct {
 	lost      int
 }
 
-// Protocol is what travels over a link.
+// Protocol selects streams or packets.
 type Protocol int
 
-// The protocols: streams are TCP's, packets UDP's.
+// The protocols. TCP selects streams, and UDP selects packets.
 const (
 	all Protocol = iota
 	TCP
 	UDP
 )
 
-// link is a direction between two hosts, for one protocol or all.
+// link is one direction between two hosts, for one protocol or for all.
 type link struct {
 	from, to string
 	protocol Protocol
@@ -56,7 +55,7 @@ type fault struct {
 	delay time.Duration
 }
 
-// New makes a network without faults. seed decides which packets are lost.
+// New returns a network without faults. seed determines which packets are lost.
 func New(seed uint64) *Network {
 	return &Network{
 		rng:       rand.New(rand.NewPCG(seed, seed)),
@@ -72,7 +71,7 @@ func New(seed uint64) *Network {
 	}
 }
 
-// Host is the host of that IP address.
+// Host returns the host with the given IP address.
 func (n *Network) Host(ip string) *Host {
 	if net.ParseIP(ip) == nil {
 		panic("BUG: not an IP address: " + ip)
@@ -89,27 +88,27 @@ func (n *Network) Name(host string, ips ...string) {
 	n.names[host] = ips
 }
 
-// Cut stops everything that goes from one host to another.
+// Cut blocks all traffic from one host to another, in that direction only.
 func (n *Network) Cut(from, to string) {
 	n.change(func(f *fault) { f.cut = true }, link{from, to, all})
 }
 
-// Mend takes back Cut.
+// Mend undoes Cut.
 func (n *Network) Mend(from, to string) {
 	n.change(func(f *fault) { f.cut = false }, link{from, to, all})
 }
 
-// Block stops a protocol between two hosts, both ways.
+// Block blocks a protocol between two hosts, in both directions.
 func (n *Network) Block(a, b string, p Protocol) {
 	n.change(func(f *fault) { f.cut = true }, link{a, b, p}, link{b, a, p})
 }
 
-// Unblock takes back Block.
+// Unblock undoes Block.
 func (n *Network) Unblock(a, b string, p Protocol) {
 	n.change(func(f *fault) { f.cut = false }, link{a, b, p}, link{b, a, p})
 }
 
-// Split cuts every link between the two groups, both ways.
+// Split partitions the two groups of hosts from each other, in both directions.
 func (n *Network) Split(a, b []string) {
 	for _, x := range a {
 		for _, y := range b {
@@ -118,19 +117,18 @@ func (n *Network) Split(a, b []string) {
 	}
 }
 
-// Loss makes a part of the packets between two hosts, 0 to 1, disappear, both
-// ways. On streams such a part of what is written comes later, as it is sent
-// again.
+// Loss drops the given fraction, from 0 to 1, of the packets between two hosts, in both directions.
+// On streams, that fraction of the writes is delayed by retransmission.
 func (n *Network) Loss(a, b string, part float64) {
 	n.change(func(f *fault) { f.loss = part }, link{a, b, all}, link{b, a, all})
 }
 
-// Delay makes everything between two hosts take that long, each way.
+// Delay sets the one-way latency between two hosts, in both directions.
 func (n *Network) Delay(a, b string, d time.Duration) {
 	n.change(func(f *fault) { f.delay = d }, link{a, b, all}, link{b, a, all})
 }
 
-// Heal takes all faults away.
+// Heal removes all link faults.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -138,8 +136,8 @@ func (n *Network) Heal() {
 	n.wake()
 }
 
-// Crash resets all connections of a host and closes its listeners, as when its
-// process is killed. What it opens later works.
+// Crash resets a host's connections and closes its listeners, as if its process had died. Existing
+// Host values can still open new ones.
 func (n *Network) Crash(ip string) {
 	n.mu.Lock()
 	var gone []interface{ Close() error }
@@ -164,8 +162,8 @@ func (n *Network) Crash(ip string) {
 	}
 }
 
-// Kill is Crash, after which Hosts of that address that were there before reach
-// nobody, as a process that is dead. A new Host works.
+// Kill is like Crash, but also disables the existing Host values for ip. Call Host again to restart
+// it.
 func (n *Network) Kill(ip string) {
 	n.mu.Lock()
 	n.lives[ip]++
@@ -174,20 +172,19 @@ func (n *Network) Kill(ip string) {
 	n.Crash(ip)
 }
 
-// ResetOnClose has whoever talks to that host take back, by closing, what it has
-// written and what has not arrived yet, as a connection does that lingers for no
-// time. Otherwise that arrives when a cut heals.
+// ResetOnClose makes streams dialed to ip discard their undelivered data when the dialer closes
+// them, like SO_LINGER with a zero timeout. By default, that data arrives when the link heals.
 func (n *Network) ResetOnClose(ip string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.resets[ip] = true
 }
 
-// Freeze holds all that a host sends and all that it is sent until Thaw, as far
-// as the network can: its timers run on. Heal does not end it.
+// Freeze cuts all links to and from a host until Thaw is called. The host's timers keep running,
+// and Heal has no effect on it.
 func (n *Network) Freeze(ip string) { n.freeze(ip, true) }
 
-// Thaw ends Freeze.
+// Thaw undoes Freeze.
 func (n *Network) Thaw(ip string) { n.freeze(ip, false) }
 
 func (n *Network) freeze(ip string, is bool) {
@@ -197,7 +194,7 @@ func (n *Network) freeze(ip string, is bool) {
 	n.wake()
 }
 
-// Lost counts packets that a fault swallowed.
+// Lost returns the number of dropped packets.
 func (n *Network) Lost() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -220,21 +217,21 @@ func (n *Network) wake() {
 	n.changed = make(chan struct{})
 }
 
-// state is the link's fault and what is closed at the next change of any link.
+// state returns the link's fault, and a channel that is closed when any link changes.
 func (n *Network) state(l link) (fault, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.fault(l), n.changed
 }
 
-// fault is what is wrong with a link, for its protocol or all. n.mu is held.
+// fault returns the combined fault of a link. The caller must hold n.mu.
 func (n *Network) fault(l link) fault {
 	f := n.links[link{l.from, l.to, all}]
 	f.cut = f.cut || n.frozen[l.from] || n.frozen[l.to] || n.links[l].cut
 	return f
 }
 
-// living is an error if the host was killed.
+// checkAlive returns an error if the host was killed.
 func (h *Host) living() error {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -244,8 +241,8 @@ func (h *Host) living() error {
 	return nil
 }
 
-// dial connects from a host to an address. Without a listener it is refused at
-// once; over a cut link it waits for the link or ctx.
+// dial connects h to address. It is refused if nothing listens there. On a cut link, it waits until
+// the link heals or ctx is done.
 func (n *Network) dial(ctx context.Context, h *Host, address string) (net.Conn, error) {
 	from, to := h.ip, hostOf(address)
 	for {
@@ -313,7 +310,6 @@ func hostOf(address string) string {
 	return host
 }
 
-// Drain waits, in the bubble's time, until the timers of closed nodes have run
-// out: memberlist lets a probe that was on its way end by itself. Call it last
-// in a bubble.
+// Drain advances the fake clock until the timers of closed nodes have fired, because memberlist
+// does not cancel a probe in progress. Call it at the end of a bubble.
 func Drain() { time.Sleep(time.Minute) }

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// maxPackets bounds the packets that wait to be read at a port; more are lost.
+// maxPackets limits a port's receive queue. Further packets are dropped.
 const maxPackets = 256
 
-// packets is a host's port for packets, which get lost as UDP's do.
+// packetConn is an in-memory net.PacketConn.
 type packets struct {
 	host *Host
 	port int
@@ -37,7 +37,7 @@ func (h *Host) Bind(port int) (net.Listener, net.PacketConn, error) {
 	return l, p, nil
 }
 
-// ReadFrom waits for a packet.
+// ReadFrom implements net.PacketConn.
 func (p *packets) ReadFrom(b []byte) (int, net.Addr, error) {
 	select {
 	case got := <-p.in:
@@ -47,7 +47,7 @@ func (p *packets) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// WriteTo sends a packet, which may be lost without a word.
+// WriteTo implements net.PacketConn. The packet may be dropped silently.
 func (p *packets) WriteTo(b []byte, to net.Addr) (int, error) {
 	if p.isClosed() || p.host.living() != nil {
 		return 0, net.ErrClosed
@@ -66,7 +66,7 @@ func (p *packets) WriteTo(b []byte, to net.Addr) (int, error) {
 	return len(b), nil
 }
 
-// roll decides whether a packet passes the link.
+// admitPacket returns the link's fault and whether a packet gets through.
 func (n *Network) roll(l link) (fault, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -101,7 +101,7 @@ func (p *packets) isClosed() bool {
 	}
 }
 
-// Close stops both directions.
+// Close implements net.PacketConn.
 func (p *packets) Close() error {
 	p.once.Do(func() {
 		p.host.net.mu.Lock()
@@ -114,10 +114,10 @@ func (p *packets) Close() error {
 	return nil
 }
 
-// LocalAddr is the host's IP and the port.
+// LocalAddr implements net.PacketConn.
 func (p *packets) LocalAddr() net.Addr { return addr(p.host.Address(p.port)) }
 
-// SetDeadline is not supported, nor are the other two.
+// SetDeadline, SetReadDeadline and SetWriteDeadline are not supported.
 func (*packets) SetDeadline(time.Time) error      { return os.ErrNoDeadline }
 func (*packets) SetReadDeadline(time.Time) error  { return os.ErrNoDeadline }
 func (*packets) SetWriteDeadline(time.Time) error { return os.ErrNoDeadline }

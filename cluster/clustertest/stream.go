@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// maxBuffered bounds what a stream holds that was not read yet.
+// maxBuffered limits the unread bytes in one direction of a stream.
 const maxBuffered = 64 << 10
 
 // conn is one end of a stream.
@@ -21,7 +21,7 @@ type conn struct {
 	rd, wr        *deadline
 }
 
-// newPipe is a stream from a host to an address. n.mu is held.
+// newPipe returns both ends of a stream from a host to an address. The caller must hold n.mu.
 func newPipe(n *Network, from, address string) (*conn, *conn) {
 	to := hostOf(address)
 	there, back := newHalf(n, link{from, to, TCP}), newHalf(n, link{to, from, TCP})
@@ -31,13 +31,13 @@ func newPipe(n *Network, from, address string) (*conn, *conn) {
 	return a, b
 }
 
-// Read takes what has arrived.
+// Read implements net.Conn.
 func (c *conn) Read(p []byte) (int, error) { return c.in.read(p, c.rd) }
 
-// Write sends p.
+// Write implements net.Conn.
 func (c *conn) Write(p []byte) (int, error) { return c.out.write(p, c.wr) }
 
-// Close ends both directions; the other end reads what was sent before.
+// Close closes both directions. The peer can still read the data already sent.
 func (c *conn) Close() error {
 	c.once.Do(func() {
 		c.net.mu.Lock()
@@ -49,33 +49,33 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// LocalAddr is this end's IP, without a port worth speaking of.
+// LocalAddr returns this end's IP with a dummy port.
 func (c *conn) LocalAddr() net.Addr { return addr(c.local + ":1") }
 
-// RemoteAddr is the other end's IP, without a port worth speaking of.
+// RemoteAddr returns the other end's IP with a dummy port.
 func (c *conn) RemoteAddr() net.Addr { return addr(c.remote + ":1") }
 
-// SetDeadline bounds reads and writes.
+// SetDeadline implements net.Conn.
 func (c *conn) SetDeadline(t time.Time) error {
 	c.rd.set(t)
 	c.wr.set(t)
 	return nil
 }
 
-// SetReadDeadline bounds reads.
+// SetReadDeadline implements net.Conn.
 func (c *conn) SetReadDeadline(t time.Time) error { c.rd.set(t); return nil }
 
-// SetWriteDeadline bounds writes.
+// SetWriteDeadline implements net.Conn.
 func (c *conn) SetWriteDeadline(t time.Time) error { c.wr.set(t); return nil }
 
 // half is one direction of a stream.
 type half struct {
 	net  *Network
 	link link
-	// resets: what has not arrived is lost when the writer closes.
+	// resets is set if undelivered data is discarded when the writer closes.
 	resets bool
 
-	mu        sync.Mutex // guards the rest
+	mu        sync.Mutex // guards the fields below
 	chunks    []chunk
 	size      int
 	finished  bool // the writer closed
@@ -92,7 +92,7 @@ func newHalf(n *Network, l link) *half {
 	return &half{net: n, link: l, changed: make(chan struct{})}
 }
 
-// wakeLocked lets whoever waits look again. h.mu is held.
+// wakeLocked wakes all blocked readers and writers. The caller must hold h.mu.
 func (h *half) wakeLocked() {
 	close(h.changed)
 	h.changed = make(chan struct{})
@@ -130,8 +130,8 @@ func (h *half) read(p []byte, d *deadline) (int, error) {
 	}
 }
 
-// take reads what is ready. Otherwise it says how long until something is (0 =
-// nothing is on its way) and what is closed when that changes.
+// take reads the data that has arrived. If there is none, it returns the time until the next chunk
+// arrives (0 if none is in transit), and a channel that is closed on any change.
 func (h *half) take(p []byte, cut bool) (n int, wait time.Duration, changed <-chan struct{}, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -193,14 +193,14 @@ func (h *half) put(p []byte, f fault) (int, <-chan struct{}, error) {
 	return n, h.changed, nil
 }
 
-// resendAfter is how long what was lost on a stream takes until it is sent
-// again, and maxResends how often that is needed at most.
+// The first retransmission takes resendDelay, and each further one twice as long. They stop once
+// the total reaches maxResends * resendDelay.
 const (
 	resendAfter = 200 * time.Millisecond
 	maxResends  = 5
 )
 
-// again is the delay from what is lost on a stream and sent again.
+// retransmitDelay returns a random delay caused by packet loss on a stream.
 func (n *Network) again(f fault) time.Duration {
 	if f.loss <= 0 {
 		return 0

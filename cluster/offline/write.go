@@ -10,21 +10,21 @@ import (
 	"tocsin/fsm/model"
 )
 
-// write is a change that a person made, as the log takes it, with its row of the audit. Its
-// target is the ID of a silence or of an acknowledgement.
+// write is a user's change to a silence or an acknowledgement, as an audited command. The command's
+// Target is the ID of that object.
 type write struct {
 	command.Signed
-	// made is when, by the cluster's clock: of two changes of a target the later counts.
+	// made is when the change was made, by the cluster's clock. The later of two changes to a
+	// target wins.
 	made model.Millis
 	own  bool
-	// at is when this node heard of it.
+	// at is when this node stored the write.
 	at time.Time
-	// raw is the write as encode gave it.
+	// raw is the output of encode.
 	raw []byte
 }
 
-// encode is the write as an entry of the log, so that nothing is kept that the log would not
-// take.
+// encode encodes w as a log entry, which also checks that the log would accept it.
 func (w write) encode() ([]byte, error) {
 	return command.Encode(command.Envelope{Stamp: w.made, Commands: []command.Command{w.Signed}})
 }
@@ -39,10 +39,10 @@ func decodeWrite(b []byte) (write, error) {
 			return write{Signed: c, made: e.Stamp, raw: slices.Clone(b)}, nil
 		}
 	}
-	return write{}, fmt.Errorf("%w: it is no change of a silence or an acknowledgement", ErrRejected)
+	return write{}, fmt.Errorf("%w: not a change to a silence or an acknowledgement", ErrRejected)
 }
 
-// mayWait reports whether a change can be made without a quorum.
+// isAllowedOffline reports whether c can be accepted without a quorum.
 func mayWait(c command.Signed) bool {
 	switch c := c.Command.(type) {
 	case command.PutSilence:
@@ -56,8 +56,8 @@ func mayWait(c command.Signed) bool {
 	}
 }
 
-// rebase is the change for the state as it is now, and whether the state lacks it. What the
-// state once took is not made again, though it may have been undone since.
+// rebase adapts the command to the state v, and reports whether it still needs to be applied. A
+// command that was applied once is never repeated, even if it has been undone since.
 func (w write) rebase(v *fsm.View) (command.Signed, bool) {
 	next := w.Signed
 	if v.HasDone(w.Token) {
@@ -78,16 +78,16 @@ func (w write) rebase(v *fsm.View) (command.Signed, bool) {
 		_, has := v.Record(c.Record, c.Name)
 		return next, !has
 	case command.DropRecord:
-		return next, true // also if the state has no such record: another node may still bring it
+		return next, true // even if the record is missing, since another node may still merge it
 	default:
-		panic("BUG: kept a change that cannot wait")
+		panic("BUG: stored a command that is not allowed offline")
 	}
 }
 
-// revBase sets the revisions of these silences apart from those of the state.
+// revBase distinguishes the revisions of offline silences from those in the replicated state.
 const revBase = 1 << 62
 
-// changesOf are those of all writes, after those of old.
+// changesOf builds the successor of old from the writes in all.
 func changesOf(all map[string]write, old *model.OfflineChanges) *model.OfflineChanges {
 	next := &model.OfflineChanges{Silences: make(map[string]*model.Silence), Acks: make(map[string]model.Record), Rev: old.Rev + 1}
 	for id, w := range all {

@@ -1,35 +1,33 @@
-// Package partner keeps two clusters informed of each other: what each has sent, its silences
-// and its acknowledgements.
+// Package partner synchronizes sent notifications, silences and acknowledgements between two
+// clusters. It knows nothing about alerts or routes: the dispatcher decides which cluster sends
+// what.
 //
-// It owns the Report, the Link that fetches the partner's, and the rules by which a report
-// changes this cluster's state. It must not know alerts, routes, or which cluster sends what:
-// the dispatcher decides that.
+// # Exchange
 //
-// # The exchange
+// Every node polls one node of the partner once a second. Nothing is pushed, so a stolen token
+// cannot be used to mark a notification as sent. The state is hashed into buckets. A request
+// carries the checksums of the buckets that the node has, and the Report contains those that
+// differ. Any node can therefore respond, and no exchange state needs to survive a restart. A node
+// without a quorum does not respond, because its ledger lacks its latest notifications.
 //
-// Every node asks one node of the partner every second. Nothing is pushed, so a token that was
-// stolen cannot say "this was sent". The state is hashed into buckets. A request has the sums of
-// the buckets that the node has, and the answer has those that differ. So any node can answer,
-// and nothing has to be remembered over a restart. A node without a quorum does not answer: its
-// ledger lacks what it sends.
+// The leader proposes the changes. Until they are applied, each node presents the partner's
+// notifications to the dispatcher as overlays.
 //
-// The leader proposes what is new. Until then, and without a quorum, each node shows the
-// dispatcher what the partner has sent as overlays.
+// # Notifications
 //
-// # What was sent
-//
-// An entry of the partner is merged as an overlay. Its number is Entry.OwnRev, which merges of
-// the partner's overlays and failed tries leave alone, so nothing is echoed. If the partner had
-// merged all that this cluster has sent, its entry replaces ours. Otherwise both have sent
-// without knowing of each other, and what they differ in is sent again. No clock has a part in it.
+// A ledger entry of the partner is merged as an overlay, numbered by Entry.OwnRev. Neither merging
+// a partner's overlay nor a failed attempt changes that number, so nothing is echoed back. If the
+// partner had merged everything that this cluster sent, its entry replaces the local one. Otherwise
+// both sent concurrently, and the alerts in which they differ are sent again. Clocks play no part
+// in this.
 //
 // # Silences and acknowledgements
 //
-// Of two changes of a silence the later wins, by the clocks of the two clusters.
+// The later of two changes to a silence wins, by the clocks of the two clusters.
 //
-// An acknowledgement belongs to the cluster that made it. The other keeps a copy and a receipt
-// while it is reported. A receipt without its copy means that somebody ended the copy; that is
-// reported, and the owner ends the original.
+// An acknowledgement belongs to the cluster that created it. The other cluster keeps a copy and a
+// receipt for as long as it is reported. A receipt without its copy means that a user ended the
+// copy. That is reported back, and the owner ends the original.
 //
-// Invariants: I6, I24.
+// The package upholds I6 and I24 (see `tocsin help invariants`).
 package partner

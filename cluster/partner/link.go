@@ -27,7 +27,7 @@ type Raft interface {
 	Propose(context.Context, ...command.Command) ([]command.Result, error)
 }
 
-// Options are what a Link works with. All are required.
+// Options configures a Link. All fields are required.
 type Options struct {
 	Self   model.NodeID
 	Raft   Raft
@@ -39,13 +39,13 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Config says who the partner is. Immutable.
+// Config describes the partner. It must not be modified after it is passed to SetConfig.
 type Config struct {
 	Name string
-	// URLs are those of the reports of its nodes, at least one.
+	// URLs lists the report endpoints of the partner's nodes. At least one is required.
 	URLs   []string
 	Client *http.Client
-	// Terms are this cluster's.
+	// Terms holds this cluster's terms.
 	Terms Terms
 }
 
@@ -55,8 +55,8 @@ type Link struct {
 	current atomic.Pointer[session] // nil without a partner
 	wake    chan struct{}
 
-	mu sync.Mutex // guards what follows
-	// own is what is reported of ownOf. turn counts the reports.
+	mu sync.Mutex // guards the fields below
+	// own caches the reported state for ownView. reports counts the calls of Report.
 	own   *state
 	ownOf *fsm.View
 	turn  int
@@ -67,16 +67,16 @@ type session struct {
 	began  time.Time
 	config atomic.Pointer[Config]
 	theirs atomic.Pointer[replica]
-	// failure is why the last exchange failed; nil if it did not.
+	// failure is the error of the last exchange, or nil if it succeeded.
 	failure atomic.Pointer[string]
-	// next is the URL to ask first. It belongs to Run.
+	// next is the index of the URL to try first. Only Run uses it.
 	next int
 }
 
-// New makes a Link that has no partner yet.
+// New returns a Link without a partner.
 func New(opts Options) *Link { return &Link{opts: opts, wake: make(chan struct{}, 1)} }
 
-// Use sets the partner; nil for none. Calls must not overlap.
+// SetConfig sets the partner, or removes it if c is nil. It must not be called concurrently.
 func (l *Link) Use(c *Config) {
 	s := l.current.Load()
 	if c == nil {
@@ -95,10 +95,10 @@ func (l *Link) Use(c *Config) {
 	}
 }
 
-// interval is the time between two exchanges.
+// pollInterval is the delay between two exchanges.
 const interval = time.Second
 
-// Run fetches the partner's reports and merges them until ctx ends.
+// Run fetches and merges the partner's reports until ctx is canceled.
 func (l *Link) Run(ctx context.Context) error {
 	for {
 		var next <-chan time.Time
@@ -119,14 +119,14 @@ func (l *Link) Run(ctx context.Context) error {
 	}
 }
 
-// The bounds of one proposal. What does not fit follows after the next exchange.
+// Limits on one proposal. Remaining changes follow after the next exchange.
 const (
 	mergeCommands = 2048
 	mergeBytes    = 1 << 20
 	mergeTimeout  = 3 * time.Second
 )
 
-// merge proposes what the cluster lacks, if this node leads it.
+// merge proposes the partner's changes, if this node is the leader.
 func (l *Link) merge(ctx context.Context, s *session) {
 	if !l.opts.Raft.IsLeader() {
 		return
@@ -137,7 +137,7 @@ func (l *Link) merge(ctx context.Context, s *session) {
 		l.sign(c, s.config.Load().Name)
 		encoded, err := command.Encode(command.Envelope{Stamp: now, Commands: c})
 		if err != nil {
-			l.opts.Logger.Debug("a change of the partner is not valid and is skipped", "err", err)
+			l.opts.Logger.Debug("Skipped invalid change from partner", "err", err)
 			continue
 		}
 		if batch, size = append(batch, c...), size+len(encoded); len(batch) >= mergeCommands || size >= mergeBytes {
@@ -150,11 +150,11 @@ func (l *Link) merge(ctx context.Context, s *session) {
 	ctx, cancel := context.WithTimeout(ctx, mergeTimeout)
 	defer cancel()
 	if _, err := l.opts.Raft.Propose(ctx, batch...); err != nil {
-		l.opts.Logger.Debug("changes of the partner are not merged yet", "count", len(batch), "err", err)
+		l.opts.Logger.Debug("Changes from partner not merged yet", "count", len(batch), "err", err)
 	}
 }
 
-// sign puts the partner's name under the commands that go into the audit.
+// sign sets the partner as the actor of the audited commands in c.
 func (l *Link) sign(c change, name string) {
 	for i := range c {
 		if _, ok := c[i].(command.Signed); ok {
@@ -165,10 +165,10 @@ func (l *Link) sign(c change, name string) {
 	}
 }
 
-// ErrNoQuorum is why a node does not report.
-var ErrNoQuorum = errors.New("this node has no quorum, so it does not know all that was sent")
+// ErrNoQuorum means that this node cannot report because it has no quorum.
+var ErrNoQuorum = errors.New("this node has no quorum, so its ledger may be incomplete")
 
-// Report answers a partner that has the buckets with these sums. Error: ErrNoQuorum.
+// Report returns the buckets whose checksums differ from sums. It returns ErrNoQuorum.
 func (l *Link) Report(sums []byte) (*Report, error) {
 	v := l.opts.View()
 	if !l.opts.Quorum().Held || v.Cluster() == "" {
@@ -188,8 +188,9 @@ func (l *Link) Report(sums []byte) (*Report, error) {
 	return r, nil
 }
 
-// Heard returns when the partner was last heard, by the monotonic clock. Until all of its state
-// was fetched once it returns when this node began to ask, and false.
+// LastContact returns the time of the partner's last report, with a monotonic reading. Until the
+// partner's state has been fetched completely once, it returns the time at which polling began, and
+// false.
 func (l *Link) Heard() (at time.Time, ever bool) {
 	s := l.current.Load()
 	if s == nil {
@@ -201,7 +202,7 @@ func (l *Link) Heard() (at time.Time, ever bool) {
 	return s.began, false
 }
 
-// find returns the partner's entry of a key; nil if it has none.
+// find returns the partner's state and its entry for key. The entry is nil if there is none.
 func (l *Link) find(key model.DeliveryKey) (*replica, *sent) {
 	s := l.current.Load()
 	if s == nil {
@@ -211,13 +212,13 @@ func (l *Link) find(key model.DeliveryKey) (*replica, *sent) {
 	return r, r.find(key)
 }
 
-// Failing reports whether the partner's last try for the key has failed.
+// IsFailing reports whether the partner's last attempt for key failed.
 func (l *Link) Failing(key model.DeliveryKey) bool {
 	_, s := l.find(key)
 	return s != nil && s.Failing
 }
 
-// Overlay returns what the partner has sent for the key, if that is not in the ledger yet.
+// Overlay returns the partner's notification for key, unless it is already in the ledger.
 func (l *Link) Overlay(key model.DeliveryKey) (model.Overlay, bool) {
 	r, s := l.find(key)
 	if s == nil {
@@ -226,8 +227,8 @@ func (l *Link) Overlay(key model.DeliveryKey) (model.Overlay, bool) {
 	return r.overlay(l.opts.View(), s)
 }
 
-// Status returns how the link stands, without the count of groups, and the partner's terms; nil
-// without a partner.
+// Status returns the link's status, without the group count, and the partner's terms. The status is
+// nil if there is no partner.
 func (l *Link) Status() (*model.PartnerStatus, Terms) {
 	s := l.current.Load()
 	if s == nil {
@@ -245,18 +246,18 @@ func (l *Link) Status() (*model.PartnerStatus, Terms) {
 }
 
 const (
-	// fetchTimeout bounds one request, maxReportBytes its answer.
+	// fetchTimeout limits one request, and maxReportBytes limits its response.
 	fetchTimeout   = 3 * time.Second
 	maxReportBytes = 32 << 20
 )
 
 var (
-	errToken = errors.New("the token is refused: it needs one of the role partner")
-	errSelf  = errors.New("it has this cluster's own ID")
+	errToken = errors.New("the token was refused; it must have the partner role")
+	errSelf  = errors.New("the partner has this cluster's own ID")
 )
 
-// exchange asks the partner's nodes in turn until one answers, first the one that answered last.
-// It reports whether that one has more.
+// exchange tries the partner's nodes in turn, starting with the last one that responded. It reports
+// whether the report was incomplete.
 func (l *Link) exchange(ctx context.Context, s *session) (more bool) {
 	c, old := s.config.Load(), s.theirs.Load()
 	var failures []string
@@ -269,7 +270,7 @@ func (l *Link) exchange(ctx context.Context, s *session) (more bool) {
 		if err == nil {
 			s.theirs.Store(old.with(report, l.opts.Now()))
 			if s.failure.Swap(nil) != nil {
-				l.opts.Logger.Info("the partner is heard again", "partner", c.Name)
+				l.opts.Logger.Info("Partner is reachable again", "partner", c.Name)
 			}
 			return report.More
 		}
@@ -278,7 +279,7 @@ func (l *Link) exchange(ctx context.Context, s *session) (more bool) {
 	}
 	failure := strings.Join(failures, "; ")
 	if s.failure.Swap(&failure) == nil && ctx.Err() == nil {
-		l.opts.Logger.Warn("the partner is not heard", "partner", c.Name, "err", failure)
+		l.opts.Logger.Warn("Partner is unreachable", "partner", c.Name, "err", failure)
 	}
 	return false
 }
@@ -291,7 +292,8 @@ func hostOf(address string) string {
 	return u.Host
 }
 
-// fetch asks one node. Errors have nothing of the answer's body, which may repeat the token.
+// fetch requests a report from one node. Errors never include the response body, which may echo the
+// token.
 func fetch(ctx context.Context, client *http.Client, address string, sums []byte) (*Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
@@ -310,18 +312,18 @@ func fetch(ctx context.Context, client *http.Client, address string, sums []byte
 	case resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden:
 		return nil, errToken
 	case resp.StatusCode == http.StatusServiceUnavailable:
-		return nil, errors.New("it answers 503, as a node without a quorum does")
+		return nil, errors.New("status 503; the node may have no quorum")
 	case resp.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("it answers %d", resp.StatusCode)
+		return nil, fmt.Errorf("unexpected status %d", resp.StatusCode)
 	case err != nil:
 		return nil, fmt.Errorf("read the report: %w", err)
 	case json.Unmarshal(text, &report) != nil || report.Cluster == "":
-		return nil, errors.New("its answer is no report of a Tocsin cluster")
+		return nil, errors.New("the response is not a Tocsin report")
 	}
 	return &report, nil
 }
 
-// with returns the replica after a report that came at now.
+// with returns a copy of r updated with a report that arrived at now.
 func (r *replica) with(report *Report, now time.Time) *replica {
 	next := &replica{cluster: report.Cluster, terms: report.Terms, heard: time.Now()}
 	if r.cluster == report.Cluster || r.cluster == "" {

@@ -10,20 +10,22 @@ import (
 	"tocsin/fsm/model"
 )
 
-// replica is what a node knows of the partner. Immutable once it is published.
+// replica is this node's copy of the partner's state. It is immutable once published.
 type replica struct {
 	state
 	cluster model.ClusterID
 	terms   Terms
-	// heard is when the last report came, by the monotonic clock.
+	// lastContact is when the last report arrived, with a monotonic reading.
 	heard time.Time
-	// ahead is how far the partner's clock is ahead; 0 if that is less than a request may take.
+	// clockAhead is how far the partner's clock is ahead, or 0 if the offset is within
+	// fetchTimeout.
 	ahead time.Duration
-	// whole: all buckets were fetched at least once.
+	// complete is set once all buckets have been fetched.
 	whole bool
 }
 
-// overlay returns the partner's entry as v can merge it; false if v has it already.
+// overlay converts the partner's entry to an overlay for v. It reports false if there is nothing to
+// merge.
 func (r *replica) overlay(v *fsm.View, s *sent) (model.Overlay, bool) {
 	e, ok := v.Entry(s.Key)
 	if !ok {
@@ -41,7 +43,8 @@ func (r *replica) overlay(v *fsm.View, s *sent) (model.Overlay, bool) {
 	}
 	if self := selfOf(v); e.OwnRev == 0 || covered(model.Overlay{Origin: self.Origin, Epoch: self.Epoch, Seq: e.OwnRev}, s.Seen) {
 		o.BaseRev, o.BaseGen = e.Rev, e.Gen
-		// Our failed tries may have arrived, and the partner does not know of them.
+		// This cluster's failed attempts may have arrived, and the partner does not know about
+		// them.
 		o.Maybe = o.Maybe.Union(e.Maybe.Intersect(e.Doubt.Alerts).Minus(o.Must).Minus(o.Resolved))
 	}
 	return o, true
@@ -51,10 +54,10 @@ func covered(o model.Overlay, marks []model.OverlayMark) bool {
 	return slices.ContainsFunc(marks, func(m model.OverlayMark) bool { return m.Covers(o) })
 }
 
-// change is commands that must be in one entry of the log.
+// change is a list of commands that must be in the same log entry.
 type change []command.Command
 
-// changes are what v lacks of the partner's state.
+// changes yields the changes that bring v up to date with the partner.
 func (r *replica) changes(v *fsm.View, now model.Millis) iter.Seq[change] {
 	return func(yield func(change) bool) {
 		for i := range r.state {
@@ -79,7 +82,7 @@ func (r *replica) changes(v *fsm.View, now model.Millis) iter.Seq[change] {
 
 func (r *replica) newEntries(v *fsm.View, b *bucket) (all []change) {
 	for i := range b.Sent {
-		// Merged beside a live claim, the overlay would be in doubt even if that send fails.
+		// Merging during a live claim would leave the overlay in doubt, even if that send fails.
 		if e, ok := v.Entry(b.Sent[i].Key); ok && e.Claim != nil {
 			continue
 		}
@@ -96,7 +99,7 @@ func newSilences(v *fsm.View, b *bucket, now model.Millis) (all []change) {
 		put, action := command.PutSilence{Silence: s}, "silence.create"
 		have, ok := v.Silence(s.ID)
 		switch {
-		case !ok && s.State(now) == model.SilenceExpired: // it may have been deleted here
+		case !ok && s.State(now) == model.SilenceExpired: // it may have been garbage-collected here
 			continue
 		case ok && (have.UpdatedAt >= s.UpdatedAt || fsm.SameSilence(have, &s)):
 			continue
@@ -130,7 +133,7 @@ func newAcks(v *fsm.View, b *bucket, now model.Millis) (all []change) {
 	return all
 }
 
-// endAck ends an acknowledgement; nil if v does not have it.
+// endAck returns the change that ends an acknowledgement, or nil if v does not have it.
 func endAck(v *fsm.View, id string) change {
 	if !has(v, model.RecordAck, id) {
 		return nil

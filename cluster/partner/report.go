@@ -13,56 +13,59 @@ import (
 )
 
 const (
-	// bucketCount is how many buckets a state has.
 	bucketCount = 128
-	// pageBytes is the size in the wire form after which a report takes no further bucket.
+	// pageBytes is the encoded size after which no further bucket is added to a report.
 	pageBytes = 256 << 10
 )
 
-// Report is a cluster's answer to its partner.
+// Report is a cluster's response to its partner.
 type Report struct {
 	Cluster model.ClusterID `json:"cluster"`
 	Now     model.Millis    `json:"now"`
-	Terms
-	// Buckets are those that differ from the request's, by number. More: not all of them fit.
+	Terms                   // embedded to flatten the JSON
+	// Buckets holds the buckets that differ from the request, by index. More is set if some did not
+	// fit.
 	Buckets map[int]*bucket `json:"buckets,omitempty"`
 	More    bool            `json:"more,omitempty"`
 }
 
-// Terms are the parts of a configuration that have to fit the partner's. They are only passed on.
+// Terms holds the parts of the configuration that must be consistent between partners. This package
+// only transports them.
 type Terms struct {
 	// Routes is a hash of the routes and receivers.
 	Routes string `json:"routes"`
-	// Home are the matchers of what the cluster notifies at once; none if it has no partner.
+	// Home lists the matchers of the alerts that the cluster notifies without delay. It is empty if
+	// the cluster has no partner.
 	Home []string `json:"home"`
 }
 
-// bucket is a part of a cluster's state. Immutable once it is filled.
+// bucket is one part of a cluster's state. It is immutable once filled.
 type bucket struct {
-	// Sum changes with the content; 0 if there is none.
+	// Sum is a checksum of the contents, or 0 if the bucket is empty.
 	Sum      uint64          `json:"sum"`
 	Sent     []sent          `json:"sent,omitempty"`
 	Silences []model.Silence `json:"silences,omitempty"`
-	// Acks are the cluster's own. EndedAcks are the IDs of the partner's that were ended here.
+	// Acks lists this cluster's acknowledgements. EndedAcks lists the IDs of the partner's
+	// acknowledgements that were ended here.
 	Acks      []model.Ack `json:"acks,omitempty"`
 	EndedAcks []string    `json:"ended_acks,omitempty"`
 }
 
-// sent is an entry of the ledger. Its Seq is 0 if the cluster has only failed so far.
+// reportedEntry is a ledger entry in a report. Its Seq is 0 if every attempt so far has failed.
 type sent struct {
-	model.Overlay
-	// Seen says what it includes of the partner's entry.
+	model.Overlay // embedded to flatten the JSON
+	// Seen identifies the partner's overlays that the entry includes.
 	Seen []model.OverlayMark
-	// Failing: the last try has failed.
+	// Failing is set if the last attempt failed.
 	Failing bool
 }
 
-// state is all that a cluster reports. Entries in a bucket are ascending by key.
+// state holds everything that a cluster reports. The entries in a bucket are sorted by key.
 type state [bucketCount]bucket
 
 func (s *state) bucketOf(name string) *bucket { return &s[xxhash.Sum64String(name)%bucketCount] }
 
-// sum adds the name and the version of an item to the bucket's sum.
+// addToSum adds an item's name and version to the bucket's checksum.
 func (b *bucket) sum(name string, version ...uint64) {
 	text := append(make([]byte, 0, 256), name...)
 	for _, v := range version {
@@ -71,7 +74,7 @@ func (b *bucket) sum(name string, version ...uint64) {
 	b.Sum += xxhash.Sum64(text)
 }
 
-// stateOf collects what is reported of v. shared says which keys the clusters have in common.
+// stateOf builds the reported state from v. shared selects the keys that both clusters use.
 func stateOf(v *fsm.View, shared func(model.DeliveryKey) bool) *state {
 	s, self := new(state), selfOf(v)
 	for e := range v.Entries() {
@@ -106,8 +109,8 @@ func has(v *fsm.View, kind model.RecordKind, name string) bool {
 	return ok
 }
 
-// selfOf returns the origin and the epoch of the cluster's overlays. A recovery may use revisions
-// again, so it begins a new epoch.
+// selfOf returns the origin and epoch of this cluster's overlays. A recovery may reuse revisions,
+// so it starts a new epoch.
 func selfOf(v *fsm.View) model.OverlayMark {
 	self := model.OverlayMark{Origin: model.PartnerOrigin(v.Cluster())}
 	if r, ok := incarnation.FromState(v); ok && !r.Incarnation.IsFirst() {
@@ -130,7 +133,7 @@ func (b *bucket) addEntry(self model.OverlayMark, e *model.Entry) {
 	b.sum(e.Key.String(), self.Epoch, e.OwnRev, e.Gen, uint64(min(e.Attempt, 1)))
 }
 
-// find returns the entry of a key; nil if there is none.
+// find returns the entry for key, or nil.
 func (s *state) find(key model.DeliveryKey) *sent {
 	all := s.bucketOf(key.Group).Sent
 	i, ok := slices.BinarySearchFunc(all, key, func(s sent, k model.DeliveryKey) int { return s.Key.Compare(k) })
@@ -140,7 +143,7 @@ func (s *state) find(key model.DeliveryKey) *sent {
 	return &all[i]
 }
 
-// sums returns those of all buckets, eight bytes each.
+// sums returns the checksums of all buckets, eight bytes each.
 func (s *state) sums() (all []byte) {
 	for i := range s {
 		all = binary.BigEndian.AppendUint64(all, s[i].Sum)
@@ -148,8 +151,8 @@ func (s *state) sums() (all []byte) {
 	return all
 }
 
-// differing returns a page of the buckets that have other sums. It begins at bucket from, so that
-// buckets which change all the time do not keep out the others.
+// differing returns up to about pageBytes of the buckets whose checksums differ from sums. It
+// starts at index from, so that frequently changing buckets do not starve the others.
 func (s *state) differing(sums []byte, from int) (page map[int]*bucket, more bool) {
 	page = make(map[int]*bucket)
 	size := 0
