@@ -16,11 +16,11 @@ import (
 
 // Partner is this node's view of the partner cluster. Its methods must not block.
 type Partner interface {
-	// Heard returns the monotonic time of the last contact with the partner. If there was none, it
+	// LastContact returns the monotonic time of the last contact with the partner. If there was none, it
 	// returns the time of the first attempt, and false.
-	Heard() (at time.Time, ever bool)
-	// Failing reports whether the partner's last attempt for key has failed.
-	Failing(key model.DeliveryKey) bool
+	LastContact() (at time.Time, ever bool)
+	// IsFailing reports whether the partner's last attempt for key has failed.
+	IsFailing(key model.DeliveryKey) bool
 }
 
 // partnerTimeout is how long an exchange with the partner may take. After a start, all
@@ -51,13 +51,13 @@ func (d *delivery) partnerWait(dec *decision) time.Time {
 	if !d.isShared() {
 		return time.Time{}
 	}
-	lastContact, ever := d.opts.Partner.Heard()
+	lastContact, ever := d.opts.Partner.LastContact()
 	var until time.Time
 	if d.partnerSendsFirst() {
 		turn := &dec.state.turn
 		turn.partnerSince = cmp.Or(turn.partnerSince, dec.now)
 		due := turn.partnerSince
-		if dec.base.IsOpen() && !d.opts.Partner.Failing(d.key) {
+		if dec.base.IsOpen() && !d.opts.Partner.IsFailing(d.key) {
 			due = due.Add(d.group.route.GroupInterval) // the partner's group ticks at other times
 		}
 		until = earlier(due, lastContact).Add(d.run.setup.Extensions.Partner.After)
@@ -79,7 +79,7 @@ func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
 	if !d.partnerSendsFirst() {
 		return base
 	}
-	heard, _ := d.opts.Partner.Heard()
+	heard, _ := d.opts.Partner.LastContact()
 	if time.Since(heard) < partnerTimeout {
 		return base
 	}
@@ -150,7 +150,7 @@ func (d *Dispatcher) HasTakenOver() bool {
 	if run == nil || run.setup.Extensions.Partner == nil {
 		return false
 	}
-	heard, _ := d.opts.Partner.Heard()
+	heard, _ := d.opts.Partner.LastContact()
 	return time.Since(heard) >= run.setup.Extensions.Partner.After
 }
 

@@ -22,18 +22,18 @@ type Options struct {
 // Clock is the node's corrected wall clock. All methods may be called from several goroutines;
 // Now takes no lock.
 type Clock struct {
-	opts  Options
-	now   atomic.Pointer[course]
-	steps chan struct{}
+	opts   Options
+	source atomic.Pointer[source]
+	steps  chan struct{}
 
 	mu      sync.Mutex // guards the fields below
-	heard   map[model.NodeID]sample
+	samples map[model.NodeID]sample
 	verdict Verdict
 	judged  time.Duration // Elapsed at the last call of Judge
 }
 
 // source is what Now reads until the next call of Judge.
-type course struct {
+type source struct {
 	base Base
 	own  bool // use the machine's clock while it stays near base
 }
@@ -44,14 +44,14 @@ func New(o Options) *Clock {
 		o.Wall = time.Now
 	}
 	if o.Elapsed == nil {
-		begun := time.Now()
-		o.Elapsed = func() time.Duration { return time.Since(begun) }
+		start := time.Now()
+		o.Elapsed = func() time.Duration { return time.Since(start) }
 	}
-	c := &Clock{opts: o, steps: make(chan struct{}, 1), heard: make(map[model.NodeID]sample)}
+	c := &Clock{opts: o, steps: make(chan struct{}, 1), samples: make(map[model.NodeID]sample)}
 	_, own, at := c.read()
 	c.verdict = Verdict{Belief: Belief{Base: own}, Median: own, Clocks: 1}
 	c.judged = at
-	c.now.Store(&course{base: own, own: true})
+	c.source.Store(&source{base: own, own: true})
 	return c
 }
 
@@ -64,9 +64,9 @@ func (c *Clock) read() (time.Time, Base, time.Duration) {
 // Now returns the corrected time. It has no monotonic reading.
 func (c *Clock) Now() time.Time {
 	wall, own, elapsed := c.read()
-	by := c.now.Load()
-	stepped := by.own && !near(own, by.base, Step)
-	if by.own && !stepped {
+	src := c.source.Load()
+	stepped := src.own && !near(own, src.base, MaxStep)
+	if src.own && !stepped {
 		return wall
 	}
 	if stepped {
@@ -75,7 +75,7 @@ func (c *Clock) Now() time.Time {
 		default:
 		}
 	}
-	return time.Unix(0, int64(by.base)+int64(elapsed)).In(wall.Location())
+	return time.Unix(0, int64(src.base)+int64(elapsed)).In(wall.Location())
 }
 
 // Steps returns a channel that is signaled when Now sees the machine's clock jump. The receiver
@@ -92,7 +92,7 @@ type Report struct {
 	// Believed does not come from the machine's clock.
 	Wall      int64 `json:"wall"`
 	Believed  int64 `json:"believed"`
-	Sure      bool  `json:"sure,omitempty"`
+	Confirmed bool  `json:"sure,omitempty"`
 	Corrected bool  `json:"corrected,omitempty"`
 	// Skew is the node's own estimate of how far its clock is ahead of the median, in nanoseconds.
 	Skew int64 `json:"skew,omitempty"`
@@ -101,15 +101,15 @@ type Report struct {
 // Report returns this clock's reading for another node.
 func (c *Clock) Report() Report {
 	wall, own, elapsed := c.read()
-	by := c.now.Load()
-	believed := int64(by.base) + int64(elapsed)
-	if by.own && near(own, by.base, Step) {
+	src := c.source.Load()
+	believed := int64(src.base) + int64(elapsed)
+	if src.own && near(own, src.base, MaxStep) {
 		believed = wall.UnixNano()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return Report{
-		Wall: wall.UnixNano(), Believed: believed, Sure: c.verdict.Sure, Corrected: c.verdict.Corrected,
+		Wall: wall.UnixNano(), Believed: believed, Confirmed: c.verdict.Belief.Confirmed, Corrected: c.verdict.Belief.Corrected,
 		Skew: int64(own.Sub(c.verdict.Median)),
 	}
 }
@@ -123,8 +123,8 @@ func (c *Clock) Observe(from model.NodeID, t Report, sent, received time.Duratio
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if old, had := c.heard[from]; !had || s.replaces(old) {
-		c.heard[from] = s
+	if old, had := c.samples[from]; !had || s.replaces(old) {
+		c.samples[from] = s
 	}
 }
 
@@ -134,22 +134,22 @@ func (c *Clock) Judge(voters int, among func(model.NodeID) bool) Verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, own, at := c.read()
-	e := Evidence{Own: own, Voters: voters, Before: c.verdict.Belief, Passed: at - c.judged}
-	for id, s := range c.heard {
+	e := Evidence{Own: own, Voters: voters, Previous: c.verdict.Belief, Elapsed: at - c.judged}
+	for id, s := range c.samples {
 		switch {
-		case at-s.at > forgetAfter:
-			delete(c.heard, id)
-		case at-s.at <= freshFor && among(id):
-			e.Heard = append(e.Heard, s.vote)
+		case at-s.at > sampleTTL:
+			delete(c.samples, id)
+		case at-s.at <= sampleFreshTTL && among(id):
+			e.Votes = append(e.Votes, s.vote)
 		}
 	}
 	c.verdict, c.judged = Judge(e), at
-	c.now.Store(&course{base: c.verdict.Base, own: !c.verdict.Corrected})
+	c.source.Store(&source{base: c.verdict.Belief.Base, own: !c.verdict.Belief.Corrected})
 	return c.verdict
 }
 
 // Status describes the clocks that this node has measured.
-type Standing struct {
+type Status struct {
 	// Skew is how far the machine's clock is ahead of the median. It is 0 if fewer than three
 	// clocks are compared and the time is not corrected.
 	Skew time.Duration
@@ -174,24 +174,24 @@ type PeerClock struct {
 }
 
 // Status returns the current status.
-func (c *Clock) Standing() Standing {
+func (c *Clock) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, own, at := c.read()
 	v := c.verdict
-	if v.Clocks < 3 && !v.Corrected {
+	if v.Clocks < 3 && !v.Belief.Corrected {
 		v.Median = own
 	}
-	s := Standing{
-		Skew: own.Sub(v.Median), Corrected: v.Corrected, Clocks: v.Clocks,
-		Peers: make(map[model.NodeID]PeerClock, len(c.heard)),
+	s := Status{
+		Skew: own.Sub(v.Median), Corrected: v.Belief.Corrected, Clocks: v.Clocks,
+		Peers: make(map[model.NodeID]PeerClock, len(c.samples)),
 	}
-	for id, h := range c.heard {
-		if at-h.at > freshFor {
+	for id, h := range c.samples {
+		if at-h.at > sampleFreshTTL {
 			continue
 		}
 		s.Peers[id] = PeerClock{
-			Offset: h.vote.Wall.Sub(own), Skew: h.vote.Wall.Sub(v.Median), Error: h.trip / 2,
+			Offset: h.vote.Wall.Sub(own), Skew: h.vote.Wall.Sub(v.Median), Error: h.roundTrip / 2,
 			Corrected: h.corrected, Reported: h.reported,
 		}
 	}
@@ -200,18 +200,18 @@ func (c *Clock) Standing() Standing {
 
 const (
 	// maxRoundTrip limits the measurement error, which is half of the round trip.
-	maxTrip = time.Second
+	maxRoundTrip = time.Second
 	// A sample is used for sampleFreshTTL, and deleted after sampleTTL.
-	freshFor    = 15 * time.Second
-	forgetAfter = time.Minute
+	sampleFreshTTL = 15 * time.Second
+	sampleTTL      = time.Minute
 	// bestSampleTTL is how long a more precise sample is preferred to a newer one.
-	bestFor = 10 * time.Second
+	bestSampleTTL = 10 * time.Second
 )
 
 // sample is one measurement of another node's clock.
 type sample struct {
 	vote      Vote
-	trip      time.Duration
+	roundTrip time.Duration
 	at        time.Duration // value of Elapsed
 	corrected bool
 	reported  time.Duration
@@ -221,22 +221,22 @@ type sample struct {
 // trip was too long.
 func newSample(t Report, sent, received time.Duration) (sample, bool) {
 	trip := received - sent
-	if trip < 0 || trip > maxTrip {
+	if trip < 0 || trip > maxRoundTrip {
 		return sample{}, false
 	}
 	middle := int64(sent + trip/2)
 	return sample{
-		vote: Vote{Wall: Base(t.Wall - middle), Believed: Base(t.Believed - middle), Sure: t.Sure},
-		trip: trip, at: received, corrected: t.Corrected, reported: time.Duration(t.Skew),
+		vote:      Vote{Wall: Base(t.Wall - middle), Believed: Base(t.Believed - middle), Confirmed: t.Confirmed},
+		roundTrip: trip, at: received, corrected: t.Corrected, reported: time.Duration(t.Skew),
 	}, true
 }
 
 // replaces reports whether s should replace old: s is at least as precise, old is stale, the two
 // contradict each other, or the peer's state has changed.
 func (s sample) replaces(old sample) bool {
-	return s.trip <= old.trip || s.at-old.at > bestFor ||
-		!near(s.vote.Wall, old.vote.Wall, (s.trip+old.trip)/2) ||
-		s.corrected != old.corrected || s.vote.Sure != old.vote.Sure
+	return s.roundTrip <= old.roundTrip || s.at-old.at > bestSampleTTL ||
+		!near(s.vote.Wall, old.vote.Wall, (s.roundTrip+old.roundTrip)/2) ||
+		s.corrected != old.corrected || s.vote.Confirmed != old.vote.Confirmed
 }
 
 // Sleep waits for d and reports true, or reports false as soon as ctx is done.

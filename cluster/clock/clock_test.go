@@ -44,7 +44,7 @@ func TestClockIsNotSetAlone(t *testing.T) {
 			a.ask("c", c, 20*time.Millisecond)
 			return a.Judge(3, all)
 		}
-		if v := round(); !v.Sure || v.Corrected || a.off() != 0 {
+		if v := round(); !v.Belief.Confirmed || v.Belief.Corrected || a.off() != 0 {
 			t.Fatalf("three clocks agree: %+v, off by %v", v, a.off())
 		}
 		for _, step := range []time.Duration{time.Hour, -time.Hour, 3 * time.Second} {
@@ -58,10 +58,10 @@ func TestClockIsNotSetAlone(t *testing.T) {
 				t.Errorf("set by %v: nobody is told to ask the others", step)
 			}
 			v := round()
-			if step.Abs() > clock.Tolerance && (!v.Corrected || a.off().Abs() > time.Second) {
+			if step.Abs() > clock.Tolerance && (!v.Belief.Corrected || a.off().Abs() > time.Second) {
 				t.Errorf("set by %v: %+v, off by %v after the others were asked", step, v, a.off())
 			}
-			if s := a.Standing(); (s.Skew - step).Abs() > 200*time.Millisecond {
+			if s := a.Status(); (s.Skew - step).Abs() > 200*time.Millisecond {
 				t.Errorf("set by %v: its skew is said to be %v", step, s.Skew)
 			}
 			a.skew = 0
@@ -107,7 +107,7 @@ func TestClockIsHeldWhileAlone(t *testing.T) {
 		a.ask("c", c, 0)
 		a.Judge(3, all)
 		time.Sleep(20 * time.Second)
-		if v := a.Judge(3, all); v.Clocks != 1 || !v.Sure {
+		if v := a.Judge(3, all); v.Clocks != 1 || !v.Belief.Confirmed {
 			t.Fatalf("cut off: %+v", v)
 		}
 		a.skew = -time.Hour
@@ -118,7 +118,7 @@ func TestClockIsHeldWhileAlone(t *testing.T) {
 			}
 		}
 		a.skew = 0
-		if v := a.Judge(3, all); v.Corrected || a.off() != 0 {
+		if v := a.Judge(3, all); v.Belief.Corrected || a.off() != 0 {
 			t.Errorf("set back: %+v, off by %v", v, a.off())
 		}
 	})
@@ -131,12 +131,12 @@ func TestBetterMeasurementCounts(t *testing.T) {
 		a, b := newMachine(0), newMachine(time.Minute)
 		a.ask("b", b, 2*time.Millisecond)
 		a.ask("b", b, 800*time.Millisecond)
-		if got := a.Standing().Peers["b"]; got.Error != time.Millisecond || got.Offset.Round(time.Second) != time.Minute {
+		if got := a.Status().Peers["b"]; got.Error != time.Millisecond || got.Offset.Round(time.Second) != time.Minute {
 			t.Errorf("measured %+v", got)
 		}
 		b.skew = 0
 		a.ask("b", b, 800*time.Millisecond)
-		if got := a.Standing().Peers["b"]; got.Offset.Round(time.Second) != 0 {
+		if got := a.Status().Peers["b"]; got.Offset.Round(time.Second) != 0 {
 			t.Errorf("after it was set: %+v", got)
 		}
 	})

@@ -13,15 +13,15 @@ func (b Base) Sub(o Base) time.Duration { return time.Duration(b - o) }
 
 const (
 	// MaxStep is the largest jump of the machine's clock that is followed immediately.
-	Step = 2 * time.Second
+	MaxStep = 2 * time.Second
 	// Tolerance is how far the machine's clock may be from the median and still be used.
 	Tolerance = 5 * time.Second
 	// These provide hysteresis. A corrected node returns to its own clock only within
 	// returnTolerance of the median, and keeps its correction while that is within maxJitter.
-	backWithin = Tolerance / 2
-	tremble    = 500 * time.Millisecond
+	returnTolerance = Tolerance / 2
+	maxJitter       = 500 * time.Millisecond
 	// holdTimeout is how long a node that reaches no peer ignores a jump.
-	holdTime = 6 * time.Hour
+	holdTimeout = 6 * time.Hour
 )
 
 // Vote is a measurement of another node's clock.
@@ -29,14 +29,14 @@ type Vote struct {
 	// Wall is the node's machine clock, and Believed is the time that it uses.
 	Wall, Believed Base
 	// Confirmed is set if a majority once agreed with Believed.
-	Sure bool
+	Confirmed bool
 }
 
 // Belief is the time that a node uses.
 type Belief struct {
 	Base Base
 	// Confirmed is set if a majority once agreed with Base and it has not been contradicted since.
-	Sure bool
+	Confirmed bool
 	// Corrected is set if Base is not the machine's clock.
 	Corrected bool
 	// Alone is how long the machine's clock has contradicted Base with no peer to consult. It stays
@@ -46,17 +46,17 @@ type Belief struct {
 
 // Evidence is the input of Judge.
 type Evidence struct {
-	Own    Base
-	Heard  []Vote
-	Voters int // voters in the cluster, or 0 if unknown
-	Before Belief
+	Own      Base
+	Votes    []Vote
+	Voters   int // voters in the cluster, or 0 if unknown
+	Previous Belief
 	// Elapsed is the time since the previous verdict.
-	Passed time.Duration
+	Elapsed time.Duration
 }
 
 // Verdict is the result of Judge.
 type Verdict struct {
-	Belief
+	Belief Belief
 	// Median is the median of the compared clocks, or the machine's clock if there were fewer than
 	// three. Clocks is the number of clocks, including this one.
 	Median Base
@@ -66,40 +66,40 @@ type Verdict struct {
 // Judge decides which time to use. See the package comment for the rules.
 func Judge(e Evidence) Verdict {
 	clocks := []Base{e.Own}
-	for _, v := range e.Heard {
+	for _, v := range e.Votes {
 		clocks = append(clocks, v.Wall)
 	}
 	votes := clocks
 	if len(clocks) < 3 || len(clocks) <= e.Voters/2 {
-		if past, ok := e.past(); ok {
+		if past, ok := e.lastConfirmed(); ok {
 			votes = append(clocks[:len(clocks):len(clocks)], past)
 		}
 	}
 	out := Verdict{Median: e.Own, Clocks: len(clocks)}
 	switch {
 	case len(votes) >= 3:
-		out.Median = median(votes, e.Before)
+		out.Median = median(votes, e.Previous)
 		out.Belief = e.follow(out.Median)
 	case len(votes) == 2 && len(clocks) == 1:
 		out.Belief = e.alone()
 	default:
 		out.Belief = Belief{Base: e.Own}
 	}
-	out.Sure = out.Sure || agreed(clocks, out.Base, e.Voters)
+	out.Belief.Confirmed = out.Belief.Confirmed || isConfirmed(clocks, out.Belief.Base, e.Voters)
 	return out
 }
 
 // lastConfirmed returns the time that a majority last confirmed, according to this node or else a
 // peer. A single-node cluster has none.
-func (e Evidence) past() (Base, bool) {
-	if e.Voters == 1 && len(e.Heard) == 0 {
+func (e Evidence) lastConfirmed() (Base, bool) {
+	if e.Voters == 1 && len(e.Votes) == 0 {
 		return 0, false
 	}
-	if e.Before.Sure {
-		return e.Before.Base, true
+	if e.Previous.Confirmed {
+		return e.Previous.Base, true
 	}
-	for _, v := range e.Heard {
-		if v.Sure {
+	for _, v := range e.Votes {
+		if v.Confirmed {
 			return v.Believed, true
 		}
 	}
@@ -109,14 +109,14 @@ func (e Evidence) past() (Base, bool) {
 // follow returns the belief for a known median.
 func (e Evidence) follow(med Base) Belief {
 	within := Tolerance
-	if e.Before.Corrected {
-		within = backWithin
+	if e.Previous.Corrected {
+		within = returnTolerance
 	}
-	b := Belief{Base: e.Own, Sure: e.Before.Sure}
+	b := Belief{Base: e.Own, Confirmed: e.Previous.Confirmed}
 	switch {
 	case near(e.Own, med, within):
-	case e.Before.Corrected && near(e.Before.Base, med, tremble):
-		b.Base, b.Corrected = e.Before.Base, true
+	case e.Previous.Corrected && near(e.Previous.Base, med, maxJitter):
+		b.Base, b.Corrected = e.Previous.Base, true
 	default:
 		b.Base, b.Corrected = med, true
 	}
@@ -125,22 +125,22 @@ func (e Evidence) follow(med Base) Belief {
 
 // alone returns the belief of a node that reaches no peer.
 func (e Evidence) alone() Belief {
-	if near(e.Own, e.Before.Base, Tolerance) {
-		return Belief{Base: e.Own, Sure: true}
+	if near(e.Own, e.Previous.Base, Tolerance) {
+		return Belief{Base: e.Own, Confirmed: true}
 	}
-	b := e.Before
+	b := e.Previous
 	if b.Corrected && b.Alone == 0 {
 		return b // peers have already outvoted the machine's clock
 	}
-	b.Corrected, b.Alone = true, b.Alone+max(1, e.Passed)
-	if b.Alone > holdTime {
+	b.Corrected, b.Alone = true, b.Alone+max(1, e.Elapsed)
+	if b.Alone > holdTimeout {
 		return Belief{Base: e.Own}
 	}
 	return b
 }
 
 // isConfirmed reports whether a majority of the voters, and at least two clocks, agree with b.
-func agreed(clocks []Base, b Base, voters int) bool {
+func isConfirmed(clocks []Base, b Base, voters int) bool {
 	n := 0
 	for _, c := range clocks {
 		if near(c, b, Tolerance) {

@@ -32,7 +32,7 @@ func (d *deadline) get() (time.Time, <-chan struct{}) {
 // changed. It reports false if the deadline has passed.
 func (d *deadline) wait(pause time.Duration, a, b <-chan struct{}) bool {
 	at, moved := d.get()
-	var over, again <-chan time.Time
+	var expired, retry <-chan time.Time
 	if !at.IsZero() {
 		left := time.Until(at)
 		if left <= 0 {
@@ -40,17 +40,17 @@ func (d *deadline) wait(pause time.Duration, a, b <-chan struct{}) bool {
 		}
 		t := time.NewTimer(left)
 		defer t.Stop()
-		over = t.C
+		expired = t.C
 	}
 	if pause > 0 {
 		t := time.NewTimer(pause)
 		defer t.Stop()
-		again = t.C
+		retry = t.C
 	}
 	select {
-	case <-over:
+	case <-expired:
 		return false
-	case <-again:
+	case <-retry:
 	case <-a:
 	case <-b:
 	case <-moved:

@@ -42,10 +42,10 @@ func (n *Network) countWrite(to *half) {
 }
 
 // streamState is like state for one direction of a stream. A held stream counts as cut.
-func (n *Network) streamState(of *half) (fault, <-chan struct{}) {
+func (n *Network) streamState(stream *half) (fault, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	f := n.fault(of.link)
-	f.cut = f.cut || slices.ContainsFunc(n.holds, func(h *hold) bool { return h.half == of })
+	f := n.fault(stream.link)
+	f.cut = f.cut || slices.ContainsFunc(n.holds, func(h *hold) bool { return h.half == stream })
 	return f, n.changed
 }

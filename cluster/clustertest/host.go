@@ -20,7 +20,7 @@ func (h *Host) Address(port int) string { return net.JoinHostPort(h.ip, strconv.
 
 // Listen accepts streams on a port. It fails if the port is in use.
 func (h *Host) Listen(port int) (net.Listener, error) {
-	if err := h.living(); err != nil {
+	if err := h.checkAlive(); err != nil {
 		return nil, err
 	}
 	address := h.Address(port)

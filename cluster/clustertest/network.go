@@ -21,7 +21,7 @@ type Network struct {
 	rng       *rand.Rand
 	links     map[link]fault
 	listeners map[string]*listener
-	packets   map[string]*packets
+	packets   map[string]*packetConn
 	conns     map[*conn]uint64 // values are the order of opening
 	opened    uint64
 	names     map[string][]string
@@ -61,7 +61,7 @@ func New(seed uint64) *Network {
 		rng:       rand.New(rand.NewPCG(seed, seed)),
 		links:     make(map[link]fault),
 		listeners: make(map[string]*listener),
-		packets:   make(map[string]*packets),
+		packets:   make(map[string]*packetConn),
 		conns:     make(map[*conn]uint64),
 		names:     make(map[string][]string),
 		lives:     make(map[string]int),
@@ -119,8 +119,8 @@ func (n *Network) Split(a, b []string) {
 
 // Loss drops the given fraction, from 0 to 1, of the packets between two hosts, in both directions.
 // On streams, that fraction of the writes is delayed by retransmission.
-func (n *Network) Loss(a, b string, part float64) {
-	n.change(func(f *fault) { f.loss = part }, link{a, b, all}, link{b, a, all})
+func (n *Network) Loss(a, b string, fraction float64) {
+	n.change(func(f *fault) { f.loss = fraction }, link{a, b, all}, link{b, a, all})
 }
 
 // Delay sets the one-way latency between two hosts, in both directions.
@@ -140,15 +140,15 @@ func (n *Network) Heal() {
 // Host values can still open new ones.
 func (n *Network) Crash(ip string) {
 	n.mu.Lock()
-	var gone []interface{ Close() error }
+	var closers []interface{ Close() error }
 	for _, address := range slices.Sorted(maps.Keys(n.listeners)) {
 		if hostOf(address) == ip {
-			gone = append(gone, n.listeners[address])
+			closers = append(closers, n.listeners[address])
 		}
 	}
 	for _, c := range slices.SortedFunc(maps.Keys(n.conns), func(a, b *conn) int { return cmp.Compare(n.conns[a], n.conns[b]) }) {
 		if c.local == ip || c.remote == ip {
-			gone = append(gone, c)
+			closers = append(closers, c)
 		}
 	}
 	for address := range n.packets {
@@ -157,7 +157,7 @@ func (n *Network) Crash(ip string) {
 		}
 	}
 	n.mu.Unlock()
-	for _, g := range gone {
+	for _, g := range closers {
 		_ = g.Close()
 	}
 }
@@ -187,10 +187,10 @@ func (n *Network) Freeze(ip string) { n.freeze(ip, true) }
 // Thaw undoes Freeze.
 func (n *Network) Thaw(ip string) { n.freeze(ip, false) }
 
-func (n *Network) freeze(ip string, is bool) {
+func (n *Network) freeze(ip string, frozen bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.frozen[ip] = is
+	n.frozen[ip] = frozen
 	n.wake()
 }
 
@@ -232,7 +232,7 @@ func (n *Network) fault(l link) fault {
 }
 
 // checkAlive returns an error if the host was killed.
-func (h *Host) living() error {
+func (h *Host) checkAlive() error {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	if h.net.lives[h.ip] != h.life {
@@ -248,7 +248,7 @@ func (n *Network) dial(ctx context.Context, h *Host, address string) (net.Conn, 
 	for {
 		out, changed := n.state(link{from, to, TCP})
 		back, _ := n.state(link{to, from, TCP})
-		if err := h.living(); err != nil {
+		if err := h.checkAlive(); err != nil {
 			return nil, err
 		}
 		if !out.cut && !back.cut {

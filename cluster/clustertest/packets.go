@@ -11,7 +11,7 @@ import (
 const maxPackets = 256
 
 // packetConn is an in-memory net.PacketConn.
-type packets struct {
+type packetConn struct {
 	host *Host
 	port int
 	in   chan packet
@@ -30,7 +30,7 @@ func (h *Host) Bind(port int) (net.Listener, net.PacketConn, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	p := &packets{host: h, port: port, in: make(chan packet, maxPackets), done: make(chan struct{})}
+	p := &packetConn{host: h, port: port, in: make(chan packet, maxPackets), done: make(chan struct{})}
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	h.net.packets[h.Address(port)] = p
@@ -38,7 +38,7 @@ func (h *Host) Bind(port int) (net.Listener, net.PacketConn, error) {
 }
 
 // ReadFrom implements net.PacketConn.
-func (p *packets) ReadFrom(b []byte) (int, net.Addr, error) {
+func (p *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	select {
 	case got := <-p.in:
 		return copy(b, got.body), got.from, nil
@@ -48,12 +48,12 @@ func (p *packets) ReadFrom(b []byte) (int, net.Addr, error) {
 }
 
 // WriteTo implements net.PacketConn. The packet may be dropped silently.
-func (p *packets) WriteTo(b []byte, to net.Addr) (int, error) {
-	if p.isClosed() || p.host.living() != nil {
+func (p *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
+	if p.isClosed() || p.host.checkAlive() != nil {
 		return 0, net.ErrClosed
 	}
 	address := to.String()
-	f, pass := p.host.net.roll(link{p.host.ip, hostOf(address), UDP})
+	f, pass := p.host.net.admitPacket(link{p.host.ip, hostOf(address), UDP})
 	if !pass {
 		return len(b), nil
 	}
@@ -67,7 +67,7 @@ func (p *packets) WriteTo(b []byte, to net.Addr) (int, error) {
 }
 
 // admitPacket returns the link's fault and whether a packet gets through.
-func (n *Network) roll(l link) (fault, bool) {
+func (n *Network) admitPacket(l link) (fault, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	f := n.fault(l)
@@ -92,7 +92,7 @@ func (n *Network) deliver(sent packet, address string) {
 	}
 }
 
-func (p *packets) isClosed() bool {
+func (p *packetConn) isClosed() bool {
 	select {
 	case <-p.done:
 		return true
@@ -102,7 +102,7 @@ func (p *packets) isClosed() bool {
 }
 
 // Close implements net.PacketConn.
-func (p *packets) Close() error {
+func (p *packetConn) Close() error {
 	p.once.Do(func() {
 		p.host.net.mu.Lock()
 		defer p.host.net.mu.Unlock()
@@ -115,9 +115,9 @@ func (p *packets) Close() error {
 }
 
 // LocalAddr implements net.PacketConn.
-func (p *packets) LocalAddr() net.Addr { return addr(p.host.Address(p.port)) }
+func (p *packetConn) LocalAddr() net.Addr { return addr(p.host.Address(p.port)) }
 
 // SetDeadline, SetReadDeadline and SetWriteDeadline are not supported.
-func (*packets) SetDeadline(time.Time) error      { return os.ErrNoDeadline }
-func (*packets) SetReadDeadline(time.Time) error  { return os.ErrNoDeadline }
-func (*packets) SetWriteDeadline(time.Time) error { return os.ErrNoDeadline }
+func (*packetConn) SetDeadline(time.Time) error      { return os.ErrNoDeadline }
+func (*packetConn) SetReadDeadline(time.Time) error  { return os.ErrNoDeadline }
+func (*packetConn) SetWriteDeadline(time.Time) error { return os.ErrNoDeadline }

@@ -186,7 +186,7 @@ func (h *half) put(p []byte, f fault) (int, <-chan struct{}, error) {
 	}
 	n := min(len(p), maxBuffered-h.size)
 	if n > 0 && !h.abandoned {
-		h.chunks = append(h.chunks, chunk{append([]byte(nil), p[:n]...), time.Now().Add(f.delay + h.net.again(f))})
+		h.chunks = append(h.chunks, chunk{append([]byte(nil), p[:n]...), time.Now().Add(f.delay + h.net.retransmitDelay(f))})
 		h.size += n
 		h.wakeLocked()
 	}
@@ -196,19 +196,19 @@ func (h *half) put(p []byte, f fault) (int, <-chan struct{}, error) {
 // The first retransmission takes resendDelay, and each further one twice as long. They stop once
 // the total reaches maxResends * resendDelay.
 const (
-	resendAfter = 200 * time.Millisecond
+	resendDelay = 200 * time.Millisecond
 	maxResends  = 5
 )
 
 // retransmitDelay returns a random delay caused by packet loss on a stream.
-func (n *Network) again(f fault) time.Duration {
+func (n *Network) retransmitDelay(f fault) time.Duration {
 	if f.loss <= 0 {
 		return 0
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delay := time.Duration(0)
-	for wait := resendAfter; delay < maxResends*resendAfter && n.rng.Float64() < f.loss; wait *= 2 {
+	for wait := resendDelay; delay < maxResends*resendDelay && n.rng.Float64() < f.loss; wait *= 2 {
 		delay += wait
 	}
 	return delay

@@ -13,7 +13,7 @@ import (
 // write is a user's change to a silence or an acknowledgement, as an audited command. The command's
 // Target is the ID of that object.
 type write struct {
-	command.Signed
+	cmd command.Signed
 	// made is when the change was made, by the cluster's clock. The later of two changes to a
 	// target wins.
 	made model.Millis
@@ -26,7 +26,7 @@ type write struct {
 
 // encode encodes w as a log entry, which also checks that the log would accept it.
 func (w write) encode() ([]byte, error) {
-	return command.Encode(command.Envelope{Stamp: w.made, Commands: []command.Command{w.Signed}})
+	return command.Encode(command.Envelope{Stamp: w.made, Commands: []command.Command{w.cmd}})
 }
 
 func decodeWrite(b []byte) (write, error) {
@@ -35,15 +35,15 @@ func decodeWrite(b []byte) (write, error) {
 		return write{}, err
 	}
 	if len(e.Commands) == 1 {
-		if c, ok := e.Commands[0].(command.Signed); ok && mayWait(c) {
-			return write{Signed: c, made: e.Stamp, raw: slices.Clone(b)}, nil
+		if c, ok := e.Commands[0].(command.Signed); ok && isAllowedOffline(c) {
+			return write{cmd: c, made: e.Stamp, raw: slices.Clone(b)}, nil
 		}
 	}
 	return write{}, fmt.Errorf("%w: not a change to a silence or an acknowledgement", ErrRejected)
 }
 
 // isAllowedOffline reports whether c can be accepted without a quorum.
-func mayWait(c command.Signed) bool {
+func isAllowedOffline(c command.Signed) bool {
 	switch c := c.Command.(type) {
 	case command.PutSilence:
 		return true
@@ -59,14 +59,14 @@ func mayWait(c command.Signed) bool {
 // rebase adapts the command to the state v, and reports whether it still needs to be applied. A
 // command that was applied once is never repeated, even if it has been undone since.
 func (w write) rebase(v *fsm.View) (command.Signed, bool) {
-	next := w.Signed
-	if v.HasDone(w.Token) {
+	next := w.cmd
+	if v.HasDone(w.cmd.Token) {
 		return next, false
 	}
-	switch c := w.Command.(type) {
+	switch c := w.cmd.Command.(type) {
 	case command.PutSilence:
 		c.BaseRev = 0
-		if have, ok := v.Silence(w.Target); ok {
+		if have, ok := v.Silence(w.cmd.Target); ok {
 			if have.UpdatedAt >= c.Silence.UpdatedAt {
 				return next, false
 			}
@@ -91,7 +91,7 @@ const revBase = 1 << 62
 func changesOf(all map[string]write, old *model.OfflineChanges) *model.OfflineChanges {
 	next := &model.OfflineChanges{Silences: make(map[string]*model.Silence), Acks: make(map[string]model.Record), Rev: old.Rev + 1}
 	for id, w := range all {
-		switch c := w.Command.(type) {
+		switch c := w.cmd.Command.(type) {
 		case command.PutSilence:
 			s := c.Silence
 			s.Rev = revBase | next.Rev

@@ -57,9 +57,9 @@ type Link struct {
 
 	mu sync.Mutex // guards the fields below
 	// own caches the reported state for ownView. reports counts the calls of Report.
-	own   *state
-	ownOf *fsm.View
-	turn  int
+	own     *state
+	ownView *fsm.View
+	reports int
 }
 
 // session lasts as long as the configuration names the same partner.
@@ -77,7 +77,7 @@ type session struct {
 func New(opts Options) *Link { return &Link{opts: opts, wake: make(chan struct{}, 1)} }
 
 // SetConfig sets the partner, or removes it if c is nil. It must not be called concurrently.
-func (l *Link) Use(c *Config) {
+func (l *Link) SetConfig(c *Config) {
 	s := l.current.Load()
 	if c == nil {
 		l.current.Store(nil)
@@ -96,7 +96,7 @@ func (l *Link) Use(c *Config) {
 }
 
 // pollInterval is the delay between two exchanges.
-const interval = time.Second
+const pollInterval = time.Second
 
 // Run fetches and merges the partner's reports until ctx is canceled.
 func (l *Link) Run(ctx context.Context) error {
@@ -105,9 +105,9 @@ func (l *Link) Run(ctx context.Context) error {
 		if s := l.current.Load(); s != nil {
 			more := l.exchange(ctx, s)
 			if l.merge(ctx, s); more {
-				next = time.After(interval / 20)
+				next = time.After(pollInterval / 20)
 			} else {
-				next = time.After(interval)
+				next = time.After(pollInterval)
 			}
 		}
 		select {
@@ -121,9 +121,9 @@ func (l *Link) Run(ctx context.Context) error {
 
 // Limits on one proposal. Remaining changes follow after the next exchange.
 const (
-	mergeCommands = 2048
-	mergeBytes    = 1 << 20
-	mergeTimeout  = 3 * time.Second
+	maxMergeCommands = 2048
+	maxMergeBytes    = 1 << 20
+	mergeTimeout     = 3 * time.Second
 )
 
 // merge proposes the partner's changes, if this node is the leader.
@@ -140,7 +140,7 @@ func (l *Link) merge(ctx context.Context, s *session) {
 			l.opts.Logger.Debug("Skipped invalid change from partner", "err", err)
 			continue
 		}
-		if batch, size = append(batch, c...), size+len(encoded); len(batch) >= mergeCommands || size >= mergeBytes {
+		if batch, size = append(batch, c...), size+len(encoded); len(batch) >= maxMergeCommands || size >= maxMergeBytes {
 			break
 		}
 	}
@@ -180,40 +180,40 @@ func (l *Link) Report(sums []byte) (*Report, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ownOf != v {
-		l.own, l.ownOf = stateOf(v, l.opts.Shared), v
+	if l.ownView != v {
+		l.own, l.ownView = stateOf(v, l.opts.Shared), v
 	}
-	l.turn++
-	r.Buckets, r.More = l.own.differing(sums, l.turn%bucketCount)
+	l.reports++
+	r.Buckets, r.More = l.own.differing(sums, l.reports%bucketCount)
 	return r, nil
 }
 
 // LastContact returns the time of the partner's last report, with a monotonic reading. Until the
 // partner's state has been fetched completely once, it returns the time at which polling began, and
 // false.
-func (l *Link) Heard() (at time.Time, ever bool) {
+func (l *Link) LastContact() (at time.Time, ever bool) {
 	s := l.current.Load()
 	if s == nil {
 		return time.Time{}, false
 	}
-	if r := s.theirs.Load(); r.whole {
-		return r.heard, true
+	if r := s.theirs.Load(); r.complete {
+		return r.lastContact, true
 	}
 	return s.began, false
 }
 
 // find returns the partner's state and its entry for key. The entry is nil if there is none.
-func (l *Link) find(key model.DeliveryKey) (*replica, *sent) {
+func (l *Link) find(key model.DeliveryKey) (*replica, *reportedEntry) {
 	s := l.current.Load()
 	if s == nil {
 		return nil, nil
 	}
 	r := s.theirs.Load()
-	return r, r.find(key)
+	return r, r.state.find(key)
 }
 
 // IsFailing reports whether the partner's last attempt for key failed.
-func (l *Link) Failing(key model.DeliveryKey) bool {
+func (l *Link) IsFailing(key model.DeliveryKey) bool {
 	_, s := l.find(key)
 	return s != nil && s.Failing
 }
@@ -235,9 +235,9 @@ func (l *Link) Status() (*model.PartnerStatus, Terms) {
 		return nil, Terms{}
 	}
 	r := s.theirs.Load()
-	status := &model.PartnerStatus{Name: s.config.Load().Name, ClockAhead: r.ahead.Seconds()}
-	if r.whole {
-		status.LastContact = model.At(l.opts.Now().Add(-time.Since(r.heard)))
+	status := &model.PartnerStatus{Name: s.config.Load().Name, ClockAhead: r.clockAhead.Seconds()}
+	if r.complete {
+		status.LastContact = model.At(l.opts.Now().Add(-time.Since(r.lastContact)))
 	}
 	if failure := s.failure.Load(); failure != nil {
 		status.Error = *failure
@@ -263,7 +263,7 @@ func (l *Link) exchange(ctx context.Context, s *session) (more bool) {
 	var failures []string
 	for range c.URLs {
 		address := c.URLs[s.next%len(c.URLs)]
-		report, err := fetch(ctx, c.Client, address, old.sums())
+		report, err := fetch(ctx, c.Client, address, old.state.sums())
 		if err == nil && report.Cluster == l.opts.View().Cluster() {
 			err = errSelf
 		}
@@ -325,9 +325,9 @@ func fetch(ctx context.Context, client *http.Client, address string, sums []byte
 
 // with returns a copy of r updated with a report that arrived at now.
 func (r *replica) with(report *Report, now time.Time) *replica {
-	next := &replica{cluster: report.Cluster, terms: report.Terms, heard: time.Now()}
+	next := &replica{cluster: report.Cluster, terms: report.Terms, lastContact: time.Now()}
 	if r.cluster == report.Cluster || r.cluster == "" {
-		next.state, next.whole = r.state, r.whole || !report.More
+		next.state, next.complete = r.state, r.complete || !report.More
 	}
 	for i := range next.state {
 		if b := report.Buckets[i]; b != nil {
@@ -335,7 +335,7 @@ func (r *replica) with(report *Report, now time.Time) *replica {
 		}
 	}
 	if ahead := report.Now.Time().Sub(now); ahead.Abs() > fetchTimeout {
-		next.ahead = ahead
+		next.clockAhead = ahead
 	}
 	return next
 }

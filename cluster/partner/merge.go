@@ -12,21 +12,21 @@ import (
 
 // replica is this node's copy of the partner's state. It is immutable once published.
 type replica struct {
-	state
+	state   state
 	cluster model.ClusterID
 	terms   Terms
 	// lastContact is when the last report arrived, with a monotonic reading.
-	heard time.Time
+	lastContact time.Time
 	// clockAhead is how far the partner's clock is ahead, or 0 if the offset is within
 	// fetchTimeout.
-	ahead time.Duration
+	clockAhead time.Duration
 	// complete is set once all buckets have been fetched.
-	whole bool
+	complete bool
 }
 
 // overlay converts the partner's entry to an overlay for v. It reports false if there is nothing to
 // merge.
-func (r *replica) overlay(v *fsm.View, s *sent) (model.Overlay, bool) {
+func (r *replica) overlay(v *fsm.View, s *reportedEntry) (model.Overlay, bool) {
 	e, ok := v.Entry(s.Key)
 	if !ok {
 		e = &model.Entry{}
@@ -35,13 +35,13 @@ func (r *replica) overlay(v *fsm.View, s *sent) (model.Overlay, bool) {
 		Key: s.Key, Origin: model.PartnerOrigin(r.cluster), Epoch: s.Epoch, Seq: s.Seq,
 		Must: s.Must, Maybe: s.Maybe, Resolved: s.Resolved, Doubt: s.Doubt, Data: s.Data,
 	}
-	if o.Seq == 0 || covered(o, e.Merged) {
+	if o.Seq == 0 || isCovered(o, e.Merged) {
 		return o, false
 	}
 	if s.Stamp > 0 {
-		o.Stamp = s.Stamp - model.Millis(r.ahead.Milliseconds())
+		o.Stamp = s.Stamp - model.Millis(r.clockAhead.Milliseconds())
 	}
-	if self := selfOf(v); e.OwnRev == 0 || covered(model.Overlay{Origin: self.Origin, Epoch: self.Epoch, Seq: e.OwnRev}, s.Seen) {
+	if self := selfOf(v); e.OwnRev == 0 || isCovered(model.Overlay{Origin: self.Origin, Epoch: self.Epoch, Seq: e.OwnRev}, s.Seen) {
 		o.BaseRev, o.BaseGen = e.Rev, e.Gen
 		// This cluster's failed attempts may have arrived, and the partner does not know about
 		// them.
@@ -50,7 +50,7 @@ func (r *replica) overlay(v *fsm.View, s *sent) (model.Overlay, bool) {
 	return o, true
 }
 
-func covered(o model.Overlay, marks []model.OverlayMark) bool {
+func isCovered(o model.Overlay, marks []model.OverlayMark) bool {
 	return slices.ContainsFunc(marks, func(m model.OverlayMark) bool { return m.Covers(o) })
 }
 
@@ -70,7 +70,7 @@ func (r *replica) changes(v *fsm.View, now model.Millis) iter.Seq[change] {
 		}
 		for receipt := range v.Records(model.RecordReceipt) {
 			id := receipt.Name
-			if !r.whole || slices.ContainsFunc(r.bucketOf(id).Acks, func(a model.Ack) bool { return a.ID == id }) {
+			if !r.complete || slices.ContainsFunc(r.state.bucketOf(id).Acks, func(a model.Ack) bool { return a.ID == id }) {
 				continue
 			}
 			if !yield(append(endAck(v, id), command.DropRecord{Record: model.RecordReceipt, Name: id, BaseRev: model.AnyRev})) {
@@ -114,7 +114,7 @@ func newSilences(v *fsm.View, b *bucket, now model.Millis) (all []change) {
 
 func newAcks(v *fsm.View, b *bucket, now model.Millis) (all []change) {
 	for _, a := range b.Acks {
-		if a.Until <= now || has(v, model.RecordReceipt, a.ID) || has(v, model.RecordAck, a.ID) {
+		if a.Until <= now || hasRecord(v, model.RecordReceipt, a.ID) || hasRecord(v, model.RecordAck, a.ID) {
 			continue
 		}
 		if max(v.RecordCount(model.RecordAck), v.RecordCount(model.RecordReceipt)) >= model.MaxRecords {
@@ -135,7 +135,7 @@ func newAcks(v *fsm.View, b *bucket, now model.Millis) (all []change) {
 
 // endAck returns the change that ends an acknowledgement, or nil if v does not have it.
 func endAck(v *fsm.View, id string) change {
-	if !has(v, model.RecordAck, id) {
+	if !hasRecord(v, model.RecordAck, id) {
 		return nil
 	}
 	return change{command.As(command.DropRecord{Record: model.RecordAck, Name: id, BaseRev: model.AnyRev}, "ack.end", id, "")}

@@ -43,7 +43,7 @@ type Terms struct {
 type bucket struct {
 	// Sum is a checksum of the contents, or 0 if the bucket is empty.
 	Sum      uint64          `json:"sum"`
-	Sent     []sent          `json:"sent,omitempty"`
+	Sent     []reportedEntry `json:"sent,omitempty"`
 	Silences []model.Silence `json:"silences,omitempty"`
 	// Acks lists this cluster's acknowledgements. EndedAcks lists the IDs of the partner's
 	// acknowledgements that were ended here.
@@ -52,7 +52,7 @@ type bucket struct {
 }
 
 // reportedEntry is a ledger entry in a report. Its Seq is 0 if every attempt so far has failed.
-type sent struct {
+type reportedEntry struct {
 	model.Overlay // embedded to flatten the JSON
 	// Seen identifies the partner's overlays that the entry includes.
 	Seen []model.OverlayMark
@@ -66,7 +66,7 @@ type state [bucketCount]bucket
 func (s *state) bucketOf(name string) *bucket { return &s[xxhash.Sum64String(name)%bucketCount] }
 
 // addToSum adds an item's name and version to the bucket's checksum.
-func (b *bucket) sum(name string, version ...uint64) {
+func (b *bucket) addToSum(name string, version ...uint64) {
 	text := append(make([]byte, 0, 256), name...)
 	for _, v := range version {
 		text = binary.BigEndian.AppendUint64(text, v)
@@ -85,26 +85,26 @@ func stateOf(v *fsm.View, shared func(model.DeliveryKey) bool) *state {
 	for silence := range v.Silences() {
 		b := s.bucketOf(silence.ID)
 		b.Silences = append(b.Silences, *silence)
-		b.sum(silence.ID, uint64(silence.UpdatedAt))
+		b.addToSum(silence.ID, uint64(silence.UpdatedAt))
 	}
 	for r := range v.Records(model.RecordAck) {
-		if a, err := model.AckOf(r); err == nil && !has(v, model.RecordReceipt, r.Name) {
+		if a, err := model.AckOf(r); err == nil && !hasRecord(v, model.RecordReceipt, r.Name) {
 			b := s.bucketOf(a.ID)
 			b.Acks = append(b.Acks, *a)
-			b.sum(a.ID)
+			b.addToSum(a.ID)
 		}
 	}
 	for r := range v.Records(model.RecordReceipt) {
-		if !has(v, model.RecordAck, r.Name) {
+		if !hasRecord(v, model.RecordAck, r.Name) {
 			b := s.bucketOf(r.Name)
 			b.EndedAcks = append(b.EndedAcks, r.Name)
-			b.sum(r.Name)
+			b.addToSum(r.Name)
 		}
 	}
 	return s
 }
 
-func has(v *fsm.View, kind model.RecordKind, name string) bool {
+func hasRecord(v *fsm.View, kind model.RecordKind, name string) bool {
 	_, ok := v.Record(kind, name)
 	return ok
 }
@@ -120,7 +120,7 @@ func selfOf(v *fsm.View) model.OverlayMark {
 }
 
 func (b *bucket) addEntry(self model.OverlayMark, e *model.Entry) {
-	s := sent{Failing: e.Attempt > 0, Overlay: model.Overlay{
+	s := reportedEntry{Failing: e.Attempt > 0, Overlay: model.Overlay{
 		Key: e.Key, Origin: self.Origin, Epoch: self.Epoch, Seq: e.OwnRev,
 		Stamp: e.Stamp, Must: e.Must, Maybe: e.Maybe, Resolved: e.Resolved, Doubt: e.Doubt, Data: e.Data,
 	}}
@@ -130,13 +130,13 @@ func (b *bucket) addEntry(self model.OverlayMark, e *model.Entry) {
 		}
 	}
 	b.Sent = append(b.Sent, s)
-	b.sum(e.Key.String(), self.Epoch, e.OwnRev, e.Gen, uint64(min(e.Attempt, 1)))
+	b.addToSum(e.Key.String(), self.Epoch, e.OwnRev, e.Gen, uint64(min(e.Attempt, 1)))
 }
 
 // find returns the entry for key, or nil.
-func (s *state) find(key model.DeliveryKey) *sent {
+func (s *state) find(key model.DeliveryKey) *reportedEntry {
 	all := s.bucketOf(key.Group).Sent
-	i, ok := slices.BinarySearchFunc(all, key, func(s sent, k model.DeliveryKey) int { return s.Key.Compare(k) })
+	i, ok := slices.BinarySearchFunc(all, key, func(s reportedEntry, k model.DeliveryKey) int { return s.Key.Compare(k) })
 	if !ok {
 		return nil
 	}

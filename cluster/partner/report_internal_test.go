@@ -25,22 +25,22 @@ func TestLargeStateComesInPages(t *testing.T) {
 	r := &replica{}
 	fetch := func(cluster model.ClusterID) int {
 		report := &Report{Cluster: cluster}
-		report.Buckets, report.More = theirs.differing(r.sums(), 7)
+		report.Buckets, report.More = theirs.differing(r.state.sums(), 7)
 		r = r.with(report, time.Now())
 		return len(report.Buckets)
 	}
 	pages := 0
-	for ; !r.whole && pages < bucketCount; pages++ {
+	for ; !r.complete && pages < bucketCount; pages++ {
 		fetch("us")
 	}
 	if pages < 2 || !reflect.DeepEqual(&r.state, theirs) {
 		t.Fatalf("the state did not come whole in %d pages", pages)
 	}
 	key := add(10_000)
-	if n := fetch("us"); n != 1 || r.find(key) == nil {
-		t.Errorf("%d buckets came for one change, which is %v", n, r.find(key))
+	if n := fetch("us"); n != 1 || r.state.find(key) == nil {
+		t.Errorf("%d buckets came for one change, which is %v", n, r.state.find(key))
 	}
-	if fetch("another"); r.whole || r.find(key) != nil {
+	if fetch("another"); r.complete || r.state.find(key) != nil {
 		t.Error("the state of one cluster counts for another")
 	}
 }

@@ -39,15 +39,15 @@ type skewLog struct {
 }
 
 func (l *skewLog) observe(ps *Peers, v clock.Verdict) {
-	s := ps.opts.Clock.Standing()
-	if v.Corrected != l.corrected {
-		l.corrected, l.at = v.Corrected, time.Time{}
-		if !v.Corrected {
+	s := ps.opts.Clock.Status()
+	if v.Belief.Corrected != l.corrected {
+		l.corrected, l.at = v.Belief.Corrected, time.Time{}
+		if !v.Belief.Corrected {
 			ps.log.Info("Local clock agrees with the other nodes; using it again")
 		}
 	}
 	off, clocks := s.Skew.Abs() > minLoggedSkew, s.Clocks
-	if clocks == 2 && !v.Corrected {
+	if clocks == 2 && !v.Belief.Corrected {
 		for _, p := range s.Peers {
 			off = off || p.Offset.Abs() > minLoggedSkew
 		}
@@ -66,9 +66,9 @@ func (l *skewLog) observe(ps *Peers, v clock.Verdict) {
 	l.warn(ps, v, s)
 }
 
-func (l *skewLog) warn(ps *Peers, v clock.Verdict, s clock.Standing) {
+func (l *skewLog) warn(ps *Peers, v clock.Verdict, s clock.Status) {
 	switch {
-	case v.Corrected:
+	case v.Belief.Corrected:
 		ps.log.Warn("Local clock disagrees with most nodes; using their time instead. Check NTP",
 			"ahead_by", s.Skew.Round(time.Millisecond), "clocks", s.Clocks)
 	case s.Clocks == 2:

@@ -124,7 +124,7 @@ func (ps *Peers) ListPeers() []model.Peer {
 		p.Gossip, p.Alive, p.LastSeen = m.Address, m.Alive, model.At(ps.lastContact(m))
 		fillFromMeta(p, m.Meta)
 	}
-	fillClocks(ps.opts.Clock.Standing(), ps.self, peers)
+	fillClocks(ps.opts.Clock.Status(), ps.self, peers)
 	ps.probes.fillContacts(peers)
 	self := at(ps.self)
 	self.Applied, self.Contact = ps.opts.Machine.View().Index(), model.At(time.Now())
@@ -160,7 +160,7 @@ func (s *probes) fillContacts(peers map[model.NodeID]*model.Peer) {
 }
 
 // fillClocks adds each node's clock skew.
-func fillClocks(s clock.Standing, self model.NodeID, peers map[model.NodeID]*model.Peer) {
+func fillClocks(s clock.Status, self model.NodeID, peers map[model.NodeID]*model.Peer) {
 	fill := func(p *model.Peer, skew time.Duration, corrected bool) {
 		if p != nil {
 			seconds := skew.Round(time.Millisecond).Seconds()

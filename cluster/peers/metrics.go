@@ -56,7 +56,7 @@ func (m *clockMetrics) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m *clockMetrics) Collect(ch chan<- prometheus.Metric) {
-	s, corrected := m.clock.Standing(), 0.0
+	s, corrected := m.clock.Status(), 0.0
 	if s.Corrected {
 		corrected = 1
 	}

@@ -196,7 +196,7 @@ func (ps *Peers) runCatchUp(ctx context.Context) {
 			return
 		case <-ps.regained:
 		}
-		if majorityAgreed := ps.compareClocks().Sure; !majorityAgreed {
+		if majorityAgreed := ps.compareClocks().Belief.Confirmed; !majorityAgreed {
 			ps.ProbeAll(ctx)
 		}
 		for ps.behind.Load() && !ps.opts.Raft.IsInSync(ctx) {

@@ -21,7 +21,7 @@ type Raft interface {
 // OfflineWrites holds the writes that wait for a quorum. *offline.Writes implements it.
 type OfflineWrites interface {
 	Put(ctx context.Context, c command.Signed, made model.Millis) error
-	Settle(ctx context.Context, target string)
+	Flush(ctx context.Context, target string)
 }
 
 // Options configures a [Proposer]. All fields are required.
@@ -64,7 +64,7 @@ func (p *Proposer) Propose(ctx context.Context, actor model.Actor, cmds ...comma
 	}
 	for _, c := range cmds {
 		_, target, _ := command.Describe(c)
-		p.opts.Offline.Settle(ctx, target)
+		p.opts.Offline.Flush(ctx, target)
 	}
 	return p.opts.Raft.ProposeAs(ctx, actor, cmds...)
 }

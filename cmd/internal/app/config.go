@@ -115,7 +115,7 @@ func apiConfigOf(c *config.Config) *backend.Config {
 // applyConfig passes c to every part of the node that uses it. An error in the tracing
 // configuration is only logged, because it must not stop notifications.
 func (n *Node) applyConfig(c *config.Config) error {
-	n.partner.Use(partnerConfig(c)) // before the dispatcher, whose groups consult the link
+	n.partner.SetConfig(partnerConfig(c)) // before the dispatcher, whose groups consult the link
 	n.loadOpts.Metrics.Prepare(slices.Collect(maps.Values(c.Receivers)))
 	if err := n.dispatcher.Apply(c, n.loadOpts.Metrics); err != nil {
 		return err

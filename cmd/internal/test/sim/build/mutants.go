@@ -37,8 +37,8 @@ var mutants = []mutant{
 		{"fsm/ledger/merge.go", "	parts := branchesToJoin(e.Branches)\n", "	parts := branchesToJoin(e.Branches[len(e.Branches)-1:])\n"},
 	}},
 	{"overlay-is-not-kept", "all-alone,cut,cut-leader", 3, []change{
-		{"cluster/offline/deliveries.go", "	if err := d.remember(o, o.Delivery.Outcome == 0); err != nil {\n		return err\n	}\n	if d.file == nil {\n", "	if true {\n"},
-		{"cluster/offline/deliveries.go", "	if !d.sent(o) {\n", "	if false {\n"},
+		{"cluster/offline/deliveries.go", "	if err := d.storeOwn(o, o.Delivery.Outcome == 0); err != nil {\n		return err\n	}\n	if d.file == nil {\n", "	if true {\n"},
+		{"cluster/offline/deliveries.go", "	if !d.markSent(o) {\n", "	if false {\n"},
 	}},
 	{"lease-never-ends", "crash,late,kill-all", 3, []change{
 		{"cluster/consensus/claimexpiry.go", "		if left := x.ends.Sub(now); left > 0 {\n", "		if left := x.ends.Sub(now) + time.Hour; left > 0 {\n"},
@@ -72,7 +72,7 @@ var mutants = []mutant{
 		{"cmd/internal/app/exchange.go", "NewStore(n.alerts, n.dispatcher.Merge", "NewStore(n.alerts, func([]alert.Alert) alert.PutResult { return alert.PutResult{} }"},
 	}},
 	{"emergency-silence-is-forgotten", "emergency", 3, []change{
-		{"cluster/offline/writes.go", "	if !news {\n", "	if news || !news {\n"},
+		{"cluster/offline/writes.go", "	if !needed {\n", "	if needed || !needed {\n"},
 	}},
 	{"acknowledged-is-silenced", "ack", 3, []change{
 		{"dispatcher/needsupdate.go", "	if !s.Firing.SubsetOf(e.Must) {\n", "	if !s.Acked && !s.Firing.SubsetOf(e.Must) {\n"},
