@@ -30,7 +30,7 @@ func TestResolvedByTime(t *testing.T) {
 	}
 }
 
-func TestUpstreamSaysTheSame(t *testing.T) {
+func TestToUpstream(t *testing.T) {
 	a := build("disk", "full", times{start: 0, end: time.Minute, updated: time.Second})
 	a.GeneratorURL = "http://prom/graph"
 	a.Timeout = true

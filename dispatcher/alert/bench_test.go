@@ -14,13 +14,13 @@ import (
 const (
 	perRequest = 64
 	benchSize  = 20_000
-	// maxHeapPerAlert is the promise of the package: live heap in bytes for an
-	// alert with 8 labels and 300 bytes of annotations.
+	// maxHeapPerAlert is the memory budget in bytes for an alert with 8 labels and 300 bytes of
+	// annotations.
 	maxHeapPerAlert = 850
 )
 
-// bodies are requests of perRequest alerts each, n in all, as Prometheus sends
-// them: 8 labels, of which two are an alert's own, and 300 bytes of annotations.
+// bodies returns n alerts in requests of perRequest each, as Prometheus sends them. Each alert has
+// 8 labels, two of them unique, and 300 bytes of annotations.
 func bodies(n int) [][]byte {
 	var out [][]byte
 	for i := 0; i < n; i += perRequest {
@@ -60,9 +60,9 @@ func BenchmarkRefresh(b *testing.B) {
 	refresh(b, alert.NewStore(alert.Options{}))
 }
 
-// BenchmarkRefreshTold is BenchmarkRefresh with two subscribers that look at
-// every change.
-func BenchmarkRefreshTold(b *testing.B) {
+// BenchmarkRefreshWithSubscribers is BenchmarkRefresh with two subscribers that inspect every
+// change.
+func BenchmarkRefreshWithSubscribers(b *testing.B) {
 	s := alert.NewStore(alert.Options{})
 	for range 2 {
 		s.Subscribe(func(changes []alert.Change, _ alert.Origin) {
@@ -107,7 +107,7 @@ func BenchmarkDecodeKnown(b *testing.B) {
 	}
 }
 
-// post decodes and puts all requests and counts the refreshes.
+// post decodes and stores all requests, and returns the number of refreshes.
 func post(tb testing.TB, s *alert.Store, d *alert.Decoder, reqs [][]byte, now time.Time) int {
 	tb.Helper()
 	refreshed := 0
@@ -126,7 +126,7 @@ func report(b *testing.B, spent time.Duration, alerts int) {
 	b.ReportMetric(spent.Seconds()*100_000/float64(alerts), "cpu-s/100k-alerts")
 }
 
-// cpu is the processor time that the process has used.
+// cpu returns the CPU time that the process has used.
 func cpu() time.Duration {
 	var ru syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &ru); err != nil {
@@ -154,7 +154,7 @@ func TestHeapPerAlert(t *testing.T) {
 	}
 }
 
-// heap is the live heap. Interned strings are let go in two rounds.
+// heap returns the size of the live heap. Freeing interned strings takes two collections.
 func heap() int64 {
 	for range 3 {
 		runtime.GC()

@@ -34,7 +34,7 @@ func TestOrderIsAlertmanagers(t *testing.T) {
 	})
 }
 
-// order is what a comparison of element 0 with 1 should say.
+// order returns the expected result of comparing element 0 with element 1.
 func order(less func(i, j int) bool) int {
 	switch {
 	case less(0, 1):

@@ -17,9 +17,9 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// FuzzDecode compares with what Alertmanager does with a body: encoding/json
-// into its models, their validation, its defaults, and its own Validate. Here each alert is
-// judged alone, and links and starts are repaired first.
+// FuzzDecode compares the decoder with Alertmanager's pipeline: encoding/json, schema validation,
+// defaults and Validate. Unlike in Alertmanager, each alert is validated separately, after
+// repairing its URL and start time.
 func FuzzDecode(f *testing.F) {
 	for _, body := range []string{
 		`[{"labels":{"a":"1"},"endsAt":"2026-03-01T12:04:00.000Z"},{"labels":{"a":"2"},"endsAt":"2026-03-01T23:59:59.999Z"}]`,
@@ -43,11 +43,11 @@ func decodesAsAlertmanager(t *testing.T, body []byte) {
 		t.Fatalf("%q: code %d (%v), want %d (%v)", body, code, err, want.code, want.refused)
 	}
 	want.compare(t, got)
-	// Reading it again, with the labels known, gives the same.
+	// Decoding again, with the labels in the store, gives the same result.
 	s.Put(base, slices.Clone(got.Alerts))
 	again, _ := d.Decode(body, arrival)
 	want.compare(t, again)
-	// So does reading it when every hash leads to an alert that it may nearly be.
+	// So does decoding when every lookup returns a similar alert.
 	near := alert.FromLabels(alert.NewLabels(map[string]string{"a": "0123456789", "b": `"ü`}))
 	near.Annotations = alert.NewAnnotations(map[string]string{"s": "t"})
 	misled, _ := alert.NewDecoder(alert.DecoderOptions{Stored: colliding{alert.NewRecord(near)}}).Decode(body, arrival)
@@ -65,7 +65,7 @@ func codeOf(t *testing.T, err error) alert.Code {
 	return refused.Code
 }
 
-// expected is what Alertmanager makes of a body.
+// expected is Alertmanager's result for a body.
 type expected struct {
 	code    alert.Code
 	refused error
@@ -134,7 +134,7 @@ func convert(p *models.PostableAlert) *upstream.Alert {
 	return upstream.New(a.Alert, a.UpdatedAt, a.Timeout) // New computes the fingerprint
 }
 
-// representable is the time as an Alert can have it; the epoch is not one.
+// representable clamps a time to the range of an Alert. The epoch becomes the zero time.
 func representable(d strfmt.DateTime) time.Time { return alert.Time(alert.Nanos(time.Time(d))) }
 
 func (x expected) compare(t *testing.T, got alert.Batch) {
@@ -148,7 +148,7 @@ func (x expected) compare(t *testing.T, got alert.Batch) {
 			!g.EndsAt.Equal(w.EndsAt) || !g.UpdatedAt.Equal(w.UpdatedAt) || g.Timeout != w.Timeout || g.GeneratorURL != w.GeneratorURL {
 			t.Fatalf("alert %d is\n%+v, want\n%+v", i, g, w)
 		}
-		// Equal labels must be equal text, however the body wrote them.
+		// Equal labels must have equal text, however the body encoded them.
 		if a := got.Alerts[i]; a.Labels != alert.NewLabels(a.Labels.Map()) || !a.Annotations.Equal(alert.NewAnnotations(a.Annotations.Map())) {
 			t.Fatalf("alert %d differs from one that is made of its maps: %#v", i, a)
 		}
@@ -160,7 +160,7 @@ func (x expected) compare(t *testing.T, got alert.Batch) {
 		if _, schema := errors.AsType[*alert.BodyError](got.Invalid[i]); schema && x.invalid[i] == errSchema {
 			continue
 		}
-		// Of several invalid names Alertmanager tells any one.
+		// If several names are invalid, Alertmanager reports an arbitrary one.
 		if g, w := got.Invalid[i].Error(), x.invalid[i].Error(); g != w && !bothNames(g, w) {
 			t.Fatalf("invalid %d: %q, want %q", i, g, w)
 		}

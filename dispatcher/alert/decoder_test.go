@@ -18,7 +18,7 @@ var arrival = alert.Arrival{Now: base, ResolveTimeout: 5 * time.Minute}
 
 func classic(name string) bool { return prommodel.LegacyValidation.IsValidLabelName(name) }
 
-func TestDecodeTakesAnAlert(t *testing.T) {
+func TestDecodeValidAlert(t *testing.T) {
 	body := `[{
 		"labels": {"job": "node", "alertname": "Disk", "empty": "", "instance": "a\u00fc\n"},
 		"annotations": {"summary": "full", "empty": ""},
@@ -91,7 +91,7 @@ func TestDecodeFillsInTimes(t *testing.T) {
 	}
 }
 
-func TestDecodeSaysWhatIsInvalid(t *testing.T) {
+func TestDecodeReportsInvalidAlerts(t *testing.T) {
 	tests := []struct{ alert, want string }{
 		{`"labels": {"a": "b"}, "startsAt": "2026-03-01T11:30:00Z", "endsAt": "2026-03-01T11:00:00Z"`, "start time must be before end time"},
 		{`"labels": {}`, "at least one label pair required"},
@@ -123,7 +123,7 @@ func TestDecodeSaysWhatIsInvalid(t *testing.T) {
 	}
 }
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRejectsInvalidBodies(t *testing.T) {
 	tests := []struct {
 		body, want string
 		code       alert.Code
@@ -172,7 +172,7 @@ func TestDecodeEmpty(t *testing.T) {
 	}
 }
 
-func TestDecodeNestingIsBounded(t *testing.T) {
+func TestDecodeLimitsNesting(t *testing.T) {
 	body := `[{"labels": {"a": "b"}, "x": ` + strings.Repeat("[", 20_000) + strings.Repeat("]", 20_000) + `}]`
 	_, err := alert.NewDecoder(alert.DecoderOptions{}).Decode([]byte(body), arrival)
 	var refused *alert.BodyError
@@ -211,7 +211,7 @@ func TestDecodeRepeatedNames(t *testing.T) {
 	}
 }
 
-// colliding is a store where every hash is that of one record.
+// colliding is a Finder that returns the same record for every hash.
 type colliding struct{ record *alert.Record }
 
 func (c colliding) Get(model.AlertHash) (*alert.Record, bool) { return c.record, true }
@@ -234,9 +234,8 @@ func TestDecodeComparesLabelsNotHashes(t *testing.T) {
 	}
 }
 
-// TestDecodeReusesWhatIsKnown is about memory: a refresh shares the labels and
-// annotations of the record.
-func TestDecodeReusesWhatIsKnown(t *testing.T) {
+// A refresh shares the memory of the stored labels and annotations.
+func TestDecodeReusesStoredText(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
 	d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
 	const first = `[{"labels": {"b": "2", "a": "1"}, "annotations": {"x": "y"}, "generatorURL": "http://g"}]`
@@ -266,8 +265,8 @@ func TestDecodeReusesWhatIsKnown(t *testing.T) {
 	}
 }
 
-// TestDecodeSharesNothing overwrites a body after it was read.
-func TestDecodeSharesNothing(t *testing.T) {
+// The batch must not change when the body is overwritten.
+func TestDecodeDoesNotAliasBody(t *testing.T) {
 	d := alert.NewDecoder(alert.DecoderOptions{})
 	body := []byte(`[{"labels":{"alertname":"one"},"annotations":{"summary":"text"},"generatorURL":"http://g"}]`)
 	b, err := d.Decode(body, arrival)

@@ -19,7 +19,7 @@ func matcher(t testing.TB, typ labels.MatchType, name, value string) *labels.Mat
 	return m
 }
 
-func TestFilterKnowsPresence(t *testing.T) {
+func TestFilterTestsPresence(t *testing.T) {
 	const eq, ne, re, nre = labels.MatchEqual, labels.MatchNotEqual, labels.MatchRegexp, labels.MatchNotRegexp
 	tests := []struct {
 		typ                  labels.MatchType
@@ -73,9 +73,9 @@ func TestFilterNeedsAllMatchers(t *testing.T) {
 		}
 		m := drawLabelMap(rt, 4)
 		want := true
-		for _, pair := range ms {
-			v, present := m[pair.Name]
-			want = want && (pair.Matches(v) || pair.Value == "" && present && pair.Type != labels.MatchEqual && pair.Type != labels.MatchRegexp)
+		for _, each := range ms {
+			v, present := m[each.Name]
+			want = want && (each.Matches(v) || each.Value == "" && present && each.Type != labels.MatchEqual && each.Type != labels.MatchRegexp)
 		}
 		f := alert.NewFilter(ms)
 		if got := f.Match(alert.NewLabels(m)); got != want {

@@ -6,7 +6,7 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// Ledgers, acknowledgements and peers rely on the same value in every version.
+// Ledgers, acknowledgments and peers rely on the hash being the same in every release.
 func TestHashIsStable(t *testing.T) {
 	if got := alert.NewLabels(map[string]string{"alertname": "A"}).Hash(); got != 0xfec7ded29d30d732 {
 		t.Errorf("the hash is %#x", got)

@@ -45,8 +45,7 @@ func TestImportedHashIsAlertmanagers(t *testing.T) {
 	})
 }
 
-// hashByAlertmanager asks the stage that computes the hashes of the
-// notification log.
+// hashByAlertmanager returns the hash from the stage that computes it for the notification log.
 func hashByAlertmanager(t *testing.T, m map[string]string) model.AlertHash {
 	t.Helper()
 	ctx := notify.WithGroupKey(context.Background(), "key")
@@ -103,7 +102,7 @@ func TestLabelsAreSortedAndFound(t *testing.T) {
 	})
 }
 
-func TestSelectIsTheLabelsOfASmallerMap(t *testing.T) {
+func TestSelect(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.OneOf(someText, rapid.Just(""))
@@ -117,7 +116,7 @@ func TestSelectIsTheLabelsOfASmallerMap(t *testing.T) {
 	})
 }
 
-func TestAnnotationsKeepWhatTheyGot(t *testing.T) {
+func TestAnnotationsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := rapid.MapOf(rapid.String(), rapid.OneOf(rapid.String(),
 			rapid.Map(rapid.IntRange(0, 40000), func(n int) string { return strings.Repeat("v", n) }),

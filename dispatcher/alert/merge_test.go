@@ -14,7 +14,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// mem is Alertmanager's provider for one label set, with its own Merge.
+// mem models Alertmanager's in-memory provider for one label set.
 type mem struct{ alert *upstream.Alert }
 
 func (m *mem) put(in *upstream.Alert) {
@@ -23,7 +23,8 @@ func (m *mem) put(in *upstream.Alert) {
 			(in.StartsAt.After(old.StartsAt) && in.StartsAt.Before(old.EndsAt)) {
 			posted := in
 			in = old.Merge(in)
-			// The one difference: a sender whose clock is ahead can resolve. No end here is a minute away.
+			// The only difference: a sender whose clock is ahead can resolve an alert. All end
+			// times here are within a minute.
 			if left := time.Until(posted.EndsAt); !posted.Timeout && left > 0 && left < time.Until(old.EndsAt)/4 {
 				in.EndsAt = posted.EndsAt
 			}
@@ -52,8 +53,8 @@ func TestPutMergesAsAlertmanager(t *testing.T) {
 	})
 }
 
-// drawUpdate draws an update posted at now, with ends and starts that often
-// meet those of others.
+// drawUpdate draws an update posted at now, with start and end times that often coincide with those
+// of other updates.
 func drawUpdate(t *rapid.T, now time.Time) alert.Alert {
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "x"}))
 	seconds := rapid.IntRange(-8, 8)
@@ -67,8 +68,8 @@ func drawUpdate(t *rapid.T, now time.Time) alert.Alert {
 	return a
 }
 
-// TestResolvedStaysResolved is the race that leaves alerts firing: a firing
-// update and the resolving one after it, handled by different goroutines (I17).
+// A firing update and the later resolving one, handled by different goroutines, must not leave the
+// alert firing (I17).
 func TestResolvedStaysResolved(t *testing.T) {
 	const n, writers = 10_000, 8
 	s := alert.NewStore(alert.Options{})
@@ -126,7 +127,7 @@ func TestOvertakenUpdateChangesNothing(t *testing.T) {
 	}
 }
 
-func TestPostIsNewerThanWhatWasHeard(t *testing.T) {
+func TestPostSupersedesMergedState(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
 	ahead := build("x", "skewed", times{start: 0, end: 10 * time.Minute, updated: time.Hour})
 	s.Merge(base, []alert.Alert{ahead})
@@ -147,10 +148,9 @@ func TestPostIsNewerThanWhatWasHeard(t *testing.T) {
 	}
 }
 
-// I17: a process that stood still reads what its sources said meanwhile. What other
-// nodes have heard since is newer, whichever comes in first; where nobody has heard
-// anything newer, it counts.
-func TestLatePostIsNoNewerThanWhatWasHeard(t *testing.T) {
+// A process that was suspended reads delayed POSTs afterwards. They must not override newer updates
+// from other nodes, in either order, but do apply if there are none (I17).
+func TestLatePostDoesNotSupersedeMergedState(t *testing.T) {
 	now := base.Add(time.Minute)
 	before := build("x", "", times{end: 20 * time.Second, updated: time.Second})
 	late := build("x", "", times{end: 4 * time.Minute, updated: 25 * time.Second})
@@ -172,7 +172,7 @@ func TestLatePostIsNoNewerThanWhatWasHeard(t *testing.T) {
 	}
 }
 
-func TestSamePostTwiceIsNoNews(t *testing.T) {
+func TestRepeatedPostChangesNothing(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
 	a := build("x", "", times{start: 0, end: 5 * time.Minute, updated: time.Second})
 	s.Merge(base, []alert.Alert{a})
@@ -183,7 +183,7 @@ func TestSamePostTwiceIsNoNews(t *testing.T) {
 	}
 }
 
-func TestEqualTimesOfUpdate(t *testing.T) {
+func TestMergeWithEqualUpdatedAt(t *testing.T) {
 	variants := []alert.Alert{
 		build("x", "a", times{start: 0, end: 5 * time.Minute, updated: time.Second}),
 		build("x", "a", times{start: 0, end: time.Second, updated: time.Second}),
@@ -206,9 +206,9 @@ func TestEqualTimesOfUpdate(t *testing.T) {
 	}
 }
 
-// TestNodesEndWithTheSame lets nodes take posts and exchange what they have, in
-// any order, and then exchange until nothing moves.
-func TestNodesEndWithTheSame(t *testing.T) {
+// Nodes that accept posts and exchange alerts in any order converge once they have exchanged
+// everything.
+func TestNodesConverge(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		nodes := []*alert.Store{
 			alert.NewStore(alert.Options{}), alert.NewStore(alert.Options{}), alert.NewStore(alert.Options{}),

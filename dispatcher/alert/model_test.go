@@ -24,14 +24,14 @@ type plainAlert struct {
 	EndsAt      time.Time         `json:"endsAt"`
 }
 
-// storeModel is a store with its decoder, beside a map that says what they must have.
+// storeModel is a store and its decoder, with a map of the alerts that they should contain.
 type storeModel struct {
 	store *alert.Store
 	now   time.Time
 	want  map[string]plainAlert
 }
 
-// someText is often the same, and covers both kinds of entry in Labels.
+// someText generates strings that often repeat, and that cover both kinds of entry in Labels.
 var someText = rapid.OneOf(
 	rapid.SampledFrom([]string{"a", "b", `a":"b`, `\`, "ü", "a long line\n<&>", strings.Repeat("n", 255), strings.Repeat("n", 257)}),
 	rapid.SampledFrom([]string{"a", "b"}),
@@ -103,7 +103,7 @@ func (m *storeModel) compare(t *rapid.T, f alert.Filter, want map[string]plainAl
 	}
 }
 
-// inOrder returns the candidates, which must come by fingerprint.
+// inOrder returns the candidates, and checks that they are sorted by fingerprint.
 func inOrder(t rapid.TB, s *alert.Store, f alert.Filter) []*alert.Record {
 	records := slices.Collect(s.Candidates(f))
 	if !slices.IsSortedFunc(records, func(a, b *alert.Record) int { return alert.CompareFingerprint(a.Load(), b.Load()) }) {
@@ -122,7 +122,7 @@ func TestStoreAgainstMaps(t *testing.T) {
 }
 
 func FuzzStore(f *testing.F) {
-	// rapid skips an input that ends before the last draw, so the fuzzer needs long ones to start from.
+	// rapid skips an input that ends before the last draw, so the fuzzer needs long seeds.
 	for i := range byte(4) {
 		seed := make([]byte, 32<<10)
 		_, _ = rand.NewChaCha8([32]byte{i}).Read(seed) // never fails
@@ -131,9 +131,9 @@ func FuzzStore(f *testing.F) {
 	f.Fuzz(rapid.MakeFuzz(storeAgainstMaps))
 }
 
-// Every body that is one byte away from a usual one is read as Alertmanager reads it, by the
-// scanner or by the general decoder.
-func TestBodiesNearAUsualOne(t *testing.T) {
+// Every body that differs from a typical one by one byte is decoded as in Alertmanager, whether by
+// the scanner or by the reader.
+func TestSingleByteMutationsOfABody(t *testing.T) {
 	t.Parallel()
 	const usual = `[{"annotations":{"s":"t"},"endsAt":"2026-03-01T12:04:00Z","generatorURL":"/g\u0026","labels":{"a":"0123456789","b":"\"ü"}}, {"annotations":{},"generatorURL":"/g\u0026","endsAt":"2026-03-01T12:04:00Z","labels":{"c":""}}]`
 	for i := range len(usual) {
@@ -145,8 +145,8 @@ func TestBodiesNearAUsualOne(t *testing.T) {
 	}
 }
 
-// Labels without escapes are taken from the body as they are, unless they are out of order.
-func TestLabelsNearPlainOnes(t *testing.T) {
+// Labels without escapes are copied verbatim from the body, unless they are out of order.
+func TestVerbatimLabels(t *testing.T) {
 	t.Parallel()
 	const plain = `[{"labels":{"b":"1","c":"ü"}}]`
 	for i := range len(plain) {
@@ -157,8 +157,8 @@ func TestLabelsNearPlainOnes(t *testing.T) {
 	}
 }
 
-// The decoder remembers valid names, and no others.
-func TestAnInvalidNameIsRefusedEveryTime(t *testing.T) {
+// The decoder caches only valid names.
+func TestInvalidNameIsRejectedEveryTime(t *testing.T) {
 	t.Parallel()
 	d := alert.NewDecoder(alert.DecoderOptions{ValidName: func(name string) bool { return name == "a" }})
 	b, err := d.Decode([]byte(`[{"labels":{"":"0"}},{"labels":{"a":"1"}},{"labels":{"b":"2"}},{"labels":{"b":"3"}},{"labels":{"a":"4"}}]`), arrival)
@@ -167,8 +167,8 @@ func TestAnInvalidNameIsRefusedEveryTime(t *testing.T) {
 	}
 }
 
-// The scanner checks the date only for the first of several times of a day.
-func TestTimesOfOneDay(t *testing.T) {
+// The scanner validates a date only the first time that it occurs.
+func TestScannerDateCache(t *testing.T) {
 	t.Parallel()
 	const body = `[{"labels":{"a":"1"},"endsAt":%s},{"labels":{"a":"2"},"endsAt":%s}]`
 	for _, day := range []string{"2026-02-28", "1970-01-01", "1677-09-21", "2262-04-11"} {
@@ -183,8 +183,7 @@ func TestTimesOfOneDay(t *testing.T) {
 	}
 }
 
-// With enough alerts for the indexes to grow and shrink, each is found by hash and by its JSON
-// until it is collected.
+// While the indexes grow and shrink, each alert is found by hash and by JSON until it is collected.
 func TestIndexesGrowAndShrink(t *testing.T) {
 	t.Parallel()
 	s := alert.NewStore(alert.Options{})

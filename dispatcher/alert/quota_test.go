@@ -22,9 +22,8 @@ func member(name, instance string, ts times) alert.Alert {
 	return a
 }
 
-// TestQuotaCountsWhatFires compares with a count over the whole store, at every
-// step.
-func TestQuotaCountsWhatFires(t *testing.T) {
+// At every step, the quota agrees with a count over the whole store.
+func TestQuotaCountsFiringAlerts(t *testing.T) {
 	const limit = 2
 	rapid.Check(t, func(t *rapid.T) {
 		s := alert.NewStore(alert.Options{PerAlertnameLimit: limit})
@@ -44,7 +43,7 @@ func TestQuotaCountsWhatFires(t *testing.T) {
 			r, known := s.Get(a.Hash)
 			mayEnter := fires < limit || known && (!r.Load().Resolved(now) || a.Resolved(now))
 			if !known && a.Resolved(now) {
-				mayEnter = firingOf(s, a.Name(), base.Add(-time.Hour)) < limit // all that are stored
+				mayEnter = firingOf(s, a.Name(), base.Add(-time.Hour)) < limit // all stored alerts
 			}
 			res := s.Put(now, []alert.Alert{a})
 			if (res.Limited == 0) != mayEnter {
@@ -67,7 +66,7 @@ func firingOf(s *alert.Store, name string, now time.Time) int {
 	return n
 }
 
-func TestQuotaMakesRoom(t *testing.T) {
+func TestQuotaFreesCapacity(t *testing.T) {
 	s := alert.NewStore(alert.Options{PerAlertnameLimit: 1})
 	put := func(now time.Duration, a alert.Alert) int {
 		t.Helper()
@@ -102,9 +101,8 @@ func TestQuotaMakesRoom(t *testing.T) {
 	}
 }
 
-// TestQuotaLetsGo is about memory: what the store has collected is not kept by
-// the count of its alertname.
-func TestQuotaLetsGo(t *testing.T) {
+// The quota must not keep collected records in memory.
+func TestQuotaReleasesCollectedRecords(t *testing.T) {
 	s := alert.NewStore(alert.Options{PerAlertnameLimit: 5})
 	a := member("x", "1", times{end: time.Minute})
 	r := weak.Make(s.Put(base, []alert.Alert{a}).Changes[0].Record)
@@ -118,7 +116,7 @@ func TestQuotaLetsGo(t *testing.T) {
 	runtime.KeepAlive(s)
 }
 
-func TestQuotaIsInTheMetrics(t *testing.T) {
+func TestQuotaMetrics(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	s := alert.NewStore(alert.Options{PerAlertnameLimit: 1, NamesInMetrics: true, Registerer: reg})
 	s.Put(base, []alert.Alert{
@@ -137,7 +135,8 @@ alertmanager_alerts_per_alert_limit 1
 	}
 }
 
-// TestNamesKeepNoLabelsAlive: the quota and the metric of an alertname outlive the alert that brought it.
+// The quota and the metric for an alertname outlive its first alert, and must not keep that alert's
+// labels in memory.
 func TestNamesKeepNoLabelsAlive(t *testing.T) {
 	t.Parallel()
 	s := alert.NewStore(alert.Options{PerAlertnameLimit: 2, NamesInMetrics: true})

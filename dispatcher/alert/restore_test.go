@@ -7,32 +7,31 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// The rule of a restart, by moments after base.
-func TestRestored(t *testing.T) {
+// All times are offsets from base.
+func TestRestore(t *testing.T) {
 	const s, m = time.Second, time.Minute
 	for _, c := range []struct {
 		name                string
 		end, updated, start time.Duration
 		over                bool
-		// keptFrom to keptTo is when it is kept; fires is until when it is not
-		// resolved.
+		// The alert is kept from keptFrom to keptTo, and resolves at fires.
 		keptFrom, keptTo, fires time.Duration
 	}{
-		{"it lapsed while the node was down", 4 * m, 0, 10 * m, false, 10 * m, 14 * m, 14 * m},
-		{"it would lapse before its source can speak", 4 * m, 0, 4*m - s, false, 4 * m, 8*m - s, 8*m - s},
-		{"a restart at once", 4 * m, 0, 5 * s, false, 4 * m, 4*m + 5*s, 4*m + 5*s},
-		{"an end far away is an end", time.Hour, 0, 10 * m, false, 0, 0, time.Hour},
-		{"a source that gave itself an hour", time.Hour, 0, 2 * time.Hour, false, 2 * time.Hour, 2*time.Hour + 5*m, 2*time.Hour + 5*m},
-		{"it was over before", 4 * m, 0, 10 * m, true, 0, 0, 4 * m},
-		{"somebody said that it is over", m, 2 * m, 3 * m, false, 0, 0, m},
-		{"it ended when it was said", m, m, 3 * m, false, 0, 0, m},
-		{"the clock was set back since", 4 * m, 0, -time.Hour, false, 0, 0, 4 * m},
+		{"timed out while the node was down", 4 * m, 0, 10 * m, false, 10 * m, 14 * m, 14 * m},
+		{"would time out before the next refresh", 4 * m, 0, 4*m - s, false, 4 * m, 8*m - s, 8*m - s},
+		{"immediate restart", 4 * m, 0, 5 * s, false, 4 * m, 4*m + 5*s, 4*m + 5*s},
+		{"distant end is unchanged", time.Hour, 0, 10 * m, false, 0, 0, time.Hour},
+		{"refresh window of an hour", time.Hour, 0, 2 * time.Hour, false, 2 * time.Hour, 2*time.Hour + 5*m, 2*time.Hour + 5*m},
+		{"ended before the restart", 4 * m, 0, 10 * m, true, 0, 0, 4 * m},
+		{"resolved explicitly", m, 2 * m, 3 * m, false, 0, 0, m},
+		{"ended at its update", m, m, 3 * m, false, 0, 0, m},
+		{"clock was set back", 4 * m, 0, -time.Hour, false, 0, 0, 4 * m},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			saved := build("a", "x", times{-m, c.end, c.updated})
 			a := alert.Restore(saved, base.Add(c.start), c.over)
 			if a.EndsAt != saved.EndsAt || a.UpdatedAt != saved.UpdatedAt {
-				t.Error("its end or its time of update is another")
+				t.Error("Restore changed EndsAt or UpdatedAt")
 			}
 			for _, d := range []time.Duration{c.start, c.end - 1, c.end, c.keptFrom, c.keptTo - 1, c.keptTo, c.fires - 1, c.fires, c.fires + time.Hour} {
 				if d < c.start {
@@ -53,8 +52,8 @@ func TestRestored(t *testing.T) {
 	}
 }
 
-// A kept alert gives way to its end, and to whatever its source has posted since the start.
-func TestKeptGivesWay(t *testing.T) {
+// A kept alert is replaced by its resolution, and by any update posted since the restart.
+func TestUpdateReplacesKeptAlert(t *testing.T) {
 	start := base.Add(10 * time.Minute)
 	saved := build("a", "x", times{-time.Minute, 4 * time.Minute, 0})
 	fires := build("a", "x", times{-time.Minute, 14*time.Minute + 5*time.Second, 10*time.Minute + 5*time.Second})
@@ -69,14 +68,14 @@ func TestKeptGivesWay(t *testing.T) {
 		kind           alert.ChangeKind // 0: nothing changes
 		kept, resolved bool
 	}{
-		{"the source says that it fires", fires, alert.Posted, alert.Changed, false, false},
-		{"a peer has heard that it fires", fires, alert.Merged, alert.Changed, false, false},
-		{"the source says that it is over", ended, alert.Posted, alert.Resolved, false, true},
-		{"a peer has heard that it is over", ended, alert.Merged, alert.Resolved, false, true},
+		{"posted as firing", fires, alert.Posted, alert.Changed, false, false},
+		{"firing on a peer", fires, alert.Merged, alert.Changed, false, false},
+		{"posted as resolved", ended, alert.Posted, alert.Resolved, false, true},
+		{"resolved on a peer", ended, alert.Merged, alert.Resolved, false, true},
 		{"a peer has a later refresh from before the start", lapsed, alert.Merged, alert.Changed, true, false},
-		{"a peer has heard before the start that it is over", endedBefore, alert.Merged, alert.Resolved, false, true},
+		{"resolved on a peer before the start", endedBefore, alert.Merged, alert.Resolved, false, true},
 		{"a peer has the same", saved, alert.Merged, 0, true, false},
-		{"a peer has less", older, alert.Merged, 0, true, false},
+		{"a peer has an older update", older, alert.Merged, 0, true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := alert.NewStore(alert.Options{})
@@ -103,8 +102,8 @@ func TestKeptGivesWay(t *testing.T) {
 	}
 }
 
-// A kept alert may be collected once it was kept in vain, and not before.
-func TestKeptStays(t *testing.T) {
+// A kept alert is collected only after it has timed out.
+func TestKeptAlertIsNotCollected(t *testing.T) {
 	start := base.Add(10 * time.Minute)
 	s := alert.NewStore(alert.Options{})
 	s.Merge(start, []alert.Alert{alert.Restore(build("a", "x", times{0, 4 * time.Minute, 0}), start, false)})
@@ -116,7 +115,7 @@ func TestKeptStays(t *testing.T) {
 	}
 }
 
-// What the file need not be told of makes no difference to a restart.
+// A refresh that has not drifted makes no difference to a restart.
 func TestDrifted(t *testing.T) {
 	const s, m = time.Second, time.Minute
 	saved := times{0, 4 * m, 0}
@@ -127,12 +126,12 @@ func TestDrifted(t *testing.T) {
 		want bool
 	}{
 		{"a refresh", saved, times{0, 5 * m, m}, false},
-		{"a refresh that took its time", saved, times{0, 5 * m, m + 2*s}, false},
-		{"the source will speak less often", saved, times{0, 9 * m, m}, true},
-		{"the source will speak more often", saved, times{0, 2 * m, m}, true},
+		{"delayed refresh", saved, times{0, 5 * m, m + 2*s}, false},
+		{"longer refresh window", saved, times{0, 9 * m, m}, true},
+		{"shorter refresh window", saved, times{0, 2 * m, m}, true},
 		{"an end that is set, seen again", times{0, 2 * time.Hour, 0}, times{0, 2 * time.Hour, m}, false},
 		{"an end far away that moves", times{0, 2 * time.Hour, 0}, times{0, 3 * time.Hour, m}, true},
-		{"from over to firing", times{0, m, m}, times{0, 4 * m, m}, true},
+		{"from resolved to firing", times{0, m, m}, times{0, 4 * m, m}, true},
 	} {
 		old, upd := build("a", "x", c.old), build("a", "x", c.upd)
 		if got := alert.Drifted(&old, &upd); got != c.want {

@@ -10,7 +10,7 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-func TestKinds(t *testing.T) {
+func TestChangeKinds(t *testing.T) {
 	firing := build("x", "one", times{start: 0, end: 5 * time.Minute, updated: 0})
 	later := firing
 	later.EndsAt, later.UpdatedAt = at(6*time.Minute), at(time.Minute)
@@ -73,7 +73,7 @@ func TestKinds(t *testing.T) {
 	}
 }
 
-func TestPutIdentifies(t *testing.T) {
+func TestPutComputesHash(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
 	a := alert.Alert{Labels: alert.NewLabels(map[string]string{"a": "b"}), StartsAt: at(0), EndsAt: at(time.Minute)}
 	batch := []alert.Alert{a}
@@ -102,7 +102,7 @@ func TestCollisionIsDroppedAndCounted(t *testing.T) {
 	}
 }
 
-func TestGCTakesWhatIsOverAndFree(t *testing.T) {
+func TestGCRemovesResolvedUnheldRecords(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
 	over := build("over", "", times{end: time.Minute})
 	held := build("held", "", times{end: time.Minute})
@@ -135,7 +135,7 @@ func TestGCTakesWhatIsOverAndFree(t *testing.T) {
 	}
 }
 
-func TestDropTooOftenIsABug(t *testing.T) {
+func TestReleaseWithoutHoldPanics(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
 	a := build("x", "", times{end: time.Minute})
 	s.Put(base, []alert.Alert{a})

@@ -10,13 +10,13 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// heardOf collects what a subscriber is told.
-type heardOf struct {
+// changeLog records the changes that a subscriber receives.
+type changeLog struct {
 	mu  sync.Mutex
 	got []string // guarded by mu
 }
 
-func (h *heardOf) told(changes []alert.Change, from alert.Origin) {
+func (h *changeLog) record(changes []alert.Change, from alert.Origin) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, c := range changes {
@@ -26,10 +26,10 @@ func (h *heardOf) told(changes []alert.Change, from alert.Origin) {
 
 func TestSubscribe(t *testing.T) {
 	s := alert.NewStore(alert.Options{PerAlertnameLimit: 2})
-	var pair, two heardOf
-	cancel := s.Subscribe(pair.told)
+	var first, second changeLog
+	cancel := s.Subscribe(first.record)
 	s.Put(base, []alert.Alert{build("a", "x", times{0, time.Hour, 0}), build("b", "x", times{0, time.Hour, 0})})
-	cancelTwo := s.Subscribe(two.told)
+	cancelTwo := s.Subscribe(second.record)
 	refresh := build("a", "x", times{0, 2 * time.Hour, time.Second})
 	s.Put(base.Add(time.Second), []alert.Alert{refresh, build("b", "y", times{0, time.Hour, time.Second})})
 	s.Merge(base.Add(time.Second), []alert.Alert{refresh}) // it is known
@@ -44,19 +44,19 @@ func TestSubscribe(t *testing.T) {
 	s.Put(base.Add(4*time.Second), []alert.Alert{build("d", "x", times{0, time.Hour, 4 * time.Second})})
 
 	want := []string{"posted refreshed a", "posted changed b", "merged new c"}
-	if all := append([]string{"posted new a", "posted new b"}, want...); !slices.Equal(pair.got, all) {
-		t.Errorf("the first subscriber was told %q, want %q", pair.got, all)
+	if all := append([]string{"posted new a", "posted new b"}, want...); !slices.Equal(first.got, all) {
+		t.Errorf("the first subscriber got %q, want %q", first.got, all)
 	}
-	if all := append(want, "posted resolved a"); !slices.Equal(two.got, all) {
-		t.Errorf("the second subscriber was told %q, want %q", two.got, all)
+	if all := append(want, "posted resolved a"); !slices.Equal(second.got, all) {
+		t.Errorf("the second subscriber got %q, want %q", second.got, all)
 	}
 }
 
-// Refreshes are told to subscribers and stay out of results.
+// Refreshes reach subscribers, but are not listed in results.
 func TestSubscribeResult(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	var h heardOf
-	s.Subscribe(h.told)
+	var h changeLog
+	s.Subscribe(h.record)
 	s.Put(base, []alert.Alert{build("a", "x", times{0, time.Hour, 0})})
 	res := s.Put(base.Add(time.Second), []alert.Alert{build("a", "x", times{0, 2 * time.Hour, time.Second})})
 	if len(res.Changes) != 0 || res.Refreshed != 1 || len(h.got) != 2 {
@@ -64,11 +64,11 @@ func TestSubscribeResult(t *testing.T) {
 	}
 }
 
-// What is told at once may be used again: many at a time must not meet.
-func TestSubscribeAtOnce(t *testing.T) {
+// Concurrent updates must not share a buffer of changes.
+func TestSubscribeConcurrently(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	var h heardOf
-	s.Subscribe(h.told)
+	var h changeLog
+	s.Subscribe(h.record)
 	var all sync.WaitGroup
 	const posters, rounds = 8, 50
 	for p := range posters {
@@ -87,7 +87,7 @@ func TestSubscribeAtOnce(t *testing.T) {
 	}
 	for p := range posters {
 		if n, r := counts[fmt.Sprintf("posted new %d", p)], counts[fmt.Sprintf("posted refreshed %d", p)]; n != 1 || r != rounds-1 {
-			t.Errorf("poster %d: told %d times as new, %d times as refreshed", p, n, r)
+			t.Errorf("poster %d: published %d times as new, %d times as refreshed", p, n, r)
 		}
 	}
 }

@@ -23,7 +23,7 @@ func drawWire(t *rapid.T) alert.Alert {
 	return a
 }
 
-func TestWireKeepsAll(t *testing.T) {
+func TestWireRoundTrip(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		a, b := drawWire(rt), drawWire(rt)
 		wire := alert.AppendWire([]byte("before"), &a)
@@ -51,7 +51,7 @@ func TestWireKeepsAll(t *testing.T) {
 	})
 }
 
-func TestWireRefusesWhatIsTooLarge(t *testing.T) {
+func TestWireRejectsOversizedSections(t *testing.T) {
 	for _, over := range []bool{false, true} {
 		size := alert.MaxWireSection - 10
 		if over {
@@ -73,13 +73,13 @@ func TestWireRefusesWhatIsTooLarge(t *testing.T) {
 	}
 }
 
-func TestWireOfANewerProgram(t *testing.T) {
+func TestWireRejectsNewerVersion(t *testing.T) {
 	if _, err := alert.ReadWire([]byte{2}); !errors.Is(err, alert.ErrWireVersion) {
 		t.Errorf("a newer version is read with %v", err)
 	}
 }
 
-// FuzzReadWire holds that what is read is written with the same bytes again.
+// FuzzReadWire checks that every valid encoding round-trips to the same bytes.
 func FuzzReadWire(f *testing.F) {
 	a := build("x", "summary", times{start: 1, end: 2, updated: 3})
 	a.GeneratorURL = "http://x"

@@ -7,7 +7,7 @@ import (
 	"tocsin/dispatcher/config"
 )
 
-// TestAdvice: mistakes that many make get the place and what to write instead.
+// Common mistakes are reported with their position and a fix.
 func TestAdvice(t *testing.T) {
 	const around = "route: {receiver: a}\nreceivers:\n  - name: a\n"
 	for text, want := range map[string]string{

@@ -13,8 +13,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// writeCanonical makes files below a new folder and returns it.
-func writeCanonical(t *testing.T, files map[string]string) string {
+// writeFiles creates files in a new directory, and returns its path.
+func writeFiles(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
@@ -30,8 +30,8 @@ func writeCanonical(t *testing.T, files map[string]string) string {
 }
 
 func TestBundle(t *testing.T) {
-	outside := writeCanonical(t, map[string]string{"far.tmpl": `{{ define "far" }}far{{ end }}`})
-	dir := writeCanonical(t, map[string]string{
+	outside := writeFiles(t, map[string]string{"far.tmpl": `{{ define "far" }}far{{ end }}`})
+	dir := writeFiles(t, map[string]string{
 		"am.yml": "templates: ['z/*.tmpl', 'a/*.tmpl', 'a/x.tmpl', 'none/*.tmpl', '" + outside + "/*.tmpl']\n" +
 			"route: {receiver: r}\nreceivers: [{name: r}]\n",
 		"a/x.tmpl": `{{ define "who" }}a{{ end }}`,
@@ -57,7 +57,7 @@ func TestBundle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// z is read before a, as the configuration says, so a's definition holds.
+	// The configuration lists z before a, so a's definition wins.
 	got, err := c.Template.ExecuteTextString(`{{ template "who" }} {{ template "only" }} {{ template "far" }} {{ template "y.tmpl" }}`, nil)
 	if err != nil || got != "a z far whole file" {
 		t.Errorf("templates render %q, %v", got, err)
@@ -72,19 +72,18 @@ func TestBundleErrors(t *testing.T) {
 	if _, err := config.Bundle(filepath.Join(t.TempDir(), "none.yml")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a missing file says %v", err)
 	}
-	dir := writeCanonical(t, map[string]string{"am.yml": "templates: ['[']\nroute: 1"})
+	dir := writeFiles(t, map[string]string{"am.yml": "templates: ['[']\nroute: 1"})
 	if _, err := config.Bundle(filepath.Join(dir, "am.yml")); !errors.Is(err, filepath.ErrBadPattern) {
 		t.Errorf("a bad pattern says %v", err)
 	}
-	dir = writeCanonical(t, map[string]string{"am.yml": "\t"})
+	dir = writeFiles(t, map[string]string{"am.yml": "\t"})
 	v, err := config.Bundle(filepath.Join(dir, "am.yml"))
 	if err != nil || string(v.YAML) != "\t" {
 		t.Errorf("a text that is no YAML is not bundled: %v", err)
 	}
 }
 
-// TestTemplateProblems: problems in template files have the file's name and
-// line.
+// Problems in template files have the file's name and line.
 func TestTemplateProblems(t *testing.T) {
 	yaml := "templates: ['*.tmpl']\nroute: {receiver: r}\nreceivers: [{name: r, slack_configs: [{api_url: 'http://x.example', title: '{{ template \"mine\" . }}'}]}]\n"
 	for _, tc := range []struct{ file, want string }{
@@ -101,14 +100,14 @@ func TestTemplateProblems(t *testing.T) {
 			t.Errorf("%q: problems are %q, want %q", tc.file, first, tc.want)
 		}
 	}
-	// Without the files nobody can say whether the template is there.
+	// Without the files, it is unknown whether the template exists.
 	if ps := config.Check("x.yml", []byte(yaml)); len(ps) > 0 {
 		t.Errorf("Check finds %v", ps)
 	}
 }
 
-// TestFileOfTwoPatterns: Alertmanager reads it again for the second, and the last
-// definition holds.
+// Alertmanager reads a file again for the second pattern that matches it, and the last definition
+// wins.
 func TestFileOfTwoPatterns(t *testing.T) {
 	c, err := config.Load(&model.ConfigVersion{
 		YAML: []byte("templates: [custom.tmpl, '*.tmpl']\nroute: {receiver: r}\nreceivers: [{name: r}]\n"),

@@ -16,10 +16,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-var update = flag.Bool("update", false, "write the golden file anew")
+var update = flag.Bool("update", false, "update the golden file")
 
-// TestBroken compares all problems of all broken configurations, with their
-// places, with the golden file.
+// TestBroken compares the problems of all broken sample configurations with the golden file.
 func TestBroken(t *testing.T) {
 	paths, err := filepath.Glob(filepath.Join(configs, "broken", "*.yml"))
 	if err != nil || len(paths) < 20 {
@@ -33,13 +32,13 @@ func TestBroken(t *testing.T) {
 		}
 		problems := config.Check(filepath.Base(p), text)
 		if len(problems) == 0 {
-			t.Errorf("%s: nothing is found", p)
+			t.Errorf("%s: no problems found", p)
 		}
 		for _, problem := range problems {
 			fmt.Fprintln(&got, problem)
 		}
 		if _, err := config.Load(&model.ConfigVersion{YAML: text}, config.Options{}); err == nil {
-			t.Errorf("%s: it is loaded", p)
+			t.Errorf("%s: Load succeeded", p)
 		}
 	}
 	if bytes.Contains(got.Bytes(), []byte("hush")) {
@@ -71,8 +70,8 @@ func compareLines(t *testing.T, got, want string) {
 	}
 }
 
-// TestAgreesWithAlertmanager: what Alertmanager's parser takes has no problems,
-// and what it refuses has some, over all its own samples.
+// For all of Alertmanager's own samples, Check finds problems exactly if Alertmanager's parser
+// rejects the file.
 func TestAgreesWithAlertmanager(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", "github.com/prometheus/alertmanager").Output()
 	if err != nil {
@@ -101,8 +100,7 @@ func TestAgreesWithAlertmanager(t *testing.T) {
 	}
 }
 
-// FuzzCheck: no text makes it panic, what passes is loaded by Alertmanager, and
-// what Alertmanager refuses does not pass.
+// FuzzCheck checks that Check never panics, and that Alertmanager loads everything that passes.
 func FuzzCheck(f *testing.F) {
 	for _, name := range []string{"guide.yml", "all.yml", "broken/nulls.yml", "broken/merged.yml", "broken/matchers.yml", "broken/bomb.yml"} {
 		b, err := os.ReadFile(filepath.Join(configs, name))

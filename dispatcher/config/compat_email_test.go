@@ -11,8 +11,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// rewritten is what Alertmanager reads from a text that has to be written anew
-// because a key of ours is in it, and from the same text without that key.
+// rewritten returns Alertmanager's view of text twice: with an additional key that forces a
+// rewrite, and without it.
 func rewritten(t interface {
 	Helper()
 	Fatalf(string, ...any)
@@ -36,9 +36,8 @@ func rewritten(t interface {
 	return a.String(), b.String()
 }
 
-// TestRewritingChangesNothing: what stands beside a key of ours means the same
-// after it was turned into Alertmanager's: anchors, merges, styles, the words
-// for true.
+// Rewriting an additional key preserves the meaning of the rest: anchors, merges, styles and the
+// spellings of true.
 func TestRewritingChangesNothing(t *testing.T) {
 	got, want := rewritten(t, `
 global: {smtp_smarthost: 'm.example:25', smtp_from: f@example.com, smtp_require_tls: off, resolve_timeout: 5m}
@@ -80,7 +79,7 @@ receivers:
 	compareLines(t, got, want)
 }
 
-// TestAnyTextSurvivesRewriting: texts of all kinds, in all ways of writing them.
+// Rewriting preserves any string, in any style.
 func TestAnyTextSurvivesRewriting(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		lines := rapid.SliceOfN(rapid.SampledFrom([]string{
@@ -106,8 +105,7 @@ func TestAnyTextSurvivesRewriting(t *testing.T) {
 	})
 }
 
-// TestPathsAreNoTemplates: braces in the path of a file or in a password are no
-// business of the templates.
+// Braces in a file path or a password are not template syntax.
 func TestPathsAreNoTemplates(t *testing.T) {
 	text := "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url_file: '/x/{{', http_config: {basic_auth: {username: '{{', password: '{{ x'}}}]}]\n"
 	if ps := config.Check("x.yml", []byte(text)); len(ps) > 0 {

@@ -24,12 +24,12 @@ func TestSettingsOfAlertmanager035(t *testing.T) {
 		"weekdays that wrap":  minimal + "time_intervals: [{name: w, time_intervals: [{weekdays: ['friday:monday']}]}]\n",
 		"named event outputs": minimal + "event_recorder: {file_outputs: [{name: audit, path: events.jsonl}]}\n",
 	} {
-		t.Run(name, func(t *testing.T) { warned(t, &model.ConfigVersion{YAML: []byte(text)}) })
+		t.Run(name, func(t *testing.T) { wantWarnings(t, &model.ConfigVersion{YAML: []byte(text)}) })
 	}
 }
 
 func TestUnnamedEventOutputsAreNumbered(t *testing.T) {
-	c := parseUpstream(t, minimal+"event_recorder: {file_outputs: [{path: a}, {name: '1', path: b}, {path: c}], stdout_outputs: [{}]}\n")
+	c := load(t, minimal+"event_recorder: {file_outputs: [{path: a}, {name: '1', path: b}, {path: c}], stdout_outputs: [{}]}\n")
 	var names []string
 	for _, o := range c.Upstream.EventRecorder.FileOutputs {
 		names = append(names, o.Name)
@@ -49,8 +49,8 @@ func TestMonthsOutOfRange(t *testing.T) {
 		`["0:2"]`:         "[1 2]",
 	} {
 		text := minimal + "time_intervals: [{name: i, time_intervals: [{months: " + months + "}]}]\n"
-		warned(t, &model.ConfigVersion{YAML: []byte(text)}, "f.yml:3:55: months: ")
-		intervals := parseUpstream(t, text).Intervals
+		wantWarnings(t, &model.ConfigVersion{YAML: []byte(text)}, "f.yml:3:55: months: ")
+		intervals := load(t, text).Intervals
 		var got []int
 		for month := 1; month <= 12; month++ {
 			in, err := intervals.ContainsTime([]string{"i"}, time.Date(2026, time.Month(month), 15, 0, 0, 0, 0, time.UTC))

@@ -71,15 +71,15 @@ partner: {name: us, to: ["http://b"], home: [region="eu"]}
 	}
 }
 
-// refused wants these problems, each by its beginning, and no others.
-func refused(t *testing.T, got config.Problems, want ...string) {
+// wantProblems checks that got has exactly the problems with the given prefixes.
+func wantProblems(t *testing.T, got config.Problems, want ...string) {
 	t.Helper()
 	if !slices.EqualFunc(got, want, func(p config.Problem, w string) bool { return strings.HasPrefix(p.String(), w) }) {
 		t.Errorf("the problems are\n%v\nwant\n%s", got, strings.Join(want, "\n"))
 	}
 }
 
-func TestAllProblemsOfBothFilesComeAtOnce(t *testing.T) {
+func TestAllProblemsOfBothFilesAreReported(t *testing.T) {
 	v := with(`receivers:
   oncal: {limit: {messages: 0, per: 10}}
   oncall:
@@ -97,7 +97,7 @@ partner: {name: us, to: ["http://b"]}
 route: {}
 `)
 	v.YAML = append(v.YAML, "  - {name: nobody}\nheartbeats: []\n---\npings: []\n"...)
-	refused(t, config.CheckVersion("d/a.yml", v, config.Options{}),
+	wantProblems(t, config.CheckVersion("d/a.yml", v, config.Options{}),
 		"d/a.yml:10:1: unknown key heartbeats; it belongs in tocsin.yml",
 		"d/a.yml:12:1: only the first YAML document is read; move this to tocsin.yml",
 		`d/tocsin.yml:2:3: there is no receiver "oncal"; did you mean oncall?`,
@@ -134,7 +134,7 @@ func TestExtensionsThatCannotWorkHere(t *testing.T) {
 	} {
 		v := with(text)
 		v.YAML = []byte(strings.Replace(extended, "]}", "], routes: [{matchers: [severity=info], receiver: global}]}", 1))
-		refused(t, config.CheckVersion("a.yml", v, o), "tocsin.yml"+want)
+		wantProblems(t, config.CheckVersion("a.yml", v, o), "tocsin.yml"+want)
 	}
 }
 
@@ -146,14 +146,14 @@ heartbeats: [{name: a, matchers: [a=b], after: 1m}, {name: b, after: 1m}]
 partner: {name: us, to: ["http://b"], home: [region=eu]}
 `)
 	v.YAML = []byte(strings.Replace(extended, "]}", "], routes: [{receiver: global, continue: true}]}", 1))
-	warned(t, v,
+	wantWarnings(t, v,
 		"f.yml:1:27: a group can mix alerts of this cluster and its partner",
 		`f.yml:1:59: alerts that take this route are forwarded, and "oncall" is not notified`,
 		"tocsin.yml:2:3: no route leads to",
 		"tocsin.yml:4:48: Prometheus resends an alert only")
 }
 
-// A value of the wrong kind is a problem wherever it stands, and no panic.
+// A value of the wrong type is reported wherever it occurs, and never causes a panic.
 func TestExtensionsOfAnyShape(t *testing.T) {
 	for _, frame := range []string{
 		"receivers: X", "receivers: {oncall: X}", "receivers: {oncall: {fallback: X, escalate: X, limit: X, forward: X}}",
@@ -163,7 +163,7 @@ func TestExtensionsOfAnyShape(t *testing.T) {
 	} {
 		for _, x := range []string{"5", "[null]", "[[a]]", "{a: [b]}", "''"} {
 			if text := strings.ReplaceAll(frame, "X", x); len(config.CheckVersion("a.yml", with(text), config.Options{})) == 0 {
-				t.Errorf("%s is taken", text)
+				t.Errorf("%s was accepted", text)
 			}
 		}
 	}

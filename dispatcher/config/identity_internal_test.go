@@ -8,8 +8,8 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// For every key of every type, a new value changes the identity exactly if the key is listed as
-// a destination, also when the integration has a twin.
+// For every key of every type, a new value changes the identity exactly if the key is listed as a
+// destination, even if another integration has the same destination.
 func TestOnlyDestinationsChangeIdentity(t *testing.T) {
 	types := 0
 	for list := range receiverType.Fields() {

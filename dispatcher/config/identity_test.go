@@ -7,11 +7,10 @@ import (
 	"testing"
 )
 
-// ids are the identities of the integrations of a receiver whose lists are
-// given, in the order of the file.
+// ids returns the identities of a receiver with the given integration lists, in order.
 func ids(t *testing.T, lists string) []string {
 	t.Helper()
-	c := parseUpstream(t, "global: {smtp_smarthost: 'm.example:25', smtp_from: a@example.com, opsgenie_api_key: k}\n"+
+	c := load(t, "global: {smtp_smarthost: 'm.example:25', smtp_from: a@example.com, opsgenie_api_key: k}\n"+
 		"route: {receiver: r}\nreceivers:\n  - name: r\n"+lists)
 	var out []string
 	for _, i := range c.Receivers["r"].Integrations {
@@ -29,7 +28,7 @@ func mails(to ...string) string {
 	return b.String()
 }
 
-func TestIdentityIsNotThePlace(t *testing.T) {
+func TestIdentityIgnoresPosition(t *testing.T) {
 	a, b, c := "{to: a@example.com}", "{to: b@example.com}", "{to: c@example.com}"
 	first := ids(t, mails(a, b, c))
 	second := ids(t, mails(c, a, b))
@@ -45,8 +44,8 @@ func TestIdentityIsNotThePlace(t *testing.T) {
 	}
 }
 
-// TestIdentityStays: what does not change who is told changes no identity.
-func TestIdentityStays(t *testing.T) {
+// Changes that do not affect the destination do not change the identity.
+func TestIdentityIsStable(t *testing.T) {
 	base := ids(t, mails("{to: a@example.com, headers: {X: y}, auth_password: one}"))
 	for _, same := range []string{
 		"{to: a@example.com, headers: {X: z}}",
@@ -75,8 +74,7 @@ func TestIdentityStays(t *testing.T) {
 	}
 }
 
-// TestIdentityOfAddresses: an address that is secret still tells two receivers
-// apart, and is not shown.
+// Secret URLs distinguish integrations without appearing in their identities.
 func TestIdentityOfAddresses(t *testing.T) {
 	a, b := "    webhook_configs: [{url: 'http://x.example/a'}]\n", "    webhook_configs: [{url: 'http://x.example/b'}]\n"
 	if ids(t, a)[0] == ids(t, b)[0] {
@@ -88,9 +86,9 @@ func TestIdentityOfAddresses(t *testing.T) {
 	}
 }
 
-// TestTwins: integrations that differ in secrets only are told apart by a hash,
-// whatever their order, and equal ones by a number.
-func TestTwins(t *testing.T) {
+// Integrations that differ only in secrets are distinguished by a hash, regardless of their order.
+// Identical ones are numbered.
+func TestIdentitiesWithSameDestination(t *testing.T) {
 	list := func(keys ...string) string {
 		var b strings.Builder
 		b.WriteString("    pagerduty_configs:\n")

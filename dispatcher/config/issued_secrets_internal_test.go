@@ -20,10 +20,10 @@ const (
 	urlSafe   = alnum + "-_"
 )
 
-// maker makes tokens up as services do, the same at each run.
-type maker struct{ *rand.Rand }
+// tokenGenerator deterministically generates tokens in the formats of services.
+type tokenGenerator struct{ *rand.Rand }
 
-func (m maker) of(alphabet string, n int) string {
+func (m tokenGenerator) of(alphabet string, n int) string {
 	b := make([]byte, n)
 	for i := range b {
 		b[i] = alphabet[m.IntN(len(alphabet))]
@@ -31,55 +31,57 @@ func (m maker) of(alphabet string, n int) string {
 	return string(b)
 }
 
-func (m maker) uuid() string {
+func (m tokenGenerator) uuid() string {
 	return m.of(hexDigits, 8) + "-" + m.of(hexDigits, 4) + "-4" + m.of(hexDigits, 3) + "-" + m.of("89ab", 1) + m.of(hexDigits, 3) + "-" + m.of(hexDigits, 12)
 }
 
-// services make one token each, as it stands in a configuration. A place without a
-// dot is that of an address.
-var services = map[string]func(maker) string{
-	"incidentio.alert_source_token":        func(m maker) string { return m.of(hexDigits, 64) },
-	"jira.http_config.basic_auth.password": func(m maker) string { return "ATATT3xFfGF0" + m.of(urlSafe, 171) + "=" + m.of("0123456789ABCDEF", 8) },
-	"opsgenie.api_key":                     maker.uuid,
-	"pagerduty.routing_key":                func(m maker) string { return m.of(alnum, 32) },
-	"pagerduty.service_key":                func(m maker) string { return m.of(hexDigits, 32) },
-	"pushover.token":                       func(m maker) string { return "a" + m.of(digits+small, 29) },
-	"rocketchat.token":                     func(m maker) string { return m.of(urlSafe, 43) },
-	"slack.http_config.authorization.credentials": func(m maker) string {
+// services has a function for each service that generates a configuration value. Names without a
+// dot generate URLs.
+var services = map[string]func(tokenGenerator) string{
+	"incidentio.alert_source_token": func(m tokenGenerator) string { return m.of(hexDigits, 64) },
+	"jira.http_config.basic_auth.password": func(m tokenGenerator) string {
+		return "ATATT3xFfGF0" + m.of(urlSafe, 171) + "=" + m.of("0123456789ABCDEF", 8)
+	},
+	"opsgenie.api_key":      tokenGenerator.uuid,
+	"pagerduty.routing_key": func(m tokenGenerator) string { return m.of(alnum, 32) },
+	"pagerduty.service_key": func(m tokenGenerator) string { return m.of(hexDigits, 32) },
+	"pushover.token":        func(m tokenGenerator) string { return "a" + m.of(digits+small, 29) },
+	"rocketchat.token":      func(m tokenGenerator) string { return m.of(urlSafe, 43) },
+	"slack.http_config.authorization.credentials": func(m tokenGenerator) string {
 		return "xoxb-" + m.of(digits, 12) + "-" + m.of(digits, 13) + "-" + m.of(alnum, 24)
 	},
-	"sns.sigv4.secret_key":                        func(m maker) string { return m.of(alnum+"+/", 40) },
-	"telegram.bot_token":                          func(m maker) string { return m.of(digits, 10) + ":AA" + m.of(urlSafe, 33) },
-	"victorops.api_key":                           maker.uuid,
-	"webex.http_config.authorization.credentials": func(m maker) string { return m.of(alnum, 64) + "_PF84_" + m.uuid() },
-	"wechat.api_secret":                           func(m maker) string { return m.of(urlSafe, 43) },
-	"amazonaws.com.auth_password":                 func(m maker) string { return "B" + m.of(alnum+"+/", 43) },
-	"gmail.com.auth_password":                     func(m maker) string { return m.of(small, 16) },
-	"sendgrid.net.auth_password":                  func(m maker) string { return "SG." + m.of(urlSafe, 22) + "." + m.of(urlSafe, 43) },
+	"sns.sigv4.secret_key":                        func(m tokenGenerator) string { return m.of(alnum+"+/", 40) },
+	"telegram.bot_token":                          func(m tokenGenerator) string { return m.of(digits, 10) + ":AA" + m.of(urlSafe, 33) },
+	"victorops.api_key":                           tokenGenerator.uuid,
+	"webex.http_config.authorization.credentials": func(m tokenGenerator) string { return m.of(alnum, 64) + "_PF84_" + m.uuid() },
+	"wechat.api_secret":                           func(m tokenGenerator) string { return m.of(urlSafe, 43) },
+	"amazonaws.com.auth_password":                 func(m tokenGenerator) string { return "B" + m.of(alnum+"+/", 43) },
+	"gmail.com.auth_password":                     func(m tokenGenerator) string { return m.of(small, 16) },
+	"sendgrid.net.auth_password":                  func(m tokenGenerator) string { return "SG." + m.of(urlSafe, 22) + "." + m.of(urlSafe, 43) },
 
-	"Slack": func(m maker) string {
+	"Slack": func(m tokenGenerator) string {
 		return "https://hooks.slack.com/services/T" + m.of(alnum[:10], 8) + "/B0/" + m.of(alnum, 24)
 	},
-	"Slack's workflows": func(m maker) string { return "https://hooks.slack.com/triggers/T0/12/" + m.of(hexDigits, 32) },
-	"Discord":           func(m maker) string { return "https://discord.com/api/webhooks/12/" + m.of(urlSafe, 68) },
-	"Mattermost": func(m maker) string {
+	"Slack's workflows": func(m tokenGenerator) string { return "https://hooks.slack.com/triggers/T0/12/" + m.of(hexDigits, 32) },
+	"Discord":           func(m tokenGenerator) string { return "https://discord.com/api/webhooks/12/" + m.of(urlSafe, 68) },
+	"Mattermost": func(m tokenGenerator) string {
 		return "https://chat.corp.com/hooks/" + m.of("ybndrfg8ejkmcpqxot1uwisza345h769", 26)
 	},
-	"Rocket.Chat": func(m maker) string {
+	"Rocket.Chat": func(m tokenGenerator) string {
 		return "https://chat.corp.com/hooks/" + m.of(hexDigits, 24) + "/" + m.of(alnum, 48)
 	},
-	"Teams": func(m maker) string {
+	"Teams": func(m tokenGenerator) string {
 		return "https://x.webhook.office.com/webhookb2/" + m.uuid() + "@" + m.uuid() + "/IncomingWebhook/" + m.of(hexDigits, 32) + "/" + m.uuid()
 	},
-	"Teams' workflows": func(m maker) string {
+	"Teams' workflows": func(m tokenGenerator) string {
 		return "https://prod-1.westeurope.logic.azure.com:443/workflows/" + m.of(hexDigits, 32) +
 			"/triggers/manual/paths/invoke?api-version=2016-06-01&sp=%2Ftriggers%2Fmanual%2Frun&sv=1.0&sig=" + m.of(urlSafe, 43)
 	},
-	"Squadcast": func(m maker) string {
+	"Squadcast": func(m tokenGenerator) string {
 		return "https://api.squadcast.com/v2/incidents/prometheus/" + m.of(hexDigits, 40)
 	},
-	"a UUID in a path":   func(m maker) string { return "https://oncall.corp.com/hook/" + m.uuid() },
-	"a token in a query": func(m maker) string { return "https://oncall.corp.com/?channel=2&token=" + m.of(urlSafe, 64) },
+	"a UUID in a path":   func(m tokenGenerator) string { return "https://oncall.corp.com/hook/" + m.uuid() },
+	"a token in a query": func(m tokenGenerator) string { return "https://oncall.corp.com/?channel=2&token=" + m.of(urlSafe, 64) },
 }
 
 func issuedIn(place, text string) string {
@@ -89,7 +91,7 @@ func issuedIn(place, text string) string {
 	return issuedAt(place, text)
 }
 
-// TestTokensCount makes 1,000 tokens of each service.
+// Each of 1,000 generated tokens per service counts as issued.
 func TestTokensCount(t *testing.T) {
 	for place := range issuedFormats {
 		if services[place] == nil {
@@ -97,7 +99,7 @@ func TestTokensCount(t *testing.T) {
 		}
 	}
 	for place, token := range services {
-		m, seen := maker{rand.New(rand.NewPCG(1, 2))}, make(map[string]bool)
+		m, seen := tokenGenerator{rand.New(rand.NewPCG(1, 2))}, make(map[string]bool)
 		for range 1_000 {
 			text := token(m)
 			found := issuedIn(place, text)
@@ -110,7 +112,7 @@ func TestTokensCount(t *testing.T) {
 	}
 }
 
-// guessable are texts that people type, and that are found in manuals.
+// guessable returns values that people choose, or that appear in manuals.
 func guessable() []string {
 	texts := []string{
 		"changeme", "secret", "<secret>", "your-integration-key-goes-here", "REPLACE_ME_WITH_YOUR_TOKEN", "${PAGERDUTY_ROUTING_KEY}",
@@ -159,8 +161,7 @@ func TestGuessableTextsDoNotCount(t *testing.T) {
 	}
 }
 
-// TestOneTokenIsOneSecret: who receives at several addresses with one token knows one
-// secret, not several.
+// One token in several URLs is one secret, because whoever receives at one of them knows it.
 func TestOneTokenIsOneSecret(t *testing.T) {
 	const token = "0f8c2e7a-91b4-4d0f-a3e6-d51c7b2a9e44"
 	a, b := issuedInURL("https://a.corp.com/generic/"+token+"/ops"), issuedInURL("https://a.corp.com/generic/"+token+"/web?x=1")
@@ -169,18 +170,17 @@ func TestOneTokenIsOneSecret(t *testing.T) {
 	}
 }
 
-// typed are the secrets of receivers that do not count. Those of HTTP and TLS settings
-// do not either, but for those in issued.
-var typed = []string{
-	"email.auth_password", "email.auth_secret", // but see the smarthosts in issued
-	"slack.app_token",     // Alertmanager puts it into http_config, too, where it does
-	"pushover.user_key",   // every service that notifies this person has it
-	"rocketchat.token_id", // a user's ID, which all of that chat see
+// userChosen lists the secrets of receivers that do not count as issued. Neither do those in HTTP
+// and TLS settings, except as listed in issuedFormats.
+var userChosen = []string{
+	"email.auth_password", "email.auth_secret", // but see the smarthosts in issuedFormats
+	"slack.app_token",     // Alertmanager copies it to http_config, where it counts
+	"pushover.user_key",   // every application that notifies this person has it
+	"rocketchat.token_id", // a user ID, visible to everyone in the chat
 }
 
-// TestEverySecretIsJudged: whoever adds a kind of receiver decides whether its secrets
-// count.
-func TestEverySecretIsJudged(t *testing.T) {
+// Every secret of every integration type must be classified, including those of new types.
+func TestEverySecretIsClassified(t *testing.T) {
 	found := make(map[string]bool)
 	for i := range receiverType.NumField() {
 		f := receiverType.Field(i)
@@ -189,8 +189,8 @@ func TestEverySecretIsJudged(t *testing.T) {
 		}
 	}
 	for place := range found {
-		if issuedFormats[place] == nil && !strings.Contains(place, ".http_config.") && !strings.Contains(place, ".tls_config.") && !slices.Contains(typed, place) {
-			t.Errorf("%s: does a service issue it? Then give it a row in issued, else one in typed", place)
+		if issuedFormats[place] == nil && !strings.Contains(place, ".http_config.") && !strings.Contains(place, ".tls_config.") && !slices.Contains(userChosen, place) {
+			t.Errorf("%s: does a service issue it? If so, add it to issuedFormats; otherwise add it to userChosen", place)
 		}
 	}
 	for place := range issuedFormats {
@@ -200,7 +200,7 @@ func TestEverySecretIsJudged(t *testing.T) {
 	}
 }
 
-// secretPlaces finds the secrets that are no addresses.
+// secretPlaces collects the paths of all secrets that are not URLs.
 func secretPlaces(typ reflect.Type, place string, found map[string]bool) {
 	if isSecret(typ) {
 		if !isSecretURL(typ) {

@@ -13,7 +13,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// proofOf is the proof of a configuration with one receiver.
+// proofOf returns the proof of a configuration with one receiver.
 func proofOf(t testing.TB, global, receiver string) (config.Proof, error) {
 	t.Helper()
 	text := "global: {" + global + "}\nroute: {receiver: r}\nreceivers: [{name: r, " + receiver + "}]\n"
@@ -60,8 +60,7 @@ func TestProofOfSecrets(t *testing.T) {
 	}
 }
 
-// TestProofOfPasswords: they are the same text whatever their order, and nothing that is
-// public or counts as a secret is in it.
+// Passwords does not depend on order, and contains neither public values nor issued secrets.
 func TestProofOfPasswords(t *testing.T) {
 	const mail = "smtp_smarthost: 'mail.example.com:587', smtp_from: a@b.c, smtp_auth_password: summer"
 	one, err := proofOf(t, mail, "email_configs: [{to: b@b.c}], webhook_configs: [{url: 'http://adapter:9094/hook'}, {url: 'http://a/', http_config: {basic_auth: {username: u, password: winter}}}]")
@@ -92,7 +91,7 @@ func TestProofOfFiles(t *testing.T) {
 	}
 }
 
-// TestProofOfAllReceivers: the sample has each kind of receiver, with typed secrets.
+// The sample has every integration type, all with user-chosen secrets.
 func TestProofOfAllReceivers(t *testing.T) {
 	got, err := config.ProofOf(&model.ConfigVersion{YAML: read(t, "all.yml")}, configs)
 	if !got.Guarded {
@@ -100,7 +99,7 @@ func TestProofOfAllReceivers(t *testing.T) {
 	}
 }
 
-// FuzzProofOf: no text makes it panic, or read without end.
+// FuzzProofOf checks that no input causes a panic or an endless read.
 func FuzzProofOf(f *testing.F) {
 	f.Add(read(f, "guide.yml"))
 	f.Add(read(f, "all.yml"))
@@ -115,7 +114,7 @@ func FuzzProofOf(f *testing.F) {
 	})
 }
 
-func TestProofOfBrokenTextSaysNoSecret(t *testing.T) {
+func TestProofErrorRevealsNoSecret(t *testing.T) {
 	_, err := proofOf(t, "slack_api_url: 'hunter2 hunter2'", "")
 	if err == nil || strings.Contains(err.Error(), "hunter2") {
 		t.Error(err)

@@ -45,10 +45,10 @@ func TestATeamCanWriteUsualTemplates(t *testing.T) {
 {{ define "one" }}{{ .a.Labels.instance | reReplaceAll "(.*):.*" "$1" }}{{ end }}
 {{ $n := 0 }}{{ range .Alerts.Firing }}{{ $n = 1 }}{{ template "one" dict "a" . }}{{ end }}`
 	const defaults = "\n  slack_configs: [{api_url: 'http://x'}]\n  pagerduty_configs: [{routing_key: 'a{{b'}]"
-	refused(t, config.CheckTeam("b.yml", append(withPayload(fmt.Sprintf("a: %q", text)), defaults...)))
+	wantProblems(t, config.CheckTeam("b.yml", append(withPayload(fmt.Sprintf("a: %q", text)), defaults...)))
 }
 
-func TestWhatATeamsFileBecomesIsLimited(t *testing.T) {
+func TestExpandedTeamFileIsLimited(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 50_000)
 	routes := func(more string) string { return "route: {receiver: r, " + more + "}\nreceivers: [{name: r}]" }
@@ -80,13 +80,13 @@ func TestWhatATeamsFileBecomesIsLimited(t *testing.T) {
 func TestAMergeHidesNothing(t *testing.T) {
 	t.Parallel()
 	const file = "route: {receiver: r, group_interval: 1ms}\nreceivers: [{name: r}]\n<<: {route: {receiver: r}}\n"
-	refused(t, config.CheckTeam("b.yml", []byte(file)), "b.yml:1:1: a later << also sets route")
+	wantProblems(t, config.CheckTeam("b.yml", []byte(file)), "b.yml:1:1: a later << also sets route")
 	c := loadVersion(t, withTeam("<<: {route: {receiver: r, group_interval: 1ms}}\nroute: {receiver: r}\nreceivers: [{name: r}]"))
 	if r := c.Routes.Match(alertOf("b"))[1]; r.Receiver != "b/r" || r.GroupInterval != 5*time.Minute {
 		t.Errorf("%s runs with a group_interval of %s, which was not checked", r.Receiver, r.GroupInterval)
 	}
 	// The main file must run as it does in Alertmanager.
-	refused(t, config.Warnings("a.yml", &model.ConfigVersion{YAML: []byte(file)}), "a.yml:1:1: a later << also sets route")
+	wantProblems(t, config.Warnings("a.yml", &model.ConfigVersion{YAML: []byte(file)}), "a.yml:1:1: a later << also sets route")
 }
 
 func TestACheckEndsWithItsContext(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// TestGuide: the configuration of the guide works as it stands there.
+// The guide's configuration works unchanged.
 func TestGuide(t *testing.T) {
 	v := bundle(t, "guide.yml")
 	if ps := config.Check("guide.yml", v.YAML); len(ps) > 0 {
@@ -43,7 +43,7 @@ func TestGuide(t *testing.T) {
 		t.Errorf("a warning goes to %s", got)
 	}
 	if _, err := amconfig.Load(string(v.YAML)); err == nil {
-		t.Error("Alertmanager takes the guide's text; the sample shows nothing")
+		t.Error("Alertmanager accepts the guide's text, so this test proves nothing")
 	}
 }
 
@@ -76,8 +76,8 @@ func TestExport(t *testing.T) {
 	}
 }
 
-// TestAllIntegrations: all eighteen are built from one configuration, each with
-// an identity, and nothing shows a secret.
+// All eighteen integration types are built from one configuration, each with an identity, and no
+// secret is revealed.
 func TestAllIntegrations(t *testing.T) {
 	v := bundle(t, "all.yml")
 	if ps := config.CheckVersion("all.yml", v, config.Options{BaseDir: configs}); len(ps) > 0 {
@@ -122,10 +122,10 @@ func TestAllIntegrations(t *testing.T) {
 	}
 }
 
-// TestMaskedSlackToken: filling in an app token leaves settings that
-// Alertmanager's parser forbids; what we show is read back all the same.
+// Filling in an app token leaves settings that Alertmanager's parser forbids, but the masked text
+// must still parse.
 func TestMaskedSlackToken(t *testing.T) {
-	c := parseUpstream(t, `
+	c := load(t, `
 global: {slack_app_token: hush-token}
 route: {receiver: a}
 receivers:
@@ -148,14 +148,14 @@ func TestHash(t *testing.T) {
 	for i := 5; i >= 0; i-- {
 		want = want*256 + float64(sum[i])
 	}
-	if got := parseUpstream(t, string(text)).Hash; got != want {
+	if got := load(t, string(text)).Hash; got != want {
 		t.Errorf("hash is %v, want %v", got, want)
 	}
 }
 
-// TestBuildProblems: what only shows when a receiver is built is found too, at the place
-// that is to blame. A file that is not there is none of it where the configuration is to
-// run elsewhere, or no route leads to the receiver: Alertmanager does not build it then.
+// Problems that appear only when a receiver is built are reported at the responsible line. A
+// missing file is not a problem if the configuration will run elsewhere, or if the receiver is
+// inactive.
 func TestBuildProblems(t *testing.T) {
 	v := &model.ConfigVersion{YAML: []byte(`
 route: {receiver: b}
@@ -217,8 +217,8 @@ receivers:
 	}
 }
 
-// TestFilesAreNeededBeforeAVersionRuns: a version that is proposed is refused for
-// a file that is not there, at the line that names it; one that runs is loaded.
+// A proposed version is rejected for a missing file, at the line that names it. An active version
+// still loads.
 func TestFilesAreNeededBeforeAVersionRuns(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "there"), []byte("hush"), 0o600); err != nil {

@@ -10,7 +10,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// views returns everything that shows the text of a version.
+// views returns every form in which a version is displayed.
 func views(t *testing.T, v *model.ConfigVersion) string {
 	t.Helper()
 	d, err := config.Compare(nil, v)

@@ -9,7 +9,7 @@ import (
 	"tocsin/dispatcher/config"
 )
 
-// TestMode does not run beside others: the mode is the process's.
+// This test must not run in parallel, because the mode is global.
 func TestMode(t *testing.T) {
 	defer func() {
 		if err := config.InitMode(config.ModeDefault, nil); err != nil {
@@ -38,7 +38,8 @@ func TestMode(t *testing.T) {
 	}
 }
 
-// TestModeWarnsOnce: Alertmanager warns at every reading, and we read often.
+// Alertmanager warns each time that it parses a matcher, and a reload parses each matcher several
+// times.
 func TestModeWarnsOnce(t *testing.T) {
 	defer func() {
 		if err := config.InitMode(config.ModeDefault, nil); err != nil {

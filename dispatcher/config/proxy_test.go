@@ -15,7 +15,7 @@ func TestBypassedProxyIsReported(t *testing.T) {
 		"{proxy_url: 'http://p', " + oauth2 + "}}":                        {"f.yml:7:46: token requests do not use the proxy"},
 		"{proxy_url: 'http://p', " + oauth2 + ", proxy_url: 'http://p'}}": nil,
 	} {
-		warned(t, &model.ConfigVersion{YAML: []byte(`global: {http_config: {proxy_url: 'http://p'}}
+		wantWarnings(t, &model.ConfigVersion{YAML: []byte(`global: {http_config: {proxy_url: 'http://p'}}
 route: {receiver: a}
 receivers:
   - name: a

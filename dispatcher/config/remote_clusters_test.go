@@ -8,7 +8,7 @@ import (
 	"tocsin/dispatcher/config"
 )
 
-func TestSitesThatAreRefused(t *testing.T) {
+func TestInvalidRemoteClusters(t *testing.T) {
 	o := config.Options{NeedFiles: true, OwnURL: func(u *url.URL) bool { return u.Host == "self" }}
 	for text, want := range map[string]string{
 		`receivers: {sms: {forward: {to: ["http://a"]}}}`:                                              `1:13: the receiver "sms" forwards, so it cannot have integrations`,

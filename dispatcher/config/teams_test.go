@@ -28,7 +28,7 @@ receivers: [{name: rest}, {name: central, webhook_configs: [{url: "http://x/cent
 	teamFile   = teamHead + "  webhook_configs: [{url: 'http://x/team'}]\n"
 )
 
-// withTeam has three teams, of which the middle one has this file.
+// withTeam returns a version with three teams. b is the file of the second team.
 func withTeam(b string) *model.ConfigVersion {
 	return &model.ConfigVersion{YAML: []byte(sharedFile), Tocsin: []byte(threeTeams), Teams: []model.ConfigFile{
 		{Name: "a", Text: []byte(teamFile)}, {Name: "b", Text: []byte(b)}, {Name: "c", Text: []byte(teamFile)},
@@ -48,8 +48,8 @@ func alertOf(team string) alert.Labels {
 	return alert.NewLabels(map[string]string{"alertname": "A", "severity": "critical", "team": team})
 }
 
-// goes is the receivers and ledger keys of a team's critical alert.
-func goes(c *config.Config, team string) (receivers string, keys []string) {
+// routeTeamAlert returns the receivers and ledger keys for a team's critical alert.
+func routeTeamAlert(c *config.Config, team string) (receivers string, keys []string) {
 	for _, r := range c.Routes.Match(alertOf(team)) {
 		receivers, keys = receivers+" "+r.Receiver, append(keys, r.LedgerKey(r.GroupLabels(alertOf(team))))
 	}
@@ -63,7 +63,7 @@ time_intervals: [{name: always, time_intervals: [{}]}]
 inhibit_rules: [{source_matchers: [alertname=A], target_matchers: ['team=~".*"']}, {}]
 `))
 	for team, want := range map[string]string{"a": "central a/r", "b": "central b/rest", "c": "central c/r", "d": "central rest"} {
-		if got, _ := goes(c, team); got != want {
+		if got, _ := routeTeamAlert(c, team); got != want {
 			t.Errorf("an alert of %s goes to %s, want %s", team, got, want)
 		}
 		for _, r := range c.InhibitRules[:2] {
@@ -83,7 +83,8 @@ inhibit_rules: [{source_matchers: [alertname=A], target_matchers: ['team=~".*"']
 	}
 }
 
-// A broken file is refused. In a version that runs it is left out alone, and stops no other change.
+// A broken team file is rejected. In an active version, only that file is skipped, and it blocks no
+// other change.
 func TestOneOfThreeFilesIsBroken(t *testing.T) {
 	t.Parallel()
 	whole := loadVersion(t, withTeam(teamFile))
@@ -115,19 +116,19 @@ func TestOneOfThreeFilesIsBroken(t *testing.T) {
 			t.Errorf("%.200s\nhas the problems %v, want %s", text, got, want)
 		}
 		c := loadVersion(t, v)
-		if got, _ := goes(c, "b"); got != "central rest" || len(c.Extensions.Teams.SkippedFiles()) != 1 || c.Receivers["b/r"] != nil {
+		if got, _ := routeTeamAlert(c, "b"); got != "central rest" || len(c.Extensions.Teams.SkippedFiles()) != 1 || c.Receivers["b/r"] != nil {
 			t.Errorf("%s: its alerts go to %s; left out: %q", want, got, c.Extensions.Teams.SkippedFiles())
 		}
 		for _, team := range []string{"a", "c"} {
-			_, before := goes(whole, team)
-			if _, keys := goes(c, team); !slices.Equal(keys, before) {
+			_, before := routeTeamAlert(whole, team)
+			if _, keys := routeTeamAlert(c, team); !slices.Equal(keys, before) {
 				t.Errorf("%s: the keys of %s are %q, were %q", want, team, keys, before)
 			}
 		}
 	}
 	o := config.Options{Active: func() *model.ConfigVersion { return withTeam("{") }}
-	refused(t, config.CheckVersion("a.yml", withTeam("{"), o))
-	refused(t, config.CheckVersion("a.yml", withTeam("["), o), "teams/b.yml:1")
+	wantProblems(t, config.CheckVersion("a.yml", withTeam("{"), o))
+	wantProblems(t, config.CheckVersion("a.yml", withTeam("["), o), "teams/b.yml:1")
 }
 
 func TestTeamsShareNoAlert(t *testing.T) {
@@ -140,7 +141,7 @@ func TestTeamsShareNoAlert(t *testing.T) {
 		`team=web`:        {"tocsin.yml:2:16: these matchers may"},
 		`ns=""`:           {"tocsin.yml:2:16: these matchers also match alerts without any"},
 	} {
-		refused(t, config.CheckExtensions("tocsin.yml", fmt.Appendf(nil, "teams: {db: {matchers: ['ns=~\"db-.*\"']},\n w: {matchers: ['%s']}}", other)), want...)
+		wantProblems(t, config.CheckExtensions("tocsin.yml", fmt.Appendf(nil, "teams: {db: {matchers: ['ns=~\"db-.*\"']},\n w: {matchers: ['%s']}}", other)), want...)
 	}
 }
 
@@ -160,17 +161,17 @@ func TestStepsOfATeamsReceiver(t *testing.T) {
 		t.Errorf("receivers %v, policies %v", c.Receivers, c.Extensions.Receivers)
 	}
 	v.Teams[1].Text = []byte(teamFile)
-	refused(t, config.CheckVersion("a.yml", v, config.Options{}), `teams/b.yml:1:1: tocsin.yml names the receiver "b/leads"`)
+	wantProblems(t, config.CheckVersion("a.yml", v, config.Options{}), `teams/b.yml:1:1: tocsin.yml names the receiver "b/leads"`)
 	if c := loadVersion(t, v); len(c.Extensions.Receivers) > 0 {
 		t.Errorf("a file that is left out has policies: %v", c.Extensions.Receivers)
 	}
 	v.Tocsin = []byte(threeTeams + "receivers: {a/r: {fallback: {after: 1m, to: b/r}}}")
-	refused(t, config.CheckVersion("a.yml", v, config.Options{}), "tocsin.yml:2:45: only receivers of the team b")
+	wantProblems(t, config.CheckVersion("a.yml", v, config.Options{}), "tocsin.yml:2:45: only receivers of the team b")
 	v.Tocsin = nil
-	refused(t, config.CheckVersion("a.yml", v, config.Options{}), "teams/a.yml: tocsin.yml has no such team", "teams/b.yml", "teams/c.yml")
+	wantProblems(t, config.CheckVersion("a.yml", v, config.Options{}), "teams/a.yml: tocsin.yml has no such team", "teams/b.yml", "teams/c.yml")
 }
 
-// If a right guess at a secret of the main file were masked, the diff would confirm it.
+// If a correct guess at a secret of the main file were masked, the diff would confirm the guess.
 func TestDiffOfATeamMasksItsOwnSecrets(t *testing.T) {
 	d, err := config.Compare(withTeam("password: swordfish"), withTeam(teamFile+"- name: hunter22"))
 	if err != nil || strings.Contains(d.Text, "x/team") || strings.Contains(d.Text, "swordfish") || !strings.Contains(d.Text, "name: hunter22") {

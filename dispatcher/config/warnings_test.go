@@ -8,8 +8,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// warned wants a version to be valid, with these warnings.
-func warned(t *testing.T, v *model.ConfigVersion, want ...string) {
+// wantWarnings checks that v is valid and has exactly the given warnings.
+func wantWarnings(t *testing.T, v *model.ConfigVersion, want ...string) {
 	t.Helper()
 	if _, err := config.Load(v, config.Options{}); err != nil {
 		t.Fatal(err)
@@ -25,9 +25,9 @@ func warned(t *testing.T, v *model.ConfigVersion, want ...string) {
 	}
 }
 
-// TestAddressesThatNobodyCanMailTo are warned of, with the place.
-func TestAddressesThatNobodyCanMailTo(t *testing.T) {
-	warned(t, &model.ConfigVersion{YAML: []byte(`global: {smtp_smarthost: 'localhost:25', smtp_from: 'Überwachung <alerts@example.org>'}
+// Invalid email addresses cause warnings with their position.
+func TestInvalidEmailAddressWarnings(t *testing.T) {
+	wantWarnings(t, &model.ConfigVersion{YAML: []byte(`global: {smtp_smarthost: 'localhost:25', smtp_from: 'Überwachung <alerts@example.org>'}
 route: {receiver: r}
 receivers:
   - name: r
@@ -42,9 +42,9 @@ receivers:
 		`f.yml:8:56: no mail can be sent from "a@example.org, b@example.org"`)
 }
 
-// TestWhatWasMeantOtherwise is valid, and says something else than was meant.
-func TestWhatWasMeantOtherwise(t *testing.T) {
-	warned(t, &model.ConfigVersion{YAML: []byte(`route: {receiver: r}
+// Valid settings that are probably mistakes cause warnings.
+func TestLikelyMistakeWarnings(t *testing.T) {
+	wantWarnings(t, &model.ConfigVersion{YAML: []byte(`route: {receiver: r}
 receivers:
   - name: r
     pagerduty_configs: [{routing_key: '${PAGERDUTY_KEY}', description: '{{ reReplaceAll "(a)" "${1}" .Status }}'}]
@@ -53,11 +53,11 @@ route: {receiver: other}
 `)},
 		"f.yml:4:39: routing_key: ${PAGERDUTY_KEY} is not replaced, because environment variables are not expanded; substitute it first (for example with envsubst), or use routing_key_file",
 		"f.yml:6:1: everything from here on is ignored")
-	warned(t, &model.ConfigVersion{YAML: []byte("---\nroute: {receiver: r}\nreceivers: [{name: r}]\n---\n")})
+	wantWarnings(t, &model.ConfigVersion{YAML: []byte("---\nroute: {receiver: r}\nreceivers: [{name: r}]\n---\n")})
 }
 
-// TestBrokenTemplatesThatNothingUses do no harm; those that a receiver leads to, also by
-// what Alertmanager fills in, are refused.
+// Broken templates are only warnings if nothing uses them. They are rejected if a receiver can
+// reach them, even through Alertmanager's defaults.
 func TestBrokenTemplatesThatNothingUses(t *testing.T) {
 	version := func(title, pack string) *model.ConfigVersion {
 		text := "templates: ['*.tmpl']\nroute: {receiver: r}\nreceivers: [{name: r, slack_configs: [{api_url: 'http://x', channel: a" + title + "}]}]\n"
@@ -65,10 +65,10 @@ func TestBrokenTemplatesThatNothingUses(t *testing.T) {
 	}
 	const title = `, title: '{{ template "good" . }}'`
 	const pack = `{{ define "good" }}x{{ end }}` + "\n" + `{{ define "never" }}{{ template "gone" . }}{{ end }}`
-	warned(t, version(title, pack), `pack.tmpl:2: there is no template "gone"; it is called in "never", which no receiver uses`)
+	wantWarnings(t, version(title, pack), `pack.tmpl:2: there is no template "gone"; it is called in "never", which no receiver uses`)
 	replaced := version(title, pack)
 	replaced.Templates = append(replaced.Templates, model.ConfigFile{Name: "z.tmpl", Text: []byte(`{{ define "never" }}new{{ end }}{{ define "good" }}{{ template "never" }}{{ end }}`)})
-	warned(t, replaced, `pack.tmpl:2: there is no template "gone"`)
+	wantWarnings(t, replaced, `pack.tmpl:2: there is no template "gone"`)
 	for title, pack := range map[string]string{
 		title: `{{ define "good" }}{{ if .Status }}{{ template "gone" . }}{{ end }}{{ end }}`,
 		"":    `{{ define "slack.default.title" }}{{ template "gone" . }}{{ end }}`,
@@ -79,17 +79,17 @@ func TestBrokenTemplatesThatNothingUses(t *testing.T) {
 	}
 }
 
-// TestReceiversThatDoNotRun keep no node from starting either.
-func TestReceiversThatDoNotRun(t *testing.T) {
-	warned(t, &model.ConfigVersion{YAML: []byte(`route: {receiver: r}
+// A broken inactive receiver does not prevent a node from starting.
+func TestInactiveReceivers(t *testing.T) {
+	wantWarnings(t, &model.ConfigVersion{YAML: []byte(`route: {receiver: r}
 receivers:
   - name: r
   - {name: old, slack_configs: [{api_url: 'http://x', channel: '{{ template "gone" . }}'}]}
 `)}, `f.yml:4:64: there is no template "gone"`)
 }
 
-// TestPatternWithoutFiles: it is named as the cause of a missing template. On a machine
-// that the configuration is not to run on, it is nothing wrong.
+// A pattern that matches no file is named as the cause of a missing template, unless the
+// configuration will run elsewhere.
 func TestPatternWithoutFiles(t *testing.T) {
 	v := &model.ConfigVersion{YAML: []byte(`templates:
   - /etc/none/*.tmpl

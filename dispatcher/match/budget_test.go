@@ -33,8 +33,9 @@ func TestLongValues(t *testing.T) {
 	}
 }
 
-// A team's matchers come last in its silences and rules, and must keep them from other alerts.
-func TestCheapMatchersAreAskedFirst(t *testing.T) {
+// A team's matchers come last in its silences and rules, but must still spare other teams' alerts
+// the expensive ones.
+func TestCheapMatchersRunFirst(t *testing.T) {
 	ms, err := match.Parse([]string{`x=~".*a.*"`, `team=~"db|storage"`})
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"tocsin/dispatcher/match"
 )
 
-// names are host names as clouds make them: long, and few begin alike.
+// names returns an alternation of n cloud-style host names: long, and with few common prefixes.
 func names(n int, format string) string {
 	out := make([]string, n)
 	for i := range out {

@@ -32,7 +32,7 @@ func TestTeamAddresses(t *testing.T) {
 	}
 }
 
-// TestTeamConnectionsAreChecked in each protocol, and a team follows no redirect.
+// A team's connections are checked in every protocol, and follow no redirects.
 func TestTeamConnectionsAreChecked(t *testing.T) {
 	t.Setenv("AWS_MAX_ATTEMPTS", "1")
 	s := newSink(t, func(w http.ResponseWriter, r *http.Request) {
@@ -82,7 +82,7 @@ func TestTeamConnectionsAreChecked(t *testing.T) {
 	}
 }
 
-// TestLastAddressIsUsedWhileDNSFails, but not for a name that no longer exists.
+// The last known address is used while DNS fails, but not for a name that no longer exists.
 func TestLastAddressIsUsedWhileDNSFails(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -49,9 +49,8 @@ func mailConfig(s *mailServer, entry string) string {
 	return fmt.Sprintf(mailYAML, s.addr, s.caFile) + "      - " + entry + "\n"
 }
 
-// TestGuideMail: the guide's configuration, with only the address of the mail
-// server changed and a password added, sends what the guide says: over STARTTLS
-// and after logging in.
+// The guide's configuration, with only the server's address changed and a password added, sends the
+// email that the guide describes, using STARTTLS and authentication.
 func TestGuideMail(t *testing.T) {
 	s := newMailServer(t)
 	guide, err := os.ReadFile("../../testdata/config/guide.yml")
@@ -95,7 +94,7 @@ func TestGuideMail(t *testing.T) {
 	}
 }
 
-// readMail takes a message apart: its headers, and its parts by type.
+// readMail parses a message into its headers, and its parts by content type.
 func readMail(t *testing.T, text string) (mail.Header, map[string]string) {
 	t.Helper()
 	m, err := mail.ReadMessage(strings.NewReader(text))
@@ -127,8 +126,7 @@ func readMail(t *testing.T, text string) (mail.Header, map[string]string) {
 	}
 }
 
-// TestMailIsAlertmanagers compares what we send with what Alertmanager's notifier
-// sends: envelope, headers and parts.
+// The envelope, headers and parts equal those of Alertmanager's notifier.
 func TestMailIsAlertmanagers(t *testing.T) {
 	for _, entry := range []string{
 		"{to: 'a@example.com, B <b@example.com>', send_resolved: true}",
@@ -152,9 +150,9 @@ func TestMailIsAlertmanagers(t *testing.T) {
 	}
 }
 
-// TestDegradedMailSaysSo: in its subject and title, unless a template file has a
-// subject of its own; and a template can ask for itself.
-func TestDegradedMailSaysSo(t *testing.T) {
+// A degraded email has a note in its subject and title, unless a template file redefines the
+// subject. Templates can also test for it themselves.
+func TestDegradedMailIsMarked(t *testing.T) {
 	const mark = "(sent without a quorum)"
 	s := newMailServer(t)
 	text := mailConfig(s, "{to: 'a@example.com', headers: {X-Alone: '{{ .RouteLabels.tocsin_degraded }}'}, send_resolved: true}")
@@ -190,7 +188,7 @@ func TestDegradedMailSaysSo(t *testing.T) {
 	}
 }
 
-func compareMails(t *testing.T, entry string, ours, theirs letter) {
+func compareMails(t *testing.T, entry string, ours, theirs receivedMail) {
 	t.Helper()
 	if ours.from != theirs.from || strings.Join(ours.to, " ") != strings.Join(theirs.to, " ") || ours.tls != theirs.tls || ours.user != theirs.user {
 		t.Errorf("%s: the envelope is %+v, want %+v", entry, ours, theirs)
@@ -214,7 +212,7 @@ func compareMails(t *testing.T, entry string, ours, theirs letter) {
 	}
 }
 
-// upstreamMessage is message as Alertmanager's notifiers are given it.
+// upstreamMessage returns the result of message as input for Alertmanager's notifiers.
 func upstreamMessage(ctx context.Context) (context.Context, []*upstream.Alert) {
 	m := message()
 	ctx = amnotify.WithGroupKey(ctx, m.GroupKey)
@@ -245,8 +243,7 @@ func sendUpstream(t *testing.T, c *email.EmailConfig) {
 	}
 }
 
-// TestMailEndsWithItsContext: a server that falls silent does not keep the
-// sender past its deadline (I9), in whatever phase.
+// A server that hangs in any phase does not block the sender past its deadline (I9).
 func TestMailEndsWithItsContext(t *testing.T) {
 	for _, silentAt := range []string{"greeting", "EHLO", "MAIL", "RCPT", "DATA", "."} {
 		i := build(t, silentMailYAML(t, silentAt), config.Options{})[0]
@@ -263,13 +260,13 @@ func TestMailEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// TestConnectionNoticesItsDeadlineFirst: its timer is another one than the context's.
+// The connection's deadline can expire before the context's.
 func TestConnectionNoticesItsDeadlineFirst(t *testing.T) {
 	late := &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}
-	if err := notify.Ended(t.Context(), late); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, late) {
+	if err := notify.WithContextError(t.Context(), late); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, late) {
 		t.Errorf("got %v", err)
 	}
-	if err := notify.Ended(t.Context(), io.EOF); !errors.Is(err, io.EOF) || errors.Is(err, context.DeadlineExceeded) {
+	if err := notify.WithContextError(t.Context(), io.EOF); !errors.Is(err, io.EOF) || errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("where the server hung up: %v", err)
 	}
 }
@@ -302,9 +299,9 @@ func TestMailFailures(t *testing.T) {
 	}
 }
 
-// TestDeadMailboxKeepsNobodyElse: those whom the server takes get the mail; the others
-// are named, and those who may get it later are the only ones to be tried again.
-func TestDeadMailboxKeepsNobodyElse(t *testing.T) {
+// Accepted recipients get the email. Rejected ones are named in the warning, and only those with a
+// temporary failure are retried.
+func TestRejectedRecipientDoesNotBlockOthers(t *testing.T) {
 	s := newMailServer(t)
 	i := build(t, mailConfig(s, "{to: 'a@example.com, refused@example.com, busy@example.com, b@example.com'}"), config.Options{})[0]
 	r := i.Send(t.Context(), message())
@@ -326,7 +323,7 @@ func TestDeadMailboxKeepsNobodyElse(t *testing.T) {
 	}
 }
 
-// TestMailHeaders are in lines that every server takes, and encoded where they must be.
+// Headers are folded, and encoded where necessary.
 func TestMailHeaders(t *testing.T) {
 	s := newMailServer(t)
 	m := message()
@@ -366,8 +363,8 @@ func TestMailHeaders(t *testing.T) {
 	}
 }
 
-// TestMailWhoseHeaderFails arrives without it, and says why.
-func TestMailWhoseHeaderFails(t *testing.T) {
+// An email whose header template fails is delivered without that header, with a warning.
+func TestMailWithFailingHeaderTemplate(t *testing.T) {
 	s := newMailServer(t)
 	r := build(t, mailConfig(s, "{to: a@example.com, headers: {X: '{{ .Nothing.Here }}'}}"), config.Options{})[0].Send(t.Context(), message())
 	if r.Err != nil || !strings.Contains(r.Warning, "can't evaluate field Nothing") || strings.Contains(r.Warning, "tocsin_fit") {
@@ -379,8 +376,7 @@ func TestMailWhoseHeaderFails(t *testing.T) {
 	}
 }
 
-// TestFoldedHeaders checks RFC 5322: no line is too long or holds only white space, and
-// unfolding gives the words back.
+// No folded line is too long or has only white space, and unfolding restores the words (RFC 5322).
 func TestFoldedHeaders(t *testing.T) {
 	piece := rapid.Custom(func(t *rapid.T) string {
 		length := rapid.SampledFrom([]int{1, 2, 3, 40, 69, 77, 78, 80, 200, 1200}).Draw(t, "length")
@@ -391,7 +387,7 @@ func TestFoldedHeaders(t *testing.T) {
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		value := strings.Join(rapid.SliceOfN(piece, 1, 8).Draw(t, "pieces"), "")
-		header := strings.TrimSuffix(notify.HeaderLines("Subject", value), "\r\n")
+		header := strings.TrimSuffix(notify.FormatHeader("Subject", value), "\r\n")
 		for line := range strings.SplitSeq(header, "\r\n") {
 			if strings.TrimSpace(line) == "" || len(line) > 998 {
 				t.Fatalf("bad line %q in %q", line, header)

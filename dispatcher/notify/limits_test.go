@@ -10,8 +10,8 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// TestLimitsAreOfFieldsThatExist: a field that Alertmanager renames would have no limit.
-func TestLimitsAreOfFieldsThatExist(t *testing.T) {
+// A field that Alertmanager renames would silently lose its limit.
+func TestLimitedFieldsExist(t *testing.T) {
 	configs := make(map[string]reflect.Type)
 	receiver := reflect.TypeFor[amconfig.Receiver]()
 	for i := range receiver.NumField() {

@@ -14,8 +14,8 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// series are the names and labels of all series of a registry but for those of
-// the metric that whoever mutes has to give.
+// series returns the names and labels of all series in a registry, except those about muted alerts,
+// which another package provides.
 func series(t *testing.T, g prometheus.Gatherer) map[string]bool {
 	t.Helper()
 	families, err := g.Gather()
@@ -39,7 +39,7 @@ func series(t *testing.T, g prometheus.Gatherer) map[string]bool {
 	return out
 }
 
-// TestMetricsAreAlertmanagers: the same series are there from the start.
+// The same series as in Alertmanager exist from the start.
 func TestMetricsAreAlertmanagers(t *testing.T) {
 	theirs, ours := prometheus.NewRegistry(), prometheus.NewRegistry()
 	amnotify.NewMetrics(theirs, featurecontrol.NoopFlags{}).InitializeFor(nil)
@@ -52,7 +52,7 @@ func TestMetricsAreAlertmanagers(t *testing.T) {
 	}
 	for s := range got {
 		if !want[s] {
-			t.Errorf("there is %s, which Alertmanager has not", s)
+			t.Errorf("got series %s, which Alertmanager does not have", s)
 		}
 	}
 	if len(want) < 150 {

@@ -11,7 +11,7 @@ import (
 	"tocsin/dispatcher/config"
 )
 
-// A body has a limit of its own, below that of the connection, which any write restarts.
+// The body has its own limit, because each write resets the connection's limit.
 func TestResponseBodyIsLimited(t *testing.T) {
 	t.Parallel()
 	s := newSink(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -25,7 +25,7 @@ func TestResponseBodyIsLimited(t *testing.T) {
 	}
 }
 
-// The status has decided, so a body that never arrives does not hold the send.
+// Once the status has decided the outcome, a body that never arrives does not block the send.
 func TestErrorWithoutItsBody(t *testing.T) {
 	t.Parallel()
 	s := newSink(t, func(w http.ResponseWriter, r *http.Request) {

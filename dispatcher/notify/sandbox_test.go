@@ -52,7 +52,7 @@ func TestEveryTemplateRunsUnderTheBudget(t *testing.T) {
 			t.Errorf("%s: no plain message arrived: %v", integration, r.Err)
 		}
 	}
-	// This key parses only inside the template that replaceKeys puts around it.
+	// This key parses only inside the template that makeKeysOverridable wraps around it.
 	const half = `pagerduty_configs: [{url: 'URL', routing_key: 'k{{ end }}{{ if 1 }}'}]`
 	i := build(t, "route: {receiver: r}\nreceivers: [{name: r, "+fill.Replace(half)+"}]", config.Options{})[0]
 	if r := i.Send(t.Context(), message()); r.Err == nil {

@@ -31,9 +31,8 @@ import (
 	"tocsin/dispatcher/tracing"
 )
 
-// hushYAML has every integration that speaks HTTP, with its secrets in the text, in files,
-// in addresses, in templates and in headers. Each secret begins with hush, and is sent but
-// for the key that AWS's requests are signed with.
+// hushYAML configures every HTTP integration, with secrets inline and in files, URLs, templates and
+// headers. Each secret begins with "hush". All are sent, except the key that signs AWS requests.
 const hushYAML = `
 global:
   telegram_api_url: URL
@@ -114,15 +113,15 @@ receivers:
       - {url: URL/hook, payload: {text: x, api_key: hushPayload}}
 `
 
-// parrot is a receiver that repeats what it is sent.
-type parrot struct {
+// echoServer is a receiver that echoes requests.
+type echoServer struct {
 	mu    sync.Mutex
 	how   string
 	heard strings.Builder
 }
 
 // ServeHTTP implements http.Handler.
-func (p *parrot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (p *echoServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	said := r.Method + " " + r.RequestURI
 	for name, values := range r.Header {
@@ -138,7 +137,7 @@ func (p *parrot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.answer(w, r, said)
 }
 
-func (p *parrot) answer(w http.ResponseWriter, r *http.Request, said string) {
+func (p *echoServer) answer(w http.ResponseWriter, r *http.Request, said string) {
 	line := strings.Join(strings.Fields(said), " ")
 	switch p.how {
 	case "redirect":
@@ -150,7 +149,7 @@ func (p *parrot) answer(w http.ResponseWriter, r *http.Request, said string) {
 	case "status line":
 		hijacked(w, "HTTP/1.1 404 "+line+"\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
 	case "no HTTP":
-		hijacked(w, strings.ReplaceAll(line, " ", ",")+"\r\n\r\n") // all of a line without spaces is quoted
+		hijacked(w, strings.ReplaceAll(line, " ", ",")+"\r\n\r\n") // a line without spaces is quoted in full
 	case "no answer":
 		hijacked(w, "")
 	case "404", "200":
@@ -179,16 +178,15 @@ func hijacked(w http.ResponseWriter, answer string) {
 	_, _ = io.WriteString(conn, answer)
 }
 
-// tells reports whether a text has a part of a secret, in hex and in base64 too, wherever it
-// begins there.
-func tells(text string) bool {
+// revealsSecret reports whether text contains part of a secret, including in hex or base64 at any
+// alignment.
+func revealsSecret(text string) bool {
 	return regexp.MustCompile(`(?i:hush|68757368)|aHVza|h1c2|odXNo`).MatchString(text)
 }
 
-// TestNothingSentIsShown: whatever a receiver repeats of what it was sent, and however it
-// does so, no secret is in what is kept, logged and traced.
-func TestNothingSentIsShown(t *testing.T) {
-	p := &parrot{}
+// However a receiver echoes a request, no secret appears in results, logs or traces.
+func TestEchoedSecretsAreMasked(t *testing.T) {
+	p := &echoServer{}
 	plain, secure := httptest.NewServer(p), httptest.NewTLSServer(p)
 	defer plain.Close()
 	defer secure.Close()
@@ -205,14 +203,14 @@ func TestNothingSentIsShown(t *testing.T) {
 	}
 	var log bytes.Buffer
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if strings.HasSuffix(addr, ":443") { // Pushover, whose address is built in
+		if strings.HasSuffix(addr, ":443") { // Pushover, whose URL is not configurable
 			addr = secure.Listener.Addr().String()
 		}
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
 	o := config.Options{Dial: dial, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
-	if tells(dir) {
-		t.Fatal("the folder's name is like a secret")
+	if revealsSecret(dir) {
+		t.Fatal("the directory's name looks like a secret")
 	}
 	spans := tracetest.NewInMemoryExporter()
 	otel.SetTracerProvider(tracing.Redact(tracesdk.NewTracerProvider(tracesdk.WithSyncer(spans))))
@@ -220,13 +218,13 @@ func TestNothingSentIsShown(t *testing.T) {
 	all := build(t, text, o)
 	for _, p.how = range []string{"404", "200", "redirect", "status line", "no HTTP", "no answer"} {
 		for _, i := range all {
-			if i.Name() == "sns" && strings.HasPrefix(p.how, "no ") { // the AWS SDK tries by itself
+			if i.Name() == "sns" && strings.HasPrefix(p.how, "no ") { // the AWS SDK has its own retries
 				continue
 			}
 			log.Reset()
 			spans.Reset()
 			r := i.Send(t.Context(), message())
-			if shown := fmt.Sprintf("%v %s %v %s %+v", r.Err, r.Warning, r.Data, log.String(), spans.GetSpans()); tells(shown) {
+			if shown := fmt.Sprintf("%v %s %v %s %+v", r.Err, r.Warning, r.Data, log.String(), spans.GetSpans()); revealsSecret(shown) {
 				t.Errorf("%s, %s/%d: %.300s", p.how, i.Name(), i.Index(), shown)
 			}
 		}
@@ -238,8 +236,8 @@ func TestNothingSentIsShown(t *testing.T) {
 	}
 }
 
-// TestMailServerRepeats the password, in the refusal of a login and of an address.
-func TestMailServerRepeats(t *testing.T) {
+// An SMTP server may echo the password when it rejects a login or a recipient.
+func TestEchoedSMTPPasswordIsMasked(t *testing.T) {
 	s := newMailServer(t)
 	file := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(file, []byte("hush-file\n"), 0o600); err != nil {
@@ -249,13 +247,13 @@ func TestMailServerRepeats(t *testing.T) {
 	for password, want := range map[string]string{"password: hush-password": "550", "password: hush-other": "535", "password_file: " + file: "535"} {
 		i := build(t, strings.Replace(text, "password: hush-password", password, 1), config.Options{})[0]
 		r := i.Send(t.Context(), message())
-		if shown := fmt.Sprint(r.Err, r.Warning); tells(shown) || !strings.Contains(shown, want) || !strings.Contains(shown, "<secret>") {
+		if shown := fmt.Sprint(r.Err, r.Warning); revealsSecret(shown) || !strings.Contains(shown, want) || !strings.Contains(shown, "<secret>") {
 			t.Errorf("%s: %s", password, shown)
 		}
 	}
 }
 
-// TestEncodings: a secret is found however it is written, and nothing else is taken out.
+// A secret is masked in any encoding, and nothing else is.
 func TestEncodings(t *testing.T) {
 	const secret = `hush "<ü>" & 1/2+3=?\n%41`
 	quoted, err := json.Marshal(secret)
@@ -276,13 +274,13 @@ func TestEncodings(t *testing.T) {
 		strings.ToUpper(url.QueryEscape(secret)), hex.EncodeToString([]byte(secret)), fmt.Sprintf("%X", "a"+secret),
 		base64.StdEncoding.EncodeToString([]byte(base64.StdEncoding.EncodeToString([]byte(secret)))),
 	} {
-		if got := notify.Masked("no such channel: "+written+"; try another", secret); tells(got) ||
+		if got := notify.Masked("no such channel: "+written+"; try another", secret); revealsSecret(got) ||
 			!strings.HasPrefix(got, "no such channel: ") || !strings.HasSuffix(got, "; try another") || !strings.Contains(got, "<secret>") {
 			t.Errorf("%s is shown as %s", written, got)
 		}
 	}
 	for text, want := range map[string]string{
-		"the latest test":              "the latest <secret>", // short ones are words
+		"the latest test":              "the latest <secret>", // short secrets are masked only as whole words
 		"a to b":                       "a to b",
 		strings.Repeat("x", 1<<20)[:9]: "xxxxxxxxx",
 	} {
@@ -293,7 +291,7 @@ func TestEncodings(t *testing.T) {
 }
 
 // The transport adds a proxy's credentials, so they are not in the recorded request.
-func TestProxyRepeatsItsCredentials(t *testing.T) {
+func TestEchoedProxyCredentialsAreMasked(t *testing.T) {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "who is "+r.Header.Get("Proxy-Authorization"), http.StatusProxyAuthRequired)
 	}))

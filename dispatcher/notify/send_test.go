@@ -21,7 +21,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// TestPanicIsContained: a notifier that panics fails its own message only.
+// A notifier that panics fails only its own message.
 func TestPanicIsContained(t *testing.T) {
 	var b bytes.Buffer
 	i := notify.NewFake(func(context.Context, ...*upstream.Alert) (bool, error) {
@@ -36,7 +36,7 @@ func TestPanicIsContained(t *testing.T) {
 	}
 }
 
-// TestContext: a notifier finds in its context what Alertmanager puts there.
+// A notifier's context has the same values as in Alertmanager.
 func TestContext(t *testing.T) {
 	for reason, want := range map[model.Reason]string{
 		model.ReasonFirst: "first notification", model.ReasonNewAlerts: "new alerts added", model.ReasonAllResolved: "all alerts resolved",
@@ -65,9 +65,8 @@ func TestContext(t *testing.T) {
 	}
 }
 
-// TestDataIsBounded: an integration that wants to keep more than the ledger takes
-// keeps what it had.
-func TestDataIsBounded(t *testing.T) {
+// If an integration's new data is too large for the ledger, the previous data is kept.
+func TestDataSizeIsLimited(t *testing.T) {
 	size := model.MaxDataBytes - len("k")
 	i := notify.NewFake(func(ctx context.Context, _ ...*upstream.Alert) (bool, error) {
 		store, _ := amnotify.NflogStore(ctx)
@@ -86,7 +85,7 @@ func TestDataIsBounded(t *testing.T) {
 	}
 }
 
-// TestCanceled: a send that its caller ends says so.
+// A canceled send reports the cancellation.
 func TestCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	i := notify.NewFake(func(ctx context.Context, _ ...*upstream.Alert) (bool, error) {
@@ -98,7 +97,7 @@ func TestCanceled(t *testing.T) {
 	}
 }
 
-func TestLayerForTracingIsFound(t *testing.T) {
+func TestTracingLayerIsFound(t *testing.T) {
 	t.Parallel()
 	below := new(http.Transport)
 	if got := notify.Untraced(tracing.Transport(below)); got != below {
@@ -106,7 +105,7 @@ func TestLayerForTracingIsFound(t *testing.T) {
 	}
 }
 
-// Large messages take turns and a small one passes them. Notifiers that hang delay none for long.
+// Large messages wait for a slot, and small ones do not. Hung notifiers delay neither for long.
 func TestLargeMessagesTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -20,20 +20,20 @@ import (
 	"github.com/emersion/go-smtp"
 )
 
-// letter is one message that the mail server took.
-type letter struct {
+// receivedMail is a message that the server accepted.
+type receivedMail struct {
 	user, password, from, text string
 	to                         []string
 	tls                        bool
 }
 
-// mailServer is a mail server that wants STARTTLS and a password.
+// mailServer is an SMTP server that requires STARTTLS and a password.
 type mailServer struct {
 	addr, caFile string
 
 	mu      sync.Mutex
-	letters []letter
-	// idle: it takes mail for busy@example.com.
+	letters []receivedMail
+	// idle makes the server accept mail for busy@example.com.
 	idle bool
 }
 
@@ -76,8 +76,8 @@ func newMailServer(t *testing.T) *mailServer {
 	return s
 }
 
-// one is the only message that arrived since the last call.
-func (s *mailServer) one(t *testing.T) letter {
+// one returns the only message that arrived since the last call.
+func (s *mailServer) one(t *testing.T) receivedMail {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,7 +103,7 @@ func (s *mailServer) NewSession(c *smtp.Conn) (smtp.Session, error) {
 type mailSession struct {
 	server *mailServer
 	conn   *smtp.Conn
-	letter letter
+	letter receivedMail
 }
 
 func (s *mailSession) AuthMechanisms() []string { return []string{sasl.Plain} }
@@ -156,8 +156,8 @@ func (s *mailSession) Reset() { s.letter.from, s.letter.to, s.letter.text = "", 
 
 func (s *mailSession) Logout() error { return nil }
 
-// newSilentServer is the address of a mail server that answers until a command
-// and then says nothing more.
+// newSilentServer starts an SMTP server that stops responding at the given command, and returns its
+// address.
 func newSilentServer(t *testing.T, silentAt string) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -186,7 +186,7 @@ func newSilentServer(t *testing.T, silentAt string) string {
 	return ln.Addr().String()
 }
 
-// silentMailYAML has one receiver, with a mail server that falls silent.
+// silentMailYAML returns a configuration with one receiver, whose SMTP server stops responding.
 func silentMailYAML(t *testing.T, silentAt string) string {
 	t.Helper()
 	return fmt.Sprintf(`
@@ -196,8 +196,8 @@ receivers: [{name: r, email_configs: [{to: b@example.com}]}]
 `, newSilentServer(t, silentAt))
 }
 
-// answerUntil plays the server's part, and after the command that it is to fall
-// silent at only listens until the client hangs up.
+// answerUntil serves an SMTP session. From the command silentAt on, it only reads until the client
+// disconnects.
 func answerUntil(conn net.Conn, silentAt string) {
 	say := func(line string) { fmt.Fprintf(conn, "%s\r\n", line) }
 	r := bufio.NewReader(conn)

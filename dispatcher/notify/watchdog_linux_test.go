@@ -31,8 +31,8 @@ func TestBusyReceiverKeepsItsConnection(t *testing.T) {
 	}
 }
 
-// A kept connection whose peer acknowledges nothing is given up long before the deadline.
-func TestDeadConnectionIsGivenUp(t *testing.T) {
+// A reused connection whose peer acknowledges nothing is abandoned long before the deadline.
+func TestDeadConnectionIsClosed(t *testing.T) {
 	t.Parallel()
 	accepted := make(chan *net.TCPConn, 1)
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -11,8 +11,8 @@ import (
 	"tocsin/dispatcher/route"
 )
 
-// TestEveryMatcher tries every expression on every value, and on a label that is
-// not there, against Alertmanager's matcher.
+// TestEveryMatcher compares every expression with Alertmanager's matcher, for every value and for a
+// missing label.
 func TestEveryMatcher(t *testing.T) {
 	texts := append(append([]string{"a\uFFFDb", "\uFFFD", "\xff", "X", "xyy", "xy\n"}, values...), regexps...)
 	for typ := labels.MatchEqual; typ <= labels.MatchNotRegexp; typ++ {

@@ -18,12 +18,11 @@ import (
 	"tocsin/dispatcher/route"
 )
 
-// Few names and values, so that matchers and alerts meet.
+// Use few names and values, so that matchers often match.
 var (
 	names  = []string{"a", "b", "job", "severity", "ünï"}
 	values = []string{"", "x", "y", "xy", "x\ny", "warning", "critical", "café", "a\xffb"}
-	// Every shape of expression that has a short way, and those that look as
-	// if they had.
+	// Every form of expression that has a fast path, and similar forms that do not.
 	regexps = []string{
 		"", ".*", ".+", "x.*", "(x.*)", "x|y", "warn(ing)?", "x|xy|y", "[xy]", "x[xy]?", "(?i)X", "critical|warning", "(?s)x.*", "x.*y",
 		"^x$", "x$", ".*y", "x{1,2}y?", "()", "caf.", "(?:x|y)(?:y|x)?", "[^x]", "a.b", "x\\b", "\uFFFD", "a\uFFFDb", "x|", "(x|y).*",
@@ -184,9 +183,8 @@ func compareMatches(t *rapid.T, ours *route.Tree, theirs *dispatch.Route, m map[
 	}
 }
 
-// TestLedgerKeysAreApart: two routes never share a ledger key and a receiver
-// (I2), while their group keys may be equal.
-func TestLedgerKeysAreApart(t *testing.T) {
+// Two routes never share a ledger key and a receiver (I2), although their group keys may be equal.
+func TestLedgerKeysAreDistinct(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tree, err := route.New(genRoute(t, 0))
 		if err != nil {
@@ -204,7 +202,7 @@ func TestLedgerKeysAreApart(t *testing.T) {
 	})
 }
 
-func TestLedgerKeyOfTwins(t *testing.T) {
+func TestLedgerKeysOfIdenticalRoutes(t *testing.T) {
 	tree, err := route.New(&amconfig.Route{Receiver: "a", Routes: []*amconfig.Route{
 		{Receiver: "b", Match: map[string]string{"x": "1"}, Continue: true},
 		{Receiver: "b", Match: map[string]string{"x": "1"}},

@@ -61,7 +61,7 @@ func TestOutputIsAlertmanagers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for range 2 { // the second time with a program that has run before
+			for range 2 { // the second run reuses the program
 				if got, err := execute(wrapText(text), message(3)); got != want || err != nil {
 					t.Errorf("%s\nwrites %q, %v\nwant   %q", text, got, err, want)
 				}
@@ -113,7 +113,7 @@ func TestExpensiveTemplatesFail(t *testing.T) {
 		"aliases":          `{{ "[&a" }} {{ printf "%099999d" 1 }}x` + strings.Repeat(",*a", 9999) + "]",
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { // time stands still, so the other limits must do it
+			synctest.Test(t, func(t *testing.T) { // the clock does not advance, so another limit must apply
 				_, s := newSet(t)
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)

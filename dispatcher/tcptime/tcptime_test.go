@@ -9,10 +9,10 @@ import (
 	"tocsin/dispatcher/tcptime"
 )
 
-// Each end knows when it last sent and received, apart from each other.
+// The times of the last send and the last receive are independent.
 func TestSince(t *testing.T) {
 	if _, ok := tcptime.SinceSent(nil); ok {
-		t.Error("something is known of no connection")
+		t.Error("got a result for a nil connection")
 	}
 	a, b := pair(t)
 	say := func(from, to net.Conn) {
@@ -32,7 +32,7 @@ func TestSince(t *testing.T) {
 	sent, ok := tcptime.SinceSent(a)
 	if runtime.GOOS != "linux" {
 		if ok || also {
-			t.Error("known where nobody tells")
+			t.Error("got a result on an unsupported system")
 		}
 		return
 	}

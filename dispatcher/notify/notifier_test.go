@@ -18,7 +18,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// toServer sends all connections to one server, whatever address they ask for.
+// toServer directs all connections to s, regardless of their address.
 func toServer(s *httptest.Server) config.Options {
 	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
 		var d net.Dialer
@@ -27,7 +27,7 @@ func toServer(s *httptest.Server) config.Options {
 	return config.Options{Dial: dial}
 }
 
-// newTLSSink is a sink that speaks TLS with a certificate that nobody trusts.
+// newTLSSink returns a sink that serves TLS with an untrusted certificate.
 func newTLSSink(t *testing.T, answer http.HandlerFunc) *sink {
 	t.Helper()
 	s := &sink{answer: answer}
@@ -36,9 +36,8 @@ func newTLSSink(t *testing.T, answer http.HandlerFunc) *sink {
 	return s
 }
 
-// TestSlackUpdatesItsMessage: what the notifier keeps of its first message goes
-// through model.Data, so the next sender edits that message; the first message
-// of a new incident is a new one.
+// The notifier's state travels in model.Data, so the next sender edits the first message. A new
+// incident starts a new message.
 func TestSlackUpdatesItsMessage(t *testing.T) {
 	s := newTLSSink(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -81,7 +80,7 @@ receivers:
 	}
 }
 
-// TestDataOutlivesFailure: a failed try loses nothing.
+// A failed attempt does not lose the integration's data.
 func TestDataOutlivesFailure(t *testing.T) {
 	s := newSink(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
 	m := message()
@@ -96,9 +95,7 @@ func TestDataOutlivesFailure(t *testing.T) {
 	}
 }
 
-// TestTelegramTakesTurns: sends run one after the other, also because the race
-// detector would find the notifier changing itself, and each ends with its own
-// context.
+// Sends are serialized, because the notifier modifies itself, and each honors its own context.
 func TestTelegramTakesTurns(t *testing.T) {
 	var at, most atomic.Int32
 	s := newSink(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -124,7 +121,7 @@ func TestTelegramTakesTurns(t *testing.T) {
 	}
 }
 
-// TestWaitingForATurnEnds: who waits for a turn stops when its time is over.
+// A send that waits for its turn returns when its context ends.
 func TestWaitingForATurnEnds(t *testing.T) {
 	arrived, release := make(chan struct{}, 1), make(chan struct{})
 	s := newSink(t, func(_ http.ResponseWriter, _ *http.Request) {
@@ -145,8 +142,8 @@ func TestWaitingForATurnEnds(t *testing.T) {
 	wg.Wait()
 }
 
-// TestWeChatAtOnce: its notifier keeps a token; the race detector watches.
-func TestWeChatAtOnce(t *testing.T) {
+// WeChat's notifier caches a token. This test relies on the race detector.
+func TestConcurrentWeChatSends(t *testing.T) {
 	s := newSink(t, func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "gettoken") {
 			fmt.Fprint(w, `{"access_token":"t"}`)
@@ -178,8 +175,8 @@ func TestWeChatAtOnce(t *testing.T) {
 	}
 }
 
-// TestPushoverIsSeen: its address is built in; its answers are seen all the same.
-func TestPushoverIsSeen(t *testing.T) {
+// Pushover's responses are recorded, although its URL is not configurable.
+func TestPushoverResponsesAreRecorded(t *testing.T) {
 	s := newTLSSink(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Retry-After", "9")
 		w.WriteHeader(http.StatusTooManyRequests)
@@ -191,9 +188,8 @@ func TestPushoverIsSeen(t *testing.T) {
 	}
 }
 
-// TestConnectionsAreUsedAgain: Webex's notifier leaves bodies open; closed, their
-// connections do not pile up.
-func TestConnectionsAreUsedAgain(t *testing.T) {
+// Webex's notifier does not close response bodies. Its connections must not pile up.
+func TestConnectionsAreReused(t *testing.T) {
 	var open atomic.Int32
 	s := &sink{}
 	s.Server = httptest.NewUnstartedServer(s)
@@ -219,7 +215,7 @@ func TestConnectionsAreUsedAgain(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 	}
-	// The server notices a moment later that one was closed.
+	// The server notices a closed connection a moment later.
 	for late := time.Now().Add(30 * time.Second); open.Load() > 3; time.Sleep(time.Millisecond) {
 		if time.Now().After(late) {
 			t.Fatalf("%d connections are open after 20 messages", open.Load())

@@ -30,7 +30,7 @@ func TestHugeGroupsHaveShortKeys(t *testing.T) {
 	}
 }
 
-// Each of these routes is affordable alone, but they share the budget of the alert.
+// Each of these routes fits in the budget on its own, but not all of them together.
 func TestRoutesShareTheBudgetForLongValues(t *testing.T) {
 	m, err := labels.NewMatcher(labels.MatchRegexp, "x", "a*[ab]{5}.*")
 	if err != nil {

@@ -20,7 +20,7 @@ func decodeBetweenGoodAlerts(t *testing.T, flawed string) alert.Batch {
 	return b
 }
 
-func TestUnreadableAlertIsRefusedAlone(t *testing.T) {
+func TestMalformedAlertIsRejectedAlone(t *testing.T) {
 	for flawed, want := range map[string]string{
 		`{}`:                         "1.labels in body is required",
 		`{"labels":null}`:            "1.labels in body is required",
@@ -52,7 +52,7 @@ func TestInvalidAlertsTakeBoundedMemory(t *testing.T) {
 
 func stamp(d time.Duration) string { return base.Add(d).Format(time.RFC3339Nano) }
 
-func TestSmallFlawsAreRepaired(t *testing.T) {
+func TestMinorErrorsAreRepaired(t *testing.T) {
 	span := func(start, end time.Duration) string {
 		return fmt.Sprintf(`"startsAt":%q,"endsAt":%q`, stamp(start), stamp(end))
 	}

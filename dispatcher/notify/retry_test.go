@@ -11,11 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
 )
 
-// webYAML has every integration that speaks HTTP, all with the same server.
+// webYAML configures every HTTP integration, all with the same server.
 const webYAML = `
 global:
   opsgenie_api_url: 'URL'
@@ -54,8 +56,8 @@ receivers:
     wechat_configs: [{agent_id: '1'}]
 `
 
-// web are the integrations of webYAML at a server. Pushover has its address
-// built in and is left out.
+// web builds the integrations of webYAML for a server. Pushover is omitted because its URL is not
+// configurable.
 func web(t testing.TB, url string, o config.Options) []*notify.Integration {
 	t.Helper()
 	is := build(t, strings.ReplaceAll(webYAML, "URL", url), o)
@@ -65,8 +67,7 @@ func web(t testing.TB, url string, o config.Options) []*notify.Integration {
 	return is
 }
 
-// TestTooManyRequests: an answer of 429 may be retried for every integration,
-// and what the receiver asks for is heard.
+// Status 429 is retryable for every integration, and the requested delay is honored.
 func TestTooManyRequests(t *testing.T) {
 	s := newSink(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Retry-After", "7")
@@ -90,8 +91,8 @@ func TestTooManyRequests(t *testing.T) {
 	}
 }
 
-// TestAnswers: what Alertmanager makes of an answer is kept, with a reason.
-func TestAnswers(t *testing.T) {
+// Responses are classified as in Alertmanager, with a reason.
+func TestResponseClassification(t *testing.T) {
 	for _, tc := range []struct {
 		status    int
 		retryable bool
@@ -110,7 +111,7 @@ func TestAnswers(t *testing.T) {
 			w.WriteHeader(tc.status)
 		})
 		for _, i := range web(t, s.URL, config.Options{}) {
-			if i.Name() == "sns" { // the AWS SDK tries by itself
+			if i.Name() == "sns" { // the AWS SDK has its own retries
 				continue
 			}
 			r := i.Send(t.Context(), message())
@@ -139,14 +140,13 @@ func TestRetryAfterForms(t *testing.T) {
 		})
 		r := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0].Send(t.Context(), message())
 		if r.RetryAfter != want {
-			t.Errorf("Retry-After %q is heard as %v, want %v", value, r.RetryAfter, want)
+			t.Errorf("Retry-After %q is parsed as %v, want %v", value, r.RetryAfter, want)
 		}
 	}
 }
 
-// TestNobodyThere: a server that is not there is worth another try, and the
-// error names no secret, although all addresses here have one.
-func TestNobodyThere(t *testing.T) {
+// An unreachable server is retryable, and the error reveals none of the secrets in the URLs.
+func TestUnreachableServer(t *testing.T) {
 	s := newSink(t, nil)
 	s.Close()
 	for _, i := range web(t, s.URL, config.Options{}) {
@@ -163,7 +163,7 @@ func TestNobodyThere(t *testing.T) {
 	}
 }
 
-// TestSlowServer: every integration ends with its context.
+// Every integration returns when its context ends.
 func TestSlowServer(t *testing.T) {
 	release := make(chan struct{})
 	s := newSink(t, func(_ http.ResponseWriter, r *http.Request) {
@@ -187,7 +187,7 @@ func TestSlowServer(t *testing.T) {
 	}
 }
 
-// TestErrorsAreShort: what a server answers does not fill the ledger.
+// A long response must not fill the ledger.
 func TestErrorsAreShort(t *testing.T) {
 	s := newSink(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
@@ -199,8 +199,7 @@ func TestErrorsAreShort(t *testing.T) {
 	}
 }
 
-// TestSecretsFromFiles: a secret that no configuration holds is not shown
-// either, where it is part of an address.
+// A secret that is read from a file and used in a URL is masked too.
 func TestSecretsFromFiles(t *testing.T) {
 	s := newSink(t, nil)
 	s.Close()
@@ -218,4 +217,24 @@ func TestSecretsFromFiles(t *testing.T) {
 			t.Errorf("%s: the error is %v", i.Name(), r.Err)
 		}
 	}
+}
+
+func TestBackoff(t *testing.T) {
+	for failed, want := range map[int]time.Duration{
+		-1: 0, 0: 0, 1: 500 * time.Millisecond, 2: 750 * time.Millisecond, 3: 1125 * time.Millisecond, 100: time.Minute, 1 << 40: time.Minute,
+	} {
+		if got := notify.Backoff(failed, 0.5); got != want {
+			t.Errorf("after %d tries the wait is %v, want %v", failed, got, want)
+		}
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		failed, chance := rapid.IntRange(1, 1000).Draw(t, "failed"), rapid.Float64Range(0, 0.999).Draw(t, "chance")
+		got, middle := notify.Backoff(failed, chance), notify.Backoff(failed, 0.5)
+		if got < middle/2 || got >= middle*3/2 {
+			t.Fatalf("the wait %v is not around %v", got, middle)
+		}
+		if next := notify.Backoff(failed+1, 0.5); next < middle {
+			t.Fatalf("the wait shrinks from %v to %v", middle, next)
+		}
+	})
 }

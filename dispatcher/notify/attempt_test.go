@@ -21,9 +21,8 @@ import (
 
 var errLate = errors.New("too late")
 
-// TestCheckIsAskedLast: what is asked before a request is written is asked once
-// the connection is there, so nothing that took until then goes unnoticed.
-func TestCheckIsAskedLast(t *testing.T) {
+// Message.Check is called after connecting, so it notices a slow connect.
+func TestCheckRunsAfterConnecting(t *testing.T) {
 	var connected atomic.Bool
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -46,13 +45,13 @@ func TestCheckIsAskedLast(t *testing.T) {
 		m := message()
 		m.Check = func() error {
 			if asked.Add(1) == 1 {
-				return nil // before anything is done at all
+				return nil // the initial check, before connecting
 			}
 			for limit := time.Now().Add(10 * time.Second); !connected.Load() && time.Now().Before(limit); {
 				time.Sleep(time.Millisecond)
 			}
 			if !connected.Load() {
-				t.Error("it is asked before there is a connection")
+				t.Error("Check was called before there was a connection")
 			}
 			if fails {
 				return errLate
@@ -71,8 +70,8 @@ func TestCheckIsAskedLast(t *testing.T) {
 	}
 }
 
-// TestUnsent: a receiver that nobody listens for has certainly not got it; one
-// that hangs up over it may have.
+// A refused connection certainly delivered nothing, but a connection that the receiver closed may
+// have.
 func TestUnsent(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -105,8 +104,8 @@ func TestUnsent(t *testing.T) {
 	}
 }
 
-// TestMailIsCheckedBeforeItsEnd: the server takes a mail with its last line, so
-// a check that fails just before leaves it without one.
+// An SMTP server accepts a message with its last line, so a check that fails just before that
+// prevents delivery.
 func TestMailIsCheckedBeforeItsEnd(t *testing.T) {
 	s := newMailServer(t)
 	i := build(t, mailConfig(s, "{to: a@example.com}"), config.Options{})[0]
@@ -130,8 +129,7 @@ func TestMailIsCheckedBeforeItsEnd(t *testing.T) {
 	}
 }
 
-// TestCheckOverHTTP2: a message that may not go leaves the connection that
-// others share.
+// A failed check must not close the connection that other messages share.
 func TestCheckOverHTTP2(t *testing.T) {
 	var got atomic.Int32
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -162,9 +160,8 @@ func TestCheckOverHTTP2(t *testing.T) {
 	}
 }
 
-// TestConnectIsBounded: where no connection comes about, another node should try; and nothing
-// was sent.
-func TestConnectIsBounded(t *testing.T) {
+// If no connection can be made, the attempt ends unsent, so that another node can try.
+func TestConnectTimeout(t *testing.T) {
 	const bound = 50 * time.Millisecond
 	never := config.Options{Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		select {
@@ -185,13 +182,13 @@ func TestConnectIsBounded(t *testing.T) {
 	}
 }
 
-// TestAnswerToAMailIsWaitedFor for longer than it may take to get there: once the last
-// line is out it may have been taken.
-func TestAnswerToAMailIsWaitedFor(t *testing.T) {
+// The connect timeout does not apply to the SMTP server's final reply, because the message may
+// already be accepted.
+func TestConnectTimeoutSparesFinalSMTPReply(t *testing.T) {
 	ctx, end := context.WithCancelCause(t.Context())
 	defer end(nil)
 	m := message()
-	m.ConnectTimeout = 2 * time.Second // a busy machine gets to the last line in that, too
+	m.ConnectTimeout = 2 * time.Second // long enough for a busy machine to reach the last line
 	asked := 0
 	m.Check = func() error {
 		if asked++; asked == 2 { // right before the last line
@@ -205,9 +202,8 @@ func TestAnswerToAMailIsWaitedFor(t *testing.T) {
 	}
 }
 
-// TestGivenUpIsDropped: what is given up unanswered leaves the kernel too, or it
-// would be delivered when something newer has been told.
-func TestGivenUpIsDropped(t *testing.T) {
+// An abandoned request is discarded by the kernel, so that it cannot arrive after a newer one.
+func TestAbandonedRequestIsReset(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -237,11 +233,10 @@ func TestGivenUpIsDropped(t *testing.T) {
 	}
 }
 
-// TestConnectAgainIsBounded: the transport sends by itself once more what it wrote
-// into a kept connection that was dead. The connection for that must come in time
-// too.
-func TestConnectAgainIsBounded(t *testing.T) {
-	const bound = time.Second // a busy machine writes into the kept one in that, too
+// The transport retries a request that it wrote to a dead idle connection. The connect timeout
+// applies to that retry too.
+func TestConnectTimeoutAppliesToTransportRetry(t *testing.T) {
+	const bound = time.Second // long enough for a busy machine to write to the idle connection
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -290,8 +285,7 @@ func TestConnectAgainIsBounded(t *testing.T) {
 	}
 }
 
-// TestSentAt: when a message left is not when its answer came, nor when that was
-// read.
+// SentAt is when the request left, not when the response arrived or was read.
 func TestSentAt(t *testing.T) {
 	const slow = 300 * time.Millisecond
 	var at time.Time
@@ -308,7 +302,7 @@ func TestSentAt(t *testing.T) {
 	}
 }
 
-// TestMailTriesTheNextAddress: a dead address of the server must not take all the time for connecting.
+// One dead address of the server must not use up the whole connect timeout.
 func TestMailTriesTheNextAddress(t *testing.T) {
 	t.Parallel()
 	const connect = time.Minute

@@ -16,20 +16,20 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// TestMain puts the library that serves as our oracle into its default mode: as
-// it starts, it knows classic label names only.
+// TestMain enables UTF-8 label names in Alertmanager's packages, which serve as the oracle. They
+// start in classic mode.
 func TestMain(m *testing.M) {
 	compat.InitFromFlags(slog.New(slog.NewTextHandler(io.Discard, nil)), featurecontrol.NoopFlags{})
 	os.Exit(m.Run())
 }
 
-// base is when most tests begin.
+// base is the start time of most tests.
 var base = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// at is d after base, in the form of an Alert.
+// at returns base plus d, in nanoseconds.
 func at(d time.Duration) int64 { return base.Add(d).UnixNano() }
 
-// drawLabelMap draws up to n labels from a small vocabulary, so that sets meet.
+// drawLabelMap draws up to n labels from a small vocabulary, so that sets often overlap.
 func drawLabelMap(t *rapid.T, n int) map[string]string {
 	names := rapid.SampledFrom([]string{"a", "b", "alertname", "job", "instance", "ü", "a b"})
 	values := rapid.SampledFrom([]string{"", "1", "2", "10", "node-1", "Ω", "x\ny"})
@@ -44,10 +44,10 @@ func labelSet(m map[string]string) prommodel.LabelSet {
 	return ls
 }
 
-// times are the moments of an alert, each after base.
+// times are the timestamps of an alert, as offsets from base.
 type times struct{ start, end, updated time.Duration }
 
-// build is an alert named name with one annotation.
+// build returns an alert with the given name and summary.
 func build(name, summary string, ts times) alert.Alert {
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
 	a.Annotations = alert.NewAnnotations(map[string]string{"summary": summary})
@@ -64,7 +64,7 @@ func record(t rapid.TB, s *alert.Store, a alert.Alert) *alert.Record {
 	return r
 }
 
-// show is an alert for failure messages.
+// show formats an alert for failure messages.
 func show(a *alert.Alert) string {
 	if a == nil {
 		return "none"

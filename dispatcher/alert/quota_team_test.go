@@ -97,7 +97,7 @@ func TestTeamLimitBoundsBytes(t *testing.T) {
 }
 
 // Nodes that reach a limit at the same time have accepted different alerts.
-func TestLimitsLeaveRoomForAlertsOfOtherNodes(t *testing.T) {
+func TestLimitsAllowAlertsFromOtherNodes(t *testing.T) {
 	team := alert.NewStore(alert.Options{})
 	team.SetTeamLimits(base, []alert.TeamLimit{{Name: "db", Max: 1, Owns: func(alert.Labels) bool { return true }}})
 	for name, s := range map[string]*alert.Store{"team": team, "alertname": alert.NewStore(alert.Options{PerAlertnameLimit: 1})} {

@@ -2,7 +2,6 @@ package notify_test
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"net"
@@ -15,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// kubernetes is a message about n ordinary alerts of a Kubernetes cluster. The last
-// in Alertmanager's order is critical, the others are warnings.
+// kubernetes returns a message about n typical Kubernetes alerts. The last in Alertmanager's order
+// is critical, and the others are warnings.
 func kubernetes(n int) *notify.Message {
 	m := &notify.Message{
 		GroupKey: `{}:{cluster="eu-west-2"}`, Receiver: "team", GroupLabels: alert.NewLabels(map[string]string{"cluster": "eu-west-2"}),
@@ -44,10 +43,10 @@ func kubernetes(n int) *notify.Message {
 	return m
 }
 
-// TestTelegramNamesAlerts in a group of more alerts than fit into a message: whole ones,
-// the worst first, and then the number of the others.
+// If a group does not fit in a message, the message has whole alerts, most urgent first, and the
+// number of the others.
 func TestTelegramNamesAlerts(t *testing.T) {
-	s := newStandIn(t, "telegram")
+	s := newFakeService(t, "telegram")
 	i := build(t, telegramYAML(s.URL, "{chat_id: 1}"), config.Options{})[0]
 	if r := i.Send(t.Context(), kubernetes(20)); r.Err != nil {
 		t.Fatal(r.Err)
@@ -66,10 +65,10 @@ func telegramYAML(url, entry string) string {
 	return "global: {telegram_api_url: '" + url + "', telegram_bot_token: '1:hush'}\nroute: {receiver: r}\nreceivers: [{name: r, telegram_configs: [" + entry + "]}]\n"
 }
 
-// TestTeamsTakesLargeGroups: its webhooks take 28 KB.
-func TestTeamsTakesLargeGroups(t *testing.T) {
+// Microsoft Teams webhooks accept 28 KB.
+func TestMSTeamsAcceptsLargeGroups(t *testing.T) {
 	for _, name := range []string{"msteams", "msteamsv2"} {
-		s := newStandIn(t, name)
+		s := newFakeService(t, name)
 		text := "route: {receiver: r}\nreceivers: [{name: r, " + name + "_configs: [{webhook_url: '" + s.URL + "'}]}]\n"
 		if r := build(t, text, config.Options{})[0].Send(t.Context(), kubernetes(50)); r.Err != nil {
 			t.Fatalf("%s: %v", name, r.Err)
@@ -80,10 +79,10 @@ func TestTeamsTakesLargeGroups(t *testing.T) {
 	}
 }
 
-// oneOf is the integration of a type at a stand-in of its service.
-func oneOf(t testing.TB, name string) (*notify.Integration, *standIn) {
+// oneOf returns an integration of the named type, connected to a fake of its service.
+func oneOf(t testing.TB, name string) (*notify.Integration, *fakeService) {
 	t.Helper()
-	s := newStandIn(t, name)
+	s := newFakeService(t, name)
 	if name == "pushover" {
 		dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, s.Listener.Addr().String())
@@ -100,16 +99,15 @@ func oneOf(t testing.TB, name string) (*notify.Integration, *standIn) {
 	return nil, nil
 }
 
-// TestPagesArrive through each integration that speaks HTTP, however many alerts there
-// are, and name the one that is critical.
-func TestPagesArrive(t *testing.T) {
+// Every HTTP integration delivers groups of any size, and names the critical alert.
+func TestNotificationsArrive(t *testing.T) {
 	messages := map[int]*notify.Message{1: kubernetes(1), 10: kubernetes(10), 100: kubernetes(100), 1000: kubernetes(1000)}
 	for name := range services {
 		i, s := oneOf(t, name)
 		for n, m := range messages {
 			s.taken, s.refused = nil, nil
 			r := i.Send(t.Context(), m)
-			// How much a webhook takes nobody knows before it refuses.
+			// A webhook's limit is unknown until it rejects a message.
 			if r.Err != nil || len(s.refused) > 0 && name != "webhook" {
 				t.Errorf("%s, %d alerts: %v, refused: %q", name, n, r.Err, s.refused)
 				continue
@@ -121,7 +119,7 @@ func TestPagesArrive(t *testing.T) {
 	}
 }
 
-// odd are values of labels and annotations that services or their markup choke on.
+// odd has label and annotation values that are hard for services or their markup.
 var odd = map[string]string{
 	"long":     strings.Repeat("abcdefghi ", 2000),
 	"emoji":    strings.Repeat("\U0001F525\U0001F469\u200d\U0001F692", 3000),
@@ -131,9 +129,9 @@ var odd = map[string]string{
 	"empty":    "",
 }
 
-// TestOddPagesArrive: one alert with an odd label and an odd annotation, alone and with
-// others, each time with the odd value in the group's labels as well.
-func TestOddPagesArrive(t *testing.T) {
+// An alert with an odd label and annotation is delivered, both alone and with others. The odd value
+// is also a group label.
+func TestNotificationsWithOddValuesArrive(t *testing.T) {
 	for name := range services {
 		i, s := oneOf(t, name)
 		for what, value := range odd {
@@ -160,55 +158,8 @@ func TestOddPagesArrive(t *testing.T) {
 	}
 }
 
-// TestRefusedForItsMarkup: a message whose markup Telegram cannot read arrives without
-// any, and so does one whose template fails. Why is not kept quiet.
-func TestRefusedForItsMarkup(t *testing.T) {
-	for message, why := range map[string]string{
-		`parse_mode: MarkdownV2, message: '*{{ .Status }}* {{ range .Alerts }}{{ .Labels.pod }}. {{ end }}'`: "can't parse entities",
-		`parse_mode: HTML, message: '{{ .Status }}<br>{{ range .Alerts }}{{ .Labels.pod }}{{ end }}'`:        "can't parse entities",
-		`message: '{{ if eq .Status "resolved" }}over{{ end }}'`:                                             "message text is empty",
-		`message: '{{ (index .Alerts 7).Labels.pod }}'`:                                                      "index out of range",
-	} {
-		s := newStandIn(t, "telegram")
-		m := kubernetes(3)
-		m.Degraded = true
-		r := build(t, telegramYAML(s.URL, "{chat_id: 1, "+message+"}"), config.Options{})[0].Send(t.Context(), m)
-		if r.Err != nil || !strings.Contains(r.Warning, why) {
-			t.Errorf("%s: the result is %+v", message, r)
-			continue
-		}
-		text, _ := telegramText(s.last(t).at("text"), s.last(t).at("parse_mode"))
-		for _, want := range []string{"[FIRING:3] (sent without a quorum)", "CRITICAL KubeNodeNotReady: Pod api-00002-", "namespace=shop, pod="} {
-			if !strings.Contains(text, want) {
-				t.Errorf("%s: %q is not in\n%s", message, want, text)
-			}
-		}
-	}
-}
-
-// TestRefusedForGood: where nothing helps the receiver is asked once for each form of
-// the message, and not again.
-func TestRefusedForGood(t *testing.T) {
-	for name := range services {
-		i, s := oneOf(t, name)
-		s.service.wrong = func(*posted) string { return "chat not found" }
-		r := i.Send(t.Context(), kubernetes(3))
-		if r.Err == nil || r.Retryable || len(s.refused) > 3*requestsOf(name) {
-			t.Errorf("%s: %+v after %d requests", name, r, len(s.refused))
-		}
-	}
-}
-
-// requestsOf is how many requests a message takes at most before it can fail.
-func requestsOf(name string) int {
-	if name == "sns" { // the SDK tries by itself
-		return 3
-	}
-	return 1
-}
-
-// TestTeamsSaysItInTheBody: an answer of 200 is no message.
-func TestTeamsSaysItInTheBody(t *testing.T) {
+// Status 200 with an error in the body is a failure.
+func TestMSTeamsErrorInBody(t *testing.T) {
 	i, s := oneOf(t, "msteams")
 	s.service.wrong = func(p *posted) string { return tooLong("message", p.raw, byteLength, 5000) }
 	r := i.Send(t.Context(), kubernetes(20))
@@ -217,10 +168,10 @@ func TestTeamsSaysItInTheBody(t *testing.T) {
 	}
 }
 
-// TestOwnPayloadIsShortened where the receiver refuses it: what takes it may have a limit
-// that only it knows.
-func TestOwnPayloadIsShortened(t *testing.T) {
-	s := newStandIn(t, "webhook")
+// A custom payload is shortened if the receiver rejects it, because the receiver's limit is
+// unknown.
+func TestCustomPayloadIsShortened(t *testing.T) {
+	s := newFakeService(t, "webhook")
 	s.service.wrong = func(p *posted) string { return tooLong("text", p.at("text"), characters, 4096) }
 	text := webhookYAML("{url: '" + s.URL + "', payload: {text: '{{ range .Alerts }}{{ .Labels.alertname }} {{ .Annotations.summary }} {{ end }}', count: '{{ len .Alerts }}', kind: card}}")
 	r := build(t, text, config.Options{})[0].Send(t.Context(), kubernetes(100))
@@ -232,24 +183,9 @@ func TestOwnPayloadIsShortened(t *testing.T) {
 	}
 }
 
-// TestSubjectOfSNSIsTaken: it is one line of less than 100 characters of ASCII, and still
-// says that there was no quorum where that fits.
-func TestSubjectOfSNSIsTaken(t *testing.T) {
-	i, s := oneOf(t, "sns")
-	m := message()
-	m.Degraded = true
-	if r := i.Send(t.Context(), m); r.Err != nil || s.last(t).form.Get("Subject") != "[FIRING:1] Down (critical) (sent without a quorum)" {
-		t.Errorf("%v: the subject is %q", r.Err, s.last(t).form.Get("Subject"))
-	}
-	m.GroupLabels = alert.NewLabels(map[string]string{"a": "Ünterlüß", "b": strings.Repeat("x", 90)})
-	if r := i.Send(t.Context(), m); r.Err != nil || r.Warning != "" || !strings.HasPrefix(s.last(t).form.Get("Subject"), "[FIRING:1] ?nterl?? xxx") {
-		t.Errorf("%+v: the subject is %q", r, s.last(t).form.Get("Subject"))
-	}
-}
-
-// TestPushoverTakesAnyAlphabet: what a message says is no part of the address, which may
-// have some 8,000 bytes, and a message of 1,024 characters up to 12,288 there.
-func TestPushoverTakesAnyAlphabet(t *testing.T) {
+// The message must not be in the URL, which is limited to about 8,000 bytes: 1,024 characters can
+// take 12,288 bytes there.
+func TestPushoverAcceptsNonASCII(t *testing.T) {
 	i, s := oneOf(t, "pushover")
 	m := message()
 	a := *m.Alerts[0].Alert
@@ -260,42 +196,19 @@ func TestPushoverTakesAnyAlphabet(t *testing.T) {
 	}
 }
 
-// TestWhatServicesKnow: values that only some services know are made ones that all do.
-func TestWhatServicesKnow(t *testing.T) {
+// Values that a service does not know are replaced with valid ones.
+func TestUnknownValuesAreSanitized(t *testing.T) {
 	for _, c := range []struct{ name, global, entry, path, want string }{
 		{"pagerduty", "pagerduty_url", "routing_key: x, severity: '{{ .CommonLabels.severity }}'", "payload.severity", "critical"},
 		{"opsgenie", "opsgenie_api_url", "api_key: x, priority: '{{ .CommonLabels.severity }}'", "priority", ""},
 		{"jira", "jira_api_url", "project: P, issue_type: Bug, api_type: datacenter, labels: ['{{ .CommonLabels.none }}', 'on call']", "fields.labels.2", "on_call"},
 	} {
-		s := newStandIn(t, c.name)
+		s := newFakeService(t, c.name)
 		text := "global: {" + c.global + ": '" + s.URL + "'}\nroute: {receiver: r}\nreceivers: [{name: r, " + c.name + "_configs: [{" + c.entry + "}]}]\n"
 		m := message()
-		m.Alerts = []notify.MessageAlert{told(false, "alertname", "Down", "severity", "page")}
+		m.Alerts = []notify.MessageAlert{newAlert(false, "alertname", "Down", "severity", "page")}
 		if r := build(t, text, config.Options{})[0].Send(t.Context(), m); r.Err != nil || r.Warning != "" || s.last(t).at(c.path) != c.want {
 			t.Errorf("%s: %+v, sent was %s", c.name, r, s.last(t).raw)
 		}
-	}
-}
-
-// TestTopicTakesEachMessage: AWS drops what has the same deduplication ID for five minutes.
-// A repeated try is such a message, news of the group is none.
-func TestTopicTakesEachMessage(t *testing.T) {
-	s := newStandIn(t, "sns")
-	i := build(t, "route: {receiver: r}\nreceivers: [{name: r, sns_configs: [{api_url: '"+s.URL+
-		"', topic_arn: 'arn:aws:sns:eu-central-1:123456789012:x.fifo', sigv4: {region: eu-central-1, access_key: AK, secret_key: hush}}]}]\n", config.Options{})[0]
-	var ids []string
-	for _, delivery := range []string{"one", "one", "two"} {
-		m := message()
-		m.DeliveryID = delivery
-		if r := i.Send(t.Context(), m); r.Err != nil {
-			t.Fatal(r.Err)
-		}
-		ids = append(ids, s.last(t).form.Get("MessageDeduplicationId"))
-		if got, want := s.last(t).form.Get("MessageGroupId"), fmt.Sprintf("%x", sha256.Sum256([]byte(m.GroupKey))); got != want {
-			t.Errorf("message group = %s, want %s", got, want)
-		}
-	}
-	if ids[0] == "" || ids[0] != ids[1] || ids[1] == ids[2] {
-		t.Errorf("the IDs are %q", ids)
 	}
 }

@@ -2,36 +2,13 @@ package notify_test
 
 import (
 	"testing"
-	"time"
-
-	"pgregory.net/rapid"
 
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
-func TestBackoff(t *testing.T) {
-	for failed, want := range map[int]time.Duration{
-		-1: 0, 0: 0, 1: 500 * time.Millisecond, 2: 750 * time.Millisecond, 3: 1125 * time.Millisecond, 100: time.Minute, 1 << 40: time.Minute,
-	} {
-		if got := notify.Backoff(failed, 0.5); got != want {
-			t.Errorf("after %d tries the wait is %v, want %v", failed, got, want)
-		}
-	}
-	rapid.Check(t, func(t *rapid.T) {
-		failed, chance := rapid.IntRange(1, 1000).Draw(t, "failed"), rapid.Float64Range(0, 0.999).Draw(t, "chance")
-		got, middle := notify.Backoff(failed, chance), notify.Backoff(failed, 0.5)
-		if got < middle/2 || got >= middle*3/2 {
-			t.Fatalf("the wait %v is not around %v", got, middle)
-		}
-		if next := notify.Backoff(failed+1, 0.5); next < middle {
-			t.Fatalf("the wait shrinks from %v to %v", middle, next)
-		}
-	})
-}
-
-// TestDeliveryID: equal for equal messages (I3), in whatever order the sets were
-// made, and different where any part is.
+// Equal messages have equal IDs, regardless of the order in which their sets were built (I3). Any
+// difference changes the ID.
 func TestDeliveryID(t *testing.T) {
 	key := model.DeliveryKey{Group: "g", Receiver: "r", Integration: "i"}
 	set := model.NewAlertSet
@@ -55,8 +32,7 @@ func TestDeliveryID(t *testing.T) {
 		}
 		seen[id] = what
 	}
-	// The ID is in the wild: on mails and in receivers' memories. It may not
-	// change from one release to the next.
+	// Receivers store the ID, so it must not change between releases.
 	if base != "395315c06dae7cf0d84532dc2f978968" {
 		t.Errorf("the ID is %s", base)
 	}

@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 )
 
-// posted is a message as a service reads it.
+// posted is a request as a service parses it.
 type posted struct {
 	uri  string
 	form url.Values
@@ -26,7 +26,7 @@ type posted struct {
 	raw  string
 }
 
-// at is the text at a path like "attachments.0.text".
+// at returns the string at a path such as "attachments.0.text".
 func (p *posted) at(path string) string {
 	v := p.json
 	for _, key := range strings.Split(path, ".") {
@@ -45,7 +45,7 @@ func (p *posted) at(path string) string {
 	return s
 }
 
-// text is everything that somebody could read.
+// text returns all human-readable text.
 func (p *posted) text() string {
 	var all []string
 	var collect func(any)
@@ -70,18 +70,17 @@ func (p *posted) text() string {
 	return strings.Join(all, "\n")
 }
 
-// answer is a status with a body.
-type answer struct {
+// response is an HTTP status and body.
+type response struct {
 	status int
 	body   string
 }
 
-// service stands in for a real one: it refuses what that would refuse. A limit is
-// broken where its line says so.
+// service models a real service, and rejects the messages that it would reject.
 type service struct {
-	takes   answer
-	refuses answer // %s is the reason
-	// wrong is why a message is refused; empty if it is taken.
+	takes   response
+	refuses response // %s is the reason
+	// wrong returns the reason to reject a message, or "".
 	wrong func(*posted) string
 }
 
@@ -114,20 +113,20 @@ func byteLength(s string) int { return len(s) }
 
 var characters = utf8.RuneCountInString
 
-// services are all that speak HTTP. Their numbers are written anew, from the sources
-// that the package's documentation names.
+// services has all HTTP services. Their limits are copied from the sources cited in limits.go, not
+// from its table.
 var services = map[string]service{
-	"discord": {answer{204, ""}, answer{400, `{"message": "Invalid Form Body", "errors": %q}`}, func(p *posted) string {
+	"discord": {response{204, ""}, response{400, `{"message": "Invalid Form Body", "errors": %q}`}, func(p *posted) string {
 		heading, description, content := p.at("embeds.0.title"), p.at("embeds.0.description"), p.at("content")
 		return first(
 			tooLong("title", heading, characters, 256), tooLong("description", description, characters, 4096),
 			tooLong("content", content, characters, 2000), tooLong("embeds", heading+description, characters, 6000),
 			when(strings.TrimSpace(heading+description+content) == "", "Cannot send an empty message"))
 	}},
-	"incidentio": {answer{202, ""}, answer{413, `{"message": %q}`}, func(p *posted) string {
+	"incidentio": {response{202, ""}, response{413, `{"message": %q}`}, func(p *posted) string {
 		return tooLong("payload", p.raw, byteLength, 512*1024)
 	}},
-	"jira": {answer{200, `{"issues": []}`}, answer{400, `{"errors": {"fields": %q}}`}, func(p *posted) string {
+	"jira": {response{200, `{"issues": []}`}, response{400, `{"errors": {"fields": %q}}`}, func(p *posted) string {
 		var labels []any
 		if fields, ok := p.json.(map[string]any)["fields"].(map[string]any); ok {
 			labels, _ = fields["labels"].([]any)
@@ -137,15 +136,15 @@ var services = map[string]service{
 			when(strings.Contains(p.at("fields.summary"), "\n"), "The summary is invalid because it contains newline characters."),
 			when(slices.ContainsFunc(labels, func(l any) bool { return l == "" || strings.Contains(l.(string), " ") }), "The label contains spaces which is invalid."))
 	}},
-	"mattermost": {answer{200, "ok"}, answer{400, `{"message": %q}`}, func(p *posted) string {
+	"mattermost": {response{200, "ok"}, response{400, `{"message": %q}`}, func(p *posted) string {
 		attachments, _ := json.Marshal(p.json.(map[string]any)["attachments"])
 		return first(tooLong("text", p.at("text"), characters, 16383), tooLong("attachments", string(attachments), characters, 760_000))
 	}},
-	"msteams": {answer{200, "1"}, answer{200, "Webhook message delivery failed with error: Microsoft Teams endpoint returned HTTP error 413 with ContextId %s"}, func(p *posted) string {
+	"msteams": {response{200, "1"}, response{200, "Webhook message delivery failed with error: Microsoft Teams endpoint returned HTTP error 413 with ContextId %s"}, func(p *posted) string {
 		return tooLong("message", p.raw, byteLength, 20_800)
 	}},
-	"msteamsv2": {answer{202, ""}, answer{413, "%s"}, func(p *posted) string { return tooLong("message", p.raw, byteLength, 28*1024) }},
-	"opsgenie": {answer{202, `{"result": "Request will be processed"}`}, answer{422, `{"message": %q}`}, func(p *posted) string {
+	"msteamsv2": {response{202, ""}, response{413, "%s"}, func(p *posted) string { return tooLong("message", p.raw, byteLength, 28*1024) }},
+	"opsgenie": {response{202, `{"result": "Request will be processed"}`}, response{422, `{"message": %q}`}, func(p *posted) string {
 		details := 0
 		fields, _ := p.json.(map[string]any)["details"].(map[string]any)
 		for k, v := range fields {
@@ -156,24 +155,24 @@ var services = map[string]service{
 			tooLong("source", p.at("source"), characters, 100), when(details > 8000, "details are too long"),
 			when(!slices.Contains([]string{"", "P1", "P2", "P3", "P4", "P5"}, p.at("priority")), "priority is invalid"))
 	}},
-	"pagerduty": {answer{202, `{"status": "success"}`}, answer{400, `{"status": "invalid event", "message": "Event object is invalid", "errors": [%q]}`}, func(p *posted) string {
+	"pagerduty": {response{202, `{"status": "success"}`}, response{400, `{"status": "invalid event", "message": "Event object is invalid", "errors": [%q]}`}, func(p *posted) string {
 		return first(
 			tooLong("event", p.raw, byteLength, 512_000), tooLong("summary", p.at("payload.summary"), characters, 1024),
 			when(p.at("payload.summary") == "" || p.at("payload.source") == "", "summary and source are required"),
 			when(!slices.Contains([]string{"critical", "error", "warning", "info"}, p.at("payload.severity")), "severity is invalid"))
 	}},
-	"pushover": {answer{200, `{"status": 1}`}, answer{400, `{"status": 0, "errors": [%q]}`}, func(p *posted) string {
+	"pushover": {response{200, `{"status": 1}`}, response{400, `{"status": 0, "errors": [%q]}`}, func(p *posted) string {
 		return first(
 			tooLong("message", p.form.Get("message"), characters, 1024), tooLong("title", p.form.Get("title"), characters, 250),
 			tooLong("url", p.form.Get("url"), characters, 512), tooLong("request line", p.uri, byteLength, 8000), when(p.form.Get("message") == "", "message cannot be blank"))
 	}},
-	"rocketchat": {answer{200, `{"success": true}`}, answer{400, `{"success": false, "error": %q}`}, func(p *posted) string {
+	"rocketchat": {response{200, `{"success": true}`}, response{400, `{"success": false, "error": %q}`}, func(p *posted) string {
 		return tooLong("text", p.at("attachments.0.text"), utf16Length, 5000)
 	}},
-	"slack": {answer{200, "ok"}, answer{400, "invalid_payload: %s"}, func(p *posted) string {
+	"slack": {response{200, "ok"}, response{400, "invalid_payload: %s"}, func(p *posted) string {
 		return tooLong("text", p.at("text")+p.at("attachments.0.text"), characters, 40_000)
 	}},
-	"sns": {answer{200, "<PublishResponse><PublishResult><MessageId>1</MessageId></PublishResult></PublishResponse>"}, answer{400, "<ErrorResponse><Error><Code>InvalidParameter</Code><Message>Invalid parameter: %s</Message></Error></ErrorResponse>"}, func(p *posted) string {
+	"sns": {response{200, "<PublishResponse><PublishResult><MessageId>1</MessageId></PublishResult></PublishResponse>"}, response{400, "<ErrorResponse><Error><Code>InvalidParameter</Code><Message>Invalid parameter: %s</Message></Error></ErrorResponse>"}, func(p *posted) string {
 		subject := p.form.Get("Subject")
 		return first(
 			when(len(subject) >= 100 || regexp.MustCompile(`[^ -~]`).MatchString(subject), "Subject"),
@@ -181,23 +180,23 @@ var services = map[string]service{
 			when(!utf8.ValidString(p.form.Get("Message")) || p.form.Get("Message") == "", "Message"),
 			when(p.form.Has("MessageAttributes.entry.1.Name") && p.form.Get("MessageAttributes.entry.1.Value.StringValue") == "", "MessageAttributes"))
 	}},
-	"telegram": {answer{200, `{"ok": true, "result": {"message_id": 1, "chat": {"id": 1}}}`}, answer{400, `{"ok": false, "error_code": 400, "description": "Bad Request: %s"}`}, func(p *posted) string {
+	"telegram": {response{200, `{"ok": true, "result": {"message_id": 1, "chat": {"id": 1}}}`}, response{400, `{"ok": false, "error_code": 400, "description": "Bad Request: %s"}`}, func(p *posted) string {
 		text, err := telegramText(p.at("text"), p.at("parse_mode"))
 		return first(err, tooLong("message", text, utf16Length, 4096), when(strings.TrimSpace(text) == "", "message text is empty"))
 	}},
-	"victorops": {answer{200, `{"result": "success"}`}, answer{400, "%s"}, func(p *posted) string {
+	"victorops": {response{200, `{"result": "success"}`}, response{400, "%s"}, func(p *posted) string {
 		return tooLong("state_message", p.at("state_message"), characters, 20480)
 	}},
-	"webex": {answer{200, "{}"}, answer{400, `{"message": %q}`}, func(p *posted) string {
+	"webex": {response{200, "{}"}, response{400, `{"message": %q}`}, func(p *posted) string {
 		return first(tooLong("markdown", p.at("markdown"), byteLength, 7439), when(p.at("markdown") == "", "Message text must not be empty"))
 	}},
-	"webhook": {answer{200, ""}, answer{413, "%s"}, func(p *posted) string { return tooLong("body", p.raw, byteLength, 100*1024) }},
-	"wechat": {answer{200, `{"errcode": 0, "access_token": "t"}`}, answer{200, `{"errcode": 40058, "errmsg": %q}`}, func(p *posted) string {
+	"webhook": {response{200, ""}, response{413, "%s"}, func(p *posted) string { return tooLong("body", p.raw, byteLength, 100*1024) }},
+	"wechat": {response{200, `{"errcode": 0, "access_token": "t"}`}, response{200, `{"errcode": 40058, "errmsg": %q}`}, func(p *posted) string {
 		return tooLong("content", p.at("text.content"), byteLength, 2048)
 	}},
 }
 
-// telegramText is a text without its markup, and why that cannot be read.
+// telegramText returns text without its markup, or the reason why the markup is invalid.
 func telegramText(text, mode string) (plain, wrong string) {
 	switch mode {
 	case "HTML":
@@ -229,8 +228,9 @@ func telegramText(text, mode string) (plain, wrong string) {
 	}
 }
 
-// standIn is a server for one service. It keeps what it took and why it refused.
-type standIn struct {
+// fakeService is a server for one service. It records accepted messages and the reasons for
+// rejections.
+type fakeService struct {
 	*httptest.Server
 	service service
 
@@ -239,11 +239,11 @@ type standIn struct {
 	refused []string
 }
 
-func newStandIn(t testing.TB, name string) *standIn {
+func newFakeService(t testing.TB, name string) *fakeService {
 	t.Helper()
-	s := &standIn{service: services[name]}
+	s := &fakeService{service: services[name]}
 	start := httptest.NewServer
-	if name == "pushover" { // whose address is built in
+	if name == "pushover" { // its URL is not configurable
 		start = httptest.NewTLSServer
 	}
 	s.Server = start(s)
@@ -252,7 +252,7 @@ func newStandIn(t testing.TB, name string) *standIn {
 }
 
 // ServeHTTP implements http.Handler.
-func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *fakeService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -281,8 +281,8 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, reply.body)
 }
 
-// last is the message that was taken last; it fails the test if there is none.
-func (s *standIn) last(t testing.TB) *posted {
+// last returns the last accepted message, and fails the test if there is none.
+func (s *fakeService) last(t testing.TB) *posted {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()

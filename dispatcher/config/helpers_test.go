@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// read is a file of the sample configurations.
+// read returns the contents of a sample configuration.
 func read(t testing.TB, name string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(configs, name))
@@ -28,8 +28,8 @@ func read(t testing.TB, name string) []byte {
 	return b
 }
 
-// parseUpstream compiles a text.
-func parseUpstream(t testing.TB, text string) *config.Config {
+// load compiles a configuration.
+func load(t testing.TB, text string) *config.Config {
 	t.Helper()
 	c, err := config.Load(&model.ConfigVersion{YAML: []byte(text)}, config.Options{BaseDir: configs})
 	if err != nil {
@@ -38,7 +38,7 @@ func parseUpstream(t testing.TB, text string) *config.Config {
 	return c
 }
 
-// bundle is a sample configuration with its templates.
+// bundle returns a sample configuration with its templates.
 func bundle(t testing.TB, name string) *model.ConfigVersion {
 	t.Helper()
 	v, err := config.Bundle(filepath.Join(configs, name))

@@ -1,0 +1,106 @@
+package notify_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+func TestSlackReplacesRejectedEdit(t *testing.T) {
+	for _, status := range []int{http.StatusOK, http.StatusNotFound} {
+		var posts []string
+		s := newGroupSends(t, "slack_configs: [{api_url: 'https://slack.com/api/chat.postMessage', update_message: true, text: own",
+			func(w http.ResponseWriter, r *http.Request, body string) {
+				if strings.HasSuffix(r.URL.Path, "update") {
+					w.WriteHeader(status)
+					fmt.Fprint(w, `{"ok":false,"error":"message_not_found"}`)
+					return
+				}
+				posts = append(posts, body)
+				fmt.Fprintf(w, `{"ok":true,"ts":"ts%d","channel":"C"}`, len(posts))
+			})
+		s.send(model.ReasonFirst, "warning")
+		s.send(model.ReasonNewAlerts, "critical")
+		if len(posts) != 2 || !strings.Contains(posts[1], `"own"`) || !strings.Contains(fmt.Sprint(s.data), "ts2") {
+			t.Errorf("status %d: posts = %q, data = %v", status, posts, s.data)
+		}
+	}
+}
+
+func TestOptionalPartsDoNotStopNotification(t *testing.T) {
+	for name, c := range map[string]struct{ config, refused, kept string }{
+		"empty responder":   {"opsgenie_configs: [{api_key: k, responders: [{type: team, name: '{{ .CommonLabels.no }}'}, {type: team, name: ops}]", `{"type":"team"}`, "ops"},
+		"unknown responder": {"opsgenie_configs: [{api_key: k, responders: [{type: team, name: gone}]", "gone", "alias"},
+		"second request":    {"opsgenie_configs: [{api_key: k, update_alerts: true", "/message", "alias"},
+		"broken footer":     {"slack_configs: [{api_url: 'https://slack.com/x', footer: '{{ index .Alerts (len .CommonLabels.severity) }}'", "nothing", "title"},
+		"broken SNS text":   {"sns_configs: [{api_url: 'https://sns.example', topic_arn: t, sigv4: {region: r, access_key: a, secret_key: hush}, message: '{{ index .Alerts (len .CommonLabels.severity) }}'", "nothing", "Publish"},
+		"deleted topic":     {"telegram_configs: [{bot_token: '1:hush', chat_id: 1, message_thread_id: 777", "777", "chat_id"},
+		"link":              {"pagerduty_configs: [{routing_key: k, links: [{href: h}], client_url: broken", "broken", "trigger"},
+		"action":            {"slack_configs: [{api_url: 'https://slack.com/x', actions: [{type: button, text: b, url: broken}]", "broken", "title"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var last string
+			newGroupSends(t, c.config, func(w http.ResponseWriter, r *http.Request, body string) {
+				if last = body; strings.Contains(r.URL.Path+body, c.refused) {
+					w.WriteHeader(http.StatusBadRequest)
+					fmt.Fprint(w, `{"ok":false,"error_code":400,"description":"Bad Request"}`)
+				} else if r.Host != "sns.example" {
+					fmt.Fprint(w, `{"ok":true,"result":{"message_id":1,"chat":{"id":1}}}`)
+				}
+			}).send(model.ReasonFirst, "critical")
+			if !strings.Contains(last, c.kept) {
+				t.Errorf("the notification lacks %q: %s", c.kept, last)
+			}
+		})
+	}
+}
+
+// A message whose markup Telegram rejects, or whose template fails, is delivered as plain text,
+// with the reason in the warning.
+func TestRejectedMarkupFallsBackToPlain(t *testing.T) {
+	for message, why := range map[string]string{
+		`parse_mode: MarkdownV2, message: '*{{ .Status }}* {{ range .Alerts }}{{ .Labels.pod }}. {{ end }}'`: "can't parse entities",
+		`parse_mode: HTML, message: '{{ .Status }}<br>{{ range .Alerts }}{{ .Labels.pod }}{{ end }}'`:        "can't parse entities",
+		`message: '{{ if eq .Status "resolved" }}over{{ end }}'`:                                             "message text is empty",
+		`message: '{{ (index .Alerts 7).Labels.pod }}'`:                                                      "index out of range",
+	} {
+		s := newFakeService(t, "telegram")
+		m := kubernetes(3)
+		m.Degraded = true
+		r := build(t, telegramYAML(s.URL, "{chat_id: 1, "+message+"}"), config.Options{})[0].Send(t.Context(), m)
+		if r.Err != nil || !strings.Contains(r.Warning, why) {
+			t.Errorf("%s: the result is %+v", message, r)
+			continue
+		}
+		text, _ := telegramText(s.last(t).at("text"), s.last(t).at("parse_mode"))
+		for _, want := range []string{"[FIRING:3] (sent without a quorum)", "CRITICAL KubeNodeNotReady: Pod api-00002-", "namespace=shop, pod="} {
+			if !strings.Contains(text, want) {
+				t.Errorf("%s: %q is not in\n%s", message, want, text)
+			}
+		}
+	}
+}
+
+// If every fallback is rejected, each form of the message is sent only once.
+func TestEachFallbackIsTriedOnce(t *testing.T) {
+	for name := range services {
+		i, s := oneOf(t, name)
+		s.service.wrong = func(*posted) string { return "chat not found" }
+		r := i.Send(t.Context(), kubernetes(3))
+		if r.Err == nil || r.Retryable || len(s.refused) > 3*requestsOf(name) {
+			t.Errorf("%s: %+v after %d requests", name, r, len(s.refused))
+		}
+	}
+}
+
+// requestsOf returns the maximum number of requests before a message fails.
+func requestsOf(name string) int {
+	if name == "sns" { // the SDK has its own retries
+		return 3
+	}
+	return 1
+}

@@ -1,0 +1,37 @@
+package notify_test
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"tocsin/fsm/model"
+)
+
+func TestResolveGoesToEveryKey(t *testing.T) {
+	const key = `'key-{{ .CommonLabels.severity }}'`
+	for name, config := range map[string]string{
+		"pagerduty":    "pagerduty_configs: [{routing_key: " + key,
+		"pagerduty v1": "pagerduty_configs: [{service_key: " + key,
+		"opsgenie":     "opsgenie_configs: [{api_key: " + key,
+		"victorops":    "victorops_configs: [{api_key: k, routing_key: " + key,
+	} {
+		t.Run(name, func(t *testing.T) {
+			var got []string
+			s := newGroupSends(t, config, func(w http.ResponseWriter, r *http.Request, body string) {
+				_, rest, _ := strings.Cut(r.URL.Path+r.Header.Get("Authorization")+body, "key-")
+				if got = append(got, rest[:3]); rest[:3] == "old" && len(got) > 1 {
+					w.WriteHeader(http.StatusUnauthorized) // revoked meanwhile
+				}
+			})
+			s.send(model.ReasonFirst, "old")
+			s.send(model.ReasonNewAlerts, "one")
+			s.send(model.ReasonFirst, "two") // the earlier alerts ended while muted
+			s.send(model.ReasonAllResolved, "two")
+			if want := []string{"old", "one", "two", "two", "old", "one"}; !slices.Equal(got, want) || len(s.data) > 0 {
+				t.Errorf("keys = %v, want %v; data left: %v", got, want, s.data)
+			}
+		})
+	}
+}
