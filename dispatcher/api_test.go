@@ -89,7 +89,7 @@ func TestGroups(t *testing.T) {
 			for _, g := range n.Groups(f) {
 				s := g.Receiver + g.Labels.String()
 				for _, a := range g.Alerts {
-					s += " " + a.Name() + "(" + string(a.Status.State) + ")" + strings.Join(a.Receivers, "+")
+					s += " " + a.Alert.Name() + "(" + string(a.Status.State) + ")" + strings.Join(a.Receivers, "+")
 				}
 				out = append(out, s)
 			}
@@ -248,7 +248,7 @@ func TestListingsFollowChanges(t *testing.T) {
 			t.Helper()
 			var got []string
 			for _, a := range n.Groups(dispatcher.GroupFilter{Resolved: true})[0].Alerts {
-				got = append(got, fmt.Sprint(a.Name(), " ", a.Status.State, a.Receivers))
+				got = append(got, fmt.Sprint(a.Alert.Name(), " ", a.Status.State, a.Receivers))
 			}
 			if strings.Join(got, ", ") != want {
 				t.Errorf("got %q, want %s", got, want)

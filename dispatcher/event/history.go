@@ -88,7 +88,7 @@ type entry struct {
 	at, startsAt int64
 	hash         model.AlertHash
 	labels       alert.Labels
-	*cause
+	cause        *cause
 }
 
 // cause holds the fields that the changes of one post or one group share.
@@ -111,8 +111,8 @@ func (p *chunk) add(c *Change) {
 
 func (e *entry) change() Change {
 	return Change{
-		Kind: e.kind, At: alert.Time(e.at), StartsAt: alert.Time(e.startsAt), Hash: e.hash, Labels: e.labels,
-		By: e.by, Source: e.source, Receiver: e.receiver, Group: e.group,
+		Kind: e.cause.kind, At: alert.Time(e.at), StartsAt: alert.Time(e.startsAt), Hash: e.hash, Labels: e.labels,
+		By: e.cause.by, Source: e.cause.source, Receiver: e.cause.receiver, Group: e.cause.group,
 	}
 }
 

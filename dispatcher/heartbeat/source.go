@@ -33,8 +33,11 @@ func (s *source) isWatched() bool {
 	return s.beat.event == eventReceived || s.beat.event == eventAdded && s.heartbeat.sources == 0
 }
 
+// timeout returns how long the source may be silent before it is lost.
+func (s *source) timeout() time.Duration { return s.heartbeat.config.After }
+
 func (s *source) status() model.Heartbeat {
-	h := model.Heartbeat{Name: s.heartbeat.Name, Labels: byValues(s.heartbeat.Heartbeat, s.marker.Load().Labels), After: model.Seconds(s.heartbeat.After.Seconds()), From: s.beat.from}
+	h := model.Heartbeat{Name: s.heartbeat.config.Name, Labels: byValues(s.heartbeat.config, s.marker.Load().Labels), After: model.Seconds(s.timeout().Seconds()), From: s.beat.from}
 	if s.beat.event == eventReceived {
 		h.Last = model.At(s.beat.at)
 	}
@@ -93,11 +96,11 @@ func (w *Watcher) Check() {
 // start.
 func (s *source) resume(now time.Time, gap time.Duration) {
 	silent := now.Sub(s.since)
-	left := s.heartbeat.After - max(0, silent-gap)
-	if left > 0 && silent >= s.heartbeat.After {
-		left = max(left, min(s.heartbeat.After, startGrace))
+	left := s.timeout() - max(0, silent-gap)
+	if left > 0 && silent >= s.timeout() {
+		left = max(left, min(s.timeout(), startGrace))
 	}
-	s.since = now.Add(left - s.heartbeat.After)
+	s.since = now.Add(left - s.timeout())
 }
 
 // drainInbox processes the store's changes since the last check.
@@ -121,7 +124,7 @@ func (w *Watcher) drainInbox(now time.Time) {
 			}
 		}
 		h.since = cmp.Or(h.since, now)
-		if labels := sourceLabels(h.Heartbeat, alert.Labels{}); h.sources == 0 && w.sources[labels.Hash()] == nil {
+		if labels := sourceLabels(h.config, alert.Labels{}); h.sources == 0 && w.sources[labels.Hash()] == nil {
 			// Use the oldest possible timestamp, so that it never replaces a beat that another node
 			// has.
 			a := beat{event: eventAdded, at: w.opts.Now()}.marker(labels)
@@ -164,7 +167,7 @@ func (w *Watcher) putMarker(marker alert.Alert) {
 func (w *Watcher) trackMarker(marker *alert.Record) {
 	a := marker.Load()
 	h := w.find(a.Labels.Get(nameLabel))
-	if h == nil || !a.IsMarker() || !a.Labels.Equal(sourceLabels(h.Heartbeat, a.Labels)) {
+	if h == nil || !a.IsMarker() || !a.Labels.Equal(sourceLabels(h.config, a.Labels)) {
 		w.dropMarker(marker)
 		return
 	}
@@ -176,7 +179,7 @@ func (w *Watcher) trackMarker(marker *alert.Record) {
 		s = &source{marker: marker}
 		w.sources[a.Hash] = s
 	}
-	s.heartbeat, s.lostLabels = h, lostLabels(h.Heartbeat, a.Labels)
+	s.heartbeat, s.lostLabels = h, lostLabels(h.config, a.Labels)
 	if b := parseBeat(a); b != s.beat {
 		s.beat, s.since = b, time.Now()
 		if h.since.IsZero() { // the beat is from before the start
@@ -219,7 +222,7 @@ func (w *Watcher) checkSource(s *source, now time.Time) (lost bool) {
 		}
 		return true
 	}
-	wait := s.heartbeat.After
+	wait := s.timeout()
 	if partitioned {
 		wait *= partitionFactor
 	}
@@ -334,7 +337,7 @@ func (s *source) lostAlert(now time.Time, partitioned bool) alert.Alert {
 		a.GeneratorURL = b.from
 	}
 	a.Annotations = alert.NewAnnotations(map[string]string{
-		"summary":     fmt.Sprintf("Heartbeat %s was not heard for %s", s.status().Source(), prommodel.Duration(s.heartbeat.After)),
+		"summary":     fmt.Sprintf("Heartbeat %s was not heard for %s", s.status().Source(), prommodel.Duration(s.timeout())),
 		"description": description, config.LastBeatAnnotation: b.String(),
 	})
 	return a

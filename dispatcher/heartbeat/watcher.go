@@ -71,7 +71,7 @@ func newInbox() inbox {
 
 // heartbeat is the state of one configured heartbeat.
 type heartbeat struct {
-	*config.Heartbeat
+	config *config.Heartbeat
 	// since is when this process first checked the heartbeat. sources counts the sources that have
 	// sent a beat and are not forgotten. full is set once there were too many. All are guarded by
 	// Watcher.mu.
@@ -80,10 +80,10 @@ type heartbeat struct {
 	full    bool
 }
 
-func (h *heartbeat) isCallable() bool { return h.Matchers.Empty() }
+func (h *heartbeat) isCallable() bool { return h.config.Matchers.Empty() }
 
 func (h *heartbeat) matches(a *alert.Alert) bool {
-	return !h.isCallable() && h.Matchers.Match(a.Labels) && a.Name() != config.HeartbeatLost
+	return !h.isCallable() && h.config.Matchers.Match(a.Labels) && a.Name() != config.HeartbeatLost
 }
 
 // New returns a Watcher that watches nothing until Apply. It must be called before any alert is
@@ -123,8 +123,8 @@ func (w *Watcher) Apply(heartbeats []config.Heartbeat) {
 	defer w.mu.Unlock()
 	all := make([]*heartbeat, len(heartbeats))
 	for i := range heartbeats {
-		all[i] = &heartbeat{Heartbeat: &heartbeats[i]}
-		if old := w.find(all[i].Name); old != nil {
+		all[i] = &heartbeat{config: &heartbeats[i]}
+		if old := w.find(all[i].config.Name); old != nil {
 			all[i].since = old.since
 		}
 	}
@@ -145,7 +145,7 @@ func (w *Watcher) Apply(heartbeats []config.Heartbeat) {
 
 func (w *Watcher) find(name string) *heartbeat {
 	for _, h := range *w.heartbeats.Load() {
-		if h.Name == name {
+		if h.config.Name == name {
 			return h
 		}
 	}
@@ -164,18 +164,18 @@ func (w *Watcher) Beat(name, from string) error {
 	case !h.isCallable():
 		return fmt.Errorf("call %q: %w", name, ErrNotCallable)
 	default:
-		w.writeBeat(sourceLabels(h.Heartbeat, alert.Labels{}), beat{eventReceived, w.opts.Now(), from})
+		w.writeBeat(sourceLabels(h.config, alert.Labels{}), beat{eventReceived, w.opts.Now(), from})
 		return nil
 	}
 }
 
 // recordPost records the beat of a posted alert.
 func (w *Watcher) recordPost(h *heartbeat, a *alert.Alert) {
-	labels := sourceLabels(h.Heartbeat, a.Labels)
+	labels := sourceLabels(h.config, a.Labels)
 	if s := w.sources[labels.Hash()]; s == nil || s.beat.event != eventReceived {
 		if h.sources >= MaxSources {
 			if !h.full {
-				w.opts.Logger.Warn("Heartbeat has too many sources; ignoring new ones, use fewer labels in `by`", "heartbeat", h.Name, "limit", MaxSources)
+				w.opts.Logger.Warn("Heartbeat has too many sources; ignoring new ones, use fewer labels in `by`", "heartbeat", h.config.Name, "limit", MaxSources)
 			}
 			h.full = true
 			return
@@ -199,7 +199,7 @@ func (w *Watcher) Forget(name string, labels map[string]string) ([]model.Heartbe
 	for _, s := range w.sources {
 		with := s.status().Labels
 		maps.Copy(with, labels)
-		if s.heartbeat.Name == name && s.isWatched() && maps.Equal(with, s.status().Labels) {
+		if s.heartbeat.config.Name == name && s.isWatched() && maps.Equal(with, s.status().Labels) {
 			gone = append(gone, s.status())
 			w.writeBeat(s.marker.Load().Labels, beat{event: eventForgotten, at: w.opts.Now()})
 		}
@@ -208,7 +208,7 @@ func (w *Watcher) Forget(name string, labels map[string]string) ([]model.Heartbe
 		return nil, fmt.Errorf("forget %q: %w", model.Heartbeat{Name: name, Labels: labels}.Source(), ErrUnknown)
 	}
 	if w.countSources(); w.find(name).sources == 0 {
-		w.writeBeat(sourceLabels(w.find(name).Heartbeat, alert.Labels{}), beat{event: eventAdded, at: w.opts.Now()})
+		w.writeBeat(sourceLabels(w.find(name).config, alert.Labels{}), beat{event: eventAdded, at: w.opts.Now()})
 	}
 	return sortBySource(gone), nil
 }
@@ -238,7 +238,7 @@ func (w *Watcher) Lost(name string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, s := range w.sources {
-		if s.heartbeat.Name == name && s.isWatched() && w.firingAlert(s) != nil {
+		if s.heartbeat.config.Name == name && s.isWatched() && w.firingAlert(s) != nil {
 			return true
 		}
 	}

@@ -150,12 +150,12 @@ func joinMatchers(equal map[string]string, regexps amcommon.MatchRegexps, ms amc
 // appendKey appends to b the values of the rule's equal labels, with "" for a missing label. A long
 // key is replaced by its hash, because each rule keeps a copy.
 func (r *rule) appendKey(b []byte, ls alert.Labels) []byte {
-	const longestKey = 256
+	const maxKeyLength = 256
 	start := len(b)
 	for _, n := range r.equal {
 		b = append(append(b, ls.Get(n)...), 0xff)
 	}
-	if len(b)-start > longestKey {
+	if len(b)-start > maxKeyLength {
 		sum := sha256.Sum256(b[start:])
 		return append(append(b[:start], sum[:]...), 0) // no other key ends with 0
 	}

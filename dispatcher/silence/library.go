@@ -70,7 +70,7 @@ func (snap *snapshot) next(v View, written []*model.Silence, logged bool) (*snap
 	for s := range candidates {
 		seen++
 		c := snap.get(s.ID)
-		if c != nil && c.Rev == s.Rev {
+		if c != nil && c.silence.Rev == s.Rev {
 			continue
 		}
 		if c == nil {
@@ -114,7 +114,7 @@ func addLayer(layers []layer, byID map[string]*compiled) []layer {
 	var maxRev uint64
 	entries := make([]match.Entry[*compiled], 0, len(byID))
 	for _, c := range byID {
-		maxRev = max(maxRev, c.Rev)
+		maxRev = max(maxRev, c.silence.Rev)
 		for _, set := range c.sets {
 			entries = append(entries, match.Entry[*compiled]{Set: set, Item: c})
 		}
@@ -141,7 +141,7 @@ func (snap *snapshot) matching(ls alert.Labels, t model.Millis) (found []*compil
 // valid. It reads only the layers that have changed.
 func (snap *snapshot) isUnaffected(cached cacheEntry, ls alert.Labels) bool {
 	replaced := func(x layer) bool {
-		return slices.ContainsFunc(cached.found, func(c *compiled) bool { return x.byID[c.ID] != nil })
+		return slices.ContainsFunc(cached.found, func(c *compiled) bool { return x.byID[c.silence.ID] != nil })
 	}
 	return cached.rev >= snap.removedRev && !slices.ContainsFunc(snap.layers, func(x layer) bool {
 		return x.maxRev > cached.maxRev && (x.index.HasCandidates(ls) || replaced(x))
@@ -157,7 +157,7 @@ func (snap *snapshot) matchingSince(old []*compiled, maxRev uint64, ls alert.Lab
 			candidates = layer.index.AppendCandidates(candidates, ls)
 		}
 	}
-	candidates = slices.DeleteFunc(candidates, func(c *compiled) bool { return c.Rev <= maxRev })
+	candidates = slices.DeleteFunc(candidates, func(c *compiled) bool { return c.silence.Rev <= maxRev })
 	return snap.filter(append(candidates, old...), ls, t)
 }
 
@@ -165,7 +165,7 @@ func (snap *snapshot) matchingSince(old []*compiled, maxRev uint64, ls alert.Lab
 // and without duplicates.
 func (snap *snapshot) filter(candidates []*compiled, ls alert.Labels, t model.Millis) (found []*compiled, scanned int) {
 	for _, c := range candidates {
-		if snap.get(c.ID) != c || c.State(t) == model.SilenceExpired {
+		if snap.get(c.silence.ID) != c || c.silence.State(t) == model.SilenceExpired {
 			continue
 		}
 		scanned++
@@ -173,7 +173,7 @@ func (snap *snapshot) filter(candidates []*compiled, ls alert.Labels, t model.Mi
 			found = append(found, c)
 		}
 	}
-	slices.SortFunc(found, func(a, b *compiled) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(found, func(a, b *compiled) int { return cmp.Compare(a.silence.ID, b.silence.ID) })
 	return slices.Compact(found), scanned
 }
 
@@ -181,8 +181,8 @@ func (snap *snapshot) filter(candidates []*compiled, ls alert.Labels, t model.Mi
 func activeIDs(cs []*compiled, t model.Millis) []string {
 	var ids []string
 	for _, c := range cs {
-		if c.State(t) == model.SilenceActive {
-			ids = append(ids, c.ID)
+		if c.silence.State(t) == model.SilenceActive {
+			ids = append(ids, c.silence.ID)
 		}
 	}
 	return ids
@@ -190,14 +190,14 @@ func activeIDs(cs []*compiled, t model.Millis) []string {
 
 // compiled is a silence with its compiled matchers. It is immutable.
 type compiled struct {
-	*model.Silence
-	sets []match.Set
+	silence *model.Silence
+	sets    []match.Set
 }
 
 // compile compiles the matchers of s. On an error, which Validate rules out, it still returns a
 // silence that matches nothing.
 func compile(s *model.Silence) (*compiled, error) {
-	c := &compiled{Silence: s}
+	c := &compiled{silence: s}
 	var sets []match.Set
 	var work match.Work
 	for _, set := range s.MatcherSets {

@@ -70,7 +70,7 @@ func (sr *Silencer) EndsAt(id string) time.Time {
 	if c == nil {
 		return time.Time{}
 	}
-	return time.UnixMilli(int64(c.EndsAt))
+	return time.UnixMilli(int64(c.silence.EndsAt))
 }
 
 // maxChanged limits the number of IDs that are buffered for Changed.

@@ -61,7 +61,7 @@ func (ex *Explainer) explain(g *Group) timeline.Explanation {
 	case g.Held:
 		out.Verdict = ex.mutedVerdict(g)
 	default:
-		out.Verdict = ex.withEscalation(g, outlookVerdict(g.Receiver, ex.leadOutlook(g), ex.opts.Now()))
+		out.Verdict = ex.withEscalation(g, outlookVerdict(g.View.Receiver, ex.leadOutlook(g), ex.opts.Now()))
 	}
 	return out
 }

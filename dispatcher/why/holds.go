@@ -92,12 +92,12 @@ func (ex *Explainer) currentMuteStep(g *Group) timeline.Step {
 		if !ok || rule >= len(rules) {
 			return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: "Inhibited by another alert"}
 		}
-		s := inhibitedStep(by.Labels, inhibit.Explain(rule, rules[rule].Equal, a.Labels, by.Labels))
-		s.At = model.At(later(alert.Time(by.StartsAt), alert.Time(a.StartsAt)))
+		s := inhibitedStep(by.Labels, inhibit.Explain(rule, rules[rule].Equal, a.Alert.Labels, by.Labels))
+		s.At = model.At(later(alert.Time(by.StartsAt), alert.Time(a.Alert.StartsAt)))
 		return s
 	case Muted:
-		_, until := ex.opts.Dispatcher.MutingIntervals(g.Route)
-		return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: mutedText(g.Route, strings.Join(a.Status.MutedBy, ", ")), Until: model.At(until)}
+		_, until := ex.opts.Dispatcher.MutingIntervals(g.View.Route)
+		return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: mutedText(g.View.Route, strings.Join(a.Status.MutedBy, ", ")), Until: model.At(until)}
 	default:
 		last := ex.lastSilence(a.Status.SilencedBy)
 		if last == nil {
@@ -192,7 +192,7 @@ func (ex *Explainer) Verdict(g *Group) timeline.Verdict {
 	if g.Held {
 		return ex.mutedVerdict(g)
 	}
-	return ex.withEscalation(g, outlookVerdict(g.Receiver, ex.opts.Dispatcher.Outlook(g.GroupView), ex.opts.Now()))
+	return ex.withEscalation(g, outlookVerdict(g.View.Receiver, ex.opts.Dispatcher.Outlook(g.View), ex.opts.Now()))
 }
 
 const noOneReached = "No one reached: "
@@ -274,8 +274,8 @@ func (ex *Explainer) mutedVerdict(g *Group) timeline.Verdict {
 		}
 		return timeline.Verdict{First: "Inhibited by another alert"}
 	case Muted:
-		v := timeline.Verdict{First: mutedText(g.Route, strings.Join(s.MutedBy, ", "))}
-		if _, until := ex.opts.Dispatcher.MutingIntervals(g.Route); !until.IsZero() {
+		v := timeline.Verdict{First: mutedText(g.View.Route, strings.Join(s.MutedBy, ", "))}
+		if _, until := ex.opts.Dispatcher.MutingIntervals(g.View.Route); !until.IsZero() {
 			v.Then, v.At = "for another", model.At(until)
 		}
 		return v

@@ -162,7 +162,7 @@ func (ex *Explainer) EndedStory(e *Ended) timeline.Story {
 	s.Steps = sortSteps(s.Steps, c.StartsAt)
 	ex.addNotes(&s)
 	if e.view != nil {
-		s.Steps = append(s.Steps, ex.upcomingSteps(&Group{GroupView: e.view}, nil, ex.opts.Dispatcher.Outlook(e.view))...)
+		s.Steps = append(s.Steps, ex.upcomingSteps(&Group{View: e.view}, nil, ex.opts.Dispatcher.Outlook(e.view))...)
 	}
 	return s
 }

@@ -172,7 +172,7 @@ func withPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step {
 
 // stageStatus summarizes the integrations of one escalation stage.
 type stageStatus struct {
-	*dispatcher.Escalation
+	escalation *dispatcher.Escalation
 	// last is when the stage was last notified, and next is when it first will be. Either may be
 	// zero.
 	last, next time.Time
@@ -181,8 +181,8 @@ type stageStatus struct {
 
 // stageStatuses returns the status of each stage of a group.
 func (ex *Explainer) stageStatuses(g *Group) (all []stageStatus) {
-	for _, e := range ex.opts.Dispatcher.Escalations(g.GroupView) {
-		f := stageStatus{Escalation: &e}
+	for _, e := range ex.opts.Dispatcher.Escalations(g.View) {
+		f := stageStatus{escalation: &e}
 		for _, o := range e.Outlooks {
 			f.failed = f.failed || o.Failures > 0 && !o.Next.IsZero()
 			if o.Notified {
@@ -204,11 +204,11 @@ func (ex *Explainer) escalationSteps(g *Group) (steps []timeline.Step) {
 		case f.next.IsZero():
 			continue
 		case f.failed:
-			s.Text = "Receiver " + f.Stage.Receiver + " is tried again"
-		case f.Trigger.Fallback:
-			s.Text, s.Note = "Falls back to receiver "+f.Stage.Receiver, "Unless a message gets through to "+f.Trigger.From+", or somebody acknowledges."
+			s.Text = "Receiver " + f.escalation.Stage.Receiver + " is tried again"
+		case f.escalation.Trigger.Fallback:
+			s.Text, s.Note = "Falls back to receiver "+f.escalation.Stage.Receiver, "Unless a message gets through to "+f.escalation.Trigger.From+", or somebody acknowledges."
 		default:
-			s.Text, s.Note = "Escalates to receiver "+f.Stage.Receiver, "Unless somebody acknowledges."
+			s.Text, s.Note = "Escalates to receiver "+f.escalation.Stage.Receiver, "Unless somebody acknowledges."
 		}
 		steps = append(steps, s)
 	}
@@ -223,27 +223,27 @@ func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdi
 	}
 	var next, last stageStatus
 	for _, f := range ex.stageStatuses(g) {
-		if !f.next.IsZero() && (next.Escalation == nil || f.next.Before(next.next)) {
+		if !f.next.IsZero() && (next.escalation == nil || f.next.Before(next.next)) {
 			next = f
 		}
 		if f.last.After(last.last) {
 			last = f
 		}
 	}
-	if v.Failed && last.Escalation != nil {
+	if v.Failed && last.escalation != nil {
 		v.First, next = strings.TrimPrefix(v.First, noOneReached), stageStatus{}
 	}
 	switch {
 	case next.failed:
-		v.Then, v.At, v.After, v.Failed = "receiver "+next.Stage.Receiver+" not reached, next try in", model.At(next.next), "", true
-	case next.Escalation != nil && next.Trigger.Fallback:
-		v.Then, v.At, v.After = "falls back to "+next.Stage.Receiver+" in", model.At(next.next), ""
-	case next.Escalation != nil:
-		v.Then, v.At, v.After = "escalates to "+next.Stage.Receiver+" in", model.At(next.next), ""
-	case last.Escalation != nil && v.Failed:
-		v.Then, v.At, v.After = "sent to "+last.Stage.Receiver+" instead", model.At(last.last), "ago"
-	case last.Escalation != nil:
-		v.Then, v.At, v.After = "also sent to "+last.Stage.Receiver, model.At(last.last), "ago"
+		v.Then, v.At, v.After, v.Failed = "receiver "+next.escalation.Stage.Receiver+" not reached, next try in", model.At(next.next), "", true
+	case next.escalation != nil && next.escalation.Trigger.Fallback:
+		v.Then, v.At, v.After = "falls back to "+next.escalation.Stage.Receiver+" in", model.At(next.next), ""
+	case next.escalation != nil:
+		v.Then, v.At, v.After = "escalates to "+next.escalation.Stage.Receiver+" in", model.At(next.next), ""
+	case last.escalation != nil && v.Failed:
+		v.Then, v.At, v.After = "sent to "+last.escalation.Stage.Receiver+" instead", model.At(last.last), "ago"
+	case last.escalation != nil:
+		v.Then, v.At, v.After = "also sent to "+last.escalation.Stage.Receiver, model.At(last.last), "ago"
 	}
 	return v
 }

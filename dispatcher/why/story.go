@@ -20,30 +20,30 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	a, now := g.Lead.Alert, ex.opts.Now()
 	out := ex.leadOutlook(g)
 	s := timeline.Story{
-		Labels: a.Labels.Map(), More: len(g.Alerts) - 1, State: StateOf(g.Lead), Receiver: g.Receiver, Group: g.LedgerKey,
+		Labels: a.Labels.Map(), More: len(g.View.Alerts) - 1, State: StateOf(g.Lead), Receiver: g.View.Receiver, Group: g.View.LedgerKey,
 		Notified: slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }),
 	}
-	known := ex.lastFiringChanges(a.Hash, g.Receiver, g.LedgerKey)
+	known := ex.lastFiringChanges(a.Hash, g.View.Receiver, g.View.LedgerKey)
 	if n := len(known); n > 0 && isEnd(known[n-1]) {
 		known = nil // it fires again, and only another node saw that start
 	}
 	began := alert.Time(a.StartsAt)
-	s.Steps = append(receivedSteps(began, known), ex.routeStep(g.Route, a.Labels, g.Receiver, IntegrationNames(out)))
+	s.Steps = append(receivedSteps(began, known), ex.routeStep(g.View.Route, a.Labels, g.View.Receiver, IntegrationNames(out)))
 	s.Steps[0].Note = ex.Recent().Again(a.Hash, began)
 	if a.Name() == config.HeartbeatLost {
 		s.Steps[0].Note = a.Annotations.Get("summary") + ". " + a.Annotations.Get("description")
 	}
 	if len(out) == 0 {
-		s.Steps = append(s.Steps, noIntegrationsStep(g.Receiver))
+		s.Steps = append(s.Steps, noIntegrationsStep(g.View.Receiver))
 	}
 	var hold *timeline.Step
 	if g.Held {
 		hold = new(ex.currentMuteStep(g))
 	}
-	holds := withCurrentMute(ex.muteSteps(known, g.Route), hold, now)
+	holds := withCurrentMute(ex.muteSteps(known, g.View.Route), hold, now)
 	s.Steps = append(s.Steps, holds...)
 	if len(out) > 0 {
-		q := &sentQuery{receiver: g.Receiver, group: g.LedgerKey, since: began, holds: holds, names: make(map[string]string)}
+		q := &sentQuery{receiver: g.View.Receiver, group: g.View.LedgerKey, since: began, holds: holds, names: make(map[string]string)}
 		for i, name := range IntegrationNames(out) {
 			q.names[out[i].Integration] = name
 		}
@@ -87,9 +87,9 @@ func byTime(a, b timeline.Step) int { return a.At.Compare(b.At.Time) }
 // leadOutlook returns the group's outlooks from the perspective of its lead alert, which counts as
 // not notified if it joined after the last message.
 func (ex *Explainer) leadOutlook(g *Group) []dispatcher.Outlook {
-	out := ex.opts.Dispatcher.Outlook(g.GroupView)
+	out := ex.opts.Dispatcher.Outlook(g.View)
 	for i := range out {
-		if o := &out[i]; o.Notified && o.Known != nil && !o.Known.Has(g.Lead.Hash) {
+		if o := &out[i]; o.Notified && o.Known != nil && !o.Known.Has(g.Lead.Alert.Hash) {
 			o.Notified, o.Last = false, time.Time{}
 		}
 	}
@@ -232,11 +232,11 @@ func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 		s.Text, s.Note = name+" is notified again", "If it still fires."
 	case g.Held:
 		s.Note = "If it still fires, and nothing else mutes it."
-	case g.Route == nil:
+	case g.View.Route == nil:
 	case o.Reason == model.ReasonNewAlerts:
-		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", timeline.Span(g.Route.GroupInterval))
+		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", timeline.Span(g.View.Route.GroupInterval))
 	case o.Reason == model.ReasonFirst:
-		s.Note = fmt.Sprintf("Alerts of a new group wait for others like them: group_wait is %s.", timeline.Span(g.Route.GroupWait))
+		s.Note = fmt.Sprintf("Alerts of a new group wait for others like them: group_wait is %s.", timeline.Span(g.View.Route.GroupWait))
 	}
 	return s
 }
@@ -248,7 +248,7 @@ func (ex *Explainer) Ack(g *Group) *model.Ack {
 	isUnacked := func(a dispatcher.GroupedAlert) bool {
 		return StateOf(&a) == Firing && len(ex.opts.Acks(a.Alert, now)) == 0
 	}
-	if g.Held || slices.ContainsFunc(g.Alerts, isUnacked) {
+	if g.Held || slices.ContainsFunc(g.View.Alerts, isUnacked) {
 		return nil
 	}
 	if all := ex.opts.Acks(g.Lead.Alert, now); len(all) > 0 { // it may have just expired

@@ -60,7 +60,7 @@ func New(o Options) *Explainer { return &Explainer{o} }
 
 // Group is a group of alerts with the fields by which lists are sorted.
 type Group struct {
-	*dispatcher.GroupView
+	View *dispatcher.GroupView
 	// Lead is the alert that represents the group: the newest of those with the highest severity.
 	Lead     *dispatcher.GroupedAlert
 	Severity alert.Severity
@@ -72,7 +72,7 @@ type Group struct {
 
 // NewGroup returns the Group for v, which must have at least one alert.
 func NewGroup(v *dispatcher.GroupView) Group {
-	g := Group{GroupView: v, Held: true}
+	g := Group{View: v, Held: true}
 	for i := range v.Alerts {
 		g.Held = g.Held && StateOf(&v.Alerts[i]) != Firing
 	}
@@ -83,7 +83,7 @@ func NewGroup(v *dispatcher.GroupView) Group {
 		}
 		g.Shown++
 		s := SeverityOf(a)
-		if g.Lead == nil || s < g.Severity || s == g.Severity && a.StartsAt > g.Lead.StartsAt {
+		if g.Lead == nil || s < g.Severity || s == g.Severity && a.Alert.StartsAt > g.Lead.Alert.StartsAt {
 			g.Lead, g.Severity = a, s
 		}
 	}
@@ -92,7 +92,7 @@ func NewGroup(v *dispatcher.GroupView) Group {
 
 // SeverityOf returns the severity of a.
 func SeverityOf(a *dispatcher.GroupedAlert) alert.Severity {
-	return alert.ParseSeverity(a.Labels.Get(alert.SeverityLabel))
+	return alert.ParseSeverity(a.Alert.Labels.Get(alert.SeverityLabel))
 }
 
 // The states of an alert, as shown to users.
@@ -119,7 +119,7 @@ func StateOf(a *dispatcher.GroupedAlert) string {
 }
 
 // Name returns the group's alertname label, or "" if it is not grouped by alertname.
-func (g *Group) Name() string { return g.Labels.Get("alertname") }
+func (g *Group) Name() string { return g.View.Labels.Get("alertname") }
 
 // GroupID returns the ID of a group for use in URLs. Acknowledgment links use it, so a sender of
 // alerts must not be able to construct a group with the ID of another.
@@ -128,11 +128,13 @@ func GroupID(receiver, ledgerKey string) string {
 }
 
 // ID returns the group's GroupID.
-func (g *Group) ID() string { return GroupID(g.Receiver, g.LedgerKey) }
+func (g *Group) ID() string { return GroupID(g.View.Receiver, g.View.LedgerKey) }
 
 // ByUrgency compares groups for sorting: unmuted groups first, then by severity, then newest first.
-func ByUrgency(a, b *Group) int { return cmp.Or(a.rank().Compare(b.rank()), cmp.Compare(a.Key, b.Key)) }
+func ByUrgency(a, b *Group) int {
+	return cmp.Or(a.rank().Compare(b.rank()), cmp.Compare(a.View.Key, b.View.Key))
+}
 
 func (g *Group) rank() alert.Rank {
-	return alert.Rank{Muted: g.Held, Severity: g.Severity, StartsAt: g.Lead.StartsAt}
+	return alert.Rank{Muted: g.Held, Severity: g.Severity, StartsAt: g.Lead.Alert.StartsAt}
 }

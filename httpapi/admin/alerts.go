@@ -56,10 +56,10 @@ func (a *API) currentAcks() []apitypes.Ack {
 	now := a.now()
 	for _, g := range a.svc.Dispatcher.Groups(dispatcher.GroupFilter{}) {
 		for _, x := range g.Alerts {
-			if _, twice := seen[x.Hash]; twice {
+			if _, twice := seen[x.Alert.Hash]; twice {
 				continue
 			}
-			seen[x.Hash] = struct{}{}
+			seen[x.Alert.Hash] = struct{}{}
 			for _, k := range a.svc.Acks.Of(x.Alert, now) {
 				i, known := at[k.ID]
 				if !known {
@@ -169,10 +169,10 @@ func notifying(groups []dispatcher.GroupView, chosen func(*dispatcher.GroupView,
 	for i := range groups {
 		for j := range groups[i].Alerts {
 			a := &groups[i].Alerts[j]
-			if _, twice := seen[a.Hash]; twice || a.Status.State == dispatcher.StateSuppressed || !chosen(&groups[i], a.Alert) {
+			if _, twice := seen[a.Alert.Hash]; twice || a.Status.State == dispatcher.StateSuppressed || !chosen(&groups[i], a.Alert) {
 				continue
 			}
-			seen[a.Hash] = struct{}{}
+			seen[a.Alert.Hash] = struct{}{}
 			out = append(out, a.Alert)
 		}
 	}

@@ -75,7 +75,7 @@ func TestHeldBack(t *testing.T) {
 	n := newNode()
 	n.silences = []*model.Silence{{ID: "s1", StartsAt: 1, EndsAt: millis(6 * time.Hour), CreatedBy: "ben", Comment: "new disk is coming"}}
 	source := n.add("ApiDown severity=critical", "The API server is down", time.Minute)
-	suppress(n.add("Crash severity=warning", "It crashes", time.Minute), dispatcher.AlertStatus{InhibitedBy: []string{fmt.Sprintf("%016x", source.Fingerprint)}})
+	suppress(n.add("Crash severity=warning", "It crashes", time.Minute), dispatcher.AlertStatus{InhibitedBy: []string{fmt.Sprintf("%016x", source.Alert.Fingerprint)}})
 	n.inhibitor = source.Alert
 	p := n.page(t, "/")
 	p.says("#sec-held", "1 alert for which no one is notified", "Inhibited by ApiDown")
@@ -155,12 +155,12 @@ func TestHostileTexts(t *testing.T) {
 	n := newNode()
 	for i, bad := range []string{`<script>alert(1)</script>`, `"><img src=x onerror=alert(1)>`, "\u202egnp.exe", "javascript:alert(1)", long} {
 		a := n.add(fmt.Sprintf("A%d severity=critical", i), bad, time.Minute)
-		a.Labels = alert.NewLabels(map[string]string{"alertname": bad, "instance": bad})
-		a.Annotations = alert.NewAnnotations(map[string]string{
+		a.Alert.Labels = alert.NewLabels(map[string]string{"alertname": bad, "instance": bad})
+		a.Alert.Annotations = alert.NewAnnotations(map[string]string{
 			"summary": bad, "description": bad, "runbook_url": bad, "dashboard": "javascript://x/%0aalert(1)", bad: "https://" + bad,
 		})
 		g := &n.groups[i]
-		g.Labels, g.Receiver = a.Labels, bad
+		g.Labels, g.Receiver = a.Alert.Labels, bad
 	}
 	n.silences = []*model.Silence{{ID: "s1", EndsAt: millis(time.Hour), CreatedBy: long, Comment: long}}
 	h := n.handler(t)

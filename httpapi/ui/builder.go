@@ -43,8 +43,8 @@ func (l *viewBuilder) eachAlert(do func(*dispatcher.GroupedAlert)) {
 	for i := range l.groups {
 		for j := range l.groups[i].Alerts {
 			a := &l.groups[i].Alerts[j]
-			if _, twice := seen[a.Hash]; !twice {
-				seen[a.Hash] = struct{}{}
+			if _, twice := seen[a.Alert.Hash]; !twice {
+				seen[a.Alert.Hash] = struct{}{}
 				do(a)
 			}
 		}

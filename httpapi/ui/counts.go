@@ -67,10 +67,10 @@ func countAlerts(views []dispatcher.GroupView) counts {
 		for j := range views[i].Alerts {
 			a := &views[i].Alerts[j]
 			if len(a.Receivers) != 1 {
-				if _, twice := seen[a.Hash]; twice {
+				if _, twice := seen[a.Alert.Hash]; twice {
 					continue
 				}
-				seen[a.Hash] = struct{}{}
+				seen[a.Alert.Hash] = struct{}{}
 			}
 			*c.counterFor(a)++
 		}

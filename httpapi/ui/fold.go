@@ -90,7 +90,7 @@ func sectionValue(g *why.Group, by string) string {
 	if by == "" {
 		return ""
 	}
-	return g.Lead.Labels.Get(by)
+	return g.Lead.Alert.Labels.Get(by)
 }
 
 // sortBySection makes the entries of each section adjacent. Sections keep the order of their first

@@ -136,10 +136,10 @@ func labelMatchers(labelSet map[string]string, separator string) string {
 }
 
 func (l *viewBuilder) firingGroupBody(g *why.Group) groupBody {
-	b := groupBody{Row: l.groupRow(g), CanWrite: l.canWrite, Receiver: clip(g.Receiver), Description: clip(strings.TrimSpace(g.Lead.Annotations.Get("description")))}
-	out := l.ui.svc.Dispatcher.Outlook(g.GroupView)
+	b := groupBody{Row: l.groupRow(g), CanWrite: l.canWrite, Receiver: clip(g.View.Receiver), Description: clip(strings.TrimSpace(g.Lead.Alert.Annotations.Get("description")))}
+	out := l.ui.svc.Dispatcher.Outlook(g.View)
 	b.Notified = integrationStatuses(b.Receiver, out)
-	for _, e := range l.ui.svc.Dispatcher.Escalations(g.GroupView) {
+	for _, e := range l.ui.svc.Dispatcher.Escalations(g.View) {
 		when := ", after " + timeline.Span(e.Stage.Triggers[0].After) + " without an ack"
 		if e.Stage.Triggers[0].Fallback {
 			when = ", if " + clip(e.Stage.Triggers[0].From) + " fails"
@@ -151,22 +151,22 @@ func (l *viewBuilder) firingGroupBody(g *why.Group) groupBody {
 		b.Why = "Why you were notified"
 	}
 	for _, wanted := range []bool{true, false} {
-		for i := range g.Alerts {
-			if a := &g.Alerts[i]; (why.StateOf(a) == why.Firing) == wanted && len(b.Alerts) < maxAlerts {
+		for i := range g.View.Alerts {
+			if a := &g.View.Alerts[i]; (why.StateOf(a) == why.Firing) == wanted && len(b.Alerts) < maxAlerts {
 				b.Alerts = append(b.Alerts, l.alertDetail(a))
 			}
 		}
 	}
-	b.MoreAlerts = len(g.Alerts) - len(b.Alerts)
+	b.MoreAlerts = len(g.View.Alerts) - len(b.Alerts)
 	return b
 }
 
 func (l *viewBuilder) alertDetail(a *dispatcher.GroupedAlert) alertDetail {
-	f := alertDetail{Title: alertTitle(a), State: why.StateOf(a), Since: alert.Time(a.StartsAt), Links: alertLinks(a)}
+	f := alertDetail{Title: alertTitle(a), State: why.StateOf(a), Since: alert.Time(a.Alert.StartsAt), Links: alertLinks(a)}
 	if acks := l.acksOf(a); len(acks) > 0 {
 		f.State += ", " + clip(acks[0].By) + " is on it"
 	}
-	for n, v := range a.Labels.All() {
+	for n, v := range a.Alert.Labels.All() {
 		q := matcherText(n, v)
 		if len(q) > maxURLBytes {
 			q = ""

@@ -24,7 +24,7 @@ func (l *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected,
 	found := make(map[model.AlertHash]bool)
 	take := func(v *dispatcher.GroupView) {
 		for i := range v.Alerts {
-			found[v.Alerts[i].Hash] = true
+			found[v.Alerts[i].Alert.Hash] = true
 		}
 	}
 	for i := range l.groups {
@@ -41,7 +41,7 @@ func (l *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected,
 	l.eachAlert(func(a *dispatcher.GroupedAlert) {
 		switch {
 		case why.StateOf(a) != why.Firing:
-		case found[a.Hash]:
+		case found[a.Alert.Hash]:
 			selected = append(selected, a)
 		default:
 			others = append(others, a)
@@ -89,7 +89,7 @@ func newMatcherSearch(matchers []*labels.Matcher, alerts []*dispatcher.GroupedAl
 	for i, m := range matchers {
 		t.matched[i] = make([]uint64, len(alerts)/64+1)
 		for j, a := range alerts {
-			if match.MatchesValue(m, a.Labels.Get(m.Name)) {
+			if match.MatchesValue(m, a.Alert.Labels.Get(m.Name)) {
 				t.matched[i][j/64] |= 1 << (j % 64)
 			}
 		}
@@ -132,7 +132,7 @@ func commonMatchers(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
 	values := make(map[string]map[string]bool)
 	has := make(map[string]int)
 	for _, a := range alerts {
-		for n, v := range a.Labels.All() {
+		for n, v := range a.Alert.Labels.All() {
 			if has[n]++; values[n] == nil {
 				values[n] = make(map[string]bool)
 			}

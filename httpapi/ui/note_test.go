@@ -52,10 +52,10 @@ func TestListSaysWhatHappenedBefore(t *testing.T) {
 		n.changes = event.NewHistory(func() time.Time { return now }, nil)
 		for i := range 2 * earlier { // two groups notice each end
 			at := now.Add(time.Duration(i/2-earlier) * time.Hour)
-			n.changes.Add(event.Change{Kind: event.TimedOut, Hash: a.Hash, StartsAt: at, At: at})
+			n.changes.Add(event.Change{Kind: event.TimedOut, Hash: a.Alert.Hash, StartsAt: at, At: at})
 		}
-		n.changes.Add(event.Change{Kind: event.Silenced, Hash: a.Hash, At: now.Add(-9 * time.Minute)})
-		n.changes.Add(event.Change{Kind: event.Unmuted, Hash: a.Hash, At: now.Add(-4 * time.Minute)})
+		n.changes.Add(event.Change{Kind: event.Silenced, Hash: a.Alert.Hash, At: now.Add(-9 * time.Minute)})
+		n.changes.Add(event.Change{Kind: event.Unmuted, Hash: a.Alert.Hash, At: now.Add(-4 * time.Minute)})
 		n.page(t, "/").says("row", " "+want+" time in 24 h", "silence expired 4 min ago")
 	}
 }

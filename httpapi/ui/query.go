@@ -124,7 +124,7 @@ func (a *alertQuery) search(ctx context.Context, views []dispatcher.GroupView) [
 		return views
 	}
 	return filterAlerts(views, func(g *dispatcher.GroupView, x *dispatcher.GroupedAlert) bool {
-		return ctx.Err() == nil && a.matchesReceiver(g.Receiver) && a.matchers.Match(x.Labels) && a.containsWords(x)
+		return ctx.Err() == nil && a.matchesReceiver(g.Receiver) && a.matchers.Match(x.Alert.Labels) && a.containsWords(x)
 	})
 }
 
@@ -165,12 +165,12 @@ func (a *alertQuery) matchesReceiver(receiver string) bool {
 // containsWords reports whether each word occurs in a label value, the summary or the description.
 func (a *alertQuery) containsWords(x *dispatcher.GroupedAlert) bool {
 	return !slices.ContainsFunc(a.words, func(word string) bool {
-		for _, v := range x.Labels.All() {
+		for _, v := range x.Alert.Labels.All() {
 			if strings.Contains(strings.ToLower(v), word) {
 				return false
 			}
 		}
-		for n, v := range x.Annotations.All() {
+		for n, v := range x.Alert.Annotations.All() {
 			if (n == "summary" || n == "description") && strings.Contains(strings.ToLower(v), word) {
 				return false
 			}

@@ -59,7 +59,7 @@ type link struct{ Text, URL, Key string }
 func (l *viewBuilder) groupRow(g *why.Group) row {
 	r := l.groupLine(g)
 	r.Name = clip(g.Name())
-	r.Chips, r.Links = labelChips(g.Labels), alertLinks(g.Lead)
+	r.Chips, r.Links = labelChips(g.View.Labels), alertLinks(g.Lead)
 	return r
 }
 
@@ -67,12 +67,12 @@ func (l *viewBuilder) groupRow(g *why.Group) row {
 func (l *viewBuilder) groupLine(g *why.Group) row {
 	r := row{
 		ID: g.ID(), Kind: severityClass(g.Severity), Label: severityLabel(g.Severity), Held: g.Held,
-		Title: alertTitle(g.Lead), More: g.Shown - 1, Where: clip(alert.Location(g.Labels)),
-		Since: alert.Time(g.Lead.StartsAt), Verdict: l.ui.svc.Why.Verdict(g),
-		Filter: groupFilter(g.Labels),
+		Title: alertTitle(g.Lead), More: g.Shown - 1, Where: clip(alert.Location(g.View.Labels)),
+		Since: alert.Time(g.Lead.Alert.StartsAt), Verdict: l.ui.svc.Why.Verdict(g),
+		Filter: groupFilter(g.View.Labels),
 	}
-	r.Again, r.Notes = l.recent().Again(g.Lead.Hash, r.Since), len(l.ui.svc.Notes.Of(r.ID))
-	if at := l.recent().SilenceExpired(g.Lead.Hash); !g.Held && l.now.Sub(at) < time.Hour {
+	r.Again, r.Notes = l.recent().Again(g.Lead.Alert.Hash, r.Since), len(l.ui.svc.Notes.Of(r.ID))
+	if at := l.recent().SilenceExpired(g.Lead.Alert.Hash); !g.Held && l.now.Sub(at) < time.Hour {
 		r.Unsilenced = at
 	}
 	l.offerSilence(&r)
@@ -99,7 +99,9 @@ func severityLabel(s alert.Severity) string {
 }
 
 // alertTitle returns the headline of an alert.
-func alertTitle(a *dispatcher.GroupedAlert) string { return clip(alert.Title(a.Labels, a.Annotations)) }
+func alertTitle(a *dispatcher.GroupedAlert) string {
+	return clip(alert.Title(a.Alert.Labels, a.Alert.Annotations))
+}
 
 // maxChips limits the labels in a row.
 const maxChips = 3
@@ -137,7 +139,7 @@ const maxLinks = 4
 // URL.
 func alertLinks(a *dispatcher.GroupedAlert) []link {
 	var out []link
-	for n, v := range a.Annotations.All() {
+	for n, v := range a.Alert.Annotations.All() {
 		target := safeURL(strings.TrimSpace(v))
 		if target == "" || len(out) == maxLinks {
 			continue
@@ -150,7 +152,7 @@ func alertLinks(a *dispatcher.GroupedAlert) []link {
 		}
 		out = append(out, l)
 	}
-	if target := safeURL(a.GeneratorURL); target != "" {
+	if target := safeURL(a.Alert.GeneratorURL); target != "" {
 		out = append(out, link{Text: "Graph", URL: target})
 	}
 	return out
@@ -204,7 +206,7 @@ func (l *viewBuilder) foldRow(e entry) row {
 	r := row{
 		Kind: severityClass(first.Severity), Label: severityLabel(first.Severity), Held: first.Held,
 		Title: alertTitle(first.Lead), Name: clip(first.Name()), Links: alertLinks(first.Lead)[:min(1, len(alertLinks(first.Lead)))],
-		Since: alert.Time(first.Lead.StartsAt), Filter: matcherText("alertname", first.Name()), ID: "f" + first.ID(),
+		Since: alert.Time(first.Lead.Alert.StartsAt), Filter: matcherText("alertname", first.Name()), ID: "f" + first.ID(),
 	}
 	r.More = -1
 	for _, g := range e {
@@ -234,11 +236,11 @@ func (l *viewBuilder) foldRow(e entry) row {
 // describeSpread counts the values of the first label in which the groups of a fold differ, such as
 // "24 clusters".
 func describeSpread(e entry) string {
-	for n, v := range e[0].Labels.All() {
-		if !alert.IsGenericLabel(n) && e[1].Labels.Get(n) != v {
+	for n, v := range e[0].View.Labels.All() {
+		if !alert.IsGenericLabel(n) && e[1].View.Labels.Get(n) != v {
 			values := make(map[string]struct{})
 			for _, g := range e {
-				values[g.Labels.Get(n)] = struct{}{}
+				values[g.View.Labels.Get(n)] = struct{}{}
 			}
 			return count(len(values), clip(n))
 		}

@@ -117,7 +117,7 @@ func (l *viewBuilder) matcherChoices(ms []*labels.Matcher) []choice {
 	}
 	l.eachAlert(func(a *dispatcher.GroupedAlert) {
 		for i, m := range ms {
-			out[i].N += btoi(match.MatchesValue(m, a.Labels.Get(m.Name)))
+			out[i].N += btoi(match.MatchesValue(m, a.Alert.Labels.Get(m.Name)))
 		}
 	})
 	return out
@@ -165,7 +165,7 @@ func newSilence(ms []*labels.Matcher) *model.Silence {
 func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []choice {
 	have := make(map[string]int)
 	for _, a := range found {
-		for n, v := range a.Labels.All() {
+		for n, v := range a.Alert.Labels.All() {
 			if !slices.ContainsFunc(ms, func(m *labels.Matcher) bool { return m.Name == n && m.Type == labels.MatchEqual }) && len(v) <= maxText {
 				have[matcherText(n, v)]++
 			}
@@ -182,7 +182,7 @@ func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []
 func newPreview(found []*dispatcher.GroupedAlert, empty bool, l *viewBuilder) preview {
 	pr := preview{N: len(found), Empty: empty}
 	slices.SortStableFunc(found, func(a, b *dispatcher.GroupedAlert) int {
-		return cmp.Or(cmp.Compare(why.SeverityOf(a), why.SeverityOf(b)), cmp.Compare(b.StartsAt, a.StartsAt))
+		return cmp.Or(cmp.Compare(why.SeverityOf(a), why.SeverityOf(b)), cmp.Compare(b.Alert.StartsAt, a.Alert.StartsAt))
 	})
 	for i, a := range found {
 		pr.Critical += btoi(why.SeverityOf(a) == alert.Critical)

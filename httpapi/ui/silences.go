@@ -216,7 +216,7 @@ func (l *viewBuilder) matchingAlerts(s *model.Silence) ([]*dispatcher.GroupedAle
 	}
 	var out []*dispatcher.GroupedAlert
 	l.eachAlert(func(a *dispatcher.GroupedAlert) {
-		if matches(a.Labels) {
+		if matches(a.Alert.Labels) {
 			out = append(out, a)
 		}
 	})

@@ -164,7 +164,7 @@ var oneReceiver, twoReceivers = []string{"team-x"}, []string{"team-y", "team-x"}
 func (d *fakeDispatcher) Describer(now time.Time) func(*alert.Record) dispatcher.GroupedAlert {
 	return func(r *alert.Record) dispatcher.GroupedAlert {
 		a := dispatcher.GroupedAlert{Alert: r.Load(), Status: new(d.Status(r.Load(), now)), Receivers: oneReceiver}
-		if a.Labels.Get("severity") == "both" {
+		if a.Alert.Labels.Get("severity") == "both" {
 			a.Receivers = twoReceivers
 		}
 		return a

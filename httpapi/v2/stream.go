@@ -140,9 +140,9 @@ func (b *streamWriter) appendTime(dst []byte, ns int64) []byte {
 // appendAlert appends one alert, with its fields in Alertmanager's order.
 func (b *streamWriter) appendAlert(a *dispatcher.GroupedAlert) {
 	var fingerprint [8]byte
-	binary.BigEndian.PutUint64(fingerprint[:], a.Fingerprint)
-	dst := a.Annotations.AppendJSON(append(b.b, `{"annotations":`...))
-	dst = b.appendTime(append(dst, `,"endsAt":`...), a.EndsAt)
+	binary.BigEndian.PutUint64(fingerprint[:], a.Alert.Fingerprint)
+	dst := a.Alert.Annotations.AppendJSON(append(b.b, `{"annotations":`...))
+	dst = b.appendTime(append(dst, `,"endsAt":`...), a.Alert.EndsAt)
 	dst = hex.AppendEncode(append(dst, `,"fingerprint":"`...), fingerprint[:])
 	dst = append(dst, `","receivers":[`...)
 	for i, r := range a.Receivers {
@@ -151,16 +151,16 @@ func (b *streamWriter) appendAlert(a *dispatcher.GroupedAlert) {
 		}
 		dst = appendReceiver(dst, r)
 	}
-	dst = b.appendTime(append(dst, `],"startsAt":`...), a.StartsAt)
+	dst = b.appendTime(append(dst, `],"startsAt":`...), a.Alert.StartsAt)
 	dst = appendStrings(append(dst, `,"status":{"inhibitedBy":[`...), a.Status.InhibitedBy)
 	dst = appendStrings(append(dst, `],"mutedBy":[`...), a.Status.MutedBy)
 	dst = appendStrings(append(dst, `],"silencedBy":[`...), a.Status.SilencedBy)
 	dst = append(append(dst, `],"state":"`...), a.Status.State...)
-	dst = b.appendTime(append(dst, `"},"updatedAt":`...), a.UpdatedAt)
-	if a.GeneratorURL != "" {
-		dst = b.appendURL(append(dst, `,"generatorURL":`...), a.GeneratorURL)
+	dst = b.appendTime(append(dst, `"},"updatedAt":`...), a.Alert.UpdatedAt)
+	if a.Alert.GeneratorURL != "" {
+		dst = b.appendURL(append(dst, `,"generatorURL":`...), a.Alert.GeneratorURL)
 	}
-	b.b = append(a.Labels.AppendJSON(append(dst, `,"labels":`...)), '}')
+	b.b = append(a.Alert.Labels.AppendJSON(append(dst, `,"labels":`...)), '}')
 }
 
 func (b *streamWriter) appendURL(dst []byte, url string) []byte {
