@@ -20,6 +20,64 @@ import (
 	"tocsin/fsm/model"
 )
 
+// Recorder writes events to the configured outputs. It is safe for concurrent use, and the methods
+// of a nil Recorder do nothing.
+type Recorder struct {
+	opts     RecorderOptions
+	upstream eventrecorder.Recorder
+	// ctx enables recording in Alertmanager's package.
+	ctx context.Context
+}
+
+// RecorderOptions configures a Recorder.
+type RecorderOptions struct {
+	// Instance names this node in every event.
+	Instance string
+	// Dir is the base directory for relative file paths.
+	Dir string
+	// Silence looks up a silence by its ID, so that events can include it.
+	Silence    func(id string) (*model.Silence, bool)
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+}
+
+// NewRecorder returns a Recorder without outputs. The caller must call Close.
+func NewRecorder(o RecorderOptions) *Recorder {
+	return &Recorder{
+		opts: o, ctx: eventrecorder.WithEventRecording(context.Background()),
+		upstream: eventrecorder.NewRecorderFromConfig(eventrecorder.Config{}, o.Instance, o.Logger, o.Registerer),
+	}
+}
+
+// Apply switches to the outputs in c, the configuration's event_recorder section.
+func (r *Recorder) Apply(c eventrecorder.Config) {
+	if r == nil {
+		return
+	}
+	c.FileOutputs = slices.Clone(c.FileOutputs)
+	for i := range c.FileOutputs {
+		if path := &c.FileOutputs[i].Path; !filepath.IsAbs(*path) {
+			*path = filepath.Join(r.opts.Dir, *path)
+		}
+	}
+	r.upstream.ApplyConfig(c)
+}
+
+// Close flushes the queued events and closes the outputs.
+func (r *Recorder) Close() error {
+	if r == nil {
+		return nil
+	}
+	return r.upstream.Close()
+}
+
+func (r *Recorder) record(build func() eventrecorder.EventData) { r.upstream.RecordEvent(r.ctx, build) }
+
+// CountOutputs returns the number of outputs in c.
+func CountOutputs(c eventrecorder.Config) int {
+	return len(c.FileOutputs) + len(c.WebhookOutputs) + len(c.KafkaOutputs) + len(c.StdoutOutputs)
+}
+
 // Group identifies a group of alerts in an event.
 type Group struct {
 	Key, Receiver string
@@ -186,61 +244,3 @@ func toProto(s *model.Silence) *silencepb.Silence {
 }
 
 func toTimestamp(t model.Millis) *timestamppb.Timestamp { return timestamppb.New(t.Time()) }
-
-// Recorder writes events to the configured outputs. It is safe for concurrent use, and the methods
-// of a nil Recorder do nothing.
-type Recorder struct {
-	opts     RecorderOptions
-	upstream eventrecorder.Recorder
-	// ctx enables recording in Alertmanager's package.
-	ctx context.Context
-}
-
-// RecorderOptions configures a Recorder.
-type RecorderOptions struct {
-	// Instance names this node in every event.
-	Instance string
-	// Dir is the base directory for relative file paths.
-	Dir string
-	// Silence looks up a silence by its ID, so that events can include it.
-	Silence    func(id string) (*model.Silence, bool)
-	Logger     *slog.Logger
-	Registerer prometheus.Registerer
-}
-
-// NewRecorder returns a Recorder without outputs. The caller must call Close.
-func NewRecorder(o RecorderOptions) *Recorder {
-	return &Recorder{
-		opts: o, ctx: eventrecorder.WithEventRecording(context.Background()),
-		upstream: eventrecorder.NewRecorderFromConfig(eventrecorder.Config{}, o.Instance, o.Logger, o.Registerer),
-	}
-}
-
-// Apply switches to the outputs in c, the configuration's event_recorder section.
-func (r *Recorder) Apply(c eventrecorder.Config) {
-	if r == nil {
-		return
-	}
-	c.FileOutputs = slices.Clone(c.FileOutputs)
-	for i := range c.FileOutputs {
-		if path := &c.FileOutputs[i].Path; !filepath.IsAbs(*path) {
-			*path = filepath.Join(r.opts.Dir, *path)
-		}
-	}
-	r.upstream.ApplyConfig(c)
-}
-
-// Close flushes the queued events and closes the outputs.
-func (r *Recorder) Close() error {
-	if r == nil {
-		return nil
-	}
-	return r.upstream.Close()
-}
-
-func (r *Recorder) record(build func() eventrecorder.EventData) { r.upstream.RecordEvent(r.ctx, build) }
-
-// CountOutputs returns the number of outputs in c.
-func CountOutputs(c eventrecorder.Config) int {
-	return len(c.FileOutputs) + len(c.WebhookOutputs) + len(c.KafkaOutputs) + len(c.StdoutOutputs)
-}

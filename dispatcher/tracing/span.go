@@ -2,11 +2,7 @@ package tracing
 
 import (
 	"context"
-	"log/slog"
 	"net/http"
-	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	upstream "github.com/prometheus/alertmanager/tracing"
@@ -14,7 +10,6 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/propagation"
-	tracesdk "go.opentelemetry.io/otel/sdk/trace"
 	oteltrace "go.opentelemetry.io/otel/trace"
 )
 
@@ -143,98 +138,4 @@ func (s *Span) Context(ctx context.Context) context.Context {
 		return ctx
 	}
 	return oteltrace.ContextWithSpan(ctx, s.span)
-}
-
-// Redact wraps p so that its spans contain no secrets. Alertmanager's HTTP clients create spans
-// too, and would record URLs, headers and error texts in them.
-func Redact(p oteltrace.TracerProvider) oteltrace.TracerProvider { return redactingProvider{p} }
-
-type redactingProvider struct{ oteltrace.TracerProvider }
-
-// Tracer implements oteltrace.TracerProvider.
-func (p redactingProvider) Tracer(name string, opts ...oteltrace.TracerOption) oteltrace.Tracer {
-	return redactingTracer{p.TracerProvider.Tracer(name, opts...), p}
-}
-
-type redactingTracer struct {
-	oteltrace.Tracer
-	provider redactingProvider
-}
-
-// Start implements oteltrace.Tracer.
-func (t redactingTracer) Start(ctx context.Context, name string, opts ...oteltrace.SpanStartOption) (context.Context, oteltrace.Span) {
-	ctx, span := t.Tracer.Start(ctx, name, opts...)
-	s := redactingSpan{span, t.provider}
-	return oteltrace.ContextWithSpan(ctx, s), s
-}
-
-type redactingSpan struct {
-	oteltrace.Span
-	provider redactingProvider
-}
-
-// allowedPrefixes lists the prefixes of the attributes that may be exported.
-var allowedPrefixes = []string{
-	"tocsin.", "error.type", "http.conn.", "http.dns.", "http.local", "http.remote", "http.request.method",
-	"http.response.status_code", "network.", "server.",
-}
-
-// SetAttributes implements oteltrace.Span.
-func (s redactingSpan) SetAttributes(all ...attribute.KeyValue) {
-	s.Span.SetAttributes(slices.DeleteFunc(slices.Clone(all), func(a attribute.KeyValue) bool {
-		return !slices.ContainsFunc(allowedPrefixes, func(start string) bool { return strings.HasPrefix(string(a.Key), start) })
-	})...)
-}
-
-// SetStatus implements oteltrace.Span. It drops the description; only Span.SetError can set one.
-func (s redactingSpan) SetStatus(code codes.Code, _ string) { s.Span.SetStatus(code, "") }
-
-// AddEvent implements oteltrace.Span.
-func (s redactingSpan) AddEvent(name string, _ ...oteltrace.EventOption) { s.Span.AddEvent(name) }
-
-// RecordError implements oteltrace.Span.
-func (s redactingSpan) RecordError(error, ...oteltrace.EventOption) {}
-
-// TracerProvider implements oteltrace.Span.
-func (s redactingSpan) TracerProvider() oteltrace.TracerProvider { return s.provider }
-
-// Exporter sends spans to the configured endpoint. It sets OpenTelemetry's global provider, so a
-// process must have only one.
-type Exporter struct {
-	upstream *upstream.Manager
-	dir      string
-}
-
-// NewExporter returns an Exporter that sends nothing until Apply. dir is the base directory for
-// relative certificate paths.
-func NewExporter(logger *slog.Logger, dir string) *Exporter {
-	return &Exporter{upstream.NewManager(logger), dir}
-}
-
-// Run blocks until Stop is called.
-func (x *Exporter) Run() { x.upstream.Run() }
-
-// Stop flushes the pending spans, for at most five seconds, and ends Run. It must be called exactly
-// once.
-func (x *Exporter) Stop() { x.upstream.Stop() }
-
-// Apply switches to c, the configuration's tracing section. On an error, the previous settings stay
-// in effect.
-func (x *Exporter) Apply(c upstream.TracingConfig) error {
-	if c.TLSConfig != nil {
-		own := *c.TLSConfig
-		for _, file := range []*string{&own.CAFile, &own.CertFile, &own.KeyFile} {
-			if *file != "" && !filepath.IsAbs(*file) {
-				*file = filepath.Join(x.dir, *file)
-			}
-		}
-		c.TLSConfig = &own
-	}
-	if err := x.upstream.ApplyConfig(c); err != nil {
-		return err
-	}
-	if p, ok := otel.GetTracerProvider().(*tracesdk.TracerProvider); ok { // ApplyConfig installed a new provider
-		otel.SetTracerProvider(Redact(p))
-	}
-	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
@@ -140,16 +139,6 @@ func MessageText(d *model.Delivery) string {
 	return strings.Join(parts, ", ")
 }
 
-// forwardStep describes the next post of alerts to another cluster.
-func forwardStep(o *dispatcher.Outlook) timeline.Step {
-	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: "Forwarded to " + o.Key.Receiver}
-	if o.Notified {
-		s.Text += " again"
-		s.Note = fmt.Sprintf("It fires there for %s after each post, even if it is silenced or acknowledged here.", timeline.Span(o.ForwardTTL))
-	}
-	return s
-}
-
 // partnerSentSteps describes the last messages that the partner cluster sent, which are not in this
 // cluster's history.
 func partnerSentSteps(out []dispatcher.Outlook) (steps []timeline.Step) {
@@ -159,106 +148,4 @@ func partnerSentSteps(out []dispatcher.Outlook) (steps []timeline.Step) {
 		}
 	}
 	return steps
-}
-
-// withPartner adds to the step of the next message that the partner will send it, if so.
-func withPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step {
-	if p.SendsNext {
-		s.Text += " by partner " + p.Name
-		s.Note = strings.TrimSpace(fmt.Sprintf("%s If %s does not send it, this cluster does, after %s and at most one group_interval.", s.Note, p.Name, timeline.Span(p.After)))
-	}
-	return s
-}
-
-// stageStatus summarizes the integrations of one escalation stage.
-type stageStatus struct {
-	escalation *dispatcher.Escalation
-	// last is when the stage was last notified, and next is when it first will be. Either may be
-	// zero.
-	last, next time.Time
-	failed     bool
-}
-
-// stageStatuses returns the status of each stage of a group.
-func (ex *Explainer) stageStatuses(g *Group) (all []stageStatus) {
-	for _, e := range ex.opts.Dispatcher.Escalations(g.View) {
-		f := stageStatus{escalation: &e}
-		for _, o := range e.Outlooks {
-			f.failed = f.failed || o.Failures > 0 && !o.Next.IsZero()
-			if o.Notified {
-				f.last = later(f.last, o.Last)
-			} else if e.Trigger != nil {
-				f.next = later(f.next, o.Next)
-			}
-		}
-		all = append(all, f)
-	}
-	return all
-}
-
-// escalationSteps describes the upcoming escalations and fallbacks.
-func (ex *Explainer) escalationSteps(g *Group) (steps []timeline.Step) {
-	for _, f := range ex.stageStatuses(g) {
-		s := timeline.Step{At: model.At(f.next), Kind: timeline.Next}
-		switch {
-		case f.next.IsZero():
-			continue
-		case f.failed:
-			s.Text = "Receiver " + f.escalation.Stage.Receiver + " is tried again"
-		case f.escalation.Trigger.Fallback:
-			s.Text, s.Note = "Falls back to receiver "+f.escalation.Stage.Receiver, "Unless a message gets through to "+f.escalation.Trigger.From+", or somebody acknowledges."
-		default:
-			s.Text, s.Note = "Escalates to receiver "+f.escalation.Stage.Receiver, "Unless somebody acknowledges."
-		}
-		steps = append(steps, s)
-	}
-	return steps
-}
-
-// withEscalation adds the next stage to a verdict, or else the last stage that was notified. A
-// failure of the group's own receiver stays in front.
-func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdict {
-	if !v.Failed && v.After == "" {
-		return v // the first notification is still to come
-	}
-	var next, last stageStatus
-	for _, f := range ex.stageStatuses(g) {
-		if !f.next.IsZero() && (next.escalation == nil || f.next.Before(next.next)) {
-			next = f
-		}
-		if f.last.After(last.last) {
-			last = f
-		}
-	}
-	if v.Failed && last.escalation != nil {
-		v.First, next = strings.TrimPrefix(v.First, noOneReached), stageStatus{}
-	}
-	switch {
-	case next.failed:
-		v.Then, v.At, v.After, v.Failed = "receiver "+next.escalation.Stage.Receiver+" not reached, next try in", model.At(next.next), "", true
-	case next.escalation != nil && next.escalation.Trigger.Fallback:
-		v.Then, v.At, v.After = "falls back to "+next.escalation.Stage.Receiver+" in", model.At(next.next), ""
-	case next.escalation != nil:
-		v.Then, v.At, v.After = "escalates to "+next.escalation.Stage.Receiver+" in", model.At(next.next), ""
-	case last.escalation != nil && v.Failed:
-		v.Then, v.At, v.After = "sent to "+last.escalation.Stage.Receiver+" instead", model.At(last.last), "ago"
-	case last.escalation != nil:
-		v.Then, v.At, v.After = "also sent to "+last.escalation.Stage.Receiver, model.At(last.last), "ago"
-	}
-	return v
-}
-
-func limitText(l *config.Limit) string {
-	if l.Messages == 1 {
-		return "its limit of 1 message in " + timeline.Span(l.Per)
-	}
-	return fmt.Sprintf("its limit of %d messages in %s", l.Messages, timeline.Span(l.Per))
-}
-
-// rateLimitStep describes a message that waits for the rate limit of its receiver.
-func rateLimitStep(name string, o *dispatcher.Outlook, now time.Time) timeline.Step {
-	return timeline.Step{
-		At: model.At(now), Kind: timeline.Paused, Text: name + " waits: " + o.Key.Receiver + " is at " + limitText(o.Limit),
-		Note: "The oldest messages go first. Alerts that match `" + o.Limit.Always.String() + "` never wait.",
-	}
 }

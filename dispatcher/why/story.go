@@ -1,7 +1,6 @@
 package why
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -167,80 +166,6 @@ func noIntegrationsStep(receiver string) timeline.Step {
 	return timeline.Step{Kind: timeline.Failed, Text: "Receiver " + receiver + " has no integrations", Note: "Nothing was sent, and nothing will be."}
 }
 
-// upcomingSteps describes the next notifications, assuming that nothing changes.
-func (ex *Explainer) upcomingSteps(g *Group, ack *model.Ack, out []dispatcher.Outlook) []timeline.Step {
-	if len(out) == 0 {
-		return nil
-	}
-	var steps []timeline.Step
-	status := ex.opts.Status()
-	if node := &status.Node; node.Paused != "" {
-		steps = append(steps, timeline.Step{At: model.At(ex.opts.Now()), Kind: timeline.Paused, Text: "Paused", Note: node.Paused})
-	}
-	names := IntegrationNames(out)
-	for i := range out {
-		o := &out[i]
-		switch {
-		case o.Limit != nil:
-			steps = append(steps, rateLimitStep(names[i], o, ex.opts.Now()))
-		case o.Sending:
-			steps = append(steps, sendingStep(names[i], nodeName(&status, o.Node), o.SendingSince, ex.opts.Now()))
-		case !o.Next.IsZero() && o.ForwardTTL > 0 && o.Failures == 0:
-			steps = append(steps, forwardStep(o))
-		case !o.Next.IsZero():
-			s := nextStep(names[i], o, g)
-			if ack != nil && o.Reason == model.ReasonRepeat {
-				s.Note = "If it still fires, and not before, because " + ack.By + " is on it."
-			}
-			steps = append(steps, withPartner(s, &o.Partner))
-		}
-	}
-	return steps
-}
-
-// sendingStep describes a send that has no result yet.
-func sendingStep(name, node string, began, now time.Time) timeline.Step {
-	s := timeline.Step{At: model.At(now), Kind: timeline.Sending, Text: name + " is being notified", Note: "By " + node + "."}
-	if isSlow(began, now) {
-		s.At, s.Note = model.At(began), fmt.Sprintf("By %s, for %s now. The receiver has not responded.", node, timeline.Span(now.Sub(began)))
-	}
-	return s
-}
-
-// isSlow reports whether a send began long enough ago to mention its duration.
-func isSlow(began, now time.Time) bool { return !began.IsZero() && now.Sub(began) >= time.Second }
-
-// nodeName returns the display name of a node.
-func nodeName(s *model.Status, id model.NodeID) string {
-	for i := range s.Peers {
-		if p := &s.Peers[i]; p.ID == id {
-			return "node " + p.DisplayName()
-		}
-	}
-	return "node " + string(id)
-}
-
-// nextStep describes the next message to an integration.
-func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
-	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: name + " is notified"}
-	switch {
-	case o.Failures > 0:
-		s.Text = name + " is tried again"
-	case o.Reason == model.ReasonAllResolved || o.Reason == model.ReasonSomeResolved:
-		s.Text += " of resolved alerts"
-	case o.Notified && o.Reason == model.ReasonRepeat:
-		s.Text, s.Note = name+" is notified again", "If it still fires."
-	case g.Held:
-		s.Note = "If it still fires, and nothing else mutes it."
-	case g.View.Route == nil:
-	case o.Reason == model.ReasonNewAlerts:
-		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", timeline.Span(g.View.Route.GroupInterval))
-	case o.Reason == model.ReasonFirst:
-		s.Note = fmt.Sprintf("Alerts of a new group wait for others like them: group_wait is %s.", timeline.Span(g.View.Route.GroupWait))
-	}
-	return s
-}
-
 // Ack returns the newest acknowledgment of the group's lead alert, or nil unless all unmuted alerts
 // of the group are acknowledged.
 func (ex *Explainer) Ack(g *Group) *model.Ack {
@@ -257,11 +182,6 @@ func (ex *Explainer) Ack(g *Group) *model.Ack {
 	return nil
 }
 
-// AckVerdict returns the verdict for acknowledged alerts.
-func AckVerdict(a *model.Ack) timeline.Verdict {
-	return timeline.Verdict{First: a.By + " is on it", Then: "acknowledged", At: model.AtMillis(a.At), After: "ago", Note: a.Comment}
-}
-
 // ackStep describes an acknowledgment.
 func ackStep(a *model.Ack) timeline.Step {
 	return timeline.Step{At: model.AtMillis(a.At), Kind: timeline.Acked, Text: a.By + " is on it", Note: a.Comment}
@@ -274,59 +194,3 @@ func (ex *Explainer) addNotes(s *timeline.Story) {
 	}
 	slices.SortStableFunc(s.Steps, func(a, b timeline.Step) int { return a.At.Compare(b.At.Time) })
 }
-
-// Recent summarizes the last 24 hours of each alert for lists, based on this node's history. It is
-// immutable.
-type Recent struct {
-	// starts holds the start of each past firing of an alert, in ascending order.
-	starts map[model.AlertHash][]time.Time
-	// expired is when a silence stopped muting an alert, or the zero time while it still does.
-	expired map[model.AlertHash]time.Time
-}
-
-// Recent scans the whole history, so call it once per list.
-func (ex *Explainer) Recent() *Recent {
-	r := &Recent{make(map[model.AlertHash][]time.Time), make(map[model.AlertHash]time.Time)}
-	for c := range ex.opts.Changes.All() {
-		switch c.Kind {
-		case event.Resolved, event.TimedOut:
-			// Several groups may observe the same end.
-			if known := r.starts[c.Hash]; len(known) == 0 || c.StartsAt.After(known[len(known)-1]) {
-				r.starts[c.Hash] = append(known, c.StartsAt)
-			}
-			delete(r.expired, c.Hash)
-		case event.Inhibited, event.Muted:
-			delete(r.expired, c.Hash)
-		case event.Silenced:
-			r.expired[c.Hash] = time.Time{}
-		case event.Unmuted:
-			if at, silenced := r.expired[c.Hash]; silenced && at.IsZero() {
-				r.expired[c.Hash] = c.At
-			}
-		}
-	}
-	return r
-}
-
-// Again describes how often an alert has fired, up to and including the firing that started at
-// began, for example "9th time in 24 h". It returns "" for the first time.
-func (r *Recent) Again(hash model.AlertHash, began time.Time) string {
-	n := 1
-	for _, earlier := range r.starts[hash] {
-		if earlier.Before(began) {
-			n++
-		}
-	}
-	if n == 1 {
-		return ""
-	}
-	suffix := "th"
-	if last := n % 10; last <= 3 && n%100/10 != 1 {
-		suffix = [...]string{"th", "st", "nd", "rd"}[last]
-	}
-	return fmt.Sprintf("%d%s time in 24 h", n, suffix)
-}
-
-// SilenceExpired returns when the last silence that muted an alert expired, or the zero time if
-// none has since the alert started.
-func (r *Recent) SilenceExpired(hash model.AlertHash) time.Time { return r.expired[hash] }

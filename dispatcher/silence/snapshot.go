@@ -3,12 +3,8 @@ package silence
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"sync"
-
-	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
@@ -186,97 +182,4 @@ func activeIDs(cs []*compiled, t model.Millis) []string {
 		}
 	}
 	return ids
-}
-
-// compiled is a silence with its compiled matchers. It is immutable.
-type compiled struct {
-	silence *model.Silence
-	sets    []match.Set
-}
-
-// compile compiles the matchers of s. On an error, which Validate rules out, it still returns a
-// silence that matches nothing.
-func compile(s *model.Silence) (*compiled, error) {
-	c := &compiled{silence: s}
-	var sets []match.Set
-	var work match.Work
-	for _, set := range s.MatcherSets {
-		ms := make([]*labels.Matcher, 0, len(set))
-		for _, m := range set {
-			lm, err := compileMatcher(m, &work)
-			if err != nil {
-				return c, fmt.Errorf("compile silence %s: %w", s.ID, err)
-			}
-			ms = append(ms, lm)
-		}
-		sets = append(sets, match.NewSet(ms))
-	}
-	c.sets = sets
-	return c, nil
-}
-
-func compileMatcher(m model.Matcher, work *match.Work) (*labels.Matcher, error) {
-	if m.Type == model.MatchRegexp || m.Type == model.MatchNotRegexp {
-		if err := work.Add(m.Value); err != nil {
-			return nil, err
-		}
-	}
-	return labels.NewMatcher(match.UpstreamType(m.Type), m.Name, m.Value)
-}
-
-// match reports whether any of the sets matches.
-func (c *compiled) match(ls alert.Labels) bool {
-	return slices.ContainsFunc(c.sets, func(s match.Set) bool { return s.Match(ls) })
-}
-
-// matchCache caches the matching silences of each alert. Each shard keeps two generations of
-// entries, and drops the older one when the newer one is full.
-type matchCache [numShards]struct {
-	mu       sync.Mutex
-	cur, old map[model.AlertHash]cacheEntry
-}
-
-const (
-	numShards = 32
-	// maxShardSize limits the cache to 2 * numShards * maxShardSize alerts, about a million.
-	maxShardSize = 16384
-)
-
-// cacheEntry is the result for one alert in the snapshot with these rewinds, rev and maxRev. It
-// omits the silences that had expired at the time at.
-type cacheEntry struct {
-	rewinds, rev, maxRev uint64
-	at                   model.Millis
-	found                []*compiled
-}
-
-func (m *matchCache) get(h model.AlertHash) (cacheEntry, bool) {
-	s := &m[h%numShards]
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if v, ok := s.cur[h]; ok {
-		return v, true
-	}
-	v, ok := s.old[h]
-	return v, ok
-}
-
-func (m *matchCache) put(h model.AlertHash, v cacheEntry) {
-	s := &m[h%numShards]
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.cur) >= maxShardSize {
-		s.old, s.cur = s.cur, nil
-	}
-	if s.cur == nil {
-		s.cur = make(map[model.AlertHash]cacheEntry)
-	}
-	s.cur[h] = v
-}
-
-// Matcher returns a function that reports whether s matches a label set, regardless of the
-// silence's times. If s does not compile, the function matches nothing.
-func Matcher(s *model.Silence) (func(alert.Labels) bool, error) {
-	c, err := compile(s)
-	return c.match, err
 }

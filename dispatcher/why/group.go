@@ -4,59 +4,10 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"iter"
-	"log/slog"
-	"time"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/route"
-	"tocsin/fsm/model"
 )
-
-// Dispatcher provides the state of groups, and their past and future notifications.
-// *dispatcher.Dispatcher implements it.
-type Dispatcher interface {
-	Groups(dispatcher.GroupFilter) []dispatcher.GroupView
-	Outlook(*dispatcher.GroupView) []dispatcher.Outlook
-	Escalations(*dispatcher.GroupView) []dispatcher.Escalation
-	// MutingIntervals returns the time intervals that mute a route now, and until when.
-	MutingIntervals(*route.Route) (by []string, until time.Time)
-	// InhibitedBy returns the alert that inhibits the given alert, and the index of the rule.
-	InhibitedBy(*alert.Alert) (by *alert.Alert, rule int, ok bool)
-	RunningConfig() dispatcher.RunningConfig
-}
-
-// Options configures an Explainer. Changes, Losses and Teams are optional.
-type Options struct {
-	Dispatcher Dispatcher
-	// Silence looks up a silence by its ID.
-	Silence func(id string) (*model.Silence, bool)
-	// Acks returns the acknowledgments that cover an alert at a time, newest first.
-	Acks func(*alert.Alert, time.Time) []*model.Ack
-	// Notes returns the notes of the group with this GroupID, oldest first.
-	Notes func(group string) []*model.Note
-	// Teams returns the teams of the running configuration.
-	Teams func() config.Teams
-	// History returns notifications, newest first.
-	History func(model.HistoryQuery) ([]model.Delivery, error)
-	// Entries returns the entries of the ledger.
-	Entries func() iter.Seq[*model.Entry]
-	Changes *event.History
-	// Losses returns the posted alerts that this node recently dropped or repaired.
-	Losses func() []model.Loss
-	Status func() model.Status
-	Logger *slog.Logger
-	Now    func() time.Time
-}
-
-// Explainer builds the stories of alerts. It is safe for concurrent use.
-type Explainer struct{ opts Options }
-
-// New returns an Explainer.
-func New(o Options) *Explainer { return &Explainer{o} }
 
 // Group is a group of alerts with the fields by which lists are sorted.
 type Group struct {

@@ -1,0 +1,125 @@
+package ack
+
+import (
+	"cmp"
+	"iter"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
+)
+
+// RecordView is an immutable snapshot of the replicated records.
+type RecordView interface {
+	// RecordRev returns a number that changes whenever a record changes.
+	RecordRev() uint64
+	Records(model.RecordKind) iter.Seq[model.Record]
+}
+
+// Index finds the acknowledgments of an alert in the latest view. It is safe for concurrent use.
+type Index struct {
+	view   func() RecordView
+	logger *slog.Logger
+
+	mu     sync.Mutex // held while the snapshot is rebuilt
+	latest atomic.Pointer[snapshot]
+}
+
+// snapshot holds the acknowledgments of one revision.
+type snapshot struct {
+	rev uint64
+	// byAlert holds the acknowledgments of each alert, newest first.
+	byAlert map[model.AlertHash][]*model.Ack
+	byID    map[string]*model.Ack
+}
+
+// NewIndex returns an Index over view, which is called for every query and must be cheap.
+func NewIndex(view func() RecordView, logger *slog.Logger) *Index {
+	ix := &Index{view: view, logger: logger}
+	ix.latest.Store(&snapshot{})
+	return ix
+}
+
+// Of returns the acknowledgments that cover a at now, newest first, or nil.
+func (ix *Index) Of(a *alert.Alert, now time.Time) []*model.Ack {
+	var out []*model.Ack
+	for x := range ix.current().covering(a, now) {
+		out = append(out, x)
+	}
+	return out
+}
+
+// Until returns the end of the last acknowledgment that covers a at now, or the zero time if there
+// is none.
+func (ix *Index) Until(a *alert.Alert, now time.Time) time.Time {
+	var last model.Millis
+	for x := range ix.current().covering(a, now) {
+		last = max(last, x.Until)
+	}
+	if last == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(last))
+}
+
+// Get returns the acknowledgment with this ID, or nil.
+func (ix *Index) Get(id string) *model.Ack { return ix.current().byID[id] }
+
+// covering yields the unexpired acknowledgments of a. An alert that has resolved and fired again
+// has a later start, and is no longer covered.
+func (snap *snapshot) covering(a *alert.Alert, now time.Time) iter.Seq[*model.Ack] {
+	return func(yield func(*model.Ack) bool) {
+		for _, x := range snap.byAlert[a.Hash] {
+			if now.UnixMilli() < int64(x.Until) && startMillis(a) <= x.Newest && !yield(x) {
+				return
+			}
+		}
+	}
+}
+
+// current returns the snapshot of the latest view, and rebuilds it if needed.
+func (ix *Index) current() *snapshot {
+	if snap := ix.latest.Load(); snap.rev == ix.view().RecordRev() {
+		return snap
+	}
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	// Get the view again under the lock, so that an older snapshot never replaces a newer one.
+	v := ix.view()
+	snap := ix.latest.Load()
+	if snap.rev == v.RecordRev() {
+		return snap
+	}
+	snap = ix.build(v)
+	ix.latest.Store(snap)
+	return snap
+}
+
+func (ix *Index) build(v RecordView) *snapshot {
+	snap := &snapshot{rev: v.RecordRev()}
+	var all []*model.Ack
+	for r := range v.Records(model.RecordAck) {
+		a, err := model.AckOf(r)
+		if err != nil {
+			ix.logger.Error("Failed to decode acknowledgment; ignoring it", "id", r.Name, "err", err)
+			continue
+		}
+		all = append(all, a)
+	}
+	if len(all) == 0 {
+		return snap
+	}
+	slices.SortFunc(all, func(x, y *model.Ack) int { return cmp.Or(cmp.Compare(y.At, x.At), cmp.Compare(x.ID, y.ID)) })
+	snap.byAlert, snap.byID = make(map[model.AlertHash][]*model.Ack), make(map[string]*model.Ack, len(all))
+	for _, a := range all {
+		snap.byID[a.ID] = a
+		for _, h := range a.Alerts {
+			snap.byAlert[h] = append(snap.byAlert[h], a)
+		}
+	}
+	return snap
+}

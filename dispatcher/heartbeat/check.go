@@ -1,0 +1,170 @@
+package heartbeat
+
+import (
+	"cmp"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+const (
+	// stallThreshold is the gap between two checks above which the process counts as suspended.
+	stallThreshold = 3 * time.Second
+	// partitionFactor multiplies the timeout while the node is partitioned, and for catchUpDelay
+	// afterwards, during which the missed beats arrive.
+	partitionFactor = 3
+	catchUpDelay    = 5 * time.Second
+	// startGrace is the maximum time after a start in which no source is lost. If it were longer,
+	// restarts could hide that a nightly job is missing.
+	startGrace = 10 * time.Minute
+	// forgottenTTL is how long a forgotten source keeps its marker, so that absent nodes learn of
+	// it.
+	forgottenTTL = 7 * 24 * time.Hour
+)
+
+// Check raises and resolves the HeartbeatLost alerts. Call it every second, once there is a
+// configuration.
+func (w *Watcher) Check() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+	if gap := now.Sub(w.lastCheck); gap > stallThreshold && !w.lastCheck.IsZero() {
+		for _, s := range w.sources {
+			s.resume(now, gap)
+		}
+	}
+	w.drainInbox(now)
+	if w.lastCheck = now; len(w.sources)+len(w.raised) == 0 {
+		return
+	}
+	if !w.opts.Connected() {
+		w.lastPartitioned = now
+	}
+	lost := make(map[model.AlertHash]bool)
+	for _, s := range w.sources {
+		if s.isWatched() && w.checkSource(s, now) {
+			lost[s.lostLabels.Hash()] = true
+		} else if s.beat.event != eventAdded || !s.isWatched() {
+			lost[s.lostLabels.Hash()] = false
+		}
+		if s.beat.event == eventForgotten && now.Sub(s.since) > forgottenTTL {
+			w.dropMarker(s.marker)
+		}
+	}
+	w.resolveRecovered(lost)
+}
+
+// resume excludes a suspension of the process from the source's silence. If the source became
+// overdue during it, its beat may have been lost, so it gets the same grace period as after a
+// start.
+func (s *source) resume(now time.Time, gap time.Duration) {
+	silent := now.Sub(s.since)
+	left := s.timeout() - max(0, silent-gap)
+	if left > 0 && silent >= s.timeout() {
+		left = max(left, min(s.timeout(), startGrace))
+	}
+	s.since = now.Add(left - s.timeout())
+}
+
+// drainInbox processes the store's changes since the last check.
+func (w *Watcher) drainInbox(now time.Time) {
+	w.inboxMu.Lock()
+	in := w.inbox
+	w.inbox = newInbox()
+	w.inboxMu.Unlock()
+	for r := range in.own {
+		if r.Load().IsMarker() {
+			w.trackMarker(r)
+		} else {
+			w.raised[r] = struct{}{}
+		}
+	}
+	w.countSources()
+	for _, h := range *w.heartbeats.Load() {
+		for r := range in.beats {
+			if a := r.Load(); h.matches(a) {
+				w.recordPost(h, a)
+			}
+		}
+		h.since = cmp.Or(h.since, now)
+		if labels := sourceLabels(h.config, alert.Labels{}); h.sources == 0 && w.sources[labels.Hash()] == nil {
+			// Use the oldest possible timestamp, so that it never replaces a beat that another node
+			// has.
+			a := beat{event: eventAdded, at: w.opts.Now()}.marker(labels)
+			a.UpdatedAt = 1
+			w.putMarker(a)
+		}
+	}
+}
+
+func (w *Watcher) countSources() {
+	for _, h := range *w.heartbeats.Load() {
+		h.sources = 0
+	}
+	for _, s := range w.sources {
+		if s.beat.event == eventReceived {
+			s.heartbeat.sources++
+		}
+	}
+}
+
+// firingAlert returns the HeartbeatLost alert of s if it fires and refers to the source's last
+// beat, and nil otherwise. An alert that is newer than the marker may have overtaken a later
+// marker, or may come from a partitioned node. The times of the beats distinguish these cases.
+func (w *Watcher) firingAlert(s *source) *alert.Alert {
+	r, ok := w.opts.Store.Get(s.lostLabels.Hash())
+	if !ok {
+		return nil
+	}
+	a := r.Load()
+	last := a.Annotations.Get(config.LastBeatAnnotation)
+	at, err := time.Parse(time.RFC3339Nano, last)
+	ahead := err == nil && at.After(s.beat.at) && a.UpdatedAt > s.marker.Load().UpdatedAt
+	if a.Resolved(w.opts.Now()) || last != s.beat.String() && !ahead {
+		return nil
+	}
+	return a
+}
+
+// checkSource reports whether s is lost, and raises or refreshes its alert if so.
+func (w *Watcher) checkSource(s *source, now time.Time) (lost bool) {
+	wall, partitioned := w.opts.Now(), now.Sub(w.lastPartitioned) < catchUpDelay
+	if a := w.firingAlert(s); a != nil {
+		if alert.Time(a.EndsAt).Sub(wall) < lostAlertTTL/2 {
+			w.opts.Raise(s.lostAlert(wall, partitioned))
+		}
+		return true
+	}
+	wait := s.timeout()
+	if partitioned {
+		wait *= partitionFactor
+	}
+	if now.Sub(s.since) < wait || now.Sub(s.heartbeat.since) < min(wait, startGrace) {
+		return false
+	}
+	w.opts.Logger.Warn("Heartbeat lost", "heartbeat", s.status().Source(), "last", s.beat.String(), "cut_off", partitioned)
+	w.opts.Raise(s.lostAlert(wall, partitioned))
+	return true
+}
+
+// resolveRecovered resolves the alerts of sources that sent a beat, were forgotten, or are no
+// longer configured. lost has no key for a source that this node has never seen. A partitioned node
+// leaves the alerts of such sources alone, because its configuration may be old, or the marker
+// still in transit.
+func (w *Watcher) resolveRecovered(lost map[model.AlertHash]bool) {
+	now := w.opts.Now()
+	for r := range w.raised {
+		a := *r.Load()
+		switch isLost, known := lost[a.Hash]; {
+		case a.Resolved(now) || !isOwnLostAlert(&a):
+			delete(w.raised, r)
+		case isLost, !known && time.Since(w.lastPartitioned) < catchUpDelay:
+		default:
+			a.EndsAt, a.UpdatedAt = alert.Nanos(now), max(alert.Nanos(now), a.UpdatedAt+1)
+			a.StartsAt = min(a.StartsAt, a.EndsAt)
+			w.opts.Raise(a)
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package inhibit
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	amcommon "github.com/prometheus/alertmanager/config/common"
+	"github.com/prometheus/alertmanager/pkg/labels"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
+)
+
+// rule is one compiled inhibition rule with its sources.
+type rule struct {
+	source, target match.Set
+	equal          []string
+	sources        *sourceIndex
+}
+
+func newRule(r amcommon.InhibitRule) (*rule, error) {
+	source, err := joinMatchers(r.SourceMatch, r.SourceMatchRE, r.SourceMatchers)
+	if err != nil {
+		return nil, err
+	}
+	target, err := joinMatchers(r.TargetMatch, r.TargetMatchRE, r.TargetMatchers)
+	if err != nil {
+		return nil, err
+	}
+	equal := slices.Compact(slices.Sorted(slices.Values(r.Equal)))
+	return &rule{source: match.NewSet(source), target: match.NewSet(target), equal: equal, sources: newSourceIndex()}, nil
+}
+
+// joinMatchers merges the deprecated match and match_re forms with the matchers form.
+func joinMatchers(equal map[string]string, regexps amcommon.MatchRegexps, ms amcommon.Matchers) ([]*labels.Matcher, error) {
+	var out []*labels.Matcher
+	add := func(t labels.MatchType, name, value string) error {
+		m, err := labels.NewMatcher(t, name, value)
+		out = append(out, m)
+		return err
+	}
+	for name, value := range equal {
+		if err := add(labels.MatchEqual, name, value); err != nil {
+			return nil, err
+		}
+	}
+	for name, re := range regexps {
+		if err := add(labels.MatchRegexp, name, re.String()); err != nil {
+			return nil, err
+		}
+	}
+	return append(out, ms...), nil
+}
+
+// appendKey appends to b the values of the rule's equal labels, with "" for a missing label. A long
+// key is replaced by its hash, because each rule keeps a copy.
+func (r *rule) appendKey(b []byte, ls alert.Labels) []byte {
+	const maxKeyLength = 256
+	start := len(b)
+	for _, n := range r.equal {
+		b = append(append(b, ls.Get(n)...), 0xff)
+	}
+	if len(b)-start > maxKeyLength {
+		sum := sha256.Sum256(b[start:])
+		return append(append(b[:start], sum[:]...), 0) // no other key ends with 0
+	}
+	return b
+}
+
+// Explain describes in a sentence how the rule with this index makes source inhibit target. It
+// points out labels that neither alert has, because it is easy to overlook that they count as
+// equal.
+func Explain(rule int, equal []string, target, source alert.Labels) string {
+	text := fmt.Sprintf("By inhibition rule %d", rule+1)
+	if len(equal) == 0 {
+		return text + ", which asks for no equal labels."
+	}
+	var missing []string
+	for _, name := range equal {
+		if target.Get(name) == "" && source.Get(name) == "" {
+			missing = append(missing, name)
+		}
+	}
+	text += ": equal " + strings.Join(equal, ", ") + "."
+	if len(missing) > 0 {
+		text += " Neither alert has " + strings.Join(missing, " or ") + ", which counts as equal."
+	}
+	return text
+}

@@ -1,0 +1,126 @@
+package inhibit
+
+import (
+	"sync"
+	"time"
+
+	"tocsin/dispatcher/alert"
+)
+
+// resolvedTTL is how long a resolved source stays indexed. It is long enough for any update in
+// flight to arrive first.
+const resolvedTTL = 5 * time.Minute
+
+// sourceIndex holds the source alerts of one rule, keyed by the values of its equal labels.
+type sourceIndex struct {
+	mu      sync.RWMutex
+	buckets map[string]*bucket
+}
+
+// bucket holds the sources with one key. Sources that also match the rule's target side are in
+// twoSided.
+type bucket struct {
+	mu         sync.Mutex
+	sourceOnly recordSet
+	twoSided   recordSet
+}
+
+// recordSet is a set of sources. hint is the source that was firing at the last query.
+type recordSet struct {
+	records map[*alert.Record]struct{}
+	hint    *alert.Record
+}
+
+func newSourceIndex() *sourceIndex { return &sourceIndex{buckets: make(map[string]*bucket)} }
+
+// add indexes a record. twoSided is true if it also matches the target side.
+func (s *sourceIndex) add(key []byte, r *alert.Record, twoSided bool) {
+	s.mu.Lock()
+	b := s.buckets[string(key)]
+	if b == nil {
+		b = &bucket{}
+		s.buckets[string(key)] = b
+	}
+	// Lock the bucket before unlocking the map, so that sweep cannot remove it in between.
+	b.mu.Lock()
+	s.mu.Unlock()
+	defer b.mu.Unlock()
+	set := &b.sourceOnly
+	if twoSided {
+		set = &b.twoSided
+	}
+	if set.records == nil {
+		set.records = make(map[*alert.Record]struct{})
+	}
+	set.records[r] = struct{}{}
+}
+
+// find returns a source that fires at now. If sourceOnly is set, it skips sources that also match
+// the target side.
+func (s *sourceIndex) find(key []byte, now time.Time, sourceOnly bool) (*alert.Alert, bool) {
+	s.mu.RLock()
+	b := s.buckets[string(key)]
+	s.mu.RUnlock()
+	if b == nil {
+		return nil, false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if a, ok := b.sourceOnly.find(now); ok || sourceOnly {
+		return a, ok
+	}
+	return b.twoSided.find(now)
+}
+
+func (s *recordSet) find(now time.Time) (*alert.Alert, bool) {
+	if s.hint != nil {
+		if a := s.hint.Load(); !a.Resolved(now) {
+			return a, true
+		}
+		s.hint = nil
+	}
+	for r := range s.records {
+		a := r.Load()
+		if !a.Resolved(now) {
+			s.hint = r
+			return a, true
+		}
+		if a.Resolved(now.Add(-resolvedTTL)) {
+			delete(s.records, r)
+		}
+	}
+	return nil, false
+}
+
+// sweep drops the sources that resolved more than resolvedTTL ago.
+func (s *sourceIndex) sweep(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, b := range s.buckets {
+		b.mu.Lock()
+		if b.sourceOnly.sweep(now)+b.twoSided.sweep(now) == 0 {
+			delete(s.buckets, key)
+		}
+		b.mu.Unlock()
+	}
+}
+
+// sweep drops the sources that resolved more than resolvedTTL ago, and returns how many remain.
+func (s *recordSet) sweep(now time.Time) int {
+	for r := range s.records {
+		if r.Load().Resolved(now.Add(-resolvedTTL)) {
+			delete(s.records, r)
+			if s.hint == r {
+				s.hint = nil
+			}
+		}
+	}
+	return len(s.records)
+}
+
+// isEmpty reports whether there are no sources.
+func (s *sourceIndex) isEmpty() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return len(s.buckets) == 0
+}

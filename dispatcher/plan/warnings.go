@@ -1,0 +1,126 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	prommodel "github.com/prometheus/common/model"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
+)
+
+// findWarnings describes the effects of changes to tocsin.yml and to incident keys.
+func findWarnings(in *Input, before, after *evaluation) []string {
+	return slices.Concat(escalationWarnings(in, before, after), heartbeatWarnings(before, after), limitWarnings(in, before, after), keyWarnings(in, before, after))
+}
+
+// keyWarnings warns of open incidents whose integration gets another routing key or API key. A
+// rotated key cannot be distinguished from the key of another service.
+func keyWarnings(in *Input, before, after *evaluation) (all []string) {
+	open := make(map[string]int)
+	for e := range in.Entries {
+		is := func(i *notify.Integration) bool { return i.Identity() == e.Key.Integration }
+		old, now := before.integrations(e.Key.Receiver), after.integrations(e.Key.Receiver)
+		if i, j := slices.IndexFunc(old, is), slices.IndexFunc(now, is); len(e.Must) > 0 && i >= 0 && j >= 0 && !old[i].SameIncidentKey(now[j]) {
+			open[e.Key.Receiver]++
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(open)) {
+		all = append(all, fmt.Sprintf("Incidents of %s that would stay open if its new key belongs to another service: %d", name, open[name]))
+	}
+	return all
+}
+
+// escalationWarnings warns of receivers that would be notified at once, because escalation timers
+// do not restart with a new configuration.
+func escalationWarnings(in *Input, before, after *evaluation) (all []string) {
+	groups := make(map[string]int)
+	for key := range after.groups {
+		was := before.escalatedTo(in, key)
+		for _, to := range after.escalatedTo(in, key) {
+			if !slices.Contains(was, to) {
+				groups[to]++
+			}
+		}
+	}
+	for _, to := range slices.Sorted(maps.Keys(groups)) {
+		all = append(all, fmt.Sprintf("%s would be notified at once of groups that nobody has acknowledged: %d", to, groups[to]))
+	}
+	return all
+}
+
+// escalatedTo returns the receivers that a group would have been escalated to by now.
+func (ev *evaluation) escalatedTo(in *Input, key groupKey) (to []string) {
+	g, stages := ev.groups[key], dispatcher.Stages(ev.extensions().Receivers, key.receiver)
+	if g == nil || len(stages) == 0 {
+		return nil
+	}
+	var entries []model.Entry
+	for _, i := range ev.integrations(key.receiver) {
+		if e, ok := in.Entry(model.DeliveryKey{Group: key.ledger, Receiver: key.receiver, Integration: i.Identity()}); ok {
+			entries = append(entries, *e)
+		}
+	}
+	var waited time.Duration
+	for _, h := range g.firing {
+		if since := dispatcher.FirstNotified(entries, ev.alerts[h]); !since.IsZero() && !in.Acked(ev.alerts[h], in.Now) {
+			waited = max(waited, in.Now.Sub(since))
+		}
+	}
+	for _, s := range stages {
+		if slices.ContainsFunc(s.Triggers, func(t dispatcher.Trigger) bool { return !t.Fallback && t.After <= waited }) {
+			to = append(to, s.Receiver)
+		}
+	}
+	return to
+}
+
+// heartbeatWarnings warns of new and changed heartbeats that nothing would keep alive.
+func heartbeatWarnings(before, after *evaluation) (all []string) {
+	alerts := slices.Collect(maps.Values(after.alerts))
+	for _, h := range after.extensions().Heartbeats {
+		same := func(o config.Heartbeat) bool { return o.Name == h.Name && o.Matchers.String() == h.Matchers.String() }
+		switch {
+		case slices.ContainsFunc(before.extensions().Heartbeats, same):
+		case h.Matchers.Empty():
+			all = append(all, fmt.Sprintf("Heartbeat %s would page in %s, unless it is called before", h.Name, prommodel.Duration(h.After)))
+		case !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return h.Matchers.Match(a.Labels) }):
+			all = append(all, fmt.Sprintf("Nothing matches heartbeat %s now: it would page in %s", h.Name, prommodel.Duration(h.After)))
+		}
+	}
+	return all
+}
+
+// limitWarnings counts the messages of the last day that exceeded a new or changed limit. The
+// history has no labels, so exempt alerts are counted too.
+func limitWarnings(in *Input, before, after *evaluation) (all []string) {
+	policies := after.extensions().Receivers
+	for _, name := range slices.Sorted(maps.Keys(policies)) {
+		limit, old := policies[name].Limit, before.extensions().Receivers[name].Limit
+		if limit == nil || old != nil && old.Messages == limit.Messages && old.Per == limit.Per {
+			continue
+		}
+		over, within := 0, make(map[string][]time.Time)
+		for _, d := range slices.Backward(in.Sent(name)) {
+			at, to := model.AtMillis(d.At).Time, d.Key.Integration
+			within[to] = slices.DeleteFunc(within[to], func(t time.Time) bool { return at.Sub(t) >= limit.Per })
+			switch {
+			case d.Resolved > 0 || in.Now.Sub(at) > 24*time.Hour:
+			case len(within[to]) < limit.Messages:
+				within[to] = append(within[to], at)
+			default:
+				over++
+			}
+		}
+		if over > 0 {
+			all = append(all, fmt.Sprintf("Messages to %s that were beyond this limit in the last 24 hours: %d", name, over))
+		}
+	}
+	return all
+}

@@ -1,0 +1,52 @@
+package silence
+
+import (
+	"sync"
+
+	"tocsin/fsm/model"
+)
+
+// matchCache caches the matching silences of each alert. Each shard keeps two generations of
+// entries, and drops the older one when the newer one is full.
+type matchCache [numShards]struct {
+	mu       sync.Mutex
+	cur, old map[model.AlertHash]cacheEntry
+}
+
+const (
+	numShards = 32
+	// maxShardSize limits the cache to 2 * numShards * maxShardSize alerts, about a million.
+	maxShardSize = 16384
+)
+
+// cacheEntry is the result for one alert in the snapshot with these rewinds, rev and maxRev. It
+// omits the silences that had expired at the time at.
+type cacheEntry struct {
+	rewinds, rev, maxRev uint64
+	at                   model.Millis
+	found                []*compiled
+}
+
+func (m *matchCache) get(h model.AlertHash) (cacheEntry, bool) {
+	s := &m[h%numShards]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if v, ok := s.cur[h]; ok {
+		return v, true
+	}
+	v, ok := s.old[h]
+	return v, ok
+}
+
+func (m *matchCache) put(h model.AlertHash, v cacheEntry) {
+	s := &m[h%numShards]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.cur) >= maxShardSize {
+		s.old, s.cur = s.cur, nil
+	}
+	if s.cur == nil {
+		s.cur = make(map[model.AlertHash]cacheEntry)
+	}
+	s.cur[h] = v
+}

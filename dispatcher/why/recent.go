@@ -1,0 +1,65 @@
+package why
+
+import (
+	"fmt"
+	"time"
+
+	"tocsin/dispatcher/event"
+	"tocsin/fsm/model"
+)
+
+// Recent summarizes the last 24 hours of each alert for lists, based on this node's history. It is
+// immutable.
+type Recent struct {
+	// starts holds the start of each past firing of an alert, in ascending order.
+	starts map[model.AlertHash][]time.Time
+	// expired is when a silence stopped muting an alert, or the zero time while it still does.
+	expired map[model.AlertHash]time.Time
+}
+
+// Recent scans the whole history, so call it once per list.
+func (ex *Explainer) Recent() *Recent {
+	r := &Recent{make(map[model.AlertHash][]time.Time), make(map[model.AlertHash]time.Time)}
+	for c := range ex.opts.Changes.All() {
+		switch c.Kind {
+		case event.Resolved, event.TimedOut:
+			// Several groups may observe the same end.
+			if known := r.starts[c.Hash]; len(known) == 0 || c.StartsAt.After(known[len(known)-1]) {
+				r.starts[c.Hash] = append(known, c.StartsAt)
+			}
+			delete(r.expired, c.Hash)
+		case event.Inhibited, event.Muted:
+			delete(r.expired, c.Hash)
+		case event.Silenced:
+			r.expired[c.Hash] = time.Time{}
+		case event.Unmuted:
+			if at, silenced := r.expired[c.Hash]; silenced && at.IsZero() {
+				r.expired[c.Hash] = c.At
+			}
+		}
+	}
+	return r
+}
+
+// Again describes how often an alert has fired, up to and including the firing that started at
+// began, for example "9th time in 24 h". It returns "" for the first time.
+func (r *Recent) Again(hash model.AlertHash, began time.Time) string {
+	n := 1
+	for _, earlier := range r.starts[hash] {
+		if earlier.Before(began) {
+			n++
+		}
+	}
+	if n == 1 {
+		return ""
+	}
+	suffix := "th"
+	if last := n % 10; last <= 3 && n%100/10 != 1 {
+		suffix = [...]string{"th", "st", "nd", "rd"}[last]
+	}
+	return fmt.Sprintf("%d%s time in 24 h", n, suffix)
+}
+
+// SilenceExpired returns when the last silence that muted an alert expired, or the zero time if
+// none has since the alert started.
+func (r *Recent) SilenceExpired(hash model.AlertHash) time.Time { return r.expired[hash] }

@@ -1,0 +1,120 @@
+package why
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/why/timeline"
+	"tocsin/fsm/model"
+)
+
+// upcomingSteps describes the next notifications, assuming that nothing changes.
+func (ex *Explainer) upcomingSteps(g *Group, ack *model.Ack, out []dispatcher.Outlook) []timeline.Step {
+	if len(out) == 0 {
+		return nil
+	}
+	var steps []timeline.Step
+	status := ex.opts.Status()
+	if node := &status.Node; node.Paused != "" {
+		steps = append(steps, timeline.Step{At: model.At(ex.opts.Now()), Kind: timeline.Paused, Text: "Paused", Note: node.Paused})
+	}
+	names := IntegrationNames(out)
+	for i := range out {
+		o := &out[i]
+		switch {
+		case o.Limit != nil:
+			steps = append(steps, rateLimitStep(names[i], o, ex.opts.Now()))
+		case o.Sending:
+			steps = append(steps, sendingStep(names[i], nodeName(&status, o.Node), o.SendingSince, ex.opts.Now()))
+		case !o.Next.IsZero() && o.ForwardTTL > 0 && o.Failures == 0:
+			steps = append(steps, forwardStep(o))
+		case !o.Next.IsZero():
+			s := nextStep(names[i], o, g)
+			if ack != nil && o.Reason == model.ReasonRepeat {
+				s.Note = "If it still fires, and not before, because " + ack.By + " is on it."
+			}
+			steps = append(steps, withPartner(s, &o.Partner))
+		}
+	}
+	return steps
+}
+
+// sendingStep describes a send that has no result yet.
+func sendingStep(name, node string, began, now time.Time) timeline.Step {
+	s := timeline.Step{At: model.At(now), Kind: timeline.Sending, Text: name + " is being notified", Note: "By " + node + "."}
+	if isSlow(began, now) {
+		s.At, s.Note = model.At(began), fmt.Sprintf("By %s, for %s now. The receiver has not responded.", node, timeline.Span(now.Sub(began)))
+	}
+	return s
+}
+
+// isSlow reports whether a send began long enough ago to mention its duration.
+func isSlow(began, now time.Time) bool { return !began.IsZero() && now.Sub(began) >= time.Second }
+
+// nodeName returns the display name of a node.
+func nodeName(s *model.Status, id model.NodeID) string {
+	for i := range s.Peers {
+		if p := &s.Peers[i]; p.ID == id {
+			return "node " + p.DisplayName()
+		}
+	}
+	return "node " + string(id)
+}
+
+// nextStep describes the next message to an integration.
+func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
+	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: name + " is notified"}
+	switch {
+	case o.Failures > 0:
+		s.Text = name + " is tried again"
+	case o.Reason == model.ReasonAllResolved || o.Reason == model.ReasonSomeResolved:
+		s.Text += " of resolved alerts"
+	case o.Notified && o.Reason == model.ReasonRepeat:
+		s.Text, s.Note = name+" is notified again", "If it still fires."
+	case g.Held:
+		s.Note = "If it still fires, and nothing else mutes it."
+	case g.View.Route == nil:
+	case o.Reason == model.ReasonNewAlerts:
+		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", timeline.Span(g.View.Route.GroupInterval))
+	case o.Reason == model.ReasonFirst:
+		s.Note = fmt.Sprintf("Alerts of a new group wait for others like them: group_wait is %s.", timeline.Span(g.View.Route.GroupWait))
+	}
+	return s
+}
+
+// forwardStep describes the next post of alerts to another cluster.
+func forwardStep(o *dispatcher.Outlook) timeline.Step {
+	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: "Forwarded to " + o.Key.Receiver}
+	if o.Notified {
+		s.Text += " again"
+		s.Note = fmt.Sprintf("It fires there for %s after each post, even if it is silenced or acknowledged here.", timeline.Span(o.ForwardTTL))
+	}
+	return s
+}
+
+// withPartner adds to the step of the next message that the partner will send it, if so.
+func withPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step {
+	if p.SendsNext {
+		s.Text += " by partner " + p.Name
+		s.Note = strings.TrimSpace(fmt.Sprintf("%s If %s does not send it, this cluster does, after %s and at most one group_interval.", s.Note, p.Name, timeline.Span(p.After)))
+	}
+	return s
+}
+
+func limitText(l *config.Limit) string {
+	if l.Messages == 1 {
+		return "its limit of 1 message in " + timeline.Span(l.Per)
+	}
+	return fmt.Sprintf("its limit of %d messages in %s", l.Messages, timeline.Span(l.Per))
+}
+
+// rateLimitStep describes a message that waits for the rate limit of its receiver.
+func rateLimitStep(name string, o *dispatcher.Outlook, now time.Time) timeline.Step {
+	return timeline.Step{
+		At: model.At(now), Kind: timeline.Paused, Text: name + " waits: " + o.Key.Receiver + " is at " + limitText(o.Limit),
+		Note: "The oldest messages go first. Alerts that match `" + o.Limit.Always.String() + "` never wait.",
+	}
+}

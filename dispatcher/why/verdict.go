@@ -1,0 +1,121 @@
+package why
+
+import (
+	"strings"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/why/timeline"
+	"tocsin/fsm/model"
+)
+
+// Verdict returns a summary of who was notified about a group, or why no one is.
+func (ex *Explainer) Verdict(g *Group) timeline.Verdict {
+	if g.Held {
+		return ex.mutedVerdict(g)
+	}
+	return ex.withEscalation(g, outlookVerdict(g.View.Receiver, ex.opts.Dispatcher.Outlook(g.View), ex.opts.Now()))
+}
+
+const noOneReached = "No one reached: "
+
+// outlookVerdict summarizes the outlooks of a receiver. Failures take precedence over successes.
+func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) timeline.Verdict {
+	if len(all) == 0 {
+		return timeline.Verdict{First: "No one is notified", Then: "receiver " + receiver + " has no integrations"}
+	}
+	names := IntegrationNames(all)
+	var known, failed []string
+	var last, next time.Time
+	var hangs, retryHangs time.Time // start of a send that has no response yet
+	sending := false
+	for i := range all {
+		o := &all[i]
+		sending = sending || o.Sending
+		if o.Sending && isSlow(o.SendingSince, now) {
+			if hangs = o.SendingSince; o.Failures > 0 {
+				retryHangs = o.SendingSince
+			}
+		}
+		switch {
+		case o.Failures > 0:
+			failed = append(failed, names[i])
+			next = o.Next
+		case o.Notified:
+			known = append(known, names[i])
+			last = later(last, o.Last)
+		case next.IsZero() || !o.Next.IsZero() && o.Next.Before(next):
+			next = o.Next
+		}
+	}
+	to := receiver + ": " + strings.Join(names, ", ")
+	retry, retryAt := nextTryText(next), model.At(next)
+	if !retryHangs.IsZero() {
+		retry, retryAt = "trying again, no response for", model.At(retryHangs)
+	}
+	switch {
+	case len(failed) > 0 && len(all) == 1 && all[0].ForwardTTL > 0: // people are reached by other routes
+		return timeline.Verdict{First: "Forwarding to " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
+	case len(failed) > 0 && len(known) == 0:
+		return timeline.Verdict{First: noOneReached + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
+	case len(failed) > 0:
+		return timeline.Verdict{First: strings.Join(failed, ", ") + " of " + receiver + " failed", Then: strings.Join(known, ", ") + " notified", At: model.At(last), After: "ago", Failed: true}
+	case len(known) > 0 && all[0].ForwardTTL > 0 && all[0].Notified:
+		return timeline.Verdict{First: receiver, Then: "forwarded", At: model.At(all[0].Last), After: "ago"}
+	case len(known) > 0:
+		return timeline.Verdict{First: receiver + ": " + strings.Join(known, ", "), Then: "notified", At: model.At(last), After: "ago"}
+	case all[0].Limit != nil:
+		return timeline.Verdict{First: "Waits", Then: "receiver " + receiver + " is at " + limitText(all[0].Limit)}
+	case all[0].Partner.Due:
+		return timeline.Verdict{First: to, Then: "left to partner " + all[0].Partner.Name}
+	case !hangs.IsZero():
+		return timeline.Verdict{First: to, Then: "is being notified, no response for", At: model.At(hangs)}
+	case sending:
+		return timeline.Verdict{First: to, Then: "is being notified"}
+	case next.IsZero():
+		return timeline.Verdict{First: to, Then: "not notified"}
+	default:
+		return timeline.Verdict{First: to, Then: "will be notified in", At: model.At(next)}
+	}
+}
+
+// nextTryText returns the words before the time of the next attempt, or "" if there is none.
+func nextTryText(at time.Time) string {
+	if at.IsZero() {
+		return ""
+	}
+	return "next try in"
+}
+
+// mutedVerdict returns the verdict for a muted group.
+func (ex *Explainer) mutedVerdict(g *Group) timeline.Verdict {
+	switch s := g.Lead.Status; StateOf(g.Lead) {
+	case Inhibited:
+		if by, _, ok := ex.opts.Dispatcher.InhibitedBy(g.Lead.Alert); ok && by.Name() != "" {
+			return timeline.Verdict{First: "Inhibited by " + by.Name()}
+		}
+		return timeline.Verdict{First: "Inhibited by another alert"}
+	case Muted:
+		v := timeline.Verdict{First: mutedText(g.View.Route, strings.Join(s.MutedBy, ", "))}
+		if _, until := ex.opts.Dispatcher.MutingIntervals(g.View.Route); !until.IsZero() {
+			v.Then, v.At = "for another", model.At(until)
+		}
+		return v
+	default:
+		last := ex.lastSilence(s.SilencedBy)
+		if last == nil {
+			return timeline.Verdict{First: "Silenced"}
+		}
+		then := "for another"
+		if silence.IsUntilResolved(last) {
+			then = "until resolved, at most"
+		}
+		return timeline.Verdict{First: silencedText(last), Then: then, At: model.AtMillis(last.EndsAt), Note: last.Comment}
+	}
+}
+
+// AckVerdict returns the verdict for acknowledged alerts.
+func AckVerdict(a *model.Ack) timeline.Verdict {
+	return timeline.Verdict{First: a.By + " is on it", Then: "acknowledged", At: model.AtMillis(a.At), After: "ago", Note: a.Comment}
+}
