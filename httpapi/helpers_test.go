@@ -28,12 +28,12 @@ import (
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/accesstest"
 	"tocsin/httpapi/backend"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 )
 
 // node is a server with fakes around it.
 type node struct {
-	losses *intake.Losses
+	losses *ingest.Losses
 	// elapsed advances the clock of losses.
 	elapsed  time.Duration
 	opts     httpapi.Options
@@ -78,8 +78,8 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 		Ready:    func() error { return n.ready },
 	}
 	logger := slog.New(slog.DiscardHandler)
-	n.losses = intake.NewLosses(func() time.Time { return time.Now().Add(n.elapsed) }, nil)
-	svc.Ingester = intake.New(intake.Options{
+	n.losses = ingest.NewLosses(func() time.Time { return time.Now().Add(n.elapsed) }, nil)
+	svc.Ingester = ingest.New(ingest.Options{
 		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: f, Losses: n.losses, ResolveTimeout: svc.ResolveTimeout,
 		Registerer: n.registry, Logger: logger, Now: time.Now,
 	})

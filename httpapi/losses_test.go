@@ -11,7 +11,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
 	"tocsin/httpapi"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 )
 
 func TestEveryLossIsRecorded(t *testing.T) {
@@ -40,7 +40,7 @@ func TestEveryLossIsRecorded(t *testing.T) {
 			if got := n.losses.Recent(); len(got) != 1 || got[0].Reason != c.reason || got[0].Count != 1 || got[0].Example == "" {
 				t.Errorf("%s: losses are %+v", what, got)
 			}
-			if n.elapsed = intake.LossWindow; len(n.losses.Recent()) > 0 {
+			if n.elapsed = ingest.LossWindow; len(n.losses.Recent()) > 0 {
 				t.Errorf("%s: the loss is never forgotten", what)
 			}
 		}

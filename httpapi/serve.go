@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/exporter-toolkit/web"
 
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 )
 
 // Connection limits. writeTimeout keeps a client that stops reading from holding a slot forever;
@@ -43,7 +43,7 @@ func (s *Server) newHTTPServer() *http.Server {
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ConnContext:       intake.WithConn,
+		ConnContext:       ingest.WithConn,
 		ConnState:         s.connLimit.track,
 	}
 }

@@ -66,7 +66,7 @@ func (s *Server) chain(limit *getLimit) http.Handler {
 	if d := s.opts.Web.Timeout; d > 0 {
 		h = http.TimeoutHandler(h, d, fmt.Sprintf("Exceeded configured timeout of %v.\n", d))
 	}
-	h = newBodyLimits(s.opts.Web.MaxBodyBytes, s.prefix, s.svc.Ingester.Refused).wrap(h)
+	h = newBodyLimits(s.opts.Web.MaxBodyBytes, s.prefix, s.svc.Ingester.RecordRejected).wrap(h)
 	return withCleanPath(s.prefix, s.metrics.wrap(s.recoverPanics(h)))
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"tocsin/fsm/model"
 	"tocsin/httpapi/backend"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 	"tocsin/httpapi/respond"
 )
 
@@ -59,14 +59,14 @@ func writeV1Error(w http.ResponseWriter, status int, errorType, text string) err
 
 func (a *apiV1) postAlerts(c echo.Context) error {
 	disableCaching(c)
-	batch, err := a.svc.Ingester.Take(c.Request(), "v1")
+	batch, err := a.svc.Ingester.Ingest(c.Request(), "v1")
 	if err != nil {
 		if status, text, ok := respond.BodyError(err); ok {
 			return writeV1Error(c.Response(), status, "bad_data", text)
 		}
 		return writeV1Error(c.Response(), http.StatusBadRequest, "bad_data", err.Error())
 	}
-	if message := intake.Complaint(&batch); message != "" {
+	if message := ingest.FormatErrors(&batch); message != "" {
 		return writeV1Error(c.Response(), http.StatusBadRequest, "bad_data", message)
 	}
 	respond.JSON(c.Response(), http.StatusOK, v1Success{Status: "success"})

@@ -16,7 +16,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/backend"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 )
 
 var now = time.Date(2026, 11, 21, 2, 3, 4, 567_000_000, time.UTC)
@@ -52,7 +52,7 @@ func newNode(t *testing.T) *node {
 	cfg := func() *backend.Config { return n.config }
 	logger := slog.New(slog.DiscardHandler)
 	svc := &backend.Services{Status: func() model.Status { return n.status }, Config: cfg}
-	svc.Ingester = intake.New(intake.Options{
+	svc.Ingester = ingest.New(ingest.Options{
 		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: n, ResolveTimeout: svc.ResolveTimeout,
 		Logger: logger, Now: func() time.Time { return now },
 	})

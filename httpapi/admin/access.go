@@ -25,7 +25,7 @@ func (a *API) registerAccess(g *echo.Group) {
 	g.DELETE("/tokens/:name", a.revokeToken, noStore)
 }
 
-func (a *API) tokenOf(t *access.Token) apitypes.Token {
+func (a *API) newToken(t *access.Token) apitypes.Token {
 	return apitypes.Token{
 		Name: t.Name, Role: t.Role.String(), Team: t.Team, ID: t.ID, Created: model.AtMillis(t.Created), CreatedBy: t.CreatedBy,
 		Expires: model.AtMillis(t.Expires), Expired: t.Expired(a.now()),
@@ -37,7 +37,7 @@ func (a *API) getTokens(c echo.Context) error {
 		Tokens []apitypes.Token `json:"tokens"`
 	}{[]apitypes.Token{}}
 	for _, t := range a.svc.Access.Tokens() {
-		out.Tokens = append(out.Tokens, a.tokenOf(&t))
+		out.Tokens = append(out.Tokens, a.newToken(&t))
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
@@ -65,13 +65,13 @@ func (a *API) createToken(c echo.Context) error {
 	case errors.Is(err, access.ErrTokenSpec):
 		return badRequest(err.Error(), "")
 	case errors.Is(err, model.ErrConflict):
-		return &fault{http.StatusConflict, faultBody{
+		return &apiError{http.StatusConflict, errorBody{
 			Error: fmt.Sprintf("a token named %q already exists", n.Name), Hint: "revoke it first, or choose another name",
 		}}
 	case err != nil:
 		return err
 	}
-	out := a.tokenOf(&t)
+	out := a.newToken(&t)
 	out.Secret = secret
 	respond.JSON(c.Response(), http.StatusCreated, out)
 	return nil
@@ -84,7 +84,7 @@ func (a *API) revokeToken(c echo.Context) error {
 		return err
 	}
 	if !found {
-		return &fault{http.StatusNotFound, faultBody{Error: "no such token", Hint: "GET tokens lists them"}}
+		return &apiError{http.StatusNotFound, errorBody{Error: "no such token", Hint: "GET tokens lists them"}}
 	}
 	return a.getTokens(c)
 }
@@ -126,7 +126,7 @@ func (a *API) setAccess(c echo.Context) error {
 	case errors.Is(err, access.ErrAnonymous):
 		return badRequest(err.Error(), "")
 	case errors.Is(err, access.ErrLockedOut):
-		return &fault{http.StatusConflict, faultBody{Error: err.Error()}}
+		return &apiError{http.StatusConflict, errorBody{Error: err.Error()}}
 	case err != nil:
 		return err
 	}
@@ -134,20 +134,20 @@ func (a *API) setAccess(c echo.Context) error {
 }
 
 func (a *API) getAudit(c echo.Context) error {
-	q, err := auditQueryOf(c)
+	q, err := parseAuditQuery(c)
 	if err != nil {
 		return err
 	}
-	rows, err := a.svc.Audit.Audit(q)
+	entries, err := a.svc.Audit.Audit(q)
 	if err != nil {
 		return err
 	}
 	names := nodeNames(a.svc.Status().Peers)
 	out := struct {
 		Audit []apitypes.AuditEntry `json:"audit"`
-	}{make([]apitypes.AuditEntry, 0, len(rows))}
-	for i := range rows {
-		r := &rows[i]
+	}{make([]apitypes.AuditEntry, 0, len(entries))}
+	for i := range entries {
+		r := &entries[i]
 		out.Audit = append(out.Audit, apitypes.AuditEntry{
 			Seq: r.Seq, At: model.AtMillis(r.Stamp), Who: r.Who.Name, From: r.Who.Address, Node: string(r.Node), NodeName: names[r.Node],
 			Action: r.Action, Target: r.Target, Outcome: r.Outcome, Detail: r.Detail, Index: r.Index,
@@ -157,8 +157,8 @@ func (a *API) getAudit(c echo.Context) error {
 	return nil
 }
 
-func auditQueryOf(c echo.Context) (model.AuditQuery, error) {
-	limit, err := limitOf(c)
+func parseAuditQuery(c echo.Context) (model.AuditQuery, error) {
+	limit, err := limitParam(c)
 	if err != nil {
 		return model.AuditQuery{}, err
 	}

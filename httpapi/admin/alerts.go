@@ -34,10 +34,10 @@ func (a *API) registerAlerts(g *echo.Group) {
 }
 
 // maxAckedAlerts limits the alerts listed for one acknowledgement.
-const maxAcked = 20
+const maxAckedAlerts = 20
 
 func (a *API) getAcks(c echo.Context) error {
-	limit, err := limitOf(c)
+	limit, err := limitParam(c)
 	if err != nil {
 		return err
 	}
@@ -51,21 +51,21 @@ func (a *API) getAcks(c echo.Context) error {
 // currentAcks returns the acknowledgements whose alerts are still firing, newest first.
 func (a *API) currentAcks() []apitypes.Ack {
 	out := []apitypes.Ack{}
-	at := make(map[string]int)
+	index := make(map[string]int)
 	seen := make(map[model.AlertHash]struct{})
 	now := a.now()
 	for _, g := range a.svc.Dispatcher.Groups(dispatcher.GroupFilter{}) {
 		for _, x := range g.Alerts {
-			if _, twice := seen[x.Alert.Hash]; twice {
+			if _, duplicate := seen[x.Alert.Hash]; duplicate {
 				continue
 			}
 			seen[x.Alert.Hash] = struct{}{}
 			for _, k := range a.svc.Acks.Of(x.Alert, now) {
-				i, known := at[k.ID]
+				i, known := index[k.ID]
 				if !known {
 					i = len(out)
-					at[k.ID] = i
-					out = append(out, ackOf(k))
+					index[k.ID] = i
+					out = append(out, newAck(k))
 				}
 				addAckedAlert(&out[i], x.Alert)
 			}
@@ -75,12 +75,12 @@ func (a *API) currentAcks() []apitypes.Ack {
 	return out
 }
 
-func ackOf(k *model.Ack) apitypes.Ack {
+func newAck(k *model.Ack) apitypes.Ack {
 	return apitypes.Ack{ID: k.ID, By: k.By, Comment: k.Comment, At: model.AtMillis(k.At), Until: model.AtMillis(k.Until), Alerts: []apitypes.AckedAlert{}}
 }
 
 func addAckedAlert(k *apitypes.Ack, x *alert.Alert) {
-	if k.Firing++; len(k.Alerts) == maxAcked {
+	if k.Firing++; len(k.Alerts) == maxAckedAlerts {
 		return
 	}
 	shown := apitypes.AckedAlert{fmt.Sprintf("%016x", x.Fingerprint), make(map[string]string, x.Labels.Len())}
@@ -95,28 +95,28 @@ func (a *API) addAck(c echo.Context) error {
 	if err := readBody(c, &n); err != nil {
 		return err
 	}
-	chosen, err := ackFilter(&n)
+	selected, err := ackFilter(&n)
 	if err != nil {
 		return err
 	}
 	ctx := c.Request().Context()
-	alerts := notifying(a.svc.Dispatcher.Groups(dispatcher.GroupFilter{}), chosen)
+	alerts := unsuppressedAlerts(a.svc.Dispatcher.Groups(dispatcher.GroupFilter{}), selected)
 	if len(n.Fingerprints) > 0 && shareFingerprint(alerts) {
 		return badRequest("two different alerts have one of these fingerprints", "select the alert with matchers")
 	}
 	by := cmp.Or(n.By, access.SignedIn(access.Actor(ctx)))
-	made, err := a.svc.Acks.Add(ctx, access.Caller(ctx), by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
+	created, err := a.svc.Acks.Add(ctx, access.Caller(ctx), by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
 	switch {
 	case errors.Is(err, ack.ErrInvalid) && len(alerts) == 0:
-		return &fault{http.StatusNotFound, faultBody{Error: err.Error(), Hint: "silenced, inhibited and muted alerts cannot be acknowledged; `tocsin alert query -asi` lists all alerts"}}
+		return &apiError{http.StatusNotFound, errorBody{Error: err.Error(), Hint: "silenced, inhibited and muted alerts cannot be acknowledged; `tocsin alert query -asi` lists all alerts"}}
 	case errors.Is(err, ack.ErrInvalid):
 		return badRequest(err.Error(), "")
 	case err != nil:
 		return err
 	}
-	out := ackOf(made)
+	out := newAck(created)
 	for _, x := range alerts {
-		if made.Alerts.Has(x.Hash) {
+		if created.Alerts.Has(x.Hash) {
 			addAckedAlert(&out, x)
 		}
 	}
@@ -153,7 +153,7 @@ func ackFilter(n *apitypes.CreateAckRequest) (func(*dispatcher.GroupView, *alert
 func (a *API) endAck(c echo.Context) error {
 	err := a.svc.Acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
 	if errors.Is(err, model.ErrNotFound) {
-		return &fault{http.StatusNotFound, faultBody{Error: "no such acknowledgement: " + c.Param("id"), Hint: "it may have ended with its alerts; GET acks lists them"}}
+		return &apiError{http.StatusNotFound, errorBody{Error: "no such acknowledgement: " + c.Param("id"), Hint: "it may have ended with its alerts; GET acks lists them"}}
 	}
 	if err != nil {
 		return err
@@ -163,13 +163,13 @@ func (a *API) endAck(c echo.Context) error {
 
 // unsuppressedAlerts returns the selected alerts that are not suppressed, without duplicates. Only
 // these can be acknowledged.
-func notifying(groups []dispatcher.GroupView, chosen func(*dispatcher.GroupView, *alert.Alert) bool) []*alert.Alert {
+func unsuppressedAlerts(groups []dispatcher.GroupView, selected func(*dispatcher.GroupView, *alert.Alert) bool) []*alert.Alert {
 	var out []*alert.Alert
 	seen := make(map[model.AlertHash]struct{})
 	for i := range groups {
 		for j := range groups[i].Alerts {
 			a := &groups[i].Alerts[j]
-			if _, twice := seen[a.Alert.Hash]; twice || a.Status.State == dispatcher.StateSuppressed || !chosen(&groups[i], a.Alert) {
+			if _, duplicate := seen[a.Alert.Hash]; duplicate || a.Status.State == dispatcher.StateSuppressed || !selected(&groups[i], a.Alert) {
 				continue
 			}
 			seen[a.Alert.Hash] = struct{}{}
@@ -179,18 +179,18 @@ func notifying(groups []dispatcher.GroupView, chosen func(*dispatcher.GroupView,
 	return out
 }
 
-func noteOf(n *model.Note) apitypes.Note {
+func newNote(n *model.Note) apitypes.Note {
 	return apitypes.Note{ID: n.ID, By: n.By, Text: n.Text, At: model.AtMillis(n.At), Groups: n.Groups, About: n.About}
 }
 
 func (a *API) getNotes(c echo.Context) error {
-	limit, err := limitOf(c)
+	limit, err := limitParam(c)
 	if err != nil {
 		return err
 	}
 	all, out := a.svc.Notes.All(), []apitypes.Note{}
 	for _, n := range slices.Backward(all[max(0, len(all)-limit):]) {
-		out = append(out, noteOf(n))
+		out = append(out, newNote(n))
 	}
 	respond.JSON(c.Response(), http.StatusOK, apitypes.NoteList{out})
 	return nil
@@ -201,24 +201,24 @@ func (a *API) addNote(c echo.Context) error {
 	if err := readBody(c, &n); err != nil {
 		return err
 	}
-	stories, err := a.storiesOf(n.Matchers)
+	stories, err := a.findStories(n.Matchers)
 	if err != nil {
 		return err
 	}
 	ctx := c.Request().Context()
-	made, err := a.svc.Notes.Add(ctx, access.Caller(ctx), cmp.Or(n.By, access.SignedIn(access.Actor(ctx))), n.Text, stories...)
+	created, err := a.svc.Notes.Add(ctx, access.Caller(ctx), cmp.Or(n.By, access.SignedIn(access.Actor(ctx))), n.Text, stories...)
 	if errors.Is(err, oncall.ErrInvalidNote) {
 		return badRequest(err.Error(), "")
 	}
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusCreated, noteOf(made))
+	respond.JSON(c.Response(), http.StatusCreated, newNote(created))
 	return nil
 }
 
 // findStories returns the timelines of the groups that a note is for.
-func (a *API) storiesOf(matchers []string) ([]*timeline.Story, error) {
+func (a *API) findStories(matchers []string) ([]*timeline.Story, error) {
 	ms, err := match.Parse(matchers)
 	if err != nil {
 		return nil, badRequest("invalid matcher: "+err.Error(), `a matcher looks like alertname="DiskFull"`)
@@ -229,7 +229,7 @@ func (a *API) storiesOf(matchers []string) ([]*timeline.Story, error) {
 	found := a.why.Ask(ms)
 	switch n := len(found.Stories) + found.More; {
 	case n == 0:
-		return nil, &fault{http.StatusNotFound, faultBody{Error: "no matching alert is firing or has fired recently", Hint: "`tocsin alert query --all` lists the labels"}}
+		return nil, &apiError{http.StatusNotFound, errorBody{Error: "no matching alert is firing or has fired recently", Hint: "`tocsin alert query --all` lists the labels"}}
 	case found.More > 0:
 		return nil, badRequest(fmt.Sprintf("these alerts are in %d groups, but a note can be attached to at most %d", n, why.MaxStories), "add a matcher")
 	}
@@ -243,7 +243,7 @@ func (a *API) storiesOf(matchers []string) ([]*timeline.Story, error) {
 func (a *API) removeNote(c echo.Context) error {
 	err := a.svc.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
 	if errors.Is(err, model.ErrNotFound) {
-		return &fault{http.StatusNotFound, faultBody{Error: "no such note: " + c.Param("id"), Hint: "`tocsin note list` shows the IDs"}}
+		return &apiError{http.StatusNotFound, errorBody{Error: "no such note: " + c.Param("id"), Hint: "`tocsin note list` shows the IDs"}}
 	}
 	if err != nil {
 		return err

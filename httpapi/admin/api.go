@@ -58,7 +58,7 @@ func noStore(next echo.HandlerFunc) echo.HandlerFunc {
 }
 
 // limitParam parses the query parameter "limit".
-func limitOf(c echo.Context) (int, error) {
+func limitParam(c echo.Context) (int, error) {
 	text := c.QueryParam("limit")
 	if text == "" {
 		return apitypes.DefaultLimit, nil

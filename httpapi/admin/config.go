@@ -33,7 +33,7 @@ func (a *API) getConfig(c echo.Context) error {
 	if v == nil {
 		return errNoConfig
 	}
-	return a.answerVersion(c, v, a.svc.Versions.DifferingFile())
+	return a.writeVersion(c, v, a.svc.Versions.DifferingFile())
 }
 
 func (a *API) getVersion(c echo.Context) error {
@@ -45,7 +45,7 @@ func (a *API) getVersion(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	return a.answerVersion(c, v, "")
+	return a.writeVersion(c, v, "")
 }
 
 func (a *API) version(rev uint64) (*model.ConfigVersion, error) {
@@ -59,12 +59,12 @@ func (a *API) version(rev uint64) (*model.ConfigVersion, error) {
 	return v, nil
 }
 
-func (a *API) answerVersion(c echo.Context, v *model.ConfigVersion, differingFile string) error {
+func (a *API) writeVersion(c echo.Context, v *model.ConfigVersion, differingFile string) error {
 	masked, err := a.svc.Versions.Masked(v)
 	if err != nil {
 		return err
 	}
-	out := a.meta(v)
+	out := a.versionSummary(v)
 	out.YAML, out.DifferingFile = masked, differingFile
 	shown, err := config.MaskedFiles(v)
 	if err != nil {
@@ -82,7 +82,7 @@ func (a *API) answerVersion(c echo.Context, v *model.ConfigVersion, differingFil
 	return nil
 }
 
-func (a *API) meta(v *model.ConfigVersion) apitypes.ConfigVersion {
+func (a *API) versionSummary(v *model.ConfigVersion) apitypes.ConfigVersion {
 	active := a.svc.Versions.Active()
 	return apitypes.ConfigVersion{
 		Rev: v.Rev, Hash: v.Hash(), Active: active != nil && active.Rev == v.Rev,
@@ -91,7 +91,7 @@ func (a *API) meta(v *model.ConfigVersion) apitypes.ConfigVersion {
 }
 
 func (a *API) getHistory(c echo.Context) error {
-	limit, err := limitOf(c)
+	limit, err := limitParam(c)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (a *API) getHistory(c echo.Context) error {
 		Versions []apitypes.ConfigVersion `json:"versions"`
 	}{[]apitypes.ConfigVersion{}}
 	for _, v := range versions {
-		out.Versions = append(out.Versions, a.meta(v))
+		out.Versions = append(out.Versions, a.versionSummary(v))
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
@@ -120,7 +120,7 @@ func (a *API) getDiff(c echo.Context) error {
 	if c.QueryParam("from") != "" {
 		from, err = a.versionParam(c, "from")
 	} else {
-		from, err = a.before(to)
+		from, err = a.previousVersion(to)
 	}
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ func (a *API) versionParam(c echo.Context, name string) (*model.ConfigVersion, e
 }
 
 // previousVersion returns the version before v, or nil if v is the oldest that is retained.
-func (a *API) before(v *model.ConfigVersion) (*model.ConfigVersion, error) {
+func (a *API) previousVersion(v *model.ConfigVersion) (*model.ConfigVersion, error) {
 	all, err := a.svc.Versions.History(apitypes.MaxLimit)
 	if err != nil {
 		return nil, err

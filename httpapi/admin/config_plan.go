@@ -18,7 +18,7 @@ func (a *API) planConfig(c echo.Context) error {
 		return err
 	}
 	active := a.svc.Versions.Active()
-	v, err := a.proposed(&p, active)
+	v, err := a.buildProposal(&p, active)
 	if err != nil {
 		return err
 	}
@@ -47,17 +47,17 @@ func (a *API) planConfig(c echo.Context) error {
 func fillPlan(out *apitypes.ConfigPlan, p *plan.Plan) {
 	out.Alerts, out.Warnings = p.Alerts, p.Warnings
 	out.Receivers = apitypes.ReceiverChanges{Added: p.Added, Removed: p.Removed, Changed: p.Changed}
-	for i := range bounded(p.Moves, &out.Truncated) {
+	for i := range truncate(p.Moves, &out.Truncated) {
 		m := &p.Moves[i]
 		out.Moves = append(out.Moves, apitypes.RoutingChange{Alerts: m.Alerts, Example: m.Example.Map(), From: destinations(m.From), To: destinations(m.To)})
 	}
-	for i := range bounded(p.Notifications, &out.Truncated) {
+	for i := range truncate(p.Notifications, &out.Truncated) {
 		t := &p.Notifications[i]
-		out.Notifications = append(out.Notifications, apitypes.PlannedNotification{DeliveryKey: keyOf(t.Key), Reason: t.Reason.String(), Firing: t.Firing, Example: t.Example.Map()})
+		out.Notifications = append(out.Notifications, apitypes.PlannedNotification{DeliveryKey: newDeliveryKey(t.Key), Reason: t.Reason.String(), Firing: t.Firing, Example: t.Example.Map()})
 	}
-	for i := range bounded(p.MissedResolved, &out.Truncated) {
+	for i := range truncate(p.MissedResolved, &out.Truncated) {
 		o := &p.MissedResolved[i]
-		out.MissedResolved = append(out.MissedResolved, apitypes.MissedResolved{DeliveryKey: keyOf(o.Key), Alerts: o.Alerts, Example: o.Example.Map()})
+		out.MissedResolved = append(out.MissedResolved, apitypes.MissedResolved{DeliveryKey: newDeliveryKey(o.Key), Alerts: o.Alerts, Example: o.Example.Map()})
 	}
 }
 
@@ -70,7 +70,7 @@ func destinations(places []plan.Place) []apitypes.Destination {
 }
 
 // truncate returns at most MaxLimit elements of all, and sets *more if it leaves any out.
-func bounded[T any](all []T, more *bool) []T {
+func truncate[T any](all []T, more *bool) []T {
 	if len(all) <= apitypes.MaxLimit {
 		return all
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // NewRoute converts r and its children to their API form.
-func RouteOf(r *route.Route) apitypes.Route {
+func NewRoute(r *route.Route) apitypes.Route {
 	out := apitypes.Route{
 		ID: r.ID, Receiver: r.Receiver, Continue: r.Continue, GroupBy: r.GroupBy,
 		GroupWait: r.GroupWait.String(), GroupInterval: r.GroupInterval.String(), RepeatInterval: r.RepeatInterval.String(),
@@ -27,25 +27,25 @@ func RouteOf(r *route.Route) apitypes.Route {
 		out.Matchers = append(out.Matchers, m.String())
 	}
 	for _, child := range r.Routes {
-		out.Routes = append(out.Routes, RouteOf(child))
+		out.Routes = append(out.Routes, NewRoute(child))
 	}
 	return out
 }
 
 func (a *API) getRoutes(c echo.Context) error {
-	v, tree, err := a.routes(c)
+	v, tree, err := a.routingTree(c)
 	if err != nil {
 		return err
 	}
 	respond.JSON(c.Response(), http.StatusOK, struct {
 		Rev   uint64         `json:"rev"`
 		Route apitypes.Route `json:"route"`
-	}{v, RouteOf(tree.Root())})
+	}{v, NewRoute(tree.Root())})
 	return nil
 }
 
-// TestRoutes returns the routes that an alert with the given labels matches.
-func TakenBy(tree *route.Tree, labels alert.Labels) (out apitypes.RouteTestResult) {
+// MatchRoutes returns the routes that an alert with the given labels matches.
+func MatchRoutes(tree *route.Tree, labels alert.Labels) (out apitypes.RouteTestResult) {
 	for _, r := range tree.Match(labels) {
 		out.Routes = append(out.Routes, apitypes.MatchedRoute{
 			ID: r.ID, Receiver: r.Receiver, GroupKey: r.GroupKey(r.GroupLabels(labels)),
@@ -65,11 +65,11 @@ func (a *API) testRoutes(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	v, tree, err := a.routes(c)
+	v, tree, err := a.routingTree(c)
 	if err != nil {
 		return err
 	}
-	out := TakenBy(tree, labels)
+	out := MatchRoutes(tree, labels)
 	out.Rev = v
 	if active := a.svc.Versions.Active(); active != nil && active.Rev == v {
 		integrations := a.svc.Receivers.RunningConfig().Integrations
@@ -100,7 +100,7 @@ func labelParams(texts []string) (alert.Labels, error) {
 
 // routingTree returns the revision and the routing tree of the version in the query parameter
 // "rev".
-func (a *API) routes(c echo.Context) (uint64, *route.Tree, error) {
+func (a *API) routingTree(c echo.Context) (uint64, *route.Tree, error) {
 	v, err := a.versionParam(c, "rev")
 	if err != nil {
 		return 0, nil, err

@@ -23,10 +23,10 @@ import (
 
 // Limits of a proposed version, far below the limit of a Raft entry.
 const (
-	maxYAML      = 4 << 20
-	maxTemplates = 256
-	maxTemplate  = 1 << 20
-	maxRemark    = 4 << 10
+	maxYAMLBytes     = 4 << 20
+	maxTemplates     = 256
+	maxTemplateBytes = 1 << 20
+	maxCommentBytes  = 4 << 10
 )
 
 var errNoTeam = badRequest("tocsin.yml has no such team", "add it under teams and apply that file first: `tocsin help teams`")
@@ -50,7 +50,7 @@ func (a *API) checkConfig(c echo.Context) error {
 	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
-	v, err := a.proposed(&p, a.svc.Versions.Active())
+	v, err := a.buildProposal(&p, a.svc.Versions.Active())
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (a *API) applyConfig(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	change, err := changeOf(&p)
+	change, err := parseChange(&p)
 	if err != nil {
 		return err
 	}
@@ -81,12 +81,12 @@ func (a *API) applyConfig(c echo.Context) error {
 	ctx := c.Request().Context()
 	v, changed, err := rollout.Submit(ctx, a.svc.Versions, access.Actor(ctx), change)
 	if base != 0 && errors.Is(err, model.ErrConflict) {
-		return a.overtaken(base)
+		return a.conflictError(base)
 	}
 	if err != nil {
 		return err
 	}
-	out := a.meta(v)
+	out := a.versionSummary(v)
 	out.Active, out.Unchanged, out.FileWarnings = true, !changed, proposalWarnings(&p, v)
 	if changed {
 		a.logger.Info("Applied configuration", "rev", v.Rev, "author", v.Author, "from", c.RealIP())
@@ -105,17 +105,17 @@ func proposalWarnings(p *apitypes.ConfigProposal, v *model.ConfigVersion) config
 }
 
 // maxConflictVersions limits the versions listed in a conflict response.
-const overtakers = 20
+const maxConflictVersions = 20
 
 // conflictError returns the error for a change based on an outdated version. It lists the versions
 // since base.
-func (a *API) overtaken(base uint64) error {
-	versions, err := a.svc.Versions.History(overtakers)
+func (a *API) conflictError(base uint64) error {
+	versions, err := a.svc.Versions.History(maxConflictVersions)
 	if err != nil {
 		return err
 	}
 	active := revOf(a.svc.Versions.Active())
-	f := &fault{http.StatusConflict, faultBody{
+	f := &apiError{http.StatusConflict, errorBody{
 		Error: fmt.Sprintf("version %d is active, not %d", active, base),
 		Hint:  fmt.Sprintf("review the changes with `tocsin config diff %d %d`, then base the change on version %d", base, active, active),
 	}}
@@ -123,7 +123,7 @@ func (a *API) overtaken(base uint64) error {
 		if v.Rev <= base {
 			break
 		}
-		meta := a.meta(v)
+		meta := a.versionSummary(v)
 		f.body.Since = append(f.body.Since, meta)
 		f.body.Error += fmt.Sprintf("; version %d is by %s at %s", v.Rev, cmp.Or(v.Author, "somebody"), meta.At)
 		if v.Comment != "" {
@@ -140,9 +140,9 @@ func revOf(v *model.ConfigVersion) uint64 {
 	return v.Rev
 }
 
-// proposed returns the version that results from applying p to active, which may be nil.
-func (a *API) proposed(p *apitypes.ConfigProposal, active *model.ConfigVersion) (*model.ConfigVersion, error) {
-	change, err := changeOf(p)
+// buildProposal returns the version that results from applying p to active, which may be nil.
+func (a *API) buildProposal(p *apitypes.ConfigProposal, active *model.ConfigVersion) (*model.ConfigVersion, error) {
+	change, err := parseChange(p)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (a *API) proposed(p *apitypes.ConfigProposal, active *model.ConfigVersion) 
 }
 
 // parseChange validates p and converts it to a change.
-func changeOf(p *apitypes.ConfigProposal) (rollout.Change, error) {
+func parseChange(p *apitypes.ConfigProposal) (rollout.Change, error) {
 	if err := validateProposal(p); err != nil {
 		return rollout.Change{}, err
 	}
@@ -184,18 +184,18 @@ func validateProposal(p *apitypes.ConfigProposal) error {
 		return badRequest("team excludes templates and tocsin", "pass the team's file in yaml")
 	case p.FromRev == 0 && p.Team == "" && p.YAML == "" && (p.Tocsin == nil || len(p.Templates) > 0):
 		return badRequest("yaml is missing", "pass the configuration as a string, or set from_rev to restore an older version")
-	case len(p.YAML) > maxYAML:
+	case len(p.YAML) > maxYAMLBytes:
 		return badRequest("yaml is longer than 4 MiB", "")
 	case len(p.Templates) > maxTemplates:
 		return badRequest("at most 256 templates are allowed", "")
-	case len(p.Author) > maxRemark || len(p.Comment) > maxRemark:
+	case len(p.Author) > maxCommentBytes || len(p.Comment) > maxCommentBytes:
 		return badRequest("author and comment are limited to 4 KiB each", "")
 	}
 	for _, t := range p.Templates {
 		if t.Name == "" || strings.ContainsAny(t.Name, "\x00\n") {
 			return badRequest("a template has no name", "each template is an object with a name and a text")
 		}
-		if len(t.Text) > maxTemplate {
+		if len(t.Text) > maxTemplateBytes {
 			return badRequest(fmt.Sprintf("template %q is longer than 1 MiB", t.Name), "")
 		}
 	}
@@ -227,7 +227,7 @@ func readBody(c echo.Context, into any) error {
 		err = errors.New("unexpected data after the value")
 	}
 	if status, text, ok := respond.BodyError(err); ok {
-		return &fault{status, faultBody{Error: text}}
+		return &apiError{status, errorBody{Error: text}}
 	}
 	return badRequest("invalid JSON body: "+err.Error(), "GET openapi.yaml lists the fields")
 }

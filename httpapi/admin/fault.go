@@ -15,12 +15,12 @@ import (
 )
 
 // apiError is an error with its response.
-type fault struct {
+type apiError struct {
 	status int
-	body   faultBody
+	body   errorBody
 }
 
-type faultBody struct {
+type errorBody struct {
 	Error    string          `json:"error"`
 	Hint     string          `json:"hint,omitempty"`
 	Problems config.Problems `json:"problems,omitempty"`
@@ -28,30 +28,30 @@ type faultBody struct {
 	Since []apitypes.ConfigVersion `json:"since,omitempty"`
 }
 
-func (f *fault) Error() string { return f.body.Error }
+func (f *apiError) Error() string { return f.body.Error }
 
 func badRequest(text, hint string) error {
-	return &fault{http.StatusBadRequest, faultBody{Error: text, Hint: hint}}
+	return &apiError{http.StatusBadRequest, errorBody{Error: text, Hint: hint}}
 }
 
 // HandleError writes an error from a handler or from the router as JSON. It is an
 // echo.HTTPErrorHandler.
 func (a *API) HandleError(err error, c echo.Context) {
 	c.Response().Header().Set("Cache-Control", "no-store")
-	f := a.faultOf(err, c)
+	f := a.toAPIError(err, c)
 	respond.JSON(c.Response(), f.status, f.body)
 }
 
-func (a *API) faultOf(err error, c echo.Context) *fault {
-	var own *fault
+func (a *API) toAPIError(err error, c echo.Context) *apiError {
+	var apiErr *apiError
 	var invalid *config.InvalidError
 	var he *echo.HTTPError
 	e, public := model.AsError(err)
 	switch {
-	case errors.As(err, &own):
-		return own
+	case errors.As(err, &apiErr):
+		return apiErr
 	case errors.As(err, &invalid):
-		return &fault{http.StatusUnprocessableEntity, faultBody{
+		return &apiError{http.StatusUnprocessableEntity, errorBody{
 			Error: invalid.Error(), Hint: "fix the listed problems and try again", Problems: invalid.Problems,
 		}}
 	case public:
@@ -59,17 +59,17 @@ func (a *API) faultOf(err error, c echo.Context) *fault {
 			a.logger.Warn("Cluster did not accept write", "path", c.Path(), "from", c.RealIP(), "err", e, "cause", e.Cause)
 		}
 		respond.SetRetryAfter(c.Response(), e)
-		return &fault{respond.Status(e.Kind), faultBody{Error: e.Message, Hint: cmp.Or(e.Hint, defaultHints[e.Kind])}}
+		return &apiError{respond.Status(e.Kind), errorBody{Error: e.Message, Hint: cmp.Or(e.Hint, defaultHints[e.Kind])}}
 	case errors.As(err, &he):
-		return routing(he, c)
+		return routerError(he, c)
 	default:
 		a.logger.Error("Request failed", "path", c.Path(), "from", c.RealIP(), "err", err)
-		return &fault{http.StatusInternalServerError, faultBody{Error: "internal error", Hint: "see the node's log"}}
+		return &apiError{http.StatusInternalServerError, errorBody{Error: "internal error", Hint: "see the node's log"}}
 	}
 }
 
 // routerError converts an error from the router.
-func routing(he *echo.HTTPError, c echo.Context) *fault {
+func routerError(he *echo.HTTPError, c echo.Context) *apiError {
 	text := fmt.Sprint(he.Message)
 	switch he.Code {
 	case http.StatusNotFound:
@@ -77,7 +77,7 @@ func routing(he *echo.HTTPError, c echo.Context) *fault {
 	case http.StatusMethodNotAllowed:
 		text = "method " + c.Request().Method + " is not allowed for this path"
 	}
-	return &fault{he.Code, faultBody{Error: text}}
+	return &apiError{he.Code, errorBody{Error: text}}
 }
 
 // defaultHints apply to errors that have no hint of their own.

@@ -39,10 +39,10 @@ func (a *API) createJoinToken(c echo.Context) error {
 			return err
 		}
 	}
-	if n.TTL < 1 || n.TTL > int64(MaxJoinTTL.Seconds()) {
+	if n.TTL < 1 || n.TTL > int64(maxJoinTTL.Seconds()) {
 		return badRequest("ttl_seconds must be between 1 second and 10 years", "")
 	}
-	if n.Uses < 0 || n.Uses > MaxJoinUses {
+	if n.Uses < 0 || n.Uses > maxJoinUses {
 		return badRequest("uses must be between 1 and 1000, or 0 for unlimited", "")
 	}
 	ctx := c.Request().Context()
@@ -62,7 +62,7 @@ func (a *API) revokeJoinToken(c echo.Context) error {
 		return err
 	}
 	if !found {
-		return &fault{http.StatusNotFound, faultBody{Error: "no such join token", Hint: "GET raft/tokens lists them"}}
+		return &apiError{http.StatusNotFound, errorBody{Error: "no such join token", Hint: "GET raft/tokens lists them"}}
 	}
 	return a.getJoinTokens(c)
 }
@@ -91,17 +91,17 @@ func (a *API) admit(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context()
-	did, err := a.svc.Admit(ctx, access.Actor(ctx), p.Address)
+	message, err := a.svc.Admit(ctx, access.Actor(ctx), p.Address)
 	if err != nil {
 		return err
 	}
 	a.logger.Info("Admitted node", "node", p.Address, "from", c.RealIP())
-	respond.JSON(c.Response(), http.StatusOK, map[string]string{"message": did})
+	respond.JSON(c.Response(), http.StatusOK, map[string]string{"message": message})
 	return nil
 }
 
 // maxTokenBytes limits each token in a join request.
-const maxJoinText = 1024
+const maxTokenBytes = 1024
 
 func (a *API) join(c echo.Context) error {
 	var j model.JoinRequest
@@ -111,10 +111,10 @@ func (a *API) join(c echo.Context) error {
 	if _, _, err := net.SplitHostPort(j.Address); err != nil {
 		return badRequest("address is not host:port", "use the cluster address of a member; the default port is 9094")
 	}
-	if len(j.Token) > maxJoinText {
+	if len(j.Token) > maxTokenBytes {
 		return badRequest("token is not a join token", "")
 	}
-	if len(j.ImportToken) > maxJoinText {
+	if len(j.ImportToken) > maxTokenBytes {
 		return badRequest("import_token is not an API token", "")
 	}
 	result, err := a.svc.Join(c.Request().Context(), j)
@@ -148,6 +148,6 @@ func (a *API) rotateKeys(c echo.Context) error {
 
 // Limits of a join token.
 const (
-	MaxJoinTTL  = 10 * 365 * 24 * time.Hour
-	MaxJoinUses = 1000
+	maxJoinTTL  = 10 * 365 * 24 * time.Hour
+	maxJoinUses = 1000
 )

@@ -41,16 +41,16 @@ type (
 	}
 )
 
-func keyOf(k model.DeliveryKey) apitypes.DeliveryKey {
+func newDeliveryKey(k model.DeliveryKey) apitypes.DeliveryKey {
 	return apitypes.DeliveryKey{Receiver: k.Receiver, Integration: k.Integration, Group: k.Group}
 }
 
 func (a *API) getDeliveries(c echo.Context) error {
-	q, err := deliveryQuery(c)
+	q, err := parseHistoryQuery(c)
 	if err != nil {
 		return err
 	}
-	rows, err := a.svc.Ledger.Deliveries(q)
+	deliveries, err := a.svc.Ledger.Deliveries(q)
 	if err != nil {
 		return err
 	}
@@ -58,9 +58,9 @@ func (a *API) getDeliveries(c echo.Context) error {
 		Deliveries []apitypes.Delivery `json:"deliveries"`
 	}{[]apitypes.Delivery{}}
 	names := nodeNames(a.svc.Status().Peers)
-	for _, d := range rows {
+	for _, d := range deliveries {
 		out.Deliveries = append(out.Deliveries, apitypes.Delivery{
-			Seq: d.Seq, ID: d.ID, DeliveryKey: keyOf(d.Key), Node: d.Node, NodeName: names[d.Node], Outcome: d.Outcome.String(),
+			Seq: d.Seq, ID: d.ID, DeliveryKey: newDeliveryKey(d.Key), Node: d.Node, NodeName: names[d.Node], Outcome: d.Outcome.String(),
 			Reason: d.Reason.String(), Firing: d.Firing, Resolved: d.Resolved, Tries: d.Tries,
 			At: model.AtMillis(d.At), TookMillis: d.Took, Error: d.Error, Degraded: d.Degraded, Unmerged: d.Seq == 0,
 		})
@@ -78,8 +78,8 @@ func nodeNames(peers []model.Peer) map[model.NodeID]string {
 	return names
 }
 
-func deliveryQuery(c echo.Context) (model.HistoryQuery, error) {
-	limit, err := limitOf(c)
+func parseHistoryQuery(c echo.Context) (model.HistoryQuery, error) {
+	limit, err := limitParam(c)
 	if err != nil {
 		return model.HistoryQuery{}, err
 	}
@@ -107,7 +107,7 @@ func deliveryQuery(c echo.Context) (model.HistoryQuery, error) {
 }
 
 func (a *API) getLedger(c echo.Context) error {
-	limit, err := limitOf(c)
+	limit, err := limitParam(c)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (a *API) getLedger(c echo.Context) error {
 			out.More = true
 			break
 		}
-		out.Entries = append(out.Entries, entryOf(e))
+		out.Entries = append(out.Entries, newEntryJSON(e))
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
@@ -140,9 +140,9 @@ func ledgerFilter(c echo.Context) func(*model.Entry) bool {
 	}
 }
 
-func entryOf(e *model.Entry) entryJSON {
+func newEntryJSON(e *model.Entry) entryJSON {
 	out := entryJSON{
-		DeliveryKey: keyOf(e.Key), Rev: e.Rev, Gen: e.Gen, LastNotified: model.AtMillis(e.Stamp),
+		DeliveryKey: newDeliveryKey(e.Key), Rev: e.Rev, Gen: e.Gen, LastNotified: model.AtMillis(e.Stamp),
 		Firing: len(e.Must), Doubtful: len(e.Maybe), Resolved: len(e.Resolved),
 		Failures: e.Attempt, NotBefore: model.AtMillis(e.NotBefore),
 	}
@@ -168,7 +168,7 @@ func (a *API) getPartnerReport(c echo.Context) error {
 	}
 	report, err := a.svc.Partner(sums)
 	if err != nil {
-		return &fault{http.StatusServiceUnavailable, faultBody{Error: err.Error(), Hint: "try another node"}}
+		return &apiError{http.StatusServiceUnavailable, errorBody{Error: err.Error(), Hint: "try another node"}}
 	}
 	respond.JSON(c.Response(), http.StatusOK, report)
 	return nil

@@ -30,7 +30,7 @@ func (a *API) registerMembers(g *echo.Group) {
 	g.PUT("/raft/autopilot", a.setAutopilot, noStore)
 }
 
-func (a *API) getPeers(c echo.Context) error {
+func (a *API) writePeers(c echo.Context) error {
 	respond.JSON(c.Response(), http.StatusOK, struct {
 		Peers []model.Peer `json:"peers"`
 	}{a.svc.Status().Peers})
@@ -38,14 +38,14 @@ func (a *API) getPeers(c echo.Context) error {
 }
 
 // maxIDBytes limits the length of a node's ID or name.
-const maxID = 128
+const maxIDBytes = 128
 
 func (a *API) addPeer(c echo.Context) error {
 	var p apitypes.AddPeerRequest
 	if err := readBody(c, &p); err != nil {
 		return err
 	}
-	if p.ID == "" || len(p.ID) > maxID {
+	if p.ID == "" || len(p.ID) > maxIDBytes {
 		return badRequest("id is missing or longer than 128 bytes", "a node logs its ID at startup and shows it in `tocsin status`")
 	}
 	if _, _, err := net.SplitHostPort(p.Address); err != nil {
@@ -55,45 +55,45 @@ func (a *API) addPeer(c echo.Context) error {
 		return err
 	}
 	a.logger.Info("Added node to cluster", "id", p.ID, "address", p.Address, "from", c.RealIP())
-	return a.getPeers(c)
+	return a.writePeers(c)
 }
 
 // probeTimeout limits how long a listing waits for the nodes to be probed.
-const lookWithin = 1500 * time.Millisecond
+const probeTimeout = 1500 * time.Millisecond
 
 func (a *API) listPeers(c echo.Context) error {
-	ctx, cancel := context.WithTimeout(c.Request().Context(), lookWithin)
+	ctx, cancel := context.WithTimeout(c.Request().Context(), probeTimeout)
 	defer cancel()
 	a.svc.Members.ProbeAll(ctx)
-	return a.getPeers(c)
+	return a.writePeers(c)
 }
 
 // changePeer returns the handler that applies verb to a member.
 func (a *API) changePeer(verb string) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		id, err := url.PathUnescape(c.Param("id"))
-		if err != nil || id == "" || len(id) > maxID {
+		if err != nil || id == "" || len(id) > maxIDBytes {
 			return badRequest("the path has no valid node", "use the node's ID or name")
 		}
 		change := model.PeerChange{Verb: verb}
-		if change.Force, err = flag(c, "force"); err != nil {
+		if change.Force, err = boolParam(c, "force"); err != nil {
 			return err
 		}
 		if verb == "address" {
-			if change.Address, err = newAddress(c); err != nil {
+			if change.Address, err = readAddress(c); err != nil {
 				return err
 			}
 		}
-		did, err := a.svc.Members.ChangePeer(c.Request().Context(), access.Actor(c.Request().Context()), id, change)
+		message, err := a.svc.Members.ChangePeer(c.Request().Context(), access.Actor(c.Request().Context()), id, change)
 		if err != nil {
 			return err
 		}
-		a.logger.Info("Changed member", "verb", verb, "node", id, "result", did, "from", c.RealIP())
-		return a.answerDid(c, did)
+		a.logger.Info("Changed member", "verb", verb, "node", id, "result", message, "from", c.RealIP())
+		return a.writeChangeResult(c, message)
 	}
 }
 
-func newAddress(c echo.Context) (string, error) {
+func readAddress(c echo.Context) (string, error) {
 	var body struct {
 		Address string `json:"address"`
 	}
@@ -101,18 +101,18 @@ func newAddress(c echo.Context) (string, error) {
 		return "", err
 	}
 	host, port, err := net.SplitHostPort(body.Address)
-	if n, perr := strconv.Atoi(port); err != nil || perr != nil || host == "" || n < 1 || n > 65535 || len(body.Address) > maxAddress {
+	if n, perr := strconv.Atoi(port); err != nil || perr != nil || host == "" || n < 1 || n > 65535 || len(body.Address) > maxAddressBytes {
 		return "", badRequest(fmt.Sprintf("address %q is not host:port", body.Address), "use the node's cluster address; the default port is 9094")
 	}
 	return body.Address, nil
 }
 
 // maxAddressBytes limits the length of a node's address.
-const maxAddress = 300
+const maxAddressBytes = 300
 
 // writeChangeResult responds with the result of a change and the current members.
-func (a *API) answerDid(c echo.Context, did string) error {
-	respond.JSON(c.Response(), http.StatusOK, apitypes.ChangeResult{Message: did, Peers: a.svc.Status().Peers})
+func (a *API) writeChangeResult(c echo.Context, message string) error {
+	respond.JSON(c.Response(), http.StatusOK, apitypes.ChangeResult{Message: message, Peers: a.svc.Status().Peers})
 	return nil
 }
 
@@ -125,25 +125,25 @@ func (a *API) transferLeadership(c echo.Context) error {
 			return err
 		}
 	}
-	did, err := a.svc.Members.TransferLeadership(c.Request().Context(), access.Actor(c.Request().Context()), to.ID)
+	message, err := a.svc.Members.TransferLeadership(c.Request().Context(), access.Actor(c.Request().Context()), to.ID)
 	if err != nil {
 		return err
 	}
-	a.logger.Info("Transferred leadership", "to", to.ID, "result", did, "from", c.RealIP())
-	return a.answerDid(c, did)
+	a.logger.Info("Transferred leadership", "to", to.ID, "result", message, "from", c.RealIP())
+	return a.writeChangeResult(c, message)
 }
 
 func (a *API) leave(c echo.Context) error {
-	force, err := flag(c, "force")
+	force, err := boolParam(c, "force")
 	if err != nil {
 		return err
 	}
-	did, err := a.svc.Members.Leave(c.Request().Context(), access.Actor(c.Request().Context()), force)
+	message, err := a.svc.Members.Leave(c.Request().Context(), access.Actor(c.Request().Context()), force)
 	if err != nil {
 		return err
 	}
-	a.logger.Info("Leaving cluster", "result", did, "from", c.RealIP())
-	return a.answerDid(c, did)
+	a.logger.Info("Leaving cluster", "result", message, "from", c.RealIP())
+	return a.writeChangeResult(c, message)
 }
 
 func (a *API) getAutopilot(c echo.Context) error {

@@ -12,7 +12,7 @@ import (
 func (a *API) registerNode(g *echo.Group) {
 	g.GET("/status", a.getStatus, noStore)
 	g.GET("/doctor", a.getDoctor, noStore)
-	g.GET("/openapi.yaml", a.getDescription)
+	g.GET("/openapi.yaml", a.getOpenAPISpec)
 }
 
 func (a *API) getStatus(c echo.Context) error {
@@ -23,17 +23,17 @@ func (a *API) getStatus(c echo.Context) error {
 // openAPISpec is the OpenAPI 3.0 description of the API.
 //
 //go:embed openapi.yaml
-var description []byte
+var openAPISpec []byte
 
-func (a *API) getDescription(c echo.Context) error {
-	return c.Blob(http.StatusOK, "application/yaml", description)
+func (a *API) getOpenAPISpec(c echo.Context) error {
+	return c.Blob(http.StatusOK, "application/yaml", openAPISpec)
 }
 
 // getDoctor returns the diagnostic facts of all nodes. It makes every node open connections, which
 // is why it requires the operator role.
 func (a *API) getDoctor(c echo.Context) error {
 	if a.svc.Doctor == nil {
-		return &fault{http.StatusNotFound, faultBody{Error: "this node reports no facts"}}
+		return &apiError{http.StatusNotFound, errorBody{Error: "this node reports no facts"}}
 	}
 	respond.JSON(c.Response(), http.StatusOK, struct {
 		Nodes any `json:"nodes"`

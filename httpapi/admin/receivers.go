@@ -24,23 +24,23 @@ func (a *API) registerReceivers(g *echo.Group) {
 
 // listReceivers returns the receivers in the order in which routes use them, followed by those that
 // only tocsin.yml uses.
-func ReceiversOf(running dispatcher.RunningConfig) []apitypes.Receiver {
+func listReceivers(running dispatcher.RunningConfig) []apitypes.Receiver {
 	out := []apitypes.Receiver{}
 	if running.Routes == nil {
 		return out
 	}
-	at := make(map[string]int)
+	index := make(map[string]int)
 	for r := range running.Routes.All() {
-		i, known := at[r.Receiver]
+		i, known := index[r.Receiver]
 		if !known {
 			i = len(out)
-			at[r.Receiver] = i
+			index[r.Receiver] = i
 			out = append(out, apitypes.Receiver{Name: r.Receiver, Integrations: append([]string{}, running.Integrations[r.Receiver]...)})
 		}
 		out[i].Routes = append(out[i].Routes, r.Key)
 	}
 	for _, name := range slices.Sorted(maps.Keys(running.Integrations)) {
-		if _, routed := at[name]; !routed {
+		if _, routed := index[name]; !routed {
 			out = append(out, apitypes.Receiver{Name: name, Integrations: running.Integrations[name], Routes: []string{}})
 		}
 	}
@@ -50,7 +50,7 @@ func ReceiversOf(running dispatcher.RunningConfig) []apitypes.Receiver {
 func (a *API) getReceivers(c echo.Context) error {
 	respond.JSON(c.Response(), http.StatusOK, struct {
 		Receivers []apitypes.Receiver `json:"receivers"`
-	}{ReceiversOf(a.svc.Receivers.RunningConfig())})
+	}{listReceivers(a.svc.Receivers.RunningConfig())})
 	return nil
 }
 
@@ -72,26 +72,26 @@ func (a *API) testReceiver(c echo.Context) error {
 	if err := access.CheckReceiverTest(ctx, name); err != nil {
 		return err
 	}
-	tried, err := a.svc.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
+	results, err := a.svc.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver):
-		return &fault{http.StatusNotFound, faultBody{Error: dispatcher.ErrNoReceiver.Error(), Hint: "`tocsin receiver list` shows them"}}
+		return &apiError{http.StatusNotFound, errorBody{Error: dispatcher.ErrNoReceiver.Error(), Hint: "`tocsin receiver list` shows them"}}
 	case errors.Is(err, dispatcher.ErrTestInProgress):
-		return &fault{http.StatusConflict, faultBody{Error: dispatcher.ErrTestInProgress.Error()}}
+		return &apiError{http.StatusConflict, errorBody{Error: dispatcher.ErrTestInProgress.Error()}}
 	case err != nil:
 		return err
 	}
 	out := struct {
 		Results []apitypes.TestResult `json:"results"`
 	}{[]apitypes.TestResult{}}
-	for i := range tried {
-		out.Results = append(out.Results, triedOf(&tried[i]))
+	for i := range results {
+		out.Results = append(out.Results, newTestResult(&results[i]))
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
-func triedOf(t *dispatcher.TestResult) apitypes.TestResult {
+func newTestResult(t *dispatcher.TestResult) apitypes.TestResult {
 	out := apitypes.TestResult{
 		Integration: t.Integration, OK: t.Result.Err == nil, Skipped: t.Result.Skipped, Status: t.Result.Status,
 		TookMillis: t.Result.Took.Milliseconds(), Warning: t.Result.Warning,
@@ -118,7 +118,7 @@ func (a *API) getHeartbeats(c echo.Context) error {
 
 func (a *API) postHeartbeat(c echo.Context) error {
 	if err := a.svc.Heartbeats.Beat(c.Param("name"), c.RealIP()); err != nil {
-		return heartbeatFault(err)
+		return heartbeatError(err)
 	}
 	return c.NoContent(http.StatusNoContent)
 }
@@ -128,17 +128,17 @@ func (a *API) forgetHeartbeat(c echo.Context) error {
 	if err := readBody(c, &body); err != nil {
 		return err
 	}
-	gone, err := a.svc.Heartbeats.Forget(c.Request().Context(), access.Actor(c.Request().Context()), c.Param("name"), body.Labels)
+	forgotten, err := a.svc.Heartbeats.Forget(c.Request().Context(), access.Actor(c.Request().Context()), c.Param("name"), body.Labels)
 	if err != nil {
-		return heartbeatFault(err)
+		return heartbeatError(err)
 	}
-	respond.JSON(c.Response(), http.StatusOK, gone)
+	respond.JSON(c.Response(), http.StatusOK, forgotten)
 	return nil
 }
 
-func heartbeatFault(err error) error {
+func heartbeatError(err error) error {
 	if errors.Is(err, heartbeat.ErrUnknown) {
-		return &fault{http.StatusNotFound, faultBody{Error: err.Error()}}
+		return &apiError{http.StatusNotFound, errorBody{Error: err.Error()}}
 	}
 	return badRequest(err.Error(), "")
 }

@@ -17,7 +17,7 @@ func (a *API) registerReport(g *echo.Group) {
 }
 
 // defaultReportPeriod is the period of a report if the request sets no start.
-const defaultShift = 12 * time.Hour
+const defaultReportPeriod = 12 * time.Hour
 
 // getReport summarizes a period. It includes changes only if the caller may read the audit log.
 func (a *API) getReport(c echo.Context) error {
@@ -33,7 +33,7 @@ func (a *API) getReport(c echo.Context) error {
 		until = model.MillisOf(a.now())
 	}
 	if since == 0 {
-		since = until - model.Millis(defaultShift.Milliseconds())
+		since = until - model.Millis(defaultReportPeriod.Milliseconds())
 	}
 	if since >= until {
 		return badRequest("since must be before until", "")

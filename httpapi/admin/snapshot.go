@@ -29,16 +29,16 @@ const maxSnapshotBytes = 4 << 30
 const RestorePath = "/snapshot/restore"
 
 func (a *API) getSnapshot(c echo.Context) error {
-	stale, err := flag(c, "stale")
+	stale, err := boolParam(c, "stale")
 	if err != nil {
 		return err
 	}
 	w := c.Response()
 	w.Header().Set(echo.HeaderContentType, echo.MIMEOctetStream)
 	w.Header().Set(echo.HeaderContentDisposition, `attachment; filename="tocsin.snapshot"`)
-	giveTime(w)
+	extendDeadlines(w)
 	a.logger.Info("Streaming backup", "from", c.RealIP())
-	err = a.svc.Backups.Write(c.Request().Context(), access.Actor(c.Request().Context()), newPaced(w, backupPace()), stale)
+	err = a.svc.Backups.Write(c.Request().Context(), access.Actor(c.Request().Context()), newPacedWriter(w, backupPace()), stale)
 	if err != nil && w.Committed {
 		// The client detects the truncated file.
 		a.logger.Error("Failed to stream backup", "from", c.RealIP(), "err", err)
@@ -54,15 +54,15 @@ func (a *API) getSnapshot(c echo.Context) error {
 func (a *API) restoreSnapshot(c echo.Context) (err error) {
 	var o model.RestoreOptions
 	for name, to := range map[string]*bool{"force": &o.Force, "dry_run": &o.DryRun, "api_tokens": &o.Tokens} {
-		if *to, err = flag(c, name); err != nil {
+		if *to, err = boolParam(c, name); err != nil {
 			return err
 		}
 	}
-	giveTime(c.Response())
+	extendDeadlines(c.Response())
 	body := http.MaxBytesReader(c.Response(), c.Request().Body, maxSnapshotBytes)
 	done, err := a.svc.Backups.Restore(c.Request().Context(), access.Actor(c.Request().Context()), body, o)
 	if status, text, ok := respond.BodyError(err); ok {
-		return &fault{status, faultBody{Error: text}}
+		return &apiError{status, errorBody{Error: text}}
 	}
 	if err != nil {
 		return err
@@ -75,11 +75,11 @@ func (a *API) restoreSnapshot(c echo.Context) (err error) {
 }
 
 // transferTimeout limits the upload or download of a backup.
-const snapshotTime = time.Hour
+const transferTimeout = time.Hour
 
 // extendDeadlines gives a request transferTimeout to complete, if the server supports deadlines.
-func giveTime(w http.ResponseWriter) {
-	until := time.Now().Add(snapshotTime)
+func extendDeadlines(w http.ResponseWriter) {
+	until := time.Now().Add(transferTimeout)
 	rc := http.NewResponseController(w)
 	_ = errors.Join(rc.SetReadDeadline(until), rc.SetWriteDeadline(until))
 }
@@ -102,7 +102,7 @@ func (a *API) setSchedule(c echo.Context) error {
 }
 
 // boolParam parses a boolean query parameter, which defaults to false.
-func flag(c echo.Context, name string) (bool, error) {
+func boolParam(c echo.Context, name string) (bool, error) {
 	text := c.QueryParam(name)
 	if text == "" {
 		return false, nil
@@ -131,15 +131,15 @@ type pace struct {
 
 // backupPace returns a pace that a link of 0.5 Mbit/s can sustain.
 func backupPace() pace {
-	return pace{stall: 20 * time.Second, start: time.Minute, rate: 64 << 10, limit: snapshotTime}
+	return pace{stall: 20 * time.Second, start: time.Minute, rate: 64 << 10, limit: transferTimeout}
 }
 
 // chunkBytes is the size of each write, and thus the amount of data that one deadline covers.
-const pieceBytes = 64 << 10
+const chunkBytes = 64 << 10
 
 // pacedWriter extends the write deadline as long as the client keeps the pace. It enforces nothing
 // if the underlying writer has no deadlines.
-type paced struct {
+type pacedWriter struct {
 	http.ResponseWriter
 	pace    pace
 	rc      *http.ResponseController
@@ -147,16 +147,16 @@ type paced struct {
 	written int64
 }
 
-func newPaced(w http.ResponseWriter, p pace) *paced {
-	return &paced{ResponseWriter: w, pace: p, rc: http.NewResponseController(w), began: time.Now()}
+func newPacedWriter(w http.ResponseWriter, p pace) *pacedWriter {
+	return &pacedWriter{ResponseWriter: w, pace: p, rc: http.NewResponseController(w), began: time.Now()}
 }
 
 // Write sends b, and fails if the client is too slow.
-func (p *paced) Write(b []byte) (n int, err error) {
+func (p *pacedWriter) Write(b []byte) (n int, err error) {
 	for len(b) > 0 {
-		piece := b[:min(len(b), pieceBytes)]
-		_ = p.rc.SetWriteDeadline(p.until(time.Now()))
-		done, err := p.ResponseWriter.Write(piece)
+		chunk := b[:min(len(b), chunkBytes)]
+		_ = p.rc.SetWriteDeadline(p.deadline(time.Now()))
+		done, err := p.ResponseWriter.Write(chunk)
 		n, p.written = n+done, p.written+int64(done)
 		if err != nil {
 			return n, err
@@ -167,7 +167,7 @@ func (p *paced) Write(b []byte) (n int, err error) {
 }
 
 // deadline returns the time by which the next chunk must be written.
-func (p *paced) until(now time.Time) time.Time {
+func (p *pacedWriter) deadline(now time.Time) time.Time {
 	end := now.Add(p.pace.stall)
 	for _, other := range []time.Time{
 		p.began.Add(p.pace.start + time.Duration(float64(p.written)/float64(p.pace.rate)*float64(time.Second))),

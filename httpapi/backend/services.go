@@ -13,7 +13,7 @@ import (
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 )
 
 // Services holds everything that the HTTP handlers need from the rest of the node. All fields are
@@ -21,7 +21,7 @@ import (
 type Services struct {
 	// Alerts and notifications.
 
-	Ingester   *intake.Door
+	Ingester   *ingest.Ingester
 	Alerts     Alerts
 	Dispatcher Dispatcher
 	Silences   *oncall.Silences

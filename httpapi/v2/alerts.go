@@ -9,7 +9,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 	"tocsin/httpapi/respond"
 )
 
@@ -82,10 +82,10 @@ func (a *API) logDisconnect(c echo.Context, err error) {
 func (a *API) postAlerts(c echo.Context) error {
 	c.Response().Header().Set("Cache-Control", "no-store")
 	if err := requireJSONBody(c.Request()); err != nil {
-		a.svc.Ingester.Refused(c.Request(), err)
+		a.svc.Ingester.RecordRejected(c.Request(), err)
 		return err
 	}
-	batch, err := a.svc.Ingester.Take(c.Request(), "v2")
+	batch, err := a.svc.Ingester.Ingest(c.Request(), "v2")
 	if err != nil {
 		return a.alertsBodyError(c, err)
 	}
@@ -94,9 +94,9 @@ func (a *API) postAlerts(c echo.Context) error {
 	}
 	// Respond with Alertmanager's error, although the valid alerts were accepted.
 	if schema, ok := errors.AsType[*alert.BodyError](batch.Err()); ok {
-		return &requestError{Code: int(schema.Code), Message: intake.Complaint(&batch)}
+		return &requestError{Code: int(schema.Code), Message: ingest.FormatErrors(&batch)}
 	}
-	return handlerErrorf(http.StatusBadRequest, "%s", intake.Complaint(&batch))
+	return handlerErrorf(http.StatusBadRequest, "%s", ingest.FormatErrors(&batch))
 }
 
 // alertsBodyError returns the response for a body from which no alert was accepted.

@@ -26,7 +26,7 @@ import (
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/backend"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 	v2 "tocsin/httpapi/v2"
 )
 
@@ -75,7 +75,7 @@ func newNode(tb testing.TB) *node {
 		Alerts: n.store, Dispatcher: n.disp, Status: func() model.Status { return n.status }, Config: cfg,
 		Silences: oncall.NewSilences(n.silences, func(context.Context) error { return nil }, 4000, clock),
 	}
-	svc.Ingester = intake.New(intake.Options{
+	svc.Ingester = ingest.New(ingest.Options{
 		Decoder: alert.NewDecoder(alert.DecoderOptions{Stored: n.store}), Dispatcher: n.disp, ResolveTimeout: svc.ResolveTimeout, Logger: logger, Now: clock,
 	})
 	api := v2.New(svc, logger, clock)

@@ -8,14 +8,14 @@ import (
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/doctor"
 	"tocsin/httpapi/health"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 )
 
 // trackSenders starts tracking the clients that post alerts to this node.
 func (n *Node) trackSenders() {
 	n.sources = health.NewSources()
 	n.posters = access.NewPosterLog(n.cluster.Now)
-	n.losses = intake.NewLosses(n.cluster.Now, n.opts.Registerer)
+	n.losses = ingest.NewLosses(n.cluster.Now, n.opts.Registerer)
 	cancel := n.alerts.Subscribe(func(changes []alert.Change, from alert.Origin) {
 		if from == alert.Posted && len(changes) > 0 {
 			n.sources.Record(changes[0].New, n.cluster.Now())

@@ -33,7 +33,7 @@ import (
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/backend"
 	"tocsin/httpapi/health"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 	"tocsin/store"
 )
 
@@ -74,7 +74,7 @@ type Node struct {
 	proofs         *proof.Tracker
 	sources        *health.Sources
 	posters        *access.PosterLog
-	losses         *intake.Losses
+	losses         *ingest.Losses
 	reporter       *health.Reporter
 	collector      atomic.Pointer[health.Collector]
 	tlsFile        *tlsfile.File // nil without --cluster.tls-config

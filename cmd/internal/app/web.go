@@ -21,7 +21,7 @@ import (
 	"tocsin/dispatcher/why"
 	"tocsin/httpapi"
 	"tocsin/httpapi/backend"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 )
 
 // drainTimeout is how long requests in flight may take when the node stops.
@@ -77,7 +77,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Reload:     n.Reload,
 		Ready:      n.reporter.Ready,
 	}
-	svc.Ingester = intake.New(intake.Options{
+	svc.Ingester = ingest.New(ingest.Options{
 		Decoder: n.newDecoder(), Dispatcher: n.dispatcher, ResolveTimeout: svc.ResolveTimeout, Changes: n.changes, Losses: n.losses,
 		Registerer: n.opts.Registerer, Logger: n.opts.Logger, Now: n.cluster.Now,
 	})

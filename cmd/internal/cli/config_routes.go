@@ -103,7 +103,7 @@ func (r *remote) showRoutes(cmd *cobra.Command, source *routeSource) error {
 		if err != nil {
 			return err
 		}
-		root = admin.RouteOf(tree.Root())
+		root = admin.NewRoute(tree.Root())
 	} else if err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
 		root, err = c.Routes(ctx, source.rev)
 		return err
@@ -184,5 +184,5 @@ func matchRoutes(tree *route.Tree, labels []string) apitypes.RouteTestResult {
 		}
 	}
 	ls := alert.NewLabels(set)
-	return admin.TakenBy(tree, ls)
+	return admin.MatchRoutes(tree, ls)
 }

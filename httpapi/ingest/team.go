@@ -1,4 +1,4 @@
-package intake
+package ingest
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 )
 
 // enforceTeam rejects the alerts in b that do not belong to the caller's team.
-func refuseForeign(ctx context.Context, b *alert.Batch) {
+func enforceTeam(ctx context.Context, b *alert.Batch) {
 	t := access.TeamOf(ctx)
 	if t == nil {
 		return

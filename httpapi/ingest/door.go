@@ -1,4 +1,4 @@
-package intake
+package ingest
 
 import (
 	"context"
@@ -50,7 +50,7 @@ type Options struct {
 }
 
 // Ingester accepts posted alerts. It is safe for concurrent use.
-type Door struct {
+type Ingester struct {
 	opts     Options
 	throttle throttle
 	received *prometheus.CounterVec
@@ -58,9 +58,9 @@ type Door struct {
 }
 
 // New returns an Ingester and registers its metrics.
-func New(opts Options) *Door {
+func New(opts Options) *Ingester {
 	f := promauto.With(opts.Registerer)
-	d := &Door{
+	in := &Ingester{
 		opts: opts, throttle: newThrottle(f),
 		received: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "alertmanager_alerts_received_total",
@@ -72,65 +72,65 @@ func New(opts Options) *Door {
 		}, []string{"version"}),
 	}
 	for _, version := range []string{"v1", "v2"} {
-		d.received.WithLabelValues("firing", version)
-		d.received.WithLabelValues("resolved", version)
-		d.invalid.WithLabelValues(version)
+		in.received.WithLabelValues("firing", version)
+		in.received.WithLabelValues("resolved", version)
+		in.invalid.WithLabelValues(version)
 	}
-	return d
+	return in
 }
 
 // Ingest reads the body of r and dispatches its valid alerts, even if others are invalid. The
 // returned batch describes the invalid ones; its Alerts field is nil. If Ingest returns an error,
 // which is a read error or an *alert.BodyError, no alert was accepted. version is the API version,
 // "v1" or "v2".
-func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
+func (in *Ingester) Ingest(r *http.Request, version string) (alert.Batch, error) {
 	span := tracing.StartFromRequest(r, tracing.SpanPostAlerts)
 	defer span.End()
-	room := rooms.Get().(*room)
-	defer room.release()
+	buf := bufferPool.Get().(*requestBuffers)
+	defer buf.release()
 	defer r.Body.Close() // the body does not count against the server's limit while the response is written
-	body, err := read(r, room.body)
+	body, err := readBody(r, buf.body)
 	if err != nil {
-		d.Refused(r, err)
+		in.RecordRejected(r, err)
 		return alert.Batch{}, fmt.Errorf("read the posted alerts: %w", err)
 	}
-	room.body = body
-	batch, err := d.post(r, room)
+	buf.body = body
+	batch, err := in.post(r, buf)
 	if err != nil {
-		d.Refused(r, err)
+		in.RecordRejected(r, err)
 		return alert.Batch{}, err
 	}
-	d.received.WithLabelValues("firing", version).Add(float64(batch.Firing))
-	d.received.WithLabelValues("resolved", version).Add(float64(batch.Resolved))
-	d.invalid.WithLabelValues(version).Add(float64(batch.Rejected()))
+	in.received.WithLabelValues("firing", version).Add(float64(batch.Firing))
+	in.received.WithLabelValues("resolved", version).Add(float64(batch.Resolved))
+	in.invalid.WithLabelValues(version).Add(float64(batch.Rejected()))
 	span.SetInt(tracing.AttrAlerts, len(batch.Alerts))
 	span.SetInt(tracing.AttrInvalid, batch.Rejected())
 	if len(batch.Invalid) > 0 {
-		d.opts.Logger.Warn("Rejected some posted alerts", "rejected", batch.Rejected(),
+		in.opts.Logger.Warn("Rejected some posted alerts", "rejected", batch.Rejected(),
 			"accepted", len(batch.Alerts), "from", r.RemoteAddr, "api", version, "err", batch.Invalid[0])
-		d.opts.Losses.note(model.LossInvalid, batch.Rejected(), host(r.RemoteAddr), batch.Invalid[0].Error())
+		in.opts.Losses.record(model.LossInvalid, batch.Rejected(), host(r.RemoteAddr), batch.Invalid[0].Error())
 	}
-	d.lose(r, model.LossRepaired, batch.Repaired, batch.FirstRepair)
+	in.recordLoss(r, model.LossRepaired, batch.Repaired, batch.FirstRepair)
 	batch.Alerts = nil
 	return batch, nil
 }
 
 // RecordRejected records that a POST of alerts was rejected as a whole. Ingest calls it for its own
 // errors.
-func (d *Door) Refused(r *http.Request, err error) {
-	d.lose(r, model.LossRequest, 1, err.Error())
+func (in *Ingester) RecordRejected(r *http.Request, err error) {
+	in.recordLoss(r, model.LossRequest, 1, err.Error())
 }
 
 // recordLoss counts n losses, and logs them at most once per lossLogInterval for each reason.
-func (d *Door) lose(r *http.Request, reason model.LossReason, n int, example string) {
-	if n > 0 && d.opts.Losses.note(reason, n, host(r.RemoteAddr), example) {
-		d.opts.Logger.Warn("Posted alerts were dropped or repaired", "reason", reason, "count", n, "from", r.RemoteAddr, "example", fmt.Sprintf("%.*s", maxExample, example))
+func (in *Ingester) recordLoss(r *http.Request, reason model.LossReason, n int, example string) {
+	if n > 0 && in.opts.Losses.record(reason, n, host(r.RemoteAddr), example) {
+		in.opts.Logger.Warn("Posted alerts were dropped or repaired", "reason", reason, "count", n, "from", r.RemoteAddr, "example", fmt.Sprintf("%.*s", maxExample, example))
 	}
 }
 
 // recordDrops accounts for the valid alerts that the store did not accept. As in Alertmanager, an
 // alert over a limit does not fail the request.
-func (d *Door) dropped(r *http.Request, drops []alert.Drop, b *alert.Batch) {
+func (in *Ingester) recordDrops(r *http.Request, drops []alert.Drop, b *alert.Batch) {
 	var byName, byTeam struct {
 		count int
 		last  alert.Drop
@@ -146,28 +146,28 @@ func (d *Door) dropped(r *http.Request, drops []alert.Drop, b *alert.Batch) {
 		}
 	}
 	if byName.count > 0 {
-		d.lose(r, model.LossAlertnameLimit, byName.count, fmt.Sprintf("alert %.100q", byName.last.Labels.Get("alertname")))
+		in.recordLoss(r, model.LossAlertnameLimit, byName.count, fmt.Sprintf("alert %.100q", byName.last.Labels.Get("alertname")))
 	}
 	if byTeam.count > 0 {
-		d.lose(r, model.LossTeamLimit, byTeam.count, fmt.Sprintf("alert %.100q of team %s", byTeam.last.Labels.Get("alertname"), byTeam.last.Team))
+		in.recordLoss(r, model.LossTeamLimit, byTeam.count, fmt.Sprintf("alert %.100q of team %s", byTeam.last.Labels.Get("alertname"), byTeam.last.Team))
 	}
 }
 
 // post waits for the throttle, then decodes the body and dispatches its alerts.
-func (d *Door) post(r *http.Request, room *room) (alert.Batch, error) {
-	now := arrived(r, d.opts.Now())
-	leave, overloaded := d.throttle.enter(len(room.body))
-	defer leave()
-	batch, err := d.opts.Decoder.Decode(room.body, alert.Arrival{
-		Now: now, ResolveTimeout: d.opts.ResolveTimeout(), Overloaded: overloaded, Buffer: room.alerts,
+func (in *Ingester) post(r *http.Request, buf *requestBuffers) (alert.Batch, error) {
+	now := arrivalTime(r, in.opts.Now())
+	release, overloaded := in.throttle.acquire(len(buf.body))
+	defer release()
+	batch, err := in.opts.Decoder.Decode(buf.body, alert.Arrival{
+		Now: now, ResolveTimeout: in.opts.ResolveTimeout(), Overloaded: overloaded, Buffer: buf.alerts,
 	})
-	room.alerts = batch.Alerts
-	refuseForeign(r.Context(), &batch)
-	d.throttle.shed.Add(float64(batch.Shed))
+	buf.alerts = batch.Alerts
+	enforceTeam(r.Context(), &batch)
+	in.throttle.shed.Add(float64(batch.Shed))
 	if len(batch.Alerts) > 0 {
-		res := d.opts.Dispatcher.Post(batch.Alerts)
-		d.opts.Changes.AddPost(host(r.RemoteAddr), &res)
-		d.dropped(r, res.Dropped, &batch)
+		res := in.opts.Dispatcher.Post(batch.Alerts)
+		in.opts.Changes.AddPost(host(r.RemoteAddr), &res)
+		in.recordDrops(r, res.Dropped, &batch)
 	}
 	return batch, err
 }
@@ -181,27 +181,27 @@ func host(address string) string {
 }
 
 // maxPreallocBytes limits the memory allocated for a body in advance, whatever its Content-Length.
-const firstRead = 1 << 20
+const maxPreallocBytes = 1 << 20
 
 // requestBuffers holds the memory of one request, for reuse by later ones.
-type room struct {
+type requestBuffers struct {
 	body   []byte
 	alerts []alert.Alert
 }
 
-var rooms = sync.Pool{New: func() any { return new(room) }}
+var bufferPool = sync.Pool{New: func() any { return new(requestBuffers) }}
 
-func (r *room) release() {
-	if cap(r.body) <= firstRead {
+func (r *requestBuffers) release() {
+	if cap(r.body) <= maxPreallocBytes {
 		clear(r.alerts)
-		rooms.Put(r)
+		bufferPool.Put(r)
 	}
 }
 
 // readBody is io.ReadAll into body. It allocates at most once for a known length up to
 // maxPreallocBytes.
-func read(r *http.Request, body []byte) ([]byte, error) {
-	size := min(max(r.ContentLength, 0), firstRead)
+func readBody(r *http.Request, body []byte) ([]byte, error) {
+	size := min(max(r.ContentLength, 0), maxPreallocBytes)
 	body = slices.Grow(body[:0], int(size)+1)
 	for {
 		if len(body) == cap(body) {
@@ -220,7 +220,7 @@ func read(r *http.Request, body []byte) ([]byte, error) {
 
 // FormatErrors returns the errors of the batch's invalid alerts, one per line, or "" if there are
 // none.
-func Complaint(b *alert.Batch) string {
+func FormatErrors(b *alert.Batch) string {
 	switch {
 	case len(b.Invalid) == 0:
 		return ""
@@ -249,7 +249,7 @@ func WithConn(ctx context.Context, c net.Conn) context.Context {
 // requests. That keeps timely requests in the order in which they are read. Over HTTP/2 the
 // timestamp is that of the latest data on the connection, which may be another request or a ping. A
 // late request may then count as new.
-func arrived(r *http.Request, now time.Time) time.Time {
+func arrivalTime(r *http.Request, now time.Time) time.Time {
 	c, _ := r.Context().Value(connKey{}).(net.Conn)
 	if t, ok := c.(*tls.Conn); ok {
 		c = t.NetConn()
@@ -267,24 +267,24 @@ func arrived(r *http.Request, now time.Time) time.Time {
 const (
 	// smallBodyBytes is the size up to which a request never waits, so that an alert from a quiet
 	// source overtakes a flood from another.
-	smallBody = 16 << 10
+	smallBodyBytes = 16 << 10
 	// shedDelay is the wait from which the node counts as overloaded.
-	shedAfter = 100 * time.Millisecond
+	shedDelay = 100 * time.Millisecond
 	// waitTimeout ends the wait, so that one expensive request cannot hold up all others. It is
 	// less than alert.LateThreshold.
-	maxWait = 500 * time.Millisecond
+	waitTimeout = 500 * time.Millisecond
 )
 
 // throttle limits large requests to all CPUs but one, which is left for notifications. The server's
 // limit on bodies also limits how many requests wait.
 type throttle struct {
-	turns        chan struct{}
+	slots        chan struct{}
 	waited, shed prometheus.Counter
 }
 
 func newThrottle(f promauto.Factory) throttle {
 	return throttle{
-		turns: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
+		slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
 		waited: f.NewCounter(prometheus.CounterOpts{
 			Name: "tocsin_alert_posts_wait_seconds_total", Help: "Total time that POSTs of alerts waited for their turn.",
 		}),
@@ -295,18 +295,18 @@ func newThrottle(f promauto.Factory) throttle {
 }
 
 // acquire waits until a body of the given size may be processed. The caller must call release.
-func (t *throttle) enter(size int) (leave func(), overloaded bool) {
-	leave = func() {}
-	if size <= smallBody {
-		return leave, false
+func (t *throttle) acquire(size int) (release func(), overloaded bool) {
+	release = func() {}
+	if size <= smallBodyBytes {
+		return release, false
 	}
 	began := time.Now()
 	select {
-	case t.turns <- struct{}{}:
-		leave = func() { <-t.turns }
-	case <-time.After(maxWait):
+	case t.slots <- struct{}{}:
+		release = func() { <-t.slots }
+	case <-time.After(waitTimeout):
 	}
 	waited := time.Since(began)
 	t.waited.Add(waited.Seconds())
-	return leave, waited >= shedAfter
+	return release, waited >= shedDelay
 }

@@ -1,4 +1,4 @@
-package intake_test
+package ingest_test
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 )
 
 // slowStore takes a minute for the alert "slow".
@@ -27,7 +27,7 @@ func TestOverloadShedsOnlyRefreshesThatCanWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, start := slowStore{alert.NewStore(alert.Options{})}, time.Now()
-		door := intake.New(intake.Options{
+		door := ingest.New(ingest.Options{
 			Decoder:    alert.NewDecoder(alert.DecoderOptions{Stored: s, IsVital: func(a *alert.Alert) bool { return a.Name() == "heartbeat" }}),
 			Dispatcher: s, ResolveTimeout: func() time.Duration { return 5 * time.Minute }, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 		})
@@ -37,7 +37,7 @@ func TestOverloadShedsOnlyRefreshesThatCanWait(t *testing.T) {
 		}
 		post := func(padding int, alerts ...string) (shed int, took time.Duration) {
 			began := time.Now()
-			b, err := door.Take(request(strings.NewReader("["+strings.Join(alerts, ",")+"]"+strings.Repeat(" ", padding)), -1), "v2")
+			b, err := door.Ingest(request(strings.NewReader("["+strings.Join(alerts, ",")+"]"+strings.Repeat(" ", padding)), -1), "v2")
 			if err != nil {
 				t.Error(err)
 			}

@@ -1,4 +1,4 @@
-package intake_test
+package ingest_test
 
 import (
 	"errors"
@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 )
 
 type taken struct{ alerts []alert.Alert }
@@ -25,9 +25,9 @@ func (k *taken) Post(a []alert.Alert) alert.PutResult {
 	return alert.PutResult{}
 }
 
-func newDoor(reg prometheus.Registerer) (*intake.Door, *taken) {
+func newDoor(reg prometheus.Registerer) (*ingest.Ingester, *taken) {
 	k := &taken{}
-	return intake.New(intake.Options{
+	return ingest.New(ingest.Options{
 		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: k,
 		ResolveTimeout: func() time.Duration { return 5 * time.Minute }, Registerer: reg,
 		Logger: slog.New(slog.DiscardHandler), Now: time.Now,
@@ -49,7 +49,7 @@ func TestTakeCounts(t *testing.T) {
 		request(iotest.OneByteReader(strings.NewReader(body)), -1),
 		request(iotest.DataErrReader(strings.NewReader(body)), 5),
 	} {
-		batch, err := door.Take(r, "v2")
+		batch, err := door.Ingest(r, "v2")
 		if err != nil || len(batch.Invalid) != 1 {
 			t.Errorf("got %+v, %v", batch, err)
 		}
@@ -77,11 +77,11 @@ alertmanager_alerts_received_total{status="resolved",version="v2"} 3
 func TestTakeRefusesAsAWhole(t *testing.T) {
 	door, k := newDoor(nil)
 	var bad *alert.BodyError
-	if _, err := door.Take(request(strings.NewReader(`[{"labels":{"a":"b"}},`), -1), "v2"); !errors.As(err, &bad) {
+	if _, err := door.Ingest(request(strings.NewReader(`[{"labels":{"a":"b"}},`), -1), "v2"); !errors.As(err, &bad) {
 		t.Errorf("half a body: got %v", err)
 	}
 	broken := errors.New("connection reset")
-	if _, err := door.Take(request(iotest.ErrReader(broken), 10), "v2"); !errors.Is(err, broken) {
+	if _, err := door.Ingest(request(iotest.ErrReader(broken), 10), "v2"); !errors.Is(err, broken) {
 		t.Errorf("a sender who breaks off: got %v", err)
 	}
 	if len(k.alerts) != 0 {
@@ -91,17 +91,17 @@ func TestTakeRefusesAsAWhole(t *testing.T) {
 
 func TestComplaint(t *testing.T) {
 	b := &alert.Batch{}
-	if got := intake.Complaint(b); got != "" {
+	if got := ingest.FormatErrors(b); got != "" {
 		t.Errorf("got %q", got)
 	}
 	b.Invalid = []error{errors.New("one"), errors.New("two")}
-	if got := intake.Complaint(b); got != "one\ntwo" {
+	if got := ingest.FormatErrors(b); got != "one\ntwo" {
 		t.Errorf("got %q", got)
 	}
 	for range 5000 {
 		b.Reject(errors.New("x"))
 	}
-	if got := intake.Complaint(b); strings.Count(got, "\n") != 1000 || !strings.HasSuffix(got, "\nand 4002 more") {
+	if got := ingest.FormatErrors(b); strings.Count(got, "\n") != 1000 || !strings.HasSuffix(got, "\nand 4002 more") {
 		t.Errorf("got %d lines, the last %q", strings.Count(got, "\n"), got[len(got)-20:])
 	}
 }

@@ -4,4 +4,4 @@
 // dispatcher. It never waits for the cluster, a peer or a disk. Under overload it delays large
 // requests and skips refreshes that can wait; see throttle. It upholds I17 for requests that were
 // delayed in a socket; see `tocsin help invariants`.
-package intake
+package ingest

@@ -1,4 +1,4 @@
-package intake
+package ingest
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ const (
 	// maxExample limits the description of a loss, in characters.
 	maxExample = 300
 	// lossLogInterval is the minimum time between two log lines for the same reason.
-	logLossEvery = time.Minute
+	lossLogInterval = time.Minute
 )
 
 // Losses counts the posted alerts that a node dropped or repaired, and remembers the recent ones,
@@ -51,7 +51,7 @@ func NewLosses(now func() time.Time, reg prometheus.Registerer) *Losses {
 }
 
 // record counts n losses, and reports whether they should be logged.
-func (l *Losses) note(reason model.LossReason, n int, from, example string) (log bool) {
+func (l *Losses) record(reason model.LossReason, n int, from, example string) (log bool) {
 	if l == nil {
 		return false
 	}
@@ -65,7 +65,7 @@ func (l *Losses) note(reason model.LossReason, n int, from, example string) (log
 	}
 	loss.Count, loss.Last, loss.From, loss.Example = loss.Count+n, model.At(now), from, fmt.Sprintf("%.*s", maxExample, example)
 	l.recent[reason] = loss
-	if log = now.Sub(l.logged[reason]).Abs() >= logLossEvery; log {
+	if log = now.Sub(l.logged[reason]).Abs() >= lossLogInterval; log {
 		l.logged[reason] = now
 	}
 	return log

@@ -1,4 +1,4 @@
-package intake_test
+package ingest_test
 
 import (
 	"net/http"
@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/ingest"
 )
 
 // I17: what has lain in a socket came when it came there, with and without TLS. The
@@ -23,11 +23,11 @@ func TestTakeKnowsWhenARequestCame(t *testing.T) {
 				door, k := newDoor(nil)
 				srv := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 					time.Sleep(lain)
-					if _, err := door.Take(r, "v2"); err != nil {
+					if _, err := door.Ingest(r, "v2"); err != nil {
 						t.Error(err)
 					}
 				}))
-				srv.Config.ConnContext = intake.WithConn
+				srv.Config.ConnContext = ingest.WithConn
 				start(srv)
 				defer srv.Close()
 				before := time.Now()
