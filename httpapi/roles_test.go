@@ -28,7 +28,7 @@ type matrixCaller struct {
 }
 
 const (
-	none, ingest, viewer, operator, all = access.None, access.Ingest, access.Viewer, access.Operator, access.Admin
+	none, poster, viewer, operator, all = access.None, access.Ingest, access.Viewer, access.Operator, access.Admin
 )
 
 var pathParameter = regexp.MustCompile(`:[A-Za-z]+`)
@@ -87,8 +87,8 @@ func TestRoleMatrix(t *testing.T) {
 	nobody := func(*http.Request) {}
 	always := []access.Role{none}
 	reads := []access.Role{none, viewer}
-	ingests := []access.Role{none, ingest}
-	operates := []access.Role{none, ingest, viewer, operator}
+	ingests := []access.Role{none, poster}
+	operates := []access.Role{none, poster, viewer, operator}
 	every := append(slices.Clone(operates), all, access.Partner)
 	partners := []access.Role{none, access.Partner}
 	callers := []matrixCaller{
@@ -98,7 +98,7 @@ func TestRoleMatrix(t *testing.T) {
 	n.matrix(t, callers)
 
 	callers = []matrixCaller{
-		{"an ingest token", ingests, ingests, bearer(n.token(t, "i", ingest, 0))},
+		{"an ingest token", ingests, ingests, bearer(n.token(t, "i", poster, 0))},
 		{"a viewer token", reads, reads, bearer(n.token(t, "v", viewer, 0))},
 		{"an operator token", operates, operates, bearer(n.token(t, "o", operator, 0))},
 		{"a partner token", partners, partners, bearer(n.token(t, "p", access.Partner, 0))},
@@ -116,13 +116,13 @@ func TestRoleMatrix(t *testing.T) {
 	n.matrix(t, callers)
 
 	forEver := n.token(t, "b", all, 0)
-	for role, may := range map[access.Role][]access.Role{none: always, ingest: ingests, viewer: reads, operator: operates} {
+	for role, may := range map[access.Role][]access.Role{none: always, poster: ingests, viewer: reads, operator: operates} {
 		if err := accesstest.SetPolicy(context.Background(), n.keys, access.Policy{Anonymous: role}); err != nil {
 			t.Fatal(err)
 		}
 		own := slices.DeleteFunc(slices.Clone(may), func(r access.Role) bool { return r == operator })
 		wrong := always
-		if slices.Contains(may, ingest) {
+		if slices.Contains(may, poster) {
 			wrong = ingests // an alert is not lost for its bad token
 		}
 		n.matrix(t, []matrixCaller{

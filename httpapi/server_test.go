@@ -116,10 +116,10 @@ func TestFaultsOutsideOfTheAPIs(t *testing.T) {
 		{"GET", "/nope", 404, "404 page not found\n"},
 		{"GET", "/api/v1/foo", 404, "404 page not found\n"},
 		{"PUT", "/api/v1/alerts", 405, "Method Not Allowed\n"},
-		{"GET", "/api/tocsin/v1/foo", 404, `{"error":"there is no /api/tocsin/v1/foo"}` + "\n"},
+		{"GET", "/api/tocsin/v1/foo", 404, `{"error":"no such path: /api/tocsin/v1/foo"}` + "\n"},
 		{"OPTIONS", "/api/v2/alerts", 405, `{"code":405,"message":"method OPTIONS is not allowed, but [GET,POST] are"}`},
 		{"OPTIONS", "/api/v2/foo", 404, `{"code":404,"message":"path /api/v2/foo was not found"}`},
-		{"OPTIONS", "/api/tocsin/v1/config", 405, `{"error":"OPTIONS is not for this path"}` + "\n"},
+		{"OPTIONS", "/api/tocsin/v1/config", 405, `{"error":"method OPTIONS is not allowed for this path"}` + "\n"},
 		{"GET", "/debug/pprof/", 404, "404 page not found\n"},
 		{"GET", "/swagger.json", 404, "404 page not found\n"},
 	} {

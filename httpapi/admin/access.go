@@ -1,11 +1,9 @@
 package admin
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -15,15 +13,6 @@ import (
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
-
-func (a *API) registerAccess(g *echo.Group) {
-	g.GET("/audit", a.getAudit, noStore)
-	g.GET("/access", a.getAccess, noStore)
-	g.PUT("/access", a.setAccess, noStore)
-	g.GET("/tokens", a.getTokens, noStore)
-	g.POST("/tokens", a.createToken, noStore)
-	g.DELETE("/tokens/:name", a.revokeToken, noStore)
-}
 
 func (a *API) newToken(t *access.Token) apitypes.Token {
 	return apitypes.Token{
@@ -131,57 +120,4 @@ func (a *API) setAccess(c echo.Context) error {
 		return err
 	}
 	return a.getAccess(c)
-}
-
-func (a *API) getAudit(c echo.Context) error {
-	q, err := parseAuditQuery(c)
-	if err != nil {
-		return err
-	}
-	entries, err := a.svc.Audit.Audit(q)
-	if err != nil {
-		return err
-	}
-	names := nodeNames(a.svc.Status().Peers)
-	out := struct {
-		Audit []apitypes.AuditEntry `json:"audit"`
-	}{make([]apitypes.AuditEntry, 0, len(entries))}
-	for i := range entries {
-		r := &entries[i]
-		out.Audit = append(out.Audit, apitypes.AuditEntry{
-			Seq: r.Seq, At: model.AtMillis(r.Stamp), Who: r.Who.Name, From: r.Who.Address, Node: string(r.Node), NodeName: names[r.Node],
-			Action: r.Action, Target: r.Target, Outcome: r.Outcome, Detail: r.Detail, Index: r.Index,
-		})
-	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
-}
-
-func parseAuditQuery(c echo.Context) (model.AuditQuery, error) {
-	limit, err := limitParam(c)
-	if err != nil {
-		return model.AuditQuery{}, err
-	}
-	q := model.AuditQuery{Who: c.QueryParam("who"), Action: c.QueryParam("action"), Target: c.QueryParam("target"), Limit: limit}
-	if text := c.QueryParam("before"); text != "" {
-		if q.Before, err = strconv.ParseUint(text, 10, 64); err != nil || q.Before == 0 {
-			return model.AuditQuery{}, badRequest("before must be the seq of an audit entry", "use the seq of the last entry on the previous page")
-		}
-	}
-	var errs [2]error
-	q.Since, errs[0] = timeParam(c, "since")
-	q.Until, errs[1] = timeParam(c, "until")
-	return q, cmp.Or(errs[0], errs[1])
-}
-
-func timeParam(c echo.Context, name string) (model.Millis, error) {
-	text := c.QueryParam(name)
-	if text == "" {
-		return 0, nil
-	}
-	t, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return 0, badRequest(name+" must be an RFC 3339 time", "for example 2026-01-02T15:04:05Z")
-	}
-	return model.MillisOf(t), nil
 }

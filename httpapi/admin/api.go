@@ -2,14 +2,10 @@ package admin
 
 import (
 	"log/slog"
-	"strconv"
 	"time"
 
 	"github.com/labstack/echo/v4"
-	"github.com/prometheus/alertmanager/pkg/labels"
 
-	"tocsin/dispatcher/why/timeline"
-	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/backend"
 )
 
@@ -24,11 +20,6 @@ type API struct {
 	now    func() time.Time
 }
 
-// explainer is the part of *why.Explainer that the API uses.
-type explainer interface {
-	Ask([]*labels.Matcher) timeline.Answer
-}
-
 // New returns an API that calls svc. now is the clock by which tokens and acknowledgements expire.
 func New(svc *backend.Services, logger *slog.Logger, now func() time.Time) *API {
 	return &API{svc: svc, why: svc.Why, logger: logger, now: now}
@@ -37,17 +28,73 @@ func New(svc *backend.Services, logger *slog.Logger, now func() time.Time) *API 
 // Register adds the routes to g, the group of the API's base path. Package access defines the role
 // that each route requires.
 func (a *API) Register(g *echo.Group) {
-	a.registerNode(g)
-	a.registerAlerts(g)
-	a.registerConfig(g)
-	a.registerMembers(g)
-	a.registerJoining(g)
-	a.registerAccess(g)
-	a.registerLedger(g)
-	a.registerReceivers(g)
-	a.registerReport(g)
-	a.registerSnapshot(g)
-	a.registerHeartbeats(g)
+	g.GET("/status", a.getStatus, noStore)
+	g.GET("/doctor", a.getDoctor, noStore)
+	g.GET("/openapi.yaml", a.getOpenAPISpec)
+
+	g.GET("/acks", a.getAcks, noStore)
+	g.POST("/acks", a.addAck, noStore)
+	g.DELETE("/acks/:id", a.endAck, noStore)
+	g.GET("/notes", a.getNotes, noStore)
+	g.POST("/notes", a.addNote, noStore)
+	g.DELETE("/notes/:id", a.removeNote, noStore)
+	g.GET("/why", a.getWhy, noStore)
+
+	g.GET("/config", a.getConfig, noStore)
+	g.GET("/config/history", a.getHistory, noStore)
+	g.GET("/config/diff", a.getDiff, noStore)
+	g.GET("/config/routes", a.getRoutes, noStore)
+	g.GET("/config/routes/test", a.testRoutes, noStore)
+	g.GET("/config/:rev", a.getVersion, noStore)
+	g.POST("/config/check", a.checkConfig, noStore)
+	g.POST("/config/plan", a.planConfig, noStore)
+	g.POST("/config", a.applyConfig, noStore)
+	g.PUT("/config", a.applyConfig, noStore)
+
+	g.GET("/raft/peers", a.listPeers, noStore)
+	g.POST("/raft/peers", a.addPeer, noStore)
+	g.DELETE("/raft/peers/:id", a.changePeer("remove"), noStore)
+	g.POST("/raft/peers/:id/promote", a.changePeer("promote"), noStore)
+	g.POST("/raft/peers/:id/demote", a.changePeer("demote"), noStore)
+	g.PUT("/raft/peers/:id/address", a.changePeer("address"), noStore)
+	g.POST("/raft/transfer-leadership", a.transferLeadership, noStore)
+	g.POST("/raft/leave", a.leave, noStore)
+	g.GET("/raft/autopilot", a.getAutopilot, noStore)
+	g.PUT("/raft/autopilot", a.setAutopilot, noStore)
+
+	g.POST("/raft/join", a.join, noStore)
+	g.GET("/raft/tokens", a.getJoinTokens, noStore)
+	g.POST("/raft/tokens", a.createJoinToken, noStore)
+	g.DELETE("/raft/tokens/:id", a.revokeJoinToken, noStore)
+	g.PUT("/raft/join-policy", a.setJoinPolicy, noStore)
+	g.POST("/raft/admit", a.admit, noStore)
+	g.GET("/raft/security", a.getSecurity, noStore)
+	g.POST("/raft/keys/rotate", a.rotateKeys, noStore)
+
+	g.GET("/audit", a.getAudit, noStore)
+	g.GET("/access", a.getAccess, noStore)
+	g.PUT("/access", a.setAccess, noStore)
+	g.GET("/tokens", a.getTokens, noStore)
+	g.POST("/tokens", a.createToken, noStore)
+	g.DELETE("/tokens/:name", a.revokeToken, noStore)
+
+	g.GET("/deliveries", a.getDeliveries, noStore)
+	g.GET(PartnerPath, a.getPartnerReport, noStore)
+	g.GET("/ledger", a.getLedger, noStore)
+
+	g.GET("/receivers", a.getReceivers, noStore)
+	g.POST("/receivers/:name/test", a.testReceiver, noStore)
+
+	g.GET("/report", a.getReport, noStore)
+
+	g.GET("/snapshot", a.getSnapshot, noStore)
+	g.POST(RestorePath, a.restoreSnapshot, noStore)
+	g.GET("/snapshot/schedule", a.getSchedule, noStore)
+	g.PUT("/snapshot/schedule", a.setSchedule, noStore)
+
+	g.GET("/heartbeats", a.getHeartbeats, noStore)
+	g.POST("/heartbeats/:name", a.postHeartbeat, noStore)
+	g.POST("/heartbeats/:name/forget", a.forgetHeartbeat, noStore)
 }
 
 func noStore(next echo.HandlerFunc) echo.HandlerFunc {
@@ -55,17 +102,4 @@ func noStore(next echo.HandlerFunc) echo.HandlerFunc {
 		c.Response().Header().Set("Cache-Control", "no-store")
 		return next(c)
 	}
-}
-
-// limitParam parses the query parameter "limit".
-func limitParam(c echo.Context) (int, error) {
-	text := c.QueryParam("limit")
-	if text == "" {
-		return apitypes.DefaultLimit, nil
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 || n > apitypes.MaxLimit {
-		return 0, badRequest("limit must be a number from 1 to 1000", "the default is 100")
-	}
-	return n, nil
 }

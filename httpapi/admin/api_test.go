@@ -45,11 +45,11 @@ func TestConfigIsShownWithoutSecrets(t *testing.T) {
 	n.expect(t, "GET", "/config", "", 200, `{`+meta(v2, true)+`,"yaml":"password: <secret>\n",`+templates+`}`)
 	n.expect(t, "GET", "/config/1", "", 200, `{`+meta(v1, false)+`,"yaml":"route: {}\n",`+templates+`}`)
 	n.expect(t, "GET", "/config/9", "", 404, `{"error":"there is no version 9"}`)
-	n.expect(t, "GET", "/config/x", "", 400, `{"error":"rev must be the number of a version","hint":"GET config/history lists them"}`)
+	n.expect(t, "GET", "/config/x", "", 400, `{"error":"rev must be a version number","hint":"GET config/history lists them"}`)
 	n.expect(t, "GET", "/config/history", "", 200, `{"versions":[{`+meta(v2, true)+`},{`+meta(v1, false)+`}]}`)
 	n.expect(t, "GET", "/config/history?limit=1", "", 200, `{"versions":[{`+meta(v2, true)+`}]}`)
 	for _, limit := range []string{"0", "-1", "1001", "x"} {
-		n.expect(t, "GET", "/config/history?limit="+limit, "", 400, `{"error":"limit must be a number from 1 to 1000","hint":"leave it out for 100"}`)
+		n.expect(t, "GET", "/config/history?limit="+limit, "", 400, `{"error":"limit must be a number from 1 to 1000","hint":"the default is 100"}`)
 	}
 	n.fake.file = "/etc/a.yml"
 	n.expect(t, "GET", "/config", "", 200, `{`+meta(v2, true)+`,"differing_file":"/etc/a.yml","yaml":"password: <secret>\n",`+templates+`}`)
@@ -92,21 +92,21 @@ func TestBadProposals(t *testing.T) {
 	n := newNode(t)
 	long := strings.Repeat("x", 5<<20)
 	for body, want := range map[string]string{
-		``:                                     "the body is not the JSON that is expected",
-		`{`:                                    "the body is not the JSON that is expected",
+		``:                                     "invalid JSON body",
+		`{`:                                    "invalid JSON body",
 		`null`:                                 "yaml is missing",
 		`{}`:                                   "yaml is missing",
 		`{"yaml":""}`:                          "yaml is missing",
-		`{"yaml":1}`:                           "the body is not the JSON that is expected",
-		`{"yml":"x"}`:                          "the body is not the JSON that is expected",
-		`{"yaml":"x"} {}`:                      "there is something behind the value",
+		`{"yaml":1}`:                           "invalid JSON body",
+		`{"yml":"x"}`:                          "invalid JSON body",
+		`{"yaml":"x"} {}`:                      "unexpected data after the value",
 		`{"yaml":"x","from_rev":1}`:            "from_rev excludes yaml",
 		`{"from_rev":1}`:                       "there is no version 1",
 		`{"yaml":"` + long + `"}`:              "yaml is longer than 4 MiB",
-		`{"yaml":"x","author":"` + long + `"}`: "author and comment may have 4 KiB each",
+		`{"yaml":"x","author":"` + long + `"}`: "author and comment are limited to 4 KiB each",
 		`{"yaml":"x","templates":[{"text":"x"}]}`:                         "a template has no name",
 		`{"yaml":"x","templates":[{"name":"t","text":"` + long + `"}]}`:   `template \"t\" is longer than 1 MiB`,
-		`{"yaml":"x","templates":[` + strings.Repeat(`{},`, 300) + `{}]}`: "there are more than 256 templates",
+		`{"yaml":"x","templates":[` + strings.Repeat(`{},`, 300) + `{}]}`: "at most 256 templates are allowed",
 	} {
 		for _, target := range []string{"/config", "/config/check"} {
 			w := n.do("POST", target, body)
@@ -127,9 +127,9 @@ func TestProblems(t *testing.T) {
 	list := `"problems":[{"file":"am.yml","line":3,"column":5,"message":"no such receiver"},{"file":"t","message":"bad"}]`
 	n.expect(t, "POST", "/config/check", `{"yaml":"x"}`, 200, `{`+list+`}`)
 	n.fake.refuse = fmt.Errorf("apply: %w", &config.InvalidError{Problems: n.fake.problems})
-	n.expect(t, "POST", "/config", `{"yaml":"x"}`, 422, `{"error":"the configuration has problems","hint":"correct the problems that are listed, and try again",`+list+`}`)
+	n.expect(t, "POST", "/config", `{"yaml":"x"}`, 422, `{"error":"the configuration has problems","hint":"fix the listed problems and try again",`+list+`}`)
 	n.fake.refuse = &config.InvalidError{Problems: n.fake.problems, Node: "b"}
-	n.expect(t, "POST", "/config", `{"yaml":"x"}`, 422, `{"error":"node b cannot load the configuration","hint":"correct the problems that are listed, and try again",`+list+`}`)
+	n.expect(t, "POST", "/config", `{"yaml":"x"}`, 422, `{"error":"node b cannot load the configuration","hint":"fix the listed problems and try again",`+list+`}`)
 }
 
 func TestErrorsOfTheCluster(t *testing.T) {
@@ -139,11 +139,11 @@ func TestErrorsOfTheCluster(t *testing.T) {
 		want   string
 	}{
 		{fmt.Errorf("%w: hunter2", model.NoQuorum("b")), 503, `{"error":"` + model.NoQuorum("b").Message + `","hint":"` + model.NoQuorum("b").Hint + `"}`},
-		{model.ErrConflict, 409, `{"error":"changed concurrently","hint":"read it again, and base the change on what is there now"}`},
-		{model.Errorf(model.ErrConflict, "version 5 is active, not 2"), 409, `{"error":"version 5 is active, not 2","hint":"read it again, and base the change on what is there now"}`},
+		{model.ErrConflict, 409, `{"error":"changed concurrently","hint":"read the current state and try again"}`},
+		{model.Errorf(model.ErrConflict, "version 5 is active, not 2"), 409, `{"error":"version 5 is active, not 2","hint":"read the current state and try again"}`},
 		{model.Errorf(model.ErrNotFound, "no node of this ID"), 404, `{"error":"no node of this ID"}`},
 		{model.Errorf(model.ErrInvalid, "the last voter cannot be removed"), 422, `{"error":"the last voter cannot be removed"}`},
-		{errors.New("hunter2"), 500, `{"error":"internal error","hint":"the reason is in the node's log"}`},
+		{errors.New("hunter2"), 500, `{"error":"internal error","hint":"see the node's log"}`},
 	} {
 		n := newNode(t)
 		n.fake.refuse = tc.err

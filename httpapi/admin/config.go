@@ -12,19 +12,6 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-func (a *API) registerConfig(g *echo.Group) {
-	g.GET("/config", a.getConfig, noStore)
-	g.GET("/config/history", a.getHistory, noStore)
-	g.GET("/config/diff", a.getDiff, noStore)
-	g.GET("/config/routes", a.getRoutes, noStore)
-	g.GET("/config/routes/test", a.testRoutes, noStore)
-	g.GET("/config/:rev", a.getVersion, noStore)
-	g.POST("/config/check", a.checkConfig, noStore)
-	g.POST("/config/plan", a.planConfig, noStore)
-	g.POST("/config", a.applyConfig, noStore)
-	g.PUT("/config", a.applyConfig, noStore)
-}
-
 // errNoConfig is returned if the cluster has no configuration yet.
 var errNoConfig = model.Errorf(model.ErrNotFound, "there is no configuration yet")
 

@@ -41,7 +41,7 @@ func TestOvertaken(t *testing.T) {
 	n := newNode(t)
 	n.fake.versions = []*model.ConfigVersion{version(1, "a: 1\n"), version(2, "b: 1\n"), version(3, "c: 1\n")}
 	body := `{"error":"version 3 is active, not 1; version 3 is by anna at 2026-11-21T02:03:04.567Z (because); version 2 is by anna at 2026-11-21T02:03:04.567Z (because)",` +
-		`"hint":"look at what changed with ` + "`tocsin config diff 1 3`" + `, then base the change on version 3","since":[{"rev":3,`
+		`"hint":"review the changes with ` + "`tocsin config diff 1 3`" + `, then base the change on version 3","since":[{"rev":3,`
 	for range 2 {
 		w := n.do("POST", "/config", `{"yaml":"x","base_rev":1}`)
 		if w.Code != http.StatusConflict || !strings.HasPrefix(w.Body.String(), body) || n.fake.applied != nil {

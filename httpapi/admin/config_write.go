@@ -2,10 +2,8 @@ package admin
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -213,21 +211,4 @@ func baseRev(p *apitypes.ConfigProposal, ifMatch string) (uint64, error) {
 		return 0, badRequest("If-Match is not a version number, or differs from base_rev", "use the ETag of GET config")
 	}
 	return rev, nil
-}
-
-// readBody decodes the request body, which must be a single JSON value without unknown fields.
-func readBody(c echo.Context, into any) error {
-	dec := json.NewDecoder(c.Request().Body)
-	dec.DisallowUnknownFields()
-	err := dec.Decode(into)
-	if err == nil {
-		if _, err = dec.Token(); errors.Is(err, io.EOF) {
-			return nil
-		}
-		err = errors.New("unexpected data after the value")
-	}
-	if status, text, ok := respond.BodyError(err); ok {
-		return &apiError{status, errorBody{Error: text}}
-	}
-	return badRequest("invalid JSON body: "+err.Error(), "GET openapi.yaml lists the fields")
 }

@@ -13,17 +13,6 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-func (a *API) registerJoining(g *echo.Group) {
-	g.POST("/raft/join", a.join, noStore)
-	g.GET("/raft/tokens", a.getJoinTokens, noStore)
-	g.POST("/raft/tokens", a.createJoinToken, noStore)
-	g.DELETE("/raft/tokens/:id", a.revokeJoinToken, noStore)
-	g.PUT("/raft/join-policy", a.setJoinPolicy, noStore)
-	g.POST("/raft/admit", a.admit, noStore)
-	g.GET("/raft/security", a.getSecurity, noStore)
-	g.POST("/raft/keys/rotate", a.rotateKeys, noStore)
-}
-
 func (a *API) getJoinTokens(c echo.Context) error {
 	respond.JSON(c.Response(), http.StatusOK, struct {
 		model.JoinPolicy

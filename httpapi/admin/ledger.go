@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"encoding/base64"
 	"net/http"
 	"strconv"
 
@@ -11,12 +10,6 @@ import (
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
-
-func (a *API) registerLedger(g *echo.Group) {
-	g.GET("/deliveries", a.getDeliveries, noStore)
-	g.GET(PartnerPath, a.getPartnerReport, noStore)
-	g.GET("/ledger", a.getLedger, noStore)
-}
 
 // The response of GET /ledger.
 type (
@@ -153,23 +146,4 @@ func newEntryJSON(e *model.Entry) entryJSON {
 		}
 	}
 	return out
-}
-
-// PartnerPath is the path, below Path, from which a partner cluster fetches this cluster's report.
-const PartnerPath = "/partner/report"
-
-func (a *API) getPartnerReport(c echo.Context) error {
-	if a.svc.Partner == nil {
-		return echo.ErrNotFound
-	}
-	sums, err := base64.RawURLEncoding.DecodeString(c.QueryParam("sums"))
-	if err != nil {
-		return badRequest("sums is not base64url", "omit it for the first page")
-	}
-	report, err := a.svc.Partner(sums)
-	if err != nil {
-		return &apiError{http.StatusServiceUnavailable, errorBody{Error: err.Error(), Hint: "try another node"}}
-	}
-	respond.JSON(c.Response(), http.StatusOK, report)
-	return nil
 }

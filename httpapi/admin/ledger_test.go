@@ -31,10 +31,10 @@ func TestDeliveries(t *testing.T) {
 		t.Errorf("got %+v, want %+v", n.fake.query, want)
 	}
 	n.expect(t, "GET", "/deliveries?before=x", "", 400, `{"error":"before must be the seq of a delivery"}`)
-	n.expect(t, "GET", "/deliveries?outcome=lost", "", 400, `{"error":"outcome must be sent, failed or expired","hint":"leave it out for all"}`)
-	n.expect(t, "GET", "/deliveries?limit=5000", "", 400, `{"error":"limit must be a number from 1 to 1000","hint":"leave it out for 100"}`)
+	n.expect(t, "GET", "/deliveries?outcome=lost", "", 400, `{"error":"outcome must be sent, failed or expired","hint":"omit it to list all outcomes"}`)
+	n.expect(t, "GET", "/deliveries?limit=5000", "", 400, `{"error":"limit must be a number from 1 to 1000","hint":"the default is 100"}`)
 	n.fake.refuse = errors.New("disk")
-	n.expect(t, "GET", "/deliveries", "", 500, `{"error":"internal error","hint":"the reason is in the node's log"}`)
+	n.expect(t, "GET", "/deliveries", "", 500, `{"error":"internal error","hint":"see the node's log"}`)
 }
 
 func TestLedger(t *testing.T) {

@@ -17,19 +17,6 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-func (a *API) registerMembers(g *echo.Group) {
-	g.GET("/raft/peers", a.listPeers, noStore)
-	g.POST("/raft/peers", a.addPeer, noStore)
-	g.DELETE("/raft/peers/:id", a.changePeer("remove"), noStore)
-	g.POST("/raft/peers/:id/promote", a.changePeer("promote"), noStore)
-	g.POST("/raft/peers/:id/demote", a.changePeer("demote"), noStore)
-	g.PUT("/raft/peers/:id/address", a.changePeer("address"), noStore)
-	g.POST("/raft/transfer-leadership", a.transferLeadership, noStore)
-	g.POST("/raft/leave", a.leave, noStore)
-	g.GET("/raft/autopilot", a.getAutopilot, noStore)
-	g.PUT("/raft/autopilot", a.setAutopilot, noStore)
-}
-
 func (a *API) writePeers(c echo.Context) error {
 	respond.JSON(c.Response(), http.StatusOK, struct {
 		Peers []model.Peer `json:"peers"`

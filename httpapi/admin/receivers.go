@@ -10,17 +10,10 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/heartbeat"
-	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
-
-func (a *API) registerReceivers(g *echo.Group) {
-	g.GET("/receivers", a.getReceivers, noStore)
-	g.POST("/receivers/:name/test", a.testReceiver, noStore)
-}
 
 // listReceivers returns the receivers in the order in which routes use them, followed by those that
 // only tocsin.yml uses.
@@ -100,45 +93,4 @@ func newTestResult(t *dispatcher.TestResult) apitypes.TestResult {
 		out.Error = t.Result.Err.Error()
 	}
 	return out
-}
-
-func (a *API) registerHeartbeats(g *echo.Group) {
-	g.GET("/heartbeats", a.getHeartbeats, noStore)
-	g.POST("/heartbeats/:name", a.postHeartbeat, noStore)
-	g.POST("/heartbeats/:name/forget", a.forgetHeartbeat, noStore)
-}
-
-func (a *API) getHeartbeats(c echo.Context) error {
-	all := a.svc.Heartbeats.List()
-	respond.JSON(c.Response(), http.StatusOK, model.Heartbeats{
-		Heartbeats: append([]model.Heartbeat{}, all.Heartbeats...), Pings: append([]model.Ping{}, all.Pings...),
-	})
-	return nil
-}
-
-func (a *API) postHeartbeat(c echo.Context) error {
-	if err := a.svc.Heartbeats.Beat(c.Param("name"), c.RealIP()); err != nil {
-		return heartbeatError(err)
-	}
-	return c.NoContent(http.StatusNoContent)
-}
-
-func (a *API) forgetHeartbeat(c echo.Context) error {
-	var body apitypes.ForgetHeartbeatRequest
-	if err := readBody(c, &body); err != nil {
-		return err
-	}
-	forgotten, err := a.svc.Heartbeats.Forget(c.Request().Context(), access.Actor(c.Request().Context()), c.Param("name"), body.Labels)
-	if err != nil {
-		return heartbeatError(err)
-	}
-	respond.JSON(c.Response(), http.StatusOK, forgotten)
-	return nil
-}
-
-func heartbeatError(err error) error {
-	if errors.Is(err, heartbeat.ErrUnknown) {
-		return &apiError{http.StatusNotFound, errorBody{Error: err.Error()}}
-	}
-	return badRequest(err.Error(), "")
 }

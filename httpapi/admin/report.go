@@ -12,10 +12,6 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-func (a *API) registerReport(g *echo.Group) {
-	g.GET("/report", a.getReport, noStore)
-}
-
 // defaultReportPeriod is the period of a report if the request sets no start.
 const defaultReportPeriod = 12 * time.Hour
 

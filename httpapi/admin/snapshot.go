@@ -3,7 +3,6 @@ package admin
 import (
 	"errors"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -13,13 +12,6 @@ import (
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
-
-func (a *API) registerSnapshot(g *echo.Group) {
-	g.GET("/snapshot", a.getSnapshot, noStore)
-	g.POST(RestorePath, a.restoreSnapshot, noStore)
-	g.GET("/snapshot/schedule", a.getSchedule, noStore)
-	g.PUT("/snapshot/schedule", a.setSchedule, noStore)
-}
 
 // maxSnapshotBytes limits the size of an uploaded backup.
 const maxSnapshotBytes = 4 << 30
@@ -99,83 +91,4 @@ func (a *API) setSchedule(c echo.Context) error {
 		return err
 	}
 	return a.getSchedule(c)
-}
-
-// boolParam parses a boolean query parameter, which defaults to false.
-func boolParam(c echo.Context, name string) (bool, error) {
-	text := c.QueryParam(name)
-	if text == "" {
-		return false, nil
-	}
-	on, err := strconv.ParseBool(text)
-	if err != nil {
-		return false, badRequest(name+" must be true or false", "the default is false")
-	}
-	return on, nil
-}
-
-// pace is the minimum speed at which a client must download a backup. During a download the state
-// is pinned, so concurrent changes take extra disk space. A client that stops reading must not be
-// able to pin it for long.
-//
-// Writing the backup to a file first would avoid this. But then a node with a full disk could not
-// be backed up, and the secrets would be on disk twice.
-type pace struct {
-	// stall limits the time for one chunk. After start, the client must average rate bytes per
-	// second.
-	stall, start time.Duration
-	rate         int64
-	// limit is the maximum total duration.
-	limit time.Duration
-}
-
-// backupPace returns a pace that a link of 0.5 Mbit/s can sustain.
-func backupPace() pace {
-	return pace{stall: 20 * time.Second, start: time.Minute, rate: 64 << 10, limit: transferTimeout}
-}
-
-// chunkBytes is the size of each write, and thus the amount of data that one deadline covers.
-const chunkBytes = 64 << 10
-
-// pacedWriter extends the write deadline as long as the client keeps the pace. It enforces nothing
-// if the underlying writer has no deadlines.
-type pacedWriter struct {
-	http.ResponseWriter
-	pace    pace
-	rc      *http.ResponseController
-	began   time.Time
-	written int64
-}
-
-func newPacedWriter(w http.ResponseWriter, p pace) *pacedWriter {
-	return &pacedWriter{ResponseWriter: w, pace: p, rc: http.NewResponseController(w), began: time.Now()}
-}
-
-// Write sends b, and fails if the client is too slow.
-func (p *pacedWriter) Write(b []byte) (n int, err error) {
-	for len(b) > 0 {
-		chunk := b[:min(len(b), chunkBytes)]
-		_ = p.rc.SetWriteDeadline(p.deadline(time.Now()))
-		done, err := p.ResponseWriter.Write(chunk)
-		n, p.written = n+done, p.written+int64(done)
-		if err != nil {
-			return n, err
-		}
-		b = b[done:]
-	}
-	return n, nil
-}
-
-// deadline returns the time by which the next chunk must be written.
-func (p *pacedWriter) deadline(now time.Time) time.Time {
-	end := now.Add(p.pace.stall)
-	for _, other := range []time.Time{
-		p.began.Add(p.pace.start + time.Duration(float64(p.written)/float64(p.pace.rate)*float64(time.Second))),
-		p.began.Add(p.pace.limit),
-	} {
-		if other.Before(end) {
-			end = other
-		}
-	}
-	return end
 }

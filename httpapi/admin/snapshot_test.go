@@ -38,11 +38,11 @@ func TestRestoreSnapshot(t *testing.T) {
 		t.Errorf("restored %q with %+v", n.fake.backup, n.fake.restored)
 	}
 	n.expect(t, "POST", "/snapshot/restore?force=perhaps", "file", 400,
-		`{"error":"force must be true or false","hint":"leave it out for false"}`)
+		`{"error":"force must be true or false","hint":"the default is false"}`)
 	n.fake.refuse = model.Errorf(model.ErrInvalid, "it is of cluster c9")
 	n.expect(t, "POST", "/snapshot/restore", "file", 422, `{"error":"it is of cluster c9"}`)
 	n.fake.refuse = errors.New("dial tcp: internals")
-	n.expect(t, "POST", "/snapshot/restore", "file", 500, `{"error":"internal error","hint":"the reason is in the node's log"}`)
+	n.expect(t, "POST", "/snapshot/restore", "file", 500, `{"error":"internal error","hint":"see the node's log"}`)
 }
 
 func TestSchedule(t *testing.T) {

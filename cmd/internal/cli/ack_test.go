@@ -42,10 +42,10 @@ func TestAckListAndEnd(t *testing.T) {
 	n := newFakeNode(t, map[string]response{
 		"GET /api/tocsin/v1/acks":               {body: `{"acks":[` + ackJSON + `]}`},
 		"DELETE /api/tocsin/v1/acks/5a1b2c3d4e": {body: `{"acks":[]}`},
-		"DELETE /api/tocsin/v1/acks/nope":       {code: 404, body: `{"error":"there is no acknowledgement nope"}`},
+		"DELETE /api/tocsin/v1/acks/nope":       {code: 404, body: `{"error":"no such acknowledgement: nope"}`},
 	})
 	golden(t, "ack_list.txt", n.run("ack", "list", "--utc").out)
-	if got := n.run("ack", "end", "nope", "5a1b2c3d4e"); got.code != 1 || !strings.Contains(got.err, "there is no acknowledgement nope") || len(n.requests) != 3 {
+	if got := n.run("ack", "end", "nope", "5a1b2c3d4e"); got.code != 1 || !strings.Contains(got.err, "no such acknowledgement: nope") || len(n.requests) != 3 {
 		t.Errorf("%+v", got)
 	}
 }

@@ -33,17 +33,17 @@ func TestConfigApply(t *testing.T) {
 		t.Error(got)
 	}
 	refusing := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {code: 422, body: `{"error":"the configuration has problems",
-		"hint":"correct the problems that are listed, and try again","problems":[{"file":"alertmanager.yml","line":2,"column":3,"message":"no such receiver"},
+		"hint":"fix the listed problems and try again","problems":[{"file":"alertmanager.yml","line":2,"column":3,"message":"no such receiver"},
 		{"file":"team.tmpl","line":1,"message":"unclosed action"}]}`}})
 	got = refusing.run("config", "apply", file)
-	if got.code != 1 || !strings.Contains(got.err, "correct the problems that are listed") {
+	if got.code != 1 || !strings.Contains(got.err, "fix the listed problems") {
 		t.Error(got)
 	}
 	inJSON := refusing.run("config", "apply", file, "-o", "json")
 	if inJSON.code != 1 || inJSON.err != got.err {
 		t.Errorf("as JSON: %+v", inJSON)
 	}
-	assertJSON(t, inJSON.out, `{"error":"the configuration has problems","hint":"correct the problems that are listed, and try again","problems":[`+
+	assertJSON(t, inJSON.out, `{"error":"the configuration has problems","hint":"fix the listed problems and try again","problems":[`+
 		`{"file":"`+file+`","line":2,"column":3,"message":"no such receiver"},{"file":"`+filepath.Join(dir, "team.tmpl")+`","line":1,"message":"unclosed action"}]}`)
 	// Problems use the paths that the user passed, not the node's file names.
 	for _, want := range []string{file + ":2:3: no such receiver\n", filepath.Join(dir, "team.tmpl") + ":1: unclosed action\n"} {

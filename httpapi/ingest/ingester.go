@@ -1,16 +1,10 @@
 package ingest
 
 import (
-	"context"
-	"crypto/tls"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
-	"runtime"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,7 +12,6 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/tcptime"
 	"tocsin/dispatcher/tracing"
 	"tocsin/fsm/model"
 )
@@ -180,44 +173,6 @@ func host(address string) string {
 	return address
 }
 
-// maxPreallocBytes limits the memory allocated for a body in advance, whatever its Content-Length.
-const maxPreallocBytes = 1 << 20
-
-// requestBuffers holds the memory of one request, for reuse by later ones.
-type requestBuffers struct {
-	body   []byte
-	alerts []alert.Alert
-}
-
-var bufferPool = sync.Pool{New: func() any { return new(requestBuffers) }}
-
-func (r *requestBuffers) release() {
-	if cap(r.body) <= maxPreallocBytes {
-		clear(r.alerts)
-		bufferPool.Put(r)
-	}
-}
-
-// readBody is io.ReadAll into body. It allocates at most once for a known length up to
-// maxPreallocBytes.
-func readBody(r *http.Request, body []byte) ([]byte, error) {
-	size := min(max(r.ContentLength, 0), maxPreallocBytes)
-	body = slices.Grow(body[:0], int(size)+1)
-	for {
-		if len(body) == cap(body) {
-			body = append(body, 0)[:len(body)]
-		}
-		n, err := r.Body.Read(body[len(body):cap(body)])
-		body = body[:len(body)+n]
-		if err == io.EOF {
-			return body, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-}
-
 // FormatErrors returns the errors of the batch's invalid alerts, one per line, or "" if there are
 // none.
 func FormatErrors(b *alert.Batch) string {
@@ -229,84 +184,4 @@ func FormatErrors(b *alert.Batch) string {
 	default:
 		return b.Err().Error()
 	}
-}
-
-type connKey struct{}
-
-// WithConn implements http.Server.ConnContext. Ingest needs the connection to learn when a request
-// arrived.
-func WithConn(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, c)
-}
-
-// arrivalTime returns when the last byte of r reached this machine. r must have been read just now.
-//
-// A process that was suspended finds old requests in its sockets. If they were dated now, an alert
-// whose end has passed meanwhile would count as resolved, although its source has since resent it
-// to other nodes (I17). The kernel records when the data arrived.
-//
-// The kernel's timestamp is accurate only to a few milliseconds, so it is used only for late
-// requests. That keeps timely requests in the order in which they are read. Over HTTP/2 the
-// timestamp is that of the latest data on the connection, which may be another request or a ping. A
-// late request may then count as new.
-func arrivalTime(r *http.Request, now time.Time) time.Time {
-	c, _ := r.Context().Value(connKey{}).(net.Conn)
-	if t, ok := c.(*tls.Conn); ok {
-		c = t.NetConn()
-	}
-	tcp, ok := c.(*net.TCPConn)
-	if !ok {
-		return now
-	}
-	if age, known := tcptime.SinceReceived(tcp); known && age >= alert.LateThreshold {
-		return now.Add(-age)
-	}
-	return now
-}
-
-const (
-	// smallBodyBytes is the size up to which a request never waits, so that an alert from a quiet
-	// source overtakes a flood from another.
-	smallBodyBytes = 16 << 10
-	// shedDelay is the wait from which the node counts as overloaded.
-	shedDelay = 100 * time.Millisecond
-	// waitTimeout ends the wait, so that one expensive request cannot hold up all others. It is
-	// less than alert.LateThreshold.
-	waitTimeout = 500 * time.Millisecond
-)
-
-// throttle limits large requests to all CPUs but one, which is left for notifications. The server's
-// limit on bodies also limits how many requests wait.
-type throttle struct {
-	slots        chan struct{}
-	waited, shed prometheus.Counter
-}
-
-func newThrottle(f promauto.Factory) throttle {
-	return throttle{
-		slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
-		waited: f.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_alert_posts_wait_seconds_total", Help: "Total time that POSTs of alerts waited for their turn.",
-		}),
-		shed: f.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_alert_refreshes_shed_total", Help: "Total number of refreshes skipped under overload, for alerts that were not about to expire.",
-		}),
-	}
-}
-
-// acquire waits until a body of the given size may be processed. The caller must call release.
-func (t *throttle) acquire(size int) (release func(), overloaded bool) {
-	release = func() {}
-	if size <= smallBodyBytes {
-		return release, false
-	}
-	began := time.Now()
-	select {
-	case t.slots <- struct{}{}:
-		release = func() { <-t.slots }
-	case <-time.After(waitTimeout):
-	}
-	waited := time.Since(began)
-	t.waited.Add(waited.Seconds())
-	return release, waited >= shedDelay
 }

@@ -14,24 +14,11 @@ import (
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
-	"tocsin/dispatcher/oncall"
-	"tocsin/dispatcher/why"
-	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
-
-func (a *API) registerAlerts(g *echo.Group) {
-	g.GET("/acks", a.getAcks, noStore)
-	g.POST("/acks", a.addAck, noStore)
-	g.DELETE("/acks/:id", a.endAck, noStore)
-	g.GET("/notes", a.getNotes, noStore)
-	g.POST("/notes", a.addNote, noStore)
-	g.DELETE("/notes/:id", a.removeNote, noStore)
-	g.GET("/why", a.getWhy, noStore)
-}
 
 // maxAckedAlerts limits the alerts listed for one acknowledgement.
 const maxAckedAlerts = 20
@@ -177,88 +164,4 @@ func unsuppressedAlerts(groups []dispatcher.GroupView, selected func(*dispatcher
 		}
 	}
 	return out
-}
-
-func newNote(n *model.Note) apitypes.Note {
-	return apitypes.Note{ID: n.ID, By: n.By, Text: n.Text, At: model.AtMillis(n.At), Groups: n.Groups, About: n.About}
-}
-
-func (a *API) getNotes(c echo.Context) error {
-	limit, err := limitParam(c)
-	if err != nil {
-		return err
-	}
-	all, out := a.svc.Notes.All(), []apitypes.Note{}
-	for _, n := range slices.Backward(all[max(0, len(all)-limit):]) {
-		out = append(out, newNote(n))
-	}
-	respond.JSON(c.Response(), http.StatusOK, apitypes.NoteList{out})
-	return nil
-}
-
-func (a *API) addNote(c echo.Context) error {
-	var n apitypes.CreateNoteRequest
-	if err := readBody(c, &n); err != nil {
-		return err
-	}
-	stories, err := a.findStories(n.Matchers)
-	if err != nil {
-		return err
-	}
-	ctx := c.Request().Context()
-	created, err := a.svc.Notes.Add(ctx, access.Caller(ctx), cmp.Or(n.By, access.SignedIn(access.Actor(ctx))), n.Text, stories...)
-	if errors.Is(err, oncall.ErrInvalidNote) {
-		return badRequest(err.Error(), "")
-	}
-	if err != nil {
-		return err
-	}
-	respond.JSON(c.Response(), http.StatusCreated, newNote(created))
-	return nil
-}
-
-// findStories returns the timelines of the groups that a note is for.
-func (a *API) findStories(matchers []string) ([]*timeline.Story, error) {
-	ms, err := match.Parse(matchers)
-	if err != nil {
-		return nil, badRequest("invalid matcher: "+err.Error(), `a matcher looks like alertname="DiskFull"`)
-	}
-	if len(ms) == 0 {
-		return nil, badRequest("no alert is selected", "set matchers")
-	}
-	found := a.why.Ask(ms)
-	switch n := len(found.Stories) + found.More; {
-	case n == 0:
-		return nil, &apiError{http.StatusNotFound, errorBody{Error: "no matching alert is firing or has fired recently", Hint: "`tocsin alert query --all` lists the labels"}}
-	case found.More > 0:
-		return nil, badRequest(fmt.Sprintf("these alerts are in %d groups, but a note can be attached to at most %d", n, why.MaxStories), "add a matcher")
-	}
-	stories := make([]*timeline.Story, len(found.Stories))
-	for i := range stories {
-		stories[i] = &found.Stories[i].Story
-	}
-	return stories, nil
-}
-
-func (a *API) removeNote(c echo.Context) error {
-	err := a.svc.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
-	if errors.Is(err, model.ErrNotFound) {
-		return &apiError{http.StatusNotFound, errorBody{Error: "no such note: " + c.Param("id"), Hint: "`tocsin note list` shows the IDs"}}
-	}
-	if err != nil {
-		return err
-	}
-	return c.NoContent(http.StatusNoContent)
-}
-
-func (a *API) getWhy(c echo.Context) error {
-	ms, err := match.Parse(c.QueryParams()["filter"])
-	if err != nil {
-		return badRequest(err.Error(), `pass filter=NAME="VALUE" once for each matcher`)
-	}
-	if len(ms) == 0 {
-		return badRequest("no alert is selected", `pass filter=alertname="NAME"`)
-	}
-	respond.JSON(c.Response(), http.StatusOK, a.why.Ask(ms))
-	return nil
 }

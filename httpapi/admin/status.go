@@ -9,12 +9,6 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-func (a *API) registerNode(g *echo.Group) {
-	g.GET("/status", a.getStatus, noStore)
-	g.GET("/doctor", a.getDoctor, noStore)
-	g.GET("/openapi.yaml", a.getOpenAPISpec)
-}
-
 func (a *API) getStatus(c echo.Context) error {
 	respond.JSON(c.Response(), http.StatusOK, a.svc.Status())
 	return nil

@@ -1,0 +1,29 @@
+package admin
+
+import (
+	"net/http"
+
+	"github.com/labstack/echo/v4"
+	"github.com/prometheus/alertmanager/pkg/labels"
+
+	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/why/timeline"
+	"tocsin/httpapi/respond"
+)
+
+func (a *API) getWhy(c echo.Context) error {
+	ms, err := match.Parse(c.QueryParams()["filter"])
+	if err != nil {
+		return badRequest(err.Error(), `pass filter=NAME="VALUE" once for each matcher`)
+	}
+	if len(ms) == 0 {
+		return badRequest("no alert is selected", `pass filter=alertname="NAME"`)
+	}
+	respond.JSON(c.Response(), http.StatusOK, a.why.Ask(ms))
+	return nil
+}
+
+// explainer is the part of *why.Explainer that the API uses.
+type explainer interface {
+	Ask([]*labels.Matcher) timeline.Answer
+}

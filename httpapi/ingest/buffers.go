@@ -1,0 +1,48 @@
+package ingest
+
+import (
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+
+	"tocsin/dispatcher/alert"
+)
+
+// maxPreallocBytes limits the memory allocated for a body in advance, whatever its Content-Length.
+const maxPreallocBytes = 1 << 20
+
+// requestBuffers holds the memory of one request, for reuse by later ones.
+type requestBuffers struct {
+	body   []byte
+	alerts []alert.Alert
+}
+
+var bufferPool = sync.Pool{New: func() any { return new(requestBuffers) }}
+
+func (r *requestBuffers) release() {
+	if cap(r.body) <= maxPreallocBytes {
+		clear(r.alerts)
+		bufferPool.Put(r)
+	}
+}
+
+// readBody is io.ReadAll into body. It allocates at most once for a known length up to
+// maxPreallocBytes.
+func readBody(r *http.Request, body []byte) ([]byte, error) {
+	size := min(max(r.ContentLength, 0), maxPreallocBytes)
+	body = slices.Grow(body[:0], int(size)+1)
+	for {
+		if len(body) == cap(body) {
+			body = append(body, 0)[:len(body)]
+		}
+		n, err := r.Body.Read(body[len(body):cap(body)])
+		body = body[:len(body)+n]
+		if err == io.EOF {
+			return body, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
