@@ -42,7 +42,7 @@ func (r *checksumRing) add(sums []checksum) {
 	}
 }
 
-// reset forgets all checksums but that of v.
+// reset discards all checksums and records that of v.
 func (r *checksumRing) reset(v *View) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"tocsin/store"
 )
 
-// Bounds of the rows of a query; 0 as its Limit is the default.
+// Default and maximum of a query's Limit.
 const (
 	DefaultHistoryLimit = 100
 	MaxHistoryLimit     = 10_000
@@ -23,8 +23,8 @@ func rowsOf(limit int) int {
 	return min(limit, MaxHistoryLimit)
 }
 
-// History reads rows of the delivery history from the file, newest first. It
-// looks at row after row until it has enough: not for a hot path.
+// History returns the matching entries of the delivery history, newest first. It scans the state
+// file, so it is not for hot paths.
 func (m *Machine) History(q model.HistoryQuery) ([]model.Delivery, error) {
 	var rows []model.Delivery
 	err := m.state.View(func(tx *store.Tx) error {
@@ -47,8 +47,8 @@ func (m *Machine) History(q model.HistoryQuery) ([]model.Delivery, error) {
 	return rows, nil
 }
 
-// ConfigHistory reads the last versions of the configuration from the file,
-// newest first; at most limit of them, 0 = all that are kept.
+// ConfigHistory returns up to limit retained configuration versions, newest first. A limit of 0
+// returns all of them.
 func (m *Machine) ConfigHistory(limit int) ([]*model.ConfigVersion, error) {
 	var all []*model.ConfigVersion
 	err := m.state.View(func(tx *store.Tx) error {
@@ -63,13 +63,12 @@ func (m *Machine) ConfigHistory(limit int) ([]*model.ConfigVersion, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the configuration's history: %w", err)
+		return nil, fmt.Errorf("read the configuration history: %w", err)
 	}
 	return all, nil
 }
 
-// ConfigVersion reads one version of the configuration from the file; nil if it
-// is not kept.
+// ConfigVersion returns version rev of the configuration, or nil if it is not retained.
 func (m *Machine) ConfigVersion(rev uint64) (*model.ConfigVersion, error) {
 	var c *model.ConfigVersion
 	err := m.state.View(func(tx *store.Tx) (err error) {
@@ -82,8 +81,7 @@ func (m *Machine) ConfigVersion(rev uint64) (*model.ConfigVersion, error) {
 	return c, nil
 }
 
-// putConfig makes a version the active one. A proposal that is repeated gets the
-// answer it got the first time.
+// putConfig makes a version the active one. A repeated proposal gets the same result as the first.
 func (s *stage) putConfig(c command.PutConfig) command.Result {
 	for _, known := range s.v.configs {
 		if known.token == c.Token {
@@ -99,7 +97,7 @@ func (s *stage) putConfig(c command.PutConfig) command.Result {
 	case v.SHA256 != v.Sum():
 		return command.Result{
 			Code: command.CodeInvalid, Rev: active,
-			Detail: "the configuration does not have the checksum that it came with",
+			Detail: "the configuration does not match its checksum",
 		}
 	case c.BaseRev != 0 && c.BaseRev != active, c.Seed && active != 0:
 		return command.Result{
@@ -121,20 +119,20 @@ func (s *stage) putConfig(c command.PutConfig) command.Result {
 	return command.Result{Code: command.CodeOK, Rev: v.Rev}
 }
 
-// Bounds of the audit. Every program must have the same.
+// Limits of the audit log. They affect the state, so all releases must use the same values.
 const (
-	// MaxAuditRows is how many rows are kept: the newest.
+	// MaxAuditEntries is the number of entries that are retained.
 	MaxAuditRows = 100_000
-	// auditMemory is in how many of the newest rows a repeated proposal is
-	// looked for. Only people sign, so this is hours at the least.
+	// auditDedupWindow is how many of the newest entries are searched for a repeated proposal. Only
+	// users' changes are audited, so this covers at least several hours.
 	auditMemory = 512
 )
 
-// auditRef is what is remembered in memory of a recent row.
+// auditRef is the part of a recent audit entry that is kept in memory.
 type auditRef struct {
 	seq   uint64
 	token model.Token
-	// done: the change was carried out.
+	// applied is set if the change succeeded.
 	done bool
 }
 
@@ -142,8 +140,8 @@ func refTo(a *model.AuditEntry) auditRef {
 	return auditRef{a.Seq, a.Token, a.Outcome == command.CodeOK.String()}
 }
 
-// signed applies a change made by a person and adds it to the audit. A proposal that is
-// repeated is added once.
+// applySigned applies a user's change and adds it to the audit log. A repeated proposal is logged
+// only once.
 func (s *stage) signed(c command.Signed) command.Result {
 	r := command.Result{Code: command.CodeOK}
 	if c.Command != nil {
@@ -164,7 +162,7 @@ func (s *stage) addAudit(a model.AuditEntry) {
 	s.mixValue('a', &a)
 	s.fail(s.tx.PutAudit(&a))
 	recent := s.v.recent[max(0, len(s.v.recent)+1-auditMemory):]
-	s.v.recent = append(recent, refTo(&a)) // older views do not look beyond their length
+	s.v.recent = append(recent, refTo(&a)) // safe to share: older views never read beyond their length
 	if a.Seq > MaxAuditRows {
 		first := a.Seq - MaxAuditRows
 		s.mix('A', binary.BigEndian.AppendUint64(nil, first))
@@ -172,7 +170,7 @@ func (s *stage) addAudit(a model.AuditEntry) {
 	}
 }
 
-// loadRecent reads what is remembered of the newest rows.
+// loadRecentAudit returns the newest auditDedupWindow entries, oldest first.
 func loadRecent(tx *store.Tx) (recent []auditRef, err error) {
 	for a, err := range tx.Audit(0) {
 		if err != nil {
@@ -186,17 +184,17 @@ func loadRecent(tx *store.Tx) (recent []auditRef, err error) {
 	return recent, nil
 }
 
-// AuditCount is how many rows were ever written.
+// AuditCount returns the number of audit entries ever written.
 func (v *View) AuditCount() uint64 { return v.auditSeq }
 
-// HasDone reports whether the change of that token, one of the newest auditMemory that people
-// made, was carried out.
+// HasApplied reports whether the audited change with token t succeeded. It covers only the most
+// recent 512 changes.
 func (v *View) HasDone(t model.Token) bool {
 	return slices.ContainsFunc(v.recent, func(a auditRef) bool { return a.done && a.token == t })
 }
 
-// Audit reads rows of the audit from the file, newest first. It looks at row
-// after row until it has enough: not for a hot path.
+// Audit returns the matching entries of the audit log, newest first. It scans the state file, so it
+// is not for hot paths.
 func (m *Machine) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
 	limit := rowsOf(q.Limit)
 	var rows []model.AuditEntry
@@ -215,7 +213,7 @@ func (m *Machine) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the audit: %w", err)
+		return nil, fmt.Errorf("read the audit log: %w", err)
 	}
 	return rows, nil
 }

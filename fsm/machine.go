@@ -18,25 +18,23 @@ import (
 	"tocsin/store"
 )
 
-// ErrClosed says that the machine was closed.
+// ErrClosed is returned after Close has been called.
 var ErrClosed = errors.New("the state machine is closed")
 
-// Options of a Machine.
+// Options configures a [Machine].
 type Options struct {
-	// State is the open state file. The machine is its only writer; Close does
-	// not close it.
+	// State is the open state file. The Machine is its only writer, but does not close it.
 	State *store.State
-	// Logger may be nil: then nothing is logged.
-	Logger *slog.Logger
-	// Registerer may be nil: then there are no metrics.
+	// Logger and Registerer may be nil.
+	Logger     *slog.Logger
 	Registerer prometheus.Registerer
-	// Knows is the newest command version that the machine applies; 0 =
-	// command.Version. Tests play older and newer programs with it.
+	// MaxVersion is the newest command version that the Machine applies. The default is
+	// command.Version; tests use it to simulate other releases.
 	Knows uint32
 }
 
-// Machine is the replicated state machine: it applies the log to the state file
-// and to a view in memory. Its methods may be called from any goroutine.
+// Machine is the replicated state machine. It applies the log to the state file and to an in-memory
+// [View]. It is safe for concurrent use.
 type Machine struct {
 	state   *store.State
 	knows   uint32
@@ -47,24 +45,22 @@ type Machine struct {
 	view      atomic.Pointer[View]
 	checksums checksumRing
 
-	// apply is held to change the state. It comes before the locks of the
-	// store and of watch.
+	// applyMu is held while the state changes. It is acquired before the locks of the store and of
+	// watch.
 	apply sync.Mutex
 
 	closed atomic.Bool
 }
 
-// LogEntry is one entry of the log. Data nil is a no-op or a change of the Raft
-// configuration: it only moves the index.
+// LogEntry is an entry of the Raft log. An entry without Data, such as a no-op or a membership
+// change, only advances the index.
 type LogEntry struct {
 	Index, Term uint64
 	Data        []byte
 }
 
-// Open makes a machine of what is in the state file.
-//
-// Errors: store.ErrDamaged, store.ErrClosed, command.ErrTooNew if the cluster's
-// minimum version is beyond this program.
+// Open returns a Machine with the state in o.State. It returns store.ErrDamaged if the file is
+// corrupt, and command.ErrTooNew if the cluster requires a newer release.
 func Open(o Options) (*Machine, error) {
 	m := &Machine{state: o.State, logger: o.Logger, knows: cmp.Or(o.Knows, command.Version)}
 	if m.logger == nil {
@@ -80,30 +76,28 @@ func Open(o Options) (*Machine, error) {
 	if m.metrics, err = newMetrics(m, o.Registerer); err != nil {
 		return nil, fmt.Errorf("open the state machine: %w", err)
 	}
-	m.logger.Info("state machine opened", "index", v.index, "cluster", string(v.cluster),
+	m.logger.Info("Opened state machine", "index", v.index, "cluster", string(v.cluster),
 		"entries", v.EntryCount(), "silences", v.SilenceCount(), "nodes", v.nodes.Len())
 	return m, nil
 }
 
-// Knows is the newest command version that the machine applies.
+// MaxVersion returns the newest command version that m applies.
 func (m *Machine) Knows() uint32 { return m.knows }
 
-// View is the state as of the last applied batch. It needs no lock.
+// View returns the state as of the last applied batch. It does not block.
 func (m *Machine) View() *View { return m.view.Load() }
 
-// ApplyBatch applies entries of the log in one transaction: all of them, or
-// none. An entry that is not newer than the state is skipped, and its
-// commands answer CodeSkipped. There is one slice of results for each entry, in
-// it one result for each command; one CodeInvalid for an entry that no program
-// could read.
+// ApplyBatch applies log entries in a single transaction, and returns one result for each command
+// of each entry. Entries that the state already includes yield CodeSkipped, and an undecodable
+// entry yields a single CodeInvalid.
 //
-// The ledger and the silences reach the disk with the next Sync; until then the log has them.
-// Other changes are rare, and are synced at once: a node that starts needs its cluster and members
-// before it trusts its log, and no power cut may bring back a token that was revoked.
+// Changes to the ledger and to silences reach the disk with the next Sync; until then, the Raft log
+// preserves them. Other changes are rare and are synced immediately, because a starting node needs
+// its cluster ID and members before it can trust its log, and a power failure must not bring back a
+// revoked token.
 //
-// Any error means that this node must stop applying: its disk failed, or the
-// entry needs a newer program (command.ErrTooNew). If only the sync has failed, the
-// batch is applied all the same.
+// After any error the node must stop applying: either its disk has failed, or an entry needs a
+// newer release (command.ErrTooNew). If only the sync failed, the batch has been applied.
 func (m *Machine) ApplyBatch(batch []LogEntry) ([][]command.Result, error) {
 	entries, err := m.decode(batch)
 	if err != nil {
@@ -156,13 +150,13 @@ func applyAll(s *stage, entries []decoded) [][]command.Result {
 	return results
 }
 
-// Sync writes what was applied to the state file. Errors: those of store.State.Sync.
+// Sync makes all applied changes durable; see [store.State.Sync].
 func (m *Machine) Sync() error { return m.state.Sync() }
 
-// Shrink makes the state file smaller if it is mostly free space.
+// Shrink compacts the state file if it is mostly free space.
 func (m *Machine) Shrink() { m.state.Shrink() }
 
-// Size returns how many bytes of the state file are in use. A snapshot of it is smaller.
+// Size returns the number of bytes in use in the state file. A snapshot is smaller than that.
 func (m *Machine) Size() (int64, error) {
 	size, free, err := m.state.Size()
 	return size - free, err
@@ -176,7 +170,7 @@ func (m *Machine) read() (v *View, err error) {
 	return v, err
 }
 
-// load loads a state that this program may go on with.
+// load builds a view from tx, and checks that this release may continue from it.
 func (m *Machine) load(tx *store.Tx) (*View, error) {
 	v, err := load(tx)
 	if err == nil && v.minVersion > m.knows {
@@ -185,13 +179,13 @@ func (m *Machine) load(tx *store.Tx) (*View, error) {
 	return v, err
 }
 
-// publish shows a view to readers first, and then wakes the waiters.
+// publish makes v visible to readers, and then notifies waiters and observers.
 func (m *Machine) publish(v *View, c Change) {
 	m.view.Store(v)
 	m.watch.wake(c)
 }
 
-// everything says that all may have changed between two views.
+// fullChange returns a Change that covers every possible difference between two views.
 func everything(before, after *View) Change {
 	c := Change{Index: after.index, Config: true, Silences: true, Nodes: true, Records: true, Restored: true}
 	for _, v := range []*View{before, after} {
@@ -204,9 +198,8 @@ func everything(before, after *View) Change {
 	return c
 }
 
-// WaitApplied waits until the state has applied index.
-//
-// Errors: that of ctx, ErrClosed.
+// WaitApplied waits until the state includes the log entry at index. It fails if ctx is canceled or
+// the Machine is closed.
 func (m *Machine) WaitApplied(ctx context.Context, index uint64) error {
 	for {
 		moved, err := m.watch.moved()
@@ -224,11 +217,10 @@ func (m *Machine) WaitApplied(ctx context.Context, index uint64) error {
 	}
 }
 
-// Snapshot is the state held at one index, until it is released.
+// Snapshot is a consistent view of the state file at one log index. It must be released.
 type Snapshot struct{ held *store.Snapshot }
 
-// Snapshot holds the state as it is, for writing it out while the machine goes
-// on. Index and data are of one transaction.
+// Snapshot pins the current state, so that it can be written out while the Machine keeps applying.
 func (m *Machine) Snapshot() (*Snapshot, error) {
 	held, err := m.state.Snapshot()
 	if err != nil {
@@ -237,25 +229,24 @@ func (m *Machine) Snapshot() (*Snapshot, error) {
 	return &Snapshot{held}, nil
 }
 
-// Index is the log index that is held, Term its term.
+// Index returns the index of the last log entry in the snapshot.
 func (s *Snapshot) Index() uint64 { return s.held.Meta().Index }
 
-// Term is the term of the entry at Index.
+// Term returns the term of the entry at Index.
 func (s *Snapshot) Term() uint64 { return s.held.Meta().Term }
 
-// WriteTo streams it. Equal states are equal bytes on every node.
+// WriteTo writes the snapshot to w. Equal states produce equal bytes on every node.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) { return s.held.WriteTo(w) }
 
-// Release lets it go. It may be called more than once.
+// Release frees the snapshot. It may be called more than once.
 func (s *Snapshot) Release() {
-	// Ending a read transaction fails only if it has ended.
+	// Ending a read transaction fails only if it has already ended.
 	_ = s.held.Release()
 }
 
-// Restore replaces the state by a snapshot. It wakes everybody who waits. On an
-// error the old state stays and is served on.
-//
-// Errors: those of store.State.Restore, command.ErrTooNew, ErrClosed.
+// Restore replaces the state with the snapshot in r, and notifies waiters and observers. On error,
+// the old state remains in use. It returns the errors of [store.State.Restore], command.ErrTooNew
+// or ErrClosed.
 func (m *Machine) Restore(r io.Reader) error {
 	m.apply.Lock()
 	defer m.apply.Unlock()
@@ -273,13 +264,13 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.checksums.reset(v)
 	m.publish(v, everything(m.view.Load(), v))
 	m.metrics.restored()
-	m.logger.Info("state restored from a snapshot", "index", v.index, "cluster", string(v.cluster))
+	m.logger.Info("Restored state from snapshot", "index", v.index, "cluster", string(v.cluster))
 	return nil
 }
 
-// Close ends all waiting: WaitApplied returns ErrClosed, and so does every later
-// ApplyBatch. It does not wait for one that is under way, for its disk may hang.
-// Views stay readable, and the state file stays open. Closing twice does nothing.
+// Close makes WaitApplied and later calls of ApplyBatch return ErrClosed. It does not wait for a
+// batch in progress, whose disk may hang. Views remain readable and the state file remains open.
+// Close may be called more than once.
 func (m *Machine) Close() error {
 	if !m.closed.Swap(true) {
 		m.watch.close()

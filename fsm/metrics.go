@@ -8,8 +8,8 @@ import (
 	"tocsin/fsm/command"
 )
 
-// metrics are what the machine counts. It never looks at a clock itself: the
-// library's timer does.
+// metrics holds the Machine's metrics. Durations use prometheus.Timer, so that this package need
+// not read a clock.
 type metrics struct {
 	reg      prometheus.Registerer
 	all      []prometheus.Collector
@@ -24,21 +24,21 @@ func newMetrics(m *Machine, reg prometheus.Registerer) (*metrics, error) {
 		reg: reg,
 		commands: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "tocsin_fsm_commands_total",
-			Help: "Commands applied by this node, by what they are and what became of them.",
+			Help: "Total number of commands applied by this node, by command and result.",
 		}, []string{"command", "result"}),
 		took: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "tocsin_fsm_apply_duration_seconds",
-			Help:    "How long applying a batch of log entries took.",
+			Help:    "Time taken to apply a batch of log entries.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 15),
 		}),
 		size: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "tocsin_fsm_apply_batch_entries",
-			Help:    "How many log entries were applied together.",
+			Help:    "Number of log entries in each applied batch.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 8),
 		}),
 		restores: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "tocsin_fsm_restores_total",
-			Help: "Snapshots that replaced the state of this node.",
+			Help: "Total number of snapshots that replaced this node's state.",
 		}),
 	}
 	x.all = []prometheus.Collector{x.commands, x.took, x.size, x.restores}
@@ -56,28 +56,28 @@ func newMetrics(m *Machine, reg prometheus.Registerer) (*metrics, error) {
 	return x, nil
 }
 
-// gauges are read from the view when they are asked for.
+// gauges returns the metrics that are computed at scrape time.
 func gauges(m *Machine) []prometheus.Collector {
 	var all []prometheus.Collector
 	gauge := func(name, help string, value func() float64) {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
-	gauge("tocsin_fsm_applied_index", "The log index up to which this node has applied.",
+	gauge("tocsin_fsm_applied_index", "Index of the last log entry that this node has applied.",
 		func() float64 { return float64(m.View().Index()) })
-	gauge("tocsin_fsm_ledger_entries", "Delivery keys in the ledger.",
+	gauge("tocsin_fsm_ledger_entries", "Number of delivery keys in the ledger.",
 		func() float64 { return float64(m.View().EntryCount()) })
-	gauge("tocsin_fsm_live_claims", "Delivery keys that a node is about to send for.",
+	gauge("tocsin_fsm_live_claims", "Number of delivery keys with a live claim.",
 		func() float64 { return float64(m.View().ClaimCount()) })
-	gauge("tocsin_fsm_silences", "Silences in the state, expired ones included.",
+	gauge("tocsin_fsm_silences", "Number of silences, including expired ones.",
 		func() float64 { return float64(m.View().SilenceCount()) })
-	gauge("tocsin_fsm_config_version", "The active version of the configuration, 0 if there is none.",
+	gauge("tocsin_fsm_config_version", "Active configuration version, or 0 if there is none.",
 		func() float64 {
 			if c := m.View().Config(); c != nil {
 				return float64(c.Rev)
 			}
 			return 0
 		})
-	gauge("tocsin_store_state_bytes", "Size of the state file's used part.",
+	gauge("tocsin_store_state_bytes", "Allocated size of the state file.",
 		func() float64 {
 			n, _, err := m.state.Size()
 			if err != nil {
@@ -85,7 +85,7 @@ func gauges(m *Machine) []prometheus.Collector {
 			}
 			return float64(n)
 		})
-	gauge("tocsin_store_state_free_bytes", "How much of the state file's used part holds nothing.",
+	gauge("tocsin_store_state_free_bytes", "Free space within the allocated part of the state file.",
 		func() float64 {
 			_, n, err := m.state.Size()
 			if err != nil {
@@ -96,7 +96,7 @@ func gauges(m *Machine) []prometheus.Collector {
 	return all
 }
 
-// batch begins to measure a batch; the returned function ends it.
+// startBatch starts timing a batch, and returns the function that records it.
 func (x *metrics) batch(entries int) func([]decoded, [][]command.Result) {
 	timer := prometheus.NewTimer(x.took)
 	return func(batch []decoded, results [][]command.Result) {

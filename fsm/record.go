@@ -16,7 +16,7 @@ func recordLess(a, b *model.Record) bool {
 	return a.Name < b.Name
 }
 
-// Record is the record of a kind and a name. Its body is shared.
+// Record returns the record with the given kind and name. Its body must not be modified.
 func (v *View) Record(k model.RecordKind, name string) (model.Record, bool) {
 	r, ok := v.records.Get(&model.Record{Kind: k, Name: name})
 	if !ok {
@@ -25,7 +25,7 @@ func (v *View) Record(k model.RecordKind, name string) (model.Record, bool) {
 	return *r, true
 }
 
-// Records are the records of a kind, by name. Their bodies are shared.
+// Records returns the records of a kind, sorted by name. Their bodies must not be modified.
 func (v *View) Records(k model.RecordKind) iter.Seq[model.Record] {
 	return func(yield func(model.Record) bool) {
 		v.records.Ascend(&model.Record{Kind: k}, func(r *model.Record) bool {
@@ -34,11 +34,11 @@ func (v *View) Records(k model.RecordKind) iter.Seq[model.Record] {
 	}
 }
 
-// RecordRev is the log index of the last change of any record, or of when the state
-// was read from the file: while it is the same, so are all of them.
+// RecordRev returns a number that changes whenever any record does: the log index of the last
+// change, or the index at which the state was loaded.
 func (v *View) RecordRev() uint64 { return v.recordRev }
 
-// RecordCount is how many records of a kind there are.
+// RecordCount returns the number of records of a kind.
 func (v *View) RecordCount(k model.RecordKind) int {
 	n := 0
 	for range v.Records(k) {
@@ -47,8 +47,8 @@ func (v *View) RecordCount(k model.RecordKind) int {
 	return n
 }
 
-// setRecord creates or changes a record. What the state already says is done,
-// whatever it was based on: so a proposal may be repeated.
+// setRecord creates or updates a record. If the record already has that body, it succeeds
+// regardless of BaseRev, so a proposal can be repeated.
 func (s *stage) setRecord(c command.PutRecord) command.Result {
 	old, exists := s.v.Record(c.Record, c.Name)
 	switch {
@@ -65,7 +65,7 @@ func (s *stage) setRecord(c command.PutRecord) command.Result {
 	return command.Result{Code: command.CodeOK, Rev: s.index}
 }
 
-// dropRecord drops a record; one that is gone is gone.
+// dropRecord deletes a record. It succeeds if the record does not exist.
 func (s *stage) dropRecord(c command.DropRecord) command.Result {
 	old, exists := s.v.Record(c.Record, c.Name)
 	if exists && c.BaseRev != model.AnyRev && c.BaseRev != old.Rev {
@@ -97,8 +97,8 @@ func (s *stage) recordsChanged() {
 	s.change.Records = true
 }
 
-// setSilence creates or changes a silence. What the state already says is done,
-// whatever it was based on: so a proposal may be repeated.
+// setSilence creates or updates a silence. If the silence already has that content, it succeeds
+// regardless of BaseRev, so a proposal can be repeated.
 func (s *stage) setSilence(c command.PutSilence) command.Result {
 	old, exists := s.v.Silence(c.Silence.ID)
 	switch {
@@ -115,8 +115,8 @@ func (s *stage) setSilence(c command.PutSilence) command.Result {
 	return command.Result{Code: command.CodeOK, Rev: s.index}
 }
 
-// expireSilence ends a silence. One that is active ends at the given time; one that is
-// pending never starts, and one that repeats gets no further window.
+// expireSilence ends a silence at c.At. A pending silence never starts, and a repeating one gets no
+// further window.
 func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 	old, exists := s.v.Silence(c.ID)
 	if !exists {
@@ -126,7 +126,7 @@ func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 		return command.Result{Code: command.CodeOK, Rev: old.Rev}
 	}
 	ended := *old
-	// Not State, which differs at the end: all versions must write the same silence.
+	// Do not use State, which differs at the end itself: all releases must write the same silence.
 	if c.At < old.StartsAt || c.At > old.EndsAt {
 		ended.StartsAt = c.At
 	}
@@ -139,7 +139,7 @@ func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 	return command.Result{Code: command.CodeOK, Rev: s.index}
 }
 
-// SameSilence compares all but the revision and the time of the change.
+// SameSilence reports whether a and b are equal apart from Rev and UpdatedAt.
 func SameSilence(a, b *model.Silence) bool {
 	x, y := *a, *b
 	x.Rev, y.Rev = 0, 0

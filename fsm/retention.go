@@ -7,18 +7,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// MaxConfigVersions is how many versions of the configuration are kept: the newest
-// recentConfigVersions, and those around the last changes of each file. So a team that applies
-// its file all day does not push the other files' versions out of the history.
+// MaxConfigVersions is the number of configuration versions that are retained: the newest
+// recentConfigVersions, plus those around the latest changes of each file. A team that applies its
+// file all day therefore cannot push the other files' versions out of the history.
 const MaxConfigVersions = 100
 
 const recentConfigVersions = 20
 
-// configRef is what is remembered in memory of a version that is kept.
+// configRef is the part of a retained version that is kept in memory.
 type configRef struct {
 	rev   uint64
 	token model.Token
-	// files are the checksums of the version's files, by a name that is unique among them.
+	// files holds the checksum of each of the version's files.
 	files map[string][32]byte
 }
 
@@ -31,13 +31,13 @@ func refToConfig(v *model.ConfigVersion) configRef {
 	return configRef{v.Rev, v.Token, files}
 }
 
-// expendableConfig returns the index of the version to delete from kept, which is ordered oldest
-// first and has more than recentConfigVersions.
+// expendableConfig returns the index of the version to delete from kept, which is sorted oldest
+// first and is longer than recentConfigVersions.
 //
-// A version is useful for a rollback if it directly precedes or follows a change of some file.
-// Its age is the number of later changes of that file. The version with the highest age goes,
-// and of equal ones the oldest. The result depends only on kept, so a node that starts from a
-// snapshot decides as the others do.
+// A version is useful for a rollback if it directly precedes or follows a change of some file. Its
+// age is the number of later changes of that file. The version with the highest age is deleted, and
+// the oldest of those if there is a tie. The result depends only on kept, so a node that starts
+// from a snapshot makes the same choice as the others.
 func expendableConfig(kept []configRef) int {
 	age := make([]int, len(kept))
 	for i := range age {

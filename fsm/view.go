@@ -1,27 +1,21 @@
-// Package fsm is the replicated state machine: the configuration, the silences,
-// the ledger of what receivers know, the nodes, the delivery history,
-// the records that other packages keep here, the audit of what people changed.
-// Commands go in by the log, and the same log makes the same state on every
-// node.
+// Package fsm implements the replicated state machine.
 //
-// A batch of log entries is one transaction on the store: records, applied
-// index and rolling hash are in it together or not at all. What the store says is
-// the truth; a View in memory is made of it at Open, changed beside the
-// transaction, and shown when the transaction is committed. Readers take the
-// View and never a lock.
+// The state consists of the configuration, the silences, the ledger, the members, the delivery
+// history, the audit log, and records that belong to other packages. It changes only through
+// commands in the Raft log. [Machine.ApplyBatch] is the entry point, apply.go lists the commands,
+// and each command's rule is in the file named after its subject. The rules of the ledger are in
+// package ledger.
 //
-// The rules of the ledger are in the package ledger. What a person changes comes
-// wrapped with who asked and with the words that the audit has for it. They are the
-// proposer's, so that programs of two versions write the same row; a token makes one
-// row of a repeated proposal.
+// Each batch is one transaction on the state file, which covers the data, the applied index and the
+// state hash. An in-memory [View] is updated alongside and published on commit, so readers never
+// take a lock.
 //
-// The package never looks at a clock, at chance, at the order of a map, at a
-// regular expression or at a template; a test sees to that. What an entry of
-// the log needs of these, its proposer put into it. It knows the store and the
-// commands. It must not know Raft, peers, or who sends what.
+// The same log must produce the same state on every node and in every release. The package
+// therefore uses no clock, randomness, map order, regular expression or template; a proposer puts
+// whatever it needs of those into the command. That includes the text of audit entries.
 //
-// Invariants: I4, I5, I6, I8 are kept here, I14 (visible when acknowledged) by
-// WaitApplied.
+// The package upholds I4, I5, I6 and I8, and I14 through [Machine.WaitApplied]; see `tocsin help
+// invariants`.
 package fsm
 
 import (
@@ -35,9 +29,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// View is the state at one applied index. It never changes and needs no lock;
-// it may be kept as long as one likes. What it hands out is shared: copy before
-// changing.
+// View is the state at one applied index. It is immutable, so it is safe for concurrent use and may
+// be kept indefinitely. The values that it returns are shared and must not be modified.
 type View struct {
 	index, term uint64
 	hash        uint64
@@ -51,16 +44,16 @@ type View struct {
 	recordRev   uint64
 
 	config *model.ConfigVersion
-	// configs are the versions that are kept, oldest first.
+	// configs lists the retained versions, oldest first.
 	configs  []configRef
 	entries  *btree.BTreeG[*model.Entry]
 	claimed  *btree.BTreeG[*model.Entry] // the entries with a live claim
 	silences *btree.BTreeG[*model.Silence]
-	// silenceLog is not part of the replicated state: it begins when the view is loaded.
+	// silenceLog is not replicated. It starts empty when the view is loaded.
 	silenceLog *model.SilenceLog
 	nodes      *btree.BTreeG[model.Node]
 	records    *btree.BTreeG[*model.Record]
-	// recent are the newest rows of the audit, oldest first.
+	// recentAudit lists the newest audit entries, oldest first.
 	recent []auditRef
 }
 
@@ -77,8 +70,7 @@ func newView() *View {
 	}
 }
 
-// clone is a view that may be changed without v changing. Only the goroutine
-// that applies may clone.
+// clone returns a copy of v that may be modified. The caller must hold Machine.applyMu.
 func (v *View) clone() *View {
 	c := *v
 	c.entries = v.entries.Copy()
@@ -98,30 +90,30 @@ func (v *View) setEntry(e *model.Entry) {
 	}
 }
 
-// Index is the log index up to which the state has applied.
+// Index returns the index of the last applied log entry.
 func (v *View) Index() uint64 { return v.index }
 
-// Term is the term of the entry at Index.
+// Term returns the term of the entry at Index.
 func (v *View) Term() uint64 { return v.term }
 
-// StateHash is a rolling hash over every change up to Index: equal indexes have
-// equal hashes on all nodes, or one of them is wrong (I5).
+// StateHash returns a rolling hash of every change up to Index. All nodes have the same hash at the
+// same index (I5).
 func (v *View) StateHash() uint64 { return v.hash }
 
-// HistorySeq is the number of the last row of the delivery history.
+// HistorySeq returns the sequence number of the newest entry in the delivery history.
 func (v *View) HistorySeq() uint64 { return v.historySeq }
 
-// Cluster is the cluster's name, empty before it is founded.
+// Cluster returns the cluster ID, which is empty before the bootstrap.
 func (v *View) Cluster() model.ClusterID { return v.cluster }
 
-// MinVersion is the lowest command version that every voter knows, 0 if nobody
-// has said.
+// MinVersion returns the command version that every voter is known to support, or 0 if none has
+// been recorded.
 func (v *View) MinVersion() uint32 { return v.minVersion }
 
-// Config is the active version of the configuration, nil before the first.
+// Config returns the active configuration version, or nil if there is none.
 func (v *View) Config() *model.ConfigVersion { return v.config }
 
-// Entry is the ledger's entry of a key.
+// Entry returns the ledger entry for key.
 func (v *View) Entry(key model.DeliveryKey) (*model.Entry, bool) {
 	p := probes.Get().(*probe)
 	defer probes.Put(p)
@@ -129,74 +121,71 @@ func (v *View) Entry(key model.DeliveryKey) (*model.Entry, bool) {
 	return v.entries.GetHint(&p.entry, &p.last)
 }
 
-// probe searches the ledger. A notification does that ten times, mostly for the key that it
-// searched last.
+// probe is a reusable search key. One notification looks up the same key about ten times, so the
+// path hint usually hits.
 type probe struct {
-	entry model.Entry // has only a key; the tree needs it on the heap
+	entry model.Entry // only Key is set; the tree makes it escape to the heap
 	last  btree.PathHint
 }
 
 var probes = sync.Pool{New: func() any { return new(probe) }}
 
-// Entries are all entries of the ledger, by key.
+// Entries returns all ledger entries, sorted by key.
 func (v *View) Entries() iter.Seq[*model.Entry] { return v.entries.Scan }
 
-// EntryCount is how many entries the ledger has, ClaimCount how many of them
-// are claimed.
+// EntryCount returns the number of ledger entries.
 func (v *View) EntryCount() int { return v.entries.Len() }
 
-// ClaimCount is how many claims live.
+// ClaimCount returns the number of live claims.
 func (v *View) ClaimCount() int { return v.claimed.Len() }
 
-// Claims are the entries with a live claim, by key.
+// Claims returns the entries with a live claim, sorted by key.
 func (v *View) Claims() iter.Seq[*model.Entry] { return v.claimed.Scan }
 
-// Silence is the silence of an ID.
+// Silence returns the silence with the given ID.
 func (v *View) Silence(id string) (*model.Silence, bool) {
 	return v.silences.Get(&model.Silence{ID: id})
 }
 
-// Silences are all silences, expired ones included, by ID.
+// Silences returns all silences, including expired ones, sorted by ID.
 func (v *View) Silences() iter.Seq[*model.Silence] { return v.silences.Scan }
 
-// SilenceCount is how many silences there are, expired ones included.
+// SilenceCount returns the number of silences, including expired ones.
 func (v *View) SilenceCount() int { return v.silences.Len() }
 
-// SilenceRev is the log index of the last change of any silence: while it is
-// the same, so are all of them.
+// SilenceRev returns the log index of the last change to any silence.
 func (v *View) SilenceRev() uint64 { return v.silenceRev }
 
-// SilenceLog lists the latest writes of silences.
+// SilenceLog returns the log of recent silence writes.
 func (v *View) SilenceLog() *model.SilenceLog { return v.silenceLog }
 
-// Node is the record of a node.
+// Node returns the record of the given member.
 func (v *View) Node(id model.NodeID) (model.Node, bool) {
 	return v.nodes.Get(model.Node{ID: id})
 }
 
-// Nodes are the records of all nodes, by ID.
+// Nodes returns the records of all members, sorted by ID.
 func (v *View) Nodes() iter.Seq[model.Node] { return v.nodes.Scan }
 
-// Change says what a batch, or a restore, changed.
+// Change describes what a batch or a restore has changed.
 type Change struct {
-	// Index is the applied index after it.
+	// Index is the applied index after the change.
 	Index uint64
-	// Config, Silences, Nodes and Records say which of them changed.
+	// Config, Silences, Nodes and Records are set if that part of the state has changed.
 	Config, Silences, Nodes, Records bool
-	// Keys are the ledger entries that changed, ascending.
+	// Keys lists the ledger entries that have changed, in ascending order.
 	Keys []model.DeliveryKey
-	// Restored: a snapshot took the place of everything. All of the above are
-	// set, and Keys are those of before and after.
+	// Restored is set if a snapshot has replaced the state. All other flags are then set, and Keys
+	// covers both the old and the new ledger.
 	Restored bool
 }
 
-// watch tells those who wait that the state has moved. The zero value must be
-// opened.
+// watch notifies waiters and observers of changes. It must be opened before use.
 type watch struct {
 	mu        sync.Mutex
 	next      chan struct{} // closed at the next change; guarded by mu
 	closed    bool          // guarded by mu
-	number    int           // of the last observer; guarded by mu
+	number    int           // ID of the newest observer; guarded by mu
 	observers map[int]func(Change)
 }
 
@@ -205,7 +194,7 @@ func (w *watch) open() {
 	w.observers = map[int]func(Change){}
 }
 
-// moved is closed at the next change, or when the machine closes.
+// nextChange returns a channel that is closed at the next change, or when the Machine is closed.
 func (w *watch) moved() (<-chan struct{}, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -241,9 +230,9 @@ func (w *watch) close() {
 	}
 }
 
-// Observe calls fn after each change is visible in View: in order, from the
-// goroutine that applies. fn must not block and must not apply. After cancel
-// returns, a call that had begun may still be under way.
+// Observe calls fn after each change has become visible in View. Calls are made in order, from the
+// goroutine that applies the log, so fn must not block or apply. A call may still be in progress
+// when cancel returns.
 func (m *Machine) Observe(fn func(Change)) (cancel func()) {
 	w := &m.watch
 	w.mu.Lock()

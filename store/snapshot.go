@@ -193,7 +193,7 @@ func readHeader(r io.Reader) (h Header, err error) {
 func readFull(r io.Reader, b []byte) error {
 	_, err := io.ReadFull(r, b)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it is cut off", ErrDamaged)
+		return fmt.Errorf("%w: it is truncated", ErrDamaged)
 	}
 	return err
 }
@@ -268,7 +268,7 @@ func (s *Summary) read(in *sumReader) (err error) {
 		return err
 	}
 	if _, err := in.r.ReadByte(); err != io.EOF {
-		return fmt.Errorf("%w: there is something behind its end", ErrDamaged)
+		return fmt.Errorf("%w: it has trailing data", ErrDamaged)
 	}
 	if m, h := s.Meta, s.Header; m.Cluster != h.Cluster || m.Index != h.Index || m.Term != h.Term {
 		return fmt.Errorf("%w: its header is not that of its records", ErrDamaged)

@@ -13,9 +13,7 @@ import (
 	"tocsin/store"
 )
 
-// Check reads a whole file and compares everything in it with everything else.
-//
-// Errors: ErrNotArchive, ErrDamaged, ErrTooNew, ErrSealed, ErrWrongKey, those of
+// Check reads a whole backup and verifies it. It returns one of this package's errors, or that of
 // r.
 func Check(r io.Reader, k Key) (Manifest, error) {
 	var sum store.Summary
@@ -27,14 +25,13 @@ func Check(r io.Reader, k Key) (Manifest, error) {
 		return Manifest{}, err
 	}
 	if what := m.differs(&sum); what != "" {
-		return Manifest{}, fmt.Errorf("%w: the %s in its manifest is not that of its records", ErrDamaged, what)
+		return Manifest{}, fmt.Errorf("%w: the %s in its manifest does not match its records", ErrDamaged, what)
 	}
 	return m, nil
 }
 
-// Read reads a file and gives its manifest and its state to use, which is called
-// once; what use has not read is read after it. An error of Read after use means
-// that what use was given was not whole: Check a file first.
+// Read reads a backup, and calls use once with its manifest and state. The checksums are verified
+// only after use has returned, so call Check first if use has lasting effects.
 func Read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Manifest, error) {
 	m, err := read(r, k, use)
 	if err != nil {
@@ -48,7 +45,7 @@ func read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Mani
 	if err != nil {
 		return Manifest{}, err
 	}
-	in := bufio.NewReaderSize(opened, 1<<16) // so that gzip takes no more than its own
+	in := bufio.NewReaderSize(opened, 1<<16) // keeps gzip from reading past the end of its stream
 	zip, err := gzip.NewReader(in)
 	switch {
 	case isUnsealing(err):
@@ -75,23 +72,23 @@ func read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Mani
 	}
 	want := fmt.Sprintf("%x  %s\n%s  %s\n", sha256.Sum256(text), partManifest, m.Parts[0].SHA256, partState)
 	if !bytes.Equal(sums, []byte(want)) {
-		return Manifest{}, fmt.Errorf("%w: its sums are not those of its parts", ErrDamaged)
+		return Manifest{}, fmt.Errorf("%w: its checksums do not match its parts", ErrDamaged)
 	}
 	return m, atEnd(parts, zip, in)
 }
 
-// readState gives the state to use and compares what went by with the manifest.
+// readState passes the state to use, and verifies its length and checksum.
 func (m *Manifest) readState(parts *tar.Reader, use func(Manifest, io.Reader) error) error {
 	h, err := next(parts, partState)
 	if err != nil {
 		return err
 	}
 	if h.Size != m.Parts[0].Bytes {
-		return fmt.Errorf("%w: its state has not the length that the manifest gives", ErrDamaged)
+		return fmt.Errorf("%w: the length of its state does not match the manifest", ErrDamaged)
 	}
 	sum := sha256.New()
 	state := io.TeeReader(parts, sum)
-	// A damaged state may look like a newer one: the sum tells them apart.
+	// A corrupt state can look like a newer schema. The checksum tells the two apart.
 	used := use(*m, state)
 	if used != nil && !errors.Is(used, store.ErrNewerSchema) {
 		return used
@@ -100,12 +97,12 @@ func (m *Manifest) readState(parts *tar.Reader, use func(Manifest, io.Reader) er
 		return err
 	}
 	if fmt.Sprintf("%x", sum.Sum(nil)) != m.Parts[0].SHA256 {
-		return fmt.Errorf("%w: its state has not the sum that the manifest gives", ErrDamaged)
+		return fmt.Errorf("%w: the checksum of its state does not match the manifest", ErrDamaged)
 	}
 	return used
 }
 
-// next goes to the part of a name, which must be the next.
+// nextPart advances to the next part of the archive, which must have the given name.
 func next(parts *tar.Reader, name string) (*tar.Header, error) {
 	h, err := parts.Next()
 	switch {
@@ -119,7 +116,7 @@ func next(parts *tar.Reader, name string) (*tar.Header, error) {
 		if name == partManifest {
 			return nil, fmt.Errorf("%w: it begins with %q", ErrNotArchive, h.Name)
 		}
-		return nil, fmt.Errorf("%w: it has %q in the place of %s", ErrDamaged, h.Name, name)
+		return nil, fmt.Errorf("%w: it has %q instead of %s", ErrDamaged, h.Name, name)
 	}
 	return h, nil
 }
@@ -135,18 +132,17 @@ func small(parts *tar.Reader, name string, most int64) ([]byte, error) {
 	return io.ReadAll(parts)
 }
 
-// atEnd reads what ends a file, so that one that is cut off there is noticed,
-// too, and refuses anything more.
+// checkEnd reads the archive's trailers, to detect truncation there, and rejects any trailing data.
 func atEnd(parts *tar.Reader, zip *gzip.Reader, in io.Reader) error {
 	if _, err := parts.Next(); !errors.Is(err, io.EOF) {
 		if err != nil {
 			return err
 		}
-		return fmt.Errorf("%w: it has more parts than it should", ErrDamaged)
+		return fmt.Errorf("%w: it has unexpected extra parts", ErrDamaged)
 	}
 	for _, r := range []io.Reader{zip, in} {
 		if n, err := io.CopyN(io.Discard, r, 1); n > 0 {
-			return fmt.Errorf("%w: there is something behind its end", ErrDamaged)
+			return fmt.Errorf("%w: it has trailing data", ErrDamaged)
 		} else if !errors.Is(err, io.EOF) {
 			return err
 		}
@@ -154,7 +150,7 @@ func atEnd(parts *tar.Reader, zip *gzip.Reader, in io.Reader) error {
 	return nil
 }
 
-// classify gives an error of reading this package's name.
+// classify wraps a read error in the matching error of this package, if there is one.
 func classify(err error) error {
 	for _, ours := range []error{ErrNotArchive, ErrDamaged, ErrTooNew, ErrSealed, ErrWrongKey} {
 		if errors.Is(err, ours) {
@@ -165,7 +161,7 @@ func classify(err error) error {
 	case errors.Is(err, store.ErrNewerSchema):
 		return fmt.Errorf("%w: %w", ErrTooNew, err)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("%w: it is cut off", ErrDamaged)
+		return fmt.Errorf("%w: it is truncated", ErrDamaged)
 	case errors.Is(err, store.ErrDamaged), errors.Is(err, store.ErrNotSnapshot),
 		errors.Is(err, gzip.ErrChecksum), errors.Is(err, gzip.ErrHeader), errors.Is(err, tar.ErrHeader), isFlate(err), isUnsealing(err):
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -173,8 +169,7 @@ func classify(err error) error {
 	return err
 }
 
-// Open is the file without what seals it: what Write wrote. It checks nothing.
-// Errors: ErrSealed, ErrWrongKey, ErrNotArchive, ErrDamaged.
+// Decrypt returns the unencrypted archive in r, without verifying it.
 func Open(r io.Reader, k Key) (io.Reader, error) {
 	in, err := unseal(bufio.NewReaderSize(r, 1<<16), k)
 	if err != nil {

@@ -13,34 +13,34 @@ import (
 	"tocsin/fsm/wire"
 )
 
-// RestoreOptions say how to restore.
+// RestoreOptions configures [PlanRestore].
 type RestoreOptions struct {
-	// Now is the wall clock, to find the silences that have expired.
+	// Now determines which silences have expired.
 	Now time.Time
-	// SameLine: the backup is an earlier state of this very cluster (SameLine).
+	// IsAncestor is the result of [IsAncestor].
 	SameLine bool
-	// Tokens brings back API tokens that are not there any more.
+	// Tokens also restores API tokens that no longer exist.
 	Tokens bool
-	// Name names the backup, for the words about it: when it was made.
+	// Name identifies the backup in the comment of a restored configuration, usually by its time.
 	Name string
-	// Author is who restores.
+	// Author is recorded as the author of a restored configuration.
 	Author string
 }
 
-// Plan is what a restore would change.
+// Plan holds the commands of a restore, and a summary of their effect.
 type Plan struct {
-	// Config is the version of the backup that becomes active, nil if the active
-	// one says the same or the backup has none.
+	// Config activates the backup's configuration. It is nil if that is already active, or the
+	// backup has none.
 	Config *command.PutConfig
-	// ConfigFrom is its number in the backup.
+	// ConfigFrom is that configuration's version number in the backup.
 	ConfigFrom uint64
-	// Commands are all other changes.
+	// Commands holds all other changes.
 	Commands []command.Command
-	Created  int // silences that come back
-	Changed  int // silences that are changed back
-	Expired  int // silences that the backup does not have
-	Doubted  int // entries of the ledger that come in doubt
-	// Settings say which settings are changed, and how: "backup schedule removed".
+	Created  int // silences that are recreated
+	Changed  int // silences that are reverted
+	Expired  int // silences that are expired because the backup lacks them
+	Doubted  int // ledger entries that are put in doubt
+	// Settings describes each changed setting. Tokens names the restored API tokens.
 	Settings []string
 	Tokens   []string
 }
@@ -48,10 +48,10 @@ type Plan struct {
 // Empty reports whether there is nothing to change.
 func (p *Plan) Empty() bool { return p.Config == nil && len(p.Commands) == 0 }
 
-// PlanRestore works out how living becomes what backup was.
+// PlanRestore returns the changes that make the live state match backup.
 func PlanRestore(living, backup *fsm.View, o RestoreOptions) Plan {
 	var p Plan
-	// What may page comes first: if the rest is not reached, nothing is lost.
+	// The ledger comes first, so that no notification is lost if the restore stops midway.
 	if !o.SameLine {
 		p.doubt(backup)
 	}
@@ -74,7 +74,7 @@ func (p *Plan) config(living, backup *fsm.View, o RestoreOptions) {
 	v.Author, v.Comment = o.Author, fmt.Sprintf("version %d of the backup of %s", was.Rev, o.Name)
 	p.ConfigFrom = was.Rev
 	p.Config = &command.PutConfig{BaseRev: base, Version: v}
-	// The same restore, tried again, is the same proposal.
+	// Derive the token, so that a repeated restore is recognized as the same proposal.
 	sum := sha256.Sum256(fmt.Appendf(nil, "restore %d %x %x", base, v.SHA256, living.Cluster()))
 	copy(p.Config.Token[:], sum[:])
 }
@@ -114,7 +114,7 @@ func sameSilence(a, b *model.Silence) bool {
 	return bytes.Equal(wire.Encode(&x), wire.Encode(&y))
 }
 
-// settings are those that a backup brings back, each with its name for people.
+// settings lists the kinds of record that a restore brings back, with their display names.
 var settings = []struct {
 	kind model.RecordKind
 	name string
@@ -149,8 +149,8 @@ func (p *Plan) records(living, backup *fsm.View, tokens bool) {
 	}
 }
 
-// Batches cuts commands into such as one log entry carries. Mostly it is one,
-// and then all of it is applied or nothing.
+// Batches splits cmds into batches that each fit in a log entry. There is usually only one, which
+// makes the restore atomic.
 func Batches(cmds []command.Command) [][]command.Command {
 	const most, bytes = command.MaxCommands / 2, command.MaxBytes / 2
 	var out [][]command.Command
@@ -169,10 +169,9 @@ func Batches(cmds []command.Command) [][]command.Command {
 	return out
 }
 
-// SameLine reports whether backup is an earlier state of the very cluster that is
-// living, rather than of a line of it that ended: of one that was founded again
-// from a backup, say. Both know the history of what was sent; newest are the
-// newest rows of the backup's, find looks a row up in the living one's.
+// IsAncestor reports whether backup is an earlier state of live, rather than of another cluster or
+// incarnation. It compares their delivery histories: newest holds the backup's newest entries, and
+// find looks up an entry in the live history.
 func SameLine(living, backup *fsm.View, newest []model.Delivery, find func(seq uint64) (model.Delivery, bool)) bool {
 	if living.Cluster() != backup.Cluster() || backup.Index() > living.Index() {
 		return false
@@ -187,13 +186,12 @@ func SameLine(living, backup *fsm.View, newest []model.Delivery, find func(seq u
 	return was == nil || is != nil && cmp.Compare(is.Rev, was.Rev) >= 0
 }
 
-// origin names where overlays come from that a restore makes: from no node.
+// overlayOrigin returns the origin of the overlays that restore backup.
 func origin(backup *fsm.View) model.NodeID {
 	return model.NodeID(fmt.Sprintf("restore:%016x", backup.StateHash()))
 }
 
-// doubt brings in what receivers may have been sent by the cluster that the
-// backup is of.
+// planLedger merges the backup's ledger as being in doubt.
 func (p *Plan) doubt(backup *fsm.View) {
 	for e := range backup.Entries() {
 		if o := doubtful(e, origin(backup)); len(o.Maybe) > 0 {
@@ -203,8 +201,8 @@ func (p *Plan) doubt(backup *fsm.View) {
 	}
 }
 
-// doubtful is what an entry says after it is not known any more what was sent
-// since: every alert that was, or may have been, notified as firing may be so still.
+// doubtOverlay returns e as an overlay in which every alert that may have been notified as firing
+// is in doubt.
 func doubtful(e *model.Entry, from model.NodeID) model.Overlay {
 	maybe := e.Must.Union(e.Maybe)
 	if e.Claim != nil {
@@ -216,10 +214,9 @@ func doubtful(e *model.Entry, from model.NodeID) model.Overlay {
 	}
 }
 
-// ForNewCluster is what a cluster begins with that is founded from a backup: the nodes of
-// the old one are gone and their claims are over, and nothing that its ledger says
-// is certain. It is empty for a state that has none of that. doubted is the number
-// of entries that come in doubt.
+// ForNewCluster returns the first commands of a cluster that is bootstrapped from backup. They
+// expire all claims, put the whole ledger in doubt, and remove the old members. doubted is the
+// number of affected entries.
 func ForNewCluster(backup *fsm.View) (cmds []command.Command, doubted int) {
 	for e := range backup.Claims() {
 		cmds = append(cmds, command.Expire{Expiry: model.Expiry{Key: e.Key, Token: e.Claim.Token}})

@@ -11,34 +11,32 @@ import (
 	"filippo.io/age"
 )
 
-// Key is what seals a file and what opens one. The zero value does neither.
+// Key encrypts and decrypts backups. The zero Key does neither.
 type Key struct {
-	// Passphrase seals and opens.
+	// Passphrase both encrypts and decrypts.
 	Passphrase string
-	// Recipients are age's public keys (age1…): they seal.
+	// Recipients holds age public keys (age1…) to encrypt for.
 	Recipients []string
-	// Identities are age's secret keys, in the form of age's key files: they
-	// open.
+	// Identities holds age secret keys to decrypt with, in the format of an age key file.
 	Identities string
 
-	// work is the cost of a passphrase, 2^work; 0 = age's default.
+	// workFactor is the base-2 logarithm of the scrypt cost. 0 selects age's default.
 	work int
 }
 
-// sealHead is how an age file begins.
+// ageHeader is the start of every age file.
 const sealHead = "age-encryption.org/v1"
 
-// Seals reports whether files are sealed with it; Opens whether it could open
-// one.
+// Encrypts reports whether backups saved with k are encrypted.
 func (k Key) Seals() bool { return k.Passphrase != "" || len(k.Recipients) > 0 }
 
-// Opens reports whether it could open a sealed file.
+// canDecrypt reports whether k has a passphrase or secret keys.
 func (k Key) Opens() bool { return k.Passphrase != "" || k.Identities != "" }
 
-// Check finds what is wrong with a key before anything is done with it.
+// Check returns an error if k is malformed or ambiguous.
 func (k Key) Check() error {
 	if k.Passphrase != "" && len(k.Recipients) > 0 {
-		return errors.New("give a passphrase or recipients, not both")
+		return errors.New("use either a passphrase or recipients, not both")
 	}
 	if _, err := k.recipients(); err != nil {
 		return err
@@ -58,7 +56,7 @@ func (k Key) recipients() (out []age.Recipient, err error) {
 	for _, text := range k.Recipients {
 		r, err := age.ParseX25519Recipient(text)
 		if err != nil {
-			return nil, fmt.Errorf("%q is not a recipient such as age1…: %w", text, err)
+			return nil, fmt.Errorf("%q is not an age public key (age1…): %w", text, err)
 		}
 		out = append(out, r)
 	}
@@ -68,7 +66,7 @@ func (k Key) recipients() (out []age.Recipient, err error) {
 func (k Key) identities() (out []age.Identity, err error) {
 	if k.Identities != "" {
 		if out, err = age.ParseIdentities(strings.NewReader(k.Identities)); err != nil {
-			return nil, fmt.Errorf("the identity file holds no secret key of age: %w", err)
+			return nil, fmt.Errorf("the identity file contains no age secret key: %w", err)
 		}
 	}
 	if k.Passphrase != "" {
@@ -81,7 +79,8 @@ func (k Key) identities() (out []age.Identity, err error) {
 	return out, nil
 }
 
-// seal is w, or a writer that seals what goes to w. It must be closed.
+// encrypt returns a writer that encrypts to w with k, or passes data through if k does not encrypt.
+// The caller must close it.
 func seal(w io.Writer, k Key) (io.WriteCloser, error) {
 	if !k.Seals() {
 		return plain{w}, nil
@@ -98,7 +97,7 @@ type plain struct{ io.Writer }
 // Close does nothing.
 func (plain) Close() error { return nil }
 
-// unseal is r, or what was sealed in it.
+// decrypt returns the plaintext of r, which is r itself if it is not encrypted.
 func unseal(r *bufio.Reader, k Key) (io.Reader, error) {
 	head, err := r.Peek(len(sealHead))
 	if string(head) != sealHead {
@@ -128,16 +127,16 @@ func unseal(r *bufio.Reader, k Key) (io.Reader, error) {
 	return unsealed{in}, nil
 }
 
-// unsealed marks the errors of opening a sealed stream, for which age has no
-// types.
+// decryptReader wraps the errors of a decrypting reader in decryptError, because age has no types
+// for them.
 type unsealed struct{ r io.Reader }
 
 type unsealingError struct{ error }
 
-// Unwrap is age's error.
+// Unwrap returns age's error.
 func (e unsealingError) Unwrap() error { return e.error }
 
-// Read reads what was sealed.
+// Read implements [io.Reader].
 func (u unsealed) Read(b []byte) (int, error) {
 	n, err := u.r.Read(b)
 	if err != nil && err != io.EOF {

@@ -17,13 +17,14 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// State is a state held at one index: fsm.Snapshot. Writing it twice writes the
+// State is a snapshot of the state, such as an fsm.Snapshot. Every call of WriteTo must write the
 // same bytes.
 type State interface {
 	WriteTo(w io.Writer) (int64, error)
 }
 
-// Write writes a file of s to w. Errors: those of s and of w.
+// Write writes an unencrypted backup of s to w. It reads s twice, because the manifest comes first
+// in the archive.
 func Write(w io.Writer, s State, a About) (Manifest, error) {
 	sum, err := summarise(s)
 	if err != nil {
@@ -36,7 +37,7 @@ func Write(w io.Writer, s State, a About) (Manifest, error) {
 	return m, nil
 }
 
-// summarise reads the state once, as who restores it will.
+// summarize reads s as a restore would, and returns its summary.
 func summarise(s State) (store.Summary, error) {
 	r, w := io.Pipe()
 	ended := make(chan struct{})
@@ -46,7 +47,7 @@ func summarise(s State) (store.Summary, error) {
 		w.CloseWithError(err)
 	}()
 	sum, err := store.Summarise(r)
-	// The writer must have ended before anybody writes s again, or lets it go.
+	// Wait for the writer, because the caller may write s again or release it.
 	_ = r.CloseWithError(err)
 	<-ended
 	return sum, err
@@ -91,19 +92,18 @@ func (m *Manifest) header(name string, n int64) *tar.Header {
 	return &tar.Header{Typeflag: tar.TypeReg, Name: name, Size: n, Mode: 0o600, ModTime: m.Created, Format: tar.FormatPAX}
 }
 
-// Saved is a file that is in its place, read back and whole.
+// Saved describes a backup file that has been written and verified.
 type Saved struct {
 	Path     string
 	Bytes    int64
 	Manifest Manifest
 }
 
-// Save puts a file in the place of path, which may be there: what write writes,
-// sealed by k. Until all is written, synced and read back, whatever was at path
-// stays. A file that k can open again is opened and checked as for a restore; one
-// that is sealed for others is checked on its way, and its bytes are compared.
+// Save encrypts the backup that write produces with k, and atomically replaces the file at path
+// with it. The old file stays until the new one has been synced and read back.
 //
-// Errors: those of write, of Check and of the disk.
+// If k can decrypt the file, it is read back with Check. Otherwise the backup is checked before it
+// is encrypted, and only the file's bytes are compared.
 func Save(path string, k Key, write func(io.Writer) error) (Saved, error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+partialSuffix+"*") // 0600
 	if err != nil {
@@ -126,8 +126,8 @@ func Save(path string, k Key, write func(io.Writer) error) (Saved, error) {
 
 const partialSuffix = ".partial-"
 
-// Partial reports whether a file of this name is one that Save has not completed:
-// it writes to it now, or did when the machine or the process ended.
+// IsPartial reports whether name is that of a temporary file of Save, which is either in use or
+// left over from a crash.
 func Partial(name string) bool {
 	return strings.HasPrefix(name, ".") && strings.Contains(name, partialSuffix)
 }
@@ -153,7 +153,8 @@ func (s *Saved) fill(f *os.File, k Key, write func(io.Writer) error) (err error)
 	return s.readBack(f, k, opens, sum.Sum(nil))
 }
 
-// readBack reads what the disk has.
+// readBack verifies the file's content against the checksum want, and runs Check on it if canCheck
+// is set.
 func (s *Saved) readBack(f *os.File, k Key, opens bool, want []byte) error {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
@@ -163,21 +164,21 @@ func (s *Saved) readBack(f *os.File, k Key, opens bool, want []byte) error {
 	if opens {
 		m, err := Check(in, k)
 		if err != nil {
-			return fmt.Errorf("read back what was written: %w", err)
+			return fmt.Errorf("verify the written file: %w", err)
 		}
 		s.Manifest = m
 	}
 	if _, err := io.Copy(io.Discard, in); err != nil {
-		return fmt.Errorf("read back what was written: %w", err)
+		return fmt.Errorf("verify the written file: %w", err)
 	}
 	if !bytes.Equal(sum.Sum(nil), want) {
-		return fmt.Errorf("%w: the disk gives back other bytes than were written", ErrDamaged)
+		return fmt.Errorf("%w: the file read back differs from the data written", ErrDamaged)
 	}
 	s.Bytes = in.n
 	return nil
 }
 
-// checkOnTheWay checks what goes to w.
+// writeAndCheck calls write with w, and runs Check on the data as it passes.
 func checkOnTheWay(w io.Writer, write func(io.Writer) error) (Manifest, error) {
 	r, side := io.Pipe()
 	var m Manifest
@@ -197,15 +198,15 @@ func checkOnTheWay(w io.Writer, write func(io.Writer) error) (Manifest, error) {
 	return m, cerr
 }
 
-// errEnd is what a writer gets that writes more than was to be checked.
-var errEnd = errors.New("the check of what is written has ended")
+// errCheckDone is returned to a writer that continues after the check has finished.
+var errEnd = errors.New("the check has already finished")
 
 type counter struct {
 	r io.Reader
 	n int64
 }
 
-// Read counts what is read.
+// Read implements [io.Reader].
 func (c *counter) Read(b []byte) (int, error) {
 	n, err := c.r.Read(b)
 	c.n += int64(n)
