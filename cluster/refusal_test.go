@@ -125,7 +125,7 @@ func TestStrangersAreRefusedAndToldWhy(t *testing.T) {
 			quiet bool
 		}{
 			{name: "none", want: "no certificate was presented; a node gets its certificate when it joins"},
-			{name: "expired", shown: []tls.Certificate{certificateOf(t, ours, "n7", time.Now().Add(-91*24*time.Hour))}, as: "n7", want: "that of node n7 ended on "},
+			{name: "expired", shown: []tls.Certificate{certificateOf(t, ours, "n7", time.Now().Add(-91*24*time.Hour))}, as: "n7", want: "node n7 was valid until "},
 			{name: "another cluster's", shown: []tls.Certificate{certificateOf(t, theirs, "n7", time.Now())}, as: "n7", want: "belongs to cluster " + string(theirs.Cluster()) + ", this is cluster " + string(ours.Cluster())},
 			{name: "an impostor's", shown: []tls.Certificate{certificateOf(t, impostor, "n7", time.Now())}, as: "n7", want: "no CA of the cluster has signed"},
 			{name: "for another node", shown: []tls.Certificate{certificateOf(t, ours, "n7", time.Now())}, as: "n8", want: "node n7 claims to be n8"},

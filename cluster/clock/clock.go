@@ -11,16 +11,16 @@ import (
 
 // Options configures a Clock.
 type Options struct {
-	// Wall is the machine's wall clock; default time.Now.
+	// Wall returns the machine's wall clock time. The default is time.Now.
 	Wall func() time.Time
-	// Elapsed is the time that has passed since some moment, on a clock that
-	// nobody sets. Default: the monotonic clock of package time, which may
-	// stand still while the machine sleeps.
+	// Elapsed returns the time since an arbitrary moment, on a clock that cannot be set. The
+	// default is the monotonic clock of package time, which may stop while the machine is
+	// suspended.
 	Elapsed func() time.Duration
 }
 
-// Clock is the node's corrected wall clock. All methods may be called from several goroutines;
-// Now takes no lock.
+// Clock is the node's corrected wall clock. It is safe for concurrent use, and Now does not
+// take a lock.
 type Clock struct {
 	opts   Options
 	source atomic.Pointer[source]

@@ -152,8 +152,8 @@ func isConfirmed(clocks []Base, b Base, voters int) bool {
 
 // median returns the middle value. Of two middle values it picks the one closer to the previous
 // belief, because the average of two groups that disagree would be wrong for both.
-func median(of []Base, before Belief) Base {
-	s := slices.Clone(of)
+func median(clocks []Base, before Belief) Base {
+	s := slices.Clone(clocks)
 	slices.Sort(s)
 	low, high := s[(len(s)-1)/2], s[len(s)/2]
 	if before.Base.Sub(low).Abs() <= high.Sub(before.Base).Abs() {
