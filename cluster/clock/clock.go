@@ -1,7 +1,6 @@
 package clock
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -146,107 +145,4 @@ func (c *Clock) Judge(voters int, among func(model.NodeID) bool) Verdict {
 	c.verdict, c.judged = Judge(e), at
 	c.source.Store(&source{base: c.verdict.Belief.Base, own: !c.verdict.Belief.Corrected})
 	return c.verdict
-}
-
-// Status describes the clocks that this node has measured.
-type Status struct {
-	// Skew is how far the machine's clock is ahead of the median. It is 0 if fewer than three
-	// clocks are compared and the time is not corrected.
-	Skew time.Duration
-	// Corrected is set if Now does not return the machine's time.
-	Corrected bool
-	// Clocks is the number of clocks compared, including this one.
-	Clocks int
-	Peers  map[model.NodeID]PeerClock
-}
-
-// PeerClock describes another node's clock.
-type PeerClock struct {
-	// Offset is how far the peer's clock is ahead of this machine's. Skew is how far it is ahead of
-	// the median.
-	Offset, Skew time.Duration
-	// Error is the maximum measurement error, half of the round-trip time.
-	Error time.Duration
-	// Corrected is set if the peer does not use its machine's time. Reported is the peer's own
-	// estimate of its skew.
-	Corrected bool
-	Reported  time.Duration
-}
-
-// Status returns the current status.
-func (c *Clock) Status() Status {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	_, own, at := c.read()
-	v := c.verdict
-	if v.Clocks < 3 && !v.Belief.Corrected {
-		v.Median = own
-	}
-	s := Status{
-		Skew: own.Sub(v.Median), Corrected: v.Belief.Corrected, Clocks: v.Clocks,
-		Peers: make(map[model.NodeID]PeerClock, len(c.samples)),
-	}
-	for id, h := range c.samples {
-		if at-h.at > sampleFreshTTL {
-			continue
-		}
-		s.Peers[id] = PeerClock{
-			Offset: h.vote.Wall.Sub(own), Skew: h.vote.Wall.Sub(v.Median), Error: h.roundTrip / 2,
-			Corrected: h.corrected, Reported: h.reported,
-		}
-	}
-	return s
-}
-
-const (
-	// maxRoundTrip limits the measurement error, which is half of the round trip.
-	maxRoundTrip = time.Second
-	// A sample is used for sampleFreshTTL, and deleted after sampleTTL.
-	sampleFreshTTL = 15 * time.Second
-	sampleTTL      = time.Minute
-	// bestSampleTTL is how long a more precise sample is preferred to a newer one.
-	bestSampleTTL = 10 * time.Second
-)
-
-// sample is one measurement of another node's clock.
-type sample struct {
-	vote      Vote
-	roundTrip time.Duration
-	at        time.Duration // value of Elapsed
-	corrected bool
-	reported  time.Duration
-}
-
-// newSample assumes that t was taken in the middle of the round trip. It reports false if the round
-// trip was too long.
-func newSample(t Report, sent, received time.Duration) (sample, bool) {
-	trip := received - sent
-	if trip < 0 || trip > maxRoundTrip {
-		return sample{}, false
-	}
-	middle := int64(sent + trip/2)
-	return sample{
-		vote:      Vote{Wall: Base(t.Wall - middle), Believed: Base(t.Believed - middle), Confirmed: t.Confirmed},
-		roundTrip: trip, at: received, corrected: t.Corrected, reported: time.Duration(t.Skew),
-	}, true
-}
-
-// replaces reports whether s should replace old: s is at least as precise, old is stale, the two
-// contradict each other, or the peer's state has changed.
-func (s sample) replaces(old sample) bool {
-	return s.roundTrip <= old.roundTrip || s.at-old.at > bestSampleTTL ||
-		!near(s.vote.Wall, old.vote.Wall, (s.roundTrip+old.roundTrip)/2) ||
-		s.corrected != old.corrected || s.vote.Confirmed != old.vote.Confirmed
-}
-
-// Sleep waits for d and reports true, or reports false as soon as ctx is done.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

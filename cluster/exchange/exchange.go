@@ -2,16 +2,11 @@ package exchange
 
 import (
 	"context"
-	"iter"
-	"log/slog"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"tocsin/cluster/transport"
 )
@@ -203,150 +198,4 @@ func (x *Exchange) unreachable() []string {
 		}
 	}
 	return out
-}
-
-// feed holds the hashes of changed alerts in two ring buffers, which each link reads at its own
-// pace. Storing only hashes means that a message always carries the newest state. A link that falls
-// too far behind loses entries, and is told how many.
-type feed struct {
-	mu          sync.Mutex // acquired before link.mu
-	transitions queue      // guarded by mu
-	refreshes   queue      // guarded by mu
-}
-
-// queue is a ring buffer of hashes. Element n is at index n % limit.
-type queue struct {
-	added  uint64
-	hashes []uint64
-	limit  int
-}
-
-// position is how far a link has read the feed.
-type position struct{ transitions, refreshes uint64 }
-
-func newFeed(limit int) *feed {
-	return &feed{transitions: queue{limit: limit}, refreshes: queue{limit: limit}}
-}
-
-// end returns the position after the newest entries. The caller must hold f.mu.
-func (f *feed) end() position { return position{f.transitions.end(), f.refreshes.end()} }
-
-func (q *queue) end() uint64 { return q.added }
-
-func (q *queue) add(hashes []uint64) {
-	for _, h := range hashes {
-		if len(q.hashes) < q.limit {
-			q.hashes = append(q.hashes, h)
-		} else {
-			q.hashes[q.added%uint64(q.limit)] = h
-		}
-		q.added++
-	}
-}
-
-// read appends up to limit hashes to dst, starting at position from. It returns the next position
-// and the number of hashes that were overwritten before they could be read.
-func (q *queue) read(dst []uint64, from uint64, limit int) (_ []uint64, next, lost uint64) {
-	oldest := max(from, q.added-uint64(len(q.hashes)))
-	for next = oldest; next < min(q.added, oldest+uint64(limit)); next++ {
-		dst = append(dst, q.hashes[next%uint64(q.limit)])
-	}
-	return dst, next, oldest - from
-}
-
-// State summarizes one version of an alert. It suffices to compare two versions, and to update one
-// if only the timestamps differ.
-type State struct {
-	// Hash identifies the alert.
-	Hash uint64
-	// Updated and Ends are nanoseconds since the Unix epoch.
-	Updated, Ends int64
-	// Sum is a checksum of the rest of the alert.
-	Sum uint64
-}
-
-// Entry is an element of a node's alert listing.
-type Entry struct {
-	State State
-	// Offer is set if a node that lacks the alert should receive it. Resolved alerts that need no
-	// further notification are kept for a while but not offered.
-	Offer bool
-}
-
-// Store holds this node's alerts. Its methods are called concurrently, and must not wait for
-// another node.
-type Store interface {
-	// Entries iterates over all alerts.
-	Entries() iter.Seq[Entry]
-	// State returns the state of an alert, if it exists.
-	State(hash uint64) (State, bool)
-	// AppendBody appends the encoding of an alert to dst and returns the state that it encoded. If
-	// the alert does not exist or cannot be encoded, it returns dst unchanged and false.
-	AppendBody(dst []byte, hash uint64) ([]byte, State, bool)
-	// Merge merges alerts encoded by AppendBody, and returns how many it could not decode. It must
-	// not retain bodies.
-	Merge(bodies [][]byte) (refused int)
-	// Refresh merges the timestamps of alerts that exist with the same Sum.
-	Refresh(states []State)
-}
-
-// Peer is another node.
-type Peer struct {
-	ID      string
-	Address string // host:port
-}
-
-// Options configures an Exchange. Zero values select the defaults.
-type Options struct {
-	// Self is this node's ID.
-	Self  string
-	Store Store
-	// Peers returns the currently known peers. It is called several times a second.
-	Peers func() []Peer
-	// ExpectPeers is set if there are other nodes, even if Peers does not return them yet.
-	ExpectPeers bool
-	// OnConnect, if set, is called whenever a peer becomes reachable, with Timeout as its deadline.
-	// The link transfers no alerts until it succeeds. Use it to send data that the peer needs
-	// before the alerts.
-	OnConnect func(ctx context.Context, p Peer) error
-	// Dial and Listener provide authenticated connections between the nodes.
-	Dial     func(ctx context.Context, address string) (net.Conn, error)
-	Listener net.Listener
-
-	// RefreshInterval is how often refreshes are sent, which also probes each peer. The default is
-	// 1 s.
-	RefreshInterval time.Duration
-	// CompareInterval is the interval of periodic comparisons. The default is 1 min.
-	CompareInterval time.Duration
-	// Timeout limits each request to a peer. The default is 5 s.
-	Timeout time.Duration
-	// SyncTimeout is how long Synced waits for a first comparison. The default is 5 s.
-	SyncTimeout time.Duration
-	// QueueSize is how many transitions, and how many refreshes, are kept for a slow peer. The
-	// default is 131072.
-	QueueSize int
-
-	// Now returns the wall clock that timestamps alerts. The default is time.Now.
-	Now        func() time.Time
-	Logger     *slog.Logger          // default: discard
-	Registerer prometheus.Registerer // optional
-}
-
-func (o *Options) setDefaults() {
-	for d, def := range map[*time.Duration]time.Duration{
-		&o.RefreshInterval: time.Second, &o.CompareInterval: time.Minute, &o.Timeout: 5 * time.Second, &o.SyncTimeout: 5 * time.Second,
-	} {
-		if *d <= 0 {
-			*d = def
-		}
-	}
-	if o.QueueSize <= 0 {
-		o.QueueSize = 1 << 17
-	}
-	if o.Now == nil {
-		o.Now = time.Now
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
 }

@@ -2,16 +2,9 @@ package partner
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
-	"net/url"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -119,52 +112,6 @@ func (l *Link) Run(ctx context.Context) error {
 	}
 }
 
-// Limits on one proposal. Remaining changes follow after the next exchange.
-const (
-	maxMergeCommands = 2048
-	maxMergeBytes    = 1 << 20
-	mergeTimeout     = 3 * time.Second
-)
-
-// merge proposes the partner's changes, if this node is the leader.
-func (l *Link) merge(ctx context.Context, s *session) {
-	if !l.opts.Raft.IsLeader() {
-		return
-	}
-	var batch []command.Command
-	size, now := 0, model.MillisOf(l.opts.Now())
-	for c := range s.theirs.Load().changes(l.opts.View(), now) {
-		l.sign(c, s.config.Load().Name)
-		encoded, err := command.Encode(command.Envelope{Stamp: now, Commands: c})
-		if err != nil {
-			l.opts.Logger.Debug("Skipped invalid change from partner", "err", err)
-			continue
-		}
-		if batch, size = append(batch, c...), size+len(encoded); len(batch) >= maxMergeCommands || size >= maxMergeBytes {
-			break
-		}
-	}
-	if len(batch) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, mergeTimeout)
-	defer cancel()
-	if _, err := l.opts.Raft.Propose(ctx, batch...); err != nil {
-		l.opts.Logger.Debug("Changes from partner not merged yet", "count", len(batch), "err", err)
-	}
-}
-
-// sign sets the partner as the actor of the audited commands in c.
-func (l *Link) sign(c change, name string) {
-	for i := range c {
-		if _, ok := c[i].(command.Signed); ok {
-			var token model.Token
-			rand.Read(token[:]) // never fails
-			c[i] = command.SignedBy(model.Actor{Name: "partner:" + name}, l.opts.Self, token, c[i])
-		}
-	}
-}
-
 // ErrNoQuorum means that this node cannot report because it has no quorum.
 var ErrNoQuorum = errors.New("this node has no quorum, so its ledger may be incomplete")
 
@@ -243,99 +190,4 @@ func (l *Link) Status() (*model.PartnerStatus, Terms) {
 		status.Error = *failure
 	}
 	return status, r.terms
-}
-
-const (
-	// fetchTimeout limits one request, and maxReportBytes limits its response.
-	fetchTimeout   = 3 * time.Second
-	maxReportBytes = 32 << 20
-)
-
-var (
-	errToken = errors.New("the token was refused; it must have the partner role")
-	errSelf  = errors.New("the partner has this cluster's own ID")
-)
-
-// exchange tries the partner's nodes in turn, starting with the last one that responded. It reports
-// whether the report was incomplete.
-func (l *Link) exchange(ctx context.Context, s *session) (more bool) {
-	c, old := s.config.Load(), s.theirs.Load()
-	var failures []string
-	for range c.URLs {
-		address := c.URLs[s.next%len(c.URLs)]
-		report, err := fetch(ctx, c.Client, address, old.state.sums())
-		if err == nil && report.Cluster == l.opts.View().Cluster() {
-			err = errSelf
-		}
-		if err == nil {
-			s.theirs.Store(old.with(report, l.opts.Now()))
-			if s.failure.Swap(nil) != nil {
-				l.opts.Logger.Info("Partner is reachable again", "partner", c.Name)
-			}
-			return report.More
-		}
-		failures = append(failures, hostOf(address)+": "+err.Error())
-		s.next++
-	}
-	failure := strings.Join(failures, "; ")
-	if s.failure.Swap(&failure) == nil && ctx.Err() == nil {
-		l.opts.Logger.Warn("Partner is unreachable", "partner", c.Name, "err", failure)
-	}
-	return false
-}
-
-func hostOf(address string) string {
-	u, err := url.Parse(address)
-	if err != nil {
-		return ""
-	}
-	return u.Host
-}
-
-// fetch requests a report from one node. Errors never include the response body, which may echo the
-// token.
-func fetch(ctx context.Context, client *http.Client, address string, sums []byte) (*Report, error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"?sums="+base64.RawURLEncoding.EncodeToString(sums), nil)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return nil, errors.Unwrap(err) // always a *url.Error, which only adds the URL
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxReportBytes))
-	var report Report
-	switch {
-	case resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden:
-		return nil, errToken
-	case resp.StatusCode == http.StatusServiceUnavailable:
-		return nil, errors.New("status 503; the node may have no quorum")
-	case resp.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("unexpected status %d", resp.StatusCode)
-	case err != nil:
-		return nil, fmt.Errorf("read the report: %w", err)
-	case json.Unmarshal(text, &report) != nil || report.Cluster == "":
-		return nil, errors.New("the response is not a Tocsin report")
-	}
-	return &report, nil
-}
-
-// with returns a copy of r updated with a report that arrived at now.
-func (r *replica) with(report *Report, now time.Time) *replica {
-	next := &replica{cluster: report.Cluster, terms: report.Terms, lastContact: time.Now()}
-	if r.cluster == report.Cluster || r.cluster == "" {
-		next.state, next.complete = r.state, r.complete || !report.More
-	}
-	for i := range next.state {
-		if b := report.Buckets[i]; b != nil {
-			next.state[i] = *b
-		}
-	}
-	if ahead := report.Now.Time().Sub(now); ahead.Abs() > fetchTimeout {
-		next.clockAhead = ahead
-	}
-	return next
 }

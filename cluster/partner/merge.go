@@ -1,6 +1,8 @@
 package partner
 
 import (
+	"context"
+	"crypto/rand"
 	"iter"
 	"slices"
 	"time"
@@ -139,4 +141,50 @@ func endAck(v *fsm.View, id string) change {
 		return nil
 	}
 	return change{command.As(command.DropRecord{Record: model.RecordAck, Name: id, BaseRev: model.AnyRev}, "ack.end", id, "")}
+}
+
+// Limits on one proposal. Remaining changes follow after the next exchange.
+const (
+	maxMergeCommands = 2048
+	maxMergeBytes    = 1 << 20
+	mergeTimeout     = 3 * time.Second
+)
+
+// merge proposes the partner's changes, if this node is the leader.
+func (l *Link) merge(ctx context.Context, s *session) {
+	if !l.opts.Raft.IsLeader() {
+		return
+	}
+	var batch []command.Command
+	size, now := 0, model.MillisOf(l.opts.Now())
+	for c := range s.theirs.Load().changes(l.opts.View(), now) {
+		l.sign(c, s.config.Load().Name)
+		encoded, err := command.Encode(command.Envelope{Stamp: now, Commands: c})
+		if err != nil {
+			l.opts.Logger.Debug("Skipped invalid change from partner", "err", err)
+			continue
+		}
+		if batch, size = append(batch, c...), size+len(encoded); len(batch) >= maxMergeCommands || size >= maxMergeBytes {
+			break
+		}
+	}
+	if len(batch) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, mergeTimeout)
+	defer cancel()
+	if _, err := l.opts.Raft.Propose(ctx, batch...); err != nil {
+		l.opts.Logger.Debug("Changes from partner not merged yet", "count", len(batch), "err", err)
+	}
+}
+
+// sign sets the partner as the actor of the audited commands in c.
+func (l *Link) sign(c change, name string) {
+	for i := range c {
+		if _, ok := c[i].(command.Signed); ok {
+			var token model.Token
+			rand.Read(token[:]) // never fails
+			c[i] = command.SignedBy(model.Actor{Name: "partner:" + name}, l.opts.Self, token, c[i])
+		}
+	}
 }

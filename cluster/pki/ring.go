@@ -1,8 +1,6 @@
 package pki
 
 import (
-	"bytes"
-	"crypto/hkdf"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
@@ -133,50 +131,57 @@ func gossipItem(key []byte, now time.Time) Item {
 	return Item{ID: hex.EncodeToString(sum[:8]), Secret: key, Added: now.UnixMilli()}
 }
 
-// SharedKeys holds one key for each secret in a configuration. Two nodes use them to prove that
-// they have secrets in common, even if the rest of their configurations differs. The secrets must
-// have high entropy, because the receiver of a proof can test guesses offline.
-type SharedKeys []TokenKey
-
-// MaxShared limits the keys that a node derives and the proofs that it checks.
-const MaxShared = 32
-
-// NewSharedKeys derives keys from the first MaxShared secrets.
-func NewSharedKeys(secrets []string) SharedKeys {
-	keys := make(SharedKeys, 0, min(len(secrets), MaxShared))
-	for _, s := range secrets[:min(len(secrets), MaxShared)] {
-		k, err := hkdf.Key(sha256.New, []byte(s), nil, "tocsin shared secret 1", sha256.Size)
-		if err != nil {
-			panic("BUG: " + err.Error()) // cannot fail for this length
-		}
-		keys = append(keys, TokenKey(k))
-	}
-	return keys
+// CARing holds a cluster's CAs, as stored in the replicated state. Each item's Public is a
+// certificate and its Secret is the private key. A CA without a key is trusted but cannot sign.
+type CARing struct {
+	Ring // embedded to flatten the JSON
+	// RenewBefore makes nodes renew every certificate issued before this time. It is zero if that
+	// was never requested.
+	RenewBefore time.Time `json:"fresh,omitzero"`
 }
 
-// Proofs returns the TokenKey.Proof of each key. They are sorted by value, so that their order
-// reveals nothing about the configuration.
-func (ks SharedKeys) Proofs(side Side, binding, transcript []byte) [][]byte {
-	digest := sha256.Sum256(transcript)
-	out := make([][]byte, len(ks))
-	for i, k := range ks {
-		out[i] = k.proof(side, binding, digest)
+// Item returns the CA as a ring item.
+func (a *CA) Item(now time.Time) (Item, error) {
+	key, err := a.MarshalKey()
+	if err != nil {
+		return Item{}, err
 	}
-	slices.SortFunc(out, bytes.Compare)
-	return out
+	return Item{ID: a.Fingerprint().String(), Public: a.Certificate.Raw, Secret: key, Added: now.UnixMilli()}, nil
 }
 
-// CountProven returns how many keys match one of the proofs. It compares in constant time.
-func (ks SharedKeys) CountProven(proofs [][]byte, side Side, binding, transcript []byte) (count int) {
-	if len(proofs) > MaxShared {
-		return 0
+// Open returns all CAs as a trust bundle, and the CA in use as the signer. The signer is nil if its
+// key is missing. Open returns ErrMalformed.
+func (a CARing) Open() (Bundle, *CA, error) {
+	raw := make([][]byte, len(a.Items))
+	for i, it := range a.Items {
+		raw[i] = it.Public
 	}
-	for _, own := range ks.Proofs(side, binding, transcript) {
-		found := 0
-		for _, p := range proofs {
-			found |= equal(p, own)
-		}
-		count += found
+	bundle, err := ParseBundle(raw)
+	if err != nil {
+		return nil, nil, err
 	}
-	return count
+	it, ok := a.Current()
+	if !ok || len(it.Secret) == 0 {
+		return bundle, nil, nil
+	}
+	signer, err := ParseCA(it.Public, it.Secret)
+	return bundle, signer, err
+}
+
+// Encode returns the stored form of a.
+func (a CARing) Encode() []byte { return encode(a) }
+
+// ParseCARing parses the output of CARing.Encode. It returns ErrMalformed.
+func ParseCARing(b []byte) (CARing, error) {
+	var a CARing
+	return a, decode(b, &a, "CA ring")
+}
+
+// Encode returns the stored form of r.
+func (r Ring) Encode() []byte { return encode(r) }
+
+// ParseRing parses the output of Ring.Encode. It returns ErrMalformed.
+func ParseRing(b []byte) (Ring, error) {
+	var r Ring
+	return r, decode(b, &r, "key ring")
 }

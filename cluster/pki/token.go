@@ -9,11 +9,8 @@ import (
 	"encoding/hex"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"time"
-
-	"tocsin/fsm/model"
 )
 
 // Token is a join token. It identifies the cluster to the joining node, and holds a secret that
@@ -144,87 +141,4 @@ func (t Token) derive(info string, n int) []byte {
 		panic("BUG: " + err.Error()) // fails only if n exceeds the limit of HKDF
 	}
 	return b
-}
-
-// Admission is the cluster's record of a join token. It suffices to verify the token but not to
-// reconstruct it. Its methods do not modify the receiver.
-type Admission struct {
-	Key     []byte    `json:"key"`
-	Created time.Time `json:"created"`
-	// Expires is zero if the token never expires.
-	Expires time.Time `json:"expires,omitzero"`
-	// Uses is how many nodes may join with the token. Zero means no limit.
-	Uses int   `json:"uses,omitempty"`
-	Used []Use `json:"used,omitempty"`
-	// By names the token's creator, for display.
-	By string `json:"by,omitempty"`
-	// CA is the fingerprint in the token, or empty if the token has none. The token is void once
-	// that CA is retired.
-	CA string `json:"authority,omitempty"`
-}
-
-// Use records that a node joined with a token.
-type Use struct {
-	Node model.NodeID `json:"node"`
-	At   time.Time    `json:"at"`
-}
-
-// maxUsed limits the uses that are recorded for a token without a use limit.
-const maxUsed = 256
-
-// NewAdmission returns the record to store for t.
-func NewAdmission(t Token, uses int, by string, now time.Time) Admission {
-	key := t.Key()
-	a := Admission{Key: key[:], Created: now.UTC().Truncate(time.Second), Expires: t.Expires, Uses: uses, By: by}
-	if !t.CA.IsZero() {
-		a.CA = t.CA.String()
-	}
-	return a
-}
-
-// Admit returns a copy of a that records the node's use of the token. proven indicates that the
-// node has proved that it knows the secret. A node may repeat its request, because the response may
-// have been lost. Errors wrap ErrWrongToken, ErrTokenExpired or ErrTokenUsed.
-func (a Admission) Admit(node model.NodeID, proven bool, now time.Time) (Admission, error) {
-	switch {
-	case !proven:
-		return a, fmt.Errorf("%w: the node does not know its secret", ErrWrongToken)
-	case a.IsExpired(now):
-		return a, fmt.Errorf("%w: it was valid until %s; the local time is %s", ErrTokenExpired, formatTime(a.Expires), formatTime(now))
-	case slices.ContainsFunc(a.Used, func(u Use) bool { return u.Node == node }):
-		return a, nil
-	case a.Uses > 0 && len(a.Used) >= a.Uses:
-		last := a.Used[len(a.Used)-1]
-		return a, fmt.Errorf("%w: %d of %d times, last by node %s on %s", ErrTokenUsed, len(a.Used), a.Uses, last.Node, formatTime(last.At))
-	}
-	a.Used = append(slices.Clone(a.Used), Use{Node: node, At: now.UTC().Truncate(time.Second)})
-	if a.Uses == 0 && len(a.Used) > maxUsed {
-		a.Used = a.Used[len(a.Used)-maxUsed:]
-	}
-	return a, nil
-}
-
-// IsVoid reports whether the token names a CA that is no longer in the ring.
-func (a Admission) IsVoid(ring CARing) bool {
-	return a.CA != "" && !slices.ContainsFunc(ring.Items, func(it Item) bool { return it.ID == a.CA })
-}
-
-// IsExpired reports whether the token has expired.
-func (a Admission) IsExpired(now time.Time) bool { return !a.Expires.IsZero() && now.After(a.Expires) }
-
-// TokenKey returns the key for verifying proofs, or ErrMalformed.
-func (a Admission) TokenKey() (TokenKey, error) {
-	if len(a.Key) != len(TokenKey{}) {
-		return TokenKey{}, fmt.Errorf("%w join token record", ErrMalformed)
-	}
-	return TokenKey(a.Key), nil
-}
-
-// Encode returns the stored form of a.
-func (a Admission) Encode() []byte { return encode(a) }
-
-// ParseAdmission parses the output of Admission.Encode. It returns ErrMalformed.
-func ParseAdmission(b []byte) (Admission, error) {
-	var a Admission
-	return a, decode(b, &a, "join token record")
 }

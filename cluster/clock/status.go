@@ -1,0 +1,57 @@
+package clock
+
+import (
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// Status describes the clocks that this node has measured.
+type Status struct {
+	// Skew is how far the machine's clock is ahead of the median. It is 0 if fewer than three
+	// clocks are compared and the time is not corrected.
+	Skew time.Duration
+	// Corrected is set if Now does not return the machine's time.
+	Corrected bool
+	// Clocks is the number of clocks compared, including this one.
+	Clocks int
+	Peers  map[model.NodeID]PeerClock
+}
+
+// PeerClock describes another node's clock.
+type PeerClock struct {
+	// Offset is how far the peer's clock is ahead of this machine's. Skew is how far it is ahead of
+	// the median.
+	Offset, Skew time.Duration
+	// Error is the maximum measurement error, half of the round-trip time.
+	Error time.Duration
+	// Corrected is set if the peer does not use its machine's time. Reported is the peer's own
+	// estimate of its skew.
+	Corrected bool
+	Reported  time.Duration
+}
+
+// Status returns the current status.
+func (c *Clock) Status() Status {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, own, at := c.read()
+	v := c.verdict
+	if v.Clocks < 3 && !v.Belief.Corrected {
+		v.Median = own
+	}
+	s := Status{
+		Skew: own.Sub(v.Median), Corrected: v.Belief.Corrected, Clocks: v.Clocks,
+		Peers: make(map[model.NodeID]PeerClock, len(c.samples)),
+	}
+	for id, h := range c.samples {
+		if at-h.at > sampleFreshTTL {
+			continue
+		}
+		s.Peers[id] = PeerClock{
+			Offset: h.vote.Wall.Sub(own), Skew: h.vote.Wall.Sub(v.Median), Error: h.roundTrip / 2,
+			Corrected: h.corrected, Reported: h.reported,
+		}
+	}
+	return s
+}

@@ -1,0 +1,71 @@
+package exchange
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Peer is another node.
+type Peer struct {
+	ID      string
+	Address string // host:port
+}
+
+// Options configures an Exchange. Zero values select the defaults.
+type Options struct {
+	// Self is this node's ID.
+	Self  string
+	Store Store
+	// Peers returns the currently known peers. It is called several times a second.
+	Peers func() []Peer
+	// ExpectPeers is set if there are other nodes, even if Peers does not return them yet.
+	ExpectPeers bool
+	// OnConnect, if set, is called whenever a peer becomes reachable, with Timeout as its deadline.
+	// The link transfers no alerts until it succeeds. Use it to send data that the peer needs
+	// before the alerts.
+	OnConnect func(ctx context.Context, p Peer) error
+	// Dial and Listener provide authenticated connections between the nodes.
+	Dial     func(ctx context.Context, address string) (net.Conn, error)
+	Listener net.Listener
+
+	// RefreshInterval is how often refreshes are sent, which also probes each peer. The default is
+	// 1 s.
+	RefreshInterval time.Duration
+	// CompareInterval is the interval of periodic comparisons. The default is 1 min.
+	CompareInterval time.Duration
+	// Timeout limits each request to a peer. The default is 5 s.
+	Timeout time.Duration
+	// SyncTimeout is how long Synced waits for a first comparison. The default is 5 s.
+	SyncTimeout time.Duration
+	// QueueSize is how many transitions, and how many refreshes, are kept for a slow peer. The
+	// default is 131072.
+	QueueSize int
+
+	// Now returns the wall clock that timestamps alerts. The default is time.Now.
+	Now        func() time.Time
+	Logger     *slog.Logger          // default: discard
+	Registerer prometheus.Registerer // optional
+}
+
+func (o *Options) setDefaults() {
+	for d, def := range map[*time.Duration]time.Duration{
+		&o.RefreshInterval: time.Second, &o.CompareInterval: time.Minute, &o.Timeout: 5 * time.Second, &o.SyncTimeout: 5 * time.Second,
+	} {
+		if *d <= 0 {
+			*d = def
+		}
+	}
+	if o.QueueSize <= 0 {
+		o.QueueSize = 1 << 17
+	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+}
