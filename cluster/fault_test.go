@@ -155,7 +155,7 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 						cancel()
 						mu.Lock()
 						switch {
-						case err == nil && rs[0].Done():
+						case err == nil && rs[0].OK():
 							acked[id] = true
 							if !n.has(id) {
 								r.Errorf("node %d does not see %s (I14)", n.i, id)
@@ -215,7 +215,7 @@ func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
 			ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 			defer cancel()
 			rs, err := asker.Raft.Propose(ctx, silence("once"))
-			if err == nil && !rs[0].Done() {
+			if err == nil && !rs[0].OK() {
 				err = fmt.Errorf("answered %v %s", rs[0].Code, rs[0].Detail)
 			}
 			done <- err
@@ -252,7 +252,7 @@ func TestBatchesShareEntries(t *testing.T) {
 				ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 				defer cancel()
 				rs, err := n.Raft.Propose(ctx, silence(fmt.Sprintf("a%d", i)), silence(fmt.Sprintf("b%d", i)))
-				if err != nil || !rs[0].Done() || !rs[1].Done() || rs[0].Index != rs[1].Index {
+				if err != nil || !rs[0].OK() || !rs[1].OK() || rs[0].Index != rs[1].Index {
 					r.Errorf("write %d: %v %v", i, rs, err)
 				}
 			})

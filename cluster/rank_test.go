@@ -61,7 +61,7 @@ func TestStaleConfigAndDrainingNodesRankLast(t *testing.T) {
 		v := model.ConfigVersion{YAML: []byte("route: {receiver: r}\nreceivers: [{name: r}]\n")}
 		v.SHA256 = v.Sum()
 		rs, err := nodes[0].Raft.Propose(context.Background(), command.PutConfig{Token: token(1), Version: v})
-		if err != nil || !rs[0].Done() {
+		if err != nil || !rs[0].OK() {
 			r.Fatalf("put config: %v %v", rs, err)
 		}
 		for _, n := range nodes[1:] {

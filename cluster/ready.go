@@ -77,7 +77,7 @@ func (n *Node) maintainRecord(ctx context.Context) {
 func (n *Node) putRecord(ctx context.Context) bool {
 	want := model.Node{
 		ID: n.self, Name: n.opts.Name, API: n.opts.APIAddress, Raft: n.RaftAddress(),
-		Gossip: n.Peers.GossipAddress(), Version: n.opts.Version, Commands: n.opts.Machine.Knows(),
+		Gossip: n.Peers.GossipAddress(), Version: n.opts.Version, Commands: n.opts.Machine.MaxVersion(),
 	}
 	if have, ok := n.opts.Machine.View().Node(n.self); ok && have == want {
 		return true

@@ -105,7 +105,7 @@ func (r *rig) open(i int, more ...option) (*node, error) {
 	if n.local, err = store.OpenLocal(filepath.Join(r.dir(i), "local.db"), store.Options{NoSync: true}); err != nil {
 		return nil, err
 	}
-	if n.machine, err = fsm.Open(fsm.Options{State: n.state, Knows: r.knows}); err != nil {
+	if n.machine, err = fsm.Open(fsm.Options{State: n.state, MaxVersion: r.knows}); err != nil {
 		return nil, err
 	}
 	stream, packets, err := host.Bind(9094)
@@ -297,7 +297,7 @@ func (n *node) put(id string) {
 	if err != nil {
 		n.rig.Fatalf("put %s through node %d: %v", id, n.i, err)
 	}
-	if !rs[0].Done() {
+	if !rs[0].OK() {
 		n.rig.Fatalf("put %s through node %d: %v %s", id, n.i, rs[0].Code, rs[0].Detail)
 	}
 	if !n.has(id) {

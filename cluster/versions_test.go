@@ -96,7 +96,7 @@ func TestAnOldMemberHoldsNewCommandsBack(t *testing.T) {
 			if !errors.Is(err, consensus.ErrTooNew) || !strings.Contains(err.Error(), "am3") || strings.Contains(err.Error(), "am1") {
 				t.Errorf("node %d: %v", n.i, err)
 			}
-			if rs, err := n.Raft.Propose(ctx, silence(fmt.Sprint("s", n.i))); err != nil || !rs[0].Done() {
+			if rs, err := n.Raft.Propose(ctx, silence(fmt.Sprint("s", n.i))); err != nil || !rs[0].OK() {
 				t.Errorf("node %d: a command that all know: %v %v", n.i, rs, err)
 			}
 		}
@@ -108,7 +108,7 @@ func TestAnOldMemberHoldsNewCommandsBack(t *testing.T) {
 		<-nodes[2].Ready()
 		agreed(command.Version + 1)
 		for _, n := range nodes {
-			if rs, err := n.Raft.Propose(ctx, newer{}); err != nil || !rs[0].Done() {
+			if rs, err := n.Raft.Propose(ctx, newer{}); err != nil || !rs[0].OK() {
 				t.Errorf("node %d, once all are new: %v %v", n.i, rs, err)
 			}
 		}

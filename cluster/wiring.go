@@ -82,7 +82,7 @@ func (n *Node) wire(listeners []net.Listener) error {
 // staticMeta returns the part of this node's gossip metadata that never changes.
 func (n *Node) staticMeta() gossip.Meta {
 	return gossip.Meta{
-		ID: n.self, Name: n.opts.Name, Version: n.opts.Version, API: n.opts.APIAddress, Commands: n.opts.Machine.Knows(),
+		ID: n.self, Name: n.opts.Name, Version: n.opts.Version, API: n.opts.APIAddress, Commands: n.opts.Machine.MaxVersion(),
 		Flags: gossip.FlagVoter,
 	}
 }

@@ -69,7 +69,7 @@ func TestBatch(t *testing.T) {
 // A no-op moves the index and not the hash: nodes see different no-ops.
 func TestNoopMovesOnlyTheIndex(t *testing.T) {
 	r := newReplica(t)
-	r.do(1, command.FoundCluster{ID: "c"})
+	r.do(1, command.BootstrapCluster{ID: "c"})
 	hash := r.View().StateHash()
 	r.apply(fsm.LogEntry{Index: 50, Term: 3})
 	if v := r.View(); v.Index() != 50 || v.Term() != 3 || v.StateHash() != hash {
@@ -79,7 +79,7 @@ func TestNoopMovesOnlyTheIndex(t *testing.T) {
 
 func TestTooNewStopsTheMachine(t *testing.T) {
 	r := newReplica(t)
-	r.do(1, command.FoundCluster{ID: "c"})
+	r.do(1, command.BootstrapCluster{ID: "c"})
 	before := r.dump()
 	_, err := r.ApplyBatch([]fsm.LogEntry{
 		logged(t, 2, 1, command.PutNode{Node: model.Node{ID: "a"}}), {Index: 3, Term: 1, Data: wire.Encode(&command.Envelope{Version: command.Version + 1})},
@@ -110,7 +110,7 @@ func TestMinVersionBeyondThisProgram(t *testing.T) {
 
 func TestWaitApplied(t *testing.T) {
 	r := newReplica(t)
-	r.do(1, command.FoundCluster{ID: "c"})
+	r.do(1, command.BootstrapCluster{ID: "c"})
 	ctx := context.Background()
 	if err := r.WaitApplied(ctx, 1); err != nil {
 		t.Errorf("waiting for what is there: %v", err)
@@ -241,10 +241,10 @@ func TestRestoreWakes(t *testing.T) {
 
 func TestFailedRestoreKeepsTheView(t *testing.T) {
 	from := newReplica(t)
-	from.ok(1, command.FoundCluster{ID: "c1"})
+	from.ok(1, command.BootstrapCluster{ID: "c1"})
 	snap := from.dump()
 	r := newReplica(t)
-	r.ok(1, command.FoundCluster{ID: "c2"})
+	r.ok(1, command.BootstrapCluster{ID: "c2"})
 	before := r.View()
 	told := false
 	defer r.Observe(func(fsm.Change) { told = true })()
@@ -268,7 +268,7 @@ func TestFailedRestoreKeepsTheView(t *testing.T) {
 
 func TestSnapshotWhileApplying(t *testing.T) {
 	r := newReplica(t)
-	r.ok(1, command.FoundCluster{ID: "c1"})
+	r.ok(1, command.BootstrapCluster{ID: "c1"})
 	s, err := r.Snapshot()
 	if err != nil {
 		t.Fatal(err)
@@ -300,7 +300,7 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &replica{t: t, Machine: m}
-	r.do(1, command.FoundCluster{ID: "c"}, command.RemoveNode{ID: "n"}, command.Expire{Expiry: model.Expiry{Key: theKey, Token: token("t")}})
+	r.do(1, command.BootstrapCluster{ID: "c"}, command.RemoveNode{ID: "n"}, command.Expire{Expiry: model.Expiry{Key: theKey, Token: token("t")}})
 	r.apply(fsm.LogEntry{Index: 2, Term: 1, Data: []byte("junk")})
 	want := `
 # HELP tocsin_fsm_applied_index The log index up to which this node has applied.

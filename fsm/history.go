@@ -12,13 +12,13 @@ import (
 
 // Default and maximum of a query's Limit.
 const (
-	DefaultHistoryLimit = 100
+	defaultHistoryLimit = 100
 	MaxHistoryLimit     = 10_000
 )
 
-func rowsOf(limit int) int {
+func effectiveLimit(limit int) int {
 	if limit <= 0 {
-		return DefaultHistoryLimit
+		return defaultHistoryLimit
 	}
 	return min(limit, MaxHistoryLimit)
 }
@@ -26,16 +26,16 @@ func rowsOf(limit int) int {
 // History returns the matching entries of the delivery history, newest first. It scans the state
 // file, so it is not for hot paths.
 func (m *Machine) History(q model.HistoryQuery) ([]model.Delivery, error) {
-	var rows []model.Delivery
+	var found []model.Delivery
 	err := m.state.View(func(tx *store.Tx) error {
 		for d, err := range tx.Deliveries(q.Before) {
 			if err != nil {
 				return err
 			}
 			if q.Matches(d) {
-				rows = append(rows, *d)
+				found = append(found, *d)
 			}
-			if len(rows) == rowsOf(q.Limit) {
+			if len(found) == effectiveLimit(q.Limit) {
 				return nil
 			}
 		}
@@ -44,7 +44,7 @@ func (m *Machine) History(q model.HistoryQuery) ([]model.Delivery, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the delivery history: %w", err)
 	}
-	return rows, nil
+	return found, nil
 }
 
 // ConfigHistory returns up to limit retained configuration versions, newest first. A limit of 0
@@ -109,7 +109,7 @@ func (s *stage) putConfig(c command.PutConfig) command.Result {
 	s.mixValue('k', &v)
 	s.fail(s.tx.PutConfig(&v))
 	s.v.config = &v
-	s.v.configs = append(slices.Clip(s.v.configs), refToConfig(&v))
+	s.v.configs = append(slices.Clip(s.v.configs), newConfigRef(&v))
 	if len(s.v.configs) > MaxConfigVersions {
 		i := expendableConfig(s.v.configs)
 		s.fail(s.tx.DeleteConfig(s.v.configs[i].rev))
@@ -122,10 +122,10 @@ func (s *stage) putConfig(c command.PutConfig) command.Result {
 // Limits of the audit log. They affect the state, so all releases must use the same values.
 const (
 	// MaxAuditEntries is the number of entries that are retained.
-	MaxAuditRows = 100_000
+	MaxAuditEntries = 100_000
 	// auditDedupWindow is how many of the newest entries are searched for a repeated proposal. Only
 	// users' changes are audited, so this covers at least several hours.
-	auditMemory = 512
+	auditDedupWindow = 512
 )
 
 // auditRef is the part of a recent audit entry that is kept in memory.
@@ -133,21 +133,21 @@ type auditRef struct {
 	seq   uint64
 	token model.Token
 	// applied is set if the change succeeded.
-	done bool
+	applied bool
 }
 
-func refTo(a *model.AuditEntry) auditRef {
+func newAuditRef(a *model.AuditEntry) auditRef {
 	return auditRef{a.Seq, a.Token, a.Outcome == command.CodeOK.String()}
 }
 
 // applySigned applies a user's change and adds it to the audit log. A repeated proposal is logged
 // only once.
-func (s *stage) signed(c command.Signed) command.Result {
+func (s *stage) applySigned(c command.Signed) command.Result {
 	r := command.Result{Code: command.CodeOK}
 	if c.Command != nil {
 		r = s.apply(c.Command)
 	}
-	if slices.ContainsFunc(s.v.recent, func(a auditRef) bool { return a.token == c.Token }) {
+	if slices.ContainsFunc(s.v.recentAudit, func(a auditRef) bool { return a.token == c.Token }) {
 		return r
 	}
 	s.v.auditSeq++
@@ -161,22 +161,22 @@ func (s *stage) signed(c command.Signed) command.Result {
 func (s *stage) addAudit(a model.AuditEntry) {
 	s.mixValue('a', &a)
 	s.fail(s.tx.PutAudit(&a))
-	recent := s.v.recent[max(0, len(s.v.recent)+1-auditMemory):]
-	s.v.recent = append(recent, refTo(&a)) // safe to share: older views never read beyond their length
-	if a.Seq > MaxAuditRows {
-		first := a.Seq - MaxAuditRows
+	recent := s.v.recentAudit[max(0, len(s.v.recentAudit)+1-auditDedupWindow):]
+	s.v.recentAudit = append(recent, newAuditRef(&a)) // safe to share: older views never read beyond their length
+	if a.Seq > MaxAuditEntries {
+		first := a.Seq - MaxAuditEntries
 		s.mix('A', binary.BigEndian.AppendUint64(nil, first))
 		s.fail(s.tx.DeleteAudit(first))
 	}
 }
 
 // loadRecentAudit returns the newest auditDedupWindow entries, oldest first.
-func loadRecent(tx *store.Tx) (recent []auditRef, err error) {
+func loadRecentAudit(tx *store.Tx) (recent []auditRef, err error) {
 	for a, err := range tx.Audit(0) {
 		if err != nil {
 			return nil, err
 		}
-		if recent = append(recent, refTo(a)); len(recent) == auditMemory {
+		if recent = append(recent, newAuditRef(a)); len(recent) == auditDedupWindow {
 			break
 		}
 	}
@@ -189,24 +189,24 @@ func (v *View) AuditCount() uint64 { return v.auditSeq }
 
 // HasApplied reports whether the audited change with token t succeeded. It covers only the most
 // recent 512 changes.
-func (v *View) HasDone(t model.Token) bool {
-	return slices.ContainsFunc(v.recent, func(a auditRef) bool { return a.done && a.token == t })
+func (v *View) HasApplied(t model.Token) bool {
+	return slices.ContainsFunc(v.recentAudit, func(a auditRef) bool { return a.applied && a.token == t })
 }
 
 // Audit returns the matching entries of the audit log, newest first. It scans the state file, so it
 // is not for hot paths.
 func (m *Machine) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
-	limit := rowsOf(q.Limit)
-	var rows []model.AuditEntry
+	limit := effectiveLimit(q.Limit)
+	var found []model.AuditEntry
 	err := m.state.View(func(tx *store.Tx) error {
 		for a, err := range tx.Audit(q.Before) {
 			if err != nil {
 				return err
 			}
 			if q.Matches(a) {
-				rows = append(rows, *a)
+				found = append(found, *a)
 			}
-			if len(rows) == limit {
+			if len(found) == limit {
 				return nil
 			}
 		}
@@ -215,5 +215,5 @@ func (m *Machine) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the audit log: %w", err)
 	}
-	return rows, nil
+	return found, nil
 }

@@ -30,24 +30,24 @@ type Options struct {
 	Registerer prometheus.Registerer
 	// MaxVersion is the newest command version that the Machine applies. The default is
 	// command.Version; tests use it to simulate other releases.
-	Knows uint32
+	MaxVersion uint32
 }
 
 // Machine is the replicated state machine. It applies the log to the state file and to an in-memory
 // [View]. It is safe for concurrent use.
 type Machine struct {
-	state   *store.State
-	knows   uint32
-	logger  *slog.Logger
-	metrics *metrics
-	watch   watch
+	state      *store.State
+	maxVersion uint32
+	logger     *slog.Logger
+	metrics    *metrics
+	watch      watch
 
 	view      atomic.Pointer[View]
 	checksums checksumRing
 
 	// applyMu is held while the state changes. It is acquired before the locks of the store and of
 	// watch.
-	apply sync.Mutex
+	applyMu sync.Mutex
 
 	closed atomic.Bool
 }
@@ -62,7 +62,7 @@ type LogEntry struct {
 // Open returns a Machine with the state in o.State. It returns store.ErrDamaged if the file is
 // corrupt, and command.ErrTooNew if the cluster requires a newer release.
 func Open(o Options) (*Machine, error) {
-	m := &Machine{state: o.State, logger: o.Logger, knows: cmp.Or(o.Knows, command.Version)}
+	m := &Machine{state: o.State, logger: o.Logger, maxVersion: cmp.Or(o.MaxVersion, command.Version)}
 	if m.logger == nil {
 		m.logger = slog.New(slog.DiscardHandler)
 	}
@@ -82,7 +82,7 @@ func Open(o Options) (*Machine, error) {
 }
 
 // MaxVersion returns the newest command version that m applies.
-func (m *Machine) Knows() uint32 { return m.knows }
+func (m *Machine) MaxVersion() uint32 { return m.maxVersion }
 
 // View returns the state as of the last applied batch. It does not block.
 func (m *Machine) View() *View { return m.view.Load() }
@@ -103,16 +103,16 @@ func (m *Machine) ApplyBatch(batch []LogEntry) ([][]command.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.apply.Lock()
-	defer m.apply.Unlock()
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
 	if m.closed.Load() {
 		return nil, ErrClosed
 	}
 	before := m.view.Load()
-	if !slices.ContainsFunc(entries, func(e decoded) bool { return e.Index > before.index }) {
+	if !slices.ContainsFunc(entries, func(e decodedEntry) bool { return e.entry.Index > before.index }) {
 		return applyAll(&stage{v: before}, entries), nil
 	}
-	done := m.metrics.batch(len(entries))
+	done := m.metrics.startBatch(len(entries))
 	var results [][]command.Result
 	var change Change
 	v := before.clone()
@@ -135,12 +135,12 @@ func (m *Machine) ApplyBatch(batch []LogEntry) ([][]command.Result, error) {
 	return results, err
 }
 
-func applyAll(s *stage, entries []decoded) [][]command.Result {
+func applyAll(s *stage, entries []decodedEntry) [][]command.Result {
 	results := make([][]command.Result, len(entries))
 	sumBefore := s.v.contentSum
 	for i := range entries {
-		if entries[i].Index <= s.v.index {
-			results[i] = entries[i].skipped()
+		if entries[i].entry.Index <= s.v.index {
+			results[i] = entries[i].skippedResults()
 			continue
 		}
 		results[i] = s.applyEntry(&entries[i])
@@ -173,7 +173,7 @@ func (m *Machine) read() (v *View, err error) {
 // load builds a view from tx, and checks that this release may continue from it.
 func (m *Machine) load(tx *store.Tx) (*View, error) {
 	v, err := load(tx)
-	if err == nil && v.minVersion > m.knows {
+	if err == nil && v.minVersion > m.maxVersion {
 		err = fmt.Errorf("the cluster's minimum version is %d: %w", v.minVersion, command.ErrTooNew)
 	}
 	return v, err
@@ -186,7 +186,7 @@ func (m *Machine) publish(v *View, c Change) {
 }
 
 // fullChange returns a Change that covers every possible difference between two views.
-func everything(before, after *View) Change {
+func fullChange(before, after *View) Change {
 	c := Change{Index: after.index, Config: true, Silences: true, Nodes: true, Records: true, Restored: true}
 	for _, v := range []*View{before, after} {
 		for e := range v.Entries() {
@@ -202,7 +202,7 @@ func everything(before, after *View) Change {
 // the Machine is closed.
 func (m *Machine) WaitApplied(ctx context.Context, index uint64) error {
 	for {
-		moved, err := m.watch.moved()
+		changed, err := m.watch.nextChange()
 		switch {
 		case m.View().Index() >= index:
 			return nil
@@ -212,7 +212,7 @@ func (m *Machine) WaitApplied(ctx context.Context, index uint64) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("wait for log entry %d: %w", index, context.Cause(ctx))
-		case <-moved:
+		case <-changed:
 		}
 	}
 }
@@ -248,8 +248,8 @@ func (s *Snapshot) Release() {
 // the old state remains in use. It returns the errors of [store.State.Restore], command.ErrTooNew
 // or ErrClosed.
 func (m *Machine) Restore(r io.Reader) error {
-	m.apply.Lock()
-	defer m.apply.Unlock()
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
 	if m.closed.Load() {
 		return ErrClosed
 	}
@@ -262,7 +262,7 @@ func (m *Machine) Restore(r io.Reader) error {
 		return err
 	}
 	m.checksums.reset(v)
-	m.publish(v, everything(m.view.Load(), v))
+	m.publish(v, fullChange(m.view.Load(), v))
 	m.metrics.restored()
 	m.logger.Info("Restored state from snapshot", "index", v.index, "cluster", string(v.cluster))
 	return nil

@@ -14,7 +14,7 @@ type metrics struct {
 	reg      prometheus.Registerer
 	all      []prometheus.Collector
 	commands *prometheus.CounterVec
-	took     prometheus.Histogram
+	duration prometheus.Histogram
 	size     prometheus.Histogram
 	restores prometheus.Counter
 }
@@ -26,7 +26,7 @@ func newMetrics(m *Machine, reg prometheus.Registerer) (*metrics, error) {
 			Name: "tocsin_fsm_commands_total",
 			Help: "Total number of commands applied by this node, by command and result.",
 		}, []string{"command", "result"}),
-		took: prometheus.NewHistogram(prometheus.HistogramOpts{
+		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "tocsin_fsm_apply_duration_seconds",
 			Help:    "Time taken to apply a batch of log entries.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 15),
@@ -41,7 +41,7 @@ func newMetrics(m *Machine, reg prometheus.Registerer) (*metrics, error) {
 			Help: "Total number of snapshots that replaced this node's state.",
 		}),
 	}
-	x.all = []prometheus.Collector{x.commands, x.took, x.size, x.restores}
+	x.all = []prometheus.Collector{x.commands, x.duration, x.size, x.restores}
 	x.all = append(x.all, gauges(m)...)
 	if reg == nil {
 		return x, nil
@@ -97,9 +97,9 @@ func gauges(m *Machine) []prometheus.Collector {
 }
 
 // startBatch starts timing a batch, and returns the function that records it.
-func (x *metrics) batch(entries int) func([]decoded, [][]command.Result) {
-	timer := prometheus.NewTimer(x.took)
-	return func(batch []decoded, results [][]command.Result) {
+func (x *metrics) startBatch(entries int) func([]decodedEntry, [][]command.Result) {
+	timer := prometheus.NewTimer(x.duration)
+	return func(batch []decodedEntry, results [][]command.Result) {
 		timer.ObserveDuration()
 		x.size.Observe(float64(entries))
 		for i := range batch {

@@ -168,13 +168,13 @@ func TestAuditIsBounded(t *testing.T) {
 			r.do(1, cmds...)
 		}
 	}
-	sign(0, fsm.MaxAuditRows+3)
+	sign(0, fsm.MaxAuditEntries+3)
 	rows, err := r.Audit(model.AuditQuery{Before: 6})
 	if err != nil || len(rows) != 2 || rows[1].Seq != 4 {
 		t.Errorf("the oldest rows are %+v, %v", rows, err)
 	}
 	rows, err = r.Audit(model.AuditQuery{Limit: 1})
-	if err != nil || rows[0].Seq != fsm.MaxAuditRows+3 {
+	if err != nil || rows[0].Seq != fsm.MaxAuditEntries+3 {
 		t.Errorf("the newest is %+v, %v", rows, err)
 	}
 }

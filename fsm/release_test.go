@@ -100,7 +100,7 @@ func releaseCommands() []command.Command {
 		}}
 	}
 	return []command.Command{
-		command.FoundCluster{ID: "c1"},
+		command.BootstrapCluster{ID: "c1"},
 		command.PutNode{Node: model.Node{ID: "n1", Name: "one", API: "h:9093", Version: "0.1", Commands: 1}},
 		command.PutNode{Node: model.Node{ID: "n2"}},
 		configOf("route: {receiver: team}\n", "config"),

@@ -36,7 +36,7 @@ func drawCommand(t *rapid.T, v *fsm.View) command.Command {
 	row := model.Delivery{ID: "d", Outcome: model.OutcomeSent, Error: "e"}
 	switch rapid.IntRange(0, 19).Draw(t, "kind") {
 	case 0:
-		return command.FoundCluster{ID: model.ClusterID(rapid.SampledFrom([]string{"c1", "c2"}).Draw(t, "cluster"))}
+		return command.BootstrapCluster{ID: model.ClusterID(rapid.SampledFrom([]string{"c1", "c2"}).Draw(t, "cluster"))}
 	case 1:
 		c := configOf(string(tok.String()), name(tok))
 		c.BaseRev = rapid.Uint64Range(0, 3).Draw(t, "base")
@@ -216,7 +216,7 @@ func TestHashTellsStatesApart(t *testing.T) {
 		{"nothing", nil},
 		{"a node", []command.Command{command.PutNode{Node: model.Node{ID: "n1"}}}},
 		{"another node", []command.Command{command.PutNode{Node: model.Node{ID: "n2"}}}},
-		{"a cluster", []command.Command{command.FoundCluster{ID: "c1"}}},
+		{"a cluster", []command.Command{command.BootstrapCluster{ID: "c1"}}},
 		{"a silence", []command.Command{command.PutSilence{Silence: model.Silence{ID: "a"}}}},
 		{"a claim denied", []command.Command{command.Claim{ClaimRequest: model.ClaimRequest{Key: theKey, Token: token("t"), Node: "n1"}}}},
 		{"a minimum version", []command.Command{command.SetMinVersion{Version: 1}}},

@@ -22,7 +22,7 @@ type configRef struct {
 	files map[string][32]byte
 }
 
-func refToConfig(v *model.ConfigVersion) configRef {
+func newConfigRef(v *model.ConfigVersion) configRef {
 	main := model.ConfigVersion{YAML: v.YAML, Templates: v.Templates}
 	files := map[string][32]byte{"main": main.Sum(), "tocsin": sha256.Sum256(v.Tocsin)}
 	for _, f := range v.Teams {

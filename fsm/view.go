@@ -54,7 +54,7 @@ type View struct {
 	nodes      *btree.BTreeG[model.Node]
 	records    *btree.BTreeG[*model.Record]
 	// recentAudit lists the newest audit entries, oldest first.
-	recent []auditRef
+	recentAudit []auditRef
 }
 
 func newView() *View {
@@ -185,7 +185,7 @@ type watch struct {
 	mu        sync.Mutex
 	next      chan struct{} // closed at the next change; guarded by mu
 	closed    bool          // guarded by mu
-	number    int           // ID of the newest observer; guarded by mu
+	lastID    int           // ID of the newest observer; guarded by mu
 	observers map[int]func(Change)
 }
 
@@ -195,7 +195,7 @@ func (w *watch) open() {
 }
 
 // nextChange returns a channel that is closed at the next change, or when the Machine is closed.
-func (w *watch) moved() (<-chan struct{}, error) {
+func (w *watch) nextChange() (<-chan struct{}, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
@@ -210,9 +210,9 @@ func (w *watch) wake(c Change) {
 		close(w.next)
 		w.next = make(chan struct{})
 	}
-	numbers := slices.Sorted(maps.Keys(w.observers))
-	calls := make([]func(Change), len(numbers))
-	for i, n := range numbers {
+	ids := slices.Sorted(maps.Keys(w.observers))
+	calls := make([]func(Change), len(ids))
+	for i, n := range ids {
 		calls[i] = w.observers[n]
 	}
 	w.mu.Unlock()
@@ -237,8 +237,8 @@ func (m *Machine) Observe(fn func(Change)) (cancel func()) {
 	w := &m.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.number++
-	n := w.number
+	w.lastID++
+	n := w.lastID
 	w.observers[n] = fn
 	return func() {
 		w.mu.Lock()

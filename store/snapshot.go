@@ -227,12 +227,12 @@ type Summary struct {
 	Sum   [sha256.Size]byte
 }
 
-// Summarise reads a snapshot to its end and checks it: every
+// Summarize reads a snapshot to its end and checks it: every
 // record is read as it would be for a restore, and the checksum is compared. It
 // makes no file.
 //
 // Errors: ErrNotSnapshot, ErrNewerSchema, ErrDamaged, those of r.
-func Summarise(r io.Reader) (Summary, error) {
+func Summarize(r io.Reader) (Summary, error) {
 	whole := &sumWriter{w: io.Discard, sum: sha256.New()}
 	in := &sumReader{r: bufio.NewReaderSize(io.TeeReader(r, whole), 1<<16), sum: sha256.New()}
 	s := Summary{Counts: make(map[string]uint64)}

@@ -26,7 +26,7 @@ func (t *Term) runGC() {
 		before := model.Millis(t.r.opts.Now().Add(-t.r.opts.Retention).UnixMilli())
 		gc := command.GC{SilencesBefore: before, EntriesBefore: before, HistoryBefore: before, HistoryMax: maxHistoryEntries}
 		var err error
-		for n := uint64(0); n <= added && err == nil; n += command.MaxGCRows {
+		for n := uint64(0); n <= added && err == nil; n += command.MaxGCDeliveries {
 			_, err = t.Propose(t.ctx, gc)
 		}
 		if err != nil && t.ctx.Err() == nil {

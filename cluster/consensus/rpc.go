@@ -91,7 +91,7 @@ func (r *Raft) handlePropose(ctx context.Context, body []byte) ([]byte, error) {
 	if e == nil || !e.isLeader() {
 		return nil, r.NotLeaderError()
 	}
-	env, err := command.Decode(body, r.opts.Machine.Knows())
+	env, err := command.Decode(body, r.opts.Machine.MaxVersion())
 	if err != nil {
 		return nil, transport.Refusef("%v", err)
 	}

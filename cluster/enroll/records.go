@@ -57,7 +57,7 @@ func (ca *CA) putRecord(ctx context.Context, kind model.RecordKind, name string,
 		return false, err
 	}
 	switch r := results[0]; {
-	case r.Done():
+	case r.OK():
 		return true, nil
 	case r.Code == command.CodeConflict:
 		return false, nil
@@ -86,7 +86,7 @@ func (ca *CA) changeRecord(ctx context.Context, actor model.Actor, cmds ...comma
 	}
 	for _, r := range results {
 		switch {
-		case r.Done():
+		case r.OK():
 		case r.Code == command.CodeConflict:
 			return ErrRotationInProgress
 		default:

@@ -145,7 +145,7 @@ func (m *Manager) isEmpty() bool {
 // done so. Raft calls it at the start of each term that this node leads.
 func (m *Manager) InitCluster(t *consensus.Term) error {
 	if m.opts.Machine.View().Cluster() == "" {
-		cmds := []command.Command{command.FoundCluster{ID: m.bootstrapID()}}
+		cmds := []command.Command{command.BootstrapCluster{ID: m.bootstrapID()}}
 		if common := m.commonVersion(); common > 0 {
 			cmds = append(cmds, command.SetMinVersion{Version: common})
 		}
@@ -159,7 +159,7 @@ func (m *Manager) InitCluster(t *consensus.Term) error {
 
 // Describe returns this node's response to a peer's discovery request.
 func (m *Manager) Describe() bootstrap.Node {
-	node := bootstrap.Node{ID: m.self, Address: m.address(), Commands: m.opts.Machine.Knows(), Empty: m.isEmpty()}
+	node := bootstrap.Node{ID: m.self, Address: m.address(), Commands: m.opts.Machine.MaxVersion(), Empty: m.isEmpty()}
 	if m.raft.IsMember() {
 		node.Cluster = m.identity.Get().Cluster
 	}

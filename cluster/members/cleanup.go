@@ -54,7 +54,7 @@ func (m *Manager) SetAutopilot(ctx context.Context, actor model.Actor, settings 
 	}
 	put := command.PutRecord{Record: model.RecordAutopilot, Name: autopilotRecord, BaseRev: model.AnyRev, Body: body}
 	rs, err := m.raft.ProposeAs(ctx, actor, command.As(put, "autopilot.set", autopilotRecord, string(body)))
-	if err == nil && !rs[0].Done() {
+	if err == nil && !rs[0].OK() {
 		err = consensus.RejectionError(rs[0])
 	}
 	return err

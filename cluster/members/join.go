@@ -171,7 +171,7 @@ func (m *Manager) encodeJoinRequest() ([]byte, error) {
 	own := m.identity.Get()
 	return json.Marshal(joinRequest{
 		ID: m.self, Name: m.opts.Name, Address: m.address(),
-		Cluster: own.Cluster, Replaces: own.Replaces, Member: own.Member, Commands: m.opts.Machine.Knows(),
+		Cluster: own.Cluster, Replaces: own.Replaces, Member: own.Member, Commands: m.opts.Machine.MaxVersion(),
 	})
 }
 

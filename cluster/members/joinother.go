@@ -148,7 +148,7 @@ func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *
 		return "", errors.New("the remote node is not a member of a cluster")
 	}
 	body, err := json.Marshal(joinCheck{
-		joinRequest: joinRequest{ID: j.Node, Name: m.opts.Name, Address: m.address(), Commands: m.opts.Machine.Knows()},
+		joinRequest: joinRequest{ID: j.Node, Name: m.opts.Name, Address: m.address(), Commands: m.opts.Machine.MaxVersion()},
 		From:        own, Label: m.opts.ClusterLabel,
 	})
 	if err != nil {

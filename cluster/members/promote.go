@@ -166,7 +166,7 @@ func (m *Manager) setDemoted(ctx context.Context, t *consensus.Term, id model.No
 		return err
 	}
 	rs, err := t.Propose(ctx, command.PutRecord{Record: model.RecordAutopilot, Name: demotedRecord, BaseRev: model.AnyRev, Body: body})
-	if err == nil && !rs[0].Done() {
+	if err == nil && !rs[0].OK() {
 		err = consensus.RejectionError(rs[0])
 	}
 	if err != nil {

@@ -18,7 +18,7 @@ const versionsInterval = 500 * time.Millisecond
 // commonVersion returns the newest command version that all members support, or 0 if any member's
 // version is unknown.
 func (m *Manager) commonVersion() uint32 {
-	common := m.opts.Machine.Knows()
+	common := m.opts.Machine.MaxVersion()
 	cfg, _ := m.raft.Configuration()
 	for _, s := range cfg.Servers {
 		if s.ID != m.self {

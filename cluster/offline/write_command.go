@@ -60,7 +60,7 @@ func isAllowedOffline(c command.Signed) bool {
 // command that was applied once is never repeated, even if it has been undone since.
 func (w write) rebase(v *fsm.View) (command.Signed, bool) {
 	next := w.cmd
-	if v.HasDone(w.cmd.Token) {
+	if v.HasApplied(w.cmd.Token) {
 		return next, false
 	}
 	switch c := w.cmd.Command.(type) {

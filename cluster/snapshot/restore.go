@@ -62,9 +62,9 @@ func (s *Service) restore(ctx context.Context, actor model.Actor, saved *fsm.Mac
 		return err
 	}
 	live := s.opts.Machine.View()
-	same := backup.SameLine(live, saved.View(), newest, s.findDelivery)
+	same := backup.IsAncestor(live, saved.View(), newest, s.findDelivery)
 	plan := backup.PlanRestore(live, saved.View(), backup.RestoreOptions{
-		Now: s.opts.Node.Now(), SameLine: same, Tokens: o.Tokens,
+		Now: s.opts.Node.Now(), IsAncestor: same, Tokens: o.Tokens,
 		Name: out.Created.UTC().Format("2006-01-02 15:04:05 MST"), Author: actor.Name,
 	})
 	out.OtherIncarnation, out.ConfigFrom = !same && !out.Foreign, plan.ConfigFrom

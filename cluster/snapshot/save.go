@@ -32,6 +32,6 @@ func (s *Service) writeState(w io.Writer) error {
 		return err
 	}
 	defer state.Release()
-	_, err = backup.Write(w, state, backup.About{Version: s.opts.Version, Node: s.opts.Node.Name(), Created: s.opts.Node.Now()})
+	_, err = backup.Write(w, state, backup.Origin{Version: s.opts.Version, Node: s.opts.Node.Name(), Created: s.opts.Node.Now()})
 	return err
 }

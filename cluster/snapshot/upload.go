@@ -77,7 +77,7 @@ func explainBackupError(err error) error {
 	}{
 		{store.ErrDiskFull, "free up disk space under --storage.path; nothing was changed"},
 		{backup.ErrTooNew, "upgrade this node first; nothing was changed"},
-		{backup.ErrSealed, "run `tocsin snapshot restore` with --passphrase-file or --identity-file"},
+		{backup.ErrEncrypted, "run `tocsin snapshot restore` with --passphrase-file or --identity-file"},
 		{backup.ErrNotArchive, "use a file created by `tocsin snapshot save`"},
 		{backup.ErrDamaged, "use another backup; nothing was changed"},
 	} {

@@ -2,6 +2,6 @@ package backup
 
 // Cheap is a key whose passphrase costs little to try.
 func Cheap(k Key) Key {
-	k.work = 8
+	k.workFactor = 8
 	return k
 }

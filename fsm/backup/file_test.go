@@ -55,7 +55,7 @@ func silence(i int) command.Command {
 func filled(t testing.TB) *fsm.Machine {
 	t.Helper()
 	m, _ := machine(t)
-	apply(t, m, command.FoundCluster{ID: "c1"}, command.PutNode{Node: model.Node{ID: "n1", Name: "one"}})
+	apply(t, m, command.BootstrapCluster{ID: "c1"}, command.PutNode{Node: model.Node{ID: "n1", Name: "one"}})
 	for i := range 20 {
 		apply(t, m, silence(i))
 	}
@@ -70,8 +70,8 @@ func filled(t testing.TB) *fsm.Machine {
 	return m
 }
 
-func about() backup.About {
-	return backup.About{Version: "1.2.3", Node: "one", Created: time.Unix(1_700_000_000, 0)}
+func about() backup.Origin {
+	return backup.Origin{Version: "1.2.3", Node: "one", Created: time.Unix(1_700_000_000, 0)}
 }
 
 func write(t testing.TB, m *fsm.Machine) []byte {
@@ -191,7 +191,7 @@ func TestSealed(t *testing.T) {
 			if info, _ := os.Stat(path); info.Mode().Perm() != 0o600 {
 				t.Errorf("its mode is %v", info.Mode())
 			}
-			for want, k := range map[error]backup.Key{nil: c.open, backup.ErrWrongKey: c.wrong, backup.ErrSealed: {}} {
+			for want, k := range map[error]backup.Key{nil: c.open, backup.ErrWrongKey: c.wrong, backup.ErrEncrypted: {}} {
 				if _, err := backup.Check(bytes.NewReader(file), k); !errors.Is(err, want) {
 					t.Errorf("want %v, got %v", want, err)
 				}

@@ -42,7 +42,7 @@ import (
 )
 
 // formatVersion is the version of the archive layout and the manifest.
-const Format = 1
+const formatVersion = 1
 
 // The parts of an archive, in order.
 const (
@@ -66,7 +66,7 @@ var (
 	// ErrTooNew reports a file that a newer release created.
 	ErrTooNew = errors.New("the backup was made by a newer version of tocsin")
 	// ErrEncrypted reports an encrypted file for which no key was given.
-	ErrSealed = errors.New("the backup is encrypted")
+	ErrEncrypted = errors.New("the backup is encrypted")
 	// ErrWrongKey reports a key that does not decrypt the file.
 	ErrWrongKey = errors.New("the passphrase or key does not decrypt the backup")
 )
@@ -102,14 +102,14 @@ type Part struct {
 }
 
 // Origin holds the fields of a manifest that do not come from the state.
-type About struct {
+type Origin struct {
 	// Version is the Tocsin release, and Node the name of the node.
 	Version, Node string
 	Created       time.Time
 }
 
-func newManifest(s *store.Summary, a About) Manifest {
-	m := Manifest{Format: Format, Version: a.Version, Node: a.Node, Created: a.Created.UTC().Truncate(time.Millisecond)}
+func newManifest(s *store.Summary, a Origin) Manifest {
+	m := Manifest{Format: formatVersion, Version: a.Version, Node: a.Node, Created: a.Created.UTC().Truncate(time.Millisecond)}
 	m.describe(s)
 	return m
 }
@@ -130,7 +130,7 @@ func (m *Manifest) describe(s *store.Summary) {
 }
 
 // firstMismatch returns the name of the first field that does not match s, or "".
-func (m *Manifest) differs(s *store.Summary) string {
+func (m *Manifest) firstMismatch(s *store.Summary) string {
 	var want Manifest
 	want.describe(s)
 	for _, f := range []struct {
@@ -165,8 +165,8 @@ func parseManifest(b []byte) (Manifest, error) {
 	if err := json.Unmarshal(b, &form); err != nil || form.Format < 1 {
 		return Manifest{}, fmt.Errorf("%w: its manifest cannot be read", ErrDamaged)
 	}
-	if form.Format > Format {
-		return Manifest{}, fmt.Errorf("%w: by %s, in format %d; this release supports up to %d", ErrTooNew, form.Version, form.Format, Format)
+	if form.Format > formatVersion {
+		return Manifest{}, fmt.Errorf("%w: by %s, in format %d; this release supports up to %d", ErrTooNew, form.Version, form.Format, formatVersion)
 	}
 	var m Manifest
 	if err := json.Unmarshal(b, &m); err != nil {

@@ -18,13 +18,13 @@ import (
 func Check(r io.Reader, k Key) (Manifest, error) {
 	var sum store.Summary
 	m, err := Read(r, k, func(_ Manifest, state io.Reader) (err error) {
-		sum, err = store.Summarise(state)
+		sum, err = store.Summarize(state)
 		return err
 	})
 	if err != nil {
 		return Manifest{}, err
 	}
-	if what := m.differs(&sum); what != "" {
+	if what := m.firstMismatch(&sum); what != "" {
 		return Manifest{}, fmt.Errorf("%w: the %s in its manifest does not match its records", ErrDamaged, what)
 	}
 	return m, nil
@@ -41,21 +41,21 @@ func Read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Mani
 }
 
 func read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Manifest, error) {
-	opened, err := unseal(bufio.NewReaderSize(r, 1<<16), k)
+	opened, err := decrypt(bufio.NewReaderSize(r, 1<<16), k)
 	if err != nil {
 		return Manifest{}, err
 	}
 	in := bufio.NewReaderSize(opened, 1<<16) // keeps gzip from reading past the end of its stream
 	zip, err := gzip.NewReader(in)
 	switch {
-	case isUnsealing(err):
+	case isDecryptError(err):
 		return Manifest{}, err
 	case err != nil:
 		return Manifest{}, fmt.Errorf("%w: %w", ErrNotArchive, err)
 	}
 	zip.Multistream(false)
 	parts := tar.NewReader(zip)
-	text, err := small(parts, partManifest, maxManifestBytes)
+	text, err := readSmallPart(parts, partManifest, maxManifestBytes)
 	if err != nil {
 		return Manifest{}, err
 	}
@@ -66,7 +66,7 @@ func read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Mani
 	if err := m.readState(parts, use); err != nil {
 		return Manifest{}, err
 	}
-	sums, err := small(parts, partSums, maxSumsBytes)
+	sums, err := readSmallPart(parts, partSums, maxSumsBytes)
 	if err != nil {
 		return Manifest{}, err
 	}
@@ -74,12 +74,12 @@ func read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Mani
 	if !bytes.Equal(sums, []byte(want)) {
 		return Manifest{}, fmt.Errorf("%w: its checksums do not match its parts", ErrDamaged)
 	}
-	return m, atEnd(parts, zip, in)
+	return m, checkEnd(parts, zip, in)
 }
 
 // readState passes the state to use, and verifies its length and checksum.
 func (m *Manifest) readState(parts *tar.Reader, use func(Manifest, io.Reader) error) error {
-	h, err := next(parts, partState)
+	h, err := nextPart(parts, partState)
 	if err != nil {
 		return err
 	}
@@ -89,9 +89,9 @@ func (m *Manifest) readState(parts *tar.Reader, use func(Manifest, io.Reader) er
 	sum := sha256.New()
 	state := io.TeeReader(parts, sum)
 	// A corrupt state can look like a newer schema. The checksum tells the two apart.
-	used := use(*m, state)
-	if used != nil && !errors.Is(used, store.ErrNewerSchema) {
-		return used
+	useErr := use(*m, state)
+	if useErr != nil && !errors.Is(useErr, store.ErrNewerSchema) {
+		return useErr
 	}
 	if _, err := io.Copy(io.Discard, state); err != nil {
 		return err
@@ -99,11 +99,11 @@ func (m *Manifest) readState(parts *tar.Reader, use func(Manifest, io.Reader) er
 	if fmt.Sprintf("%x", sum.Sum(nil)) != m.Parts[0].SHA256 {
 		return fmt.Errorf("%w: the checksum of its state does not match the manifest", ErrDamaged)
 	}
-	return used
+	return useErr
 }
 
 // nextPart advances to the next part of the archive, which must have the given name.
-func next(parts *tar.Reader, name string) (*tar.Header, error) {
+func nextPart(parts *tar.Reader, name string) (*tar.Header, error) {
 	h, err := parts.Next()
 	switch {
 	case errors.Is(err, tar.ErrHeader):
@@ -121,19 +121,19 @@ func next(parts *tar.Reader, name string) (*tar.Header, error) {
 	return h, nil
 }
 
-func small(parts *tar.Reader, name string, most int64) ([]byte, error) {
-	h, err := next(parts, name)
+func readSmallPart(parts *tar.Reader, name string, maxBytes int64) ([]byte, error) {
+	h, err := nextPart(parts, name)
 	if err != nil {
 		return nil, err
 	}
-	if h.Size > most {
+	if h.Size > maxBytes {
 		return nil, fmt.Errorf("%w: %s has %d bytes", ErrDamaged, name, h.Size)
 	}
 	return io.ReadAll(parts)
 }
 
 // checkEnd reads the archive's trailers, to detect truncation there, and rejects any trailing data.
-func atEnd(parts *tar.Reader, zip *gzip.Reader, in io.Reader) error {
+func checkEnd(parts *tar.Reader, zip *gzip.Reader, in io.Reader) error {
 	if _, err := parts.Next(); !errors.Is(err, io.EOF) {
 		if err != nil {
 			return err
@@ -152,7 +152,7 @@ func atEnd(parts *tar.Reader, zip *gzip.Reader, in io.Reader) error {
 
 // classify wraps a read error in the matching error of this package, if there is one.
 func classify(err error) error {
-	for _, ours := range []error{ErrNotArchive, ErrDamaged, ErrTooNew, ErrSealed, ErrWrongKey} {
+	for _, ours := range []error{ErrNotArchive, ErrDamaged, ErrTooNew, ErrEncrypted, ErrWrongKey} {
 		if errors.Is(err, ours) {
 			return err
 		}
@@ -163,15 +163,15 @@ func classify(err error) error {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return fmt.Errorf("%w: it is truncated", ErrDamaged)
 	case errors.Is(err, store.ErrDamaged), errors.Is(err, store.ErrNotSnapshot),
-		errors.Is(err, gzip.ErrChecksum), errors.Is(err, gzip.ErrHeader), errors.Is(err, tar.ErrHeader), isFlate(err), isUnsealing(err):
+		errors.Is(err, gzip.ErrChecksum), errors.Is(err, gzip.ErrHeader), errors.Is(err, tar.ErrHeader), isFlateError(err), isDecryptError(err):
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return err
 }
 
 // Decrypt returns the unencrypted archive in r, without verifying it.
-func Open(r io.Reader, k Key) (io.Reader, error) {
-	in, err := unseal(bufio.NewReaderSize(r, 1<<16), k)
+func Decrypt(r io.Reader, k Key) (io.Reader, error) {
+	in, err := decrypt(bufio.NewReaderSize(r, 1<<16), k)
 	if err != nil {
 		return nil, fmt.Errorf("open a backup: %w", classify(err))
 	}

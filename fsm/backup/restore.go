@@ -18,7 +18,7 @@ type RestoreOptions struct {
 	// Now determines which silences have expired.
 	Now time.Time
 	// IsAncestor is the result of [IsAncestor].
-	SameLine bool
+	IsAncestor bool
 	// Tokens also restores API tokens that no longer exist.
 	Tokens bool
 	// Name identifies the backup in the comment of a restored configuration, usually by its time.
@@ -49,59 +49,59 @@ type Plan struct {
 func (p *Plan) Empty() bool { return p.Config == nil && len(p.Commands) == 0 }
 
 // PlanRestore returns the changes that make the live state match backup.
-func PlanRestore(living, backup *fsm.View, o RestoreOptions) Plan {
+func PlanRestore(live, backup *fsm.View, o RestoreOptions) Plan {
 	var p Plan
 	// The ledger comes first, so that no notification is lost if the restore stops midway.
-	if !o.SameLine {
-		p.doubt(backup)
+	if !o.IsAncestor {
+		p.planLedger(backup)
 	}
-	p.silences(living, backup, model.MillisOf(o.Now))
-	p.records(living, backup, o.Tokens)
-	p.config(living, backup, o)
+	p.planSilences(live, backup, model.MillisOf(o.Now))
+	p.planRecords(live, backup, o.Tokens)
+	p.planConfig(live, backup, o)
 	return p
 }
 
-func (p *Plan) config(living, backup *fsm.View, o RestoreOptions) {
-	was, is := backup.Config(), living.Config()
-	if was == nil || is != nil && is.Sum() == was.Sum() {
+func (p *Plan) planConfig(live, backup *fsm.View, o RestoreOptions) {
+	saved, current := backup.Config(), live.Config()
+	if saved == nil || current != nil && current.Sum() == saved.Sum() {
 		return
 	}
 	var base uint64
-	if is != nil {
-		base = is.Rev
+	if current != nil {
+		base = current.Rev
 	}
-	v := *was.Texts()
-	v.Author, v.Comment = o.Author, fmt.Sprintf("version %d of the backup of %s", was.Rev, o.Name)
-	p.ConfigFrom = was.Rev
+	v := *saved.Texts()
+	v.Author, v.Comment = o.Author, fmt.Sprintf("version %d of the backup of %s", saved.Rev, o.Name)
+	p.ConfigFrom = saved.Rev
 	p.Config = &command.PutConfig{BaseRev: base, Version: v}
 	// Derive the token, so that a repeated restore is recognized as the same proposal.
-	sum := sha256.Sum256(fmt.Appendf(nil, "restore %d %x %x", base, v.SHA256, living.Cluster()))
+	sum := sha256.Sum256(fmt.Appendf(nil, "restore %d %x %x", base, v.SHA256, live.Cluster()))
 	copy(p.Config.Token[:], sum[:])
 }
 
-func (p *Plan) silences(living, backup *fsm.View, now model.Millis) {
+func (p *Plan) planSilences(live, backup *fsm.View, now model.Millis) {
 	for s := range backup.Silences() {
-		is, there := living.Silence(s.ID)
+		current, exists := live.Silence(s.ID)
 		switch {
-		case there && sameSilence(is, s):
-		case there && is.IsOver(now) && s.IsOver(now):
-		case there:
-			p.put(s, is.Rev)
+		case exists && sameSilence(current, s):
+		case exists && current.IsOver(now) && s.IsOver(now):
+		case exists:
+			p.putSilence(s, current.Rev)
 			p.Changed++
 		case !s.IsOver(now):
-			p.put(s, 0)
+			p.putSilence(s, 0)
 			p.Created++
 		}
 	}
-	for s := range living.Silences() {
-		if _, there := backup.Silence(s.ID); !there && !s.IsOver(now) {
+	for s := range live.Silences() {
+		if _, exists := backup.Silence(s.ID); !exists && !s.IsOver(now) {
 			p.Commands = append(p.Commands, command.ExpireSilence{ID: s.ID, At: now})
 			p.Expired++
 		}
 	}
 }
 
-func (p *Plan) put(s *model.Silence, base uint64) {
+func (p *Plan) putSilence(s *model.Silence, base uint64) {
 	c := *s
 	c.Rev = 0
 	p.Commands = append(p.Commands, command.PutSilence{Silence: c, BaseRev: base})
@@ -123,17 +123,17 @@ var settings = []struct {
 	{model.RecordBackup, "backup schedule"},
 }
 
-func (p *Plan) records(living, backup *fsm.View, tokens bool) {
+func (p *Plan) planRecords(live, backup *fsm.View, tokens bool) {
 	for _, s := range settings {
-		for was := range backup.Records(s.kind) {
-			if is, there := living.Record(s.kind, was.Name); !there || !bytes.Equal(is.Body, was.Body) {
-				p.Commands = append(p.Commands, command.PutRecord{Record: s.kind, Name: was.Name, BaseRev: model.AnyRev, Body: was.Body})
+		for saved := range backup.Records(s.kind) {
+			if current, exists := live.Record(s.kind, saved.Name); !exists || !bytes.Equal(current.Body, saved.Body) {
+				p.Commands = append(p.Commands, command.PutRecord{Record: s.kind, Name: saved.Name, BaseRev: model.AnyRev, Body: saved.Body})
 				p.Settings = append(p.Settings, s.name+" as in the backup")
 			}
 		}
-		for is := range living.Records(s.kind) {
-			if _, there := backup.Record(s.kind, is.Name); !there {
-				p.Commands = append(p.Commands, command.DropRecord{Record: s.kind, Name: is.Name, BaseRev: model.AnyRev})
+		for current := range live.Records(s.kind) {
+			if _, exists := backup.Record(s.kind, current.Name); !exists {
+				p.Commands = append(p.Commands, command.DropRecord{Record: s.kind, Name: current.Name, BaseRev: model.AnyRev})
 				p.Settings = append(p.Settings, s.name+" removed: the backup has none")
 			}
 		}
@@ -141,10 +141,10 @@ func (p *Plan) records(living, backup *fsm.View, tokens bool) {
 	if !tokens {
 		return
 	}
-	for was := range backup.Records(model.RecordAPIToken) {
-		if _, there := living.Record(model.RecordAPIToken, was.Name); !there {
-			p.Commands = append(p.Commands, command.PutRecord{Record: was.Kind, Name: was.Name, Body: was.Body})
-			p.Tokens = append(p.Tokens, was.Name)
+	for saved := range backup.Records(model.RecordAPIToken) {
+		if _, exists := live.Record(model.RecordAPIToken, saved.Name); !exists {
+			p.Commands = append(p.Commands, command.PutRecord{Record: saved.Kind, Name: saved.Name, Body: saved.Body})
+			p.Tokens = append(p.Tokens, saved.Name)
 		}
 	}
 }
@@ -172,29 +172,29 @@ func Batches(cmds []command.Command) [][]command.Command {
 // IsAncestor reports whether backup is an earlier state of live, rather than of another cluster or
 // incarnation. It compares their delivery histories: newest holds the backup's newest entries, and
 // find looks up an entry in the live history.
-func SameLine(living, backup *fsm.View, newest []model.Delivery, find func(seq uint64) (model.Delivery, bool)) bool {
-	if living.Cluster() != backup.Cluster() || backup.Index() > living.Index() {
+func IsAncestor(live, backup *fsm.View, newest []model.Delivery, find func(seq uint64) (model.Delivery, bool)) bool {
+	if live.Cluster() != backup.Cluster() || backup.Index() > live.Index() {
 		return false
 	}
-	for _, row := range newest {
-		is, there := find(row.Seq)
-		if !there || !bytes.Equal(wire.Encode(&is), wire.Encode(&row)) {
+	for _, delivery := range newest {
+		current, exists := find(delivery.Seq)
+		if !exists || !bytes.Equal(wire.Encode(&current), wire.Encode(&delivery)) {
 			return false
 		}
 	}
-	was, is := backup.Config(), living.Config()
-	return was == nil || is != nil && cmp.Compare(is.Rev, was.Rev) >= 0
+	saved, current := backup.Config(), live.Config()
+	return saved == nil || current != nil && cmp.Compare(current.Rev, saved.Rev) >= 0
 }
 
 // overlayOrigin returns the origin of the overlays that restore backup.
-func origin(backup *fsm.View) model.NodeID {
+func overlayOrigin(backup *fsm.View) model.NodeID {
 	return model.NodeID(fmt.Sprintf("restore:%016x", backup.StateHash()))
 }
 
 // planLedger merges the backup's ledger as being in doubt.
-func (p *Plan) doubt(backup *fsm.View) {
+func (p *Plan) planLedger(backup *fsm.View) {
 	for e := range backup.Entries() {
-		if o := doubtful(e, origin(backup)); len(o.Maybe) > 0 {
+		if o := doubtOverlay(e, overlayOrigin(backup)); len(o.Maybe) > 0 {
 			p.Commands = append(p.Commands, command.MergeOverlay{Overlay: o})
 			p.Doubted++
 		}
@@ -203,7 +203,7 @@ func (p *Plan) doubt(backup *fsm.View) {
 
 // doubtOverlay returns e as an overlay in which every alert that may have been notified as firing
 // is in doubt.
-func doubtful(e *model.Entry, from model.NodeID) model.Overlay {
+func doubtOverlay(e *model.Entry, from model.NodeID) model.Overlay {
 	maybe := e.Must.Union(e.Maybe)
 	if e.Claim != nil {
 		maybe = maybe.Union(e.Claim.Firing)
@@ -225,7 +225,7 @@ func ForNewCluster(backup *fsm.View) (cmds []command.Command, doubted int) {
 		if len(e.Must)+len(e.Maybe)+len(e.Resolved) == 0 && e.Claim == nil {
 			continue
 		}
-		o := doubtful(e, origin(backup))
+		o := doubtOverlay(e, overlayOrigin(backup))
 		cmds = append(cmds, command.MergeOverlay{Overlay: o})
 		doubted++
 	}

@@ -105,7 +105,7 @@ func live(t *rapid.T, m *fsm.Machine, n int, seed byte) {
 }
 
 func found(t *rapid.T, m *fsm.Machine, cluster model.ClusterID) {
-	applied(t, m, command.FoundCluster{ID: cluster}, command.PutNode{Node: model.Node{ID: "n1"}})
+	applied(t, m, command.BootstrapCluster{ID: cluster}, command.PutNode{Node: model.Node{ID: "n1"}})
 }
 
 // copyOf is the state of m in another machine, by way of a backup.
@@ -116,7 +116,7 @@ func copyOf(t *rapid.T, m, into *fsm.Machine) {
 	}
 	defer s.Release()
 	var file bytes.Buffer
-	if _, err := backup.Write(&file, s, backup.About{}); err != nil {
+	if _, err := backup.Write(&file, s, backup.Origin{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := backup.Check(bytes.NewReader(file.Bytes()), backup.Key{}); err != nil {
@@ -184,7 +184,7 @@ func TestRestoreOnALivingCluster(t *testing.T) {
 			copyOf(t, m, saved)
 		}
 		live(t, m, rapid.IntRange(0, 20).Draw(t, "after"), 3)
-		same := backup.SameLine(m.View(), saved.View(), newest(t, saved), func(seq uint64) (model.Delivery, bool) {
+		same := backup.IsAncestor(m.View(), saved.View(), newest(t, saved), func(seq uint64) (model.Delivery, bool) {
 			for _, d := range newest(t, m) {
 				if d.Seq == seq {
 					return d, true
@@ -196,7 +196,7 @@ func TestRestoreOnALivingCluster(t *testing.T) {
 			t.Fatalf("same line: %v, foreign: %v", same, foreign)
 		}
 		before := m.View()
-		o := backup.RestoreOptions{Now: time.UnixMilli(2000), SameLine: same, Name: "then"}
+		o := backup.RestoreOptions{Now: time.UnixMilli(2000), IsAncestor: same, Name: "then"}
 		p := backup.PlanRestore(before, saved.View(), o)
 		cmds := p.Commands
 		if p.Config != nil {

@@ -21,17 +21,17 @@ type Key struct {
 	Identities string
 
 	// workFactor is the base-2 logarithm of the scrypt cost. 0 selects age's default.
-	work int
+	workFactor int
 }
 
 // ageHeader is the start of every age file.
-const sealHead = "age-encryption.org/v1"
+const ageHeader = "age-encryption.org/v1"
 
 // Encrypts reports whether backups saved with k are encrypted.
-func (k Key) Seals() bool { return k.Passphrase != "" || len(k.Recipients) > 0 }
+func (k Key) Encrypts() bool { return k.Passphrase != "" || len(k.Recipients) > 0 }
 
 // canDecrypt reports whether k has a passphrase or secret keys.
-func (k Key) Opens() bool { return k.Passphrase != "" || k.Identities != "" }
+func (k Key) canDecrypt() bool { return k.Passphrase != "" || k.Identities != "" }
 
 // Check returns an error if k is malformed or ambiguous.
 func (k Key) Check() error {
@@ -48,8 +48,8 @@ func (k Key) Check() error {
 func (k Key) recipients() (out []age.Recipient, err error) {
 	if k.Passphrase != "" {
 		r, err := age.NewScryptRecipient(k.Passphrase)
-		if err == nil && k.work > 0 {
-			r.SetWorkFactor(k.work)
+		if err == nil && k.workFactor > 0 {
+			r.SetWorkFactor(k.workFactor)
 		}
 		return []age.Recipient{r}, err
 	}
@@ -81,9 +81,9 @@ func (k Key) identities() (out []age.Identity, err error) {
 
 // encrypt returns a writer that encrypts to w with k, or passes data through if k does not encrypt.
 // The caller must close it.
-func seal(w io.Writer, k Key) (io.WriteCloser, error) {
-	if !k.Seals() {
-		return plain{w}, nil
+func encrypt(w io.Writer, k Key) (io.WriteCloser, error) {
+	if !k.Encrypts() {
+		return nopCloser{w}, nil
 	}
 	to, err := k.recipients()
 	if err != nil {
@@ -92,15 +92,15 @@ func seal(w io.Writer, k Key) (io.WriteCloser, error) {
 	return age.Encrypt(w, to...)
 }
 
-type plain struct{ io.Writer }
+type nopCloser struct{ io.Writer }
 
 // Close does nothing.
-func (plain) Close() error { return nil }
+func (nopCloser) Close() error { return nil }
 
 // decrypt returns the plaintext of r, which is r itself if it is not encrypted.
-func unseal(r *bufio.Reader, k Key) (io.Reader, error) {
-	head, err := r.Peek(len(sealHead))
-	if string(head) != sealHead {
+func decrypt(r *bufio.Reader, k Key) (io.Reader, error) {
+	head, err := r.Peek(len(ageHeader))
+	if string(head) != ageHeader {
 		if len(head) == 0 {
 			return nil, fmt.Errorf("%w: it is empty", ErrNotArchive)
 		}
@@ -109,8 +109,8 @@ func unseal(r *bufio.Reader, k Key) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !k.Opens() {
-		return nil, ErrSealed
+	if !k.canDecrypt() {
+		return nil, ErrEncrypted
 	}
 	with, err := k.identities()
 	if err != nil {
@@ -124,33 +124,33 @@ func unseal(r *bufio.Reader, k Key) (io.Reader, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
-	return unsealed{in}, nil
+	return decryptReader{in}, nil
 }
 
 // decryptReader wraps the errors of a decrypting reader in decryptError, because age has no types
 // for them.
-type unsealed struct{ r io.Reader }
+type decryptReader struct{ r io.Reader }
 
-type unsealingError struct{ error }
+type decryptError struct{ error }
 
 // Unwrap returns age's error.
-func (e unsealingError) Unwrap() error { return e.error }
+func (e decryptError) Unwrap() error { return e.error }
 
 // Read implements [io.Reader].
-func (u unsealed) Read(b []byte) (int, error) {
+func (u decryptReader) Read(b []byte) (int, error) {
 	n, err := u.r.Read(b)
 	if err != nil && err != io.EOF {
-		err = unsealingError{err}
+		err = decryptError{err}
 	}
 	return n, err
 }
 
-func isUnsealing(err error) bool {
-	var e unsealingError
+func isDecryptError(err error) bool {
+	var e decryptError
 	return errors.As(err, &e)
 }
 
-func isFlate(err error) bool {
+func isFlateError(err error) bool {
 	var e flate.CorruptInputError
 	return errors.As(err, &e)
 }

@@ -25,8 +25,8 @@ type State interface {
 
 // Write writes an unencrypted backup of s to w. It reads s twice, because the manifest comes first
 // in the archive.
-func Write(w io.Writer, s State, a About) (Manifest, error) {
-	sum, err := summarise(s)
+func Write(w io.Writer, s State, a Origin) (Manifest, error) {
+	sum, err := summarize(s)
 	if err != nil {
 		return Manifest{}, fmt.Errorf("make a backup: %w", err)
 	}
@@ -38,7 +38,7 @@ func Write(w io.Writer, s State, a About) (Manifest, error) {
 }
 
 // summarize reads s as a restore would, and returns its summary.
-func summarise(s State) (store.Summary, error) {
+func summarize(s State) (store.Summary, error) {
 	r, w := io.Pipe()
 	ended := make(chan struct{})
 	go func() {
@@ -46,7 +46,7 @@ func summarise(s State) (store.Summary, error) {
 		_, err := s.WriteTo(w)
 		w.CloseWithError(err)
 	}()
-	sum, err := store.Summarise(r)
+	sum, err := store.Summarize(r)
 	// Wait for the writer, because the caller may write s again or release it.
 	_ = r.CloseWithError(err)
 	<-ended
@@ -128,21 +128,21 @@ const partialSuffix = ".partial-"
 
 // IsPartial reports whether name is that of a temporary file of Save, which is either in use or
 // left over from a crash.
-func Partial(name string) bool {
+func IsPartial(name string) bool {
 	return strings.HasPrefix(name, ".") && strings.Contains(name, partialSuffix)
 }
 
 func (s *Saved) fill(f *os.File, k Key, write func(io.Writer) error) (err error) {
 	sum := sha256.New()
-	out, err := seal(io.MultiWriter(f, sum), k)
+	out, err := encrypt(io.MultiWriter(f, sum), k)
 	if err != nil {
 		return err
 	}
-	opens := !k.Seals() || k.Opens()
-	if opens {
+	canCheck := !k.Encrypts() || k.canDecrypt()
+	if canCheck {
 		err = write(out)
 	} else {
-		s.Manifest, err = checkOnTheWay(out, write)
+		s.Manifest, err = writeAndCheck(out, write)
 	}
 	if err = errors.Join(err, out.Close()); err == nil {
 		err = f.Sync()
@@ -150,18 +150,18 @@ func (s *Saved) fill(f *os.File, k Key, write func(io.Writer) error) (err error)
 	if err != nil {
 		return err
 	}
-	return s.readBack(f, k, opens, sum.Sum(nil))
+	return s.readBack(f, k, canCheck, sum.Sum(nil))
 }
 
 // readBack verifies the file's content against the checksum want, and runs Check on it if canCheck
 // is set.
-func (s *Saved) readBack(f *os.File, k Key, opens bool, want []byte) error {
+func (s *Saved) readBack(f *os.File, k Key, canCheck bool, want []byte) error {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
 	sum := sha256.New()
-	in := &counter{r: io.TeeReader(f, sum)}
-	if opens {
+	in := &countingReader{r: io.TeeReader(f, sum)}
+	if canCheck {
 		m, err := Check(in, k)
 		if err != nil {
 			return fmt.Errorf("verify the written file: %w", err)
@@ -179,14 +179,14 @@ func (s *Saved) readBack(f *os.File, k Key, opens bool, want []byte) error {
 }
 
 // writeAndCheck calls write with w, and runs Check on the data as it passes.
-func checkOnTheWay(w io.Writer, write func(io.Writer) error) (Manifest, error) {
+func writeAndCheck(w io.Writer, write func(io.Writer) error) (Manifest, error) {
 	r, side := io.Pipe()
 	var m Manifest
 	checked := make(chan error, 1)
 	go func() {
 		var err error
 		m, err = Check(r, Key{})
-		_ = r.CloseWithError(errors.Join(err, errEnd))
+		_ = r.CloseWithError(errors.Join(err, errCheckDone))
 		checked <- err
 	}()
 	err := write(io.MultiWriter(w, side))
@@ -199,15 +199,15 @@ func checkOnTheWay(w io.Writer, write func(io.Writer) error) (Manifest, error) {
 }
 
 // errCheckDone is returned to a writer that continues after the check has finished.
-var errEnd = errors.New("the check has already finished")
+var errCheckDone = errors.New("the check has already finished")
 
-type counter struct {
+type countingReader struct {
 	r io.Reader
 	n int64
 }
 
 // Read implements [io.Reader].
-func (c *counter) Read(b []byte) (int, error) {
+func (c *countingReader) Read(b []byte) (int, error) {
 	n, err := c.r.Read(b)
 	c.n += int64(n)
 	return n, err

@@ -53,7 +53,7 @@ func NewLog(t testing.TB) *Log {
 // Bootstrap gives the state machine a cluster ID.
 func (l *Log) Bootstrap(id model.ClusterID) {
 	l.t.Helper()
-	l.MustApply(command.FoundCluster{ID: id})
+	l.MustApply(command.BootstrapCluster{ID: id})
 }
 
 // MustApply proposes cmds, and fails the test unless all of them succeed.

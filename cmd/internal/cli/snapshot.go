@@ -119,7 +119,7 @@ func newSnapshotSaveCmd(r *remote) *cobra.Command {
 
 func (con *console) printSaved(s backup.Saved, k backup.Key) error {
 	suffix := ""
-	if k.Seals() {
+	if k.Encrypts() {
 		suffix = ", encrypted"
 	}
 	con.printf("saved %s: %d bytes%s, verified\n\n", s.Path, s.Bytes, suffix)
@@ -128,7 +128,7 @@ func (con *console) printSaved(s backup.Saved, k backup.Key) error {
 		Bytes    int64           `json:"bytes"`
 		Sealed   bool            `json:"encrypted"`
 		Manifest backup.Manifest `json:"manifest"`
-	}{s.Path, s.Bytes, k.Seals(), s.Manifest}, func(t *table) { writeManifestRows(t, &s.Manifest) })
+	}{s.Path, s.Bytes, k.Encrypts(), s.Manifest}, func(t *table) { writeManifestRows(t, &s.Manifest) })
 }
 
 func newSnapshotInspectCmd(r *remote) *cobra.Command {
@@ -196,7 +196,7 @@ func withBackupHint(path string, err error) error {
 		next   string
 	}{
 		{backup.ErrTooNew, "use the version of Tocsin that created it, or a newer one"},
-		{backup.ErrSealed, "pass --passphrase-file or --identity-file"},
+		{backup.ErrEncrypted, "pass --passphrase-file or --identity-file"},
 		{backup.ErrWrongKey, "pass the passphrase or key that it was encrypted with"},
 		{backup.ErrNotArchive, "pass a file created by `tocsin snapshot save`"},
 		{backup.ErrDamaged, "use another backup, or save a new one"},

@@ -93,7 +93,7 @@ func (r *remote) uploadBackup(ctx context.Context, c *client.Client, path string
 		return model.RestoreResult{}, err
 	}
 	defer f.Close()
-	in, err := backup.Open(f, k)
+	in, err := backup.Decrypt(f, k)
 	if err != nil {
 		return model.RestoreResult{}, withBackupHint(path, err)
 	}

@@ -29,7 +29,7 @@ func newBackup(t *testing.T, more ...command.Command) []byte {
 	}
 	defer m.Close()
 	data, err := command.Encode(command.Envelope{Stamp: 1, Proposer: "n1", Commands: append([]command.Command{
-		command.FoundCluster{ID: "c1"},
+		command.BootstrapCluster{ID: "c1"},
 		command.PutNode{Node: model.Node{ID: "n1", Name: "node1"}},
 		command.PutSilence{Silence: model.Silence{ID: "s1", StartsAt: 1, EndsAt: 2}},
 	}, more...)})
@@ -45,7 +45,7 @@ func newBackup(t *testing.T, more ...command.Command) []byte {
 	}
 	defer held.Release()
 	var b bytes.Buffer
-	if _, err := backup.Write(&b, held, backup.About{Version: "1.2.3", Node: "node1", Created: time.Unix(1_800_000_000, 0)}); err != nil {
+	if _, err := backup.Write(&b, held, backup.Origin{Version: "1.2.3", Node: "node1", Created: time.Unix(1_800_000_000, 0)}); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()
