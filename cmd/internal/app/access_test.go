@@ -20,7 +20,7 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// ask sends one request to a node from another machine. Headers are pairs.
+// doRemote sends a request from another machine. headers holds pairs of name and value.
 func (n *labNode) ask(method, path, body string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.RemoteAddr = "10.0.0.77:4242"
@@ -38,16 +38,15 @@ func (l *lab) token(n *labNode, name, role string, ttl time.Duration) string {
 	w := n.do(http.MethodPost, "/api/tocsin/v1/tokens", fmt.Sprintf(`{"name":%q,"role":%q,"ttl_seconds":%d}`, name, role, int(ttl.Seconds())))
 	var made struct{ Secret string }
 	if err := json.Unmarshal(w.Body.Bytes(), &made); w.Code != http.StatusCreated || err != nil || made.Secret == "" {
-		l.t.Fatalf("make the token %s: %d %s", name, w.Code, w.Body)
+		l.t.Fatalf("create token %s: %d %s", name, w.Code, w.Body)
 	}
 	return made.Secret
 }
 
 const aSilence = `{"matchers":[{"name":"a","value":"b","isRegex":false}],"startsAt":"2000-01-01T00:00:00Z","endsAt":"2100-01-01T00:00:00Z","createdBy":"%s","comment":"c"}`
 
-// TestTokensOfACluster: a token is known on every node, with a quorum and without,
-// until it expires or is revoked; and what its owner does is told of him,
-// whatever he calls himself.
+// Every node knows a token, with or without a quorum, until it expires or is revoked. The audit log
+// names the token's owner, whatever author a request claims.
 func TestTokensOfACluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
@@ -67,7 +66,7 @@ func TestTokensOfACluster(t *testing.T) {
 		if w := b.ask("POST", "/api/v2/silences", fmt.Sprintf(aSilence, "ann"), "Authorization", "Bearer "+bob); w.Code != http.StatusForbidden {
 			t.Errorf("a viewer's silence: %d %s", w.Code, w.Body)
 		}
-		within(t, 5*time.Second, "all have it in the audit, of ann", func() bool {
+		within(t, 5*time.Second, "all nodes have ann's audit entry", func() bool {
 			body := c.do("GET", "/api/tocsin/v1/audit?who=ann", "").Body.String()
 			return strings.Contains(body, `"who":"token:ann","from":"10.0.0.77"`) && strings.Contains(body, `"action":"silence.create"`) &&
 				strings.Contains(body, "created by the boss") && strings.Contains(body, `"node_name":"node2"`)
@@ -76,7 +75,7 @@ func TestTokensOfACluster(t *testing.T) {
 			t.Errorf("the audit of tokens is %s", body)
 		}
 
-		// Alone, a node still knows who is who, and changes nothing.
+		// A partitioned node still authenticates requests, but rejects changes.
 		for _, n := range []*labNode{a, c} {
 			l.net.Cut(b.ip, n.ip)
 		}
@@ -94,7 +93,7 @@ func TestTokensOfACluster(t *testing.T) {
 			t.Errorf("revoked: %d %s", w.Code, w.Body)
 		}
 		l.net.Heal()
-		within(t, time.Minute, "it is revoked on the node that was away", func() bool {
+		within(t, time.Minute, "the token is revoked on the node that was partitioned", func() bool {
 			return b.ask("GET", "/api/v2/status", "", "Authorization", "Bearer "+bob).Code == 401
 		})
 		time.Sleep(3 * time.Minute)
@@ -104,7 +103,7 @@ func TestTokensOfACluster(t *testing.T) {
 	})
 }
 
-// TestStatusNamesNoAddresses: everybody may read the status, but not who posts.
+// Everybody may read the status, so it must not reveal who posts alerts.
 func TestStatusNamesNoAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newLab(t, 1).nodes[0]
@@ -121,7 +120,7 @@ func TestStatusNamesNoAddresses(t *testing.T) {
 	})
 }
 
-// secretConfig has a secret wherever one may stand; all of them begin alike.
+// secretConfig has a secret in every possible place. All of them have the same prefix.
 const secretConfig = `global:
   smtp_auth_password: PLANTED-smtp
   slack_api_url: http://10.0.0.101:80/PLANTED-slack
@@ -156,7 +155,7 @@ receivers:
         auth_password: PLANTED-mail
 `
 
-// lines is a log that several nodes write.
+// logBuffer is a log that several nodes write concurrently.
 type lines struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -174,9 +173,8 @@ func (l *lines) String() string {
 	return l.b.String()
 }
 
-// TestSecretsStayInside: secrets of the configuration, of tokens and of records
-// are in no answer of any route, and in no line of the log, though every receiver
-// fails with them.
+// Secrets of the configuration, of tokens and of records appear in no response and in no log line,
+// although every receiver fails with them.
 func TestSecretsStayInside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log lines
@@ -207,7 +205,7 @@ func TestSecretsStayInside(t *testing.T) {
 		time.Sleep(time.Minute)
 		wrong := secret[:len(secret)-3] + "xxx"
 		a.ask("GET", "/api/v2/status", "", "Authorization", "Bearer "+wrong)
-		// What does not fit is told without its secrets, too.
+		// Validation errors must not reveal secrets either.
 		broken := strings.ReplaceAll(secretConfig, "smtp_auth_password: PLANTED-smtp", "smtp_auth_password: [PLANTED-smtp]")
 		if body, err = json.Marshal(map[string]string{"yaml": broken}); err != nil {
 			t.Fatal(err)
@@ -220,7 +218,7 @@ func TestSecretsStayInside(t *testing.T) {
 			case method != http.MethodGet, strings.HasPrefix(path, "/debug/"):
 				continue
 			case path == "/api/tocsin/v1/snapshot":
-				continue // it is the state itself, for admins to restore it from
+				continue // a backup is the state itself
 			}
 			path = strings.NewReplacer(":rev", "2", ":silenceID", "x", ":sid", "x").Replace(path)
 			for _, n := range l.nodes {
@@ -244,7 +242,7 @@ func TestSecretsStayInside(t *testing.T) {
 			a.ip + " GET /api/tocsin/v1/deliveries": "team", a.ip + " GET /api/tocsin/v1/tokens": `"ann"`,
 		} {
 			if !strings.Contains(answers[what], want) {
-				t.Errorf("%s does not even have %q, so nothing is shown: %.300s", what, want, answers[what])
+				t.Errorf("%s lacks %q, so the test proves nothing: %.300s", what, want, answers[what])
 			}
 		}
 	})

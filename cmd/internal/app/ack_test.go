@@ -11,8 +11,7 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// TestEveryNodeHonoursAnAck: what was acknowledged at one node no node repeats, with a quorum
-// or without.
+// No node repeats a notification that was acknowledged on any node, with or without a quorum.
 func TestEveryNodeHonoursAnAck(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs three nodes for 42 minutes")
@@ -40,7 +39,7 @@ func TestEveryNodeHonoursAnAck(t *testing.T) {
 			t.Fatalf("acknowledged: %d %s", w.Code, w.Body)
 		}
 		time.Sleep(20 * time.Minute)
-		pages(1, "while somebody works on it")
+		pages(1, "while it is acknowledged")
 		for _, n := range l.nodes {
 			if list := n.mustDo(t, "GET", "/api/tocsin/v1/acks", ""); !strings.Contains(list, `"by":"ann"`) {
 				t.Errorf("%s lists %s", n.ip, list)
@@ -56,11 +55,11 @@ func TestEveryNodeHonoursAnAck(t *testing.T) {
 
 		others[1].mustDo(t, "DELETE", "/api/tocsin/v1/acks/"+a.ID, "")
 		time.Sleep(time.Minute)
-		pages(2, "after nobody works on it any more")
+		pages(2, "after the acknowledgement ended")
 	})
 }
 
-// A note made at one node is in the story at all, also when the alert fires again.
+// A note appears in the timeline on all nodes, even when the alert fires again.
 func TestNotesAreReplicated(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -77,7 +77,7 @@ func TestFacing(t *testing.T) {
 	source := func(to netip.Addr) netip.Addr {
 		switch {
 		case to.Is6():
-			return netip.Addr{} // no way
+			return netip.Addr{} // no route
 		case to.IsPrivate():
 			return netip.MustParseAddr("10.1.2.3")
 		default:
@@ -88,9 +88,9 @@ func TestFacing(t *testing.T) {
 		peers []netip.Addr
 		want  string
 	}{
-		{ips("10.9.9.9", "203.0.113.7", "10.8.8.8"), "203.0.113.7"}, // it is one of them
+		{ips("10.9.9.9", "203.0.113.7", "10.8.8.8"), "203.0.113.7"}, // this machine is one of the peers
 		{ips("10.9.9.9", "10.8.8.8"), "10.1.2.3"},
-		{ips("127.0.1.1", "fd00::7", "198.51.100.1"), "203.0.113.7"}, // its own name, as Debian has it
+		{ips("127.0.1.1", "fd00::7", "198.51.100.1"), "203.0.113.7"}, // Debian maps the host name to 127.0.1.1
 		{ips("127.0.0.1"), "invalid IP"},
 		{nil, "invalid IP"},
 	} {
@@ -103,7 +103,7 @@ func TestFacing(t *testing.T) {
 func TestValidate(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*Settings)
-		want   []string // what every complaint names; none: valid
+		want   []string // substrings of the error; nil if the settings are valid
 	}{
 		"defaults":      {func(*Settings) {}, nil},
 		"no clustering": {func(s *Settings) { s.Cluster = ClusterSettings{} }, nil},

@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// TestToldAloneAndHealed: what a node that was cut off heard and told alone, the
-// others hear from it when the cut is over. They learn that it was told before
-// they learn of the alert, so it is told once.
+// When a partition heals, the other nodes learn of a notification before they learn of its alert,
+// so it is sent only once.
 func TestToldAloneAndHealed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStory(newLab(t, 3))
@@ -24,8 +23,8 @@ func TestToldAloneAndHealed(t *testing.T) {
 			if got := s.inbox.about(name, "firing"); len(got) != 1 {
 				t.Fatalf("alone it was told %d times, want once", len(got))
 			}
-			// One link comes back before the other: alerts pass it at once, but
-			// the overlay cannot be merged yet.
+			// One link heals before the other. Alerts can cross it immediately, but the overlay
+			// cannot be merged yet.
 			s.net.Heal()
 			s.cutOff(lonely, []*labNode{leader})
 			time.Sleep(20 * time.Second)

@@ -15,7 +15,7 @@ import (
 	"tocsin/fsm"
 )
 
-// TestAuditOfWhatIsRefused: one row, that says what became of it and why.
+// A refused change has one audit entry, with its outcome and reason.
 func TestAuditOfWhatIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
@@ -57,8 +57,8 @@ func TestAuditOfWhatIsRefused(t *testing.T) {
 	})
 }
 
-// TestAuditOfWhoHangsUp: what is done has its row, also where nobody waits for it any
-// more; and where the node that was asked falls behind, nobody says that it has none.
+// A change gets its audit entry even if the client disconnects. A node that is behind does not log
+// that the entry is missing.
 func TestAuditOfWhoHangsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log lines
@@ -80,13 +80,13 @@ func TestAuditOfWhoHangsUp(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 350*time.Millisecond) // one round trip to catch up, and most of the next
 		defer cancel()
 		change(ctx, "demote")
-		within(t, 10*time.Second, "it is done", func() bool { return leader.Cluster().Status().Cluster.Quorum.Voters == 2 })
-		within(t, 10*time.Second, "it has a row", func() bool { return has("node.demote") })
+		within(t, 10*time.Second, "the node is demoted", func() bool { return leader.Cluster().Status().Cluster.Quorum.Voters == 2 })
+		within(t, 10*time.Second, "the change has an audit entry", func() bool { return has("node.demote") })
 
 		l.net.Heal()
 		stop := asked.Machine().Observe(func(fsm.Change) { time.Sleep(20 * time.Second) })
 		if code := change(t.Context(), "promote"); code != http.StatusOK || !has("node.promote") {
-			t.Errorf("asked of a node that is behind: %d", code)
+			t.Errorf("request to a node that is behind: %d", code)
 		}
 		stop()
 		if strings.Contains(log.String(), "Failed to record action in the audit log") {

@@ -12,8 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// TestWholeNodes runs three whole nodes through an election, a notification, a
-// cut, and its healing. It cites the invariants.
+// TestElectionNotificationPartitionAndHeal checks the main invariants on three whole nodes.
 func TestWholeNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
@@ -22,18 +21,18 @@ func TestWholeNodes(t *testing.T) {
 			t.Fatal("three nodes are ready, and not one of them leads")
 		}
 
-		// I2: one message, although all three have the alert.
+		// I2: one notification, although all three nodes have the alert.
 		l.post(`{"alertname":"Whole"}`, time.Now().Add(time.Hour))
 		time.Sleep(time.Minute)
 		if got := l.inbox.about("Whole", "firing"); len(got) != 1 {
 			t.Fatalf("told %d times with a quorum, want once: %+v", len(got), got)
 		} else if want := l.firstID(); got[0].ID != want {
-			t.Errorf("its delivery ID is %s, want %s: of this cluster, key and content", got[0].ID, want)
+			t.Errorf("its delivery ID is %s, want %s", got[0].ID, want)
 		}
 
 		l.expireSilence(others[0])
 
-		// The leader is cut off from both others; all still reach the receiver.
+		// Partition the leader from both followers. All nodes still reach the receiver.
 		l.net.Split([]string{leader.ip}, []string{others[0].ip, others[1].ip})
 		within(t, 10*time.Second, "the majority elects a new leader", func() bool {
 			return others[0].Cluster().Peers.Quorum().Held && others[1].Cluster().Peers.Quorum().Held && !leader.Cluster().Peers.Quorum().Held
@@ -42,8 +41,8 @@ func TestWholeNodes(t *testing.T) {
 			t.Errorf("a write without a quorum was answered with %d %s", w.Code, w.Body)
 		}
 
-		// I10: both sides tell of a new alert, the one without a quorum as well;
-		// I3: what is told twice has the same delivery ID.
+		// I10: both sides notify a new alert, even the one without a quorum. I3: the duplicates
+		// have the same delivery ID.
 		l.post(`{"alertname":"Cut"}`, time.Now().Add(time.Hour))
 		time.Sleep(2 * time.Minute)
 		told := l.inbox.about("Cut", "firing")
@@ -55,7 +54,7 @@ func TestWholeNodes(t *testing.T) {
 		l.net.Heal()
 		within(t, time.Minute, "overlays are merged and states are equal", l.settled)
 
-		// What was told on both sides is not told again, and its end is told once.
+		// An alert that both sides notified is not notified again, and it is resolved once.
 		time.Sleep(2 * time.Minute)
 		if again := l.inbox.about("Cut", "firing"); len(again) != len(told) {
 			t.Errorf("after the heal it was told again: %+v", again)
@@ -71,8 +70,8 @@ func TestWholeNodes(t *testing.T) {
 	})
 }
 
-// expireSilence wants an alert notified as soon as its silence is expired, and not at the
-// next tick of its group.
+// expireSilence expects a notification as soon as a silence is expired, not at the group's next
+// tick.
 func (l *lab) expireSilence(at *labNode) {
 	l.t.Helper()
 	made := at.do(http.MethodPost, "/api/v2/silences", strings.Replace(silenceJSON(), `"name":"a","value":"b"`, `"name":"alertname","value":"Quiet"`, 1))
@@ -92,7 +91,7 @@ func (l *lab) expireSilence(at *labNode) {
 	}
 }
 
-// firstID is the delivery ID of the only message that was sent so far.
+// firstID returns the delivery ID of the only notification so far.
 func (l *lab) firstID() string {
 	v := l.nodes[0].Machine().View()
 	for e := range v.Entries() {
@@ -101,8 +100,8 @@ func (l *lab) firstID() string {
 	return "none: the ledger is empty"
 }
 
-// settled reports whether nothing of a cut is left: no overlay waits, no claim
-// lives, one node leads, and all states are the same.
+// isSettled reports whether the cluster has recovered from a partition: there are no overlays or
+// claims, one node leads, and all states are equal.
 func (l *lab) settled() bool {
 	leaders := 0
 	first := l.nodes[0].Machine().View()

@@ -48,8 +48,8 @@ func newClockLab(t *testing.T, skews ...time.Duration) *clockLab {
 	return l
 }
 
-// live has a source tell all nodes of the alerts that fire, every 15 s, as one
-// that gives each telling a minute; and of those that ended, for a while.
+// run simulates a Prometheus for d. Every 15 s it posts the firing alerts, valid for a minute, and
+// the recently resolved ones.
 func (l *clockLab) live(d time.Duration, firing ...string) {
 	l.t.Helper()
 	for range d / (15 * time.Second) {
@@ -58,7 +58,7 @@ func (l *clockLab) live(d time.Duration, firing ...string) {
 	}
 }
 
-// once is one round of what live does.
+// postRound posts one round of the alerts of run.
 func (l *clockLab) once(firing ...string) {
 	l.t.Helper()
 	now := time.Now()
@@ -75,7 +75,7 @@ func (l *clockLab) once(firing ...string) {
 	}
 }
 
-// tell gives an alert to all nodes.
+// postAlert posts an alert to all nodes.
 func (l *clockLab) tell(name string, ends time.Time) {
 	l.t.Helper()
 	body := fmt.Sprintf(`[{"labels":{"alertname":%q},"startsAt":%q,"endsAt":%q}]`, name,
@@ -89,7 +89,7 @@ func (l *clockLab) tell(name string, ends time.Time) {
 
 func (l *clockLab) end(name string) { l.ends[name] = time.Now() }
 
-// told checks how often an alert's state was told so far.
+// wantNotified checks how often an alert was notified with the given status.
 func (l *clockLab) told(name, status string, want int) {
 	l.t.Helper()
 	if got := l.inbox.about(name, status); len(got) != want {
@@ -97,8 +97,8 @@ func (l *clockLab) told(name, status string, want int) {
 	}
 }
 
-// TestSetClockChangesNothing sets one node's wall clock forth and back while
-// alerts begin, fire and end (I16).
+// TestSetClockChangesNothing moves one node's wall clock forward and back while alerts start, fire
+// and resolve (I16).
 func TestSetClockChangesNothing(t *testing.T) {
 	for _, c := range []struct {
 		who  string
@@ -139,8 +139,7 @@ func TestSetClockChangesNothing(t *testing.T) {
 	}
 }
 
-// TestWrongClockFromTheStart: so does a clock that was wrong before the node
-// began, and a node that comes back with one (I16).
+// A clock that is wrong before the node starts or restarts changes nothing either (I16).
 func TestWrongClockFromTheStart(t *testing.T) {
 	for wrong, off := range []time.Duration{-time.Hour, 7 * time.Minute, time.Hour} {
 		t.Run(fmt.Sprintf("node %d by %v", wrong+1, off), func(t *testing.T) {
@@ -170,8 +169,7 @@ func TestWrongClockFromTheStart(t *testing.T) {
 	}
 }
 
-// TestSetClockInACut: a node that is cut off and whose clock is set then goes on
-// by what it went by.
+// A node whose clock is set during a partition keeps using its previous time.
 func TestSetClockInACut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newClockLab(t, 0, 0, 0)
@@ -197,7 +195,7 @@ func (l *clockLab) set(n *labNode, skew time.Duration) {
 	}
 }
 
-// seesSkew checks that all nodes show the skew of one.
+// wantSkew checks that all nodes report the skew of one node.
 func (l *clockLab) seesSkew(of *labNode, skew time.Duration) {
 	l.t.Helper()
 	for _, n := range l.nodes {

@@ -26,7 +26,7 @@ func TestClosersRunLastInFirstOut(t *testing.T) {
 		t.Errorf("closed in order %v, want %v", order, want)
 	}
 	if err == nil || err.Error() != "close second: stuck drawer" {
-		t.Errorf("closeAll said %v", err)
+		t.Errorf("closeAll() = %v", err)
 	}
 	if err := c.closeAll(t.Context()); err != nil || len(order) != 3 {
 		t.Errorf("a second closeAll closed again: %v, %v", order, err)
@@ -46,7 +46,7 @@ func TestClosersLeaveBehindWhatHangs(t *testing.T) {
 			t.Errorf("waited %s for a hung closer", took)
 		}
 		if err == nil || !closed {
-			t.Errorf("err = %v, what lies below was closed: %v", err, closed)
+			t.Errorf("err = %v, the next closer ran: %v", err, closed)
 		}
 		close(free)
 	})

@@ -10,14 +10,14 @@ import (
 	"tocsin/cluster/clustertest"
 )
 
-// isolate cuts every node off from every other; all reach the receiver.
+// isolate partitions every node from every other. All nodes still reach the receiver.
 func (l *lab) isolate() {
 	for i, n := range l.nodes {
 		l.cutOff(n, l.nodes[:i])
 	}
 }
 
-// cutOff cuts one node off from others.
+// partition separates n from others.
 func (l *lab) cutOff(n *labNode, others []*labNode) {
 	for _, o := range others {
 		if o != n {
@@ -26,10 +26,10 @@ func (l *lab) cutOff(n *labNode, others []*labNode) {
 	}
 }
 
-// story is what a test fires and ends, each alert a group of its own.
+// scenario fires and resolves alerts, each in its own group.
 type story struct {
 	*lab
-	at map[string]time.Time // when its last state was told to the nodes
+	at map[string]time.Time // when each state was posted
 }
 
 func newStory(l *lab) *story { return &story{lab: l, at: make(map[string]time.Time)} }
@@ -44,8 +44,8 @@ func (s *story) ends(name string) {
 	s.post(fmt.Sprintf(`{"alertname":%q}`, name), time.Now().Add(-time.Millisecond))
 }
 
-// told checks that a state was told between least and most times, always with the
-// same delivery ID, and returns how long after it began it was told first.
+// wantNotified checks that a state was notified between least and most times, always with the same
+// delivery ID. It returns the delay of the first notification.
 func (s *story) told(name, status string, least, most int) time.Duration {
 	s.t.Helper()
 	got := s.inbox.about(name, status)
@@ -64,7 +64,7 @@ func (s *story) told(name, status string, least, most int) time.Duration {
 	return first
 }
 
-// within checks the first telling's delay beyond the group wait, or the cut.
+// wantDelay checks the delay of a first notification.
 func (s *story) within(name string, got, limit time.Duration) {
 	s.t.Helper()
 	s.t.Logf("%s was told after %v", name, got)
@@ -75,8 +75,8 @@ func (s *story) within(name string, got, limit time.Duration) {
 
 const labWait = 2 * time.Second
 
-// TestEveryNodeAlone: every island tells once, all with the same delivery IDs, and
-// nobody anything again once they are together.
+// Every isolated node notifies once, all with the same delivery ID, and none repeats it after the
+// heal.
 func TestEveryNodeAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStory(newLab(t, 3))
@@ -97,7 +97,7 @@ func TestEveryNodeAlone(t *testing.T) {
 		s.told("Early", "resolved", 1, 3)
 		for _, n := range s.nodes {
 			if n.DegradedSince().Before(cut) {
-				t.Errorf("%s does not say that it is degraded", n.ip)
+				t.Errorf("%s does not report that it is degraded", n.ip)
 			}
 		}
 		s.net.Heal()
@@ -111,7 +111,7 @@ func TestEveryNodeAlone(t *testing.T) {
 	})
 }
 
-// nothingSince checks that nothing was told since.
+// wantNothingSince checks that nothing was notified after at.
 func (s *story) nothingSince(at time.Time) {
 	s.t.Helper()
 	for _, p := range s.inbox.pages() {
@@ -121,8 +121,8 @@ func (s *story) nothingSince(at time.Time) {
 	}
 }
 
-// TestLongCut: the majority tells without delay, the island once more with the
-// same delivery ID, and nobody again when it is over.
+// The majority notifies without delay, the minority once more with the same delivery ID, and
+// neither repeats it after the heal.
 func TestLongCut(t *testing.T) {
 	for _, whom := range []string{"leader", "follower"} {
 		t.Run(whom, func(t *testing.T) {
@@ -161,8 +161,7 @@ func TestLongCut(t *testing.T) {
 	}
 }
 
-// TestOneNotifiesWithoutTCP: without Raft, but in sight of each other, one of the nodes
-// notifies.
+// If Raft is blocked but gossip works, only one node notifies.
 func TestOneNotifiesWithoutTCP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStory(newLab(t, 3))
@@ -189,7 +188,7 @@ func TestOneNotifiesWithoutTCP(t *testing.T) {
 	})
 }
 
-// TestDeadFirstRank: I12.
+// TestDeadFirstRank checks I12.
 func TestDeadFirstRank(t *testing.T) {
 	for whom, limit := range map[string]time.Duration{"follower": 1500 * time.Millisecond, "leader": 3 * time.Second} {
 		t.Run(whom, func(t *testing.T) {
@@ -200,7 +199,7 @@ func TestDeadFirstRank(t *testing.T) {
 				if whom == "follower" {
 					dead = others[0]
 				}
-				// They are due at the moment of its death.
+				// The notifications are due at the moment when the node dies.
 				for i := range 12 {
 					s.fires(fmt.Sprintf("A%d", i))
 				}
@@ -216,7 +215,7 @@ func TestDeadFirstRank(t *testing.T) {
 	}
 }
 
-// TestKilledHoldingTheClaim: I12, also where the claim's holder led Raft.
+// TestKilledHoldingTheClaim checks I12, including when the holder of the claim is the leader.
 func TestKilledHoldingTheClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStory(newLab(t, 3))

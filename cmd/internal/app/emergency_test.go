@@ -12,7 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// silence is one as Alertmanager's API has it.
+// silence is a silence in Alertmanager's API.
 type silence struct {
 	ID      string    `json:"id"`
 	EndsAt  time.Time `json:"endsAt"`
@@ -48,7 +48,7 @@ func (l *lab) ack(n *labNode, alertname string) string {
 	return made.ID
 }
 
-// silence is what a node says of a silence; nil if it has none of that ID.
+// silence returns a node's copy of a silence, or nil.
 func (n *labNode) silence(id string) *silence {
 	w := n.do(http.MethodGet, "/api/v2/silence/"+id, "")
 	var s silence
@@ -58,8 +58,8 @@ func (n *labNode) silence(id string) *silence {
 	return &s
 }
 
-// TestEmergencySilence: without a quorum a silence counts on the nodes that hear each other,
-// for an hour at most. The others get it after the cut, and the audit says who made it.
+// Without a quorum a silence takes effect on the reachable nodes, for at most an hour. The other
+// nodes get it after the heal, and the audit log names its author.
 func TestEmergencySilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStory(newLab(t, 5))
@@ -121,7 +121,7 @@ func TestEmergencySilence(t *testing.T) {
 	})
 }
 
-// TestLongSilenceWithoutQuorum: a silence with more than an hour left can be edited, but not extended.
+// Without a quorum, a silence with more than an hour left can be edited, but not extended.
 func TestLongSilenceWithoutQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStory(newLab(t, 3))
@@ -157,9 +157,8 @@ func (n *labNode) acked(id string) bool {
 	return strings.Contains(n.do(http.MethodGet, "/api/tocsin/v1/acks", "").Body.String(), id)
 }
 
-// TestEndedAckStaysEnded: an acknowledgement that was made without a quorum does not come back
-// after somebody has ended it: neither where it was made, nor from a node that did not hear
-// of the end.
+// An acknowledgement that was made without a quorum stays ended, both on the node where it was made
+// and on a node that missed its end.
 func TestEndedAckStaysEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStory(newLab(t, 5))
@@ -198,8 +197,7 @@ func TestEndedAckStaysEnded(t *testing.T) {
 	})
 }
 
-// TestRemovedNodeSilencesNobody: what is silenced at a node that was removed is not silenced in
-// the cluster.
+// A silence that is created on a removed node has no effect on the cluster.
 func TestRemovedNodeSilencesNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLabOf(t, 3, secured)
@@ -212,12 +210,12 @@ func TestRemovedNodeSilencesNobody(t *testing.T) {
 			`{"matchers":[{"name":"alertname","value":".+","isRegex":true}],"startsAt":%q,"endsAt":%q,"createdBy":"eve","comment":"all"}`,
 			now.Format(time.RFC3339Nano), now.Add(time.Hour).Format(time.RFC3339Nano)))
 		if w.Code == http.StatusOK {
-			t.Log("the removed node took it for itself")
+			t.Log("the removed node accepted the silence locally")
 		}
 		time.Sleep(2 * time.Minute)
 		for _, n := range []*labNode{leader, others[1]} {
 			if got := n.do(http.MethodGet, "/api/v2/silences", "").Body.String(); strings.Contains(got, "eve") {
-				t.Errorf("%s took it: %s", n.ip, got)
+				t.Errorf("%s has the silence: %s", n.ip, got)
 			}
 		}
 	})

@@ -11,23 +11,21 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// TestExamineForgetsWhatWasCutShort: who asks right after somebody that gave up
-// is told what is so, not what could not be found out.
+// The incomplete facts of a canceled request are not cached for the next one.
 func TestExamineForgetsWhatWasCutShort(t *testing.T) {
 	url, _ := hook(t)
 	n := open(t, alone(t, hookConfig(url)))
 	gone, giveUp := context.WithCancel(t.Context())
 	giveUp()
 	if r := receiverOf(gone, t, n); r.Error == "" {
-		t.Fatal("a receiver was reached without the time for it: the test shows nothing")
+		t.Fatal("a canceled request reached the receiver, so the test proves nothing")
 	}
 	if r := receiverOf(t.Context(), t, n); r.Error != "" {
 		t.Errorf("the receiver is not reached: %s", r.Error)
 	}
 }
 
-// TestExamineMayBeGivenUp: who asks while the node looks at a network that does not
-// answer, for somebody else, waits no longer than it means to.
+// A request can be canceled while another one is waiting for an unresponsive receiver.
 func TestExamineMayBeGivenUp(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -40,7 +38,7 @@ func TestExamineMayBeGivenUp(t *testing.T) {
 	wg.Go(func() { n.Examine(first) })
 	defer wg.Wait()
 	defer end()
-	c, err := l.Accept() // from now on the first one waits for an answer of TLS
+	c, err := l.Accept() // the first request now waits for the TLS handshake
 	if err != nil {
 		t.Fatal(err)
 	}

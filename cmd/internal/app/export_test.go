@@ -9,7 +9,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// PutUnchecked makes a version the active one without asking whether it loads.
+// PutUnchecked activates v without checking that it loads.
 func (n *Node) PutUnchecked(ctx context.Context, v *model.ConfigVersion) error {
 	_, err := n.proposer.Propose(ctx, model.Actor{}, command.PutConfig{Token: model.Token{0xff}, Version: *v.Texts()})
 	return err
@@ -21,7 +21,7 @@ func OpenOrCopy(ctx context.Context, o Options) (*Node, error) {
 	return openOrCopy(ctx, o, probeInterval)
 }
 
-// CrashWhileLoading leaves in dir what processes leave that keep crashing while they load v.
+// CrashWhileLoading leaves the traces of repeated crashes during the loading of v in dir.
 func CrashWhileLoading(dir string, v *model.ConfigVersion) {
 	for range 2 {
 		rollout.OpenCrashGuard(dir, slog.New(slog.DiscardHandler)).Begin(v)

@@ -12,9 +12,8 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// TestDoctorFindsFilesThatDiffer: the address of a receiver is in a file that one node
-// has an old copy of. Nothing of the content is in the answer, in any form that stays
-// the same.
+// One node has an outdated copy of a receiver's credentials file. The response reveals neither the
+// content nor a stable digest of it.
 func TestDoctorFindsFilesThatDiffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const config = `route: {receiver: team}
@@ -46,12 +45,12 @@ receivers:
 			}
 			body, err := json.Marshal(answers)
 			if err != nil || strings.Contains(string(body), "-token") {
-				t.Errorf("the answer shows what is in the file (%v):\n%s", err, body)
+				t.Errorf("the response reveals the content of the file (%v):\n%s", err, body)
 			}
 			marks = append(marks, answers[0].Facts.Files[0].Digest)
 		}
 		if marks[0] == marks[1] {
-			t.Error("the marks stay the same")
+			t.Error("the digests are equal in two rounds")
 		}
 	})
 }

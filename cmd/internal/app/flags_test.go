@@ -107,7 +107,7 @@ func TestParseRefuses(t *testing.T) {
 		{"--config.file"},
 	} {
 		if _, err := parse(t, args...); err == nil {
-			t.Errorf("%q was taken", args)
+			t.Errorf("%q was accepted", args)
 		}
 	}
 }
@@ -145,7 +145,7 @@ func TestUnitFiles(t *testing.T) {
 	}
 }
 
-// execStart are the arguments of a unit file's ExecStart.
+// execStart returns the arguments of a unit file's ExecStart.
 func execStart(t *testing.T, unit string) []string {
 	t.Helper()
 	b, err := os.ReadFile(unit)

@@ -21,9 +21,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// lab is a cluster of whole nodes on a network in memory, for use inside of a
-// synctest bubble: real store, Raft, gossip, dispatcher and API, with nothing
-// replaced but the wires.
+// lab is a cluster of whole nodes on an in-memory network, for use in a synctest bubble. Only the
+// network is replaced.
 type lab struct {
 	t     *testing.T
 	net   *clustertest.Network
@@ -60,7 +59,7 @@ func newLab(t *testing.T, size int) *lab {
 	return newLabOf(t, size, func(*labNode) {})
 }
 
-// newLabOf is newLab with changes to each node before it is started.
+// newLabWith is like newLab, but calls change for each node before it is started.
 func newLabOf(t *testing.T, size int, change func(*labNode)) *lab {
 	t.Helper()
 	l := &lab{t: t, net: clustertest.New(1)}
@@ -84,7 +83,7 @@ func newLabOf(t *testing.T, size int, change func(*labNode)) *lab {
 	return l
 }
 
-// secured has a node speak TLS with the others, as outside of tests.
+// withTLS makes a node use TLS between nodes, as it does outside of tests.
 func secured(n *labNode) { n.opts.Overrides.Security.OverInjected = true }
 
 func (l *lab) newNode(i, size int, file string) *labNode {
@@ -105,7 +104,7 @@ func (l *lab) newNode(i, size int, file string) *labNode {
 	return n
 }
 
-// logLevel is warn unless TOCSIN_TEST_LOG is set.
+// logLevel returns the level in TOCSIN_TEST_LOG, which defaults to warn.
 func logLevel() slog.Level {
 	level := slog.LevelWarn
 	if text := os.Getenv("TOCSIN_TEST_LOG"); text != "" {
@@ -154,7 +153,7 @@ func (l *lab) stop() {
 	clustertest.Drain()
 }
 
-// leader is the node that leads, as the others see it, and the others.
+// leader returns the leader and the other nodes.
 func (l *lab) leader() (leader *labNode, others []*labNode) {
 	for _, n := range l.nodes {
 		if n.Cluster().Status().Node.State == model.StateLeader {
@@ -166,7 +165,7 @@ func (l *lab) leader() (leader *labNode, others []*labNode) {
 	return leader, others
 }
 
-// post gives an alert to all nodes, as Prometheus does.
+// post posts an alert to all nodes, as Prometheus does.
 func (l *lab) post(labels string, ends time.Time) {
 	l.t.Helper()
 	body := fmt.Sprintf(`[{"labels":%s,"startsAt":%q,"endsAt":%q}]`, labels,
@@ -180,19 +179,19 @@ func (l *lab) post(labels string, ends time.Time) {
 
 func (n *labNode) do(method, path, body string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
-	r.RemoteAddr, r.Host = "127.0.0.1:4242", "localhost" // writes of the configuration are taken from there only
+	r.RemoteAddr, r.Host = "127.0.0.1:4242", "localhost" // loopback has the admin role
 	r.Header.Set("Content-Type", "application/json")
 	w := httptest.NewRecorder()
 	n.Handler().ServeHTTP(w, r)
 	return w
 }
 
-// within waits until holds is true, looking every 100 ms of the bubble's time.
+// waitFor polls holds every 100 ms of virtual time, and fails the test after limit.
 func within(t *testing.T, limit time.Duration, what string, holds func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(limit); !holds(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within %s: %s", limit, what)
+			t.Fatalf("timed out after %s waiting until %s", limit, what)
 		}
 	}
 }
@@ -209,7 +208,7 @@ func isClosed(c <-chan struct{}) bool {
 // inbox is a receiver on the lab's network.
 type inbox struct{ *testkit.Sink }
 
-// page is a message that came.
+// notification is a message that the inbox received.
 type page struct {
 	*testkit.Message
 	At time.Time
@@ -225,7 +224,7 @@ func newInbox(t *testing.T, host *clustertest.Host) *inbox {
 	return &inbox{testkit.NewSinkOn("hook", listener)}
 }
 
-// pages are all messages that came.
+// notifications returns all received messages.
 func (in *inbox) pages() []page {
 	var out []page
 	for _, a := range in.Arrivals() {
@@ -237,7 +236,7 @@ func (in *inbox) pages() []page {
 	return out
 }
 
-// about are the messages of a status about an alertname.
+// about returns the notifications with the given alertname and status.
 func (in *inbox) about(name, status string) []page {
 	return slices.DeleteFunc(in.pages(), func(p page) bool {
 		return p.Status != status || len(p.Alerts) == 0 || p.Alerts[0].Labels["alertname"] != name

@@ -12,7 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// block stops a protocol between all nodes, both ways.
+// block drops a protocol between all nodes, in both directions.
 func (l *lab) block(p clustertest.Protocol) {
 	for i, a := range l.nodes {
 		for _, b := range l.nodes[i+1:] {
@@ -21,7 +21,7 @@ func (l *lab) block(p clustertest.Protocol) {
 	}
 }
 
-// names are n alert names of which each makes a group.
+// alertNames returns n alert names, each of which forms its own group.
 func names(prefix string, n int) []string {
 	var out []string
 	for i := range n {
@@ -30,12 +30,12 @@ func names(prefix string, n int) []string {
 	return out
 }
 
-// degraded reports whether a node says that it sends without a quorum.
+// isDegraded reports whether a node sends without a quorum.
 func degraded(n *labNode) bool {
 	return strings.Contains(n.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String(), "degraded_since")
 }
 
-// TestWithoutUDP: nothing is missing where only TCP gets through (I2).
+// Everything works if only TCP gets through (I2).
 func TestWithoutUDP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newClockLab(t, 0, 0, 0)
@@ -65,8 +65,8 @@ func TestWithoutUDP(t *testing.T) {
 	})
 }
 
-// TestWithoutTCP: nobody has a quorum, but gossip shows all nodes to each other, so one
-// notifies for each group and the others hear that it has (I10).
+// Without TCP there is no quorum, but gossip works, so one node notifies each group and informs the
+// others (I10).
 func TestWithoutTCP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newClockLab(t, 0, 0, 0)
@@ -95,8 +95,8 @@ func TestWithoutTCP(t *testing.T) {
 	})
 }
 
-// TestShortCuts: a node that is cut off again and again, for less than the hold,
-// leader or not, tells nothing twice, and nothing waits for more than the hold.
+// If a leader or follower is partitioned repeatedly, each time for less than the hold, nothing is
+// notified twice or delayed by more than the hold.
 func TestShortCuts(t *testing.T) {
 	for _, who := range []string{"leader", "follower"} {
 		t.Run(who, func(t *testing.T) {
@@ -137,8 +137,7 @@ func TestShortCuts(t *testing.T) {
 	}
 }
 
-// TestCutsThatHealSoon: a cut that heals within fifteen seconds, and one that comes and
-// goes, is told by nobody twice.
+// A partition that heals within 15 s, or that flaps, causes no duplicates.
 func TestCutsThatHealSoon(t *testing.T) {
 	for _, whom := range []string{"leader", "follower", "all"} {
 		for _, lasts := range []time.Duration{15 * time.Second, 12 * time.Second, 4 * time.Second} {

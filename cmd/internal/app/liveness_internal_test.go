@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestHungAPIIsNotAlive: the kernel goes on taking connections for a process
-// that has stopped, so a connection alone proves nothing.
+// The kernel keeps accepting connections for a stopped process, so a connection alone proves
+// nothing.
 func TestHungAPIIsNotAlive(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -18,6 +18,6 @@ func TestHungAPIIsNotAlive(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	if err := probeListener(ctx, l.Addr(), ""); err == nil {
-		t.Error("an API that says nothing counts as alive")
+		t.Error("an API that does not respond counts as alive")
 	}
 }

@@ -23,10 +23,10 @@ import (
 	"tocsin/store"
 )
 
-// patience bounds every wait for a real network in these tests.
+// realTimeout limits every wait in the tests that use a real network.
 const patience = time.Minute
 
-// alone are the options of one node without a cluster, on free ports.
+// singleNodeOptions returns the options of a node without clustering, on free ports.
 func alone(t *testing.T, config string) app.Options {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "alertmanager.yml")
@@ -56,8 +56,7 @@ func open(t *testing.T, o app.Options) *app.Node {
 	return n
 }
 
-// awaitConfig waits for longer than a node does before it answers: on a busy machine
-// it may have none by then.
+// awaitConfig waits for the configuration, which on a busy machine may take longer than Open waits.
 func awaitConfig(t *testing.T, n *app.Node) {
 	t.Helper()
 	for late := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
@@ -79,14 +78,14 @@ func shut(t *testing.T, n *app.Node) {
 	}
 }
 
-// hook is a webhook receiver on a real port.
+// newWebhook starts a webhook receiver on a real port.
 func hook(t *testing.T) (url string, got <-chan *testkit.Message) {
 	t.Helper()
 	pages := make(chan *testkit.Message, 100)
 	sink := testkit.NewSink(t, "hook")
 	sink.Respond(func(_ int, m *testkit.Message) testkit.SinkResponse {
 		if m == nil {
-			t.Error("a request that is no message")
+			t.Error("the request is not a notification")
 		} else {
 			pages <- m
 		}
@@ -106,7 +105,7 @@ func TestOneNode(t *testing.T) {
 	postOne(t, n, "A")
 	want(t, got, "A")
 
-	// I11: a restart tells nothing again that was settled.
+	// I11: a restart repeats no settled notification.
 	shut(t, n)
 	n = open(t, o)
 	postOne(t, n, "A")
@@ -148,7 +147,7 @@ func TestDataFolderIsPrivate(t *testing.T) {
 	if err := os.MkdirAll(o.Settings.DataDir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	theirs := filepath.Join(o.Settings.DataDir, "nflog") // of an Alertmanager that ran here
+	theirs := filepath.Join(o.Settings.DataDir, "nflog") // left by an Alertmanager
 	if err := os.WriteFile(theirs, []byte("old"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +157,7 @@ func TestDataFolderIsPrivate(t *testing.T) {
 			return err
 		}
 		info, err := d.Info()
-		if err == nil && info.Mode().Perm()&0o077 != 0 && d.Name() != "snapshots" { // below raft, which is closed
+		if err == nil && info.Mode().Perm()&0o077 != 0 && d.Name() != "snapshots" { // inside the raft directory, which is private
 			t.Errorf("%s has mode %v", path, info.Mode())
 		}
 		return err
@@ -230,7 +229,7 @@ func TestDamagedFilesAreSetAside(t *testing.T) {
 			t.Errorf("%s was not set aside: %v, %v", file, aside, err)
 		}
 	}
-	// The log had it all: what was told is known.
+	// The Raft log has restored the ledger.
 	postOne(t, n, "A")
 	postOne(t, n, "B")
 	want(t, got, "B")
@@ -261,7 +260,7 @@ func TestMetricsAndSilenceLog(t *testing.T) {
 		`tocsin_config_file_differs 0`, `tocsin_config_rev 1`, `alertmanager_receivers 1`, `alertmanager_integrations 1`,
 	} {
 		if !strings.Contains(string(text), "\n"+want+"\n") {
-			t.Errorf("metrics are without %s", want)
+			t.Errorf("metrics lack %s", want)
 		}
 	}
 	shut(t, n)
@@ -278,6 +277,6 @@ func TestDataFolderInUse(t *testing.T) {
 		shut(t, n)
 	}
 	if !errors.Is(err, store.ErrLocked) || !strings.Contains(err.Error(), "--storage.path") {
-		t.Errorf("a second node on the same folder: %v", err)
+		t.Errorf("a second node on the same directory: %v", err)
 	}
 }

@@ -13,9 +13,8 @@ import (
 	"tocsin/cmd/internal/app"
 )
 
-// TestOwnCertificatesThatAreMissing: a node that could page does not stay down for
-// want of a file, says so, and is back when the file is. One that is new and could
-// not, does not start.
+// A member starts without its certificates, reports that, and recovers when they are restored. A
+// new node does not start.
 func TestOwnCertificatesThatAreMissing(t *testing.T) {
 	own := ownPKI(t)
 	text, err := os.ReadFile(own)
@@ -59,9 +58,9 @@ func TestOwnCertificatesThatAreMissing(t *testing.T) {
 	}
 	told := b.Examine(t.Context())
 	if len(told) == 0 || told[0].Facts == nil || !strings.Contains(told[0].Facts.TLSProblem, "tls-b.yml") || told[0].Facts.Cluster.Quorum.Held {
-		t.Errorf("it tells the doctor %+v", told)
+		t.Errorf("Examine() = %+v", told)
 	}
-	if !strings.Contains(log.String(), "--cluster.tls-config cannot be used") {
+	if !strings.Contains(log.String(), "Failed to load --cluster.tls-config") {
 		t.Errorf("nothing in the log:\n%s", log.String())
 	}
 	if status := statusOf(t, b); !strings.Contains(status, "tls-b.yml") {
@@ -75,8 +74,8 @@ func TestOwnCertificatesThatAreMissing(t *testing.T) {
 	}
 }
 
-// TestStatusNeedsNoDisk: I15. A pipe that nobody writes into takes as long to open as
-// a file on a disk that hangs.
+// TestStatusNeedsNoDisk checks I15. Opening a pipe without a writer blocks like a file on a hung
+// disk.
 func TestStatusNeedsNoDisk(t *testing.T) {
 	own := ownPKI(t)
 	n, err := onLoopback(t, func(s *app.Settings) { s.Cluster.TLSConfigFile = own })
@@ -90,7 +89,7 @@ func TestStatusNeedsNoDisk(t *testing.T) {
 	if err := syscall.Mkfifo(own, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { // lets go of who reads
+	t.Cleanup(func() { // unblock the reader
 		if f, err := os.OpenFile(own, os.O_RDWR, 0); err == nil {
 			_ = f.Close()
 		}

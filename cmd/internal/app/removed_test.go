@@ -11,7 +11,7 @@ import (
 	clustermembers "tocsin/cluster/members"
 )
 
-// remove takes a node out of the cluster.
+// remove removes a node from the cluster.
 func (l *lab) remove(by, gone *labNode) {
 	l.t.Helper()
 	if _, err := by.Cluster().Members.ChangeMember(l.t.Context(), clustermembers.Change{Op: clustermembers.OpRemove, Node: gone.Cluster().ID()}); err != nil {
@@ -19,9 +19,8 @@ func (l *lab) remove(by, gone *labNode) {
 	}
 }
 
-// TestRemovedNodeIsQuiet: a node that was removed and still runs leaves notifications to
-// the others while it hears that they have a quorum, also of alerts that it alone gets.
-// It sends when it hears nobody.
+// A removed node that is still running leaves all notifications to the other nodes while it sees
+// that they have a quorum. It sends when it reaches none of them.
 func TestRemovedNodeIsQuiet(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs three nodes with TLS for 13 minutes")
@@ -38,7 +37,7 @@ func TestRemovedNodeIsQuiet(t *testing.T) {
 		l.post(`{"alertname":"After"}`, ends)
 		(&lab{t: t, nodes: []*labNode{gone}}).post(`{"alertname":"Only"}`, ends)
 		time.Sleep(5 * time.Minute)
-		gone.wantReady(t, 0, false) // a load balancer has better nodes
+		gone.wantReady(t, 0, false) // a load balancer should prefer the members
 		for _, name := range []string{"Before", "After", "Only"} {
 			if got := l.inbox.about(name, "firing"); len(got) != 1 {
 				t.Errorf("%s was sent %d times: %+v", name, len(got), got)
@@ -48,15 +47,15 @@ func TestRemovedNodeIsQuiet(t *testing.T) {
 		time.Sleep(time.Minute)
 		l.post(`{"alertname":"Alone"}`, ends)
 		time.Sleep(time.Minute)
-		gone.wantReady(t, 0, true) // it may be all that is left
+		gone.wantReady(t, 0, true) // it may be the only node left
 		if got := l.inbox.about("Alone", "firing"); len(got) != 2 {
-			t.Errorf("while the removed node heard nobody, an alert was sent %d times, want by both sides: %+v", len(got), got)
+			t.Errorf("while the removed node was isolated, an alert was sent %d times, want by both sides: %+v", len(got), got)
 		}
 	})
 }
 
-// TestNodeThatWasRemovedWhileItWasAway: its own log calls it a member. The others tell it
-// that it was removed, and it says so.
+// A node that was removed while it was down still finds itself in its own log. It learns of the
+// removal from the other nodes, and reports it.
 func TestNodeThatWasRemovedWhileItWasAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLabOf(t, 3, secured)
@@ -80,8 +79,8 @@ func TestNodeThatWasRemovedWhileItWasAway(t *testing.T) {
 	})
 }
 
-// TestLeave: two nodes become one by one call on the node that goes. What fires is not
-// sent again, and what comes is sent once.
+// One request to the leaving node shrinks a cluster of two to one, without missed or repeated
+// notifications.
 func TestLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLabOf(t, 2, secured)

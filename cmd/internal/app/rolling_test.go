@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// pods are the nodes of a StatefulSet without volumes: a pod that is replaced keeps its
-// name, and gets an empty folder and another address.
+// pods simulates a StatefulSet without volumes: a replaced pod keeps its name, but gets an empty
+// directory and a new address.
 type pods struct{ *lab }
 
 func (p pods) start(i int, n *labNode) {
@@ -42,8 +42,8 @@ func (p pods) awaitReady(n *labNode) {
 	within(p.t, 75*time.Second, "a pod is ready", func() bool { return n.do(http.MethodGet, "/-/ready", "").Code == http.StatusOK })
 }
 
-// TestRollingUpdateWithoutVolumes: the cluster has three voters after each pod, and keeps
-// what it knows. Nobody is notified again.
+// The cluster has three voters after each pod is replaced, keeps its state, and repeats no
+// notification.
 func TestRollingUpdateWithoutVolumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := pods{newApart(t, 3)}
@@ -75,7 +75,7 @@ func TestRollingUpdateWithoutVolumes(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if fires, quiet := p.inbox.about("Fires", "firing"), p.inbox.about("Quiet", "firing"); len(fires) != 1 || len(quiet) != 0 {
-			t.Errorf("notified %d times of what fires, and %d times of what is silenced; want 1 and 0", len(fires), len(quiet))
+			t.Errorf("notified %d times for the firing alert and %d times for the silenced one; want 1 and 0", len(fires), len(quiet))
 		}
 		if c := p.nodes[0].Machine().View().Config(); c == nil || c.Rev != 1 {
 			t.Errorf("the configuration is %+v, want the first version", c)

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// locked is a text that several goroutines write.
+// lockedBuffer is a buffer for concurrent writers.
 type locked struct {
 	mu sync.Mutex
 	bytes.Buffer
@@ -27,8 +27,8 @@ func (l *locked) Write(p []byte) (int, error) {
 	return l.Buffer.Write(p)
 }
 
-// TestAnswersKeepSecrets: of what a receiver repeats in its answer, no secret comes into the
-// delivery history, the log or a file.
+// Secrets that a receiver echoes in its response reach neither the delivery history, nor the log,
+// nor a file.
 func TestAnswersKeepSecrets(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, password, _ := r.BasicAuth()
@@ -50,7 +50,7 @@ func TestAnswersKeepSecrets(t *testing.T) {
 	var history string
 	for late := time.Now().Add(patience); !strings.Contains(history, "Cannot POST"); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(late) {
-			t.Fatalf("the history has no answer: %s", history)
+			t.Fatalf("the history has no response: %s", history)
 		}
 		w := httptest.NewRecorder()
 		n.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/api/tocsin/v1/deliveries", nil))
@@ -68,7 +68,7 @@ func TestAnswersKeepSecrets(t *testing.T) {
 		return err
 	})
 	if err != nil || files == 0 || !strings.Contains(kept["the log"], "Cannot POST") {
-		t.Errorf("%v, the answer is in %d files, the log is %s", err, files, kept["the log"])
+		t.Errorf("%v, the response is in %d files, the log is %s", err, files, kept["the log"])
 	}
 	for where, text := range kept {
 		for _, secret := range []string{"hushpa", "bWU6aHVzaH"} { // me:hush

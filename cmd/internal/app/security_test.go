@@ -22,8 +22,8 @@ import (
 	"tocsin/cmd/internal/app"
 )
 
-// ownPKI writes the files of an operator's own authority: one certificate for
-// all nodes, on loopback, and the file for --cluster.tls-config.
+// writeOwnPKI writes an operator's own CA, one loopback certificate for all nodes, and the file for
+// --cluster.tls-config.
 func ownPKI(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -86,7 +86,7 @@ func writePEM(t *testing.T, dir, name, kind string, der []byte) {
 	}
 }
 
-// onLoopback is a node on the real network, with the given settings changed.
+// onLoopback opens a node on the real network, after change has modified its settings.
 func onLoopback(t *testing.T, change func(*app.Settings)) (*app.Node, error) {
 	t.Helper()
 	return onLoopbackWith(t, nil, change)
@@ -128,20 +128,21 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 	if s := b.Cluster().CA.Security(t.Context()); !s.Own || s.Certificate == nil {
 		t.Errorf("security %+v", s)
 	}
-	// Who has none is refused, and it is said: certificates end on a night.
+	// A client without a certificate is refused, and that is logged, because certificates expire
+	// unnoticed.
 	if conn, err := tls.Dial("tcp", a.Cluster().RaftAddress(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"tocsin-raft/1"}}); err == nil {
 		_, err = conn.Read(make([]byte, 1))
 		_ = conn.Close()
 		if err == nil {
-			t.Error("who has no certificate is answered")
+			t.Error("a client without a certificate got a response")
 		}
 	}
 	for end := time.Now().Add(patience); !strings.Contains(log.String(), "provide a certificate"); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("nobody says that it was refused:\n%s", log.String())
+			t.Fatalf("the refusal was not logged:\n%s", log.String())
 		}
 	}
-	// A node with certificates of Tocsin's does not get in.
+	// A node with certificates from Tocsin's own CA cannot join.
 	c, err := onLoopback(t, func(s *app.Settings) { s.Cluster.Peers = []string{a.GossipAddress()} })
 	if err != nil {
 		t.Fatal(err)
@@ -152,7 +153,7 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 		}
 	}
 	if len(a.Cluster().Status().Peers) > 3 || a.Cluster().Peers.Quorum().Voters > 2 {
-		t.Errorf("a stranger got in: %+v", a.Cluster().Status())
+		t.Errorf("an unauthorized node joined: %+v", a.Cluster().Status())
 	}
 }
 

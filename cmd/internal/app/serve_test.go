@@ -12,8 +12,8 @@ import (
 	"tocsin/cmd/internal/app"
 )
 
-// TestStopWhileStarting: a node that is told to stop before it is up, as one that
-// waits for its cluster is for some seconds, stops without an error.
+// A node that is stopped while it is starting, for example while it waits for its cluster, returns
+// no error.
 func TestStopWhileStarting(t *testing.T) {
 	s := app.DefaultSettings()
 	s.DataDir, s.ConfigFile = t.TempDir(), filepath.Join(t.TempDir(), "c.yml")
@@ -28,7 +28,7 @@ func TestStopWhileStarting(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := serve(ctx, &lines{}); err != nil {
-		t.Errorf("told to stop before it starts: %v", err)
+		t.Errorf("stopped before the start: %v", err)
 	}
 
 	ctx, cancel = context.WithCancel(t.Context())
@@ -45,18 +45,18 @@ func TestStopWhileStarting(t *testing.T) {
 	}
 	cancel()
 	if err := <-stopped; err != nil || strings.Contains(log.String(), "level=ERROR") {
-		t.Errorf("told to stop while it waits: %v\n%s", err, log.String())
+		t.Errorf("stopped while waiting: %v\n%s", err, log.String())
 	}
 
-	// What else keeps it from starting is still told.
+	// Other startup errors are still returned.
 	s.Cluster.TLSConfigFile = filepath.Join(t.TempDir(), "none.yml")
 	if err := serve(t.Context(), &lines{}); err == nil {
-		t.Error("a start that fails is no error")
+		t.Error("a failed start returned no error")
 	}
 }
 
-// TestPeersWithoutAValue: what a template without a value leaves does no harm beside
-// others, and does not make a new node the founder of a cluster.
+// An empty --cluster.peer is ignored next to others, and never makes a new node bootstrap a
+// cluster.
 func TestPeersWithoutAValue(t *testing.T) {
 	folder := t.TempDir()
 	start := func(log *lines, peers ...string) (*app.Node, error) {
@@ -83,8 +83,8 @@ func TestPeersWithoutAValue(t *testing.T) {
 	}
 }
 
-// TestFirstConfigurationNeedsItsFiles: a file that nothing could be sent with founds
-// no cluster. Once there is one, a node starts without it, to say what is wrong.
+// A node does not bootstrap a cluster with a configuration whose files are missing. A member starts
+// without them, so that it can report the problem.
 func TestFirstConfigurationNeedsItsFiles(t *testing.T) {
 	dir := t.TempDir()
 	hook, file := filepath.Join(dir, "hook"), filepath.Join(dir, "c.yml")
@@ -95,7 +95,7 @@ func TestFirstConfigurationNeedsItsFiles(t *testing.T) {
 	_, err := start()
 	if err == nil || !strings.Contains(err.Error(), "cannot be the first configuration") ||
 		!strings.Contains(err.Error(), file+":5:19: read file: open "+hook) || !strings.Contains(err.Error(), "create the file on every node") {
-		t.Fatalf("it founds a cluster without a file that it needs: %v", err)
+		t.Fatalf("the node bootstraps a cluster without a file that it needs: %v", err)
 	}
 	put(t, hook, "http://127.0.0.1:1/")
 	n, err := start()
@@ -110,12 +110,12 @@ func TestFirstConfigurationNeedsItsFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := start(); err != nil {
-		t.Errorf("a node that has a version does not start for want of a file: %v", err)
+		t.Errorf("a node that has a version does not start without a file: %v", err)
 	}
 }
 
-// TestBadFileEndsTheStartWithPeers: a node that waits for its cluster pages by its
-// file, so it does not start with one that cannot be used, at no start.
+// A node that waits for its cluster notifies by its own file, so it never starts with an invalid
+// one.
 func TestBadFileEndsTheStartWithPeers(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "c.yml")

@@ -11,7 +11,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ruledSilence is the body of a silence from now on, with one annotation.
+// ruledSilence returns the JSON of a silence that starts now and has one annotation.
 func ruledSilence(alertname, name, value string, length time.Duration) string {
 	return fmt.Sprintf(`{"matchers":[{"name":"alertname","value":%q,"isRegex":false}],"createdBy":"ann","comment":"x","startsAt":%q,"endsAt":%q,"annotations":{%q:%q}}`,
 		alertname, time.Now().Format(time.RFC3339), time.Now().Add(length).Format(time.RFC3339), name, value)
@@ -62,8 +62,8 @@ func TestWindowWithoutQuorum(t *testing.T) {
 	})
 }
 
-// Somebody expires a silence on a node that is cut off, and then the leader writes its next
-// window. The person wins.
+// A user expires a silence on a partitioned node, and then the leader writes its next window. The
+// user's change wins.
 func TestWindowExpiredDuringACut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -96,7 +96,7 @@ func TestSilenceUntilResolved(t *testing.T) {
 		l.post(`{"alertname":"Disk"}`, time.Now().Add(time.Hour))
 		time.Sleep(time.Minute)
 		if got := len(l.inbox.about("Disk", "firing")); got != 1 {
-			t.Errorf("%d notifications, want one of the last time", got)
+			t.Errorf("%d notifications, want 1", got)
 		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestStatusNamesAMistypedPeer: also on a node that found its cluster by the others.
+// The status names a mistyped peer even if the node found its cluster through the other peers.
 func TestStatusNamesAMistypedPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLabOf(t, 3, func(n *labNode) {

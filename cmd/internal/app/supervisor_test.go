@@ -12,7 +12,7 @@ import (
 	"tocsin/cmd/internal/app"
 )
 
-// systemd plays systemd's side of sd_notify: it keeps what it is told.
+// systemd is a fake systemd that records sd_notify messages.
 type systemd struct {
 	t    *testing.T
 	told chan string
@@ -43,7 +43,7 @@ func newSystemd(t *testing.T) *systemd {
 	return s
 }
 
-// await waits for a message with all of the words, and gives what came until then.
+// await waits for a message that contains all words, and returns the messages up to it.
 func (s *systemd) await(words ...string) (told []string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
@@ -55,7 +55,7 @@ func (s *systemd) await(words ...string) (told []string) {
 				return told
 			}
 		case <-ctx.Done():
-			s.t.Fatalf("systemd was not told %q, but %q", words, told)
+			s.t.Fatalf("no message with %q; got %q", words, told)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func containsAll(text string, words []string) bool {
 	return true
 }
 
-// serve runs a node as the program does.
+// serve runs a node as the server command does.
 func serve(t *testing.T, o app.Options) (reload chan<- os.Signal, stop func()) {
 	t.Helper()
 	signals := make(chan os.Signal)
@@ -92,9 +92,9 @@ func TestSystemdIsToldHowTheNodeIs(t *testing.T) {
 	url, _ := hook(t)
 	reload, stop := serve(t, alone(t, hookConfig(url)))
 
-	// At once, or when it has what a busy machine makes it wait for.
+	// On a busy machine, this status may come after READY.
 	if told := sd.await("STATUS=serving as a single node"); !strings.Contains(strings.Join(told, "\n"), "READY=1") {
-		t.Errorf("told %q before it is ready", told)
+		t.Errorf("got %q before READY", told)
 	}
 	sd.await("WATCHDOG=1")
 	sd.await("WATCHDOG=1")
@@ -104,7 +104,7 @@ func TestSystemdIsToldHowTheNodeIs(t *testing.T) {
 	stop()
 	for _, m := range sd.await("STOPPING=1") {
 		if strings.Contains(m, "READY") {
-			t.Errorf("told %q after the reload", m)
+			t.Errorf("got %q after the reload", m)
 		}
 	}
 }

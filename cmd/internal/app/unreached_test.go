@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestRemovedReceiverIsNotWarnedOf: a receiver that nothing gets through to is taken
-// out of the configuration, or its address is corrected.
+// The warning about a failing receiver ends when the receiver is removed or its address is
+// corrected.
 func TestRemovedReceiverIsNotWarnedOf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1)
@@ -29,7 +29,7 @@ func TestRemovedReceiverIsNotWarnedOf(t *testing.T) {
 		}
 		config("10.0.0.99:80")
 		l.post(`{"alertname":"a"}`, time.Now().Add(time.Hour))
-		within(t, 5*time.Minute, "the status says that nothing gets through", warned)
+		within(t, 5*time.Minute, "the status warns about the receiver", warned)
 		config("10.0.0.100:80")
 		within(t, 11*time.Second, "the status is silent about an address that is no longer used", func() bool { return !warned() })
 	})

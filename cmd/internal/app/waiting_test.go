@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestWaitingNodeSaysSo: a node without a cluster says by what it pages and what it
-// waits for. It is ready once it pages, so that the next node is started.
+// A node without a cluster reports which configuration it uses and what it is waiting for. It is
+// ready once it notifies, so that the next node is started.
 func TestWaitingNodeSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newApart(t, 3)
@@ -25,7 +25,7 @@ func TestWaitingNodeSaysSo(t *testing.T) {
 		}
 		l.start(l.nodes[1])
 		l.start(l.nodes[2])
-		// A member is ready for alerts, cut off or not.
+		// A member is ready even while it is partitioned.
 		for _, n := range l.nodes {
 			within(t, time.Minute, "it is a member", func() bool { return isClosed(n.Ready()) })
 		}
@@ -38,8 +38,8 @@ func TestWaitingNodeSaysSo(t *testing.T) {
 	})
 }
 
-// TestNotReadyBeforeItJoins: a node that hears of a cluster and cannot join it yet pages,
-// and is not ready: a rolling update would go on and take down the majority.
+// A node that sees a cluster but cannot join it yet notifies, but is not ready: a rolling update
+// would continue and take down the majority.
 func TestNotReadyBeforeItJoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newApart(t, 3)
@@ -65,8 +65,8 @@ func TestNotReadyBeforeItJoins(t *testing.T) {
 	})
 }
 
-// TestStartDelayIsSeen: a start delay that somebody has forgotten keeps pages back, and
-// nothing else looks wrong.
+// The status reports a start delay, because a forgotten one holds notifications back while nothing
+// else looks wrong.
 func TestStartDelayIsSeen(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs a node for four hours")
@@ -81,12 +81,12 @@ func TestStartDelayIsSeen(t *testing.T) {
 			t.Errorf("%d notifications after the delay", len(got))
 		}
 		if w := l.nodes[0].do(http.MethodGet, "/api/tocsin/v1/status", ""); strings.Contains(w.Body.String(), "paused") {
-			t.Errorf("it is over: %s", w.Body)
+			t.Errorf("the pause is still reported: %s", w.Body)
 		}
 	})
 }
 
-// wantReady asks the node, after a while, whether it is ready.
+// wantReady checks the node's readiness after a delay.
 func (n *labNode) wantReady(t *testing.T, after time.Duration, want bool) {
 	t.Helper()
 	time.Sleep(after)
