@@ -12,18 +12,18 @@ import (
 )
 
 // No node repeats a notification that was acknowledged on any node, with or without a quorum.
-func TestEveryNodeHonoursAnAck(t *testing.T) {
+func TestEveryNodeHonorsAnAck(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs three nodes for 42 minutes")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 3, func(n *labNode) {
+		l := newLabWith(t, 3, func(n *labNode) {
 			often := strings.Replace(labConfig, "repeat_interval: 12h", "repeat_interval: 5m", 1)
 			if err := os.WriteFile(n.opts.Settings.ConfigFile, []byte(often), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		})
-		pages := func(want int, when string) {
+		wantNotifications := func(want int, when string) {
 			t.Helper()
 			if got := len(l.inbox.about("Disk", "firing")); got != want {
 				t.Fatalf("%d notifications %s, want %d", got, when, want)
@@ -31,7 +31,7 @@ func TestEveryNodeHonoursAnAck(t *testing.T) {
 		}
 		l.post(`{"alertname":"Disk"}`, time.Now().Add(24*time.Hour))
 		time.Sleep(time.Minute)
-		pages(1, "at first")
+		wantNotifications(1, "at first")
 		leader, others := l.leader()
 		w := others[0].do("POST", "/api/tocsin/v1/acks", `{"by":"ann","matchers":["alertname=Disk"]}`)
 		var a apitypes.Ack
@@ -39,7 +39,7 @@ func TestEveryNodeHonoursAnAck(t *testing.T) {
 			t.Fatalf("acknowledged: %d %s", w.Code, w.Body)
 		}
 		time.Sleep(20 * time.Minute)
-		pages(1, "while it is acknowledged")
+		wantNotifications(1, "while it is acknowledged")
 		for _, n := range l.nodes {
 			if list := n.mustDo(t, "GET", "/api/tocsin/v1/acks", ""); !strings.Contains(list, `"by":"ann"`) {
 				t.Errorf("%s lists %s", n.ip, list)
@@ -49,13 +49,13 @@ func TestEveryNodeHonoursAnAck(t *testing.T) {
 		l.net.Split([]string{leader.ip}, []string{others[0].ip, others[1].ip})
 		l.net.Split([]string{others[0].ip}, []string{others[1].ip})
 		time.Sleep(20 * time.Minute)
-		pages(1, "while it is acknowledged and nobody has a quorum")
+		wantNotifications(1, "while it is acknowledged and nobody has a quorum")
 		l.net.Heal()
-		within(t, time.Minute, "the quorum is back", func() bool { return others[1].Cluster().Peers.Quorum().Held })
+		waitFor(t, time.Minute, "the quorum is back", func() bool { return others[1].Cluster().Peers.Quorum().Held })
 
 		others[1].mustDo(t, "DELETE", "/api/tocsin/v1/acks/"+a.ID, "")
 		time.Sleep(time.Minute)
-		pages(2, "after the acknowledgement ended")
+		wantNotifications(2, "after the acknowledgement ended")
 	})
 }
 
@@ -63,7 +63,7 @@ func TestEveryNodeHonoursAnAck(t *testing.T) {
 func TestNotesAreReplicated(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 3, func(*labNode) {})
+		l := newLabWith(t, 3, func(*labNode) {})
 		add := func(matcher, text string, want int) {
 			t.Helper()
 			if w := l.nodes[1].do("POST", "/api/tocsin/v1/notes", `{"by":"ann","matchers":["`+matcher+`"],"text":"`+text+`"}`); w.Code != want {
@@ -79,7 +79,7 @@ func TestNotesAreReplicated(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		for _, n := range l.nodes {
 			if story := n.mustDo(t, "GET", "/api/tocsin/v1/why?filter=alertname%3DDisk", ""); !strings.Contains(story, `"Note by ann","note":"old WAL files"`) {
-				t.Errorf("%s says %s", n.ip, story)
+				t.Errorf("%s responded %s", n.ip, story)
 			}
 		}
 		add("alertname=None", "x", 404)

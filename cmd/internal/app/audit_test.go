@@ -16,7 +16,7 @@ import (
 )
 
 // A refused change has one audit entry, with its outcome and reason.
-func TestAuditOfWhatIsRefused(t *testing.T) {
+func TestAuditOfRefusedChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
 		a := l.nodes[0]
@@ -59,10 +59,10 @@ func TestAuditOfWhatIsRefused(t *testing.T) {
 
 // A change gets its audit entry even if the client disconnects. A node that is behind does not log
 // that the entry is missing.
-func TestAuditOfWhoHangsUp(t *testing.T) {
+func TestAuditSurvivesDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var log lines
-		l := newLabOf(t, 3, func(n *labNode) { n.opts.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		var log logBuffer
+		l := newLabWith(t, 3, func(n *labNode) { n.opts.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 		leader, others := l.leader()
 		asked, other := others[0], others[1]
 		change := func(ctx context.Context, verb string) int {
@@ -80,8 +80,8 @@ func TestAuditOfWhoHangsUp(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 350*time.Millisecond) // one round trip to catch up, and most of the next
 		defer cancel()
 		change(ctx, "demote")
-		within(t, 10*time.Second, "the node is demoted", func() bool { return leader.Cluster().Status().Cluster.Quorum.Voters == 2 })
-		within(t, 10*time.Second, "the change has an audit entry", func() bool { return has("node.demote") })
+		waitFor(t, 10*time.Second, "the node is demoted", func() bool { return leader.Cluster().Status().Cluster.Quorum.Voters == 2 })
+		waitFor(t, 10*time.Second, "the change has an audit entry", func() bool { return has("node.demote") })
 
 		l.net.Heal()
 		stop := asked.Machine().Observe(func(fsm.Change) { time.Sleep(20 * time.Second) })

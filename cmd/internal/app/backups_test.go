@@ -47,11 +47,11 @@ func TestRestoreOfARunningCluster(t *testing.T) {
 		l := newLab(t, 3)
 		kept := l.nodes[0].silenceNow(t, "kept")
 		l.post(`{"alertname":"before"}`, time.Now().Add(24*time.Hour))
-		within(t, time.Minute, "it is told", func() bool { return len(l.inbox.about("before", "firing")) == 1 })
+		waitFor(t, time.Minute, "it is told", func() bool { return len(l.inbox.about("before", "firing")) == 1 })
 		backup := l.nodes[1].mustDo(t, "GET", adminPath+"/snapshot", "")
 
 		l.post(`{"alertname":"after"}`, time.Now().Add(24*time.Hour))
-		within(t, time.Minute, "it is told", func() bool { return len(l.inbox.about("after", "firing")) == 1 })
+		waitFor(t, time.Minute, "it is told", func() bool { return len(l.inbox.about("after", "firing")) == 1 })
 		l.nodes[2].mustDo(t, "DELETE", "/api/v2/silence/"+kept, "")
 		added := l.nodes[2].silenceNow(t, "added")
 		yaml, err := json.Marshal(map[string]string{"yaml": strings.Replace(labConfig, "12h", "13h", 1)})
@@ -110,7 +110,7 @@ func TestARestoreOfAnotherCluster(t *testing.T) {
 		other := newLab(t, 1)
 		id := other.nodes[0].silenceNow(t, "theirs")
 		other.post(`{"alertname":"theirs told"}`, time.Now().Add(24*time.Hour))
-		within(t, time.Minute, "it is told", func() bool { return len(other.inbox.about("theirs told", "firing")) == 1 })
+		waitFor(t, time.Minute, "it is told", func() bool { return len(other.inbox.about("theirs told", "firing")) == 1 })
 		backup := other.nodes[0].mustDo(t, "GET", adminPath+"/snapshot", "")
 		l := newLab(t, 1)
 		n := l.nodes[0]
@@ -127,7 +127,7 @@ func TestARestoreOfAnotherCluster(t *testing.T) {
 		}
 		// Whether the receiver knows that it fires is not certain: it is told again.
 		l.post(`{"alertname":"theirs told"}`, time.Now().Add(24*time.Hour))
-		within(t, time.Minute, "what fires is told again", func() bool { return len(l.inbox.about("theirs told", "firing")) == 1 })
+		waitFor(t, time.Minute, "what fires is told again", func() bool { return len(l.inbox.about("theirs told", "firing")) == 1 })
 	})
 }
 

@@ -21,7 +21,7 @@ func TestVotersAreAskedFirst(t *testing.T) {
 	server.Close()
 	synctest.Test(t, func(t *testing.T) {
 		var folders []string
-		l := newLabOf(t, 3, func(n *labNode) {
+		l := newLabWith(t, 3, func(n *labNode) {
 			folder := t.TempDir()
 			n.opts.Settings.ConfigFile = filepath.Join(folder, "alertmanager.yml")
 			put(t, n.opts.Settings.ConfigFile, labConfig)

@@ -42,7 +42,7 @@ func newClockLab(t *testing.T, skews ...time.Duration) *clockLab {
 		l.start(n)
 	}
 	for _, n := range l.nodes {
-		within(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
+		waitFor(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
 	}
 	time.Sleep(5 * time.Second)
 	return l
@@ -50,39 +50,39 @@ func newClockLab(t *testing.T, skews ...time.Duration) *clockLab {
 
 // run simulates a Prometheus for d. Every 15 s it posts the firing alerts, valid for a minute, and
 // the recently resolved ones.
-func (l *clockLab) live(d time.Duration, firing ...string) {
+func (l *clockLab) run(d time.Duration, firing ...string) {
 	l.t.Helper()
 	for range d / (15 * time.Second) {
-		l.once(firing...)
+		l.postRound(firing...)
 		time.Sleep(15 * time.Second)
 	}
 }
 
 // postRound posts one round of the alerts of run.
-func (l *clockLab) once(firing ...string) {
+func (l *clockLab) postRound(firing ...string) {
 	l.t.Helper()
 	now := time.Now()
 	for _, name := range firing {
 		if _, ok := l.starts[name]; !ok {
 			l.starts[name] = now
 		}
-		l.tell(name, now.Add(time.Minute))
+		l.postAlert(name, now.Add(time.Minute))
 	}
 	for name, end := range l.ends {
 		if now.Sub(end) < 2*time.Minute {
-			l.tell(name, end)
+			l.postAlert(name, end)
 		}
 	}
 }
 
 // postAlert posts an alert to all nodes.
-func (l *clockLab) tell(name string, ends time.Time) {
+func (l *clockLab) postAlert(name string, ends time.Time) {
 	l.t.Helper()
 	body := fmt.Sprintf(`[{"labels":{"alertname":%q},"startsAt":%q,"endsAt":%q}]`, name,
 		l.starts[name].Format(time.RFC3339Nano), ends.Format(time.RFC3339Nano))
 	for _, n := range l.nodes {
 		if w := n.do(http.MethodPost, "/api/v2/alerts", body); w.Code != http.StatusOK {
-			l.t.Fatalf("%s answered %d: %s", n.ip, w.Code, w.Body)
+			l.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
 		}
 	}
 }
@@ -90,10 +90,10 @@ func (l *clockLab) tell(name string, ends time.Time) {
 func (l *clockLab) end(name string) { l.ends[name] = time.Now() }
 
 // wantNotified checks how often an alert was notified with the given status.
-func (l *clockLab) told(name, status string, want int) {
+func (l *clockLab) wantNotified(name, status string, want int) {
 	l.t.Helper()
 	if got := l.inbox.about(name, status); len(got) != want {
-		l.t.Errorf("%s is told as %s %d times, want %d: %+v", name, status, len(got), want, got)
+		l.t.Errorf("%s is notified as %s %d times, want %d: %+v", name, status, len(got), want, got)
 	}
 }
 
@@ -112,28 +112,28 @@ func TestSetClockChangesNothing(t *testing.T) {
 				if c.who == "follower" {
 					set = others[0]
 				}
-				l.live(time.Minute, "Before", "Before2", "Before3")
+				l.run(time.Minute, "Before", "Before2", "Before3")
 				l.set(set, c.step)
-				l.live(2*time.Minute, "Before", "Before2", "Before3", "During", "During2", "During3")
+				l.run(2*time.Minute, "Before", "Before2", "Before3", "During", "During2", "During3")
 				for _, name := range []string{"Before", "Before2", "Before3", "During", "During2", "During3"} {
-					l.told(name, "firing", 1)
-					l.told(name, "resolved", 0)
+					l.wantNotified(name, "firing", 1)
+					l.wantNotified(name, "resolved", 0)
 				}
 				l.end("Before")
 				l.end("During")
-				l.live(time.Minute, "Before2", "Before3", "During2", "During3")
-				l.told("Before", "resolved", 1)
-				l.told("During", "resolved", 1)
+				l.run(time.Minute, "Before2", "Before3", "During2", "During3")
+				l.wantNotified("Before", "resolved", 1)
+				l.wantNotified("During", "resolved", 1)
 				l.set(set, 0)
-				l.live(2*time.Minute, "Before2", "Before3", "During2", "During3", "After")
+				l.run(2*time.Minute, "Before2", "Before3", "During2", "During3", "After")
 				for _, name := range []string{"Before", "Before2", "Before3", "During", "During2", "During3", "After"} {
-					l.told(name, "firing", 1)
+					l.wantNotified(name, "firing", 1)
 				}
 				for _, name := range []string{"Before2", "Before3", "During2", "During3", "After"} {
-					l.told(name, "resolved", 0)
+					l.wantNotified(name, "resolved", 0)
 				}
-				l.told("Before", "resolved", 1)
-				l.told("During", "resolved", 1)
+				l.wantNotified("Before", "resolved", 1)
+				l.wantNotified("During", "resolved", 1)
 			})
 		})
 	}
@@ -147,43 +147,43 @@ func TestWrongClockFromTheStart(t *testing.T) {
 				skews := make([]time.Duration, 3)
 				skews[wrong] = off
 				l := newClockLab(t, skews...)
-				l.live(2*time.Minute, "A", "B", "C")
+				l.run(2*time.Minute, "A", "B", "C")
 				n := l.nodes[wrong]
 				if err := n.Close(context.Background()); err != nil {
 					t.Fatal(err)
 				}
 				l.start(n)
-				l.live(2*time.Minute, "A", "B", "C", "D")
+				l.run(2*time.Minute, "A", "B", "C", "D")
 				l.end("A")
-				l.live(time.Minute, "B", "C", "D")
+				l.run(time.Minute, "B", "C", "D")
 				for _, name := range []string{"A", "B", "C", "D"} {
-					l.told(name, "firing", 1)
+					l.wantNotified(name, "firing", 1)
 				}
-				l.told("A", "resolved", 1)
+				l.wantNotified("A", "resolved", 1)
 				for _, name := range []string{"B", "C", "D"} {
-					l.told(name, "resolved", 0)
+					l.wantNotified(name, "resolved", 0)
 				}
-				l.seesSkew(n, off)
+				l.wantSkew(n, off)
 			})
 		})
 	}
 }
 
 // A node whose clock is set during a partition keeps using its previous time.
-func TestSetClockInACut(t *testing.T) {
+func TestSetClockDuringPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newClockLab(t, 0, 0, 0)
 		leader, others := l.leader()
-		l.live(time.Minute, "A", "B")
+		l.run(time.Minute, "A", "B")
 		l.net.Split([]string{leader.ip}, []string{others[0].ip, others[1].ip})
-		l.live(30*time.Second, "A", "B")
+		l.run(30*time.Second, "A", "B")
 		l.set(leader, time.Hour)
-		l.live(2*time.Minute, "A", "B")
+		l.run(2*time.Minute, "A", "B")
 		l.net.Heal()
-		l.live(2*time.Minute, "A", "B")
-		l.told("A", "firing", 1)
-		l.told("A", "resolved", 0)
-		l.told("B", "resolved", 0)
+		l.run(2*time.Minute, "A", "B")
+		l.wantNotified("A", "firing", 1)
+		l.wantNotified("A", "resolved", 0)
+		l.wantNotified("B", "resolved", 0)
 	})
 }
 
@@ -196,7 +196,7 @@ func (l *clockLab) set(n *labNode, skew time.Duration) {
 }
 
 // wantSkew checks that all nodes report the skew of one node.
-func (l *clockLab) seesSkew(of *labNode, skew time.Duration) {
+func (l *clockLab) wantSkew(of *labNode, skew time.Duration) {
 	l.t.Helper()
 	for _, n := range l.nodes {
 		for _, p := range n.Cluster().Peers.ListPeers() {

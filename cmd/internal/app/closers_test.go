@@ -33,7 +33,7 @@ func TestClosersRunLastInFirstOut(t *testing.T) {
 	}
 }
 
-func TestClosersLeaveBehindWhatHangs(t *testing.T) {
+func TestHungCloserIsAbandoned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c closers
 		free := make(chan struct{})

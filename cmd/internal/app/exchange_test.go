@@ -44,7 +44,7 @@ func TestSourcesReachOneNode(t *testing.T) {
 		for i := range 9 {
 			name, began := fmt.Sprintf("One%d", i), time.Now()
 			l.postTo(l.nodes[i%3], name, began, began.Add(time.Hour))
-			within(t, 100*time.Millisecond, "all nodes have the alert", func() bool {
+			waitFor(t, 100*time.Millisecond, "all nodes have the alert", func() bool {
 				return !slices.ContainsFunc(l.nodes, func(n *labNode) bool { return !slices.Contains(n.names(t), name) })
 			})
 			time.Sleep(20 * time.Second)
@@ -104,7 +104,7 @@ func TestAlertsAfterACut(t *testing.T) {
 		keep(10 * time.Second)
 		l.net.Heal()
 		healed := time.Now()
-		within(t, 3*time.Second, "all nodes have all alerts", func() bool {
+		waitFor(t, 3*time.Second, "all nodes have all alerts", func() bool {
 			return !slices.ContainsFunc(l.nodes, func(n *labNode) bool {
 				return !slices.Equal(n.names(t), []string{"Kept", "Left", "Right"})
 			})
@@ -139,7 +139,7 @@ func TestFreshNodeGetsAlerts(t *testing.T) {
 		last.opts.Settings.DataDir = t.TempDir()
 		time.Sleep(10 * time.Second)
 		l.start(last)
-		within(t, 20*time.Second, "the node has the alerts", func() bool { return len(last.names(t)) == 20 })
+		waitFor(t, 20*time.Second, "the node has the alerts", func() bool { return len(last.names(t)) == 20 })
 		time.Sleep(70 * time.Second)
 		for i := range 20 {
 			name := fmt.Sprintf("Old%d", i)

@@ -22,7 +22,7 @@ func TestReceiverSeriesFollowTheConfiguration(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()
-		l := newLabOf(t, 1, func(n *labNode) { n.opts.Features, n.opts.Registerer, n.opts.Gatherer = features, registry, registry })
+		l := newLabWith(t, 1, func(n *labNode) { n.opts.Features, n.opts.Registerer, n.opts.Gatherer = features, registry, registry })
 		n := l.nodes[0]
 		has := func(text string) bool {
 			return strings.Contains(n.do(http.MethodGet, "/metrics", "").Body.String(), text)
@@ -34,9 +34,9 @@ func TestReceiverSeriesFollowTheConfiguration(t *testing.T) {
 			}
 		}
 		const series = `alertmanager_notifications_total{integration="webhook",receiver_name="team"} `
-		within(t, time.Minute, "the series reads 0", func() bool { return has(series + "0") })
+		waitFor(t, time.Minute, "the series reads 0", func() bool { return has(series + "0") })
 		l.post(`{"alertname":"A"}`, time.Now().Add(time.Hour))
-		within(t, time.Minute, "the series reads 1", func() bool { return has(series + "1") })
+		waitFor(t, time.Minute, "the series reads 1", func() bool { return has(series + "1") })
 		if reload(labConfig + "  - name: unused\n"); !has(series + "1") {
 			t.Error("a reload has reset the series")
 		}
@@ -48,7 +48,7 @@ func TestReceiverSeriesFollowTheConfiguration(t *testing.T) {
 
 // This test is not parallel, because the matcher syntax is global.
 func TestMatcherWarningIsLoggedOnce(t *testing.T) {
-	var log lines
+	var log logBuffer
 	if _, err := app.UseFeatures("", slog.New(slog.NewTextHandler(&log, nil))); err != nil {
 		t.Fatal(err)
 	}

@@ -96,7 +96,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseRejectsInvalidFlags(t *testing.T) {
 	for _, args := range [][]string{
 		{"--no-such.flag"},
 		{"--data.retention=soon"},

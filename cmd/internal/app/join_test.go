@@ -24,12 +24,12 @@ import (
 // newLoneNodes starts size nodes without peers, each with a configuration file of its own.
 func newLoneNodes(t *testing.T, size int, changes ...func(*labNode)) *lab {
 	t.Helper()
-	l := newLabOf(t, size, func(n *labNode) {
+	l := newLabWith(t, size, func(n *labNode) {
 		s := &n.opts.Settings
 		s.Cluster.Peers, s.Raft.BootstrapExpect = nil, 0
 		s.ConfigFile = filepath.Join(t.TempDir(), "alertmanager.yml")
 		n.writeConfig(t, labConfig)
-		secured(n)
+		withTLS(n)
 		for _, change := range changes {
 			change(n)
 		}
@@ -91,11 +91,11 @@ func (l *lab) mustJoin(n *labNode, r model.JoinRequest) model.JoinImport {
 	return *result.Import
 }
 
-func at(host string) model.JoinRequest { return model.JoinRequest{Address: host + ":9094"} }
+func joinAt(host string) model.JoinRequest { return model.JoinRequest{Address: host + ":9094"} }
 
 func (l *lab) awaitOneCluster(nodes ...*labNode) {
 	l.t.Helper()
-	within(l.t, time.Minute, "one cluster with all nodes as voters", func() bool {
+	waitFor(l.t, time.Minute, "one cluster with all nodes as voters", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *labNode) bool {
 			q := n.Cluster().Peers.Quorum()
 			return !q.Held || q.Voters != len(nodes) || n.Machine().View().Cluster() != nodes[0].Machine().View().Cluster()
@@ -190,7 +190,7 @@ func TestThreeLoneNodesBecomeOneCluster(t *testing.T) {
 				var wg sync.WaitGroup
 				for i, n := range l.nodes[1:] {
 					wg.Go(func() {
-						result, refusal := l.tryJoin(n, at("node1"))
+						result, refusal := l.tryJoin(n, joinAt("node1"))
 						im := result.Import
 						if im == nil || im.Silences != 1 || im.Acks != 1-i || im.Notifications != 3 || len(im.Refused) > 0 || im.ConfigChanged {
 							t.Errorf("%s: %s %+v", n.ip, refusal, im)
@@ -207,7 +207,7 @@ func TestThreeLoneNodesBecomeOneCluster(t *testing.T) {
 					t.Errorf("node1 lacks the alerts of node3: %s", alerts)
 				}
 
-				if again, refusal := l.nodes[1].askToJoin(at("node1")); !strings.HasPrefix(again.Message, "nothing to do") || again.Import == nil {
+				if again, refusal := l.nodes[1].askToJoin(joinAt("node1")); !strings.HasPrefix(again.Message, "nothing to do") || again.Import == nil {
 					t.Errorf("repeated join: %+v %s", again, refusal)
 				}
 
@@ -220,7 +220,7 @@ func TestThreeLoneNodesBecomeOneCluster(t *testing.T) {
 				l.awaitOneCluster(l.nodes...)
 				time.Sleep(time.Minute)
 				l.wantNotifications("after a restart of all nodes", want)
-				within(t, time.Minute, "the states are equal", l.settled)
+				waitFor(t, time.Minute, "the states are equal", l.isSettled)
 			})
 		})
 	}
@@ -230,10 +230,10 @@ func TestRefusedJoinChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLoneNodes(t, 3)
 		target, n, member := l.nodes[0], l.nodes[1], l.nodes[2]
-		l.mustJoin(member, at("node1"))
+		l.mustJoin(member, joinAt("node1"))
 		l.awaitOneCluster(target, member)
 		target.mustDo(t, http.MethodPut, "/api/tocsin/v1/raft/join-policy", `{"require":"token"}`)
-		withToken := at("node1")
+		withToken := joinAt("node1")
 		withToken.Token = target.createToken(t, "raft/tokens", "")
 		n.mute(t, "alertname", "Muted")
 		before := n.Machine().View().Cluster()
@@ -243,12 +243,12 @@ func TestRefusedJoinChangesNothing(t *testing.T) {
 				t.Fatalf("join at %s: %q, want %q", r.Address, refusal, says)
 			}
 		}
-		refused(n, at("node1"), "the cluster is closed")
-		refused(n, at("node2"), "own address")
-		refused(n, at("10.0.0.2"), "own address")
-		refused(n, at("10.0.0.9"), "this node is unchanged")
-		refused(member, at("node2"), "member of a cluster with other nodes")
-		refused(member, at("node3"), "own address")
+		refused(n, joinAt("node1"), "the cluster is closed")
+		refused(n, joinAt("node2"), "own address")
+		refused(n, joinAt("10.0.0.2"), "own address")
+		refused(n, joinAt("10.0.0.9"), "this node is unchanged")
+		refused(member, joinAt("node2"), "member of a cluster with other nodes")
+		refused(member, joinAt("node3"), "own address")
 
 		// The next two attempts get a certificate, which uses up the single-use token.
 		n.opts.Settings.Cluster.AdvertiseAddress = "10.0.0.77:9094"
@@ -286,7 +286,7 @@ func TestLoneNodesJoinEachOther(t *testing.T) {
 					n.mute(t, "alertname", n.ip)
 					wg.Go(func() {
 						time.Sleep(time.Duration(i) * lead)
-						n.askToJoin(at(l.nodes[1-i].ip))
+						n.askToJoin(joinAt(l.nodes[1-i].ip))
 					})
 				}
 				wg.Wait()
@@ -296,7 +296,7 @@ func TestLoneNodesJoinEachOther(t *testing.T) {
 				}
 				l.reopen(moving[0])
 				l.awaitOneCluster(l.nodes...)
-				within(t, time.Minute, "both silences are imported", func() bool { return l.nodes[0].Machine().View().SilenceCount() == 2 })
+				waitFor(t, time.Minute, "both silences are imported", func() bool { return l.nodes[0].Machine().View().SilenceCount() == 2 })
 			})
 		})
 	}
@@ -311,7 +311,7 @@ func TestJoinAdoptsTheClustersConfiguration(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := target.Machine().View().Config()
-		if im := l.mustJoin(n, at("node1")); !im.ConfigChanged || im.ConfigVersion != want.Rev {
+		if im := l.mustJoin(n, joinAt("node1")); !im.ConfigChanged || im.ConfigVersion != want.Rev {
 			t.Errorf("result: %+v", im)
 		}
 		for range 2 {
@@ -353,7 +353,7 @@ func TestImportPassesTheAccessPolicy(t *testing.T) {
 			{target.createToken(t, "tokens", `{"name":"db","role":"operator","team":"db"}`), "does not have the matchers", 1, 0, 2},
 			{target.createToken(t, "tokens", `{"name":"op","role":"operator"}`), "", 2, 1, 0},
 		} {
-			r := at("node1")
+			r := joinAt("node1")
 			r.ImportToken = c.token
 			im := l.mustJoin(n, r)
 			named := slices.ContainsFunc(im.Refused, func(r model.RefusedImport) bool { return r.ID == foreign && strings.Contains(r.Reason, c.reason) })
@@ -390,7 +390,7 @@ func TestStalledJoin(t *testing.T) {
 			strings.Replace(silenceOf("alertname", "Nightly"), `"endsAt":"2100-01-01T00:00:00Z"`, `"endsAt":"2000-01-01T00:02:00Z","annotations":{"tocsin_repeat":"day 03:00"}`, 1))
 		n.fire(t, "Before", "a")
 		time.Sleep(10 * time.Second)
-		if result, refusal := n.askToJoin(at("node1")); !result.Pending {
+		if result, refusal := n.askToJoin(joinAt("node1")); !result.Pending {
 			t.Fatal(refusal)
 		}
 		n.mute(t, "alertname", "Muted") // after the admission, before the restart
@@ -404,7 +404,7 @@ func TestStalledJoin(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		want := map[string]int{"Before": 1, "Muted": 0, "During": 1}
 		l.wantNotifications("while the join is stalled", want)
-		if result, refusal := n.askToJoin(at("node1")); !result.Pending || !strings.Contains(result.Message, "waiting for a leader") {
+		if result, refusal := n.askToJoin(joinAt("node1")); !result.Pending || !strings.Contains(result.Message, "waiting for a leader") {
 			t.Errorf("stalled join: %+v %s", result, refusal)
 		}
 		if got := n.remote(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusForbidden {
@@ -418,7 +418,7 @@ func TestStalledJoin(t *testing.T) {
 		l.awaitOneCluster(l.nodes...)
 		time.Sleep(2 * time.Minute)
 		l.wantNotifications("after the join", want)
-		im := l.mustJoin(n, at("node1"))
+		im := l.mustJoin(n, joinAt("node1"))
 		repeats := slices.ContainsFunc(slices.Collect(target.Machine().View().Silences()), (*model.Silence).Repeats)
 		if im.Silences != 2 || !repeats {
 			t.Errorf("recurring silence imported: %t, result: %+v", repeats, im)
@@ -439,10 +439,10 @@ func TestStalledJoinCanBeRedirected(t *testing.T) {
 		l := newLoneNodes(t, 3)
 		n := l.nodes[1]
 		n.mute(t, "alertname", "Muted")
-		n.askToJoin(at("node1"))
+		n.askToJoin(joinAt("node1"))
 		l.closeNode(l.nodes[0])
 		l.reopen(n)
-		if im := l.mustJoin(n, at("node3")); im.Silences != 1 {
+		if im := l.mustJoin(n, joinAt("node3")); im.Silences != 1 {
 			t.Errorf("result: %+v", im)
 		}
 		l.awaitOneCluster(l.nodes[1:]...)
@@ -462,7 +462,7 @@ func TestInterruptedJoinResumes(t *testing.T) {
 				n.fire(t, "Before", "a")
 				time.Sleep(10 * time.Second)
 				l.net.Delay("10.0.0.1", "10.0.0.2", 50*time.Millisecond)
-				n.askToJoin(at("node1"))
+				n.askToJoin(joinAt("node1"))
 				l.reopen(n)
 				time.Sleep(after)
 				l.net.Split([]string{"10.0.0.1"}, []string{"10.0.0.2"})
@@ -473,7 +473,7 @@ func TestInterruptedJoinResumes(t *testing.T) {
 				l.awaitOneCluster(l.nodes...)
 				time.Sleep(time.Minute)
 				l.wantNotifications("after the join", map[string]int{"Before": 1, "Muted": 0})
-				if im := l.mustJoin(n, at("node1")); im.Silences != 1 || im.Notifications != 1 {
+				if im := l.mustJoin(n, joinAt("node1")); im.Silences != 1 || im.Notifications != 1 {
 					t.Errorf("result: %+v", im)
 				}
 			})
@@ -488,8 +488,8 @@ func TestJoinAfterCrash(t *testing.T) {
 		target, n := l.nodes[0], l.nodes[1]
 		l.net.Freeze("10.0.0.100")
 		n.fire(t, "InFlight", "a")
-		within(t, 10*time.Second, "the claim", func() bool { return n.Machine().View().ClaimCount() == 1 })
-		n.askToJoin(at("node1"))
+		waitFor(t, 10*time.Second, "the claim", func() bool { return n.Machine().View().ClaimCount() == 1 })
+		n.askToJoin(joinAt("node1"))
 		n.mute(t, "alertname", "Muted")
 		synctest.Wait()
 		crashed := t.TempDir()
@@ -499,15 +499,15 @@ func TestJoinAfterCrash(t *testing.T) {
 		_ = n.Close(t.Context()) // reports the notification that it abandons
 		l.net.Thaw("10.0.0.100")
 		time.Sleep(time.Second)
-		before := len(l.inbox.pages())
+		before := len(l.inbox.notifications())
 		n.opts.Settings.DataDir = crashed
 		l.start(n)
-		if im := l.mustJoin(n, at("node1")); im.Silences != 1 || im.Notifications != 1 {
+		if im := l.mustJoin(n, joinAt("node1")); im.Silences != 1 || im.Notifications != 1 {
 			t.Errorf("result: %+v", im)
 		}
 		n.fire(t, "InFlight", "a")
 		time.Sleep(time.Minute)
-		if got := len(l.inbox.pages()) - before; got != 1 || target.Machine().View().ClaimCount() > 0 {
+		if got := len(l.inbox.notifications()) - before; got != 1 || target.Machine().View().ClaimCount() > 0 {
 			t.Errorf("the notification in doubt was sent %d more times, want once and no claim left", got)
 		}
 	})
@@ -516,7 +516,7 @@ func TestJoinAfterCrash(t *testing.T) {
 // A machine replaces a dead member at its address, and the follower that admits it fails.
 func TestLoneNodeReplacesDeadMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 5, secured)
+		l := newLabWith(t, 5, withTLS)
 		_, followers := l.leader()
 		n, via := followers[0], followers[1]
 		l.closeNode(n)
@@ -524,11 +524,11 @@ func TestLoneNodeReplacesDeadMember(t *testing.T) {
 		s.DataDir, s.Cluster.Peers, s.Raft.BootstrapExpect = t.TempDir(), nil, 0
 		l.start(n)
 		time.Sleep(5 * time.Second)
-		if result, refusal := n.askToJoin(at(via.ip)); !result.Pending {
+		if result, refusal := n.askToJoin(joinAt(via.ip)); !result.Pending {
 			t.Fatal(refusal)
 		}
 		l.closeNode(via)
-		l.mustJoin(n, at(via.ip))
+		l.mustJoin(n, joinAt(via.ip))
 		l.start(via)
 		l.awaitOneCluster(l.nodes...)
 	})
@@ -543,7 +543,7 @@ func TestJoinImportsNoNotificationsOfAnotherDestination(t *testing.T) {
 		target, n := l.nodes[0], l.nodes[1]
 		n.fire(t, "Disk", "a")
 		time.Sleep(10 * time.Second)
-		request := at("node1")
+		request := joinAt("node1")
 		request.Token = target.createToken(t, "raft/tokens", `{"ttl_seconds":600,"uses":1}`)
 		if im := l.mustJoin(n, request); im.Notifications != 0 {
 			t.Errorf("imported %d notification records", im.Notifications)
@@ -567,7 +567,7 @@ func TestOldPermissionsEndWithTheJoin(t *testing.T) {
 		target, n := l.nodes[0], l.nodes[1]
 		target.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"none"}`)
 		old := n.createToken(t, "tokens", `{"name":"old","role":"admin"}`)
-		n.askToJoin(at("node1"))
+		n.askToJoin(joinAt("node1"))
 		l.net.Split([]string{target.ip}, []string{n.ip})
 		l.reopen(n)
 		time.Sleep(time.Second)
@@ -595,7 +595,7 @@ func TestOldPermissionsEndWithTheJoin(t *testing.T) {
 		}
 		synctest.Wait()
 		l.net.Heal()
-		l.mustJoin(n, at("node1"))
+		l.mustJoin(n, joinAt("node1"))
 		close(joined)
 		wg.Wait()
 	})
@@ -619,7 +619,7 @@ func TestAcknowledgementsHoldDuringAStalledJoin(t *testing.T) {
 		n.fire(t, "Disk", "a")
 		time.Sleep(10 * time.Second)
 		n.ack(t, "Disk")
-		n.askToJoin(at("node1"))
+		n.askToJoin(joinAt("node1"))
 		l.closeNode(l.nodes[0])
 		l.reopen(n)
 		time.Sleep(5 * time.Minute)
@@ -632,11 +632,11 @@ func TestStalledJoinFollowsAReinstalledNode(t *testing.T) {
 		l := newLoneNodes(t, 2)
 		target, n := l.nodes[0], l.nodes[1]
 		n.mute(t, "alertname", "Muted")
-		n.askToJoin(at("node1"))
+		n.askToJoin(joinAt("node1"))
 		target.opts.Settings.DataDir = t.TempDir()
 		l.reopen(target)
 		l.reopen(n)
-		if im := l.mustJoin(n, at("node1")); im.Silences != 1 {
+		if im := l.mustJoin(n, joinAt("node1")); im.Silences != 1 {
 			t.Errorf("result: %+v", im)
 		}
 		l.awaitOneCluster(l.nodes...)

@@ -24,10 +24,10 @@ import (
 )
 
 // realTimeout limits every wait in the tests that use a real network.
-const patience = time.Minute
+const realTimeout = time.Minute
 
 // singleNodeOptions returns the options of a node without clustering, on free ports.
-func alone(t *testing.T, config string) app.Options {
+func singleNodeOptions(t *testing.T, config string) app.Options {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "alertmanager.yml")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
@@ -51,7 +51,7 @@ func open(t *testing.T, o app.Options) *app.Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { shut(t, n) })
+	t.Cleanup(func() { closeNode(t, n) })
 	awaitConfig(t, n)
 	return n
 }
@@ -59,7 +59,7 @@ func open(t *testing.T, o app.Options) *app.Node {
 // awaitConfig waits for the configuration, which on a busy machine may take longer than Open waits.
 func awaitConfig(t *testing.T, n *app.Node) {
 	t.Helper()
-	for late := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+	for late := time.Now().Add(realTimeout); ; time.Sleep(20 * time.Millisecond) {
 		w := httptest.NewRecorder()
 		n.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/api/v2/receivers", nil))
 		if strings.Contains(w.Body.String(), `"name"`) {
@@ -71,7 +71,7 @@ func awaitConfig(t *testing.T, n *app.Node) {
 	}
 }
 
-func shut(t *testing.T, n *app.Node) {
+func closeNode(t *testing.T, n *app.Node) {
 	t.Helper()
 	if err := n.Close(context.Background()); err != nil {
 		t.Error(err)
@@ -79,7 +79,7 @@ func shut(t *testing.T, n *app.Node) {
 }
 
 // newWebhook starts a webhook receiver on a real port.
-func hook(t *testing.T) (url string, got <-chan *testkit.Message) {
+func newWebhook(t *testing.T) (url string, got <-chan *testkit.Message) {
 	t.Helper()
 	pages := make(chan *testkit.Message, 100)
 	sink := testkit.NewSink(t, "hook")
@@ -99,21 +99,21 @@ func hookConfig(url string) string {
 }
 
 func TestOneNode(t *testing.T) {
-	url, got := hook(t)
-	o := alone(t, hookConfig(url))
+	url, got := newWebhook(t)
+	o := singleNodeOptions(t, hookConfig(url))
 	n := open(t, o)
 	postOne(t, n, "A")
-	want(t, got, "A")
+	wantNotification(t, got, "A")
 
 	// I11: a restart repeats no settled notification.
-	shut(t, n)
+	closeNode(t, n)
 	n = open(t, o)
 	postOne(t, n, "A")
 	postOne(t, n, "B")
-	want(t, got, "B")
+	wantNotification(t, got, "B")
 	select {
 	case p := <-got:
-		t.Errorf("told again after a restart: %+v", p)
+		t.Errorf("notified again after a restart: %+v", p)
 	case <-time.After(300 * time.Millisecond): // three group intervals
 	}
 }
@@ -130,20 +130,20 @@ func postOne(t *testing.T, n *app.Node, name string) {
 	}
 }
 
-func want(t *testing.T, got <-chan *testkit.Message, name string) {
+func wantNotification(t *testing.T, got <-chan *testkit.Message, name string) {
 	t.Helper()
 	select {
 	case p := <-got:
 		if p.Status != "firing" || len(p.Alerts) != 1 || p.Alerts[0].Labels["alertname"] != name {
-			t.Errorf("told %+v, want %s", p, name)
+			t.Errorf("notified %+v, want %s", p, name)
 		}
-	case <-time.After(patience):
-		t.Fatalf("%s was not told", name)
+	case <-time.After(realTimeout):
+		t.Fatalf("%s was not notified", name)
 	}
 }
 
-func TestDataFolderIsPrivate(t *testing.T) {
-	o := alone(t, hookConfig("http://127.0.0.1:1"))
+func TestDataDirIsPrivate(t *testing.T) {
+	o := singleNodeOptions(t, hookConfig("http://127.0.0.1:1"))
 	if err := os.MkdirAll(o.Settings.DataDir, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -184,11 +184,11 @@ func TestPortInUse(t *testing.T) {
 			s.Cluster.ListenAddress, s.Raft.ListenAddress = "127.0.0.1:0", taken
 		},
 	} {
-		o := alone(t, hookConfig("http://127.0.0.1:1"))
+		o := singleNodeOptions(t, hookConfig("http://127.0.0.1:1"))
 		set(&o.Settings)
 		n, err := app.Open(t.Context(), o)
 		if err == nil {
-			shut(t, n)
+			closeNode(t, n)
 		}
 		if err == nil || !strings.Contains(err.Error(), flag) || !strings.Contains(err.Error(), taken) {
 			t.Errorf("%s: %v", flag, err)
@@ -197,7 +197,7 @@ func TestPortInUse(t *testing.T) {
 }
 
 func TestBadFirstConfiguration(t *testing.T) {
-	o := alone(t, "route:\n  receiver: nobody\n  group_wait: soon\nreceivers:\n- nam: team\n")
+	o := singleNodeOptions(t, "route:\n  receiver: nobody\n  group_wait: soon\nreceivers:\n- nam: team\n")
 	_, err := app.Open(t.Context(), o)
 	for _, place := range []string{":3:", ":5:"} {
 		if err == nil || !strings.Contains(err.Error(), o.Settings.ConfigFile+place) {
@@ -212,12 +212,12 @@ func TestBadFirstConfiguration(t *testing.T) {
 }
 
 func TestDamagedFilesAreSetAside(t *testing.T) {
-	url, got := hook(t)
-	o := alone(t, hookConfig(url))
+	url, got := newWebhook(t)
+	o := singleNodeOptions(t, hookConfig(url))
 	n := open(t, o)
 	postOne(t, n, "A")
-	want(t, got, "A")
-	shut(t, n)
+	wantNotification(t, got, "A")
+	closeNode(t, n)
 	for _, file := range []string{"state.db", "local.db", "alerts.wal"} {
 		if err := os.WriteFile(filepath.Join(o.Settings.DataDir, file), []byte("not a database"), 0o600); err != nil {
 			t.Fatal(err)
@@ -232,11 +232,11 @@ func TestDamagedFilesAreSetAside(t *testing.T) {
 	// The Raft log has restored the ledger.
 	postOne(t, n, "A")
 	postOne(t, n, "B")
-	want(t, got, "B")
+	wantNotification(t, got, "B")
 }
 
 func TestMetricsAndSilenceLog(t *testing.T) {
-	o := alone(t, hookConfig("http://127.0.0.1:1"))
+	o := singleNodeOptions(t, hookConfig("http://127.0.0.1:1"))
 	o.Settings.Silences.Log = true
 	var logged strings.Builder
 	o.Logger = slog.New(slog.NewTextHandler(&logged, nil))
@@ -263,18 +263,18 @@ func TestMetricsAndSilenceLog(t *testing.T) {
 			t.Errorf("metrics lack %s", want)
 		}
 	}
-	shut(t, n)
+	closeNode(t, n)
 	if !strings.Contains(logged.String(), `msg="Silence set"`) {
 		t.Errorf("--log.silences logged\n%s", logged.String())
 	}
 }
 
-func TestDataFolderInUse(t *testing.T) {
-	o := alone(t, hookConfig("http://127.0.0.1:1"))
+func TestDataDirInUse(t *testing.T) {
+	o := singleNodeOptions(t, hookConfig("http://127.0.0.1:1"))
 	open(t, o)
 	n, err := app.Open(t.Context(), o)
 	if err == nil {
-		shut(t, n)
+		closeNode(t, n)
 	}
 	if !errors.Is(err, store.ErrLocked) || !strings.Contains(err.Error(), "--storage.path") {
 		t.Errorf("a second node on the same directory: %v", err)

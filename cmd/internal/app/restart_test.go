@@ -42,7 +42,7 @@ func newPower(t *testing.T, change func(*labNode)) *power {
 	if err := os.WriteFile(file, []byte(restartConfig), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := &power{lab: newLabOf(t, 3, func(n *labNode) {
+	p := &power{lab: newLabWith(t, 3, func(n *labNode) {
 		n.opts.Settings.ConfigFile = file
 		change(n)
 	})}
@@ -109,7 +109,7 @@ func (p *power) wants(name, why string, want ...message) {
 	p.t.Helper()
 	var told []string
 	good := true
-	for _, g := range p.inbox.pages() {
+	for _, g := range p.inbox.notifications() {
 		if len(g.Alerts) == 0 || g.Alerts[0].Labels["alertname"] != name {
 			continue
 		}

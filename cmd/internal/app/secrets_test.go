@@ -2,6 +2,7 @@ package app_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -12,16 +13,23 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 )
 
 // lockedBuffer is a buffer for concurrent writers.
-type locked struct {
+type lockedBuffer struct {
 	mu sync.Mutex
 	bytes.Buffer
 }
 
-func (l *locked) Write(p []byte) (int, error) {
+func (l *lockedBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.Buffer.Write(p)
@@ -29,7 +37,7 @@ func (l *locked) Write(p []byte) (int, error) {
 
 // Secrets that a receiver echoes in its response reach neither the delivery history, nor the log,
 // nor a file.
-func TestAnswersKeepSecrets(t *testing.T) {
+func TestReceiverResponsesAreRedacted(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, password, _ := r.BasicAuth()
 		http.Error(w, fmt.Sprintf("Cannot POST %s (%s, %s)", r.URL.Path, r.Header.Get("Authorization"), password), http.StatusNotFound)
@@ -41,14 +49,14 @@ func TestAnswersKeepSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	o := alone(t, fmt.Sprintf("route: {receiver: team, group_wait: 10ms}\nreceivers: [{name: team, webhook_configs: "+
+	o := singleNodeOptions(t, fmt.Sprintf("route: {receiver: team, group_wait: 10ms}\nreceivers: [{name: team, webhook_configs: "+
 		"[{url_file: %[1]s/url, http_config: {basic_auth: {username: me, password_file: %[1]s/password}}}]}]\n", dir))
-	var log locked
+	var log lockedBuffer
 	o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	n := open(t, o)
 	postOne(t, n, "A")
 	var history string
-	for late := time.Now().Add(patience); !strings.Contains(history, "Cannot POST"); time.Sleep(20 * time.Millisecond) {
+	for late := time.Now().Add(realTimeout); !strings.Contains(history, "Cannot POST"); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(late) {
 			t.Fatalf("the history has no response: %s", history)
 		}
@@ -56,7 +64,7 @@ func TestAnswersKeepSecrets(t *testing.T) {
 		n.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/api/tocsin/v1/deliveries", nil))
 		history = w.Body.String()
 	}
-	shut(t, n)
+	closeNode(t, n)
 	kept, files := map[string]string{"the history": history, "the log": log.String()}, 0
 	err := filepath.WalkDir(o.Settings.DataDir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
@@ -77,4 +85,114 @@ func TestAnswersKeepSecrets(t *testing.T) {
 			}
 		}
 	}
+}
+
+// secretConfig has a secret in every possible place. All of them have the same prefix.
+const secretConfig = `global:
+  smtp_auth_password: PLANTED-smtp
+  slack_api_url: http://10.0.0.101:80/PLANTED-slack
+  opsgenie_api_key: PLANTED-opsgenie
+  http_config:
+    oauth2: {client_id: id, client_secret: PLANTED-oauth, token_url: "http://10.0.0.101:80/token"}
+route:
+  receiver: team
+  group_by: [alertname]
+  group_wait: 1s
+receivers:
+  - name: team
+    webhook_configs:
+      - url: http://10.0.0.101:80/hook?key=PLANTED-url
+        http_config: {basic_auth: {username: u, password: PLANTED-basic}}
+      - url: http://u:PLANTED-userinfo@10.0.0.101:80/hook
+        http_config: {authorization: {credentials: PLANTED-credentials}}
+    pagerduty_configs:
+      - routing_key: PLANTED-pagerduty
+        url: http://10.0.0.101:80/
+    telegram_configs:
+      - bot_token: PLANTED-telegram
+        chat_id: 1
+        api_url: http://10.0.0.101:80
+    slack_configs:
+      - channel: c
+    email_configs:
+      - to: a@example.org
+        from: b@example.org
+        smarthost: 127.0.0.1:1
+        auth_username: u
+        auth_password: PLANTED-mail
+`
+
+// Secrets of the configuration, of tokens and of records appear in no response and in no log line,
+// although every receiver fails with them.
+func TestSecretsAreNeverRevealed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log logBuffer
+		l := newLabWith(t, 2, func(n *labNode) {
+			registry := prometheus.NewRegistry()
+			n.opts.Registerer, n.opts.Gatherer = registry, registry
+			n.opts.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		})
+		a := l.nodes[0]
+		body, err := json.Marshal(map[string]string{"yaml": secretConfig, "author": "ann"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // so that there is a difference to show
+			if w := a.do("POST", "/api/tocsin/v1/config", string(body)); w.Code != http.StatusOK {
+				t.Fatalf("apply: %d %s", w.Code, w.Body)
+			}
+			body = bytes.ReplaceAll(body, []byte("PLANTED-"), []byte("PLANTED-2-"))
+		}
+		secret := l.token(a, "ann", "admin", 0)
+		for _, kind := range []model.RecordKind{model.RecordPKI, model.RecordJoinToken, model.RecordAPIToken, model.RecordBackup} {
+			put := command.PutRecord{Record: kind, Name: "planted", Body: []byte("PLANTED-record")}
+			if _, err := a.Cluster().Raft.ProposeAs(t.Context(), model.Actor{Name: "local"}, put); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.post(`{"alertname":"x"}`, time.Now().Add(time.Hour))
+		time.Sleep(time.Minute)
+		wrong := secret[:len(secret)-3] + "xxx"
+		a.doRemote("GET", "/api/v2/status", "", "Authorization", "Bearer "+wrong)
+		// Validation errors must not reveal secrets either.
+		broken := strings.ReplaceAll(secretConfig, "smtp_auth_password: PLANTED-smtp", "smtp_auth_password: [PLANTED-smtp]")
+		if body, err = json.Marshal(map[string]string{"yaml": broken}); err != nil {
+			t.Fatal(err)
+		}
+		responses := map[string]string{"POST config/check": a.do("POST", "/api/tocsin/v1/config/check", string(body)).Body.String()}
+
+		for _, route := range access.Routes() {
+			method, path, _ := strings.Cut(route, " ")
+			switch {
+			case method != http.MethodGet, strings.HasPrefix(path, "/debug/"):
+				continue
+			case path == "/api/tocsin/v1/snapshot":
+				continue // a backup is the state itself
+			}
+			path = strings.NewReplacer(":rev", "2", ":silenceID", "x", ":sid", "x").Replace(path)
+			for _, n := range l.nodes {
+				w := n.doRemote(method, path, "", "Authorization", "Bearer "+secret)
+				responses[n.ip+" "+route] = w.Body.String()
+				if w.Code == http.StatusUnauthorized || w.Code == http.StatusForbidden {
+					t.Errorf("%s: %d %s", route, w.Code, w.Body)
+				}
+			}
+		}
+		responses["the log"] = log.String()
+		for where, text := range responses {
+			for _, s := range []string{"PLANTED", secret[20:], wrong[20:]} {
+				if i := strings.Index(text, s); i >= 0 {
+					t.Errorf("%s has a secret: …%s…", where, text[max(0, i-120):min(len(text), i+60)])
+				}
+			}
+		}
+		for what, want := range map[string]string{
+			"the log": "Notification failed", a.ip + " GET /api/tocsin/v1/config": "slack_configs", a.ip + " GET /api/tocsin/v1/audit": "api_token.create",
+			a.ip + " GET /api/tocsin/v1/deliveries": "team", a.ip + " GET /api/tocsin/v1/tokens": `"ann"`,
+		} {
+			if !strings.Contains(responses[what], want) {
+				t.Errorf("%s lacks %q, so the test proves nothing: %.300s", what, want, responses[what])
+			}
+		}
+	})
 }

@@ -13,10 +13,14 @@ import (
 	"log/slog"
 	"math/big"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tocsin/cmd/internal/app"
@@ -24,7 +28,7 @@ import (
 
 // writeOwnPKI writes an operator's own CA, one loopback certificate for all nodes, and the file for
 // --cluster.tls-config.
-func ownPKI(t *testing.T) string {
+func writeOwnPKI(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	caKey, nodeKey := newKey(t), newKey(t)
@@ -110,8 +114,8 @@ func onLoopbackWith(t *testing.T, logger *slog.Logger, change func(*app.Settings
 }
 
 func TestOwnCertificatesBetweenNodes(t *testing.T) {
-	own := ownPKI(t)
-	var log lines
+	own := writeOwnPKI(t)
+	var log logBuffer
 	a, err := onLoopbackWith(t, slog.New(slog.NewTextHandler(&log, nil)), func(s *app.Settings) { s.Cluster.TLSConfigFile = own })
 	if err != nil {
 		t.Fatal(err)
@@ -137,7 +141,7 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 			t.Error("a client without a certificate got a response")
 		}
 	}
-	for end := time.Now().Add(patience); !strings.Contains(log.String(), "provide a certificate"); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(realTimeout); !strings.Contains(log.String(), "provide a certificate"); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("the refusal was not logged:\n%s", log.String())
 		}
@@ -147,7 +151,7 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(patience); !strings.Contains(c.Cluster().Status().Node.Waiting, "tls"); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(realTimeout); !strings.Contains(c.Cluster().Status().Node.Waiting, "tls"); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("the node without them is %+v", c.Cluster().Status())
 		}
@@ -166,7 +170,7 @@ func TestBadSecurityFlags(t *testing.T) {
 		}
 		return path
 	}
-	good := ownPKI(t)
+	good := writeOwnPKI(t)
 	b, err := os.ReadFile(good)
 	if err != nil {
 		t.Fatal(err)
@@ -193,4 +197,119 @@ func TestBadSecurityFlags(t *testing.T) {
 			t.Errorf("%v, want %q in it", err, want)
 		}
 	}
+}
+
+// A member starts without its certificates, reports that, and recovers when they are restored. A
+// new node does not start.
+func TestMissingOwnCertificates(t *testing.T) {
+	own := writeOwnPKI(t)
+	text, err := os.ReadFile(own)
+	if err != nil {
+		t.Fatal(err)
+	}
+	path, folder := strings.Replace(own, "tls.yml", "tls-b.yml", 1), t.TempDir()
+	put := func() {
+		if err := os.WriteFile(path, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a, err := onLoopback(t, func(s *app.Settings) { s.Cluster.TLSConfigFile = own })
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-a.Ready()
+	var log logBuffer
+	start := func() (*app.Node, error) {
+		return onLoopbackWith(t, slog.New(slog.NewTextHandler(&log, nil)), func(s *app.Settings) {
+			s.DataDir, s.Cluster.TLSConfigFile, s.Cluster.Peers = folder, path, []string{a.GossipAddress()}
+		})
+	}
+	if _, err := start(); err == nil || !strings.Contains(err.Error(), "no such file") || !strings.Contains(err.Error(), "tls-b.yml") || !strings.Contains(err.Error(), "put the file in place") {
+		t.Fatalf("a new node without the file: %v", err)
+	}
+	put()
+	b, err := start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-b.Ready()
+	if err := b.Close(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	if b, err = start(); err != nil {
+		t.Fatalf("a member does not start without the file: %v", err)
+	}
+	responses := b.Examine(t.Context())
+	if len(responses) == 0 || responses[0].Facts == nil || !strings.Contains(responses[0].Facts.TLSProblem, "tls-b.yml") || responses[0].Facts.Cluster.Quorum.Held {
+		t.Errorf("Examine() = %+v", responses)
+	}
+	if !strings.Contains(log.String(), "Failed to load --cluster.tls-config") {
+		t.Errorf("nothing in the log:\n%s", log.String())
+	}
+	if status := statusOf(t, b); !strings.Contains(status, "tls-b.yml") {
+		t.Errorf("its status is %s", status)
+	}
+	put()
+	for end := time.Now().Add(realTimeout); !b.Cluster().Status().Cluster.Quorum.Held; time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("the file is back, and the node is %+v", b.Cluster().Status())
+		}
+	}
+}
+
+// TestStatusNeedsNoDisk checks I15. Opening a pipe without a writer blocks like a file on a hung
+// disk.
+func TestStatusNeedsNoDisk(t *testing.T) {
+	own := writeOwnPKI(t)
+	n, err := onLoopback(t, func(s *app.Settings) { s.Cluster.TLSConfigFile = own })
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-n.Ready()
+	if err := os.Remove(own); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Mkfifo(own, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { // unblock the reader
+		if f, err := os.OpenFile(own, os.O_RDWR, 0); err == nil {
+			_ = f.Close()
+		}
+	})
+	answered := make(chan string, 1)
+	go func() { answered <- statusOf(t, n) }()
+	select {
+	case status := <-answered:
+		if !strings.Contains(status, `"held":true`) || strings.Contains(status, "warnings") {
+			t.Errorf("the status is %s", status)
+		}
+	case <-time.After(realTimeout):
+		t.Error("the status waits for the disk")
+	}
+}
+
+func statusOf(t *testing.T, n *app.Node) string {
+	t.Helper()
+	w := httptest.NewRecorder()
+	n.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/api/tocsin/v1/status", nil))
+	return w.Body.String()
+}
+
+// A node that waits for its peers has no quorum. Admitting a peer bootstraps the cluster there.
+func TestAdmitOnNodeWithoutCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 0)
+		n := l.newNode(0, 3, filepath.Join(t.TempDir(), "alertmanager.yml"))
+		n.writeConfig(t, labConfig)
+		withTLS(n)
+		l.nodes = append(l.nodes, n)
+		l.start(n)
+		time.Sleep(5 * time.Second)
+		n.mustDo(t, http.MethodPost, "/api/tocsin/v1/raft/admit", `{"address":"10.0.0.2:9094"}`)
+		l.awaitOneCluster(n)
+	})
 }

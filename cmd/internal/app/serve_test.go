@@ -22,23 +22,23 @@ func TestStopWhileStarting(t *testing.T) {
 	}
 	s.Cluster.ListenAddress, s.Raft.ListenAddress = "127.0.0.1:0", "127.0.0.1:0"
 	s.Cluster.Peers = []string{"127.0.0.1:1"}
-	serve := func(ctx context.Context, log *lines) error {
+	serve := func(ctx context.Context, log *logBuffer) error {
 		return app.Serve(ctx, app.Options{Settings: s, Logger: slog.New(slog.NewTextHandler(log, nil)), Overrides: app.Overrides{NoWeb: true}}, nil)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := serve(ctx, &lines{}); err != nil {
+	if err := serve(ctx, &logBuffer{}); err != nil {
 		t.Errorf("stopped before the start: %v", err)
 	}
 
 	ctx, cancel = context.WithCancel(t.Context())
 	defer cancel()
-	var log lines
+	var log logBuffer
 	stopped := make(chan error, 1)
 	began := time.Now()
 	go func() { stopped <- serve(ctx, &log) }()
 	for !strings.Contains(log.String(), "level=") {
-		if time.Since(began) > patience {
+		if time.Since(began) > realTimeout {
 			t.Fatal("it does not start")
 		}
 		time.Sleep(time.Millisecond)
@@ -50,22 +50,22 @@ func TestStopWhileStarting(t *testing.T) {
 
 	// Other startup errors are still returned.
 	s.Cluster.TLSConfigFile = filepath.Join(t.TempDir(), "none.yml")
-	if err := serve(t.Context(), &lines{}); err == nil {
+	if err := serve(t.Context(), &logBuffer{}); err == nil {
 		t.Error("a failed start returned no error")
 	}
 }
 
 // An empty --cluster.peer is ignored next to others, and never makes a new node bootstrap a
 // cluster.
-func TestPeersWithoutAValue(t *testing.T) {
+func TestEmptyPeers(t *testing.T) {
 	folder := t.TempDir()
-	start := func(log *lines, peers ...string) (*app.Node, error) {
+	start := func(log *logBuffer, peers ...string) (*app.Node, error) {
 		return onLoopbackWith(t, slog.New(slog.NewTextHandler(log, nil)), func(s *app.Settings) { s.DataDir, s.Cluster.Peers = folder, peers })
 	}
-	if _, err := start(&lines{}, "", ""); err == nil || !strings.Contains(err.Error(), "--cluster.peer is empty: set it to the HOST:PORT") {
+	if _, err := start(&logBuffer{}, "", ""); err == nil || !strings.Contains(err.Error(), "--cluster.peer is empty: set it to the HOST:PORT") {
 		t.Fatalf("a new node with an empty peer: %v", err)
 	}
-	n, err := start(&lines{})
+	n, err := start(&logBuffer{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestPeersWithoutAValue(t *testing.T) {
 	if err := n.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	var log lines
+	var log logBuffer
 	if n, err = start(&log, ""); err != nil {
 		t.Fatalf("a member with an empty peer: %v", err)
 	}

@@ -39,7 +39,7 @@ func (l *lab) wantState(t *testing.T, id string, want model.SilenceState, when s
 func TestWindowWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 3, func(*labNode) {})
+		l := newLabWith(t, 3, func(*labNode) {})
 		start := time.Now().UTC().Add(2 * time.Minute).Truncate(time.Minute)
 		body := ruledSilence("Disk", model.SilenceRepeat, start.Format("day 15:04"), time.Minute)
 		id := l.nodes[1].addRuled(t, body)
@@ -49,10 +49,10 @@ func TestWindowWithoutQuorum(t *testing.T) {
 		time.Sleep(time.Until(start))
 		l.post(`{"alertname":"Disk"}`, start.Add(time.Hour))
 		time.Sleep(time.Minute)
-		if len(l.inbox.pages()) > 0 {
+		if len(l.inbox.notifications()) > 0 {
 			t.Error("somebody was notified in the window")
 		}
-		within(t, 30*time.Second, "a notification after the window", func() bool { return len(l.inbox.pages()) > 0 })
+		waitFor(t, 30*time.Second, "a notification after the window", func() bool { return len(l.inbox.notifications()) > 0 })
 		if w := l.nodes[0].do("POST", "/api/v2/silences", ruledSilence("A", model.SilenceRepeat, "FREQ=DAILY", time.Hour)); w.Code != http.StatusServiceUnavailable {
 			t.Errorf("a new rule without a quorum: %d %s", w.Code, w.Body)
 		}
@@ -64,10 +64,10 @@ func TestWindowWithoutQuorum(t *testing.T) {
 
 // A user expires a silence on a partitioned node, and then the leader writes its next window. The
 // user's change wins.
-func TestWindowExpiredDuringACut(t *testing.T) {
+func TestWindowExpiredDuringPartition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 3, func(*labNode) {})
+		l := newLabWith(t, 3, func(*labNode) {})
 		leader, others := l.leader()
 		id := others[0].addRuled(t, ruledSilence("Disk", model.SilenceRepeat, "FREQ=DAILY", 2*time.Minute))
 		l.net.Split([]string{others[0].ip}, []string{leader.ip, others[1].ip})
@@ -83,7 +83,7 @@ func TestWindowExpiredDuringACut(t *testing.T) {
 func TestSilenceUntilResolved(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 1, func(*labNode) {})
+		l := newLabWith(t, 1, func(*labNode) {})
 		id := l.nodes[0].addRuled(t, ruledSilence("Disk", model.SilenceUntil, model.UntilResolved, 24*time.Hour))
 		l.post(`{"alertname":"Other"}`, time.Now().Add(time.Hour))
 		l.post(`{"alertname":"Disk"}`, time.Now().Add(11*time.Minute))

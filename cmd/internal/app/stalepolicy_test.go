@@ -31,7 +31,7 @@ func (l *lab) wantSilencesBy(authors map[string]bool) {
 func TestRevokedTokenCannotSilenceOnANodeThatIsBehind(t *testing.T) {
 	for stall, want := range map[time.Duration]int{time.Second / 2: 401, 2 * time.Second: 401, time.Minute: 503} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStory(newLab(t, 3))
+			s := newScenario(newLab(t, 3))
 			leader, followers := s.leader()
 			behind := followers[0]
 			leaked := s.token(behind, "leaked", "operator", 0)
@@ -50,13 +50,13 @@ func TestRevokedTokenCannotSilenceOnANodeThatIsBehind(t *testing.T) {
 
 func TestChangesWithoutQuorumMeetTheCurrentPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStory(newLab(t, 3))
+		s := newScenario(newLab(t, 3))
 		leader, followers := s.leader()
 		cut := followers[0]
 		tokens := map[string]string{
 			"stranger": "", "thief": s.token(cut, "thief", "operator", 0), "ann": s.token(cut, "ann", "operator", time.Minute),
 		}
-		s.cutOff(cut, s.nodes)
+		s.partition(cut, s.nodes)
 		leader.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/thief", "")
 		leader.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"viewer"}`)
 		time.Sleep(30 * time.Second)
@@ -85,7 +85,7 @@ func TestNewNodeAndTheAccessPolicy(t *testing.T) {
 		late := l.newNode(3, 3, first.opts.Settings.ConfigFile)
 		late.opts.Settings.Raft.BootstrapExpect = 0
 		l.nodes = append(l.nodes, late)
-		l.cutOff(late, l.nodes)
+		l.partition(late, l.nodes)
 		l.start(late)
 		time.Sleep(30 * time.Second)
 		if got := late.remote(http.MethodPost, "/api/v2/silences", silenceBy("stranger"), ""); got != http.StatusOK {
@@ -96,7 +96,7 @@ func TestNewNodeAndTheAccessPolicy(t *testing.T) {
 		resumed := make(chan struct{})
 		stop := late.Machine().Observe(func(fsm.Change) { <-resumed })
 		l.net.Heal()
-		within(t, time.Minute, "the node is a member", late.Cluster().Raft.IsMember)
+		waitFor(t, time.Minute, "the node is a member", late.Cluster().Raft.IsMember)
 		if got := late.remote(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusServiceUnavailable {
 			t.Errorf("a read during the replay: status %d, want 503", got)
 		}

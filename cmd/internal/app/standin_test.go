@@ -28,7 +28,7 @@ func newApart(t *testing.T, size int) *lab {
 		l.nodes = append(l.nodes, l.newNode(i, size, file))
 	}
 	for _, n := range l.nodes {
-		l.cutOff(n, l.nodes)
+		l.partition(n, l.nodes)
 	}
 	return l
 }
@@ -57,9 +57,9 @@ func TestPagesWithoutACluster(t *testing.T) {
 
 		l.net.Heal()
 		for _, n := range l.nodes {
-			within(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
+			waitFor(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
 		}
-		within(t, time.Minute, "what was sent is merged", l.settled)
+		waitFor(t, time.Minute, "what was sent is merged", l.isSettled)
 		time.Sleep(5 * time.Minute)
 		if again := l.inbox.about("First", "firing"); len(again) != 3 {
 			t.Errorf("once there was a cluster it was notified again: %+v", again[3:])
@@ -81,7 +81,7 @@ func TestJoinsAfterItPaged(t *testing.T) {
 		founder.opts.Settings.Cluster.Peers, founder.opts.Settings.Raft.BootstrapExpect = nil, 0
 		late.opts.Settings.Raft.BootstrapExpect = 0
 		l.start(founder)
-		within(t, time.Minute, "the founder is ready", func() bool { return isClosed(founder.Ready()) })
+		waitFor(t, time.Minute, "the founder is ready", func() bool { return isClosed(founder.Ready()) })
 		l.start(late)
 		l.post(`{"alertname":"Late"}`, time.Now().Add(time.Hour))
 		time.Sleep(2 * time.Minute)
@@ -92,8 +92,8 @@ func TestJoinsAfterItPaged(t *testing.T) {
 			t.Errorf("reload without a cluster: %d %s", w.Code, w.Body)
 		}
 		l.net.Heal()
-		within(t, time.Minute, "it joins", func() bool { return isClosed(late.Ready()) })
-		within(t, time.Minute, "what was sent is merged", l.settled)
+		waitFor(t, time.Minute, "it joins", func() bool { return isClosed(late.Ready()) })
+		waitFor(t, time.Minute, "what was sent is merged", l.isSettled)
 		time.Sleep(5 * time.Minute)
 		if got := l.inbox.about("Late", "firing"); len(got) != 2 {
 			t.Errorf("after the node has joined it was notified again: %+v", got[2:])
@@ -135,9 +135,9 @@ func TestInheritsWithoutACluster(t *testing.T) {
 		}
 		l.net.Heal()
 		for _, n := range l.nodes {
-			within(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
+			waitFor(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
 		}
-		within(t, time.Minute, "what was sent is merged", l.settled)
+		waitFor(t, time.Minute, "what was sent is merged", l.isSettled)
 		time.Sleep(5 * time.Minute)
 		for i, want := range []int{0, 3, 3} {
 			if got := l.inbox.about(names[i], "firing"); len(got) != want {

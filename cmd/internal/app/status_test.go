@@ -2,6 +2,7 @@ package app_test
 
 import (
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,17 +12,43 @@ import (
 // The status names a mistyped peer even if the node found its cluster through the other peers.
 func TestStatusNamesAMistypedPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 3, func(n *labNode) {
+		l := newLabWith(t, 3, func(n *labNode) {
 			if n.ip == "10.0.0.1" {
 				n.opts.Settings.Cluster.Peers = append(n.opts.Settings.Cluster.Peers, "nod2:9094")
 			}
 		})
 		status := func(n *labNode) string { return n.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String() }
-		within(t, 30*time.Second, "the status names the peer", func() bool {
+		waitFor(t, 30*time.Second, "the status names the peer", func() bool {
 			return strings.Contains(status(l.nodes[0]), "--cluster.peer: nod2:9094 does not resolve")
 		})
 		if other := status(l.nodes[1]); strings.Contains(other, "warnings") {
 			t.Errorf("a node whose peers are right is warned: %s", other)
 		}
+	})
+}
+
+// The warning about a failing receiver ends when the receiver is removed or its address is
+// corrected.
+func TestWarningEndsWithRemovedReceiver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1)
+		n := l.nodes[0]
+		config := func(hook string) {
+			text := strings.Replace(labConfig, "10.0.0.100:80", hook, 1)
+			if err := os.WriteFile(n.opts.Settings.ConfigFile, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if w := n.do(http.MethodPost, "/-/reload", ""); w.Code != http.StatusOK {
+				t.Fatal(w.Body)
+			}
+		}
+		warned := func() bool {
+			return strings.Contains(n.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String(), "notifications have been failing for team/")
+		}
+		config("10.0.0.99:80")
+		l.post(`{"alertname":"a"}`, time.Now().Add(time.Hour))
+		waitFor(t, 5*time.Minute, "the status warns about the receiver", warned)
+		config("10.0.0.100:80")
+		waitFor(t, 11*time.Second, "the status is silent about an address that is no longer used", func() bool { return !warned() })
 	})
 }

@@ -91,7 +91,7 @@ func TestConfigNotSyncedStaysSilent(t *testing.T) {
 // scrapeApplies runs a cluster through applies and to rest again.
 func scrapeApplies(t *testing.T, applies int) (hashes, revs series) {
 	var gatherers []prometheus.Gatherer
-	l := newLabOf(t, 3, func(n *labNode) {
+	l := newLabWith(t, 3, func(n *labNode) {
 		r := prometheus.NewRegistry()
 		n.opts.Registerer = r // with a Gatherer, the node would use a registry of its own
 		gatherers = append(gatherers, r)

@@ -53,11 +53,11 @@ func leave(t *testing.T, dir, silence string, names ...string) {
 func TestNewClusterOfOldFolders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := map[string]string{"node1": "One", "node2": "Two", "node3": "Three"}
-		l := newLabOf(t, 3, func(n *labNode) {
+		l := newLabWith(t, 3, func(n *labNode) {
 			name := own[n.opts.Settings.Cluster.PeerName]
 			leave(t, n.opts.Settings.DataDir, "Silenced"+name, "All", "Only"+name)
 		})
-		within(t, time.Minute, "all nodes have all that the folders had", func() bool {
+		waitFor(t, time.Minute, "all nodes have all that the folders had", func() bool {
 			return !slices.ContainsFunc(l.nodes, func(n *labNode) bool {
 				entries := 0
 				for range n.Machine().View().Entries() {

@@ -19,7 +19,7 @@ import (
 func TestTeamFileThatStoppedLoading(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 1, func(n *labNode) {
+		l := newLabWith(t, 1, func(n *labNode) {
 			r := prometheus.NewRegistry()
 			n.opts.Registerer, n.opts.Gatherer = r, r
 		})
@@ -35,7 +35,7 @@ func TestTeamFileThatStoppedLoading(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.post(`{"alertname":"Down","team":"db"}`, time.Now().Add(time.Hour))
-		within(t, time.Minute, "the main file's receiver is notified", func() bool { return len(l.inbox.about("Down", "firing")) == 1 })
+		waitFor(t, time.Minute, "the main file's receiver is notified", func() bool { return len(l.inbox.about("Down", "firing")) == 1 })
 		for _, team := range []string{"web", "db"} {
 			if w := n.do(http.MethodPost, "/api/tocsin/v1/config", `{"team":"`+team+`","yaml":"route: {receiver: r}\nreceivers: [{name: r}]"}`); w.Code != http.StatusOK {
 				t.Fatalf("%s cannot apply: %s", team, w.Body)
@@ -62,7 +62,7 @@ func TestTeamFileThatCrashedTheNode(t *testing.T) {
 		const file = "route: {receiver: r}\nreceivers: [{name: r}]"
 		apply := func(body string) {
 			t.Helper()
-			within(t, time.Minute, body, func() bool { return n.do(http.MethodPost, "/api/tocsin/v1/config", body).Code == http.StatusOK })
+			waitFor(t, time.Minute, body, func() bool { return n.do(http.MethodPost, "/api/tocsin/v1/config", body).Code == http.StatusOK })
 		}
 		apply(`{"tocsin":"teams: {db: {matchers: [team=db]}}"}`)
 		apply(fmt.Sprintf(`{"team":"db","yaml":%q}`, file))
@@ -72,7 +72,7 @@ func TestTeamFileThatCrashedTheNode(t *testing.T) {
 		app.CrashWhileLoading(n.opts.Settings.DataDir, &model.ConfigVersion{Rev: 3, Teams: []model.ConfigFile{{Name: "db", Text: []byte(file)}}})
 		l.start(n)
 		l.post(`{"alertname":"Down","team":"db"}`, time.Now().Add(time.Hour))
-		within(t, time.Minute, "the main file's receiver is notified", func() bool { return len(l.inbox.about("Down", "firing")) == 1 })
+		waitFor(t, time.Minute, "the main file's receiver is notified", func() bool { return len(l.inbox.about("Down", "firing")) == 1 })
 		for _, leftOut := range []bool{true, false} {
 			for _, path := range []string{"status", "doctor"} {
 				if body := n.do(http.MethodGet, "/api/tocsin/v1/"+path, "").Body.String(); strings.Contains(body, "crashed while loading") != leftOut {
@@ -91,7 +91,7 @@ func TestTeamThatAppliesAllTheTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1)
-		within(t, time.Minute, "the team is named", func() bool {
+		waitFor(t, time.Minute, "the team is named", func() bool {
 			return l.nodes[0].do(http.MethodPost, "/api/tocsin/v1/config", `{"tocsin":"teams: {db: {matchers: [team=db]}}"}`).Code == http.StatusOK
 		})
 		for i := range 25 {
@@ -104,7 +104,7 @@ func TestTeamThatAppliesAllTheTime(t *testing.T) {
 			}
 			time.Sleep(1500 * time.Millisecond)
 		}
-		if got := l.inbox.pages(); len(got) != 2 {
+		if got := l.inbox.notifications(); len(got) != 2 {
 			t.Errorf("want a notification for each of the two alerts, got %v", got)
 		}
 	})

@@ -29,7 +29,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		l := newLab(t, 3)
 		n := l.nodes[2]
 		id, local := n.Cluster().ID(), filepath.Join(n.opts.Settings.DataDir, "local.db")
-		within(t, time.Minute, "the node has the configuration", func() bool { return n.Machine().View().Config() != nil })
+		waitFor(t, time.Minute, "the node has the configuration", func() bool { return n.Machine().View().Config() != nil })
 		closeAll := func(nodes ...*labNode) {
 			for _, n := range nodes {
 				if err := n.Close(context.Background()); err != nil {
@@ -57,7 +57,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		if w := n.do(http.MethodPost, "/api/v2/alerts", `[{"labels":{"alertname":"A"},"endsAt":"2100-01-01T00:00:00Z"}]`); w.Code != http.StatusOK {
 			t.Fatal(w.Body)
 		}
-		within(t, time.Minute, "the node notifies", func() bool { return len(l.inbox.about("A", "firing")) == 1 })
+		waitFor(t, time.Minute, "the node notifies", func() bool { return len(l.inbox.about("A", "firing")) == 1 })
 		if isClosed(n.Restart()) {
 			t.Fatal("the node restarts although the disk is still full")
 		}
@@ -65,7 +65,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		if err := os.Remove(local); err != nil {
 			t.Fatal(err)
 		}
-		within(t, 11*time.Second, "the node asks for a restart", func() bool { return isClosed(n.Restart()) })
+		waitFor(t, 11*time.Second, "the node asks for a restart", func() bool { return isClosed(n.Restart()) })
 		closeAll(n)
 		if len(copies()) != 0 {
 			t.Errorf("temporary copies are left: %v", copies())
@@ -73,7 +73,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		for _, n := range l.nodes {
 			l.start(n)
 		}
-		within(t, time.Minute, "the node is in Raft", func() bool { return n.Cluster().Peers.Quorum().Held })
+		waitFor(t, time.Minute, "the node is in Raft", func() bool { return n.Cluster().Peers.Quorum().Held })
 		time.Sleep(2 * time.Minute)
 		if got := len(l.inbox.about("A", "firing")); got != 1 || n.Cluster().ID() != id {
 			t.Errorf("%d notifications and node ID %s, want 1 and %s", got, n.Cluster().ID(), id)

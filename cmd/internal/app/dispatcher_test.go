@@ -9,7 +9,7 @@ import (
 )
 
 // Only errors that no retry can fix are permanent.
-func TestFinalErrors(t *testing.T) {
+func TestIsPermanent(t *testing.T) {
 	for err, want := range map[error]bool{
 		fmt.Errorf("settle k: %w", fmt.Errorf("%w: not found: no such claim", consensus.ErrRejected)): true,
 		fmt.Errorf("%w: 2 MiB", consensus.ErrTooLarge):                                                true,

@@ -30,7 +30,7 @@ func (l *lab) silenceFor(n *labNode, alertname string, d time.Duration) string {
 		ID string `json:"silenceID"`
 	}
 	if err := json.Unmarshal(w.Body.Bytes(), &made); err != nil || w.Code != http.StatusOK {
-		l.t.Fatalf("%s answered %d: %s", n.ip, w.Code, w.Body)
+		l.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
 	}
 	return made.ID
 }
@@ -43,7 +43,7 @@ func (l *lab) ack(n *labNode, alertname string) string {
 		ID string `json:"id"`
 	}
 	if err := json.Unmarshal(w.Body.Bytes(), &made); err != nil || made.ID == "" {
-		l.t.Fatalf("%s answered %d: %s", n.ip, w.Code, w.Body)
+		l.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
 	}
 	return made.ID
 }
@@ -62,10 +62,10 @@ func (n *labNode) silence(id string) *silence {
 // nodes get it after the heal, and the audit log names its author.
 func TestEmergencySilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStory(newLab(t, 5))
+		s := newScenario(newLab(t, 5))
 		island, rest := s.nodes[:2], s.nodes[2:]
 		for _, n := range island {
-			s.cutOff(n, rest)
+			s.partition(n, rest)
 		}
 		time.Sleep(30 * time.Second)
 
@@ -81,25 +81,25 @@ func TestEmergencySilence(t *testing.T) {
 			}
 		}
 		if rest[0].silence(id) != nil {
-			t.Error("the silence crossed the cut")
+			t.Error("the silence crossed the partition")
 		}
-		s.fires("Loud")
-		s.fires("Other")
+		s.fire("Loud")
+		s.fire("Other")
 		time.Sleep(time.Second)
 		acked := s.ack(island[1], "Other")
 		if got := island[0].do(http.MethodGet, "/api/tocsin/v1/acks", "").Body.String(); !strings.Contains(got, acked) {
 			t.Errorf("%s does not know of the acknowledgement %s: %s", island[0].ip, acked, got)
 		}
 		time.Sleep(time.Minute)
-		s.told("Loud", "firing", 1, 1) // by the nodes that do not know of the silence
-		s.told("Other", "firing", 2, 2)
+		s.wantNotified("Loud", "firing", 1, 1) // by the nodes that do not know of the silence
+		s.wantNotified("Other", "firing", 2, 2)
 
 		ended := s.silenceFor(island[1], "Short", time.Hour)
 		if w := island[0].do(http.MethodDelete, "/api/v2/silence/"+ended, ""); w.Code != http.StatusOK {
 			t.Errorf("expire: %d %s", w.Code, w.Body)
 		}
 		s.net.Heal()
-		within(t, time.Minute, "all nodes have the silences", func() bool {
+		waitFor(t, time.Minute, "all nodes have the silences", func() bool {
 			for _, n := range s.nodes {
 				if _, ok := n.Machine().View().Silence(id); !ok {
 					return false
@@ -124,10 +124,10 @@ func TestEmergencySilence(t *testing.T) {
 // Without a quorum, a silence with more than an hour left can be edited, but not extended.
 func TestLongSilenceWithoutQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStory(newLab(t, 3))
+		s := newScenario(newLab(t, 3))
 		n := s.nodes[0]
 		id := s.silenceFor(n, "Loud", 4*time.Hour)
-		s.cutOff(n, s.nodes[1:])
+		s.partition(n, s.nodes[1:])
 		time.Sleep(30 * time.Second)
 		end := n.silence(id).EndsAt
 		var edit map[string]any
@@ -161,13 +161,13 @@ func (n *labNode) acked(id string) bool {
 // and on a node that missed its end.
 func TestEndedAckStaysEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStory(newLab(t, 5))
+		s := newScenario(newLab(t, 5))
 		a, b, rest := s.nodes[0], s.nodes[1], s.nodes[2:]
-		s.cutOff(a, rest)
-		s.cutOff(b, rest)
+		s.partition(a, rest)
+		s.partition(b, rest)
 		time.Sleep(30 * time.Second)
-		s.fires("One")
-		s.fires("Two")
+		s.fire("One")
+		s.fire("Two")
 		time.Sleep(time.Second)
 		end := func(n *labNode, id string) {
 			t.Helper()
@@ -184,8 +184,8 @@ func TestEndedAckStaysEnded(t *testing.T) {
 
 		two := s.ack(a, "Two")
 		s.net.Heal()
-		s.cutOff(b, append([]*labNode{a}, rest...))
-		within(t, time.Minute, "the cluster has the acknowledgement", func() bool { return rest[0].acked(two) })
+		s.partition(b, append([]*labNode{a}, rest...))
+		waitFor(t, time.Minute, "the cluster has the acknowledgement", func() bool { return rest[0].acked(two) })
 		end(rest[0], two)
 		s.net.Heal()
 		time.Sleep(time.Minute)
@@ -200,7 +200,7 @@ func TestEndedAckStaysEnded(t *testing.T) {
 // A silence that is created on a removed node has no effect on the cluster.
 func TestRemovedNodeSilencesNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 3, secured)
+		l := newLabWith(t, 3, withTLS)
 		leader, others := l.leader()
 		gone := others[0]
 		l.remove(leader, gone)

@@ -9,11 +9,10 @@ import (
 	"time"
 
 	"tocsin/dispatcher/notify"
-	"tocsin/fsm/model"
 )
 
 // TestElectionNotificationPartitionAndHeal checks the main invariants on three whole nodes.
-func TestWholeNodes(t *testing.T) {
+func TestElectionNotificationPartitionAndHeal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
 		leader, others := l.leader()
@@ -25,7 +24,7 @@ func TestWholeNodes(t *testing.T) {
 		l.post(`{"alertname":"Whole"}`, time.Now().Add(time.Hour))
 		time.Sleep(time.Minute)
 		if got := l.inbox.about("Whole", "firing"); len(got) != 1 {
-			t.Fatalf("told %d times with a quorum, want once: %+v", len(got), got)
+			t.Fatalf("notified %d times with a quorum, want once: %+v", len(got), got)
 		} else if want := l.firstID(); got[0].ID != want {
 			t.Errorf("its delivery ID is %s, want %s", got[0].ID, want)
 		}
@@ -34,38 +33,38 @@ func TestWholeNodes(t *testing.T) {
 
 		// Partition the leader from both followers. All nodes still reach the receiver.
 		l.net.Split([]string{leader.ip}, []string{others[0].ip, others[1].ip})
-		within(t, 10*time.Second, "the majority elects a new leader", func() bool {
+		waitFor(t, 10*time.Second, "the majority elects a new leader", func() bool {
 			return others[0].Cluster().Peers.Quorum().Held && others[1].Cluster().Peers.Quorum().Held && !leader.Cluster().Peers.Quorum().Held
 		})
 		if w := leader.do(http.MethodPost, "/api/tocsin/v1/tokens", `{"name":"ci","role":"viewer"}`); w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" {
-			t.Errorf("a write without a quorum was answered with %d %s", w.Code, w.Body)
+			t.Errorf("a write without a quorum got %d %s", w.Code, w.Body)
 		}
 
 		// I10: both sides notify a new alert, even the one without a quorum. I3: the duplicates
 		// have the same delivery ID.
 		l.post(`{"alertname":"Cut"}`, time.Now().Add(time.Hour))
 		time.Sleep(2 * time.Minute)
-		told := l.inbox.about("Cut", "firing")
-		if len(told) != 2 || told[0].ID == "" || told[0].ID != told[1].ID {
-			t.Errorf("during the cut told %d times, want once on either side, with one delivery ID: %+v", len(told), told)
+		sent := l.inbox.about("Cut", "firing")
+		if len(sent) != 2 || sent[0].ID == "" || sent[0].ID != sent[1].ID {
+			t.Errorf("during the partition notified %d times, want once on either side, with one delivery ID: %+v", len(sent), sent)
 		}
 
 		// I18, I5: after the heal nothing is left over, and all states are equal.
 		l.net.Heal()
-		within(t, time.Minute, "overlays are merged and states are equal", l.settled)
+		waitFor(t, time.Minute, "overlays are merged and states are equal", l.isSettled)
 
 		// An alert that both sides notified is not notified again, and it is resolved once.
 		time.Sleep(2 * time.Minute)
-		if again := l.inbox.about("Cut", "firing"); len(again) != len(told) {
-			t.Errorf("after the heal it was told again: %+v", again)
+		if again := l.inbox.about("Cut", "firing"); len(again) != len(sent) {
+			t.Errorf("after the heal it was notified again: %+v", again)
 		}
 		l.post(`{"alertname":"Cut"}`, time.Now().Add(-time.Millisecond))
 		time.Sleep(2 * time.Minute)
 		if got := l.inbox.about("Cut", "resolved"); len(got) != 1 {
-			t.Errorf("its end was told %d times: %+v", len(got), got)
+			t.Errorf("its end was notified %d times: %+v", len(got), got)
 		}
 		if got := l.inbox.about("Whole", "firing"); len(got) != 1 {
-			t.Errorf("an alert from before the cut was told %d times: %+v", len(got), got)
+			t.Errorf("an alert from before the partition was notified %d times: %+v", len(got), got)
 		}
 	})
 }
@@ -98,25 +97,4 @@ func (l *lab) firstID() string {
 		return notify.DeliveryID(v.Cluster(), e.Key, 0, e.Must, nil)
 	}
 	return "none: the ledger is empty"
-}
-
-// isSettled reports whether the cluster has recovered from a partition: there are no overlays or
-// claims, one node leads, and all states are equal.
-func (l *lab) settled() bool {
-	leaders := 0
-	first := l.nodes[0].Machine().View()
-	for _, n := range l.nodes {
-		s, v := n.Cluster().Status(), n.Machine().View()
-		if s.Node.State == model.StateLeader {
-			leaders++
-		}
-		if s.Node.PendingOverlays > 0 || v.ClaimCount() > 0 || v.Index() != first.Index() || v.StateHash() != first.StateHash() {
-			return false
-		}
-	}
-	return leaders == 1
-}
-
-func silenceJSON() string {
-	return `{"matchers":[{"name":"a","value":"b","isRegex":false}],"startsAt":"2000-01-01T00:00:00Z","endsAt":"2100-01-01T00:00:00Z","createdBy":"t","comment":"t"}`
 }

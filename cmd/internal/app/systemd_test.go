@@ -44,18 +44,18 @@ func newSystemd(t *testing.T) *systemd {
 }
 
 // await waits for a message that contains all words, and returns the messages up to it.
-func (s *systemd) await(words ...string) (told []string) {
+func (s *systemd) await(words ...string) (messages []string) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), realTimeout)
 	defer cancel()
 	for {
 		select {
 		case m := <-s.told:
-			if told = append(told, m); containsAll(m, words) {
-				return told
+			if messages = append(messages, m); containsAll(m, words) {
+				return messages
 			}
 		case <-ctx.Done():
-			s.t.Fatalf("no message with %q; got %q", words, told)
+			s.t.Fatalf("no message with %q; got %q", words, messages)
 		}
 	}
 }
@@ -85,16 +85,16 @@ func serve(t *testing.T, o app.Options) (reload chan<- os.Signal, stop func()) {
 	return signals, stop
 }
 
-func TestSystemdIsToldHowTheNodeIs(t *testing.T) {
+func TestSystemdNotifications(t *testing.T) {
 	sd := newSystemd(t)
 	t.Setenv("WATCHDOG_PID", strconv.Itoa(os.Getpid()))
 	t.Setenv("WATCHDOG_USEC", "300000")
-	url, _ := hook(t)
-	reload, stop := serve(t, alone(t, hookConfig(url)))
+	url, _ := newWebhook(t)
+	reload, stop := serve(t, singleNodeOptions(t, hookConfig(url)))
 
 	// On a busy machine, this status may come after READY.
-	if told := sd.await("STATUS=serving as a single node"); !strings.Contains(strings.Join(told, "\n"), "READY=1") {
-		t.Errorf("got %q before READY", told)
+	if messages := sd.await("STATUS=serving as a single node"); !strings.Contains(strings.Join(messages, "\n"), "READY=1") {
+		t.Errorf("got %q before READY", messages)
 	}
 	sd.await("WATCHDOG=1")
 	sd.await("WATCHDOG=1")
@@ -109,10 +109,10 @@ func TestSystemdIsToldHowTheNodeIs(t *testing.T) {
 	}
 }
 
-func TestSystemdIsToldWhatANodeWaitsFor(t *testing.T) {
+func TestSystemdStatusWhileWaiting(t *testing.T) {
 	sd := newSystemd(t)
-	url, _ := hook(t)
-	o := alone(t, hookConfig(url))
+	url, _ := newWebhook(t)
+	o := singleNodeOptions(t, hookConfig(url))
 	o.Settings.Cluster.ListenAddress = "127.0.0.1:0"
 	o.Settings.Cluster.Peers = []string{"127.0.0.1:1"}
 	_, stop := serve(t, o)
@@ -120,10 +120,10 @@ func TestSystemdIsToldWhatANodeWaitsFor(t *testing.T) {
 	sd.await("READY=1", "STATUS=waiting for ")
 }
 
-func TestSystemdIsToldThatAReloadFailed(t *testing.T) {
+func TestSystemdStatusAfterFailedReload(t *testing.T) {
 	sd := newSystemd(t)
-	url, _ := hook(t)
-	o := alone(t, hookConfig(url))
+	url, _ := newWebhook(t)
+	o := singleNodeOptions(t, hookConfig(url))
 	reload, stop := serve(t, o)
 	defer stop()
 	sd.await("READY=1")

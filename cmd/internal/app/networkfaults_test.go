@@ -22,7 +22,7 @@ func (l *lab) block(p clustertest.Protocol) {
 }
 
 // alertNames returns n alert names, each of which forms its own group.
-func names(prefix string, n int) []string {
+func alertNames(prefix string, n int) []string {
 	var out []string
 	for i := range n {
 		out = append(out, fmt.Sprintf("%s%02d", prefix, i))
@@ -31,7 +31,7 @@ func names(prefix string, n int) []string {
 }
 
 // isDegraded reports whether a node sends without a quorum.
-func degraded(n *labNode) bool {
+func isDegraded(n *labNode) bool {
 	return strings.Contains(n.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String(), "degraded_since")
 }
 
@@ -39,28 +39,28 @@ func degraded(n *labNode) bool {
 func TestWithoutUDP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newClockLab(t, 0, 0, 0)
-		l.live(time.Minute, names("a", 8)...)
+		l.run(time.Minute, alertNames("a", 8)...)
 		l.block(clustertest.UDP)
-		l.live(time.Minute, append(names("a", 8), names("b", 8)...)...)
+		l.run(time.Minute, append(alertNames("a", 8), alertNames("b", 8)...)...)
 		for _, n := range l.nodes {
 			if q := n.Cluster().Peers.Quorum(); !q.Held || q.Reachable != 3 {
 				t.Errorf("%s: %+v", n.ip, q)
 			}
-			if degraded(n) {
+			if isDegraded(n) {
 				t.Errorf("%s is degraded", n.ip)
 			}
 		}
-		for _, name := range names("a", 4) {
+		for _, name := range alertNames("a", 4) {
 			l.end(name)
 		}
-		l.live(time.Minute, append(names("a", 8)[4:], names("b", 8)...)...)
+		l.run(time.Minute, append(alertNames("a", 8)[4:], alertNames("b", 8)...)...)
 		l.net.Heal()
-		l.live(time.Minute, append(names("a", 8)[4:], names("b", 8)...)...)
-		for _, name := range append(names("a", 8), names("b", 8)...) {
-			l.told(name, "firing", 1)
+		l.run(time.Minute, append(alertNames("a", 8)[4:], alertNames("b", 8)...)...)
+		for _, name := range append(alertNames("a", 8), alertNames("b", 8)...) {
+			l.wantNotified(name, "firing", 1)
 		}
-		for _, name := range names("a", 8)[:4] {
-			l.told(name, "resolved", 1)
+		for _, name := range alertNames("a", 8)[:4] {
+			l.wantNotified(name, "resolved", 1)
 		}
 	})
 }
@@ -70,40 +70,40 @@ func TestWithoutUDP(t *testing.T) {
 func TestWithoutTCP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newClockLab(t, 0, 0, 0)
-		l.live(time.Minute, names("a", 8)...)
+		l.run(time.Minute, alertNames("a", 8)...)
 		l.block(clustertest.TCP)
-		l.live(30*time.Second, names("a", 8)...)
-		l.live(2*time.Minute, append(names("a", 8), names("b", 8)...)...)
+		l.run(30*time.Second, alertNames("a", 8)...)
+		l.run(2*time.Minute, append(alertNames("a", 8), alertNames("b", 8)...)...)
 		for _, n := range l.nodes {
 			if q := n.Cluster().Peers.Quorum(); q.Held || mayHaveQuorumElsewhere(q) {
 				t.Errorf("%s: %+v", n.ip, q)
 			}
-			if !degraded(n) {
+			if !isDegraded(n) {
 				t.Errorf("%s is not degraded", n.ip)
 			}
 		}
-		for _, name := range append(names("a", 8), names("b", 8)...) {
-			l.told(name, "firing", 1)
+		for _, name := range append(alertNames("a", 8), alertNames("b", 8)...) {
+			l.wantNotified(name, "firing", 1)
 		}
 		l.net.Heal()
-		l.live(2*time.Minute, append(names("a", 8), names("b", 8)...)...)
-		for _, name := range append(names("a", 8), names("b", 8)...) {
-			l.told(name, "firing", 1)
-			l.told(name, "resolved", 0)
+		l.run(2*time.Minute, append(alertNames("a", 8), alertNames("b", 8)...)...)
+		for _, name := range append(alertNames("a", 8), alertNames("b", 8)...) {
+			l.wantNotified(name, "firing", 1)
+			l.wantNotified(name, "resolved", 0)
 		}
-		within(t, time.Minute, "nothing is left over", l.settled)
+		waitFor(t, time.Minute, "nothing is left over", l.isSettled)
 	})
 }
 
 // If a leader or follower is partitioned repeatedly, each time for less than the hold, nothing is
 // notified twice or delayed by more than the hold.
-func TestShortCuts(t *testing.T) {
+func TestRepeatedShortPartitions(t *testing.T) {
 	for _, who := range []string{"leader", "follower"} {
 		t.Run(who, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newClockLab(t, 0, 0, 0)
 				var firing []string
-				l.live(15*time.Second, "first")
+				l.run(15*time.Second, "first")
 				for i, cut := range []int{1, 14, 3, 9, 13, 6, 14} {
 					leader, others := l.leader()
 					for leader == nil {
@@ -120,54 +120,54 @@ func TestShortCuts(t *testing.T) {
 						}
 					}
 					time.Sleep(500 * time.Millisecond)
-					firing = append(firing, names(fmt.Sprintf("c%d-", i), 3)...)
-					l.once(firing...)
+					firing = append(firing, alertNames(fmt.Sprintf("c%d-", i), 3)...)
+					l.postRound(firing...)
 					time.Sleep(time.Duration(cut)*time.Second - 500*time.Millisecond)
 					l.net.Heal()
 					time.Sleep(time.Duration(1+i%4) * time.Second)
 				}
-				l.live(2*time.Minute, firing...)
+				l.run(2*time.Minute, firing...)
 				for _, name := range firing {
-					l.told(name, "firing", 1)
-					l.told(name, "resolved", 0)
+					l.wantNotified(name, "firing", 1)
+					l.wantNotified(name, "resolved", 0)
 				}
-				within(t, time.Minute, "nothing is left over", l.settled)
+				waitFor(t, time.Minute, "nothing is left over", l.isSettled)
 			})
 		})
 	}
 }
 
 // A partition that heals within 15 s, or that flaps, causes no duplicates.
-func TestCutsThatHealSoon(t *testing.T) {
-	for _, whom := range []string{"leader", "follower", "all"} {
+func TestPartitionsThatHealSoon(t *testing.T) {
+	for _, role := range []string{"leader", "follower", "all"} {
 		for _, lasts := range []time.Duration{15 * time.Second, 12 * time.Second, 4 * time.Second} {
-			if whom == "all" && lasts < 10*time.Second {
+			if role == "all" && lasts < 10*time.Second {
 				continue
 			}
-			t.Run(fmt.Sprintf("%s %v", whom, lasts), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { shortCuts(t, whom, lasts) })
+			t.Run(fmt.Sprintf("%s %v", role, lasts), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { testShortPartitions(t, role, lasts) })
 			})
 		}
 	}
 }
 
-func shortCuts(t *testing.T, whom string, lasts time.Duration) {
-	s := newStory(newLab(t, 3))
+func testShortPartitions(t *testing.T, role string, lasts time.Duration) {
+	s := newScenario(newLab(t, 3))
 	time.Sleep(10 * time.Second)
 	n := 0
 	fire := func() {
-		s.fires(fmt.Sprintf("A%d", n))
+		s.fire(fmt.Sprintf("A%d", n))
 		n++
 	}
 	for round := time.Duration(0); round < 36*time.Second; round += lasts + 6*time.Second {
 		leader, others := s.leader()
 		switch {
-		case whom == "all":
+		case role == "all":
 			s.isolate()
-		case whom == "leader" && leader != nil:
-			s.cutOff(leader, s.nodes)
+		case role == "leader" && leader != nil:
+			s.partition(leader, s.nodes)
 		default:
-			s.cutOff(others[0], s.nodes)
+			s.partition(others[0], s.nodes)
 		}
 		for range lasts / (2 * time.Second) {
 			fire()
@@ -179,7 +179,7 @@ func shortCuts(t *testing.T, whom string, lasts time.Duration) {
 	}
 	time.Sleep(2 * time.Minute)
 	for i := range n {
-		s.told(fmt.Sprintf("A%d", i), "firing", 1, 1)
+		s.wantNotified(fmt.Sprintf("A%d", i), "firing", 1, 1)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestRemovedNodeIsQuiet(t *testing.T) {
 		t.Skip("runs three nodes with TLS for 13 minutes")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 3, secured)
+		l := newLabWith(t, 3, withTLS)
 		ends := time.Now().Add(time.Hour)
 		l.post(`{"alertname":"Before"}`, ends)
 		time.Sleep(time.Minute)
@@ -56,9 +56,9 @@ func TestRemovedNodeIsQuiet(t *testing.T) {
 
 // A node that was removed while it was down still finds itself in its own log. It learns of the
 // removal from the other nodes, and reports it.
-func TestNodeThatWasRemovedWhileItWasAway(t *testing.T) {
+func TestNodeRemovedWhileDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 3, secured)
+		l := newLabWith(t, 3, withTLS)
 		leader, others := l.leader()
 		gone := others[0]
 		if err := gone.Close(context.Background()); err != nil {
@@ -83,7 +83,7 @@ func TestNodeThatWasRemovedWhileItWasAway(t *testing.T) {
 // notifications.
 func TestLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 2, secured)
+		l := newLabWith(t, 2, withTLS)
 		ends := time.Now().Add(time.Hour)
 		l.post(`{"alertname":"Before"}`, ends)
 		time.Sleep(time.Minute)

@@ -10,7 +10,7 @@ import (
 
 // A node without a cluster reports which configuration it uses and what it is waiting for. It is
 // ready once it notifies, so that the next node is started.
-func TestWaitingNodeSaysSo(t *testing.T) {
+func TestStatusOfNodeWithoutCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newApart(t, 3)
 		l.net.Heal()
@@ -27,14 +27,14 @@ func TestWaitingNodeSaysSo(t *testing.T) {
 		l.start(l.nodes[2])
 		// A member is ready even while it is partitioned.
 		for _, n := range l.nodes {
-			within(t, time.Minute, "it is a member", func() bool { return isClosed(n.Ready()) })
+			waitFor(t, time.Minute, "it is a member", func() bool { return isClosed(n.Ready()) })
 		}
 		l.net.Split([]string{first.ip}, []string{l.nodes[1].ip, l.nodes[2].ip})
 		time.Sleep(time.Minute)
 		first.wantReady(t, 0, true)
 		first.wantStatus(t, "degraded_since")
 		l.net.Heal()
-		within(t, time.Minute, "it is back", func() bool { return first.Cluster().Peers.Quorum().Held })
+		waitFor(t, time.Minute, "it is back", func() bool { return first.Cluster().Peers.Quorum().Held })
 	})
 }
 
@@ -50,8 +50,8 @@ func TestNotReadyBeforeItJoins(t *testing.T) {
 			l.start(n)
 		}
 		late.opts.Settings.Raft.BootstrapExpect = 0
-		within(t, time.Minute, "two nodes form a cluster", func() bool { return isClosed(l.nodes[0].Ready()) && isClosed(l.nodes[1].Ready()) })
-		l.cutOff(l.nodes[1], l.nodes)
+		waitFor(t, time.Minute, "two nodes form a cluster", func() bool { return isClosed(l.nodes[0].Ready()) && isClosed(l.nodes[1].Ready()) })
+		l.partition(l.nodes[1], l.nodes)
 		time.Sleep(time.Minute)
 		l.start(late)
 		late.wantReady(t, time.Minute, false)
@@ -60,19 +60,19 @@ func TestNotReadyBeforeItJoins(t *testing.T) {
 			t.Errorf("it waits for %s, and the next step is %q", s.Node.Waiting, s.Node.Next)
 		}
 		l.net.Heal()
-		within(t, time.Minute, "it joins", func() bool { return isClosed(late.Ready()) })
+		waitFor(t, time.Minute, "it joins", func() bool { return isClosed(late.Ready()) })
 		late.wantReady(t, time.Second, true)
 	})
 }
 
 // The status reports a start delay, because a forgotten one holds notifications back while nothing
 // else looks wrong.
-func TestStartDelayIsSeen(t *testing.T) {
+func TestStatusShowsStartDelay(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs a node for four hours")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabOf(t, 1, func(n *labNode) { n.opts.Settings.Dispatch.StartDelay = 4 * time.Hour })
+		l := newLabWith(t, 1, func(n *labNode) { n.opts.Settings.Dispatch.StartDelay = 4 * time.Hour })
 		l.post(`{"alertname":"Late"}`, time.Now().Add(24*time.Hour))
 		time.Sleep(time.Hour)
 		l.nodes[0].wantStatus(t, `"paused_until":"2000-01-01T04:00:00`, `"paused":"This node sends no notifications until 04:00:00 UTC, because of --dispatch.start-delay=4h."`)

@@ -19,7 +19,7 @@ func (p pods) start(i int, n *labNode) {
 		n.opts.Settings.Cluster.Peers = append(n.opts.Settings.Cluster.Peers, fmt.Sprintf("am-%d:%d", pod, clusterPort))
 	}
 	n.opts.Settings.Cluster.PeerName = fmt.Sprintf("am-%d", i)
-	secured(n)
+	withTLS(n)
 	p.net.Name(n.opts.Settings.Cluster.PeerName, n.ip)
 	p.nodes[i] = n
 	p.lab.start(n)
@@ -39,7 +39,7 @@ func (p pods) replace(i int) {
 
 func (p pods) awaitReady(n *labNode) {
 	p.t.Helper()
-	within(p.t, 75*time.Second, "a pod is ready", func() bool { return n.do(http.MethodGet, "/-/ready", "").Code == http.StatusOK })
+	waitFor(p.t, 75*time.Second, "a pod is ready", func() bool { return n.do(http.MethodGet, "/-/ready", "").Code == http.StatusOK })
 }
 
 // The cluster has three voters after each pod is replaced, keeps its state, and repeats no

@@ -1,6 +1,7 @@
 package app_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -56,11 +58,11 @@ receivers:
 // of them are members.
 func newLab(t *testing.T, size int) *lab {
 	t.Helper()
-	return newLabOf(t, size, func(*labNode) {})
+	return newLabWith(t, size, func(*labNode) {})
 }
 
 // newLabWith is like newLab, but calls change for each node before it is started.
-func newLabOf(t *testing.T, size int, change func(*labNode)) *lab {
+func newLabWith(t *testing.T, size int, change func(*labNode)) *lab {
 	t.Helper()
 	l := &lab{t: t, net: clustertest.New(1)}
 	l.inbox = newInbox(t, l.net.Host("10.0.0.100"))
@@ -78,13 +80,13 @@ func newLabOf(t *testing.T, size int, change func(*labNode)) *lab {
 		l.start(n)
 	}
 	for _, n := range l.nodes {
-		within(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
+		waitFor(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
 	}
 	return l
 }
 
 // withTLS makes a node use TLS between nodes, as it does outside of tests.
-func secured(n *labNode) { n.opts.Overrides.Security.OverInjected = true }
+func withTLS(n *labNode) { n.opts.Overrides.Security.OverInjected = true }
 
 func (l *lab) newNode(i, size int, file string) *labNode {
 	ip := fmt.Sprintf("10.0.0.%d", i+1)
@@ -172,7 +174,7 @@ func (l *lab) post(labels string, ends time.Time) {
 		time.Now().Add(-time.Second).Format(time.RFC3339Nano), ends.Format(time.RFC3339Nano))
 	for _, n := range l.nodes {
 		if w := n.do(http.MethodPost, "/api/v2/alerts", body); w.Code != http.StatusOK {
-			l.t.Fatalf("%s answered %d: %s", n.ip, w.Code, w.Body)
+			l.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
 		}
 	}
 }
@@ -187,7 +189,7 @@ func (n *labNode) do(method, path, body string) *httptest.ResponseRecorder {
 }
 
 // waitFor polls holds every 100 ms of virtual time, and fails the test after limit.
-func within(t *testing.T, limit time.Duration, what string, holds func() bool) {
+func waitFor(t *testing.T, limit time.Duration, what string, holds func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(limit); !holds(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
@@ -209,7 +211,7 @@ func isClosed(c <-chan struct{}) bool {
 type inbox struct{ *testkit.Sink }
 
 // notification is a message that the inbox received.
-type page struct {
+type notification struct {
 	*testkit.Message
 	At time.Time
 	ID string
@@ -225,20 +227,134 @@ func newInbox(t *testing.T, host *clustertest.Host) *inbox {
 }
 
 // notifications returns all received messages.
-func (in *inbox) pages() []page {
-	var out []page
+func (in *inbox) notifications() []notification {
+	var out []notification
 	for _, a := range in.Arrivals() {
 		if a.Problem != "" {
 			panic(a.Problem)
 		}
-		out = append(out, page{Message: a.Message, At: a.At, ID: a.Header.Get("Idempotency-Key")})
+		out = append(out, notification{Message: a.Message, At: a.At, ID: a.Header.Get("Idempotency-Key")})
 	}
 	return out
 }
 
 // about returns the notifications with the given alertname and status.
-func (in *inbox) about(name, status string) []page {
-	return slices.DeleteFunc(in.pages(), func(p page) bool {
+func (in *inbox) about(name, status string) []notification {
+	return slices.DeleteFunc(in.notifications(), func(p notification) bool {
 		return p.Status != status || len(p.Alerts) == 0 || p.Alerts[0].Labels["alertname"] != name
 	})
+}
+
+// logBuffer is a log that several nodes write concurrently.
+type logBuffer struct {
+	mu sync.Mutex
+	b  bytes.Buffer
+}
+
+func (l *logBuffer) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.Write(p)
+}
+
+func (l *logBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.String()
+}
+
+// isSettled reports whether the cluster has recovered from a partition: there are no overlays or
+// claims, one node leads, and all states are equal.
+func (l *lab) isSettled() bool {
+	leaders := 0
+	first := l.nodes[0].Machine().View()
+	for _, n := range l.nodes {
+		s, v := n.Cluster().Status(), n.Machine().View()
+		if s.Node.State == model.StateLeader {
+			leaders++
+		}
+		if s.Node.PendingOverlays > 0 || v.ClaimCount() > 0 || v.Index() != first.Index() || v.StateHash() != first.StateHash() {
+			return false
+		}
+	}
+	return leaders == 1
+}
+
+func silenceJSON() string {
+	return `{"matchers":[{"name":"a","value":"b","isRegex":false}],"startsAt":"2000-01-01T00:00:00Z","endsAt":"2100-01-01T00:00:00Z","createdBy":"t","comment":"t"}`
+}
+
+// isolate partitions every node from every other. All nodes still reach the receiver.
+func (l *lab) isolate() {
+	for i, n := range l.nodes {
+		l.partition(n, l.nodes[:i])
+	}
+}
+
+// partition separates n from others.
+func (l *lab) partition(n *labNode, others []*labNode) {
+	for _, o := range others {
+		if o != n {
+			l.net.Split([]string{n.ip}, []string{o.ip})
+		}
+	}
+}
+
+// scenario fires and resolves alerts, each in its own group.
+type scenario struct {
+	*lab
+	at map[string]time.Time // when each state was posted
+}
+
+func newScenario(l *lab) *scenario { return &scenario{lab: l, at: make(map[string]time.Time)} }
+
+func (s *scenario) fire(name string) {
+	s.at[name+"/firing"] = time.Now()
+	s.post(fmt.Sprintf(`{"alertname":%q}`, name), time.Now().Add(2*time.Hour))
+}
+
+func (s *scenario) resolve(name string) {
+	s.at[name+"/resolved"] = time.Now()
+	s.post(fmt.Sprintf(`{"alertname":%q}`, name), time.Now().Add(-time.Millisecond))
+}
+
+// wantNotified checks that a state was notified between least and most times, always with the same
+// delivery ID. It returns the delay of the first notification.
+func (s *scenario) wantNotified(name, status string, least, most int) time.Duration {
+	s.t.Helper()
+	got := s.inbox.about(name, status)
+	if len(got) < least || len(got) > most {
+		s.t.Errorf("%s %s was notified %d times, want %d to %d", name, status, len(got), least, most)
+	}
+	var first time.Duration
+	for i, p := range got {
+		if p.ID == "" || p.ID != got[0].ID {
+			s.t.Errorf("%s %s: delivery IDs %q and %q (I3)", name, status, got[0].ID, p.ID)
+		}
+		if d := p.At.Sub(s.at[name+"/"+status]); i == 0 || d < first {
+			first = d
+		}
+	}
+	return first
+}
+
+// wantDelay checks the delay of a first notification.
+func (s *scenario) wantDelay(name string, got, limit time.Duration) {
+	s.t.Helper()
+	s.t.Logf("%s was notified after %v", name, got)
+	if got > limit {
+		s.t.Errorf("%s was notified after %v, want at most %v", name, got, limit)
+	}
+}
+
+const labGroupWait = 2 * time.Second
+
+// wantNothingSince checks that nothing was notified after at.
+func (s *scenario) wantNothingSince(at time.Time) {
+	s.t.Helper()
+	for _, p := range s.inbox.notifications() {
+		if p.At.After(at) {
+			s.t.Errorf("notified %v after the heal: %s %s (%s)", p.At.Sub(at), p.Status, p.GroupKey, p.Reason)
+		}
+	}
 }

@@ -20,7 +20,7 @@ type write struct {
 
 // fallBehind calls detach on a follower and changes every kind of replicated state without it. It
 // returns writes that the follower's own state would answer wrongly.
-func fallBehind(s *story, detach func(*labNode)) (behind *labNode, writes []write) {
+func fallBehind(s *scenario, detach func(*labNode)) (behind *labNode, writes []write) {
 	const api = "/api/tocsin/v1"
 	leader, followers := s.leader()
 	behind = followers[0]
@@ -35,7 +35,7 @@ func fallBehind(s *story, detach func(*labNode)) (behind *labNode, writes []writ
 		return created.ID
 	}
 	proposal := func(yaml string, base int) string { return fmt.Sprintf(`{"yaml":%q,"base_rev":%d}`, yaml, base) }
-	s.fires("Disk")
+	s.fire("Disk")
 	extended := s.silenceFor(leader, "Extended", 7*time.Second)
 	time.Sleep(5 * time.Second)
 	detach(behind)
@@ -72,7 +72,7 @@ func fallBehind(s *story, detach func(*labNode)) (behind *labNode, writes []writ
 }
 
 // stallState keeps a follower in Raft, but stops it from applying entries until resume is called.
-func stallState(s *story, n *labNode) (resume func()) {
+func stallState(s *scenario, n *labNode) (resume func()) {
 	resumed := make(chan struct{})
 	stop := n.Machine().Observe(func(fsm.Change) { <-resumed })
 	leader, _ := s.leader()
@@ -84,8 +84,8 @@ func stallState(s *story, n *labNode) (resume func()) {
 // TestWritesOnANodeThatIsBehind checks I14: without a quorum, no write is answered from stale state.
 func TestWritesOnANodeThatIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStory(newLab(t, 3))
-		behind, writes := fallBehind(s, func(n *labNode) { s.cutOff(n, s.nodes) })
+		s := newScenario(newLab(t, 3))
+		behind, writes := fallBehind(s, func(n *labNode) { s.partition(n, s.nodes) })
 		time.Sleep(30 * time.Second)
 		for _, w := range writes {
 			if got := behind.do(w.method, w.path, w.body); got.Code != http.StatusServiceUnavailable {
@@ -99,7 +99,7 @@ func TestWritesOnANodeThatIsBehind(t *testing.T) {
 func TestWritesWaitForTheNodeToCatchUp(t *testing.T) {
 	for i, n := 0, 1; i < n; i++ {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStory(newLab(t, 3))
+			s := newScenario(newLab(t, 3))
 			var resume func()
 			behind, writes := fallBehind(s, func(n *labNode) { resume = stallState(s, n) })
 			w := writes[i]
@@ -117,9 +117,9 @@ func TestWritesWaitForTheNodeToCatchUp(t *testing.T) {
 // and that the same reload succeeds once the quorum is back.
 func TestReloadWithoutQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStory(newLab(t, 3))
+		s := newScenario(newLab(t, 3))
 		n := s.nodes[0]
-		s.cutOff(n, s.nodes[1:])
+		s.partition(n, s.nodes[1:])
 		time.Sleep(30 * time.Second)
 		if err := n.Reload(t.Context()); err == nil || !strings.Contains(err.Error(), "no quorum") {
 			t.Errorf("reload without a quorum: %v", err)
@@ -134,7 +134,7 @@ func TestReloadWithoutQuorum(t *testing.T) {
 
 func TestRevokedTokenOnANodeThatIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStory(newLabOf(t, 3, secured))
+		s := newScenario(newLabWith(t, 3, withTLS))
 		leader, followers := s.leader()
 		behind := followers[0]
 		leaked := behind.createToken(t, "tokens", `{"name":"leaked","role":"admin"}`)

@@ -1,0 +1,109 @@
+package app_test
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"tocsin/cmd/internal/app"
+	"tocsin/httpapi/doctor"
+)
+
+// The incomplete facts of a canceled request are not cached for the next one.
+func TestCanceledExamineIsNotCached(t *testing.T) {
+	url, _ := newWebhook(t)
+	n := open(t, singleNodeOptions(t, hookConfig(url)))
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if r := receiverOf(canceled, t, n); r.Error == "" {
+		t.Fatal("a canceled request reached the receiver, so the test proves nothing")
+	}
+	if r := receiverOf(t.Context(), t, n); r.Error != "" {
+		t.Errorf("the receiver is not reached: %s", r.Error)
+	}
+}
+
+// A request can be canceled while another one is waiting for an unresponsive receiver.
+func TestExamineCanBeCanceled(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	n := open(t, singleNodeOptions(t, hookConfig("https://"+l.Addr().String())))
+	first, end := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() { n.Examine(first) })
+	defer wg.Wait()
+	defer end()
+	c, err := l.Accept() // the first request now waits for the TLS handshake
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	responses := n.Examine(canceled)
+	if len(responses) != 1 || responses[0].Facts != nil || !strings.Contains(responses[0].Error, "another diagnosis") {
+		t.Errorf("%+v", responses)
+	}
+}
+
+func receiverOf(ctx context.Context, t *testing.T, n *app.Node) doctor.Target {
+	t.Helper()
+	responses := n.Examine(ctx)
+	if len(responses) != 1 || responses[0].Facts == nil || len(responses[0].Facts.Receivers) != 1 {
+		t.Fatalf("%+v", responses)
+	}
+	return responses[0].Facts.Receivers[0]
+}
+
+// One node has an outdated copy of a receiver's credentials file. The response reveals neither the
+// content nor a stable digest of it.
+func TestDoctorFindsFilesThatDiffer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const config = `route: {receiver: team}
+receivers:
+  - name: team
+    webhook_configs: [{url: 'http://10.0.0.100:80/hook', http_config: {authorization: {credentials_file: token}}}]
+`
+		l := newLabWith(t, 3, func(n *labNode) {
+			dir := t.TempDir()
+			n.opts.Settings.ConfigFile = filepath.Join(dir, "alertmanager.yml")
+			token := map[bool]string{true: "old-token", false: "new-token\n"}[n.ip == "10.0.0.2"]
+			for name, text := range map[string]string{"alertmanager.yml": config, "token": token} {
+				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+		var digests []string
+		for range 2 {
+			responses := l.nodes[0].Examine(t.Context())
+			if len(responses) != 3 {
+				t.Fatalf("%+v", responses)
+			}
+			checks := doctor.Diagnose(responses)
+			if !slices.ContainsFunc(checks, func(c doctor.Check) bool {
+				return c.Name == doctor.CheckLocalFiles && c.Result == doctor.Warn && strings.HasSuffix(c.Finding, "/token has one content on node1 and node3, another on node2")
+			}) {
+				t.Errorf("Diagnose() = %+v", checks)
+			}
+			body, err := json.Marshal(responses)
+			if err != nil || strings.Contains(string(body), "-token") {
+				t.Errorf("the response reveals the content of the file (%v):\n%s", err, body)
+			}
+			digests = append(digests, responses[0].Facts.Files[0].Digest)
+		}
+		if digests[0] == digests[1] {
+			t.Error("the digests are equal in two rounds")
+		}
+	})
+}
