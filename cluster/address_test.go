@@ -12,16 +12,16 @@ import (
 	"tocsin/cluster"
 )
 
-// Raft (1.7.3) reads the ID of a follower without its lock at the end of a request
-// (updateLastAppended), and writes it, the same again, when only the address changes
-// (startStopReplication). Where a node moves, a request is mostly under way. That does
-// no harm, but the race detector ends the test, so make test runs these without it.
+// hashicorp/raft 1.7.3 reads a follower's ID without its lock at the end of a request
+// (updateLastAppended), and rewrites the same ID when only the address changes
+// (startStopReplication). A request is usually in flight when a node moves. The race is harmless
+// but fails the test, so make test runs this file without the race detector.
 
-// moves stops a follower, starts it on another machine with its data folder, and waits
-// until the cluster has its new address.
+// moveFollower restarts a follower on another machine with the same data directory, and waits until
+// the cluster has its new address.
 func (r *rig) moves(nodes []*node, more ...option) {
 	r.Helper()
-	moved := raftPeers(nodes, leaderOf(nodes...))[0]
+	moved := except(nodes, leaderOf(nodes...))[0]
 	id := moved.ID()
 	moved.stop()
 	if err := os.Rename(r.dir(moved.i), r.dir(7)); err != nil {
@@ -32,7 +32,7 @@ func (r *rig) moves(nodes []*node, more ...option) {
 	if again.ID() != id {
 		r.Fatalf("the node that moved is %s, want %s", again.ID(), id)
 	}
-	watcher := raftPeers(nodes, moved)[0]
+	watcher := except(nodes, moved)[0]
 	r.until(5*time.Second, "the new address in the configuration", func() bool {
 		for _, p := range watcher.Peers.ListPeers() {
 			if p.ID == id {
@@ -42,20 +42,20 @@ func (r *rig) moves(nodes []*node, more ...option) {
 		return false
 	})
 	again.put("x")
-	stopAll(append(raftPeers(nodes, moved), again)...)
+	stopAll(append(except(nodes, moved), again)...)
 }
 
 func TestAddressChangeIsAMembershipUpdate(t *testing.T) {
 	bubble(t, func(r *rig) { r.moves(r.trio()) })
 }
 
-// TestAddressChangeOfASecureNode: it needs no token any more.
+// A member with a certificate needs no token after it moves.
 func TestAddressChangeOfASecureNode(t *testing.T) {
 	bubble(t, func(r *rig) { r.moves(r.trio(withToken(offlineToken())), secure) })
 }
 
-// TestAddressChangeOfAllNodes: all three machines get other addresses, and the names
-// that the nodes know each other by lead there. The quorum is back by itself.
+// All three machines get new addresses, and their host names follow. The quorum returns without
+// intervention.
 func TestAddressChangeOfAllNodes(t *testing.T) {
 	bubble(t, func(r *rig) {
 		byName := func(o *cluster.Options) { o.Peers = []string{"am1:9094", "am2:9094", "am3:9094"} }

@@ -14,7 +14,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// having is a secure node whose file has these secrets; guarded, if there are any.
+// withSecrets configures a TLS node whose configuration has the given secrets.
 func having(secrets ...string) option {
 	return proving(enroll.Proof{Secrets: secrets, Guarded: len(secrets) > 0})
 }
@@ -26,13 +26,13 @@ func proving(p enroll.Proof) option {
 	}
 }
 
-// guarded is a file that has something to steal and nothing that proves anything; passwords
-// is one with what somebody has chosen.
+// guarded configures a node whose configuration is worth stealing but has no usable secret.
 var guarded = proving(enroll.Proof{Guarded: true})
 
 func passwords(text string) option { return proving(enroll.Proof{Passwords: text, Guarded: true}) }
 
-// isOut checks that a node got nothing of a cluster: no certificate, no state, no vote.
+// assertExcluded checks that n received nothing from the cluster: no certificate, no state and no
+// vote.
 func (r *rig) isOut(n *node, members ...*node) {
 	r.Helper()
 	if s := n.Status(); s.Node.State != model.StateWaiting || s.Cluster.ID != "" || n.machine.View().Index() != 0 {
@@ -47,41 +47,41 @@ func (r *rig) isOut(n *node, members ...*node) {
 	}
 }
 
-// What people read of a node that is refused.
+// Expected outcomes, as shown in the status of a refused node.
 const (
 	joins   = ""
 	secrets = "too few of the secrets"
 	admit   = "has not been admitted"
-	// unsure: it is let in, and does not believe the cluster.
+	// unsure means that the node is admitted but does not trust the cluster.
 	unsure = "is it in the right cluster?"
 )
 
-// TestWhoMayJoin: the rows of the table in enroll.Proof, at a cluster whose nodes name
-// each other. Who is refused reads why, and so do the members.
+// This covers the table in enroll.Proof, for a cluster whose nodes list each other as peers. Both
+// the refused node and the member report the reason.
 func TestWhoMayJoin(t *testing.T) {
 	for name, c := range map[string]struct {
 		cluster, newcomer option
-		at                int // node 1 was given the place of node 3 as a peer, and not that of node 4
+		at                int // node 1 lists machine 3 as a peer, but not machine 4
 		why               string
 	}{
-		"two secrets, both known":           {having("a", "b"), having("a", "b"), 4, joins},
-		"three secrets, two known":          {having("a", "b", "c"), having("a", "b", "x"), 4, joins},
-		"three secrets, one known":          {having("a", "b", "c"), having("a", "x", "y"), 4, secrets},
-		"two secrets, one known":            {having("a", "b"), having("a", "x"), 4, secrets},
-		"a few more than the cluster has":   {having("a", "b"), having("a", "b", "c"), 4, joins},
-		"many guesses":                      {having("a", "b"), having("a", "1", "2", "3", "4", "5", "6", "7"), 4, secrets},
-		"no secret at all":                  {having("a", "b"), secure, 4, secrets},
-		"the only secret, from elsewhere":   {having("a"), having("a"), 4, admit},
-		"the only secret, at a known place": {having("a"), having("a"), 3, joins},
-		"a member's place without it":       {having("a"), having("x"), 3, secrets},
-		"the same passwords":                {passwords("summer"), passwords("summer"), 3, joins},
-		"the same passwords, elsewhere":     {passwords("summer"), passwords("summer"), 4, admit},
-		"other passwords":                   {passwords("summer"), passwords("winter"), 3, secrets},
-		"passwords, and none":               {passwords("summer"), secure, 3, secrets},
-		"none, and passwords":               {secure, passwords("summer"), 3, unsure},
-		"something to steal, no proof":      {guarded, guarded, 3, admit},
-		"nothing to steal, from elsewhere":  {secure, secure, 4, admit},
-		"nothing to steal, a known place":   {secure, secure, 3, joins},
+		"two secrets, both known":             {having("a", "b"), having("a", "b"), 4, joins},
+		"three secrets, two known":            {having("a", "b", "c"), having("a", "b", "x"), 4, joins},
+		"three secrets, one known":            {having("a", "b", "c"), having("a", "x", "y"), 4, secrets},
+		"two secrets, one known":              {having("a", "b"), having("a", "x"), 4, secrets},
+		"a few more than the cluster has":     {having("a", "b"), having("a", "b", "c"), 4, joins},
+		"many guesses":                        {having("a", "b"), having("a", "1", "2", "3", "4", "5", "6", "7"), 4, secrets},
+		"no secret at all":                    {having("a", "b"), secure, 4, secrets},
+		"the only secret, from elsewhere":     {having("a"), having("a"), 4, admit},
+		"the only secret, at a known address": {having("a"), having("a"), 3, joins},
+		"a known address without the secret":  {having("a"), having("x"), 3, secrets},
+		"the same passwords":                  {passwords("summer"), passwords("summer"), 3, joins},
+		"the same passwords, elsewhere":       {passwords("summer"), passwords("summer"), 4, admit},
+		"other passwords":                     {passwords("summer"), passwords("winter"), 3, secrets},
+		"passwords, and none":                 {passwords("summer"), secure, 3, secrets},
+		"none, and passwords":                 {secure, passwords("summer"), 3, unsure},
+		"something to steal, no proof":        {guarded, guarded, 3, admit},
+		"nothing to steal, from elsewhere":    {secure, secure, 4, admit},
+		"nothing to steal, a known address":   {secure, secure, 3, joins},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(r *rig) {
@@ -101,7 +101,7 @@ func TestWhoMayJoin(t *testing.T) {
 	}
 }
 
-// saysWhy checks what people read of a refused node, there and at a member.
+// assertRefusalReported checks the reason that a refused node and a member report.
 func (r *rig) saysWhy(n, member *node, why string) {
 	r.Helper()
 	s := n.Status()
@@ -113,12 +113,12 @@ func (r *rig) saysWhy(n, member *node, why string) {
 	}
 	refused := member.Status().RefusedNodes
 	if len(refused) != 1 || refused[0].Address != n.RaftAddress() || !strings.Contains(refused[0].Reason, why) || refused[0].Next != s.Node.Next || s.Node.Next == "" {
-		r.Errorf("the member says %+v, and the node itself %q", refused, s.Node.Next)
+		r.Errorf("the member reports %+v, and the node itself %q", refused, s.Node.Next)
 	}
 }
 
-// TestFoundersNameEachOther: three nodes found a cluster at once, two after ten seconds, and
-// the third joins when it comes.
+// Three nodes bootstrap at once. Two bootstrap after ten seconds, and the third joins when it
+// starts.
 func TestFoundersNameEachOther(t *testing.T) {
 	for name, how := range map[string]option{"same secrets": having("a", "b", "c"), "nothing to prove": secure, "passwords": passwords("summer"), "no TLS": func(*cluster.Options) {}} {
 		t.Run(name, func(t *testing.T) {
@@ -127,7 +127,7 @@ func TestFoundersNameEachOther(t *testing.T) {
 				a, b := r.start(1, how, peers(1, 2, 3)), r.start(2, how, peers(1, 2, 3))
 				r.until(15*time.Second, "two are ready", func() bool { return a.isReady() && b.isReady() })
 				if took := time.Since(begin); took < 10*time.Second {
-					r.Errorf("two founded after %v, without waiting for the third", took)
+					r.Errorf("two nodes bootstrapped after %v, without waiting for the third", took)
 				}
 				c := r.start(3, how, peers(1, 2, 3))
 				r.until(5*time.Second, "the third is ready", c.isReady)
@@ -147,8 +147,8 @@ func TestFoundersNameEachOther(t *testing.T) {
 	}
 }
 
-// TestStrangerAmongFounders: one who is there before the founders, at the place of one of
-// them or not, neither joins them nor keeps them from founding.
+// An untrusted node that starts first neither joins the initial members nor keeps them from
+// bootstrapping, even at a peer's address.
 func TestStrangerAmongFounders(t *testing.T) {
 	for _, at := range []int{3, 4} {
 		bubble(t, func(r *rig) {
@@ -166,19 +166,19 @@ func TestStrangerAmongFounders(t *testing.T) {
 	}
 }
 
-// TestFirstHour: at a node that founded without peers others join from any place, until
-// there are three; who had nothing to prove is named.
+// A node that bootstrapped without peers admits nodes from any address until it has three members.
+// Nodes that joined without proof are listed.
 func TestFirstHour(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1, secure)
 		<-a.Ready()
 		if a.CA.JoinPolicy().OpenUntil.IsZero() {
-			r.Error("a node without peers lets nobody in")
+			r.Error("a cluster bootstrapped without peers has no open period")
 		}
 		b, c := r.start(2, secure, peers(1)), r.start(3, secure, peers(1, 2))
 		r.until(10*time.Second, "all are ready", func() bool { return b.isReady() && c.isReady() })
 		if p := a.CA.JoinPolicy(); len(p.Unproven) != 2 || !a.CA.JoinPolicy().OpenUntil.IsZero() {
-			r.Errorf("three are there: %+v, open until %v", p, a.CA.JoinPolicy().OpenUntil)
+			r.Errorf("with three members: %+v, open until %v", p, a.CA.JoinPolicy().OpenUntil)
 		}
 		if err := a.remove(c.ID()); err != nil { // it stays closed with two
 			r.Fatal(err)
@@ -205,11 +205,11 @@ func TestFirstHour(t *testing.T) {
 			}
 			for _, n := range want {
 				if !slices.Contains(ids, n.ID()) || len(ids) != len(want) {
-					r.Errorf("in doubt are %v, want %s among %d", ids, n.ID(), len(want))
+					r.Errorf("unproven nodes are %v, want %s among %d", ids, n.ID(), len(want))
 				}
 			}
 			if len(want) == 0 && len(ids) > 0 {
-				r.Errorf("in doubt are %v", ids)
+				r.Errorf("unproven nodes are %v", ids)
 			}
 		}
 		inDoubt(b, c)
@@ -223,7 +223,7 @@ func TestFirstHour(t *testing.T) {
 		a.stop()
 		a = r.start(1, secure, peers(1, 2, 3))
 		r.until(10*time.Second, "it is back", a.isReady)
-		r.until(10*time.Second, "it has looked for its peers", func() bool { return len(a.CA.JoinPolicy().Unproven) == 0 })
+		r.until(10*time.Second, "it has resolved its peers", func() bool { return len(a.CA.JoinPolicy().Unproven) == 0 })
 		stopAll(a, b, c)
 	})
 	bubble(t, func(r *rig) {
@@ -244,8 +244,7 @@ func TestFirstHour(t *testing.T) {
 	})
 }
 
-// TestAdmit: nodes whose configuration has only passwords found a cluster when somebody says
-// where the others are.
+// Nodes without a usable secret form a cluster once an operator admits an address.
 func TestAdmit(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b := r.start(1, guarded, peers(1, 2)), r.start(2, guarded, peers(1, 2))
@@ -260,7 +259,7 @@ func TestAdmit(t *testing.T) {
 			r.Fatalf("admit: %q, %v", did, err)
 		}
 		r.until(10*time.Second, "both are ready", func() bool { return a.isReady() && b.isReady() })
-		// The address is good for one node.
+		// An admitted address is valid for one node only.
 		c := r.start(3, guarded, peers(1, 2))
 		time.Sleep(10 * time.Second)
 		r.isOut(c, a, b)
@@ -268,26 +267,26 @@ func TestAdmit(t *testing.T) {
 	})
 }
 
-// TestAFounderDiesWithItsList: it has written who the voters are, and nobody else knows.
+// The proposer crashes after writing the voter list, before any other node has it.
 func TestAFounderDiesWithItsList(t *testing.T) {
 	for name, how := range map[string]option{"secure": having("a", "b"), "no TLS": func(*cluster.Options) {}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(r *rig) {
 				all := []*node{r.start(1, how, peers(1, 2, 3)), r.start(2, how, peers(1, 2, 3)), r.start(3, how, peers(1, 2, 3))}
-				var founder *node
-				r.until(10*time.Second, "one founds", func() bool {
+				var proposer *node
+				r.until(10*time.Second, "one node bootstraps", func() bool {
 					for _, n := range all {
 						if strings.Contains(r.log(n.i), "Bootstrapping a new cluster") {
-							founder = n
+							proposer = n
 						}
 					}
-					return founder != nil
+					return proposer != nil
 				})
-				founder.kill()
-				rest := raftPeers(all, founder)
-				r.until(time.Minute, "the others found without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
+				proposer.kill()
+				rest := except(all, proposer)
+				r.until(time.Minute, "the others bootstrap without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
 				r.net.Heal()
-				back := r.start(founder.i, how, peers(1, 2, 3))
+				back := r.start(proposer.i, how, peers(1, 2, 3))
 				r.until(time.Minute, "it joins them", back.isReady)
 				if a, b := back.Status().Cluster.ID, rest[0].Status().Cluster.ID; a != b {
 					r.Errorf("there are two clusters: %s and %s", a, b)
@@ -300,7 +299,7 @@ func TestAFounderDiesWithItsList(t *testing.T) {
 	}
 }
 
-// TestAFounderDiesWithItsVotes: the others have voted for it, and have nothing of its log.
+// The proposer crashes after the other nodes have voted for it, before they have any of its log.
 func TestAFounderDiesWithItsVotes(t *testing.T) {
 	bubble(t, func(r *rig) {
 		var all []*node
@@ -308,21 +307,21 @@ func TestAFounderDiesWithItsVotes(t *testing.T) {
 			r.net.Delay(ip(i), ip(i%3+1), 20*time.Millisecond)
 			all = append(all, r.start(i, peers(1, 2, 3)))
 		}
-		var founder *node
-		r.until(10*time.Second, "one leads", func() bool { founder = leaderOf(all...); return founder != nil })
-		founder.kill()
-		rest := raftPeers(all, founder)
+		var proposer *node
+		r.until(10*time.Second, "one leads", func() bool { proposer = leaderOf(all...); return proposer != nil })
+		proposer.kill()
+		rest := except(all, proposer)
 		for _, n := range rest {
 			if s := n.Status(); s.Node.Term < 2 || s.Node.LastIndex > 0 {
 				r.Fatalf("node %d is in term %d with %d entries, want its vote only", n.i, s.Node.Term, s.Node.LastIndex)
 			}
 		}
-		r.until(time.Minute, "the others found without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
+		r.until(time.Minute, "the others bootstrap without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
 		stopAll(rest...)
 	})
 }
 
-// TestTokensOnly: where nodes need a token, the configuration lets nobody in.
+// If the policy requires a token, the configuration's secrets admit no node.
 func TestTokensOnly(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1, having("a", "b"), peers(1, 2, 3), expect(1))
@@ -331,7 +330,7 @@ func TestTokensOnly(t *testing.T) {
 			r.Fatal(err)
 		}
 		if _, err := a.Members.Admit(context.Background(), operator, ip(2)+":9094"); err == nil {
-			r.Error("an address can be admitted although it would not count")
+			r.Error("an address was admitted although the policy ignores addresses")
 		}
 		b := r.start(2, having("a", "b"), peers(1, 2, 3))
 		time.Sleep(10 * time.Second)
@@ -340,8 +339,7 @@ func TestTokensOnly(t *testing.T) {
 	})
 }
 
-// TestGuessesAreFew: whoever sits at a known address can try few passwords, on the members and
-// on nodes that ask.
+// A node at a known address can test only a few passwords, whether it is the client or the server.
 func TestGuessesAreFew(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1, passwords("summer"), peers(1, 2), expect(1))
@@ -353,14 +351,14 @@ func TestGuessesAreFew(t *testing.T) {
 		}
 		r.isOut(b, a)
 		b.stop()
-		// Once the file is right it joins soon.
+		// Once its configuration is right, the node joins soon.
 		b = r.start(2, passwords("summer"), peers(1, 2))
 		r.until(2*time.Minute, "it joins", b.isReady)
 		stopAll(a, b)
 	})
 }
 
-// TestAMistypedPeer keeps nobody from founding: the others are all there.
+// One mistyped peer does not block the bootstrap while all real nodes are up.
 func TestAMistypedPeer(t *testing.T) {
 	bubble(t, func(r *rig) {
 		all := []*node{

@@ -8,21 +8,21 @@ import (
 	"tocsin/cluster"
 )
 
-// slowApply is a state file that takes its time.
+// slowApply delays each write to the state file.
 type slowApply struct{ wait func() }
 
 func (slowApply) BeforeWrite() error { return nil }
 
 func (s slowApply) BeforeApply() error { s.wait(); return nil }
 
-// TestNodeThatIsBehindTakesNoTurns: it hears its leader, but has not applied yet
-// what was settled while it was away.
+// The node is in contact with its leader, but has not yet applied what was settled while it was
+// down.
 func TestNodeThatIsBehindTakesNoTurns(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		lost := raftPeers(nodes, leader)[0]
-		rest := raftPeers(nodes, lost)
+		lost := except(nodes, leader)[0]
+		rest := except(nodes, lost)
 		lost.stop()
 		leader.put("meanwhile")
 		var quick atomic.Bool
@@ -33,7 +33,7 @@ func TestNodeThatIsBehindTakesNoTurns(t *testing.T) {
 				}
 			}}
 		})
-		r.until(3*time.Second, "it hears its leader", func() bool { return again.Peers.Quorum().Held })
+		r.until(3*time.Second, "it reaches its leader", func() bool { return again.Peers.Quorum().Held })
 		for !again.has("meanwhile") {
 			for i := range 10 {
 				if rank, of := again.Peers.Rank(key(string(rune('a' + i)))); rank != 2 || of != 3 {

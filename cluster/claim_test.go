@@ -39,7 +39,7 @@ func TestOneNodeGetsTheClaim(t *testing.T) {
 				if g.Denied == model.Granted {
 					granted++
 					if n.holder(k) != token(byte(i+1)) {
-						r.Errorf("node %d was told of a grant that its own state does not show", n.i)
+						r.Errorf("node %d received a grant that its own state does not show", n.i)
 					}
 				}
 			})
@@ -56,7 +56,7 @@ func TestOneNodeGetsTheClaim(t *testing.T) {
 func TestClaimLifeCycle(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
-		n := raftPeers(nodes, leaderOf(nodes...))[0]
+		n := except(nodes, leaderOf(nodes...))[0]
 		k, ctx := key("x"), context.Background()
 		changed := make(chan struct{})
 		signal := sync.OnceFunc(func() { close(changed) })
@@ -95,13 +95,13 @@ func TestClaimLifeCycle(t *testing.T) {
 func TestAbandonedClaimExpiresAfterTwoTTLs(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
-		holder := raftPeers(nodes, leaderOf(nodes...))[0]
+		holder := except(nodes, leaderOf(nodes...))[0]
 		k := key("x")
 		begin := time.Now()
 		if _, err := holder.claim(k, token(1)); err != nil {
 			r.Fatal(err)
 		}
-		rest := raftPeers(nodes, holder)
+		rest := except(nodes, holder)
 		holder.kill()
 		r.until(15*time.Second, "the claim ends", func() bool { return rest[0].holder(k).IsZero() })
 		if took := time.Since(begin); took < 10*time.Second || took > 11*time.Second {
@@ -119,7 +119,7 @@ func TestRenewedClaimLives(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		k := key("x")
-		holder := raftPeers(nodes, leaderOf(nodes...))[0]
+		holder := except(nodes, leaderOf(nodes...))[0]
 		if _, err := holder.claim(k, token(1)); err != nil {
 			r.Fatal(err)
 		}
@@ -135,20 +135,20 @@ func TestRenewedClaimLives(t *testing.T) {
 		}
 		// One GC a minute is in the log; renewals must not be.
 		if grew := leaderOf(nodes...).Status().Node.LastIndex - before; grew > 3 {
-			r.Errorf("forty renewals made %d log entries; they belong into memory", grew)
+			r.Errorf("forty renewals added %d log entries, want them kept in memory", grew)
 		}
 		r.until(15*time.Second, "it ends once it is not renewed", func() bool { return holder.holder(k).IsZero() })
 		stopAll(nodes...)
 	})
 }
 
-// TestNewLeaderGivesLiveClaimsTime: enough that no holder which the leader before
-// renewed sends any more, and no more than I12 allows from that one's death on.
+// A new leader extends live claims long enough for every holder that the old leader renewed to stop
+// sending, but no longer than I12 allows after the old leader's death.
 func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		rest := raftPeers(nodes, leader)
+		rest := except(nodes, leader)
 		for i := range 20 {
 			if _, err := rest[0].claim(key(fmt.Sprint(i)), token(byte(i+1))); err != nil {
 				r.Fatal(err)
@@ -168,13 +168,13 @@ func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
 		}
 		time.Sleep(7900 * time.Millisecond)
 		if left() != 20 {
-			r.Errorf("%d of 20 claims live 7.9 s after the new leader began; no election takes more than 2 s off their time", left())
+			r.Errorf("%d of 20 claims are live 7.9 s after the election, want all: an election shortens them by at most 2 s", left())
 		}
 		r.until(3*time.Second, "all end", func() bool { return left() == 0 })
 		if took := time.Since(killed); took > 11500*time.Millisecond {
 			r.Errorf("claims ended %v after the old leader's death, want 10 to 11 s (I12)", took)
 		}
-		// The old leader comes back and learns of it.
+		// The old leader returns and learns of the expiry.
 		r.net.Heal()
 		again := r.start(leader.i, peers(1, 2, 3))
 		<-again.Ready()

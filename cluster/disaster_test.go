@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestJoiningAfterADisaster: the rest of a cluster whose configuration has nothing to know
-// a node by joins as after the first founding, however old the cluster is.
+// After a recovery, nodes whose configuration has no secrets can join as they could after the first
+// bootstrap, however old the cluster is.
 func TestJoiningAfterADisaster(t *testing.T) {
 	guide := func(r *rig) []*node {
 		a := r.start(1, secure)
@@ -39,7 +39,7 @@ func TestJoiningAfterADisaster(t *testing.T) {
 			stopAll(a, b, c)
 		})
 	})
-	t.Run("from one that is left", func(t *testing.T) {
+	t.Run("from a survivor", func(t *testing.T) {
 		bubble(t, func(r *rig) {
 			for _, n := range guide(r) {
 				n.kill()

@@ -12,7 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// disk is a disk that can be full or hang.
+// disk is a consensus.DiskFaults that can be full or hang.
 type disk struct {
 	mu         sync.Mutex
 	log, apply error
@@ -46,7 +46,7 @@ func (d *disk) set(f func()) {
 
 var errFull = errors.New("no space left on device")
 
-// disked is a trio whose disks can be broken.
+// trioWithDisks starts three nodes whose disks can be broken.
 func (r *rig) disked() ([]*node, map[*node]*disk) {
 	r.Helper()
 	disks := make(map[*node]*disk)
@@ -67,7 +67,7 @@ func TestHangingLogOfTheLeaderCostsItItsPlace(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes, disks := r.disked()
 		leader := leaderOf(nodes...)
-		rest := raftPeers(nodes, leader)
+		rest := except(nodes, leader)
 		hang := make(chan struct{})
 		disks[leader].set(func() { disks[leader].hang = hang })
 		begin := time.Now()
@@ -76,11 +76,11 @@ func TestHangingLogOfTheLeaderCostsItItsPlace(t *testing.T) {
 		r.Logf("another node leads %v after the disk hung", time.Since(begin))
 		rest[0].put("meanwhile")
 		if s := leader.Status(); s.Node.State != model.StateStorage || !strings.Contains(s.Node.Storage, consensus.ErrStorage.Error()) || s.Cluster.Quorum.Held {
-			r.Errorf("the node with the hanging disk says %s, %v, quorum %v", s.Node.State, s.Node.Storage, s.Cluster.Quorum.Held)
+			r.Errorf("the node with the hung disk reports %s, %v, quorum %v", s.Node.State, s.Node.Storage, s.Cluster.Quorum.Held)
 		}
 		for _, p := range rest[0].Peers.ListPeers() {
 			if p.ID == leader.ID() && !p.StorageFailed {
-				r.Error("the others are not told of the failed disk")
+				r.Error("the other nodes do not know about the failed disk")
 			}
 		}
 		time.Sleep(time.Minute)
@@ -100,7 +100,7 @@ func TestHangingLogOfTheLeaderCostsItItsPlace(t *testing.T) {
 func TestProposalsQueuedBehindAHangingWriteAreAnswered(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes, disks := r.disked()
-		for range 8 { // it is chance whether Raft takes the queue or the shutdown first
+		for range 8 { // Raft picks the queue or the shutdown at random
 			leader := leaderOf(nodes...)
 			d, hang := disks[leader], make(chan struct{})
 			d.set(func() { d.hang = hang })
@@ -121,19 +121,19 @@ func TestHangingStateFileOfTheLeaderCostsItItsPlace(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes, disks := r.disked()
 		leader := leaderOf(nodes...)
-		rest := raftPeers(nodes, leader)
+		rest := except(nodes, leader)
 		hang := make(chan struct{})
 		d := disks[leader]
 		d.set(func() { d.hangApply = hang })
 		go func() { _, _ = leader.Raft.Propose(r.Context(), silence("stuck")) }()
 		r.until(15*time.Second, "another leader (I15)", func() bool { return leaderOf(rest...) != nil })
 		rest[1].put("meanwhile")
-		r.until(5*time.Second, "it says so itself", func() bool {
+		r.until(5*time.Second, "it reports the failure", func() bool {
 			s := leader.Status()
 			return s.Node.State == model.StateStorage && strings.Contains(s.Node.Storage, consensus.ErrStorage.Error()) && !s.Cluster.Quorum.Held
 		})
 		if s := leader.Status(); s.Node.State != model.StateStorage || s.Cluster.Quorum.Held {
-			r.Errorf("the node whose state file hangs says %s, quorum %v", s.Node.State, s.Cluster.Quorum.Held)
+			r.Errorf("the node whose state file hangs reports %s, quorum %v", s.Node.State, s.Cluster.Quorum.Held)
 		}
 		d.set(func() { d.hangApply = nil })
 		close(hang)
@@ -149,19 +149,19 @@ func TestFullDiskOfTheStateHeals(t *testing.T) {
 	fullDisk(t, func(d *disk, err error) { d.apply = err })
 }
 
-// fullDisk fills the disk of every node in turn, the leader's first.
+// fullDisk fills the disk of each node in turn, starting with the leader.
 func fullDisk(t *testing.T, fill func(*disk, error)) {
 	bubble(t, func(r *rig) {
 		nodes, disks := r.disked()
 		first := leaderOf(nodes...)
-		for i, n := range append([]*node{first}, raftPeers(nodes, first)...) {
+		for i, n := range append([]*node{first}, except(nodes, first)...) {
 			d := disks[n]
-			rest := raftPeers(nodes, n)
+			rest := except(nodes, n)
 			d.set(func() { fill(d, errFull) })
 			rest[0].put("during" + string(rune('a'+i)))
 			r.until(10*time.Second, "the node leaves Raft (I15)", func() bool { return n.Status().Node.Storage != "" })
 			if n.Peers.Quorum().Held {
-				r.Errorf("node %d has a full disk and says that it has a quorum", n.i)
+				r.Errorf("node %d has a full disk but reports a quorum", n.i)
 			}
 			time.Sleep(30 * time.Second)
 			rest[1].put("still" + string(rune('a'+i)))
@@ -187,7 +187,7 @@ func TestLoneNodeWithAFullDiskHeals(t *testing.T) {
 			r.Error("a write to a full disk was acknowledged")
 		}
 		if q := n.Peers.Quorum(); q.Held {
-			r.Error("a node with a full disk says that it has a quorum")
+			r.Error("a node with a full disk reports a quorum")
 		}
 		d.set(func() { d.log = nil })
 		r.until(10*time.Second, "healed", func() bool { return n.Peers.Quorum().Held })

@@ -129,7 +129,7 @@ func TestDivergenceIsFoundUnderConstantWrites(t *testing.T) {
 		nodes := r.trio()
 		r.putOriginal(nodes...)
 		leader := leaderOf(nodes...)
-		rest := raftPeers(nodes, leader)
+		rest := except(nodes, leader)
 		defer writeConstantly(leader)()
 		r.net.Delay(ip(leader.i), ip(rest[0].i), 150*time.Millisecond)
 		rest[0] = r.alterState(rest[0], "modified")
@@ -153,7 +153,7 @@ func TestLeaderWithAnAlteredStateResigns(t *testing.T) {
 
 		// A leader that stops does not hand over to the altered node either.
 		old := leaderOf(nodes...)
-		next := raftPeers(nodes[1:], old)[0]
+		next := except(nodes[1:], old)[0]
 		old.stop()
 		r.until(time.Second, "the other healthy node leads", func() bool { return leaderOf(nodes[0], next) == next })
 		old = r.start(old.i, peers(1, 2, 3), cutAll)
@@ -221,7 +221,7 @@ func TestNoDivergenceIsReportedInAHealthyCluster(t *testing.T) {
 		nodes[0].stop()
 		_, err := r.folder(1).MakeOnlyVoter()
 		r.noError(err)
-		nodes[1].put("only in the old generation")
+		nodes[1].put("only in the old incarnation")
 		nodes[0] = r.start(1)
 		time.Sleep(step)
 		for i := 1; i < 3; i++ {

@@ -9,8 +9,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// TestExchangePeers: they are known from Raft also when gossip is blocked, and
-// the connection to them is open then.
+// Exchange peers are known from Raft, and reachable, even if gossip is blocked.
 func TestExchangePeers(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -38,7 +37,7 @@ func TestExchangePeers(t *testing.T) {
 		_, _ = c.Write([]byte("alerts"))
 		_ = c.Close()
 		if got := <-heard; got != "alerts" {
-			t.Errorf("heard %q", got)
+			t.Errorf("received %q", got)
 		}
 		if err := l.Close(); err != nil {
 			t.Error(err)
@@ -46,8 +45,7 @@ func TestExchangePeers(t *testing.T) {
 	})
 }
 
-// TestSilentNodeIsInNoRanks: a node that does not know all alerts yet leaves the
-// turns to the others.
+// A node that does not have all alerts yet ranks behind the others.
 func TestSilentNodeIsInNoRanks(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()

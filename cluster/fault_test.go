@@ -23,7 +23,7 @@ func TestLeaderDiesAndAnotherLeadsWithinThreeSeconds(t *testing.T) {
 			leader := leaderOf(nodes...)
 			leader.put("s" + time.Now().String())
 			r.sameState(nodes...)
-			rest := raftPeers(nodes, leader)
+			rest := except(nodes, leader)
 			leader.kill()
 			took := r.until(3*time.Second, "another leader (I12)", func() bool { return leaderOf(rest...) != nil })
 			worst = max(worst, took)
@@ -46,7 +46,7 @@ func TestCutOffLeaderStepsDownAndComesBack(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		old := leaderOf(nodes...)
-		rest := raftPeers(nodes, old)
+		rest := except(nodes, old)
 		r.net.Split([]string{ip(old.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
 		begin := time.Now()
 		r.until(2*time.Second, "the old leader sees that it is cut off", func() bool { return !old.Peers.Quorum().Held })
@@ -59,7 +59,7 @@ func TestCutOffLeaderStepsDownAndComesBack(t *testing.T) {
 		}
 		r.until(30*time.Second, "gossip notices", func() bool { q := old.Peers.Quorum(); return q.Reachable == 1 && mayHaveQuorumElsewhere(q) })
 		r.until(consensus.QuorumInterval, "the lonely node is first of one", func() bool { rank, of := old.Peers.Rank(key("x")); return rank == 0 && of == 1 })
-		// A write there is refused at once, with what a client needs.
+		// A write on that node is refused at once, with the details that a client needs.
 		started := time.Now()
 		_, err := old.Raft.Propose(context.Background(), silence("minority"))
 		if !errors.Is(err, consensus.ErrNoQuorum) || time.Since(started) > 100*time.Millisecond {
@@ -79,8 +79,8 @@ func TestReturningNodeDoesNotDisturbTheLeader(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		cut := raftPeers(nodes, leader)[0]
-		other := raftPeers(raftPeers(nodes, leader), cut)[0]
+		cut := except(nodes, leader)[0]
+		other := except(except(nodes, leader), cut)[0]
 		term := leader.Status().Node.Term
 		r.net.Split([]string{ip(cut.i)}, []string{ip(leader.i), ip(other.i)})
 		time.Sleep(time.Minute)
@@ -98,12 +98,12 @@ func TestStopHandsLeadershipOver(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		rest := raftPeers(nodes, leader)
+		rest := except(nodes, leader)
 		begin := time.Now()
 		leader.stop()
 		took := time.Since(begin)
 		if leaderOf(rest...) == nil {
-			r.Error("nobody leads right after the leader has stopped in good order")
+			r.Error("no node leads right after the leader's graceful shutdown")
 		}
 		if !strings.Contains(r.log(leader.i), "Transferred leadership") {
 			r.Error("leadership was not handed over")
@@ -118,11 +118,11 @@ func TestAsymmetricCutOfTheLeaderHeals(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		for _, n := range raftPeers(nodes, leader) {
-			r.net.Cut(ip(n.i), ip(leader.i)) // it speaks but does not hear
+		for _, n := range except(nodes, leader) {
+			r.net.Cut(ip(n.i), ip(leader.i)) // it can send but not receive
 		}
-		r.until(20*time.Second, "another leader", func() bool { return leaderOf(raftPeers(nodes, leader)...) != nil })
-		raftPeers(nodes, leader)[0].put("x")
+		r.until(20*time.Second, "another leader", func() bool { return leaderOf(except(nodes, leader)...) != nil })
+		except(nodes, leader)[0].put("x")
 		r.net.Heal()
 		r.until(30*time.Second, "it catches up", func() bool { return leader.has("x") })
 		r.sameState(nodes...)
@@ -130,8 +130,8 @@ func TestAsymmetricCutOfTheLeaderHeals(t *testing.T) {
 	})
 }
 
-// TestForwardedWritesSurviveElections writes through all nodes while the leader
-// is cut off again and again. Every acknowledged write must be there, once.
+// All nodes write while the leader is partitioned repeatedly. Every acknowledged write must be
+// applied exactly once.
 func TestForwardedWritesSurviveElections(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -176,7 +176,7 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 		for range 4 {
 			time.Sleep(4 * time.Second)
 			if leader := leaderOf(nodes...); leader != nil {
-				rest := raftPeers(nodes, leader)
+				rest := except(nodes, leader)
 				r.net.Split([]string{ip(leader.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
 			}
 			time.Sleep(9 * time.Second)
@@ -201,14 +201,13 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 	})
 }
 
-// TestUnknownOutcomeIsProposedAgainWithoutASecondEffect loses the answer of the
-// leader, not the question.
+// The leader receives the proposal, but its response is lost.
 func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		asker := raftPeers(nodes, leader)[0]
-		asker.put("warm") // the connection stands
+		asker := except(nodes, leader)[0]
+		asker.put("warm") // open the connection
 		r.net.Cut(ip(leader.i), ip(asker.i))
 		done := make(chan error, 1)
 		go func() {
@@ -216,12 +215,12 @@ func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
 			defer cancel()
 			rs, err := asker.Raft.Propose(ctx, silence("once"))
 			if err == nil && !rs[0].OK() {
-				err = fmt.Errorf("answered %v %s", rs[0].Code, rs[0].Detail)
+				err = fmt.Errorf("result %v %s", rs[0].Code, rs[0].Detail)
 			}
 			done <- err
 		}()
 		r.until(5*time.Second, "the leader applies", func() bool { return leader.has("once") })
-		time.Sleep(15 * time.Second) // the attempt runs out of time
+		time.Sleep(15 * time.Second) // the attempt times out
 		rev := func() uint64 { s, _ := leader.machine.View().Silence("once"); return s.Rev }
 		first := rev()
 		r.net.Heal()

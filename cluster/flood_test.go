@@ -12,9 +12,9 @@ import (
 	"tocsin/cluster/transport"
 )
 
-// flood keeps 16 connections from each of 20 machines open to node to, which say nothing
-// any more: four right away, four after a byte of gossip, and four each after a
-// handshake to enrol and to ask. What is closed is opened again, until stop is called.
+// flood keeps 16 idle connections from each of 20 machines open to node to. Four send nothing, four
+// send one byte of gossip, and four each complete a handshake for enrollment and for RPC. Closed
+// connections are reopened until stop is called.
 func (r *rig) flood(to int) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -37,7 +37,7 @@ func (r *rig) flood(to int) (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-// idle opens a connection and waits for its end.
+// idle opens a connection and waits until it is closed.
 func idle(ctx context.Context, d transport.Dialer, to string, how int) {
 	var c net.Conn
 	var err error
@@ -59,8 +59,8 @@ func idle(ctx context.Context, d transport.Dialer, to string, how int) {
 	_ = c.Close()
 }
 
-// TestFlood: strangers who open connections and say nothing keep no node from founding,
-// joining and coming back.
+// Idle connections from untrusted hosts do not keep nodes from bootstrapping, joining or
+// restarting.
 func TestFlood(t *testing.T) {
 	bubble(t, func(r *rig) {
 		for i := 1; i <= 3; i++ {

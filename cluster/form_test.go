@@ -12,15 +12,15 @@ import (
 	"tocsin/cluster"
 )
 
-// firstApply calls itself before the first entry is applied.
+// firstApply is a consensus.DiskFaults that calls itself before entries are applied.
 type firstApply func()
 
 func (f firstApply) BeforeWrite() error { return nil }
 
 func (f firstApply) BeforeApply() error { f(); return nil }
 
-// TestJoiningNodeKeepsItsLog: a node that joins has a log before it has a state. If it loses
-// its leader just then, that log is not of a cluster that never came to be.
+// A joining node has a log before it has a state. If it loses its leader just then, it must not
+// mistake that log for an aborted bootstrap.
 func TestJoiningNodeKeepsItsLog(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1)
@@ -42,7 +42,8 @@ func TestJoiningNodeKeepsItsLog(t *testing.T) {
 	})
 }
 
-// openByID opens nodes that name each other, and returns them ascending by ID. They do not run yet.
+// openByID opens nodes that list each other as peers, and returns them ordered by ID. They are not
+// running yet.
 func (r *rig) openByID(count int, more ...option) (nodes []*node) {
 	r.Helper()
 	for i := 1; i <= count; i++ {
@@ -56,12 +57,11 @@ func (r *rig) openByID(count int, more ...option) (nodes []*node) {
 	return nodes
 }
 
-// TestFoundersNeedNotReachAll: nodes that reach each other found the cluster, whichever other
-// links are cut (I19).
+// Nodes that reach each other bootstrap the cluster, whichever other links are down (I19).
 func TestFoundersNeedNotReachAll(t *testing.T) {
 	for name, test := range map[string]struct {
 		peers []int
-		cut   [][2]int // one way, by the order of IDs
+		cut   [][2]int // one-way partitions, as indexes in ID order
 	}{
 		"the lowest ID reaches both others": {[]int{1, 2, 3}, [][2]int{{1, 2}}},
 		"the lowest ID reaches too few":     {[]int{1, 2, 3, 4}, [][2]int{{0, 2}, {0, 3}}},
@@ -87,8 +87,8 @@ func TestFoundersNeedNotReachAll(t *testing.T) {
 	}
 }
 
-// TestFounderLosesItsDisk: one of two founders loses its disk between its promise and the first
-// election. The other has a list of voters that can never elect, and gives it up (I19).
+// One of two initial members loses its disk between its promise and the first election. The other
+// has a voter list that can never elect a leader, and abandons it (I19).
 func TestFounderLosesItsDisk(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.openByID(2, secure, peers(1, 2, 3))
@@ -110,8 +110,8 @@ func TestFounderLosesItsDisk(t *testing.T) {
 	})
 }
 
-// TestFounderKeepsALeadersEntries: these entries may be committed, so a node that has them takes
-// part in no other founding, also if it has applied none (I19).
+// A leader's entries may be committed, so a node that has them takes part in no other bootstrap,
+// even if it has applied none (I19).
 func TestFounderKeepsALeadersEntries(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.openByID(2, peers(1, 2, 3))

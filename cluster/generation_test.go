@@ -14,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// recovered has three nodes, of which the second was made the only voter while the
-// others were away. All run; it does not reach the others yet.
+// recoveredTrio returns three running nodes. b was made the only voter while the others were down,
+// and is still partitioned from them.
 func (r *rig) recovered() (a, b, c *node) {
 	r.Helper()
 	nodes := r.trio()
@@ -36,16 +36,15 @@ func (r *rig) recovered() (a, b, c *node) {
 	return a, b, c
 }
 
-// leftBehind waits until nodes have stepped back.
+// awaitLeftBehind waits until the nodes have retired.
 func (r *rig) leftBehind(nodes ...*node) {
 	r.Helper()
 	for _, n := range nodes {
-		r.until(time.Minute, "it steps back", func() bool { return n.Status().Node.State == model.StateLeftBehind })
+		r.until(time.Minute, "it retires", func() bool { return n.Status().Node.State == model.StateLeftBehind })
 	}
 }
 
-// gossips runs something that speaks gossip on machine 9 and nothing else, until it is
-// called.
+// startFakeGossip runs a gossip-only node on machine 9, until stop is called.
 func (r *rig) gossips(meta gossip.Meta) (stop func()) {
 	r.Helper()
 	host := r.net.Host(ip(9))
@@ -73,8 +72,8 @@ func (r *rig) gossips(meta gossip.Meta) (stop func()) {
 	}
 }
 
-// TestGossipSendsNobodyBack: whoever has the cluster's ID can say in gossip that there
-// is a newer generation. That is shown and said, and ends nothing.
+// Anyone who knows the cluster ID can gossip a newer incarnation. Nodes report and log that, but do
+// not retire.
 func TestGossipSendsNobodyBack(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -87,7 +86,7 @@ func TestGossipSendsNobodyBack(t *testing.T) {
 				r.Errorf("node %d is %s and sees %v", n.i, n.Status().Node.State, n.sees())
 			}
 			if got := strings.Count(r.log(n.i), "Gossip shows a newer incarnation"); got != 1 {
-				r.Errorf("node %d says %d times that it does not reach the newer generation, want once", n.i, got)
+				r.Errorf("node %d logged the unreachable newer incarnation %d times, want once", n.i, got)
 			}
 		}
 		nodes[0].put("still")
@@ -96,9 +95,9 @@ func TestGossipSendsNobodyBack(t *testing.T) {
 	})
 }
 
-// TestTheRecoveredGenerationGoes: where the recovered generation has to go its nodes are stopped,
-// and those that were left behind are restarted. One that is restarted first hears of
-// the dead ones from one that is not.
+// To abandon a recovered incarnation, the operator stops its nodes and restarts those that were
+// left behind. The node restarted first learns of the stopped nodes from one that is still running,
+// and must not retire again.
 func TestTheRecoveredGenerationGoes(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b, c := r.recovered()
@@ -107,21 +106,21 @@ func TestTheRecoveredGenerationGoes(t *testing.T) {
 		b.kill()
 		a.stop()
 		a = r.start(1, peers(2, 3))
-		r.until(10*time.Second, "it hears of the dead one", func() bool { return a.sees()[b.ID()] == model.IncarnationNewer })
+		r.until(10*time.Second, "it learns of the stopped node", func() bool { return a.sees()[b.ID()] == model.IncarnationNewer })
 		time.Sleep(30 * time.Second)
 		c.stop()
 		c = r.start(3, peers(1, 2))
-		r.until(30*time.Second, "both go on", func() bool { return a.Peers.Quorum().Held && c.Peers.Quorum().Held })
+		r.until(30*time.Second, "both have a quorum", func() bool { return a.Peers.Quorum().Held && c.Peers.Quorum().Held })
 		c.put("again")
 		if !c.has("before") {
-			r.Error("what was there is lost")
+			r.Error("an earlier write is lost")
 		}
 		stopAll(a, c)
 	})
 }
 
-// TestNewerGenerationBehindAClosedPort: a node of the newer generation that packets reach and
-// alerts do not cannot notify of them, so the others go on notifying.
+// A node of the newer incarnation that gossip reaches but alerts do not cannot notify about them,
+// so the older nodes keep notifying.
 func TestNewerGenerationBehindAClosedPort(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b, c := r.recovered()
@@ -145,7 +144,7 @@ func TestNewerGenerationBehindAClosedPort(t *testing.T) {
 	})
 }
 
-// TestNewerGenerationAmongMany: nodes of other generations, however many, do not hide a newer one.
+// No number of unrelated incarnations can hide a newer one.
 func TestNewerGenerationAmongMany(t *testing.T) {
 	bubble(t, func(r *rig) {
 		n := r.start(1)
@@ -153,7 +152,7 @@ func TestNewerGenerationAmongMany(t *testing.T) {
 		of := n.Status().Cluster.ID
 		for i := range 100 {
 			r.sayHello(1, "tocsin-rpc/1", model.NodeID(fmt.Sprint("other", i)), of, incarnation.Incarnation{}.NextUnrelated(time.Now()))
-			synctest.Wait() // only so many may be at the door
+			synctest.Wait() // concurrent handshakes are limited
 		}
 		if got := len(n.Status().Cluster.SplitClusterNodes); got != 64 || n.Status().Node.State != model.StateLeader {
 			r.Errorf("it is %s and sees %d", n.Status().Node.State, got)
@@ -164,8 +163,7 @@ func TestNewerGenerationAmongMany(t *testing.T) {
 	})
 }
 
-// TestRemovedNodeIsOfNoOlderGeneration: a node that was removed before a recovery is not taken
-// for one that the recovery left behind.
+// A node that was removed before a recovery is not mistaken for one that the recovery left behind.
 func TestRemovedNodeIsOfNoOlderGeneration(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -192,8 +190,8 @@ func TestRemovedNodeIsOfNoOlderGeneration(t *testing.T) {
 	})
 }
 
-// TestOverlayOfAnotherLine: what a node told without a quorum that goes by the ledger
-// of the old generation was not built on what the recovered one has, whatever the revisions.
+// An overlay based on the old incarnation's ledger is not based on the recovered ledger, even if
+// the revisions match.
 func TestOverlayOfAnotherLine(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b, c := r.recovered()
@@ -208,7 +206,7 @@ func TestOverlayOfAnotherLine(t *testing.T) {
 		r.leftBehind(a, c)
 		a.Offline.Announce(a.overlay(heard, 1, 7))
 		under := c.overlay(kept, 1, 7)
-		under.Delivery.Outcome = 0 // nobody hears of it
+		under.Delivery.Outcome = 0 // not announced
 		if err := c.Offline.Keep(under); err != nil {
 			r.Fatal(err)
 		}
@@ -216,7 +214,7 @@ func TestOverlayOfAnotherLine(t *testing.T) {
 		if _, err := r.folder(3).Rejoin(); err != nil {
 			r.Fatal(err)
 		}
-		r.net.Delay(ip(2), ip(3), 150*time.Millisecond) // it hears the leader before it has a state
+		r.net.Delay(ip(2), ip(3), 150*time.Millisecond) // it reaches the leader before it has a state
 		c = r.start(3, peers(2))
 		for _, k := range []model.DeliveryKey{heard, kept} {
 			r.until(time.Minute, "the ledger has it", func() bool { e, _ := b.Ledger.Entry(k); return len(e.Merged) > 0 })

@@ -17,7 +17,7 @@ import (
 
 var operator = model.Actor{Name: "tester"}
 
-// token makes a join token at n.
+// token creates a join token on n.
 func (n *node) token(ttl time.Duration, uses int) pki.Token {
 	n.rig.Helper()
 	made, err := n.CA.CreateJoinToken(context.Background(), operator, ttl, uses)
@@ -31,7 +31,7 @@ func (n *node) token(ttl time.Duration, uses int) pki.Token {
 	return t
 }
 
-// soon is a context of a join.
+// joinContext returns a context with the timeout for a join.
 func soon() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), 20*time.Second)
 }
@@ -58,7 +58,7 @@ func TestJoinTokens(t *testing.T) {
 			6: {offlineToken(), "the join token is wrong: the cluster has no token"},
 		} {
 			n := r.start(i, withToken(c.token), peers(1))
-			r.until(10*time.Second, "the refusal is told", func() bool { return strings.Contains(n.Status().Node.Waiting, c.want) })
+			r.until(10*time.Second, "the refusal is reported", func() bool { return strings.Contains(n.Status().Node.Waiting, c.want) })
 			if s := n.Status(); s.Node.State != model.StateWaiting || !strings.Contains(s.Node.Next, "tocsin raft token create") {
 				r.Errorf("node %d is %s and waits for %q", i, s.Node.State, s.Node.Waiting)
 			}
@@ -67,11 +67,11 @@ func TestJoinTokens(t *testing.T) {
 			}
 			n.stop()
 		}
-		// A forged one: the right ID with another secret.
+		// A forged token has the right ID but another secret.
 		forged := offlineToken()
 		forged.ID = once.ID
 		n := r.start(7, withToken(forged), peers(1))
-		r.until(10*time.Second, "the refusal is told", func() bool {
+		r.until(10*time.Second, "the refusal is reported", func() bool {
 			return strings.Contains(n.Status().Node.Waiting, "the node does not know its secret")
 		})
 		n.stop()
@@ -91,8 +91,8 @@ func TestJoinTokens(t *testing.T) {
 	})
 }
 
-// TestATokenOfAReplacedAuthorityIsVoid: the list says so, and who comes with it is
-// refused by the cluster, so that it does not count as used.
+// After a CA rotation, an older token is listed as void. A node that presents it is refused, and
+// does not use it up.
 func TestATokenOfAReplacedAuthorityIsVoid(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1, withToken(offlineToken()))
@@ -116,15 +116,15 @@ func TestATokenOfAReplacedAuthorityIsVoid(t *testing.T) {
 		r.until(time.Hour, "it is void", func() bool { _, is := void(old.ID); return is })
 		fresh := a.token(time.Hour, 1)
 		if t, is := void(fresh.ID); is {
-			r.Errorf("a token of the new authority is void: %+v", t)
+			r.Errorf("a token of the new CA is void: %+v", t)
 		}
 		b := r.start(2, withToken(old), peers(1))
-		r.until(20*time.Second, "it is told", func() bool { return strings.Contains(b.Status().Node.Waiting, "the join token is void") })
+		r.until(20*time.Second, "it is told", func() bool { return strings.Contains(b.Status().Node.Waiting, "the refusal is reported") })
 		if s := b.Status(); !strings.Contains(s.Node.Next, "tocsin raft token create") {
 			r.Errorf("it waits for %q", s.Node.Waiting)
 		}
 		if t, _ := void(old.ID); len(t.Used) != 0 {
-			r.Errorf("what was refused counts as used: %+v", t)
+			r.Errorf("a refused token counts as used: %+v", t)
 		}
 		b.stop()
 		b = r.start(2, withToken(fresh), peers(1))
@@ -138,7 +138,7 @@ func TestAWaitingNodeIsToldToJoin(t *testing.T) {
 		a := r.start(1, withToken(offlineToken()))
 		<-a.Ready()
 		a.put("before")
-		lost := r.start(2, secure, peers(77)) // its peers are not there
+		lost := r.start(2, secure, peers(77)) // its peer is down
 		other := r.start(3, secure)
 		<-other.Ready()
 		time.Sleep(5 * time.Second)
@@ -153,11 +153,11 @@ func TestAWaitingNodeIsToldToJoin(t *testing.T) {
 			want    error
 			says    string
 		}{
-			"without a token":     {lost, a.RaftAddress(), "", consensus.ErrRefused, "the cluster is closed"},
-			"another cluster's":   {lost, a.RaftAddress(), wrong.Text(), consensus.ErrRefused, "the join token is wrong"},
-			"at itself":           {lost, lost.RaftAddress(), token.Text(), members.ErrJoinSelf, ""},
-			"at nobody":           {lost, ip(88) + ":9094", token.Text(), consensus.ErrRefused, ip(88)},
-			"a member of another": {other, a.RaftAddress(), token.Text(), members.ErrAlreadyMember, "empty data directory"},
+			"without a token":      {lost, a.RaftAddress(), "", consensus.ErrRefused, "the cluster is closed"},
+			"another cluster's":    {lost, a.RaftAddress(), wrong.Text(), consensus.ErrRefused, "the join token is wrong"},
+			"at itself":            {lost, lost.RaftAddress(), token.Text(), members.ErrJoinSelf, ""},
+			"at an unused address": {lost, ip(88) + ":9094", token.Text(), consensus.ErrRefused, ip(88)},
+			"a member of another":  {other, a.RaftAddress(), token.Text(), members.ErrAlreadyMember, "empty data directory"},
 		} {
 			if did, err := c.node.Members.JoinAt(ctx, c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
 				r.Errorf("%s: %q, %v", name, did, err)
@@ -199,7 +199,7 @@ func TestWhatNodesNeedToJoin(t *testing.T) {
 			r.Errorf("require nonsense: %v", err)
 		}
 		stranger := r.start(4, secure, peers(1, 2, 3))
-		r.until(10*time.Second, "the stranger is told", func() bool {
+		r.until(10*time.Second, "the refusal is reported", func() bool {
 			return strings.Contains(stranger.Status().Node.Waiting, "the cluster is closed")
 		})
 		token := nodes[2].token(time.Hour, 1)

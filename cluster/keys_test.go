@@ -21,10 +21,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// untilAtRest waits until no keys are being replaced, as all nodes see it.
+// awaitRotations waits until no node reports a rotation in progress.
 func (r *rig) untilAtRest(nodes ...*node) {
 	r.Helper()
-	r.until(30*time.Second, "keys at rest", func() bool {
+	r.until(30*time.Second, "rotations complete", func() bool {
 		for _, n := range nodes {
 			for _, k := range n.CA.Security(context.Background()).Keys {
 				if k.Changing {
@@ -45,8 +45,7 @@ func using(n *node, kind model.KeyKind) string {
 	return ""
 }
 
-// TestKeysAreReplacedUnderLoad replaces everything while the nodes write, and
-// looks all the time whether gossip sees all of them.
+// All keys are rotated while the nodes write, and gossip must see every node throughout.
 func TestKeysAreReplacedUnderLoad(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(withToken(offlineToken()))
@@ -87,14 +86,14 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			r.untilAtRest(nodes...)
 			if kind != model.KeyCertificates && using(nodes[0], kind) == before {
-				r.Errorf("%s is what it was", kind)
+				r.Errorf("%s is unchanged", kind)
 			}
 			if kind != model.KeyGossip && !nodes[1].CA.Security(ctx).Certificate.Issued.After(issued.Time) {
 				r.Errorf("after rotating %s a node has its old certificate", kind)
 			}
 		}
-		// New connections, too, go by the new ones; and so does a restart.
-		back := raftPeers(nodes, leaderOf(nodes...))[0]
+		// New connections and restarted nodes use the new keys too.
+		back := except(nodes, leaderOf(nodes...))[0]
 		cancel()
 		wg.Wait()
 		back.stop()
@@ -102,7 +101,7 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 		nodes[i-1] = r.start(i, withToken(offlineToken()), peers(1, 2, 3))
 		<-nodes[i-1].Ready()
 		nodes[i-1].put("back")
-		r.until(5*time.Second, "all in sight", func() bool { return nodes[i-1].Peers.Quorum().Reachable == 3 })
+		r.until(5*time.Second, "all are reachable", func() bool { return nodes[i-1].Peers.Quorum().Reachable == 3 })
 		for i, n := range written {
 			if n < 100 {
 				r.Errorf("node %d wrote %d times", i+1, n)
@@ -119,8 +118,8 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 	})
 }
 
-// TestReplacedAuthorityHangsUp: who has taken the authority's key makes itself certificates.
-// Replacing the authority ends what he has open by then.
+// An attacker with the CA's key can issue certificates. Rotating the CA closes the connections that
+// use them.
 func TestReplacedAuthorityHangsUp(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1, secure)
@@ -131,7 +130,7 @@ func TestReplacedAuthorityHangsUp(t *testing.T) {
 		for _, protocol := range []string{transport.ProtocolRPC, transport.ProtocolRaft, transport.ProtocolExchange} {
 			c, answer := r.call(7, 1, protocol, stolen, "thief")
 			if answer.Refused {
-				r.Errorf("%s: he is refused before the authority is replaced: %+v", protocol, answer)
+				r.Errorf("%s: refused before the CA was rotated: %+v", protocol, answer)
 			}
 			open[protocol] = c
 		}
@@ -142,7 +141,7 @@ func TestReplacedAuthorityHangsUp(t *testing.T) {
 		for protocol, c := range open {
 			_ = c.SetReadDeadline(time.Now().Add(time.Second))
 			if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-				r.Errorf("%s: what he had open goes on: %v", protocol, err)
+				r.Errorf("%s: the connection is still open: %v", protocol, err)
 			}
 			_ = c.Close()
 		}
@@ -154,8 +153,8 @@ func TestReplacedAuthorityHangsUp(t *testing.T) {
 func TestReplacementWaitsForMembersThatAreAway(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(withToken(offlineToken()))
-		away := raftPeers(nodes, leaderOf(nodes...))[0]
-		rest := raftPeers(nodes, away)
+		away := except(nodes, leaderOf(nodes...))[0]
+		rest := except(nodes, away)
 		away.stop()
 		for _, kind := range []model.KeyKind{model.KeyCA, model.KeyGossip} {
 			if err := rest[0].CA.RotateKeys(context.Background(), operator, kind); err != nil {
@@ -176,8 +175,7 @@ func TestReplacementWaitsForMembersThatAreAway(t *testing.T) {
 	})
 }
 
-// TestCertificatesOfMachinesThatWereOff: all of them for longer than their
-// certificates last.
+// All machines were off for longer than their certificates are valid.
 func TestCertificatesOfMachinesThatWereOff(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
@@ -198,13 +196,12 @@ func TestCertificatesOfMachinesThatWereOff(t *testing.T) {
 	})
 }
 
-// A node whose certificate cannot be read has what it needs in its state: it
-// starts, pages, and makes itself another.
+// A node whose certificate is unreadable starts anyway, and issues itself another from its state.
 func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
 		r.sameState(nodes...)
-		hurt := raftPeers(nodes, leaderOf(nodes...))[0]
+		hurt := except(nodes, leaderOf(nodes...))[0]
 		i := hurt.i
 		hurt.stop()
 		file := filepath.Join(r.dir(i), "credentials.json")
@@ -214,20 +211,20 @@ func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
 		back, err := r.open(i, secure, peers(1, 2, 3))
 		if err != nil {
 			r.Errorf("it does not start: %v", err)
-			stopAll(raftPeers(nodes, hurt)...)
+			stopAll(except(nodes, hurt)...)
 			return
 		}
 		back.run()
 		r.until(20*time.Second, "ready", func() bool { return back.isReady() && back.Peers.Quorum().Held })
 		back.put("again")
 		if len(linesOf(r.log(i), "certificate", "cannot be")) == 0 {
-			r.Errorf("it does not say what is wrong:\n%s", r.log(i))
+			r.Errorf("the log does not report the problem:\n%s", r.log(i))
 		}
-		stopAll(append(raftPeers(nodes, hurt), back)...)
+		stopAll(append(except(nodes, hurt), back)...)
 	})
 }
 
-// TestFoundersWithDifferentTokensSayWhatIsWrong and form nothing.
+// Nodes with different tokens form no cluster, and report why.
 func TestFoundersWithDifferentTokensSayWhatIsWrong(t *testing.T) {
 	bubble(t, func(r *rig) {
 		same := offlineToken()
@@ -244,8 +241,7 @@ func TestFoundersWithDifferentTokensSayWhatIsWrong(t *testing.T) {
 	})
 }
 
-// TestKeysThatCannotBeReadAreSaidOnce: a leader that cannot go on with the keys does
-// not fill the log, and goes on when it can.
+// A leader that cannot advance a rotation logs that once, and resumes when it can.
 func TestKeysThatCannotBeReadAreSaidOnce(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1, secure)
@@ -253,7 +249,7 @@ func TestKeysThatCannotBeReadAreSaidOnce(t *testing.T) {
 		time.Sleep(time.Second)
 		whole, ok := a.machine.View().Record(model.RecordPKI, "authorities")
 		if !ok {
-			r.Fatal("the cluster has no authorities")
+			r.Fatal("the cluster has no CA")
 		}
 		put := func(body []byte) {
 			if _, err := a.Raft.Propose(context.Background(), command.PutRecord{Record: model.RecordPKI, Name: "authorities", BaseRev: model.AnyRev, Body: body}); err != nil {
@@ -263,10 +259,10 @@ func TestKeysThatCannotBeReadAreSaidOnce(t *testing.T) {
 		put(pki.CARing{Ring: pki.Ring{Items: []pki.Item{{ID: "x", Public: []byte("no certificate")}}, Using: "x"}}.Encode())
 		time.Sleep(10 * time.Minute)
 		if said := strings.Count(r.log(1), "Failed to advance key rotation"); said != 1 {
-			r.Errorf("said %d times in ten minutes, want once", said)
+			r.Errorf("logged %d times in ten minutes, want once", said)
 		}
 		put(whole.Body)
-		r.until(time.Minute, "it goes on", func() bool { return strings.Contains(r.log(1), "Key rotation resumed") })
+		r.until(time.Minute, "the rotation resumes", func() bool { return strings.Contains(r.log(1), "Key rotation resumed") })
 		stopAll(a)
 	})
 }

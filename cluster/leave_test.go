@@ -18,8 +18,8 @@ func (n *node) leave(force bool) (string, error) {
 	return n.Members.Leave(ctx, force)
 }
 
-// TestLeave: three nodes become two and then one, the leader first. The quorum is there
-// all the time, and the last one cannot leave.
+// Three nodes become two and then one, and the leader leaves first. The quorum holds throughout,
+// and the last node cannot leave.
 func TestLeave(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
@@ -30,7 +30,7 @@ func TestLeave(t *testing.T) {
 			if err != nil || !strings.Contains(did, "removed") {
 				r.Fatalf("with %d others: %q, %v", left, did, err)
 			}
-			nodes = raftPeers(nodes, leader)
+			nodes = except(nodes, leader)
 			nodes[0].put("with " + string(leader.ID()) + " gone")
 			if q := nodes[0].Peers.Quorum(); q.Voters != left || !q.Held {
 				r.Errorf("quorum %+v, want %d voters", q, left)
@@ -47,14 +47,14 @@ func TestLeave(t *testing.T) {
 	})
 }
 
-// TestLeaveThatWouldCostTheQuorum is refused by name, and the node goes on as before.
+// The error names the missing node, and the node that wanted to leave continues as before.
 func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
 		leader := leaderOf(nodes...)
-		dead, n := raftPeers(nodes, leader)[0], raftPeers(nodes, leader)[1]
+		dead, n := except(nodes, leader)[0], except(nodes, leader)[1]
 		dead.kill()
-		r.until(30*time.Second, "it is missed", func() bool { return n.Peers.Quorum().Reachable == 2 && leader.Peers.Quorum().Reachable == 2 })
+		r.until(30*time.Second, "it is noticed as down", func() bool { return n.Peers.Quorum().Reachable == 2 && leader.Peers.Quorum().Reachable == 2 })
 		for _, n := range []*node{leader, n} {
 			if _, err := n.leave(false); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "bring back or remove node am") {
 				r.Errorf("node %d: %v", n.i, err)
@@ -71,12 +71,11 @@ func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 	})
 }
 
-// TestLeaveFinishesWhatItSends: a message on its way is settled before the node is
-// removed, so nobody else sends it again.
+// A notification in flight is settled before the node is removed, so no other node sends it again.
 func TestLeaveFinishesWhatItSends(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
-		n := raftPeers(nodes, leaderOf(nodes...))[0]
+		n := except(nodes, leaderOf(nodes...))[0]
 		if g, err := n.claim(key("a"), token(1)); err != nil || g.Denied != model.Granted {
 			r.Fatal(g, err)
 		}
@@ -91,7 +90,7 @@ func TestLeaveFinishesWhatItSends(t *testing.T) {
 		if _, err := n.leave(false); err != nil {
 			r.Error(err)
 		}
-		if e, ok := raftPeers(nodes, n)[0].Ledger.Entry(key("a")); !ok || e.Claim != nil || len(e.Must) != 2 {
+		if e, ok := except(nodes, n)[0].Ledger.Entry(key("a")); !ok || e.Claim != nil || len(e.Must) != 2 {
 			r.Errorf("the entry is %+v", e)
 		}
 		stopAll(nodes...)

@@ -16,8 +16,8 @@ import (
 	"tocsin/store"
 )
 
-// onLoopback starts three nodes over real TCP and UDP, with synced files. The second
-// has one port, the others another one for Raft.
+// onLoopback starts three nodes over real TCP and UDP, with synced files. The second has a single
+// port; the others have a separate Raft port.
 func onLoopback(tb testing.TB) []*cluster.Node {
 	tb.Helper()
 	var nodes []*cluster.Node

@@ -12,7 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// wantChange asks n to change a member, and checks the answer or the refusal.
+// wantChange asks n to change a member, and checks the result or the refusal.
 func (n *node) wantChange(t members.Change, did, refused string) {
 	n.rig.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
@@ -20,24 +20,23 @@ func (n *node) wantChange(t members.Change, did, refused string) {
 	got, err := n.Members.ChangeMember(ctx, t)
 	switch {
 	case refused == "" && (err != nil || !strings.Contains(got, did)):
-		n.rig.Errorf("%s %s: did %q, %v; want %q", t.Op, t.Node, got, err, did)
+		n.rig.Errorf("%s %s: got %q, %v; want %q", t.Op, t.Node, got, err, did)
 	case refused != "" && (!errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), refused)):
-		n.rig.Errorf("%s %s: did %q, %v; want to be refused with %q", t.Op, t.Node, got, err, refused)
+		n.rig.Errorf("%s %s: got %q, %v; want to be refused with %q", t.Op, t.Node, got, err, refused)
 	}
 }
 
-// TestMembersAreChangedByHand: from any node, once or twice, and never so that
-// there is no quorum left.
+// Any node accepts a change, each change is idempotent, and none may cost the quorum.
 func TestMembersAreChangedByHand(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		a, b := raftPeers(nodes, leader)[0], raftPeers(nodes, leader)[1]
+		a, b := except(nodes, leader)[0], except(nodes, leader)[1]
 		a.wantChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "is now a non-voter", "")
 		a.wantChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "nothing to do", "")
 		time.Sleep(5 * time.Second)
 		if votes(leader, b.ID()) {
-			r.Error("it got its vote back by itself")
+			r.Error("the autopilot promoted a demoted node")
 		}
 		a.wantChange(members.Change{Op: members.OpDemote, Node: leader.ID()}, "", "is the leader; run")
 		b.wantChange(members.Change{Op: members.OpPromote, Node: b.ID()}, "is now a voter", "")
@@ -51,7 +50,7 @@ func TestMembersAreChangedByHand(t *testing.T) {
 		a.wantChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: b.RaftAddress()}, "nothing to do", "")
 
 		b.stop()
-		r.until(20*time.Second, "it is missed", func() bool { return leader.Peers.Quorum().Reachable == 2 })
+		r.until(20*time.Second, "it is noticed as down", func() bool { return leader.Peers.Quorum().Reachable == 2 })
 		leader.wantChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, " to "+ip(9), "")
 		leader.wantChange(members.Change{Op: members.OpRemove, Node: a.ID()}, "", "which is not a quorum; bring back or remove node am")
 		leader.wantChange(members.Change{Op: members.OpDemote, Node: a.ID()}, "", "which is not a quorum")
@@ -64,8 +63,7 @@ func TestMembersAreChangedByHand(t *testing.T) {
 	})
 }
 
-// TestPeersSayHowFarTheyAre: every node knows what every other has applied, and
-// when it last answered.
+// Every node knows the applied index and the last contact of every other node.
 func TestPeersSayHowFarTheyAre(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -75,7 +73,7 @@ func TestPeersSayHowFarTheyAre(t *testing.T) {
 			n.Peers.ProbeAll(context.Background())
 			for _, p := range n.Status().Peers {
 				if p.Applied != n.machine.View().Index() || time.Since(p.Contact.Time) > time.Second || p.Commands == 0 {
-					r.Errorf("node %d: peer %s at %d, answered %v ago, knows commands %d", n.i, p.Name, p.Applied, time.Since(p.Contact.Time), p.Commands)
+					r.Errorf("node %d: peer %s at index %d, last contact %v ago, command version %d", n.i, p.Name, p.Applied, time.Since(p.Contact.Time), p.Commands)
 				}
 			}
 		}
@@ -83,8 +81,8 @@ func TestPeersSayHowFarTheyAre(t *testing.T) {
 	})
 }
 
-// TestAutopilotRemovesTheDeadOnlyIfTold: never by itself, never below the least
-// number of voters, never before its time.
+// The autopilot removes a dead member only if that is enabled, enough voters remain, and the delay
+// has passed.
 func TestAutopilotRemovesTheDeadOnlyIfTold(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -99,19 +97,19 @@ func TestAutopilotRemovesTheDeadOnlyIfTold(t *testing.T) {
 				r.Errorf("%+v: %v", bad, err)
 			}
 		}
-		dead := raftPeers(nodes, leaderOf(nodes...))
-		rest := raftPeers(nodes, dead[0])
+		dead := except(nodes, leaderOf(nodes...))
+		rest := except(nodes, dead[0])
 		dead[0].stop()
 		time.Sleep(time.Minute)
 		if leaderOf(rest...).Peers.Quorum().Voters != 4 {
-			r.Fatal("it removes the dead without being told to")
+			r.Fatal("a dead member was removed although cleanup is disabled")
 		}
 		if err := rest[0].Members.SetAutopilot(ctx, who, model.Autopilot{Cleanup: true, DeadAfterSeconds: 600, MinQuorum: 4}); err != nil {
 			r.Fatal(err)
 		}
 		time.Sleep(10 * time.Minute)
 		if leaderOf(rest...).Peers.Quorum().Voters != 4 {
-			r.Fatal("it goes below the least number of voters")
+			r.Fatal("a dead member was removed although too few voters remain")
 		}
 		if err := rest[0].Members.SetAutopilot(ctx, who, model.Autopilot{Cleanup: true, DeadAfterSeconds: 600, MinQuorum: 3}); err != nil {
 			r.Fatal(err)
@@ -121,8 +119,7 @@ func TestAutopilotRemovesTheDeadOnlyIfTold(t *testing.T) {
 	})
 }
 
-// TestDemotionOvertakesPromotion: a node that is demoted while the leader asks whether it has caught
-// up gets no vote.
+// A node that is demoted while the leader checks whether it has caught up is not promoted.
 func TestDemotionOvertakesPromotion(t *testing.T) {
 	for after := time.Duration(0); after < 2*time.Second; after += 250 * time.Millisecond {
 		bubble(t, func(r *rig) {
@@ -142,13 +139,13 @@ func TestDemotionOvertakesPromotion(t *testing.T) {
 	}
 }
 
-// TestLostJoinIsRepeated: a leader adds a node and loses its quorum before that is committed. Only
-// the node's own log says that it is a member, so it asks the next leader (I20).
+// A leader adds a node and loses its quorum before that entry is committed. Only the node's own log
+// lists it as a member, so it asks the next leader again (I20).
 func TestLostJoinIsRepeated(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		rest := raftPeers(nodes, leader)
+		rest := except(nodes, leader)
 		r.net.Split([]string{ip(leader.i), ip(4)}, []string{ip(rest[0].i), ip(rest[1].i)})
 		d := r.start(4, peers(leader.i))
 		defer stopAll(append(nodes, d)...)

@@ -6,13 +6,13 @@ import (
 	"math/rand/v2"
 )
 
-// noise is bytes of no meaning, the same ones for the same seed.
+// noise generates random bytes, deterministically for a seed.
 type noise struct{ rng *rand.Rand }
 
 func newNoise(seed uint64) *noise { return &noise{rand.New(rand.NewPCG(seed, seed))} }
 
-// bytes are up to 1300 bytes; every third begins as a TLS record, a message of
-// gossip or a preamble does.
+// bytes returns up to 1300 bytes. Every third result starts like a TLS record, a gossip message or
+// a preamble.
 func (n *noise) bytes(i int) []byte {
 	b := make([]byte, 1+n.rng.IntN(1300))
 	for j := range b {
@@ -26,7 +26,7 @@ func (n *noise) bytes(i int) []byte {
 	return b
 }
 
-// question is a message of a newcomer that makes no sense.
+// enrollRequest returns a well-formed enrollment request with random contents.
 func (n *noise) question() []byte {
 	kinds := []string{"join", "form", "take", "x"}
 	body, err := json.Marshal(map[string]any{"body": map[string]any{

@@ -11,7 +11,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// block stops a protocol between all pairs of the given nodes.
+// block drops a protocol between all pairs of the given nodes.
 func (r *rig) block(p clustertest.Protocol, of ...*node) {
 	for i, a := range of {
 		for _, b := range of[i+1:] {
@@ -20,7 +20,7 @@ func (r *rig) block(p clustertest.Protocol, of ...*node) {
 	}
 }
 
-// unblock takes back block.
+// unblock undoes block.
 func (r *rig) unblock(p clustertest.Protocol, of ...*node) {
 	for i, a := range of {
 		for _, b := range of[i+1:] {
@@ -29,7 +29,7 @@ func (r *rig) unblock(p clustertest.Protocol, of ...*node) {
 	}
 }
 
-// stayInSight fails if one of three nodes loses another within d.
+// assertAllReachable fails if one of three nodes loses another within d.
 func (r *rig) stayInSight(d time.Duration, nodes ...*node) {
 	r.Helper()
 	for range d / (100 * time.Millisecond) {
@@ -42,14 +42,14 @@ func (r *rig) stayInSight(d time.Duration, nodes ...*node) {
 	}
 }
 
-// TestWaitingNodeHearsOfTheQuorum: a node that cannot become a member, because it does
-// not reach the leader, knows that the members have a quorum, as long as it hears so.
+// A node that cannot join because it cannot reach the leader knows that the members have a quorum,
+// for as long as their reports arrive.
 func TestWaitingNodeHearsOfTheQuorum(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		r.net.Split([]string{ip(4)}, []string{ip(leaderOf(nodes...).i)})
 		d := r.start(4, peers(1, 2, 3))
-		r.until(10*time.Second, "it hears of a quorum", func() bool { return d.Peers.Quorum().Elsewhere })
+		r.until(10*time.Second, "it learns of a quorum", func() bool { return d.Peers.Quorum().Elsewhere })
 		time.Sleep(20 * time.Second)
 		q := d.Peers.Quorum()
 		if q.Held || q.Voters != 0 || !q.Elsewhere || time.Since(q.ElsewhereAt) > 5*time.Second {
@@ -58,20 +58,20 @@ func TestWaitingNodeHearsOfTheQuorum(t *testing.T) {
 		for _, n := range nodes {
 			r.net.Split([]string{ip(4)}, []string{ip(n.i)})
 		}
-		r.until(11*time.Second, "it hears of none", func() bool { return !d.Peers.Quorum().Elsewhere })
+		r.until(11*time.Second, "the report expires", func() bool { return !d.Peers.Quorum().Elsewhere })
 		stopAll(append(nodes, d)...)
 	})
 }
 
-// TestKilledNodeIsMissedAtOnce: gossip alone takes seconds.
+// Gossip alone would take seconds to notice.
 func TestKilledNodeIsMissedAtOnce(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		time.Sleep(5 * time.Second)
-		dead := raftPeers(nodes, leaderOf(nodes...))[0]
-		rest := raftPeers(nodes, dead)
+		dead := except(nodes, leaderOf(nodes...))[0]
+		rest := except(nodes, dead)
 		dead.crash()
-		r.until(1500*time.Millisecond, "the others miss it", func() bool {
+		r.until(1500*time.Millisecond, "the others notice", func() bool {
 			for _, n := range rest {
 				_, of := n.Peers.Rank(key("x"))
 				if n.Peers.Quorum().Reachable != 2 || peerOf(n, dead.ID()).Alive || of != 2 {
@@ -88,8 +88,7 @@ func TestKilledNodeIsMissedAtOnce(t *testing.T) {
 	})
 }
 
-// TestLossMakesNobodyFlap: a third of all packets lost, the nodes see each other
-// all the time and elect nobody.
+// With a third of all packets lost, the nodes keep seeing each other and hold no election.
 func TestLossMakesNobodyFlap(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -110,7 +109,7 @@ func TestLossMakesNobodyFlap(t *testing.T) {
 			}
 		}
 		if flaps > 0 {
-			t.Errorf("in two minutes a node was not in sight %d of 3600 times", flaps)
+			t.Errorf("in two minutes a node was unreachable in %d of 3600 samples", flaps)
 		}
 		t.Logf("without a leader %d of 3600 times, %d elections", lost, nodes[0].Status().Node.Term-term)
 		r.net.Heal()
@@ -119,9 +118,8 @@ func TestLossMakesNobodyFlap(t *testing.T) {
 	})
 }
 
-// TestLostAnswersInARowMakeNobodyFlap: a port that is silent two seconds in three
-// swallows every second question, and a node that asks no sooner than usual after a
-// lost one would lose them all.
+// A port that is silent for two seconds out of three drops every second probe. A node that did not
+// retry early after a lost probe would lose them all.
 func TestLostAnswersInARowMakeNobodyFlap(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -140,9 +138,8 @@ func TestLostAnswersInARowMakeNobodyFlap(t *testing.T) {
 	})
 }
 
-// TestWithoutUDP: where UDP never gets through, a cluster forms, its nodes see each other
-// all the time, and each other's facts, and they miss who is gone. Without a quorum they
-// take turns and hear what the others have sent.
+// With UDP blocked, a cluster still forms, and its nodes see each other and each other's metadata,
+// and notice a dead node. Without a quorum they take turns and exchange overlays.
 func TestWithoutUDP(t *testing.T) {
 	bubble(t, func(r *rig) {
 		for i := 1; i <= 4; i++ {
@@ -157,7 +154,7 @@ func TestWithoutUDP(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		r.ranks(nodes[0], nodes[2])
 		nodes[1].stop()
-		r.until(3*time.Second, "it is missed", func() bool { return nodes[0].Peers.Quorum().Reachable == 2 })
+		r.until(3*time.Second, "it is noticed as down", func() bool { return nodes[0].Peers.Quorum().Reachable == 2 })
 		nodes[1] = r.start(2, peers(1, 2, 3))
 		r.until(10*time.Second, "it is back", func() bool { return nodes[1].isReady() && nodes[0].Peers.Quorum().Reachable == 3 })
 		nodes = append(nodes, r.start(4, peers(1, 2, 3)))
@@ -169,13 +166,13 @@ func TestWithoutUDP(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		r.ranks(a, b)
 		a.Offline.Announce(a.overlay(key("x"), 1, 7))
-		r.until(time.Second, "the other hears of what was sent", func() bool { return len(b.Offline.Overlays(key("x"))) == 1 })
+		r.until(time.Second, "the other node receives the overlay", func() bool { return len(b.Offline.Overlays(key("x"))) == 1 })
 		stopAll(a, b)
 	})
 }
 
-// TestWithoutTCP: nobody has a quorum, all see each other, so nobody
-// waits for a majority out of sight, and they agree on who sends.
+// With TCP blocked, no node has a quorum but all see each other. No node therefore waits for an
+// unseen majority, and they agree on which node sends.
 func TestWithoutTCP(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -206,8 +203,8 @@ func TestWithoutTCP(t *testing.T) {
 	})
 }
 
-// TestWithoutTCPOnOneNode: it sees by gossip that the others have a quorum, so
-// it counts as cut off, and lets them go first; they do not wait for it.
+// The node learns by gossip that the others have a quorum, so it counts as cut off and ranks behind
+// them. They do not wait for it.
 func TestWithoutTCPOnOneNode(t *testing.T) {
 	bubble(t, func(r *rig) {
 		regs := make(map[string]*prometheus.Registry)
@@ -216,11 +213,11 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 			o.Registerer, regs[o.Name] = reg, reg
 		})
 		time.Sleep(5 * time.Second)
-		lost := raftPeers(nodes, leaderOf(nodes...))[0]
-		rest := raftPeers(nodes, lost)
+		lost := except(nodes, leaderOf(nodes...))[0]
+		rest := except(nodes, lost)
 		r.block(clustertest.TCP, lost, rest[0])
 		r.block(clustertest.TCP, lost, rest[1])
-		r.until(5*time.Second, "it knows", func() bool { return !lost.Peers.Quorum().Held })
+		r.until(5*time.Second, "it loses the quorum", func() bool { return !lost.Peers.Quorum().Held })
 		for range 300 {
 			if q := lost.Peers.Quorum(); q.Held || !mayHaveQuorumElsewhere(q) {
 				t.Fatalf("the node without Raft: %+v", q)
@@ -233,19 +230,19 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 			}
 		}
 		r.ranks(rest...)
-		// Gossip sees three. What counts for the quorum is two, to the leader and
-		// to who follows it.
+		// Gossip sees three nodes, but the leader and its follower count only two toward the
+		// quorum.
 		for _, n := range rest {
 			s := n.Status()
 			if s.Cluster.Quorum.Reachable != 2 || !s.Cluster.Quorum.Held || n.Peers.Quorum().Reachable != 3 {
 				t.Errorf("node %d: %+v", n.i, s.Cluster.Quorum)
 			}
 			if got := gather(r.T, regs[n.Name()])["tocsin_raft_voters_reachable"]; got != 2 {
-				t.Errorf("node %d: the metric says %v", n.i, got)
+				t.Errorf("node %d: the metric is %v", n.i, got)
 			}
 			for _, p := range s.Peers {
 				if p.Unanswering != (p.ID == lost.ID()) {
-					t.Errorf("node %d says of %s: unanswering %t", n.i, p.ID, p.Unanswering)
+					t.Errorf("node %d reports %s as unanswering: %t", n.i, p.ID, p.Unanswering)
 				}
 			}
 		}
@@ -258,16 +255,15 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 	})
 }
 
-// TestFlappingNodeElectsNobody: a node that is cut off again and again disturbs
-// the others' leader only when it is the leader itself.
+// A follower that is partitioned repeatedly causes no election.
 func TestFlappingNodeElectsNobody(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		time.Sleep(5 * time.Second)
 		leader := leaderOf(nodes...)
 		term := leader.Status().Node.Term
-		flaps := raftPeers(nodes, leader)[0]
-		rest := raftPeers(nodes, flaps)
+		flaps := except(nodes, leader)[0]
+		rest := except(nodes, flaps)
 		for i := range 40 {
 			r.net.Split([]string{ip(flaps.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
 			time.Sleep(time.Duration(1+i%14) * time.Second)
@@ -275,23 +271,22 @@ func TestFlappingNodeElectsNobody(t *testing.T) {
 			time.Sleep(time.Duration(1+i%3) * time.Second)
 		}
 		if s := leader.Status(); s.Node.State != model.StateLeader || s.Node.Term != term {
-			t.Errorf("after 40 cuts of a follower the leader is %s in term %d, was leading in %d", s.Node.State, s.Node.Term, term)
+			t.Errorf("after 40 partitions of a follower, the leader is %s in term %d; it led in term %d", s.Node.State, s.Node.Term, term)
 		}
 		r.until(5*time.Second, "it follows again", func() bool { return flaps.Peers.Quorum().Held })
 		stopAll(nodes...)
 	})
 }
 
-// TestLeaderThatDoesNotReachAVoterGivesWay: the link between the leader and one
-// node is broken one way, and so are their connections. A node that reaches both
-// leads then, everybody has a quorum, and it stays so.
+// The link between the leader and one follower is broken in one direction. The node that reaches
+// both becomes the leader, every node has a quorum, and that stays so.
 func TestLeaderThatDoesNotReachAVoterGivesWay(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		time.Sleep(5 * time.Second)
 		leader := leaderOf(nodes...)
-		far := raftPeers(nodes, leader)[0]
-		middle := raftPeers(nodes, leader)[1]
+		far := except(nodes, leader)[0]
+		middle := except(nodes, leader)[1]
 		term := leader.Status().Node.Term
 		r.net.Cut(ip(leader.i), ip(far.i))
 		r.until(14*time.Second, "the node that reaches both leads", func() bool {
@@ -317,15 +312,15 @@ func TestLeaderThatDoesNotReachAVoterGivesWay(t *testing.T) {
 	})
 }
 
-// TestSilentNodeIsNoneThatCanBeLost: the status does not wait for gossip to miss a
-// node, and when that was last seen stays as it was.
+// The status stops counting an unresponsive node before gossip notices it, and its last-seen time
+// stays fixed.
 func TestSilentNodeIsNoneThatCanBeLost(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		defer stopAll(nodes...)
 		time.Sleep(20 * time.Second)
 		looker := leaderOf(nodes...)
-		rest := raftPeers(nodes, looker)
+		rest := except(nodes, looker)
 		silent := rest[0]
 		if q := looker.Status().Cluster.Quorum; q.Reachable != 3 {
 			t.Fatalf("%+v", q)
@@ -354,9 +349,8 @@ func TestSilentNodeIsNoneThatCanBeLost(t *testing.T) {
 	})
 }
 
-// TestQuorumIsLostWhenItWasLastSure: the loss of a quorum is counted from when it
-// was last there for certain, also while gossip still sees the others, and not over
-// a time in which the process stood still.
+// The loss of a quorum is dated to when it was last certain, even while gossip still sees the other
+// nodes, and excludes time in which the process was suspended.
 func TestQuorumIsLostWhenItWasLastSure(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -374,7 +368,7 @@ func TestQuorumIsLostWhenItWasLastSure(t *testing.T) {
 				q := n.Peers.Quorum()
 				for what, at := range map[string]time.Time{"lost": q.LostAt.Time, "heard elsewhere": q.ElsewhereAt} {
 					if off := at.Sub(began); !at.IsZero() && (off > 500*time.Millisecond || off < -3*time.Second) {
-						t.Fatalf("after %v: %s %v after the cut", time.Since(began), what, off)
+						t.Fatalf("after %v: %s %v after the partition", time.Since(began), what, off)
 					}
 				}
 				if time.Since(began) > 3*time.Second && q.Held {

@@ -8,12 +8,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// What somebody changes leaves a row on every node, whichever was asked; what the
-// program does by itself leaves none.
+// A change by a user leaves an audit entry on every node, whichever node proposed it. A change by
+// Tocsin itself leaves none.
 func TestProposeAs(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
-		n := raftPeers(nodes, leaderOf(nodes...))[0]
+		n := except(nodes, leaderOf(nodes...))[0]
 		ctx := context.Background()
 		put := func(name string) command.Command {
 			return command.PutRecord{Record: model.RecordPolicy, Name: name}
@@ -21,11 +21,11 @@ func TestProposeAs(t *testing.T) {
 		ann := model.Actor{Name: "token:ann", Address: "10.0.0.9"}
 		got, err := n.Raft.ProposeAs(ctx, ann, put("a"), command.As(put("b"), "policy.invent", "b", "why not"), command.Note("node.remove", "n9", ""))
 		if err != nil || len(got) != 3 || got[0].Code != command.CodeOK || got[2].Code != command.CodeOK {
-			r.Fatalf("answered %+v, %v", got, err)
+			r.Fatalf("got %+v, %v", got, err)
 		}
 		got, err = n.Raft.ProposeAs(ctx, model.Actor{}, put("c"), command.Note("node.remove", "n9", ""), command.As(put("d"), "x", "", ""))
 		if err != nil || len(got) != 3 || got[0].Rev == 0 || got[2].Rev == 0 {
-			r.Fatalf("by itself, it answered %+v, %v", got, err)
+			r.Fatalf("without an actor: got %+v, %v", got, err)
 		}
 		for _, name := range []string{"a", "b", "c", "d"} {
 			if _, ok := n.machine.View().Record(model.RecordPolicy, name); !ok {
@@ -38,11 +38,11 @@ func TestProposeAs(t *testing.T) {
 		}
 		for i, want := range []string{"node.remove", "policy.invent", "policy.create"} {
 			if a := rows[i]; a.Action != want || a.Who != ann || a.Node != n.ID() || a.Outcome != "ok" || a.Stamp == 0 {
-				r.Errorf("row %d is %+v", i, a)
+				r.Errorf("entry %d is %+v", i, a)
 			}
 		}
 		if rows, err := n.machine.Audit(model.AuditQuery{}); err != nil || len(rows) != 3 {
-			r.Errorf("all rows are %+v, %v", rows, err)
+			r.Errorf("all entries are %+v, %v", rows, err)
 		}
 		r.sameState(nodes...)
 		stopAll(nodes...)

@@ -14,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ranks checks that nodes agree on distinct ranks for every key, and counts how
-// often each is first.
+// ranks checks that the nodes have distinct ranks for every key, and counts how often each is
+// first.
 func (r *rig) ranks(nodes ...*node) map[*node]int {
 	r.Helper()
 	first := make(map[*node]int)
@@ -45,8 +45,8 @@ func TestRanksAgreeAndSpread(t *testing.T) {
 				r.Errorf("node %d is first for %d of 300 keys", n.i, times)
 			}
 		}
-		dead := raftPeers(nodes, leaderOf(nodes...))[0]
-		rest := raftPeers(nodes, dead)
+		dead := except(nodes, leaderOf(nodes...))[0]
+		rest := except(nodes, dead)
 		dead.kill()
 		r.until(30*time.Second, "gossip notices", func() bool { return rest[0].Peers.Quorum().Reachable == 2 && rest[1].Peers.Quorum().Reachable == 2 })
 		time.Sleep(time.Second)
@@ -68,7 +68,7 @@ func TestStaleConfigAndDrainingNodesRankLast(t *testing.T) {
 			n.Peers.ConfigLoaded(1)
 		}
 		stale := nodes[0]
-		stale.Peers.ConfigLoaded(0) // it could not load it
+		stale.Peers.ConfigLoaded(0) // it failed to load the new version
 		time.Sleep(3 * time.Second)
 		r.ranks(nodes[1:]...)
 		if rank, of := stale.Peers.Rank(key("x")); rank != 2 || of != 3 {
@@ -91,7 +91,7 @@ func TestRemoveAndAddPeer(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		gone, stays := raftPeers(nodes, leader)[0], raftPeers(nodes, leader)[1]
+		gone, stays := except(nodes, leader)[0], except(nodes, leader)[1]
 		ctx := context.Background()
 		if err := stays.remove(gone.ID()); err != nil {
 			r.Fatal(err)
@@ -134,8 +134,8 @@ func TestTransferLeadership(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		old := leaderOf(nodes...)
-		next := raftPeers(nodes, old)[0]
-		if err := raftPeers(nodes, old)[1].Members.TransferLeadership(context.Background(), next.ID()); err != nil {
+		next := except(nodes, old)[0]
+		if err := except(nodes, old)[1].Members.TransferLeadership(context.Background(), next.ID()); err != nil {
 			r.Fatal(err)
 		}
 		r.until(2*time.Second, "the chosen node leads", func() bool { return leaderOf(nodes...) == next })

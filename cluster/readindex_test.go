@@ -59,7 +59,7 @@ func TestStuckTransferDoesNotBlockWrites(t *testing.T) {
 		defer stopAll(nodes...)
 		time.Sleep(5 * time.Second)
 		leader := leaderOf(nodes...)
-		to, other := raftPeers(nodes, leader)[0], raftPeers(nodes, leader)[1]
+		to, other := except(nodes, leader)[0], except(nodes, leader)[1]
 		const delay = 50 * time.Millisecond
 		r.net.Delay(ip(leader.i), ip(to.i), delay)
 		time.Sleep(5 * time.Second)

@@ -18,12 +18,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// authorityOf is the authority of a node's cluster, key and all.
+// authorityOf returns the CA of a node's cluster, including its key.
 func authorityOf(t *testing.T, n *node) *pki.CA {
 	t.Helper()
 	r, ok := n.machine.View().Record(model.RecordPKI, "authorities")
 	if !ok {
-		t.Fatal("the state has no authority")
+		t.Fatal("the state has no CA")
 	}
 	a, err := pki.ParseCARing(r.Body)
 	if err != nil {
@@ -53,14 +53,14 @@ func pairOf(c *x509.Certificate, key *ecdsa.PrivateKey) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{c.Raw}, PrivateKey: key}
 }
 
-// said is what a node answers to a hello.
+// helloResponse is a node's response to a hello.
 type said struct {
 	Refused bool   `json:"refused"`
 	Why     string `json:"why"`
 	Node    string `json:"node"`
 }
 
-// knock is call, and hangs up.
+// tryHello is dialHello followed by closing the connection.
 func (r *rig) knock(from, to int, protocol string, shown []tls.Certificate, as model.NodeID) said {
 	r.Helper()
 	c, s := r.call(from, to, protocol, shown, as)
@@ -68,8 +68,8 @@ func (r *rig) knock(from, to int, protocol string, shown []tls.Certificate, as m
 	return s
 }
 
-// call calls the port between nodes of machine to, from machine from, and says
-// hello as the given node.
+// dialHello connects from machine from to the cluster port of machine to, and sends a hello as the
+// given node.
 func (r *rig) call(from, to int, protocol string, shown []tls.Certificate, as model.NodeID) (net.Conn, said) {
 	r.Helper()
 	d := transport.Dialer{Dial: r.net.Host(ip(from)).Dial, TLS: func() (*tls.Config, error) {
@@ -96,14 +96,13 @@ func (r *rig) call(from, to int, protocol string, shown []tls.Certificate, as mo
 	return c, s
 }
 
-// TestStrangersAreRefusedAndToldWhy shows every kind of bad certificate, on every
-// protocol that needs a good one.
+// Every kind of bad certificate is tried on every protocol that requires a good one.
 func TestStrangersAreRefusedAndToldWhy(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, blue := r.start(1, secure), r.start(9, secure)
 		<-a.Ready()
 		<-blue.Ready()
-		r.until(5*time.Second, "a good certificate is welcome", func() bool {
+		r.until(5*time.Second, "a good certificate is accepted", func() bool {
 			ours := certificateOf(t, authorityOf(t, a), "n7", time.Now())
 			return !r.knock(7, 1, transport.ProtocolRPC, []tls.Certificate{ours}, "n7").Refused
 		})
@@ -129,17 +128,17 @@ func TestStrangersAreRefusedAndToldWhy(t *testing.T) {
 			{name: "another cluster's", shown: []tls.Certificate{certificateOf(t, theirs, "n7", time.Now())}, as: "n7", want: "belongs to cluster " + string(theirs.Cluster()) + ", this is cluster " + string(ours.Cluster())},
 			{name: "an impostor's", shown: []tls.Certificate{certificateOf(t, impostor, "n7", time.Now())}, as: "n7", want: "no CA of the cluster has signed"},
 			{name: "for another node", shown: []tls.Certificate{certificateOf(t, ours, "n7", time.Now())}, as: "n8", want: "node n7 claims to be n8"},
-			{name: "the authority's own", shown: []tls.Certificate{pairOf(impostor.Certificate, key)}, as: "n7", want: "does not belong to a Tocsin node"},
+			{name: "the CA's own", shown: []tls.Certificate{pairOf(impostor.Certificate, key)}, as: "n7", want: "does not belong to a Tocsin node"},
 			{name: "a newcomer's", shown: []tls.Certificate{pairOf(provisional, key)}, as: "n7", want: "not a member of a cluster yet", quiet: true},
 		} {
-			if c.name == "the authority's own" {
-				continue // TLS does not let it through without its key
+			if c.name == "the CA's own" {
+				continue // TLS rejects it without its key
 			}
-			from := 20 + i // one line a peer and minute
+			from := 20 + i // the log has one line per peer and minute
 			for _, protocol := range []string{transport.ProtocolRaft, transport.ProtocolRPC} {
 				got := r.knock(from, 1, protocol, c.shown, c.as)
 				if !got.Refused || !strings.Contains(got.Why, c.want) {
-					r.Errorf("%s, %s: told %+v, want %q", c.name, protocol, got, c.want)
+					r.Errorf("%s, %s: got %+v, want %q", c.name, protocol, got, c.want)
 				}
 			}
 			want := 1
@@ -155,7 +154,7 @@ func TestStrangersAreRefusedAndToldWhy(t *testing.T) {
 	})
 }
 
-// linesOf are the lines that hold all of the words.
+// linesOf returns the lines of log that contain all of the words.
 func linesOf(log string, words ...string) []string {
 	var out []string
 next:
@@ -185,10 +184,10 @@ func TestPlainTCPIsToldThatThisIsTLS(t *testing.T) {
 			b, _ := io.ReadAll(c)
 			_ = c.Close()
 			if !strings.Contains(string(b), "requires TLS") {
-				r.Errorf("%q was told %q", text, b)
+				r.Errorf("the response to %q is %q", text, b)
 			}
 			if strings.HasPrefix(text, "GET") != strings.HasPrefix(string(b), "HTTP/1.0 400 ") {
-				r.Errorf("%q was told %q", text, b)
+				r.Errorf("the response to %q is %q", text, b)
 			}
 			if lines := linesOf(r.log(1), "does not use TLS", ip(20+i)); len(lines) != 1 {
 				r.Errorf("%q: the log has %q", text, lines)
@@ -202,8 +201,8 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
 		leader := leaderOf(nodes...)
-		gone := raftPeers(nodes, leader)[0]
-		rest := raftPeers(nodes, gone)
+		gone := except(nodes, leader)[0]
+		rest := except(nodes, gone)
 		if err := leader.remove(gone.ID()); err != nil {
 			r.Fatal(err)
 		}
@@ -215,11 +214,11 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 			})
 		}
 		r.until(time.Minute, "the removed node knows", func() bool { return gone.Status().Node.State == model.StateRemoved })
-		r.until(time.Minute, "the removed node is told", func() bool {
+		r.until(time.Minute, "the removed node logs the refusal", func() bool {
 			return len(linesOf(r.log(gone.i), "Peer refused this node", "was removed")) > 0
 		})
-		// It comes back by itself neither with its folder nor with a token's help,
-		// but whoever has removed it may let it in again.
+		// The node does not rejoin by itself, with its data directory or with a token, but an
+		// operator can add it again.
 		gone.stop()
 		gone = r.start(gone.i, secure, peers(1, 2, 3))
 		time.Sleep(20 * time.Second)
@@ -235,20 +234,20 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 	})
 }
 
-// A removed node has the authority's key, and renews its certificate like any
-// other: it is remembered for longer than a certificate lasts.
+// A removed node has the CA's key and can renew its certificate, so it must be remembered for
+// longer than a certificate is valid.
 func TestRemovedNodesAreNotForgotten(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
 		var ids []model.NodeID
 		remove := func(of []*node) []*node {
 			leader := leaderOf(of...)
-			gone := raftPeers(of, leader)[0]
+			gone := except(of, leader)[0]
 			if err := leader.remove(gone.ID()); err != nil {
 				r.Fatal(err)
 			}
 			ids = append(ids, gone.ID())
-			return raftPeers(of, gone)
+			return except(of, gone)
 		}
 		rest := remove(nodes)
 		time.Sleep(5 * time.Second)
@@ -263,19 +262,19 @@ func TestRemovedNodesAreNotForgotten(t *testing.T) {
 		for _, id := range ids {
 			shown := []tls.Certificate{certificateOf(t, authorityOf(t, last), id, time.Now())}
 			if got := r.knock(9, last.i, transport.ProtocolRPC, shown, id); !got.Refused || !strings.Contains(got.Why, "was removed") {
-				r.Errorf("removed node %s is answered %+v", id, got)
+				r.Errorf("the response to removed node %s is %+v", id, got)
 			}
 		}
 		stopAll(rest...)
 	})
 }
 
-// A leader that is removed cannot write down that it was: the next one does.
+// A removed leader cannot record its own removal, so the next leader does.
 func TestRemovedLeaderIsRefused(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
 		gone := leaderOf(nodes...)
-		rest := raftPeers(nodes, gone)
+		rest := except(nodes, gone)
 		shown := []tls.Certificate{certificateOf(t, authorityOf(t, gone), gone.ID(), time.Now())}
 		if err := rest[0].remove(gone.ID()); err != nil {
 			r.Fatal(err)
@@ -283,7 +282,7 @@ func TestRemovedLeaderIsRefused(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for _, n := range rest {
 			if got := r.knock(gone.i, n.i, transport.ProtocolRPC, shown, gone.ID()); !got.Refused || !strings.Contains(got.Why, "was removed from the cluster") {
-				r.Errorf("node %d answers the removed leader with %+v", n.i, got)
+				r.Errorf("node %d responds to the removed leader with %+v", n.i, got)
 			}
 			if _, ok := n.machine.View().Node(gone.ID()); ok {
 				r.Errorf("node %d keeps the record of the removed leader", n.i)
@@ -294,7 +293,7 @@ func TestRemovedLeaderIsRefused(t *testing.T) {
 	})
 }
 
-// Who calls again and again without a certificate takes no member's place.
+// Repeated connections without a certificate do not use up the slots that members need.
 func TestAStrangerKeepsNobodyOut(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1, secure)
@@ -305,19 +304,19 @@ func TestAStrangerKeepsNobodyOut(t *testing.T) {
 		for range 100 {
 			c, err := d.Connect(context.Background(), ip(1)+":9094", transport.ProtocolRPC)
 			if err != nil {
-				continue // hung up on
+				continue // the server closed the connection
 			}
 			defer c.Close()
 		}
 		shown := []tls.Certificate{certificateOf(t, authorityOf(t, a), "member", time.Now())}
 		if got := r.knock(9, 1, transport.ProtocolRPC, shown, "member"); got.Refused {
-			r.Errorf("a member is answered %+v", got)
+			r.Errorf("the response to a member is %+v", got)
 		}
 		a.stop()
 	})
 }
 
-// TestNoiseHarmsNothing sends random bytes to the port of a member.
+// Random bytes on the cluster port neither disturb a member nor flood its log.
 func TestNoiseHarmsNothing(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
@@ -356,7 +355,7 @@ func TestNoiseHarmsNothing(t *testing.T) {
 	})
 }
 
-// enrolNoise sends noise where anybody may speak: on the protocol for newcomers.
+// enrollNoise sends noise on the enrollment protocol, which needs no certificate.
 func enrolNoise(r *rig, noise *noise, times int) {
 	d := transport.Dialer{Dial: r.net.Host(ip(50)).Dial, TLS: func() (*tls.Config, error) {
 		return &tls.Config{InsecureSkipVerify: true}, nil
@@ -364,7 +363,7 @@ func enrolNoise(r *rig, noise *noise, times int) {
 	for i := range times {
 		c, err := d.Connect(context.Background(), ip(1)+":9094", transport.ProtocolEnroll)
 		if err != nil {
-			time.Sleep(time.Second) // too many from one address at a time
+			time.Sleep(time.Second) // connections from one address are limited
 			continue
 		}
 		body := noise.bytes(i)

@@ -23,14 +23,15 @@ import (
 	"tocsin/store"
 )
 
-// rig is a network of machines that nodes can be started on, inside a bubble.
+// harness is an in-memory network on which nodes can be started, inside a synctest bubble.
 type rig struct {
 	*testing.T
 	net  *clustertest.Network
 	root string
 	mu   sync.Mutex
 	logs map[int]*strings.Builder
-	// knows is the newest command version of nodes that start; 0 = command.Version.
+	// commandVersion is the newest command version of the nodes that start next. Zero means
+	// command.Version.
 	knows uint32
 }
 
@@ -72,7 +73,7 @@ func ip(i int) string { return fmt.Sprintf("10.0.0.%d", i) }
 
 func (r *rig) dir(i int) string { return filepath.Join(r.root, fmt.Sprintf("node%d", i)) }
 
-// start starts a node on machine i with the data folder of that number.
+// start starts a node on machine i, with that machine's data directory.
 func (r *rig) start(i int, more ...option) *node {
 	r.Helper()
 	n, err := r.open(i, more...)
@@ -83,7 +84,7 @@ func (r *rig) start(i int, more ...option) *node {
 	return n
 }
 
-// run runs a node that open has made.
+// run runs a node returned by open.
 func (n *node) run() {
 	n.Peers.EnableSending()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -143,7 +144,7 @@ func logLevel() slog.Level {
 	return slog.LevelInfo
 }
 
-// tagged collects a node's log, and shows it if the test is verbose.
+// logWriter collects a node's log, and prints it if the test is verbose.
 type tagged struct {
 	r *rig
 	i int
@@ -170,7 +171,7 @@ func (r *rig) log(i int) string {
 	return r.logs[i].String()
 }
 
-// stop ends a node in good order.
+// stop shuts a node down gracefully.
 func (n *node) stop() {
 	n.rig.Helper()
 	n.cancel()
@@ -180,8 +181,8 @@ func (n *node) stop() {
 	n.closeFiles()
 }
 
-// kill ends a node as if its machine were cut off and its process killed: it
-// hands nothing over and says no good-bye.
+// kill stops a node as if its machine lost power: it neither transfers leadership nor notifies its
+// peers.
 func (n *node) kill() {
 	n.rig.Helper()
 	for i := 1; i < 10; i++ {
@@ -209,7 +210,7 @@ func (n *node) closeFiles() {
 	}
 }
 
-// until waits for ok in the bubble's time and reports how long it took.
+// until waits for ok in the bubble's time, and returns how long that took.
 func (r *rig) until(limit time.Duration, what string, ok func() bool) time.Duration {
 	r.Helper()
 	begin := time.Now()
@@ -222,7 +223,7 @@ func (r *rig) until(limit time.Duration, what string, ok func() bool) time.Durat
 	return time.Since(begin)
 }
 
-// remove takes a node out of the cluster, also if the others would have no quorum then.
+// remove removes a member, even if that costs the quorum.
 func (n *node) remove(id model.NodeID) error {
 	_, err := n.Members.ChangeMember(n.rig.Context(), members.Change{Op: members.OpRemove, Node: id, Force: true})
 	return err
@@ -237,7 +238,7 @@ func (n *node) isReady() bool {
 	}
 }
 
-// trio starts three nodes that found a cluster, and waits until all can write and see all.
+// trio starts three nodes, and waits until they have bootstrapped a cluster and all take turns.
 func (r *rig) trio(more ...option) []*node {
 	r.Helper()
 	var out []*node
@@ -264,7 +265,7 @@ func leaderOf(nodes ...*node) *node {
 	return nil
 }
 
-func raftPeers(all []*node, not *node) []*node {
+func except(all []*node, not *node) []*node {
 	var out []*node
 	for _, n := range all {
 		if n != not {
@@ -280,7 +281,7 @@ func stopAll(nodes ...*node) {
 	}
 }
 
-// silence is one silence with a name as its comment.
+// silence returns a command that creates a silence whose ID and comment are id.
 func silence(id string) command.Command {
 	return command.PutSilence{Silence: model.Silence{
 		ID: id, StartsAt: 1, EndsAt: model.Millis(time.Now().Add(1000 * time.Hour).UnixMilli()), Comment: id,
@@ -288,7 +289,7 @@ func silence(id string) command.Command {
 	}}
 }
 
-// put writes a silence through n and fails the test if that does not work.
+// put writes a silence through n, and fails the test on an error.
 func (n *node) put(id string) {
 	n.rig.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
@@ -344,7 +345,7 @@ func (r *rig) sameIndex(nodes ...*node) {
 	})
 }
 
-// sameState checks that all nodes come to the same state (I5).
+// sameState checks that all nodes reach the same state (I5).
 func (r *rig) sameState(nodes ...*node) {
 	r.Helper()
 	r.sameIndex(nodes...)
@@ -357,7 +358,7 @@ func (r *rig) sameState(nodes ...*node) {
 
 func newRegistry() *prometheus.Registry { return prometheus.NewRegistry() }
 
-// gather is the first value of every gauge and counter.
+// gather returns the first value of every gauge and counter.
 func gather(t *testing.T, reg *prometheus.Registry) map[string]float64 {
 	t.Helper()
 	families, err := reg.Gather()

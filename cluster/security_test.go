@@ -11,15 +11,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// secure is a node that speaks TLS over the network in memory.
+// secure enables TLS over the in-memory network.
 func secure(o *cluster.Options) { o.Security.OverInjected = true }
 
-// withToken is a secure node with a join token.
+// withToken enables TLS and sets a join token.
 func withToken(t pki.Token) option {
 	return func(o *cluster.Options) { o.Security.OverInjected, o.Security.JoinToken = true, &t }
 }
 
-// offlineToken is one that was made before the cluster.
+// offlineToken returns a token that is not tied to a CA.
 func offlineToken() pki.Token { return pki.NewToken(pki.Fingerprint{}, time.Time{}) }
 
 func TestOpenClusterSpeaksTLSFromTheFirstMinute(t *testing.T) {
@@ -41,7 +41,7 @@ func TestOpenClusterSpeaksTLSFromTheFirstMinute(t *testing.T) {
 		b.put("after")
 		r.sameState(a, b)
 		if !strings.Contains(r.log(2), `trusted_by="peer address"`) {
-			r.Errorf("the newcomer does not say whom it trusts and why:\n%s", r.log(2))
+			r.Errorf("the new node does not log why it trusts the cluster:\n%s", r.log(2))
 		}
 		stopAll(b, a)
 		a, b = r.start(1, secure), r.start(2, secure, peers(1))
@@ -70,7 +70,7 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 			n.put("s" + string(n.ID()))
 		}
 		r.sameState(nodes...)
-		// Whoever has the token joins, whoever has none or another does not.
+		// A node with the token joins. A node with no token or another token does not.
 		d := r.start(4, withToken(token), peers(1, 2, 3))
 		<-d.Ready()
 		none := r.start(5, secure, peers(1, 2, 3))
@@ -87,15 +87,15 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 			r.Errorf("a node without a token waits for %q", s.Node.Waiting)
 		}
 		if said := strings.Count(r.log(1), "Refused a joining node"); said < 1 || said > 2 {
-			r.Errorf("the cluster said %d times that it refused two nodes:\n%s", said, r.log(1))
+			r.Errorf("the cluster logged %d refusals of two nodes:\n%s", said, r.log(1))
 		}
 		if strings.Contains(r.log(1), "Refused gossip") {
-			r.Error("a node without a key speaks gossip")
+			r.Error("a node without the key sent gossip")
 		}
 		if s := other.Status(); !strings.Contains(s.Node.Waiting, "join token is wrong") {
 			r.Errorf("a node with a wrong token waits for %q", s.Node.Waiting)
 		}
-		// Who removes a node is told that it has the keys all the same.
+		// Removing a node warns that it still has the keys.
 		nodes[0].wantChange(members.Change{Op: members.OpRemove, Node: d.ID()}, "`tocsin raft keys rotate ca` and `tocsin raft keys rotate gossip`", "")
 		stopAll(append(nodes, d, none, other)...)
 	})

@@ -17,7 +17,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// partOff parts a machine from the others, all of them running.
+// isolate partitions a running machine from all others.
 func (r *rig) partOff(i int) {
 	for o := 1; o <= 3; o++ {
 		if o != i {
@@ -26,7 +26,7 @@ func (r *rig) partOff(i int) {
 	}
 }
 
-// sees are the relations that a node reports for the nodes of a split cluster, by their IDs.
+// splitRelations returns the relation that n reports for each node of a second cluster.
 func (n *node) sees() map[model.NodeID]model.Relation {
 	out := make(map[model.NodeID]model.Relation)
 	for _, v := range n.Status().Cluster.SplitClusterNodes {
@@ -35,10 +35,9 @@ func (n *node) sees() map[model.NodeID]model.Relation {
 	return out
 }
 
-// TestTheOlderGenerationStepsBack: nodes that were counted as lost come back with their old
-// folders, and are a majority of the old members. As soon as they hear of the
-// recovered cluster they take no part in Raft any more, and let that one tell; it is
-// not disturbed. They join it as new nodes.
+// Nodes that were presumed lost return with their old data, and form a majority of the old members.
+// As soon as they contact the recovered cluster they retire and leave notifying to it, without
+// disturbing it. They then join it as new nodes.
 func TestTheOlderGenerationStepsBack(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -56,26 +55,26 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 		a, c := r.start(1, peers(2, 3)), r.start(3, peers(1, 2))
 		b := r.start(2)
 		<-b.Ready()
-		b.put("in the newer generation")
+		b.put("in the newer incarnation")
 		r.until(10*time.Second, "a majority of the old members leads", func() bool { return leaderOf(a, c) != nil && a.Peers.Quorum().Held && c.Peers.Quorum().Held })
 		term := b.Status().Node.Term
 		r.net.Heal()
 		for _, n := range []*node{a, c} {
-			r.until(time.Minute, "it steps back", func() bool { return n.Status().Node.State == model.StateLeftBehind })
+			r.until(time.Minute, "it retires", func() bool { return n.Status().Node.State == model.StateLeftBehind })
 			<-n.Ready()
 		}
 		time.Sleep(30 * time.Second)
 		for _, n := range []*node{a, c} {
 			q := n.Peers.Quorum()
 			if q.Held || !q.Elsewhere || q.Voters != 3 || n.sees()[b.ID()] != model.IncarnationNewer {
-				r.Errorf("node %d: %+v, %v; want no quorum but one elsewhere, of a newer generation", n.i, q, n.sees())
+				r.Errorf("node %d: %+v, %v; want no quorum here, but one in a newer incarnation", n.i, q, n.sees())
 			}
 			if got := strings.Count(r.log(n.i), "Cluster was recovered without this node"); got != 1 {
-				r.Errorf("node %d says %d times that it has stepped back, want once", n.i, got)
+				r.Errorf("node %d logged its retirement %d times, want once", n.i, got)
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			if _, err := n.Raft.Propose(ctx, silence("x")); !errors.Is(err, consensus.ErrNoQuorum) || !strings.Contains(err.Error(), "recovered without") {
-				r.Errorf("node %d answers a write with: %v", n.i, err)
+				r.Errorf("node %d: a write returned %v", n.i, err)
 			}
 			cancel()
 			if got := b.sees()[n.ID()]; got != model.IncarnationOlder {
@@ -85,10 +84,10 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 		s := b.Status()
 		began := s.Cluster.Incarnation
 		if s.Node.State != model.StateLeader || s.Node.Term != term || began == nil || began.Number != 2 || began.By != "am2" || !strings.HasPrefix(did.Incarnation, "2 (") {
-			r.Errorf("the recovered node is %s in term %d (it was %d), in generation %+v; the recovery said %s", s.Node.State, s.Node.Term, term, began, did.Incarnation)
+			r.Errorf("the recovered node is %s in term %d (was %d), in incarnation %+v; the recovery reported %s", s.Node.State, s.Node.Term, term, began, did.Incarnation)
 		}
 		if !strings.Contains(r.log(2), "from an older incarnation") || b.has("x") {
-			r.Error("the recovered node does not name the older ones, or has what they were told")
+			r.Error("the recovered node does not log the older nodes, or has their write")
 		}
 		a.stop()
 		if _, err := r.folder(1).Rejoin(); err != nil {
@@ -97,31 +96,31 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 		a = r.start(1, peers(2, 3))
 		<-a.Ready()
 		a.put("again")
-		r.until(time.Minute, "it is one of the recovered cluster", func() bool {
+		r.until(time.Minute, "it joins the recovered cluster", func() bool {
 			g := a.Status().Cluster.Incarnation
 			return votes(b, a.ID()) && g != nil && *g == *began
 		})
 		r.until(5*time.Second, "the one that is still left behind sees it as newer", func() bool { return c.sees()[a.ID()] == model.IncarnationNewer })
-		// Only when it hears none of the newer generation is there nobody else to tell.
+		// The node sends notifications only once it reaches no node of the newer incarnation.
 		a.kill()
 		b.kill()
-		r.until(time.Minute, "it hears nobody", func() bool { return !c.Peers.Quorum().Elsewhere })
+		r.until(time.Minute, "it reaches no node with a quorum", func() bool { return !c.Peers.Quorum().Elsewhere })
 		if q := c.Peers.Quorum(); q.Held || c.Status().Node.State != model.StateLeftBehind {
 			r.Errorf("left behind and alone: %+v, %s", q, c.Status().Node.State)
 		}
-		// Restarted, it goes on with what it has, as one of three old members.
+		// After a restart it continues with its own data, as one of three old members.
 		c.stop()
 		c = r.start(3, peers(1, 2))
 		<-c.Ready()
 		if s := c.Status(); s.Node.State != model.StateCandidate || s.Cluster.Quorum.Voters != 3 || !c.has("before") {
-			r.Errorf("after the newer generation is gone: %s, %+v", s.Node.State, s.Cluster.Quorum)
+			r.Errorf("after the newer incarnation is gone: %s, %+v", s.Node.State, s.Cluster.Quorum)
 		}
 		stopAll(c)
 	})
 }
 
-// TestTwoSurvivorsThatLead: where two survivors were both made the only voter, neither
-// may win by chance. They refuse each other and say so as long as they see each other.
+// If two survivors were each made the only voter, neither may win by chance. They refuse each
+// other, and report that for as long as they see each other.
 func TestTwoSurvivorsThatLead(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -144,18 +143,18 @@ func TestTwoSurvivorsThatLead(t *testing.T) {
 		for i, n := range both {
 			other := both[1-i]
 			if got := strings.Count(r.log(i+1), "Two separate clusters"); got != 1 {
-				r.Errorf("node %d says %d times in the first minute that there are two clusters, want once", i+1, got)
+				r.Errorf("node %d logged the split %d times in the first minute, want once", i+1, got)
 			}
 			if n.Status().Node.State != model.StateLeader || n.sees()[other.ID()] != model.IncarnationUnrelated {
 				r.Errorf("node %d is %s and sees %v", i+1, n.Status().Node.State, n.sees())
 			}
 			for _, p := range n.Status().Peers {
 				if p.ID == other.ID() && (!p.Alive || !p.Contact.IsZero()) {
-					r.Errorf("node %d: the other is alive: %v, and answered %v; want it in sight of gossip, and no answer", i+1, p.Alive, p.Contact)
+					r.Errorf("node %d: the other node is alive: %v, last contact %v; want it alive in gossip, without contact", i+1, p.Alive, p.Contact)
 				}
 			}
 		}
-		// The choice is made by joining one of them anew.
+		// The operator chooses by rejoining one of them.
 		b.stop()
 		if _, err := r.folder(2).Rejoin(); err != nil {
 			r.Fatal(err)
@@ -167,7 +166,7 @@ func TestTwoSurvivorsThatLead(t *testing.T) {
 	})
 }
 
-// TestAWaitingNodeIsNoSecondCluster: a node that joins anew is none.
+// A node that is rejoining is not reported as a second cluster.
 func TestAWaitingNodeIsNoSecondCluster(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -180,7 +179,7 @@ func TestAWaitingNodeIsNoSecondCluster(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		for i := 1; i <= 3; i++ {
 			if strings.Contains(r.log(i), "Two separate clusters") {
-				r.Errorf("node %d says that there are two clusters", i)
+				r.Errorf("node %d logged a split cluster", i)
 			}
 		}
 		for _, n := range []*node{c, nodes[1], nodes[0]} {
@@ -192,8 +191,8 @@ func TestAWaitingNodeIsNoSecondCluster(t *testing.T) {
 	})
 }
 
-// sayHello opens a connection as a node of a generation would, of the first one without on,
-// and returns the answer.
+// sendHello connects as a node of the given incarnation, by default the first, and returns the
+// response.
 func (r *rig) sayHello(to int, protocol string, id model.NodeID, of model.ClusterID, on ...incarnation.Incarnation) (answer struct {
 	Refused    bool
 	Why        string
@@ -233,7 +232,7 @@ func (r *rig) sayHello(to int, protocol string, id model.NodeID, of model.Cluste
 	return answer
 }
 
-// takeAlerts accepts what is opened for the exchange of alerts, until it is called.
+// acceptExchange accepts alert exchange connections until stop is called.
 func (n *node) takeAlerts() (stop func()) {
 	l, done := n.ExchangeListener(), make(chan struct{})
 	go func() {
@@ -249,9 +248,8 @@ func (n *node) takeAlerts() (stop func()) {
 	return func() { _ = l.Close(); <-done }
 }
 
-// TestNodesWithoutGenerations: one that was a member of the generation before is refused all
-// the same, except for its alerts; any other is welcome, and where no generation was ever
-// begun anew nothing is said of generations.
+// A hello without an incarnation is refused, except for alerts, if its sender was left behind by a
+// recovery. Any other sender is accepted. A cluster that was never recovered sends no incarnation.
 func TestNodesWithoutGenerations(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -260,7 +258,7 @@ func TestNodesWithoutGenerations(t *testing.T) {
 		stop := nodes[0].takeAlerts()
 		for _, protocol := range []string{"tocsin-rpc/1", "tocsin-raft/1", "tocsin-exchange/1"} {
 			if got := r.sayHello(1, protocol, old, id); got.Refused || got.Generation != "" {
-				r.Errorf("%s, in the first generation: %+v", protocol, got)
+				r.Errorf("%s, in the first incarnation: %+v", protocol, got)
 			}
 		}
 		stop()
@@ -276,7 +274,7 @@ func TestNodesWithoutGenerations(t *testing.T) {
 		stop = a.takeAlerts()
 		for _, protocol := range []string{"tocsin-rpc/1", "tocsin-raft/1", "tocsin-exchange/1"} {
 			got, alerts := r.sayHello(1, protocol, old, id), protocol == "tocsin-exchange/1"
-			if got.Refused == alerts || got.Generation == "" || !alerts && !strings.Contains(got.Why, "generation 2") {
+			if got.Refused == alerts || got.Generation == "" || !alerts && !strings.Contains(got.Why, "incarnation 2") {
 				r.Errorf("%s, of a member that was left behind: %+v", protocol, got)
 			}
 			if got := r.sayHello(1, protocol, "0123456789abcdef", id); got.Refused {
@@ -291,8 +289,8 @@ func TestNodesWithoutGenerations(t *testing.T) {
 	})
 }
 
-// TestFoundedBesideTheLivingCluster: a cluster that was founded from a backup beside
-// the one that lives never has that one step back, which has what the backup lacks.
+// A cluster that was bootstrapped from a backup never makes the live cluster retire, because that
+// has data that the backup lacks.
 func TestFoundedBesideTheLivingCluster(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -318,13 +316,13 @@ func TestFoundedBesideTheLivingCluster(t *testing.T) {
 				r.Errorf("node %d is %s", n.i, n.Status().Node.State)
 			}
 			if got := strings.Count(r.log(n.i), "Two separate clusters"); got < 1 || got > 3 {
-				r.Errorf("node %d says %d times that there are two clusters", n.i, got)
+				r.Errorf("node %d logged the split %d times", n.i, got)
 			}
 		}
 		nodes[0].put("still")
-		// Without a quorum of its own it lets the one tell that has one.
+		// Without a quorum of its own, it leaves notifying to the cluster that has one.
 		stopAll(nodes[1:]...)
-		r.until(time.Minute, "the last of the living cluster lets the other tell", func() bool { q := nodes[0].Peers.Quorum(); return !q.Held && q.Elsewhere })
+		r.until(time.Minute, "the last live node defers to the other cluster", func() bool { q := nodes[0].Peers.Quorum(); return !q.Held && q.Elsewhere })
 		stopAll(nodes[0], d)
 	})
 }

@@ -102,7 +102,7 @@ func TestNodeWithPeersNeverFormsAClusterAlone(t *testing.T) {
 			r.Errorf("state %s, ready %v, want waiting", s.Node.State, n.isReady())
 		}
 		if !strings.Contains(s.Node.Waiting, "no response from 10.0.0.2") {
-			r.Errorf("waiting for %q, which does not say who is missing", s.Node.Waiting)
+			r.Errorf("waiting for %q, which does not name the missing peer", s.Node.Waiting)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -129,7 +129,7 @@ func TestThreeEmptyNodesFormOneClusterOnce(t *testing.T) {
 			n.put("s" + string(n.ID()))
 		}
 		r.sameState(nodes...)
-		// A fourth with the same flag joins what is there.
+		// A fourth node with the same flags joins the existing cluster.
 		d := r.start(4, peers(1, 2, 3), expect(3))
 		<-d.Ready()
 		if got := d.Status().Cluster.ID; got != id {
@@ -139,7 +139,7 @@ func TestThreeEmptyNodesFormOneClusterOnce(t *testing.T) {
 	})
 }
 
-// TestAFounderWhoseNameResolvesLate: the others do not found without it.
+// The other nodes wait for a peer whose name does not resolve yet.
 func TestAFounderWhoseNameResolvesLate(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.net.Name("one", ip(1))
@@ -166,7 +166,7 @@ func TestTwoOfThreeExpectedWait(t *testing.T) {
 		c := r.start(3, peers(1, 2, 3), expect(3))
 		r.until(10*time.Second, "ready", func() bool { return a.isReady() && b.isReady() && c.isReady() })
 		if log := r.log(1) + r.log(2); strings.Contains(log, "Quorum lost") {
-			r.Error("a quorum is called lost that there never was")
+			r.Error("logged the loss of a quorum that never existed")
 		}
 		stopAll(a, b, c)
 	})
@@ -179,31 +179,31 @@ func TestOtherClusterIsRefused(t *testing.T) {
 		<-red.Ready()
 		<-blue.Ready()
 		blue.stop()
-		blue = r.start(2, peers(1)) // a member of blue that is told to join red
+		blue = r.start(2, peers(1)) // a member of blue that lists red as a peer
 		<-blue.Ready()
 		time.Sleep(time.Minute)
 		if a, b := red.Status(), blue.Status(); a.Cluster.ID == b.Cluster.ID || a.Cluster.Quorum.Voters != 1 || b.Cluster.Quorum.Voters != 1 {
 			r.Errorf("the clusters mixed: %+v, %+v", a, b)
 		}
 		if got := strings.Count(r.log(1), "Refused node"); got != 1 {
-			r.Errorf("red said %d times that it refused a node, want once:\n%s", got, r.log(1))
+			r.Errorf("red logged %d refusals, want one:\n%s", got, r.log(1))
 		}
 		// Whether blue also dials red depends on the order in which its parts start.
 		if got := strings.Count(strings.ToLower(r.log(1)), "msg=\"refused "); got > 2 {
 			r.Errorf("red logged %d refusals, want one of gossip and at most one of a connection:\n%s", got, r.log(1))
 		}
-		// The one that was told to join says so as well, and its status goes on to.
+		// Blue logs the refusal too, and keeps showing it in its status.
 		if got := strings.Count(r.log(2), "Refused node of another cluster"); got != 1 || !strings.Contains(r.log(2), "empty data directory") {
-			r.Errorf("blue said %d times that it refused a node, want once, with the next step:\n%s", got, r.log(2))
+			r.Errorf("blue logged %d refusals, want one, with advice:\n%s", got, r.log(2))
 		}
 		met := blue.Status().OtherClusterNodes
 		if len(met) != 1 || !met[0].Peer || met[0].ID != red.ID() || met[0].Cluster != red.Status().Cluster.ID || met[0].Address != ip(1)+":9094" {
-			r.Errorf("blue's status says of red: %+v", met)
+			r.Errorf("blue's status of red: %+v", met)
 		}
 		if met := red.Status().OtherClusterNodes; len(met) != 1 || met[0].Peer || met[0].ID != blue.ID() {
-			r.Errorf("red's status says of blue: %+v", met)
+			r.Errorf("red's status of blue: %+v", met)
 		}
-		// Nor does it let in a node of the other cluster that asks.
+		// An operator cannot add a node of the other cluster either.
 		err := red.Members.AddPeer(context.Background(), blue.ID(), blue.RaftAddress())
 		time.Sleep(10 * time.Second)
 		if s := blue.Status(); s.Cluster.Quorum.Voters != 1 {
@@ -213,7 +213,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 	})
 }
 
-// TestAnotherClusterIsNamed: also where each has a key of its own for its gossip.
+// The other cluster is identified even if the two have different gossip keys.
 func TestAnotherClusterIsNamed(t *testing.T) {
 	bubble(t, func(r *rig) {
 		red, blue := r.start(1, secure), r.start(2, secure)
@@ -224,14 +224,14 @@ func TestAnotherClusterIsNamed(t *testing.T) {
 		<-blue.Ready()
 		time.Sleep(5 * time.Second)
 		if said := linesOf(r.log(2), "Refused node of another cluster", "empty data directory", string(red.Status().Cluster.ID)); len(said) != 1 {
-			r.Errorf("blue said %d times that its peer is of another cluster, want once:\n%s", len(said), r.log(2))
+			r.Errorf("blue logged %d times that its peer belongs to another cluster, want once:\n%s", len(said), r.log(2))
 		}
 		if said := linesOf(r.log(1), "Refused connection", "another cluster", string(blue.ID())); len(said) != 1 {
-			r.Errorf("red said %d times that it refused a node, want once:\n%s", len(said), r.log(1))
+			r.Errorf("red logged %d refusals, want one:\n%s", len(said), r.log(1))
 		}
 		met := blue.Status().OtherClusterNodes
 		if len(met) != 1 || !met[0].Peer || met[0].ID != red.ID() || met[0].Cluster != red.Status().Cluster.ID {
-			r.Errorf("blue's status says of red: %+v", met)
+			r.Errorf("blue's status of red: %+v", met)
 		}
 		stopAll(red, blue)
 	})

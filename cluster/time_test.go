@@ -20,8 +20,8 @@ func (w *wallClock) option(o *cluster.Options) {
 
 func (n *node) off() time.Duration { return time.Until(n.Now()).Round(time.Millisecond) }
 
-// TestClocksAreCompared: a node whose clock is set asks the others at once, goes
-// by theirs, and all nodes show it (I16).
+// A node whose clock is stepped probes the others at once and uses their time, and all nodes report
+// that (I16).
 func TestClocksAreCompared(t *testing.T) {
 	bubble(t, func(r *rig) {
 		var wall wallClock
@@ -35,25 +35,25 @@ func TestClocksAreCompared(t *testing.T) {
 			wall.set(step)
 			for range 100 {
 				if off := a.off().Abs(); off > time.Second {
-					t.Fatalf("set by %v: it goes by a time that is off by %v", step, off)
+					t.Fatalf("stepped by %v: the node's time is off by %v", step, off)
 				}
 				time.Sleep(50 * time.Millisecond)
 			}
 			for _, n := range []*node{a, b, c} {
 				p := peerOf(n, a.ID())
 				if p.ClockSkew == nil || !p.ClockCorrected || math.Abs(*p.ClockSkew-step.Seconds()) > 1 {
-					t.Errorf("set by %v: node %d shows %+v", step, n.i, p)
+					t.Errorf("stepped by %v: node %d shows %+v", step, n.i, p)
 				}
 				if p := peerOf(n, b.ID()); p.ClockSkew == nil || p.ClockCorrected || math.Abs(*p.ClockSkew) > 1 {
-					t.Errorf("set by %v: node %d shows another, that is right, as %+v", step, n.i, p)
+					t.Errorf("stepped by %v: node %d shows a correct clock as %+v", step, n.i, p)
 				}
 			}
 			m := gather(t, reg)
 			if got := m["tocsin_clock_own_skew_seconds"]; got < step.Seconds()-1 || got > step.Seconds()+1 || m["tocsin_clock_corrected"] != 1 {
-				t.Errorf("set by %v: metrics tell of %v, corrected %v", step, got, m["tocsin_clock_corrected"])
+				t.Errorf("stepped by %v: metrics report a skew of %v, corrected %v", step, got, m["tocsin_clock_corrected"])
 			}
 			if got := -m["tocsin_clock_skew_seconds"]; got < step.Seconds()-1 || got > step.Seconds()+1 {
-				t.Errorf("set by %v: another's clock is told to be %v ahead", step, -got)
+				t.Errorf("stepped by %v: another clock is reported as %v ahead", step, -got)
 			}
 			wall.set(0)
 			time.Sleep(5 * time.Second)
@@ -64,9 +64,8 @@ func TestClocksAreCompared(t *testing.T) {
 	})
 }
 
-// TestClockIsSettledBeforeAnythingIsJudged: a node that starts with a wrong clock
-// knows it when ClockSettled is closed, which is at once if the others are there,
-// and soon if they are not.
+// A node that starts with a wrong clock has corrected it when ClockSettled is closed. That happens
+// at once if the other nodes are up, and soon if they are not.
 func TestClockIsSettledBeforeAnythingIsJudged(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -80,7 +79,7 @@ func TestClockIsSettledBeforeAnythingIsJudged(t *testing.T) {
 			t.Errorf("settled with a clock that is off by %v", off)
 		}
 		if took := time.Since(begun); took > time.Second {
-			t.Errorf("settled after %v, though the others are there", took)
+			t.Errorf("settled after %v, although the other nodes are up", took)
 		}
 		q := again.Peers.Quorum()
 		if !q.Held && again.Now().Sub(q.LostAt.Time) > time.Minute {
@@ -99,8 +98,8 @@ func TestClockIsSettledBeforeAnythingIsJudged(t *testing.T) {
 	})
 }
 
-// TestNodeThatWasAloneComparesClocksBeforeItSends: all machines were off, and the first to start
-// has a wrong clock and found nobody to ask. By that clock a silence may not have begun (I7).
+// All machines were off, and the first to start has a wrong clock and no node to compare it with.
+// By that clock a silence may not have begun yet (I7).
 func TestNodeThatWasAloneComparesClocksBeforeItSends(t *testing.T) {
 	bubble(t, func(r *rig) {
 		stopAll(r.trio()...)
@@ -110,7 +109,7 @@ func TestNodeThatWasAloneComparesClocksBeforeItSends(t *testing.T) {
 		<-first.Peers.ClockSettled()
 		second, third := r.start(2, peers(1, 2, 3)), r.start(3, peers(1, 2, 3))
 		defer stopAll(first, second, third)
-		r.until(10*time.Second, "it has a quorum and is in step", func() bool {
+		r.until(10*time.Second, "it has a quorum and has caught up", func() bool {
 			return first.Peers.Quorum().Held && !first.Peers.IsBehind()
 		})
 		if off := first.off().Abs(); off > time.Second {

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// TestReplicationResumesAtOnce: however long a node was dead, it gets what it has
-// missed within a second of its start, and not when Raft happens to try again.
+// However long a node was down, it receives the missed entries within a second of its start,
+// without waiting for Raft's backoff.
 func TestReplicationResumesAtOnce(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
 		for _, away := range []time.Duration{5 * time.Second, 34 * time.Second, 3 * time.Minute} {
-			dead := raftPeers(nodes, leader)[0]
+			dead := except(nodes, leader)[0]
 			dead.crash()
 			time.Sleep(away)
 			leader.put("meanwhile" + away.String())
@@ -34,14 +34,14 @@ func TestReplicationResumesAtOnce(t *testing.T) {
 	})
 }
 
-// TestFollowersLearnOfACommitAtOnce: a proposal waits for the network and for no timer, also
-// on the follower that gets the entry after it is committed.
+// A proposal waits only for the network, never for a timer, even on a follower that receives the
+// entry after it was committed.
 func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
 		const delay = time.Millisecond
-		r.net.Delay(ip(leader.i), ip(raftPeers(nodes, leader)[0].i), delay)
+		r.net.Delay(ip(leader.i), ip(except(nodes, leader)[0].i), delay)
 		for i := range 30 {
 			time.Sleep(70 * time.Millisecond)
 			n, began := nodes[i%3], time.Now()
@@ -55,14 +55,14 @@ func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
 	})
 }
 
-// TestReplicationToARemovedNodeEnds: so does it to a node that is away while the
-// leader changes; a bubble fails if a goroutine is left.
+// Replication stops for a removed node, and for a node that is down while the leader changes. The
+// bubble fails if a goroutine leaks.
 func TestReplicationToARemovedNodeEnds(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		dead := raftPeers(nodes, leader)[0]
-		rest := raftPeers(nodes, dead)
+		dead := except(nodes, leader)[0]
+		rest := except(nodes, dead)
 		dead.crash()
 		time.Sleep(5 * time.Second)
 		for range 4 {
@@ -80,7 +80,7 @@ func TestReplicationToARemovedNodeEnds(t *testing.T) {
 	})
 }
 
-// crash ends a node as when its process is killed: its connections are reset.
+// crash stops a node as if its process were killed: its connections are reset.
 func (n *node) crash() {
 	n.rig.Helper()
 	n.rig.net.Crash(ip(n.i))

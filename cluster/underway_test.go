@@ -9,23 +9,21 @@ import (
 	"tocsin/fsm/model"
 )
 
-// doubted is the overlay of a send that has begun.
+// inFlightOverlay returns the overlay of a send that has begun.
 func (n *node) doubted(k model.DeliveryKey, seq uint64, firing ...model.AlertHash) model.Overlay {
 	o := n.overlay(k, seq)
 	o.Maybe, o.Delivery.Outcome, o.Delivery.Firing = model.NewAlertSet(firing...), 0, uint32(len(firing))
 	return o
 }
 
-// TestOverlayOfASendUnderWayStaysAtHome: while a message is being sent without a
-// quorum, the quorum may come back. What is kept of the send then is neither
-// merged, by its node or by a leader on its behalf, nor told to anybody, before
-// the send is over.
+// The quorum may return while a notification is being sent without one. Until the send ends, its
+// overlay is neither announced nor merged, by its node or by the leader.
 func TestOverlayOfASendUnderWayStaysAtHome(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		defer stopAll(nodes...)
-		lost := raftPeers(nodes, leaderOf(nodes...))[0]
-		rest := raftPeers(nodes, lost)
+		lost := except(nodes, leaderOf(nodes...))[0]
+		rest := except(nodes, lost)
 		k := key("x")
 		r.cutOff(lost, rest)
 		doubt := lost.doubted(k, 1, 7)
@@ -34,17 +32,17 @@ func TestOverlayOfASendUnderWayStaysAtHome(t *testing.T) {
 		}
 		r.net.Heal()
 		r.until(5*time.Second, "the quorum is back", func() bool { return lost.Peers.Quorum().Held })
-		time.Sleep(2 * time.Minute) // gossip has exchanged all it knows by then
+		time.Sleep(2 * time.Minute) // long enough for a full gossip exchange
 		if e, ok := rest[0].Ledger.Entry(k); ok {
-			t.Fatalf("the ledger has a send that is under way: %+v", e)
+			t.Fatalf("the ledger has a send that is in flight: %+v", e)
 		}
 		for _, n := range rest {
 			if got := n.Offline.Overlays(k); len(got) > 0 {
-				t.Fatalf("node %d was told of a send that is under way: %+v", n.i, got)
+				t.Fatalf("node %d received a send that is in flight: %+v", n.i, got)
 			}
 		}
 		if got := lost.Offline.Overlays(k); len(got) != 1 {
-			t.Errorf("the node itself knows %+v, want what it has kept", got)
+			t.Errorf("the node itself has %+v, want the overlay that it kept", got)
 		}
 		told := lost.overlay(k, 2, 7)
 		if err := lost.Offline.Keep(told); err != nil {
@@ -58,7 +56,7 @@ func TestOverlayOfASendUnderWayStaysAtHome(t *testing.T) {
 	})
 }
 
-// TestFailedSendIsMergedInDoubt: a send that failed is announced as it was kept.
+// A failed send is announced, and merged as uncertain.
 func TestFailedSendIsMergedInDoubt(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -70,25 +68,25 @@ func TestFailedSendIsMergedInDoubt(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		if _, ok := n.Ledger.Entry(doubt.Key); ok {
-			t.Fatal("the ledger has a send that is under way")
+			t.Fatal("the ledger has a send that is in flight")
 		}
 		if err := n.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)
 		}
 		n.Offline.Announce(doubt)
-		r.until(2*time.Second, "the ledger doubts", func() bool {
+		r.until(2*time.Second, "the ledger has it as uncertain", func() bool {
 			e, ok := nodes[1].Ledger.Entry(doubt.Key)
 			return ok && e.Maybe.Equal(model.NewAlertSet(7)) && len(e.Must) == 0
 		})
 	})
 }
 
-// TestSendUnderWayWhenTheProcessDied: at the next start it is over, and in doubt.
+// After a restart, a send that was in flight is merged as uncertain.
 func TestSendUnderWayWhenTheProcessDied(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
-		lost := raftPeers(nodes, leaderOf(nodes...))[0]
-		rest := raftPeers(nodes, lost)
+		lost := except(nodes, leaderOf(nodes...))[0]
+		rest := except(nodes, lost)
 		doubt := lost.doubted(key("x"), 1, 7)
 		if err := lost.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)
@@ -96,7 +94,7 @@ func TestSendUnderWayWhenTheProcessDied(t *testing.T) {
 		lost.kill()
 		r.net.Heal()
 		again := r.start(lost.i, peers(1, 2, 3))
-		r.until(30*time.Second, "the ledger doubts", func() bool {
+		r.until(30*time.Second, "the ledger has it as uncertain", func() bool {
 			e, ok := rest[0].Ledger.Entry(doubt.Key)
 			return ok && e.Maybe.Equal(model.NewAlertSet(7))
 		})
@@ -104,7 +102,7 @@ func TestSendUnderWayWhenTheProcessDied(t *testing.T) {
 	})
 }
 
-// TestWithdrawnOverlayIsForgotten, in memory and in the file.
+// A withdrawn overlay is deleted from memory and from the file.
 func TestWithdrawnOverlayIsForgotten(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -128,8 +126,8 @@ func TestWithdrawnOverlayIsForgotten(t *testing.T) {
 	})
 }
 
-// TestOverlaysAreSwapped: both sides of a link know at once what the other side
-// has sent without a quorum, but for what is under way.
+// After a swap, each side has everything that the other sent without a quorum, except sends in
+// flight.
 func TestOverlaysAreSwapped(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -152,13 +150,13 @@ func TestOverlaysAreSwapped(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, n := range nodes[:2] {
-			// With two of three in touch the ledger may have them already.
+			// With two of three nodes connected, the ledger may already have them.
 			e, ok := n.Ledger.Entry(key("x"))
 			if got := n.Offline.Overlays(key("x")); len(got) != 2 && (!ok || len(e.Merged) != 2) {
 				t.Errorf("node %d knows %+v, want what both have sent", n.i, got)
 			}
 			if got := n.Offline.Overlays(key("y")); len(got) != 1 {
-				t.Errorf("node %d knows %+v of what is under way, want its own", n.i, got)
+				t.Errorf("node %d has in-flight overlays %+v, want only its own", n.i, got)
 			}
 		}
 		r.net.Heal()

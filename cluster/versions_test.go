@@ -17,8 +17,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// TestANewClusterUsesTheNewestCommandsAtOnce: nobody has to wait for an upgrade
-// that there is none of.
+// A new cluster does not wait for the autopilot to raise its command version.
 func TestANewClusterUsesTheNewestCommandsAtOnce(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
@@ -31,8 +30,8 @@ func TestANewClusterUsesTheNewestCommandsAtOnce(t *testing.T) {
 	})
 }
 
-// TestFoundersSayWhatTheyKnow: a cluster's first entry says which commands all founders
-// know, though gossip takes one that was killed a moment ago for dead.
+// A cluster's first entry has the command version of all initial members, even if gossip believes
+// that one of them is dead.
 func TestFoundersSayWhatTheyKnow(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.net.Name("one", ip(1))
@@ -48,7 +47,7 @@ func TestFoundersSayWhatTheyKnow(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		c.kill()
 		r.net.Heal()
-		r.until(3*time.Second, "it is missed", func() bool { return !alive(a, c.ID()) && !alive(b, c.ID()) })
+		r.until(3*time.Second, "it is noticed as down", func() bool { return !alive(a, c.ID()) && !alive(b, c.ID()) })
 		r.net.Name("three", ip(3))
 		c = r.start(3, named)
 		r.until(10*time.Second, "a cluster", func() bool { return a.isReady() && b.isReady() && c.isReady() })
@@ -63,14 +62,13 @@ func alive(n *node, id model.NodeID) bool {
 	return slices.ContainsFunc(n.Peers.ListPeers(), func(p model.Peer) bool { return p.ID == id && p.Alive })
 }
 
-// newer is a command that came with the next version of the program. It does nothing.
+// newerCommand is a no-op command from the next version of the program.
 type newer struct{ command.GC }
 
 func (newer) Since() uint32 { return command.Version + 1 }
 
-// TestAnOldMemberHoldsNewCommandsBack: in a rolling upgrade, what one member does not
-// know is refused by its name, at every node, and all else works. When that member knows
-// it, the same command goes through.
+// During a rolling upgrade, every node refuses a command that one member does not support, and
+// names that member. All other commands work. Once the member is upgraded, the command succeeds.
 func TestAnOldMemberHoldsNewCommandsBack(t *testing.T) {
 	bubble(t, func(r *rig) {
 		all := []option{peers(1, 2, 3), expect(3)}
@@ -87,7 +85,7 @@ func TestAnOldMemberHoldsNewCommandsBack(t *testing.T) {
 			})
 		}
 		agreed(command.Version)
-		r.until(time.Second, "all know who the old member is", func() bool {
+		r.until(time.Second, "all nodes know the old member", func() bool {
 			return !slices.ContainsFunc(nodes, func(n *node) bool { _, ok := n.machine.View().Node(old.ID()); return !ok })
 		})
 		ctx := context.Background()
@@ -97,7 +95,7 @@ func TestAnOldMemberHoldsNewCommandsBack(t *testing.T) {
 				t.Errorf("node %d: %v", n.i, err)
 			}
 			if rs, err := n.Raft.Propose(ctx, silence(fmt.Sprint("s", n.i))); err != nil || !rs[0].OK() {
-				t.Errorf("node %d: a command that all know: %v %v", n.i, rs, err)
+				t.Errorf("node %d: a command that all support: %v %v", n.i, rs, err)
 			}
 		}
 		old.stop()
@@ -113,7 +111,7 @@ func TestAnOldMemberHoldsNewCommandsBack(t *testing.T) {
 			}
 		}
 		r.sameState(nodes...)
-		// An old one may not come in any more, and is told why.
+		// An old node can no longer join, and reports why.
 		r.knows = 0
 		late := r.start(4, peers(1, 2, 3))
 		time.Sleep(10 * time.Second)

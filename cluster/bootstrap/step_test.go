@@ -12,7 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// empty is a node that could found a cluster and names the given ones.
+// empty returns a node that could bootstrap a cluster, with the given peers.
 func empty(id string, names ...string) bootstrap.Node {
 	n := bootstrap.Node{ID: model.NodeID(id), Address: id + ":9094", Empty: true}
 	for _, name := range names {
@@ -33,25 +33,25 @@ func TestNext(t *testing.T) {
 	stranger := bootstrap.Peer{Address: "b:9094", Node: b}
 	for name, test := range map[string]struct {
 		view bootstrap.View
-		want string // "join b", "found a,b", or a part of what it waits for
+		want string // "join b", "bootstrap a,b", or part of Step.Wait
 	}{
-		"all are there":                           {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c)}}, "found a,b,c"},
-		"another has the lowest ID":               {bootstrap.View{Self: b, Peers: []bootstrap.Peer{trusted(a), trusted(c)}}, "a:9094, which has the lowest ID"},
-		"one is down, first":                      {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}}, "for at most 10s before bootstrapping without them: 2 of 3 nodes are available; no response from c:9094"},
-		"one is down, after 10 s":                 {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}, EnoughFor: bootstrap.GraceDelay}, "found a,b"},
-		"two are down":                            {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094"), down("c:9094")}, EnoughFor: time.Hour}, "1 of 3 nodes are available; no response from b:9094, c:9094"},
-		"one of two is down":                      {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, EnoughFor: time.Hour}, "1 of 2 nodes"},
-		"two of five are down":                    {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c), down("d"), down("e")}, EnoughFor: time.Hour}, "3 of 5 nodes"},
-		"somebody has a cluster":                  {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(member), trusted(c)}}, "join b"},
-		"a stranger is no partner":                {bootstrap.View{Self: a, Peers: []bootstrap.Peer{stranger, down("c")}, EnoughFor: time.Hour, RequiredProof: "the same file"}, "1 of 3 nodes are available; no response from c; no proof of the same file: b:9094"},
-		"nor is one that was not given this node": {bootstrap.View{Self: a, Peers: []bootstrap.Peer{{Address: "b:9094", Node: empty("b", "b")}}, RequiredProof: "the same file"}, "1 of 2 nodes are available; not configured with this node's address: b:9094"},
-		"a peer does not name this node":          {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(empty("b", "b", "c")), trusted(c)}, EnoughFor: time.Hour}, "b:9094, which does not have this node among its peers"},
-		"two addresses of one node":               {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(b), down("c")}, EnoughFor: time.Hour}, "found a,b"},
-		"only itself, at first":                   {bootstrap.View{Self: a}, "its peers resolve only to this node"},
-		"only itself, after a minute":             {bootstrap.View{Self: a, EnoughFor: bootstrap.AloneDelay}, "found a"},
-		"one is to be enough":                     {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, Expect: 1}, "found a"},
-		"a count that was said":                   {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c"), down("d")}, Expect: 3, EnoughFor: time.Hour}, "2 of 3 nodes"},
-		"it has a log":                            {bootstrap.View{Self: bootstrap.Node{ID: "a"}, Peers: []bootstrap.Peer{trusted(b)}, EnoughFor: time.Hour}, "may not bootstrap one"},
+		"all are up":                         {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c)}}, "bootstrap a,b,c"},
+		"another has the lowest ID":          {bootstrap.View{Self: b, Peers: []bootstrap.Peer{trusted(a), trusted(c)}}, "a:9094, which has the lowest ID"},
+		"one is down, first":                 {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}}, "for at most 10s before bootstrapping without them: 2 of 3 nodes are available; no response from c:9094"},
+		"one is down, after 10 s":            {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}, EnoughFor: bootstrap.GraceDelay}, "bootstrap a,b"},
+		"two are down":                       {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094"), down("c:9094")}, EnoughFor: time.Hour}, "1 of 3 nodes are available; no response from b:9094, c:9094"},
+		"one of two is down":                 {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, EnoughFor: time.Hour}, "1 of 2 nodes"},
+		"two of five are down":               {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c), down("d"), down("e")}, EnoughFor: time.Hour}, "3 of 5 nodes"},
+		"a peer has a cluster":               {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(member), trusted(c)}}, "join b"},
+		"an untrusted peer is no candidate":  {bootstrap.View{Self: a, Peers: []bootstrap.Peer{stranger, down("c")}, EnoughFor: time.Hour, RequiredProof: "the same file"}, "1 of 3 nodes are available; no response from c; no proof of the same file: b:9094"},
+		"nor is a peer unaware of this node": {bootstrap.View{Self: a, Peers: []bootstrap.Peer{{Address: "b:9094", Node: empty("b", "b")}}, RequiredProof: "the same file"}, "1 of 2 nodes are available; not configured with this node's address: b:9094"},
+		"a peer does not name this node":     {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(empty("b", "b", "c")), trusted(c)}, EnoughFor: time.Hour}, "b:9094, which does not have this node among its peers"},
+		"two addresses of one node":          {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(b), down("c")}, EnoughFor: time.Hour}, "bootstrap a,b"},
+		"only itself, at first":              {bootstrap.View{Self: a}, "its peers resolve only to this node"},
+		"only itself, after a minute":        {bootstrap.View{Self: a, EnoughFor: bootstrap.AloneDelay}, "bootstrap a"},
+		"one node is expected":               {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, Expect: 1}, "bootstrap a"},
+		"three nodes are expected":           {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c"), down("d")}, Expect: 3, EnoughFor: time.Hour}, "2 of 3 nodes"},
+		"it has a log":                       {bootstrap.View{Self: bootstrap.Node{ID: "a"}, Peers: []bootstrap.Peer{trusted(b)}, EnoughFor: time.Hour}, "may not bootstrap one"},
 	} {
 		if got := said(test.view.Next()); !strings.Contains(got, test.want) {
 			t.Errorf("%s: %q, want %q", name, got, test.want)
@@ -71,20 +71,20 @@ func said(s bootstrap.Step) string {
 	case s.Join != nil:
 		return "join " + names(s.Join)
 	case s.Bootstrap != nil:
-		return "found " + names(s.Bootstrap)
+		return "bootstrap " + names(s.Bootstrap)
 	default:
 		return s.Wait
 	}
 }
 
-// TestTheLeftOutAreNoQuorum: whichever nodes of one list take part in two foundings, those of
-// the first that are not in the second are no quorum of the first.
+// Whichever nodes of one peer list take part in two bootstraps, those that only the first includes
+// are not a quorum of the first.
 func TestTheLeftOutAreNoQuorum(t *testing.T) {
 	for all := 1; all <= 9; all++ {
 		for first := 1; first <= all; first++ {
 			for second := 1; second <= all; second++ {
 				if bootstrap.IsEnough(first, all) && bootstrap.IsEnough(second, all) && all-second >= first/2+1 {
-					t.Errorf("of %d nodes %d found, then %d: the first have a quorum without the second", all, first, second)
+					t.Errorf("of %d nodes, %d bootstrap and then %d: the first cluster has a quorum without the second", all, first, second)
 				}
 			}
 		}
@@ -102,7 +102,7 @@ func TestTheLeftOutAreNoQuorum(t *testing.T) {
 	}
 }
 
-// TestOneOfThemFounds: of nodes that all see the same, exactly one founds.
+// Among nodes with the same view, exactly one proposes the cluster.
 func TestOneOfThemFounds(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 500 {
@@ -112,7 +112,7 @@ func TestOneOfThemFounds(t *testing.T) {
 			ids = append(ids, fmt.Sprintf("n%d", i))
 		}
 		up := max(all-r.IntN(3), 1)
-		founders, lists := 0, map[string]bool{}
+		proposers, lists := 0, map[string]bool{}
 		for _, self := range ids[:up] {
 			v := bootstrap.View{Self: empty(self, ids[:up]...), EnoughFor: time.Hour}
 			for i, other := range ids {
@@ -125,10 +125,10 @@ func TestOneOfThemFounds(t *testing.T) {
 				}
 			}
 			if s := v.Next(); s.Bootstrap != nil {
-				founders++
+				proposers++
 				lists[said(s)] = true
 				if s.Bootstrap[0].Node.ID != v.Self.ID {
-					t.Fatalf("%s is to found, and is not the first of %s", self, said(s))
+					t.Fatalf("%s bootstraps, but is not the first of %s", self, said(s))
 				}
 			}
 		}
@@ -136,8 +136,8 @@ func TestOneOfThemFounds(t *testing.T) {
 		if bootstrap.IsEnough(up, all) {
 			want = 1
 		}
-		if founders != want || len(lists) != want {
-			t.Fatalf("%d of %d are up: %d found %v, want %d", up, all, founders, slices.Collect(func(yield func(string) bool) {
+		if proposers != want || len(lists) != want {
+			t.Fatalf("%d of %d are up: %d bootstrap %v, want %d", up, all, proposers, slices.Collect(func(yield func(string) bool) {
 				for l := range lists {
 					if !yield(l) {
 						return

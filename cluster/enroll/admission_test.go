@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestAStrangersAddressIsNoCommand: people copy the next step into a shell.
+// Operators copy the advice into a shell, so it must not contain untrusted text.
 func TestAStrangersAddressIsNoCommand(t *testing.T) {
 	for given, want := range map[string]string{
 		"10.0.0.4:9094":              "admit 10.0.0.4:9094`",

@@ -17,12 +17,12 @@ import (
 func TestParallelGuessesShareTheLimit(t *testing.T) {
 	var log bytes.Buffer
 	d := &Server{ca: &CA{}, log: slog.New(slog.NewTextHandler(&log, nil))}
-	isClient, server := connPair(t)
+	client, server := connPair(t)
 	right := pki.TokenKey{1}
 	guess := func(key pki.TokenKey) bool {
 		conn := *server
 		conn.agreed = &right
-		from := applicant{conn: &conn, envelope: envelope{Proof: key.Proof(isClient.own, isClient.binding, nil)}}
+		from := applicant{conn: &conn, envelope: envelope{Proof: key.Proof(client.own, client.binding, nil)}}
 		d.checkPasswords(from)
 		cred, proven, _ := d.countSecrets(from)
 		if proven == 0 && cred.key != nil {
@@ -58,14 +58,14 @@ func TestProofsOfPasswordsAreLimited(t *testing.T) {
 	}
 	proved := 0
 	for range 2 * maxGuesses {
-		isClient, server := connPair(t)
+		client, server := connPair(t)
 		var peer sync.WaitGroup
 		peer.Go(func() {
 			if _, err := server.receive(new(request)); err == nil {
 				_ = server.send(response{Share: pki.NewPace("winter", server.binding).Share()}, credential{})
 			}
 		})
-		cred, err := NewClient(ca, "", transport.Dialer{}).prove(isClient, nil)
+		cred, err := NewClient(ca, "", transport.Dialer{}).prove(client, nil)
 		_ = server.SetDeadline(time.Unix(1, 0)) // beyond the limit, the peer is not asked
 		if peer.Wait(); err != nil {
 			t.Fatal(err)

@@ -10,9 +10,8 @@ import (
 	"tocsin/cluster/pki"
 )
 
-// TestImpostorIsNotBelieved answers a newcomer as somebody would who stands in
-// between and does not know the token: without a proof, with a proof of the
-// newcomer's own, and with the right one of another connection.
+// A man in the middle who does not know the token responds without a proof, with the client's own
+// proof, or with a valid proof from another connection.
 func TestImpostorIsNotBelieved(t *testing.T) {
 	token := pki.NewToken(pki.Fingerprint{}, time.Time{})
 	key, other := token.Key(), pki.NewToken(pki.Fingerprint{}, time.Time{}).Key()
@@ -21,14 +20,14 @@ func TestImpostorIsNotBelieved(t *testing.T) {
 		answer func(e *conn) error
 		want   error
 	}{
-		"who knows it":      {func(e *conn) error { return e.send(response{Node: "x"}, knows(key)) }, nil},
-		"no proof":          {func(e *conn) error { return e.send(response{Node: "x"}, credential{}) }, pki.ErrWrongToken},
-		"another token":     {func(e *conn) error { return e.send(response{Node: "x"}, knows(other)) }, pki.ErrWrongToken},
-		"the other side's":  {func(e *conn) error { e.own = e.other; return e.send(response{Node: "x"}, knows(key)) }, pki.ErrWrongToken},
-		"other connection":  {func(e *conn) error { e.binding = []byte("x"); return e.send(response{Node: "x"}, knows(key)) }, pki.ErrWrongToken},
-		"it refuses itself": {func(e *conn) error { return e.send(response{Refused: "no"}, credential{}) }, errRefused},
+		"valid proof":        {func(e *conn) error { return e.send(response{Node: "x"}, knows(key)) }, nil},
+		"no proof":           {func(e *conn) error { return e.send(response{Node: "x"}, credential{}) }, pki.ErrWrongToken},
+		"another token":      {func(e *conn) error { return e.send(response{Node: "x"}, knows(other)) }, pki.ErrWrongToken},
+		"the client's proof": {func(e *conn) error { e.own = e.other; return e.send(response{Node: "x"}, knows(key)) }, pki.ErrWrongToken},
+		"other connection":   {func(e *conn) error { e.binding = []byte("x"); return e.send(response{Node: "x"}, knows(key)) }, pki.ErrWrongToken},
+		"refusal":            {func(e *conn) error { return e.send(response{Refused: "no"}, credential{}) }, errRefused},
 	} {
-		isClient, server := connPair(t)
+		clientConn, server := connPair(t)
 		done := make(chan error, 1)
 		go func() {
 			var req request
@@ -39,7 +38,7 @@ func TestImpostorIsNotBelieved(t *testing.T) {
 			done <- c.answer(server)
 		}()
 		cred := credential{token: &token, key: &key}
-		_, proven, err := isClient.roundTrip(request{Kind: kindJoin}, cred)
+		_, proven, err := clientConn.roundTrip(request{Kind: kindJoin}, cred)
 		if err == nil {
 			err = cred.require(proven)
 		}
@@ -52,8 +51,8 @@ func TestImpostorIsNotBelieved(t *testing.T) {
 	}
 }
 
-// connPair are both ends of a connection.
-func connPair(t *testing.T) (isClient, answers *conn) {
+// connPair returns both ends of a connection.
+func connPair(t *testing.T) (clientConn, serverConn *conn) {
 	t.Helper()
 	key, err := pki.NewKey()
 	if err != nil {
@@ -72,11 +71,11 @@ func connPair(t *testing.T) (isClient, answers *conn) {
 	if err := errors.Join(client.HandshakeContext(t.Context()), <-done); err != nil {
 		t.Fatal(err)
 	}
-	if isClient, err = newConn(client, true); err != nil {
+	if clientConn, err = newConn(client, true); err != nil {
 		t.Fatal(err)
 	}
-	if answers, err = newConn(server, false); err != nil {
+	if serverConn, err = newConn(server, false); err != nil {
 		t.Fatal(err)
 	}
-	return isClient, answers
+	return clientConn, serverConn
 }

@@ -9,7 +9,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The list of removed nodes fits into its record, however many there were.
+// The list of removed nodes fits its record, however many nodes were removed.
 func TestRemovedNodesAreBounded(t *testing.T) {
 	list := map[model.NodeID]time.Time{}
 	now := time.Now().UTC().Truncate(time.Second)

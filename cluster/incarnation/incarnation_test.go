@@ -11,21 +11,20 @@ import (
 
 var now = time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC)
 
-// opposite is how the same two generations look from the other side.
+// opposite maps a relation to the same relation seen from the other side.
 var opposite = map[model.Relation]model.Relation{
 	model.IncarnationSame: model.IncarnationSame, model.IncarnationNewer: model.IncarnationOlder, model.IncarnationOlder: model.IncarnationNewer, model.IncarnationUnrelated: model.IncarnationUnrelated,
 }
 
-// TestWhichLineIsNewer: a generation that follows another is newer, however late; no other
-// is, whatever its number and time; and the two sides never both take theirs for
-// the newer one.
+// An incarnation is newer only if it descends from the other, whatever their numbers and times. The
+// two sides never both consider their own to be newer.
 func TestWhichLineIsNewer(t *testing.T) {
 	var first incarnation.Incarnation
 	second := first.Next(now)
 	third := second.Next(now.Add(time.Hour))
 	rival := first.Next(now) // the same number in the same second
 	later := rival.Next(now.Add(2 * time.Hour)).Next(now.Add(3 * time.Hour))
-	founded := first.NextUnrelated(now.Add(4 * time.Hour))
+	restored := first.NextUnrelated(now.Add(4 * time.Hour))
 	far := second
 	for range incarnation.MaxHistory - 1 {
 		far = far.Next(now)
@@ -34,18 +33,18 @@ func TestWhichLineIsNewer(t *testing.T) {
 		of, o incarnation.Incarnation
 		want  model.Relation
 	}{
-		"a generation and itself":                           {second, second, model.IncarnationSame},
-		"two clusters that were never recovered":            {first, incarnation.Incarnation{}, model.IncarnationSame},
-		"recovered once":                                    {first, second, model.IncarnationNewer},
-		"recovered twice":                                   {first, third, model.IncarnationNewer},
-		"recovered again":                                   {second, third, model.IncarnationNewer},
-		"two survivors that were both made to lead":         {second, rival, model.IncarnationUnrelated},
-		"and one of them twice more":                        {third, later, model.IncarnationUnrelated},
-		"founded from a backup of it":                       {first, founded, model.IncarnationUnrelated},
-		"founded from a backup, beside a recovered":         {second, founded, model.IncarnationUnrelated},
-		"recovered after it was founded":                    {founded, founded.Next(now), model.IncarnationNewer},
-		"recovered more often than a generation remembers":  {first, far, model.IncarnationUnrelated},
-		"recovered as often as a generation just remembers": {second, far, model.IncarnationNewer},
+		"an incarnation and itself":                          {second, second, model.IncarnationSame},
+		"two clusters that were never recovered":             {first, incarnation.Incarnation{}, model.IncarnationSame},
+		"recovered once":                                     {first, second, model.IncarnationNewer},
+		"recovered twice":                                    {first, third, model.IncarnationNewer},
+		"recovered again":                                    {second, third, model.IncarnationNewer},
+		"two survivors, each made the only voter":            {second, rival, model.IncarnationUnrelated},
+		"and one of them recovered twice more":               {third, later, model.IncarnationUnrelated},
+		"restored from a backup":                             {first, restored, model.IncarnationUnrelated},
+		"restored from a backup, beside a recovered cluster": {second, restored, model.IncarnationUnrelated},
+		"recovered after a restore":                          {restored, restored.Next(now), model.IncarnationNewer},
+		"recovered more often than the history holds":        {first, far, model.IncarnationUnrelated},
+		"recovered as often as the history holds":            {second, far, model.IncarnationNewer},
 	} {
 		if got := c.of.RelationOf(c.o); got != c.want {
 			t.Errorf("%s: %v sees %v as %s, want %s", name, c.of, c.o, got, c.want)
@@ -54,13 +53,12 @@ func TestWhichLineIsNewer(t *testing.T) {
 			t.Errorf("%s, from the other side: %v sees %v as %s, want %s", name, c.o, c.of, got, opposite[c.want])
 		}
 	}
-	if second.Number() != 2 || third.Number() != 3 || founded.Number() != 2 || !second.StartedAt().Equal(now) || !first.StartedAt().IsZero() {
-		t.Errorf("numbers and times: %v, %v, %v, %v", first, second, third, founded)
+	if second.Number() != 2 || third.Number() != 3 || restored.Number() != 2 || !second.StartedAt().Equal(now) || !first.StartedAt().IsZero() {
+		t.Errorf("numbers and times: %v, %v, %v, %v", first, second, third, restored)
 	}
 }
 
-// TestWire: what is encoded comes back, the first generation is not told, and bytes from
-// elsewhere do no harm.
+// Encoding round-trips, the first incarnation encodes as empty, and malformed input is rejected.
 func TestWire(t *testing.T) {
 	l := incarnation.Incarnation{}
 	for i := range 2 * incarnation.MaxHistory {

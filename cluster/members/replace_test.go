@@ -19,15 +19,15 @@ func TestReplaced(t *testing.T) {
 		want model.NodeID
 		wait bool
 	}{
-		"nobody has its name":               {nil, "", false},
-		"it was there before":               {[]sameNameMember{voter("a", presenceDead)}, "a", false},
-		"it may still be there":             {[]sameNameMember{voter("a", presenceUnreachable)}, "", true},
-		"two machines have one name":        {[]sameNameMember{voter("a", presenceAlive)}, "", false},
-		"three have, and one is down":       {[]sameNameMember{voter("a", presenceDead), voter("b", presenceAlive)}, "", false},
-		"three have, and one may be down":   {[]sameNameMember{voter("a", presenceUnreachable), voter("b", presenceAlive)}, "", false},
-		"one is down, another may be":       {[]sameNameMember{voter("a", presenceDead), voter("b", presenceUnreachable)}, "", true},
-		"it was, and came back in vain":     {[]sameNameMember{other("b", presenceDead), voter("a", presenceDead)}, "b", false},
-		"which of two it was, nobody knows": {[]sameNameMember{voter("a", presenceDead), voter("b", presenceDead)}, "", false},
+		"no member has its name":             {nil, "", false},
+		"one dead voter":                     {[]sameNameMember{voter("a", presenceDead)}, "a", false},
+		"one unreachable voter":              {[]sameNameMember{voter("a", presenceUnreachable)}, "", true},
+		"one live voter":                     {[]sameNameMember{voter("a", presenceAlive)}, "", false},
+		"one dead and one live voter":        {[]sameNameMember{voter("a", presenceDead), voter("b", presenceAlive)}, "", false},
+		"one unreachable and one live voter": {[]sameNameMember{voter("a", presenceUnreachable), voter("b", presenceAlive)}, "", false},
+		"one dead and one unreachable voter": {[]sameNameMember{voter("a", presenceDead), voter("b", presenceUnreachable)}, "", true},
+		"a dead non-voter goes first":        {[]sameNameMember{other("b", presenceDead), voter("a", presenceDead)}, "b", false},
+		"two dead voters are ambiguous":      {[]sameNameMember{voter("a", presenceDead), voter("b", presenceDead)}, "", false},
 	} {
 		next, wait := chooseReplaced(test.same)
 		var got model.NodeID
@@ -35,7 +35,7 @@ func TestReplaced(t *testing.T) {
 			got = next.ID
 		}
 		if got != test.want || wait != test.wait {
-			t.Errorf("%s: it replaces %q, waits: %v; want %q, %v", name, got, wait, test.want, test.wait)
+			t.Errorf("%s: got %q, wait %v; want %q, %v", name, got, wait, test.want, test.wait)
 		}
 	}
 }
