@@ -19,21 +19,21 @@ import (
 
 // moveFollower restarts a follower on another machine with the same data directory, and waits until
 // the cluster has its new address.
-func (r *rig) moves(nodes []*node, more ...option) {
-	r.Helper()
+func (h *harness) moveFollower(nodes []*node, more ...option) {
+	h.Helper()
 	moved := except(nodes, leaderOf(nodes...))[0]
 	id := moved.ID()
 	moved.stop()
-	if err := os.Rename(r.dir(moved.i), r.dir(7)); err != nil {
-		r.Fatal(err)
+	if err := os.Rename(h.dir(moved.i), h.dir(7)); err != nil {
+		h.Fatal(err)
 	}
-	again := r.start(7, append(more, peers(1, 2, 3))...)
+	again := h.start(7, append(more, peers(1, 2, 3))...)
 	<-again.Ready()
 	if again.ID() != id {
-		r.Fatalf("the node that moved is %s, want %s", again.ID(), id)
+		h.Fatalf("the node that moved is %s, want %s", again.ID(), id)
 	}
 	watcher := except(nodes, moved)[0]
-	r.until(5*time.Second, "the new address in the configuration", func() bool {
+	h.until(5*time.Second, "the new address in the configuration", func() bool {
 		for _, p := range watcher.Peers.ListPeers() {
 			if p.ID == id {
 				return p.Raft == ip(7)+":9094" && p.Voter
@@ -46,43 +46,43 @@ func (r *rig) moves(nodes []*node, more ...option) {
 }
 
 func TestAddressChangeIsAMembershipUpdate(t *testing.T) {
-	bubble(t, func(r *rig) { r.moves(r.trio()) })
+	bubble(t, func(h *harness) { h.moveFollower(h.trio()) })
 }
 
 // A member with a certificate needs no token after it moves.
 func TestAddressChangeOfASecureNode(t *testing.T) {
-	bubble(t, func(r *rig) { r.moves(r.trio(withToken(offlineToken())), secure) })
+	bubble(t, func(h *harness) { h.moveFollower(h.trio(withToken(offlineToken())), secure) })
 }
 
 // All three machines get new addresses, and their host names follow. The quorum returns without
 // intervention.
 func TestAddressChangeOfAllNodes(t *testing.T) {
-	bubble(t, func(r *rig) {
+	bubble(t, func(h *harness) {
 		byName := func(o *cluster.Options) { o.Peers = []string{"am1:9094", "am2:9094", "am3:9094"} }
 		for i := 1; i <= 3; i++ {
-			r.net.Name(fmt.Sprintf("am%d", i), ip(i))
+			h.net.Name(fmt.Sprintf("am%d", i), ip(i))
 		}
-		nodes := r.trio(secure, byName)
+		nodes := h.trio(secure, byName)
 		nodes[0].put("kept")
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		stopAll(nodes...)
 		for i := 1; i <= 3; i++ {
-			if err := os.Rename(r.dir(i), r.dir(i+3)); err != nil {
-				r.Fatal(err)
+			if err := os.Rename(h.dir(i), h.dir(i+3)); err != nil {
+				h.Fatal(err)
 			}
-			r.net.Name(fmt.Sprintf("am%d", i), ip(i+3))
+			h.net.Name(fmt.Sprintf("am%d", i), ip(i+3))
 		}
 		for i := range nodes {
-			nodes[i] = r.start(i+4, secure, byName)
+			nodes[i] = h.start(i+4, secure, byName)
 		}
 		defer stopAll(nodes...)
-		if !r.whole(nodes) {
+		if !h.awaitHealthy(nodes) {
 			return
 		}
 		for _, n := range nodes {
 			n.put("on " + n.RaftAddress())
 		}
-		r.until(10*time.Second, "the new addresses in the configuration", func() bool {
+		h.until(10*time.Second, "the new addresses in the configuration", func() bool {
 			for _, p := range nodes[0].Peers.ListPeers() {
 				if !strings.HasPrefix(p.Raft, "10.0.0.") || p.Raft < ip(4) {
 					return false

@@ -15,11 +15,11 @@ import (
 )
 
 // withSecrets configures a TLS node whose configuration has the given secrets.
-func having(secrets ...string) option {
-	return proving(enroll.Proof{Secrets: secrets, Guarded: len(secrets) > 0})
+func withSecrets(secrets ...string) option {
+	return withProof(enroll.Proof{Secrets: secrets, Guarded: len(secrets) > 0})
 }
 
-func proving(p enroll.Proof) option {
+func withProof(p enroll.Proof) option {
 	return func(o *cluster.Options) {
 		o.Security.OverInjected = true
 		o.Security.Proofs = func() (active, file *enroll.Proof) { return nil, &p }
@@ -27,21 +27,23 @@ func proving(p enroll.Proof) option {
 }
 
 // guarded configures a node whose configuration is worth stealing but has no usable secret.
-var guarded = proving(enroll.Proof{Guarded: true})
+var guarded = withProof(enroll.Proof{Guarded: true})
 
-func passwords(text string) option { return proving(enroll.Proof{Passwords: text, Guarded: true}) }
+func withPasswords(text string) option {
+	return withProof(enroll.Proof{Passwords: text, Guarded: true})
+}
 
 // assertExcluded checks that n received nothing from the cluster: no certificate, no state and no
 // vote.
-func (r *rig) isOut(n *node, members ...*node) {
-	r.Helper()
+func (h *harness) assertExcluded(n *node, members ...*node) {
+	h.Helper()
 	if s := n.Status(); s.Node.State != model.StateWaiting || s.Cluster.ID != "" || n.machine.View().Index() != 0 {
-		r.Errorf("node %d is %s in cluster %q, with state %d: %s", n.i, s.Node.State, s.Cluster.ID, n.machine.View().Index(), s.Node.Waiting)
+		h.Errorf("node %d is %s in cluster %q, with state %d: %s", n.i, s.Node.State, s.Cluster.ID, n.machine.View().Index(), s.Node.Waiting)
 	}
 	for _, m := range members {
 		for _, p := range m.Peers.ListPeers() {
 			if p.ID == n.ID() {
-				r.Errorf("node %d has node %d among its peers: %+v", m.i, n.i, p)
+				h.Errorf("node %d has node %d among its peers: %+v", m.i, n.i, p)
 			}
 		}
 	}
@@ -58,42 +60,42 @@ const (
 
 // This covers the table in enroll.Proof, for a cluster whose nodes list each other as peers. Both
 // the refused node and the member report the reason.
-func TestWhoMayJoin(t *testing.T) {
+func TestAdmissionByConfiguration(t *testing.T) {
 	for name, c := range map[string]struct {
 		cluster, newcomer option
 		at                int // node 1 lists machine 3 as a peer, but not machine 4
 		why               string
 	}{
-		"two secrets, both known":             {having("a", "b"), having("a", "b"), 4, joins},
-		"three secrets, two known":            {having("a", "b", "c"), having("a", "b", "x"), 4, joins},
-		"three secrets, one known":            {having("a", "b", "c"), having("a", "x", "y"), 4, secrets},
-		"two secrets, one known":              {having("a", "b"), having("a", "x"), 4, secrets},
-		"a few more than the cluster has":     {having("a", "b"), having("a", "b", "c"), 4, joins},
-		"many guesses":                        {having("a", "b"), having("a", "1", "2", "3", "4", "5", "6", "7"), 4, secrets},
-		"no secret at all":                    {having("a", "b"), secure, 4, secrets},
-		"the only secret, from elsewhere":     {having("a"), having("a"), 4, admit},
-		"the only secret, at a known address": {having("a"), having("a"), 3, joins},
-		"a known address without the secret":  {having("a"), having("x"), 3, secrets},
-		"the same passwords":                  {passwords("summer"), passwords("summer"), 3, joins},
-		"the same passwords, elsewhere":       {passwords("summer"), passwords("summer"), 4, admit},
-		"other passwords":                     {passwords("summer"), passwords("winter"), 3, secrets},
-		"passwords, and none":                 {passwords("summer"), secure, 3, secrets},
-		"none, and passwords":                 {secure, passwords("summer"), 3, unsure},
+		"two secrets, both known":             {withSecrets("a", "b"), withSecrets("a", "b"), 4, joins},
+		"three secrets, two known":            {withSecrets("a", "b", "c"), withSecrets("a", "b", "x"), 4, joins},
+		"three secrets, one known":            {withSecrets("a", "b", "c"), withSecrets("a", "x", "y"), 4, secrets},
+		"two secrets, one known":              {withSecrets("a", "b"), withSecrets("a", "x"), 4, secrets},
+		"a few more than the cluster has":     {withSecrets("a", "b"), withSecrets("a", "b", "c"), 4, joins},
+		"many guesses":                        {withSecrets("a", "b"), withSecrets("a", "1", "2", "3", "4", "5", "6", "7"), 4, secrets},
+		"no secret at all":                    {withSecrets("a", "b"), secure, 4, secrets},
+		"the only secret, from elsewhere":     {withSecrets("a"), withSecrets("a"), 4, admit},
+		"the only secret, at a known address": {withSecrets("a"), withSecrets("a"), 3, joins},
+		"a known address without the secret":  {withSecrets("a"), withSecrets("x"), 3, secrets},
+		"the same passwords":                  {withPasswords("summer"), withPasswords("summer"), 3, joins},
+		"the same passwords, elsewhere":       {withPasswords("summer"), withPasswords("summer"), 4, admit},
+		"other passwords":                     {withPasswords("summer"), withPasswords("winter"), 3, secrets},
+		"passwords, and none":                 {withPasswords("summer"), secure, 3, secrets},
+		"none, and passwords":                 {secure, withPasswords("summer"), 3, unsure},
 		"something to steal, no proof":        {guarded, guarded, 3, admit},
 		"nothing to steal, from elsewhere":    {secure, secure, 4, admit},
 		"nothing to steal, a known address":   {secure, secure, 3, joins},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(r *rig) {
-				nodes := []*node{r.start(1, c.cluster, peers(1, 2, 3), expect(1))}
+			bubble(t, func(h *harness) {
+				nodes := []*node{h.start(1, c.cluster, peers(1, 2, 3), expect(1))}
 				<-nodes[0].Ready()
-				n := r.start(c.at, c.newcomer, peers(1, 2, 3))
+				n := h.start(c.at, c.newcomer, peers(1, 2, 3))
 				if c.why == joins {
-					r.until(10*time.Second, "it joins", func() bool { return n.isReady() })
+					h.until(10*time.Second, "it joins", func() bool { return n.isReady() })
 				} else {
 					time.Sleep(20 * time.Second)
-					r.isOut(n, nodes...)
-					r.saysWhy(n, nodes[0], c.why)
+					h.assertExcluded(n, nodes...)
+					h.assertRefusalReported(n, nodes[0], c.why)
 				}
 				stopAll(append(nodes, n)...)
 			})
@@ -102,45 +104,45 @@ func TestWhoMayJoin(t *testing.T) {
 }
 
 // assertRefusalReported checks the reason that a refused node and a member report.
-func (r *rig) saysWhy(n, member *node, why string) {
-	r.Helper()
+func (h *harness) assertRefusalReported(n, member *node, why string) {
+	h.Helper()
 	s := n.Status()
 	if !strings.Contains(s.Node.Waiting, why) {
-		r.Errorf("it waits for %q, want %q", s.Node.Waiting, why)
+		h.Errorf("it waits for %q, want %q", s.Node.Waiting, why)
 	}
 	if why == unsure {
 		return
 	}
 	refused := member.Status().RefusedNodes
 	if len(refused) != 1 || refused[0].Address != n.RaftAddress() || !strings.Contains(refused[0].Reason, why) || refused[0].Next != s.Node.Next || s.Node.Next == "" {
-		r.Errorf("the member reports %+v, and the node itself %q", refused, s.Node.Next)
+		h.Errorf("the member reports %+v, and the node itself %q", refused, s.Node.Next)
 	}
 }
 
 // Three nodes bootstrap at once. Two bootstrap after ten seconds, and the third joins when it
 // starts.
-func TestFoundersNameEachOther(t *testing.T) {
-	for name, how := range map[string]option{"same secrets": having("a", "b", "c"), "nothing to prove": secure, "passwords": passwords("summer"), "no TLS": func(*cluster.Options) {}} {
+func TestBootstrapWithPeers(t *testing.T) {
+	for name, how := range map[string]option{"same secrets": withSecrets("a", "b", "c"), "nothing to prove": secure, "passwords": withPasswords("summer"), "no TLS": func(*cluster.Options) {}} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(r *rig) {
+			bubble(t, func(h *harness) {
 				begin := time.Now()
-				a, b := r.start(1, how, peers(1, 2, 3)), r.start(2, how, peers(1, 2, 3))
-				r.until(15*time.Second, "two are ready", func() bool { return a.isReady() && b.isReady() })
+				a, b := h.start(1, how, peers(1, 2, 3)), h.start(2, how, peers(1, 2, 3))
+				h.until(15*time.Second, "two are ready", func() bool { return a.isReady() && b.isReady() })
 				if took := time.Since(begin); took < 10*time.Second {
-					r.Errorf("two nodes bootstrapped after %v, without waiting for the third", took)
+					h.Errorf("two nodes bootstrapped after %v, without waiting for the third", took)
 				}
-				c := r.start(3, how, peers(1, 2, 3))
-				r.until(5*time.Second, "the third is ready", c.isReady)
-				r.until(5*time.Second, "the vote", func() bool { return votes(a, c.ID()) })
+				c := h.start(3, how, peers(1, 2, 3))
+				h.until(5*time.Second, "the third is ready", c.isReady)
+				h.until(5*time.Second, "the vote", func() bool { return isVoter(a, c.ID()) })
 				stopAll(a, b, c)
 			})
-			bubble(t, func(r *rig) {
+			bubble(t, func(h *harness) {
 				var all []*node
 				for i := 1; i <= 3; i++ {
-					all = append(all, r.start(i, how, peers(1, 2, 3)))
+					all = append(all, h.start(i, how, peers(1, 2, 3)))
 				}
-				r.until(5*time.Second, "three are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
-				r.sameState(all...)
+				h.until(5*time.Second, "three are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
+				h.sameState(all...)
 				stopAll(all...)
 			})
 		})
@@ -149,17 +151,17 @@ func TestFoundersNameEachOther(t *testing.T) {
 
 // An untrusted node that starts first neither joins the initial members nor keeps them from
 // bootstrapping, even at a peer's address.
-func TestStrangerAmongFounders(t *testing.T) {
+func TestUntrustedPeerDoesNotBlockBootstrap(t *testing.T) {
 	for _, at := range []int{3, 4} {
-		bubble(t, func(r *rig) {
-			stranger := r.start(at, having("x", "y", "z"), peers(1, 2, 3))
+		bubble(t, func(h *harness) {
+			stranger := h.start(at, withSecrets("x", "y", "z"), peers(1, 2, 3))
 			time.Sleep(5 * time.Second)
-			a, b := r.start(1, having("a", "b"), peers(1, 2, 3)), r.start(2, having("a", "b"), peers(1, 2, 3))
-			r.until(15*time.Second, "two are ready", func() bool { return a.isReady() && b.isReady() })
+			a, b := h.start(1, withSecrets("a", "b"), peers(1, 2, 3)), h.start(2, withSecrets("a", "b"), peers(1, 2, 3))
+			h.until(15*time.Second, "two are ready", func() bool { return a.isReady() && b.isReady() })
 			time.Sleep(20 * time.Second)
-			r.isOut(stranger, a, b)
+			h.assertExcluded(stranger, a, b)
 			if s := stranger.Status().Node.Waiting; !strings.Contains(s, "enrollment refused") {
-				r.Errorf("the stranger waits for %q", s)
+				h.Errorf("the stranger waits for %q", s)
 			}
 			stopAll(a, b, stranger)
 		})
@@ -168,77 +170,77 @@ func TestStrangerAmongFounders(t *testing.T) {
 
 // A node that bootstrapped without peers admits nodes from any address until it has three members.
 // Nodes that joined without proof are listed.
-func TestFirstHour(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a := r.start(1, secure)
+func TestOpenPeriod(t *testing.T) {
+	bubble(t, func(h *harness) {
+		a := h.start(1, secure)
 		<-a.Ready()
 		if a.CA.JoinPolicy().OpenUntil.IsZero() {
-			r.Error("a cluster bootstrapped without peers has no open period")
+			h.Error("a cluster bootstrapped without peers has no open period")
 		}
-		b, c := r.start(2, secure, peers(1)), r.start(3, secure, peers(1, 2))
-		r.until(10*time.Second, "all are ready", func() bool { return b.isReady() && c.isReady() })
+		b, c := h.start(2, secure, peers(1)), h.start(3, secure, peers(1, 2))
+		h.until(10*time.Second, "all are ready", func() bool { return b.isReady() && c.isReady() })
 		if p := a.CA.JoinPolicy(); len(p.Unproven) != 2 || !a.CA.JoinPolicy().OpenUntil.IsZero() {
-			r.Errorf("with three members: %+v, open until %v", p, a.CA.JoinPolicy().OpenUntil)
+			h.Errorf("with three members: %+v, open until %v", p, a.CA.JoinPolicy().OpenUntil)
 		}
 		if err := a.remove(c.ID()); err != nil { // it stays closed with two
-			r.Fatal(err)
+			h.Fatal(err)
 		}
-		d := r.start(4, secure, peers(1, 2))
+		d := h.start(4, secure, peers(1, 2))
 		time.Sleep(20 * time.Second)
-		r.isOut(d, a, b)
+		h.assertExcluded(d, a, b)
 		if _, err := a.Members.Admit(context.Background(), operator, d.RaftAddress()); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
-		r.until(5*time.Second, "it joins when it is admitted", d.isReady)
+		h.until(5*time.Second, "it joins when it is admitted", d.isReady)
 		stopAll(a, b, c, d)
 	})
-	bubble(t, func(r *rig) {
-		a := r.start(1, secure)
+	bubble(t, func(h *harness) {
+		a := h.start(1, secure)
 		<-a.Ready()
-		b, c := r.start(2, secure, peers(1)), r.start(3, secure, peers(1))
-		r.until(10*time.Second, "all are ready", func() bool { return b.isReady() && c.isReady() })
+		b, c := h.start(2, secure, peers(1)), h.start(3, secure, peers(1))
+		h.until(10*time.Second, "all are ready", func() bool { return b.isReady() && c.isReady() })
 		inDoubt := func(want ...*node) {
-			r.Helper()
+			h.Helper()
 			var ids []model.NodeID
 			for _, u := range a.CA.JoinPolicy().Unproven {
 				ids = append(ids, u.Node)
 			}
 			for _, n := range want {
 				if !slices.Contains(ids, n.ID()) || len(ids) != len(want) {
-					r.Errorf("unproven nodes are %v, want %s among %d", ids, n.ID(), len(want))
+					h.Errorf("unproven nodes are %v, want %s among %d", ids, n.ID(), len(want))
 				}
 			}
 			if len(want) == 0 && len(ids) > 0 {
-				r.Errorf("unproven nodes are %v", ids)
+				h.Errorf("unproven nodes are %v", ids)
 			}
 		}
 		inDoubt(b, c)
 		if _, err := a.Members.Admit(context.Background(), operator, string(b.ID())); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
 		inDoubt(c)
 		if _, err := a.Members.Admit(context.Background(), operator, "nobody"); !errors.Is(err, members.ErrAdmitAddress) {
-			r.Errorf("admit nobody: %v", err)
+			h.Errorf("admit nobody: %v", err)
 		}
 		a.stop()
-		a = r.start(1, secure, peers(1, 2, 3))
-		r.until(10*time.Second, "it is back", a.isReady)
-		r.until(10*time.Second, "it has resolved its peers", func() bool { return len(a.CA.JoinPolicy().Unproven) == 0 })
+		a = h.start(1, secure, peers(1, 2, 3))
+		h.until(10*time.Second, "it is back", a.isReady)
+		h.until(10*time.Second, "it has resolved its peers", func() bool { return len(a.CA.JoinPolicy().Unproven) == 0 })
 		stopAll(a, b, c)
 	})
-	bubble(t, func(r *rig) {
-		a := r.start(1, secure)
+	bubble(t, func(h *harness) {
+		a := h.start(1, secure)
 		time.Sleep(time.Hour + time.Minute)
-		b := r.start(2, secure, peers(1))
+		b := h.start(2, secure, peers(1))
 		time.Sleep(20 * time.Second)
-		r.isOut(b, a)
+		h.assertExcluded(b, a)
 		stopAll(a, b)
 	})
-	bubble(t, func(r *rig) {
-		a := r.start(1, having("a", "b"))
+	bubble(t, func(h *harness) {
+		a := h.start(1, withSecrets("a", "b"))
 		<-a.Ready()
 		if until := a.CA.JoinPolicy().OpenUntil; !until.IsZero() {
-			r.Errorf("open until %v, although the secrets alone decide", until)
+			h.Errorf("open until %v, although the secrets alone decide", until)
 		}
 		a.stop()
 	})
@@ -246,37 +248,37 @@ func TestFirstHour(t *testing.T) {
 
 // Nodes without a usable secret form a cluster once an operator admits an address.
 func TestAdmit(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a, b := r.start(1, guarded, peers(1, 2)), r.start(2, guarded, peers(1, 2))
+	bubble(t, func(h *harness) {
+		a, b := h.start(1, guarded, peers(1, 2)), h.start(2, guarded, peers(1, 2))
 		time.Sleep(20 * time.Second)
-		r.isOut(a)
-		r.isOut(b)
+		h.assertExcluded(a)
+		h.assertExcluded(b)
 		if s := a.Status().Node.Next; !strings.Contains(s, "tocsin raft admit") {
-			r.Errorf("it waits for %q", s)
+			h.Errorf("it waits for %q", s)
 		}
-		did, err := a.Members.Admit(context.Background(), operator, b.RaftAddress())
-		if err != nil || !strings.Contains(did, "bootstrapped a new cluster") {
-			r.Fatalf("admit: %q, %v", did, err)
+		result, err := a.Members.Admit(context.Background(), operator, b.RaftAddress())
+		if err != nil || !strings.Contains(result, "bootstrapped a new cluster") {
+			h.Fatalf("admit: %q, %v", result, err)
 		}
-		r.until(10*time.Second, "both are ready", func() bool { return a.isReady() && b.isReady() })
+		h.until(10*time.Second, "both are ready", func() bool { return a.isReady() && b.isReady() })
 		// An admitted address is valid for one node only.
-		c := r.start(3, guarded, peers(1, 2))
+		c := h.start(3, guarded, peers(1, 2))
 		time.Sleep(10 * time.Second)
-		r.isOut(c, a, b)
+		h.assertExcluded(c, a, b)
 		stopAll(a, b, c)
 	})
 }
 
 // The proposer crashes after writing the voter list, before any other node has it.
-func TestAFounderDiesWithItsList(t *testing.T) {
-	for name, how := range map[string]option{"secure": having("a", "b"), "no TLS": func(*cluster.Options) {}} {
+func TestProposerCrashesAfterWritingVoters(t *testing.T) {
+	for name, how := range map[string]option{"secure": withSecrets("a", "b"), "no TLS": func(*cluster.Options) {}} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(r *rig) {
-				all := []*node{r.start(1, how, peers(1, 2, 3)), r.start(2, how, peers(1, 2, 3)), r.start(3, how, peers(1, 2, 3))}
+			bubble(t, func(h *harness) {
+				all := []*node{h.start(1, how, peers(1, 2, 3)), h.start(2, how, peers(1, 2, 3)), h.start(3, how, peers(1, 2, 3))}
 				var proposer *node
-				r.until(10*time.Second, "one node bootstraps", func() bool {
+				h.until(10*time.Second, "one node bootstraps", func() bool {
 					for _, n := range all {
-						if strings.Contains(r.log(n.i), "Bootstrapping a new cluster") {
+						if strings.Contains(h.log(n.i), "Bootstrapping a new cluster") {
 							proposer = n
 						}
 					}
@@ -284,15 +286,15 @@ func TestAFounderDiesWithItsList(t *testing.T) {
 				})
 				proposer.kill()
 				rest := except(all, proposer)
-				r.until(time.Minute, "the others bootstrap without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
-				r.net.Heal()
-				back := r.start(proposer.i, how, peers(1, 2, 3))
-				r.until(time.Minute, "it joins them", back.isReady)
+				h.until(time.Minute, "the others bootstrap without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
+				h.net.Heal()
+				back := h.start(proposer.i, how, peers(1, 2, 3))
+				h.until(time.Minute, "it joins them", back.isReady)
 				if a, b := back.Status().Cluster.ID, rest[0].Status().Cluster.ID; a != b {
-					r.Errorf("there are two clusters: %s and %s", a, b)
+					h.Errorf("there are two clusters: %s and %s", a, b)
 				}
-				r.until(10*time.Second, "the vote", func() bool { return votes(rest[0], back.ID()) })
-				r.sameState(append(rest, back)...)
+				h.until(10*time.Second, "the vote", func() bool { return isVoter(rest[0], back.ID()) })
+				h.sameState(append(rest, back)...)
 				stopAll(append(rest, back)...)
 			})
 		})
@@ -300,89 +302,89 @@ func TestAFounderDiesWithItsList(t *testing.T) {
 }
 
 // The proposer crashes after the other nodes have voted for it, before they have any of its log.
-func TestAFounderDiesWithItsVotes(t *testing.T) {
-	bubble(t, func(r *rig) {
+func TestProposerCrashesAfterElection(t *testing.T) {
+	bubble(t, func(h *harness) {
 		var all []*node
 		for i := 1; i <= 3; i++ {
-			r.net.Delay(ip(i), ip(i%3+1), 20*time.Millisecond)
-			all = append(all, r.start(i, peers(1, 2, 3)))
+			h.net.Delay(ip(i), ip(i%3+1), 20*time.Millisecond)
+			all = append(all, h.start(i, peers(1, 2, 3)))
 		}
 		var proposer *node
-		r.until(10*time.Second, "one leads", func() bool { proposer = leaderOf(all...); return proposer != nil })
+		h.until(10*time.Second, "one leads", func() bool { proposer = leaderOf(all...); return proposer != nil })
 		proposer.kill()
 		rest := except(all, proposer)
 		for _, n := range rest {
 			if s := n.Status(); s.Node.Term < 2 || s.Node.LastIndex > 0 {
-				r.Fatalf("node %d is in term %d with %d entries, want its vote only", n.i, s.Node.Term, s.Node.LastIndex)
+				h.Fatalf("node %d is in term %d with %d entries, want its vote only", n.i, s.Node.Term, s.Node.LastIndex)
 			}
 		}
-		r.until(time.Minute, "the others bootstrap without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
+		h.until(time.Minute, "the others bootstrap without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
 		stopAll(rest...)
 	})
 }
 
 // If the policy requires a token, the configuration's secrets admit no node.
 func TestTokensOnly(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a := r.start(1, having("a", "b"), peers(1, 2, 3), expect(1))
+	bubble(t, func(h *harness) {
+		a := h.start(1, withSecrets("a", "b"), peers(1, 2, 3), expect(1))
 		<-a.Ready()
 		if _, err := a.CA.Require(context.Background(), operator, model.RequireToken); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
 		if _, err := a.Members.Admit(context.Background(), operator, ip(2)+":9094"); err == nil {
-			r.Error("an address was admitted although the policy ignores addresses")
+			h.Error("an address was admitted although the policy ignores addresses")
 		}
-		b := r.start(2, having("a", "b"), peers(1, 2, 3))
+		b := h.start(2, withSecrets("a", "b"), peers(1, 2, 3))
 		time.Sleep(10 * time.Second)
-		r.isOut(b, a)
+		h.assertExcluded(b, a)
 		stopAll(a, b)
 	})
 }
 
 // A node at a known address can test only a few passwords, whether it is the client or the server.
-func TestGuessesAreFew(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a := r.start(1, passwords("summer"), peers(1, 2), expect(1))
+func TestPasswordGuessesAreLimited(t *testing.T) {
+	bubble(t, func(h *harness) {
+		a := h.start(1, withPasswords("summer"), peers(1, 2), expect(1))
 		<-a.Ready()
-		b := r.start(2, passwords("winter"), peers(1, 2))
+		b := h.start(2, withPasswords("winter"), peers(1, 2))
 		time.Sleep(3 * time.Minute)
-		if n := strings.Count(r.log(1), "Passwords of joining node do not match"); n < 5 || n > 14 {
-			r.Errorf("%d wrong passwords in three minutes, want ten and one a minute at most", n)
+		if n := strings.Count(h.log(1), "Passwords of joining node do not match"); n < 5 || n > 14 {
+			h.Errorf("%d wrong passwords in three minutes, want ten and one a minute at most", n)
 		}
-		r.isOut(b, a)
+		h.assertExcluded(b, a)
 		b.stop()
 		// Once its configuration is right, the node joins soon.
-		b = r.start(2, passwords("summer"), peers(1, 2))
-		r.until(2*time.Minute, "it joins", b.isReady)
+		b = h.start(2, withPasswords("summer"), peers(1, 2))
+		h.until(2*time.Minute, "it joins", b.isReady)
 		stopAll(a, b)
 	})
 }
 
 // One mistyped peer does not block the bootstrap while all real nodes are up.
-func TestAMistypedPeer(t *testing.T) {
-	bubble(t, func(r *rig) {
+func TestMistypedPeerDoesNotBlockBootstrap(t *testing.T) {
+	bubble(t, func(h *harness) {
 		all := []*node{
-			r.start(1, having("a", "b"), peers(1, 2, 3, 77)), r.start(2, having("a", "b"), peers(1, 2, 3)), r.start(3, having("a", "b"), peers(1, 2, 3)),
+			h.start(1, withSecrets("a", "b"), peers(1, 2, 3, 77)), h.start(2, withSecrets("a", "b"), peers(1, 2, 3)), h.start(3, withSecrets("a", "b"), peers(1, 2, 3)),
 		}
-		r.until(15*time.Second, "all are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
+		h.until(15*time.Second, "all are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
 		stopAll(all...)
 	})
 }
 
 // A member that missed the replacement of the secrets must not admit a node that has the old ones.
 func TestNoAdmissionByAMemberThatIsCutOff(t *testing.T) {
-	bubble(t, func(r *rig) {
+	bubble(t, func(h *harness) {
 		var all []*node
 		for i := 1; i <= 3; i++ {
-			all = append(all, r.start(i, having("a", "b"), peers(1, 2, 3)))
+			all = append(all, h.start(i, withSecrets("a", "b"), peers(1, 2, 3)))
 		}
-		r.until(15*time.Second, "all are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
+		h.until(15*time.Second, "all are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
 		stopAll(all[1:]...)
 		time.Sleep(10 * time.Second)
-		n := r.start(4, having("a", "b"), peers(1))
+		n := h.start(4, withSecrets("a", "b"), peers(1))
 		time.Sleep(20 * time.Second)
 		if !n.CA.HasNoCertificate() {
-			r.Errorf("a member without a quorum gave out a certificate")
+			h.Errorf("a member without a quorum gave out a certificate")
 		}
 		stopAll(all[0], n)
 	})

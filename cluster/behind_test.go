@@ -18,22 +18,22 @@ func (s slowApply) BeforeApply() error { s.wait(); return nil }
 // The node is in contact with its leader, but has not yet applied what was settled while it was
 // down.
 func TestNodeThatIsBehindTakesNoTurns(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		lost := except(nodes, leader)[0]
 		rest := except(nodes, lost)
 		lost.stop()
 		leader.put("meanwhile")
 		var quick atomic.Bool
-		again := r.start(lost.i, peers(1, 2, 3), func(o *cluster.Options) {
+		again := h.start(lost.i, peers(1, 2, 3), func(o *cluster.Options) {
 			o.Disk = slowApply{func() {
 				if !quick.Load() {
 					time.Sleep(4 * time.Second)
 				}
 			}}
 		})
-		r.until(3*time.Second, "it reaches its leader", func() bool { return again.Peers.Quorum().Held })
+		h.until(3*time.Second, "it reaches its leader", func() bool { return again.Peers.Quorum().Held })
 		for !again.has("meanwhile") {
 			for i := range 10 {
 				if rank, of := again.Peers.Rank(key(string(rune('a' + i)))); rank != 2 || of != 3 {
@@ -46,7 +46,7 @@ func TestNodeThatIsBehindTakesNoTurns(t *testing.T) {
 			time.Sleep(50 * time.Millisecond)
 		}
 		quick.Store(true)
-		r.until(10*time.Second, "all three take turns", func() bool {
+		h.until(10*time.Second, "all three take turns", func() bool {
 			for _, n := range append(rest, again) {
 				if _, of := n.Peers.Rank(key("x")); of != 3 {
 					return false
@@ -54,7 +54,7 @@ func TestNodeThatIsBehindTakesNoTurns(t *testing.T) {
 			}
 			return true
 		})
-		r.ranks(append(rest, again)...)
+		h.ranks(append(rest, again)...)
 		stopAll(append(rest, again)...)
 	})
 }

@@ -22,8 +22,8 @@ func (n *node) holder(k model.DeliveryKey) model.Token {
 }
 
 func TestOneNodeGetsTheClaim(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		k := key("x")
 		granted := 0
 		var mu sync.Mutex
@@ -32,30 +32,30 @@ func TestOneNodeGetsTheClaim(t *testing.T) {
 			wg.Go(func() {
 				g, err := n.claim(k, token(byte(i+1)))
 				if err != nil {
-					r.Errorf("node %d: %v", n.i, err)
+					h.Errorf("node %d: %v", n.i, err)
 				}
 				mu.Lock()
 				defer mu.Unlock()
 				if g.Denied == model.Granted {
 					granted++
 					if n.holder(k) != token(byte(i+1)) {
-						r.Errorf("node %d received a grant that its own state does not show", n.i)
+						h.Errorf("node %d received a grant that its own state does not show", n.i)
 					}
 				}
 			})
 		}
 		wg.Wait()
 		if granted != 1 {
-			r.Errorf("%d grants, want 1 (I4)", granted)
+			h.Errorf("%d grants, want 1 (I4)", granted)
 		}
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		stopAll(nodes...)
 	})
 }
 
 func TestClaimLifeCycle(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		n := except(nodes, leaderOf(nodes...))[0]
 		k, ctx := key("x"), context.Background()
 		changed := make(chan struct{})
@@ -66,7 +66,7 @@ func TestClaimLifeCycle(t *testing.T) {
 			}
 		})()
 		if g, err := n.claim(k, token(1)); err != nil || g.Denied != model.Granted {
-			r.Fatalf("claim: %+v, %v", g, err)
+			h.Fatalf("claim: %+v, %v", g, err)
 		}
 		<-changed
 		err := n.Ledger.Settle(ctx, model.Settlement{
@@ -74,70 +74,70 @@ func TestClaimLifeCycle(t *testing.T) {
 			Delivery: model.Delivery{ID: "d", Key: k, Node: n.ID(), Token: token(1), Outcome: model.OutcomeSent},
 		})
 		if err != nil {
-			r.Fatalf("settle: %v", err)
+			h.Fatalf("settle: %v", err)
 		}
 		if e, _ := n.Ledger.Entry(k); e.Claim != nil || !e.Must.Equal(model.NewAlertSet(1, 2)) {
-			r.Errorf("entry after settling: %+v", e)
+			h.Errorf("entry after settling: %+v", e)
 		}
 		if g, err := n.claim(k, token(2)); err != nil || g.Denied != model.Granted {
-			r.Fatalf("second claim: %+v, %v", g, err)
+			h.Fatalf("second claim: %+v, %v", g, err)
 		}
 		if err := n.Ledger.Release(ctx, model.Release{Key: k, Token: token(2), Node: n.ID()}); err != nil {
-			r.Errorf("release: %v", err)
+			h.Errorf("release: %v", err)
 		}
 		if err := n.Ledger.Renew(ctx, k, token(2)); !errors.Is(err, consensus.ErrClaimNotLive) {
-			r.Errorf("renewing a released claim: %v, want consensus.ErrClaimNotLive", err)
+			h.Errorf("renewing a released claim: %v, want consensus.ErrClaimNotLive", err)
 		}
 		stopAll(nodes...)
 	})
 }
 
 func TestAbandonedClaimExpiresAfterTwoTTLs(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		holder := except(nodes, leaderOf(nodes...))[0]
 		k := key("x")
 		begin := time.Now()
 		if _, err := holder.claim(k, token(1)); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
 		rest := except(nodes, holder)
 		holder.kill()
-		r.until(15*time.Second, "the claim ends", func() bool { return rest[0].holder(k).IsZero() })
+		h.until(15*time.Second, "the claim ends", func() bool { return rest[0].holder(k).IsZero() })
 		if took := time.Since(begin); took < 10*time.Second || took > 11*time.Second {
-			r.Errorf("the claim ended after %v, want 10 s", took)
+			h.Errorf("the claim ended after %v, want 10 s", took)
 		}
 		e, _ := rest[0].Ledger.Entry(k)
 		if len(e.ExpiredClaims) != 1 || e.ExpiredClaims[0].Token != token(1) || !e.Maybe.Equal(model.NewAlertSet(1, 2)) {
-			r.Errorf("entry after the expiry: %+v", e)
+			h.Errorf("entry after the expiry: %+v", e)
 		}
 		stopAll(rest...)
 	})
 }
 
 func TestRenewedClaimLives(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		k := key("x")
 		holder := except(nodes, leaderOf(nodes...))[0]
 		if _, err := holder.claim(k, token(1)); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
 		before := leaderOf(nodes...).Status().Node.LastIndex
 		for range 40 {
 			time.Sleep(1500 * time.Millisecond)
 			if err := holder.Ledger.Renew(context.Background(), k, token(1)); err != nil {
-				r.Fatalf("renew: %v", err)
+				h.Fatalf("renew: %v", err)
 			}
 		}
 		if holder.holder(k) != token(1) {
-			r.Error("a renewed claim ended")
+			h.Error("a renewed claim ended")
 		}
 		// One GC a minute is in the log; renewals must not be.
 		if grew := leaderOf(nodes...).Status().Node.LastIndex - before; grew > 3 {
-			r.Errorf("forty renewals added %d log entries, want them kept in memory", grew)
+			h.Errorf("forty renewals added %d log entries, want them kept in memory", grew)
 		}
-		r.until(15*time.Second, "it ends once it is not renewed", func() bool { return holder.holder(k).IsZero() })
+		h.until(15*time.Second, "it ends once it is not renewed", func() bool { return holder.holder(k).IsZero() })
 		stopAll(nodes...)
 	})
 }
@@ -145,19 +145,19 @@ func TestRenewedClaimLives(t *testing.T) {
 // A new leader extends live claims long enough for every holder that the old leader renewed to stop
 // sending, but no longer than I12 allows after the old leader's death.
 func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
 		for i := range 20 {
 			if _, err := rest[0].claim(key(fmt.Sprint(i)), token(byte(i+1))); err != nil {
-				r.Fatal(err)
+				h.Fatal(err)
 			}
 		}
 		time.Sleep(8 * time.Second) // two seconds before they would end
 		killed := time.Now()
 		leader.kill()
-		r.until(3*time.Second, "a new leader", func() bool { return leaderOf(rest...) != nil })
+		h.until(3*time.Second, "a new leader", func() bool { return leaderOf(rest...) != nil })
 		left := func() (n int) {
 			for i := range 20 {
 				if !rest[1].holder(key(fmt.Sprint(i))).IsZero() {
@@ -168,24 +168,24 @@ func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
 		}
 		time.Sleep(7900 * time.Millisecond)
 		if left() != 20 {
-			r.Errorf("%d of 20 claims are live 7.9 s after the election, want all: an election shortens them by at most 2 s", left())
+			h.Errorf("%d of 20 claims are live 7.9 s after the election, want all: an election shortens them by at most 2 s", left())
 		}
-		r.until(3*time.Second, "all end", func() bool { return left() == 0 })
+		h.until(3*time.Second, "all end", func() bool { return left() == 0 })
 		if took := time.Since(killed); took > 11500*time.Millisecond {
-			r.Errorf("claims ended %v after the old leader's death, want 10 to 11 s (I12)", took)
+			h.Errorf("claims ended %v after the old leader's death, want 10 to 11 s (I12)", took)
 		}
 		// The old leader returns and learns of the expiry.
-		r.net.Heal()
-		again := r.start(leader.i, peers(1, 2, 3))
+		h.net.Heal()
+		again := h.start(leader.i, peers(1, 2, 3))
 		<-again.Ready()
-		r.sameState(append(rest, again)...)
+		h.sameState(append(rest, again)...)
 		stopAll(append(rest, again)...)
 	})
 }
 
 func TestHundredsOfClaimsExpireTogether(t *testing.T) {
-	bubble(t, func(r *rig) {
-		n := r.start(1)
+	bubble(t, func(h *harness) {
+		n := h.start(1)
 		<-n.Ready()
 		const count = 2000
 		var wg sync.WaitGroup
@@ -194,17 +194,17 @@ func TestHundredsOfClaimsExpireTogether(t *testing.T) {
 				var tok model.Token
 				tok[0], tok[1], tok[2] = 1, byte(i), byte(i>>8)
 				if g, err := n.claim(key(fmt.Sprint(i)), tok); err != nil || g.Denied != model.Granted {
-					r.Errorf("claim %d: %+v %v", i, g, err)
+					h.Errorf("claim %d: %+v %v", i, g, err)
 				}
 			})
 		}
 		wg.Wait()
 		if live := n.machine.View().ClaimCount(); live != count {
-			r.Fatalf("%d claims live, want %d", live, count)
+			h.Fatalf("%d claims live, want %d", live, count)
 		}
 		time.Sleep(11 * time.Second)
 		if live := n.machine.View().ClaimCount(); live != 0 {
-			r.Errorf("%d claims live after their time (I18)", live)
+			h.Errorf("%d claims live after their time (I18)", live)
 		}
 		n.stop()
 	})

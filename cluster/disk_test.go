@@ -47,98 +47,98 @@ func (d *disk) set(f func()) {
 var errFull = errors.New("no space left on device")
 
 // trioWithDisks starts three nodes whose disks can be broken.
-func (r *rig) disked() ([]*node, map[*node]*disk) {
-	r.Helper()
+func (h *harness) trioWithDisks() ([]*node, map[*node]*disk) {
+	h.Helper()
 	disks := make(map[*node]*disk)
 	var nodes []*node
 	for i := 1; i <= 3; i++ {
 		d := &disk{}
-		n := r.start(i, peers(1, 2, 3), expect(3), func(o *cluster.Options) { o.Disk = d })
+		n := h.start(i, peers(1, 2, 3), expect(3), func(o *cluster.Options) { o.Disk = d })
 		disks[n] = d
 		nodes = append(nodes, n)
 	}
-	r.until(10*time.Second, "three nodes ready", func() bool {
+	h.until(10*time.Second, "three nodes ready", func() bool {
 		return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady()
 	})
 	return nodes, disks
 }
 
-func TestHangingLogOfTheLeaderCostsItItsPlace(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes, disks := r.disked()
+func TestLeaderWithAHungLogStepsDown(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes, disks := h.trioWithDisks()
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
 		hang := make(chan struct{})
 		disks[leader].set(func() { disks[leader].hang = hang })
 		begin := time.Now()
-		go func() { _, _ = leader.Raft.Propose(r.Context(), silence("stuck")) }()
-		r.until(15*time.Second, "another leader (I15)", func() bool { return leaderOf(rest...) != nil })
-		r.Logf("another node leads %v after the disk hung", time.Since(begin))
+		go func() { _, _ = leader.Raft.Propose(h.Context(), silence("stuck")) }()
+		h.until(15*time.Second, "another leader (I15)", func() bool { return leaderOf(rest...) != nil })
+		h.Logf("another node leads %v after the disk hung", time.Since(begin))
 		rest[0].put("meanwhile")
 		if s := leader.Status(); s.Node.State != model.StateStorage || !strings.Contains(s.Node.Storage, consensus.ErrStorage.Error()) || s.Cluster.Quorum.Held {
-			r.Errorf("the node with the hung disk reports %s, %v, quorum %v", s.Node.State, s.Node.Storage, s.Cluster.Quorum.Held)
+			h.Errorf("the node with the hung disk reports %s, %v, quorum %v", s.Node.State, s.Node.Storage, s.Cluster.Quorum.Held)
 		}
 		for _, p := range rest[0].Peers.ListPeers() {
 			if p.ID == leader.ID() && !p.StorageFailed {
-				r.Error("the other nodes do not know about the failed disk")
+				h.Error("the other nodes do not know about the failed disk")
 			}
 		}
 		time.Sleep(time.Minute)
 		disks[leader].set(func() { disks[leader].hang = nil })
 		close(hang)
-		r.until(20*time.Second, "it comes back by itself", func() bool {
+		h.until(20*time.Second, "it comes back by itself", func() bool {
 			return leader.has("meanwhile") && leader.Status().Node.Storage == "" && leader.Peers.Quorum().Held
 		})
 		leader.put("again")
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		stopAll(nodes...)
 	})
 }
 
 // I18. Raft drops the proposals that are still queued when it shuts down. The bubble fails if a
 // goroutine is left waiting for one.
-func TestProposalsQueuedBehindAHangingWriteAreAnswered(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes, disks := r.disked()
+func TestProposalsQueuedBehindAHungWriteReturn(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes, disks := h.trioWithDisks()
 		for range 8 { // Raft picks the queue or the shutdown at random
 			leader := leaderOf(nodes...)
 			d, hang := disks[leader], make(chan struct{})
 			d.set(func() { d.hang = hang })
 			for _, id := range []string{"stuck", "queued"} {
-				go func() { _, _ = leader.Raft.Propose(r.Context(), silence(id)) }()
+				go func() { _, _ = leader.Raft.Propose(h.Context(), silence(id)) }()
 				time.Sleep(100 * time.Millisecond)
 			}
 			time.Sleep(20 * time.Second)
 			d.set(func() { d.hang = nil })
 			close(hang)
-			r.until(20*time.Second, "it comes back by itself", func() bool { return leader.Peers.Quorum().Held })
+			h.until(20*time.Second, "it comes back by itself", func() bool { return leader.Peers.Quorum().Held })
 		}
 		stopAll(nodes...)
 	})
 }
 
-func TestHangingStateFileOfTheLeaderCostsItItsPlace(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes, disks := r.disked()
+func TestLeaderWithAHungStateFileStepsDown(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes, disks := h.trioWithDisks()
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
 		hang := make(chan struct{})
 		d := disks[leader]
 		d.set(func() { d.hangApply = hang })
-		go func() { _, _ = leader.Raft.Propose(r.Context(), silence("stuck")) }()
-		r.until(15*time.Second, "another leader (I15)", func() bool { return leaderOf(rest...) != nil })
+		go func() { _, _ = leader.Raft.Propose(h.Context(), silence("stuck")) }()
+		h.until(15*time.Second, "another leader (I15)", func() bool { return leaderOf(rest...) != nil })
 		rest[1].put("meanwhile")
-		r.until(5*time.Second, "it reports the failure", func() bool {
+		h.until(5*time.Second, "it reports the failure", func() bool {
 			s := leader.Status()
 			return s.Node.State == model.StateStorage && strings.Contains(s.Node.Storage, consensus.ErrStorage.Error()) && !s.Cluster.Quorum.Held
 		})
 		if s := leader.Status(); s.Node.State != model.StateStorage || s.Cluster.Quorum.Held {
-			r.Errorf("the node whose state file hangs reports %s, quorum %v", s.Node.State, s.Cluster.Quorum.Held)
+			h.Errorf("the node whose state file hangs reports %s, quorum %v", s.Node.State, s.Cluster.Quorum.Held)
 		}
 		d.set(func() { d.hangApply = nil })
 		close(hang)
-		r.until(20*time.Second, "it comes back by itself", func() bool { return leader.has("meanwhile") && leader.Peers.Quorum().Held })
-		r.sameState(nodes...)
+		h.until(20*time.Second, "it comes back by itself", func() bool { return leader.has("meanwhile") && leader.Peers.Quorum().Held })
+		h.sameState(nodes...)
 		stopAll(nodes...)
 	})
 }
@@ -151,46 +151,46 @@ func TestFullDiskOfTheStateHeals(t *testing.T) {
 
 // fullDisk fills the disk of each node in turn, starting with the leader.
 func fullDisk(t *testing.T, fill func(*disk, error)) {
-	bubble(t, func(r *rig) {
-		nodes, disks := r.disked()
+	bubble(t, func(h *harness) {
+		nodes, disks := h.trioWithDisks()
 		first := leaderOf(nodes...)
 		for i, n := range append([]*node{first}, except(nodes, first)...) {
 			d := disks[n]
 			rest := except(nodes, n)
 			d.set(func() { fill(d, errFull) })
 			rest[0].put("during" + string(rune('a'+i)))
-			r.until(10*time.Second, "the node leaves Raft (I15)", func() bool { return n.Status().Node.Storage != "" })
+			h.until(10*time.Second, "the node leaves Raft (I15)", func() bool { return n.Status().Node.Storage != "" })
 			if n.Peers.Quorum().Held {
-				r.Errorf("node %d has a full disk but reports a quorum", n.i)
+				h.Errorf("node %d has a full disk but reports a quorum", n.i)
 			}
 			time.Sleep(30 * time.Second)
 			rest[1].put("still" + string(rune('a'+i)))
 			d.set(func() { fill(d, nil) })
-			r.until(15*time.Second, "it is back without a restart", func() bool {
+			h.until(15*time.Second, "it is back without a restart", func() bool {
 				return n.Status().Node.Storage == "" && n.has("still"+string(rune('a'+i))) && n.Peers.Quorum().Held
 			})
 			n.put("after" + string(rune('a'+i)))
 		}
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		stopAll(nodes...)
 	})
 }
 
 func TestLoneNodeWithAFullDiskHeals(t *testing.T) {
-	bubble(t, func(r *rig) {
+	bubble(t, func(h *harness) {
 		d := &disk{}
-		n := r.start(1, func(o *cluster.Options) { o.Disk = d })
+		n := h.start(1, func(o *cluster.Options) { o.Disk = d })
 		<-n.Ready()
 		n.put("before")
 		d.set(func() { d.log = errFull })
-		if _, err := n.Raft.Propose(r.Context(), silence("full")); err == nil {
-			r.Error("a write to a full disk was acknowledged")
+		if _, err := n.Raft.Propose(h.Context(), silence("full")); err == nil {
+			h.Error("a write to a full disk was acknowledged")
 		}
 		if q := n.Peers.Quorum(); q.Held {
-			r.Error("a node with a full disk reports a quorum")
+			h.Error("a node with a full disk reports a quorum")
 		}
 		d.set(func() { d.log = nil })
-		r.until(10*time.Second, "healed", func() bool { return n.Peers.Quorum().Held })
+		h.until(10*time.Second, "healed", func() bool { return n.Peers.Quorum().Held })
 		n.put("after")
 		n.stop()
 	})

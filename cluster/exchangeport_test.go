@@ -11,8 +11,8 @@ import (
 
 // Exchange peers are known from Raft, and reachable, even if gossip is blocked.
 func TestExchangePeers(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		defer stopAll(nodes...)
 		for _, n := range nodes {
 			if got := n.ExchangePeers(); len(got) != 2 || !got[0].Alive || !got[1].Alive {
@@ -46,12 +46,12 @@ func TestExchangePeers(t *testing.T) {
 }
 
 // A node that does not have all alerts yet ranks behind the others.
-func TestSilentNodeIsInNoRanks(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestNodeRanksLastUntilSendingIsEnabled(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		defer stopAll(nodes...)
 		nodes[2].stop()
-		fresh, err := r.open(3, peers(1, 2, 3), expect(3))
+		fresh, err := h.open(3, peers(1, 2, 3), expect(3))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +59,7 @@ func TestSilentNodeIsInNoRanks(t *testing.T) {
 		fresh.cancel, fresh.done = cancel, make(chan error, 1)
 		go func() { fresh.done <- fresh.Run(ctx) }()
 		nodes[2] = fresh
-		r.until(20*time.Second, "the node is back", fresh.isReady)
+		h.until(20*time.Second, "the node is back", fresh.isReady)
 		time.Sleep(5 * time.Second)
 		for i := range 20 {
 			k := key(string(rune('a' + i)))
@@ -74,7 +74,7 @@ func TestSilentNodeIsInNoRanks(t *testing.T) {
 			t.Errorf("the others see it as %+v, want a voter that is silent", p)
 		}
 		fresh.Peers.EnableSending()
-		r.until(3*time.Second, "all three take turns", func() bool {
+		h.until(3*time.Second, "all three take turns", func() bool {
 			_, of := nodes[0].Peers.Rank(key("x"))
 			return of == 3
 		})

@@ -16,116 +16,116 @@ import (
 )
 
 func TestLeaderDiesAndAnotherLeadsWithinThreeSeconds(t *testing.T) {
-	bubble(t, func(r *rig) {
+	bubble(t, func(h *harness) {
 		var worst time.Duration
-		nodes := r.trio()
+		nodes := h.trio()
 		for range 10 {
 			leader := leaderOf(nodes...)
 			leader.put("s" + time.Now().String())
-			r.sameState(nodes...)
+			h.sameState(nodes...)
 			rest := except(nodes, leader)
 			leader.kill()
-			took := r.until(3*time.Second, "another leader (I12)", func() bool { return leaderOf(rest...) != nil })
+			took := h.until(3*time.Second, "another leader (I12)", func() bool { return leaderOf(rest...) != nil })
 			worst = max(worst, took)
 			rest[0].put("t" + time.Now().String())
-			r.net.Heal()
-			again := r.start(leader.i, peers(1, 2, 3))
+			h.net.Heal()
+			again := h.start(leader.i, peers(1, 2, 3))
 			<-again.Ready()
 			nodes = append(rest, again)
-			r.until(30*time.Second, "all alive again", func() bool {
+			h.until(30*time.Second, "all alive again", func() bool {
 				return nodes[0].Peers.Quorum().Reachable == 3 && nodes[1].Peers.Quorum().Reachable == 3 && nodes[2].Peers.Quorum().Reachable == 3
 			})
 		}
-		r.Logf("longest of ten elections after the leader's death: %v", worst)
-		r.sameState(nodes...)
+		h.Logf("longest of ten elections after the leader's death: %v", worst)
+		h.sameState(nodes...)
 		stopAll(nodes...)
 	})
 }
 
 func TestCutOffLeaderStepsDownAndComesBack(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		old := leaderOf(nodes...)
 		rest := except(nodes, old)
-		r.net.Split([]string{ip(old.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
+		h.net.Split([]string{ip(old.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
 		begin := time.Now()
-		r.until(2*time.Second, "the old leader sees that it is cut off", func() bool { return !old.Peers.Quorum().Held })
-		r.Logf("the old leader noticed after %v", time.Since(begin))
-		r.until(3*time.Second, "a new leader", func() bool { return leaderOf(rest...) != nil })
+		h.until(2*time.Second, "the old leader sees that it is cut off", func() bool { return !old.Peers.Quorum().Held })
+		h.Logf("the old leader noticed after %v", time.Since(begin))
+		h.until(3*time.Second, "a new leader", func() bool { return leaderOf(rest...) != nil })
 		rest[0].put("majority")
 		rest[1].put("majority2")
 		if q := old.Peers.Quorum(); q.Held || q.LostAt.IsZero() || q.Voters != 3 {
-			r.Errorf("the cut off node sees %+v", q)
+			h.Errorf("the cut off node sees %+v", q)
 		}
-		r.until(30*time.Second, "gossip notices", func() bool { q := old.Peers.Quorum(); return q.Reachable == 1 && mayHaveQuorumElsewhere(q) })
-		r.until(consensus.QuorumInterval, "the lonely node is first of one", func() bool { rank, of := old.Peers.Rank(key("x")); return rank == 0 && of == 1 })
+		h.until(30*time.Second, "gossip notices", func() bool { q := old.Peers.Quorum(); return q.Reachable == 1 && mayHaveQuorumElsewhere(q) })
+		h.until(consensus.QuorumInterval, "the lonely node is first of one", func() bool { rank, of := old.Peers.Rank(key("x")); return rank == 0 && of == 1 })
 		// A write on that node is refused at once, with the details that a client needs.
 		started := time.Now()
 		_, err := old.Raft.Propose(context.Background(), silence("minority"))
 		if !errors.Is(err, consensus.ErrNoQuorum) || time.Since(started) > 100*time.Millisecond {
-			r.Errorf("a write without a quorum: %v after %v, want consensus.ErrNoQuorum at once", err, time.Since(started))
+			h.Errorf("a write without a quorum: %v after %v, want consensus.ErrNoQuorum at once", err, time.Since(started))
 		}
-		r.net.Heal()
-		r.until(20*time.Second, "the old leader catches up", func() bool { return old.has("majority2") && old.Peers.Quorum().Held })
+		h.net.Heal()
+		h.until(20*time.Second, "the old leader catches up", func() bool { return old.has("majority2") && old.Peers.Quorum().Held })
 		if old.has("minority") {
-			r.Error("a refused write was applied")
+			h.Error("a refused write was applied")
 		}
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		stopAll(nodes...)
 	})
 }
 
 func TestReturningNodeDoesNotDisturbTheLeader(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		cut := except(nodes, leader)[0]
 		other := except(except(nodes, leader), cut)[0]
 		term := leader.Status().Node.Term
-		r.net.Split([]string{ip(cut.i)}, []string{ip(leader.i), ip(other.i)})
+		h.net.Split([]string{ip(cut.i)}, []string{ip(leader.i), ip(other.i)})
 		time.Sleep(time.Minute)
-		r.net.Heal()
-		r.until(30*time.Second, "the node is back", func() bool { return cut.Peers.Quorum().Held })
+		h.net.Heal()
+		h.until(30*time.Second, "the node is back", func() bool { return cut.Peers.Quorum().Held })
 		time.Sleep(5 * time.Second)
 		if s := leader.Status(); s.Node.State != model.StateLeader || s.Node.Term != term {
-			r.Errorf("the leader is %s in term %d, was leader in %d; is pre-vote on?", s.Node.State, s.Node.Term, term)
+			h.Errorf("the leader is %s in term %d, was leader in %d; is pre-vote on?", s.Node.State, s.Node.Term, term)
 		}
 		stopAll(nodes...)
 	})
 }
 
 func TestStopHandsLeadershipOver(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
 		begin := time.Now()
 		leader.stop()
 		took := time.Since(begin)
 		if leaderOf(rest...) == nil {
-			r.Error("no node leads right after the leader's graceful shutdown")
+			h.Error("no node leads right after the leader's graceful shutdown")
 		}
-		if !strings.Contains(r.log(leader.i), "Transferred leadership") {
-			r.Error("leadership was not handed over")
+		if !strings.Contains(h.log(leader.i), "Transferred leadership") {
+			h.Error("leadership was not handed over")
 		}
-		r.Logf("stopping the leader took %v", took)
+		h.Logf("stopping the leader took %v", took)
 		rest[0].put("x")
 		stopAll(rest...)
 	})
 }
 
-func TestAsymmetricCutOfTheLeaderHeals(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestAsymmetricPartitionOfTheLeaderHeals(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		for _, n := range except(nodes, leader) {
-			r.net.Cut(ip(n.i), ip(leader.i)) // it can send but not receive
+			h.net.Cut(ip(n.i), ip(leader.i)) // it can send but not receive
 		}
-		r.until(20*time.Second, "another leader", func() bool { return leaderOf(except(nodes, leader)...) != nil })
+		h.until(20*time.Second, "another leader", func() bool { return leaderOf(except(nodes, leader)...) != nil })
 		except(nodes, leader)[0].put("x")
-		r.net.Heal()
-		r.until(30*time.Second, "it catches up", func() bool { return leader.has("x") })
-		r.sameState(nodes...)
+		h.net.Heal()
+		h.until(30*time.Second, "it catches up", func() bool { return leader.has("x") })
+		h.sameState(nodes...)
 		stopAll(nodes...)
 	})
 }
@@ -133,8 +133,8 @@ func TestAsymmetricCutOfTheLeaderHeals(t *testing.T) {
 // All nodes write while the leader is partitioned repeatedly. Every acknowledged write must be
 // applied exactly once.
 func TestForwardedWritesSurviveElections(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		stop := make(chan struct{})
 		var mu sync.Mutex
 		acked := make(map[string]bool)
@@ -158,14 +158,14 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 						case err == nil && rs[0].OK():
 							acked[id] = true
 							if !n.has(id) {
-								r.Errorf("node %d does not see %s (I14)", n.i, id)
+								h.Errorf("node %d does not see %s (I14)", n.i, id)
 							}
 						case errors.Is(err, consensus.ErrOutcomeUnknown), errors.Is(err, consensus.ErrBehind):
 							unknown++
 						case errors.Is(err, consensus.ErrNoQuorum):
 							refused++
 						default:
-							r.Errorf("%s: %v %v", id, rs, err)
+							h.Errorf("%s: %v %v", id, rs, err)
 						}
 						mu.Unlock()
 						time.Sleep(100 * time.Millisecond)
@@ -177,25 +177,25 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 			time.Sleep(4 * time.Second)
 			if leader := leaderOf(nodes...); leader != nil {
 				rest := except(nodes, leader)
-				r.net.Split([]string{ip(leader.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
+				h.net.Split([]string{ip(leader.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
 			}
 			time.Sleep(9 * time.Second)
-			r.net.Heal()
+			h.net.Heal()
 		}
 		close(stop)
 		wg.Wait()
 		time.Sleep(20 * time.Second)
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		for id := range acked {
 			for _, n := range nodes {
 				if !n.has(id) {
-					r.Fatalf("acknowledged write %s is missing on node %d (I14)", id, n.i)
+					h.Fatalf("acknowledged write %s is missing on node %d (I14)", id, n.i)
 				}
 			}
 		}
-		r.Logf("%d acknowledged, %d unknown, %d refused", len(acked), unknown, refused)
+		h.Logf("%d acknowledged, %d unknown, %d refused", len(acked), unknown, refused)
 		if len(acked) < 200 {
-			r.Errorf("only %d writes got through", len(acked))
+			h.Errorf("only %d writes got through", len(acked))
 		}
 		stopAll(nodes...)
 	})
@@ -203,12 +203,12 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 
 // The leader receives the proposal, but its response is lost.
 func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		asker := except(nodes, leader)[0]
 		asker.put("warm") // open the connection
-		r.net.Cut(ip(leader.i), ip(asker.i))
+		h.net.Cut(ip(leader.i), ip(asker.i))
 		done := make(chan error, 1)
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
@@ -219,25 +219,25 @@ func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
 			}
 			done <- err
 		}()
-		r.until(5*time.Second, "the leader applies", func() bool { return leader.has("once") })
+		h.until(5*time.Second, "the leader applies", func() bool { return leader.has("once") })
 		time.Sleep(15 * time.Second) // the attempt times out
 		rev := func() uint64 { s, _ := leader.machine.View().Silence("once"); return s.Rev }
 		first := rev()
-		r.net.Heal()
+		h.net.Heal()
 		if err := <-done; err != nil {
-			r.Errorf("proposed again: %v", err)
+			h.Errorf("proposed again: %v", err)
 		}
 		if got := rev(); got != first {
-			r.Errorf("the silence was changed twice: revision %d, then %d", first, got)
+			h.Errorf("the silence was changed twice: revision %d, then %d", first, got)
 		}
 		stopAll(nodes...)
 	})
 }
 
 func TestBatchesShareEntries(t *testing.T) {
-	bubble(t, func(r *rig) {
+	bubble(t, func(h *harness) {
 		d, slow := &disk{}, make(chan struct{})
-		n := r.start(1, func(o *cluster.Options) { o.Disk = d })
+		n := h.start(1, func(o *cluster.Options) { o.Disk = d })
 		<-n.Ready()
 		n.put("first")
 		before := n.Status().Node.LastIndex
@@ -252,28 +252,28 @@ func TestBatchesShareEntries(t *testing.T) {
 				defer cancel()
 				rs, err := n.Raft.Propose(ctx, silence(fmt.Sprintf("a%d", i)), silence(fmt.Sprintf("b%d", i)))
 				if err != nil || !rs[0].OK() || !rs[1].OK() || rs[0].Index != rs[1].Index {
-					r.Errorf("write %d: %v %v", i, rs, err)
+					h.Errorf("write %d: %v %v", i, rs, err)
 				}
 			})
 		}
 		wg.Wait()
 		if used := n.Status().Node.LastIndex - before; used > writes/4 {
-			r.Errorf("%d writes at a time took %d log entries; they are not batched", writes, used)
+			h.Errorf("%d writes at a time took %d log entries; they are not batched", writes, used)
 		} else {
-			r.Logf("%d writes at a time took %d log entries", writes, used)
+			h.Logf("%d writes at a time took %d log entries", writes, used)
 		}
 		n.stop()
 	})
 }
 
 func TestOversizedProposalIsRefused(t *testing.T) {
-	bubble(t, func(r *rig) {
-		n := r.start(1)
+	bubble(t, func(h *harness) {
+		n := h.start(1)
 		<-n.Ready()
 		s := silence("big").(command.PutSilence)
 		s.Silence.Comment = strings.Repeat("x", command.MaxSilenceBytes+1)
 		if _, err := n.Raft.Propose(context.Background(), s); !errors.Is(err, consensus.ErrTooLarge) {
-			r.Errorf("got %v, want consensus.ErrTooLarge", err)
+			h.Errorf("got %v, want consensus.ErrTooLarge", err)
 		}
 		n.stop()
 	})

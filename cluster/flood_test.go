@@ -15,11 +15,11 @@ import (
 // flood keeps 16 idle connections from each of 20 machines open to node to. Four send nothing, four
 // send one byte of gossip, and four each complete a handshake for enrollment and for RPC. Closed
 // connections are reopened until stop is called.
-func (r *rig) flood(to int) (stop func()) {
+func (h *harness) flood(to int) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	for i := range 20 {
-		d := transport.Dialer{Dial: r.net.Host(ip(100 + i)).Dial, TLS: func() (*tls.Config, error) {
+		d := transport.Dialer{Dial: h.net.Host(ip(100 + i)).Dial, TLS: func() (*tls.Config, error) {
 			return &tls.Config{InsecureSkipVerify: true}, nil
 		}}
 		for j := range 16 {
@@ -61,21 +61,21 @@ func idle(ctx context.Context, d transport.Dialer, to string, how int) {
 
 // Idle connections from untrusted hosts do not keep nodes from bootstrapping, joining or
 // restarting.
-func TestFlood(t *testing.T) {
-	bubble(t, func(r *rig) {
+func TestConnectionFlood(t *testing.T) {
+	bubble(t, func(h *harness) {
 		for i := 1; i <= 3; i++ {
-			defer r.flood(i)()
+			defer h.flood(i)()
 		}
 		time.Sleep(time.Second)
-		how := having("a", "b", "c")
-		nodes := r.trio(how)
+		how := withSecrets("a", "b", "c")
+		nodes := h.trio(how)
 		time.Sleep(2 * time.Second)
-		nodes = append(nodes, r.start(4, how, peers(1, 2, 3)))
-		r.until(10*time.Second, "a new node joins", nodes[3].isReady)
+		nodes = append(nodes, h.start(4, how, peers(1, 2, 3)))
+		h.until(10*time.Second, "a new node joins", nodes[3].isReady)
 		nodes[2].stop()
 		time.Sleep(2 * time.Second)
-		nodes[2] = r.start(3, how, peers(1, 2, 3))
-		r.until(10*time.Second, "a node comes back", nodes[2].isReady)
+		nodes[2] = h.start(3, how, peers(1, 2, 3))
+		h.until(10*time.Second, "a node comes back", nodes[2].isReady)
 		stopAll(nodes...)
 	})
 }

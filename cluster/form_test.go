@@ -22,21 +22,21 @@ func (f firstApply) BeforeApply() error { f(); return nil }
 // A joining node has a log before it has a state. If it loses its leader just then, it must not
 // mistake that log for an aborted bootstrap.
 func TestJoiningNodeKeepsItsLog(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a := r.start(1)
+	bubble(t, func(h *harness) {
+		a := h.start(1)
 		<-a.Ready()
-		b := r.start(2, peers(1))
-		r.until(10*time.Second, "two voters", func() bool { return b.isReady() && votes(a, b.ID()) })
+		b := h.start(2, peers(1))
+		h.until(10*time.Second, "two voters", func() bool { return b.isReady() && isVoter(a, b.ID()) })
 		leader := leaderOf(a, b)
 		cutOff := sync.OnceFunc(func() {
-			r.net.Split([]string{ip(leader.i)}, []string{ip(3)})
+			h.net.Split([]string{ip(leader.i)}, []string{ip(3)})
 			time.Sleep(3 * time.Second)
-			r.net.Heal()
+			h.net.Heal()
 		})
-		c := r.start(3, peers(1, 2), func(o *cluster.Options) { o.Disk = firstApply(cutOff) })
-		r.until(20*time.Second, "it joins", c.isReady)
-		if said := r.log(3); strings.Contains(said, "empty Raft log") {
-			t.Errorf("it has set its log aside:\n%s", said)
+		c := h.start(3, peers(1, 2), func(o *cluster.Options) { o.Disk = firstApply(cutOff) })
+		h.until(20*time.Second, "it joins", c.isReady)
+		if logged := h.log(3); strings.Contains(logged, "empty Raft log") {
+			t.Errorf("it has set its log aside:\n%s", logged)
 		}
 		stopAll(a, b, c)
 	})
@@ -44,12 +44,12 @@ func TestJoiningNodeKeepsItsLog(t *testing.T) {
 
 // openByID opens nodes that list each other as peers, and returns them ordered by ID. They are not
 // running yet.
-func (r *rig) openByID(count int, more ...option) (nodes []*node) {
-	r.Helper()
+func (h *harness) openByID(count int, more ...option) (nodes []*node) {
+	h.Helper()
 	for i := 1; i <= count; i++ {
-		n, err := r.open(i, more...)
+		n, err := h.open(i, more...)
 		if err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
 		nodes = append(nodes, n)
 	}
@@ -58,7 +58,7 @@ func (r *rig) openByID(count int, more ...option) (nodes []*node) {
 }
 
 // Nodes that reach each other bootstrap the cluster, whichever other links are down (I19).
-func TestFoundersNeedNotReachAll(t *testing.T) {
+func TestBootstrapWithBrokenLinks(t *testing.T) {
 	for name, test := range map[string]struct {
 		peers []int
 		cut   [][2]int // one-way partitions, as indexes in ID order
@@ -67,21 +67,21 @@ func TestFoundersNeedNotReachAll(t *testing.T) {
 		"the lowest ID reaches too few":     {[]int{1, 2, 3, 4}, [][2]int{{0, 2}, {0, 3}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(r *rig) {
-				nodes := r.openByID(len(test.peers), secure, peers(test.peers...))
+			bubble(t, func(h *harness) {
+				nodes := h.openByID(len(test.peers), secure, peers(test.peers...))
 				for _, c := range test.cut {
-					r.net.Cut(ip(nodes[c[0]].i), ip(nodes[c[1]].i))
+					h.net.Cut(ip(nodes[c[0]].i), ip(nodes[c[1]].i))
 				}
 				for _, n := range nodes {
 					n.run()
 				}
 				defer stopAll(nodes...)
-				r.until(40*time.Second, "a cluster", nodes[1].isReady)
-				r.net.Heal()
+				h.until(40*time.Second, "a cluster", nodes[1].isReady)
+				h.net.Heal()
 				for _, n := range nodes {
-					r.until(10*time.Second, "the rest joins", n.isReady)
+					h.until(10*time.Second, "the rest joins", n.isReady)
 				}
-				r.sameState(nodes...)
+				h.sameState(nodes...)
 			})
 		})
 	}
@@ -89,43 +89,43 @@ func TestFoundersNeedNotReachAll(t *testing.T) {
 
 // One of two initial members loses its disk between its promise and the first election. The other
 // has a voter list that can never elect a leader, and abandons it (I19).
-func TestFounderLosesItsDisk(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.openByID(2, secure, peers(1, 2, 3))
-		r.net.Delay(ip(1), ip(2), 20*time.Millisecond)
+func TestInitialMemberLosesItsDisk(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.openByID(2, secure, peers(1, 2, 3))
+		h.net.Delay(ip(1), ip(2), 20*time.Millisecond)
 		for _, n := range nodes {
 			n.run()
 		}
-		r.until(20*time.Second, "the list of voters is written", nodes[0].Raft.IsMember)
+		h.until(20*time.Second, "the list of voters is written", nodes[0].Raft.IsMember)
 		nodes[1].kill()
-		if err := os.RemoveAll(r.dir(nodes[1].i)); err != nil {
-			r.Fatal(err)
+		if err := os.RemoveAll(h.dir(nodes[1].i)); err != nil {
+			h.Fatal(err)
 		}
-		r.net.Heal()
-		nodes[1] = r.start(nodes[1].i, secure, peers(1, 2, 3))
+		h.net.Heal()
+		nodes[1] = h.start(nodes[1].i, secure, peers(1, 2, 3))
 		defer stopAll(nodes...)
-		r.until(40*time.Second, "a cluster", func() bool { return nodes[0].isReady() && nodes[1].isReady() })
+		h.until(40*time.Second, "a cluster", func() bool { return nodes[0].isReady() && nodes[1].isReady() })
 		nodes[1].put("one")
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 	})
 }
 
 // A leader's entries may be committed, so a node that has them takes part in no other bootstrap,
 // even if it has applied none (I19).
-func TestFounderKeepsALeadersEntries(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.openByID(2, peers(1, 2, 3))
-		r.net.Delay(ip(1), ip(2), 20*time.Millisecond)
+func TestInitialMemberKeepsALeadersEntries(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.openByID(2, peers(1, 2, 3))
+		h.net.Delay(ip(1), ip(2), 20*time.Millisecond)
 		for _, n := range nodes {
 			n.run()
 		}
-		r.until(20*time.Second, "the follower has entries", func() bool { return nodes[1].Raft.Status().LastIndex > 1 })
+		h.until(20*time.Second, "the follower has entries", func() bool { return nodes[1].Raft.Status().LastIndex > 1 })
 		nodes[0].kill()
-		nodes[0] = r.start(3, peers(1, 2, 3))
+		nodes[0] = h.start(3, peers(1, 2, 3))
 		defer stopAll(nodes...)
 		time.Sleep(time.Minute)
 		if id := nodes[0].Status().Cluster.ID; id != "" || !nodes[1].Raft.IsMember() {
-			r.Errorf("the follower has given up its log; the new node is in cluster %q", id)
+			h.Errorf("the follower has given up its log; the new node is in cluster %q", id)
 		}
 	})
 }

@@ -19,32 +19,32 @@ var operator = model.Actor{Name: "tester"}
 
 // token creates a join token on n.
 func (n *node) token(ttl time.Duration, uses int) pki.Token {
-	n.rig.Helper()
+	n.h.Helper()
 	made, err := n.CA.CreateJoinToken(context.Background(), operator, ttl, uses)
 	if err != nil {
-		n.rig.Fatal(err)
+		n.h.Fatal(err)
 	}
 	t, err := pki.ParseToken(made.Text)
 	if err != nil {
-		n.rig.Fatal(err)
+		n.h.Fatal(err)
 	}
 	return t
 }
 
 // joinContext returns a context with the timeout for a join.
-func soon() (context.Context, context.CancelFunc) {
+func joinContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), 20*time.Second)
 }
 
 func TestJoinTokens(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a := r.start(1, withToken(offlineToken()))
+	bubble(t, func(h *harness) {
+		a := h.start(1, withToken(offlineToken()))
 		<-a.Ready()
 		once, short, revoked := a.token(time.Hour, 1), a.token(time.Minute, 0), a.token(time.Hour, 0)
 		if found, err := a.CA.RevokeJoinToken(context.Background(), operator, revoked.ID.String()); !found || err != nil {
-			r.Fatalf("revoke: %v, %v", found, err)
+			h.Fatalf("revoke: %v, %v", found, err)
 		}
-		b := r.start(2, withToken(once), peers(1))
+		b := h.start(2, withToken(once), peers(1))
 		<-b.Ready()
 		b.put("b")
 		time.Sleep(2 * time.Minute)
@@ -57,33 +57,33 @@ func TestJoinTokens(t *testing.T) {
 			5: {revoked, "the join token is wrong: the cluster has no token"},
 			6: {offlineToken(), "the join token is wrong: the cluster has no token"},
 		} {
-			n := r.start(i, withToken(c.token), peers(1))
-			r.until(10*time.Second, "the refusal is reported", func() bool { return strings.Contains(n.Status().Node.Waiting, c.want) })
+			n := h.start(i, withToken(c.token), peers(1))
+			h.until(10*time.Second, "the refusal is reported", func() bool { return strings.Contains(n.Status().Node.Waiting, c.want) })
 			if s := n.Status(); s.Node.State != model.StateWaiting || !strings.Contains(s.Node.Next, "tocsin raft token create") {
-				r.Errorf("node %d is %s and waits for %q", i, s.Node.State, s.Node.Waiting)
+				h.Errorf("node %d is %s and waits for %q", i, s.Node.State, s.Node.Waiting)
 			}
-			if lines := linesOf(r.log(1), "Refused a joining node", ip(i)); len(lines) != 1 || !strings.Contains(strings.ReplaceAll(lines[0], `\"`, `"`), c.want) {
-				r.Errorf("the log of the member has %q, want %q", lines, c.want)
+			if lines := linesOf(h.log(1), "Refused a joining node", ip(i)); len(lines) != 1 || !strings.Contains(strings.ReplaceAll(lines[0], `\"`, `"`), c.want) {
+				h.Errorf("the log of the member has %q, want %q", lines, c.want)
 			}
 			n.stop()
 		}
 		// A forged token has the right ID but another secret.
 		forged := offlineToken()
 		forged.ID = once.ID
-		n := r.start(7, withToken(forged), peers(1))
-		r.until(10*time.Second, "the refusal is reported", func() bool {
+		n := h.start(7, withToken(forged), peers(1))
+		h.until(10*time.Second, "the refusal is reported", func() bool {
 			return strings.Contains(n.Status().Node.Waiting, "the node does not know its secret")
 		})
 		n.stop()
-		shown := fmt.Sprintf("%+v", a.CA.JoinTokens())
-		if key := once.Key(); strings.Contains(shown, fmt.Sprintf("%x", key[:6])) || strings.Contains(shown, fmt.Sprint(key[:6])) ||
+		presented := fmt.Sprintf("%+v", a.CA.JoinTokens())
+		if key := once.Key(); strings.Contains(presented, fmt.Sprintf("%x", key[:6])) || strings.Contains(presented, fmt.Sprint(key[:6])) ||
 			len(a.CA.JoinTokens()) != 3 {
-			r.Errorf("the list shows %s", shown)
+			h.Errorf("the list shows %s", presented)
 		}
 		for i := 1; i < 8; i++ {
 			for _, tok := range []pki.Token{once, short, revoked, forged} {
-				if text := tok.Text(); strings.Contains(r.log(i), text[len(text)-40:]) {
-					r.Errorf("node %d logged a token", i)
+				if text := tok.Text(); strings.Contains(h.log(i), text[len(text)-40:]) {
+					h.Errorf("node %d logged a token", i)
 				}
 			}
 		}
@@ -93,9 +93,9 @@ func TestJoinTokens(t *testing.T) {
 
 // After a CA rotation, an older token is listed as void. A node that presents it is refused, and
 // does not use it up.
-func TestATokenOfAReplacedAuthorityIsVoid(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a := r.start(1, withToken(offlineToken()))
+func TestTokenIsVoidAfterCARotation(t *testing.T) {
+	bubble(t, func(h *harness) {
+		a := h.start(1, withToken(offlineToken()))
 		<-a.Ready()
 		old := a.token(24*time.Hour, 1)
 		void := func(id pki.TokenID) (model.JoinToken, bool) {
@@ -104,45 +104,45 @@ func TestATokenOfAReplacedAuthorityIsVoid(t *testing.T) {
 					return t, t.Void
 				}
 			}
-			r.Fatalf("there is no token %s", id)
+			h.Fatalf("there is no token %s", id)
 			return model.JoinToken{}, false
 		}
 		if t, is := void(old.ID); is {
-			r.Errorf("a new token is void: %+v", t)
+			h.Errorf("a new token is void: %+v", t)
 		}
 		if err := a.CA.RotateKeys(context.Background(), operator, "ca"); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
-		r.until(time.Hour, "it is void", func() bool { _, is := void(old.ID); return is })
+		h.until(time.Hour, "it is void", func() bool { _, is := void(old.ID); return is })
 		fresh := a.token(time.Hour, 1)
 		if t, is := void(fresh.ID); is {
-			r.Errorf("a token of the new CA is void: %+v", t)
+			h.Errorf("a token of the new CA is void: %+v", t)
 		}
-		b := r.start(2, withToken(old), peers(1))
-		r.until(20*time.Second, "it is told", func() bool { return strings.Contains(b.Status().Node.Waiting, "the refusal is reported") })
+		b := h.start(2, withToken(old), peers(1))
+		h.until(20*time.Second, "it is told", func() bool { return strings.Contains(b.Status().Node.Waiting, "the refusal is reported") })
 		if s := b.Status(); !strings.Contains(s.Node.Next, "tocsin raft token create") {
-			r.Errorf("it waits for %q", s.Node.Waiting)
+			h.Errorf("it waits for %q", s.Node.Waiting)
 		}
 		if t, _ := void(old.ID); len(t.Used) != 0 {
-			r.Errorf("a refused token counts as used: %+v", t)
+			h.Errorf("a refused token counts as used: %+v", t)
 		}
 		b.stop()
-		b = r.start(2, withToken(fresh), peers(1))
+		b = h.start(2, withToken(fresh), peers(1))
 		<-b.Ready()
 		stopAll(b, a)
 	})
 }
 
-func TestAWaitingNodeIsToldToJoin(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a := r.start(1, withToken(offlineToken()))
+func TestJoinAt(t *testing.T) {
+	bubble(t, func(h *harness) {
+		a := h.start(1, withToken(offlineToken()))
 		<-a.Ready()
 		a.put("before")
-		lost := r.start(2, secure, peers(77)) // its peer is down
-		other := r.start(3, secure)
+		lost := h.start(2, secure, peers(77)) // its peer is down
+		other := h.start(3, secure)
 		<-other.Ready()
 		time.Sleep(5 * time.Second)
-		ctx, cancel := soon()
+		ctx, cancel := joinContext()
 		defer cancel()
 		token := a.token(time.Hour, 1)
 		wrong := other.token(time.Hour, 1)
@@ -159,61 +159,61 @@ func TestAWaitingNodeIsToldToJoin(t *testing.T) {
 			"at an unused address": {lost, ip(88) + ":9094", token.Text(), consensus.ErrRefused, ip(88)},
 			"a member of another":  {other, a.RaftAddress(), token.Text(), members.ErrAlreadyMember, "empty data directory"},
 		} {
-			if did, err := c.node.Members.JoinAt(ctx, c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
-				r.Errorf("%s: %q, %v", name, did, err)
+			if result, err := c.node.Members.JoinAt(ctx, c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
+				h.Errorf("%s: %q, %v", name, result, err)
 			}
 		}
-		did, err := lost.Members.JoinAt(ctx, a.RaftAddress(), token.Text())
-		if err != nil || !strings.Contains(did, "is a member of cluster "+string(a.Status().Cluster.ID)+" now") {
-			r.Fatalf("join: %q, %v", did, err)
+		result, err := lost.Members.JoinAt(ctx, a.RaftAddress(), token.Text())
+		if err != nil || !strings.Contains(result, "is a member of cluster "+string(a.Status().Cluster.ID)+" now") {
+			h.Fatalf("join: %q, %v", result, err)
 		}
 		<-lost.Ready()
-		r.until(5*time.Second, "the vote", func() bool { return votes(a, lost.ID()) })
+		h.until(5*time.Second, "the vote", func() bool { return isVoter(a, lost.ID()) })
 		lost.put("after")
-		r.until(5*time.Second, "gossip has met", func() bool {
+		h.until(5*time.Second, "gossip has met", func() bool {
 			p := a.Peers.ListPeers()
 			return p[0].Gossip != "" && p[1].Gossip != ""
 		})
-		did, err = lost.Members.JoinAt(ctx, a.RaftAddress(), token.Text())
-		if err != nil || !strings.Contains(did, "nothing to do") {
-			r.Errorf("join again: %q, %v", did, err)
+		result, err = lost.Members.JoinAt(ctx, a.RaftAddress(), token.Text())
+		if err != nil || !strings.Contains(result, "nothing to do") {
+			h.Errorf("join again: %q, %v", result, err)
 		}
-		r.sameState(a, lost)
+		h.sameState(a, lost)
 		stopAll(lost, other, a)
 	})
 }
 
-func TestWhatNodesNeedToJoin(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure)
-		ctx, cancel := soon()
+func TestJoinRequirement(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure)
+		ctx, cancel := joinContext()
 		defer cancel()
 		if changed, err := nodes[0].CA.Require(ctx, operator, model.RequireToken); !changed || err != nil {
-			r.Fatalf("close: %v, %v", changed, err)
+			h.Fatalf("close: %v, %v", changed, err)
 		}
-		r.until(5*time.Second, "closed everywhere", func() bool { return nodes[1].CA.JoinPolicy().Require == model.RequireToken })
+		h.until(5*time.Second, "closed everywhere", func() bool { return nodes[1].CA.JoinPolicy().Require == model.RequireToken })
 		if changed, err := nodes[1].CA.Require(ctx, operator, model.RequireToken); changed || err != nil {
-			r.Errorf("close again: %v, %v", changed, err)
+			h.Errorf("close again: %v, %v", changed, err)
 		}
 		if _, err := nodes[1].CA.Require(ctx, operator, "nonsense"); !errors.Is(err, enroll.ErrRequirement) {
-			r.Errorf("require nonsense: %v", err)
+			h.Errorf("require nonsense: %v", err)
 		}
-		stranger := r.start(4, secure, peers(1, 2, 3))
-		r.until(10*time.Second, "the refusal is reported", func() bool {
+		stranger := h.start(4, secure, peers(1, 2, 3))
+		h.until(10*time.Second, "the refusal is reported", func() bool {
 			return strings.Contains(stranger.Status().Node.Waiting, "the cluster is closed")
 		})
 		token := nodes[2].token(time.Hour, 1)
 		if _, err := stranger.Members.JoinAt(ctx, nodes[0].RaftAddress(), token.Text()); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
 		<-stranger.Ready()
 		stranger.put("in")
 		nodes = append(nodes, stranger)
-		r.until(5*time.Second, "the vote", func() bool { return votes(nodes[0], stranger.ID()) })
+		h.until(5*time.Second, "the vote", func() bool { return isVoter(nodes[0], stranger.ID()) })
 		if changed, err := nodes[0].CA.Require(ctx, operator, model.RequireNothing); !changed || err != nil {
-			r.Fatalf("open: %v, %v", changed, err)
+			h.Fatalf("open: %v, %v", changed, err)
 		}
-		free := r.start(5, secure, peers(1))
+		free := h.start(5, secure, peers(1))
 		<-free.Ready()
 		stopAll(append(nodes, free)...)
 	})

@@ -22,9 +22,9 @@ import (
 )
 
 // awaitRotations waits until no node reports a rotation in progress.
-func (r *rig) untilAtRest(nodes ...*node) {
-	r.Helper()
-	r.until(30*time.Second, "rotations complete", func() bool {
+func (h *harness) awaitRotations(nodes ...*node) {
+	h.Helper()
+	h.until(30*time.Second, "rotations complete", func() bool {
 		for _, n := range nodes {
 			for _, k := range n.CA.Security(context.Background()).Keys {
 				if k.Changing {
@@ -36,7 +36,7 @@ func (r *rig) untilAtRest(nodes ...*node) {
 	})
 }
 
-func using(n *node, kind model.KeyKind) string {
+func activeKey(n *node, kind model.KeyKind) string {
 	for _, k := range n.CA.Security(context.Background()).Keys {
 		if k.Kind == kind {
 			return k.Using
@@ -46,9 +46,9 @@ func using(n *node, kind model.KeyKind) string {
 }
 
 // All keys are rotated while the nodes write, and gossip must see every node throughout.
-func TestKeysAreReplacedUnderLoad(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(withToken(offlineToken()))
+func TestKeyRotationUnderLoad(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio(withToken(offlineToken()))
 		ctx, cancel := context.WithCancel(context.Background())
 		var wg sync.WaitGroup
 		written, lost := make([]int, 3), 0
@@ -74,22 +74,22 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 		})
 		time.Sleep(time.Second)
 		for i, kind := range []model.KeyKind{model.KeyGossip, model.KeyCA, model.KeyCertificates, model.KeyGossip} {
-			before, issued := using(nodes[0], kind), nodes[1].CA.Security(ctx).Certificate.Issued
+			before, issued := activeKey(nodes[0], kind), nodes[1].CA.Security(ctx).Certificate.Issued
 			if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); err != nil {
-				r.Fatalf("rotate %s: %v", kind, err)
+				h.Fatalf("rotate %s: %v", kind, err)
 			}
 			if kind != model.KeyCertificates {
 				if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); !errors.Is(err, enroll.ErrRotationInProgress) {
-					r.Errorf("rotate %s again at once: %v", kind, err)
+					h.Errorf("rotate %s again at once: %v", kind, err)
 				}
 			}
 			time.Sleep(3 * time.Second)
-			r.untilAtRest(nodes...)
-			if kind != model.KeyCertificates && using(nodes[0], kind) == before {
-				r.Errorf("%s is unchanged", kind)
+			h.awaitRotations(nodes...)
+			if kind != model.KeyCertificates && activeKey(nodes[0], kind) == before {
+				h.Errorf("%s is unchanged", kind)
 			}
 			if kind != model.KeyGossip && !nodes[1].CA.Security(ctx).Certificate.Issued.After(issued.Time) {
-				r.Errorf("after rotating %s a node has its old certificate", kind)
+				h.Errorf("after rotating %s a node has its old certificate", kind)
 			}
 		}
 		// New connections and restarted nodes use the new keys too.
@@ -98,50 +98,50 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 		wg.Wait()
 		back.stop()
 		i := back.i
-		nodes[i-1] = r.start(i, withToken(offlineToken()), peers(1, 2, 3))
+		nodes[i-1] = h.start(i, withToken(offlineToken()), peers(1, 2, 3))
 		<-nodes[i-1].Ready()
 		nodes[i-1].put("back")
-		r.until(5*time.Second, "all are reachable", func() bool { return nodes[i-1].Peers.Quorum().Reachable == 3 })
+		h.until(5*time.Second, "all are reachable", func() bool { return nodes[i-1].Peers.Quorum().Reachable == 3 })
 		for i, n := range written {
 			if n < 100 {
-				r.Errorf("node %d wrote %d times", i+1, n)
+				h.Errorf("node %d wrote %d times", i+1, n)
 			}
 		}
 		if lost > 0 {
-			r.Errorf("gossip lost a node %d times", lost)
+			h.Errorf("gossip lost a node %d times", lost)
 		}
 		token := nodes[0].token(time.Hour, 1)
-		d := r.start(4, withToken(token), peers(1))
+		d := h.start(4, withToken(token), peers(1))
 		<-d.Ready()
-		r.sameState(append(nodes, d)...)
+		h.sameState(append(nodes, d)...)
 		stopAll(append(nodes, d)...)
 	})
 }
 
 // An attacker with the CA's key can issue certificates. Rotating the CA closes the connections that
 // use them.
-func TestReplacedAuthorityHangsUp(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a := r.start(1, secure)
+func TestCARotationClosesConnections(t *testing.T) {
+	bubble(t, func(h *harness) {
+		a := h.start(1, secure)
 		<-a.Ready()
 		alerts := a.ExchangeListener()
 		stolen := []tls.Certificate{certificateOf(t, authorityOf(t, a), "thief", time.Now())}
 		open := make(map[string]net.Conn)
 		for _, protocol := range []string{transport.ProtocolRPC, transport.ProtocolRaft, transport.ProtocolExchange} {
-			c, answer := r.call(7, 1, protocol, stolen, "thief")
-			if answer.Refused {
-				r.Errorf("%s: refused before the CA was rotated: %+v", protocol, answer)
+			c, resp := h.dialHello(7, 1, protocol, stolen, "thief")
+			if resp.Refused {
+				h.Errorf("%s: refused before the CA was rotated: %+v", protocol, resp)
 			}
 			open[protocol] = c
 		}
 		if err := a.CA.RotateKeys(context.Background(), operator, model.KeyCA); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
-		r.untilAtRest(a)
+		h.awaitRotations(a)
 		for protocol, c := range open {
 			_ = c.SetReadDeadline(time.Now().Add(time.Second))
 			if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-				r.Errorf("%s: the connection is still open: %v", protocol, err)
+				h.Errorf("%s: the connection is still open: %v", protocol, err)
 			}
 			_ = c.Close()
 		}
@@ -150,26 +150,26 @@ func TestReplacedAuthorityHangsUp(t *testing.T) {
 	})
 }
 
-func TestReplacementWaitsForMembersThatAreAway(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(withToken(offlineToken()))
+func TestRotationWaitsForUnreachableMembers(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio(withToken(offlineToken()))
 		away := except(nodes, leaderOf(nodes...))[0]
 		rest := except(nodes, away)
 		away.stop()
 		for _, kind := range []model.KeyKind{model.KeyCA, model.KeyGossip} {
 			if err := rest[0].CA.RotateKeys(context.Background(), operator, kind); err != nil {
-				r.Fatal(err)
+				h.Fatal(err)
 			}
 		}
 		time.Sleep(time.Minute)
 		for _, k := range rest[1].CA.Security(context.Background()).Keys {
 			if !k.Changing || len(k.Waits) != 1 || k.Waits[0] != fmt.Sprintf("am%d", away.i) || !strings.Contains(k.Step, "accept") {
-				r.Errorf("%+v", k)
+				h.Errorf("%+v", k)
 			}
 		}
-		away = r.start(away.i, withToken(offlineToken()), peers(1, 2, 3))
+		away = h.start(away.i, withToken(offlineToken()), peers(1, 2, 3))
 		<-away.Ready()
-		r.untilAtRest(append(rest, away)...)
+		h.awaitRotations(append(rest, away)...)
 		away.put("back")
 		stopAll(append(rest, away)...)
 	})
@@ -177,19 +177,19 @@ func TestReplacementWaitsForMembersThatAreAway(t *testing.T) {
 
 // All machines were off for longer than their certificates are valid.
 func TestCertificatesOfMachinesThatWereOff(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure)
-		r.sameState(nodes...)
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure)
+		h.sameState(nodes...)
 		stopAll(nodes...)
 		time.Sleep(2 * pki.NodeLifetime)
 		for i := range nodes {
-			nodes[i] = r.start(i+1, secure, peers(1, 2, 3))
+			nodes[i] = h.start(i+1, secure, peers(1, 2, 3))
 		}
-		r.until(20*time.Second, "ready", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
+		h.until(20*time.Second, "ready", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
 		for _, n := range nodes {
 			n.put("again" + string(n.ID()))
 			if s := n.CA.Security(context.Background()); time.Until(s.Certificate.Ends.Time) < pki.NodeLifetime/2 {
-				r.Errorf("node %d has a certificate until %s", n.i, s.Certificate.Ends)
+				h.Errorf("node %d has a certificate until %s", n.i, s.Certificate.Ends)
 			}
 		}
 		stopAll(nodes...)
@@ -198,43 +198,43 @@ func TestCertificatesOfMachinesThatWereOff(t *testing.T) {
 
 // A node whose certificate is unreadable starts anyway, and issues itself another from its state.
 func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure)
-		r.sameState(nodes...)
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure)
+		h.sameState(nodes...)
 		hurt := except(nodes, leaderOf(nodes...))[0]
 		i := hurt.i
 		hurt.stop()
-		file := filepath.Join(r.dir(i), "credentials.json")
+		file := filepath.Join(h.dir(i), "credentials.json")
 		if err := errors.Join(os.Remove(file), os.Mkdir(file, 0o700)); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
-		back, err := r.open(i, secure, peers(1, 2, 3))
+		back, err := h.open(i, secure, peers(1, 2, 3))
 		if err != nil {
-			r.Errorf("it does not start: %v", err)
+			h.Errorf("it does not start: %v", err)
 			stopAll(except(nodes, hurt)...)
 			return
 		}
 		back.run()
-		r.until(20*time.Second, "ready", func() bool { return back.isReady() && back.Peers.Quorum().Held })
+		h.until(20*time.Second, "ready", func() bool { return back.isReady() && back.Peers.Quorum().Held })
 		back.put("again")
-		if len(linesOf(r.log(i), "certificate", "cannot be")) == 0 {
-			r.Errorf("the log does not report the problem:\n%s", r.log(i))
+		if len(linesOf(h.log(i), "certificate", "cannot be")) == 0 {
+			h.Errorf("the log does not report the problem:\n%s", h.log(i))
 		}
 		stopAll(append(except(nodes, hurt), back)...)
 	})
 }
 
 // Nodes with different tokens form no cluster, and report why.
-func TestFoundersWithDifferentTokensSayWhatIsWrong(t *testing.T) {
-	bubble(t, func(r *rig) {
+func TestBootstrapWithDifferentTokensFails(t *testing.T) {
+	bubble(t, func(h *harness) {
 		same := offlineToken()
-		a := r.start(1, withToken(same), peers(1, 2, 3), expect(3))
-		b := r.start(2, withToken(same), peers(1, 2, 3), expect(3))
-		c := r.start(3, withToken(offlineToken()), peers(1, 2, 3), expect(3))
+		a := h.start(1, withToken(same), peers(1, 2, 3), expect(3))
+		b := h.start(2, withToken(same), peers(1, 2, 3), expect(3))
+		c := h.start(3, withToken(offlineToken()), peers(1, 2, 3), expect(3))
 		time.Sleep(20 * time.Second)
 		for _, n := range []*node{a, b, c} {
 			if s := n.Status(); s.Node.State != model.StateWaiting || !strings.Contains(s.Node.Waiting, "the same --cluster.join-token-file") {
-				r.Errorf("node %d is %s and waits for %q", n.i, s.Node.State, s.Node.Waiting)
+				h.Errorf("node %d is %s and waits for %q", n.i, s.Node.State, s.Node.Waiting)
 			}
 		}
 		stopAll(a, b, c)
@@ -242,27 +242,27 @@ func TestFoundersWithDifferentTokensSayWhatIsWrong(t *testing.T) {
 }
 
 // A leader that cannot advance a rotation logs that once, and resumes when it can.
-func TestKeysThatCannotBeReadAreSaidOnce(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a := r.start(1, secure)
+func TestUnreadableKeysAreLoggedOnce(t *testing.T) {
+	bubble(t, func(h *harness) {
+		a := h.start(1, secure)
 		<-a.Ready()
 		time.Sleep(time.Second)
 		whole, ok := a.machine.View().Record(model.RecordPKI, "authorities")
 		if !ok {
-			r.Fatal("the cluster has no CA")
+			h.Fatal("the cluster has no CA")
 		}
 		put := func(body []byte) {
 			if _, err := a.Raft.Propose(context.Background(), command.PutRecord{Record: model.RecordPKI, Name: "authorities", BaseRev: model.AnyRev, Body: body}); err != nil {
-				r.Fatal(err)
+				h.Fatal(err)
 			}
 		}
 		put(pki.CARing{Ring: pki.Ring{Items: []pki.Item{{ID: "x", Public: []byte("no certificate")}}, Using: "x"}}.Encode())
 		time.Sleep(10 * time.Minute)
-		if said := strings.Count(r.log(1), "Failed to advance key rotation"); said != 1 {
-			r.Errorf("logged %d times in ten minutes, want once", said)
+		if logged := strings.Count(h.log(1), "Failed to advance key rotation"); logged != 1 {
+			h.Errorf("logged %d times in ten minutes, want once", logged)
 		}
 		put(whole.Body)
-		r.until(time.Minute, "the rotation resumes", func() bool { return strings.Contains(r.log(1), "Key rotation resumed") })
+		h.until(time.Minute, "the rotation resumes", func() bool { return strings.Contains(h.log(1), "Key rotation resumed") })
 		stopAll(a)
 	})
 }

@@ -21,27 +21,27 @@ func (n *node) leave(force bool) (string, error) {
 // Three nodes become two and then one, and the leader leaves first. The quorum holds throughout,
 // and the last node cannot leave.
 func TestLeave(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure)
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure)
 		all := nodes
 		for left := 2; left > 0; left-- {
 			leader := leaderOf(nodes...)
-			did, err := leader.leave(false)
-			if err != nil || !strings.Contains(did, "removed") {
-				r.Fatalf("with %d others: %q, %v", left, did, err)
+			result, err := leader.leave(false)
+			if err != nil || !strings.Contains(result, "removed") {
+				h.Fatalf("with %d others: %q, %v", left, result, err)
 			}
 			nodes = except(nodes, leader)
 			nodes[0].put("with " + string(leader.ID()) + " gone")
 			if q := nodes[0].Peers.Quorum(); q.Voters != left || !q.Held {
-				r.Errorf("quorum %+v, want %d voters", q, left)
+				h.Errorf("quorum %+v, want %d voters", q, left)
 			}
-			r.until(10*time.Second, "it knows that it was removed", func() bool { return leader.Status().Node.State == model.StateRemoved })
+			h.until(10*time.Second, "it knows that it was removed", func() bool { return leader.Status().Node.State == model.StateRemoved })
 			if _, err := leader.leave(false); !errors.Is(err, members.ErrNotMember) {
-				r.Errorf("once more: %v", err)
+				h.Errorf("once more: %v", err)
 			}
 		}
 		if _, err := nodes[0].leave(true); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "would destroy the cluster") {
-			r.Errorf("the last one: %v", err)
+			h.Errorf("the last one: %v", err)
 		}
 		stopAll(all...)
 	})
@@ -49,49 +49,49 @@ func TestLeave(t *testing.T) {
 
 // The error names the missing node, and the node that wanted to leave continues as before.
 func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure)
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure)
 		leader := leaderOf(nodes...)
 		dead, n := except(nodes, leader)[0], except(nodes, leader)[1]
 		dead.kill()
-		r.until(30*time.Second, "it is noticed as down", func() bool { return n.Peers.Quorum().Reachable == 2 && leader.Peers.Quorum().Reachable == 2 })
+		h.until(30*time.Second, "it is noticed as down", func() bool { return n.Peers.Quorum().Reachable == 2 && leader.Peers.Quorum().Reachable == 2 })
 		for _, n := range []*node{leader, n} {
 			if _, err := n.leave(false); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "bring back or remove node am") {
-				r.Errorf("node %d: %v", n.i, err)
+				h.Errorf("node %d: %v", n.i, err)
 			}
 			n.put("still " + string(n.ID()))
 		}
-		r.until(consensus.QuorumInterval, "it takes turns with the leader", func() bool { rank, of := n.Peers.Rank(key("x")); return rank < of && of == 2 })
+		h.until(consensus.QuorumInterval, "it takes turns with the leader", func() bool { rank, of := n.Peers.Rank(key("x")); return rank < of && of == 2 })
 		leader.kill()
-		r.until(30*time.Second, "no quorum", func() bool { return !n.Peers.Quorum().Held })
+		h.until(30*time.Second, "no quorum", func() bool { return !n.Peers.Quorum().Held })
 		if _, err := n.leave(true); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "Bring back node am") {
-			r.Errorf("without a quorum: %v", err)
+			h.Errorf("without a quorum: %v", err)
 		}
 		n.stop()
 	})
 }
 
 // A notification in flight is settled before the node is removed, so no other node sends it again.
-func TestLeaveFinishesWhatItSends(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure)
+func TestLeaveWaitsForNotifications(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure)
 		n := except(nodes, leaderOf(nodes...))[0]
 		if g, err := n.claim(key("a"), token(1)); err != nil || g.Denied != model.Granted {
-			r.Fatal(g, err)
+			h.Fatal(g, err)
 		}
 		time.AfterFunc(3*time.Second, func() {
 			err := n.Ledger.Settle(context.Background(), model.Settlement{
 				Key: key("a"), Token: token(1), Node: n.ID(), Firing: model.NewAlertSet(1, 2), Delivery: model.Delivery{ID: "d", Outcome: model.OutcomeSent},
 			})
 			if err != nil {
-				r.Error(err)
+				h.Error(err)
 			}
 		})
 		if _, err := n.leave(false); err != nil {
-			r.Error(err)
+			h.Error(err)
 		}
 		if e, ok := except(nodes, n)[0].Ledger.Entry(key("a")); !ok || e.Claim != nil || len(e.Must) != 2 {
-			r.Errorf("the entry is %+v", e)
+			h.Errorf("the entry is %+v", e)
 		}
 		stopAll(nodes...)
 	})

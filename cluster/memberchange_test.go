@@ -13,30 +13,30 @@ import (
 )
 
 // wantChange asks n to change a member, and checks the result or the refusal.
-func (n *node) wantChange(t members.Change, did, refused string) {
-	n.rig.Helper()
+func (n *node) wantChange(t members.Change, result, refused string) {
+	n.h.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
 	got, err := n.Members.ChangeMember(ctx, t)
 	switch {
-	case refused == "" && (err != nil || !strings.Contains(got, did)):
-		n.rig.Errorf("%s %s: got %q, %v; want %q", t.Op, t.Node, got, err, did)
+	case refused == "" && (err != nil || !strings.Contains(got, result)):
+		n.h.Errorf("%s %s: got %q, %v; want %q", t.Op, t.Node, got, err, result)
 	case refused != "" && (!errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), refused)):
-		n.rig.Errorf("%s %s: got %q, %v; want to be refused with %q", t.Op, t.Node, got, err, refused)
+		n.h.Errorf("%s %s: got %q, %v; want to be refused with %q", t.Op, t.Node, got, err, refused)
 	}
 }
 
 // Any node accepts a change, each change is idempotent, and none may cost the quorum.
-func TestMembersAreChangedByHand(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestChangeMember(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		a, b := except(nodes, leader)[0], except(nodes, leader)[1]
 		a.wantChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "is now a non-voter", "")
 		a.wantChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "nothing to do", "")
 		time.Sleep(5 * time.Second)
-		if votes(leader, b.ID()) {
-			r.Error("the autopilot promoted a demoted node")
+		if isVoter(leader, b.ID()) {
+			h.Error("the autopilot promoted a demoted node")
 		}
 		a.wantChange(members.Change{Op: members.OpDemote, Node: leader.ID()}, "", "is the leader; run")
 		b.wantChange(members.Change{Op: members.OpPromote, Node: b.ID()}, "is now a voter", "")
@@ -50,7 +50,7 @@ func TestMembersAreChangedByHand(t *testing.T) {
 		a.wantChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: b.RaftAddress()}, "nothing to do", "")
 
 		b.stop()
-		r.until(20*time.Second, "it is noticed as down", func() bool { return leader.Peers.Quorum().Reachable == 2 })
+		h.until(20*time.Second, "it is noticed as down", func() bool { return leader.Peers.Quorum().Reachable == 2 })
 		leader.wantChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, " to "+ip(9), "")
 		leader.wantChange(members.Change{Op: members.OpRemove, Node: a.ID()}, "", "which is not a quorum; bring back or remove node am")
 		leader.wantChange(members.Change{Op: members.OpDemote, Node: a.ID()}, "", "which is not a quorum")
@@ -64,16 +64,16 @@ func TestMembersAreChangedByHand(t *testing.T) {
 }
 
 // Every node knows the applied index and the last contact of every other node.
-func TestPeersSayHowFarTheyAre(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestPeersReportTheirProgress(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		nodes[0].put("x")
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		for _, n := range nodes {
 			n.Peers.ProbeAll(context.Background())
 			for _, p := range n.Status().Peers {
 				if p.Applied != n.machine.View().Index() || time.Since(p.Contact.Time) > time.Second || p.Commands == 0 {
-					r.Errorf("node %d: peer %s at index %d, last contact %v ago, command version %d", n.i, p.Name, p.Applied, time.Since(p.Contact.Time), p.Commands)
+					h.Errorf("node %d: peer %s at index %d, last contact %v ago, command version %d", n.i, p.Name, p.Applied, time.Since(p.Contact.Time), p.Commands)
 				}
 			}
 		}
@@ -83,18 +83,18 @@ func TestPeersSayHowFarTheyAre(t *testing.T) {
 
 // The autopilot removes a dead member only if that is enabled, enough voters remain, and the delay
 // has passed.
-func TestAutopilotRemovesTheDeadOnlyIfTold(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
-		nodes = append(nodes, r.start(4, peers(1, 2, 3)))
-		r.until(10*time.Second, "four voters", func() bool { return nodes[0].Peers.Quorum().Voters == 4 })
+func TestAutopilotCleanup(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
+		nodes = append(nodes, h.start(4, peers(1, 2, 3)))
+		h.until(10*time.Second, "four voters", func() bool { return nodes[0].Peers.Quorum().Voters == 4 })
 		if a := nodes[0].Members.Autopilot(); a.Cleanup || a.DeadAfterSeconds != 24*3600 || a.MinQuorum != 3 {
-			r.Errorf("by default: %+v", a)
+			h.Errorf("by default: %+v", a)
 		}
 		ctx, who := context.Background(), model.Actor{Name: "local"}
 		for _, bad := range []model.Autopilot{{Cleanup: true, MinQuorum: 3, DeadAfterSeconds: 10}, {MinQuorum: 0, DeadAfterSeconds: 3600}} {
 			if err := nodes[0].Members.SetAutopilot(ctx, who, bad); !errors.Is(err, members.ErrAutopilot) {
-				r.Errorf("%+v: %v", bad, err)
+				h.Errorf("%+v: %v", bad, err)
 			}
 		}
 		dead := except(nodes, leaderOf(nodes...))
@@ -102,19 +102,19 @@ func TestAutopilotRemovesTheDeadOnlyIfTold(t *testing.T) {
 		dead[0].stop()
 		time.Sleep(time.Minute)
 		if leaderOf(rest...).Peers.Quorum().Voters != 4 {
-			r.Fatal("a dead member was removed although cleanup is disabled")
+			h.Fatal("a dead member was removed although cleanup is disabled")
 		}
 		if err := rest[0].Members.SetAutopilot(ctx, who, model.Autopilot{Cleanup: true, DeadAfterSeconds: 600, MinQuorum: 4}); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
 		time.Sleep(10 * time.Minute)
 		if leaderOf(rest...).Peers.Quorum().Voters != 4 {
-			r.Fatal("a dead member was removed although too few voters remain")
+			h.Fatal("a dead member was removed although too few voters remain")
 		}
 		if err := rest[0].Members.SetAutopilot(ctx, who, model.Autopilot{Cleanup: true, DeadAfterSeconds: 600, MinQuorum: 3}); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
-		r.until(time.Minute, "the dead one is removed", func() bool { return leaderOf(rest...).Peers.Quorum().Voters == 3 })
+		h.until(time.Minute, "the dead one is removed", func() bool { return leaderOf(rest...).Peers.Quorum().Voters == 3 })
 		stopAll(rest...)
 	})
 }
@@ -122,18 +122,18 @@ func TestAutopilotRemovesTheDeadOnlyIfTold(t *testing.T) {
 // A node that is demoted while the leader checks whether it has caught up is not promoted.
 func TestDemotionOvertakesPromotion(t *testing.T) {
 	for after := time.Duration(0); after < 2*time.Second; after += 250 * time.Millisecond {
-		bubble(t, func(r *rig) {
-			a := r.start(1)
+		bubble(t, func(h *harness) {
+			a := h.start(1)
 			<-a.Ready()
-			r.net.Delay(ip(1), ip(2), 150*time.Millisecond)
-			b := r.start(2, peers(1))
+			h.net.Delay(ip(1), ip(2), 150*time.Millisecond)
+			b := h.start(2, peers(1))
 			defer stopAll(b, a)
-			r.until(20*time.Second, "it joins", b.Raft.IsMember)
+			h.until(20*time.Second, "it joins", b.Raft.IsMember)
 			time.Sleep(after)
 			a.wantChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "is now a non-voter", "")
 			time.Sleep(2 * time.Second)
-			if votes(a, b.ID()) {
-				r.Errorf("demoted %v after it joined, it votes", after)
+			if isVoter(a, b.ID()) {
+				h.Errorf("demoted %v after it joined, it votes", after)
 			}
 		})
 	}
@@ -142,17 +142,17 @@ func TestDemotionOvertakesPromotion(t *testing.T) {
 // A leader adds a node and loses its quorum before that entry is committed. Only the node's own log
 // lists it as a member, so it asks the next leader again (I20).
 func TestLostJoinIsRepeated(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
-		r.net.Split([]string{ip(leader.i), ip(4)}, []string{ip(rest[0].i), ip(rest[1].i)})
-		d := r.start(4, peers(leader.i))
+		h.net.Split([]string{ip(leader.i), ip(4)}, []string{ip(rest[0].i), ip(rest[1].i)})
+		d := h.start(4, peers(leader.i))
 		defer stopAll(append(nodes, d)...)
-		r.until(5*time.Second, "it has the entry that adds it", d.Raft.IsMember)
-		r.until(10*time.Second, "another leader", func() bool { return rest[0].Raft.IsLeader() || rest[1].Raft.IsLeader() })
-		r.net.Heal()
-		r.until(10*time.Second, "it votes", func() bool { return votes(rest[0], d.ID()) && d.Raft.HasQuorum() })
+		h.until(5*time.Second, "it has the entry that adds it", d.Raft.IsMember)
+		h.until(10*time.Second, "another leader", func() bool { return rest[0].Raft.IsLeader() || rest[1].Raft.IsLeader() })
+		h.net.Heal()
+		h.until(10*time.Second, "it votes", func() bool { return isVoter(rest[0], d.ID()) && d.Raft.HasQuorum() })
 		d.put("one")
 	})
 }
@@ -160,20 +160,20 @@ func TestLostJoinIsRepeated(t *testing.T) {
 // A new member that misses its removal asks again, as after a lost join.
 func TestRemovedNewMemberStaysOut(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
-		r.net.Delay(ip(leader.i), ip(4), 50*time.Millisecond)
-		d := r.start(4, peers(leader.i))
+		h.net.Delay(ip(leader.i), ip(4), 50*time.Millisecond)
+		d := h.start(4, peers(leader.i))
 		defer stopAll(append(nodes, d)...)
-		r.until(5*time.Second, "it has the entry that adds it", d.Raft.IsMember)
-		r.net.Split([]string{ip(4)}, []string{ip(1), ip(2), ip(3)})
-		r.noError(leader.remove(d.ID()))
+		h.until(5*time.Second, "it has the entry that adds it", d.Raft.IsMember)
+		h.net.Split([]string{ip(4)}, []string{ip(1), ip(2), ip(3)})
+		h.noError(leader.remove(d.ID()))
 		time.Sleep(30 * time.Second) // the leader's last request times out
-		r.net.Heal()
+		h.net.Heal()
 		time.Sleep(30 * time.Second)
 		if cfg, _ := leader.Raft.Configuration(); cfg.Has(d.ID()) {
-			r.Error("the removed node is a member again")
+			h.Error("the removed node is a member again")
 		}
 	})
 }

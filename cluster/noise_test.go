@@ -27,7 +27,7 @@ func (n *noise) bytes(i int) []byte {
 }
 
 // enrollRequest returns a well-formed enrollment request with random contents.
-func (n *noise) question() []byte {
+func (n *noise) enrollRequest() []byte {
 	kinds := []string{"join", "form", "take", "x"}
 	body, err := json.Marshal(map[string]any{"body": map[string]any{
 		"kind": kinds[n.rng.IntN(len(kinds))], "node": "nX", "request": n.bytes(1), "token": "c71d2fdfb23b",

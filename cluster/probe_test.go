@@ -12,31 +12,31 @@ import (
 )
 
 // block drops a protocol between all pairs of the given nodes.
-func (r *rig) block(p clustertest.Protocol, of ...*node) {
+func (h *harness) block(p clustertest.Protocol, of ...*node) {
 	for i, a := range of {
 		for _, b := range of[i+1:] {
-			r.net.Block(ip(a.i), ip(b.i), p)
+			h.net.Block(ip(a.i), ip(b.i), p)
 		}
 	}
 }
 
 // unblock undoes block.
-func (r *rig) unblock(p clustertest.Protocol, of ...*node) {
+func (h *harness) unblock(p clustertest.Protocol, of ...*node) {
 	for i, a := range of {
 		for _, b := range of[i+1:] {
-			r.net.Unblock(ip(a.i), ip(b.i), p)
+			h.net.Unblock(ip(a.i), ip(b.i), p)
 		}
 	}
 }
 
 // assertAllReachable fails if one of three nodes loses another within d.
-func (r *rig) stayInSight(d time.Duration, nodes ...*node) {
-	r.Helper()
+func (h *harness) assertAllReachable(d time.Duration, nodes ...*node) {
+	h.Helper()
 	for range d / (100 * time.Millisecond) {
 		time.Sleep(100 * time.Millisecond)
 		for _, n := range nodes {
 			if q := n.Peers.Quorum(); q.Reachable != 3 {
-				r.Fatalf("node %d: %+v", n.i, q)
+				h.Fatalf("node %d: %+v", n.i, q)
 			}
 		}
 	}
@@ -44,34 +44,34 @@ func (r *rig) stayInSight(d time.Duration, nodes ...*node) {
 
 // A node that cannot join because it cannot reach the leader knows that the members have a quorum,
 // for as long as their reports arrive.
-func TestWaitingNodeHearsOfTheQuorum(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
-		r.net.Split([]string{ip(4)}, []string{ip(leaderOf(nodes...).i)})
-		d := r.start(4, peers(1, 2, 3))
-		r.until(10*time.Second, "it learns of a quorum", func() bool { return d.Peers.Quorum().Elsewhere })
+func TestWaitingNodeLearnsOfTheQuorum(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
+		h.net.Split([]string{ip(4)}, []string{ip(leaderOf(nodes...).i)})
+		d := h.start(4, peers(1, 2, 3))
+		h.until(10*time.Second, "it learns of a quorum", func() bool { return d.Peers.Quorum().Elsewhere })
 		time.Sleep(20 * time.Second)
 		q := d.Peers.Quorum()
 		if q.Held || q.Voters != 0 || !q.Elsewhere || time.Since(q.ElsewhereAt) > 5*time.Second {
-			r.Errorf("it sees %+v", q)
+			h.Errorf("it sees %+v", q)
 		}
 		for _, n := range nodes {
-			r.net.Split([]string{ip(4)}, []string{ip(n.i)})
+			h.net.Split([]string{ip(4)}, []string{ip(n.i)})
 		}
-		r.until(11*time.Second, "the report expires", func() bool { return !d.Peers.Quorum().Elsewhere })
+		h.until(11*time.Second, "the report expires", func() bool { return !d.Peers.Quorum().Elsewhere })
 		stopAll(append(nodes, d)...)
 	})
 }
 
 // Gossip alone would take seconds to notice.
-func TestKilledNodeIsMissedAtOnce(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestKilledNodeIsNoticedAtOnce(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		time.Sleep(5 * time.Second)
 		dead := except(nodes, leaderOf(nodes...))[0]
 		rest := except(nodes, dead)
 		dead.crash()
-		r.until(1500*time.Millisecond, "the others notice", func() bool {
+		h.until(1500*time.Millisecond, "the others notice", func() bool {
 			for _, n := range rest {
 				_, of := n.Peers.Rank(key("x"))
 				if n.Peers.Quorum().Reachable != 2 || peerOf(n, dead.ID()).Alive || of != 2 {
@@ -80,8 +80,8 @@ func TestKilledNodeIsMissedAtOnce(t *testing.T) {
 			}
 			return true
 		})
-		again := r.start(dead.i, peers(1, 2, 3))
-		r.until(5*time.Second, "the others see it again", func() bool {
+		again := h.start(dead.i, peers(1, 2, 3))
+		h.until(5*time.Second, "the others see it again", func() bool {
 			return rest[0].Peers.Quorum().Reachable == 3 && rest[1].Peers.Quorum().Reachable == 3 && again.isReady()
 		})
 		stopAll(append(rest, again)...)
@@ -89,13 +89,13 @@ func TestKilledNodeIsMissedAtOnce(t *testing.T) {
 }
 
 // With a third of all packets lost, the nodes keep seeing each other and hold no election.
-func TestLossMakesNobodyFlap(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestPacketLossCausesNoFlapping(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		time.Sleep(5 * time.Second)
 		term := nodes[0].Status().Node.Term
 		for _, p := range [][2]int{{1, 2}, {1, 3}, {2, 3}} {
-			r.net.Loss(ip(p[0]), ip(p[1]), 0.3)
+			h.net.Loss(ip(p[0]), ip(p[1]), 0.3)
 		}
 		flaps, lost := 0, 0
 		for range 1200 {
@@ -112,7 +112,7 @@ func TestLossMakesNobodyFlap(t *testing.T) {
 			t.Errorf("in two minutes a node was unreachable in %d of 3600 samples", flaps)
 		}
 		t.Logf("without a leader %d of 3600 times, %d elections", lost, nodes[0].Status().Node.Term-term)
-		r.net.Heal()
+		h.net.Heal()
 		time.Sleep(5 * time.Second)
 		stopAll(nodes...)
 	})
@@ -120,20 +120,20 @@ func TestLossMakesNobodyFlap(t *testing.T) {
 
 // A port that is silent for two seconds out of three drops every second probe. A node that did not
 // retry early after a lost probe would lose them all.
-func TestLostAnswersInARowMakeNobodyFlap(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestConsecutiveLostProbesCauseNoFlapping(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		defer stopAll(nodes...)
 		time.Sleep(5 * time.Second)
-		r.block(clustertest.UDP, nodes...)
+		h.block(clustertest.UDP, nodes...)
 		time.Sleep(20 * time.Second) // gossip has lost them all
 		for range 20 {
-			r.block(clustertest.TCP, nodes...)
-			r.stayInSight(2*time.Second, nodes...)
-			r.unblock(clustertest.TCP, nodes...)
-			r.stayInSight(time.Second, nodes...)
+			h.block(clustertest.TCP, nodes...)
+			h.assertAllReachable(2*time.Second, nodes...)
+			h.unblock(clustertest.TCP, nodes...)
+			h.assertAllReachable(time.Second, nodes...)
 		}
-		r.net.Heal()
+		h.net.Heal()
 		time.Sleep(5 * time.Second)
 	})
 }
@@ -141,32 +141,32 @@ func TestLostAnswersInARowMakeNobodyFlap(t *testing.T) {
 // With UDP blocked, a cluster still forms, and its nodes see each other and each other's metadata,
 // and notice a dead node. Without a quorum they take turns and exchange overlays.
 func TestWithoutUDP(t *testing.T) {
-	bubble(t, func(r *rig) {
+	bubble(t, func(h *harness) {
 		for i := 1; i <= 4; i++ {
 			for j := 1; j < i; j++ {
-				r.net.Block(ip(i), ip(j), clustertest.UDP)
+				h.net.Block(ip(i), ip(j), clustertest.UDP)
 			}
 		}
-		nodes := r.trio()
-		r.stayInSight(time.Minute, nodes...)
-		r.ranks(nodes...)
+		nodes := h.trio()
+		h.assertAllReachable(time.Minute, nodes...)
+		h.ranks(nodes...)
 		nodes[1].Peers.SetDraining(true)
 		time.Sleep(3 * time.Second)
-		r.ranks(nodes[0], nodes[2])
+		h.ranks(nodes[0], nodes[2])
 		nodes[1].stop()
-		r.until(3*time.Second, "it is noticed as down", func() bool { return nodes[0].Peers.Quorum().Reachable == 2 })
-		nodes[1] = r.start(2, peers(1, 2, 3))
-		r.until(10*time.Second, "it is back", func() bool { return nodes[1].isReady() && nodes[0].Peers.Quorum().Reachable == 3 })
-		nodes = append(nodes, r.start(4, peers(1, 2, 3)))
-		r.until(20*time.Second, "four voters", func() bool { return nodes[0].Peers.Quorum().Voters == 4 && nodes[3].isReady() })
+		h.until(3*time.Second, "it is noticed as down", func() bool { return nodes[0].Peers.Quorum().Reachable == 2 })
+		nodes[1] = h.start(2, peers(1, 2, 3))
+		h.until(10*time.Second, "it is back", func() bool { return nodes[1].isReady() && nodes[0].Peers.Quorum().Reachable == 3 })
+		nodes = append(nodes, h.start(4, peers(1, 2, 3)))
+		h.until(20*time.Second, "four voters", func() bool { return nodes[0].Peers.Quorum().Voters == 4 && nodes[3].isReady() })
 		nodes[2].crash()
 		nodes[3].crash()
 		a, b := nodes[0], nodes[1]
-		r.until(5*time.Second, "the quorum is lost", func() bool { return !a.Peers.Quorum().Held && !b.Peers.Quorum().Held })
+		h.until(5*time.Second, "the quorum is lost", func() bool { return !a.Peers.Quorum().Held && !b.Peers.Quorum().Held })
 		time.Sleep(3 * time.Second)
-		r.ranks(a, b)
+		h.ranks(a, b)
 		a.Offline.Announce(a.overlay(key("x"), 1, 7))
-		r.until(time.Second, "the other node receives the overlay", func() bool { return len(b.Offline.Overlays(key("x"))) == 1 })
+		h.until(time.Second, "the other node receives the overlay", func() bool { return len(b.Offline.Overlays(key("x"))) == 1 })
 		stopAll(a, b)
 	})
 }
@@ -174,11 +174,11 @@ func TestWithoutUDP(t *testing.T) {
 // With TCP blocked, no node has a quorum but all see each other. No node therefore waits for an
 // unseen majority, and they agree on which node sends.
 func TestWithoutTCP(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		time.Sleep(5 * time.Second)
-		r.block(clustertest.TCP, nodes...)
-		r.until(5*time.Second, "all are degraded, and not cut off", func() bool {
+		h.block(clustertest.TCP, nodes...)
+		h.until(5*time.Second, "all are degraded, and not cut off", func() bool {
 			for _, n := range nodes {
 				if q := n.Peers.Quorum(); q.Held || mayHaveQuorumElsewhere(q) {
 					return false
@@ -194,9 +194,9 @@ func TestWithoutTCP(t *testing.T) {
 				}
 			}
 		}
-		r.ranks(nodes...)
-		r.net.Heal()
-		r.until(20*time.Second, "a quorum again", func() bool {
+		h.ranks(nodes...)
+		h.net.Heal()
+		h.until(20*time.Second, "a quorum again", func() bool {
 			return nodes[0].Peers.Quorum().Held && nodes[1].Peers.Quorum().Held && nodes[2].Peers.Quorum().Held
 		})
 		stopAll(nodes...)
@@ -206,18 +206,18 @@ func TestWithoutTCP(t *testing.T) {
 // The node learns by gossip that the others have a quorum, so it counts as cut off and ranks behind
 // them. They do not wait for it.
 func TestWithoutTCPOnOneNode(t *testing.T) {
-	bubble(t, func(r *rig) {
+	bubble(t, func(h *harness) {
 		regs := make(map[string]*prometheus.Registry)
-		nodes := r.trio(func(o *cluster.Options) {
+		nodes := h.trio(func(o *cluster.Options) {
 			reg := newRegistry()
 			o.Registerer, regs[o.Name] = reg, reg
 		})
 		time.Sleep(5 * time.Second)
 		lost := except(nodes, leaderOf(nodes...))[0]
 		rest := except(nodes, lost)
-		r.block(clustertest.TCP, lost, rest[0])
-		r.block(clustertest.TCP, lost, rest[1])
-		r.until(5*time.Second, "it loses the quorum", func() bool { return !lost.Peers.Quorum().Held })
+		h.block(clustertest.TCP, lost, rest[0])
+		h.block(clustertest.TCP, lost, rest[1])
+		h.until(5*time.Second, "it loses the quorum", func() bool { return !lost.Peers.Quorum().Held })
 		for range 300 {
 			if q := lost.Peers.Quorum(); q.Held || !mayHaveQuorumElsewhere(q) {
 				t.Fatalf("the node without Raft: %+v", q)
@@ -229,7 +229,7 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 				t.Errorf("it ranks %d of %d, want behind both others", rank, of)
 			}
 		}
-		r.ranks(rest...)
+		h.ranks(rest...)
 		// Gossip sees three nodes, but the leader and its follower count only two toward the
 		// quorum.
 		for _, n := range rest {
@@ -237,7 +237,7 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 			if s.Cluster.Quorum.Reachable != 2 || !s.Cluster.Quorum.Held || n.Peers.Quorum().Reachable != 3 {
 				t.Errorf("node %d: %+v", n.i, s.Cluster.Quorum)
 			}
-			if got := gather(r.T, regs[n.Name()])["tocsin_raft_voters_reachable"]; got != 2 {
+			if got := gather(h.T, regs[n.Name()])["tocsin_raft_voters_reachable"]; got != 2 {
 				t.Errorf("node %d: the metric is %v", n.i, got)
 			}
 			for _, p := range s.Peers {
@@ -246,9 +246,9 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 				}
 			}
 		}
-		r.net.Heal()
-		r.until(20*time.Second, "a quorum again", func() bool { return lost.Peers.Quorum().Held })
-		r.until(10*time.Second, "all count three again", func() bool {
+		h.net.Heal()
+		h.until(20*time.Second, "a quorum again", func() bool { return lost.Peers.Quorum().Held })
+		h.until(10*time.Second, "all count three again", func() bool {
 			return rest[0].Status().Cluster.Quorum.Reachable == 3 && rest[1].Status().Cluster.Quorum.Reachable == 3 && lost.Status().Cluster.Quorum.Reachable == 3
 		})
 		stopAll(nodes...)
@@ -256,40 +256,40 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 }
 
 // A follower that is partitioned repeatedly causes no election.
-func TestFlappingNodeElectsNobody(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestFlappingFollowerCausesNoElection(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		time.Sleep(5 * time.Second)
 		leader := leaderOf(nodes...)
 		term := leader.Status().Node.Term
 		flaps := except(nodes, leader)[0]
 		rest := except(nodes, flaps)
 		for i := range 40 {
-			r.net.Split([]string{ip(flaps.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
+			h.net.Split([]string{ip(flaps.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
 			time.Sleep(time.Duration(1+i%14) * time.Second)
-			r.net.Heal()
+			h.net.Heal()
 			time.Sleep(time.Duration(1+i%3) * time.Second)
 		}
 		if s := leader.Status(); s.Node.State != model.StateLeader || s.Node.Term != term {
 			t.Errorf("after 40 partitions of a follower, the leader is %s in term %d; it led in term %d", s.Node.State, s.Node.Term, term)
 		}
-		r.until(5*time.Second, "it follows again", func() bool { return flaps.Peers.Quorum().Held })
+		h.until(5*time.Second, "it follows again", func() bool { return flaps.Peers.Quorum().Held })
 		stopAll(nodes...)
 	})
 }
 
 // The link between the leader and one follower is broken in one direction. The node that reaches
 // both becomes the leader, every node has a quorum, and that stays so.
-func TestLeaderThatDoesNotReachAVoterGivesWay(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestLeadershipMovesToABetterConnectedVoter(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		time.Sleep(5 * time.Second)
 		leader := leaderOf(nodes...)
 		far := except(nodes, leader)[0]
 		middle := except(nodes, leader)[1]
 		term := leader.Status().Node.Term
-		r.net.Cut(ip(leader.i), ip(far.i))
-		r.until(14*time.Second, "the node that reaches both leads", func() bool {
+		h.net.Cut(ip(leader.i), ip(far.i))
+		h.until(14*time.Second, "the node that reaches both leads", func() bool {
 			return leaderOf(nodes...) == middle && leader.Peers.Quorum().Held && middle.Peers.Quorum().Held && far.Peers.Quorum().Held
 		})
 		for range 600 {
@@ -305,31 +305,31 @@ func TestLeaderThatDoesNotReachAVoterGivesWay(t *testing.T) {
 		}
 		far.put("through the middle")
 		leader.put("too")
-		r.net.Heal()
+		h.net.Heal()
 		time.Sleep(5 * time.Second)
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		stopAll(nodes...)
 	})
 }
 
 // The status stops counting an unresponsive node before gossip notices it, and its last-seen time
 // stays fixed.
-func TestSilentNodeIsNoneThatCanBeLost(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestUnresponsiveNodeIsNotCountedAsReachable(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		defer stopAll(nodes...)
 		time.Sleep(20 * time.Second)
-		looker := leaderOf(nodes...)
-		rest := except(nodes, looker)
+		observer := leaderOf(nodes...)
+		rest := except(nodes, observer)
 		silent := rest[0]
-		if q := looker.Status().Cluster.Quorum; q.Reachable != 3 {
+		if q := observer.Status().Cluster.Quorum; q.Reachable != 3 {
 			t.Fatalf("%+v", q)
 		}
-		r.net.Split([]string{ip(silent.i)}, []string{ip(looker.i), ip(rest[1].i)})
+		h.net.Split([]string{ip(silent.i)}, []string{ip(observer.i), ip(rest[1].i)})
 		began := time.Now()
-		r.until(7*time.Second, "it does not count any more", func() bool { return looker.Status().Cluster.Quorum.Reachable == 2 })
+		h.until(7*time.Second, "it does not count any more", func() bool { return observer.Status().Cluster.Quorum.Reachable == 2 })
 		lastSeen := func() time.Time {
-			for _, p := range looker.Peers.ListPeers() {
+			for _, p := range observer.Peers.ListPeers() {
 				if p.ID == silent.ID() {
 					return p.LastSeen.Time
 				}
@@ -351,14 +351,14 @@ func TestSilentNodeIsNoneThatCanBeLost(t *testing.T) {
 
 // The loss of a quorum is dated to when it was last certain, even while gossip still sees the other
 // nodes, and excludes time in which the process was suspended.
-func TestQuorumIsLostWhenItWasLastSure(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestQuorumLossIsDatedToLastContact(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		defer stopAll(nodes...)
 		time.Sleep(20 * time.Second)
 		for i, n := range nodes {
 			for _, o := range nodes[:i] {
-				r.net.Split([]string{ip(n.i)}, []string{ip(o.i)})
+				h.net.Split([]string{ip(n.i)}, []string{ip(o.i)})
 			}
 		}
 		began := time.Now()

@@ -13,71 +13,71 @@ import (
 // A deposed leader still reaches a non-voter, and its lease has not run out. Neither node may
 // claim to be up to date (I14).
 func TestCatchUpWithADeposedLeader(t *testing.T) {
-	bubble(t, func(r *rig) {
+	bubble(t, func(h *harness) {
 		longLease := func(o *cluster.Options) {
 			o.Timing.HeartbeatTimeout, o.Timing.ElectionTimeout, o.Timing.LeaderLeaseTimeout = time.Minute, time.Minute, time.Minute
 		}
-		old := r.start(1, peers(1, 2, 3), expect(3), longLease)
-		rest := []*node{r.start(2, peers(1, 2, 3), expect(3)), r.start(3, peers(1, 2, 3), expect(3))}
+		old := h.start(1, peers(1, 2, 3), expect(3), longLease)
+		rest := []*node{h.start(2, peers(1, 2, 3), expect(3)), h.start(3, peers(1, 2, 3), expect(3))}
 		time.Sleep(20 * time.Second)
-		learner := r.start(4, peers(1, 2, 3))
+		learner := h.start(4, peers(1, 2, 3))
 		defer stopAll(old, rest[0], rest[1], learner)
-		r.until(time.Minute, "the fourth node joins", learner.isReady)
-		if _, err := old.Members.ChangeMember(r.Context(), members.Change{Op: members.OpDemote, Node: learner.ID()}); err != nil {
-			r.Fatal(err)
+		h.until(time.Minute, "the fourth node joins", learner.isReady)
+		if _, err := old.Members.ChangeMember(h.Context(), members.Change{Op: members.OpDemote, Node: learner.ID()}); err != nil {
+			h.Fatal(err)
 		}
-		if err := old.Members.TransferLeadership(r.Context(), old.ID()); err != nil {
-			r.Fatal(err)
+		if err := old.Members.TransferLeadership(h.Context(), old.ID()); err != nil {
+			h.Fatal(err)
 		}
 		time.Sleep(100 * time.Millisecond)
-		if err := learner.Raft.CatchUp(r.Context()); err != nil {
-			r.Fatal(err)
+		if err := learner.Raft.CatchUp(h.Context()); err != nil {
+			h.Fatal(err)
 		}
 
-		r.net.Split([]string{ip(1), ip(4)}, []string{ip(2), ip(3)})
-		r.until(20*time.Second, "a successor", func() bool { return leaderOf(rest...) != nil })
+		h.net.Split([]string{ip(1), ip(4)}, []string{ip(2), ip(3)})
+		h.until(20*time.Second, "a successor", func() bool { return leaderOf(rest...) != nil })
 		leaderOf(rest...).put("acknowledged")
 		if leaderOf(old) == nil {
-			r.Fatal("the old leader has stepped down already")
+			h.Fatal("the old leader has stepped down already")
 		}
 		for _, n := range []*node{old, learner} {
-			if err := n.Raft.CatchUp(r.Context()); err == nil {
-				r.Errorf("node %d has caught up; has the write: %v", n.i, n.has("acknowledged"))
+			if err := n.Raft.CatchUp(h.Context()); err == nil {
+				h.Errorf("node %d has caught up; has the write: %v", n.i, n.has("acknowledged"))
 			}
 		}
 		// A leader cannot stop before it has stepped down, and this one's lease outlasts the timeout for that.
-		r.net.Heal()
-		r.until(time.Minute, "the old leader steps down", func() bool { return leaderOf(old) == nil })
+		h.net.Heal()
+		h.until(time.Minute, "the old leader steps down", func() bool { return leaderOf(old) == nil })
 	})
 }
 
 // The target of a transfer stops responding after it has shown that it has all entries. Raft
 // rejects writes until its request times out after ten seconds (hashicorp/raft issue 696).
 func TestStuckTransferDoesNotBlockWrites(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		defer stopAll(nodes...)
 		time.Sleep(5 * time.Second)
 		leader := leaderOf(nodes...)
 		to, other := except(nodes, leader)[0], except(nodes, leader)[1]
 		const delay = 50 * time.Millisecond
-		r.net.Delay(ip(leader.i), ip(to.i), delay)
+		h.net.Delay(ip(leader.i), ip(to.i), delay)
 		time.Sleep(5 * time.Second)
 
 		start := time.Now()
-		time.AfterFunc(5*delay/2, func() { r.net.Split([]string{ip(leader.i)}, []string{ip(to.i)}) })
-		ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
+		time.AfterFunc(5*delay/2, func() { h.net.Split([]string{ip(leader.i)}, []string{ip(to.i)}) })
+		ctx, cancel := context.WithTimeout(h.Context(), 2*time.Second)
 		defer cancel()
 		if err := leader.Members.TransferLeadership(ctx, to.ID()); err == nil {
-			r.Fatal("the transfer succeeded")
+			h.Fatal("the transfer succeeded")
 		}
-		ctx, cancel = context.WithTimeout(r.Context(), time.Minute)
+		ctx, cancel = context.WithTimeout(h.Context(), time.Minute)
 		defer cancel()
 		if _, err := other.Raft.Propose(ctx, silence("afterwards")); err != nil || time.Since(start) > 9*time.Second {
-			r.Errorf("writes resumed after %v: %v", time.Since(start), err)
+			h.Errorf("writes resumed after %v: %v", time.Since(start), err)
 		}
-		if !strings.Contains(r.log(leader.i), "Leadership transfer is stuck") {
-			r.Error("the transfer was not stuck")
+		if !strings.Contains(h.log(leader.i), "Leadership transfer is stuck") {
+			h.Error("the transfer was not stuck")
 		}
 	})
 }

@@ -21,11 +21,11 @@ import (
 // authorityOf returns the CA of a node's cluster, including its key.
 func authorityOf(t *testing.T, n *node) *pki.CA {
 	t.Helper()
-	r, ok := n.machine.View().Record(model.RecordPKI, "authorities")
+	h, ok := n.machine.View().Record(model.RecordPKI, "authorities")
 	if !ok {
 		t.Fatal("the state has no CA")
 	}
-	a, err := pki.ParseCARing(r.Body)
+	a, err := pki.ParseCARing(h.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,57 +54,57 @@ func pairOf(c *x509.Certificate, key *ecdsa.PrivateKey) tls.Certificate {
 }
 
 // helloResponse is a node's response to a hello.
-type said struct {
+type helloResponse struct {
 	Refused bool   `json:"refused"`
 	Why     string `json:"why"`
 	Node    string `json:"node"`
 }
 
 // tryHello is dialHello followed by closing the connection.
-func (r *rig) knock(from, to int, protocol string, shown []tls.Certificate, as model.NodeID) said {
-	r.Helper()
-	c, s := r.call(from, to, protocol, shown, as)
+func (h *harness) tryHello(from, to int, protocol string, presented []tls.Certificate, as model.NodeID) helloResponse {
+	h.Helper()
+	c, s := h.dialHello(from, to, protocol, presented, as)
 	_ = c.Close()
 	return s
 }
 
 // dialHello connects from machine from to the cluster port of machine to, and sends a hello as the
 // given node.
-func (r *rig) call(from, to int, protocol string, shown []tls.Certificate, as model.NodeID) (net.Conn, said) {
-	r.Helper()
-	d := transport.Dialer{Dial: r.net.Host(ip(from)).Dial, TLS: func() (*tls.Config, error) {
-		return &tls.Config{InsecureSkipVerify: true, Certificates: shown}, nil
+func (h *harness) dialHello(from, to int, protocol string, presented []tls.Certificate, as model.NodeID) (net.Conn, helloResponse) {
+	h.Helper()
+	d := transport.Dialer{Dial: h.net.Host(ip(from)).Dial, TLS: func() (*tls.Config, error) {
+		return &tls.Config{InsecureSkipVerify: true, Certificates: presented}, nil
 	}}
 	c, err := d.Connect(context.Background(), ip(to)+":9094", protocol)
 	if err != nil {
-		r.Fatalf("call: %v", err)
+		h.Fatalf("call: %v", err)
 	}
 	hello, _ := json.Marshal(map[string]any{"node": as})
 	_, _ = c.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(hello))), hello...))
 	var head [2]byte
 	if _, err := io.ReadFull(c, head[:]); err != nil {
-		r.Fatalf("hear the answer: %v", err)
+		h.Fatalf("hear the answer: %v", err)
 	}
 	b := make([]byte, binary.BigEndian.Uint16(head[:]))
 	if _, err := io.ReadFull(c, b); err != nil {
-		r.Fatalf("hear the answer: %v", err)
+		h.Fatalf("hear the answer: %v", err)
 	}
-	var s said
+	var s helloResponse
 	if err := json.Unmarshal(b, &s); err != nil {
-		r.Fatal(err)
+		h.Fatal(err)
 	}
 	return c, s
 }
 
 // Every kind of bad certificate is tried on every protocol that requires a good one.
-func TestStrangersAreRefusedAndToldWhy(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a, blue := r.start(1, secure), r.start(9, secure)
+func TestBadCertificatesAreRefusedWithAReason(t *testing.T) {
+	bubble(t, func(h *harness) {
+		a, blue := h.start(1, secure), h.start(9, secure)
 		<-a.Ready()
 		<-blue.Ready()
-		r.until(5*time.Second, "a good certificate is accepted", func() bool {
+		h.until(5*time.Second, "a good certificate is accepted", func() bool {
 			ours := certificateOf(t, authorityOf(t, a), "n7", time.Now())
-			return !r.knock(7, 1, transport.ProtocolRPC, []tls.Certificate{ours}, "n7").Refused
+			return !h.tryHello(7, 1, transport.ProtocolRPC, []tls.Certificate{ours}, "n7").Refused
 		})
 		ours, theirs := authorityOf(t, a), authorityOf(t, blue)
 		impostor, err := pki.NewCA(ours.Cluster(), time.Now())
@@ -136,18 +136,18 @@ func TestStrangersAreRefusedAndToldWhy(t *testing.T) {
 			}
 			from := 20 + i // the log has one line per peer and minute
 			for _, protocol := range []string{transport.ProtocolRaft, transport.ProtocolRPC} {
-				got := r.knock(from, 1, protocol, c.shown, c.as)
+				got := h.tryHello(from, 1, protocol, c.shown, c.as)
 				if !got.Refused || !strings.Contains(got.Why, c.want) {
-					r.Errorf("%s, %s: got %+v, want %q", c.name, protocol, got, c.want)
+					h.Errorf("%s, %s: got %+v, want %q", c.name, protocol, got, c.want)
 				}
 			}
 			want := 1
 			if c.quiet {
 				want = 0
 			}
-			if lines := linesOf(r.log(1), "Refused incoming cluster connection", ip(from)); len(lines) != want ||
+			if lines := linesOf(h.log(1), "Refused incoming cluster connection", ip(from)); len(lines) != want ||
 				want == 1 && !strings.Contains(strings.ReplaceAll(lines[0], `\"`, `"`), c.want[:20]) {
-				r.Errorf("%s: the log has %q", c.name, lines)
+				h.Errorf("%s: the log has %q", c.name, lines)
 			}
 		}
 		stopAll(a, blue)
@@ -169,28 +169,28 @@ next:
 	return out
 }
 
-func TestPlainTCPIsToldThatThisIsTLS(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a := r.start(1, secure)
+func TestPlainTCPGetsATLSHint(t *testing.T) {
+	bubble(t, func(h *harness) {
+		a := h.start(1, secure)
 		<-a.Ready()
 		for i, text := range []string{"tcs\x00\x0ctocsin-rpc/1", "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "hello hello hello\n"} {
-			c, err := r.net.Host(ip(20+i)).Dial(context.Background(), ip(1)+":9094")
+			c, err := h.net.Host(ip(20+i)).Dial(context.Background(), ip(1)+":9094")
 			if err != nil {
-				r.Fatal(err)
+				h.Fatal(err)
 			}
 			if _, err := c.Write([]byte(text)); err != nil {
-				r.Fatal(err)
+				h.Fatal(err)
 			}
 			b, _ := io.ReadAll(c)
 			_ = c.Close()
 			if !strings.Contains(string(b), "requires TLS") {
-				r.Errorf("the response to %q is %q", text, b)
+				h.Errorf("the response to %q is %q", text, b)
 			}
 			if strings.HasPrefix(text, "GET") != strings.HasPrefix(string(b), "HTTP/1.0 400 ") {
-				r.Errorf("the response to %q is %q", text, b)
+				h.Errorf("the response to %q is %q", text, b)
 			}
-			if lines := linesOf(r.log(1), "does not use TLS", ip(20+i)); len(lines) != 1 {
-				r.Errorf("%q: the log has %q", text, lines)
+			if lines := linesOf(h.log(1), "does not use TLS", ip(20+i)); len(lines) != 1 {
+				h.Errorf("%q: the log has %q", text, lines)
 			}
 		}
 		a.stop()
@@ -198,37 +198,37 @@ func TestPlainTCPIsToldThatThisIsTLS(t *testing.T) {
 }
 
 func TestRemovedNodeIsRefused(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure)
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure)
 		leader := leaderOf(nodes...)
 		gone := except(nodes, leader)[0]
 		rest := except(nodes, gone)
 		if err := leader.remove(gone.ID()); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
-		shown := []tls.Certificate{certificateOf(t, authorityOf(t, leader), gone.ID(), time.Now())}
+		presented := []tls.Certificate{certificateOf(t, authorityOf(t, leader), gone.ID(), time.Now())}
 		for _, n := range rest {
-			r.until(5*time.Second, "refusal", func() bool {
-				got := r.knock(gone.i, n.i, transport.ProtocolRPC, shown, gone.ID())
+			h.until(5*time.Second, "refusal", func() bool {
+				got := h.tryHello(gone.i, n.i, transport.ProtocolRPC, presented, gone.ID())
 				return got.Refused && strings.Contains(got.Why, "was removed from the cluster: "+string(gone.ID()))
 			})
 		}
-		r.until(time.Minute, "the removed node knows", func() bool { return gone.Status().Node.State == model.StateRemoved })
-		r.until(time.Minute, "the removed node logs the refusal", func() bool {
-			return len(linesOf(r.log(gone.i), "Peer refused this node", "was removed")) > 0
+		h.until(time.Minute, "the removed node knows", func() bool { return gone.Status().Node.State == model.StateRemoved })
+		h.until(time.Minute, "the removed node logs the refusal", func() bool {
+			return len(linesOf(h.log(gone.i), "Peer refused this node", "was removed")) > 0
 		})
 		// The node does not rejoin by itself, with its data directory or with a token, but an
 		// operator can add it again.
 		gone.stop()
-		gone = r.start(gone.i, secure, peers(1, 2, 3))
+		gone = h.start(gone.i, secure, peers(1, 2, 3))
 		time.Sleep(20 * time.Second)
 		if s := gone.Status(); s.Node.State != model.StateRemoved {
-			r.Errorf("the removed node is %s", s.Node.State)
+			h.Errorf("the removed node is %s", s.Node.State)
 		}
 		if err := leader.Members.AddPeer(context.Background(), gone.ID(), gone.RaftAddress()); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
-		r.until(20*time.Second, "member again", func() bool { return votes(leader, gone.ID()) && gone.Peers.Quorum().Held })
+		h.until(20*time.Second, "member again", func() bool { return isVoter(leader, gone.ID()) && gone.Peers.Quorum().Held })
 		gone.put("again")
 		stopAll(append(rest, gone)...)
 	})
@@ -237,14 +237,14 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 // A removed node has the CA's key and can renew its certificate, so it must be remembered for
 // longer than a certificate is valid.
 func TestRemovedNodesAreNotForgotten(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure)
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure)
 		var ids []model.NodeID
 		remove := func(of []*node) []*node {
 			leader := leaderOf(of...)
 			gone := except(of, leader)[0]
 			if err := leader.remove(gone.ID()); err != nil {
-				r.Fatal(err)
+				h.Fatal(err)
 			}
 			ids = append(ids, gone.ID())
 			return except(of, gone)
@@ -254,15 +254,15 @@ func TestRemovedNodesAreNotForgotten(t *testing.T) {
 		stopAll(nodes...)
 		time.Sleep(3 * pki.NodeLifetime)
 		for i, n := range rest {
-			rest[i] = r.start(n.i, secure, peers(1, 2, 3))
+			rest[i] = h.start(n.i, secure, peers(1, 2, 3))
 		}
-		r.until(20*time.Second, "ready", func() bool { return rest[0].isReady() && rest[1].isReady() })
+		h.until(20*time.Second, "ready", func() bool { return rest[0].isReady() && rest[1].isReady() })
 		last := remove(rest)[0]
 		time.Sleep(5 * time.Second)
 		for _, id := range ids {
-			shown := []tls.Certificate{certificateOf(t, authorityOf(t, last), id, time.Now())}
-			if got := r.knock(9, last.i, transport.ProtocolRPC, shown, id); !got.Refused || !strings.Contains(got.Why, "was removed") {
-				r.Errorf("the response to removed node %s is %+v", id, got)
+			presented := []tls.Certificate{certificateOf(t, authorityOf(t, last), id, time.Now())}
+			if got := h.tryHello(9, last.i, transport.ProtocolRPC, presented, id); !got.Refused || !strings.Contains(got.Why, "was removed") {
+				h.Errorf("the response to removed node %s is %+v", id, got)
 			}
 		}
 		stopAll(rest...)
@@ -271,21 +271,21 @@ func TestRemovedNodesAreNotForgotten(t *testing.T) {
 
 // A removed leader cannot record its own removal, so the next leader does.
 func TestRemovedLeaderIsRefused(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure)
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure)
 		gone := leaderOf(nodes...)
 		rest := except(nodes, gone)
-		shown := []tls.Certificate{certificateOf(t, authorityOf(t, gone), gone.ID(), time.Now())}
+		presented := []tls.Certificate{certificateOf(t, authorityOf(t, gone), gone.ID(), time.Now())}
 		if err := rest[0].remove(gone.ID()); err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
 		for _, n := range rest {
-			if got := r.knock(gone.i, n.i, transport.ProtocolRPC, shown, gone.ID()); !got.Refused || !strings.Contains(got.Why, "was removed from the cluster") {
-				r.Errorf("node %d responds to the removed leader with %+v", n.i, got)
+			if got := h.tryHello(gone.i, n.i, transport.ProtocolRPC, presented, gone.ID()); !got.Refused || !strings.Contains(got.Why, "was removed from the cluster") {
+				h.Errorf("node %d responds to the removed leader with %+v", n.i, got)
 			}
 			if _, ok := n.machine.View().Node(gone.ID()); ok {
-				r.Errorf("node %d keeps the record of the removed leader", n.i)
+				h.Errorf("node %d keeps the record of the removed leader", n.i)
 			}
 		}
 		rest[0].put("without")
@@ -294,11 +294,11 @@ func TestRemovedLeaderIsRefused(t *testing.T) {
 }
 
 // Repeated connections without a certificate do not use up the slots that members need.
-func TestAStrangerKeepsNobodyOut(t *testing.T) {
-	bubble(t, func(r *rig) {
-		a := r.start(1, secure)
+func TestUntrustedConnectionsDoNotBlockMembers(t *testing.T) {
+	bubble(t, func(h *harness) {
+		a := h.start(1, secure)
 		<-a.Ready()
-		d := transport.Dialer{Dial: r.net.Host(ip(50)).Dial, TLS: func() (*tls.Config, error) {
+		d := transport.Dialer{Dial: h.net.Host(ip(50)).Dial, TLS: func() (*tls.Config, error) {
 			return &tls.Config{InsecureSkipVerify: true}, nil
 		}}
 		for range 100 {
@@ -308,32 +308,32 @@ func TestAStrangerKeepsNobodyOut(t *testing.T) {
 			}
 			defer c.Close()
 		}
-		shown := []tls.Certificate{certificateOf(t, authorityOf(t, a), "member", time.Now())}
-		if got := r.knock(9, 1, transport.ProtocolRPC, shown, "member"); got.Refused {
-			r.Errorf("the response to a member is %+v", got)
+		presented := []tls.Certificate{certificateOf(t, authorityOf(t, a), "member", time.Now())}
+		if got := h.tryHello(9, 1, transport.ProtocolRPC, presented, "member"); got.Refused {
+			h.Errorf("the response to a member is %+v", got)
 		}
 		a.stop()
 	})
 }
 
 // Random bytes on the cluster port neither disturb a member nor flood its log.
-func TestNoiseHarmsNothing(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure)
+func TestRandomInputIsHarmless(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure)
 		noise := newNoise(42)
 		for i := range 400 {
-			c, err := r.net.Host(ip(50)).Dial(context.Background(), ip(1)+":9094")
+			c, err := h.net.Host(ip(50)).Dial(context.Background(), ip(1)+":9094")
 			if err != nil {
-				r.Fatal(err)
+				h.Fatal(err)
 			}
 			_, _ = c.Write(noise.bytes(i))
 			_ = c.Close()
 		}
 		time.Sleep(6 * time.Second)
-		enrolNoise(r, noise, 200)
-		streams, packets, err := r.net.Host(ip(51)).Bind(9094)
+		enrollNoise(h, noise, 200)
+		streams, packets, err := h.net.Host(ip(51)).Bind(9094)
 		if err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
 		for i := range 1000 {
 			_, _ = packets.WriteTo(noise.bytes(i), &net.UDPAddr{IP: net.ParseIP(ip(1)), Port: 9094})
@@ -342,22 +342,22 @@ func TestNoiseHarmsNothing(t *testing.T) {
 		for _, n := range nodes {
 			n.put("after" + string(n.ID()))
 			if s := n.Status(); s.Cluster.Quorum.Reachable != 3 {
-				r.Errorf("node %d sees %d of 3 voters", n.i, s.Cluster.Quorum.Reachable)
+				h.Errorf("node %d sees %d of 3 voters", n.i, s.Cluster.Quorum.Reachable)
 			}
 		}
-		if lines := linesOf(r.log(1), "level=WARN", ip(50)); len(lines) > 4 {
-			r.Errorf("the log was flooded with %d lines: %q ...", len(lines), lines[:4])
+		if lines := linesOf(h.log(1), "level=WARN", ip(50)); len(lines) > 4 {
+			h.Errorf("the log was flooded with %d lines: %q ...", len(lines), lines[:4])
 		}
-		if lines := linesOf(r.log(1), "level=WARN", ip(51)); len(lines) > 4 {
-			r.Errorf("the log was flooded with %d lines: %q ...", len(lines), lines[:4])
+		if lines := linesOf(h.log(1), "level=WARN", ip(51)); len(lines) > 4 {
+			h.Errorf("the log was flooded with %d lines: %q ...", len(lines), lines[:4])
 		}
 		stopAll(nodes...)
 	})
 }
 
 // enrollNoise sends noise on the enrollment protocol, which needs no certificate.
-func enrolNoise(r *rig, noise *noise, times int) {
-	d := transport.Dialer{Dial: r.net.Host(ip(50)).Dial, TLS: func() (*tls.Config, error) {
+func enrollNoise(h *harness, noise *noise, times int) {
+	d := transport.Dialer{Dial: h.net.Host(ip(50)).Dial, TLS: func() (*tls.Config, error) {
 		return &tls.Config{InsecureSkipVerify: true}, nil
 	}}
 	for i := range times {
@@ -371,7 +371,7 @@ func enrolNoise(r *rig, noise *noise, times int) {
 			body = append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 		}
 		if i%4 == 0 {
-			body = noise.question()
+			body = noise.enrollRequest()
 		}
 		_, _ = c.Write(body)
 		if i%3 == 0 {

@@ -8,7 +8,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-func named(name string) option { return func(o *cluster.Options) { o.Name = name } }
+func withName(name string) option { return func(o *cluster.Options) { o.Name = name } }
 
 // voters returns the names of the voters as n sees them.
 func (n *node) voters() (out []string) {
@@ -23,21 +23,21 @@ func (n *node) voters() (out []string) {
 // A machine that returns with an empty data directory at another address replaces its former node,
 // even before that node has been noticed as dead.
 func TestKilledNodeIsReplaced(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure, peers(4))
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure, peers(4))
 		nodes[0].kill()
-		again := r.start(4, secure, peers(2, 3, 4), named(nodes[0].Name()))
-		r.until(5*time.Second, "it follows", func() bool { return again.Status().Node.State == model.StateFollower })
+		again := h.start(4, secure, peers(2, 3, 4), withName(nodes[0].Name()))
+		h.until(5*time.Second, "it follows", func() bool { return again.Status().Node.State == model.StateFollower })
 		// A machine that only reboots must not be replaced.
 		time.Sleep(50 * time.Second)
-		if votes(again, again.ID()) {
+		if isVoter(again, again.ID()) {
 			t.Error("the old one was replaced at once")
 		}
-		r.until(30*time.Second, "it votes", func() bool { return votes(again, again.ID()) })
+		h.until(30*time.Second, "it votes", func() bool { return isVoter(again, again.ID()) })
 		if got := again.voters(); len(got) != 3 {
 			t.Errorf("voters: %v, want three", got)
 		}
-		r.until(time.Minute, "no node lists the old member", func() bool {
+		h.until(time.Minute, "no node lists the old member", func() bool {
 			return len(nodes[1].Peers.ListPeers()) == 3 && len(nodes[2].Peers.ListPeers()) == 3 && len(again.Peers.ListPeers()) == 3
 		})
 		stopAll(nodes[1], nodes[2], again)
@@ -45,20 +45,20 @@ func TestKilledNodeIsReplaced(t *testing.T) {
 }
 
 // A new node does not replace a live node of the same name, nor a partitioned node of another name.
-func TestLivingNodesKeepTheirVote(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestLiveNodesAreNotReplaced(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
-		r.cutOff(rest[0], nodes)
-		fourth := r.start(4, peers(1, 2, 3), named(rest[1].Name()))
-		r.until(20*time.Second, "it votes", func() bool { return votes(leader, fourth.ID()) })
+		h.cutOff(rest[0], nodes)
+		fourth := h.start(4, peers(1, 2, 3), withName(rest[1].Name()))
+		h.until(20*time.Second, "it votes", func() bool { return isVoter(leader, fourth.ID()) })
 		time.Sleep(time.Minute)
 		if got := leader.voters(); len(got) != 4 {
 			t.Errorf("voters: %v, want four", got)
 		}
-		r.net.Heal()
-		r.until(20*time.Second, "it is back", func() bool { return rest[0].Peers.Quorum().Held })
+		h.net.Heal()
+		h.until(20*time.Second, "it is back", func() bool { return rest[0].Peers.Quorum().Held })
 		stopAll(append(nodes, fourth)...)
 	})
 }

@@ -24,7 +24,7 @@ import (
 )
 
 // harness is an in-memory network on which nodes can be started, inside a synctest bubble.
-type rig struct {
+type harness struct {
 	*testing.T
 	net  *clustertest.Network
 	root string
@@ -32,14 +32,14 @@ type rig struct {
 	logs map[int]*strings.Builder
 	// commandVersion is the newest command version of the nodes that start next. Zero means
 	// command.Version.
-	knows uint32
+	commandVersion uint32
 }
 
 // node is a running node with its files.
 type node struct {
 	*cluster.Node
 	i       int
-	rig     *rig
+	h       *harness
 	state   *store.State
 	machine *fsm.Machine
 	local   *store.Local
@@ -48,11 +48,11 @@ type node struct {
 }
 
 // bubble runs f in a synctest bubble, which fails if a goroutine outlives it.
-func bubble(t *testing.T, f func(r *rig)) {
+func bubble(t *testing.T, f func(h *harness)) {
 	t.Helper()
 	root := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		f(&rig{T: t, net: clustertest.New(1), root: root, logs: make(map[int]*strings.Builder)})
+		f(&harness{T: t, net: clustertest.New(1), root: root, logs: make(map[int]*strings.Builder)})
 		clustertest.Drain()
 	})
 }
@@ -71,14 +71,14 @@ func expect(n int) option { return func(o *cluster.Options) { o.BootstrapExpect 
 
 func ip(i int) string { return fmt.Sprintf("10.0.0.%d", i) }
 
-func (r *rig) dir(i int) string { return filepath.Join(r.root, fmt.Sprintf("node%d", i)) }
+func (h *harness) dir(i int) string { return filepath.Join(h.root, fmt.Sprintf("node%d", i)) }
 
 // start starts a node on machine i, with that machine's data directory.
-func (r *rig) start(i int, more ...option) *node {
-	r.Helper()
-	n, err := r.open(i, more...)
+func (h *harness) start(i int, more ...option) *node {
+	h.Helper()
+	n, err := h.open(i, more...)
 	if err != nil {
-		r.Fatalf("open node %d: %v", i, err)
+		h.Fatalf("open node %d: %v", i, err)
 	}
 	n.run()
 	return n
@@ -92,21 +92,21 @@ func (n *node) run() {
 	go func() { n.done <- n.Run(ctx) }()
 }
 
-func (r *rig) open(i int, more ...option) (*node, error) {
-	r.Helper()
-	host := r.net.Host(ip(i))
-	if err := os.MkdirAll(r.dir(i), 0o700); err != nil {
+func (h *harness) open(i int, more ...option) (*node, error) {
+	h.Helper()
+	host := h.net.Host(ip(i))
+	if err := os.MkdirAll(h.dir(i), 0o700); err != nil {
 		return nil, err
 	}
-	n := &node{i: i, rig: r}
+	n := &node{i: i, h: h}
 	var err error
-	if n.state, err = store.OpenState(filepath.Join(r.dir(i), "state.db"), store.Options{NoSync: true}); err != nil {
+	if n.state, err = store.OpenState(filepath.Join(h.dir(i), "state.db"), store.Options{NoSync: true}); err != nil {
 		return nil, err
 	}
-	if n.local, err = store.OpenLocal(filepath.Join(r.dir(i), "local.db"), store.Options{NoSync: true}); err != nil {
+	if n.local, err = store.OpenLocal(filepath.Join(h.dir(i), "local.db"), store.Options{NoSync: true}); err != nil {
 		return nil, err
 	}
-	if n.machine, err = fsm.Open(fsm.Options{State: n.state, MaxVersion: r.knows}); err != nil {
+	if n.machine, err = fsm.Open(fsm.Options{State: n.state, MaxVersion: h.commandVersion}); err != nil {
 		return nil, err
 	}
 	stream, packets, err := host.Bind(9094)
@@ -114,14 +114,14 @@ func (r *rig) open(i int, more ...option) (*node, error) {
 		return nil, err
 	}
 	opts := cluster.Options{
-		DataDir:    r.dir(i),
+		DataDir:    h.dir(i),
 		Name:       fmt.Sprintf("am%d", i),
 		Version:    "test",
 		GossipBind: host.Address(9094),
 		APIAddress: host.Address(9093),
 		Machine:    n.machine,
 		Local:      n.local,
-		Logger:     slog.New(slog.NewTextHandler(&tagged{r, i}, &slog.HandlerOptions{Level: logLevel()})),
+		Logger:     slog.New(slog.NewTextHandler(&logWriter{h, i}, &slog.HandlerOptions{Level: logLevel()})),
 		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: host.Dial, Resolve: host.Resolve},
 	}
 	for _, f := range more {
@@ -145,12 +145,12 @@ func logLevel() slog.Level {
 }
 
 // logWriter collects a node's log, and prints it if the test is verbose.
-type tagged struct {
-	r *rig
+type logWriter struct {
+	r *harness
 	i int
 }
 
-func (w *tagged) Write(b []byte) (int, error) {
+func (w *logWriter) Write(b []byte) (int, error) {
 	w.r.mu.Lock()
 	defer w.r.mu.Unlock()
 	if w.r.logs[w.i] == nil {
@@ -162,21 +162,21 @@ func (w *tagged) Write(b []byte) (int, error) {
 	return w.r.logs[w.i].Write(b)
 }
 
-func (r *rig) log(i int) string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.logs[i] == nil {
+func (h *harness) log(i int) string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.logs[i] == nil {
 		return ""
 	}
-	return r.logs[i].String()
+	return h.logs[i].String()
 }
 
 // stop shuts a node down gracefully.
 func (n *node) stop() {
-	n.rig.Helper()
+	n.h.Helper()
 	n.cancel()
 	if err := <-n.done; err != nil {
-		n.rig.Errorf("node %d ended with: %v", n.i, err)
+		n.h.Errorf("node %d ended with: %v", n.i, err)
 	}
 	n.closeFiles()
 }
@@ -184,15 +184,15 @@ func (n *node) stop() {
 // kill stops a node as if its machine lost power: it neither transfers leadership nor notifies its
 // peers.
 func (n *node) kill() {
-	n.rig.Helper()
+	n.h.Helper()
 	for i := 1; i < 10; i++ {
 		if i != n.i {
-			n.rig.net.Split([]string{ip(n.i)}, []string{ip(i)})
+			n.h.net.Split([]string{ip(n.i)}, []string{ip(i)})
 		}
 	}
-	n.rig.net.Crash(ip(n.i))
+	n.h.net.Crash(ip(n.i))
 	if err := n.Node.Close(); err != nil {
-		n.rig.Logf("node %d closed with: %v", n.i, err)
+		n.h.Logf("node %d closed with: %v", n.i, err)
 	}
 	<-n.done
 	n.closeFiles()
@@ -211,12 +211,12 @@ func (n *node) closeFiles() {
 }
 
 // until waits for ok in the bubble's time, and returns how long that took.
-func (r *rig) until(limit time.Duration, what string, ok func() bool) time.Duration {
-	r.Helper()
+func (h *harness) until(limit time.Duration, what string, ok func() bool) time.Duration {
+	h.Helper()
 	begin := time.Now()
 	for !ok() {
 		if time.Since(begin) > limit {
-			r.Fatalf("%s: not within %v", what, limit)
+			h.Fatalf("%s: not within %v", what, limit)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -225,7 +225,7 @@ func (r *rig) until(limit time.Duration, what string, ok func() bool) time.Durat
 
 // remove removes a member, even if that costs the quorum.
 func (n *node) remove(id model.NodeID) error {
-	_, err := n.Members.ChangeMember(n.rig.Context(), members.Change{Op: members.OpRemove, Node: id, Force: true})
+	_, err := n.Members.ChangeMember(n.h.Context(), members.Change{Op: members.OpRemove, Node: id, Force: true})
 	return err
 }
 
@@ -239,13 +239,13 @@ func (n *node) isReady() bool {
 }
 
 // trio starts three nodes, and waits until they have bootstrapped a cluster and all take turns.
-func (r *rig) trio(more ...option) []*node {
-	r.Helper()
+func (h *harness) trio(more ...option) []*node {
+	h.Helper()
 	var out []*node
 	for i := 1; i <= 3; i++ {
-		out = append(out, r.start(i, append([]option{peers(1, 2, 3), expect(3)}, more...)...))
+		out = append(out, h.start(i, append([]option{peers(1, 2, 3), expect(3)}, more...)...))
 	}
-	r.until(10*time.Second, "three nodes ready", func() bool {
+	h.until(10*time.Second, "three nodes ready", func() bool {
 		for _, n := range out {
 			if _, of := n.Peers.Rank(key("x")); !n.isReady() || of != 3 {
 				return false
@@ -291,18 +291,18 @@ func silence(id string) command.Command {
 
 // put writes a silence through n, and fails the test on an error.
 func (n *node) put(id string) {
-	n.rig.Helper()
+	n.h.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
 	rs, err := n.Raft.Propose(ctx, silence(id))
 	if err != nil {
-		n.rig.Fatalf("put %s through node %d: %v", id, n.i, err)
+		n.h.Fatalf("put %s through node %d: %v", id, n.i, err)
 	}
 	if !rs[0].OK() {
-		n.rig.Fatalf("put %s through node %d: %v %s", id, n.i, rs[0].Code, rs[0].Detail)
+		n.h.Fatalf("put %s through node %d: %v %s", id, n.i, rs[0].Code, rs[0].Detail)
 	}
 	if !n.has(id) {
-		n.rig.Errorf("node %d does not see the silence %s that it has just acknowledged (I14)", n.i, id)
+		n.h.Errorf("node %d does not see the silence %s that it has just acknowledged (I14)", n.i, id)
 	}
 }
 
@@ -333,9 +333,9 @@ func (n *node) claim(k model.DeliveryKey, t model.Token) (model.Grant, error) {
 }
 
 // sameIndex waits until all nodes have applied the same entries.
-func (r *rig) sameIndex(nodes ...*node) {
-	r.Helper()
-	r.until(10*time.Second, "equal index", func() bool {
+func (h *harness) sameIndex(nodes ...*node) {
+	h.Helper()
+	h.until(10*time.Second, "equal index", func() bool {
 		for _, n := range nodes[1:] {
 			if n.machine.View().Index() != nodes[0].machine.View().Index() {
 				return false
@@ -346,12 +346,12 @@ func (r *rig) sameIndex(nodes ...*node) {
 }
 
 // sameState checks that all nodes reach the same state (I5).
-func (r *rig) sameState(nodes ...*node) {
-	r.Helper()
-	r.sameIndex(nodes...)
+func (h *harness) sameState(nodes ...*node) {
+	h.Helper()
+	h.sameIndex(nodes...)
 	for _, n := range nodes[1:] {
 		if a, b := nodes[0].machine.View(), n.machine.View(); a.Index() == b.Index() && a.Checksum() != b.Checksum() {
-			r.Errorf("nodes %d and %d differ at index %d (I5)", nodes[0].i, n.i, a.Index())
+			h.Errorf("nodes %d and %d differ at index %d (I5)", nodes[0].i, n.i, a.Index())
 		}
 	}
 }

@@ -22,78 +22,78 @@ func withToken(t pki.Token) option {
 // offlineToken returns a token that is not tied to a CA.
 func offlineToken() pki.Token { return pki.NewToken(pki.Fingerprint{}, time.Time{}) }
 
-func TestOpenClusterSpeaksTLSFromTheFirstMinute(t *testing.T) {
-	bubble(t, func(r *rig) {
+func TestOpenClusterUsesTLSFromTheStart(t *testing.T) {
+	bubble(t, func(h *harness) {
 		begin := time.Now()
-		a := r.start(1, secure)
+		a := h.start(1, secure)
 		<-a.Ready()
 		if took := time.Since(begin); took > time.Second {
-			r.Errorf("ready after %v, want within a second", took)
+			h.Errorf("ready after %v, want within a second", took)
 		}
 		a.put("before")
 		begin = time.Now()
-		b := r.start(2, secure, peers(1))
+		b := h.start(2, secure, peers(1))
 		<-b.Ready()
-		r.until(2*time.Second, "the vote", func() bool { return votes(b, b.ID()) })
+		h.until(2*time.Second, "the vote", func() bool { return isVoter(b, b.ID()) })
 		if took := time.Since(begin); took > 2*time.Second {
-			r.Errorf("joining took %v, want within 2 s", took)
+			h.Errorf("joining took %v, want within 2 s", took)
 		}
 		b.put("after")
-		r.sameState(a, b)
-		if !strings.Contains(r.log(2), `trusted_by="peer address"`) {
-			r.Errorf("the new node does not log why it trusts the cluster:\n%s", r.log(2))
+		h.sameState(a, b)
+		if !strings.Contains(h.log(2), `trusted_by="peer address"`) {
+			h.Errorf("the new node does not log why it trusts the cluster:\n%s", h.log(2))
 		}
 		stopAll(b, a)
-		a, b = r.start(1, secure), r.start(2, secure, peers(1))
-		r.until(10*time.Second, "both again", func() bool { return a.isReady() && b.isReady() })
+		a, b = h.start(1, secure), h.start(2, secure, peers(1))
+		h.until(10*time.Second, "both again", func() bool { return a.isReady() && b.isReady() })
 		b.put("again")
 		stopAll(b, a)
 	})
 }
 
 func TestEmptyNodesFormAnOpenCluster(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio(secure)
+	bubble(t, func(h *harness) {
+		nodes := h.trio(secure)
 		for _, n := range nodes {
 			n.put("s" + string(n.ID()))
 		}
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		stopAll(nodes...)
 	})
 }
 
 func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
-	bubble(t, func(r *rig) {
+	bubble(t, func(h *harness) {
 		token := offlineToken()
-		nodes := r.trio(withToken(token))
+		nodes := h.trio(withToken(token))
 		for _, n := range nodes {
 			n.put("s" + string(n.ID()))
 		}
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		// A node with the token joins. A node with no token or another token does not.
-		d := r.start(4, withToken(token), peers(1, 2, 3))
+		d := h.start(4, withToken(token), peers(1, 2, 3))
 		<-d.Ready()
-		none := r.start(5, secure, peers(1, 2, 3))
-		other := r.start(6, withToken(offlineToken()), peers(1, 2, 3))
+		none := h.start(5, secure, peers(1, 2, 3))
+		other := h.start(6, withToken(offlineToken()), peers(1, 2, 3))
 		time.Sleep(30 * time.Second)
 		for _, n := range []*node{none, other} {
 			if s := n.Status(); s.Node.State != model.StateWaiting {
-				r.Errorf("node %d is %s", n.i, s.Node.State)
+				h.Errorf("node %d is %s", n.i, s.Node.State)
 			}
-			r.Logf("node %d waits for: %s", n.i, n.Status().Node.Waiting)
+			h.Logf("node %d waits for: %s", n.i, n.Status().Node.Waiting)
 		}
 		if s := none.Status(); !strings.Contains(s.Node.Waiting, "the cluster is closed and no join token was presented") ||
 			!strings.Contains(s.Node.Next, "--cluster.join-token-file") {
-			r.Errorf("a node without a token waits for %q", s.Node.Waiting)
+			h.Errorf("a node without a token waits for %q", s.Node.Waiting)
 		}
-		if said := strings.Count(r.log(1), "Refused a joining node"); said < 1 || said > 2 {
-			r.Errorf("the cluster logged %d refusals of two nodes:\n%s", said, r.log(1))
+		if logged := strings.Count(h.log(1), "Refused a joining node"); logged < 1 || logged > 2 {
+			h.Errorf("the cluster logged %d refusals of two nodes:\n%s", logged, h.log(1))
 		}
-		if strings.Contains(r.log(1), "Refused gossip") {
-			r.Error("a node without the key sent gossip")
+		if strings.Contains(h.log(1), "Refused gossip") {
+			h.Error("a node without the key sent gossip")
 		}
 		if s := other.Status(); !strings.Contains(s.Node.Waiting, "join token is wrong") {
-			r.Errorf("a node with a wrong token waits for %q", s.Node.Waiting)
+			h.Errorf("a node with a wrong token waits for %q", s.Node.Waiting)
 		}
 		// Removing a node warns that it still has the keys.
 		nodes[0].wantChange(members.Change{Op: members.OpRemove, Node: d.ID()}, "`tocsin raft keys rotate ca` and `tocsin raft keys rotate gossip`", "")

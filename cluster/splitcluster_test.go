@@ -18,16 +18,16 @@ import (
 )
 
 // isolate partitions a running machine from all others.
-func (r *rig) partOff(i int) {
+func (h *harness) isolate(i int) {
 	for o := 1; o <= 3; o++ {
 		if o != i {
-			r.net.Split([]string{ip(i)}, []string{ip(o)})
+			h.net.Split([]string{ip(i)}, []string{ip(o)})
 		}
 	}
 }
 
 // splitRelations returns the relation that n reports for each node of a second cluster.
-func (n *node) sees() map[model.NodeID]model.Relation {
+func (n *node) splitRelations() map[model.NodeID]model.Relation {
 	out := make(map[model.NodeID]model.Relation)
 	for _, v := range n.Status().Cluster.SplitClusterNodes {
 		out[v.ID] = v.Relation
@@ -38,82 +38,82 @@ func (n *node) sees() map[model.NodeID]model.Relation {
 // Nodes that were presumed lost return with their old data, and form a majority of the old members.
 // As soon as they contact the recovered cluster they retire and leave notifying to it, without
 // disturbing it. They then join it as new nodes.
-func TestTheOlderGenerationStepsBack(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestOlderIncarnationRetires(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		nodes[0].put("before")
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		for _, n := range nodes {
 			n.kill()
 		}
-		did, err := r.folder(2).MakeOnlyVoter()
+		result, err := h.dataDir(2).MakeOnlyVoter()
 		if err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
-		r.net.Heal()
-		r.partOff(2)
-		a, c := r.start(1, peers(2, 3)), r.start(3, peers(1, 2))
-		b := r.start(2)
+		h.net.Heal()
+		h.isolate(2)
+		a, c := h.start(1, peers(2, 3)), h.start(3, peers(1, 2))
+		b := h.start(2)
 		<-b.Ready()
 		b.put("in the newer incarnation")
-		r.until(10*time.Second, "a majority of the old members leads", func() bool { return leaderOf(a, c) != nil && a.Peers.Quorum().Held && c.Peers.Quorum().Held })
+		h.until(10*time.Second, "a majority of the old members leads", func() bool { return leaderOf(a, c) != nil && a.Peers.Quorum().Held && c.Peers.Quorum().Held })
 		term := b.Status().Node.Term
-		r.net.Heal()
+		h.net.Heal()
 		for _, n := range []*node{a, c} {
-			r.until(time.Minute, "it retires", func() bool { return n.Status().Node.State == model.StateLeftBehind })
+			h.until(time.Minute, "it retires", func() bool { return n.Status().Node.State == model.StateLeftBehind })
 			<-n.Ready()
 		}
 		time.Sleep(30 * time.Second)
 		for _, n := range []*node{a, c} {
 			q := n.Peers.Quorum()
-			if q.Held || !q.Elsewhere || q.Voters != 3 || n.sees()[b.ID()] != model.IncarnationNewer {
-				r.Errorf("node %d: %+v, %v; want no quorum here, but one in a newer incarnation", n.i, q, n.sees())
+			if q.Held || !q.Elsewhere || q.Voters != 3 || n.splitRelations()[b.ID()] != model.IncarnationNewer {
+				h.Errorf("node %d: %+v, %v; want no quorum here, but one in a newer incarnation", n.i, q, n.splitRelations())
 			}
-			if got := strings.Count(r.log(n.i), "Cluster was recovered without this node"); got != 1 {
-				r.Errorf("node %d logged its retirement %d times, want once", n.i, got)
+			if got := strings.Count(h.log(n.i), "Cluster was recovered without this node"); got != 1 {
+				h.Errorf("node %d logged its retirement %d times, want once", n.i, got)
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			if _, err := n.Raft.Propose(ctx, silence("x")); !errors.Is(err, consensus.ErrNoQuorum) || !strings.Contains(err.Error(), "recovered without") {
-				r.Errorf("node %d: a write returned %v", n.i, err)
+				h.Errorf("node %d: a write returned %v", n.i, err)
 			}
 			cancel()
-			if got := b.sees()[n.ID()]; got != model.IncarnationOlder {
-				r.Errorf("the recovered node sees node %d as %q", n.i, got)
+			if got := b.splitRelations()[n.ID()]; got != model.IncarnationOlder {
+				h.Errorf("the recovered node sees node %d as %q", n.i, got)
 			}
 		}
 		s := b.Status()
 		began := s.Cluster.Incarnation
-		if s.Node.State != model.StateLeader || s.Node.Term != term || began == nil || began.Number != 2 || began.By != "am2" || !strings.HasPrefix(did.Incarnation, "2 (") {
-			r.Errorf("the recovered node is %s in term %d (was %d), in incarnation %+v; the recovery reported %s", s.Node.State, s.Node.Term, term, began, did.Incarnation)
+		if s.Node.State != model.StateLeader || s.Node.Term != term || began == nil || began.Number != 2 || began.By != "am2" || !strings.HasPrefix(result.Incarnation, "2 (") {
+			h.Errorf("the recovered node is %s in term %d (was %d), in incarnation %+v; the recovery reported %s", s.Node.State, s.Node.Term, term, began, result.Incarnation)
 		}
-		if !strings.Contains(r.log(2), "from an older incarnation") || b.has("x") {
-			r.Error("the recovered node does not log the older nodes, or has their write")
+		if !strings.Contains(h.log(2), "from an older incarnation") || b.has("x") {
+			h.Error("the recovered node does not log the older nodes, or has their write")
 		}
 		a.stop()
-		if _, err := r.folder(1).Rejoin(); err != nil {
-			r.Fatal(err)
+		if _, err := h.dataDir(1).Rejoin(); err != nil {
+			h.Fatal(err)
 		}
-		a = r.start(1, peers(2, 3))
+		a = h.start(1, peers(2, 3))
 		<-a.Ready()
 		a.put("again")
-		r.until(time.Minute, "it joins the recovered cluster", func() bool {
+		h.until(time.Minute, "it joins the recovered cluster", func() bool {
 			g := a.Status().Cluster.Incarnation
-			return votes(b, a.ID()) && g != nil && *g == *began
+			return isVoter(b, a.ID()) && g != nil && *g == *began
 		})
-		r.until(5*time.Second, "the one that is still left behind sees it as newer", func() bool { return c.sees()[a.ID()] == model.IncarnationNewer })
+		h.until(5*time.Second, "the one that is still left behind sees it as newer", func() bool { return c.splitRelations()[a.ID()] == model.IncarnationNewer })
 		// The node sends notifications only once it reaches no node of the newer incarnation.
 		a.kill()
 		b.kill()
-		r.until(time.Minute, "it reaches no node with a quorum", func() bool { return !c.Peers.Quorum().Elsewhere })
+		h.until(time.Minute, "it reaches no node with a quorum", func() bool { return !c.Peers.Quorum().Elsewhere })
 		if q := c.Peers.Quorum(); q.Held || c.Status().Node.State != model.StateLeftBehind {
-			r.Errorf("left behind and alone: %+v, %s", q, c.Status().Node.State)
+			h.Errorf("left behind and alone: %+v, %s", q, c.Status().Node.State)
 		}
 		// After a restart it continues with its own data, as one of three old members.
 		c.stop()
-		c = r.start(3, peers(1, 2))
+		c = h.start(3, peers(1, 2))
 		<-c.Ready()
 		if s := c.Status(); s.Node.State != model.StateCandidate || s.Cluster.Quorum.Voters != 3 || !c.has("before") {
-			r.Errorf("after the newer incarnation is gone: %s, %+v", s.Node.State, s.Cluster.Quorum)
+			h.Errorf("after the newer incarnation is gone: %s, %+v", s.Node.State, s.Cluster.Quorum)
 		}
 		stopAll(c)
 	})
@@ -122,69 +122,69 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 // If two survivors were each made the only voter, neither may win by chance. They refuse each
 // other, and report that for as long as they see each other.
 func TestTwoSurvivorsThatLead(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
-		r.sameState(nodes...)
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
+		h.sameState(nodes...)
 		for _, n := range nodes {
 			n.kill()
 		}
 		for i := range 2 {
-			if _, err := r.folder(i + 1).MakeOnlyVoter(); err != nil {
-				r.Fatal(err)
+			if _, err := h.dataDir(i + 1).MakeOnlyVoter(); err != nil {
+				h.Fatal(err)
 			}
 		}
-		r.net.Heal()
-		a := r.start(1)
+		h.net.Heal()
+		a := h.start(1)
 		<-a.Ready()
-		b := r.start(2, peers(1))
+		b := h.start(2, peers(1))
 		<-b.Ready()
 		time.Sleep(time.Minute)
 		both := []*node{a, b}
 		for i, n := range both {
 			other := both[1-i]
-			if got := strings.Count(r.log(i+1), "Two separate clusters"); got != 1 {
-				r.Errorf("node %d logged the split %d times in the first minute, want once", i+1, got)
+			if got := strings.Count(h.log(i+1), "Two separate clusters"); got != 1 {
+				h.Errorf("node %d logged the split %d times in the first minute, want once", i+1, got)
 			}
-			if n.Status().Node.State != model.StateLeader || n.sees()[other.ID()] != model.IncarnationUnrelated {
-				r.Errorf("node %d is %s and sees %v", i+1, n.Status().Node.State, n.sees())
+			if n.Status().Node.State != model.StateLeader || n.splitRelations()[other.ID()] != model.IncarnationUnrelated {
+				h.Errorf("node %d is %s and sees %v", i+1, n.Status().Node.State, n.splitRelations())
 			}
 			for _, p := range n.Status().Peers {
 				if p.ID == other.ID() && (!p.Alive || !p.Contact.IsZero()) {
-					r.Errorf("node %d: the other node is alive: %v, last contact %v; want it alive in gossip, without contact", i+1, p.Alive, p.Contact)
+					h.Errorf("node %d: the other node is alive: %v, last contact %v; want it alive in gossip, without contact", i+1, p.Alive, p.Contact)
 				}
 			}
 		}
 		// The operator chooses by rejoining one of them.
 		b.stop()
-		if _, err := r.folder(2).Rejoin(); err != nil {
-			r.Fatal(err)
+		if _, err := h.dataDir(2).Rejoin(); err != nil {
+			h.Fatal(err)
 		}
-		b = r.start(2, peers(1))
+		b = h.start(2, peers(1))
 		<-b.Ready()
-		r.sameState(a, b)
+		h.sameState(a, b)
 		stopAll(b, a)
 	})
 }
 
 // A node that is rejoining is not reported as a second cluster.
-func TestAWaitingNodeIsNoSecondCluster(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestRejoiningNodeIsNotASecondCluster(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		nodes[2].stop()
-		if _, err := r.folder(3).Rejoin(); err != nil {
-			r.Fatal(err)
+		if _, err := h.dataDir(3).Rejoin(); err != nil {
+			h.Fatal(err)
 		}
-		c := r.start(3, peers(1))
+		c := h.start(3, peers(1))
 		<-c.Ready()
 		time.Sleep(2 * time.Minute)
 		for i := 1; i <= 3; i++ {
-			if strings.Contains(r.log(i), "Two separate clusters") {
-				r.Errorf("node %d logged a split cluster", i)
+			if strings.Contains(h.log(i), "Two separate clusters") {
+				h.Errorf("node %d logged a split cluster", i)
 			}
 		}
 		for _, n := range []*node{c, nodes[1], nodes[0]} {
 			if s := n.Status(); s.Cluster.Incarnation != nil || len(s.Cluster.SplitClusterNodes) > 0 {
-				r.Errorf("node %d is on %v and sees %v", n.i, s.Cluster.Incarnation, s.Cluster.SplitClusterNodes)
+				h.Errorf("node %d is on %v and sees %v", n.i, s.Cluster.Incarnation, s.Cluster.SplitClusterNodes)
 			}
 		}
 		stopAll(c, nodes[1], nodes[0])
@@ -193,47 +193,47 @@ func TestAWaitingNodeIsNoSecondCluster(t *testing.T) {
 
 // sendHello connects as a node of the given incarnation, by default the first, and returns the
 // response.
-func (r *rig) sayHello(to int, protocol string, id model.NodeID, of model.ClusterID, on ...incarnation.Incarnation) (answer struct {
+func (h *harness) sendHello(to int, protocol string, id model.NodeID, of model.ClusterID, on ...incarnation.Incarnation) (resp struct {
 	Refused    bool
 	Why        string
 	Generation string `json:"line"`
 },
 ) {
-	r.Helper()
-	c, err := r.net.Host(ip(9)).Dial(context.Background(), ip(to)+":9094")
+	h.Helper()
+	c, err := h.net.Host(ip(9)).Dial(context.Background(), ip(to)+":9094")
 	if err != nil {
-		r.Fatal(err)
+		h.Fatal(err)
 	}
 	defer c.Close()
-	said := map[string]any{"node": id, "cluster": of, "name": "old"}
+	logged := map[string]any{"node": id, "cluster": of, "name": "old"}
 	for _, l := range on {
-		said["line"] = hex.EncodeToString([]byte(l.Encode()))
+		logged["line"] = hex.EncodeToString([]byte(l.Encode()))
 	}
-	body, err := json.Marshal(said)
+	body, err := json.Marshal(logged)
 	if err != nil {
-		r.Fatal(err)
+		h.Fatal(err)
 	}
 	head := append([]byte("tcs\x00"), byte(len(protocol)))
 	head = append(head, protocol...)
 	if _, err := c.Write(append(binary.BigEndian.AppendUint16(head, uint16(len(body))), body...)); err != nil {
-		r.Fatal(err)
+		h.Fatal(err)
 	}
 	var n [2]byte
 	if _, err := io.ReadFull(c, n[:]); err != nil {
-		r.Fatal(err)
+		h.Fatal(err)
 	}
 	b := make([]byte, binary.BigEndian.Uint16(n[:]))
 	if _, err := io.ReadFull(c, b); err != nil {
-		r.Fatal(err)
+		h.Fatal(err)
 	}
-	if err := json.Unmarshal(b, &answer); err != nil {
-		r.Fatal(err)
+	if err := json.Unmarshal(b, &resp); err != nil {
+		h.Fatal(err)
 	}
-	return answer
+	return resp
 }
 
 // acceptExchange accepts alert exchange connections until stop is called.
-func (n *node) takeAlerts() (stop func()) {
+func (n *node) acceptExchange() (stop func()) {
 	l, done := n.ExchangeListener(), make(chan struct{})
 	go func() {
 		defer close(done)
@@ -250,39 +250,39 @@ func (n *node) takeAlerts() (stop func()) {
 
 // A hello without an incarnation is refused, except for alerts, if its sender was left behind by a
 // recovery. Any other sender is accepted. A cluster that was never recovered sends no incarnation.
-func TestNodesWithoutGenerations(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
-		r.sameState(nodes...)
+func TestHelloWithoutIncarnation(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
+		h.sameState(nodes...)
 		id, old := nodes[0].Status().Cluster.ID, nodes[2].ID()
-		stop := nodes[0].takeAlerts()
+		stop := nodes[0].acceptExchange()
 		for _, protocol := range []string{"tocsin-rpc/1", "tocsin-raft/1", "tocsin-exchange/1"} {
-			if got := r.sayHello(1, protocol, old, id); got.Refused || got.Generation != "" {
-				r.Errorf("%s, in the first incarnation: %+v", protocol, got)
+			if got := h.sendHello(1, protocol, old, id); got.Refused || got.Generation != "" {
+				h.Errorf("%s, in the first incarnation: %+v", protocol, got)
 			}
 		}
 		stop()
 		for _, n := range nodes {
 			n.kill()
 		}
-		if _, err := r.folder(1).MakeOnlyVoter(); err != nil {
-			r.Fatal(err)
+		if _, err := h.dataDir(1).MakeOnlyVoter(); err != nil {
+			h.Fatal(err)
 		}
-		r.net.Heal()
-		a := r.start(1)
+		h.net.Heal()
+		a := h.start(1)
 		<-a.Ready()
-		stop = a.takeAlerts()
+		stop = a.acceptExchange()
 		for _, protocol := range []string{"tocsin-rpc/1", "tocsin-raft/1", "tocsin-exchange/1"} {
-			got, alerts := r.sayHello(1, protocol, old, id), protocol == "tocsin-exchange/1"
+			got, alerts := h.sendHello(1, protocol, old, id), protocol == "tocsin-exchange/1"
 			if got.Refused == alerts || got.Generation == "" || !alerts && !strings.Contains(got.Why, "incarnation 2") {
-				r.Errorf("%s, of a member that was left behind: %+v", protocol, got)
+				h.Errorf("%s, of a member that was left behind: %+v", protocol, got)
 			}
-			if got := r.sayHello(1, protocol, "0123456789abcdef", id); got.Refused {
-				r.Errorf("%s, of a newcomer: %+v", protocol, got)
+			if got := h.sendHello(1, protocol, "0123456789abcdef", id); got.Refused {
+				h.Errorf("%s, of a newcomer: %+v", protocol, got)
 			}
 		}
 		if got := a.Status().Cluster.SplitClusterNodes; len(got) != 1 || got[0].ID != old || got[0].Relation != model.IncarnationOlder {
-			r.Errorf("it sees %+v", got)
+			h.Errorf("it sees %+v", got)
 		}
 		stop()
 		stopAll(a)
@@ -291,38 +291,38 @@ func TestNodesWithoutGenerations(t *testing.T) {
 
 // A cluster that was bootstrapped from a backup never makes the live cluster retire, because that
 // has data that the backup lacks.
-func TestFoundedBesideTheLivingCluster(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
-		r.sameState(nodes...)
+func TestBackupRestoredBesideTheLiveCluster(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
+		h.sameState(nodes...)
 		held, err := nodes[0].machine.Snapshot()
 		if err != nil {
-			r.Fatal(err)
+			h.Fatal(err)
 		}
 		in, out := io.Pipe()
 		go func() {
 			_, err := held.WriteTo(out)
 			_ = out.CloseWithError(err)
 		}()
-		if _, err := r.folder(4).Bootstrap(in); err != nil {
-			r.Fatal(err)
+		if _, err := h.dataDir(4).Bootstrap(in); err != nil {
+			h.Fatal(err)
 		}
 		held.Release()
-		d := r.start(4, peers(1))
+		d := h.start(4, peers(1))
 		<-d.Ready()
 		time.Sleep(time.Minute)
 		for _, n := range append(slices.Clone(nodes), d) {
 			if !n.Peers.Quorum().Held || n.Status().Node.State == model.StateLeftBehind {
-				r.Errorf("node %d is %s", n.i, n.Status().Node.State)
+				h.Errorf("node %d is %s", n.i, n.Status().Node.State)
 			}
-			if got := strings.Count(r.log(n.i), "Two separate clusters"); got < 1 || got > 3 {
-				r.Errorf("node %d logged the split %d times", n.i, got)
+			if got := strings.Count(h.log(n.i), "Two separate clusters"); got < 1 || got > 3 {
+				h.Errorf("node %d logged the split %d times", n.i, got)
 			}
 		}
 		nodes[0].put("still")
 		// Without a quorum of its own, it leaves notifying to the cluster that has one.
 		stopAll(nodes[1:]...)
-		r.until(time.Minute, "the last live node defers to the other cluster", func() bool { q := nodes[0].Peers.Quorum(); return !q.Held && q.Elsewhere })
+		h.until(time.Minute, "the last live node defers to the other cluster", func() bool { q := nodes[0].Peers.Quorum(); return !q.Held && q.Elsewhere })
 		stopAll(nodes[0], d)
 	})
 }

@@ -18,23 +18,23 @@ func (w *wallClock) option(o *cluster.Options) {
 	o.Now = func() time.Time { return time.Now().Add(time.Duration(w.skew.Load())) }
 }
 
-func (n *node) off() time.Duration { return time.Until(n.Now()).Round(time.Millisecond) }
+func (n *node) clockOffset() time.Duration { return time.Until(n.Now()).Round(time.Millisecond) }
 
 // A node whose clock is stepped probes the others at once and uses their time, and all nodes report
 // that (I16).
 func TestClocksAreCompared(t *testing.T) {
-	bubble(t, func(r *rig) {
+	bubble(t, func(h *harness) {
 		var wall wallClock
 		reg := newRegistry()
-		a := r.start(1, peers(1, 2, 3), expect(3), wall.option, func(o *cluster.Options) { o.Registerer = reg })
-		b, c := r.start(2, peers(1, 2, 3), expect(3)), r.start(3, peers(1, 2, 3), expect(3))
+		a := h.start(1, peers(1, 2, 3), expect(3), wall.option, func(o *cluster.Options) { o.Registerer = reg })
+		b, c := h.start(2, peers(1, 2, 3), expect(3)), h.start(3, peers(1, 2, 3), expect(3))
 		defer stopAll(a, b, c)
-		r.until(10*time.Second, "three nodes ready", func() bool { return a.isReady() && b.isReady() && c.isReady() })
+		h.until(10*time.Second, "three nodes ready", func() bool { return a.isReady() && b.isReady() && c.isReady() })
 		time.Sleep(5 * time.Second)
 		for _, step := range []time.Duration{time.Hour, -time.Hour} {
 			wall.set(step)
 			for range 100 {
-				if off := a.off().Abs(); off > time.Second {
+				if off := a.clockOffset().Abs(); off > time.Second {
 					t.Fatalf("stepped by %v: the node's time is off by %v", step, off)
 				}
 				time.Sleep(50 * time.Millisecond)
@@ -58,7 +58,7 @@ func TestClocksAreCompared(t *testing.T) {
 			wall.set(0)
 			time.Sleep(5 * time.Second)
 		}
-		if p := peerOf(b, a.ID()); p.ClockCorrected || a.off() != 0 {
+		if p := peerOf(b, a.ID()); p.ClockCorrected || a.clockOffset() != 0 {
 			t.Errorf("set back: %+v", p)
 		}
 	})
@@ -66,16 +66,16 @@ func TestClocksAreCompared(t *testing.T) {
 
 // A node that starts with a wrong clock has corrected it when ClockSettled is closed. That happens
 // at once if the other nodes are up, and soon if they are not.
-func TestClockIsSettledBeforeAnythingIsJudged(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestClockIsCorrectedWhenSettled(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		nodes[2].stop()
 		wrong := &wallClock{}
 		wrong.set(-time.Hour)
-		again := r.start(3, peers(1, 2, 3), wrong.option)
+		again := h.start(3, peers(1, 2, 3), wrong.option)
 		begun := time.Now()
 		<-again.Peers.ClockSettled()
-		if off := again.off().Abs(); off > time.Second {
+		if off := again.clockOffset().Abs(); off > time.Second {
 			t.Errorf("settled with a clock that is off by %v", off)
 		}
 		if took := time.Since(begun); took > time.Second {
@@ -86,14 +86,14 @@ func TestClockIsSettledBeforeAnythingIsJudged(t *testing.T) {
 			t.Errorf("a correction of the clock counts as %v without a quorum", again.Now().Sub(q.LostAt.Time))
 		}
 		again.stop()
-		r.net.Split([]string{ip(3)}, []string{ip(1), ip(2)})
-		again = r.start(3, peers(1, 2, 3), wrong.option)
+		h.net.Split([]string{ip(3)}, []string{ip(1), ip(2)})
+		again = h.start(3, peers(1, 2, 3), wrong.option)
 		begun = time.Now()
 		<-again.Peers.ClockSettled()
 		if took := time.Since(begun); took > 3*time.Second {
 			t.Errorf("cut off, settled after %v", took)
 		}
-		r.net.Heal()
+		h.net.Heal()
 		stopAll(nodes[0], nodes[1], again)
 	})
 }
@@ -101,18 +101,18 @@ func TestClockIsSettledBeforeAnythingIsJudged(t *testing.T) {
 // All machines were off, and the first to start has a wrong clock and no node to compare it with.
 // By that clock a silence may not have begun yet (I7).
 func TestNodeThatWasAloneComparesClocksBeforeItSends(t *testing.T) {
-	bubble(t, func(r *rig) {
-		stopAll(r.trio()...)
+	bubble(t, func(h *harness) {
+		stopAll(h.trio()...)
 		wrong := &wallClock{}
 		wrong.set(-time.Hour)
-		first := r.start(1, peers(1, 2, 3), wrong.option)
+		first := h.start(1, peers(1, 2, 3), wrong.option)
 		<-first.Peers.ClockSettled()
-		second, third := r.start(2, peers(1, 2, 3)), r.start(3, peers(1, 2, 3))
+		second, third := h.start(2, peers(1, 2, 3)), h.start(3, peers(1, 2, 3))
 		defer stopAll(first, second, third)
-		r.until(10*time.Second, "it has a quorum and has caught up", func() bool {
+		h.until(10*time.Second, "it has a quorum and has caught up", func() bool {
 			return first.Peers.Quorum().Held && !first.Peers.IsBehind()
 		})
-		if off := first.off().Abs(); off > time.Second {
+		if off := first.clockOffset().Abs(); off > time.Second {
 			t.Errorf("it sends by a clock that is off by %v", off)
 		}
 	})

@@ -10,16 +10,16 @@ import (
 // However long a node was down, it receives the missed entries within a second of its start,
 // without waiting for Raft's backoff.
 func TestReplicationResumesAtOnce(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		for _, away := range []time.Duration{5 * time.Second, 34 * time.Second, 3 * time.Minute} {
 			dead := except(nodes, leader)[0]
 			dead.crash()
 			time.Sleep(away)
 			leader.put("meanwhile" + away.String())
-			again := r.start(dead.i, peers(1, 2, 3))
-			took := r.until(time.Minute, "it has what was written meanwhile", func() bool { return again.has("meanwhile" + away.String()) })
+			again := h.start(dead.i, peers(1, 2, 3))
+			took := h.until(time.Minute, "it has what was written meanwhile", func() bool { return again.has("meanwhile" + away.String()) })
 			if took > time.Second {
 				t.Errorf("after %v it took %v until a node had what it had missed", away, took)
 			}
@@ -28,7 +28,7 @@ func TestReplicationResumesAtOnce(t *testing.T) {
 					nodes[i] = again
 				}
 			}
-			r.until(10*time.Second, "it is ready", again.isReady)
+			h.until(10*time.Second, "it is ready", again.isReady)
 		}
 		stopAll(nodes...)
 	})
@@ -37,11 +37,11 @@ func TestReplicationResumesAtOnce(t *testing.T) {
 // A proposal waits only for the network, never for a timer, even on a follower that receives the
 // entry after it was committed.
 func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		const delay = time.Millisecond
-		r.net.Delay(ip(leader.i), ip(except(nodes, leader)[0].i), delay)
+		h.net.Delay(ip(leader.i), ip(except(nodes, leader)[0].i), delay)
 		for i := range 30 {
 			time.Sleep(70 * time.Millisecond)
 			n, began := nodes[i%3], time.Now()
@@ -58,8 +58,8 @@ func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
 // Replication stops for a removed node, and for a node that is down while the leader changes. The
 // bubble fails if a goroutine leaks.
 func TestReplicationToARemovedNodeEnds(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		dead := except(nodes, leader)[0]
 		rest := except(nodes, dead)
@@ -82,10 +82,10 @@ func TestReplicationToARemovedNodeEnds(t *testing.T) {
 
 // crash stops a node as if its process were killed: its connections are reset.
 func (n *node) crash() {
-	n.rig.Helper()
-	n.rig.net.Crash(ip(n.i))
+	n.h.Helper()
+	n.h.net.Crash(ip(n.i))
 	if err := n.Node.Close(); err != nil {
-		n.rig.Logf("node %d closed with: %v", n.i, err)
+		n.h.Logf("node %d closed with: %v", n.i, err)
 	}
 	<-n.done
 	n.closeFiles()

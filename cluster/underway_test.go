@@ -10,7 +10,7 @@ import (
 )
 
 // inFlightOverlay returns the overlay of a send that has begun.
-func (n *node) doubted(k model.DeliveryKey, seq uint64, firing ...model.AlertHash) model.Overlay {
+func (n *node) inFlightOverlay(k model.DeliveryKey, seq uint64, firing ...model.AlertHash) model.Overlay {
 	o := n.overlay(k, seq)
 	o.Maybe, o.Delivery.Outcome, o.Delivery.Firing = model.NewAlertSet(firing...), 0, uint32(len(firing))
 	return o
@@ -18,20 +18,20 @@ func (n *node) doubted(k model.DeliveryKey, seq uint64, firing ...model.AlertHas
 
 // The quorum may return while a notification is being sent without one. Until the send ends, its
 // overlay is neither announced nor merged, by its node or by the leader.
-func TestOverlayOfASendUnderWayStaysAtHome(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestInFlightOverlayStaysLocal(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		defer stopAll(nodes...)
 		lost := except(nodes, leaderOf(nodes...))[0]
 		rest := except(nodes, lost)
 		k := key("x")
-		r.cutOff(lost, rest)
-		doubt := lost.doubted(k, 1, 7)
+		h.cutOff(lost, rest)
+		doubt := lost.inFlightOverlay(k, 1, 7)
 		if err := lost.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)
 		}
-		r.net.Heal()
-		r.until(5*time.Second, "the quorum is back", func() bool { return lost.Peers.Quorum().Held })
+		h.net.Heal()
+		h.until(5*time.Second, "the quorum is back", func() bool { return lost.Peers.Quorum().Held })
 		time.Sleep(2 * time.Minute) // long enough for a full gossip exchange
 		if e, ok := rest[0].Ledger.Entry(k); ok {
 			t.Fatalf("the ledger has a send that is in flight: %+v", e)
@@ -49,7 +49,7 @@ func TestOverlayOfASendUnderWayStaysAtHome(t *testing.T) {
 			t.Fatal(err)
 		}
 		lost.Offline.Announce(told)
-		r.until(2*time.Second, "the ledger has it", func() bool {
+		h.until(2*time.Second, "the ledger has it", func() bool {
 			e, ok := rest[0].Ledger.Entry(k)
 			return ok && e.Must.Equal(model.NewAlertSet(7)) && len(e.Maybe) == 0
 		})
@@ -58,11 +58,11 @@ func TestOverlayOfASendUnderWayStaysAtHome(t *testing.T) {
 
 // A failed send is announced, and merged as uncertain.
 func TestFailedSendIsMergedInDoubt(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		defer stopAll(nodes...)
 		n := nodes[0]
-		doubt := n.doubted(key("x"), 1, 7)
+		doubt := n.inFlightOverlay(key("x"), 1, 7)
 		if err := n.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)
 		}
@@ -74,7 +74,7 @@ func TestFailedSendIsMergedInDoubt(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.Offline.Announce(doubt)
-		r.until(2*time.Second, "the ledger has it as uncertain", func() bool {
+		h.until(2*time.Second, "the ledger has it as uncertain", func() bool {
 			e, ok := nodes[1].Ledger.Entry(doubt.Key)
 			return ok && e.Maybe.Equal(model.NewAlertSet(7)) && len(e.Must) == 0
 		})
@@ -82,19 +82,19 @@ func TestFailedSendIsMergedInDoubt(t *testing.T) {
 }
 
 // After a restart, a send that was in flight is merged as uncertain.
-func TestSendUnderWayWhenTheProcessDied(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestInFlightOverlayAfterACrash(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		lost := except(nodes, leaderOf(nodes...))[0]
 		rest := except(nodes, lost)
-		doubt := lost.doubted(key("x"), 1, 7)
+		doubt := lost.inFlightOverlay(key("x"), 1, 7)
 		if err := lost.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)
 		}
 		lost.kill()
-		r.net.Heal()
-		again := r.start(lost.i, peers(1, 2, 3))
-		r.until(30*time.Second, "the ledger has it as uncertain", func() bool {
+		h.net.Heal()
+		again := h.start(lost.i, peers(1, 2, 3))
+		h.until(30*time.Second, "the ledger has it as uncertain", func() bool {
 			e, ok := rest[0].Ledger.Entry(doubt.Key)
 			return ok && e.Maybe.Equal(model.NewAlertSet(7))
 		})
@@ -104,11 +104,11 @@ func TestSendUnderWayWhenTheProcessDied(t *testing.T) {
 
 // A withdrawn overlay is deleted from memory and from the file.
 func TestWithdrawnOverlayIsForgotten(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		defer stopAll(nodes...)
 		n := nodes[0]
-		doubt := n.doubted(key("x"), 1, 7)
+		doubt := n.inFlightOverlay(key("x"), 1, 7)
 		if err := n.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)
 		}
@@ -129,23 +129,23 @@ func TestWithdrawnOverlayIsForgotten(t *testing.T) {
 // After a swap, each side has everything that the other sent without a quorum, except sends in
 // flight.
 func TestOverlaysAreSwapped(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		defer stopAll(nodes...)
-		r.block(clustertest.TCP, nodes...)
-		r.block(clustertest.UDP, nodes...)
-		r.until(5*time.Second, "nobody has a quorum", func() bool { return !nodes[0].Peers.Quorum().Held && !nodes[1].Peers.Quorum().Held })
+		h.block(clustertest.TCP, nodes...)
+		h.block(clustertest.UDP, nodes...)
+		h.until(5*time.Second, "nobody has a quorum", func() bool { return !nodes[0].Peers.Quorum().Held && !nodes[1].Peers.Quorum().Held })
 		for i, n := range nodes[:2] {
 			o := n.overlay(key("x"), 1, model.AlertHash(i))
 			if err := n.Offline.Keep(o); err != nil {
 				t.Fatal(err)
 			}
 			n.Offline.Announce(o)
-			if err := n.Offline.Keep(n.doubted(key("y"), 2, 7)); err != nil {
+			if err := n.Offline.Keep(n.inFlightOverlay(key("y"), 2, 7)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		r.net.Unblock(ip(1), ip(2), clustertest.TCP)
+		h.net.Unblock(ip(1), ip(2), clustertest.TCP)
 		if err := nodes[0].SwapOverlays(context.Background(), nodes[1].RaftAddress()); err != nil {
 			t.Fatal(err)
 		}
@@ -159,12 +159,12 @@ func TestOverlaysAreSwapped(t *testing.T) {
 				t.Errorf("node %d has in-flight overlays %+v, want only its own", n.i, got)
 			}
 		}
-		r.net.Heal()
-		r.until(20*time.Second, "a quorum", func() bool {
+		h.net.Heal()
+		h.until(20*time.Second, "a quorum", func() bool {
 			return nodes[0].Peers.Quorum().Held && nodes[1].Peers.Quorum().Held && nodes[2].Peers.Quorum().Held
 		})
 		for _, n := range nodes[:2] {
-			n.Offline.Withdraw(n.doubted(key("y"), 2, 7))
+			n.Offline.Withdraw(n.inFlightOverlay(key("y"), 2, 7))
 		}
 	})
 }

@@ -18,9 +18,9 @@ import (
 )
 
 // A new cluster does not wait for the autopilot to raise its command version.
-func TestANewClusterUsesTheNewestCommandsAtOnce(t *testing.T) {
-	bubble(t, func(r *rig) {
-		nodes := r.trio()
+func TestNewClusterUsesTheNewestCommandsAtOnce(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
 		for _, n := range nodes {
 			if got := n.machine.View().MinVersion(); got != command.Version {
 				t.Errorf("node %d: command version %d, want %d", n.i, got, command.Version)
@@ -32,12 +32,12 @@ func TestANewClusterUsesTheNewestCommandsAtOnce(t *testing.T) {
 
 // A cluster's first entry has the command version of all initial members, even if gossip believes
 // that one of them is dead.
-func TestFoundersSayWhatTheyKnow(t *testing.T) {
-	bubble(t, func(r *rig) {
-		r.net.Name("one", ip(1))
-		r.net.Name("two", ip(2))
+func TestInitialCommandVersion(t *testing.T) {
+	bubble(t, func(h *harness) {
+		h.net.Name("one", ip(1))
+		h.net.Name("two", ip(2))
 		named := func(o *cluster.Options) { o.Peers = []string{"one:9094", "two:9094", "three:9094"} }
-		a, b, c := r.start(1, named), r.start(2, named), r.start(3, named)
+		a, b, c := h.start(1, named), h.start(2, named), h.start(3, named)
 		var first atomic.Uint32
 		a.machine.Observe(func(fsm.Change) {
 			if v := a.machine.View(); v.Cluster() != "" {
@@ -46,51 +46,51 @@ func TestFoundersSayWhatTheyKnow(t *testing.T) {
 		})
 		time.Sleep(3 * time.Second)
 		c.kill()
-		r.net.Heal()
-		r.until(3*time.Second, "it is noticed as down", func() bool { return !alive(a, c.ID()) && !alive(b, c.ID()) })
-		r.net.Name("three", ip(3))
-		c = r.start(3, named)
-		r.until(10*time.Second, "a cluster", func() bool { return a.isReady() && b.isReady() && c.isReady() })
+		h.net.Heal()
+		h.until(3*time.Second, "it is noticed as down", func() bool { return !isAlive(a, c.ID()) && !isAlive(b, c.ID()) })
+		h.net.Name("three", ip(3))
+		c = h.start(3, named)
+		h.until(10*time.Second, "a cluster", func() bool { return a.isReady() && b.isReady() && c.isReady() })
 		if got := first.Load() - 1; got != command.Version {
-			r.Errorf("the new cluster begins with command version %d, want %d", got, command.Version)
+			h.Errorf("the new cluster begins with command version %d, want %d", got, command.Version)
 		}
 		stopAll(a, b, c)
 	})
 }
 
-func alive(n *node, id model.NodeID) bool {
+func isAlive(n *node, id model.NodeID) bool {
 	return slices.ContainsFunc(n.Peers.ListPeers(), func(p model.Peer) bool { return p.ID == id && p.Alive })
 }
 
 // newerCommand is a no-op command from the next version of the program.
-type newer struct{ command.GC }
+type newerCommand struct{ command.GC }
 
-func (newer) Since() uint32 { return command.Version + 1 }
+func (newerCommand) Since() uint32 { return command.Version + 1 }
 
 // During a rolling upgrade, every node refuses a command that one member does not support, and
 // names that member. All other commands work. Once the member is upgraded, the command succeeds.
-func TestAnOldMemberHoldsNewCommandsBack(t *testing.T) {
-	bubble(t, func(r *rig) {
+func TestOldMemberHoldsNewCommandsBack(t *testing.T) {
+	bubble(t, func(h *harness) {
 		all := []option{peers(1, 2, 3), expect(3)}
-		old := r.start(3, all...)
-		r.knows = command.Version + 1
-		nodes := []*node{r.start(1, all...), r.start(2, all...), old}
+		old := h.start(3, all...)
+		h.commandVersion = command.Version + 1
+		nodes := []*node{h.start(1, all...), h.start(2, all...), old}
 		for _, n := range nodes {
 			<-n.Ready()
 		}
 		agreed := func(v uint32) {
-			r.Helper()
-			r.until(10*time.Second, fmt.Sprintf("all have agreed on version %d", v), func() bool {
+			h.Helper()
+			h.until(10*time.Second, fmt.Sprintf("all have agreed on version %d", v), func() bool {
 				return !slices.ContainsFunc(nodes, func(n *node) bool { return n.machine.View().MinVersion() != v })
 			})
 		}
 		agreed(command.Version)
-		r.until(time.Second, "all nodes know the old member", func() bool {
+		h.until(time.Second, "all nodes know the old member", func() bool {
 			return !slices.ContainsFunc(nodes, func(n *node) bool { _, ok := n.machine.View().Node(old.ID()); return !ok })
 		})
 		ctx := context.Background()
 		for _, n := range nodes {
-			_, err := n.Raft.Propose(ctx, newer{})
+			_, err := n.Raft.Propose(ctx, newerCommand{})
 			if !errors.Is(err, consensus.ErrTooNew) || !strings.Contains(err.Error(), "am3") || strings.Contains(err.Error(), "am1") {
 				t.Errorf("node %d: %v", n.i, err)
 			}
@@ -99,21 +99,21 @@ func TestAnOldMemberHoldsNewCommandsBack(t *testing.T) {
 			}
 		}
 		old.stop()
-		if _, err := nodes[0].Raft.Propose(ctx, newer{}); !errors.Is(err, consensus.ErrTooNew) || !strings.Contains(err.Error(), "am3") {
+		if _, err := nodes[0].Raft.Propose(ctx, newerCommand{}); !errors.Is(err, consensus.ErrTooNew) || !strings.Contains(err.Error(), "am3") {
 			t.Errorf("while the old one is away: %v", err)
 		}
-		nodes[2] = r.start(3, all...)
+		nodes[2] = h.start(3, all...)
 		<-nodes[2].Ready()
 		agreed(command.Version + 1)
 		for _, n := range nodes {
-			if rs, err := n.Raft.Propose(ctx, newer{}); err != nil || !rs[0].OK() {
+			if rs, err := n.Raft.Propose(ctx, newerCommand{}); err != nil || !rs[0].OK() {
 				t.Errorf("node %d, once all are new: %v %v", n.i, rs, err)
 			}
 		}
-		r.sameState(nodes...)
+		h.sameState(nodes...)
 		// An old node can no longer join, and reports why.
-		r.knows = 0
-		late := r.start(4, peers(1, 2, 3))
+		h.commandVersion = 0
+		late := h.start(4, peers(1, 2, 3))
 		time.Sleep(10 * time.Second)
 		if late.isReady() || !strings.Contains(late.Status().Node.Waiting, "upgrade it first") {
 			t.Errorf("an old node waits for %q", late.Status().Node.Waiting)

@@ -53,13 +53,13 @@ func TestNext(t *testing.T) {
 		"three nodes are expected":           {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c"), down("d")}, Expect: 3, EnoughFor: time.Hour}, "2 of 3 nodes"},
 		"it has a log":                       {bootstrap.View{Self: bootstrap.Node{ID: "a"}, Peers: []bootstrap.Peer{trusted(b)}, EnoughFor: time.Hour}, "may not bootstrap one"},
 	} {
-		if got := said(test.view.Next()); !strings.Contains(got, test.want) {
+		if got := describeStep(test.view.Next()); !strings.Contains(got, test.want) {
 			t.Errorf("%s: %q, want %q", name, got, test.want)
 		}
 	}
 }
 
-func said(s bootstrap.Step) string {
+func describeStep(s bootstrap.Step) string {
 	names := func(of []bootstrap.Peer) string {
 		var out []string
 		for _, p := range of {
@@ -79,7 +79,7 @@ func said(s bootstrap.Step) string {
 
 // Whichever nodes of one peer list take part in two bootstraps, those that only the first includes
 // are not a quorum of the first.
-func TestTheLeftOutAreNoQuorum(t *testing.T) {
+func TestOmittedNodesAreNotAQuorum(t *testing.T) {
 	for all := 1; all <= 9; all++ {
 		for first := 1; first <= all; first++ {
 			for second := 1; second <= all; second++ {
@@ -103,7 +103,7 @@ func TestTheLeftOutAreNoQuorum(t *testing.T) {
 }
 
 // Among nodes with the same view, exactly one proposes the cluster.
-func TestOneOfThemFounds(t *testing.T) {
+func TestExactlyOneNodeProposes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 500 {
 		all := 2 + r.IntN(6)
@@ -126,9 +126,9 @@ func TestOneOfThemFounds(t *testing.T) {
 			}
 			if s := v.Next(); s.Bootstrap != nil {
 				proposers++
-				lists[said(s)] = true
+				lists[describeStep(s)] = true
 				if s.Bootstrap[0].Node.ID != v.Self.ID {
-					t.Fatalf("%s bootstraps, but is not the first of %s", self, said(s))
+					t.Fatalf("%s bootstraps, but is not the first of %s", self, describeStep(s))
 				}
 			}
 		}

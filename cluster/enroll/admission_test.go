@@ -6,7 +6,7 @@ import (
 )
 
 // Operators copy the advice into a shell, so it must not contain untrusted text.
-func TestAStrangersAddressIsNoCommand(t *testing.T) {
+func TestAdviceSanitizesTheAddress(t *testing.T) {
 	for given, want := range map[string]string{
 		"10.0.0.4:9094":              "admit 10.0.0.4:9094`",
 		"[2001:db8::4]:9094":         "admit [2001:db8::4]:9094`",
@@ -21,7 +21,7 @@ func TestAStrangersAddressIsNoCommand(t *testing.T) {
 	}
 }
 
-func TestANewcomersNameHasNoControlCharacters(t *testing.T) {
+func TestNameWithControlCharactersIsRefused(t *testing.T) {
 	err := (&Server{}).handleRequest(t.Context(), applicant{request: request{Name: "n4\nNode is well"}})
 	if err == nil || !strings.Contains(err.Error(), "control character") {
 		t.Error(err)

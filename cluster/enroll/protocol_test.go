@@ -12,7 +12,7 @@ import (
 
 // A man in the middle who does not know the token responds without a proof, with the client's own
 // proof, or with a valid proof from another connection.
-func TestImpostorIsNotBelieved(t *testing.T) {
+func TestImpostorIsRejected(t *testing.T) {
 	token := pki.NewToken(pki.Fingerprint{}, time.Time{})
 	key, other := token.Key(), pki.NewToken(pki.Fingerprint{}, time.Time{}).Key()
 	knows := func(k pki.TokenKey) credential { return credential{key: &k} }

@@ -10,7 +10,7 @@ import (
 )
 
 // The list of removed nodes fits its record, however many nodes were removed.
-func TestRemovedNodesAreBounded(t *testing.T) {
+func TestRemovedNodesFitTheirRecord(t *testing.T) {
 	list := map[model.NodeID]time.Time{}
 	now := time.Now().UTC().Truncate(time.Second)
 	for i := range 2000 {

@@ -18,7 +18,7 @@ var opposite = map[model.Relation]model.Relation{
 
 // An incarnation is newer only if it descends from the other, whatever their numbers and times. The
 // two sides never both consider their own to be newer.
-func TestWhichLineIsNewer(t *testing.T) {
+func TestRelationOf(t *testing.T) {
 	var first incarnation.Incarnation
 	second := first.Next(now)
 	third := second.Next(now.Add(time.Hour))
@@ -59,7 +59,7 @@ func TestWhichLineIsNewer(t *testing.T) {
 }
 
 // Encoding round-trips, the first incarnation encodes as empty, and malformed input is rejected.
-func TestWire(t *testing.T) {
+func TestEncodeDecode(t *testing.T) {
 	l := incarnation.Incarnation{}
 	for i := range 2 * incarnation.MaxHistory {
 		s := l.Encode()

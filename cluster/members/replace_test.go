@@ -7,7 +7,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-func TestReplaced(t *testing.T) {
+func TestChooseReplaced(t *testing.T) {
 	voter := func(id model.NodeID, is presence) sameNameMember {
 		return sameNameMember{consensus.Server{ID: id, Voter: true}, is}
 	}
