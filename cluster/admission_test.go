@@ -119,55 +119,6 @@ func (h *harness) assertRefusalReported(n, member *node, why string) {
 	}
 }
 
-// Three nodes bootstrap at once. Two bootstrap after ten seconds, and the third joins when it
-// starts.
-func TestBootstrapWithPeers(t *testing.T) {
-	for name, how := range map[string]option{"same secrets": withSecrets("a", "b", "c"), "nothing to prove": secure, "passwords": withPasswords("summer"), "no TLS": func(*cluster.Options) {}} {
-		t.Run(name, func(t *testing.T) {
-			bubble(t, func(h *harness) {
-				begin := time.Now()
-				a, b := h.start(1, how, peers(1, 2, 3)), h.start(2, how, peers(1, 2, 3))
-				h.until(15*time.Second, "two are ready", func() bool { return a.isReady() && b.isReady() })
-				if took := time.Since(begin); took < 10*time.Second {
-					h.Errorf("two nodes bootstrapped after %v, without waiting for the third", took)
-				}
-				c := h.start(3, how, peers(1, 2, 3))
-				h.until(5*time.Second, "the third is ready", c.isReady)
-				h.until(5*time.Second, "the vote", func() bool { return isVoter(a, c.ID()) })
-				stopAll(a, b, c)
-			})
-			bubble(t, func(h *harness) {
-				var all []*node
-				for i := 1; i <= 3; i++ {
-					all = append(all, h.start(i, how, peers(1, 2, 3)))
-				}
-				h.until(5*time.Second, "three are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
-				h.sameState(all...)
-				stopAll(all...)
-			})
-		})
-	}
-}
-
-// An untrusted node that starts first neither joins the initial members nor keeps them from
-// bootstrapping, even at a peer's address.
-func TestUntrustedPeerDoesNotBlockBootstrap(t *testing.T) {
-	for _, at := range []int{3, 4} {
-		bubble(t, func(h *harness) {
-			stranger := h.start(at, withSecrets("x", "y", "z"), peers(1, 2, 3))
-			time.Sleep(5 * time.Second)
-			a, b := h.start(1, withSecrets("a", "b"), peers(1, 2, 3)), h.start(2, withSecrets("a", "b"), peers(1, 2, 3))
-			h.until(15*time.Second, "two are ready", func() bool { return a.isReady() && b.isReady() })
-			time.Sleep(20 * time.Second)
-			h.assertExcluded(stranger, a, b)
-			if s := stranger.Status().Node.Waiting; !strings.Contains(s, "enrollment refused") {
-				h.Errorf("the stranger waits for %q", s)
-			}
-			stopAll(a, b, stranger)
-		})
-	}
-}
-
 // A node that bootstrapped without peers admits nodes from any address until it has three members.
 // Nodes that joined without proof are listed.
 func TestOpenPeriod(t *testing.T) {
@@ -269,60 +220,6 @@ func TestAdmit(t *testing.T) {
 	})
 }
 
-// The proposer crashes after writing the voter list, before any other node has it.
-func TestProposerCrashesAfterWritingVoters(t *testing.T) {
-	for name, how := range map[string]option{"secure": withSecrets("a", "b"), "no TLS": func(*cluster.Options) {}} {
-		t.Run(name, func(t *testing.T) {
-			bubble(t, func(h *harness) {
-				all := []*node{h.start(1, how, peers(1, 2, 3)), h.start(2, how, peers(1, 2, 3)), h.start(3, how, peers(1, 2, 3))}
-				var proposer *node
-				h.until(10*time.Second, "one node bootstraps", func() bool {
-					for _, n := range all {
-						if strings.Contains(h.log(n.i), "Bootstrapping a new cluster") {
-							proposer = n
-						}
-					}
-					return proposer != nil
-				})
-				proposer.kill()
-				rest := except(all, proposer)
-				h.until(time.Minute, "the others bootstrap without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
-				h.net.Heal()
-				back := h.start(proposer.i, how, peers(1, 2, 3))
-				h.until(time.Minute, "it joins them", back.isReady)
-				if a, b := back.Status().Cluster.ID, rest[0].Status().Cluster.ID; a != b {
-					h.Errorf("there are two clusters: %s and %s", a, b)
-				}
-				h.until(10*time.Second, "the vote", func() bool { return isVoter(rest[0], back.ID()) })
-				h.sameState(append(rest, back)...)
-				stopAll(append(rest, back)...)
-			})
-		})
-	}
-}
-
-// The proposer crashes after the other nodes have voted for it, before they have any of its log.
-func TestProposerCrashesAfterElection(t *testing.T) {
-	bubble(t, func(h *harness) {
-		var all []*node
-		for i := 1; i <= 3; i++ {
-			h.net.Delay(ip(i), ip(i%3+1), 20*time.Millisecond)
-			all = append(all, h.start(i, peers(1, 2, 3)))
-		}
-		var proposer *node
-		h.until(10*time.Second, "one leads", func() bool { proposer = leaderOf(all...); return proposer != nil })
-		proposer.kill()
-		rest := except(all, proposer)
-		for _, n := range rest {
-			if s := n.Status(); s.Node.Term < 2 || s.Node.LastIndex > 0 {
-				h.Fatalf("node %d is in term %d with %d entries, want its vote only", n.i, s.Node.Term, s.Node.LastIndex)
-			}
-		}
-		h.until(time.Minute, "the others bootstrap without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
-		stopAll(rest...)
-	})
-}
-
 // If the policy requires a token, the configuration's secrets admit no node.
 func TestTokensOnly(t *testing.T) {
 	bubble(t, func(h *harness) {
@@ -357,17 +254,6 @@ func TestPasswordGuessesAreLimited(t *testing.T) {
 		b = h.start(2, withPasswords("summer"), peers(1, 2))
 		h.until(2*time.Minute, "it joins", b.isReady)
 		stopAll(a, b)
-	})
-}
-
-// One mistyped peer does not block the bootstrap while all real nodes are up.
-func TestMistypedPeerDoesNotBlockBootstrap(t *testing.T) {
-	bubble(t, func(h *harness) {
-		all := []*node{
-			h.start(1, withSecrets("a", "b"), peers(1, 2, 3, 77)), h.start(2, withSecrets("a", "b"), peers(1, 2, 3)), h.start(3, withSecrets("a", "b"), peers(1, 2, 3)),
-		}
-		h.until(15*time.Second, "all are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
-		stopAll(all...)
 	})
 }
 

@@ -177,3 +177,64 @@ func TestRemovedNewMemberStaysOut(t *testing.T) {
 		}
 	})
 }
+
+func TestRemoveAndAddPeer(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
+		leader := leaderOf(nodes...)
+		gone, stays := except(nodes, leader)[0], except(nodes, leader)[1]
+		ctx := context.Background()
+		if err := stays.remove(gone.ID()); err != nil {
+			h.Fatal(err)
+		}
+		h.until(5*time.Second, "two voters", func() bool { return stays.Peers.Quorum().Voters == 2 && leader.Peers.Quorum().Voters == 2 })
+		if _, ok := leader.machine.View().Node(gone.ID()); ok {
+			h.Error("the record of the removed node stays")
+		}
+		time.Sleep(time.Minute)
+		if s := gone.Status(); s.Node.State != model.StateRemoved && s.Node.State != model.StateCandidate || s.Cluster.Quorum.Held {
+			h.Errorf("the removed node is %s, quorum %v", s.Node.State, s.Cluster.Quorum.Held)
+		}
+		if leader.Peers.Quorum().Voters != 2 {
+			h.Error("the removed node came back by itself")
+		}
+		if err := stays.Members.AddPeer(ctx, gone.ID(), gone.RaftAddress()); err != nil {
+			h.Fatal(err)
+		}
+		h.until(10*time.Second, "three voters", func() bool { return leader.Peers.Quorum().Voters == 3 && gone.Peers.Quorum().Held })
+		gone.put("x")
+		if err := stays.remove("nobody"); err != nil {
+			h.Errorf("removing nobody: %v, want that there is nothing to do", err)
+		}
+		stopAll(nodes...)
+	})
+}
+
+func TestLastVoterStays(t *testing.T) {
+	bubble(t, func(h *harness) {
+		n := h.start(1)
+		<-n.Ready()
+		if err := n.remove(n.ID()); !errors.Is(err, consensus.ErrRefused) {
+			h.Errorf("got %v, want consensus.ErrRefused", err)
+		}
+		n.stop()
+	})
+}
+
+func TestNonVoterFollowsAndWrites(t *testing.T) {
+	bubble(t, func(h *harness) {
+		a := h.start(1)
+		<-a.Ready()
+		b := h.start(2, peers(1))
+		<-b.Ready()
+		if _, err := a.Members.ChangeMember(h.Context(), members.Change{Op: members.OpDemote, Node: b.ID()}); err != nil {
+			h.Fatal(err)
+		}
+		b.put("x")
+		time.Sleep(20 * time.Second)
+		if q := a.Peers.Quorum(); q.Voters != 1 {
+			h.Errorf("%d voters, want 1", q.Voters)
+		}
+		stopAll(b, a)
+	})
+}

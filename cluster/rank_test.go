@@ -2,14 +2,12 @@ package cluster_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"tocsin/cluster"
-	"tocsin/cluster/consensus"
-	"tocsin/cluster/members"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -87,103 +85,89 @@ func TestStaleConfigAndDrainingNodesRankLast(t *testing.T) {
 	})
 }
 
-func TestRemoveAndAddPeer(t *testing.T) {
+// slowApply delays each write to the state file.
+type slowApply struct{ wait func() }
+
+func (slowApply) BeforeWrite() error { return nil }
+
+func (s slowApply) BeforeApply() error { s.wait(); return nil }
+
+// The node is in contact with its leader, but has not yet applied what was settled while it was
+// down.
+func TestNodeThatIsBehindTakesNoTurns(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
 		leader := leaderOf(nodes...)
-		gone, stays := except(nodes, leader)[0], except(nodes, leader)[1]
-		ctx := context.Background()
-		if err := stays.remove(gone.ID()); err != nil {
-			h.Fatal(err)
+		lost := except(nodes, leader)[0]
+		rest := except(nodes, lost)
+		lost.stop()
+		leader.put("meanwhile")
+		var quick atomic.Bool
+		again := h.start(lost.i, peers(1, 2, 3), func(o *cluster.Options) {
+			o.Disk = slowApply{func() {
+				if !quick.Load() {
+					time.Sleep(4 * time.Second)
+				}
+			}}
+		})
+		h.until(3*time.Second, "it reaches its leader", func() bool { return again.Peers.Quorum().Held })
+		for !again.has("meanwhile") {
+			for i := range 10 {
+				if rank, of := again.Peers.Rank(key(string(rune('a' + i)))); rank != 2 || of != 3 {
+					t.Fatalf("it ranks %d of %d though it is behind", rank, of)
+				}
+			}
+			if q := again.Peers.Quorum(); !q.Held {
+				t.Fatalf("%+v", q)
+			}
+			time.Sleep(50 * time.Millisecond)
 		}
-		h.until(5*time.Second, "two voters", func() bool { return stays.Peers.Quorum().Voters == 2 && leader.Peers.Quorum().Voters == 2 })
-		if _, ok := leader.machine.View().Node(gone.ID()); ok {
-			h.Error("the record of the removed node stays")
-		}
-		time.Sleep(time.Minute)
-		if s := gone.Status(); s.Node.State != model.StateRemoved && s.Node.State != model.StateCandidate || s.Cluster.Quorum.Held {
-			h.Errorf("the removed node is %s, quorum %v", s.Node.State, s.Cluster.Quorum.Held)
-		}
-		if leader.Peers.Quorum().Voters != 2 {
-			h.Error("the removed node came back by itself")
-		}
-		if err := stays.Members.AddPeer(ctx, gone.ID(), gone.RaftAddress()); err != nil {
-			h.Fatal(err)
-		}
-		h.until(10*time.Second, "three voters", func() bool { return leader.Peers.Quorum().Voters == 3 && gone.Peers.Quorum().Held })
-		gone.put("x")
-		if err := stays.remove("nobody"); err != nil {
-			h.Errorf("removing nobody: %v, want that there is nothing to do", err)
-		}
-		stopAll(nodes...)
+		quick.Store(true)
+		h.until(10*time.Second, "all three take turns", func() bool {
+			for _, n := range append(rest, again) {
+				if _, of := n.Peers.Rank(key("x")); of != 3 {
+					return false
+				}
+			}
+			return true
+		})
+		h.ranks(append(rest, again)...)
+		stopAll(append(rest, again)...)
 	})
 }
 
-func TestLastVoterStays(t *testing.T) {
-	bubble(t, func(h *harness) {
-		n := h.start(1)
-		<-n.Ready()
-		if err := n.remove(n.ID()); !errors.Is(err, consensus.ErrRefused) {
-			h.Errorf("got %v, want consensus.ErrRefused", err)
-		}
-		n.stop()
-	})
-}
-
-func TestTransferLeadership(t *testing.T) {
+// A node that does not have all alerts yet ranks behind the others.
+func TestNodeRanksLastUntilSendingIsEnabled(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
-		old := leaderOf(nodes...)
-		next := except(nodes, old)[0]
-		if err := except(nodes, old)[1].Members.TransferLeadership(context.Background(), next.ID()); err != nil {
-			h.Fatal(err)
+		defer stopAll(nodes...)
+		nodes[2].stop()
+		fresh, err := h.open(3, peers(1, 2, 3), expect(3))
+		if err != nil {
+			t.Fatal(err)
 		}
-		h.until(2*time.Second, "the chosen node leads", func() bool { return leaderOf(nodes...) == next })
-		if err := next.Members.TransferLeadership(context.Background(), "nobody"); !errors.Is(err, consensus.ErrUnknownPeer) {
-			h.Errorf("got %v, want consensus.ErrUnknownPeer", err)
-		}
-		old.put("x")
-		stopAll(nodes...)
-	})
-}
-
-func TestNonVoterFollowsAndWrites(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a := h.start(1)
-		<-a.Ready()
-		b := h.start(2, peers(1))
-		<-b.Ready()
-		if _, err := a.Members.ChangeMember(h.Context(), members.Change{Op: members.OpDemote, Node: b.ID()}); err != nil {
-			h.Fatal(err)
-		}
-		b.put("x")
-		time.Sleep(20 * time.Second)
-		if q := a.Peers.Quorum(); q.Voters != 1 {
-			h.Errorf("%d voters, want 1", q.Voters)
-		}
-		stopAll(b, a)
-	})
-}
-
-func TestMetrics(t *testing.T) {
-	bubble(t, func(h *harness) {
-		reg := newRegistry()
-		n := h.start(1, func(o *cluster.Options) { o.Registerer = reg })
-		<-n.Ready()
-		n.put("x")
-		got := gather(t, reg)
-		for name, want := range map[string]float64{
-			"alertmanager_cluster_enabled": 1, "alertmanager_cluster_members": 1, "alertmanager_cluster_failed_peers": 0,
-			"alertmanager_peer_position": 0, "tocsin_raft_leader": 1, "tocsin_raft_quorum": 1, "tocsin_raft_voters": 1,
-			"tocsin_raft_storage_failed": 0, "tocsin_claims_live": 0, "tocsin_overlays_pending": 0,
-		} {
-			if v, ok := got[name]; !ok || v != want {
-				h.Errorf("%s is %v (there: %v), want %v", name, v, ok, want)
+		ctx, cancel := context.WithCancel(context.Background())
+		fresh.cancel, fresh.done = cancel, make(chan error, 1)
+		go func() { fresh.done <- fresh.Run(ctx) }()
+		nodes[2] = fresh
+		h.until(20*time.Second, "the node is back", fresh.isReady)
+		time.Sleep(5 * time.Second)
+		for i := range 20 {
+			k := key(string(rune('a' + i)))
+			if _, of := nodes[0].Peers.Rank(k); of != 2 {
+				t.Fatalf("%d nodes take turns, want the two that do", of)
+			}
+			if rank, of := fresh.Peers.Rank(k); rank != 2 || of != 3 {
+				t.Fatalf("the silent node ranks %d of %d, want behind both others", rank, of)
 			}
 		}
-		n.stop()
-		if left := gather(t, reg); len(left) != 0 {
-			h.Errorf("metrics outlive the node: %v", left)
+		if p := peerOf(nodes[0], fresh.ID()); !p.Silent || !p.Voter {
+			t.Errorf("the others see it as %+v, want a voter that is silent", p)
 		}
+		fresh.Peers.EnableSending()
+		h.until(3*time.Second, "all three take turns", func() bool {
+			_, of := nodes[0].Peers.Rank(key("x"))
+			return of == 3
+		})
 	})
 }

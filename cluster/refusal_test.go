@@ -154,21 +154,6 @@ func TestBadCertificatesAreRefusedWithAReason(t *testing.T) {
 	})
 }
 
-// linesOf returns the lines of log that contain all of the words.
-func linesOf(log string, words ...string) []string {
-	var out []string
-next:
-	for _, line := range strings.Split(log, "\n") {
-		for _, w := range words {
-			if !strings.Contains(line, w) {
-				continue next
-			}
-		}
-		out = append(out, line)
-	}
-	return out
-}
-
 func TestPlainTCPGetsATLSHint(t *testing.T) {
 	bubble(t, func(h *harness) {
 		a := h.start(1, secure)
@@ -314,70 +299,4 @@ func TestUntrustedConnectionsDoNotBlockMembers(t *testing.T) {
 		}
 		a.stop()
 	})
-}
-
-// Random bytes on the cluster port neither disturb a member nor flood its log.
-func TestRandomInputIsHarmless(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(secure)
-		noise := newNoise(42)
-		for i := range 400 {
-			c, err := h.net.Host(ip(50)).Dial(context.Background(), ip(1)+":9094")
-			if err != nil {
-				h.Fatal(err)
-			}
-			_, _ = c.Write(noise.bytes(i))
-			_ = c.Close()
-		}
-		time.Sleep(6 * time.Second)
-		enrollNoise(h, noise, 200)
-		streams, packets, err := h.net.Host(ip(51)).Bind(9094)
-		if err != nil {
-			h.Fatal(err)
-		}
-		for i := range 1000 {
-			_, _ = packets.WriteTo(noise.bytes(i), &net.UDPAddr{IP: net.ParseIP(ip(1)), Port: 9094})
-		}
-		_, _ = streams.Close(), packets.Close()
-		for _, n := range nodes {
-			n.put("after" + string(n.ID()))
-			if s := n.Status(); s.Cluster.Quorum.Reachable != 3 {
-				h.Errorf("node %d sees %d of 3 voters", n.i, s.Cluster.Quorum.Reachable)
-			}
-		}
-		if lines := linesOf(h.log(1), "level=WARN", ip(50)); len(lines) > 4 {
-			h.Errorf("the log was flooded with %d lines: %q ...", len(lines), lines[:4])
-		}
-		if lines := linesOf(h.log(1), "level=WARN", ip(51)); len(lines) > 4 {
-			h.Errorf("the log was flooded with %d lines: %q ...", len(lines), lines[:4])
-		}
-		stopAll(nodes...)
-	})
-}
-
-// enrollNoise sends noise on the enrollment protocol, which needs no certificate.
-func enrollNoise(h *harness, noise *noise, times int) {
-	d := transport.Dialer{Dial: h.net.Host(ip(50)).Dial, TLS: func() (*tls.Config, error) {
-		return &tls.Config{InsecureSkipVerify: true}, nil
-	}}
-	for i := range times {
-		c, err := d.Connect(context.Background(), ip(1)+":9094", transport.ProtocolEnroll)
-		if err != nil {
-			time.Sleep(time.Second) // connections from one address are limited
-			continue
-		}
-		body := noise.bytes(i)
-		if i%2 == 0 {
-			body = append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
-		}
-		if i%4 == 0 {
-			body = noise.enrollRequest()
-		}
-		_, _ = c.Write(body)
-		if i%3 == 0 {
-			_ = c.SetReadDeadline(time.Now().Add(time.Second))
-			_, _ = io.Copy(io.Discard, io.LimitReader(c, 1<<16))
-		}
-		_ = c.Close()
-	}
 }

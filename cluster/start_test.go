@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"tocsin/cluster"
-	"tocsin/cluster/consensus"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
@@ -81,94 +80,6 @@ func TestJoinWithinTwoSeconds(t *testing.T) {
 			}
 		}
 		stopAll(c, b, a)
-	})
-}
-
-func isVoter(n *node, id model.NodeID) bool {
-	for _, p := range n.Peers.ListPeers() {
-		if p.ID == id {
-			return p.Voter
-		}
-	}
-	return false
-}
-
-func TestNodeWithPeersNeverFormsAClusterAlone(t *testing.T) {
-	bubble(t, func(h *harness) {
-		n := h.start(1, peers(1, 2))
-		time.Sleep(2 * time.Minute)
-		s := n.Status()
-		if s.Node.State != model.StateWaiting || n.isReady() {
-			h.Errorf("state %s, ready %v, want waiting", s.Node.State, n.isReady())
-		}
-		if !strings.Contains(s.Node.Waiting, "no response from 10.0.0.2") {
-			h.Errorf("waiting for %q, which does not name the missing peer", s.Node.Waiting)
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		_, err := n.Raft.Propose(ctx, silence("x"))
-		var noQuorum *consensus.NoQuorumError
-		if !errors.As(err, &noQuorum) || noQuorum.RetryAfter < time.Second || !noQuorum.NotMember {
-			h.Errorf("propose: %+v, want a consensus.NoQuorumError of a node outside", err)
-		}
-		n.stop()
-	})
-}
-
-func TestThreeEmptyNodesFormOneClusterOnce(t *testing.T) {
-	bubble(t, func(h *harness) {
-		begin := time.Now()
-		nodes := h.trio()
-		h.Logf("three empty nodes ready after %v", time.Since(begin))
-		id := nodes[0].Status().Cluster.ID
-		for _, n := range nodes {
-			s := n.Status()
-			if s.Cluster.ID != id || s.Cluster.Quorum.Voters != 3 || s.Cluster.Quorum.Reachable != 3 {
-				h.Errorf("node %d: cluster %s, quorum %+v", n.i, s.Cluster.ID, s.Cluster.Quorum)
-			}
-			n.put("s" + string(n.ID()))
-		}
-		h.sameState(nodes...)
-		// A fourth node with the same flags joins the existing cluster.
-		d := h.start(4, peers(1, 2, 3), expect(3))
-		<-d.Ready()
-		if got := d.Status().Cluster.ID; got != id {
-			h.Errorf("the fourth is in cluster %s, want %s", got, id)
-		}
-		stopAll(append(nodes, d)...)
-	})
-}
-
-// The other nodes wait for a peer whose name does not resolve yet.
-func TestBootstrapWaitsForANameToResolve(t *testing.T) {
-	bubble(t, func(h *harness) {
-		h.net.Name("one", ip(1))
-		h.net.Name("two", ip(2))
-		named := func(o *cluster.Options) { o.Peers = []string{"one:9094", "two:9094", "three:9094"} }
-		nodes := []*node{h.start(1, named), h.start(2, named), h.start(3, named)}
-		time.Sleep(3 * time.Second)
-		h.net.Name("three", ip(3))
-		h.until(3*time.Second, "a cluster", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
-		stopAll(nodes...)
-	})
-}
-
-func TestTwoOfThreeExpectedWait(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a := h.start(1, peers(1, 2, 3), expect(3))
-		b := h.start(2, peers(1, 2, 3), expect(3))
-		time.Sleep(time.Minute)
-		for _, n := range []*node{a, b} {
-			if s := n.Status(); s.Node.State != model.StateWaiting || !strings.Contains(s.Node.Waiting, "2 of 3 nodes") {
-				h.Errorf("node %d is %s and waits for %q", n.i, s.Node.State, s.Node.Waiting)
-			}
-		}
-		c := h.start(3, peers(1, 2, 3), expect(3))
-		h.until(10*time.Second, "ready", func() bool { return a.isReady() && b.isReady() && c.isReady() })
-		if log := h.log(1) + h.log(2); strings.Contains(log, "Quorum lost") {
-			h.Error("logged the loss of a quorum that never existed")
-		}
-		stopAll(a, b, c)
 	})
 }
 

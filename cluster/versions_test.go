@@ -14,7 +14,6 @@ import (
 	"tocsin/cluster/consensus"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
-	"tocsin/fsm/model"
 )
 
 // A new cluster does not wait for the autopilot to raise its command version.
@@ -56,10 +55,6 @@ func TestInitialCommandVersion(t *testing.T) {
 		}
 		stopAll(a, b, c)
 	})
-}
-
-func isAlive(n *node, id model.NodeID) bool {
-	return slices.ContainsFunc(n.Peers.ListPeers(), func(p model.Peer) bool { return p.ID == id && p.Alive })
 }
 
 // newerCommand is a no-op command from the next version of the program.

@@ -160,3 +160,51 @@ func TestTransferToANodeWhoseDiskHangs(t *testing.T) {
 		})
 	}
 }
+
+func TestTransferLeadership(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
+		old := leaderOf(nodes...)
+		next := except(nodes, old)[0]
+		if err := except(nodes, old)[1].Members.TransferLeadership(context.Background(), next.ID()); err != nil {
+			h.Fatal(err)
+		}
+		h.until(2*time.Second, "the chosen node leads", func() bool { return leaderOf(nodes...) == next })
+		if err := next.Members.TransferLeadership(context.Background(), "nobody"); !errors.Is(err, consensus.ErrUnknownPeer) {
+			h.Errorf("got %v, want consensus.ErrUnknownPeer", err)
+		}
+		old.put("x")
+		stopAll(nodes...)
+	})
+}
+
+// The target of a transfer stops responding after it has shown that it has all entries. Raft
+// rejects writes until its request times out after ten seconds (hashicorp/raft issue 696).
+func TestStuckTransferDoesNotBlockWrites(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
+		defer stopAll(nodes...)
+		time.Sleep(5 * time.Second)
+		leader := leaderOf(nodes...)
+		to, other := except(nodes, leader)[0], except(nodes, leader)[1]
+		const delay = 50 * time.Millisecond
+		h.net.Delay(ip(leader.i), ip(to.i), delay)
+		time.Sleep(5 * time.Second)
+
+		start := time.Now()
+		time.AfterFunc(5*delay/2, func() { h.net.Split([]string{ip(leader.i)}, []string{ip(to.i)}) })
+		ctx, cancel := context.WithTimeout(h.Context(), 2*time.Second)
+		defer cancel()
+		if err := leader.Members.TransferLeadership(ctx, to.ID()); err == nil {
+			h.Fatal("the transfer succeeded")
+		}
+		ctx, cancel = context.WithTimeout(h.Context(), time.Minute)
+		defer cancel()
+		if _, err := other.Raft.Propose(ctx, silence("afterwards")); err != nil || time.Since(start) > 9*time.Second {
+			h.Errorf("writes resumed after %v: %v", time.Since(start), err)
+		}
+		if !strings.Contains(h.log(leader.i), "Leadership transfer is stuck") {
+			h.Error("the transfer was not stuck")
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -378,4 +379,59 @@ func gather(t *testing.T, reg *prometheus.Registry) map[string]float64 {
 		}
 	}
 	return out
+}
+
+func peerOf(n *node, id any) model.Peer {
+	for _, p := range n.Peers.ListPeers() {
+		if p.ID == id {
+			return p
+		}
+	}
+	return model.Peer{}
+}
+
+func isVoter(n *node, id model.NodeID) bool {
+	for _, p := range n.Peers.ListPeers() {
+		if p.ID == id {
+			return p.Voter
+		}
+	}
+	return false
+}
+
+func isAlive(n *node, id model.NodeID) bool {
+	return slices.ContainsFunc(n.Peers.ListPeers(), func(p model.Peer) bool { return p.ID == id && p.Alive })
+}
+
+// crash stops a node as if its process were killed: its connections are reset.
+func (n *node) crash() {
+	n.h.Helper()
+	n.h.net.Crash(ip(n.i))
+	if err := n.Node.Close(); err != nil {
+		n.h.Logf("node %d closed with: %v", n.i, err)
+	}
+	<-n.done
+	n.closeFiles()
+}
+
+// linesOf returns the lines of log that contain all of the words.
+func linesOf(log string, words ...string) []string {
+	var out []string
+next:
+	for _, line := range strings.Split(log, "\n") {
+		for _, w := range words {
+			if !strings.Contains(line, w) {
+				continue next
+			}
+		}
+		out = append(out, line)
+	}
+	return out
+}
+
+func (h *harness) noError(err error) {
+	h.Helper()
+	if err != nil {
+		h.Fatal(err)
+	}
 }

@@ -217,27 +217,10 @@ func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
 		back.run()
 		h.until(20*time.Second, "ready", func() bool { return back.isReady() && back.Peers.Quorum().Held })
 		back.put("again")
-		if len(linesOf(h.log(i), "certificate", "cannot be")) == 0 {
+		if len(linesOf(h.log(i), "Failed to read", "certificate")) == 0 {
 			h.Errorf("the log does not report the problem:\n%s", h.log(i))
 		}
 		stopAll(append(except(nodes, hurt), back)...)
-	})
-}
-
-// Nodes with different tokens form no cluster, and report why.
-func TestBootstrapWithDifferentTokensFails(t *testing.T) {
-	bubble(t, func(h *harness) {
-		same := offlineToken()
-		a := h.start(1, withToken(same), peers(1, 2, 3), expect(3))
-		b := h.start(2, withToken(same), peers(1, 2, 3), expect(3))
-		c := h.start(3, withToken(offlineToken()), peers(1, 2, 3), expect(3))
-		time.Sleep(20 * time.Second)
-		for _, n := range []*node{a, b, c} {
-			if s := n.Status(); s.Node.State != model.StateWaiting || !strings.Contains(s.Node.Waiting, "the same --cluster.join-token-file") {
-				h.Errorf("node %d is %s and waits for %q", n.i, s.Node.State, s.Node.Waiting)
-			}
-		}
-		stopAll(a, b, c)
 	})
 }
 

@@ -79,14 +79,3 @@ func TestReplicationToARemovedNodeEnds(t *testing.T) {
 		stopAll(rest...)
 	})
 }
-
-// crash stops a node as if its process were killed: its connections are reset.
-func (n *node) crash() {
-	n.h.Helper()
-	n.h.net.Crash(ip(n.i))
-	if err := n.Node.Close(); err != nil {
-		n.h.Logf("node %d closed with: %v", n.i, err)
-	}
-	<-n.done
-	n.closeFiles()
-}

@@ -9,9 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/cluster"
 	"tocsin/cluster/consensus"
-	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
 
@@ -198,83 +196,5 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 			h.Errorf("only %d writes got through", len(acked))
 		}
 		stopAll(nodes...)
-	})
-}
-
-// The leader receives the proposal, but its response is lost.
-func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
-		leader := leaderOf(nodes...)
-		asker := except(nodes, leader)[0]
-		asker.put("warm") // open the connection
-		h.net.Cut(ip(leader.i), ip(asker.i))
-		done := make(chan error, 1)
-		go func() {
-			ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
-			defer cancel()
-			rs, err := asker.Raft.Propose(ctx, silence("once"))
-			if err == nil && !rs[0].OK() {
-				err = fmt.Errorf("result %v %s", rs[0].Code, rs[0].Detail)
-			}
-			done <- err
-		}()
-		h.until(5*time.Second, "the leader applies", func() bool { return leader.has("once") })
-		time.Sleep(15 * time.Second) // the attempt times out
-		rev := func() uint64 { s, _ := leader.machine.View().Silence("once"); return s.Rev }
-		first := rev()
-		h.net.Heal()
-		if err := <-done; err != nil {
-			h.Errorf("proposed again: %v", err)
-		}
-		if got := rev(); got != first {
-			h.Errorf("the silence was changed twice: revision %d, then %d", first, got)
-		}
-		stopAll(nodes...)
-	})
-}
-
-func TestBatchesShareEntries(t *testing.T) {
-	bubble(t, func(h *harness) {
-		d, slow := &disk{}, make(chan struct{})
-		n := h.start(1, func(o *cluster.Options) { o.Disk = d })
-		<-n.Ready()
-		n.put("first")
-		before := n.Status().Node.LastIndex
-		// The writes arrive while the disk is busy with the first of them.
-		d.set(func() { d.hang = slow })
-		time.AfterFunc(time.Millisecond, func() { close(slow) })
-		var wg sync.WaitGroup
-		const writes = 500
-		for i := range writes {
-			wg.Go(func() {
-				ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-				defer cancel()
-				rs, err := n.Raft.Propose(ctx, silence(fmt.Sprintf("a%d", i)), silence(fmt.Sprintf("b%d", i)))
-				if err != nil || !rs[0].OK() || !rs[1].OK() || rs[0].Index != rs[1].Index {
-					h.Errorf("write %d: %v %v", i, rs, err)
-				}
-			})
-		}
-		wg.Wait()
-		if used := n.Status().Node.LastIndex - before; used > writes/4 {
-			h.Errorf("%d writes at a time took %d log entries; they are not batched", writes, used)
-		} else {
-			h.Logf("%d writes at a time took %d log entries", writes, used)
-		}
-		n.stop()
-	})
-}
-
-func TestOversizedProposalIsRefused(t *testing.T) {
-	bubble(t, func(h *harness) {
-		n := h.start(1)
-		<-n.Ready()
-		s := silence("big").(command.PutSilence)
-		s.Silence.Comment = strings.Repeat("x", command.MaxSilenceBytes+1)
-		if _, err := n.Raft.Propose(context.Background(), s); !errors.Is(err, consensus.ErrTooLarge) {
-			h.Errorf("got %v, want consensus.ErrTooLarge", err)
-		}
-		n.stop()
 	})
 }

@@ -1,0 +1,43 @@
+package cluster_test
+
+import (
+	"context"
+	"io"
+	"testing"
+)
+
+// Exchange peers are known from Raft, and reachable, even if gossip is blocked.
+func TestExchangePeers(t *testing.T) {
+	bubble(t, func(h *harness) {
+		nodes := h.trio()
+		defer stopAll(nodes...)
+		for _, n := range nodes {
+			if got := n.ExchangePeers(); len(got) != 2 || !got[0].Alive || !got[1].Alive {
+				t.Fatalf("node %d exchanges alerts with %+v, want both others, alive", n.i, got)
+			}
+		}
+		l := nodes[0].ExchangeListener()
+		heard := make(chan string, 1)
+		go func() {
+			c, err := l.Accept()
+			if err != nil {
+				heard <- err.Error()
+				return
+			}
+			b, _ := io.ReadAll(c)
+			heard <- string(b)
+		}()
+		c, err := nodes[1].DialExchange(context.Background(), nodes[0].RaftAddress())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = c.Write([]byte("alerts"))
+		_ = c.Close()
+		if got := <-heard; got != "alerts" {
+			t.Errorf("received %q", got)
+		}
+		if err := l.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+}
