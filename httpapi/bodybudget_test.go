@@ -13,29 +13,29 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// deadlined is a response whose request can be interrupted.
-type deadlined struct {
+// interruptibleWriter is a ResponseWriter that records when its read deadline is set.
+type interruptibleWriter struct {
 	http.ResponseWriter
 	interrupted bool
 }
 
-func (d *deadlined) SetReadDeadline(time.Time) error {
+func (d *interruptibleWriter) SetReadDeadline(time.Time) error {
 	d.interrupted = true
 	return nil
 }
 
 const testMaxBody = 3200
 
-// arrive starts a request in the room, and reads n bytes of its body of the maximum size.
-func arrive(m *bodyBudget, from string, n int) (*limitedBody, error) {
+// startBody starts a request with a body of the maximum size, and reads n bytes of it.
+func startBody(m *bodyBudget, from string, n int) (*limitedBody, error) {
 	r := httptest.NewRequest("POST", "/", strings.NewReader(strings.Repeat(" ", testMaxBody)))
 	r.RemoteAddr = from + ":1"
-	b := m.newBody(&deadlined{ResponseWriter: httptest.NewRecorder()}, r, testMaxBody)
+	b := m.newBody(&interruptibleWriter{ResponseWriter: httptest.NewRecorder()}, r, testMaxBody)
 	_, err := b.Read(make([]byte, n))
 	return b, err
 }
 
-func TestNoCallerCanHoldTheRoom(t *testing.T) {
+func TestNoCallerCanExhaustBodyBudget(t *testing.T) {
 	for name, c := range map[string]struct {
 		from string
 		each int
@@ -52,12 +52,12 @@ func TestNoCallerCanHoldTheRoom(t *testing.T) {
 			m := newBodyBudget(alertBodies, testMaxBody)
 			var honest *limitedBody
 			if c.lead > 0 {
-				honest, _ = arrive(m, "10.0.0.1", 1000)
+				honest, _ = startBody(m, "10.0.0.1", 1000)
 				time.Sleep(c.lead)
 			}
 			var hostile []*limitedBody
 			for range 2 * alertBodies * testMaxBody / c.each {
-				b, _ := arrive(m, c.from, c.each)
+				b, _ := startBody(m, c.from, c.each)
 				hostile = append(hostile, b)
 				time.Sleep(time.Microsecond)
 			}
@@ -66,12 +66,12 @@ func TestNoCallerCanHoldTheRoom(t *testing.T) {
 				for _, b := range hostile {
 					_, _ = b.Read(make([]byte, 1)) // it is never idle
 				}
-				honest, _ = arrive(m, "10.0.0.1", 1000)
+				honest, _ = startBody(m, "10.0.0.1", 1000)
 			}
 			if _, err := io.ReadAll(honest); err != nil || m.held > m.size+m.reserve {
 				t.Errorf("%s: the honest request got %v, and %d bytes are held", name, err, m.held)
 			}
-			if _, err := hostile[0].Read(make([]byte, 1)); !errors.Is(err, respond.ErrBusy) || !hostile[0].response.(*deadlined).interrupted {
+			if _, err := hostile[0].Read(make([]byte, 1)); !errors.Is(err, respond.ErrBusy) || !hostile[0].response.(*interruptibleWriter).interrupted {
 				t.Errorf("%s: the oldest hostile request was not ended: %v", name, err)
 			}
 			for _, b := range append(hostile, honest) {
@@ -84,18 +84,18 @@ func TestNoCallerCanHoldTheRoom(t *testing.T) {
 	}
 }
 
-func TestSmallBodyPassesBodiesThatHaveArrived(t *testing.T) {
+func TestSmallBodyUsesReserve(t *testing.T) {
 	m := newBodyBudget(alertBodies, testMaxBody)
 	for range alertBodies {
-		b, _ := arrive(m, "10.0.0.9", 0)
+		b, _ := startBody(m, "10.0.0.9", 0)
 		if _, err := io.ReadAll(b); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := arrive(m, "10.0.0.1", testMaxBody/smallFraction); err != nil {
+	if _, err := startBody(m, "10.0.0.1", testMaxBody/smallFraction); err != nil {
 		t.Errorf("a small body: %v", err)
 	}
-	if _, err := arrive(m, "10.0.0.9", testMaxBody); !errors.Is(err, respond.ErrBusy) {
+	if _, err := startBody(m, "10.0.0.9", testMaxBody); !errors.Is(err, respond.ErrBusy) {
 		t.Errorf("another large body: %v", err)
 	}
 }

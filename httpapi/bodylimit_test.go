@@ -11,8 +11,8 @@ import (
 	"tocsin/httpapi"
 )
 
-// Nine bodies of 900 bytes are more than eight of the limit of 1000 together.
-func TestBodiesTogetherAreBounded(t *testing.T) {
+// The budget is eight bodies of the limit, 1000 bytes, so nine bodies of 900 bytes exceed it.
+func TestTotalBodySizeIsLimited(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.MaxBodyBytes = 1000 })
 	send := func(body io.Reader) *httptest.ResponseRecorder {
 		req := httptest.NewRequest("POST", "/api/v2/alerts", body)
@@ -29,13 +29,13 @@ func TestBodiesTogetherAreBounded(t *testing.T) {
 		in, out := io.Pipe()
 		ends = append(ends, out)
 		wg.Go(func() {
-			defer in.Close() // or a sender who was refused would be waited for
+			defer in.Close() // otherwise the writer would block after a rejected request
 			if w := send(in); w.Code != http.StatusOK {
 				t.Errorf("a slow sender: got %d %s", w.Code, w.Body)
 			}
 		})
-		// The empty write is taken by the read after the one that took the
-		// first, which has then been counted.
+		// The empty write completes on the next read, by which time the first write has been
+		// counted.
 		for _, text := range []string{part, ""} {
 			if _, err := io.WriteString(out, text); err != nil {
 				t.Fatal(err)

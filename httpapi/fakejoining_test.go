@@ -7,31 +7,33 @@ import (
 	"tocsin/fsm/model"
 )
 
-// fakeTrust is a cluster that nothing is asked of.
-type fakeTrust struct{}
+// fakeJoining is a backend.Joining that does nothing.
+type fakeJoining struct{}
 
-func (fakeTrust) JoinTokens() []model.JoinToken { return nil }
+func (fakeJoining) JoinTokens() []model.JoinToken { return nil }
 
-func (fakeTrust) CreateJoinToken(context.Context, model.Actor, time.Duration, int) (model.JoinToken, error) {
+func (fakeJoining) CreateJoinToken(context.Context, model.Actor, time.Duration, int) (model.JoinToken, error) {
 	return model.JoinToken{}, nil
 }
 
-func (fakeTrust) RevokeJoinToken(context.Context, model.Actor, string) (bool, error) {
+func (fakeJoining) RevokeJoinToken(context.Context, model.Actor, string) (bool, error) {
 	return true, nil
 }
 
-func (fakeTrust) JoinPolicy() model.JoinPolicy { return model.JoinPolicy{} }
+func (fakeJoining) JoinPolicy() model.JoinPolicy { return model.JoinPolicy{} }
 
-func (fakeTrust) Admit(context.Context, model.Actor, string) (string, error) { return "admitted", nil }
+func (fakeJoining) Admit(context.Context, model.Actor, string) (string, error) {
+	return "admitted", nil
+}
 
-func (fakeTrust) Require(context.Context, model.Actor, model.Requirement) (bool, error) {
+func (fakeJoining) Require(context.Context, model.Actor, model.Requirement) (bool, error) {
 	return true, nil
 }
 
-func (fakeTrust) Join(context.Context, model.JoinRequest) (model.JoinResult, error) {
+func (fakeJoining) Join(context.Context, model.JoinRequest) (model.JoinResult, error) {
 	return model.JoinResult{}, nil
 }
 
-func (fakeTrust) Security(context.Context) model.Security { return model.Security{} }
+func (fakeJoining) Security(context.Context) model.Security { return model.Security{} }
 
-func (fakeTrust) RotateKeys(context.Context, model.Actor, model.KeyKind) error { return nil }
+func (fakeJoining) RotateKeys(context.Context, model.Actor, model.KeyKind) error { return nil }

@@ -31,7 +31,7 @@ import (
 	"tocsin/httpapi/ingest"
 )
 
-// node is a server with fakes around it.
+// node is a Server with fake services.
 type node struct {
 	losses *ingest.Losses
 	// elapsed advances the clock of losses.
@@ -47,7 +47,7 @@ type node struct {
 	server   *httpapi.Server
 }
 
-// newNode makes a server; change may alter its options before.
+// newNode returns a node. change, if not nil, modifies the options first.
 func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	t.Helper()
 	n := &node{registry: prometheus.NewRegistry(), records: &accesstest.Records{}}
@@ -70,7 +70,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 		Notes:    oncall.NewNotes(func() ack.RecordView { return n.records }, n.records, time.Now),
 		Acks:     oncall.NewAcks(ack.NewIndex(func() ack.RecordView { return n.records }, slog.New(slog.DiscardHandler)), n.records, catchUp, time.Now),
 		Silences: oncall.NewSilences(f, catchUp, 0, time.Now),
-		Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Admit: fakeTrust{}.Admit, Join: fakeTrust{}.Join, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.keys,
+		Versions: f, Planner: f, Members: f, Joining: fakeJoining{}, Admit: fakeJoining{}.Admit, Join: fakeJoining{}.Join, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.keys,
 		Config:   func() *backend.Config { return nil },
 		Status:   func() model.Status { return n.status },
 		Revision: func() uint64 { return 0 },
@@ -117,10 +117,10 @@ func (n *node) do(method, target, body string, headers ...string) *httptest.Resp
 	return w
 }
 
-// fakes are all that a server needs and that these tests do not look at.
+// fakes implements the services that these tests do not examine.
 type fakes struct {
 	store *alert.Store
-	// status runs at each question after an alert's status.
+	// status is called whenever an alert's status is computed.
 	status func()
 }
 

@@ -22,7 +22,7 @@ func serve(t *testing.T, n *node) (address string) {
 	served := make(chan error, 1)
 	go func() { served <- n.server.Serve(l) }()
 	t.Cleanup(func() {
-		_ = n.server.Shutdown(t.Context()) // the test's context is over, so all are cut off
+		_ = n.server.Shutdown(t.Context()) // the context has ended, so this closes all connections
 		if err := <-served; err != nil {
 			t.Error(err)
 		}
@@ -43,10 +43,10 @@ func dial(t *testing.T, address, request string) net.Conn {
 	return c
 }
 
-// TestIdleConnectionsMakeRoom: whoever opens connections without end keeps nobody
-// out, uses up no files, and ends no request that is under way.
-func TestIdleConnectionsMakeRoom(t *testing.T) {
-	n, arrived, let := alertsThatWait(t, func(o *httpapi.Options) { o.Web.MaxConnections = 10 })
+// A client that keeps opening connections must not lock out other clients, exhaust file
+// descriptors, or abort active requests.
+func TestIdleConnectionsAreEvicted(t *testing.T) {
+	n, arrived, let := newBlockingNode(t, func(o *httpapi.Options) { o.Web.MaxConnections = 10 })
 	defer let()
 	address := serve(t, n)
 	busy := dial(t, address, "GET /api/v2/alerts HTTP/1.1\r\nHost: a\r\n\r\n")
@@ -59,7 +59,7 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 	if status, _ := fetch(t, client, "http://"+address+"/-/healthy", nil); status != http.StatusOK {
 		t.Errorf("a new client got %d", status)
 	}
-	soon := time.Now().Add(5 * time.Second) // a server ends them by itself after 10 s
+	soon := time.Now().Add(5 * time.Second) // the server would close them itself after 10 s
 	for i, c := range idle[:40] {
 		_ = c.SetReadDeadline(soon)
 		if _, err := c.Read(make([]byte, 1)); err == nil || strings.Contains(err.Error(), "timeout") {
@@ -73,9 +73,9 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 	}
 }
 
-// connLimit adds slow clients until another client is refused. A fixed number would not do: the
-// request of that other client may keep one of them out.
-func connLimit(t *testing.T, addAndAsk func() (status int)) {
+// saturate adds slow clients until another client is rejected. A fixed number would not work,
+// because the other client's request may take the slot of a slow one.
+func saturate(t *testing.T, addAndAsk func() (status int)) {
 	t.Helper()
 	for range 200 {
 		if addAndAsk() == http.StatusServiceUnavailable {
@@ -85,9 +85,9 @@ func connLimit(t *testing.T, addAndAsk func() (status int)) {
 	t.Fatal("slow clients keep nobody out")
 }
 
-// TestSlowReadersMakeRoom: who asks for long answers and does not read them keeps
-// others waiting for a moment only, and the admin socket not at all.
-func TestSlowReadersMakeRoom(t *testing.T) {
+// Clients that do not read long responses delay other clients only briefly, and the admin socket
+// not at all.
+func TestSlowReadersAreEvicted(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) {
 		o.Web.GetConcurrency = 2
 		long := strings.Repeat("x", 10000)
@@ -106,7 +106,7 @@ func TestSlowReadersMakeRoom(t *testing.T) {
 	go n.server.ServeSocket(l) // ends with the server
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	url := "http://" + address + "/api/v2/status"
-	connLimit(t, func() int {
+	saturate(t, func() int {
 		slow := dial(t, address, "GET /api/v2/alerts HTTP/1.1\r\nHost: a\r\n\r\n")
 		if _, err := slow.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
@@ -128,9 +128,8 @@ func TestSlowReadersMakeRoom(t *testing.T) {
 	}
 }
 
-// TestSlowSendersMakeRoom: who sends most of some large bodies and then stops keeps
-// nobody from posting alerts.
-func TestSlowSendersMakeRoom(t *testing.T) {
+// Clients that stall in the middle of large bodies must not keep others from posting alerts.
+func TestSlowSendersAreEvicted(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.MaxBodyBytes = 1000 })
 	address := serve(t, n)
 	const head = "POST /api/v2/alerts HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 1000\r\n\r\n"

@@ -55,7 +55,7 @@ func TestWrongContentTypeIsRecorded(t *testing.T) {
 	}
 }
 
-func TestSignInTakesASmallBody(t *testing.T) {
+func TestSignInBodyIsLimited(t *testing.T) {
 	if w := newNode(t, nil).do("POST", "/sign-in", strings.Repeat("x", 20<<10)); w.Code != http.StatusRequestEntityTooLarge {
 		t.Errorf("got %d", w.Code)
 	}

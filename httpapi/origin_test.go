@@ -8,7 +8,7 @@ import (
 	"tocsin/httpapi"
 )
 
-func TestNoOtherOriginsUnlessAsked(t *testing.T) {
+func TestCORSIsOffByDefault(t *testing.T) {
 	n := newNode(t, nil)
 	w := n.do("GET", "/api/v2/status", "", "Origin", "https://evil.example")
 	if w.Code != http.StatusOK || w.Header().Get("Access-Control-Allow-Origin") != "" {
@@ -20,9 +20,8 @@ func TestNoOtherOriginsUnlessAsked(t *testing.T) {
 	}
 }
 
-// Forms of other pages need no preflight, so what does not insist on JSON looks
-// at where a browser says that it comes from.
-func TestForeignFormsAreRefused(t *testing.T) {
+// Cross-origin forms need no preflight, so routes that accept more than JSON must check the origin.
+func TestCrossOriginFormsAreRejected(t *testing.T) {
 	n := newNode(t, nil)
 	for _, target := range []string{"/-/reload", "/api/v1/alerts", "/api/tocsin/v1/config"} {
 		for _, headers := range [][]string{{"Sec-Fetch-Site", "cross-site"}, {"Origin", "https://evil.example"}} {
@@ -42,7 +41,7 @@ func TestForeignFormsAreRefused(t *testing.T) {
 	}
 }
 
-func TestOriginsThatAreAllowed(t *testing.T) {
+func TestAllowedOrigins(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.CORSOrigin = `https://.*\.example\.com` })
 	for origin, allowed := range map[string]bool{
 		"https://a.example.com": true, "https://a.example.com.evil.net": false, "http://a.example.com": false,

@@ -17,11 +17,11 @@ import (
 	"tocsin/httpapi/admin"
 )
 
-// caller is one who asks in the matrix, and what he may have been given.
+// matrixCaller is a caller in the role matrix.
 type matrixCaller struct {
 	name string
-	// may are the needs that he meets on Alertmanager's routes and on acknowledgements, own
-	// those on the rest of our own.
+	// may lists the required roles that the caller satisfies on Alertmanager's routes and on
+	// acknowledgements. own lists those for the rest of Tocsin's API.
 	may, own []access.Role
 	// from prepares a request.
 	from func(*http.Request)
@@ -45,7 +45,7 @@ func (n *node) ask(method, path string, from func(*http.Request)) int {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	if strings.Contains(path, "/pprof/") {
-		// Profiles take their time, unless nobody waits for them.
+		// Profiling blocks until the request is canceled.
 		ctx, cancel := context.WithCancel(req.Context())
 		cancel()
 		req = req.WithContext(ctx)
@@ -76,7 +76,7 @@ func (n *node) token(t *testing.T, name string, role access.Role, ttl time.Durat
 	return secret
 }
 
-// Every route of the server, asked by everybody there is.
+// TestRoleMatrix requests every route as every kind of caller.
 func TestRoleMatrix(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.Pprof = true })
 	for _, r := range n.server.Routes() {
@@ -123,7 +123,7 @@ func TestRoleMatrix(t *testing.T) {
 		own := slices.DeleteFunc(slices.Clone(may), func(r access.Role) bool { return r == operator })
 		wrong := always
 		if slices.Contains(may, poster) {
-			wrong = ingests // an alert is not lost for its bad token
+			wrong = ingests // an invalid token must not cause alerts to be lost
 		}
 		n.matrix(t, []matrixCaller{
 			{"anonymous, who is " + role.String(), may, own, nobody},
@@ -152,7 +152,7 @@ func (n *node) matrix(t *testing.T, callers []matrixCaller) {
 		need, _ := access.RequiredRole(route.Method, route.Path)
 		for _, c := range callers {
 			may := c.may
-			if need != access.Ingest && strings.HasPrefix(route.Path, admin.Path) && !likeSilences(route.Path) || route.Path == "/receiver-test" {
+			if need != access.Ingest && strings.HasPrefix(route.Path, admin.Path) && !isOpenLikeSilences(route.Path) || route.Path == "/receiver-test" {
 				may = c.own
 			}
 			status := n.ask(route.Method, route.Path, c.from)
@@ -168,24 +168,24 @@ func (n *node) matrix(t *testing.T, callers []matrixCaller) {
 	}
 }
 
-// likeSilences reports whether a route of Tocsin's own is as open as silences are.
-func likeSilences(path string) bool {
+// isOpenLikeSilences reports whether a route of Tocsin's API has the same access rules as silences.
+func isOpenLikeSilences(path string) bool {
 	return strings.HasPrefix(path, admin.Path+"/acks") || strings.HasPrefix(path, admin.Path+"/notes")
 }
 
-// What changes something is for those who may.
-func TestNoWriteIsForReaders(t *testing.T) {
+// No route that changes anything is open to viewers.
+func TestViewersCannotWrite(t *testing.T) {
 	n := newNode(t, nil)
 	for _, r := range n.server.Routes() {
 		need, _ := access.RequiredRole(r.Method, r.Path)
 		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 		alerts := strings.HasSuffix(strings.TrimSuffix(r.Path, "/"), "/alerts") || r.Path == admin.Path+"/heartbeats/:name"
-		signs := strings.HasPrefix(r.Path, "/sign-") // in or out: that changes nothing here
+		signs := strings.HasPrefix(r.Path, "/sign-") // signing in or out changes nothing on the node
 		if !reads && !alerts && !signs && need != operator && need != all {
 			t.Errorf("%s %s needs no more than %v", r.Method, r.Path, need)
 		}
-		// These look at a configuration, say who works on an alert, and send a test.
-		harmless := strings.HasPrefix(r.Path, admin.Path+"/config/") || likeSilences(r.Path) ||
+		// These check a configuration, acknowledge an alert, or send a test.
+		harmless := strings.HasPrefix(r.Path, admin.Path+"/config/") || isOpenLikeSilences(r.Path) ||
 			r.Path == admin.Path+"/receivers/:name/test" || strings.HasPrefix(r.Path, admin.Path+"/heartbeats/")
 		if !reads && strings.HasPrefix(r.Path, admin.Path) && need != all && !harmless {
 			t.Errorf("%s %s changes the cluster and needs only %v", r.Method, r.Path, need)

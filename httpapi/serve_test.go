@@ -52,7 +52,7 @@ func fetch(t *testing.T, client *http.Client, url string, change func(*http.Requ
 
 func TestServeAndShutdown(t *testing.T) {
 	var log lockedBuffer
-	n, arrived, let := alertsThatWait(t, func(o *httpapi.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	n, arrived, let := newBlockingNode(t, func(o *httpapi.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	listeners := listen(t, 2)
 	served := make(chan error, 1)
 	go func() { served <- n.server.Serve(listeners...) }()
@@ -86,8 +86,8 @@ func TestServeAndShutdown(t *testing.T) {
 	}
 }
 
-func TestShutdownDoesNotWaitForEver(t *testing.T) {
-	n, arrived, let := alertsThatWait(t, func(*httpapi.Options) {})
+func TestShutdownTimesOut(t *testing.T) {
+	n, arrived, let := newBlockingNode(t, func(*httpapi.Options) {})
 	defer let()
 	listeners := listen(t, 1)
 	served := make(chan error, 1)
@@ -109,7 +109,7 @@ func TestShutdownDoesNotWaitForEver(t *testing.T) {
 	}
 }
 
-func TestServeFailsAsAWhole(t *testing.T) {
+func TestServeFailsIfOneListenerFails(t *testing.T) {
 	n := newNode(t, nil)
 	listeners := listen(t, 2)
 	listeners[1].Close()
@@ -120,7 +120,7 @@ func TestServeFailsAsAWhole(t *testing.T) {
 
 func TestTLSAndUsers(t *testing.T) {
 	dir := t.TempDir()
-	pool := certificate(t, dir)
+	pool := writeCertificate(t, dir)
 	config := filepath.Join(dir, "web.yml")
 	hash, err := bcrypt.GenerateFromPassword([]byte("secret"), bcrypt.MinCost)
 	if err != nil {
@@ -155,8 +155,8 @@ func TestTLSAndUsers(t *testing.T) {
 	}
 }
 
-// certificate writes cert.pem and key.pem for 127.0.0.1, and trusts them.
-func certificate(t *testing.T, dir string) *x509.CertPool {
+// writeCertificate writes cert.pem and key.pem for 127.0.0.1, and returns a pool that trusts them.
+func writeCertificate(t *testing.T, dir string) *x509.CertPool {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -188,7 +188,7 @@ func certificate(t *testing.T, dir string) *x509.CertPool {
 	return pool
 }
 
-// lockedBuffer is a log that several goroutines write.
+// lockedBuffer is a buffer that is safe for concurrent use.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer

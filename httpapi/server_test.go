@@ -67,8 +67,8 @@ func TestRoutePrefix(t *testing.T) {
 	}
 }
 
-// TestSuperfluousSlashes: they are served at once, because not every client follows
-// the redirect that Alertmanager answers them with.
+// Paths with extra slashes are served directly, because not every client follows Alertmanager's
+// redirect.
 func TestSuperfluousSlashes(t *testing.T) {
 	for _, prefix := range []string{"", "/am"} {
 		n := newNode(t, func(o *httpapi.Options) { o.Web.RoutePrefix, o.Web.Pprof = prefix, true })
@@ -92,8 +92,7 @@ func TestSuperfluousSlashes(t *testing.T) {
 	}
 }
 
-// TestVersions: clients of Alertmanager's API are told the version that they know,
-// ours tell Tocsin's.
+// Alertmanager's APIs report the Alertmanager version, and Tocsin's API its own.
 func TestVersions(t *testing.T) {
 	n := newNode(t, nil)
 	for target, want := range map[string]string{
@@ -106,7 +105,7 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-func TestFaultsOutsideOfTheAPIs(t *testing.T) {
+func TestErrorsOutsideAPIs(t *testing.T) {
 	n := newNode(t, nil)
 	for _, tc := range []struct {
 		method, target string
@@ -130,7 +129,7 @@ func TestFaultsOutsideOfTheAPIs(t *testing.T) {
 	}
 }
 
-func TestPprofOnlyIfAsked(t *testing.T) {
+func TestPprofIsOffByDefault(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.Pprof, o.Web.RoutePrefix = true, "/am" })
 	for _, target := range []string{"/am/debug/pprof/", "/am/debug/pprof/goroutine?debug=1", "/am/debug/pprof/cmdline"} {
 		if w := get(n, target); w.Code != http.StatusOK {
@@ -139,8 +138,8 @@ func TestPprofOnlyIfAsked(t *testing.T) {
 	}
 }
 
-// alertsThatWait is a server whose GET /alerts waits in the middle.
-func alertsThatWait(t *testing.T, change func(*httpapi.Options)) (n *node, arrived chan struct{}, let func()) {
+// newBlockingNode returns a node whose GET /alerts blocks until it is released.
+func newBlockingNode(t *testing.T, change func(*httpapi.Options)) (n *node, arrived chan struct{}, let func()) {
 	t.Helper()
 	arrived, release := make(chan struct{}, 64), make(chan struct{})
 	n = newNode(t, func(o *httpapi.Options) {
@@ -157,7 +156,7 @@ func alertsThatWait(t *testing.T, change func(*httpapi.Options)) (n *node, arriv
 }
 
 func TestConcurrentGETsAreLimited(t *testing.T) {
-	n, arrived, let := alertsThatWait(t, func(o *httpapi.Options) { o.Web.GetConcurrency = 2 })
+	n, arrived, let := newBlockingNode(t, func(o *httpapi.Options) { o.Web.GetConcurrency = 2 })
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() { get(n, "/api/v2/alerts") })
@@ -192,7 +191,7 @@ func TestConcurrentGETsAreLimited(t *testing.T) {
 
 func TestTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, _, let := alertsThatWait(t, func(o *httpapi.Options) { o.Web.Timeout = 3 * time.Second })
+		n, _, let := newBlockingNode(t, func(o *httpapi.Options) { o.Web.Timeout = 3 * time.Second })
 		start := time.Now()
 		w := get(n, "/api/v2/alerts")
 		if w.Code != http.StatusServiceUnavailable || w.Body.String() != "Exceeded configured timeout of 3s.\n" || time.Since(start) != 3*time.Second {
@@ -206,7 +205,7 @@ func TestTimeout(t *testing.T) {
 	})
 }
 
-func TestDefectsAreAnswered(t *testing.T) {
+func TestPanicGets500(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) {
 		f := o.Services.Dispatcher.(*fakes)
 		f.status = func() { panic("BUG: made up") }
@@ -224,7 +223,7 @@ func TestDefectsAreAnswered(t *testing.T) {
 	}
 }
 
-func TestAnswersThatHaveBegunAreBrokenOff(t *testing.T) {
+func TestPanicAbortsStartedResponse(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) {
 		f, asked := o.Services.Dispatcher.(*fakes), 0
 		f.status = func() {
@@ -248,7 +247,7 @@ func TestAnswersThatHaveBegunAreBrokenOff(t *testing.T) {
 	}
 }
 
-func TestMetricsAreBounded(t *testing.T) {
+func TestMetricLabelsAreFixed(t *testing.T) {
 	n := newNode(t, nil)
 	for i := range 50 {
 		get(n, fmt.Sprintf("/api/v2/random-%d", i))
@@ -278,7 +277,7 @@ func TestMetricsAreBounded(t *testing.T) {
 	}
 }
 
-func TestBodiesAreBounded(t *testing.T) {
+func TestBodySizeIsLimited(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.MaxBodyBytes = 1000 })
 	long := `[{"labels":{"a":"` + strings.Repeat("x", 2000) + `"}}]`
 	w := n.do("POST", "/api/v2/alerts", long)
@@ -309,7 +308,7 @@ func TestBodiesAreBounded(t *testing.T) {
 	}
 }
 
-func TestQueriesAreBounded(t *testing.T) {
+func TestQuerySizeIsLimited(t *testing.T) {
 	n := newNode(t, nil)
 	if w := get(n, "/api/v2/alerts?filter="+strings.Repeat("a", 40<<10)); w.Code != http.StatusRequestURITooLong {
 		t.Errorf("a long query: got %d", w.Code)

@@ -29,8 +29,8 @@ func socketClient(path string) *http.Client {
 	}}
 }
 
-// Who reaches the socket may do all, whatever TLS and users the other listeners
-// want, and is named by his number.
+// A caller on the socket is an admin regardless of TLS and basic authentication, and is identified
+// by its UID.
 func TestAdminSocket(t *testing.T) {
 	dir := t.TempDir()
 	config := filepath.Join(dir, "web.yml")
@@ -82,8 +82,8 @@ func TestAdminSocket(t *testing.T) {
 	}
 }
 
-// What a killed node left is taken away; what is no socket is not.
-func TestAdminSocketLeftBehind(t *testing.T) {
+// A stale socket is removed, but a regular file is not.
+func TestStaleAdminSocket(t *testing.T) {
 	dir := t.TempDir()
 	left := filepath.Join(dir, "left.sock")
 	old, err := net.ListenUnix("unix", &net.UnixAddr{Name: left, Net: "unix"})
@@ -116,11 +116,11 @@ func TestAdminSocketLeftBehind(t *testing.T) {
 	}
 }
 
-// Tokens beside exporter-toolkit's TLS and users. The header that says that a
-// proxy speaks keeps the requests from being this machine's.
+// Tokens work together with exporter-toolkit's TLS and users. A forwarding header keeps the
+// requests from counting as local.
 func TestTLSAndTokens(t *testing.T) {
 	dir := t.TempDir()
-	pool := certificate(t, dir)
+	pool := writeCertificate(t, dir)
 	hash, err := bcrypt.GenerateFromPassword([]byte("secret"), bcrypt.MinCost)
 	if err != nil {
 		t.Fatal(err)
@@ -128,8 +128,8 @@ func TestTLSAndTokens(t *testing.T) {
 	const onlyTLS = "tls_server_config:\n  cert_file: cert.pem\n  key_file: key.pem\n"
 	for name, f := range map[string]struct {
 		config string
-		// want are the answers to: nobody, a token, the user, the user with a
-		// token, a browser that has the token for a password.
+		// want holds the statuses for: no credentials, a token, the user, the user with a token,
+		// and a token as the password.
 		want [5]int
 	}{
 		"TLS":           {onlyTLS, [5]int{401, 200, 401, 200, 200}},
@@ -174,8 +174,7 @@ func TestTLSAndTokens(t *testing.T) {
 	}
 }
 
-// TestAdminSocketNeedsNoPrefix: a command on the node does not know the path of
-// --web.external-url, and a script may give it.
+// Local commands do not know the path of --web.external-url, but a script may include it.
 func TestAdminSocketNeedsNoPrefix(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.RoutePrefix = "/am" })
 	path := filepath.Join(t.TempDir(), "admin.sock")

@@ -14,8 +14,8 @@ import (
 	"tocsin/httpapi/backend"
 )
 
-// A team's admin asks at every route. What passes here is tried with another team's
-// alerts in the acceptance tests.
+// A team's admin token is tried on every route. The acceptance tests try the permitted routes with
+// another team's alerts.
 func TestTeamTokenAtEveryRoute(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, func(o *httpapi.Options) {

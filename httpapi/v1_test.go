@@ -28,7 +28,7 @@ type node struct {
 	handler http.Handler
 }
 
-// Post puts what was posted into the store, as the dispatcher does.
+// Post stores the alerts, as the dispatcher does.
 func (n *node) Post(a []alert.Alert) alert.PutResult { return n.store.Put(now, a) }
 
 func newNode(t *testing.T) *node {
@@ -69,7 +69,7 @@ func (n *node) do(method, target string, body io.Reader) *httptest.ResponseRecor
 	return w
 }
 
-// Answers are those of Alertmanager 0.25. The body needs no Content-Type.
+// The responses are those of Alertmanager 0.25. The body needs no Content-Type.
 func TestPostAlerts(t *testing.T) {
 	for _, tc := range []struct {
 		body   string
@@ -105,7 +105,7 @@ type broken struct{}
 
 func (broken) Read([]byte) (int, error) { return 0, errors.New("connection reset") }
 
-func TestPostedAlertsAreTaken(t *testing.T) {
+func TestPostedAlertsAreStored(t *testing.T) {
 	n := newNode(t)
 	n.do("POST", "/api/v1/alerts", strings.NewReader(`[{"labels":{"alertname":"T"}},{"labels":{"alertname":""}}]`))
 	if n.store.Len() != 1 {
@@ -136,7 +136,7 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-func TestRemovedCalls(t *testing.T) {
+func TestRemovedEndpoints(t *testing.T) {
 	n := newNode(t)
 	for _, call := range []string{"GET receivers", "GET alerts", "GET silences", "POST silences", "GET silence/x", "DELETE silence/x"} {
 		method, path, _ := strings.Cut(call, " ")

@@ -23,8 +23,8 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// door is a gate with some routes of the table behind it, and a clock.
-type door struct {
+// fixture is a Gate with some routes and a fake clock.
+type fixture struct {
 	t        *testing.T
 	now      time.Time
 	records  accesstest.Records
@@ -34,13 +34,13 @@ type door struct {
 	log      strings.Builder
 	echo     *echo.Echo
 	gate     *access.Gate
-	// who is the actor of the last request that came through.
+	// who is the actor of the last admitted request.
 	who model.Actor
 }
 
-func newDoor(t *testing.T, webConfig string) *door {
+func newFixture(t *testing.T, webConfig string) *fixture {
 	t.Helper()
-	d := &door{t: t, now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), registry: prometheus.NewRegistry(), echo: echo.New()}
+	d := &fixture{t: t, now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), registry: prometheus.NewRegistry(), echo: echo.New()}
 	clock := func() time.Time { return d.now }
 	d.keys = access.NewStore(access.StoreOptions{
 		Records: func() access.Records { return &d.records }, Writer: &d.records, Now: clock,
@@ -75,7 +75,7 @@ func newDoor(t *testing.T, webConfig string) *door {
 	return d
 }
 
-func (d *door) token(name string, role access.Role, ttl time.Duration) string {
+func (d *fixture) token(name string, role access.Role, ttl time.Duration) string {
 	d.t.Helper()
 	_, secret, err := d.keys.Create(context.Background(), access.TokenSpec{Name: name, Role: role, TTL: ttl})
 	if err != nil {
@@ -84,7 +84,7 @@ func (d *door) token(name string, role access.Role, ttl time.Duration) string {
 	return secret
 }
 
-// The questions, by the role that they need.
+// Sample requests, by required role.
 const (
 	lives    = "GET /-/healthy"
 	posts    = "POST /api/v2/alerts"
@@ -96,9 +96,9 @@ const (
 	unlisted = "GET /nobody/listed/this"
 )
 
-// ask sends a request from another machine. Headers are pairs; "from" is the
-// address, "host" the host asked for.
-func (d *door) ask(what string, headers ...string) *httptest.ResponseRecorder {
+// ask sends a request from another machine. headers holds pairs of name and value; "from" sets the
+// remote address and "host" the Host header.
+func (d *fixture) ask(what string, headers ...string) *httptest.ResponseRecorder {
 	method, path, _ := strings.Cut(what, " ")
 	r := httptest.NewRequest(method, path, nil)
 	r.RemoteAddr = "10.0.0.9:4242"
@@ -121,7 +121,7 @@ func (d *door) ask(what string, headers ...string) *httptest.ResponseRecorder {
 	return w
 }
 
-func (d *door) expect(status int, who string, what string, headers ...string) {
+func (d *fixture) expect(status int, who string, what string, headers ...string) {
 	d.t.Helper()
 	w := d.ask(what, headers...)
 	if w.Code != status || d.who.Name != who {
@@ -136,7 +136,7 @@ func basic(user, password string) string {
 }
 
 func TestWithoutTokens(t *testing.T) {
-	d := newDoor(t, "")
+	d := newFixture(t, "")
 	for _, what := range []string{lives, posts, reads, silences} {
 		d.expect(200, "anonymous", what)
 		d.expect(200, "anonymous", what, "Authorization", "Bearer of-another-program")
@@ -154,7 +154,7 @@ func TestWithoutTokens(t *testing.T) {
 }
 
 func TestTokens(t *testing.T) {
-	d := newDoor(t, "")
+	d := newFixture(t, "")
 	secret := d.token("ci", access.Viewer, time.Hour)
 	d.token("boss", access.Admin, 0)
 	want := `
@@ -198,9 +198,9 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-// Each part of a secret counts.
+// Changing any part of a secret invalidates it.
 func TestWrongTokens(t *testing.T) {
-	d := newDoor(t, "")
+	d := newFixture(t, "")
 	secret, other := d.token("a", access.Admin, 0), d.token("b", access.Admin, 0)
 	flipped := []byte(secret)
 	flipped[len(flipped)-2] ^= 1
@@ -223,10 +223,9 @@ func TestWrongTokens(t *testing.T) {
 	}
 }
 
-// An alert that anybody may post is not lost for a token that has expired; where
-// not anybody may, it is.
+// An expired token causes alerts to be rejected only if anonymous requests may not post them.
 func TestAlertsWithAnExpiredToken(t *testing.T) {
-	d := newDoor(t, "")
+	d := newFixture(t, "")
 	secret := d.token("prom", access.Ingest, time.Hour)
 	d.now = d.now.Add(2 * time.Hour)
 	d.expect(200, "anonymous", posts, "Authorization", "Bearer "+secret)
@@ -239,7 +238,7 @@ func TestAlertsWithAnExpiredToken(t *testing.T) {
 	d.expect(401, "", posts, "Authorization", "Bearer "+secret)
 }
 
-func (d *door) count(reason string) float64 {
+func (d *fixture) count(reason string) float64 {
 	d.t.Helper()
 	all, err := d.registry.Gather()
 	if err != nil {
@@ -255,9 +254,9 @@ func (d *door) count(reason string) float64 {
 	return 0
 }
 
-// Guessing is slowed, and only guessing.
+// Only failed attempts are throttled.
 func TestThrottle(t *testing.T) {
-	d := newDoor(t, "")
+	d := newFixture(t, "")
 	secret := d.token("a", access.Admin, 0)
 	wrong := "tocsin_000000000000_" + strings.Repeat("x", 43)
 	for i := range 30 {
@@ -281,7 +280,7 @@ func TestThrottle(t *testing.T) {
 	if n := strings.Count(d.log.String(), "\n"); n > 15 {
 		t.Errorf("%d lines are in the log", n)
 	}
-	// Addresses without end take no memory without end, and stay throttled.
+	// Memory stays limited with any number of addresses, and they are still throttled.
 	for i := range 5000 {
 		d.ask(reads, "Authorization", "Bearer "+wrong, "from", fmt.Sprintf("10.1.%d.%d:1", i/256, i%256))
 	}
@@ -292,7 +291,7 @@ func TestThrottle(t *testing.T) {
 }
 
 func TestLocal(t *testing.T) {
-	d := newDoor(t, "")
+	d := newFixture(t, "")
 	name, err := os.Hostname()
 	if err != nil {
 		t.Fatal(err)
@@ -304,20 +303,19 @@ func TestLocal(t *testing.T) {
 	for _, host := range []string{"localhost", "LOCALHOST:9093", "127.0.0.1:9093", "127.0.1.1", "[::1]:9093", "::1"} {
 		d.expect(200, "local", applies, "from", "127.0.0.1:1", "host", host)
 	}
-	// A page whose name leads here asks for its own.
+	// After DNS rebinding, Host is the attacker's name.
 	for _, host := range []string{"evil.example", "localhost.evil.example:9093", "10.0.0.1", "127.0.0.1.evil.example"} {
 		d.expect(403, "", applies, "from", "127.0.0.1:1", "host", host)
 	}
 	for _, from := range []string{"10.0.0.9:1", "[2001:db8::1]:1", "@", "", "127.0.0.1", "localhost:1"} {
 		d.expect(403, "", applies, "from", from, "host", "localhost")
 	}
-	// A proxy that only moves bytes, such as one that adds TLS, hands on the name
-	// that others ask for: it may be the machine's.
+	// A TCP proxy, such as one that terminates TLS, passes on the public name of the machine.
 	for _, host := range []string{name, name + ":9093", short, ""} {
 		d.expect(403, "", applies, "from", "127.0.0.1:1", "host", host)
 	}
-	// A proxy that nobody has configured says nothing of itself and asks for the
-	// address that it was given, but speaks the old HTTP.
+	// A proxy with default settings adds no header and sets Host to the upstream address, but uses
+	// HTTP/1.0.
 	d.expect(403, "", applies, "from", "127.0.0.1:1", "host", "127.0.0.1:9093", "proto", "HTTP/1.0")
 	d.expect(200, "anonymous", reads, "from", "127.0.0.1:1", "host", "127.0.0.1:9093", "proto", "HTTP/1.0")
 	for _, h := range []string{"X-Forwarded-For", "Forwarded", "X-Real-IP", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Forwarded-Server", "Via"} {
@@ -327,7 +325,7 @@ func TestLocal(t *testing.T) {
 }
 
 func TestAnonymous(t *testing.T) {
-	d := newDoor(t, "")
+	d := newFixture(t, "")
 	ctx := access.WithActor(context.Background(), model.Actor{Name: "unix:0"})
 	if err := accesstest.SetPolicy(ctx, d.keys, access.Policy{Anonymous: access.Admin}); !errors.Is(err, access.ErrAnonymous) {
 		t.Errorf("nobody as an admin: %v", err)
@@ -347,16 +345,16 @@ func TestAnonymous(t *testing.T) {
 		t.Errorf("the audit has %q", said)
 	}
 	for _, body := range []string{"{", "", `{"anonymous":"admin"}`, `{"anonymous":"root"}`} {
-		d = newDoor(t, "")
+		d = newFixture(t, "")
 		d.records.Insert(model.RecordPolicy, "access", body)
 		d.expect(403, "", reads)
 	}
 }
 
-// Without loopback only the admin socket and tokens say who it is, and nobody gets
-// there who might not find back.
+// With loopback off, only the admin socket and tokens identify a caller. Turning it off must not
+// lock out every admin.
 func TestLoopbackOff(t *testing.T) {
-	d := newDoor(t, "")
+	d := newFixture(t, "")
 	off := access.Policy{Anonymous: access.Viewer, LoopbackOff: true}
 	local := access.WithActor(context.Background(), model.Actor{Name: access.Local})
 	if err := accesstest.SetPolicy(local, d.keys, off); !errors.Is(err, access.ErrLockedOut) {
@@ -390,10 +388,9 @@ func TestLoopbackOff(t *testing.T) {
 	}
 }
 
-// TestPolicyIsChangedByTwo: who changes one thing does not take back what somebody else
-// has said of another meanwhile.
-func TestPolicyIsChangedByTwo(t *testing.T) {
-	d := newDoor(t, "")
+// A change to one field of the policy must not revert a concurrent change to another.
+func TestConcurrentPolicyChanges(t *testing.T) {
+	d := newFixture(t, "")
 	ctx := access.WithActor(context.Background(), model.Actor{Name: "unix:0"})
 	for range 2 { // without a record, and with one
 		err := d.keys.ChangePolicy(ctx, func(p *access.Policy) {
@@ -411,13 +408,13 @@ func TestPolicyIsChangedByTwo(t *testing.T) {
 	}
 }
 
-// exporter-toolkit has checked the passwords of its users before.
-func TestUsersOfTheWebConfiguration(t *testing.T) {
+// exporter-toolkit has already checked the passwords of its users.
+func TestBasicAuthUsers(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "web.yml")
 	if err := os.WriteFile(file, []byte("basic_auth_users:\n  bob: $2y$10$x\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d := newDoor(t, file)
+	d := newFixture(t, file)
 	d.expect(200, "user:bob", silences, "Authorization", basic("bob", "p"))
 	d.expect(403, "", applies, "Authorization", basic("bob", "p"))
 	d.expect(200, "user:bob", applies, "Authorization", basic("bob", "p"), "from", "127.0.0.1:1", "host", "localhost")
@@ -435,8 +432,8 @@ func TestUsersOfTheWebConfiguration(t *testing.T) {
 	d.expect(401, "", reads, "Authorization", basic("bob", "p"))
 }
 
-func TestNewTokens(t *testing.T) {
-	d := newDoor(t, "")
+func TestCreateToken(t *testing.T) {
+	d := newFixture(t, "")
 	ctx := access.WithActor(context.Background(), model.Actor{Name: "token:boss"})
 	for _, n := range []access.TokenSpec{
 		{Name: "", Role: access.Viewer},

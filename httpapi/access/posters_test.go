@@ -13,10 +13,9 @@ import (
 	"tocsin/httpapi/access/accesstest"
 )
 
-// TestWhoPosts: whose alerts are lost by a policy is known when it is said, and who
-// is refused for as long as that goes on.
-func TestWhoPosts(t *testing.T) {
-	d := newDoor(t, "")
+// The log shows which posters a new policy would block, and which are being rejected.
+func TestPosterLog(t *testing.T) {
+	d := newFixture(t, "")
 	secret, viewer := d.token("prom", access.Ingest, 0), d.token("v", access.Viewer, 0)
 	local := []string{"from", "127.0.0.1:1", "host", "127.0.0.1:9093"}
 	d.ask(posts)
@@ -48,7 +47,7 @@ func TestWhoPosts(t *testing.T) {
 	if len(got) != 2 || got[0].Address != "10.0.0.8" || got[0].Reason != "role" || got[1].Reason != "no_token" || got[1].Posts != 1 {
 		t.Errorf("refused: %v", got)
 	}
-	// Who has got a token since is not cut off.
+	// A poster that has since sent a token is not blocked.
 	cutOff := func() int { return len(d.posts.BlockedBy(d.keys.Policy())) }
 	before := cutOff()
 	d.expect(200, "token:prom", posts, "Authorization", "Bearer "+secret)
@@ -69,10 +68,9 @@ func TestWhoPosts(t *testing.T) {
 	}
 }
 
-// TestPostsAreForgotten: only what was within the window counts, and no more
-// addresses are kept than there is room for.
-func TestPostsAreForgotten(t *testing.T) {
-	d := newDoor(t, "")
+// The log covers only PostsWindow, and a limited number of addresses.
+func TestPosterLogExpires(t *testing.T) {
+	d := newFixture(t, "")
 	if err := accesstest.SetPolicy(context.Background(), d.keys, access.Policy{Anonymous: access.Viewer}); err != nil {
 		t.Fatal(err)
 	}

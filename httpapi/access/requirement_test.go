@@ -7,7 +7,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-func TestFormsNeedWhatTheAPINeeds(t *testing.T) {
+func TestFormsRequireSameRoleAsAPI(t *testing.T) {
 	for _, r := range routeTable {
 		form := requirementOf(r.method, r.path)
 		if !form.webUI || r.method == "GET" || r.role == None {
@@ -15,7 +15,7 @@ func TestFormsNeedWhatTheAPINeeds(t *testing.T) {
 		}
 		method, path, ok := strings.Cut(formRoutes[r.method+" "+r.path], " ")
 		if !ok {
-			t.Errorf("%s %s is missing in apiOf", r.method, r.path)
+			t.Errorf("%s %s is missing in formRoutes", r.method, r.path)
 			continue
 		}
 		if api := requirementOf(method, path); form.role != api.role || form.adminAPI != api.adminAPI || form.openToTeams && !api.openToTeams {
@@ -35,8 +35,8 @@ func TestMayCall(t *testing.T) {
 	}
 }
 
-// The session cookie counts only on pages.
-func TestOnlyPagesTakeTheCookie(t *testing.T) {
+// Only the web UI accepts the session cookie.
+func TestOnlyWebUIAcceptsCookie(t *testing.T) {
 	for path, want := range map[string]bool{"/silences": true, "/metrics": false, "/api/v2/alerts": false, adminPath + "/snapshot": false} {
 		if got := requirementOf("GET", path).webUI; got != want {
 			t.Errorf("%s: page = %v, want %v", path, got, want)

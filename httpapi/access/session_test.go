@@ -10,8 +10,8 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// signIn is the cookie that a browser gets for a secret.
-func (d *door) signIn(secret string) *http.Cookie {
+// signIn returns the session cookie for a secret.
+func (d *fixture) signIn(secret string) *http.Cookie {
 	d.t.Helper()
 	c, err := d.gate.SignIn(httptest.NewRequest(http.MethodPost, "/sign-in", nil), secret)
 	if err != nil {
@@ -21,7 +21,7 @@ func (d *door) signIn(secret string) *http.Cookie {
 }
 
 func TestSession(t *testing.T) {
-	d := newDoor(t, "")
+	d := newFixture(t, "")
 	secret := d.token("ann", access.Operator, 0)
 	c := d.signIn(" " + secret + "\n")
 	if !c.HttpOnly || c.SameSite != http.SameSiteLaxMode || c.Secure || c.Path != "" {
@@ -44,7 +44,7 @@ func TestSession(t *testing.T) {
 			t.Errorf("%s: a cookie that nobody got is taken", name)
 		}
 	}
-	// It is as if there were none, so what needs no token goes on.
+	// An invalid cookie is ignored, so routes that need no token still work.
 	d.expect(http.StatusOK, access.Anonymous, "GET /silences", "Cookie", c.Name+"=old")
 
 	d.now = d.now.Add(31 * 24 * time.Hour)
@@ -59,7 +59,7 @@ func TestSession(t *testing.T) {
 }
 
 func TestSignInIsThrottled(t *testing.T) {
-	d := newDoor(t, "")
+	d := newFixture(t, "")
 	d.token("ann", access.Operator, 0)
 	r := httptest.NewRequest(http.MethodPost, "/sign-in", nil)
 	r.Header.Set("X-Forwarded-Proto", "https")

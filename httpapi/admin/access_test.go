@@ -30,7 +30,7 @@ func TestTokens(t *testing.T) {
 			t.Errorf("%s: got %d %s", body, w.Code, w.Body)
 		}
 	}
-	n.expect(t, "DELETE", "/tokens/nobody", "", 404, `{"error":"there is no such token","hint":"GET tokens lists them"}`)
+	n.expect(t, "DELETE", "/tokens/nobody", "", 404, `{"error":"no such token","hint":"GET tokens lists them"}`)
 	n.expect(t, "DELETE", "/tokens/ci", "", 200, `{"tokens":[]}`)
 	n.records.Fail = model.NoQuorum("")
 	if w := n.do("POST", "/tokens", `{"name":"x","role":"admin"}`); w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" {

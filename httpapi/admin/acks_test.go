@@ -14,8 +14,8 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// fires puts an alert into a group of its name.
-func (n *node) fires(name, instance string, state dispatcher.State) *alert.Alert {
+// addAlert adds a firing alert in a group of its own name.
+func (n *node) addAlert(name, instance string, state dispatcher.State) *alert.Alert {
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name, "instance": instance}))
 	a.StartsAt = now.Add(-time.Hour).UnixNano()
 	n.groups = append(n.groups, dispatcher.GroupView{
@@ -40,10 +40,10 @@ func fingerprint(a *alert.Alert) string { return fmt.Sprintf("%016x", a.Fingerpr
 func TestAcks(t *testing.T) {
 	n := newNode(t)
 	n.expect(t, "GET", "/acks", "", 200, `{"acks":[]}`)
-	db1 := n.fires("DiskFull", "db1", dispatcher.StateActive)
-	n.fires("DiskFull", "db2", dispatcher.StateActive)
-	n.fires("DiskFull", "db3", dispatcher.StateSuppressed)
-	n.fires("Slow", "db1", dispatcher.StateActive)
+	db1 := n.addAlert("DiskFull", "db1", dispatcher.StateActive)
+	n.addAlert("DiskFull", "db2", dispatcher.StateActive)
+	n.addAlert("DiskFull", "db3", dispatcher.StateSuppressed)
+	n.addAlert("Slow", "db1", dispatcher.StateActive)
 	for body, firing := range map[string]int{
 		`{"by":"ann","matchers":["alertname=\"DiskFull\""]}`:                        2,
 		`{"by":"ann","matchers":["alertname=\"DiskFull\"","instance=~\"db[13]\""]}`: 1,
@@ -59,7 +59,7 @@ func TestAcks(t *testing.T) {
 		}
 	}
 	a := n.ack(t, `{"by":"ann","comment":"new disk","matchers":["instance=\"db1\""],"ttl_seconds":7200}`)
-	n.groups = n.groups[1:] // the disk has room again
+	n.groups = n.groups[1:] // the disk alert resolves
 	n.expect(t, "GET", "/acks", "", 200, `{"acks":[{"id":"`+a.ID+`","by":"ann","comment":"new disk","at":"2026-11-21T02:03:04.567Z","until":"2026-11-21T04:03:04.567Z",`+
 		`"firing":1,"alerts":[{"fingerprint":"`+fingerprint(n.groups[2].Alerts[0].Alert)+`","labels":{"alertname":"Slow","instance":"db1"}}]}]}`)
 	said := n.records.Audit()
@@ -72,16 +72,16 @@ func TestAcks(t *testing.T) {
 
 func TestAckOfAnAmbiguousFingerprint(t *testing.T) {
 	n := newNode(t)
-	victim, crafted := n.fires("ShopDown", "web1", dispatcher.StateActive), n.fires("Harmless", "db1", dispatcher.StateActive)
+	victim, crafted := n.addAlert("ShopDown", "web1", dispatcher.StateActive), n.addAlert("Harmless", "db1", dispatcher.StateActive)
 	crafted.Fingerprint = victim.Fingerprint
 	if w := n.do("POST", "/acks", `{"by":"ann","fingerprints":["`+fingerprint(crafted)+`"]}`); w.Code != http.StatusBadRequest {
 		t.Errorf("got %d %s", w.Code, w.Body)
 	}
 }
 
-func TestRefusedAcks(t *testing.T) {
+func TestInvalidAcks(t *testing.T) {
 	n := newNode(t)
-	n.fires("DiskFull", "db1", dispatcher.StateActive)
+	n.addAlert("DiskFull", "db1", dispatcher.StateActive)
 	for body, status := range map[string]int{
 		``:                                    400,
 		`{}`:                                  400,

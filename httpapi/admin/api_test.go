@@ -132,7 +132,7 @@ func TestProblems(t *testing.T) {
 	n.expect(t, "POST", "/config", `{"yaml":"x"}`, 422, `{"error":"node b cannot load the configuration","hint":"fix the listed problems and try again",`+list+`}`)
 }
 
-func TestErrorsOfTheCluster(t *testing.T) {
+func TestClusterErrors(t *testing.T) {
 	for _, tc := range []struct {
 		err    error
 		status int

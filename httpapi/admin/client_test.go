@@ -9,9 +9,8 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// TestClientKnowsNoQuorum: by the words, since what else keeps a node from answering
-// has the same status.
-func TestClientKnowsNoQuorum(t *testing.T) {
+// The client recognizes a missing quorum by the message, because other errors have the same status.
+func TestClientDetectsNoQuorum(t *testing.T) {
 	n := newNode(t)
 	srv := httptest.NewServer(n.handler)
 	defer srv.Close()

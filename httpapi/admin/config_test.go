@@ -16,14 +16,14 @@ const (
 	treeTwo = "route:\n  receiver: pager\nreceivers: [{name: pager}]\n"
 )
 
-// plain is a version without templates.
+// plain returns a version without templates.
 func plain(rev uint64, yaml string) *model.ConfigVersion {
 	v := version(rev, yaml)
 	v.Templates, v.SHA256 = nil, [32]byte{}
 	return v
 }
 
-func TestApplyOfWhatRuns(t *testing.T) {
+func TestApplyUnchangedConfig(t *testing.T) {
 	n := newNode(t)
 	n.fake.versions = []*model.ConfigVersion{plain(1, treeOne), plain(2, treeTwo)}
 	w := n.do("POST", "/config", `{"from_rev":2,"base_rev":2}`)
@@ -35,9 +35,8 @@ func TestApplyOfWhatRuns(t *testing.T) {
 	}
 }
 
-// TestOvertaken says who changed what since, whether it is seen before the
-// proposal or by it.
-func TestOvertaken(t *testing.T) {
+// A conflict lists the newer versions, whether it is detected before or during the proposal.
+func TestApplyConflict(t *testing.T) {
 	n := newNode(t)
 	n.fake.versions = []*model.ConfigVersion{version(1, "a: 1\n"), version(2, "b: 1\n"), version(3, "c: 1\n")}
 	body := `{"error":"version 3 is active, not 1; version 3 is by anna at 2026-11-21T02:03:04.567Z (because); version 2 is by anna at 2026-11-21T02:03:04.567Z (because)",` +

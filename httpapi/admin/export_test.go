@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Paced is a writer with another pace than backups have.
+// Paced returns a pacedWriter with a custom pace.
 func Paced(w http.ResponseWriter, stall, start time.Duration, rate int64) *pacedWriter {
 	return newPacedWriter(w, pace{stall: stall, start: start, rate: rate, limit: transferTimeout})
 }
 
-// Began is when it began.
+// Began returns when the transfer began.
 func (p *pacedWriter) Began() time.Time { return p.began }
 
-// Until is by when the next piece has to be taken after so many bytes.
+// Until returns the deadline of the next chunk after written bytes.
 func (p *pacedWriter) Until(now time.Time, written int64) time.Time {
 	p.written = written
 	return p.deadline(now)

@@ -28,11 +28,11 @@ import (
 
 var now = time.Date(2026, 11, 21, 2, 3, 4, 567_000_000, time.UTC)
 
-// node is an admin API with fakes around it.
+// node is an API with fake services.
 type node struct {
 	status  model.Status
 	fake    *fake
-	trust   fakeTrust
+	trust   fakeJoining
 	records accesstest.Records
 	groups  []dispatcher.GroupView
 	handler http.Handler
@@ -104,7 +104,7 @@ func (n *node) expect(t *testing.T, method, target, body string, status int, wan
 	}
 }
 
-// fake is all that the API works with.
+// fake implements the services.
 type fake struct {
 	versions []*model.ConfigVersion // the last is active
 	problems config.Problems

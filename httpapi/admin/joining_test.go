@@ -10,48 +10,48 @@ import (
 	"tocsin/fsm/model"
 )
 
-// fakeTrust is a cluster's trust that takes down what it is asked.
-type fakeTrust struct {
+// fakeJoining is a backend.Joining that records its calls.
+type fakeJoining struct {
 	tokens []model.JoinToken
 	policy model.JoinPolicy
 	asked  []string
 	err    error
 }
 
-func (f *fakeTrust) JoinTokens() []model.JoinToken { return f.tokens }
+func (f *fakeJoining) JoinTokens() []model.JoinToken { return f.tokens }
 
-func (f *fakeTrust) CreateJoinToken(_ context.Context, _ model.Actor, ttl time.Duration, uses int) (model.JoinToken, error) {
+func (f *fakeJoining) CreateJoinToken(_ context.Context, _ model.Actor, ttl time.Duration, uses int) (model.JoinToken, error) {
 	f.asked = append(f.asked, fmt.Sprintf("create %v %d", ttl, uses))
 	return model.JoinToken{ID: "t1", Text: "tocsin-join-1-secret", Uses: uses, Expires: model.At(now.Add(ttl))}, f.err
 }
 
-func (f *fakeTrust) RevokeJoinToken(_ context.Context, _ model.Actor, id string) (bool, error) {
+func (f *fakeJoining) RevokeJoinToken(_ context.Context, _ model.Actor, id string) (bool, error) {
 	return id == "t1", f.err
 }
 
-func (f *fakeTrust) JoinPolicy() model.JoinPolicy { return f.policy }
+func (f *fakeJoining) JoinPolicy() model.JoinPolicy { return f.policy }
 
-func (f *fakeTrust) Require(_ context.Context, _ model.Actor, what model.Requirement) (bool, error) {
+func (f *fakeJoining) Require(_ context.Context, _ model.Actor, what model.Requirement) (bool, error) {
 	changed := f.policy.Require != what
 	f.policy.Require = what
 	return changed, f.err
 }
 
-func (f *fakeTrust) Admit(_ context.Context, _ model.Actor, address string) (string, error) {
+func (f *fakeJoining) Admit(_ context.Context, _ model.Actor, address string) (string, error) {
 	f.asked = append(f.asked, "admit "+address)
 	return "admitted", f.err
 }
 
-func (f *fakeTrust) Join(_ context.Context, r model.JoinRequest) (model.JoinResult, error) {
+func (f *fakeJoining) Join(_ context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	f.asked = append(f.asked, "join "+r.Address+" "+r.Token)
 	return model.JoinResult{Message: "joined", Import: &model.JoinImport{Refused: []model.RefusedImport{{Kind: "silence", Summary: "a"}}}}, f.err
 }
 
-func (f *fakeTrust) Security(context.Context) model.Security {
+func (f *fakeJoining) Security(context.Context) model.Security {
 	return model.Security{TLS: true, Certificate: &model.Certificate{Ends: model.At(now)}, Keys: []model.KeyStatus{{Kind: "ca", Using: "k", Changing: true, Step: "s", Waits: []string{"b"}}}}
 }
 
-func (f *fakeTrust) RotateKeys(_ context.Context, _ model.Actor, kind model.KeyKind) error {
+func (f *fakeJoining) RotateKeys(_ context.Context, _ model.Actor, kind model.KeyKind) error {
 	f.asked = append(f.asked, "rotate "+string(kind))
 	return f.err
 }
@@ -59,31 +59,31 @@ func (f *fakeTrust) RotateKeys(_ context.Context, _ model.Actor, kind model.KeyK
 func TestJoinTokensOverHTTP(t *testing.T) {
 	n := newNode(t)
 	n.trust.tokens = []model.JoinToken{{ID: "old", Created: model.At(now.Add(-2 * time.Hour)), Expires: model.At(now.Add(-time.Hour)), Expired: true, Uses: 1, Used: []model.JoinUse{{Node: "n2", At: model.At(now)}}}}
-	n.says(t, "POST", "/raft/tokens", `{"ttl_seconds":60,"uses":3}`, 201, `"token":"tocsin-join-1-secret"`)
-	n.says(t, "POST", "/raft/tokens", "", 201, `"uses":1`)
-	n.says(t, "POST", "/raft/tokens", `{"ttl_seconds":-1}`, 400, "ttl_seconds")
-	n.says(t, "POST", "/raft/tokens", `{"uses":1001}`, 400, "uses")
-	n.says(t, "GET", "/raft/tokens", "", 200, `"expired":true`)
-	n.says(t, "DELETE", "/raft/tokens/t1", "", 200, `"tokens"`)
-	n.says(t, "DELETE", "/raft/tokens/t2", "", 404, "no such join token")
-	n.says(t, "PUT", "/raft/join-policy", `{"require":"token"}`, 200, `"changed":true`)
-	n.says(t, "PUT", "/raft/join-policy", `{"require":"token"}`, 200, `"changed":false`)
-	n.says(t, "GET", "/raft/tokens", "", 200, `"require":"token"`)
-	n.says(t, "POST", "/raft/admit", `{"address":"10.0.0.4:9094"}`, 200, "admitted")
-	n.says(t, "POST", "/raft/join", `{"address":"10.0.0.1:9094","token":"x"}`, 200, "joined")
-	n.says(t, "POST", "/raft/join", `{"address":"10.0.0.1"}`, 400, "host:port")
-	n.says(t, "POST", "/raft/join", `{"address":"a:1","token":"`+strings.Repeat("x", 2000)+`"}`, 400, "no join token")
-	n.says(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 200, `"waits_for":["b"]`)
+	n.expectPart(t, "POST", "/raft/tokens", `{"ttl_seconds":60,"uses":3}`, 201, `"token":"tocsin-join-1-secret"`)
+	n.expectPart(t, "POST", "/raft/tokens", "", 201, `"uses":1`)
+	n.expectPart(t, "POST", "/raft/tokens", `{"ttl_seconds":-1}`, 400, "ttl_seconds")
+	n.expectPart(t, "POST", "/raft/tokens", `{"uses":1001}`, 400, "uses")
+	n.expectPart(t, "GET", "/raft/tokens", "", 200, `"expired":true`)
+	n.expectPart(t, "DELETE", "/raft/tokens/t1", "", 200, `"tokens"`)
+	n.expectPart(t, "DELETE", "/raft/tokens/t2", "", 404, "no such join token")
+	n.expectPart(t, "PUT", "/raft/join-policy", `{"require":"token"}`, 200, `"changed":true`)
+	n.expectPart(t, "PUT", "/raft/join-policy", `{"require":"token"}`, 200, `"changed":false`)
+	n.expectPart(t, "GET", "/raft/tokens", "", 200, `"require":"token"`)
+	n.expectPart(t, "POST", "/raft/admit", `{"address":"10.0.0.4:9094"}`, 200, "admitted")
+	n.expectPart(t, "POST", "/raft/join", `{"address":"10.0.0.1:9094","token":"x"}`, 200, "joined")
+	n.expectPart(t, "POST", "/raft/join", `{"address":"10.0.0.1"}`, 400, "host:port")
+	n.expectPart(t, "POST", "/raft/join", `{"address":"a:1","token":"`+strings.Repeat("x", 2000)+`"}`, 400, "not a join token")
+	n.expectPart(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 200, `"waits_for":["b"]`)
 	n.trust.err = model.Errorf(model.ErrConflict, "under way")
-	n.says(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 409, "under way")
+	n.expectPart(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 409, "under way")
 	want := []string{"create 1m0s 3", "create 1h0m0s 1", "admit 10.0.0.4:9094", "join 10.0.0.1:9094 x", "rotate ca", "rotate ca"}
 	if got := n.trust.asked; fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("asked %q, want %q", got, want)
 	}
 }
 
-// says sends one request and looks for a part of the answer.
-func (n *node) says(t *testing.T, method, target, body string, status int, part string) {
+// expectPart sends a request, and checks the status and a substring of the body.
+func (n *node) expectPart(t *testing.T, method, target, body string, status int, part string) {
 	t.Helper()
 	if w := n.do(method, target, body); w.Code != status || !strings.Contains(w.Body.String(), part) {
 		t.Errorf("%s %s %.60s: %d %s, want %d with %s", method, target, body, w.Code, w.Body, status, part)

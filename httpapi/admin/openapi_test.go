@@ -14,8 +14,8 @@ import (
 	"tocsin/httpapi/admin"
 )
 
-// described is the part of an OpenAPI description that is looked at.
-type described struct {
+// spec is the part of an OpenAPI description that the tests examine.
+type spec struct {
 	Paths map[string]map[string]struct {
 		OperationID string         `yaml:"operationId"`
 		Role        string         `yaml:"x-tocsin-role"`
@@ -36,16 +36,16 @@ type parameter struct {
 	In   string `yaml:"in"`
 }
 
-func describedBy(t *testing.T, text []byte) described {
+func parseSpec(t *testing.T, text []byte) spec {
 	t.Helper()
-	var d described
+	var d spec
 	if err := yaml.Unmarshal(text, &d); err != nil {
 		t.Fatal(err)
 	}
 	return d
 }
 
-func servedDescription(t *testing.T) (*node, []byte) {
+func fetchSpec(t *testing.T) (*node, []byte) {
 	t.Helper()
 	n := newNode(t)
 	w := n.do("GET", "/openapi.yaml", "")
@@ -58,13 +58,12 @@ func servedDescription(t *testing.T) (*node, []byte) {
 // pathParam is echo's form of a parameter in a path.
 var pathParam = regexp.MustCompile(`:([a-z_]+)`)
 
-// echoParam is OpenAPI's form of one.
+// echoParam is OpenAPI's form of a parameter in a path.
 var echoParam = regexp.MustCompile(`\{([a-z_]+)\}`)
 
-// TestEveryRouteIsDescribed compares what is served with what is described:
-// nothing may be in one and not in the other.
+// The served routes and the described routes must be the same set.
 func TestEveryRouteIsDescribed(t *testing.T) {
-	n, text := servedDescription(t)
+	n, text := fetchSpec(t)
 	served := make(map[string]bool)
 	for _, r := range n.handler.(*echo.Echo).Routes() {
 		path, ours := strings.CutPrefix(r.Path, admin.Path)
@@ -74,7 +73,7 @@ func TestEveryRouteIsDescribed(t *testing.T) {
 		served[strings.ToLower(r.Method)+" "+pathParam.ReplaceAllString(path, "{$1}")] = true
 	}
 	written := make(map[string]bool)
-	for path, operations := range describedBy(t, text).Paths {
+	for path, operations := range parseSpec(t, text).Paths {
 		for method := range operations {
 			written[method+" "+path] = true
 		}
@@ -94,10 +93,10 @@ func TestEveryRouteIsDescribed(t *testing.T) {
 	}
 }
 
-// TestDescriptionIsComplete holds each operation to what readers need of it.
+// Each operation needs an ID, a summary, a tag, its role and its responses.
 func TestDescriptionIsComplete(t *testing.T) {
-	_, text := servedDescription(t)
-	d := describedBy(t, text)
+	_, text := fetchSpec(t)
+	d := parseSpec(t, text)
 	tags := make(map[string]bool)
 	for _, tag := range d.Tags {
 		tags[tag.Name] = true
@@ -144,10 +143,9 @@ func checkPathParameters(t *testing.T, what, path string, given []parameter, kno
 	}
 }
 
-// TestDescriptionHasNoDeadReferences follows every $ref, and finds every
-// component used.
+// Every $ref must resolve, and every component must be used.
 func TestDescriptionHasNoDeadReferences(t *testing.T) {
-	_, text := servedDescription(t)
+	_, text := fetchSpec(t)
 	var root map[string]any
 	if err := yaml.Unmarshal(text, &root); err != nil {
 		t.Fatal(err)

@@ -11,9 +11,8 @@ import (
 	"tocsin/httpapi/admin"
 )
 
-// TestWhoTakesNoBackupIsLeft: a client that does not read holds nothing up; one that
-// keeps the pace gets all.
-func TestWhoTakesNoBackupIsLeft(t *testing.T) {
+// A client that does not read is disconnected. One that keeps the pace gets the whole backup.
+func TestStalledDownloadIsAborted(t *testing.T) {
 	type outcome struct {
 		n   int
 		err error
@@ -23,7 +22,7 @@ func TestWhoTakesNoBackupIsLeft(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		stall := 300 * time.Millisecond
 		if r.URL.Path == "/reads" {
-			stall = 20 * time.Second // a busy machine makes pauses of its own
+			stall = 20 * time.Second // allow for pauses on a busy machine
 		}
 		n, err := admin.Paced(w, stall, time.Minute, 1).Write(make([]byte, size))
 		done <- outcome{n, err}
@@ -62,8 +61,8 @@ func TestWhoTakesNoBackupIsLeft(t *testing.T) {
 	}
 }
 
-// TestPaceOfABackup: slowly and steadily is no way around it.
-func TestPaceOfABackup(t *testing.T) {
+// A client cannot evade the limit by reading slowly but steadily.
+func TestBackupPace(t *testing.T) {
 	w := admin.Paced(httptest.NewRecorder(), 20*time.Second, time.Minute, 1000)
 	began := w.Began()
 	for _, c := range []struct {

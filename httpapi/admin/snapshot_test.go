@@ -18,7 +18,7 @@ func TestSnapshotIsStreamed(t *testing.T) {
 			t.Errorf("%s: %d %q %v", target, w.Code, w.Body, w.Header())
 		}
 	}
-	// What fails before the first byte is told, what fails after it is cut off.
+	// An error before the first byte is reported. After it, the response is truncated.
 	n.fake.refuse = model.NoQuorum("")
 	if w := n.do("GET", "/snapshot", ""); w.Code != 200 || w.Body.String() != "bytes" {
 		t.Errorf("broken off: %d %q", w.Code, w.Body)

@@ -8,7 +8,7 @@ import (
 	"tocsin/httpapi/backend"
 )
 
-func TestAlertmanagerVersionIsThatOfItsPackages(t *testing.T) {
+func TestAlertmanagerVersionMatchesGoMod(t *testing.T) {
 	mod, err := os.ReadFile("../../go.mod")
 	if err != nil {
 		t.Fatal(err)

@@ -10,9 +10,9 @@ import (
 	"tocsin/httpapi/ingest"
 )
 
-// I17: what has lain in a socket came when it came there, with and without TLS. The
-// clock is the kernel's, so the test has to wait for real.
-func TestTakeKnowsWhenARequestCame(t *testing.T) {
+// A request that waited in a socket is dated by its arrival, with and without TLS (I17). The
+// timestamp comes from the kernel, so the test must use real time.
+func TestIngestUsesArrivalTime(t *testing.T) {
 	const lies = 1500 * time.Millisecond
 	for name, start := range map[string]func(*httptest.Server){
 		"plain": (*httptest.Server).Start, "TLS": (*httptest.Server).StartTLS,
@@ -20,7 +20,7 @@ func TestTakeKnowsWhenARequestCame(t *testing.T) {
 		for _, lain := range []time.Duration{0, lies} {
 			t.Run(name+" "+lain.String(), func(t *testing.T) {
 				t.Parallel()
-				door, k := newDoor(nil)
+				door, k := newIngester(nil)
 				srv := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 					time.Sleep(lain)
 					if _, err := door.Ingest(r, "v2"); err != nil {
@@ -40,7 +40,7 @@ func TestTakeKnowsWhenARequestCame(t *testing.T) {
 				if len(k.alerts) != 1 {
 					t.Fatalf("%d alerts were taken", len(k.alerts))
 				}
-				// What it may be off is what the rest of the exchange took.
+				// The tolerance is the duration of the rest of the exchange.
 				came := time.Unix(0, k.alerts[0].UpdatedAt).Sub(before)
 				if slack := 100 * time.Millisecond; came < lain-took-slack || came > took-lain+slack {
 					t.Errorf("it came after %v, want at once: all took %v, of which it lay %v", came, took, lain)

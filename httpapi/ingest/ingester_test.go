@@ -25,7 +25,7 @@ func (k *taken) Post(a []alert.Alert) alert.PutResult {
 	return alert.PutResult{}
 }
 
-func newDoor(reg prometheus.Registerer) (*ingest.Ingester, *taken) {
+func newIngester(reg prometheus.Registerer) (*ingest.Ingester, *taken) {
 	k := &taken{}
 	return ingest.New(ingest.Options{
 		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: k,
@@ -40,9 +40,9 @@ func request(body io.Reader, length int64) *http.Request {
 	return r
 }
 
-func TestTakeCounts(t *testing.T) {
+func TestIngestMetrics(t *testing.T) {
 	reg := prometheus.NewRegistry()
-	door, k := newDoor(reg)
+	door, k := newIngester(reg)
 	const body = `[{"labels":{"a":"1"}},{"labels":{"a":"2"},"endsAt":"2020-01-01T00:00:00Z"},{"labels":{}}]`
 	for _, r := range []*http.Request{
 		request(strings.NewReader(body), int64(len(body))),
@@ -74,8 +74,8 @@ alertmanager_alerts_received_total{status="resolved",version="v2"} 3
 	}
 }
 
-func TestTakeRefusesAsAWhole(t *testing.T) {
-	door, k := newDoor(nil)
+func TestIngestRejectsUnreadableBody(t *testing.T) {
+	door, k := newIngester(nil)
 	var bad *alert.BodyError
 	if _, err := door.Ingest(request(strings.NewReader(`[{"labels":{"a":"b"}},`), -1), "v2"); !errors.As(err, &bad) {
 		t.Errorf("half a body: got %v", err)
@@ -89,7 +89,7 @@ func TestTakeRefusesAsAWhole(t *testing.T) {
 	}
 }
 
-func TestComplaint(t *testing.T) {
+func TestFormatErrors(t *testing.T) {
 	b := &alert.Batch{}
 	if got := ingest.FormatErrors(b); got != "" {
 		t.Errorf("got %q", got)

@@ -13,8 +13,8 @@ import (
 
 var until = time.Date(2026, 11, 21, 8, 0, 0, 0, time.UTC)
 
-// rowAt is a row of the history, some minutes before the end.
-func rowAt(minutes int, group, integration string, outcome model.Outcome, firing uint32) model.Delivery {
+// entryAt returns a history entry from the given number of minutes before the end.
+func entryAt(minutes int, group, integration string, outcome model.Outcome, firing uint32) model.Delivery {
 	at := model.Millis(until.Add(-time.Duration(minutes) * time.Minute).UnixMilli())
 	d := model.Delivery{
 		Seq: uint64(10_000 - minutes), Key: model.DeliveryKey{Receiver: "shop", Integration: integration, Group: group},
@@ -26,7 +26,7 @@ func rowAt(minutes int, group, integration string, outcome model.Outcome, firing
 	return d
 }
 
-// history answers pages as the state does.
+// history returns a function that pages through rows as the state machine does.
 func history(rows []model.Delivery) func(model.HistoryQuery) ([]model.Delivery, error) {
 	return func(q model.HistoryQuery) ([]model.Delivery, error) {
 		var out []model.Delivery
@@ -41,16 +41,16 @@ func history(rows []model.Delivery) func(model.HistoryQuery) ([]model.Delivery, 
 
 func silences(all ...*model.Silence) iter.Seq[*model.Silence] { return slices.Values(all) }
 
-func TestMake(t *testing.T) {
+func TestBuild(t *testing.T) {
 	rows := []model.Delivery{
-		rowAt(1, "disk", "slack", model.OutcomeSent, 0),
-		rowAt(10, "disk", "slack", model.OutcomeSent, 1),
-		rowAt(11, "disk", "pagerduty", model.OutcomeSent, 1),
-		rowAt(12, "disk", "pagerduty", model.OutcomeFailed, 1),
-		rowAt(30, "disk", "slack", model.OutcomeSent, 2),
-		rowAt(40, "slow", "email", model.OutcomeFailed, 1),
-		rowAt(50, "slow", "slack", model.OutcomeSent, 1),
-		rowAt(800, "old", "slack", model.OutcomeSent, 1),
+		entryAt(1, "disk", "slack", model.OutcomeSent, 0),
+		entryAt(10, "disk", "slack", model.OutcomeSent, 1),
+		entryAt(11, "disk", "pagerduty", model.OutcomeSent, 1),
+		entryAt(12, "disk", "pagerduty", model.OutcomeFailed, 1),
+		entryAt(30, "disk", "slack", model.OutcomeSent, 2),
+		entryAt(40, "slow", "email", model.OutcomeFailed, 1),
+		entryAt(50, "slow", "slack", model.OutcomeSent, 1),
+		entryAt(800, "old", "slack", model.OutcomeSent, 1),
 	}
 	at := func(d time.Duration) model.Millis { return model.Millis(until.Add(d).UnixMilli()) }
 	var asked model.AuditQuery
@@ -83,11 +83,11 @@ func TestMake(t *testing.T) {
 	}
 }
 
-// TestMakeReadsOnlyTheTime that was asked for, page after page.
-func TestMakeReadsOnlyTheTime(t *testing.T) {
+// Build stops paging through the history at the start of the period.
+func TestBuildReadsOnlyThePeriod(t *testing.T) {
 	var rows []model.Delivery
 	for i := range 5000 {
-		rows = append(rows, rowAt(i, "disk", "slack", model.OutcomeSent, 1))
+		rows = append(rows, entryAt(i, "disk", "slack", model.OutcomeSent, 1))
 	}
 	calls, all := 0, history(rows)
 	r, err := report.Build(report.Sources{Silences: silences(), Deliveries: func(q model.HistoryQuery) ([]model.Delivery, error) {

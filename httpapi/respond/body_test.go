@@ -11,7 +11,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-func TestBodyFault(t *testing.T) {
+func TestBodyError(t *testing.T) {
 	for status, err := range map[int]error{
 		413: &http.MaxBytesError{Limit: 7}, 503: respond.ErrBusy, 408: os.ErrDeadlineExceeded,
 	} {

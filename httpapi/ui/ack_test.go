@@ -14,8 +14,8 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// press posts the first button that says this, as a browser does, and returns the page that
-// the answer leads to.
+// press submits the first button with the given caption, follows the redirect, and returns the
+// page.
 func (p page) press(h http.Handler, says string) page {
 	p.t.Helper()
 	for _, b := range p.all("<button>") {
@@ -43,14 +43,14 @@ func TestAcknowledge(t *testing.T) {
 		t.Error("the alert does not need somebody")
 	}
 	one := list.press(h, "Ack")
-	one.says("<article>", "Nobody can pay", "ann is on it · acknowledged 0 s ago", "firing, ann is on it", "not before, because ann is on it")
-	one.says("#toast", "You are on 1 alert. Repeats stop for up to 8 h.")
+	one.expectText("<article>", "Nobody can pay", "ann is on it · acknowledged 0 s ago", "firing, ann is on it", "not before, because ann is on it")
+	one.expectText("#toast", "You are on 1 alert. Repeats stop for up to 8 h.")
 	list = read(t, get(h, "/"))
-	list.says("row", "Critical: Nobody can pay", "ann is on it")
+	list.expectText("row", "Critical: Nobody can pay", "ann is on it")
 	if len(list.all("hot")) != 0 || len(list.all("calm")) != 1 {
 		t.Error("the alert still needs somebody")
 	}
-	list.press(h, "Unack").says("#toast", "Acknowledgement ended")
+	list.press(h, "Unack").expectText("#toast", "Acknowledgement ended")
 	if len(read(t, get(h, "/")).all("calm")) != 0 {
 		t.Error("somebody is still on it")
 	}
@@ -60,7 +60,7 @@ func TestAcknowledge(t *testing.T) {
 	}
 }
 
-// A group needs somebody again when a new alert joins it.
+// A group needs attention again when a new alert joins it.
 func TestAcknowledgedGroupGrows(t *testing.T) {
 	n := newNode()
 	n.add("Down severity=critical instance=a", "a is down", time.Hour)
@@ -71,13 +71,13 @@ func TestAcknowledgedGroupGrows(t *testing.T) {
 	n.groups = n.groups[:1]
 	h = n.handler(t)
 	p := read(t, get(h, "/"))
-	p.says("do", "Ack")
+	p.expectText("do", "Ack")
 	if len(p.all("calm")) != 0 {
 		t.Error("nobody is on the new alert, and the group is calm")
 	}
 }
 
-// A fold is acknowledged as a whole, and nothing else with it.
+// Acknowledging a fold covers all its groups and no others.
 func TestAcknowledgeAFold(t *testing.T) {
 	n := newNode()
 	for _, c := range []string{"eu", "us", "ap"} {
@@ -97,13 +97,13 @@ func TestAcknowledgeAFold(t *testing.T) {
 	if w.Code != http.StatusSeeOther {
 		t.Fatalf("%s: %d", where, w.Code)
 	}
-	read(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).says("#toast", "You are on 3 alerts.")
+	read(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).expectText("#toast", "You are on 3 alerts.")
 	if calm := len(read(t, get(h, "/")).all("calm")); calm != 5 { // the fold, its lines, what is silenced
 		t.Errorf("%d calm rows", calm)
 	}
 }
 
-// Several groups that were ticked are one acknowledgement.
+// Several selected groups share one acknowledgement.
 func TestAcknowledgeSeveral(t *testing.T) {
 	n := newNode()
 	for _, name := range []string{"Down", "Slow", "Full"} {
@@ -117,13 +117,13 @@ func TestAcknowledgeSeveral(t *testing.T) {
 		}
 	}
 	w := post(h, "/ack", form.Encode())
-	read(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).says("#toast", "You are on 2 alerts.")
+	read(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).expectText("#toast", "You are on 2 alerts.")
 	if calm := len(read(t, get(h, "/")).all("calm")); calm != 2 {
 		t.Errorf("%d calm rows", calm)
 	}
 }
 
-func TestRefusedAcknowledgement(t *testing.T) {
+func TestInvalidAcknowledgement(t *testing.T) {
 	n := newNode()
 	n.add("Down severity=critical", "Nobody can pay", time.Hour)
 	h := n.handler(t)
@@ -142,7 +142,8 @@ func TestRefusedAcknowledgement(t *testing.T) {
 	}
 }
 
-// The link of a message changes nothing. Its button acknowledges that group and no other.
+// Following the link in a notification changes nothing. The button there acknowledges only that
+// group.
 func TestAckLink(t *testing.T) {
 	t.Parallel()
 	n := newNode()
@@ -151,13 +152,13 @@ func TestAckLink(t *testing.T) {
 	h := n.handler(t)
 	const link = "/ack?receiver=team&filter=alertname%3DDown&filter=cluster%3Deu"
 	p := read(t, get(h, link))
-	p.says("form", "Nobody can pay", "Acknowledge 1 critical alert")
+	p.expectText("form", "Nobody can pay", "Acknowledge 1 critical alert")
 	if said := n.records.Audit(); len(said) > 0 {
 		t.Errorf("opening the link did %v", said)
 	}
 	post(h, "/"+attr(p.all("form")[0], "action"), "comment=calling+the+bank")
-	read(t, get(h, link)).says("form", "ann is on it already", "calling the bank")
-	read(t, get(h, "/ack?filter=cluster%3Dus")).says("form", "Acknowledge 1 critical alert")
-	read(t, get(h, "/ack?filter=cluster%3Dap")).says("form", "Nothing to acknowledge")
-	read(t, get(h, "/ack?filter=a%3D~%22(%22")).says("form", "Invalid matcher")
+	read(t, get(h, link)).expectText("form", "ann is on it already", "calling the bank")
+	read(t, get(h, "/ack?filter=cluster%3Dus")).expectText("form", "Acknowledge 1 critical alert")
+	read(t, get(h, "/ack?filter=cluster%3Dap")).expectText("form", "Nothing to acknowledge")
+	read(t, get(h, "/ack?filter=a%3D~%22(%22")).expectText("form", "Invalid matcher")
 }

@@ -16,25 +16,25 @@ import (
 	"tocsin/fsm/model"
 )
 
-func TestTheWorstIsFirst(t *testing.T) {
+func TestMostUrgentIsFirst(t *testing.T) {
 	n := newNode()
 	for i := range 5000 {
 		n.add(fmt.Sprintf("Slow%d severity=warning", i), "it is slow", time.Duration(i)*time.Second)
 	}
 	n.add("Down severity=page", "Nobody can pay", 9*time.Hour)
 	p := n.page(t, "/")
-	p.says("row", "Critical: Nobody can pay", "team: Slack notified 3 min ago", "9 h")
-	p.says("counts", "1 critical 5,000 warning 0 info")
-	p.says("<title>", "(1) Nobody can pay")
+	p.expectText("row", "Critical: Nobody can pay", "team: Slack notified 3 min ago", "9 h")
+	p.expectText("counts", "1 critical 5,000 warning 0 info")
+	p.expectText("<title>", "(1) Nobody can pay")
 	if rows := len(p.all("row")); rows != 40 {
 		t.Errorf("%d rows", rows)
 	}
-	p.says("bar", "1–40 of 5001")
-	n.page(t, "/?page=2").says("bar", "41–80 of 5001")
+	p.expectText("bar", "1–40 of 5001")
+	n.page(t, "/?page=2").expectText("bar", "41–80 of 5001")
 }
 
-// Nothing critical is on a second page.
-func TestAllCriticalOnesAreOnTheFirstPage(t *testing.T) {
+// The first page holds every critical alert.
+func TestCriticalAlertsAreOnFirstPage(t *testing.T) {
 	n := newNode()
 	for i := range 90 {
 		n.add(fmt.Sprintf("Down%d severity=critical", i), "it is down", time.Hour)
@@ -43,7 +43,7 @@ func TestAllCriticalOnesAreOnTheFirstPage(t *testing.T) {
 	if rows := len(n.page(t, "/").all("crit")) - 1; rows != 90 { // one is the count
 		t.Errorf("%d critical rows of 90", rows)
 	}
-	n.page(t, "/?page=2").says("row", "it is slow")
+	n.page(t, "/?page=2").expectText("row", "it is slow")
 }
 
 func TestWhoWasNotified(t *testing.T) {
@@ -67,18 +67,18 @@ func TestWhoWasNotified(t *testing.T) {
 		n := newNode()
 		n.outlook["team"] = all
 		n.add("Down severity=critical", "Nobody can pay", time.Minute)
-		n.page(t, "/").says("who", want)
+		n.page(t, "/").expectText("who", want)
 	}
 }
 
-func TestHeldBack(t *testing.T) {
+func TestSuppressedAlerts(t *testing.T) {
 	n := newNode()
 	n.silences = []*model.Silence{{ID: "s1", StartsAt: 1, EndsAt: millis(6 * time.Hour), CreatedBy: "ben", Comment: "new disk is coming"}}
 	source := n.add("ApiDown severity=critical", "The API server is down", time.Minute)
 	suppress(n.add("Crash severity=warning", "It crashes", time.Minute), dispatcher.AlertStatus{InhibitedBy: []string{fmt.Sprintf("%016x", source.Alert.Fingerprint)}})
 	n.inhibitor = source.Alert
 	p := n.page(t, "/")
-	p.says("#sec-held", "1 alert for which no one is notified", "Inhibited by ApiDown")
+	p.expectText("#sec-held", "1 alert for which no one is notified", "Inhibited by ApiDown")
 	if len(p.all("sec")) != 2 {
 		t.Error("what is held back is among what fires")
 	}
@@ -90,21 +90,21 @@ func TestHeldBack(t *testing.T) {
 		suppress(n.add("Crash severity=warning", "It crashes", time.Minute), s)
 		n.mutedBy = s.MutedBy
 		p := n.page(t, "/")
-		p.says("who", want)
-		p.says("quiet", "Nothing is firing 1 alert held back")
+		p.expectText("who", want)
+		p.expectText("quiet", "Nothing is firing 1 alert held back")
 	}
 }
 
-func TestRepeatsAreOneRow(t *testing.T) {
+func TestSimilarGroupsAreFolded(t *testing.T) {
 	n := newNode()
 	for i := range 60 {
 		n.add(fmt.Sprintf("Crash severity=warning cluster=eu-%d", i), fmt.Sprintf("Pod %d is crash looping", i), time.Duration(i+1)*time.Minute)
 	}
 	n.add("Slow severity=warning", "it is slow", time.Hour)
 	p := n.page(t, "/")
-	p.says("row", "Pod 0 is crash looping and 59 more", "60 alerts in 60 clusters")
-	p.says("subs", "eu-0 Pod 0 is crash looping")
-	p.says("fold", "and 20 more groups")
+	p.expectText("row", "Pod 0 is crash looping and 59 more", "60 alerts in 60 clusters")
+	p.expectText("subs", "eu-0 Pod 0 is crash looping")
+	p.expectText("fold", "and 20 more groups")
 }
 
 func TestSearch(t *testing.T) {
@@ -143,13 +143,13 @@ func TestSearch(t *testing.T) {
 			t.Errorf("%s finds %v, want %v", query, got, want)
 		}
 		if want == nil {
-			p.says("quiet", "No alerts match", "3 alerts firing")
+			p.expectText("quiet", "No alerts match", "3 alerts firing")
 		}
 	}
-	n.page(t, "/?q="+url.QueryEscape(`a=~"("`)).says("notice", "Invalid matcher")
+	n.page(t, "/?q="+url.QueryEscape(`a=~"("`)).expectText("notice", "Invalid matcher")
 }
 
-// Whatever others write is text, and bounded.
+// Untrusted text is escaped and truncated.
 func TestHostileTexts(t *testing.T) {
 	long := strings.Repeat(`"<b>`, 15<<10)
 	n := newNode()
@@ -180,8 +180,7 @@ func TestHostileTexts(t *testing.T) {
 	}
 }
 
-// safe checks a page for anything that runs, and for links that lead elsewhere than to
-// pages.
+// safe checks that a page has no executable content, and links only to HTTP URLs.
 func safe(t *testing.T, body string) {
 	t.Helper()
 	root, err := html.Parse(strings.NewReader(body))
@@ -222,7 +221,7 @@ func safe(t *testing.T, body string) {
 	}
 }
 
-func TestAnswer(t *testing.T) {
+func TestResponseHeaders(t *testing.T) {
 	n := newNode()
 	n.add("Down severity=critical", "Nobody can pay", time.Minute)
 	h := n.handler(t)
@@ -247,8 +246,8 @@ func TestAnswer(t *testing.T) {
 	}
 }
 
-func TestNoConfigurationIsSaid(t *testing.T) {
+func TestMissingConfigurationIsShown(t *testing.T) {
 	n := newNode()
 	n.config = nil
-	n.page(t, "/").says("#groups", "There is no configuration yet, so no one is notified.")
+	n.page(t, "/").expectText("#groups", "There is no configuration yet, so no one is notified.")
 }

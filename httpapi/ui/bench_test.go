@@ -9,8 +9,8 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// many is a node with alerts as Prometheus sends them, in so many groups.
-func many(alerts, groups int) *node {
+// newLoadedNode returns a node with realistic alerts in the given number of groups.
+func newLoadedNode(alerts, groups int) *node {
 	n := newNode()
 	n.groups = make([]dispatcher.GroupView, groups)
 	for i := range alerts {
@@ -36,7 +36,7 @@ func many(alerts, groups int) *node {
 
 func BenchmarkAlerts(b *testing.B) {
 	for _, groups := range []int{1, 800, 10_000} {
-		h := many(10_000, groups).handler(b)
+		h := newLoadedNode(10_000, groups).handler(b)
 		for _, target := range []string{"/", "/?q=host-77", "/?q=host"} {
 			b.Run(fmt.Sprintf("10000 alerts in %d groups %s", groups, target), func(b *testing.B) {
 				b.ReportAllocs()

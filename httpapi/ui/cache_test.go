@@ -11,8 +11,8 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// However many browsers are open, the groups are looked at when something has changed, and
-// every five seconds; and who makes a silence sees it at once.
+// Regardless of the number of browsers, the groups are read only after a change and every five
+// seconds. A user who creates a silence sees it at once.
 func TestOpenBrowsersShareAPage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode()
@@ -42,7 +42,7 @@ func TestOpenBrowsersShareAPage(t *testing.T) {
 		if body := get(h, "/").Body.String(); !strings.Contains(body, "1 silence active") {
 			t.Error("the page is the one from before the silence")
 		}
-		read(t, get(h, "/")).says("<footer>", "a, signed in as ann")
+		read(t, get(h, "/")).expectText("<footer>", "a, signed in as ann")
 		n.role = access.Viewer
 		if strings.Contains(get(h, "/").Body.String(), "silence-new") {
 			t.Error("who may only read got the page of somebody else")
@@ -50,7 +50,7 @@ func TestOpenBrowsersShareAPage(t *testing.T) {
 	})
 }
 
-// While one browser waits for the next page, the others get the last one.
+// While one browser waits for a new page, the others get the previous one.
 func TestBrowsersDoNotQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode()
@@ -62,6 +62,6 @@ func TestBrowsersDoNotQueue(t *testing.T) {
 		defer close(n.slow)
 		go get(h, "/")
 		synctest.Wait()
-		read(t, get(h, "/")).says("row", "Nobody can pay")
+		read(t, get(h, "/")).expectText("row", "Nobody can pay")
 	})
 }

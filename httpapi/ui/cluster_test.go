@@ -40,9 +40,9 @@ func TestHealth(t *testing.T) {
 		n := newNode()
 		c.change(&n.status)
 		p := n.page(t, "/")
-		p.says("#live", c.live)
+		p.expectText("#live", c.live)
 		if c.notice != "" {
-			p.says("#banner", c.notice)
+			p.expectText("#banner", c.notice)
 		} else if len(p.all("notice")) > 0 {
 			t.Errorf("%s: there is a notice", c.live)
 		}
@@ -55,9 +55,9 @@ func TestCluster(t *testing.T) {
 	peers[0].Self, peers[1].Role = true, model.RoleLeader
 	peers[2].Alive, peers[2].LastSeen = false, model.At(now.Add(-3*time.Minute))
 	p := n.page(t, "/cluster")
-	p.says("head", "2 of 3 nodes are up", "If one more fails")
-	p.says("nodes", "a this node Up Role follower", "b Up Role leader", "c Down for 3 min")
-	p.says("pair", "What to do Start c: sudo systemctl start tocsin", "none waiting")
+	p.expectText("head", "2 of 3 nodes are up", "If one more fails")
+	p.expectText("nodes", "a this node Up Role follower", "b Up Role leader", "c Down for 3 min")
+	p.expectText("pair", "What to do Start c: sudo systemctl start tocsin", "none waiting")
 	n.status.Peers = peers[:1]
-	n.page(t, "/cluster").says("head", "Single node If it fails, no one is notified. Add two nodes.")
+	n.page(t, "/cluster").expectText("head", "Single node If it fails, no one is notified. Add two nodes.")
 }

@@ -13,9 +13,9 @@ func TestGroup(t *testing.T) {
 	n.add("DiskFull severity=critical instance=db1", "Disk of db1 is full", time.Minute)
 	link := groupLink.FindString(n.page(t, "/").body)
 	p := n.page(t, "/"+link)
-	p.says("#what", "Disk of db1 is full")
-	p.says("badge", "Critical")
-	p.says("facts", "instance db1")
+	p.expectText("#what", "Disk of db1 is full")
+	p.expectText("badge", "Critical")
+	p.expectText("facts", "instance db1")
 	n.groups = nil
-	n.page(t, "/"+link).says("#what", "This alert has resolved")
+	n.page(t, "/"+link).expectText("#what", "This alert has resolved")
 }

@@ -36,7 +36,7 @@ import (
 
 var now = time.Date(2026, 11, 21, 2, 3, 4, 0, time.UTC)
 
-// node is pages with fakes around them.
+// node implements the services behind a UI.
 type node struct {
 	groups   []dispatcher.GroupView
 	outlook  map[string][]dispatcher.Outlook // by receiver
@@ -44,9 +44,9 @@ type node struct {
 	config   *model.ConfigVersion
 	status   model.Status
 
-	// asked counts the questions for all groups.
+	// asked counts the calls of Groups.
 	asked atomic.Int64
-	// slow holds these questions up until it is closed; may be nil.
+	// slow, if not nil, blocks Groups until it is closed.
 	slow chan struct{}
 	// changed is the revision of the state.
 	changed   atomic.Uint64
@@ -58,14 +58,14 @@ type node struct {
 	history   []model.Delivery // newest first
 	entries   []*model.Entry
 	rows      []model.AuditEntry
-	// role is what who asks may do, refused what the cluster answers to changes, undo the
-	// address that takes the last one back.
+	// role is the caller's role, refused the error for every write, and undo the URL that reverts
+	// the last change.
 	role    access.Role
 	refused error
 	undo    string
 	// records are the acknowledgements.
 	records accesstest.Records
-	// applied is the version that was applied last, plan what one would change.
+	// applied is the last applied version, and plan the result of Plan.
 	applied *model.ConfigVersion
 	plan    plan.Plan
 }
@@ -114,7 +114,7 @@ func (n *node) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, b
 
 func (n *node) Plan(context.Context, *model.ConfigVersion) (plan.Plan, error) { return n.plan, nil }
 
-// SendTest finds that the first service works, and the others do not.
+// SendTest reports success for the first integration, and failure for the others.
 func (n *node) SendTest(_ context.Context, _ model.Actor, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
 	ids, ok := n.running.Integrations[t.Receiver]
 	if !ok {
@@ -129,7 +129,7 @@ func (n *node) SendTest(_ context.Context, _ model.Actor, t dispatcher.TestReque
 	return out, nil
 }
 
-// SignIn takes the token "right".
+// SignIn accepts only the token "right".
 func (n *node) SignIn(_ *http.Request, secret string) (*http.Cookie, error) {
 	if secret != "right" {
 		return nil, &model.Error{Kind: model.ErrUnauthenticated, Message: "unknown token"}
@@ -141,7 +141,7 @@ func (n *node) SignOut(*http.Request) *http.Cookie { return &http.Cookie{Name: "
 
 func (n *node) History(int) ([]*model.ConfigVersion, error) { return n.versions, nil }
 
-// deliveries are the rows that are asked for.
+// Deliveries returns the history entries that match q.
 func (n *node) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 	same := func(want, have string) bool { return want == "" || want == have }
 	var out []model.Delivery
@@ -174,7 +174,7 @@ func (n *node) Silence(id string) (*model.Silence, bool) {
 	return nil, false
 }
 
-// WriteSilence carries a plan out, unless the node has no quorum.
+// WriteSilence applies a change, unless n.refused is set.
 func (n *node) WriteSilence(_ context.Context, _ model.Actor, p silence.Change) error {
 	if n.refused != nil {
 		return n.refused
@@ -191,7 +191,7 @@ func (n *node) WriteSilence(_ context.Context, _ model.Actor, p silence.Change) 
 	return nil
 }
 
-// newNode is a node of three without alerts.
+// newNode returns a member of a three-node cluster without alerts.
 func newNode() *node {
 	peer := func(name string) model.Peer {
 		return model.Peer{ID: model.NodeID("id-" + name), Name: name, Role: model.RoleVoter, Self: name == "a", Alive: true, Voter: true}
@@ -239,13 +239,13 @@ func (n *node) add(labels, summary string, ago time.Duration) *dispatcher.Groupe
 
 func (n *node) Audit(model.AuditQuery) ([]model.AuditEntry, error) { return n.rows, nil }
 
-// suppress holds an alert back.
+// suppress marks an alert as suppressed.
 func suppress(a *dispatcher.GroupedAlert, s dispatcher.AlertStatus) {
 	s.State = dispatcher.StateSuppressed
 	a.Status = &s
 }
 
-// handler serves the pages.
+// handler returns the handler of the UI.
 func (n *node) handler(tb testing.TB) http.Handler {
 	tb.Helper()
 	clock := func() time.Time { return now }
@@ -296,7 +296,7 @@ func post(h http.Handler, target, form string) *httptest.ResponseRecorder {
 	return w
 }
 
-// page is an answer as a reader sees it.
+// page is a parsed response.
 type page struct {
 	t    *testing.T
 	body string
@@ -317,7 +317,7 @@ func read(t *testing.T, w *httptest.ResponseRecorder) page {
 	return page{t, w.Body.String(), root}
 }
 
-// all are the elements with this class, with a # this ID, or in <> of this kind.
+// all returns the elements that match a selector: a class, #id or <tag>.
 func (p page) all(which string) []*html.Node {
 	var out []*html.Node
 	for e := range p.root.Descendants() {
@@ -340,7 +340,7 @@ func attr(e *html.Node, name string) string {
 	return ""
 }
 
-// text is what is read in an element, with single spaces.
+// text returns the text of an element, with whitespace collapsed.
 func text(e *html.Node) string {
 	var b strings.Builder
 	for d := range e.Descendants() {
@@ -354,8 +354,8 @@ func text(e *html.Node) string {
 	return strings.Join(strings.Fields(b.String()), " ")
 }
 
-// says checks that the first element of a kind reads so.
-func (p page) says(which string, wants ...string) {
+// expectText checks that the first element that matches the selector contains each of wants.
+func (p page) expectText(which string, wants ...string) {
 	p.t.Helper()
 	found := p.all(which)
 	if len(found) == 0 {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Several groups are silenced with the shortest matchers that do it, and no others with them.
+// A silence of several groups uses the shortest matchers that cover them and no others.
 func TestSilenceOfSeveral(t *testing.T) {
 	n := newNode()
 	for _, at := range []string{"eu instance=db1", "eu instance=db2", "us instance=db3"} {
@@ -32,9 +32,9 @@ func TestSilenceOfSeveral(t *testing.T) {
 		"severity=critical":                           `alertname="Slow" 2 cluster="eu" 3`,
 		"q=" + url.QueryEscape("disk cluster=\"eu\""): `alertname="DiskFull" 3 cluster="eu" 3`,
 	} {
-		n.page(t, "/silence-new?"+query).says("chips", want)
+		n.page(t, "/silence-new?"+query).expectText("chips", want)
 	}
-	n.page(t, "/silence-new?group="+ids[2]+"&group="+ids[3]).says("#preview", "3 of them were not selected")
+	n.page(t, "/silence-new?group="+ids[2]+"&group="+ids[3]).expectText("#preview", "3 of them were not selected")
 	p := n.page(t, "/?q=disk")
-	p.says("push", "Silence 3 alerts")
+	p.expectText("push", "Silence 3 alerts")
 }

@@ -22,7 +22,7 @@ func TestNotes(t *testing.T) {
 	const note = `<b>see</b> https://t.example/4?a=1&b="x, not javascript:alert(1)`
 	post(h, "/note?group="+id, "name=mallory&comment="+url.QueryEscape(note))
 	p := read(t, get(h, "/group?id="+id))
-	p.says("noted", "Note by ann", note)
+	p.expectText("noted", "Note by ann", note)
 	if !strings.Contains(p.body, `href="https://t.example/4?a=1&amp;b="`) || strings.Contains(p.body, `href="javascript`) {
 		t.Errorf("the links are wrong: %s", p.body)
 	}
@@ -37,14 +37,14 @@ func TestNotes(t *testing.T) {
 	if len(p.press(h, "Remove").all("noted")) != 0 {
 		t.Error("the note is still there")
 	}
-	read(t, post(h, "/note?group=none", "comment=x")).says("#toast", "no longer exists")
+	read(t, post(h, "/note?group=none", "comment=x")).expectText("#toast", "no longer exists")
 	n.records.Fail = model.NoQuorum("")
 	if w := post(h, "/note?group="+id, "comment=typed"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), `value="typed"`) {
 		t.Errorf("without a quorum: %d %s", w.Code, w.Body)
 	}
 }
 
-func TestListSaysWhatHappenedBefore(t *testing.T) {
+func TestListShowsEarlierFirings(t *testing.T) {
 	t.Parallel()
 	for earlier, want := range map[int]string{1: "2nd", 8: "9th", 11: "12th", 20: "21st"} {
 		n := newNode()
@@ -56,6 +56,6 @@ func TestListSaysWhatHappenedBefore(t *testing.T) {
 		}
 		n.changes.Add(event.Change{Kind: event.Silenced, Hash: a.Alert.Hash, At: now.Add(-9 * time.Minute)})
 		n.changes.Add(event.Change{Kind: event.Unmuted, Hash: a.Alert.Hash, At: now.Add(-4 * time.Minute)})
-		n.page(t, "/").says("row", " "+want+" time in 24 h", "silence expired 4 min ago")
+		n.page(t, "/").expectText("row", " "+want+" time in 24 h", "silence expired 4 min ago")
 	}
 }

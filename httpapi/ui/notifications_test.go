@@ -21,15 +21,15 @@ func TestNotifications(t *testing.T) {
 	n.entries = []*model.Entry{{Key: row(0, 0, "").Key, Attempt: 3}}
 	n.history = []model.Delivery{row(model.OutcomeFailed, time.Minute, "503 <b>down</b>"), row(model.OutcomeSent, 5*time.Hour, ""), row(model.OutcomeSent, 30*time.Hour, "")}
 	p := n.page(t, "/notifications")
-	p.says("crit", "Slack of team is not accepting notifications: 503 <b>down</b> 1 notification waiting, next attempt in 20 s. Nobody can pay reached PagerDuty")
-	p.says("stack", "Slack team 1 1 5 h ago", "PagerDuty team 0 0 none", "none: no one is notified quiet")
-	p.says("#history", "Slack team", "503 <b>down</b>", "delivered 64 ms")
+	p.expectText("crit", "Slack of team is not accepting notifications: 503 <b>down</b> 1 notification waiting, next attempt in 20 s. Nobody can pay reached PagerDuty")
+	p.expectText("stack", "Slack team 1 1 5 h ago", "PagerDuty team 0 0 none", "none: no one is notified quiet")
+	p.expectText("#history", "Slack team", "503 <b>down</b>", "delivered 64 ms")
 	safe(t, p.body)
 	if got := text(n.page(t, "/notifications?outcome=failed").all("#history")[0]); strings.Contains(got, "delivered") {
 		t.Error("what was delivered is among what failed")
 	}
 	h := n.handler(t)
-	read(t, post(h, "/receiver-test?receiver=team", "")).says("#toast", "Slack accepted the test notification in 0 ms. PagerDuty failed: 401 no such key.")
+	read(t, post(h, "/receiver-test?receiver=team", "")).expectText("#toast", "Slack accepted the test notification in 0 ms. PagerDuty failed: 401 no such key.")
 	if w := post(h, "/receiver-test?receiver=nobody", ""); w.Code != http.StatusConflict {
 		t.Errorf("a receiver that is not there: %d", w.Code)
 	}
@@ -37,5 +37,5 @@ func TestNotifications(t *testing.T) {
 		t.Errorf("%d buttons test the same receiver", buttons)
 	}
 	n.entries, n.history = nil, nil
-	n.page(t, "/notifications").says("head", "All are delivered.")
+	n.page(t, "/notifications").expectText("head", "All are delivered.")
 }

@@ -26,7 +26,7 @@ func TestRollback(t *testing.T) {
 		t.Error("it is offered to go back to the version in use")
 	}
 	p := n.page(t, "/config?version=3")
-	p.says("notice", "2 notifications would be sent because of it.", "2 alerts would notify a instead of b", "Roll back to 3")
+	p.expectText("notice", "2 notifications would be sent because of it.", "2 alerts would notify a instead of b", "Roll back to 3")
 
 	h := n.handler(t)
 	if w := post(h, "/config-rollback?version=3&base=2", ""); w.Code != http.StatusBadRequest || n.applied != nil {
@@ -40,7 +40,7 @@ func TestRollback(t *testing.T) {
 		t.Fatalf("%d, and applied is %+v", w.Code, n.applied)
 	}
 	p = read(t, get(h, "/"+w.Header().Get("Location")))
-	p.says("#toast", "Version 3 is in use again. Undo")
+	p.expectText("#toast", "Version 3 is in use again. Undo")
 	if !strings.Contains(p.body, "config-rollback?version=4") {
 		t.Error("undo does not lead to version 4")
 	}

@@ -50,15 +50,15 @@ func TestRouting(t *testing.T) {
 		`shop`:                            "is not a label",
 	} {
 		p := n.page(t, "/routing?labels="+url.QueryEscape(labels))
-		p.says("#answer", want)
+		p.expectText("#answer", want)
 		safe(t, p.body)
 	}
 	p := n.page(t, "/routing?labels="+url.QueryEscape(`team="shop" severity="critical"`))
-	p.says("hit", `severity="critical" shop-page PagerDuty, Slack repeats every 60 min`)
+	p.expectText("hit", `severity="critical" shop-page PagerDuty, Slack repeats every 60 min`)
 	if on := len(p.all("on")); on != 3 {
 		t.Errorf("%d routes on the way, want 3", on)
 	}
-	p.says("stack", "cluster none")
+	p.expectText("stack", "cluster none")
 }
 
 func TestConfiguration(t *testing.T) {
@@ -70,11 +70,11 @@ func TestConfiguration(t *testing.T) {
 	n.versions = []*model.ConfigVersion{version(4, strings.Replace(routes, "quiet", "silent", 2), "quiet is silent"), version(3, routes, "first"), version(2, secret, "<b>x</b>")}
 	n.config = n.versions[0]
 	p := n.page(t, "/config")
-	p.says("versions", "4 quiet is silent ann, 0 s ago · in use 3 first", "<b>x</b>")
-	p.says("del", "receiver: quiet")
-	p.says("add", "receiver: silent")
+	p.expectText("versions", "4 quiet is silent ann, 0 s ago · in use 3 first", "<b>x</b>")
+	p.expectText("del", "receiver: quiet")
+	p.expectText("add", "receiver: silent")
 	p = n.page(t, "/config?version=3")
-	p.says("#content", "What version 3 changed", "tocsin config apply --from-rev 3")
+	p.expectText("#content", "What version 3 changed", "tocsin config apply --from-rev 3")
 	safe(t, p.body)
 	if strings.Contains(p.body, "hunter2") {
 		t.Error("a secret is on the page")

@@ -11,7 +11,7 @@ import (
 	"tocsin/httpapi/access"
 )
 
-func TestSignInLeadsToAPageOfOurs(t *testing.T) {
+func TestSignInRedirectsLocally(t *testing.T) {
 	h := newNode().handler(t)
 	for next, want := range map[string]string{
 		"": "./", "silences?by=ann": "./silences?by=ann", "?q=a%20b": "./?q=a%20b",
@@ -24,7 +24,7 @@ func TestSignInLeadsToAPageOfOurs(t *testing.T) {
 	}
 	w := post(h, "/sign-in", "token=wrong&next=silences")
 	p := read(t, w)
-	if p.says("form", "Not signed in: unknown token."); w.Code != http.StatusUnauthorized || !strings.Contains(p.body, `value="silences"`) {
+	if p.expectText("form", "Not signed in: unknown token."); w.Code != http.StatusUnauthorized || !strings.Contains(p.body, `value="silences"`) {
 		t.Errorf("%d, and the page to go on to is lost", w.Code)
 	}
 	if w := post(h, "/sign-out", ""); !strings.Contains(w.Header().Get("Set-Cookie"), "Max-Age=0") {
@@ -32,8 +32,8 @@ func TestSignInLeadsToAPageOfOurs(t *testing.T) {
 	}
 }
 
-// Who may see nothing is told nothing of the cluster either.
-func TestStrangersSeeAFormOnly(t *testing.T) {
+// A caller without the viewer role learns nothing about the cluster.
+func TestAnonymousSeesOnlySignIn(t *testing.T) {
 	n := newNode()
 	n.add("Down severity=critical", "Nobody can pay", time.Minute)
 	n.status.Peers[1].API = "10.0.0.2:9093"
@@ -67,7 +67,7 @@ func TestWall(t *testing.T) {
 		n.add("Slow severity=warning cluster="+c, "It is slow", time.Minute)
 	}
 	p := n.page(t, "/wall")
-	p.says("#groups", "Critical", "Nobody can pay", "It is slow and 2 more")
+	p.expectText("#groups", "Critical", "Nobody can pay", "It is slow and 2 more")
 	if len(p.all("<button>"))+len(p.all("<nav>")) > 1 { // one closes the list of keys
 		t.Error("there is something to click")
 	}
@@ -87,5 +87,5 @@ func TestGroupedByALabel(t *testing.T) {
 	if len(got) != 3 || !strings.HasPrefix(got[0], "eu ") || !strings.HasPrefix(got[1], "us ") || !strings.HasPrefix(got[2], "no cluster") {
 		t.Errorf("sections %q", got)
 	}
-	p.says("find", "by severity", "by cluster")
+	p.expectText("find", "by severity", "by cluster")
 }

@@ -27,11 +27,11 @@ func TestSilences(t *testing.T) {
 	}
 	suppress(n.add("Down severity=critical instance=db4", "db4 is down", time.Minute), dispatcher.AlertStatus{SilencedBy: []string{"s1"}})
 	p := n.page(t, "/silences")
-	p.says("chips", "All 3", "Mine 2", "Matching nothing 1")
-	p.says("sec", "Expiring soon Then 1 critical alert will notify again", "db4 is being rebuilt", `instance="db4"`, "1 alert now by ben", "9 min left")
-	p.says("#s-s2", "matches nothing by ann", "9 h left")
-	p.says("#s-s3", "60 min to go")
-	p.says("#expired", "load test", "60 min ago", "Renew")
+	p.expectText("chips", "All 3", "Mine 2", "Matching nothing 1")
+	p.expectText("sec", "Expiring soon Then 1 critical alert will notify again", "db4 is being rebuilt", `instance="db4"`, "1 alert now by ben", "9 min left")
+	p.expectText("#s-s2", "matches nothing by ann", "9 h left")
+	p.expectText("#s-s3", "60 min to go")
+	p.expectText("#expired", "load test", "60 min ago", "Renew")
 	if strings.Contains(p.body, "long over") {
 		t.Error("a silence is shown that expired yesterday")
 	}
@@ -60,13 +60,13 @@ func TestPreviewOfASilence(t *testing.T) {
 		`for=1h`:                            "Choose at least one label.",
 	} {
 		name, value, _ := strings.Cut(query, "=")
-		n.page(t, "/silence-new?"+name+"="+url.QueryEscape(value)).says("#preview", strings.ReplaceAll(want, " , ", ", "))
+		n.page(t, "/silence-new?"+name+"="+url.QueryEscape(value)).expectText("#preview", strings.ReplaceAll(want, " , ", ", "))
 	}
-	n.page(t, "/silence-new?filter="+url.QueryEscape(`alertname="DiskFull"`)).says("#go", "Silence 3 alerts")
-	n.page(t, "/silence-new?filter="+url.QueryEscape(`alertname="DiskFull"`)).says("narrow", `team="db" 3`, `instance="db1" 1`)
+	n.page(t, "/silence-new?filter="+url.QueryEscape(`alertname="DiskFull"`)).expectText("#go", "Silence 3 alerts")
+	n.page(t, "/silence-new?filter="+url.QueryEscape(`alertname="DiskFull"`)).expectText("narrow", `team="db" 3`, `instance="db1" 1`)
 }
 
-// A silence is made, extended, ended, and each step taken back, by forms alone.
+// A silence is created, extended and expired, and each step is undone, without JavaScript.
 func TestSilenceByForms(t *testing.T) {
 	n := newNode()
 	h := n.handler(t)
@@ -77,7 +77,7 @@ func TestSilenceByForms(t *testing.T) {
 			t.Fatalf("%s: %d %s", target, w.Code, text(read(t, w).all("#toast")[0]))
 		}
 		p := read(t, get(h, "/"+w.Header().Get("Location")))
-		p.says("#toast", want)
+		p.expectText("#toast", want)
 		n.undo = ""
 		for e := range p.all("#toast")[0].ChildNodes() {
 			n.undo += attr(e, "action")
@@ -102,7 +102,7 @@ func TestSilenceByForms(t *testing.T) {
 	}
 }
 
-func TestRefusedSilence(t *testing.T) {
+func TestInvalidSilence(t *testing.T) {
 	n := newNode()
 	h := n.handler(t)
 	for form, want := range map[string]string{
@@ -115,12 +115,12 @@ func TestRefusedSilence(t *testing.T) {
 		if w.Code != http.StatusBadRequest {
 			t.Errorf("%s: %d", form, w.Code)
 		}
-		read(t, w).says("#toast", want)
+		read(t, w).expectText("#toast", want)
 	}
 	n.refused = model.NoQuorum("")
 	w := post(h, "/silences", "matcher=a%3Db&for=4h&comment=keep+this")
 	p := read(t, w)
-	p.says("#toast", "Not saved: no quorum")
+	p.expectText("#toast", "Not saved: no quorum")
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(p.body, `value="keep this"`) || len(n.silences) > 0 {
 		t.Errorf("%d, and what was typed is gone", w.Code)
 	}
@@ -131,17 +131,17 @@ func TestSilencesWithRules(t *testing.T) {
 	n := newNode()
 	h := n.handler(t)
 	const form = "matcher=cluster%3Ddb&comment=patches&tz=Europe/Berlin&every=tue+22:00&for="
-	read(t, get(h, "/silence-new?"+form+"4h")).says("#windows", "Tue Nov 24 22:00 to Wed Nov 25 02:00 CET", "Tue Dec 8")
-	read(t, post(h, "/silences", form+"1w")).says("#toast", "Not saved", "until the next begins")
-	read(t, post(h, "/silences", form+"resolved")).says("#toast", "the length of each window")
+	read(t, get(h, "/silence-new?"+form+"4h")).expectText("#windows", "Tue Nov 24 22:00 to Wed Nov 25 02:00 CET", "Tue Dec 8")
+	read(t, post(h, "/silences", form+"1w")).expectText("#toast", "Not saved", "until the next begins")
+	read(t, post(h, "/silences", form+"resolved")).expectText("#toast", "the length of each window")
 	post(h, "/silences", form+"4h")
 	p := read(t, get(h, "/silences"))
-	p.says("sil", "every tue 22:00 for 4h, Europe/Berlin", "4 d to go")
+	p.expectText("sil", "every tue 22:00 for 4h, Europe/Berlin", "4 d to go")
 	p = p.press(h, "Skip once")
-	p.says("sil", "11 d to go")
+	p.expectText("sil", "11 d to go")
 	post(h, "/"+attr(p.all("#toast")[0].LastChild, "action"), "")
-	read(t, get(h, "/silences")).says("sil", "4 d to go")
+	read(t, get(h, "/silences")).expectText("sil", "4 d to go")
 
 	post(h, "/silences", "matcher=a%3Db&comment=disk&for=resolved")
-	read(t, get(h, "/silences")).says("sil", "until resolved", "7 d left")
+	read(t, get(h, "/silences")).expectText("sil", "until resolved", "7 d left")
 }

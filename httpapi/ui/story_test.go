@@ -12,7 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// storyOf is the text of the story of the node's only group.
+// storyOf returns the text of the timeline of the node's only group.
 func (n *node) storyOf(t *testing.T) string {
 	t.Helper()
 	link := groupLink.FindString(n.page(t, "/").body)
@@ -26,7 +26,7 @@ func row(outcome model.Outcome, ago time.Duration, failure string) model.Deliver
 	}
 }
 
-// What the page answers to "why was I paged?", and to "why was no one?".
+// The timeline explains why a notification was or was not sent.
 func TestStory(t *testing.T) {
 	slack := dispatcher.Outlook{Integration: "slack/1a2b", Next: now.Add(57 * time.Minute), Reason: model.ReasonRepeat}
 	for _, c := range []struct {
@@ -81,8 +81,8 @@ func TestResolvedGroup(t *testing.T) {
 	n.entries = []*model.Entry{{Key: key, Stamp: millis(-31 * time.Minute), Resolved: model.AlertSet{1}}, {Key: model.DeliveryKey{Group: "old"}, Stamp: millis(-30 * time.Hour), Resolved: model.AlertSet{1}}}
 	n.history = []model.Delivery{{Key: key, Outcome: model.OutcomeSent, At: millis(-31 * time.Minute), Resolved: 1}}
 	p := n.page(t, "/")
-	p.says("#sec-past", "Resolved 1 in the last 24 hours", "DiskFull db1 team 31 min ago")
+	p.expectText("#sec-past", "Resolved 1 in the last 24 hours", "DiskFull db1 team 31 min ago")
 	p = n.page(t, "/"+groupLink.FindString(p.body))
-	p.says("#what", "DiskFull db1")
-	p.says("story", "Slack notified 1 resolved")
+	p.expectText("#what", "DiskFull db1")
+	p.expectText("story", "Slack notified 1 resolved")
 }

@@ -38,8 +38,8 @@ func TestAlertsAreWrittenAsAlertmanagerDoes(t *testing.T) {
 	}
 }
 
-// What Alertmanager's generated client reads and writes again must be what we
-// wrote, byte for byte.
+// roundTrip checks that Alertmanager's generated models decode body and encode it to the same
+// bytes.
 func roundTrip[T interface{ Validate(strfmt.Registry) error }](t *testing.T, body string, into T) {
 	t.Helper()
 	dec := json.NewDecoder(strings.NewReader(body))
@@ -67,7 +67,7 @@ func TestAlertsSurviveAlertmanagersModels(t *testing.T) {
 	roundTrip(t, newNode(t).do("GET", "/api/v2/alerts", "").Body.String(), &models.GettableAlerts{})
 }
 
-func TestWhichAlertsAreListed(t *testing.T) {
+func TestAlertFilters(t *testing.T) {
 	n := newNode(t)
 	n.put("alertname=active", "alertname=both,severity=both", "alertname=silenced", "alertname=inhibited", "alertname=over")
 	over := alert.FromLabels(labelsOf("alertname=over"))
@@ -107,7 +107,7 @@ func TestWhichAlertsAreListed(t *testing.T) {
 	}
 }
 
-// names are the alertnames of an answer, ascending.
+// names returns the sorted alert names in a response.
 func names(t *testing.T, body string) string {
 	t.Helper()
 	var list models.GettableAlerts
@@ -124,8 +124,8 @@ func names(t *testing.T, body string) string {
 	return sorted(out)
 }
 
-// Statuses and bodies are those that Alertmanager 0.34 answers, but for null
-// in the list, on which it drops the connection, and for an invalid link, which it refuses.
+// The statuses and bodies are those of Alertmanager 0.34, with two exceptions: it drops the
+// connection on a null alert, and rejects an invalid generator URL.
 func TestPostAlerts(t *testing.T) {
 	for _, tc := range []struct {
 		body   string
@@ -162,7 +162,7 @@ func TestPostAlerts(t *testing.T) {
 	}
 }
 
-func TestPostedAlertsAreThereAtOnce(t *testing.T) {
+func TestPostedAlertsAreListedAtOnce(t *testing.T) {
 	n := newNode(t)
 	w := n.do("POST", "/api/v2/alerts", `[{"labels":{"alertname":"new"}},{"labels":{"alertname":""}}]`)
 	if w.Code != http.StatusBadRequest {

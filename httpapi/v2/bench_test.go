@@ -10,9 +10,9 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// many fills a node with alerts as Prometheus sends them: eight labels, and 300
-// bytes of annotations.
-func many(b *testing.B, count int) *node {
+// newLoadedNode returns a node with realistic alerts: eight labels and 300 bytes of annotations
+// each.
+func newLoadedNode(b *testing.B, count int) *node {
 	b.Helper()
 	n := newNode(b)
 	batch := make([]alert.Alert, 0, count)
@@ -35,7 +35,7 @@ func many(b *testing.B, count int) *node {
 	return n
 }
 
-// sink is a writer that keeps nothing.
+// sink is a ResponseWriter that discards the body.
 type sink struct {
 	header http.Header
 	bytes  int64
@@ -60,7 +60,7 @@ func benchGet(b *testing.B, n *node, target string) {
 
 func BenchmarkGetAlerts(b *testing.B) {
 	for _, count := range []int{10_000, 50_000} {
-		n := many(b, count)
+		n := newLoadedNode(b, count)
 		b.Run(fmt.Sprintf("%d", count), func(b *testing.B) { benchGet(b, n, "/api/v2/alerts") })
 		b.Run(fmt.Sprintf("%d/one", count), func(b *testing.B) {
 			benchGet(b, n, "/api/v2/alerts?filter=pod%3D%22pod-77%22")
@@ -69,7 +69,7 @@ func BenchmarkGetAlerts(b *testing.B) {
 }
 
 func BenchmarkGetGroups(b *testing.B) {
-	n := many(b, 50_000)
+	n := newLoadedNode(b, 50_000)
 	byName := map[string][]dispatcher.GroupedAlert{}
 	for r := range n.store.All() {
 		a := r.Load()

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestNobodyReads: a request whose client has gone stops matching alerts.
-func TestNobodyReads(t *testing.T) {
+// A request stops matching alerts once its client has disconnected.
+func TestListingStopsAfterDisconnect(t *testing.T) {
 	n := newNode(t)
 	n.put("alertname=A", "alertname=B")
 	ctx, cancel := context.WithCancel(t.Context())

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Texts and codes are those that Alertmanager 0.34 answers.
-func TestFaultsOfTheRequestItself(t *testing.T) {
+// The texts and codes are those of Alertmanager 0.34.
+func TestRequestErrors(t *testing.T) {
 	for _, tc := range []struct {
 		name, method, target, body string
 		headers                    []string
@@ -51,7 +51,7 @@ func TestFaultsOfTheRequestItself(t *testing.T) {
 	}
 }
 
-func TestWhatIsAcceptable(t *testing.T) {
+func TestAcceptHeader(t *testing.T) {
 	for _, accept := range []string{"", "*/*", "application/json", "text/html,application/*;q=0.9", "application/json; charset=utf-8"} {
 		if w := newNode(t).do("GET", "/api/v2/status", "", "Accept", accept); w.Code != http.StatusOK {
 			t.Errorf("Accept %q: got %d %s", accept, w.Code, w.Body)
@@ -59,7 +59,7 @@ func TestWhatIsAcceptable(t *testing.T) {
 	}
 }
 
-func TestWritesAreTakenWhateverIsAcceptable(t *testing.T) {
+func TestWritesIgnoreAcceptHeader(t *testing.T) {
 	if w := newNode(t).do("POST", "/api/v2/alerts", `[{"labels":{"a":"b"}}]`, "Accept", "text/plain"); w.Code != http.StatusOK {
 		t.Errorf("got %d %s", w.Code, w.Body)
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Whatever a client sends, the answer is no failure of ours, and is JSON.
+// fuzzBody checks that no body causes a server error or a response that is not JSON.
 func fuzzBody(f *testing.F, target string, seeds ...string) {
 	f.Helper()
 	for _, s := range seeds {

@@ -11,8 +11,8 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// grouped is a node with two groups, the second of which is muted.
-func grouped(t *testing.T) *node {
+// newGroupedNode returns a node with two groups, the second of which is muted.
+func newGroupedNode(t *testing.T) *node {
 	t.Helper()
 	n := newNode(t)
 	n.put("alertname=A,instance=1", "alertname=A,instance=2", "alertname=B")
@@ -46,7 +46,7 @@ func grouped(t *testing.T) *node {
 }
 
 func TestGroupsAreWrittenAsAlertmanagerDoes(t *testing.T) {
-	w := grouped(t).do("GET", "/api/v2/alerts/groups", "")
+	w := newGroupedNode(t).do("GET", "/api/v2/alerts/groups", "")
 	head := `"endsAt":"2026-11-21T02:07:04.567Z","fingerprint":`
 	tail := `"updatedAt":"2026-11-21T02:03:03.567Z","labels":`
 	x := `"receivers":[{"name":"team-x"}],"startsAt":"2026-11-21T02:02:04.567Z","status":{"inhibitedBy":[],"mutedBy":[],"silencedBy":[],"state":"active"},`
@@ -66,8 +66,8 @@ func TestGroupsAreWrittenAsAlertmanagerDoes(t *testing.T) {
 	}
 }
 
-func TestWhichGroupsAreListed(t *testing.T) {
-	n := grouped(t)
+func TestGroupFilters(t *testing.T) {
+	n := newGroupedNode(t)
 	for query, want := range map[string]int{
 		"": 3, "muted=false": 2, "muted=true": 3, "active=false": 1, "filter=instance%3D1": 1,
 		"receiver=team-y": 1, "receiver=team": 0, "receiver_matchers=owner%3Dx": 2, "filter=alertname%3DB&muted=0": 0,

@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// node is an API with fakes around it; the alert store and decoder are real.
+// node is an API with fake services, and a real alert store and decoder.
 type node struct {
 	store    *alert.Store
 	disp     *fakeDispatcher
@@ -115,7 +115,7 @@ func (n *node) do(method, target, body string, headers ...string) *httptest.Resp
 	return w
 }
 
-// put makes alerts of label lists like "alertname=A,severity=w".
+// put stores alerts, given as label lists such as "alertname=A,severity=w".
 func (n *node) put(labels ...string) {
 	for i, text := range labels {
 		a := alert.FromLabels(labelsOf(text))
@@ -137,15 +137,15 @@ func labelsOf(text string) alert.Labels {
 	return alert.NewLabels(m)
 }
 
-// fakeDispatcher routes alerts of severity "both" to two receivers, and all
-// others to the first. Alerts are active unless status says otherwise.
+// fakeDispatcher routes alerts of severity "both" to two receivers, and all others to the first.
+// Alerts are active unless status overrides that.
 type fakeDispatcher struct {
 	backend.Dispatcher // nil; API v2 calls only the methods below
 
 	store  *alert.Store
 	status map[uint64]dispatcher.AlertStatus
 	groups []dispatcher.GroupView
-	// asked counts questions after a status.
+	// asked counts the calls of Status.
 	asked int
 }
 
@@ -171,7 +171,7 @@ func (d *fakeDispatcher) Describer(now time.Time) func(*alert.Record) dispatcher
 	}
 }
 
-// Groups keeps what the filter wants of the groups that the test made.
+// Groups applies the filter to the groups that the test has set.
 func (d *fakeDispatcher) Groups(f dispatcher.GroupFilter) []dispatcher.GroupView {
 	var out []dispatcher.GroupView
 	for _, g := range d.groups {
@@ -191,18 +191,18 @@ func (d *fakeDispatcher) Groups(f dispatcher.GroupFilter) []dispatcher.GroupView
 	return out
 }
 
-// suppress makes the fake call an alert suppressed.
+// suppress sets the status of an alert.
 func (d *fakeDispatcher) suppress(labels string, st dispatcher.AlertStatus) {
 	st.State = dispatcher.StateSuppressed
 	d.status[labelsOf(labels).Fingerprint()] = st
 }
 
-// fakeSilences is a state of silences that carries plans out, or refuses to.
+// fakeSilences is an in-memory silence store that can fail writes.
 type fakeSilences struct {
 	mu  sync.Mutex
 	all map[string]*model.Silence
 	rev uint64
-	// refuse are the errors of the next writes; before each, meddle runs.
+	// refuse holds the errors for the next writes. meddle runs before each write.
 	refuse []error
 	meddle func()
 	plans  []silence.Change
@@ -215,7 +215,7 @@ func (f *fakeSilences) Silence(id string) (*model.Silence, bool) {
 	return s, ok
 }
 
-// Silences has the largest ID first, which is the order that no answer has.
+// Silences yields the largest ID first, an order that no response should have.
 func (f *fakeSilences) Silences() iter.Seq[*model.Silence] {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -254,7 +254,7 @@ func (f *fakeSilences) WriteSilence(_ context.Context, _ model.Actor, p silence.
 	return nil
 }
 
-// keep puts a silence there as it is.
+// keep stores a silence without validation.
 func (f *fakeSilences) keep(s model.Silence) {
 	f.rev++
 	s.Rev = f.rev

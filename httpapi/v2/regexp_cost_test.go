@@ -8,9 +8,8 @@ import (
 	"testing"
 )
 
-// TestCostlyExpressionsAreRefused: each of these would keep the node busy for
-// seconds, only to compile it.
-func TestCostlyExpressionsAreRefused(t *testing.T) {
+// Compiling any of these expressions would take seconds.
+func TestExpensiveRegexpsAreRejected(t *testing.T) {
 	n := newNode(t)
 	n.put("alertname=A")
 	costly := strings.Repeat(".{0,1000}", 600) + "z"

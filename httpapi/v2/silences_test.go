@@ -77,7 +77,7 @@ func TestNoSilences(t *testing.T) {
 	}
 }
 
-// A silence that Alertmanager 0.34 answers the whole listing with 500 for.
+// With such a silence, Alertmanager 0.34 fails the whole listing with 500.
 func TestSeveralMatcherSetsAreShown(t *testing.T) {
 	n := newNode(t)
 	s := example(idA, -time.Hour, time.Hour)
@@ -149,9 +149,9 @@ func post(extra string) string {
 
 const oneMatcher = `"matchers":[{"name":"a","value":"b","isRegex":false}]`
 
-// Statuses and bodies are those that Alertmanager 0.34 answers, but for null
-// among the matchers, on which it drops the connection.
-func TestPostSilenceRefusals(t *testing.T) {
+// The statuses and bodies are those of Alertmanager 0.34, except that it drops the connection on a
+// null matcher.
+func TestPostInvalidSilence(t *testing.T) {
 	times := func(from, to string) string {
 		return fmt.Sprintf(`{"startsAt":%s,"endsAt":%s,"createdBy":"x","comment":"c",%s}`, from, to, oneMatcher)
 	}
@@ -224,7 +224,7 @@ func TestPostSilence(t *testing.T) {
 	}
 }
 
-func TestSilenceSizeIsBounded(t *testing.T) {
+func TestSilenceSizeIsLimited(t *testing.T) {
 	n := newNode(t)
 	w := n.do("POST", "/api/v2/silences", post(oneMatcher+`,"annotations":{"a":"`+strings.Repeat("x", 5000)+`"}`))
 	if w.Code != http.StatusBadRequest || !strings.HasPrefix(w.Body.String(), `"silence exceeded maximum size: 5`) {
@@ -236,8 +236,8 @@ func TestSilenceSizeIsBounded(t *testing.T) {
 	}
 }
 
-// A client that knows of "matchers" only extends a silence with two sets.
-func TestClientsThatKnowOneSetKeepTheOthers(t *testing.T) {
+// A client that knows only "matchers" can extend a silence with two sets.
+func TestUpdateKeepsOtherMatcherSets(t *testing.T) {
 	n := newNode(t)
 	s := example(idA, -time.Hour, time.Hour)
 	s.MatcherSets = sets(eq("a", "b"), eq("c", "d"))
@@ -255,7 +255,7 @@ func TestClientsThatKnowOneSetKeepTheOthers(t *testing.T) {
 	}
 }
 
-func TestChangesOfOthersAreMet(t *testing.T) {
+func TestConcurrentSilenceChanges(t *testing.T) {
 	n := newNode(t)
 	n.silences.keep(example(idA, -time.Hour, time.Hour))
 	overtaken := 0
@@ -283,7 +283,7 @@ func TestChangesOfOthersAreMet(t *testing.T) {
 	}
 }
 
-func TestWritesThatTheClusterRefuses(t *testing.T) {
+func TestSilenceWriteErrors(t *testing.T) {
 	for _, tc := range []struct {
 		err        error
 		status     int

@@ -21,7 +21,7 @@ func TestStatus(t *testing.T) {
 	roundTrip(t, w.Body.String(), &models.AlertmanagerStatus{})
 }
 
-func TestStatusOfALonelyOrWaitingNode(t *testing.T) {
+func TestStatusOfSingleOrWaitingNode(t *testing.T) {
 	n := newNode(t)
 	n.config = nil
 	n.status.Cluster.Status = "settling"

@@ -14,7 +14,7 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// reader takes so many pieces of an answer and then is gone.
+// reader accepts a number of chunks and then disconnects.
 type reader struct {
 	sink
 	pieces, deadlines, limit int
@@ -32,7 +32,7 @@ func (r *reader) Write(p []byte) (int, error) {
 	return r.sink.Write(p)
 }
 
-func TestLongAnswersAreSentInPieces(t *testing.T) {
+func TestLongResponsesAreChunked(t *testing.T) {
 	n := newNode(t)
 	for i := range 8000 {
 		n.put(fmt.Sprintf("alertname=A,instance=host-%d", i))
@@ -53,8 +53,9 @@ func TestLongAnswersAreSentInPieces(t *testing.T) {
 	}
 }
 
-// A listing of several pieces has every alert once, by fingerprint, with its own times and URL.
-func TestLongAnswersAreWhole(t *testing.T) {
+// A listing of several chunks has every alert once, ordered by fingerprint, with its own times and
+// URL.
+func TestLongResponsesAreComplete(t *testing.T) {
 	t.Parallel()
 	n, random := newNode(t), rand.New(rand.NewPCG(1, 2))
 	want := make([]alert.Alert, 3000)
