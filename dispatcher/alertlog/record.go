@@ -36,7 +36,7 @@ func appendRecord(dst []byte, a *alert.Alert, now time.Time) []byte {
 }
 
 // decodeRecord returns the alert in r, adjusted for a process that starts at now; see
-// [alert.Restored].
+// [alert.Restore].
 func decodeRecord(r store.Record, now time.Time) (alert.Alert, error) {
 	if len(r.Body) == 0 || r.Body[0] > flagTimedOut {
 		return alert.Alert{}, fmt.Errorf("%w: unknown flag byte", errCorruptRecord)

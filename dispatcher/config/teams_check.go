@@ -16,22 +16,6 @@ import (
 	"tocsin/dispatcher/route"
 )
 
-// checkTeamReceivers checks that a team's file defines the receivers that tocsin.yml names, and
-// marks those that are targets as active.
-func (c *checker) checkTeamReceivers(t *Team, e *Extensions) {
-	root, targets := c.walker.doc.root, e.targets()
-	for _, full := range slices.Concat(targets, slices.Collect(maps.Keys(e.Receivers))) {
-		name, own := strings.CutPrefix(full, t.Name+"/")
-		switch {
-		case !own:
-		case !c.notifies(name):
-			c.walker.report(receiverNode(root, name), "%s names the receiver %q; add %q here with an integration, or remove it there", ExtensionsFile, full, name)
-		case slices.Contains(targets, full):
-			c.targets = append(c.targets, name)
-		}
-	}
-}
-
 // The author of a team's file chooses where its receivers send. They must therefore have access to
 // nothing outside the file. It is parsed without the global settings of the main file, and may not
 // use a node's files, environment or cloud identity.
@@ -124,5 +108,21 @@ func (w *walker) checkTeamScope(t *Team, c *amconfig.Config) {
 		at := entry(w.doc.root, "inhibit_rules", i)
 		within(at, r.SourceMatchers, r.SourceMatch)
 		within(at, r.TargetMatchers, r.TargetMatch)
+	}
+}
+
+// checkTeamReceivers checks that a team's file defines the receivers that tocsin.yml names, and
+// marks those that are targets as active.
+func (c *checker) checkTeamReceivers(t *Team, e *Extensions) {
+	root, targets := c.walker.doc.root, e.targets()
+	for _, full := range slices.Concat(targets, slices.Collect(maps.Keys(e.Receivers))) {
+		name, own := strings.CutPrefix(full, t.Name+"/")
+		switch {
+		case !own:
+		case !c.notifies(name):
+			c.walker.report(receiverNode(root, name), "%s names the receiver %q; add %q here with an integration, or remove it there", ExtensionsFile, full, name)
+		case slices.Contains(targets, full):
+			c.targets = append(c.targets, name)
+		}
 	}
 }
