@@ -9,7 +9,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// machine is a machine whose wall clock can be set.
+// machine has a wall clock that tests can set.
 type machine struct {
 	*clock.Clock
 	skew time.Duration
@@ -21,7 +21,7 @@ func newMachine(skew time.Duration) *machine {
 	return m
 }
 
-// ask measures another machine's clock, over a network of that round trip.
+// measure records another machine's clock with the given round-trip time.
 func (m *machine) ask(id model.NodeID, o *machine, trip time.Duration) {
 	sent := m.Elapsed()
 	time.Sleep(trip / 2)
@@ -34,8 +34,7 @@ func (m *machine) off() time.Duration { return time.Until(m.Now()) }
 
 func all(model.NodeID) bool { return true }
 
-// TestClockIsNotSetAlone: a jump of the wall clock is not believed before the
-// others are asked, nor when they contradict it; when they confirm it, it is.
+// A jump of the machine's clock is followed only once the other clocks confirm it.
 func TestClockIsNotSetAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, c := newMachine(0), newMachine(0), newMachine(100*time.Millisecond)
@@ -50,26 +49,26 @@ func TestClockIsNotSetAlone(t *testing.T) {
 		for _, step := range []time.Duration{time.Hour, -time.Hour, 3 * time.Second} {
 			a.skew = step
 			if off := a.off().Abs(); off > time.Second {
-				t.Errorf("set by %v: off by %v before anybody was asked", step, off)
+				t.Errorf("set by %v: off by %v before any measurement", step, off)
 			}
 			select {
 			case <-a.Steps():
 			default:
-				t.Errorf("set by %v: nobody is told to ask the others", step)
+				t.Errorf("set by %v: Steps was not signaled", step)
 			}
 			v := round()
 			if step.Abs() > clock.Tolerance && (!v.Belief.Corrected || a.off().Abs() > time.Second) {
-				t.Errorf("set by %v: %+v, off by %v after the others were asked", step, v, a.off())
+				t.Errorf("set by %v: %+v, off by %v after measuring the others", step, v, a.off())
 			}
 			if s := a.Status(); (s.Skew - step).Abs() > 200*time.Millisecond {
-				t.Errorf("set by %v: its skew is said to be %v", step, s.Skew)
+				t.Errorf("set by %v: reported skew is %v", step, s.Skew)
 			}
 			a.skew = 0
 			if round(); a.off() != 0 {
 				t.Errorf("set back: off by %v", a.off())
 			}
 		}
-		// All three are set, or this machine slept.
+		// All three clocks jump, as they appear to when this machine was suspended.
 		a.skew, b.skew, c.skew = time.Hour, time.Hour, time.Hour
 		if round(); a.off() != time.Hour {
 			t.Errorf("all were set by an hour: off by %v", a.off())
@@ -77,15 +76,14 @@ func TestClockIsNotSetAlone(t *testing.T) {
 	})
 }
 
-// TestClockAlone: without others, or with two whose measurements took too long,
-// the machine's clock counts, after the next judgement.
+// Without usable measurements, the machine's clock applies from the next call of Judge.
 func TestClockAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newMachine(0), newMachine(0)
 		a.Judge(1, all)
 		a.skew = time.Hour
 		if a.off() != 0 {
-			t.Errorf("a jump is believed at once")
+			t.Errorf("a jump was followed immediately")
 		}
 		if a.Judge(1, all); a.off() != time.Hour {
 			t.Errorf("alone: off by %v after its clock was set, want an hour", a.off())
@@ -93,13 +91,13 @@ func TestClockAlone(t *testing.T) {
 		a.ask("b", b, 3*time.Second)
 		a.ask("c", b, 3*time.Second)
 		if v := a.Judge(3, all); v.Clocks != 1 {
-			t.Errorf("%d clocks count, but the answers took 3 s", v.Clocks)
+			t.Errorf("%d clocks count, but the responses took 3 s", v.Clocks)
 		}
 	})
 }
 
-// TestClockIsHeldWhileAlone: a node that agreed with the others does not follow
-// a jump when it is cut off from them, and its measurements grow old.
+// A node whose time was confirmed ignores a jump while it is partitioned and its measurements
+// expire.
 func TestClockIsHeldWhileAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, c := newMachine(0), newMachine(0), newMachine(0)
@@ -108,7 +106,7 @@ func TestClockIsHeldWhileAlone(t *testing.T) {
 		a.Judge(3, all)
 		time.Sleep(20 * time.Second)
 		if v := a.Judge(3, all); v.Clocks != 1 || !v.Belief.Confirmed {
-			t.Fatalf("cut off: %+v", v)
+			t.Fatalf("partitioned: %+v", v)
 		}
 		a.skew = -time.Hour
 		for range 60 {
@@ -124,8 +122,7 @@ func TestClockIsHeldWhileAlone(t *testing.T) {
 	})
 }
 
-// TestBetterMeasurementCounts: a slow answer does not replace a fast one of a
-// moment ago, unless both cannot be right.
+// A slow measurement does not replace a recent fast one, unless the two contradict each other.
 func TestBetterMeasurementCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newMachine(0), newMachine(time.Minute)

@@ -80,16 +80,15 @@ func TestJudge(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			got := clock.Judge(c.given)
 			if got.Belief.Base != c.base || got.Belief.Corrected != c.corrected || got.Belief.Confirmed != c.sure {
-				t.Errorf("goes by %v, corrected %v, sure %v; want %v, %v, %v",
+				t.Errorf("base %v, corrected %v, confirmed %v; want %v, %v, %v",
 					time.Duration(got.Belief.Base), got.Belief.Corrected, got.Belief.Confirmed, time.Duration(c.base), c.corrected, c.sure)
 			}
 		})
 	}
 }
 
-// TestJudgeFollowsTheTruth: as long as fewer than half of the clocks are wrong,
-// by whatever and changing as they may, every node whose clock was right once
-// stays within the tolerance, whomever it hears (I16).
+// I16: while fewer than half of the clocks are wrong, every node whose clock was once right stays
+// within the tolerance, whichever peers it reaches.
 func TestJudgeFollowsTheTruth(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.SampledFrom([]int{3, 5}).Draw(t, "size")
@@ -123,8 +122,8 @@ func TestJudgeFollowsTheTruth(t *testing.T) {
 			}
 			i := rapid.IntRange(0, size-1).Draw(t, "node")
 			deaf := rapid.IntRange(0, 1<<size-1).Draw(t, "deaf")
-			// Of the clocks that it hears, those that are wrong are fewer than
-			// the others, its own and its past among them.
+			// Wrong clocks must be a minority of those that the node compares, including its own
+			// clock and its confirmed time.
 			look(i, func(j int) bool { return j >= wrong || deaf&(1<<j) == 0 && deaf&(1<<(size-1)) == 0 })
 			look(i, func(j int) bool { return deaf&(1<<j) == 0 && j >= wrong })
 			if off := time.Duration(beliefs[i].Belief.Base).Abs(); off > clock.Tolerance+time.Second {

@@ -11,14 +11,14 @@ import (
 	"tocsin/fsm/command"
 )
 
-// Only the batch after a busy one waits, and not if it is full.
+// Only the batch that follows a busy batch is delayed, and only if it is not full.
 func TestCommitDelay(t *testing.T) {
 	const write = time.Millisecond
 	for _, c := range []struct {
 		name       string
-		second     int             // proposals that come while the first batch is written
-		third      []int           // commands of those that come while the second is
-		wantStarts []time.Duration // of the batches
+		second     int             // proposals that arrive while the first batch is written
+		third      []int           // command counts of the proposals that arrive during the second
+		wantStarts []time.Duration // start times of the batches
 	}{
 		{"quiet", busyBatch - 1, []int{1}, []time.Duration{0, write, 2 * write}},
 		{"busy", busyBatch, []int{1}, []time.Duration{0, write, write + commitDelay}},

@@ -10,7 +10,7 @@ import (
 	"tocsin/store"
 )
 
-// fullSink gives up as the library's does when it cannot flush.
+// fullSink fails like the library's sink when it cannot flush.
 type fullSink struct{ raft.SnapshotSink }
 
 func (fullSink) Cancel() error { return store.ErrDiskFull }

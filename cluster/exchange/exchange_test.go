@@ -7,7 +7,7 @@ import (
 	"tocsin/cluster/exchange"
 )
 
-// TestPush: what is posted to one node is on all at once.
+// An alert posted to one node reaches all nodes immediately.
 func TestPush(t *testing.T) {
 	bubble(t, 3, nil, func(r *rig) {
 		r.inStep()
@@ -25,7 +25,7 @@ func TestPush(t *testing.T) {
 	})
 }
 
-// TestRefresh: refreshes travel without bodies, within their round.
+// Refreshes are sent without bodies, within one round.
 func TestRefresh(t *testing.T) {
 	bubble(t, 3, nil, func(r *rig) {
 		r.inStep()
@@ -48,7 +48,7 @@ func TestRefresh(t *testing.T) {
 	})
 }
 
-// TestRefreshOfWhatAPeerLacks: the body is asked for.
+// A peer requests the body of a refreshed alert that it does not have.
 func TestRefreshOfWhatAPeerLacks(t *testing.T) {
 	bubble(t, 2, nil, func(r *rig) {
 		r.inStep()
@@ -60,8 +60,7 @@ func TestRefreshOfWhatAPeerLacks(t *testing.T) {
 	})
 }
 
-// TestAllSourcesReachAllNodes: where every node is posted everything, nothing
-// but states and sums goes between them.
+// If every node receives every post, only states and checksums are exchanged.
 func TestAllSourcesReachAllNodes(t *testing.T) {
 	bubble(t, 3, nil, func(r *rig) {
 		r.inStep()
@@ -86,19 +85,18 @@ func TestAllSourcesReachAllNodes(t *testing.T) {
 			t.Errorf("%d bodies were sent", n)
 		}
 		bytes = r.nodes[1].value(t, "tocsin_exchange_bytes_total", "received") - bytes
-		// Two peers refresh ten alerts a second each, and compare once a
-		// minute, as this node does.
+		// Each of two peers refreshes ten alerts a second and compares once a minute, as does this
+		// node.
 		if limit := 3600*2*(10*32+2*40) + 60*2*2*9000; bytes > float64(limit) {
-			t.Errorf("%.0f bytes came in an hour, want %d at most", bytes, limit)
+			t.Errorf("%.0f bytes received in an hour, want %d at most", bytes, limit)
 		}
 		if n := r.nodes[1].value(t, "tocsin_exchange_full_syncs_total") - full; n != 0 {
-			t.Errorf("%.0f full comparisons after that of the start", n)
+			t.Errorf("%.0f full comparisons after the initial one", n)
 		}
 	})
 }
 
-// TestLateJoinerGetsAll: a node that starts with nothing has all before it says
-// that it is in step.
+// A node that starts empty has all alerts before it reports being in sync.
 func TestLateJoinerGetsAll(t *testing.T) {
 	bubble(t, 3, nil, func(r *rig) {
 		r.inStep()
@@ -111,7 +109,7 @@ func TestLateJoinerGetsAll(t *testing.T) {
 		r.start(2)
 		<-r.nodes[2].Synced()
 		if n := len(r.nodes[2].clone()); n != 60_001 {
-			t.Errorf("in step with %d alerts", n)
+			t.Errorf("in sync with %d alerts", n)
 		}
 		r.until(time.Second, "the others have its alerts", func() bool {
 			_, a := r.nodes[0].State(3)
@@ -121,8 +119,7 @@ func TestLateJoinerGetsAll(t *testing.T) {
 	})
 }
 
-// TestNotOfferedIsNotGiven: an alert that is over and told stays where it is,
-// but a node that has an older state of it is told the end.
+// An alert that is not offered is not sent to a node that lacks it, but does update an older state.
 func TestNotOfferedIsNotGiven(t *testing.T) {
 	bubble(t, 2, func(o *exchange.Options) { o.CompareInterval = 10 * time.Second }, func(r *rig) {
 		r.inStep()
@@ -134,7 +131,7 @@ func TestNotOfferedIsNotGiven(t *testing.T) {
 		b.put(toy{hash: 2, updated: 3, ends: 9})
 		time.Sleep(20 * time.Second)
 		if _, known := b.State(1); known {
-			t.Error("an alert that is not offered was given")
+			t.Error("an alert that is not offered was sent")
 		}
 		if s, _ := b.State(2); s.Ends != 4 {
 			t.Errorf("the end is not known: %+v", s)
@@ -142,8 +139,8 @@ func TestNotOfferedIsNotGiven(t *testing.T) {
 	})
 }
 
-// TestHeal: what a cut kept apart is exchanged within seconds after it, in both
-// directions, and meanwhile the node says that it is not in step.
+// A partitioned node reports being out of sync, and exchanges alerts in both directions within
+// seconds of healing.
 func TestHeal(t *testing.T) {
 	for _, length := range []time.Duration{2 * time.Second, time.Minute} {
 		bubble(t, 3, nil, func(r *rig) {
@@ -156,7 +153,7 @@ func TestHeal(t *testing.T) {
 			r.nodes[1].refresh(hashes(0, 100)...)
 			time.Sleep(length)
 			if length > 10*time.Second && (r.nodes[0].IsInSync() || !r.nodes[1].IsInSync()) {
-				t.Error("in step are not those that hear each other")
+				t.Error("IsInSync does not match the partition")
 			}
 			r.net.Heal()
 			r.until(3*time.Second, "all have the same", r.equal)
@@ -165,8 +162,7 @@ func TestHeal(t *testing.T) {
 	}
 }
 
-// TestThirdNodeHelps: two nodes that do not reach each other get each other's
-// alerts through the third.
+// Two nodes that cannot reach each other exchange alerts through a third.
 func TestThirdNodeHelps(t *testing.T) {
 	bubble(t, 3, nil, func(r *rig) {
 		r.inStep()
@@ -179,7 +175,7 @@ func TestThirdNodeHelps(t *testing.T) {
 	})
 }
 
-// TestOverflow: a peer that was slow loses nothing.
+// A slow peer loses no alerts when the feed overflows.
 func TestOverflow(t *testing.T) {
 	bubble(t, 2, func(o *exchange.Options) { o.QueueSize = 50 }, func(r *rig) {
 		r.inStep()
@@ -196,7 +192,7 @@ func TestOverflow(t *testing.T) {
 	})
 }
 
-// TestSlowPeerHoldsNobodyUp: one peer that hangs, one that does not.
+// A hung peer does not delay another peer.
 func TestSlowPeerHoldsNobodyUp(t *testing.T) {
 	bubble(t, 3, nil, func(r *rig) {
 		r.inStep()
@@ -215,7 +211,7 @@ func TestSlowPeerHoldsNobodyUp(t *testing.T) {
 	})
 }
 
-// TestRestartOfAPeer: it gets all again although nobody saw it go.
+// A restarted peer gets all alerts again, even if its outage went unnoticed.
 func TestRestartOfAPeer(t *testing.T) {
 	bubble(t, 2, nil, func(r *rig) {
 		r.inStep()
@@ -228,7 +224,7 @@ func TestRestartOfAPeer(t *testing.T) {
 	})
 }
 
-// TestStopTellsWhatIsLeft: an alert that was taken in just before the stop.
+// An alert received just before shutdown still reaches the peer.
 func TestStopTellsWhatIsLeft(t *testing.T) {
 	bubble(t, 2, nil, func(r *rig) {
 		r.inStep()
@@ -236,7 +232,7 @@ func TestStopTellsWhatIsLeft(t *testing.T) {
 		r.nodes[0].cancel()
 		<-r.nodes[0].done
 		if _, ok := r.nodes[1].State(1); !ok {
-			t.Error("the peer was not told")
+			t.Error("the peer did not receive the alert")
 		}
 	})
 }

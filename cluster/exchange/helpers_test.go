@@ -19,7 +19,7 @@ import (
 	"tocsin/cluster/exchange"
 )
 
-// toy is an alert of the tests: the newer one wins, from when the first began.
+// fakeAlert is a minimal alert. A merge keeps the newer state and the earlier start.
 type toy struct {
 	hash                  uint64
 	updated, ends, starts int64
@@ -42,12 +42,12 @@ func (t toy) merge(in toy) toy {
 	return t
 }
 
-// toys is a Store of them.
+// fakeStore is a Store of fakeAlerts.
 type toys struct {
 	mu      sync.Mutex
 	alerts  map[uint64]toy
-	over    map[uint64]bool // not offered
-	bodies  int             // taken
+	over    map[uint64]bool // hashes that are not offered
+	bodies  int             // number of bodies merged
 	padding int             // added to each body
 }
 
@@ -133,7 +133,7 @@ func (s *toys) clone() map[uint64]toy {
 	return maps.Clone(s.alerts)
 }
 
-// rig is nodes on a network in memory, in a bubble.
+// testCluster is a set of nodes on an in-memory network in a synctest bubble.
 type rig struct {
 	*testing.T
 	net   *clustertest.Network
@@ -161,7 +161,7 @@ func bubble(t *testing.T, size int, tune func(*exchange.Options), f func(*rig)) 
 			r.nodes = append(r.nodes, &node{toys: newToys(), id: fmt.Sprintf("n%d", i), ip: fmt.Sprintf("10.0.0.%d", i+1)})
 			r.open(i)
 		}
-		for _, n := range r.nodes { // all listen by now
+		for _, n := range r.nodes { // all nodes are listening by now
 			n.run(r)
 		}
 		f(r)
@@ -178,7 +178,7 @@ func (r *rig) start(i int) {
 	r.nodes[i].run(r)
 }
 
-// open has a node listen.
+// open creates node i and makes it listen.
 func (r *rig) open(i int) {
 	r.Helper()
 	n, host := r.nodes[i], r.net.Host(r.nodes[i].ip)
@@ -225,7 +225,7 @@ func (n *node) stop() {
 	<-n.done
 }
 
-// value is a metric of the node.
+// value returns the value of one of the node's metrics.
 func (n *node) value(t *testing.T, name string, labels ...string) float64 {
 	t.Helper()
 	families, err := n.metrics.Gather()
@@ -250,10 +250,10 @@ func (n *node) value(t *testing.T, name string, labels ...string) float64 {
 	return sum
 }
 
-// inStep waits until all nodes are.
+// awaitInSync waits until all nodes are in sync.
 func (r *rig) inStep() {
 	r.Helper()
-	r.until(10*time.Second, "all nodes are in step", func() bool {
+	r.until(10*time.Second, "all nodes are in sync", func() bool {
 		for _, n := range r.nodes {
 			if n.value(r.T, "tocsin_exchange_peers_behind") != 0 || !n.IsInSync() {
 				return false
@@ -263,7 +263,7 @@ func (r *rig) inStep() {
 	})
 }
 
-// until waits for holds, looking every ten milliseconds of the bubble's time.
+// until polls holds every 10 ms of fake time, and returns how long it took to become true.
 func (r *rig) until(limit time.Duration, what string, holds func() bool) time.Duration {
 	r.Helper()
 	began := time.Now()
@@ -276,7 +276,7 @@ func (r *rig) until(limit time.Duration, what string, holds func() bool) time.Du
 	return time.Since(began)
 }
 
-// post changes an alert on a node, as a post does.
+// post simulates posting changed alerts to the node.
 func (n *node) post(hashes ...uint64) {
 	for _, h := range hashes {
 		n.put(toy{hash: h, updated: time.Now().UnixNano(), ends: time.Now().Add(time.Hour).UnixNano(), starts: time.Now().UnixNano(), text: 1})
@@ -284,7 +284,7 @@ func (n *node) post(hashes ...uint64) {
 	n.Changed(hashes, nil, false)
 }
 
-// refresh moves the ends of alerts.
+// refresh extends the end times of alerts.
 func (n *node) refresh(hashes ...uint64) {
 	n.move(hashes...)
 	n.Changed(nil, hashes, false)
@@ -310,7 +310,7 @@ func (r *rig) equal() bool {
 	return true
 }
 
-// hashes are n different ones, spread over the buckets.
+// hashes returns n distinct hashes, spread over the buckets.
 func hashes(from, n int) []uint64 {
 	out := make([]uint64, n)
 	for i := range out {

@@ -11,8 +11,7 @@ import (
 	"tocsin/cluster/exchange"
 )
 
-// mute has a node refuse to dial anybody, as a firewall does that lets
-// connections in only.
+// blockDials makes a node's dials fail, like a firewall that allows only incoming connections.
 func mute(id string) func(*exchange.Options) {
 	return func(o *exchange.Options) {
 		if o.Self == id {
@@ -21,24 +20,23 @@ func mute(id string) func(*exchange.Options) {
 	}
 }
 
-// TestPeerThatDoesNotReachUs: what it is posted is fetched.
+// The alerts of a peer that cannot dial this node are fetched from it.
 func TestPeerThatDoesNotReachUs(t *testing.T) {
 	bubble(t, 2, mute("n1"), func(r *rig) {
-		r.until(5*time.Second, "one of them is in step", r.nodes[0].IsInSync)
+		r.until(5*time.Second, "one of them is in sync", r.nodes[0].IsInSync)
 		for i := range 3 {
 			r.nodes[1].post(hashes(i, 1)...)
 			r.until(7*time.Second, "its alert is fetched", r.equal)
 			r.nodes[0].post(hashes(10+i, 1)...)
-			r.until(100*time.Millisecond, "it is told as any other", r.equal)
+			r.until(100*time.Millisecond, "it receives pushes as usual", r.equal)
 		}
 	})
 }
 
-// TestNewLifeOfAPeer: a peer that begins a new life between two rounds, and asks
-// nobody, is noticed by its first answer.
+// A peer that restarts between two rounds and sends no requests is detected by its first response.
 func TestNewLifeOfAPeer(t *testing.T) {
 	bubble(t, 2, mute("n1"), func(r *rig) {
-		r.until(5*time.Second, "one of them is in step", r.nodes[0].IsInSync)
+		r.until(5*time.Second, "one of them is in sync", r.nodes[0].IsInSync)
 		r.nodes[0].post(hashes(0, 10)...)
 		r.until(time.Second, "the peer has all", r.equal)
 		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1500 * time.Millisecond)))
@@ -49,8 +47,7 @@ func TestNewLifeOfAPeer(t *testing.T) {
 	})
 }
 
-// TestProcessThatStoodStill: it is not in step from the moment that it runs
-// again, and compares at once.
+// A suspended process is out of sync from the moment it resumes, and compares immediately.
 func TestProcessThatStoodStill(t *testing.T) {
 	var still atomic.Bool
 	bubble(t, 2, func(o *exchange.Options) {
@@ -70,17 +67,16 @@ func TestProcessThatStoodStill(t *testing.T) {
 		still.Store(true)
 		time.Sleep(10 * time.Second)
 		if n.IsInSync() {
-			t.Error("a process that stands still takes itself for in step")
+			t.Error("a suspended process reports being in sync")
 		}
 		time.Sleep(12 * time.Second)
 		if !n.IsInSync() || n.value(t, "tocsin_exchange_full_syncs_total") != full+1 {
-			t.Errorf("in step: %v; %v comparisons after %v", n.IsInSync(), n.value(t, "tocsin_exchange_full_syncs_total"), full)
+			t.Errorf("in sync: %v; %v comparisons after %v", n.IsInSync(), n.value(t, "tocsin_exchange_full_syncs_total"), full)
 		}
 	})
 }
 
-// TestNotInStepBeforeAllIsThere: after a cut a node says that it hears what the
-// others hear only once it has what they heard meanwhile.
+// After a partition, a node reports being in sync only once it has the alerts that it missed.
 func TestNotInStepBeforeAllIsThere(t *testing.T) {
 	bubble(t, 2, nil, func(r *rig) {
 		r.inStep()
@@ -90,18 +86,17 @@ func TestNotInStepBeforeAllIsThere(t *testing.T) {
 		b.post(hashes(0, 100)...)
 		r.net.Heal()
 		r.net.Delay(a.ip, b.ip, 100*time.Millisecond)
-		r.until(10*time.Second, "the node is in step", func() bool {
+		r.until(10*time.Second, "the node is in sync", func() bool {
 			in := a.IsInSync()
 			if n := len(a.clone()); in && n != 100 {
-				t.Fatalf("in step with %d alerts", n)
+				t.Fatalf("in sync with %d alerts", n)
 			}
 			return in
 		})
 	})
 }
 
-// TestBefore: no alert goes to a peer before what has to come first has
-// succeeded, at the first contact and after each break.
+// No alert is transferred before OnConnect has succeeded, on first contact and after each outage.
 func TestBefore(t *testing.T) {
 	var refuse atomic.Bool
 	var done atomic.Int64
@@ -119,16 +114,16 @@ func TestBefore(t *testing.T) {
 			t.Helper()
 			time.Sleep(3 * time.Second)
 			if r.equal() {
-				t.Errorf("%s: alerts went over before what has to come first", when)
+				t.Errorf("%s: alerts were transferred before OnConnect succeeded", when)
 			}
 		}
 		r.nodes[0].post(hashes(0, 3)...)
 		apart("first contact")
 		refuse.Store(false)
 		r.until(3*time.Second, "the peer has all", r.equal)
-		r.inStep() // one of the two has brought all to both
+		r.inStep() // one link may have done all the work, so wait for the other
 		if n := done.Load(); n != 2 {
-			t.Errorf("done %d times at the first contact of two nodes, want 2", n)
+			t.Errorf("OnConnect ran %d times at the first contact of two nodes, want 2", n)
 		}
 		refuse.Store(true)
 		r.net.Split([]string{r.nodes[0].ip}, []string{r.nodes[1].ip})
@@ -141,8 +136,7 @@ func TestBefore(t *testing.T) {
 	})
 }
 
-// TestBeforeAfterAFreeze: a process that stood still has missed a cut, so what comes
-// before the first alert comes again.
+// A suspension counts as an outage, so OnConnect runs again.
 func TestBeforeAfterAFreeze(t *testing.T) {
 	var done atomic.Int64
 	var freeze atomic.Bool
@@ -156,7 +150,7 @@ func TestBeforeAfterAFreeze(t *testing.T) {
 		peers := o.Peers
 		o.Peers = func() []exchange.Peer {
 			if o.Self == "n0" && freeze.CompareAndSwap(true, false) {
-				time.Sleep(4 * time.Second) // nothing looks around meanwhile
+				time.Sleep(4 * time.Second) // pollPeers is blocked meanwhile
 			}
 			return peers()
 		}
@@ -165,12 +159,12 @@ func TestBeforeAfterAFreeze(t *testing.T) {
 		r.until(3*time.Second, "the peer has all", r.equal)
 		time.Sleep(10 * time.Second)
 		if n := done.Load(); n != 1 {
-			t.Fatalf("done %d times at the first contact, want 1", n)
+			t.Fatalf("OnConnect ran %d times at the first contact, want 1", n)
 		}
 		freeze.Store(true)
 		time.Sleep(10 * time.Second)
 		if n := done.Load(); n != 2 {
-			t.Errorf("done %d times after the process stood still, want 2", n)
+			t.Errorf("OnConnect ran %d times after the suspension, want 2", n)
 		}
 	})
 }

@@ -20,7 +20,7 @@ func TestMessagesKeepAll(t *testing.T) {
 		}
 		r := &reader{rest: q.append(h.append(nil))}
 		if got := r.header(); got.from != h.from || got.boot != h.boot || len(got.unreachable) != len(h.unreachable) {
-			rt.Fatalf("head %+v, read %+v", h, got)
+			rt.Fatalf("header %+v, read %+v", h, got)
 		}
 		if got := r.compareRequest(); r.err != nil || !reflect.DeepEqual(*got, q) {
 			rt.Fatalf("comparison from %d, read from %d: %v", q.from, got.from, r.err)
@@ -34,7 +34,7 @@ func TestMessagesKeepAll(t *testing.T) {
 		r = &reader{rest: c.append(nil)}
 		got := r.compareResponse()
 		if r.err != nil || got.next != c.next || got.differ != c.differ || len(got.entries) != len(c.entries) {
-			rt.Fatalf("contrast %+v, read %+v: %v", c, got, r.err)
+			rt.Fatalf("response %+v, read %+v: %v", c, got, r.err)
 		}
 		for i := range c.entries {
 			if got.entries[i] != c.entries[i] || !got.differ.has(bucketOf(c.entries[i].State.Hash)) {
@@ -44,7 +44,7 @@ func TestMessagesKeepAll(t *testing.T) {
 	})
 }
 
-// TestMixSeesEverything: sums of buckets differ whatever differs.
+// A change to any field of a state changes its checksum.
 func TestMixSeesEverything(t *testing.T) {
 	seen := map[uint64]State{}
 	for i := range 10_000 {
@@ -76,7 +76,7 @@ func TestQueue(t *testing.T) {
 			out, next, missed := q.read(nil, at, rapid.IntRange(1, 4).Draw(rt, "read"))
 			lost += missed
 			if missed > 0 && uint64(len(all))-start-missed != uint64(q.limit) {
-				rt.Fatalf("%d lost although there is room for %d", missed, q.limit)
+				rt.Fatalf("%d lost although the capacity is %d", missed, q.limit)
 			}
 			for i, h := range out {
 				if h != start+missed+uint64(i) {
@@ -101,12 +101,12 @@ func FuzzServe(f *testing.F) {
 	f.Fuzz(func(t *testing.T, kind uint8, body []byte) {
 		out, err := x.serve(t.Context(), kind, body)
 		if (err == nil) != (len(out) > 0) {
-			t.Fatalf("answered with %d bytes and %v", len(out), err)
+			t.Fatalf("responded with %d bytes and %v", len(out), err)
 		}
 	})
 }
 
-// nothing is a Store without alerts.
+// emptyStore is a Store without alerts.
 type nothing struct{}
 
 func (nothing) Entries() iter.Seq[Entry] { return func(func(Entry) bool) {} }

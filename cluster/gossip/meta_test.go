@@ -7,8 +7,7 @@ import (
 	"tocsin/cluster/gossip"
 )
 
-// TestLineThatDoesNotFit: a node with long names gossips without its generation rather than
-// not at all.
+// A node with a long name omits its incarnation instead of failing to gossip.
 func TestLineThatDoesNotFit(t *testing.T) {
 	for name, want := range map[string]string{"am1": strings.Repeat("l", 49), strings.Repeat("n", 470): ""} {
 		b, err := gossip.Meta{ID: "a", Name: name, Incarnation: strings.Repeat("l", 49)}.Encode()
@@ -16,7 +15,7 @@ func TestLineThatDoesNotFit(t *testing.T) {
 			t.Fatal(err)
 		}
 		if m, err := gossip.DecodeMeta(b); err != nil || m.Name != name || m.Incarnation != want {
-			t.Errorf("a name of %d bytes comes back as one of %d, with the generation %q, %v", len(name), len(m.Name), m.Incarnation, err)
+			t.Errorf("name of %d bytes: decoded %d bytes, incarnation %q, error %v", len(name), len(m.Name), m.Incarnation, err)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// TestNameThatIsNotTaken: memberlist shows what it is told before it judges it. A
-// name that comes with what is out of date makes no series.
+// memberlist calls NotifyAlive before it checks whether a message is stale. A name from a stale
+// message must not create a series.
 func TestNameThatIsNotTaken(t *testing.T) {
 	g := &Gossip{members: make(map[model.NodeID]*Member)}
 	g.metrics = newMetrics(g)
@@ -38,12 +38,11 @@ func TestNameThatIsNotTaken(t *testing.T) {
 		t.Errorf("there are %d series for one node, want 1", got)
 	}
 	if got := testutil.ToFloat64(g.metrics.alive.WithLabelValues("am2")); got != 3 {
-		t.Errorf("%v signs of life are counted, want 3", got)
+		t.Errorf("%v alive messages were counted, want 3", got)
 	}
 }
 
-// TestSeriesOfWhoGoes: a sign of life that is counted while its node is forgotten
-// leaves no series.
+// An alive message that is counted while its node is being pruned leaves no series behind.
 func TestSeriesOfWhoGoes(t *testing.T) {
 	g := &Gossip{members: make(map[model.NodeID]*Member)}
 	g.metrics = newMetrics(g)

@@ -13,9 +13,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// TestScrapeWhileNodesAppear: a scrape holds the series of the nodes until there is
-// room for them, and with many other series there is none for long. Meanwhile it asks
-// for what gossip knows, which a node that appears must not keep from it.
+// A scrape can hold a metric vector's lock for a long time, while its gauges wait for g.mu. A
+// joining node must therefore not use a vector with g.mu held.
 func TestScrapeWhileNodesAppear(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	others := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "others"}, []string{"n"})
@@ -48,11 +47,11 @@ func TestScrapeWhileNodesAppear(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(time.Minute):
-		t.Error("a scrape and a node that appears wait for each other")
+		t.Error("deadlock between a scrape and a joining node")
 	}
 }
 
-// appearWhile has nodes appear, up to a thousand a round, until a scrape is over.
+// addNodesDuring adds nodes, up to a thousand per round, until scrape returns.
 func appearWhile[T any](g *Gossip, round int, scrape func() (T, error)) error {
 	over := make(chan error, 1)
 	go func() { _, err := scrape(); over <- err }()

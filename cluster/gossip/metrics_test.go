@@ -11,7 +11,7 @@ import (
 	"tocsin/cluster/gossip"
 )
 
-// named are the names that n has series of.
+// peerLabels returns the peer labels for which n has series.
 func named(t *testing.T, n *node) string {
 	t.Helper()
 	families, err := n.reg.Gather()
@@ -33,7 +33,7 @@ func named(t *testing.T, n *node) string {
 	return strings.Join(slices.Compact(out), " ")
 }
 
-// signs is how many signs of life n has counted of a name.
+// aliveMessages returns how many alive messages n has counted for name.
 func signs(t *testing.T, n *node, name string) float64 {
 	t.Helper()
 	families, err := n.reg.Gather()
@@ -50,8 +50,7 @@ func signs(t *testing.T, n *node, name string) float64 {
 	return 0
 }
 
-// TestSeriesGoWithTheName: there are series of the names that members have, and of
-// no others, however often a node takes another name or is replaced.
+// Series exist only for the names of current members, however often nodes are renamed or replaced.
 func TestSeriesGoWithTheName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
@@ -78,11 +77,11 @@ func TestSeriesGoWithTheName(t *testing.T) {
 			before := signs(t, a, "third")
 			time.Sleep(5 * time.Second)
 			if now := signs(t, a, "third"); now < before {
-				t.Errorf("the signs of life of a node went from %v to %v when another of its name was forgotten", before, now)
+				t.Errorf("alive messages went from %v to %v when another node with the same name was pruned", before, now)
 			}
 		}
 		if _, known := a.Member("n2"); known {
-			t.Fatal("the lost node is not forgotten: the test shows nothing")
+			t.Fatal("the lost node was not pruned, so the test proves nothing")
 		}
 		want(t, "with another node of that name", named(t, a), "am1 third")
 		c.stop()

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// TestOldOtherClusterNodesMakeRoom: many that were met long ago do not hide one that is
-// there, and many at once do not fill the memory.
+// Expired sightings do not crowd out a current one, and the number of sightings is limited.
 func TestOldOtherClusterNodesMakeRoom(t *testing.T) {
 	fs := make(sightings)
 	now := time.Now()
@@ -17,14 +16,14 @@ func TestOldOtherClusterNodesMakeRoom(t *testing.T) {
 		fs.record(f)
 	}
 	if len(fs) != maxOtherClusterNodes {
-		t.Errorf("%d are known, want %d at the most", len(fs), maxOtherClusterNodes)
+		t.Errorf("got %d sightings, want at most %d", len(fs), maxOtherClusterNodes)
 	}
 	late := newSighting(Meta{ID: "n", Cluster: "c"}, "")
 	late.last = now.Add(sightingTTL + time.Second)
 	if !fs.record(late) {
-		t.Error("one that is there is not taken down")
+		t.Error("a current node was not recorded")
 	}
 	if len(fs) != 1 {
-		t.Errorf("%d are known, want the one that is there", len(fs))
+		t.Errorf("got %d sightings, want only the current one", len(fs))
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"tocsin/cluster/gossip"
 )
 
-// TestOtherClustersAreNamedOnBothSides: also to who learns only later which cluster is
-// its own, and for as long as they meet.
+// Both sides report each other for as long as they have contact, even if one learns its own cluster
+// only later.
 func TestOtherClustersAreNamedOnBothSides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
@@ -20,7 +20,7 @@ func TestOtherClustersAreNamedOnBothSides(t *testing.T) {
 		b := open(t, n, 2, []string{"10.0.0.1:9094"})
 		time.Sleep(10 * time.Second)
 		if fs := append(a.OtherClusterNodes(), b.OtherClusterNodes()...); len(fs) != 0 {
-			t.Errorf("a node without a cluster is listed as one of another: %+v", fs)
+			t.Errorf("a node without a cluster is listed as a node of another cluster: %+v", fs)
 		}
 		c := open(t, n, 3, []string{"10.0.0.1:9094"}, func(o *gossip.Options) { o.Meta.Cluster = "red" })
 		time.Sleep(10 * time.Second)
@@ -38,21 +38,20 @@ func TestOtherClustersAreNamedOnBothSides(t *testing.T) {
 			}
 		}
 		if got := strings.Count(b.log.String(), "to join its cluster, start this node with an empty data directory"); got != 1 {
-			t.Errorf("blue said %d times what to do, want once:\n%s", got, b.log)
+			t.Errorf("blue logged the hint %d times, want once:\n%s", got, b.log)
 		}
 		a.stop()
 		c.stop()
 		time.Sleep(3 * time.Minute)
 		if fs := b.OtherClusterNodes(); len(fs) != 0 {
-			t.Errorf("long gone, and still met: %+v", fs)
+			t.Errorf("a stopped node is still reported: %+v", fs)
 		}
 		b.stop()
 		clustertest.Drain()
 	})
 }
 
-// TestPeerWithAnotherKeyIsNamed: of a closed cluster that is not this node's only
-// the address is known.
+// If another cluster encrypts its gossip, only the peer's address is known.
 func TestPeerWithAnotherKeyIsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
@@ -67,7 +66,7 @@ func TestPeerWithAnotherKeyIsNamed(t *testing.T) {
 			t.Errorf("blue has met %+v", fs)
 		}
 		if got := strings.Count(b.log.String(), "Peer encrypts its gossip with an unknown key"); got != 1 {
-			t.Errorf("blue said it %d times, want once:\n%s", got, b.log)
+			t.Errorf("blue logged it %d times, want once:\n%s", got, b.log)
 		}
 		if fs := c.OtherClusterNodes(); len(fs) != 0 || strings.Contains(c.log.String(), "level=ERROR") {
 			t.Errorf("a node that waits for its cluster's keys: %+v\n%s", fs, c.log)

@@ -9,8 +9,7 @@ import (
 	"tocsin/cluster/clustertest"
 )
 
-// TestAbsentPeers: a mistyped name or address is named for as long as it is, a node
-// that was met is not.
+// A mistyped name or address stays absent, but a peer that has responded once does not.
 func TestAbsentPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)

@@ -11,8 +11,8 @@ import (
 	"tocsin/cluster/gossip"
 )
 
-// TestWithoutUDP: where only streams get through, changed facts are told at once, a node
-// that was away for a moment does not count as dead, and the log says it once a minute.
+// With UDP blocked, metadata changes still spread promptly, a brief outage does not mark a node
+// dead, and the condition is logged once a minute.
 func TestWithoutUDP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
@@ -41,14 +41,14 @@ func TestWithoutUDP(t *testing.T) {
 			for range 600 {
 				for _, x := range nodes {
 					if got := alive(x); got != "n1 n2 n3" {
-						t.Fatalf("%s sees %s after a short cut", x.Meta().ID, got)
+						t.Fatalf("%s sees %s after a short partition", x.Meta().ID, got)
 					}
 				}
 				time.Sleep(100 * time.Millisecond)
 			}
 		}
 		if got := strings.Count(nodes[0].log.String(), "over UDP"); got < 10 || got > 14 {
-			t.Errorf("said %d times in six minutes that UDP is blocked, want once a minute for each of two nodes", got)
+			t.Errorf("logged %d times in six minutes that UDP is blocked, want once a minute for each of two nodes", got)
 		}
 		if err := nodes[2].Close(); err != nil {
 			t.Fatal(err)

@@ -34,11 +34,11 @@ func TestLargeStateComesInPages(t *testing.T) {
 		fetch("us")
 	}
 	if pages < 2 || !reflect.DeepEqual(&r.state, theirs) {
-		t.Fatalf("the state did not come whole in %d pages", pages)
+		t.Fatalf("the state is incomplete after %d pages", pages)
 	}
 	key := add(10_000)
 	if n := fetch("us"); n != 1 || r.state.find(key) == nil {
-		t.Errorf("%d buckets came for one change, which is %v", n, r.state.find(key))
+		t.Errorf("%d buckets were sent for one change; the entry is %v", n, r.state.find(key))
 	}
 	if fetch("another"); r.complete || r.state.find(key) != nil {
 		t.Error("the state of one cluster counts for another")

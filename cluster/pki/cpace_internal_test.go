@@ -8,7 +8,7 @@ import (
 	"github.com/gtank/ristretto255"
 )
 
-// TestPaceVectors: the values for ristretto255 and SHA-512 that the draft publishes.
+// The test vectors for ristretto255 and SHA-512 are from the CPace draft.
 func TestPaceVectors(t *testing.T) {
 	unhex := func(s string) []byte {
 		b, err := hex.DecodeString(s)
@@ -63,7 +63,7 @@ func TestPace(t *testing.T) {
 	a := NewPace("secret", []byte("connection"))
 	for name, share := range map[string][]byte{"nothing": nil, "zero": make([]byte, 32), "no element": bytes.Repeat([]byte{0xff}, 32)} {
 		if _, err := a.Agree(SideClient, share); err == nil {
-			t.Errorf("%s is a share", name)
+			t.Errorf("%s was accepted as a share", name)
 		}
 	}
 }

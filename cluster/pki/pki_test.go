@@ -25,7 +25,7 @@ func authority(t *testing.T, cluster model.ClusterID) *pki.CA {
 	return a
 }
 
-// certificate is that of a node, made in the way that nodes do.
+// certificate issues a node certificate through a certificate request.
 func certificate(t *testing.T, a *pki.CA, node model.NodeID, at time.Time) *x509.Certificate {
 	t.Helper()
 	key, err := pki.NewKey()
@@ -85,7 +85,7 @@ func TestVet(t *testing.T) {
 			want:  pki.ErrOtherCluster, says: "node n1 belongs to cluster blue, this is cluster red",
 		},
 		"of an impostor": {shown: []*x509.Certificate{certificate(t, impostor, "n1", now)}, want: pki.ErrUnknownCA},
-		// The right one behind the wrong one does not help.
+		// Only the first certificate of a chain counts.
 		"an impostor's first": {
 			shown: []*x509.Certificate{certificate(t, impostor, "n1", now), certificate(t, ours, "n1", now)},
 			want:  pki.ErrUnknownCA,
@@ -106,10 +106,10 @@ func TestVet(t *testing.T) {
 			t.Errorf("%s: %v, %v, want %v", name, who, err, c.want)
 		}
 		if err != nil && !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: says %q, want %q in it", name, err, c.says)
+			t.Errorf("%s: got %q, want it to contain %q", name, err, c.says)
 		}
 		if err != nil && pki.Hint(err) == "" {
-			t.Errorf("%s: nothing is said on what to do about %v", name, err)
+			t.Errorf("%s: no hint for %v", name, err)
 		}
 	}
 }
@@ -118,15 +118,15 @@ func TestCertificatesOfNodesSignNothing(t *testing.T) {
 	a := authority(t, "red")
 	c := certificate(t, a, "n1", now)
 	if c.IsCA || c.KeyUsage&x509.KeyUsageCertSign != 0 {
-		t.Error("the certificate of a node may sign others")
+		t.Error("the certificate of a node can sign certificates")
 	}
 	if life := c.NotAfter.Sub(pki.IssuedAt(c)); life != pki.NodeLifetime {
-		t.Errorf("good for %v, want %v", life, pki.NodeLifetime)
+		t.Errorf("valid for %v, want %v", life, pki.NodeLifetime)
 	}
 	if want := now.Add(60 * 24 * time.Hour); !pki.RenewAt(c).Equal(want) {
 		t.Errorf("due at %v, want %v", pki.RenewAt(c), want)
 	}
-	// And the standard library agrees with all of it.
+	// The standard library accepts the certificate too.
 	pool := x509.NewCertPool()
 	pool.AddCert(a.Certificate)
 	if _, err := c.Verify(x509.VerifyOptions{Roots: pool, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); err != nil {
@@ -137,7 +137,7 @@ func TestCertificatesOfNodesSignNothing(t *testing.T) {
 func TestBadNamesAreRefused(t *testing.T) {
 	for _, id := range []string{"", "a/b", "a b", "ä", "a@b", "a%2fb", strings.Repeat("a", 129)} {
 		if _, err := pki.NewCA(model.ClusterID(id), now); !errors.Is(err, pki.ErrBadName) {
-			t.Errorf("authority of %q: %v", id, err)
+			t.Errorf("CA of %q: %v", id, err)
 		}
 		key, _ := pki.NewKey()
 		if _, err := authority(t, "red").Sign(pki.Request{Node: model.NodeID(id), Key: &key.PublicKey}, now); !errors.Is(err, pki.ErrBadName) {
@@ -181,13 +181,13 @@ func TestAuthorityIsKeptWhole(t *testing.T) {
 	}
 	c := certificate(t, again, "n1", now)
 	if (pki.Bundle{a.Certificate}).Signer(c) == nil {
-		t.Error("an authority that was kept signs otherwise than before")
+		t.Error("the parsed CA signs differently from the original")
 	}
 	if _, err := pki.ParseCA(b.Certificate.Raw, key); !errors.Is(err, pki.ErrMalformed) {
-		t.Errorf("the key of another: %v", err)
+		t.Errorf("another CA's key: %v", err)
 	}
 	if _, err := pki.ParseCA(a.Certificate.Raw, key[:20]); !errors.Is(err, pki.ErrMalformed) {
-		t.Errorf("half a key: %v", err)
+		t.Errorf("truncated key: %v", err)
 	}
 }
 

@@ -32,20 +32,20 @@ func TestSharedKeys(t *testing.T) {
 	}
 	right := proofs("one", "two", "three")
 	if member.CountProven(right, pki.SideServer, binding, transcript) != 0 {
-		t.Error("proofs can be sent back to who made them")
+		t.Error("proofs can be reflected to their author")
 	}
 	if member.CountProven(right, pki.SideClient, []byte("connection 2"), transcript) != 0 {
-		t.Error("proofs hold on another connection")
+		t.Error("proofs are valid on another connection")
 	}
 	if member.CountProven(right, pki.SideClient, binding, []byte("something else")) != 0 {
-		t.Error("proofs hold for another question")
+		t.Error("proofs are valid for another transcript")
 	}
 	if !slices.IsSortedFunc(right, bytes.Compare) {
-		t.Error("the order of the proofs says something about the configuration")
+		t.Error("the order of the proofs depends on the configuration")
 	}
 }
 
-// BenchmarkSharedKeys: what a wrong guess costs the node that refuses it.
+// BenchmarkSharedKeys measures the cost of refusing a wrong guess.
 func BenchmarkSharedKeys(b *testing.B) {
 	secrets := make([]string, pki.MaxShared)
 	for i := range secrets {

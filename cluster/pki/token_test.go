@@ -26,7 +26,7 @@ func TestTokenComesBackAsItWas(t *testing.T) {
 	}
 }
 
-// TestTypingErrorsAreToldFromWrongTokens changes every letter of a token.
+// TestTypoIsDetected changes each letter of a token in turn.
 func TestTypingErrorsAreToldFromWrongTokens(t *testing.T) {
 	text := pki.NewToken(authority(t, "red").Fingerprint(), now).Text()
 	for i := len("tocsin-join-1-"); i < len(text); i++ {
@@ -62,7 +62,7 @@ func TestTokenIsNotShown(t *testing.T) {
 	text := token.Text()
 	secret := text[len(text)-20:]
 	if strings.Contains(shown, secret) || strings.Contains(shown, fmt.Sprintf("%x", key[:8])) || !strings.Contains(shown, token.ID.String()) {
-		t.Errorf("shown is %s", shown)
+		t.Errorf("secret leaked in %s", shown)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestProof(t *testing.T) {
 	key, binding, transcript := token.Key(), []byte("this connection"), []byte("my request")
 	proof := key.Proof(pki.SideClient, binding, transcript)
 	if !key.Verify(proof, pki.SideClient, binding, transcript) {
-		t.Error("the right proof proves nothing")
+		t.Error("a valid proof was rejected")
 	}
 	for name, ok := range map[string]bool{
 		"another token":                    other.Key().Verify(proof, pki.SideClient, binding, transcript),
@@ -117,10 +117,10 @@ func TestRingNeverLosesAnybody(t *testing.T) {
 		t.Fatalf("second: %+v", ring)
 	}
 	if _, ok := ring.Add(pki.Item{ID: "c"}); ok {
-		t.Error("a second replacement began during the first")
+		t.Error("a second rotation began during the first")
 	}
-	// Three nodes take over the ring one by one. At each moment each two
-	// understand each other.
+	// Three nodes adopt the ring one by one. Any two of them must be able to communicate at all
+	// times.
 	nodes := []pki.Ring{{}, {}, {}}
 	for i := range nodes {
 		nodes[i] = pki.Ring{Items: []pki.Item{{ID: "a"}}, Using: "a"}
@@ -147,7 +147,7 @@ func TestRingNeverLosesAnybody(t *testing.T) {
 		t.Errorf("%d changes to %+v, want 2 to b alone", changes, ring)
 	}
 	if _, changed, waits := ring.Advance(reports(nodes)); changed || waits != pki.StepNone {
-		t.Error("a ring at rest changes")
+		t.Error("a ring without a rotation changed")
 	}
 }
 
@@ -156,14 +156,14 @@ func TestRingWaits(t *testing.T) {
 	behind := pki.Report{Accepts: []string{"a"}, Uses: "a"}
 	ready := pki.Report{Accepts: []string{"a", "b"}, Uses: "a"}
 	if _, changed, waits := ring.Advance([]pki.Report{ready, behind}); changed || waits != pki.StepAccept {
-		t.Error("went on without a node that does not accept the new one")
+		t.Error("advanced although a node does not accept the new item")
 	}
 	ring, changed, _ := ring.Advance([]pki.Report{ready, ready})
 	if !changed || ring.Using != "b" || len(ring.Items) != 2 {
 		t.Fatalf("%+v", ring)
 	}
 	if _, changed, waits := ring.Advance([]pki.Report{ready, {Accepts: []string{"a", "b"}, Uses: "b"}}); changed || waits != pki.StepUse {
-		t.Error("dropped the old one, which a node still uses")
+		t.Error("dropped the old item, which a node still uses")
 	}
 }
 

@@ -14,12 +14,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// node is a Trust with a clock and a disk of its own.
+// node is a Trust with its own clock and disk.
 type node struct {
 	*pki.Trust
 	now  time.Time
 	kept []byte
-	full error // of the disk
+	full error // returned by Save
 }
 
 func open(t *testing.T, id model.NodeID, kept []byte) *node {
@@ -64,8 +64,7 @@ func follow(t *testing.T, n *node, a pki.CARing) bool {
 	return changed
 }
 
-// TestOlderStateIsNotFollowed: a node that joins goes through all states that the cluster
-// ever had, also after a restart.
+// A joining node replays all of the cluster's old states, and may restart while doing so.
 func TestOlderStateIsNotFollowed(t *testing.T) {
 	n := open(t, "n1", nil)
 	replaced, used := authorities(t, "red", n.now), authorities(t, "red", n.now)
@@ -74,7 +73,7 @@ func TestOlderStateIsNotFollowed(t *testing.T) {
 	}
 	for _, n := range []*node{n, open(t, "n1", n.kept)} {
 		if changed, err := n.Follow(replaced, 8, pki.Ring{}); err != nil || changed {
-			t.Errorf("it goes by an authority that was replaced: %v, %v", changed, err)
+			t.Errorf("followed a retired CA: %v, %v", changed, err)
 		}
 	}
 }
@@ -97,18 +96,18 @@ func TestMemberKeepsItsCertificateUpByItself(t *testing.T) {
 	if !follow(t, n, a) || n.Certificate().Equal(first) || !n.Certificate().NotAfter.After(first.NotAfter) {
 		t.Error("not renewed after two thirds of its life")
 	}
-	a.RenewBefore = n.now.Add(time.Minute).Truncate(time.Second) // of a clock that is ahead
+	a.RenewBefore = n.now.Add(time.Minute).Truncate(time.Second) // from a clock that is ahead
 	second := n.Certificate()
 	if !follow(t, n, a) || n.Certificate().Equal(second) || follow(t, n, a) {
-		t.Error("not renewed once when all certificates were to be")
+		t.Error("not renewed exactly once after RenewBefore was set")
 	}
 	again := open(t, "n1", n.kept)
 	if !again.Certificate().Equal(n.Certificate()) || !again.Bundle().Has(pki.FingerprintOf(n.Bundle()[0])) {
-		t.Error("the certificate was not kept")
+		t.Error("the certificate was not saved")
 	}
 	renamed := open(t, "n2", n.kept)
 	if renamed.Cluster() != "" || !follow(t, renamed, a) || renamed.Cluster() != "red" {
-		t.Error("a node under a new ID goes by its old certificate")
+		t.Error("a node under a new ID uses its old certificate")
 	}
 }
 
@@ -122,7 +121,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	n.full = nil
 	follow(t, n, a)
 	if open(t, "n1", n.kept).Cluster() != "red" {
-		t.Error("what could not be written was forgotten")
+		t.Error("the failed save was not retried")
 	}
 }
 
@@ -136,7 +135,7 @@ func TestDamagedFileIsNoEnd(t *testing.T) {
 	}
 }
 
-// shake hands over a pipe, and vets on both sides.
+// handshake connects two nodes over a pipe and verifies the peer on both sides.
 func shake(t *testing.T, client, server *node) (byClient, byServer error) {
 	t.Helper()
 	a, b := net.Pipe()
@@ -200,6 +199,6 @@ func TestRefusalsAreSaidOnceAMinuteAndPeer(t *testing.T) {
 		}
 	}
 	if got := strings.Count(log.String(), "refused"); got != 2 || r.Count() != 20 || !strings.Contains(log.String(), "next=") {
-		t.Errorf("said %d times, counted %d:\n%s", got, r.Count(), &log)
+		t.Errorf("logged %d times, counted %d:\n%s", got, r.Count(), &log)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"tocsin/cluster/transport"
 )
 
-// caller is a connection that only has an address and can be closed.
+// fakeConn has an address and records whether it was closed.
 type caller struct {
 	net.Conn
 	host   string
@@ -27,7 +27,7 @@ func TestCrowd(t *testing.T) {
 			t.Helper()
 			x := &caller{host: host}
 			if got := w.Add(x); got != want {
-				t.Fatalf("%s got a place: %v, want %v", host, got, want)
+				t.Fatalf("%s got a slot: %v, want %v", host, got, want)
 			}
 			return x
 		}
@@ -40,21 +40,21 @@ func TestCrowd(t *testing.T) {
 		first, second := enter(a, true), enter(a, true)
 		enter(a, true)
 		enter(a, true)
-		enter(a, false) // half of the places are for members
+		enter(a, false) // half of the slots are reserved for known hosts
 		enter(member, true)
 		closed(first, false)
 		time.Sleep(time.Millisecond)
 		w.Pin(first, true)
-		fromB := enter(b, true) // it has fewer than a
-		closed(first, false)    // it has asked something
+		fromB := enter(b, true) // b has fewer connections than a
+		closed(first, false)    // it is pinned
 		w.Pin(first, false)
 		fromC := enter(c, true)
 		if !first.closed && !second.closed {
-			t.Error("of the address with most the connection that was silent for longest did not go")
+			t.Error("the oldest connection of the busiest host was not evicted")
 		}
 		enter(b, false) // a has two, b would have two
 		time.Sleep(time.Second)
-		enter(c, true) // somebody has had his second
+		enter(c, true) // the oldest connection has been idle for minIdleTime
 		closed(fromB, false)
 		closed(fromC, false)
 		w.Remove(fromB)

@@ -12,7 +12,7 @@ import (
 	"tocsin/cluster/transport"
 )
 
-// A node that stops must not wait for the hello of one that takes connections and says nothing.
+// A stopping node must not wait for a peer that accepts connections but sends no hello.
 func TestHelloEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		port := transport.NewPort(transport.PortOptions{

@@ -38,7 +38,7 @@ func start(t *testing.T, m *transport.Mux) (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-// echo answers everything on l with the same bytes behind a tag.
+// echo responds to each connection on l with tag followed by the bytes received.
 func echo(wg *sync.WaitGroup, l net.Listener, tag string) {
 	wg.Go(func() {
 		for {
@@ -110,7 +110,7 @@ func TestUnknownProtocolIsClosed(t *testing.T) {
 	}
 	defer c.Close()
 	if b, err := io.ReadAll(c); err == nil && len(b) > 0 {
-		t.Errorf("got %q from a protocol that nobody listens for", b)
+		t.Errorf("got %q from a protocol without a listener", b)
 	}
 	if m.Refused() != 1 {
 		t.Errorf("refused %d, want 1", m.Refused())
@@ -137,14 +137,14 @@ func TestSilentConnectionIsClosedAfterTheHandshakeTimeout(t *testing.T) {
 			conns = append(conns, c)
 			synctest.Wait()
 		}
-		// The third is one too many from one address and is closed at once, the
-		// first two after the timeout.
+		// The third connection exceeds the limit and is closed immediately. The first two are
+		// closed after the timeout.
 		for i, want := range []time.Duration{5 * time.Second, 5 * time.Second, 0} {
 			if i == 2 {
 				begin = time.Now()
 			}
 			if _, err := conns[i].Read(make([]byte, 1)); err == nil {
-				t.Fatalf("connection %d lives", i)
+				t.Fatalf("connection %d is still open", i)
 			}
 			if took := time.Since(begin); took != want {
 				t.Errorf("connection %d was closed after %v, want %v", i, took, want)
@@ -153,7 +153,7 @@ func TestSilentConnectionIsClosedAfterTheHandshakeTimeout(t *testing.T) {
 	})
 }
 
-// failing is a listener that cannot accept for a while.
+// failingListener fails to accept for a while.
 type failing struct {
 	net.Listener
 	until time.Time
@@ -166,8 +166,7 @@ func (f failing) Accept() (net.Conn, error) {
 	return f.Listener.Accept()
 }
 
-// TestOutlivesAListenerThatFails: a node without file descriptors for an hour is
-// there for the others again when it has some.
+// A node that runs out of file descriptors for an hour accepts connections again afterwards.
 func TestOutlivesAListenerThatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		host := clustertest.New(1).Host("10.0.0.1")
@@ -195,7 +194,7 @@ func TestOutlivesAListenerThatFails(t *testing.T) {
 		stop()
 		wg.Wait()
 		if lines := strings.Count(log.String(), "\n"); lines < 30 || lines > 61 {
-			t.Errorf("said %d times in an hour, want once a minute", lines)
+			t.Errorf("logged %d times in an hour, want once a minute", lines)
 		}
 	})
 }
@@ -245,7 +244,7 @@ func TestListenerCanBeReopened(t *testing.T) {
 	wg.Wait()
 }
 
-// authority signs certificates for the test.
+// testCA signs certificates for tests.
 type authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
@@ -337,7 +336,7 @@ func TestMutualTLSWithReload(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 		if serial.Load() != want {
-			t.Errorf("server showed certificate %d, want %d", serial.Load(), want)
+			t.Errorf("server presented certificate %d, want %d", serial.Load(), want)
 		}
 		current.Store(&second)
 	}
@@ -379,17 +378,16 @@ func TestTLSRefusesStrangers(t *testing.T) {
 			t.Errorf("%s: answered %v, want %v (%v)", name, answered, want, err)
 		}
 	}
-	// A protocol that nobody listens for fails the handshake itself.
+	// A protocol without a listener fails the handshake.
 	d := transport.Dialer{TLS: config(leaf)}
 	if _, err := d.Connect(t.Context(), m.Addr().String(), transport.ProtocolExchange); err == nil {
-		t.Error("a protocol that nobody listens for was agreed on")
+		t.Error("negotiated a protocol that has no listener")
 	}
 	stop()
 	wg.Wait()
 }
 
-// TestGossipSharesThePort: the first byte tells memberlist's streams from TLS and from
-// what belongs nowhere here.
+// The first byte distinguishes memberlist's streams from TLS and from other traffic.
 func TestGossipSharesThePort(t *testing.T) {
 	ca := newAuthority(t)
 	leaf := ca.leaf(t, 1)
@@ -418,7 +416,7 @@ func TestGossipSharesThePort(t *testing.T) {
 		}
 		_, _ = c.Write([]byte(first + "ello"))
 		if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), want) {
-			t.Errorf("what begins with %q is answered %q, want %q", first, b, want)
+			t.Errorf("stream starting with %q: got %q, want %q", first, b, want)
 		}
 		_ = c.Close()
 	}
@@ -428,7 +426,7 @@ func TestGossipSharesThePort(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := ask(t, c); got != "raft hello" {
-		t.Errorf("TLS is answered %q", got)
+		t.Errorf("TLS stream: got %q", got)
 	}
 	stop()
 	wg.Wait()

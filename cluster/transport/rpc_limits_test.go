@@ -13,7 +13,7 @@ import (
 	"tocsin/cluster/transport"
 )
 
-// bounded runs a server with small bounds.
+// serveWithLimits runs a server with small limits.
 func bounded(t *testing.T, n *clustertest.Network, h transport.Handler) (stop func()) {
 	t.Helper()
 	l, err := n.Host("10.0.0.1").Listen(9094)
@@ -27,15 +27,14 @@ func bounded(t *testing.T, n *clustertest.Network, h transport.Handler) (stop fu
 	return func() { cancel(); wg.Wait() }
 }
 
-// head is the beginning of a question with a body of that many bytes.
+// requestHeader returns the header of a request with a body of the given size.
 func head(bytes int) []byte {
 	b := binary.BigEndian.AppendUint32(nil, uint32(9+bytes))
 	b = binary.BigEndian.AppendUint64(b, 1)
 	return append(b, 1)
 }
 
-// TestHalfSentQuestionIsGivenUp: a question that has begun has to come soon; a
-// connection on which none has begun may stay.
+// A partial request must complete within FrameTimeout, but an idle connection stays open.
 func TestHalfSentQuestionIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
@@ -52,7 +51,7 @@ func TestHalfSentQuestionIsGivenUp(t *testing.T) {
 			}
 			_, err = io.ReadAll(c)
 			if took := time.Since(begun); took != 3*time.Second {
-				t.Errorf("after %d bytes of a question it was closed after %v (%v), want 3s", len(sent), took, err)
+				t.Errorf("after %d bytes of a request, the connection was closed after %v (%v), want 3s", len(sent), took, err)
 			}
 			_ = c.Close()
 		}
@@ -60,8 +59,7 @@ func TestHalfSentQuestionIsGivenUp(t *testing.T) {
 	})
 }
 
-// TestQuestionsAreBoundedByBytes: what is held of all connections together is
-// bounded, and what was held is free again afterwards.
+// MaxBytes applies to all connections together, and is released when a request completes.
 func TestQuestionsAreBoundedByBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
@@ -75,15 +73,15 @@ func TestQuestionsAreBoundedByBytes(t *testing.T) {
 			var wg sync.WaitGroup
 			wg.Go(func() {
 				if _, err := a.Call(t.Context(), address, 1, make([]byte, 700<<10)); err != nil {
-					t.Errorf("the first question: %v", err)
+					t.Errorf("first request: %v", err)
 				}
 			})
 			time.Sleep(time.Second)
 			if _, err := b.Call(t.Context(), address, 1, make([]byte, 400<<10)); err == nil {
-				t.Error("a question beyond the bound was answered")
+				t.Error("a request over the limit succeeded")
 			}
 			if _, err := b.Call(t.Context(), address, 1, make([]byte, 100<<10)); err != nil {
-				t.Errorf("one within it: %v", err)
+				t.Errorf("request within the limit: %v", err)
 			}
 			wg.Wait()
 		}

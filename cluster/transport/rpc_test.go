@@ -39,7 +39,7 @@ func answer(_ context.Context, kind uint8, body []byte) ([]byte, error) {
 func TestAnswersFindTheirQuestions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, stop := serve(t, clustertest.New(1), func(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
-			time.Sleep(time.Duration(len(body)) * time.Millisecond) // answers overtake each other
+			time.Sleep(time.Duration(len(body)) * time.Millisecond) // responses arrive out of order
 			return answer(ctx, kind, body)
 		})
 		var wg sync.WaitGroup
@@ -48,7 +48,7 @@ func TestAnswersFindTheirQuestions(t *testing.T) {
 				body := strings.Repeat("x", 50-i)
 				got, err := c.Call(t.Context(), address, uint8(i), []byte(body))
 				if err != nil || string(got) != fmt.Sprintf("%d:%s", i, body) {
-					t.Errorf("question %d got %q, %v", i, got, err)
+					t.Errorf("request %d got %q, %v", i, got, err)
 				}
 			})
 		}
@@ -87,7 +87,7 @@ func TestNotSentAndNoAnswerAreToldApart(t *testing.T) {
 			return nil, ctx.Err()
 		})
 		if _, err := c.Call(t.Context(), "10.0.0.9:9094", 1, nil); !errors.Is(err, transport.ErrNotSent) {
-			t.Errorf("nobody listens there: %v, want ErrNotSent", err)
+			t.Errorf("no listener: %v, want ErrNotSent", err)
 		}
 		if _, err := c.Call(t.Context(), address, 1, make([]byte, transport.MaxBody+1)); !errors.Is(err, transport.ErrNotSent) {
 			t.Errorf("too large: %v, want ErrNotSent", err)
@@ -95,10 +95,10 @@ func TestNotSentAndNoAnswerAreToldApart(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := c.Call(ctx, address, 1, nil); !errors.Is(err, transport.ErrNoResponse) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("no answer in time: %v, want ErrNoAnswer", err)
+			t.Errorf("timeout: %v, want ErrNoResponse", err)
 		}
 		<-asked
-		// The other side dies with the question.
+		// The server crashes after receiving the request.
 		errs := make(chan error, 1)
 		go func() {
 			_, err := c.Call(t.Context(), address, 1, nil)
@@ -107,7 +107,7 @@ func TestNotSentAndNoAnswerAreToldApart(t *testing.T) {
 		<-asked
 		n.Crash("10.0.0.1")
 		if err := <-errs; !errors.Is(err, transport.ErrNoResponse) {
-			t.Errorf("crash: %v, want ErrNoAnswer", err)
+			t.Errorf("crash: %v, want ErrNoResponse", err)
 		}
 		if _, err := c.Call(t.Context(), address, 1, nil); !errors.Is(err, transport.ErrNotSent) {
 			t.Errorf("after the crash: %v, want ErrNotSent", err)
@@ -127,7 +127,7 @@ func TestCutLinkEndsInNotSentOrNoAnswer(t *testing.T) {
 		for range 3 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			if _, err := c.Call(ctx, address, 1, nil); !errors.Is(err, transport.ErrNoResponse) {
-				t.Errorf("over a cut link: %v, want ErrNoAnswer", err)
+				t.Errorf("during a partition: %v, want ErrNoResponse", err)
 			}
 			cancel()
 		}
@@ -204,30 +204,30 @@ func TestIdleConnectionIsReplaced(t *testing.T) {
 			time.Sleep(6 * time.Minute)
 		}
 		if dials != 2 {
-			t.Errorf("dialled %d times, want 2", dials)
+			t.Errorf("dialed %d times, want 2", dials)
 		}
 		stop()
 	})
 }
 
-// Who has no time any more leaves the connection that it asked for to others.
+// A dial continues for other callers if the caller that started it gives up.
 func TestCallerThatLeavesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		for range 20 {
 			c, stop := serve(t, n, func(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
 				if kind == 1 {
-					time.Sleep(time.Second) // or the answer could be there before it is seen that nobody waits
+					time.Sleep(time.Second) // ensures that the cancellation is seen before the response
 				}
 				return answer(ctx, kind, body)
 			})
 			gone, cancel := context.WithCancel(t.Context())
 			cancel()
 			if _, err := c.Call(gone, address, 1, nil); err == nil {
-				t.Error("a question was answered to somebody who had left")
+				t.Error("a canceled call succeeded")
 			}
 			if got, err := c.Call(t.Context(), address, 2, []byte("x")); err != nil || string(got) != "2:x" {
-				t.Errorf("the next question got %q, %v", got, err)
+				t.Errorf("the next request got %q, %v", got, err)
 			}
 			stop()
 		}
@@ -248,12 +248,12 @@ func TestConnectionsAreBounded(t *testing.T) {
 			synctest.Wait()
 		}
 		if _, err := open[69].Read(make([]byte, 1)); err == nil {
-			t.Error("the 70th connection lives")
+			t.Error("the 70th connection is still open")
 		}
-		// Those that say nothing go after the idle timeout, and make room.
+		// Idle connections time out and free their slots.
 		time.Sleep(11 * time.Minute)
 		if _, err := c.Call(t.Context(), address, 1, nil); err != nil {
-			t.Errorf("no room after the idle ones have gone: %v", err)
+			t.Errorf("call after the idle connections timed out: %v", err)
 		}
 		for _, conn := range open {
 			_ = conn.Close()
@@ -262,7 +262,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	})
 }
 
-// A connection on which nothing comes while a question waits is not asked again.
+// A connection that delivers nothing while a request is pending is not reused.
 func TestDeafConnectionIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
@@ -278,13 +278,13 @@ func TestDeafConnectionIsGivenUp(t *testing.T) {
 		for _, wait := range []time.Duration{time.Second, 3 * time.Second, time.Second} {
 			ctx, cancel := context.WithTimeout(t.Context(), wait)
 			if _, err := c.Call(ctx, address, 9, nil); !errors.Is(err, transport.ErrNoResponse) {
-				t.Errorf("got %v, want ErrNoAnswer", err)
+				t.Errorf("got %v, want ErrNoResponse", err)
 			}
 			cancel()
 			synctest.Wait()
 		}
 		if dials != 2 {
-			t.Errorf("dialled %d times, want 2: after the silence of three seconds only", dials)
+			t.Errorf("dialed %d times, want 2: one redial, after three seconds of silence", dials)
 		}
 		stop()
 	})
