@@ -22,7 +22,7 @@ func newMachine(skew time.Duration) *machine {
 }
 
 // measure records another machine's clock with the given round-trip time.
-func (m *machine) ask(id model.NodeID, o *machine, trip time.Duration) {
+func (m *machine) measure(id model.NodeID, o *machine, trip time.Duration) {
 	sent := m.Elapsed()
 	time.Sleep(trip / 2)
 	told := o.Report()
@@ -30,25 +30,25 @@ func (m *machine) ask(id model.NodeID, o *machine, trip time.Duration) {
 	m.Observe(id, told, sent, m.Elapsed())
 }
 
-func (m *machine) off() time.Duration { return time.Until(m.Now()) }
+func (m *machine) offset() time.Duration { return time.Until(m.Now()) }
 
 func all(model.NodeID) bool { return true }
 
 // A jump of the machine's clock is followed only once the other clocks confirm it.
-func TestClockIsNotSetAlone(t *testing.T) {
+func TestJumpNeedsConfirmation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, c := newMachine(0), newMachine(0), newMachine(100*time.Millisecond)
 		round := func() clock.Verdict {
-			a.ask("b", b, 20*time.Millisecond)
-			a.ask("c", c, 20*time.Millisecond)
+			a.measure("b", b, 20*time.Millisecond)
+			a.measure("c", c, 20*time.Millisecond)
 			return a.Judge(3, all)
 		}
-		if v := round(); !v.Belief.Confirmed || v.Belief.Corrected || a.off() != 0 {
-			t.Fatalf("three clocks agree: %+v, off by %v", v, a.off())
+		if v := round(); !v.Belief.Confirmed || v.Belief.Corrected || a.offset() != 0 {
+			t.Fatalf("three clocks agree: %+v, off by %v", v, a.offset())
 		}
 		for _, step := range []time.Duration{time.Hour, -time.Hour, 3 * time.Second} {
 			a.skew = step
-			if off := a.off().Abs(); off > time.Second {
+			if off := a.offset().Abs(); off > time.Second {
 				t.Errorf("set by %v: off by %v before any measurement", step, off)
 			}
 			select {
@@ -57,21 +57,21 @@ func TestClockIsNotSetAlone(t *testing.T) {
 				t.Errorf("set by %v: Steps was not signaled", step)
 			}
 			v := round()
-			if step.Abs() > clock.Tolerance && (!v.Belief.Corrected || a.off().Abs() > time.Second) {
-				t.Errorf("set by %v: %+v, off by %v after measuring the others", step, v, a.off())
+			if step.Abs() > clock.Tolerance && (!v.Belief.Corrected || a.offset().Abs() > time.Second) {
+				t.Errorf("set by %v: %+v, off by %v after measuring the others", step, v, a.offset())
 			}
 			if s := a.Status(); (s.Skew - step).Abs() > 200*time.Millisecond {
 				t.Errorf("set by %v: reported skew is %v", step, s.Skew)
 			}
 			a.skew = 0
-			if round(); a.off() != 0 {
-				t.Errorf("set back: off by %v", a.off())
+			if round(); a.offset() != 0 {
+				t.Errorf("set back: off by %v", a.offset())
 			}
 		}
 		// All three clocks jump, as they appear to when this machine was suspended.
 		a.skew, b.skew, c.skew = time.Hour, time.Hour, time.Hour
-		if round(); a.off() != time.Hour {
-			t.Errorf("all were set by an hour: off by %v", a.off())
+		if round(); a.offset() != time.Hour {
+			t.Errorf("all were set by an hour: off by %v", a.offset())
 		}
 	})
 }
@@ -82,14 +82,14 @@ func TestClockAlone(t *testing.T) {
 		a, b := newMachine(0), newMachine(0)
 		a.Judge(1, all)
 		a.skew = time.Hour
-		if a.off() != 0 {
+		if a.offset() != 0 {
 			t.Errorf("a jump was followed immediately")
 		}
-		if a.Judge(1, all); a.off() != time.Hour {
-			t.Errorf("alone: off by %v after its clock was set, want an hour", a.off())
+		if a.Judge(1, all); a.offset() != time.Hour {
+			t.Errorf("alone: off by %v after its clock was set, want an hour", a.offset())
 		}
-		a.ask("b", b, 3*time.Second)
-		a.ask("c", b, 3*time.Second)
+		a.measure("b", b, 3*time.Second)
+		a.measure("c", b, 3*time.Second)
 		if v := a.Judge(3, all); v.Clocks != 1 {
 			t.Errorf("%d clocks count, but the responses took 3 s", v.Clocks)
 		}
@@ -101,8 +101,8 @@ func TestClockAlone(t *testing.T) {
 func TestClockIsHeldWhileAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, c := newMachine(0), newMachine(0), newMachine(0)
-		a.ask("b", b, 0)
-		a.ask("c", c, 0)
+		a.measure("b", b, 0)
+		a.measure("c", c, 0)
 		a.Judge(3, all)
 		time.Sleep(20 * time.Second)
 		if v := a.Judge(3, all); v.Clocks != 1 || !v.Belief.Confirmed {
@@ -111,28 +111,28 @@ func TestClockIsHeldWhileAlone(t *testing.T) {
 		a.skew = -time.Hour
 		for range 60 {
 			time.Sleep(2 * time.Second)
-			if a.Judge(3, all); a.off() != 0 {
-				t.Fatalf("off by %v", a.off())
+			if a.Judge(3, all); a.offset() != 0 {
+				t.Fatalf("off by %v", a.offset())
 			}
 		}
 		a.skew = 0
-		if v := a.Judge(3, all); v.Belief.Corrected || a.off() != 0 {
-			t.Errorf("set back: %+v, off by %v", v, a.off())
+		if v := a.Judge(3, all); v.Belief.Corrected || a.offset() != 0 {
+			t.Errorf("set back: %+v, off by %v", v, a.offset())
 		}
 	})
 }
 
 // A slow measurement does not replace a recent fast one, unless the two contradict each other.
-func TestBetterMeasurementCounts(t *testing.T) {
+func TestPreciseMeasurementIsPreferred(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newMachine(0), newMachine(time.Minute)
-		a.ask("b", b, 2*time.Millisecond)
-		a.ask("b", b, 800*time.Millisecond)
+		a.measure("b", b, 2*time.Millisecond)
+		a.measure("b", b, 800*time.Millisecond)
 		if got := a.Status().Peers["b"]; got.Error != time.Millisecond || got.Offset.Round(time.Second) != time.Minute {
 			t.Errorf("measured %+v", got)
 		}
 		b.skew = 0
-		a.ask("b", b, 800*time.Millisecond)
+		a.measure("b", b, 800*time.Millisecond)
 		if got := a.Status().Peers["b"]; got.Offset.Round(time.Second) != 0 {
 			t.Errorf("after it was set: %+v", got)
 		}

@@ -9,8 +9,8 @@ import (
 
 // An alert posted to one node reaches all nodes immediately.
 func TestPush(t *testing.T) {
-	bubble(t, 3, nil, func(r *rig) {
-		r.inStep()
+	bubble(t, 3, nil, func(r *testCluster) {
+		r.awaitInSync()
 		r.nodes[0].post(hashes(0, 10_000)...)
 		r.nodes[1].post(hashes(20_000, 10)...)
 		if took := r.until(time.Second, "all have the alerts", r.equal); took > 100*time.Millisecond {
@@ -27,16 +27,16 @@ func TestPush(t *testing.T) {
 
 // Refreshes are sent without bodies, within one round.
 func TestRefresh(t *testing.T) {
-	bubble(t, 3, nil, func(r *rig) {
-		r.inStep()
+	bubble(t, 3, nil, func(r *testCluster) {
+		r.awaitInSync()
 		all := hashes(0, 1000)
 		r.nodes[0].post(all...)
 		r.until(time.Second, "all have the alerts", r.equal)
 		time.Sleep(time.Minute)
-		before := r.nodes[1].taken()
+		before := r.nodes[1].mergedBodies()
 		r.nodes[0].refresh(all...)
 		r.until(1100*time.Millisecond, "all are refreshed", r.equal)
-		if n := r.nodes[1].taken() - before; n != 0 {
+		if n := r.nodes[1].mergedBodies() - before; n != 0 {
 			t.Errorf("%d bodies were sent for refreshes", n)
 		}
 		time.Sleep(time.Second)
@@ -49,12 +49,12 @@ func TestRefresh(t *testing.T) {
 }
 
 // A peer requests the body of a refreshed alert that it does not have.
-func TestRefreshOfWhatAPeerLacks(t *testing.T) {
-	bubble(t, 2, nil, func(r *rig) {
-		r.inStep()
-		r.nodes[0].put(toy{hash: 1, updated: 1, text: 1})
-		r.nodes[1].put(toy{hash: 2, updated: 1, text: 1})
-		r.nodes[0].put(toy{hash: 2, updated: 2, starts: -1, text: 2})
+func TestRefreshOfUnknownAlert(t *testing.T) {
+	bubble(t, 2, nil, func(r *testCluster) {
+		r.awaitInSync()
+		r.nodes[0].put(fakeAlert{hash: 1, updated: 1, text: 1})
+		r.nodes[1].put(fakeAlert{hash: 2, updated: 1, text: 1})
+		r.nodes[0].put(fakeAlert{hash: 2, updated: 2, starts: -1, text: 2})
 		r.nodes[0].Changed(nil, []uint64{1, 2}, false)
 		r.until(1100*time.Millisecond, "the peer has the alerts", r.equal)
 	})
@@ -62,15 +62,15 @@ func TestRefreshOfWhatAPeerLacks(t *testing.T) {
 
 // If every node receives every post, only states and checksums are exchanged.
 func TestAllSourcesReachAllNodes(t *testing.T) {
-	bubble(t, 3, nil, func(r *rig) {
-		r.inStep()
+	bubble(t, 3, nil, func(r *testCluster) {
+		r.awaitInSync()
 		all := hashes(0, 600)
 		for _, n := range r.nodes {
 			n.post(all...)
 		}
 		r.until(time.Second, "all have the same", r.equal)
 		time.Sleep(30 * time.Second)
-		taken, bytes := r.nodes[1].taken(), r.nodes[1].value(t, "tocsin_exchange_bytes_total", "received")
+		taken, bytes := r.nodes[1].mergedBodies(), r.nodes[1].value(t, "tocsin_exchange_bytes_total", "received")
 		full := r.nodes[1].value(t, "tocsin_exchange_full_syncs_total")
 		for range 60 {
 			for i := range 60 {
@@ -81,7 +81,7 @@ func TestAllSourcesReachAllNodes(t *testing.T) {
 				time.Sleep(time.Second - 3*time.Millisecond)
 			}
 		}
-		if n := r.nodes[1].taken() - taken; n != 0 {
+		if n := r.nodes[1].mergedBodies() - taken; n != 0 {
 			t.Errorf("%d bodies were sent", n)
 		}
 		bytes = r.nodes[1].value(t, "tocsin_exchange_bytes_total", "received") - bytes
@@ -98,14 +98,14 @@ func TestAllSourcesReachAllNodes(t *testing.T) {
 
 // A node that starts empty has all alerts before it reports being in sync.
 func TestLateJoinerGetsAll(t *testing.T) {
-	bubble(t, 3, nil, func(r *rig) {
-		r.inStep()
+	bubble(t, 3, nil, func(r *testCluster) {
+		r.awaitInSync()
 		r.nodes[2].stop()
 		all := hashes(0, 60_000)
 		r.nodes[0].post(all...)
 		time.Sleep(time.Second)
-		r.nodes[2].toys = newToys()
-		r.nodes[2].put(toy{hash: 3, updated: 1, text: 1})
+		r.nodes[2].fakeStore = newFakeStore()
+		r.nodes[2].put(fakeAlert{hash: 3, updated: 1, text: 1})
 		r.start(2)
 		<-r.nodes[2].Synced()
 		if n := len(r.nodes[2].clone()); n != 60_001 {
@@ -120,15 +120,15 @@ func TestLateJoinerGetsAll(t *testing.T) {
 }
 
 // An alert that is not offered is not sent to a node that lacks it, but does update an older state.
-func TestNotOfferedIsNotGiven(t *testing.T) {
-	bubble(t, 2, func(o *exchange.Options) { o.CompareInterval = 10 * time.Second }, func(r *rig) {
-		r.inStep()
+func TestUnofferedAlertIsNotSent(t *testing.T) {
+	bubble(t, 2, func(o *exchange.Options) { o.CompareInterval = 10 * time.Second }, func(r *testCluster) {
+		r.awaitInSync()
 		a, b := r.nodes[0], r.nodes[1]
 		a.mu.Lock()
-		a.alerts[1], a.over[1] = toy{hash: 1, updated: 5}, true
-		a.alerts[2], a.over[2] = toy{hash: 2, updated: 5, ends: 4}, true
+		a.alerts[1], a.over[1] = fakeAlert{hash: 1, updated: 5}, true
+		a.alerts[2], a.over[2] = fakeAlert{hash: 2, updated: 5, ends: 4}, true
 		a.mu.Unlock()
-		b.put(toy{hash: 2, updated: 3, ends: 9})
+		b.put(fakeAlert{hash: 2, updated: 3, ends: 9})
 		time.Sleep(20 * time.Second)
 		if _, known := b.State(1); known {
 			t.Error("an alert that is not offered was sent")
@@ -143,8 +143,8 @@ func TestNotOfferedIsNotGiven(t *testing.T) {
 // seconds of healing.
 func TestHeal(t *testing.T) {
 	for _, length := range []time.Duration{2 * time.Second, time.Minute} {
-		bubble(t, 3, nil, func(r *rig) {
-			r.inStep()
+		bubble(t, 3, nil, func(r *testCluster) {
+			r.awaitInSync()
 			r.nodes[0].post(hashes(0, 100)...)
 			r.until(time.Second, "all have the alerts", r.equal)
 			r.net.Split([]string{r.nodes[0].ip}, []string{r.nodes[1].ip, r.nodes[2].ip})
@@ -157,15 +157,15 @@ func TestHeal(t *testing.T) {
 			}
 			r.net.Heal()
 			r.until(3*time.Second, "all have the same", r.equal)
-			r.inStep()
+			r.awaitInSync()
 		})
 	}
 }
 
 // Two nodes that cannot reach each other exchange alerts through a third.
-func TestThirdNodeHelps(t *testing.T) {
-	bubble(t, 3, nil, func(r *rig) {
-		r.inStep()
+func TestRelayThroughThirdNode(t *testing.T) {
+	bubble(t, 3, nil, func(r *testCluster) {
+		r.awaitInSync()
 		r.net.Split([]string{r.nodes[0].ip}, []string{r.nodes[1].ip})
 		time.Sleep(10 * time.Second)
 		for i := range 5 {
@@ -177,8 +177,8 @@ func TestThirdNodeHelps(t *testing.T) {
 
 // A slow peer loses no alerts when the feed overflows.
 func TestOverflow(t *testing.T) {
-	bubble(t, 2, func(o *exchange.Options) { o.QueueSize = 50 }, func(r *rig) {
-		r.inStep()
+	bubble(t, 2, func(o *exchange.Options) { o.QueueSize = 50 }, func(r *testCluster) {
+		r.awaitInSync()
 		r.nodes[0].post(hashes(0, 1000)...)
 		r.until(5*time.Second, "the peer has all", r.equal)
 		if n := r.nodes[0].value(t, "tocsin_exchange_transitions_overflowed_total"); n != 950 {
@@ -193,9 +193,9 @@ func TestOverflow(t *testing.T) {
 }
 
 // A hung peer does not delay another peer.
-func TestSlowPeerHoldsNobodyUp(t *testing.T) {
-	bubble(t, 3, nil, func(r *rig) {
-		r.inStep()
+func TestHungPeerDelaysNoOther(t *testing.T) {
+	bubble(t, 3, nil, func(r *testCluster) {
+		r.awaitInSync()
 		r.net.Split([]string{r.nodes[2].ip}, []string{r.nodes[0].ip, r.nodes[1].ip})
 		for i := range 100 {
 			r.nodes[0].post(hashes(i, 1)...)
@@ -213,21 +213,21 @@ func TestSlowPeerHoldsNobodyUp(t *testing.T) {
 
 // A restarted peer gets all alerts again, even if its outage went unnoticed.
 func TestRestartOfAPeer(t *testing.T) {
-	bubble(t, 2, nil, func(r *rig) {
-		r.inStep()
+	bubble(t, 2, nil, func(r *testCluster) {
+		r.awaitInSync()
 		r.nodes[0].post(hashes(0, 10)...)
 		r.until(time.Second, "the peer has all", r.equal)
 		r.nodes[1].stop()
-		r.nodes[1].toys = newToys()
+		r.nodes[1].fakeStore = newFakeStore()
 		r.start(1)
 		r.until(3*time.Second, "the peer has all", r.equal)
 	})
 }
 
 // An alert received just before shutdown still reaches the peer.
-func TestStopTellsWhatIsLeft(t *testing.T) {
-	bubble(t, 2, nil, func(r *rig) {
-		r.inStep()
+func TestStopFlushesPendingAlerts(t *testing.T) {
+	bubble(t, 2, nil, func(r *testCluster) {
+		r.awaitInSync()
 		r.nodes[0].post(1)
 		r.nodes[0].cancel()
 		<-r.nodes[0].done
@@ -238,8 +238,8 @@ func TestStopTellsWhatIsLeft(t *testing.T) {
 }
 
 func TestSynced(t *testing.T) {
-	t.Run("nobody to ask", func(t *testing.T) {
-		bubble(t, 1, nil, func(r *rig) {
+	t.Run("no peers", func(t *testing.T) {
+		bubble(t, 1, nil, func(r *testCluster) {
 			began := time.Now()
 			<-r.nodes[0].Synced()
 			if time.Since(began) != 0 || !r.nodes[0].IsInSync() {
@@ -247,8 +247,8 @@ func TestSynced(t *testing.T) {
 			}
 		})
 	})
-	t.Run("nobody answers", func(t *testing.T) {
-		bubble(t, 1, func(o *exchange.Options) { o.ExpectPeers = true }, func(r *rig) {
+	t.Run("no peer responds", func(t *testing.T) {
+		bubble(t, 1, func(o *exchange.Options) { o.ExpectPeers = true }, func(r *testCluster) {
 			began := time.Now()
 			<-r.nodes[0].Synced()
 			if took := time.Since(began); took < 5*time.Second || took > 6*time.Second || r.nodes[0].IsInSync() {

@@ -20,17 +20,17 @@ import (
 )
 
 // fakeAlert is a minimal alert. A merge keeps the newer state and the earlier start.
-type toy struct {
+type fakeAlert struct {
 	hash                  uint64
 	updated, ends, starts int64
 	text                  uint64
 }
 
-func (t toy) state() exchange.State {
+func (t fakeAlert) state() exchange.State {
 	return exchange.State{Hash: t.hash, Updated: t.updated, Ends: t.ends, Sum: uint64(t.starts)*31 + t.text}
 }
 
-func (t toy) merge(in toy) toy {
+func (t fakeAlert) merge(in fakeAlert) fakeAlert {
 	first := min(t.starts, in.starts)
 	switch {
 	case in.updated > t.updated:
@@ -43,17 +43,19 @@ func (t toy) merge(in toy) toy {
 }
 
 // fakeStore is a Store of fakeAlerts.
-type toys struct {
+type fakeStore struct {
 	mu      sync.Mutex
-	alerts  map[uint64]toy
+	alerts  map[uint64]fakeAlert
 	over    map[uint64]bool // hashes that are not offered
 	bodies  int             // number of bodies merged
 	padding int             // added to each body
 }
 
-func newToys() *toys { return &toys{alerts: make(map[uint64]toy), over: make(map[uint64]bool)} }
+func newFakeStore() *fakeStore {
+	return &fakeStore{alerts: make(map[uint64]fakeAlert), over: make(map[uint64]bool)}
+}
 
-func (s *toys) Entries() iter.Seq[exchange.Entry] {
+func (s *fakeStore) Entries() iter.Seq[exchange.Entry] {
 	return func(yield func(exchange.Entry) bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -65,14 +67,14 @@ func (s *toys) Entries() iter.Seq[exchange.Entry] {
 	}
 }
 
-func (s *toys) State(hash uint64) (exchange.State, bool) {
+func (s *fakeStore) State(hash uint64) (exchange.State, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t, ok := s.alerts[hash]
 	return t.state(), ok
 }
 
-func (s *toys) AppendBody(dst []byte, hash uint64) ([]byte, exchange.State, bool) {
+func (s *fakeStore) AppendBody(dst []byte, hash uint64) ([]byte, exchange.State, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t, ok := s.alerts[hash]
@@ -85,14 +87,14 @@ func (s *toys) AppendBody(dst []byte, hash uint64) ([]byte, exchange.State, bool
 	return append(dst, make([]byte, s.padding)...), t.state(), true
 }
 
-func (s *toys) Merge(bodies [][]byte) (refused int) {
+func (s *fakeStore) Merge(bodies [][]byte) (refused int) {
 	for _, b := range bodies {
 		if len(b) < 40 {
 			refused++
 			continue
 		}
 		v := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
-		s.put(toy{hash: v(0), updated: int64(v(1)), ends: int64(v(2)), starts: int64(v(3)), text: v(4)})
+		s.put(fakeAlert{hash: v(0), updated: int64(v(1)), ends: int64(v(2)), starts: int64(v(3)), text: v(4)})
 		s.mu.Lock()
 		s.bodies++
 		s.mu.Unlock()
@@ -100,7 +102,7 @@ func (s *toys) Merge(bodies [][]byte) (refused int) {
 	return refused
 }
 
-func (s *toys) Refresh(states []exchange.State) {
+func (s *fakeStore) Refresh(states []exchange.State) {
 	for _, st := range states {
 		s.mu.Lock()
 		t := s.alerts[st.Hash]
@@ -112,7 +114,7 @@ func (s *toys) Refresh(states []exchange.State) {
 	}
 }
 
-func (s *toys) put(t toy) {
+func (s *fakeStore) put(t fakeAlert) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old, ok := s.alerts[t.hash]; ok {
@@ -121,20 +123,20 @@ func (s *toys) put(t toy) {
 	s.alerts[t.hash] = t
 }
 
-func (s *toys) taken() int {
+func (s *fakeStore) mergedBodies() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.bodies
 }
 
-func (s *toys) clone() map[uint64]toy {
+func (s *fakeStore) clone() map[uint64]fakeAlert {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.alerts)
 }
 
 // testCluster is a set of nodes on an in-memory network in a synctest bubble.
-type rig struct {
+type testCluster struct {
 	*testing.T
 	net   *clustertest.Network
 	nodes []*node
@@ -144,7 +146,7 @@ type rig struct {
 
 type node struct {
 	*exchange.Exchange
-	*toys
+	*fakeStore
 	id, ip  string
 	metrics *prometheus.Registry
 	cancel  context.CancelFunc
@@ -153,12 +155,12 @@ type node struct {
 
 const port = 9094
 
-func bubble(t *testing.T, size int, tune func(*exchange.Options), f func(*rig)) {
+func bubble(t *testing.T, size int, tune func(*exchange.Options), f func(*testCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{T: t, net: clustertest.New(1), tune: tune, sizes: size}
+		r := &testCluster{T: t, net: clustertest.New(1), tune: tune, sizes: size}
 		for i := range size {
-			r.nodes = append(r.nodes, &node{toys: newToys(), id: fmt.Sprintf("n%d", i), ip: fmt.Sprintf("10.0.0.%d", i+1)})
+			r.nodes = append(r.nodes, &node{fakeStore: newFakeStore(), id: fmt.Sprintf("n%d", i), ip: fmt.Sprintf("10.0.0.%d", i+1)})
 			r.open(i)
 		}
 		for _, n := range r.nodes { // all nodes are listening by now
@@ -172,14 +174,14 @@ func bubble(t *testing.T, size int, tune func(*exchange.Options), f func(*rig)) 
 	})
 }
 
-func (r *rig) start(i int) {
+func (r *testCluster) start(i int) {
 	r.Helper()
 	r.open(i)
 	r.nodes[i].run(r)
 }
 
 // open creates node i and makes it listen.
-func (r *rig) open(i int) {
+func (r *testCluster) open(i int) {
 	r.Helper()
 	n, host := r.nodes[i], r.net.Host(r.nodes[i].ip)
 	listener, err := host.Listen(port)
@@ -188,7 +190,7 @@ func (r *rig) open(i int) {
 	}
 	n.metrics = prometheus.NewRegistry()
 	o := exchange.Options{
-		Self: n.id, Store: n.toys, Dial: host.Dial, Listener: listener, ExpectPeers: r.sizes > 1,
+		Self: n.id, Store: n.fakeStore, Dial: host.Dial, Listener: listener, ExpectPeers: r.sizes > 1,
 		Peers:      func() []exchange.Peer { return r.peers(i) },
 		Registerer: n.metrics,
 		Logger:     slog.New(slog.NewTextHandler(r.Output(), nil)).With("node", n.id),
@@ -199,7 +201,7 @@ func (r *rig) open(i int) {
 	n.Exchange = exchange.New(o)
 }
 
-func (n *node) run(r *rig) {
+func (n *node) run(r *testCluster) {
 	var ctx context.Context
 	ctx, n.cancel = context.WithCancel(r.Context())
 	n.done = make(chan struct{})
@@ -211,7 +213,7 @@ func (n *node) run(r *rig) {
 	}()
 }
 
-func (r *rig) peers(self int) (out []exchange.Peer) {
+func (r *testCluster) peers(self int) (out []exchange.Peer) {
 	for i := range r.sizes {
 		if i != self {
 			out = append(out, exchange.Peer{ID: fmt.Sprintf("n%d", i), Address: fmt.Sprintf("10.0.0.%d:%d", i+1, port)})
@@ -251,7 +253,7 @@ func (n *node) value(t *testing.T, name string, labels ...string) float64 {
 }
 
 // awaitInSync waits until all nodes are in sync.
-func (r *rig) inStep() {
+func (r *testCluster) awaitInSync() {
 	r.Helper()
 	r.until(10*time.Second, "all nodes are in sync", func() bool {
 		for _, n := range r.nodes {
@@ -264,7 +266,7 @@ func (r *rig) inStep() {
 }
 
 // until polls holds every 10 ms of fake time, and returns how long it took to become true.
-func (r *rig) until(limit time.Duration, what string, holds func() bool) time.Duration {
+func (r *testCluster) until(limit time.Duration, what string, holds func() bool) time.Duration {
 	r.Helper()
 	began := time.Now()
 	for !holds() {
@@ -279,7 +281,7 @@ func (r *rig) until(limit time.Duration, what string, holds func() bool) time.Du
 // post simulates posting changed alerts to the node.
 func (n *node) post(hashes ...uint64) {
 	for _, h := range hashes {
-		n.put(toy{hash: h, updated: time.Now().UnixNano(), ends: time.Now().Add(time.Hour).UnixNano(), starts: time.Now().UnixNano(), text: 1})
+		n.put(fakeAlert{hash: h, updated: time.Now().UnixNano(), ends: time.Now().Add(time.Hour).UnixNano(), starts: time.Now().UnixNano(), text: 1})
 	}
 	n.Changed(hashes, nil, false)
 }
@@ -300,7 +302,7 @@ func (n *node) move(hashes ...uint64) {
 	}
 }
 
-func (r *rig) equal() bool {
+func (r *testCluster) equal() bool {
 	first := r.nodes[0].clone()
 	for _, n := range r.nodes[1:] {
 		if !maps.Equal(first, n.clone()) {

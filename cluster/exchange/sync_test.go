@@ -12,7 +12,7 @@ import (
 )
 
 // blockDials makes a node's dials fail, like a firewall that allows only incoming connections.
-func mute(id string) func(*exchange.Options) {
+func blockDials(id string) func(*exchange.Options) {
 	return func(o *exchange.Options) {
 		if o.Self == id {
 			o.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("no way out") }
@@ -21,8 +21,8 @@ func mute(id string) func(*exchange.Options) {
 }
 
 // The alerts of a peer that cannot dial this node are fetched from it.
-func TestPeerThatDoesNotReachUs(t *testing.T) {
-	bubble(t, 2, mute("n1"), func(r *rig) {
+func TestOneWayConnectivity(t *testing.T) {
+	bubble(t, 2, blockDials("n1"), func(r *testCluster) {
 		r.until(5*time.Second, "one of them is in sync", r.nodes[0].IsInSync)
 		for i := range 3 {
 			r.nodes[1].post(hashes(i, 1)...)
@@ -34,21 +34,21 @@ func TestPeerThatDoesNotReachUs(t *testing.T) {
 }
 
 // A peer that restarts between two rounds and sends no requests is detected by its first response.
-func TestNewLifeOfAPeer(t *testing.T) {
-	bubble(t, 2, mute("n1"), func(r *rig) {
+func TestRestartDetectedByResponse(t *testing.T) {
+	bubble(t, 2, blockDials("n1"), func(r *testCluster) {
 		r.until(5*time.Second, "one of them is in sync", r.nodes[0].IsInSync)
 		r.nodes[0].post(hashes(0, 10)...)
 		r.until(time.Second, "the peer has all", r.equal)
 		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1500 * time.Millisecond)))
 		r.nodes[1].stop()
-		r.nodes[1].toys = newToys()
+		r.nodes[1].fakeStore = newFakeStore()
 		r.start(1)
 		r.until(2*time.Second, "the peer has all", r.equal)
 	})
 }
 
 // A suspended process is out of sync from the moment it resumes, and compares immediately.
-func TestProcessThatStoodStill(t *testing.T) {
+func TestSuspendedProcess(t *testing.T) {
 	var still atomic.Bool
 	bubble(t, 2, func(o *exchange.Options) {
 		if peers := o.Peers; o.Self == "n0" {
@@ -60,8 +60,8 @@ func TestProcessThatStoodStill(t *testing.T) {
 				return peers()
 			}
 		}
-	}, func(r *rig) {
-		r.inStep()
+	}, func(r *testCluster) {
+		r.awaitInSync()
 		n := r.nodes[0]
 		full := n.value(t, "tocsin_exchange_full_syncs_total")
 		still.Store(true)
@@ -77,9 +77,9 @@ func TestProcessThatStoodStill(t *testing.T) {
 }
 
 // After a partition, a node reports being in sync only once it has the alerts that it missed.
-func TestNotInStepBeforeAllIsThere(t *testing.T) {
-	bubble(t, 2, nil, func(r *rig) {
-		r.inStep()
+func TestNotInSyncUntilCompared(t *testing.T) {
+	bubble(t, 2, nil, func(r *testCluster) {
+		r.awaitInSync()
 		a, b := r.nodes[0], r.nodes[1]
 		r.net.Split([]string{a.ip}, []string{b.ip})
 		time.Sleep(20 * time.Second)
@@ -97,7 +97,7 @@ func TestNotInStepBeforeAllIsThere(t *testing.T) {
 }
 
 // No alert is transferred before OnConnect has succeeded, on first contact and after each outage.
-func TestBefore(t *testing.T) {
+func TestOnConnect(t *testing.T) {
 	var refuse atomic.Bool
 	var done atomic.Int64
 	refuse.Store(true)
@@ -109,7 +109,7 @@ func TestBefore(t *testing.T) {
 			done.Add(1)
 			return nil
 		}
-	}, func(r *rig) {
+	}, func(r *testCluster) {
 		apart := func(when string) {
 			t.Helper()
 			time.Sleep(3 * time.Second)
@@ -121,7 +121,7 @@ func TestBefore(t *testing.T) {
 		apart("first contact")
 		refuse.Store(false)
 		r.until(3*time.Second, "the peer has all", r.equal)
-		r.inStep() // one link may have done all the work, so wait for the other
+		r.awaitInSync() // one link may have done all the work, so wait for the other
 		if n := done.Load(); n != 2 {
 			t.Errorf("OnConnect ran %d times at the first contact of two nodes, want 2", n)
 		}
@@ -137,7 +137,7 @@ func TestBefore(t *testing.T) {
 }
 
 // A suspension counts as an outage, so OnConnect runs again.
-func TestBeforeAfterAFreeze(t *testing.T) {
+func TestOnConnectAfterSuspend(t *testing.T) {
 	var done atomic.Int64
 	var freeze atomic.Bool
 	bubble(t, 2, func(o *exchange.Options) {
@@ -154,7 +154,7 @@ func TestBeforeAfterAFreeze(t *testing.T) {
 			}
 			return peers()
 		}
-	}, func(r *rig) {
+	}, func(r *testCluster) {
 		r.nodes[0].post(hashes(0, 3)...)
 		r.until(3*time.Second, "the peer has all", r.equal)
 		time.Sleep(10 * time.Second)

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestMessagesKeepAll(t *testing.T) {
+func TestWireRoundTrip(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := header{
 			from: rapid.StringN(0, 20, maxID).Draw(rt, "from"), boot: rapid.Uint64().Draw(rt, "boot"),
@@ -45,7 +45,7 @@ func TestMessagesKeepAll(t *testing.T) {
 }
 
 // A change to any field of a state changes its checksum.
-func TestMixSeesEverything(t *testing.T) {
+func TestMixCoversAllFields(t *testing.T) {
 	seen := map[uint64]State{}
 	for i := range 10_000 {
 		n := uint64(i)
@@ -97,7 +97,7 @@ func FuzzServe(f *testing.F) {
 	f.Add(kindCompare, (&compareRequest{}).append(h))
 	f.Add(kindPull, appendHashes(h, []uint64{1}))
 	f.Add(kindRefresh, appendState(h, State{Hash: 1}))
-	x := New(Options{Store: nothing{}})
+	x := New(Options{Store: emptyStore{}})
 	f.Fuzz(func(t *testing.T, kind uint8, body []byte) {
 		out, err := x.serve(t.Context(), kind, body)
 		if (err == nil) != (len(out) > 0) {
@@ -107,12 +107,12 @@ func FuzzServe(f *testing.F) {
 }
 
 // emptyStore is a Store without alerts.
-type nothing struct{}
+type emptyStore struct{}
 
-func (nothing) Entries() iter.Seq[Entry] { return func(func(Entry) bool) {} }
+func (emptyStore) Entries() iter.Seq[Entry] { return func(func(Entry) bool) {} }
 
-func (nothing) State(uint64) (State, bool) { return State{}, false }
+func (emptyStore) State(uint64) (State, bool) { return State{}, false }
 
-func (nothing) AppendBody(dst []byte, _ uint64) ([]byte, State, bool) { return dst, State{}, false }
-func (nothing) Merge(bodies [][]byte) int                             { return len(bodies) }
-func (nothing) Refresh([]State)                                       {}
+func (emptyStore) AppendBody(dst []byte, _ uint64) ([]byte, State, bool) { return dst, State{}, false }
+func (emptyStore) Merge(bodies [][]byte) int                             { return len(bodies) }
+func (emptyStore) Refresh([]State)                                       {}

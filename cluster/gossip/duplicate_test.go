@@ -15,7 +15,7 @@ func asN3(o *gossip.Options) { o.Meta.ID = "n3" }
 func TestCopyOfAMemberIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
-		nodes := three(t, n)
+		nodes := openThree(t, n)
 		time.Sleep(10 * time.Second)
 		twin := open(t, n, 4, []string{"10.0.0.1:9094"}, asN3)
 		time.Sleep(time.Minute)
@@ -38,7 +38,7 @@ func TestCopyOfAMemberIsReported(t *testing.T) {
 func TestMovedMemberIsNoDuplicate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
-		nodes := three(t, n)
+		nodes := openThree(t, n)
 		time.Sleep(10 * time.Second)
 		n.Split([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2", "10.0.0.4"})
 		moved := open(t, n, 4, []string{"10.0.0.1:9094"}, asN3)

@@ -8,7 +8,7 @@ import (
 )
 
 // A node with a long name omits its incarnation instead of failing to gossip.
-func TestLineThatDoesNotFit(t *testing.T) {
+func TestOversizedMetaOmitsIncarnation(t *testing.T) {
 	for name, want := range map[string]string{"am1": strings.Repeat("l", 49), strings.Repeat("n", 470): ""} {
 		b, err := gossip.Meta{ID: "a", Name: name, Incarnation: strings.Repeat("l", 49)}.Encode()
 		if err != nil {

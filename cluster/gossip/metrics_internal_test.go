@@ -13,7 +13,7 @@ import (
 
 // memberlist calls NotifyAlive before it checks whether a message is stale. A name from a stale
 // message must not create a series.
-func TestNameThatIsNotTaken(t *testing.T) {
+func TestStaleNameCreatesNoSeries(t *testing.T) {
 	g := &Gossip{members: make(map[model.NodeID]*Member)}
 	g.metrics = newMetrics(g)
 	d := &delegate{g}
@@ -43,7 +43,7 @@ func TestNameThatIsNotTaken(t *testing.T) {
 }
 
 // An alive message that is counted while its node is being pruned leaves no series behind.
-func TestSeriesOfWhoGoes(t *testing.T) {
+func TestPrunedMemberLeavesNoSeries(t *testing.T) {
 	g := &Gossip{members: make(map[model.NodeID]*Member)}
 	g.metrics = newMetrics(g)
 	for range 200 {

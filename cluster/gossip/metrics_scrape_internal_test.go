@@ -15,7 +15,7 @@ import (
 
 // A scrape can hold a metric vector's lock for a long time, while its gauges wait for g.mu. A
 // joining node must therefore not use a vector with g.mu held.
-func TestScrapeWhileNodesAppear(t *testing.T) {
+func TestScrapeWhileNodesJoin(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	others := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "others"}, []string{"n"})
 	reg.MustRegister(others)
@@ -34,7 +34,7 @@ func TestScrapeWhileNodesAppear(t *testing.T) {
 	done := make(chan error, 1)
 	go func() {
 		for i := range 5 {
-			if err := appearWhile(g, i, reg.Gather); err != nil {
+			if err := addNodesDuring(g, i, reg.Gather); err != nil {
 				done <- err
 				return
 			}
@@ -52,7 +52,7 @@ func TestScrapeWhileNodesAppear(t *testing.T) {
 }
 
 // addNodesDuring adds nodes, up to a thousand per round, until scrape returns.
-func appearWhile[T any](g *Gossip, round int, scrape func() (T, error)) error {
+func addNodesDuring[T any](g *Gossip, round int, scrape func() (T, error)) error {
 	over := make(chan error, 1)
 	go func() { _, err := scrape(); over <- err }()
 	for i := 0; ; i++ {

@@ -12,7 +12,7 @@ import (
 )
 
 // peerLabels returns the peer labels for which n has series.
-func named(t *testing.T, n *node) string {
+func peerLabels(t *testing.T, n *node) string {
 	t.Helper()
 	families, err := n.reg.Gather()
 	if err != nil {
@@ -34,7 +34,7 @@ func named(t *testing.T, n *node) string {
 }
 
 // aliveMessages returns how many alive messages n has counted for name.
-func signs(t *testing.T, n *node, name string) float64 {
+func aliveMessages(t *testing.T, n *node, name string) float64 {
 	t.Helper()
 	families, err := n.reg.Gather()
 	if err != nil {
@@ -51,42 +51,42 @@ func signs(t *testing.T, n *node, name string) float64 {
 }
 
 // Series exist only for the names of current members, however often nodes are renamed or replaced.
-func TestSeriesGoWithTheName(t *testing.T) {
+func TestSeriesFollowMemberNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		soon := func(o *gossip.Options) { o.Timing.ReconnectTimeout = time.Minute }
 		a := open(t, n, 1, nil, soon)
 		b := open(t, n, 2, []string{"10.0.0.1:9094"})
 		time.Sleep(time.Minute)
-		want(t, "at first", named(t, a), "am1 am2")
+		want(t, "at first", peerLabels(t, a), "am1 am2")
 		if err := b.UpdateMeta(func(m *gossip.Meta) { m.Name = "other" }); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		want(t, "with another name", named(t, a), "am1 other")
-		want(t, "of itself", named(t, b), "am1 other")
+		want(t, "with another name", peerLabels(t, a), "am1 other")
+		want(t, "of itself", peerLabels(t, b), "am1 other")
 
 		b.stop()
 		b = open(t, n, 2, []string{"10.0.0.1:9094"}, func(o *gossip.Options) { o.Meta.Name = "third" })
 		time.Sleep(time.Minute)
-		want(t, "started under another name", named(t, a), "am1 third")
+		want(t, "started under another name", peerLabels(t, a), "am1 third")
 
 		b.stop()
 		c := open(t, n, 3, []string{"10.0.0.1:9094"}, func(o *gossip.Options) { o.Meta.Name = "third" })
 		for range 60 {
-			before := signs(t, a, "third")
+			before := aliveMessages(t, a, "third")
 			time.Sleep(5 * time.Second)
-			if now := signs(t, a, "third"); now < before {
+			if now := aliveMessages(t, a, "third"); now < before {
 				t.Errorf("alive messages went from %v to %v when another node with the same name was pruned", before, now)
 			}
 		}
 		if _, known := a.Member("n2"); known {
 			t.Fatal("the lost node was not pruned, so the test proves nothing")
 		}
-		want(t, "with another node of that name", named(t, a), "am1 third")
+		want(t, "with another node of that name", peerLabels(t, a), "am1 third")
 		c.stop()
 		time.Sleep(5 * time.Minute)
-		want(t, "alone", named(t, a), "am1")
+		want(t, "alone", peerLabels(t, a), "am1")
 		a.stop()
 		clustertest.Drain()
 	})

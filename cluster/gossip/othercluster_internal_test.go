@@ -7,7 +7,7 @@ import (
 )
 
 // Expired sightings do not crowd out a current one, and the number of sightings is limited.
-func TestOldOtherClusterNodesMakeRoom(t *testing.T) {
+func TestExpiredSightingsAreEvicted(t *testing.T) {
 	fs := make(sightings)
 	now := time.Now()
 	for i := range 2 * maxOtherClusterNodes {

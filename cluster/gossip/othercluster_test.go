@@ -13,7 +13,7 @@ import (
 
 // Both sides report each other for as long as they have contact, even if one learns its own cluster
 // only later.
-func TestOtherClustersAreNamedOnBothSides(t *testing.T) {
+func TestOtherClusterIsReportedOnBothSides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		a := open(t, n, 1, nil, func(o *gossip.Options) { o.Meta.Cluster = "red" })
@@ -52,7 +52,7 @@ func TestOtherClustersAreNamedOnBothSides(t *testing.T) {
 }
 
 // If another cluster encrypts its gossip, only the peer's address is known.
-func TestPeerWithAnotherKeyIsNamed(t *testing.T) {
+func TestPeerWithAnotherKeyIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		key := func(b byte) setup {

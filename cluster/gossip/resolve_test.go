@@ -17,9 +17,9 @@ func TestAbsentPeers(t *testing.T) {
 		n.Name("nobody", "10.0.0.8")
 		a := open(t, n, 1, []string{"10.0.0.1:9094", "node2:9094", "nod3:9094", "nobody:9094", "10.0.0.9:9094"})
 		defer a.stop()
-		const mistyped = "[nod3:9094 does not resolve: lookup nod3: no such host nobody:9094 (10.0.0.8:9094) does not answer 10.0.0.9:9094 does not answer]"
+		const mistyped = "[nod3:9094 does not resolve: lookup nod3: no such host nobody:9094 (10.0.0.8:9094) does not respond 10.0.0.9:9094 does not respond]"
 		time.Sleep(30 * time.Second)
-		want(t, "before node2 is there", fmt.Sprint(a.AbsentPeers()), "[node2:9094 (10.0.0.2:9094) does not answer "+mistyped[1:])
+		want(t, "before node2 is there", fmt.Sprint(a.AbsentPeers()), "[node2:9094 (10.0.0.2:9094) does not respond "+mistyped[1:])
 		b := open(t, n, 2, nil)
 		time.Sleep(30 * time.Second)
 		want(t, "with node2", fmt.Sprint(a.AbsentPeers()), mistyped)

@@ -22,7 +22,7 @@ func TestWithoutUDP(t *testing.T) {
 			}
 		}
 		block()
-		nodes := three(t, n)
+		nodes := openThree(t, n)
 		time.Sleep(3 * time.Second)
 		for round := range 5 {
 			if err := nodes[0].UpdateMeta(func(m *gossip.Meta) { m.ConfigRev++ }); err != nil {

@@ -45,7 +45,7 @@ func TestLargeStateComesInPages(t *testing.T) {
 	}
 }
 
-func TestAnswersThatAreNoReport(t *testing.T) {
+func TestFetchRejectsInvalidResponses(t *testing.T) {
 	for status, want := range map[int]string{200: "not a Tocsin report", 403: "partner role", 404: "404", 503: "quorum"} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, `{"a":"secret"}`, status) }))
 		_, err := fetch(t.Context(), server.Client(), server.URL, nil)

@@ -16,7 +16,7 @@ import (
 
 var now = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 
-func authority(t *testing.T, cluster model.ClusterID) *pki.CA {
+func newCA(t *testing.T, cluster model.ClusterID) *pki.CA {
 	t.Helper()
 	a, err := pki.NewCA(cluster, now)
 	if err != nil {
@@ -50,9 +50,9 @@ func certificate(t *testing.T, a *pki.CA, node model.NodeID, at time.Time) *x509
 	return c
 }
 
-func TestVet(t *testing.T) {
-	ours, successor := authority(t, "red"), authority(t, "red")
-	impostor, blue := authority(t, "red"), authority(t, "blue")
+func TestBundleVerify(t *testing.T) {
+	ours, successor := newCA(t, "red"), newCA(t, "red")
+	impostor, blue := newCA(t, "red"), newCA(t, "blue")
 	bundle := pki.Bundle{ours.Certificate, successor.Certificate}
 	key, err := pki.NewKey()
 	if err != nil {
@@ -68,7 +68,7 @@ func TestVet(t *testing.T) {
 		shown []*x509.Certificate
 		now   time.Time
 		want  error
-		says  string
+		text  string
 	}{
 		"ours":              {shown: []*x509.Certificate{certificate(t, ours, "n1", now)}},
 		"of the successor":  {shown: []*x509.Certificate{certificate(t, successor, "n1", now)}},
@@ -78,11 +78,11 @@ func TestVet(t *testing.T) {
 		"none":              {want: pki.ErrNoCertificate},
 		"expired": {
 			shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(pki.NodeLifetime + time.Minute),
-			want: pki.ErrExpired, says: "node n1 was valid until 2030-04-02 03:04 UTC; the local time is 2030-04-02 03:05 UTC",
+			want: pki.ErrExpired, text: "node n1 was valid until 2030-04-02 03:04 UTC; the local time is 2030-04-02 03:05 UTC",
 		},
 		"of another cluster": {
 			shown: []*x509.Certificate{certificate(t, blue, "n1", now)},
-			want:  pki.ErrOtherCluster, says: "node n1 belongs to cluster blue, this is cluster red",
+			want:  pki.ErrOtherCluster, text: "node n1 belongs to cluster blue, this is cluster red",
 		},
 		"of an impostor": {shown: []*x509.Certificate{certificate(t, impostor, "n1", now)}, want: pki.ErrUnknownCA},
 		// Only the first certificate of a chain counts.
@@ -93,7 +93,7 @@ func TestVet(t *testing.T) {
 		"the authority itself": {shown: []*x509.Certificate{ours.Certificate}, want: pki.ErrForeign},
 		"provisional":          {shown: []*x509.Certificate{provisional}, want: pki.ErrProvisional},
 		"of a web server":      {shown: []*x509.Certificate{&web}, want: pki.ErrForeign},
-		"removed":              {shown: []*x509.Certificate{certificate(t, ours, "gone", now)}, want: pki.ErrRemoved, says: "gone"},
+		"removed":              {shown: []*x509.Certificate{certificate(t, ours, "gone", now)}, want: pki.ErrRemoved, text: "gone"},
 	} {
 		at := c.now
 		if at.IsZero() {
@@ -105,8 +105,8 @@ func TestVet(t *testing.T) {
 		if !errors.Is(err, c.want) || c.want == nil && who != (pki.Name{Cluster: "red", Node: "n1"}) {
 			t.Errorf("%s: %v, %v, want %v", name, who, err, c.want)
 		}
-		if err != nil && !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: got %q, want it to contain %q", name, err, c.says)
+		if err != nil && !strings.Contains(err.Error(), c.text) {
+			t.Errorf("%s: got %q, want it to contain %q", name, err, c.text)
 		}
 		if err != nil && pki.Hint(err) == "" {
 			t.Errorf("%s: no hint for %v", name, err)
@@ -114,8 +114,8 @@ func TestVet(t *testing.T) {
 	}
 }
 
-func TestCertificatesOfNodesSignNothing(t *testing.T) {
-	a := authority(t, "red")
+func TestNodeCertificate(t *testing.T) {
+	a := newCA(t, "red")
 	c := certificate(t, a, "n1", now)
 	if c.IsCA || c.KeyUsage&x509.KeyUsageCertSign != 0 {
 		t.Error("the certificate of a node can sign certificates")
@@ -140,7 +140,7 @@ func TestBadNamesAreRefused(t *testing.T) {
 			t.Errorf("CA of %q: %v", id, err)
 		}
 		key, _ := pki.NewKey()
-		if _, err := authority(t, "red").Sign(pki.Request{Node: model.NodeID(id), Key: &key.PublicKey}, now); !errors.Is(err, pki.ErrBadName) {
+		if _, err := newCA(t, "red").Sign(pki.Request{Node: model.NodeID(id), Key: &key.PublicKey}, now); !errors.Is(err, pki.ErrBadName) {
 			t.Errorf("certificate of %q: %v", id, err)
 		}
 	}
@@ -169,8 +169,8 @@ func TestRequestsAreChecked(t *testing.T) {
 	}
 }
 
-func TestAuthorityIsKeptWhole(t *testing.T) {
-	a, b := authority(t, "red"), authority(t, "red")
+func TestCARoundTrip(t *testing.T) {
+	a, b := newCA(t, "red"), newCA(t, "red")
 	key, err := a.MarshalKey()
 	if err != nil {
 		t.Fatal(err)
@@ -191,8 +191,8 @@ func TestAuthorityIsKeptWhole(t *testing.T) {
 	}
 }
 
-func TestBundleIsKeptWhole(t *testing.T) {
-	a, b := authority(t, "red"), authority(t, "red")
+func TestBundleRoundTrip(t *testing.T) {
+	a, b := newCA(t, "red"), newCA(t, "red")
 	got, err := pki.ParseBundle(pki.Bundle{a.Certificate, b.Certificate}.Raw())
 	if err != nil || len(got) != 2 || !got.Has(b.Fingerprint()) || got.Cluster() != "red" {
 		t.Errorf("%v, %v", got, err)
@@ -206,7 +206,7 @@ func TestBundleIsKeptWhole(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if mixed := (pki.Bundle{a.Certificate, authority(t, "blue").Certificate}).Cluster(); mixed != "" {
+	if mixed := (pki.Bundle{a.Certificate, newCA(t, "blue").Certificate}).Cluster(); mixed != "" {
 		t.Errorf("a mixed bundle is of cluster %s", mixed)
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"tocsin/cluster/pki"
 )
 
-func TestTokenComesBackAsItWas(t *testing.T) {
+func TestTokenRoundTrip(t *testing.T) {
 	for _, want := range []pki.Token{
-		pki.NewToken(authority(t, "red").Fingerprint(), now.Add(time.Hour)),
+		pki.NewToken(newCA(t, "red").Fingerprint(), now.Add(time.Hour)),
 		pki.NewToken(pki.Fingerprint{}, time.Time{}),
 	} {
 		for _, text := range []string{want.Text(), " " + want.Text() + "\r\n", strings.ToUpper(want.Text())} {
@@ -27,8 +27,8 @@ func TestTokenComesBackAsItWas(t *testing.T) {
 }
 
 // TestTypoIsDetected changes each letter of a token in turn.
-func TestTypingErrorsAreToldFromWrongTokens(t *testing.T) {
-	text := pki.NewToken(authority(t, "red").Fingerprint(), now).Text()
+func TestTypoIsDetected(t *testing.T) {
+	text := pki.NewToken(newCA(t, "red").Fingerprint(), now).Text()
 	for i := len("tocsin-join-1-"); i < len(text); i++ {
 		for _, r := range "ab27-" {
 			if text[i] == byte(r) {
@@ -52,7 +52,7 @@ func TestTypingErrorsAreToldFromWrongTokens(t *testing.T) {
 	}
 }
 
-func TestTokenIsNotShown(t *testing.T) {
+func TestTokenSecretIsNotPrinted(t *testing.T) {
 	token := pki.NewToken(pki.Fingerprint{}, now)
 	key := token.Key()
 	var log bytes.Buffer
@@ -107,7 +107,7 @@ func FuzzParseToken(f *testing.F) {
 	})
 }
 
-func TestRingNeverLosesAnybody(t *testing.T) {
+func TestRotationKeepsNodesCompatible(t *testing.T) {
 	ring, ok := pki.Ring{}.Add(pki.Item{ID: "a"})
 	if !ok || ring.Using != "a" || ring.IsRotating() {
 		t.Fatalf("first: %+v", ring)
@@ -151,7 +151,7 @@ func TestRingNeverLosesAnybody(t *testing.T) {
 	}
 }
 
-func TestRingWaits(t *testing.T) {
+func TestRotationWaitsForAllNodes(t *testing.T) {
 	ring := pki.Ring{Items: []pki.Item{{ID: "a"}, {ID: "b"}}, Using: "a"}
 	behind := pki.Report{Accepts: []string{"a"}, Uses: "a"}
 	ready := pki.Report{Accepts: []string{"a", "b"}, Uses: "a"}

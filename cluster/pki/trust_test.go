@@ -41,7 +41,7 @@ func open(t *testing.T, id model.NodeID, kept []byte) *node {
 	return n
 }
 
-func authorities(t *testing.T, cluster model.ClusterID, now time.Time) pki.CARing {
+func newCARing(t *testing.T, cluster model.ClusterID, now time.Time) pki.CARing {
 	t.Helper()
 	a, err := pki.NewCA(cluster, now)
 	if err != nil {
@@ -67,7 +67,7 @@ func follow(t *testing.T, n *node, a pki.CARing) bool {
 // A joining node replays all of the cluster's old states, and may restart while doing so.
 func TestOlderStateIsNotFollowed(t *testing.T) {
 	n := open(t, "n1", nil)
-	replaced, used := authorities(t, "red", n.now), authorities(t, "red", n.now)
+	replaced, used := newCARing(t, "red", n.now), newCARing(t, "red", n.now)
 	if _, err := n.Follow(used, 9, pki.Ring{}); err != nil {
 		t.Fatal(err)
 	}
@@ -78,9 +78,9 @@ func TestOlderStateIsNotFollowed(t *testing.T) {
 	}
 }
 
-func TestMemberKeepsItsCertificateUpByItself(t *testing.T) {
+func TestMemberRenewsItsCertificate(t *testing.T) {
 	n := open(t, "n1", nil)
-	a := authorities(t, "red", n.now)
+	a := newCARing(t, "red", n.now)
 	if n.Certificate() != nil || n.Cluster() != "" {
 		t.Error("a new node has a certificate")
 	}
@@ -111,9 +111,9 @@ func TestMemberKeepsItsCertificateUpByItself(t *testing.T) {
 	}
 }
 
-func TestFullDiskLosesNothing(t *testing.T) {
+func TestFailedSaveIsRetried(t *testing.T) {
 	n := open(t, "n1", nil)
-	a := authorities(t, "red", n.now)
+	a := newCARing(t, "red", n.now)
 	n.full = errors.New("no space")
 	if _, err := n.Follow(a, 1, pki.Ring{}); !errors.Is(err, n.full) {
 		t.Errorf("follow: %v", err)
@@ -125,9 +125,9 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	}
 }
 
-func TestDamagedFileIsNoEnd(t *testing.T) {
+func TestDamagedFileIsIgnored(t *testing.T) {
 	n := open(t, "n1", nil)
-	follow(t, n, authorities(t, "red", n.now))
+	follow(t, n, newCARing(t, "red", n.now))
 	for name, b := range map[string][]byte{"noise": []byte("noise"), "half": n.kept[:len(n.kept)/2], "empty object": []byte("{}")} {
 		if open(t, "n1", b).Cluster() != "" {
 			t.Errorf("%s: a certificate was read", name)
@@ -136,7 +136,7 @@ func TestDamagedFileIsNoEnd(t *testing.T) {
 }
 
 // handshake connects two nodes over a pipe and verifies the peer on both sides.
-func shake(t *testing.T, client, server *node) (byClient, byServer error) {
+func handshake(t *testing.T, client, server *node) (byClient, byServer error) {
 	t.Helper()
 	a, b := net.Pipe()
 	defer a.Close()
@@ -160,12 +160,12 @@ func shake(t *testing.T, client, server *node) (byClient, byServer error) {
 	return byClient, byServer
 }
 
-func TestVetBothSides(t *testing.T) {
+func TestVerifyOnBothSides(t *testing.T) {
 	a, b, stranger, blue := open(t, "a", nil), open(t, "b", nil), open(t, "s", nil), open(t, "c", nil)
-	red := authorities(t, "red", a.now)
+	red := newCARing(t, "red", a.now)
 	follow(t, a, red)
 	follow(t, b, red)
-	follow(t, blue, authorities(t, "blue", a.now))
+	follow(t, blue, newCARing(t, "blue", a.now))
 	for name, c := range map[string]struct {
 		client, server     *node
 		byClient, byServer error
@@ -175,22 +175,22 @@ func TestVetBothSides(t *testing.T) {
 		"calls a stranger":  {a, stranger, pki.ErrProvisional, pki.ErrNotEnrolled},
 		"of other clusters": {a, blue, pki.ErrOtherCluster, pki.ErrOtherCluster},
 	} {
-		byClient, byServer := shake(t, c.client, c.server)
+		byClient, byServer := handshake(t, c.client, c.server)
 		if !errors.Is(byClient, c.byClient) || !errors.Is(byServer, c.byServer) {
 			t.Errorf("%s: client %v, server %v", name, byClient, byServer)
 		}
 	}
 	b.SetRemoved(map[model.NodeID]bool{"a": true})
-	if byClient, byServer := shake(t, a, b); byClient != nil || !errors.Is(byServer, pki.ErrRemoved) {
+	if byClient, byServer := handshake(t, a, b); byClient != nil || !errors.Is(byServer, pki.ErrRemoved) {
 		t.Errorf("removed: client %v, server %v", byClient, byServer)
 	}
 	a.now = a.now.Add(91 * 24 * time.Hour) // its clock is wrong
-	if byClient, _ := shake(t, a, b); !errors.Is(byClient, pki.ErrExpired) {
+	if byClient, _ := handshake(t, a, b); !errors.Is(byClient, pki.ErrExpired) {
 		t.Errorf("expired: %v", byClient)
 	}
 }
 
-func TestRefusalsAreSaidOnceAMinuteAndPeer(t *testing.T) {
+func TestRefusalsAreThrottledPerHost(t *testing.T) {
 	var log bytes.Buffer
 	r := &pki.Refusals{Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	for i := range 10 {

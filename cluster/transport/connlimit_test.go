@@ -10,28 +10,28 @@ import (
 )
 
 // fakeConn has an address and records whether it was closed.
-type caller struct {
+type fakeConn struct {
 	net.Conn
 	host   string
 	closed bool
 }
 
-func (c *caller) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.host), Port: 1} }
-func (c *caller) Close() error         { c.closed = true; return nil }
+func (c *fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.host), Port: 1} }
+func (c *fakeConn) Close() error         { c.closed = true; return nil }
 
-func TestCrowd(t *testing.T) {
+func TestConnLimitEviction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const member, a, b, c = "10.0.0.1", "10.1.0.1", "10.1.0.2", "10.1.0.3"
 		w := transport.NewConnLimit(8, func(host string) bool { return host == member })
-		enter := func(host string, want bool) *caller {
+		enter := func(host string, want bool) *fakeConn {
 			t.Helper()
-			x := &caller{host: host}
+			x := &fakeConn{host: host}
 			if got := w.Add(x); got != want {
 				t.Fatalf("%s got a slot: %v, want %v", host, got, want)
 			}
 			return x
 		}
-		closed := func(x *caller, want bool) {
+		closed := func(x *fakeConn, want bool) {
 			t.Helper()
 			if x.closed != want {
 				t.Fatalf("a connection from %s is closed: %v, want %v", x.host, x.closed, want)

@@ -57,7 +57,7 @@ func echo(wg *sync.WaitGroup, l net.Listener, tag string) {
 	})
 }
 
-func ask(t *testing.T, c net.Conn) string {
+func roundTrip(t *testing.T, c net.Conn) string {
 	t.Helper()
 	defer c.Close()
 	if _, err := c.Write([]byte("hello")); err != nil {
@@ -91,7 +91,7 @@ func TestProtocolsOverLoopback(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := ask(t, c); got != want {
+		if got := roundTrip(t, c); got != want {
 			t.Errorf("%s answered %q, want %q", protocol, got, want)
 		}
 	}
@@ -154,12 +154,12 @@ func TestSilentConnectionIsClosedAfterTheHandshakeTimeout(t *testing.T) {
 }
 
 // failingListener fails to accept for a while.
-type failing struct {
+type failingListener struct {
 	net.Listener
 	until time.Time
 }
 
-func (f failing) Accept() (net.Conn, error) {
+func (f failingListener) Accept() (net.Conn, error) {
 	if time.Now().Before(f.until) {
 		return nil, syscall.EMFILE
 	}
@@ -167,7 +167,7 @@ func (f failing) Accept() (net.Conn, error) {
 }
 
 // A node that runs out of file descriptors for an hour accepts connections again afterwards.
-func TestOutlivesAListenerThatFails(t *testing.T) {
+func TestMuxRetriesFailedAccept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		host := clustertest.New(1).Host("10.0.0.1")
 		l, err := host.Listen(9094)
@@ -176,7 +176,7 @@ func TestOutlivesAListenerThatFails(t *testing.T) {
 		}
 		var log bytes.Buffer
 		m := transport.NewMux(transport.MuxOptions{
-			Listeners: []net.Listener{failing{l, time.Now().Add(time.Hour)}},
+			Listeners: []net.Listener{failingListener{l, time.Now().Add(time.Hour)}},
 			Logger:    slog.New(slog.NewTextHandler(&log, nil)),
 		})
 		stop := start(t, m)
@@ -188,7 +188,7 @@ func TestOutlivesAListenerThatFails(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := ask(t, c); got != "raft:hello" {
+		if got := roundTrip(t, c); got != "raft:hello" {
 			t.Errorf("got %q", got)
 		}
 		stop()
@@ -237,7 +237,7 @@ func TestListenerCanBeReopened(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := ask(t, c); got != "again hello" {
+	if got := roundTrip(t, c); got != "again hello" {
 		t.Errorf("got %q", got)
 	}
 	_ = second.Close()
@@ -245,21 +245,21 @@ func TestListenerCanBeReopened(t *testing.T) {
 }
 
 // testCA signs certificates for tests.
-type authority struct {
+type testCA struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	pool *x509.CertPool
 }
 
-func newAuthority(t *testing.T) *authority {
+func newTestCA(t *testing.T) *testCA {
 	t.Helper()
-	a := &authority{pool: x509.NewCertPool()}
+	a := &testCA{pool: x509.NewCertPool()}
 	a.key, a.cert = issue(t, nil, &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign})
 	a.pool.AddCert(a.cert)
 	return a
 }
 
-func issue(t *testing.T, by *authority, tmpl *x509.Certificate) (*ecdsa.PrivateKey, *x509.Certificate) {
+func issue(t *testing.T, by *testCA, tmpl *x509.Certificate) (*ecdsa.PrivateKey, *x509.Certificate) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -284,7 +284,7 @@ func issue(t *testing.T, by *authority, tmpl *x509.Certificate) (*ecdsa.PrivateK
 	return key, cert
 }
 
-func (a *authority) leaf(t *testing.T, serial int64) tls.Certificate {
+func (a *testCA) leaf(t *testing.T, serial int64) tls.Certificate {
 	t.Helper()
 	key, cert := issue(t, a, &x509.Certificate{
 		SerialNumber: big.NewInt(serial),
@@ -296,7 +296,7 @@ func (a *authority) leaf(t *testing.T, serial int64) tls.Certificate {
 }
 
 func TestMutualTLSWithReload(t *testing.T) {
-	ca := newAuthority(t)
+	ca := newTestCA(t)
 	var current atomic.Pointer[tls.Certificate]
 	first, second := ca.leaf(t, 100), ca.leaf(t, 200)
 	current.Store(&first)
@@ -332,7 +332,7 @@ func TestMutualTLSWithReload(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := ask(t, c); got != "rpc hello" {
+		if got := roundTrip(t, c); got != "rpc hello" {
 			t.Errorf("got %q", got)
 		}
 		if serial.Load() != want {
@@ -344,8 +344,8 @@ func TestMutualTLSWithReload(t *testing.T) {
 	wg.Wait()
 }
 
-func TestTLSRefusesStrangers(t *testing.T) {
-	ca, other := newAuthority(t), newAuthority(t)
+func TestTLSRefusesUnknownClients(t *testing.T) {
+	ca, other := newTestCA(t), newTestCA(t)
 	leaf, stranger := ca.leaf(t, 1), other.leaf(t, 1)
 	m := transport.NewMux(transport.MuxOptions{
 		Listeners: []net.Listener{loopback(t)},
@@ -389,7 +389,7 @@ func TestTLSRefusesStrangers(t *testing.T) {
 
 // The first byte distinguishes memberlist's streams from TLS and from other traffic.
 func TestGossipSharesThePort(t *testing.T) {
-	ca := newAuthority(t)
+	ca := newTestCA(t)
 	leaf := ca.leaf(t, 1)
 	streams, packets, err := transport.Listen("127.0.0.1:0")
 	if err != nil {
@@ -425,7 +425,7 @@ func TestGossipSharesThePort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := ask(t, c); got != "raft hello" {
+	if got := roundTrip(t, c); got != "raft hello" {
 		t.Errorf("TLS stream: got %q", got)
 	}
 	stop()

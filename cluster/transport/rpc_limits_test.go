@@ -14,7 +14,7 @@ import (
 )
 
 // serveWithLimits runs a server with small limits.
-func bounded(t *testing.T, n *clustertest.Network, h transport.Handler) (stop func()) {
+func serveWithLimits(t *testing.T, n *clustertest.Network, h transport.Handler) (stop func()) {
 	t.Helper()
 	l, err := n.Host("10.0.0.1").Listen(9094)
 	if err != nil {
@@ -28,18 +28,18 @@ func bounded(t *testing.T, n *clustertest.Network, h transport.Handler) (stop fu
 }
 
 // requestHeader returns the header of a request with a body of the given size.
-func head(bytes int) []byte {
+func requestHeader(bytes int) []byte {
 	b := binary.BigEndian.AppendUint32(nil, uint32(9+bytes))
 	b = binary.BigEndian.AppendUint64(b, 1)
 	return append(b, 1)
 }
 
 // A partial request must complete within FrameTimeout, but an idle connection stays open.
-func TestHalfSentQuestionIsGivenUp(t *testing.T) {
+func TestPartialRequestTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
-		stop := bounded(t, n, answer)
-		for _, sent := range [][]byte{head(100)[:5], head(100), append(head(100), "half"...)} {
+		stop := serveWithLimits(t, n, echoHandler)
+		for _, sent := range [][]byte{requestHeader(100)[:5], requestHeader(100), append(requestHeader(100), "half"...)} {
 			c, err := n.Host("10.0.0.2").Dial(t.Context(), address)
 			if err != nil {
 				t.Fatal(err)
@@ -60,10 +60,10 @@ func TestHalfSentQuestionIsGivenUp(t *testing.T) {
 }
 
 // MaxBytes applies to all connections together, and is released when a request completes.
-func TestQuestionsAreBoundedByBytes(t *testing.T) {
+func TestServerMaxBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
-		stop := bounded(t, n, func(_ context.Context, _ uint8, body []byte) ([]byte, error) {
+		stop := serveWithLimits(t, n, func(_ context.Context, _ uint8, body []byte) ([]byte, error) {
 			time.Sleep(10 * time.Second)
 			return nil, nil
 		})

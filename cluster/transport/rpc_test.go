@@ -32,15 +32,15 @@ func serve(t *testing.T, n *clustertest.Network, h transport.Handler) (*transpor
 	return c, func() { c.Close(); cancel(); wg.Wait() }
 }
 
-func answer(_ context.Context, kind uint8, body []byte) ([]byte, error) {
+func echoHandler(_ context.Context, kind uint8, body []byte) ([]byte, error) {
 	return fmt.Appendf(nil, "%d:%s", kind, body), nil
 }
 
-func TestAnswersFindTheirQuestions(t *testing.T) {
+func TestResponsesMatchRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, stop := serve(t, clustertest.New(1), func(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
 			time.Sleep(time.Duration(len(body)) * time.Millisecond) // responses arrive out of order
-			return answer(ctx, kind, body)
+			return echoHandler(ctx, kind, body)
 		})
 		var wg sync.WaitGroup
 		for i := range 50 {
@@ -57,7 +57,7 @@ func TestAnswersFindTheirQuestions(t *testing.T) {
 	})
 }
 
-func TestVerdicts(t *testing.T) {
+func TestResponseCodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, stop := serve(t, clustertest.New(1), func(_ context.Context, kind uint8, _ []byte) ([]byte, error) {
 			if kind == 1 {
@@ -77,7 +77,7 @@ func TestVerdicts(t *testing.T) {
 	})
 }
 
-func TestNotSentAndNoAnswerAreToldApart(t *testing.T) {
+func TestNotSentVersusNoResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		asked := make(chan struct{}, 10)
@@ -116,10 +116,10 @@ func TestNotSentAndNoAnswerAreToldApart(t *testing.T) {
 	})
 }
 
-func TestCutLinkEndsInNotSentOrNoAnswer(t *testing.T) {
+func TestCallDuringPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
-		c, stop := serve(t, n, answer)
+		c, stop := serve(t, n, echoHandler)
 		if _, err := c.Call(t.Context(), address, 1, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +139,7 @@ func TestCutLinkEndsInNotSentOrNoAnswer(t *testing.T) {
 	})
 }
 
-func TestManyQuestionsDoNotRunAtOnce(t *testing.T) {
+func TestServerMaxRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		running, most := 0, 0
@@ -170,10 +170,10 @@ func TestManyQuestionsDoNotRunAtOnce(t *testing.T) {
 	})
 }
 
-func TestGarbageIsNotAnswered(t *testing.T) {
+func TestMalformedFrameGetsNoResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
-		c, stop := serve(t, n, answer)
+		c, stop := serve(t, n, echoHandler)
 		conn, err := n.Host("10.0.0.2").Dial(t.Context(), address)
 		if err != nil {
 			t.Fatal(err)
@@ -194,7 +194,7 @@ func TestIdleConnectionIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		dials := 0
-		c, stop := serve(t, n, answer)
+		c, stop := serve(t, n, echoHandler)
 		dial := c.Dial
 		c.Dial = func(ctx context.Context, a string) (net.Conn, error) { dials++; return dial(ctx, a) }
 		for range 2 {
@@ -211,7 +211,7 @@ func TestIdleConnectionIsReplaced(t *testing.T) {
 }
 
 // A dial continues for other callers if the caller that started it gives up.
-func TestCallerThatLeavesAtOnce(t *testing.T) {
+func TestCanceledCallKeepsDial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		for range 20 {
@@ -219,7 +219,7 @@ func TestCallerThatLeavesAtOnce(t *testing.T) {
 				if kind == 1 {
 					time.Sleep(time.Second) // ensures that the cancellation is seen before the response
 				}
-				return answer(ctx, kind, body)
+				return echoHandler(ctx, kind, body)
 			})
 			gone, cancel := context.WithCancel(t.Context())
 			cancel()
@@ -234,10 +234,10 @@ func TestCallerThatLeavesAtOnce(t *testing.T) {
 	})
 }
 
-func TestConnectionsAreBounded(t *testing.T) {
+func TestServerMaxConns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
-		c, stop := serve(t, n, answer)
+		c, stop := serve(t, n, echoHandler)
 		var open []net.Conn
 		for range 70 {
 			conn, err := n.Host("10.0.0.3").Dial(t.Context(), address)
@@ -263,14 +263,14 @@ func TestConnectionsAreBounded(t *testing.T) {
 }
 
 // A connection that delivers nothing while a request is pending is not reused.
-func TestDeafConnectionIsGivenUp(t *testing.T) {
+func TestUnresponsiveConnectionIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		c, stop := serve(t, n, func(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
 			if kind == 9 {
 				<-ctx.Done()
 			}
-			return answer(ctx, kind, body)
+			return echoHandler(ctx, kind, body)
 		})
 		dials := 0
 		dial := c.Dial
