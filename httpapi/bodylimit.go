@@ -104,9 +104,9 @@ type limitedBody struct {
 	released bool
 }
 
-func (m *bodyBudget) newBody(w http.ResponseWriter, r *http.Request, limit int64) *limitedBody {
+func (bb *bodyBudget) newBody(w http.ResponseWriter, r *http.Request, limit int64) *limitedBody {
 	caller, _, _ := net.SplitHostPort(r.RemoteAddr) // empty on the admin socket
-	return &limitedBody{reader: http.MaxBytesReader(w, r.Body, limit), budget: m, response: w, caller: caller, began: time.Now()}
+	return &limitedBody{reader: http.MaxBytesReader(w, r.Body, limit), budget: bb, response: w, caller: caller, began: time.Now()}
 }
 
 func (b *limitedBody) Read(p []byte) (int, error) {
@@ -127,42 +127,42 @@ func (b *limitedBody) Close() error {
 
 // charge adds n bytes of b to the budget, and reports whether b may continue. more is set if
 // further bytes may arrive.
-func (m *bodyBudget) charge(b *limitedBody, n int64, more bool) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (bb *bodyBudget) charge(b *limitedBody, n int64, more bool) bool {
+	bb.mu.Lock()
+	defer bb.mu.Unlock()
 	if b.released {
 		return false
 	}
 	b.read += n
-	m.held += n
-	m.byCaller[b.caller] += n
-	m.arriving[b] = struct{}{}
-	for n > 0 && m.held > m.size {
-		victim := m.victim()
+	bb.held += n
+	bb.byCaller[b.caller] += n
+	bb.arriving[b] = struct{}{}
+	for n > 0 && bb.held > bb.size {
+		victim := bb.victim()
 		if victim == b {
-			if b.read > m.small || m.held > m.size+m.reserve {
-				m.release(b)
+			if b.read > bb.small || bb.held > bb.size+bb.reserve {
+				bb.release(b)
 			}
 			break
 		}
 		// The deadline interrupts a blocked Read. Without it, the memory would stay in use.
-		if delete(m.arriving, victim); http.NewResponseController(victim.response).SetReadDeadline(time.Unix(1, 0)) == nil {
-			m.release(victim)
+		if delete(bb.arriving, victim); http.NewResponseController(victim.response).SetReadDeadline(time.Unix(1, 0)) == nil {
+			bb.release(victim)
 		}
 	}
 	if !more {
-		delete(m.arriving, b)
+		delete(bb.arriving, b)
 	}
 	return !b.released
 }
 
-// victim returns the arriving body to evict first. The caller must hold m.mu.
-func (m *bodyBudget) victim() (worst *limitedBody) {
+// victim returns the arriving body to evict first. The caller must hold bb.mu.
+func (bb *bodyBudget) victim() (worst *limitedBody) {
 	now := time.Now()
 	var mostHeld int64
 	var mostCost float64
-	for b := range m.arriving {
-		held, cost := m.byCaller[b.caller], float64(b.read)*now.Sub(b.began).Seconds()
+	for b := range bb.arriving {
+		held, cost := bb.byCaller[b.caller], float64(b.read)*now.Sub(b.began).Seconds()
 		if worst == nil || held > mostHeld || held == mostHeld && cost > mostCost {
 			worst, mostHeld, mostCost = b, held, cost
 		}
@@ -170,12 +170,12 @@ func (m *bodyBudget) victim() (worst *limitedBody) {
 	return worst
 }
 
-// release removes b from the budget. The caller must hold m.mu.
-func (m *bodyBudget) release(b *limitedBody) {
-	m.held -= b.read
-	if m.byCaller[b.caller] -= b.read; m.byCaller[b.caller] == 0 {
-		delete(m.byCaller, b.caller)
+// release removes b from the budget. The caller must hold bb.mu.
+func (bb *bodyBudget) release(b *limitedBody) {
+	bb.held -= b.read
+	if bb.byCaller[b.caller] -= b.read; bb.byCaller[b.caller] == 0 {
+		delete(bb.byCaller, b.caller)
 	}
-	delete(m.arriving, b)
+	delete(bb.arriving, b)
 	b.read, b.released = 0, true
 }

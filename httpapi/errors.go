@@ -48,9 +48,9 @@ func (s *Server) handleError(err error, c echo.Context) {
 // writePlainError writes an error outside the APIs, with the texts of Alertmanager's router.
 func writePlainError(err error, c echo.Context) {
 	status := http.StatusInternalServerError
-	var he *echo.HTTPError
-	if errors.As(err, &he) {
-		status = he.Code
+	var httpErr *echo.HTTPError
+	if errors.As(err, &httpErr) {
+		status = httpErr.Code
 	}
 	text := http.StatusText(status)
 	if e, ok := model.AsError(err); ok && access.IsDenied(e) {

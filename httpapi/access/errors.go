@@ -32,7 +32,7 @@ var reasons = [...]string{reasonUnknown, reasonExpired, reasonThrottled, reasonN
 
 func badTokenError(err error) *model.Error {
 	why := reasonUnknown
-	if err == errExpiredToken {
+	if errors.Is(err, errExpiredToken) {
 		why = reasonExpired
 	}
 	return &model.Error{

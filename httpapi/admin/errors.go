@@ -45,7 +45,7 @@ func (a *API) HandleError(err error, c echo.Context) {
 func (a *API) toAPIError(err error, c echo.Context) *apiError {
 	var apiErr *apiError
 	var invalid *config.InvalidError
-	var he *echo.HTTPError
+	var httpErr *echo.HTTPError
 	e, public := model.AsError(err)
 	switch {
 	case errors.As(err, &apiErr):
@@ -60,8 +60,8 @@ func (a *API) toAPIError(err error, c echo.Context) *apiError {
 		}
 		respond.SetRetryAfter(c.Response(), e)
 		return &apiError{respond.Status(e.Kind), errorBody{Error: e.Message, Hint: cmp.Or(e.Hint, defaultHints[e.Kind])}}
-	case errors.As(err, &he):
-		return routerError(he, c)
+	case errors.As(err, &httpErr):
+		return routerError(httpErr, c)
 	default:
 		a.logger.Error("Request failed", "path", c.Path(), "from", c.RealIP(), "err", err)
 		return &apiError{http.StatusInternalServerError, errorBody{Error: "internal error", Hint: "see the node's log"}}
@@ -69,15 +69,15 @@ func (a *API) toAPIError(err error, c echo.Context) *apiError {
 }
 
 // routerError converts an error from the router.
-func routerError(he *echo.HTTPError, c echo.Context) *apiError {
-	text := fmt.Sprint(he.Message)
-	switch he.Code {
+func routerError(httpErr *echo.HTTPError, c echo.Context) *apiError {
+	text := fmt.Sprint(httpErr.Message)
+	switch httpErr.Code {
 	case http.StatusNotFound:
 		text = "no such path: " + c.Request().URL.Path
 	case http.StatusMethodNotAllowed:
 		text = "method " + c.Request().Method + " is not allowed for this path"
 	}
-	return &apiError{he.Code, errorBody{Error: text}}
+	return &apiError{httpErr.Code, errorBody{Error: text}}
 }
 
 // defaultHints apply to errors that have no hint of their own.

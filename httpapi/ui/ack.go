@@ -20,27 +20,27 @@ import (
 )
 
 // hasUnattended reports whether a critical alert is firing and not acknowledged.
-func (l *viewBuilder) hasUnattended(views []dispatcher.GroupView) bool {
+func (vb *viewBuilder) hasUnattended(views []dispatcher.GroupView) bool {
 	return slices.ContainsFunc(views, func(g dispatcher.GroupView) bool {
 		return slices.ContainsFunc(g.Alerts, func(a dispatcher.GroupedAlert) bool {
-			return why.SeverityOf(&a) == alert.Critical && why.StateOf(&a) == why.Firing && len(l.acksOf(&a)) == 0
+			return why.SeverityOf(&a) == alert.Critical && why.StateOf(&a) == why.Firing && len(vb.acksOf(&a)) == 0
 		})
 	})
 }
 
-func (l *viewBuilder) acksOf(a *dispatcher.GroupedAlert) []*model.Ack {
-	return l.ui.svc.Acks.Of(a.Alert, l.now)
+func (vb *viewBuilder) acksOf(a *dispatcher.GroupedAlert) []*model.Ack {
+	return vb.ui.svc.Acks.Of(a.Alert, vb.now)
 }
 
 // offerAck shows who has acknowledged a row's groups, and adds the button to acknowledge or
 // unacknowledge them. params are the query parameters that select those groups.
-func (l *viewBuilder) offerAck(r *row, groups []*why.Group, params ...string) {
+func (vb *viewBuilder) offerAck(r *row, groups []*why.Group, params ...string) {
 	var first *model.Ack
 	one := true
 	for _, g := range groups {
-		a := l.ui.svc.Why.Ack(g)
+		a := vb.ui.svc.Why.Ack(g)
 		if a == nil {
-			if l.canWrite && !r.Held {
+			if vb.canWrite && !r.Held {
 				r.Ack = buildURL("ack", params...)
 			}
 			return
@@ -51,7 +51,7 @@ func (l *viewBuilder) offerAck(r *row, groups []*why.Group, params ...string) {
 		one = one && a.ID == first.ID
 	}
 	r.Acked, r.Verdict = true, why.AckVerdict(first)
-	if l.canWrite && one {
+	if vb.canWrite && one {
 		r.Unack = buildURL("ack-end", append([]string{"ack", first.ID}, params...)...)
 	}
 }
@@ -60,16 +60,16 @@ func (l *viewBuilder) offerAck(r *row, groups []*why.Group, params ...string) {
 // It changes nothing, because mail scanners follow links.
 func (u *UI) getAck(c echo.Context) error {
 	ctx, q := c.Request().Context(), c.Request().URL.Query()
-	l, a := u.newBuilder(ctx), parseAlertQuery(q)
+	vb, a := u.newBuilder(ctx), parseAlertQuery(q)
 	b := commentBody{Back: a.With("page", ""), Label: "Reason (optional)", Lead: a.Problem}
 	if a.Problem != "" {
 		return u.show(c, "comment", frame{Status: http.StatusBadRequest, Title: "Acknowledge", Body: b})
 	}
 	// Pass on only the selection, so that a link cannot prefill a comment or a name.
 	q = url.Values{"group": q["group"], "alertname": q["alertname"], "q": {a.Text}, "receiver": {a.Receiver}, "severity": {a.Severity}}
-	chosen, _ := l.selectAlerts(ctx, q)
-	b.Preview = newPreview(chosen, false, l)
-	switch on := l.ackOfAll(chosen); {
+	chosen, _ := vb.selectAlerts(ctx, q)
+	b.Preview = newPreview(chosen, false, vb)
+	switch on := vb.ackOfAll(chosen); {
 	case len(chosen) == 0:
 		b.Lead, b.Hint = "Nothing to acknowledge", "These alerts are resolved, silenced, inhibited or muted."
 	case on != nil:
@@ -82,9 +82,9 @@ func (u *UI) getAck(c echo.Context) error {
 }
 
 // ackOfAll returns an acknowledgement of one of the alerts, or nil unless all are acknowledged.
-func (l *viewBuilder) ackOfAll(alerts []*dispatcher.GroupedAlert) (one *model.Ack) {
+func (vb *viewBuilder) ackOfAll(alerts []*dispatcher.GroupedAlert) (one *model.Ack) {
 	for _, a := range alerts {
-		acks := l.acksOf(a)
+		acks := vb.acksOf(a)
 		if len(acks) == 0 {
 			return nil
 		}
@@ -153,7 +153,7 @@ func (u *UI) ackToast(c echo.Context) *toast {
 func (u *UI) showAlertsError(c echo.Context, err error) error {
 	status, text := u.describeError(err)
 	if errors.Is(err, ack.ErrInvalid) {
-		status, text = http.StatusBadRequest, "Sorry, "+err.Error()+"."
+		status, text = http.StatusBadRequest, sentence(err.Error())
 	}
 	f := u.newBuilder(c.Request().Context()).alertsFrame(c.Request().Context(), &alertQuery{})
 	f.Status, f.Toast = status, &toast{Text: text}

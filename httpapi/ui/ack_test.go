@@ -128,9 +128,9 @@ func TestInvalidAcknowledgement(t *testing.T) {
 	n.add("Down severity=critical", "Nobody can pay", time.Hour)
 	h := n.handler(t)
 	for target, want := range map[string]string{
-		"/ack":                                "no alert",
+		"/ack":                                "alert was selected",
 		"/ack?q=" + url.QueryEscape(`a=~"("`): "select at least one alert",
-		"/ack?group=none":                     "no alert",
+		"/ack?group=none":                     "alert was selected",
 	} {
 		if w := post(h, target, ""); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s: %d", target, w.Code)

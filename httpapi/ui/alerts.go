@@ -51,22 +51,22 @@ type section struct {
 	Rows      []row
 }
 
-func (l *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
-	chosen := a.search(ctx, l.groups)
-	b := alertsBody{Query: a, Counts: countAlerts(chosen), Silences: l.activeSilences(), Unready: l.ui.svc.Versions.Active() == nil}
-	b.Counts.Unattended = l.hasUnattended(chosen)
+func (vb *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
+	chosen := a.search(ctx, vb.groups)
+	b := alertsBody{Query: a, Counts: countAlerts(chosen), Silences: vb.activeSilences(), Unready: vb.ui.svc.Versions.Active() == nil}
+	b.Counts.Unattended = vb.hasUnattended(chosen)
 	b.Silencing = b.Counts.severity(a.Severity)
-	if l.canWrite && a.IsFiltered() && a.State == "" && b.Silencing > 0 {
+	if vb.canWrite && a.IsFiltered() && a.State == "" && b.Silencing > 0 {
 		b.Silence = a.silenceURL()
 	}
 	b.Chips = countChips(a, b.Counts)
-	b.Firing = countAlerts(l.groups).Firing()
+	b.Firing = countAlerts(vb.groups).Firing()
 	var groups []why.Group
 	for _, v := range a.filterByState(chosen) {
 		groups = append(groups, why.NewGroup(&v))
 	}
 	entries := foldGroups(groups, a.By)
-	l.foldLines = linesPerFold(entries)
+	vb.foldLines = linesPerFold(entries)
 	at := len(entries)
 	for i, e := range entries {
 		if e[0].Held && a.State == "" {
@@ -74,24 +74,24 @@ func (l *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
 			break
 		}
 	}
-	b.By = labelsToGroupBy(l.groups, a.By)
+	b.By = labelsToGroupBy(vb.groups, a.By)
 	sortBySection(entries[:at], a.By)
-	b.addPage(l, entries[:at], a.Page)
+	b.addPage(vb, entries[:at], a.Page)
 	held := entries[at:]
 	if b.From <= 1 {
 		for _, e := range held[:min(len(held), pageSize)] {
-			b.Held = append(b.Held, l.row(e))
+			b.Held = append(b.Held, vb.row(e))
 		}
 		b.MoreHeld = len(held) - len(b.Held)
 		if !a.IsFiltered() {
-			b.Resolved = l.resolvedGroups()
+			b.Resolved = vb.resolvedGroups()
 		}
 	}
 	return b
 }
 
 // addPage adds the entries of the given page to b, in sections.
-func (b *alertsBody) addPage(l *viewBuilder, entries []entry, page int) {
+func (b *alertsBody) addPage(vb *viewBuilder, entries []entry, page int) {
 	first := pageSize
 	for i := range min(len(entries), maxFirstPage) {
 		if entries[i][0].Severity == alert.Critical {
@@ -112,20 +112,20 @@ func (b *alertsBody) addPage(l *viewBuilder, entries []entry, page int) {
 			b.Sections = append(b.Sections, s)
 		}
 		s := &b.Sections[len(b.Sections)-1]
-		s.Rows = append(s.Rows, l.row(e))
+		s.Rows = append(s.Rows, vb.row(e))
 	}
 }
 
-func (l *viewBuilder) row(e entry) row {
+func (vb *viewBuilder) row(e entry) row {
 	if len(e) > 1 {
-		return l.foldRow(e)
+		return vb.foldRow(e)
 	}
-	return l.groupRow(e[0])
+	return vb.groupRow(e[0])
 }
 
-func (l *viewBuilder) activeSilences() int {
-	n, at := 0, model.MillisOf(l.now)
-	for s := range l.ui.svc.Silences.Silences() {
+func (vb *viewBuilder) activeSilences() int {
+	n, at := 0, model.MillisOf(vb.now)
+	for s := range vb.ui.svc.Silences.Silences() {
 		if s.State(at) == model.SilenceActive {
 			n++
 		}
@@ -166,8 +166,8 @@ func (u *UI) showCached(c echo.Context, name string, a *alertQuery) error {
 }
 
 // alertsFrame returns the alerts view.
-func (l *viewBuilder) alertsFrame(ctx context.Context, a *alertQuery) frame {
-	b := l.alerts(ctx, a)
+func (vb *viewBuilder) alertsFrame(ctx context.Context, a *alertQuery) frame {
+	b := vb.alerts(ctx, a)
 	f := frame{Title: "Nothing is firing", Tab: "Alerts", Live: true, Pane: true, Critical: b.Counts.Unattended, Body: b}
 	if len(b.Sections) > 0 {
 		f.Title = b.Sections[0].Rows[0].Title

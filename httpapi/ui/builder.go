@@ -38,11 +38,11 @@ func (u *UI) newBuilder(ctx context.Context) *viewBuilder {
 }
 
 // eachAlert calls do once for each alert.
-func (l *viewBuilder) eachAlert(do func(*dispatcher.GroupedAlert)) {
+func (vb *viewBuilder) eachAlert(do func(*dispatcher.GroupedAlert)) {
 	seen := make(map[model.AlertHash]struct{})
-	for i := range l.groups {
-		for j := range l.groups[i].Alerts {
-			a := &l.groups[i].Alerts[j]
+	for i := range vb.groups {
+		for j := range vb.groups[i].Alerts {
+			a := &vb.groups[i].Alerts[j]
 			if _, twice := seen[a.Alert.Hash]; !twice {
 				seen[a.Alert.Hash] = struct{}{}
 				do(a)

@@ -61,9 +61,9 @@ func (u *UI) currentSnapshot() *snapshot {
 	s.snapshotMu.Lock()
 	defer s.snapshotMu.Unlock()
 	rev := u.svc.Revision()
-	if l := s.last; l != nil {
-		if age := time.Since(l.at); age < max(minAge, 5*l.took) || rev == l.rev && age < maxAge {
-			return l
+	if last := s.last; last != nil {
+		if age := time.Since(last.at); age < max(minAge, 5*last.took) || rev == last.rev && age < maxAge {
+			return last
 		}
 	}
 	began := time.Now()

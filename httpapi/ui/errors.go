@@ -40,7 +40,7 @@ func (u *UI) describeError(err error) (int, string) {
 		return http.StatusBadRequest, "Not saved: " + err.Error() + "."
 	case access.IsDenied(err):
 		return respond.Status(r.Kind), "Not saved: " + r.Message + "."
-	case public && err != model.ErrConflict:
+	case errors.As(err, new(*model.Error)):
 		return http.StatusBadRequest, "Not saved: " + r.Message + "."
 	case errors.Is(err, model.ErrConflict):
 		return http.StatusServiceUnavailable, "Not saved: the silence was changed concurrently. Try again."

@@ -69,29 +69,29 @@ func (u *UI) getGroup(c echo.Context) error {
 }
 
 // group returns the view of the group with the given ID, whether it is firing or resolved.
-func (l *viewBuilder) group(id string) (groupBody, bool) {
-	for i := range l.groups {
-		if v := &l.groups[i]; why.GroupID(v.Receiver, v.LedgerKey) == id {
+func (vb *viewBuilder) group(id string) (groupBody, bool) {
+	for i := range vb.groups {
+		if v := &vb.groups[i]; why.GroupID(v.Receiver, v.LedgerKey) == id {
 			g := why.NewGroup(v)
-			return l.firingGroupBody(&g), true
+			return vb.firingGroupBody(&g), true
 		}
 	}
-	return l.resolvedGroupBody(id)
+	return vb.resolvedGroupBody(id)
 }
 
 // resolvedGroupBody returns the view of a resolved group: from this node's history if possible, and
 // otherwise from the ledger.
-func (l *viewBuilder) resolvedGroupBody(id string) (groupBody, bool) {
-	b := groupBody{Row: row{ID: id}, CanWrite: l.canWrite, Gone: true, Why: "What happened"}
-	for _, e := range l.ui.svc.Why.Ended(func(alert.Labels) bool { return true }) {
+func (vb *viewBuilder) resolvedGroupBody(id string) (groupBody, bool) {
+	b := groupBody{Row: row{ID: id}, CanWrite: vb.canWrite, Gone: true, Why: "What happened"}
+	for _, e := range vb.ui.svc.Why.Ended(func(alert.Labels) bool { return true }) {
 		if why.GroupID(e.Receiver, e.Group) == id {
-			b.Receiver, b.Row.Title, b.story = clip(e.Receiver), groupTitle(e.Group), l.ui.svc.Why.EndedStory(&e)
+			b.Receiver, b.Row.Title, b.story = clip(e.Receiver), groupTitle(e.Group), vb.ui.svc.Why.EndedStory(&e)
 			return b, true
 		}
 	}
-	for e := range l.ui.svc.Ledger.Entries() {
+	for e := range vb.ui.svc.Ledger.Entries() {
 		if why.GroupID(e.Key.Receiver, e.Key.Group) == id {
-			recorded := l.ui.svc.Why.Recorded(e.Key.Receiver, e.Key.Group)
+			recorded := vb.ui.svc.Why.Recorded(e.Key.Receiver, e.Key.Group)
 			b.Receiver, b.Row.Title, b.story = clip(e.Key.Receiver), groupTitle(e.Key.Group), recorded.Story
 			return b, true
 		}
@@ -135,25 +135,25 @@ func labelMatchers(labelSet map[string]string, separator string) string {
 	return strings.Join(parts, separator)
 }
 
-func (l *viewBuilder) firingGroupBody(g *why.Group) groupBody {
-	b := groupBody{Row: l.groupRow(g), CanWrite: l.canWrite, Receiver: clip(g.View.Receiver), Description: clip(strings.TrimSpace(g.Lead.Alert.Annotations.Get("description")))}
-	out := l.ui.svc.Dispatcher.Outlook(g.View)
+func (vb *viewBuilder) firingGroupBody(g *why.Group) groupBody {
+	b := groupBody{Row: vb.groupRow(g), CanWrite: vb.canWrite, Receiver: clip(g.View.Receiver), Description: clip(strings.TrimSpace(g.Lead.Alert.Annotations.Get("description")))}
+	out := vb.ui.svc.Dispatcher.Outlook(g.View)
 	b.Notified = integrationStatuses(b.Receiver, out)
-	for _, e := range l.ui.svc.Dispatcher.Escalations(g.View) {
+	for _, e := range vb.ui.svc.Dispatcher.Escalations(g.View) {
 		when := ", after " + timeline.Span(e.Stage.Triggers[0].After) + " without an ack"
 		if e.Stage.Triggers[0].Fallback {
 			when = ", if " + clip(e.Stage.Triggers[0].From) + " fails"
 		}
 		b.Notified = append(b.Notified, integrationStatuses(clip(e.Stage.Receiver)+when, e.Outlooks)...)
 	}
-	b.story, b.Why = l.ui.svc.Why.Story(g), "Why no one was notified"
+	b.story, b.Why = vb.ui.svc.Why.Story(g), "Why no one was notified"
 	if slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }) {
 		b.Why = "Why you were notified"
 	}
 	for _, wanted := range []bool{true, false} {
 		for i := range g.View.Alerts {
 			if a := &g.View.Alerts[i]; (why.StateOf(a) == why.Firing) == wanted && len(b.Alerts) < maxAlerts {
-				b.Alerts = append(b.Alerts, l.alertDetail(a))
+				b.Alerts = append(b.Alerts, vb.alertDetail(a))
 			}
 		}
 	}
@@ -161,9 +161,9 @@ func (l *viewBuilder) firingGroupBody(g *why.Group) groupBody {
 	return b
 }
 
-func (l *viewBuilder) alertDetail(a *dispatcher.GroupedAlert) alertDetail {
+func (vb *viewBuilder) alertDetail(a *dispatcher.GroupedAlert) alertDetail {
 	f := alertDetail{Title: alertTitle(a), State: why.StateOf(a), Since: alert.Time(a.Alert.StartsAt), Links: alertLinks(a)}
-	if acks := l.acksOf(a); len(acks) > 0 {
+	if acks := vb.acksOf(a); len(acks) > 0 {
 		f.State += ", " + clip(acks[0].By) + " is on it"
 	}
 	for n, v := range a.Alert.Labels.All() {

@@ -20,25 +20,25 @@ import (
 
 // selectAlerts splits the firing alerts into those that q selects, by group, alert name or search,
 // and the rest.
-func (l *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected, others []*dispatcher.GroupedAlert) {
+func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected, others []*dispatcher.GroupedAlert) {
 	found := make(map[model.AlertHash]bool)
 	take := func(v *dispatcher.GroupView) {
 		for i := range v.Alerts {
 			found[v.Alerts[i].Alert.Hash] = true
 		}
 	}
-	for i := range l.groups {
-		v := &l.groups[i]
+	for i := range vb.groups {
+		v := &vb.groups[i]
 		if slices.Contains(q["group"], why.GroupID(v.Receiver, v.LedgerKey)) || slices.Contains(q["alertname"], v.Labels.Get("alertname")) {
 			take(v)
 		}
 	}
 	if a := parseAlertQuery(q); a.IsFiltered() && !q.Has("filter") {
-		for _, v := range a.filterByState(a.search(ctx, l.groups)) {
+		for _, v := range a.filterByState(a.search(ctx, vb.groups)) {
 			take(&v)
 		}
 	}
-	l.eachAlert(func(a *dispatcher.GroupedAlert) {
+	vb.eachAlert(func(a *dispatcher.GroupedAlert) {
 		switch {
 		case why.StateOf(a) != why.Firing:
 		case found[a.Alert.Hash]:

@@ -77,7 +77,7 @@ const (
 func (u *UI) getNotifications(c echo.Context) error { return u.showNotifications(c, 0, nil) }
 
 func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
-	l := u.newBuilder(c.Request().Context())
+	vb := u.newBuilder(c.Request().Context())
 	b := notificationsBody{Outcome: c.QueryParam("outcome")}
 	q := model.HistoryQuery{NoPings: true, Limit: historyRows, Receiver: c.QueryParam("receiver")}
 	q.Before, _ = strconv.ParseUint(c.QueryParam("before"), 10, 64)
@@ -92,10 +92,10 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	if err != nil {
 		return fmt.Errorf("read the history: %w", err)
 	}
-	b.Failing = l.failing()
-	b.countIntegrations(l, counted)
+	b.Failing = vb.failing()
+	b.countIntegrations(vb, counted)
 	for i := range rows {
-		b.Rows = append(b.Rows, l.historyRow(&rows[i]))
+		b.Rows = append(b.Rows, vb.historyRow(&rows[i]))
 	}
 	if len(rows) == historyRows && rows[len(rows)-1].Seq > 1 {
 		b.Older = buildURL("notifications", "outcome", b.Outcome, "receiver", q.Receiver, "before", strconv.FormatUint(rows[len(rows)-1].Seq, 10))
@@ -104,24 +104,24 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 }
 
 // failing returns the integrations that have notifications waiting for a retry.
-func (l *viewBuilder) failing() []failure {
+func (vb *viewBuilder) failing() []failure {
 	waits := make(map[string]bool)
-	for e := range l.ui.svc.Ledger.Entries() {
+	for e := range vb.ui.svc.Ledger.Entries() {
 		if e.Attempt > 0 {
 			waits[why.GroupID(e.Key.Receiver, e.Key.Group)] = true
 		}
 	}
 	by := make(map[string]*failure)
-	for i := range l.groups {
-		v := &l.groups[i]
+	for i := range vb.groups {
+		v := &vb.groups[i]
 		if !waits[why.GroupID(v.Receiver, v.LedgerKey)] {
 			continue
 		}
-		all := l.ui.svc.Dispatcher.Outlook(v)
+		all := vb.ui.svc.Dispatcher.Outlook(v)
 		names := why.IntegrationNames(all)
 		for j := range all {
 			if all[j].Failures > 0 && !all[j].Next.IsZero() {
-				l.addFailure(by, v, all, names, j)
+				vb.addFailure(by, v, all, names, j)
 			}
 		}
 	}
@@ -133,13 +133,13 @@ func (l *viewBuilder) failing() []failure {
 }
 
 // addFailure adds a group to the failure of its i-th integration.
-func (l *viewBuilder) addFailure(by map[string]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int) {
+func (vb *viewBuilder) addFailure(by map[string]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int) {
 	o := &all[i]
 	key := v.Receiver + "\xff" + o.Integration
 	f := by[key]
 	if f == nil {
 		f = &failure{Name: names[i] + " of " + clip(v.Receiver), Next: o.Next}
-		if rows, err := l.ui.svc.Ledger.Deliveries(model.HistoryQuery{Receiver: v.Receiver, Integration: o.Integration, Outcome: model.OutcomeFailed, Limit: 1}); err == nil && len(rows) > 0 {
+		if rows, err := vb.ui.svc.Ledger.Deliveries(model.HistoryQuery{Receiver: v.Receiver, Integration: o.Integration, Outcome: model.OutcomeFailed, Limit: 1}); err == nil && len(rows) > 0 {
 			f.Error = clip(rows[0].Error)
 		}
 		by[key] = f
@@ -165,10 +165,10 @@ func (l *viewBuilder) addFailure(by map[string]*failure, v *dispatcher.GroupView
 func (f *failure) Waiting() int { return len(f.Groups) + f.More }
 
 // countIntegrations fills the integrations table from the notifications of the last day.
-func (b *notificationsBody) countIntegrations(l *viewBuilder, rows []model.Delivery) {
+func (b *notificationsBody) countIntegrations(vb *viewBuilder, rows []model.Delivery) {
 	type place struct{ receiver, integration string }
 	at := make(map[place]*integrationRow)
-	running := l.ui.svc.Dispatcher.RunningConfig().Integrations
+	running := vb.ui.svc.Dispatcher.RunningConfig().Integrations
 	for _, receiver := range slices.Sorted(maps.Keys(running)) {
 		for _, id := range running[receiver] {
 			at[place{receiver, id}] = newIntegrationRow(why.IntegrationName(id), receiver)
@@ -177,7 +177,7 @@ func (b *notificationsBody) countIntegrations(l *viewBuilder, rows []model.Deliv
 	b.Full = len(rows) == countedRows
 	for i := range rows {
 		d := &rows[i]
-		r, ago := at[place{d.Key.Receiver, d.Key.Integration}], l.now.Sub(d.At.Time())
+		r, ago := at[place{d.Key.Receiver, d.Key.Integration}], vb.now.Sub(d.At.Time())
 		if r == nil || ago < 0 || ago >= 24*time.Hour {
 			continue
 		}
@@ -206,7 +206,7 @@ func (b *notificationsBody) countIntegrations(l *viewBuilder, rows []model.Deliv
 	offered := make(map[string]bool)
 	for i := range b.Integrations {
 		r := &b.Integrations[i]
-		if !l.canTest || offered[r.Test] {
+		if !vb.canTest || offered[r.Test] {
 			r.Test = ""
 		}
 		offered[r.Test] = true
@@ -221,7 +221,7 @@ func newIntegrationRow(name, receiver string) *integrationRow {
 	return r
 }
 
-func (l *viewBuilder) historyRow(d *model.Delivery) historyRow {
+func (vb *viewBuilder) historyRow(d *model.Delivery) historyRow {
 	r := historyRow{
 		At: d.At.Time(), Name: why.IntegrationName(d.Key.Integration), Receiver: clip(d.Key.Receiver),
 		ID: why.GroupID(d.Key.Routed()), Title: groupTitle(d.Key.Group), Message: why.MessageText(d),

@@ -20,11 +20,11 @@ const maxResolved = 40
 
 // resolvedGroups returns the groups whose last notification resolved all their alerts within the
 // last 24 hours, newest first.
-func (l *viewBuilder) resolvedGroups() []resolvedGroup {
-	since := model.MillisOf(l.now.Add(-24 * time.Hour))
+func (vb *viewBuilder) resolvedGroups() []resolvedGroup {
+	since := model.MillisOf(vb.now.Add(-24 * time.Hour))
 	var newest []resolvedGroup
 	at := make(map[string]int)
-	for e := range l.ui.svc.Ledger.Entries() {
+	for e := range vb.ui.svc.Ledger.Entries() {
 		if e.IsOpen() || len(e.Resolved) == 0 || e.Stamp < since {
 			continue
 		}

@@ -91,12 +91,12 @@ func describeEffects(p *plan.Plan) []string {
 	for _, who := range missed.first() {
 		out = append(out, who+" would never get the resolved notification for "+count(missed.n[who], "alert"))
 	}
-	for _, l := range []struct {
+	for _, list := range []struct {
 		what  string
 		names []string
 	}{{"New receivers: ", p.Added}, {"Removed receivers: ", p.Removed}, {"Receivers with changed integrations: ", p.Changed}} {
-		if len(l.names) > 0 {
-			out = append(out, l.what+clip(strings.Join(l.names, ", ")))
+		if len(list.names) > 0 {
+			out = append(out, list.what+clip(strings.Join(list.names, ", ")))
 		}
 	}
 	return out

@@ -55,7 +55,7 @@ type ruleRow struct {
 const maxRoutes = 500
 
 func (u *UI) getRouting(c echo.Context) error {
-	l := u.newBuilder(c.Request().Context())
+	vb := u.newBuilder(c.Request().Context())
 	running := u.svc.Dispatcher.RunningConfig()
 	b := routingBody{Labels: strings.TrimSpace(c.QueryParam("labels"))}
 	var taken []*route.Route
@@ -68,13 +68,13 @@ func (u *UI) getRouting(c echo.Context) error {
 		}
 	}
 	for _, r := range taken {
-		b.Matches = append(b.Matches, l.routeMatch(r, &running))
+		b.Matches = append(b.Matches, vb.routeMatch(r, &running))
 	}
 	if running.Routes != nil {
 		left := maxRoutes
-		b.Root = l.routeNode(running.Routes.Root(), taken, &running, &left)
+		b.Root = vb.routeNode(running.Routes.Root(), taken, &running, &left)
 	}
-	b.Rules = l.ruleRows(&running)
+	b.Rules = vb.ruleRows(&running)
 	return u.show(c, "routing", frame{Title: "Routing", Tab: "Routing", Body: b})
 }
 
@@ -116,14 +116,14 @@ func routeMatchers(r *route.Route) []string {
 	return out
 }
 
-func (l *viewBuilder) routeMatch(r *route.Route, running *dispatcher.RunningConfig) routeMatch {
+func (vb *viewBuilder) routeMatch(r *route.Route, running *dispatcher.RunningConfig) routeMatch {
 	a := routeMatch{Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running), Wait: r.GroupWait, Repeat: r.RepeatInterval}
-	by, until := l.ui.svc.Dispatcher.MutingIntervals(r)
+	by, until := vb.ui.svc.Dispatcher.MutingIntervals(r)
 	a.MutedBy, a.Until = clip(strings.Join(by, ", ")), until
 	return a
 }
 
-func (l *viewBuilder) routeNode(r *route.Route, taken []*route.Route, running *dispatcher.RunningConfig, left *int) *routeNode {
+func (vb *viewBuilder) routeNode(r *route.Route, taken []*route.Route, running *dispatcher.RunningConfig, left *int) *routeNode {
 	*left--
 	n := &routeNode{Matchers: routeMatchers(r), Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running)}
 	n.Notes = append(n.Notes, "repeats every "+timeline.Span(r.RepeatInterval))
@@ -133,7 +133,7 @@ func (l *viewBuilder) routeNode(r *route.Route, taken []*route.Route, running *d
 	if names := strings.Join(r.ActiveTimeIntervals, ", "); names != "" {
 		n.Notes = append(n.Notes, "active only in "+clip(names))
 	}
-	if by, _ := l.ui.svc.Dispatcher.MutingIntervals(r); len(by) > 0 {
+	if by, _ := vb.ui.svc.Dispatcher.MutingIntervals(r); len(by) > 0 {
 		n.Notes = append(n.Notes, "muted now")
 	}
 	if r.Continue {
@@ -145,7 +145,7 @@ func (l *viewBuilder) routeNode(r *route.Route, taken []*route.Route, running *d
 	n.OnPath = n.Hit
 	for _, child := range r.Routes {
 		if *left > 0 {
-			below := l.routeNode(child, taken, running, left)
+			below := vb.routeNode(child, taken, running, left)
 			n.OnPath = n.OnPath || below.OnPath
 			n.Routes = append(n.Routes, below)
 		}
@@ -154,7 +154,7 @@ func (l *viewBuilder) routeNode(r *route.Route, taken []*route.Route, running *d
 }
 
 // ruleRows returns the inhibition rules, each with the number of alerts that it inhibits now.
-func (l *viewBuilder) ruleRows(running *dispatcher.RunningConfig) []ruleRow {
+func (vb *viewBuilder) ruleRows(running *dispatcher.RunningConfig) []ruleRow {
 	out := make([]ruleRow, len(running.InhibitRules))
 	for i, r := range running.InhibitRules {
 		source, target := matchersText(r.SourceMatchers), matchersText(r.TargetMatchers)
@@ -166,11 +166,11 @@ func (l *viewBuilder) ruleRows(running *dispatcher.RunningConfig) []ruleRow {
 		}
 		out[i] = ruleRow{Source: clip(source), Target: clip(target), Equal: clip(strings.Join(r.Equal, ", "))}
 	}
-	l.eachAlert(func(a *dispatcher.GroupedAlert) {
+	vb.eachAlert(func(a *dispatcher.GroupedAlert) {
 		if len(a.Status.InhibitedBy) == 0 {
 			return
 		}
-		if _, rule, ok := l.ui.svc.Dispatcher.InhibitedBy(a.Alert); ok && rule < len(out) {
+		if _, rule, ok := vb.ui.svc.Dispatcher.InhibitedBy(a.Alert); ok && rule < len(out) {
 			out[rule].Now++
 		}
 	})

@@ -56,33 +56,33 @@ type chip struct{ Text, Query string }
 type link struct{ Text, URL, Key string }
 
 // groupRow returns the row of one group.
-func (l *viewBuilder) groupRow(g *why.Group) row {
-	r := l.groupLine(g)
+func (vb *viewBuilder) groupRow(g *why.Group) row {
+	r := vb.groupLine(g)
 	r.Name = clip(g.Name())
 	r.Chips, r.Links = labelChips(g.View.Labels), alertLinks(g.Lead)
 	return r
 }
 
 // groupLine returns the reduced row that a group has inside a fold.
-func (l *viewBuilder) groupLine(g *why.Group) row {
+func (vb *viewBuilder) groupLine(g *why.Group) row {
 	r := row{
 		ID: g.ID(), Kind: severityClass(g.Severity), Label: severityLabel(g.Severity), Held: g.Held,
 		Title: alertTitle(g.Lead), More: g.Shown - 1, Where: clip(alert.Location(g.View.Labels)),
-		Since: alert.Time(g.Lead.Alert.StartsAt), Verdict: l.ui.svc.Why.Verdict(g),
+		Since: alert.Time(g.Lead.Alert.StartsAt), Verdict: vb.ui.svc.Why.Verdict(g),
 		Filter: groupFilter(g.View.Labels),
 	}
-	r.Again, r.Notes = l.recent().Again(g.Lead.Alert.Hash, r.Since), len(l.ui.svc.Notes.Of(r.ID))
-	if at := l.recent().SilenceExpired(g.Lead.Alert.Hash); !g.Held && l.now.Sub(at) < time.Hour {
+	r.Again, r.Notes = vb.recent().Again(g.Lead.Alert.Hash, r.Since), len(vb.ui.svc.Notes.Of(r.ID))
+	if at := vb.recent().SilenceExpired(g.Lead.Alert.Hash); !g.Held && vb.now.Sub(at) < time.Hour {
 		r.Unsilenced = at
 	}
-	l.offerSilence(&r)
-	l.offerAck(&r, []*why.Group{g}, "group", r.ID)
+	vb.offerSilence(&r)
+	vb.offerAck(&r, []*why.Group{g}, "group", r.ID)
 	return r
 }
 
 // offerSilence sets r.Silence, unless the alerts are already suppressed.
-func (l *viewBuilder) offerSilence(r *row) {
-	if l.canWrite && !r.Held && r.Filter != "" {
+func (vb *viewBuilder) offerSilence(r *row) {
+	if vb.canWrite && !r.Held && r.Filter != "" {
 		r.Silence = buildURL("silence-new", "filter", r.Filter)
 	}
 }
@@ -201,7 +201,7 @@ func linesPerFold(entries []entry) int {
 }
 
 // foldRow returns the row of an entry with several groups.
-func (l *viewBuilder) foldRow(e entry) row {
+func (vb *viewBuilder) foldRow(e entry) row {
 	first := e[0]
 	r := row{
 		Kind: severityClass(first.Severity), Label: severityLabel(first.Severity), Held: first.Held,
@@ -212,11 +212,11 @@ func (l *viewBuilder) foldRow(e entry) row {
 	for _, g := range e {
 		r.More += g.Shown
 	}
-	for _, g := range e[:min(len(e), l.foldLines)] {
-		r.Lines = append(r.Lines, l.groupLine(g))
+	for _, g := range e[:min(len(e), vb.foldLines)] {
+		r.Lines = append(r.Lines, vb.groupLine(g))
 	}
 	r.MoreLines = len(e) - len(r.Lines)
-	l.offerSilence(&r)
+	vb.offerSilence(&r)
 	r.Spread = count(r.More+1, "alert") + " in " + describeSpread(e)
 	r.Verdict = r.Lines[0].Verdict
 	for i := range r.Lines {
@@ -225,11 +225,11 @@ func (l *viewBuilder) foldRow(e entry) row {
 		}
 	}
 	for _, g := range e[len(r.Lines):min(len(e), maxLines)] {
-		if verdict := l.ui.svc.Why.Verdict(g); verdict.Failed {
+		if verdict := vb.ui.svc.Why.Verdict(g); verdict.Failed {
 			r.Verdict = verdict
 		}
 	}
-	l.offerAck(&r, e, "q", r.Filter, "severity", first.Severity.String())
+	vb.offerAck(&r, e, "q", r.Filter, "severity", first.Severity.String())
 	return r
 }
 

@@ -80,11 +80,11 @@ func (u *UI) getSilence(c echo.Context) error {
 
 // silenceForm fills in the form from query parameters or posted values.
 func (u *UI) silenceForm(c echo.Context, q url.Values) silenceBody {
-	l := u.newBuilder(c.Request().Context())
+	vb := u.newBuilder(c.Request().Context())
 	who := access.SignedIn(access.Actor(c.Request().Context()))
 	b := silenceBody{
-		CanWrite: l.canWrite, Comment: q.Get("comment"), Name: cmp.Or(who, q.Get("name")), SignedIn: who != "", Until: q.Get("until"),
-		For: durationChoices(cmp.Or(q.Get("for"), "4h")), Repeat: previewRepetition(q, l.now),
+		CanWrite: vb.canWrite, Comment: q.Get("comment"), Name: cmp.Or(who, q.Get("name")), SignedIn: who != "", Until: q.Get("until"),
+		For: durationChoices(cmp.Or(q.Get("for"), "4h")), Repeat: previewRepetition(q, vb.now),
 	}
 	texts := formMatchers(q)
 	ms, err := match.Parse(texts)
@@ -92,17 +92,17 @@ func (u *UI) silenceForm(c echo.Context, q url.Values) silenceBody {
 		b.Preview.Problem, b.Typed = err.Error(), texts[len(texts)-1]
 		return b
 	}
-	picked, others := l.selectAlerts(c.Request().Context(), q)
+	picked, others := vb.selectAlerts(c.Request().Context(), q)
 	if len(picked) > 0 {
 		ms = minimalMatchers(picked, others)
 	}
-	found, err := l.matchingAlerts(newSilence(ms))
+	found, err := vb.matchingAlerts(newSilence(ms))
 	if err != nil {
 		b.Preview.Problem = err.Error()
 		return b
 	}
-	b.Matchers, b.Narrow = l.matcherChoices(ms), narrowingChoices(ms, found)
-	b.Preview = newPreview(found, len(ms) == 0, l)
+	b.Matchers, b.Narrow = vb.matcherChoices(ms), narrowingChoices(ms, found)
+	b.Preview = newPreview(found, len(ms) == 0, vb)
 	if len(picked) > 0 {
 		b.Preview.Extra = b.Preview.Firing - len(picked)
 	}
@@ -110,12 +110,12 @@ func (u *UI) silenceForm(c echo.Context, q url.Values) silenceBody {
 }
 
 // matcherChoices returns each matcher with the number of alerts that it matches.
-func (l *viewBuilder) matcherChoices(ms []*labels.Matcher) []choice {
+func (vb *viewBuilder) matcherChoices(ms []*labels.Matcher) []choice {
 	out := make([]choice, len(ms))
 	for i, m := range ms {
 		out[i] = choice{Value: m.String(), Text: clip(m.String()), Selected: true}
 	}
-	l.eachAlert(func(a *dispatcher.GroupedAlert) {
+	vb.eachAlert(func(a *dispatcher.GroupedAlert) {
 		for i, m := range ms {
 			out[i].N += btoi(match.MatchesValue(m, a.Alert.Labels.Get(m.Name)))
 		}
@@ -179,7 +179,7 @@ func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []
 	return out[:min(len(out), maxNarrow)]
 }
 
-func newPreview(found []*dispatcher.GroupedAlert, empty bool, l *viewBuilder) preview {
+func newPreview(found []*dispatcher.GroupedAlert, empty bool, vb *viewBuilder) preview {
 	pr := preview{N: len(found), Empty: empty}
 	slices.SortStableFunc(found, func(a, b *dispatcher.GroupedAlert) int {
 		return cmp.Or(cmp.Compare(why.SeverityOf(a), why.SeverityOf(b)), cmp.Compare(b.Alert.StartsAt, a.Alert.StartsAt))
@@ -193,7 +193,7 @@ func newPreview(found []*dispatcher.GroupedAlert, empty bool, l *viewBuilder) pr
 	}
 	pr.More = pr.N - len(pr.Rows)
 	all := 0
-	l.eachAlert(func(*dispatcher.GroupedAlert) { all++ })
+	vb.eachAlert(func(*dispatcher.GroupedAlert) { all++ })
 	pr.NearlyAll = silence.MatchesNearlyAll(pr.N, all)
 	return pr
 }

@@ -67,17 +67,17 @@ func (u *UI) getSilences(c echo.Context) error {
 }
 
 func (u *UI) buildSilencesBody(ctx context.Context, by string, unused bool) silencesBody {
-	l := u.newBuilder(ctx)
-	hidden := l.muteCounts()
-	b := silencesBody{CanWrite: l.canWrite}
-	now := model.MillisOf(l.now)
+	vb := u.newBuilder(ctx)
+	hidden := vb.muteCounts()
+	b := silencesBody{CanWrite: vb.canWrite}
+	now := model.MillisOf(vb.now)
 	parts := []silenceSection{{Title: "Expiring soon"}, {Title: "Active"}, {Title: "Start later"}, {Title: "Expired in the last 24 hours", Closed: true}}
 	critical, mine, idle := 0, 0, 0
 	user := access.SignedIn(access.Actor(ctx))
-	for _, s := range l.sortedSilences() {
+	for _, s := range vb.sortedSilences() {
 		part := silenceSectionOf(s, now)
 		h := hidden[s.ID]
-		row := l.silenceRow(s, part, h)
+		row := vb.silenceRow(s, part, h)
 		if part != sectionExpired {
 			b.Total++
 			mine += btoi(user != "" && s.CreatedBy == user)
@@ -141,10 +141,10 @@ func silenceSectionOf(s *model.Silence, now model.Millis) int {
 
 // sortedSilences returns the silences to list: unexpired ones by earliest end, then expired ones by
 // latest end.
-func (l *viewBuilder) sortedSilences() []*model.Silence {
-	now := model.MillisOf(l.now)
+func (vb *viewBuilder) sortedSilences() []*model.Silence {
+	now := model.MillisOf(vb.now)
 	var all []*model.Silence
-	for s := range l.ui.svc.Silences.Silences() {
+	for s := range vb.ui.svc.Silences.Silences() {
 		if s.Repeats() || now-s.EndsAt < model.Millis(expiredTTL.Milliseconds()) {
 			all = append(all, s)
 		}
@@ -167,9 +167,9 @@ func (l *viewBuilder) sortedSilences() []*model.Silence {
 // nothing else suppresses.
 type muteCount struct{ alerts, critical int }
 
-func (l *viewBuilder) muteCounts() map[string]muteCount {
+func (vb *viewBuilder) muteCounts() map[string]muteCount {
 	out := make(map[string]muteCount)
-	l.eachAlert(func(a *dispatcher.GroupedAlert) {
+	vb.eachAlert(func(a *dispatcher.GroupedAlert) {
 		for _, id := range a.Status.SilencedBy {
 			h := out[id]
 			h.alerts++
@@ -182,7 +182,7 @@ func (l *viewBuilder) muteCounts() map[string]muteCount {
 	return out
 }
 
-func (l *viewBuilder) silenceRow(s *model.Silence, part int, h muteCount) silenceRow {
+func (vb *viewBuilder) silenceRow(s *model.Silence, part int, h muteCount) silenceRow {
 	r := silenceRow{
 		ID: s.ID, Comment: cmp.Or(clip(s.Comment), "No reason given"), Matchers: clip(s.MatcherText()),
 		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: s.EndsAt.Time(), Suffix: "left", Rule: clip(silence.RuleText(s)),
@@ -190,32 +190,32 @@ func (l *viewBuilder) silenceRow(s *model.Silence, part int, h muteCount) silenc
 	switch part {
 	case sectionPending:
 		r.At, r.Suffix = s.StartsAt.Time(), "to go"
-		if !r.At.After(l.now) {
+		if !r.At.After(vb.now) {
 			r.Alerts, r.At, r.Suffix = "next window not set yet", s.EndsAt.Time(), "ago"
 		}
 	case sectionExpired:
 		r.Suffix = "ago"
-		if len(s.MatcherSets) == 1 && l.canWrite {
+		if len(s.MatcherSets) == 1 && vb.canWrite {
 			r.Again = buildURL("silence-new", "filter", s.MatcherText())
 		}
 		return r
 	default:
 		r.Alerts, r.Unused = count(h.alerts, "alert")+" now", h.alerts == 0
 	}
-	if l.canWrite {
+	if vb.canWrite {
 		r.Actions = silenceActions(s)
 	}
 	return r
 }
 
 // matchingAlerts returns the alerts that s matches, regardless of its times.
-func (l *viewBuilder) matchingAlerts(s *model.Silence) ([]*dispatcher.GroupedAlert, error) {
+func (vb *viewBuilder) matchingAlerts(s *model.Silence) ([]*dispatcher.GroupedAlert, error) {
 	matches, err := silence.Matcher(s)
 	if err != nil {
 		return nil, err
 	}
 	var out []*dispatcher.GroupedAlert
-	l.eachAlert(func(a *dispatcher.GroupedAlert) {
+	vb.eachAlert(func(a *dispatcher.GroupedAlert) {
 		if matches(a.Alert.Labels) {
 			out = append(out, a)
 		}

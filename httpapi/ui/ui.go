@@ -19,11 +19,10 @@ import (
 	"tocsin/httpapi/backend"
 )
 
-//go:embed web
-var embedded embed.FS
-
 // web holds the templates, the style sheet and the script.
-var web fs.FS = embedded
+//
+//go:embed web
+var web embed.FS
 
 // UI serves the web UI. Its links are relative, because a proxy may serve it under a path that the
 // node does not know. It is safe for concurrent use.

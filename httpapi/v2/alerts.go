@@ -43,7 +43,7 @@ func (a *API) getAlerts(c echo.Context) error {
 	}
 	b := newStreamWriter(c.Response())
 	defer b.release()
-	b.b = append(b.b, '[')
+	b.buf = append(b.buf, '[')
 	first := true
 	ctx, now := c.Request().Context(), a.now()
 	describe, justBefore := a.svc.Dispatcher.Describer(now), now.Add(-1) // an alert is still listed at the instant it ends
@@ -59,7 +59,7 @@ func (a *API) getAlerts(c echo.Context) error {
 			continue
 		}
 		if !first {
-			b.b = append(b.b, ',')
+			b.buf = append(b.buf, ',')
 		}
 		first = false
 		b.appendAlert(&al)
@@ -67,7 +67,7 @@ func (a *API) getAlerts(c echo.Context) error {
 			break
 		}
 	}
-	b.b = append(b.b, ']')
+	b.buf = append(b.buf, ']')
 	a.logDisconnect(c, b.finish())
 	return nil
 }

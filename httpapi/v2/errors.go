@@ -85,20 +85,20 @@ func (a *API) toRequestError(err error, c echo.Context) *requestError {
 	if e, ok := model.AsError(err); ok && access.IsDenied(e) {
 		return requestErrorf(respond.Status(e.Kind), "%s", respond.WithHint(e))
 	}
-	var he *echo.HTTPError
-	if !errors.As(err, &he) {
+	var httpErr *echo.HTTPError
+	if !errors.As(err, &httpErr) {
 		a.logger.Error("Request failed", "path", c.Request().URL.Path, "err", err)
 		return &requestError{http.StatusInternalServerError, "internal error; see the node's log"}
 	}
-	switch he.Code {
+	switch httpErr.Code {
 	case http.StatusNotFound:
-		return requestErrorf(he.Code, "path %s was not found", apiPath(c))
+		return requestErrorf(httpErr.Code, "path %s was not found", apiPath(c))
 	case http.StatusMethodNotAllowed:
 		allowed := allowedMethods(c)
 		c.Response().Header().Set("Allow", allowed)
-		return requestErrorf(he.Code, "method %s is not allowed, but [%s] are", c.Request().Method, allowed)
+		return requestErrorf(httpErr.Code, "method %s is not allowed, but [%s] are", c.Request().Method, allowed)
 	default:
-		return requestErrorf(he.Code, "%v", he.Message)
+		return requestErrorf(httpErr.Code, "%v", httpErr.Message)
 	}
 }
 

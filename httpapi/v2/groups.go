@@ -31,16 +31,16 @@ func (a *API) getGroups(c echo.Context) error {
 func (a *API) writeGroups(c echo.Context, groups []dispatcher.GroupView) {
 	b := newStreamWriter(c.Response())
 	defer b.release()
-	b.b = append(b.b, '[')
+	b.buf = append(b.buf, '[')
 	for i := range groups {
 		if i > 0 {
-			b.b = append(b.b, ',')
+			b.buf = append(b.buf, ',')
 		}
 		if !b.appendGroup(&groups[i]) {
 			break
 		}
 	}
-	b.b = append(b.b, ']')
+	b.buf = append(b.buf, ']')
 	a.logDisconnect(c, b.finish())
 }
 
@@ -49,7 +49,7 @@ func (b *streamWriter) appendGroup(g *dispatcher.GroupView) bool {
 	b.appendRaw(`{"alerts":[`)
 	for i := range alert.Prefetched(g.Alerts, func(a dispatcher.GroupedAlert) *alert.Alert { return a.Alert }) {
 		if i > 0 {
-			b.b = append(b.b, ',')
+			b.buf = append(b.buf, ',')
 		}
 		b.appendAlert(&g.Alerts[i])
 		if !b.flushIfFull() {
@@ -57,11 +57,11 @@ func (b *streamWriter) appendGroup(g *dispatcher.GroupView) bool {
 		}
 	}
 	b.appendRaw(`],"labels":`)
-	b.b = g.Labels.AppendJSON(b.b)
+	b.buf = g.Labels.AppendJSON(b.buf)
 	b.appendRaw(`,"receiver":`)
-	b.b = appendReceiver(b.b, g.Receiver)
+	b.buf = appendReceiver(b.buf, g.Receiver)
 	b.appendRaw(`,"routeLabels":`)
-	b.b = alert.NewLabels(g.RouteLabels).AppendJSON(b.b)
-	b.b = append(b.b, '}')
+	b.buf = alert.NewLabels(g.RouteLabels).AppendJSON(b.buf)
+	b.buf = append(b.buf, '}')
 	return b.flushIfFull()
 }

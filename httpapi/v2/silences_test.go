@@ -279,7 +279,7 @@ func TestConcurrentSilenceChanges(t *testing.T) {
 	}
 	w := n.do("POST", "/api/v2/silences", body)
 	if w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") != "1" {
-		t.Errorf("overtaken for ever: got %d %s", w.Code, w.Body)
+		t.Errorf("endless conflicts: got %d %s", w.Code, w.Body)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // memory and starts early. One chunk is sent while the next is encoded, because writing to the
 // socket takes a third of the time.
 type streamWriter struct {
-	b []byte
+	buf []byte
 	// While sender is sending chunk, it owns the fields from chunk to err.
 	sender sync.WaitGroup
 	chunk  []byte
@@ -47,26 +47,26 @@ const (
 )
 
 var streamWriters = sync.Pool{New: func() any {
-	return &streamWriter{b: make([]byte, 0, chunkSize+chunkSlack), urls: make(map[string][]byte)}
+	return &streamWriter{buf: make([]byte, 0, chunkSize+chunkSlack), urls: make(map[string][]byte)}
 }}
 
 // newStreamWriter returns an empty writer for w. The caller must defer release.
 func newStreamWriter(w http.ResponseWriter) *streamWriter {
 	b, _ := streamWriters.Get().(*streamWriter)
-	b.b, b.w, b.rc, b.sent, b.err = b.b[:0], w, http.NewResponseController(w), false, nil
+	b.buf, b.w, b.rc, b.sent, b.err = b.buf[:0], w, http.NewResponseController(w), false, nil
 	return b
 }
 
 // flushIfFull sends the buffer if it holds a full chunk. It reports whether the client is still
 // reading.
 func (b *streamWriter) flushIfFull() bool {
-	if len(b.b) < chunkSize {
+	if len(b.buf) < chunkSize {
 		return true
 	}
 	if b.sender.Wait(); b.err != nil {
 		return false
 	}
-	b.chunk, b.b = b.b, slices.Grow(b.chunk[:0], chunkSize+chunkSlack)
+	b.chunk, b.buf = b.buf, slices.Grow(b.chunk[:0], chunkSize+chunkSlack)
 	b.sender.Go(func() { b.send(b.chunk) })
 	return true
 }
@@ -88,11 +88,11 @@ func (b *streamWriter) finish() error {
 	if b.sender.Wait(); b.err != nil {
 		return b.err
 	}
-	b.b = append(b.b, '\n')
+	b.buf = append(b.buf, '\n')
 	if !b.sent {
-		b.w.Header().Set("Content-Length", strconv.Itoa(len(b.b)))
+		b.w.Header().Set("Content-Length", strconv.Itoa(len(b.buf)))
 	}
-	b.send(b.b)
+	b.send(b.buf)
 	return b.err
 }
 
@@ -102,12 +102,12 @@ func (b *streamWriter) release() {
 	b.sender.Wait()
 	b.w, b.rc = nil, nil
 	clear(b.urls)
-	if max(cap(b.b), cap(b.chunk)) <= maxPooledBytes {
+	if max(cap(b.buf), cap(b.chunk)) <= maxPooledBytes {
 		streamWriters.Put(b)
 	}
 }
 
-func (b *streamWriter) appendRaw(s string) { b.b = append(b.b, s...) }
+func (b *streamWriter) appendRaw(s string) { b.buf = append(b.buf, s...) }
 
 // appendStrings appends ss as the elements of a JSON array.
 func appendStrings(dst []byte, ss []string) []byte {
@@ -141,7 +141,7 @@ func (b *streamWriter) appendTime(dst []byte, ns int64) []byte {
 func (b *streamWriter) appendAlert(a *dispatcher.GroupedAlert) {
 	var fingerprint [8]byte
 	binary.BigEndian.PutUint64(fingerprint[:], a.Alert.Fingerprint)
-	dst := a.Alert.Annotations.AppendJSON(append(b.b, `{"annotations":`...))
+	dst := a.Alert.Annotations.AppendJSON(append(b.buf, `{"annotations":`...))
 	dst = b.appendTime(append(dst, `,"endsAt":`...), a.Alert.EndsAt)
 	dst = hex.AppendEncode(append(dst, `,"fingerprint":"`...), fingerprint[:])
 	dst = append(dst, `","receivers":[`...)
@@ -160,7 +160,7 @@ func (b *streamWriter) appendAlert(a *dispatcher.GroupedAlert) {
 	if a.Alert.GeneratorURL != "" {
 		dst = b.appendURL(append(dst, `,"generatorURL":`...), a.Alert.GeneratorURL)
 	}
-	b.b = append(a.Alert.Labels.AppendJSON(append(dst, `,"labels":`...)), '}')
+	b.buf = append(a.Alert.Labels.AppendJSON(append(dst, `,"labels":`...)), '}')
 }
 
 func (b *streamWriter) appendURL(dst []byte, url string) []byte {
