@@ -10,27 +10,26 @@ import (
 	"slices"
 )
 
-// AlertLog is the append-only file of a node's alerts. The key of a record is the hash of the
-// alert's labels, and the last record of a key counts. An empty body says that the alert is gone.
-// Nothing of a damaged file is read: the part that is left may have alerts as firing that
-// resolved long ago.
+// AlertLog is the append-only file of a node's alerts. Each record's key is an alert hash, and the
+// last record of a key wins. An empty body deletes the alert. A corrupt file is rejected entirely,
+// because its readable part may show alerts as firing that resolved long ago.
 //
-// It is for one goroutine, in the process that has the folder's Local open. It keeps no file open.
+// An AlertLog is not safe for concurrent use. It relies on the lock of the directory's [Local], and
+// keeps no file open between calls.
 type AlertLog struct {
 	path string
 	opts Options
-	// size is where the last whole record ends.
+	// size is the end of the last complete record.
 	size int64
 }
 
 var alertsWAL = walKind{magic: "alerts\x00\x01"}
 
-// OpenAlertLog checks the file at path, and creates it if it is missing.
-//
-// Errors: ErrDamaged, ErrDiskFull, those of the disk.
+// OpenAlertLog verifies the file at path, or creates it if it is missing. It returns ErrDamaged if
+// the file is corrupt.
 func OpenAlertLog(path string, o Options) (*AlertLog, error) {
 	l := &AlertLog{path: path, opts: o}
-	_ = os.Remove(path + suffixDraft) // a crash may have left one
+	_ = os.Remove(path + suffixDraft) // left over from a crash, if it exists
 	var err error
 	if l.size, err = l.scan(func(int64, Record) {}); errors.Is(err, fs.ErrNotExist) {
 		err = l.Rewrite(slices.Values([]Record{}))
@@ -41,12 +40,11 @@ func OpenAlertLog(path string, o Options) (*AlertLog, error) {
 	return l, nil
 }
 
-// Size returns the length of the file, in bytes.
+// Size returns the size of the file in bytes.
 func (l *AlertLog) Size() int64 { return l.size }
 
-// Read gives fn the last record of each alert that is not gone. The body is valid until fn returns.
-//
-// Errors: ErrDamaged, those of the disk.
+// Read calls fn with the last record of each alert that has not been deleted. The body is valid
+// only until fn returns.
 func (l *AlertLog) Read(fn func(Record)) error {
 	last := make(map[uint64]int64)
 	if _, err := l.scan(func(at int64, r Record) { last[r.Key] = at }); err != nil {
@@ -60,15 +58,14 @@ func (l *AlertLog) Read(fn func(Record)) error {
 	return err
 }
 
-// Append adds the records and syncs. A crash meanwhile leaves the first few of them.
-//
-// Errors: ErrDiskFull, fs.ErrNotExist if somebody removed the file, those of the disk.
+// Append adds records and syncs the file. After a crash, a prefix of them remains. It returns
+// ErrDiskFull if the disk is full, and fs.ErrNotExist if the file has been removed.
 func (l *AlertLog) Append(records iter.Seq[Record]) error {
 	w, err := alertsWAL.open(l.path, os.O_WRONLY, l.opts)
 	if err != nil {
 		return fmt.Errorf("append alerts: %w", classify(err))
 	}
-	defer w.file.Close() // the sync has reported what counts
+	defer w.file.Close() // the sync has already reported any error
 	w.end = l.size
 	if err = w.truncate(); err == nil {
 		err = w.append(records)
@@ -80,9 +77,8 @@ func (l *AlertLog) Append(records iter.Seq[Record]) error {
 	return nil
 }
 
-// Rewrite replaces the file by one with these records. A crash leaves one of the two.
-//
-// Errors: ErrDiskFull, those of the disk.
+// Rewrite atomically replaces the file with one that contains records. It returns ErrDiskFull if
+// the disk is full.
 func (l *AlertLog) Rewrite(records iter.Seq[Record]) error {
 	size, err := alertsWAL.replace(l.path, l.opts, records)
 	l.size = cmp.Or(size, l.size)
@@ -92,7 +88,7 @@ func (l *AlertLog) Rewrite(records iter.Seq[Record]) error {
 	return nil
 }
 
-// scan gives fn every record with its position, and returns where the last one ends.
+// scan calls fn with every record and its offset, and returns the end of the last.
 func (l *AlertLog) scan(fn func(at int64, r Record)) (end int64, err error) {
 	w, err := alertsWAL.open(l.path, os.O_RDONLY, Options{})
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Checksum reads the whole state and returns the sum of the hashes of its records, without Meta.
-// Unlike Meta.Hash it is never stored, so it reveals a record that was altered on the disk.
+// Checksum reads the whole state and returns the sum of the hashes of all records except Meta.
+// Unlike Meta.Hash it is never stored, so it reveals a record that was altered on disk.
 func (t *Tx) Checksum() (sum uint64) {
 	for b := range stateLayout.buckets {
 		for key, value := range t.ascend(bucket(b)) {
@@ -20,7 +20,8 @@ func (t *Tx) Checksum() (sum uint64) {
 // ChecksumDelta returns how much the transaction's writes so far have added to Checksum, modulo 2^64.
 func (t *Tx) ChecksumDelta() uint64 { return t.checksumDelta }
 
-// hashRecord returns a record's share of the checksum: 0 for Meta, and for a record that does not exist.
+// hashRecord returns a record's contribution to the checksum, which is 0 for Meta and for a missing
+// record.
 func hashRecord(b bucket, key, value []byte) uint64 {
 	if b == bucketState || len(value) == 0 {
 		return 0

@@ -14,43 +14,43 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// database is a bbolt file that another can replace while it is being read: after a restore, or
-// to give space back.
+// database is a bbolt file that can be replaced while it is being read, to restore a snapshot or to
+// reclaim space.
 type database struct {
 	path   string
 	o      Options
 	layout layout
 
-	// write is held to change or replace the file. It comes before all other locks.
+	// writeMu is held while the file is changed or replaced. It is acquired before all other locks.
 	write sync.Mutex
-	// noShrinkBefore is set when a copy has failed. Guarded by write.
+	// noShrinkBefore is set after a failed compaction. Guarded by writeMu.
 	noShrinkBefore time.Time
 
 	mu   sync.Mutex
 	live *handle // guarded by mu; nil once closed
 }
 
-// handle is one open file. Its last user closes it.
+// handle is a reference-counted open file.
 type handle struct {
 	db   *bbolt.DB
-	uses int // guarded by database.mu; the database itself is one
+	uses int // guarded by database.mu; the database holds one reference
 }
 
 const (
-	// copyBatch is how many bytes of records one transaction of a copy holds.
+	// copyBatchBytes is the amount of data in each transaction of a copy.
 	copyBatch = 8 << 20
-	// A file shrinks if minFree bytes and three quarters of it are free.
+	// A file is compacted if at least minFreeBytes and three quarters of it are free.
 	minFree     = 4 << 20
 	shrinkRetry = 10 * time.Minute
 )
 
-// openDatabase opens or creates a file, and removes a draft that a crash has left.
+// openDatabase opens or creates a file, and removes any draft left by a crash.
 func openDatabase(path string, o Options, l layout) (*database, error) {
 	db, err := openFile(path, o, l)
 	if err != nil {
 		return nil, err
 	}
-	// Only now, with the lock: it may be another process's.
+	// Only now that we hold the lock can the draft not belong to another process.
 	if err := removeIfThere(path + suffixDraft); err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, errors.Join(err, db.Close()))
 	}
@@ -98,7 +98,7 @@ func (d *database) update(fn func(*bbolt.Tx) error) error {
 	return d.use(func(db *bbolt.DB) error { return db.Update(fn) })
 }
 
-// size is how many bytes the file's pages have, and how many of them hold nothing.
+// size returns the allocated size of the file and the free part of it, in bytes.
 func (d *database) size() (bytes, free int64, err error) {
 	err = d.view(func(tx *bbolt.Tx) error {
 		bytes, free = tx.Size(), int64(tx.DB().Stats().FreeAlloc)
@@ -107,8 +107,8 @@ func (d *database) size() (bytes, free int64, err error) {
 	return bytes, free, err
 }
 
-// shrink replaces a file that is mostly free pages by a copy without them: bbolt itself never
-// gives space back. A failure costs only space, so it is logged.
+// shrink replaces a mostly free file with a compacted copy, because bbolt never returns space
+// itself. A failure only wastes space, so it is merely logged.
 func (d *database) shrink() {
 	d.write.Lock()
 	defer d.write.Unlock()
@@ -121,12 +121,12 @@ func (d *database) shrink() {
 	})
 	if err != nil {
 		d.noShrinkBefore = time.Now().Add(shrinkRetry)
-		d.o.logger().Warn("a file could not be made smaller", "file", d.path, "err", err, "retry_in", shrinkRetry)
+		d.o.logger().Warn("Failed to compact file", "file", d.path, "err", err, "retry_in", shrinkRetry)
 	}
 }
 
-// replace has fill write a new file, and puts that in place. Whatever fails, the old file stays.
-// The caller holds write.
+// replace calls fill to write a new file, and renames it into place. On error, the old file remains
+// in use. The caller must hold d.writeMu.
 func (d *database) replace(fill func(*bbolt.DB) error) error {
 	draft := d.path + suffixDraft
 	if err := removeIfThere(draft); err != nil {
@@ -136,7 +136,7 @@ func (d *database) replace(fill func(*bbolt.DB) error) error {
 	if err != nil {
 		return errors.Join(classify(err), removeIfThere(draft))
 	}
-	// The draft stays open, so the path never names a file without a lock.
+	// The draft stays open, so the file at d.path is never unlocked.
 	if err = fill(db); err == nil {
 		err = os.Rename(draft, d.path)
 	}
@@ -148,7 +148,7 @@ func (d *database) replace(fill func(*bbolt.DB) error) error {
 	d.live = &handle{db: db, uses: 1}
 	d.mu.Unlock()
 	if err := errors.Join(atomicfile.SyncDir(filepath.Dir(d.path)), d.release(old)); err != nil {
-		d.o.logger().Warn("a file was replaced, but a power cut may bring the old one back", "file", d.path, "err", err)
+		d.o.logger().Warn("Failed to sync a replaced file; a power failure may bring back the old one", "file", d.path, "err", err)
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func removeIfThere(path string) error {
 	return nil
 }
 
-// close closes the file, at once or after its last reader. Closing twice does nothing.
+// close closes the file once its last reader has finished. It may be called more than once.
 func (d *database) close() error {
 	d.write.Lock()
 	defer d.write.Unlock()

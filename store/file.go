@@ -23,21 +23,21 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// Options say how to open a file. The zero value is right for production.
+// Options configures how a file is opened. The zero value is suitable for production.
 type Options struct {
-	// LockTimeout is how long to wait for another process to let the file go;
-	// 0 = one second.
+	// LockTimeout is how long to wait for another process to release the file. The default is one
+	// second.
 	LockTimeout time.Duration
-	// NoSync leaves out fsync. A crash of the machine may then damage the
-	// file: for tests and throw-away state only.
+	// NoSync disables fsync, so a machine crash may corrupt the file. Use it only for tests and
+	// temporary state.
 	NoSync bool
-	// Now is the wall clock; nil = time.Now. OpenLocal alone uses it.
+	// Now is used by OpenLocal. The default is time.Now.
 	Now func() time.Time
-	// OpenFile opens files; nil = os.OpenFile. Tests break disks with it.
+	// OpenFile replaces os.OpenFile, so that tests can inject disk failures.
 	OpenFile func(name string, flag int, perm fs.FileMode) (*os.File, error)
-	// Logger may be nil: then nothing is logged.
+	// Logger may be nil.
 	Logger *slog.Logger
-	// Registerer gets the metrics of OpenLocal; nil = none are kept.
+	// Registerer receives the metrics of OpenLocal. It may be nil.
 	Registerer prometheus.Registerer
 }
 
@@ -78,9 +78,9 @@ func (o Options) bolt() *bbolt.Options {
 	return b
 }
 
-// initialMmapSize is large enough that a transaction which a slow snapshot holds
-// never makes the writer wait for a larger mapping. It is address space only,
-// but for Windows, where the file itself becomes that large.
+// initialMmapSize returns a size large enough that the writer never has to wait for a slow snapshot
+// in order to grow the mapping. It costs only address space, except on Windows, where the file
+// itself grows to that size.
 func initialMmapSize() int {
 	switch {
 	case runtime.GOOS == "windows":
@@ -92,7 +92,7 @@ func initialMmapSize() int {
 	}
 }
 
-// layout is what a file must contain.
+// layout describes the required content of a bbolt file.
 type layout struct {
 	kind    string
 	schema  uint32
@@ -105,10 +105,10 @@ var (
 	keySchema  = []byte("schema")
 )
 
-// openFile opens a bbolt file and checks all of it.
+// openFile opens a bbolt file and verifies all of it.
 func openFile(path string, o Options, l layout) (*bbolt.DB, error) {
 	if err := os.MkdirAll(filepath.Dir(path), folderMode); err != nil {
-		return nil, fmt.Errorf("create the folder of %s: %w", path, classify(err))
+		return nil, fmt.Errorf("create the directory of %s: %w", path, classify(err))
 	}
 	db, err := openChecked(path, o.bolt())
 	if err != nil {
@@ -120,8 +120,8 @@ func openFile(path string, o Options, l layout) (*bbolt.DB, error) {
 	return db, nil
 }
 
-// openChecked opens a file whose structure is checked before bbolt looks at it,
-// and its content after. Should a fault come all the same, it is recovered.
+// openChecked verifies a file's page structure, opens it with bbolt, and then verifies its content.
+// A panic or memory fault that occurs anyway is reported as ErrDamaged.
 func openChecked(path string, b *bbolt.Options) (db *bbolt.DB, err error) {
 	var file *os.File
 	open := b.OpenFile
@@ -140,7 +140,7 @@ func openChecked(path string, b *bbolt.Options) (db *bbolt.DB, err error) {
 	defer debug.SetPanicOnFault(faults)
 	defer func() {
 		if p := recover(); p != nil {
-			// bbolt is in no state to be closed: its mapping stays behind.
+			// bbolt cannot be closed in this state, so its mapping is leaked.
 			if file != nil {
 				unlockFile(file)
 				_ = file.Close()
@@ -168,7 +168,7 @@ func lockAndCheck(f *os.File, wait time.Duration) error {
 	return checkPages(f, info.Size())
 }
 
-// check reads everything that is in the file, and has bbolt check itself.
+// checkContent reads the whole file and runs bbolt's consistency check.
 func check(db *bbolt.DB) error {
 	return db.View(func(tx *bbolt.Tx) error {
 		if err := tx.ForEach(func(_ []byte, b *bbolt.Bucket) error { return touch(b) }); err != nil {
@@ -181,13 +181,13 @@ func check(db *bbolt.DB) error {
 			}
 		}
 		if first != nil {
-			return damaged("%d faults, the first is: %v", faults, first)
+			return damaged("%d inconsistencies, of which the first is: %v", faults, first)
 		}
 		return nil
 	})
 }
 
-// touch reads every byte of a bucket.
+// readBucket reads every byte of a bucket, and checks the order of its keys.
 func touch(b *bbolt.Bucket) error {
 	var last []byte
 	var sum byte
@@ -206,15 +206,14 @@ func touch(b *bbolt.Bucket) error {
 	})
 }
 
-// ensure makes the buckets of a new file and refuses one of another kind or of
-// a newer schema.
+// ensure creates any missing buckets, and rejects a file of another kind or a newer schema.
 func (l layout) ensure(db *bbolt.DB) error {
 	complete := false
 	err := db.View(func(tx *bbolt.Tx) error {
 		meta := tx.Bucket(bucketMeta)
 		if meta == nil {
 			if k, _ := tx.Cursor().First(); k != nil {
-				return damaged("it is another program's")
+				return damaged("it belongs to another program")
 			}
 			return nil
 		}
@@ -227,7 +226,7 @@ func (l layout) ensure(db *bbolt.DB) error {
 			return damaged("it has no schema version")
 		}
 		if n := binary.BigEndian.Uint32(schema); n > l.schema {
-			return fmt.Errorf("%w: schema %d, known are up to %d", ErrNewerSchema, n, l.schema)
+			return fmt.Errorf("%w: schema %d, this release supports up to %d", ErrNewerSchema, n, l.schema)
 		}
 		for _, name := range l.buckets {
 			complete = complete && tx.Bucket([]byte(name)) != nil
@@ -240,7 +239,7 @@ func (l layout) ensure(db *bbolt.DB) error {
 	return classify(db.Update(l.create))
 }
 
-// create makes what is missing: all of a new file, or the buckets that came after it.
+// create creates the missing buckets and writes the file's kind and schema.
 func (l layout) create(tx *bbolt.Tx) error {
 	meta, err := tx.CreateBucketIfNotExists(bucketMeta)
 	if err != nil {
@@ -257,7 +256,8 @@ func (l layout) create(tx *bbolt.Tx) error {
 	return meta.Put(keySchema, binary.BigEndian.AppendUint32(nil, l.schema))
 }
 
-// classify gives an error of bbolt or of the file system this package's name.
+// classify wraps an error of bbolt or the file system in the matching error of this package, if
+// there is one.
 func classify(err error) error {
 	if err == nil {
 		return nil
@@ -276,15 +276,15 @@ func classify(err error) error {
 			return fmt.Errorf("%w: %w", ours, err)
 		}
 	}
-	// bbolt keeps only the text of an error of growing the file.
+	// bbolt does not wrap the error from growing the file.
 	if strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
 		return fmt.Errorf("%w: %w", ErrDiskFull, err)
 	}
 	return err
 }
 
-// SetAside renames a damaged file, so that it can be looked at later: its name
-// with the time behind it, and a number if that is taken. Nothing is deleted.
+// SetAside renames a corrupt file so that it can be examined later. The new name includes the time,
+// and a number if that is needed to avoid overwriting a file.
 func SetAside(path string, now time.Time) (newPath string, err error) {
 	base := path + ".damaged-" + now.UTC().Format("20060102T150405Z")
 	newPath = base

@@ -15,10 +15,12 @@ import (
 	"tocsin/fsm/wire"
 )
 
-// Journal writes what a node sends into its local file, from one goroutine. Its callers
-// do not wait for the disk, unless they call Sync: a disk that hangs or is full must not
-// delay a notification (I15). All changes that wait are written in one transaction, of each
-// record only the newest state. Failed writes are retried.
+// Journal records a node's sends, overlays and offline writes in its local file. It is safe for
+// concurrent use.
+//
+// Writes are asynchronous, because a disk that hangs or is full must not delay a notification
+// (I15); only Sync waits. Pending changes are coalesced into one transaction, and failed writes are
+// retried.
 type Journal struct {
 	write        func(changes) error
 	log          *slog.Logger
@@ -27,17 +29,17 @@ type Journal struct {
 	end          context.CancelFunc
 	ended        chan struct{}
 
-	mu   sync.Mutex // guards the rest
+	mu   sync.Mutex // guards the fields below
 	next *batch
-	// fresh are the sends that neither the file nor next has a record of. Most are settled
-	// before they are due, and cost no write at all.
+	// fresh holds the sends that are in neither the file nor next. Most are settled before they are
+	// due, and so are never written.
 	fresh map[model.Token]freshSend
-	due   time.Time // zero: nothing waits
-	// failing: the last write failed.
+	due   time.Time // time of the next write; zero if nothing is pending
+	// failing is set if the last write failed.
 	failing bool
 }
 
-// changes are the new values of records, by bucket and key. nil deletes the record.
+// changes holds new values by bucket and key. A nil value deletes the record.
 type changes map[string]map[string][]byte
 
 type freshSend struct {
@@ -45,11 +47,11 @@ type freshSend struct {
 	due time.Time
 }
 
-// batch is what one transaction writes.
+// batch is the content of one transaction.
 type batch struct {
 	changes changes
 	done    chan struct{} // closed after the write
-	err     error         // of the write, valid after done
+	err     error         // valid once done is closed
 }
 
 func newBatch() *batch {
@@ -57,22 +59,22 @@ func newBatch() *batch {
 }
 
 const (
-	// maxChanges limits the changes of each bucket that wait. More are lost, and counted.
+	// maxChanges limits the pending changes per bucket. Further changes are dropped and counted.
 	maxChanges = 16_384
-	// journalRetry is the time between retries after a failure.
+	// journalRetryInterval is the time between attempts after a failed write.
 	journalRetry = 5 * time.Second
 )
 
-// The longest that a change waits for others. A message that arrived is the most urgent: it
-// is sent again if a crash comes first. The record of a message that is being sent only
-// tells the next start how long to wait, and one that is not needed any more does no harm.
+// The maximum time that each kind of change waits for others to share its write. A completed send
+// is the most urgent, because a crash would cause a duplicate. The record of a begun send only
+// tells the next process how long to wait, and an obsolete record is harmless.
 const (
 	putDelay   = 5 * time.Millisecond
 	begunDelay = 50 * time.Millisecond
 	dropDelay  = time.Second
 )
 
-// startJournal runs a journal until stop is called.
+// startJournal returns a Journal that runs until stop is called.
 func startJournal(write func(changes) error, o Options) *Journal {
 	ctx, end := context.WithCancel(context.Background())
 	metrics := promauto.With(o.Registerer)
@@ -80,25 +82,25 @@ func startJournal(write func(changes) error, o Options) *Journal {
 		write: write, log: o.logger(), end: end, ended: make(chan struct{}),
 		timer: time.NewTimer(time.Hour), next: newBatch(), fresh: make(map[model.Token]freshSend),
 		lost: metrics.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_journal_changes_lost_total", Help: "Records of sends that were not written to the local file because too many waited for it.",
+			Name: "tocsin_journal_changes_lost_total", Help: "Total number of send records that were not written to the local file because too many were pending.",
 		}),
 		failed: metrics.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_journal_writes_failed_total", Help: "Failed writes of records of sends to the local file; they are retried.",
+			Name: "tocsin_journal_writes_failed_total", Help: "Total number of failed writes of send records to the local file. Failed writes are retried.",
 		}),
 	}
 	go j.run(ctx)
 	return j
 }
 
-// stop writes what waits, once, and returns when the journal has ended.
+// stop makes one attempt to write the pending changes, and waits for the goroutine to exit.
 func (j *Journal) stop() {
 	j.end()
 	<-j.ended
 }
 
-// PutSend writes the record of a send under a claim, in place of an earlier one of its token.
-// SendBegun has to be the first of them. Nothing is written in the first 50 ms of a send: the
-// Raft log takes a quick settlement sooner than this file would.
+// PutSend records a send under a claim, replacing any earlier record with its token. The first
+// record must have the phase SendBegun. Nothing is written during the first 50 ms of a send,
+// because the Raft log records a quick settlement sooner than this file could.
 func (j *Journal) PutSend(s model.Send) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -130,25 +132,24 @@ func (j *Journal) DropSend(t model.Token) {
 	j.writeWithin(dropDelay)
 }
 
-// PutOverlay writes o in place of an earlier overlay of its key and origin.
+// PutOverlay records o, replacing any earlier overlay with the same key and origin.
 func (j *Journal) PutOverlay(o model.Overlay) {
 	j.change(bucketOverlays, overlayKey(o), wire.Encode(&o), putDelay)
 }
 
-// DropOverlay deletes the overlay of o's key and origin.
+// DropOverlay deletes the overlay with the key and origin of o.
 func (j *Journal) DropOverlay(o model.Overlay) {
 	j.change(bucketOverlays, overlayKey(o), nil, dropDelay)
 }
 
-// PutWrite writes a change that a person made without a quorum, in place of an earlier one
-// of its name.
+// PutWrite records a change that a user made without a quorum, replacing any earlier one with the
+// same name.
 func (j *Journal) PutWrite(name string, b []byte) { j.change(bucketWrites, []byte(name), b, putDelay) }
 
-// DropWrite deletes the change of that name.
+// DropWrite deletes the named change.
 func (j *Journal) DropWrite(name string) { j.change(bucketWrites, []byte(name), nil, dropDelay) }
 
-// Sync writes all changes made so far, and returns when they are on the disk. Errors: those
-// of the file, and ctx's.
+// Sync waits until all changes made so far are on disk, the write fails, or ctx is canceled.
 func (j *Journal) Sync(ctx context.Context) error {
 	j.mu.Lock()
 	j.takeFresh(begunDelay)
@@ -170,7 +171,7 @@ func (j *Journal) change(bucket, key, value []byte, delay time.Duration) {
 	j.writeWithin(delay)
 }
 
-// add puts a change into the next batch. j.mu is held.
+// add puts a change into the next batch. The caller must hold j.mu.
 func (j *Journal) add(bucket, key, value []byte) {
 	of := j.next.changes[string(bucket)]
 	if of == nil {
@@ -184,8 +185,8 @@ func (j *Journal) add(bucket, key, value []byte) {
 	of[string(key)] = value
 }
 
-// takeFresh puts the fresh sends into the next batch that are due within d, and sets the timer for
-// the others. j.mu is held.
+// takeFresh moves the fresh sends that are due within d into the next batch, and schedules a write
+// for the rest. The caller must hold j.mu.
 func (j *Journal) takeFresh(d time.Duration) {
 	now, next := time.Now(), begunDelay
 	for token, s := range j.fresh {
@@ -201,8 +202,8 @@ func (j *Journal) takeFresh(d time.Duration) {
 	}
 }
 
-// writeWithin has the next write begin after delay at the latest. While writes fail, only
-// Sync does not wait for the next retry. j.mu is held.
+// writeWithin schedules the next write no later than delay from now. While writes are failing, only
+// Sync bypasses the retry interval. The caller must hold j.mu.
 func (j *Journal) writeWithin(delay time.Duration) {
 	if j.failing && delay > 0 {
 		delay = journalRetry
@@ -226,13 +227,13 @@ func (j *Journal) run(ctx context.Context) {
 	}
 }
 
-// flush writes all changes in one transaction, with the fresh sends that are due within d.
+// flush writes all pending changes, and the fresh sends that are due within d, in one transaction.
 func (j *Journal) flush(d time.Duration) {
 	j.mu.Lock()
 	b := j.next
 	j.due = time.Time{}
 	if j.takeFresh(d); len(b.changes) > 0 {
-		j.takeFresh(putDelay) // they would need a write of their own right after this one
+		j.takeFresh(putDelay) // they would otherwise need their own write right afterwards
 	}
 	j.next = newBatch()
 	j.mu.Unlock()
@@ -243,7 +244,8 @@ func (j *Journal) flush(d time.Duration) {
 	close(b.done)
 }
 
-// wrote has a failed write retried, with what has not changed again since.
+// finishWrite records the outcome of writing b. After a failure, it requeues the changes that have
+// not been superseded.
 func (j *Journal) wrote(b *batch) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -252,7 +254,7 @@ func (j *Journal) wrote(b *batch) {
 		return
 	}
 	j.failed.Inc()
-	j.log.Warn("records of sends cannot be written to the local file; sends go on, and the write is retried", "err", b.err)
+	j.log.Warn("Failed to write send records to the local file; retrying while notifications continue", "err", b.err)
 	for bucket, of := range b.changes {
 		maps.Copy(of, j.next.changes[bucket])
 		j.next.changes[bucket] = of

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// lockFile leaves the lock to bbolt.
+// lockFile does nothing on this platform; bbolt takes the lock later.
 func lockFile(*os.File, time.Duration) error { return nil }
 
 func unlockFile(*os.File) {}

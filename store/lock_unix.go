@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// lockFile takes the lock that bbolt takes a moment later on the same open file,
-// where taking it again does nothing: what is checked in between is nobody
-// else's.
+// lockFile takes bbolt's lock early, so that no other process can write the file while it is being
+// verified. bbolt then locks the same descriptor again, which has no effect.
 func lockFile(f *os.File, wait time.Duration) error {
 	const pause = 20 * time.Millisecond
 	for ; ; wait -= pause {
@@ -28,6 +27,6 @@ func lockFile(f *os.File, wait time.Duration) error {
 	}
 }
 
-// unlockFile lets the lock go, which closing the file would not do while a
-// mapping of it is left behind.
+// unlockFile releases the lock explicitly, because closing the file does not while a mapping of it
+// is leaked.
 func unlockFile(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }

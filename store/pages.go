@@ -7,8 +7,8 @@ import (
 	"io"
 )
 
-// The form of a bbolt file, as far as it must be known to check one. Numbers
-// are in the machine's own byte order.
+// The parts of bbolt's file format that are needed to verify a file. Numbers are in native byte
+// order.
 const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
@@ -26,21 +26,20 @@ const (
 	noFreelist   = ^uint64(0)
 )
 
-// pages checks the structure of a bbolt file by reading it as a file, never as a
-// mapping. bbolt itself believes what pages say of themselves: over a damaged
-// one it panics, reads where nothing is mapped, or walks on and on while its
-// memory grows. After this check it does none of these.
+// pageChecker verifies the structure of a bbolt file with ordinary reads. bbolt trusts its pages,
+// so a corrupt one can make it panic, read unmapped memory, or loop while allocating. It does none
+// of that on a file that passes this check.
 type pages struct {
 	r       io.ReaderAt
 	size    uint64
-	page    uint64 // bytes of a page
-	limit   uint64 // the first page that is not in use
+	page    uint64 // page size in bytes
+	limit   uint64 // ID of the first unallocated page
 	visited []bool
 }
 
 type boltMeta struct{ pageSize, root, freelist, limit, txid uint64 }
 
-// checkPages checks the file r of the given size. Errors: ErrDamaged, those of r.
+// checkPages verifies the file r of the given size. It returns ErrDamaged or an error of r.
 func checkPages(r io.ReaderAt, size int64) error {
 	p := &pages{r: r, size: uint64(size)}
 	m, err := p.meta()
@@ -49,7 +48,7 @@ func checkPages(r io.ReaderAt, size int64) error {
 	}
 	p.page, p.limit = m.pageSize, m.limit
 	if m.limit > p.size/m.pageSize {
-		return damaged("it is cut off at %d bytes, of %d pages of %d", size, m.limit, m.pageSize)
+		return damaged("it is truncated at %d bytes, but should have %d pages of %d bytes", size, m.limit, m.pageSize)
 	}
 	p.visited = make([]bool, m.limit)
 	p.visited[0], p.visited[1] = true, true
@@ -65,8 +64,8 @@ func damaged(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
 }
 
-// meta is the newest valid one of the two meta pages. The page size is only known
-// from them, so the second is looked for at every size there is.
+// meta returns the newer of the valid meta pages. The offset of the second depends on the page
+// size, which only the meta pages record, so every possible size is tried.
 func (p *pages) meta() (boltMeta, error) {
 	best, err := p.metaAt(0)
 	found := err == nil
@@ -80,7 +79,7 @@ func (p *pages) meta() (boltMeta, error) {
 		return best, damaged("it has no valid meta page")
 	}
 	if best.limit < 4 || best.root < 2 || best.root >= best.limit {
-		return best, damaged("its meta page makes no sense")
+		return best, damaged("its meta page is inconsistent")
 	}
 	return best, nil
 }
@@ -104,14 +103,14 @@ func (p *pages) metaAt(offset uint64) (m boltMeta, err error) {
 		txid:     order.Uint64(b[48:]),
 	}
 	if m.pageSize < 1<<10 || m.pageSize > 1<<24 || m.pageSize&(m.pageSize-1) != 0 {
-		return m, damaged("its pages are of %d bytes", m.pageSize)
+		return m, damaged("its page size of %d bytes is invalid", m.pageSize)
 	}
 	return m, nil
 }
 
 func (p *pages) read(b []byte, offset uint64) error {
 	if offset+uint64(len(b)) > p.size {
-		return damaged("it is cut off at %d bytes", p.size)
+		return damaged("it is truncated at %d bytes", p.size)
 	}
 	if _, err := p.r.ReadAt(b, int64(offset)); err != nil {
 		return fmt.Errorf("read at %d: %w", offset, err)
@@ -119,7 +118,7 @@ func (p *pages) read(b []byte, offset uint64) error {
 	return nil
 }
 
-// load reads a page with its overflow, once.
+// load reads a page with its overflow pages. Loading a page twice is an error.
 func (p *pages) load(id uint64) (flags, count uint16, body []byte, err error) {
 	if id < 2 || id >= p.limit {
 		return 0, 0, nil, damaged("page %d is not in use", id)
@@ -131,7 +130,7 @@ func (p *pages) load(id uint64) (flags, count uint16, body []byte, err error) {
 	order := binary.NativeEndian
 	overflow := uint64(order.Uint32(head[12:]))
 	if order.Uint64(head) != id || id+overflow >= p.limit {
-		return 0, 0, nil, damaged("page %d has another's header", id)
+		return 0, 0, nil, damaged("page %d has an invalid header", id)
 	}
 	for i := id; i <= id+overflow; i++ {
 		if p.visited[i] {
@@ -157,7 +156,7 @@ func (p *pages) freelist(id uint64) error {
 		n, ids = order.Uint64(ids), ids[8:]
 	}
 	if flags != pageFreelist || n > uint64(len(ids))/8 {
-		return damaged("page %d is no list of free pages", id)
+		return damaged("page %d is not a freelist", id)
 	}
 	for ; n > 0; n, ids = n-1, ids[8:] {
 		if free := order.Uint64(ids); free < 2 || free >= p.limit {
@@ -167,7 +166,7 @@ func (p *pages) freelist(id uint64) error {
 	return nil
 }
 
-// tree checks the page of an id and all below it.
+// tree verifies the page id and all of its descendants.
 func (p *pages) tree(id uint64) error {
 	flags, count, body, err := p.load(id)
 	if err != nil {
@@ -179,7 +178,7 @@ func (p *pages) tree(id uint64) error {
 	case flags == pageLeaf:
 		return p.leaf(id, body, int(count))
 	default:
-		return damaged("page %d is of no known kind", id)
+		return damaged("page %d has an unknown type", id)
 	}
 }
 
@@ -192,7 +191,7 @@ func (p *pages) branch(id uint64, body []byte, count int) error {
 		}
 		e := body[at:]
 		if !inside(body, at, order.Uint32(e), order.Uint32(e[4:]), 0) {
-			return damaged("page %d points out of itself", id)
+			return damaged("page %d has an element out of bounds", id)
 		}
 		if err := p.tree(order.Uint64(e[8:])); err != nil {
 			return err
@@ -211,7 +210,7 @@ func (p *pages) leaf(id uint64, body []byte, count int) error {
 		e := body[at:]
 		pos, k, v := order.Uint32(e[4:]), order.Uint32(e[8:]), order.Uint32(e[12:])
 		if !inside(body, at, pos, k, v) {
-			return damaged("page %d points out of itself", id)
+			return damaged("page %d has an element out of bounds", id)
 		}
 		if order.Uint32(e)&leafIsBucket == 0 {
 			continue
@@ -224,11 +223,10 @@ func (p *pages) leaf(id uint64, body []byte, count int) error {
 	return nil
 }
 
-// bucket checks a bucket, which is in pages of its own or, if small, in the value
-// itself.
+// bucket verifies a bucket, which either has its own pages or is inlined in value.
 func (p *pages) bucket(id uint64, value []byte) error {
 	if len(value) < bucketHeader {
-		return damaged("page %d has a bucket cut short", id)
+		return damaged("page %d has a truncated bucket", id)
 	}
 	order := binary.NativeEndian
 	if root := order.Uint64(value); root != 0 {
@@ -236,13 +234,13 @@ func (p *pages) bucket(id uint64, value []byte) error {
 	}
 	inline := value[bucketHeader:]
 	if len(inline) < pageHeader || order.Uint16(inline[8:]) != pageLeaf {
-		return damaged("page %d has a bucket cut short", id)
+		return damaged("page %d has a truncated bucket", id)
 	}
 	return p.leaf(id, inline, int(order.Uint16(inline[10:])))
 }
 
-// inside reports whether key and value of the element at a place, pos behind
-// it, are in the page.
+// inBounds reports whether an element's key and value lie within the page. The element is at offset
+// at, and its data starts pos bytes later.
 func inside(body []byte, at int, pos, k, v uint32) bool {
 	return uint64(at)+uint64(pos)+uint64(k)+uint64(v) <= uint64(len(body)) && pos >= elementBytes
 }

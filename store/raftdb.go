@@ -13,9 +13,8 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// OpenRaftDB checks and opens the file of Raft's entries and votes, and creates it if it is missing.
-//
-// Errors: ErrLocked, ErrDamaged, ErrDiskFull, those of the disk.
+// OpenRaftDB verifies and opens the file with Raft's log and votes, or creates it if it is missing.
+// It may return ErrLocked, ErrDamaged or ErrDiskFull.
 func OpenRaftDB(path string, o Options) (*raftboltdb.BoltStore, error) {
 	if err := checkRaftDB(path, o); errors.Is(err, fs.ErrNotExist) {
 		if err := createRaftDB(path, o); err != nil {
@@ -27,9 +26,8 @@ func OpenRaftDB(path string, o Options) (*raftboltdb.BoltStore, error) {
 	return openRaftDB(path, o, false)
 }
 
-// ReadRaftDB checks and opens that file, for reading only.
-//
-// Errors: ErrLocked, ErrDamaged, fs.ErrNotExist, those of the disk.
+// ReadRaftDB is like OpenRaftDB, but opens the file read-only. It returns fs.ErrNotExist if it is
+// missing.
 func ReadRaftDB(path string) (*raftboltdb.BoltStore, error) {
 	if err := checkRaftDB(path, Options{}); err != nil {
 		return nil, err
@@ -37,11 +35,12 @@ func ReadRaftDB(path string) (*raftboltdb.BoltStore, error) {
 	return openRaftDB(path, Options{}, true)
 }
 
-// raftBolt leaves out the list of free pages: it is long after a cut, and each commit would write it.
+// raftBolt returns the bbolt options for the Raft log. The freelist is not stored, because it is
+// long after a compaction and every commit would rewrite it.
 func (o Options) raftBolt(readOnly bool) *bbolt.Options {
 	b := o.bolt()
 	b.NoFreelistSync, b.ReadOnly = true, readOnly
-	b.InitialMmapSize = 0 // no reader stays for long
+	b.InitialMmapSize = 0 // there are no long-lived readers
 	return b
 }
 
@@ -53,7 +52,7 @@ func openRaftDB(path string, o Options, readOnly bool) (*raftboltdb.BoltStore, e
 	return db, nil
 }
 
-// createRaftDB leaves a whole file or none, also if the disk is full.
+// createRaftDB creates the file atomically, so that a full disk cannot leave a partial one.
 func createRaftDB(path string, o Options) error {
 	draft := path + suffixDraft
 	if err := removeIfThere(draft); err != nil {
@@ -72,7 +71,8 @@ func createRaftDB(path string, o Options) error {
 	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
-// checkRaftDB checks what raft-boltdb takes for granted: the pages, and its two buckets.
+// checkRaftDB verifies what raft-boltdb assumes: the page structure, and that its two buckets
+// exist.
 func checkRaftDB(path string, o Options) error {
 	if info, err := os.Stat(path); err != nil {
 		return err
@@ -80,14 +80,14 @@ func checkRaftDB(path string, o Options) error {
 		return fmt.Errorf("open %s: %w", path, damaged("it is empty"))
 	}
 	b := o.raftBolt(true)
-	b.PreLoadFreelist = true // later bbolt would do that on a goroutine of its own, and panic there
+	b.PreLoadFreelist = true // otherwise bbolt loads it later, on a goroutine where a panic is fatal
 	db, err := openChecked(path, b)
 	if err != nil {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
 	return errors.Join(db.View(func(tx *bbolt.Tx) error {
 		if tx.Bucket([]byte("logs")) == nil || tx.Bucket([]byte("conf")) == nil {
-			return fmt.Errorf("open %s: %w", path, damaged("it is no log of Raft"))
+			return fmt.Errorf("open %s: %w", path, damaged("it is not a Raft log"))
 		}
 		return nil
 	}), db.Close())

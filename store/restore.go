@@ -14,13 +14,11 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Restore replaces the whole state by a snapshot. check looks at the new state
-// before it takes the old one's place; nil = no look. Whatever fails, the old
-// state stays and is served on.
+// Restore replaces the whole state with the snapshot in r. If check is not nil, it can reject the
+// new state before it takes effect. On error, the old state remains in use.
 //
-// Errors: ErrNotSnapshot, ErrNewerSchema, ErrOtherCluster (unless this state
-// has no cluster yet), ErrDamaged, ErrDiskFull, ErrClosed, that of check, those
-// of r and of the disk.
+// It may return ErrNotSnapshot, ErrNewerSchema, ErrDamaged, ErrDiskFull or ErrClosed, and returns
+// ErrOtherCluster if the state has a cluster ID that differs from the snapshot's.
 func (s *State) Restore(r io.Reader, check func(*Tx) error) error {
 	s.db.write.Lock()
 	defer s.db.write.Unlock()
@@ -33,7 +31,7 @@ func (s *State) Restore(r io.Reader, check func(*Tx) error) error {
 }
 
 func (s *State) restore(r io.Reader, look func(*Tx) error) error {
-	// No reader may see changes of the old state on top of the new file.
+	// Flush first, so that no reader sees the old state's changes on top of the new file.
 	if err := s.commit(s.unsynced.Load()); err != nil {
 		return err
 	}
@@ -52,7 +50,7 @@ func (s *State) restore(r io.Reader, look func(*Tx) error) error {
 		return err
 	}
 	if mine.Cluster != "" && h.Cluster != mine.Cluster {
-		return fmt.Errorf("%w: of %q, not of %q", ErrOtherCluster, h.Cluster, mine.Cluster)
+		return fmt.Errorf("%w: its ID is %q, not %q", ErrOtherCluster, h.Cluster, mine.Cluster)
 	}
 	return s.db.replace(func(db *bbolt.DB) error {
 		if err := db.Update(stateLayout.create); err != nil {
@@ -68,7 +66,7 @@ func (s *State) restore(r io.Reader, look func(*Tx) error) error {
 	})
 }
 
-// fill copies the records of a snapshot into db and checks its checksum.
+// copyRecords copies the records of a snapshot into db, and verifies its checksum.
 func fill(db *bbolt.DB, in *sumReader, h Header) error {
 	for left := h.Length; left > 0; {
 		err := db.Update(func(tx *bbolt.Tx) error {
@@ -89,7 +87,7 @@ func fill(db *bbolt.DB, in *sumReader, h Header) error {
 	return checkSum(in)
 }
 
-// checkSum compares the checksum behind what was read.
+// verifyChecksum compares the checksum of the data read so far with the one that follows it.
 func checkSum(in *sumReader) error {
 	want := in.sum.Sum(nil)
 	var got [sha256.Size]byte
@@ -102,36 +100,36 @@ func checkSum(in *sumReader) error {
 	return nil
 }
 
-// copyRecord copies one record of at most left bytes and says how long it was.
+// copyRecord copies one record of at most left bytes, and returns its length.
 func copyRecord(tx *bbolt.Tx, in *sumReader, left uint64) (uint64, error) {
 	bucket, b, k, n, err := readRecord(in, left)
 	if err != nil {
 		return 0, err
 	}
-	// Snapshots ascend, so pages may be filled to the brim.
+	// Records arrive in ascending order, so pages can be almost full.
 	to := tx.Bucket([]byte(stateLayout.buckets[bucket]))
 	to.FillPercent = 0.9
 	return n, to.Put(b[:k:k], b[k:])
 }
 
-// readRecord reads one record of at most left bytes: its bucket, its key and
-// value in one piece with where the key ends, and how long it was.
+// readRecord reads one record of at most left bytes. b holds its key followed by its value, k is
+// the length of the key, and n is the number of bytes read.
 func readRecord(in *sumReader, left uint64) (bucket byte, b []byte, k int, n uint64, err error) {
 	start := in.n
 	if bucket, err = in.ReadByte(); err != nil {
-		return 0, nil, 0, 0, cutOff(err)
+		return 0, nil, 0, 0, eofAsDamage(err)
 	}
 	key, err := binary.ReadUvarint(in)
 	if err != nil {
-		return 0, nil, 0, 0, cutOff(err)
+		return 0, nil, 0, 0, eofAsDamage(err)
 	}
 	value, err := binary.ReadUvarint(in)
 	if err != nil {
-		return 0, nil, 0, 0, cutOff(err)
+		return 0, nil, 0, 0, eofAsDamage(err)
 	}
 	if int(bucket) >= len(stateLayout.buckets) || key == 0 || key > bbolt.MaxKeySize || value > maxRecordBytes ||
 		in.n-start+key+value > left {
-		return 0, nil, 0, 0, fmt.Errorf("%w: a record makes no sense", ErrDamaged)
+		return 0, nil, 0, 0, fmt.Errorf("%w: a record header is invalid", ErrDamaged)
 	}
 	b = make([]byte, key+value)
 	if err := readFull(in, b); err != nil {
@@ -140,15 +138,15 @@ func readRecord(in *sumReader, left uint64) (bucket byte, b []byte, k int, n uin
 	return bucket, b, int(key), in.n - start, nil
 }
 
-// examine reads every record of a new state, so that nothing which cannot be
-// read takes the place of something that can.
+// verifyState decodes every record of a restored state, so that an unreadable state never replaces
+// a readable one.
 func examine(tx *Tx, h Header, look func(*Tx) error) error {
 	m, err := tx.Meta()
 	if err != nil {
 		return err
 	}
 	if m.Cluster != h.Cluster || m.Index != h.Index || m.Term != h.Term {
-		return fmt.Errorf("%w: its header is not that of its records", ErrDamaged)
+		return fmt.Errorf("%w: its header does not match its records", ErrDamaged)
 	}
 	for _, read := range []func() error{
 		func() error { return readable(tx.Configs()) },
@@ -169,7 +167,7 @@ func examine(tx *Tx, h Header, look func(*Tx) error) error {
 	return look(tx)
 }
 
-// readable is the error of the first record that cannot be read.
+// firstError returns the first error that records yields.
 func readable[T any](records iter.Seq2[T, error]) error {
 	for _, err := range records {
 		if err != nil {
@@ -179,14 +177,14 @@ func readable[T any](records iter.Seq2[T, error]) error {
 	return nil
 }
 
-func cutOff(err error) error {
+func eofAsDamage(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%w: it is truncated", ErrDamaged)
 	}
 	return err
 }
 
-// sumReader counts and sums what goes through it.
+// sumReader counts and hashes the bytes that it reads.
 type sumReader struct {
 	r   *bufio.Reader
 	sum hash.Hash

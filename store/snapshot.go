@@ -14,8 +14,7 @@ import (
 	"tocsin/fsm/wire"
 )
 
-// SnapshotFormat is the version of the snapshot's own form, beside the Schema
-// of what is in it.
+// snapshotFormat is the version of the snapshot's framing. [Schema] is the version of its content.
 const SnapshotFormat = 1
 
 const (
@@ -24,26 +23,26 @@ const (
 	maxRecordBytes  = 128 << 20
 )
 
-// Header stands before the records of a snapshot.
+// Header precedes the records of a snapshot.
 type Header struct {
-	// Format is that of the snapshot, Schema that of the state in it.
+	// Format is the version of the framing, and Schema that of the records.
 	Format, Schema uint16
 	Cluster        model.ClusterID
 	Index, Term    uint64
-	// Length is how many bytes of records follow; 32 bytes of SHA-256 over all
-	// that came before end the snapshot.
+	// Length is the total size of the records in bytes. They are followed by the SHA-256 of the
+	// header and the records.
 	Length uint64
 }
 
-// Snapshot is a read transaction, held until Release: the state at one index.
-// Its methods are for one goroutine.
+// Snapshot is a read transaction on the state that stays open until Release. It is not safe for
+// concurrent use.
 type Snapshot struct {
 	tx   *Tx
 	end  func() error
 	meta Meta
 }
 
-// Snapshot holds the state as it is now.
+// Snapshot pins the current state.
 func (s *State) Snapshot() (*Snapshot, error) {
 	tx, end, err := s.begin()
 	if err != nil {
@@ -56,10 +55,10 @@ func (s *State) Snapshot() (*Snapshot, error) {
 	return snap, nil
 }
 
-// Meta is what the held state says of itself.
+// Meta returns the metadata of the pinned state.
 func (s *Snapshot) Meta() Meta { return s.meta }
 
-// Release lets the state go. Releasing twice does nothing.
+// Release ends the transaction. It may be called more than once.
 func (s *Snapshot) Release() error {
 	if s.tx == nil {
 		return nil
@@ -68,7 +67,7 @@ func (s *Snapshot) Release() error {
 	return s.end()
 }
 
-// WriteTo streams header, records and checksum. It may be called again.
+// WriteTo writes the header, records and checksum to w. It may be called more than once.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	if s.tx == nil {
 		return 0, fmt.Errorf("write a snapshot: %w", ErrClosed)
@@ -116,8 +115,8 @@ func (s *Snapshot) write(w *bufio.Writer) error {
 	})
 }
 
-// records walks all records, bucket by bucket, key by key: equal states are
-// equal bytes, whatever happened in the file before.
+// records visits all records in bucket and key order, so that equal states produce equal bytes
+// regardless of the file's history.
 func (s *Snapshot) records(each func(bucket byte, k, v []byte) error) error {
 	for i := range stateLayout.buckets {
 		for k, v := range s.tx.ascend(bucket(i)) {
@@ -147,17 +146,6 @@ func writeHeader(w io.Writer, h Header) error {
 	return err
 }
 
-// ReadHeader reads the header of a snapshot and nothing behind it.
-//
-// Errors: ErrNotSnapshot, ErrNewerSchema, ErrDamaged, those of r.
-func ReadHeader(r io.Reader) (Header, error) {
-	h, err := readHeader(r)
-	if err != nil {
-		return Header{}, fmt.Errorf("read the header of a snapshot: %w", err)
-	}
-	return h, nil
-}
-
 func readHeader(r io.Reader) (h Header, err error) {
 	fixed := make([]byte, len(snapshotMagic)+6)
 	if err := readFull(r, fixed); err != nil {
@@ -172,11 +160,11 @@ func readHeader(r io.Reader) (h Header, err error) {
 	n := binary.BigEndian.Uint16(rest[4:])
 	switch {
 	case h.Format == 0 || h.Schema == 0 || n > maxClusterBytes:
-		return h, fmt.Errorf("%w: its header makes no sense", ErrDamaged)
+		return h, fmt.Errorf("%w: its header is invalid", ErrDamaged)
 	case h.Format > SnapshotFormat:
-		return h, fmt.Errorf("%w: format %d, known are up to %d", ErrNewerSchema, h.Format, SnapshotFormat)
+		return h, fmt.Errorf("%w: format %d, this release supports up to %d", ErrNewerSchema, h.Format, SnapshotFormat)
 	case h.Schema > Schema:
-		return h, fmt.Errorf("%w: schema %d, known are up to %d", ErrNewerSchema, h.Schema, Schema)
+		return h, fmt.Errorf("%w: schema %d, this release supports up to %d", ErrNewerSchema, h.Schema, Schema)
 	}
 	rest = make([]byte, int(n)+24)
 	if err := readFull(r, rest); err != nil {
@@ -189,13 +177,10 @@ func readHeader(r io.Reader) (h Header, err error) {
 	return h, nil
 }
 
-// readFull reads all of b; an end before that is damage.
+// readFull is like io.ReadFull, but reports an early end as ErrDamaged.
 func readFull(r io.Reader, b []byte) error {
 	_, err := io.ReadFull(r, b)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it is truncated", ErrDamaged)
-	}
-	return err
+	return eofAsDamage(err)
 }
 
 type sumWriter struct {
@@ -211,27 +196,22 @@ func (w *sumWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Summary is what a snapshot holds.
+// Summary describes the content of a snapshot.
 type Summary struct {
 	Header Header
 	Meta   Meta
-	// ConfigRev is the newest version of the configuration, 0 if there is none;
-	// Claims are the entries with a live claim.
+	// ConfigRev is the newest configuration version, or 0. Claims is the number of live claims.
 	ConfigRev uint64
 	Claims    uint64
-	// Counts are the records by bucket: configs, silences, entries, nodes,
-	// history, and those of newer schemas.
+	// Counts holds the number of records in each bucket.
 	Counts map[string]uint64
 	// Bytes and Sum are the length and the SHA-256 of the whole snapshot.
 	Bytes int64
 	Sum   [sha256.Size]byte
 }
 
-// Summarize reads a snapshot to its end and checks it: every
-// record is read as it would be for a restore, and the checksum is compared. It
-// makes no file.
-//
-// Errors: ErrNotSnapshot, ErrNewerSchema, ErrDamaged, those of r.
+// Summarize reads a snapshot and verifies it as a restore would, without creating a file. It may
+// return ErrNotSnapshot, ErrNewerSchema or ErrDamaged.
 func Summarize(r io.Reader) (Summary, error) {
 	whole := &sumWriter{w: io.Discard, sum: sha256.New()}
 	in := &sumReader{r: bufio.NewReaderSize(io.TeeReader(r, whole), 1<<16), sum: sha256.New()}
@@ -271,12 +251,12 @@ func (s *Summary) read(in *sumReader) (err error) {
 		return fmt.Errorf("%w: it has trailing data", ErrDamaged)
 	}
 	if m, h := s.Meta, s.Header; m.Cluster != h.Cluster || m.Index != h.Index || m.Term != h.Term {
-		return fmt.Errorf("%w: its header is not that of its records", ErrDamaged)
+		return fmt.Errorf("%w: its header does not match its records", ErrDamaged)
 	}
 	return nil
 }
 
-// count reads one record and counts it.
+// count decodes one record and adds it to the summary.
 func (s *Summary) count(bucket string, key, value []byte) (err error) {
 	s.Counts[bucket]++
 	switch bucket {

@@ -11,39 +11,38 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// State is the replicated state: a file, and in memory the changes that the file does not have
-// yet. Readers see both as one. The file always has the state after some Update, so whoever has
-// the later ones in a log can make them again after a crash.
+// State stores the replicated state. It consists of a file and the changes in memory that are not
+// synced yet; readers see both as one. The file always holds the result of some Update, so the
+// later ones can be replayed from the Raft log after a crash.
 //
-// Its methods may be called from any goroutine. Locks: db.write before updating.
+// A State is safe for concurrent use.
 type State struct {
 	db *database
 
-	// updating is held to replace unsynced. A tree that is stored there never changes.
+	// updateMu is held to replace unsynced, and is acquired after db.writeMu. A tree is immutable
+	// once it is stored in unsynced.
 	updating sync.Mutex
 	unsynced atomic.Pointer[btree.BTreeG[*change]]
 }
 
-// change is the newest value of a record that is not synced.
+// change is the newest unsynced value of a record.
 type change struct {
 	bucket     bucket
 	key, value []byte
 	deleted    bool
 }
 
-// maxUnsynced bounds the changes in memory. An Update that finds as many syncs first.
+// maxUnsynced limits the changes in memory. An Update that finds this many syncs first.
 const maxUnsynced = 1 << 16
 
 func newUnsynced() *btree.BTreeG[*change] {
 	return btree.NewBTreeGOptions(func(a, b *change) bool {
 		return a.bucket < b.bucket || a.bucket == b.bucket && bytes.Compare(a.key, b.key) < 0
-	}, btree.Options{NoLocks: true, Degree: 8}) // small nodes: each Update copies some
+	}, btree.Options{NoLocks: true, Degree: 8}) // small nodes, because each Update copies some
 }
 
-// OpenState opens the state file at path and creates it, with its folder, if
-// it is missing. Everything in the file is checked.
-//
-// Errors: ErrLocked, ErrDamaged, ErrNewerSchema, ErrDiskFull.
+// OpenState verifies and opens the state file at path, creating it and its directory if necessary.
+// It may return ErrLocked, ErrDamaged, ErrNewerSchema or ErrDiskFull.
 func OpenState(path string, o Options) (*State, error) {
 	db, err := openDatabase(path, o, stateLayout)
 	if err != nil {
@@ -54,13 +53,12 @@ func OpenState(path string, o Options) (*State, error) {
 	return s, nil
 }
 
-// Path is where the file is.
+// Path returns the path of the file.
 func (s *State) Path() string { return s.db.path }
 
-// Update runs fn in the one write transaction. If fn returns nil, readers see all that it wrote,
-// and the next Sync brings it to the disk. On an error nothing that fn wrote is in effect.
-//
-// Errors: that of fn, those of Sync.
+// Update runs fn in a write transaction, of which there is only one at a time. If fn returns nil,
+// its writes become visible to readers, and durable with the next Sync. Otherwise they are
+// discarded.
 func (s *State) Update(fn func(*Tx) error) error {
 	if s.unsynced.Load().Len() >= maxUnsynced {
 		if err := s.Sync(); err != nil {
@@ -80,8 +78,6 @@ func (s *State) Update(fn func(*Tx) error) error {
 }
 
 // View runs fn in a read transaction.
-//
-// Errors: that of fn, ErrClosed.
 func (s *State) View(fn func(*Tx) error) error {
 	tx, end, err := s.begin()
 	if err != nil {
@@ -91,10 +87,10 @@ func (s *State) View(fn func(*Tx) error) error {
 	return fn(tx)
 }
 
-// begin holds the state as it is, until end is called.
+// begin starts a read transaction, which the caller must finish by calling end.
 func (s *State) begin() (_ *Tx, end func() error, err error) {
 	for {
-		// If the changes are the same before and after, the file has nothing newer than they are.
+		// If unsynced is the same before and after, the file holds nothing newer than it.
 		unsynced := s.unsynced.Load()
 		h, err := s.db.acquire()
 		if err != nil {
@@ -112,10 +108,9 @@ func (s *State) begin() (_ *Tx, end func() error, err error) {
 	}
 }
 
-// Sync writes all updates so far to the file, in one transaction. Updates and readers go on
-// meanwhile. After a failure the changes stay in memory, for the next Sync.
-//
-// Errors: ErrDiskFull, ErrClosed, those of the disk.
+// Sync writes all updates so far to the file in one transaction, without blocking readers or
+// further updates. After a failure, such as ErrDiskFull, the changes stay in memory for the next
+// Sync.
 func (s *State) Sync() error {
 	if s.unsynced.Load().Len() == 0 {
 		return nil // without waiting for a restore
@@ -141,14 +136,14 @@ func (s *State) Sync() error {
 	return nil
 }
 
-// commit writes changes to the file. The caller holds db.write.
+// commit writes changes to the file. The caller must hold s.db.writeMu.
 func (s *State) commit(changes *btree.BTreeG[*change]) error {
 	if changes.Len() == 0 {
 		return nil
 	}
 	return classify(s.db.use(func(db *bbolt.DB) error {
 		return db.Update(func(tx *bbolt.Tx) (err error) {
-			// Rows only come at the end, so their pages need no room.
+			// These buckets are only appended to, so their pages need no free space.
 			bucketHistory.in(tx).FillPercent, bucketAudit.in(tx).FillPercent = 1, 1
 			changes.Scan(func(c *change) bool {
 				if b := c.bucket.in(tx); c.deleted {
@@ -163,15 +158,14 @@ func (s *State) commit(changes *btree.BTreeG[*change]) error {
 	}))
 }
 
-// Shrink gives the file's space back if three quarters of it are free. Sync waits meanwhile.
-// A failure is logged.
+// Shrink compacts the file if three quarters of it are free. It blocks Sync, and logs any failure.
 func (s *State) Shrink() { s.db.shrink() }
 
-// Size is how many bytes the file has, and how many of them hold nothing.
+// Size returns the allocated size of the file and the free part of it, in bytes.
 func (s *State) Size() (bytes, free int64, err error) { return s.db.size() }
 
-// Close syncs and closes the file, at once or when the last snapshot is released. Closing
-// twice does nothing.
+// Close syncs the file, and closes it once the last snapshot has been released. It may be called
+// more than once.
 func (s *State) Close() error {
 	err := s.Sync()
 	if errors.Is(err, ErrClosed) {

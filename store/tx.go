@@ -9,21 +9,20 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Schema is the version of the state file's layout. A file of a newer one is refused,
-// and so is a snapshot of it. When a second one comes, a file must keep the first until
-// it holds what the first cannot: in a rolling upgrade, older nodes get snapshots from
-// newer ones.
+// Schema is the version of the state file's layout. Files and snapshots with a newer one are
+// rejected. If a second version is added, a file must keep the first until it holds data that needs
+// the second, because older nodes receive snapshots from newer ones during a rolling upgrade.
 const Schema = 1
 
-// The buckets of the state file. Snapshots name them by their place in this
-// list, so it only ever grows at its end.
+// stateLayout lists the buckets of the state file. Snapshots refer to them by index, so new ones
+// must be appended.
 var stateLayout = layout{
 	kind:    "state",
 	schema:  Schema,
 	buckets: []string{"state", "configs", "silences", "entries", "nodes", "history", "records", "audit"},
 }
 
-// bucket is a place in stateLayout's list.
+// bucket is an index into stateLayout.buckets.
 type bucket uint8
 
 const (
@@ -43,10 +42,11 @@ func (b bucket) name() []byte { return []byte(stateLayout.buckets[b]) }
 
 func (b bucket) in(tx *bbolt.Tx) *bbolt.Bucket { return tx.Bucket(b.name()) }
 
-// Tx is a transaction on the state. It is valid inside the call that it was passed to, in one
-// goroutine. Records that it returns are copies. Nothing may be written inside a loop over records.
+// Tx is a transaction on the state. It is valid only during the call that received it, and is not
+// safe for concurrent use. The records that it returns are copies. It must not be written to while
+// its records are being iterated.
 type Tx struct {
-	file     *bbolt.Tx // only reads
+	file     *bbolt.Tx // always read-only
 	unsynced *btree.BTreeG[*change]
 	writable bool
 
@@ -54,7 +54,7 @@ type Tx struct {
 }
 
 func (t *Tx) put(b bucket, key, value []byte) error {
-	// A record that the file refuses would make every Sync fail.
+	// A key that bbolt rejects would make every Sync fail.
 	if len(key) == 0 || len(key) > bbolt.MaxKeySize {
 		return fmt.Errorf("write to %s: a key of %d bytes is not allowed", b.name(), len(key))
 	}
@@ -86,7 +86,7 @@ func (t *Tx) get(b bucket, key []byte) []byte {
 	return b.in(t.file).Get(key)
 }
 
-// ascend yields the keys and values of a bucket, lowest first.
+// ascend yields the keys and values of a bucket in ascending order.
 func (t *Tx) ascend(b bucket) iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
 		c := b.in(t.file).Cursor()
@@ -96,7 +96,8 @@ func (t *Tx) ascend(b bucket) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// descend yields the records whose keys are numbers below before, highest first; 0 = all.
+// descend yields the records of a bucket with numeric keys in descending order. If before is not 0,
+// it starts below that key.
 func (t *Tx) descend(b bucket, before uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
 		from, c := number(before-1), b.in(t.file).Cursor()
@@ -110,9 +111,9 @@ func (t *Tx) descend(b bucket, before uint64) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// walk merges the file's records with the unsynced changes.
+// mergeCursor merges the file's records with the unsynced changes.
 type walk struct {
-	order      int    // 1: up, -1: down
+	order      int    // 1 for ascending, -1 for descending
 	key, value []byte // the file's next record; key is nil after the last
 	next       func() (k, v []byte)
 	changes    func(from *change, each func(*change) bool)
@@ -132,7 +133,7 @@ func (w *walk) run(from *change, yield func(k, v []byte) bool) {
 	}
 }
 
-// fileUpTo yields the file's records before key, and skips that of key.
+// fileUpTo yields the file's records that come before key, and skips the record with that key.
 func (w *walk) fileUpTo(key []byte, yield func(k, v []byte) bool) (more bool) {
 	for ; w.key != nil && bytes.Compare(w.key, key) != w.order; w.key, w.value = w.next() {
 		if !bytes.Equal(w.key, key) && !yield(w.key, w.value) {

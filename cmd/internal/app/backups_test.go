@@ -62,7 +62,7 @@ func TestRestoreOfARunningCluster(t *testing.T) {
 
 		before := l.nodes[0].Machine().View()
 		for what, bad := range map[string]string{
-			"it is cut off": backup[:len(backup)/2], "not a backup made by tocsin": "x", "the backup is damaged": backup[:len(backup)/2] + "?" + backup[len(backup)/2+1:],
+			"it is truncated": backup[:len(backup)/2], "not a backup made by tocsin": "x", "the backup is damaged": backup[:len(backup)/2] + "?" + backup[len(backup)/2+1:],
 		} {
 			if w := l.nodes[0].do("POST", adminPath+"/snapshot/restore", bad); w.Code != 422 || !strings.Contains(w.Body.String(), what) {
 				t.Errorf("%s: %d %s", what, w.Code, w.Body)

@@ -68,7 +68,7 @@ func TestSnapshotFiles(t *testing.T) {
 	golden(t, "snapshot_inspect.txt", run("", "snapshot", "inspect", whole).out)
 	n := newFakeNode(t, nil)
 	for _, c := range []struct{ path, want string }{
-		{cut, "it is cut off\nHint: use another backup"}, {text, "not a backup made by tocsin"}, {bad, "the backup is damaged"}, {dir + "/none", "no such file"},
+		{cut, "it is truncated\nHint: use another backup"}, {text, "not a backup made by tocsin"}, {bad, "the backup is damaged"}, {dir + "/none", "no such file"},
 	} {
 		for _, args := range [][]string{{"inspect", c.path}, {"restore", c.path, "--address", n.URL}, {"restore", c.path, "--storage.path", dir + "/data"}} {
 			if got := run("", append([]string{"snapshot"}, args...)...); got.code != 1 || !strings.Contains(got.err, c.want) {

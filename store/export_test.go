@@ -1,0 +1,4 @@
+package store
+
+// ReadHeader reads the header of a snapshot.
+var ReadHeader = readHeader
