@@ -117,7 +117,7 @@ func TestWithdrawnOverlayIsForgotten(t *testing.T) {
 			t.Errorf("still known: %+v", got)
 		}
 		time.Sleep(time.Minute)
-		if kept, err := n.local.Overlays(); err != nil || len(kept) > 0 {
+		if kept, err := n.local.Journal.Overlays(); err != nil || len(kept) > 0 {
 			t.Errorf("still in the file: %+v, %v", kept, err)
 		}
 		if _, ok := nodes[1].Ledger.Entry(doubt.Key); ok {

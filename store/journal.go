@@ -1,15 +1,18 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"go.etcd.io/bbolt"
 
 	"tocsin/fsm/model"
 	"tocsin/fsm/wire"
@@ -22,6 +25,8 @@ import (
 // (I15); only Sync waits. Pending changes are coalesced into one transaction, and failed writes are
 // retried.
 type Journal struct {
+	// db is for reading. Changes go through write, which tests replace.
+	db           *database
 	write        func(changes) error
 	log          *slog.Logger
 	timer        *time.Timer // fires when the next write is due
@@ -43,8 +48,8 @@ type Journal struct {
 type changes map[string]map[string][]byte
 
 type freshSend struct {
-	model.Send
-	due time.Time
+	send model.Send
+	due  time.Time
 }
 
 // batch is the content of one transaction.
@@ -75,11 +80,11 @@ const (
 )
 
 // startJournal returns a Journal that runs until stop is called.
-func startJournal(write func(changes) error, o Options) *Journal {
+func startJournal(db *database, write func(changes) error, o Options) *Journal {
 	ctx, end := context.WithCancel(context.Background())
 	metrics := promauto.With(o.Registerer)
 	j := &Journal{
-		write: write, log: o.logger(), end: end, ended: make(chan struct{}),
+		db: db, write: write, log: o.logger(), end: end, ended: make(chan struct{}),
 		timer: time.NewTimer(time.Hour), next: newBatch(), fresh: make(map[model.Token]freshSend),
 		lost: metrics.NewCounter(prometheus.CounterOpts{
 			Name: "tocsin_journal_changes_lost_total", Help: "Total number of send records that were not written to the local file because too many were pending.",
@@ -194,7 +199,7 @@ func (j *Journal) takeFresh(d time.Duration) {
 			next = min(next, left)
 			continue
 		}
-		j.addSend(s.Send)
+		j.addSend(s.send)
 		delete(j.fresh, token)
 	}
 	if len(j.fresh) > 0 {
@@ -260,4 +265,58 @@ func (j *Journal) wrote(b *batch) {
 		j.next.changes[bucket] = of
 	}
 	j.writeWithin(journalRetry)
+}
+
+// Overlays returns the overlays on disk, sorted by key and origin.
+func (j *Journal) Overlays() ([]model.Overlay, error) {
+	var all []model.Overlay
+	err := j.db.view(func(tx *bbolt.Tx) error {
+		return tx.Bucket(bucketOverlays).ForEach(func(_, v []byte) error {
+			o, err := decode[model.Overlay](bucketOverlays, v)
+			if err == nil {
+				all = append(all, *o)
+			}
+			return err
+		})
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the overlays: %w", classify(err))
+	}
+	slices.SortFunc(all, func(a, b model.Overlay) int {
+		return cmp.Or(a.Key.Compare(b.Key), cmp.Compare(a.Origin, b.Origin))
+	})
+	return all, nil
+}
+
+// Writes returns the changes on disk that were passed to PutWrite.
+func (j *Journal) Writes() ([][]byte, error) {
+	var all [][]byte
+	err := j.db.view(func(tx *bbolt.Tx) error {
+		return tx.Bucket(bucketWrites).ForEach(func(_, v []byte) error {
+			all = append(all, slices.Clone(v))
+			return nil
+		})
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the changes made without a quorum: %w", classify(err))
+	}
+	return all, nil
+}
+
+// Sends returns the send records on disk, sorted by token.
+func (j *Journal) Sends() ([]model.Send, error) {
+	var all []model.Send
+	err := j.db.view(func(tx *bbolt.Tx) error {
+		return tx.Bucket(bucketSends).ForEach(func(_, v []byte) error {
+			s, err := decode[model.Send](bucketSends, v)
+			if err == nil {
+				all = append(all, *s)
+			}
+			return err
+		})
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the send records: %w", classify(err))
+	}
+	return all, nil
 }

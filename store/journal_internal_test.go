@@ -75,7 +75,7 @@ func withJournal(t *testing.T, test func(t *testing.T, j *Journal, d *disk)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		d := &disk{kept: make(changes)}
-		j := startJournal(d.write, Options{})
+		j := startJournal(nil, d.write, Options{})
 		defer j.stop()
 		test(t, j, d)
 	})

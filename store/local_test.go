@@ -62,15 +62,15 @@ func TestOverlays(t *testing.T) {
 	for _, o := range []model.Overlay{
 		overlay(k2, "n1", 1, 1), overlay(k1, "n1", 1, 2), overlay(k1, "n1", 1, 5), overlay(k1, "n2", 9, 1),
 	} {
-		l.PutOverlay(o)
+		l.Journal.PutOverlay(o)
 	}
-	if err := l.Sync(t.Context()); err != nil {
+	if err := l.Journal.Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	want := []model.Overlay{overlay(k1, "n1", 1, 5), overlay(k1, "n2", 9, 1), overlay(k2, "n1", 1, 1)}
 	check := func(when string) {
 		t.Helper()
-		if got, err := l.Overlays(); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := l.Journal.Overlays(); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, %v", when, got, err)
 		}
 	}
@@ -80,8 +80,8 @@ func TestOverlays(t *testing.T) {
 	}
 	l = openLocal(t, path, time.Unix(1, 0))
 	check("after opening again")
-	l.DropOverlay(want[0])
-	if err := l.Sync(t.Context()); err != nil {
+	l.Journal.DropOverlay(want[0])
+	if err := l.Journal.Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	want = want[1:]

@@ -23,24 +23,24 @@ func TestSends(t *testing.T) {
 		Settlement: model.Settlement{Key: key, Token: model.Token{2}, Firing: model.NewAlertSet(3, 4)},
 	}
 	for _, s := range []model.Send{done, begun, {Key: key, Token: model.Token{3}}} {
-		l.PutSend(s)
+		l.Journal.PutSend(s)
 	}
-	l.DropSend(model.Token{3})
-	l.DropSend(model.Token{4})
+	l.Journal.DropSend(model.Token{3})
+	l.Journal.DropSend(model.Token{4})
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
 	l = openLocal(t, path, time.Unix(1, 0))
-	got, err := l.Sends()
+	got, err := l.Journal.Sends()
 	if want := []model.Send{begun, done}; err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("kept are %+v, %v, want %+v", got, err, want)
 	}
-	l.DropSend(begun.Token)
-	l.DropSend(done.Token)
-	if err := l.Sync(t.Context()); err != nil {
+	l.Journal.DropSend(begun.Token)
+	l.Journal.DropSend(done.Token)
+	if err := l.Journal.Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := l.Sends(); err != nil || len(got) != 0 {
+	if got, err := l.Journal.Sends(); err != nil || len(got) != 0 {
 		t.Errorf("after dropping all: %+v, %v", got, err)
 	}
 }
@@ -50,7 +50,7 @@ func TestOlderLocalFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "local.db")
 	l := openLocal(t, path, time.Unix(1, 0))
 	overlay := model.Overlay{Key: model.DeliveryKey{Group: "a"}, Origin: "n1", Epoch: 1, Seq: 1}
-	l.PutOverlay(overlay)
+	l.Journal.PutOverlay(overlay)
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -58,10 +58,10 @@ func TestOlderLocalFile(t *testing.T) {
 		return tx.DeleteBucket([]byte("sends"))
 	})
 	l = openLocal(t, path, time.Unix(1, 0))
-	if got, err := l.Sends(); err != nil || len(got) != 0 {
+	if got, err := l.Journal.Sends(); err != nil || len(got) != 0 {
 		t.Errorf("sends are %v, %v", got, err)
 	}
-	if got, err := l.Overlays(); err != nil || len(got) != 1 {
+	if got, err := l.Journal.Overlays(); err != nil || len(got) != 1 {
 		t.Errorf("overlays are %v, %v", got, err)
 	}
 }
@@ -76,7 +76,7 @@ func TestDamagedLocalRecords(t *testing.T) {
 		return tx.Bucket([]byte("sends")).Put(make([]byte, 16), []byte{0xff})
 	})
 	l := openLocal(t, path, time.Unix(1, 0))
-	if _, err := l.Sends(); !errors.Is(err, store.ErrDamaged) {
+	if _, err := l.Journal.Sends(); !errors.Is(err, store.ErrDamaged) {
 		t.Errorf("a send that is not one: %v", err)
 	}
 }

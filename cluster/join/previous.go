@@ -52,18 +52,18 @@ func (p *previousCluster) read(o *StateOptions) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, local.Close()) }()
-	unmerged, err := offline.Open(offline.Options{File: local, Logger: o.Logger})
+	unmerged, err := offline.Open(offline.Options{File: local.Journal, Logger: o.Logger})
 	if err != nil {
 		return err
 	}
 	writes := unmerged.Writes.Changes()
 	p.silences = slices.Collect(oncall.View{State: p.state, Offline: writes}.Silences())
 	p.acks = slices.Collect(oncall.View{State: p.state, Offline: writes}.Records(model.RecordAck))
-	sends, err := local.Sends()
+	sends, err := local.Journal.Sends()
 	if err != nil {
 		return err
 	}
-	overlays, err := local.Overlays()
+	overlays, err := local.Journal.Overlays()
 	p.entries = finalEntries(p.state, sends, overlays)
 	return err
 }

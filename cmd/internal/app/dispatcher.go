@@ -87,7 +87,7 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		Store:             n.alerts,
 		Node:              n.cluster.ID(),
 		BootCount:         n.cluster.Epoch(),
-		Outbox:            n.local,
+		Outbox:            n.local.Journal,
 		Entries:           func() iter.Seq[*model.Entry] { return n.machine.View().Entries() },
 		Claims:            func() iter.Seq[*model.Entry] { return n.machine.View().Claims() },
 		IsPermanent:       isPermanent,
