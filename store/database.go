@@ -22,7 +22,7 @@ type database struct {
 	layout layout
 
 	// writeMu is held while the file is changed or replaced. It is acquired before all other locks.
-	write sync.Mutex
+	writeMu sync.Mutex
 	// noShrinkBefore is set after a failed compaction. Guarded by writeMu.
 	noShrinkBefore time.Time
 
@@ -33,15 +33,15 @@ type database struct {
 // handle is a reference-counted open file.
 type handle struct {
 	db   *bbolt.DB
-	uses int // guarded by database.mu; the database holds one reference
+	refs int // guarded by database.mu; the database holds one reference
 }
 
 const (
 	// copyBatchBytes is the amount of data in each transaction of a copy.
-	copyBatch = 8 << 20
+	copyBatchBytes = 8 << 20
 	// A file is compacted if at least minFreeBytes and three quarters of it are free.
-	minFree     = 4 << 20
-	shrinkRetry = 10 * time.Minute
+	minFreeBytes     = 4 << 20
+	shrinkRetryDelay = 10 * time.Minute
 )
 
 // openDatabase opens or creates a file, and removes any draft left by a crash.
@@ -51,10 +51,10 @@ func openDatabase(path string, o Options, l layout) (*database, error) {
 		return nil, err
 	}
 	// Only now that we hold the lock can the draft not belong to another process.
-	if err := removeIfThere(path + suffixDraft); err != nil {
+	if err := removeIfExists(path + suffixDraft); err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, errors.Join(err, db.Close()))
 	}
-	return &database{path: path, o: o, layout: l, live: &handle{db: db, uses: 1}}, nil
+	return &database{path: path, o: o, layout: l, live: &handle{db: db, refs: 1}}, nil
 }
 
 func (d *database) acquire() (*handle, error) {
@@ -63,14 +63,14 @@ func (d *database) acquire() (*handle, error) {
 	if d.live == nil {
 		return nil, ErrClosed
 	}
-	d.live.uses++
+	d.live.refs++
 	return d.live, nil
 }
 
 func (d *database) release(h *handle) error {
 	d.mu.Lock()
-	h.uses--
-	last := h.uses == 0
+	h.refs--
+	last := h.refs == 0
 	d.mu.Unlock()
 	if !last {
 		return nil
@@ -93,8 +93,8 @@ func (d *database) view(fn func(*bbolt.Tx) error) error {
 }
 
 func (d *database) update(fn func(*bbolt.Tx) error) error {
-	d.write.Lock()
-	defer d.write.Unlock()
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
 	return d.use(func(db *bbolt.DB) error { return db.Update(fn) })
 }
 
@@ -110,18 +110,18 @@ func (d *database) size() (bytes, free int64, err error) {
 // shrink replaces a mostly free file with a compacted copy, because bbolt never returns space
 // itself. A failure only wastes space, so it is merely logged.
 func (d *database) shrink() {
-	d.write.Lock()
-	defer d.write.Unlock()
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
 	size, free, err := d.size()
-	if err != nil || free < max(minFree, size/4*3) || time.Now().Before(d.noShrinkBefore) {
+	if err != nil || free < max(minFreeBytes, size/4*3) || time.Now().Before(d.noShrinkBefore) {
 		return
 	}
 	err = d.replace(func(to *bbolt.DB) error {
-		return d.use(func(from *bbolt.DB) error { return bbolt.Compact(to, from, copyBatch) })
+		return d.use(func(from *bbolt.DB) error { return bbolt.Compact(to, from, copyBatchBytes) })
 	})
 	if err != nil {
-		d.noShrinkBefore = time.Now().Add(shrinkRetry)
-		d.o.logger().Warn("Failed to compact file", "file", d.path, "err", err, "retry_in", shrinkRetry)
+		d.noShrinkBefore = time.Now().Add(shrinkRetryDelay)
+		d.o.logger().Warn("Failed to compact file", "file", d.path, "err", err, "retry_in", shrinkRetryDelay)
 	}
 }
 
@@ -129,23 +129,23 @@ func (d *database) shrink() {
 // in use. The caller must hold d.writeMu.
 func (d *database) replace(fill func(*bbolt.DB) error) error {
 	draft := d.path + suffixDraft
-	if err := removeIfThere(draft); err != nil {
+	if err := removeIfExists(draft); err != nil {
 		return err
 	}
 	db, err := bbolt.Open(draft, fileMode, d.o.bolt())
 	if err != nil {
-		return errors.Join(classify(err), removeIfThere(draft))
+		return errors.Join(classify(err), removeIfExists(draft))
 	}
 	// The draft stays open, so the file at d.path is never unlocked.
 	if err = fill(db); err == nil {
 		err = os.Rename(draft, d.path)
 	}
 	if err != nil {
-		return errors.Join(classify(err), db.Close(), removeIfThere(draft))
+		return errors.Join(classify(err), db.Close(), removeIfExists(draft))
 	}
 	d.mu.Lock()
 	old := d.live
-	d.live = &handle{db: db, uses: 1}
+	d.live = &handle{db: db, refs: 1}
 	d.mu.Unlock()
 	if err := errors.Join(atomicfile.SyncDir(filepath.Dir(d.path)), d.release(old)); err != nil {
 		d.o.logger().Warn("Failed to sync a replaced file; a power failure may bring back the old one", "file", d.path, "err", err)
@@ -153,7 +153,7 @@ func (d *database) replace(fill func(*bbolt.DB) error) error {
 	return nil
 }
 
-func removeIfThere(path string) error {
+func removeIfExists(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -162,8 +162,8 @@ func removeIfThere(path string) error {
 
 // close closes the file once its last reader has finished. It may be called more than once.
 func (d *database) close() error {
-	d.write.Lock()
-	defer d.write.Unlock()
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
 	d.mu.Lock()
 	h := d.live
 	d.live = nil

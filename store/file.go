@@ -42,8 +42,8 @@ type Options struct {
 }
 
 const (
-	fileMode   = 0o600
-	folderMode = 0o700
+	fileMode = 0o600
+	dirMode  = 0o700
 )
 
 func (o Options) logger() *slog.Logger {
@@ -107,7 +107,7 @@ var (
 
 // openFile opens a bbolt file and verifies all of it.
 func openFile(path string, o Options, l layout) (*bbolt.DB, error) {
-	if err := os.MkdirAll(filepath.Dir(path), folderMode); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
 		return nil, fmt.Errorf("create the directory of %s: %w", path, classify(err))
 	}
 	db, err := openChecked(path, o.bolt())
@@ -136,8 +136,8 @@ func openChecked(path string, b *bbolt.Options) (db *bbolt.DB, err error) {
 		file = f
 		return f, nil
 	}
-	faults := debug.SetPanicOnFault(true)
-	defer debug.SetPanicOnFault(faults)
+	previous := debug.SetPanicOnFault(true)
+	defer debug.SetPanicOnFault(previous)
 	defer func() {
 		if p := recover(); p != nil {
 			// bbolt cannot be closed in this state, so its mapping is leaked.
@@ -151,7 +151,7 @@ func openChecked(path string, b *bbolt.Options) (db *bbolt.DB, err error) {
 	if db, err = bbolt.Open(path, fileMode, b); err != nil {
 		return nil, classify(err)
 	}
-	if err := check(db); err != nil {
+	if err := checkContent(db); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return db, nil
@@ -169,26 +169,26 @@ func lockAndCheck(f *os.File, wait time.Duration) error {
 }
 
 // checkContent reads the whole file and runs bbolt's consistency check.
-func check(db *bbolt.DB) error {
+func checkContent(db *bbolt.DB) error {
 	return db.View(func(tx *bbolt.Tx) error {
-		if err := tx.ForEach(func(_ []byte, b *bbolt.Bucket) error { return touch(b) }); err != nil {
+		if err := tx.ForEach(func(_ []byte, b *bbolt.Bucket) error { return readBucket(b) }); err != nil {
 			return err
 		}
-		faults, first := 0, error(nil)
+		count, first := 0, error(nil)
 		for err := range tx.Check() {
-			if faults++; first == nil {
+			if count++; first == nil {
 				first = err
 			}
 		}
 		if first != nil {
-			return damaged("%d inconsistencies, of which the first is: %v", faults, first)
+			return damaged("%d inconsistencies, of which the first is: %v", count, first)
 		}
 		return nil
 	})
 }
 
 // readBucket reads every byte of a bucket, and checks the order of its keys.
-func touch(b *bbolt.Bucket) error {
+func readBucket(b *bbolt.Bucket) error {
 	var last []byte
 	var sum byte
 	return b.ForEach(func(k, v []byte) error {

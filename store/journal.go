@@ -31,8 +31,8 @@ type Journal struct {
 	log          *slog.Logger
 	timer        *time.Timer // fires when the next write is due
 	lost, failed prometheus.Counter
-	end          context.CancelFunc
-	ended        chan struct{}
+	cancel       context.CancelFunc
+	done         chan struct{}
 
 	mu   sync.Mutex // guards the fields below
 	next *batch
@@ -67,7 +67,7 @@ const (
 	// maxChanges limits the pending changes per bucket. Further changes are dropped and counted.
 	maxChanges = 16_384
 	// journalRetryInterval is the time between attempts after a failed write.
-	journalRetry = 5 * time.Second
+	journalRetryInterval = 5 * time.Second
 )
 
 // The maximum time that each kind of change waits for others to share its write. A completed send
@@ -84,7 +84,7 @@ func startJournal(db *database, write func(changes) error, o Options) *Journal {
 	ctx, end := context.WithCancel(context.Background())
 	metrics := promauto.With(o.Registerer)
 	j := &Journal{
-		db: db, write: write, log: o.logger(), end: end, ended: make(chan struct{}),
+		db: db, write: write, log: o.logger(), cancel: end, done: make(chan struct{}),
 		timer: time.NewTimer(time.Hour), next: newBatch(), fresh: make(map[model.Token]freshSend),
 		lost: metrics.NewCounter(prometheus.CounterOpts{
 			Name: "tocsin_journal_changes_lost_total", Help: "Total number of send records that were not written to the local file because too many were pending.",
@@ -99,8 +99,8 @@ func startJournal(db *database, write func(changes) error, o Options) *Journal {
 
 // stop makes one attempt to write the pending changes, and waits for the goroutine to exit.
 func (j *Journal) stop() {
-	j.end()
-	<-j.ended
+	j.cancel()
+	<-j.done
 }
 
 // PutSend records a send under a claim, replacing any earlier record with its token. The first
@@ -109,9 +109,9 @@ func (j *Journal) stop() {
 func (j *Journal) PutSend(s model.Send) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	switch was, fresh := j.fresh[s.Token]; {
+	switch previous, fresh := j.fresh[s.Token]; {
 	case fresh:
-		j.fresh[s.Token] = freshSend{s, was.due}
+		j.fresh[s.Token] = freshSend{s, previous.due}
 	case s.Phase != model.SendBegun:
 		j.addSend(s)
 		j.writeWithin(putDelay)
@@ -178,16 +178,16 @@ func (j *Journal) change(bucket, key, value []byte, delay time.Duration) {
 
 // add puts a change into the next batch. The caller must hold j.mu.
 func (j *Journal) add(bucket, key, value []byte) {
-	of := j.next.changes[string(bucket)]
-	if of == nil {
-		of = make(map[string][]byte)
-		j.next.changes[string(bucket)] = of
+	values := j.next.changes[string(bucket)]
+	if values == nil {
+		values = make(map[string][]byte)
+		j.next.changes[string(bucket)] = values
 	}
-	if _, waits := of[string(key)]; !waits && len(of) >= maxChanges {
+	if _, pending := values[string(key)]; !pending && len(values) >= maxChanges {
 		j.lost.Inc()
 		return
 	}
-	of[string(key)] = value
+	values[string(key)] = value
 }
 
 // takeFresh moves the fresh sends that are due within d into the next batch, and schedules a write
@@ -211,7 +211,7 @@ func (j *Journal) takeFresh(d time.Duration) {
 // Sync bypasses the retry interval. The caller must hold j.mu.
 func (j *Journal) writeWithin(delay time.Duration) {
 	if j.failing && delay > 0 {
-		delay = journalRetry
+		delay = journalRetryInterval
 	}
 	if at := time.Now().Add(delay); j.due.IsZero() || at.Before(j.due) {
 		j.due = at
@@ -220,7 +220,7 @@ func (j *Journal) writeWithin(delay time.Duration) {
 }
 
 func (j *Journal) run(ctx context.Context) {
-	defer close(j.ended)
+	defer close(j.done)
 	defer j.flush(begunDelay)
 	for {
 		select {
@@ -244,14 +244,14 @@ func (j *Journal) flush(d time.Duration) {
 	j.mu.Unlock()
 	if len(b.changes) > 0 {
 		b.err = j.write(b.changes)
-		j.wrote(b)
+		j.finishWrite(b)
 	}
 	close(b.done)
 }
 
 // finishWrite records the outcome of writing b. After a failure, it requeues the changes that have
 // not been superseded.
-func (j *Journal) wrote(b *batch) {
+func (j *Journal) finishWrite(b *batch) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.failing = b.err != nil
@@ -260,11 +260,11 @@ func (j *Journal) wrote(b *batch) {
 	}
 	j.failed.Inc()
 	j.log.Warn("Failed to write send records to the local file; retrying while notifications continue", "err", b.err)
-	for bucket, of := range b.changes {
-		maps.Copy(of, j.next.changes[bucket])
-		j.next.changes[bucket] = of
+	for bucket, values := range b.changes {
+		maps.Copy(values, j.next.changes[bucket])
+		j.next.changes[bucket] = values
 	}
-	j.writeWithin(journalRetry)
+	j.writeWithin(journalRetryInterval)
 }
 
 // Overlays returns the overlays on disk, sorted by key and origin.

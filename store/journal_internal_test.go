@@ -39,11 +39,11 @@ func (d *disk) write(all changes) error {
 	if d.full {
 		return errFull
 	}
-	for bucket, of := range all {
+	for bucket, values := range all {
 		if d.kept[bucket] == nil {
 			d.kept[bucket] = make(map[string][]byte)
 		}
-		maps.Copy(d.kept[bucket], of)
+		maps.Copy(d.kept[bucket], values)
 		maps.DeleteFunc(d.kept[bucket], func(_ string, value []byte) bool { return value == nil })
 	}
 	return nil
@@ -155,7 +155,7 @@ func TestJournalOnAFullDisk(t *testing.T) {
 		time.Sleep(dropDelay)
 		synctest.Wait()
 		d.set(false, nil)
-		time.Sleep(journalRetry)
+		time.Sleep(journalRetryInterval)
 		synctest.Wait()
 		if got := d.sends(t); len(got) != 0 {
 			t.Errorf("after the retry: %v", got)

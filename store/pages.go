@@ -29,7 +29,7 @@ const (
 // pageChecker verifies the structure of a bbolt file with ordinary reads. bbolt trusts its pages,
 // so a corrupt one can make it panic, read unmapped memory, or loop while allocating. It does none
 // of that on a file that passes this check.
-type pages struct {
+type pageChecker struct {
 	r       io.ReaderAt
 	size    uint64
 	page    uint64 // page size in bytes
@@ -41,7 +41,7 @@ type boltMeta struct{ pageSize, root, freelist, limit, txid uint64 }
 
 // checkPages verifies the file r of the given size. It returns ErrDamaged or an error of r.
 func checkPages(r io.ReaderAt, size int64) error {
-	p := &pages{r: r, size: uint64(size)}
+	p := &pageChecker{r: r, size: uint64(size)}
 	m, err := p.meta()
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func damaged(format string, args ...any) error {
 
 // meta returns the newer of the valid meta pages. The offset of the second depends on the page
 // size, which only the meta pages record, so every possible size is tried.
-func (p *pages) meta() (boltMeta, error) {
+func (p *pageChecker) meta() (boltMeta, error) {
 	best, err := p.metaAt(0)
 	found := err == nil
 	for size := uint64(1 << 10); size <= 1<<24 && size+pageHeader+metaBytes <= p.size; size <<= 1 {
@@ -84,7 +84,7 @@ func (p *pages) meta() (boltMeta, error) {
 	return best, nil
 }
 
-func (p *pages) metaAt(offset uint64) (m boltMeta, err error) {
+func (p *pageChecker) metaAt(offset uint64) (m boltMeta, err error) {
 	b := make([]byte, metaBytes)
 	if err := p.read(b, offset+pageHeader); err != nil {
 		return m, err
@@ -108,7 +108,7 @@ func (p *pages) metaAt(offset uint64) (m boltMeta, err error) {
 	return m, nil
 }
 
-func (p *pages) read(b []byte, offset uint64) error {
+func (p *pageChecker) read(b []byte, offset uint64) error {
 	if offset+uint64(len(b)) > p.size {
 		return damaged("it is truncated at %d bytes", p.size)
 	}
@@ -119,7 +119,7 @@ func (p *pages) read(b []byte, offset uint64) error {
 }
 
 // load reads a page with its overflow pages. Loading a page twice is an error.
-func (p *pages) load(id uint64) (flags, count uint16, body []byte, err error) {
+func (p *pageChecker) load(id uint64) (flags, count uint16, body []byte, err error) {
 	if id < 2 || id >= p.limit {
 		return 0, 0, nil, damaged("page %d is not in use", id)
 	}
@@ -145,7 +145,7 @@ func (p *pages) load(id uint64) (flags, count uint16, body []byte, err error) {
 	return order.Uint16(head[8:]), order.Uint16(head[10:]), body, nil
 }
 
-func (p *pages) freelist(id uint64) error {
+func (p *pageChecker) freelist(id uint64) error {
 	flags, count, body, err := p.load(id)
 	if err != nil {
 		return err
@@ -167,7 +167,7 @@ func (p *pages) freelist(id uint64) error {
 }
 
 // tree verifies the page id and all of its descendants.
-func (p *pages) tree(id uint64) error {
+func (p *pageChecker) tree(id uint64) error {
 	flags, count, body, err := p.load(id)
 	if err != nil {
 		return err
@@ -182,7 +182,7 @@ func (p *pages) tree(id uint64) error {
 	}
 }
 
-func (p *pages) branch(id uint64, body []byte, count int) error {
+func (p *pageChecker) branch(id uint64, body []byte, count int) error {
 	order := binary.NativeEndian
 	for i := range count {
 		at := pageHeader + i*elementBytes
@@ -190,7 +190,7 @@ func (p *pages) branch(id uint64, body []byte, count int) error {
 			return damaged("page %d has too many elements", id)
 		}
 		e := body[at:]
-		if !inside(body, at, order.Uint32(e), order.Uint32(e[4:]), 0) {
+		if !inBounds(body, at, order.Uint32(e), order.Uint32(e[4:]), 0) {
 			return damaged("page %d has an element out of bounds", id)
 		}
 		if err := p.tree(order.Uint64(e[8:])); err != nil {
@@ -200,7 +200,7 @@ func (p *pages) branch(id uint64, body []byte, count int) error {
 	return nil
 }
 
-func (p *pages) leaf(id uint64, body []byte, count int) error {
+func (p *pageChecker) leaf(id uint64, body []byte, count int) error {
 	order := binary.NativeEndian
 	for i := range count {
 		at := pageHeader + i*elementBytes
@@ -209,7 +209,7 @@ func (p *pages) leaf(id uint64, body []byte, count int) error {
 		}
 		e := body[at:]
 		pos, k, v := order.Uint32(e[4:]), order.Uint32(e[8:]), order.Uint32(e[12:])
-		if !inside(body, at, pos, k, v) {
+		if !inBounds(body, at, pos, k, v) {
 			return damaged("page %d has an element out of bounds", id)
 		}
 		if order.Uint32(e)&leafIsBucket == 0 {
@@ -224,7 +224,7 @@ func (p *pages) leaf(id uint64, body []byte, count int) error {
 }
 
 // bucket verifies a bucket, which either has its own pages or is inlined in value.
-func (p *pages) bucket(id uint64, value []byte) error {
+func (p *pageChecker) bucket(id uint64, value []byte) error {
 	if len(value) < bucketHeader {
 		return damaged("page %d has a truncated bucket", id)
 	}
@@ -241,6 +241,6 @@ func (p *pages) bucket(id uint64, value []byte) error {
 
 // inBounds reports whether an element's key and value lie within the page. The element is at offset
 // at, and its data starts pos bytes later.
-func inside(body []byte, at int, pos, k, v uint32) bool {
+func inBounds(body []byte, at int, pos, k, v uint32) bool {
 	return uint64(at)+uint64(pos)+uint64(k)+uint64(v) <= uint64(len(body)) && pos >= elementBytes
 }

@@ -55,12 +55,12 @@ func openRaftDB(path string, o Options, readOnly bool) (*raftboltdb.BoltStore, e
 // createRaftDB creates the file atomically, so that a full disk cannot leave a partial one.
 func createRaftDB(path string, o Options) error {
 	draft := path + suffixDraft
-	if err := removeIfThere(draft); err != nil {
+	if err := removeIfExists(draft); err != nil {
 		return err
 	}
 	db, err := openRaftDB(draft, o, false)
 	if err != nil {
-		return errors.Join(err, removeIfThere(draft))
+		return errors.Join(err, removeIfExists(draft))
 	}
 	if err := db.Close(); err != nil {
 		return err

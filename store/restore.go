@@ -20,25 +20,25 @@ import (
 // It may return ErrNotSnapshot, ErrNewerSchema, ErrDamaged, ErrDiskFull or ErrClosed, and returns
 // ErrOtherCluster if the state has a cluster ID that differs from the snapshot's.
 func (s *State) Restore(r io.Reader, check func(*Tx) error) error {
-	s.db.write.Lock()
-	defer s.db.write.Unlock()
-	s.updating.Lock()
-	defer s.updating.Unlock()
+	s.db.writeMu.Lock()
+	defer s.db.writeMu.Unlock()
+	s.updateMu.Lock()
+	defer s.updateMu.Unlock()
 	if err := s.restore(r, check); err != nil {
 		return fmt.Errorf("restore %s: %w", s.db.path, err)
 	}
 	return nil
 }
 
-func (s *State) restore(r io.Reader, look func(*Tx) error) error {
+func (s *State) restore(r io.Reader, check func(*Tx) error) error {
 	// Flush first, so that no reader sees the old state's changes on top of the new file.
 	if err := s.commit(s.unsynced.Load()); err != nil {
 		return err
 	}
 	s.unsynced.Store(newUnsynced())
-	var mine Meta
+	var current Meta
 	err := s.View(func(tx *Tx) (err error) {
-		mine, err = tx.Meta()
+		current, err = tx.Meta()
 		return err
 	})
 	if err != nil {
@@ -49,28 +49,28 @@ func (s *State) restore(r io.Reader, look func(*Tx) error) error {
 	if err != nil {
 		return err
 	}
-	if mine.Cluster != "" && h.Cluster != mine.Cluster {
-		return fmt.Errorf("%w: its ID is %q, not %q", ErrOtherCluster, h.Cluster, mine.Cluster)
+	if current.Cluster != "" && h.Cluster != current.Cluster {
+		return fmt.Errorf("%w: its ID is %q, not %q", ErrOtherCluster, h.Cluster, current.Cluster)
 	}
 	return s.db.replace(func(db *bbolt.DB) error {
 		if err := db.Update(stateLayout.create); err != nil {
 			return err
 		}
-		if err := fill(db, in, h); err != nil {
+		if err := copyRecords(db, in, h); err != nil {
 			return err
 		}
-		if err := check(db); err != nil {
+		if err := checkContent(db); err != nil {
 			return err
 		}
-		return db.View(func(tx *bbolt.Tx) error { return examine(&Tx{file: tx, unsynced: newUnsynced()}, h, look) })
+		return db.View(func(tx *bbolt.Tx) error { return verifyState(&Tx{file: tx, unsynced: newUnsynced()}, h, check) })
 	})
 }
 
 // copyRecords copies the records of a snapshot into db, and verifies its checksum.
-func fill(db *bbolt.DB, in *sumReader, h Header) error {
+func copyRecords(db *bbolt.DB, in *sumReader, h Header) error {
 	for left := h.Length; left > 0; {
 		err := db.Update(func(tx *bbolt.Tx) error {
-			for n := uint64(0); left > 0 && n < copyBatch; {
+			for n := uint64(0); left > 0 && n < copyBatchBytes; {
 				got, err := copyRecord(tx, in, left)
 				if err != nil {
 					return err
@@ -84,11 +84,11 @@ func fill(db *bbolt.DB, in *sumReader, h Header) error {
 			return err
 		}
 	}
-	return checkSum(in)
+	return verifyChecksum(in)
 }
 
 // verifyChecksum compares the checksum of the data read so far with the one that follows it.
-func checkSum(in *sumReader) error {
+func verifyChecksum(in *sumReader) error {
 	want := in.sum.Sum(nil)
 	var got [sha256.Size]byte
 	if err := readFull(in.r, got[:]); err != nil {
@@ -140,7 +140,7 @@ func readRecord(in *sumReader, left uint64) (bucket byte, b []byte, k int, n uin
 
 // verifyState decodes every record of a restored state, so that an unreadable state never replaces
 // a readable one.
-func examine(tx *Tx, h Header, look func(*Tx) error) error {
+func verifyState(tx *Tx, h Header, check func(*Tx) error) error {
 	m, err := tx.Meta()
 	if err != nil {
 		return err
@@ -149,26 +149,26 @@ func examine(tx *Tx, h Header, look func(*Tx) error) error {
 		return fmt.Errorf("%w: its header does not match its records", ErrDamaged)
 	}
 	for _, read := range []func() error{
-		func() error { return readable(tx.Configs()) },
-		func() error { return readable(tx.Silences()) },
-		func() error { return readable(tx.Entries()) },
-		func() error { return readable(tx.Nodes()) },
-		func() error { return readable(tx.Deliveries(0)) },
-		func() error { return readable(tx.Records()) },
-		func() error { return readable(tx.Audit(0)) },
+		func() error { return firstError(tx.Configs()) },
+		func() error { return firstError(tx.Silences()) },
+		func() error { return firstError(tx.Entries()) },
+		func() error { return firstError(tx.Nodes()) },
+		func() error { return firstError(tx.Deliveries(0)) },
+		func() error { return firstError(tx.Records()) },
+		func() error { return firstError(tx.Audit(0)) },
 	} {
 		if err := read(); err != nil {
 			return err
 		}
 	}
-	if look == nil {
+	if check == nil {
 		return nil
 	}
-	return look(tx)
+	return check(tx)
 }
 
 // firstError returns the first error that records yields.
-func readable[T any](records iter.Seq2[T, error]) error {
+func firstError[T any](records iter.Seq2[T, error]) error {
 	for _, err := range records {
 		if err != nil {
 			return err

@@ -15,7 +15,7 @@ import (
 )
 
 // snapshotFormat is the version of the snapshot's framing. [Schema] is the version of its content.
-const SnapshotFormat = 1
+const snapshotFormat = 1
 
 const (
 	snapshotMagic   = "TOCSNAP\x00"
@@ -97,7 +97,7 @@ func (s *Snapshot) write(w *bufio.Writer) error {
 		return err
 	}
 	if err := writeHeader(w, Header{
-		Format: SnapshotFormat, Schema: Schema, Cluster: s.meta.Cluster,
+		Format: snapshotFormat, Schema: Schema, Cluster: s.meta.Cluster,
 		Index: s.meta.Index, Term: s.meta.Term, Length: length,
 	}); err != nil {
 		return err
@@ -161,8 +161,8 @@ func readHeader(r io.Reader) (h Header, err error) {
 	switch {
 	case h.Format == 0 || h.Schema == 0 || n > maxClusterBytes:
 		return h, fmt.Errorf("%w: its header is invalid", ErrDamaged)
-	case h.Format > SnapshotFormat:
-		return h, fmt.Errorf("%w: format %d, this release supports up to %d", ErrNewerSchema, h.Format, SnapshotFormat)
+	case h.Format > snapshotFormat:
+		return h, fmt.Errorf("%w: format %d, this release supports up to %d", ErrNewerSchema, h.Format, snapshotFormat)
 	case h.Schema > Schema:
 		return h, fmt.Errorf("%w: schema %d, this release supports up to %d", ErrNewerSchema, h.Schema, Schema)
 	}
@@ -244,7 +244,7 @@ func (s *Summary) read(in *sumReader) (err error) {
 		}
 		left -= n
 	}
-	if err := checkSum(in); err != nil {
+	if err := verifyChecksum(in); err != nil {
 		return err
 	}
 	if _, err := in.r.ReadByte(); err != io.EOF {

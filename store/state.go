@@ -21,7 +21,7 @@ type State struct {
 
 	// updateMu is held to replace unsynced, and is acquired after db.writeMu. A tree is immutable
 	// once it is stored in unsynced.
-	updating sync.Mutex
+	updateMu sync.Mutex
 	unsynced atomic.Pointer[btree.BTreeG[*change]]
 }
 
@@ -65,8 +65,8 @@ func (s *State) Update(fn func(*Tx) error) error {
 			return err
 		}
 	}
-	s.updating.Lock()
-	defer s.updating.Unlock()
+	s.updateMu.Lock()
+	defer s.updateMu.Unlock()
 	return s.View(func(tx *Tx) error {
 		tx.unsynced, tx.writable = tx.unsynced.Copy(), true
 		err := fn(tx)
@@ -115,14 +115,14 @@ func (s *State) Sync() error {
 	if s.unsynced.Load().Len() == 0 {
 		return nil // without waiting for a restore
 	}
-	s.db.write.Lock()
-	defer s.db.write.Unlock()
+	s.db.writeMu.Lock()
+	defer s.db.writeMu.Unlock()
 	written := s.unsynced.Load()
 	if err := s.commit(written); err != nil {
 		return fmt.Errorf("write %s: %w", s.db.path, err)
 	}
-	s.updating.Lock()
-	defer s.updating.Unlock()
+	s.updateMu.Lock()
+	defer s.updateMu.Unlock()
 	rest := newUnsynced()
 	if now := s.unsynced.Load(); now != written {
 		var hint btree.PathHint

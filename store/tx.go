@@ -90,7 +90,7 @@ func (t *Tx) get(b bucket, key []byte) []byte {
 func (t *Tx) ascend(b bucket) iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
 		c := b.in(t.file).Cursor()
-		w := walk{order: 1, next: c.Next, changes: t.unsynced.Ascend}
+		w := mergeCursor{order: 1, next: c.Next, changes: t.unsynced.Ascend}
 		w.key, w.value = c.First()
 		w.run(&change{bucket: b}, yield)
 	}
@@ -100,8 +100,8 @@ func (t *Tx) ascend(b bucket) iter.Seq2[[]byte, []byte] {
 // it starts below that key.
 func (t *Tx) descend(b bucket, before uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
-		from, c := number(before-1), b.in(t.file).Cursor()
-		w := walk{order: -1, next: c.Prev, changes: t.unsynced.Descend}
+		from, c := encodeUint64(before-1), b.in(t.file).Cursor()
+		w := mergeCursor{order: -1, next: c.Prev, changes: t.unsynced.Descend}
 		if w.key, w.value = c.Seek(from); w.key == nil {
 			w.key, w.value = c.Last()
 		} else if !bytes.Equal(w.key, from) {
@@ -112,14 +112,14 @@ func (t *Tx) descend(b bucket, before uint64) iter.Seq2[[]byte, []byte] {
 }
 
 // mergeCursor merges the file's records with the unsynced changes.
-type walk struct {
+type mergeCursor struct {
 	order      int    // 1 for ascending, -1 for descending
 	key, value []byte // the file's next record; key is nil after the last
 	next       func() (k, v []byte)
 	changes    func(from *change, each func(*change) bool)
 }
 
-func (w *walk) run(from *change, yield func(k, v []byte) bool) {
+func (w *mergeCursor) run(from *change, yield func(k, v []byte) bool) {
 	more := true
 	w.changes(from, func(c *change) bool {
 		if c.bucket != from.bucket {
@@ -134,7 +134,7 @@ func (w *walk) run(from *change, yield func(k, v []byte) bool) {
 }
 
 // fileUpTo yields the file's records that come before key, and skips the record with that key.
-func (w *walk) fileUpTo(key []byte, yield func(k, v []byte) bool) (more bool) {
+func (w *mergeCursor) fileUpTo(key []byte, yield func(k, v []byte) bool) (more bool) {
 	for ; w.key != nil && bytes.Compare(w.key, key) != w.order; w.key, w.value = w.next() {
 		if !bytes.Equal(w.key, key) && !yield(w.key, w.value) {
 			return false

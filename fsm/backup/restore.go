@@ -83,7 +83,7 @@ func (p *Plan) planSilences(live, backup *fsm.View, now model.Millis) {
 	for s := range backup.Silences() {
 		current, exists := live.Silence(s.ID)
 		switch {
-		case exists && sameSilence(current, s):
+		case exists && fsm.SameSilence(current, s):
 		case exists && current.IsOver(now) && s.IsOver(now):
 		case exists:
 			p.putSilence(s, current.Rev)
@@ -105,13 +105,6 @@ func (p *Plan) putSilence(s *model.Silence, base uint64) {
 	c := *s
 	c.Rev = 0
 	p.Commands = append(p.Commands, command.PutSilence{Silence: c, BaseRev: base})
-}
-
-func sameSilence(a, b *model.Silence) bool {
-	x, y := *a, *b
-	x.Rev, y.Rev = 0, 0
-	x.UpdatedAt, y.UpdatedAt = 0, 0
-	return bytes.Equal(wire.Encode(&x), wire.Encode(&y))
 }
 
 // settings lists the kinds of record that a restore brings back, with their display names.
@@ -152,13 +145,13 @@ func (p *Plan) planRecords(live, backup *fsm.View, tokens bool) {
 // Batches splits cmds into batches that each fit in a log entry. There is usually only one, which
 // makes the restore atomic.
 func Batches(cmds []command.Command) [][]command.Command {
-	const most, bytes = command.MaxCommands / 2, command.MaxBytes / 2
+	const maxCommands, maxBytes = command.MaxCommands / 2, command.MaxBytes / 2
 	var out [][]command.Command
 	var batch []command.Command
 	size := 0
 	for _, c := range cmds {
 		n := command.Size(c) + 16
-		if len(batch) > 0 && (len(batch) == most || size+n > bytes) {
+		if len(batch) > 0 && (len(batch) == maxCommands || size+n > maxBytes) {
 			out, batch, size = append(out, batch), nil, 0
 		}
 		batch, size = append(batch, c), size+n
