@@ -1,27 +1,7 @@
-// Package fsm implements the replicated state machine.
-//
-// The state consists of the configuration, the silences, the ledger, the members, the delivery
-// history, the audit log, and records that belong to other packages. It changes only through
-// commands in the Raft log. [Machine.ApplyBatch] is the entry point, apply.go lists the commands,
-// and each command's rule is in the file named after its subject. The rules of the ledger are in
-// package ledger.
-//
-// Each batch is one transaction on the state file, which covers the data, the applied index and the
-// state hash. An in-memory [View] is updated alongside and published on commit, so readers never
-// take a lock.
-//
-// The same log must produce the same state on every node and in every release. The package
-// therefore uses no clock, randomness, map order, regular expression or template; a proposer puts
-// whatever it needs of those into the command. That includes the text of audit entries.
-//
-// The package upholds I4, I5, I6 and I8, and I14 through [Machine.WaitApplied]; see `tocsin help
-// invariants`.
 package fsm
 
 import (
 	"iter"
-	"maps"
-	"slices"
 	"sync"
 
 	"github.com/tidwall/btree"
@@ -166,83 +146,3 @@ func (v *View) Node(id model.NodeID) (model.Node, bool) {
 
 // Nodes returns the records of all members, sorted by ID.
 func (v *View) Nodes() iter.Seq[model.Node] { return v.nodes.Scan }
-
-// Change describes what a batch or a restore has changed.
-type Change struct {
-	// Index is the applied index after the change.
-	Index uint64
-	// Config, Silences, Nodes and Records are set if that part of the state has changed.
-	Config, Silences, Nodes, Records bool
-	// Keys lists the ledger entries that have changed, in ascending order.
-	Keys []model.DeliveryKey
-	// Restored is set if a snapshot has replaced the state. All other flags are then set, and Keys
-	// covers both the old and the new ledger.
-	Restored bool
-}
-
-// watch notifies waiters and observers of changes. It must be opened before use.
-type watch struct {
-	mu        sync.Mutex
-	next      chan struct{} // closed at the next change; guarded by mu
-	closed    bool          // guarded by mu
-	lastID    int           // ID of the newest observer; guarded by mu
-	observers map[int]func(Change)
-}
-
-func (w *watch) open() {
-	w.next = make(chan struct{})
-	w.observers = map[int]func(Change){}
-}
-
-// nextChange returns a channel that is closed at the next change, or when the Machine is closed.
-func (w *watch) nextChange() (<-chan struct{}, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.closed {
-		return nil, ErrClosed
-	}
-	return w.next, nil
-}
-
-func (w *watch) wake(c Change) {
-	w.mu.Lock()
-	if !w.closed {
-		close(w.next)
-		w.next = make(chan struct{})
-	}
-	ids := slices.Sorted(maps.Keys(w.observers))
-	calls := make([]func(Change), len(ids))
-	for i, n := range ids {
-		calls[i] = w.observers[n]
-	}
-	w.mu.Unlock()
-	for _, call := range calls {
-		call(c)
-	}
-}
-
-func (w *watch) close() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.closed {
-		w.closed = true
-		close(w.next)
-	}
-}
-
-// Observe calls fn after each change has become visible in View. Calls are made in order, from the
-// goroutine that applies the log, so fn must not block or apply. A call may still be in progress
-// when cancel returns.
-func (m *Machine) Observe(fn func(Change)) (cancel func()) {
-	w := &m.watch
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.lastID++
-	n := w.lastID
-	w.observers[n] = fn
-	return func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		delete(w.observers, n)
-	}
-}

@@ -60,10 +60,6 @@ func checkPages(r io.ReaderAt, size int64) error {
 	return p.tree(m.root)
 }
 
-func damaged(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
-}
-
 // meta returns the newer of the valid meta pages. The offset of the second depends on the page
 // size, which only the meta pages record, so every possible size is tried.
 func (p *pageChecker) meta() (boltMeta, error) {

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash"
 	"io"
@@ -175,13 +174,6 @@ func firstError[T any](records iter.Seq2[T, error]) error {
 		}
 	}
 	return nil
-}
-
-func eofAsDamage(err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it is truncated", ErrDamaged)
-	}
-	return err
 }
 
 // sumReader counts and hashes the bytes that it reads.

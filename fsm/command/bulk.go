@@ -35,13 +35,3 @@ func ProposeInBatches(ctx context.Context, propose func(context.Context, ...Comm
 	}
 	return nil
 }
-
-// FirstError returns the error of the first rejected command, or nil if all succeeded.
-func FirstError(results []Result) error {
-	for _, r := range results {
-		if err := r.Err(); err != nil {
-			return err
-		}
-	}
-	return nil
-}

@@ -6,91 +6,21 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"runtime/debug"
 	"strconv"
-	"strings"
-	"syscall"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/bbolt"
-	berrors "go.etcd.io/bbolt/errors"
 
 	"tocsin/store/atomicfile"
 )
-
-// Options configures how a file is opened. The zero value is suitable for production.
-type Options struct {
-	// LockTimeout is how long to wait for another process to release the file. The default is one
-	// second.
-	LockTimeout time.Duration
-	// NoSync disables fsync, so a machine crash may corrupt the file. Use it only for tests and
-	// temporary state.
-	NoSync bool
-	// Now is used by OpenLocal. The default is time.Now.
-	Now func() time.Time
-	// OpenFile replaces os.OpenFile, so that tests can inject disk failures.
-	OpenFile func(name string, flag int, perm fs.FileMode) (*os.File, error)
-	// Logger may be nil.
-	Logger *slog.Logger
-	// Registerer receives the metrics of OpenLocal. It may be nil.
-	Registerer prometheus.Registerer
-}
 
 const (
 	fileMode = 0o600
 	dirMode  = 0o700
 )
-
-func (o Options) logger() *slog.Logger {
-	if o.Logger == nil {
-		return slog.New(slog.DiscardHandler)
-	}
-	return o.Logger
-}
-
-func (o Options) now() time.Time {
-	if o.Now == nil {
-		return time.Now()
-	}
-	return o.Now()
-}
-
-func (o Options) bolt() *bbolt.Options {
-	b := &bbolt.Options{
-		Timeout:         o.LockTimeout,
-		FreelistType:    bbolt.FreelistMapType,
-		InitialMmapSize: initialMmapSize(),
-		NoSync:          o.NoSync,
-		NoGrowSync:      o.NoSync,
-		OpenFile:        o.OpenFile,
-	}
-	if b.Timeout == 0 {
-		b.Timeout = time.Second
-	}
-	if b.OpenFile == nil {
-		b.OpenFile = os.OpenFile
-	}
-	return b
-}
-
-// initialMmapSize returns a size large enough that the writer never has to wait for a slow snapshot
-// in order to grow the mapping. It costs only address space, except on Windows, where the file
-// itself grows to that size.
-func initialMmapSize() int {
-	switch {
-	case runtime.GOOS == "windows":
-		return 64 << 20
-	case strconv.IntSize == 64:
-		return 1 << 30
-	default:
-		return 0
-	}
-}
 
 // layout describes the required content of a bbolt file.
 type layout struct {
@@ -254,33 +184,6 @@ func (l layout) create(tx *bbolt.Tx) error {
 		return err
 	}
 	return meta.Put(keySchema, binary.BigEndian.AppendUint32(nil, l.schema))
-}
-
-// classify wraps an error of bbolt or the file system in the matching error of this package, if
-// there is one.
-func classify(err error) error {
-	if err == nil {
-		return nil
-	}
-	for cause, ours := range map[error]error{
-		berrors.ErrTimeout:         ErrLocked,
-		berrors.ErrInvalid:         ErrDamaged,
-		berrors.ErrChecksum:        ErrDamaged,
-		berrors.ErrVersionMismatch: ErrDamaged,
-		berrors.ErrDatabaseNotOpen: ErrClosed,
-		berrors.ErrMaxSizeReached:  ErrDiskFull,
-		syscall.ENOSPC:             ErrDiskFull,
-		syscall.EDQUOT:             ErrDiskFull,
-	} {
-		if errors.Is(err, cause) {
-			return fmt.Errorf("%w: %w", ours, err)
-		}
-	}
-	// bbolt does not wrap the error from growing the file.
-	if strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
-		return fmt.Errorf("%w: %w", ErrDiskFull, err)
-	}
-	return err
 }
 
 // SetAside renames a corrupt file so that it can be examined later. The new name includes the time,

@@ -1,0 +1,110 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+	"tocsin/store"
+)
+
+// Limits of the audit log. They affect the state, so all releases must use the same values.
+const (
+	// MaxAuditEntries is the number of entries that are retained.
+	MaxAuditEntries = 100_000
+	// auditDedupWindow is how many of the newest entries are searched for a repeated proposal. Only
+	// users' changes are audited, so this covers at least several hours.
+	auditDedupWindow = 512
+)
+
+// auditRef is the part of a recent audit entry that is kept in memory.
+type auditRef struct {
+	seq   uint64
+	token model.Token
+	// applied is set if the change succeeded.
+	applied bool
+}
+
+func newAuditRef(a *model.AuditEntry) auditRef {
+	return auditRef{a.Seq, a.Token, a.Outcome == command.CodeOK.String()}
+}
+
+// applySigned applies a user's change and adds it to the audit log. A repeated proposal is logged
+// only once.
+func (s *stage) applySigned(c command.Signed) command.Result {
+	r := command.Result{Code: command.CodeOK}
+	if c.Command != nil {
+		r = s.apply(c.Command)
+	}
+	if slices.ContainsFunc(s.v.recentAudit, func(a auditRef) bool { return a.token == c.Token }) {
+		return r
+	}
+	s.v.auditSeq++
+	s.addAudit(model.AuditEntry{
+		Seq: s.v.auditSeq, Index: s.index, Stamp: s.stamp, Token: c.Token, Who: c.Who, Node: c.Node,
+		Action: c.Action, Target: c.Target, Outcome: r.Code.String(), Detail: c.Detail,
+	})
+	return r
+}
+
+func (s *stage) addAudit(a model.AuditEntry) {
+	s.mixValue('a', &a)
+	s.fail(s.tx.PutAudit(&a))
+	recent := s.v.recentAudit[max(0, len(s.v.recentAudit)+1-auditDedupWindow):]
+	s.v.recentAudit = append(recent, newAuditRef(&a)) // safe to share: older views never read beyond their length
+	if a.Seq > MaxAuditEntries {
+		first := a.Seq - MaxAuditEntries
+		s.mix('A', binary.BigEndian.AppendUint64(nil, first))
+		s.fail(s.tx.DeleteAudit(first))
+	}
+}
+
+// loadRecentAudit returns the newest auditDedupWindow entries, oldest first.
+func loadRecentAudit(tx *store.Tx) (recent []auditRef, err error) {
+	for a, err := range tx.Audit(0) {
+		if err != nil {
+			return nil, err
+		}
+		if recent = append(recent, newAuditRef(a)); len(recent) == auditDedupWindow {
+			break
+		}
+	}
+	slices.Reverse(recent)
+	return recent, nil
+}
+
+// AuditCount returns the number of audit entries ever written.
+func (v *View) AuditCount() uint64 { return v.auditSeq }
+
+// HasApplied reports whether the audited change with token t succeeded. It covers only the most
+// recent 512 changes.
+func (v *View) HasApplied(t model.Token) bool {
+	return slices.ContainsFunc(v.recentAudit, func(a auditRef) bool { return a.applied && a.token == t })
+}
+
+// Audit returns the matching entries of the audit log, newest first. It scans the state file, so it
+// is not for hot paths.
+func (m *Machine) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
+	limit := effectiveLimit(q.Limit)
+	var found []model.AuditEntry
+	err := m.state.View(func(tx *store.Tx) error {
+		for a, err := range tx.Audit(q.Before) {
+			if err != nil {
+				return err
+			}
+			if q.Matches(a) {
+				found = append(found, *a)
+			}
+			if len(found) == limit {
+				return nil
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the audit log: %w", err)
+	}
+	return found, nil
+}

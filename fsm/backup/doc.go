@@ -1,0 +1,31 @@
+// Package backup defines the backup file format, and computes the commands that restore a backup.
+//
+// # Format
+//
+// A backup is a gzipped tar archive, so standard tools can inspect it. It contains manifest.json,
+// state.snap (a snapshot of package store), and SHA256SUMS for `sha256sum -c`. The whole archive
+// may be encrypted with age, using a passphrase or public keys.
+//
+// [Check] verifies the length and checksum of each part, the manifest against the records, and that
+// nothing follows the end. [Save] writes a temporary file, syncs it, reads it back and renames it,
+// so a file under its final name is complete. The state comes from a read transaction, so a backup
+// blocks no writes.
+//
+// The manifest contains no secrets, but the state includes the configuration, token hashes and the
+// CA's key. Files therefore have mode 0600, and should be encrypted.
+//
+// # Restoring
+//
+// [PlanRestore] is a pure function from two states to ordinary commands. A restore therefore goes
+// through the Raft log like any other change, and can be repeated.
+//
+// The backup provides the silences, the autopilot and backup settings, and the configuration, which
+// becomes a new version because version numbers never decrease. API tokens are restored only on
+// request, because some may have been revoked.
+//
+// The running cluster keeps its ID, members, CA, join tokens, policies, history and audit log. If
+// the backup is an earlier state of the same cluster, it also keeps its ledger, which is more
+// recent. Otherwise the backup's ledger is merged as being in doubt, so that firing alerts are sent
+// again and ended ones are resolved: a notification may be repeated, but none is lost.
+// [ForNewCluster] does the same for a cluster that is bootstrapped from a backup.
+package backup

@@ -1,0 +1,135 @@
+package backup
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"tocsin/store/atomicfile"
+)
+
+// Saved describes a backup file that has been written and verified.
+type Saved struct {
+	Path     string
+	Bytes    int64
+	Manifest Manifest
+}
+
+// Save encrypts the backup that write produces with k, and atomically replaces the file at path
+// with it. The old file stays until the new one has been synced and read back.
+//
+// If k can decrypt the file, it is read back with Check. Otherwise the backup is checked before it
+// is encrypted, and only the file's bytes are compared.
+func Save(path string, k Key, write func(io.Writer) error) (Saved, error) {
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+partialSuffix+"*") // 0600
+	if err != nil {
+		return Saved{}, fmt.Errorf("save a backup: %w", err)
+	}
+	s := Saved{Path: path}
+	err = s.fill(f, k, write)
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		_ = os.Remove(f.Name())
+		return Saved{}, fmt.Errorf("save a backup: %w", err)
+	}
+	if err := atomicfile.SyncDir(filepath.Dir(path)); err != nil {
+		return Saved{}, fmt.Errorf("save a backup: %w", err)
+	}
+	return s, nil
+}
+
+const partialSuffix = ".partial-"
+
+// IsPartial reports whether name is that of a temporary file of Save, which is either in use or
+// left over from a crash.
+func IsPartial(name string) bool {
+	return strings.HasPrefix(name, ".") && strings.Contains(name, partialSuffix)
+}
+
+func (s *Saved) fill(f *os.File, k Key, write func(io.Writer) error) (err error) {
+	sum := sha256.New()
+	out, err := encrypt(io.MultiWriter(f, sum), k)
+	if err != nil {
+		return err
+	}
+	canCheck := !k.Encrypts() || k.canDecrypt()
+	if canCheck {
+		err = write(out)
+	} else {
+		s.Manifest, err = writeAndCheck(out, write)
+	}
+	if err = errors.Join(err, out.Close()); err == nil {
+		err = f.Sync()
+	}
+	if err != nil {
+		return err
+	}
+	return s.readBack(f, k, canCheck, sum.Sum(nil))
+}
+
+// readBack verifies the file's content against the checksum want, and runs Check on it if canCheck
+// is set.
+func (s *Saved) readBack(f *os.File, k Key, canCheck bool, want []byte) error {
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	sum := sha256.New()
+	in := &countingReader{r: io.TeeReader(f, sum)}
+	if canCheck {
+		m, err := Check(in, k)
+		if err != nil {
+			return fmt.Errorf("verify the written file: %w", err)
+		}
+		s.Manifest = m
+	}
+	if _, err := io.Copy(io.Discard, in); err != nil {
+		return fmt.Errorf("verify the written file: %w", err)
+	}
+	if !bytes.Equal(sum.Sum(nil), want) {
+		return fmt.Errorf("%w: the file read back differs from the data written", ErrDamaged)
+	}
+	s.Bytes = in.n
+	return nil
+}
+
+// writeAndCheck calls write with w, and runs Check on the data as it passes.
+func writeAndCheck(w io.Writer, write func(io.Writer) error) (Manifest, error) {
+	r, side := io.Pipe()
+	var m Manifest
+	checked := make(chan error, 1)
+	go func() {
+		var err error
+		m, err = Check(r, Key{})
+		_ = r.CloseWithError(errors.Join(err, errCheckDone))
+		checked <- err
+	}()
+	err := write(io.MultiWriter(w, side))
+	_ = side.CloseWithError(err)
+	cerr := <-checked
+	if err != nil {
+		return Manifest{}, err
+	}
+	return m, cerr
+}
+
+// errCheckDone is returned to a writer that continues after the check has finished.
+var errCheckDone = errors.New("the check has already finished")
+
+type countingReader struct {
+	r io.Reader
+	n int64
+}
+
+// Read implements [io.Reader].
+func (c *countingReader) Read(b []byte) (int, error) {
+	n, err := c.r.Read(b)
+	c.n += int64(n)
+	return n, err
+}

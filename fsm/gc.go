@@ -1,0 +1,86 @@
+package fsm
+
+import (
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// collect deletes data that has passed its retention.
+func (s *stage) collect(c command.GC) command.Result {
+	if c.SilencesBefore > 0 {
+		s.collectSilences(c.SilencesBefore)
+	}
+	if c.EntriesBefore > 0 {
+		s.collectEntries(c.EntriesBefore)
+	}
+	s.collectRecords()
+	s.collectHistory(c)
+	return command.Result{Code: command.CodeOK}
+}
+
+// collectRecords deletes expired acknowledgements and notes.
+func (s *stage) collectRecords() {
+	var expired []model.Record
+	for r := range s.v.Records(model.RecordAck) {
+		if a, err := model.AckOf(r); err != nil || a.Until <= s.stamp {
+			expired = append(expired, r)
+		}
+	}
+	for r := range s.v.Records(model.RecordNote) {
+		if r.Stamp+model.NoteRetention <= s.stamp {
+			expired = append(expired, r)
+		}
+	}
+	for _, r := range expired {
+		s.deleteRecord(r)
+	}
+}
+
+func (s *stage) collectSilences(before model.Millis) {
+	var expired []*model.Silence
+	for sil := range s.v.Silences() {
+		// Do not use IsOver, which includes the end itself: all releases must delete the same
+		// silences.
+		if sil.EndsAt < before && !sil.Repeats() {
+			expired = append(expired, sil)
+		}
+	}
+	for _, sil := range expired {
+		s.deleteSilence(sil)
+	}
+}
+
+// collectEntries deletes closed entries that have not changed since before. An open entry is kept
+// regardless of its age, because its alerts could otherwise never be notified as resolved.
+func (s *stage) collectEntries(before model.Millis) {
+	var expired []*model.Entry
+	for e := range s.v.Entries() {
+		if e.Claim == nil && len(e.Must)+len(e.Maybe) == 0 && max(e.Stamp, e.Changed) < before {
+			expired = append(expired, e)
+		}
+	}
+	for _, e := range expired {
+		s.deleteEntry(e)
+	}
+}
+
+// collectHistory deletes the oldest entries of the delivery history, up to the first that must be
+// kept.
+func (s *stage) collectHistory(c command.GC) {
+	var expired []uint64
+	for d, err := range s.tx.OldestDeliveries() {
+		if err != nil {
+			s.fail(err)
+			return
+		}
+		old := c.HistoryBefore > 0 && d.Stamp < c.HistoryBefore
+		surplus := c.HistoryMax > 0 && s.v.historySeq-d.Seq >= c.HistoryMax
+		if !old && !surplus || len(expired) == command.MaxGCDeliveries {
+			break
+		}
+		expired = append(expired, d.Seq)
+	}
+	for _, seq := range expired {
+		s.deleteDelivery(seq)
+	}
+}

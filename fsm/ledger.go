@@ -1,0 +1,142 @@
+package fsm
+
+import (
+	"slices"
+
+	"tocsin/fsm/command"
+	"tocsin/fsm/ledger"
+	"tocsin/fsm/model"
+)
+
+func (s *stage) claim(q model.ClaimRequest) command.Result {
+	var configRev uint64
+	if s.v.config != nil {
+		configRev = s.v.config.Rev
+	}
+	_, member := s.v.Node(q.Node)
+	before := s.entry(q.Key)
+	after, grant := ledger.Grant(before, q, ledger.Terms{
+		Index: s.index, Stamp: s.stamp, ConfigRev: configRev, Member: member, Floor: s.v.revFloor,
+	})
+	if grant.Denied != model.Granted {
+		return command.Result{Code: command.CodeDenied, Rev: grant.Rev, Grant: grant, Detail: grant.Denied.String()}
+	}
+	if after.Rev != before.Rev {
+		s.putEntry(after)
+	}
+	return command.Result{Code: command.CodeOK, Rev: grant.Rev, Grant: grant}
+}
+
+func (s *stage) settle(q model.Settlement) command.Result {
+	before := s.entry(q.Key)
+	after, verdict := ledger.Settle(before, q, s.stamp)
+	if verdict == ledger.Accepted {
+		s.putEntry(after)
+	}
+	if verdict == ledger.Accepted && q.Delivery.Outcome != 0 {
+		d := q.Delivery
+		d.Key, d.Node, d.Token, d.Outcome = q.Key, q.Node, q.Token, model.OutcomeSent
+		d.Firing, d.Resolved = uint32(len(q.Firing)), uint32(len(q.Resolved))
+		s.addDelivery(d)
+	}
+	return resultOf(after.Rev, verdict, command.CodeConflict)
+}
+
+func (s *stage) release(q model.Release) command.Result {
+	before := s.entry(q.Key)
+	after, verdict := ledger.Release(before, q)
+	if verdict == ledger.Accepted {
+		s.putEntry(after)
+	}
+	if verdict == ledger.Accepted && q.Failed {
+		d := q.Delivery
+		d.Key, d.Node, d.Token, d.Outcome = q.Key, q.Node, q.Token, model.OutcomeFailed
+		if c := before.Claim; d.Firing+d.Resolved == 0 {
+			d.Firing, d.Resolved = uint32(len(c.Firing)), uint32(len(c.Resolved))
+		}
+		s.addDelivery(d)
+	}
+	return resultOf(after.Rev, verdict, command.CodeNotFound)
+}
+
+func (s *stage) expire(q model.Expiry) command.Result {
+	before := s.entry(q.Key)
+	after, verdict := ledger.Expire(before, q)
+	if verdict == ledger.Accepted {
+		s.putEntry(after)
+		c := before.Claim
+		s.addDelivery(model.Delivery{
+			Key: q.Key, Node: c.Node, Token: c.Token, Outcome: model.OutcomeExpired, Reason: c.Reason,
+			Firing: uint32(len(c.Firing)), Resolved: uint32(len(c.Resolved)), At: s.stamp,
+		})
+	}
+	return resultOf(after.Rev, verdict, command.CodeNotFound)
+}
+
+func (s *stage) mergeOverlay(o model.Overlay) command.Result {
+	before := s.entry(o.Key)
+	after, verdict := ledger.Merge(before, o, s.v.revFloor)
+	if verdict == ledger.Accepted {
+		s.putEntry(after)
+		s.addEarlier(&before, &o)
+	}
+	// The overlay adds nothing to the history if it was saved before its send, if nothing had to be
+	// sent, or if its settlement arrived first.
+	if d := o.Delivery; verdict == ledger.Accepted && d.Outcome != 0 && !ledger.HasSettled(&before, d.Token) {
+		d.Key, d.Node = o.Key, o.Origin
+		d.Degraded = d.Degraded || d.Token.IsZero()
+		s.addDelivery(d)
+	}
+	return resultOf(after.Rev, verdict, command.CodeConflict)
+}
+
+// addEarlier adds the deliveries to the history whose overlays were replaced before they could be
+// merged.
+func (s *stage) addEarlier(before *model.Entry, o *model.Overlay) {
+	mark := model.OverlayMark{Origin: o.Origin}
+	if i := slices.IndexFunc(before.Merged, func(m model.OverlayMark) bool { return m.Origin == o.Origin }); i >= 0 {
+		mark = before.Merged[i]
+	}
+	for _, e := range o.Earlier {
+		if d := e.Delivery; !mark.CoversEarlier(e) && !ledger.HasSettled(before, d.Token) {
+			d.Key, d.Node = o.Key, o.Origin
+			d.Degraded = d.Degraded || d.Token.IsZero()
+			s.addDelivery(d)
+		}
+	}
+}
+
+// resultOf converts a verdict of the ledger. unknown is the code to use if the claim does not
+// exist.
+func resultOf(rev uint64, v ledger.Verdict, unknown command.Code) command.Result {
+	if v == ledger.Unknown {
+		return command.Result{Code: unknown, Rev: rev, Detail: "no such claim"}
+	}
+	return command.Result{Code: command.CodeOK, Rev: rev}
+}
+
+// entry returns a copy of the ledger entry for k, or an entry with only its key set if there is
+// none.
+func (s *stage) entry(k model.DeliveryKey) model.Entry {
+	if e, ok := s.v.Entry(k); ok {
+		return *e
+	}
+	return model.Entry{Key: k}
+}
+
+func (s *stage) putEntry(e model.Entry) {
+	e = ledger.Stamped(e, s.stamp)
+	s.mixValue('e', &e)
+	s.fail(s.tx.PutEntry(&e))
+	s.v.setEntry(&e)
+	s.change.Keys = append(s.change.Keys, e.Key)
+}
+
+// deleteEntry deletes e, which must not have a claim.
+func (s *stage) deleteEntry(e *model.Entry) {
+	s.mixValue('E', &e.Key)
+	s.fail(s.tx.DeleteEntry(e.Key))
+	s.v.entries.Delete(e)
+	s.v.revFloor = max(s.v.revFloor, e.Rev)
+	s.change.Keys = append(s.change.Keys, e.Key)
+}
