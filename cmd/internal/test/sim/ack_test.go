@@ -13,9 +13,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// doAck has an alert fire and be acknowledged, before somebody is notified of it or after.
-// Nothing may come of that here, where no alert fires for long enough to be repeated: what
-// fires is notified, and so is its end (I1).
+// doAck fires an alert and acknowledges it before or after its notification. No alert here fires
+// long enough to be repeated, so the acknowledgment must have no effect: both firing and resolution
+// are notified (I1).
 func (w *world) doAck(x step, a, _ *member, s *source) {
 	s.set(true)
 	w.tasks.Go(func() {
@@ -32,7 +32,7 @@ func (w *world) doAck(x step, a, _ *member, s *source) {
 	})
 }
 
-// doUnack ends all acknowledgements.
+// doUnack ends all acknowledgments.
 func (w *world) doUnack(_ step, a, _ *member, _ *source) {
 	w.with(a, func(node *app.Node) {
 		for _, k := range w.takeAcks() {
@@ -42,7 +42,8 @@ func (w *world) doUnack(_ step, a, _ *member, _ *source) {
 	})
 }
 
-// ackRecord is an acknowledgement that was answered. emergency: without a quorum.
+// ackRecord is an acknowledgment that the API confirmed. emergency is set if it was created without
+// a quorum.
 type ackRecord struct {
 	id        string
 	emergency bool
@@ -64,15 +65,15 @@ func (c *checker) takeAcks() []ackRecord {
 	return all
 }
 
-// checkAcksEnd: what was acknowledged has survived the loss of a minority (I14). What was
-// acknowledged without a quorum may be lost with a disk.
+// checkAcksEnd checks that confirmed acknowledgments survive the loss of a minority (I14). Those
+// created without a quorum may be lost with a disk.
 func (w *world) checkAcksEnd(v *fsm.View) {
 	w.mu.Lock()
 	lost := w.lost
 	w.mu.Unlock()
 	for _, a := range w.takeAcks() {
 		if _, ok := v.Record(model.RecordAck, a.id); !ok && !(a.emergency && lost) {
-			w.violate("I14", "the acknowledgement %s was answered and is gone", a.id)
+			w.violate("I14", "the acknowledgement %s was confirmed but is lost", a.id)
 		}
 	}
 }

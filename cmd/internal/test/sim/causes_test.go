@@ -8,8 +8,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// checkI3: what a receiver is told a second time has a recorded cause (I3); with
-// nothing wrong it is told nothing twice (I2). c.mu is held.
+// checkI3 checks that every duplicate notification has a recorded cause (I3), and that there are no
+// duplicates without a fault (I2). The caller must hold c.mu.
 func (c *checker) checkI3(r *receiver, rec receipt) {
 	for _, s := range rec.states {
 		delete(c.excused, s.alert)
@@ -17,7 +17,7 @@ func (c *checker) checkI3(r *receiver, rec receipt) {
 	}
 	again := slices.ContainsFunc(r.got, func(g receipt) bool { return g.id == rec.id })
 	if well := c.wellLocked(); (again || !rec.novel) && well > recovery {
-		c.w.violate("I2", "%s is told again, though nothing has been wrong for %v: %s", r.name, well, rec)
+		c.w.violate("I2", "%s got a duplicate after no fault for %v: %s", r.name, well, rec)
 	}
 	if again || !rec.novel {
 		c.again(r, rec)
@@ -49,14 +49,14 @@ func (c *checker) checkI3(r *receiver, rec receipt) {
 		}
 	}
 	if rec.apart {
-		c.seconds = append(c.seconds, rec) // the history must show that
+		c.seconds = append(c.seconds, rec) // checkHistory verifies that the cause is recorded
 		return
 	}
-	c.w.violate("I3", "%s told %s nothing new and no cause of it is recorded: %s", rec.from.name, r.name, rec)
+	c.w.violate("I3", "%s sent %s a duplicate with no recorded cause: %s", rec.from.name, r.name, rec)
 }
 
-// doubted reports whether a message is about an alert that an event has put in
-// doubt and no message since has told. c.mu is held.
+// isInDoubt reports whether rec includes an alert that an event has put in doubt, and that has not
+// been notified since. The caller must hold c.mu.
 func (c *checker) doubted(rec receipt) bool {
 	doubts := c.doubts[inWords(rec.key)]
 	return slices.ContainsFunc(c.w.alerts, func(s *source) bool {
@@ -64,9 +64,8 @@ func (c *checker) doubted(rec receipt) bool {
 	})
 }
 
-// again takes down a message that told a receiver nothing new, if its sender could
-// know that it might: by the ledger, or as it was the one who had tried before.
-// c.mu is held.
+// recordDuplicate records a duplicate if its sender could know that it might be one, from the
+// ledger or from its own earlier attempt. The caller must hold c.mu.
 func (c *checker) again(r *receiver, rec receipt) {
 	if rec.claim == nil || rec.degraded {
 		return
@@ -77,8 +76,8 @@ func (c *checker) again(r *receiver, rec receipt) {
 	}
 }
 
-// doubtedAgain is doubted, for what the receiver has really taken before: of a try that
-// did not reach it there is no second message. c.mu is held.
+// repeatsDoubtedAlert is like isInDoubt, but only for alerts that the receiver did accept before.
+// Retrying an attempt that never arrived is not a duplicate. The caller must hold c.mu.
 func (c *checker) doubtedAgain(r *receiver, rec receipt) bool {
 	doubts := c.doubts[inWords(rec.key)]
 	return slices.ContainsFunc(rec.states, func(t told) bool {
@@ -87,10 +86,10 @@ func (c *checker) doubtedAgain(r *receiver, rec receipt) bool {
 	})
 }
 
-// checkEcho: what a node has told without a quorum, and was answered, it does not tell
-// again, whatever its ledger lacks (I10). It does so once if another node may have sent
-// meanwhile, as that one had a claim, or if another one has sent the same without a quorum
-// and was killed before it had an answer, or is back with a doubt. c.mu is held.
+// checkEcho checks that a node does not repeat its own confirmed degraded notification, whatever
+// its ledger lacks (I10). One repeat is allowed if another node held a claim and may have sent in
+// the meantime, sent the same degraded notification and was killed before the response, or has
+// returned with a doubt. The caller must hold c.mu.
 func (c *checker) checkEcho(r *receiver, rec receipt) {
 	for i := len(r.got) - 1; i >= 0; i-- {
 		g := r.got[i]
@@ -105,23 +104,23 @@ func (c *checker) checkEcho(r *receiver, rec receipt) {
 			c.echoes[key] = true
 			return
 		}
-		c.w.violate("I10", "%s tells again what it has told itself: %s", rec.from.name, rec)
+		c.w.violate("I10", "%s repeated its own notification: %s", rec.from.name, rec)
 		return
 	}
 }
 
-// unsureOther reports whether another node has sent the same without a quorum and was killed
-// before it had the answer. When it is back it says that it does not know whether the receiver got it, and
-// nobody knows whose message came last. c.mu is held.
+// otherDiedUnconfirmed reports whether another node sent the same degraded notification and was
+// killed before the response. After its restart that node reports the outcome as unknown, so no
+// node knows which notification arrived last. The caller must hold c.mu.
 func (c *checker) unsureOther(r *receiver, rec receipt) bool {
 	return slices.ContainsFunc(r.got, func(g receipt) bool {
 		return g.key.Group == rec.key.Group && g.degraded && g.unanswered && g.from != rec.from && slices.Equal(g.states, rec.states)
 	})
 }
 
-// backWithDoubt reports whether another node has come back after since, whose last message without
-// a quorum said something else, or whose answer it did not live to record. The nodes cannot know which
-// message the receiver got last. c.mu is held.
+// returnedWithDoubt reports whether another node has returned after since, and its last degraded
+// notification either differed or was never recorded as confirmed. The nodes cannot know which
+// notification arrived last. The caller must hold c.mu.
 func (c *checker) backWithDoubt(r *receiver, rec receipt, since time.Time) bool {
 	seen := map[*member]bool{rec.from: true}
 	for _, g := range slices.Backward(r.got) {
@@ -138,8 +137,8 @@ func (c *checker) backWithDoubt(r *receiver, rec receipt, since time.Time) bool 
 	return false
 }
 
-// claimedByOther reports whether the ledger has another node's claim, or had one that came
-// to no good end after since. c.mu is held.
+// claimedByOther reports whether the ledger has another node's claim, or had a claim that expired,
+// failed or settled late after since. The caller must hold c.mu.
 func (c *checker) claimedByOther(rec receipt, since time.Time) bool {
 	if slices.ContainsFunc(c.events[inWords(rec.key)], func(e event) bool { return e.at.After(since) && e.what != "merged" }) {
 		return true
@@ -151,8 +150,8 @@ func (c *checker) claimedByOther(rec receipt, since time.Time) bool {
 	return ok && e.Claim != nil && c.w.nameOf(e.Claim.Node) != rec.from.name
 }
 
-// checkHistory: whoever reads it sees each message that was sent without a quorum, and
-// of each second one that it may have been that (I3).
+// checkHistory checks that the delivery history has every degraded notification, and marks every
+// duplicate as a possible one (I3).
 func (w *world) checkHistory(m *fsm.Machine) {
 	all, err := m.History(model.HistoryQuery{Outcome: model.OutcomeSent, Limit: fsm.MaxHistoryLimit})
 	if err != nil {
@@ -168,7 +167,7 @@ func (w *world) checkHistory(m *fsm.Machine) {
 	for _, rec := range w.seconds {
 		of := rows[rec.id]
 		if len(of) > 0 && !slices.ContainsFunc(of, func(d model.Delivery) bool { return d.Reason == model.ReasonDoubt || d.Degraded }) {
-			w.violate("I3", "the history calls a second message %q: %s", of[0].Reason, rec)
+			w.violate("I3", "the history gives a duplicate the reason %q: %s", of[0].Reason, rec)
 			return
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// checker watches a run: what goes wrong when, what the ledger goes through,
-// and what is true meanwhile. The invariants are in invariants_test.go.
+// checker tracks the faults, ledger changes and notifications of a run. The checks that use this
+// state are in invariants_test.go, ledger_test.go and duplicates_test.go.
 type checker struct {
 	w        *world
 	versions atomic.Int64
@@ -26,99 +26,97 @@ type checker struct {
 	wipedMember *member
 	wipedAt     time.Time
 
-	// look has a token when the ledger has changed.
+	// ledgerChanged wakes the watchdog.
 	look chan struct{}
-	// ids are the names of the nodes, by their IDs.
+	// names maps node IDs to node names.
 	ids sync.Map
 
 	vmu        sync.Mutex // guards violations
 	violations []violation
 
 	mu sync.Mutex // guards the rest
-	// suffering are the troubles that members have, ended when anybody last had
-	// any, disturbed when anything was last done.
+	// faults holds the current faults of each member.
 	suffering map[*member]map[trouble]bool
 	unwell    bool
-	// began is when the trouble that is now began, wellBefore for how long
-	// there was none before it.
+	// faultBegan is the start of the current faulty period, and healthyBefore is the length of the
+	// healthy period before it.
 	began      time.Time
 	wellBefore time.Duration
-	// apart are the pairs of members between which the network is not whole,
-	// since when it has been for the others.
+	// partitioned holds the pairs of members with a network fault between them.
 	apart map[[2]*member]bool
-	// ailed is when a member last ceased to have a trouble of its own.
-	ailed     map[*member]time.Time
-	joined    map[[2]*member]time.Time
+	// recoveredAt is when each member's last local fault ended. reconnectedAt is when each pair's
+	// last network fault ended.
+	ailed  map[*member]time.Time
+	joined map[[2]*member]time.Time
+	// faultEnded is when any fault last ended. disturbedAt is when a step last acted.
 	ended     time.Time
 	disturbed time.Time
-	// seconds are the messages sent under a claim that told a receiver nothing new.
+	// duplicates are the notifications sent under a claim that had no new information.
 	seconds []receipt
-	// alone are those sent without a quorum, and answered.
+	// degradedSent are the degraded notifications that were confirmed in time.
 	alone []receipt
-	// latest is the newest state that any node has had, hashes the hash at each
-	// index.
+	// latest is the newest state of any node. hashes holds the state hash at each index.
 	latest *fsm.View
 	hashes map[uint64]uint64
-	// cluster is the one that the nodes have founded. quorum is when a node last had a
-	// quorum, noQuorum when none had.
+	// cluster is the ID of the bootstrapped cluster. lastQuorum is when any node last had a quorum,
+	// and lastNoQuorum is when none had.
 	cluster          model.ClusterID
 	quorum, noQuorum time.Time
 	over             map[model.Token]bool
 	events           map[string][]event
-	// doubts are the alerts of each key that an event has put in doubt, and that
-	// are in doubt still.
+	// doubts holds, for each key, the alerts that an event has put in doubt and that still are.
 	doubts map[string]model.AlertSet
-	// configs are the configurations in the order in which they came.
+	// configs lists the configurations in commit order.
 	configs  []configRecord
 	silences map[string]*silenceRecord
-	// acks are the acknowledgements that were answered, and that nobody was asked to end.
+	// acks are the confirmed acknowledgments that no step has tried to end.
 	acks []ackRecord
-	// excused are alerts that were over while they were silenced, or whose telling was lost
-	// with a disk: nobody needs to tell their end.
+	// excused holds the alerts whose resolution need not be notified: they ended while silenced, or
+	// the record of their notification was lost with a disk.
 	excused map[string]bool
-	// lostResolutions are alerts whose last notification resolved them, and was recorded only on a
-	// disk that is lost.
+	// lostResolutions holds the alerts whose resolved notification was recorded only on a lost
+	// disk.
 	lostResolutions map[string]bool
-	// echoes are the keys and nodes of which checkEcho has excused a second message.
+	// echoes holds the keys and nodes for which checkEcho has allowed one repeat.
 	echoes map[string]bool
-	// leaves are the members that had overlays when their process ended, voters how
-	// many nodes had a vote in the cluster of each then.
+	// exitOverlays is set for members that had pending overlays when their process exited.
+	// exitVoters is the number of voters that each member saw then.
 	leaves map[*member]bool
 	voters map[*member]int
-	// lost: overlays were lost with a disk.
+	// overlaysLost is set if overlays were lost with a disk.
 	lost bool
-	// moves are what the ledger has gone through and nobody has looked at yet,
-	// stray the keys of which a message was taken outside of its claim: what is
-	// believed of them may differ from the ledger.
+	// uncheckedSteps are the ledger changes that checkI8Steps has not seen yet. unclaimed holds the
+	// keys of notifications that were accepted outside their claim, for which the receiver may
+	// differ from the ledger.
 	moves []ledgerStep
 	stray map[string]bool
 	// cutOffAt is when each member was cut off from all others.
 	cutOffAt map[*member]time.Time
-	// afflicted is when each trouble of afflict ends, or has ended.
+	// faultEnds is the end time of each fault added by addTimedFault.
 	afflicted map[affliction]time.Time
 	// appliedRev is the newest revision of the configuration that the API has acknowledged.
 	appliedRev uint64
-	// restores is how many requests to restore a backup are open, restored when the last one ended.
+	// restores counts the restore requests in progress. restored is when one last began or ended.
 	restores int
 	restored time.Time
-	// fall is when all nodes were last killed, at a calm moment or not.
+	// outage is the last time that all nodes were killed.
 	fall *fall
 }
 
-// affliction is a member's trouble.
+// memberFault is one kind of fault on one member.
 type affliction struct {
 	m    *member
 	what trouble
 }
 
-// event is something that puts in doubt what a receiver knows.
+// event is a ledger change that puts a receiver's knowledge in doubt.
 type event struct {
 	at   time.Time
 	what string
 }
 
-// configRecord is a configuration: its revision, its number as receivers see it,
-// and the index of the state that had it first.
+// configRecord is a committed configuration: its revision, the number that receivers see, and the
+// first index that had it.
 type configRecord struct {
 	rev    uint64
 	number int
@@ -132,9 +130,9 @@ type silenceRecord struct {
 	// unmergedAtWipe is set by excuseUnmergedSilences.
 	unmergedAtWipe bool
 	index          uint64
-	// emergency: it was made without a quorum, and the state does not have it yet.
+	// emergency is set if the silence was created without a quorum and is not merged yet.
 	emergency bool
-	// ending: it was asked to expire.
+	// ending is set once a step has tried to expire the silence.
 	ending bool
 }
 
@@ -196,8 +194,7 @@ func (c *checker) relieve(what trouble, who ...*member) {
 	}
 }
 
-// estrange notes that the network between two members is not whole, reconcile
-// that it is between all of them.
+// markPartitioned records a network fault between two members. markHealed clears all of them.
 func (c *checker) estrange(a, b *member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -221,8 +218,8 @@ func pairOf(a, b *member) [2]*member {
 	return [2]*member{a, b}
 }
 
-// togetherLocked is for how long two members have reached each other, and
-// nothing else ailed them. c.mu is held.
+// connectedForLocked returns how long two members have been connected and free of local faults. The
+// caller must hold c.mu.
 func (c *checker) togetherLocked(a, b *member) time.Duration {
 	if c.apart[pairOf(a, b)] || c.ailsLocked(a) || c.ailsLocked(b) {
 		return 0
@@ -236,7 +233,8 @@ func (c *checker) togetherLocked(a, b *member) time.Duration {
 	return time.Since(since)
 }
 
-// ailsLocked reports whether a member has a trouble of its own. c.mu is held.
+// hasLocalFaultLocked reports whether m has a fault other than a network fault. The caller must
+// hold c.mu.
 func (c *checker) ailsLocked(m *member) bool {
 	for t := range c.suffering[m] {
 		if t != troubleNet {
@@ -255,7 +253,7 @@ func (c *checker) receiversChanged(well bool) {
 	c.unwell = !well
 }
 
-// well is for how long nothing at all has been wrong. c.mu is held.
+// healthyForLocked returns how long there has been no fault at all. The caller must hold c.mu.
 func (c *checker) wellLocked() time.Duration {
 	if c.unwell {
 		return 0
@@ -280,21 +278,21 @@ func (c *checker) suffers(m *member) bool {
 	return len(c.suffering[m]) > 0
 }
 
-// has reports whether a member has one of these troubles.
+// hasFault reports whether m has any of the given faults.
 func (c *checker) has(m *member, troubles ...trouble) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.ContainsFunc(troubles, func(what trouble) bool { return c.suffering[m][what] })
 }
 
-// stalledWithin reports whether a goroutine of the member stalls, or did less than d ago.
+// stalledWithin reports whether a goroutine of m is stalled, or was less than d ago.
 func (c *checker) stalledWithin(m *member, d time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Since(c.afflicted[affliction{m, troubleStall}]) < d
 }
 
-// died is called before a process ends.
+// recordExit is called before a process exits.
 func (c *checker) died(m *member, node *app.Node) {
 	c.suffer(troubleDown, m)
 	status := node.Cluster().Status()
@@ -307,15 +305,15 @@ func (c *checker) died(m *member, node *app.Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.leaves[m], c.voters[m] = pending, status.Cluster.Quorum.Voters
-	// It may not have heard that its last messages were taken, or not have written it.
+	// The node may not have received or persisted the responses to its last notifications.
 	c.alone = slices.DeleteFunc(c.alone, func(rec receipt) bool { return rec.from == m && time.Since(rec.at) < time.Second })
 	if pending {
 		c.lost = c.lost || c.wiped || unsaved
 	}
 }
 
-// isNeeded reports whether a disk may be one of two that a cluster has, founded or not:
-// without it no majority would be left.
+// hasTwoVoters reports whether any node sees a cluster of two voters, bootstrapped or not. Losing
+// one of their disks would lose the quorum.
 func (c *checker) isNeeded() bool {
 	for _, m := range c.w.members {
 		if node, _ := m.process(); node != nil && node.Cluster().Status().Cluster.Quorum.Voters == 2 {
@@ -332,14 +330,14 @@ func (c *checker) isNeeded() bool {
 	return false
 }
 
-// left reports whether a member's process had overlays when it ended.
+// exitedWithOverlays reports whether m had pending overlays when its process exited.
 func (c *checker) left(m *member) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.leaves[m]
 }
 
-// watch follows the state of a process.
+// watch observes every state of a node.
 func (c *checker) watch(m *member, node *app.Node) {
 	c.ids.Store(node.Cluster().ID(), m.name)
 	node.Machine().Observe(func(change fsm.Change) {
@@ -353,7 +351,7 @@ func (c *checker) watch(m *member, node *app.Node) {
 
 var versionIn = regexp.MustCompile(`X-Version: \{values: \["(\d+)"\]\}`)
 
-// numberOf returns the number that configText has put into a configuration.
+// configNumber returns the number that configText put into a configuration.
 func numberOf(cfg *model.ConfigVersion) (number int) {
 	if found := versionIn.FindSubmatch(cfg.YAML); found != nil {
 		number, _ = strconv.Atoi(string(found[1]))
@@ -361,7 +359,7 @@ func numberOf(cfg *model.ConfigVersion) (number int) {
 	return number
 }
 
-// observe looks at a state that a node has come to.
+// observe checks a state that a node has reached.
 func (c *checker) observe(m *member, v *fsm.View) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -393,7 +391,7 @@ func (c *checker) observe(m *member, v *fsm.View) {
 	}
 }
 
-// moved looks at a change of a ledger's entry. c.mu is held.
+// entryChanged checks a change of a ledger entry and records its events. The caller must hold c.mu.
 func (c *checker) moved(was, is *model.Entry) {
 	c.w.note("ledger %s %s: %s", is.Key.Receiver, is.Key.Group, c.w.entryText(is))
 	c.checkI4(was, is)
@@ -419,8 +417,9 @@ func (c *checker) moved(was, is *model.Entry) {
 	c.doubt(was, is)
 }
 
-// doubt keeps what events have put in doubt. An alert that a message has left out is in
-// Maybe as well, and in no doubt: the message is the entry's next generation. c.mu is held.
+// updateDoubts tracks the alerts that events have put in doubt. An alert that a notification omits
+// also enters Maybe, but is not in doubt: that notification starts the entry's next generation. The
+// caller must hold c.mu.
 func (c *checker) doubt(was, is *model.Entry) {
 	key := inWords(is.Key)
 	doubts := c.doubts[key].Intersect(is.Maybe)
@@ -437,11 +436,11 @@ func (c *checker) happen(key model.DeliveryKey, what string) {
 	c.checkExcuse(key, what)
 }
 
-// inWords names a key by what its receiver can see of it: there is one
-// integration for each receiver.
+// keyName identifies a key by the parts that a receiver can see. Each receiver has only one
+// integration.
 func inWords(k model.DeliveryKey) string { return k.Receiver + " " + k.Group }
 
-// entryText is what an entry says, in few words.
+// entryText summarizes an entry for the transcript.
 func (w *world) entryText(e *model.Entry) string {
 	text := fmt.Sprintf("rev %d gen %d must %s maybe %s resolved %s", e.Rev, e.Gen, w.namesOf(e.Must), w.namesOf(e.Maybe), w.namesOf(e.Resolved))
 	if e.Claim != nil {
@@ -460,7 +459,7 @@ func (w *world) namesOf(set model.AlertSet) string {
 	return text + "}"
 }
 
-// nameOf is the name of the node that has or had an ID.
+// nameOf returns the name of the node that has or had an ID.
 func (w *world) nameOf(id model.NodeID) string {
 	if name, ok := w.ids.Load(id); ok {
 		return name.(string)
@@ -468,7 +467,7 @@ func (w *world) nameOf(id model.NodeID) string {
 	return string(id)
 }
 
-// silenced takes the answer to a silence.
+// recordSilence records the response to a request for a silence.
 func (c *checker) silenced(m *member, node *app.Node, alert string, asked time.Time, code int, body []byte) {
 	var answer struct {
 		SilenceID string `json:"silenceID"`
@@ -482,7 +481,7 @@ func (c *checker) silenced(m *member, node *app.Node, alert string, asked time.T
 	v := node.Machine().View()
 	_, agreed := v.Silence(answer.SilenceID)
 	if !agreed {
-		c.w.note("the silence %s is one without a quorum", answer.SilenceID)
+		c.w.note("the silence %s was created without a quorum", answer.SilenceID)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -491,8 +490,7 @@ func (c *checker) silenced(m *member, node *app.Node, alert string, asked time.T
 	c.silences[answer.SilenceID].unmergedAtWipe = !agreed && m == c.wipedMember && !asked.After(c.wipedAt)
 }
 
-// silencesOf are the silences of an alert that were acknowledged; they count as
-// ending from now on.
+// takeSilences returns the IDs of an alert's acknowledged silences, and marks them as ending.
 func (c *checker) silencesOf(alert string) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -507,8 +505,8 @@ func (c *checker) silencesOf(alert string) []string {
 	return ids
 }
 
-// wasSilenced reports whether an alert has been silenced in this run: it is left
-// out of messages then, and news when it is back in them.
+// wasSilenced reports whether an alert has been silenced in this run. Notifications omit a silenced
+// alert, so its return is not a duplicate.
 func (c *checker) wasSilenced(alert string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -520,8 +518,8 @@ func (c *checker) wasSilenced(alert string) bool {
 	return false
 }
 
-// muted reports whether the newest state has an active silence of the alert, or a node one
-// that was made without a quorum.
+// isMuted reports whether the alert has an active silence in the newest state, or an emergency
+// silence on some node.
 func (c *checker) muted(alert string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -541,7 +539,7 @@ func (c *checker) muted(alert string) bool {
 	return false
 }
 
-// received looks at a message that a receiver took.
+// checkReceipt checks a notification that a receiver accepted.
 func (c *checker) received(r *receiver, rec receipt) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -564,7 +562,7 @@ func (c *checker) received(r *receiver, rec receipt) {
 	}
 }
 
-// watchdog looks every second, and at the ledger whenever it has changed.
+// watchdog runs the periodic checks every second, and the ledger checks after each change.
 func (w *world) watchdog() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
@@ -574,7 +572,7 @@ func (w *world) watchdog() {
 			return
 		case <-w.look:
 			w.checkI8()
-			// What a node has of an overlay it drops a moment after the merge.
+			// A node drops its overlay shortly after the merge.
 			time.Sleep(time.Millisecond)
 			w.checkI8()
 			w.checkI8Steps()

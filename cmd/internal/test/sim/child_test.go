@@ -14,24 +14,24 @@ import (
 )
 
 var (
-	simChild = flag.Bool("sim.child", false, "run the schedule that is read from standard input, in this folder (for this program's own use)")
-	simShift = flag.Int("sim.shift", 0, "have everything at other addresses (for TestRepeats)")
+	simChild = flag.Bool("sim.child", false, "run the schedule on standard input in the current directory (internal)")
+	simShift = flag.Int("sim.shift", 0, "shift heap addresses by this many rounds of allocations (for TestRepeats)")
 )
 
-// childLimit is how long a run may take, in real time.
+// childTimeout limits the real time of a run.
 const childLimit = 3 * time.Minute
 
-// account is what a child says of its run, after its transcript.
+// childResult is the JSON that a child prints after its transcript.
 type account struct {
 	Violations []violation
 	Counts     map[string]int
 }
 
-// accountMark begins the line with the account.
+// resultMark starts the line with the childResult.
 const accountMark = "\x01account "
 
-// inChild runs a schedule in a process of its own, of which everything is the
-// same each time: its arguments, environment, folder and input.
+// runInChild runs a schedule in its own process, with the same arguments, environment and directory
+// each time.
 func inChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	broken := func(err error, out []byte) outcome {
 		return outcome{[]violation{{Rule: "child", Text: err.Error()}}, string(out), nil}
@@ -59,16 +59,16 @@ func inChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	out, err := cmd.CombinedOutput()
 	text, rest, ok := bytes.Cut(out, []byte(accountMark))
 	if !ok {
-		return broken(fmt.Errorf("the run broke down: %w", err), out)
+		return broken(fmt.Errorf("the run crashed: %w", err), out)
 	}
 	var a account
 	if err := json.NewDecoder(bytes.NewReader(rest)).Decode(&a); err != nil {
-		return broken(fmt.Errorf("read the account of a run: %w", err), out)
+		return broken(fmt.Errorf("read the result of a run: %w", err), out)
 	}
 	return outcome{a.Violations, string(text), a.Counts}
 }
 
-// beChild runs the schedule on standard input.
+// childMain runs the schedule on standard input.
 func beChild(t *testing.T) {
 	var s schedule
 	if err := json.NewDecoder(os.Stdin).Decode(&s); err != nil {
@@ -83,11 +83,11 @@ func beChild(t *testing.T) {
 	fmt.Fprintf(os.Stdout, "%s%s%s\n", out.transcript, accountMark, b)
 }
 
-// shifted keeps what shift has allocated.
+// shifted keeps the allocations of shiftHeap alive.
 var shifted [][]byte
 
-// shift allocates a few things of each size, so that what is allocated later is
-// elsewhere in memory.
+// shiftHeap allocates objects of each size class, so that later allocations get different
+// addresses.
 func shift(n int) {
 	for i := range n {
 		for size := 8; size <= 8192; size += size/8 + i%7 + 1 {

@@ -11,32 +11,33 @@ import (
 	"time"
 )
 
-// syncTimes are how long each sync of a slow disk takes. An entry of the Raft log takes two.
+// syncTimes are the durations of a sync on a slow disk. A Raft log entry takes two syncs.
 var syncTimes = []time.Duration{20 * time.Millisecond, 100 * time.Millisecond, 400 * time.Millisecond, time.Second}
 
 // leaveRaftTime is how long a node with a broken disk may take to leave Raft (I15).
 const leaveRaftTime = 10 * time.Second
 
-// diskFault is what is wrong with a disk. It applies to all files of a process, and ends with it.
+// diskFault applies to all files of a process, and ends when the process exits.
 type diskFault struct {
 	syncTime time.Duration
 	hangs    bool  // no write or sync returns
-	err      error // of each write and sync
+	err      error // returned by every write and sync
 }
 
 // storage is the disk of a process.
 type storage struct {
 	fault diskFault
-	// changed is closed when the fault changes. struck: it has met a call.
+	// changed is closed when the fault changes. struck is set once the fault has affected a call.
 	changed chan struct{}
 	struck  bool
 	// broken is when the fault first hung or failed a write to the Raft log or the state file.
 	broken time.Time
-	// unsynced are the writes that a power cut may lose, by inode; nil if the run has none.
+	// unsynced holds the writes that a power cut may lose, by inode. It is nil if the schedule has
+	// no power cut.
 	unsynced map[uint64][]overwrite
 }
 
-// overwrite is what a write has replaced: data at an offset, in a file of that size.
+// overwrite records the data that a write replaced, and the file's size before the write.
 type overwrite struct {
 	data         []byte
 	offset, size int64
@@ -81,7 +82,7 @@ func (p *process) setDisk(f diskFault) {
 	p.storage = storage{fault: f, changed: make(chan struct{}), unsynced: p.storage.unsynced}
 }
 
-// beforeDisk is hooks.disk.
+// beforeDisk implements hooks.disk.
 func (p *process) beforeDisk(fd int, offset int64, size int) error {
 	isSync := size < 0
 	f, changed := p.meetFault(fd, isSync)
@@ -99,7 +100,7 @@ func (p *process) beforeDisk(fd int, offset int64, size int) error {
 	return nil
 }
 
-// meetFault returns the disk's fault, and records that a call has met it.
+// hitFault returns the disk's fault and records that it has affected a call.
 func (p *process) meetFault(fd int, isSync bool) (diskFault, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -116,7 +117,7 @@ func (p *process) meetFault(fd int, isSync bool) (diskFault, <-chan struct{}) {
 	name = filepath.Base(name)
 	if !s.struck {
 		s.struck = true
-		p.m.w.happened(kind, "%s meets its %s", p.m.name, kind)
+		p.m.w.happened(kind, "%s hits its %s", p.m.name, kind)
 	}
 	if s.fault.syncTime == 0 && s.broken.IsZero() && (name == "raft.db" || name == "state.db") {
 		s.broken = time.Now()
@@ -126,8 +127,8 @@ func (p *process) meetFault(fd int, isSync bool) (diskFault, <-chan struct{}) {
 
 func fdPath(fd int) string { return fmt.Sprintf("/proc/self/fd/%d", fd) }
 
-// checkI15: a node whose disk fails or hangs leaves Raft within 10 s (I15). That it still notifies
-// is checkI1Now, for which a broken disk is no excuse.
+// checkI15 checks that a node whose disk fails or hangs leaves Raft within 10 s (I15). checkI1Now
+// checks that it still notifies.
 func (w *world) checkI15(m *member) {
 	node, up := m.up()
 	if !up || w.stalledWithin(m, leaveRaftTime) {
@@ -142,7 +143,8 @@ func (w *world) checkI15(m *member) {
 	}
 }
 
-// trackUnsynced records what a write is about to replace. A sync forgets the file's writes.
+// trackUnsynced records the data that a write is about to replace. A sync clears the file's
+// records.
 func (p *process) trackUnsynced(fd int, offset int64, size int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,11 +165,12 @@ func (p *process) trackUnsynced(fd int, offset int64, size int) {
 	}
 	defer f.Close()
 	old := make([]byte, size)
-	n, _ := f.ReadAt(old, offset) // the file may end before
+	n, _ := f.ReadAt(old, offset) // a short read means end of file
 	p.storage.unsynced[stat.Ino] = append(p.storage.unsynced[stat.Ino], overwrite{old[:n], offset, stat.Size})
 }
 
-// doPowerCut kills A, or with N = 3 all nodes. Each file loses a drawn tail of its unsynced writes.
+// doPowerCut kills A, or all nodes if N is 3. Each file loses a random suffix of its unsynced
+// writes.
 func (w *world) doPowerCut(x step, a, _ *member, _ *source) {
 	victims := []*member{a}
 	if x.N == 3 {
@@ -182,7 +185,7 @@ func (w *world) doPowerCut(x step, a, _ *member, _ *source) {
 	}
 }
 
-// loseUnsynced takes back writes of the process, whose directory has just been copied.
+// loseUnsynced reverts unsynced writes in the copy of the process's directory.
 func (p *process) loseUnsynced(from, to string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// threeSites are the nodes of each site.
+// threeSites lists the nodes of each site.
 var threeSites = [][]int{{0, 1}, {2, 3}, {4}}
 
-// spreadOverSites puts 50, 75 and 100 ms between the sites, each way.
+// spreadOverSites adds one-way delays of 50, 75 and 100 ms between the sites.
 func (s *site) spreadOverSites() {
 	for i, nodes := range threeSites {
 		for _, a := range nodes {
@@ -19,7 +19,8 @@ func (s *site) spreadOverSites() {
 	}
 }
 
-// notifiesOnce wants one message about a new alert, no later than limit after it is due.
+// wantOneNotification fires a new alert and expects one notification, at most limit after it is
+// due.
 func (g *globe) notifiesOnce(limit time.Duration) {
 	g.t.Helper()
 	before, name := len(g.sink.Accepted()), string(rune('a'+len(g.rules)))
@@ -34,7 +35,8 @@ func (g *globe) notifiesOnce(limit time.Duration) {
 	g.note("notified %v after it was due", got[0].At.Sub(r.began)-groupWait)
 }
 
-// What `tocsin help three-sites` promises. Each site is lost in turn, so the leader is, too.
+// TestThreeSites checks the claims of `tocsin help three-sites`. Each site is lost in turn,
+// including the leader's.
 func TestThreeSites(t *testing.T) {
 	onGlobe(t, 1, func(g *globe) {
 		c := g.newSite("wide", 5)
@@ -69,7 +71,7 @@ func TestThreeSites(t *testing.T) {
 	})
 }
 
-// agrees wants a silence to get into the log.
+// wantQuorum checks that a new silence is committed.
 func (m *machine) agrees() {
 	id := m.silence("none")
 	if _, ok := m.node.Machine().View().Silence(id); !ok {

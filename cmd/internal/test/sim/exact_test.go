@@ -4,15 +4,15 @@ package sim_test
 
 import _ "unsafe" // for go:linkname
 
-// exact: this binary was made by cmd/internal/test/sim/build, and a seed gives the
-// same run every time.
+// exact is true in a binary from cmd/internal/test/sim/build, where a seed always gives the same
+// run.
 const exact = true
 
 //go:linkname seedRuntime runtime.simSeed
 func seedRuntime(seed uint64)
 
-// enter makes the calling goroutine one of the process with these hooks, or of none, and returns the
-// hooks that it had.
+// enter assigns the calling goroutine to the process with the given hooks, or to none if they are
+// nil. It returns the previous hooks.
 //
 //go:linkname enter runtime.simEnter
 func enter(*hooks) *hooks

@@ -11,8 +11,8 @@ import (
 
 const (
 	forwardValid = 2 * time.Minute
-	// forwardTime is the time of I1 for these runs: a group interval, the expiry of a claim, the
-	// wait for a quorum and the turns without one.
+	// forwardTime is the I1 deadline in these runs. It covers a group interval, a claim's expiry,
+	// the wait for a quorum, and the turns of degraded senders.
 	forwardTime = 35 * time.Second
 )
 
@@ -20,7 +20,7 @@ const (
 type ring struct {
 	*globe
 	home, target *site
-	// outageEnds is when the last cut between the two ends.
+	// outageEnds is when the last partition between the two ends.
 	outageEnds time.Time
 }
 
@@ -38,14 +38,14 @@ func newRing(g *globe) *ring {
 	return r
 }
 
-// fires reports whether an alert fires on the first node of a cluster.
+// fires reports whether an alert is firing on the site's first node.
 func (s *site) fires(r *rule) bool {
 	var alerts []testkit.APIAlert
 	s.machines[0].call("GET", "/api/v2/alerts", nil, &alerts)
 	return slices.ContainsFunc(alerts, func(a testkit.APIAlert) bool { return a.Labels["alertname"] == r.name })
 }
 
-// check is I23.
+// check checks I23.
 func (r *ring) check() {
 	for _, a := range r.rules {
 		there, age := r.target.fires(a), time.Since(a.changed)
@@ -56,7 +56,7 @@ func (r *ring) check() {
 	}
 }
 
-// fault has something go wrong for a while.
+// fault injects a random fault that will last for the given time.
 func (r *ring) fault(lasts time.Duration) {
 	m := oneOf(r.globe, r.home.machines)
 	switch r.rng.IntN(6) {
@@ -68,7 +68,7 @@ func (r *ring) fault(lasts time.Duration) {
 		r.home.killAll()
 		r.home.startAll()
 	case 2:
-		r.note("no node hears another")
+		r.note("isolate every node")
 		r.home.cutTo(r.home.ips()...)
 	case 3:
 		r.note("%s does not reach the target", m.ip)
@@ -84,7 +84,8 @@ func (r *ring) fault(lasts time.Duration) {
 	}
 }
 
-// I23. No outage is longer than half of valid, so the alert that always fires has no gap.
+// TestForwarding checks I23. No outage exceeds half of valid, so the alert that always fires must
+// have no gap.
 func TestForwarding(t *testing.T) {
 	t.Parallel()
 	eachSeed(t, func(g *globe) {
@@ -111,7 +112,7 @@ func TestForwarding(t *testing.T) {
 	})
 }
 
-// Silences and acknowledgements end nothing at the target, and a ring keeps nothing alive.
+// Silences and acknowledgments resolve nothing at the target, and a ring keeps no alert alive.
 func TestForwardingWhatIsMuted(t *testing.T) {
 	onGlobe(t, 1, func(g *globe) {
 		r := newRing(g)

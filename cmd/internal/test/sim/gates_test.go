@@ -8,10 +8,10 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// gateTime is the time of heartbeats and escalations in these runs.
+// gateTime is the heartbeat timeout and the escalation delay in these runs.
 const gateTime = 30 * time.Second
 
-// newWatchful starts a cluster whose receivers all are the sink.
+// newHomeSite configures a three-node cluster whose receivers all notify the sink.
 func newWatchful(g *globe, tocsin string) *site {
 	s := g.newSite("home", 3)
 	s.write("alertmanager.yml", fmt.Sprintf(`route: {receiver: team, group_by: [alertname, heartbeat], group_wait: %s, group_interval: %s, repeat_interval: 12h}
@@ -21,8 +21,8 @@ receivers: [{name: team, webhook_configs: &sink [{url: "http://%s:80/"}]}, {name
 	return s
 }
 
-// strike begins a fault within the cluster, and reports whether all nodes that run still have a
-// quorum.
+// injectFault injects a random fault into the cluster, and reports whether all running nodes still
+// have a quorum.
 func (s *site) strike() (quorum bool) {
 	i := s.rng.IntN(len(s.machines))
 	m, others := s.machines[i], []*machine{s.machines[(i+1)%3], s.machines[(i+2)%3]}
@@ -43,7 +43,7 @@ func (s *site) strike() (quorum bool) {
 		s.note("kill all")
 		s.killAll()
 	case 4:
-		s.note("no node hears another")
+		s.note("isolate every node")
 		s.cutTo(s.ips()...)
 	case 5:
 		s.note("%s is cut off", m.ip)
@@ -62,7 +62,7 @@ func (s *site) recover() {
 	s.pass(2 * groupInterval)
 }
 
-// got returns what a receiver got about an alertname.
+// received returns a receiver's notifications with the given alertname and status.
 func (g *globe) got(receiver, name, status string) (all []testkit.Arrival) {
 	for _, a := range g.sink.Accepted() {
 		if m := a.Message; m.Receiver == receiver && m.Status == status && m.GroupLabels["alertname"] == name {
@@ -72,7 +72,7 @@ func (g *globe) got(receiver, name, status string) (all []testkit.Arrival) {
 	return all
 }
 
-// awaits lets time pass until a receiver has got a message.
+// awaitNotification advances time until a receiver has a matching notification.
 func (g *globe) awaits(rule string, limit time.Duration, receiver, name, status string) {
 	for began := time.Now(); len(g.got(receiver, name, status)) == 0; g.pass(time.Second) {
 		if time.Since(began) > limit {
@@ -81,7 +81,8 @@ func (g *globe) awaits(rule string, limit time.Duration, receiver, name, status 
 	}
 }
 
-// I21. Prometheus posts to all nodes; a job calls the first node that runs, or the one after it.
+// TestHeartbeats checks I21. Prometheus posts to all nodes, and a job alternates between the first
+// two running nodes.
 func TestHeartbeats(t *testing.T) {
 	t.Parallel()
 	eachSeed(t, func(g *globe) {
@@ -125,7 +126,7 @@ pings: [{receiver: other, every: %[2]s}]`, gateTime, every))
 	})
 }
 
-// I22. One alert is acknowledged before the fault, and one is not.
+// TestEscalations checks I22. One alert is acknowledged before the fault, and one is not.
 func TestEscalations(t *testing.T) {
 	t.Parallel()
 	eachSeed(t, func(g *globe) {
@@ -145,7 +146,7 @@ func TestEscalations(t *testing.T) {
 		if len(s.running()) == 0 {
 			s.startAll()
 		}
-		g.awaits("I22", gateTime-groupInterval, "other", "ignored", "firing") // less than a count that began again
+		g.awaits("I22", gateTime-groupInterval, "other", "ignored", "firing") // too short for a restarted timer
 		g.pass(g.upTo(gateTime))
 		s.recover()
 		if n := len(g.got("other", "ignored", "firing")); quorum && n > 1 || len(g.got("other", "acked", "firing")) > 0 {

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// I7 and its exception. Three alerts open incidents. Then one is silenced, one has the matcher of
-// its route edited, and one loses its route. Under any fault no incident is opened again, none is
-// resolved while its alert fires, and all are resolved in the end.
+// TestIncidentsAreResolved checks I7 and its exception. Three alerts open incidents. Then one is
+// silenced, one has its route's matcher edited, and one loses its route. Under any fault, no
+// incident is reopened, none is resolved while its alert fires, and all are resolved eventually.
 func TestIncidentsAreResolved(t *testing.T) {
 	t.Parallel()
 	eachSeed(t, func(g *globe) {

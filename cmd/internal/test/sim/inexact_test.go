@@ -2,7 +2,7 @@
 
 package sim_test
 
-// exact: chance has a part in a run that no seed decides.
+// exact is false in a plain test binary, where a seed determines only the schedule.
 const exact = false
 
 func seedRuntime(uint64) {}

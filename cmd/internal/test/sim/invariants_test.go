@@ -12,43 +12,40 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The checks of the invariants. Each cites its number.
-
-// The longest that the product may take.
+// Upper limits on Tocsin's timing.
 const (
 	claimTimeout = 3 * time.Second
 	expiry       = 10 * time.Second
 	election     = 4 * time.Second
-	// healTime is what the hold of a cut has beyond the peer timeout.
+	// healTime is how much the hold after a partition exceeds the peer timeout.
 	healTime = 2500 * time.Millisecond
-	// slack is for what runs once a second.
+	// slack covers tasks that run once a second.
 	slack = 2 * time.Second
-	// connectTime is how long a message waits for a receiver that is out of reach
-	// until it is given up, and looked at again.
+	// connectTime is how long an attempt waits for an unreachable receiver before the notification
+	// is re-evaluated.
 	connectTime = 6 * time.Second
-	// lonelyAfter is when a node that is cut off knows it: gossip takes up to ten
+	// isolationTime is how long a node takes to notice that it is cut off. Gossip needs up to ten
 	// seconds, and more if it was slow before.
 	lonelyAfter = 20 * time.Second
-	// joinTime is how long a node takes to join the cluster of the others.
+	// joinTime is how long a node takes to join an existing cluster.
 	joinTime = 10 * time.Second
-	// foundTime is how long enough nodes take to found a cluster: they wait for the
-	// others, and perhaps for the end of a promise.
+	// bootstrapTime is how long enough nodes take to bootstrap a cluster. They wait for the other
+	// nodes, and possibly for a promise to expire.
 	foundTime = 40 * time.Second
-	// healthyBound is how long a telling takes where nothing is wrong and has
-	// not been for recovery.
+	// healthyDeadline is the notification deadline once there has been no fault for recovery.
 	healthyBound = groupWait + groupInterval + slack
 	recovery     = 30 * time.Second
 )
 
-// degradedBound is how long a telling without a quorum takes (I10).
+// degradedDeadline returns the notification deadline without a quorum (I10).
 func (w *world) degradedBound() time.Duration {
 	return groupWait + groupInterval + claimTimeout + peerTimeout + healTime + time.Duration(w.s.Nodes-1)*peerTimeout + time.Second + slack
 }
 
-// worstBound is how long any telling takes while the views are stable (I1).
+// worstDeadline returns the notification deadline under any faults that stay unchanged (I1).
 func (w *world) worstBound() time.Duration { return w.degradedBound() + expiry + election }
 
-// receiverOf is the receiver of an alert.
+// receiverOf returns the receiver of an alert.
 func (w *world) receiverOf(s *source) *receiver {
 	for _, r := range w.receivers {
 		if r.name == s.receiver() {
@@ -65,7 +62,7 @@ func (r *receiver) believe(alert string) (belief, bool) {
 	return b, ok
 }
 
-// excuse notes that an alert was over while it was silenced.
+// excuseSilenced records that an alert ended while it was silenced.
 func (w *world) excuse(s *source) {
 	b, _ := w.receiverOf(s).believe(s.name)
 	if !b.firing || s.truth().fires() || !w.muted(s.name) {
@@ -76,8 +73,8 @@ func (w *world) excuse(s *source) {
 	w.excused[s.name] = true
 }
 
-// excuseLost: what a node told alone, and told no other node of, is lost with its disk. Nobody
-// knows then that the receivers wait for the end of an alert, or that they have had it.
+// excuseLost records that m's unshared overlays are lost with its disk. No node then knows that a
+// receiver is waiting for a resolution, or has already had it.
 func (w *world) excuseLost(m *member) {
 	if !w.left(m) {
 		return
@@ -94,7 +91,7 @@ func (w *world) excuseLost(m *member) {
 	}
 }
 
-// lostResolution reports whether the ledger takes an alert for notified as firing, because the only
+// lostResolution reports whether the ledger considers an alert notified as firing because the only
 // record of its resolved notification was lost with a disk. If the alert fires again before a node
 // sees it resolved, its next notification is the repeat.
 func (w *world) lostResolution(s *source) bool {
@@ -111,8 +108,8 @@ func (w *world) lostResolution(s *source) bool {
 	return false
 }
 
-// checkI1Now: with stable views the receiver is told what fires, within the
-// bound for how the nodes are (I1, I10).
+// checkI1Now checks that, while the faults stay unchanged, a firing alert is notified within the
+// deadline that applies to the cluster's condition (I1, I10, I12).
 func (w *world) checkI1Now(s *source) {
 	t := s.truth()
 	b, _ := w.receiverOf(s).believe(s.name)
@@ -145,16 +142,16 @@ func (w *world) checkI1Now(s *source) {
 			rule, bound = "I12", b
 		}
 		if time.Since(since) > bound {
-			w.violate(rule, "%s fires (#%d), %s knows since %v, and %s was not told for %v", s.name, t.seq, m.name, since.Sub(w.zero), s.receiver(), bound)
-			s.set(false) // said once
+			w.violate(rule, "%s fires (#%d), %s has had it since %v, and %s was not notified within %v", s.name, t.seq, m.name, since.Sub(w.zero), s.receiver(), bound)
+			s.set(false) // report the violation only once
 			return
 		}
 	}
 }
 
-// missedResolution reports whether a node cannot know that an alert needs another notification: by
-// its ledger the receiver knows that the alert fires, and the node that has notified it as resolved
-// since is out of its reach. I1 applies again when the two reach each other.
+// missedResolution reports whether m cannot know that an alert needs another notification: its
+// ledger shows the alert as notified, and the node that has since notified the resolution is
+// unreachable. I1 applies again when the two reconnect.
 func (w *world) missedResolution(m *member, node *app.Node, s *source, resolver *member) bool {
 	if resolver == nil || resolver == m {
 		return false
@@ -170,12 +167,12 @@ func (w *world) missedResolution(m *member, node *app.Node, s *source, resolver 
 	return false
 }
 
-// hinders reports whether a node has a trouble that excuses it from telling.
+// cannotNotify reports whether m has a fault that excuses it from notifying.
 func (w *world) hinders(m *member) bool {
 	return w.has(m, troubleReach, troublePause, troubleDown, troubleStall)
 }
 
-// checkI1End: after all faults are over the receivers believe what is true (I1).
+// checkI1End checks that the receivers have the true state once all faults are over (I1).
 func (w *world) checkI1End() {
 	for _, s := range w.alerts {
 		t := s.truth()
@@ -185,34 +182,34 @@ func (w *world) checkI1End() {
 		w.mu.Unlock()
 		switch {
 		case t.fires() && !b.firing && !w.muted(s.name) && !w.lostResolution(s):
-			w.violate("I1", "%s fires and %s was not told (it believes #%d, known %v)", s.name, s.receiver(), b.seq, known)
+			w.violate("I1", "%s fires and %s was not notified (last seen #%d, known %v)", s.name, s.receiver(), b.seq, known)
 		case !t.fires() && b.firing && !excused && !w.muted(s.name):
-			w.violate("I1", "%s is over and %s was not told", s.name, s.receiver())
+			w.violate("I1", "%s is resolved and %s was not notified", s.name, s.receiver())
 		}
 	}
 }
 
-// checkExcuse: a claim expires, and a try fails, only because something is wrong
-// (I2). c.mu is held.
+// checkEventHasFault checks that claims expire and attempts fail only because of a fault (I2). The
+// caller must hold c.mu.
 func (c *checker) checkExcuse(key model.DeliveryKey, what string) {
 	if what == "merged" {
 		return
 	}
 	if well := c.wellLocked(); well > recovery {
-		c.w.violate("I2", "%s %s: %s, though nothing has been wrong for %v", key.Receiver, key.Group, what, well)
+		c.w.violate("I2", "%s %s: %s after no fault for %v", key.Receiver, key.Group, what, well)
 	}
 }
 
-// checkDegraded: nothing is sent without a quorum unless something is wrong
-// (I2). c.mu is held.
+// checkDegraded checks that degraded notifications are sent only because of a fault (I2). The
+// caller must hold c.mu.
 func (c *checker) checkDegraded(rec receipt) {
 	if well := c.wellLocked(); well > recovery {
-		c.w.violate("I2", "%s sent without a quorum, though nothing has been wrong for %v: %s", rec.from.name, well, rec)
+		c.w.violate("I2", "%s sent without a quorum after no fault for %v: %s", rec.from.name, well, rec)
 	}
 }
 
-// checkI4: a token is granted once, and a claim ends before the next begins
-// (I4). c.mu is held.
+// checkI4 checks that a token is granted once, and that a claim ends before the next begins (I4).
+// The caller must hold c.mu.
 func (c *checker) checkI4(was, is *model.Entry) {
 	ended := func(t model.Token) {
 		c.over[t] = true
@@ -230,11 +227,11 @@ func (c *checker) checkI4(was, is *model.Entry) {
 		c.w.violate("I4", "%s %s: the claim %s of %s is gone and nothing ended it", is.Key.Receiver, is.Key.Group, was.Claim.Token, was.Claim.Node)
 	}
 	if is.Must.Intersects(is.Maybe) {
-		c.w.violate("I8", "%s %s: must %v meets maybe %v", is.Key.Receiver, is.Key.Group, is.Must, is.Maybe)
+		c.w.violate("I8", "%s %s: must %v intersects maybe %v", is.Key.Receiver, is.Key.Group, is.Must, is.Maybe)
 	}
 }
 
-// checkI5: equal applied index, equal state (I5). c.mu is held.
+// checkI5 checks that nodes have the same state at the same index (I5). The caller must hold c.mu.
 func (c *checker) checkI5(m *member, v *fsm.View) {
 	hash, known := c.hashes[v.Index()]
 	if known && hash != v.Checksum() {
@@ -243,7 +240,8 @@ func (c *checker) checkI5(m *member, v *fsm.View) {
 	c.hashes[v.Index()] = v.Checksum()
 }
 
-// checkI19: nodes that name each other found one cluster (I19). c.mu is held.
+// checkI19 checks that nodes that list each other bootstrap only one cluster (I19). The caller must
+// hold c.mu.
 func (c *checker) checkI19(m *member, v *fsm.View) {
 	switch id := v.Cluster(); {
 	case id == "":
@@ -255,7 +253,7 @@ func (c *checker) checkI19(m *member, v *fsm.View) {
 	}
 }
 
-// checkI20: a node that comes late joins the cluster that is there (I20).
+// checkI20 checks that a late node joins the existing cluster (I20).
 func (w *world) checkI20() {
 	var without []string
 	for _, m := range w.members {
@@ -273,11 +271,12 @@ func (w *world) checkI20() {
 	since := min(w.wellLocked(), time.Since(w.noQuorum))
 	w.mu.Unlock()
 	if len(without) > 0 && since > joinTime {
-		w.violateOnce("I20", "nothing has been wrong for %v, and %v are not in the cluster of the others", since, without)
+		w.violateOnce("I20", "no fault for %v, and %v have not joined the cluster", since, without)
 	}
 }
 
-// checkI19Majority: enough nodes to found a cluster do so (I19). w.mu is held.
+// checkI19Majority checks that nodes bootstrap a cluster if enough of them are connected (I19). The
+// caller must hold the checker's mutex.
 func (w *world) checkI19Majority() {
 	if time.Since(w.quorum) <= foundTime {
 		return
@@ -295,8 +294,9 @@ func (w *world) checkI19Majority() {
 	}
 }
 
-// lacksMajority reports whether a member has entries of a leader, and group is no majority of its
-// voters. The entries may be committed, so it must not found another cluster. It pages (checkI1Now).
+// lacksMajority reports whether m has entries from a leader, and group is not a majority of its
+// voters. The entries may be committed, so m must not bootstrap another cluster. It still notifies
+// (checkI1Now).
 func (m *member) lacksMajority(group []*member) bool {
 	node, _ := m.process()
 	if node == nil || node.Cluster().Raft.Status().LastIndex <= 1 {
@@ -316,8 +316,8 @@ func active(s *model.Silence) bool {
 	return s.EndsAt > now+1000
 }
 
-// checkI7: a silence that was acknowledged before the grant is honoured, and
-// without a quorum one that the node has known for a while (I7). c.mu is held.
+// checkI7 checks that a notification honors every silence that was acknowledged before its claim
+// was granted (I7). The caller must hold c.mu.
 func (c *checker) checkI7(rec receipt) {
 	for _, t := range rec.states {
 		if !t.firing {
@@ -328,13 +328,13 @@ func (c *checker) checkI7(rec receipt) {
 				continue
 			}
 			if rec.claim != nil && rec.claim.GrantedIndex > s.index {
-				c.w.violate("I7", "%s is told as firing by a claim of index %d, and was silenced at index %d: %s", t.alert, rec.claim.GrantedIndex, s.index, rec)
+				c.w.violate("I7", "%s is notified as firing by a claim of index %d, and was silenced at index %d: %s", t.alert, rec.claim.GrantedIndex, s.index, rec)
 			}
 		}
 	}
 }
 
-// violateOnce says a thing that goes on being so only once.
+// violateOnce is like violate, but reports at most one violation per rule.
 func (w *world) violateOnce(rule, format string, args ...any) {
 	w.vmu.Lock()
 	said := slices.ContainsFunc(w.violations, func(v violation) bool { return v.Rule == rule })
@@ -344,18 +344,18 @@ func (w *world) violateOnce(rule, format string, args ...any) {
 	}
 }
 
-// checkI9: of the requests about a key that are with the receiver, no two come
-// from different claims (I9). r.mu is held.
+// checkI9 checks that concurrent requests for one key never come from different claims (I9). The
+// caller must hold r.mu.
 func (w *world) checkI9(r *receiver, x *request) {
 	for o := range r.open {
 		if o.key.Group == x.key.Group && !o.token.IsZero() && !x.token.IsZero() && o.token != x.token && !w.suffers(o.from) {
-			w.violate("I9", "%s sends %s to %s while %s of %s is under way since %v", x.from.name, x.id, r.name, o.id, o.from.name, o.began.Sub(w.zero))
+			w.violate("I9", "%s sends %s to %s while %s of %s is in flight since %v", x.from.name, x.id, r.name, o.id, o.from.name, o.began.Sub(w.zero))
 		}
 	}
 }
 
-// checkI13: no message is made by a configuration older than the one that the
-// cluster had when it granted the claim (I13). c.mu is held.
+// checkI13 checks that no notification uses a configuration older than the one at which its claim
+// was granted (I13). The caller must hold c.mu.
 func (c *checker) checkI13(rec receipt) {
 	if rec.claim == nil {
 		return
@@ -378,18 +378,18 @@ func (c *checker) checkI13(rec receipt) {
 func (c *checker) checkHold(rec receipt) {
 	const lease, margin = time.Second, 100 * time.Millisecond
 	if since := time.Since(c.began); !rec.waits && c.wellLocked() == 0 && c.wellBefore > peerTimeout+election && since < peerTimeout+healTime-lease-margin {
-		c.w.violate("I10", "%s sent without a quorum %v after the trouble began: %s", rec.from.name, since, rec)
+		c.w.violate("I10", "%s sent without a quorum %v after the fault began: %s", rec.from.name, since, rec)
 	}
 }
 
-// retryOverlap is the time that a response and the announcement after it need to reach another node.
-// Nodes that have failed in their turn retry independently, because the receiver may be refusing only
-// one of them, so two retries that are closer than this cannot know of each other.
+// retryOverlap is the time for a response and the following announcement to reach another node.
+// Nodes that have failed in their turn retry independently, because the receiver may be rejecting
+// only one of them. Two retries that are closer than this cannot know of each other.
 const retryOverlap = 250 * time.Millisecond
 
-// checkIsland: without a quorum those who see each other tell once (I10): nobody
-// tells what another has told whom he has seen all the time, and who has had the
-// receiver's answer in time to say so. c.mu is held.
+// checkIsland checks that connected nodes without a quorum notify once (I10). A node must not
+// repeat the notification of a peer that stayed connected and got the receiver's response in time
+// to announce it. The caller must hold c.mu.
 func (c *checker) checkIsland(r *receiver, rec receipt) {
 	if rec.novel {
 		return
@@ -403,14 +403,14 @@ func (c *checker) checkIsland(r *receiver, rec receipt) {
 			return
 		}
 		if g.degraded && !g.late && !g.waits && !rec.waits && g.from != rec.from && g.id == rec.id && c.togetherLocked(g.from, rec.from) > recovery {
-			c.w.violate("I10", "%s told without a quorum what %s had told %v before, whom it sees: %s", rec.from.name, g.from.name, time.Since(g.at), rec)
+			c.w.violate("I10", "%s repeated a degraded notification that its connected peer %s sent %v earlier: %s", rec.from.name, g.from.name, time.Since(g.at), rec)
 		}
 		return
 	}
 }
 
-// checkLonely: a node that has seen no other for long calls no alert over that
-// merely has not been heard of there (I17). c.mu is held.
+// checkIsolated checks that a node that has long been isolated does not resolve an alert merely
+// because it gets no updates (I17). The caller must hold c.mu.
 func (c *checker) checkLonely(rec receipt) {
 	since, cut := c.cutOffAt[rec.from]
 	if !cut || time.Since(since) < lonelyAfter {
@@ -420,15 +420,15 @@ func (c *checker) checkLonely(rec receipt) {
 		for _, x := range c.w.alerts {
 			t := x.truth()
 			if x.name == s.alert && !s.firing && t.firing && t.seq == s.seq && time.Since(t.changed) > validFor {
-				c.w.violate("I17", "%s, which has seen no other for %v, calls %s over because it does not hear of it: %s", rec.from.name, time.Since(since), s.alert, rec)
+				c.w.violate("I17", "%s, isolated for %v, resolved %s because it got no updates: %s", rec.from.name, time.Since(since), s.alert, rec)
 			}
 		}
 	}
 }
 
-// withoutOne is how long a telling may take while one node is dead, and nothing
-// else is wrong or has been for long (I12): less if the alert changed when the
-// others had had the time to notice.
+// oneDownDeadline returns the notification deadline if exactly one node is down and there has been
+// no other recent fault (I12). It is shorter if the alert changed after the other nodes had time to
+// notice.
 func (w *world) withoutOne(t truth) (time.Duration, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -453,7 +453,7 @@ func (w *world) withoutOne(t truth) (time.Duration, bool) {
 	return healthyBound + 12*time.Second, true
 }
 
-// checkI14: a write that was acknowledged is there at once on that node (I14).
+// checkI14 checks that a node can read a write as soon as it has acknowledged it (I14).
 func (c *checker) checkI14(m *member, node *app.Node, id string) {
 	if ask(node, http.MethodGet, "/api/v2/silence/"+id, "").Code != http.StatusOK {
 		c.w.violate("I14", "%s acknowledged the silence %s and does not have it", m.name, id)
@@ -474,7 +474,7 @@ func (w *world) excuseUnmergedSilences(wiped *member) {
 	}
 }
 
-// checkI14End: what was acknowledged has survived the loss of a minority (I14). What was made
+// checkI14End checks that acknowledged silences survive the loss of a minority (I14). Those created
 // without a quorum may be lost with a disk.
 func (w *world) checkI14End(v *fsm.View) {
 	w.mu.Lock()
@@ -486,9 +486,9 @@ func (w *world) checkI14End(v *fsm.View) {
 	}
 }
 
-// checkOrder: no message calls an alert over while a source says to its sender
-// that it fires, and none is about an older state than the one before although
-// its sender knows better (I17). r.mu is held.
+// checkOrder checks that a node neither resolves an alert that its source is posting to it as
+// firing, nor notifies an older state although it has the newer one (I17). The caller must hold
+// r.mu.
 func (w *world) checkOrder(r *receiver, rec receipt, s told, b belief) {
 	var src *source
 	for _, x := range w.alerts {
@@ -510,23 +510,23 @@ func (w *world) checkOrder(r *receiver, rec receipt, s told, b belief) {
 		took += connectTime
 	}
 	if !s.firing && t.firing && t.on && time.Since(t.changed) > took && time.Since(since) > took+validFor {
-		w.violate("I17", "%s calls %s over, and its source has told it since %v that it fires: %s", rec.from.name, s.alert, since.Sub(w.zero), rec)
+		w.violate("I17", "%s resolved %s, which its source has posted as firing since %v: %s", rec.from.name, s.alert, since.Sub(w.zero), rec)
 	}
 	if s.seq < b.seq && time.Since(b.at) > took && time.Since(since) > time.Since(b.at)+took {
-		w.violate("I17", "%s tells %s #%d after #%d: %s", rec.from.name, s.alert, s.seq, b.seq, rec)
+		w.violate("I17", "%s notified %s #%d after #%d: %s", rec.from.name, s.alert, s.seq, b.seq, rec)
 	}
 }
 
-// wasOutOfReach reports whether a member has a trouble of its own, or had until a
-// moment ago: what it sends may have waited for the network.
+// hadRecentFault reports whether m has a local fault or had one within the last second. Its
+// requests may have been delayed by the network.
 func (w *world) wasOutOfReach(m *member) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.ailsLocked(m) || time.Since(w.ailed[m]) < time.Second
 }
 
-// checkHeard: no message calls an alert over while its source says that it fires
-// to a node that the sender is in touch with (I17).
+// checkResolvedAgainstPeers checks that a node does not resolve an alert while the source posts it
+// as firing to a connected peer (I17).
 func (w *world) checkHeard(rec receipt, s told, src *source, t truth) {
 	if s.firing || !t.firing || !t.on || time.Since(t.changed) < validFor+slack {
 		return
@@ -538,12 +538,12 @@ func (w *world) checkHeard(rec receipt, s told, src *source, t truth) {
 		if m == rec.from || since.IsZero() || time.Since(since) < validFor+slack || w.togetherLocked(m, rec.from) < recovery {
 			continue
 		}
-		w.violate("I17", "%s calls %s over, and is in touch with %s, which its source has told since %v that it fires: %s", rec.from.name, s.alert, m.name, since.Sub(w.zero), rec)
+		w.violate("I17", "%s resolved %s, which its connected peer %s has had as firing since %v: %s", rec.from.name, s.alert, m.name, since.Sub(w.zero), rec)
 		return
 	}
 }
 
-// wellTold reports whether the receivers believe what is true.
+// receiversUpToDate reports whether the receivers have the true state of all unmuted alerts.
 func (w *world) wellTold() bool {
 	for _, s := range w.alerts {
 		t := s.truth()
@@ -555,7 +555,7 @@ func (w *world) wellTold() bool {
 	return true
 }
 
-// finish are the checks of the end.
+// checkEnd runs the final checks.
 func (w *world) finish() {
 	w.checkI1End()
 	if !w.await(10*time.Second, func() bool { return w.unsettled() == "" }) {
@@ -569,7 +569,8 @@ func (w *world) finish() {
 	}
 }
 
-// unsettled is what is left over of faults, or where nodes differ (I5, I18).
+// unconverged describes a leftover of a fault or a difference between nodes, or returns "" if there
+// is none (I5, I18).
 func (w *world) unsettled() string {
 	var first *app.Node
 	leaders := 0
@@ -591,13 +592,13 @@ func (w *world) unsettled() string {
 		case v.ClaimCount() > 0:
 			return m.name + " has live claims"
 		case status.Node.PendingOverlays > 0:
-			return m.name + " has overlays that wait"
+			return m.name + " has pending overlays"
 		case v.Index() != f.Index() || v.Checksum() != f.Checksum():
-			return m.name + " has another state than n1"
+			return m.name + " differs from n1"
 		}
 	}
 	if leaders != 1 {
-		return "not one node leads"
+		return "there is not exactly one leader"
 	}
 	return ""
 }

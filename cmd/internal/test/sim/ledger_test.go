@@ -10,8 +10,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// reports are what the receivers have been told, as they note it: each alert has
-// one receiver.
+// beliefs holds the last notified state of each alert. Each alert has one receiver.
 type reports struct {
 	mu sync.Mutex
 	of map[string]belief // guarded by mu
@@ -32,24 +31,24 @@ func (r *reports) now() map[string]belief {
 	return maps.Clone(r.of)
 }
 
-// ledgerStep is a state of an entry, and what had been told when it came.
+// ledgerStep is a state of an entry, with the receivers' beliefs at that moment.
 type ledgerStep struct {
 	entry *model.Entry
 	told  map[string]belief
 }
 
-// fall is the moment at which all nodes were killed.
+// outage is a moment at which all nodes were killed.
 type fall struct {
 	at time.Time
-	// settled are the keys of which all that was told was in the ledger.
+	// settled holds the keys whose notifications were all in the ledger.
 	settled map[string]bool
 }
 
-// overlaysWait reports whether a node has, or may have on its disk, messages that
-// were sent without a quorum and are not in the ledger.
+// hasPendingOverlays reports whether any node has degraded notifications that are not in the ledger
+// yet, in memory or possibly on disk.
 func (w *world) overlaysWait() bool {
 	for _, m := range w.members {
-		// A process that is down left no overlays if it had none at its end.
+		// A stopped node has overlays only if it had some when it exited.
 		if node, _ := m.process(); node != nil && node.Cluster().Status().Node.PendingOverlays > 0 || node == nil && w.left(m) {
 			return true
 		}
@@ -57,9 +56,8 @@ func (w *world) overlaysWait() bool {
 	return false
 }
 
-// underClaim reports whether a message was taken while the claim of its sender
-// was alive; or it was sent without a quorum, and an overlay tells of it. c.mu is
-// held.
+// underClaim reports whether a notification was accepted while its sender's claim was live, or was
+// degraded and so has an overlay. The caller must hold c.mu.
 func (c *checker) underClaim(rec receipt) bool {
 	if rec.degraded {
 		return true
@@ -71,8 +69,8 @@ func (c *checker) underClaim(rec receipt) bool {
 	return ok && e.Claim != nil && e.Claim.Token == rec.claim.Token
 }
 
-// checkI8Steps: must ⊆ told ⊆ must ∪ maybe at every step of the ledger (I8), with
-// what a claim is about being in doubt while it lives.
+// checkI8Steps checks must ⊆ notified ⊆ must ∪ maybe at every step of the ledger (I8). The alerts
+// of a live claim count as maybe.
 func (w *world) checkI8Steps() {
 	waits := w.overlaysWait()
 	w.mu.Lock()
@@ -84,7 +82,7 @@ func (w *world) checkI8Steps() {
 		return
 	}
 	for _, x := range steps {
-		// An entry with messages still to be merged says nothing yet.
+		// Skip a state that preceded a merge, since it was incomplete.
 		is, ok := v.Entry(x.entry.Key)
 		if !ok || !slices.Equal(is.Merged, x.entry.Merged) || stray[inWords(x.entry.Key)] {
 			continue
@@ -97,7 +95,7 @@ func (w *world) checkI8Steps() {
 	}
 }
 
-// isOf reports whether a key is that of an alert's group.
+// isKeyOf reports whether k is the key of an alert's group.
 func (w *world) isOf(s *source, k model.DeliveryKey) bool {
 	return k.Receiver == s.receiver() && strings.Contains(k.Group, `g="`+groupOf[s.name]+`"`)
 }
@@ -112,16 +110,16 @@ func (w *world) compareStep(s *source, x ledgerStep) {
 	}
 	switch {
 	case must && !b.firing:
-		w.violateOnce("I8", "at rev %d the ledger says that it must have been told that %s fires, and it was not (#%d, known: %v)", e.Rev, s.name, b.seq, known)
+		w.violateOnce("I8", "at rev %d %s is in must, but was not notified as firing (#%d, known: %v)", e.Rev, s.name, b.seq, known)
 	case b.firing && !must && !maybe && !e.Must.Has(s.hash):
-		w.violateOnce("I8", "at rev %d the ledger does not know that it was told that %s fires", e.Rev, s.name)
+		w.violateOnce("I8", "at rev %d %s was notified as firing, but is in neither must nor maybe", e.Rev, s.name)
 	case resolved && (b.firing || !known):
-		w.violateOnce("I8", "at rev %d the ledger says that it was told that %s is over, and it was not", e.Rev, s.name)
+		w.violateOnce("I8", "at rev %d %s is resolved in the ledger, but was not notified as resolved", e.Rev, s.name)
 	}
 }
 
-// checkI8: what the receiver believes lies between must and must ∪ maybe (I8).
-// It can be seen while nothing is under way.
+// checkI8 checks that a receiver's firing alerts lie between must and must ∪ maybe (I8). It applies
+// only while no notification is in flight.
 func (w *world) checkI8() {
 	if w.overlaysWait() {
 		return
@@ -153,15 +151,15 @@ func (w *world) compareI8(s *source, e *model.Entry) {
 	must, maybe, resolved := e.Must.Has(s.hash), e.Maybe.Has(s.hash), e.Resolved.Has(s.hash)
 	switch {
 	case must && !b.firing:
-		w.violateOnce("I8", "the ledger says that %s must have been told that %s fires, and it was not", r.name, s.name)
+		w.violateOnce("I8", "%s: %s is in must, but was not notified as firing", r.name, s.name)
 	case b.firing && !must && !maybe:
-		w.violateOnce("I8", "%s was told that %s fires, and the ledger does not know", r.name, s.name)
+		w.violateOnce("I8", "%s: %s was notified as firing, but is in neither must nor maybe", r.name, s.name)
 	case resolved && (b.firing || !known):
-		w.violateOnce("I8", "the ledger says that %s was told that %s is over, and it was not", r.name, s.name)
+		w.violateOnce("I8", "%s: %s is resolved in the ledger, but was not notified as resolved", r.name, s.name)
 	}
 }
 
-// falls notes what is settled when all nodes are killed.
+// recordOutage records which keys are settled when all nodes are killed.
 func (w *world) falls() {
 	waits := w.overlaysWait()
 	busy := false
@@ -181,8 +179,8 @@ func (w *world) falls() {
 	}
 }
 
-// checkI11: what was settled when all nodes were killed is not told again (I11).
-// c.mu is held.
+// checkI11 checks that a notification that was settled when all nodes were killed is not repeated
+// (I11). The caller must hold c.mu.
 func (c *checker) checkI11(r *receiver, rec receipt) {
 	if c.fall == nil || rec.novel || !c.fall.settled[inWords(rec.key)] {
 		return
@@ -200,5 +198,5 @@ func (c *checker) checkI11(r *receiver, rec receipt) {
 	if rec.degraded {
 		return
 	}
-	c.w.violate("I11", "%s is told again after all nodes were killed what was settled before: %s", r.name, rec)
+	c.w.violate("I11", "%s got a duplicate of a notification that was settled before all nodes were killed: %s", r.name, rec)
 }

@@ -14,12 +14,11 @@ import (
 
 var (
 	mutantName = flag.String("sim.mutant", "", "the only mutant to try")
-	mutantRuns = flag.Int("sim.mutant.runs", 300, "in how many seeds a mutant must be caught")
+	mutantRuns = flag.Int("sim.mutant.runs", 300, "number of seeds within which a mutant must be caught")
 )
 
-// TestMutants breaks one rule of the product at a time, and wants the checker to
-// notice within a bounded number of seeds. It needs the tree and the compiler,
-// and is run from inside of the tree.
+// TestMutants injects one bug at a time, which the checker must catch within -sim.mutant.runs
+// seeds. It needs the Go toolchain and must be run from inside the source tree.
 func TestMutants(t *testing.T) {
 	for _, line := range strings.Split(strings.TrimSpace(inTree(t, "-list")), "\n") {
 		fields := append(strings.Fields(line), "")
@@ -35,7 +34,7 @@ func TestMutants(t *testing.T) {
 			cmd.Dir = tree
 			out, err := cmd.CombinedOutput()
 			if err == nil {
-				t.Fatalf("nothing was noticed in %d seeds with %s", *mutantRuns, menu)
+				t.Fatalf("not caught in %d seeds with %s", *mutantRuns, menu)
 			}
 			at := strings.Index(string(out), "FAIL: seed")
 			if at < 0 || !strings.Contains(string(out), "VIOLATION") {
@@ -47,7 +46,7 @@ func TestMutants(t *testing.T) {
 	}
 }
 
-// inTree runs the builder from the tree.
+// runBuilder runs the build command in the source tree and returns its output.
 func inTree(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.Command("go", append([]string{"run", "tocsin/cmd/internal/test/sim/build"}, args...)...)

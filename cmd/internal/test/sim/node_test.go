@@ -25,22 +25,22 @@ import (
 	"tocsin/fsm/model"
 )
 
-// clusterPort is the port between nodes.
+// clusterPort is the port for traffic between nodes.
 const clusterPort = 9094
 
-// host is a machine with its disk and its clock. Runs of one cluster (member) and of several
-// (machine) start and kill nodes on it.
+// host is a simulated machine with a disk and a clock. It is shared by member (runs of one cluster)
+// and machine (runs of several).
 type host struct {
 	network *clustertest.Network
 	ip      string
-	// root is the disk; each life of the process has a folder of its own there.
+	// root is the disk. It has one data directory for each boot.
 	root string
 	life int
-	// wrong is how far the clock is ahead, in nanoseconds.
+	// clockOffset is how far the clock is ahead, in nanoseconds.
 	wrong atomic.Int64
 }
 
-// folder is the data folder of the life that is now, or comes next.
+// dataDir returns the data directory of the current or next boot.
 func (h *host) folder() string { return filepath.Join(h.root, fmt.Sprint(h.life)) }
 
 func (h *host) now() time.Time { return time.Now().Add(time.Duration(h.wrong.Load())) }
@@ -66,8 +66,8 @@ func (h *host) open(o app.Options) (*app.Node, error) {
 	return node, err
 }
 
-// crash kills a node, after synctest.Wait. The next life gets a copy of the files as they are now,
-// which the dying process cannot reach. What waits in its memory to be written is lost.
+// crash kills a node. The caller must have called synctest.Wait. The next boot gets a copy of the
+// files, which the dying process cannot reach, so anything not yet written is lost.
 func (h *host) crash(dead *app.Node, graves *sync.WaitGroup) {
 	from := h.folder()
 	h.life++
@@ -79,27 +79,26 @@ func (h *host) crash(dead *app.Node, graves *sync.WaitGroup) {
 	})
 }
 
-// member is one machine of the cluster, over all lives of its process.
+// member is one machine of the cluster, across restarts.
 type member struct {
 	host
 	w    *world
 	i    int
 	name string
-	// id is that of the node on the disk; "" while the disk is empty. Only steps change it.
+	// id is the node ID on the disk, or "" if the disk is empty. Only steps change it.
 	id model.NodeID
 
 	mu sync.Mutex // guards the rest
-	// node is the process; nil while there is none.
+	// node is nil while the process is not running.
 	node *app.Node
-	// proc is the newest process, also after it has ended; nil before the first.
+	// proc is the latest process, even if it has exited. It is nil before the first start.
 	proc *process
-	// stopping: the node is taken, and its process has not ended yet.
+	// stopping is set during a graceful shutdown, when node is already nil.
 	stopping bool
 	removal  removal
-	// paused until then, by the world's clock.
+	// pausedUntil is in simulated time, regardless of the host's clock offset.
 	paused time.Time
-	// lived is when the process started.
-	lived time.Time
+	lived  time.Time
 }
 
 func (w *world) newMember(i int) *member {
@@ -111,11 +110,11 @@ func nodeIP(i int) string { return fmt.Sprintf("10.0.0.%d", i+1) }
 
 func (m *member) configFile() string { return filepath.Join(m.root, "alertmanager.yml") }
 
-// logLimits are the limits of the Raft log, one for a run. A cut leaves no entry, or a few; the
-// product's own limit is never reached.
+// logLimits are the Raft log size limits, of which each run uses one. Compaction leaves few or no
+// entries. 0 selects the default limit, which is never reached.
 var logLimits = []int64{1, 1, 1 << 10, 0}
 
-// start opens the node over the folder of its current life.
+// start opens the node on its current data directory.
 func (m *member) start() {
 	s := app.DefaultSettings()
 	s.ConfigFile, s.Cluster.PeerName = m.configFile(), m.name
@@ -152,7 +151,7 @@ func (m *member) logger() *slog.Logger {
 	}})).With("node", m.name)
 }
 
-// process is the node, nil while it does not run, and when it started.
+// runningNode returns the node and its start time. The node is nil if it is not running.
 func (m *member) process() (node *app.Node, started time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -166,14 +165,14 @@ func (m *member) current() *process {
 	return m.proc
 }
 
-// up is the process, if it runs and does not stand still.
+// up returns the node, and reports whether it is running and not paused.
 func (m *member) up() (*app.Node, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.node, m.node != nil && !time.Now().Before(m.paused)
 }
 
-// take is the process, which is the machine's no more.
+// detachNode returns the node and marks the member as not running.
 func (m *member) take() *app.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -182,7 +181,7 @@ func (m *member) take() *app.Node {
 	return node
 }
 
-// kill ends the process without a word.
+// kill kills the process, like SIGKILL.
 func (m *member) kill() {
 	synctest.Wait()
 	if dead := m.take(); dead != nil {
@@ -192,14 +191,14 @@ func (m *member) kill() {
 	}
 }
 
-// discardDisk empties the data directory of a member that does not run.
+// discardDisk empties the data directory of a stopped member.
 func (m *member) discardDisk() {
 	m.life++
 	m.id = ""
 	m.w.excuseLost(m)
 }
 
-// stop ends the process in order, and waits until it has ended.
+// stop shuts the process down gracefully and waits for it to exit.
 func (m *member) stop() {
 	old, p := m.take(), m.current()
 	if old == nil {
@@ -213,7 +212,7 @@ func (m *member) stop() {
 	p.run(func() { err = old.Close(context.Background()) })
 	m.w.note("%s stopped in %v: %v", m.name, time.Since(began), err)
 	if err != nil || m.w.has(m, troubleDisk, troubleStall) {
-		m.crash(old, &m.w.graves) // the exit ends the goroutines that were left behind
+		m.crash(old, &m.w.graves) // exiting ends any leftover goroutines
 	} else {
 		m.w.net.Kill(m.ip)
 	}
@@ -232,8 +231,8 @@ func (m *member) isStopping() bool {
 	return m.stopping
 }
 
-// request is ask for a request that may take time. Its status is 0 if the process has ended meanwhile,
-// because no client gets that response.
+// request is like callAPI, for requests that may block. The status is 0 if the process has exited
+// in the meantime, because no client would get that response.
 func (m *member) request(node *app.Node, method, path, body string) *httptest.ResponseRecorder {
 	p := m.current()
 	answer := ask(node, method, path, body)
@@ -243,7 +242,7 @@ func (m *member) request(node *app.Node, method, path, body string) *httptest.Re
 	return answer
 }
 
-// ask makes a request to a node's API, from the node's own machine.
+// callAPI sends a request to a node's API from localhost.
 func ask(node *app.Node, method, path, body string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.RemoteAddr, r.Host = "127.0.0.1:1", "localhost"
@@ -272,7 +271,7 @@ func copyFolder(from, to string) {
 	}
 }
 
-// copyFile leaves out the hole at the end of a file: bbolt grows its files by 16 MiB.
+// copyFile skips the hole at the end of a file, since bbolt grows its files by 16 MiB.
 func copyFile(from, to string, size int64) error {
 	in, err := os.Open(from)
 	if err != nil {
@@ -287,7 +286,7 @@ func copyFile(from, to string, size int64) error {
 	return errors.Join(err, out.Truncate(size), out.Close())
 }
 
-// dataEnd is where the last data of a file ends; size if the system does not say.
+// dataEnd returns the end of the last data in a sparse file, or size if that is unknown.
 func dataEnd(f *os.File, size int64) int64 {
 	for end := int64(0); ; {
 		data, err := f.Seek(end, unix.SEEK_DATA)
@@ -303,8 +302,7 @@ func dataEnd(f *os.File, size int64) int64 {
 	}
 }
 
-// transcript is what happened in a run, in lines. It is safe for use by several
-// goroutines.
+// transcript is the log of a run. It is safe for concurrent use.
 type transcript struct {
 	mu   sync.Mutex
 	text bytes.Buffer // guarded by mu

@@ -12,16 +12,17 @@ import (
 	"tocsin/fsm/model"
 )
 
-// What an operator does: change members, apply configurations, and restore backups.
+// This file has the operator's steps: changing members, applying configurations and restoring
+// backups.
 
 const adminPath = "/api/tocsin/v1"
 
-// removal is how far a member's removal from the cluster is.
+// removal is the progress of a member's removal from the cluster.
 type removal int
 
 const (
 	notRemoved removal = iota
-	// maybeRemoved: it was asked for, and no response has confirmed it yet. It may still happen.
+	// maybeRemoved means requested but not confirmed. The removal may still happen.
 	maybeRemoved
 	removed
 )
@@ -38,13 +39,14 @@ func (m *member) removalState() removal {
 	return m.removal
 }
 
-// isRemoving reports whether a member has been asked to go, and has not come back as a new node.
+// isRemoving reports whether any member's removal was requested and it has not returned as a new
+// node yet.
 func (w *world) isRemoving() bool {
 	return slices.ContainsFunc(w.members, func(m *member) bool { return m.removalState() != notRemoved })
 }
 
-// mayRemove reports whether a careful operator would remove a node: no other removal is open, and
-// every running node has at least three voters, whose disks all exist.
+// mayRemove reports whether a careful operator would remove a node: no other removal is pending,
+// and every running node sees at least three voters, whose disks all exist.
 func (w *world) mayRemove() bool {
 	var ids []model.NodeID
 	for _, m := range w.members {
@@ -61,7 +63,7 @@ func (w *world) mayRemove() bool {
 	return !w.isRemoving() && !w.isNeeded()
 }
 
-// doLeave asks A to leave the cluster. Its process ends when it has.
+// doLeave asks A to leave the cluster, and then stops it.
 func (w *world) doLeave(_ step, a, _ *member, _ *source) {
 	if _, up := a.up(); !up || !w.mayRemove() {
 		return
@@ -80,7 +82,7 @@ func (w *world) doLeave(_ step, a, _ *member, _ *source) {
 	})
 }
 
-// doRemove asks B to remove A, which keeps running if it does.
+// doRemove asks B to remove A. A keeps running.
 func (w *world) doRemove(_ step, a, b *member, _ *source) {
 	if _, up := b.up(); !up || a.id == "" || !w.mayRemove() {
 		return
@@ -90,7 +92,7 @@ func (w *world) doRemove(_ step, a, b *member, _ *source) {
 	w.with(b, func(node *app.Node) { w.remove(a, b, node) })
 }
 
-// remove asks the node of by to remove m, and reports whether m is no member now.
+// remove asks by to remove m, and reports whether m is no longer a member.
 func (w *world) remove(m, by *member, node *app.Node) bool {
 	answer := by.request(node, http.MethodDelete, adminPath+"/raft/peers/"+string(m.id), "")
 	if answer.Code != http.StatusOK && answer.Code != http.StatusNotFound { // an earlier request has removed it
@@ -102,8 +104,8 @@ func (w *world) remove(m, by *member, node *app.Node) bool {
 	return true
 }
 
-// finishRemoval repeats a removal whose outcome is open, once all faults are over, and starts the
-// machine as a new node.
+// finishRemoval retries an unconfirmed removal once all faults are over, and starts the machine as
+// a new node.
 func (w *world) finishRemoval(m *member) {
 	done := func() bool {
 		by := w.leader()
@@ -123,7 +125,8 @@ func (w *world) finishRemoval(m *member) {
 	}
 }
 
-// renew does what the response to a removal says: it stops the node and empties its data directory.
+// resetRemoved follows the advice in the response to a removal: it stops the node and empties its
+// data directory.
 func (w *world) renew(m *member) {
 	m.stop()
 	m.discardDisk()
@@ -131,14 +134,14 @@ func (w *world) renew(m *member) {
 	w.relieve(troubleRemoved, m)
 }
 
-// doJoin starts the spare machine, which is on no other node's list of peers.
+// doJoin starts the spare machine, which no other node lists as a peer.
 func (w *world) doJoin(x step, _, _ *member, _ *source) {
 	if w.s.Spare {
 		w.doStart(x, w.members[len(w.members)-1], nil, nil)
 	}
 }
 
-// write has a node create n silences, one after the other, that match no alert.
+// writeEntries makes a node create n silences that match no alert, one after the other.
 func (w *world) write(m *member, n int) {
 	w.with(m, func(node *app.Node) {
 		for range n {
@@ -149,11 +152,11 @@ func (w *world) write(m *member, n int) {
 	})
 }
 
-// absentWrites is more entries than a snapshot leaves in a Raft log with one of logLimits.
+// absentWrites exceeds the number of entries that compaction leaves under logLimits.
 const absentWrites = 10
 
-// doAbsent cuts A off, or with an odd N kills it, while the others write so much that it needs a
-// snapshot when it is back.
+// doAbsent cuts A off, or kills it if N is odd, while the other nodes write enough that A will need
+// a snapshot.
 func (w *world) doAbsent(x step, a, _ *member, _ *source) {
 	if x.N%2 == 0 {
 		w.cutOff(a)
@@ -165,7 +168,7 @@ func (w *world) doAbsent(x step, a, _ *member, _ *source) {
 	time.Sleep(slack)
 }
 
-// furthestBehind returns the running member that has applied the fewest entries; a, if none has fewer.
+// furthestBehind returns the running member with the lowest applied index, preferring a.
 func (w *world) furthestBehind(a *member) *member {
 	applied := func(m *member) uint64 {
 		if node, up := m.up(); up {
@@ -181,8 +184,8 @@ func (w *world) furthestBehind(a *member) *member {
 	return a
 }
 
-// doApply has A apply a new configuration through the API. With an odd N it is a rollback, on the
-// node that is furthest behind: to the configuration that this node has (N = 1), or to the first.
+// doApply makes A apply a new configuration through the API. If N is odd, the node that is furthest
+// behind rolls back instead: to its own current configuration if N is 1, otherwise to the first.
 func (w *world) doApply(x step, a, _ *member, _ *source) {
 	if x.N%2 == 1 {
 		a = w.furthestBehind(a)
@@ -210,8 +213,8 @@ func (w *world) doApply(x step, a, _ *member, _ *source) {
 	})
 }
 
-// checkApplied: an acknowledged configuration was active at some time during its request (I14). So its
-// revision is no older than newest, which had been acknowledged before the request began.
+// checkApplied checks that an acknowledged configuration was active at some time during its request
+// (I14). Its revision must be at least newest, which was acknowledged before the request began.
 func (c *checker) checkApplied(m *member, number int, rev, newest uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -224,8 +227,8 @@ func (c *checker) checkApplied(m *member, number int, rev, newest uint64) {
 	}
 }
 
-// doRestore saves a backup on A, and has A create a silence and apply a configuration. N+1 times 2 s
-// later B restores the backup, which takes both back.
+// doRestore saves a backup on A, which then creates a silence and applies a configuration. After
+// (N+1)*2 s, B restores the backup, which undoes both.
 func (w *world) doRestore(x step, a, b *member, s *source) {
 	w.with(a, func(node *app.Node) {
 		saved := a.request(node, http.MethodGet, adminPath+"/snapshot", "")
@@ -249,7 +252,7 @@ func (w *world) doRestore(x step, a, b *member, s *source) {
 	})
 }
 
-// countRestore counts a request to restore a backup that begins or ends.
+// countRestore records the start (+1) or end (-1) of a restore request.
 func (c *checker) countRestore(delta int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

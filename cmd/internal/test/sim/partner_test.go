@@ -12,15 +12,15 @@ import (
 
 const (
 	partnerAfter = 15 * time.Second
-	// takeOverTime is the time of I24: a tick here, one at the partner, the wait for it, and the
-	// expiry of a claim.
+	// takeOverTime is the I24 deadline: one group interval in each cluster, the wait for the
+	// partner, and a claim's expiry.
 	takeOverTime = 2*groupInterval + partnerAfter + 12*time.Second
-	// exchangeTime is enough for a change to get to the partner, and for the answer to get back.
+	// exchangeTime is enough for a round trip to the partner.
 	exchangeTime = 4 * time.Second
 )
 
-// newPartners starts the clusters eu and us, with two alerts at home in each. The clocks of us are
-// ahead by skew. more are further lines of tocsin.yml.
+// newPartners starts the clusters eu and us, each the home of two alerts. The clocks of us are
+// ahead by skew. more holds extra lines for tocsin.yml.
 func newPartners(g *globe, size int, skew time.Duration, more ...string) (eu, us *site) {
 	eu, us = g.newSite("eu", size), g.newSite("us", size)
 	us.skew = skew
@@ -42,7 +42,7 @@ func newPartners(g *globe, size int, skew time.Duration, more ...string) (eu, us
 	return eu, us
 }
 
-// believesTruth checks that the last message about each alert is true.
+// wantReceiverUpToDate checks that the last notification of each alert has its true state.
 func (g *globe) believesTruth(invariant string) {
 	g.t.Helper()
 	fires := map[string]bool{}
@@ -53,31 +53,31 @@ func (g *globe) believesTruth(invariant string) {
 	}
 	for _, r := range g.rules {
 		if fires[r.name] != r.fires {
-			g.violate("%s: %s fires: %v, and the receiver believes otherwise", invariant, r.name, r.fires)
+			g.violate("%s: %s fires: %v, but its last notification differs", invariant, r.name, r.fires)
 		}
 	}
 }
 
-// partnerFault is something that goes wrong with site s.
+// partnerFault is a fault of site s.
 type partnerFault struct {
 	name string
-	// once: nothing is sent twice, unless it comes during a send.
+	// once is set if the fault must cause no duplicate, unless it begins during a send.
 	once bool
 	do   func(s, other *site)
 }
 
 var partnerFaults = []partnerFault{
-	{"is well", true, func(_, _ *site) {}},
+	{"is healthy", true, func(_, _ *site) {}},
 	{"dies", true, func(s, _ *site) { s.killAll() }},
 	{"loses a node", true, func(s, _ *site) { oneOf(s.globe, s.machines).kill() }},
 	{"does not reach the receiver", true, func(s, _ *site) { s.cutTo(sinkIP) }},
 	{"gets no alerts", false, func(s, _ *site) { s.unfed = true }},
 	{"loses its quorum", false, func(s, _ *site) { s.cutTo(s.ips()...) }},
-	{"hears the partner, and is not heard", false, func(s, _ *site) { s.walled.Store(true) }},
+	{"reaches the partner, but is unreachable", false, func(s, _ *site) { s.walled.Store(true) }},
 	{"gets no packet to the partner", false, func(s, other *site) { s.cutTo(other.ips()...) }},
 }
 
-// round has alerts of both sites change during a fault, and ends the fault.
+// runRound injects a fault, changes an alert of each site, and heals the fault.
 func (g *globe) round(f partnerFault, s, other *site, duringSend bool) {
 	before := len(g.sink.Accepted())
 	if duringSend {
@@ -88,7 +88,7 @@ func (g *globe) round(f partnerFault, s, other *site, duringSend bool) {
 	f.do(s, other)
 	g.pass(g.upTo(2 * groupInterval))
 	for _, r := range []*rule{oneOf(g, g.rules[:2]), oneOf(g, g.rules[2:])} {
-		// A cluster that gets no alerts goes on believing that they fire.
+		// A cluster that gets no updates still considers its alerts firing.
 		if !s.unfed || !r.fires {
 			g.flip(r)
 		}
@@ -108,7 +108,7 @@ func (g *globe) round(f partnerFault, s, other *site, duringSend bool) {
 	}
 }
 
-// staysQuiet checks that the clusters do not echo each other's changes (I18).
+// wantQuiescence checks that the clusters do not echo each other's changes (I18).
 func (g *globe) staysQuiet() {
 	g.t.Helper()
 	index := func() (sum uint64) {
@@ -127,7 +127,7 @@ func (g *globe) staysQuiet() {
 	}
 }
 
-// I24. Each seed has half of the faults, and two seeds in a row have all.
+// TestPartners checks I24. Each seed runs half of the faults, so two consecutive seeds run all.
 func TestPartners(t *testing.T) {
 	t.Parallel()
 	eachSeed(t, func(g *globe) {
@@ -210,7 +210,7 @@ func TestPartnersShareSilences(t *testing.T) {
 	})
 }
 
-// An acknowledgement counts in both clusters, and either can end it.
+// An acknowledgment applies in both clusters, and either can end it.
 func TestPartnersShareAcks(t *testing.T) {
 	onGlobe(t, 1, func(g *globe) {
 		eu, _ := newPartners(g, 1, 0)

@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// hooks are what the patched runtime calls on the goroutines of a process (build/hooks.go). A plain
-// test binary calls neither.
+// hooks are called by the patched runtime on the goroutines of a process (see build/hooks.go). A
+// plain test binary never calls them.
 type hooks struct {
 	// point is called before a goroutine that holds no mutex takes a lock, uses a channel or reads
 	// the clock. It is nil while no stall is pending.
 	point func()
-	// disk is called before a write, and with size -1 before a sync. An offset of -1 is the file's
-	// own. An error fails the call.
+	// disk is called before a write, and with size -1 before a sync. An offset of -1 means the
+	// current file offset. An error fails the call.
 	disk func(fd int, offset int64, size int) error
 }
 
-// process is one life of a member's node, as the operating system sees it.
+// process is one run of a member's node, as the operating system would see it.
 type process struct {
 	hooks
 	m *member
-	// ended is closed when the process is gone. Its goroutines then run to their end unhindered.
+	// ended is closed when the process has exited. Its goroutines then finish without faults.
 	ended chan struct{}
 
 	mu      sync.Mutex // guards the rest
@@ -35,7 +35,7 @@ func (m *member) newProcess() *process {
 	return p
 }
 
-// run calls f as a part of the process. So is every goroutine and timer that f starts.
+// run calls f as part of the process. Goroutines and timers that f starts belong to it too.
 func (p *process) run(f func()) {
 	defer enter(enter(&p.hooks))
 	f()
@@ -51,7 +51,7 @@ func (p *process) sleep(d time.Duration) {
 	}
 }
 
-// end is called once, when the process is gone.
+// end marks the process as exited. It must be called only once.
 func (p *process) end() {
 	close(p.ended)
 	p.setDisk(diskFault{})
@@ -66,8 +66,8 @@ func (p *process) hasEnded() bool {
 	}
 }
 
-// faultyProcess returns the member's process if it runs and the binary can make it stall or break
-// its disk, and nil otherwise.
+// faultyProcess returns m's process if it is running and this binary supports stalls and disk
+// faults. Otherwise it returns nil.
 func (m *member) faultyProcess() *process {
 	if _, up := m.up(); !up || !exact {
 		return nil

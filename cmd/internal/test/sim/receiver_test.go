@@ -14,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// receiver is a webhook at the other end of the network. It keeps what it is
-// told, and answers as it is told to.
+// receiver is a webhook server on the simulated network. It records notifications and responds
+// according to its mode.
 type receiver struct {
 	w      *world
 	name   string
@@ -25,38 +25,37 @@ type receiver struct {
 	mu   sync.Mutex // guards the rest
 	mode mode
 	got  []receipt
-	// believes is what it was last told of each alert.
+	// beliefs holds the last notified state of each alert.
 	believes map[string]belief
-	// trap gets the sender of the next message that is taken, and that message no
-	// answer.
+	// trap, if set, gets the sender of the next accepted notification, which gets no response.
 	trap chan *member
-	// open are the requests that are with the receiver now.
+	// inFlight holds the requests that are being handled.
 	open map[*request]struct{}
 	// refused has the sender and delivery ID of each request that got an error status.
 	refused map[string]bool
 }
 
-// mode is how a receiver answers.
+// responseMode determines how a receiver responds.
 type mode struct {
-	status     int // other than 200: refuse with that
+	status     int // if not 0, reject with this status
 	retryAfter int // seconds
 	drop       bool
-	// before is the time until a message is taken, after the time until that is
-	// answered.
+	// before is the delay until a notification is accepted, and after is the further delay until
+	// the response.
 	before, after time.Duration
 }
 
-// belief is what a receiver was last told of an alert.
+// belief is the last state of an alert that a receiver was notified of.
 type belief struct {
 	firing bool
 	seq    int
 	at     time.Time
 	from   *member
-	// degraded: that message was sent without a quorum.
+	// degraded is set if that notification was sent without a quorum.
 	degraded bool
 }
 
-// receipt is a message that was taken.
+// receipt is a notification that a receiver accepted.
 type receipt struct {
 	at       time.Time
 	to       string
@@ -65,35 +64,33 @@ type receipt struct {
 	key      model.DeliveryKey
 	version  int
 	degraded bool
-	// waits: its sender was in no cluster yet, and so knew of no others.
+	// noCluster is set if the sender was not in a cluster yet, and so knew of no peers.
 	waits  bool
 	reason string
 	states []told
-	// novel: it told the receiver something that it did not know.
+	// novel is set if the notification had new information for the receiver.
 	novel bool
-	// late: it is not answered, or so late that others who could send, and cannot
-	// know of it, do not wait for that.
+	// late is set if the response is dropped, or comes too late for other senders to wait for it.
 	late bool
-	// retry: the receiver has refused the same message from the same node before.
+	// retry is set if the receiver has rejected the same notification from the same node before.
 	retry bool
-	// unanswered: its sender was killed before it had the answer.
+	// unconfirmed is set if the sender was killed before the response.
 	unanswered bool
-	// apart: its sender had an overlay of the key that was not merged yet, or a merge had put in
-	// doubt whether the receiver knows that an alert of the message is resolved.
+	// unmerged is set if the sender had an unmerged overlay for the key, or a merge had put in
+	// doubt whether the receiver knows that one of the alerts is resolved.
 	apart bool
-	// claim is the claim that the sender held, as it saw its ledger then; nil if
-	// it held none.
+	// claim is the sender's claim according to its own ledger, or nil.
 	claim *model.Claim
 }
 
-// told is one alert in a message.
+// alertState is one alert in a notification.
 type told struct {
 	alert  string
 	firing bool
 	seq    int
 }
 
-// request is one that is under way at the receiver.
+// request is a request that the receiver is handling.
 type request struct {
 	from  *member
 	key   model.DeliveryKey
@@ -122,7 +119,7 @@ func (r *receiver) set(m mode) {
 	r.mode = m
 }
 
-// message is what a webhook says.
+// message is the body of a webhook.
 type message struct {
 	GroupKey string `json:"groupKey"`
 	Receiver string `json:"receiver"`
@@ -135,7 +132,7 @@ type message struct {
 	} `json:"alerts"`
 }
 
-// ServeHTTP takes a message.
+// ServeHTTP handles a notification.
 func (r *receiver) ServeHTTP(answer http.ResponseWriter, q *http.Request) {
 	rec, ok := r.read(q)
 	if !ok {
@@ -145,8 +142,8 @@ func (r *receiver) ServeHTTP(answer http.ResponseWriter, q *http.Request) {
 	m := r.mode
 	x := &request{from: rec.from, key: rec.key, id: rec.id, began: time.Now()}
 	if rec.claim != nil && !rec.degraded {
-		// Without a quorum nothing is sent under a claim, whatever the sender
-		// has not heard the end of.
+		// A degraded notification is never sent under a claim, even if the sender's stale ledger
+		// still shows one.
 		x.token = rec.claim.Token
 	}
 	r.w.checkI9(r, x)
@@ -169,7 +166,7 @@ func (r *receiver) ServeHTTP(answer http.ResponseWriter, q *http.Request) {
 		return
 	}
 	if !pause(q, m.before) {
-		r.w.note("%s: %s of %s was given up", r.name, rec.id, rec.from.name)
+		r.w.note("%s: %s of %s was abandoned", r.name, rec.id, rec.from.name)
 		return
 	}
 	rec.late = m.drop || m.before+m.after > peerTimeout-time.Second
@@ -190,7 +187,7 @@ func (r *receiver) ServeHTTP(answer http.ResponseWriter, q *http.Request) {
 	pause(q, m.after)
 }
 
-// pause waits, unless whoever asked gives up.
+// sleepUnlessCanceled waits for d. It returns false if the client disconnects first.
 func pause(q *http.Request, d time.Duration) bool {
 	if d <= 0 {
 		return true
@@ -244,7 +241,7 @@ func (r *receiver) read(q *http.Request) (receipt, bool) {
 	return rec, true
 }
 
-// take makes a message what the receiver was last told.
+// accept records a notification and updates the receiver's beliefs.
 func (r *receiver) take(rec receipt) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -265,13 +262,13 @@ func (r *receiver) take(rec receipt) {
 		r.believes[s.alert] = belief{s.firing, s.seq, rec.at, rec.from, rec.degraded}
 		r.w.reports.set(s.alert, r.believes[s.alert])
 	}
-	r.w.note("%s is told %s", r.name, rec)
+	r.w.note("%s received %s", r.name, rec)
 	r.w.received(r, rec)
 	r.got = append(r.got, rec)
 }
 
-// lastHas reports whether the last message of the group was about an alert, too.
-// r.mu is held.
+// lastIncludes reports whether the group's previous notification included the alert. The caller
+// must hold r.mu.
 func (r *receiver) lastHas(rec receipt, alert string) bool {
 	for i := len(r.got) - 1; i >= 0; i-- {
 		if r.got[i].key.Group == rec.key.Group {
@@ -281,11 +278,12 @@ func (r *receiver) lastHas(rec receipt, alert string) bool {
 	return false
 }
 
-// leftOutAlone reports whether a message without a quorum has left an alert out, and no message has had
-// it since. A node that is cut off leaves out alerts that it never got, or that timed out there (I17).
-// The receiver then shows the group without the alert, so the next message with it adds an alert and
-// is no duplicate. The same holds for the other side of the partition: the alert was last notified
-// without a quorum, and the next message, by another node, left it out. The caller must hold r.mu.
+// omittedWhileDegraded reports whether a degraded notification omitted an alert, and no
+// notification has included it since. A node that is cut off omits alerts that it never got or that
+// timed out there (I17). The receiver then shows the group without the alert, so the next
+// notification with it is not a duplicate. The same holds for the other side of the partition: the
+// alert was last notified without a quorum, and the next notification, from another node, omitted
+// it. The caller must hold r.mu.
 func (r *receiver) leftOutAlone(rec receipt, alert string) bool {
 	var leftOutBy *member
 	for _, g := range slices.Backward(r.got) {
@@ -310,7 +308,7 @@ func (rec receipt) String() string {
 		if s.firing {
 			b.WriteString(" fires #")
 		} else {
-			b.WriteString(" is over #")
+			b.WriteString(" is resolved #")
 		}
 		b.WriteString(strconv.Itoa(s.seq))
 	}

@@ -8,8 +8,8 @@ import (
 
 var simRepeats = flag.Int("sim.repeats", 25, "how many seeds TestRepeats runs")
 
-// TestRepeats: a seed gives the same run to the letter each time, wherever things
-// are in memory, and with the nodes' logs as without them.
+// TestRepeats checks that a seed gives an identical run every time, regardless of memory addresses
+// and logging.
 func TestRepeats(t *testing.T) {
 	if !exact {
 		t.Skip("only the binary of cmd/internal/test/sim/build repeats a run: make sim")
@@ -30,11 +30,11 @@ func TestRepeats(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("%d of %d seeds repeat to the letter", *simRepeats-differ, *simRepeats)
+	t.Logf("%d of %d seeds repeat exactly", *simRepeats-differ, *simRepeats)
 }
 
-// parting is the first line in which two texts differ, and its number; 0 if none
-// does.
+// firstDifference returns the first line in which two texts differ and its number, which is 0 if
+// they are equal.
 func parting(a, b string) (lineOfA, lineOfB string, number int) {
 	if a == b {
 		return "", "", 0
@@ -55,7 +55,7 @@ func parting(a, b string) (lineOfA, lineOfB string, number int) {
 	return "", "", 0
 }
 
-// withoutLogs is a transcript without the lines that the nodes logged.
+// withoutLogs removes the nodes' log lines from a transcript.
 func withoutLogs(text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {

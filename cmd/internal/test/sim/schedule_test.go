@@ -10,22 +10,21 @@ import (
 	"pgregory.net/rapid"
 )
 
-// schedule is everything that a run is made of: what happens, and when. It is a
-// plain value, so that a failing one can be printed, replayed and made smaller.
+// schedule defines a run. It is a plain value, so that it can be printed, replayed and shrunk.
 type schedule struct {
-	// Seed decides what is drawn while the schedule runs: which packets are
-	// lost, Raft's timeouts, the names of things.
+	// Seed determines all randomness while the schedule runs, such as packet loss, Raft's timeouts
+	// and IDs.
 	Seed uint64
 	// Nodes is how many nodes the cluster has, 3 to 5.
 	Nodes int
-	// New: the machines are off at first and their disks empty. The steps start them.
+	// New is set if the machines are initially stopped and have empty disks. Steps start them.
 	New bool
-	// Spare: the last machine is off at first, and on no other node's list of peers.
+	// Spare is set if the last machine is initially stopped and no other node lists it as a peer.
 	Spare bool
 	Steps []step
 }
 
-// founders is how many machines bootstrap the cluster.
+// initialMembers returns the number of machines that bootstrap the cluster.
 func (s schedule) founders() int {
 	if s.Spare {
 		return s.Nodes - 1
@@ -33,67 +32,65 @@ func (s schedule) founders() int {
 	return s.Nodes
 }
 
-// has reports whether the schedule has a step of that op.
+// has reports whether any step has the given op.
 func (s schedule) has(what op) bool {
 	return slices.ContainsFunc(s.Steps, func(x step) bool { return x.Op == what })
 }
 
-// step is one thing that happens. What its fields mean is said by its op; those
-// that an op does not use are ignored.
+// step is one action of a schedule. Its op defines the meaning of the other fields.
 type step struct {
-	// After is the time since the step before.
+	// After is the delay since the previous step.
 	After time.Duration
 	Op    op
-	// A and B are nodes, from 0. Alert is an alert, from 0.
+	// A and B are node indexes, and Alert is an alert index.
 	A, B, Alert int
-	// N is how much of something, 0 to 3.
+	// N is a magnitude from 0 to 3.
 	N int
 }
 
-// op is what happens.
+// op is the kind of a step. -sim.menu takes these names.
 type op string
 
-// The ops. "the source" of an alert is the one that tells of it.
 const (
-	opFire      op = "fire"       // Alert begins to fire, or goes on
-	opResolve   op = "resolve"    // Alert is over
+	opFire      op = "fire"       // Alert fires
+	opResolve   op = "resolve"    // Alert resolves
 	opFlap      op = "flap"       // Alert changes twice within N+1 times 300 ms
-	opMute      op = "source-off" // the source of Alert falls silent
-	opUnmute    op = "source-on"  // it is back
-	opReach     op = "reach"      // the source of Alert reaches node A alone from now on (N odd: A and B)
+	opMute      op = "source-off" // the source of Alert stops posting
+	opUnmute    op = "source-on"  // the source of Alert posts to all nodes again
+	opReach     op = "reach"      // the source of Alert reaches only A (N odd: A and B)
 	opSilence   op = "silence"    // node A is asked to silence Alert
 	opUnsilence op = "unsilence"  // node A is asked to expire the silence of Alert
-	opHush      op = "hush"       // Alert begins to fire, and node A is asked to silence it N times 40 ms after it is about to be told
-	opRecast    op = "recast"     // Alert begins to fire, and node A is given a new configuration N times 40 ms after it is about to be told
-	opFell      op = "fell"       // Alert changes, and whoever tells of it is killed before it has an answer
-	opSchism    op = "schism"     // all are alone for a while; one alert of a group fires on A only, another on B only
+	opHush      op = "hush"       // Alert fires, and A is asked to silence it N*40 ms after its notification is due
+	opRecast    op = "recast"     // Alert fires, and A gets a new configuration N*40 ms after its notification is due
+	opFell      op = "fell"       // Alert changes, and its sender is killed before the response
+	opSchism    op = "schism"     // all nodes are isolated; one alert of a group fires only on A, another only on B
 	opHermit    op = "hermit"     // A is cut off from all other nodes and from all sources, for half a minute
 	opEmergency op = "emergency"  // A is cut off from all other nodes, and N+1 times 5 s later asked to silence Alert
-	opAck       op = "ack"        // Alert begins to fire, and node A is asked to acknowledge it N halves of a group_wait later
-	opUnack     op = "unack"      // node A is asked to end all acknowledgements
+	opAck       op = "ack"        // Alert fires, and A is asked to acknowledge it after N/2 group_waits
+	opUnack     op = "unack"      // node A is asked to end all acknowledgments
 	opConfig    op = "config"     // node A is given a new configuration
-	opReload    op = "reload"     // node A reloads the configuration that it has
-	opTransfer  op = "transfer"   // node A is asked to make somebody else lead
+	opReload    op = "reload"     // node A reloads its unchanged configuration
+	opTransfer  op = "transfer"   // node A is asked to transfer leadership
 	opCut       op = "cut"        // A is cut off from all other nodes
-	opCutLeader op = "cut-leader" // whoever leads is cut off from all other nodes
+	opCutLeader op = "cut-leader" // the leader is cut off from all other nodes
 	opSplit     op = "split"      // the nodes up to the lower of A and B are cut off from the others
 	opPart      op = "part"       // A and B do not reach each other
-	opOneWay    op = "one-way"    // nothing goes from A to B
+	opOneWay    op = "one-way"    // packets from A to B are dropped
 	opAlone     op = "all-alone"  // every node is cut off from every other
 	opFlutter   op = "flutter"    // A is cut off and back N+2 times, every 700 ms
-	opBlock     op = "block"      // N even: no gossip between A and B; odd: nothing but gossip
-	opLoss      op = "loss"       // N+1 times 15 % of what goes between A and B is lost
-	opDelay     op = "delay"      // all between A and B takes N+1 times 60 ms each way
+	opBlock     op = "block"      // N even: gossip between A and B is blocked; N odd: everything else is
+	opLoss      op = "loss"       // (N+1)*15% of the packets between A and B are lost
+	opDelay     op = "delay"      // traffic between A and B is delayed by (N+1)*60 ms each way
 	opUnreach   op = "unreach"    // A does not reach the receivers
-	opHeal      op = "heal"       // the network is whole again
-	opPause     op = "pause"      // A stands still for N+1 times 4 s
-	opStall     op = "stall"      // one goroutine of A, or of the leader, stalls at a drawn line for stallTimes[N]
-	opSuspend   op = "suspend"    // the same, and the whole process stops at that moment
+	opHeal      op = "heal"       // all network faults end
+	opPause     op = "pause"      // A is paused for (N+1)*4 s
+	opStall     op = "stall"      // one goroutine of A or the leader stalls at a random line for stallTimes[N]
+	opSuspend   op = "suspend"    // like opStall, but the whole process stalls
 	opLateConn  op = "late-conn"  // one connection from A to B delivers nothing for lateTimes[N]
 	opDiskSlow  op = "disk-slow"  // each sync of A takes syncTimes[N]
 	opDiskHang  op = "disk-hang"  // no write or sync of A returns
 	opDiskFail  op = "disk-fail"  // all writes and syncs of A fail
-	opDiskWell  op = "disk-ok"    // all disks are well
+	opDiskWell  op = "disk-ok"    // all disk faults end
 	opPowerCut  op = "power-cut"  // A is killed and loses unsynced writes (N=3: all nodes)
 	opJoin      op = "join"       // the spare machine is started
 	opLeave     op = "leave"      // A is asked to leave the cluster
@@ -104,22 +101,22 @@ const (
 	opCrash     op = "crash"      // A is killed
 	opKillAll   op = "kill-all"   // every node is killed
 	opStart     op = "start"      // A is started, if it was killed
-	opStop      op = "stop"       // A is stopped in order
-	opWipe      op = "wipe"       // A is killed and loses its data folder, once a run
+	opStop      op = "stop"       // A is shut down gracefully
+	opWipe      op = "wipe"       // A is killed and loses its data directory, at most once per run
 	opClock     op = "clock"      // A's clock is set: N=0 right, 1 an hour ahead, 2 an hour behind, 3 two minutes ahead
-	opRefuse    op = "answer-500" // the receivers answer 500
-	opBusy      op = "answer-429" // the receivers answer 429 and ask for N+1 seconds
-	opNoAnswer  op = "no-answer"  // the receivers take messages and close without an answer
-	opSlow      op = "slow"       // the receivers take N+1 seconds before they take a message
-	opLate      op = "late"       // the receivers take 3 times N+1 seconds to answer for what they took
-	opWell      op = "answer-ok"  // the receivers are well
-	opFound     op = "found"      // only in a list of faults: the schedule is New
-	opFoundCut  op = "found-cut"  // the same, with the faults of drawCutFounding
-	opPromised  op = "promised"   // wait until a node has promised to found a cluster with others, for 15 s at most
+	opRefuse    op = "answer-500" // the receivers respond with 500
+	opBusy      op = "answer-429" // the receivers respond with 429 and a Retry-After of N+1 seconds
+	opNoAnswer  op = "no-answer"  // the receivers accept notifications and close the connection without a response
+	opSlow      op = "slow"       // the receivers wait N+1 seconds before they accept a notification
+	opLate      op = "late"       // the receivers accept at once and respond after (N+1)*3 seconds
+	opWell      op = "answer-ok"  // all receiver faults end
+	opFound     op = "found"      // not a step: selects a New schedule
+	opFoundCut  op = "found-cut"  // like opBootstrap, with the faults of drawCutBootstrap
+	opPromised  op = "promised"   // wait up to 15 s until a node has promised to join a bootstrap
 )
 
-// faults are the ops that a schedule picks a few of: runs with few kinds of
-// faults reach states that runs with all kinds rarely do.
+// faults are the ops from which a schedule picks a few. Runs with few kinds of faults reach states
+// that runs with all kinds rarely do.
 var faults = []op{
 	opFlap, opMute, opReach, opSilence, opHush, opRecast, opConfig, opReload, opTransfer, opCut, opCutLeader, opSplit, opPart, opOneWay, opAlone, opFlutter,
 	opFound, opBlock, opLoss, opDelay, opUnreach, opPause, opCrash, opKillAll, opStop, opWipe, opClock, opRefuse, opBusy, opNoAnswer, opSlow, opLate,
@@ -127,7 +124,7 @@ var faults = []op{
 	opFell, opSchism, opHermit, opEmergency, opAck, opFoundCut,
 }
 
-// undo are the ops that end a fault; they come with it.
+// undo maps a fault to the op that ends it. A schedule that picks the fault also gets that op.
 var undo = map[op]op{
 	opMute: opUnmute, opReach: opUnmute, opSilence: opUnsilence, opHush: opUnsilence, opCut: opHeal, opCutLeader: opHeal, opSplit: opHeal, opPart: opHeal, opOneWay: opHeal,
 	opAlone: opHeal, opBlock: opHeal, opLoss: opHeal, opDelay: opHeal, opUnreach: opHeal, opCrash: opStart, opFell: opStart, opSchism: opHeal, opHermit: opHeal, opEmergency: opHeal, opAck: opUnack,
@@ -135,8 +132,8 @@ var undo = map[op]op{
 	opDiskSlow: opDiskWell, opDiskHang: opDiskWell, opDiskFail: opDiskWell, opPowerCut: opStart, opLeave: opStart, opRemove: opStart, opAbsent: opHeal,
 }
 
-// drawSchedule draws a schedule with some of the faults for that many nodes; 0
-// draws that number, too.
+// drawSchedule draws a schedule from some of the given faults. If nodes is 0, it also draws the
+// number of nodes.
 func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 	s := schedule{Seed: uint64(draw(t, 1<<30)), Nodes: nodes}
 	if nodes == 0 {
@@ -171,13 +168,12 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 	return s
 }
 
-// drawFounding draws the first steps of machines with empty disks: an alert fires from
-// the first second, some machines come late, and some are killed while they found the
-// cluster.
+// drawBootstrap draws the first steps for machines with empty disks. An alert fires from the first
+// second, some machines start late, and some are killed during the bootstrap.
 func drawFounding(t *rapid.T, nodes int) []step {
 	after := func(of []int) time.Duration { return time.Duration(of[draw(t, len(of))]) * time.Millisecond }
 	steps := []step{{Op: opFire, Alert: draw(t, len(alertNames))}}
-	first, late := draw(t, nodes), draw(t, 3) // late is how many of them come late
+	first, late := draw(t, nodes), draw(t, 3) // late is the number of nodes that start late
 	for i := range nodes - late {
 		steps = append(steps, step{After: after(pauses[:6]), Op: opStart, A: (first + i) % nodes, N: draw(t, 4)})
 	}
@@ -194,8 +190,8 @@ func drawFounding(t *rapid.T, nodes int) []step {
 	return steps
 }
 
-// drawCutFounding draws a founding whose faults last longer than it may take: links are broken from
-// the start, and a founder that fails may stay away while a late machine comes.
+// drawCutBootstrap draws a bootstrap whose faults outlast bootstrapTime. Links are broken from the
+// start, and a failed initial member may stay down while a late machine starts.
 func drawCutFounding(t *rapid.T, nodes int) []step {
 	steps := []step{{Op: opFire, Alert: draw(t, len(alertNames))}}
 	for range draw(t, nodes) {
@@ -213,16 +209,16 @@ func drawCutFounding(t *rapid.T, nodes int) []step {
 		step{After: foundTime + joinTime, Op: opResolve})
 }
 
-// moments are the milliseconds from the first promise to the death of a node: what the
-// founding of a cluster takes, message by message (see farAway).
+// killDelays are the milliseconds from the first promise until a node is killed. They cover a
+// bootstrap message by message (see bootstrapLatency).
 var moments = []int{0, 0, 20, 40, 60, 80, 100, 120, 140, 160, 180, 200, 250, 300, 400, 500, 700, 1000}
 
-// absences are the milliseconds for which a founder is dead: the others wait for it up to
-// ten seconds, and keep a promise for twenty.
+// downtimes are the milliseconds for which an initial member is down. Its peers wait up to ten
+// seconds for it, and keep a promise for twenty.
 var absences = []int{0, 60, 1000, 3000, 7000, 12000, 25000, 60000}
 
-// draw is one of n numbers, each as likely as the others: rapid's own integers
-// are mostly small ones, and here the first of a list is not the simplest.
+// draw returns a roughly uniform number in [0, n). Rapid's own integers favor small values, but the
+// first element of these lists is no simpler than the others.
 func draw(t *rapid.T, n int) int {
 	v := 0
 	for bound := 1; bound < 4*n; bound *= 2 {
@@ -234,8 +230,7 @@ func draw(t *rapid.T, n int) int {
 	return v % n
 }
 
-// pauses are the milliseconds between steps: now and then none, mostly about
-// what the product's own timers take.
+// stepDelays are the milliseconds between steps. Most are close to Tocsin's own timers.
 var pauses = []int{0, 10, 60, 300, 700, 1000, 1500, 2100, 3000, 4200, 5000, 5600, 7000, 10400, 16000}
 
 func (s schedule) String() string {
@@ -253,7 +248,7 @@ func (x step) String() string {
 	return fmt.Sprintf("%-10s A=n%d B=n%d alert=%s N=%d", x.Op, x.A+1, x.B+1, alertNames[x.Alert], x.N)
 }
 
-// GoString is the schedule as a Go value.
+// GoString formats the schedule as a Go literal.
 func (s schedule) GoString() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "schedule{Seed: %#x, Nodes: %d, New: %v, Spare: %v, Steps: []step{\n", s.Seed, s.Nodes, s.New, s.Spare)
@@ -264,7 +259,8 @@ func (s schedule) GoString() string {
 	return b.String()
 }
 
-// smaller is a schedule that has as few steps as can be and fails still.
+// shrink removes as many steps as it can while the schedule still fails, within the given number of
+// tries.
 func (s schedule) smaller(fails func(schedule) bool, tries int) schedule {
 	for size := (len(s.Steps) + 1) / 2; size > 0; {
 		shrunk := false
@@ -272,7 +268,7 @@ func (s schedule) smaller(fails func(schedule) bool, tries int) schedule {
 			t := s
 			end := min(at+size, len(s.Steps))
 			t.Steps = append(append([]step(nil), s.Steps[:at]...), s.Steps[end:]...)
-			// The times of what is left stay as they were.
+			// Keep the times of the remaining steps.
 			if end < len(s.Steps) {
 				for _, gone := range s.Steps[at:end] {
 					t.Steps[at].After += gone.After
@@ -294,7 +290,7 @@ func (s schedule) smaller(fails func(schedule) bool, tries int) schedule {
 	return s
 }
 
-// TestEveryFaultIsDrawn: a kind of fault that no seed has tests nothing.
+// A fault that no seed draws would test nothing.
 func TestEveryFaultIsDrawn(t *testing.T) {
 	drawn := make(map[op]bool)
 	for seed := range 1000 {

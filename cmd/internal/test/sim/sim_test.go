@@ -21,17 +21,17 @@ var (
 	simSeed   = flag.Uint64("sim.seed", 0, "run only this seed")
 	simRuns   = flag.Int("sim.runs", 20, "how many seeds to run")
 	simFirst  = flag.Uint64("sim.first", 1, "the first seed")
-	simNodes  = flag.Int("sim.nodes", 0, "how many nodes there are; 0: 3 to 5")
-	simMenu   = flag.String("sim.menu", "", "the only faults to draw, with commas between; all if empty. Of several such lists, with slashes between, each seed has one")
+	simNodes  = flag.Int("sim.nodes", 0, "number of nodes; 0 draws 3 to 5")
+	simMenu   = flag.String("sim.menu", "", "comma-separated faults to draw from (default all); seeds alternate between lists separated by slashes")
 	simLog    = flag.Bool("sim.log", false, "print the transcript with the nodes' logs")
 	simProcs  = flag.Int("sim.procs", 1, "how many seeds run at a time")
-	simFor    = flag.Duration("sim.for", 0, "run at least for that long")
-	simShrink = flag.Bool("sim.shrink", false, "look for the smallest schedule that fails like -sim.seed")
+	simFor    = flag.Duration("sim.for", 0, "minimum duration to keep running seeds")
+	simShrink = flag.Bool("sim.shrink", false, "find the smallest schedule that fails like -sim.seed")
 	simRule   = flag.String("sim.rule", "", "the only invariant whose violation fails a seed, such as I5; all if empty")
-	simKeep   = flag.Bool("sim.keep", false, "go on after a failing seed")
+	simKeep   = flag.Bool("sim.keep", false, "continue after a failing seed")
 )
 
-// tree is the folder in which the tests were started.
+// sourceDir is the directory in which the tests were started.
 var tree string
 
 func TestMain(m *testing.M) {
@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 		*simRuns /= 2
 	}
 	if exact {
-		// Nobody takes a processor back from a worker that waits for its child.
+		// The patched runtime has no sysmon, so a worker keeps its P while it waits for its child.
 		runtime.GOMAXPROCS(2*runtime.NumCPU() + 4**simProcs)
 	}
 	var err error
@@ -65,8 +65,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// inMemory is a folder whose files are in memory, if there is one: the nodes wait
-// for their disks in real time.
+// tmpfsDir returns an in-memory directory, or "" for the default temporary directory. The nodes
+// wait for their disks in real time.
 func inMemory() string {
 	const folder = "/dev/shm"
 	if info, err := os.Stat(folder); err != nil || !info.IsDir() || os.Getenv("TMPDIR") != "" {
@@ -75,7 +75,7 @@ func inMemory() string {
 	return folder
 }
 
-// scheduleOf is the schedule of a seed.
+// scheduleOf returns the schedule of a seed.
 func scheduleOf(seed uint64) schedule {
 	menu := faults
 	if names := menuOf(seed); names != "" {
@@ -87,13 +87,13 @@ func scheduleOf(seed uint64) schedule {
 	return rapid.Custom(func(t *rapid.T) schedule { return drawSchedule(t, *simNodes, menu) }).Example(int(seed))
 }
 
-// menuOf is what the flags have a seed draw from; all if empty.
+// menuOf returns the faults that -sim.menu selects for a seed, or "" for all.
 func menuOf(seed uint64) string {
 	menus := strings.Split(*simMenu, "/")
 	return menus[seed%uint64(len(menus))]
 }
 
-// TestSimulation runs many seeds, or one as the flags say.
+// TestSimulation runs many seeds, or the one that -sim.seed selects.
 func TestSimulation(t *testing.T) {
 	switch {
 	case *simChild:
@@ -105,7 +105,7 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-// many runs seed after seed.
+// runSeeds runs consecutive seeds and prints a summary.
 func many(t *testing.T) {
 	if !exact {
 		fmt.Fprintln(os.Stdout, "simulation: this binary has Go's own runtime, so the seeds run without exact replay, stalls and disk faults")
@@ -143,13 +143,13 @@ func many(t *testing.T) {
 	took := time.Since(began)
 	fmt.Fprintf(os.Stdout, "simulation: seeds %d to %d, %d runs in %v (%v each), %d failed\n", *simFirst, *simFirst+uint64(max(ran, 1))-1, ran,
 		took.Round(time.Millisecond), (took / time.Duration(max(1, ran))).Round(time.Microsecond), failed.Load())
-	fmt.Fprintf(os.Stdout, "simulation: what really happened: %s\n", &struck)
+	fmt.Fprintf(os.Stdout, "simulation: faults that took effect: %s\n", &struck)
 	if failed.Load() > 0 {
 		t.Fail()
 	}
 }
 
-// tally sums up how often each fault has happened. It is safe for concurrent use.
+// tally counts the faults that took effect. It is safe for concurrent use.
 type tally struct {
 	mu     sync.Mutex
 	counts map[string]int // guarded by mu
@@ -176,7 +176,8 @@ func (t *tally) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// one runs a seed and reports whether it held. Of one that did not it prints all.
+// runSeed runs a seed and reports whether it passed. On failure it prints the schedule and
+// transcript.
 func one(t *testing.T, worker int, seed uint64, struck *tally) bool {
 	s := scheduleOf(seed)
 	out := play(t, worker, s)
@@ -187,13 +188,13 @@ func one(t *testing.T, worker int, seed uint64, struck *tally) bool {
 	}
 	how := fmt.Sprintf("go run ./cmd/internal/test/sim/build && bin/sim.test -test.run TestSimulation -sim.seed=%d%s -sim.log", seed, drawnBy(seed))
 	if !exact {
-		how += " (nearly: the schedule is the same)"
+		how += " (same schedule, different interleaving)"
 	}
 	fmt.Fprintf(os.Stdout, "FAIL: seed %d: %v\nits schedule: %v\nits transcript:\n%s\nto run it again: %s\n", seed, out.violations, s, out.transcript, how)
 	return false
 }
 
-// drawnBy are the flags that have a part in what a seed draws.
+// scheduleFlags returns the flags that affect the schedule of a seed.
 func drawnBy(seed uint64) string {
 	flags := ""
 	if *simNodes != 0 {
@@ -205,10 +206,9 @@ func drawnBy(seed uint64) string {
 	return flags
 }
 
-// play runs a schedule. In the exact binary each run has a process of its own, so
-// that none begins with what another left in memory, and one that breaks down
-// ends alone. Runs that overlap need that in any binary: they would share their
-// directory and their random numbers.
+// runSchedule runs a schedule. The exact binary uses one process per run, so that no run inherits
+// memory from another and a crash ends only one run. Concurrent runs need that in any binary, since
+// they would share their directory and random numbers.
 func play(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	if exact || *simProcs > 1 {
 		return inChild(t, worker, s, flags...)
@@ -216,7 +216,7 @@ func play(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	return run(t, s, *simLog)
 }
 
-// replay runs one seed and prints all of it.
+// replay runs one seed and prints its schedule and transcript.
 func replay(t *testing.T, seed uint64) {
 	var flags []string
 	if *simLog {
@@ -234,10 +234,10 @@ func replay(t *testing.T, seed uint64) {
 	small := s.smaller(func(s schedule) bool {
 		return slices.ContainsFunc(play(t, 0, s).violations, func(v violation) bool { return v.Rule == out.violations[0].Rule })
 	}, 80)
-	fmt.Fprintf(os.Stdout, "the smallest schedule that fails so:\n%v\n%s\n", small, play(t, 0, small, flags...).transcript)
+	fmt.Fprintf(os.Stdout, "the smallest schedule that fails in the same way:\n%v\n%s\n", small, play(t, 0, small, flags...).transcript)
 }
 
-// stacks are the stacks of all goroutines.
+// stacks returns the stacks of all goroutines.
 func stacks() string {
 	b := make([]byte, 1<<20)
 	return string(b[:runtime.Stack(b, true)])

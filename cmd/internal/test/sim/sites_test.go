@@ -22,8 +22,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// globe is a run with several clusters of whole nodes, one Prometheus and one receiver. One
-// goroutine drives it.
+// multiSite is a run with several clusters, one Prometheus and one receiver. A single goroutine
+// drives it.
 type globe struct {
 	t      *testing.T
 	seed   uint64
@@ -35,7 +35,7 @@ type globe struct {
 	rules  []*rule
 	posted time.Time
 	graves sync.WaitGroup
-	// each is called every second; may be nil.
+	// everySecond, if set, is called once per simulated second.
 	each func()
 }
 
@@ -44,9 +44,9 @@ type site struct {
 	*globe
 	name, dir string
 	machines  []*machine
-	// unfed: Prometheus does not post to it.
+	// noAlerts is set if Prometheus does not post to the site.
 	unfed bool
-	// walled: its API does not answer other clusters.
+	// apiBlocked is set if the site's API drops requests from other clusters.
 	walled atomic.Bool
 	// skew is how far its clocks are ahead.
 	skew time.Duration
@@ -59,7 +59,7 @@ type machine struct {
 	web  *http.Server
 }
 
-// rule is an alert as Prometheus has it.
+// rule is the state of an alert in Prometheus.
 type rule struct {
 	name, region   string
 	fires          bool
@@ -68,7 +68,7 @@ type rule struct {
 
 const sinkIP = "10.9.0.1"
 
-// hookConfig notifies the receiver of the globe.
+// hookConfig routes all notifications to the sink.
 var hookConfig = fmt.Sprintf(`route: {receiver: team, group_by: [region], group_wait: %s, group_interval: %s, repeat_interval: 12h}
 receivers:
   - {name: team, webhook_configs: &hook [{url: "http://%s:80/"}]}
@@ -76,7 +76,7 @@ receivers:
   - {name: snitch, webhook_configs: *hook}
 `, groupWait, groupInterval, sinkIP)
 
-// eachSeed plays a tenth of -sim.runs seeds, because these runs are long.
+// eachSeed runs a tenth of -sim.runs seeds, because these runs are long.
 func eachSeed(t *testing.T, play func(*globe)) {
 	first, runs := *simFirst, uint64(max(1, *simRuns/10))
 	if *simSeed != 0 {
@@ -133,7 +133,7 @@ func (g *globe) violate(format string, args ...any) {
 	g.t.FailNow()
 }
 
-// pass lets time pass, while Prometheus repeats what it has.
+// advance lets time pass while Prometheus resends its alerts.
 func (g *globe) pass(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		time.Sleep(min(d, time.Second))
@@ -146,14 +146,14 @@ func (g *globe) pass(d time.Duration) {
 	}
 }
 
-// upTo draws a time.
+// upTo returns a random duration below d.
 func (g *globe) upTo(d time.Duration) time.Duration { return time.Duration(g.rng.Int64N(int64(d))) }
 
 func oneOf[T any](g *globe, of []T) T { return of[g.rng.IntN(len(of))] }
 
-// flip has an alert fire or resolve.
+// flip toggles an alert between firing and resolved.
 func (g *globe) flip(r *rule) {
-	time.Sleep(time.Millisecond) // no two changes are at the same time
+	time.Sleep(time.Millisecond) // give each change a distinct time
 	if r.fires, r.changed = !r.fires, time.Now(); r.fires {
 		r.began = r.changed
 	}
@@ -205,7 +205,7 @@ func (s *site) ips() (all []string) {
 	return all
 }
 
-// urls is the list of its APIs, in YAML.
+// urls returns the site's API URLs as a YAML list.
 func (s *site) urls() string {
 	return `["http://` + strings.Join(s.ips(), `:9093", "http://`) + `:9093"]`
 }
@@ -238,7 +238,7 @@ func (s *site) killAll() {
 	}
 }
 
-// cutTo drops all that goes to these addresses.
+// cutTo drops all packets from the site to the given addresses.
 func (s *site) cutTo(ips ...string) {
 	for _, from := range s.ips() {
 		for _, to := range ips {
@@ -287,7 +287,7 @@ func (m *machine) kill() {
 	m.node = nil
 }
 
-// call makes a request on the node's own machine, which must succeed. out may be nil.
+// call sends a request from localhost, which must succeed. out may be nil.
 func (m *machine) call(method, path string, in, out any) {
 	m.t.Helper()
 	body, err := json.Marshal(in)

@@ -12,14 +12,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// alertNames are the alerts of a run. a and b make one group, c another; d goes
-// to the other receiver.
+// alertNames lists the alerts of a run. a and b share a group, c has its own, and d goes to the
+// other receiver.
 var alertNames = []string{"a", "b", "c", "d"}
 
 var groupOf = map[string]string{"a": "1", "b": "1", "c": "2", "d": "3"}
 
-// source is what knows the truth about an alert, and repeats it to the nodes as
-// Prometheus does.
+// source holds the true state of an alert and resends it to the nodes, as Prometheus does.
 type source struct {
 	w    *world
 	i    int
@@ -36,9 +35,9 @@ type source struct {
 	changed time.Time
 	on      bool
 	reach   map[int]bool
-	// since is since when each node has been told without a break.
+	// since holds the start of uninterrupted posting to each node.
 	since map[int]time.Time
-	// until is when the last that anybody was told is not valid any more.
+	// until is when the last posted firing state expires.
 	until time.Time
 	// lapsed is when the alert last timed out on all nodes before it was posted as firing again.
 	lapsed time.Time
@@ -72,7 +71,7 @@ func (s *source) poke() {
 	}
 }
 
-// set changes the truth.
+// set changes the alert's true state.
 func (s *source) set(firing bool) {
 	s.mu.Lock()
 	if s.firing != firing {
@@ -111,7 +110,7 @@ func (s *source) reachOnly(nodes ...int) {
 	}
 }
 
-// tell repeats the truth to the nodes that are reached.
+// postAll posts the alert to all reachable nodes.
 func (s *source) tell() {
 	s.mu.Lock()
 	seq, on, firing, starts, ended := s.seq, s.on, s.firing, s.starts, s.ended
@@ -155,19 +154,19 @@ func (s *source) reaches(i int) bool {
 	return s.reach == nil || s.reach[i]
 }
 
-// post gives a node the alert. It may wait for nothing (design, section 1).
+// post posts the alert to a node. Ingestion must never block.
 func (s *source) post(m *member, node *app.Node, body string) {
 	began := time.Now()
 	answer := ask(node, http.MethodPost, "/api/v2/alerts", body)
 	if answer.Code != http.StatusOK {
-		s.w.violate("post", "%s answered %d to alerts: %s", m.name, answer.Code, answer.Body)
+		s.w.violate("post", "%s responded with %d to alerts: %s", m.name, answer.Code, answer.Body)
 	}
 	if took := time.Since(began); took > 50*time.Millisecond {
 		s.w.violate("post", "%s took %v for alerts", m.name, took)
 	}
 }
 
-// truth is what is so now.
+// truth is a snapshot of a source's state.
 type truth struct {
 	firing  bool
 	seq     int
@@ -182,8 +181,8 @@ func (s *source) truth() truth {
 	return truth{s.firing, s.seq, s.changed, s.on, s.until}
 }
 
-// firesAnew reports whether an alert timed out on all nodes after since, and was then posted as
-// firing again. The nodes see a new occurrence, although the source's state has the same number.
+// refiredSince reports whether an alert timed out on all nodes after since, and was then posted as
+// firing again. The nodes see a new occurrence, although the source's sequence number is unchanged.
 func (w *world) firesAnew(alert string, since time.Time) bool {
 	return slices.ContainsFunc(w.alerts, func(s *source) bool {
 		s.mu.Lock()
@@ -192,16 +191,16 @@ func (w *world) firesAnew(alert string, since time.Time) bool {
 	})
 }
 
-// toldSince is since when the source has told the node without a break; zero if
-// it does not.
+// postedSince returns the start of uninterrupted posting to m, or the zero time if the source does
+// not reach m.
 func (s *source) toldSince(m *member) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.since[m.i]
 }
 
-// fires reports whether the alert is firing, as far as the nodes can know: a
-// source that is silent is believed until what it said last is over.
+// fires reports whether the alert is firing as far as the nodes can know. If the source is off, the
+// alert fires until its last post expires.
 func (t truth) fires() bool {
 	return t.firing && (t.on || time.Now().Before(t.until))
 }

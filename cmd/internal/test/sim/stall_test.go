@@ -16,28 +16,29 @@ var stallTimes = []time.Duration{300 * time.Millisecond, 1500 * time.Millisecond
 // wakeTime is the longest that a goroutine waits for a processor after its process was suspended.
 const wakeTime = 300 * time.Millisecond
 
-// stall is the state of a process's stalls.
+// stall is the stall state of a process.
 //
-// A stall strikes at a line of the product, of Raft or of memberlist that is drawn from those that
-// the process runs next. Each line has one chance, so a line that runs once for a proposal is as
-// likely as one in a busy loop.
+// A stall hits a random line of Tocsin, Raft or memberlist among those that the process runs next.
+// Each line gets one chance, so a line that runs once per proposal is as likely as one in a busy
+// loop.
 type stall struct {
-	// length is that of the pending stall, 0 if there is none. It strikes one line in odds, until
-	// the deadline. With whole it suspends the process, and otherwise one goroutine.
+	// length is the duration of the pending stall, or 0 if there is none. Until the deadline, it
+	// hits each line with probability 1/odds. If whole is set, it suspends the process instead of
+	// one goroutine.
 	length   time.Duration
 	whole    bool
 	odds     int
 	deadline time.Time
-	// stacks and lines have had their chance.
+	// stacks and lines record the places that have had their chance.
 	stacks map[callers]bool
 	lines  map[string]bool
-	// suspended is when the process runs again.
+	// suspended is when the process resumes.
 	suspended time.Time
 }
 
 type callers [48]uintptr
 
-// doStall makes a stall pending on A or on the leader, and gives the cluster something to do.
+// doStall arms a stall on A or the leader, and gives the cluster some work.
 func (w *world) doStall(x step, a, b *member, s *source) {
 	if l := w.leader(); l != nil && w.draw(2) == 0 {
 		a = l
@@ -65,14 +66,14 @@ func (w *world) doStall(x step, a, b *member, s *source) {
 	}
 }
 
-// cancelStall takes back a stall that has not struck yet.
+// cancelStall cancels a pending stall.
 func (p *process) cancelStall() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.stall.length = 0
 }
 
-// atPoint is hooks.point.
+// atPoint implements hooks.point.
 func (p *process) atPoint() {
 	var stack callers
 	runtime.Callers(2, stack[:])
@@ -127,11 +128,11 @@ func (p *process) stallAt(stack callers) time.Duration {
 
 // Prefixes of function names.
 var (
-	// stallable is the code in which goroutines stall, also while it calls primitives.
+	// Goroutines stall in stallable code, including while it calls primitives.
 	stallable  = []string{"tocsin/", "github.com/hashicorp/raft", "github.com/hashicorp/memberlist"}
 	primitives = []string{"runtime.", "internal/sync.", "sync.", "time.", "context.", "tocsin/cluster/clustertest."}
-	// Nothing stalls on behalf of these. The checker and the sources are no part of a node, and a
-	// run must be the same with logs as without.
+	// Nothing stalls below these callers. The checker and the sources are not part of a node, and
+	// logging must not change a run.
 	bystanders = []string{"log/slog.", harness + "(*checker).", harness + "(*source)."}
 )
 
@@ -161,7 +162,7 @@ func lineOf(stack callers) (line string) {
 // lateTimes are how long a late connection delivers nothing.
 var lateTimes = []time.Duration{700 * time.Millisecond, 2 * time.Second, 5 * time.Second, 12 * time.Second}
 
-// doLateConn holds up one connection from A to B, from one of their next writes on. All other
+// doLateConn delays one connection from A to B, starting at one of their next writes. All other
 // connections between them overtake it.
 func (w *world) doLateConn(x step, a, b *member, _ *source) {
 	if a == b {

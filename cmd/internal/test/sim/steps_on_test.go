@@ -12,9 +12,9 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-var simSteps = flag.String("sim.steps", "", "write there what the scheduler ran and what the runtime drew")
+var simSteps = flag.String("sim.steps", "", "file to write the scheduling decisions and random draws to")
 
-// stepFlags have the steps of a run written beside those of others.
+// stepFlags returns the flags that give a run its own -sim.steps file.
 func stepFlags(run int) []string {
 	if *simSteps == "" {
 		return nil

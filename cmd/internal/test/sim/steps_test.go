@@ -10,7 +10,7 @@ import (
 	"tocsin/cmd/internal/app"
 )
 
-// trouble is a fault that a node suffers from.
+// faultKind classifies the faults of a member for the checker.
 type trouble string
 
 const (
@@ -22,11 +22,11 @@ const (
 	troubleStall trouble = "stall"
 	troubleLate  trouble = "late connection"
 	troubleDisk  trouble = "disk"
-	// troubleRemoved lasts from the request to remove a node until it starts as a new one.
+	// faultRemoved lasts from the request to remove a node until it starts as a new node.
 	troubleRemoved trouble = "removed"
 )
 
-// perform does a step.
+// perform executes a step.
 func (w *world) perform(x step) {
 	w.note("STEP %s", x)
 	if !slices.Contains([]op{opFire, opResolve, opFlap, opMute, opStart, opPromised}, x.Op) {
@@ -45,7 +45,7 @@ func (w *world) perform(x step) {
 
 type action func(x step, a, b *member, s *source)
 
-// steps are what the ops do.
+// actions returns the implementation of each op.
 func (w *world) steps() map[op]action {
 	return map[op]action{
 		opFire:    func(_ step, _, _ *member, s *source) { s.set(true) },
@@ -165,8 +165,8 @@ func (w *world) steps() map[op]action {
 	}
 }
 
-// doStart starts A, if it does not run. Its name resolves N seconds later, if it did not
-// before. A node that was removed from the cluster starts again as a new one.
+// doStart starts A unless it is running. Its DNS name resolves after N seconds, if it did not
+// before. A node that was removed from the cluster restarts as a new node.
 func (w *world) doStart(x step, a, _ *member, _ *source) {
 	if a.isStopping() {
 		return
@@ -185,7 +185,7 @@ func (w *world) doStart(x step, a, _ *member, _ *source) {
 	w.relieve(troubleDown, a)
 }
 
-// doPromised waits until a node takes part in a founding that was not seen before.
+// doPromised waits until a node takes part in a new bootstrap attempt.
 func (w *world) doPromised(step, *member, *member, *source) {
 	for end := time.Now().Add(15 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		for _, m := range w.members {
@@ -258,7 +258,7 @@ func (w *world) doFlutter(x step, a, _ *member, _ *source) {
 			time.Sleep(700 * time.Millisecond)
 			w.disturb()
 		}
-		w.heal() // also what else is wrong in the network: the checker counts it as well from here on
+		w.heal() // heal all network faults, since the checker considers them over from here on
 	})
 }
 
@@ -275,7 +275,7 @@ func (w *world) doBlock(x step, a, b *member, _ *source) {
 	w.suffer(troubleNet, a, b)
 }
 
-// pause takes a member off the network for d, and out of the reach of sources and operators.
+// pause takes a member off the network for d. Sources and operators cannot reach it either.
 func (w *world) pause(a *member, d time.Duration) {
 	a.mu.Lock()
 	if end := time.Now().Add(d); end.After(a.paused) {
@@ -292,12 +292,12 @@ func (w *world) pause(a *member, d time.Duration) {
 		if over {
 			w.net.Thaw(a.ip)
 			w.relieve(troublePause, a)
-			w.note("%s goes on", a.name)
+			w.note("%s resumes", a.name)
 		}
 	})
 }
 
-// afflict makes members suffer from a trouble for d, or until a later one of its kind ends.
+// addTimedFault records a fault of the members for d, or until a later fault of the same kind ends.
 func (w *world) afflict(what trouble, d time.Duration, who ...*member) {
 	w.suffer(what, who...)
 	for _, m := range who {
@@ -319,7 +319,7 @@ func (w *world) afflict(what trouble, d time.Duration, who ...*member) {
 	}
 }
 
-// doClock sets a clock; only a minority of the clocks is ever wrong.
+// doClock sets A's clock, unless another clock is already wrong.
 func (w *world) doClock(x step, a, _ *member, _ *source) {
 	skew := []time.Duration{0, time.Hour, -time.Hour, 2 * time.Minute}[x.N]
 	for _, m := range w.members {
@@ -335,8 +335,8 @@ func (w *world) doClock(x step, a, _ *member, _ *source) {
 	}
 }
 
-// with does something with a node's process, beside the steps that follow,
-// because it may take its time. It is not done if the process does not run.
+// goOnNode calls f in the background as part of m's process, so that later steps do not wait for
+// it. It does nothing unless m is up.
 func (w *world) with(m *member, f func(node *app.Node)) {
 	node, up := m.up()
 	if !up {
@@ -362,14 +362,14 @@ func (w *world) doTransfer(_ step, a, _ *member, _ *source) {
 		defer cancel()
 		err := node.Cluster().Members.TransferLeadership(ctx, "")
 		if err != nil {
-			w.note("%s got no other leader: %v", a.name, err)
+			w.note("%s failed to transfer leadership: %v", a.name, err)
 			return
 		}
-		w.happened("transfer-leadership", "%s got another leader", a.name)
+		w.happened("transfer-leadership", "%s transferred leadership", a.name)
 	})
 }
 
-// doSchism has two nodes tell different things of one group.
+// doSplitBrain makes two isolated nodes notify different alerts of one group.
 func (w *world) doSchism(_ step, a, b *member, _ *source) {
 	for _, m := range w.members {
 		w.cutOff(m)
@@ -386,7 +386,7 @@ func (w *world) doSchism(_ step, a, b *member, _ *source) {
 	}
 }
 
-// doHermit leaves a node without anybody to hear.
+// doIsolate cuts a node off from all nodes and sources.
 func (w *world) doHermit(_ step, a, _ *member, _ *source) {
 	w.cutOff(a)
 	var others []int
@@ -405,14 +405,14 @@ func (w *world) doHermit(_ step, a, _ *member, _ *source) {
 	}
 }
 
-// doEmergency has a node take a silence without a quorum.
+// doEmergency makes a node create a silence without a quorum.
 func (w *world) doEmergency(x step, a, b *member, s *source) {
 	w.cutOff(a)
 	time.Sleep(time.Duration(x.N+1) * 5 * time.Second)
 	w.doSilence(x, a, b, s)
 }
 
-// doFell waits until somebody tells of the alert's change, and kills it.
+// doKillSender changes an alert and kills the node that notifies the change.
 func (w *world) doFell(_ step, _, _ *member, s *source) {
 	r := w.receiverOf(s)
 	r.mu.Lock()
@@ -423,7 +423,7 @@ func (w *world) doFell(_ step, _, _ *member, s *source) {
 	select {
 	case m := <-trap:
 		m.kill()
-		w.note("%s fell", m.name)
+		w.note("%s was killed while sending", m.name)
 	case <-time.After(3 * groupInterval):
 	}
 	r.mu.Lock()
@@ -431,8 +431,7 @@ func (w *world) doFell(_ step, _, _ *member, s *source) {
 	r.mu.Unlock()
 }
 
-// whenTold makes an alert fire, and does something when the nodes are about to
-// tell of it.
+// whenDue fires an alert and calls do around the time that its notification is due.
 func (w *world) whenTold(x step, s *source, do func()) {
 	s.set(true)
 	w.tasks.Go(func() {

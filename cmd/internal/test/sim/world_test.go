@@ -17,22 +17,21 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Times of the configuration that all runs have, and of the sources.
+// Timing of the configuration, the sources and the end of a run.
 const (
 	groupWait     = time.Second
 	groupInterval = 5 * time.Second
 	peerTimeout   = 4 * time.Second
-	// resendEvery is how often a source repeats what fires, and what it says
-	// lasts for validFor.
+	// resendInterval is how often a source posts its alert. Each post is valid for alertTTL.
 	resendEvery = 5 * time.Second
 	validFor    = 20 * time.Second
-	// calmFor is how long nothing goes wrong at the end of a run.
-	// stillFor is how much of it is enough if nothing happens.
+	// drainTimeout is the length of the fault-free period at the end of a run. It ends early once
+	// the nodes have been idle for idleTime.
 	calmFor  = 45 * time.Second
 	stillFor = 2*groupInterval + slack
 )
 
-// world is one run: the nodes, the network, the sources and the receivers.
+// simulation is one run: the nodes, the network, the sources and the receivers.
 type world struct {
 	s       schedule
 	t       *testing.T
@@ -45,29 +44,29 @@ type world struct {
 	members   []*member
 	receivers []*receiver
 	alerts    []*source
-	// graves are processes that were killed, tasks what steps began.
-	// timers end faults after their time; unlike tasks, a node's goroutine may start one.
+	// dying tracks killed processes, and tasks tracks goroutines started by steps. timers tracks
+	// goroutines that end timed faults; unlike tasks, a node's goroutine may start one.
 	graves, tasks, timers sync.WaitGroup
 	quit                  chan struct{}
 	reports               reports
-	// foundings are the attempts to found a cluster that doPromised has seen.
+	// bootstraps holds the bootstrap attempts that doPromised has seen.
 	foundings map[model.ClusterID]bool
 	checker
 
 	drawMu sync.Mutex // guards the rest
 	rng    *rand.Rand
-	// counts is how often each fault has really happened.
+	// counts is how often each fault took effect.
 	counts map[string]int
 }
 
-// draw returns one of n numbers, drawn from the seed while the schedule runs.
+// draw returns a number in [0, n), determined by the seed.
 func (w *world) draw(n int) int {
 	w.drawMu.Lock()
 	defer w.drawMu.Unlock()
 	return w.rng.IntN(n)
 }
 
-// happened notes a fault that has struck, and counts it. Its step alone does not show that.
+// countFault logs and counts a fault that took effect, which its step alone does not guarantee.
 func (w *world) happened(what, format string, args ...any) {
 	w.note(format, args...)
 	w.drawMu.Lock()
@@ -75,9 +74,9 @@ func (w *world) happened(what, format string, args ...any) {
 	w.counts[what]++
 }
 
-// violation is a rule that did not hold.
+// violation is a failed check.
 type violation struct {
-	// Rule is the invariant's number, or a word.
+	// Rule is the number of an invariant, or a keyword.
 	Rule string
 	At   time.Duration
 	Text string
@@ -97,19 +96,19 @@ func (w *world) violate(rule, format string, args ...any) {
 	w.violations = append(w.violations, v)
 }
 
-// disks is the folder that has the machines' disks.
+// disksDir is the directory that holds the machines' disks.
 const disks = "disks"
 
-// outcome is what a run came to.
+// outcome is the result of a run.
 type outcome struct {
 	violations []violation
 	transcript string
 	counts     map[string]int
 }
 
-// run runs a schedule in a bubble of virtual time.
+// run runs a schedule in a synctest bubble.
 func run(t *testing.T, s schedule, verbose bool) (out outcome) {
-	// The names of files are the same in all runs.
+	// All runs use the same file names.
 	if err := os.RemoveAll(disks); err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +127,7 @@ func run(t *testing.T, s schedule, verbose bool) (out outcome) {
 	return outcome{w.violations, w.log.String(), w.counts}
 }
 
-// leaks notes the goroutines that do not end (I18), which synctest has found.
+// reportLeaks turns synctest's panic about leaked goroutines into a violation (I18).
 func (w *world) leaks() {
 	what := recover()
 	if what == nil {
@@ -181,7 +180,7 @@ func (w *world) play() {
 	w.down()
 }
 
-// form starts all nodes, and waits until they are a cluster.
+// formCluster starts the initial members and waits until they form a cluster.
 func (w *world) form() {
 	w.suffer(troubleDown, w.members[w.s.founders():]...)
 	for _, m := range w.members[:w.s.founders()] {
@@ -194,11 +193,11 @@ func (w *world) form() {
 	w.note("the cluster is formed")
 }
 
-// farAway is how long a message takes between two nodes that found a cluster, so that
-// one can be killed between any two messages.
+// bootstrapLatency is the network delay during a bootstrap, so that a node can be killed between
+// any two messages.
 const farAway = 20 * time.Millisecond
 
-// spread has messages between nodes take their time, until the network is healed.
+// addLatency delays all messages between nodes until the network is healed.
 func (w *world) spread() {
 	for i, a := range w.members {
 		for _, b := range w.members[:i] {
@@ -225,7 +224,7 @@ func (w *world) ready() bool {
 	return true
 }
 
-// await waits until holds, looking every 100 ms.
+// await polls holds every 100 ms, and reports whether it became true within limit.
 func (w *world) await(limit time.Duration, holds func() bool) bool {
 	for end := time.Now().Add(limit); !holds(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -235,8 +234,7 @@ func (w *world) await(limit time.Duration, holds func() bool) bool {
 	return true
 }
 
-// calm ends all faults and waits until the product had the time that it may
-// take for what is left to do.
+// endFaults ends all faults and gives the nodes time to finish their work.
 func (w *world) calm() {
 	for _, m := range w.members {
 		if p := m.current(); p != nil {
@@ -263,9 +261,8 @@ func (w *world) calm() {
 	w.settle()
 }
 
-// settle waits for as long as the product may take, or until it has had nothing
-// to do for a while; in some runs always for as long as it may take, to see
-// whether it finds something then.
+// drain waits for drainTimeout, or until the nodes have been idle for a while. One run in sixteen
+// always waits for the full time, to catch late activity.
 func (w *world) settle() {
 	const look = 500 * time.Millisecond
 	still := time.Duration(0)
@@ -281,8 +278,8 @@ func (w *world) settle() {
 	}
 }
 
-// down ends everything, so that what is left over shows: the bubble ends only
-// when no goroutine is left (I18).
+// shutdown stops everything. The bubble ends only when no goroutine is left, which reveals leaks
+// (I18).
 func (w *world) down() {
 	var all sync.WaitGroup
 	for _, m := range w.members {
@@ -292,7 +289,7 @@ func (w *world) down() {
 		}
 		all.Go(func() {
 			if err := node.Close(context.Background()); err != nil {
-				w.violate("I18", "%s does not end: %v", m.name, err)
+				w.violate("I18", "%s failed to shut down: %v", m.name, err)
 			}
 		})
 	}
@@ -304,7 +301,7 @@ func (w *world) down() {
 	clustertest.Drain()
 }
 
-// configText is version v of the configuration: the receivers see its number.
+// configText returns version v of the configuration. Receivers see v in a header.
 func configText(v int) string {
 	const hook = `{url: "http://%s:80/hook", send_resolved: true, http_config: {http_headers: {X-Version: {values: ["%d"]}}}}`
 	return fmt.Sprintf(`route:
@@ -329,7 +326,7 @@ func (m *member) writeConfig(v int) {
 	}
 }
 
-// leader is the member that leads, nil if none does.
+// leader returns the leader, or nil if there is none.
 func (w *world) leader() *member {
 	for _, m := range w.members {
 		if node, up := m.up(); up && node.Cluster().Status().Node.State == model.StateLeader {

@@ -1,38 +1,35 @@
 package main
 
-// exact makes a bubble of virtual time repeatable, as long as the process has one
-// P and collects no garbage: what the runtime draws by chance (select, maps,
-// timers of the same moment, math/rand) comes from a seed, no thread watches how
-// long a goroutine runs, so that none is preempted, and neither real time nor the
-// addresses of things have a part in who runs next.
+// exact makes a synctest bubble deterministic, provided that the process has one P and no garbage
+// collection. The runtime's randomness (select, maps, simultaneous timers, math/rand) comes from a
+// seed, sysmon is disabled so that no goroutine is preempted, and scheduling depends on neither
+// real time nor memory addresses.
 var exact = []change{
 	{"go/runtime/rand.go", "	mp := getg().m\n	c := &mp.chacha8\n", "	if simState != 0 {\n		return simNext()\n	}\n	mp := getg().m\n	c := &mp.chacha8\n"},
-	// The rest of what the runtime draws (which locks are profiled, what is
-	// sampled) depends on other threads, and has no part in what happens.
+	// The runtime's other randomness (lock profiling, sampling) depends on other threads, and does
+	// not affect a run.
 	{"go/runtime/select.go", "j := cheaprandn(uint32(norder + 1))", "j := simRandn(uint32(norder + 1))"},
 	{"go/runtime/time.go", "t.rand = cheaprand()", "t.rand = simRandn(1 << 31)"},
 	{"go/runtime/rand.go", "	globalRand.state.Init(*seed)\n", "	*seed = [32]byte{1}\n	globalRand.state.Init(*seed)\n"},
 	{"go/runtime/rand.go", "var readRandomFailed bool\n", simSource + "var readRandomFailed bool\n"},
-	// The timers of a select begin in an order that is not that of addresses.
+	// Start the timers of a select in poll order rather than address order.
 	{"go/runtime/select.go", "\n		if c.timer != nil {\n			blockTimerChan(c)\n		}\n	}\n", "	}\n	for _, casei := range pollorder {\n		if c := scases[casei].c; c.timer != nil {\n			blockTimerChan(c)\n		}\n	}\n"},
-	// A mutex is handed to who has waited for a millisecond: of real time.
+	// A mutex enters starvation mode after a millisecond of real time.
 	{"go/runtime/sema.go", "func internal_sync_nanotime() int64 {\n	return nanotime()\n", "func internal_sync_nanotime() int64 {\n	return 1\n"},
 	{"go/runtime/proc.go", "const haveSysmon = GOARCH != \"wasm\"", "const haveSysmon = false"},
-	// Children are told in the order in which they came, not in that of a map of
-	// addresses.
+	// Cancel child contexts in creation order, rather than in the order of a map keyed by address.
 	{"go/context/context.go", "	children map[canceler]struct{} // set to nil by the first cancel call\n", "	children map[canceler]uint64 // set to nil by the first cancel call\n	births   uint64\n"},
 	{"go/context/context.go", "				p.children = make(map[canceler]struct{})\n", "				p.children = make(map[canceler]uint64)\n"},
 	{"go/context/context.go", "			p.children[child] = struct{}{}\n", "			p.births++\n			p.children[child] = p.births\n"},
 	{"go/context/context.go", "	for child := range c.children {\n", "	for _, child := range simOrdered(c.children) {\n"},
 	{"go/context/context.go", "// A cancelCtx can be canceled.", orderedSource + "// A cancelCtx can be canceled."},
-	// What follows changes nothing but how long a run takes. Nothing is freed, so
-	// the heap grows all the time: it is given huge pages (23 is
-	// MADV_POPULATE_WRITE) before it faults for each.
+	// The remaining patches only make runs faster. Nothing is freed, so the heap keeps growing.
+	// Prefault it with huge pages (23 is MADV_POPULATE_WRITE).
 	{"go/runtime/mheap.go", "	sysMap(unsafe.Pointer(v), nBase-v, &gcController.heapReleased, \"heap\")\n", "	sysMap(unsafe.Pointer(v), nBase-v, &gcController.heapReleased, \"heap\")\n	madvise(unsafe.Pointer(v), nBase-v, _MADV_HUGEPAGE)\n	madvise(unsafe.Pointer(v), nBase-v, 23)\n"},
 	{"go/runtime/stack.go", "var startingStackSize uint32 = fixedStack\n", "var startingStackSize uint32 = 2 * fixedStack\n"},
 }
 
-// orderedSource are the children of a context by age.
+// orderedSource sorts the children of a context by creation order.
 const orderedSource = `
 func simOrdered(children map[canceler]uint64) []canceler {
 	if len(children) == 0 {
@@ -50,7 +47,7 @@ func simOrdered(children map[canceler]uint64) []canceler {
 
 `
 
-// simSource is a sequence of numbers from a seed; 0 ends it.
+// simSource is a seeded random number generator (SplitMix64). Seed 0 disables it.
 const simSource = `
 var simState uint64
 
@@ -63,7 +60,7 @@ func simNext() uint64 {
 	return z ^ z>>31
 }
 
-// simRandn is less than n.
+// simRandn returns a number in [0, n).
 func simRandn(n uint32) uint32 {
 	if simState == 0 {
 		return cheaprandn(n)
@@ -71,7 +68,7 @@ func simRandn(n uint32) uint32 {
 	return uint32(uint64(uint32(simNext())) * uint64(n) >> 32)
 }
 
-// simSeed begins a sequence.
+// simSeed seeds the generator.
 //
 //go:linkname simSeed
 func simSeed(seed uint64) {

@@ -2,9 +2,9 @@ package main
 
 import "runtime"
 
-// hooks let the simulation stall a node's goroutines and break its disk, also inside libraries.
-// Each goroutine belongs to a process, as the goroutine or timer that started it does. The
-// simulation's side is process_test.go in the package above.
+// hooks let the simulation stall a node's goroutines and break its disk, even inside libraries.
+// Each goroutine inherits the simulated process of the goroutine or timer that started it. The
+// simulation's side is in ../process_test.go.
 var hooks = []change{
 	{"go/runtime/runtime2.go", "	bubble  *synctestBubble\n", "	bubble  *synctestBubble\n	simProcess *simProcess\n	simLocks int\n"},
 	{"go/runtime/proc.go", "		newg.bubble = callergp.bubble\n", "		newg.bubble = callergp.bubble\n		newg.simProcess = callergp.simProcess\n"},
@@ -21,7 +21,7 @@ var hooks = []change{
 	{"go/internal/sync/mutex.go", "	return true\n}\n\nfunc (m *Mutex) lockSlow() {\n", "	simHold(1)\n	return true\n}\n\nfunc (m *Mutex) lockSlow() {\n"},
 	{"go/internal/sync/mutex.go", "func (m *Mutex) Unlock() {\n", "func (m *Mutex) Unlock() {\n	simHold(-1)\n"},
 
-	// The disk is asked before each write and sync.
+	// Call the disk hook before each write and sync.
 	{"go/syscall/syscall_unix.go", "func Write(fd int, p []byte) (n int, err error) {\n", "//go:linkname simDisk runtime.simDisk\nfunc simDisk(fd int, offset int64, size int) error\n\nfunc Write(fd int, p []byte) (n int, err error) {\n	if err := simDisk(fd, -1, len(p)); err != nil {\n		return -1, err\n	}\n"},
 	{"go/syscall/syscall_unix.go", "func Pwrite(fd int, p []byte, offset int64) (n int, err error) {\n", "func Pwrite(fd int, p []byte, offset int64) (n int, err error) {\n	if err := simDisk(fd, offset, len(p)); err != nil {\n		return -1, err\n	}\n"},
 	{syscalls, "func Fsync(fd int) (err error) {\n", "func Fsync(fd int) (err error) {\n" + beforeSync},
@@ -45,7 +45,7 @@ type simProcess struct {
 	disk  func(fd int, offset int64, size int) error
 }
 
-// simEnter makes the calling goroutine one of p, and returns the process that it was of.
+// simEnter assigns the calling goroutine to p and returns its previous process.
 //
 //go:linkname simEnter
 func simEnter(p *simProcess) (old *simProcess) {
@@ -82,7 +82,7 @@ func simDisk(fd int, offset int64, size int) (err error) {
 }
 `
 
-// afterFuncSource begins time.AfterFunc, whose goroutine belongs to the caller's process.
+// afterFuncSource replaces the start of time.AfterFunc, so that f runs in the caller's process.
 const afterFuncSource = `
 //go:linkname simEnter runtime.simEnter
 func simEnter(unsafe.Pointer) unsafe.Pointer

@@ -1,11 +1,10 @@
-// Command build compiles the simulation's test binary in a form in which a seed
-// gives the same run every time: see exact.go. That binary can also stall
-// goroutines and break disks: see hooks.go. With -mutant it breaks a rule of the
-// product first: see mutants.go.
+// Command build compiles a deterministic test binary of the simulation (see exact.go). That binary
+// can also stall goroutines and break disks (see hooks.go). With -mutant, it has a deliberate bug
+// (see mutants.go).
 //
-// No file of the tree or of Go is changed: the compiler is given changed copies in
-// their place (go build -overlay). On a version of Go that the changes do not fit,
-// build prints a warning and writes a plain test binary.
+// No source file is modified: the compiler gets patched copies through go build -overlay. If the
+// patches do not apply to the installed Go version, build prints a warning and writes a plain test
+// binary.
 package main
 
 import (
@@ -24,9 +23,9 @@ import (
 func main() {
 	out := flag.String("o", "bin/sim.test", "the binary to write")
 	name := flag.String("mutant", "", "the mutant to build; none if empty")
-	list := flag.Bool("list", false, "print the names of all mutants, the faults and the number of nodes that bring them to light, and the invariant that must fail, if one is set")
+	list := flag.Bool("list", false, "list each mutant with the faults and node count that expose it, and the invariant that must catch it, if any")
 	race := flag.Bool("race", false, "build with the race detector")
-	trace := flag.Bool("steps", false, "have -sim.steps write what the scheduler ran")
+	trace := flag.Bool("steps", false, "enable -sim.steps, which records scheduling decisions")
 	flag.Parse()
 	if *list {
 		for _, m := range mutants {
@@ -52,19 +51,19 @@ func main() {
 	}
 }
 
-// options say which binary to build.
+// options describes the binary to build.
 type options struct {
 	out string
-	// runtime are the changes to Go's own source, and tags the build tags that rely on them.
+	// runtime holds the patches to Go's source, and tags the build tags that rely on them.
 	runtime []change
 	tags    string
-	// product are the changes to the tree.
+	// product holds the patches to Tocsin's source.
 	product []change
 	race    bool
 }
 
-// build writes the test binary. If the changes to Go's source do not fit this version of Go, it
-// prints a warning to stderr and builds the binary without them.
+// build writes the test binary. If the patches to Go's source do not apply, it prints a warning to
+// stderr and builds the binary without them.
 func build(o options, stderr io.Writer) error {
 	dir, err := os.MkdirTemp("", "simbuild")
 	if err != nil {
@@ -84,18 +83,18 @@ func build(o options, stderr io.Writer) error {
 	return o.runGo(overlay, "test", "-ldflags=-w", "-vet=off", "-c", "-tags", o.tags, "-o", o.out, "tocsin/cmd/internal/test/sim")
 }
 
-// checkRuntime returns an error unless the changes to Go's source apply and compile.
+// checkRuntime returns an error unless the patches to Go's source apply and compile.
 func (o options) checkRuntime(dir string) error {
 	overlay, err := writeOverlay(dir, o.runtime)
 	if err != nil {
 		return err
 	}
-	return o.runGo(overlay, "build", "context") // it imports all other packages that are changed
+	return o.runGo(overlay, "build", "context") // context imports all other patched packages
 }
 
 // runGo runs a command of the go tool with the overlay. Its error includes the tool's output.
 func (o options) runGo(overlay, command string, args ...string) error {
-	// The first two flags are the Makefile's: with or without make, it is the same in the build cache.
+	// The first two flags match the Makefile's, so that both share the build cache.
 	flags := []string{command, "-trimpath", "-gcflags=all=-dwarf=false", "-overlay", overlay}
 	env := os.Environ()
 	if o.race {
@@ -111,15 +110,15 @@ func (o options) runGo(overlay, command string, args ...string) error {
 	return nil
 }
 
-// change puts text in the place of other text, which must be in the file once.
+// patch replaces old with new. old must occur exactly once in the file.
 type change struct {
-	// file is a path below the tree, or below Go's own source with "go/" before.
+	// file is relative to the module root, or to GOROOT/src if it starts with "go/".
 	file     string
 	old, new string
 }
 
-// writeOverlay makes the changes in copies of the files, and returns the file
-// that names the copies to the compiler.
+// writeOverlay writes patched copies of the files to dir, and returns the path of the overlay file
+// that lists them.
 func writeOverlay(dir string, changes []change) (string, error) {
 	roots, err := goEnv("GOROOT", "GOMOD")
 	if err != nil {
@@ -139,7 +138,7 @@ func writeOverlay(dir string, changes []change) (string, error) {
 			texts[path] = string(b)
 		}
 		if n := strings.Count(texts[path], c.old); n != 1 {
-			return "", fmt.Errorf("%s has %d times %q: the change no longer fits", path, n, c.old)
+			return "", fmt.Errorf("%s has %d occurrences of %q, want 1: update the patch", path, n, c.old)
 		}
 		texts[path] = strings.Replace(texts[path], c.old, c.new, 1)
 	}

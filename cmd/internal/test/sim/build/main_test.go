@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// On a version of Go that the patches do not fit, the seeds still run, several at a time as in
-// make test, and both the builder and the binary say what is missing.
+// If the patches do not apply, the seeds still run, concurrently as in make test, and both the
+// builder and the binary print a warning.
 func TestSeedsRunWithoutPatches(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the simulation")

@@ -1,10 +1,9 @@
 package main
 
-// mutant is a rule of the product that is broken on purpose, to see that the
-// simulation notices.
+// mutant is a deliberate bug that the simulation must catch.
 //
-// menu are the faults that bring it to light; a few kinds are found in far fewer
-// seeds than all of them. nodes is how many nodes it takes.
+// menu lists the faults that expose it, which takes far fewer seeds than drawing from all faults.
+// nodes is the cluster size that it needs.
 type mutant struct {
 	name    string
 	menu    string
@@ -97,7 +96,8 @@ var mutants = []mutant{
 	}},
 }
 
-// mustViolate names the invariant that has to catch a mutant. For the others any violation counts.
+// mustViolate names the invariant that has to catch a mutant. For other mutants any violation
+// counts.
 var mustViolate = map[string]string{
 	"heartbeats-beside-the-main-loop": "I5",
 	"write-is-decided-on-stale-state": "I14",

@@ -2,9 +2,8 @@ package main
 
 import "testing"
 
-// TestMutantsFit: what each mutant breaks stands in the tree as it is now, once.
-// That the simulation notices is TestMutants of the package above, which takes
-// minutes.
+// TestMutantsFit checks that every mutant's patches still apply. The simulation's TestMutants,
+// which takes minutes, checks that the mutants are caught.
 func TestMutantsFit(t *testing.T) {
 	for _, m := range mutants {
 		if _, err := writeOverlay(t.TempDir(), m.changes); err != nil {

@@ -1,8 +1,7 @@
 package main
 
-// steps makes the runtime keep what it ran and what it drew, so that -sim.steps
-// can write it: the first line in which two runs of a seed differ is where they
-// parted.
+// steps makes the runtime record its scheduling decisions and random draws for -sim.steps. The
+// first difference between two recordings shows where the runs diverged.
 var steps = []change{
 	{"go/runtime/rand.go", "	simState += 0x9e3779b97f4a7c15\n", "	simState += 0x9e3779b97f4a7c15\n	simKeep(1, simState)\n"},
 	{"go/runtime/rand.go", "var simState uint64\n", stepsSource + "var simState uint64\n"},
