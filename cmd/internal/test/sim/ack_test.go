@@ -16,28 +16,28 @@ import (
 // doAck fires an alert and acknowledges it before or after its notification. No alert here fires
 // long enough to be repeated, so the acknowledgment must have no effect: both firing and resolution
 // are notified (I1).
-func (w *world) doAck(x step, a, _ *member, s *source) {
+func (w *simulation) doAck(x step, a, _ *member, s *source) {
 	s.set(true)
 	w.tasks.Go(func() {
 		time.Sleep(time.Duration(x.N) * groupWait / 2)
-		w.with(a, func(node *app.Node) {
-			answer := a.request(node, http.MethodPost, "/api/tocsin/v1/acks", fmt.Sprintf(`{"by":"sim","matchers":["alertname=%s"]}`, s.name))
+		w.goOnNode(a, func(node *app.Node) {
+			resp := a.request(node, http.MethodPost, "/api/tocsin/v1/acks", fmt.Sprintf(`{"by":"sim","matchers":["alertname=%s"]}`, s.name))
 			var made struct{ ID string }
-			_ = json.Unmarshal(answer.Body.Bytes(), &made)
-			w.note("%s acknowledges %s: %d %s", a.name, s.name, answer.Code, made.ID)
-			if answer.Code == http.StatusCreated {
-				w.acked(node.Machine().View(), made.ID)
+			_ = json.Unmarshal(resp.Body.Bytes(), &made)
+			w.logf("%s acknowledges %s: %d %s", a.name, s.name, resp.Code, made.ID)
+			if resp.Code == http.StatusCreated {
+				w.recordAck(node.Machine().View(), made.ID)
 			}
 		})
 	})
 }
 
 // doUnack ends all acknowledgments.
-func (w *world) doUnack(_ step, a, _ *member, _ *source) {
-	w.with(a, func(node *app.Node) {
+func (w *simulation) doUnack(_ step, a, _ *member, _ *source) {
+	w.goOnNode(a, func(node *app.Node) {
 		for _, k := range w.takeAcks() {
-			answer := ask(node, http.MethodDelete, "/api/tocsin/v1/acks/"+k.id, "")
-			w.note("%s ends the acknowledgement %s: %d", a.name, k.id, answer.Code)
+			resp := callAPI(node, http.MethodDelete, "/api/tocsin/v1/acks/"+k.id, "")
+			w.logf("%s ends the acknowledgement %s: %d", a.name, k.id, resp.Code)
 		}
 	})
 }
@@ -49,7 +49,7 @@ type ackRecord struct {
 	emergency bool
 }
 
-func (c *checker) acked(v *fsm.View, id string) {
+func (c *checker) recordAck(v *fsm.View, id string) {
 	_, agreed := v.Record(model.RecordAck, id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,9 +67,9 @@ func (c *checker) takeAcks() []ackRecord {
 
 // checkAcksEnd checks that confirmed acknowledgments survive the loss of a minority (I14). Those
 // created without a quorum may be lost with a disk.
-func (w *world) checkAcksEnd(v *fsm.View) {
+func (w *simulation) checkAcksEnd(v *fsm.View) {
 	w.mu.Lock()
-	lost := w.lost
+	lost := w.overlaysLost
 	w.mu.Unlock()
 	for _, a := range w.takeAcks() {
 		if _, ok := v.Record(model.RecordAck, a.id); !ok && !(a.emergency && lost) {

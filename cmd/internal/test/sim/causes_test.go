@@ -15,41 +15,41 @@ func (c *checker) checkI3(r *receiver, rec receipt) {
 		delete(c.excused, s.alert)
 		delete(c.lostResolutions, s.alert)
 	}
-	again := slices.ContainsFunc(r.got, func(g receipt) bool { return g.id == rec.id })
-	if well := c.wellLocked(); (again || !rec.novel) && well > recovery {
-		c.w.violate("I2", "%s got a duplicate after no fault for %v: %s", r.name, well, rec)
+	again := slices.ContainsFunc(r.receipts, func(prev receipt) bool { return prev.id == rec.id })
+	if healthy := c.healthyForLocked(); (again || !rec.novel) && healthy > recovery {
+		c.w.violate("I2", "%s got a duplicate after no fault for %v: %s", r.name, healthy, rec)
 	}
 	if again || !rec.novel {
-		c.again(r, rec)
+		c.recordDuplicate(r, rec)
 	}
-	if rec.novel || again || rec.degraded || c.lost {
+	if rec.novel || again || rec.degraded || c.overlaysLost {
 		return
 	}
-	if c.doubted(rec) {
+	if c.isInDoubt(rec) {
 		return
 	}
 	var since time.Time
 	for _, s := range rec.states {
-		if b := r.believes[s.alert]; b.at.After(since) {
+		if b := r.beliefs[s.alert]; b.at.After(since) {
 			since = b.at
 		}
 	}
-	for i := len(r.got) - 1; i >= 0 && !since.IsZero(); i-- {
-		if g := r.got[i]; g.key.Group == rec.key.Group {
-			if g.degraded {
+	for i := len(r.receipts) - 1; i >= 0 && !since.IsZero(); i-- {
+		if prev := r.receipts[i]; prev.key.Group == rec.key.Group {
+			if prev.degraded {
 				return
 			}
-			since = g.at
+			since = prev.at
 			break
 		}
 	}
-	for _, e := range c.events[inWords(rec.key)] {
+	for _, e := range c.events[keyName(rec.key)] {
 		if e.at.After(since.Add(-time.Second)) {
 			return
 		}
 	}
-	if rec.apart {
-		c.seconds = append(c.seconds, rec) // checkHistory verifies that the cause is recorded
+	if rec.unmerged {
+		c.duplicates = append(c.duplicates, rec) // checkHistory verifies that the cause is recorded
 		return
 	}
 	c.w.violate("I3", "%s sent %s a duplicate with no recorded cause: %s", rec.from.name, r.name, rec)
@@ -57,31 +57,31 @@ func (c *checker) checkI3(r *receiver, rec receipt) {
 
 // isInDoubt reports whether rec includes an alert that an event has put in doubt, and that has not
 // been notified since. The caller must hold c.mu.
-func (c *checker) doubted(rec receipt) bool {
-	doubts := c.doubts[inWords(rec.key)]
+func (c *checker) isInDoubt(rec receipt) bool {
+	doubts := c.doubts[keyName(rec.key)]
 	return slices.ContainsFunc(c.w.alerts, func(s *source) bool {
-		return doubts.Has(s.hash) && slices.ContainsFunc(rec.states, func(t told) bool { return t.alert == s.name })
+		return doubts.Has(s.hash) && slices.ContainsFunc(rec.states, func(t alertState) bool { return t.alert == s.name })
 	})
 }
 
 // recordDuplicate records a duplicate if its sender could know that it might be one, from the
 // ledger or from its own earlier attempt. The caller must hold c.mu.
-func (c *checker) again(r *receiver, rec receipt) {
+func (c *checker) recordDuplicate(r *receiver, rec receipt) {
 	if rec.claim == nil || rec.degraded {
 		return
 	}
-	tried := slices.ContainsFunc(r.got, func(g receipt) bool { return g.claim != nil && g.claim.Token == rec.claim.Token })
-	if tried || c.doubtedAgain(r, rec) {
-		c.seconds = append(c.seconds, rec)
+	tried := slices.ContainsFunc(r.receipts, func(prev receipt) bool { return prev.claim != nil && prev.claim.Token == rec.claim.Token })
+	if tried || c.repeatsDoubtedAlert(r, rec) {
+		c.duplicates = append(c.duplicates, rec)
 	}
 }
 
 // repeatsDoubtedAlert is like isInDoubt, but only for alerts that the receiver did accept before.
 // Retrying an attempt that never arrived is not a duplicate. The caller must hold c.mu.
-func (c *checker) doubtedAgain(r *receiver, rec receipt) bool {
-	doubts := c.doubts[inWords(rec.key)]
-	return slices.ContainsFunc(rec.states, func(t told) bool {
-		took := slices.ContainsFunc(r.got, func(g receipt) bool { return slices.Contains(g.states, t) })
+func (c *checker) repeatsDoubtedAlert(r *receiver, rec receipt) bool {
+	doubts := c.doubts[keyName(rec.key)]
+	return slices.ContainsFunc(rec.states, func(t alertState) bool {
+		took := slices.ContainsFunc(r.receipts, func(prev receipt) bool { return slices.Contains(prev.states, t) })
 		return took && slices.ContainsFunc(c.w.alerts, func(s *source) bool { return s.name == t.alert && doubts.Has(s.hash) })
 	})
 }
@@ -91,16 +91,16 @@ func (c *checker) doubtedAgain(r *receiver, rec receipt) bool {
 // the meantime, sent the same degraded notification and was killed before the response, or has
 // returned with a doubt. The caller must hold c.mu.
 func (c *checker) checkEcho(r *receiver, rec receipt) {
-	for i := len(r.got) - 1; i >= 0; i-- {
-		g := r.got[i]
-		if g.key.Group != rec.key.Group {
+	for i := len(r.receipts) - 1; i >= 0; i-- {
+		prev := r.receipts[i]
+		if prev.key.Group != rec.key.Group {
 			continue
 		}
-		lately := time.Since(g.at) < time.Minute && !c.ailsLocked(rec.from) && c.ailed[rec.from].Before(g.at)
-		if g.from != rec.from || !g.degraded || g.late || !lately || !slices.Equal(g.states, rec.states) {
+		lately := time.Since(prev.at) < time.Minute && !c.hasLocalFaultLocked(rec.from) && c.recoveredAt[rec.from].Before(prev.at)
+		if prev.from != rec.from || !prev.degraded || prev.late || !lately || !slices.Equal(prev.states, rec.states) {
 			return
 		}
-		if key := inWords(rec.key) + rec.from.name; (c.claimedByOther(rec, g.at) || c.unsureOther(r, rec) || c.backWithDoubt(r, rec, g.at)) && !c.echoes[key] {
+		if key := keyName(rec.key) + rec.from.name; (c.claimedByOther(rec, prev.at) || c.otherDiedUnconfirmed(r, rec) || c.returnedWithDoubt(r, rec, prev.at)) && !c.echoes[key] {
 			c.echoes[key] = true
 			return
 		}
@@ -112,25 +112,25 @@ func (c *checker) checkEcho(r *receiver, rec receipt) {
 // otherDiedUnconfirmed reports whether another node sent the same degraded notification and was
 // killed before the response. After its restart that node reports the outcome as unknown, so no
 // node knows which notification arrived last. The caller must hold c.mu.
-func (c *checker) unsureOther(r *receiver, rec receipt) bool {
-	return slices.ContainsFunc(r.got, func(g receipt) bool {
-		return g.key.Group == rec.key.Group && g.degraded && g.unanswered && g.from != rec.from && slices.Equal(g.states, rec.states)
+func (c *checker) otherDiedUnconfirmed(r *receiver, rec receipt) bool {
+	return slices.ContainsFunc(r.receipts, func(prev receipt) bool {
+		return prev.key.Group == rec.key.Group && prev.degraded && prev.unconfirmed && prev.from != rec.from && slices.Equal(prev.states, rec.states)
 	})
 }
 
 // returnedWithDoubt reports whether another node has returned after since, and its last degraded
 // notification either differed or was never recorded as confirmed. The nodes cannot know which
 // notification arrived last. The caller must hold c.mu.
-func (c *checker) backWithDoubt(r *receiver, rec receipt, since time.Time) bool {
+func (c *checker) returnedWithDoubt(r *receiver, rec receipt, since time.Time) bool {
 	seen := map[*member]bool{rec.from: true}
-	for _, g := range slices.Backward(r.got) {
-		if g.key.Group != rec.key.Group || seen[g.from] {
+	for _, prev := range slices.Backward(r.receipts) {
+		if prev.key.Group != rec.key.Group || seen[prev.from] {
 			continue
 		}
-		seen[g.from] = true
-		back := c.ailed[g.from].After(since) || c.joined[pairOf(g.from, rec.from)].After(since)
-		recorded := slices.ContainsFunc(c.alone, func(a receipt) bool { return a.from == g.from && a.at.Equal(g.at) })
-		if g.degraded && back && (!recorded || !slices.Equal(g.states, rec.states)) {
+		seen[prev.from] = true
+		back := c.recoveredAt[prev.from].After(since) || c.reconnectedAt[pairOf(prev.from, rec.from)].After(since)
+		recorded := slices.ContainsFunc(c.degradedSent, func(a receipt) bool { return a.from == prev.from && a.at.Equal(prev.at) })
+		if prev.degraded && back && (!recorded || !slices.Equal(prev.states, rec.states)) {
 			return true
 		}
 	}
@@ -140,7 +140,7 @@ func (c *checker) backWithDoubt(r *receiver, rec receipt, since time.Time) bool 
 // claimedByOther reports whether the ledger has another node's claim, or had a claim that expired,
 // failed or settled late after since. The caller must hold c.mu.
 func (c *checker) claimedByOther(rec receipt, since time.Time) bool {
-	if slices.ContainsFunc(c.events[inWords(rec.key)], func(e event) bool { return e.at.After(since) && e.what != "merged" }) {
+	if slices.ContainsFunc(c.events[keyName(rec.key)], func(e event) bool { return e.at.After(since) && e.kind != "merged" }) {
 		return true
 	}
 	if c.latest == nil {
@@ -152,27 +152,27 @@ func (c *checker) claimedByOther(rec receipt, since time.Time) bool {
 
 // checkHistory checks that the delivery history has every degraded notification, and marks every
 // duplicate as a possible one (I3).
-func (w *world) checkHistory(m *fsm.Machine) {
+func (w *simulation) checkHistory(m *fsm.Machine) {
 	all, err := m.History(model.HistoryQuery{Outcome: model.OutcomeSent, Limit: fsm.MaxHistoryLimit})
 	if err != nil {
 		w.violate("I3", "the history cannot be read: %v", err)
 		return
 	}
-	rows := make(map[string][]model.Delivery)
+	entries := make(map[string][]model.Delivery)
 	for _, d := range all {
-		rows[d.ID] = append(rows[d.ID], d)
+		entries[d.ID] = append(entries[d.ID], d)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, rec := range w.seconds {
-		of := rows[rec.id]
+	for _, rec := range w.duplicates {
+		of := entries[rec.id]
 		if len(of) > 0 && !slices.ContainsFunc(of, func(d model.Delivery) bool { return d.Reason == model.ReasonDoubt || d.Degraded }) {
 			w.violate("I3", "the history gives a duplicate the reason %q: %s", of[0].Reason, rec)
 			return
 		}
 	}
-	for _, rec := range w.alone {
-		if len(rows[rec.id]) == 0 && !w.lost {
+	for _, rec := range w.degradedSent {
+		if len(entries[rec.id]) == 0 && !w.overlaysLost {
 			w.violate("I3", "the history does not have %s", rec)
 			return
 		}

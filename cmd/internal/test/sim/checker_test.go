@@ -19,7 +19,7 @@ import (
 // checker tracks the faults, ledger changes and notifications of a run. The checks that use this
 // state are in invariants_test.go, ledger_test.go and duplicates_test.go.
 type checker struct {
-	w        *world
+	w        *simulation
 	versions atomic.Int64
 	wiped    bool
 	// wipedMember lost its disk at wipedAt.
@@ -27,43 +27,43 @@ type checker struct {
 	wipedAt     time.Time
 
 	// ledgerChanged wakes the watchdog.
-	look chan struct{}
+	ledgerChanged chan struct{}
 	// names maps node IDs to node names.
-	ids sync.Map
+	names sync.Map
 
-	vmu        sync.Mutex // guards violations
-	violations []violation
+	violationsMu sync.Mutex // guards violations
+	violations   []violation
 
 	mu sync.Mutex // guards the rest
 	// faults holds the current faults of each member.
-	suffering map[*member]map[trouble]bool
-	unwell    bool
+	faults        map[*member]map[faultKind]bool
+	receiverFault bool
 	// faultBegan is the start of the current faulty period, and healthyBefore is the length of the
 	// healthy period before it.
-	began      time.Time
-	wellBefore time.Duration
+	faultBegan    time.Time
+	healthyBefore time.Duration
 	// partitioned holds the pairs of members with a network fault between them.
-	apart map[[2]*member]bool
+	partitioned map[[2]*member]bool
 	// recoveredAt is when each member's last local fault ended. reconnectedAt is when each pair's
 	// last network fault ended.
-	ailed  map[*member]time.Time
-	joined map[[2]*member]time.Time
+	recoveredAt   map[*member]time.Time
+	reconnectedAt map[[2]*member]time.Time
 	// faultEnded is when any fault last ended. disturbedAt is when a step last acted.
-	ended     time.Time
-	disturbed time.Time
+	faultEnded  time.Time
+	disturbedAt time.Time
 	// duplicates are the notifications sent under a claim that had no new information.
-	seconds []receipt
+	duplicates []receipt
 	// degradedSent are the degraded notifications that were confirmed in time.
-	alone []receipt
+	degradedSent []receipt
 	// latest is the newest state of any node. hashes holds the state hash at each index.
 	latest *fsm.View
 	hashes map[uint64]uint64
 	// cluster is the ID of the bootstrapped cluster. lastQuorum is when any node last had a quorum,
 	// and lastNoQuorum is when none had.
-	cluster          model.ClusterID
-	quorum, noQuorum time.Time
-	over             map[model.Token]bool
-	events           map[string][]event
+	cluster                  model.ClusterID
+	lastQuorum, lastNoQuorum time.Time
+	endedTokens              map[model.Token]bool
+	events                   map[string][]event
 	// doubts holds, for each key, the alerts that an event has put in doubt and that still are.
 	doubts map[string]model.AlertSet
 	// configs lists the configurations in commit order.
@@ -81,38 +81,38 @@ type checker struct {
 	echoes map[string]bool
 	// exitOverlays is set for members that had pending overlays when their process exited.
 	// exitVoters is the number of voters that each member saw then.
-	leaves map[*member]bool
-	voters map[*member]int
+	exitOverlays map[*member]bool
+	exitVoters   map[*member]int
 	// overlaysLost is set if overlays were lost with a disk.
-	lost bool
+	overlaysLost bool
 	// uncheckedSteps are the ledger changes that checkI8Steps has not seen yet. unclaimed holds the
 	// keys of notifications that were accepted outside their claim, for which the receiver may
 	// differ from the ledger.
-	moves []ledgerStep
-	stray map[string]bool
+	uncheckedSteps []ledgerStep
+	unclaimed      map[string]bool
 	// cutOffAt is when each member was cut off from all others.
 	cutOffAt map[*member]time.Time
 	// faultEnds is the end time of each fault added by addTimedFault.
-	afflicted map[affliction]time.Time
+	faultEnds map[memberFault]time.Time
 	// appliedRev is the newest revision of the configuration that the API has acknowledged.
 	appliedRev uint64
 	// restores counts the restore requests in progress. restored is when one last began or ended.
 	restores int
 	restored time.Time
 	// outage is the last time that all nodes were killed.
-	fall *fall
+	outage *outage
 }
 
 // memberFault is one kind of fault on one member.
-type affliction struct {
+type memberFault struct {
 	m    *member
-	what trouble
+	kind faultKind
 }
 
 // event is a ledger change that puts a receiver's knowledge in doubt.
 type event struct {
 	at   time.Time
-	what string
+	kind string
 }
 
 // configRecord is a committed configuration: its revision, the number that receivers see, and the
@@ -136,79 +136,79 @@ type silenceRecord struct {
 	ending bool
 }
 
-func (c *checker) open(w *world) {
+func (c *checker) init(w *simulation) {
 	c.w = w
 	c.versions.Store(1)
-	c.suffering = make(map[*member]map[trouble]bool)
-	c.ailed = make(map[*member]time.Time)
-	c.apart = make(map[[2]*member]bool)
-	c.joined = make(map[[2]*member]time.Time)
+	c.faults = make(map[*member]map[faultKind]bool)
+	c.recoveredAt = make(map[*member]time.Time)
+	c.partitioned = make(map[[2]*member]bool)
+	c.reconnectedAt = make(map[[2]*member]time.Time)
 	c.hashes = make(map[uint64]uint64)
-	c.over = make(map[model.Token]bool)
+	c.endedTokens = make(map[model.Token]bool)
 	c.events = make(map[string][]event)
 	c.doubts = make(map[string]model.AlertSet)
-	c.look = make(chan struct{}, 1)
-	c.leaves = make(map[*member]bool)
-	c.voters = make(map[*member]int)
+	c.ledgerChanged = make(chan struct{}, 1)
+	c.exitOverlays = make(map[*member]bool)
+	c.exitVoters = make(map[*member]int)
 	c.excused = make(map[string]bool)
 	c.lostResolutions = make(map[string]bool)
 	c.echoes = make(map[string]bool)
-	c.stray = make(map[string]bool)
-	c.afflicted = make(map[affliction]time.Time)
+	c.unclaimed = make(map[string]bool)
+	c.faultEnds = make(map[memberFault]time.Time)
 	c.cutOffAt = make(map[*member]time.Time)
 	c.silences = make(map[string]*silenceRecord)
-	c.ended, c.disturbed, c.quorum = time.Now(), time.Now(), time.Now()
+	c.faultEnded, c.disturbedAt, c.lastQuorum = time.Now(), time.Now(), time.Now()
 }
 
-func (c *checker) disturb() {
+func (c *checker) markDisturbed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.disturbed = time.Now()
+	c.disturbedAt = time.Now()
 }
 
-func (c *checker) suffer(what trouble, who ...*member) {
+func (c *checker) addFault(kind faultKind, members ...*member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.wellLocked() > 0 {
-		c.began, c.wellBefore = time.Now(), c.wellLocked()
+	if c.healthyForLocked() > 0 {
+		c.faultBegan, c.healthyBefore = time.Now(), c.healthyForLocked()
 	}
-	for _, m := range who {
-		if c.suffering[m] == nil {
-			c.suffering[m] = make(map[trouble]bool)
+	for _, m := range members {
+		if c.faults[m] == nil {
+			c.faults[m] = make(map[faultKind]bool)
 		}
-		c.suffering[m][what] = true
+		c.faults[m][kind] = true
 	}
 }
 
-func (c *checker) relieve(what trouble, who ...*member) {
+func (c *checker) clearFault(kind faultKind, members ...*member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, m := range who {
-		if c.suffering[m][what] {
-			delete(c.suffering[m], what)
-			c.ended = time.Now()
-			if what != troubleNet {
-				c.ailed[m] = time.Now()
+	for _, m := range members {
+		if c.faults[m][kind] {
+			delete(c.faults[m], kind)
+			c.faultEnded = time.Now()
+			if kind != faultNetwork {
+				c.recoveredAt[m] = time.Now()
 			}
 		}
 	}
 }
 
 // markPartitioned records a network fault between two members. markHealed clears all of them.
-func (c *checker) estrange(a, b *member) {
+func (c *checker) markPartitioned(a, b *member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.apart[pairOf(a, b)] = true
+	c.partitioned[pairOf(a, b)] = true
 }
 
-func (c *checker) reconcile() {
+func (c *checker) markHealed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.cutOffAt)
-	for p := range c.apart {
-		c.joined[p] = time.Now()
+	for p := range c.partitioned {
+		c.reconnectedAt[p] = time.Now()
 	}
-	clear(c.apart)
+	clear(c.partitioned)
 }
 
 func pairOf(a, b *member) [2]*member {
@@ -220,13 +220,13 @@ func pairOf(a, b *member) [2]*member {
 
 // connectedForLocked returns how long two members have been connected and free of local faults. The
 // caller must hold c.mu.
-func (c *checker) togetherLocked(a, b *member) time.Duration {
-	if c.apart[pairOf(a, b)] || c.ailsLocked(a) || c.ailsLocked(b) {
+func (c *checker) connectedForLocked(a, b *member) time.Duration {
+	if c.partitioned[pairOf(a, b)] || c.hasLocalFaultLocked(a) || c.hasLocalFaultLocked(b) {
 		return 0
 	}
-	since := c.joined[pairOf(a, b)]
+	since := c.reconnectedAt[pairOf(a, b)]
 	for _, m := range []*member{a, b} {
-		if t := c.ailed[m]; t.After(since) {
+		if t := c.recoveredAt[m]; t.After(since) {
 			since = t
 		}
 	}
@@ -235,95 +235,95 @@ func (c *checker) togetherLocked(a, b *member) time.Duration {
 
 // hasLocalFaultLocked reports whether m has a fault other than a network fault. The caller must
 // hold c.mu.
-func (c *checker) ailsLocked(m *member) bool {
-	for t := range c.suffering[m] {
-		if t != troubleNet {
+func (c *checker) hasLocalFaultLocked(m *member) bool {
+	for t := range c.faults[m] {
+		if t != faultNetwork {
 			return true
 		}
 	}
 	return false
 }
 
-func (c *checker) receiversChanged(well bool) {
+func (c *checker) receiversChanged(healthy bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.unwell && well {
-		c.ended = time.Now()
+	if c.receiverFault && healthy {
+		c.faultEnded = time.Now()
 	}
-	c.unwell = !well
+	c.receiverFault = !healthy
 }
 
 // healthyForLocked returns how long there has been no fault at all. The caller must hold c.mu.
-func (c *checker) wellLocked() time.Duration {
-	if c.unwell {
+func (c *checker) healthyForLocked() time.Duration {
+	if c.receiverFault {
 		return 0
 	}
-	for _, t := range c.suffering {
+	for _, t := range c.faults {
 		if len(t) > 0 {
 			return 0
 		}
 	}
-	return time.Since(c.ended)
+	return time.Since(c.faultEnded)
 }
 
-func (c *checker) well() time.Duration {
+func (c *checker) healthyFor() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.wellLocked()
+	return c.healthyForLocked()
 }
 
-func (c *checker) suffers(m *member) bool {
+func (c *checker) hasAnyFault(m *member) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.suffering[m]) > 0
+	return len(c.faults[m]) > 0
 }
 
 // hasFault reports whether m has any of the given faults.
-func (c *checker) has(m *member, troubles ...trouble) bool {
+func (c *checker) hasFault(m *member, kinds ...faultKind) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.ContainsFunc(troubles, func(what trouble) bool { return c.suffering[m][what] })
+	return slices.ContainsFunc(kinds, func(kind faultKind) bool { return c.faults[m][kind] })
 }
 
 // stalledWithin reports whether a goroutine of m is stalled, or was less than d ago.
 func (c *checker) stalledWithin(m *member, d time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Since(c.afflicted[affliction{m, troubleStall}]) < d
+	return time.Since(c.faultEnds[memberFault{m, faultStall}]) < d
 }
 
 // recordExit is called before a process exits.
-func (c *checker) died(m *member, node *app.Node) {
-	c.suffer(troubleDown, m)
+func (c *checker) recordExit(m *member, node *app.Node) {
+	c.addFault(faultDown, m)
 	status := node.Cluster().Status()
 	pending := status.Node.PendingOverlays > 0
 	// A notification waits for its overlay for a second at most (I15), so the overlay may be in memory only.
-	unsaved := pending && c.has(m, troubleDisk, troubleStall)
+	unsaved := pending && c.hasFault(m, faultDisk, faultStall)
 	if unsaved {
 		defer c.w.excuseLost(m)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.leaves[m], c.voters[m] = pending, status.Cluster.Quorum.Voters
+	c.exitOverlays[m], c.exitVoters[m] = pending, status.Cluster.Quorum.Voters
 	// The node may not have received or persisted the responses to its last notifications.
-	c.alone = slices.DeleteFunc(c.alone, func(rec receipt) bool { return rec.from == m && time.Since(rec.at) < time.Second })
+	c.degradedSent = slices.DeleteFunc(c.degradedSent, func(rec receipt) bool { return rec.from == m && time.Since(rec.at) < time.Second })
 	if pending {
-		c.lost = c.lost || c.wiped || unsaved
+		c.overlaysLost = c.overlaysLost || c.wiped || unsaved
 	}
 }
 
 // hasTwoVoters reports whether any node sees a cluster of two voters, bootstrapped or not. Losing
 // one of their disks would lose the quorum.
-func (c *checker) isNeeded() bool {
+func (c *checker) hasTwoVoters() bool {
 	for _, m := range c.w.members {
-		if node, _ := m.process(); node != nil && node.Cluster().Status().Cluster.Quorum.Voters == 2 {
+		if node, _ := m.runningNode(); node != nil && node.Cluster().Status().Cluster.Quorum.Voters == 2 {
 			return true
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for m, voters := range c.voters {
-		if node, _ := m.process(); node == nil && voters == 2 {
+	for m, voters := range c.exitVoters {
+		if node, _ := m.runningNode(); node == nil && voters == 2 {
 			return true
 		}
 	}
@@ -331,29 +331,29 @@ func (c *checker) isNeeded() bool {
 }
 
 // exitedWithOverlays reports whether m had pending overlays when its process exited.
-func (c *checker) left(m *member) bool {
+func (c *checker) exitedWithOverlays(m *member) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.leaves[m]
+	return c.exitOverlays[m]
 }
 
 // watch observes every state of a node.
 func (c *checker) watch(m *member, node *app.Node) {
-	c.ids.Store(node.Cluster().ID(), m.name)
+	c.names.Store(node.Cluster().ID(), m.name)
 	node.Machine().Observe(func(change fsm.Change) {
 		if change.Restored {
-			c.w.happened("snapshot install", "%s has installed a snapshot of index %d", m.name, change.Index)
+			c.w.countFault("snapshot install", "%s has installed a snapshot of index %d", m.name, change.Index)
 		}
 		c.observe(m, node.Machine().View())
 	})
 	c.observe(m, node.Machine().View())
 }
 
-var versionIn = regexp.MustCompile(`X-Version: \{values: \["(\d+)"\]\}`)
+var versionHeader = regexp.MustCompile(`X-Version: \{values: \["(\d+)"\]\}`)
 
 // configNumber returns the number that configText put into a configuration.
-func numberOf(cfg *model.ConfigVersion) (number int) {
-	if found := versionIn.FindSubmatch(cfg.YAML); found != nil {
+func configNumber(cfg *model.ConfigVersion) (number int) {
+	if found := versionHeader.FindSubmatch(cfg.YAML); found != nil {
 		number, _ = strconv.Atoi(string(found[1]))
 	}
 	return number
@@ -371,7 +371,7 @@ func (c *checker) observe(m *member, v *fsm.View) {
 	before := c.latest
 	c.latest = v
 	if cfg := v.Config(); cfg != nil && (len(c.configs) == 0 || c.configs[len(c.configs)-1].rev != cfg.Rev) {
-		c.configs = append(c.configs, configRecord{rev: cfg.Rev, number: numberOf(cfg), index: v.Index()})
+		c.configs = append(c.configs, configRecord{rev: cfg.Rev, number: configNumber(cfg), index: v.Index()})
 	}
 	for id, s := range c.silences {
 		if _, ok := v.Silence(id); ok && s.emergency {
@@ -386,42 +386,42 @@ func (c *checker) observe(m *member, v *fsm.View) {
 			}
 		}
 		if was.Rev != e.Rev {
-			c.moved(was, e)
+			c.entryChanged(was, e)
 		}
 	}
 }
 
 // entryChanged checks a change of a ledger entry and records its events. The caller must hold c.mu.
-func (c *checker) moved(was, is *model.Entry) {
-	c.w.note("ledger %s %s: %s", is.Key.Receiver, is.Key.Group, c.w.entryText(is))
+func (c *checker) entryChanged(was, is *model.Entry) {
+	c.w.logf("ledger %s %s: %s", is.Key.Receiver, is.Key.Group, c.w.entryText(is))
 	c.checkI4(was, is)
-	c.moves = append(c.moves, ledgerStep{is, c.w.reports.now()})
+	c.uncheckedSteps = append(c.uncheckedSteps, ledgerStep{is, c.w.beliefs.snapshot()})
 	select {
-	case c.look <- struct{}{}:
+	case c.ledgerChanged <- struct{}{}:
 	default:
 	}
 	for _, l := range is.ExpiredClaims {
 		if !slices.ContainsFunc(was.ExpiredClaims, func(o model.Claim) bool { return o.Token == l.Token }) {
-			c.happen(is.Key, "expired")
+			c.recordEvent(is.Key, "expired")
 		}
 	}
 	if is.Attempt > was.Attempt {
-		c.happen(is.Key, "failed")
+		c.recordEvent(is.Key, "failed")
 	}
 	if !slices.Equal(is.Merged, was.Merged) {
-		c.happen(is.Key, "merged")
+		c.recordEvent(is.Key, "merged")
 	}
 	if len(is.ExpiredClaims) < len(was.ExpiredClaims) {
-		c.happen(is.Key, "late settlement")
+		c.recordEvent(is.Key, "late settlement")
 	}
-	c.doubt(was, is)
+	c.updateDoubts(was, is)
 }
 
 // updateDoubts tracks the alerts that events have put in doubt. An alert that a notification omits
 // also enters Maybe, but is not in doubt: that notification starts the entry's next generation. The
 // caller must hold c.mu.
-func (c *checker) doubt(was, is *model.Entry) {
-	key := inWords(is.Key)
+func (c *checker) updateDoubts(was, is *model.Entry) {
+	key := keyName(is.Key)
 	doubts := c.doubts[key].Intersect(is.Maybe)
 	all := c.events[key]
 	if len(all) > 0 && time.Since(all[len(all)-1].at) < time.Second && (is.Gen == was.Gen || !all[len(all)-1].at.Before(time.Now())) {
@@ -430,18 +430,18 @@ func (c *checker) doubt(was, is *model.Entry) {
 	c.doubts[key] = doubts
 }
 
-func (c *checker) happen(key model.DeliveryKey, what string) {
-	c.w.note("%s %s: %s", key.Receiver, key.Group, what)
-	c.events[inWords(key)] = append(c.events[inWords(key)], event{time.Now(), what})
-	c.checkExcuse(key, what)
+func (c *checker) recordEvent(key model.DeliveryKey, kind string) {
+	c.w.logf("%s %s: %s", key.Receiver, key.Group, kind)
+	c.events[keyName(key)] = append(c.events[keyName(key)], event{time.Now(), kind})
+	c.checkEventHasFault(key, kind)
 }
 
 // keyName identifies a key by the parts that a receiver can see. Each receiver has only one
 // integration.
-func inWords(k model.DeliveryKey) string { return k.Receiver + " " + k.Group }
+func keyName(k model.DeliveryKey) string { return k.Receiver + " " + k.Group }
 
 // entryText summarizes an entry for the transcript.
-func (w *world) entryText(e *model.Entry) string {
+func (w *simulation) entryText(e *model.Entry) string {
 	text := fmt.Sprintf("rev %d gen %d must %s maybe %s resolved %s", e.Rev, e.Gen, w.namesOf(e.Must), w.namesOf(e.Maybe), w.namesOf(e.Resolved))
 	if e.Claim != nil {
 		text += fmt.Sprintf(" claim %s of %s for %s %s", e.Claim.Token.String()[:6], w.nameOf(e.Claim.Node), w.namesOf(e.Claim.Firing), w.namesOf(e.Claim.Resolved))
@@ -449,7 +449,7 @@ func (w *world) entryText(e *model.Entry) string {
 	return text
 }
 
-func (w *world) namesOf(set model.AlertSet) string {
+func (w *simulation) namesOf(set model.AlertSet) string {
 	text := "{"
 	for _, s := range w.alerts {
 		if set.Has(s.hash) {
@@ -460,38 +460,38 @@ func (w *world) namesOf(set model.AlertSet) string {
 }
 
 // nameOf returns the name of the node that has or had an ID.
-func (w *world) nameOf(id model.NodeID) string {
-	if name, ok := w.ids.Load(id); ok {
+func (w *simulation) nameOf(id model.NodeID) string {
+	if name, ok := w.names.Load(id); ok {
 		return name.(string)
 	}
 	return string(id)
 }
 
 // recordSilence records the response to a request for a silence.
-func (c *checker) silenced(m *member, node *app.Node, alert string, asked time.Time, code int, body []byte) {
-	var answer struct {
+func (c *checker) recordSilence(m *member, node *app.Node, alert string, asked time.Time, code int, body []byte) {
+	var resp struct {
 		SilenceID string `json:"silenceID"`
 	}
-	_ = json.Unmarshal(body, &answer)
-	c.w.note("%s silences %s: %d %s", m.name, alert, code, answer.SilenceID)
+	_ = json.Unmarshal(body, &resp)
+	c.w.logf("%s silences %s: %d %s", m.name, alert, code, resp.SilenceID)
 	if code != http.StatusOK {
 		return
 	}
-	c.checkI14(m, node, answer.SilenceID)
+	c.checkI14(m, node, resp.SilenceID)
 	v := node.Machine().View()
-	_, agreed := v.Silence(answer.SilenceID)
+	_, agreed := v.Silence(resp.SilenceID)
 	if !agreed {
-		c.w.note("the silence %s was created without a quorum", answer.SilenceID)
+		c.w.logf("the silence %s was created without a quorum", resp.SilenceID)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.silences[answer.SilenceID] = &silenceRecord{id: answer.SilenceID, alert: alert, asked: asked, at: time.Now(), index: v.Index(), emergency: !agreed}
+	c.silences[resp.SilenceID] = &silenceRecord{id: resp.SilenceID, alert: alert, asked: asked, at: time.Now(), index: v.Index(), emergency: !agreed}
 	// The response may have been on its way when the disk was wiped.
-	c.silences[answer.SilenceID].unmergedAtWipe = !agreed && m == c.wipedMember && !asked.After(c.wipedAt)
+	c.silences[resp.SilenceID].unmergedAtWipe = !agreed && m == c.wipedMember && !asked.After(c.wipedAt)
 }
 
 // takeSilences returns the IDs of an alert's acknowledged silences, and marks them as ending.
-func (c *checker) silencesOf(alert string) []string {
+func (c *checker) takeSilences(alert string) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var ids []string
@@ -520,7 +520,7 @@ func (c *checker) wasSilenced(alert string) bool {
 
 // isMuted reports whether the alert has an active silence in the newest state, or an emergency
 // silence on some node.
-func (c *checker) muted(alert string) bool {
+func (c *checker) isMuted(alert string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.silences {
@@ -532,7 +532,7 @@ func (c *checker) muted(alert string) bool {
 		return false
 	}
 	for s := range c.latest.Silences() {
-		if active(s) && s.MatcherSets[0][0].Value == alert {
+		if isActive(s) && s.MatcherSets[0][0].Value == alert {
 			return true
 		}
 	}
@@ -540,7 +540,7 @@ func (c *checker) muted(alert string) bool {
 }
 
 // checkReceipt checks a notification that a receiver accepted.
-func (c *checker) received(r *receiver, rec receipt) {
+func (c *checker) checkReceipt(r *receiver, rec receipt) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.checkI3(r, rec)
@@ -548,14 +548,14 @@ func (c *checker) received(r *receiver, rec receipt) {
 	c.checkI11(r, rec)
 	c.checkI13(rec)
 	if !c.underClaim(rec) {
-		c.stray[inWords(rec.key)] = true
+		c.unclaimed[keyName(rec.key)] = true
 	}
 	if rec.degraded {
 		if !rec.late {
-			c.alone = append(c.alone, rec)
+			c.degradedSent = append(c.degradedSent, rec)
 		}
 		c.checkEcho(r, rec)
-		c.checkLonely(rec)
+		c.checkIsolated(rec)
 		c.checkDegraded(rec)
 		c.checkHold(rec)
 		c.checkIsland(r, rec)
@@ -563,14 +563,14 @@ func (c *checker) received(r *receiver, rec receipt) {
 }
 
 // watchdog runs the periodic checks every second, and the ledger checks after each change.
-func (w *world) watchdog() {
+func (w *simulation) watchdog() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
 	for {
 		select {
 		case <-w.quit:
 			return
-		case <-w.look:
+		case <-w.ledgerChanged:
 			w.checkI8()
 			// A node drops its overlay shortly after the merge.
 			time.Sleep(time.Millisecond)
@@ -578,7 +578,7 @@ func (w *world) watchdog() {
 			w.checkI8Steps()
 		case <-t.C:
 			for _, s := range w.alerts {
-				w.excuse(s)
+				w.excuseSilenced(s)
 				w.checkI1Now(s)
 			}
 			for _, m := range w.members {

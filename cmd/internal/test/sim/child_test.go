@@ -19,20 +19,20 @@ var (
 )
 
 // childTimeout limits the real time of a run.
-const childLimit = 3 * time.Minute
+const childTimeout = 3 * time.Minute
 
 // childResult is the JSON that a child prints after its transcript.
-type account struct {
+type childResult struct {
 	Violations []violation
 	Counts     map[string]int
 }
 
 // resultMark starts the line with the childResult.
-const accountMark = "\x01account "
+const resultMark = "\x01account "
 
 // runInChild runs a schedule in its own process, with the same arguments, environment and directory
 // each time.
-func inChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
+func runInChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	broken := func(err error, out []byte) outcome {
 		return outcome{[]violation{{Rule: "child", Text: err.Error()}}, string(out), nil}
 	}
@@ -45,7 +45,7 @@ func inChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 		t.Errorf("prepare a run: %v %v", err, jerr)
 		return broken(err, nil)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), childLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), childTimeout)
 	defer cancel()
 	self := "/proc/self/exe" // the same name wherever the binary is
 	if !exact {
@@ -57,11 +57,11 @@ func inChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	cmd.Dir, cmd.Stdin = dir, bytes.NewReader(input)
 	cmd.Env = []string{"GOMAXPROCS=1", "GOGC=off", "PWD=/"}
 	out, err := cmd.CombinedOutput()
-	text, rest, ok := bytes.Cut(out, []byte(accountMark))
+	text, rest, ok := bytes.Cut(out, []byte(resultMark))
 	if !ok {
 		return broken(fmt.Errorf("the run crashed: %w", err), out)
 	}
-	var a account
+	var a childResult
 	if err := json.NewDecoder(bytes.NewReader(rest)).Decode(&a); err != nil {
 		return broken(fmt.Errorf("read the result of a run: %w", err), out)
 	}
@@ -69,18 +69,18 @@ func inChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 }
 
 // childMain runs the schedule on standard input.
-func beChild(t *testing.T) {
+func childMain(t *testing.T) {
 	var s schedule
 	if err := json.NewDecoder(os.Stdin).Decode(&s); err != nil {
 		t.Fatal(err)
 	}
-	shift(*simShift)
+	shiftHeap(*simShift)
 	out := run(t, s, *simLog)
-	b, err := json.Marshal(account{out.violations, out.counts})
+	b, err := json.Marshal(childResult{out.violations, out.counts})
 	if err != nil {
 		t.Fatal(err)
 	}
-	fmt.Fprintf(os.Stdout, "%s%s%s\n", out.transcript, accountMark, b)
+	fmt.Fprintf(os.Stdout, "%s%s%s\n", out.transcript, resultMark, b)
 }
 
 // shifted keeps the allocations of shiftHeap alive.
@@ -88,7 +88,7 @@ var shifted [][]byte
 
 // shiftHeap allocates objects of each size class, so that later allocations get different
 // addresses.
-func shift(n int) {
+func shiftHeap(n int) {
 	for i := range n {
 		for size := 8; size <= 8192; size += size/8 + i%7 + 1 {
 			shifted = append(shifted, make([]byte, size))

@@ -43,7 +43,7 @@ type overwrite struct {
 	offset, size int64
 }
 
-func (s *storage) open(powerCuts bool) {
+func (s *storage) init(powerCuts bool) {
 	s.changed = make(chan struct{})
 	if powerCuts {
 		s.unsynced = make(map[uint64][]overwrite)
@@ -51,7 +51,7 @@ func (s *storage) open(powerCuts bool) {
 }
 
 // doDisk breaks the disk of A.
-func (w *world) doDisk(x step, a, _ *member, _ *source) {
+func (w *simulation) doDisk(x step, a, _ *member, _ *source) {
 	if p := a.faultyProcess(); p != nil {
 		p.setDisk(map[op]diskFault{
 			opDiskSlow: {syncTime: syncTimes[x.N]},
@@ -61,8 +61,8 @@ func (w *world) doDisk(x step, a, _ *member, _ *source) {
 	}
 }
 
-// doDisksWell repairs all disks.
-func (w *world) doDisksWell(step, *member, *member, *source) {
+// doRepairDisks repairs all disks.
+func (w *simulation) doRepairDisks(step, *member, *member, *source) {
 	for _, m := range w.members {
 		if p := m.current(); p != nil {
 			p.setDisk(diskFault{})
@@ -72,9 +72,9 @@ func (w *world) doDisksWell(step, *member, *member, *source) {
 
 func (p *process) setDisk(f diskFault) {
 	if f == (diskFault{}) {
-		p.m.w.relieve(troubleDisk, p.m)
+		p.m.w.clearFault(faultDisk, p.m)
 	} else {
-		p.m.w.suffer(troubleDisk, p.m)
+		p.m.w.addFault(faultDisk, p.m)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,10 +85,10 @@ func (p *process) setDisk(f diskFault) {
 // beforeDisk implements hooks.disk.
 func (p *process) beforeDisk(fd int, offset int64, size int) error {
 	isSync := size < 0
-	f, changed := p.meetFault(fd, isSync)
+	f, changed := p.hitFault(fd, isSync)
 	for f.hangs {
 		<-changed
-		f, changed = p.meetFault(fd, isSync)
+		f, changed = p.hitFault(fd, isSync)
 	}
 	if f.err != nil {
 		return f.err
@@ -101,7 +101,7 @@ func (p *process) beforeDisk(fd int, offset int64, size int) error {
 }
 
 // hitFault returns the disk's fault and records that it has affected a call.
-func (p *process) meetFault(fd int, isSync bool) (diskFault, <-chan struct{}) {
+func (p *process) hitFault(fd int, isSync bool) (diskFault, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s, kind := &p.storage, "slow disk"
@@ -117,7 +117,7 @@ func (p *process) meetFault(fd int, isSync bool) (diskFault, <-chan struct{}) {
 	name = filepath.Base(name)
 	if !s.struck {
 		s.struck = true
-		p.m.w.happened(kind, "%s hits its %s", p.m.name, kind)
+		p.m.w.countFault(kind, "%s hits its %s", p.m.name, kind)
 	}
 	if s.fault.syncTime == 0 && s.broken.IsZero() && (name == "raft.db" || name == "state.db") {
 		s.broken = time.Now()
@@ -129,7 +129,7 @@ func fdPath(fd int) string { return fmt.Sprintf("/proc/self/fd/%d", fd) }
 
 // checkI15 checks that a node whose disk fails or hangs leaves Raft within 10 s (I15). checkI1Now
 // checks that it still notifies.
-func (w *world) checkI15(m *member) {
+func (w *simulation) checkI15(m *member) {
 	node, up := m.up()
 	if !up || w.stalledWithin(m, leaveRaftTime) {
 		return
@@ -171,16 +171,16 @@ func (p *process) trackUnsynced(fd int, offset int64, size int) {
 
 // doPowerCut kills A, or all nodes if N is 3. Each file loses a random suffix of its unsynced
 // writes.
-func (w *world) doPowerCut(x step, a, _ *member, _ *source) {
+func (w *simulation) doPowerCut(x step, a, _ *member, _ *source) {
 	victims := []*member{a}
 	if x.N == 3 {
-		w.falls()
+		w.recordOutage()
 		victims = w.members
 	}
 	for _, m := range victims {
-		p, from := m.current(), m.folder()
-		if m.kill(); m.folder() != from {
-			p.loseUnsynced(from, m.folder())
+		p, from := m.current(), m.dataDir()
+		if m.kill(); m.dataDir() != from {
+			p.loseUnsynced(from, m.dataDir())
 		}
 	}
 }
@@ -198,7 +198,7 @@ func (p *process) loseUnsynced(from, to string) {
 			return nil
 		}
 		lost, name := writes[p.m.w.draw(len(writes)):], path[len(from):]
-		p.m.w.happened("lost writes", "%s loses %d of %d unsynced writes to %s", p.m.name, len(lost), len(writes), name)
+		p.m.w.countFault("lost writes", "%s loses %d of %d unsynced writes to %s", p.m.name, len(lost), len(writes), name)
 		return undoWrites(to+name, lost)
 	})
 	if err != nil {

@@ -21,24 +21,24 @@ func (s *site) spreadOverSites() {
 
 // wantOneNotification fires a new alert and expects one notification, at most limit after it is
 // due.
-func (g *globe) notifiesOnce(limit time.Duration) {
+func (g *multiSite) wantOneNotification(limit time.Duration) {
 	g.t.Helper()
 	before, name := len(g.sink.Accepted()), string(rune('a'+len(g.rules)))
 	r := &rule{name: name, region: name}
 	g.rules = append(g.rules, r)
 	g.flip(r)
-	g.pass(20 * time.Second)
+	g.advance(20 * time.Second)
 	got := g.sink.Accepted()[before:]
 	if len(got) != 1 || got[0].At.Sub(r.began) > groupWait+limit {
 		g.violate("%d messages, want one within %v", len(got), limit)
 	}
-	g.note("notified %v after it was due", got[0].At.Sub(r.began)-groupWait)
+	g.logf("notified %v after it was due", got[0].At.Sub(r.began)-groupWait)
 }
 
 // TestThreeSites checks the claims of `tocsin help three-sites`. Each site is lost in turn,
 // including the leader's.
 func TestThreeSites(t *testing.T) {
-	onGlobe(t, 1, func(g *globe) {
+	runMultiSite(t, 1, func(g *multiSite) {
 		c := g.newSite("wide", 5)
 		c.write("alertmanager.yml", hookConfig)
 		c.spreadOverSites()
@@ -47,17 +47,17 @@ func TestThreeSites(t *testing.T) {
 			g.net.Heal()
 			c.spreadOverSites()
 			c.startAll()
-			g.pass(20 * time.Second)
+			g.advance(20 * time.Second)
 		}
 		heal()
-		g.notifiesOnce(time.Second)
+		g.wantOneNotification(time.Second)
 		for _, lost := range threeSites {
 			for _, i := range lost {
 				g.net.Split(c.ips()[i:i+1], c.ips()) // a site without power resets no connection
 				c.machines[i].kill()
 			}
-			g.notifiesOnce(10 * time.Second)
-			c.running()[0].agrees()
+			g.wantOneNotification(10 * time.Second)
+			c.running()[0].wantQuorum()
 			heal()
 		}
 		if got := len(g.sink.Accepted()); got != len(g.rules) {
@@ -65,14 +65,14 @@ func TestThreeSites(t *testing.T) {
 		}
 		g.net.Split(c.ips()[:2], c.ips()[2:])
 		g.flip(g.rules[0])
-		g.pass(30 * time.Second)
-		g.believesTruth("I1")
-		c.machines[4].agrees()
+		g.advance(30 * time.Second)
+		g.wantReceiverUpToDate("I1")
+		c.machines[4].wantQuorum()
 	})
 }
 
 // wantQuorum checks that a new silence is committed.
-func (m *machine) agrees() {
+func (m *machine) wantQuorum() {
 	id := m.silence("none")
 	if _, ok := m.node.Machine().View().Silence(id); !ok {
 		m.violate("%s has no quorum", m.ip)

@@ -18,15 +18,15 @@ const (
 
 // ring is two clusters that forward all alerts to each other. Prometheus posts to home.
 type ring struct {
-	*globe
+	*multiSite
 	home, target *site
 	// outageEnds is when the last partition between the two ends.
 	outageEnds time.Time
 }
 
-func newRing(g *globe) *ring {
-	r := &ring{globe: g, home: g.newSite("home", 3), target: g.newSite("target", 1)}
-	r.target.unfed = true
+func newRing(g *multiSite) *ring {
+	r := &ring{multiSite: g, home: g.newSite("home", 3), target: g.newSite("target", 1)}
+	r.target.noAlerts = true
 	g.net.ResetOnClose(r.target.ips()[0])
 	for i, s := range g.sites {
 		// The intervals are Alertmanager's defaults, far longer than valid.
@@ -58,27 +58,27 @@ func (r *ring) check() {
 
 // fault injects a random fault that will last for the given time.
 func (r *ring) fault(lasts time.Duration) {
-	m := oneOf(r.globe, r.home.machines)
+	m := oneOf(r.multiSite, r.home.machines)
 	switch r.rng.IntN(6) {
 	case 0:
-		r.note("kill %s", m.ip)
+		r.logf("kill %s", m.ip)
 		m.kill()
 	case 1:
-		r.note("restart all nodes")
+		r.logf("restart all nodes")
 		r.home.killAll()
 		r.home.startAll()
 	case 2:
-		r.note("isolate every node")
+		r.logf("isolate every node")
 		r.home.cutTo(r.home.ips()...)
 	case 3:
-		r.note("%s does not reach the target", m.ip)
+		r.logf("%s does not reach the target", m.ip)
 		r.net.Split([]string{m.ip}, r.target.ips())
 	case 4:
-		r.note("nothing gets to the target")
+		r.logf("nothing gets to the target")
 		r.home.cutTo(r.target.ips()...)
 		r.outageEnds = time.Now().Add(lasts)
 	case 5:
-		r.note("nothing comes from the target")
+		r.logf("nothing comes from the target")
 		r.target.cutTo(r.home.ips()...)
 		r.outageEnds = time.Now().Add(lasts)
 	}
@@ -88,33 +88,33 @@ func (r *ring) fault(lasts time.Duration) {
 // have no gap.
 func TestForwarding(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, func(g *globe) {
+	eachSeed(t, func(g *multiSite) {
 		r := newRing(g)
 		g.flip(g.rules[0])
-		g.pass(groupInterval)
-		g.each = func() {
+		g.advance(groupInterval)
+		g.everySecond = func() {
 			if r.check(); !r.target.fires(g.rules[0]) {
 				g.violate("I23: a gap at the target")
 			}
 		}
 		for range 5 {
 			g.flip(oneOf(g, g.rules[1:]))
-			g.pass(g.upTo(2 * groupWait))
+			g.advance(g.upTo(2 * groupWait))
 			lasts := g.upTo(forwardValid / 2)
 			r.fault(lasts)
 			g.flip(oneOf(g, g.rules[1:]))
-			g.pass(lasts)
-			g.note("heal")
+			g.advance(lasts)
+			g.logf("heal")
 			g.net.Heal()
 			r.home.startAll()
-			g.pass(forwardTime + g.upTo(groupInterval))
+			g.advance(forwardTime + g.upTo(groupInterval))
 		}
 	})
 }
 
 // Silences and acknowledgments resolve nothing at the target, and a ring keeps no alert alive.
-func TestForwardingWhatIsMuted(t *testing.T) {
-	onGlobe(t, 1, func(g *globe) {
+func TestForwardingMutedAlerts(t *testing.T) {
+	runMultiSite(t, 1, func(g *multiSite) {
 		r := newRing(g)
 		acked, silenced, late := g.rules[0], g.rules[1], g.rules[2]
 		want := func(when string, fires ...bool) {
@@ -126,19 +126,19 @@ func TestForwardingWhatIsMuted(t *testing.T) {
 		}
 		g.flip(acked)
 		g.flip(silenced)
-		g.pass(groupInterval)
+		g.advance(groupInterval)
 		m := r.home.machines[0]
 		m.call("POST", "/api/tocsin/v1/acks", map[string]any{"by": "ann", "matchers": []string{"alertname=steady"}}, nil)
 		m.silence(silenced.name)
 		m.silence(late.name)
 		g.flip(late)
-		g.pass(forwardValid + groupInterval)
+		g.advance(forwardValid + groupInterval)
 		want("while muted", true, true, false)
 		g.flip(silenced)
-		g.pass(forwardValid/12 + time.Second)
+		g.advance(forwardValid/12 + time.Second)
 		want("resolved while silenced", true, false, false)
-		r.home.unfed = true
-		g.pass(4*time.Minute + forwardTime)
+		r.home.noAlerts = true
+		g.advance(4*time.Minute + forwardTime)
 		want("without Prometheus", false, false, false)
 	})
 }

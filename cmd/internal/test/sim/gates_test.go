@@ -12,7 +12,7 @@ import (
 const gateTime = 30 * time.Second
 
 // newHomeSite configures a three-node cluster whose receivers all notify the sink.
-func newWatchful(g *globe, tocsin string) *site {
+func newHomeSite(g *multiSite, tocsin string) *site {
 	s := g.newSite("home", 3)
 	s.write("alertmanager.yml", fmt.Sprintf(`route: {receiver: team, group_by: [alertname, heartbeat], group_wait: %s, group_interval: %s, repeat_interval: 12h}
 receivers: [{name: team, webhook_configs: &sink [{url: "http://%s:80/"}]}, {name: other, webhook_configs: *sink}]
@@ -23,47 +23,47 @@ receivers: [{name: team, webhook_configs: &sink [{url: "http://%s:80/"}]}, {name
 
 // injectFault injects a random fault into the cluster, and reports whether all running nodes still
 // have a quorum.
-func (s *site) strike() (quorum bool) {
+func (s *site) injectFault() (quorum bool) {
 	i := s.rng.IntN(len(s.machines))
 	m, others := s.machines[i], []*machine{s.machines[(i+1)%3], s.machines[(i+2)%3]}
 	switch s.rng.IntN(6) {
 	case 0:
-		s.note("kill %s", m.ip)
+		s.logf("kill %s", m.ip)
 		m.kill()
 		return true
 	case 1:
-		s.note("the clock of %s is an hour wrong", m.ip)
-		m.wrong.Store(int64(oneOf(s.globe, []time.Duration{-time.Hour, time.Hour})))
+		s.logf("the clock of %s is an hour wrong", m.ip)
+		m.clockOffset.Store(int64(oneOf(s.multiSite, []time.Duration{-time.Hour, time.Hour})))
 		return true
 	case 2:
-		s.note("kill all but %s", m.ip)
+		s.logf("kill all but %s", m.ip)
 		others[0].kill()
 		others[1].kill()
 	case 3:
-		s.note("kill all")
+		s.logf("kill all")
 		s.killAll()
 	case 4:
-		s.note("isolate every node")
+		s.logf("isolate every node")
 		s.cutTo(s.ips()...)
 	case 5:
-		s.note("%s is cut off", m.ip)
+		s.logf("%s is cut off", m.ip)
 		s.net.Split([]string{m.ip}, []string{others[0].ip, others[1].ip})
 	}
 	return false
 }
 
-func (s *site) recover() {
-	s.note("heal")
+func (s *site) heal() {
+	s.logf("heal")
 	s.net.Heal()
 	for _, m := range s.machines {
-		m.wrong.Store(0)
+		m.clockOffset.Store(0)
 	}
 	s.startAll()
-	s.pass(2 * groupInterval)
+	s.advance(2 * groupInterval)
 }
 
 // received returns a receiver's notifications with the given alertname and status.
-func (g *globe) got(receiver, name, status string) (all []testkit.Arrival) {
+func (g *multiSite) received(receiver, name, status string) (all []testkit.Arrival) {
 	for _, a := range g.sink.Accepted() {
 		if m := a.Message; m.Receiver == receiver && m.Status == status && m.GroupLabels["alertname"] == name {
 			all = append(all, a)
@@ -73,8 +73,8 @@ func (g *globe) got(receiver, name, status string) (all []testkit.Arrival) {
 }
 
 // awaitNotification advances time until a receiver has a matching notification.
-func (g *globe) awaits(rule string, limit time.Duration, receiver, name, status string) {
-	for began := time.Now(); len(g.got(receiver, name, status)) == 0; g.pass(time.Second) {
+func (g *multiSite) awaitNotification(rule string, limit time.Duration, receiver, name, status string) {
+	for began := time.Now(); len(g.received(receiver, name, status)) == 0; g.advance(time.Second) {
 		if time.Since(began) > limit {
 			g.violate("%s: %s was not notified within %v that %s is %s", rule, receiver, limit, name, status)
 		}
@@ -85,16 +85,16 @@ func (g *globe) awaits(rule string, limit time.Duration, receiver, name, status 
 // two running nodes.
 func TestHeartbeats(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, func(g *globe) {
+	eachSeed(t, func(g *multiSite) {
 		const every = 10 * time.Second
-		s := newWatchful(g, fmt.Sprintf(`heartbeats: [{name: prom, matchers: [alertname=Watchdog], by: [region], after: %[1]s}, {name: job, after: %[1]s}]
+		s := newHomeSite(g, fmt.Sprintf(`heartbeats: [{name: prom, matchers: [alertname=Watchdog], by: [region], after: %[1]s}, {name: job, after: %[1]s}]
 pings: [{receiver: other, every: %[2]s}]`, gateTime, every))
 		g.rules = []*rule{{name: "Watchdog", region: "x"}}
 		g.flip(g.rules[0])
 		s.startAll()
 		ran, seconds := time.Now(), 0
-		g.each = func() {
-			up, pings := s.running(), g.got("other", "TocsinPing", "firing")
+		g.everySecond = func() {
+			up, pings := s.running(), g.received("other", "TocsinPing", "firing")
 			if seconds++; len(up) == 0 {
 				ran = time.Now()
 			} else if seconds%5 == 0 {
@@ -104,55 +104,55 @@ pings: [{receiver: other, every: %[2]s}]`, gateTime, every))
 				g.violate("three pings are missing")
 			}
 		}
-		g.pass(every + g.upTo(every))
-		s.strike()
-		g.pass(gateTime + g.upTo(gateTime))
-		s.recover()
-		s.unfed = true
-		quorum := s.strike()
-		g.pass(gateTime - resendEvery)
-		if len(g.got("team", "HeartbeatLost", "firing")) > 0 {
+		g.advance(every + g.upTo(every))
+		s.injectFault()
+		g.advance(gateTime + g.upTo(gateTime))
+		s.heal()
+		s.noAlerts = true
+		quorum := s.injectFault()
+		g.advance(gateTime - resendInterval)
+		if len(g.received("team", "HeartbeatLost", "firing")) > 0 {
 			g.violate("I21: a false loss")
 		}
-		g.pass(g.upTo(gateTime))
-		s.recover()
-		g.awaits("I21", gateTime+forwardTime, "team", "HeartbeatLost", "firing")
-		g.pass(2 * groupInterval)
-		if lost := g.got("team", "HeartbeatLost", "firing"); quorum && len(lost) > 1 || len(g.got("team", "HeartbeatLost", "resolved")) > 0 {
+		g.advance(g.upTo(gateTime))
+		s.heal()
+		g.awaitNotification("I21", gateTime+forwardTime, "team", "HeartbeatLost", "firing")
+		g.advance(2 * groupInterval)
+		if lost := g.received("team", "HeartbeatLost", "firing"); quorum && len(lost) > 1 || len(g.received("team", "HeartbeatLost", "resolved")) > 0 {
 			g.violate("I21: notified %d times, or resolved without a beat", len(lost))
 		}
-		s.unfed = false
-		g.awaits("I21", forwardTime, "team", "HeartbeatLost", "resolved")
+		s.noAlerts = false
+		g.awaitNotification("I21", forwardTime, "team", "HeartbeatLost", "resolved")
 	})
 }
 
 // TestEscalations checks I22. One alert is acknowledged before the fault, and one is not.
 func TestEscalations(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, func(g *globe) {
-		s := newWatchful(g, fmt.Sprintf("receivers: {team: {escalate: [{after: %s, to: other}]}}", gateTime))
+	eachSeed(t, func(g *multiSite) {
+		s := newHomeSite(g, fmt.Sprintf("receivers: {team: {escalate: [{after: %s, to: other}]}}", gateTime))
 		s.startAll()
 		g.rules = []*rule{{name: "acked", region: "x"}, {name: "ignored", region: "x"}}
 		g.flip(g.rules[0])
 		g.flip(g.rules[1])
 		due := time.Now().Add(gateTime)
-		g.pass(2*groupWait + g.upTo(gateTime/2))
+		g.advance(2*groupWait + g.upTo(gateTime/2))
 		oneOf(g, s.machines).call("POST", "/api/tocsin/v1/acks", map[string]any{"by": "ann", "matchers": []string{"alertname=acked"}}, nil)
-		g.pass(time.Second + g.upTo(time.Until(due)-time.Second))
-		quorum := s.strike()
-		if g.pass(time.Until(due)); len(g.got("other", "ignored", "firing")) > 0 {
+		g.advance(time.Second + g.upTo(time.Until(due)-time.Second))
+		quorum := s.injectFault()
+		if g.advance(time.Until(due)); len(g.received("other", "ignored", "firing")) > 0 {
 			g.violate("I22: escalated before its time")
 		}
 		if len(s.running()) == 0 {
 			s.startAll()
 		}
-		g.awaits("I22", gateTime-groupInterval, "other", "ignored", "firing") // too short for a restarted timer
-		g.pass(g.upTo(gateTime))
-		s.recover()
-		if n := len(g.got("other", "ignored", "firing")); quorum && n > 1 || len(g.got("other", "acked", "firing")) > 0 {
+		g.awaitNotification("I22", gateTime-groupInterval, "other", "ignored", "firing") // too short for a restarted timer
+		g.advance(g.upTo(gateTime))
+		s.heal()
+		if n := len(g.received("other", "ignored", "firing")); quorum && n > 1 || len(g.received("other", "acked", "firing")) > 0 {
 			g.violate("I22: escalated %d times, or after an acknowledgement", n)
 		}
 		g.flip(g.rules[1])
-		g.awaits("I22", forwardTime, "other", "ignored", "resolved")
+		g.awaitNotification("I22", forwardTime, "other", "ignored", "resolved")
 	})
 }

@@ -11,7 +11,7 @@ import (
 // incident is reopened, none is resolved while its alert fires, and all are resolved eventually.
 func TestIncidentsAreResolved(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, func(g *globe) {
+	eachSeed(t, func(g *multiSite) {
 		s := g.newSite("home", 3)
 		routes := func(routes string) {
 			s.write("alertmanager.yml", fmt.Sprintf(`route: {receiver: none, group_by: [alertname], group_wait: %s, group_interval: %s, repeat_interval: 12h, routes: [%s]}
@@ -25,34 +25,34 @@ receivers: [{name: none}, {name: team, webhook_configs: [{url: "http://%s:80/"}]
 		g.rules = []*rule{{name: "silenced", region: "x"}, {name: "edited", region: "x"}, {name: "unrouted", region: "x"}}
 		for _, r := range g.rules {
 			g.flip(r)
-			g.awaits("I1", forwardTime, receivers[r.name], r.name, "firing")
+			g.awaitNotification("I1", forwardTime, receivers[r.name], r.name, "firing")
 		}
-		g.pass(time.Second)
+		g.advance(time.Second)
 		oneOf(g, s.machines).silence("silenced")
 		routes(`{receiver: team, matchers: [alertname=silenced]}, {receiver: team, matchers: ['alertname=~"edited|more"']}`)
 		oneOf(g, s.machines).call("POST", "/-/reload", nil, nil)
-		g.pass(g.upTo(2 * groupInterval))
-		s.strike()
-		g.pass(g.upTo(gateTime))
+		g.advance(g.upTo(2 * groupInterval))
+		s.injectFault()
+		g.advance(g.upTo(gateTime))
 		if len(s.running()) == 0 {
 			s.startAll()
 		}
 		for _, r := range g.rules {
-			if len(g.got(receivers[r.name], r.name, "resolved")) > 0 {
+			if len(g.received(receivers[r.name], r.name, "resolved")) > 0 {
 				g.violate("I17: %s is resolved while it fires", r.name)
 			}
 			g.flip(r)
 		}
 		for _, r := range g.rules {
-			g.awaits("I7", 2*time.Minute, receivers[r.name], r.name, "resolved")
+			g.awaitNotification("I7", 2*time.Minute, receivers[r.name], r.name, "resolved")
 		}
-		s.recover()
+		s.heal()
 		for _, r := range g.rules {
-			opened := g.got(receivers[r.name], r.name, "firing")
+			opened := g.received(receivers[r.name], r.name, "firing")
 			if len(opened) > 1 {
 				g.violate("I7: %s is notified again", r.name)
 			}
-			for _, a := range g.got(receivers[r.name], r.name, "resolved") {
+			for _, a := range g.received(receivers[r.name], r.name, "resolved") {
 				if a.Message.GroupKey != opened[0].Message.GroupKey {
 					g.violate("I7: %s is resolved under another group key", r.name)
 				}

@@ -26,27 +26,27 @@ const (
 	connectTime = 6 * time.Second
 	// isolationTime is how long a node takes to notice that it is cut off. Gossip needs up to ten
 	// seconds, and more if it was slow before.
-	lonelyAfter = 20 * time.Second
+	isolationTime = 20 * time.Second
 	// joinTime is how long a node takes to join an existing cluster.
 	joinTime = 10 * time.Second
 	// bootstrapTime is how long enough nodes take to bootstrap a cluster. They wait for the other
 	// nodes, and possibly for a promise to expire.
-	foundTime = 40 * time.Second
+	bootstrapTime = 40 * time.Second
 	// healthyDeadline is the notification deadline once there has been no fault for recovery.
-	healthyBound = groupWait + groupInterval + slack
-	recovery     = 30 * time.Second
+	healthyDeadline = groupWait + groupInterval + slack
+	recovery        = 30 * time.Second
 )
 
 // degradedDeadline returns the notification deadline without a quorum (I10).
-func (w *world) degradedBound() time.Duration {
-	return groupWait + groupInterval + claimTimeout + peerTimeout + healTime + time.Duration(w.s.Nodes-1)*peerTimeout + time.Second + slack
+func (w *simulation) degradedDeadline() time.Duration {
+	return groupWait + groupInterval + claimTimeout + peerTimeout + healTime + time.Duration(w.schedule.Nodes-1)*peerTimeout + time.Second + slack
 }
 
 // worstDeadline returns the notification deadline under any faults that stay unchanged (I1).
-func (w *world) worstBound() time.Duration { return w.degradedBound() + expiry + election }
+func (w *simulation) worstDeadline() time.Duration { return w.degradedDeadline() + expiry + election }
 
 // receiverOf returns the receiver of an alert.
-func (w *world) receiverOf(s *source) *receiver {
+func (w *simulation) receiverOf(s *source) *receiver {
 	for _, r := range w.receivers {
 		if r.name == s.receiver() {
 			return r
@@ -55,17 +55,17 @@ func (w *world) receiverOf(s *source) *receiver {
 	panic("BUG: no receiver of " + s.name)
 }
 
-func (r *receiver) believe(alert string) (belief, bool) {
+func (r *receiver) beliefOf(alert string) (belief, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	b, ok := r.believes[alert]
+	b, ok := r.beliefs[alert]
 	return b, ok
 }
 
 // excuseSilenced records that an alert ended while it was silenced.
-func (w *world) excuse(s *source) {
-	b, _ := w.receiverOf(s).believe(s.name)
-	if !b.firing || s.truth().fires() || !w.muted(s.name) {
+func (w *simulation) excuseSilenced(s *source) {
+	b, _ := w.receiverOf(s).beliefOf(s.name)
+	if !b.firing || s.truth().fires() || !w.isMuted(s.name) {
 		return
 	}
 	w.mu.Lock()
@@ -75,12 +75,12 @@ func (w *world) excuse(s *source) {
 
 // excuseLost records that m's unshared overlays are lost with its disk. No node then knows that a
 // receiver is waiting for a resolution, or has already had it.
-func (w *world) excuseLost(m *member) {
-	if !w.left(m) {
+func (w *simulation) excuseLost(m *member) {
+	if !w.exitedWithOverlays(m) {
 		return
 	}
 	for _, s := range w.alerts {
-		b, _ := w.receiverOf(s).believe(s.name)
+		b, _ := w.receiverOf(s).beliefOf(s.name)
 		w.mu.Lock()
 		if b.firing {
 			w.excused[s.name] = true
@@ -94,14 +94,14 @@ func (w *world) excuseLost(m *member) {
 // lostResolution reports whether the ledger considers an alert notified as firing because the only
 // record of its resolved notification was lost with a disk. If the alert fires again before a node
 // sees it resolved, its next notification is the repeat.
-func (w *world) lostResolution(s *source) bool {
+func (w *simulation) lostResolution(s *source) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.lostResolutions[s.name] || w.latest == nil {
 		return false
 	}
 	for e := range w.latest.Entries() {
-		if w.isOf(s, e.Key) {
+		if w.isKeyOf(s, e.Key) {
 			return e.Must.Has(s.hash)
 		}
 	}
@@ -110,22 +110,22 @@ func (w *world) lostResolution(s *source) bool {
 
 // checkI1Now checks that, while the faults stay unchanged, a firing alert is notified within the
 // deadline that applies to the cluster's condition (I1, I10, I12).
-func (w *world) checkI1Now(s *source) {
+func (w *simulation) checkI1Now(s *source) {
 	t := s.truth()
-	b, _ := w.receiverOf(s).believe(s.name)
-	if !t.firing || !t.on || b.firing || w.muted(s.name) || w.lostResolution(s) {
+	b, _ := w.receiverOf(s).beliefOf(s.name)
+	if !t.firing || !t.on || b.firing || w.isMuted(s.name) || w.lostResolution(s) {
 		return
 	}
 	w.mu.Lock()
-	stable, unwell := w.disturbed, w.unwell
+	stable, receiverFault := w.disturbedAt, w.receiverFault
 	w.mu.Unlock()
-	if unwell {
+	if receiverFault {
 		return
 	}
 	for _, m := range w.members {
-		since := s.toldSince(m)
+		since := s.postedSince(m)
 		node, up := m.up()
-		if since.IsZero() || !up || w.hinders(m) || w.missedResolution(m, node, s, b.from) {
+		if since.IsZero() || !up || w.cannotNotify(m) || w.missedResolution(m, node, s, b.from) {
 			continue
 		}
 		for _, c := range []time.Time{stable, t.changed} {
@@ -133,16 +133,16 @@ func (w *world) checkI1Now(s *source) {
 				since = c
 			}
 		}
-		rule, bound := "I1", w.worstBound()
+		rule, limit := "I1", w.worstDeadline()
 		if !node.Cluster().Peers.Quorum().Held {
-			rule, bound = "I10", w.degradedBound()
-		} else if w.well() > recovery+bound {
-			bound = healthyBound
-		} else if b, ok := w.withoutOne(t); ok {
-			rule, bound = "I12", b
+			rule, limit = "I10", w.degradedDeadline()
+		} else if w.healthyFor() > recovery+limit {
+			limit = healthyDeadline
+		} else if b, ok := w.oneDownDeadline(t); ok {
+			rule, limit = "I12", b
 		}
-		if time.Since(since) > bound {
-			w.violate(rule, "%s fires (#%d), %s has had it since %v, and %s was not notified within %v", s.name, t.seq, m.name, since.Sub(w.zero), s.receiver(), bound)
+		if time.Since(since) > limit {
+			w.violate(rule, "%s fires (#%d), %s has had it since %v, and %s was not notified within %v", s.name, t.seq, m.name, since.Sub(w.zero), s.receiver(), limit)
 			s.set(false) // report the violation only once
 			return
 		}
@@ -152,15 +152,15 @@ func (w *world) checkI1Now(s *source) {
 // missedResolution reports whether m cannot know that an alert needs another notification: its
 // ledger shows the alert as notified, and the node that has since notified the resolution is
 // unreachable. I1 applies again when the two reconnect.
-func (w *world) missedResolution(m *member, node *app.Node, s *source, resolver *member) bool {
+func (w *simulation) missedResolution(m *member, node *app.Node, s *source, resolver *member) bool {
 	if resolver == nil || resolver == m {
 		return false
 	}
 	w.mu.Lock()
-	apart := w.apart[pairOf(m, resolver)] || w.suffering[resolver][troubleDown]
+	apart := w.partitioned[pairOf(m, resolver)] || w.faults[resolver][faultDown]
 	w.mu.Unlock()
 	for e := range node.Machine().View().Entries() {
-		if w.isOf(s, e.Key) {
+		if w.isKeyOf(s, e.Key) {
 			return apart && ledger.WithOverlays(*e, node.Cluster().Offline.Overlays(e.Key)).Must.Has(s.hash)
 		}
 	}
@@ -168,22 +168,22 @@ func (w *world) missedResolution(m *member, node *app.Node, s *source, resolver 
 }
 
 // cannotNotify reports whether m has a fault that excuses it from notifying.
-func (w *world) hinders(m *member) bool {
-	return w.has(m, troubleReach, troublePause, troubleDown, troubleStall)
+func (w *simulation) cannotNotify(m *member) bool {
+	return w.hasFault(m, faultNoReceivers, faultPause, faultDown, faultStall)
 }
 
 // checkI1End checks that the receivers have the true state once all faults are over (I1).
-func (w *world) checkI1End() {
+func (w *simulation) checkI1End() {
 	for _, s := range w.alerts {
 		t := s.truth()
-		b, known := w.receiverOf(s).believe(s.name)
+		b, known := w.receiverOf(s).beliefOf(s.name)
 		w.mu.Lock()
 		excused := w.excused[s.name]
 		w.mu.Unlock()
 		switch {
-		case t.fires() && !b.firing && !w.muted(s.name) && !w.lostResolution(s):
+		case t.fires() && !b.firing && !w.isMuted(s.name) && !w.lostResolution(s):
 			w.violate("I1", "%s fires and %s was not notified (last seen #%d, known %v)", s.name, s.receiver(), b.seq, known)
-		case !t.fires() && b.firing && !excused && !w.muted(s.name):
+		case !t.fires() && b.firing && !excused && !w.isMuted(s.name):
 			w.violate("I1", "%s is resolved and %s was not notified", s.name, s.receiver())
 		}
 	}
@@ -191,20 +191,20 @@ func (w *world) checkI1End() {
 
 // checkEventHasFault checks that claims expire and attempts fail only because of a fault (I2). The
 // caller must hold c.mu.
-func (c *checker) checkExcuse(key model.DeliveryKey, what string) {
-	if what == "merged" {
+func (c *checker) checkEventHasFault(key model.DeliveryKey, kind string) {
+	if kind == "merged" {
 		return
 	}
-	if well := c.wellLocked(); well > recovery {
-		c.w.violate("I2", "%s %s: %s after no fault for %v", key.Receiver, key.Group, what, well)
+	if healthy := c.healthyForLocked(); healthy > recovery {
+		c.w.violate("I2", "%s %s: %s after no fault for %v", key.Receiver, key.Group, kind, healthy)
 	}
 }
 
 // checkDegraded checks that degraded notifications are sent only because of a fault (I2). The
 // caller must hold c.mu.
 func (c *checker) checkDegraded(rec receipt) {
-	if well := c.wellLocked(); well > recovery {
-		c.w.violate("I2", "%s sent without a quorum after no fault for %v: %s", rec.from.name, well, rec)
+	if healthy := c.healthyForLocked(); healthy > recovery {
+		c.w.violate("I2", "%s sent without a quorum after no fault for %v: %s", rec.from.name, healthy, rec)
 	}
 }
 
@@ -212,7 +212,7 @@ func (c *checker) checkDegraded(rec receipt) {
 // The caller must hold c.mu.
 func (c *checker) checkI4(was, is *model.Entry) {
 	ended := func(t model.Token) {
-		c.over[t] = true
+		c.endedTokens[t] = true
 	}
 	for _, s := range is.Spent {
 		ended(s.Token)
@@ -220,10 +220,10 @@ func (c *checker) checkI4(was, is *model.Entry) {
 	for _, l := range is.ExpiredClaims {
 		ended(l.Token)
 	}
-	if is.Claim != nil && c.over[is.Claim.Token] {
+	if is.Claim != nil && c.endedTokens[is.Claim.Token] {
 		c.w.violate("I4", "%s %s: token %s is granted again", is.Key.Receiver, is.Key.Group, is.Claim.Token)
 	}
-	if was.Claim != nil && (is.Claim == nil || is.Claim.Token != was.Claim.Token) && !c.over[was.Claim.Token] {
+	if was.Claim != nil && (is.Claim == nil || is.Claim.Token != was.Claim.Token) && !c.endedTokens[was.Claim.Token] {
 		c.w.violate("I4", "%s %s: the claim %s of %s is gone and nothing ended it", is.Key.Receiver, is.Key.Group, was.Claim.Token, was.Claim.Node)
 	}
 	if is.Must.Intersects(is.Maybe) {
@@ -247,14 +247,14 @@ func (c *checker) checkI19(m *member, v *fsm.View) {
 	case id == "":
 	case c.cluster == "":
 		c.cluster = id
-		c.w.note("%s is in the new cluster %.8s", m.name, id)
+		c.w.logf("%s is in the new cluster %.8s", m.name, id)
 	case c.cluster != id:
 		c.w.violateOnce("I19", "%s is in cluster %.8s, and there is %.8s", m.name, id, c.cluster)
 	}
 }
 
 // checkI20 checks that a late node joins the existing cluster (I20).
-func (w *world) checkI20() {
+func (w *simulation) checkI20() {
 	var without []string
 	for _, m := range w.members {
 		if node, up := m.up(); !up || !node.Cluster().Peers.Quorum().Held {
@@ -263,12 +263,12 @@ func (w *world) checkI20() {
 	}
 	w.mu.Lock()
 	if len(without) < len(w.members) {
-		w.quorum = time.Now()
+		w.lastQuorum = time.Now()
 	} else {
-		w.noQuorum = time.Now()
+		w.lastNoQuorum = time.Now()
 		w.checkI19Majority()
 	}
-	since := min(w.wellLocked(), time.Since(w.noQuorum))
+	since := min(w.healthyForLocked(), time.Since(w.lastNoQuorum))
 	w.mu.Unlock()
 	if len(without) > 0 && since > joinTime {
 		w.violateOnce("I20", "no fault for %v, and %v have not joined the cluster", since, without)
@@ -277,18 +277,18 @@ func (w *world) checkI20() {
 
 // checkI19Majority checks that nodes bootstrap a cluster if enough of them are connected (I19). The
 // caller must hold the checker's mutex.
-func (w *world) checkI19Majority() {
-	if time.Since(w.quorum) <= foundTime {
+func (w *simulation) checkI19Majority() {
+	if time.Since(w.lastQuorum) <= bootstrapTime {
 		return
 	}
 	for set := range 1 << len(w.members) {
 		group := slices.DeleteFunc(slices.Clone(w.members), func(m *member) bool { return set&(1<<m.i) == 0 })
 		apart := func(m *member) bool {
-			return slices.ContainsFunc(group, func(o *member) bool { return w.togetherLocked(m, o) <= foundTime })
+			return slices.ContainsFunc(group, func(o *member) bool { return w.connectedForLocked(m, o) <= bootstrapTime })
 		}
 		if bootstrap.IsEnough(len(group), len(w.members)) && !slices.ContainsFunc(group, apart) &&
 			!slices.ContainsFunc(group, func(m *member) bool { return m.lacksMajority(group) }) {
-			w.violateOnce("I19", "%d nodes reach each other for %v and have no cluster", len(group), foundTime)
+			w.violateOnce("I19", "%d nodes reach each other for %v and have no cluster", len(group), bootstrapTime)
 			return
 		}
 	}
@@ -298,20 +298,20 @@ func (w *world) checkI19Majority() {
 // voters. The entries may be committed, so m must not bootstrap another cluster. It still notifies
 // (checkI1Now).
 func (m *member) lacksMajority(group []*member) bool {
-	node, _ := m.process()
+	node, _ := m.runningNode()
 	if node == nil || node.Cluster().Raft.Status().LastIndex <= 1 {
 		return false
 	}
 	voters, there := node.Cluster().Raft.Voters(), 0
 	for _, o := range group {
-		if other, _ := o.process(); other != nil && slices.Contains(voters, other.Cluster().ID()) {
+		if other, _ := o.runningNode(); other != nil && slices.Contains(voters, other.Cluster().ID()) {
 			there++
 		}
 	}
 	return there <= len(voters)/2
 }
 
-func active(s *model.Silence) bool {
+func isActive(s *model.Silence) bool {
 	now := model.Millis(time.Now().UnixMilli())
 	return s.EndsAt > now+1000
 }
@@ -335,20 +335,20 @@ func (c *checker) checkI7(rec receipt) {
 }
 
 // violateOnce is like violate, but reports at most one violation per rule.
-func (w *world) violateOnce(rule, format string, args ...any) {
-	w.vmu.Lock()
-	said := slices.ContainsFunc(w.violations, func(v violation) bool { return v.Rule == rule })
-	w.vmu.Unlock()
-	if !said {
+func (w *simulation) violateOnce(rule, format string, args ...any) {
+	w.violationsMu.Lock()
+	reported := slices.ContainsFunc(w.violations, func(v violation) bool { return v.Rule == rule })
+	w.violationsMu.Unlock()
+	if !reported {
 		w.violate(rule, format, args...)
 	}
 }
 
 // checkI9 checks that concurrent requests for one key never come from different claims (I9). The
 // caller must hold r.mu.
-func (w *world) checkI9(r *receiver, x *request) {
-	for o := range r.open {
-		if o.key.Group == x.key.Group && !o.token.IsZero() && !x.token.IsZero() && o.token != x.token && !w.suffers(o.from) {
+func (w *simulation) checkI9(r *receiver, x *request) {
+	for o := range r.inFlight {
+		if o.key.Group == x.key.Group && !o.token.IsZero() && !x.token.IsZero() && o.token != x.token && !w.hasAnyFault(o.from) {
 			w.violate("I9", "%s sends %s to %s while %s of %s is in flight since %v", x.from.name, x.id, r.name, o.id, o.from.name, o.began.Sub(w.zero))
 		}
 	}
@@ -377,7 +377,7 @@ func (c *checker) checkI13(rec receipt) {
 // earlier. A node without a cluster has waited before. The caller must hold c.mu.
 func (c *checker) checkHold(rec receipt) {
 	const lease, margin = time.Second, 100 * time.Millisecond
-	if since := time.Since(c.began); !rec.waits && c.wellLocked() == 0 && c.wellBefore > peerTimeout+election && since < peerTimeout+healTime-lease-margin {
+	if since := time.Since(c.faultBegan); !rec.noCluster && c.healthyForLocked() == 0 && c.healthyBefore > peerTimeout+election && since < peerTimeout+healTime-lease-margin {
 		c.w.violate("I10", "%s sent without a quorum %v after the fault began: %s", rec.from.name, since, rec)
 	}
 }
@@ -394,16 +394,16 @@ func (c *checker) checkIsland(r *receiver, rec receipt) {
 	if rec.novel {
 		return
 	}
-	for i := len(r.got) - 1; i >= 0; i-- {
-		g := r.got[i]
-		if g.key.Group != rec.key.Group {
+	for i := len(r.receipts) - 1; i >= 0; i-- {
+		prev := r.receipts[i]
+		if prev.key.Group != rec.key.Group {
 			continue
 		}
-		if g.retry && rec.retry && time.Since(g.at) < retryOverlap {
+		if prev.retry && rec.retry && time.Since(prev.at) < retryOverlap {
 			return
 		}
-		if g.degraded && !g.late && !g.waits && !rec.waits && g.from != rec.from && g.id == rec.id && c.togetherLocked(g.from, rec.from) > recovery {
-			c.w.violate("I10", "%s repeated a degraded notification that its connected peer %s sent %v earlier: %s", rec.from.name, g.from.name, time.Since(g.at), rec)
+		if prev.degraded && !prev.late && !prev.noCluster && !rec.noCluster && prev.from != rec.from && prev.id == rec.id && c.connectedForLocked(prev.from, rec.from) > recovery {
+			c.w.violate("I10", "%s repeated a degraded notification that its connected peer %s sent %v earlier: %s", rec.from.name, prev.from.name, time.Since(prev.at), rec)
 		}
 		return
 	}
@@ -411,15 +411,15 @@ func (c *checker) checkIsland(r *receiver, rec receipt) {
 
 // checkIsolated checks that a node that has long been isolated does not resolve an alert merely
 // because it gets no updates (I17). The caller must hold c.mu.
-func (c *checker) checkLonely(rec receipt) {
+func (c *checker) checkIsolated(rec receipt) {
 	since, cut := c.cutOffAt[rec.from]
-	if !cut || time.Since(since) < lonelyAfter {
+	if !cut || time.Since(since) < isolationTime {
 		return
 	}
 	for _, s := range rec.states {
 		for _, x := range c.w.alerts {
 			t := x.truth()
-			if x.name == s.alert && !s.firing && t.firing && t.seq == s.seq && time.Since(t.changed) > validFor {
+			if x.name == s.alert && !s.firing && t.firing && t.seq == s.seq && time.Since(t.changed) > alertTTL {
 				c.w.violate("I17", "%s, isolated for %v, resolved %s because it got no updates: %s", rec.from.name, time.Since(since), s.alert, rec)
 			}
 		}
@@ -429,16 +429,16 @@ func (c *checker) checkLonely(rec receipt) {
 // oneDownDeadline returns the notification deadline if exactly one node is down and there has been
 // no other recent fault (I12). It is shorter if the alert changed after the other nodes had time to
 // notice.
-func (w *world) withoutOne(t truth) (time.Duration, bool) {
+func (w *simulation) oneDownDeadline(t truth) (time.Duration, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.unwell || w.wellBefore < recovery || time.Since(w.began) < election || time.Since(w.ended) < time.Since(w.began) {
+	if w.receiverFault || w.healthyBefore < recovery || time.Since(w.faultBegan) < election || time.Since(w.faultEnded) < time.Since(w.faultBegan) {
 		return 0, false
 	}
 	down := 0
-	for _, troubles := range w.suffering {
-		for what := range troubles {
-			if what != troubleDown {
+	for _, kinds := range w.faults {
+		for kind := range kinds {
+			if kind != faultDown {
 				return 0, false
 			}
 			down++
@@ -447,22 +447,22 @@ func (w *world) withoutOne(t truth) (time.Duration, bool) {
 	if down != 1 {
 		return 0, false
 	}
-	if t.changed.Sub(w.began) > election {
-		return healthyBound + 1500*time.Millisecond, true
+	if t.changed.Sub(w.faultBegan) > election {
+		return healthyDeadline + 1500*time.Millisecond, true
 	}
-	return healthyBound + 12*time.Second, true
+	return healthyDeadline + 12*time.Second, true
 }
 
 // checkI14 checks that a node can read a write as soon as it has acknowledged it (I14).
 func (c *checker) checkI14(m *member, node *app.Node, id string) {
-	if ask(node, http.MethodGet, "/api/v2/silence/"+id, "").Code != http.StatusOK {
+	if callAPI(node, http.MethodGet, "/api/v2/silence/"+id, "").Code != http.StatusOK {
 		c.w.violate("I14", "%s acknowledged the silence %s and does not have it", m.name, id)
 	}
 }
 
 // excuseUnmergedSilences is called when a disk is wiped. That disk may have had the only copy of an
 // emergency silence that the cluster has not merged yet.
-func (w *world) excuseUnmergedSilences(wiped *member) {
+func (w *simulation) excuseUnmergedSilences(wiped *member) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.wipedMember, w.wipedAt = wiped, time.Now()
@@ -476,11 +476,11 @@ func (w *world) excuseUnmergedSilences(wiped *member) {
 
 // checkI14End checks that acknowledged silences survive the loss of a minority (I14). Those created
 // without a quorum may be lost with a disk.
-func (w *world) checkI14End(v *fsm.View) {
+func (w *simulation) checkI14End(v *fsm.View) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, s := range w.silences {
-		if _, ok := v.Silence(id); !ok && !(s.emergency && w.lost) && !s.unmergedAtWipe {
+		if _, ok := v.Silence(id); !ok && !(s.emergency && w.overlaysLost) && !s.unmergedAtWipe {
 			w.violate("I14", "the silence %s of %s was acknowledged and is gone", id, s.alert)
 		}
 	}
@@ -489,7 +489,7 @@ func (w *world) checkI14End(v *fsm.View) {
 // checkOrder checks that a node neither resolves an alert that its source is posting to it as
 // firing, nor notifies an older state although it has the newer one (I17). The caller must hold
 // r.mu.
-func (w *world) checkOrder(r *receiver, rec receipt, s told, b belief) {
+func (w *simulation) checkOrder(r *receiver, rec receipt, s alertState, b belief) {
 	var src *source
 	for _, x := range w.alerts {
 		if x.name == s.alert {
@@ -500,16 +500,16 @@ func (w *world) checkOrder(r *receiver, rec receipt, s told, b belief) {
 		return
 	}
 	t := src.truth()
-	w.checkHeard(rec, s, src, t)
-	since := src.toldSince(rec.from)
+	w.checkResolvedAgainstPeers(rec, s, src, t)
+	since := src.postedSince(rec.from)
 	if since.IsZero() {
 		return
 	}
 	took := r.mode.before + slack
-	if w.wasOutOfReach(rec.from) {
+	if w.hadRecentFault(rec.from) {
 		took += connectTime
 	}
-	if !s.firing && t.firing && t.on && time.Since(t.changed) > took && time.Since(since) > took+validFor {
+	if !s.firing && t.firing && t.on && time.Since(t.changed) > took && time.Since(since) > took+alertTTL {
 		w.violate("I17", "%s resolved %s, which its source has posted as firing since %v: %s", rec.from.name, s.alert, since.Sub(w.zero), rec)
 	}
 	if s.seq < b.seq && time.Since(b.at) > took && time.Since(since) > time.Since(b.at)+took {
@@ -519,23 +519,23 @@ func (w *world) checkOrder(r *receiver, rec receipt, s told, b belief) {
 
 // hadRecentFault reports whether m has a local fault or had one within the last second. Its
 // requests may have been delayed by the network.
-func (w *world) wasOutOfReach(m *member) bool {
+func (w *simulation) hadRecentFault(m *member) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.ailsLocked(m) || time.Since(w.ailed[m]) < time.Second
+	return w.hasLocalFaultLocked(m) || time.Since(w.recoveredAt[m]) < time.Second
 }
 
 // checkResolvedAgainstPeers checks that a node does not resolve an alert while the source posts it
 // as firing to a connected peer (I17).
-func (w *world) checkHeard(rec receipt, s told, src *source, t truth) {
-	if s.firing || !t.firing || !t.on || time.Since(t.changed) < validFor+slack {
+func (w *simulation) checkResolvedAgainstPeers(rec receipt, s alertState, src *source, t truth) {
+	if s.firing || !t.firing || !t.on || time.Since(t.changed) < alertTTL+slack {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, m := range w.members {
-		since := src.toldSince(m)
-		if m == rec.from || since.IsZero() || time.Since(since) < validFor+slack || w.togetherLocked(m, rec.from) < recovery {
+		since := src.postedSince(m)
+		if m == rec.from || since.IsZero() || time.Since(since) < alertTTL+slack || w.connectedForLocked(m, rec.from) < recovery {
 			continue
 		}
 		w.violate("I17", "%s resolved %s, which its connected peer %s has had as firing since %v: %s", rec.from.name, s.alert, m.name, since.Sub(w.zero), rec)
@@ -544,11 +544,11 @@ func (w *world) checkHeard(rec receipt, s told, src *source, t truth) {
 }
 
 // receiversUpToDate reports whether the receivers have the true state of all unmuted alerts.
-func (w *world) wellTold() bool {
+func (w *simulation) receiversUpToDate() bool {
 	for _, s := range w.alerts {
 		t := s.truth()
-		b, _ := w.receiverOf(s).believe(s.name)
-		if t.fires() != b.firing && !w.muted(s.name) {
+		b, _ := w.receiverOf(s).beliefOf(s.name)
+		if t.fires() != b.firing && !w.isMuted(s.name) {
 			return false
 		}
 	}
@@ -556,13 +556,13 @@ func (w *world) wellTold() bool {
 }
 
 // checkEnd runs the final checks.
-func (w *world) finish() {
+func (w *simulation) checkEnd() {
 	w.checkI1End()
-	if !w.await(10*time.Second, func() bool { return w.unsettled() == "" }) {
-		w.violate("I18", "long after all faults are over: %s", w.unsettled())
+	if !w.await(10*time.Second, func() bool { return w.unconverged() == "" }) {
+		w.violate("I18", "long after all faults are over: %s", w.unconverged())
 	}
 	w.checkI8()
-	if node, _ := w.members[0].process(); node != nil {
+	if node, _ := w.members[0].runningNode(); node != nil {
 		w.checkI14End(node.Machine().View())
 		w.checkAcksEnd(node.Machine().View())
 		w.checkHistory(node.Machine())
@@ -571,11 +571,11 @@ func (w *world) finish() {
 
 // unconverged describes a leftover of a fault or a difference between nodes, or returns "" if there
 // is none (I5, I18).
-func (w *world) unsettled() string {
+func (w *simulation) unconverged() string {
 	var first *app.Node
 	leaders := 0
 	for _, m := range w.members {
-		node, _ := m.process()
+		node, _ := m.runningNode()
 		if node == nil {
 			return m.name + " does not run"
 		}

@@ -11,34 +11,34 @@ import (
 )
 
 // beliefs holds the last notified state of each alert. Each alert has one receiver.
-type reports struct {
-	mu sync.Mutex
-	of map[string]belief // guarded by mu
+type beliefs struct {
+	mu      sync.Mutex
+	byAlert map[string]belief // guarded by mu
 }
 
-func (r *reports) set(alert string, b belief) {
+func (r *beliefs) set(alert string, b belief) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.of == nil {
-		r.of = make(map[string]belief)
+	if r.byAlert == nil {
+		r.byAlert = make(map[string]belief)
 	}
-	r.of[alert] = b
+	r.byAlert[alert] = b
 }
 
-func (r *reports) now() map[string]belief {
+func (r *beliefs) snapshot() map[string]belief {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return maps.Clone(r.of)
+	return maps.Clone(r.byAlert)
 }
 
 // ledgerStep is a state of an entry, with the receivers' beliefs at that moment.
 type ledgerStep struct {
-	entry *model.Entry
-	told  map[string]belief
+	entry   *model.Entry
+	beliefs map[string]belief
 }
 
 // outage is a moment at which all nodes were killed.
-type fall struct {
+type outage struct {
 	at time.Time
 	// settled holds the keys whose notifications were all in the ledger.
 	settled map[string]bool
@@ -46,10 +46,10 @@ type fall struct {
 
 // hasPendingOverlays reports whether any node has degraded notifications that are not in the ledger
 // yet, in memory or possibly on disk.
-func (w *world) overlaysWait() bool {
+func (w *simulation) hasPendingOverlays() bool {
 	for _, m := range w.members {
 		// A stopped node has overlays only if it had some when it exited.
-		if node, _ := m.process(); node != nil && node.Cluster().Status().Node.PendingOverlays > 0 || node == nil && w.left(m) {
+		if node, _ := m.runningNode(); node != nil && node.Cluster().Status().Node.PendingOverlays > 0 || node == nil && w.exitedWithOverlays(m) {
 			return true
 		}
 	}
@@ -71,24 +71,24 @@ func (c *checker) underClaim(rec receipt) bool {
 
 // checkI8Steps checks must ⊆ notified ⊆ must ∪ maybe at every step of the ledger (I8). The alerts
 // of a live claim count as maybe.
-func (w *world) checkI8Steps() {
-	waits := w.overlaysWait()
+func (w *simulation) checkI8Steps() {
+	pending := w.hasPendingOverlays()
 	w.mu.Lock()
-	steps, v, lost := w.moves, w.latest, w.lost
-	stray := maps.Clone(w.stray)
-	w.moves = nil
+	steps, v, lost := w.uncheckedSteps, w.latest, w.overlaysLost
+	stray := maps.Clone(w.unclaimed)
+	w.uncheckedSteps = nil
 	w.mu.Unlock()
-	if waits || lost {
+	if pending || lost {
 		return
 	}
 	for _, x := range steps {
 		// Skip a state that preceded a merge, since it was incomplete.
 		is, ok := v.Entry(x.entry.Key)
-		if !ok || !slices.Equal(is.Merged, x.entry.Merged) || stray[inWords(x.entry.Key)] {
+		if !ok || !slices.Equal(is.Merged, x.entry.Merged) || stray[keyName(x.entry.Key)] {
 			continue
 		}
 		for _, s := range w.alerts {
-			if w.isOf(s, x.entry.Key) {
+			if w.isKeyOf(s, x.entry.Key) {
 				w.compareStep(s, x)
 			}
 		}
@@ -96,13 +96,13 @@ func (w *world) checkI8Steps() {
 }
 
 // isKeyOf reports whether k is the key of an alert's group.
-func (w *world) isOf(s *source, k model.DeliveryKey) bool {
+func (w *simulation) isKeyOf(s *source, k model.DeliveryKey) bool {
 	return k.Receiver == s.receiver() && strings.Contains(k.Group, `g="`+groupOf[s.name]+`"`)
 }
 
-func (w *world) compareStep(s *source, x ledgerStep) {
+func (w *simulation) compareStep(s *source, x ledgerStep) {
 	e := x.entry
-	b, known := x.told[s.name]
+	b, known := x.beliefs[s.name]
 	must, maybe, resolved := e.Must.Has(s.hash), e.Maybe.Has(s.hash), e.Resolved.Has(s.hash)
 	if e.Claim != nil {
 		fires, ends := e.Claim.Firing.Has(s.hash), e.Claim.Resolved.Has(s.hash)
@@ -120,12 +120,12 @@ func (w *world) compareStep(s *source, x ledgerStep) {
 
 // checkI8 checks that a receiver's firing alerts lie between must and must ∪ maybe (I8). It applies
 // only while no notification is in flight.
-func (w *world) checkI8() {
-	if w.overlaysWait() {
+func (w *simulation) checkI8() {
+	if w.hasPendingOverlays() {
 		return
 	}
 	w.mu.Lock()
-	v, lost := w.latest, w.lost
+	v, lost := w.latest, w.overlaysLost
 	w.mu.Unlock()
 	if v == nil || lost {
 		return
@@ -139,11 +139,11 @@ func (w *world) checkI8() {
 	}
 }
 
-func (w *world) compareI8(s *source, e *model.Entry) {
+func (w *simulation) compareI8(s *source, e *model.Entry) {
 	r := w.receiverOf(s)
 	r.mu.Lock()
-	b, known := r.believes[s.name]
-	busy := len(r.open) > 0
+	b, known := r.beliefs[s.name]
+	busy := len(r.inFlight) > 0
 	r.mu.Unlock()
 	if busy {
 		return
@@ -160,38 +160,38 @@ func (w *world) compareI8(s *source, e *model.Entry) {
 }
 
 // recordOutage records which keys are settled when all nodes are killed.
-func (w *world) falls() {
-	waits := w.overlaysWait()
+func (w *simulation) recordOutage() {
+	pending := w.hasPendingOverlays()
 	busy := false
 	for _, r := range w.receivers {
 		r.mu.Lock()
-		busy = busy || len(r.open) > 0
+		busy = busy || len(r.inFlight) > 0
 		r.mu.Unlock()
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.fall = &fall{at: time.Now(), settled: make(map[string]bool)}
-	if waits || busy || w.lost || w.latest == nil {
+	w.outage = &outage{at: time.Now(), settled: make(map[string]bool)}
+	if pending || busy || w.overlaysLost || w.latest == nil {
 		return
 	}
 	for e := range w.latest.Entries() {
-		w.fall.settled[inWords(e.Key)] = e.Claim == nil && len(e.Maybe) == 0 && !w.stray[inWords(e.Key)]
+		w.outage.settled[keyName(e.Key)] = e.Claim == nil && len(e.Maybe) == 0 && !w.unclaimed[keyName(e.Key)]
 	}
 }
 
 // checkI11 checks that a notification that was settled when all nodes were killed is not repeated
 // (I11). The caller must hold c.mu.
 func (c *checker) checkI11(r *receiver, rec receipt) {
-	if c.fall == nil || rec.novel || !c.fall.settled[inWords(rec.key)] {
+	if c.outage == nil || rec.novel || !c.outage.settled[keyName(rec.key)] {
 		return
 	}
-	for _, g := range r.got {
-		if g.key.Group == rec.key.Group && g.at.After(c.fall.at) {
+	for _, prev := range r.receipts {
+		if prev.key.Group == rec.key.Group && prev.at.After(c.outage.at) {
 			return
 		}
 	}
-	for _, e := range c.events[inWords(rec.key)] {
-		if !e.at.Before(c.fall.at) {
+	for _, e := range c.events[keyName(rec.key)] {
+		if !e.at.Before(c.outage.at) {
 			return
 		}
 	}

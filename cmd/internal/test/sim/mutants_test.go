@@ -20,7 +20,7 @@ var (
 // TestMutants injects one bug at a time, which the checker must catch within -sim.mutant.runs
 // seeds. It needs the Go toolchain and must be run from inside the source tree.
 func TestMutants(t *testing.T) {
-	for _, line := range strings.Split(strings.TrimSpace(inTree(t, "-list")), "\n") {
+	for _, line := range strings.Split(strings.TrimSpace(runBuilder(t, "-list")), "\n") {
 		fields := append(strings.Fields(line), "")
 		name, menu, nodes, rule := fields[0], fields[1], fields[2], fields[3]
 		if *mutantName != "" && *mutantName != name {
@@ -28,10 +28,10 @@ func TestMutants(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			binary := filepath.Join(t.TempDir(), "mutant.test")
-			inTree(t, "-o", binary, "-mutant", name)
+			runBuilder(t, "-o", binary, "-mutant", name)
 			cmd := exec.Command(binary, "-test.run=^TestSimulation$", "-sim.menu="+menu, "-sim.nodes="+nodes, "-sim.rule="+rule,
 				fmt.Sprintf("-sim.runs=%d", *mutantRuns), fmt.Sprintf("-sim.procs=%d", *simProcs))
-			cmd.Dir = tree
+			cmd.Dir = sourceDir
 			out, err := cmd.CombinedOutput()
 			if err == nil {
 				t.Fatalf("not caught in %d seeds with %s", *mutantRuns, menu)
@@ -47,10 +47,10 @@ func TestMutants(t *testing.T) {
 }
 
 // runBuilder runs the build command in the source tree and returns its output.
-func inTree(t *testing.T, args ...string) string {
+func runBuilder(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.Command("go", append([]string{"run", "tocsin/cmd/internal/test/sim/build"}, args...)...)
-	cmd.Dir, cmd.Stderr = tree, os.Stderr
+	cmd.Dir, cmd.Stderr = sourceDir, os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("build %v: %v", args, err)

@@ -35,15 +35,15 @@ type host struct {
 	ip      string
 	// root is the disk. It has one data directory for each boot.
 	root string
-	life int
+	boot int
 	// clockOffset is how far the clock is ahead, in nanoseconds.
-	wrong atomic.Int64
+	clockOffset atomic.Int64
 }
 
 // dataDir returns the data directory of the current or next boot.
-func (h *host) folder() string { return filepath.Join(h.root, fmt.Sprint(h.life)) }
+func (h *host) dataDir() string { return filepath.Join(h.root, fmt.Sprint(h.boot)) }
 
-func (h *host) now() time.Time { return time.Now().Add(time.Duration(h.wrong.Load())) }
+func (h *host) now() time.Time { return time.Now().Add(time.Duration(h.clockOffset.Load())) }
 
 // open opens a node on the host's network and disk.
 func (h *host) open(o app.Options) (*app.Node, error) {
@@ -52,7 +52,7 @@ func (h *host) open(o app.Options) (*app.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.folder(), on.Address(clusterPort), peerTimeout
+	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.dataDir(), on.Address(clusterPort), peerTimeout
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return on.Dial(ctx, address) }
 	o.Overrides = app.Overrides{
 		NoWeb: true, LogLimit: o.Overrides.LogLimit, ReceiverDial: dial,
@@ -68,12 +68,12 @@ func (h *host) open(o app.Options) (*app.Node, error) {
 
 // crash kills a node. The caller must have called synctest.Wait. The next boot gets a copy of the
 // files, which the dying process cannot reach, so anything not yet written is lost.
-func (h *host) crash(dead *app.Node, graves *sync.WaitGroup) {
-	from := h.folder()
-	h.life++
-	copyFolder(from, h.folder())
+func (h *host) crash(dead *app.Node, dying *sync.WaitGroup) {
+	from := h.dataDir()
+	h.boot++
+	copyDir(from, h.dataDir())
 	h.network.Kill(h.ip)
-	graves.Go(func() {
+	dying.Go(func() {
 		_ = dead.Cluster().Close()
 		_ = dead.Close(context.Background())
 	})
@@ -82,7 +82,7 @@ func (h *host) crash(dead *app.Node, graves *sync.WaitGroup) {
 // member is one machine of the cluster, across restarts.
 type member struct {
 	host
-	w    *world
+	w    *simulation
 	i    int
 	name string
 	// id is the node ID on the disk, or "" if the disk is empty. Only steps change it.
@@ -97,11 +97,11 @@ type member struct {
 	stopping bool
 	removal  removal
 	// pausedUntil is in simulated time, regardless of the host's clock offset.
-	paused time.Time
-	lived  time.Time
+	pausedUntil time.Time
+	startedAt   time.Time
 }
 
-func (w *world) newMember(i int) *member {
+func (w *simulation) newMember(i int) *member {
 	name := fmt.Sprintf("n%d", i+1)
 	return &member{host: host{network: w.net, ip: nodeIP(i), root: filepath.Join(w.dir, name)}, w: w, i: i, name: name}
 }
@@ -118,10 +118,10 @@ var logLimits = []int64{1, 1, 1 << 10, 0}
 func (m *member) start() {
 	s := app.DefaultSettings()
 	s.ConfigFile, s.Cluster.PeerName = m.configFile(), m.name
-	for _, peer := range m.w.members[:max(m.i+1, m.w.s.founders())] {
+	for _, peer := range m.w.members[:max(m.i+1, m.w.schedule.initialMembers())] {
 		s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprintf("%s:%d", peer.name, clusterPort))
 	}
-	limit := logLimits[m.w.s.Seed%uint64(len(logLimits))]
+	limit := logLimits[m.w.schedule.Seed%uint64(len(logLimits))]
 	var node *app.Node
 	var err error
 	p := m.newProcess()
@@ -133,7 +133,7 @@ func (m *member) start() {
 		return
 	}
 	m.mu.Lock()
-	m.node, m.proc, m.lived = node, p, time.Now()
+	m.node, m.proc, m.startedAt = node, p, time.Now()
 	m.mu.Unlock()
 	m.id = node.Cluster().ID()
 	m.w.watch(m, node)
@@ -152,10 +152,10 @@ func (m *member) logger() *slog.Logger {
 }
 
 // runningNode returns the node and its start time. The node is nil if it is not running.
-func (m *member) process() (node *app.Node, started time.Time) {
+func (m *member) runningNode() (node *app.Node, started time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.node, m.lived
+	return m.node, m.startedAt
 }
 
 // current returns the newest process, or nil if there has been none.
@@ -169,11 +169,11 @@ func (m *member) current() *process {
 func (m *member) up() (*app.Node, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.node, m.node != nil && !time.Now().Before(m.paused)
+	return m.node, m.node != nil && !time.Now().Before(m.pausedUntil)
 }
 
 // detachNode returns the node and marks the member as not running.
-func (m *member) take() *app.Node {
+func (m *member) detachNode() *app.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	node := m.node
@@ -184,35 +184,35 @@ func (m *member) take() *app.Node {
 // kill kills the process, like SIGKILL.
 func (m *member) kill() {
 	synctest.Wait()
-	if dead := m.take(); dead != nil {
-		m.w.died(m, dead)
-		m.crash(dead, &m.w.graves)
+	if dead := m.detachNode(); dead != nil {
+		m.w.recordExit(m, dead)
+		m.crash(dead, &m.w.dying)
 		m.current().end()
 	}
 }
 
 // discardDisk empties the data directory of a stopped member.
 func (m *member) discardDisk() {
-	m.life++
+	m.boot++
 	m.id = ""
 	m.w.excuseLost(m)
 }
 
 // stop shuts the process down gracefully and waits for it to exit.
 func (m *member) stop() {
-	old, p := m.take(), m.current()
+	old, p := m.detachNode(), m.current()
 	if old == nil {
 		return
 	}
 	m.setStopping(true)
 	defer m.setStopping(false)
-	m.w.died(m, old)
+	m.w.recordExit(m, old)
 	began := time.Now()
 	var err error
 	p.run(func() { err = old.Close(context.Background()) })
-	m.w.note("%s stopped in %v: %v", m.name, time.Since(began), err)
-	if err != nil || m.w.has(m, troubleDisk, troubleStall) {
-		m.crash(old, &m.w.graves) // exiting ends any leftover goroutines
+	m.w.logf("%s stopped in %v: %v", m.name, time.Since(began), err)
+	if err != nil || m.w.hasFault(m, faultDisk, faultStall) {
+		m.crash(old, &m.w.dying) // exiting ends any leftover goroutines
 	} else {
 		m.w.net.Kill(m.ip)
 	}
@@ -235,24 +235,24 @@ func (m *member) isStopping() bool {
 // in the meantime, because no client would get that response.
 func (m *member) request(node *app.Node, method, path, body string) *httptest.ResponseRecorder {
 	p := m.current()
-	answer := ask(node, method, path, body)
+	resp := callAPI(node, method, path, body)
 	if p.hasEnded() {
-		answer.Code = 0
+		resp.Code = 0
 	}
-	return answer
+	return resp
 }
 
 // callAPI sends a request to a node's API from localhost.
-func ask(node *app.Node, method, path, body string) *httptest.ResponseRecorder {
+func callAPI(node *app.Node, method, path, body string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.RemoteAddr, r.Host = "127.0.0.1:1", "localhost"
 	r.Header.Set("Content-Type", "application/json")
-	answer := httptest.NewRecorder()
-	node.Handler().ServeHTTP(answer, r)
-	return answer
+	resp := httptest.NewRecorder()
+	node.Handler().ServeHTTP(resp, r)
+	return resp
 }
 
-func copyFolder(from, to string) {
+func copyDir(from, to string) {
 	err := filepath.Walk(from, func(path string, info os.FileInfo, err error) error {
 		if err != nil {
 			return err

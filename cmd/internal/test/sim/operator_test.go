@@ -41,83 +41,83 @@ func (m *member) removalState() removal {
 
 // isRemoving reports whether any member's removal was requested and it has not returned as a new
 // node yet.
-func (w *world) isRemoving() bool {
+func (w *simulation) isRemoving() bool {
 	return slices.ContainsFunc(w.members, func(m *member) bool { return m.removalState() != notRemoved })
 }
 
 // mayRemove reports whether a careful operator would remove a node: no other removal is pending,
 // and every running node sees at least three voters, whose disks all exist.
-func (w *world) mayRemove() bool {
+func (w *simulation) mayRemove() bool {
 	var ids []model.NodeID
 	for _, m := range w.members {
 		ids = append(ids, m.id)
 	}
 	for _, m := range w.members {
-		if node, _ := m.process(); node != nil {
+		if node, _ := m.runningNode(); node != nil {
 			voters := node.Cluster().Raft.Voters()
 			if len(voters) < 3 || slices.ContainsFunc(voters, func(id model.NodeID) bool { return !slices.Contains(ids, id) }) {
 				return false
 			}
 		}
 	}
-	return !w.isRemoving() && !w.isNeeded()
+	return !w.isRemoving() && !w.hasTwoVoters()
 }
 
 // doLeave asks A to leave the cluster, and then stops it.
-func (w *world) doLeave(_ step, a, _ *member, _ *source) {
+func (w *simulation) doLeave(_ step, a, _ *member, _ *source) {
 	if _, up := a.up(); !up || !w.mayRemove() {
 		return
 	}
 	a.setRemoval(maybeRemoved)
-	w.suffer(troubleRemoved, a)
-	w.with(a, func(node *app.Node) {
-		answer := a.request(node, http.MethodPost, adminPath+"/raft/leave", "")
-		if answer.Code != http.StatusOK {
-			w.note("%s does not leave: %d %s", a.name, answer.Code, answer.Body)
+	w.addFault(faultRemoved, a)
+	w.goOnNode(a, func(node *app.Node) {
+		resp := a.request(node, http.MethodPost, adminPath+"/raft/leave", "")
+		if resp.Code != http.StatusOK {
+			w.logf("%s does not leave: %d %s", a.name, resp.Code, resp.Body)
 			return
 		}
-		w.happened("leave", "%s has left", a.name)
+		w.countFault("leave", "%s has left", a.name)
 		a.setRemoval(removed)
 		a.stop()
 	})
 }
 
 // doRemove asks B to remove A. A keeps running.
-func (w *world) doRemove(_ step, a, b *member, _ *source) {
+func (w *simulation) doRemove(_ step, a, b *member, _ *source) {
 	if _, up := b.up(); !up || a.id == "" || !w.mayRemove() {
 		return
 	}
 	a.setRemoval(maybeRemoved)
-	w.suffer(troubleRemoved, a)
-	w.with(b, func(node *app.Node) { w.remove(a, b, node) })
+	w.addFault(faultRemoved, a)
+	w.goOnNode(b, func(node *app.Node) { w.remove(a, b, node) })
 }
 
 // remove asks by to remove m, and reports whether m is no longer a member.
-func (w *world) remove(m, by *member, node *app.Node) bool {
-	answer := by.request(node, http.MethodDelete, adminPath+"/raft/peers/"+string(m.id), "")
-	if answer.Code != http.StatusOK && answer.Code != http.StatusNotFound { // an earlier request has removed it
-		w.note("%s does not remove %s: %d %s", by.name, m.name, answer.Code, answer.Body)
+func (w *simulation) remove(m, by *member, node *app.Node) bool {
+	resp := by.request(node, http.MethodDelete, adminPath+"/raft/peers/"+string(m.id), "")
+	if resp.Code != http.StatusOK && resp.Code != http.StatusNotFound { // an earlier request has removed it
+		w.logf("%s does not remove %s: %d %s", by.name, m.name, resp.Code, resp.Body)
 		return false
 	}
-	w.happened("remove-peer", "%s has removed %s", by.name, m.name)
+	w.countFault("remove-peer", "%s has removed %s", by.name, m.name)
 	m.setRemoval(removed)
 	return true
 }
 
 // finishRemoval retries an unconfirmed removal once all faults are over, and starts the machine as
 // a new node.
-func (w *world) finishRemoval(m *member) {
+func (w *simulation) finishRemoval(m *member) {
 	done := func() bool {
 		by := w.leader()
 		if by == nil || m.removalState() != maybeRemoved {
 			return m.removalState() != maybeRemoved
 		}
-		node, _ := by.process()
+		node, _ := by.runningNode()
 		ok := false
 		by.current().run(func() { ok = w.remove(m, by, node) })
 		return ok
 	}
-	if !w.await(calmFor, done) {
+	if !w.await(drainTimeout, done) {
 		w.violate("I18", "%s cannot be removed, long after all faults are over", m.name)
 	}
 	if m.removalState() == removed {
@@ -127,23 +127,23 @@ func (w *world) finishRemoval(m *member) {
 
 // resetRemoved follows the advice in the response to a removal: it stops the node and empties its
 // data directory.
-func (w *world) renew(m *member) {
+func (w *simulation) resetRemoved(m *member) {
 	m.stop()
 	m.discardDisk()
 	m.setRemoval(notRemoved)
-	w.relieve(troubleRemoved, m)
+	w.clearFault(faultRemoved, m)
 }
 
 // doJoin starts the spare machine, which no other node lists as a peer.
-func (w *world) doJoin(x step, _, _ *member, _ *source) {
-	if w.s.Spare {
+func (w *simulation) doJoin(x step, _, _ *member, _ *source) {
+	if w.schedule.Spare {
 		w.doStart(x, w.members[len(w.members)-1], nil, nil)
 	}
 }
 
 // writeEntries makes a node create n silences that match no alert, one after the other.
-func (w *world) write(m *member, n int) {
-	w.with(m, func(node *app.Node) {
+func (w *simulation) writeEntries(m *member, n int) {
+	w.goOnNode(m, func(node *app.Node) {
 		for range n {
 			if !w.silence(m, node, "none") {
 				return
@@ -157,19 +157,19 @@ const absentWrites = 10
 
 // doAbsent cuts A off, or kills it if N is odd, while the other nodes write enough that A will need
 // a snapshot.
-func (w *world) doAbsent(x step, a, _ *member, _ *source) {
+func (w *simulation) doAbsent(x step, a, _ *member, _ *source) {
 	if x.N%2 == 0 {
 		w.cutOff(a)
 	} else {
 		a.kill()
 	}
 	time.Sleep(election)
-	w.write(w.members[(a.i+1)%len(w.members)], absentWrites)
+	w.writeEntries(w.members[(a.i+1)%len(w.members)], absentWrites)
 	time.Sleep(slack)
 }
 
 // furthestBehind returns the running member with the lowest applied index, preferring a.
-func (w *world) furthestBehind(a *member) *member {
+func (w *simulation) furthestBehind(a *member) *member {
 	applied := func(m *member) uint64 {
 		if node, up := m.up(); up {
 			return node.Machine().View().Index()
@@ -186,14 +186,14 @@ func (w *world) furthestBehind(a *member) *member {
 
 // doApply makes A apply a new configuration through the API. If N is odd, the node that is furthest
 // behind rolls back instead: to its own current configuration if N is 1, otherwise to the first.
-func (w *world) doApply(x step, a, _ *member, _ *source) {
+func (w *simulation) doApply(x step, a, _ *member, _ *source) {
 	if x.N%2 == 1 {
 		a = w.furthestBehind(a)
 	}
-	w.with(a, func(node *app.Node) {
+	w.goOnNode(a, func(node *app.Node) {
 		number := 1
 		if has := node.Machine().View().Config(); x.N == 1 && has != nil {
-			number = numberOf(has)
+			number = configNumber(has)
 		} else if x.N%2 == 0 {
 			number = int(w.versions.Add(1))
 		}
@@ -201,14 +201,14 @@ func (w *world) doApply(x step, a, _ *member, _ *source) {
 		w.mu.Lock()
 		newest := w.appliedRev
 		w.mu.Unlock()
-		answer := a.request(node, http.MethodPost, adminPath+"/config", string(body))
+		resp := a.request(node, http.MethodPost, adminPath+"/config", string(body))
 		var got struct{ Rev uint64 }
-		_ = json.Unmarshal(answer.Body.Bytes(), &got)
-		if answer.Code != http.StatusOK {
-			w.note("%s does not apply v%d: %d", a.name, number, answer.Code)
+		_ = json.Unmarshal(resp.Body.Bytes(), &got)
+		if resp.Code != http.StatusOK {
+			w.logf("%s does not apply v%d: %d", a.name, number, resp.Code)
 			return
 		}
-		w.happened("config apply", "%s has applied v%d as revision %d", a.name, number, got.Rev)
+		w.countFault("config apply", "%s has applied v%d as revision %d", a.name, number, got.Rev)
 		w.checkApplied(a, number, got.Rev, newest)
 	})
 }
@@ -229,25 +229,25 @@ func (c *checker) checkApplied(m *member, number int, rev, newest uint64) {
 
 // doRestore saves a backup on A, which then creates a silence and applies a configuration. After
 // (N+1)*2 s, B restores the backup, which undoes both.
-func (w *world) doRestore(x step, a, b *member, s *source) {
-	w.with(a, func(node *app.Node) {
+func (w *simulation) doRestore(x step, a, b *member, s *source) {
+	w.goOnNode(a, func(node *app.Node) {
 		saved := a.request(node, http.MethodGet, adminPath+"/snapshot", "")
-		w.note("%s saves a backup: %d", a.name, saved.Code)
+		w.logf("%s saves a backup: %d", a.name, saved.Code)
 		if saved.Code != http.StatusOK {
 			return
 		}
 		w.doSilence(x, a, b, s)
 		w.doApply(step{}, a, b, s)
 		time.Sleep(time.Duration(x.N+1) * 2 * time.Second)
-		w.with(b, func(node *app.Node) {
+		w.goOnNode(b, func(node *app.Node) {
 			w.countRestore(+1)
-			answer := b.request(node, http.MethodPost, adminPath+"/snapshot/restore", saved.Body.String())
+			resp := b.request(node, http.MethodPost, adminPath+"/snapshot/restore", saved.Body.String())
 			w.countRestore(-1)
-			if answer.Code != http.StatusOK {
-				w.note("%s does not restore the backup: %d %s", b.name, answer.Code, answer.Body)
+			if resp.Code != http.StatusOK {
+				w.logf("%s does not restore the backup: %d %s", b.name, resp.Code, resp.Body)
 				return
 			}
-			w.happened("restore", "%s has restored the backup", b.name)
+			w.countFault("restore", "%s has restored the backup", b.name)
 		})
 	})
 }
@@ -267,11 +267,11 @@ func (c *checker) mayBeUndone(s *silenceRecord) bool {
 }
 
 // silence asks a node to silence an alert, and reports whether it did.
-func (w *world) silence(m *member, node *app.Node, alert string) bool {
+func (w *simulation) silence(m *member, node *app.Node, alert string) bool {
 	now := time.Now()
 	body := fmt.Sprintf(`{"matchers":[{"name":"alertname","value":%q,"isRegex":false}],"startsAt":%q,"endsAt":%q,"createdBy":"sim","comment":"sim"}`,
 		alert, now.Add(-2*time.Hour).Format(time.RFC3339Nano), now.Add(48*time.Hour).Format(time.RFC3339Nano))
-	answer := m.request(node, http.MethodPost, "/api/v2/silences", body)
-	w.silenced(m, node, alert, now, answer.Code, answer.Body.Bytes())
-	return answer.Code == http.StatusOK
+	resp := m.request(node, http.MethodPost, "/api/v2/silences", body)
+	w.recordSilence(m, node, alert, now, resp.Code, resp.Body.Bytes())
+	return resp.Code == http.StatusOK
 }

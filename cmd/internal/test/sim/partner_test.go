@@ -21,7 +21,7 @@ const (
 
 // newPartners starts the clusters eu and us, each the home of two alerts. The clocks of us are
 // ahead by skew. more holds extra lines for tocsin.yml.
-func newPartners(g *globe, size int, skew time.Duration, more ...string) (eu, us *site) {
+func newPartners(g *multiSite, size int, skew time.Duration, more ...string) (eu, us *site) {
 	eu, us = g.newSite("eu", size), g.newSite("us", size)
 	us.skew = skew
 	for i, s := range g.sites {
@@ -38,12 +38,12 @@ func newPartners(g *globe, size int, skew time.Duration, more ...string) (eu, us
 		s.machines[0].call("POST", "/api/tocsin/v1/tokens", map[string]string{"name": "partner", "role": "partner"}, &token)
 		g.sites[1-i].write("token", token.Secret)
 	}
-	g.pass(exchangeTime)
+	g.advance(exchangeTime)
 	return eu, us
 }
 
 // wantReceiverUpToDate checks that the last notification of each alert has its true state.
-func (g *globe) believesTruth(invariant string) {
+func (g *multiSite) wantReceiverUpToDate(invariant string) {
 	g.t.Helper()
 	fires := map[string]bool{}
 	for _, m := range g.sink.Accepted() {
@@ -69,47 +69,47 @@ type partnerFault struct {
 var partnerFaults = []partnerFault{
 	{"is healthy", true, func(_, _ *site) {}},
 	{"dies", true, func(s, _ *site) { s.killAll() }},
-	{"loses a node", true, func(s, _ *site) { oneOf(s.globe, s.machines).kill() }},
+	{"loses a node", true, func(s, _ *site) { oneOf(s.multiSite, s.machines).kill() }},
 	{"does not reach the receiver", true, func(s, _ *site) { s.cutTo(sinkIP) }},
-	{"gets no alerts", false, func(s, _ *site) { s.unfed = true }},
+	{"gets no alerts", false, func(s, _ *site) { s.noAlerts = true }},
 	{"loses its quorum", false, func(s, _ *site) { s.cutTo(s.ips()...) }},
-	{"reaches the partner, but is unreachable", false, func(s, _ *site) { s.walled.Store(true) }},
+	{"reaches the partner, but is unreachable", false, func(s, _ *site) { s.apiBlocked.Store(true) }},
 	{"gets no packet to the partner", false, func(s, other *site) { s.cutTo(other.ips()...) }},
 }
 
 // runRound injects a fault, changes an alert of each site, and heals the fault.
-func (g *globe) round(f partnerFault, s, other *site, duringSend bool) {
+func (g *multiSite) runRound(f partnerFault, s, other *site, duringSend bool) {
 	before := len(g.sink.Accepted())
 	if duringSend {
 		g.flip(oneOf(g, g.rules))
 		g.sink.Await(before+1, groupInterval)
 	}
-	g.note("%s %s", s.name, f.name)
+	g.logf("%s %s", s.name, f.name)
 	f.do(s, other)
-	g.pass(g.upTo(2 * groupInterval))
+	g.advance(g.upTo(2 * groupInterval))
 	for _, r := range []*rule{oneOf(g, g.rules[:2]), oneOf(g, g.rules[2:])} {
 		// A cluster that gets no updates still considers its alerts firing.
-		if !s.unfed || !r.fires {
+		if !s.noAlerts || !r.fires {
 			g.flip(r)
 		}
 	}
-	g.pass(takeOverTime)
-	g.believesTruth("I24")
+	g.advance(takeOverTime)
+	g.wantReceiverUpToDate("I24")
 
-	g.note("heal")
+	g.logf("heal")
 	g.net.Heal()
-	s.unfed = false
-	s.walled.Store(false)
+	s.noAlerts = false
+	s.apiBlocked.Store(false)
 	s.startAll()
-	g.pass(takeOverTime)
-	g.believesTruth("I24")
+	g.advance(takeOverTime)
+	g.wantReceiverUpToDate("I24")
 	if sent := len(g.sink.Accepted()) - before; f.once && !duringSend && sent != 2 {
 		g.violate("I24: %d messages about two changes", sent)
 	}
 }
 
 // wantQuiescence checks that the clusters do not echo each other's changes (I18).
-func (g *globe) staysQuiet() {
+func (g *multiSite) wantQuiescence() {
 	g.t.Helper()
 	index := func() (sum uint64) {
 		for _, s := range g.sites {
@@ -122,7 +122,7 @@ func (g *globe) staysQuiet() {
 		return sum
 	}
 	before := index()
-	if g.pass(exchangeTime); index() != before {
+	if g.advance(exchangeTime); index() != before {
 		g.violate("I18: the state changes while nothing happens")
 	}
 }
@@ -130,93 +130,93 @@ func (g *globe) staysQuiet() {
 // TestPartners checks I24. Each seed runs half of the faults, so two consecutive seeds run all.
 func TestPartners(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, func(g *globe) {
+	eachSeed(t, func(g *multiSite) {
 		newPartners(g, 3, oneOf(g, []time.Duration{0, 0, time.Hour, -time.Hour}))
 		for _, n := range g.rng.Perm(len(partnerFaults) / 2) {
 			i := g.rng.IntN(2)
-			g.round(partnerFaults[2*n+int(g.seed%2)], g.sites[i], g.sites[1-i], g.rng.IntN(3) == 0)
+			g.runRound(partnerFaults[2*n+int(g.seed%2)], g.sites[i], g.sites[1-i], g.rng.IntN(3) == 0)
 		}
-		g.staysQuiet()
+		g.wantQuiescence()
 	})
 }
 
 // The home cluster dies before it can report its last message, and the alert changes back.
 func TestPartnerDiesWithUnreportedMessage(t *testing.T) {
-	onGlobe(t, 1, func(g *globe) {
+	runMultiSite(t, 1, func(g *multiSite) {
 		eu, _ := newPartners(g, 1, 0)
 		for range 2 { // the last message is "firing", then "resolved"
-			eu.walled.Store(true)
+			eu.apiBlocked.Store(true)
 			g.flip(g.rules[0])
-			g.pass(groupInterval + time.Second)
-			g.believesTruth("I1")
+			g.advance(groupInterval + time.Second)
+			g.wantReceiverUpToDate("I1")
 			eu.killAll()
 			g.flip(g.rules[0])
-			g.pass(takeOverTime)
-			g.believesTruth("I24")
+			g.advance(takeOverTime)
+			g.wantReceiverUpToDate("I24")
 
-			eu.walled.Store(false)
+			eu.apiBlocked.Store(false)
 			eu.startAll()
 			g.flip(g.rules[0])
-			g.pass(takeOverTime)
+			g.advance(takeOverTime)
 		}
 	})
 }
 
 // While a cluster is down, one of its alerts resolves and another fires again.
 func TestPartnerComesBackWithOldAlerts(t *testing.T) {
-	onGlobe(t, 1, func(g *globe) {
+	runMultiSite(t, 1, func(g *multiSite) {
 		eu, _ := newPartners(g, 1, 0)
 		flip := func(rules ...*rule) {
 			for _, r := range rules {
 				g.flip(r)
 			}
-			g.pass(takeOverTime)
+			g.advance(takeOverTime)
 		}
 		flip(g.rules[:2]...)
 		flip(g.rules[1])
 		eu.killAll()
 		flip(g.rules[:2]...)
 		before := len(g.sink.Accepted())
-		eu.unfed = true
+		eu.noAlerts = true
 		eu.startAll()
-		if g.pass(takeOverTime); !eu.fires(g.rules[0]) || len(g.sink.Accepted()) != before {
+		if g.advance(takeOverTime); !eu.fires(g.rules[0]) || len(g.sink.Accepted()) != before {
 			g.violate("I17: want the old alerts in eu, and no message about them")
 		}
 	})
 }
 
 func TestPartnersShareSilences(t *testing.T) {
-	onGlobe(t, 1, func(g *globe) {
+	runMultiSite(t, 1, func(g *multiSite) {
 		eu, us := newPartners(g, 1, 0)
 		id := eu.machines[0].silence("eu1")
-		g.pass(2 * time.Second)
+		g.advance(2 * time.Second)
 		eu.killAll()
 		g.flip(g.rules[0])
-		if g.pass(takeOverTime); len(g.sink.Accepted()) > 0 {
+		if g.advance(takeOverTime); len(g.sink.Accepted()) > 0 {
 			g.violate("a silence was lost with its cluster")
 		}
 		us.machines[0].call("DELETE", "/api/v2/silence/"+id, nil, nil)
-		g.pass(groupInterval)
-		g.believesTruth("I24")
+		g.advance(groupInterval)
+		g.wantReceiverUpToDate("I24")
 		eu.startAll()
-		g.pass(takeOverTime)
+		g.advance(takeOverTime)
 		for _, s := range g.sites {
 			var got testkit.APISilence
 			if s.machines[0].call("GET", "/api/v2/silence/"+id, nil, &got); got.Status.State != "expired" {
 				g.violate("the silence is %s in %s", got.Status.State, s.name)
 			}
 		}
-		g.staysQuiet()
+		g.wantQuiescence()
 	})
 }
 
 // An acknowledgment applies in both clusters, and either can end it.
 func TestPartnersShareAcks(t *testing.T) {
-	onGlobe(t, 1, func(g *globe) {
+	runMultiSite(t, 1, func(g *multiSite) {
 		eu, _ := newPartners(g, 1, 0)
 		g.flip(g.rules[0])
 		want := func(n int) {
-			g.pass(exchangeTime)
+			g.advance(exchangeTime)
 			for _, s := range g.sites {
 				var got struct{ Acks []any }
 				s.machines[0].call("GET", "/api/tocsin/v1/acks", nil, &got)
@@ -224,7 +224,7 @@ func TestPartnersShareAcks(t *testing.T) {
 					g.violate("%s has %v and %d receipts, want %d", s.name, got.Acks, receipts, n)
 				}
 			}
-			g.staysQuiet()
+			g.wantQuiescence()
 		}
 		for _, ends := range g.sites {
 			var ack struct{ ID string }
@@ -238,10 +238,10 @@ func TestPartnersShareAcks(t *testing.T) {
 
 // Only the home cluster escalates. Each cluster pings, and never for the other.
 func TestPartnersEscalateOnceAndBothPing(t *testing.T) {
-	onGlobe(t, 1, func(g *globe) {
+	runMultiSite(t, 1, func(g *multiSite) {
 		newPartners(g, 1, 0, "receivers: {team: {escalate: [{after: 20s, to: leads}]}}", "pings: [{receiver: snitch, every: 10s}]")
 		g.flip(g.rules[0])
-		g.pass(time.Minute)
+		g.advance(time.Minute)
 		got := map[string]int{}
 		for _, a := range g.sink.Accepted() {
 			got[strings.TrimPrefix(a.Message.ExternalURL, "http://")+" "+a.Message.Receiver]++

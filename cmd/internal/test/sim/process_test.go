@@ -30,7 +30,7 @@ type process struct {
 
 func (m *member) newProcess() *process {
 	p := &process{m: m, ended: make(chan struct{})}
-	p.storage.open(m.w.s.has(opPowerCut))
+	p.storage.init(m.w.schedule.has(opPowerCut))
 	p.disk = p.beforeDisk
 	return p
 }

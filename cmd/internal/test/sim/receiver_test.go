@@ -17,26 +17,26 @@ import (
 // receiver is a webhook server on the simulated network. It records notifications and responds
 // according to its mode.
 type receiver struct {
-	w      *world
+	w      *simulation
 	name   string
 	ip     string
 	server *http.Server
 
-	mu   sync.Mutex // guards the rest
-	mode mode
-	got  []receipt
+	mu       sync.Mutex // guards the rest
+	mode     responseMode
+	receipts []receipt
 	// beliefs holds the last notified state of each alert.
-	believes map[string]belief
+	beliefs map[string]belief
 	// trap, if set, gets the sender of the next accepted notification, which gets no response.
 	trap chan *member
 	// inFlight holds the requests that are being handled.
-	open map[*request]struct{}
+	inFlight map[*request]struct{}
 	// refused has the sender and delivery ID of each request that got an error status.
 	refused map[string]bool
 }
 
 // responseMode determines how a receiver responds.
-type mode struct {
+type responseMode struct {
 	status     int // if not 0, reject with this status
 	retryAfter int // seconds
 	drop       bool
@@ -65,9 +65,9 @@ type receipt struct {
 	version  int
 	degraded bool
 	// noCluster is set if the sender was not in a cluster yet, and so knew of no peers.
-	waits  bool
-	reason string
-	states []told
+	noCluster bool
+	reason    string
+	states    []alertState
 	// novel is set if the notification had new information for the receiver.
 	novel bool
 	// late is set if the response is dropped, or comes too late for other senders to wait for it.
@@ -75,16 +75,16 @@ type receipt struct {
 	// retry is set if the receiver has rejected the same notification from the same node before.
 	retry bool
 	// unconfirmed is set if the sender was killed before the response.
-	unanswered bool
+	unconfirmed bool
 	// unmerged is set if the sender had an unmerged overlay for the key, or a merge had put in
 	// doubt whether the receiver knows that one of the alerts is resolved.
-	apart bool
+	unmerged bool
 	// claim is the sender's claim according to its own ledger, or nil.
 	claim *model.Claim
 }
 
 // alertState is one alert in a notification.
-type told struct {
+type alertState struct {
 	alert  string
 	firing bool
 	seq    int
@@ -99,8 +99,8 @@ type request struct {
 	token model.Token
 }
 
-func (w *world) newReceiver(name, ip string) *receiver {
-	r := &receiver{w: w, name: name, ip: ip, believes: make(map[string]belief), open: make(map[*request]struct{}), refused: make(map[string]bool)}
+func (w *simulation) newReceiver(name, ip string) *receiver {
+	r := &receiver{w: w, name: name, ip: ip, beliefs: make(map[string]belief), inFlight: make(map[*request]struct{}), refused: make(map[string]bool)}
 	listener, err := w.net.Host(ip).Listen(80)
 	if err != nil {
 		panic(err)
@@ -113,7 +113,7 @@ func (w *world) newReceiver(name, ip string) *receiver {
 
 func (r *receiver) close() { r.server.Close() }
 
-func (r *receiver) set(m mode) {
+func (r *receiver) set(m responseMode) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mode = m
@@ -133,7 +133,7 @@ type message struct {
 }
 
 // ServeHTTP handles a notification.
-func (r *receiver) ServeHTTP(answer http.ResponseWriter, q *http.Request) {
+func (r *receiver) ServeHTTP(resp http.ResponseWriter, q *http.Request) {
 	rec, ok := r.read(q)
 	if !ok {
 		return
@@ -150,23 +150,23 @@ func (r *receiver) ServeHTTP(answer http.ResponseWriter, q *http.Request) {
 	attempt := rec.from.name + " " + rec.id
 	rec.retry = r.refused[attempt]
 	r.refused[attempt] = rec.retry || m.status != 0
-	r.open[x] = struct{}{}
+	r.inFlight[x] = struct{}{}
 	r.mu.Unlock()
 	defer func() {
 		r.mu.Lock()
-		delete(r.open, x)
+		delete(r.inFlight, x)
 		r.mu.Unlock()
 	}()
 	if m.status != 0 {
-		r.w.note("%s refuses %s of %s with %d", r.name, rec.id, rec.from.name, m.status)
+		r.w.logf("%s refuses %s of %s with %d", r.name, rec.id, rec.from.name, m.status)
 		if m.retryAfter > 0 {
-			answer.Header().Set("Retry-After", strconv.Itoa(m.retryAfter))
+			resp.Header().Set("Retry-After", strconv.Itoa(m.retryAfter))
 		}
-		answer.WriteHeader(m.status)
+		resp.WriteHeader(m.status)
 		return
 	}
-	if !pause(q, m.before) {
-		r.w.note("%s: %s of %s was abandoned", r.name, rec.id, rec.from.name)
+	if !sleepUnlessCanceled(q, m.before) {
+		r.w.logf("%s: %s of %s was abandoned", r.name, rec.id, rec.from.name)
 		return
 	}
 	rec.late = m.drop || m.before+m.after > peerTimeout-time.Second
@@ -174,21 +174,21 @@ func (r *receiver) ServeHTTP(answer http.ResponseWriter, q *http.Request) {
 	trap := r.trap
 	r.trap = nil
 	r.mu.Unlock()
-	rec.unanswered = trap != nil
-	r.take(rec)
+	rec.unconfirmed = trap != nil
+	r.accept(rec)
 	if trap != nil {
 		trap <- rec.from
-		pause(q, time.Minute)
+		sleepUnlessCanceled(q, time.Minute)
 		return
 	}
 	if m.drop {
 		panic(http.ErrAbortHandler)
 	}
-	pause(q, m.after)
+	sleepUnlessCanceled(q, m.after)
 }
 
 // sleepUnlessCanceled waits for d. It returns false if the client disconnects first.
-func pause(q *http.Request, d time.Duration) bool {
+func sleepUnlessCanceled(q *http.Request, d time.Duration) bool {
 	if d <= 0 {
 		return true
 	}
@@ -222,18 +222,18 @@ func (r *receiver) read(q *http.Request) (receipt, bool) {
 	}
 	for _, a := range msg.Alerts {
 		seq, _ := strconv.Atoi(a.Annotations["seq"])
-		rec.states = append(rec.states, told{alert: a.Labels["alertname"], firing: a.Status == "firing", seq: seq})
+		rec.states = append(rec.states, alertState{alert: a.Labels["alertname"], firing: a.Status == "firing", seq: seq})
 	}
-	slices.SortFunc(rec.states, func(a, b told) int { return strings.Compare(a.alert, b.alert) })
+	slices.SortFunc(rec.states, func(a, b alertState) int { return strings.Compare(a.alert, b.alert) })
 	rec.key = model.DeliveryKey{Group: msg.GroupKey, Receiver: msg.Receiver}
-	if node, _ := rec.from.process(); node != nil {
-		rec.waits = node.Machine().View().Cluster() == ""
+	if node, _ := rec.from.runningNode(); node != nil {
+		rec.noCluster = node.Machine().View().Cluster() == ""
 		for e := range node.Machine().View().Entries() {
 			if e.Key.Group == msg.GroupKey && e.Key.Receiver == msg.Receiver {
-				rec.key, rec.apart = e.Key, len(node.Cluster().Offline.Overlays(e.Key)) > 0
+				rec.key, rec.unmerged = e.Key, len(node.Cluster().Offline.Overlays(e.Key)) > 0
 				if e.Claim != nil && e.Claim.Node == node.Cluster().ID() {
 					rec.claim = e.Claim
-					rec.apart = rec.apart || e.Doubt.About(e.Claim.Resolved) == model.CausePartition
+					rec.unmerged = rec.unmerged || e.Doubt.About(e.Claim.Resolved) == model.CausePartition
 				}
 			}
 		}
@@ -242,37 +242,37 @@ func (r *receiver) read(q *http.Request) (receipt, bool) {
 }
 
 // accept records a notification and updates the receiver's beliefs.
-func (r *receiver) take(rec receipt) {
+func (r *receiver) accept(rec receipt) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rec.at = time.Now()
 	for _, s := range rec.states {
-		b, known := r.believes[s.alert]
+		b, known := r.beliefs[s.alert]
 		silenced, again := r.w.wasSilenced(s.alert), b.seq != s.seq
-		if !known || b.firing != s.firing || silenced && again || !r.lastHas(rec, s.alert) && (again || silenced) || s.firing && r.leftOutAlone(rec, s.alert) {
+		if !known || b.firing != s.firing || silenced && again || !r.lastIncludes(rec, s.alert) && (again || silenced) || s.firing && r.omittedWhileDegraded(rec, s.alert) {
 			rec.novel = true
 		}
 		// A silence hides the end of an alert, also if that end is a timeout.
-		if silenced && s.firing && r.w.firesAnew(s.alert, b.at) {
+		if silenced && s.firing && r.w.refiredSince(s.alert, b.at) {
 			rec.novel = true
 		}
 		r.w.checkOrder(r, rec, s, b)
 	}
 	for _, s := range rec.states {
-		r.believes[s.alert] = belief{s.firing, s.seq, rec.at, rec.from, rec.degraded}
-		r.w.reports.set(s.alert, r.believes[s.alert])
+		r.beliefs[s.alert] = belief{s.firing, s.seq, rec.at, rec.from, rec.degraded}
+		r.w.beliefs.set(s.alert, r.beliefs[s.alert])
 	}
-	r.w.note("%s received %s", r.name, rec)
-	r.w.received(r, rec)
-	r.got = append(r.got, rec)
+	r.w.logf("%s received %s", r.name, rec)
+	r.w.checkReceipt(r, rec)
+	r.receipts = append(r.receipts, rec)
 }
 
 // lastIncludes reports whether the group's previous notification included the alert. The caller
 // must hold r.mu.
-func (r *receiver) lastHas(rec receipt, alert string) bool {
-	for i := len(r.got) - 1; i >= 0; i-- {
-		if r.got[i].key.Group == rec.key.Group {
-			return slices.ContainsFunc(r.got[i].states, func(s told) bool { return s.alert == alert })
+func (r *receiver) lastIncludes(rec receipt, alert string) bool {
+	for i := len(r.receipts) - 1; i >= 0; i-- {
+		if r.receipts[i].key.Group == rec.key.Group {
+			return slices.ContainsFunc(r.receipts[i].states, func(s alertState) bool { return s.alert == alert })
 		}
 	}
 	return false
@@ -284,17 +284,17 @@ func (r *receiver) lastHas(rec receipt, alert string) bool {
 // notification with it is not a duplicate. The same holds for the other side of the partition: the
 // alert was last notified without a quorum, and the next notification, from another node, omitted
 // it. The caller must hold r.mu.
-func (r *receiver) leftOutAlone(rec receipt, alert string) bool {
+func (r *receiver) omittedWhileDegraded(rec receipt, alert string) bool {
 	var leftOutBy *member
-	for _, g := range slices.Backward(r.got) {
+	for _, prev := range slices.Backward(r.receipts) {
 		switch {
-		case g.key.Group != rec.key.Group:
-		case slices.ContainsFunc(g.states, func(s told) bool { return s.alert == alert }):
-			return g.degraded && leftOutBy != nil && leftOutBy != g.from
-		case g.degraded:
+		case prev.key.Group != rec.key.Group:
+		case slices.ContainsFunc(prev.states, func(s alertState) bool { return s.alert == alert }):
+			return prev.degraded && leftOutBy != nil && leftOutBy != prev.from
+		case prev.degraded:
 			return true
 		default:
-			leftOutBy = g.from
+			leftOutBy = prev.from
 		}
 	}
 	return false

@@ -17,13 +17,13 @@ func TestRepeats(t *testing.T) {
 	differ := 0
 	for seed := *simFirst; seed < *simFirst+uint64(*simRepeats); seed++ {
 		s := scheduleOf(seed)
-		first := inChild(t, 0, s, stepFlags(0)...).transcript
+		first := runInChild(t, 0, s, stepFlags(0)...).transcript
 		for i, flags := range [][]string{nil, {"-sim.shift=3"}, {"-sim.shift=40", "-sim.log"}} {
-			again := inChild(t, 0, s, append(stepFlags(i+1), flags...)...).transcript
+			again := runInChild(t, 0, s, append(stepFlags(i+1), flags...)...).transcript
 			if len(flags) == 2 {
 				again = withoutLogs(again)
 			}
-			if a, b, at := parting(first, again); at > 0 {
+			if a, b, at := firstDifference(first, again); at > 0 {
 				differ++
 				t.Errorf("seed %d with %v: line %d is\n%s\nand was\n%s", seed, flags, at, b, a)
 				break
@@ -35,7 +35,7 @@ func TestRepeats(t *testing.T) {
 
 // firstDifference returns the first line in which two texts differ and its number, which is 0 if
 // they are equal.
-func parting(a, b string) (lineOfA, lineOfB string, number int) {
+func firstDifference(a, b string) (lineOfA, lineOfB string, number int) {
 	if a == b {
 		return "", "", 0
 	}

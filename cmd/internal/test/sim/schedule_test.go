@@ -25,7 +25,7 @@ type schedule struct {
 }
 
 // initialMembers returns the number of machines that bootstrap the cluster.
-func (s schedule) founders() int {
+func (s schedule) initialMembers() int {
 	if s.Spare {
 		return s.Nodes - 1
 	}
@@ -52,84 +52,84 @@ type step struct {
 type op string
 
 const (
-	opFire      op = "fire"       // Alert fires
-	opResolve   op = "resolve"    // Alert resolves
-	opFlap      op = "flap"       // Alert changes twice within N+1 times 300 ms
-	opMute      op = "source-off" // the source of Alert stops posting
-	opUnmute    op = "source-on"  // the source of Alert posts to all nodes again
-	opReach     op = "reach"      // the source of Alert reaches only A (N odd: A and B)
-	opSilence   op = "silence"    // node A is asked to silence Alert
-	opUnsilence op = "unsilence"  // node A is asked to expire the silence of Alert
-	opHush      op = "hush"       // Alert fires, and A is asked to silence it N*40 ms after its notification is due
-	opRecast    op = "recast"     // Alert fires, and A gets a new configuration N*40 ms after its notification is due
-	opFell      op = "fell"       // Alert changes, and its sender is killed before the response
-	opSchism    op = "schism"     // all nodes are isolated; one alert of a group fires only on A, another only on B
-	opHermit    op = "hermit"     // A is cut off from all other nodes and from all sources, for half a minute
-	opEmergency op = "emergency"  // A is cut off from all other nodes, and N+1 times 5 s later asked to silence Alert
-	opAck       op = "ack"        // Alert fires, and A is asked to acknowledge it after N/2 group_waits
-	opUnack     op = "unack"      // node A is asked to end all acknowledgments
-	opConfig    op = "config"     // node A is given a new configuration
-	opReload    op = "reload"     // node A reloads its unchanged configuration
-	opTransfer  op = "transfer"   // node A is asked to transfer leadership
-	opCut       op = "cut"        // A is cut off from all other nodes
-	opCutLeader op = "cut-leader" // the leader is cut off from all other nodes
-	opSplit     op = "split"      // the nodes up to the lower of A and B are cut off from the others
-	opPart      op = "part"       // A and B do not reach each other
-	opOneWay    op = "one-way"    // packets from A to B are dropped
-	opAlone     op = "all-alone"  // every node is cut off from every other
-	opFlutter   op = "flutter"    // A is cut off and back N+2 times, every 700 ms
-	opBlock     op = "block"      // N even: gossip between A and B is blocked; N odd: everything else is
-	opLoss      op = "loss"       // (N+1)*15% of the packets between A and B are lost
-	opDelay     op = "delay"      // traffic between A and B is delayed by (N+1)*60 ms each way
-	opUnreach   op = "unreach"    // A does not reach the receivers
-	opHeal      op = "heal"       // all network faults end
-	opPause     op = "pause"      // A is paused for (N+1)*4 s
-	opStall     op = "stall"      // one goroutine of A or the leader stalls at a random line for stallTimes[N]
-	opSuspend   op = "suspend"    // like opStall, but the whole process stalls
-	opLateConn  op = "late-conn"  // one connection from A to B delivers nothing for lateTimes[N]
-	opDiskSlow  op = "disk-slow"  // each sync of A takes syncTimes[N]
-	opDiskHang  op = "disk-hang"  // no write or sync of A returns
-	opDiskFail  op = "disk-fail"  // all writes and syncs of A fail
-	opDiskWell  op = "disk-ok"    // all disk faults end
-	opPowerCut  op = "power-cut"  // A is killed and loses unsynced writes (N=3: all nodes)
-	opJoin      op = "join"       // the spare machine is started
-	opLeave     op = "leave"      // A is asked to leave the cluster
-	opRemove    op = "remove"     // B is asked to remove A from the cluster
-	opAbsent    op = "absent"     // A is cut off (N odd: killed), and misses so much that it needs a snapshot
-	opApply     op = "apply"      // A is asked to apply a new configuration (N odd: an earlier one)
-	opRestore   op = "restore"    // A saves a backup, and B restores it N+1 times 2 s later
-	opCrash     op = "crash"      // A is killed
-	opKillAll   op = "kill-all"   // every node is killed
-	opStart     op = "start"      // A is started, if it was killed
-	opStop      op = "stop"       // A is shut down gracefully
-	opWipe      op = "wipe"       // A is killed and loses its data directory, at most once per run
-	opClock     op = "clock"      // A's clock is set: N=0 right, 1 an hour ahead, 2 an hour behind, 3 two minutes ahead
-	opRefuse    op = "answer-500" // the receivers respond with 500
-	opBusy      op = "answer-429" // the receivers respond with 429 and a Retry-After of N+1 seconds
-	opNoAnswer  op = "no-answer"  // the receivers accept notifications and close the connection without a response
-	opSlow      op = "slow"       // the receivers wait N+1 seconds before they accept a notification
-	opLate      op = "late"       // the receivers accept at once and respond after (N+1)*3 seconds
-	opWell      op = "answer-ok"  // all receiver faults end
-	opFound     op = "found"      // not a step: selects a New schedule
-	opFoundCut  op = "found-cut"  // like opBootstrap, with the faults of drawCutBootstrap
-	opPromised  op = "promised"   // wait up to 15 s until a node has promised to join a bootstrap
+	opFire         op = "fire"       // Alert fires
+	opResolve      op = "resolve"    // Alert resolves
+	opFlap         op = "flap"       // Alert changes twice within N+1 times 300 ms
+	opSourceOff    op = "source-off" // the source of Alert stops posting
+	opSourceOn     op = "source-on"  // the source of Alert posts to all nodes again
+	opReach        op = "reach"      // the source of Alert reaches only A (N odd: A and B)
+	opSilence      op = "silence"    // node A is asked to silence Alert
+	opUnsilence    op = "unsilence"  // node A is asked to expire the silence of Alert
+	opSilenceRace  op = "hush"       // Alert fires, and A is asked to silence it N*40 ms after its notification is due
+	opConfigRace   op = "recast"     // Alert fires, and A gets a new configuration N*40 ms after its notification is due
+	opKillSender   op = "fell"       // Alert changes, and its sender is killed before the response
+	opSplitBrain   op = "schism"     // all nodes are isolated; one alert of a group fires only on A, another only on B
+	opIsolate      op = "hermit"     // A is cut off from all other nodes and from all sources, for half a minute
+	opEmergency    op = "emergency"  // A is cut off from all other nodes, and N+1 times 5 s later asked to silence Alert
+	opAck          op = "ack"        // Alert fires, and A is asked to acknowledge it after N/2 group_waits
+	opUnack        op = "unack"      // node A is asked to end all acknowledgments
+	opConfig       op = "config"     // node A is given a new configuration
+	opReload       op = "reload"     // node A reloads its unchanged configuration
+	opTransfer     op = "transfer"   // node A is asked to transfer leadership
+	opCut          op = "cut"        // A is cut off from all other nodes
+	opCutLeader    op = "cut-leader" // the leader is cut off from all other nodes
+	opSplit        op = "split"      // the nodes up to the lower of A and B are cut off from the others
+	opPart         op = "part"       // A and B do not reach each other
+	opOneWay       op = "one-way"    // packets from A to B are dropped
+	opAlone        op = "all-alone"  // every node is cut off from every other
+	opFlapLink     op = "flutter"    // A is cut off and back N+2 times, every 700 ms
+	opBlock        op = "block"      // N even: gossip between A and B is blocked; N odd: everything else is
+	opLoss         op = "loss"       // (N+1)*15% of the packets between A and B are lost
+	opDelay        op = "delay"      // traffic between A and B is delayed by (N+1)*60 ms each way
+	opUnreach      op = "unreach"    // A does not reach the receivers
+	opHeal         op = "heal"       // all network faults end
+	opPause        op = "pause"      // A is paused for (N+1)*4 s
+	opStall        op = "stall"      // one goroutine of A or the leader stalls at a random line for stallTimes[N]
+	opSuspend      op = "suspend"    // like opStall, but the whole process stalls
+	opLateConn     op = "late-conn"  // one connection from A to B delivers nothing for lateTimes[N]
+	opDiskSlow     op = "disk-slow"  // each sync of A takes syncTimes[N]
+	opDiskHang     op = "disk-hang"  // no write or sync of A returns
+	opDiskFail     op = "disk-fail"  // all writes and syncs of A fail
+	opDiskOK       op = "disk-ok"    // all disk faults end
+	opPowerCut     op = "power-cut"  // A is killed and loses unsynced writes (N=3: all nodes)
+	opJoin         op = "join"       // the spare machine is started
+	opLeave        op = "leave"      // A is asked to leave the cluster
+	opRemove       op = "remove"     // B is asked to remove A from the cluster
+	opAbsent       op = "absent"     // A is cut off (N odd: killed), and misses so much that it needs a snapshot
+	opApply        op = "apply"      // A is asked to apply a new configuration (N odd: an earlier one)
+	opRestore      op = "restore"    // A saves a backup, and B restores it N+1 times 2 s later
+	opCrash        op = "crash"      // A is killed
+	opKillAll      op = "kill-all"   // every node is killed
+	opStart        op = "start"      // A is started, if it was killed
+	opStop         op = "stop"       // A is shut down gracefully
+	opWipe         op = "wipe"       // A is killed and loses its data directory, at most once per run
+	opClock        op = "clock"      // A's clock is set: N=0 right, 1 an hour ahead, 2 an hour behind, 3 two minutes ahead
+	opRefuse       op = "answer-500" // the receivers respond with 500
+	opBusy         op = "answer-429" // the receivers respond with 429 and a Retry-After of N+1 seconds
+	opNoResponse   op = "no-answer"  // the receivers accept notifications and close the connection without a response
+	opSlow         op = "slow"       // the receivers wait N+1 seconds before they accept a notification
+	opLate         op = "late"       // the receivers accept at once and respond after (N+1)*3 seconds
+	opReceiversOK  op = "answer-ok"  // all receiver faults end
+	opBootstrap    op = "found"      // not a step: selects a New schedule
+	opBootstrapCut op = "found-cut"  // like opBootstrap, with the faults of drawCutBootstrap
+	opPromised     op = "promised"   // wait up to 15 s until a node has promised to join a bootstrap
 )
 
 // faults are the ops from which a schedule picks a few. Runs with few kinds of faults reach states
 // that runs with all kinds rarely do.
 var faults = []op{
-	opFlap, opMute, opReach, opSilence, opHush, opRecast, opConfig, opReload, opTransfer, opCut, opCutLeader, opSplit, opPart, opOneWay, opAlone, opFlutter,
-	opFound, opBlock, opLoss, opDelay, opUnreach, opPause, opCrash, opKillAll, opStop, opWipe, opClock, opRefuse, opBusy, opNoAnswer, opSlow, opLate,
+	opFlap, opSourceOff, opReach, opSilence, opSilenceRace, opConfigRace, opConfig, opReload, opTransfer, opCut, opCutLeader, opSplit, opPart, opOneWay, opAlone, opFlapLink,
+	opBootstrap, opBlock, opLoss, opDelay, opUnreach, opPause, opCrash, opKillAll, opStop, opWipe, opClock, opRefuse, opBusy, opNoResponse, opSlow, opLate,
 	opStall, opSuspend, opLateConn, opDiskSlow, opDiskHang, opDiskFail, opPowerCut, opJoin, opLeave, opRemove, opAbsent, opApply, opRestore,
-	opFell, opSchism, opHermit, opEmergency, opAck, opFoundCut,
+	opKillSender, opSplitBrain, opIsolate, opEmergency, opAck, opBootstrapCut,
 }
 
 // undo maps a fault to the op that ends it. A schedule that picks the fault also gets that op.
 var undo = map[op]op{
-	opMute: opUnmute, opReach: opUnmute, opSilence: opUnsilence, opHush: opUnsilence, opCut: opHeal, opCutLeader: opHeal, opSplit: opHeal, opPart: opHeal, opOneWay: opHeal,
-	opAlone: opHeal, opBlock: opHeal, opLoss: opHeal, opDelay: opHeal, opUnreach: opHeal, opCrash: opStart, opFell: opStart, opSchism: opHeal, opHermit: opHeal, opEmergency: opHeal, opAck: opUnack,
-	opKillAll: opStart, opStop: opStart, opWipe: opStart, opRefuse: opWell, opBusy: opWell, opNoAnswer: opWell, opSlow: opWell, opLate: opWell,
-	opDiskSlow: opDiskWell, opDiskHang: opDiskWell, opDiskFail: opDiskWell, opPowerCut: opStart, opLeave: opStart, opRemove: opStart, opAbsent: opHeal,
+	opSourceOff: opSourceOn, opReach: opSourceOn, opSilence: opUnsilence, opSilenceRace: opUnsilence, opCut: opHeal, opCutLeader: opHeal, opSplit: opHeal, opPart: opHeal, opOneWay: opHeal,
+	opAlone: opHeal, opBlock: opHeal, opLoss: opHeal, opDelay: opHeal, opUnreach: opHeal, opCrash: opStart, opKillSender: opStart, opSplitBrain: opHeal, opIsolate: opHeal, opEmergency: opHeal, opAck: opUnack,
+	opKillAll: opStart, opStop: opStart, opWipe: opStart, opRefuse: opReceiversOK, opBusy: opReceiversOK, opNoResponse: opReceiversOK, opSlow: opReceiversOK, opLate: opReceiversOK,
+	opDiskSlow: opDiskOK, opDiskHang: opDiskOK, opDiskFail: opDiskOK, opPowerCut: opStart, opLeave: opStart, opRemove: opStart, opAbsent: opHeal,
 }
 
 // drawSchedule draws a schedule from some of the given faults. If nodes is 0, it also draws the
@@ -139,13 +139,13 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 	if nodes == 0 {
 		s.Nodes = []int{3, 3, 3, 3, 3, 3, 4, 5}[draw(t, 8)]
 	}
-	menu, first := []op{opFire, opResolve}, drawFounding
+	menu, first := []op{opFire, opResolve}, drawBootstrap
 	for range 1 + draw(t, 4) {
 		f := faults[draw(t, len(faults))]
-		if f == opFoundCut {
-			first = drawCutFounding
+		if f == opBootstrapCut {
+			first = drawCutBootstrap
 		}
-		if f == opFound || f == opFoundCut {
+		if f == opBootstrap || f == opBootstrapCut {
 			s.New, f = true, opCrash
 		}
 		menu = append(menu, f, f)
@@ -160,7 +160,7 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 	}
 	for range 5 + draw(t, 12) {
 		s.Steps = append(s.Steps, step{
-			After: time.Duration(pauses[draw(t, len(pauses))]) * time.Millisecond,
+			After: time.Duration(stepDelays[draw(t, len(stepDelays))]) * time.Millisecond,
 			Op:    menu[draw(t, len(menu))],
 			A:     draw(t, s.Nodes), B: draw(t, s.Nodes), Alert: draw(t, len(alertNames)), N: draw(t, 4),
 		})
@@ -170,29 +170,29 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 
 // drawBootstrap draws the first steps for machines with empty disks. An alert fires from the first
 // second, some machines start late, and some are killed during the bootstrap.
-func drawFounding(t *rapid.T, nodes int) []step {
+func drawBootstrap(t *rapid.T, nodes int) []step {
 	after := func(of []int) time.Duration { return time.Duration(of[draw(t, len(of))]) * time.Millisecond }
 	steps := []step{{Op: opFire, Alert: draw(t, len(alertNames))}}
 	first, late := draw(t, nodes), draw(t, 3) // late is the number of nodes that start late
 	for i := range nodes - late {
-		steps = append(steps, step{After: after(pauses[:6]), Op: opStart, A: (first + i) % nodes, N: draw(t, 4)})
+		steps = append(steps, step{After: after(stepDelays[:6]), Op: opStart, A: (first + i) % nodes, N: draw(t, 4)})
 	}
 	for range draw(t, 4) {
 		a := draw(t, nodes)
 		steps = append(steps,
 			step{Op: opPromised},
-			step{After: after(moments), Op: []op{opCrash, opCrash, opWipe}[draw(t, 3)], A: a},
-			step{After: after(absences), Op: opStart, A: a})
+			step{After: after(killDelays), Op: []op{opCrash, opCrash, opWipe}[draw(t, 3)], A: a},
+			step{After: after(downtimes), Op: opStart, A: a})
 	}
 	for i := range late {
-		steps = append(steps, step{After: after(pauses), Op: opStart, A: (first + nodes - late + i) % nodes, N: draw(t, 4)})
+		steps = append(steps, step{After: after(stepDelays), Op: opStart, A: (first + nodes - late + i) % nodes, N: draw(t, 4)})
 	}
 	return steps
 }
 
 // drawCutBootstrap draws a bootstrap whose faults outlast bootstrapTime. Links are broken from the
 // start, and a failed initial member may stay down while a late machine starts.
-func drawCutFounding(t *rapid.T, nodes int) []step {
+func drawCutBootstrap(t *rapid.T, nodes int) []step {
 	steps := []step{{Op: opFire, Alert: draw(t, len(alertNames))}}
 	for range draw(t, nodes) {
 		steps = append(steps, step{Op: []op{opOneWay, opPart, opLoss, opDelay}[draw(t, 4)], A: draw(t, nodes), B: draw(t, nodes), N: draw(t, 4)})
@@ -201,27 +201,27 @@ func drawCutFounding(t *rapid.T, nodes int) []step {
 	for i := range early {
 		steps = append(steps, step{Op: opStart, A: i, N: draw(t, 4)})
 	}
-	moment := time.Duration(moments[draw(t, len(moments))]) * time.Millisecond
+	moment := time.Duration(killDelays[draw(t, len(killDelays))]) * time.Millisecond
 	return append(steps,
 		step{Op: opPromised},
 		step{After: moment, Op: []op{opCrash, opWipe, opCut, opOneWay}[draw(t, 4)], A: draw(t, early), B: draw(t, nodes)},
 		step{After: time.Second, Op: opStart, A: draw(t, nodes)},
-		step{After: foundTime + joinTime, Op: opResolve})
+		step{After: bootstrapTime + joinTime, Op: opResolve})
 }
 
 // killDelays are the milliseconds from the first promise until a node is killed. They cover a
 // bootstrap message by message (see bootstrapLatency).
-var moments = []int{0, 0, 20, 40, 60, 80, 100, 120, 140, 160, 180, 200, 250, 300, 400, 500, 700, 1000}
+var killDelays = []int{0, 0, 20, 40, 60, 80, 100, 120, 140, 160, 180, 200, 250, 300, 400, 500, 700, 1000}
 
 // downtimes are the milliseconds for which an initial member is down. Its peers wait up to ten
 // seconds for it, and keep a promise for twenty.
-var absences = []int{0, 60, 1000, 3000, 7000, 12000, 25000, 60000}
+var downtimes = []int{0, 60, 1000, 3000, 7000, 12000, 25000, 60000}
 
 // draw returns a roughly uniform number in [0, n). Rapid's own integers favor small values, but the
 // first element of these lists is no simpler than the others.
 func draw(t *rapid.T, n int) int {
 	v := 0
-	for bound := 1; bound < 4*n; bound *= 2 {
+	for limit := 1; limit < 4*n; limit *= 2 {
 		v *= 2
 		if rapid.Bool().Draw(t, "bit") {
 			v++
@@ -231,7 +231,7 @@ func draw(t *rapid.T, n int) int {
 }
 
 // stepDelays are the milliseconds between steps. Most are close to Tocsin's own timers.
-var pauses = []int{0, 10, 60, 300, 700, 1000, 1500, 2100, 3000, 4200, 5000, 5600, 7000, 10400, 16000}
+var stepDelays = []int{0, 10, 60, 300, 700, 1000, 1500, 2100, 3000, 4200, 5000, 5600, 7000, 10400, 16000}
 
 func (s schedule) String() string {
 	var b strings.Builder
@@ -261,7 +261,7 @@ func (s schedule) GoString() string {
 
 // shrink removes as many steps as it can while the schedule still fails, within the given number of
 // tries.
-func (s schedule) smaller(fails func(schedule) bool, tries int) schedule {
+func (s schedule) shrink(fails func(schedule) bool, tries int) schedule {
 	for size := (len(s.Steps) + 1) / 2; size > 0; {
 		shrunk := false
 		for at := 0; at < len(s.Steps) && tries > 0; tries-- {
@@ -298,7 +298,7 @@ func TestEveryFaultIsDrawn(t *testing.T) {
 			drawn[x.Op] = true
 		}
 	}
-	for what := range new(world).steps() {
+	for what := range new(simulation).actions() {
 		if !drawn[what] {
 			t.Errorf("no schedule has %q", what)
 		}

@@ -32,7 +32,7 @@ var (
 )
 
 // sourceDir is the directory in which the tests were started.
-var tree string
+var sourceDir string
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -50,10 +50,10 @@ func TestMain(m *testing.M) {
 		runtime.GOMAXPROCS(2*runtime.NumCPU() + 4**simProcs)
 	}
 	var err error
-	if tree, err = os.Getwd(); err != nil {
+	if sourceDir, err = os.Getwd(); err != nil {
 		panic(err)
 	}
-	dir, err := os.MkdirTemp(inMemory(), "sim")
+	dir, err := os.MkdirTemp(tmpfsDir(), "sim")
 	if err == nil {
 		err = os.Chdir(dir)
 	}
@@ -67,7 +67,7 @@ func TestMain(m *testing.M) {
 
 // tmpfsDir returns an in-memory directory, or "" for the default temporary directory. The nodes
 // wait for their disks in real time.
-func inMemory() string {
+func tmpfsDir() string {
 	const folder = "/dev/shm"
 	if info, err := os.Stat(folder); err != nil || !info.IsDir() || os.Getenv("TMPDIR") != "" {
 		return ""
@@ -97,21 +97,21 @@ func menuOf(seed uint64) string {
 func TestSimulation(t *testing.T) {
 	switch {
 	case *simChild:
-		beChild(t)
+		childMain(t)
 	case *simSeed != 0:
 		replay(t, *simSeed)
 	default:
-		many(t)
+		runSeeds(t)
 	}
 }
 
 // runSeeds runs consecutive seeds and prints a summary.
-func many(t *testing.T) {
+func runSeeds(t *testing.T) {
 	if !exact {
 		fmt.Fprintln(os.Stdout, "simulation: this binary has Go's own runtime, so the seeds run without exact replay, stalls and disk faults")
 		defer debug.SetGCPercent(debug.SetGCPercent(400))
 	}
-	began, said := time.Now(), time.Now()
+	began, lastReport := time.Now(), time.Now()
 	seeds := make(chan uint64)
 	var failed, done atomic.Int64
 	var workers sync.WaitGroup
@@ -119,7 +119,7 @@ func many(t *testing.T) {
 	for worker := range *simProcs {
 		workers.Go(func() {
 			for seed := range seeds {
-				if !one(t, worker, seed, &struck) {
+				if !runSeed(t, worker, seed, &struck) {
 					failed.Add(1)
 				}
 				done.Add(1)
@@ -133,8 +133,8 @@ func many(t *testing.T) {
 		}
 		seeds <- seed
 		ran++
-		if time.Since(said) > time.Minute {
-			said = time.Now()
+		if time.Since(lastReport) > time.Minute {
+			lastReport = time.Now()
 			fmt.Fprintf(os.Stdout, "simulation: %d runs in %v, %d failed\n", done.Load(), time.Since(began).Round(time.Second), failed.Load())
 		}
 	}
@@ -178,15 +178,15 @@ func (t *tally) String() string {
 
 // runSeed runs a seed and reports whether it passed. On failure it prints the schedule and
 // transcript.
-func one(t *testing.T, worker int, seed uint64, struck *tally) bool {
+func runSeed(t *testing.T, worker int, seed uint64, struck *tally) bool {
 	s := scheduleOf(seed)
-	out := play(t, worker, s)
+	out := runSchedule(t, worker, s)
 	struck.add(out.counts)
 	out.violations = slices.DeleteFunc(out.violations, func(v violation) bool { return *simRule != "" && v.Rule != *simRule })
 	if len(out.violations) == 0 {
 		return true
 	}
-	how := fmt.Sprintf("go run ./cmd/internal/test/sim/build && bin/sim.test -test.run TestSimulation -sim.seed=%d%s -sim.log", seed, drawnBy(seed))
+	how := fmt.Sprintf("go run ./cmd/internal/test/sim/build && bin/sim.test -test.run TestSimulation -sim.seed=%d%s -sim.log", seed, scheduleFlags(seed))
 	if !exact {
 		how += " (same schedule, different interleaving)"
 	}
@@ -195,7 +195,7 @@ func one(t *testing.T, worker int, seed uint64, struck *tally) bool {
 }
 
 // scheduleFlags returns the flags that affect the schedule of a seed.
-func drawnBy(seed uint64) string {
+func scheduleFlags(seed uint64) string {
 	flags := ""
 	if *simNodes != 0 {
 		flags += fmt.Sprintf(" -sim.nodes=%d", *simNodes)
@@ -209,9 +209,9 @@ func drawnBy(seed uint64) string {
 // runSchedule runs a schedule. The exact binary uses one process per run, so that no run inherits
 // memory from another and a crash ends only one run. Concurrent runs need that in any binary, since
 // they would share their directory and random numbers.
-func play(t *testing.T, worker int, s schedule, flags ...string) outcome {
+func runSchedule(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	if exact || *simProcs > 1 {
-		return inChild(t, worker, s, flags...)
+		return runInChild(t, worker, s, flags...)
 	}
 	return run(t, s, *simLog)
 }
@@ -223,7 +223,7 @@ func replay(t *testing.T, seed uint64) {
 		flags = append(flags, "-sim.log")
 	}
 	s := scheduleOf(seed)
-	out := play(t, 0, s, flags...)
+	out := runSchedule(t, 0, s, flags...)
 	fmt.Fprintf(os.Stdout, "%v\n%s\n", s, out.transcript)
 	for _, v := range out.violations {
 		t.Error(v)
@@ -231,10 +231,10 @@ func replay(t *testing.T, seed uint64) {
 	if len(out.violations) == 0 || !*simShrink {
 		return
 	}
-	small := s.smaller(func(s schedule) bool {
-		return slices.ContainsFunc(play(t, 0, s).violations, func(v violation) bool { return v.Rule == out.violations[0].Rule })
+	small := s.shrink(func(s schedule) bool {
+		return slices.ContainsFunc(runSchedule(t, 0, s).violations, func(v violation) bool { return v.Rule == out.violations[0].Rule })
 	}, 80)
-	fmt.Fprintf(os.Stdout, "the smallest schedule that fails in the same way:\n%v\n%s\n", small, play(t, 0, small, flags...).transcript)
+	fmt.Fprintf(os.Stdout, "the smallest schedule that fails in the same way:\n%v\n%s\n", small, runSchedule(t, 0, small, flags...).transcript)
 }
 
 // stacks returns the stacks of all goroutines.

@@ -24,7 +24,7 @@ import (
 
 // multiSite is a run with several clusters, one Prometheus and one receiver. A single goroutine
 // drives it.
-type globe struct {
+type multiSite struct {
 	t      *testing.T
 	seed   uint64
 	rng    *rand.Rand
@@ -34,20 +34,20 @@ type globe struct {
 	sites  []*site
 	rules  []*rule
 	posted time.Time
-	graves sync.WaitGroup
+	dying  sync.WaitGroup
 	// everySecond, if set, is called once per simulated second.
-	each func()
+	everySecond func()
 }
 
 // site is a cluster.
 type site struct {
-	*globe
+	*multiSite
 	name, dir string
 	machines  []*machine
 	// noAlerts is set if Prometheus does not post to the site.
-	unfed bool
+	noAlerts bool
 	// apiBlocked is set if the site's API drops requests from other clusters.
-	walled atomic.Bool
+	apiBlocked atomic.Bool
 	// skew is how far its clocks are ahead.
 	skew time.Duration
 }
@@ -77,20 +77,20 @@ receivers:
 `, groupWait, groupInterval, sinkIP)
 
 // eachSeed runs a tenth of -sim.runs seeds, because these runs are long.
-func eachSeed(t *testing.T, play func(*globe)) {
+func eachSeed(t *testing.T, play func(*multiSite)) {
 	first, runs := *simFirst, uint64(max(1, *simRuns/10))
 	if *simSeed != 0 {
 		first, runs = *simSeed, 1
 	}
 	for seed := first; seed < first+runs; seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { onGlobe(t, seed, play) })
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runMultiSite(t, seed, play) })
 	}
 }
 
-func onGlobe(t *testing.T, seed uint64, play func(*globe)) {
+func runMultiSite(t *testing.T, seed uint64, play func(*multiSite)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := &globe{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), zero: time.Now(), net: clustertest.New(seed)}
+		g := &multiSite{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), zero: time.Now(), net: clustertest.New(seed)}
 		l, err := g.net.Host(sinkIP).Listen(80)
 		g.must(err)
 		g.net.ResetOnClose(sinkIP)
@@ -100,11 +100,11 @@ func onGlobe(t *testing.T, seed uint64, play func(*globe)) {
 	})
 }
 
-func (g *globe) close() {
+func (g *multiSite) close() {
 	for _, s := range g.sites {
 		s.killAll()
 	}
-	g.graves.Wait()
+	g.dying.Wait()
 	g.sink.Close()
 	clustertest.Drain()
 	for _, s := range g.sites {
@@ -112,21 +112,21 @@ func (g *globe) close() {
 	}
 }
 
-func (g *globe) must(err error) {
+func (g *multiSite) must(err error) {
 	g.t.Helper()
 	if err != nil {
 		g.t.Fatal(err)
 	}
 }
 
-func (g *globe) note(format string, args ...any) {
+func (g *multiSite) logf(format string, args ...any) {
 	g.t.Helper()
 	g.t.Logf("%8.3f  %s", time.Since(g.zero).Seconds(), fmt.Sprintf(format, args...))
 }
 
-func (g *globe) violate(format string, args ...any) {
+func (g *multiSite) violate(format string, args ...any) {
 	g.t.Helper()
-	g.note("VIOLATION "+format, args...)
+	g.logf("VIOLATION "+format, args...)
 	for _, a := range g.sink.Accepted() {
 		g.t.Logf("%8.3f  %s sent %v", a.At.Sub(g.zero).Seconds(), a.Message.ExternalURL, a.Message)
 	}
@@ -134,34 +134,34 @@ func (g *globe) violate(format string, args ...any) {
 }
 
 // advance lets time pass while Prometheus resends its alerts.
-func (g *globe) pass(d time.Duration) {
+func (g *multiSite) advance(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		time.Sleep(min(d, time.Second))
-		if time.Since(g.posted) >= resendEvery {
+		if time.Since(g.posted) >= resendInterval {
 			g.post()
 		}
-		if g.each != nil {
-			g.each()
+		if g.everySecond != nil {
+			g.everySecond()
 		}
 	}
 }
 
 // upTo returns a random duration below d.
-func (g *globe) upTo(d time.Duration) time.Duration { return time.Duration(g.rng.Int64N(int64(d))) }
+func (g *multiSite) upTo(d time.Duration) time.Duration { return time.Duration(g.rng.Int64N(int64(d))) }
 
-func oneOf[T any](g *globe, of []T) T { return of[g.rng.IntN(len(of))] }
+func oneOf[T any](g *multiSite, of []T) T { return of[g.rng.IntN(len(of))] }
 
 // flip toggles an alert between firing and resolved.
-func (g *globe) flip(r *rule) {
+func (g *multiSite) flip(r *rule) {
 	time.Sleep(time.Millisecond) // give each change a distinct time
 	if r.fires, r.changed = !r.fires, time.Now(); r.fires {
 		r.began = r.changed
 	}
-	g.note("%s fires: %v", r.name, r.fires)
+	g.logf("%s fires: %v", r.name, r.fires)
 	g.post()
 }
 
-func (g *globe) post() {
+func (g *multiSite) post() {
 	g.posted = time.Now()
 	for _, s := range g.sites {
 		alerts := []testkit.APIAlert{}
@@ -170,7 +170,7 @@ func (g *globe) post() {
 			if r.fires {
 				ends = time.Now().Add(4 * time.Minute)
 			}
-			if !s.unfed && !r.began.IsZero() {
+			if !s.noAlerts && !r.began.IsZero() {
 				alerts = append(alerts, testkit.APIAlert{
 					Labels: map[string]string{"alertname": r.name, "region": r.region}, StartsAt: new(r.began.Add(s.skew)), EndsAt: new(ends.Add(s.skew)),
 				})
@@ -182,10 +182,10 @@ func (g *globe) post() {
 	}
 }
 
-func (g *globe) newSite(name string, size int) *site {
-	dir, err := os.MkdirTemp(inMemory(), "site")
+func (g *multiSite) newSite(name string, size int) *site {
+	dir, err := os.MkdirTemp(tmpfsDir(), "site")
 	g.must(err)
-	s := &site{globe: g, name: name, dir: dir}
+	s := &site{multiSite: g, name: name, dir: dir}
 	g.sites = append(g.sites, s)
 	for i := range size {
 		ip := fmt.Sprintf("10.%d.0.%d", len(g.sites), i+1)
@@ -225,7 +225,7 @@ func (s *site) startAll() {
 		q := m.node.Cluster().Peers.Quorum()
 		return !q.Held || q.Voters < len(s.machines) || m.node.Machine().View().Config() == nil
 	}
-	for began := time.Now(); slices.ContainsFunc(s.machines, unready); s.pass(time.Second) {
+	for began := time.Now(); slices.ContainsFunc(s.machines, unready); s.advance(time.Second) {
 		if time.Since(began) > time.Minute {
 			s.violate("%s has no quorum after a minute", s.name)
 		}
@@ -271,18 +271,18 @@ func (m *machine) start() {
 	l, err := m.net.Host(m.ip).Listen(9093)
 	m.must(err)
 	web := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if m.walled.Load() {
+		if m.apiBlocked.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		node.Handler().ServeHTTP(w, r)
 	})}
 	m.node, m.web = node, web
-	m.graves.Go(func() { _ = web.Serve(l) }) // until it is killed
+	m.dying.Go(func() { _ = web.Serve(l) }) // until it is killed
 }
 
 func (m *machine) kill() {
 	synctest.Wait()
-	m.crash(m.node, &m.graves)
+	m.crash(m.node, &m.dying)
 	_ = m.web.Close()
 	m.node = nil
 }

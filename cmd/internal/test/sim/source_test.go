@@ -20,7 +20,7 @@ var groupOf = map[string]string{"a": "1", "b": "1", "c": "2", "d": "3"}
 
 // source holds the true state of an alert and resends it to the nodes, as Prometheus does.
 type source struct {
-	w    *world
+	w    *simulation
 	i    int
 	name string
 	hash model.AlertHash
@@ -43,7 +43,7 @@ type source struct {
 	lapsed time.Time
 }
 
-func (w *world) newSource(i int, name string) *source {
+func (w *simulation) newSource(i int, name string) *source {
 	s := &source{w: w, i: i, name: name, kick: make(chan struct{}, 1), on: true, since: make(map[int]time.Time)}
 	s.hash = alert.NewLabels(map[string]string{"alertname": name, "g": groupOf[name]}).Hash()
 	s.reachAll()
@@ -51,7 +51,7 @@ func (w *world) newSource(i int, name string) *source {
 }
 
 func (s *source) run() {
-	t := time.NewTicker(resendEvery)
+	t := time.NewTicker(resendInterval)
 	defer t.Stop()
 	for {
 		select {
@@ -60,7 +60,7 @@ func (s *source) run() {
 		case <-t.C:
 		case <-s.kick:
 		}
-		s.tell()
+		s.postAll()
 	}
 }
 
@@ -84,7 +84,7 @@ func (s *source) set(firing bool) {
 		}
 	}
 	s.mu.Unlock()
-	s.w.note("%s fires: %v #%d", s.name, firing, s.seq)
+	s.w.logf("%s fires: %v #%d", s.name, firing, s.seq)
 	s.poke()
 }
 
@@ -111,7 +111,7 @@ func (s *source) reachOnly(nodes ...int) {
 }
 
 // postAll posts the alert to all reachable nodes.
-func (s *source) tell() {
+func (s *source) postAll() {
 	s.mu.Lock()
 	seq, on, firing, starts, ended := s.seq, s.on, s.firing, s.starts, s.ended
 	s.mu.Unlock()
@@ -121,13 +121,13 @@ func (s *source) tell() {
 	}
 	ends := ended
 	if firing {
-		ends = now.Add(validFor)
+		ends = now.Add(alertTTL)
 	}
 	body := fmt.Sprintf(`[{"labels":{"alertname":%q,"g":%q},"annotations":{"seq":"%d"},"startsAt":%q,"endsAt":%q}]`,
 		s.name, groupOf[s.name], seq, starts.Format(time.RFC3339Nano), ends.Format(time.RFC3339Nano))
 	for _, m := range s.w.members {
 		node, up := m.up()
-		_, started := m.process()
+		_, started := m.runningNode()
 		reached := on && up && s.reaches(m.i)
 		s.mu.Lock()
 		if !reached {
@@ -157,9 +157,9 @@ func (s *source) reaches(i int) bool {
 // post posts the alert to a node. Ingestion must never block.
 func (s *source) post(m *member, node *app.Node, body string) {
 	began := time.Now()
-	answer := ask(node, http.MethodPost, "/api/v2/alerts", body)
-	if answer.Code != http.StatusOK {
-		s.w.violate("post", "%s responded with %d to alerts: %s", m.name, answer.Code, answer.Body)
+	resp := callAPI(node, http.MethodPost, "/api/v2/alerts", body)
+	if resp.Code != http.StatusOK {
+		s.w.violate("post", "%s responded with %d to alerts: %s", m.name, resp.Code, resp.Body)
 	}
 	if took := time.Since(began); took > 50*time.Millisecond {
 		s.w.violate("post", "%s took %v for alerts", m.name, took)
@@ -183,7 +183,7 @@ func (s *source) truth() truth {
 
 // refiredSince reports whether an alert timed out on all nodes after since, and was then posted as
 // firing again. The nodes see a new occurrence, although the source's sequence number is unchanged.
-func (w *world) firesAnew(alert string, since time.Time) bool {
+func (w *simulation) refiredSince(alert string, since time.Time) bool {
 	return slices.ContainsFunc(w.alerts, func(s *source) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -193,7 +193,7 @@ func (w *world) firesAnew(alert string, since time.Time) bool {
 
 // postedSince returns the start of uninterrupted posting to m, or the zero time if the source does
 // not reach m.
-func (s *source) toldSince(m *member) time.Time {
+func (s *source) postedSince(m *member) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.since[m.i]

@@ -39,7 +39,7 @@ type stall struct {
 type callers [48]uintptr
 
 // doStall arms a stall on A or the leader, and gives the cluster some work.
-func (w *world) doStall(x step, a, b *member, s *source) {
+func (w *simulation) doStall(x step, a, b *member, s *source) {
 	if l := w.leader(); l != nil && w.draw(2) == 0 {
 		a = l
 	}
@@ -56,9 +56,9 @@ func (w *world) doStall(x step, a, b *member, s *source) {
 	p.mu.Unlock()
 	switch w.draw(8) {
 	case 0, 1, 2:
-		w.write(a, 1)
+		w.writeEntries(a, 1)
 	case 3:
-		w.write(b, 1)
+		w.writeEntries(b, 1)
 	case 4:
 		w.doTransfer(x, b, nil, nil)
 	default:
@@ -113,16 +113,16 @@ func (p *process) stallAt(stack callers) time.Duration {
 	}
 	d := s.length
 	s.length = 0
-	w.disturb()
+	w.markDisturbed()
 	if !s.whole {
-		w.happened("stall", "%s stalls for %v in %s", p.m.name, d, line)
-		w.afflict(troubleStall, d, p.m)
+		w.countFault("stall", "%s stalls for %v in %s", p.m.name, d, line)
+		w.addTimedFault(faultStall, d, p.m)
 		return d
 	}
-	w.happened("suspend", "%s is suspended for %v in %s", p.m.name, d, line)
+	w.countFault("suspend", "%s is suspended for %v in %s", p.m.name, d, line)
 	s.suspended = now.Add(d)
 	w.pause(p.m, d)
-	w.afflict(troubleStall, d+wakeTime, p.m)
+	w.addTimedFault(faultStall, d+wakeTime, p.m)
 	return untilAwake()
 }
 
@@ -164,22 +164,22 @@ var lateTimes = []time.Duration{700 * time.Millisecond, 2 * time.Second, 5 * tim
 
 // doLateConn delays one connection from A to B, starting at one of their next writes. All other
 // connections between them overtake it.
-func (w *world) doLateConn(x step, a, b *member, _ *source) {
+func (w *simulation) doLateConn(x step, a, b *member, _ *source) {
 	if a == b {
 		b = w.members[(a.i+1)%len(w.members)]
 	}
 	d := lateTimes[x.N]
 	release := w.net.HoldStream(a.ip, b.ip, w.draw(8))
-	w.afflict(troubleLate, d, a, b)
+	w.addTimedFault(faultLateConn, d, a, b)
 	w.tasks.Go(func() {
 		time.Sleep(d)
 		if release() {
-			w.happened("late connection", "a connection from %s to %s was late", a.name, b.name)
+			w.countFault("late connection", "a connection from %s to %s was late", a.name, b.name)
 		}
 	})
 	switch w.draw(4) {
 	case 0:
-		w.write(a, 1)
+		w.writeEntries(a, 1)
 	case 1:
 		w.doTransfer(x, b, nil, nil)
 	}

@@ -11,32 +11,32 @@ import (
 )
 
 // faultKind classifies the faults of a member for the checker.
-type trouble string
+type faultKind string
 
 const (
-	troubleNet   trouble = "network"
-	troublePause trouble = "pause"
-	troubleDown  trouble = "down"
-	troubleReach trouble = "receivers out of reach"
-	troubleClock trouble = "clock"
-	troubleStall trouble = "stall"
-	troubleLate  trouble = "late connection"
-	troubleDisk  trouble = "disk"
+	faultNetwork     faultKind = "network"
+	faultPause       faultKind = "pause"
+	faultDown        faultKind = "down"
+	faultNoReceivers faultKind = "receivers out of reach"
+	faultClock       faultKind = "clock"
+	faultStall       faultKind = "stall"
+	faultLateConn    faultKind = "late connection"
+	faultDisk        faultKind = "disk"
 	// faultRemoved lasts from the request to remove a node until it starts as a new node.
-	troubleRemoved trouble = "removed"
+	faultRemoved faultKind = "removed"
 )
 
 // perform executes a step.
-func (w *world) perform(x step) {
-	w.note("STEP %s", x)
-	if !slices.Contains([]op{opFire, opResolve, opFlap, opMute, opStart, opPromised}, x.Op) {
-		defer w.disturb()
+func (w *simulation) perform(x step) {
+	w.logf("STEP %s", x)
+	if !slices.Contains([]op{opFire, opResolve, opFlap, opSourceOff, opStart, opPromised}, x.Op) {
+		defer w.markDisturbed()
 	}
 	a, b, s := w.members[x.A], w.members[x.B], (*source)(nil)
 	if len(w.alerts) > 0 {
 		s = w.alerts[x.Alert]
 	}
-	if do, ok := w.steps()[x.Op]; ok {
+	if do, ok := w.actions()[x.Op]; ok {
 		do(x, a, b, s)
 		return
 	}
@@ -46,7 +46,7 @@ func (w *world) perform(x step) {
 type action func(x step, a, b *member, s *source)
 
 // actions returns the implementation of each op.
-func (w *world) steps() map[op]action {
+func (w *simulation) actions() map[op]action {
 	return map[op]action{
 		opFire:    func(_ step, _, _ *member, s *source) { s.set(true) },
 		opResolve: func(_ step, _, _ *member, s *source) { s.set(false) },
@@ -55,16 +55,16 @@ func (w *world) steps() map[op]action {
 			s.set(!was)
 			w.tasks.Go(func() { time.Sleep(time.Duration(x.N+1) * 300 * time.Millisecond); s.set(was) })
 		},
-		opMute:      func(_ step, _, _ *member, s *source) { s.setOn(false) },
-		opUnmute:    func(_ step, _, _ *member, s *source) { s.reachAll(); s.setOn(true) },
+		opSourceOff: func(_ step, _, _ *member, s *source) { s.setOn(false) },
+		opSourceOn:  func(_ step, _, _ *member, s *source) { s.reachAll(); s.setOn(true) },
 		opReach:     w.doReach,
 		opSilence:   w.doSilence,
 		opUnsilence: w.doUnsilence,
-		opHush: func(x step, a, b *member, s *source) {
-			w.whenTold(x, s, func() { w.doSilence(x, a, b, s) })
+		opSilenceRace: func(x step, a, b *member, s *source) {
+			w.whenDue(x, s, func() { w.doSilence(x, a, b, s) })
 		},
-		opRecast: func(x step, a, _ *member, s *source) {
-			w.whenTold(x, s, func() { w.versions.Add(1); a.writeConfig(int(w.versions.Load())); w.reload(a) })
+		opConfigRace: func(x step, a, _ *member, s *source) {
+			w.whenDue(x, s, func() { w.versions.Add(1); a.writeConfig(int(w.versions.Load())); w.reload(a) })
 		},
 		opConfig: func(_ step, a, _ *member, _ *source) {
 			w.versions.Add(1)
@@ -95,23 +95,23 @@ func (w *world) steps() map[op]action {
 				w.cutOff(m)
 			}
 		},
-		opFlutter: w.doFlutter,
-		opBlock:   w.doBlock,
+		opFlapLink: w.doFlapLink,
+		opBlock:    w.doBlock,
 		opLoss: func(x step, a, b *member, _ *source) {
-			w.estrange(a, b)
+			w.markPartitioned(a, b)
 			w.net.Loss(a.ip, b.ip, 0.15*float64(x.N+1))
-			w.suffer(troubleNet, a, b)
+			w.addFault(faultNetwork, a, b)
 		},
 		opDelay: func(x step, a, b *member, _ *source) {
-			w.estrange(a, b)
+			w.markPartitioned(a, b)
 			w.net.Delay(a.ip, b.ip, time.Duration(x.N+1)*60*time.Millisecond)
-			w.suffer(troubleNet, a, b)
+			w.addFault(faultNetwork, a, b)
 		},
 		opUnreach: func(_ step, a, _ *member, _ *source) {
 			for _, r := range w.receivers {
 				w.net.Split([]string{a.ip}, []string{r.ip})
 			}
-			w.suffer(troubleReach, a)
+			w.addFault(faultNoReceivers, a)
 		},
 		opHeal:     func(step, *member, *member, *source) { w.heal() },
 		opPause:    func(x step, a, _ *member, _ *source) { w.pause(a, time.Duration(x.N+1)*4*time.Second) },
@@ -121,7 +121,7 @@ func (w *world) steps() map[op]action {
 		opDiskSlow: w.doDisk,
 		opDiskHang: w.doDisk,
 		opDiskFail: w.doDisk,
-		opDiskWell: w.doDisksWell,
+		opDiskOK:   w.doRepairDisks,
 		opPowerCut: w.doPowerCut,
 		opJoin:     w.doJoin,
 		opLeave:    w.doLeave,
@@ -131,50 +131,56 @@ func (w *world) steps() map[op]action {
 		opRestore:  w.doRestore,
 		opCrash:    func(_ step, a, _ *member, _ *source) { a.kill() },
 		opKillAll: func(step, *member, *member, *source) {
-			w.falls()
+			w.recordOutage()
 			for _, m := range w.members {
 				m.kill()
 			}
 		},
-		opFell:      w.doFell,
-		opSchism:    w.doSchism,
-		opHermit:    w.doHermit,
-		opEmergency: w.doEmergency,
-		opAck:       w.doAck,
-		opUnack:     w.doUnack,
-		opStart:     w.doStart,
-		opPromised:  w.doPromised,
-		opStop:      func(_ step, a, _ *member, _ *source) { a.stop() },
+		opKillSender: w.doKillSender,
+		opSplitBrain: w.doSplitBrain,
+		opIsolate:    w.doIsolate,
+		opEmergency:  w.doEmergency,
+		opAck:        w.doAck,
+		opUnack:      w.doUnack,
+		opStart:      w.doStart,
+		opPromised:   w.doPromised,
+		opStop:       func(_ step, a, _ *member, _ *source) { a.stop() },
 		opWipe: func(_ step, a, _ *member, _ *source) {
-			if !w.wiped && !w.isNeeded() && !w.isRemoving() {
+			if !w.wiped && !w.hasTwoVoters() && !w.isRemoving() {
 				w.wiped = true
 				w.excuseUnmergedSilences(a)
 				a.kill()
 				a.discardDisk()
 			}
 		},
-		opClock:  w.doClock,
-		opRefuse: func(step, *member, *member, *source) { w.answer(mode{status: http.StatusInternalServerError}) },
-		opBusy: func(x step, _, _ *member, _ *source) {
-			w.answer(mode{status: http.StatusTooManyRequests, retryAfter: x.N + 1})
+		opClock: w.doClock,
+		opRefuse: func(step, *member, *member, *source) {
+			w.setResponseMode(responseMode{status: http.StatusInternalServerError})
 		},
-		opNoAnswer: func(step, *member, *member, *source) { w.answer(mode{drop: true}) },
-		opSlow:     func(x step, _, _ *member, _ *source) { w.answer(mode{before: time.Duration(x.N+1) * time.Second}) },
-		opLate:     func(x step, _, _ *member, _ *source) { w.answer(mode{after: time.Duration(x.N+1) * 3 * time.Second}) },
-		opWell:     func(step, *member, *member, *source) { w.answer(mode{}) },
+		opBusy: func(x step, _, _ *member, _ *source) {
+			w.setResponseMode(responseMode{status: http.StatusTooManyRequests, retryAfter: x.N + 1})
+		},
+		opNoResponse: func(step, *member, *member, *source) { w.setResponseMode(responseMode{drop: true}) },
+		opSlow: func(x step, _, _ *member, _ *source) {
+			w.setResponseMode(responseMode{before: time.Duration(x.N+1) * time.Second})
+		},
+		opLate: func(x step, _, _ *member, _ *source) {
+			w.setResponseMode(responseMode{after: time.Duration(x.N+1) * 3 * time.Second})
+		},
+		opReceiversOK: func(step, *member, *member, *source) { w.setResponseMode(responseMode{}) },
 	}
 }
 
 // doStart starts A unless it is running. Its DNS name resolves after N seconds, if it did not
 // before. A node that was removed from the cluster restarts as a new node.
-func (w *world) doStart(x step, a, _ *member, _ *source) {
+func (w *simulation) doStart(x step, a, _ *member, _ *source) {
 	if a.isStopping() {
 		return
 	}
 	if a.removalState() == removed {
-		w.renew(a)
+		w.resetRemoved(a)
 	}
-	if node, _ := a.process(); node != nil {
+	if node, _ := a.runningNode(); node != nil {
 		return
 	}
 	w.tasks.Go(func() {
@@ -182,43 +188,43 @@ func (w *world) doStart(x step, a, _ *member, _ *source) {
 		w.net.Name(a.name, a.ip)
 	})
 	a.start()
-	w.relieve(troubleDown, a)
+	w.clearFault(faultDown, a)
 }
 
 // doPromised waits until a node takes part in a new bootstrap attempt.
-func (w *world) doPromised(step, *member, *member, *source) {
+func (w *simulation) doPromised(step, *member, *member, *source) {
 	for end := time.Now().Add(15 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		for _, m := range w.members {
-			node, _ := m.process()
+			node, _ := m.runningNode()
 			if node == nil {
 				continue
 			}
-			if id := node.Cluster().Peers.Hello().Bootstrap; id != "" && !w.foundings[id] {
-				w.foundings[id] = true
-				w.note("%s has promised to be part of a new cluster", m.name)
+			if id := node.Cluster().Peers.Hello().Bootstrap; id != "" && !w.bootstraps[id] {
+				w.bootstraps[id] = true
+				w.logf("%s has promised to be part of a new cluster", m.name)
 				return
 			}
 		}
 	}
 }
 
-func (w *world) answer(m mode) {
+func (w *simulation) setResponseMode(m responseMode) {
 	for _, r := range w.receivers {
 		r.set(m)
 	}
-	w.receiversChanged(m == mode{})
+	w.receiversChanged(m == responseMode{})
 }
 
-func (w *world) cut(from, to *member) {
+func (w *simulation) cut(from, to *member) {
 	if from == to {
 		return
 	}
 	w.net.Cut(from.ip, to.ip)
-	w.estrange(from, to)
-	w.suffer(troubleNet, from, to)
+	w.markPartitioned(from, to)
+	w.addFault(faultNetwork, from, to)
 }
 
-func (w *world) cutOff(m *member) {
+func (w *simulation) cutOff(m *member) {
 	w.mu.Lock()
 	if w.cutOffAt[m].IsZero() {
 		w.cutOffAt[m] = time.Now()
@@ -230,14 +236,14 @@ func (w *world) cutOff(m *member) {
 	}
 }
 
-func (w *world) heal() {
+func (w *simulation) heal() {
 	w.net.Heal()
-	w.reconcile()
-	w.relieve(troubleNet, w.members...)
-	w.relieve(troubleReach, w.members...)
+	w.markHealed()
+	w.clearFault(faultNetwork, w.members...)
+	w.clearFault(faultNoReceivers, w.members...)
 }
 
-func (w *world) doReach(x step, a, b *member, s *source) {
+func (w *simulation) doReach(x step, a, b *member, s *source) {
 	if x.N%2 == 0 {
 		s.reachOnly(a.i)
 	} else {
@@ -245,24 +251,24 @@ func (w *world) doReach(x step, a, b *member, s *source) {
 	}
 }
 
-func (w *world) doFlutter(x step, a, _ *member, _ *source) {
+func (w *simulation) doFlapLink(x step, a, _ *member, _ *source) {
 	w.tasks.Go(func() {
 		for range x.N + 2 {
 			w.cutOff(a)
 			time.Sleep(700 * time.Millisecond)
-			w.disturb()
+			w.markDisturbed()
 			for _, o := range w.members {
 				w.net.Mend(a.ip, o.ip)
 				w.net.Mend(o.ip, a.ip)
 			}
 			time.Sleep(700 * time.Millisecond)
-			w.disturb()
+			w.markDisturbed()
 		}
 		w.heal() // heal all network faults, since the checker considers them over from here on
 	})
 }
 
-func (w *world) doBlock(x step, a, b *member, _ *source) {
+func (w *simulation) doBlock(x step, a, b *member, _ *source) {
 	if a == b {
 		return
 	}
@@ -270,74 +276,74 @@ func (w *world) doBlock(x step, a, b *member, _ *source) {
 	if x.N%2 == 1 {
 		protocol = clustertest.TCP
 	}
-	w.estrange(a, b)
+	w.markPartitioned(a, b)
 	w.net.Block(a.ip, b.ip, protocol)
-	w.suffer(troubleNet, a, b)
+	w.addFault(faultNetwork, a, b)
 }
 
 // pause takes a member off the network for d. Sources and operators cannot reach it either.
-func (w *world) pause(a *member, d time.Duration) {
+func (w *simulation) pause(a *member, d time.Duration) {
 	a.mu.Lock()
-	if end := time.Now().Add(d); end.After(a.paused) {
-		a.paused = end
+	if end := time.Now().Add(d); end.After(a.pausedUntil) {
+		a.pausedUntil = end
 	}
 	a.mu.Unlock()
-	w.suffer(troublePause, a)
+	w.addFault(faultPause, a)
 	w.net.Freeze(a.ip)
 	w.timers.Go(func() {
 		time.Sleep(d)
 		a.mu.Lock()
-		over := !time.Now().Before(a.paused)
+		over := !time.Now().Before(a.pausedUntil)
 		a.mu.Unlock()
 		if over {
 			w.net.Thaw(a.ip)
-			w.relieve(troublePause, a)
-			w.note("%s resumes", a.name)
+			w.clearFault(faultPause, a)
+			w.logf("%s resumes", a.name)
 		}
 	})
 }
 
 // addTimedFault records a fault of the members for d, or until a later fault of the same kind ends.
-func (w *world) afflict(what trouble, d time.Duration, who ...*member) {
-	w.suffer(what, who...)
-	for _, m := range who {
-		key := affliction{m, what}
+func (w *simulation) addTimedFault(kind faultKind, d time.Duration, members ...*member) {
+	w.addFault(kind, members...)
+	for _, m := range members {
+		key := memberFault{m, kind}
 		w.mu.Lock()
-		if end := time.Now().Add(d); end.After(w.afflicted[key]) {
-			w.afflicted[key] = end
+		if end := time.Now().Add(d); end.After(w.faultEnds[key]) {
+			w.faultEnds[key] = end
 		}
 		w.mu.Unlock()
 		w.timers.Go(func() {
 			time.Sleep(d)
 			w.mu.Lock()
-			over := !time.Now().Before(w.afflicted[key])
+			over := !time.Now().Before(w.faultEnds[key])
 			w.mu.Unlock()
 			if over {
-				w.relieve(what, m)
+				w.clearFault(kind, m)
 			}
 		})
 	}
 }
 
 // doClock sets A's clock, unless another clock is already wrong.
-func (w *world) doClock(x step, a, _ *member, _ *source) {
+func (w *simulation) doClock(x step, a, _ *member, _ *source) {
 	skew := []time.Duration{0, time.Hour, -time.Hour, 2 * time.Minute}[x.N]
 	for _, m := range w.members {
-		if m != a && m.wrong.Load() != 0 {
+		if m != a && m.clockOffset.Load() != 0 {
 			return
 		}
 	}
-	a.wrong.Store(int64(skew))
+	a.clockOffset.Store(int64(skew))
 	if skew == 0 {
-		w.relieve(troubleClock, a)
+		w.clearFault(faultClock, a)
 	} else {
-		w.suffer(troubleClock, a)
+		w.addFault(faultClock, a)
 	}
 }
 
 // goOnNode calls f in the background as part of m's process, so that later steps do not wait for
 // it. It does nothing unless m is up.
-func (w *world) with(m *member, f func(node *app.Node)) {
+func (w *simulation) goOnNode(m *member, f func(node *app.Node)) {
 	node, up := m.up()
 	if !up {
 		return
@@ -345,32 +351,32 @@ func (w *world) with(m *member, f func(node *app.Node)) {
 	p := m.current()
 	w.tasks.Go(func() {
 		p.run(func() { f(node) })
-		w.disturb()
+		w.markDisturbed()
 	})
 }
 
-func (w *world) reload(m *member) {
-	w.with(m, func(node *app.Node) {
+func (w *simulation) reload(m *member) {
+	w.goOnNode(m, func(node *app.Node) {
 		err := node.Reload(context.Background())
-		w.note("%s reloaded: %v", m.name, err)
+		w.logf("%s reloaded: %v", m.name, err)
 	})
 }
 
-func (w *world) doTransfer(_ step, a, _ *member, _ *source) {
-	w.with(a, func(node *app.Node) {
+func (w *simulation) doTransfer(_ step, a, _ *member, _ *source) {
+	w.goOnNode(a, func(node *app.Node) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		err := node.Cluster().Members.TransferLeadership(ctx, "")
 		if err != nil {
-			w.note("%s failed to transfer leadership: %v", a.name, err)
+			w.logf("%s failed to transfer leadership: %v", a.name, err)
 			return
 		}
-		w.happened("transfer-leadership", "%s transferred leadership", a.name)
+		w.countFault("transfer-leadership", "%s transferred leadership", a.name)
 	})
 }
 
 // doSplitBrain makes two isolated nodes notify different alerts of one group.
-func (w *world) doSchism(_ step, a, b *member, _ *source) {
+func (w *simulation) doSplitBrain(_ step, a, b *member, _ *source) {
 	for _, m := range w.members {
 		w.cutOff(m)
 	}
@@ -387,7 +393,7 @@ func (w *world) doSchism(_ step, a, b *member, _ *source) {
 }
 
 // doIsolate cuts a node off from all nodes and sources.
-func (w *world) doHermit(_ step, a, _ *member, _ *source) {
+func (w *simulation) doIsolate(_ step, a, _ *member, _ *source) {
 	w.cutOff(a)
 	var others []int
 	for _, m := range w.members {
@@ -398,7 +404,7 @@ func (w *world) doHermit(_ step, a, _ *member, _ *source) {
 	for _, s := range w.alerts {
 		s.reachOnly(others...)
 	}
-	time.Sleep(validFor + groupInterval + lonelyAfter/2)
+	time.Sleep(alertTTL + groupInterval + isolationTime/2)
 	w.heal()
 	for _, s := range w.alerts {
 		s.reachAll()
@@ -406,14 +412,14 @@ func (w *world) doHermit(_ step, a, _ *member, _ *source) {
 }
 
 // doEmergency makes a node create a silence without a quorum.
-func (w *world) doEmergency(x step, a, b *member, s *source) {
+func (w *simulation) doEmergency(x step, a, b *member, s *source) {
 	w.cutOff(a)
 	time.Sleep(time.Duration(x.N+1) * 5 * time.Second)
 	w.doSilence(x, a, b, s)
 }
 
 // doKillSender changes an alert and kills the node that notifies the change.
-func (w *world) doFell(_ step, _, _ *member, s *source) {
+func (w *simulation) doKillSender(_ step, _, _ *member, s *source) {
 	r := w.receiverOf(s)
 	r.mu.Lock()
 	trap := make(chan *member, 1)
@@ -423,7 +429,7 @@ func (w *world) doFell(_ step, _, _ *member, s *source) {
 	select {
 	case m := <-trap:
 		m.kill()
-		w.note("%s was killed while sending", m.name)
+		w.logf("%s was killed while sending", m.name)
 	case <-time.After(3 * groupInterval):
 	}
 	r.mu.Lock()
@@ -432,24 +438,24 @@ func (w *world) doFell(_ step, _, _ *member, s *source) {
 }
 
 // whenDue fires an alert and calls do around the time that its notification is due.
-func (w *world) whenTold(x step, s *source, do func()) {
+func (w *simulation) whenDue(x step, s *source, do func()) {
 	s.set(true)
 	w.tasks.Go(func() {
 		time.Sleep(groupWait + time.Duration(x.N)*40*time.Millisecond)
 		do()
-		w.disturb()
+		w.markDisturbed()
 	})
 }
 
-func (w *world) doSilence(_ step, a, _ *member, s *source) {
-	w.with(a, func(node *app.Node) { w.silence(a, node, s.name) })
+func (w *simulation) doSilence(_ step, a, _ *member, s *source) {
+	w.goOnNode(a, func(node *app.Node) { w.silence(a, node, s.name) })
 }
 
-func (w *world) doUnsilence(_ step, a, _ *member, s *source) {
-	w.with(a, func(node *app.Node) {
-		for _, id := range w.silencesOf(s.name) {
-			answer := ask(node, http.MethodDelete, "/api/v2/silence/"+id, "")
-			w.note("%s expires the silence of %s: %d", a.name, s.name, answer.Code)
+func (w *simulation) doUnsilence(_ step, a, _ *member, s *source) {
+	w.goOnNode(a, func(node *app.Node) {
+		for _, id := range w.takeSilences(s.name) {
+			resp := callAPI(node, http.MethodDelete, "/api/v2/silence/"+id, "")
+			w.logf("%s expires the silence of %s: %d", a.name, s.name, resp.Code)
 		}
 	})
 }

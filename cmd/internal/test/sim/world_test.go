@@ -23,21 +23,21 @@ const (
 	groupInterval = 5 * time.Second
 	peerTimeout   = 4 * time.Second
 	// resendInterval is how often a source posts its alert. Each post is valid for alertTTL.
-	resendEvery = 5 * time.Second
-	validFor    = 20 * time.Second
+	resendInterval = 5 * time.Second
+	alertTTL       = 20 * time.Second
 	// drainTimeout is the length of the fault-free period at the end of a run. It ends early once
 	// the nodes have been idle for idleTime.
-	calmFor  = 45 * time.Second
-	stillFor = 2*groupInterval + slack
+	drainTimeout = 45 * time.Second
+	idleTime     = 2*groupInterval + slack
 )
 
 // simulation is one run: the nodes, the network, the sources and the receivers.
-type world struct {
-	s       schedule
-	t       *testing.T
-	dir     string
-	verbose bool
-	log     transcript
+type simulation struct {
+	schedule schedule
+	t        *testing.T
+	dir      string
+	verbose  bool
+	log      transcript
 
 	zero      time.Time
 	net       *clustertest.Network
@@ -46,11 +46,11 @@ type world struct {
 	alerts    []*source
 	// dying tracks killed processes, and tasks tracks goroutines started by steps. timers tracks
 	// goroutines that end timed faults; unlike tasks, a node's goroutine may start one.
-	graves, tasks, timers sync.WaitGroup
-	quit                  chan struct{}
-	reports               reports
+	dying, tasks, timers sync.WaitGroup
+	quit                 chan struct{}
+	beliefs              beliefs
 	// bootstraps holds the bootstrap attempts that doPromised has seen.
-	foundings map[model.ClusterID]bool
+	bootstraps map[model.ClusterID]bool
 	checker
 
 	drawMu sync.Mutex // guards the rest
@@ -60,15 +60,15 @@ type world struct {
 }
 
 // draw returns a number in [0, n), determined by the seed.
-func (w *world) draw(n int) int {
+func (w *simulation) draw(n int) int {
 	w.drawMu.Lock()
 	defer w.drawMu.Unlock()
 	return w.rng.IntN(n)
 }
 
 // countFault logs and counts a fault that took effect, which its step alone does not guarantee.
-func (w *world) happened(what, format string, args ...any) {
-	w.note(format, args...)
+func (w *simulation) countFault(what, format string, args ...any) {
+	w.logf(format, args...)
 	w.drawMu.Lock()
 	defer w.drawMu.Unlock()
 	w.counts[what]++
@@ -84,20 +84,20 @@ type violation struct {
 
 func (v violation) String() string { return fmt.Sprintf("%s at %v: %s", v.Rule, v.At, v.Text) }
 
-func (w *world) note(format string, args ...any) {
+func (w *simulation) logf(format string, args ...any) {
 	fmt.Fprintf(&w.log, "%9.3f  %s\n", time.Since(w.zero).Seconds(), fmt.Sprintf(format, args...))
 }
 
-func (w *world) violate(rule, format string, args ...any) {
+func (w *simulation) violate(rule, format string, args ...any) {
 	v := violation{rule, time.Since(w.zero), fmt.Sprintf(format, args...)}
-	w.note("VIOLATION %s: %s", v.Rule, v.Text)
-	w.vmu.Lock()
-	defer w.vmu.Unlock()
+	w.logf("VIOLATION %s: %s", v.Rule, v.Text)
+	w.violationsMu.Lock()
+	defer w.violationsMu.Unlock()
 	w.violations = append(w.violations, v)
 }
 
 // disksDir is the directory that holds the machines' disks.
-const disks = "disks"
+const disksDir = "disks"
 
 // outcome is the result of a run.
 type outcome struct {
@@ -109,16 +109,16 @@ type outcome struct {
 // run runs a schedule in a synctest bubble.
 func run(t *testing.T, s schedule, verbose bool) (out outcome) {
 	// All runs use the same file names.
-	if err := os.RemoveAll(disks); err != nil {
+	if err := os.RemoveAll(disksDir); err != nil {
 		t.Fatal(err)
 	}
-	w := &world{s: s, dir: disks, verbose: verbose, foundings: make(map[model.ClusterID]bool)}
+	w := &simulation{schedule: s, dir: disksDir, verbose: verbose, bootstraps: make(map[model.ClusterID]bool)}
 	w.rng, w.counts = rand.New(rand.NewPCG(s.Seed, 0)), make(map[string]int)
 	cryptotest.SetGlobalRandom(t, s.Seed)
 	seedRuntime(s.Seed | 1)
 	defer seedRuntime(0)
 	func() {
-		defer w.leaks()
+		defer w.reportLeaks()
 		synctest.Test(t, func(t *testing.T) {
 			w.t = t
 			w.play()
@@ -128,7 +128,7 @@ func run(t *testing.T, s schedule, verbose bool) (out outcome) {
 }
 
 // reportLeaks turns synctest's panic about leaked goroutines into a violation (I18).
-func (w *world) leaks() {
+func (w *simulation) reportLeaks() {
 	what := recover()
 	if what == nil {
 		return
@@ -144,71 +144,71 @@ func (w *world) leaks() {
 	}
 }
 
-func (w *world) play() {
+func (w *simulation) play() {
 	w.zero = time.Now()
-	w.net = clustertest.New(w.s.Seed)
+	w.net = clustertest.New(w.schedule.Seed)
 	w.quit = make(chan struct{})
-	w.checker.open(w)
+	w.checker.init(w)
 	w.receivers = []*receiver{w.newReceiver("team", "10.0.0.100"), w.newReceiver("other", "10.0.0.101")}
-	for i := range w.s.Nodes {
+	for i := range w.schedule.Nodes {
 		m := w.newMember(i)
 		w.members = append(w.members, m)
 		m.writeConfig(1)
 	}
-	if w.s.New {
-		w.suffer(troubleDown, w.members...)
-		w.spread()
+	if w.schedule.New {
+		w.addFault(faultDown, w.members...)
+		w.addLatency()
 	} else {
-		w.form()
+		w.formCluster()
 	}
 	for i, name := range alertNames {
 		w.alerts = append(w.alerts, w.newSource(i, name))
 	}
-	var aside sync.WaitGroup
+	var background sync.WaitGroup
 	for _, a := range w.alerts {
-		aside.Go(a.run)
+		background.Go(a.run)
 	}
-	aside.Go(w.watchdog)
-	for _, x := range w.s.Steps {
+	background.Go(w.watchdog)
+	for _, x := range w.schedule.Steps {
 		time.Sleep(x.After)
 		w.perform(x)
 	}
-	w.calm()
+	w.endFaults()
 	close(w.quit)
-	aside.Wait()
-	w.finish()
-	w.down()
+	background.Wait()
+	w.checkEnd()
+	w.shutdown()
 }
 
 // formCluster starts the initial members and waits until they form a cluster.
-func (w *world) form() {
-	w.suffer(troubleDown, w.members[w.s.founders():]...)
-	for _, m := range w.members[:w.s.founders()] {
+func (w *simulation) formCluster() {
+	w.addFault(faultDown, w.members[w.schedule.initialMembers():]...)
+	for _, m := range w.members[:w.schedule.initialMembers()] {
 		w.net.Name(m.name, m.ip)
 		m.start()
 	}
 	if !w.await(time.Minute, w.ready) {
 		w.violate("form", "the nodes did not form a cluster within a minute")
 	}
-	w.note("the cluster is formed")
+	w.logf("the cluster is formed")
 }
 
 // bootstrapLatency is the network delay during a bootstrap, so that a node can be killed between
 // any two messages.
-const farAway = 20 * time.Millisecond
+const bootstrapLatency = 20 * time.Millisecond
 
 // addLatency delays all messages between nodes until the network is healed.
-func (w *world) spread() {
+func (w *simulation) addLatency() {
 	for i, a := range w.members {
 		for _, b := range w.members[:i] {
-			w.net.Delay(a.ip, b.ip, farAway)
+			w.net.Delay(a.ip, b.ip, bootstrapLatency)
 		}
 	}
 }
 
-func (w *world) ready() bool {
-	for _, m := range w.members[:w.s.founders()] {
-		node, _ := m.process()
+func (w *simulation) ready() bool {
+	for _, m := range w.members[:w.schedule.initialMembers()] {
+		node, _ := m.runningNode()
 		if node == nil {
 			return false
 		}
@@ -225,7 +225,7 @@ func (w *world) ready() bool {
 }
 
 // await polls holds every 100 ms, and reports whether it became true within limit.
-func (w *world) await(limit time.Duration, holds func() bool) bool {
+func (w *simulation) await(limit time.Duration, holds func() bool) bool {
 	for end := time.Now().Add(limit); !holds(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
 			return false
@@ -235,17 +235,17 @@ func (w *world) await(limit time.Duration, holds func() bool) bool {
 }
 
 // endFaults ends all faults and gives the nodes time to finish their work.
-func (w *world) calm() {
+func (w *simulation) endFaults() {
 	for _, m := range w.members {
 		if p := m.current(); p != nil {
 			p.cancelStall()
 		}
 	}
-	w.perform(step{Op: opDiskWell}) // first, because a task may wait for a disk
+	w.perform(step{Op: opDiskOK}) // first, because a task may wait for a disk
 	w.tasks.Wait()
 	w.timers.Wait()
 	w.perform(step{Op: opHeal})
-	w.perform(step{Op: opWell})
+	w.perform(step{Op: opReceiversOK})
 	for i := range w.members {
 		w.perform(step{Op: opStart, A: i})
 	}
@@ -256,23 +256,23 @@ func (w *world) calm() {
 	for _, m := range w.members {
 		w.finishRemoval(m)
 	}
-	w.note("calm")
-	w.disturb()
-	w.settle()
+	w.logf("calm")
+	w.markDisturbed()
+	w.drain()
 }
 
 // drain waits for drainTimeout, or until the nodes have been idle for a while. One run in sixteen
 // always waits for the full time, to catch late activity.
-func (w *world) settle() {
+func (w *simulation) drain() {
 	const look = 500 * time.Millisecond
-	still := time.Duration(0)
-	for waited := time.Duration(0); waited < calmFor; waited += look {
+	idle := time.Duration(0)
+	for waited := time.Duration(0); waited < drainTimeout; waited += look {
 		time.Sleep(look)
-		still += look
-		if !w.wellTold() || w.unsettled() != "" {
-			still = 0
+		idle += look
+		if !w.receiversUpToDate() || w.unconverged() != "" {
+			idle = 0
 		}
-		if still >= stillFor && w.s.Seed%16 != 0 {
+		if idle >= idleTime && w.schedule.Seed%16 != 0 {
 			return
 		}
 	}
@@ -280,10 +280,10 @@ func (w *world) settle() {
 
 // shutdown stops everything. The bubble ends only when no goroutine is left, which reveals leaks
 // (I18).
-func (w *world) down() {
+func (w *simulation) shutdown() {
 	var all sync.WaitGroup
 	for _, m := range w.members {
-		node := m.take()
+		node := m.detachNode()
 		if node == nil {
 			continue
 		}
@@ -294,7 +294,7 @@ func (w *world) down() {
 		})
 	}
 	all.Wait()
-	w.graves.Wait()
+	w.dying.Wait()
 	for _, r := range w.receivers {
 		r.close()
 	}
@@ -327,7 +327,7 @@ func (m *member) writeConfig(v int) {
 }
 
 // leader returns the leader, or nil if there is none.
-func (w *world) leader() *member {
+func (w *simulation) leader() *member {
 	for _, m := range w.members {
 		if node, up := m.up(); up && node.Cluster().Status().Node.State == model.StateLeader {
 			return m

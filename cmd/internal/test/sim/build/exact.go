@@ -4,7 +4,7 @@ package main
 // collection. The runtime's randomness (select, maps, simultaneous timers, math/rand) comes from a
 // seed, sysmon is disabled so that no goroutine is preempted, and scheduling depends on neither
 // real time nor memory addresses.
-var exact = []change{
+var exact = []patch{
 	{"go/runtime/rand.go", "	mp := getg().m\n	c := &mp.chacha8\n", "	if simState != 0 {\n		return simNext()\n	}\n	mp := getg().m\n	c := &mp.chacha8\n"},
 	// The runtime's other randomness (lock profiling, sampling) depends on other threads, and does
 	// not affect a run.

@@ -5,7 +5,7 @@ import "runtime"
 // hooks let the simulation stall a node's goroutines and break its disk, even inside libraries.
 // Each goroutine inherits the simulated process of the goroutine or timer that started it. The
 // simulation's side is in ../process_test.go.
-var hooks = []change{
+var hooks = []patch{
 	{"go/runtime/runtime2.go", "	bubble  *synctestBubble\n", "	bubble  *synctestBubble\n	simProcess *simProcess\n	simLocks int\n"},
 	{"go/runtime/proc.go", "		newg.bubble = callergp.bubble\n", "		newg.bubble = callergp.bubble\n		newg.simProcess = callergp.simProcess\n"},
 	{"go/runtime/proc.go", "	gp.bubble = nil\n", "	gp.bubble = nil\n	gp.simProcess, gp.simLocks = nil, 0\n"},

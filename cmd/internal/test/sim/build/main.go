@@ -38,12 +38,12 @@ func main() {
 		o.runtime, o.tags = append(o.runtime, steps...), "exact,steps"
 	}
 	if *name != "" {
-		m, ok := mutantOf(*name)
+		m, ok := findMutant(*name)
 		if !ok {
 			fmt.Fprintf(os.Stderr, "there is no mutant %q; -list prints their names\n", *name)
 			os.Exit(1)
 		}
-		o.product = m.changes
+		o.product = m.patches
 	}
 	if err := build(o, os.Stderr); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -55,10 +55,10 @@ func main() {
 type options struct {
 	out string
 	// runtime holds the patches to Go's source, and tags the build tags that rely on them.
-	runtime []change
+	runtime []patch
 	tags    string
 	// product holds the patches to Tocsin's source.
-	product []change
+	product []patch
 	race    bool
 }
 
@@ -111,7 +111,7 @@ func (o options) runGo(overlay, command string, args ...string) error {
 }
 
 // patch replaces old with new. old must occur exactly once in the file.
-type change struct {
+type patch struct {
 	// file is relative to the module root, or to GOROOT/src if it starts with "go/".
 	file     string
 	old, new string
@@ -119,13 +119,13 @@ type change struct {
 
 // writeOverlay writes patched copies of the files to dir, and returns the path of the overlay file
 // that lists them.
-func writeOverlay(dir string, changes []change) (string, error) {
+func writeOverlay(dir string, patches []patch) (string, error) {
 	roots, err := goEnv("GOROOT", "GOMOD")
 	if err != nil {
 		return "", err
 	}
 	texts := make(map[string]string)
-	for _, c := range changes {
+	for _, c := range patches {
 		path := filepath.Join(filepath.Dir(roots[1]), c.file)
 		if rest, ok := strings.CutPrefix(c.file, "go/"); ok {
 			path = filepath.Join(roots[0], "src", rest)

@@ -16,7 +16,7 @@ func TestSeedsRunWithoutPatches(t *testing.T) {
 	}
 	binary := filepath.Join(t.TempDir(), "sim.test")
 	var warning bytes.Buffer
-	gone := []change{{"go/runtime/proc.go", "text that no version of Go has", ""}}
+	gone := []patch{{"go/runtime/proc.go", "text that no version of Go has", ""}}
 	if err := build(options{out: binary, runtime: gone, tags: "exact"}, &warning); err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func TestSeedsRunWithoutPatches(t *testing.T) {
 }
 
 func TestPatchThatDoesNotCompileDoesNotFit(t *testing.T) {
-	o := options{runtime: []change{{"go/context/context.go", "\npackage context\n", "\npackage context\nnot Go\n"}}}
+	o := options{runtime: []patch{{"go/context/context.go", "\npackage context\n", "\npackage context\nnot Go\n"}}}
 	if err := o.checkRuntime(t.TempDir()); err == nil || !strings.Contains(err.Error(), "go build") {
 		t.Errorf("got %v, want the compiler's error", err)
 	}

@@ -8,90 +8,90 @@ type mutant struct {
 	name    string
 	menu    string
 	nodes   int
-	changes []change
+	patches []patch
 }
 
 var mutants = []mutant{
-	{"grant-two-claims", "delay,reload,transfer", 3, []change{
+	{"grant-two-claims", "delay,reload,transfer", 3, []patch{
 		{"fsm/ledger/grant.go", "	case e.Claim != nil:\n		return model.DeniedClaimed, 0\n", ""},
 		{"fsm/ledger/grant.go", "	case q.BaseRev != e.Rev:\n		return model.DeniedStaleRev, 0\n", ""},
 	}},
-	{"expire-believes-nothing-was-sent", "fell", 3, []change{
+	{"expire-believes-nothing-was-sent", "fell", 3, []patch{
 		{"fsm/ledger/settle.go", "	e = MaybeDelivered(e, model.CauseExpired, e.Claim.Firing, e.Claim.Resolved)\n", ""},
 	}},
-	{"expire-doubts-firing-only", "fell", 3, []change{
+	{"expire-doubts-firing-only", "fell", 3, []patch{
 		{"fsm/ledger/settle.go", "model.CauseExpired, e.Claim.Firing, e.Claim.Resolved", "model.CauseExpired, e.Claim.Firing, nil"},
 	}},
-	{"release-believes-nothing-was-sent", "no-answer", 3, []change{
+	{"release-believes-nothing-was-sent", "no-answer", 3, []patch{
 		{"fsm/ledger/settle.go", "		e = MaybeDelivered(e, model.CauseFailed, e.Claim.Firing, e.Claim.Resolved)\n", ""},
 	}},
-	{"settle-forgets-what-was-told-before", "silence", 3, []change{
+	{"settle-forgets-what-was-told-before", "silence", 3, []patch{
 		{"fsm/ledger/known.go", "		maybe:    maybe,\n", "		maybe:    maybe[:0],\n"},
 	}},
-	{"settle-looks-at-the-clock", "delay,clock", 3, []change{
+	{"settle-looks-at-the-clock", "delay,clock", 3, []patch{
 		{"fsm/ledger/settle.go", "import (\n", "import (\n	\"time\"\n"},
 		{"fsm/ledger/settle.go", "after.stamp, after.data = stamp, s.Data", "after.stamp, after.data = model.Millis(time.Now().UnixMilli()), s.Data"},
 	}},
-	{"merge-last-writer-wins", "schism", 3, []change{
+	{"merge-last-writer-wins", "schism", 3, []patch{
 		{"fsm/ledger/merge.go", "	parts := branchesToJoin(e.Branches)\n", "	parts := branchesToJoin(e.Branches[len(e.Branches)-1:])\n"},
 	}},
-	{"overlay-is-not-kept", "all-alone,cut,cut-leader", 3, []change{
+	{"overlay-is-not-kept", "all-alone,cut,cut-leader", 3, []patch{
 		{"cluster/offline/deliveries.go", "	if err := d.storeOwn(o, o.Delivery.Outcome == 0); err != nil {\n		return err\n	}\n	if d.file == nil {\n", "	if true {\n"},
 		{"cluster/offline/deliveries.go", "	if !d.markSent(o) {\n", "	if false {\n"},
 	}},
-	{"lease-never-ends", "crash,late,kill-all", 3, []change{
+	{"lease-never-ends", "crash,late,kill-all", 3, []patch{
 		{"cluster/consensus/claimexpiry.go", "		if left := x.ends.Sub(now); left > 0 {\n", "		if left := x.ends.Sub(now) + time.Hour; left > 0 {\n"},
 	}},
-	{"everyone-is-first", "split", 4, []change{
+	{"everyone-is-first", "split", 4, []patch{
 		{"cluster/peers/rank.go", "	own := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	own := weight(ps.self, key)\n"},
 	}},
-	{"no-hold-in-a-cut", "all-alone,cut,split", 3, []change{
+	{"no-hold-in-a-cut", "all-alone,cut,split", 3, []patch{
 		{"dispatcher/quorum.go", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n	if q.Voters > 0 {\n		return 0\n	}\n"},
 	}},
-	{"lonely-node-calls-silence-an-end", "hermit", 3, []change{
+	{"lonely-node-calls-silence-an-end", "hermit", 3, []patch{
 		{"dispatcher/decision.go", "	dec.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(dec.mode, dec.now)\n", "	dec.ignoreTimeouts = false\n"},
 		{"dispatcher/liveness.go", "	if !m.isolated {\n		return wall\n	}\n", "	if m.isolated || !m.isolated {\n		return wall\n	}\n"},
 	}},
-	{"no-second-look-at-silences", "hush,delay", 3, []change{
+	{"no-second-look-at-silences", "hush,delay", 3, []patch{
 		{"dispatcher/recheck.go", "		case reason != notMuted &&", "		case reason > 200 &&"},
 	}},
-	{"acknowledged-before-it-is-here", "silence,delay", 3, []change{
+	{"acknowledged-before-it-is-here", "silence,delay", 3, []patch{
 		{"cluster/consensus/propose.go", "	if err := r.opts.Machine.WaitApplied(ctx, a.Index); err != nil {\n		return a.Results, fmt.Errorf(\"%w: entry %d: %w\", ErrBehind, a.Index, err)\n	}\n	return a.Results, nil\n", "	return a.Results, nil\n"},
 	}},
-	{"doubt-has-no-cause", "no-answer", 3, []change{
+	{"doubt-has-no-cause", "no-answer", 3, []patch{
 		{"fsm/ledger/known.go", "	e.Doubt = e.Doubt.With(why, firing.Union(resolved))\n", ""},
 	}},
-	{"history-has-the-last-message-only", "all-alone,cut,cut-leader", 3, []change{
+	{"history-has-the-last-message-only", "all-alone,cut,cut-leader", 3, []patch{
 		{"dispatcher/overlay.go", "Earlier: earlier,", "Earlier: earlier[:0],"},
 	}},
-	{"claim-is-doubted-for-ever", "fell,all-alone", 3, []change{
+	{"claim-is-doubted-for-ever", "fell,all-alone", 3, []patch{
 		{"dispatcher/decision.go", "c != nil && !sentDespite(dec.overlays, c) {", "c != nil && (c.Rev == 0 || !sentDespite(nil, c)) {"},
 	}},
-	{"alerts-are-not-exchanged", "reach", 3, []change{
+	{"alerts-are-not-exchanged", "reach", 3, []patch{
 		{"cmd/internal/app/exchange.go", "NewStore(n.alerts, n.dispatcher.Merge", "NewStore(n.alerts, func([]alert.Alert) alert.PutResult { return alert.PutResult{} }"},
 	}},
-	{"emergency-silence-is-forgotten", "emergency", 3, []change{
+	{"emergency-silence-is-forgotten", "emergency", 3, []patch{
 		{"cluster/offline/writes.go", "	if !needed {\n", "	if needed || !needed {\n"},
 	}},
-	{"acknowledged-is-silenced", "ack", 3, []change{
+	{"acknowledged-is-silenced", "ack", 3, []patch{
 		{"dispatcher/needsupdate.go", "	if !s.Firing.SubsetOf(e.Must) {\n", "	if !s.Acked && !s.Firing.SubsetOf(e.Must) {\n"},
 	}},
-	{"dead-attempt-keeps-its-log", "found", 3, []change{
+	{"dead-attempt-keeps-its-log", "found", 3, []patch{
 		{"cluster/members/bootstrap.go", "	if promised == \"\" ||", "	if promised != \"\" ||"},
 	}},
-	{"heartbeats-beside-the-main-loop", "suspend", 3, []change{
+	{"heartbeats-beside-the-main-loop", "suspend", 3, []patch{
 		{"cluster/consensus/transport.go", "func (*holdingTransport) SetHeartbeatHandler(func(raft.RPC)) {}\n", ""},
 	}},
-	{"write-is-decided-on-stale-state", "apply,apply,cut,cut-leader", 3, []change{
+	{"write-is-decided-on-stale-state", "apply,apply,cut,cut-leader", 3, []patch{
 		{"httpapi/consistency.go", "		if s.needsCurrentState(c) {\n", "		if false {\n"},
 	}},
-	{"hung-disk-is-not-noticed", "disk-hang", 3, []change{
+	{"hung-disk-is-not-noticed", "disk-hang", 3, []patch{
 		{"cluster/consensus/diskfailure.go", "time.AfterFunc(w.limit, ", "time.AfterFunc(w.limit+time.Hour, "},
 	}},
-	{"raft-log-is-not-synced", "power-cut,silence", 3, []change{
+	{"raft-log-is-not-synced", "power-cut,silence", 3, []patch{
 		{"cluster/consensus/log.go", "store.OpenRaftDB(f.LogPath(), store.Options{})", "store.OpenRaftDB(f.LogPath(), store.Options{NoSync: true})"},
 	}},
-	{"old-votes-stay", "found", 3, []change{
+	{"old-votes-stay", "found", 3, []patch{
 		{"cluster/members/bootstrap.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
 	}},
 }
@@ -104,7 +104,7 @@ var mustViolate = map[string]string{
 	"hung-disk-is-not-noticed":        "I15",
 }
 
-func mutantOf(name string) (mutant, bool) {
+func findMutant(name string) (mutant, bool) {
 	for _, m := range mutants {
 		if m.name == name {
 			return m, true

@@ -6,7 +6,7 @@ import "testing"
 // which takes minutes, checks that the mutants are caught.
 func TestMutantsFit(t *testing.T) {
 	for _, m := range mutants {
-		if _, err := writeOverlay(t.TempDir(), m.changes); err != nil {
+		if _, err := writeOverlay(t.TempDir(), m.patches); err != nil {
 			t.Errorf("%s: %v", m.name, err)
 		}
 	}

@@ -2,7 +2,7 @@ package main
 
 // steps makes the runtime record its scheduling decisions and random draws for -sim.steps. The
 // first difference between two recordings shows where the runs diverged.
-var steps = []change{
+var steps = []patch{
 	{"go/runtime/rand.go", "	simState += 0x9e3779b97f4a7c15\n", "	simState += 0x9e3779b97f4a7c15\n	simKeep(1, simState)\n"},
 	{"go/runtime/rand.go", "var simState uint64\n", stepsSource + "var simState uint64\n"},
 	{"go/runtime/proc.go", "	// Check whether the profiler needs to be turned on or off.\n	hz := sched.profilehz\n", "	if simState != 0 {\n		simKeep(0, gp.goid)\n	}\n	hz := sched.profilehz\n"},
