@@ -26,7 +26,7 @@ func (w *simulation) doAck(x step, a, _ *member, s *source) {
 			_ = json.Unmarshal(resp.Body.Bytes(), &made)
 			w.logf("%s acknowledges %s: %d %s", a.name, s.name, resp.Code, made.ID)
 			if resp.Code == http.StatusCreated {
-				w.recordAck(node.Machine().View(), made.ID)
+				w.checker.recordAck(node.Machine().View(), made.ID)
 			}
 		})
 	})
@@ -35,7 +35,7 @@ func (w *simulation) doAck(x step, a, _ *member, s *source) {
 // doUnack ends all acknowledgments.
 func (w *simulation) doUnack(_ step, a, _ *member, _ *source) {
 	w.goOnNode(a, func(node *app.Node) {
-		for _, k := range w.takeAcks() {
+		for _, k := range w.checker.takeAcks() {
 			resp := callAPI(node, http.MethodDelete, "/api/tocsin/v1/acks/"+k.id, "")
 			w.logf("%s ends the acknowledgement %s: %d", a.name, k.id, resp.Code)
 		}
@@ -68,10 +68,10 @@ func (c *checker) takeAcks() []ackRecord {
 // checkAcksEnd checks that confirmed acknowledgments survive the loss of a minority (I14). Those
 // created without a quorum may be lost with a disk.
 func (w *simulation) checkAcksEnd(v *fsm.View) {
-	w.mu.Lock()
-	lost := w.overlaysLost
-	w.mu.Unlock()
-	for _, a := range w.takeAcks() {
+	w.checker.mu.Lock()
+	lost := w.checker.overlaysLost
+	w.checker.mu.Unlock()
+	for _, a := range w.checker.takeAcks() {
 		if _, ok := v.Record(model.RecordAck, a.id); !ok && !(a.emergency && lost) {
 			w.violate("I14", "the acknowledgement %s was confirmed but is lost", a.id)
 		}

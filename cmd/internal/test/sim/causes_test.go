@@ -162,17 +162,17 @@ func (w *simulation) checkHistory(m *fsm.Machine) {
 	for _, d := range all {
 		entries[d.ID] = append(entries[d.ID], d)
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, rec := range w.duplicates {
+	w.checker.mu.Lock()
+	defer w.checker.mu.Unlock()
+	for _, rec := range w.checker.duplicates {
 		of := entries[rec.id]
 		if len(of) > 0 && !slices.ContainsFunc(of, func(d model.Delivery) bool { return d.Reason == model.ReasonDoubt || d.Degraded }) {
 			w.violate("I3", "the history gives a duplicate the reason %q: %s", of[0].Reason, rec)
 			return
 		}
 	}
-	for _, rec := range w.degradedSent {
-		if len(entries[rec.id]) == 0 && !w.overlaysLost {
+	for _, rec := range w.checker.degradedSent {
+		if len(entries[rec.id]) == 0 && !w.checker.overlaysLost {
 			w.violate("I3", "the history does not have %s", rec)
 			return
 		}

@@ -461,7 +461,7 @@ func (w *simulation) namesOf(set model.AlertSet) string {
 
 // nameOf returns the name of the node that has or had an ID.
 func (w *simulation) nameOf(id model.NodeID) string {
-	if name, ok := w.names.Load(id); ok {
+	if name, ok := w.checker.names.Load(id); ok {
 		return name.(string)
 	}
 	return string(id)
@@ -570,7 +570,7 @@ func (w *simulation) watchdog() {
 		select {
 		case <-w.quit:
 			return
-		case <-w.ledgerChanged:
+		case <-w.checker.ledgerChanged:
 			w.checkI8()
 			// A node drops its overlay shortly after the merge.
 			time.Sleep(time.Millisecond)

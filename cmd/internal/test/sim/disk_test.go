@@ -72,9 +72,9 @@ func (w *simulation) doRepairDisks(step, *member, *member, *source) {
 
 func (p *process) setDisk(f diskFault) {
 	if f == (diskFault{}) {
-		p.m.w.clearFault(faultDisk, p.m)
+		p.m.w.checker.clearFault(faultDisk, p.m)
 	} else {
-		p.m.w.addFault(faultDisk, p.m)
+		p.m.w.checker.addFault(faultDisk, p.m)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -131,7 +131,7 @@ func fdPath(fd int) string { return fmt.Sprintf("/proc/self/fd/%d", fd) }
 // checks that it still notifies.
 func (w *simulation) checkI15(m *member) {
 	node, up := m.up()
-	if !up || w.stalledWithin(m, leaveRaftTime) {
+	if !up || w.checker.stalledWithin(m, leaveRaftTime) {
 		return
 	}
 	p := m.current()

@@ -65,29 +65,29 @@ func (r *receiver) beliefOf(alert string) (belief, bool) {
 // excuseSilenced records that an alert ended while it was silenced.
 func (w *simulation) excuseSilenced(s *source) {
 	b, _ := w.receiverOf(s).beliefOf(s.name)
-	if !b.firing || s.truth().fires() || !w.isMuted(s.name) {
+	if !b.firing || s.truth().fires() || !w.checker.isMuted(s.name) {
 		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.excused[s.name] = true
+	w.checker.mu.Lock()
+	defer w.checker.mu.Unlock()
+	w.checker.excused[s.name] = true
 }
 
 // excuseLost records that m's unshared overlays are lost with its disk. No node then knows that a
 // receiver is waiting for a resolution, or has already had it.
 func (w *simulation) excuseLost(m *member) {
-	if !w.exitedWithOverlays(m) {
+	if !w.checker.exitedWithOverlays(m) {
 		return
 	}
 	for _, s := range w.alerts {
 		b, _ := w.receiverOf(s).beliefOf(s.name)
-		w.mu.Lock()
+		w.checker.mu.Lock()
 		if b.firing {
-			w.excused[s.name] = true
+			w.checker.excused[s.name] = true
 		} else if b.from == m && b.degraded {
-			w.lostResolutions[s.name] = true
+			w.checker.lostResolutions[s.name] = true
 		}
-		w.mu.Unlock()
+		w.checker.mu.Unlock()
 	}
 }
 
@@ -95,12 +95,12 @@ func (w *simulation) excuseLost(m *member) {
 // record of its resolved notification was lost with a disk. If the alert fires again before a node
 // sees it resolved, its next notification is the repeat.
 func (w *simulation) lostResolution(s *source) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.lostResolutions[s.name] || w.latest == nil {
+	w.checker.mu.Lock()
+	defer w.checker.mu.Unlock()
+	if !w.checker.lostResolutions[s.name] || w.checker.latest == nil {
 		return false
 	}
-	for e := range w.latest.Entries() {
+	for e := range w.checker.latest.Entries() {
 		if w.isKeyOf(s, e.Key) {
 			return e.Must.Has(s.hash)
 		}
@@ -113,12 +113,12 @@ func (w *simulation) lostResolution(s *source) bool {
 func (w *simulation) checkI1Now(s *source) {
 	t := s.truth()
 	b, _ := w.receiverOf(s).beliefOf(s.name)
-	if !t.firing || !t.on || b.firing || w.isMuted(s.name) || w.lostResolution(s) {
+	if !t.firing || !t.on || b.firing || w.checker.isMuted(s.name) || w.lostResolution(s) {
 		return
 	}
-	w.mu.Lock()
-	stable, receiverFault := w.disturbedAt, w.receiverFault
-	w.mu.Unlock()
+	w.checker.mu.Lock()
+	stable, receiverFault := w.checker.disturbedAt, w.checker.receiverFault
+	w.checker.mu.Unlock()
 	if receiverFault {
 		return
 	}
@@ -136,7 +136,7 @@ func (w *simulation) checkI1Now(s *source) {
 		rule, limit := "I1", w.worstDeadline()
 		if !node.Cluster().Peers.Quorum().Held {
 			rule, limit = "I10", w.degradedDeadline()
-		} else if w.healthyFor() > recovery+limit {
+		} else if w.checker.healthyFor() > recovery+limit {
 			limit = healthyDeadline
 		} else if b, ok := w.oneDownDeadline(t); ok {
 			rule, limit = "I12", b
@@ -156,9 +156,9 @@ func (w *simulation) missedResolution(m *member, node *app.Node, s *source, reso
 	if resolver == nil || resolver == m {
 		return false
 	}
-	w.mu.Lock()
-	apart := w.partitioned[pairOf(m, resolver)] || w.faults[resolver][faultDown]
-	w.mu.Unlock()
+	w.checker.mu.Lock()
+	apart := w.checker.partitioned[pairOf(m, resolver)] || w.checker.faults[resolver][faultDown]
+	w.checker.mu.Unlock()
 	for e := range node.Machine().View().Entries() {
 		if w.isKeyOf(s, e.Key) {
 			return apart && ledger.WithOverlays(*e, node.Cluster().Offline.Overlays(e.Key)).Must.Has(s.hash)
@@ -169,7 +169,7 @@ func (w *simulation) missedResolution(m *member, node *app.Node, s *source, reso
 
 // cannotNotify reports whether m has a fault that excuses it from notifying.
 func (w *simulation) cannotNotify(m *member) bool {
-	return w.hasFault(m, faultNoReceivers, faultPause, faultDown, faultStall)
+	return w.checker.hasFault(m, faultNoReceivers, faultPause, faultDown, faultStall)
 }
 
 // checkI1End checks that the receivers have the true state once all faults are over (I1).
@@ -177,13 +177,13 @@ func (w *simulation) checkI1End() {
 	for _, s := range w.alerts {
 		t := s.truth()
 		b, known := w.receiverOf(s).beliefOf(s.name)
-		w.mu.Lock()
-		excused := w.excused[s.name]
-		w.mu.Unlock()
+		w.checker.mu.Lock()
+		excused := w.checker.excused[s.name]
+		w.checker.mu.Unlock()
 		switch {
-		case t.fires() && !b.firing && !w.isMuted(s.name) && !w.lostResolution(s):
+		case t.fires() && !b.firing && !w.checker.isMuted(s.name) && !w.lostResolution(s):
 			w.violate("I1", "%s fires and %s was not notified (last seen #%d, known %v)", s.name, s.receiver(), b.seq, known)
-		case !t.fires() && b.firing && !excused && !w.isMuted(s.name):
+		case !t.fires() && b.firing && !excused && !w.checker.isMuted(s.name):
 			w.violate("I1", "%s is resolved and %s was not notified", s.name, s.receiver())
 		}
 	}
@@ -261,15 +261,15 @@ func (w *simulation) checkI20() {
 			without = append(without, m.name)
 		}
 	}
-	w.mu.Lock()
+	w.checker.mu.Lock()
 	if len(without) < len(w.members) {
-		w.lastQuorum = time.Now()
+		w.checker.lastQuorum = time.Now()
 	} else {
-		w.lastNoQuorum = time.Now()
+		w.checker.lastNoQuorum = time.Now()
 		w.checkI19Majority()
 	}
-	since := min(w.healthyForLocked(), time.Since(w.lastNoQuorum))
-	w.mu.Unlock()
+	since := min(w.checker.healthyForLocked(), time.Since(w.checker.lastNoQuorum))
+	w.checker.mu.Unlock()
 	if len(without) > 0 && since > joinTime {
 		w.violateOnce("I20", "no fault for %v, and %v have not joined the cluster", since, without)
 	}
@@ -278,13 +278,13 @@ func (w *simulation) checkI20() {
 // checkI19Majority checks that nodes bootstrap a cluster if enough of them are connected (I19). The
 // caller must hold the checker's mutex.
 func (w *simulation) checkI19Majority() {
-	if time.Since(w.lastQuorum) <= bootstrapTime {
+	if time.Since(w.checker.lastQuorum) <= bootstrapTime {
 		return
 	}
 	for set := range 1 << len(w.members) {
 		group := slices.DeleteFunc(slices.Clone(w.members), func(m *member) bool { return set&(1<<m.i) == 0 })
 		apart := func(m *member) bool {
-			return slices.ContainsFunc(group, func(o *member) bool { return w.connectedForLocked(m, o) <= bootstrapTime })
+			return slices.ContainsFunc(group, func(o *member) bool { return w.checker.connectedForLocked(m, o) <= bootstrapTime })
 		}
 		if bootstrap.IsEnough(len(group), len(w.members)) && !slices.ContainsFunc(group, apart) &&
 			!slices.ContainsFunc(group, func(m *member) bool { return m.lacksMajority(group) }) {
@@ -336,9 +336,9 @@ func (c *checker) checkI7(rec receipt) {
 
 // violateOnce is like violate, but reports at most one violation per rule.
 func (w *simulation) violateOnce(rule, format string, args ...any) {
-	w.violationsMu.Lock()
-	reported := slices.ContainsFunc(w.violations, func(v violation) bool { return v.Rule == rule })
-	w.violationsMu.Unlock()
+	w.checker.violationsMu.Lock()
+	reported := slices.ContainsFunc(w.checker.violations, func(v violation) bool { return v.Rule == rule })
+	w.checker.violationsMu.Unlock()
 	if !reported {
 		w.violate(rule, format, args...)
 	}
@@ -348,7 +348,7 @@ func (w *simulation) violateOnce(rule, format string, args ...any) {
 // caller must hold r.mu.
 func (w *simulation) checkI9(r *receiver, x *request) {
 	for o := range r.inFlight {
-		if o.key.Group == x.key.Group && !o.token.IsZero() && !x.token.IsZero() && o.token != x.token && !w.hasAnyFault(o.from) {
+		if o.key.Group == x.key.Group && !o.token.IsZero() && !x.token.IsZero() && o.token != x.token && !w.checker.hasAnyFault(o.from) {
 			w.violate("I9", "%s sends %s to %s while %s of %s is in flight since %v", x.from.name, x.id, r.name, o.id, o.from.name, o.began.Sub(w.zero))
 		}
 	}
@@ -430,13 +430,13 @@ func (c *checker) checkIsolated(rec receipt) {
 // no other recent fault (I12). It is shorter if the alert changed after the other nodes had time to
 // notice.
 func (w *simulation) oneDownDeadline(t truth) (time.Duration, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.receiverFault || w.healthyBefore < recovery || time.Since(w.faultBegan) < election || time.Since(w.faultEnded) < time.Since(w.faultBegan) {
+	w.checker.mu.Lock()
+	defer w.checker.mu.Unlock()
+	if w.checker.receiverFault || w.checker.healthyBefore < recovery || time.Since(w.checker.faultBegan) < election || time.Since(w.checker.faultEnded) < time.Since(w.checker.faultBegan) {
 		return 0, false
 	}
 	down := 0
-	for _, kinds := range w.faults {
+	for _, kinds := range w.checker.faults {
 		for kind := range kinds {
 			if kind != faultDown {
 				return 0, false
@@ -447,7 +447,7 @@ func (w *simulation) oneDownDeadline(t truth) (time.Duration, bool) {
 	if down != 1 {
 		return 0, false
 	}
-	if t.changed.Sub(w.faultBegan) > election {
+	if t.changed.Sub(w.checker.faultBegan) > election {
 		return healthyDeadline + 1500*time.Millisecond, true
 	}
 	return healthyDeadline + 12*time.Second, true
@@ -463,12 +463,12 @@ func (c *checker) checkI14(m *member, node *app.Node, id string) {
 // excuseUnmergedSilences is called when a disk is wiped. That disk may have had the only copy of an
 // emergency silence that the cluster has not merged yet.
 func (w *simulation) excuseUnmergedSilences(wiped *member) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.wipedMember, w.wipedAt = wiped, time.Now()
-	for id, s := range w.silences {
-		if s.emergency && w.latest != nil {
-			_, merged := w.latest.Silence(id)
+	w.checker.mu.Lock()
+	defer w.checker.mu.Unlock()
+	w.checker.wipedMember, w.checker.wipedAt = wiped, time.Now()
+	for id, s := range w.checker.silences {
+		if s.emergency && w.checker.latest != nil {
+			_, merged := w.checker.latest.Silence(id)
 			s.unmergedAtWipe = !merged
 		}
 	}
@@ -477,10 +477,10 @@ func (w *simulation) excuseUnmergedSilences(wiped *member) {
 // checkI14End checks that acknowledged silences survive the loss of a minority (I14). Those created
 // without a quorum may be lost with a disk.
 func (w *simulation) checkI14End(v *fsm.View) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for id, s := range w.silences {
-		if _, ok := v.Silence(id); !ok && !(s.emergency && w.overlaysLost) && !s.unmergedAtWipe {
+	w.checker.mu.Lock()
+	defer w.checker.mu.Unlock()
+	for id, s := range w.checker.silences {
+		if _, ok := v.Silence(id); !ok && !(s.emergency && w.checker.overlaysLost) && !s.unmergedAtWipe {
 			w.violate("I14", "the silence %s of %s was acknowledged and is gone", id, s.alert)
 		}
 	}
@@ -520,9 +520,9 @@ func (w *simulation) checkOrder(r *receiver, rec receipt, s alertState, b belief
 // hadRecentFault reports whether m has a local fault or had one within the last second. Its
 // requests may have been delayed by the network.
 func (w *simulation) hadRecentFault(m *member) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.hasLocalFaultLocked(m) || time.Since(w.recoveredAt[m]) < time.Second
+	w.checker.mu.Lock()
+	defer w.checker.mu.Unlock()
+	return w.checker.hasLocalFaultLocked(m) || time.Since(w.checker.recoveredAt[m]) < time.Second
 }
 
 // checkResolvedAgainstPeers checks that a node does not resolve an alert while the source posts it
@@ -531,11 +531,11 @@ func (w *simulation) checkResolvedAgainstPeers(rec receipt, s alertState, src *s
 	if s.firing || !t.firing || !t.on || time.Since(t.changed) < alertTTL+slack {
 		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.checker.mu.Lock()
+	defer w.checker.mu.Unlock()
 	for _, m := range w.members {
 		since := src.postedSince(m)
-		if m == rec.from || since.IsZero() || time.Since(since) < alertTTL+slack || w.connectedForLocked(m, rec.from) < recovery {
+		if m == rec.from || since.IsZero() || time.Since(since) < alertTTL+slack || w.checker.connectedForLocked(m, rec.from) < recovery {
 			continue
 		}
 		w.violate("I17", "%s resolved %s, which its connected peer %s has had as firing since %v: %s", rec.from.name, s.alert, m.name, since.Sub(w.zero), rec)
@@ -548,7 +548,7 @@ func (w *simulation) receiversUpToDate() bool {
 	for _, s := range w.alerts {
 		t := s.truth()
 		b, _ := w.receiverOf(s).beliefOf(s.name)
-		if t.fires() != b.firing && !w.isMuted(s.name) {
+		if t.fires() != b.firing && !w.checker.isMuted(s.name) {
 			return false
 		}
 	}

@@ -49,7 +49,7 @@ type outage struct {
 func (w *simulation) hasPendingOverlays() bool {
 	for _, m := range w.members {
 		// A stopped node has overlays only if it had some when it exited.
-		if node, _ := m.runningNode(); node != nil && node.Cluster().Status().Node.PendingOverlays > 0 || node == nil && w.exitedWithOverlays(m) {
+		if node, _ := m.runningNode(); node != nil && node.Cluster().Status().Node.PendingOverlays > 0 || node == nil && w.checker.exitedWithOverlays(m) {
 			return true
 		}
 	}
@@ -73,11 +73,11 @@ func (c *checker) underClaim(rec receipt) bool {
 // of a live claim count as maybe.
 func (w *simulation) checkI8Steps() {
 	pending := w.hasPendingOverlays()
-	w.mu.Lock()
-	steps, v, lost := w.uncheckedSteps, w.latest, w.overlaysLost
-	stray := maps.Clone(w.unclaimed)
-	w.uncheckedSteps = nil
-	w.mu.Unlock()
+	w.checker.mu.Lock()
+	steps, v, lost := w.checker.uncheckedSteps, w.checker.latest, w.checker.overlaysLost
+	stray := maps.Clone(w.checker.unclaimed)
+	w.checker.uncheckedSteps = nil
+	w.checker.mu.Unlock()
 	if pending || lost {
 		return
 	}
@@ -124,9 +124,9 @@ func (w *simulation) checkI8() {
 	if w.hasPendingOverlays() {
 		return
 	}
-	w.mu.Lock()
-	v, lost := w.latest, w.overlaysLost
-	w.mu.Unlock()
+	w.checker.mu.Lock()
+	v, lost := w.checker.latest, w.checker.overlaysLost
+	w.checker.mu.Unlock()
 	if v == nil || lost {
 		return
 	}
@@ -168,14 +168,14 @@ func (w *simulation) recordOutage() {
 		busy = busy || len(r.inFlight) > 0
 		r.mu.Unlock()
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.outage = &outage{at: time.Now(), settled: make(map[string]bool)}
-	if pending || busy || w.overlaysLost || w.latest == nil {
+	w.checker.mu.Lock()
+	defer w.checker.mu.Unlock()
+	w.checker.outage = &outage{at: time.Now(), settled: make(map[string]bool)}
+	if pending || busy || w.checker.overlaysLost || w.checker.latest == nil {
 		return
 	}
-	for e := range w.latest.Entries() {
-		w.outage.settled[keyName(e.Key)] = e.Claim == nil && len(e.Maybe) == 0 && !w.unclaimed[keyName(e.Key)]
+	for e := range w.checker.latest.Entries() {
+		w.checker.outage.settled[keyName(e.Key)] = e.Claim == nil && len(e.Maybe) == 0 && !w.checker.unclaimed[keyName(e.Key)]
 	}
 }
 

@@ -136,7 +136,7 @@ func (m *member) start() {
 	m.node, m.proc, m.startedAt = node, p, time.Now()
 	m.mu.Unlock()
 	m.id = node.Cluster().ID()
-	m.w.watch(m, node)
+	m.w.checker.watch(m, node)
 }
 
 func (m *member) logger() *slog.Logger {
@@ -185,7 +185,7 @@ func (m *member) detachNode() *app.Node {
 func (m *member) kill() {
 	synctest.Wait()
 	if dead := m.detachNode(); dead != nil {
-		m.w.recordExit(m, dead)
+		m.w.checker.recordExit(m, dead)
 		m.crash(dead, &m.w.dying)
 		m.current().end()
 	}
@@ -206,12 +206,12 @@ func (m *member) stop() {
 	}
 	m.setStopping(true)
 	defer m.setStopping(false)
-	m.w.recordExit(m, old)
+	m.w.checker.recordExit(m, old)
 	began := time.Now()
 	var err error
 	p.run(func() { err = old.Close(context.Background()) })
 	m.w.logf("%s stopped in %v: %v", m.name, time.Since(began), err)
-	if err != nil || m.w.hasFault(m, faultDisk, faultStall) {
+	if err != nil || m.w.checker.hasFault(m, faultDisk, faultStall) {
 		m.crash(old, &m.w.dying) // exiting ends any leftover goroutines
 	} else {
 		m.w.net.Kill(m.ip)

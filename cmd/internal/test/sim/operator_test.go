@@ -60,7 +60,7 @@ func (w *simulation) mayRemove() bool {
 			}
 		}
 	}
-	return !w.isRemoving() && !w.hasTwoVoters()
+	return !w.isRemoving() && !w.checker.hasTwoVoters()
 }
 
 // doLeave asks A to leave the cluster, and then stops it.
@@ -69,7 +69,7 @@ func (w *simulation) doLeave(_ step, a, _ *member, _ *source) {
 		return
 	}
 	a.setRemoval(maybeRemoved)
-	w.addFault(faultRemoved, a)
+	w.checker.addFault(faultRemoved, a)
 	w.goOnNode(a, func(node *app.Node) {
 		resp := a.request(node, http.MethodPost, adminPath+"/raft/leave", "")
 		if resp.Code != http.StatusOK {
@@ -88,7 +88,7 @@ func (w *simulation) doRemove(_ step, a, b *member, _ *source) {
 		return
 	}
 	a.setRemoval(maybeRemoved)
-	w.addFault(faultRemoved, a)
+	w.checker.addFault(faultRemoved, a)
 	w.goOnNode(b, func(node *app.Node) { w.remove(a, b, node) })
 }
 
@@ -131,7 +131,7 @@ func (w *simulation) resetRemoved(m *member) {
 	m.stop()
 	m.discardDisk()
 	m.setRemoval(notRemoved)
-	w.clearFault(faultRemoved, m)
+	w.checker.clearFault(faultRemoved, m)
 }
 
 // doJoin starts the spare machine, which no other node lists as a peer.
@@ -195,12 +195,12 @@ func (w *simulation) doApply(x step, a, _ *member, _ *source) {
 		if has := node.Machine().View().Config(); x.N == 1 && has != nil {
 			number = configNumber(has)
 		} else if x.N%2 == 0 {
-			number = int(w.versions.Add(1))
+			number = int(w.checker.versions.Add(1))
 		}
 		body, _ := json.Marshal(map[string]string{"yaml": configText(number)})
-		w.mu.Lock()
-		newest := w.appliedRev
-		w.mu.Unlock()
+		w.checker.mu.Lock()
+		newest := w.checker.appliedRev
+		w.checker.mu.Unlock()
 		resp := a.request(node, http.MethodPost, adminPath+"/config", string(body))
 		var got struct{ Rev uint64 }
 		_ = json.Unmarshal(resp.Body.Bytes(), &got)
@@ -209,7 +209,7 @@ func (w *simulation) doApply(x step, a, _ *member, _ *source) {
 			return
 		}
 		w.countFault("config apply", "%s has applied v%d as revision %d", a.name, number, got.Rev)
-		w.checkApplied(a, number, got.Rev, newest)
+		w.checker.checkApplied(a, number, got.Rev, newest)
 	})
 }
 
@@ -240,9 +240,9 @@ func (w *simulation) doRestore(x step, a, b *member, s *source) {
 		w.doApply(step{}, a, b, s)
 		time.Sleep(time.Duration(x.N+1) * 2 * time.Second)
 		w.goOnNode(b, func(node *app.Node) {
-			w.countRestore(+1)
+			w.checker.countRestore(+1)
 			resp := b.request(node, http.MethodPost, adminPath+"/snapshot/restore", saved.Body.String())
-			w.countRestore(-1)
+			w.checker.countRestore(-1)
 			if resp.Code != http.StatusOK {
 				w.logf("%s does not restore the backup: %d %s", b.name, resp.Code, resp.Body)
 				return
@@ -272,6 +272,6 @@ func (w *simulation) silence(m *member, node *app.Node, alert string) bool {
 	body := fmt.Sprintf(`{"matchers":[{"name":"alertname","value":%q,"isRegex":false}],"startsAt":%q,"endsAt":%q,"createdBy":"sim","comment":"sim"}`,
 		alert, now.Add(-2*time.Hour).Format(time.RFC3339Nano), now.Add(48*time.Hour).Format(time.RFC3339Nano))
 	resp := m.request(node, http.MethodPost, "/api/v2/silences", body)
-	w.recordSilence(m, node, alert, now, resp.Code, resp.Body.Bytes())
+	w.checker.recordSilence(m, node, alert, now, resp.Code, resp.Body.Bytes())
 	return resp.Code == http.StatusOK
 }

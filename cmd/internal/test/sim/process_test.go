@@ -18,8 +18,8 @@ type hooks struct {
 
 // process is one run of a member's node, as the operating system would see it.
 type process struct {
-	hooks
-	m *member
+	hooks hooks
+	m     *member
 	// ended is closed when the process has exited. Its goroutines then finish without faults.
 	ended chan struct{}
 
@@ -31,7 +31,7 @@ type process struct {
 func (m *member) newProcess() *process {
 	p := &process{m: m, ended: make(chan struct{})}
 	p.storage.init(m.w.schedule.has(opPowerCut))
-	p.disk = p.beforeDisk
+	p.hooks.disk = p.beforeDisk
 	return p
 }
 

@@ -248,7 +248,7 @@ func (r *receiver) accept(rec receipt) {
 	rec.at = time.Now()
 	for _, s := range rec.states {
 		b, known := r.beliefs[s.alert]
-		silenced, again := r.w.wasSilenced(s.alert), b.seq != s.seq
+		silenced, again := r.w.checker.wasSilenced(s.alert), b.seq != s.seq
 		if !known || b.firing != s.firing || silenced && again || !r.lastIncludes(rec, s.alert) && (again || silenced) || s.firing && r.omittedWhileDegraded(rec, s.alert) {
 			rec.novel = true
 		}
@@ -263,7 +263,7 @@ func (r *receiver) accept(rec receipt) {
 		r.w.beliefs.set(s.alert, r.beliefs[s.alert])
 	}
 	r.w.logf("%s received %s", r.name, rec)
-	r.w.checkReceipt(r, rec)
+	r.w.checker.checkReceipt(r, rec)
 	r.receipts = append(r.receipts, rec)
 }
 

@@ -52,7 +52,7 @@ func (w *simulation) doStall(x step, a, b *member, s *source) {
 		length: stallTimes[x.N], whole: x.Op == opSuspend, odds: 32 << w.draw(3), deadline: time.Now().Add(groupInterval + groupWait),
 		stacks: make(map[callers]bool), lines: make(map[string]bool), suspended: p.stall.suspended,
 	}
-	p.point = p.atPoint
+	p.hooks.point = p.atPoint
 	p.mu.Unlock()
 	switch w.draw(8) {
 	case 0, 1, 2:
@@ -97,7 +97,7 @@ func (p *process) stallAt(stack callers) time.Duration {
 		}
 		return untilAwake()
 	case s.length == 0 || now.After(s.deadline):
-		p.point = nil
+		p.hooks.point = nil
 		return 0
 	case s.stacks[stack]:
 		return 0
@@ -113,7 +113,7 @@ func (p *process) stallAt(stack callers) time.Duration {
 	}
 	d := s.length
 	s.length = 0
-	w.markDisturbed()
+	w.checker.markDisturbed()
 	if !s.whole {
 		w.countFault("stall", "%s stalls for %v in %s", p.m.name, d, line)
 		w.addTimedFault(faultStall, d, p.m)

@@ -30,7 +30,7 @@ const (
 func (w *simulation) perform(x step) {
 	w.logf("STEP %s", x)
 	if !slices.Contains([]op{opFire, opResolve, opFlap, opSourceOff, opStart, opPromised}, x.Op) {
-		defer w.markDisturbed()
+		defer w.checker.markDisturbed()
 	}
 	a, b, s := w.members[x.A], w.members[x.B], (*source)(nil)
 	if len(w.alerts) > 0 {
@@ -64,11 +64,11 @@ func (w *simulation) actions() map[op]action {
 			w.whenDue(x, s, func() { w.doSilence(x, a, b, s) })
 		},
 		opConfigRace: func(x step, a, _ *member, s *source) {
-			w.whenDue(x, s, func() { w.versions.Add(1); a.writeConfig(int(w.versions.Load())); w.reload(a) })
+			w.whenDue(x, s, func() { w.checker.versions.Add(1); a.writeConfig(int(w.checker.versions.Load())); w.reload(a) })
 		},
 		opConfig: func(_ step, a, _ *member, _ *source) {
-			w.versions.Add(1)
-			a.writeConfig(int(w.versions.Load()))
+			w.checker.versions.Add(1)
+			a.writeConfig(int(w.checker.versions.Load()))
 			w.reload(a)
 		},
 		opReload:   func(_ step, a, _ *member, _ *source) { w.reload(a) },
@@ -98,20 +98,20 @@ func (w *simulation) actions() map[op]action {
 		opFlapLink: w.doFlapLink,
 		opBlock:    w.doBlock,
 		opLoss: func(x step, a, b *member, _ *source) {
-			w.markPartitioned(a, b)
+			w.checker.markPartitioned(a, b)
 			w.net.Loss(a.ip, b.ip, 0.15*float64(x.N+1))
-			w.addFault(faultNetwork, a, b)
+			w.checker.addFault(faultNetwork, a, b)
 		},
 		opDelay: func(x step, a, b *member, _ *source) {
-			w.markPartitioned(a, b)
+			w.checker.markPartitioned(a, b)
 			w.net.Delay(a.ip, b.ip, time.Duration(x.N+1)*60*time.Millisecond)
-			w.addFault(faultNetwork, a, b)
+			w.checker.addFault(faultNetwork, a, b)
 		},
 		opUnreach: func(_ step, a, _ *member, _ *source) {
 			for _, r := range w.receivers {
 				w.net.Split([]string{a.ip}, []string{r.ip})
 			}
-			w.addFault(faultNoReceivers, a)
+			w.checker.addFault(faultNoReceivers, a)
 		},
 		opHeal:     func(step, *member, *member, *source) { w.heal() },
 		opPause:    func(x step, a, _ *member, _ *source) { w.pause(a, time.Duration(x.N+1)*4*time.Second) },
@@ -146,8 +146,8 @@ func (w *simulation) actions() map[op]action {
 		opPromised:   w.doPromised,
 		opStop:       func(_ step, a, _ *member, _ *source) { a.stop() },
 		opWipe: func(_ step, a, _ *member, _ *source) {
-			if !w.wiped && !w.hasTwoVoters() && !w.isRemoving() {
-				w.wiped = true
+			if !w.checker.wiped && !w.checker.hasTwoVoters() && !w.isRemoving() {
+				w.checker.wiped = true
 				w.excuseUnmergedSilences(a)
 				a.kill()
 				a.discardDisk()
@@ -188,7 +188,7 @@ func (w *simulation) doStart(x step, a, _ *member, _ *source) {
 		w.net.Name(a.name, a.ip)
 	})
 	a.start()
-	w.clearFault(faultDown, a)
+	w.checker.clearFault(faultDown, a)
 }
 
 // doPromised waits until a node takes part in a new bootstrap attempt.
@@ -212,7 +212,7 @@ func (w *simulation) setResponseMode(m responseMode) {
 	for _, r := range w.receivers {
 		r.set(m)
 	}
-	w.receiversChanged(m == responseMode{})
+	w.checker.receiversChanged(m == responseMode{})
 }
 
 func (w *simulation) cut(from, to *member) {
@@ -220,16 +220,16 @@ func (w *simulation) cut(from, to *member) {
 		return
 	}
 	w.net.Cut(from.ip, to.ip)
-	w.markPartitioned(from, to)
-	w.addFault(faultNetwork, from, to)
+	w.checker.markPartitioned(from, to)
+	w.checker.addFault(faultNetwork, from, to)
 }
 
 func (w *simulation) cutOff(m *member) {
-	w.mu.Lock()
-	if w.cutOffAt[m].IsZero() {
-		w.cutOffAt[m] = time.Now()
+	w.checker.mu.Lock()
+	if w.checker.cutOffAt[m].IsZero() {
+		w.checker.cutOffAt[m] = time.Now()
 	}
-	w.mu.Unlock()
+	w.checker.mu.Unlock()
 	for _, o := range w.members {
 		w.cut(m, o)
 		w.cut(o, m)
@@ -238,9 +238,9 @@ func (w *simulation) cutOff(m *member) {
 
 func (w *simulation) heal() {
 	w.net.Heal()
-	w.markHealed()
-	w.clearFault(faultNetwork, w.members...)
-	w.clearFault(faultNoReceivers, w.members...)
+	w.checker.markHealed()
+	w.checker.clearFault(faultNetwork, w.members...)
+	w.checker.clearFault(faultNoReceivers, w.members...)
 }
 
 func (w *simulation) doReach(x step, a, b *member, s *source) {
@@ -256,13 +256,13 @@ func (w *simulation) doFlapLink(x step, a, _ *member, _ *source) {
 		for range x.N + 2 {
 			w.cutOff(a)
 			time.Sleep(700 * time.Millisecond)
-			w.markDisturbed()
+			w.checker.markDisturbed()
 			for _, o := range w.members {
 				w.net.Mend(a.ip, o.ip)
 				w.net.Mend(o.ip, a.ip)
 			}
 			time.Sleep(700 * time.Millisecond)
-			w.markDisturbed()
+			w.checker.markDisturbed()
 		}
 		w.heal() // heal all network faults, since the checker considers them over from here on
 	})
@@ -276,9 +276,9 @@ func (w *simulation) doBlock(x step, a, b *member, _ *source) {
 	if x.N%2 == 1 {
 		protocol = clustertest.TCP
 	}
-	w.markPartitioned(a, b)
+	w.checker.markPartitioned(a, b)
 	w.net.Block(a.ip, b.ip, protocol)
-	w.addFault(faultNetwork, a, b)
+	w.checker.addFault(faultNetwork, a, b)
 }
 
 // pause takes a member off the network for d. Sources and operators cannot reach it either.
@@ -288,7 +288,7 @@ func (w *simulation) pause(a *member, d time.Duration) {
 		a.pausedUntil = end
 	}
 	a.mu.Unlock()
-	w.addFault(faultPause, a)
+	w.checker.addFault(faultPause, a)
 	w.net.Freeze(a.ip)
 	w.timers.Go(func() {
 		time.Sleep(d)
@@ -297,7 +297,7 @@ func (w *simulation) pause(a *member, d time.Duration) {
 		a.mu.Unlock()
 		if over {
 			w.net.Thaw(a.ip)
-			w.clearFault(faultPause, a)
+			w.checker.clearFault(faultPause, a)
 			w.logf("%s resumes", a.name)
 		}
 	})
@@ -305,21 +305,21 @@ func (w *simulation) pause(a *member, d time.Duration) {
 
 // addTimedFault records a fault of the members for d, or until a later fault of the same kind ends.
 func (w *simulation) addTimedFault(kind faultKind, d time.Duration, members ...*member) {
-	w.addFault(kind, members...)
+	w.checker.addFault(kind, members...)
 	for _, m := range members {
 		key := memberFault{m, kind}
-		w.mu.Lock()
-		if end := time.Now().Add(d); end.After(w.faultEnds[key]) {
-			w.faultEnds[key] = end
+		w.checker.mu.Lock()
+		if end := time.Now().Add(d); end.After(w.checker.faultEnds[key]) {
+			w.checker.faultEnds[key] = end
 		}
-		w.mu.Unlock()
+		w.checker.mu.Unlock()
 		w.timers.Go(func() {
 			time.Sleep(d)
-			w.mu.Lock()
-			over := !time.Now().Before(w.faultEnds[key])
-			w.mu.Unlock()
+			w.checker.mu.Lock()
+			over := !time.Now().Before(w.checker.faultEnds[key])
+			w.checker.mu.Unlock()
 			if over {
-				w.clearFault(kind, m)
+				w.checker.clearFault(kind, m)
 			}
 		})
 	}
@@ -335,9 +335,9 @@ func (w *simulation) doClock(x step, a, _ *member, _ *source) {
 	}
 	a.clockOffset.Store(int64(skew))
 	if skew == 0 {
-		w.clearFault(faultClock, a)
+		w.checker.clearFault(faultClock, a)
 	} else {
-		w.addFault(faultClock, a)
+		w.checker.addFault(faultClock, a)
 	}
 }
 
@@ -351,7 +351,7 @@ func (w *simulation) goOnNode(m *member, f func(node *app.Node)) {
 	p := m.current()
 	w.tasks.Go(func() {
 		p.run(func() { f(node) })
-		w.markDisturbed()
+		w.checker.markDisturbed()
 	})
 }
 
@@ -443,7 +443,7 @@ func (w *simulation) whenDue(x step, s *source, do func()) {
 	w.tasks.Go(func() {
 		time.Sleep(groupWait + time.Duration(x.N)*40*time.Millisecond)
 		do()
-		w.markDisturbed()
+		w.checker.markDisturbed()
 	})
 }
 
@@ -453,7 +453,7 @@ func (w *simulation) doSilence(_ step, a, _ *member, s *source) {
 
 func (w *simulation) doUnsilence(_ step, a, _ *member, s *source) {
 	w.goOnNode(a, func(node *app.Node) {
-		for _, id := range w.takeSilences(s.name) {
+		for _, id := range w.checker.takeSilences(s.name) {
 			resp := callAPI(node, http.MethodDelete, "/api/v2/silence/"+id, "")
 			w.logf("%s expires the silence of %s: %d", a.name, s.name, resp.Code)
 		}

@@ -51,7 +51,7 @@ type simulation struct {
 	beliefs              beliefs
 	// bootstraps holds the bootstrap attempts that doPromised has seen.
 	bootstraps map[model.ClusterID]bool
-	checker
+	checker    checker
 
 	drawMu sync.Mutex // guards the rest
 	rng    *rand.Rand
@@ -91,9 +91,9 @@ func (w *simulation) logf(format string, args ...any) {
 func (w *simulation) violate(rule, format string, args ...any) {
 	v := violation{rule, time.Since(w.zero), fmt.Sprintf(format, args...)}
 	w.logf("VIOLATION %s: %s", v.Rule, v.Text)
-	w.violationsMu.Lock()
-	defer w.violationsMu.Unlock()
-	w.violations = append(w.violations, v)
+	w.checker.violationsMu.Lock()
+	defer w.checker.violationsMu.Unlock()
+	w.checker.violations = append(w.checker.violations, v)
 }
 
 // disksDir is the directory that holds the machines' disks.
@@ -124,7 +124,7 @@ func run(t *testing.T, s schedule, verbose bool) (out outcome) {
 			w.play()
 		})
 	}()
-	return outcome{w.violations, w.log.String(), w.counts}
+	return outcome{w.checker.violations, w.log.String(), w.counts}
 }
 
 // reportLeaks turns synctest's panic about leaked goroutines into a violation (I18).
@@ -137,7 +137,7 @@ func (w *simulation) reportLeaks() {
 	for _, g := range strings.Split(text, "\n\n") {
 		if strings.Contains(g, "synctest bubble") {
 			v := violation{"I18", time.Since(w.zero), fmt.Sprintf("%v: %s", what, g)}
-			w.violations = append(w.violations, v)
+			w.checker.violations = append(w.checker.violations, v)
 			fmt.Fprintf(&w.log, "VIOLATION %s\n", v)
 			return
 		}
@@ -156,7 +156,7 @@ func (w *simulation) play() {
 		m.writeConfig(1)
 	}
 	if w.schedule.New {
-		w.addFault(faultDown, w.members...)
+		w.checker.addFault(faultDown, w.members...)
 		w.addLatency()
 	} else {
 		w.formCluster()
@@ -182,7 +182,7 @@ func (w *simulation) play() {
 
 // formCluster starts the initial members and waits until they form a cluster.
 func (w *simulation) formCluster() {
-	w.addFault(faultDown, w.members[w.schedule.initialMembers():]...)
+	w.checker.addFault(faultDown, w.members[w.schedule.initialMembers():]...)
 	for _, m := range w.members[:w.schedule.initialMembers()] {
 		w.net.Name(m.name, m.ip)
 		m.start()
@@ -257,7 +257,7 @@ func (w *simulation) endFaults() {
 		w.finishRemoval(m)
 	}
 	w.logf("calm")
-	w.markDisturbed()
+	w.checker.markDisturbed()
 	w.drain()
 }
 
