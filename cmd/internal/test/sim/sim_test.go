@@ -68,11 +68,11 @@ func TestMain(m *testing.M) {
 // tmpfsDir returns an in-memory directory, or "" for the default temporary directory. The nodes
 // wait for their disks in real time.
 func tmpfsDir() string {
-	const folder = "/dev/shm"
-	if info, err := os.Stat(folder); err != nil || !info.IsDir() || os.Getenv("TMPDIR") != "" {
+	const dir = "/dev/shm"
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() || os.Getenv("TMPDIR") != "" {
 		return ""
 	}
-	return folder
+	return dir
 }
 
 // scheduleOf returns the schedule of a seed.

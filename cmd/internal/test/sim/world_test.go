@@ -264,11 +264,11 @@ func (w *simulation) endFaults() {
 // drain waits for drainTimeout, or until the nodes have been idle for a while. One run in sixteen
 // always waits for the full time, to catch late activity.
 func (w *simulation) drain() {
-	const look = 500 * time.Millisecond
+	const pollInterval = 500 * time.Millisecond
 	idle := time.Duration(0)
-	for waited := time.Duration(0); waited < drainTimeout; waited += look {
-		time.Sleep(look)
-		idle += look
+	for waited := time.Duration(0); waited < drainTimeout; waited += pollInterval {
+		time.Sleep(pollInterval)
+		idle += pollInterval
 		if !w.receiversUpToDate() || w.unconverged() != "" {
 			idle = 0
 		}

@@ -16,23 +16,23 @@ var mutants = []mutant{
 		{"fsm/ledger/grant.go", "	case e.Claim != nil:\n		return model.DeniedClaimed, 0\n", ""},
 		{"fsm/ledger/grant.go", "	case q.BaseRev != e.Rev:\n		return model.DeniedStaleRev, 0\n", ""},
 	}},
-	{"expire-believes-nothing-was-sent", "fell", 3, []patch{
+	{"expiry-assumes-not-sent", "kill-sender", 3, []patch{
 		{"fsm/ledger/settle.go", "	e = MaybeDelivered(e, model.CauseExpired, e.Claim.Firing, e.Claim.Resolved)\n", ""},
 	}},
-	{"expire-doubts-firing-only", "fell", 3, []patch{
+	{"expiry-ignores-resolved", "kill-sender", 3, []patch{
 		{"fsm/ledger/settle.go", "model.CauseExpired, e.Claim.Firing, e.Claim.Resolved", "model.CauseExpired, e.Claim.Firing, nil"},
 	}},
-	{"release-believes-nothing-was-sent", "no-answer", 3, []patch{
+	{"release-assumes-not-sent", "no-answer", 3, []patch{
 		{"fsm/ledger/settle.go", "		e = MaybeDelivered(e, model.CauseFailed, e.Claim.Firing, e.Claim.Resolved)\n", ""},
 	}},
-	{"settle-forgets-what-was-told-before", "silence", 3, []patch{
+	{"settle-drops-maybe", "silence", 3, []patch{
 		{"fsm/ledger/known.go", "		maybe:    maybe,\n", "		maybe:    maybe[:0],\n"},
 	}},
-	{"settle-looks-at-the-clock", "delay,clock", 3, []patch{
+	{"settle-reads-local-clock", "delay,clock", 3, []patch{
 		{"fsm/ledger/settle.go", "import (\n", "import (\n	\"time\"\n"},
 		{"fsm/ledger/settle.go", "after.stamp, after.data = stamp, s.Data", "after.stamp, after.data = model.Millis(time.Now().UnixMilli()), s.Data"},
 	}},
-	{"merge-last-writer-wins", "schism", 3, []patch{
+	{"merge-last-writer-wins", "split-brain", 3, []patch{
 		{"fsm/ledger/merge.go", "	parts := branchesToJoin(e.Branches)\n", "	parts := branchesToJoin(e.Branches[len(e.Branches)-1:])\n"},
 	}},
 	{"overlay-is-not-kept", "all-alone,cut,cut-leader", 3, []patch{
@@ -42,20 +42,20 @@ var mutants = []mutant{
 	{"lease-never-ends", "crash,late,kill-all", 3, []patch{
 		{"cluster/consensus/claimexpiry.go", "		if left := x.ends.Sub(now); left > 0 {\n", "		if left := x.ends.Sub(now) + time.Hour; left > 0 {\n"},
 	}},
-	{"everyone-is-first", "split", 4, []patch{
+	{"every-node-ranks-first", "split", 4, []patch{
 		{"cluster/peers/rank.go", "	own := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	own := weight(ps.self, key)\n"},
 	}},
-	{"no-hold-in-a-cut", "all-alone,cut,split", 3, []patch{
+	{"no-grace-period", "all-alone,cut,split", 3, []patch{
 		{"dispatcher/quorum.go", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n	if q.Voters > 0 {\n		return 0\n	}\n"},
 	}},
-	{"lonely-node-calls-silence-an-end", "hermit", 3, []patch{
+	{"isolated-node-resolves-on-timeout", "isolate", 3, []patch{
 		{"dispatcher/decision.go", "	dec.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(dec.mode, dec.now)\n", "	dec.ignoreTimeouts = false\n"},
 		{"dispatcher/liveness.go", "	if !m.isolated {\n		return wall\n	}\n", "	if m.isolated || !m.isolated {\n		return wall\n	}\n"},
 	}},
-	{"no-second-look-at-silences", "hush,delay", 3, []patch{
+	{"silences-are-not-rechecked", "silence-race,delay", 3, []patch{
 		{"dispatcher/recheck.go", "		case reason != notMuted &&", "		case reason > 200 &&"},
 	}},
-	{"acknowledged-before-it-is-here", "silence,delay", 3, []patch{
+	{"write-returns-before-local-apply", "silence,delay", 3, []patch{
 		{"cluster/consensus/propose.go", "	if err := r.opts.Machine.WaitApplied(ctx, a.Index); err != nil {\n		return a.Results, fmt.Errorf(\"%w: entry %d: %w\", ErrBehind, a.Index, err)\n	}\n	return a.Results, nil\n", "	return a.Results, nil\n"},
 	}},
 	{"doubt-has-no-cause", "no-answer", 3, []patch{
@@ -64,7 +64,7 @@ var mutants = []mutant{
 	{"history-has-the-last-message-only", "all-alone,cut,cut-leader", 3, []patch{
 		{"dispatcher/overlay.go", "Earlier: earlier,", "Earlier: earlier[:0],"},
 	}},
-	{"claim-is-doubted-for-ever", "fell,all-alone", 3, []patch{
+	{"claim-is-doubted-forever", "kill-sender,all-alone", 3, []patch{
 		{"dispatcher/decision.go", "c != nil && !sentDespite(dec.overlays, c) {", "c != nil && (c.Rev == 0 || !sentDespite(nil, c)) {"},
 	}},
 	{"alerts-are-not-exchanged", "reach", 3, []patch{
@@ -73,13 +73,13 @@ var mutants = []mutant{
 	{"emergency-silence-is-forgotten", "emergency", 3, []patch{
 		{"cluster/offline/writes.go", "	if !needed {\n", "	if needed || !needed {\n"},
 	}},
-	{"acknowledged-is-silenced", "ack", 3, []patch{
+	{"ack-suppresses-new-alerts", "ack", 3, []patch{
 		{"dispatcher/needsupdate.go", "	if !s.Firing.SubsetOf(e.Must) {\n", "	if !s.Acked && !s.Firing.SubsetOf(e.Must) {\n"},
 	}},
-	{"dead-attempt-keeps-its-log", "found", 3, []patch{
+	{"aborted-bootstrap-keeps-its-log", "bootstrap", 3, []patch{
 		{"cluster/members/bootstrap.go", "	if promised == \"\" ||", "	if promised != \"\" ||"},
 	}},
-	{"heartbeats-beside-the-main-loop", "suspend", 3, []patch{
+	{"heartbeats-bypass-main-loop", "suspend", 3, []patch{
 		{"cluster/consensus/transport.go", "func (*holdingTransport) SetHeartbeatHandler(func(raft.RPC)) {}\n", ""},
 	}},
 	{"write-is-decided-on-stale-state", "apply,apply,cut,cut-leader", 3, []patch{
@@ -91,7 +91,7 @@ var mutants = []mutant{
 	{"raft-log-is-not-synced", "power-cut,silence", 3, []patch{
 		{"cluster/consensus/log.go", "store.OpenRaftDB(f.LogPath(), store.Options{})", "store.OpenRaftDB(f.LogPath(), store.Options{NoSync: true})"},
 	}},
-	{"old-votes-stay", "found", 3, []patch{
+	{"old-votes-stay", "bootstrap", 3, []patch{
 		{"cluster/members/bootstrap.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
 	}},
 }
@@ -99,7 +99,7 @@ var mutants = []mutant{
 // mustViolate names the invariant that has to catch a mutant. For other mutants any violation
 // counts.
 var mustViolate = map[string]string{
-	"heartbeats-beside-the-main-loop": "I5",
+	"heartbeats-bypass-main-loop":     "I5",
 	"write-is-decided-on-stale-state": "I14",
 	"hung-disk-is-not-noticed":        "I15",
 }
