@@ -1,23 +1,17 @@
 package sim_test
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing/synctest"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"tocsin/cluster"
 	"tocsin/cluster/clustertest"
@@ -250,72 +244,4 @@ func callAPI(node *app.Node, method, path, body string) *httptest.ResponseRecord
 	resp := httptest.NewRecorder()
 	node.Handler().ServeHTTP(resp, r)
 	return resp
-}
-
-func copyDir(from, to string) {
-	err := filepath.Walk(from, func(path string, info os.FileInfo, err error) error {
-		if err != nil {
-			return err
-		}
-		rel, err := filepath.Rel(from, path)
-		if err != nil {
-			return err
-		}
-		if info.IsDir() {
-			return os.MkdirAll(filepath.Join(to, rel), 0o700)
-		}
-		return copyFile(path, filepath.Join(to, rel), info.Size())
-	})
-	if err != nil {
-		panic(err)
-	}
-}
-
-// copyFile skips the hole at the end of a file, since bbolt grows its files by 16 MiB.
-func copyFile(from, to string, size int64) error {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, io.NewSectionReader(in, 0, dataEnd(in, size)))
-	return errors.Join(err, out.Truncate(size), out.Close())
-}
-
-// dataEnd returns the end of the last data in a sparse file, or size if that is unknown.
-func dataEnd(f *os.File, size int64) int64 {
-	for end := int64(0); ; {
-		data, err := f.Seek(end, unix.SEEK_DATA)
-		if errors.Is(err, unix.ENXIO) {
-			return end
-		}
-		if err == nil {
-			end, err = f.Seek(data, unix.SEEK_HOLE)
-		}
-		if err != nil {
-			return size
-		}
-	}
-}
-
-// transcript is the log of a run. It is safe for concurrent use.
-type transcript struct {
-	mu   sync.Mutex
-	text bytes.Buffer // guarded by mu
-}
-
-func (t *transcript) Write(b []byte) (int, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.text.Write(b)
-}
-
-func (t *transcript) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.text.String()
 }

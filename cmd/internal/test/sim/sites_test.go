@@ -303,3 +303,76 @@ func (m *machine) call(method, path string, in, out any) {
 		m.must(json.Unmarshal(w.Body.Bytes(), out))
 	}
 }
+
+// gateTime is the heartbeat timeout and the escalation delay in these runs.
+const gateTime = 30 * time.Second
+
+// newHomeSite configures a three-node cluster whose receivers all notify the sink.
+func newHomeSite(g *multiSite, tocsin string) *site {
+	s := g.newSite("home", 3)
+	s.write("alertmanager.yml", fmt.Sprintf(`route: {receiver: team, group_by: [alertname, heartbeat], group_wait: %s, group_interval: %s, repeat_interval: 12h}
+receivers: [{name: team, webhook_configs: &sink [{url: "http://%s:80/"}]}, {name: other, webhook_configs: *sink}]
+`, groupWait, groupInterval, sinkIP))
+	s.write("tocsin.yml", tocsin)
+	return s
+}
+
+// injectFault injects a random fault into the cluster, and reports whether all running nodes still
+// have a quorum.
+func (s *site) injectFault() (quorum bool) {
+	i := s.rng.IntN(len(s.machines))
+	m, others := s.machines[i], []*machine{s.machines[(i+1)%3], s.machines[(i+2)%3]}
+	switch s.rng.IntN(6) {
+	case 0:
+		s.logf("kill %s", m.ip)
+		m.kill()
+		return true
+	case 1:
+		s.logf("the clock of %s is an hour wrong", m.ip)
+		m.clockOffset.Store(int64(oneOf(s.multiSite, []time.Duration{-time.Hour, time.Hour})))
+		return true
+	case 2:
+		s.logf("kill all but %s", m.ip)
+		others[0].kill()
+		others[1].kill()
+	case 3:
+		s.logf("kill all")
+		s.killAll()
+	case 4:
+		s.logf("isolate every node")
+		s.cutTo(s.ips()...)
+	case 5:
+		s.logf("%s is cut off", m.ip)
+		s.net.Split([]string{m.ip}, []string{others[0].ip, others[1].ip})
+	}
+	return false
+}
+
+func (s *site) heal() {
+	s.logf("heal")
+	s.net.Heal()
+	for _, m := range s.machines {
+		m.clockOffset.Store(0)
+	}
+	s.startAll()
+	s.advance(2 * groupInterval)
+}
+
+// received returns a receiver's notifications with the given alertname and status.
+func (g *multiSite) received(receiver, name, status string) (all []testkit.Arrival) {
+	for _, a := range g.sink.Accepted() {
+		if m := a.Message; m.Receiver == receiver && m.Status == status && m.GroupLabels["alertname"] == name {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// awaitNotification advances time until a receiver has a matching notification.
+func (g *multiSite) awaitNotification(rule string, limit time.Duration, receiver, name, status string) {
+	for began := time.Now(); len(g.received(receiver, name, status)) == 0; g.advance(time.Second) {
+		if time.Since(began) > limit {
+			g.violate("%s: %s was not notified within %v that %s is %s", rule, receiver, limit, name, status)
+		}
+	}
+}
