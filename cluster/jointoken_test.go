@@ -119,7 +119,7 @@ func TestTokenIsVoidAfterCARotation(t *testing.T) {
 			h.Errorf("a token of the new CA is void: %+v", t)
 		}
 		b := h.start(2, withToken(old), peers(1))
-		h.until(20*time.Second, "it is told", func() bool { return strings.Contains(b.Status().Node.Waiting, "the refusal is reported") })
+		h.until(20*time.Second, "the refusal is reported", func() bool { return strings.Contains(b.Status().Node.Waiting, "the join token is void") })
 		if s := b.Status(); !strings.Contains(s.Node.Next, "tocsin raft token create") {
 			h.Errorf("it waits for %q", s.Node.Waiting)
 		}
