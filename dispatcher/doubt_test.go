@@ -55,7 +55,7 @@ func TestSecondMessageSaysWhy(t *testing.T) {
 		name, says string
 		first      func(r *rig) func(context.Context, int, *notify.Message) notify.Result
 	}{
-		{"a receiver that took it and did not say so", "an earlier try failed", func(*rig) func(context.Context, int, *notify.Message) notify.Result {
+		{"a receiver that took it and did not say so", "an earlier attempt failed", func(*rig) func(context.Context, int, *notify.Message) notify.Result {
 			return func(_ context.Context, n int, _ *notify.Message) notify.Result {
 				if n <= 2 {
 					return notify.Result{Err: errRefused, Retryable: true}
@@ -63,7 +63,7 @@ func TestSecondMessageSaysWhy(t *testing.T) {
 				return notify.Result{}
 			}
 		}},
-		{"one that took it at the second try of the same sender", "an earlier try failed", func(*rig) func(context.Context, int, *notify.Message) notify.Result {
+		{"one that took it at the second try of the same sender", "an earlier attempt failed", func(*rig) func(context.Context, int, *notify.Message) notify.Result {
 			return func(_ context.Context, n int, _ *notify.Message) notify.Result {
 				if n == 1 {
 					return notify.Result{Err: errRefused, Retryable: true}
@@ -71,7 +71,7 @@ func TestSecondMessageSaysWhy(t *testing.T) {
 				return notify.Result{}
 			}
 		}},
-		{"a sender that was not heard of again", "was not heard of again", func(r *rig) func(context.Context, int, *notify.Message) notify.Result {
+		{"a sender that was not heard of again", "did not report the outcome", func(r *rig) func(context.Context, int, *notify.Message) notify.Result {
 			return func(ctx context.Context, n int, _ *notify.Message) notify.Result {
 				if n == 1 {
 					s := r.nodes[0].seat
@@ -134,7 +134,7 @@ func TestUnsentTriesAreNoCause(t *testing.T) {
 			r.fire("a")
 			r.until(5 * time.Minute)
 			got := r.tellings()
-			if len(got) != 1 || log.lines("Notification failed") == 0 || log.lines("perhaps for the second time", "an earlier try failed") != c.second {
+			if len(got) != 1 || log.lines("Notification failed") == 0 || log.lines("perhaps for the second time", "an earlier attempt failed") != c.second {
 				t.Errorf("%s: told %v, the log is\n%s", c.name, got, log.buf.String())
 			}
 			if rows := r.ledger.tally().history; !c.lose && (len(rows) < 2 || rows[len(rows)-1].Reason != model.ReasonFirst) {
@@ -179,7 +179,7 @@ func TestCauseOutlivesOtherMessages(t *testing.T) {
 		r.until(30 * sec)
 		r.fire("c")
 		r.until(150 * sec)
-		if got := r.last(); got.firing != "a,b,c" || log.lines("perhaps for the second time", got.id, "was not heard of again") != 1 {
+		if got := r.last(); got.firing != "a,b,c" || log.lines("perhaps for the second time", got.id, "did not report the outcome") != 1 {
 			t.Errorf("told %v, the log is\n%s", r.tellings(), log.buf.String())
 		}
 	}, log.keep)
@@ -192,7 +192,7 @@ func TestLostRepetitionIsACause(t *testing.T) {
 		defer loseSecond(r)()
 		r.fire("a")
 		r.until(62 * sec)
-		if log.lines("perhaps for the second time", "was not heard of again") != 1 {
+		if log.lines("perhaps for the second time", "did not report the outcome") != 1 {
 			t.Errorf("told %v, the log is\n%s", r.tellings(), log.buf.String())
 		}
 	}, log.keep)

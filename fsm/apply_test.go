@@ -306,7 +306,7 @@ func TestMetrics(t *testing.T) {
 # HELP tocsin_fsm_applied_index The log index up to which this node has applied.
 # TYPE tocsin_fsm_applied_index gauge
 tocsin_fsm_applied_index 2
-# HELP tocsin_fsm_commands_total Commands applied by this node, by what they are and what became of them.
+# HELP tocsin_fsm_commands_total Total number of commands applied by this node, by command and result.
 # TYPE tocsin_fsm_commands_total counter
 tocsin_fsm_commands_total{command="expire",result="not_found"} 1
 tocsin_fsm_commands_total{command="found_cluster",result="ok"} 1
