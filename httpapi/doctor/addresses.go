@@ -9,7 +9,7 @@ import (
 )
 
 // checkAdvertisedAddress reports advertised addresses that other nodes cannot use.
-func checkAdvertisedAddress(f *report, n *Facts, all []*Facts) {
+func checkAdvertisedAddress(rep *report, n *Facts, all []*Facts) {
 	if !n.Cluster.Enabled {
 		return
 	}
@@ -31,17 +31,17 @@ func checkAdvertisedAddress(f *report, n *Facts, all []*Facts) {
 			reason = "which is a multicast address"
 		}
 		if reason != "" {
-			f.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, %s", a.address, reason),
+			rep.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, %s", a.address, reason),
 				fmt.Sprintf("start it with %s=IP:PORT, using an address that the other nodes can reach (its machine has %s)", a.flag, strings.Join(routableAddresses(n.OwnAddresses), ", ")))
 			continue
 		}
 		if !slices.Contains(n.OwnAddresses, ip.Addr().String()) && unreachableFromAll(n, all) {
-			f.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, which is not an address of its machine, and the other nodes cannot reach it there", a.address),
+			rep.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, which is not an address of its machine, and the other nodes cannot reach it there", a.address),
 				fmt.Sprintf("restart it to detect its machine's address again (%s); if the address is set by a flag, or the node is behind NAT, correct %s",
 					strings.Join(routableAddresses(n.OwnAddresses), ", "), a.flag))
 		}
 	}
-	f.okIfUnreported(CheckAddress, name, n.Self.Gossip+", "+n.Self.Raft)
+	rep.okIfUnreported(CheckAddress, name, n.Self.Gossip+", "+n.Self.Raft)
 }
 
 // allLoopback reports whether every node advertises a loopback address, as a cluster on one machine

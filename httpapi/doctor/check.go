@@ -51,32 +51,34 @@ func Sort(checks []Check) {
 // report collects the results of checks.
 type report []Check
 
-func (f *report) ok(name, node, finding string) { *f = append(*f, Check{name, node, OK, finding, ""}) }
-
-func (f *report) warn(name, node, finding, fix string) {
-	*f = append(*f, Check{name, node, Warn, finding, fix})
+func (rep *report) ok(name, node, finding string) {
+	*rep = append(*rep, Check{name, node, OK, finding, ""})
 }
 
-func (f *report) fail(name, node, finding, fix string) {
-	*f = append(*f, Check{name, node, Fail, finding, fix})
+func (rep *report) warn(name, node, finding, fix string) {
+	*rep = append(*rep, Check{name, node, Warn, finding, fix})
 }
 
-func (f *report) unknown(name, node, finding, fix string) {
-	*f = append(*f, Check{name, node, Unknown, finding, fix})
+func (rep *report) fail(name, node, finding, fix string) {
+	*rep = append(*rep, Check{name, node, Fail, finding, fix})
+}
+
+func (rep *report) unknown(name, node, finding, fix string) {
+	*rep = append(*rep, Check{name, node, Unknown, finding, fix})
 }
 
 // okIfUnreported adds an OK result unless the check already has a result for the node.
-func (f *report) okIfUnreported(name, node, finding string) {
-	reported := slices.ContainsFunc(*f, func(c Check) bool { return c.Name == name && c.Node == node })
+func (rep *report) okIfUnreported(name, node, finding string) {
+	reported := slices.ContainsFunc(*rep, func(c Check) bool { return c.Name == name && c.Node == node })
 	if !reported {
-		f.ok(name, node, finding)
+		rep.ok(name, node, finding)
 	}
 }
 
 // okIfUnreportedAnywhere adds an OK result for the cluster unless the check already has a result.
-func (f *report) okIfUnreportedAnywhere(name, finding string) {
-	if !slices.ContainsFunc(*f, func(c Check) bool { return c.Name == name }) {
-		f.ok(name, "", finding)
+func (rep *report) okIfUnreportedAnywhere(name, finding string) {
+	if !slices.ContainsFunc(*rep, func(c Check) bool { return c.Name == name }) {
+		rep.ok(name, "", finding)
 	}
 }
 

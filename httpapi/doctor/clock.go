@@ -11,11 +11,11 @@ const (
 	clockFailOffset = 5 * time.Second
 )
 
-func checkClock(f *report, n *Facts) {
+func checkClock(rep *report, n *Facts) {
 	name := n.name()
 	if n.Self.ClockSkew == nil {
 		if n.Cluster.Quorum.Voters > 1 {
-			f.unknown(CheckClock, name, "the clock has not been compared with the other nodes yet", "try again in a minute; the comparison needs two other nodes")
+			rep.unknown(CheckClock, name, "the clock has not been compared with the other nodes yet", "try again in a minute; the comparison needs two other nodes")
 		}
 		return
 	}
@@ -30,12 +30,12 @@ func checkClock(f *report, n *Facts) {
 	const fix = "set the clock and check time synchronization: `timedatectl`, `chronyc tracking`"
 	switch {
 	case n.Self.ClockCorrected:
-		f.fail(CheckClock, name, text+"; the node uses their time until this is fixed", fix)
+		rep.fail(CheckClock, name, text+"; the node uses their time until this is fixed", fix)
 	case off.Abs() > clockFailOffset:
-		f.fail(CheckClock, name, text, fix)
+		rep.fail(CheckClock, name, text, fix)
 	case off.Abs() > clockWarnOffset:
-		f.warn(CheckClock, name, text, fix)
+		rep.warn(CheckClock, name, text, fix)
 	default:
-		f.ok(CheckClock, name, text)
+		rep.ok(CheckClock, name, text)
 	}
 }

@@ -6,23 +6,23 @@ import (
 	"strings"
 )
 
-func checkConfigFile(f *report, n *Facts) {
+func checkConfigFile(rep *report, n *Facts) {
 	// Every reload would reject a copy of the masked text.
 	const masked = "do not overwrite it with the output of `tocsin config show`, in which secrets are masked"
 	name, c := n.name(), &n.Config
 	for _, problem := range c.LeftOut {
-		f.fail(CheckTeams, name, problem, "correct the team's file, then run `tocsin config apply --team TEAM FILE`")
+		rep.fail(CheckTeams, name, problem, "correct the team's file, then run `tocsin config apply --team TEAM FILE`")
 	}
 	switch {
 	case c.Path == "":
 	case c.Error != "":
-		f.warn(CheckFile, name, c.Path+" cannot be read: "+c.Error, "the cluster keeps its configuration; correct or restore the file, but "+masked)
+		rep.warn(CheckFile, name, c.Path+" cannot be read: "+c.Error, "the cluster keeps its configuration; correct or restore the file, but "+masked)
 	case c.Invalid:
-		f.warn(CheckFile, name, c.Path+" is not valid, so the node runs the cluster's configuration without its changes", "`tocsin config check "+c.Path+"` lists the problems; correct them and reload")
+		rep.warn(CheckFile, name, c.Path+" is not valid, so the node runs the cluster's configuration without its changes", "`tocsin config check "+c.Path+"` lists the problems; correct them and reload")
 	case c.Differs:
-		f.warn(CheckFile, name, c.Path+" differs from the cluster's configuration", "`tocsin config plan "+c.Path+"` shows the difference; then run `tocsin config apply "+c.Path+"`, or edit the file by hand; "+masked)
+		rep.warn(CheckFile, name, c.Path+" differs from the cluster's configuration", "`tocsin config plan "+c.Path+"` shows the difference; then run `tocsin config apply "+c.Path+"`, or edit the file by hand; "+masked)
 	default:
-		f.ok(CheckFile, name, c.Path+" matches the cluster's configuration")
+		rep.ok(CheckFile, name, c.Path+" matches the cluster's configuration")
 	}
 }
 
@@ -39,13 +39,13 @@ type LocalFile struct {
 }
 
 // checkLocalFiles reports local files that are unreadable or differ between nodes.
-func checkLocalFiles(f *report, nodes []*Facts) {
+func checkLocalFiles(rep *report, nodes []*Facts) {
 	type place struct{ round, name string }
 	files := map[place]*fileCopies{}
 	for _, n := range nodes {
 		for _, file := range n.Files {
 			if file.Error != "" {
-				f.fail(CheckLocalFiles, n.name(), "the node cannot read a file that the configuration refers to: "+file.Error, "create the file, and make it readable by the user that runs Tocsin")
+				rep.fail(CheckLocalFiles, n.name(), "the node cannot read a file that the configuration refers to: "+file.Error, "create the file, and make it readable by the user that runs Tocsin")
 			}
 			if file.Digest == "" {
 				continue
@@ -65,10 +65,10 @@ func checkLocalFiles(f *report, nodes []*Facts) {
 	}
 	slices.Sort(differ)
 	for _, text := range slices.Compact(differ) {
-		f.warn(CheckLocalFiles, "", text, "copy the right file to all nodes; it is read for each notification, so no reload is needed")
+		rep.warn(CheckLocalFiles, "", text, "copy the right file to all nodes; it is read for each notification, so no reload is needed")
 	}
 	if len(files) > 0 {
-		f.okIfUnreportedAnywhere(CheckLocalFiles, "all nodes have the same files")
+		rep.okIfUnreportedAnywhere(CheckLocalFiles, "all nodes have the same files")
 	}
 }
 

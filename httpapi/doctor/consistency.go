@@ -8,7 +8,7 @@ import (
 )
 
 // checkVersions reports nodes that run different versions of Tocsin or of the configuration.
-func checkVersions(f *report, nodes []*Facts) {
+func checkVersions(rep *report, nodes []*Facts) {
 	by := func(of func(*Facts) string) map[string][]string {
 		out := map[string][]string{}
 		for _, n := range nodes {
@@ -28,15 +28,15 @@ func checkVersions(f *report, nodes []*Facts) {
 	}
 	programs := by(func(n *Facts) string { return n.Version })
 	if len(programs) > 1 {
-		f.warn(CheckVersions, "", describe(programs), "this is normal during an upgrade; finish it so that all nodes run the same version")
+		rep.warn(CheckVersions, "", describe(programs), "this is normal during an upgrade; finish it so that all nodes run the same version")
 	} else {
-		f.ok(CheckVersions, "", describe(programs))
+		rep.ok(CheckVersions, "", describe(programs))
 	}
 	configs := by(func(n *Facts) string { return fmt.Sprintf("version %d", n.Node.ConfigRev) })
 	if len(configs) > 1 {
-		f.fail(CheckConfig, "", describe(configs), "try again in a few seconds; if this persists, see the log of the node that is behind for why it cannot load the new version")
+		rep.fail(CheckConfig, "", describe(configs), "try again in a few seconds; if this persists, see the log of the node that is behind for why it cannot load the new version")
 	} else {
-		f.ok(CheckConfig, "", describe(configs))
+		rep.ok(CheckConfig, "", describe(configs))
 	}
 }
 
@@ -45,29 +45,29 @@ func checkVersions(f *report, nodes []*Facts) {
 const maxLag = 1000
 
 // checkLag reports nodes that are far behind the newest applied index.
-func checkLag(f *report, nodes []*Facts) {
+func checkLag(rep *report, nodes []*Facts) {
 	var newest uint64
 	for _, n := range nodes {
 		newest = max(newest, n.Node.Applied)
 	}
 	for _, n := range nodes {
 		if missing := newest - n.Node.Applied; missing > maxLag {
-			f.warn(CheckLag, n.name(), fmt.Sprintf("the node is %d log entries behind", missing), "if it does not catch up within a minute, check its ports and disk")
+			rep.warn(CheckLag, n.name(), fmt.Sprintf("the node is %d log entries behind", missing), "if it does not catch up within a minute, check its ports and disk")
 		}
 	}
 	if len(nodes) > 1 {
-		f.okIfUnreportedAnywhere(CheckLag, fmt.Sprintf("all nodes are in sync, at index %d", newest))
+		rep.okIfUnreportedAnywhere(CheckLag, fmt.Sprintf("all nodes are in sync, at index %d", newest))
 	}
 }
 
 // checkDivergence reports states that differ at the same log index. Each node compares for itself,
 // so equal findings are reported once.
-func checkDivergence(f *report, nodes []*Facts) {
+func checkDivergence(rep *report, nodes []*Facts) {
 	reported := make(map[string]bool)
 	for _, n := range nodes {
 		if d := n.Cluster.Divergence; d != nil && !reported[d.Problem] {
 			reported[d.Problem] = true
-			f.fail(CheckLag, "", d.Problem, d.Repair)
+			rep.fail(CheckLag, "", d.Problem, d.Repair)
 		}
 	}
 }

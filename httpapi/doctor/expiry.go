@@ -13,28 +13,28 @@ const (
 
 // checkCertificatesAndBackup reports certificates that are unusable or expire soon, and backups
 // that are too old.
-func checkCertificatesAndBackup(f *report, n *Facts) {
+func checkCertificatesAndBackup(rep *report, n *Facts) {
 	name := n.name()
 	if n.TLSProblem != "" {
-		f.fail(CheckCertificate, name, n.TLSProblem, "restore the files; they are read for each connection, so no restart is needed")
+		rep.fail(CheckCertificate, name, n.TLSProblem, "restore the files; they are read for each connection, so no restart is needed")
 	}
 	if n.CertificateExpiry != nil {
 		left := n.CertificateExpiry.Sub(n.Time)
 		switch text := "the node's earliest certificate expiry is " + n.CertificateExpiry.UTC().Format("2006-01-02 15:04 MST"); {
 		case left <= 0:
-			f.fail(CheckCertificate, name, text, "the other nodes reject the certificate; see this node's log and `tocsin help security-nodes`")
+			rep.fail(CheckCertificate, name, text, "the other nodes reject the certificate; see this node's log and `tocsin help security-nodes`")
 		case left < minCertificateValidity:
-			f.warn(CheckCertificate, name, text, "certificates are renewed automatically; see the node's log for why this one was not")
+			rep.warn(CheckCertificate, name, text, "certificates are renewed automatically; see the node's log for why this one was not")
 		default:
-			f.ok(CheckCertificate, name, text)
+			rep.ok(CheckCertificate, name, text)
 		}
 	}
 	if n.LastBackup != nil {
 		age := n.Time.Sub(*n.LastBackup).Round(time.Minute)
 		if age > maxBackupAge {
-			f.warn(CheckBackup, name, fmt.Sprintf("the last successful backup is %v old", age), "see the node's log for backup errors; `tocsin snapshot save FILE` creates a backup now")
+			rep.warn(CheckBackup, name, fmt.Sprintf("the last successful backup is %v old", age), "see the node's log for backup errors; `tocsin snapshot save FILE` creates a backup now")
 		} else {
-			f.ok(CheckBackup, name, fmt.Sprintf("%v old", age))
+			rep.ok(CheckBackup, name, fmt.Sprintf("%v old", age))
 		}
 	}
 }

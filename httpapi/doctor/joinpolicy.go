@@ -15,12 +15,12 @@ func RefusedNodeFix(next string) string {
 }
 
 // checkRefusedNodes reports each node that was refused admission, once for all members.
-func checkRefusedNodes(f *report, nodes []*Facts) {
+func checkRefusedNodes(rep *report, nodes []*Facts) {
 	named := map[string]bool{}
 	for _, n := range nodes {
 		for _, c := range n.RefusedNodes {
 			if !named[c.Address] {
-				f.warn(CheckJoinPolicy, "", fmt.Sprintf("a node at %s was refused admission to the cluster: %s", c.Address, c.Reason), RefusedNodeFix(c.Next))
+				rep.warn(CheckJoinPolicy, "", fmt.Sprintf("a node at %s was refused admission to the cluster: %s", c.Address, c.Reason), RefusedNodeFix(c.Next))
 			}
 			named[c.Address] = true
 		}
@@ -29,13 +29,13 @@ func checkRefusedNodes(f *report, nodes []*Facts) {
 
 // checkJoinPolicy reports a weak join policy and members that joined without a proof. Equal
 // warnings from several nodes are reported once.
-func checkJoinPolicy(f *report, n *Facts) {
+func checkJoinPolicy(rep *report, n *Facts) {
 	for _, text := range n.JoinWarnings {
-		if !slices.ContainsFunc(*f, func(c Check) bool { return c.Name == CheckJoinPolicy && c.Finding == text }) {
-			f.warn(CheckJoinPolicy, n.name(), text, "see `tocsin help security-nodes`")
+		if !slices.ContainsFunc(*rep, func(c Check) bool { return c.Name == CheckJoinPolicy && c.Finding == text }) {
+			rep.warn(CheckJoinPolicy, n.name(), text, "see `tocsin help security-nodes`")
 		}
 	}
 	if len(n.JoinWarnings) == 0 {
-		f.ok(CheckJoinPolicy, n.name(), "only authorized nodes can join")
+		rep.ok(CheckJoinPolicy, n.name(), "only authorized nodes can join")
 	}
 }

@@ -11,18 +11,18 @@ import (
 const ongoingLossWindow = 5 * time.Minute
 
 // checkLosses reports the posted alerts that a node dropped or repaired.
-func checkLosses(f *report, n *Facts) {
+func checkLosses(rep *report, n *Facts) {
 	if len(n.Losses) == 0 {
-		f.ok(CheckDropped, n.name(), "no alerts were dropped in the last hour")
+		rep.ok(CheckDropped, n.name(), "no alerts were dropped in the last hour")
 	}
 	for _, l := range n.Losses {
 		what, fix := describeLoss(l.Reason)
 		finding := fmt.Sprintf("%s: %d since %s, the last at %s from %s (%s)", what, l.Count,
 			l.First.UTC().Format(time.DateTime+" UTC"), l.Last.UTC().Format(time.TimeOnly+" UTC"), l.From, l.Example)
 		if l.Reason != model.LossRepaired && n.Time.Sub(l.Last.Time) < ongoingLossWindow {
-			f.fail(CheckDropped, n.name(), finding, fix)
+			rep.fail(CheckDropped, n.name(), finding, fix)
 		} else {
-			f.warn(CheckDropped, n.name(), finding, fix)
+			rep.warn(CheckDropped, n.name(), finding, fix)
 		}
 	}
 }

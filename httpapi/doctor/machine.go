@@ -23,40 +23,40 @@ const (
 
 // DiagnoseMachine runs the checks that do not need a running node.
 func DiagnoseMachine(name string, m *Machine) []Check {
-	var f report
-	checkMachine(&f, name, m)
-	return f
+	var rep report
+	checkMachine(&rep, name, m)
+	return rep
 }
 
-func checkMachine(f *report, name string, m *Machine) {
+func checkMachine(rep *report, name string, m *Machine) {
 	for i := range m.Disks {
-		checkDiskSpace(f, name, &m.Disks[i])
+		checkDiskSpace(rep, name, &m.Disks[i])
 	}
-	checkDiskSpeed(f, name, m)
+	checkDiskSpeed(rep, name, m)
 	if len(m.Modes) > 0 {
 		var fixes []string
 		for _, one := range m.Modes[:min(len(m.Modes), 3)] {
 			fixes = append(fixes, "chmod "+one.Want+" "+one.Path)
 		}
-		f.warn(CheckModes, name, fmt.Sprintf("other users can access %d files or directories, such as %s (%s)", len(m.Modes), m.Modes[0].Path, m.Modes[0].Mode),
+		rep.warn(CheckModes, name, fmt.Sprintf("other users can access %d files or directories, such as %s (%s)", len(m.Modes), m.Modes[0].Path, m.Modes[0].Mode),
 			"run `"+strings.Join(fixes, " && ")+"`; they may contain secrets")
 	} else if m.DataDir != "" && m.Sync.Error == "" {
-		f.ok(CheckModes, name, "no other user can read "+m.DataDir)
+		rep.ok(CheckModes, name, "no other user can read "+m.DataDir)
 	}
 	switch {
 	case m.FilesLimit == 0:
 	case m.FilesLimit < filesLow:
-		f.warn(CheckFiles, name, fmt.Sprintf("the process may open only %d files, which an alert storm can exhaust", m.FilesLimit), "set LimitNOFILE=65536 in the unit, or run `ulimit -n 65536` before starting the node")
+		rep.warn(CheckFiles, name, fmt.Sprintf("the process may open only %d files, which an alert storm can exhaust", m.FilesLimit), "set LimitNOFILE=65536 in the unit, or run `ulimit -n 65536` before starting the node")
 	case float64(m.OpenFiles) > filesPart*float64(m.FilesLimit):
-		f.fail(CheckFiles, name, fmt.Sprintf("the process has %d of %d files open", m.OpenFiles, m.FilesLimit), "set LimitNOFILE=65536 in the unit, and run `ss -tp` to find the open connections")
+		rep.fail(CheckFiles, name, fmt.Sprintf("the process has %d of %d files open", m.OpenFiles, m.FilesLimit), "set LimitNOFILE=65536 in the unit, and run `ss -tp` to find the open connections")
 	default:
-		f.ok(CheckFiles, name, fmt.Sprintf("%d of %d", m.OpenFiles, m.FilesLimit))
+		rep.ok(CheckFiles, name, fmt.Sprintf("%d of %d", m.OpenFiles, m.FilesLimit))
 	}
 }
 
-func checkDiskSpace(f *report, name string, d *Disk) {
+func checkDiskSpace(rep *report, name string, d *Disk) {
 	if d.Error != "" {
-		f.fail(CheckDisk, name, d.Path+": "+d.Error, "check that the data directory exists and its disk is mounted")
+		rep.fail(CheckDisk, name, d.Path+": "+d.Error, "check that the data directory exists and its disk is mounted")
 		return
 	}
 	part := 1.0
@@ -67,20 +67,20 @@ func checkDiskSpace(f *report, name string, d *Disk) {
 	const fix = "free up space: `du -xh --max-depth=2 / | sort -h | tail`; a node whose disk is full leaves Raft but keeps notifying"
 	switch {
 	case d.Free < diskFail || part < diskFailPart && d.Free < diskWarn:
-		f.fail(CheckDisk, name, text, fix)
+		rep.fail(CheckDisk, name, text, fix)
 	case part < diskWarnPart && d.Free < diskWarn:
-		f.warn(CheckDisk, name, text, fix)
+		rep.warn(CheckDisk, name, text, fix)
 	case d.Inodes > 0 && float64(d.InodesFree) < inodesPart*float64(d.Inodes):
-		f.warn(CheckDisk, name, fmt.Sprintf("%d of %d inodes are free in %s", d.InodesFree, d.Inodes, d.Path), "remove small files: `du --inodes -x --max-depth=2 / | sort -n | tail`")
+		rep.warn(CheckDisk, name, fmt.Sprintf("%d of %d inodes are free in %s", d.InodesFree, d.Inodes, d.Path), "remove small files: `du --inodes -x --max-depth=2 / | sort -n | tail`")
 	default:
-		f.ok(CheckDisk, name, text)
+		rep.ok(CheckDisk, name, text)
 	}
 }
 
-func checkDiskSpeed(f *report, name string, m *Machine) {
+func checkDiskSpeed(rep *report, name string, m *Machine) {
 	s := &m.Sync
 	if s.Error != "" {
-		f.fail(CheckSync, name, "a file could not be written and synced in "+m.DataDir+": "+s.Error, "check that the directory exists, is writable by this user, and is not on a full or read-only disk")
+		rep.fail(CheckSync, name, "a file could not be written and synced in "+m.DataDir+": "+s.Error, "check that the directory exists, is writable by this user, and is not on a full or read-only disk")
 		return
 	}
 	if s.Writes == 0 {
@@ -91,18 +91,18 @@ func checkDiskSpeed(f *report, name string, m *Machine) {
 	const fix = "put the data directory on a local SSD, and check for other writers: `iostat -x 1`"
 	switch {
 	case median > syncBad:
-		f.fail(CheckSync, name, text, fix)
+		rep.fail(CheckSync, name, text, fix)
 	case median > syncSlow:
-		f.warn(CheckSync, name, text, fix)
+		rep.warn(CheckSync, name, text, fix)
 	default:
-		f.ok(CheckSync, name, text)
+		rep.ok(CheckSync, name, text)
 	}
 }
 
 // checkApplyLatency reports slow writes that the node has measured in normal operation.
-func checkApplyLatency(f *report, n *Facts) {
+func checkApplyLatency(rep *report, n *Facts) {
 	if took := time.Duration(n.ApplyP99 * float64(time.Second)); took > syncBad {
-		f.warn(CheckSync, n.name(), fmt.Sprintf("since the node started, 1%% of writes took %v or more to reach the disk", took.Round(time.Millisecond)),
+		rep.warn(CheckSync, n.name(), fmt.Sprintf("since the node started, 1%% of writes took %v or more to reach the disk", took.Round(time.Millisecond)),
 			"put the data directory on a local SSD, and check for other writers: `iostat -x 1`")
 	}
 }

@@ -9,45 +9,45 @@ import (
 )
 
 // checkMembership reports whether the node is a member, has a quorum and has working storage.
-func checkMembership(f *report, n *Facts) {
+func checkMembership(rep *report, n *Facts) {
 	name, next := n.name(), cmp.Or(n.Next, "check that --cluster.peer names the other nodes, that they are running, and that port 9094 is open between the nodes")
 	switch {
 	case n.Node.NoCluster != "":
-		f.fail(CheckMember, name, strings.TrimSuffix(n.Node.NoCluster, "."), next)
+		rep.fail(CheckMember, name, strings.TrimSuffix(n.Node.NoCluster, "."), next)
 	case n.Node.State == model.StateLeftBehind:
-		reportLeftBehind(f, n)
+		reportLeftBehind(rep, n)
 	case n.Node.State == model.StateRemoved:
-		f.fail(CheckMember, name, cmp.Or(n.Node.Waiting, "this node was removed from the cluster"), cmp.Or(n.Next, removedFix))
+		rep.fail(CheckMember, name, cmp.Or(n.Node.Waiting, "this node was removed from the cluster"), cmp.Or(n.Next, removedFix))
 	case n.Node.Waiting != "":
-		f.fail(CheckMember, name, "the node is waiting to become a member: "+n.Node.Waiting, next)
+		rep.fail(CheckMember, name, "the node is waiting to become a member: "+n.Node.Waiting, next)
 	default:
 		if len(n.OtherClusterNodes) == 0 && len(n.DuplicateNodes) == 0 {
-			f.ok(CheckMember, name, string(n.Node.State))
+			rep.ok(CheckMember, name, string(n.Node.State))
 		}
 	}
 	switch spare := n.Cluster.Quorum.Reachable - (n.Cluster.Quorum.Voters/2 + 1); {
 	case n.Node.Waiting != "" || n.Node.State == model.StateLeftBehind || n.Node.State == model.StateRemoved:
 	case !n.Cluster.Quorum.Held:
-		f.fail(CheckQuorum, name, fmt.Sprintf("the node reaches %d of %d voters and no leader: new silences last at most an hour, the configuration cannot be changed, and notifications are delayed by up to 20 s and may be duplicated", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),
+		rep.fail(CheckQuorum, name, fmt.Sprintf("the node reaches %d of %d voters and no leader: new silences last at most an hour, the configuration cannot be changed, and notifications are delayed by up to 20 s and may be duplicated", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),
 			"start the nodes that are down; if they are running, see the \"port between nodes\" check; if a majority is permanently lost, see `tocsin help recover`")
 	case n.Cluster.Quorum.Voters > 1 && spare < 1:
-		f.warn(CheckQuorum, name, fmt.Sprintf("%d of %d voters respond to the leader: one more failure loses the quorum", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),
+		rep.warn(CheckQuorum, name, fmt.Sprintf("%d of %d voters respond to the leader: one more failure loses the quorum", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),
 			"start the nodes that are down, and see the \"port between nodes\" check; a cluster needs three nodes to survive a failure")
 	default:
-		f.ok(CheckQuorum, name, fmt.Sprintf("%d of %d voters respond to the leader", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters))
+		rep.ok(CheckQuorum, name, fmt.Sprintf("%d of %d voters respond to the leader", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters))
 	}
 	if n.Node.Storage != "" {
-		f.fail(CheckStorage, name, "the data directory is unusable: "+n.Node.Storage, "free up or replace the disk of "+n.Machine.DataDir+"; the node recovers automatically")
+		rep.fail(CheckStorage, name, "the data directory is unusable: "+n.Node.Storage, "free up or replace the disk of "+n.Machine.DataDir+"; the node recovers automatically")
 	}
 }
 
 // checkConfiguredPeers reports each --cluster.peer at which no node was found.
-func checkConfiguredPeers(f *report, n *Facts) {
+func checkConfiguredPeers(rep *report, n *Facts) {
 	for _, p := range n.AbsentPeers {
-		f.warn(CheckPeers, n.name(), "--cluster.peer: "+p, "correct it in the node's flags, or remove it if that machine is gone; `tocsin status` lists the members' addresses")
+		rep.warn(CheckPeers, n.name(), "--cluster.peer: "+p, "correct it in the node's flags, or remove it if that machine is gone; `tocsin status` lists the members' addresses")
 	}
 	if n.Cluster.Enabled {
-		f.okIfUnreported(CheckPeers, n.name(), "every --cluster.peer leads to a node")
+		rep.okIfUnreported(CheckPeers, n.name(), "every --cluster.peer leads to a node")
 	}
 }
 
@@ -74,13 +74,13 @@ func DescribeOtherCluster(o *model.OtherClusterNode) (finding, fix string) {
 }
 
 // checkOtherClusters reports nodes of other clusters that gossip with n.
-func checkOtherClusters(f *report, n *Facts) {
+func checkOtherClusters(rep *report, n *Facts) {
 	for i := range n.OtherClusterNodes {
 		finding, fix := DescribeOtherCluster(&n.OtherClusterNodes[i])
 		if n.OtherClusterNodes[i].Peer {
-			f.fail(CheckMember, n.name(), finding, fix)
+			rep.fail(CheckMember, n.name(), finding, fix)
 		} else {
-			f.warn(CheckMember, n.name(), finding, fix)
+			rep.warn(CheckMember, n.name(), finding, fix)
 		}
 	}
 }
@@ -92,9 +92,9 @@ func DescribeDuplicate(d model.DuplicateNode) (finding, fix string) {
 		"stop the node whose data directory is a copy, and start it with an empty one"
 }
 
-func checkDuplicateNodes(f *report, n *Facts) {
+func checkDuplicateNodes(rep *report, n *Facts) {
 	for _, d := range n.DuplicateNodes {
 		finding, fix := DescribeDuplicate(d)
-		f.fail(CheckMember, n.name(), finding, fix)
+		rep.fail(CheckMember, n.name(), finding, fix)
 	}
 }

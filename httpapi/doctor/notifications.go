@@ -11,18 +11,18 @@ import (
 
 // checkPaused reports a node that sends no notifications. allPaused is set if every node that
 // responded is paused.
-func checkPaused(f *report, n *Facts, allPaused bool) {
+func checkPaused(rep *report, n *Facts, allPaused bool) {
 	const fix = "wait for the pause to end; to end a start delay now, restart the node without the flag"
 	text := strings.TrimSuffix(n.Node.Paused, ".")
 	switch {
 	case n.Node.Paused == "":
-		f.ok(CheckPaused, n.name(), "the node sends notifications")
+		rep.ok(CheckPaused, n.name(), "the node sends notifications")
 	case n.Node.PausedUntil.IsZero():
-		f.warn(CheckPaused, n.name(), text, cmp.Or(n.Next, "the other nodes send the notifications; see the \"quorum\" check"))
+		rep.warn(CheckPaused, n.name(), text, cmp.Or(n.Next, "the other nodes send the notifications; see the \"quorum\" check"))
 	case allPaused:
-		f.fail(CheckPaused, n.name(), text+". All other nodes that responded are paused too", fix)
+		rep.fail(CheckPaused, n.name(), text+". All other nodes that responded are paused too", fix)
 	default:
-		f.warn(CheckPaused, n.name(), text, fix)
+		rep.warn(CheckPaused, n.name(), text, fix)
 	}
 }
 
@@ -40,8 +40,8 @@ type endpointResult struct {
 }
 
 // checkReceivers reports the receiver addresses that nodes cannot connect to.
-func checkReceivers(f *report, nodes []*Facts) {
-	places := groupByEndpoint(f, nodes)
+func checkReceivers(rep *report, nodes []*Facts) {
+	places := groupByEndpoint(rep, nodes)
 	for _, p := range slices.SortedFunc(maps.Keys(places), func(a, b endpoint) int { return cmp.Compare(a.address, b.address) }) {
 		o := places[p]
 		what := strings.Join(o.users, ", ")
@@ -51,29 +51,29 @@ func checkReceivers(f *report, nodes []*Facts) {
 		for _, node := range slices.Sorted(maps.Keys(o.failed)) {
 			finding := fmt.Sprintf("the node cannot reach %s (%s): %s", p.address, what, o.failed[node])
 			if len(o.failed) < o.nodes {
-				f.fail(CheckReceivers, node, finding, "other nodes reach it: compare this machine's firewall, routes, DNS (/etc/resolv.conf) and proxy with theirs")
+				rep.fail(CheckReceivers, node, finding, "other nodes reach it: compare this machine's firewall, routes, DNS (/etc/resolv.conf) and proxy with theirs")
 			} else {
-				f.fail(CheckReceivers, node, finding, "no node reaches it: check the address, that the service is running, and that outbound connections are allowed")
+				rep.fail(CheckReceivers, node, finding, "no node reaches it: check the address, that the service is running, and that outbound connections are allowed")
 			}
 		}
 	}
 	for _, n := range nodes {
 		if len(n.Receivers) > 0 {
-			f.okIfUnreported(CheckReceivers, n.name(), "the node reaches all receivers")
+			rep.okIfUnreported(CheckReceivers, n.name(), "the node reaches all receivers")
 		}
 	}
 }
 
 // groupByEndpoint groups the connection attempts by endpoint. It reports the integrations whose
 // address is not known in advance as Unknown.
-func groupByEndpoint(f *report, nodes []*Facts) map[endpoint]*endpointResult {
+func groupByEndpoint(rep *report, nodes []*Facts) map[endpoint]*endpointResult {
 	places := map[endpoint]*endpointResult{}
 	for _, n := range nodes {
 		seen := map[endpoint]bool{}
 		for _, t := range n.Receivers {
 			user := t.Receiver + "/" + t.Integration
 			if t.Address == "" {
-				f.unknown(CheckReceivers, n.name(), fmt.Sprintf("the address of %s is unknown: %s", user, t.Error), "send a test alert: `tocsin alert add`")
+				rep.unknown(CheckReceivers, n.name(), fmt.Sprintf("the address of %s is unknown: %s", user, t.Error), "send a test alert: `tocsin alert add`")
 				continue
 			}
 			p := endpoint{t.Address, t.Proxy}
@@ -121,7 +121,7 @@ type SlowSend struct {
 
 // checkDeliveries reports failing and slow integrations. The delivery history is replicated, so
 // failures are taken from the node with the highest applied index.
-func checkDeliveries(f *report, nodes []*Facts) {
+func checkDeliveries(rep *report, nodes []*Facts) {
 	if len(nodes) == 0 {
 		return
 	}
@@ -129,16 +129,16 @@ func checkDeliveries(f *report, nodes []*Facts) {
 	for _, x := range newest.Failing {
 		since := fmt.Sprintf("%s/%s since %s, %d times: %s", x.Receiver, x.Integration, x.Since.UTC().Format(time.DateTime+" UTC"), x.Times, x.Error)
 		if x.Partly {
-			f.warn(CheckDeliveries, "", "notifications are truncated or miss some recipients at "+since, "`tocsin deliveries` lists every notification")
+			rep.warn(CheckDeliveries, "", "notifications are truncated or miss some recipients at "+since, "`tocsin deliveries` lists every notification")
 			continue
 		}
-		f.fail(CheckDeliveries, "", "notifications have been failing for "+since, "`tocsin deliveries --outcome failed` lists every attempt; Tocsin keeps retrying")
+		rep.fail(CheckDeliveries, "", "notifications have been failing for "+since, "`tocsin deliveries --outcome failed` lists every attempt; Tocsin keeps retrying")
 	}
 	for _, n := range nodes {
 		for _, s := range n.SlowSends {
-			f.warn(CheckDeliveries, n.name(), fmt.Sprintf("%s/%s has not responded for %d s (sends waiting: %d)", s.Receiver, s.Integration, s.Seconds, s.Sends),
+			rep.warn(CheckDeliveries, n.name(), fmt.Sprintf("%s/%s has not responded for %d s (sends waiting: %d)", s.Receiver, s.Integration, s.Seconds, s.Sends),
 				"check the receiver; a send that reaches its deadline is retried, and `tocsin deliveries` shows it")
 		}
 	}
-	f.okIfUnreportedAnywhere(CheckDeliveries, "recent notifications were delivered")
+	rep.okIfUnreportedAnywhere(CheckDeliveries, "recent notifications were delivered")
 }

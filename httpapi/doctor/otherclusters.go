@@ -29,31 +29,31 @@ const clockFix = "run NTP in both clusters: `timedatectl set-ntp true`"
 func absOffset(ahead float64) time.Duration { return (time.Duration(ahead) * time.Second).Abs() }
 
 // checkForwards reports problems with the clusters to which a node forwards alerts.
-func checkForwards(f *report, n *Facts) {
+func checkForwards(rep *report, n *Facts) {
 	for _, t := range n.Forwards {
 		target := fmt.Sprintf("%s (receiver %s)", t.Address, t.Receiver)
 		off := absOffset(t.Ahead)
 		switch {
 		case t.Status == http.StatusUnauthorized || t.Status == http.StatusForbidden:
-			f.fail(CheckForwards, n.name(), target+" rejects the token: "+t.Error,
+			rep.fail(CheckForwards, n.name(), target+" rejects the token: "+t.Error,
 				"run `tocsin token create NAME --role ingest` there, and put the token into the file that forward.http_config names")
 		case t.Status == http.StatusNotFound:
-			f.fail(CheckForwards, n.name(), target+" has no /api/v2/alerts",
+			rep.fail(CheckForwards, n.name(), target+" has no /api/v2/alerts",
 				"configure its base URL, with its route prefix if it has one; Alertmanager has had this API since 0.16")
 		case t.Error != "":
-			f.fail(CheckForwards, n.name(), target+" does not accept alerts: "+t.Error, "check the address, that the target is running, and that the network allows the connection")
+			rep.fail(CheckForwards, n.name(), target+" does not accept alerts: "+t.Error, "check the address, that the target is running, and that the network allows the connection")
 		case off.Seconds() >= t.Valid/2:
-			f.fail(CheckForwards, n.name(), fmt.Sprintf("the clock of %s is %s off: alerts resolve there too early or too late", target, off), clockFix)
+			rep.fail(CheckForwards, n.name(), fmt.Sprintf("the clock of %s is %s off: alerts resolve there too early or too late", target, off), clockFix)
 		case off >= maxSiteSkew:
-			f.warn(CheckForwards, n.name(), fmt.Sprintf("the clock of %s is %s off", target, off), clockFix)
+			rep.warn(CheckForwards, n.name(), fmt.Sprintf("the clock of %s is %s off", target, off), clockFix)
 		}
 	}
 	if n.Looped > 0 {
-		f.warn(CheckForwards, n.name(), fmt.Sprintf("forwarded alerts came back to this cluster, or were forwarded more than five times: %d dropped since the node started", n.Looped),
+		rep.warn(CheckForwards, n.name(), fmt.Sprintf("forwarded alerts came back to this cluster, or were forwarded more than five times: %d dropped since the node started", n.Looped),
 			"make each cluster forward only its own alerts, and never to itself; see `tocsin help forwarding`")
 	}
 	if len(n.Forwards) > 0 {
-		f.okIfUnreported(CheckForwards, n.name(), "all forwarding targets accept alerts")
+		rep.okIfUnreported(CheckForwards, n.name(), "all forwarding targets accept alerts")
 	}
 }
 
@@ -70,25 +70,25 @@ type Partner struct {
 }
 
 // checkPartner reports problems with a node's link to the partner cluster.
-func checkPartner(f *report, n *Facts) {
+func checkPartner(rep *report, n *Facts) {
 	const opposite = `make partner.home of one cluster the opposite of the other's, such as region="us" and region!="us"`
 	switch p, node := n.Partner, n.name(); {
 	case p == nil:
 	case p.Error != "":
-		f.fail(CheckPartner, node, p.Name+" is unreachable: "+p.Error, "run `tocsin status` there, and check partner.to and the token: `tocsin help two-sites`")
+		rep.fail(CheckPartner, node, p.Name+" is unreachable: "+p.Error, "run `tocsin status` there, and check partner.to and the token: `tocsin help two-sites`")
 	case p.LastContact.IsZero():
-		f.unknown(CheckPartner, node, p.Name+" has not responded yet", "try again in a few seconds")
+		rep.unknown(CheckPartner, node, p.Name+" has not responded yet", "try again in a few seconds")
 	case !p.Mutual:
-		f.fail(CheckPartner, node, p.Name+" has no partner, so it notifies this cluster's alerts, too", "add partner to its tocsin.yml")
+		rep.fail(CheckPartner, node, p.Name+" has no partner, so it notifies this cluster's alerts, too", "add partner to its tocsin.yml")
 	case !p.SameRoutes:
-		f.warn(CheckPartner, node, p.Name+" has different routes or receivers: where they differ, both clusters notify", "apply the same alertmanager.yml in both")
+		rep.warn(CheckPartner, node, p.Name+" has different routes or receivers: where they differ, both clusters notify", "apply the same alertmanager.yml in both")
 	case p.HomeInBoth != "":
-		f.warn(CheckPartner, node, "the group "+p.HomeInBoth+" is at home in both clusters, so it may be notified twice", opposite)
+		rep.warn(CheckPartner, node, "the group "+p.HomeInBoth+" is at home in both clusters, so it may be notified twice", opposite)
 	case p.HomeInNeither != "":
-		f.warn(CheckPartner, node, "the group "+p.HomeInNeither+" is at home in neither cluster, so it is notified late and possibly twice", opposite)
+		rep.warn(CheckPartner, node, "the group "+p.HomeInNeither+" is at home in neither cluster, so it is notified late and possibly twice", opposite)
 	case absOffset(p.ClockAhead) >= maxSiteSkew:
-		f.warn(CheckPartner, node, fmt.Sprintf("the clock of %s is %s off: an older change of a silence may win", p.Name, absOffset(p.ClockAhead)), clockFix)
+		rep.warn(CheckPartner, node, fmt.Sprintf("the clock of %s is %s off: an older change of a silence may win", p.Name, absOffset(p.ClockAhead)), clockFix)
 	default:
-		f.ok(CheckPartner, node, p.Name+" is connected, and has the same routes and receivers")
+		rep.ok(CheckPartner, node, p.Name+" is connected, and has the same routes and receivers")
 	}
 }

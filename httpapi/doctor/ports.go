@@ -14,15 +14,15 @@ import (
 
 // checkPorts reports the ports that nodes cannot reach on each other. hung holds the IDs of the
 // nodes that are hung.
-func checkPorts(f *report, nodes []*Facts, hung map[string]bool) {
+func checkPorts(rep *report, nodes []*Facts, hung map[string]bool) {
 	udp := findUDPLosses(nodes)
 	udp.hung = hung
 	for _, n := range nodes {
 		for i := range n.Peers {
-			checkPeerPorts(f, n, &n.Peers[i], udp)
+			checkPeerPorts(rep, n, &n.Peers[i], udp)
 		}
 		if n.Cluster.Enabled && len(n.Peers) > 0 {
-			f.okIfUnreported(CheckPorts, n.name(), fmt.Sprintf("the node reaches all peers (%d)", len(n.Peers)))
+			rep.okIfUnreported(CheckPorts, n.name(), fmt.Sprintf("the node reaches all peers (%d)", len(n.Peers)))
 		}
 	}
 }
@@ -34,10 +34,10 @@ const (
 )
 
 // checkPeerPorts reports the ports of peer p that node n cannot reach.
-func checkPeerPorts(f *report, n *Facts, p *PeerProbe, udp udpLosses) {
+func checkPeerPorts(rep *report, n *Facts, p *PeerProbe, udp udpLosses) {
 	peer := cmp.Or(p.Name, p.ID)
 	if p.Raft == "" {
-		f.unknown(CheckPorts, n.name(), "the address of "+peer+" is unknown", "start "+peer+", or remove it with `tocsin raft remove-peer`")
+		rep.unknown(CheckPorts, n.name(), "the address of "+peer+" is unknown", "start "+peer+", or remove it with `tocsin raft remove-peer`")
 		return
 	}
 	var failures, open []string
@@ -58,13 +58,13 @@ func checkPeerPorts(f *report, n *Facts, p *PeerProbe, udp udpLosses) {
 	fix := fmt.Sprintf("open the port on the machine of %s and on any firewall in between: `%s` (with firewalld: `firewall-cmd --permanent --add-port=PORT/PROTOCOL`)", peer, strings.Join(open, " && "))
 	finding := fmt.Sprintf("the node cannot reach %s at %s", peer, strings.Join(failures, ", "))
 	if p.onlyUDP() {
-		f.warn(CheckPorts, n.name(), finding+"; TCP is enough, but gossip is faster with both", udp.fix(n, p, peer))
+		rep.warn(CheckPorts, n.name(), finding+"; TCP is enough, but gossip is faster with both", udp.fix(n, p, peer))
 		return
 	}
 	if p.RaftTCP == connectionRefused {
 		fix = fmt.Sprintf("nothing is listening there: start %s, or run `ss -lntu` on its machine to see its listen address", peer)
 	}
-	f.fail(CheckPorts, n.name(), finding, fix)
+	rep.fail(CheckPorts, n.name(), finding, fix)
 }
 
 // DescribeNetError returns a short description of a network error, or "" if err is nil.

@@ -74,11 +74,11 @@ func reasonText(reason string) string {
 }
 
 // checkRejected reports senders whose alerts are rejected.
-func checkRejected(f *report, n *Facts) {
+func checkRejected(rep *report, n *Facts) {
 	if len(n.Rejected) == 0 {
-		f.ok(CheckRejected, n.name(), "no alerts were rejected in the last 5 minutes")
+		rep.ok(CheckRejected, n.name(), "no alerts were rejected in the last 5 minutes")
 		return
 	}
 	finding, fix := describeRejected(n.Rejected)
-	f.fail(CheckRejected, n.name(), finding, fix)
+	rep.fail(CheckRejected, n.name(), finding, fix)
 }

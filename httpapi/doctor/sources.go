@@ -18,7 +18,7 @@ const (
 
 // checkSources reports sources that post to only some nodes. Nodes share their alerts, so this is
 // harmless until those nodes fail.
-func checkSources(f *report, nodes []*Facts) {
+func checkSources(rep *report, nodes []*Facts) {
 	if len(nodes) < 2 {
 		return
 	}
@@ -39,15 +39,15 @@ func checkSources(f *report, nodes []*Facts) {
 		}
 		if len(missed) > 0 {
 			slices.Sort(missed)
-			f.warn(CheckSources, "", fmt.Sprintf("%s posts its alerts to some nodes, but not to %s", name, strings.Join(missed, ", ")),
+			rep.warn(CheckSources, "", fmt.Sprintf("%s posts its alerts to some nodes, but not to %s", name, strings.Join(missed, ", ")),
 				"list every node under alerting.alertmanagers of that Prometheus, and allow it to reach port 9093; otherwise its alerts are lost when the nodes that receive them fail")
 		}
 	}
 	switch {
 	case known:
-		f.okIfUnreported(CheckSources, "", "all sources post to all nodes")
+		rep.okIfUnreported(CheckSources, "", "all sources post to all nodes")
 	default:
-		f.unknown(CheckSources, "", "not enough data yet: no Prometheus has sent enough batches", fmt.Sprintf("try again in about %d minutes", minPosts))
+		rep.unknown(CheckSources, "", "not enough data yet: no Prometheus has sent enough batches", fmt.Sprintf("try again in about %d minutes", minPosts))
 	}
 }
 
@@ -81,7 +81,7 @@ func groupBySource(nodes []*Facts) map[string]*sourceActivity {
 }
 
 // checkReplicaLabels reports labels that duplicate the alerts of replicated Prometheus servers.
-func checkReplicaLabels(f *report, nodes []*Facts) {
+func checkReplicaLabels(rep *report, nodes []*Facts) {
 	worst := map[string]ReplicaLabel{}
 	for _, n := range nodes {
 		for _, t := range n.ReplicaLabels {
@@ -92,10 +92,10 @@ func checkReplicaLabels(f *report, nodes []*Facts) {
 	}
 	for _, label := range slices.Sorted(maps.Keys(worst)) {
 		t := worst[label]
-		f.warn(CheckReplicas, "", fmt.Sprintf("%d alerts are duplicated because the label %s differs (%s), such as %s: people are notified twice", t.Alerts, label, strings.Join(t.Values, ", "), t.Example),
+		rep.warn(CheckReplicas, "", fmt.Sprintf("%d alerts are duplicated because the label %s differs (%s), such as %s: people are notified twice", t.Alerts, label, strings.Join(t.Values, ", "), t.Example),
 			fmt.Sprintf("drop it in every Prometheus: alerting: { alert_relabel_configs: [{ action: labeldrop, regex: %s }] }", label))
 	}
 	if len(nodes) > 0 {
-		f.okIfUnreported(CheckReplicas, "", "no alert is duplicated by a replica label")
+		rep.okIfUnreported(CheckReplicas, "", "no alert is duplicated by a replica label")
 	}
 }

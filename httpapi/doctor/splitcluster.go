@@ -37,40 +37,40 @@ func DescribeSplitCluster(r *model.SplitClusterNode, state model.NodeState) (fin
 }
 
 // checkSplitCluster reports a second cluster with the same ID.
-func checkSplitCluster(f *report, nodes []*Facts) {
+func checkSplitCluster(rep *report, nodes []*Facts) {
 	var leaders []string
 	for _, n := range nodes {
 		for i := range n.Cluster.SplitClusterNodes {
 			if r := &n.Cluster.SplitClusterNodes[i]; r.Relation != model.IncarnationNewer || n.Node.State != model.StateLeftBehind { // checkMembership reports the excluded case.
 				finding, fix := DescribeSplitCluster(r, n.Node.State)
-				f.fail(CheckSplitCluster, n.name(), finding, fix)
+				rep.fail(CheckSplitCluster, n.name(), finding, fix)
 			}
 		}
 		if n.Node.State == model.StateLeader {
 			leaders = append(leaders, n.name())
 		}
 		if n.Cluster.Enabled && n.Node.State != model.StateLeftBehind {
-			f.okIfUnreported(CheckSplitCluster, n.name(), "no other cluster with this ID is reachable")
+			rep.okIfUnreported(CheckSplitCluster, n.name(), "no other cluster with this ID is reachable")
 		}
 	}
 	if len(leaders) > 1 {
-		f.fail(CheckSplitCluster, "", strings.Join(leaders, " and ")+" all claim to be the leader",
+		rep.fail(CheckSplitCluster, "", strings.Join(leaders, " and ")+" all claim to be the leader",
 			"try again in a few seconds; if this persists, two clusters have this ID: `tocsin raft list-peers` on each shows its members, and `tocsin help recover` explains how to discard one")
 	}
 }
 
 // reportLeftBehind reports a node whose cluster was recovered without it.
-func reportLeftBehind(f *report, n *Facts) {
+func reportLeftBehind(rep *report, n *Facts) {
 	r := &model.SplitClusterNode{Relation: model.IncarnationNewer}
 	for i := range n.Cluster.SplitClusterNodes {
 		if n.Cluster.SplitClusterNodes[i].Relation == model.IncarnationNewer {
 			finding, fix := DescribeSplitCluster(&n.Cluster.SplitClusterNodes[i], n.Node.State)
-			f.fail(CheckMember, n.name(), finding, fix)
+			rep.fail(CheckMember, n.name(), finding, fix)
 			return
 		}
 	}
 	r.Name = "a node of the newer incarnation"
 	_, fix := DescribeSplitCluster(r, n.Node.State)
-	f.fail(CheckMember, n.name(), "the cluster was recovered without this node, which is no longer a member; no other node is reachable, so it notifies on its own",
+	rep.fail(CheckMember, n.name(), "the cluster was recovered without this node, which is no longer a member; no other node is reachable, so it notifies on its own",
 		fix+"; if the newer incarnation is permanently lost, restart this node to continue with its own state")
 }

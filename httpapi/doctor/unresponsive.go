@@ -41,29 +41,29 @@ func inferFailure(a *Response, nodes []*Facts) failureMode {
 }
 
 // checkUnresponsive reports a node that sent no facts.
-func checkUnresponsive(f *report, a *Response, nodes []*Facts) {
+func checkUnresponsive(rep *report, a *Response, nodes []*Facts) {
 	const logs = "`systemctl status tocsin`, `journalctl -u tocsin -n 50`"
 	name := nameOf(a)
 	if a.Removed {
-		f.warn(CheckNode, name, "the node was removed from the cluster but is still running", removedFix)
+		rep.warn(CheckNode, name, "the node was removed from the cluster but is still running", removedFix)
 		return
 	}
 	switch inferFailure(a, nodes) {
 	case nodeDown:
-		f.fail(CheckNode, name, "the node is down: no process listens on its port ("+a.Error+")",
+		rep.fail(CheckNode, name, "the node is down: no process listens on its port ("+a.Error+")",
 			"run `systemctl start tocsin` on its machine; if it does not stay up, see "+logs)
 	case nodeHung:
-		f.fail(CheckNode, name, "the node is hung or suspended: its ports accept connections, but it does not respond ("+a.Error+")",
+		rep.fail(CheckNode, name, "the node is hung or suspended: its ports accept connections, but it does not respond ("+a.Error+")",
 			"restart it, or run `ps -o stat,wchan -C tocsin` on its machine: in state T, resume it with `kill -CONT PID`; in state D, it is waiting for the disk")
 	case nodeUnreachable:
-		f.fail(CheckNode, name, "the node is unreachable: its machine is down, or its ports are blocked ("+a.Error+")",
+		rep.fail(CheckNode, name, "the node is unreachable: its machine is down, or its ports are blocked ("+a.Error+")",
 			"check that the machine is up; if it is, open the ports that the \"port between nodes\" check lists")
 	default:
 		if allNonMembers(nodes) {
-			f.unknown(CheckNode, name, "the node responds only to members: "+a.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")
+			rep.unknown(CheckNode, name, "the node responds only to members: "+a.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")
 			return
 		}
-		f.fail(CheckNode, name, "the node sent no diagnostics: "+a.Error, "on its machine, run "+logs+" and `tocsin doctor`")
+		rep.fail(CheckNode, name, "the node sent no diagnostics: "+a.Error, "on its machine, run "+logs+" and `tocsin doctor`")
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/join"
 	"tocsin/dispatcher/oncall"
-	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
 
@@ -50,9 +49,4 @@ func (n *Node) startJoiner() error {
 	})
 	n.startTask("import after a join", closeTimeout, n.joiner.Run)
 	return nil
-}
-
-// Join makes this node join another cluster; see [join.Joiner.Join].
-func (n *Node) Join(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
-	return n.joiner.Join(ctx, r)
 }

@@ -135,9 +135,6 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 // once.
 func (n *Node) Close(ctx context.Context) error { return n.closers.closeAll(ctx) }
 
-// Failed receives at most one error, if the node cannot continue.
-func (n *Node) Failed() <-chan error { return n.failed }
-
 // Left is closed when the node has left its cluster and must be stopped.
 func (n *Node) Left() <-chan struct{} { return n.left }
 

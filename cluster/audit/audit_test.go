@@ -1,0 +1,54 @@
+package audit_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	"tocsin/cluster/audit"
+	"tocsin/cluster/consensus"
+	"tocsin/fsm/command"
+	"tocsin/fsm/fsmtest"
+	"tocsin/fsm/model"
+)
+
+var (
+	ann    = model.Actor{Name: "token:ann"}
+	demote = command.Note("node.demote", "b", "")
+)
+
+func TestUnsuccessfulActionsAreListedUnderTheirAction(t *testing.T) {
+	raft := fsmtest.NewLog(t)
+	raft.Bootstrap("test")
+	log := audit.New(raft.Machine, raft, slog.New(slog.DiscardHandler))
+	log.RecordOrLog(t.Context(), ann, demote)
+	log.RecordFailure(t.Context(), ann, demote, consensus.ErrRefused)
+	log.RecordFailure(t.Context(), ann, demote, context.DeadlineExceeded)
+
+	entries, err := log.Audit(model.AuditQuery{Action: "node.demote", Limit: 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, e := range entries {
+		got = append(got, e.Action+" "+e.Outcome)
+	}
+	if want := []string{"node.demote failed", "node.demote refused", "node.demote ok"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestRecordOrLog(t *testing.T) {
+	for err, wantLogged := range map[error]bool{errors.New("no quorum"): true, consensus.ErrBehind: false} {
+		raft := fsmtest.NewLog(t)
+		raft.Fail(err)
+		var out strings.Builder
+		audit.New(raft.Machine, raft, slog.New(slog.NewTextHandler(&out, nil))).RecordOrLog(t.Context(), ann, demote)
+		if logged := strings.Contains(out.String(), "action=node.demote"); logged != wantLogged {
+			t.Errorf("after %q the log is %q", err, out.String())
+		}
+	}
+}

@@ -1,0 +1,32 @@
+package join_test
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"tocsin/cluster/datadir"
+	"tocsin/cluster/join"
+	"tocsin/fsm/model"
+)
+
+// The previous cluster's files are missing here, which must not stop the join.
+func TestPendingJoinHoldsAlertsBack(t *testing.T) {
+	for phase, wantPending := range map[datadir.JoinPhase]bool{"": false, datadir.JoinImporting: true, datadir.JoinDone: false} {
+		var inherited atomic.Pointer[model.Inherited]
+		s := join.NewState(datadir.Join{Phase: phase, KeptIn: "previous"}, join.StateOptions{
+			DataDir: t.TempDir(), LocalFile: "local.db", Inherited: &inherited, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
+		})
+		dialed := false
+		_, err := s.GateDial(func(context.Context, string) (net.Conn, error) {
+			dialed = true
+			return nil, nil
+		})(t.Context(), "peer:9094")
+		if s.IsPending() != wantPending || dialed == wantPending || (inherited.Load() != nil) != wantPending {
+			t.Errorf("phase %q: pending = %t, dialed = %t (%v), inherited = %v", phase, s.IsPending(), dialed, err, inherited.Load())
+		}
+	}
+}

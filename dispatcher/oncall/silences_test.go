@@ -1,0 +1,53 @@
+package oncall_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher/oncall"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+func TestPutRetriesAfterConcurrentChange(t *testing.T) {
+	n := newNode(t)
+	s := n.mustPut(t, ann, newSilence("job", "db", time.Hour))
+	theirs := s
+	theirs.Comment, theirs.Rev = "theirs", 0
+	n.log.BeforeNext(func() { n.log.MustApply(command.PutSilence{Silence: theirs, BaseRev: s.Rev}) })
+	s.Comment = "mine"
+	if got := n.mustPut(t, ann, s); got.ID != s.ID || got.Comment != "mine" {
+		t.Errorf("got %+v, want the same silence with the new comment", got)
+	}
+}
+
+func TestPutRejectsLargeSilence(t *testing.T) {
+	s := newSilence("job", "db", time.Hour)
+	s.Comment = strings.Repeat("x", 1000)
+	if _, err := newNode(t).silences.Put(t.Context(), ann, s, false); !errors.Is(err, oncall.ErrTooLarge) {
+		t.Errorf("err = %v, want ErrTooLarge", err)
+	}
+}
+
+func TestTeamSilencesOnlyItsOwnAlerts(t *testing.T) {
+	n, db := newNode(t), teamCaller(t, "db")
+	own := n.mustPut(t, db, newSilence("job", "backup", time.Hour))
+	if set := own.MatcherSets[0]; len(set) != 2 || set[1].Name != "team" || set[1].Value != "db" {
+		t.Errorf("matchers = %v, want team=db to be added", set)
+	}
+	if _, err := n.silences.Put(t.Context(), db, newSilence("team", "web", time.Hour), false); !errors.Is(err, model.ErrPermissionDenied) {
+		t.Errorf("silencing another team: err = %v", err)
+	}
+	global := n.mustPut(t, ann, newSilence("job", "backup", time.Hour))
+	if _, err := n.silences.Put(t.Context(), db, global, false); !errors.Is(err, model.ErrPermissionDenied) {
+		t.Errorf("changing a global silence: err = %v", err)
+	}
+	if err := n.silences.Expire(t.Context(), db, global.ID); !errors.Is(err, model.ErrPermissionDenied) {
+		t.Errorf("expiring a global silence: err = %v", err)
+	}
+	if err := n.silences.Expire(t.Context(), db, own.ID); err != nil {
+		t.Errorf("expiring its own silence: %v", err)
+	}
+}

@@ -1,0 +1,101 @@
+package health
+
+import (
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// fakeNode implements the methods that Ready and Run call.
+type fakeNode struct {
+	Dispatcher
+	Configs
+	status   model.NodeStatus
+	degraded bool
+	defers   bool
+	running  *config.Config
+}
+
+func (n *fakeNode) Status() model.Status     { return model.Status{Node: n.status} }
+func (n *fakeNode) Now() time.Time           { return time.Now() }
+func (n *fakeNode) DefersToPeers() bool      { return n.defers }
+func (n *fakeNode) StartDelayEnd() time.Time { return time.Time{} }
+func (n *fakeNode) Running() *config.Config  { return n.running }
+
+func (n *fakeNode) DegradedSince() time.Time {
+	if n.degraded {
+		return time.Now()
+	}
+	return time.Time{}
+}
+
+func (n *fakeNode) options() ReporterOptions {
+	return ReporterOptions{Cluster: n, Dispatcher: n, Configs: n, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}
+}
+
+func TestReady(t *testing.T) {
+	type status = model.NodeStatus
+	loaded := &config.Config{}
+	for name, c := range map[string]struct {
+		node  fakeNode
+		ready bool
+	}{
+		"follower":                      {fakeNode{status: status{State: model.StateFollower}}, true},
+		"member without a leader":       {fakeNode{status: status{State: model.StateCandidate}}, true},
+		"member without a vote":         {fakeNode{status: status{State: model.StateFollower, Joining: true}}, false},
+		"no cluster, not yet notifying": {fakeNode{status: status{State: model.StateWaiting}, running: loaded}, false},
+		"no cluster, no configuration":  {fakeNode{status: status{State: model.StateWaiting}, degraded: true}, false},
+		"no cluster, notifying":         {fakeNode{status: status{State: model.StateWaiting}, degraded: true, running: loaded}, true},
+		"about to join a cluster":       {fakeNode{status: status{State: model.StateWaiting, SeesCluster: true}, degraded: true, running: loaded}, false},
+		"removed, cluster is reachable": {fakeNode{status: status{State: model.StateRemoved}, degraded: true, defers: true, running: loaded}, false},
+		"removed and isolated":          {fakeNode{status: status{State: model.StateRemoved}, degraded: true, running: loaded}, true},
+	} {
+		if err := NewReporter(c.node.options()).Ready(); (err == nil) != c.ready {
+			t.Errorf("%s: Ready() = %v, want ready: %t", name, err, c.ready)
+		}
+	}
+}
+
+func TestRunRefreshesDeliveryWarnings(t *testing.T) {
+	if err := config.InitMode(config.ModeDefault, nil); err != nil {
+		t.Fatal(err)
+	}
+	const yaml = "route: {receiver: team}\nreceivers: [{name: team, webhook_configs: [{url: 'http://hook.test/'}]}]\n"
+	running, err := config.Load(&model.ConfigVersion{YAML: []byte(yaml)}, config.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := model.DeliveryKey{Receiver: "team", Integration: running.Receivers["team"].Integrations[0].Identity()}
+	synctest.Test(t, func(t *testing.T) {
+		var recovered atomic.Bool
+		o := (&fakeNode{running: running}).options()
+		o.History = func(model.HistoryQuery) ([]model.Delivery, error) {
+			d := model.Delivery{Key: key, Outcome: model.OutcomeFailed, Stamp: model.MillisOf(time.Now())}
+			if recovered.Load() {
+				d.Outcome = model.OutcomeSent
+			}
+			return []model.Delivery{d, d}, nil
+		}
+		r := NewReporter(o)
+		go r.Run(t.Context())
+		if got := r.deliveryWarnings(); got != nil {
+			t.Errorf("before the first refresh: %q", got)
+		}
+		time.Sleep(refreshInterval + time.Second)
+		want := "failing for team/" + key.Integration + " since 2000-01-01 00:00:10 UTC, 2 times"
+		if got := r.deliveryWarnings(); len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("warnings = %q, want %q", got, want)
+		}
+		recovered.Store(true)
+		time.Sleep(refreshInterval)
+		if got := r.deliveryWarnings(); len(got) != 0 {
+			t.Errorf("after a success: %q", got)
+		}
+	})
+}
