@@ -40,8 +40,8 @@ type LocalFile struct {
 
 // checkLocalFiles reports local files that are unreadable or differ between nodes.
 func checkLocalFiles(rep *report, nodes []*Facts) {
-	type place struct{ round, name string }
-	files := map[place]*fileCopies{}
+	type fileKey struct{ round, name string }
+	files := map[fileKey]*fileCopies{}
 	for _, n := range nodes {
 		for _, file := range n.Files {
 			if file.Error != "" {
@@ -50,7 +50,7 @@ func checkLocalFiles(rep *report, nodes []*Facts) {
 			if file.Digest == "" {
 				continue
 			}
-			p := place{n.Round, file.Name}
+			p := fileKey{n.Round, file.Name}
 			if files[p] == nil {
 				files[p] = &fileCopies{path: file.Path, nodes: map[string][]string{}}
 			}

@@ -76,14 +76,14 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		fix     string // substring
 	}{
 		"has no cluster": {func(a, _, _ *doctor.Facts) {
-			a.Node.State, a.Cluster.Quorum.Held, a.Node.Waiting, a.Node.NoCluster = "waiting", false, "the others", "This node has no cluster. It pages by its own file."
-		}, doctor.CheckMember, "a", doctor.Fail, "It pages by its own file", "--cluster.peer"},
+			a.Node.State, a.Cluster.Quorum.Held, a.Node.Waiting, a.Node.NoCluster = "waiting", false, "the others", "This node has no cluster. It notifies using its own file."
+		}, doctor.CheckMember, "a", doctor.Fail, "It notifies using its own file", "--cluster.peer"},
 		"open to strangers": {
 			func(a, b, _ *doctor.Facts) {
-				a.JoinWarnings = []string{"whoever reaches port 9094 may join"}
+				a.JoinWarnings = []string{"anyone who reaches port 9094 can join"}
 				b.JoinWarnings = a.JoinWarnings
 			},
-			doctor.CheckJoinPolicy, "a", doctor.Warn, "whoever reaches port 9094 may join", "security-nodes",
+			doctor.CheckJoinPolicy, "a", doctor.Warn, "anyone who reaches port 9094 can join", "security-nodes",
 		},
 		"a forgotten start delay": {
 			func(a, _, _ *doctor.Facts) {

@@ -32,6 +32,6 @@ func TestInspectMachine(t *testing.T) {
 		t.Errorf("got the modes %+v", m.Modes)
 	}
 	if m := doctor.InspectMachine(t.Context(), filepath.Join(dir, "gone")); m.Sync.Error == "" || len(m.Disks) != 1 || m.Disks[0].Error == "" {
-		t.Errorf("of a folder that is not there: %+v", m)
+		t.Errorf("missing directory: %+v", m)
 	}
 }

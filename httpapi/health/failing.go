@@ -21,26 +21,26 @@ const partialFailureWindow = 24 * time.Hour
 
 // findFailing returns the failing integrations in a delivery history that is sorted newest first.
 func findFailing(history []model.Delivery, now time.Time) []doctor.FailingIntegration {
-	type way struct{ receiver, integration string }
-	resolved, failing := map[way]bool{}, map[way]*doctor.FailingIntegration{}
+	type integrationKey struct{ receiver, integration string }
+	done, failing := map[integrationKey]bool{}, map[integrationKey]*doctor.FailingIntegration{}
 	for i := range history {
 		d := &history[i]
-		w := way{d.Key.Receiver, d.Key.Integration}
-		if resolved[w] {
+		key := integrationKey{d.Key.Receiver, d.Key.Integration}
+		if done[key] {
 			continue
 		}
-		at, f := d.Stamp.Time(), failing[w]
+		at, f := d.Stamp.Time(), failing[key]
 		switch partly := d.Outcome == model.OutcomeSent && d.Error != ""; {
 		case d.Outcome == model.OutcomeExpired:
 			continue
 		case d.Outcome == model.OutcomeSent && !partly, f != nil && f.Partly != partly:
-			resolved[w] = true
+			done[key] = true
 			continue
 		case f == nil && now.Sub(at) > failureWindow && !(partly && now.Sub(at) <= partialFailureWindow):
 			continue
 		case f == nil:
-			f = &doctor.FailingIntegration{Receiver: w.receiver, Integration: w.integration, Partly: partly, Error: d.Error}
-			failing[w] = f
+			f = &doctor.FailingIntegration{Receiver: key.receiver, Integration: key.integration, Partly: partly, Error: d.Error}
+			failing[key] = f
 		}
 		f.Times, f.Since = f.Times+1, at
 	}

@@ -10,7 +10,7 @@ import (
 
 // An integration is failing if it was tried recently and has not succeeded since.
 func TestFindFailing(t *testing.T) {
-	row := func(receiver string, o model.Outcome, ago time.Duration) model.Delivery {
+	delivery := func(receiver string, o model.Outcome, ago time.Duration) model.Delivery {
 		d := model.Delivery{
 			Key: model.DeliveryKey{Receiver: receiver, Integration: "webhook[0]"}, Outcome: o, Stamp: model.Millis(now.Add(-ago).UnixMilli()),
 		}
@@ -20,14 +20,14 @@ func TestFindFailing(t *testing.T) {
 		return d
 	}
 	got := findFailing([]model.Delivery{
-		row("broken", model.OutcomeFailed, time.Minute),
-		row("mended", model.OutcomeSent, 2*time.Minute),
-		row("mended", model.OutcomeFailed, 3*time.Minute),
-		row("broken", model.OutcomeExpired, 4*time.Minute),
-		row("broken", model.OutcomeFailed, 20*time.Minute),
-		row("broken", model.OutcomeSent, 30*time.Minute),
-		row("broken", model.OutcomeFailed, 40*time.Minute),
-		row("long ago", model.OutcomeFailed, time.Hour),
+		delivery("broken", model.OutcomeFailed, time.Minute),
+		delivery("recovered", model.OutcomeSent, 2*time.Minute),
+		delivery("recovered", model.OutcomeFailed, 3*time.Minute),
+		delivery("broken", model.OutcomeExpired, 4*time.Minute),
+		delivery("broken", model.OutcomeFailed, 20*time.Minute),
+		delivery("broken", model.OutcomeSent, 30*time.Minute),
+		delivery("broken", model.OutcomeFailed, 40*time.Minute),
+		delivery("long ago", model.OutcomeFailed, time.Hour),
 	}, now)
 	want := doctor.FailingIntegration{Receiver: "broken", Integration: "webhook[0]", Times: 2, Since: now.Add(-20 * time.Minute), Error: "no route to broken"}
 	if len(got) != 1 || !got[0].Since.Equal(want.Since) {
@@ -40,16 +40,16 @@ func TestFindFailing(t *testing.T) {
 
 // A partial failure is reported for a day, or until a notification reaches all recipients.
 func TestFindPartlyFailing(t *testing.T) {
-	row := func(receiver, problem string, ago time.Duration) model.Delivery {
+	delivery := func(receiver, problem string, ago time.Duration) model.Delivery {
 		return model.Delivery{
 			Key: model.DeliveryKey{Receiver: receiver, Integration: "email[0]"}, Outcome: model.OutcomeSent,
 			Stamp: model.Millis(now.Add(-ago).UnixMilli()), Error: problem,
 		}
 	}
 	got := findFailing([]model.Delivery{
-		row("mended", "", time.Hour), row("mended", "not gone@example.org", 2*time.Hour),
-		row("dead", "not gone@example.org", 4*time.Hour), row("dead", "not gone@example.org", 8*time.Hour), row("dead", "", 12*time.Hour),
-		row("old", "not gone@example.org", 48*time.Hour),
+		delivery("recovered", "", time.Hour), delivery("recovered", "not gone@example.org", 2*time.Hour),
+		delivery("dead", "not gone@example.org", 4*time.Hour), delivery("dead", "not gone@example.org", 8*time.Hour), delivery("dead", "", 12*time.Hour),
+		delivery("old", "not gone@example.org", 48*time.Hour),
 	}, now)
 	if len(got) != 1 || got[0].Receiver != "dead" || !got[0].Partly || got[0].Times != 2 || got[0].Error != "not gone@example.org" {
 		t.Errorf("%+v", got)

@@ -38,8 +38,8 @@ func dial(ctx context.Context, address string, withTLS bool) string {
 
 // isTimeout reports whether err is a timeout.
 func isTimeout(err error) bool {
-	var late interface{ Timeout() bool }
-	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &late) && late.Timeout()
+	var timeout interface{ Timeout() bool }
+	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout()
 }
 
 // maxDials limits the number of concurrent connection attempts.
@@ -47,14 +47,14 @@ const maxDials = 16
 
 // dialTargets connects to each distinct address once, and stores the errors in targets.
 func dialTargets(ctx context.Context, targets []doctor.Target) {
-	type place struct {
+	type endpoint struct {
 		address string
 		tls     bool
 	}
-	results := map[place]*string{}
+	results := map[endpoint]*string{}
 	for i := range targets {
 		if t := &targets[i]; t.Address != "" && t.Error == "" {
-			results[place{t.Address, t.TLS}] = new(string)
+			results[endpoint{t.Address, t.TLS}] = new(string)
 		}
 	}
 	var wg sync.WaitGroup
@@ -68,7 +68,7 @@ func dialTargets(ctx context.Context, targets []doctor.Target) {
 	}
 	wg.Wait()
 	for i := range targets {
-		if r := results[place{targets[i].Address, targets[i].TLS}]; r != nil && targets[i].Error == "" {
+		if r := results[endpoint{targets[i].Address, targets[i].TLS}]; r != nil && targets[i].Error == "" {
 			targets[i].Error = *r
 		}
 	}

@@ -90,7 +90,7 @@ func TestAuditSurvivesDisconnect(t *testing.T) {
 		}
 		stop()
 		if strings.Contains(log.String(), "Failed to record action in the audit log") {
-			t.Errorf("the log says\n%s", log.String())
+			t.Errorf("log:\n%s", log.String())
 		}
 	})
 }

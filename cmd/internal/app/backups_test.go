@@ -18,7 +18,7 @@ import (
 
 const adminPath = "/api/tocsin/v1"
 
-// ask makes a request that must be answered with 200, and returns the answer.
+// mustDo sends a request that must succeed with status 200, and returns the response body.
 func (n *labNode) mustDo(t *testing.T, method, path, body string) string {
 	t.Helper()
 	w := n.do(method, path, body)
@@ -39,19 +39,18 @@ func (n *labNode) silenceNow(t *testing.T, name string) string {
 	return out.SilenceID
 }
 
-// TestRestoreOfARunningCluster: all nodes go by the backup again, what was told is
-// told nobody again, a second restore changes nothing, and neither does one that
-// is refused.
+// After a restore all nodes have the state of the backup, and no notification is repeated. A second
+// restore changes nothing, and neither does a rejected one.
 func TestRestoreOfARunningCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
 		kept := l.nodes[0].silenceNow(t, "kept")
 		l.post(`{"alertname":"before"}`, time.Now().Add(24*time.Hour))
-		waitFor(t, time.Minute, "it is told", func() bool { return len(l.inbox.about("before", "firing")) == 1 })
+		waitFor(t, time.Minute, "it is notified", func() bool { return len(l.inbox.about("before", "firing")) == 1 })
 		backup := l.nodes[1].mustDo(t, "GET", adminPath+"/snapshot", "")
 
 		l.post(`{"alertname":"after"}`, time.Now().Add(24*time.Hour))
-		waitFor(t, time.Minute, "it is told", func() bool { return len(l.inbox.about("after", "firing")) == 1 })
+		waitFor(t, time.Minute, "it is notified", func() bool { return len(l.inbox.about("after", "firing")) == 1 })
 		l.nodes[2].mustDo(t, "DELETE", "/api/v2/silence/"+kept, "")
 		added := l.nodes[2].silenceNow(t, "added")
 		yaml, err := json.Marshal(map[string]string{"yaml": strings.Replace(labConfig, "12h", "13h", 1)})
@@ -69,15 +68,15 @@ func TestRestoreOfARunningCluster(t *testing.T) {
 			}
 		}
 		if got := l.nodes[0].mustDo(t, "POST", adminPath+"/snapshot/restore?dry_run=true", backup); !strings.Contains(got, `"config_from":1`) {
-			t.Errorf("a dry run says %s", got)
+			t.Errorf("dry run: %s", got)
 		}
 		if v := l.nodes[0].Machine().View(); v.Config().Rev != before.Config().Rev || v.SilenceRev() != before.SilenceRev() {
-			t.Fatal("what was refused, or was not meant, has changed something")
+			t.Fatal("a rejected restore or a dry run changed the state")
 		}
 
 		got := l.nodes[2].mustDo(t, "POST", adminPath+"/snapshot/restore", backup)
 		if !strings.Contains(got, `"config_from":1,"config_rev":3`) || !strings.Contains(got, `"silences_changed":1,"silences_expired":1,"doubted":0`) {
-			t.Errorf("the restore says %s", got)
+			t.Errorf("restore: %s", got)
 		}
 		time.Sleep(time.Second)
 		for _, n := range l.nodes {
@@ -92,25 +91,25 @@ func TestRestoreOfARunningCluster(t *testing.T) {
 			}
 		}
 		if got := l.nodes[0].mustDo(t, "POST", adminPath+"/snapshot/restore", backup); !strings.Contains(got, `"changes":0`) {
-			t.Errorf("a second restore says %s", got)
+			t.Errorf("second restore: %s", got)
 		}
 		time.Sleep(10 * time.Minute)
 		for _, name := range []string{"before", "after"} {
 			if n := len(l.inbox.about(name, "firing")); n != 1 {
-				t.Errorf("%s was told %d times, want once", name, n)
+				t.Errorf("%s was notified %d times, want once", name, n)
 			}
 		}
 	})
 }
 
-// TestARestoreOfAnotherCluster is refused unless it is forced; then what the other
-// one told is in doubt here.
+// A backup of another cluster is rejected unless the restore is forced. Its notifications are then
+// in doubt.
 func TestARestoreOfAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other := newLab(t, 1)
 		id := other.nodes[0].silenceNow(t, "theirs")
-		other.post(`{"alertname":"theirs told"}`, time.Now().Add(24*time.Hour))
-		waitFor(t, time.Minute, "it is told", func() bool { return len(other.inbox.about("theirs told", "firing")) == 1 })
+		other.post(`{"alertname":"theirs sent"}`, time.Now().Add(24*time.Hour))
+		waitFor(t, time.Minute, "it is notified", func() bool { return len(other.inbox.about("theirs sent", "firing")) == 1 })
 		backup := other.nodes[0].mustDo(t, "GET", adminPath+"/snapshot", "")
 		l := newLab(t, 1)
 		n := l.nodes[0]
@@ -123,16 +122,16 @@ func TestARestoreOfAnotherCluster(t *testing.T) {
 		}
 		v := n.Machine().View()
 		if _, ok := v.Silence(id); !ok || v.Cluster() != cluster {
-			t.Errorf("the silence is there: %v, the cluster is %s, was %s", ok, v.Cluster(), cluster)
+			t.Errorf("silence exists: %v, the cluster is %s, was %s", ok, v.Cluster(), cluster)
 		}
-		// Whether the receiver knows that it fires is not certain: it is told again.
-		l.post(`{"alertname":"theirs told"}`, time.Now().Add(24*time.Hour))
-		waitFor(t, time.Minute, "what fires is told again", func() bool { return len(l.inbox.about("theirs told", "firing")) == 1 })
+		// It is not certain that the receiver was notified, so it is notified again.
+		l.post(`{"alertname":"theirs sent"}`, time.Now().Add(24*time.Hour))
+		waitFor(t, time.Minute, "the firing alert is notified again", func() bool { return len(l.inbox.about("theirs sent", "firing")) == 1 })
 	})
 }
 
-// TestScheduledBackups: every node makes its own, keeps as many as it is told to,
-// and stops when it is told to.
+// Every node makes its own backups, keeps the configured number, and stops when the schedule is
+// removed.
 func TestScheduledBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2)
@@ -164,7 +163,7 @@ func TestScheduledBackups(t *testing.T) {
 			t.Errorf("after minutes there are %d and %d files, want 2 backups on each, and a note on one", a, b)
 		}
 		if got := l.nodes[1].mustDo(t, "GET", adminPath+"/snapshot/schedule", ""); !strings.Contains(got, `"keep":2,"dir":"backups"`) || !strings.Contains(got, "tocsin-node2-") {
-			t.Errorf("the schedule says %s", got)
+			t.Errorf("schedule: %s", got)
 		}
 		l.nodes[1].mustDo(t, "PUT", adminPath+"/snapshot/schedule", `{"every_seconds":0}`)
 		time.Sleep(time.Second)
@@ -178,8 +177,8 @@ func TestScheduledBackups(t *testing.T) {
 	})
 }
 
-// TestBackupsAfterAClockThatWasAhead: what was made while the clock was ahead goes
-// before what was made since, and what a crash has left goes too.
+// Backups from a clock that was ahead are deleted before newer ones, and so are the temporary files
+// of a crash.
 func TestBackupsAfterAClockThatWasAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1)
@@ -200,7 +199,7 @@ func TestBackupsAfterAClockThatWasAhead(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.nodes[0].mustDo(t, "PUT", adminPath+"/snapshot/schedule", `{"every_seconds":60,"keep":2}`)
-		for _, want := range []int{1, 0} { // how many of those from the future are left after each minute
+		for _, want := range []int{1, 0} { // backups from the future that remain after each minute
 			time.Sleep(70 * time.Second)
 			left, mine := 0, 0
 			all, err := os.ReadDir(dir)
@@ -219,13 +218,12 @@ func TestBackupsAfterAClockThatWasAhead(t *testing.T) {
 			}
 		}
 		if _, err := os.Stat(filepath.Join(dir, crashed)); !os.IsNotExist(err) {
-			t.Error("what a crash left is still there")
+			t.Error("the temporary file of a crash still exists")
 		}
 	})
 }
 
-// TestStartClearsRestores: a restore that the machine's end interrupted leaves no
-// secrets behind.
+// A restore that was interrupted by a crash leaves no secrets behind.
 func TestStartClearsRestores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1)
@@ -238,7 +236,7 @@ func TestStartClearsRestores(t *testing.T) {
 		}
 		l.start(l.nodes[0])
 		if _, err := os.Stat(left); !os.IsNotExist(err) {
-			t.Error("it is there still")
+			t.Error("the file of the interrupted restore still exists")
 		}
 	})
 }

@@ -12,9 +12,8 @@ import (
 	"testing/synctest"
 )
 
-// TestVotersAreAskedFirst proposes a version that needs a file which one of
-// three nodes has not: it is refused with that node's name, on whichever node it
-// is proposed, and taken once the file is there (I13).
+// A version needs a file that one of three nodes lacks. Every node rejects it with that node's
+// name, and accepts it once the file exists (I13).
 func TestVotersAreAskedFirst(t *testing.T) {
 	server := httptest.NewTLSServer(nil)
 	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
@@ -40,12 +39,12 @@ func TestVotersAreAskedFirst(t *testing.T) {
 		for _, n := range l.nodes {
 			w := n.do(http.MethodPut, "/api/tocsin/v1/config", string(body))
 			if text := w.Body.String(); w.Code != http.StatusUnprocessableEntity || n != l.nodes[2] && !strings.Contains(text, "node node3 cannot load") {
-				t.Errorf("%s answers %d %s", n.ip, w.Code, text)
+				t.Errorf("%s responded %d %s", n.ip, w.Code, text)
 			}
 		}
 		put(t, missing, ca)
 		if w := l.nodes[0].do(http.MethodPut, "/api/tocsin/v1/config", string(body)); w.Code != http.StatusOK {
-			t.Errorf("a version that all can load is answered with %d %s", w.Code, w.Body)
+			t.Errorf("a version that all nodes can load got %d %s", w.Code, w.Body)
 		}
 	})
 }

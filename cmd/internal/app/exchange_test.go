@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-// postTo gives an alert to one node only.
+// postTo posts an alert to one node only.
 func (l *lab) postTo(n *labNode, name string, starts, ends time.Time) {
 	l.t.Helper()
 	body := fmt.Sprintf(`[{"labels":{"alertname":%q},"startsAt":%q,"endsAt":%q}]`, name,
 		starts.Format(time.RFC3339Nano), ends.Format(time.RFC3339Nano))
 	if w := n.do(http.MethodPost, "/api/v2/alerts", body); w.Code != http.StatusOK {
-		l.t.Fatalf("%s answered %d: %s", n.ip, w.Code, w.Body)
+		l.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
 	}
 }
 
-// names are the alerts that fire on a node, in order.
+// firingAlerts returns the sorted names of the alerts that fire on a node.
 func (n *labNode) names(t *testing.T) []string {
 	t.Helper()
 	w := n.do(http.MethodGet, "/api/v2/alerts", "")
@@ -36,8 +36,7 @@ func (n *labNode) names(t *testing.T) []string {
 	return out
 }
 
-// TestSourcesReachOneNode: an alert that only one node is posted is told at the
-// group wait, as if all had it, whichever node that is.
+// An alert that is posted to only one node, whichever it is, is notified after group_wait.
 func TestSourcesReachOneNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
@@ -50,17 +49,17 @@ func TestSourcesReachOneNode(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			told := l.inbox.about(name, "firing")
 			if len(told) != 1 {
-				t.Fatalf("%s was told %d times: %+v", name, len(told), told)
+				t.Fatalf("%s was notified %d times: %+v", name, len(told), told)
 			}
 			if took := told[0].At.Sub(began); took > 2500*time.Millisecond {
-				t.Errorf("%s was told after %s, want the group wait of 2 s", name, took)
+				t.Errorf("%s was notified after %s, want the group wait of 2 s", name, took)
 			}
 		}
 	})
 }
 
-// TestOneNodeIsKeptPosted: a source that refreshes an alert on one node only, with
-// ends that are short, keeps it alive on all; its end is told once (I17).
+// A source that refreshes a short-lived alert on only one node keeps it firing on all nodes, and it
+// is resolved once (I17).
 func TestOneNodeIsKeptPosted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
@@ -75,18 +74,17 @@ func TestOneNodeIsKeptPosted(t *testing.T) {
 			}
 		}
 		if got := l.inbox.about("Kept", "resolved"); len(got) != 0 {
-			t.Fatalf("it was told as resolved while it fired: %+v", got)
+			t.Fatalf("it was notified as resolved while it fired: %+v", got)
 		}
 		time.Sleep(time.Minute)
 		if f, r := l.inbox.about("Kept", "firing"), l.inbox.about("Kept", "resolved"); len(f) != 1 || len(r) != 1 {
-			t.Errorf("told %d times as firing and %d times as resolved, want once each", len(f), len(r))
+			t.Errorf("notified %d times as firing and %d times as resolved, want once each", len(f), len(r))
 		}
 	})
 }
 
-// TestAlertsAfterACut: what was posted on either side of a cut is on all nodes
-// seconds after it, and what a side kept alive is not told as resolved by the
-// other.
+// Seconds after a partition heals, all nodes have the alerts of both sides. Neither side resolves
+// an alert that the other kept firing.
 func TestAlertsAfterACut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
@@ -112,18 +110,17 @@ func TestAlertsAfterACut(t *testing.T) {
 		t.Logf("all alerts are everywhere %s after the heal", time.Since(healed))
 		keep(2 * time.Minute)
 		if got := l.inbox.about("Kept", "resolved"); len(got) != 0 {
-			t.Errorf("it was told as resolved while it fired: %+v", got)
+			t.Errorf("it was notified as resolved while it fired: %+v", got)
 		}
 		for _, name := range []string{"Kept", "Left", "Right"} {
 			if got := l.inbox.about(name, "firing"); len(got) != 1 {
-				t.Errorf("%s was told %d times: %+v", name, len(got), got)
+				t.Errorf("%s was notified %d times: %+v", name, len(got), got)
 			}
 		}
 	})
 }
 
-// TestFreshNodeGetsAlerts: a node that comes back with nothing has the alerts of
-// the others before it tells anything.
+// A node that restarts empty gets the alerts of the other nodes before it notifies.
 func TestFreshNodeGetsAlerts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
@@ -144,7 +141,7 @@ func TestFreshNodeGetsAlerts(t *testing.T) {
 		for i := range 20 {
 			name := fmt.Sprintf("Old%d", i)
 			if f, r := l.inbox.about(name, "firing"), l.inbox.about(name, "resolved"); len(f) != 1 || len(r) != 0 {
-				t.Errorf("%s was told %d times as firing and %d times as resolved", name, len(f), len(r))
+				t.Errorf("%s was notified %d times as firing and %d times as resolved", name, len(f), len(r))
 			}
 		}
 	})

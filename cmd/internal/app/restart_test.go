@@ -28,8 +28,7 @@ receivers:
       - url: http://10.0.0.100:80/hook
 `
 
-// power is the mains of a lab: nodes lose it at once, and come back over what
-// was on their disks.
+// power simulates power cuts: nodes stop at once, and restart with the contents of their disks.
 type power struct {
 	*lab
 	zero   time.Time
@@ -51,11 +50,11 @@ func newPower(t *testing.T, change func(*labNode)) *power {
 	return p
 }
 
-// until waits for a moment after zero.
+// until sleeps until d after zero.
 func (p *power) until(d time.Duration) { time.Sleep(time.Until(p.zero.Add(d))) }
 
-// off kills nodes. What is on their disks now is what they find later: it is
-// copied while nothing runs, so nothing that the dying do can reach it.
+// off kills nodes. It copies their disks while nothing runs, so that their shutdown cannot change
+// the data.
 func (p *power) off(nodes []*labNode) {
 	p.t.Helper()
 	synctest.Wait()
@@ -81,7 +80,7 @@ func (p *power) on(nodes []*labNode) {
 	}
 }
 
-// send posts an alert to all nodes that live, which starts and ends at moments after zero.
+// send posts an alert to all running nodes. Its start and end are relative to zero.
 func (p *power) send(labels string, starts, ends time.Duration) {
 	p.t.Helper()
 	body := fmt.Sprintf(`[{"labels":%s,"startsAt":%q,"endsAt":%q}]`, labels,
@@ -91,20 +90,20 @@ func (p *power) send(labels string, starts, ends time.Duration) {
 			continue
 		}
 		if w := n.do(http.MethodPost, "/api/v2/alerts", body); w.Code != http.StatusOK {
-			p.t.Fatalf("%s answered %d: %s", n.ip, w.Code, w.Body)
+			p.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
 		}
 	}
 }
 
-// message is what was told: a status, how many alerts, and between which moments
-// after zero.
+// message is an expected notification: its status, its number of alerts, and a time range relative
+// to zero.
 type message struct {
 	status   string
 	alerts   int
 	from, to time.Duration
 }
 
-// wants checks all that was told of an alertname.
+// wants checks all notifications of an alertname.
 func (p *power) wants(name, why string, want ...message) {
 	p.t.Helper()
 	var told []string
@@ -118,12 +117,11 @@ func (p *power) wants(name, why string, want ...message) {
 		good = good && i < len(want) && want[i].status == g.Status && want[i].alerts == len(g.Alerts) && want[i].from <= at && at <= want[i].to
 	}
 	if !good || len(told) != len(want) {
-		p.t.Errorf("%s was told: %s; want %v: %s", name, strings.Join(told, ", "), want, why)
+		p.t.Errorf("%s was notified: %s; want %v: %s", name, strings.Join(told, ", "), want, why)
 	}
 }
 
-// TestPowerCut kills all nodes at once, and starts them 13 s later. It cites the
-// design's invariants.
+// TestPowerCut kills all nodes at once, and starts them 13 s later.
 func TestPowerCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s, interval = time.Second, 30 * time.Second
@@ -132,14 +130,14 @@ func TestPowerCut(t *testing.T) {
 			p.send(fmt.Sprintf(`{"alertname":%q}`, name), -s, 60*s)
 		}
 		p.send(`{"alertname":"Stays"}`, -s, 3600*s)
-		time.Sleep(s) // sources of inhibition come first here
+		time.Sleep(s) // let the inhibiting alerts arrive first
 		p.send(`{"alertname":"Floor"}`, 0, 60*s)
 		p.until(40 * s)
 		p.send(`{"alertname":"Old","i":"1"}`, 40*s, 3600*s)
 		p.until(49 * s)
 		p.send(`{"alertname":"Ends"}`, -s, 49*s)
 		p.send(`{"alertname":"Unsaid"}`, 48*s, 60*s)
-		p.send(`{"alertname":"Old","i":"3"}`, 48*s, 60*s) // nobody will ever hear of it
+		p.send(`{"alertname":"Old","i":"3"}`, 48*s, 60*s) // it fires only while all nodes are down
 		p.until(50 * s)
 		p.off(p.nodes)
 
@@ -156,20 +154,20 @@ func TestPowerCut(t *testing.T) {
 		p.until(300 * s)
 
 		first := message{"firing", 1, 2 * s, 4 * s}
-		p.wants("Stays", "I11: it was told, and fires on", first)
-		p.wants("Ends", "I11: its end was not told before", first, message{"resolved", 1, 63 * s, 73 * s})
-		p.wants("Lapses", "its source has the minute it gave itself once more", first, message{"resolved", 1, 123 * s, 123*s + interval})
-		p.wants("Fires", "I17: its source could not speak while all were down", first)
+		p.wants("Stays", "I11: it was notified, and keeps firing", first)
+		p.wants("Ends", "I11: it had not been resolved before", first, message{"resolved", 1, 63 * s, 73 * s})
+		p.wants("Lapses", "its source gets another minute to refresh it", first, message{"resolved", 1, 123 * s, 123*s + interval})
+		p.wants("Fires", "I17: its source could not refresh it while all were down", first)
 		p.wants("Roof", "I17: the same, and it inhibits", first)
 		p.wants("Floor", "inhibition holds from the first flush")
-		p.wants("Old", "I11: a new alert waits for a group interval since the last telling, and no longer",
+		p.wants("Old", "I11: a new alert waits for a group interval since the last notification, and no longer",
 			message{"firing", 1, 42 * s, 43 * s}, message{"firing", 2, 42*s + interval, 44*s + interval})
-		p.wants("Unsaid", "nobody was told before, and its source has spoken again", message{"firing", 1, 70 * s, 74 * s})
+		p.wants("Unsaid", "it was not notified before, and its source has refreshed it", message{"firing", 1, 70 * s, 74 * s})
 	})
 }
 
-// TestStaleNode has one node come back with alerts that the others have long let
-// go (I17). What it knows is no news to anybody.
+// A node that restarts with alerts that the others have long forgotten causes no notification
+// (I17).
 func TestStaleNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s = time.Second
@@ -191,8 +189,8 @@ func TestStaleNode(t *testing.T) {
 		p.until(175 * s)
 
 		first := message{"firing", 1, 2 * s, 4 * s}
-		p.wants("Known", "its end was told while the node was away", first, message{"resolved", 1, 30 * s, 64 * s})
-		p.wants("Blip", "it came and went before anybody was told")
-		p.wants("Group", "the same, beside an alert that fires on: its end was told", first, message{"firing", 2, 30 * s, 35 * s})
+		p.wants("Known", "it was resolved while the node was down", first, message{"resolved", 1, 30 * s, 64 * s})
+		p.wants("Blip", "it resolved before its first notification")
+		p.wants("Group", "the same, beside an alert that keeps firing", first, message{"firing", 2, 30 * s, 35 * s})
 	})
 }

@@ -79,7 +79,7 @@ func TestEmptyPeers(t *testing.T) {
 	}
 	<-n.Ready()
 	if !strings.Contains(log.String(), "Ignoring empty --cluster.peer") || strings.Contains(log.String(), "Ignoring invalid peer address") {
-		t.Errorf("it says:\n%s", log.String())
+		t.Errorf("log:\n%s", log.String())
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"tocsin/cluster/clustertest"
 )
 
-// newApart is a lab of size nodes that are not started yet and do not reach each
+// newPartitionedLab returns a lab of size nodes that are not started yet and cannot reach each
 // other.
 func newApart(t *testing.T, size int) *lab {
 	t.Helper()
@@ -33,9 +33,8 @@ func newApart(t *testing.T, size int) *lab {
 	return l
 }
 
-// TestPagesWithoutACluster: nodes whose peers never come notify by their own file,
-// once each, after the hold of a lost quorum (I10). When the peers come after all,
-// nobody is notified again, and the resolved notification comes once.
+// Nodes whose peers never appear notify by their own file, once each, after the hold (I10). When
+// the peers do appear, nothing is repeated, and the alert is resolved once.
 func TestPagesWithoutACluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newApart(t, 3)
@@ -59,7 +58,7 @@ func TestPagesWithoutACluster(t *testing.T) {
 		for _, n := range l.nodes {
 			waitFor(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
 		}
-		waitFor(t, time.Minute, "what was sent is merged", l.isSettled)
+		waitFor(t, time.Minute, "the overlays are merged", l.isSettled)
 		time.Sleep(5 * time.Minute)
 		if again := l.inbox.about("First", "firing"); len(again) != 3 {
 			t.Errorf("once there was a cluster it was notified again: %+v", again[3:])
@@ -72,8 +71,8 @@ func TestPagesWithoutACluster(t *testing.T) {
 	})
 }
 
-// TestJoinsAfterItPaged: a node that has notified by its own file joins a cluster that
-// runs the same file, and notifies nobody again.
+// A node that has notified by its own file joins a cluster that runs the same file, and repeats no
+// notification.
 func TestJoinsAfterItPaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newApart(t, 2)
@@ -81,7 +80,7 @@ func TestJoinsAfterItPaged(t *testing.T) {
 		founder.opts.Settings.Cluster.Peers, founder.opts.Settings.Raft.BootstrapExpect = nil, 0
 		late.opts.Settings.Raft.BootstrapExpect = 0
 		l.start(founder)
-		waitFor(t, time.Minute, "the founder is ready", func() bool { return isClosed(founder.Ready()) })
+		waitFor(t, time.Minute, "the first node is ready", func() bool { return isClosed(founder.Ready()) })
 		l.start(late)
 		l.post(`{"alertname":"Late"}`, time.Now().Add(time.Hour))
 		time.Sleep(2 * time.Minute)
@@ -93,7 +92,7 @@ func TestJoinsAfterItPaged(t *testing.T) {
 		}
 		l.net.Heal()
 		waitFor(t, time.Minute, "it joins", func() bool { return isClosed(late.Ready()) })
-		waitFor(t, time.Minute, "what was sent is merged", l.isSettled)
+		waitFor(t, time.Minute, "the overlays are merged", l.isSettled)
 		time.Sleep(5 * time.Minute)
 		if got := l.inbox.about("Late", "firing"); len(got) != 2 {
 			t.Errorf("after the node has joined it was notified again: %+v", got[2:])
@@ -101,9 +100,8 @@ func TestJoinsAfterItPaged(t *testing.T) {
 	})
 }
 
-// TestInheritsWithoutACluster: what an Alertmanager left in the data folder counts
-// before there is a cluster. What it silenced or has sent notifies nobody, neither then
-// nor when the cluster comes.
+// An Alertmanager's silences and notification log are in effect before there is a cluster, and stay
+// in effect afterwards.
 func TestInheritsWithoutACluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newApart(t, 3)
@@ -137,7 +135,7 @@ func TestInheritsWithoutACluster(t *testing.T) {
 		for _, n := range l.nodes {
 			waitFor(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
 		}
-		waitFor(t, time.Minute, "what was sent is merged", l.isSettled)
+		waitFor(t, time.Minute, "the overlays are merged", l.isSettled)
 		time.Sleep(5 * time.Minute)
 		for i, want := range []int{0, 3, 3} {
 			if got := l.inbox.about(names[i], "firing"); len(got) != want {

@@ -18,19 +18,17 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// Prometheus looks at each of three instances every scrapeEvery steps, one after
-// the other.
+// Prometheus scrapes the three instances in turn, each every scrapeEvery steps.
 const (
 	step        = 5 * time.Second
 	scrapeEvery = 3
 )
 
-// series are what Prometheus has seen of one metric, by instance: in each step
-// a value, "_" where it did not look, or "stale" where it looked and there was
-// nothing.
+// series holds the samples of one metric by instance. Each step has a value, "_" if there was no
+// scrape, or "stale" if the metric was missing.
 type series [3][]string
 
-// look scrapes the instance whose turn it is.
+// scrape scrapes the instance whose turn it is.
 func (s *series) look(n int, l *lab, gatherers []prometheus.Gatherer, metric string) {
 	for i := range l.nodes {
 		seen := "_"
@@ -41,7 +39,7 @@ func (s *series) look(n int, l *lab, gatherers []prometheus.Gatherer, metric str
 	}
 }
 
-// last is what an instance showed when Prometheus looked last.
+// last returns the latest sample of an instance.
 func (s *series) last(i int) string {
 	for n := len(s[i]) - 1; ; n-- {
 		if s[i][n] != "_" {
@@ -64,9 +62,8 @@ func valueOf(t *testing.T, g prometheus.Gatherer, metric string) string {
 	return "stale"
 }
 
-// TestConfigNotSyncedStaysSilent applies a hundred versions to three nodes under
-// alerts, scrapes them as Prometheus does, and has promtool evaluate the rule that
-// compares their hashes at every step.
+// TestConfigNotSyncedStaysSilent applies a hundred versions to three busy nodes, scrapes them as
+// Prometheus does, and evaluates the rule that compares their hashes with promtool at every step.
 func TestConfigNotSyncedStaysSilent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs a hundred configurations")
@@ -82,13 +79,13 @@ func TestConfigNotSyncedStaysSilent(t *testing.T) {
 	if out, err := evaluate(t, promtool, hashes); err != nil {
 		t.Errorf("the rule did not stay silent: %v\n%s", err, out)
 	}
-	// What the same scrapes saw without a pause of the hash: the rule can fire.
+	// The revisions differ in the same scrapes, which shows that the rule can fire.
 	if out, err := evaluate(t, promtool, revs); err == nil {
 		t.Errorf("the rule does not fire when instances differ:\n%s", out)
 	}
 }
 
-// scrapeApplies runs a cluster through applies and to rest again.
+// scrapeApplies applies versions to a cluster, and scrapes it until it is idle again.
 func scrapeApplies(t *testing.T, applies int) (hashes, revs series) {
 	var gatherers []prometheus.Gatherer
 	l := newLabWith(t, 3, func(n *labNode) {
@@ -133,7 +130,7 @@ func apply(t *testing.T, n *labNode, nth int) {
 	}
 }
 
-// evaluate has promtool say whether the rule stays silent over the series.
+// evaluate runs promtool to check that the rule stays silent over the series.
 func evaluate(t *testing.T, promtool string, seen series) (string, error) {
 	t.Helper()
 	rule, err := filepath.Abs("testdata/not_synced.yml")

@@ -17,8 +17,8 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// leave writes what an Alertmanager leaves behind: a silence, and that it has told
-// of the alerts.
+// writeAlertmanagerData writes an Alertmanager's files: a silence, and a notification for each
+// alert.
 func leave(t *testing.T, dir, silence string, names ...string) {
 	t.Helper()
 	now, later := timestamppb.New(time.Now()), timestamppb.New(time.Now().Add(5*time.Hour))
@@ -48,8 +48,8 @@ func leave(t *testing.T, dir, silence string, names ...string) {
 	write("nflog", told...)
 }
 
-// TestNewClusterOfOldFolders has three nodes form a cluster, each on the folder of
-// an Alertmanager that knew something of its own: together they know all of it.
+// Three nodes form a cluster, each on the data directory of a different Alertmanager. The cluster
+// gets the data of all three.
 func TestNewClusterOfOldFolders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := map[string]string{"node1": "One", "node2": "Two", "node3": "Three"}
@@ -57,7 +57,7 @@ func TestNewClusterOfOldFolders(t *testing.T) {
 			name := own[n.opts.Settings.Cluster.PeerName]
 			leave(t, n.opts.Settings.DataDir, "Silenced"+name, "All", "Only"+name)
 		})
-		waitFor(t, time.Minute, "all nodes have all that the folders had", func() bool {
+		waitFor(t, time.Minute, "all nodes have the data of all directories", func() bool {
 			return !slices.ContainsFunc(l.nodes, func(n *labNode) bool {
 				entries := 0
 				for range n.Machine().View().Entries() {
@@ -72,17 +72,17 @@ func TestNewClusterOfOldFolders(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		for _, name := range []string{"All", "OnlyOne", "OnlyTwo", "OnlyThree", "SilencedOne", "SilencedTwo", "SilencedThree"} {
 			if got := l.inbox.about(name, "firing"); len(got) != 0 {
-				t.Errorf("%s was told again, or although it is silenced: %+v", name, got)
+				t.Errorf("%s was notified again, or although it is silenced: %+v", name, got)
 			}
 		}
 		if got := l.inbox.about("New", "firing"); len(got) != 1 {
-			t.Errorf("what is new was told %d times", len(got))
+			t.Errorf("a new alert was notified %d times", len(got))
 		}
-		// What is over is told to those who were told that it fires.
+		// Receivers that Alertmanager notified get the resolved notification.
 		l.post(`{"alertname":"OnlyTwo"}`, time.Now().Add(-time.Millisecond))
 		time.Sleep(2 * time.Minute)
 		if got := l.inbox.about("OnlyTwo", "resolved"); len(got) != 1 {
-			t.Errorf("the end was told %d times", len(got))
+			t.Errorf("the end was notified %d times", len(got))
 		}
 	})
 }

@@ -14,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A team's file that an older release took and this one does not: its alerts still page,
-// everybody can see why they go elsewhere, and the other team can still apply.
+// An older release accepted a team's file that this one rejects. The team's alerts are still
+// notified, the status explains why they go elsewhere, and other teams can still apply.
 func TestTeamFileThatStoppedLoading(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -40,7 +40,7 @@ func TestTeamFileThatStoppedLoading(t *testing.T) {
 			if w := n.do(http.MethodPost, "/api/tocsin/v1/config", `{"team":"`+team+`","yaml":"route: {receiver: r}\nreceivers: [{name: r}]"}`); w.Code != http.StatusOK {
 				t.Fatalf("%s cannot apply: %s", team, w.Body)
 			}
-			time.Sleep(5 * time.Second) // the doctor keeps its facts for three
+			time.Sleep(5 * time.Second) // longer than doctor's cache
 			leftOut := team == "web"
 			for _, path := range []string{"status", "doctor", "why?filter=team%3Ddb"} {
 				if says("/api/tocsin/v1/"+path, "teams/db.yml:2:23: unknown key hipchat_configs") != leftOut {
@@ -80,7 +80,7 @@ func TestTeamFileThatCrashedTheNode(t *testing.T) {
 				}
 			}
 			apply(`{"team":"db","from_rev":2}`)
-			time.Sleep(5 * time.Second) // the doctor keeps its facts for three
+			time.Sleep(5 * time.Second) // longer than doctor's cache
 		}
 	})
 }
