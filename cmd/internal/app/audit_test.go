@@ -21,7 +21,7 @@ func TestAuditOfRefusedChange(t *testing.T) {
 		l := newLab(t, 3)
 		a := l.nodes[0]
 		leader := string(a.Cluster().Status().Cluster.Leader.ID)
-		rows := func(query string) []map[string]any {
+		entries := func(query string) []map[string]any {
 			var out struct{ Audit []map[string]any }
 			if w := a.do("GET", "/api/tocsin/v1/audit?"+query, ""); json.Unmarshal(w.Body.Bytes(), &out) != nil {
 				t.Fatalf("%d %s", w.Code, w.Body)
@@ -32,7 +32,7 @@ func TestAuditOfRefusedChange(t *testing.T) {
 			t.Fatalf("demoting the leader: %d %s", w.Code, w.Body)
 		}
 		for _, query := range []string{"", "action=node", "action=node.demote"} {
-			got := rows(query)
+			got := entries(query)
 			if len(got) != 1 || got[0]["action"] != "node.demote" || got[0]["outcome"] != "refused" || got[0]["target"] != leader ||
 				!strings.Contains(fmt.Sprint(got[0]["detail"]), "transfer-leadership") {
 				t.Errorf("%q: %v", query, got)
@@ -47,11 +47,11 @@ func TestAuditOfRefusedChange(t *testing.T) {
 		if w := a.do("POST", "/api/tocsin/v1/raft/peers/"+other+"/demote", "{}"); w.Code != http.StatusOK {
 			t.Fatalf("demoting another: %d %s", w.Code, w.Body)
 		}
-		got := rows("action=node.demote")
+		got := entries("action=node.demote")
 		if len(got) != 2 || got[0]["outcome"] != "ok" || got[0]["target"] != other || got[1]["outcome"] != "refused" {
 			t.Errorf("newest first: %v", got)
 		}
-		if got := rows("action=node.demote&limit=1"); len(got) != 1 || got[0]["target"] != other {
+		if got := entries("action=node.demote&limit=1"); len(got) != 1 || got[0]["target"] != other {
 			t.Errorf("a page of one: %v", got)
 		}
 	})

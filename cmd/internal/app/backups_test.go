@@ -104,7 +104,7 @@ func TestRestoreOfARunningCluster(t *testing.T) {
 
 // A backup of another cluster is rejected unless the restore is forced. Its notifications are then
 // in doubt.
-func TestARestoreOfAnotherCluster(t *testing.T) {
+func TestRestoreOfAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other := newLab(t, 1)
 		id := other.nodes[0].silenceNow(t, "theirs")

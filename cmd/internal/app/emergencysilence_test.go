@@ -114,9 +114,9 @@ func TestEmergencySilence(t *testing.T) {
 			return true
 		})
 		time.Sleep(time.Minute)
-		rows, err := rest[0].Machine().Audit(model.AuditQuery{Action: "silence.create", Limit: 10})
-		if err != nil || len(rows) != 1 || rows[0].Target != id || !strings.Contains(rows[0].Detail, "created by ann") {
-			t.Errorf("audit: %+v, %v; want the silence %s once", rows, err, id)
+		entries, err := rest[0].Machine().Audit(model.AuditQuery{Action: "silence.create", Limit: 10})
+		if err != nil || len(entries) != 1 || entries[0].Target != id || !strings.Contains(entries[0].Detail, "created by ann") {
+			t.Errorf("audit: %+v, %v; want the silence %s once", entries, err, id)
 		}
 	})
 }

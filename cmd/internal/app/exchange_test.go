@@ -21,7 +21,7 @@ func (l *lab) postTo(n *labNode, name string, starts, ends time.Time) {
 }
 
 // firingAlerts returns the sorted names of the alerts that fire on a node.
-func (n *labNode) names(t *testing.T) []string {
+func (n *labNode) firingAlerts(t *testing.T) []string {
 	t.Helper()
 	w := n.do(http.MethodGet, "/api/v2/alerts", "")
 	var list []struct{ Labels map[string]string }
@@ -44,14 +44,14 @@ func TestSourcesReachOneNode(t *testing.T) {
 			name, began := fmt.Sprintf("One%d", i), time.Now()
 			l.postTo(l.nodes[i%3], name, began, began.Add(time.Hour))
 			waitFor(t, 100*time.Millisecond, "all nodes have the alert", func() bool {
-				return !slices.ContainsFunc(l.nodes, func(n *labNode) bool { return !slices.Contains(n.names(t), name) })
+				return !slices.ContainsFunc(l.nodes, func(n *labNode) bool { return !slices.Contains(n.firingAlerts(t), name) })
 			})
 			time.Sleep(20 * time.Second)
-			told := l.inbox.about(name, "firing")
-			if len(told) != 1 {
-				t.Fatalf("%s was notified %d times: %+v", name, len(told), told)
+			sent := l.inbox.about(name, "firing")
+			if len(sent) != 1 {
+				t.Fatalf("%s was notified %d times: %+v", name, len(sent), sent)
 			}
-			if took := told[0].At.Sub(began); took > 2500*time.Millisecond {
+			if took := sent[0].At.Sub(began); took > 2500*time.Millisecond {
 				t.Errorf("%s was notified after %s, want the group wait of 2 s", name, took)
 			}
 		}
@@ -60,7 +60,7 @@ func TestSourcesReachOneNode(t *testing.T) {
 
 // A source that refreshes a short-lived alert on only one node keeps it firing on all nodes, and it
 // is resolved once (I17).
-func TestOneNodeIsKeptPosted(t *testing.T) {
+func TestAlertRefreshedOnOneNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
 		began := time.Now()
@@ -68,7 +68,7 @@ func TestOneNodeIsKeptPosted(t *testing.T) {
 			l.postTo(l.nodes[1], "Kept", began, time.Now().Add(12*time.Second))
 			time.Sleep(10 * time.Second)
 			for _, n := range l.nodes {
-				if got := n.names(t); !slices.Equal(got, []string{"Kept"}) {
+				if got := n.firingAlerts(t); !slices.Equal(got, []string{"Kept"}) {
 					t.Fatalf("after %s %s lists %v", time.Since(began), n.ip, got)
 				}
 			}
@@ -85,7 +85,7 @@ func TestOneNodeIsKeptPosted(t *testing.T) {
 
 // Seconds after a partition heals, all nodes have the alerts of both sides. Neither side resolves
 // an alert that the other kept firing.
-func TestAlertsAfterACut(t *testing.T) {
+func TestAlertsAfterPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
 		a, b, c := l.nodes[0], l.nodes[1], l.nodes[2]
@@ -104,7 +104,7 @@ func TestAlertsAfterACut(t *testing.T) {
 		healed := time.Now()
 		waitFor(t, 3*time.Second, "all nodes have all alerts", func() bool {
 			return !slices.ContainsFunc(l.nodes, func(n *labNode) bool {
-				return !slices.Equal(n.names(t), []string{"Kept", "Left", "Right"})
+				return !slices.Equal(n.firingAlerts(t), []string{"Kept", "Left", "Right"})
 			})
 		})
 		t.Logf("all alerts are everywhere %s after the heal", time.Since(healed))
@@ -136,7 +136,7 @@ func TestFreshNodeGetsAlerts(t *testing.T) {
 		last.opts.Settings.DataDir = t.TempDir()
 		time.Sleep(10 * time.Second)
 		l.start(last)
-		waitFor(t, 20*time.Second, "the node has the alerts", func() bool { return len(last.names(t)) == 20 })
+		waitFor(t, 20*time.Second, "the node has the alerts", func() bool { return len(last.firingAlerts(t)) == 20 })
 		time.Sleep(70 * time.Second)
 		for i := range 20 {
 			name := fmt.Sprintf("Old%d", i)

@@ -28,7 +28,7 @@ func TestReceiverSeriesFollowTheConfiguration(t *testing.T) {
 			return strings.Contains(n.do(http.MethodGet, "/metrics", "").Body.String(), text)
 		}
 		reload := func(yaml string) {
-			put(t, n.opts.Settings.ConfigFile, yaml)
+			writeFile(t, n.opts.Settings.ConfigFile, yaml)
 			if err := n.Reload(t.Context()); err != nil {
 				t.Fatal(err)
 			}

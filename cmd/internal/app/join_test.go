@@ -237,10 +237,10 @@ func TestRefusedJoinChangesNothing(t *testing.T) {
 		withToken.Token = target.createToken(t, "raft/tokens", "")
 		n.mute(t, "alertname", "Muted")
 		before := n.Machine().View().Cluster()
-		refused := func(n *labNode, r model.JoinRequest, says string) {
+		refused := func(n *labNode, r model.JoinRequest, want string) {
 			t.Helper()
-			if _, refusal := n.askToJoin(r); !strings.HasPrefix(refusal, "422") || !strings.Contains(refusal, says) || isClosed(n.Restart()) {
-				t.Fatalf("join at %s: %q, want %q", r.Address, refusal, says)
+			if _, refusal := n.askToJoin(r); !strings.HasPrefix(refusal, "422") || !strings.Contains(refusal, want) || isClosed(n.Restart()) {
+				t.Fatalf("join at %s: %q, want %q", r.Address, refusal, want)
 			}
 		}
 		refused(n, joinAt("node1"), "the cluster is closed")

@@ -81,17 +81,17 @@ func closeNode(t *testing.T, n *app.Node) {
 // newWebhook starts a webhook receiver on a real port.
 func newWebhook(t *testing.T) (url string, got <-chan *testkit.Message) {
 	t.Helper()
-	pages := make(chan *testkit.Message, 100)
+	messages := make(chan *testkit.Message, 100)
 	sink := testkit.NewSink(t, "hook")
 	sink.Respond(func(_ int, m *testkit.Message) testkit.SinkResponse {
 		if m == nil {
 			t.Error("the request is not a notification")
 		} else {
-			pages <- m
+			messages <- m
 		}
 		return testkit.SinkResponse{}
 	})
-	return sink.URL, pages
+	return sink.URL, messages
 }
 
 func hookConfig(url string) string {

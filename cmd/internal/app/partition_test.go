@@ -201,7 +201,7 @@ func TestMinorityNotificationIsNotRepeated(t *testing.T) {
 			if got := s.inbox.about(name, "firing"); len(got) != 1 {
 				t.Errorf("after the heal it was notified %d times, want once: %+v", len(got), got)
 			}
-			if !slices.Contains(leader.names(t), name) {
+			if !slices.Contains(leader.firingAlerts(t), name) {
 				t.Error("the others do not have the alert")
 			}
 		}

@@ -12,7 +12,7 @@ import (
 // ready once it notifies, so that the next node is started.
 func TestStatusOfNodeWithoutCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newApart(t, 3)
+		l := newPartitionedLab(t, 3)
 		l.net.Heal()
 		first := l.nodes[0]
 		l.start(first)
@@ -42,7 +42,7 @@ func TestStatusOfNodeWithoutCluster(t *testing.T) {
 // would continue and take down the majority.
 func TestNotReadyBeforeItJoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newApart(t, 3)
+		l := newPartitionedLab(t, 3)
 		l.net.Heal()
 		late := l.nodes[2]
 		for _, n := range l.nodes[:2] {

@@ -46,7 +46,7 @@ func (p pods) awaitReady(n *labNode) {
 // notification.
 func TestRollingUpdateWithoutVolumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := pods{newApart(t, 3)}
+		p := pods{newPartitionedLab(t, 3)}
 		p.net.Heal()
 		for i, n := range p.nodes {
 			p.start(i, n)

@@ -207,7 +207,7 @@ func TestMissingOwnCertificates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path, folder := strings.Replace(own, "tls.yml", "tls-b.yml", 1), t.TempDir()
+	path, dir := strings.Replace(own, "tls.yml", "tls-b.yml", 1), t.TempDir()
 	put := func() {
 		if err := os.WriteFile(path, text, 0o600); err != nil {
 			t.Fatal(err)
@@ -221,7 +221,7 @@ func TestMissingOwnCertificates(t *testing.T) {
 	var log logBuffer
 	start := func() (*app.Node, error) {
 		return onLoopbackWith(t, slog.New(slog.NewTextHandler(&log, nil)), func(s *app.Settings) {
-			s.DataDir, s.Cluster.TLSConfigFile, s.Cluster.Peers = folder, path, []string{a.GossipAddress()}
+			s.DataDir, s.Cluster.TLSConfigFile, s.Cluster.Peers = dir, path, []string{a.GossipAddress()}
 		})
 	}
 	if _, err := start(); err == nil || !strings.Contains(err.Error(), "no such file") || !strings.Contains(err.Error(), "tls-b.yml") || !strings.Contains(err.Error(), "put the file in place") {
@@ -280,10 +280,10 @@ func TestStatusNeedsNoDisk(t *testing.T) {
 			_ = f.Close()
 		}
 	})
-	answered := make(chan string, 1)
-	go func() { answered <- statusOf(t, n) }()
+	statuses := make(chan string, 1)
+	go func() { statuses <- statusOf(t, n) }()
 	select {
-	case status := <-answered:
+	case status := <-statuses:
 		if !strings.Contains(status, `"held":true`) || strings.Contains(status, "warnings") {
 			t.Errorf("the status is %s", status)
 		}

@@ -58,9 +58,9 @@ func TestStopWhileStarting(t *testing.T) {
 // An empty --cluster.peer is ignored next to others, and never makes a new node bootstrap a
 // cluster.
 func TestEmptyPeers(t *testing.T) {
-	folder := t.TempDir()
+	dir := t.TempDir()
 	start := func(log *logBuffer, peers ...string) (*app.Node, error) {
-		return onLoopbackWith(t, slog.New(slog.NewTextHandler(log, nil)), func(s *app.Settings) { s.DataDir, s.Cluster.Peers = folder, peers })
+		return onLoopbackWith(t, slog.New(slog.NewTextHandler(log, nil)), func(s *app.Settings) { s.DataDir, s.Cluster.Peers = dir, peers })
 	}
 	if _, err := start(&logBuffer{}, "", ""); err == nil || !strings.Contains(err.Error(), "--cluster.peer is empty: set it to the HOST:PORT") {
 		t.Fatalf("a new node with an empty peer: %v", err)
@@ -88,7 +88,7 @@ func TestEmptyPeers(t *testing.T) {
 func TestFirstConfigurationNeedsItsFiles(t *testing.T) {
 	dir := t.TempDir()
 	hook, file := filepath.Join(dir, "hook"), filepath.Join(dir, "c.yml")
-	put(t, file, "route: {receiver: x}\nreceivers:\n  - name: x\n    webhook_configs:\n      - url_file: "+hook+"\n")
+	writeFile(t, file, "route: {receiver: x}\nreceivers:\n  - name: x\n    webhook_configs:\n      - url_file: "+hook+"\n")
 	start := func() (*app.Node, error) {
 		return onLoopback(t, func(s *app.Settings) { s.DataDir, s.ConfigFile = filepath.Join(dir, "data"), file })
 	}
@@ -97,7 +97,7 @@ func TestFirstConfigurationNeedsItsFiles(t *testing.T) {
 		!strings.Contains(err.Error(), file+":5:19: read file: open "+hook) || !strings.Contains(err.Error(), "create the file on every node") {
 		t.Fatalf("the node bootstraps a cluster without a file that it needs: %v", err)
 	}
-	put(t, hook, "http://127.0.0.1:1/")
+	writeFile(t, hook, "http://127.0.0.1:1/")
 	n, err := start()
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +120,7 @@ func TestBadFileEndsTheStartWithPeers(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "c.yml")
 	start := func(yaml string) (*app.Node, error) {
-		put(t, file, yaml)
+		writeFile(t, file, yaml)
 		return onLoopback(t, func(s *app.Settings) {
 			s.DataDir, s.ConfigFile, s.Cluster.Peers = filepath.Join(dir, "data"), file, []string{"127.0.0.1:1"}
 		})

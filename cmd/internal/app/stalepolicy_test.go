@@ -52,16 +52,16 @@ func TestChangesWithoutQuorumMeetTheCurrentPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScenario(newLab(t, 3))
 		leader, followers := s.leader()
-		cut := followers[0]
+		isolated := followers[0]
 		tokens := map[string]string{
-			"stranger": "", "thief": s.token(cut, "thief", "operator", 0), "ann": s.token(cut, "ann", "operator", time.Minute),
+			"stranger": "", "thief": s.token(isolated, "thief", "operator", 0), "ann": s.token(isolated, "ann", "operator", time.Minute),
 		}
-		s.partition(cut, s.nodes)
+		s.partition(isolated, s.nodes)
 		leader.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/thief", "")
 		leader.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"viewer"}`)
 		time.Sleep(30 * time.Second)
 		for author, token := range tokens {
-			if got := cut.remote(http.MethodPost, "/api/v2/silences", silenceBy(author), token); got != http.StatusOK {
+			if got := isolated.remote(http.MethodPost, "/api/v2/silences", silenceBy(author), token); got != http.StatusOK {
 				t.Fatalf("%s: status %d", author, got)
 			}
 		}

@@ -14,8 +14,8 @@ import (
 
 // systemd is a fake systemd that records sd_notify messages.
 type systemd struct {
-	t    *testing.T
-	told chan string
+	t        *testing.T
+	messages chan string
 }
 
 func newSystemd(t *testing.T) *systemd {
@@ -25,7 +25,7 @@ func newSystemd(t *testing.T) *systemd {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &systemd{t: t, told: make(chan string, 1000)}
+	s := &systemd{t: t, messages: make(chan string, 1000)}
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -35,7 +35,7 @@ func newSystemd(t *testing.T) *systemd {
 			if err != nil {
 				return // the test is over
 			}
-			s.told <- string(buf[:n])
+			s.messages <- string(buf[:n])
 		}
 	}()
 	t.Cleanup(func() { conn.Close(); <-read })
@@ -50,7 +50,7 @@ func (s *systemd) await(words ...string) (messages []string) {
 	defer cancel()
 	for {
 		select {
-		case m := <-s.told:
+		case m := <-s.messages:
 			if messages = append(messages, m); containsAll(m, words) {
 				return messages
 			}

@@ -24,7 +24,7 @@ func TestTeamFileThatStoppedLoading(t *testing.T) {
 			n.opts.Registerer, n.opts.Gatherer = r, r
 		})
 		n := l.nodes[0]
-		says := func(path, text string) bool {
+		responseContains := func(path, text string) bool {
 			return strings.Contains(n.do(http.MethodGet, path, "").Body.String(), text)
 		}
 		err := n.PutUnchecked(t.Context(), &model.ConfigVersion{
@@ -43,11 +43,11 @@ func TestTeamFileThatStoppedLoading(t *testing.T) {
 			time.Sleep(5 * time.Second) // longer than doctor's cache
 			leftOut := team == "web"
 			for _, path := range []string{"status", "doctor", "why?filter=team%3Ddb"} {
-				if says("/api/tocsin/v1/"+path, "teams/db.yml:2:23: unknown key hipchat_configs") != leftOut {
+				if responseContains("/api/tocsin/v1/"+path, "teams/db.yml:2:23: unknown key hipchat_configs") != leftOut {
 					t.Errorf("after the apply of %s, %s is wrong", team, path)
 				}
 			}
-			if says("/metrics", `tocsin_team_config_ok{team="db"} 0`) != leftOut || !says("/metrics", `tocsin_team_config_ok{team="web"} 1`) {
+			if responseContains("/metrics", `tocsin_team_config_ok{team="db"} 0`) != leftOut || !responseContains("/metrics", `tocsin_team_config_ok{team="web"} 1`) {
 				t.Errorf("after the apply of %s, the metric is wrong", team)
 			}
 		}

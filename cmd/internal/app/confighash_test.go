@@ -29,7 +29,7 @@ const (
 type series [3][]string
 
 // scrape scrapes the instance whose turn it is.
-func (s *series) look(n int, l *lab, gatherers []prometheus.Gatherer, metric string) {
+func (s *series) scrape(n int, l *lab, gatherers []prometheus.Gatherer, metric string) {
 	for i := range l.nodes {
 		seen := "_"
 		if n%scrapeEvery == i {
@@ -113,8 +113,8 @@ func scrapeApplies(t *testing.T, applies int) (hashes, revs series) {
 			rest++
 		}
 		time.Sleep(time.Until(until))
-		hashes.look(n, l, gatherers, "alertmanager_config_hash")
-		revs.look(n, l, gatherers, "tocsin_config_rev")
+		hashes.scrape(n, l, gatherers, "alertmanager_config_hash")
+		revs.scrape(n, l, gatherers, "tocsin_config_rev")
 	}
 	return hashes, revs
 }

@@ -59,11 +59,11 @@ func (p *power) off(nodes []*labNode) {
 	p.t.Helper()
 	synctest.Wait()
 	for _, n := range nodes {
-		dead, folder := n.Node, p.t.TempDir()
-		if err := os.CopyFS(folder, os.DirFS(n.opts.Settings.DataDir)); err != nil {
+		dead, dir := n.Node, p.t.TempDir()
+		if err := os.CopyFS(dir, os.DirFS(n.opts.Settings.DataDir)); err != nil {
 			p.t.Fatal(err)
 		}
-		n.opts.Settings.DataDir, n.Node = folder, nil
+		n.opts.Settings.DataDir, n.Node = dir, nil
 		p.net.Kill(n.ip)
 		p.graves.Go(func() {
 			_ = dead.Cluster().Close()
@@ -106,18 +106,18 @@ type message struct {
 // wants checks all notifications of an alertname.
 func (p *power) wants(name, why string, want ...message) {
 	p.t.Helper()
-	var told []string
+	var sent []string
 	good := true
 	for _, g := range p.inbox.notifications() {
 		if len(g.Alerts) == 0 || g.Alerts[0].Labels["alertname"] != name {
 			continue
 		}
-		at, i := g.At.Sub(p.zero), len(told)
-		told = append(told, fmt.Sprintf("%s of %d at %v", g.Status, len(g.Alerts), at))
+		at, i := g.At.Sub(p.zero), len(sent)
+		sent = append(sent, fmt.Sprintf("%s of %d at %v", g.Status, len(g.Alerts), at))
 		good = good && i < len(want) && want[i].status == g.Status && want[i].alerts == len(g.Alerts) && want[i].from <= at && at <= want[i].to
 	}
-	if !good || len(told) != len(want) {
-		p.t.Errorf("%s was notified: %s; want %v: %s", name, strings.Join(told, ", "), want, why)
+	if !good || len(sent) != len(want) {
+		p.t.Errorf("%s was notified: %s; want %v: %s", name, strings.Join(sent, ", "), want, why)
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 
 // writeAlertmanagerData writes an Alertmanager's files: a silence, and a notification for each
 // alert.
-func leave(t *testing.T, dir, silence string, names ...string) {
+func writeAlertmanagerData(t *testing.T, dir, silence string, names ...string) {
 	t.Helper()
 	now, later := timestamppb.New(time.Now()), timestamppb.New(time.Now().Add(5*time.Hour))
 	write := func(name string, records ...proto.Message) {
@@ -50,12 +50,12 @@ func leave(t *testing.T, dir, silence string, names ...string) {
 
 // Three nodes form a cluster, each on the data directory of a different Alertmanager. The cluster
 // gets the data of all three.
-func TestNewClusterOfOldFolders(t *testing.T) {
+func TestNewClusterImportsAllDirectories(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := map[string]string{"node1": "One", "node2": "Two", "node3": "Three"}
 		l := newLabWith(t, 3, func(n *labNode) {
 			name := own[n.opts.Settings.Cluster.PeerName]
-			leave(t, n.opts.Settings.DataDir, "Silenced"+name, "All", "Only"+name)
+			writeAlertmanagerData(t, n.opts.Settings.DataDir, "Silenced"+name, "All", "Only"+name)
 		})
 		waitFor(t, time.Minute, "all nodes have the data of all directories", func() bool {
 			return !slices.ContainsFunc(l.nodes, func(n *labNode) bool {

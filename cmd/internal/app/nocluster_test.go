@@ -15,7 +15,7 @@ import (
 
 // newPartitionedLab returns a lab of size nodes that are not started yet and cannot reach each
 // other.
-func newApart(t *testing.T, size int) *lab {
+func newPartitionedLab(t *testing.T, size int) *lab {
 	t.Helper()
 	l := &lab{t: t, net: clustertest.New(1)}
 	l.inbox = newInbox(t, l.net.Host("10.0.0.100"))
@@ -35,9 +35,9 @@ func newApart(t *testing.T, size int) *lab {
 
 // Nodes whose peers never appear notify by their own file, once each, after the hold (I10). When
 // the peers do appear, nothing is repeated, and the alert is resolved once.
-func TestPagesWithoutACluster(t *testing.T) {
+func TestNotifiesWithoutCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newApart(t, 3)
+		l := newPartitionedLab(t, 3)
 		began := time.Now()
 		for _, n := range l.nodes {
 			l.start(n)
@@ -73,14 +73,14 @@ func TestPagesWithoutACluster(t *testing.T) {
 
 // A node that has notified by its own file joins a cluster that runs the same file, and repeats no
 // notification.
-func TestJoinsAfterItPaged(t *testing.T) {
+func TestJoinAfterNotifyingWithoutCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newApart(t, 2)
-		founder, late := l.nodes[0], l.nodes[1]
-		founder.opts.Settings.Cluster.Peers, founder.opts.Settings.Raft.BootstrapExpect = nil, 0
+		l := newPartitionedLab(t, 2)
+		first, late := l.nodes[0], l.nodes[1]
+		first.opts.Settings.Cluster.Peers, first.opts.Settings.Raft.BootstrapExpect = nil, 0
 		late.opts.Settings.Raft.BootstrapExpect = 0
-		l.start(founder)
-		waitFor(t, time.Minute, "the first node is ready", func() bool { return isClosed(founder.Ready()) })
+		l.start(first)
+		waitFor(t, time.Minute, "the first node is ready", func() bool { return isClosed(first.Ready()) })
 		l.start(late)
 		l.post(`{"alertname":"Late"}`, time.Now().Add(time.Hour))
 		time.Sleep(2 * time.Minute)
@@ -102,11 +102,11 @@ func TestJoinsAfterItPaged(t *testing.T) {
 
 // An Alertmanager's silences and notification log are in effect before there is a cluster, and stay
 // in effect afterwards.
-func TestInheritsWithoutACluster(t *testing.T) {
+func TestAlertmanagerDataWithoutCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newApart(t, 3)
+		l := newPartitionedLab(t, 3)
 		for _, n := range l.nodes {
-			leave(t, n.opts.Settings.DataDir, "Silenced", "Sent")
+			writeAlertmanagerData(t, n.opts.Settings.DataDir, "Silenced", "Sent")
 			l.start(n)
 		}
 		names := []string{"Silenced", "Sent", "New"}

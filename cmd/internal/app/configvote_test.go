@@ -21,11 +21,11 @@ func TestVotersAreAskedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var folders []string
 		l := newLabWith(t, 3, func(n *labNode) {
-			folder := t.TempDir()
-			n.opts.Settings.ConfigFile = filepath.Join(folder, "alertmanager.yml")
-			put(t, n.opts.Settings.ConfigFile, labConfig)
-			put(t, filepath.Join(folder, "ca.pem"), ca)
-			folders = append(folders, folder)
+			dir := t.TempDir()
+			n.opts.Settings.ConfigFile = filepath.Join(dir, "alertmanager.yml")
+			writeFile(t, n.opts.Settings.ConfigFile, labConfig)
+			writeFile(t, filepath.Join(dir, "ca.pem"), ca)
+			folders = append(folders, dir)
 		})
 		missing := filepath.Join(folders[2], "ca.pem")
 		if err := os.Remove(missing); err != nil {
@@ -42,14 +42,14 @@ func TestVotersAreAskedFirst(t *testing.T) {
 				t.Errorf("%s responded %d %s", n.ip, w.Code, text)
 			}
 		}
-		put(t, missing, ca)
+		writeFile(t, missing, ca)
 		if w := l.nodes[0].do(http.MethodPut, "/api/tocsin/v1/config", string(body)); w.Code != http.StatusOK {
 			t.Errorf("a version that all nodes can load got %d %s", w.Code, w.Body)
 		}
 	})
 }
 
-func put(t *testing.T, file, text string) {
+func writeFile(t *testing.T, file, text string) {
 	t.Helper()
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
