@@ -9,10 +9,10 @@ import (
 	"tocsin/cmd/bench/load"
 )
 
-// size is a line of the table of growth.
+// size is one row of the growth table.
 type size struct{ alerts, silences, routes, rules int }
 
-// sizes let one thing grow at a time.
+// sizes vary one dimension at a time.
 var sizes = []size{
 	{1000, 1, 10, 1},
 	{10_000, 1, 10, 1},
@@ -26,8 +26,8 @@ var sizes = []size{
 	{10_000, 1, 10, 1000},
 }
 
-// growth prints the CPU time for one alert. Where that stays the same, the whole is linear in alerts.
-// A listing asks routes, inhibition rules and silences about every alert.
+// growth prints the CPU time per alert for each size. A constant time per alert means that the
+// total is linear. A listing evaluates routes, inhibition rules and silences for every alert.
 func growth(ctx context.Context, s setup, out io.Writer) error {
 	t := newTable(out, "alerts", "silences", "routes", "inhibition rules", "first POST, CPU-µs per alert", "refresh", "GET", "GET after one more silence")
 	for _, z := range sizes {

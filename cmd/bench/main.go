@@ -1,10 +1,10 @@
-// Command bench measures a Tocsin binary, beside Alertmanager if that is installed: what alerts
-// cost to take in, keep and list, how fast notifications go out, and how the costs grow.
+// Command bench measures a Tocsin binary and compares it with Alertmanager, if that is installed.
+// It reports the cost of ingesting, storing and listing alerts, notification latency, and how the
+// costs scale.
 //
-// All servers run on loopback addresses of this machine and share its processors with the load.
-// CPU seconds are those of the servers alone. The programs take turns, and a table has the
-// medians. Most goals are ratios to Alertmanager in the same run, and bench fails if one is missed.
-// bench ends by itself and stops what it started.
+// All servers run on loopback addresses and share the machine's CPUs with the load generator. CPU
+// times are those of the servers alone. The programs take turns, and the tables show medians. Most
+// goals are ratios to Alertmanager in the same run, and bench fails if one is missed.
 package main
 
 import (
@@ -25,10 +25,10 @@ import (
 	"tocsin/cmd/bench/server"
 )
 
-// plan is what to measure.
+// plan holds the measurements to run and the goals missed so far.
 type plan struct {
 	setup
-	// other is the program to compare with; its Path is empty if there is none.
+	// other is the program to compare with. Its Path is empty if there is none.
 	other   server.Program
 	rows    []string
 	repeats int
@@ -123,8 +123,8 @@ func parse(args []string, log io.Writer) (plan, error) {
 	base := fs.String("base", "", "another Tocsin binary, to compare with instead of Alertmanager")
 	rows := fs.String("rows", strings.Join(names, ","), "what to measure")
 	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure each row")
-	fs.BoolVar(&p.notify, "notify", false, "have the many alerts of post, get, million and growth notified meanwhile")
-	fs.DurationVar(&p.long, "long", 0, "instead of the tables: run at 80 % load for so long, and fail if memory, goroutines or files grow; needs 30m")
+	fs.BoolVar(&p.notify, "notify", false, "also send notifications for the bulk alerts of post, get, million and growth")
+	fs.DurationVar(&p.long, "long", 0, "instead, run at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
 	if err := fs.Parse(args); err != nil {
 		return p, err
 	}
@@ -135,11 +135,11 @@ func parse(args []string, log io.Writer) (plan, error) {
 	}
 	for _, name := range p.rows {
 		if !slices.Contains(names, name) {
-			return p, fmt.Errorf("-rows: %q is none of %s", name, strings.Join(names, ", "))
+			return p, fmt.Errorf("-rows: %q is not one of %s", name, strings.Join(names, ", "))
 		}
 	}
 	if p.repeats < 1 || fs.NArg() > 0 {
-		return p, errors.New("-repeats must be positive, and there are no arguments but flags")
+		return p, errors.New("-repeats must be positive, and positional arguments are not accepted")
 	}
 	return p, nil
 }

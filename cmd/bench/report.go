@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 )
 
-// table is a Markdown table whose columns line up. Flush prints it.
+// table is a Markdown table with aligned columns. Flush prints it.
 type table struct{ *tabwriter.Writer }
 
 func newTable(out io.Writer, heads ...any) table {
@@ -31,8 +31,8 @@ func (t table) line(cells ...any) {
 	fmt.Fprintln(t, "|")
 }
 
-// cells returns the row with the medians of Tocsin's values and of the other program's,
-// which may be absent, and reports whether it misses its goal.
+// cells returns the row's cells, and reports whether it misses its goal. ours holds Tocsin's values
+// and theirs the other program's, if any.
 func (r row) cells(ours, theirs []float64) (cells []any, missed bool) {
 	var other, ratio, goal, reached any = "–", "–", "", ""
 	value := middle(ours)

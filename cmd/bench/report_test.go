@@ -29,7 +29,7 @@ func TestRowHasMediansRatioAndVerdict(t *testing.T) {
 func TestParseRefuses(t *testing.T) {
 	for _, args := range [][]string{{"-rows", "post,x"}, {"-repeats", "0"}, {"argument"}, {"-unknown"}} {
 		if _, err := parse(args, io.Discard); err == nil {
-			t.Errorf("%q is taken", args)
+			t.Errorf("%q was accepted", args)
 		}
 	}
 }

@@ -19,22 +19,23 @@ const (
 	// filterPath selects one of the 50 namespaces.
 	filterPath = alertsPath + "?filter=namespace%3D%22team-07%22"
 
-	// connections post at a time, as a pair of Prometheus servers does.
+	// connections is the number of concurrent posts, as from a pair of Prometheus servers.
 	connections = 2
 )
 
-// setup is what the servers of a measurement run with.
+// setup configures the servers of a measurement.
 type setup struct {
 	program              server.Program
 	nodes, routes, rules int
-	// notify: the groups of load.Pods are notified while the measurement lasts. Those of
-	// load.Pages always are, at once.
+	// notify is set if the groups of load.Pods are notified during the measurement. Those of
+	// load.Probes are always notified at once.
 	notify bool
 	flags  []string
 }
 
-// config has the routes that match last, so that an alert passes all others. Each inhibition
-// rule has sources and targets, but no two alerts have the same pod, so none is inhibited.
+// config returns a configuration in which the matching routes come last, so that an alert is tested
+// against all others. Each inhibition rule has sources and targets, but no two alerts have the same
+// pod, so none is inhibited.
 func (s setup) config(sink string) string {
 	wait := "1h"
 	if s.notify {
@@ -62,19 +63,19 @@ route:
 	return b.String()
 }
 
-// rig is running servers with a client and a receiver. The first error ends its context, and
-// every later step then returns at once, so a measurement needs no checks of its own.
+// testbed holds running servers, a client and a receiver. The first error cancels its context,
+// after which every step returns at once, so measurements need no error handling.
 type rig struct {
 	ctx     context.Context
 	fail    context.CancelCauseFunc
 	cluster *server.Cluster
 	client  *load.Client
 	sink    *load.Sink
-	// paged counts the alerts of load.Pages that were posted.
+	// probed counts the alerts of load.Probes posted so far.
 	paged int
 }
 
-// run starts the servers, has them do everything once, measures, and stops them.
+// run starts the servers, warms them up, calls measure, and stops them.
 func (s setup) run(ctx context.Context, measure func(*rig)) (err error) {
 	r := &rig{client: load.NewClient(connections), sink: load.NewSink()}
 	defer r.sink.Close()
@@ -108,7 +109,7 @@ func (r *rig) check(err error) {
 
 func (r *rig) node() *server.Server { return r.cluster.Nodes[0] }
 
-// post gives the alerts to all nodes at once, as Prometheus does, with ends that are so far away.
+// post sends the alerts to all nodes concurrently, as Prometheus does. They end at now plus ends.
 func (r *rig) post(a load.Alerts, ends time.Duration) {
 	var wg sync.WaitGroup
 	for _, n := range r.cluster.Nodes {
@@ -117,18 +118,19 @@ func (r *rig) post(a load.Alerts, ends time.Duration) {
 	wg.Wait()
 }
 
-// page posts n alerts with a group each, and returns the time until the last one is notified.
+// probe posts n alerts with a group each, and returns the time until the last one is notified.
 func (r *rig) page(n int) time.Duration {
 	pages := load.Pages(r.paged, n)
 	r.paged += n
 	began := time.Now()
-	r.post(pages, time.Minute) // they resolve, or a long run would pile their groups up
+	r.post(pages, time.Minute) // let them resolve, or their groups would pile up in a long run
 	last, err := r.sink.Await(r.ctx, r.paged)
 	r.check(err)
 	return last.Sub(began)
 }
 
-// get returns the median time of a listing, in milliseconds. It must be long enough for so many alerts.
+// get returns the median time of a listing, in milliseconds. The response must be large enough to
+// hold the given number of alerts.
 func (r *rig) get(path string, times, alerts int) float64 {
 	const leastBytes = 300
 	return median(times, func(int) time.Duration {
@@ -158,7 +160,7 @@ func (r *rig) resident() float64 {
 	return float64(n)
 }
 
-// pause returns false if the measurement has failed.
+// pause sleeps for d. It returns false if the measurement has failed.
 func (r *rig) pause(d time.Duration) bool {
 	select {
 	case <-time.After(d):

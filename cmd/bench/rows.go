@@ -9,7 +9,7 @@ import (
 	"tocsin/cmd/bench/load"
 )
 
-// row is a line of the table. Less is better in every row.
+// row is a line of the table. Lower is better in every row.
 type row struct {
 	title string
 	// goal is the highest allowed ratio of Tocsin's value to Alertmanager's in the same
@@ -17,7 +17,7 @@ type row struct {
 	goal float64
 }
 
-// limits are the goals of the rows that have an absolute one, by title.
+// limits holds the absolute goals, by row title.
 var limits = map[string]float64{changeCost: 2, listingAfterChanges: 2}
 
 const (
@@ -25,11 +25,11 @@ const (
 	listingAfterChanges = "… CPU of the listing after 200 changes, to the usual"
 )
 
-// measurement is rows that come from one run of the servers.
+// measurement is a set of rows that come from one run of the servers.
 type measurement struct {
 	name  string
 	nodes int
-	// alone: Alertmanager is left out, because it would take many gigabytes and minutes.
+	// tocsinOnly is set if Alertmanager would need many gigabytes and minutes.
 	alone bool
 	// measure returns a value for each row.
 	measure func(*rig) []float64
@@ -60,18 +60,18 @@ var measurements = []measurement{
 	{name: "million", alone: true, measure: million, rows: []row{
 		{"1,000,000 alerts: resident, GiB", 0},
 		{"… refresh, CPU-s per 100k", 0},
-		{"… slowest page meanwhile, ms", 0},
+		{"… slowest notification meanwhile, ms", 0},
 	}},
 }
 
 const (
-	// usual is how many alerts there are where a row does not say.
+	// defaultAlerts is the number of alerts unless a row states another.
 	usual = 50_000
-	// settle is the time for work that a server does after its last answer.
+	// settleDelay allows for work that a server does after its last response.
 	settle = 3 * time.Second
 )
 
-// cost posts the alerts so many times, and returns the CPU seconds per 100,000.
+// cost posts the alerts rounds times, and returns the CPU seconds per 100,000 alerts.
 func (r *rig) cost(a load.Alerts, rounds int) float64 {
 	return r.cpu(func() {
 		for range rounds {
@@ -94,7 +94,7 @@ func gets(r *rig) []float64 {
 	return []float64{r.get(alertsPath, 5, usual), r.get(groupsPath, 5, usual), r.get(filterPath, 21, usual/50)}
 }
 
-// burst counts the CPU of the second after the last webhook too: deliveries settle in it.
+// burst includes the CPU time of the second after the last webhook, in which deliveries settle.
 func burst(r *rig) []float64 {
 	r.pause(settle)
 	var took time.Duration
@@ -120,7 +120,8 @@ func silence(r *rig) []float64 {
 	})}
 }
 
-// silenceChanges adds silences to many others. The groups have not ticked unless -notify is given.
+// silenceChanges adds silences to 30,000 existing ones. The groups have not flushed unless -notify
+// is set.
 func silenceChanges(r *rig) []float64 {
 	const silences, changes, writers, rounds = 30_000, 200, 16, 5
 	add := func(c *load.Client, i int) { r.check(c.Post(r.ctx, r.node().URL+silencesPath, load.Silence(i))) }
@@ -146,7 +147,7 @@ func silenceChanges(r *rig) []float64 {
 		cost += r.cpu(func() {
 			for i := range changes {
 				add(r.client, silences+round*changes+i)
-				r.pause(5 * time.Millisecond) // so that changes are not handled together
+				r.pause(5 * time.Millisecond) // so that changes are not batched
 			}
 		})
 		after = append(after, list())
@@ -165,7 +166,8 @@ func million(r *rig) []float64 {
 	return []float64{r.resident() / (1 << 30), refresh, slowest}
 }
 
-// slowestPage posts single alerts during work, and returns the longest time to a webhook, in milliseconds.
+// slowestProbe posts single alerts during work, and returns the longest notification latency in
+// milliseconds.
 func (r *rig) slowestPage(every time.Duration, work func()) float64 {
 	var slowest time.Duration
 	var done atomic.Bool
@@ -181,7 +183,7 @@ func (r *rig) slowestPage(every time.Duration, work func()) float64 {
 	return slowest.Seconds() * 1000
 }
 
-// median returns the median of n times, in milliseconds.
+// medianMillis returns the median of n measured durations, in milliseconds.
 func median(n int, take func(i int) time.Duration) float64 {
 	all := make([]float64, n)
 	for i := range all {
@@ -190,6 +192,7 @@ func median(n int, take func(i int) time.Duration) float64 {
 	return middle(all)
 }
 
+// median sorts all and returns its median.
 func middle(all []float64) float64 {
 	slices.Sort(all)
 	return (all[(len(all)-1)/2] + all[len(all)/2]) / 2

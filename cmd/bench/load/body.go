@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// PerRequest is how many alerts a request has, as many as Prometheus 3 sends at once.
+// PerRequest is the number of alerts per request, the same as in Prometheus 3.
 const PerRequest = 256
 
-// Lifetime is how far away the end of a firing alert is when Prometheus posts it.
+// Lifetime is how far in the future Prometheus sets the end of a firing alert.
 const Lifetime = 4 * time.Minute
 
-// layout is a time as Prometheus writes it. In a body it stands in for the end.
+// layout is Prometheus's time format. In a body, it is also the placeholder for the end time.
 const layout = "2006-01-02T15:04:05.000Z"
 
-// Alerts are request bodies that lack only their end.
+// Alerts holds request bodies that lack only their end times.
 type Alerts struct {
 	// Len counts the alerts.
 	Len    int
 	bodies [][]byte
 }
 
-// Ending returns the bodies, each with ends that are d after the moment it is asked for.
+// Ending yields the bodies, each with end times d after the moment that it is yielded.
 func (a Alerts) Ending(d time.Duration) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for _, b := range a.bodies {
@@ -34,9 +34,9 @@ func (a Alerts) Ending(d time.Duration) iter.Seq[[]byte] {
 	}
 }
 
-// Pods returns n alerts, numbered from first on, with 10 labels and 3 annotations. Instance, pod
-// and description are each alert's own. There are 50 namespaces and 40 alertnames. They
-// started in the ten minutes before start.
+// Pods returns n alerts, numbered from first, with 10 labels and 3 annotations. Each has its own
+// instance, pod and description. There are 50 namespaces and 40 alertnames. The alerts started in
+// the ten minutes before start.
 func Pods(first, n int, start time.Time) Alerts {
 	const format = `{"annotations":{"description":"Pod team-%02[1]d/%[2]s (app) is in waiting state (reason: CrashLoopBackOff).",` +
 		`"runbook_url":"https://runbooks.example.com/runbooks/kubernetes/kubepodcrashlooping","summary":"Pod is crash looping."},` +
@@ -51,10 +51,11 @@ func Pods(first, n int, start time.Time) Alerts {
 	})
 }
 
-// Pod returns the label pod of alert number i.
+// podName returns the pod label of alert number i.
 func Pod(i int) string { return fmt.Sprintf("svc-%03d-7d9f8b6c5d-%06d", i%200, i) }
 
-// Pages returns n alerts named Page that start now. Their label id counts from first on.
+// Probes returns n alerts that start now, for measuring notification latency. Their alertname is
+// Page, and their id label counts from first.
 func Pages(first, n int) Alerts {
 	return split(n, func(b []byte, i int) []byte {
 		return fmt.Appendf(b, `{"annotations":{"summary":"One of many groups"},"endsAt":"%s","startsAt":"%s","labels":{"alertname":"Page","id":"%d","job":"bench"}}`,

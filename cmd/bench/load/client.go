@@ -11,18 +11,17 @@ import (
 	"time"
 )
 
-// Client makes requests over a bounded number of connections. It is safe for
-// concurrent use. The caller must call Close.
+// Client sends requests over a limited number of connections. It is safe for concurrent use. The
+// caller must call Close.
 type Client struct {
 	connections int
 	http        *http.Client
 }
 
-// requestTime bounds one request. Alertmanager takes seconds to list a large
-// number of alerts.
+// requestTimeout is long because Alertmanager takes seconds to list many alerts.
 const requestTime = time.Minute
 
-// NewClient makes a client whose PostAll uses so many connections.
+// NewClient returns a client whose PostAll uses the given number of connections.
 func NewClient(connections int) *Client {
 	return &Client{connections: connections, http: &http.Client{
 		Timeout:   requestTime,
@@ -30,11 +29,11 @@ func NewClient(connections int) *Client {
 	}}
 }
 
-// Close lets the connections go.
+// Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// PostAll posts each body once to url, over all connections.
-// It stops at the first answer that is not 200.
+// PostAll posts each body to url, using all connections. It stops at the first error or status
+// other than 200.
 func (c *Client) PostAll(ctx context.Context, url string, bodies iter.Seq[[]byte]) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -73,7 +72,7 @@ func (c *Client) Post(ctx context.Context, url string, body []byte) error {
 	return nil
 }
 
-// Get reads an answer to its last byte, and returns its size.
+// Get reads the whole response and returns its size.
 func (c *Client) Get(ctx context.Context, url string) (int64, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -90,18 +89,19 @@ func (c *Client) do(req *http.Request) (int64, error) {
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 512))
-		return 0, fmt.Errorf("answer is %s: %s", resp.Status, text)
+		return 0, fmt.Errorf("status %s: %s", resp.Status, text)
 	}
 	n, err := discard(resp.Body)
 	if err != nil {
-		return n, fmt.Errorf("read the answer: %w", err)
+		return n, fmt.Errorf("read response: %w", err)
 	}
 	return n, nil
 }
 
 var buffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
 
-// discard reads in large pieces. With the 8 KiB of io.Discard, the reader would be what is measured.
+// discard drains r with a large buffer. With the 8 KiB of io.Discard, the reader would be the
+// bottleneck.
 func discard(r io.Reader) (int64, error) {
 	buf := buffers.Get().(*[256 << 10]byte)
 	defer buffers.Put(buf)

@@ -1,7 +1,6 @@
-// Package load is the work that servers are measured with: bodies of alerts,
-// requests that post and get, and when a receiver was notified.
+// Package load generates the benchmark's load: alert and silence bodies, a client that sends them,
+// and a receiver that times notifications.
 //
-// It owns the shape of the load, which is the same for every server, and is
-// bounded: so many alerts, so many requests, so many connections. It must not
-// know which server it talks to, or how that is run.
+// The load is the same for every server. The package does not know which server it talks to or how
+// that is run.
 package load

@@ -98,6 +98,6 @@ func TestSinkNotesTheFirstOfEach(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := s.Await(ctx, 3); err == nil {
-		t.Errorf("waited for more than came without an error")
+		t.Errorf("Await succeeded with too few notifications")
 	}
 }

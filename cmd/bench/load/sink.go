@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Sink receives webhooks. It does as little as it can, because it shares the processors with
-// what is measured. It counts the groups of Pages at PagePath, and discards everything else.
-// The caller must call Close.
+// Sink receives webhooks. It does as little as possible, because it shares the CPUs with the
+// servers. It counts the groups of Probes at ProbePath, and discards everything else. The caller
+// must call Close.
 type Sink struct {
 	*httptest.Server
 	arrived chan struct{}
@@ -24,7 +24,7 @@ type Sink struct {
 	awaited int
 }
 
-// PagePath is where a Sink counts.
+// ProbePath is the path at which a Sink counts notifications.
 const PagePath = "/page"
 
 // NewSink listens on a loopback address.
@@ -66,8 +66,8 @@ func (s *Sink) receive(_ http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Await waits until n groups were notified, and returns when the last one was. One goroutine
-// may wait at a time.
+// Await waits until n groups have been notified, and returns the time of the last one. Only one
+// goroutine may wait at a time.
 func (s *Sink) Await(ctx context.Context, n int) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
@@ -80,7 +80,7 @@ func (s *Sink) Await(ctx context.Context, n int) (time.Time, error) {
 			return last, nil
 		}
 		if err := ctx.Err(); err != nil {
-			return last, fmt.Errorf("wait for %d notifications, %d came: %w", n, got, err)
+			return last, fmt.Errorf("wait for %d notifications, got %d: %w", n, got, err)
 		}
 		select {
 		case <-s.arrived:
@@ -89,7 +89,7 @@ func (s *Sink) Await(ctx context.Context, n int) (time.Time, error) {
 	}
 }
 
-// Repeats counts the notifications of groups that were notified before.
+// Repeats returns the number of duplicate notifications.
 func (s *Sink) Repeats() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,14 +9,14 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// Cluster is several servers that know each other.
+// Cluster is a set of servers that are peers.
 type Cluster struct{ Nodes []*Server }
 
-// clusterFlags are for every node: quick to settle, on free ports.
+// clusterFlags select a free port and skip the settle time.
 var clusterFlags = []string{"--cluster.listen-address=127.0.0.1:0", "--cluster.settle-timeout=0s"}
 
-// StartCluster starts n servers, one after the other, the later ones as peers of
-// the first, and returns when each sees all. The caller must call Stop.
+// StartCluster starts n servers one by one, each joining through the first, and waits until all see
+// each other. The caller must call Stop.
 func StartCluster(ctx context.Context, p Program, config string, n int) (*Cluster, error) {
 	c := &Cluster{}
 	flags := clusterFlags
@@ -50,7 +50,7 @@ func (c *Cluster) Stop() {
 	}
 }
 
-// CPU is the processor time of all nodes.
+// CPU returns the total CPU time of all nodes.
 func (c *Cluster) CPU() (time.Duration, error) {
 	var sum time.Duration
 	for _, n := range c.Nodes {
@@ -63,8 +63,7 @@ func (c *Cluster) CPU() (time.Duration, error) {
 	return sum, nil
 }
 
-// agree waits until every node is ready and lists as many peers as there are
-// nodes, and returns the peers' addresses.
+// awaitPeers waits until every node is ready and lists all nodes, and returns their addresses.
 func (c *Cluster) agree(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
@@ -102,7 +101,7 @@ func (c *Cluster) peers(ctx context.Context) ([]string, error) {
 	return peers, nil
 }
 
-// peers are the addresses that a server lists. It has to be ready.
+// peers returns the addresses that a server lists, or an error if it is not ready.
 func (s *Server) peers(ctx context.Context) ([]string, error) {
 	api := testkit.NewClient(s.URL)
 	defer api.Close()

@@ -13,42 +13,40 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// Program is a server program and how it is called.
+// Program is a server binary and how to invoke it.
 type Program struct {
-	// Name is for tables.
+	// Name is shown in tables.
 	Name string
-	// Path is the binary, Args what stands before its flags.
+	// Path is the binary. Args are the arguments before the flags.
 	Path string
 	Args []string
 }
 
-// Tocsin is the program at path.
+// Tocsin returns the Program for a Tocsin binary.
 func Tocsin(path string) Program {
 	return Program{Name: "tocsin", Path: path, Args: []string{"server"}}
 }
 
-// Alertmanager is the program at path.
+// Alertmanager returns the Program for an Alertmanager binary.
 func Alertmanager(path string) Program { return Program{Name: "alertmanager", Path: path} }
 
 // Server is one running server.
 type Server struct {
-	// URL is its API without a slash at the end, Dir its folder.
+	// URL is the API's base URL, without a trailing slash. Dir holds the configuration and data.
 	URL, Dir string
 	process  *testkit.Process // nil if it could not be started
 }
 
-// The times that a server gets: to listen, and to stop when asked before it is
-// killed.
+// How long a server may take to listen, and to exit after SIGTERM before it is killed.
 const (
 	startTime = 20 * time.Second
 	stopTime  = 15 * time.Second
 )
 
-// tailLines is how much of a log is shown.
+// tailLines is the number of log lines included in errors.
 const tailLines = 15
 
-// ErrNotListening says that a server ended, or took too long, before it
-// listened.
+// ErrNotListening means that a server exited or timed out before it listened.
 var ErrNotListening = errors.New("server does not listen")
 
 // Start runs the program with the configuration and flags, and returns when it
@@ -56,7 +54,7 @@ var ErrNotListening = errors.New("server does not listen")
 func Start(ctx context.Context, p Program, config string, flags ...string) (*Server, error) {
 	dir, err := os.MkdirTemp("", "bench-"+p.Name+"-")
 	if err != nil {
-		return nil, fmt.Errorf("make a folder: %w", err)
+		return nil, fmt.Errorf("create directory: %w", err)
 	}
 	s := &Server{Dir: dir}
 	if err := s.run(ctx, p, config, flags); err != nil {
@@ -76,7 +74,7 @@ func (s *Server) run(ctx context.Context, p Program, config string, flags []stri
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, s.process.Kill)() // the end of its log ends the wait
+	defer context.AfterFunc(ctx, s.process.Kill)() // killing it closes its log, which ends the wait
 	address, ok := s.process.Address(startTime)
 	if !ok {
 		return fmt.Errorf("%w; its log ends with:\n%s", ErrNotListening, s.process.Log.Tail(tailLines))
@@ -85,11 +83,11 @@ func (s *Server) run(ctx context.Context, p Program, config string, flags []stri
 	return nil
 }
 
-// PID is the process.
+// pid returns the process ID.
 func (s *Server) PID() int { return s.process.PID() }
 
-// Stop asks the process to end, kills it if it does not, and removes its
-// folder. It may be called more than once.
+// Stop terminates the process, kills it if necessary, and removes its directory. It may be called
+// more than once.
 func (s *Server) Stop() {
 	defer os.RemoveAll(s.Dir)
 	if s.process == nil {
@@ -101,11 +99,11 @@ func (s *Server) Stop() {
 	}
 }
 
-// Ended says how the process ended, or that it runs.
+// Err returns nil while the process is running, and otherwise describes how it exited.
 func (s *Server) Ended() error {
 	if s.process.Running() {
 		return nil
 	}
 	code, _ := s.process.Wait(stopTime)
-	return fmt.Errorf("server ended with exit code %d; its log ends with:\n%s", code, s.process.Log.Tail(tailLines))
+	return fmt.Errorf("server exited with code %d; its log ends with:\n%s", code, s.process.Log.Tail(tailLines))
 }

@@ -12,7 +12,7 @@ import (
 	"tocsin/cmd/bench/server"
 )
 
-// script is a program that does what the text says, in a shell.
+// script returns a program that runs text in a shell.
 func script(t *testing.T, text string) server.Program {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "program")
@@ -47,7 +47,7 @@ func TestStartFindsTheAddressAndStopEnds(t *testing.T) {
 		t.Errorf("a process that ended has usage")
 	}
 	if _, err := os.Stat(s.Dir); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the folder is still there: %v", err)
+		t.Errorf("the directory still exists: %v", err)
 	}
 }
 

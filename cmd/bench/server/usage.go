@@ -18,7 +18,7 @@ import (
 // CPU returns the processor time that the process has used so far.
 func (s *Server) CPU() (time.Duration, error) {
 	var t unix.Timespec
-	clock := int32(^s.PID()<<3 | 2) // as clock_getcpuclockid(3) makes it on Linux
+	clock := int32(^s.PID()<<3 | 2) // the clock ID that clock_getcpuclockid(3) computes on Linux
 	if err := errors.Join(s.Ended(), unix.ClockGettime(clock, &t)); err != nil {
 		return 0, fmt.Errorf("read processor time: %w", err)
 	}
@@ -35,15 +35,16 @@ func (s *Server) Resident() (int64, error) {
 	return kib << 10, err
 }
 
-// Holdings are what must not grow in a long run.
+// Usage holds the resources that must not grow in a long run.
 type Holdings struct {
 	// Files counts open descriptors.
 	Goroutines, Files int64
-	// Disk has the bytes that each file takes on the disk, by base name; of several, the largest.
+	// Disk holds the allocated bytes of each file, by base name. If names collide, the largest
+	// counts.
 	Disk map[string]int64
 }
 
-// Holdings reads the server's metrics and its folder.
+// Usage reads the server's metrics and scans its directory.
 func (s *Server) Holdings(ctx context.Context) (h Holdings, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+"/metrics", nil)
 	if err != nil {

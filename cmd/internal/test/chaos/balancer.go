@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// balancer is an HTTP load balancer that gives each request to the next node in
-// turn, and leaves those out that do not take connections.
+// balancer is a round-robin HTTP load balancer that skips nodes that refuse connections.
 type balancer struct {
 	srv    *http.Server
 	cancel context.CancelFunc
@@ -35,18 +34,18 @@ func newBalancer(h *Host, list []*Node) (*balancer, error) {
 		ErrorLog:  slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
 	}
 	b.srv = &http.Server{Handler: proxy, ReadHeaderTimeout: postLimit}
-	go func() { _ = b.srv.Serve(l) }() // it ends when it is closed
+	go func() { _ = b.srv.Serve(l) }() // returns on close
 	go b.check(ctx, h)
 	return b, nil
 }
 
 func (b *balancer) close() {
 	b.cancel()
-	_ = b.srv.Close() // nobody waits for an answer any more
+	_ = b.srv.Close() // the run is over
 	<-b.done
 }
 
-// pick is the next node that lives, or just the next one.
+// pick returns the next live node, or simply the next node if none is live.
 func (b *balancer) pick() *url.URL {
 	n := b.next.Add(1)
 	for i := range uint64(nodes) {
@@ -60,7 +59,7 @@ func (b *balancer) pick() *url.URL {
 
 func hostPort(n *Node) string { return n.URL()[len("http://"):] }
 
-// check tries every second who lives.
+// checkHealth probes the nodes every second.
 func (b *balancer) check(ctx context.Context, h *Host) {
 	defer close(b.done)
 	tick := time.NewTicker(time.Second)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// people are scenarios in which somebody changes something during a cut.
+// changeScenarios change the configuration or create a silence during a partition.
 func people() []Scenario {
 	cutOff := Link{Cut: true}
 	late := Plan{From: breaks, To: mended, Shift: 6}
@@ -28,9 +28,8 @@ func people() []Scenario {
 	}
 }
 
-// applySecond gives the nodes that are not cut off a configuration that sends
-// the groups g20 to g29 to a receiver of their own. On Alertmanager that is a
-// file and a reload on each of them.
+// applySecond gives the majority a configuration that routes groups g20 to g29 to a second
+// receiver. Alertmanager needs a reload on each node.
 func applySecond(ctx context.Context, w *World) error {
 	text := strings.Replace(w.configText(), "receivers:\n", `  routes:
   - matchers: ['alertname=~"g2."']
@@ -49,7 +48,7 @@ receivers:
 			}
 			continue
 		}
-		if i == 0 { // the cluster passes it on
+		if i == 0 { // the cluster replicates it
 			if err := n.Do(ctx, "POST", "/-/reload", nil, nil); err != nil {
 				return err
 			}
@@ -58,8 +57,8 @@ receivers:
 	return nil
 }
 
-// checkSecond checks that the majority used the new configuration at once, and
-// everybody after the cut.
+// checkSecond checks that the majority used the new configuration at once, and all nodes did after
+// the partition.
 func checkSecond(w *World) []string {
 	var out []string
 	for _, a := range w.arrivals() {
@@ -68,14 +67,13 @@ func checkSecond(w *World) []string {
 		}
 		island := a.Node == w.Victim.Name && a.At < mended+5
 		if a.Receiver == "hook" && !island {
-			out = append(out, fmt.Sprintf("%s was told by %s under the old configuration at %.1f s", a.Group, a.Node, a.At))
+			out = append(out, fmt.Sprintf("%s was notified by %s under the old configuration at %.1f s", a.Group, a.Node, a.At))
 		}
 	}
 	return out
 }
 
-// quietStory is the standard story in which nobody is missed who does not hear
-// of the last groups.
+// silencedWorkload returns the standard workload with groups g25 to g29 optional.
 func quietStory(p Plan) Story {
 	s := p.Story()
 	for i := range s.Alerts {
@@ -98,14 +96,14 @@ func silenceLast(ctx context.Context, w *World) error {
 	return w.Others(w.Victim)[0].Do(ctx, "POST", "/api/v2/silences", body, nil)
 }
 
-// checkSilence checks that the majority kept silent, and everybody after the
-// cut.
+// checkSilence checks that the majority honored the silence at once, and all nodes did after the
+// partition.
 func checkSilence(w *World) []string {
 	var out []string
 	for _, t := range w.told() {
 		island := t.Node == w.Victim.Name && t.At < mended+1
 		if t.Group >= "g25" && !island {
-			out = append(out, fmt.Sprintf("%s was told by %s at %.1f s, though silenced", t.Group, t.Node, t.At))
+			out = append(out, fmt.Sprintf("%s was notified by %s at %.1f s, though silenced", t.Group, t.Node, t.At))
 		}
 	}
 	return out

@@ -20,14 +20,14 @@ var (
 	runFlag    = flag.String("chaos.run", "", "run the scenarios whose names match; empty: the short set")
 	systemFlag = flag.String("chaos.system", chaos.Tocsin, "which systems to run: tocsin, alertmanager, or both, separated by a comma")
 	parallel   = flag.Int("chaos.parallel", 8, "how many runs at a time")
-	outFlag    = flag.String("chaos.out", "", "file that gets the table as Markdown")
-	soakFlag   = flag.Duration("chaos.soak", 0, "instead, run random scenarios for so long")
-	seedFlag   = flag.Uint64("chaos.seed", 0, "seed of the first random scenario; 0: by the clock")
-	rowsFlag   = flag.String("chaos.rows", "", "file that keeps the figures of runs; the table is of all that it has")
-	logsFlag   = flag.String("chaos.logs", "", "folder that gets the logs of all runs; empty: those of failed runs are kept in a temporary folder")
+	outFlag    = flag.String("chaos.out", "", "file to write the Markdown table to")
+	soakFlag   = flag.Duration("chaos.soak", 0, "run random scenarios for this long instead")
+	seedFlag   = flag.Uint64("chaos.seed", 0, "seed of the first random scenario (default: the current time)")
+	rowsFlag   = flag.String("chaos.rows", "", "file that accumulates results across runs; the table shows all of them")
+	logsFlag   = flag.String("chaos.logs", "", "directory for the logs of all runs (default: a temporary one, kept on failure)")
 )
 
-// TestChaos breaks things and checks what the receiver was told.
+// TestChaos runs the selected scenarios and checks their notifications.
 func TestChaos(t *testing.T) {
 	testkit.NeedRoot(t)
 	testkit.NeedTool(t, "ip")
@@ -67,8 +67,7 @@ func TestChaos(t *testing.T) {
 	publish(t, chaos.Table(rows))
 }
 
-// logFolder is where the logs of the runs go. Unless it was asked for, it is
-// removed if all is well.
+// logDir returns -chaos.logs, or a temporary directory that is removed if the test passes.
 func logFolder(t *testing.T) string {
 	if *logsFlag != "" {
 		return *logsFlag
@@ -79,13 +78,13 @@ func logFolder(t *testing.T) string {
 	}
 	t.Cleanup(func() {
 		if !t.Failed() {
-			_ = os.RemoveAll(dir) // what is left of it is in a temporary folder
+			_ = os.RemoveAll(dir)
 		}
 	})
 	return dir
 }
 
-// fixed gives the selected scenarios on the selected systems, one by one.
+// selectedJobs returns an iterator over the selected scenarios and systems.
 func fixed(t *testing.T) func() *job {
 	var list []*job
 	for _, sc := range selected(t) {
@@ -103,7 +102,7 @@ func fixed(t *testing.T) func() *job {
 	}
 }
 
-// drawn gives random scenarios until the time is over.
+// randomJobs returns an iterator that yields random scenarios for -chaos.soak.
 func drawn(t *testing.T) func() *job {
 	seed, end := *seedFlag, time.Now().Add(*soakFlag)
 	if seed == 0 {
@@ -142,13 +141,13 @@ func (j *job) run(t *testing.T, i int, logs string) {
 		t.Errorf("%s on %s: %v (logs in %s)", j.scenario.Name, j.system.Name, j.row.Err, at.Logs)
 	case j.system.Name == chaos.Tocsin && len(j.row.Wrong) > 0:
 		t.Errorf("%s: %s (logs in %s)", j.scenario.Name, strings.Join(j.row.Wrong, "; "), at.Logs)
-		// On a build server the logs are gone before anybody reads them.
+		// In CI, the log files are gone before anyone can read them.
 		v := j.row.Verdict
 		t.Logf("missed %+v\nduplicates %+v\nfalse resolves %+v\nunresolved %+v", v.Missed, v.Duplicates, v.FalseResolves, v.Unresolved)
 	}
 }
 
-// selected are the scenarios to run.
+// selected returns the scenarios that -chaos.run selects.
 func selected(t *testing.T) []chaos.Scenario {
 	want, err := regexp.Compile(*runFlag)
 	if err != nil {
@@ -166,7 +165,7 @@ func selected(t *testing.T) []chaos.Scenario {
 	return out
 }
 
-// systems are what to run them on.
+// systems returns the systems that -chaos.system selects.
 func systems(t *testing.T) []chaos.System {
 	var out []chaos.System
 	for name := range strings.SplitSeq(*systemFlag, ",") {
@@ -184,7 +183,7 @@ func systems(t *testing.T) []chaos.System {
 			}
 			out = append(out, chaos.System{Name: name, Argv: []string{path}})
 		default:
-			t.Fatalf("no system is called %q", name)
+			t.Fatalf("unknown system %q", name)
 		}
 	}
 	return out

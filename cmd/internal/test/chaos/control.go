@@ -8,13 +8,12 @@ import (
 	"time"
 )
 
-// controlPort is where the control listens, on the sink's host.
+// controlPort is the control server's port on the sink's host.
 const controlPort = 8081
 
-// control is a server that does nothing but answer. The sources post to it what
-// they post to the nodes, over the same wire and at the same time. How long its
-// answers take is what the machine costs: its processors are shared with the
-// nodes, the wire, other runs, and the race detector.
+// control is a no-op server that provides a latency baseline. The sources post to it like to the
+// nodes, over the same switch and at the same time. Its response times measure the load of the
+// machine, whose CPUs are shared by the nodes, the switch, other runs and the race detector.
 type control struct{ srv *http.Server }
 
 func newControl(h *Host) (*control, error) {
@@ -26,13 +25,13 @@ func newControl(h *Host) (*control, error) {
 	c := &control{&http.Server{
 		Handler: http.HandlerFunc(take), ReadHeaderTimeout: postLimit, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
 	}}
-	go func() { _ = c.srv.Serve(l) }() // it ends when it is closed
+	go func() { _ = c.srv.Serve(l) }() // returns on close
 	return c, nil
 }
 
-func (c *control) close() { _ = c.srv.Close() } // nobody waits for an answer any more
+func (c *control) close() { _ = c.srv.Close() }
 
-// target is how a source reaches it.
+// target returns the control's name and URL for newSource.
 func (c *control) target() [2]string {
 	return [2]string{controlName, fmt.Sprintf("http://%s:%d", addr(sinkHost), controlPort)}
 }
@@ -40,13 +39,13 @@ func (c *control) target() [2]string {
 // controlName is the name of the control among the targets of a source.
 const controlName = "control"
 
-// machineCosts is how much longer than on an idle machine a request to a node may
-// take, by how long one to the control took: there is one process more on its way.
+// postAllowance returns the extra latency that machine load may add to a request to a node. It is
+// twice the control's, because the request passes through one more process.
 func machineCosts(posts []Post, in Span) time.Duration {
 	return seconds(2 * summarise(only(posts, true), in).P99)
 }
 
-// only are the requests to the control, or all others.
+// filterPosts returns the requests to the control if control is set, and all others if not.
 func only(posts []Post, control bool) []Post {
 	var out []Post
 	for _, p := range posts {

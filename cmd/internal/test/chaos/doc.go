@@ -1,27 +1,22 @@
-// Package chaos breaks a real cluster in every way that we could think of, and
-// counts what its receiver was told wrongly.
+// Package chaos injects faults into a real cluster and counts the wrong notifications.
 //
-// One run is a network of its own: three hosts with a server process each, two
-// hosts with senders that behave as Prometheus does, and one with a webhook
-// receiver, joined by a switch in user space (Wire) that can lose, delay and cut
-// per direction and per kind of traffic. A Scenario is a value: how the senders
-// reach the nodes, what breaks when, and what is asked of the result. The same
-// scenario runs on three processes of Tocsin and on three of Alertmanager, with
-// the same flags.
+// Each run has its own network: three hosts with a server process each, two with alert sources that
+// behave like Prometheus, and one with a webhook receiver. A user-space Switch connects them, and
+// can drop or delay traffic by direction and kind. A Scenario describes how the sources reach the
+// nodes, which faults happen when, and the expected result. The same scenario runs on Tocsin and on
+// Alertmanager, with the same flags.
 //
-// What is judged is only what a receiver sees. The Story says what was true
-// when; Judge, a pure function, compares the two:
+// Only what the receiver sees is evaluated. The Workload defines when each alert fires, and
+// Evaluate compares it with the notifications to find four kinds of anomaly:
 //
-//  1. missed: an alert fired long enough and no message ever said so (I1);
-//  2. duplicate: a message that says nothing that had not been said since it
-//     became true (I2, I3);
-//  3. false resolve: a message that says resolved while the alert fires (I17);
-//  4. unresolved: an alert was told as firing, ended, and nobody told that.
+//   - missed: an alert fired for long enough and was never notified (I1)
+//   - duplicate: a notification has no new information (I2, I3)
+//   - false resolve: an alert is notified as resolved while it fires (I17)
+//   - unresolved: an alert was notified as firing, but its resolution never was
 //
-// Whether Tocsin has a quorum, who leads and what its log says is looked at only
-// to aim a fault, never to judge.
+// The cluster's status is read only to aim a fault. Its logs are read only to allow extra time for
+// split votes.
 //
-// All addresses are of namespaces that a run makes; the whole suite lives in one
-// network namespace that has no way out, and refuses to run anywhere else. The
-// processes die with the test.
+// The suite runs in a network namespace with no route to the outside, and refuses to run anywhere
+// else. Its processes do not outlive the test.
 package chaos

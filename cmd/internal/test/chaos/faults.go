@@ -10,11 +10,11 @@ import (
 	"tocsin/cmd/internal/test/fault"
 )
 
-// diskSize is the size of a node's own disk. It is sparse.
+// diskSize is the size of a node's dedicated disk. The image is sparse.
 const diskSize = 256 << 20
 
-// victimFirst makes the first node the victim, and sees to it that it leads, or
-// does not. Alertmanager has no leader, and nothing is done there.
+// pickFirstAs makes the first node the victim, and makes it the leader or a follower. Alertmanager
+// has no leader, so lead is ignored for it.
 func victimFirst(lead bool) func(context.Context, *World) error {
 	return func(ctx context.Context, w *World) error {
 		w.Victim = w.Nodes[0]
@@ -44,7 +44,6 @@ func victimFirst(lead bool) func(context.Context, *World) error {
 	}
 }
 
-// handOver makes another node the leader.
 func (w *World) handOver(ctx context.Context, from, to *Node) error {
 	v, err := to.view(ctx)
 	if err != nil {
@@ -53,13 +52,13 @@ func (w *World) handOver(ctx context.Context, from, to *Node) error {
 	return from.Do(ctx, "POST", "/api/tocsin/v1/raft/transfer-leadership", map[string]string{"id": v.name}, nil)
 }
 
-// diskFault is something that happens to the disk of the victim.
+// diskFault is a fault of the victim's disk.
 type diskFault struct {
 	name       string
 	begin, end func(context.Context, *World) error
 }
 
-// ownDisk puts the first node's data on a disk of its own.
+// mountDisk puts the first node's data on a dedicated disk.
 func ownDisk(_ context.Context, w *World) error {
 	d, err := fault.MakeDisk(w.Nodes[0].Data(), diskSize)
 	if err != nil {
@@ -69,7 +68,6 @@ func ownDisk(_ context.Context, w *World) error {
 	return nil
 }
 
-// diskFaults are what may happen to a disk.
 func diskFaults() []diskFault {
 	return []diskFault{
 		{
@@ -92,12 +90,12 @@ func diskFaults() []diskFault {
 	}
 }
 
-// disks are scenarios of the disk of one node.
+// diskScenarios break the disk of one node.
 func disks() []Scenario {
 	var out []Scenario
 	for _, f := range diskFaults() {
 		for _, lead := range []bool{false, true} {
-			// A claim that the node holds when its disk breaks has to run out.
+			// A claim that the node holds when its disk breaks must expire first.
 			who, first := "follower", 12.0
 			if lead {
 				who, first = "leader", 15
@@ -106,9 +104,9 @@ func disks() []Scenario {
 				Name: f.name + " of the " + who, Plan: long, Prepare: ownDisk, Settle: victimFirst(lead), Want: clean(usual + first),
 				Steps: []Step{
 					{breaks, f.name, f.begin},
-					{mended, "the disk is well again", f.end},
-					// Somebody has mended the disk, and starts what has ended.
-					{mended + 2, "start it if it has ended", func(_ context.Context, w *World) error { return w.Victim.ensure() }},
+					{mended, "repair the disk", f.end},
+					// An operator restarts the node after repairing its disk.
+					{mended + 2, "restart the node if it has exited", func(_ context.Context, w *World) error { return w.Victim.ensure() }},
 				},
 			})
 		}
@@ -116,7 +114,7 @@ func disks() []Scenario {
 	return out
 }
 
-// clocks are scenarios of wrong wall clocks.
+// clockScenarios step wall clocks.
 func clocks() []Scenario {
 	var out []Scenario
 	for _, lead := range []bool{false, true} {
@@ -146,7 +144,7 @@ func clocks() []Scenario {
 	})
 }
 
-// stepClock sets how far the wall clock of a node is off.
+// stepClock sets the offset of a node's wall clock.
 func (w *World) stepClock(n *Node, by time.Duration) error {
 	c := w.clocks[n]
 	if c == nil {
@@ -159,12 +157,12 @@ func (w *World) stepClock(n *Node, by time.Duration) error {
 	return c.Step(by)
 }
 
-// frozenBefore freezes the next sender when it has decided to send and its
-// connection is not there yet, and wakes it after a while.
+// frozenBefore freezes the next sender after it has decided to send but before it has connected,
+// and resumes it later.
 func frozenBefore(pause float64, story func(Plan) Story) Scenario {
 	return Scenario{
 		Name: "sender frozen 40 s before a send", Plan: Plan{From: breaks, To: breaks + pause + 6}, Story: story, Want: clean(usual + 12),
-		// Every message makes a connection.
+		// Force a new connection for every notification.
 		Prepare: func(_ context.Context, w *World) error { w.Sink.DisableKeepAlives(); return nil },
 		Steps: []Step{
 			step(breaks, "the next sender freezes when it connects", func(w *World) {
@@ -181,7 +179,7 @@ func frozenBefore(pause float64, story func(Plan) Story) Scenario {
 			}),
 			{breaks + pause + 6, "wake", func(_ context.Context, w *World) error {
 				if !w.trapped.Load() {
-					return fmt.Errorf("nobody has sent anything")
+					return fmt.Errorf("no node sent a notification")
 				}
 				w.Heal()
 				return fault.Resume(w.Victim.PID())
@@ -190,5 +188,5 @@ func frozenBefore(pause float64, story func(Plan) Story) Scenario {
 	}
 }
 
-// broken are the scenarios that need faults of a process or its disk.
+// hostScenarios inject disk and clock faults.
 func broken() []Scenario { return slices.Concat(disks(), slowDisks(), clocks()) }

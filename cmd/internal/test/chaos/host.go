@@ -13,24 +13,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Host is a machine of a network: a network namespace with one interface.
+// Host is a network namespace with one interface.
 type Host struct {
 	Name string
-	// Last is the last byte of its address.
+	// Octet is the last byte of its IP and MAC addresses.
 	Last byte
 
-	ns string // its name for ip netns
+	ns string // name for ip netns
 }
 
 // network is the first three bytes of all addresses.
 const network = "10.231.0."
 
-// Addr is its address.
+// Addr returns the host's IP address.
 func (h *Host) Addr() string { return addr(h.Last) }
 
 func addr(last byte) string { return fmt.Sprintf("%s%d", network, last) }
 
-// newHost makes a host on the wire, which knows the addresses of the others.
+// newHost creates a host on the switch, with static ARP entries for others.
 func (w *Wire) newHost(ctx context.Context, prefix, name string, last byte, others []byte) (*Host, error) {
 	h := &Host{Name: name, Last: last, ns: prefix + name}
 	if err := ip(ctx, "", "netns", "add", h.ns); err != nil {
@@ -46,8 +46,7 @@ func (w *Wire) newHost(ctx context.Context, prefix, name string, last byte, othe
 	fmt.Fprintf(&script, "link set lo up\nlink set eth0 address %s\n"+
 		"addr add %s/24 dev eth0\nlink set eth0 up\n", mac(last), h.Addr())
 	for _, o := range others {
-		// Nobody has to ask for hardware addresses, so a cut is silence and
-		// never an error.
+		// Without ARP, a partition causes timeouts rather than "host unreachable" errors.
 		fmt.Fprintf(&script, "neigh replace %s lladdr %s dev eth0 nud permanent\n", addr(o), mac(o))
 	}
 	if err := ip(ctx, script.String(), "-n", h.ns, "-batch", "-"); err != nil {
@@ -59,13 +58,13 @@ func (w *Wire) newHost(ctx context.Context, prefix, name string, last byte, othe
 
 func mac(last byte) string { return fmt.Sprintf("02:00:00:00:00:%02x", last) }
 
-// remove takes the namespace away. It lives on while a process is in it.
+// remove deletes the namespace. It persists while a process is still in it.
 func (h *Host) remove() {
-	_ = ip(context.Background(), "", "netns", "del", h.ns) // all goes with the mount namespace anyway
+	_ = ip(context.Background(), "", "netns", "del", h.ns) // the suite's mount namespace cleans up anyway
 }
 
-// command is a program and its arguments as they are run on the host. The
-// process ID is the program's: ip replaces itself.
+// command returns the command line that runs argv on the host. ip execs the program, so the PID is
+// the program's.
 func (h *Host) command(argv ...string) []string {
 	return append([]string{"ip", "netns", "exec", h.ns}, argv...)
 }
@@ -79,7 +78,7 @@ func (h *Host) Listen(port int) (l net.Listener, err error) {
 	return l, err
 }
 
-// Dial connects from the host to an address, given by number.
+// Dial connects from the host to a numeric address.
 func (h *Host) Dial(ctx context.Context, _, address string) (c net.Conn, err error) {
 	err = h.inside(func() (err error) {
 		c, err = (&net.Dialer{}).DialContext(ctx, "tcp4", address)
@@ -88,8 +87,7 @@ func (h *Host) Dial(ctx context.Context, _, address string) (c net.Conn, err err
 	return c, err
 }
 
-// inside runs f on a thread that is in the host's network; a socket that f makes
-// stays there.
+// inside runs f on a thread in the host's network namespace. Sockets that f creates stay in it.
 func (h *Host) inside(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
@@ -112,13 +110,13 @@ func (h *Host) inside(f func() error) error {
 		}
 		done <- f()
 		if unix.Setns(int(back.Fd()), unix.CLONE_NEWNET) == nil {
-			runtime.UnlockOSThread() // else the thread ends with this goroutine
+			runtime.UnlockOSThread() // otherwise the thread exits with this goroutine
 		}
 	}()
 	return <-done
 }
 
-// openTAP makes eth0 and returns its other end.
+// openTAP creates eth0 and returns its user-space end.
 func (h *Host) openTAP() (tap *os.File, err error) {
 	err = h.inside(func() error {
 		fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)

@@ -7,67 +7,62 @@ import (
 	"strings"
 )
 
-// Telling is a message that a receiver took.
+// Notification is a webhook that the receiver accepted.
 type Telling struct {
-	// At is when it came, in seconds from the start of the run.
+	// At is the arrival time, in seconds from the start of the run.
 	At    float64
 	Group string
-	// Firing and Resolved are instances of alerts.
+	// Firing and Resolved hold the instance labels of the alerts.
 	Firing, Resolved []string
 	// ID is the Idempotency-Key, if it has one.
 	ID string
-	// Node is who sent it, Receiver who was told. What one receiver was told is
-	// news to another.
+	// Node is the sender. Duplicates are counted separately for each Receiver.
 	Node, Receiver string
 }
 
-// Verdict is what was wrong with what a receiver was told.
+// Verdict lists the anomalies and delays of a run.
 type Verdict struct {
 	Groups int
-	// Missed and Unresolved are of one group each, the others of one message.
+	// Missed and Unresolved have one entry per group, the others one per notification.
 	Missed, Duplicates, FalseResolves, Unresolved []Mistake
-	// SameID counts the duplicates that a receiver can tell by their ID.
+	// SameID counts the duplicates that a receiver can detect by their ID.
 	SameID int
 	// PerState is the largest number of duplicates of one group in one state.
 	PerState int
-	// First are the delays from the start of a group to the first message about
-	// it, in the order of their starts.
+	// First holds the first notification delay of each group, ordered by the group's start.
 	First []First
 }
 
-// Mistake is something that was told wrongly, or not at all.
+// Anomaly is a wrong or missing notification.
 type Mistake struct {
 	At    float64
 	Group string
 	Node  string
 	Text  string
-	// ID: it is a duplicate with the ID of what it repeats.
+	// SameID is set for a duplicate that has the ID of the original.
 	SameID bool
 }
 
-// First is when a group was told first.
+// First is the delay of a group's first notification.
 type First struct {
 	Group string
-	// From is when its first alert began to fire, Delay how much later it was
-	// told.
+	// From is when the group's first alert began to fire. Both are in seconds.
 	From, Delay float64
 }
 
-// The judge's patience, in seconds.
+// Tolerances, in seconds.
 const (
-	// due is how long a change of an alert may stay untold before somebody is
-	// missed: a turn of the group, and time for the ranks to take over.
+	// due is how long a change may go unnotified before it counts as missed: one group interval,
+	// plus time for another node to take over.
 	due = turn + 10
-	// dueFirst is the same for the first alert of a group, which waits for no
-	// turn.
+	// dueFirst replaces due for the first alert of a group, which does not wait for a group
+	// interval.
 	dueFirst = 20.0
-	// grace is how long after an alert began to fire a message may still say
-	// that it is resolved.
+	// grace is how long an alert may still be notified as resolved after it fires again.
 	grace = 1.0
 )
 
-// Judge compares what was told with what was true. Tellings are those that the
-// receiver acknowledged; they need no order.
+// Evaluate compares the accepted notifications, in any order, with the workload.
 func Judge(s Story, tellings []Telling) Verdict {
 	j := judge{story: s, alerts: map[string]*AlertStory{}, told: map[fact]float64{}, heard: map[heard]bool{}, states: map[string]int{}, ids: map[string]bool{}}
 	for i := range s.Alerts {
@@ -85,15 +80,14 @@ func Judge(s Story, tellings []Telling) Verdict {
 	return j.verdict
 }
 
-// fact is something that can be told: that an alert fires for the nth time, or
-// has ended for the nth time.
+// fact is a state change: an alert fires, or resolves, for the nth time.
 type fact struct {
 	alert  string
 	nth    int
 	firing bool
 }
 
-// heard is what a receiver was told.
+// delivery is a fact that was notified to a receiver.
 type heard struct {
 	receiver string
 	fact     fact
@@ -102,14 +96,14 @@ type heard struct {
 type judge struct {
 	story   Story
 	alerts  map[string]*AlertStory
-	told    map[fact]float64 // when first
+	told    map[fact]float64 // time of the first notification
 	heard   map[heard]bool
-	states  map[string]int  // how often each state of each group was told
-	ids     map[string]bool // of groups
+	states  map[string]int  // duplicates per state of each group
+	ids     map[string]bool // by group and ID
 	verdict Verdict
 }
 
-// hear takes the next message.
+// add evaluates the next notification.
 func (j *judge) hear(t Telling) {
 	news, state := false, t.Receiver+" "+t.Group
 	each := func(instances []string, firing bool) {
@@ -134,7 +128,7 @@ func (j *judge) hear(t Telling) {
 	each(t.Resolved, false)
 	if wrong < len(j.verdict.FalseResolves) {
 		j.ids[t.Group+" "+t.ID] = true
-		return // it is counted already
+		return // already counted as a false resolve
 	}
 	if !news {
 		same := t.ID != "" && j.ids[t.Group+" "+t.ID]
@@ -148,19 +142,19 @@ func (j *judge) hear(t Telling) {
 	j.ids[t.Group+" "+t.ID] = true
 }
 
-// fact is what a message says of one alert; ok is false if that is not true,
-// which is noted.
+// fact returns the state change that t reports for an alert. ok is false if that change has not
+// happened, and a false resolve is then recorded unless t reports a known alert as firing.
 func (j *judge) fact(t Telling, instance string, firing bool) (f fact, ok bool) {
 	key := t.Group + "/" + instance
 	a := j.alerts[key]
 	if a == nil {
-		j.verdict.FalseResolves = append(j.verdict.FalseResolves, Mistake{At: t.At, Group: t.Group, Node: t.Node, Text: "nobody ever sent " + key})
+		j.verdict.FalseResolves = append(j.verdict.FalseResolves, Mistake{At: t.At, Group: t.Group, Node: t.Node, Text: "unknown alert " + key})
 		return f, false
 	}
 	begun, ended := a.begun(t.At)
 	if firing {
-		// An alert that has ended may still be told as firing: that is old, not
-		// new, and a duplicate if it was told before.
+		// A resolved alert may still be notified as firing. That is stale rather than false, and a
+		// duplicate if it was notified before.
 		return fact{key, begun, true}, begun > 0
 	}
 	if ended == 0 || a.firing(t.At) && a.firing(t.At-grace) {
@@ -170,7 +164,7 @@ func (j *judge) fact(t Telling, instance string, firing bool) (f fact, ok bool) 
 	return fact{key, ended, false}, true
 }
 
-// untold notes what was never told.
+// findMissing records the changes that were never notified.
 func (j *judge) untold() {
 	missed, unresolved, starts := map[string]bool{}, map[string]bool{}, j.starts()
 	for i := range j.story.Alerts {
@@ -191,16 +185,16 @@ func (j *judge) untold() {
 			case a.Optional:
 			case !toldBegin && !toldEnd && f.From+due <= j.story.Length && f.To-f.From >= patience && !missed[a.Group]:
 				missed[a.Group] = true
-				j.verdict.Missed = append(j.verdict.Missed, Mistake{At: f.From, Group: a.Group, Text: a.Instance + " fires and was never told"})
+				j.verdict.Missed = append(j.verdict.Missed, Mistake{At: f.From, Group: a.Group, Text: a.Instance + " fired but was never notified"})
 			case toldBegin && !toldEnd && f.To+due <= next && !unresolved[a.Group]:
 				unresolved[a.Group] = true
-				j.verdict.Unresolved = append(j.verdict.Unresolved, Mistake{At: f.To, Group: a.Group, Text: a.Instance + " has ended and nobody was told"})
+				j.verdict.Unresolved = append(j.verdict.Unresolved, Mistake{At: f.To, Group: a.Group, Text: a.Instance + " resolved but was never notified as resolved"})
 			}
 		}
 	}
 }
 
-// starts are when the groups begin.
+// starts returns the start time of each group.
 func (j *judge) starts() map[string]float64 {
 	from := map[string]float64{}
 	for _, a := range j.story.Alerts {
@@ -209,14 +203,14 @@ func (j *judge) starts() map[string]float64 {
 	return from
 }
 
-// least keeps the smallest value of a key.
+// storeMin sets m[key] to v unless it already has a smaller value.
 func least(m map[string]float64, key string, v float64) {
 	if old, had := m[key]; !had || v < old {
 		m[key] = v
 	}
 }
 
-// firsts notes when each group was told first.
+// measureDelays records the first notification delay of each group.
 func (j *judge) firsts() {
 	from, told := j.starts(), map[string]float64{}
 	for _, a := range j.story.Alerts {
@@ -237,8 +231,8 @@ func (j *judge) firsts() {
 	})
 }
 
-// Delays are the median and the largest delay of the groups that began in a
-// span; zero if there are none.
+// Delays returns the median and maximum delay of the groups that began in a span, or zeros if there
+// are none.
 func (v Verdict) Delays(in Span) (p50, most float64) {
 	var all []float64
 	for _, f := range v.First {
@@ -253,7 +247,7 @@ func (v Verdict) Delays(in Span) (p50, most float64) {
 	return all[len(all)/2], all[len(all)-1]
 }
 
-// String says what was told.
+// String summarizes the notification.
 func (t Telling) String() string {
 	return fmt.Sprintf("firing %v resolved %v id %.12s", t.Firing, t.Resolved, t.ID)
 }

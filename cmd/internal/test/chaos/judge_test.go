@@ -6,7 +6,7 @@ import (
 	"tocsin/cmd/internal/test/chaos"
 )
 
-// life is a story of one group with one or two alerts.
+// oneGroup returns a workload of one group with the given alerts.
 func life(alerts ...chaos.AlertStory) chaos.Story {
 	for i := range alerts {
 		alerts[i].Group = "g"
@@ -27,7 +27,7 @@ func told(at float64, id, firing, resolved string) chaos.Telling {
 	return chaos.Telling{At: at, Group: "g", ID: id, Firing: split(firing), Resolved: split(resolved), Node: "n1"}
 }
 
-// TestJudge shows each kind of mistake to the judge, and what is none.
+// TestEvaluate covers each kind of anomaly, and similar cases that are correct.
 func TestJudge(t *testing.T) {
 	t.Parallel()
 	short := fires(chaos.Span{From: 0, To: 50})
@@ -48,7 +48,7 @@ func TestJudge(t *testing.T) {
 		{"an end too late to be due", life(fires(chaos.Span{From: 0, To: 190})), []chaos.Telling{told(2, "1", "a", "")}, counts{}},
 		{"a start too late to be due", life(fires(chaos.Span{From: 190, To: 1e9})), nil, counts{}},
 		{"too short to be due", life(fires(chaos.Span{From: 10, To: 20})), nil, counts{}},
-		{"short, and its end is not told", life(fires(chaos.Span{From: 10, To: 20})), []chaos.Telling{told(12, "1", "a", "")}, counts{unresolved: 1}},
+		{"short, and its end is not notified", life(fires(chaos.Span{From: 10, To: 20})), []chaos.Telling{told(12, "1", "a", "")}, counts{unresolved: 1}},
 		{"twice", life(long), []chaos.Telling{told(2, "1", "a", ""), told(17, "2", "a", "")}, counts{dup: 1, perState: 1}},
 		{"twice with one ID", life(long), []chaos.Telling{told(2, "1", "a", ""), told(17, "1", "a", "")}, counts{dup: 1, same: 1, perState: 1}},
 		{"no ID is not the same ID", life(long), []chaos.Telling{told(2, "", "a", ""), told(17, "", "a", "")}, counts{dup: 1, perState: 1}},
@@ -58,7 +58,7 @@ func TestJudge(t *testing.T) {
 		{"resolved while it fires", life(long), []chaos.Telling{told(2, "1", "a", ""), told(72, "2", "", "a")}, counts{wrong: 1}},
 		{"and put right after", life(long), []chaos.Telling{told(2, "1", "a", ""), told(72, "2", "", "a"), told(107, "3", "a", "")}, counts{wrong: 1, dup: 1, perState: 1}},
 		{"fires again", life(again), []chaos.Telling{told(2, "1", "a", ""), told(72, "2", "", "a"), told(102, "3", "a", "")}, counts{}},
-		{"fires again and is not told", life(again), []chaos.Telling{told(2, "1", "a", ""), told(72, "2", "", "a")}, counts{missed: 1}},
+		{"fires again and is not notified", life(again), []chaos.Telling{told(2, "1", "a", ""), told(72, "2", "", "a")}, counts{missed: 1}},
 		{"resolved just as it fires again", life(again), []chaos.Telling{told(2, "1", "a", ""), told(100.5, "2", "", "a"), told(102, "3", "a", "")}, counts{}},
 		{"resolved after it fires again", life(again), []chaos.Telling{told(2, "1", "a", ""), told(72, "2", "", "a"), told(104, "2", "", "a"), told(106, "3", "a", "")}, counts{wrong: 1}},
 		{"one more alert is news", life(long, fires(chaos.Span{From: 10, To: 1e9})), []chaos.Telling{told(2, "1", "a", ""), told(37, "2", "ab", "")}, counts{}},
@@ -73,36 +73,34 @@ func TestJudge(t *testing.T) {
 			v := chaos.Judge(tt.story, tt.tellings)
 			got := counts{len(v.Missed), len(v.Duplicates), v.SameID, len(v.FalseResolves), len(v.Unresolved), v.PerState}
 			if got != tt.want {
-				t.Errorf("judged %+v, want %+v\n%+v", got, tt.want, v)
+				t.Errorf("got %+v, want %+v\n%+v", got, tt.want, v)
 			}
 		})
 	}
 }
 
-// TestJudgeKnowsReceivers checks that the same words to another receiver are no
-// duplicate, and that the same receiver is one.
+// Duplicates are counted separately for each receiver.
 func TestJudgeKnowsReceivers(t *testing.T) {
 	t.Parallel()
 	a, b := told(2, "1", "a", ""), told(3, "2", "a", "")
 	b.Receiver = "second"
 	if v := chaos.Judge(life(fires(chaos.Span{From: 0, To: 1e9})), []chaos.Telling{a, b}); len(v.Duplicates) != 0 {
-		t.Errorf("told to two receivers, judged %+v", v)
+		t.Errorf("sent to two receivers, got %+v", v)
 	}
 	c := b
 	c.At = 9
 	if v := chaos.Judge(life(fires(chaos.Span{From: 0, To: 1e9})), []chaos.Telling{a, b, c}); len(v.Duplicates) != 1 {
-		t.Errorf("told twice to one of two receivers, judged %+v", v)
+		t.Errorf("sent twice to one of two receivers, got %+v", v)
 	}
 }
 
-// TestJudgeMeasuresFirstTellings checks the delays, and that a group is known by
-// the first of its alerts.
+// The delay of a group is measured from its first alert.
 func TestJudgeMeasuresFirstTellings(t *testing.T) {
 	t.Parallel()
 	s := life(fires(chaos.Span{From: 10, To: 1e9}), fires(chaos.Span{From: 20, To: 1e9}))
 	v := chaos.Judge(s, []chaos.Telling{told(47, "2", "ab", ""), told(12.5, "1", "a", "")})
 	if len(v.First) != 1 || v.First[0].From != 10 || v.First[0].Delay != 2.5 {
-		t.Errorf("first tellings %+v, want one of 2.5 s from 10", v.First)
+		t.Errorf("first notifications %+v, want one of 2.5 s from 10", v.First)
 	}
 	if p50, most := v.Delays(chaos.Span{From: 0, To: 11}); p50 != 2.5 || most != 2.5 {
 		t.Errorf("delays %v and %v, want 2.5 both", p50, most)
@@ -112,8 +110,8 @@ func TestJudgeMeasuresFirstTellings(t *testing.T) {
 	}
 }
 
-// TestStandardStory checks that all of a story is due within its length, or the
-// judge would not see what is missing.
+// Every change in the standard workload must be due before the run ends, or Evaluate would not
+// notice missing notifications.
 func TestStandardStory(t *testing.T) {
 	t.Parallel()
 	s := chaos.Plan{From: 24, To: 58}.Story()
@@ -122,7 +120,7 @@ func TestStandardStory(t *testing.T) {
 	}
 	v := chaos.Judge(s, nil)
 	if len(v.Missed) < 29 {
-		t.Errorf("of 30 groups that nobody was told of %d are missed, want nearly all", len(v.Missed))
+		t.Errorf("without notifications, %d of 30 groups are missed, want nearly all", len(v.Missed))
 	}
 	var tellings []chaos.Telling
 	for _, a := range s.Alerts {

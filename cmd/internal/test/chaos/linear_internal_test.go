@@ -34,7 +34,7 @@ func TestLinearizableUnderPartitions(t *testing.T) {
 	partitions := []func(leader, follower *Node){
 		func(leader, _ *Node) { w.Isolate(leader, cutOff) },
 		func(_, follower *Node) { w.Isolate(follower, cutOff) },
-		func(leader, _ *Node) { // its entries arrive, but it never learns that
+		func(leader, _ *Node) { // its entries arrive, but the responses are lost
 			for _, n := range w.Others(leader) {
 				w.Set(n.Last, leader.Last, cutOff)
 			}

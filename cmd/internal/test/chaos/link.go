@@ -5,27 +5,26 @@ import (
 	"time"
 )
 
-// Link is what one direction between two hosts is like. The zero value is a good
-// cable.
+// Link describes one direction between two hosts. The zero value has no faults.
 type Link struct {
 	// Cut drops everything.
 	Cut bool
 	// Block drops these kinds of traffic.
 	Block Class
-	// Loss is the share of packets that are lost, 0 to 1.
+	// Loss is the fraction of packets that are dropped, from 0 to 1.
 	Loss float64
-	// Delay is how much later a packet arrives.
+	// Delay is added to each packet.
 	Delay time.Duration
 }
 
 // Class is a set of kinds of traffic.
 type Class uint8
 
-// The kinds of traffic that can be told apart.
+// The kinds of traffic that a Link can block.
 const (
 	// UDP is every datagram.
 	UDP Class = 1 << iota
-	// Nodes is what goes between nodes over TCP.
+	// Nodes is TCP traffic on the cluster port.
 	Nodes
 	// Web is the HTTP API of the nodes.
 	Web
@@ -37,7 +36,7 @@ const (
 	nodePort = 9094
 )
 
-// classify says which kinds of traffic an Ethernet frame with IPv4 belongs to.
+// classify returns the class of an IPv4 Ethernet frame.
 func classify(frame []byte) Class {
 	const header = 14
 	if len(frame) < header+20 {
@@ -64,7 +63,7 @@ func classify(frame []byte) Class {
 	return c
 }
 
-// opens reports whether a frame with IPv4 opens a TCP connection.
+// isSYN reports whether an IPv4 frame opens a TCP connection.
 func opens(frame []byte) bool {
 	const header, flagsAt, syn, ack = 14, 13, 2, 16
 	if len(frame) < header+20 || frame[header+9] != 6 {

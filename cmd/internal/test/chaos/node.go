@@ -16,7 +16,7 @@ import (
 type System struct {
 	// Name is "tocsin" or "alertmanager".
 	Name string
-	// Argv is what stands before the flags.
+	// Argv is the command line before the flags.
 	Argv []string
 }
 
@@ -35,11 +35,11 @@ type Node struct {
 	sys     System
 	flags   []string
 	log     *os.File
-	admin   *testkit.Client  // from its own host, which no cut touches
-	process *testkit.Process // the last one; nil before the first
+	admin   *testkit.Client  // connects from the node's own host, so partitions do not affect it
+	process *testkit.Process // the latest process, or nil before the first start
 }
 
-// newNode prepares a node; others are the hosts of all nodes.
+// newNode prepares a node. all holds the hosts of all nodes.
 func newNode(h *Host, sys System, dir string, all []*Host, logs string) (*Node, error) {
 	n := &Node{Host: h, Dir: dir, sys: sys}
 	if err := os.MkdirAll(filepath.Join(dir, "data"), 0o700); err != nil {
@@ -65,7 +65,7 @@ func newNode(h *Host, sys System, dir string, all []*Host, logs string) (*Node, 
 		}
 	}
 	if sys.Name == Tocsin {
-		// Changes to the cluster are taken from the node's own machine only.
+		// Cluster changes are accepted only from localhost.
 		own = fmt.Sprintf("http://127.0.0.1:%d", webPort)
 		n.flags = append(n.flags, "--cluster.peer-name="+h.Name, fmt.Sprintf("--raft.bootstrap-expect=%d", len(all)),
 			fmt.Sprintf("--web.listen-address=127.0.0.1:%d", webPort))
@@ -74,19 +74,19 @@ func newNode(h *Host, sys System, dir string, all []*Host, logs string) (*Node, 
 	return n, nil
 }
 
-// Config is its configuration file.
+// Config returns the path of the configuration file.
 func (n *Node) Config() string { return filepath.Join(n.Dir, "config.yml") }
 
-// Data is its data folder.
+// Data returns the data directory.
 func (n *Node) Data() string { return filepath.Join(n.Dir, "data") }
 
-// URL is its API's address.
+// URL returns the base URL of the API.
 func (n *Node) URL() string { return fmt.Sprintf("http://%s:%d", n.Addr(), webPort) }
 
-// Start starts its process.
+// Start starts the server process.
 func (n *Node) Start() error {
 	if n.Running() {
-		return fmt.Errorf("start %s: it runs already", n.Name)
+		return fmt.Errorf("start %s: already running", n.Name)
 	}
 	p, err := testkit.Run(testkit.Spec{Name: n.Name, Argv: n.command(slices.Concat(n.sys.Argv, n.flags)...), Output: n.log})
 	if err != nil {
@@ -96,16 +96,16 @@ func (n *Node) Start() error {
 	return nil
 }
 
-// Running reports whether its process has not ended.
+// Running reports whether the server process is running.
 func (n *Node) Running() bool { return n.process != nil && n.process.Running() }
 
-// PID is its process ID.
+// PID returns the ID of the server process.
 func (n *Node) PID() int { return n.process.PID() }
 
-// Signal sends its process a signal.
+// Signal sends a signal to the server process.
 func (n *Node) Signal(sig syscall.Signal) error { return n.process.Send(sig) }
 
-// Kill ends its process at once.
+// Kill kills the server process and waits for it to exit.
 func (n *Node) Kill() error {
 	if !n.Running() {
 		return nil
@@ -116,7 +116,7 @@ func (n *Node) Kill() error {
 	return n.await(10 * time.Second)
 }
 
-// Terminate asks its process to end.
+// Terminate sends SIGTERM and waits up to limit for the process to exit.
 func (n *Node) Terminate(limit time.Duration) error {
 	if err := n.Signal(syscall.SIGTERM); err != nil {
 		return err
@@ -131,21 +131,20 @@ func (n *Node) await(limit time.Duration) error {
 	return nil
 }
 
-// askLimit bounds a request to a node that may hang.
+// requestTimeout limits requests to a node, which may hang.
 const askLimit = 5 * time.Second
 
-// Do makes a request from the node's own host and decodes the answer into out,
-// if that is not nil.
+// Do sends a JSON request from the node's own host. See testkit.Client.DoJSON.
 func (n *Node) Do(ctx context.Context, method, path string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
 	if err := n.admin.DoJSON(ctx, method, path, in, out); err != nil {
-		return fmt.Errorf("ask %s: %w", n.Name, err)
+		return fmt.Errorf("request to %s: %w", n.Name, err)
 	}
 	return nil
 }
 
-// close ends the process and the log.
+// close kills the process and closes its log.
 func (n *Node) close() {
 	if n.Running() {
 		_ = n.Signal(syscall.SIGCONT) // it may be frozen

@@ -13,29 +13,28 @@ import (
 	"time"
 )
 
-// pace is what held a run up without being what it tests.
+// noise records delays that are unrelated to the fault under test.
 type pace struct {
-	// beats are how the machine kept up. Each is from when it was due until it was
-	// done, and is what a notification needs at every step of its way: a request over
-	// the wire and a synced write.
+	// probes measure machine load, each from when it was due until it finished. A probe does what a
+	// notification needs at each hop: a request through the switch and a synced write.
 	beats []Span
-	// splits are when those who had lost their leader began another vote, because both
-	// had stood at the same moment. That is Raft's chance, once in a hundred elections.
+	// splits are the times at which an election was restarted after a split vote. Raft's random
+	// timeouts cause that in about one election in a hundred.
 	splits []float64
 }
 
 const (
-	// round is how long another vote takes at most, in seconds: twice the election
+	// electionRound is the maximum duration of another election, in seconds: twice the election
 	// timeout.
 	round = 2
-	// rest is how long after a beat the next is due, in seconds.
+	// probeInterval is the pause between probes, in seconds.
 	rest = 0.1
-	// steps are how many there are until a group is told: its alert comes to a node,
-	// the claim to the leader and on to another node, and the message to the receiver.
+	// hops is the length of a notification's path: the alert to a node, the claim to the leader and
+	// on to another node, and the webhook to the receiver.
 	steps = 4
 )
 
-// beat goes on until the context ends.
+// runProbes measures machine load until ctx is done.
 func (w *World) beat(ctx context.Context) error {
 	f, err := os.Create(filepath.Join(w.Nodes[0].Dir, "beat"))
 	if err != nil {
@@ -60,7 +59,7 @@ func (w *World) beat(ctx context.Context) error {
 	}
 }
 
-// step is one beat.
+// probe sends one request and syncs one write.
 func (w *World) step(ctx context.Context, client *http.Client, f *os.File) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, w.control.target()[1], nil)
 	if err != nil {
@@ -78,7 +77,7 @@ func (w *World) step(ctx context.Context, client *http.Client, f *os.File) error
 	return f.Sync()
 }
 
-// countSplits looks for votes that were split in the logs of the nodes without a fault.
+// countSplits finds split votes in the logs of the nodes other than the victim.
 func (w *World) countSplits() error {
 	for _, n := range w.Others(w.Victim) {
 		b, err := os.ReadFile(n.log.Name())
@@ -101,8 +100,8 @@ func (w *World) countSplits() error {
 	return nil
 }
 
-// costs is how much later than on an idle machine, and with one vote, a group may be
-// told that waits in a span of time, in seconds.
+// allowance returns the delay, in seconds, that machine load and split votes may add to a
+// notification that is pending during a span.
 func (p *pace) costs(in Span) float64 {
 	var most, votes float64
 	for _, one := range p.beats {
@@ -115,7 +114,7 @@ func (p *pace) costs(in Span) float64 {
 		if at < in.From || at > in.To {
 			continue
 		}
-		if at-last > round/2 { // both log it
+		if at-last > round/2 { // both candidates log the same split
 			votes += round
 		}
 		last = at

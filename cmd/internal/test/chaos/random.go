@@ -9,17 +9,16 @@ import (
 	"time"
 )
 
-// Random is a scenario that a seed draws: three faults of any kind, one after
-// the other or at once, all of which are over in the end. The faults are the
-// same for the same seed; what the processes make of them is not.
+// Random returns a scenario with three random faults, which may overlap and all end before the run
+// does. The seed determines the faults, but not how the processes react.
 func Random(seed uint64) Scenario {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	const last = 80.0
 	s := Scenario{
 		Name: fmt.Sprintf("random %d", seed),
 		Plan: Plan{From: breaks, To: last},
-		// Whatever happened: nothing is lost, nothing false is said, and what is
-		// said again is what one of three said alone.
+		// Under any faults, nothing is missed or falsely resolved, and each of the three nodes
+		// notifies a state at most once.
 		Want: Want{PerState: 2},
 	}
 	for range 3 {
@@ -28,14 +27,14 @@ func Random(seed uint64) Scenario {
 		to := min(from+2+rng.Float64()*40, last)
 		s.Steps = append(s.Steps, draw(rng, n, from, to)...)
 	}
-	s.Steps = append(s.Steps, Step{last, "all is well again", wholeAgain})
+	s.Steps = append(s.Steps, Step{last, "end all faults", wholeAgain})
 	slices.SortStableFunc(s.Steps, func(a, b Step) int {
 		return int((a.At - b.At) * 1e6)
 	})
 	return s
 }
 
-// draw is one fault of a node and its end.
+// drawFault returns the steps that start and end a random fault of node n.
 func draw(rng *rand.Rand, n int, from, to float64) []Step {
 	type act = func(*World, *Node) error
 	both := func(what string, begin, end act) []Step {
@@ -73,7 +72,7 @@ func draw(rng *rand.Rand, n int, from, to float64) []Step {
 	}
 }
 
-// ensure starts the node's process unless it runs.
+// ensureRunning starts the server process unless it is running.
 func (n *Node) ensure() error {
 	if n.Running() {
 		return nil
@@ -81,7 +80,7 @@ func (n *Node) ensure() error {
 	return n.Start()
 }
 
-// wholeAgain ends all faults that random scenarios have.
+// endAllFaults undoes every fault that drawFault can inject.
 func wholeAgain(_ context.Context, w *World) error {
 	w.Heal()
 	return Each(w.Nodes, func(n *Node) error {
@@ -92,7 +91,7 @@ func wholeAgain(_ context.Context, w *World) error {
 	})
 }
 
-// restartAll ends all nodes well, at once, and starts them again.
+// restartAll shuts all nodes down gracefully and starts them again.
 func restartAll(_ context.Context, w *World) error {
 	if err := Each(w.Nodes, func(n *Node) error { return n.Terminate(20 * time.Second) }); err != nil {
 		return err

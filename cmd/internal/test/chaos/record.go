@@ -8,9 +8,8 @@ import (
 	"slices"
 )
 
-// Record puts rows into a file, in the place of older rows of the same scenario
-// on the same system, and returns all that it has, in the order of All. So a
-// table can be made of runs at different times.
+// Record merges rows into a file, replacing older results of the same scenario and system. It
+// returns all results in the order of All, so that a table can combine separate runs.
 func Record(path string, rows []Row) ([]Row, error) {
 	var all []Row
 	old, err := os.ReadFile(path)
@@ -25,7 +24,7 @@ func Record(path string, rows []Row) ([]Row, error) {
 	}
 	for _, r := range rows {
 		if r.Err != nil {
-			continue // there is nothing to keep
+			continue // the run has no result
 		}
 		all = slices.DeleteFunc(all, func(o Row) bool { return o.System == r.System && o.Scenario == r.Scenario })
 		all = append(all, r)

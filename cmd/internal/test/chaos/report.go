@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// report writes what happened into the folder of the logs.
+// report writes the details of a run to report.txt in its log directory.
 func (w *World) report(row Row) {
 	f, err := os.Create(filepath.Join(row.Logs, "report.txt"))
 	if err != nil {
-		return // the row says what matters
+		return // the report is optional
 	}
 	defer f.Close()
 	fmt.Fprintf(f, "%s on %s\nstart %s\n", row.Scenario, row.System, w.clock(0))
@@ -28,7 +28,7 @@ func (w *World) report(row Row) {
 	w.reportTraffic(f)
 }
 
-// clock is a time of the run as the logs of the nodes show it.
+// clock formats a time of the run as it appears in the nodes' logs.
 func (w *World) clock(at float64) string {
 	return w.zero.Add(seconds(at)).UTC().Format("15:04:05.000")
 }
@@ -47,8 +47,8 @@ func (w *World) reportMistakes(f io.Writer, v Verdict) {
 	}
 }
 
-// reportTraffic writes what the receiver got, which requests of the sources were slow
-// or failed, and when the machine did not keep up.
+// reportTraffic lists the receiver's requests, the sources' slow or failed requests, and slow
+// probes.
 func (w *World) reportTraffic(f io.Writer) {
 	if w.Sink == nil {
 		return
@@ -65,7 +65,7 @@ func (w *World) reportTraffic(f io.Writer) {
 	}
 	for _, b := range w.pace.beats {
 		if took := b.To - b.From; took > 0.05 {
-			fmt.Fprintf(f, "beat %7.2f took %.3f s\n", b.From, took)
+			fmt.Fprintf(f, "probe %7.2f took %.3f s\n", b.From, took)
 		}
 	}
 }

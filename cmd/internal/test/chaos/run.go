@@ -9,24 +9,24 @@ import (
 	"time"
 )
 
-// Row is what came of one run.
+// Result is the outcome of one run.
 type Row struct {
 	System, Scenario string
 	Verdict          Verdict
 	Posts            PostSummary
-	// Wrong is what was not as wanted; nothing if the run is good.
+	// Violations lists the unmet expectations. It is empty if the run passed.
 	Wrong []string
-	// Err is set when the run could not be made.
+	// Err is set if the run could not be completed.
 	Err error `json:"-"`
-	// Logs is the folder with the logs of the run.
+	// Logs is the run's log directory.
 	Logs string
 }
 
-// Place is where a run may put things.
+// Workspace holds the names and directories that a run may use.
 type Place struct {
 	// Prefix makes the names of its namespaces unique.
 	Prefix string
-	// Dir is for data and is removed by the caller, Logs is kept.
+	// Dir is for data, and the caller removes it. Logs is kept.
 	Dir, Logs string
 }
 
@@ -60,7 +60,7 @@ func Run(ctx context.Context, sc Scenario, sys System, at Place) Row {
 		w.Note("requests to the control: p99 %v", machineCosts(posts, sc.Want.Posts.Span)/2)
 	}
 	if err := w.countSplits(); err != nil {
-		w.Note("votes that were split are not counted: %v", err)
+		w.Note("failed to count split votes: %v", err)
 	}
 	row.Wrong = sc.Want.violations(row.Verdict, posts, &w.pace)
 	if sc.Check != nil {
@@ -70,7 +70,7 @@ func Run(ctx context.Context, sc Scenario, sys System, at Place) Row {
 	return row
 }
 
-// play makes the run.
+// play starts the cluster and the sources, and executes the scenario's steps.
 func (w *World) play(ctx context.Context, sc Scenario) error {
 	w.Story = sc.Plan.Story()
 	if sc.Story != nil {
@@ -85,7 +85,7 @@ func (w *World) play(ctx context.Context, sc Scenario) error {
 		return err
 	}
 	w.zero = time.Now()
-	w.Note("the story begins")
+	w.Note("workload starts")
 	stop := w.send(ctx, sc.Want.Posts != nil)
 	defer stop()
 	for _, step := range sc.Steps {
@@ -101,7 +101,7 @@ func (w *World) play(ctx context.Context, sc Scenario) error {
 	return w.until(ctx, w.Story.Length)
 }
 
-// setUp makes all ready for the story.
+// setUp starts the cluster and the auxiliary servers.
 func (w *World) setUp(ctx context.Context, sc Scenario) error {
 	if sc.Prepare != nil {
 		if err := sc.Prepare(ctx, w); err != nil {
@@ -126,12 +126,12 @@ func (w *World) setUp(ctx context.Context, sc Scenario) error {
 
 func (w *World) victimName() string {
 	if w.Victim == nil {
-		return "nobody"
+		return "none"
 	}
 	return w.Victim.Name
 }
 
-// balance starts the load balancer if there is to be one.
+// startBalancer starts the load balancer if wanted is set.
 func (w *World) balance(wanted bool) (err error) {
 	if wanted {
 		w.balancer, err = newBalancer(w.hosts[balancerHost], w.Nodes)
@@ -139,8 +139,8 @@ func (w *World) balance(wanted bool) (err error) {
 	return err
 }
 
-// send starts the sources, which post to the control too if that is measured; the
-// returned function ends them.
+// startSources starts the sources and the probes, and returns a function that stops them. If
+// measured is set, the sources also post to the control.
 func (w *World) send(ctx context.Context, measured bool) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var all sync.WaitGroup
@@ -163,13 +163,13 @@ func (w *World) send(ctx context.Context, measured bool) (stop func()) {
 	}
 	all.Go(func() {
 		if err := w.beat(ctx); err != nil {
-			w.Note("how the machine keeps up is not measured any more: %v", err)
+			w.Note("load probe failed: %v", err)
 		}
 	})
 	return func() { cancel(); all.Wait() }
 }
 
-// until waits for a time of the run.
+// sleepUntil waits until a time of the run.
 func (w *World) until(ctx context.Context, at float64) error {
 	select {
 	case <-time.After(seconds(at - w.Now())):

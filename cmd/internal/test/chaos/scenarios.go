@@ -10,40 +10,40 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// All are the scenarios, in the order of the table.
+// All returns all scenarios, in the order of the table.
 func All() []Scenario {
 	return slices.Concat(healthy(), deaths(), cuts(), losses(), reach(), receivers(), pauses(), people(), broken())
 }
 
-// When something breaks, when that has lasted long, and when it heals if it is
-// not to last until anybody alone speaks; in seconds.
+// The start of a fault and the ends of a long and a brief one, in seconds. A brief fault ends
+// before an isolated node sends without a quorum.
 const (
 	breaks = 24.0
 	mended = 58.0
 	soon   = breaks + 15
 )
 
-// The frames of a long fault and of a brief one.
+// The plans for a long fault and a brief one.
 var (
 	long  = Plan{From: breaks, To: mended}
 	brief = Plan{From: breaks, To: soon + 8, Length: 118}
 )
 
-// step is a fault that needs nothing from outside.
+// step returns a Step whose action cannot fail.
 func step(at float64, what string, do func(*World)) Step {
 	return Step{at, what, func(_ context.Context, w *World) error { do(w); return nil }}
 }
 
-// heal makes the network good again.
+// heal returns a step that removes all network faults.
 func heal(at float64) Step { return step(at, "heal", func(w *World) { w.Heal() }) }
 
-// leads makes the leader the victim.
+// pickLeader makes the leader the victim.
 func leads(ctx context.Context, w *World) (err error) {
 	w.Victim, err = w.Leader(ctx)
 	return err
 }
 
-// follows makes a node the victim that does not lead.
+// pickFollower makes a follower the victim.
 func follows(ctx context.Context, w *World) error {
 	leader, err := w.Leader(ctx)
 	if err == nil {
@@ -52,12 +52,12 @@ func follows(ctx context.Context, w *World) error {
 	return err
 }
 
-// picks makes the node with an index the victim.
+// pickNode makes node i the victim.
 func picks(i int) func(context.Context, *World) error {
 	return func(_ context.Context, w *World) error { w.Victim = w.Nodes[i]; return nil }
 }
 
-// clean is wanted where all living nodes hear each other.
+// clean allows no anomalies, and limits all first notification delays to first.
 func clean(first float64) Want { return Want{First: within(first)} }
 
 func healthy() []Scenario {
@@ -70,18 +70,18 @@ func healthy() []Scenario {
 	}
 }
 
-// kill kills the victim at a time.
+// kill returns a step that kills the victim.
 func kill(at float64) Step {
 	return Step{at, "kill", func(_ context.Context, w *World) error { return w.Victim.Kill() }}
 }
 
-// restart starts the victim again.
+// restart returns a step that starts the victim again.
 func restart(at float64) Step {
 	return Step{at, "start again", func(_ context.Context, w *World) error { return w.Victim.Start() }}
 }
 
 func deaths() []Scenario {
-	// Groups begin around the moment of death, and after it.
+	// Groups begin shortly before and after the kill.
 	killed := func(name string, pick func(context.Context, *World) error, first float64) Scenario {
 		return Scenario{Name: name, Plan: Plan{From: breaks, To: mended, Shift: -1.5}, Settle: pick, Steps: []Step{kill(breaks), restart(mended)}, Want: clean(usual + first)}
 	}
@@ -103,20 +103,20 @@ func deaths() []Scenario {
 	}
 }
 
-// killedHolding kills a node while it tells a group the first time.
+// killedHolding kills a node in the middle of a notification.
 func killedHolding() Scenario {
 	return Scenario{
 		Name: "node killed holding the claim", Plan: long,
 		Steps: []Step{
-			step(breaks, "the next sender dies before it is answered", func(w *World) { w.strike((*Node).Kill, 5*time.Second) }),
+			step(breaks, "the next sender is killed before the response", func(w *World) { w.strike((*Node).Kill, 5*time.Second) }),
 			restart(mended),
 		},
 		Want: clean(usual + 12),
 	}
 }
 
-// strike makes the sender of the next message the victim and does something to
-// it before the message is answered, which takes a while longer.
+// onNextSend makes the sender of the next notification the victim, calls do on it, and then delays
+// the response.
 func (w *World) strike(do func(*Node) error, answer time.Duration) {
 	struck := false
 	w.Sink.Respond(func(_ int, m *testkit.Message) testkit.SinkResponse {
@@ -129,7 +129,7 @@ func (w *World) strike(do func(*Node) error, answer time.Duration) {
 				struck, w.Victim = true, n
 				w.Note("%s sends %s", n.Name, a.Group)
 				if err := do(n); err != nil {
-					w.Note("strike: %v", err)
+					w.Note("inject fault: %v", err)
 				}
 				return testkit.SinkResponse{Delay: answer}
 			}
@@ -138,7 +138,7 @@ func (w *World) strike(do func(*Node) error, answer time.Duration) {
 	})
 }
 
-// rolling restarts one node after the other.
+// rollingRestart restarts the nodes one by one.
 func rolling() Scenario {
 	s := Scenario{Name: "rolling restart", Plan: long, Want: clean(usual + 1.5)}
 	for i := range nodes {
@@ -153,18 +153,18 @@ func rolling() Scenario {
 	return s
 }
 
-// cut is a step that makes the links of the victim like l.
+// cut returns a step that sets the links between the victim and the other nodes to l.
 func cut(at float64, l Link) Step {
 	return step(at, "cut", func(w *World) { w.Isolate(w.Victim, l) })
 }
 
-// apart is a step that cuts all nodes off from one another.
+// isolateAll returns a step that cuts all nodes off from one another.
 func apart(at float64) Step {
 	return step(at, "every node alone", func(w *World) { w.Mesh(Link{Cut: true}) })
 }
 
 func cuts() []Scenario {
-	// The majority tells as ever; the island may tell each state once more.
+	// The majority notifies as usual, and the minority may repeat each state once.
 	island := func(first float64) Want {
 		return Want{PerState: 1, SameID: true, QuietFrom: mended + 1, First: within(usual + first)}
 	}
@@ -185,7 +185,7 @@ func cuts() []Scenario {
 	}
 }
 
-// flapping cuts a node off and heals, over and over.
+// flapping repeatedly cuts the leader off and heals the partition.
 func flapping() Scenario {
 	s := Scenario{Name: "flapping: leader cut 6 s in every 10", Plan: Plan{From: breaks, To: breaks + 50}, Settle: leads, Want: clean(20)}
 	for at := breaks; at < breaks+50; at += 10 {
@@ -195,12 +195,12 @@ func flapping() Scenario {
 }
 
 func losses() []Scenario {
-	deaf := step(breaks, "the victim hears nobody", func(w *World) {
+	deaf := step(breaks, "drop traffic to the victim", func(w *World) {
 		for _, o := range w.Others(w.Victim) {
 			w.Set(o.Last, w.Victim.Last, Link{Cut: true})
 		}
 	})
-	// A one-way loss cuts what needs answers both ways.
+	// A one-way loss breaks every protocol that needs responses.
 	oneWay := Want{PerState: 1, SameID: true, QuietFrom: mended + 1, First: within(usual + 3)}
 	mesh := func(name string, l Link, want Want) Scenario {
 		return Scenario{Name: name, Plan: long, Steps: []Step{step(breaks, name, func(w *World) { w.Mesh(l) }), heal(mended)}, Want: want}
@@ -215,7 +215,7 @@ func losses() []Scenario {
 }
 
 func reach() []Scenario {
-	// Which node the sources reach is settled before the story begins.
+	// Restrict the sources to one node before the workload starts.
 	only := func(pick func(context.Context, *World) error) func(context.Context, *World) error {
 		return func(ctx context.Context, w *World) error {
 			if err := pick(ctx, w); err != nil {
@@ -238,8 +238,9 @@ func reach() []Scenario {
 			}
 			return nil
 		}},
-		// The sources try again every ten seconds, and TCP seven seconds after that. So what
-		// arrives first after the heal says that an alert fires which has resolved since.
+		// The sources retry every ten seconds, and TCP retransmits seven seconds later. So the
+		// first request to arrive after the heal is stale: it shows an alert as firing that has
+		// since resolved.
 		{Name: "sources cut from one node for a minute", Plan: Plan{From: breaks, To: breaks + 60}, Settle: leads, Want: clean(usual + 0.5), Steps: []Step{
 			step(breaks, "sources cut", func(w *World) { w.Reach(w.Victim, Link{Cut: true}) }), heal(breaks + 56),
 		}},
@@ -247,11 +248,11 @@ func reach() []Scenario {
 }
 
 func receivers() []Scenario {
-	// answers makes the receiver answer in a way for a time.
+	// responds makes the receiver respond with ans for length seconds.
 	answers := func(name string, length, most float64, ans testkit.SinkResponse) Scenario {
 		return Scenario{Name: name, Plan: Plan{From: breaks, To: breaks + length, Length: most}, Steps: []Step{
 			step(breaks, name, func(w *World) { w.Sink.Respond(func(int, *testkit.Message) testkit.SinkResponse { return ans }) }),
-			step(breaks+length, "the receiver is well", func(w *World) { w.Sink.Respond(nil) }),
+			step(breaks+length, "the receiver recovers", func(w *World) { w.Sink.Respond(nil) }),
 		}}
 	}
 	return []Scenario{
@@ -268,7 +269,7 @@ func pauses() []Scenario {
 	const pause = 40
 	stop := func(n *Node) error { return n.Signal(syscall.SIGSTOP) }
 	wake := Step{breaks + pause, "wake", func(_ context.Context, w *World) error { return w.Victim.Signal(syscall.SIGCONT) }}
-	// What the frozen node was about to tell has ended when it wakes.
+	// The alerts that the frozen node was about to notify resolve before it resumes.
 	ends := func(p Plan) Story {
 		s := p.Story()
 		for i := range s.Alerts {
@@ -283,15 +284,15 @@ func pauses() []Scenario {
 			{breaks, "freeze", func(_ context.Context, w *World) error { return stop(w.Victim) }}, wake,
 		}}
 	}
-	// The receiver took the message, and only the frozen sender can know: the
-	// next one says it again, under the same ID.
+	// The receiver accepted the notification, but only the frozen sender can know that. The next
+	// sender repeats it with the same ID.
 	unheard := Want{Duplicates: 1, SameID: true, First: within(usual + 12)}
 	during := Scenario{Name: "sender frozen 40 s during a send", Plan: Plan{From: breaks, To: breaks + 46}, Story: ends, Want: unheard, Steps: []Step{
-		step(breaks, "the next sender freezes before it is answered", func(w *World) { w.strike(stop, 5*time.Second) }),
+		step(breaks, "the next sender freezes before the response", func(w *World) { w.strike(stop, 5*time.Second) }),
 		{breaks + 46, "wake", func(_ context.Context, w *World) error { return w.Victim.Signal(syscall.SIGCONT) }},
 	}}
 	after := Scenario{Name: "sender frozen 40 s after a send", Plan: Plan{From: breaks, To: breaks + 46}, Story: ends, Want: unheard, Steps: []Step{
-		step(breaks, "the next sender freezes before it hears the answer", func(w *World) { w.strike(stop, 0) }),
+		step(breaks, "the next sender freezes before it reads the response", func(w *World) { w.strike(stop, 0) }),
 		{breaks + 46, "wake", func(_ context.Context, w *World) error { return w.Victim.Signal(syscall.SIGCONT) }},
 	}}
 	return []Scenario{frozen("follower frozen 40 s", follows), frozen("leader frozen 40 s", leads), frozenBefore(pause, ends), during, after}

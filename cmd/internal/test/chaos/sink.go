@@ -8,16 +8,16 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// Arrival is one request that the sink got.
+// Arrival is a request that the sink received.
 type Arrival struct {
 	Telling
-	// Code is what the sink answered; 0 if the sender went away first.
+	// Code is the status of the response, or 0 if the sender disconnected first.
 	Code int
-	// Problem says why it is not a message.
+	// Problem is set if the request is not a valid notification.
 	Problem string
 }
 
-// arrivals are all requests so far. Those before the time line have times below zero.
+// arrivals returns all requests so far. Those before the start of the workload have negative times.
 func (w *World) arrivals() []Arrival {
 	var out []Arrival
 	for _, a := range w.Sink.Arrivals() {
@@ -31,7 +31,7 @@ func (w *World) arrivals() []Arrival {
 	return out
 }
 
-// told are the requests that were answered with 2xx.
+// accepted returns the notifications that got a 2xx response.
 func (w *World) told() []Telling {
 	var out []Telling
 	for _, a := range w.arrivals() {
@@ -42,7 +42,7 @@ func (w *World) told() []Telling {
 	return out
 }
 
-// tellingOf is what a message says, without its time and ID; nil is no message.
+// parseNotification converts a webhook body, which may be nil. It does not set At and ID.
 func tellingOf(m *testkit.Message) (Telling, error) {
 	if m == nil || m.GroupLabels["alertname"] == "" || len(m.Alerts) == 0 {
 		return Telling{}, errors.New("a message without a group or without alerts")

@@ -11,25 +11,24 @@ import (
 	"time"
 )
 
-// How a Prometheus with short intervals behaves, in seconds.
+// The sources mimic a Prometheus with short intervals. Untyped times are in seconds.
 const (
-	// resend is how often it repeats an alert.
+	// resendInterval is how often an alert is posted.
 	resend = 5.0
-	// validity is how long after it was sent an alert is valid: four times the
-	// larger of evaluation interval and resend delay.
+	// validity is how long a posted alert is valid: four times the larger of the evaluation
+	// interval and the resend delay.
 	validity = 4 * resend
-	// resolvedFor is how long an end is repeated.
+	// resolvedFor is how long a resolved alert is resent.
 	resolvedFor = 900.0
-	// postLimit is how long it waits for an answer.
-	postLimit = 10 * time.Second
-	// queued is how many alerts wait for a node; the oldest are dropped.
+	postLimit   = 10 * time.Second
+	// maxQueued limits the alerts queued per target. The oldest are dropped.
 	queued = 10000
-	// together is how many alerts go into one request.
+	// batchSize limits the alerts per request.
 	together = 256
 )
 
-// Source sends alerts as Prometheus does: what fires or has ended, to every
-// node, again and again; what cannot be sent is dropped.
+// Source sends alerts like Prometheus. It repeatedly posts firing and resolved alerts to every
+// target, and drops requests that fail.
 type Source struct {
 	alerts  []AlertStory
 	zero    time.Time
@@ -37,7 +36,7 @@ type Source struct {
 	sent    []sentState
 }
 
-// sentState is what was sent last of an alert.
+// sentState is the last posted state of an alert.
 type sentState struct {
 	at           float64
 	begun, ended int
@@ -47,25 +46,25 @@ type sentState struct {
 type Post struct {
 	// At is when it was sent, in seconds from the start of the run.
 	At float64
-	// Node is who it was sent to.
+	// Node is the name of the target.
 	Node string
 	Took time.Duration
-	// Code is the answer; 0 if there was none.
+	// Code is the status of the response, or 0 if there was none.
 	Code int
 }
 
-// target is a node, or a load balancer, as a source sees it.
+// target is a node, load balancer or control that a source posts to.
 type target struct {
 	name, url string
 	client    *http.Client
-	wake      chan struct{} // has room for one: something waits
+	wake      chan struct{} // signals that the queue is not empty
 
 	mu    sync.Mutex
 	queue []postable
 	posts []Post
 }
 
-// newSource makes a source on a host. Targets are names and URLs.
+// newSource returns a source on a host. Each target is a name and a URL.
 func newSource(h *Host, alerts []AlertStory, zero time.Time, targets [][2]string) *Source {
 	s := &Source{alerts: alerts, zero: zero, sent: make([]sentState, len(alerts))}
 	for _, t := range targets {
@@ -79,7 +78,7 @@ func newSource(h *Host, alerts []AlertStory, zero time.Time, targets [][2]string
 	return s
 }
 
-// run sends until the context ends.
+// run sends alerts until ctx is done.
 func (s *Source) run(ctx context.Context) {
 	var all sync.WaitGroup
 	for _, t := range s.targets {
@@ -102,7 +101,7 @@ func (s *Source) run(ctx context.Context) {
 	}
 }
 
-// postable is an alert as it is posted.
+// postable is the API form of an alert.
 type postable struct {
 	Labels       map[string]string `json:"labels"`
 	Annotations  map[string]string `json:"annotations"`
@@ -111,7 +110,7 @@ type postable struct {
 	GeneratorURL string            `json:"generatorURL"`
 }
 
-// due is what is to be sent now.
+// due returns the alerts to send now, and marks them as sent.
 func (s *Source) due(now float64) []postable {
 	var out []postable
 	for i, a := range s.alerts {
@@ -144,7 +143,7 @@ func (s *Source) moment(at float64) time.Time {
 	return s.zero.Add(seconds(at)).Round(time.Millisecond).UTC()
 }
 
-// posts are all requests so far.
+// posts returns all requests so far, in order of time.
 func (s *Source) posts() []Post {
 	var out []Post
 	for _, t := range s.targets {
@@ -168,7 +167,7 @@ func (t *target) push(alerts []postable) {
 	}
 }
 
-// pop takes the oldest alerts, as many as go into one request.
+// pop removes the oldest batch from the queue and returns it as JSON, or nil if the queue is empty.
 func (t *target) pop() []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -178,7 +177,7 @@ func (t *target) pop() []byte {
 	}
 	body, err := json.Marshal(t.queue[:n])
 	if err != nil {
-		panic("BUG: a source's alerts encode: " + err.Error())
+		panic("BUG: encode alerts: " + err.Error())
 	}
 	t.queue = t.queue[n:]
 	return body
@@ -196,7 +195,7 @@ func (t *target) run(ctx context.Context, zero time.Time) {
 			at := time.Now()
 			code := t.post(ctx, body)
 			if ctx.Err() != nil {
-				return // the run is over, and the answer cut off by that
+				return // the end of the run canceled the request
 			}
 			t.mu.Lock()
 			t.posts = append(t.posts, Post{At: at.Sub(zero).Seconds(), Node: t.name, Took: time.Since(at), Code: code})
@@ -205,7 +204,7 @@ func (t *target) run(ctx context.Context, zero time.Time) {
 	}
 }
 
-// post sends a batch and gives the answer's code, 0 if there is none.
+// post sends a batch and returns the status code, or 0 if there is no response.
 func (t *target) post(ctx context.Context, body []byte) int {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.url, bytes.NewReader(body))
 	if err != nil {
@@ -217,7 +216,7 @@ func (t *target) post(ctx context.Context, body []byte) int {
 		return 0
 	}
 	defer res.Body.Close()
-	_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, 1<<20)) // so that the connection can be used again
+	_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, 1<<20)) // drain, so that the connection is reused
 	return res.StatusCode
 }
 

@@ -5,53 +5,53 @@ import (
 	"math"
 )
 
-// Story is what is true when, in seconds from the start of a run. Immutable.
+// Workload defines when each alert fires, in seconds from the start of a run. It is immutable.
 type Story struct {
 	Alerts []AlertStory
 	// Length is when the run ends.
 	Length float64
 }
 
-// AlertStory is the life of one alert.
+// AlertTimeline defines when one alert fires.
 type AlertStory struct {
 	Group, Instance string
-	// Source is the host whose rules know it, from 0.
+	// Source is the index of the source that posts the alert.
 	Source int
-	// Firing are the times in which it fires, in order and apart.
+	// Firing holds sorted, disjoint spans.
 	Firing []Span
-	// Optional: nobody is missed who does not hear of it.
+	// Optional is set if the alert need not be notified.
 	Optional bool
 }
 
-// Span is from one time up to, not including, another.
+// Span is the half-open interval [From, To).
 type Span struct{ From, To float64 }
 
 // forever ends the span of an alert that fires until the end of the run.
 var forever = math.Inf(1)
 
-// Plan is the frame of a standard story.
+// Plan sets the timing of a standard workload.
 type Plan struct {
-	// From and To are when something is broken.
+	// From and To delimit the fault.
 	From, To float64
-	// Length is when the run ends; zero: nearly two turns of the groups after To.
+	// Length is when the run ends. The default is nearly two group intervals after To.
 	Length float64
-	// Shift moves the groups that begin while something is broken.
+	// Shift delays the groups that begin during the fault.
 	Shift float64
 }
 
-// The groups of a standard story.
+// The numbers of groups in a standard workload.
 const (
 	steady    = 10 // fire from the start to the end
-	ending    = 10 // fire from the start, end while something is broken
-	beginning = 10 // begin while something is broken
+	ending    = 10 // fire from the start, and resolve during the fault
+	beginning = 10 // begin during the fault
 	allGroups = steady + ending + beginning
 )
 
-// turn is the group interval of the runs, in seconds.
+// groupInterval is the default group_interval, in seconds.
 const turn = 35.0
 
-// Story makes the standard story of thirty groups. A third of them have three
-// alerts, one of which comes later than the others.
+// Workload returns the standard workload of thirty groups. Every third group has two alerts, and a
+// steady one gains a third during the fault.
 func (p Plan) Story() Story {
 	s := Story{Length: p.Length}
 	if s.Length == 0 {
@@ -78,7 +78,7 @@ func (p Plan) Story() Story {
 	return s
 }
 
-// add adds a group with one alert or three.
+// add adds a group with one alert or, if three is set, two and a third that begins at late.
 func (s *Story) add(group string, source int, fires Span, three bool, late float64) {
 	one := AlertStory{Group: group, Instance: "a", Source: source, Firing: []Span{fires}}
 	s.Alerts = append(s.Alerts, one)
@@ -93,7 +93,7 @@ func (s *Story) add(group string, source int, fires Span, three bool, late float
 	}
 }
 
-// Groups is the number of groups.
+// Groups returns the number of groups.
 func (s Story) Groups() int {
 	seen := map[string]bool{}
 	for _, a := range s.Alerts {
@@ -112,8 +112,7 @@ func (a AlertStory) firing(at float64) bool {
 	return false
 }
 
-// begun is the number of times that the alert has begun to fire until at, and
-// ended how often it has ended.
+// transitions returns how often the alert has begun to fire and has resolved by a time.
 func (a AlertStory) begun(at float64) (begun, ended int) {
 	for _, f := range a.Firing {
 		if f.From <= at {

@@ -8,7 +8,7 @@ import (
 	"tocsin/cmd/internal/test/fault"
 )
 
-// breakSyncs makes the syncs of some nodes fail or take long, until restoreSyncs.
+// breakSyncs makes the syncs of some nodes fail or stall until restoreSyncs.
 func (w *World) breakSyncs(how fault.Sync, of ...*Node) error {
 	for _, n := range of {
 		f, err := fault.FailSync(n.PID(), how)
@@ -29,9 +29,9 @@ func (w *World) restoreSyncs() (err error) {
 	return err
 }
 
-// slowDisks are scenarios in which syncs succeed, but slowly. A write to the Raft log takes two syncs,
-// and a follower responds to no heartbeat meanwhile. The leader's lease lasts a second, so the limit is
-// half a second per sync on both followers.
+// slowDiskScenarios delay syncs. A write to the Raft log takes two syncs, and a follower responds
+// to no heartbeat meanwhile. The leader's lease lasts a second, so the limit is half a second per
+// sync on both followers.
 func slowDisks() []Scenario {
 	victim := func(w *World) []*Node { return []*Node{w.Victim} }
 	all := func(w *World) []*Node { return w.Nodes }

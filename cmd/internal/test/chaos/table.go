@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Table is the rows as Markdown: a line for each scenario, Alertmanager's
-// figures in brackets behind Tocsin's.
+// Table formats results as Markdown, with one line per scenario. Alertmanager's figures follow
+// Tocsin's in brackets.
 func Table(rows []Row) string {
 	var b strings.Builder
 	b.WriteString("| scenario | groups | missed | duplicates | false resolves | missed resolves | first notification, median / longest, s | POST p99, ms |\n")
@@ -32,7 +32,7 @@ func Table(rows []Row) string {
 	return b.String()
 }
 
-// writeLine writes a line of the table. Either row may be nil.
+// writeLine writes a line of the table. Either result may be nil.
 func writeLine(b *strings.Builder, name string, ours, theirs *Row) {
 	a, z := ours.cells(), theirs.cells()
 	fmt.Fprintf(b, "| %s |", name)
@@ -47,7 +47,7 @@ func writeLine(b *strings.Builder, name string, ours, theirs *Row) {
 	b.WriteByte('\n')
 }
 
-// cells are the figures of a row.
+// cells returns the figures for the table.
 func (r *Row) cells() [7]string {
 	if r == nil {
 		return [7]string{}
@@ -67,13 +67,13 @@ func (r *Row) cells() [7]string {
 	}
 }
 
-// String is the row in one line, for a log.
+// String formats the result as one log line.
 func (r Row) String() string {
 	c := r.cells()
 	s := fmt.Sprintf("%-12s %s: groups %s, missed %s, duplicates %s, false resolves %s, missed resolves %s, first %s s, POST p99 %s ms",
 		r.System, r.Scenario, c[0], c[1], c[2], c[3], c[4], c[5], c[6])
 	if len(r.Wrong) > 0 && r.System == Tocsin {
-		s += "; NOT as wanted: " + strings.Join(r.Wrong, "; ")
+		s += "; FAILED: " + strings.Join(r.Wrong, "; ")
 	}
 	return s
 }

@@ -9,7 +9,7 @@ import (
 	"tocsin/cmd/internal/test/chaos"
 )
 
-// TestTable checks that both systems stand in one line, ours first.
+// Both systems share a line, with Tocsin first.
 func TestTable(t *testing.T) {
 	t.Parallel()
 	one := chaos.Verdict{Groups: 30, SameID: 1, Duplicates: make([]chaos.Mistake, 2)}
@@ -29,8 +29,7 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestRecord checks that a later run replaces an earlier one of its own kind
-// only.
+// A result replaces only an earlier one of the same scenario and system.
 func TestRecord(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "rows.json")

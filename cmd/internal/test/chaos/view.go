@@ -9,16 +9,16 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// view is what a node says of its cluster.
+// view is a node's view of its cluster.
 type view struct {
-	// name is the node's own name in the cluster, leader that of the node that
-	// acts first: Raft's leader, or the first by name in Alertmanager's order.
+	// name is the node's own name in the cluster. leader is the Raft leader or, for Alertmanager,
+	// the first peer by name.
 	name, leader string
-	// whole: it sees three members, and is ready for work.
+	// formed is set if the node sees all three members and is ready.
 	whole bool
 }
 
-// view asks the node.
+// view fetches the node's status.
 func (n *Node) view(ctx context.Context) (view, error) {
 	if n.sys.Name == Tocsin {
 		return n.tocsinView(ctx)
@@ -60,7 +60,7 @@ func (n *Node) alertmanagerView(ctx context.Context) (view, error) {
 	return v, nil
 }
 
-// awaitWhole waits until all nodes are members of one cluster of three.
+// awaitFormed waits until all nodes are members of one cluster.
 func (w *World) awaitWhole(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -76,13 +76,13 @@ func (w *World) awaitWhole(ctx context.Context, limit time.Duration) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("of %d nodes %d are in a whole cluster after %v", nodes, whole, limit)
+			return fmt.Errorf("of %d nodes, %d see the full cluster after %v", nodes, whole, limit)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
 
-// Leader is the node that leads, as most living nodes see it.
+// Leader returns the leader according to a majority of the responding nodes.
 func (w *World) Leader(ctx context.Context) (*Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -101,7 +101,7 @@ func (w *World) Leader(ctx context.Context) (*Node, error) {
 	return nil, fmt.Errorf("no leader that most nodes agree on: %v", votes)
 }
 
-// Others are the nodes but n.
+// Others returns all nodes except n.
 func (w *World) Others(n *Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(w.Nodes), func(o *Node) bool { return o == n })
 }

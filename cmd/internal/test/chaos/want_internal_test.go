@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestWant shows each thing that may be wrong with a run, and what is allowed.
+// TestWant covers each kind of violation and its allowed counterpart.
 func TestWant(t *testing.T) {
 	t.Parallel()
 	one := []Mistake{{At: 50}}
@@ -22,7 +22,7 @@ func TestWant(t *testing.T) {
 		{"nothing", Want{}, Verdict{}, nil, 0},
 		{"missed", Want{}, Verdict{Missed: one}, nil, 1},
 		{"false resolve", Want{}, Verdict{FalseResolves: one}, nil, 1},
-		{"never told", Want{}, Verdict{Unresolved: one}, nil, 1},
+		{"missed resolve", Want{}, Verdict{Unresolved: one}, nil, 1},
 		{"duplicate", Want{}, Verdict{Duplicates: one, PerState: 1}, nil, 1},
 		{"allowed duplicate", Want{Duplicates: 1}, Verdict{Duplicates: one, PerState: 1}, nil, 0},
 		{"allowed once a state", Want{PerState: 1}, Verdict{Duplicates: one, PerState: 1}, nil, 0},
@@ -49,8 +49,7 @@ func TestWant(t *testing.T) {
 	}
 }
 
-// TestLateOnABusyMachine allows a first telling what the machine costs while the group
-// waits for it, and no more.
+// A first notification may be late by the allowance for the time that it was pending, and no more.
 func TestLateOnABusyMachine(t *testing.T) {
 	t.Parallel()
 	want := Want{First: within(2.5)}

@@ -8,13 +8,12 @@ import (
 	"time"
 )
 
-// Wire joins hosts like an Ethernet switch, in user space: each host's interface
-// is a TAP device whose other end is held here. The kernel's TCP stands on both
-// sides, so that retransmission and half-open connections are real. Safe for
-// concurrent use.
+// Switch is an Ethernet switch in user space. Each host's interface is a TAP device whose other end
+// the Switch holds. The kernel's TCP runs on both sides, so retransmissions and half-open
+// connections are real. A Switch is safe for concurrent use.
 //
-// Hosts are known by the last byte of their hardware address, which is that of
-// their IP address. Nothing is learned, and nothing is broadcast.
+// Hosts are identified by the last byte of their MAC address, which is also that of their IP
+// address. There is no address learning and no broadcast.
 type Wire struct {
 	mu    sync.RWMutex
 	ports map[byte]*os.File
@@ -22,19 +21,19 @@ type Wire struct {
 	watch func(from, to byte, frame []byte)
 
 	readers sync.WaitGroup
-	late    atomic.Int64 // packets under way on slow links
+	late    atomic.Int64 // packets in flight on slow links
 }
 
 type pair struct{ from, to byte }
 
-// maxLate bounds how many packets are under way on slow links; more are lost.
+// maxDelayed limits the packets in flight on slow links. Further packets are dropped.
 const maxLate = 1 << 14
 
 func newWire() *Wire {
 	return &Wire{ports: map[byte]*os.File{}, links: map[pair]Link{}}
 }
 
-// plug joins a host. The wire owns tap from then on.
+// plug connects a host. The switch takes ownership of tap.
 func (w *Wire) plug(host byte, tap *os.File) {
 	w.mu.Lock()
 	w.ports[host] = tap
@@ -42,27 +41,27 @@ func (w *Wire) plug(host byte, tap *os.File) {
 	w.readers.Go(func() { w.read(host, tap) })
 }
 
-// Set makes one direction like l.
+// Set configures one direction of a link.
 func (w *Wire) Set(from, to byte, l Link) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.links[pair{from, to}] = l
 }
 
-// Both makes both directions between two hosts like l.
+// SetBoth configures both directions of a link.
 func (w *Wire) Both(a, b byte, l Link) {
 	w.Set(a, b, l)
 	w.Set(b, a, l)
 }
 
-// Watch makes f see every frame before it is passed on; f must be quick.
+// Watch calls f for every frame before it is forwarded. f must be fast.
 func (w *Wire) Watch(f func(from, to byte, frame []byte)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.watch = f
 }
 
-// Heal makes all links good.
+// Heal removes all link faults.
 func (w *Wire) Heal() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -94,7 +93,7 @@ func (w *Wire) read(from byte, tap *os.File) {
 	}
 }
 
-// pass sends a frame to where it goes, if the link lets it.
+// forward delivers a frame, subject to the faults of its link.
 func (w *Wire) pass(from, to byte, frame []byte) {
 	w.mu.RLock()
 	watch := w.watch
@@ -109,7 +108,7 @@ func (w *Wire) pass(from, to byte, frame []byte) {
 	case out == nil || l.Cut || classify(frame)&l.Block != 0:
 	case l.Loss > 0 && rand.Float64() < l.Loss:
 	case l.Delay == 0:
-		_, _ = out.Write(frame) // an interface that takes it no more has lost it
+		_, _ = out.Write(frame) // a failed write is a lost packet
 	case w.late.Add(1) > maxLate:
 		w.late.Add(-1)
 	default:

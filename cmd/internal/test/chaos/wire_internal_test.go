@@ -10,8 +10,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestWire checks each kind of link on real connections between two hosts: a
-// fault that does nothing would make every scenario pass.
+// TestSwitch checks each link fault on real connections. A fault with no effect would make every
+// scenario pass.
 func TestWire(t *testing.T) {
 	w, a, b := twoHosts(t)
 	cases := []struct {
@@ -48,7 +48,7 @@ func TestWire(t *testing.T) {
 	}
 }
 
-// twoHosts makes hosts, of which the second takes connections.
+// twoHosts creates two hosts. The second accepts connections.
 func twoHosts(t *testing.T) (*Wire, *Host, *Host) {
 	t.Helper()
 	testkit.NeedRoot(t)
@@ -83,7 +83,7 @@ func twoHosts(t *testing.T) (*Wire, *Host, *Host) {
 	return w, hosts[0], hosts[1]
 }
 
-// patience is how long to wait for what should arrive, or should not.
+// waitTime returns how long to wait for traffic that is, or is not, expected.
 func patience(expected bool) time.Duration {
 	if expected {
 		return 10 * time.Second
@@ -91,7 +91,7 @@ func patience(expected bool) time.Duration {
 	return 400 * time.Millisecond
 }
 
-// connects tries to connect, for a short time unless that should work.
+// connects reports whether a connection succeeds, and how long it took.
 func connects(t *testing.T, from, to *Host, port int, expected bool) (time.Duration, bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience(expected))
@@ -105,7 +105,7 @@ func connects(t *testing.T, from, to *Host, port int, expected bool) (time.Durat
 	return time.Since(start), true
 }
 
-// datagram sends one to the port between nodes and reports whether it arrives.
+// datagram sends a datagram to the cluster port and reports whether it arrives.
 func datagram(t *testing.T, from, to *Host, expected bool) bool {
 	t.Helper()
 	var in, out *net.UDPConn

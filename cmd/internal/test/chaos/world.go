@@ -14,7 +14,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// The last bytes of the hosts' addresses. The nodes are 1, 2 and 3.
+// Host counts, and the last bytes of the hosts' addresses. The nodes are 1, 2 and 3.
 const (
 	nodes        = 3
 	sources      = 2
@@ -25,7 +25,7 @@ const (
 	sinkPort = 8080
 )
 
-// World is one run's network, with all that lives on it.
+// Testbed holds the network, hosts and processes of one run.
 type World struct {
 	Sys   System
 	Story Story
@@ -33,17 +33,17 @@ type World struct {
 	Nodes   []*Node
 	Sources []*Source
 	Sink    *testkit.Sink
-	// Victim is the node that the scenario's faults are about, once it has one.
+	// Victim is the target of the scenario's faults, once it has been picked.
 	Victim *Node
 
 	hosts    map[byte]*Host
 	balancer *balancer
 	control  *control
-	pace     pace // of the run, once it is over
+	pace     pace // read only after the run
 	zero     time.Time
 	timing   Timing
-	disk     *fault.Disk        // of the first node, if it has one of its own
-	syncs    []*fault.SyncFault // those that are in effect
+	disk     *fault.Disk        // the first node's dedicated disk, or nil
+	syncs    []*fault.SyncFault // faults in effect
 	clocks   map[*Node]*fault.Clock
 	trapped  atomic.Bool
 
@@ -51,11 +51,11 @@ type World struct {
 	events []string
 }
 
-// Timing are the times of the route, in seconds.
+// Timing holds group_wait and group_interval, in seconds.
 type Timing struct{ Wait, Interval float64 }
 
-// newWorld makes the hosts and prepares the nodes. Prefix makes the names of the
-// namespaces unique; dir and logs are folders.
+// newTestbed creates the hosts and prepares the nodes. prefix makes the namespace names unique. The
+// caller must call close, even after an error.
 func newWorld(ctx context.Context, sys System, prefix, dir, logs string) (*World, error) {
 	w := &World{Sys: sys, Wire: newWire(), hosts: map[byte]*Host{}, clocks: map[*Node]*fault.Clock{}, timing: Timing{Wait: 2, Interval: turn}}
 	names := map[byte]string{1: "n1", 2: "n2", 3: "n3", sourceHost: "s1", sourceHost + 1: "s2", sinkHost: "sink", balancerHost: "lb"}
@@ -86,10 +86,10 @@ func newWorld(ctx context.Context, sys System, prefix, dir, logs string) (*World
 	return w, nil
 }
 
-// close ends all processes and takes the network away.
+// close kills all processes and removes the network.
 func (w *World) close() {
 	if w.disk != nil {
-		_ = w.disk.Thaw() // nothing on it ends before; Close says what is wrong
+		_ = w.disk.Thaw() // processes on a frozen disk cannot exit; Close reports errors
 	}
 	_ = w.restoreSyncs() // the faults end with the processes anyway
 	for _, n := range w.Nodes {
@@ -115,7 +115,7 @@ func (w *World) close() {
 	}
 }
 
-// Now is the time of the run in seconds; below zero before it starts.
+// Now returns the time of the run in seconds, or -1 before the workload starts.
 func (w *World) Now() float64 {
 	if w.zero.IsZero() {
 		return -1
@@ -123,14 +123,14 @@ func (w *World) Now() float64 {
 	return time.Since(w.zero).Seconds()
 }
 
-// Note keeps a line about what happened.
+// Logf records an event for the report.
 func (w *World) Note(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.events = append(w.events, fmt.Sprintf("%s %7.2f ", time.Now().Format("15:04:05.000"), w.Now())+fmt.Sprintf(format, args...))
 }
 
-// configText is the nodes' configuration: every path has a receiver on the sink.
+// configText returns the nodes' configuration.
 func (w *World) configText() string {
 	return fmt.Sprintf(`route:
   receiver: hook
@@ -145,7 +145,7 @@ receivers:
 `, w.timing.Wait, w.timing.Interval, addr(sinkHost), sinkPort)
 }
 
-// launch starts the nodes and waits until they are one cluster.
+// launch starts the nodes and waits until they form a cluster.
 func (w *World) launch(ctx context.Context) error {
 	for _, n := range w.Nodes {
 		if err := os.WriteFile(n.Config(), []byte(w.configText()), 0o600); err != nil {
@@ -158,7 +158,7 @@ func (w *World) launch(ctx context.Context) error {
 	return w.awaitWhole(ctx, 90*time.Second)
 }
 
-// Each does something to several nodes at once.
+// Each calls do concurrently for each node.
 func Each(list []*Node, do func(*Node) error) error {
 	errs := make([]error, len(list))
 	var all sync.WaitGroup
@@ -169,21 +169,21 @@ func Each(list []*Node, do func(*Node) error) error {
 	return errors.Join(errs...)
 }
 
-// Isolate makes all links between one node and the others like l, both ways.
+// Isolate sets the links between n and all other nodes to l, in both directions.
 func (w *World) Isolate(n *Node, l Link) {
 	for _, o := range w.Others(n) {
 		w.Both(n.Last, o.Last, l)
 	}
 }
 
-// Mesh makes all links between nodes like l.
+// Mesh sets all links between nodes to l.
 func (w *World) Mesh(l Link) {
 	for _, n := range w.Nodes {
 		w.Isolate(n, l)
 	}
 }
 
-// Reach makes the links between all sources and a node like l.
+// SetSourceLinks sets the links between all sources and n to l.
 func (w *World) Reach(n *Node, l Link) {
 	for i := range byte(sources) {
 		w.Both(sourceHost+i, n.Last, l)
