@@ -32,14 +32,14 @@ func growth(ctx context.Context, s setup, out io.Writer) error {
 	t := newTable(out, "alerts", "silences", "routes", "inhibition rules", "first POST, CPU-µs per alert", "refresh", "GET", "GET after one more silence")
 	for _, z := range sizes {
 		s.routes, s.rules = z.routes, z.rules
-		if err := s.run(ctx, func(r *rig) { t.line(z.measure(r)...) }); err != nil {
+		if err := s.run(ctx, func(r *testbed) { t.line(z.measure(r)...) }); err != nil {
 			return fmt.Errorf("measure %+v: %w", z, err)
 		}
 	}
 	return t.Flush()
 }
 
-func (z size) measure(r *rig) []any {
+func (z size) measure(r *testbed) []any {
 	url := r.node().URL + silencesPath
 	r.check(r.client.PostAll(r.ctx, url, func(yield func([]byte) bool) {
 		for i := 0; i < z.silences && yield(load.Silence(i)); i++ {

@@ -59,7 +59,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 	}
 	fmt.Fprintf(out, "%s, %s, %d cores\n", time.Now().Format(time.DateOnly), runtime.GOARCH, runtime.NumCPU())
 	if p.long > 0 {
-		return long(ctx, p.setup, p.long, out)
+		return soak(ctx, p.setup, p.long, out)
 	}
 	t := newTable(out, "work", p.other.Name, p.program.Name, "ratio", "goal", "reached")
 	for _, m := range measurements {
@@ -79,7 +79,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 // compare measures the programs in turns, and adds the rows to t.
 func (p *plan) compare(ctx context.Context, m measurement, t table, log io.Writer) error {
 	programs := []server.Program{p.program, p.other}
-	if m.alone || p.other.Path == "" {
+	if m.tocsinOnly || p.other.Path == "" {
 		programs = programs[:1]
 	}
 	values := make([][2][]float64, len(m.rows))
@@ -87,7 +87,7 @@ func (p *plan) compare(ctx context.Context, m measurement, t table, log io.Write
 		s, which := p.setup, turn%len(programs)
 		s.program, s.nodes = programs[which], m.nodes
 		var got []float64
-		if err := s.run(ctx, func(r *rig) { got = m.measure(r) }); err != nil {
+		if err := s.run(ctx, func(r *testbed) { got = m.measure(r) }); err != nil {
 			return fmt.Errorf("measure %s of %s: %w", m.name, s.program.Name, err)
 		}
 		fmt.Fprintf(log, "%s, %s: %.2f\n", m.name, s.program.Name, got)
@@ -114,12 +114,12 @@ func parse(args []string, log io.Writer) (plan, error) {
 		names = append(names, m.name)
 	}
 	names = append(names, "growth")
-	debians, _ := exec.LookPath("prometheus-alertmanager") // empty if it is not installed
+	installed, _ := exec.LookPath("prometheus-alertmanager") // empty if it is not installed
 	p := plan{setup: setup{routes: 50, rules: 1}}
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.SetOutput(log)
 	bin := fs.String("bin", "bin/tocsin", "the Tocsin binary")
-	am := fs.String("alertmanager", debians, "the Alertmanager binary; empty for none")
+	am := fs.String("alertmanager", installed, "the Alertmanager binary; empty for none")
 	base := fs.String("base", "", "another Tocsin binary, to compare with instead of Alertmanager")
 	rows := fs.String("rows", strings.Join(names, ","), "what to measure")
 	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure each row")

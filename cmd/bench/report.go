@@ -35,9 +35,9 @@ func (t table) line(cells ...any) {
 // and theirs the other program's, if any.
 func (r row) cells(ours, theirs []float64) (cells []any, missed bool) {
 	var other, ratio, goal, reached any = "–", "–", "", ""
-	value := middle(ours)
+	value := median(ours)
 	if len(theirs) > 0 {
-		other = middle(theirs)
+		other = median(theirs)
 	}
 	if base, ok := other.(float64); ok && base > 0 {
 		ratio = value / base

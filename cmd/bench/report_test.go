@@ -39,7 +39,7 @@ func TestSawtoothIsFlatAndGrowthIsNot(t *testing.T) {
 	for i := range 30 {
 		saw.samples, ramp.samples = append(saw.samples, float64(2+i%7)), append(ramp.samples, float64(i))
 	}
-	if err := judge([]*gauge{saw, ramp}, io.Discard); fmt.Sprint(err) != "not flat: ramp" {
+	if err := checkFlat([]*gauge{saw, ramp}, io.Discard); fmt.Sprint(err) != "not flat: ramp" {
 		t.Errorf("verdict: %v", err)
 	}
 }

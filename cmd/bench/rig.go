@@ -52,7 +52,7 @@ route:
   group_interval: 1m
   routes:
   - {matchers: [alertname="Page"], receiver: pager, group_by: [id], group_wait: 0s}
-`, sink, sink+load.PagePath, wait)
+`, sink, sink+load.ProbePath, wait)
 	for i := s.routes - 1; i >= 0; i-- {
 		fmt.Fprintf(&b, "  - matchers: [namespace=\"team-%02d\"]\n", i)
 	}
@@ -65,19 +65,19 @@ route:
 
 // testbed holds running servers, a client and a receiver. The first error cancels its context,
 // after which every step returns at once, so measurements need no error handling.
-type rig struct {
+type testbed struct {
 	ctx     context.Context
 	fail    context.CancelCauseFunc
 	cluster *server.Cluster
 	client  *load.Client
 	sink    *load.Sink
 	// probed counts the alerts of load.Probes posted so far.
-	paged int
+	probed int
 }
 
 // run starts the servers, warms them up, calls measure, and stops them.
-func (s setup) run(ctx context.Context, measure func(*rig)) (err error) {
-	r := &rig{client: load.NewClient(connections), sink: load.NewSink()}
+func (s setup) run(ctx context.Context, measure func(*testbed)) (err error) {
+	r := &testbed{client: load.NewClient(connections), sink: load.NewSink()}
 	defer r.sink.Close()
 	if r.cluster, err = s.start(ctx, s.config(r.sink.URL)); err != nil {
 		return err
@@ -86,7 +86,7 @@ func (s setup) run(ctx context.Context, measure func(*rig)) (err error) {
 	defer r.client.Close()
 	r.ctx, r.fail = context.WithCancelCause(ctx)
 	defer r.fail(nil)
-	r.page(1)
+	r.probe(1)
 	r.get(alertsPath, 1, 1)
 	r.get(groupsPath, 1, 1)
 	measure(r)
@@ -101,16 +101,16 @@ func (s setup) start(ctx context.Context, config string) (*server.Cluster, error
 	return &server.Cluster{Nodes: []*server.Server{one}}, err
 }
 
-func (r *rig) check(err error) {
+func (r *testbed) check(err error) {
 	if err != nil {
 		r.fail(err)
 	}
 }
 
-func (r *rig) node() *server.Server { return r.cluster.Nodes[0] }
+func (r *testbed) node() *server.Server { return r.cluster.Nodes[0] }
 
 // post sends the alerts to all nodes concurrently, as Prometheus does. They end at now plus ends.
-func (r *rig) post(a load.Alerts, ends time.Duration) {
+func (r *testbed) post(a load.Alerts, ends time.Duration) {
 	var wg sync.WaitGroup
 	for _, n := range r.cluster.Nodes {
 		wg.Go(func() { r.check(r.client.PostAll(r.ctx, n.URL+alertsPath, a.Ending(ends))) })
@@ -119,21 +119,21 @@ func (r *rig) post(a load.Alerts, ends time.Duration) {
 }
 
 // probe posts n alerts with a group each, and returns the time until the last one is notified.
-func (r *rig) page(n int) time.Duration {
-	pages := load.Pages(r.paged, n)
-	r.paged += n
+func (r *testbed) probe(n int) time.Duration {
+	probes := load.Probes(r.probed, n)
+	r.probed += n
 	began := time.Now()
-	r.post(pages, time.Minute) // let them resolve, or their groups would pile up in a long run
-	last, err := r.sink.Await(r.ctx, r.paged)
+	r.post(probes, time.Minute) // let them resolve, or their groups would pile up in a long run
+	last, err := r.sink.Await(r.ctx, r.probed)
 	r.check(err)
 	return last.Sub(began)
 }
 
 // get returns the median time of a listing, in milliseconds. The response must be large enough to
 // hold the given number of alerts.
-func (r *rig) get(path string, times, alerts int) float64 {
+func (r *testbed) get(path string, times, alerts int) float64 {
 	const leastBytes = 300
-	return median(times, func(int) time.Duration {
+	return medianMillis(times, func(int) time.Duration {
 		began := time.Now()
 		size, err := r.client.Get(r.ctx, r.node().URL+path)
 		if r.check(err); size < int64(alerts)*leastBytes {
@@ -144,7 +144,7 @@ func (r *rig) get(path string, times, alerts int) float64 {
 }
 
 // cpu returns the CPU seconds that all nodes use during work.
-func (r *rig) cpu(work func()) float64 {
+func (r *testbed) cpu(work func()) float64 {
 	before, err := r.cluster.CPU()
 	r.check(err)
 	work()
@@ -154,14 +154,14 @@ func (r *rig) cpu(work func()) float64 {
 }
 
 // resident returns the first node's resident memory, in bytes.
-func (r *rig) resident() float64 {
+func (r *testbed) resident() float64 {
 	n, err := r.node().Resident()
 	r.check(err)
 	return float64(n)
 }
 
 // pause sleeps for d. It returns false if the measurement has failed.
-func (r *rig) pause(d time.Duration) bool {
+func (r *testbed) pause(d time.Duration) bool {
 	select {
 	case <-time.After(d):
 	case <-r.ctx.Done():

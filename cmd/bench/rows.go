@@ -30,9 +30,9 @@ type measurement struct {
 	name  string
 	nodes int
 	// tocsinOnly is set if Alertmanager would need many gigabytes and minutes.
-	alone bool
+	tocsinOnly bool
 	// measure returns a value for each row.
-	measure func(*rig) []float64
+	measure func(*testbed) []float64
 	rows    []row
 }
 
@@ -56,8 +56,8 @@ var measurements = []measurement{
 	{name: "burst3", nodes: 3, measure: burst, rows: burstRows("three nodes", 0)},
 	{name: "single", measure: single, rows: []row{{"one alert to its webhook, p50, ms", 2}}},
 	{name: "silence", measure: silence, rows: []row{{"making a silence, p50, ms", 3}}},
-	{name: "silences", alone: true, measure: silenceChanges, rows: []row{{changeCost, 0}, {listingAfterChanges, 0}}},
-	{name: "million", alone: true, measure: million, rows: []row{
+	{name: "silences", tocsinOnly: true, measure: silenceChanges, rows: []row{{changeCost, 0}, {listingAfterChanges, 0}}},
+	{name: "million", tocsinOnly: true, measure: million, rows: []row{
 		{"1,000,000 alerts: resident, GiB", 0},
 		{"… refresh, CPU-s per 100k", 0},
 		{"… slowest notification meanwhile, ms", 0},
@@ -66,13 +66,13 @@ var measurements = []measurement{
 
 const (
 	// defaultAlerts is the number of alerts unless a row states another.
-	usual = 50_000
+	defaultAlerts = 50_000
 	// settleDelay allows for work that a server does after its last response.
-	settle = 3 * time.Second
+	settleDelay = 3 * time.Second
 )
 
 // cost posts the alerts rounds times, and returns the CPU seconds per 100,000 alerts.
-func (r *rig) cost(a load.Alerts, rounds int) float64 {
+func (r *testbed) cost(a load.Alerts, rounds int) float64 {
 	return r.cpu(func() {
 		for range rounds {
 			r.post(a, load.Lifetime)
@@ -80,40 +80,40 @@ func (r *rig) cost(a load.Alerts, rounds int) float64 {
 	}) * 100_000 / float64(rounds*a.Len)
 }
 
-func posts(r *rig) []float64 {
-	pods, empty := load.Pods(0, usual, time.Now()), r.resident()
+func posts(r *testbed) []float64 {
+	pods, empty := load.Pods(0, defaultAlerts, time.Now()), r.resident()
 	first := r.cost(pods, 1)
-	after := r.cpu(func() { r.pause(settle) }) * 100_000 / usual
+	after := r.cpu(func() { r.pause(settleDelay) }) * 100_000 / defaultAlerts
 	refresh := r.cost(pods, 10)
-	return []float64{first, first + after, refresh, (r.resident() - empty) / 1024 / usual}
+	return []float64{first, first + after, refresh, (r.resident() - empty) / 1024 / defaultAlerts}
 }
 
-func gets(r *rig) []float64 {
-	r.post(load.Pods(0, usual, time.Now()), load.Lifetime)
-	r.pause(settle)
-	return []float64{r.get(alertsPath, 5, usual), r.get(groupsPath, 5, usual), r.get(filterPath, 21, usual/50)}
+func gets(r *testbed) []float64 {
+	r.post(load.Pods(0, defaultAlerts, time.Now()), load.Lifetime)
+	r.pause(settleDelay)
+	return []float64{r.get(alertsPath, 5, defaultAlerts), r.get(groupsPath, 5, defaultAlerts), r.get(filterPath, 21, defaultAlerts/50)}
 }
 
 // burst includes the CPU time of the second after the last webhook, in which deliveries settle.
-func burst(r *rig) []float64 {
-	r.pause(settle)
+func burst(r *testbed) []float64 {
+	r.pause(settleDelay)
 	var took time.Duration
 	cpu := r.cpu(func() {
-		took = r.page(5000)
+		took = r.probe(5000)
 		r.pause(time.Second)
 	})
 	return []float64{took.Seconds(), cpu, float64(r.sink.Repeats())}
 }
 
-func single(r *rig) []float64 {
-	return []float64{median(201, func(int) time.Duration {
+func single(r *testbed) []float64 {
+	return []float64{medianMillis(201, func(int) time.Duration {
 		r.pause(10 * time.Millisecond)
-		return r.page(1)
+		return r.probe(1)
 	})}
 }
 
-func silence(r *rig) []float64 {
-	return []float64{median(201, func(i int) time.Duration {
+func silence(r *testbed) []float64 {
+	return []float64{medianMillis(201, func(i int) time.Duration {
 		body, began := load.Silence(i), time.Now()
 		r.check(r.client.Post(r.ctx, r.node().URL+silencesPath, body))
 		return time.Since(began)
@@ -122,10 +122,10 @@ func silence(r *rig) []float64 {
 
 // silenceChanges adds silences to 30,000 existing ones. The groups have not flushed unless -notify
 // is set.
-func silenceChanges(r *rig) []float64 {
+func silenceChanges(r *testbed) []float64 {
 	const silences, changes, writers, rounds = 30_000, 200, 16, 5
 	add := func(c *load.Client, i int) { r.check(c.Post(r.ctx, r.node().URL+silencesPath, load.Silence(i))) }
-	r.post(load.Pods(0, usual, time.Now()), time.Hour)
+	r.post(load.Pods(0, defaultAlerts, time.Now()), time.Hour)
 	many := load.NewClient(writers)
 	defer many.Close()
 	var wg sync.WaitGroup
@@ -137,8 +137,8 @@ func silenceChanges(r *rig) []float64 {
 		})
 	}
 	wg.Wait()
-	r.pause(settle)
-	list := func() float64 { return r.cpu(func() { r.get(alertsPath, 1, usual) }) }
+	r.pause(settleDelay)
+	list := func() float64 { return r.cpu(func() { r.get(alertsPath, 1, defaultAlerts) }) }
 	list()
 	var cost float64
 	var before, after []float64
@@ -152,15 +152,15 @@ func silenceChanges(r *rig) []float64 {
 		})
 		after = append(after, list())
 	}
-	return []float64{cost * 1000 / (rounds * changes), middle(after) / middle(before)}
+	return []float64{cost * 1000 / (rounds * changes), median(after) / median(before)}
 }
 
-func million(r *rig) []float64 {
+func million(r *testbed) []float64 {
 	pods := load.Pods(0, 1_000_000, time.Now())
 	var refresh float64
-	slowest := r.slowestPage(100*time.Millisecond, func() {
+	slowest := r.slowestProbe(100*time.Millisecond, func() {
 		r.post(pods, load.Lifetime)
-		r.pause(settle)
+		r.pause(settleDelay)
 		refresh = r.cost(pods, 4)
 	})
 	return []float64{r.resident() / (1 << 30), refresh, slowest}
@@ -168,13 +168,13 @@ func million(r *rig) []float64 {
 
 // slowestProbe posts single alerts during work, and returns the longest notification latency in
 // milliseconds.
-func (r *rig) slowestPage(every time.Duration, work func()) float64 {
+func (r *testbed) slowestProbe(every time.Duration, work func()) float64 {
 	var slowest time.Duration
 	var done atomic.Bool
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for !done.Load() && r.pause(every) {
-			slowest = max(slowest, r.page(1))
+			slowest = max(slowest, r.probe(1))
 		}
 	})
 	work()
@@ -184,16 +184,16 @@ func (r *rig) slowestPage(every time.Duration, work func()) float64 {
 }
 
 // medianMillis returns the median of n measured durations, in milliseconds.
-func median(n int, take func(i int) time.Duration) float64 {
+func medianMillis(n int, take func(i int) time.Duration) float64 {
 	all := make([]float64, n)
 	for i := range all {
 		all[i] = take(i).Seconds() * 1000
 	}
-	return middle(all)
+	return median(all)
 }
 
 // median sorts all and returns its median.
-func middle(all []float64) float64 {
+func median(all []float64) float64 {
 	slices.Sort(all)
 	return (all[(len(all)-1)/2] + all[len(all)/2]) / 2
 }

@@ -47,16 +47,16 @@ func Pods(first, n int, start time.Time) Alerts {
 	return split(n, func(b []byte, i int) []byte {
 		i += first
 		instance := fmt.Sprintf("10.%d.%d.%d:8080", i>>16&255, i>>8&255, i&255)
-		return fmt.Appendf(b, format, i%50, Pod(i), stamp(start.Add(-time.Duration(i%600)*time.Second)), i%40, i%5, instance, i%200, [...]string{"critical", "warning", "info"}[i%3])
+		return fmt.Appendf(b, format, i%50, podName(i), stamp(start.Add(-time.Duration(i%600)*time.Second)), i%40, i%5, instance, i%200, [...]string{"critical", "warning", "info"}[i%3])
 	})
 }
 
 // podName returns the pod label of alert number i.
-func Pod(i int) string { return fmt.Sprintf("svc-%03d-7d9f8b6c5d-%06d", i%200, i) }
+func podName(i int) string { return fmt.Sprintf("svc-%03d-7d9f8b6c5d-%06d", i%200, i) }
 
 // Probes returns n alerts that start now, for measuring notification latency. Their alertname is
 // Page, and their id label counts from first.
-func Pages(first, n int) Alerts {
+func Probes(first, n int) Alerts {
 	return split(n, func(b []byte, i int) []byte {
 		return fmt.Appendf(b, `{"annotations":{"summary":"One of many groups"},"endsAt":"%s","startsAt":"%s","labels":{"alertname":"Page","id":"%d","job":"bench"}}`,
 			layout, stamp(time.Now()), first+i)
@@ -66,7 +66,7 @@ func Pages(first, n int) Alerts {
 // Silence returns the body of a silence for the pod of alert number i.
 func Silence(i int) []byte {
 	return fmt.Appendf(nil, `{"matchers":[{"name":"pod","value":%q,"isRegex":false}],"startsAt":"%s","endsAt":"%s","createdBy":"bench","comment":"load"}`,
-		Pod(i), stamp(time.Now()), stamp(time.Now().Add(time.Hour)))
+		podName(i), stamp(time.Now()), stamp(time.Now().Add(time.Hour)))
 }
 
 func stamp(t time.Time) string { return t.UTC().Format(layout) }

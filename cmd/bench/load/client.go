@@ -19,12 +19,12 @@ type Client struct {
 }
 
 // requestTimeout is long because Alertmanager takes seconds to list many alerts.
-const requestTime = time.Minute
+const requestTimeout = time.Minute
 
 // NewClient returns a client whose PostAll uses the given number of connections.
 func NewClient(connections int) *Client {
 	return &Client{connections: connections, http: &http.Client{
-		Timeout:   requestTime,
+		Timeout:   requestTimeout,
 		Transport: &http.Transport{MaxIdleConnsPerHost: 2 * connections},
 	}}
 }

@@ -18,7 +18,7 @@ import (
 
 var start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-func TestBodiesAreAsManyAndAsLargeAsTheySay(t *testing.T) {
+func TestPodsCountAndSize(t *testing.T) {
 	seen := make(map[string]bool)
 	for i, b := range slices.Collect(load.Pods(0, 300, start).Ending(time.Hour)) {
 		var alerts []struct{ Labels, Annotations map[string]string }
@@ -56,7 +56,7 @@ func TestPostAllPostsEachOnce(t *testing.T) {
 	defer srv.Close()
 	c := load.NewClient(3)
 	defer c.Close()
-	bodies := slices.Collect(load.Pages(0, 1000).Ending(time.Hour))
+	bodies := slices.Collect(load.Probes(0, 1000).Ending(time.Hour))
 	if err := c.PostAll(context.Background(), srv.URL+"/api/v2/alerts", slices.Values(bodies)); err != nil {
 		t.Fatalf("post: %v", err)
 	}
@@ -74,19 +74,19 @@ func TestPostAllStopsAtAnError(t *testing.T) {
 	defer srv.Close()
 	c := load.NewClient(2)
 	defer c.Close()
-	err := c.PostAll(context.Background(), srv.URL, load.Pages(0, 1000).Ending(0))
+	err := c.PostAll(context.Background(), srv.URL, load.Probes(0, 1000).Ending(0))
 	if err == nil || !strings.Contains(err.Error(), "no room") {
 		t.Errorf("error is %v", err)
 	}
 }
 
-func TestSinkNotesTheFirstOfEach(t *testing.T) {
+func TestSinkCountsDuplicatesSeparately(t *testing.T) {
 	s := load.NewSink()
 	defer s.Close()
 	before := time.Now()
 	for _, id := range []string{"a", "b", "a"} {
 		body := fmt.Sprintf(`{"groupLabels":{"id":%q},"alerts":[]}`, id)
-		resp, err := http.Post(s.URL+load.PagePath, "application/json", strings.NewReader(body))
+		resp, err := http.Post(s.URL+load.ProbePath, "application/json", strings.NewReader(body))
 		if err != nil || resp.StatusCode != http.StatusOK {
 			t.Fatalf("post: %v, %v", resp, err)
 		}

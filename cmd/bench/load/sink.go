@@ -25,7 +25,7 @@ type Sink struct {
 }
 
 // ProbePath is the path at which a Sink counts notifications.
-const PagePath = "/page"
+const ProbePath = "/page"
 
 // NewSink listens on a loopback address.
 func NewSink() *Sink {
@@ -37,7 +37,7 @@ func NewSink() *Sink {
 var bodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 func (s *Sink) receive(_ http.ResponseWriter, r *http.Request) {
-	if r.URL.Path != PagePath {
+	if r.URL.Path != ProbePath {
 		_, _ = discard(r.Body)
 		return
 	}
@@ -69,7 +69,7 @@ func (s *Sink) receive(_ http.ResponseWriter, r *http.Request) {
 // Await waits until n groups have been notified, and returns the time of the last one. Only one
 // goroutine may wait at a time.
 func (s *Sink) Await(ctx context.Context, n int) (time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for {
 		s.mu.Lock()

@@ -27,7 +27,7 @@ func StartCluster(ctx context.Context, p Program, config string, n int) (*Cluste
 			return nil, err
 		}
 		c.Nodes = append(c.Nodes, s)
-		peers, err := c.agree(ctx)
+		peers, err := c.awaitPeers(ctx)
 		if err != nil {
 			c.Stop()
 			return nil, err
@@ -64,8 +64,8 @@ func (c *Cluster) CPU() (time.Duration, error) {
 }
 
 // awaitPeers waits until every node is ready and lists all nodes, and returns their addresses.
-func (c *Cluster) agree(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, startTime)
+func (c *Cluster) awaitPeers(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	var last error
 	for {
@@ -87,7 +87,7 @@ func (c *Cluster) agree(ctx context.Context) ([]string, error) {
 func (c *Cluster) peers(ctx context.Context) ([]string, error) {
 	var peers []string
 	for _, n := range c.Nodes {
-		if err := n.Ended(); err != nil {
+		if err := n.Err(); err != nil {
 			return nil, err
 		}
 		var err error

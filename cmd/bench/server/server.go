@@ -39,8 +39,8 @@ type Server struct {
 
 // How long a server may take to listen, and to exit after SIGTERM before it is killed.
 const (
-	startTime = 20 * time.Second
-	stopTime  = 15 * time.Second
+	startTimeout = 20 * time.Second
+	stopTimeout  = 15 * time.Second
 )
 
 // tailLines is the number of log lines included in errors.
@@ -75,7 +75,7 @@ func (s *Server) run(ctx context.Context, p Program, config string, flags []stri
 		return err
 	}
 	defer context.AfterFunc(ctx, s.process.Kill)() // killing it closes its log, which ends the wait
-	address, ok := s.process.Address(startTime)
+	address, ok := s.process.Address(startTimeout)
 	if !ok {
 		return fmt.Errorf("%w; its log ends with:\n%s", ErrNotListening, s.process.Log.Tail(tailLines))
 	}
@@ -84,7 +84,7 @@ func (s *Server) run(ctx context.Context, p Program, config string, flags []stri
 }
 
 // pid returns the process ID.
-func (s *Server) PID() int { return s.process.PID() }
+func (s *Server) pid() int { return s.process.PID() }
 
 // Stop terminates the process, kills it if necessary, and removes its directory. It may be called
 // more than once.
@@ -94,16 +94,16 @@ func (s *Server) Stop() {
 		return
 	}
 	_ = s.process.Send(syscall.SIGTERM)
-	if _, ended := s.process.Wait(stopTime); !ended {
+	if _, ended := s.process.Wait(stopTimeout); !ended {
 		s.process.Kill()
 	}
 }
 
 // Err returns nil while the process is running, and otherwise describes how it exited.
-func (s *Server) Ended() error {
+func (s *Server) Err() error {
 	if s.process.Running() {
 		return nil
 	}
-	code, _ := s.process.Wait(stopTime)
+	code, _ := s.process.Wait(stopTimeout)
 	return fmt.Errorf("server exited with code %d; its log ends with:\n%s", code, s.process.Log.Tail(tailLines))
 }

@@ -24,7 +24,7 @@ func script(t *testing.T, text string) server.Program {
 
 const listens = `echo 'level=info msg="Listening on" address=127.0.0.1:4711' >&2; exec sleep 60`
 
-func TestStartFindsTheAddressAndStopEnds(t *testing.T) {
+func TestStartAndStop(t *testing.T) {
 	s, err := server.Start(context.Background(), script(t, listens), "route: {}")
 	if err != nil {
 		t.Fatalf("start: %v", err)
@@ -40,7 +40,7 @@ func TestStartFindsTheAddressAndStopEnds(t *testing.T) {
 		t.Errorf("usage is %+v: %v", u, err)
 	}
 	s.Stop()
-	if s.Ended() == nil {
+	if s.Err() == nil {
 		t.Errorf("the process runs after Stop")
 	}
 	if _, err := s.CPU(); err == nil {
@@ -51,7 +51,7 @@ func TestStartFindsTheAddressAndStopEnds(t *testing.T) {
 	}
 }
 
-func TestStartSaysWhyNot(t *testing.T) {
+func TestStartErrors(t *testing.T) {
 	_, err := server.Start(context.Background(), script(t, "echo 'bad flag' >&2; exit 1"), "")
 	if !errors.Is(err, server.ErrNotListening) || !strings.Contains(err.Error(), "bad flag") {
 		t.Errorf("a program that ends: %v", err)

@@ -18,8 +18,8 @@ import (
 // CPU returns the processor time that the process has used so far.
 func (s *Server) CPU() (time.Duration, error) {
 	var t unix.Timespec
-	clock := int32(^s.PID()<<3 | 2) // the clock ID that clock_getcpuclockid(3) computes on Linux
-	if err := errors.Join(s.Ended(), unix.ClockGettime(clock, &t)); err != nil {
+	clock := int32(^s.pid()<<3 | 2) // the clock ID that clock_getcpuclockid(3) computes on Linux
+	if err := errors.Join(s.Err(), unix.ClockGettime(clock, &t)); err != nil {
 		return 0, fmt.Errorf("read processor time: %w", err)
 	}
 	return time.Duration(t.Nano()), nil
@@ -27,7 +27,7 @@ func (s *Server) CPU() (time.Duration, error) {
 
 // Resident returns the resident memory, in bytes.
 func (s *Server) Resident() (int64, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.PID()))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.pid()))
 	if err != nil {
 		return 0, fmt.Errorf("read memory: %w", err)
 	}
@@ -36,7 +36,7 @@ func (s *Server) Resident() (int64, error) {
 }
 
 // Usage holds the resources that must not grow in a long run.
-type Holdings struct {
+type Usage struct {
 	// Files counts open descriptors.
 	Goroutines, Files int64
 	// Disk holds the allocated bytes of each file, by base name. If names collide, the largest
@@ -45,7 +45,7 @@ type Holdings struct {
 }
 
 // Usage reads the server's metrics and scans its directory.
-func (s *Server) Holdings(ctx context.Context) (h Holdings, err error) {
+func (s *Server) Usage(ctx context.Context) (h Usage, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+"/metrics", nil)
 	if err != nil {
 		return h, err

@@ -30,12 +30,12 @@ func newBalancer(h *Host, list []*Node) (*balancer, error) {
 	b := &balancer{cancel: cancel, done: make(chan struct{}), nodes: list}
 	proxy := &httputil.ReverseProxy{
 		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(b.pick()) },
-		Transport: &http.Transport{DialContext: h.Dial, MaxIdleConnsPerHost: 4, ResponseHeaderTimeout: postLimit},
+		Transport: &http.Transport{DialContext: h.Dial, MaxIdleConnsPerHost: 4, ResponseHeaderTimeout: postTimeout},
 		ErrorLog:  slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
 	}
-	b.srv = &http.Server{Handler: proxy, ReadHeaderTimeout: postLimit}
+	b.srv = &http.Server{Handler: proxy, ReadHeaderTimeout: postTimeout}
 	go func() { _ = b.srv.Serve(l) }() // returns on close
-	go b.check(ctx, h)
+	go b.checkHealth(ctx, h)
 	return b, nil
 }
 
@@ -60,7 +60,7 @@ func (b *balancer) pick() *url.URL {
 func hostPort(n *Node) string { return n.URL()[len("http://"):] }
 
 // checkHealth probes the nodes every second.
-func (b *balancer) check(ctx context.Context, h *Host) {
+func (b *balancer) checkHealth(ctx context.Context, h *Host) {
 	defer close(b.done)
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()

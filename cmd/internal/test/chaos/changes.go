@@ -10,19 +10,19 @@ import (
 )
 
 // changeScenarios change the configuration or create a silence during a partition.
-func people() []Scenario {
+func changeScenarios() []Scenario {
 	cutOff := Link{Cut: true}
-	late := Plan{From: breaks, To: mended, Shift: 6}
-	want := Want{PerState: 1, First: []FirstWant{{Span{-1, forever}, usual + 1.5}}}
+	late := Plan{From: faultStart, To: faultEnd, Shift: 6}
+	want := Want{PerState: 1, First: []FirstWant{{Span{-1, forever}, baseDelay + 1.5}}}
 	return []Scenario{
 		{
-			Name: "configuration applied during a cut", Plan: late, Settle: follows, Want: want,
-			Steps: []Step{cut(breaks, cutOff), {breaks + 3, "apply a configuration", applySecond}, heal(mended)},
+			Name: "configuration applied during a cut", Plan: late, Settle: pickFollower, Want: want,
+			Steps: []Step{cut(faultStart, cutOff), {faultStart + 3, "apply a configuration", applySecond}, heal(faultEnd)},
 			Check: checkSecond,
 		},
 		{
-			Name: "silence created during a cut", Plan: late, Settle: follows, Want: want, Story: quietStory,
-			Steps: []Step{cut(breaks, cutOff), {breaks + 3, "silence g25 to g29", silenceLast}, heal(mended)},
+			Name: "silence created during a cut", Plan: late, Settle: pickFollower, Want: want, Workload: silencedWorkload,
+			Steps: []Step{cut(faultStart, cutOff), {faultStart + 3, "silence g25 to g29", silenceLast}, heal(faultEnd)},
 			Check: checkSilence,
 		},
 	}
@@ -30,7 +30,7 @@ func people() []Scenario {
 
 // applySecond gives the majority a configuration that routes groups g20 to g29 to a second
 // receiver. Alertmanager needs a reload on each node.
-func applySecond(ctx context.Context, w *World) error {
+func applySecond(ctx context.Context, w *Testbed) error {
 	text := strings.Replace(w.configText(), "receivers:\n", `  routes:
   - matchers: ['alertname=~"g2."']
     receiver: second
@@ -59,13 +59,13 @@ receivers:
 
 // checkSecond checks that the majority used the new configuration at once, and all nodes did after
 // the partition.
-func checkSecond(w *World) []string {
+func checkSecond(w *Testbed) []string {
 	var out []string
 	for _, a := range w.arrivals() {
 		if a.Code/100 != 2 || !strings.HasPrefix(a.Group, "g2") {
 			continue
 		}
-		island := a.Node == w.Victim.Name && a.At < mended+5
+		island := a.Node == w.Victim.Name && a.At < faultEnd+5
 		if a.Receiver == "hook" && !island {
 			out = append(out, fmt.Sprintf("%s was notified by %s under the old configuration at %.1f s", a.Group, a.Node, a.At))
 		}
@@ -74,8 +74,8 @@ func checkSecond(w *World) []string {
 }
 
 // silencedWorkload returns the standard workload with groups g25 to g29 optional.
-func quietStory(p Plan) Story {
-	s := p.Story()
+func silencedWorkload(p Plan) Workload {
+	s := p.Workload()
 	for i := range s.Alerts {
 		if s.Alerts[i].Group >= "g25" {
 			s.Alerts[i].Optional = true
@@ -85,7 +85,7 @@ func quietStory(p Plan) Story {
 }
 
 // silenceLast silences the groups g25 to g29 on a node that is not cut off.
-func silenceLast(ctx context.Context, w *World) error {
+func silenceLast(ctx context.Context, w *Testbed) error {
 	now := time.Now().UTC()
 	body := map[string]any{
 		"matchers":  []map[string]any{{"name": "alertname", "value": "g2[5-9]", "isRegex": true}},
@@ -98,10 +98,10 @@ func silenceLast(ctx context.Context, w *World) error {
 
 // checkSilence checks that the majority honored the silence at once, and all nodes did after the
 // partition.
-func checkSilence(w *World) []string {
+func checkSilence(w *Testbed) []string {
 	var out []string
-	for _, t := range w.told() {
-		island := t.Node == w.Victim.Name && t.At < mended+1
+	for _, t := range w.accepted() {
+		island := t.Node == w.Victim.Name && t.At < faultEnd+1
 		if t.Group >= "g25" && !island {
 			out = append(out, fmt.Sprintf("%s was notified by %s at %.1f s, though silenced", t.Group, t.Node, t.At))
 		}

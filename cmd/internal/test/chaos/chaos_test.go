@@ -31,10 +31,10 @@ var (
 func TestChaos(t *testing.T) {
 	testkit.NeedRoot(t)
 	testkit.NeedTool(t, "ip")
-	logs := logFolder(t)
-	next := fixed(t)
+	logs := logDir(t)
+	next := selectedJobs(t)
 	if *soakFlag > 0 {
-		next = drawn(t)
+		next = randomJobs(t)
 	}
 	var jobs []*job
 	slots := make(chan struct{}, *parallel)
@@ -53,7 +53,7 @@ func TestChaos(t *testing.T) {
 		})
 	}
 	all.Wait()
-	var rows []chaos.Row
+	var rows []chaos.Result
 	for _, j := range jobs {
 		rows = append(rows, j.row)
 	}
@@ -68,7 +68,7 @@ func TestChaos(t *testing.T) {
 }
 
 // logDir returns -chaos.logs, or a temporary directory that is removed if the test passes.
-func logFolder(t *testing.T) string {
+func logDir(t *testing.T) string {
 	if *logsFlag != "" {
 		return *logsFlag
 	}
@@ -85,7 +85,7 @@ func logFolder(t *testing.T) string {
 }
 
 // selectedJobs returns an iterator over the selected scenarios and systems.
-func fixed(t *testing.T) func() *job {
+func selectedJobs(t *testing.T) func() *job {
 	var list []*job
 	for _, sc := range selected(t) {
 		for _, sys := range systems(t) {
@@ -103,7 +103,7 @@ func fixed(t *testing.T) func() *job {
 }
 
 // randomJobs returns an iterator that yields random scenarios for -chaos.soak.
-func drawn(t *testing.T) func() *job {
+func randomJobs(t *testing.T) func() *job {
 	seed, end := *seedFlag, time.Now().Add(*soakFlag)
 	if seed == 0 {
 		seed = uint64(time.Now().Unix())
@@ -122,7 +122,7 @@ func drawn(t *testing.T) func() *job {
 type job struct {
 	scenario chaos.Scenario
 	system   chaos.System
-	row      chaos.Row
+	row      chaos.Result
 }
 
 func (j *job) run(t *testing.T, i int, logs string) {
@@ -133,14 +133,14 @@ func (j *job) run(t *testing.T, i int, logs string) {
 	}
 	defer os.RemoveAll(dir)
 	name := regexp.MustCompile(`[^a-z0-9]+`).ReplaceAllString(strings.ToLower(j.scenario.Name), "-")
-	at := chaos.Place{Prefix: fmt.Sprintf("c%d", i), Dir: dir, Logs: filepath.Join(logs, j.system.Name+"-"+name)}
+	at := chaos.Workspace{Prefix: fmt.Sprintf("c%d", i), Dir: dir, Logs: filepath.Join(logs, j.system.Name+"-"+name)}
 	j.row = chaos.Run(t.Context(), j.scenario, j.system, at)
 	t.Log(j.row)
 	switch {
 	case j.row.Err != nil:
 		t.Errorf("%s on %s: %v (logs in %s)", j.scenario.Name, j.system.Name, j.row.Err, at.Logs)
-	case j.system.Name == chaos.Tocsin && len(j.row.Wrong) > 0:
-		t.Errorf("%s: %s (logs in %s)", j.scenario.Name, strings.Join(j.row.Wrong, "; "), at.Logs)
+	case j.system.Name == chaos.Tocsin && len(j.row.Violations) > 0:
+		t.Errorf("%s: %s (logs in %s)", j.scenario.Name, strings.Join(j.row.Violations, "; "), at.Logs)
 		// In CI, the log files are gone before anyone can read them.
 		v := j.row.Verdict
 		t.Logf("missed %+v\nduplicates %+v\nfalse resolves %+v\nunresolved %+v", v.Missed, v.Duplicates, v.FalseResolves, v.Unresolved)

@@ -23,7 +23,7 @@ func newControl(h *Host) (*control, error) {
 	}
 	take := func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }
 	c := &control{&http.Server{
-		Handler: http.HandlerFunc(take), ReadHeaderTimeout: postLimit, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
+		Handler: http.HandlerFunc(take), ReadHeaderTimeout: postTimeout, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
 	}}
 	go func() { _ = c.srv.Serve(l) }() // returns on close
 	return c, nil
@@ -41,12 +41,12 @@ const controlName = "control"
 
 // postAllowance returns the extra latency that machine load may add to a request to a node. It is
 // twice the control's, because the request passes through one more process.
-func machineCosts(posts []Post, in Span) time.Duration {
-	return seconds(2 * summarise(only(posts, true), in).P99)
+func postAllowance(posts []Post, in Span) time.Duration {
+	return seconds(2 * summarize(filterPosts(posts, true), in).P99)
 }
 
 // filterPosts returns the requests to the control if control is set, and all others if not.
-func only(posts []Post, control bool) []Post {
+func filterPosts(posts []Post, control bool) []Post {
 	var out []Post
 	for _, p := range posts {
 		if (p.Node == controlName) == control {

@@ -15,8 +15,8 @@ const diskSize = 256 << 20
 
 // pickFirstAs makes the first node the victim, and makes it the leader or a follower. Alertmanager
 // has no leader, so lead is ignored for it.
-func victimFirst(lead bool) func(context.Context, *World) error {
-	return func(ctx context.Context, w *World) error {
+func pickFirstAs(lead bool) func(context.Context, *Testbed) error {
+	return func(ctx context.Context, w *Testbed) error {
 		w.Victim = w.Nodes[0]
 		if w.Sys.Name != Tocsin {
 			return nil
@@ -33,7 +33,7 @@ func victimFirst(lead bool) func(context.Context, *World) error {
 				if !lead {
 					next = w.Nodes[1]
 				}
-				err = w.handOver(ctx, leader, next)
+				err = w.transferLeadership(ctx, leader, next)
 			}
 			select {
 			case <-ctx.Done():
@@ -44,7 +44,7 @@ func victimFirst(lead bool) func(context.Context, *World) error {
 	}
 }
 
-func (w *World) handOver(ctx context.Context, from, to *Node) error {
+func (w *Testbed) transferLeadership(ctx context.Context, from, to *Node) error {
 	v, err := to.view(ctx)
 	if err != nil {
 		return err
@@ -55,11 +55,11 @@ func (w *World) handOver(ctx context.Context, from, to *Node) error {
 // diskFault is a fault of the victim's disk.
 type diskFault struct {
 	name       string
-	begin, end func(context.Context, *World) error
+	begin, end func(context.Context, *Testbed) error
 }
 
 // mountDisk puts the first node's data on a dedicated disk.
-func ownDisk(_ context.Context, w *World) error {
+func mountDisk(_ context.Context, w *Testbed) error {
 	d, err := fault.MakeDisk(w.Nodes[0].Data(), diskSize)
 	if err != nil {
 		return err
@@ -72,41 +72,41 @@ func diskFaults() []diskFault {
 	return []diskFault{
 		{
 			"full disk",
-			func(_ context.Context, w *World) error { return w.disk.Fill() },
-			func(_ context.Context, w *World) error { return w.disk.Free() },
+			func(_ context.Context, w *Testbed) error { return w.disk.Fill() },
+			func(_ context.Context, w *Testbed) error { return w.disk.Free() },
 		},
 		{
 			"hung disk",
-			func(_ context.Context, w *World) error { return w.disk.Freeze() },
-			func(_ context.Context, w *World) error { return w.disk.Thaw() },
+			func(_ context.Context, w *Testbed) error { return w.disk.Freeze() },
+			func(_ context.Context, w *Testbed) error { return w.disk.Thaw() },
 		},
 		{
 			"failing fsync",
-			func(_ context.Context, w *World) error {
+			func(_ context.Context, w *Testbed) error {
 				return w.breakSyncs(fault.Sync{Errno: syscall.EIO}, w.Victim)
 			},
-			func(_ context.Context, w *World) error { return w.restoreSyncs() },
+			func(_ context.Context, w *Testbed) error { return w.restoreSyncs() },
 		},
 	}
 }
 
 // diskScenarios break the disk of one node.
-func disks() []Scenario {
+func diskScenarios() []Scenario {
 	var out []Scenario
 	for _, f := range diskFaults() {
 		for _, lead := range []bool{false, true} {
 			// A claim that the node holds when its disk breaks must expire first.
-			who, first := "follower", 12.0
+			role, first := "follower", 12.0
 			if lead {
-				who, first = "leader", 15
+				role, first = "leader", 15
 			}
 			out = append(out, Scenario{
-				Name: f.name + " of the " + who, Plan: long, Prepare: ownDisk, Settle: victimFirst(lead), Want: clean(usual + first),
+				Name: f.name + " of the " + role, Plan: long, Prepare: mountDisk, Settle: pickFirstAs(lead), Want: clean(baseDelay + first),
 				Steps: []Step{
-					{breaks, f.name, f.begin},
-					{mended, "repair the disk", f.end},
+					{faultStart, f.name, f.begin},
+					{faultEnd, "repair the disk", f.end},
 					// An operator restarts the node after repairing its disk.
-					{mended + 2, "restart the node if it has exited", func(_ context.Context, w *World) error { return w.Victim.ensure() }},
+					{faultEnd + 2, "restart the node if it has exited", func(_ context.Context, w *Testbed) error { return w.Victim.ensureRunning() }},
 				},
 			})
 		}
@@ -115,27 +115,27 @@ func disks() []Scenario {
 }
 
 // clockScenarios step wall clocks.
-func clocks() []Scenario {
+func clockScenarios() []Scenario {
 	var out []Scenario
 	for _, lead := range []bool{false, true} {
 		for _, by := range []time.Duration{time.Hour, -time.Hour} {
-			who := "follower"
+			role := "follower"
 			if lead {
-				who = "leader"
+				role = "leader"
 			}
 			out = append(out, Scenario{
-				Name: fmt.Sprintf("wall clock of the %s stepped by %+.0f h, and back", who, by.Hours()),
-				Plan: long, Settle: victimFirst(lead), Want: clean(usual + 0.5),
+				Name: fmt.Sprintf("wall clock of the %s stepped by %+.0f h, and back", role, by.Hours()),
+				Plan: long, Settle: pickFirstAs(lead), Want: clean(baseDelay + 0.5),
 				Steps: []Step{
-					{breaks, "step the clock", func(_ context.Context, w *World) error { return w.stepClock(w.Victim, by) }},
-					{mended, "step it back", func(_ context.Context, w *World) error { return w.stepClock(w.Victim, 0) }},
+					{faultStart, "step the clock", func(_ context.Context, w *Testbed) error { return w.stepClock(w.Victim, by) }},
+					{faultEnd, "step it back", func(_ context.Context, w *Testbed) error { return w.stepClock(w.Victim, 0) }},
 				},
 			})
 		}
 	}
 	return append(out, Scenario{
-		Name: "wall clocks minutes apart", Plan: long, Want: clean(usual + 0.5),
-		Settle: func(_ context.Context, w *World) error {
+		Name: "wall clocks minutes apart", Plan: long, Want: clean(baseDelay + 0.5),
+		Settle: func(_ context.Context, w *Testbed) error {
 			if err := w.stepClock(w.Nodes[0], 3*time.Minute); err != nil {
 				return err
 			}
@@ -145,7 +145,7 @@ func clocks() []Scenario {
 }
 
 // stepClock sets the offset of a node's wall clock.
-func (w *World) stepClock(n *Node, by time.Duration) error {
+func (w *Testbed) stepClock(n *Node, by time.Duration) error {
 	c := w.clocks[n]
 	if c == nil {
 		var err error
@@ -159,25 +159,25 @@ func (w *World) stepClock(n *Node, by time.Duration) error {
 
 // frozenBefore freezes the next sender after it has decided to send but before it has connected,
 // and resumes it later.
-func frozenBefore(pause float64, story func(Plan) Story) Scenario {
+func frozenBefore(pause float64, workload func(Plan) Workload) Scenario {
 	return Scenario{
-		Name: "sender frozen 40 s before a send", Plan: Plan{From: breaks, To: breaks + pause + 6}, Story: story, Want: clean(usual + 12),
+		Name: "sender frozen 40 s before a send", Plan: Plan{From: faultStart, To: faultStart + pause + 6}, Workload: workload, Want: clean(baseDelay + 12),
 		// Force a new connection for every notification.
-		Prepare: func(_ context.Context, w *World) error { w.Sink.DisableKeepAlives(); return nil },
+		Prepare: func(_ context.Context, w *Testbed) error { w.Sink.DisableKeepAlives(); return nil },
 		Steps: []Step{
-			step(breaks, "the next sender freezes when it connects", func(w *World) {
+			step(faultStart, "the next sender freezes when it connects", func(w *Testbed) {
 				w.Watch(func(from, to byte, frame []byte) {
-					if to == sinkHost && from <= nodes && opens(frame) && !w.trapped.Swap(true) {
+					if to == sinkHost && from <= nodes && isSYN(frame) && !w.trapped.Swap(true) {
 						w.Victim = w.Nodes[from-1]
-						w.Note("%s connects", w.Victim.Name)
+						w.Logf("%s connects", w.Victim.Name)
 						w.Set(from, to, Link{Cut: true})
 						if err := fault.Pause(w.Victim.PID()); err != nil {
-							w.Note("pause: %v", err)
+							w.Logf("pause: %v", err)
 						}
 					}
 				})
 			}),
-			{breaks + pause + 6, "wake", func(_ context.Context, w *World) error {
+			{faultStart + pause + 6, "wake", func(_ context.Context, w *Testbed) error {
 				if !w.trapped.Load() {
 					return fmt.Errorf("no node sent a notification")
 				}
@@ -189,4 +189,6 @@ func frozenBefore(pause float64, story func(Plan) Story) Scenario {
 }
 
 // hostScenarios inject disk and clock faults.
-func broken() []Scenario { return slices.Concat(disks(), slowDisks(), clocks()) }
+func hostScenarios() []Scenario {
+	return slices.Concat(diskScenarios(), slowDiskScenarios(), clockScenarios())
+}

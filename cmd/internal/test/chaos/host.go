@@ -17,7 +17,7 @@ import (
 type Host struct {
 	Name string
 	// Octet is the last byte of its IP and MAC addresses.
-	Last byte
+	Octet byte
 
 	ns string // name for ip netns
 }
@@ -26,13 +26,13 @@ type Host struct {
 const network = "10.231.0."
 
 // Addr returns the host's IP address.
-func (h *Host) Addr() string { return addr(h.Last) }
+func (h *Host) Addr() string { return addr(h.Octet) }
 
 func addr(last byte) string { return fmt.Sprintf("%s%d", network, last) }
 
 // newHost creates a host on the switch, with static ARP entries for others.
-func (w *Wire) newHost(ctx context.Context, prefix, name string, last byte, others []byte) (*Host, error) {
-	h := &Host{Name: name, Last: last, ns: prefix + name}
+func (w *Switch) newHost(ctx context.Context, prefix, name string, last byte, others []byte) (*Host, error) {
+	h := &Host{Name: name, Octet: last, ns: prefix + name}
 	if err := ip(ctx, "", "netns", "add", h.ns); err != nil {
 		return nil, err
 	}

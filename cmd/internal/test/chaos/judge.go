@@ -8,7 +8,7 @@ import (
 )
 
 // Notification is a webhook that the receiver accepted.
-type Telling struct {
+type Notification struct {
 	// At is the arrival time, in seconds from the start of the run.
 	At    float64
 	Group string
@@ -24,7 +24,7 @@ type Telling struct {
 type Verdict struct {
 	Groups int
 	// Missed and Unresolved have one entry per group, the others one per notification.
-	Missed, Duplicates, FalseResolves, Unresolved []Mistake
+	Missed, Duplicates, FalseResolves, Unresolved []Anomaly
 	// SameID counts the duplicates that a receiver can detect by their ID.
 	SameID int
 	// PerState is the largest number of duplicates of one group in one state.
@@ -34,7 +34,7 @@ type Verdict struct {
 }
 
 // Anomaly is a wrong or missing notification.
-type Mistake struct {
+type Anomaly struct {
 	At    float64
 	Group string
 	Node  string
@@ -54,7 +54,7 @@ type First struct {
 const (
 	// due is how long a change may go unnotified before it counts as missed: one group interval,
 	// plus time for another node to take over.
-	due = turn + 10
+	due = groupInterval + 10
 	// dueFirst replaces due for the first alert of a group, which does not wait for a group
 	// interval.
 	dueFirst = 20.0
@@ -63,20 +63,20 @@ const (
 )
 
 // Evaluate compares the accepted notifications, in any order, with the workload.
-func Judge(s Story, tellings []Telling) Verdict {
-	j := judge{story: s, alerts: map[string]*AlertStory{}, told: map[fact]float64{}, heard: map[heard]bool{}, states: map[string]int{}, ids: map[string]bool{}}
+func Evaluate(s Workload, notifications []Notification) Verdict {
+	j := evaluator{workload: s, alerts: map[string]*AlertTimeline{}, notifiedAt: map[fact]float64{}, delivered: map[delivery]bool{}, states: map[string]int{}, ids: map[string]bool{}}
 	for i := range s.Alerts {
 		a := &s.Alerts[i]
 		j.alerts[a.Group+"/"+a.Instance] = a
 	}
-	tellings = slices.Clone(tellings)
-	slices.SortStableFunc(tellings, func(a, b Telling) int { return cmp.Compare(a.At, b.At) })
-	for _, t := range tellings {
-		j.hear(t)
+	notifications = slices.Clone(notifications)
+	slices.SortStableFunc(notifications, func(a, b Notification) int { return cmp.Compare(a.At, b.At) })
+	for _, t := range notifications {
+		j.add(t)
 	}
 	j.verdict.Groups = s.Groups()
-	j.untold()
-	j.firsts()
+	j.findMissing()
+	j.measureDelays()
 	return j.verdict
 }
 
@@ -88,23 +88,23 @@ type fact struct {
 }
 
 // delivery is a fact that was notified to a receiver.
-type heard struct {
+type delivery struct {
 	receiver string
 	fact     fact
 }
 
-type judge struct {
-	story   Story
-	alerts  map[string]*AlertStory
-	told    map[fact]float64 // time of the first notification
-	heard   map[heard]bool
-	states  map[string]int  // duplicates per state of each group
-	ids     map[string]bool // by group and ID
-	verdict Verdict
+type evaluator struct {
+	workload   Workload
+	alerts     map[string]*AlertTimeline
+	notifiedAt map[fact]float64 // time of the first notification
+	delivered  map[delivery]bool
+	states     map[string]int  // duplicates per state of each group
+	ids        map[string]bool // by group and ID
+	verdict    Verdict
 }
 
 // add evaluates the next notification.
-func (j *judge) hear(t Telling) {
+func (j *evaluator) add(t Notification) {
 	news, state := false, t.Receiver+" "+t.Group
 	each := func(instances []string, firing bool) {
 		for _, name := range instances {
@@ -113,12 +113,12 @@ func (j *judge) hear(t Telling) {
 				continue
 			}
 			state += fmt.Sprintf(" %s:%v:%d", f.alert, firing, f.nth)
-			if _, old := j.told[f]; !old {
-				j.told[f] = t.At
+			if _, old := j.notifiedAt[f]; !old {
+				j.notifiedAt[f] = t.At
 			}
-			h := heard{t.Receiver, f}
-			news = news || !j.heard[h]
-			j.heard[h] = true
+			h := delivery{t.Receiver, f}
+			news = news || !j.delivered[h]
+			j.delivered[h] = true
 		}
 	}
 	slices.Sort(t.Firing)
@@ -137,93 +137,93 @@ func (j *judge) hear(t Telling) {
 		}
 		j.states[state]++
 		j.verdict.PerState = max(j.verdict.PerState, j.states[state])
-		j.verdict.Duplicates = append(j.verdict.Duplicates, Mistake{At: t.At, Group: t.Group, Node: t.Node, Text: t.String(), SameID: same})
+		j.verdict.Duplicates = append(j.verdict.Duplicates, Anomaly{At: t.At, Group: t.Group, Node: t.Node, Text: t.String(), SameID: same})
 	}
 	j.ids[t.Group+" "+t.ID] = true
 }
 
 // fact returns the state change that t reports for an alert. ok is false if that change has not
 // happened, and a false resolve is then recorded unless t reports a known alert as firing.
-func (j *judge) fact(t Telling, instance string, firing bool) (f fact, ok bool) {
+func (j *evaluator) fact(t Notification, instance string, firing bool) (f fact, ok bool) {
 	key := t.Group + "/" + instance
 	a := j.alerts[key]
 	if a == nil {
-		j.verdict.FalseResolves = append(j.verdict.FalseResolves, Mistake{At: t.At, Group: t.Group, Node: t.Node, Text: "unknown alert " + key})
+		j.verdict.FalseResolves = append(j.verdict.FalseResolves, Anomaly{At: t.At, Group: t.Group, Node: t.Node, Text: "unknown alert " + key})
 		return f, false
 	}
-	begun, ended := a.begun(t.At)
+	begun, ended := a.transitions(t.At)
 	if firing {
 		// A resolved alert may still be notified as firing. That is stale rather than false, and a
 		// duplicate if it was notified before.
 		return fact{key, begun, true}, begun > 0
 	}
 	if ended == 0 || a.firing(t.At) && a.firing(t.At-grace) {
-		j.verdict.FalseResolves = append(j.verdict.FalseResolves, Mistake{At: t.At, Group: t.Group, Node: t.Node, Text: t.String()})
+		j.verdict.FalseResolves = append(j.verdict.FalseResolves, Anomaly{At: t.At, Group: t.Group, Node: t.Node, Text: t.String()})
 		return f, false
 	}
 	return fact{key, ended, false}, true
 }
 
 // findMissing records the changes that were never notified.
-func (j *judge) untold() {
+func (j *evaluator) findMissing() {
 	missed, unresolved, starts := map[string]bool{}, map[string]bool{}, j.starts()
-	for i := range j.story.Alerts {
-		a := &j.story.Alerts[i]
+	for i := range j.workload.Alerts {
+		a := &j.workload.Alerts[i]
 		for n, f := range a.Firing {
 			began, ended := fact{a.Group + "/" + a.Instance, n + 1, true}, fact{a.Group + "/" + a.Instance, n + 1, false}
-			_, toldBegin := j.told[began]
-			_, toldEnd := j.told[ended]
-			next := j.story.Length
+			_, notifiedBegin := j.notifiedAt[began]
+			_, notifiedEnd := j.notifiedAt[ended]
+			next := j.workload.Length
 			if n+1 < len(a.Firing) {
 				next = a.Firing[n+1].From
 			}
-			patience := due
+			deadline := due
 			if f.From == starts[a.Group] {
-				patience = dueFirst
+				deadline = dueFirst
 			}
 			switch {
 			case a.Optional:
-			case !toldBegin && !toldEnd && f.From+due <= j.story.Length && f.To-f.From >= patience && !missed[a.Group]:
+			case !notifiedBegin && !notifiedEnd && f.From+due <= j.workload.Length && f.To-f.From >= deadline && !missed[a.Group]:
 				missed[a.Group] = true
-				j.verdict.Missed = append(j.verdict.Missed, Mistake{At: f.From, Group: a.Group, Text: a.Instance + " fired but was never notified"})
-			case toldBegin && !toldEnd && f.To+due <= next && !unresolved[a.Group]:
+				j.verdict.Missed = append(j.verdict.Missed, Anomaly{At: f.From, Group: a.Group, Text: a.Instance + " fired but was never notified"})
+			case notifiedBegin && !notifiedEnd && f.To+due <= next && !unresolved[a.Group]:
 				unresolved[a.Group] = true
-				j.verdict.Unresolved = append(j.verdict.Unresolved, Mistake{At: f.To, Group: a.Group, Text: a.Instance + " resolved but was never notified as resolved"})
+				j.verdict.Unresolved = append(j.verdict.Unresolved, Anomaly{At: f.To, Group: a.Group, Text: a.Instance + " resolved but was never notified as resolved"})
 			}
 		}
 	}
 }
 
 // starts returns the start time of each group.
-func (j *judge) starts() map[string]float64 {
+func (j *evaluator) starts() map[string]float64 {
 	from := map[string]float64{}
-	for _, a := range j.story.Alerts {
-		least(from, a.Group, a.Firing[0].From)
+	for _, a := range j.workload.Alerts {
+		storeMin(from, a.Group, a.Firing[0].From)
 	}
 	return from
 }
 
 // storeMin sets m[key] to v unless it already has a smaller value.
-func least(m map[string]float64, key string, v float64) {
+func storeMin(m map[string]float64, key string, v float64) {
 	if old, had := m[key]; !had || v < old {
 		m[key] = v
 	}
 }
 
 // measureDelays records the first notification delay of each group.
-func (j *judge) firsts() {
-	from, told := j.starts(), map[string]float64{}
-	for _, a := range j.story.Alerts {
+func (j *evaluator) measureDelays() {
+	from, notifiedAt := j.starts(), map[string]float64{}
+	for _, a := range j.workload.Alerts {
 		if a.Optional {
 			continue
 		}
 		for _, firing := range []bool{true, false} {
-			if at, ok := j.told[fact{a.Group + "/" + a.Instance, 1, firing}]; ok {
-				least(told, a.Group, at)
+			if at, ok := j.notifiedAt[fact{a.Group + "/" + a.Instance, 1, firing}]; ok {
+				storeMin(notifiedAt, a.Group, at)
 			}
 		}
 	}
-	for group, at := range told {
+	for group, at := range notifiedAt {
 		j.verdict.First = append(j.verdict.First, First{Group: group, From: from[group], Delay: at - from[group]})
 	}
 	slices.SortFunc(j.verdict.First, func(a, b First) int {
@@ -248,6 +248,6 @@ func (v Verdict) Delays(in Span) (p50, most float64) {
 }
 
 // String summarizes the notification.
-func (t Telling) String() string {
+func (t Notification) String() string {
 	return fmt.Sprintf("firing %v resolved %v id %.12s", t.Firing, t.Resolved, t.ID)
 }

@@ -18,7 +18,7 @@ func TestLinearizableUnderPartitions(t *testing.T) {
 	testkit.NeedRoot(t)
 	testkit.NeedTool(t, "ip")
 	testkit.SkipOracle(t, 0, "Alertmanager's nodes do not agree")
-	w, err := newWorld(t.Context(), System{Name: Tocsin, Argv: testkit.UnderTest(t).Argv}, "linear", t.TempDir(), t.ArtifactDir())
+	w, err := newTestbed(t.Context(), System{Name: Tocsin, Argv: testkit.UnderTest(t).Argv}, "linear", t.TempDir(), t.ArtifactDir())
 	defer w.close()
 	if err == nil {
 		err = w.launch(t.Context())
@@ -36,10 +36,10 @@ func TestLinearizableUnderPartitions(t *testing.T) {
 		func(_, follower *Node) { w.Isolate(follower, cutOff) },
 		func(leader, _ *Node) { // its entries arrive, but the responses are lost
 			for _, n := range w.Others(leader) {
-				w.Set(n.Last, leader.Last, cutOff)
+				w.Set(n.Octet, leader.Octet, cutOff)
 			}
 		},
-		func(leader, follower *Node) { w.Both(leader.Last, follower.Last, cutOff) },
+		func(leader, follower *Node) { w.SetBoth(leader.Octet, follower.Octet, cutOff) },
 		func(_, _ *Node) { w.Mesh(cutOff) },
 	}
 	next := 0
@@ -52,7 +52,7 @@ func TestLinearizableUnderPartitions(t *testing.T) {
 		next++
 		time.Sleep(2*time.Second + rand.N(2*time.Second))
 		w.Heal()
-		if err := w.awaitWhole(t.Context(), 30*time.Second); err != nil {
+		if err := w.awaitFormed(t.Context(), 30*time.Second); err != nil {
 			t.Fatal(err)
 		}
 	})

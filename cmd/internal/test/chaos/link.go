@@ -64,7 +64,7 @@ func classify(frame []byte) Class {
 }
 
 // isSYN reports whether an IPv4 frame opens a TCP connection.
-func opens(frame []byte) bool {
+func isSYN(frame []byte) bool {
 	const header, flagsAt, syn, ack = 14, 13, 2, 16
 	if len(frame) < header+20 || frame[header+9] != 6 {
 		return false

@@ -132,11 +132,11 @@ func (n *Node) await(limit time.Duration) error {
 }
 
 // requestTimeout limits requests to a node, which may hang.
-const askLimit = 5 * time.Second
+const requestTimeout = 5 * time.Second
 
 // Do sends a JSON request from the node's own host. See testkit.Client.DoJSON.
 func (n *Node) Do(ctx context.Context, method, path string, in, out any) error {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := n.admin.DoJSON(ctx, method, path, in, out); err != nil {
 		return fmt.Errorf("request to %s: %w", n.Name, err)

@@ -14,10 +14,10 @@ import (
 )
 
 // noise records delays that are unrelated to the fault under test.
-type pace struct {
+type noise struct {
 	// probes measure machine load, each from when it was due until it finished. A probe does what a
 	// notification needs at each hop: a request through the switch and a synced write.
-	beats []Span
+	probes []Span
 	// splits are the times at which an election was restarted after a split vote. Raft's random
 	// timeouts cause that in about one election in a hundred.
 	splits []float64
@@ -26,41 +26,41 @@ type pace struct {
 const (
 	// electionRound is the maximum duration of another election, in seconds: twice the election
 	// timeout.
-	round = 2
+	electionRound = 2
 	// probeInterval is the pause between probes, in seconds.
-	rest = 0.1
+	probeInterval = 0.1
 	// hops is the length of a notification's path: the alert to a node, the claim to the leader and
 	// on to another node, and the webhook to the receiver.
-	steps = 4
+	hops = 4
 )
 
 // runProbes measures machine load until ctx is done.
-func (w *World) beat(ctx context.Context) error {
+func (w *Testbed) runProbes(ctx context.Context) error {
 	f, err := os.Create(filepath.Join(w.Nodes[0].Dir, "beat"))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	client := &http.Client{Timeout: postLimit, Transport: &http.Transport{DialContext: w.hosts[sourceHost].Dial}}
+	client := &http.Client{Timeout: postTimeout, Transport: &http.Transport{DialContext: w.hosts[sourceHost].Dial}}
 	defer client.CloseIdleConnections()
 	for {
-		due := w.Now() + rest
-		if w.until(ctx, due) != nil {
+		due := w.Now() + probeInterval
+		if w.sleepUntil(ctx, due) != nil {
 			return nil
 		}
-		err := w.step(ctx, client, f)
+		err := w.probe(ctx, client, f)
 		if ctx.Err() != nil {
 			return nil // the run is over
 		}
 		if err != nil {
 			return err
 		}
-		w.pace.beats = append(w.pace.beats, Span{due, w.Now()})
+		w.noise.probes = append(w.noise.probes, Span{due, w.Now()})
 	}
 }
 
 // probe sends one request and syncs one write.
-func (w *World) step(ctx context.Context, client *http.Client, f *os.File) error {
+func (w *Testbed) probe(ctx context.Context, client *http.Client, f *os.File) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, w.control.target()[1], nil)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (w *World) step(ctx context.Context, client *http.Client, f *os.File) error
 }
 
 // countSplits finds split votes in the logs of the nodes other than the victim.
-func (w *World) countSplits() error {
+func (w *Testbed) countSplits() error {
 	for _, n := range w.Others(w.Victim) {
 		b, err := os.ReadFile(n.log.Name())
 		if err != nil {
@@ -93,18 +93,18 @@ func (w *World) countSplits() error {
 			if err != nil {
 				return fmt.Errorf("read %s: %w", n.log.Name(), err)
 			}
-			w.pace.splits = append(w.pace.splits, at.Sub(w.zero).Seconds())
+			w.noise.splits = append(w.noise.splits, at.Sub(w.zero).Seconds())
 		}
 	}
-	slices.Sort(w.pace.splits)
+	slices.Sort(w.noise.splits)
 	return nil
 }
 
 // allowance returns the delay, in seconds, that machine load and split votes may add to a
 // notification that is pending during a span.
-func (p *pace) costs(in Span) float64 {
+func (p *noise) allowance(in Span) float64 {
 	var most, votes float64
-	for _, one := range p.beats {
+	for _, one := range p.probes {
 		if one.To >= in.From && one.From <= in.To {
 			most = max(most, one.To-one.From)
 		}
@@ -114,10 +114,10 @@ func (p *pace) costs(in Span) float64 {
 		if at < in.From || at > in.To {
 			continue
 		}
-		if at-last > round/2 { // both candidates log the same split
-			votes += round
+		if at-last > electionRound/2 { // both candidates log the same split
+			votes += electionRound
 		}
 		last = at
 	}
-	return steps*most + votes
+	return hops*most + votes
 }

@@ -16,18 +16,18 @@ func Random(seed uint64) Scenario {
 	const last = 80.0
 	s := Scenario{
 		Name: fmt.Sprintf("random %d", seed),
-		Plan: Plan{From: breaks, To: last},
+		Plan: Plan{From: faultStart, To: last},
 		// Under any faults, nothing is missed or falsely resolved, and each of the three nodes
 		// notifies a state at most once.
 		Want: Want{PerState: 2},
 	}
 	for range 3 {
 		n := rng.IntN(nodes)
-		from := breaks + rng.Float64()*(last-breaks-20)
+		from := faultStart + rng.Float64()*(last-faultStart-20)
 		to := min(from+2+rng.Float64()*40, last)
-		s.Steps = append(s.Steps, draw(rng, n, from, to)...)
+		s.Steps = append(s.Steps, drawFault(rng, n, from, to)...)
 	}
-	s.Steps = append(s.Steps, Step{last, "end all faults", wholeAgain})
+	s.Steps = append(s.Steps, Step{last, "end all faults", endAllFaults})
 	slices.SortStableFunc(s.Steps, func(a, b Step) int {
 		return int((a.At - b.At) * 1e6)
 	})
@@ -35,26 +35,28 @@ func Random(seed uint64) Scenario {
 }
 
 // drawFault returns the steps that start and end a random fault of node n.
-func draw(rng *rand.Rand, n int, from, to float64) []Step {
-	type act = func(*World, *Node) error
+func drawFault(rng *rand.Rand, n int, from, to float64) []Step {
+	type act = func(*Testbed, *Node) error
 	both := func(what string, begin, end act) []Step {
 		on := func(at float64, what string, do act) Step {
-			return Step{at, fmt.Sprintf("%s n%d", what, n+1), func(_ context.Context, w *World) error { return do(w, w.Nodes[n]) }}
+			return Step{at, fmt.Sprintf("%s n%d", what, n+1), func(_ context.Context, w *Testbed) error { return do(w, w.Nodes[n]) }}
 		}
 		return []Step{on(from, what, begin), on(to, "end of: "+what, end)}
 	}
 	link := func(what string, l Link) []Step {
-		set := func(l Link) act { return func(w *World, v *Node) error { w.Isolate(v, l); return nil } }
+		set := func(l Link) act { return func(w *Testbed, v *Node) error { w.Isolate(v, l); return nil } }
 		return both(what, set(l), set(Link{}))
 	}
-	signal := func(sig syscall.Signal) act { return func(_ *World, v *Node) error { return v.Signal(sig) } }
-	reach := func(cut bool) act { return func(w *World, v *Node) error { w.Reach(v, Link{Cut: cut}); return nil } }
-	tell := func(cut bool) act {
-		return func(w *World, v *Node) error { w.Both(v.Last, sinkHost, Link{Cut: cut}); return nil }
+	signal := func(sig syscall.Signal) act { return func(_ *Testbed, v *Node) error { return v.Signal(sig) } }
+	reach := func(cut bool) act {
+		return func(w *Testbed, v *Node) error { w.SetSourceLinks(v, Link{Cut: cut}); return nil }
+	}
+	cutReceiver := func(cut bool) act {
+		return func(w *Testbed, v *Node) error { w.SetBoth(v.Octet, sinkHost, Link{Cut: cut}); return nil }
 	}
 	switch rng.IntN(8) {
 	case 0:
-		return both("kill", func(_ *World, v *Node) error { return v.Kill() }, func(_ *World, v *Node) error { return v.ensure() })
+		return both("kill", func(_ *Testbed, v *Node) error { return v.Kill() }, func(_ *Testbed, v *Node) error { return v.ensureRunning() })
 	case 1:
 		return both("freeze", signal(syscall.SIGSTOP), signal(syscall.SIGCONT))
 	case 2:
@@ -68,12 +70,12 @@ func draw(rng *rand.Rand, n int, from, to float64) []Step {
 	case 6:
 		return both("sources cut from", reach(true), reach(false))
 	default:
-		return both("receiver cut from", tell(true), tell(false))
+		return both("receiver cut from", cutReceiver(true), cutReceiver(false))
 	}
 }
 
 // ensureRunning starts the server process unless it is running.
-func (n *Node) ensure() error {
+func (n *Node) ensureRunning() error {
 	if n.Running() {
 		return nil
 	}
@@ -81,10 +83,10 @@ func (n *Node) ensure() error {
 }
 
 // endAllFaults undoes every fault that drawFault can inject.
-func wholeAgain(_ context.Context, w *World) error {
+func endAllFaults(_ context.Context, w *Testbed) error {
 	w.Heal()
 	return Each(w.Nodes, func(n *Node) error {
-		if err := n.ensure(); err != nil {
+		if err := n.ensureRunning(); err != nil {
 			return err
 		}
 		return n.Signal(syscall.SIGCONT)
@@ -92,7 +94,7 @@ func wholeAgain(_ context.Context, w *World) error {
 }
 
 // restartAll shuts all nodes down gracefully and starts them again.
-func restartAll(_ context.Context, w *World) error {
+func restartAll(_ context.Context, w *Testbed) error {
 	if err := Each(w.Nodes, func(n *Node) error { return n.Terminate(20 * time.Second) }); err != nil {
 		return err
 	}

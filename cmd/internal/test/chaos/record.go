@@ -10,8 +10,8 @@ import (
 
 // Record merges rows into a file, replacing older results of the same scenario and system. It
 // returns all results in the order of All, so that a table can combine separate runs.
-func Record(path string, rows []Row) ([]Row, error) {
-	var all []Row
+func Record(path string, rows []Result) ([]Result, error) {
+	var all []Result
 	old, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -26,15 +26,15 @@ func Record(path string, rows []Row) ([]Row, error) {
 		if r.Err != nil {
 			continue // the run has no result
 		}
-		all = slices.DeleteFunc(all, func(o Row) bool { return o.System == r.System && o.Scenario == r.Scenario })
+		all = slices.DeleteFunc(all, func(o Result) bool { return o.System == r.System && o.Scenario == r.Scenario })
 		all = append(all, r)
 	}
 	order := map[string]int{}
 	for i, sc := range All() {
 		order[sc.Name] = i
 	}
-	all = slices.DeleteFunc(all, func(o Row) bool { _, known := order[o.Scenario]; return !known })
-	slices.SortStableFunc(all, func(a, b Row) int { return order[a.Scenario] - order[b.Scenario] })
+	all = slices.DeleteFunc(all, func(o Result) bool { _, known := order[o.Scenario]; return !known })
+	slices.SortStableFunc(all, func(a, b Result) int { return order[a.Scenario] - order[b.Scenario] })
 	data, err := json.MarshalIndent(all, "", " ")
 	if err != nil {
 		return nil, err

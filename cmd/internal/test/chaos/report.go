@@ -9,17 +9,17 @@ import (
 )
 
 // report writes the details of a run to report.txt in its log directory.
-func (w *World) report(row Row) {
+func (w *Testbed) report(row Result) {
 	f, err := os.Create(filepath.Join(row.Logs, "report.txt"))
 	if err != nil {
 		return // the report is optional
 	}
 	defer f.Close()
 	fmt.Fprintf(f, "%s on %s\nstart %s\n", row.Scenario, row.System, w.clock(0))
-	for _, line := range row.Wrong {
+	for _, line := range row.Violations {
 		fmt.Fprintln(f, "WRONG", line)
 	}
-	w.reportMistakes(f, row.Verdict)
+	w.reportAnomalies(f, row.Verdict)
 	w.mu.Lock()
 	for _, line := range w.events {
 		fmt.Fprintln(f, "event", line)
@@ -29,14 +29,14 @@ func (w *World) report(row Row) {
 }
 
 // clock formats a time of the run as it appears in the nodes' logs.
-func (w *World) clock(at float64) string {
+func (w *Testbed) clock(at float64) string {
 	return w.zero.Add(seconds(at)).UTC().Format("15:04:05.000")
 }
 
-func (w *World) reportMistakes(f io.Writer, v Verdict) {
+func (w *Testbed) reportAnomalies(f io.Writer, v Verdict) {
 	for _, k := range []struct {
 		what string
-		list []Mistake
+		list []Anomaly
 	}{{"missed", v.Missed}, {"duplicate", v.Duplicates}, {"false resolve", v.FalseResolves}, {"unresolved", v.Unresolved}} {
 		for _, m := range k.list {
 			fmt.Fprintf(f, "%-13s %7.2f %s %s by %s same=%v: %s\n", k.what, m.At, w.clock(m.At), m.Group, m.Node, m.SameID, m.Text)
@@ -49,12 +49,12 @@ func (w *World) reportMistakes(f io.Writer, v Verdict) {
 
 // reportTraffic lists the receiver's requests, the sources' slow or failed requests, and slow
 // probes.
-func (w *World) reportTraffic(f io.Writer) {
+func (w *Testbed) reportTraffic(f io.Writer) {
 	if w.Sink == nil {
 		return
 	}
 	for _, a := range w.arrivals() {
-		fmt.Fprintf(f, "arrival %7.2f %s %s by %s %s code %d %s %s\n", a.At, w.clock(a.At), a.Group, a.Node, a.Receiver, a.Code, a.Telling, a.Problem)
+		fmt.Fprintf(f, "arrival %7.2f %s %s by %s %s code %d %s %s\n", a.At, w.clock(a.At), a.Group, a.Node, a.Receiver, a.Code, a.Notification, a.Problem)
 	}
 	for _, s := range w.Sources {
 		for _, p := range s.posts() {
@@ -63,7 +63,7 @@ func (w *World) reportTraffic(f io.Writer) {
 			}
 		}
 	}
-	for _, b := range w.pace.beats {
+	for _, b := range w.noise.probes {
 		if took := b.To - b.From; took > 0.05 {
 			fmt.Fprintf(f, "probe %7.2f took %.3f s\n", b.From, took)
 		}

@@ -10,12 +10,12 @@ import (
 )
 
 // Result is the outcome of one run.
-type Row struct {
+type Result struct {
 	System, Scenario string
 	Verdict          Verdict
 	Posts            PostSummary
 	// Violations lists the unmet expectations. It is empty if the run passed.
-	Wrong []string
+	Violations []string
 	// Err is set if the run could not be completed.
 	Err error `json:"-"`
 	// Logs is the run's log directory.
@@ -23,7 +23,7 @@ type Row struct {
 }
 
 // Workspace holds the names and directories that a run may use.
-type Place struct {
+type Workspace struct {
 	// Prefix makes the names of its namespaces unique.
 	Prefix string
 	// Dir is for data, and the caller removes it. Logs is kept.
@@ -31,19 +31,19 @@ type Place struct {
 }
 
 // Run runs a scenario on a system.
-func Run(ctx context.Context, sc Scenario, sys System, at Place) Row {
-	row := Row{System: sys.Name, Scenario: sc.Name, Logs: at.Logs}
+func Run(ctx context.Context, sc Scenario, sys System, at Workspace) Result {
+	row := Result{System: sys.Name, Scenario: sc.Name, Logs: at.Logs}
 	if row.Err = os.MkdirAll(at.Logs, 0o700); row.Err != nil {
 		return row
 	}
-	w, err := newWorld(ctx, sys, at.Prefix, at.Dir, at.Logs)
+	w, err := newTestbed(ctx, sys, at.Prefix, at.Dir, at.Logs)
 	defer w.close()
 	if err == nil {
 		err = w.play(ctx, sc)
 	}
 	if err != nil {
 		row.Err = err
-		w.Note("error: %v", err)
+		w.Logf("error: %v", err)
 	}
 	if w.Sink == nil || w.zero.IsZero() {
 		w.report(row)
@@ -53,56 +53,56 @@ func Run(ctx context.Context, sc Scenario, sys System, at Place) Row {
 	for _, s := range w.Sources {
 		posts = append(posts, s.posts()...)
 	}
-	row.Verdict = Judge(w.Story, w.told())
-	row.Posts = summarise(only(posts, false), Span{0, forever})
+	row.Verdict = Evaluate(w.Workload, w.accepted())
+	row.Posts = summarize(filterPosts(posts, false), Span{0, forever})
 	if sc.Want.Posts != nil {
-		row.Posts = summarise(only(posts, false), sc.Want.Posts.Span)
-		w.Note("requests to the control: p99 %v", machineCosts(posts, sc.Want.Posts.Span)/2)
+		row.Posts = summarize(filterPosts(posts, false), sc.Want.Posts.Span)
+		w.Logf("requests to the control: p99 %v", postAllowance(posts, sc.Want.Posts.Span)/2)
 	}
 	if err := w.countSplits(); err != nil {
-		w.Note("failed to count split votes: %v", err)
+		w.Logf("failed to count split votes: %v", err)
 	}
-	row.Wrong = sc.Want.violations(row.Verdict, posts, &w.pace)
+	row.Violations = sc.Want.violations(row.Verdict, posts, &w.noise)
 	if sc.Check != nil {
-		row.Wrong = append(row.Wrong, sc.Check(w)...)
+		row.Violations = append(row.Violations, sc.Check(w)...)
 	}
 	w.report(row)
 	return row
 }
 
 // play starts the cluster and the sources, and executes the scenario's steps.
-func (w *World) play(ctx context.Context, sc Scenario) error {
-	w.Story = sc.Plan.Story()
-	if sc.Story != nil {
-		w.Story = sc.Story(sc.Plan)
+func (w *Testbed) play(ctx context.Context, sc Scenario) error {
+	w.Workload = sc.Plan.Workload()
+	if sc.Workload != nil {
+		w.Workload = sc.Workload(sc.Plan)
 	}
 	if sc.Interval != 0 {
 		w.timing.Interval = sc.Interval
 	}
-	ctx, cancel := context.WithTimeout(ctx, seconds(w.Story.Length)+3*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, seconds(w.Workload.Length)+3*time.Minute)
 	defer cancel()
 	if err := w.setUp(ctx, sc); err != nil {
 		return err
 	}
 	w.zero = time.Now()
-	w.Note("workload starts")
-	stop := w.send(ctx, sc.Want.Posts != nil)
+	w.Logf("workload starts")
+	stop := w.startSources(ctx, sc.Want.Posts != nil)
 	defer stop()
 	for _, step := range sc.Steps {
-		if err := w.until(ctx, step.At); err != nil {
+		if err := w.sleepUntil(ctx, step.At); err != nil {
 			return err
 		}
-		w.Note("%s", step.What)
+		w.Logf("%s", step.What)
 		if err := step.Do(ctx, w); err != nil {
 			return fmt.Errorf("%s: %w", step.What, err)
 		}
-		w.Note("done: %s (about %s)", step.What, w.victimName())
+		w.Logf("done: %s (about %s)", step.What, w.victimName())
 	}
-	return w.until(ctx, w.Story.Length)
+	return w.sleepUntil(ctx, w.Workload.Length)
 }
 
 // setUp starts the cluster and the auxiliary servers.
-func (w *World) setUp(ctx context.Context, sc Scenario) error {
+func (w *Testbed) setUp(ctx context.Context, sc Scenario) error {
 	if sc.Prepare != nil {
 		if err := sc.Prepare(ctx, w); err != nil {
 			return err
@@ -121,10 +121,10 @@ func (w *World) setUp(ctx context.Context, sc Scenario) error {
 		return err
 	}
 	w.control = c
-	return w.balance(sc.Balanced)
+	return w.startBalancer(sc.Balanced)
 }
 
-func (w *World) victimName() string {
+func (w *Testbed) victimName() string {
 	if w.Victim == nil {
 		return "none"
 	}
@@ -132,7 +132,7 @@ func (w *World) victimName() string {
 }
 
 // startBalancer starts the load balancer if wanted is set.
-func (w *World) balance(wanted bool) (err error) {
+func (w *Testbed) startBalancer(wanted bool) (err error) {
 	if wanted {
 		w.balancer, err = newBalancer(w.hosts[balancerHost], w.Nodes)
 	}
@@ -141,7 +141,7 @@ func (w *World) balance(wanted bool) (err error) {
 
 // startSources starts the sources and the probes, and returns a function that stops them. If
 // measured is set, the sources also post to the control.
-func (w *World) send(ctx context.Context, measured bool) (stop func()) {
+func (w *Testbed) startSources(ctx context.Context, measured bool) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	for i := range sources {
@@ -156,21 +156,21 @@ func (w *World) send(ctx context.Context, measured bool) (stop func()) {
 		if measured {
 			targets = append(targets, w.control.target())
 		}
-		alerts := slices.DeleteFunc(slices.Clone(w.Story.Alerts), func(a AlertStory) bool { return a.Source != i })
+		alerts := slices.DeleteFunc(slices.Clone(w.Workload.Alerts), func(a AlertTimeline) bool { return a.Source != i })
 		s := newSource(w.hosts[sourceHost+byte(i)], alerts, w.zero, targets)
 		w.Sources = append(w.Sources, s)
 		all.Go(func() { s.run(ctx) })
 	}
 	all.Go(func() {
-		if err := w.beat(ctx); err != nil {
-			w.Note("load probe failed: %v", err)
+		if err := w.runProbes(ctx); err != nil {
+			w.Logf("load probe failed: %v", err)
 		}
 	})
 	return func() { cancel(); all.Wait() }
 }
 
 // sleepUntil waits until a time of the run.
-func (w *World) until(ctx context.Context, at float64) error {
+func (w *Testbed) sleepUntil(ctx context.Context, at float64) error {
 	select {
 	case <-time.After(seconds(at - w.Now())):
 		return nil

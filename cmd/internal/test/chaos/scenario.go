@@ -13,20 +13,20 @@ type Scenario struct {
 	// Plan sets the timing of the workload.
 	Plan Plan
 	// Workload, if set, replaces the standard workload.
-	Story func(Plan) Story
+	Workload func(Plan) Workload
 	// Interval is the group interval in seconds. Zero means groupInterval.
 	Interval float64
 	// Balanced makes the sources post through a load balancer.
 	Balanced bool
 	// Prepare runs before the nodes start. Settle runs once they have formed a cluster, before the
 	// workload starts.
-	Prepare, Settle func(context.Context, *World) error
+	Prepare, Settle func(context.Context, *Testbed) error
 	// Steps inject and remove faults. They must be sorted by time.
 	Steps []Step
 	// Want is the result expected of Tocsin.
 	Want Want
 	// Check, if set, returns further violations.
-	Check func(*World) []string
+	Check func(*Testbed) []string
 	// Short is set for the scenarios that run by default.
 	Short bool
 }
@@ -35,7 +35,7 @@ type Scenario struct {
 type Step struct {
 	At   float64
 	What string
-	Do   func(context.Context, *World) error
+	Do   func(context.Context, *Testbed) error
 }
 
 // Want limits the anomalies of a run. The zero value allows none.
@@ -69,15 +69,15 @@ type PostWant struct {
 }
 
 // baseDelay limits the first notification delay without faults: group_wait plus half a second.
-const usual = 2.5
+const baseDelay = 2.5
 
 // within returns a limit for all first notifications.
 func within(most float64) []FirstWant { return []FirstWant{{Span{-1, forever}, most}} }
 
 // violations lists the expectations that the run did not meet.
-func (w Want) violations(v Verdict, posts []Post, p *pace) []string {
+func (w Want) violations(v Verdict, posts []Post, p *noise) []string {
 	var out []string
-	most := func(what string, got []Mistake, want int) {
+	most := func(what string, got []Anomaly, want int) {
 		if len(got) > want {
 			out = append(out, fmt.Sprintf("%s: %d, at most %d wanted", what, len(got), want))
 		}
@@ -93,7 +93,7 @@ func (w Want) violations(v Verdict, posts []Post, p *pace) []string {
 	if w.SameID && v.SameID < len(v.Duplicates) {
 		out = append(out, fmt.Sprintf("%d of %d duplicates have a new ID", len(v.Duplicates)-v.SameID, len(v.Duplicates)))
 	}
-	if late := slices.IndexFunc(v.Duplicates, func(m Mistake) bool { return m.At >= w.QuietFrom }); w.QuietFrom > 0 && late >= 0 {
+	if late := slices.IndexFunc(v.Duplicates, func(m Anomaly) bool { return m.At >= w.QuietFrom }); w.QuietFrom > 0 && late >= 0 {
 		out = append(out, fmt.Sprintf("a duplicate at %.1f s, none wanted from %.1f s on", v.Duplicates[late].At, w.QuietFrom))
 	}
 	for _, f := range w.First {
@@ -106,12 +106,12 @@ func (w Want) violations(v Verdict, posts []Post, p *pace) []string {
 }
 
 // violations reports the first group that was notified too late, if any.
-func (w FirstWant) violations(v Verdict, p *pace) []string {
+func (w FirstWant) violations(v Verdict, p *noise) []string {
 	for _, f := range v.First {
-		costs := p.costs(Span{f.From, f.From + f.Delay})
-		if w.From <= f.From && f.From < w.To && f.Delay > w.Most+costs {
+		allowance := p.allowance(Span{f.From, f.From + f.Delay})
+		if w.From <= f.From && f.From < w.To && f.Delay > w.Most+allowance {
 			return []string{fmt.Sprintf("%s, which began at %.1f s, was notified after %.2f s, at most %.2f s wanted, and %.2f s for a busy machine and split votes",
-				f.Group, f.From, f.Delay, w.Most, costs)}
+				f.Group, f.From, f.Delay, w.Most, allowance)}
 		}
 	}
 	return nil
@@ -119,12 +119,12 @@ func (w FirstWant) violations(v Verdict, p *pace) []string {
 
 func (w PostWant) violations(posts []Post) []string {
 	var out []string
-	s, costs := summarise(only(posts, false), w.Span), machineCosts(posts, w.Span).Seconds()
+	s, allowance := summarize(filterPosts(posts, false), w.Span), postAllowance(posts, w.Span).Seconds()
 	if s.Failed > 0 || s.Count == 0 {
 		out = append(out, fmt.Sprintf("of %d requests %d did not get a 200 response", s.Count, s.Failed))
 	}
-	if s.P99 > w.P99+costs {
-		out = append(out, fmt.Sprintf("requests: p99 %.3f s, at most %.3f s wanted, and %.3f s for a busy machine and split votes", s.P99, w.P99, costs))
+	if s.P99 > w.P99+allowance {
+		out = append(out, fmt.Sprintf("requests: p99 %.3f s, at most %.3f s wanted, and %.3f s for a busy machine and split votes", s.P99, w.P99, allowance))
 	}
 	return out
 }
@@ -136,7 +136,7 @@ type PostSummary struct {
 	P50, P99      float64
 }
 
-func summarise(posts []Post, in Span) PostSummary {
+func summarize(posts []Post, in Span) PostSummary {
 	var s PostSummary
 	var took []float64
 	for _, p := range posts {

@@ -10,7 +10,7 @@ import (
 
 // Arrival is a request that the sink received.
 type Arrival struct {
-	Telling
+	Notification
 	// Code is the status of the response, or 0 if the sender disconnected first.
 	Code int
 	// Problem is set if the request is not a valid notification.
@@ -18,36 +18,36 @@ type Arrival struct {
 }
 
 // arrivals returns all requests so far. Those before the start of the workload have negative times.
-func (w *World) arrivals() []Arrival {
+func (w *Testbed) arrivals() []Arrival {
 	var out []Arrival
 	for _, a := range w.Sink.Arrivals() {
-		t, err := tellingOf(a.Message)
+		t, err := parseNotification(a.Message)
 		if a.Problem == "" && err != nil {
 			a.Problem = err.Error()
 		}
 		t.At, t.ID = a.At.Sub(w.zero).Seconds(), a.Header.Get("Idempotency-Key")
-		out = append(out, Arrival{Telling: t, Code: a.Code, Problem: a.Problem})
+		out = append(out, Arrival{Notification: t, Code: a.Code, Problem: a.Problem})
 	}
 	return out
 }
 
 // accepted returns the notifications that got a 2xx response.
-func (w *World) told() []Telling {
-	var out []Telling
+func (w *Testbed) accepted() []Notification {
+	var out []Notification
 	for _, a := range w.arrivals() {
 		if a.Code/100 == 2 && a.Problem == "" {
-			out = append(out, a.Telling)
+			out = append(out, a.Notification)
 		}
 	}
 	return out
 }
 
 // parseNotification converts a webhook body, which may be nil. It does not set At and ID.
-func tellingOf(m *testkit.Message) (Telling, error) {
+func parseNotification(m *testkit.Message) (Notification, error) {
 	if m == nil || m.GroupLabels["alertname"] == "" || len(m.Alerts) == 0 {
-		return Telling{}, errors.New("a message without a group or without alerts")
+		return Notification{}, errors.New("a message without a group or without alerts")
 	}
-	t := Telling{Group: m.GroupLabels["alertname"], Receiver: m.Receiver}
+	t := Notification{Group: m.GroupLabels["alertname"], Receiver: m.Receiver}
 	if u, err := url.Parse(m.ExternalURL); err == nil {
 		t.Node = strings.TrimSuffix(u.Hostname(), ".test")
 	}

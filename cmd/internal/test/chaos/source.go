@@ -14,23 +14,23 @@ import (
 // The sources mimic a Prometheus with short intervals. Untyped times are in seconds.
 const (
 	// resendInterval is how often an alert is posted.
-	resend = 5.0
+	resendInterval = 5.0
 	// validity is how long a posted alert is valid: four times the larger of the evaluation
 	// interval and the resend delay.
-	validity = 4 * resend
+	validity = 4 * resendInterval
 	// resolvedFor is how long a resolved alert is resent.
 	resolvedFor = 900.0
-	postLimit   = 10 * time.Second
+	postTimeout = 10 * time.Second
 	// maxQueued limits the alerts queued per target. The oldest are dropped.
-	queued = 10000
+	maxQueued = 10000
 	// batchSize limits the alerts per request.
-	together = 256
+	batchSize = 256
 )
 
 // Source sends alerts like Prometheus. It repeatedly posts firing and resolved alerts to every
 // target, and drops requests that fail.
 type Source struct {
-	alerts  []AlertStory
+	alerts  []AlertTimeline
 	zero    time.Time
 	targets []*target
 	sent    []sentState
@@ -65,13 +65,13 @@ type target struct {
 }
 
 // newSource returns a source on a host. Each target is a name and a URL.
-func newSource(h *Host, alerts []AlertStory, zero time.Time, targets [][2]string) *Source {
+func newSource(h *Host, alerts []AlertTimeline, zero time.Time, targets [][2]string) *Source {
 	s := &Source{alerts: alerts, zero: zero, sent: make([]sentState, len(alerts))}
 	for _, t := range targets {
 		s.targets = append(s.targets, &target{
 			name:   t[0],
 			url:    t[1] + "/api/v2/alerts",
-			client: &http.Client{Timeout: postLimit, Transport: &http.Transport{DialContext: h.Dial, MaxIdleConnsPerHost: 2}},
+			client: &http.Client{Timeout: postTimeout, Transport: &http.Transport{DialContext: h.Dial, MaxIdleConnsPerHost: 2}},
 			wake:   make(chan struct{}, 1),
 		})
 	}
@@ -114,10 +114,10 @@ type postable struct {
 func (s *Source) due(now float64) []postable {
 	var out []postable
 	for i, a := range s.alerts {
-		begun, ended := a.begun(now)
+		begun, ended := a.transitions(now)
 		last := &s.sent[i]
 		fresh := begun != last.begun || ended != last.ended
-		if begun == 0 || !fresh && now < last.at+resend {
+		if begun == 0 || !fresh && now < last.at+resendInterval {
 			continue
 		}
 		span := a.Firing[begun-1]
@@ -131,15 +131,15 @@ func (s *Source) due(now float64) []postable {
 		out = append(out, postable{
 			Labels:       map[string]string{"alertname": a.Group, "instance": a.Instance, "job": "chaos"},
 			Annotations:  map[string]string{"summary": a.Group + " is on fire"},
-			StartsAt:     s.moment(span.From),
-			EndsAt:       s.moment(until),
+			StartsAt:     s.timeAt(span.From),
+			EndsAt:       s.timeAt(until),
 			GeneratorURL: "http://prometheus.test/graph",
 		})
 	}
 	return out
 }
 
-func (s *Source) moment(at float64) time.Time {
+func (s *Source) timeAt(at float64) time.Time {
 	return s.zero.Add(seconds(at)).Round(time.Millisecond).UTC()
 }
 
@@ -159,7 +159,7 @@ func (s *Source) posts() []Post {
 func (t *target) push(alerts []postable) {
 	t.mu.Lock()
 	t.queue = append(t.queue, alerts...)
-	t.queue = t.queue[max(0, len(t.queue)-queued):]
+	t.queue = t.queue[max(0, len(t.queue)-maxQueued):]
 	t.mu.Unlock()
 	select {
 	case t.wake <- struct{}{}:
@@ -171,7 +171,7 @@ func (t *target) push(alerts []postable) {
 func (t *target) pop() []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n := min(len(t.queue), together)
+	n := min(len(t.queue), batchSize)
 	if n == 0 {
 		return nil
 	}

@@ -6,14 +6,14 @@ import (
 )
 
 // Workload defines when each alert fires, in seconds from the start of a run. It is immutable.
-type Story struct {
-	Alerts []AlertStory
+type Workload struct {
+	Alerts []AlertTimeline
 	// Length is when the run ends.
 	Length float64
 }
 
 // AlertTimeline defines when one alert fires.
-type AlertStory struct {
+type AlertTimeline struct {
 	Group, Instance string
 	// Source is the index of the source that posts the alert.
 	Source int
@@ -48,14 +48,14 @@ const (
 )
 
 // groupInterval is the default group_interval, in seconds.
-const turn = 35.0
+const groupInterval = 35.0
 
 // Workload returns the standard workload of thirty groups. Every third group has two alerts, and a
 // steady one gains a third during the fault.
-func (p Plan) Story() Story {
-	s := Story{Length: p.Length}
+func (p Plan) Workload() Workload {
+	s := Workload{Length: p.Length}
 	if s.Length == 0 {
-		s.Length = p.To + 2*turn - 5
+		s.Length = p.To + 2*groupInterval - 5
 	}
 	window := p.To - p.From
 	for i := range allGroups {
@@ -79,8 +79,8 @@ func (p Plan) Story() Story {
 }
 
 // add adds a group with one alert or, if three is set, two and a third that begins at late.
-func (s *Story) add(group string, source int, fires Span, three bool, late float64) {
-	one := AlertStory{Group: group, Instance: "a", Source: source, Firing: []Span{fires}}
+func (s *Workload) add(group string, source int, fires Span, three bool, late float64) {
+	one := AlertTimeline{Group: group, Instance: "a", Source: source, Firing: []Span{fires}}
 	s.Alerts = append(s.Alerts, one)
 	if !three {
 		return
@@ -94,7 +94,7 @@ func (s *Story) add(group string, source int, fires Span, three bool, late float
 }
 
 // Groups returns the number of groups.
-func (s Story) Groups() int {
+func (s Workload) Groups() int {
 	seen := map[string]bool{}
 	for _, a := range s.Alerts {
 		seen[a.Group] = true
@@ -103,7 +103,7 @@ func (s Story) Groups() int {
 }
 
 // firing reports whether the alert fires at a time.
-func (a AlertStory) firing(at float64) bool {
+func (a AlertTimeline) firing(at float64) bool {
 	for _, f := range a.Firing {
 		if f.From <= at && at < f.To {
 			return true
@@ -113,7 +113,7 @@ func (a AlertStory) firing(at float64) bool {
 }
 
 // transitions returns how often the alert has begun to fire and has resolved by a time.
-func (a AlertStory) begun(at float64) (begun, ended int) {
+func (a AlertTimeline) transitions(at float64) (begun, ended int) {
 	for _, f := range a.Firing {
 		if f.From <= at {
 			begun++

@@ -7,7 +7,7 @@ import (
 
 // Table formats results as Markdown, with one line per scenario. Alertmanager's figures follow
 // Tocsin's in brackets.
-func Table(rows []Row) string {
+func Table(rows []Result) string {
 	var b strings.Builder
 	b.WriteString("| scenario | groups | missed | duplicates | false resolves | missed resolves | first notification, median / longest, s | POST p99, ms |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
@@ -17,7 +17,7 @@ func Table(rows []Row) string {
 			continue
 		}
 		done[r.Scenario] = true
-		var ours, theirs *Row
+		var ours, theirs *Result
 		for i := range rows {
 			switch {
 			case rows[i].Scenario != r.Scenario:
@@ -33,7 +33,7 @@ func Table(rows []Row) string {
 }
 
 // writeLine writes a line of the table. Either result may be nil.
-func writeLine(b *strings.Builder, name string, ours, theirs *Row) {
+func writeLine(b *strings.Builder, name string, ours, theirs *Result) {
 	a, z := ours.cells(), theirs.cells()
 	fmt.Fprintf(b, "| %s |", name)
 	for i := range a {
@@ -48,7 +48,7 @@ func writeLine(b *strings.Builder, name string, ours, theirs *Row) {
 }
 
 // cells returns the figures for the table.
-func (r *Row) cells() [7]string {
+func (r *Result) cells() [7]string {
 	if r == nil {
 		return [7]string{}
 	}
@@ -68,12 +68,12 @@ func (r *Row) cells() [7]string {
 }
 
 // String formats the result as one log line.
-func (r Row) String() string {
+func (r Result) String() string {
 	c := r.cells()
 	s := fmt.Sprintf("%-12s %s: groups %s, missed %s, duplicates %s, false resolves %s, missed resolves %s, first %s s, POST p99 %s ms",
 		r.System, r.Scenario, c[0], c[1], c[2], c[3], c[4], c[5], c[6])
-	if len(r.Wrong) > 0 && r.System == Tocsin {
-		s += "; FAILED: " + strings.Join(r.Wrong, "; ")
+	if len(r.Violations) > 0 && r.System == Tocsin {
+		s += "; FAILED: " + strings.Join(r.Violations, "; ")
 	}
 	return s
 }

@@ -12,9 +12,9 @@ import (
 // Both systems share a line, with Tocsin first.
 func TestTable(t *testing.T) {
 	t.Parallel()
-	one := chaos.Verdict{Groups: 30, SameID: 1, Duplicates: make([]chaos.Mistake, 2)}
-	two := chaos.Verdict{Groups: 30, Missed: make([]chaos.Mistake, 3)}
-	got := chaos.Table([]chaos.Row{
+	one := chaos.Verdict{Groups: 30, SameID: 1, Duplicates: make([]chaos.Anomaly, 2)}
+	two := chaos.Verdict{Groups: 30, Missed: make([]chaos.Anomaly, 3)}
+	got := chaos.Table([]chaos.Result{
 		{System: chaos.Alertmanager, Scenario: "x", Verdict: two},
 		{System: chaos.Tocsin, Scenario: "x", Verdict: one},
 		{System: chaos.Tocsin, Scenario: "y", Verdict: two},
@@ -33,14 +33,14 @@ func TestTable(t *testing.T) {
 func TestRecord(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "rows.json")
-	row := func(system, scenario string, missed int) chaos.Row {
-		return chaos.Row{System: system, Scenario: scenario, Verdict: chaos.Verdict{Missed: make([]chaos.Mistake, missed)}}
+	row := func(system, scenario string, missed int) chaos.Result {
+		return chaos.Result{System: system, Scenario: scenario, Verdict: chaos.Verdict{Missed: make([]chaos.Anomaly, missed)}}
 	}
-	first := []chaos.Row{row(chaos.Tocsin, "minority cut", 1), row(chaos.Tocsin, "healthy", 2), row(chaos.Alertmanager, "healthy", 3), row(chaos.Tocsin, "no such scenario", 9)}
+	first := []chaos.Result{row(chaos.Tocsin, "minority cut", 1), row(chaos.Tocsin, "healthy", 2), row(chaos.Alertmanager, "healthy", 3), row(chaos.Tocsin, "no such scenario", 9)}
 	if _, err := chaos.Record(file, first); err != nil {
 		t.Fatal(err)
 	}
-	all, err := chaos.Record(file, []chaos.Row{row(chaos.Tocsin, "healthy", 0)})
+	all, err := chaos.Record(file, []chaos.Result{row(chaos.Tocsin, "healthy", 0)})
 	if err != nil {
 		t.Fatal(err)
 	}

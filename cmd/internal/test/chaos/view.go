@@ -15,7 +15,7 @@ type view struct {
 	// the first peer by name.
 	name, leader string
 	// formed is set if the node sees all three members and is ready.
-	whole bool
+	formed bool
 }
 
 // view fetches the node's status.
@@ -33,7 +33,7 @@ func (n *Node) tocsinView(ctx context.Context) (view, error) {
 	}
 	v := view{name: st.Node.ID}
 	if st.Cluster.Leader != nil {
-		v.leader, v.whole = st.Cluster.Leader.ID, st.Cluster.Quorum.Voters == nodes
+		v.leader, v.formed = st.Cluster.Leader.ID, st.Cluster.Quorum.Voters == nodes
 	}
 	return v, nil
 }
@@ -51,7 +51,7 @@ func (n *Node) alertmanagerView(ctx context.Context) (view, error) {
 	if err := n.Do(ctx, "GET", "/api/v2/status", nil, &st); err != nil {
 		return view{}, err
 	}
-	v := view{name: st.Cluster.Name, whole: st.Cluster.Status == "ready" && len(st.Cluster.Peers) == nodes}
+	v := view{name: st.Cluster.Name, formed: st.Cluster.Status == "ready" && len(st.Cluster.Peers) == nodes}
 	for _, p := range st.Cluster.Peers {
 		if v.leader == "" || p.Name < v.leader {
 			v.leader = p.Name
@@ -61,13 +61,13 @@ func (n *Node) alertmanagerView(ctx context.Context) (view, error) {
 }
 
 // awaitFormed waits until all nodes are members of one cluster.
-func (w *World) awaitWhole(ctx context.Context, limit time.Duration) error {
+func (w *Testbed) awaitFormed(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
 		whole := 0
 		for _, n := range w.Nodes {
-			if v, err := n.view(ctx); err == nil && v.whole && v.leader != "" {
+			if v, err := n.view(ctx); err == nil && v.formed && v.leader != "" {
 				whole++
 			}
 		}
@@ -83,7 +83,7 @@ func (w *World) awaitWhole(ctx context.Context, limit time.Duration) error {
 }
 
 // Leader returns the leader according to a majority of the responding nodes.
-func (w *World) Leader(ctx context.Context) (*Node, error) {
+func (w *Testbed) Leader(ctx context.Context) (*Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	votes, names := map[string]int{}, map[string]*Node{}
@@ -102,6 +102,6 @@ func (w *World) Leader(ctx context.Context) (*Node, error) {
 }
 
 // Others returns all nodes except n.
-func (w *World) Others(n *Node) []*Node {
+func (w *Testbed) Others(n *Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(w.Nodes), func(o *Node) bool { return o == n })
 }

@@ -8,7 +8,7 @@ import (
 // TestWant covers each kind of violation and its allowed counterpart.
 func TestWant(t *testing.T) {
 	t.Parallel()
-	one := []Mistake{{At: 50}}
+	one := []Anomaly{{At: 50}}
 	delay := func(d float64) []First { return []First{{Group: "g", From: 10, Delay: d}} }
 	slow := []Post{{At: 5, Took: time.Second, Code: 200}}
 	busy := append([]Post{{At: 5, Node: controlName, Took: 500 * time.Millisecond, Code: 200}}, slow...)
@@ -43,7 +43,7 @@ func TestWant(t *testing.T) {
 		{"refused requests", Want{Posts: &PostWant{Span{0, 9}, 2}}, Verdict{}, []Post{{At: 5, Code: 503}}, 1},
 	}
 	for _, tt := range tests {
-		if wrong := tt.want.violations(tt.got, tt.posts, &pace{}); len(wrong) != tt.wrong {
+		if wrong := tt.want.violations(tt.got, tt.posts, &noise{}); len(wrong) != tt.wrong {
 			t.Errorf("%s: %q, want %d", tt.name, wrong, tt.wrong)
 		}
 	}
@@ -56,18 +56,18 @@ func TestLateOnABusyMachine(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		delay float64
-		pace  pace
+		pace  noise
 		wrong int
 	}{
-		{"idle", 2.6, pace{beats: []Span{{10, 10.01}, {12, 12.01}}}, 1},
-		{"busy", 2.6, pace{beats: []Span{{10, 10.01}, {12, 12.1}}}, 0},
-		{"busy, but later than that", 3, pace{beats: []Span{{10, 10.01}, {12, 12.1}}}, 1},
-		{"busy before", 2.6, pace{beats: []Span{{8, 9.9}, {12, 12.01}}}, 1},
-		{"busy when it began", 2.6, pace{beats: []Span{{8, 10.1}}}, 0},
-		{"a split vote", 4.6, pace{splits: []float64{11, 11.1}}, 1},
-		{"a split vote, which both log", 4.4, pace{splits: []float64{11, 11.1}}, 0},
-		{"a split vote before", 4.4, pace{splits: []float64{9}}, 1},
-		{"busy afterwards", 2.6, pace{beats: []Span{{12, 12.01}, {12.7, 15}}}, 1},
+		{"idle", 2.6, noise{probes: []Span{{10, 10.01}, {12, 12.01}}}, 1},
+		{"busy", 2.6, noise{probes: []Span{{10, 10.01}, {12, 12.1}}}, 0},
+		{"busy, but later than that", 3, noise{probes: []Span{{10, 10.01}, {12, 12.1}}}, 1},
+		{"busy before", 2.6, noise{probes: []Span{{8, 9.9}, {12, 12.01}}}, 1},
+		{"busy when it began", 2.6, noise{probes: []Span{{8, 10.1}}}, 0},
+		{"a split vote", 4.6, noise{splits: []float64{11, 11.1}}, 1},
+		{"a split vote, which both log", 4.4, noise{splits: []float64{11, 11.1}}, 0},
+		{"a split vote before", 4.4, noise{splits: []float64{9}}, 1},
+		{"busy afterwards", 2.6, noise{probes: []Span{{12, 12.01}, {12.7, 15}}}, 1},
 	} {
 		got := Verdict{First: []First{{Group: "g", From: 10, Delay: tt.delay}}}
 		if wrong := want.violations(got, nil, &tt.pace); len(wrong) != tt.wrong {

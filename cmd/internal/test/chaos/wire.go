@@ -14,27 +14,27 @@ import (
 //
 // Hosts are identified by the last byte of their MAC address, which is also that of their IP
 // address. There is no address learning and no broadcast.
-type Wire struct {
+type Switch struct {
 	mu    sync.RWMutex
 	ports map[byte]*os.File
 	links map[pair]Link
 	watch func(from, to byte, frame []byte)
 
 	readers sync.WaitGroup
-	late    atomic.Int64 // packets in flight on slow links
+	delayed atomic.Int64 // packets in flight on slow links
 }
 
 type pair struct{ from, to byte }
 
 // maxDelayed limits the packets in flight on slow links. Further packets are dropped.
-const maxLate = 1 << 14
+const maxDelayed = 1 << 14
 
-func newWire() *Wire {
-	return &Wire{ports: map[byte]*os.File{}, links: map[pair]Link{}}
+func newSwitch() *Switch {
+	return &Switch{ports: map[byte]*os.File{}, links: map[pair]Link{}}
 }
 
 // plug connects a host. The switch takes ownership of tap.
-func (w *Wire) plug(host byte, tap *os.File) {
+func (w *Switch) plug(host byte, tap *os.File) {
 	w.mu.Lock()
 	w.ports[host] = tap
 	w.mu.Unlock()
@@ -42,34 +42,34 @@ func (w *Wire) plug(host byte, tap *os.File) {
 }
 
 // Set configures one direction of a link.
-func (w *Wire) Set(from, to byte, l Link) {
+func (w *Switch) Set(from, to byte, l Link) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.links[pair{from, to}] = l
 }
 
 // SetBoth configures both directions of a link.
-func (w *Wire) Both(a, b byte, l Link) {
+func (w *Switch) SetBoth(a, b byte, l Link) {
 	w.Set(a, b, l)
 	w.Set(b, a, l)
 }
 
 // Watch calls f for every frame before it is forwarded. f must be fast.
-func (w *Wire) Watch(f func(from, to byte, frame []byte)) {
+func (w *Switch) Watch(f func(from, to byte, frame []byte)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.watch = f
 }
 
 // Heal removes all link faults.
-func (w *Wire) Heal() {
+func (w *Switch) Heal() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	clear(w.links)
 }
 
 // close unplugs all hosts and waits for their readers.
-func (w *Wire) close() {
+func (w *Switch) close() {
 	w.mu.Lock()
 	for _, tap := range w.ports {
 		_ = tap.Close() // nothing is buffered
@@ -78,7 +78,7 @@ func (w *Wire) close() {
 	w.readers.Wait()
 }
 
-func (w *Wire) read(from byte, tap *os.File) {
+func (w *Switch) read(from byte, tap *os.File) {
 	buf := make([]byte, 1<<16)
 	for {
 		n, err := tap.Read(buf)
@@ -89,12 +89,12 @@ func (w *Wire) read(from byte, tap *os.File) {
 		if n < header || buf[typeAt] != 8 || buf[typeAt+1] != 0 {
 			continue // not IPv4
 		}
-		w.pass(from, buf[5], buf[:n])
+		w.forward(from, buf[5], buf[:n])
 	}
 }
 
 // forward delivers a frame, subject to the faults of its link.
-func (w *Wire) pass(from, to byte, frame []byte) {
+func (w *Switch) forward(from, to byte, frame []byte) {
 	w.mu.RLock()
 	watch := w.watch
 	w.mu.RUnlock()
@@ -109,12 +109,12 @@ func (w *Wire) pass(from, to byte, frame []byte) {
 	case l.Loss > 0 && rand.Float64() < l.Loss:
 	case l.Delay == 0:
 		_, _ = out.Write(frame) // a failed write is a lost packet
-	case w.late.Add(1) > maxLate:
-		w.late.Add(-1)
+	case w.delayed.Add(1) > maxDelayed:
+		w.delayed.Add(-1)
 	default:
 		kept := append([]byte(nil), frame...)
 		time.AfterFunc(l.Delay, func() {
-			w.late.Add(-1)
+			w.delayed.Add(-1)
 			_, _ = out.Write(kept)
 		})
 	}

@@ -12,7 +12,7 @@ import (
 
 // TestSwitch checks each link fault on real connections. A fault with no effect would make every
 // scenario pass.
-func TestWire(t *testing.T) {
+func TestSwitch(t *testing.T) {
 	w, a, b := twoHosts(t)
 	cases := []struct {
 		name string
@@ -29,7 +29,7 @@ func TestWire(t *testing.T) {
 		{"good again", Link{}, [2]bool{true, true}, true},
 	}
 	for _, c := range cases {
-		w.Both(a.Last, b.Last, c.link)
+		w.SetBoth(a.Octet, b.Octet, c.link)
 		for i, port := range []int{webPort, nodePort} {
 			if took, ok := connects(t, a, b, port, c.open[i]); ok != c.open[i] || ok && took < 2*c.link.Delay {
 				t.Errorf("%s: port %d: connected %v after %v, want %v", c.name, port, ok, took, c.open[i])
@@ -39,7 +39,7 @@ func TestWire(t *testing.T) {
 			t.Errorf("%s: a datagram arrived: %v, want %v", c.name, ok, c.udp)
 		}
 	}
-	w.Set(b.Last, a.Last, Link{Cut: true})
+	w.Set(b.Octet, a.Octet, Link{Cut: true})
 	if _, ok := connects(t, a, b, webPort, false); ok {
 		t.Error("connected although nothing comes back")
 	}
@@ -49,11 +49,11 @@ func TestWire(t *testing.T) {
 }
 
 // twoHosts creates two hosts. The second accepts connections.
-func twoHosts(t *testing.T) (*Wire, *Host, *Host) {
+func twoHosts(t *testing.T) (*Switch, *Host, *Host) {
 	t.Helper()
 	testkit.NeedRoot(t)
 	testkit.NeedTool(t, "ip")
-	w := newWire()
+	w := newSwitch()
 	t.Cleanup(w.close)
 	var hosts []*Host
 	for i := range 2 {
@@ -84,7 +84,7 @@ func twoHosts(t *testing.T) (*Wire, *Host, *Host) {
 }
 
 // waitTime returns how long to wait for traffic that is, or is not, expected.
-func patience(expected bool) time.Duration {
+func waitTime(expected bool) time.Duration {
 	if expected {
 		return 10 * time.Second
 	}
@@ -94,7 +94,7 @@ func patience(expected bool) time.Duration {
 // connects reports whether a connection succeeds, and how long it took.
 func connects(t *testing.T, from, to *Host, port int, expected bool) (time.Duration, bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience(expected))
+	ctx, cancel := context.WithTimeout(t.Context(), waitTime(expected))
 	defer cancel()
 	start := time.Now()
 	c, err := from.Dial(ctx, "tcp", fmt.Sprintf("%s:%d", to.Addr(), port))
@@ -125,7 +125,7 @@ func datagram(t *testing.T, from, to *Host, expected bool) bool {
 	if _, err := out.WriteTo([]byte("x"), in.LocalAddr()); err != nil {
 		t.Fatal(err)
 	}
-	if err := in.SetReadDeadline(time.Now().Add(patience(expected))); err != nil {
+	if err := in.SetReadDeadline(time.Now().Add(waitTime(expected))); err != nil {
 		t.Fatal(err)
 	}
 	_, _, err := in.ReadFrom(make([]byte, 9))

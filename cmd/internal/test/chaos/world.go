@@ -26,10 +26,10 @@ const (
 )
 
 // Testbed holds the network, hosts and processes of one run.
-type World struct {
-	Sys   System
-	Story Story
-	*Wire
+type Testbed struct {
+	Sys      System
+	Workload Workload
+	*Switch
 	Nodes   []*Node
 	Sources []*Source
 	Sink    *testkit.Sink
@@ -39,7 +39,7 @@ type World struct {
 	hosts    map[byte]*Host
 	balancer *balancer
 	control  *control
-	pace     pace // read only after the run
+	noise    noise // read only after the run
 	zero     time.Time
 	timing   Timing
 	disk     *fault.Disk        // the first node's dedicated disk, or nil
@@ -56,8 +56,8 @@ type Timing struct{ Wait, Interval float64 }
 
 // newTestbed creates the hosts and prepares the nodes. prefix makes the namespace names unique. The
 // caller must call close, even after an error.
-func newWorld(ctx context.Context, sys System, prefix, dir, logs string) (*World, error) {
-	w := &World{Sys: sys, Wire: newWire(), hosts: map[byte]*Host{}, clocks: map[*Node]*fault.Clock{}, timing: Timing{Wait: 2, Interval: turn}}
+func newTestbed(ctx context.Context, sys System, prefix, dir, logs string) (*Testbed, error) {
+	w := &Testbed{Sys: sys, Switch: newSwitch(), hosts: map[byte]*Host{}, clocks: map[*Node]*fault.Clock{}, timing: Timing{Wait: 2, Interval: groupInterval}}
 	names := map[byte]string{1: "n1", 2: "n2", 3: "n3", sourceHost: "s1", sourceHost + 1: "s2", sinkHost: "sink", balancerHost: "lb"}
 	var all []byte
 	for last := range names {
@@ -87,7 +87,7 @@ func newWorld(ctx context.Context, sys System, prefix, dir, logs string) (*World
 }
 
 // close kills all processes and removes the network.
-func (w *World) close() {
+func (w *Testbed) close() {
 	if w.disk != nil {
 		_ = w.disk.Thaw() // processes on a frozen disk cannot exit; Close reports errors
 	}
@@ -97,7 +97,7 @@ func (w *World) close() {
 	}
 	if w.disk != nil {
 		if err := w.disk.Close(); err != nil {
-			w.Note("close the disk: %v", err)
+			w.Logf("close the disk: %v", err)
 		}
 	}
 	if w.balancer != nil {
@@ -109,14 +109,14 @@ func (w *World) close() {
 	if w.Sink != nil {
 		w.Sink.Close()
 	}
-	w.Wire.close()
+	w.Switch.close()
 	for _, h := range w.hosts {
 		h.remove()
 	}
 }
 
 // Now returns the time of the run in seconds, or -1 before the workload starts.
-func (w *World) Now() float64 {
+func (w *Testbed) Now() float64 {
 	if w.zero.IsZero() {
 		return -1
 	}
@@ -124,14 +124,14 @@ func (w *World) Now() float64 {
 }
 
 // Logf records an event for the report.
-func (w *World) Note(format string, args ...any) {
+func (w *Testbed) Logf(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.events = append(w.events, fmt.Sprintf("%s %7.2f ", time.Now().Format("15:04:05.000"), w.Now())+fmt.Sprintf(format, args...))
 }
 
 // configText returns the nodes' configuration.
-func (w *World) configText() string {
+func (w *Testbed) configText() string {
 	return fmt.Sprintf(`route:
   receiver: hook
   group_by: [alertname]
@@ -146,7 +146,7 @@ receivers:
 }
 
 // launch starts the nodes and waits until they form a cluster.
-func (w *World) launch(ctx context.Context) error {
+func (w *Testbed) launch(ctx context.Context) error {
 	for _, n := range w.Nodes {
 		if err := os.WriteFile(n.Config(), []byte(w.configText()), 0o600); err != nil {
 			return err
@@ -155,7 +155,7 @@ func (w *World) launch(ctx context.Context) error {
 			return err
 		}
 	}
-	return w.awaitWhole(ctx, 90*time.Second)
+	return w.awaitFormed(ctx, 90*time.Second)
 }
 
 // Each calls do concurrently for each node.
@@ -170,22 +170,22 @@ func Each(list []*Node, do func(*Node) error) error {
 }
 
 // Isolate sets the links between n and all other nodes to l, in both directions.
-func (w *World) Isolate(n *Node, l Link) {
+func (w *Testbed) Isolate(n *Node, l Link) {
 	for _, o := range w.Others(n) {
-		w.Both(n.Last, o.Last, l)
+		w.SetBoth(n.Octet, o.Octet, l)
 	}
 }
 
 // Mesh sets all links between nodes to l.
-func (w *World) Mesh(l Link) {
+func (w *Testbed) Mesh(l Link) {
 	for _, n := range w.Nodes {
 		w.Isolate(n, l)
 	}
 }
 
 // SetSourceLinks sets the links between all sources and n to l.
-func (w *World) Reach(n *Node, l Link) {
+func (w *Testbed) SetSourceLinks(n *Node, l Link) {
 	for i := range byte(sources) {
-		w.Both(sourceHost+i, n.Last, l)
+		w.SetBoth(sourceHost+i, n.Octet, l)
 	}
 }
