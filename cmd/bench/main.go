@@ -27,7 +27,7 @@ import (
 
 // plan holds the measurements to run and the goals missed so far.
 type plan struct {
-	setup
+	setup setup
 	// other is the program to compare with. Its Path is empty if there is none.
 	other   server.Program
 	rows    []string
@@ -61,7 +61,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 	if p.long > 0 {
 		return soak(ctx, p.setup, p.long, out)
 	}
-	t := newTable(out, "work", p.other.Name, p.program.Name, "ratio", "goal", "reached")
+	t := newTable(out, "work", p.other.Name, p.setup.program.Name, "ratio", "goal", "reached")
 	for _, m := range measurements {
 		if err == nil && slices.Contains(p.rows, m.name) {
 			err = p.compare(ctx, m, t, log)
@@ -78,7 +78,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 
 // compare measures the programs in turns, and adds the rows to t.
 func (p *plan) compare(ctx context.Context, m measurement, t table, log io.Writer) error {
-	programs := []server.Program{p.program, p.other}
+	programs := []server.Program{p.setup.program, p.other}
 	if m.tocsinOnly || p.other.Path == "" {
 		programs = programs[:1]
 	}
@@ -123,12 +123,12 @@ func parse(args []string, log io.Writer) (plan, error) {
 	base := fs.String("base", "", "another Tocsin binary, to compare with instead of Alertmanager")
 	rows := fs.String("rows", strings.Join(names, ","), "what to measure")
 	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure each row")
-	fs.BoolVar(&p.notify, "notify", false, "also send notifications for the bulk alerts of post, get, million and growth")
+	fs.BoolVar(&p.setup.notify, "notify", false, "also send notifications for the bulk alerts of post, get, million and growth")
 	fs.DurationVar(&p.long, "long", 0, "instead, run at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
 	if err := fs.Parse(args); err != nil {
 		return p, err
 	}
-	p.program, p.other, p.rows = server.Tocsin(*bin), server.Alertmanager(*am), strings.Split(*rows, ",")
+	p.setup.program, p.other, p.rows = server.Tocsin(*bin), server.Alertmanager(*am), strings.Split(*rows, ",")
 	if p.goals = *base == ""; !p.goals {
 		p.other = server.Tocsin(*base)
 		p.other.Name = "base"

@@ -166,11 +166,11 @@ func frozenBefore(pause float64, workload func(Plan) Workload) Scenario {
 		Prepare: func(_ context.Context, w *Testbed) error { w.Sink.DisableKeepAlives(); return nil },
 		Steps: []Step{
 			step(faultStart, "the next sender freezes when it connects", func(w *Testbed) {
-				w.Watch(func(from, to byte, frame []byte) {
+				w.Net.Watch(func(from, to byte, frame []byte) {
 					if to == sinkHost && from <= nodes && isSYN(frame) && !w.trapped.Swap(true) {
 						w.Victim = w.Nodes[from-1]
 						w.Logf("%s connects", w.Victim.Name)
-						w.Set(from, to, Link{Cut: true})
+						w.Net.Set(from, to, Link{Cut: true})
 						if err := fault.Pause(w.Victim.PID()); err != nil {
 							w.Logf("pause: %v", err)
 						}
@@ -181,7 +181,7 @@ func frozenBefore(pause float64, workload func(Plan) Workload) Scenario {
 				if !w.trapped.Load() {
 					return fmt.Errorf("no node sent a notification")
 				}
-				w.Heal()
+				w.Net.Heal()
 				return fault.Resume(w.Victim.PID())
 			}},
 		},

@@ -36,10 +36,10 @@ func TestLinearizableUnderPartitions(t *testing.T) {
 		func(_, follower *Node) { w.Isolate(follower, cutOff) },
 		func(leader, _ *Node) { // its entries arrive, but the responses are lost
 			for _, n := range w.Others(leader) {
-				w.Set(n.Octet, leader.Octet, cutOff)
+				w.Net.Set(n.Octet, leader.Octet, cutOff)
 			}
 		},
-		func(leader, follower *Node) { w.SetBoth(leader.Octet, follower.Octet, cutOff) },
+		func(leader, follower *Node) { w.Net.SetBoth(leader.Octet, follower.Octet, cutOff) },
 		func(_, _ *Node) { w.Mesh(cutOff) },
 	}
 	next := 0
@@ -51,7 +51,7 @@ func TestLinearizableUnderPartitions(t *testing.T) {
 		partitions[next%len(partitions)](leader, w.Others(leader)[rand.N(nodes-1)])
 		next++
 		time.Sleep(2*time.Second + rand.N(2*time.Second))
-		w.Heal()
+		w.Net.Heal()
 		if err := w.awaitFormed(t.Context(), 30*time.Second); err != nil {
 			t.Fatal(err)
 		}

@@ -52,7 +52,7 @@ func drawFault(rng *rand.Rand, n int, from, to float64) []Step {
 		return func(w *Testbed, v *Node) error { w.SetSourceLinks(v, Link{Cut: cut}); return nil }
 	}
 	cutReceiver := func(cut bool) act {
-		return func(w *Testbed, v *Node) error { w.SetBoth(v.Octet, sinkHost, Link{Cut: cut}); return nil }
+		return func(w *Testbed, v *Node) error { w.Net.SetBoth(v.Octet, sinkHost, Link{Cut: cut}); return nil }
 	}
 	switch rng.IntN(8) {
 	case 0:
@@ -84,7 +84,7 @@ func (n *Node) ensureRunning() error {
 
 // endAllFaults undoes every fault that drawFault can inject.
 func endAllFaults(_ context.Context, w *Testbed) error {
-	w.Heal()
+	w.Net.Heal()
 	return Each(w.Nodes, func(n *Node) error {
 		if err := n.ensureRunning(); err != nil {
 			return err

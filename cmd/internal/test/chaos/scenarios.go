@@ -35,7 +35,7 @@ func step(at float64, what string, do func(*Testbed)) Step {
 }
 
 // heal returns a step that removes all network faults.
-func heal(at float64) Step { return step(at, "heal", func(w *Testbed) { w.Heal() }) }
+func heal(at float64) Step { return step(at, "heal", func(w *Testbed) { w.Net.Heal() }) }
 
 // pickLeader makes the leader the victim.
 func pickLeader(ctx context.Context, w *Testbed) (err error) {
@@ -197,7 +197,7 @@ func flapping() Scenario {
 func lossScenarios() []Scenario {
 	deaf := step(faultStart, "drop traffic to the victim", func(w *Testbed) {
 		for _, o := range w.Others(w.Victim) {
-			w.Set(o.Octet, w.Victim.Octet, Link{Cut: true})
+			w.Net.Set(o.Octet, w.Victim.Octet, Link{Cut: true})
 		}
 	})
 	// A one-way loss breaks every protocol that needs responses.
@@ -233,7 +233,7 @@ func sourceScenarios() []Scenario {
 		{Name: "each source reaches another node only", Plan: long, Want: clean(baseDelay + 0.5), Settle: func(_ context.Context, w *Testbed) error {
 			for i := range byte(sources) {
 				for _, n := range w.Nodes {
-					w.SetBoth(sourceHost+i, n.Octet, Link{Cut: n.Octet != 2+i})
+					w.Net.SetBoth(sourceHost+i, n.Octet, Link{Cut: n.Octet != 2+i})
 				}
 			}
 			return nil
@@ -257,7 +257,7 @@ func receiverScenarios() []Scenario {
 	}
 	return []Scenario{
 		{Name: "receiver cut from one node", Plan: long, Settle: pickLeader, Want: clean(baseDelay + 12), Steps: []Step{
-			step(faultStart, "receiver cut", func(w *Testbed) { w.SetBoth(w.Victim.Octet, sinkHost, Link{Cut: true}) }), heal(faultEnd),
+			step(faultStart, "receiver cut", func(w *Testbed) { w.Net.SetBoth(w.Victim.Octet, sinkHost, Link{Cut: true}) }), heal(faultEnd),
 		}},
 		responds("receiver down for 100 s", 100, 210, testkit.SinkResponse{Code: 503}),
 		responds("receiver answers 429 for 40 s", 40, 0, testkit.SinkResponse{Code: 429, Header: http.Header{"Retry-After": {"5"}}}),

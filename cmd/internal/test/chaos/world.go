@@ -29,10 +29,10 @@ const (
 type Testbed struct {
 	Sys      System
 	Workload Workload
-	*Switch
-	Nodes   []*Node
-	Sources []*Source
-	Sink    *testkit.Sink
+	Net      *Switch
+	Nodes    []*Node
+	Sources  []*Source
+	Sink     *testkit.Sink
 	// Victim is the target of the scenario's faults, once it has been picked.
 	Victim *Node
 
@@ -57,14 +57,14 @@ type Timing struct{ Wait, Interval float64 }
 // newTestbed creates the hosts and prepares the nodes. prefix makes the namespace names unique. The
 // caller must call close, even after an error.
 func newTestbed(ctx context.Context, sys System, prefix, dir, logs string) (*Testbed, error) {
-	w := &Testbed{Sys: sys, Switch: newSwitch(), hosts: map[byte]*Host{}, clocks: map[*Node]*fault.Clock{}, timing: Timing{Wait: 2, Interval: groupInterval}}
+	w := &Testbed{Sys: sys, Net: newSwitch(), hosts: map[byte]*Host{}, clocks: map[*Node]*fault.Clock{}, timing: Timing{Wait: 2, Interval: groupInterval}}
 	names := map[byte]string{1: "n1", 2: "n2", 3: "n3", sourceHost: "s1", sourceHost + 1: "s2", sinkHost: "sink", balancerHost: "lb"}
 	var all []byte
 	for last := range names {
 		all = append(all, last)
 	}
 	for last, name := range names {
-		h, err := w.newHost(ctx, prefix, name, last, all)
+		h, err := w.Net.newHost(ctx, prefix, name, last, all)
 		if err != nil {
 			return w, err
 		}
@@ -109,7 +109,7 @@ func (w *Testbed) close() {
 	if w.Sink != nil {
 		w.Sink.Close()
 	}
-	w.Switch.close()
+	w.Net.close()
 	for _, h := range w.hosts {
 		h.remove()
 	}
@@ -172,7 +172,7 @@ func Each(list []*Node, do func(*Node) error) error {
 // Isolate sets the links between n and all other nodes to l, in both directions.
 func (w *Testbed) Isolate(n *Node, l Link) {
 	for _, o := range w.Others(n) {
-		w.SetBoth(n.Octet, o.Octet, l)
+		w.Net.SetBoth(n.Octet, o.Octet, l)
 	}
 }
 
@@ -186,6 +186,6 @@ func (w *Testbed) Mesh(l Link) {
 // SetSourceLinks sets the links between all sources and n to l.
 func (w *Testbed) SetSourceLinks(n *Node, l Link) {
 	for i := range byte(sources) {
-		w.SetBoth(sourceHost+i, n.Octet, l)
+		w.Net.SetBoth(sourceHost+i, n.Octet, l)
 	}
 }
