@@ -153,3 +153,11 @@ func (n *Node) close() {
 	n.admin.Close()
 	_ = n.log.Close()
 }
+
+// ensureRunning starts the server process unless it is running.
+func (n *Node) ensureRunning() error {
+	if n.Running() {
+		return nil
+	}
+	return n.Start()
+}

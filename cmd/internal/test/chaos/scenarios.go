@@ -2,11 +2,13 @@ package chaos
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"syscall"
 	"time"
 
+	"tocsin/cmd/internal/test/fault"
 	"tocsin/cmd/internal/test/testkit"
 )
 
@@ -296,4 +298,87 @@ func pauseScenarios() []Scenario {
 		{faultStart + 46, "wake", func(_ context.Context, w *Testbed) error { return w.Victim.Signal(syscall.SIGCONT) }},
 	}}
 	return []Scenario{frozen("follower frozen 40 s", pickFollower), frozen("leader frozen 40 s", pickLeader), frozenBefore(pause, ends), during, after}
+}
+
+// pickFirstAs makes the first node the victim, and makes it the leader or a follower. Alertmanager
+// has no leader, so lead is ignored for it.
+func pickFirstAs(lead bool) func(context.Context, *Testbed) error {
+	return func(ctx context.Context, w *Testbed) error {
+		w.Victim = w.Nodes[0]
+		if w.Sys.Name != Tocsin {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+		defer cancel()
+		for {
+			leader, err := w.Leader(ctx)
+			if err == nil && (leader == w.Victim) == lead {
+				return nil
+			}
+			if err == nil {
+				next := w.Nodes[0]
+				if !lead {
+					next = w.Nodes[1]
+				}
+				err = w.transferLeadership(ctx, leader, next)
+			}
+			select {
+			case <-ctx.Done():
+				return fmt.Errorf("make n1 lead (%v): %w", lead, err)
+			case <-time.After(200 * time.Millisecond):
+			}
+		}
+	}
+}
+
+func (w *Testbed) transferLeadership(ctx context.Context, from, to *Node) error {
+	v, err := to.view(ctx)
+	if err != nil {
+		return err
+	}
+	return from.Do(ctx, "POST", "/api/tocsin/v1/raft/transfer-leadership", map[string]string{"id": v.name}, nil)
+}
+
+// frozenBefore freezes the next sender after it has decided to send but before it has connected,
+// and resumes it later.
+func frozenBefore(pause float64, workload func(Plan) Workload) Scenario {
+	return Scenario{
+		Name: "sender frozen 40 s before a send", Plan: Plan{From: faultStart, To: faultStart + pause + 6}, Workload: workload, Want: clean(baseDelay + 12),
+		// Force a new connection for every notification.
+		Prepare: func(_ context.Context, w *Testbed) error { w.Sink.DisableKeepAlives(); return nil },
+		Steps: []Step{
+			step(faultStart, "the next sender freezes when it connects", func(w *Testbed) {
+				w.Net.Watch(func(from, to byte, frame []byte) {
+					if to == sinkHost && from <= nodes && isSYN(frame) && !w.trapped.Swap(true) {
+						w.Victim = w.Nodes[from-1]
+						w.Logf("%s connects", w.Victim.Name)
+						w.Net.Set(from, to, Link{Cut: true})
+						if err := fault.Pause(w.Victim.PID()); err != nil {
+							w.Logf("pause: %v", err)
+						}
+					}
+				})
+			}),
+			{faultStart + pause + 6, "wake", func(_ context.Context, w *Testbed) error {
+				if !w.trapped.Load() {
+					return fmt.Errorf("no node sent a notification")
+				}
+				w.Net.Heal()
+				return fault.Resume(w.Victim.PID())
+			}},
+		},
+	}
+}
+
+// hostScenarios inject disk and clock faults.
+func hostScenarios() []Scenario {
+	return slices.Concat(diskScenarios(), slowDiskScenarios(), clockScenarios())
+}
+
+// restartAll shuts all nodes down gracefully and starts them again.
+func restartAll(_ context.Context, w *Testbed) error {
+	if err := Each(w.Nodes, func(n *Node) error { return n.Terminate(20 * time.Second) }); err != nil {
+		return err
+	}
+	return Each(w.Nodes, (*Node).Start)
 }

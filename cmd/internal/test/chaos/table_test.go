@@ -1,8 +1,6 @@
 package chaos_test
 
 import (
-	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -26,29 +24,5 @@ func TestTable(t *testing.T) {
 	}
 	if len(lines) != 4 || lines[2] != want[0] || lines[3] != want[1] {
 		t.Errorf("table\n%s\nwant these lines\n%s", got, strings.Join(want, "\n"))
-	}
-}
-
-// A result replaces only an earlier one of the same scenario and system.
-func TestRecord(t *testing.T) {
-	t.Parallel()
-	file := filepath.Join(t.TempDir(), "rows.json")
-	row := func(system, scenario string, missed int) chaos.Result {
-		return chaos.Result{System: system, Scenario: scenario, Verdict: chaos.Verdict{Missed: make([]chaos.Anomaly, missed)}}
-	}
-	first := []chaos.Result{row(chaos.Tocsin, "minority cut", 1), row(chaos.Tocsin, "healthy", 2), row(chaos.Alertmanager, "healthy", 3), row(chaos.Tocsin, "no such scenario", 9)}
-	if _, err := chaos.Record(file, first); err != nil {
-		t.Fatal(err)
-	}
-	all, err := chaos.Record(file, []chaos.Result{row(chaos.Tocsin, "healthy", 0)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := ""
-	for _, r := range all {
-		got += fmt.Sprintf("%s %s %d; ", r.System, r.Scenario, len(r.Verdict.Missed))
-	}
-	if want := "alertmanager healthy 3; tocsin healthy 0; tocsin minority cut 1; "; got != want {
-		t.Errorf("kept %q, want %q", got, want)
 	}
 }

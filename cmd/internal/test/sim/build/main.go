@@ -1,10 +1,3 @@
-// Command build compiles a deterministic test binary of the simulation (see exact.go). That binary
-// can also stall goroutines and break disks (see hooks.go). With -mutant, it has a deliberate bug
-// (see mutants.go).
-//
-// No source file is modified: the compiler gets patched copies through go build -overlay. If the
-// patches do not apply to the installed Go version, build prints a warning and writes a plain test
-// binary.
 package main
 
 import (

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"syscall"
-	"time"
 )
 
 // Random returns a scenario with three random faults, which may overlap and all end before the run
@@ -74,14 +73,6 @@ func drawFault(rng *rand.Rand, n int, from, to float64) []Step {
 	}
 }
 
-// ensureRunning starts the server process unless it is running.
-func (n *Node) ensureRunning() error {
-	if n.Running() {
-		return nil
-	}
-	return n.Start()
-}
-
 // endAllFaults undoes every fault that drawFault can inject.
 func endAllFaults(_ context.Context, w *Testbed) error {
 	w.Net.Heal()
@@ -91,12 +82,4 @@ func endAllFaults(_ context.Context, w *Testbed) error {
 		}
 		return n.Signal(syscall.SIGCONT)
 	})
-}
-
-// restartAll shuts all nodes down gracefully and starts them again.
-func restartAll(_ context.Context, w *Testbed) error {
-	if err := Each(w.Nodes, func(n *Node) error { return n.Terminate(20 * time.Second) }); err != nil {
-		return err
-	}
-	return Each(w.Nodes, (*Node).Start)
 }

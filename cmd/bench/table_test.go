@@ -2,8 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
-	"slices"
 	"testing"
 )
 
@@ -23,23 +21,5 @@ func TestRowHasMediansRatioAndVerdict(t *testing.T) {
 		if got := fmt.Sprint(cells, missed); got != c.want {
 			t.Errorf("got %s, want %s", got, c.want)
 		}
-	}
-}
-
-func TestParseRefuses(t *testing.T) {
-	for _, args := range [][]string{{"-rows", "post,x"}, {"-repeats", "0"}, {"argument"}, {"-unknown"}} {
-		if _, err := parse(args, io.Discard); err == nil {
-			t.Errorf("%q was accepted", args)
-		}
-	}
-}
-
-func TestSawtoothIsFlatAndGrowthIsNot(t *testing.T) {
-	saw, ramp := &gauge{name: "saw", level: slices.Max[[]float64]}, &gauge{name: "ramp", level: slices.Max[[]float64]}
-	for i := range 30 {
-		saw.samples, ramp.samples = append(saw.samples, float64(2+i%7)), append(ramp.samples, float64(i))
-	}
-	if err := checkFlat([]*gauge{saw, ramp}, io.Discard); fmt.Sprint(err) != "not flat: ramp" {
-		t.Errorf("verdict: %v", err)
 	}
 }

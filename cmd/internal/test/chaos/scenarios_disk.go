@@ -3,10 +3,76 @@ package chaos
 import (
 	"context"
 	"errors"
+	"syscall"
 	"time"
 
 	"tocsin/cmd/internal/test/fault"
 )
+
+// diskSize is the size of a node's dedicated disk. The image is sparse.
+const diskSize = 256 << 20
+
+// diskFault is a fault of the victim's disk.
+type diskFault struct {
+	name       string
+	begin, end func(context.Context, *Testbed) error
+}
+
+// mountDisk puts the first node's data on a dedicated disk.
+func mountDisk(_ context.Context, w *Testbed) error {
+	d, err := fault.MakeDisk(w.Nodes[0].Data(), diskSize)
+	if err != nil {
+		return err
+	}
+	w.disk = d
+	return nil
+}
+
+func diskFaults() []diskFault {
+	return []diskFault{
+		{
+			"full disk",
+			func(_ context.Context, w *Testbed) error { return w.disk.Fill() },
+			func(_ context.Context, w *Testbed) error { return w.disk.Free() },
+		},
+		{
+			"hung disk",
+			func(_ context.Context, w *Testbed) error { return w.disk.Freeze() },
+			func(_ context.Context, w *Testbed) error { return w.disk.Thaw() },
+		},
+		{
+			"failing fsync",
+			func(_ context.Context, w *Testbed) error {
+				return w.breakSyncs(fault.Sync{Errno: syscall.EIO}, w.Victim)
+			},
+			func(_ context.Context, w *Testbed) error { return w.restoreSyncs() },
+		},
+	}
+}
+
+// diskScenarios break the disk of one node.
+func diskScenarios() []Scenario {
+	var out []Scenario
+	for _, f := range diskFaults() {
+		for _, lead := range []bool{false, true} {
+			// A claim that the node holds when its disk breaks must expire first.
+			role, first := "follower", 12.0
+			if lead {
+				role, first = "leader", 15
+			}
+			out = append(out, Scenario{
+				Name: f.name + " of the " + role, Plan: long, Prepare: mountDisk, Settle: pickFirstAs(lead), Want: clean(baseDelay + first),
+				Steps: []Step{
+					{faultStart, f.name, f.begin},
+					{faultEnd, "repair the disk", f.end},
+					// An operator restarts the node after repairing its disk.
+					{faultEnd + 2, "restart the node if it has exited", func(_ context.Context, w *Testbed) error { return w.Victim.ensureRunning() }},
+				},
+			})
+		}
+	}
+	return out
+}
 
 // breakSyncs makes the syncs of some nodes fail or stall until restoreSyncs.
 func (w *Testbed) breakSyncs(how fault.Sync, of ...*Node) error {

@@ -1,0 +1,14 @@
+package main
+
+import (
+	"io"
+	"testing"
+)
+
+func TestParseRefuses(t *testing.T) {
+	for _, args := range [][]string{{"-rows", "post,x"}, {"-repeats", "0"}, {"argument"}, {"-unknown"}} {
+		if _, err := parse(args, io.Discard); err == nil {
+			t.Errorf("%q was accepted", args)
+		}
+	}
+}

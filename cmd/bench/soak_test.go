@@ -1,0 +1,18 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"testing"
+)
+
+func TestSawtoothIsFlatAndGrowthIsNot(t *testing.T) {
+	saw, ramp := &gauge{name: "saw", level: slices.Max[[]float64]}, &gauge{name: "ramp", level: slices.Max[[]float64]}
+	for i := range 30 {
+		saw.samples, ramp.samples = append(saw.samples, float64(2+i%7)), append(ramp.samples, float64(i))
+	}
+	if err := checkFlat([]*gauge{saw, ramp}, io.Discard); fmt.Sprint(err) != "not flat: ramp" {
+		t.Errorf("verdict: %v", err)
+	}
+}
