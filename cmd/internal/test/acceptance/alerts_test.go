@@ -17,7 +17,7 @@ func TestAddAlerts(t *testing.T) {
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{}), Flags: []string{testkit.ClassicMode}})
 	start := time.Now().Add(-time.Minute).Round(time.Millisecond).UTC()
 	end := start.Add(time.Hour)
-	// The old alphabet is for names only: values may be anything.
+	// Classic mode restricts only names. Values may be any UTF-8.
 	want := testkit.APIAlert{
 		Labels: map[string]string{"alertname": "zu heiß", "ort": "Müllraum 🔥", "empty": ""}, Annotations: map[string]string{"note": "läuft über", "none": ""},
 		StartsAt: &start, EndsAt: &end, GeneratorURL: "http://prometheus.test/graph?g0.expr=1",
@@ -29,7 +29,7 @@ func TestAddAlerts(t *testing.T) {
 	if err != nil || len(list) != 1 {
 		t.Fatalf("alerts: %v %v, want one", list, err)
 	}
-	delete(want.Labels, "empty") // a label without a value is no label
+	delete(want.Labels, "empty") // labels with empty values are dropped
 	a := list[0]
 	if fmt.Sprint(a.Labels) != fmt.Sprint(want.Labels) || fmt.Sprint(a.Annotations) != fmt.Sprint(want.Annotations) || a.GeneratorURL != want.GeneratorURL {
 		t.Errorf("the alert reads back as %+v, want %+v", a, want)
@@ -42,8 +42,8 @@ func TestAddAlerts(t *testing.T) {
 	}
 }
 
-// now checks something that must hold as soon as the request before it was
-// answered. An Alertmanager needs a moment for it.
+// checkNow checks a condition that must hold as soon as the previous request has returned.
+// Alertmanager is allowed a second.
 func now(t *testing.T, what string, check func() (bool, string)) {
 	t.Helper()
 	var got string
@@ -158,8 +158,8 @@ func TestFilterAlertRequest(t *testing.T) {
 	}
 }
 
-// listed are the values of label n of the alerts that a query selects, joined,
-// and the whole list sorted by fingerprint.
+// listAlerts returns the concatenated values of label "n" of the alerts that query selects. It also
+// checks that the response is sorted by fingerprint.
 func listed(t *testing.T, n *testkit.Node, query ...string) string {
 	t.Helper()
 	list, err := n.Alerts(query...)
@@ -186,13 +186,12 @@ func TestMergeAlerts(t *testing.T) {
 
 	s.Post(1, a.From(1).Annotate("v", "1"))
 	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a.From(1).Annotate("v", "1")}, Group: g})
-	// A later start belongs to the same incident; the annotations are the
-	// newest ones.
+	// A later start belongs to the same incident. The newest annotations win.
 	s.Post(2.8, a.From(2).Annotate("v", "2"))
 	s.Want(hook, 4, 4+soon, testkit.Notification{Firing: []testkit.Alert{a.From(1).Annotate("v", "2")}, Group: g})
 	s.Post(4.5, a.From(3).To(4.5).Annotate("v", "3"))
 	s.Want(hook, 5, 5+soon, testkit.Notification{Resolved: []testkit.Alert{a.From(1).To(4.5).Annotate("v", "3")}, Group: g})
-	// After the end it is another incident.
+	// A start after the end begins a new incident.
 	s.Post(6.3, a.From(6).Annotate("v", "4"))
 	s.Want(hook, 7, 7.3+soon, testkit.Notification{Firing: []testkit.Alert{a.From(6).Annotate("v", "4")}, Group: g})
 	s.Run(8.5)
@@ -207,9 +206,9 @@ func TestMergeAlertsWithEndsAt(t *testing.T) {
 
 	s.Post(1, a.From(1).To(4.5))
 	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a.From(1)}, Group: g})
-	// A shorter end does not take back what was promised before…
+	// An earlier end does not shorten the alert.
 	s.Post(2.5, a.From(2).To(3.5))
-	s.At(2.7, "look", func() {
+	s.At(2.7, "check", func() {
 		list, err := s.Cluster.Nodes[0].Alerts()
 		if err != nil || len(list) != 1 {
 			t.Fatalf("alerts: %v %v, want one", list, err)
@@ -219,7 +218,7 @@ func TestMergeAlertsWithEndsAt(t *testing.T) {
 			t.Errorf("the merged alert is from %v to %v, want from 1s to 4.5s", start, end)
 		}
 	})
-	// …so it ends by itself at the later one.
+	// The alert resolves at the later end.
 	s.Want(hook, 5, 5+soon, testkit.Notification{Resolved: []testkit.Alert{a.From(1).To(4.5)}, Group: g})
 	s.Run(7.5)
 }

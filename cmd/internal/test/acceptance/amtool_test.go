@@ -22,11 +22,11 @@ import (
 type amtool struct {
 	t    *testing.T
 	path string
-	home string // where it finds no configuration of its own
+	home string // an empty directory, so that amtool finds no configuration file
 	node *testkit.Node
 }
 
-// output is what a command said.
+// output is the result of an amtool command.
 type output struct {
 	code        int
 	out, errout string
@@ -38,7 +38,7 @@ func newAmtool(t *testing.T, cfg string) *amtool {
 	return &amtool{t: t, path: path, home: t.TempDir(), node: testkit.StartNode(t, testkit.NodeOptions{Config: cfg})}
 }
 
-// run runs a command, without the comparison of versions.
+// run runs a command without amtool's version check.
 func (a *amtool) run(args ...string) output {
 	a.t.Helper()
 	return a.exec(append([]string{"--no-version-check"}, args...)...)
@@ -60,7 +60,7 @@ func (a *amtool) exec(args ...string) output {
 	return output{cmd.ProcessState.ExitCode(), trimLines(out.String()), trimLines(errout.String())}
 }
 
-// ok runs a command that must succeed and gives its standard output.
+// mustRun runs a command that must succeed and returns its standard output.
 func (a *amtool) ok(args ...string) string {
 	a.t.Helper()
 	o := a.run(args...)
@@ -70,7 +70,7 @@ func (a *amtool) ok(args ...string) string {
 	return o.out
 }
 
-// fails runs a command that must fail and say something.
+// mustFail runs a command that must fail with wantText on standard error.
 func (a *amtool) fails(says string, args ...string) {
 	a.t.Helper()
 	if o := a.run(args...); o.code != 1 || !strings.Contains(o.errout, says) {
@@ -78,7 +78,7 @@ func (a *amtool) fails(says string, args ...string) {
 	}
 }
 
-// same compares an output with what it should be, line by line.
+// checkOutput compares got with want, ignoring trailing spaces in want.
 func (a *amtool) same(what, got, want string) {
 	a.t.Helper()
 	if want = trimLines(want); got != want {
@@ -86,8 +86,7 @@ func (a *amtool) same(what, got, want string) {
 	}
 }
 
-// trimLines takes the blanks off the ends of lines, and empty lines off both
-// ends.
+// trimLines removes trailing spaces from each line, and leading and trailing empty lines.
 func trimLines(s string) string {
 	lines := strings.Split(s, "\n")
 	for i := range lines {
@@ -229,7 +228,7 @@ func TestAmtoolSilenceImport(t *testing.T) {
 	if got := names(); got != "alertname=1 " {
 		t.Errorf("silences after two bad imports: %s", got)
 	}
-	// What is valid is imported even if the rest is not.
+	// Valid silences are imported even if others in the file are invalid.
 	o := importing("[" + strings.Join([]string{silence("3", past), silence("4", far), `{"matchers":[]}`, silence("5", far)}, ",") + "]")
 	if n := strings.Count(o.errout, "Error adding silence"); n != 2 {
 		t.Errorf("import with two bad ones of four: %+v", o)
@@ -266,8 +265,8 @@ func TestAmtoolRoutes(t *testing.T) {
 	a := newAmtool(t, amtoolConfig)
 	routes := func(args ...string) []string { return append([]string{"config", "routes"}, args...) }
 	if !testkit.UnderTest(t).OlderThan(28) {
-		// amtool 0.25 cannot read the configuration of any newer server, which
-		// shows settings that it does not know; it is given the file.
+		// amtool 0.25 rejects the unknown settings in a newer server's configuration, so give it
+		// the file.
 		file := "--config.file=" + filepath.Join(a.node.Dir, "config.yml")
 		routes = func(args ...string) []string { return append([]string{"config", "routes"}, append(args, file)...) }
 	}
@@ -308,8 +307,8 @@ Routing tree:
 	}
 }
 
-// TestAmtoolReadsItsVersion lets amtool compare versions, which it does before
-// every command unless told not to: it may warn, but not fail.
+// TestAmtoolVersionCheck runs amtool with its default version check, which may warn but must not
+// fail.
 func TestAmtoolReadsItsVersion(t *testing.T) {
 	t.Parallel()
 	a := newAmtool(t, amtoolConfig)

@@ -15,7 +15,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// saved is what `snapshot save -o json` says.
+// saveResult is the output of `snapshot save -o json`.
 type saved struct {
 	Manifest struct {
 		Cluster   string            `json:"cluster_id"`
@@ -25,7 +25,7 @@ type saved struct {
 	} `json:"manifest"`
 }
 
-// nodeState is the part of GET /status that is compared.
+// nodeState holds the fields of GET /status that the tests compare.
 type nodeState struct {
 	Node struct {
 		Applied   uint64 `json:"applied_index"`
@@ -58,7 +58,7 @@ func snapshot(t *testing.T, args ...string) (out saved) {
 	return out
 }
 
-// writers make silences, a thousand a second where the machine lets them.
+// writers create up to 1,000 silences per second.
 type writers struct {
 	acked atomic.Int64
 	stop  chan struct{}
@@ -89,9 +89,9 @@ func startWriters(nodes []*testkit.Node) *writers {
 
 func (w *writers) end() { close(w.stop); w.wg.Wait() }
 
-// TestBackupUnderLoadFoundsTheSameState saves backups of a cluster while it takes
-// writes, which go on meanwhile, and founds new clusters from them: each has the
-// state that the backup says, and everything that was acknowledged before.
+// TestBackupUnderLoad saves backups while the cluster keeps accepting writes, and bootstraps a new
+// cluster from each. Every new cluster must have the state in the backup's manifest, including all
+// writes acknowledged before the backup.
 func TestBackupUnderLoadFoundsTheSameState(t *testing.T) {
 	testkit.SkipOracle(t, 0, "backing up")
 	hook := testkit.NewSink(t, "hook")
@@ -99,7 +99,7 @@ func TestBackupUnderLoadFoundsTheSameState(t *testing.T) {
 	dir := t.TempDir()
 	old.Post(t, testkit.A("alertname", "told").API(time.Now()))
 	if !hook.Await(1, 10*time.Second) {
-		t.Fatal("the alert was not told")
+		t.Fatal("the alert was not notified")
 	}
 	w := startWriters(old.Nodes)
 	began := time.Now()
@@ -120,10 +120,10 @@ func TestBackupUnderLoadFoundsTheSameState(t *testing.T) {
 	}
 	w.end()
 	t.Logf("%.0f writes a second", float64(w.acked.Load())/time.Since(began).Seconds())
-	t.Parallel() // only now: the load would make the tests beside it late
+	t.Parallel() // not earlier, because the load would delay other tests
 
-	// At rest: the backup is the state of every node. That it was taken away is in
-	// the audit, before it is made.
+	// Without writes, the backup equals the state of every node. The backup's own audit entry is
+	// written first, so the backup includes it.
 	last := snapshot(t, "save", filepath.Join(dir, "backup3"), "--address", old.Nodes[1].Base)
 	var at nodeState
 	ok := testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool {
@@ -135,7 +135,7 @@ func TestBackupUnderLoadFoundsTheSameState(t *testing.T) {
 	}
 	early := testkit.UnderTest(t).Tool("snapshot", "restore", filepath.Join(dir, "backup3"), "--storage.path", filepath.Join(dir, "early"))
 	if out, err := exec.CommandContext(t.Context(), early[0], early[1:]...).CombinedOutput(); err == nil || !strings.Contains(string(out), "the cluster has a quorum") {
-		t.Errorf("a second cluster beside the one that lives: %v\n%s", err, out)
+		t.Errorf("restore while the old cluster is running: %v\n%s", err, out)
 	}
 	old.Terminate(t)
 	for i, s := range append(files, last) {
@@ -144,14 +144,14 @@ func TestBackupUnderLoadFoundsTheSameState(t *testing.T) {
 		out, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).CombinedOutput()
 		want := fmt.Sprintf("index %d, hash %s", s.Manifest.Index, s.Manifest.StateHash)
 		if err != nil || !strings.Contains(string(out), want) {
-			t.Fatalf("found a cluster: %v\n%s\nwant %s", err, out, want)
+			t.Fatalf("snapshot restore: %v\n%s\nwant %s", err, out, want)
 		}
 	}
 	goesOn(t, filepath.Join(dir, "found3"), hook, last, w.acked.Load())
 }
 
-// goesOn starts the first node of a cluster that was founded from a backup, lets
-// two empty ones join, and compares.
+// checkRestoredCluster starts a node from a restored data directory, joins two empty nodes to it,
+// and compares their state with the backup.
 func goesOn(t *testing.T, dir string, hook *testkit.Sink, s saved, silences int64) {
 	t.Helper()
 	cfg := config(hook, routing{})
@@ -166,7 +166,7 @@ func goesOn(t *testing.T, dir string, hook *testkit.Sink, s saved, silences int6
 		return stateOf(t, nodes[1]) == at && stateOf(t, nodes[2]) == at
 	})
 	if !ok || at.Cluster.ID != s.Manifest.Cluster || at.Node.Applied <= s.Manifest.Index {
-		t.Errorf("the nodes of the new cluster are not alike, or not of the old cluster: %+v", at)
+		t.Errorf("the nodes of the new cluster differ, or have the wrong cluster ID: %+v", at)
 	}
 	got := snapshot(t, "save", filepath.Join(t.TempDir(), "again"), "--address", nodes[2].Base).Manifest.Counts
 	if got["silences"] != s.Manifest.Counts["silences"] || got["silences"] < uint64(silences) || got["history"] != s.Manifest.Counts["history"] || got["entries"] != s.Manifest.Counts["entries"] {

@@ -13,16 +13,16 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// badConfig is a configuration that must be refused.
+// badConfig is a configuration that must be rejected.
 type badConfig struct {
 	name, text string
-	// says is a word that the refusal must have.
+	// wantText must appear in the error.
 	says string
-	// line is the line at which ours must place the problem; 0: not looked at.
+	// line is the line number that Tocsin must report, or 0 to skip the check.
 	line int
-	// template is the text of a template file x.tmpl beside it.
+	// template is the content of x.tmpl, next to the configuration file.
 	template string
-	// crashes an Alertmanager before this version.
+	// crashes is the first minor version of Alertmanager that does not crash on this configuration.
 	crashes int
 }
 
@@ -55,7 +55,7 @@ var badConfigs = []badConfig{
 	{name: "not UTF-8", text: "route: {receiver: hook}\nreceivers: [{name: \"ho\xff\xfeok\"}]\n", says: ""},
 }
 
-// lay writes a bad configuration into a folder.
+// write writes the configuration and its template to dir.
 func (b badConfig) lay(t *testing.T, dir string) {
 	t.Helper()
 	for file, text := range map[string]string{"config.yml": b.text, "x.tmpl": b.template} {
@@ -65,25 +65,25 @@ func (b badConfig) lay(t *testing.T, dir string) {
 	}
 }
 
-// refused checks what is said about the refusal.
+// checkError checks the text of the error that rejected b.
 func (b badConfig) refused(t *testing.T, said string) {
 	t.Helper()
 	if !strings.Contains(strings.ToLower(said), strings.ToLower(b.says)) {
-		t.Errorf("the refusal does not mention %q: %s", b.says, said)
+		t.Errorf("the error does not mention %q: %s", b.says, said)
 	}
 	if strings.Contains(said, "goroutine ") || strings.Contains(said, "panic:") {
-		t.Errorf("the refusal is a crash: %s", said)
+		t.Errorf("the error is a crash: %s", said)
 	}
 	if b.line == 0 || testkit.UnderTest(t).Oracle {
 		return
 	}
 	if !strings.Contains(said, fmt.Sprintf("line %d", b.line)) && !strings.Contains(said, fmt.Sprintf("config.yml:%d", b.line)) {
-		t.Errorf("the refusal does not say that it is line %d: %s", b.line, said)
+		t.Errorf("the error does not say that it is line %d: %s", b.line, said)
 	}
 }
 
-// TestBadConfigOnReload offers each bad configuration to one running server: it
-// is refused, the active one stays, and the server goes on.
+// TestBadConfigOnReload reloads one server with each bad configuration. The server must reject it
+// and keep running the active configuration.
 func TestBadConfigOnReload(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
@@ -106,7 +106,7 @@ func TestBadConfigOnReload(t *testing.T) {
 			}
 			b.refused(t, r.Body)
 			stays(t, n, before, hash)
-			// The active configuration still tells.
+			// The active configuration still sends notifications.
 			name := fmt.Sprint("after ", i)
 			told := len(hook.Accepted())
 			n.PostAlerts(testkit.A("alertname", name).API(time.Now()))
@@ -128,7 +128,7 @@ func TestBadConfigOnReload(t *testing.T) {
 	}
 }
 
-// reloadsByHand refuses the same by SIGHUP, and when the file is not there.
+// checkOtherReloadFailures checks a reload by SIGHUP and a reload with a missing file.
 func reloadsByHand(t *testing.T, n *testkit.Node, before testkit.Status, hash float64) {
 	t.Helper()
 	n.WriteConfig(t, badConfigs[2].text)
@@ -145,8 +145,8 @@ func reloadsByHand(t *testing.T, n *testkit.Node, before testkit.Status, hash fl
 	stays(t, n, before, hash)
 }
 
-// stays checks that the active configuration is still the old one, and that the
-// metrics say that the last reload failed.
+// checkConfigUnchanged checks that the old configuration is still active and that the metrics
+// report a failed reload.
 func stays(t *testing.T, n *testkit.Node, before testkit.Status, hash float64) {
 	t.Helper()
 	if v, ok := n.Metric("alertmanager_config_last_reload_successful"); !ok || v != 0 {
@@ -160,8 +160,8 @@ func stays(t *testing.T, n *testkit.Node, before testkit.Status, hash float64) {
 	}
 }
 
-// TestBadConfigOnStart starts a server with each bad configuration: it must end
-// at once with exit code 1 and say why.
+// TestBadConfigOnStart starts a server with each bad configuration. The server must report the
+// problem and exit with code 1.
 func TestBadConfigOnStart(t *testing.T) {
 	t.Parallel()
 	for _, b := range append([]badConfig{{name: "no file", says: "config.yml"}}, badConfigs...) {
@@ -180,8 +180,7 @@ func TestBadConfigOnStart(t *testing.T) {
 	}
 }
 
-// ends checks that a process ends soon by itself with exit code 1, without a
-// crash.
+// checkExitsWithError checks that p soon exits with code 1, without a panic.
 func ends(t *testing.T, p *testkit.Process) {
 	t.Helper()
 	code, ok := p.Wait(10 * time.Second)
@@ -196,8 +195,8 @@ func ends(t *testing.T, p *testkit.Process) {
 	}
 }
 
-// TestZoneDataIsInTheProgram: one machine without it would keep all nodes from a
-// configuration that has a time interval with a location.
+// TestTimeZoneDataIsEmbedded checks that the binary needs no time zone files. Otherwise one machine
+// without them would make the cluster reject every time interval with a location.
 func TestZoneDataIsInTheProgram(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "config check")
@@ -207,7 +206,7 @@ func TestZoneDataIsInTheProgram(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// No place where Go looks for it is left.
+	// Hide every directory in which Go looks for time zone files.
 	without := `mount -t tmpfs tmpfs /usr/share; GOROOT=/none exec "$@"`
 	argv := append([]string{"--mount", "sh", "-ec", without, "sh"}, testkit.UnderTest(t).Tool("config", "check", file)...)
 	if out, err := exec.CommandContext(t.Context(), testkit.NeedTool(t, "unshare"), argv...).CombinedOutput(); err != nil {

@@ -9,13 +9,13 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// badRequest is a request that must be refused.
+// badRequest is a request that must be rejected.
 type badRequest struct {
 	name, method, path, body string
 	header                   http.Header
 	code                     int
 	says                     string
-	// unlike: an Alertmanager does something worse here.
+	// tocsinOnly is set if Alertmanager mishandles the request.
 	unlike bool
 }
 
@@ -63,8 +63,7 @@ var badRequests = []badRequest{
 	{name: "bad filter of silences", method: "GET", path: silencesPath + "?filter=a", code: 400},
 }
 
-// silenceBody is a silence from the start of 2024 (or, if it ends before that,
-// also then) to the given day.
+// silenceBody returns the JSON of a silence from 2024-01-01 to the given day.
 func silenceBody(id, matchers, end string) string {
 	return `{"id":"` + id + `","matchers":[` + matchers + `],"startsAt":"2024-01-01T00:00:00Z","endsAt":"` + end + `T00:00:00Z","createdBy":"x","comment":"y"}`
 }
@@ -83,7 +82,7 @@ func TestBadRequests(t *testing.T) {
 			}
 		})
 	}
-	// Nothing of all that was taken.
+	// None of the requests stored anything.
 	if list, err := n.Alerts(); err != nil || len(list) != 0 {
 		t.Errorf("alerts: %v %v, want none", list, err)
 	}
@@ -126,18 +125,18 @@ func TestFlawedAlertsCostNoOthers(t *testing.T) {
 	facts := n.Get("/api/tocsin/v1/doctor").Body
 	for _, want := range []string{"0.labels in body is required", "generatorURL is not an absolute URL"} {
 		if !strings.Contains(facts, want) {
-			t.Errorf("doctor does not learn %q: %s", want, facts)
+			t.Errorf("doctor does not report %q: %s", want, facts)
 		}
 	}
 }
 
-// TestHugeBody is not parallel: so much text would make the tests beside it late.
+// TestHugeBody is not parallel, because its load would delay other tests.
 func TestHugeBody(t *testing.T) {
 	testkit.SkipOracle(t, 0, "a limit for bodies")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 	body := `[{"labels":{"alertname":"` + strings.Repeat("x", 60<<20) + `"}}]`
-	// The answer may come before the whole body was read, so that sending the
-	// rest fails.
+	// The response may arrive before the server has read the whole body, so sending the rest may
+	// fail.
 	r := n.Do("POST", alertsPath, body, nil)
 	if r.Code != http.StatusRequestEntityTooLarge {
 		t.Errorf("POST of 60 MB: %v, want 413", r)

@@ -28,7 +28,7 @@ func TestPortInUse(t *testing.T) {
 			n := testkit.Launch(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{}), Flags: []string{flag + "=" + addr}})
 			ends(t, n.Process)
 			if !testkit.Containing("address already in use", addr[strings.LastIndex(addr, ":"):])(n.Log.Text()) {
-				t.Errorf("it does not say that %s is in use", addr)
+				t.Errorf("the output does not say that %s is in use", addr)
 			}
 		})
 	}
@@ -83,17 +83,17 @@ func TestEndsOnSignals(t *testing.T) {
 	}
 }
 
-// TestDataFolderInUse starts a second server on the same data folder: it must
-// give up soon and leave the first alone.
+// TestDataDirInUse starts a second server on the same data directory. The second server must exit
+// without disturbing the first.
 func TestDataFolderInUse(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "locking its data folder")
+	testkit.SkipOracle(t, 0, "locking its data directory")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 	id := n.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 	second := testkit.Launch(t, testkit.NodeOptions{Name: "second", Dir: n.Dir})
 	ends(t, second.Process)
 	if !testkit.Containing(n.Dir)(second.Log.Text()) || !testkit.Containing("another")(second.Log.Text()) {
-		t.Error("the second does not say that another process uses the data folder")
+		t.Error("the second does not say that another process uses the data directory")
 	}
 	if state, err := silenceState(n, id); state != "active" {
 		t.Errorf("the first server's silence afterwards is %q (%v)", state, err)

@@ -21,8 +21,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// seenByOthers starts a node that has something for each list: two alerts of a group,
-// one of them silenced.
+// startPopulatedNode starts a node with one group of two alerts, one of which is silenced.
 func seenByOthers(t *testing.T) *testkit.Node {
 	t.Helper()
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
@@ -41,8 +40,8 @@ func seenByOthers(t *testing.T) *testkit.Node {
 	return n
 }
 
-// TestKarma makes Karma's requests, and reads the answers as it does: the version first,
-// without which it asks for nothing else; JSON strictly, without null for a list or map.
+// TestKarma makes Karma's requests and parses the responses as Karma does. Karma requires the
+// version first, and decodes JSON strictly, with no null for a list or map.
 func TestKarma(t *testing.T) {
 	t.Parallel()
 	n := seenByOthers(t)
@@ -81,8 +80,8 @@ func TestKarma(t *testing.T) {
 		t.Errorf("groups: %+v", groups)
 	}
 
-	// What a browser sends through Karma's proxy: its page is of another origin than the
-	// node, and whole minutes are in the past.
+	// Mimic a browser behind Karma's proxy: the origin differs from the node's, and the start time
+	// is rounded down to the minute.
 	browser := http.Header{
 		"Origin": {"http://karma.example:8080"}, "Referer": {"http://karma.example:8080/"}, "Sec-Fetch-Site": {"same-origin"},
 		"Sec-Fetch-Mode": {"cors"}, "Accept": {"*/*"}, "Cookie": {"theme=dark"}, "X-Forwarded-For": {"192.0.2.7"},
@@ -101,7 +100,7 @@ func TestKarma(t *testing.T) {
 	}
 }
 
-// karmaVersion reads the metrics, compressed as Karma asks for them.
+// karmaVersion returns the version in alertmanager_build_info. Like Karma, it requests gzip.
 func karmaVersion(t *testing.T, n *testkit.Node) string {
 	t.Helper()
 	r := n.Do(http.MethodGet, "/metrics", "", http.Header{"Accept-Encoding": {"gzip"}})
@@ -139,12 +138,12 @@ func karmaGet(t *testing.T, n *testkit.Node, path string, into any) {
 	}
 }
 
-// TestGrafana makes the requests of Grafana's Alertmanager data source, whose
-// implementation is set to Prometheus, and reads the answers with the types that Grafana has.
+// TestGrafana makes the requests of Grafana's Alertmanager data source (with the implementation set
+// to Prometheus) and decodes the responses into the types that Grafana uses.
 func TestGrafana(t *testing.T) {
 	t.Parallel()
 	n := seenByOthers(t)
-	// "Save & test" looks for Mimir first, and refuses what answers as it does.
+	// "Save & test" probes for Mimir first, and fails if these paths exist.
 	for _, path := range []string{"/api/v1/status/buildinfo", "/alertmanager/api/v2/status"} {
 		if r := n.Get(path); r.Code != http.StatusNotFound {
 			t.Errorf("GET %s: %v, want 404", path, r)
@@ -152,7 +151,7 @@ func TestGrafana(t *testing.T) {
 	}
 	var status models.AlertmanagerStatus
 	grafana(t, n, http.MethodGet, "/api/v2/status", "", &status)
-	var c amconfig.Config // the settings of the Alertmanager are read from what it shows
+	var c amconfig.Config // Grafana parses the configuration in the status
 	if err := yaml.Unmarshal([]byte(*status.Config.Original), &c); err != nil || len(c.Receivers) != 1 {
 		t.Errorf("the configuration is not read: %v\n%s", err, *status.Config.Original)
 	}
@@ -192,7 +191,7 @@ func TestGrafana(t *testing.T) {
 	}
 }
 
-// grafana asks through the data source's proxy, which shows nothing that is not called JSON.
+// grafanaRequest mimics the data source's proxy, which requires a JSON content type.
 func grafana(t *testing.T, n *testkit.Node, method, path, body string, into any) {
 	t.Helper()
 	r := n.Do(method, path, body, http.Header{"User-Agent": {"Grafana/12.1.0"}, "X-Grafana-Referer": {""}, "X-Forwarded-For": {"192.0.2.7"}})

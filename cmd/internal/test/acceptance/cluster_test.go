@@ -8,8 +8,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// shortTimeout makes an Alertmanager's late duplicates, one and two of these
-// after the first notification, come while the test still looks.
+// shortTimeout makes Alertmanager's duplicates, which arrive one and two peer timeouts after the
+// first notification, fall within the test.
 const shortTimeout = "--cluster.peer-timeout=2s"
 
 func TestClusterDeduplication(t *testing.T) {
@@ -27,9 +27,9 @@ func TestClusterDeduplication(t *testing.T) {
 
 func TestClusterWithShortIntervals(t *testing.T) {
 	t.Parallel()
-	// There a node that waits for its turn with what it saw seconds ago tells
-	// of an end first and of its beginning then.
-	testkit.SkipOracle(t, 0, "telling once where the group interval is shorter than the peer timeout")
+	// An Alertmanager peer that waits for its turn uses stale alerts, so it can send the firing
+	// notification after the resolved one.
+	testkit.SkipOracle(t, 0, "notifying once when the group interval is shorter than the peer timeout")
 	hook := testkit.NewSink(t, "hook")
 	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortTimeout}}))
 	a, b := testkit.A("alertname", "once", "n", "a").From(1), testkit.A("alertname", "once", "n", "b").From(3)
@@ -98,7 +98,7 @@ func TestClusterGrowsAndAgrees(t *testing.T) {
 	if len(names) != 3 {
 		t.Errorf("the nodes' names are %v, want three", names)
 	}
-	// A silence made on one node is on the others, changes and ends there too.
+	// A silence created on one node appears on all nodes, and expires on all of them.
 	id := c.Nodes[0].MustSilence(t, testkit.NewSilence("alertname", "x", time.Hour))
 	state := func(want string) {
 		t.Helper()

@@ -8,15 +8,15 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestReceiverTest sends a test through the integrations of the running configuration: it
-// is in the audit, and not among the deliveries.
+// TestReceiverTest sends a test notification through a receiver of the active configuration. It
+// must appear in the audit log, but not in the deliveries.
 func TestReceiverTest(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "testing receivers")
 	hook := testkit.NewSink(t, "hook")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{})})
 	if out := mustTool(t, "receiver", "test", "hook", "--address", n.Base); !strings.Contains(out, "ok") || !strings.Contains(out, "HTTP 200") {
-		t.Errorf("it says %s", out)
+		t.Errorf("output: %s", out)
 	}
 	got := hook.Accepted()
 	if len(got) != 1 || got[0].Message.Status != "firing" || !strings.Contains(got[0].Message.CommonAnnotations["summary"], "TEST of receiver hook") {
@@ -38,7 +38,7 @@ func TestReceiverTest(t *testing.T) {
 	}
 }
 
-// TestNextAddress: a dead node keeps nobody from his silences.
+// TestAddressFailover checks that commands skip an unreachable address.
 func TestNextAddress(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "several addresses")

@@ -12,11 +12,11 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestNobodyHoldsPagesUp: a new alert pages in time while others do all that they may
-// to a node: they keep more connections open than it has files, ask for answers that
-// they do not read, and have a silence that is as costly as one may be.
+// TestAbusiveClientsDoNotDelayNotifications checks that a new alert is notified on time while
+// clients open more connections than the file limit allows, request responses that they never read,
+// and create the most expensive silence allowed.
 func TestNobodyHoldsPagesUp(t *testing.T) {
-	testkit.SkipOracle(t, 99, "bounds of connections and of expressions")
+	testkit.SkipOracle(t, 99, "limits on connections and expressions")
 	hook := testkit.NewSink(t, "hook")
 	n := testkit.StartNode(t, testkit.NodeOptions{
 		Config: config(hook, routing{wait: "1s"}),
@@ -29,7 +29,7 @@ func TestNobodyHoldsPagesUp(t *testing.T) {
 			StartsAt: time.Now(), EndsAt: time.Now().Add(time.Hour), CreatedBy: "me", Comment: "costly",
 		}
 	}
-	most := 0 // those that are taken on the way there stay active, too
+	most := 0 // the silences accepted during the search also stay active
 	for step := 4096; step > 0; step /= 2 {
 		if _, r := n.PutSilence(silence(most + step)); r.Code == http.StatusOK {
 			most += step
@@ -38,7 +38,7 @@ func TestNobodyHoldsPagesUp(t *testing.T) {
 		}
 	}
 	t.Logf("the costliest silence has %d alternatives", most)
-	var known []testkit.APIAlert // with short names: these need not cost anything
+	var known []testkit.APIAlert // short names keep these cheap to match
 	for i := range 100 {
 		known = append(known, testkit.A("alertname", "known", "i", fmt.Sprint(i)).Annotate("text", strings.Repeat("x", 50000)).API(time.Now()))
 	}
@@ -70,7 +70,7 @@ func TestNobodyHoldsPagesUp(t *testing.T) {
 		}
 		late := time.Since(posted) - time.Second
 		if late > time.Second {
-			t.Errorf("the page of a new alert is %v late", late)
+			t.Errorf("the notification of a new alert is %v late", late)
 		}
 		t.Logf("%v late", late)
 	}

@@ -13,10 +13,10 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// noDamage is what no Alertmanager does.
+// noDamage is the reason for skipping these tests on Alertmanager.
 const noDamage = "recovering from damaged files by itself"
 
-// damage is a way to spoil a file.
+// damage is a way to corrupt a file.
 type damage struct {
 	name  string
 	spoil func(data []byte) []byte
@@ -24,14 +24,14 @@ type damage struct {
 
 var damages = []damage{
 	{"cut in half", func(data []byte) []byte {
-		used := bytes.TrimRight(data, "\x00") // the files are longer than what is in them
+		used := bytes.TrimRight(data, "\x00") // the files are padded with zeros
 		return data[:len(used)/2]
 	}},
 	{"empty", func([]byte) []byte { return nil }},
 	{"garbage", func(data []byte) []byte { return bytes.Repeat([]byte("tocsin?!"), len(data)/8) }},
 }
 
-// files are the files of a data folder that damage is done to: glob patterns.
+// dataFiles holds glob patterns for the files that the tests corrupt.
 var files = map[string]string{
 	"state.db": "state.db",
 	"local.db": "local.db",
@@ -40,13 +40,13 @@ var files = map[string]string{
 	"raft log": "raft/raft.db",
 }
 
-// hit spoils the one file of a stopped node that a pattern names, and gives its
+// corruptFile corrupts the single file of a stopped node that matches pattern, and returns its
 // path.
 func hit(t *testing.T, n *testkit.Node, pattern string, d damage) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(n.Dir, pattern))
 	if err != nil || len(found) != 1 {
-		t.Fatalf("files %s in the data folder: %q %v, want one", pattern, found, err)
+		t.Fatalf("files %s in the data directory: %q %v, want one", pattern, found, err)
 	}
 	data, err := os.ReadFile(found[0])
 	if err != nil {
@@ -60,8 +60,7 @@ func hit(t *testing.T, n *testkit.Node, pattern string, d damage) string {
 
 var asideName = regexp.MustCompile(`\bset_aside\w*="?([^\s"]+)`)
 
-// setAside checks that what was damaged was kept under another name, which the
-// log tells.
+// checkSetAside checks that the damaged file was kept at the path that the log names.
 func setAside(t *testing.T, n *testkit.Node, path string) {
 	t.Helper()
 	line, said := n.Log.Wait(0, testkit.Containing("damaged", "aside"))
@@ -81,8 +80,8 @@ func setAside(t *testing.T, n *testkit.Node, path string) {
 	}
 }
 
-// TestDamageAlone damages each file of a single node. What the others still
-// know must come back, and it must page.
+// TestDamageOnSingleNode corrupts each file of a single node. The node must recover from its other
+// files and keep notifying.
 func TestDamageAlone(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, noDamage)
@@ -108,12 +107,12 @@ func damageAlone(t *testing.T, pattern string, d damage) {
 	n.Terminate(t, 10*time.Second)
 	path := hit(t, n, pattern, d)
 	n.Restart(t)
-	if d.name != "empty" { // an empty file is as good as none: nothing to keep
+	if d.name != "empty" { // an empty file counts as missing and is not kept
 		setAside(t, n, path)
 	}
 
-	// Silence and ledger survive the loss of any one file: state.db and the
-	// Raft log can each be had from the other, local.db holds neither.
+	// The silence and the ledger survive the loss of any one file: state.db and the Raft log can
+	// each be rebuilt from the other, and local.db holds neither.
 	var state string
 	var err error
 	back := testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool {
@@ -134,12 +133,12 @@ func damageAlone(t *testing.T, pattern string, d damage) {
 		told = append(told, a.Message.GroupLabels["alertname"])
 	}
 	if fmt.Sprint(told) != "[old new]" {
-		t.Errorf("the receiver was told of %v, want old once and then new once", told)
+		t.Errorf("the receiver was notified of %v, want old once and then new once", told)
 	}
 }
 
-// TestDamageInACluster damages each file of one node of three: it recovers from
-// its peers and is a full member again.
+// TestDamageInCluster corrupts each file of one node of three. The node must recover from its peers
+// and become a voter again.
 func TestDamageInACluster(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, noDamage)
@@ -154,7 +153,7 @@ func TestDamageInACluster(t *testing.T) {
 func damageInACluster(t *testing.T, pattern string) {
 	hook := testkit.NewSink(t, "hook")
 	c := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
-	c.AwaitVoters(t, 3, 10*time.Second) // or the others may have no quorum without the victim
+	c.AwaitVoters(t, 3, 10*time.Second) // otherwise stopping the victim may lose the quorum
 	id := c.Nodes[0].MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
 	old := testkit.A("alertname", "old").API(time.Now())
 	c.Post(t, old)
@@ -164,7 +163,7 @@ func damageInACluster(t *testing.T, pattern string) {
 	victim := c.Nodes[2]
 	victim.Terminate(t, 10*time.Second)
 	path := hit(t, victim, pattern, damages[0])
-	// While it is away the others go on.
+	// The other nodes accept writes meanwhile.
 	late := c.Nodes[1].MustSilence(t, testkit.NewSilence("alertname", "late", time.Hour))
 	victim.Restart(t)
 	setAside(t, victim, path)
@@ -192,9 +191,9 @@ func damageInACluster(t *testing.T, pattern string) {
 	}
 }
 
-// TestFounderLosesEverything damages both the state and the Raft log of the node
-// that founded the cluster and was started without peers. It must not found
-// another one, but find its way back.
+// TestFirstNodeLosesItsState corrupts both the state and the Raft log of the node that bootstrapped
+// the cluster and has no --cluster.peer. The node must rejoin instead of bootstrapping a second
+// cluster.
 func TestFounderLosesEverything(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, noDamage)
@@ -213,16 +212,16 @@ func TestFounderLosesEverything(t *testing.T) {
 		return state == "active"
 	})
 	if !back {
-		t.Error("the founder does not show the cluster's silence after 30 s")
+		t.Error("the first node does not show the cluster's silence after 30 s")
 	}
 	if strings.Contains(founder.Log.Text(), "Bootstrapped a new cluster") || strings.Contains(founder.Log.Text(), "Bootstrapping a new cluster") {
-		t.Error("the founder formed a second cluster")
+		t.Error("the first node formed a second cluster")
 	}
 	c.AwaitMembers(t, 3, 15*time.Second)
 	c.AwaitAgreement(t, 5*time.Second)
 	own := founder.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 	if !testkit.Eventually(3*time.Second, 50*time.Millisecond, func() bool { state, _ := silenceState(c.Nodes[2], own); return state == "active" }) {
-		t.Error("what is written on the founder is not on the others: there are two clusters")
+		t.Error("what is written on the first node is not on the others: there are two clusters")
 	}
 	c.Post(t, testkit.A("alertname", "new").API(time.Now()))
 	time.Sleep(4 * time.Second)
@@ -231,8 +230,8 @@ func TestFounderLosesEverything(t *testing.T) {
 	}
 }
 
-// voters checks that the cluster of three can lose another node than the
-// recovered one, which it can only if that one votes again.
+// checkVotesAgain kills another node and checks that writes still succeed, which requires the
+// recovered node's vote.
 func voters(t *testing.T, c *testkit.Cluster, recovered *testkit.Node) {
 	t.Helper()
 	c.AwaitVoters(t, 3, 5*time.Second)
@@ -246,8 +245,8 @@ func voters(t *testing.T, c *testkit.Cluster, recovered *testkit.Node) {
 	}
 }
 
-// TestForeignDataFolder starts the data folder of one cluster as a member of
-// another: it must be refused by name, and neither may change.
+// TestForeignDataDir points a node of one cluster at another cluster. The node must log the
+// mismatch, and no state may cross over.
 func TestForeignDataFolder(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "knowing its cluster")
@@ -281,8 +280,8 @@ func TestForeignDataFolder(t *testing.T) {
 	home.MustSilence(t, testkit.NewSilence("a", "still", time.Hour))
 }
 
-// TestDataOfANewerVersion raises the number of the layout in a file: the server
-// must leave such a file alone and say what it is.
+// TestDataOfNewerVersion raises the schema version in a file. The server must report the newer
+// version and leave the file unchanged.
 func TestDataOfANewerVersion(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "versions of its files")
@@ -291,7 +290,7 @@ func TestDataOfANewerVersion(t *testing.T) {
 			t.Parallel()
 			n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 			n.Terminate(t, 10*time.Second)
-			// The number stands behind its name, four bytes, in the file.
+			// The version is stored as four bytes after its key.
 			written := []byte("schema\x00\x00\x00")
 			var newer []byte
 			path := hit(t, n, name, damage{"newer", func(data []byte) []byte {
@@ -312,7 +311,7 @@ func TestDataOfANewerVersion(t *testing.T) {
 			n.Relaunch(t)
 			ends(t, n.Process)
 			if !testkit.Containing(name, "newer version")(n.Log.Text()) {
-				t.Errorf("it does not say that %s is of a newer version", name)
+				t.Errorf("the output does not say that %s is of a newer version", name)
 			}
 			if after, err := os.ReadFile(path); err != nil || !bytes.Equal(after, newer) {
 				t.Errorf("%s was changed (%v)", name, err)

@@ -14,7 +14,7 @@ func TestHelpDeploy(t *testing.T) {
 	d.notified("oncall", "DatabaseDown", "firing")
 }
 
-// The distance between the sites is in the simulation.
+// The simulation covers the latency between sites.
 func TestHelpThreeSites(t *testing.T) {
 	t.Parallel()
 	d := followPage(t, "three-sites")
@@ -26,7 +26,7 @@ func TestHelpThreeSites(t *testing.T) {
 	d.says("node5", "tocsin status", "healthy: 3 of 5 nodes up")
 }
 
-// I24: a site dies and comes back, and each message is sent once.
+// TestHelpTwoSites checks that each notification is sent once while a site fails and returns (I24).
 func TestHelpTwoSites(t *testing.T) {
 	t.Parallel()
 	d := followPage(t, "two-sites", "after: 1m", "after: 10s")

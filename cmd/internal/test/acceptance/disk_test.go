@@ -12,9 +12,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// smallDisk starts a node whose data folder is a disk of its own of a few
-// megabytes, in a mount namespace that ends with the node. The second result is
-// the folder as seen from here.
+// startOnSmallDisk starts a node whose data directory is a 16 MiB tmpfs in a private mount
+// namespace. It also returns the path by which the test can reach that directory.
 func smallDisk(t *testing.T, cfg string) (*testkit.Node, string) {
 	t.Helper()
 	testkit.NeedRoot(t)
@@ -28,8 +27,7 @@ func smallDisk(t *testing.T, cfg string) (*testkit.Node, string) {
 	return n, filepath.Join(fmt.Sprintf("/proc/%d/root", n.PID()), data)
 }
 
-// fill writes to a disk until it has no byte left, and gives the file that
-// takes the space.
+// fillDisk writes a file in dir until the disk is full, and returns its path.
 func fill(t *testing.T, dir string) string {
 	t.Helper()
 	path := filepath.Join(dir, "filler")
@@ -38,7 +36,7 @@ func fill(t *testing.T, dir string) string {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	const limit = 64 << 20 // more than the disk has: a mistake must not fill the machine
+	const limit = 64 << 20 // keeps a broken test from filling the host's disk
 	total := 0
 	for size := 1 << 20; size >= 512; {
 		k, err := f.Write(make([]byte, size))
@@ -56,9 +54,8 @@ func fill(t *testing.T, dir string) string {
 	return path
 }
 
-// TestFullDisk fills the disk under a running node. It must go on paging, say
-// that it is degraded, refuse writes, and recover by itself when there is space
-// again.
+// TestFullDisk fills the disk of a running node. The node must keep notifying, report that it is
+// degraded, reject replicated writes, and recover once there is space again.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "saying that the disk is full")
@@ -74,7 +71,7 @@ func TestFullDisk(t *testing.T) {
 		if !hook.Await(told+1, limit) {
 			t.Errorf("no notification of %q within %v", name, limit)
 		} else if got := hook.Accepted()[told].Message.GroupLabels["alertname"]; got != name {
-			t.Errorf("the receiver was told of %q, want %q", got, name)
+			t.Errorf("the receiver was notified of %q, want %q", got, name)
 		}
 	}
 	page("before", 3*time.Second)
@@ -121,7 +118,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	for _, name := range []string{"before", "while full", "still full", "after"} {
 		if told[name] != 1 {
-			t.Errorf("%q was told %d times, want once", name, told[name])
+			t.Errorf("%q was notified %d times, want once", name, told[name])
 		}
 	}
 }

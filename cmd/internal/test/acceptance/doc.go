@@ -1,15 +1,12 @@
-// Package acceptance holds the black-box tests: they run the real binary and
-// look at it from outside only, through its command line, its standard error,
-// its HTTP API, Debian's amtool, and the notifications that its receivers get.
+// Package acceptance tests the tocsin binary as a black box: through its command line, its log, its
+// HTTP API, Debian's amtool, and the notifications that it sends.
 //
-// They hold the server to what users of Alertmanager rely on (each behaviour that
-// Alertmanager's own acceptance suite names, but with strict windows of time and
-// strict contents), to how it treats broken input, files and disks, and to what
-// it promises beyond Alertmanager.
+// The tests cover the behavior in Alertmanager's own acceptance suite, with strict time windows and
+// contents; the handling of bad input, damaged files and full disks; and the guarantees that Tocsin
+// adds. Package testkit runs the servers.
 //
-// The package has no code of its own besides its tests; package testkit drives the
-// server. With TOCSIN_TEST_ARGV=prometheus-alertmanager the same tests run
-// against an Alertmanager, which shows that the tests themselves are right; what
-// that version cannot do is skipped there and says so. What is skipped because a
-// tool or root is missing fails when CI=true or TOCSIN_REQUIRE_ALL=1.
+// With TOCSIN_TEST_ARGV=prometheus-alertmanager the same tests run against Alertmanager, which
+// validates the tests themselves. Tests of features that Alertmanager lacks are skipped. A test
+// that needs a missing tool or root is also skipped, unless CI=true or TOCSIN_REQUIRE_ALL=1 makes
+// it fail.
 package acceptance

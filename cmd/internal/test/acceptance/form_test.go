@@ -10,8 +10,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestFormTogether starts three empty nodes at once, each with the others as its
-// peers: they form one cluster, once.
+// TestConcurrentBootstrap starts three empty nodes at once, each with the other two as peers. They
+// must bootstrap exactly one cluster.
 func TestFormTogether(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "--raft.bootstrap-expect")
@@ -51,12 +51,12 @@ func TestFormTogether(t *testing.T) {
 		founded += strings.Count(n.Log.Text(), "Bootstrapped a new cluster")
 	}
 	if founded != 1 {
-		t.Errorf("%d clusters were founded, want one", founded)
+		t.Errorf("%d clusters were bootstrapped, want one", founded)
 	}
 	c.Terminate(t)
 }
 
-// TestWithoutClustering switches clustering off as users of Alertmanager do.
+// TestWithoutClustering disables clustering with an empty listen address, as in Alertmanager.
 func TestWithoutClustering(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
@@ -73,9 +73,8 @@ func TestWithoutClustering(t *testing.T) {
 	n.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 }
 
-// TestWaitsForItsPeers starts a node whose peer is not there: it says what it
-// waits for, does not found a cluster of its own, takes alerts all the same, and
-// joins when the peer comes.
+// TestWaitsForPeer starts a node whose peer is down. The node must log the missing peer, accept
+// alerts, and join when the peer starts, instead of bootstrapping its own cluster.
 func TestWaitsForItsPeers(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "waiting to be a member")
@@ -91,7 +90,7 @@ func TestWaitsForItsPeers(t *testing.T) {
 		t.Errorf("POST silence to a waiting node: %v (agreed on: %v), want an emergency silence", r, agreed)
 	}
 	if _, said := n.Log.Wait(15*time.Second, testkit.Containing("This node has no cluster", "no response from "+host+":9094")); !said {
-		t.Error("it does not say within 15 s what it waits for")
+		t.Error("the output does not say within 15 s what it waits for")
 	}
 	first := testkit.StartNode(t, testkit.NodeOptions{
 		Name: "first", Config: config(hook, routing{}),
@@ -108,8 +107,8 @@ func TestWaitsForItsPeers(t *testing.T) {
 	}
 }
 
-// TestReloadReachesAll reloads one node: its configuration is the cluster's, on
-// every node, whatever lies in their files.
+// TestReloadReachesAllNodes reloads one node. Every node must then run that configuration,
+// regardless of its own file.
 func TestReloadReachesAll(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "one configuration for the cluster")
@@ -125,7 +124,7 @@ func TestReloadReachesAll(t *testing.T) {
 			t.Error("the reload failed")
 		}
 	})
-	s.At(4.8, "look everywhere", func() {
+	s.At(4.8, "check everywhere", func() {
 		for _, n := range c.Nodes {
 			if st, err := n.Status(); err != nil || !strings.Contains(st.Config.Original, "repeat_interval: 2h") {
 				t.Errorf("%s does not show the new configuration (%v)", n.Name, err)
@@ -133,17 +132,16 @@ func TestReloadReachesAll(t *testing.T) {
 		}
 	})
 	s.Post(5, b)
-	// The new receiver has been told nothing yet, so it is told what fires.
+	// The new receiver has had no notifications yet, so it gets the firing alerts.
 	s.Want(second, 4, 5, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
 	s.Want(second, 6, 7, testkit.Notification{Firing: []testkit.Alert{b}, Group: b.Labels})
 	s.Run(10)
 }
 
-// TestReadYourWrites writes to each node of a cluster and reads it back there at
-// once.
+// TestReadYourWrites writes to each node and immediately reads from the same node.
 func TestReadYourWrites(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "writes that another node makes for one")
+	testkit.SkipOracle(t, 0, "forwarding writes to the leader")
 	c := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 	for round := range 10 {
 		for _, n := range c.Nodes {

@@ -8,7 +8,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// I23, while a node of each cluster is killed.
+// TestHelpForwarding checks forwarding while a node of each cluster is killed (I23).
 func TestHelpForwarding(t *testing.T) {
 	t.Parallel()
 	d := followPage(t, "forwarding")
@@ -44,13 +44,13 @@ func TestHelpFederation(t *testing.T) {
 	d.says("shop1", "tocsin doctor", "rejects the token")
 }
 
-// forwardAll has a cluster forward all alerts to a machine.
+// forwardAll configures cluster to forward all alerts to the given machine.
 func (d *deployment) forwardAll(cluster, to string) {
 	d.write(cluster, "alertmanager.yml", "route: {receiver: next, group_wait: 1s, group_interval: 1s}\nreceivers: [{name: next}]\n")
 	d.write(cluster, "tocsin.yml", fmt.Sprintf("receivers:\n  next:\n    forward: {to: ['http://%s:9093']}\n", to))
 }
 
-// has waits until so many alerts fire on a machine, and returns them.
+// awaitAlerts waits until machine has want alerts, and returns them.
 func (d *deployment) has(machine string, want int) (alerts []testkit.APIAlert) {
 	d.t.Helper()
 	d.await(fmt.Sprintf("%d alerts fire on %s", want, machine), func() bool {
@@ -61,7 +61,7 @@ func (d *deployment) has(machine string, want int) (alerts []testkit.APIAlert) {
 	return alerts
 }
 
-// The target is down at first, and there are more alerts than fit into one request.
+// The target is down at first, and the alerts do not fit into one request.
 func TestForwardToAlertmanager(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)

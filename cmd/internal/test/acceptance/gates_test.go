@@ -14,7 +14,8 @@ func (d *deployment) shows(machine, path, text string) {
 	d.await("the page "+path+" has "+text, func() bool { return strings.Contains(d.nodes[machine].Get(path).Body, text) })
 }
 
-// I22, while a node is killed; then a fallback without a quorum.
+// TestHelpEscalation checks escalation while a node is killed (I22), and then a fallback without a
+// quorum.
 func TestHelpEscalation(t *testing.T) {
 	t.Parallel()
 	d := followPage(t, "escalation")
@@ -42,7 +43,7 @@ func TestHelpEscalation(t *testing.T) {
 	}
 }
 
-// The limit holds for the cluster, also when a node dies in the storm.
+// The rate limit applies to the whole cluster, even if a node dies during the storm.
 func TestHelpLimit(t *testing.T) {
 	t.Parallel()
 	d := followPage(t, "escalation")
@@ -65,7 +66,7 @@ func TestHelpLimit(t *testing.T) {
 	})
 }
 
-// I21 with a real Prometheus, while a node is killed.
+// TestHelpHeartbeats checks heartbeats from a real Prometheus while a node is killed (I21).
 func TestHelpHeartbeats(t *testing.T) {
 	t.Parallel()
 	prometheus := testkit.NeedTool(t, "prometheus")
@@ -84,7 +85,7 @@ alerting: {alertmanagers: [{static_configs: [{targets: ["node1:9093", "node2:909
 	d.nodes["node1"].Kill()
 	source.Kill()
 	if m := d.notified("oncall", "HeartbeatLost", "firing"); m.CommonLabels["cluster"] != "eu" || !strings.Contains(m.CommonAnnotations["description"], " from http://") {
-		t.Errorf("the page is %+v", m)
+		t.Errorf("the notification is %+v", m)
 	}
 	d.says("node2", "tocsin status", "no pings are sent to snitch")
 	d.shows("node3", "/cluster", `class="bad">lost`)

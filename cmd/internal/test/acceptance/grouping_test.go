@@ -20,7 +20,7 @@ func TestBatching(t *testing.T) {
 		Firing: []testkit.Alert{a("1").From(1), a("5").FromIn(1.5, 2)},
 		Key:    "{}:{}", Reason: reason(t, "first notification"),
 	})
-	// What joins the group waits for its next turn, and comes in one message.
+	// New alerts wait for the group's next flush and arrive in one notification.
 	s.Post(3.3, a("3").From(3.1), a("2").From(3.2))
 	s.Post(3.5, a("4").From(3))
 	all := []testkit.Alert{a("1").From(1), a("2").From(3.2), a("3").From(3.1), a("4").From(3), a("5").FromIn(1.5, 2)}
@@ -84,17 +84,17 @@ func TestRetry(t *testing.T) {
 	bad.RespondWith(503)
 	s.Post(1, a)
 	s.At(4.5, "let the second receiver recover", func() { bad.RespondWith(0) })
-	// Each integration keeps its own account: the first is told once.
+	// Integrations are tracked separately, so the healthy one is notified only once.
 	s.Want(good, 2, 2+soon, told)
 	s.Want(bad, 4.5, 9, told)
 	s.Run(12)
 
 	tries := bad.Arrivals()
 	if len(tries) < 3 {
-		t.Errorf("the failing receiver was asked %d times in all, want at least 3", len(tries))
+		t.Errorf("the failing receiver was called %d times in all, want at least 3", len(tries))
 	}
 	if first := tries[0].At.Sub(s.Zero()).Seconds(); first < 2 || first > 2+soon {
-		t.Errorf("the failing receiver was first asked at %.3f s, want 2 to %v", first, 2+soon)
+		t.Errorf("the failing receiver was first called at %.3f s, want 2 to %v", first, 2+soon)
 	}
 	if testkit.UnderTest(t).Oracle {
 		return
@@ -114,14 +114,14 @@ func TestRefusedForGood(t *testing.T) {
 	s.Post(1, testkit.A("alertname", "refused").From(1))
 	s.Watch(hook)
 	s.Run(4.5)
-	// It may take a shorter message, which is tried once. After that a 4xx is not tried
-	// again before the group's next turn.
+	// Tocsin retries once with a shorter message. After that, a 4xx is not retried before the
+	// group's next flush.
 	want := 2
 	if testkit.UnderTest(t).Oracle {
 		want = 1
 	}
 	if n := len(hook.Arrivals()); n != want {
-		t.Errorf("a receiver that answers 400 was asked %d times within its group interval, want %d", n, want)
+		t.Errorf("a receiver that answers 400 was called %d times within its group interval, want %d", n, want)
 	}
 }
 
@@ -141,7 +141,7 @@ func TestWebhookTimeout(t *testing.T) {
 	s.Want(hook, 3, 5, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "slow")})
 	s.Run(7)
 	if n := len(hook.Arrivals()); n != 2 {
-		t.Errorf("the receiver was asked %d times, want 2: one that timed out, one that arrived", n)
+		t.Errorf("the receiver was called %d times, want 2: one that timed out, one that arrived", n)
 	}
 }
 
@@ -152,7 +152,7 @@ func TestResolved(t *testing.T) {
 	a := testkit.A("alertname", "silent source", "v", "1")
 	g := group("alertname", "silent source")
 
-	// Nobody says when it ends, so it ends by the resolve timeout.
+	// The alert has no end time, so it resolves after resolve_timeout.
 	s.Post(1, a.From(0.5))
 	s.Want(hook, 1.5, 1.6+soon, testkit.Notification{Firing: []testkit.Alert{a.From(0.5)}, Group: g})
 	s.Want(hook, 4, 4+soon, testkit.Notification{
@@ -181,8 +181,8 @@ func TestResolvedFilter(t *testing.T) {
 	})
 	s.Post(4.3, b.To(4.3))
 	s.Want(both, 5, 5+soon, testkit.Notification{Resolved: []testkit.Alert{b.To(4.3)}, Group: g, Reason: reason(t, "all alerts resolved")})
-	// The group is over for both receivers, though one was not told so: what
-	// fires now is a first notification again.
+	// The group has resolved for both integrations, including the one without send_resolved, so the
+	// next notification is a first notification again.
 	s.Post(6.3, a.From(6.3))
 	again := testkit.Notification{Firing: []testkit.Alert{a.From(6.3)}, Group: g, Reason: reason(t, "first notification")}
 	s.Want(both, 7, 7.3+soon, again)

@@ -6,7 +6,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// inhibition is a rule: a critical alert mutes the warnings of its service.
+// inhibition is a rule by which a critical alert mutes the warnings of the same service.
 const inhibition = `inhibit_rules:
 - source_matchers: ['severity="critical"']
   target_matchers: ['severity="warning"']
@@ -23,10 +23,10 @@ func TestInhibiting(t *testing.T) {
 
 	s.Post(1, target, other)
 	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{target, other}})
-	// The source appears: the target is told no more, but not as resolved.
+	// When the source fires, the target is omitted but not reported as resolved.
 	s.Post(2.5, source)
 	s.Want(hook, 3, 3+soon, testkit.Notification{Firing: []testkit.Alert{source, other}, Reason: reason(t, "new alerts added")})
-	// The source is over: the target, which fired all the time, is told again.
+	// When the source resolves, the still firing target is included again.
 	s.Post(4.3, source.To(4.3))
 	s.Want(hook, 5, 5+soon, testkit.Notification{
 		Firing: []testkit.Alert{target, other}, Resolved: []testkit.Alert{source.To(4.3)},
@@ -45,7 +45,7 @@ func TestAlwaysInhibiting(t *testing.T) {
 	s.Post(1, source)
 	s.Post(1.2, target)
 	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{source}})
-	// Both end at once: nothing inhibits any more, so both ends are told.
+	// Both resolve at once. Nothing inhibits the target any more, so both are reported.
 	s.Post(3.3, source.To(3.3), target.To(3.3))
 	s.Want(hook, 4, 4+soon, testkit.Notification{
 		Resolved: []testkit.Alert{source.To(3.3), target.To(3.3)},
@@ -60,8 +60,8 @@ func TestEmptyInhibitionRule(t *testing.T) {
 	hook := testkit.NewSink(t, "hook")
 	s := one(t, config(hook, routing{groupBy: "[]", more: "inhibit_rules:\n-\n- {}\n"}))
 	a, b := testkit.A("alertname", "a").From(1), testkit.A("alertname", "b").From(1)
-	// A rule that matches everything has every alert on both its sides, and
-	// such alerts do not inhibit one another.
+	// A rule that matches everything has every alert on both sides, and such alerts do not inhibit
+	// one another.
 	s.Post(1, a, b)
 	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a, b}})
 	s.Run(4)
@@ -70,8 +70,8 @@ func TestEmptyInhibitionRule(t *testing.T) {
 func TestInhibitingByOneself(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	// Both sides match the same alerts, so none of them is muted; a source
-	// that is on one side only mutes them all.
+	// Alerts that match both sides do not mute one another. An alert that matches only the source
+	// side mutes them all.
 	s := one(t, config(hook, routing{groupBy: "[]", more: `inhibit_rules:
 - source_matchers: ['mute=~".+"']
   target_matchers: ['kind="t"']

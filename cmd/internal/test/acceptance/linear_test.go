@@ -22,7 +22,8 @@ func TestLinearizable(t *testing.T) {
 	testkit.CheckLinearizable(t, c, text, *linearFor, func() { breakNodes(t, c) })
 }
 
-// breakNodes kills or freezes one node, mostly the leader, or two, and brings them back.
+// breakNodes kills or suspends one or two nodes, usually including the leader, and then brings them
+// back.
 func breakNodes(t *testing.T, c *testkit.Cluster) {
 	victims := []*testkit.Node{c.Nodes[rand.N(3)]}
 	for _, n := range c.Nodes {

@@ -1,6 +1,7 @@
 package acceptance_test
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -11,28 +12,28 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(testkit.Main(m)) }
 
-// soon is how long after its due time a notification may arrive: the spec says
-// at once, and a busy machine of two cores needs some of this.
+// slack is the number of seconds by which a notification may be late. Notifications are due
+// immediately, but a busy two-core machine needs some tolerance.
 const soon = 0.8
 
-// routing are the parts of a configuration that scenarios vary.
+// routing holds the parts of a configuration that tests vary.
 type routing struct {
 	groupBy                string // default [alertname]
 	wait, interval, repeat string // default 1s, 1s, 1h
-	route                  string // more lines of the route
+	route                  string // extra lines of the root route
 	global                 string // the global section
-	receiver               string // the receiver's lines in place of one webhook
-	more                   string // further sections
+	receiver               string // replaces the receiver's default webhook
+	more                   string // extra top-level sections
 }
 
-// config is a configuration with one receiver, "hook", that tells one sink.
+// config returns a configuration whose receiver "hook" notifies sink.
 func config(sink *testkit.Sink, r routing) string {
 	var b strings.Builder
 	if r.global != "" {
 		fmt.Fprintf(&b, "global:\n%s", indent(r.global, 2))
 	}
 	fmt.Fprintf(&b, "route:\n  receiver: hook\n  group_by: %s\n  group_wait: %s\n  group_interval: %s\n  repeat_interval: %s\n",
-		or(r.groupBy, "[alertname]"), or(r.wait, "1s"), or(r.interval, "1s"), or(r.repeat, "1h"))
+		cmp.Or(r.groupBy, "[alertname]"), cmp.Or(r.wait, "1s"), cmp.Or(r.interval, "1s"), cmp.Or(r.repeat, "1h"))
 	b.WriteString(indent(r.route, 2))
 	b.WriteString("receivers:\n- name: hook\n")
 	if r.receiver != "" {
@@ -44,7 +45,7 @@ func config(sink *testkit.Sink, r routing) string {
 	return b.String()
 }
 
-// indent shifts lines to the right.
+// indent prefixes each line of text with the given number of spaces.
 func indent(text string, by int) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
@@ -56,23 +57,16 @@ func indent(text string, by int) string {
 	return b.String()
 }
 
-func or(s, def string) string {
-	if s == "" {
-		return def
-	}
-	return s
-}
-
-// one starts one node and an empty time line for it.
+// singleNode starts one node and returns an empty scenario for it.
 func one(t *testing.T, cfg string, flags ...string) *testkit.Scenario {
 	t.Helper()
 	return testkit.NewScenario(t, testkit.StartCluster(t, 1, testkit.NodeOptions{Config: cfg, Flags: flags}))
 }
 
-// group are group labels, given as name, value…
+// group returns the labels for a list of alternating names and values.
 func group(pairs ...string) map[string]string { return testkit.A(pairs...).Labels }
 
-// reason is why a notification was sent, where the server tells it.
+// reason returns text, or "" if the server is too old to report a notification's reason.
 func reason(t *testing.T, text string) string {
 	t.Helper()
 	if testkit.UnderTest(t).OlderThan(30) {

@@ -14,7 +14,7 @@ import (
 	"tocsin/cmd/tocsin/docs"
 )
 
-// tocsinAt runs a command against a node. It must succeed; the result is its standard output.
+// tocsinAt runs a command against n and returns its standard output. The command must succeed.
 func tocsinAt(t *testing.T, n *testkit.Node, args ...string) string {
 	t.Helper()
 	line := testkit.UnderTest(t).Tool(append(args, "--address", n.Base)...)
@@ -28,8 +28,8 @@ func tocsinAt(t *testing.T, n *testkit.Node, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// What `tocsin help on-call` says: amtool renders its template, the link finds the group,
-// and the commands for notes work.
+// TestHelpOnCall checks `tocsin help on-call`: amtool renders the template, the link leads to the
+// group, and the note commands work.
 func TestOnCallPage(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "acknowledgements and notes")

@@ -13,9 +13,10 @@ import (
 	"tocsin/cmd/tocsin/docs"
 )
 
-// deployment is what a help page sets up. The page's examples begin with "# FILE in CLUSTER" or
-// "# on MACHINE". They are used as they are, except that machines are loopback addresses,
-// receivers are sinks, waits are seconds, and `tocsin install` starts processes without systemd.
+// deployment runs the examples of a help topic. An example begins with "# FILE in CLUSTER" or "# on
+// MACHINE". Examples are used verbatim, except that machines become loopback addresses, receivers
+// become sinks, group timers become one second, and `tocsin install` starts processes without
+// systemd.
 type deployment struct {
 	t        *testing.T
 	dir      string
@@ -25,7 +26,7 @@ type deployment struct {
 	clusters map[string]*testkit.Cluster
 }
 
-// patience bounds the wait for an event, on a busy machine.
+// waitTimeout limits the wait for an event. It allows for a busy machine.
 const patience = time.Minute
 
 var (
@@ -42,7 +43,8 @@ func newDeployment(t *testing.T) *deployment {
 	return &deployment{t, t.TempDir(), map[string]string{}, map[string]*testkit.Sink{}, map[string]*testkit.Node{}, map[string]*testkit.Cluster{}}
 }
 
-// followPage does what a page says, from top to bottom. changes are pairs of old and new text.
+// followTopic runs the examples of a help topic in order. changes holds pairs of old and new text
+// to replace first.
 func followPage(t *testing.T, topic string, changes ...string) *deployment {
 	t.Helper()
 	d := newDeployment(t)
@@ -74,7 +76,7 @@ func (d *deployment) host(machine string) string {
 	return d.hosts[machine]
 }
 
-// local is a text of a page for this machine. All clusters share the files of tokens.
+// localize adapts an example to this machine. All clusters share the token files.
 func (d *deployment) local(cluster, text string) string {
 	text = pageWait.ReplaceAllString(text, "$1: 1s")
 	text = pageAddress.ReplaceAllStringFunc(text, func(a string) string { return d.host(strings.TrimSuffix(a, ":9093")) + ":9093" })
@@ -134,7 +136,7 @@ func (d *deployment) must(machine, line string) {
 	}
 }
 
-// says waits until the output of a command has a text, whatever its exit code.
+// awaitOutput repeats a command until its output contains text. It ignores the exit code.
 func (d *deployment) says(machine, line, text string) {
 	d.t.Helper()
 	var out string
@@ -184,7 +186,7 @@ func (d *deployment) await(what string, holds func() bool) {
 	}
 }
 
-// messages are those of a status that a receiver got about an alertname.
+// messages returns the notifications with the given alertname and status that receiver accepted.
 func (d *deployment) messages(receiver, name, status string) (all []*testkit.Message) {
 	for _, a := range d.sinks[receiver].Accepted() {
 		if a.Message.Status == status && a.Message.GroupLabels["alertname"] == name {
@@ -194,14 +196,14 @@ func (d *deployment) messages(receiver, name, status string) (all []*testkit.Mes
 	return all
 }
 
-// notified waits for the first of them.
+// awaitNotification waits for the first such notification and returns it.
 func (d *deployment) notified(receiver, name, status string) *testkit.Message {
 	d.t.Helper()
 	d.await(receiver+" is notified that "+name+" is "+status, func() bool { return len(d.messages(receiver, name, status)) > 0 })
 	return d.messages(receiver, name, status)[0]
 }
 
-// firingAlert is an alert as it is posted, with labels as name, value…
+// firingAlert returns an alert to post. labels holds alternating names and values.
 func firingAlert(name string, labels ...string) testkit.APIAlert {
 	return testkit.APIAlert{Labels: group(append(labels, "alertname", name)...)}
 }

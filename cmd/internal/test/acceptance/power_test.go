@@ -15,9 +15,9 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestPowerCut cuts the power of all nodes at once, in the middle of writes. No silence that was
-// acknowledged is lost (I14), and no settled notification is sent again (I11). The second cut also
-// destroys every state.db, and comes at about the time of a snapshot.
+// TestPowerCut cuts the power of all nodes at once, during writes. No acknowledged silence may be
+// lost (I14), and no settled notification may be sent again (I11). The second cut happens around a
+// snapshot, and also destroys every state.db.
 func TestPowerCut(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, noDamage)
@@ -84,8 +84,8 @@ func powerCuts(t *testing.T, nodes int) {
 	}
 }
 
-// TestKilledNodeReplaysWithoutAQuorum: state.db lags behind the log, and there is no leader to say
-// what was committed.
+// TestKilledNodeReplaysWithoutQuorum restarts one node whose state.db lags behind its Raft log,
+// with no leader to provide the commit index.
 func TestKilledNodeReplaysWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, noDamage)
@@ -99,8 +99,8 @@ func TestKilledNodeReplaysWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// silenceUntil makes silences on the first node. At a random moment it calls cut and kills all
-// nodes. It returns the comments of the silences that the cluster has acknowledged.
+// silenceUntil creates silences on the first node. At a random moment it calls cut and kills all
+// nodes. It returns the comments of the acknowledged silences.
 func silenceUntil(t *testing.T, c *testkit.Cluster, cut func() error) []string {
 	t.Helper()
 	comment := func(n int) string { return fmt.Sprint(c.Nodes[0].PID(), "-", n) }
@@ -132,7 +132,7 @@ func silenceUntil(t *testing.T, c *testkit.Cluster, cut func() error) []string {
 	return comments
 }
 
-// fillLog brings the Raft log over its limit of 8 MiB, and leaves the state small.
+// fillLog grows the Raft log past its 8 MiB limit while keeping the state small.
 func fillLog(t *testing.T, n *testkit.Node) {
 	t.Helper()
 	s := testkit.NewSilence("a", "b", time.Hour)
@@ -143,7 +143,7 @@ func fillLog(t *testing.T, n *testkit.Node) {
 	}
 }
 
-// lostSilences counts the comments that no silence of the node has.
+// lostSilences returns the number of comments for which n has no silence.
 func lostSilences(n *testkit.Node, comments []string) int {
 	has := make(map[string]bool)
 	all, _ := n.Silences()
@@ -153,7 +153,7 @@ func lostSilences(n *testkit.Node, comments []string) int {
 	return len(slices.DeleteFunc(slices.Clone(comments), func(c string) bool { return has[c] }))
 }
 
-// awaitSettled waits until so many groups are notified and no claim is left.
+// awaitSettled waits until the given number of groups are notified and no claim is left.
 func awaitSettled(t *testing.T, n *testkit.Node, hook *testkit.Sink, groups int) {
 	t.Helper()
 	settled := hook.Await(groups, 20*time.Second) && testkit.Eventually(10*time.Second, 10*time.Millisecond, func() bool {

@@ -9,9 +9,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestWorksFromTheFirstRequest uses a node as soon as its status names a peer,
-// as programs do that were written for Alertmanager: it has its configuration by
-// then.
+// TestWorksFromFirstRequest uses a node as soon as its status lists a peer, as tools written for
+// Alertmanager do. The configuration must be loaded by then.
 func TestWorksFromTheFirstRequest(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
@@ -51,8 +50,8 @@ func TestReload(t *testing.T) {
 			t.Error("the reload failed")
 		}
 	})
-	// The group's next turn would be at 6 s; the reload moves it to 7 s, and
-	// what was told before it is not told again.
+	// The reload moves the group's next flush from 6 s to 7 s, and does not repeat the first
+	// notification.
 	s.Post(4.5, b)
 	s.Want(hook, 7, 7+soon, testkit.Notification{Firing: []testkit.Alert{a, b}, Reason: reason(t, "new alerts added")})
 	s.Run(10)
@@ -80,8 +79,8 @@ func TestReloadOverHTTP(t *testing.T) {
 		}
 	})
 	if testkit.UnderTest(t).Oracle {
-		// An Alertmanager knows an integration by its place, so it holds that
-		// the new receiver was told.
+		// Alertmanager identifies an integration by its index, so it assumes that the new webhook
+		// was already notified.
 		s.Watch(second)
 	} else {
 		s.Want(second, 3.5, 3.5+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: g, Reason: "first notification"})
@@ -89,8 +88,8 @@ func TestReloadOverHTTP(t *testing.T) {
 	s.Run(6.5)
 }
 
-// TestShownConfig looks at the configuration that the status shows: it hides
-// what is secret, has the defaults, and is one that a server loads.
+// TestStatusConfig checks that the configuration in the status hides secrets, includes defaults,
+// and can be loaded again.
 func TestShownConfig(t *testing.T) {
 	t.Parallel()
 	secrets := []string{"topsecretpassword", "topsecretpath", "topsecrettoken"}
@@ -123,7 +122,7 @@ receivers:
 			t.Errorf("the status does not show %q:\n%s", want, st.Config.Original)
 		}
 	}
-	// With the secrets filled in, what is shown is a configuration.
+	// With the secrets filled in, the text is a valid configuration.
 	filled := strings.ReplaceAll(st.Config.Original, "<secret>", "http://127.0.0.1:1/")
 	again := testkit.StartNode(t, testkit.NodeOptions{Name: "again", Config: filled})
 	if twice, err := again.Status(); err != nil || twice.Config.Original != st.Config.Original {
@@ -142,13 +141,13 @@ func TestColdStart(t *testing.T) {
 			Config: config(hook, routing{groupBy: "[]", interval: "3s"}),
 			Flags:  []string{"--dispatch.start-delay=5s"},
 		})
-		// The delay began at some time until now.
+		// The delay started at some point between zero and now.
 		up := time.Since(s.Zero()).Seconds()
 		s.Want(hook, 5, 5+up+soon, testkit.Notification{Firing: []testkit.Alert{a}})
 		s.Want(hook, 8, 8+up+soon, testkit.Notification{Firing: []testkit.Alert{a, b}})
 	})
 	s.Post(2, a)
-	s.At(2.5, "reload", func() { // which must not wait for the end of the delay
+	s.At(2.5, "reload", func() { // must not wait for the start delay
 		began := time.Now()
 		if !s.Cluster.Nodes[0].Reload(t) {
 			t.Error("the reload failed")

@@ -10,12 +10,11 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// These tests hold the server to what it promises where an Alertmanager tells
-// twice, or not at all.
+// These tests cover cases in which Alertmanager notifies twice, or not at all.
 
 func TestSlowReceiverIsToldOnce(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "telling a receiver once that is slower than the peer timeout")
+	testkit.SkipOracle(t, 0, "notifying once when a receiver is slower than the peer timeout")
 	hook := testkit.NewSink(t, "hook")
 	hook.Respond(func(int, *testkit.Message) testkit.SinkResponse { return testkit.SinkResponse{Delay: 4 * time.Second} })
 	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{
@@ -26,7 +25,7 @@ func TestSlowReceiverIsToldOnce(t *testing.T) {
 	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "slow")})
 	s.Run(15)
 	if n := len(hook.Arrivals()); n != 1 {
-		t.Errorf("the receiver was asked %d times, want once", n)
+		t.Errorf("the receiver was called %d times, want once", n)
 	}
 }
 
@@ -50,7 +49,7 @@ func TestReloadWhileSending(t *testing.T) {
 	})
 	s.Run(8)
 	if n := len(hook.Arrivals()); n != 1 {
-		t.Errorf("the receiver was asked %d times, want once", n)
+		t.Errorf("the receiver was called %d times, want once", n)
 	}
 }
 
@@ -70,12 +69,11 @@ func TestStopWhileSending(t *testing.T) {
 	n.PostAlerts(a)
 	time.Sleep(3 * time.Second)
 	if all, ok := len(hook.Arrivals()), len(hook.Accepted()); all != 1 || ok != 1 {
-		t.Errorf("the receiver was asked %d times and took %d, want one each", all, ok)
+		t.Errorf("the receiver was called %d times and took %d, want one each", all, ok)
 	}
 }
 
-// TestBehindALoadBalancer sends each alert and its end to one node only, never
-// the same.
+// TestBehindLoadBalancer posts each alert to one node, and its resolution to a different node.
 func TestBehindALoadBalancer(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "sharing alerts between nodes")
@@ -86,7 +84,7 @@ func TestBehindALoadBalancer(t *testing.T) {
 	s.PostTo(0, 1, a)
 	s.PostTo(1, 1.1, b)
 	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g})
-	s.At(2.5, "look everywhere", func() {
+	s.At(2.5, "check everywhere", func() {
 		for _, n := range s.Cluster.Nodes {
 			if list, err := n.Alerts(); err != nil || len(list) != 2 {
 				t.Errorf("%s lists %d alerts (%v), want 2", n.Name, len(list), err)
@@ -100,11 +98,11 @@ func TestBehindALoadBalancer(t *testing.T) {
 	s.Run(13)
 }
 
-// TestFiresAgainAfterSilence ends an alert while it is silenced: when it fires
-// again it is told again.
+// TestFiresAgainAfterSilence resolves an alert while it is silenced. When the alert fires again, it
+// must be notified again.
 func TestFiresAgainAfterSilence(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "telling an alert again that ended while it was silenced")
+	testkit.SkipOracle(t, 0, "notifying again of an alert that resolved while it was silenced")
 	hook := testkit.NewSink(t, "hook")
 	s := one(t, config(hook, routing{}))
 	n := s.Cluster.Nodes[0]
@@ -133,11 +131,11 @@ func TestSilenceSurvivesKill(t *testing.T) {
 	}
 }
 
-// TestKillAllAndRestart kills all nodes at once: what was told is not told
-// again, and what ended meanwhile is, as soon as Prometheus repeats it.
+// TestKillAllAndRestart kills all nodes at once. No notification may be repeated, and an alert that
+// resolved meanwhile must be notified when Prometheus resends it.
 func TestKillAllAndRestart(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "keeping what was told through kill -9")
+	testkit.SkipOracle(t, 0, "keeping the notification log through kill -9")
 	hook := testkit.NewSink(t, "hook")
 	s, stays, ends := killAll(t, hook)
 	s.Post(14, stays, ends)
@@ -146,8 +144,8 @@ func TestKillAllAndRestart(t *testing.T) {
 	s.Cluster.AwaitAgreement(t, 5*time.Second)
 }
 
-// TestEndedWhileDown is the same without a Prometheus that repeats anything:
-// the alerts themselves survive.
+// TestResolvedWhileDown is like TestKillAllAndRestart, but nothing is resent: the nodes must have
+// persisted the alerts.
 func TestEndedWhileDown(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "keeping alerts")
@@ -157,9 +155,8 @@ func TestEndedWhileDown(t *testing.T) {
 	s.Run(25)
 }
 
-// TestThirtyGroupsKilled has all nodes killed with 30 groups told, of which ten
-// end meanwhile: five because somebody says so, which the rest of a node's life
-// is too short to tell, and five because their time runs out.
+// TestKillAllWithThirtyGroups kills all nodes after 30 groups were notified. Ten of the groups
+// resolve: five by a POST just before the kill, and five by expiring while the nodes are down.
 func TestThirtyGroupsKilled(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "keeping alerts")
@@ -181,7 +178,7 @@ func TestThirtyGroupsKilled(t *testing.T) {
 		s.Want(hook, 2, 3+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
 	}
 	s.Post(1, all...)
-	// The groups have their turns at 4 s and at 6 s.
+	// The groups flush at 4 s and at 6 s.
 	s.Post(4.8, said...)
 	s.At(5.4, "kill all", func() {
 		for _, n := range s.Cluster.Nodes {
@@ -208,8 +205,8 @@ func relaunch(t *testing.T, nodes []*testkit.Node) {
 	}
 }
 
-// killAll is a scenario in which two alerts are told by 3 s, all nodes are
-// killed at 5 s and started again at 8 s. The second alert ends at 7 s.
+// killAll returns a scenario in which two alerts are notified by 3 s, and all nodes are killed at 5
+// s and restarted at 8 s. The second alert ends at 7 s.
 func killAll(t *testing.T, hook *testkit.Sink) (s *testkit.Scenario, stays, ends testkit.Alert) {
 	t.Helper()
 	s = testkit.NewScenario(t, testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortTimeout}}))
@@ -227,8 +224,8 @@ func killAll(t *testing.T, hook *testkit.Sink) (s *testkit.Scenario, stays, ends
 	return s, stays, ends
 }
 
-// TestFailover kills a node with notifications due. Whoever was to send them, another
-// does: the first in rank may be dead, and with it the leader.
+// TestFailover kills the leader while notifications are due. The other nodes must send all of them,
+// including those for which the dead node ranked first.
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "taking over within seconds")
@@ -249,12 +246,12 @@ func TestFailover(t *testing.T) {
 	s.Run(14)
 	for _, a := range hook.Accepted() {
 		if took := a.At.Sub(elected); took > 1500*time.Millisecond+testkit.Seconds(soon) {
-			t.Errorf("told %v after there was a leader again, want 1.5 s at most: %s", took, a.Message)
+			t.Errorf("notified %v after there was a leader again, want 1.5 s at most: %s", took, a.Message)
 		}
 	}
 }
 
-// TestKilledWhileSending kills the node that has begun to send.
+// TestKilledWhileSending kills a node in the middle of sending a notification.
 func TestKilledWhileSending(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "taking over a notification that was begun")
@@ -292,7 +289,7 @@ func TestKilledWhileSending(t *testing.T) {
 	time.Sleep(5 * time.Second)
 	all := hook.Arrivals()
 	if len(all) != 2 {
-		t.Fatalf("the receiver was asked %d times, want twice", len(all))
+		t.Fatalf("the receiver was called %d times, want twice", len(all))
 	}
 	if took := all[1].At.Sub(killed); took > limit {
 		t.Errorf("the takeover took %v, want %v at most", took, limit)
@@ -302,9 +299,8 @@ func TestKilledWhileSending(t *testing.T) {
 	}
 }
 
-// awaitLeader waits until one of the nodes leads that have lost their leader, and
-// returns when. That takes two seconds and some, and as much again if both stand for it
-// at once.
+// awaitLeader waits until one of nodes becomes leader, and returns the time. An election takes a
+// little over two seconds, or twice that after a split vote.
 func awaitLeader(t *testing.T, nodes []*testkit.Node) time.Time {
 	t.Helper()
 	if !testkit.Eventually(7*time.Second, 10*time.Millisecond, func() bool { return slices.ContainsFunc(nodes, leads) }) {
@@ -313,7 +309,7 @@ func awaitLeader(t *testing.T, nodes []*testkit.Node) time.Time {
 	return time.Now()
 }
 
-// leads reports whether a node's log says that it leads the cluster.
+// isLeader reports whether n is the leader, according to its log.
 func leads(n *testkit.Node) bool {
 	last := false
 	for _, line := range n.Log.Lines() {
@@ -327,8 +323,8 @@ func leads(n *testkit.Node) bool {
 	return last
 }
 
-// TestTakesOverAlertmanagersData starts on the data folder of an Alertmanager:
-// its silences hold and what it told is not told again.
+// TestImportsAlertmanagerData starts a node on Alertmanager's data directory. The silences must
+// stay active, and no notification may be repeated.
 func TestTakesOverAlertmanagersData(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "importing")
@@ -340,7 +336,7 @@ func TestTakesOverAlertmanagersData(t *testing.T) {
 	told, muted := testkit.A("alertname", "told").API(time.Now()), testkit.A("alertname", "muted").API(time.Now())
 	am.PostAlerts(told, muted)
 	if !hook.Await(1, 5*time.Second) {
-		t.Fatal("the Alertmanager did not tell")
+		t.Fatal("the Alertmanager did not notify")
 	}
 	awaitLogged(t, am, "told")
 	am.Terminate(t, 10*time.Second)
@@ -357,6 +353,6 @@ func TestTakesOverAlertmanagersData(t *testing.T) {
 		names = append(names, a.Message.GroupLabels["alertname"])
 	}
 	if len(names) != 2 || names[1] != "new" {
-		t.Errorf("the receiver was told of %v, want told and then new", names)
+		t.Errorf("the receiver was notified of %v, want told and then new", names)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// replacing is three Alertmanagers that become three nodes, one after the other,
-// as `tocsin help migrating` has it, under a source that posts to all three.
+// rollingCluster is three instances that are replaced one at a time while a simulated Prometheus
+// posts to all of them.
 type replacing struct {
 	t     *testing.T
 	hook  *testkit.Sink
@@ -52,8 +52,8 @@ func (r *replacing) stop(i int) {
 	n.Terminate(r.t, 10*time.Second)
 }
 
-// source posts what fires and what is over to every instance, as Prometheus does.
-// An instance that is being stopped may not answer.
+// postAlerts posts firing and resolved alerts to every instance until stop is closed, as Prometheus
+// does. It ignores errors, because an instance may be stopping.
 func (r *replacing) source(stop <-chan struct{}) {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
@@ -93,16 +93,16 @@ func (r *replacing) end(name string) {
 	r.alerts[name] = a
 }
 
-// told waits until the receiver was told something, and returns who told.
+// awaitNotification waits for a notification with the given status and alertname.
 func (r *replacing) told(status, name string) {
 	r.t.Helper()
 	ok := testkit.Eventually(15*time.Second, 50*time.Millisecond, func() bool { return slices.Contains(r.all(), status+" "+name) })
 	if !ok {
-		r.t.Fatalf("%s was not told as %s: %v", name, status, r.all())
+		r.t.Fatalf("%s was not notified as %s: %v", name, status, r.all())
 	}
 }
 
-// all is what the receiver was told, in order.
+// notifications returns the status and alertname of each notification, in order.
 func (r *replacing) all() []string {
 	var out []string
 	for _, a := range r.hook.Accepted() {
@@ -111,8 +111,9 @@ func (r *replacing) all() []string {
 	return out
 }
 
-// TestReplacesAlertmanagersOneByOne tells everything once: what fired before, in
-// every phase of the change, and while nobody was there to tell it.
+// TestReplacesAlertmanagersOneByOne follows `tocsin help migrating`. Every alert must be notified
+// once, whether it fired before the migration, during any phase, or in the gap when no instance was
+// notifying.
 func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "replacing")
@@ -146,7 +147,7 @@ func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 	r.end("first phase")
 	r.told("firing", "second phase")
 	r.told("resolved", "first phase")
-	time.Sleep(time.Second) // until the last Alertmanager has noted that
+	time.Sleep(time.Second) // let the last Alertmanager record the notification
 
 	r.end("ends in the gap")
 	r.stop(2)
@@ -175,6 +176,6 @@ func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 		"resolved before", "resolved ends in the gap", "resolved first phase",
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("told %v\nwant %v, each once", got, want)
+		t.Errorf("notified %v\nwant %v, each once", got, want)
 	}
 }

@@ -21,7 +21,8 @@ func putFile(t *testing.T, dir, name, text string) string {
 	return path
 }
 
-// answers runs a command against a node, wants it to succeed or not, and to write each of want.
+// checkCommand runs a command against n, checks whether it succeeds and that its output contains
+// each of want, and returns the output.
 func answers(t *testing.T, n *testkit.Node, succeeds bool, command string, want ...string) string {
 	t.Helper()
 	out, err := tool(t, append(strings.Fields(command), "--address", n.Base)...)
@@ -31,7 +32,7 @@ func answers(t *testing.T, n *testkit.Node, succeeds bool, command string, want 
 	return out
 }
 
-// awaitRev waits until all nodes run a version.
+// awaitRev waits until all running nodes have loaded configuration version rev.
 func awaitRev(t *testing.T, c *testkit.Cluster, rev float64) {
 	t.Helper()
 	for _, n := range c.Running() {
@@ -42,7 +43,8 @@ func awaitRev(t *testing.T, c *testkit.Cluster, rev float64) {
 	}
 }
 
-// killLeader returns the next leader, once that runs the last version.
+// killLeader kills the leader, and returns the next leader once it has loaded the latest
+// configuration.
 func killLeader(t *testing.T, c *testkit.Cluster) *testkit.Node {
 	t.Helper()
 	old := leaderOf(t, c)
@@ -55,8 +57,8 @@ func killLeader(t *testing.T, c *testkit.Cluster) *testkit.Node {
 	return leaderOf(t, c)
 }
 
-// TestSecondFile takes tocsin.yml through the life of a configuration, on nodes of which
-// only one has the file.
+// TestTocsinYML reloads, applies, rolls back and restores tocsin.yml in a cluster where only one
+// node has the file.
 func TestSecondFile(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "tocsin.yml")
@@ -70,7 +72,7 @@ func TestSecondFile(t *testing.T) {
 	awaitRev(t, c, 1)
 	a, b, desk := c.Nodes[0], c.Nodes[1], t.TempDir()
 
-	// A version that changes one file leaves an edit of the other to be reloaded.
+	// A version that changes one file does not block reloading an edit of the other.
 	b.WriteConfig(t, main("2h"))
 	putFile(t, a.Dir, "tocsin.yml", second("bearer_token: hunter22"))
 	answers(t, a, true, "config reload")
@@ -79,7 +81,7 @@ func TestSecondFile(t *testing.T) {
 	awaitRev(t, c, 3)
 	shown := answers(t, b, true, "config show", "repeat_interval: 2h", "# tocsin.yml", "other.invalid")
 
-	// An edit of one file does not bring an old text of the other back.
+	// Editing one file does not restore an old version of the other.
 	putFile(t, a.Dir, "tocsin.yml", second("bearer_token: hunter33"))
 	answers(t, a, false, "config reload", "config.yml was not applied")
 	file := putFile(t, desk, "tocsin.yml", second("bearer_token: hunter44"))
@@ -92,7 +94,7 @@ func TestSecondFile(t *testing.T) {
 		t.Errorf("it shows a secret, or not the file:\n%s", shown)
 	}
 
-	// Each file is checked with the other, and by every voter.
+	// Every voter validates the two files together.
 	answers(t, a, false, "config apply "+putFile(t, t.TempDir(), "a.yml", config(hook, routing{})), `tocsin.yml:2:3: there is no receiver "global"`)
 	putFile(t, a.Dir, "token", "x")
 	answers(t, a, false, "config apply "+putFile(t, desk, "tocsin.yml", second("bearer_token_file: token")), file+":3:", "on every node")
@@ -108,7 +110,7 @@ func TestSecondFile(t *testing.T) {
 		answers(t, a, true, "config show", "other.invalid")
 	}
 
-	// The next leader has the file, and warns as `config check` does.
+	// The next leader has the file, and gives the same warnings as `config check`.
 	next := killLeader(t, c)
 	putFile(t, desk, "tocsin.yaml", "pings: []")
 	putFile(t, desk, "tocsin.yml", second("bearer_token: hunter55"))

@@ -16,7 +16,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// tool runs a command of the program under test, and gives what it wrote.
+// runTocsin runs a command of the binary under test and returns its combined output.
 func tool(t *testing.T, args ...string) (out string, err error) {
 	t.Helper()
 	argv := testkit.UnderTest(t).Tool(args...)
@@ -37,9 +37,8 @@ func mustTool(t *testing.T, args ...string) string {
 	return out
 }
 
-// TestClosedCluster founds a cluster with one token on three machines, lets a
-// fourth node in and others not, replaces all keys, throws noise at the ports, and
-// starts all of it again without a token.
+// TestClosedCluster bootstraps three nodes with one join token, admits a fourth only with a token,
+// rotates all keys, sends random bytes to the cluster port, and restarts all nodes without a token.
 func TestClosedCluster(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "join tokens")
@@ -105,7 +104,7 @@ func TestClosedCluster(t *testing.T) {
 	throwNoise(t, hosts[0])
 	c.AwaitAgreement(t, 5*time.Second)
 
-	// All of them are killed, and start without a token.
+	// Kill all nodes and restart them without a token.
 	if err := os.Remove(founders); err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +141,7 @@ func secureStatus(t *testing.T, api string) (s security) {
 	return s
 }
 
-// throwNoise sends random bytes to the port between nodes, over TCP and UDP.
+// sendNoise sends random bytes to the cluster port over TCP and UDP.
 func throwNoise(t *testing.T, host string) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(7, 7))

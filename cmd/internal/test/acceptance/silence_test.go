@@ -33,8 +33,8 @@ func TestAddSilence(t *testing.T) {
 	case len(got.Matchers) != 2 || !got.Matchers[1].IsRegex && !got.Matchers[0].IsRegex:
 		t.Errorf("its matchers are %+v", got.Matchers)
 	}
-	// A longer end and another comment are the same silence; other matchers
-	// are another one, and the old one ends.
+	// Changing the end or the comment keeps the ID. Changing the matchers expires the silence and
+	// creates a new one.
 	got.EndsAt, got.Comment = got.EndsAt.Add(time.Hour), "longer"
 	if again := n.MustSilence(t, got); again != id {
 		t.Errorf("a change of end and comment gives the ID %s, want the same, %s", again, id)
@@ -63,7 +63,7 @@ func TestAddSilence(t *testing.T) {
 	}
 }
 
-// silenceState is a silence's state; empty if there is none.
+// silenceState returns the state of a silence, or "" if it does not exist.
 func silenceState(n *testkit.Node, id string) (string, error) {
 	s, err := n.Silence(id)
 	if err != nil || s.Status == nil {
@@ -112,7 +112,7 @@ func TestSilenceTakesTurns(t *testing.T) {
 	s := one(t, config(hook, routing{}))
 	n := s.Cluster.Nodes[0]
 	a := testkit.A("alertname", "x").From(1)
-	// A pending silence begins by itself.
+	// A pending silence becomes active at its start time.
 	s.At(0, "silence from 1.5 s to 2.5 s", func() {
 		mute := testkit.NewSilence("alertname", "x", 0)
 		mute.StartsAt, mute.EndsAt = s.Zero().Add(testkit.Seconds(1.5)), s.Zero().Add(testkit.Seconds(2.5))

@@ -10,7 +10,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// standing is a node's state and the relations of the split cluster's nodes that it reports.
+// splitState returns n's state, followed by the relation of each node that n reports in a split
+// cluster.
 func standing(n *testkit.Node) string {
 	var s struct {
 		Node    struct{ State string }
@@ -26,9 +27,9 @@ func standing(n *testkit.Node) string {
 	return out
 }
 
-// TestTheLostComeBack: two of three nodes were counted as lost, the third was made the
-// only voter, and the two come back as they were, a majority of the old members. They
-// step back and pass their alerts on, so that people are told once.
+// TestLostNodesReturnAfterRecovery recovers a cluster from one node of three, and then restarts the
+// other two, which are a majority of the old members. They must stand down and pass on their
+// alerts, so that each notification is sent once.
 func TestTheLostComeBack(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "recovering a cluster")
@@ -79,7 +80,7 @@ func TestTheLostComeBack(t *testing.T) {
 		t.Errorf("POST alerts to the node that was left behind: %v", r)
 	}
 	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { return told() > 0 }) {
-		t.Error("what only a node knows that was left behind is not told")
+		t.Error("an alert posted only to a left-behind node was not notified")
 	}
 	for n, want := range map[*testkit.Node]string{first: "the cluster was recovered without this node: n2", survivor: "still in an older incarnation"} {
 		out, err := tool(t, "doctor", "--address", n.Base)
@@ -96,6 +97,6 @@ func TestTheLostComeBack(t *testing.T) {
 		t.Errorf("after it has joined again the first is %q", standing(first))
 	}
 	if n := told(); n != 1 {
-		t.Errorf("told %d times, want once", n)
+		t.Errorf("notified %d times, want once", n)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestCommandsOnANodeThatIsBehind starts a node that has missed a configuration change and a
-// silence while its peers are frozen. It must fail rather than answer from its old state (I14).
+// TestCommandsOnStaleNode restarts a node that missed a configuration change and a silence, while
+// its peers are suspended. Commands must fail rather than use the stale state (I14).
 func TestCommandsOnANodeThatIsBehind(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "a replicated configuration")

@@ -11,9 +11,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestTakesOverWhereAlertmanagerLeftOff tells what ended while the two changed
-// places, and repeats what still fires when the Alertmanager would have: counted
-// from its notification, not from the start of the new program.
+// TestImportContinuesNotifications checks that a node notifies an alert that resolved during the
+// switch from Alertmanager, and counts repeat_interval from Alertmanager's last notification.
 func TestTakesOverWhereAlertmanagerLeftOff(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "importing")
@@ -28,7 +27,7 @@ func TestTakesOverWhereAlertmanagerLeftOff(t *testing.T) {
 	still, over := testkit.A("alertname", "still").API(time.Now()), testkit.A("alertname", "over").API(time.Now())
 	am.PostAlerts(still, over)
 	if !hook.Await(2, 5*time.Second) {
-		t.Fatal("the Alertmanager did not tell")
+		t.Fatal("the Alertmanager did not notify")
 	}
 	told := hook.Accepted()[1].At
 	awaitLogged(t, am, "still", "over")
@@ -40,7 +39,7 @@ func TestTakesOverWhereAlertmanagerLeftOff(t *testing.T) {
 	over.EndsAt = &ended
 	n.PostAlerts(still, over)
 	if !hook.Await(3, 5*time.Second) {
-		t.Fatal("what ended meanwhile was not told")
+		t.Fatal("what ended meanwhile was not notified")
 	}
 	if m := hook.Accepted()[2].Message; m.GroupLabels["alertname"] != "over" || m.Status != "resolved" {
 		t.Errorf("the first message after the change was %s of %v, want the end of the one that ended", m.Status, m.GroupLabels)
@@ -53,9 +52,9 @@ func TestTakesOverWhereAlertmanagerLeftOff(t *testing.T) {
 		t.Errorf("then came %s of %v, want the repetition of what still fires", m.Status, m.GroupLabels)
 	}
 	if after := all[3].At.Sub(told); after < repeat-time.Second || after > repeat+4*time.Second {
-		t.Errorf("it was repeated %v after the Alertmanager had told it, want about %v", after, repeat)
+		t.Errorf("it was repeated %v after the Alertmanager had sent it, want about %v", after, repeat)
 	}
-	// A restart takes nothing over again.
+	// A restart does not import again.
 	n.Terminate(t, 10*time.Second)
 	again := testkit.StartNode(t, o)
 	again.PostAlerts(still)
@@ -65,8 +64,8 @@ func TestTakesOverWhereAlertmanagerLeftOff(t *testing.T) {
 	}
 }
 
-// awaitLogged waits until an Alertmanager has the first notification of these alerts in its
-// notification log. A group is flushed for the second time only after that.
+// awaitLogged waits until Alertmanager's notification log has the first notification of each named
+// alert. A group's second flush implies that.
 func awaitLogged(t *testing.T, am *testkit.Node, names ...string) {
 	t.Helper()
 	for _, name := range names {
@@ -77,8 +76,7 @@ func awaitLogged(t *testing.T, am *testkit.Node, names ...string) {
 	}
 }
 
-// TestMigrateCheckReadsAnAlertmanager looks at a running one, of which nothing is
-// known but its address and the file.
+// TestMigrateCheck inspects a running Alertmanager, given only its address and configuration file.
 func TestMigrateCheckReadsAnAlertmanager(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "looking at Alertmanagers")
@@ -95,7 +93,7 @@ func TestMigrateCheckReadsAnAlertmanager(t *testing.T) {
 	}
 	for _, want := range []string{"found Alertmanager 0.", "from its /debug/pprof/cmdline", "active or pending silences: 1", "--cluster.peer (this one has 1)", "the configuration is valid"} {
 		if !strings.Contains(string(out), want) {
-			t.Errorf("it does not say %q:\n%s", want, out)
+			t.Errorf("the output does not say %q:\n%s", want, out)
 		}
 	}
 }

@@ -16,7 +16,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// teamDesk is a cluster after the commands of `tocsin help teams`, which ran in dir against n.
+// teamCluster is a cluster on which the commands of `tocsin help teams` have run, in dir and
+// against n.
 type teamDesk struct {
 	*testing.T
 	c   *testkit.Cluster
@@ -53,7 +54,7 @@ func TestTeams(t *testing.T) {
 	d.forgeries()
 }
 
-// forgeries posts Tocsin's own alerts as a team whose matchers match them.
+// checkForgedAlerts posts Tocsin's own alerts with the token of a team whose matchers match them.
 func (d teamDesk) forgeries() {
 	const post = "POST /api/v2/alerts"
 	d.as("", 400, "POST /api/tocsin/v1/tokens", `{"name":"us","role":"partner","team":"db"}`)
@@ -66,7 +67,7 @@ func (d teamDesk) forgeries() {
 	}
 }
 
-// followHelp writes the files of the page and runs its commands.
+// followHelp writes the files of the help topic and runs its commands.
 func (d teamDesk) followHelp(here *strings.Replacer) {
 	page := here.Replace(mustTool(d.T, "help", "teams"))
 	for _, m := range regexp.MustCompile("(?s)```yaml\n# (\\S+)\n(.*?)```").FindAllStringSubmatch(page, -1) {
@@ -89,7 +90,8 @@ type record struct {
 	Firing int
 }
 
-// as sends JSON or a form with a token of the page, or as the cluster's admin, and wants a status.
+// requestAs sends JSON or a form with the named token, or as admin if token is empty, and checks
+// the response status.
 func (d teamDesk) as(token string, status int, route, body string) (made record) {
 	d.Helper()
 	header := http.Header{}
@@ -108,7 +110,7 @@ func (d teamDesk) as(token string, status int, route, body string) (made record)
 	if r.Code != status || status == 403 && !strings.Contains(r.Body, "for the team db") {
 		d.Errorf("%s %s: got %d, want %d: %.300s", route, body, r.Code, status, r.Body)
 	}
-	_ = json.Unmarshal([]byte(r.Body), &made) // most answers have neither
+	_ = json.Unmarshal([]byte(r.Body), &made) // most responses have neither field
 	return made
 }
 
@@ -118,7 +120,7 @@ func (d teamDesk) acksAndNotes() {
 	d.as("ann", 403, "POST /ack", "q=team%3Dweb")
 	own := d.as("ann", 201, "POST"+acks, `{"matchers":["alertname=Down"]}`)
 	if own.Firing != 1 {
-		d.Errorf("she has acknowledged %d alerts", own.Firing)
+		d.Errorf("the team has acknowledged %d alerts", own.Firing)
 	}
 	d.as("ann", 200, "DELETE"+acks+"/"+own.ID, "")
 	other := d.as("", 201, "POST"+acks, `{"matchers":["team=web"],"by":"bob"}`)
@@ -163,7 +165,8 @@ func (d teamDesk) files() {
 	}
 	d.as("pipeline", 400, apply, `{"team":"db","tocsin":""}`)
 
-	// Two teams apply at once, at two nodes. Their receivers would make a token by loopback.
+	// Two teams apply at once on different nodes. Their receivers try to create a token through the
+	// loopback interface.
 	file := fmt.Sprintf("route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: '%s/api/tocsin/v1/tokens', payload: {name: x, role: admin}}]}]", d.n.Base)
 	var both sync.WaitGroup
 	for i, team := range []string{"db", "web"} {

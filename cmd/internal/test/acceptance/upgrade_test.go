@@ -18,9 +18,8 @@ import (
 	"tocsin/fsm/command"
 )
 
-// newerBuild compiles the program as its next release may be: it knows one command
-// version more, and one of its commands (dropping a record) needs that. The
-// sources stay as they are: go build overlays them.
+// buildNewer builds a simulated next release, and returns its path. That binary supports one more
+// command version, which DropRecord requires. A go build overlay keeps the sources unchanged.
 func newerBuild(t *testing.T) string {
 	t.Helper()
 	mod, err := exec.CommandContext(t.Context(), "go", "env", "GOMOD").Output()
@@ -34,7 +33,7 @@ func newerBuild(t *testing.T) string {
 	}
 	version := fmt.Sprintf("const Version = %d\n", command.Version)
 	if !strings.Contains(string(envelope), version) {
-		t.Fatalf("fsm/command/envelope.go has no %q any more: mend this test", version)
+		t.Fatalf("fsm/command/envelope.go has no %q any more: update this test", version)
 	}
 	overlay := struct{ Replace map[string]string }{make(map[string]string)}
 	for file, text := range map[string]string{
@@ -57,7 +56,7 @@ func newerBuild(t *testing.T) string {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	// As make build does it, so that most of it is compiled already.
+	// Use the same flags as make build, to reuse the build cache.
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-overlay", list, "-o", program,
 		"-ldflags", "-X github.com/prometheus/common/version.Version=9.9.9", "./cmd/tocsin")
 	cmd.Dir = root
@@ -70,19 +69,18 @@ func newerBuild(t *testing.T) string {
 
 const adminAPI = "/api/tocsin/v1"
 
-// TestNewerBuild builds the program that TestRollingUpgrade upgrades to. make test runs it
-// before all others: what was compiled is cached, and compilers make tests of time late.
+// TestNewerBuild warms the build cache for TestRollingUpgrade. make test runs it first, because
+// compiling would delay timing-sensitive tests.
 func TestNewerBuild(t *testing.T) { newerBuild(t) }
 
-// TestRollingUpgrade rolls three nodes from one build to the next under alerts:
-// everything is told once, the mixed cluster takes silences, what only the newer
-// build knows is refused by the name of a node that is too old, and works at every
-// node when all of them are new.
+// TestRollingUpgrade upgrades three nodes one at a time while alerts fire. Each notification must
+// be sent once, and the mixed cluster must accept silences. A command that only the newer build
+// supports must be rejected until all nodes are upgraded.
 func TestRollingUpgrade(t *testing.T) {
 	testkit.SkipOracle(t, 0, "upgrading")
 	newer := newerBuild(t)
-	t.Parallel() // only now: a compiler would make the tests beside it late
-	// The newer program takes the older one's place on the same command line.
+	t.Parallel() // not earlier, because compiling would delay other tests
+	// Run the newer binary with the same arguments.
 	wrap := []string{"sh", "-c", `shift; exec "$NEWER" "$@"`, "sh"}
 	r := &replacing{t: t, hook: testkit.NewSink(t, "hook"), alerts: make(map[string]testkit.APIAlert)}
 	for i := range r.hosts {
@@ -98,7 +96,7 @@ func TestRollingUpgrade(t *testing.T) {
 	r.fire("before")
 	r.told("firing", "before")
 	if got := r.nodes[0].Do(http.MethodPost, adminAPI+"/tokens", `{"name":"ci","role":"viewer"}`, jsonBody); got.Code/100 != 2 {
-		t.Fatalf("make a token: %v", got)
+		t.Fatalf("create a token: %v", got)
 	}
 	for step, i := range []int{2, 1, 0} {
 		r.stop(i)
@@ -126,13 +124,14 @@ func TestRollingUpgrade(t *testing.T) {
 	slices.Sort(got)
 	want := []string{"firing before", "firing while 0 is away", "firing while 1 is away", "firing while 2 is away", "resolved before"}
 	if !slices.Equal(got, want) {
-		t.Errorf("told %v\nwant %v, each once", got, want)
+		t.Errorf("notified %v\nwant %v, each once", got, want)
 	}
 }
 
 var jsonBody = http.Header{"Content-Type": {"application/json"}}
 
-// mixed looks at a cluster in which node i is new and others are old.
+// checkMixedVersions checks a cluster in which node i is upgraded and at least one other node is
+// not.
 func (r *replacing) mixed(i int) {
 	r.t.Helper()
 	for _, n := range r.nodes {
@@ -150,7 +149,7 @@ func (r *replacing) mixed(i int) {
 	}
 }
 
-// gone reports whether a node does not know an API token any more.
+// tokenDeleted reports whether node i no longer lists the API token.
 func (r *replacing) gone(i int, token string) bool {
 	got := r.nodes[i].Do(http.MethodGet, adminAPI+"/tokens", "", nil)
 	return got.Code == http.StatusOK && !strings.Contains(got.Body, `"`+token+`"`)

@@ -10,8 +10,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// utf8Names is what a server must be able to do for names of any alphabet.
-const utf8Names = "names of any alphabet"
+// utf8Names is the reason for skipping these tests on older Alertmanagers.
+const utf8Names = "UTF-8 label names"
 
 func TestAddUTF8Alerts(t *testing.T) {
 	t.Parallel()
@@ -64,7 +64,7 @@ func TestCannotAddUTF8AlertsInClassicMode(t *testing.T) {
 			t.Errorf("POST with UTF-8 in %s: %v, want 400 with %q", what, r, want)
 		}
 	}
-	// The good one of each batch is there all the same.
+	// The valid alert of each batch was stored.
 	if list, err := n.Alerts(); err != nil || len(list) != 1 || list[0].Labels["alertname"] != "good" {
 		t.Errorf("alerts: %v %v, want the good one only", list, err)
 	}

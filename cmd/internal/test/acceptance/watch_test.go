@@ -8,8 +8,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// These tests watch for more than half a minute. They stand in the last file
-// because go test begins with the last of the parallel tests.
+// These tests run for more than 30 seconds. Their file must sort last, because go test starts the
+// last parallel tests first.
 
 func TestClusterDeduplicationWithDefaults(t *testing.T) {
 	t.Parallel()
@@ -18,11 +18,11 @@ func TestClusterDeduplicationWithDefaults(t *testing.T) {
 	a := testkit.A("alertname", "once").From(1)
 	s.Post(1, a)
 	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "once")})
-	s.Run(36) // the last node's turn would be 30 s after the first one's
+	s.Run(36) // Alertmanager's last peer would send 30 s after the first
 }
 
-// TestWithoutQuorum kills two nodes of three. The last one must page, refuse
-// writes at once and say why, and tell nothing twice when the others are back.
+// TestWithoutQuorum kills two nodes of three. The survivor must keep notifying and reject
+// replicated writes immediately. Nothing may be sent twice when the other nodes return.
 func TestWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "quorum")
@@ -34,7 +34,8 @@ func TestWithoutQuorum(t *testing.T) {
 	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{before}, Group: before.Labels})
 	s.At(3.5, "kill two nodes", func() { c.Nodes[0].Kill(); c.Nodes[1].Kill() })
 	s.Post(4, after)
-	// Claim timeout 3 s, hold 2 s, and rank times 2 s for those still seen.
+	// Allow for the claim timeout (3 s), the hold (2 s), and 2 s per rank for peers still
+	// considered alive.
 	s.Want(hook, 5, 16, testkit.Notification{Firing: []testkit.Alert{after}, Group: after.Labels})
 	s.At(9, "try to write", func() { refusesWrites(t, c.Nodes[2]) })
 	s.At(18, "start them again", func() {
@@ -59,8 +60,8 @@ func TestWithoutQuorum(t *testing.T) {
 	c.AwaitAgreement(t, 5*time.Second)
 }
 
-// refusesWrites checks that a node without a quorum says so, at once, and takes silences all the
-// same.
+// checkDegraded checks that a node without a quorum rejects writes immediately, but still accepts
+// emergency silences and serves reads.
 func refusesWrites(t *testing.T, n *testkit.Node) {
 	t.Helper()
 	began := time.Now()

@@ -11,8 +11,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// Every node tells the same story of an alert, whichever of them it was posted to, and the page
-// of its group tells what the API does.
+// TestWhy checks that every node gives the same explanation of an alert, in both the API and the
+// web UI.
 func TestWhy(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "saying why")
@@ -44,7 +44,7 @@ func tellsWhy(t *testing.T, n *testkit.Node) {
 		return
 	}
 	if len(answer.Stories) != 1 {
-		t.Errorf("%s tells %d stories", n.Name, len(answer.Stories))
+		t.Errorf("%s reports %d stories", n.Name, len(answer.Stories))
 		return
 	}
 	page := html.UnescapeString(n.Get("/" + groupPage.FindString(n.Get("/").Body)).Body)
@@ -56,6 +56,6 @@ func tellsWhy(t *testing.T, n *testkit.Node) {
 		}
 	}
 	if want := []string{"received", "route", "sent", "next"}; !slices.Equal(kinds, want) {
-		t.Errorf("%s tells %v, want %v", n.Name, kinds, want)
+		t.Errorf("%s reports %v, want %v", n.Name, kinds, want)
 	}
 }

@@ -12,12 +12,12 @@ import (
 	"tocsin/cmd/tocsin/docs"
 )
 
-// The leader is killed at the end of a window. The alert that still fires is notified, and the
-// next leader writes the next window into the same silence. amtool, which knows no annotations,
-// moves the end before, and the rule stays.
+// TestLeaderDiesAtEndOfWindow kills the leader as a recurring silence's window ends. The firing
+// alert must be notified, and the next leader must write the next window into the same silence. The
+// recurrence rule must survive an update by amtool, which does not know about annotations.
 func TestLeaderDiesAtTheEndOfAWindow(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "silences that repeat")
+	testkit.SkipOracle(t, 0, "recurring silences")
 	hook := testkit.NewSink(t, "hook")
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{})})
 	start := time.Now().UTC().Truncate(time.Minute)
@@ -27,7 +27,7 @@ func TestLeaderDiesAtTheEndOfAWindow(t *testing.T) {
 	a := &amtool{t: t, path: testkit.NeedTool(t, "amtool"), home: t.TempDir(), node: c.Nodes[1]}
 	end := time.Now().Add(10 * time.Second).Truncate(time.Second)
 	a.ok("silence", "update", id, "--end="+end.Format(time.RFC3339))
-	time.Sleep(time.Until(end) - 100*time.Millisecond) // so that it cannot write the next window
+	time.Sleep(time.Until(end) - 100*time.Millisecond) // too late for the leader to write the next window
 	leaderOf(t, c).Kill()
 
 	if !hook.Await(1, time.Minute) || hook.Accepted()[0].At.Before(end) {
@@ -60,10 +60,10 @@ func leaderOf(t *testing.T, c *testkit.Cluster) *testkit.Node {
 	return c.Nodes[i]
 }
 
-// The commands of `tocsin help maintenance` work, in their order.
+// TestHelpMaintenance runs the commands of `tocsin help maintenance` in order.
 func TestMaintenancePage(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "silences that repeat")
+	testkit.SkipOracle(t, 0, "recurring silences")
 	page, err := docs.Find("maintenance")
 	if err != nil {
 		t.Fatal(err)
