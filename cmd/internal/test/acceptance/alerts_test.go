@@ -44,7 +44,7 @@ func TestAddAlerts(t *testing.T) {
 
 // checkNow checks a condition that must hold as soon as the previous request has returned.
 // Alertmanager is allowed a second.
-func now(t *testing.T, what string, check func() (bool, string)) {
+func checkNow(t *testing.T, what string, check func() (bool, string)) {
 	t.Helper()
 	var got string
 	limit := time.Duration(0)
@@ -68,7 +68,7 @@ func TestAlertGetReturnsCurrentAlertStatus(t *testing.T) {
 	}
 	status := func(what, state string, silencedBy, inhibitedBy []string) {
 		t.Helper()
-		now(t, what, func() (bool, string) {
+		checkNow(t, what, func() (bool, string) {
 			list, err := n.Alerts(`filter=alertname="slow"`)
 			if err != nil || len(list) != 1 || list[0].Status == nil {
 				return false, fmt.Sprintf("alerts %v %v, want one", list, err)
@@ -111,8 +111,8 @@ func TestFilterAlertRequest(t *testing.T) {
 		}
 	}
 	n.MustSilence(t, testkit.NewSilence("n", "4", time.Minute))
-	now(t, "suppressed alerts", func() (bool, string) {
-		got := listed(t, n, "active=false")
+	checkNow(t, "suppressed alerts", func() (bool, string) {
+		got := listAlerts(t, n, "active=false")
 		return got == "14", "listed " + got + ", want 14"
 	})
 	for _, c := range []struct{ query, want string }{
@@ -152,7 +152,7 @@ func TestFilterAlertRequest(t *testing.T) {
 			}
 			continue
 		}
-		if got := listed(t, n, query...); got != c.want {
+		if got := listAlerts(t, n, query...); got != c.want {
 			t.Errorf("alerts %q are %q, want %q", c.query, got, c.want)
 		}
 	}
@@ -160,7 +160,7 @@ func TestFilterAlertRequest(t *testing.T) {
 
 // listAlerts returns the concatenated values of label "n" of the alerts that query selects. It also
 // checks that the response is sorted by fingerprint.
-func listed(t *testing.T, n *testkit.Node, query ...string) string {
+func listAlerts(t *testing.T, n *testkit.Node, query ...string) string {
 	t.Helper()
 	list, err := n.Alerts(query...)
 	if err != nil {
@@ -180,32 +180,32 @@ func listed(t *testing.T, n *testkit.Node, query ...string) string {
 func TestMergeAlerts(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	s := one(t, config(hook, routing{repeat: "1500ms"}))
+	s := singleNode(t, config(hook, routing{repeat: "1500ms"}))
 	a := testkit.A("alertname", "m")
 	g := group("alertname", "m")
 
 	s.Post(1, a.From(1).Annotate("v", "1"))
-	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a.From(1).Annotate("v", "1")}, Group: g})
+	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a.From(1).Annotate("v", "1")}, Group: g})
 	// A later start belongs to the same incident. The newest annotations win.
 	s.Post(2.8, a.From(2).Annotate("v", "2"))
-	s.Want(hook, 4, 4+soon, testkit.Notification{Firing: []testkit.Alert{a.From(1).Annotate("v", "2")}, Group: g})
+	s.Want(hook, 4, 4+slack, testkit.Notification{Firing: []testkit.Alert{a.From(1).Annotate("v", "2")}, Group: g})
 	s.Post(4.5, a.From(3).To(4.5).Annotate("v", "3"))
-	s.Want(hook, 5, 5+soon, testkit.Notification{Resolved: []testkit.Alert{a.From(1).To(4.5).Annotate("v", "3")}, Group: g})
+	s.Want(hook, 5, 5+slack, testkit.Notification{Resolved: []testkit.Alert{a.From(1).To(4.5).Annotate("v", "3")}, Group: g})
 	// A start after the end begins a new incident.
 	s.Post(6.3, a.From(6).Annotate("v", "4"))
-	s.Want(hook, 7, 7.3+soon, testkit.Notification{Firing: []testkit.Alert{a.From(6).Annotate("v", "4")}, Group: g})
+	s.Want(hook, 7, 7.3+slack, testkit.Notification{Firing: []testkit.Alert{a.From(6).Annotate("v", "4")}, Group: g})
 	s.Run(8.5)
 }
 
 func TestMergeAlertsWithEndsAt(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	s := one(t, config(hook, routing{}))
+	s := singleNode(t, config(hook, routing{}))
 	a := testkit.A("alertname", "m")
 	g := group("alertname", "m")
 
 	s.Post(1, a.From(1).To(4.5))
-	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a.From(1)}, Group: g})
+	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a.From(1)}, Group: g})
 	// An earlier end does not shorten the alert.
 	s.Post(2.5, a.From(2).To(3.5))
 	s.At(2.7, "check", func() {
@@ -219,6 +219,6 @@ func TestMergeAlertsWithEndsAt(t *testing.T) {
 		}
 	})
 	// The alert resolves at the later end.
-	s.Want(hook, 5, 5+soon, testkit.Notification{Resolved: []testkit.Alert{a.From(1).To(4.5)}, Group: g})
+	s.Want(hook, 5, 5+slack, testkit.Notification{Resolved: []testkit.Alert{a.From(1).To(4.5)}, Group: g})
 	s.Run(7.5)
 }

@@ -28,8 +28,8 @@ type amtool struct {
 
 // output is the result of an amtool command.
 type output struct {
-	code        int
-	out, errout string
+	code           int
+	stdout, stderr string
 }
 
 func newAmtool(t *testing.T, cfg string) *amtool {
@@ -61,25 +61,25 @@ func (a *amtool) exec(args ...string) output {
 }
 
 // mustRun runs a command that must succeed and returns its standard output.
-func (a *amtool) ok(args ...string) string {
+func (a *amtool) mustRun(args ...string) string {
 	a.t.Helper()
 	o := a.run(args...)
-	if o.code != 0 || o.errout != "" {
-		a.t.Errorf("amtool %q: exit code %d, says %q", args, o.code, o.errout)
+	if o.code != 0 || o.stderr != "" {
+		a.t.Errorf("amtool %q: exit code %d, says %q", args, o.code, o.stderr)
 	}
-	return o.out
+	return o.stdout
 }
 
 // mustFail runs a command that must fail with wantText on standard error.
-func (a *amtool) fails(says string, args ...string) {
+func (a *amtool) mustFail(wantText string, args ...string) {
 	a.t.Helper()
-	if o := a.run(args...); o.code != 1 || !strings.Contains(o.errout, says) {
-		a.t.Errorf("amtool %q: exit code %d, says %q, want 1 and %q", args, o.code, o.errout, says)
+	if o := a.run(args...); o.code != 1 || !strings.Contains(o.stderr, wantText) {
+		a.t.Errorf("amtool %q: exit code %d, says %q, want 1 and %q", args, o.code, o.stderr, wantText)
 	}
 }
 
 // checkOutput compares got with want, ignoring trailing spaces in want.
-func (a *amtool) same(what, got, want string) {
+func (a *amtool) checkOutput(what, got, want string) {
 	a.t.Helper()
 	if want = trimLines(want); got != want {
 		a.t.Errorf("%s is\n%s\nwant\n%s", what, got, want)
@@ -119,34 +119,34 @@ func TestAmtoolAlerts(t *testing.T) {
 		{"y", "team=db", "--start=2026-01-02T03:04:06Z"},
 	} {
 		args = append([]string{"alert", "add", "--end=2056-01-02T03:04:05Z"}, args...)
-		if out := a.ok(args...); out != "" {
+		if out := a.mustRun(args...); out != "" {
 			t.Errorf("alert add says %q", out)
 		}
 	}
-	a.fails("at least one label pair required", "alert", "add")
-	a.fails("[400]", "alert", "query", `host=~"(`)
+	a.mustFail("at least one label pair required", "alert", "add")
+	a.mustFail("[400]", "alert", "query", `host=~"(`)
 
 	var got string
-	now(t, "alerts active", func() (bool, string) {
-		got = a.ok("alert")
+	checkNow(t, "alerts active", func() (bool, string) {
+		got = a.mustRun("alert")
 		return !strings.Contains(got, "unprocessed"), got
 	})
-	a.same("alert", got, `
+	a.checkOutput("alert", got, `
 Alertname  Starts At                Summary     State
 x          2026-01-02 03:04:05 UTC  it is down  active
 y          2026-01-02 03:04:06 UTC              active
 `)
-	a.same("alert query host=a", a.ok("alert", "query", "host=a", "-o", "extended"), `
+	a.checkOutput("alert query host=a", a.mustRun("alert", "query", "host=a", "-o", "extended"), `
 Labels                  Annotations           Starts At                Ends At                  Generator URL    State
 alertname="x" host="a"  summary="it is down"  2026-01-02 03:04:05 UTC  2056-01-02 03:04:05 UTC  http://p.test/g  active
 `)
-	a.same("alert query --silenced", a.ok("alert", "query", "--silenced"), "Alertname  Starts At  Summary  State")
-	a.same("alert query of a receiver", a.ok("alert", "query", "--receiver=d.f.*", "x"), `
+	a.checkOutput("alert query --silenced", a.mustRun("alert", "query", "--silenced"), "Alertname  Starts At  Summary  State")
+	a.checkOutput("alert query of a receiver", a.mustRun("alert", "query", "--receiver=d.f.*", "x"), `
 Alertname  Starts At                Summary     State
 x          2026-01-02 03:04:05 UTC  it is down  active
 `)
 	var list []testkit.APIAlert
-	if err := json.Unmarshal([]byte(a.ok("alert", "query", "-o", "json", "y")), &list); err != nil || len(list) != 1 || list[0].Labels["team"] != "db" {
+	if err := json.Unmarshal([]byte(a.mustRun("alert", "query", "-o", "json", "y")), &list); err != nil || len(list) != 1 || list[0].Labels["team"] != "db" {
 		t.Errorf("alert query -o json gives %+v (%v), want the one of team db", list, err)
 	}
 }
@@ -155,30 +155,30 @@ func TestAmtoolSilences(t *testing.T) {
 	t.Parallel()
 	a := newAmtool(t, amtoolConfig)
 	head := "ID                                    Matchers                   Ends At                  Created By  Comment\n"
-	id := a.ok("silence", "add", "alertname=x", "host=~a.*", "-c", "why not", "-a", "me", "--end=2056-01-02T03:04:05Z")
+	id := a.mustRun("silence", "add", "alertname=x", "host=~a.*", "-c", "why not", "-a", "me", "--end=2056-01-02T03:04:05Z")
 	if !regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`).MatchString(id) {
 		t.Fatalf("silence add says %q, want a UUID", id)
 	}
-	a.fails("comment required", "silence", "add", "alertname=x")
-	a.fails("no matchers specified", "silence", "add", "-c", "x")
-	a.same("silence query", a.ok("silence", "query"), head+id+`  alertname="x" host=~"a.*"  2056-01-02 03:04:05 UTC  me          why not`)
-	a.same("silence query -q", a.ok("silence", "query", "-q"), id)
-	a.same("silence query alertname=x", a.ok("silence", "query", "-q", "alertname=x"), id)
-	a.same("silence query alertname=y", a.ok("silence", "query", "-q", "alertname=y"), "")
+	a.mustFail("comment required", "silence", "add", "alertname=x")
+	a.mustFail("no matchers specified", "silence", "add", "-c", "x")
+	a.checkOutput("silence query", a.mustRun("silence", "query"), head+id+`  alertname="x" host=~"a.*"  2056-01-02 03:04:05 UTC  me          why not`)
+	a.checkOutput("silence query -q", a.mustRun("silence", "query", "-q"), id)
+	a.checkOutput("silence query alertname=x", a.mustRun("silence", "query", "-q", "alertname=x"), id)
+	a.checkOutput("silence query alertname=y", a.mustRun("silence", "query", "-q", "alertname=y"), "")
 
-	a.same("silence update", a.ok("silence", "update", "--end=2056-02-02T03:04:05Z", "-c", "longer", id),
+	a.checkOutput("silence update", a.mustRun("silence", "update", "--end=2056-02-02T03:04:05Z", "-c", "longer", id),
 		head+id+`  alertname="x" host=~"a.*"  2056-02-02 03:04:05 UTC  me          longer`)
-	a.same("silence query -q after the update", a.ok("silence", "query", "-q"), id)
+	a.checkOutput("silence query -q after the update", a.mustRun("silence", "query", "-q"), id)
 
-	a.same("silence expire", a.ok("silence", "expire", id), "")
-	a.same("silence query after the end", a.ok("silence", "query", "-q"), "")
-	a.same("silence query --expired", a.ok("silence", "query", "-q", "--expired"), id)
+	a.checkOutput("silence expire", a.mustRun("silence", "expire", id), "")
+	a.checkOutput("silence query after the end", a.mustRun("silence", "query", "-q"), "")
+	a.checkOutput("silence query --expired", a.mustRun("silence", "query", "-q", "--expired"), id)
 	unknown := "11111111-1111-1111-1111-111111111111"
-	a.fails("404", "silence", "update", "-c", "x", unknown)
+	a.mustFail("404", "silence", "update", "-c", "x", unknown)
 	if testkit.UnderTest(t).OlderThan(27) {
-		a.fails("[500]", "silence", "expire", unknown)
+		a.mustFail("[500]", "silence", "expire", unknown)
 	} else {
-		a.fails("404", "silence", "expire", unknown)
+		a.mustFail("404", "silence", "expire", unknown)
 	}
 }
 
@@ -214,7 +214,7 @@ func TestAmtoolSilenceImport(t *testing.T) {
 		return b.String()
 	}
 	// Unknown IDs are imported as new silences.
-	if o := importing("[" + silence("1", far) + "]"); o.code != 0 || o.errout != "" {
+	if o := importing("[" + silence("1", far) + "]"); o.code != 0 || o.stderr != "" {
 		t.Errorf("import of a valid silence: %+v", o)
 	}
 	if got := names(); got != "alertname=1 " {
@@ -222,7 +222,7 @@ func TestAmtoolSilenceImport(t *testing.T) {
 	}
 	// Invalid JSON and silences change nothing; amtool 0.25 exits with 0.
 	importing("[{")
-	if o := importing(`[` + silence("2", past) + `]`); !strings.Contains(o.errout, "end time can't be in the past") {
+	if o := importing(`[` + silence("2", past) + `]`); !strings.Contains(o.stderr, "end time can't be in the past") {
 		t.Errorf("import of an ended silence: %+v", o)
 	}
 	if got := names(); got != "alertname=1 " {
@@ -230,7 +230,7 @@ func TestAmtoolSilenceImport(t *testing.T) {
 	}
 	// Valid silences are imported even if others in the file are invalid.
 	o := importing("[" + strings.Join([]string{silence("3", past), silence("4", far), `{"matchers":[]}`, silence("5", far)}, ",") + "]")
-	if n := strings.Count(o.errout, "Error adding silence"); n != 2 {
+	if n := strings.Count(o.stderr, "Error adding silence"); n != 2 {
 		t.Errorf("import with two bad ones of four: %+v", o)
 	}
 	if got := names(); len(strings.Fields(got)) != 3 || !strings.Contains(got, "=4 ") || !strings.Contains(got, "=5 ") {
@@ -241,7 +241,7 @@ func TestAmtoolSilenceImport(t *testing.T) {
 func TestAmtoolConfigAndCluster(t *testing.T) {
 	t.Parallel()
 	a := newAmtool(t, amtoolConfig)
-	shown := a.ok("config", "show")
+	shown := a.mustRun("config", "show")
 	for _, want := range []string{"receiver: web-ab", "group_wait: 1ms", "resolve_timeout: 5m"} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("config show does not have %q:\n%s", want, shown)
@@ -253,10 +253,10 @@ func TestAmtoolConfigAndCluster(t *testing.T) {
 	}
 	var got string
 	testkit.Eventually(15*time.Second, 200*time.Millisecond, func() bool {
-		got = a.ok("cluster", "show", "-o", "extended")
+		got = a.mustRun("cluster", "show", "-o", "extended")
 		return strings.Contains(got, "ready")
 	})
-	a.same("cluster show", got, fmt.Sprintf("Cluster Status:  ready\nNode Name:       %[1]s\n\nAddress%[3]s  Name\n%[2]s  %[1]s",
+	a.checkOutput("cluster show", got, fmt.Sprintf("Cluster Status:  ready\nNode Name:       %[1]s\n\nAddress%[3]s  Name\n%[2]s  %[1]s",
 		st.Cluster.Name, a.node.Peer, strings.Repeat(" ", len(a.node.Peer)-len("Address"))))
 }
 
@@ -275,9 +275,9 @@ func TestAmtoolRoutes(t *testing.T) {
 		if o.code != 0 {
 			t.Errorf("amtool %q: %+v", routes(args...), o)
 		}
-		return o.out
+		return o.stdout
 	}
-	a.same("config routes show", ok("show"), `
+	a.checkOutput("config routes show", ok("show"), `
 Routing tree:
 .
 └── default-route  receiver: default
@@ -294,10 +294,10 @@ Routing tree:
 		{[]string{"team=web", "host=abc"}, "web"},
 		{nil, "default"},
 	} {
-		a.same(fmt.Sprint("config routes test ", c.labels), ok(append([]string{"test"}, c.labels...)...), c.want)
+		a.checkOutput(fmt.Sprint("config routes test ", c.labels), ok(append([]string{"test"}, c.labels...)...), c.want)
 	}
 	o := a.run(routes("test", "--verify.receivers=web", "host=a")...)
-	if o.code != 1 || !strings.Contains(o.out, "WARNING: Expected receivers did not match resolved receivers.") {
+	if o.code != 1 || !strings.Contains(o.stdout, "WARNING: Expected receivers did not match resolved receivers.") {
 		t.Errorf("a test for the wrong receiver: %+v", o)
 	}
 	for file, want := range map[string]int{"config.yml": 0, "none.yml": 1} {
@@ -309,7 +309,7 @@ Routing tree:
 
 // TestAmtoolVersionCheck runs amtool with its default version check, which may warn but must not
 // fail.
-func TestAmtoolReadsItsVersion(t *testing.T) {
+func TestAmtoolVersionCheck(t *testing.T) {
 	t.Parallel()
 	a := newAmtool(t, amtoolConfig)
 	st, err := a.node.Status()

@@ -16,7 +16,7 @@ import (
 )
 
 // saveResult is the output of `snapshot save -o json`.
-type saved struct {
+type saveResult struct {
 	Manifest struct {
 		Cluster   string            `json:"cluster_id"`
 		Index     uint64            `json:"index"`
@@ -45,7 +45,7 @@ func stateOf(t *testing.T, n *testkit.Node) (s nodeState) {
 	return s
 }
 
-func snapshot(t *testing.T, args ...string) (out saved) {
+func snapshot(t *testing.T, args ...string) (out saveResult) {
 	t.Helper()
 	argv := testkit.UnderTest(t).Tool(append([]string{"snapshot", "-o", "json"}, args...)...)
 	b, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).Output()
@@ -87,12 +87,12 @@ func startWriters(nodes []*testkit.Node) *writers {
 	return w
 }
 
-func (w *writers) end() { close(w.stop); w.wg.Wait() }
+func (w *writers) shutdown() { close(w.stop); w.wg.Wait() }
 
 // TestBackupUnderLoad saves backups while the cluster keeps accepting writes, and bootstraps a new
 // cluster from each. Every new cluster must have the state in the backup's manifest, including all
 // writes acknowledged before the backup.
-func TestBackupUnderLoadFoundsTheSameState(t *testing.T) {
+func TestBackupUnderLoad(t *testing.T) {
 	testkit.SkipOracle(t, 0, "backing up")
 	hook := testkit.NewSink(t, "hook")
 	old := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{})})
@@ -104,7 +104,7 @@ func TestBackupUnderLoadFoundsTheSameState(t *testing.T) {
 	w := startWriters(old.Nodes)
 	began := time.Now()
 	time.Sleep(3 * time.Second)
-	var files []saved
+	var files []saveResult
 	for i := range 3 {
 		before := w.acked.Load()
 		file := filepath.Join(dir, fmt.Sprint("backup", i))
@@ -118,7 +118,7 @@ func TestBackupUnderLoadFoundsTheSameState(t *testing.T) {
 		}
 		files = append(files, s)
 	}
-	w.end()
+	w.shutdown()
 	t.Logf("%.0f writes a second", float64(w.acked.Load())/time.Since(began).Seconds())
 	t.Parallel() // not earlier, because the load would delay other tests
 
@@ -147,12 +147,12 @@ func TestBackupUnderLoadFoundsTheSameState(t *testing.T) {
 			t.Fatalf("snapshot restore: %v\n%s\nwant %s", err, out, want)
 		}
 	}
-	goesOn(t, filepath.Join(dir, "found3"), hook, last, w.acked.Load())
+	checkRestoredCluster(t, filepath.Join(dir, "found3"), hook, last, w.acked.Load())
 }
 
 // checkRestoredCluster starts a node from a restored data directory, joins two empty nodes to it,
 // and compares their state with the backup.
-func goesOn(t *testing.T, dir string, hook *testkit.Sink, s saved, silences int64) {
+func checkRestoredCluster(t *testing.T, dir string, hook *testkit.Sink, s saveResult, silences int64) {
 	t.Helper()
 	cfg := config(hook, routing{})
 	first := testkit.StartNode(t, testkit.NodeOptions{Name: "first", Dir: dir, Config: cfg})

@@ -17,7 +17,7 @@ import (
 type badConfig struct {
 	name, text string
 	// wantText must appear in the error.
-	says string
+	wantText string
 	// line is the line number that Tocsin must report, or 0 to skip the check.
 	line int
 	// template is the content of x.tmpl, next to the configuration file.
@@ -27,36 +27,36 @@ type badConfig struct {
 }
 
 var badConfigs = []badConfig{
-	{name: "broken YAML", text: "route:\n  receiver: hook\n  group_by: [a\nreceivers: []\n", says: "yaml"},
-	{name: "tabs", text: "route:\n\treceiver: hook\n", says: "", line: 2},
-	{name: "unknown key", text: "route:\n  receiver: hook\n  group_wiat: 1s\nreceivers:\n- name: hook\n", says: "group_wiat", line: 3},
-	{name: "unknown section", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\nrecievers: []\n", says: "recievers", line: 3},
-	{name: "unknown receiver", text: "route:\n  receiver: hook\n  routes:\n  - receiver: hool\nreceivers:\n- name: hook\n", says: "hool"},
-	{name: "receiver twice", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n- name: hook\n", says: "hook"},
-	{name: "no route", text: "receivers:\n- name: hook\n", says: "route"},
-	{name: "no receivers", text: "route: {receiver: hook}\n", says: "hook"},
-	{name: "empty file", text: "", says: "route"},
-	{name: "a list", text: "- route\n", says: ""},
-	{name: "bad regex", text: "route:\n  receiver: hook\n  routes:\n  - matchers: ['a=~\"(\"']\nreceivers: [{name: hook}]\n", says: "missing closing )"},
-	{name: "bad old regex", text: "route:\n  receiver: hook\n  routes:\n  - match_re: {a: '['}\nreceivers: [{name: hook}]\n", says: "missing closing ]"},
-	{name: "bad matcher", text: "route:\n  receiver: hook\n  routes:\n  - matchers: ['a']\nreceivers: [{name: hook}]\n", says: "a"},
-	{name: "bad duration", text: "route: {receiver: hook, group_wait: soon}\nreceivers: [{name: hook}]\n", says: "soon"},
-	{name: "interval of zero", text: "route: {receiver: hook, group_interval: 0s}\nreceivers: [{name: hook}]\n", says: "group_interval"},
-	{name: "unknown time interval", text: "route:\n  receiver: hook\n  routes:\n  - mute_time_intervals: [nights]\nreceivers: [{name: hook}]\n", says: "nights"},
-	{name: "bad time interval", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\ntime_intervals:\n- name: n\n  time_intervals: [{times: [{start_time: '25:00', end_time: '26:00'}]}]\n", says: "25:00"},
-	{name: "bad webhook URL", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  webhook_configs:\n  - url: 'ftp://x'\n", says: "ftp"},
-	{name: "template that does not parse", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\ntemplates: ['*.tmpl']\n", says: "nosuchfunction", template: `{{ define "x" }}{{ nosuchfunction }}{{ end }}`},
-	{name: "template not closed", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\ntemplates: ['*.tmpl']\n", says: "x.tmpl", template: `{{ define "x" }}{{ if true }}`},
-	{name: "null integration", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  slack_configs: [null]\n", says: "slack", crashes: 99},
-	{name: "null webhook", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  webhook_configs: [null]\n", says: "webhook", crashes: 99},
-	{name: "null opsgenie", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  opsgenie_configs: [null]\n", says: "opsgenie", crashes: 99},
-	{name: "null receiver", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n-\n", says: "receiver", crashes: 99},
-	{name: "null route", text: "route:\n  receiver: hook\n  routes:\n  -\nreceivers: [{name: hook}]\n", says: "route", crashes: 99},
-	{name: "not UTF-8", text: "route: {receiver: hook}\nreceivers: [{name: \"ho\xff\xfeok\"}]\n", says: ""},
+	{name: "broken YAML", text: "route:\n  receiver: hook\n  group_by: [a\nreceivers: []\n", wantText: "yaml"},
+	{name: "tabs", text: "route:\n\treceiver: hook\n", wantText: "", line: 2},
+	{name: "unknown key", text: "route:\n  receiver: hook\n  group_wiat: 1s\nreceivers:\n- name: hook\n", wantText: "group_wiat", line: 3},
+	{name: "unknown section", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\nrecievers: []\n", wantText: "recievers", line: 3},
+	{name: "unknown receiver", text: "route:\n  receiver: hook\n  routes:\n  - receiver: hool\nreceivers:\n- name: hook\n", wantText: "hool"},
+	{name: "receiver twice", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n- name: hook\n", wantText: "hook"},
+	{name: "no route", text: "receivers:\n- name: hook\n", wantText: "route"},
+	{name: "no receivers", text: "route: {receiver: hook}\n", wantText: "hook"},
+	{name: "empty file", text: "", wantText: "route"},
+	{name: "a list", text: "- route\n", wantText: ""},
+	{name: "bad regex", text: "route:\n  receiver: hook\n  routes:\n  - matchers: ['a=~\"(\"']\nreceivers: [{name: hook}]\n", wantText: "missing closing )"},
+	{name: "bad old regex", text: "route:\n  receiver: hook\n  routes:\n  - match_re: {a: '['}\nreceivers: [{name: hook}]\n", wantText: "missing closing ]"},
+	{name: "bad matcher", text: "route:\n  receiver: hook\n  routes:\n  - matchers: ['a']\nreceivers: [{name: hook}]\n", wantText: "a"},
+	{name: "bad duration", text: "route: {receiver: hook, group_wait: soon}\nreceivers: [{name: hook}]\n", wantText: "soon"},
+	{name: "interval of zero", text: "route: {receiver: hook, group_interval: 0s}\nreceivers: [{name: hook}]\n", wantText: "group_interval"},
+	{name: "unknown time interval", text: "route:\n  receiver: hook\n  routes:\n  - mute_time_intervals: [nights]\nreceivers: [{name: hook}]\n", wantText: "nights"},
+	{name: "bad time interval", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\ntime_intervals:\n- name: n\n  time_intervals: [{times: [{start_time: '25:00', end_time: '26:00'}]}]\n", wantText: "25:00"},
+	{name: "bad webhook URL", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  webhook_configs:\n  - url: 'ftp://x'\n", wantText: "ftp"},
+	{name: "template that does not parse", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\ntemplates: ['*.tmpl']\n", wantText: "nosuchfunction", template: `{{ define "x" }}{{ nosuchfunction }}{{ end }}`},
+	{name: "template not closed", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\ntemplates: ['*.tmpl']\n", wantText: "x.tmpl", template: `{{ define "x" }}{{ if true }}`},
+	{name: "null integration", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  slack_configs: [null]\n", wantText: "slack", crashes: 99},
+	{name: "null webhook", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  webhook_configs: [null]\n", wantText: "webhook", crashes: 99},
+	{name: "null opsgenie", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  opsgenie_configs: [null]\n", wantText: "opsgenie", crashes: 99},
+	{name: "null receiver", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n-\n", wantText: "receiver", crashes: 99},
+	{name: "null route", text: "route:\n  receiver: hook\n  routes:\n  -\nreceivers: [{name: hook}]\n", wantText: "route", crashes: 99},
+	{name: "not UTF-8", text: "route: {receiver: hook}\nreceivers: [{name: \"ho\xff\xfeok\"}]\n", wantText: ""},
 }
 
 // write writes the configuration and its template to dir.
-func (b badConfig) lay(t *testing.T, dir string) {
+func (b badConfig) write(t *testing.T, dir string) {
 	t.Helper()
 	for file, text := range map[string]string{"config.yml": b.text, "x.tmpl": b.template} {
 		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o644); err != nil {
@@ -66,19 +66,19 @@ func (b badConfig) lay(t *testing.T, dir string) {
 }
 
 // checkError checks the text of the error that rejected b.
-func (b badConfig) refused(t *testing.T, said string) {
+func (b badConfig) checkError(t *testing.T, logged string) {
 	t.Helper()
-	if !strings.Contains(strings.ToLower(said), strings.ToLower(b.says)) {
-		t.Errorf("the error does not mention %q: %s", b.says, said)
+	if !strings.Contains(strings.ToLower(logged), strings.ToLower(b.wantText)) {
+		t.Errorf("the error does not mention %q: %s", b.wantText, logged)
 	}
-	if strings.Contains(said, "goroutine ") || strings.Contains(said, "panic:") {
-		t.Errorf("the error is a crash: %s", said)
+	if strings.Contains(logged, "goroutine ") || strings.Contains(logged, "panic:") {
+		t.Errorf("the error is a crash: %s", logged)
 	}
 	if b.line == 0 || testkit.UnderTest(t).Oracle {
 		return
 	}
-	if !strings.Contains(said, fmt.Sprintf("line %d", b.line)) && !strings.Contains(said, fmt.Sprintf("config.yml:%d", b.line)) {
-		t.Errorf("the error does not say that it is line %d: %s", b.line, said)
+	if !strings.Contains(logged, fmt.Sprintf("line %d", b.line)) && !strings.Contains(logged, fmt.Sprintf("config.yml:%d", b.line)) {
+		t.Errorf("the error does not say that it is line %d: %s", b.line, logged)
 	}
 }
 
@@ -99,18 +99,18 @@ func TestBadConfigOnReload(t *testing.T) {
 			continue
 		}
 		t.Run(b.name, func(t *testing.T) {
-			b.lay(t, n.Dir)
+			b.write(t, n.Dir)
 			r := n.HTTPReload()
 			if r.Code != http.StatusInternalServerError || !strings.HasPrefix(r.Body, "failed to reload config: ") {
 				t.Fatalf("POST /-/reload: %v, want 500 with the reason", r)
 			}
-			b.refused(t, r.Body)
-			stays(t, n, before, hash)
+			b.checkError(t, r.Body)
+			checkConfigUnchanged(t, n, before, hash)
 			// The active configuration still sends notifications.
 			name := fmt.Sprint("after ", i)
-			told := len(hook.Accepted())
+			notified := len(hook.Accepted())
 			n.PostAlerts(testkit.A("alertname", name).API(time.Now()))
-			if !hook.Await(told+1, 3*time.Second) {
+			if !hook.Await(notified+1, 3*time.Second) {
 				t.Error("no notification after the refused reload")
 			}
 		})
@@ -118,7 +118,7 @@ func TestBadConfigOnReload(t *testing.T) {
 			t.Fatalf("the server ended on %q", b.name)
 		}
 	}
-	reloadsByHand(t, n, before, hash)
+	checkOtherReloadFailures(t, n, before, hash)
 	n.WriteConfig(t, good)
 	if r := n.HTTPReload(); r.Code != http.StatusOK {
 		t.Errorf("reload of the good configuration after all that: %v", r)
@@ -129,25 +129,25 @@ func TestBadConfigOnReload(t *testing.T) {
 }
 
 // checkOtherReloadFailures checks a reload by SIGHUP and a reload with a missing file.
-func reloadsByHand(t *testing.T, n *testkit.Node, before testkit.Status, hash float64) {
+func checkOtherReloadFailures(t *testing.T, n *testkit.Node, before testkit.Status, hash float64) {
 	t.Helper()
 	n.WriteConfig(t, badConfigs[2].text)
 	if n.Reload(t) {
 		t.Error("SIGHUP with a bad configuration seems to have loaded it")
 	}
-	stays(t, n, before, hash)
+	checkConfigUnchanged(t, n, before, hash)
 	if err := os.Remove(filepath.Join(n.Dir, "config.yml")); err != nil {
 		t.Fatal(err)
 	}
 	if r := n.HTTPReload(); r.Code != http.StatusInternalServerError || !strings.Contains(r.Body, "config.yml") {
 		t.Errorf("reload without a file: %v, want 500 naming the file", r)
 	}
-	stays(t, n, before, hash)
+	checkConfigUnchanged(t, n, before, hash)
 }
 
 // checkConfigUnchanged checks that the old configuration is still active and that the metrics
 // report a failed reload.
-func stays(t *testing.T, n *testkit.Node, before testkit.Status, hash float64) {
+func checkConfigUnchanged(t *testing.T, n *testkit.Node, before testkit.Status, hash float64) {
 	t.Helper()
 	if v, ok := n.Metric("alertmanager_config_last_reload_successful"); !ok || v != 0 {
 		t.Errorf("config_last_reload_successful is %v (%v), want 0", v, ok)
@@ -164,24 +164,24 @@ func stays(t *testing.T, n *testkit.Node, before testkit.Status, hash float64) {
 // problem and exit with code 1.
 func TestBadConfigOnStart(t *testing.T) {
 	t.Parallel()
-	for _, b := range append([]badConfig{{name: "no file", says: "config.yml"}}, badConfigs...) {
+	for _, b := range append([]badConfig{{name: "no file", wantText: "config.yml"}}, badConfigs...) {
 		t.Run(b.name, func(t *testing.T) {
 			if b.crashes > 0 {
 				testkit.SkipOracle(t, b.crashes, "surviving it")
 			}
 			dir := t.TempDir()
 			if b.text != "" || b.name == "empty file" {
-				b.lay(t, dir)
+				b.write(t, dir)
 			}
 			n := testkit.Launch(t, testkit.NodeOptions{Dir: dir})
-			ends(t, n.Process)
-			b.refused(t, n.Log.Text())
+			checkExitsWithError(t, n.Process)
+			b.checkError(t, n.Log.Text())
 		})
 	}
 }
 
 // checkExitsWithError checks that p soon exits with code 1, without a panic.
-func ends(t *testing.T, p *testkit.Process) {
+func checkExitsWithError(t *testing.T, p *testkit.Process) {
 	t.Helper()
 	code, ok := p.Wait(10 * time.Second)
 	switch {
@@ -197,7 +197,7 @@ func ends(t *testing.T, p *testkit.Process) {
 
 // TestTimeZoneDataIsEmbedded checks that the binary needs no time zone files. Otherwise one machine
 // without them would make the cluster reject every time interval with a location.
-func TestZoneDataIsInTheProgram(t *testing.T) {
+func TestTimeZoneDataIsEmbedded(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "config check")
 	testkit.NeedRoot(t)

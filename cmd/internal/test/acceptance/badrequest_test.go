@@ -14,9 +14,9 @@ type badRequest struct {
 	name, method, path, body string
 	header                   http.Header
 	code                     int
-	says                     string
+	wantText                 string
 	// tocsinOnly is set if Alertmanager mishandles the request.
-	unlike bool
+	tocsinOnly bool
 }
 
 const (
@@ -26,39 +26,39 @@ const (
 )
 
 var badRequests = []badRequest{
-	{name: "malformed JSON", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"}`, code: 400, says: "parsing alerts body"},
-	{name: "not JSON", method: "POST", path: alertsPath, body: "hello", code: 400, says: "parsing alerts body"},
-	{name: "an object", method: "POST", path: alertsPath, body: `{"labels":{"alertname":"x"}}`, code: 400, says: "parsing alerts body"},
-	{name: "a number for a label", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":1}}]`, code: 400, says: "parsing alerts body"},
+	{name: "malformed JSON", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"}`, code: 400, wantText: "parsing alerts body"},
+	{name: "not JSON", method: "POST", path: alertsPath, body: "hello", code: 400, wantText: "parsing alerts body"},
+	{name: "an object", method: "POST", path: alertsPath, body: `{"labels":{"alertname":"x"}}`, code: 400, wantText: "parsing alerts body"},
+	{name: "a number for a label", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":1}}]`, code: 400, wantText: "parsing alerts body"},
 	{name: "deep nesting", method: "POST", path: alertsPath, body: strings.Repeat("[", 20000), code: 400},
-	{name: "null alert", method: "POST", path: alertsPath, body: `[null]`, code: 400, unlike: true},
-	{name: "no labels", method: "POST", path: alertsPath, body: `[{}]`, code: 422, says: "labels"},
-	{name: "null labels", method: "POST", path: alertsPath, body: `[{"labels":null}]`, code: 422, says: "labels"},
-	{name: "empty labels", method: "POST", path: alertsPath, body: `[{"labels":{}}]`, code: 400, says: "at least one label pair required"},
-	{name: "only an empty label", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":""}}]`, code: 400, says: "at least one label pair required"},
-	{name: "start after end", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"},"startsAt":"2026-01-02T00:00:00Z","endsAt":"2026-01-01T00:00:00Z"}]`, code: 400, says: "start time must be before end time"},
+	{name: "null alert", method: "POST", path: alertsPath, body: `[null]`, code: 400, tocsinOnly: true},
+	{name: "no labels", method: "POST", path: alertsPath, body: `[{}]`, code: 422, wantText: "labels"},
+	{name: "null labels", method: "POST", path: alertsPath, body: `[{"labels":null}]`, code: 422, wantText: "labels"},
+	{name: "empty labels", method: "POST", path: alertsPath, body: `[{"labels":{}}]`, code: 400, wantText: "at least one label pair required"},
+	{name: "only an empty label", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":""}}]`, code: 400, wantText: "at least one label pair required"},
+	{name: "start after end", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"},"startsAt":"2026-01-02T00:00:00Z","endsAt":"2026-01-01T00:00:00Z"}]`, code: 400, wantText: "start time must be before end time"},
 	{name: "no time", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"},"startsAt":"yesterday"}]`, code: 400},
-	{name: "name without letters", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x","":"y"}}]`, code: 400, says: "invalid label set"},
-	{name: "classic name in classic mode", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x","a-b":"y"}}]`, code: 400, says: "invalid label set"},
-	{name: "empty body", method: "POST", path: alertsPath, header: http.Header{"Content-Type": {"application/json"}}, code: 422, says: "alerts in body is required"},
-	{name: "wrong content type", method: "POST", path: alertsPath, body: "[]", header: http.Header{"Content-Type": {"text/plain"}}, code: 415, says: "unsupported media type"},
-	{name: "wrong method", method: "PUT", path: alertsPath, body: "[]", code: 405, says: "method PUT is not allowed"},
-	{name: "unknown path", method: "GET", path: "/api/v2/nothing", code: 404, says: "was not found"},
+	{name: "name without letters", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x","":"y"}}]`, code: 400, wantText: "invalid label set"},
+	{name: "classic name in classic mode", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x","a-b":"y"}}]`, code: 400, wantText: "invalid label set"},
+	{name: "empty body", method: "POST", path: alertsPath, header: http.Header{"Content-Type": {"application/json"}}, code: 422, wantText: "alerts in body is required"},
+	{name: "wrong content type", method: "POST", path: alertsPath, body: "[]", header: http.Header{"Content-Type": {"text/plain"}}, code: 415, wantText: "unsupported media type"},
+	{name: "wrong method", method: "PUT", path: alertsPath, body: "[]", code: 405, wantText: "method PUT is not allowed"},
+	{name: "unknown path", method: "GET", path: "/api/v2/nothing", code: 404, wantText: "was not found"},
 	{name: "unknown path outside", method: "GET", path: "/api/v9/alerts", code: 404},
 	{name: "unknown silence", method: "GET", path: "/api/v2/silence/" + unknownID, code: 404},
-	{name: "no silence ID", method: "GET", path: "/api/v2/silence/x", code: 422, says: "uuid"},
-	{name: "end of an unknown silence", method: "DELETE", path: "/api/v2/silence/" + unknownID, code: 404, unlike: true},
-	{name: "change of an unknown silence", method: "POST", path: silencesPath, body: silenceBody(unknownID, `{"name":"a","value":"b","isRegex":false}`, "2056-01-01"), code: 404, says: "silence not found", unlike: true},
-	{name: "silence without matchers", method: "POST", path: silencesPath, body: silenceBody("", "", "2056-01-01"), code: 422, says: "matchers"},
-	{name: "silence with a null matcher", method: "POST", path: silencesPath, body: silenceBody("", "null", "2056-01-01"), code: 422, says: "matchers", unlike: true},
-	{name: "silence that matches everything", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":".*","isRegex":true}`, "2056-01-01"), code: 400, says: "at least one matcher must not match the empty string"},
-	{name: "silence with a bad regex", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":"(","isRegex":true}`, "2056-01-01"), code: 400, says: "invalid"},
-	{name: "silence that has ended", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":"b","isRegex":false}`, "2025-12-31"), code: 400, says: "end time can't be in the past"},
-	{name: "silence that ends before it starts", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":"b","isRegex":false}`, "2020-01-01"), code: 400, says: "start time must be before end time"},
-	{name: "silence in pieces", method: "POST", path: silencesPath, body: `{"matchers":[{"name":"a"`, code: 400, says: "parsing silence body"},
-	{name: "silence with a classic name in classic mode", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a b","value":"b","isRegex":false}`, "2056-01-01"), code: 400, says: "invalid"},
-	{name: "bad filter", method: "GET", path: alertsPath + "?filter=a", code: 400, says: "bad matcher format"},
-	{name: "bad receiver", method: "GET", path: alertsPath + "?receiver=(", code: 400, says: "failed to parse receiver param"},
+	{name: "no silence ID", method: "GET", path: "/api/v2/silence/x", code: 422, wantText: "uuid"},
+	{name: "end of an unknown silence", method: "DELETE", path: "/api/v2/silence/" + unknownID, code: 404, tocsinOnly: true},
+	{name: "change of an unknown silence", method: "POST", path: silencesPath, body: silenceBody(unknownID, `{"name":"a","value":"b","isRegex":false}`, "2056-01-01"), code: 404, wantText: "silence not found", tocsinOnly: true},
+	{name: "silence without matchers", method: "POST", path: silencesPath, body: silenceBody("", "", "2056-01-01"), code: 422, wantText: "matchers"},
+	{name: "silence with a null matcher", method: "POST", path: silencesPath, body: silenceBody("", "null", "2056-01-01"), code: 422, wantText: "matchers", tocsinOnly: true},
+	{name: "silence that matches everything", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":".*","isRegex":true}`, "2056-01-01"), code: 400, wantText: "at least one matcher must not match the empty string"},
+	{name: "silence with a bad regex", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":"(","isRegex":true}`, "2056-01-01"), code: 400, wantText: "invalid"},
+	{name: "silence that has ended", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":"b","isRegex":false}`, "2025-12-31"), code: 400, wantText: "end time can't be in the past"},
+	{name: "silence that ends before it starts", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":"b","isRegex":false}`, "2020-01-01"), code: 400, wantText: "start time must be before end time"},
+	{name: "silence in pieces", method: "POST", path: silencesPath, body: `{"matchers":[{"name":"a"`, code: 400, wantText: "parsing silence body"},
+	{name: "silence with a classic name in classic mode", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a b","value":"b","isRegex":false}`, "2056-01-01"), code: 400, wantText: "invalid"},
+	{name: "bad filter", method: "GET", path: alertsPath + "?filter=a", code: 400, wantText: "bad matcher format"},
+	{name: "bad receiver", method: "GET", path: alertsPath + "?receiver=(", code: 400, wantText: "failed to parse receiver param"},
 	{name: "bad filter of groups", method: "GET", path: alertsPath + "/groups?filter=a", code: 400},
 	{name: "bad filter of silences", method: "GET", path: silencesPath + "?filter=a", code: 400},
 }
@@ -73,12 +73,12 @@ func TestBadRequests(t *testing.T) {
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{}), Flags: []string{testkit.ClassicMode}})
 	for _, b := range badRequests {
 		t.Run(b.name, func(t *testing.T) {
-			if b.unlike {
+			if b.tocsinOnly {
 				testkit.SkipOracle(t, 0, "refusing it properly")
 			}
 			r := n.Do(b.method, b.path, b.body, b.header)
-			if r.Code != b.code || !strings.Contains(strings.ToLower(r.Body), strings.ToLower(b.says)) {
-				t.Errorf("%s %s: %v, want %d with %q", b.method, b.path, r, b.code, b.says)
+			if r.Code != b.code || !strings.Contains(strings.ToLower(r.Body), strings.ToLower(b.wantText)) {
+				t.Errorf("%s %s: %v, want %d with %q", b.method, b.path, r, b.code, b.wantText)
 			}
 		})
 	}
@@ -114,7 +114,7 @@ func TestPartialSuccess(t *testing.T) {
 	}
 }
 
-func TestFlawedAlertsCostNoOthers(t *testing.T) {
+func TestInvalidAlertDoesNotRejectBatch(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "judging each alert alone")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})

@@ -26,7 +26,7 @@ func TestPortInUse(t *testing.T) {
 				testkit.SkipOracle(t, 0, flag)
 			}
 			n := testkit.Launch(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{}), Flags: []string{flag + "=" + addr}})
-			ends(t, n.Process)
+			checkExitsWithError(t, n.Process)
 			if !testkit.Containing("address already in use", addr[strings.LastIndex(addr, ":"):])(n.Log.Text()) {
 				t.Errorf("the output does not say that %s is in use", addr)
 			}
@@ -41,8 +41,8 @@ func TestBadFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		flag, says string
-		unlike     bool
+		flag, wantText string
+		tocsinOnly     bool
 	}{
 		"unknown flag":         {"--no.such.flag=1", "no.such.flag", false},
 		"unknown feature":      {"--enable-feature=nosuch", "nosuch", true},
@@ -58,19 +58,19 @@ func TestBadFlags(t *testing.T) {
 		"no number of nodes":   {"--raft.bootstrap-expect=many", "many", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if c.unlike {
+			if c.tocsinOnly {
 				testkit.SkipOracle(t, 0, "refusing it")
 			}
 			n := testkit.Launch(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{}), Flags: []string{c.flag}})
-			ends(t, n.Process)
-			if !testkit.Containing(c.says)(n.Log.Text()) {
-				t.Errorf("it does not mention %q", c.says)
+			checkExitsWithError(t, n.Process)
+			if !testkit.Containing(c.wantText)(n.Log.Text()) {
+				t.Errorf("it does not mention %q", c.wantText)
 			}
 		})
 	}
 }
 
-func TestEndsOnSignals(t *testing.T) {
+func TestExitsOnSignals(t *testing.T) {
 	t.Parallel()
 	for name, sig := range map[string]syscall.Signal{"SIGTERM": syscall.SIGTERM, "SIGINT": syscall.SIGINT} {
 		t.Run(name, func(t *testing.T) {
@@ -85,13 +85,13 @@ func TestEndsOnSignals(t *testing.T) {
 
 // TestDataDirInUse starts a second server on the same data directory. The second server must exit
 // without disturbing the first.
-func TestDataFolderInUse(t *testing.T) {
+func TestDataDirInUse(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "locking its data directory")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 	id := n.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 	second := testkit.Launch(t, testkit.NodeOptions{Name: "second", Dir: n.Dir})
-	ends(t, second.Process)
+	checkExitsWithError(t, second.Process)
 	if !testkit.Containing(n.Dir)(second.Log.Text()) || !testkit.Containing("another")(second.Log.Text()) {
 		t.Error("the second does not say that another process uses the data directory")
 	}

@@ -22,7 +22,7 @@ import (
 )
 
 // startPopulatedNode starts a node with one group of two alerts, one of which is silenced.
-func seenByOthers(t *testing.T) *testkit.Node {
+func startPopulatedNode(t *testing.T) *testkit.Node {
 	t.Helper()
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 	n.MustSilence(t, testkit.NewSilence("host", "b", time.Hour))
@@ -44,7 +44,7 @@ func seenByOthers(t *testing.T) *testkit.Node {
 // version first, and decodes JSON strictly, with no null for a list or map.
 func TestKarma(t *testing.T) {
 	t.Parallel()
-	n := seenByOthers(t)
+	n := startPopulatedNode(t)
 	if v := karmaVersion(t, n); v < "0.22" {
 		t.Errorf("Karma takes it for Alertmanager %q, and wants 0.22.0 or newer", v)
 	}
@@ -142,7 +142,7 @@ func karmaGet(t *testing.T, n *testkit.Node, path string, into any) {
 // to Prometheus) and decodes the responses into the types that Grafana uses.
 func TestGrafana(t *testing.T) {
 	t.Parallel()
-	n := seenByOthers(t)
+	n := startPopulatedNode(t)
 	// "Save & test" probes for Mimir first, and fails if these paths exist.
 	for _, path := range []string{"/api/v1/status/buildinfo", "/alertmanager/api/v2/status"} {
 		if r := n.Get(path); r.Code != http.StatusNotFound {
@@ -150,7 +150,7 @@ func TestGrafana(t *testing.T) {
 		}
 	}
 	var status models.AlertmanagerStatus
-	grafana(t, n, http.MethodGet, "/api/v2/status", "", &status)
+	grafanaRequest(t, n, http.MethodGet, "/api/v2/status", "", &status)
 	var c amconfig.Config // Grafana parses the configuration in the status
 	if err := yaml.Unmarshal([]byte(*status.Config.Original), &c); err != nil || len(c.Receivers) != 1 {
 		t.Errorf("the configuration is not read: %v\n%s", err, *status.Config.Original)
@@ -160,12 +160,12 @@ func TestGrafana(t *testing.T) {
 	for query, want := range map[string]int{
 		"": 2, "?filter=host%3D%22a%22&receiver=hook&active&silenced&inhibited": 1, "?silenced=false": 1, "?active=false": 1,
 	} {
-		if grafana(t, n, http.MethodGet, "/api/v2/alerts/groups"+query, "", &groups); len(groups) != 1 || len(groups[0].Alerts) != want {
+		if grafanaRequest(t, n, http.MethodGet, "/api/v2/alerts/groups"+query, "", &groups); len(groups) != 1 || len(groups[0].Alerts) != want {
 			t.Errorf("groups%s: %+v, want one of %d alerts", query, groups, want)
 		}
 	}
 	var alerts models.GettableAlerts
-	if grafana(t, n, http.MethodGet, "/api/v2/alerts?filter=alertname%3D~%22x%7Cy%22&silenced=false&unprocessed=true", "", &alerts); len(alerts) != 1 {
+	if grafanaRequest(t, n, http.MethodGet, "/api/v2/alerts?filter=alertname%3D~%22x%7Cy%22&silenced=false&unprocessed=true", "", &alerts); len(alerts) != 1 {
 		t.Errorf("alerts: %+v", alerts)
 	}
 
@@ -179,20 +179,20 @@ func TestGrafana(t *testing.T) {
 		t.Fatal(err)
 	}
 	var made struct{ SilenceID string }
-	grafana(t, n, http.MethodPost, "/api/v2/silences", string(posted), &made)
+	grafanaRequest(t, n, http.MethodPost, "/api/v2/silences", string(posted), &made)
 	var one models.GettableSilence
-	grafana(t, n, http.MethodGet, "/api/v2/silence/"+made.SilenceID, "", &one)
+	grafanaRequest(t, n, http.MethodGet, "/api/v2/silence/"+made.SilenceID, "", &one)
 	if r := n.Do(http.MethodDelete, "/api/v2/silence/"+made.SilenceID, "", nil); r.Code != http.StatusOK {
 		t.Errorf("DELETE of a silence: %v", r)
 	}
 	var silences models.GettableSilences
-	if grafana(t, n, http.MethodGet, "/api/v2/silences", "", &silences); len(silences) != 2 || *one.ID != made.SilenceID {
+	if grafanaRequest(t, n, http.MethodGet, "/api/v2/silences", "", &silences); len(silences) != 2 || *one.ID != made.SilenceID {
 		t.Errorf("silences: %+v, and one %+v", silences, one)
 	}
 }
 
 // grafanaRequest mimics the data source's proxy, which requires a JSON content type.
-func grafana(t *testing.T, n *testkit.Node, method, path, body string, into any) {
+func grafanaRequest(t *testing.T, n *testkit.Node, method, path, body string, into any) {
 	t.Helper()
 	r := n.Do(method, path, body, http.Header{"User-Agent": {"Grafana/12.1.0"}, "X-Grafana-Referer": {""}, "X-Forwarded-For": {"192.0.2.7"}})
 	if r.Code != http.StatusOK || !strings.Contains(r.Header.Get("Content-Type"), "json") {

@@ -64,9 +64,9 @@ func TestClusterVSInstance(t *testing.T) {
 				node.Post(t, a.API(s.Zero()))
 			}
 		})
-		told := testkit.Notification{Firing: alerts, Group: group("push", fmt.Sprint(push)), Reason: reason(t, "first notification")}
-		s.Want(single, at+1, at+2, told)
-		s.Want(triple, at+1, at+2, told)
+		notified := testkit.Notification{Firing: alerts, Group: group("push", fmt.Sprint(push)), Reason: reason(t, "first notification")}
+		s.Want(single, at+1, at+2, notified)
+		s.Want(triple, at+1, at+2, notified)
 	}
 	s.Run(12)
 }

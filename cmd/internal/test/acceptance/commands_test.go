@@ -15,44 +15,44 @@ func TestReceiverTest(t *testing.T) {
 	testkit.SkipOracle(t, 0, "testing receivers")
 	hook := testkit.NewSink(t, "hook")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{})})
-	if out := mustTool(t, "receiver", "test", "hook", "--address", n.Base); !strings.Contains(out, "ok") || !strings.Contains(out, "HTTP 200") {
+	if out := mustRunTocsin(t, "receiver", "test", "hook", "--address", n.Base); !strings.Contains(out, "ok") || !strings.Contains(out, "HTTP 200") {
 		t.Errorf("output: %s", out)
 	}
 	got := hook.Accepted()
 	if len(got) != 1 || got[0].Message.Status != "firing" || !strings.Contains(got[0].Message.CommonAnnotations["summary"], "TEST of receiver hook") {
 		t.Errorf("the receiver got %+v", got)
 	}
-	mustTool(t, "receiver", "test", "hook", "--resolved", "--address", n.Base)
+	mustRunTocsin(t, "receiver", "test", "hook", "--resolved", "--address", n.Base)
 	if got := hook.Accepted(); len(got) != 2 || got[1].Message.Status != "resolved" || got[1].Message.GroupKey != got[0].Message.GroupKey {
 		t.Errorf("the receiver got %+v", got)
 	}
 	hook.RespondWith(403)
-	if out, err := tool(t, "receiver", "test", "hook", "--address", n.Base); err == nil || !strings.Contains(out, "FAILED") || !strings.Contains(out, "403") {
+	if out, err := runTocsin(t, "receiver", "test", "hook", "--address", n.Base); err == nil || !strings.Contains(out, "FAILED") || !strings.Contains(out, "403") {
 		t.Errorf("%v: %s", err, out)
 	}
-	if out := mustTool(t, "audit", "list", "--action", "receiver.test", "--address", n.Base); strings.Count(out, "receiver.test") != 3 || !strings.Contains(out, "failed") {
+	if out := mustRunTocsin(t, "audit", "list", "--action", "receiver.test", "--address", n.Base); strings.Count(out, "receiver.test") != 3 || !strings.Contains(out, "failed") {
 		t.Errorf("the audit has %s", out)
 	}
-	if out := mustTool(t, "deliveries", "--address", n.Base); strings.Contains(out, "hook") {
+	if out := mustRunTocsin(t, "deliveries", "--address", n.Base); strings.Contains(out, "hook") {
 		t.Errorf("the history has %s", out)
 	}
 }
 
 // TestAddressFailover checks that commands skip an unreachable address.
-func TestNextAddress(t *testing.T) {
+func TestAddressFailover(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "several addresses")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 	addresses := "127.0.0.1:1," + n.Base
-	mustTool(t, "silence", "add", "x", "-c", "new disks", "-d", "1h", "--address", addresses)
+	mustRunTocsin(t, "silence", "add", "x", "-c", "new disks", "-d", "1h", "--address", addresses)
 	id := n.MustSilence(t, testkit.NewSilence("alertname", "y", time.Hour))
-	mustTool(t, "silence", "extend", id[:8], "+1h", "--address", addresses)
-	mustTool(t, "silence", "expire", "alertname=x", "--address", addresses)
+	mustRunTocsin(t, "silence", "extend", id[:8], "+1h", "--address", addresses)
+	mustRunTocsin(t, "silence", "expire", "alertname=x", "--address", addresses)
 	s, err := n.Silence(id)
 	if err != nil || time.Until(s.EndsAt) < 90*time.Minute {
 		t.Errorf("the silence is %+v, %v", s, err)
 	}
-	if out := mustTool(t, "report", "--address", addresses); !strings.Contains(out, `alertname="y"`) || !strings.Contains(out, "silence.expire") {
+	if out := mustRunTocsin(t, "report", "--address", addresses); !strings.Contains(out, `alertname="y"`) || !strings.Contains(out, "silence.expire") {
 		t.Errorf("the report is\n%s", out)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // TestAbusiveClientsDoNotDelayNotifications checks that a new alert is notified on time while
 // clients open more connections than the file limit allows, request responses that they never read,
 // and create the most expensive silence allowed.
-func TestNobodyHoldsPagesUp(t *testing.T) {
+func TestAbusiveClientsDoNotDelayNotifications(t *testing.T) {
 	testkit.SkipOracle(t, 99, "limits on connections and expressions")
 	hook := testkit.NewSink(t, "hook")
 	n := testkit.StartNode(t, testkit.NodeOptions{

@@ -18,8 +18,8 @@ const noDamage = "recovering from damaged files by itself"
 
 // damage is a way to corrupt a file.
 type damage struct {
-	name  string
-	spoil func(data []byte) []byte
+	name    string
+	corrupt func(data []byte) []byte
 }
 
 var damages = []damage{
@@ -32,7 +32,7 @@ var damages = []damage{
 }
 
 // dataFiles holds glob patterns for the files that the tests corrupt.
-var files = map[string]string{
+var dataFiles = map[string]string{
 	"state.db": "state.db",
 	"local.db": "local.db",
 	"alerts":   "alerts.wal",
@@ -42,7 +42,7 @@ var files = map[string]string{
 
 // corruptFile corrupts the single file of a stopped node that matches pattern, and returns its
 // path.
-func hit(t *testing.T, n *testkit.Node, pattern string, d damage) string {
+func corruptFile(t *testing.T, n *testkit.Node, pattern string, d damage) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(n.Dir, pattern))
 	if err != nil || len(found) != 1 {
@@ -52,7 +52,7 @@ func hit(t *testing.T, n *testkit.Node, pattern string, d damage) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(found[0], d.spoil(data), 0o600); err != nil {
+	if err := os.WriteFile(found[0], d.corrupt(data), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return found[0]
@@ -61,11 +61,11 @@ func hit(t *testing.T, n *testkit.Node, pattern string, d damage) string {
 var asideName = regexp.MustCompile(`\bset_aside\w*="?([^\s"]+)`)
 
 // checkSetAside checks that the damaged file was kept at the path that the log names.
-func setAside(t *testing.T, n *testkit.Node, path string) {
+func checkSetAside(t *testing.T, n *testkit.Node, path string) {
 	t.Helper()
-	line, said := n.Log.Wait(0, testkit.Containing("damaged", "aside"))
+	line, logged := n.Log.Wait(0, testkit.Containing("damaged", "aside"))
 	m := asideName.FindStringSubmatch(line)
-	if !said || m == nil {
+	if !logged || m == nil {
 		t.Errorf("the log does not say that the damaged %s was set aside, and where", filepath.Base(path))
 		return
 	}
@@ -82,20 +82,20 @@ func setAside(t *testing.T, n *testkit.Node, path string) {
 
 // TestDamageOnSingleNode corrupts each file of a single node. The node must recover from its other
 // files and keep notifying.
-func TestDamageAlone(t *testing.T) {
+func TestDamageOnSingleNode(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, noDamage)
-	for what, pattern := range files {
+	for what, pattern := range dataFiles {
 		for _, d := range damages {
 			t.Run(what+" "+d.name, func(t *testing.T) {
 				t.Parallel()
-				damageAlone(t, pattern, d)
+				testDamageOnSingleNode(t, pattern, d)
 			})
 		}
 	}
 }
 
-func damageAlone(t *testing.T, pattern string, d damage) {
+func testDamageOnSingleNode(t *testing.T, pattern string, d damage) {
 	hook := testkit.NewSink(t, "hook")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
 	id := n.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
@@ -105,10 +105,10 @@ func damageAlone(t *testing.T, pattern string, d damage) {
 		t.Fatal("no notification before the damage")
 	}
 	n.Terminate(t, 10*time.Second)
-	path := hit(t, n, pattern, d)
+	path := corruptFile(t, n, pattern, d)
 	n.Restart(t)
 	if d.name != "empty" { // an empty file counts as missing and is not kept
-		setAside(t, n, path)
+		checkSetAside(t, n, path)
 	}
 
 	// The silence and the ledger survive the loss of any one file: state.db and the Raft log can
@@ -128,29 +128,29 @@ func damageAlone(t *testing.T, pattern string, d damage) {
 		t.Fatal("no notification after the damage")
 	}
 	time.Sleep(2 * time.Second)
-	var told []string
+	var notified []string
 	for _, a := range hook.Accepted() {
-		told = append(told, a.Message.GroupLabels["alertname"])
+		notified = append(notified, a.Message.GroupLabels["alertname"])
 	}
-	if fmt.Sprint(told) != "[old new]" {
-		t.Errorf("the receiver was notified of %v, want old once and then new once", told)
+	if fmt.Sprint(notified) != "[old new]" {
+		t.Errorf("the receiver was notified of %v, want old once and then new once", notified)
 	}
 }
 
 // TestDamageInCluster corrupts each file of one node of three. The node must recover from its peers
 // and become a voter again.
-func TestDamageInACluster(t *testing.T) {
+func TestDamageInCluster(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, noDamage)
-	for what, pattern := range files {
+	for what, pattern := range dataFiles {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			damageInACluster(t, pattern)
+			testDamageInCluster(t, pattern)
 		})
 	}
 }
 
-func damageInACluster(t *testing.T, pattern string) {
+func testDamageInCluster(t *testing.T, pattern string) {
 	hook := testkit.NewSink(t, "hook")
 	c := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
 	c.AwaitVoters(t, 3, 10*time.Second) // otherwise stopping the victim may lose the quorum
@@ -162,11 +162,11 @@ func damageInACluster(t *testing.T, pattern string) {
 	}
 	victim := c.Nodes[2]
 	victim.Terminate(t, 10*time.Second)
-	path := hit(t, victim, pattern, damages[0])
+	path := corruptFile(t, victim, pattern, damages[0])
 	// The other nodes accept writes meanwhile.
 	late := c.Nodes[1].MustSilence(t, testkit.NewSilence("alertname", "late", time.Hour))
 	victim.Restart(t)
-	setAside(t, victim, path)
+	checkSetAside(t, victim, path)
 	c.AwaitMembers(t, 3, 15*time.Second)
 
 	for _, want := range []string{id, late} {
@@ -185,7 +185,7 @@ func damageInACluster(t *testing.T, pattern string) {
 		t.Error("no notification of what was posted to the damaged node")
 	}
 	c.AwaitAgreement(t, 5*time.Second)
-	voters(t, c, victim)
+	checkVotesAgain(t, c, victim)
 	if n := len(hook.Accepted()); n != 2 {
 		t.Errorf("%d notifications in all, want 2", n)
 	}
@@ -194,32 +194,32 @@ func damageInACluster(t *testing.T, pattern string) {
 // TestFirstNodeLosesItsState corrupts both the state and the Raft log of the node that bootstrapped
 // the cluster and has no --cluster.peer. The node must rejoin instead of bootstrapping a second
 // cluster.
-func TestFounderLosesEverything(t *testing.T) {
+func TestFirstNodeLosesItsState(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, noDamage)
 	hook := testkit.NewSink(t, "hook")
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
 	id := c.Nodes[1].MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
-	founder := c.Nodes[0]
-	founder.Terminate(t, 10*time.Second)
+	first := c.Nodes[0]
+	first.Terminate(t, 10*time.Second)
 	for _, what := range []string{"state.db", "raft log"} {
-		hit(t, founder, files[what], damages[2])
+		corruptFile(t, first, dataFiles[what], damages[2])
 	}
-	founder.Relaunch(t)
-	founder.AwaitServing(t)
+	first.Relaunch(t)
+	first.AwaitServing(t)
 	back := testkit.Eventually(30*time.Second, 200*time.Millisecond, func() bool {
-		state, _ := silenceState(founder, id)
+		state, _ := silenceState(first, id)
 		return state == "active"
 	})
 	if !back {
 		t.Error("the first node does not show the cluster's silence after 30 s")
 	}
-	if strings.Contains(founder.Log.Text(), "Bootstrapped a new cluster") || strings.Contains(founder.Log.Text(), "Bootstrapping a new cluster") {
+	if strings.Contains(first.Log.Text(), "Bootstrapped a new cluster") || strings.Contains(first.Log.Text(), "Bootstrapping a new cluster") {
 		t.Error("the first node formed a second cluster")
 	}
 	c.AwaitMembers(t, 3, 15*time.Second)
 	c.AwaitAgreement(t, 5*time.Second)
-	own := founder.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
+	own := first.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 	if !testkit.Eventually(3*time.Second, 50*time.Millisecond, func() bool { state, _ := silenceState(c.Nodes[2], own); return state == "active" }) {
 		t.Error("what is written on the first node is not on the others: there are two clusters")
 	}
@@ -232,7 +232,7 @@ func TestFounderLosesEverything(t *testing.T) {
 
 // checkVotesAgain kills another node and checks that writes still succeed, which requires the
 // recovered node's vote.
-func voters(t *testing.T, c *testkit.Cluster, recovered *testkit.Node) {
+func checkVotesAgain(t *testing.T, c *testkit.Cluster, recovered *testkit.Node) {
 	t.Helper()
 	c.AwaitVoters(t, 3, 5*time.Second)
 	c.Nodes[1].Kill()
@@ -247,7 +247,7 @@ func voters(t *testing.T, c *testkit.Cluster, recovered *testkit.Node) {
 
 // TestForeignDataDir points a node of one cluster at another cluster. The node must log the
 // mismatch, and no state may cross over.
-func TestForeignDataFolder(t *testing.T) {
+func TestForeignDataDir(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "knowing its cluster")
 	cfg := config(testkit.NewSink(t, "hook"), routing{})
@@ -258,7 +258,7 @@ func TestForeignDataFolder(t *testing.T) {
 	stranger.Terminate(t, 10*time.Second)
 	stranger.Relaunch(t, "--cluster.peer="+home.Peer)
 
-	if _, said := stranger.Log.Wait(10*time.Second, testkit.Containing("cluster", "another")); !said {
+	if _, logged := stranger.Log.Wait(10*time.Second, testkit.Containing("cluster", "another")); !logged {
 		t.Error("the stranger does not say that the peer belongs to another cluster")
 	}
 	if code, ended := stranger.Wait(2 * time.Second); ended && code != 1 {
@@ -282,7 +282,7 @@ func TestForeignDataFolder(t *testing.T) {
 
 // TestDataOfNewerVersion raises the schema version in a file. The server must report the newer
 // version and leave the file unchanged.
-func TestDataOfANewerVersion(t *testing.T) {
+func TestDataOfNewerVersion(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "versions of its files")
 	for _, name := range []string{"state.db", "local.db"} {
@@ -293,7 +293,7 @@ func TestDataOfANewerVersion(t *testing.T) {
 			// The version is stored as four bytes after its key.
 			written := []byte("schema\x00\x00\x00")
 			var newer []byte
-			path := hit(t, n, name, damage{"newer", func(data []byte) []byte {
+			path := corruptFile(t, n, name, damage{"newer", func(data []byte) []byte {
 				if !bytes.Contains(data, written) {
 					t.Fatalf("%s does not hold the version of its layout where it did", name)
 				}
@@ -309,7 +309,7 @@ func TestDataOfANewerVersion(t *testing.T) {
 				return data
 			}})
 			n.Relaunch(t)
-			ends(t, n.Process)
+			checkExitsWithError(t, n.Process)
 			if !testkit.Containing(name, "newer version")(n.Log.Text()) {
 				t.Errorf("the output does not say that %s is of a newer version", name)
 			}

@@ -9,42 +9,42 @@ import (
 
 func TestHelpDeploy(t *testing.T) {
 	t.Parallel()
-	d := followPage(t, "deploy")
-	d.notified("oncall", "DiskFull", "firing")
-	d.notified("oncall", "DatabaseDown", "firing")
+	d := followTopic(t, "deploy")
+	d.awaitNotification("oncall", "DiskFull", "firing")
+	d.awaitNotification("oncall", "DatabaseDown", "firing")
 }
 
 // The simulation covers the latency between sites.
 func TestHelpThreeSites(t *testing.T) {
 	t.Parallel()
-	d := followPage(t, "three-sites")
-	d.notified("oncall", "DatabaseDown", "firing")
+	d := followTopic(t, "three-sites")
+	d.awaitNotification("oncall", "DatabaseDown", "firing")
 	d.nodes["node1"].Kill()
 	d.nodes["node2"].Kill()
 	d.clusters["node"].Post(t, firingAlert("SiteDown"))
-	d.notified("oncall", "SiteDown", "firing")
-	d.says("node5", "tocsin status", "healthy: 3 of 5 nodes up")
+	d.awaitNotification("oncall", "SiteDown", "firing")
+	d.awaitOutput("node5", "tocsin status", "healthy: 3 of 5 nodes up")
 }
 
 // TestHelpTwoSites checks that each notification is sent once while a site fails and returns (I24).
 func TestHelpTwoSites(t *testing.T) {
 	t.Parallel()
-	d := followPage(t, "two-sites", "after: 1m", "after: 10s")
+	d := followTopic(t, "two-sites", "after: 1m", "after: 10s")
 	from := func(cluster, status string, a testkit.APIAlert) {
 		t.Helper()
 		d.clusters["eu"].Post(t, a)
 		d.clusters["us"].Post(t, a)
-		if m := d.notified("oncall", a.Labels["alertname"], status); !strings.HasPrefix(m.ExternalURL, "http://"+cluster) {
+		if m := d.awaitNotification("oncall", a.Labels["alertname"], status); !strings.HasPrefix(m.ExternalURL, "http://"+cluster) {
 			t.Errorf("%v came from %s, want %s", m, m.ExternalURL, cluster)
 		}
 	}
-	d.says("us1", "tocsin doctor --all", "eu is connected, and has the same routes and receivers")
+	d.awaitOutput("us1", "tocsin doctor --all", "eu is connected, and has the same routes and receivers")
 	from("eu", "firing", firingAlert("Before", "region", "eu"))
 	from("us", "firing", firingAlert("West", "region", "us"))
-	d.says("us2", "tocsin why Before", "Webhook notified by partner eu")
-	d.says("us2", "tocsin status", "Partner eu is connected; groups left to it: 1")
-	d.must("eu1", "tocsin silence add Quiet -d 1h -c maintenance")
-	d.says("us1", "tocsin audit list", "partner:eu")
+	d.awaitOutput("us2", "tocsin why Before", "Webhook notified by partner eu")
+	d.awaitOutput("us2", "tocsin status", "Partner eu is connected; groups left to it: 1")
+	d.mustRun("eu1", "tocsin silence add Quiet -d 1h -c maintenance")
+	d.awaitOutput("us1", "tocsin audit list", "partner:eu")
 
 	for _, n := range d.clusters["eu"].Nodes {
 		n.Kill()
@@ -66,7 +66,7 @@ func TestHelpTwoSites(t *testing.T) {
 	}
 	d.clusters["eu"].Post(t, firingAlert("During", "region", "eu"))
 	for _, n := range d.clusters["us"].Nodes {
-		d.says(n.Name, "tocsin status", "eu is connected")
+		d.awaitOutput(n.Name, "tocsin status", "eu is connected")
 	}
 	from("eu", "resolved", resolvedAlert("During", "region", "eu"))
 	if got := d.sinks["oncall"].Accepted(); len(got) != 4 {

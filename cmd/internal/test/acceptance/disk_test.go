@@ -14,7 +14,7 @@ import (
 
 // startOnSmallDisk starts a node whose data directory is a 16 MiB tmpfs in a private mount
 // namespace. It also returns the path by which the test can reach that directory.
-func smallDisk(t *testing.T, cfg string) (*testkit.Node, string) {
+func startOnSmallDisk(t *testing.T, cfg string) (*testkit.Node, string) {
 	t.Helper()
 	testkit.NeedRoot(t)
 	unshare := testkit.NeedTool(t, "unshare")
@@ -28,7 +28,7 @@ func smallDisk(t *testing.T, cfg string) (*testkit.Node, string) {
 }
 
 // fillDisk writes a file in dir until the disk is full, and returns its path.
-func fill(t *testing.T, dir string) string {
+func fillDisk(t *testing.T, dir string) string {
 	t.Helper()
 	path := filepath.Join(dir, "filler")
 	f, err := os.Create(path)
@@ -60,22 +60,22 @@ func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "saying that the disk is full")
 	hook := testkit.NewSink(t, "hook")
-	n, disk := smallDisk(t, config(hook, routing{wait: "100ms"}))
+	n, disk := startOnSmallDisk(t, config(hook, routing{wait: "100ms"}))
 	before := n.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
-	page := func(name string, limit time.Duration) {
+	notify := func(name string, limit time.Duration) {
 		t.Helper()
-		told := len(hook.Accepted())
+		notified := len(hook.Accepted())
 		if r := n.PostAlerts(testkit.A("alertname", name).API(time.Now())); r.Code != 200 {
 			t.Errorf("POST alert %q: %v", name, r)
 		}
-		if !hook.Await(told+1, limit) {
+		if !hook.Await(notified+1, limit) {
 			t.Errorf("no notification of %q within %v", name, limit)
-		} else if got := hook.Accepted()[told].Message.GroupLabels["alertname"]; got != name {
+		} else if got := hook.Accepted()[notified].Message.GroupLabels["alertname"]; got != name {
 			t.Errorf("the receiver was notified of %q, want %q", got, name)
 		}
 	}
-	page("before", 3*time.Second)
-	filler := fill(t, disk)
+	notify("before", 3*time.Second)
+	filler := fillDisk(t, disk)
 
 	var last testkit.Response
 	full := testkit.Eventually(20*time.Second, 5*time.Millisecond, func() bool {
@@ -89,11 +89,11 @@ func TestFullDisk(t *testing.T) {
 	if v, ok := n.Metric("tocsin_degraded"); !ok || v != 1 {
 		t.Errorf("the metric tocsin_degraded is %v (%v), want 1", v, ok)
 	}
-	if _, said := n.Log.Wait(time.Second, testkit.Containing("disk")); !said {
+	if _, logged := n.Log.Wait(time.Second, testkit.Containing("disk")); !logged {
 		t.Error("the log does not mention the disk")
 	}
-	page("while full", 15*time.Second)
-	page("still full", 15*time.Second)
+	notify("while full", 15*time.Second)
+	notify("still full", 15*time.Second)
 	if state, err := silenceState(n, before); state != "active" {
 		t.Errorf("the silence from before is %q (%v), want it readable and active", state, err)
 	}
@@ -108,17 +108,17 @@ func TestFullDisk(t *testing.T) {
 	if !healed || !n.Running() {
 		t.Fatalf("60 s after there is space again writes are still refused (running: %v)", n.Running())
 	}
-	page("after", 5*time.Second)
+	notify("after", 5*time.Second)
 	if v, ok := n.Metric("tocsin_degraded"); !ok || v != 0 {
 		t.Errorf("the metric tocsin_degraded is %v (%v) afterwards, want 0", v, ok)
 	}
-	told := map[string]int{}
+	notified := map[string]int{}
 	for _, a := range hook.Accepted() {
-		told[a.Message.GroupLabels["alertname"]]++
+		notified[a.Message.GroupLabels["alertname"]]++
 	}
 	for _, name := range []string{"before", "while full", "still full", "after"} {
-		if told[name] != 1 {
-			t.Errorf("%q was notified %d times, want once", name, told[name])
+		if notified[name] != 1 {
+			t.Errorf("%q was notified %d times, want once", name, notified[name])
 		}
 	}
 }

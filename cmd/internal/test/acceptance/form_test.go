@@ -12,7 +12,7 @@ import (
 
 // TestConcurrentBootstrap starts three empty nodes at once, each with the other two as peers. They
 // must bootstrap exactly one cluster.
-func TestFormTogether(t *testing.T) {
+func TestConcurrentBootstrap(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "--raft.bootstrap-expect")
 	hook := testkit.NewSink(t, "hook")
@@ -46,12 +46,12 @@ func TestFormTogether(t *testing.T) {
 		}
 	}
 	c.AwaitAgreement(t, 3*time.Second)
-	founded := 0
+	bootstraps := 0
 	for _, n := range c.Nodes {
-		founded += strings.Count(n.Log.Text(), "Bootstrapped a new cluster")
+		bootstraps += strings.Count(n.Log.Text(), "Bootstrapped a new cluster")
 	}
-	if founded != 1 {
-		t.Errorf("%d clusters were bootstrapped, want one", founded)
+	if bootstraps != 1 {
+		t.Errorf("%d clusters were bootstrapped, want one", bootstraps)
 	}
 	c.Terminate(t)
 }
@@ -64,7 +64,7 @@ func TestWithoutClustering(t *testing.T) {
 	s := testkit.NewScenario(t, &testkit.Cluster{Nodes: []*testkit.Node{n}})
 	a := testkit.A("alertname", "alone").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
+	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
 	s.Run(4)
 	st, err := n.Status()
 	if err != nil || st.Cluster.Status != "disabled" || len(st.Cluster.Peers) != 0 {
@@ -75,7 +75,7 @@ func TestWithoutClustering(t *testing.T) {
 
 // TestWaitsForPeer starts a node whose peer is down. The node must log the missing peer, accept
 // alerts, and join when the peer starts, instead of bootstrapping its own cluster.
-func TestWaitsForItsPeers(t *testing.T) {
+func TestWaitsForPeer(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "waiting to be a member")
 	hook := testkit.NewSink(t, "hook")
@@ -89,7 +89,7 @@ func TestWaitsForItsPeers(t *testing.T) {
 	if agreed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour)); agreed || r.Code != http.StatusOK {
 		t.Errorf("POST silence to a waiting node: %v (agreed on: %v), want an emergency silence", r, agreed)
 	}
-	if _, said := n.Log.Wait(15*time.Second, testkit.Containing("This node has no cluster", "no response from "+host+":9094")); !said {
+	if _, logged := n.Log.Wait(15*time.Second, testkit.Containing("This node has no cluster", "no response from "+host+":9094")); !logged {
 		t.Error("the output does not say within 15 s what it waits for")
 	}
 	first := testkit.StartNode(t, testkit.NodeOptions{
@@ -109,7 +109,7 @@ func TestWaitsForItsPeers(t *testing.T) {
 
 // TestReloadReachesAllNodes reloads one node. Every node must then run that configuration,
 // regardless of its own file.
-func TestReloadReachesAll(t *testing.T) {
+func TestReloadReachesAllNodes(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "one configuration for the cluster")
 	hook, second := testkit.NewSink(t, "hook"), testkit.NewSink(t, "second")

@@ -11,21 +11,21 @@ import (
 // TestHelpForwarding checks forwarding while a node of each cluster is killed (I23).
 func TestHelpForwarding(t *testing.T) {
 	t.Parallel()
-	d := followPage(t, "forwarding")
-	d.notified("oncall", "DiskFilling", "firing")
-	here, there := d.notified("oncall", "DatabaseDown", "firing").Alerts[0], d.notified("noc", "DatabaseDown", "firing").Alerts[0]
+	d := followTopic(t, "forwarding")
+	d.awaitNotification("oncall", "DiskFilling", "firing")
+	here, there := d.awaitNotification("oncall", "DatabaseDown", "firing").Alerts[0], d.awaitNotification("noc", "DatabaseDown", "firing").Alerts[0]
 	here.Labels["region"] = "eu"
 	if !maps.Equal(here.Labels, there.Labels) || len(there.Annotations) > 0 {
 		t.Errorf("%+v arrived as %+v", here, there)
 	}
-	d.says("eu2", "tocsin why DatabaseDown", "Forwarded to global again")
-	d.says("eu2", "tocsin doctor --all", "all forwarding targets accept alerts")
+	d.awaitOutput("eu2", "tocsin why DatabaseDown", "Forwarded to global again")
+	d.awaitOutput("eu2", "tocsin doctor --all", "all forwarding targets accept alerts")
 
 	d.nodes["eu1"].Kill()
 	d.nodes["global1"].Kill()
 	d.clusters["eu"].Post(t, resolvedAlert("DatabaseDown", "severity", "critical"), firingAlert("PowerLost", "severity", "critical"))
-	d.notified("noc", "DatabaseDown", "resolved")
-	d.notified("noc", "PowerLost", "firing")
+	d.awaitNotification("noc", "DatabaseDown", "resolved")
+	d.awaitNotification("noc", "PowerLost", "firing")
 	if got := d.messages("noc", "DiskFilling", "firing"); len(got) > 0 {
 		t.Errorf("a warning was forwarded: %v", got)
 	}
@@ -33,15 +33,15 @@ func TestHelpForwarding(t *testing.T) {
 
 func TestHelpFederation(t *testing.T) {
 	t.Parallel()
-	d := followPage(t, "federation")
-	d.notified("oncall", "CheckoutDown", "firing")
-	d.notified("support", "CheckoutDown", "firing")
+	d := followTopic(t, "federation")
+	d.awaitNotification("oncall", "CheckoutDown", "firing")
+	d.awaitNotification("support", "CheckoutDown", "firing")
 	d.await("the metric shows the post", func() bool {
 		at, _ := d.nodes["shop1"].Metric(`tocsin_forward_last_success_timestamp_seconds{receiver="central"}`)
 		return at > 0
 	})
-	d.must("central1", "tocsin token create other --role viewer && tocsin token revoke shop --yes")
-	d.says("shop1", "tocsin doctor", "rejects the token")
+	d.mustRun("central1", "tocsin token create other --role viewer && tocsin token revoke shop --yes")
+	d.awaitOutput("shop1", "tocsin doctor", "rejects the token")
 }
 
 // forwardAll configures cluster to forward all alerts to the given machine.
@@ -51,7 +51,7 @@ func (d *deployment) forwardAll(cluster, to string) {
 }
 
 // awaitAlerts waits until machine has want alerts, and returns them.
-func (d *deployment) has(machine string, want int) (alerts []testkit.APIAlert) {
+func (d *deployment) awaitAlerts(machine string, want int) (alerts []testkit.APIAlert) {
 	d.t.Helper()
 	d.await(fmt.Sprintf("%d alerts fire on %s", want, machine), func() bool {
 		var err error
@@ -66,7 +66,7 @@ func TestForwardToAlertmanager(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
 	d.forwardAll("eu", "am1")
-	d.must("eu1", "tocsin install")
+	d.mustRun("eu1", "tocsin install")
 	var firing, resolved []testkit.APIAlert
 	for i := range 300 {
 		a := firingAlert("Down", "instance", fmt.Sprint(i))
@@ -74,44 +74,44 @@ func TestForwardToAlertmanager(t *testing.T) {
 		firing = append(firing, a)
 	}
 	d.clusters["eu"].Post(t, firing...)
-	d.says("eu1", "tocsin why Down", "connection refused")
+	d.awaitOutput("eu1", "tocsin why Down", "connection refused")
 
 	d.write("am", "alertmanager.yml", "route: {receiver: none}\nreceivers: [{name: none}]\n")
 	o := d.options("am1")
 	o.Program = testkit.NeedTool(t, "prometheus-alertmanager")
 	d.nodes["am1"] = testkit.StartNode(t, o)
-	here, there := d.has("eu1", 300)[0], d.has("am1", 300)[0]
+	here, there := d.awaitAlerts("eu1", 300)[0], d.awaitAlerts("am1", 300)[0]
 	if !there.StartsAt.Equal(*here.StartsAt) || there.GeneratorURL != here.GeneratorURL || there.Annotations["summary"] != "it is down" {
 		t.Errorf("%+v arrived as %+v", here, there)
 	}
-	d.says("eu1", "tocsin doctor --all", "all forwarding targets accept alerts")
+	d.awaitOutput("eu1", "tocsin doctor --all", "all forwarding targets accept alerts")
 	for i := range 299 {
 		resolved = append(resolved, resolvedAlert("Down", "instance", fmt.Sprint(i)))
 	}
 	d.clusters["eu"].Post(t, resolved...)
-	d.has("am1", 1)
+	d.awaitAlerts("am1", 1)
 }
 
-func TestForwardInARing(t *testing.T) {
+func TestForwardingLoop(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
 	for from, to := range map[string]string{"a": "b1", "b": "c1", "c": "a1"} {
 		d.forwardAll(from, to)
-		d.must(from+"1", "tocsin install")
+		d.mustRun(from+"1", "tocsin install")
 	}
 	d.clusters["a"].Post(t, firingAlert("Down"))
-	d.has("c1", 1)
-	d.says("a1", "tocsin doctor", "forwarded alerts came back")
-	if a := d.has("a1", 1)[0]; len(a.Annotations) > 0 {
+	d.awaitAlerts("c1", 1)
+	d.awaitOutput("a1", "tocsin doctor", "forwarded alerts came back")
+	if a := d.awaitAlerts("a1", 1)[0]; len(a.Annotations) > 0 {
 		t.Errorf("the alert was replaced by its copy: %+v", a)
 	}
 	d.write("a", "tocsin.yml", "receivers: {next: {forward: {to: ['http://b1:9093'], labels: {site: a}}}}")
-	d.says("a1", "tocsin config plan /etc/tocsin/alertmanager.yml", "1 alert would be forwarded to next")
+	d.awaitOutput("a1", "tocsin config plan /etc/tocsin/alertmanager.yml", "1 alert would be forwarded to next")
 	d.forwardAll("a", "a1")
-	d.says("a1", "tocsin config apply /etc/tocsin/alertmanager.yml", "is a node of this cluster")
+	d.awaitOutput("a1", "tocsin config apply /etc/tocsin/alertmanager.yml", "is a node of this cluster")
 
 	d.clusters["a"].Post(t, resolvedAlert("Down"))
 	for _, machine := range []string{"c1", "b1", "a1"} {
-		d.has(machine, 0)
+		d.awaitAlerts(machine, 0)
 	}
 }

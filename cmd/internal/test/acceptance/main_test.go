@@ -14,7 +14,7 @@ func TestMain(m *testing.M) { os.Exit(testkit.Main(m)) }
 
 // slack is the number of seconds by which a notification may be late. Notifications are due
 // immediately, but a busy two-core machine needs some tolerance.
-const soon = 0.8
+const slack = 0.8
 
 // routing holds the parts of a configuration that tests vary.
 type routing struct {
@@ -58,7 +58,7 @@ func indent(text string, by int) string {
 }
 
 // singleNode starts one node and returns an empty scenario for it.
-func one(t *testing.T, cfg string, flags ...string) *testkit.Scenario {
+func singleNode(t *testing.T, cfg string, flags ...string) *testkit.Scenario {
 	t.Helper()
 	return testkit.NewScenario(t, testkit.StartCluster(t, 1, testkit.NodeOptions{Config: cfg, Flags: flags}))
 }

@@ -19,18 +19,18 @@ func tocsinAt(t *testing.T, n *testkit.Node, args ...string) string {
 	t.Helper()
 	line := testkit.UnderTest(t).Tool(append(args, "--address", n.Base)...)
 	cmd := exec.CommandContext(t.Context(), line[0], line[1:]...)
-	var said strings.Builder
-	cmd.Stderr = &said
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("tocsin %q: %v: %s", args, err, &said)
+		t.Fatalf("tocsin %q: %v: %s", args, err, &stderr)
 	}
 	return strings.TrimSpace(string(out))
 }
 
 // TestHelpOnCall checks `tocsin help on-call`: amtool renders the template, the link leads to the
 // group, and the note commands work.
-func TestOnCallPage(t *testing.T) {
+func TestHelpOnCall(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "acknowledgements and notes")
 	page, err := docs.Find("on-call")
@@ -53,7 +53,7 @@ func TestOnCallPage(t *testing.T) {
 		}
 	}
 	for _, kind := range []string{"text", "html"} {
-		link := a.ok("template", "render", "--template.glob="+template, "--template.data="+data, "--template.type="+kind, `--template.text=<a href="{{ template "ack.url" . }}">`)
+		link := a.mustRun("template", "render", "--template.glob="+template, "--template.data="+data, "--template.type="+kind, `--template.text=<a href="{{ template "ack.url" . }}">`)
 		link = html.UnescapeString(strings.Split(link, `"`)[1])
 		if body := a.node.Get(link).Body; !strings.Contains(body, "Acknowledge 1 alert") || !strings.Contains(body, "a&amp;b") {
 			t.Errorf("%s: %s leads to %s", kind, link, body)

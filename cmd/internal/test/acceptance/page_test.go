@@ -27,14 +27,14 @@ type deployment struct {
 }
 
 // waitTimeout limits the wait for an event. It allows for a busy machine.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 var (
-	example     = regexp.MustCompile(`(?m)^    # (?:/etc/tocsin/(\S+) (?:in|on each)|on) (.+)\n((?:    .*\n)+)`)
-	pageAddress = regexp.MustCompile(`[a-z]+\d:9093`)
-	pageHook    = regexp.MustCompile(`https://hooks\.example\.com/\w+`)
-	pageWait    = regexp.MustCompile(`(group_wait|group_interval): \w+`)
-	pagePeers   = regexp.MustCompile(`--peers (\S+)`)
+	example        = regexp.MustCompile(`(?m)^    # (?:/etc/tocsin/(\S+) (?:in|on each)|on) (.+)\n((?:    .*\n)+)`)
+	exampleAddress = regexp.MustCompile(`[a-z]+\d:9093`)
+	exampleHook    = regexp.MustCompile(`https://hooks\.example\.com/\w+`)
+	exampleWait    = regexp.MustCompile(`(group_wait|group_interval): \w+`)
+	examplePeers   = regexp.MustCompile(`--peers (\S+)`)
 )
 
 func newDeployment(t *testing.T) *deployment {
@@ -45,7 +45,7 @@ func newDeployment(t *testing.T) *deployment {
 
 // followTopic runs the examples of a help topic in order. changes holds pairs of old and new text
 // to replace first.
-func followPage(t *testing.T, topic string, changes ...string) *deployment {
+func followTopic(t *testing.T, topic string, changes ...string) *deployment {
 	t.Helper()
 	d := newDeployment(t)
 	page, err := docs.Find(topic)
@@ -60,7 +60,7 @@ func followPage(t *testing.T, topic string, changes ...string) *deployment {
 				continue
 			}
 			for line := range strings.Lines(text) {
-				d.must(place, line)
+				d.mustRun(place, line)
 			}
 		}
 	}
@@ -77,10 +77,10 @@ func (d *deployment) host(machine string) string {
 }
 
 // localize adapts an example to this machine. All clusters share the token files.
-func (d *deployment) local(cluster, text string) string {
-	text = pageWait.ReplaceAllString(text, "$1: 1s")
-	text = pageAddress.ReplaceAllStringFunc(text, func(a string) string { return d.host(strings.TrimSuffix(a, ":9093")) + ":9093" })
-	text = pageHook.ReplaceAllStringFunc(text, func(url string) string {
+func (d *deployment) localize(cluster, text string) string {
+	text = exampleWait.ReplaceAllString(text, "$1: 1s")
+	text = exampleAddress.ReplaceAllStringFunc(text, func(a string) string { return d.host(strings.TrimSuffix(a, ":9093")) + ":9093" })
+	text = exampleHook.ReplaceAllStringFunc(text, func(url string) string {
 		name := filepath.Base(url)
 		if d.sinks[name] == nil {
 			d.sinks[name] = testkit.NewSink(d.t, name)
@@ -100,7 +100,7 @@ func (d *deployment) write(cluster, file, text string) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		d.t.Fatal(err)
 	}
-	if err := os.WriteFile(path, []byte(d.local(cluster, text)), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(d.localize(cluster, text)), 0o600); err != nil {
 		d.t.Fatal(err)
 	}
 	if file != "alertmanager.yml" {
@@ -117,19 +117,19 @@ func (d *deployment) write(cluster, file, text string) {
 func (d *deployment) run(machine, line string) (string, error) {
 	d.t.Helper()
 	if strings.HasPrefix(line, "tocsin install") {
-		if peers := pagePeers.FindStringSubmatch(line); peers != nil {
+		if peers := examplePeers.FindStringSubmatch(line); peers != nil {
 			machine = peers[1]
 		}
 		d.install(strings.Split(machine, ","))
 		return "", nil
 	}
-	cmd := exec.Command("sh", "-c", `tocsin() { "$0" "$@"; }; `+d.local(clusterOf(machine), line), testkit.UnderTest(d.t).Tool()[0])
+	cmd := exec.Command("sh", "-c", `tocsin() { "$0" "$@"; }; `+d.localize(clusterOf(machine), line), testkit.UnderTest(d.t).Tool()[0])
 	cmd.Env = append(os.Environ(), "TOCSIN_ADDRESS="+d.host(machine)+":9093")
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
 
-func (d *deployment) must(machine, line string) {
+func (d *deployment) mustRun(machine, line string) {
 	d.t.Helper()
 	if out, err := d.run(machine, line); err != nil {
 		d.t.Fatalf("%s: %s: %v\n%s", machine, line, err, out)
@@ -137,10 +137,10 @@ func (d *deployment) must(machine, line string) {
 }
 
 // awaitOutput repeats a command until its output contains text. It ignores the exit code.
-func (d *deployment) says(machine, line, text string) {
+func (d *deployment) awaitOutput(machine, line, text string) {
 	d.t.Helper()
 	var out string
-	if !testkit.Eventually(patience, 500*time.Millisecond, func() bool {
+	if !testkit.Eventually(waitTimeout, 500*time.Millisecond, func() bool {
 		out, _ = d.run(machine, line)
 		return strings.Contains(strings.Join(strings.Fields(out), " "), text)
 	}) {
@@ -172,17 +172,17 @@ func (d *deployment) install(machines []string) {
 	for _, n := range c.Nodes {
 		n.AwaitServing(d.t)
 	}
-	c.AwaitVoters(d.t, len(machines), patience)
+	c.AwaitVoters(d.t, len(machines), waitTimeout)
 	for _, machine := range machines {
-		d.says(machine, "tocsin status", "Config version 1")
+		d.awaitOutput(machine, "tocsin status", "Config version 1")
 	}
 	d.clusters[clusterOf(machines[0])] = c
 }
 
 func (d *deployment) await(what string, holds func() bool) {
 	d.t.Helper()
-	if !testkit.Eventually(patience, 50*time.Millisecond, holds) {
-		d.t.Fatalf("not within %v: %s", patience, what)
+	if !testkit.Eventually(waitTimeout, 50*time.Millisecond, holds) {
+		d.t.Fatalf("not within %v: %s", waitTimeout, what)
 	}
 }
 
@@ -197,7 +197,7 @@ func (d *deployment) messages(receiver, name, status string) (all []*testkit.Mes
 }
 
 // awaitNotification waits for the first such notification and returns it.
-func (d *deployment) notified(receiver, name, status string) *testkit.Message {
+func (d *deployment) awaitNotification(receiver, name, status string) *testkit.Message {
 	d.t.Helper()
 	d.await(receiver+" is notified that "+name+" is "+status, func() bool { return len(d.messages(receiver, name, status)) > 0 })
 	return d.messages(receiver, name, status)[0]

@@ -25,12 +25,12 @@ func TestPowerCut(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			t.Parallel()
-			powerCuts(t, nodes)
+			testPowerCuts(t, nodes)
 		})
 	}
 }
 
-func powerCuts(t *testing.T, nodes int) {
+func testPowerCuts(t *testing.T, nodes int) {
 	disk, err := fault.MakeDisk(filepath.Join(t.TempDir(), "disk"), 128<<20)
 	testkit.Need(t, err == nil, fmt.Sprint(err))
 	t.Cleanup(func() { _ = disk.Close() })
@@ -41,13 +41,13 @@ func powerCuts(t *testing.T, nodes int) {
 	}
 	var alerts []testkit.APIAlert
 	var acknowledged []string
-	page := func() {
+	notify := func() {
 		alerts = append(alerts, testkit.A("alertname", fmt.Sprint("alert", len(alerts))).API(time.Now()))
 		c.Post(t, alerts...)
 		awaitSettled(t, c.Nodes[0], hook, len(alerts))
 	}
 	for cut := range 3 {
-		page()
+		notify()
 		if cut == 1 {
 			fillLog(t, c.Nodes[0])
 		}
@@ -57,7 +57,7 @@ func powerCuts(t *testing.T, nodes int) {
 		}
 		for _, n := range c.Nodes {
 			if cut == 1 {
-				hit(t, n, files["state.db"], damages[2])
+				corruptFile(t, n, dataFiles["state.db"], damages[2])
 			}
 			n.Relaunch(t)
 		}
@@ -71,7 +71,7 @@ func powerCuts(t *testing.T, nodes int) {
 			}
 		}
 	}
-	page()
+	notify()
 	c.AwaitAgreement(t, 10*time.Second)
 	if got := len(hook.Accepted()); got != len(alerts) {
 		t.Errorf("%d notifications of %d alerts", got, len(alerts))
@@ -86,7 +86,7 @@ func powerCuts(t *testing.T, nodes int) {
 
 // TestKilledNodeReplaysWithoutQuorum restarts one node whose state.db lags behind its Raft log,
 // with no leader to provide the commit index.
-func TestKilledNodeReplaysWithoutAQuorum(t *testing.T) {
+func TestKilledNodeReplaysWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, noDamage)
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{wait: "100ms"})})

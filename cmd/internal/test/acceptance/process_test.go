@@ -11,7 +11,7 @@ import (
 
 // TestWorksFromFirstRequest uses a node as soon as its status lists a peer, as tools written for
 // Alertmanager do. The configuration must be loaded by then.
-func TestWorksFromTheFirstRequest(t *testing.T) {
+func TestWorksFromFirstRequest(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{wait: "1ms"}), NoWait: true})
@@ -26,7 +26,7 @@ func TestWorksFromTheFirstRequest(t *testing.T) {
 	if err != nil || len(list) != 1 || len(list[0].Receivers) != 1 {
 		t.Errorf("alerts at once: %+v (%v), want one with its receiver", list, err)
 	}
-	now(t, "groups at once", func() (bool, string) {
+	checkNow(t, "groups at once", func() (bool, string) {
 		groups, err := n.Groups("silenced=false")
 		return err == nil && len(groups) == 1, "not one group"
 	})
@@ -41,10 +41,10 @@ func TestWorksFromTheFirstRequest(t *testing.T) {
 func TestReload(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	s := one(t, config(hook, routing{groupBy: "[]", interval: "4s"}))
+	s := singleNode(t, config(hook, routing{groupBy: "[]", interval: "4s"}))
 	a, b := testkit.A("alertname", "a").From(1), testkit.A("alertname", "b").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a}})
+	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a}})
 	s.At(3, "reload", func() {
 		if !s.Cluster.Nodes[0].Reload(t) {
 			t.Error("the reload failed")
@@ -53,19 +53,19 @@ func TestReload(t *testing.T) {
 	// The reload moves the group's next flush from 6 s to 7 s, and does not repeat the first
 	// notification.
 	s.Post(4.5, b)
-	s.Want(hook, 7, 7+soon, testkit.Notification{Firing: []testkit.Alert{a, b}, Reason: reason(t, "new alerts added")})
+	s.Want(hook, 7, 7+slack, testkit.Notification{Firing: []testkit.Alert{a, b}, Reason: reason(t, "new alerts added")})
 	s.Run(10)
 }
 
 func TestReloadOverHTTP(t *testing.T) {
 	t.Parallel()
 	hook, second := testkit.NewSink(t, "hook"), testkit.NewSink(t, "second")
-	s := one(t, config(hook, routing{}))
+	s := singleNode(t, config(hook, routing{}))
 	n := s.Cluster.Nodes[0]
 	a := testkit.A("alertname", "a").From(1)
 	g := group("alertname", "a")
 	s.Post(1, a)
-	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: g})
+	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a}, Group: g})
 	s.At(3.5, "reload with another receiver", func() {
 		n.WriteConfig(t, config(second, routing{}))
 		if r := n.HTTPReload(); r.Code != http.StatusOK || r.Body != "" {
@@ -83,14 +83,14 @@ func TestReloadOverHTTP(t *testing.T) {
 		// was already notified.
 		s.Watch(second)
 	} else {
-		s.Want(second, 3.5, 3.5+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: g, Reason: "first notification"})
+		s.Want(second, 3.5, 3.5+slack, testkit.Notification{Firing: []testkit.Alert{a}, Group: g, Reason: "first notification"})
 	}
 	s.Run(6.5)
 }
 
 // TestStatusConfig checks that the configuration in the status hides secrets, includes defaults,
 // and can be loaded again.
-func TestShownConfig(t *testing.T) {
+func TestStatusConfig(t *testing.T) {
 	t.Parallel()
 	secrets := []string{"topsecretpassword", "topsecretpath", "topsecrettoken"}
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: `global:
@@ -143,8 +143,8 @@ func TestColdStart(t *testing.T) {
 		})
 		// The delay started at some point between zero and now.
 		up := time.Since(s.Zero()).Seconds()
-		s.Want(hook, 5, 5+up+soon, testkit.Notification{Firing: []testkit.Alert{a}})
-		s.Want(hook, 8, 8+up+soon, testkit.Notification{Firing: []testkit.Alert{a, b}})
+		s.Want(hook, 5, 5+up+slack, testkit.Notification{Firing: []testkit.Alert{a}})
+		s.Want(hook, 8, 8+up+slack, testkit.Notification{Firing: []testkit.Alert{a, b}})
 	})
 	s.Post(2, a)
 	s.At(2.5, "reload", func() { // must not wait for the start delay
@@ -182,7 +182,7 @@ func TestWebWithPrefix(t *testing.T) {
 	}))
 	a := testkit.A("alertname", "a").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "a")})
+	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "a")})
 	s.Run(3.5)
 
 	root := testkit.NewClient(strings.TrimSuffix(s.Cluster.Nodes[0].Base, "/foo"))

@@ -12,7 +12,7 @@ import (
 
 // These tests cover cases in which Alertmanager notifies twice, or not at all.
 
-func TestSlowReceiverIsToldOnce(t *testing.T) {
+func TestSlowReceiverIsNotifiedOnce(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "notifying once when a receiver is slower than the peer timeout")
 	hook := testkit.NewSink(t, "hook")
@@ -34,10 +34,10 @@ func TestReloadWhileSending(t *testing.T) {
 	testkit.SkipOracle(t, 0, "finishing a notification that was begun before a reload")
 	hook := testkit.NewSink(t, "hook")
 	hook.Respond(func(int, *testkit.Message) testkit.SinkResponse { return testkit.SinkResponse{Delay: 4 * time.Second} })
-	s := one(t, config(hook, routing{}))
+	s := singleNode(t, config(hook, routing{}))
 	a := testkit.A("alertname", "a").From(1)
 	s.Post(1, a)
-	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "a")})
+	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "a")})
 	s.At(2.9, "reload while the receiver has not answered yet", func() {
 		began := time.Now()
 		if !s.Cluster.Nodes[0].Reload(t) {
@@ -74,7 +74,7 @@ func TestStopWhileSending(t *testing.T) {
 }
 
 // TestBehindLoadBalancer posts each alert to one node, and its resolution to a different node.
-func TestBehindALoadBalancer(t *testing.T) {
+func TestBehindLoadBalancer(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "sharing alerts between nodes")
 	hook := testkit.NewSink(t, "hook")
@@ -104,18 +104,18 @@ func TestFiresAgainAfterSilence(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "notifying again of an alert that resolved while it was silenced")
 	hook := testkit.NewSink(t, "hook")
-	s := one(t, config(hook, routing{}))
+	s := singleNode(t, config(hook, routing{}))
 	n := s.Cluster.Nodes[0]
 	a := testkit.A("alertname", "a")
 	g := group("alertname", "a")
 	var id string
 	s.Post(1, a.From(1))
-	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a.From(1)}, Group: g})
+	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a.From(1)}, Group: g})
 	s.At(3.3, "silence", func() { id = n.MustSilence(t, testkit.NewSilence("alertname", "a", time.Hour)) })
 	s.Post(4.3, a.From(1).To(4.3))
 	s.At(6.3, "end the silence", func() { n.DeleteSilence(id) })
 	s.Post(7.3, a.From(7.3))
-	s.Want(hook, 7.3, 8.3+soon, testkit.Notification{Firing: []testkit.Alert{a.From(7.3)}, Group: g})
+	s.Want(hook, 7.3, 8.3+slack, testkit.Notification{Firing: []testkit.Alert{a.From(7.3)}, Group: g})
 	s.Run(10.5)
 }
 
@@ -146,7 +146,7 @@ func TestKillAllAndRestart(t *testing.T) {
 
 // TestResolvedWhileDown is like TestKillAllAndRestart, but nothing is resent: the nodes must have
 // persisted the alerts.
-func TestEndedWhileDown(t *testing.T) {
+func TestResolvedWhileDown(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "keeping alerts")
 	hook := testkit.NewSink(t, "hook")
@@ -157,17 +157,17 @@ func TestEndedWhileDown(t *testing.T) {
 
 // TestKillAllWithThirtyGroups kills all nodes after 30 groups were notified. Ten of the groups
 // resolve: five by a POST just before the kill, and five by expiring while the nodes are down.
-func TestThirtyGroupsKilled(t *testing.T) {
+func TestKillAllWithThirtyGroups(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "keeping alerts")
 	hook := testkit.NewSink(t, "hook")
 	s := testkit.NewScenario(t, testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{interval: "2s"}), Flags: []string{shortTimeout}}))
-	var all, said []testkit.Alert
+	var all, logged []testkit.Alert
 	for i := range 30 {
 		a := testkit.A("alertname", fmt.Sprintf("g%02d", i)).From(1)
 		switch {
 		case i < 5:
-			said = append(said, a.To(4.8))
+			logged = append(logged, a.To(4.8))
 			a = a.To(3600)
 		case i < 10:
 			a = a.To(7)
@@ -175,11 +175,11 @@ func TestThirtyGroupsKilled(t *testing.T) {
 			a = a.To(3600)
 		}
 		all = append(all, a)
-		s.Want(hook, 2, 3+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
+		s.Want(hook, 2, 3+slack, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
 	}
 	s.Post(1, all...)
 	// The groups flush at 4 s and at 6 s.
-	s.Post(4.8, said...)
+	s.Post(4.8, logged...)
 	s.At(5.4, "kill all", func() {
 		for _, n := range s.Cluster.Nodes {
 			n.Kill()
@@ -188,7 +188,7 @@ func TestThirtyGroupsKilled(t *testing.T) {
 	s.At(8, "start them again", func() { relaunch(t, s.Cluster.Nodes) })
 	for i, a := range all[:10] {
 		if i < 5 {
-			a = said[i]
+			a = logged[i]
 		}
 		s.Want(hook, 5, 22, testkit.Notification{Resolved: []testkit.Alert{a}, Group: a.Labels})
 	}
@@ -245,7 +245,7 @@ func TestFailover(t *testing.T) {
 	})
 	s.Run(14)
 	for _, a := range hook.Accepted() {
-		if took := a.At.Sub(elected); took > 1500*time.Millisecond+testkit.Seconds(soon) {
+		if took := a.At.Sub(elected); took > 1500*time.Millisecond+testkit.Seconds(slack) {
 			t.Errorf("notified %v after there was a leader again, want 1.5 s at most: %s", took, a.Message)
 		}
 	}
@@ -274,7 +274,7 @@ func TestKilledWhileSending(t *testing.T) {
 		if sender == nil {
 			t.Fatalf("no node has the external URL %q", m.ExternalURL)
 		}
-		led := leads(sender)
+		led := isLeader(sender)
 		sender.Kill()
 		killed = time.Now()
 		if led {
@@ -303,14 +303,14 @@ func TestKilledWhileSending(t *testing.T) {
 // little over two seconds, or twice that after a split vote.
 func awaitLeader(t *testing.T, nodes []*testkit.Node) time.Time {
 	t.Helper()
-	if !testkit.Eventually(7*time.Second, 10*time.Millisecond, func() bool { return slices.ContainsFunc(nodes, leads) }) {
+	if !testkit.Eventually(7*time.Second, 10*time.Millisecond, func() bool { return slices.ContainsFunc(nodes, isLeader) }) {
 		t.Error("nobody leads 7 s after the leader's death")
 	}
 	return time.Now()
 }
 
 // isLeader reports whether n is the leader, according to its log.
-func leads(n *testkit.Node) bool {
+func isLeader(n *testkit.Node) bool {
 	last := false
 	for _, line := range n.Log.Lines() {
 		switch {
@@ -325,7 +325,7 @@ func leads(n *testkit.Node) bool {
 
 // TestImportsAlertmanagerData starts a node on Alertmanager's data directory. The silences must
 // stay active, and no notification may be repeated.
-func TestTakesOverAlertmanagersData(t *testing.T) {
+func TestImportsAlertmanagerData(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "importing")
 	old := testkit.NeedTool(t, "prometheus-alertmanager")
@@ -333,8 +333,8 @@ func TestTakesOverAlertmanagersData(t *testing.T) {
 	o := testkit.NodeOptions{Name: "alertmanager", Dir: t.TempDir(), Config: config(hook, routing{wait: "100ms"}), Program: old}
 	am := testkit.StartNode(t, o)
 	id := am.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
-	told, muted := testkit.A("alertname", "told").API(time.Now()), testkit.A("alertname", "muted").API(time.Now())
-	am.PostAlerts(told, muted)
+	notified, muted := testkit.A("alertname", "told").API(time.Now()), testkit.A("alertname", "muted").API(time.Now())
+	am.PostAlerts(notified, muted)
 	if !hook.Await(1, 5*time.Second) {
 		t.Fatal("the Alertmanager did not notify")
 	}
@@ -346,7 +346,7 @@ func TestTakesOverAlertmanagersData(t *testing.T) {
 	if state, err := silenceState(n, id); state != "active" {
 		t.Errorf("the Alertmanager's silence is %q (%v), want it active under its ID", state, err)
 	}
-	n.PostAlerts(told, muted, testkit.A("alertname", "new").API(time.Now()))
+	n.PostAlerts(notified, muted, testkit.A("alertname", "new").API(time.Now()))
 	time.Sleep(3 * time.Second)
 	var names []string
 	for _, a := range hook.Accepted() {

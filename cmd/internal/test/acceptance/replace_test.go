@@ -12,7 +12,7 @@ import (
 
 // rollingCluster is three instances that are replaced one at a time while a simulated Prometheus
 // posts to all of them.
-type replacing struct {
+type rollingCluster struct {
 	t     *testing.T
 	hook  *testkit.Sink
 	hosts [3]string
@@ -24,7 +24,7 @@ type replacing struct {
 	alerts map[string]testkit.APIAlert // guarded by mu
 }
 
-func (r *replacing) flags(i int, peers []int) []string {
+func (r *rollingCluster) flags(i int, peers []int) []string {
 	flags := []string{
 		"--web.listen-address=" + r.hosts[i] + ":9093", "--cluster.listen-address=" + r.hosts[i] + ":9094",
 		fmt.Sprintf("--web.external-url=http://n%d.test/", i+1),
@@ -35,7 +35,7 @@ func (r *replacing) flags(i int, peers []int) []string {
 	return flags
 }
 
-func (r *replacing) start(i int, o testkit.NodeOptions) {
+func (r *rollingCluster) start(i int, o testkit.NodeOptions) {
 	o.Name, o.Dir = fmt.Sprintf("n%d", i+1), r.dirs[i]
 	o.Config = config(r.hook, routing{wait: "500ms"})
 	n := testkit.StartNode(r.t, o)
@@ -44,7 +44,7 @@ func (r *replacing) start(i int, o testkit.NodeOptions) {
 	r.nodes[i] = n
 }
 
-func (r *replacing) stop(i int) {
+func (r *rollingCluster) stop(i int) {
 	r.mu.Lock()
 	n := r.nodes[i]
 	r.nodes[i] = nil
@@ -54,7 +54,7 @@ func (r *replacing) stop(i int) {
 
 // postAlerts posts firing and resolved alerts to every instance until stop is closed, as Prometheus
 // does. It ignores errors, because an instance may be stopping.
-func (r *replacing) source(stop <-chan struct{}) {
+func (r *rollingCluster) postAlerts(stop <-chan struct{}) {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -78,13 +78,13 @@ func (r *replacing) source(stop <-chan struct{}) {
 	}
 }
 
-func (r *replacing) fire(name string) {
+func (r *rollingCluster) fire(name string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.alerts[name] = testkit.A("alertname", name).API(time.Now())
 }
 
-func (r *replacing) end(name string) {
+func (r *rollingCluster) resolve(name string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a := r.alerts[name]
@@ -94,16 +94,16 @@ func (r *replacing) end(name string) {
 }
 
 // awaitNotification waits for a notification with the given status and alertname.
-func (r *replacing) told(status, name string) {
+func (r *rollingCluster) awaitNotification(status, name string) {
 	r.t.Helper()
-	ok := testkit.Eventually(15*time.Second, 50*time.Millisecond, func() bool { return slices.Contains(r.all(), status+" "+name) })
+	ok := testkit.Eventually(15*time.Second, 50*time.Millisecond, func() bool { return slices.Contains(r.notifications(), status+" "+name) })
 	if !ok {
-		r.t.Fatalf("%s was not notified as %s: %v", name, status, r.all())
+		r.t.Fatalf("%s was not notified as %s: %v", name, status, r.notifications())
 	}
 }
 
 // notifications returns the status and alertname of each notification, in order.
-func (r *replacing) all() []string {
+func (r *rollingCluster) notifications() []string {
 	var out []string
 	for _, a := range r.hook.Accepted() {
 		out = append(out, a.Message.Status+" "+a.Message.GroupLabels["alertname"])
@@ -117,7 +117,7 @@ func (r *replacing) all() []string {
 func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "replacing")
-	r := &replacing{t: t, hook: testkit.NewSink(t, "hook"), old: testkit.NeedTool(t, "prometheus-alertmanager"), alerts: make(map[string]testkit.APIAlert)}
+	r := &rollingCluster{t: t, hook: testkit.NewSink(t, "hook"), old: testkit.NeedTool(t, "prometheus-alertmanager"), alerts: make(map[string]testkit.APIAlert)}
 	for i := range r.hosts {
 		r.hosts[i], r.dirs[i] = testkit.Loopback(), t.TempDir()
 	}
@@ -127,35 +127,35 @@ func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 	}
 	stop := make(chan struct{})
 	var posting sync.WaitGroup
-	posting.Go(func() { r.source(stop) })
+	posting.Go(func() { r.postAlerts(stop) })
 	t.Cleanup(func() { close(stop); posting.Wait() })
 	r.fire("before")
 	r.fire("ends in the gap")
-	r.told("firing", "before")
-	r.told("firing", "ends in the gap")
+	r.awaitNotification("firing", "before")
+	r.awaitNotification("firing", "ends in the gap")
 
 	wait := "--dispatch.start-delay=1h"
 	r.stop(0)
 	r.start(0, testkit.NodeOptions{Flags: append(r.flags(0, nil), wait)})
 	r.fire("first phase")
-	r.told("firing", "first phase")
+	r.awaitNotification("firing", "first phase")
 	id := r.nodes[2].MustSilence(t, testkit.NewSilence("alertname", "silenced", time.Hour))
 
 	r.stop(1)
 	r.start(1, testkit.NodeOptions{Flags: append(r.flags(1, []int{0}), wait)})
 	r.fire("second phase")
-	r.end("first phase")
-	r.told("firing", "second phase")
-	r.told("resolved", "first phase")
+	r.resolve("first phase")
+	r.awaitNotification("firing", "second phase")
+	r.awaitNotification("resolved", "first phase")
 	time.Sleep(time.Second) // let the last Alertmanager record the notification
 
-	r.end("ends in the gap")
+	r.resolve("ends in the gap")
 	r.stop(2)
 	r.fire("in the gap")
 	r.fire("silenced")
 	r.start(2, testkit.NodeOptions{Flags: r.flags(2, []int{0, 1})})
-	r.told("firing", "in the gap")
-	r.told("resolved", "ends in the gap")
+	r.awaitNotification("firing", "in the gap")
+	r.awaitNotification("resolved", "ends in the gap")
 	if state, err := silenceState(r.nodes[0], id); state != "active" {
 		t.Errorf("the silence made meanwhile is %q (%v) on the first node", state, err)
 	}
@@ -165,11 +165,11 @@ func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 		r.start(i, testkit.NodeOptions{Flags: r.flags(i, []int{1 - i, 2})})
 	}
 	r.fire("after")
-	r.end("before")
-	r.told("firing", "after")
-	r.told("resolved", "before")
+	r.resolve("before")
+	r.awaitNotification("firing", "after")
+	r.awaitNotification("resolved", "before")
 	time.Sleep(3 * time.Second)
-	got := r.all()
+	got := r.notifications()
 	slices.Sort(got)
 	want := []string{
 		"firing after", "firing before", "firing ends in the gap", "firing first phase", "firing in the gap", "firing second phase",

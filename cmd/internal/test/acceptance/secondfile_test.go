@@ -23,9 +23,9 @@ func putFile(t *testing.T, dir, name, text string) string {
 
 // checkCommand runs a command against n, checks whether it succeeds and that its output contains
 // each of want, and returns the output.
-func answers(t *testing.T, n *testkit.Node, succeeds bool, command string, want ...string) string {
+func checkCommand(t *testing.T, n *testkit.Node, succeeds bool, command string, want ...string) string {
 	t.Helper()
-	out, err := tool(t, append(strings.Fields(command), "--address", n.Base)...)
+	out, err := runTocsin(t, append(strings.Fields(command), "--address", n.Base)...)
 	if (err == nil) != succeeds || !testkit.Containing(want...)(out) {
 		t.Fatalf("%s at %s: %v, want %q in:\n%s", command, n.Name, err, want, out)
 	}
@@ -59,7 +59,7 @@ func killLeader(t *testing.T, c *testkit.Cluster) *testkit.Node {
 
 // TestTocsinYML reloads, applies, rolls back and restores tocsin.yml in a cluster where only one
 // node has the file.
-func TestSecondFile(t *testing.T) {
+func TestTocsinYML(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "tocsin.yml")
 	hook := testkit.NewSink(t, "hook")
@@ -75,39 +75,39 @@ func TestSecondFile(t *testing.T) {
 	// A version that changes one file does not block reloading an edit of the other.
 	b.WriteConfig(t, main("2h"))
 	putFile(t, a.Dir, "tocsin.yml", second("bearer_token: hunter22"))
-	answers(t, a, true, "config reload")
+	checkCommand(t, a, true, "config reload")
 	awaitRev(t, c, 2)
-	answers(t, b, true, "config reload")
+	checkCommand(t, b, true, "config reload")
 	awaitRev(t, c, 3)
-	shown := answers(t, b, true, "config show", "repeat_interval: 2h", "# tocsin.yml", "other.invalid")
+	shown := checkCommand(t, b, true, "config show", "repeat_interval: 2h", "# tocsin.yml", "other.invalid")
 
 	// Editing one file does not restore an old version of the other.
 	putFile(t, a.Dir, "tocsin.yml", second("bearer_token: hunter33"))
-	answers(t, a, false, "config reload", "config.yml was not applied")
+	checkCommand(t, a, false, "config reload", "config.yml was not applied")
 	file := putFile(t, desk, "tocsin.yml", second("bearer_token: hunter44"))
-	shown += answers(t, a, false, "config plan "+file, "tocsin.yml: receivers.global.forward.http_config.bearer_token")
-	answers(t, a, true, "config apply "+file, "version 4")
+	shown += checkCommand(t, a, false, "config plan "+file, "tocsin.yml: receivers.global.forward.http_config.bearer_token")
+	checkCommand(t, a, true, "config apply "+file, "version 4")
 	a.WriteConfig(t, main("3h"))
-	answers(t, a, false, "config reload", "tocsin.yml was not applied")
+	checkCommand(t, a, false, "config reload", "tocsin.yml was not applied")
 	page := a.Get("/config?version=2").Body
-	if shown += answers(t, a, true, "config diff 1 4", "+++ version 4/tocsin.yml") + page; strings.Contains(shown, "hunter") || !strings.Contains(page, "other.invalid") {
+	if shown += checkCommand(t, a, true, "config diff 1 4", "+++ version 4/tocsin.yml") + page; strings.Contains(shown, "hunter") || !strings.Contains(page, "other.invalid") {
 		t.Errorf("it shows a secret, or not the file:\n%s", shown)
 	}
 
 	// Every voter validates the two files together.
-	answers(t, a, false, "config apply "+putFile(t, t.TempDir(), "a.yml", config(hook, routing{})), `tocsin.yml:2:3: there is no receiver "global"`)
+	checkCommand(t, a, false, "config apply "+putFile(t, t.TempDir(), "a.yml", config(hook, routing{})), `tocsin.yml:2:3: there is no receiver "global"`)
 	putFile(t, a.Dir, "token", "x")
-	answers(t, a, false, "config apply "+putFile(t, desk, "tocsin.yml", second("bearer_token_file: token")), file+":3:", "on every node")
+	checkCommand(t, a, false, "config apply "+putFile(t, desk, "tocsin.yml", second("bearer_token_file: token")), file+":3:", "on every node")
 
 	backup := filepath.Join(desk, "backup")
-	answers(t, a, true, "snapshot save "+backup)
+	checkCommand(t, a, true, "snapshot save "+backup)
 	for _, back := range []string{"config rollback 4", "snapshot restore --yes " + backup} {
-		answers(t, a, true, "config apply "+putFile(t, desk, "tocsin.yml", ""))
-		if out := answers(t, a, true, "config show"); strings.Contains(out, "other.invalid") {
+		checkCommand(t, a, true, "config apply "+putFile(t, desk, "tocsin.yml", ""))
+		if out := checkCommand(t, a, true, "config show"); strings.Contains(out, "other.invalid") {
 			t.Fatalf("an empty file has not removed it:\n%s", out)
 		}
-		answers(t, a, true, back)
-		answers(t, a, true, "config show", "other.invalid")
+		checkCommand(t, a, true, back)
+		checkCommand(t, a, true, "config show", "other.invalid")
 	}
 
 	// The next leader has the file, and gives the same warnings as `config check`.
@@ -115,8 +115,8 @@ func TestSecondFile(t *testing.T) {
 	putFile(t, desk, "tocsin.yaml", "pings: []")
 	putFile(t, desk, "tocsin.yml", second("bearer_token: hunter55"))
 	both := putFile(t, desk, "a.yml", main("4h"))
-	answers(t, next, true, "config show", "other.invalid")
+	checkCommand(t, next, true, "config show", "other.invalid")
 	for _, verb := range []string{"check", "plan", "apply"} {
-		answers(t, next, verb != "plan", "config "+verb+" "+both, file+":2:3: warning: no route leads", "tocsin.yaml: warning: this file is ignored")
+		checkCommand(t, next, verb != "plan", "config "+verb+" "+both, file+":2:3: warning: no route leads", "tocsin.yaml: warning: this file is ignored")
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // runTocsin runs a command of the binary under test and returns its combined output.
-func tool(t *testing.T, args ...string) (out string, err error) {
+func runTocsin(t *testing.T, args ...string) (out string, err error) {
 	t.Helper()
 	argv := testkit.UnderTest(t).Tool(args...)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
@@ -28,9 +28,9 @@ func tool(t *testing.T, args ...string) (out string, err error) {
 	return string(b), err
 }
 
-func mustTool(t *testing.T, args ...string) string {
+func mustRunTocsin(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := tool(t, args...)
+	out, err := runTocsin(t, args...)
 	if err != nil {
 		t.Fatalf("%q: %v: %s", args, err, out)
 	}
@@ -43,9 +43,9 @@ func TestClosedCluster(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "join tokens")
 	dir := t.TempDir()
-	founders := filepath.Join(dir, "founders")
-	mustTool(t, "raft", "token", "create", "--offline", "--out", founders)
-	if info, err := os.Stat(founders); err != nil || info.Mode().Perm() != 0o600 {
+	bootstrapToken := filepath.Join(dir, "bootstrap-token")
+	mustRunTocsin(t, "raft", "token", "create", "--offline", "--out", bootstrapToken)
+	if info, err := os.Stat(bootstrapToken); err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("the token's file: %v, %v", info, err)
 	}
 	hook := testkit.NewSink(t, "hook")
@@ -59,7 +59,7 @@ func TestClosedCluster(t *testing.T) {
 	for i, host := range hosts {
 		c.Nodes = append(c.Nodes, testkit.Launch(t, testkit.NodeOptions{
 			Name: fmt.Sprint("n", i+1), Config: config(hook, routing{}),
-			Flags: flagsOf(host, "--raft.bootstrap-expect=3", "--cluster.join-token-file="+founders),
+			Flags: flagsOf(host, "--raft.bootstrap-expect=3", "--cluster.join-token-file="+bootstrapToken),
 		}))
 	}
 	for _, n := range c.Nodes {
@@ -76,17 +76,17 @@ func TestClosedCluster(t *testing.T) {
 		t.Errorf("the stranger was not told why it is refused:\n%s", stranger.Log.Text())
 	}
 	once := filepath.Join(dir, "once")
-	mustTool(t, "raft", "token", "create", "--out", once, "--address", api)
+	mustRunTocsin(t, "raft", "token", "create", "--out", once, "--address", api)
 	for range 2 {
-		if out := mustTool(t, "raft", "join", hosts[1], "--join-token-file", once, "--address", "http://"+host+":9093"); !strings.Contains(out, "is a member of cluster") {
+		if out := mustRunTocsin(t, "raft", "join", hosts[1], "--join-token-file", once, "--address", "http://"+host+":9093"); !strings.Contains(out, "is a member of cluster") {
 			t.Errorf("join: %s", out)
 		}
 	}
 	stranger.AwaitServing(t)
 	c.Nodes = append(c.Nodes, stranger)
 	c.AwaitMembers(t, 4, 10*time.Second)
-	list := mustTool(t, "raft", "token", "list", "--address", api, "-o", "json")
-	for _, file := range []string{founders, once} {
+	list := mustRunTocsin(t, "raft", "token", "list", "--address", api, "-o", "json")
+	for _, file := range []string{bootstrapToken, once} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -99,13 +99,13 @@ func TestClosedCluster(t *testing.T) {
 		}
 	}
 	for _, kind := range []string{"gossip", "ca", "certs"} {
-		mustTool(t, "raft", "keys", "rotate", kind, "--address", api)
+		mustRunTocsin(t, "raft", "keys", "rotate", kind, "--address", api)
 	}
-	throwNoise(t, hosts[0])
+	sendNoise(t, hosts[0])
 	c.AwaitAgreement(t, 5*time.Second)
 
 	// Kill all nodes and restart them without a token.
-	if err := os.Remove(founders); err != nil {
+	if err := os.Remove(bootstrapToken); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range c.Nodes {
@@ -135,14 +135,14 @@ type security struct {
 
 func secureStatus(t *testing.T, api string) (s security) {
 	t.Helper()
-	if err := json.Unmarshal([]byte(mustTool(t, "raft", "keys", "show", "--address", api, "-o", "json")), &s); err != nil || len(s.Keys) != 2 {
+	if err := json.Unmarshal([]byte(mustRunTocsin(t, "raft", "keys", "show", "--address", api, "-o", "json")), &s); err != nil || len(s.Keys) != 2 {
 		t.Fatalf("security %+v: %v", s, err)
 	}
 	return s
 }
 
 // sendNoise sends random bytes to the cluster port over TCP and UDP.
-func throwNoise(t *testing.T, host string) {
+func sendNoise(t *testing.T, host string) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(7, 7))
 	noise := func() []byte {

@@ -75,24 +75,24 @@ func silenceState(n *testkit.Node, id string) (string, error) {
 func TestSilencing(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	s := one(t, config(hook, routing{repeat: "1500ms"}))
+	s := singleNode(t, config(hook, routing{repeat: "1500ms"}))
 	a, b := testkit.A("alertname", "x", "host", "a").From(1), testkit.A("alertname", "x", "host", "b").From(1)
 	g := group("alertname", "x")
 
 	s.Post(1, a, b)
-	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g})
+	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g})
 	s.At(2.9, "silence host a until 5.3 s", func() {
 		s.Cluster.Nodes[0].MustSilence(t, testkit.NewSilence("host", "a", time.Until(s.Zero().Add(testkit.Seconds(5.3)))))
 	})
-	s.Want(hook, 4, 4+soon, testkit.Notification{Firing: []testkit.Alert{b}, Group: g, Reason: reason(t, "repeat interval elapsed")})
-	s.Want(hook, 6, 6+soon, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g, Reason: reason(t, "new alerts added")})
+	s.Want(hook, 4, 4+slack, testkit.Notification{Firing: []testkit.Alert{b}, Group: g, Reason: reason(t, "repeat interval elapsed")})
+	s.Want(hook, 6, 6+slack, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g, Reason: reason(t, "new alerts added")})
 	s.Run(7.7)
 }
 
 func TestSilenceDelete(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	s := one(t, config(hook, routing{}))
+	s := singleNode(t, config(hook, routing{}))
 	a := testkit.A("alertname", "x").From(1)
 	var id string
 	s.At(0.5, "silence everything of x", func() { id = s.Cluster.Nodes[0].MustSilence(t, testkit.NewSilence("alertname", "x", time.Hour)) })
@@ -102,14 +102,14 @@ func TestSilenceDelete(t *testing.T) {
 			t.Errorf("DELETE: %v", r)
 		}
 	})
-	s.Want(hook, 4, 4+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "x"), Reason: reason(t, "first notification")})
+	s.Want(hook, 4, 4+slack, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "x"), Reason: reason(t, "first notification")})
 	s.Run(6.5)
 }
 
-func TestSilenceTakesTurns(t *testing.T) {
+func TestPendingSilence(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	s := one(t, config(hook, routing{}))
+	s := singleNode(t, config(hook, routing{}))
 	n := s.Cluster.Nodes[0]
 	a := testkit.A("alertname", "x").From(1)
 	// A pending silence becomes active at its start time.
@@ -122,6 +122,6 @@ func TestSilenceTakesTurns(t *testing.T) {
 		}
 	})
 	s.Post(1, a)
-	s.Want(hook, 3, 3+soon, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "x")})
+	s.Want(hook, 3, 3+slack, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "x")})
 	s.Run(5)
 }

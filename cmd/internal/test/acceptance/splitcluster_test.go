@@ -12,7 +12,7 @@ import (
 
 // splitState returns n's state, followed by the relation of each node that n reports in a split
 // cluster.
-func standing(n *testkit.Node) string {
+func splitState(n *testkit.Node) string {
 	var s struct {
 		Node    struct{ State string }
 		Cluster struct {
@@ -30,7 +30,7 @@ func standing(n *testkit.Node) string {
 // TestLostNodesReturnAfterRecovery recovers a cluster from one node of three, and then restarts the
 // other two, which are a majority of the old members. They must stand down and pass on their
 // alerts, so that each notification is sent once.
-func TestTheLostComeBack(t *testing.T) {
+func TestLostNodesReturnAfterRecovery(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "recovering a cluster")
 	hook := testkit.NewSink(t, "hook")
@@ -40,20 +40,20 @@ func TestTheLostComeBack(t *testing.T) {
 	for _, n := range []*testkit.Node{survivor, third} {
 		n.Kill()
 	}
-	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return standing(first) == "candidate" }) {
-		t.Errorf("the last of three is %q", standing(first))
+	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return splitState(first) == "candidate" }) {
+		t.Errorf("the last of three is %q", splitState(first))
 	}
 	lead := []string{"raft", "recover", "--lead", "--storage.path", survivor.Dir, "--confirm", id}
-	if out, err := tool(t, lead...); err == nil || !strings.Contains(out, "node n1 at") || !strings.Contains(out, "stop it") {
+	if out, err := runTocsin(t, lead...); err == nil || !strings.Contains(out, "node n1 at") || !strings.Contains(out, "stop it") {
 		t.Errorf("recovered beside a node that runs: %v\n%s", err, out)
 	}
 	first.Kill()
-	if out, err := tool(t, lead...); err != nil || !strings.Contains(out, "only voter") || !strings.Contains(out, "no response from n1, n3") {
+	if out, err := runTocsin(t, lead...); err != nil || !strings.Contains(out, "only voter") || !strings.Contains(out, "no response from n1, n3") {
 		t.Fatalf("recover: %v\n%s", err, out)
 	}
 	survivor.Restart(t)
 	lead[4] = first.Dir
-	if out, err := tool(t, lead...); err == nil || !strings.Contains(out, "no longer a member") || !strings.Contains(out, "--rejoin") {
+	if out, err := runTocsin(t, lead...); err == nil || !strings.Contains(out, "no longer a member") || !strings.Contains(out, "--rejoin") {
 		t.Errorf("recovered a second time, elsewhere: %v\n%s", err, out)
 	}
 	for _, n := range []*testkit.Node{first, third} {
@@ -61,14 +61,14 @@ func TestTheLostComeBack(t *testing.T) {
 		n.AwaitListening(t)
 	}
 	for _, n := range []*testkit.Node{first, third} {
-		if !testkit.Eventually(15*time.Second, 50*time.Millisecond, func() bool { return standing(n) == "left-behind newer" }) {
-			t.Errorf("%s is %q, and should have been left behind", n.Name, standing(n))
+		if !testkit.Eventually(15*time.Second, 50*time.Millisecond, func() bool { return splitState(n) == "left-behind newer" }) {
+			t.Errorf("%s is %q, and should have been left behind", n.Name, splitState(n))
 		}
 	}
-	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { return standing(survivor) == "leader older older" }) {
-		t.Errorf("the recovered node is %q", standing(survivor))
+	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { return splitState(survivor) == "leader older older" }) {
+		t.Errorf("the recovered node is %q", splitState(survivor))
 	}
-	told := func() (times int) {
+	notified := func() (times int) {
 		for _, a := range hook.Accepted() {
 			if a.Message.GroupLabels["alertname"] == "late" {
 				times++
@@ -79,24 +79,24 @@ func TestTheLostComeBack(t *testing.T) {
 	if r := first.PostAlerts(testkit.A("alertname", "late").API(time.Now())); r.Code != 200 {
 		t.Errorf("POST alerts to the node that was left behind: %v", r)
 	}
-	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { return told() > 0 }) {
+	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { return notified() > 0 }) {
 		t.Error("an alert posted only to a left-behind node was not notified")
 	}
 	for n, want := range map[*testkit.Node]string{first: "the cluster was recovered without this node: n2", survivor: "still in an older incarnation"} {
-		out, err := tool(t, "doctor", "--address", n.Base)
+		out, err := runTocsin(t, "doctor", "--address", n.Base)
 		if err == nil || !strings.Contains(out, want) || !strings.Contains(out, "tocsin raft recover --rejoin") {
 			t.Errorf("doctor at %s: %v\n%s", n.Name, err, out)
 		}
 	}
 	first.Terminate(t, 10*time.Second)
-	if out, err := tool(t, "raft", "recover", "--rejoin", "--storage.path", first.Dir, "--confirm", id); err != nil {
+	if out, err := runTocsin(t, "raft", "recover", "--rejoin", "--storage.path", first.Dir, "--confirm", id); err != nil {
 		t.Fatalf("rejoin: %v\n%s", err, out)
 	}
 	first.Restart(t, "--cluster.peer="+survivor.Peer)
-	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return standing(first) == "follower older" }) {
-		t.Errorf("after it has joined again the first is %q", standing(first))
+	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return splitState(first) == "follower older" }) {
+		t.Errorf("after it has joined again the first is %q", splitState(first))
 	}
-	if n := told(); n != 1 {
+	if n := notified(); n != 1 {
 		t.Errorf("notified %d times, want once", n)
 	}
 }

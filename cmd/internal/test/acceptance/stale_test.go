@@ -14,14 +14,14 @@ import (
 
 // TestCommandsOnStaleNode restarts a node that missed a configuration change and a silence, while
 // its peers are suspended. Commands must fail rather than use the stale state (I14).
-func TestCommandsOnANodeThatIsBehind(t *testing.T) {
+func TestCommandsOnStaleNode(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "a replicated configuration")
 	text := config(testkit.NewSink(t, "hook"), routing{wait: "100ms"})
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: text})
 	rest, behind := c.Nodes[:2], c.Nodes[2]
 	run := func(n *testkit.Node, args ...string) (string, error) {
-		return tool(t, append(args, "--address", n.Base)...)
+		return runTocsin(t, append(args, "--address", n.Base)...)
 	}
 	good, bad := filepath.Join(t.TempDir(), "good.yml"), filepath.Join(t.TempDir(), "bad.yml")
 	for file, content := range map[string]string{good: text, bad: text + "time_intervals: [{name: bad}]\n"} {

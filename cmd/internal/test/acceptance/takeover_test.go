@@ -13,7 +13,7 @@ import (
 
 // TestImportContinuesNotifications checks that a node notifies an alert that resolved during the
 // switch from Alertmanager, and counts repeat_interval from Alertmanager's last notification.
-func TestTakesOverWhereAlertmanagerLeftOff(t *testing.T) {
+func TestImportContinuesNotifications(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "importing")
 	const repeat = 10 * time.Second
@@ -29,7 +29,7 @@ func TestTakesOverWhereAlertmanagerLeftOff(t *testing.T) {
 	if !hook.Await(2, 5*time.Second) {
 		t.Fatal("the Alertmanager did not notify")
 	}
-	told := hook.Accepted()[1].At
+	notified := hook.Accepted()[1].At
 	awaitLogged(t, am, "still", "over")
 	am.Terminate(t, 10*time.Second)
 
@@ -51,7 +51,7 @@ func TestTakesOverWhereAlertmanagerLeftOff(t *testing.T) {
 	if m := all[3].Message; m.GroupLabels["alertname"] != "still" || m.Status != "firing" {
 		t.Errorf("then came %s of %v, want the repetition of what still fires", m.Status, m.GroupLabels)
 	}
-	if after := all[3].At.Sub(told); after < repeat-time.Second || after > repeat+4*time.Second {
+	if after := all[3].At.Sub(notified); after < repeat-time.Second || after > repeat+4*time.Second {
 		t.Errorf("it was repeated %v after the Alertmanager had sent it, want about %v", after, repeat)
 	}
 	// A restart does not import again.
@@ -77,7 +77,7 @@ func awaitLogged(t *testing.T, am *testkit.Node, names ...string) {
 }
 
 // TestMigrateCheck inspects a running Alertmanager, given only its address and configuration file.
-func TestMigrateCheckReadsAnAlertmanager(t *testing.T) {
+func TestMigrateCheck(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "looking at Alertmanagers")
 	hook := testkit.NewSink(t, "hook")

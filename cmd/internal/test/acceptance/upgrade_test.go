@@ -20,7 +20,7 @@ import (
 
 // buildNewer builds a simulated next release, and returns its path. That binary supports one more
 // command version, which DropRecord requires. A go build overlay keeps the sources unchanged.
-func newerBuild(t *testing.T) string {
+func buildNewer(t *testing.T) string {
 	t.Helper()
 	mod, err := exec.CommandContext(t.Context(), "go", "env", "GOMOD").Output()
 	if err != nil {
@@ -71,18 +71,18 @@ const adminAPI = "/api/tocsin/v1"
 
 // TestNewerBuild warms the build cache for TestRollingUpgrade. make test runs it first, because
 // compiling would delay timing-sensitive tests.
-func TestNewerBuild(t *testing.T) { newerBuild(t) }
+func TestNewerBuild(t *testing.T) { buildNewer(t) }
 
 // TestRollingUpgrade upgrades three nodes one at a time while alerts fire. Each notification must
 // be sent once, and the mixed cluster must accept silences. A command that only the newer build
 // supports must be rejected until all nodes are upgraded.
 func TestRollingUpgrade(t *testing.T) {
 	testkit.SkipOracle(t, 0, "upgrading")
-	newer := newerBuild(t)
+	newer := buildNewer(t)
 	t.Parallel() // not earlier, because compiling would delay other tests
 	// Run the newer binary with the same arguments.
 	wrap := []string{"sh", "-c", `shift; exec "$NEWER" "$@"`, "sh"}
-	r := &replacing{t: t, hook: testkit.NewSink(t, "hook"), alerts: make(map[string]testkit.APIAlert)}
+	r := &rollingCluster{t: t, hook: testkit.NewSink(t, "hook"), alerts: make(map[string]testkit.APIAlert)}
 	for i := range r.hosts {
 		r.hosts[i], r.dirs[i] = testkit.Loopback(), t.TempDir()
 	}
@@ -91,36 +91,36 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	stop := make(chan struct{})
 	var posting sync.WaitGroup
-	posting.Go(func() { r.source(stop) })
+	posting.Go(func() { r.postAlerts(stop) })
 	t.Cleanup(func() { close(stop); posting.Wait() })
 	r.fire("before")
-	r.told("firing", "before")
+	r.awaitNotification("firing", "before")
 	if got := r.nodes[0].Do(http.MethodPost, adminAPI+"/tokens", `{"name":"ci","role":"viewer"}`, jsonBody); got.Code/100 != 2 {
 		t.Fatalf("create a token: %v", got)
 	}
 	for step, i := range []int{2, 1, 0} {
 		r.stop(i)
 		r.fire(fmt.Sprintf("while %d is away", i))
-		r.told("firing", fmt.Sprintf("while %d is away", i))
+		r.awaitNotification("firing", fmt.Sprintf("while %d is away", i))
 		others := slices.DeleteFunc([]int{0, 1, 2}, func(j int) bool { return j == i })
 		r.start(i, testkit.NodeOptions{Flags: r.flags(i, others), Wrap: wrap, Env: []string{"NEWER=" + newer}})
 		if step == 2 {
 			break
 		}
-		r.mixed(i)
+		r.checkMixedVersions(i)
 	}
 	for i := range r.nodes {
 		ok := testkit.Eventually(20*time.Second, 200*time.Millisecond, func() bool {
-			return r.nodes[i].Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil).Code/100 == 2 || r.gone(i, "ci")
+			return r.nodes[i].Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil).Code/100 == 2 || r.tokenDeleted(i, "ci")
 		})
 		if !ok {
 			t.Errorf("node %d still refuses the newer command: %v", i, r.nodes[i].Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil))
 		}
 	}
-	r.end("before")
-	r.told("resolved", "before")
+	r.resolve("before")
+	r.awaitNotification("resolved", "before")
 	time.Sleep(3 * time.Second)
-	got := r.all()
+	got := r.notifications()
 	slices.Sort(got)
 	want := []string{"firing before", "firing while 0 is away", "firing while 1 is away", "firing while 2 is away", "resolved before"}
 	if !slices.Equal(got, want) {
@@ -132,7 +132,7 @@ var jsonBody = http.Header{"Content-Type": {"application/json"}}
 
 // checkMixedVersions checks a cluster in which node i is upgraded and at least one other node is
 // not.
-func (r *replacing) mixed(i int) {
+func (r *rollingCluster) checkMixedVersions(i int) {
 	r.t.Helper()
 	for _, n := range r.nodes {
 		id := n.MustSilence(r.t, testkit.NewSilence("alertname", "nobody", time.Hour))
@@ -144,13 +144,13 @@ func (r *replacing) mixed(i int) {
 	if got.Code/100 != 4 || !strings.Contains(got.Body, "not supported by all nodes yet") || !strings.Contains(got.Body, "upgrade it") {
 		r.t.Errorf("a command that only the new one knows: %v", got)
 	}
-	if r.gone(i, "ci") {
+	if r.tokenDeleted(i, "ci") {
 		r.t.Error("the refused command was applied")
 	}
 }
 
 // tokenDeleted reports whether node i no longer lists the API token.
-func (r *replacing) gone(i int, token string) bool {
+func (r *rollingCluster) tokenDeleted(i int, token string) bool {
 	got := r.nodes[i].Do(http.MethodGet, adminAPI+"/tokens", "", nil)
 	return got.Code == http.StatusOK && !strings.Contains(got.Body, `"`+token+`"`)
 }

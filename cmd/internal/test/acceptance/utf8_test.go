@@ -41,7 +41,7 @@ func TestAddUTF8Alerts(t *testing.T) {
 			}
 		}
 	}
-	now(t, "groups", func() (bool, string) {
+	checkNow(t, "groups", func() (bool, string) {
 		groups, err := n.Groups(`filter="a b.c"="1"`)
 		return err == nil && len(groups) == 1 && len(groups[0].Alerts) == 1, "not one group with one alert"
 	})
@@ -86,7 +86,7 @@ func TestAddUTF8Silences(t *testing.T) {
 	if r := n.PostAlerts(testkit.A("alertname", "x", "größe 😀", "L").API(time.Now())); r.Code != http.StatusOK {
 		t.Fatalf("POST alerts: %v", r)
 	}
-	now(t, "silenced alerts", func() (bool, string) {
+	checkNow(t, "silenced alerts", func() (bool, string) {
 		list, err := n.Alerts("active=false")
 		return err == nil && len(list) == 1 && slices.Equal(list[0].Status.SilencedBy, []string{id}), "the alert is not silenced"
 	})
@@ -112,7 +112,7 @@ func TestSendAlertsToUTF8Route(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 27, utf8Names)
 	hook, far := testkit.NewSink(t, "hook"), testkit.NewSink(t, "far")
-	s := one(t, config(hook, routing{
+	s := singleNode(t, config(hook, routing{
 		groupBy: "['größe', '😀']",
 		route:   "routes:\n- matchers: ['\"größe\"=~\"X.*\"']\n  receiver: far ☎\n",
 		more:    "- name: far ☎\n  webhook_configs:\n  - url: " + far.URL + "\n",
@@ -120,10 +120,10 @@ func TestSendAlertsToUTF8Route(t *testing.T) {
 	a := testkit.A("größe", "XL", "😀", "yes", "alertname", "x").From(1)
 	b := testkit.A("größe", "S", "alertname", "x").From(1)
 	s.Post(1, a, b)
-	s.Want(far, 2, 2+soon, testkit.Notification{
+	s.Want(far, 2, 2+slack, testkit.Notification{
 		Firing: []testkit.Alert{a}, Group: group("größe", "XL", "😀", "yes"), Receiver: "far ☎",
 		Key: `{}/{größe=~"X.*"}:{größe="XL", 😀="yes"}`,
 	})
-	s.Want(hook, 2, 2+soon, testkit.Notification{Firing: []testkit.Alert{b}, Group: group("größe", "S")})
+	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{b}, Group: group("größe", "S")})
 	s.Run(3.5)
 }

@@ -37,7 +37,7 @@ func TestWithoutQuorum(t *testing.T) {
 	// Allow for the claim timeout (3 s), the hold (2 s), and 2 s per rank for peers still
 	// considered alive.
 	s.Want(hook, 5, 16, testkit.Notification{Firing: []testkit.Alert{after}, Group: after.Labels})
-	s.At(9, "try to write", func() { refusesWrites(t, c.Nodes[2]) })
+	s.At(9, "try to write", func() { checkDegraded(t, c.Nodes[2]) })
 	s.At(18, "start them again", func() {
 		c.Nodes[0].Relaunch(t)
 		c.Nodes[1].Relaunch(t)
@@ -62,7 +62,7 @@ func TestWithoutQuorum(t *testing.T) {
 
 // checkDegraded checks that a node without a quorum rejects writes immediately, but still accepts
 // emergency silences and serves reads.
-func refusesWrites(t *testing.T, n *testkit.Node) {
+func checkDegraded(t *testing.T, n *testkit.Node) {
 	t.Helper()
 	began := time.Now()
 	r := n.Do(http.MethodPost, adminAPI+"/tokens", `{"name":"ci","role":"viewer"}`, jsonBody)

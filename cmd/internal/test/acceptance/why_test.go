@@ -24,7 +24,7 @@ func TestWhy(t *testing.T) {
 	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "paged")})
 	s.At(5, "ask why", func() {
 		for _, n := range c.Nodes {
-			tellsWhy(t, n)
+			checkWhy(t, n)
 		}
 	})
 	s.Run(6)
@@ -32,7 +32,7 @@ func TestWhy(t *testing.T) {
 
 var groupPage = regexp.MustCompile(`group\?id=[0-9a-f]+`)
 
-func tellsWhy(t *testing.T, n *testkit.Node) {
+func checkWhy(t *testing.T, n *testkit.Node) {
 	t.Helper()
 	var answer struct {
 		Stories []struct {

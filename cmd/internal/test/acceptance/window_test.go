@@ -15,7 +15,7 @@ import (
 // TestLeaderDiesAtEndOfWindow kills the leader as a recurring silence's window ends. The firing
 // alert must be notified, and the next leader must write the next window into the same silence. The
 // recurrence rule must survive an update by amtool, which does not know about annotations.
-func TestLeaderDiesAtTheEndOfAWindow(t *testing.T) {
+func TestLeaderDiesAtEndOfWindow(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "recurring silences")
 	hook := testkit.NewSink(t, "hook")
@@ -26,7 +26,7 @@ func TestLeaderDiesAtTheEndOfAWindow(t *testing.T) {
 
 	a := &amtool{t: t, path: testkit.NeedTool(t, "amtool"), home: t.TempDir(), node: c.Nodes[1]}
 	end := time.Now().Add(10 * time.Second).Truncate(time.Second)
-	a.ok("silence", "update", id, "--end="+end.Format(time.RFC3339))
+	a.mustRun("silence", "update", id, "--end="+end.Format(time.RFC3339))
 	time.Sleep(time.Until(end) - 100*time.Millisecond) // too late for the leader to write the next window
 	leaderOf(t, c).Kill()
 
@@ -41,7 +41,7 @@ func TestLeaderDiesAtTheEndOfAWindow(t *testing.T) {
 		}) {
 			t.Errorf("%s has %+v", n.Name, s)
 		}
-		if a.node = n; !strings.Contains(a.ok("silence", "query"), id) {
+		if a.node = n; !strings.Contains(a.mustRun("silence", "query"), id) {
 			t.Errorf("amtool does not list it at %s", n.Name)
 		}
 	}
@@ -61,7 +61,7 @@ func leaderOf(t *testing.T, c *testkit.Cluster) *testkit.Node {
 }
 
 // TestHelpMaintenance runs the commands of `tocsin help maintenance` in order.
-func TestMaintenancePage(t *testing.T) {
+func TestHelpMaintenance(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "recurring silences")
 	page, err := docs.Find("maintenance")
