@@ -42,20 +42,6 @@ func TestAddAlerts(t *testing.T) {
 	}
 }
 
-// checkNow checks a condition that must hold as soon as the previous request has returned.
-// Alertmanager is allowed a second.
-func checkNow(t *testing.T, what string, check func() (bool, string)) {
-	t.Helper()
-	var got string
-	limit := time.Duration(0)
-	if testkit.UnderTest(t).Oracle {
-		limit = time.Second
-	}
-	if !testkit.Eventually(limit, 20*time.Millisecond, func() (ok bool) { ok, got = check(); return ok }) {
-		t.Errorf("%s: %s", what, got)
-	}
-}
-
 func TestAlertGetReturnsCurrentAlertStatus(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{wait: "1ms", more: inhibition})})

@@ -1,13 +1,11 @@
 package acceptance_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -15,27 +13,6 @@ import (
 
 	"tocsin/cmd/internal/test/testkit"
 )
-
-// runTocsin runs a command of the binary under test and returns its combined output.
-func runTocsin(t *testing.T, args ...string) (out string, err error) {
-	t.Helper()
-	argv := testkit.UnderTest(t).Tool(args...)
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Env = append(os.Environ(), "TOCSIN_ADDRESS=", "TOCSIN_TOKEN_FILE=")
-	b, err := cmd.CombinedOutput()
-	return string(b), err
-}
-
-func mustRunTocsin(t *testing.T, args ...string) string {
-	t.Helper()
-	out, err := runTocsin(t, args...)
-	if err != nil {
-		t.Fatalf("%q: %v: %s", args, err, out)
-	}
-	return out
-}
 
 // TestClosedCluster bootstraps three nodes with one join token, admits a fourth only with a token,
 // rotates all keys, sends random bytes to the cluster port, and restarts all nodes without a token.

@@ -63,15 +63,6 @@ func TestAddSilence(t *testing.T) {
 	}
 }
 
-// silenceState returns the state of a silence, or "" if it does not exist.
-func silenceState(n *testkit.Node, id string) (string, error) {
-	s, err := n.Silence(id)
-	if err != nil || s.Status == nil {
-		return "", err
-	}
-	return s.Status.State, nil
-}
-
 func TestSilencing(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")

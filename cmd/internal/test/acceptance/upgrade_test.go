@@ -67,8 +67,6 @@ func buildNewer(t *testing.T) string {
 	return program
 }
 
-const adminAPI = "/api/tocsin/v1"
-
 // TestNewerBuild warms the build cache for TestRollingUpgrade. make test runs it first, because
 // compiling would delay timing-sensitive tests.
 func TestNewerBuild(t *testing.T) { buildNewer(t) }
@@ -127,8 +125,6 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Errorf("notified %v\nwant %v, each once", got, want)
 	}
 }
-
-var jsonBody = http.Header{"Content-Type": {"application/json"}}
 
 // checkMixedVersions checks a cluster in which node i is upgraded and at least one other node is
 // not.

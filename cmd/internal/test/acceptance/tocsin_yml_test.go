@@ -1,8 +1,6 @@
 package acceptance_test
 
 import (
-	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,52 +8,6 @@ import (
 
 	"tocsin/cmd/internal/test/testkit"
 )
-
-// putFile writes a file and returns its path.
-func putFile(t *testing.T, dir, name, text string) string {
-	t.Helper()
-	path := filepath.Join(dir, name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-// checkCommand runs a command against n, checks whether it succeeds and that its output contains
-// each of want, and returns the output.
-func checkCommand(t *testing.T, n *testkit.Node, succeeds bool, command string, want ...string) string {
-	t.Helper()
-	out, err := runTocsin(t, append(strings.Fields(command), "--address", n.Base)...)
-	if (err == nil) != succeeds || !testkit.Containing(want...)(out) {
-		t.Fatalf("%s at %s: %v, want %q in:\n%s", command, n.Name, err, want, out)
-	}
-	return out
-}
-
-// awaitRev waits until all running nodes have loaded configuration version rev.
-func awaitRev(t *testing.T, c *testkit.Cluster, rev float64) {
-	t.Helper()
-	for _, n := range c.Running() {
-		var runs float64
-		if !testkit.Eventually(30*time.Second, 20*time.Millisecond, func() bool { runs, _ = n.Metric("tocsin_config_rev"); return runs == rev }) {
-			t.Fatalf("%s runs version %v, want %v", n.Name, runs, rev)
-		}
-	}
-}
-
-// killLeader kills the leader, and returns the next leader once it has loaded the latest
-// configuration.
-func killLeader(t *testing.T, c *testkit.Cluster) *testkit.Node {
-	t.Helper()
-	old := leaderOf(t, c)
-	var active struct{ Rev float64 }
-	if err := old.DoJSON(t.Context(), http.MethodGet, "/api/tocsin/v1/config", nil, &active); err != nil {
-		t.Fatal(err)
-	}
-	old.Kill()
-	awaitRev(t, c, active.Rev)
-	return leaderOf(t, c)
-}
 
 // TestTocsinYML reloads, applies, rolls back and restores tocsin.yml in a cluster where only one
 // node has the file.

@@ -1,9 +1,7 @@
 package acceptance_test
 
 import (
-	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,19 +43,6 @@ func TestLeaderDiesAtEndOfWindow(t *testing.T) {
 			t.Errorf("amtool does not list it at %s", n.Name)
 		}
 	}
-}
-
-func leaderOf(t *testing.T, c *testkit.Cluster) *testkit.Node {
-	t.Helper()
-	leads := func(n *testkit.Node) bool {
-		var status struct{ Node struct{ State string } }
-		return n.DoJSON(t.Context(), http.MethodGet, "/api/tocsin/v1/status", nil, &status) == nil && status.Node.State == "leader"
-	}
-	var i int
-	if !testkit.Eventually(time.Minute, 20*time.Millisecond, func() bool { i = slices.IndexFunc(c.Nodes, leads); return i >= 0 }) {
-		t.Fatal("no node leads")
-	}
-	return c.Nodes[i]
 }
 
 // TestHelpMaintenance runs the commands of `tocsin help maintenance` in order.

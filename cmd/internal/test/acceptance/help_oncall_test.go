@@ -3,7 +3,6 @@ package acceptance_test
 import (
 	"html"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -13,20 +12,6 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 	"tocsin/cmd/tocsin/docs"
 )
-
-// tocsinAt runs a command against n and returns its standard output. The command must succeed.
-func tocsinAt(t *testing.T, n *testkit.Node, args ...string) string {
-	t.Helper()
-	line := testkit.UnderTest(t).Tool(append(args, "--address", n.Base)...)
-	cmd := exec.CommandContext(t.Context(), line[0], line[1:]...)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("tocsin %q: %v: %s", args, err, &stderr)
-	}
-	return strings.TrimSpace(string(out))
-}
 
 // TestHelpOnCall checks `tocsin help on-call`: amtool renders the template, the link leads to the
 // group, and the note commands work.

@@ -180,21 +180,6 @@ func TestBadConfigOnStart(t *testing.T) {
 	}
 }
 
-// checkExitsWithError checks that p soon exits with code 1, without a panic.
-func checkExitsWithError(t *testing.T, p *testkit.Process) {
-	t.Helper()
-	code, ok := p.Wait(10 * time.Second)
-	switch {
-	case !ok:
-		t.Errorf("%s still runs after 10 s, want an end with exit code 1", p.Name)
-	case code != 1:
-		t.Errorf("%s ended with exit code %d, want 1", p.Name, code)
-	}
-	if text := p.Log.Text(); strings.Contains(text, "panic:") || strings.Contains(text, "goroutine 1 [") {
-		t.Errorf("%s crashed: %s", p.Name, text)
-	}
-}
-
 // TestTimeZoneDataIsEmbedded checks that the binary needs no time zone files. Otherwise one machine
 // without them would make the cluster reject every time interval with a location.
 func TestTimeZoneDataIsEmbedded(t *testing.T) {

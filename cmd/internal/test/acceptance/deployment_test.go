@@ -213,3 +213,8 @@ func resolvedAlert(name string, labels ...string) testkit.APIAlert {
 	a.EndsAt = new(time.Now())
 	return a
 }
+
+func (d *deployment) awaitView(machine, path, text string) {
+	d.t.Helper()
+	d.await("the page "+path+" has "+text, func() bool { return strings.Contains(d.nodes[machine].Get(path).Body, text) })
+}

@@ -97,3 +97,37 @@ func TestMigrateCheck(t *testing.T) {
 		}
 	}
 }
+
+// TestImportsAlertmanagerData starts a node on Alertmanager's data directory. The silences must
+// stay active, and no notification may be repeated.
+func TestImportsAlertmanagerData(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "importing")
+	old := testkit.NeedTool(t, "prometheus-alertmanager")
+	hook := testkit.NewSink(t, "hook")
+	o := testkit.NodeOptions{Name: "alertmanager", Dir: t.TempDir(), Config: config(hook, routing{wait: "100ms"}), Program: old}
+	am := testkit.StartNode(t, o)
+	id := am.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
+	notified, muted := testkit.A("alertname", "told").API(time.Now()), testkit.A("alertname", "muted").API(time.Now())
+	am.PostAlerts(notified, muted)
+	if !hook.Await(1, 5*time.Second) {
+		t.Fatal("the Alertmanager did not notify")
+	}
+	awaitLogged(t, am, "told")
+	am.Terminate(t, 10*time.Second)
+
+	o.Name, o.Program = "node", ""
+	n := testkit.StartNode(t, o)
+	if state, err := silenceState(n, id); state != "active" {
+		t.Errorf("the Alertmanager's silence is %q (%v), want it active under its ID", state, err)
+	}
+	n.PostAlerts(notified, muted, testkit.A("alertname", "new").API(time.Now()))
+	time.Sleep(3 * time.Second)
+	var names []string
+	for _, a := range hook.Accepted() {
+		names = append(names, a.Message.GroupLabels["alertname"])
+	}
+	if len(names) != 2 || names[1] != "new" {
+		t.Errorf("the receiver was notified of %v, want told and then new", names)
+	}
+}
