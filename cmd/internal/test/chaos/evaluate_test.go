@@ -35,10 +35,10 @@ func TestEvaluate(t *testing.T) {
 	again := fires(chaos.Span{From: 0, To: 50}, chaos.Span{From: 100, To: 1e9})
 	type counts struct{ missed, dup, same, wrong, unresolved, perState int }
 	tests := []struct {
-		name     string
-		story    chaos.Workload
-		tellings []chaos.Notification
-		want     counts
+		name          string
+		workload      chaos.Workload
+		notifications []chaos.Notification
+		want          counts
 	}{
 		{"all well", oneGroup(short), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a")}, counts{}},
 		{"in any order", oneGroup(short), []chaos.Notification{notified(72, "2", "", "a"), notified(2, "1", "a", "")}, counts{}},
@@ -70,7 +70,7 @@ func TestEvaluate(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			v := chaos.Evaluate(tt.story, tt.tellings)
+			v := chaos.Evaluate(tt.workload, tt.notifications)
 			got := counts{len(v.Missed), len(v.Duplicates), v.SameID, len(v.FalseResolves), len(v.Unresolved), v.PerState}
 			if got != tt.want {
 				t.Errorf("got %+v, want %+v\n%+v", got, tt.want, v)

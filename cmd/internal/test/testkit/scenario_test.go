@@ -57,8 +57,8 @@ func TestCheckArrivalsAcceptsMatchingMessage(t *testing.T) {
 
 func TestCheckArrivalsReportsEachDifference(t *testing.T) {
 	for name, c := range map[string]struct {
-		spoil func(m *Message)
-		says  string
+		spoil    func(m *Message)
+		mentions string
 	}{
 		"version":             {func(m *Message) { m.Version = "3" }, `version is "3"`},
 		"receiver":            {func(m *Message) { m.Receiver = "other" }, "receiver"},
@@ -91,8 +91,8 @@ func TestCheckArrivalsReportsEachDifference(t *testing.T) {
 			m.Alerts[0].Labels = maps.Clone(m.Alerts[0].Labels)
 			c.spoil(m)
 			text := strings.Join(checkArrivals(zero, []want{{lo: 2, hi: 2.5, notification: wantedNotification()}}, []Arrival{arrival(2.2, m)}), "\n")
-			if !strings.Contains(text, c.says) || !strings.Contains(text, "unwanted notification") || !strings.Contains(text, "missing notification") {
-				t.Errorf("problems are %q, want %q in it", text, c.says)
+			if !strings.Contains(text, c.mentions) || !strings.Contains(text, "unwanted notification") || !strings.Contains(text, "missing notification") {
+				t.Errorf("problems are %q, want %q in it", text, c.mentions)
 			}
 		})
 	}
@@ -101,8 +101,8 @@ func TestCheckArrivalsReportsEachDifference(t *testing.T) {
 func TestCheckArrivalsCountsAndTimes(t *testing.T) {
 	wants := []want{{lo: 2, hi: 2.5, notification: wantedNotification()}}
 	for name, c := range map[string]struct {
-		got  []Arrival
-		says []string
+		got      []Arrival
+		mentions []string
 	}{
 		"nothing":   {nil, []string{"missing notification"}},
 		"early":     {[]Arrival{arrival(1.99, matchingMessage())}, []string{"it came at 1.990 s", "missing notification"}},
@@ -115,7 +115,7 @@ func TestCheckArrivalsCountsAndTimes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			text := strings.Join(checkArrivals(zero, wants, c.got), "\n")
-			for _, wantText := range c.says {
+			for _, wantText := range c.mentions {
 				if !strings.Contains(text, wantText) {
 					t.Errorf("problems are %q, want %q in it", text, wantText)
 				}
