@@ -116,11 +116,8 @@ func (j *Joiner) finish(ctx context.Context) {
 			return
 		}
 	}
-	j.state.opts.Inherited.Store(nil)
-	j.state.previous.Store(nil)
-	j.state.alertsHeld.Store(false)
+	j.state.markImported()
 	j.opts.SilencesChanged()
-	close(j.state.done)
 }
 
 // releaseAlerts starts sharing alerts if the import takes too long. The node may be leaving
@@ -172,16 +169,14 @@ func admittedResult(record datadir.Join) model.JoinResult {
 
 // begin performs step 1.
 func (j *Joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
-	if j.state.opts.Inherited.Load() != nil {
+	if j.state.hasInherited() {
 		return model.JoinResult{}, model.Errorf(model.ErrUnavailable, "this node is still importing Alertmanager's data; retry in a moment")
 	}
 	record, err := j.opts.Members.PrepareJoin(ctx, r)
 	if err != nil {
 		return model.JoinResult{}, err
 	}
-	j.state.mu.Lock()
-	j.state.record = record
-	j.state.mu.Unlock()
+	j.state.setRecord(record)
 	j.opts.Logger.Info("Admitted to another cluster; restarting to join it", "address", r.Address, "new_id", record.Node)
 	j.opts.Restart()
 	return admittedResult(record), nil

@@ -87,6 +87,24 @@ func (s *State) PendingRecord() datadir.Join {
 	return s.current()
 }
 
+// setRecord replaces the record with one that is already on disk.
+func (s *State) setRecord(record datadir.Join) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.record = record
+}
+
+// markImported ends a pending join: the previous cluster's data is no longer in effect.
+func (s *State) markImported() {
+	s.opts.Inherited.Store(nil)
+	s.previous.Store(nil)
+	s.alertsHeld.Store(false)
+	close(s.done)
+}
+
+// hasInherited reports whether any data is waiting to be imported.
+func (s *State) hasInherited() bool { return s.opts.Inherited.Load() != nil }
+
 // update changes the record and its file. After an error both are unchanged.
 func (s *State) update(change func(*datadir.Join)) error {
 	s.mu.Lock()

@@ -53,6 +53,8 @@ type CollectorOptions struct {
 // Collector gathers the facts for `tocsin doctor`. It is safe for concurrent use.
 type Collector struct {
 	reporter *Reporter
+	cluster  Cluster
+	configs  Configs
 	opts     CollectorOptions
 
 	// slot guards the cache. It is a channel so that callers can stop waiting, because collecting
@@ -64,7 +66,7 @@ type Collector struct {
 
 // NewCollector returns a Collector for the node that r describes.
 func NewCollector(r *Reporter, o CollectorOptions) *Collector {
-	return &Collector{reporter: r, opts: o, slot: make(chan struct{}, 1)}
+	return &Collector{reporter: r, cluster: r.opts.Cluster, configs: r.opts.Configs, opts: o, slot: make(chan struct{}, 1)}
 }
 
 // acquireSlot waits for the slot until ctx is done. A free slot is taken even if ctx is done.
@@ -112,7 +114,7 @@ func (c *Collector) Collect(ctx context.Context) []doctor.Response {
 func (c *Collector) ownResponse(ctx context.Context, key []byte) doctor.Response {
 	facts, err := c.ownFacts(ctx, key)
 	if err != nil {
-		self := c.reporter.opts.Cluster.Status().Node
+		self := c.cluster.Status().Node
 		return doctor.Response{ID: string(self.ID), Name: self.Name, Error: err.Error()}
 	}
 	return doctor.Response{Facts: facts}
@@ -155,9 +157,9 @@ func (c *Collector) cachedFacts(ctx context.Context) (*doctor.Facts, error) {
 }
 
 // rejectedSenders returns the senders whose alerts this node recently rejected.
-func (c *Collector) rejectedSenders() []doctor.RejectedSender {
+func (r *Reporter) rejectedSenders() []doctor.RejectedSender {
 	var out []doctor.RejectedSender
-	for _, p := range c.reporter.opts.RejectedSenders() {
+	for _, p := range r.opts.RejectedSenders() {
 		out = append(out, doctor.RejectedSender{Address: p.Address, Posts: p.Posts, Last: p.Last, Reason: p.Reason})
 	}
 	return out
@@ -172,7 +174,7 @@ func toPeerProbe(r *cluster.ProbeResult) doctor.PeerProbe {
 
 // firingAlerts returns the alerts that are firing now.
 func (c *Collector) firingAlerts() iter.Seq[*alert.Alert] {
-	now := c.reporter.opts.Cluster.Now()
+	now := c.cluster.Now()
 	return func(yield func(*alert.Alert) bool) {
 		for r := range c.opts.Alerts.All() {
 			if a := r.Load(); !a.Resolved(now) && !yield(a) {
@@ -199,7 +201,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	wg.Go(func() { f.ReplicaLabels = findReplicaLabels(c.firingAlerts()) })
 	f.Partner = r.partnerFacts()
 	f.Sources = c.opts.Sources.List()
-	f.Rejected = c.rejectedSenders()
+	f.Rejected = r.rejectedSenders()
 	f.Losses = append(c.opts.Losses(), r.opts.Dispatcher.Overflows()...)
 	f.OwnAddresses = doctor.OwnAddresses()
 	file := r.opts.Configs.FileStatus()

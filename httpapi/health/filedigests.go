@@ -18,7 +18,7 @@ const fileKeyBytes = 32
 // digestFiles returns the digests of the files that the running configuration refers to. round is
 // derived from key, and identifies the digests that can be compared.
 func (c *Collector) digestFiles(key []byte) (round string, files []doctor.LocalFile) {
-	running := c.reporter.opts.Configs.Running()
+	running := c.configs.Running()
 	if len(key) != fileKeyBytes || running == nil {
 		return "", nil
 	}

@@ -17,7 +17,7 @@ const forwardProbeTimeout = 4 * time.Second
 
 // probeForwards posts an empty list of alerts to every forwarding target.
 func (c *Collector) probeForwards(ctx context.Context) []doctor.Forward {
-	running := c.reporter.opts.Configs.Running()
+	running := c.configs.Running()
 	if running == nil {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (c *Collector) probeForwards(ctx context.Context) []doctor.Forward {
 	for at, name := range slices.Sorted(maps.Keys(running.Receivers)) {
 		probes.Go(func() {
 			for _, i := range running.Receivers[name].Integrations {
-				for _, p := range i.Probe(ctx, c.reporter.opts.Cluster.Now) {
+				for _, p := range i.Probe(ctx, c.cluster.Now) {
 					out[at] = append(out[at], doctor.Forward{
 						Receiver: name, Address: p.Host, Status: p.Status, Error: doctor.DescribeNetError(p.Err),
 						Ahead: p.Ahead.Seconds(), Valid: i.ForwardTTL().Seconds(),

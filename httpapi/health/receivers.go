@@ -76,7 +76,7 @@ func dialTargets(ctx context.Context, targets []doctor.Target) {
 
 // probeReceivers connects to the addresses of all integrations.
 func (c *Collector) probeReceivers(ctx context.Context) []doctor.Target {
-	running := c.reporter.opts.Configs.Running()
+	running := c.configs.Running()
 	if running == nil {
 		return nil
 	}

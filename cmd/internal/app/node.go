@@ -39,51 +39,62 @@ import (
 
 // Node is a running Tocsin node. It is safe for concurrent use.
 type Node struct {
-	opts      Options
-	closers   closers
-	failed    chan error
-	failOnce  sync.Once
-	left      chan struct{} // closed when the node has left its cluster
-	leaveOnce sync.Once
-	// restart is closed when the node must be closed and opened again.
+	opts    Options
+	closers closers
+
+	// These channels signal the node's owner; see Left and Restart.
+	failed      chan error
+	failOnce    sync.Once
+	left        chan struct{}
+	leaveOnce   sync.Once
 	restart     chan struct{}
 	restartOnce sync.Once
-	joinState   *join.State
-	joiner      *join.Joiner
 
-	listeners   []net.Listener
-	externalURL *url.URL
-	loadOpts    config.Options
-	crashGuard  *rollout.CrashGuard
+	// Storage.
+	state   *store.State
+	local   *store.Local
+	machine *fsm.Machine
+	backups *snapshot.Service
 
-	state          *store.State
-	local          *store.Local
-	machine        *fsm.Machine
-	cluster        *cluster.Node
-	proposer       *proposer.Proposer
-	audit          *audit.Log
-	silences       *oncall.Store
-	alerts         *alert.Store
-	dispatcher     *dispatcher.Dispatcher
-	acks           *ack.Index
-	exchange       *exchange.Exchange
-	partner        *partner.Link
-	rollout        *rollout.Manager
-	apiConfig      atomic.Pointer[backend.Config]
-	inherited      atomic.Pointer[model.Inherited] // nil unless an import is pending
-	proofs         *proof.Tracker
+	// Cluster.
+	cluster   *cluster.Node
+	proposer  *proposer.Proposer
+	audit     *audit.Log
+	proofs    *proof.Tracker
+	tlsFile   *tlsfile.File // nil without --cluster.tls-config
+	joinState *join.State
+	joiner    *join.Joiner
+	inherited atomic.Pointer[model.Inherited] // nil unless an import is pending
+
+	// Configuration.
+	loadOpts   config.Options
+	crashGuard *rollout.CrashGuard
+	rollout    *rollout.Manager
+	apiConfig  atomic.Pointer[backend.Config]
+
+	// Alerts and notifications.
+	alerts     *alert.Store
+	exchange   *exchange.Exchange
+	silences   *oncall.Store
+	acks       *ack.Index
+	dispatcher *dispatcher.Dispatcher
+	partner    *partner.Link
+
+	// Observability.
+	reporter       *health.Reporter
+	collector      atomic.Pointer[health.Collector]
 	sources        *health.Sources
 	posters        *access.PosterLog
 	losses         *ingest.Losses
-	reporter       *health.Reporter
-	collector      atomic.Pointer[health.Collector]
-	tlsFile        *tlsfile.File // nil without --cluster.tls-config
-	backups        *snapshot.Service
-	tracing        *tracing.Exporter
-	events         *event.Recorder
 	changes        *event.History
+	events         *event.Recorder
 	startEventOnce sync.Once
-	web            *httpapi.Server
+	tracing        *tracing.Exporter
+
+	// HTTP.
+	listeners   []net.Listener
+	externalURL *url.URL
+	web         *httpapi.Server
 }
 
 // Open builds a node and starts it. When it returns, the API is being served; Ready reports when
@@ -99,7 +110,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	}
 	n := &Node{opts: o, failed: make(chan error, 1), left: make(chan struct{}), restart: make(chan struct{})}
 	for _, step := range []func() error{
-		n.closeTempCopy,
+		n.deferTempCopyClose,
 		n.openListeners,
 		func() error { return asDataError(n.resumeJoin()) },
 		func() error { return asDataError(n.openData()) },

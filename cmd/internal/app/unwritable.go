@@ -57,9 +57,9 @@ func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node
 	return n, nil
 }
 
-// closeTempCopy arranges for the alerts, and for the notifications and silences that were recorded
+// deferTempCopyClose arranges for the alerts, and for the notifications and silences that were recorded
 // without a quorum, to be copied back when the node has closed its files.
-func (n *Node) closeTempCopy() error {
+func (n *Node) deferTempCopyClose() error {
 	if temp := n.opts.temp; temp != nil {
 		n.closers.push("temporary copy of the data directory", closeTimeout, func(context.Context) error {
 			if err := temp.Close(localFile, alertsFile); err != nil {
