@@ -141,7 +141,7 @@ func (h *history) add(call int64, a operation) {
 // notWritten reports whether a write was definitely not applied.
 func notWritten(r Response) bool {
 	text := r.String()
-	return strings.Contains(text, "connection refused") || strings.Contains(text, "nothing was written") || strings.Contains(text, "nothing can be written")
+	return strings.Contains(text, "connection refused") || strings.Contains(text, "nothing was written")
 }
 
 func (h *history) changeSilence(n *Client, s *APISilence) {
