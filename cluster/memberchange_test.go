@@ -204,7 +204,7 @@ func TestRemoveAndAddPeer(t *testing.T) {
 		h.until(10*time.Second, "three voters", func() bool { return leader.Peers.Quorum().Voters == 3 && gone.Peers.Quorum().Held })
 		gone.put("x")
 		if err := stays.remove("nobody"); err != nil {
-			h.Errorf("removing nobody: %v, want that there is nothing to do", err)
+			h.Errorf("removing an unknown node: %v, want success", err)
 		}
 		stopAll(nodes...)
 	})

@@ -68,8 +68,8 @@ type Options struct {
 	// kept. It defaults to 120 hours.
 	Retention time.Duration
 
-	// Question serves another node's AskVoters; a non-empty result or an error is an objection. If it is nil, this node
-	// never objects. It must return soon after ctx ends.
+	// Question serves another node's AskVoters. A non-empty result or an error is an objection. If
+	// it is nil, this node never objects. It must return soon after ctx ends.
 	Question func(ctx context.Context, body []byte) (objection []byte, err error)
 
 	// Examine serves another node's Examine. If it is nil, such requests are refused. It must

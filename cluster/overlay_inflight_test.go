@@ -134,7 +134,7 @@ func TestOverlaysAreSwapped(t *testing.T) {
 		defer stopAll(nodes...)
 		h.block(clustertest.TCP, nodes...)
 		h.block(clustertest.UDP, nodes...)
-		h.until(5*time.Second, "nobody has a quorum", func() bool { return !nodes[0].Peers.Quorum().Held && !nodes[1].Peers.Quorum().Held })
+		h.until(5*time.Second, "no node has a quorum", func() bool { return !nodes[0].Peers.Quorum().Held && !nodes[1].Peers.Quorum().Held })
 		for i, n := range nodes[:2] {
 			o := n.overlay(key("x"), 1, model.AlertHash(i))
 			if err := n.Offline.Keep(o); err != nil {

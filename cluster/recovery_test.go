@@ -62,7 +62,7 @@ func TestBootstrapFromBackup(t *testing.T) {
 		stopAll(nodes...)
 
 		if _, err := h.dataDir(1).Bootstrap(bytes.NewReader(backup)); !errors.Is(err, recovery.ErrDirInUse) {
-			h.Errorf("into a used folder: %v", err)
+			h.Errorf("into a used directory: %v", err)
 		}
 		for _, bad := range [][]byte{backup[:len(backup)/2], append(bytes.Clone(backup[:len(backup)-1]), 'x'), nil} {
 			if _, err := h.dataDir(4).Bootstrap(bytes.NewReader(bad)); err == nil {
@@ -145,9 +145,9 @@ func TestRecoverFromALostQuorum(t *testing.T) {
 		if err != nil || again.StateHash != s.StateHash || again.LastIndex != s.LastIndex {
 			h.Errorf("Inspect changed the node: %+v %v", again, err)
 		}
-		folder := h.dataDir(1)
-		folder.Actor = model.Actor{Name: "unix:7"}
-		result, err := folder.MakeOnlyVoter()
+		dir := h.dataDir(1)
+		dir.Actor = model.Actor{Name: "unix:7"}
+		result, err := dir.MakeOnlyVoter()
 		if err != nil || result.NothingToDo || result.Doubted != 1 {
 			h.Fatalf("recovered %+v, %v", result, err)
 		}

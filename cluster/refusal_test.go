@@ -31,7 +31,7 @@ func authorityOf(t *testing.T, n *node) *pki.CA {
 	}
 	_, signer, err := a.Open()
 	if err != nil || signer == nil {
-		t.Fatalf("open the authority: %v", err)
+		t.Fatalf("open the CA: %v", err)
 	}
 	return signer
 }

@@ -194,9 +194,9 @@ func TestRejoiningNodeIsNotASecondCluster(t *testing.T) {
 // sendHello connects as a node of the given incarnation, by default the first, and returns the
 // response.
 func (h *harness) sendHello(to int, protocol string, id model.NodeID, of model.ClusterID, on ...incarnation.Incarnation) (resp struct {
-	Refused    bool
-	Why        string
-	Generation string `json:"line"`
+	Refused     bool
+	Why         string
+	Incarnation string `json:"line"`
 },
 ) {
 	h.Helper()
@@ -257,7 +257,7 @@ func TestHelloWithoutIncarnation(t *testing.T) {
 		id, old := nodes[0].Status().Cluster.ID, nodes[2].ID()
 		stop := nodes[0].acceptExchange()
 		for _, protocol := range []string{"tocsin-rpc/1", "tocsin-raft/1", "tocsin-exchange/1"} {
-			if got := h.sendHello(1, protocol, old, id); got.Refused || got.Generation != "" {
+			if got := h.sendHello(1, protocol, old, id); got.Refused || got.Incarnation != "" {
 				h.Errorf("%s, in the first incarnation: %+v", protocol, got)
 			}
 		}
@@ -274,7 +274,7 @@ func TestHelloWithoutIncarnation(t *testing.T) {
 		stop = a.acceptExchange()
 		for _, protocol := range []string{"tocsin-rpc/1", "tocsin-raft/1", "tocsin-exchange/1"} {
 			got, alerts := h.sendHello(1, protocol, old, id), protocol == "tocsin-exchange/1"
-			if got.Refused == alerts || got.Generation == "" || !alerts && !strings.Contains(got.Why, "incarnation 2") {
+			if got.Refused == alerts || got.Incarnation == "" || !alerts && !strings.Contains(got.Why, "incarnation 2") {
 				h.Errorf("%s, of a member that was left behind: %+v", protocol, got)
 			}
 			if got := h.sendHello(1, protocol, "0123456789abcdef", id); got.Refused {
