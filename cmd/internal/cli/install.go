@@ -113,7 +113,7 @@ func (i *installer) install(ctx context.Context, o install.Options) error {
 	if err := i.runPlan(ctx, m, install.PlanInstall(o, facts, binary, docs)); err != nil || i.dryRun || o.NoStart || !facts.HasSystemd {
 		return err
 	}
-	i.con.printf("\nThe node %s. `tocsin status` shows more.\n", install.ServiceStatus(ctx, m))
+	i.con.printf("\nNode status: %s. `tocsin status` shows more.\n", install.ServiceStatus(ctx, m))
 	return nil
 }
 

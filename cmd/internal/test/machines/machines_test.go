@@ -112,7 +112,7 @@ func (w *world) install() {
 		}
 		m.write("/etc/tocsin/alertmanager.yml", w.config())
 		out := m.do(installLine)
-		if i < 2 && !strings.Contains(out, "waits for") {
+		if i < 2 && !strings.Contains(out, "waiting for") {
 			w.t.Errorf("%s does not say what it waits for:\n%s", m.name, out)
 		}
 	}
