@@ -2,10 +2,8 @@ package sandbox
 
 import (
 	"reflect"
-	"strings"
 
 	"github.com/prometheus/alertmanager/template"
-	"gopkg.in/yaml.v3"
 )
 
 // extent is the printed size of a value. A list that contains another list twice needs little more
@@ -123,46 +121,4 @@ func shallowSize(v reflect.Value) int {
 	default:
 		return 0
 	}
-}
-
-// checkAliases charges for the YAML aliases in out. Alertmanager parses some outputs as YAML and
-// sends them as JSON, in which every alias is expanded.
-func (x *execution) checkAliases(out string) error {
-	if !mayHaveAliases(out) {
-		return nil
-	}
-	if err := x.step(len(out) / 4); err != nil {
-		return err
-	}
-	var root yaml.Node
-	if yaml.Unmarshal([]byte(out), &root) != nil {
-		return nil // it is sent as a string
-	}
-	sizes := make(map[*yaml.Node]int) // expanded size of each anchor
-	added := 0
-	var size func(n *yaml.Node) int
-	size = func(n *yaml.Node) int {
-		if n.Kind == yaml.AliasNode {
-			added = min(added+sizes[n.Alias], maxOutput+1)
-			return sizes[n.Alias]
-		}
-		total := valueBytes + len(n.Value)
-		for _, child := range n.Content {
-			total = min(total+size(child), maxOutput+1)
-		}
-		if n.Anchor != "" {
-			sizes[n] = total
-		}
-		return total
-	}
-	size(&root)
-	if added > x.budget.outputLimit-x.budget.output {
-		return x.fail("writes YAML aliases that expand to more than %d bytes", x.budget.outputLimit)
-	}
-	x.budget.output += added
-	return nil
-}
-
-func mayHaveAliases(text string) bool {
-	return strings.Contains(text, "&") && strings.Contains(text, "*")
 }

@@ -111,6 +111,8 @@ func TestExpensiveTemplatesFail(t *testing.T) {
 		"separator":        big + `{{ join $big (list` + strings.Repeat(" 1", 9999) + `) }}`,
 		"Join method":      `{{ $a := "x" }}{{ range 99 }}{{ $a = $.CommonLabels.Names.Join $a }}{{ end }}`,
 		"aliases":          `{{ "[&a" }} {{ printf "%099999d" 1 }}x` + strings.Repeat(",*a", 9999) + "]",
+		"aliases, suffix":  `{{ "[&a" }} {{ printf "%099999d" 1 }}x` + strings.Repeat(",*a", 9999) + "]\n---\n@",
+		"aliases, UTF-16":  `{{ "\xff\xfe[\x00&\x00a\x00 \x00x\x00,\x00*\x00a\x00]\x00" }}`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { // the clock does not advance, so another limit must apply
