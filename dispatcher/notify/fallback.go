@@ -26,7 +26,7 @@ var optionalFields = map[string][]string{
 	"slack":      {"Fields", "Actions", "Username", "Color", "TitleLink", "Footer", "CallbackID", "IconURL", "IconEmoji", "MrkdwnIn"},
 	"sns":        {"Attributes"},
 	"telegram":   {"MessageThreadID"},
-	"victorops":  {"CustomFields", "MonitoringTool"},
+	"victorops":  {"CustomFields", "MonitoringTool", "MessageType"},
 	"webhook":    {"Payload"},
 }
 

@@ -32,15 +32,26 @@ func TestSlackReplacesRejectedEdit(t *testing.T) {
 }
 
 func TestOptionalPartsDoNotStopNotification(t *testing.T) {
+	const (
+		failing   = "'{{ index .Alerts (len .CommonLabels.severity) }}'"
+		victorOps = "victorops_configs: [{api_key: k, routing_key: r, "
+		jira      = "jira_configs: [{api_url: 'https://jira.example/rest/api/2', project: P, issue_type: Bug, "
+	)
 	for name, c := range map[string]struct{ config, refused, kept string }{
-		"empty responder":   {"opsgenie_configs: [{api_key: k, responders: [{type: team, name: '{{ .CommonLabels.no }}'}, {type: team, name: ops}]", `{"type":"team"}`, "ops"},
-		"unknown responder": {"opsgenie_configs: [{api_key: k, responders: [{type: team, name: gone}]", "gone", "alias"},
-		"second request":    {"opsgenie_configs: [{api_key: k, update_alerts: true", "/message", "alias"},
-		"broken footer":     {"slack_configs: [{api_url: 'https://slack.com/x', footer: '{{ index .Alerts (len .CommonLabels.severity) }}'", "nothing", "title"},
-		"broken SNS text":   {"sns_configs: [{api_url: 'https://sns.example', topic_arn: t, sigv4: {region: r, access_key: a, secret_key: hush}, message: '{{ index .Alerts (len .CommonLabels.severity) }}'", "nothing", "Publish"},
-		"deleted topic":     {"telegram_configs: [{bot_token: '1:hush', chat_id: 1, message_thread_id: 777", "777", "chat_id"},
-		"link":              {"pagerduty_configs: [{routing_key: k, links: [{href: h}], client_url: broken", "broken", "trigger"},
-		"action":            {"slack_configs: [{api_url: 'https://slack.com/x', actions: [{type: button, text: b, url: broken}]", "broken", "title"},
+		"empty responder":    {"opsgenie_configs: [{api_key: k, responders: [{type: team, name: '{{ .CommonLabels.no }}'}, {type: team, name: ops}]", `{"type":"team"}`, "ops"},
+		"unknown responder":  {"opsgenie_configs: [{api_key: k, responders: [{type: team, name: gone}]", "gone", "alias"},
+		"second request":     {"opsgenie_configs: [{api_key: k, update_alerts: true", "/message", "alias"},
+		"broken footer":      {"slack_configs: [{api_url: 'https://slack.com/x', footer: '{{ index .Alerts (len .CommonLabels.severity) }}'", "nothing", "title"},
+		"broken SNS text":    {"sns_configs: [{api_url: 'https://sns.example', topic_arn: t, sigv4: {region: r, access_key: a, secret_key: hush}, message: '{{ index .Alerts (len .CommonLabels.severity) }}'", "nothing", "Publish"},
+		"VictorOps text":     {victorOps + "state_message: " + failing, "nothing", "CRITICAL"},
+		"VictorOps type":     {victorOps + "message_type: " + failing, "nothing", "CRITICAL"},
+		"VictorOps tool":     {victorOps + "monitoring_tool: " + failing, "nothing", "CRITICAL"},
+		"VictorOps field":    {victorOps + "custom_fields: {a: " + failing + "}", "nothing", "CRITICAL"},
+		"failing Jira field": {jira + "fields: {kept: x, a: " + failing + "}", "nothing", `"kept":"x"`},
+		"Jira field is NaN":  {jira + `fields: {kept: x, a: '{{ ".nan" }}'}`, "nothing", `"kept":"x"`},
+		"deleted topic":      {"telegram_configs: [{bot_token: '1:hush', chat_id: 1, message_thread_id: 777", "777", "chat_id"},
+		"link":               {"pagerduty_configs: [{routing_key: k, links: [{href: h}], client_url: broken", "broken", "trigger"},
+		"action":             {"slack_configs: [{api_url: 'https://slack.com/x', actions: [{type: button, text: b, url: broken}]", "broken", "title"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var last string

@@ -19,7 +19,7 @@ const (
 	fieldPrefix = openPrefix + "field."
 )
 
-// fields renders the fields of a new issue.
+// fields renders the fields of a new issue. A plain message omits the custom fields that fail.
 func (s *jiraSend) fields() (map[string]any, error) {
 	var failed error
 	render := func(key, text string) string {
@@ -50,10 +50,14 @@ func (s *jiraSend) fields() (map[string]any, error) {
 	}
 	for key, value := range s.jira.conf.Fields {
 		rendered, err := template.DeepCopyWithTemplate(value, s.render)
-		if err != nil {
-			return nil, fmt.Errorf("render field %s: %w", key, err)
+		if err == nil {
+			_, err = json.Marshal(rendered) // YAML has values that JSON lacks, such as .nan
 		}
-		fields[key] = rendered
+		if err == nil {
+			fields[key] = rendered
+		} else if !s.plain {
+			return nil, contentError{fmt.Errorf("render field %s: %w", key, err)}
+		}
 	}
 	return fields, failed
 }
