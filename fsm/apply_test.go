@@ -303,7 +303,7 @@ func TestMetrics(t *testing.T) {
 	r.do(1, command.BootstrapCluster{ID: "c"}, command.RemoveNode{ID: "n"}, command.Expire{Expiry: model.Expiry{Key: theKey, Token: token("t")}})
 	r.apply(fsm.LogEntry{Index: 2, Term: 1, Data: []byte("junk")})
 	want := `
-# HELP tocsin_fsm_applied_index The log index up to which this node has applied.
+# HELP tocsin_fsm_applied_index Index of the last log entry that this node has applied.
 # TYPE tocsin_fsm_applied_index gauge
 tocsin_fsm_applied_index 2
 # HELP tocsin_fsm_commands_total Total number of commands applied by this node, by command and result.

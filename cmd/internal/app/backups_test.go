@@ -18,7 +18,7 @@ import (
 
 const adminPath = "/api/tocsin/v1"
 
-// mustDo sends a request that must succeed with status 200, and returns the response body.
+// mustDo makes a request that must return 200, and returns the response body.
 func (n *labNode) mustDo(t *testing.T, method, path, body string) string {
 	t.Helper()
 	w := n.do(method, path, body)
@@ -102,8 +102,7 @@ func TestRestoreOfARunningCluster(t *testing.T) {
 	})
 }
 
-// A backup of another cluster is rejected unless the restore is forced. Its notifications are then
-// in doubt.
+// A backup of another cluster is rejected unless forced. Its notifications are then in doubt.
 func TestRestoreOfAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other := newLab(t, 1)
@@ -124,13 +123,13 @@ func TestRestoreOfAnotherCluster(t *testing.T) {
 		if _, ok := v.Silence(id); !ok || v.Cluster() != cluster {
 			t.Errorf("silence exists: %v, the cluster is %s, was %s", ok, v.Cluster(), cluster)
 		}
-		// It is not certain that the receiver was notified, so it is notified again.
+		// The receiver may not know of the alert, so it is notified again.
 		l.post(`{"alertname":"theirs sent"}`, time.Now().Add(24*time.Hour))
 		waitFor(t, time.Minute, "the firing alert is notified again", func() bool { return len(l.inbox.about("theirs sent", "firing")) == 1 })
 	})
 }
 
-// Every node makes its own backups, keeps the configured number, and stops when the schedule is
+// Every node takes its own backups, keeps the configured number, and stops when the schedule is
 // removed.
 func TestScheduledBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -177,8 +176,7 @@ func TestScheduledBackups(t *testing.T) {
 	})
 }
 
-// Backups from a clock that was ahead are deleted before newer ones, and so are the temporary files
-// of a crash.
+// Backups taken while the clock was ahead are deleted first. So are files left by a crash.
 func TestBackupsAfterAClockThatWasAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1)
@@ -199,7 +197,7 @@ func TestBackupsAfterAClockThatWasAhead(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.nodes[0].mustDo(t, "PUT", adminPath+"/snapshot/schedule", `{"every_seconds":60,"keep":2}`)
-		for _, want := range []int{1, 0} { // backups from the future that remain after each minute
+		for _, want := range []int{1, 0} { // backups with future timestamps that remain after each minute
 			time.Sleep(70 * time.Second)
 			left, mine := 0, 0
 			all, err := os.ReadDir(dir)
