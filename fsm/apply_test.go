@@ -92,7 +92,7 @@ func TestTooNewStopsTheMachine(t *testing.T) {
 	}
 }
 
-func TestMinVersionBeyondThisProgram(t *testing.T) {
+func TestMinVersionBeyondThisRelease(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.db")
 	state, err := store.OpenState(path, store.Options{NoSync: true})
 	if err != nil {

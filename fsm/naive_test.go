@@ -25,8 +25,8 @@ type naive struct {
 	cause  model.Cause
 	doubts map[model.AlertHash]bool
 
-	line  naiveLine
-	lines []naiveLine // those that came together since the last other change
+	line  naiveBranch
+	lines []naiveBranch // those that came together since the last other change
 
 	claim  *naiveClaim
 	lapsed []naiveClaim
@@ -43,7 +43,7 @@ type belief struct {
 	resolved bool // certainly told resolved
 }
 
-type naiveLine struct {
+type naiveBranch struct {
 	origin         model.NodeID
 	epoch, seq     uint64
 	base, at       uint64
@@ -82,7 +82,7 @@ func (n *naive) stir() {
 	n.rev++
 }
 
-func (l naiveLine) each(f func(model.AlertHash, belief) belief, more ...model.AlertSet) naiveLine {
+func (l naiveBranch) each(f func(model.AlertHash, belief) belief, more ...model.AlertSet) naiveBranch {
 	all := maps.Clone(l.of)
 	if all == nil {
 		all = map[model.AlertHash]belief{}
@@ -101,7 +101,7 @@ func (l naiveLine) each(f func(model.AlertHash, belief) belief, more ...model.Al
 	return l
 }
 
-func (l naiveLine) told(firing, resolved model.AlertSet) naiveLine {
+func (l naiveBranch) told(firing, resolved model.AlertSet) naiveBranch {
 	return l.each(func(h model.AlertHash, b belief) belief {
 		switch {
 		case firing.Has(h):
@@ -116,7 +116,7 @@ func (l naiveLine) told(firing, resolved model.AlertSet) naiveLine {
 	}, firing, resolved)
 }
 
-func (l naiveLine) doubted(firing, resolved model.AlertSet) naiveLine {
+func (l naiveBranch) doubted(firing, resolved model.AlertSet) naiveBranch {
 	return l.each(func(h model.AlertHash, b belief) belief {
 		switch {
 		case firing.Has(h) && b.firing == 'F':
@@ -131,7 +131,7 @@ func (l naiveLine) doubted(firing, resolved model.AlertSet) naiveLine {
 	}, firing, resolved)
 }
 
-func (l naiveLine) missed(firing model.AlertSet) naiveLine {
+func (l naiveBranch) missed(firing model.AlertSet) naiveBranch {
 	return l.each(func(h model.AlertHash, b belief) belief {
 		switch {
 		case !firing.Has(h):
@@ -144,8 +144,8 @@ func (l naiveLine) missed(firing model.AlertSet) naiveLine {
 	}, firing)
 }
 
-func naiveJoin(lines []naiveLine) naiveLine {
-	out := naiveLine{of: map[model.AlertHash]belief{}, stamp: lines[0].stamp}
+func naiveJoin(lines []naiveBranch) naiveBranch {
+	out := naiveBranch{of: map[model.AlertHash]belief{}, stamp: lines[0].stamp}
 	for _, l := range lines {
 		out.stamp = min(out.stamp, l.stamp)
 		for h := range l.of {
@@ -170,7 +170,7 @@ func naiveJoin(lines []naiveLine) naiveLine {
 	return out
 }
 
-func (n *naive) alone(l naiveLine) {
+func (n *naive) alone(l naiveBranch) {
 	n.line, n.lines = l, nil
 }
 
@@ -250,7 +250,7 @@ func (n *naive) settles(s model.Settlement, stamp model.Millis) command.Code {
 		}
 	default:
 		n.doubt(beside, differ(n.line, after))
-		n.alone(naiveJoin([]naiveLine{n.line, after}))
+		n.alone(naiveJoin([]naiveBranch{n.line, after}))
 		if !quiet {
 			n.stamp = min(n.stamp, stamp)
 		}
@@ -346,11 +346,11 @@ func (n *naive) merges(o model.Overlay) command.Code {
 		if !n.exists {
 			l.at, l.absent = n.floor, true
 		}
-		n.lines = []naiveLine{l}
+		n.lines = []naiveBranch{l}
 	}
 	n.ends(o)
 	n.bump()
-	l := naiveLine{origin: o.Origin, epoch: o.Epoch, seq: o.Seq, base: o.BaseRev, at: n.rev, stamp: o.Stamp}
+	l := naiveBranch{origin: o.Origin, epoch: o.Epoch, seq: o.Seq, base: o.BaseRev, at: n.rev, stamp: o.Stamp}
 	l = l.each(func(h model.AlertHash, b belief) belief {
 		switch {
 		case o.Must.Has(h):
@@ -375,15 +375,15 @@ func (n *naive) merges(o model.Overlay) command.Code {
 
 // together is what the lines leave that no other stands for, which it
 // returns.
-func (n *naive) together() []naiveLine {
-	var maximal []naiveLine
+func (n *naive) together() []naiveBranch {
+	var maximal []naiveBranch
 	for _, x := range n.lines {
-		if !slices.ContainsFunc(n.lines, func(y naiveLine) bool { return y.standsFor(x) }) {
+		if !slices.ContainsFunc(n.lines, func(y naiveBranch) bool { return y.standsFor(x) }) {
 			maximal = append(maximal, x)
 		}
 	}
-	if !slices.ContainsFunc(maximal, func(x naiveLine) bool { return x.base > 0 }) {
-		maximal = slices.DeleteFunc(maximal, func(x naiveLine) bool { return x.absent })
+	if !slices.ContainsFunc(maximal, func(x naiveBranch) bool { return x.base > 0 }) {
+		maximal = slices.DeleteFunc(maximal, func(x naiveBranch) bool { return x.absent })
 	}
 	n.line = naiveJoin(maximal)
 	n.stamp = n.line.stamp
@@ -443,7 +443,7 @@ func (n *naive) ends(o model.Overlay) {
 	}
 }
 
-func (l naiveLine) standsFor(x naiveLine) bool {
+func (l naiveBranch) standsFor(x naiveBranch) bool {
 	switch {
 	case l.origin == "":
 		return false

@@ -35,7 +35,7 @@ func (n *naive) tells(of ...model.AlertSet) {
 
 // differ are the alerts of which the lines say different things, so that their join is
 // not certain.
-func differ(lines ...naiveLine) model.AlertSet {
+func differ(lines ...naiveBranch) model.AlertSet {
 	var out []model.AlertHash
 	joined := naiveJoin(lines)
 	for h, b := range joined.of {
@@ -45,7 +45,7 @@ func differ(lines ...naiveLine) model.AlertSet {
 				maybe++
 			}
 		}
-		mentioned := slices.ContainsFunc(lines, func(l naiveLine) bool { return l.of[h] != belief{} })
+		mentioned := slices.ContainsFunc(lines, func(l naiveBranch) bool { return l.of[h] != belief{} })
 		if mentioned && b.firing != 'F' && !b.resolved && maybe < len(lines) {
 			out = append(out, h)
 		}

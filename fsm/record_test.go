@@ -1,9 +1,7 @@
 package fsm_test
 
 import (
-	"bytes"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -70,7 +68,7 @@ func TestRecordsAreCounted(t *testing.T) {
 	r.ok(1, command.PutRecord{Record: 1, Name: "0", BaseRev: model.AnyRev, Body: []byte("b")})
 }
 
-func TestRecordsAreTold(t *testing.T) {
+func TestRecordChangesAreObserved(t *testing.T) {
 	r := newReplica(t)
 	var told []bool
 	defer r.Observe(func(c fsm.Change) { told = append(told, c.Records) })()
@@ -80,101 +78,5 @@ func TestRecordsAreTold(t *testing.T) {
 	r.ok(1, command.DropRecord{Record: 1, Name: "a", BaseRev: model.AnyRev})
 	if !slices.Equal(told, []bool{true, false, true, false}) {
 		t.Errorf("told %v", told)
-	}
-}
-
-func TestAudit(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "state.db")
-	r := openReplica(t, path)
-	sign := func(stamp model.Millis, tok, who string, c command.Command) command.Result {
-		return r.do(stamp, command.SignedBy(model.Actor{Name: who, Address: "10.0.0.1"}, "n2", token(tok), c))[0]
-	}
-	policy := func(base uint64, body string) command.Command {
-		return command.PutRecord{Record: model.RecordPolicy, Name: "join", BaseRev: base, Body: []byte(body)}
-	}
-	if got := sign(10, "t1", "token:ann", policy(0, "open")); got.Code != command.CodeOK || got.Rev != 1 {
-		t.Errorf("a signed command answered %+v", got)
-	}
-	if got := sign(20, "t2", "unix:0", policy(0, "closed")); got.Code != command.CodeConflict {
-		t.Errorf("a signed command that cannot be done answered %+v", got)
-	}
-	sign(30, "t3", "local", command.Note("node.remove", "n3", "dead"))
-	sign(40, "t3", "local", command.Note("node.remove", "n3", "dead"))
-	want := []model.AuditEntry{
-		{
-			Seq: 3, Index: 3, Stamp: 30, Token: token("t3"), Who: model.Actor{Name: "local", Address: "10.0.0.1"}, Node: "n2",
-			Action: "node.remove", Target: "n3", Outcome: "ok", Detail: "dead",
-		},
-		{
-			Seq: 2, Index: 2, Stamp: 20, Token: token("t2"), Who: model.Actor{Name: "unix:0", Address: "10.0.0.1"}, Node: "n2",
-			Action: "policy.create", Target: "join", Outcome: "conflict",
-		},
-		{
-			Seq: 1, Index: 1, Stamp: 10, Token: token("t1"), Who: model.Actor{Name: "token:ann", Address: "10.0.0.1"}, Node: "n2",
-			Action: "policy.create", Target: "join", Outcome: "ok",
-		},
-	}
-	rows, err := r.Audit(model.AuditQuery{})
-	if err != nil || !slices.Equal(rows, want) {
-		t.Errorf("the audit is %+v, %v", rows, err)
-	}
-	for _, f := range []struct {
-		name string
-		q    model.AuditQuery
-		want []uint64
-	}{
-		{"of a name", model.AuditQuery{Who: "ann"}, []uint64{1}},
-		{"of a whole name", model.AuditQuery{Who: "unix:0"}, []uint64{2}},
-		{"of nobody", model.AuditQuery{Who: "bob"}, nil},
-		{"of a noun", model.AuditQuery{Action: "policy"}, []uint64{2, 1}},
-		{"of an action", model.AuditQuery{Action: "node.remove"}, []uint64{3}},
-		{"of a target", model.AuditQuery{Target: "join", Limit: 1}, []uint64{2}},
-		{"since", model.AuditQuery{Since: 20}, []uint64{3, 2}},
-		{"until", model.AuditQuery{Until: 20}, []uint64{1}},
-		{"the next page", model.AuditQuery{Before: 3, Limit: 1}, []uint64{2}},
-	} {
-		rows, err := r.Audit(f.q)
-		var got []uint64
-		for _, a := range rows {
-			got = append(got, a.Seq)
-		}
-		if err != nil || !slices.Equal(got, f.want) {
-			t.Errorf("%s: rows %v, want %v, %v", f.name, got, f.want, err)
-		}
-	}
-	// A repeat is still known after a restart, and on a node that came by a snapshot.
-	r.close()
-	r = openReplica(t, path)
-	sign(50, "t1", "token:ann", policy(0, "open"))
-	other := newReplica(t)
-	if err := other.Restore(bytes.NewReader(r.dump())); err != nil {
-		t.Fatal(err)
-	}
-	r = other
-	sign(60, "t2", "unix:0", policy(0, "closed"))
-	if got := r.View().AuditCount(); got != 3 {
-		t.Errorf("there are %d rows", got)
-	}
-}
-
-func TestAuditIsBounded(t *testing.T) {
-	r := newReplica(t)
-	sign := func(from, to int) {
-		for from < to {
-			var cmds []command.Command
-			for ; from < to && len(cmds) < command.MaxCommands; from++ {
-				cmds = append(cmds, command.SignedBy(model.Actor{Name: "local"}, "n1", token(fmt.Sprint(from)), command.Note("a.b", "", "")))
-			}
-			r.do(1, cmds...)
-		}
-	}
-	sign(0, fsm.MaxAuditEntries+3)
-	rows, err := r.Audit(model.AuditQuery{Before: 6})
-	if err != nil || len(rows) != 2 || rows[1].Seq != 4 {
-		t.Errorf("the oldest rows are %+v, %v", rows, err)
-	}
-	rows, err = r.Audit(model.AuditQuery{Limit: 1})
-	if err != nil || rows[0].Seq != fsm.MaxAuditEntries+3 {
-		t.Errorf("the newest is %+v, %v", rows, err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestWhatTheConfigurationFileSaid(t *testing.T) {
+func TestConfigFileChecksums(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "local.db")
 	l := openLocal(t, path, time.Unix(1, 0))
 	want := func(rev uint64, now, then byte) {

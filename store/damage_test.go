@@ -53,7 +53,7 @@ func openBytes(t *testing.T, b []byte) error {
 	return s.Close()
 }
 
-func TestCutOffFile(t *testing.T) {
+func TestTruncatedFile(t *testing.T) {
 	whole := closedState(t)
 	if err := openBytes(t, whole); err != nil {
 		t.Fatalf("the whole file: %v", err)

@@ -159,7 +159,7 @@ func TestNewerIsRefused(t *testing.T) {
 	}
 }
 
-func TestSealed(t *testing.T) {
+func TestEncryption(t *testing.T) {
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
@@ -209,9 +209,9 @@ func TestSealed(t *testing.T) {
 	}
 }
 
-// TestSaveLeavesWhatWasThere: until a new file is whole, the old one stays, and
+// TestFailedSaveKeepsTheOldFile: until a new file is whole, the old one stays, and
 // nothing is left lying about.
-func TestSaveLeavesWhatWasThere(t *testing.T) {
+func TestFailedSaveKeepsTheOldFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "b")
 	plain := write(t, filled(t))
 	id, _ := age.GenerateX25519Identity()

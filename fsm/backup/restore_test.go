@@ -161,11 +161,11 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-// TestRestoreOnALivingCluster: afterwards the cluster goes by the configuration
+// TestRestoreOnARunningCluster: afterwards the cluster goes by the configuration
 // and the silences of the backup; its own name, nodes, CA and history stay; what
 // may have been told is certain nowhere unless the ledger knows it; and a second
 // restore has nothing to do.
-func TestRestoreOnALivingCluster(t *testing.T) {
+func TestRestoreOnARunningCluster(t *testing.T) {
 	dir := t.TempDir()
 	n := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -261,10 +261,10 @@ func newest(t *rapid.T, m *fsm.Machine) []model.Delivery {
 	return rows
 }
 
-// TestFound: in a cluster that is founded from a backup nothing of what was told
+// TestForNewCluster: in a cluster that is founded from a backup nothing of what was told
 // is certain, nothing is forgotten, nobody holds a claim, and the nodes of the
 // old one are gone.
-func TestFound(t *testing.T) {
+func TestForNewCluster(t *testing.T) {
 	dir := t.TempDir()
 	n := 0
 	rapid.Check(t, func(t *rapid.T) {

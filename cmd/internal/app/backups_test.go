@@ -222,7 +222,7 @@ func TestBackupsAfterAClockThatWasAhead(t *testing.T) {
 }
 
 // A restore that was interrupted by a crash leaves no secrets behind.
-func TestStartClearsRestores(t *testing.T) {
+func TestStartRemovesInterruptedRestores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1)
 		left := filepath.Join(l.nodes[0].opts.Settings.DataDir, ".restore-1")

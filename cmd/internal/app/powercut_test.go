@@ -121,8 +121,8 @@ func (p *power) wants(name, why string, want ...message) {
 	}
 }
 
-// TestPowerCut kills all nodes at once, and starts them 13 s later.
-func TestPowerCut(t *testing.T) {
+// TestPowerFailure kills all nodes at once, and starts them 13 s later.
+func TestPowerFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s, interval = time.Second, 30 * time.Second
 		p := newPower(t, func(*labNode) {})

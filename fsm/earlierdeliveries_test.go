@@ -11,7 +11,7 @@ import (
 
 // What a node told without a quorum before its last message is in the history, too,
 // once, however many of its overlays came in meanwhile.
-func TestEarlierMessagesAreInTheHistory(t *testing.T) {
+func TestEarlierDeliveriesAreInTheHistory(t *testing.T) {
 	r := newReplica(t)
 	told := func(epoch, seq uint64) model.EarlierDelivery {
 		return model.EarlierDelivery{Epoch: epoch, Seq: seq, Delivery: model.Delivery{ID: fmt.Sprint(epoch, ".", seq), Outcome: model.OutcomeSent}}

@@ -12,7 +12,7 @@ import (
 // up that was out when it began, on which nothing was sent. The entry has moved,
 // but what was told has not: the first overlay is adopted, and with the others,
 // which say the same, nothing is in doubt that would have to be told again.
-func TestClaimThatCameToNothingPutsNoOverlayInDoubt(t *testing.T) {
+func TestUnusedClaimPutsNoOverlayInDoubt(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		told   bool // there was a message before the cut
@@ -73,7 +73,7 @@ func TestClaimThatCameToNothingPutsNoOverlayInDoubt(t *testing.T) {
 
 // An overlay that was built on the ledger's line stands for it also where that line
 // was kept apart before, for a claim that came to nothing.
-func TestLineOfAClaimThatCameToNothingCanBeKnown(t *testing.T) {
+func TestUnusedClaimUnpinsLedgerBranch(t *testing.T) {
 	terms := ledger.Terms{Member: true}
 	claim := func(e model.Entry, tok string) model.Entry {
 		e, _ = ledger.Grant(e, model.ClaimRequest{Key: theKey, Token: token(tok), Node: "n1", BaseRev: e.Rev, Firing: alerts("a")}, terms)
@@ -100,7 +100,7 @@ func TestLineOfAClaimThatCameToNothingCanBeKnown(t *testing.T) {
 // A message whose claim expired was the last also where another claim came after it and
 // was given back unsent: it is certain, whether the settlement or the overlay of its
 // sender comes first.
-func TestClaimThatCameToNothingOvertakesNothing(t *testing.T) {
+func TestUnusedClaimOvertakesNothing(t *testing.T) {
 	for _, inLease := range []bool{true, false} {
 		for _, overlayFirst := range []bool{true, false} {
 			e := model.Entry{Key: theKey}

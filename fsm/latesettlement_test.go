@@ -11,7 +11,7 @@ import (
 // beginning once more and then the end. It was sent while its claim was good, so
 // the end is as certain as before; sent later, it is in
 // doubt what came last.
-func TestLateSettlementOfWhatWasSentInTime(t *testing.T) {
+func TestLateSettlementWithinLease(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		inLease bool

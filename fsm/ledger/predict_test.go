@@ -32,7 +32,7 @@ func (w known) known(t *rapid.T, e *model.Entry) {
 // I8: whatever two nodes tell that are cut off from each other, with messages that
 // arrive or do not, what each believes of the receiver holds, and what they foretell
 // once they hear of each other.
-func TestForetoldOverlaysHold(t *testing.T) {
+func TestPredictedMergeIsCorrect(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := known{}
 		send := func(e model.Entry) model.Entry {
@@ -112,7 +112,7 @@ func TestOverlayThatKnewLessIsNotInDoubt(t *testing.T) {
 
 // A claim that nobody can end puts nothing in doubt that was told without a quorum
 // later, also where an overlay was merged beside it.
-func TestClaimLeavesForetoldOverlaysAlone(t *testing.T) {
+func TestLiveClaimDoesNotAffectPrediction(t *testing.T) {
 	e, _ := ledger.Grant(model.Entry{Rev: 4, Must: alerts("a")}, model.ClaimRequest{
 		Token: token("t"), Node: "n1", BaseRev: 4, Firing: alerts("ab"),
 	}, ledger.Terms{Member: true})
@@ -132,7 +132,7 @@ func TestClaimLeavesForetoldOverlaysAlone(t *testing.T) {
 
 // A settlement that the ledger has not got yet counts also beside overlays, merged or
 // not.
-func TestForetoldSettlementStays(t *testing.T) {
+func TestPendingSettlementCounts(t *testing.T) {
 	e, _ := ledger.Grant(model.Entry{Rev: 4}, model.ClaimRequest{
 		Token: token("t"), Node: "n1", BaseRev: 4, Firing: alerts("ab"),
 	}, ledger.Terms{Member: true})

@@ -19,7 +19,7 @@ import (
 //
 // What is assumed is what fencing and the outbox give: nobody sends under a
 // claim that is over, and an overlay is not merged while its send is under way.
-func TestSandwich(t *testing.T) {
+func TestMustAndMaybeBoundTheReceiver(t *testing.T) {
 	// Ten times the usual number of schedules: what breaks here is rare.
 	for range 10 {
 		sandwich(t)
