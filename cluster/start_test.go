@@ -137,7 +137,7 @@ func TestAnotherClusterIsNamed(t *testing.T) {
 		if logged := linesOf(h.log(2), "Refused node of another cluster", "empty data directory", string(red.Status().Cluster.ID)); len(logged) != 1 {
 			h.Errorf("blue logged %d times that its peer belongs to another cluster, want once:\n%s", len(logged), h.log(2))
 		}
-		if logged := linesOf(h.log(1), "Refused connection", "another cluster", string(blue.ID())); len(logged) != 1 {
+		if logged := linesOf(h.log(1), "Refused incoming cluster connection", "another cluster", string(blue.ID())); len(logged) != 1 {
 			h.Errorf("red logged %d refusals, want one:\n%s", len(logged), h.log(1))
 		}
 		met := blue.Status().OtherClusterNodes

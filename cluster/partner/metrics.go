@@ -12,8 +12,8 @@ func (l *Link) RegisterMetrics(r prometheus.Registerer) {
 	promauto.With(r).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "tocsin_partner_last_contact_seconds", Help: "How long ago this node last reached the partner cluster; 0 without a partner.",
 	}, func() float64 {
-		if heard, _ := l.LastContact(); !heard.IsZero() {
-			return time.Since(heard).Seconds()
+		if last, _ := l.LastContact(); !last.IsZero() {
+			return time.Since(last).Seconds()
 		}
 		return 0
 	})
