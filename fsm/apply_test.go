@@ -49,7 +49,7 @@ func TestBatch(t *testing.T) {
 		t.Errorf("the view is at %d of term %d", v.Index(), v.Term())
 	}
 	hash := r.View().StateHash()
-	// What is in the state already is skipped, each command with its answer.
+	// Entries that are already applied are skipped, with a result for each command.
 	again := r.apply(logged(t, 3, 1, n("a"), n("b")), logged(t, 7, 1, n("a")), logged(t, 8, 1, n("c")), fsm.LogEntry{Index: 2})
 	if len(again[0]) != 2 || again[0][1].Code != command.CodeSkipped || again[0][1].Index != 3 ||
 		again[1][0].Code != command.CodeSkipped || again[2][0].Code != command.CodeOK || len(again[3]) != 0 {
@@ -59,14 +59,14 @@ func TestBatch(t *testing.T) {
 		t.Error("a skipped entry was applied")
 	}
 	if r.View().StateHash() == hash {
-		t.Error("the hash stood still over a change")
+		t.Error("the hash did not change")
 	}
 	if got := r.apply(logged(t, 5, 1, n("x"))); got[0][0].Code != command.CodeSkipped {
 		t.Errorf("a batch of nothing new: %+v", got)
 	}
 }
 
-// A no-op moves the index and not the hash: nodes see different no-ops.
+// A no-op advances the index but not the hash, because nodes see different no-ops.
 func TestNoopMovesOnlyTheIndex(t *testing.T) {
 	r := newReplica(t)
 	r.do(1, command.BootstrapCluster{ID: "c"})
@@ -200,7 +200,7 @@ func TestObserve(t *testing.T) {
 	}
 }
 
-// A restore wakes everybody: what they wait for may be in it.
+// A restore wakes all waiters, because it may include the entries that they wait for.
 func TestRestoreWakes(t *testing.T) {
 	from := newReplica(t)
 	from.ok(1, command.PutNode{Node: model.Node{ID: "n1"}})

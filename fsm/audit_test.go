@@ -71,7 +71,7 @@ func TestAudit(t *testing.T) {
 			t.Errorf("%s: rows %v, want %v, %v", f.name, got, f.want, err)
 		}
 	}
-	// A repeat is still known after a restart, and on a node that came by a snapshot.
+	// A repeated proposal is still recognized after a restart or a snapshot restore.
 	r.close()
 	r = openReplica(t, path)
 	sign(50, "t1", "token:ann", policy(0, "open"))

@@ -13,7 +13,7 @@ import (
 	"tocsin/store"
 )
 
-// group is a set of n alerts.
+// group returns a set of n alerts.
 func group(n int) model.AlertSet {
 	s := make(model.AlertSet, n)
 	for i := range s {
@@ -22,7 +22,7 @@ func group(n int) model.AlertSet {
 	return s
 }
 
-// benchReplica has a ledger of some size.
+// benchReplica returns a replica with a populated ledger.
 func benchReplica(b *testing.B, noSync bool, entries, size int) *replica {
 	b.Helper()
 	state, err := store.OpenState(filepath.Join(b.TempDir(), "state.db"), store.Options{NoSync: noSync})
@@ -51,8 +51,8 @@ func benchKey(i int) model.DeliveryKey {
 	return model.DeliveryKey{Group: fmt.Sprintf("{}/{team=%q}:{alertname=%q}", "x", fmt.Sprint(i)), Receiver: "team", Integration: "webhook/0011223344556677"}
 }
 
-// One notification is a claim and a settlement; log entries come in batches, as
-// Raft hands them over when there is a queue.
+// One notification takes a claim and a settlement. Entries are applied in batches, as Raft delivers
+// them under load.
 func BenchmarkNotify(b *testing.B) {
 	for _, noSync := range []bool{false, true} {
 		for _, batch := range []int{1, 64} {

@@ -14,11 +14,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The transcripts in testdata/claims are the ledger's rules told by example. A
-// line that is not indented is a command in words, with its time before it; the
-// indented lines below are the answer and the entry that results. Alerts are
-// single letters. Run with -update to write what the rules say now, and read
-// the difference.
+// The transcripts in testdata/claims show the ledger's rules by example. An unindented line is a
+// time and a command; the indented lines below it are the result and the new entry. Alerts are
+// single letters. Run with -update to rewrite the files, and review the diff.
 func TestClaimTranscripts(t *testing.T) {
 	files, err := filepath.Glob("../testdata/claims/*.txt")
 	if err != nil || len(files) < 5 {
@@ -77,7 +75,7 @@ func (s *transcript) run(text string) string {
 	return out.String()
 }
 
-// line runs "TIME WORDS: PART | PART" and says what came of it.
+// line runs "TIME WORDS: PART | PART" and returns the result.
 func (s *transcript) line(line string) []string {
 	s.t.Helper()
 	head, tail, _ := strings.Cut(line, ": ")
@@ -185,7 +183,7 @@ func answer(r command.Result) string {
 	}
 }
 
-// describe is the entry of a key in one line.
+// describe formats the entry of a key on one line.
 func describe(v *fsm.View, k model.DeliveryKey) string {
 	e, ok := v.Entry(k)
 	if !ok {

@@ -39,7 +39,7 @@ func TestPutConfig(t *testing.T) {
 	is("the same proposal again", put(50, "three", "t4", base(2)), command.CodeOK, 3)
 	is("an older proposal again", put(50, "two", "t3", nil), command.CodeOK, 2)
 	is("a wrong checksum", put(60, "four", "t5", func(c *command.PutConfig) { c.Version.SHA256[0]++ }), command.CodeInvalid, 3)
-	is("the same text anew", put(70, "three", "t6", nil), command.CodeOK, 4)
+	is("the same text again", put(70, "three", "t6", nil), command.CodeOK, 4)
 	if c := r.View().Config(); c.Rev != 4 || c.Stamp != 70 || string(c.YAML) != "three" || c.Token != token("t6") {
 		t.Errorf("active is %+v", c)
 	}

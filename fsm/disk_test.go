@@ -15,8 +15,8 @@ import (
 	"tocsin/store"
 )
 
-// A claim is applied without the disk. A change of members needs it. Neither is lost when the
-// disk fails.
+// A claim is applied without a sync, but a membership change needs one. Neither is lost if the disk
+// fails.
 func TestFailedSync(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.db")
 	var file *os.File

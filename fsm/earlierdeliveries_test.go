@@ -9,8 +9,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// What a node told without a quorum before its last message is in the history, too,
-// once, however many of its overlays came in meanwhile.
+// Each notification that a node sent without a quorum is in the history exactly once, however many
+// of its overlays were merged.
 func TestEarlierDeliveriesAreInTheHistory(t *testing.T) {
 	r := newReplica(t)
 	told := func(epoch, seq uint64) model.EarlierDelivery {
@@ -23,7 +23,7 @@ func TestEarlierDeliveriesAreInTheHistory(t *testing.T) {
 	}
 	merge(told(1, 4), told(1, 2))
 	merge(told(2, 3), told(1, 2), told(1, 4), told(1, 6), told(2, 1))
-	merge(told(2, 2), told(2, 1)) // comes late
+	merge(told(2, 2), told(2, 1)) // arrives late
 	rows, err := r.History(model.HistoryQuery{})
 	if err != nil {
 		t.Fatal(err)

@@ -23,10 +23,10 @@ func TestCollect(t *testing.T) {
 			Delivery: model.Delivery{ID: "d", Outcome: model.OutcomeSent},
 		}})
 	}
-	tell(0, 10, "", "a") // says nothing, long ago
+	tell(0, 10, "", "a") // closed and old
 	tell(1, 10, "a", "") // still firing
-	tell(2, 90, "", "a") // says nothing, not long ago
-	tell(3, 10, "", "a") // says nothing, but is claimed
+	tell(2, 90, "", "a") // closed but recent
+	tell(3, 10, "", "a") // closed and old, but claimed
 	r.ok(11, command.Claim{ClaimRequest: model.ClaimRequest{Key: key(3), Token: token("x"), Node: "n1", BaseRev: r.entry(key(3)).Rev}})
 	tell(4, 10, "a", "") // in doubt
 	r.ok(10, command.Claim{ClaimRequest: model.ClaimRequest{

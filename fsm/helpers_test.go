@@ -14,12 +14,12 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// replica is a machine with its file, and a log of its own.
+// replica is a Machine with its own file and log.
 type replica struct {
 	t testing.TB
 	*fsm.Machine
 	state *store.State
-	// log is what was applied here, for others to apply too.
+	// log holds the applied entries, so that other replicas can apply them too.
 	log []fsm.LogEntry
 }
 
@@ -52,7 +52,7 @@ func (r *replica) close() {
 	}
 }
 
-// logged is a log entry with commands.
+// logged returns a log entry with the given commands.
 func logged(t testing.TB, index uint64, stamp model.Millis, cmds ...command.Command) fsm.LogEntry {
 	t.Helper()
 	b, err := command.Encode(command.Envelope{Stamp: stamp, Proposer: "n1", Commands: cmds})
@@ -91,7 +91,7 @@ func (r *replica) ok(stamp model.Millis, c command.Command) command.Result {
 	return res
 }
 
-// entry is the ledger's entry of a key, empty if there is none.
+// entry returns the ledger entry for a key, or an empty one.
 func (r *replica) entry(k model.DeliveryKey) model.Entry {
 	if e, ok := r.View().Entry(k); ok {
 		return *e
@@ -99,7 +99,7 @@ func (r *replica) entry(k model.DeliveryKey) model.Entry {
 	return model.Entry{Key: k}
 }
 
-// dump is a snapshot of the state: equal states have equal ones.
+// dump returns a snapshot of the state. Equal states have equal snapshots.
 func (r *replica) dump() []byte {
 	r.t.Helper()
 	s, err := r.Snapshot()

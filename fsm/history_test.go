@@ -61,7 +61,7 @@ func TestHistory(t *testing.T) {
 		t.Errorf("after dropping all but four: %v", got)
 	}
 	r.ok(1, command.GC{HistoryBefore: 9999})
-	// An overlay that was kept before its send is no row.
+	// An overlay that was saved before its send adds no history entry.
 	r.ok(500, command.MergeOverlay{Overlay: model.Overlay{Key: theKey, Origin: "n1", Epoch: 2, Seq: 1}})
 	r.ok(500, command.MergeOverlay{Overlay: model.Overlay{
 		Key: theKey, Origin: "n1", Epoch: 2, Seq: 2, Delivery: model.Delivery{Outcome: model.OutcomeSent},

@@ -7,15 +7,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A sender that was frozen after its send says so when others have told the
-// beginning once more and then the end. It was sent while its claim was good, so
-// the end is as certain as before; sent later, it is in
-// doubt what came last.
+// A sender is suspended after its send, and settles only after other nodes have sent the firing and
+// the resolved notification. If it sent within its lease, the resolution stays certain. Otherwise
+// the order is in doubt.
 func TestLateSettlementWithinLease(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		inLease bool
-		overlay bool // it is reported by an overlay
+		overlay bool // the send is reported by an overlay
 		doubt   string
 	}{
 		{"in time", true, false, ""},

@@ -15,7 +15,7 @@ func TestBootstrapCluster(t *testing.T) {
 		want command.Code
 	}{{"c1", command.CodeOK}, {"c1", command.CodeOK}, {"c2", command.CodeConflict}} {
 		if got := r.do(1, command.BootstrapCluster{ID: f.id})[0].Code; got != f.want {
-			t.Errorf("founding %s: %v", f.id, got)
+			t.Errorf("bootstrap %s: %v", f.id, got)
 		}
 	}
 	if got := r.View().Cluster(); got != "c1" {

@@ -8,25 +8,24 @@ import (
 	"tocsin/fsm/model"
 )
 
-// naive is the ledger's entry written down a second time, in the most obvious
-// way: alert by alert instead of set by set, with nothing ever thrown away. It
-// shares no code with the package.
+// naive is an independent implementation of a ledger entry. It works alert by alert instead of with
+// sets, never discards anything, and shares no code with package ledger.
 type naive struct {
 	rev, gen, floor uint64
 	exists          bool
-	// moved is the revision at which what was told changed last; blank: nothing
-	// has been told.
+	// moved is the last revision that changed the receiver's knowledge. blank is set if there was
+	// none.
 	moved          uint64
 	blank          bool
 	stamp, changed model.Millis
 	attempt        uint32
 	notBefore      model.Millis
-	// doubts are the alerts of which the receiver may know more, for a cause.
+	// doubts holds the alerts for which a notification may be a duplicate.
 	cause  model.Cause
 	doubts map[model.AlertHash]bool
 
 	line  naiveBranch
-	lines []naiveBranch // those that came together since the last other change
+	lines []naiveBranch // the branches merged since the last other change
 
 	claim  *naiveClaim
 	lapsed []naiveClaim
@@ -34,13 +33,13 @@ type naive struct {
 	marks  map[model.NodeID][2]uint64
 
 	configRev uint64
-	grants    int // counts the claims
+	grants    int // number of claims granted
 }
 
-// belief is what is known of one alert.
+// belief is the ledger's knowledge of one alert.
 type belief struct {
-	firing   byte // 'F' certainly told firing, '?' maybe, 0 certainly not
-	resolved bool // certainly told resolved
+	firing   byte // 'F' if certainly notified as firing, '?' if maybe, 0 if certainly not
+	resolved bool // certainly notified as resolved
 }
 
 type naiveBranch struct {
@@ -57,7 +56,7 @@ type naiveClaim struct {
 	node             model.NodeID
 	rev, index       uint64
 	firing, resolved model.AlertSet
-	// nth is the how manieth claim it is.
+	// nth is the ordinal number of the claim.
 	nth int
 }
 
@@ -74,7 +73,7 @@ func (n *naive) bump() {
 	n.moved, n.blank = n.rev, false
 }
 
-// stir is bump for a change that moves nothing of what was told.
+// stir is like bump, for a change that does not affect the receiver's knowledge.
 func (n *naive) stir() {
 	if !n.exists {
 		n.rev, n.moved, n.exists, n.blank = n.floor, n.floor, true, true
@@ -325,8 +324,7 @@ func (n *naive) expires(t model.Token) command.Code {
 	return command.CodeOK
 }
 
-// merges keeps every line that ever came and asks of each pair anew which
-// stands for which.
+// merges keeps every branch, and recomputes for each pair whether one supersedes the other.
 func (n *naive) merges(o model.Overlay) command.Code {
 	if m, ok := n.marks[o.Origin]; ok && (m[0] > o.Epoch || m[0] == o.Epoch && m[1] >= o.Seq) {
 		return command.CodeOK
@@ -373,8 +371,7 @@ func (n *naive) merges(o model.Overlay) command.Code {
 	return command.CodeOK
 }
 
-// together is what the lines leave that no other stands for, which it
-// returns.
+// together joins the branches that are not superseded, and returns them.
 func (n *naive) together() []naiveBranch {
 	var maximal []naiveBranch
 	for _, x := range n.lines {
@@ -390,8 +387,8 @@ func (n *naive) together() []naiveBranch {
 	return maximal
 }
 
-// knows: the overlay is a settlement and nothing else, and it was here before, or
-// its message was sent before another claim.
+// knows reports whether the overlay is only a settlement that is already recorded, or was sent
+// before a later claim.
 func (n *naive) knows(o model.Overlay) bool {
 	if !o.Delivery.InLease || o.Delivery.Outcome != model.OutcomeSent || o.Delivery.Token == (model.Token{}) {
 		return false
@@ -408,7 +405,7 @@ func (n *naive) knows(o model.Overlay) bool {
 	return true
 }
 
-// ends: the overlay is the settlement of a claim of its node.
+// ends handles an overlay that settles a claim of its node.
 func (n *naive) ends(o model.Overlay) {
 	mine := func(c naiveClaim) bool {
 		return c.token == o.Delivery.Token && c.node == o.Origin && c.rev == o.BaseRev && o.Delivery.Outcome == model.OutcomeSent
@@ -465,7 +462,7 @@ func (n *naive) collects(before model.Millis) {
 	}
 }
 
-// sets are what the naive entry believes, as the real one says it.
+// sets returns the naive entry's beliefs as the alert sets of a real entry.
 func (n *naive) sets() (must, maybe, resolved model.AlertSet) {
 	var f, q, r []model.AlertHash
 	for h, b := range n.line.of {

@@ -7,7 +7,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// doubt is that the receiver may know more of alerts, for a cause.
+// doubt puts alerts in doubt for a cause.
 func (n *naive) doubt(c model.Cause, of ...model.AlertSet) {
 	n.doubts = maps.Clone(n.doubts)
 	if n.doubts == nil {
@@ -20,7 +20,7 @@ func (n *naive) doubt(c model.Cause, of ...model.AlertSet) {
 	}
 }
 
-// tells is a message that arrived.
+// tells records a notification that has arrived.
 func (n *naive) tells(of ...model.AlertSet) {
 	n.doubts = maps.Clone(n.doubts)
 	for _, s := range of {
@@ -33,8 +33,7 @@ func (n *naive) tells(of ...model.AlertSet) {
 	}
 }
 
-// differ are the alerts of which the lines say different things, so that their join is
-// not certain.
+// differ returns the alerts on which the branches disagree.
 func differ(lines ...naiveBranch) model.AlertSet {
 	var out []model.AlertHash
 	joined := naiveJoin(lines)

@@ -14,9 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The log and the snapshot that a release wrote make the same state in every
-// later one. The files of a release are written once, with -update, and never
-// again.
+// The log and snapshot of a release produce the same state in every later release. Each release's
+// files are written once, with -update, and never changed.
 const (
 	releaseLog      = "../testdata/logs/v1.txt"
 	releaseSnapshot = "../testdata/snapshots/v1.snap"
@@ -85,7 +84,7 @@ func writeRelease(t *testing.T) {
 	}
 }
 
-// releaseCommands leave something of every kind in the state.
+// releaseCommands returns commands that leave data of every kind in the state.
 func releaseCommands() []command.Command {
 	claim := func(tok string, base uint64, firing, resolved string) command.Command {
 		return command.Claim{ClaimRequest: model.ClaimRequest{

@@ -17,7 +17,7 @@ import (
 
 var someKey = rapid.SampledFrom([]model.DeliveryKey{theKey, {Group: "g2", Receiver: "r"}, {Group: "g3", Receiver: "r"}})
 
-// drawCommand is any command; v helps it to be one that does something.
+// drawCommand draws a command, using v to make it likely to have an effect.
 func drawCommand(t *rapid.T, v *fsm.View) command.Command {
 	key := someKey.Draw(t, "key")
 	var rev uint64
@@ -100,8 +100,7 @@ func drawRecord(t *rapid.T, v *fsm.View, body string) command.Command {
 	return c
 }
 
-// drawLog drives a replica and leaves the log in it: commands alone and several
-// together, no-ops, and junk.
+// drawLog applies a random log to a replica: single and batched commands, no-ops and junk.
 func drawLog(t *rapid.T, r *replica, entries int) {
 	for range entries {
 		index := r.View().Index() + rapid.Uint64Range(1, 3).Draw(t, "step")
@@ -120,8 +119,8 @@ func drawLog(t *rapid.T, r *replica, entries int) {
 	}
 }
 
-// I5: the same log makes the same state on every node, however it is cut into
-// batches, wherever a node was restarted, and from whichever snapshot it came.
+// The same log produces the same state on every node, regardless of batching, restarts and
+// snapshots (I5).
 func TestSameLogSameState(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		first := newReplica(t)
@@ -131,7 +130,7 @@ func TestSameLogSameState(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "state.db")
 		second := openReplica(t, path)
 		for at := 0; at < len(first.log); {
-			// After a restart the log comes again from somewhere before.
+			// After a restart, the log is replayed from an earlier index.
 			from := max(0, at-rapid.IntRange(0, 5).Draw(rt, "replayed"))
 			at = min(len(first.log), at+rapid.IntRange(1, 12).Draw(rt, "batch"))
 			before := second.View().Index()
@@ -153,7 +152,7 @@ func TestSameLogSameState(t *testing.T) {
 					drawLog(rt, second, 3)
 				}
 				if err := second.Restore(bytes.NewReader(snap)); err != nil {
-					// The used one may have been founded as another cluster.
+					// The reused replica may have another cluster ID.
 					second = newReplica(t)
 					if err := second.Restore(bytes.NewReader(snap)); err != nil {
 						rt.Fatal(err)
@@ -169,7 +168,7 @@ func TestSameLogSameState(t *testing.T) {
 			rt.Fatal("the hashes are equal and the states are not")
 		}
 		sameViews(rt, first.View(), second.View())
-		// The view is what the file says: reading the file anew makes the same.
+		// Reloading the file produces the same view.
 		third := newReplica(t)
 		if err := third.Restore(bytes.NewReader(want)); err != nil {
 			rt.Fatal(err)
@@ -206,7 +205,7 @@ func sameViews(t *rapid.T, a, b *fsm.View) {
 	}
 }
 
-// A node that went another way is found by its hash.
+// The hash reveals a node whose state has diverged.
 func TestHashTellsStatesApart(t *testing.T) {
 	seen := map[uint64]string{}
 	for _, f := range []struct {
@@ -235,8 +234,8 @@ func TestHashTellsStatesApart(t *testing.T) {
 	}
 }
 
-// I6: a command that is applied a second time, because its proposer did not
-// learn of the first, changes nothing and answers as before.
+// Applying a command again, because its proposer missed the result, changes nothing and gives the
+// same result (I6).
 func TestApplyingTwiceChangesNothing(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		r := newReplica(t)

@@ -13,7 +13,7 @@ import (
 	"tocsin/store"
 )
 
-// logModel is an AlertLog beside a map that says what it must have.
+// logModel compares an AlertLog with a map of its expected contents.
 type logModel struct {
 	path string
 	log  *store.AlertLog
@@ -69,7 +69,7 @@ func (m *logModel) Rewrite(t *rapid.T) {
 	m.apply(records...)
 }
 
-// Fail has the disk refuse a write of which a part is in the file.
+// Fail makes a write fail after part of it has reached the file.
 func (m *logModel) Fail(t *rapid.T) {
 	records := func(yield func(store.Record) bool) {
 		yield(store.Record{Key: 1, Body: make([]byte, 70<<10)})
@@ -81,7 +81,7 @@ func (m *logModel) Fail(t *rapid.T) {
 	}
 }
 
-// PowerCut loses the end of an append, or one byte in it. The records before that stay.
+// PowerCut truncates an append, or corrupts one byte of it. Earlier records survive.
 func (m *logModel) PowerCut(t *rapid.T) {
 	before, records := m.bytes(t)[:m.log.Size()], someRecords.Draw(t, "records")
 	noError(t, m.log.Append(slices.Values(records)))
@@ -118,7 +118,7 @@ func TestAlertLogAgainstAMap(t *testing.T) {
 	})
 }
 
-// What was synced is never taken for a write that was cut.
+// Corruption of synced data is never mistaken for a torn write.
 func TestAlertLogNoticesDamage(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "alerts.wal")

@@ -15,7 +15,7 @@ import (
 	"tocsin/store"
 )
 
-// closedState is the bytes of a state file with something in it.
+// closedState returns the bytes of a populated state file.
 func closedState(t *testing.T) []byte {
 	t.Helper()
 	path := statePath(t)
@@ -34,7 +34,7 @@ func closedState(t *testing.T) []byte {
 	return b
 }
 
-// openBytes opens a state file of these bytes and closes it again.
+// openBytes opens and closes a state file with the given content.
 func openBytes(t *testing.T, b []byte) error {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "state.db")
@@ -43,8 +43,8 @@ func openBytes(t *testing.T, b []byte) error {
 	}
 	s, err := store.OpenState(path, fast)
 	if err != nil {
-		// Whoever meets a damaged file sets it aside and starts over in the same
-		// process: nothing may hold it any more.
+		// The caller sets a corrupt file aside and retries in the same process, so no lock may
+		// remain.
 		if s, again := store.OpenState(path, fast); errors.Is(again, store.ErrLocked) {
 			t.Errorf("the damaged file is still locked: %v, %v", s, again)
 		}
@@ -109,8 +109,8 @@ func TestNewerSchema(t *testing.T) {
 	}
 }
 
-// Whatever happens to a file, opening it and reading all of it must not take
-// the program down, and what is taken for good must be readable.
+// No corruption may crash the process when a file is opened and read, and a file that is accepted
+// must be readable.
 func TestRandomDamage(t *testing.T) {
 	whole := closedState(t)
 	used := len(bytes.TrimRight(whole, "\x00"))
@@ -118,8 +118,8 @@ func TestRandomDamage(t *testing.T) {
 	damaged := 0
 	for range 150 {
 		b := bytes.Clone(whole)
-		// bbolt has no checksums on its pages, so damage inside a value is seen
-		// only by who decodes it. Headers and pointers are at the page's start.
+		// bbolt has no page checksums, so corruption inside a value shows only when it is decoded.
+		// Headers and pointers are at the start of a page.
 		for range 1 + rng.IntN(4) {
 			page := rng.IntN(used/4096) * 4096
 			b[page+rng.IntN(64)] ^= byte(1 + rng.IntN(255))

@@ -12,8 +12,8 @@ import (
 	"tocsin/store"
 )
 
-// disk is a state file whose disk can be made to fail: the file under the open
-// descriptor is exchanged, so bbolt meets the real error of a real write.
+// disk is a state file whose disk can be made to fail. It replaces the file behind the open
+// descriptor, so bbolt gets a real error from a real write.
 type disk struct {
 	t    *testing.T
 	file *os.File
@@ -41,7 +41,7 @@ func openOnDisk(t *testing.T, path string) (*store.State, *disk) {
 	return s, d
 }
 
-// become puts the file of a name in the place of the disk.
+// become points the descriptor at the named file.
 func (d *disk) become(name string, flag int) {
 	d.t.Helper()
 	fd, err := syscall.Open(name, flag|syscall.O_CLOEXEC, 0)
@@ -60,13 +60,12 @@ func (d *disk) recover() {
 	}
 }
 
-// A full disk fails the write and nothing else: the store reads on, and writes
-// as soon as there is space.
+// On a full disk, reads keep working and writes succeed again once there is space.
 func TestDiskFull(t *testing.T) {
 	path := statePath(t)
 	s, d := openOnDisk(t, path)
 	sample(t, s, "c1", 42, 2000)
-	// Make room inside the file, so that the write fails and not the growing.
+	// Create free pages in the file, so that the write fails rather than the growth.
 	update(t, s, func(tx *store.Tx) error {
 		for i := range 1000 {
 			if err := tx.DeleteEntry(entry(i).Key); err != nil {
@@ -101,7 +100,7 @@ func TestDiskFull(t *testing.T) {
 	}
 }
 
-// A disk that takes no writes at all is not a full one.
+// A read-only disk is not reported as full.
 func TestDiskReadOnly(t *testing.T) {
 	path := statePath(t)
 	s, d := openOnDisk(t, path)

@@ -12,7 +12,7 @@ import (
 	"tocsin/store"
 )
 
-// fast leaves out fsync: these tests pull no plugs.
+// fast disables fsync, because these tests simulate no power failures.
 var fast = store.Options{NoSync: true}
 
 func openState(t *testing.T, path string, o store.Options) *store.State {
@@ -38,7 +38,7 @@ func update(t *testing.T, s *store.State, fn func(*store.Tx) error) {
 	}
 }
 
-// sample puts one of everything into the state, and n entries.
+// sample writes one record of each kind, and n ledger entries.
 func sample(t *testing.T, s *store.State, cluster model.ClusterID, index uint64, n int) {
 	t.Helper()
 	update(t, s, func(tx *store.Tx) error {
@@ -72,7 +72,7 @@ func entry(i int) *model.Entry {
 	}
 }
 
-// dump is a snapshot of the state: equal states have equal ones.
+// dump returns a snapshot of the state. Equal states have equal snapshots.
 func dump(t *testing.T, s *store.State) []byte {
 	t.Helper()
 	snap, err := s.Snapshot()

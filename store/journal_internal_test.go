@@ -15,9 +15,9 @@ import (
 	"tocsin/fsm/wire"
 )
 
-// disk is a local file in memory. Its disk hangs or is full while it is told to.
+// disk is an in-memory local file that can be made to hang or be full.
 type disk struct {
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards the fields below
 	kept   changes
 	writes int
 	full   bool
@@ -55,7 +55,7 @@ func (d *disk) set(full bool, hang chan struct{}) {
 	d.full, d.hang = full, hang
 }
 
-// sends are the phases of the sends in the file, by the first byte of their tokens.
+// sends returns the phase of each send in the file, by the first byte of its token.
 func (d *disk) sends(t *testing.T) map[byte]model.SendPhase {
 	t.Helper()
 	d.mu.Lock()
@@ -96,7 +96,7 @@ func TestJournalWritesTogether(t *testing.T) {
 		if got := d.sends(t); len(got) != 99 || d.writes != 1 {
 			t.Errorf("%d sends after %d writes, want 99 after one", len(got), d.writes)
 		}
-		// A message that arrived does not wait for one that may wait longer.
+		// A completed send is not delayed by a change that may wait longer.
 		j.PutSend(send(100, model.SendBegun))
 		j.PutSend(send(1, model.SendDone))
 		time.Sleep(putDelay)
@@ -115,7 +115,7 @@ func TestJournalWritesTogether(t *testing.T) {
 		if len(j.next.changes) != 0 {
 			t.Error("it remembers what is written")
 		}
-		// A stop writes what waits.
+		// Stopping writes the pending changes.
 		j.PutSend(send(1, model.SendBegun))
 		j.stop()
 		if got := d.sends(t); len(got) != 1 {
@@ -124,7 +124,7 @@ func TestJournalWritesTogether(t *testing.T) {
 	})
 }
 
-// I15: a full disk delays nobody. Each record is as it should be when there is room again.
+// A full disk delays no caller, and all records are correct once there is space (I15).
 func TestJournalOnAFullDisk(t *testing.T) {
 	withJournal(t, func(t *testing.T, j *Journal, d *disk) {
 		d.set(true, nil)
@@ -137,7 +137,7 @@ func TestJournalOnAFullDisk(t *testing.T) {
 		if got := testutil.ToFloat64(j.failed); d.writes != 1 || got != 1 {
 			t.Errorf("%d writes in three seconds, %v counted", d.writes, got)
 		}
-		// Who waits hears at once that it failed, or that there is room.
+		// Sync reports a failure, or the recovery, immediately.
 		began := time.Now()
 		if err := j.Sync(t.Context()); !errors.Is(err, errFull) {
 			t.Errorf("sync on a full disk: %v", err)
@@ -149,7 +149,7 @@ func TestJournalOnAFullDisk(t *testing.T) {
 		if got := d.sends(t); !maps.Equal(got, map[byte]model.SendPhase{1: model.SendDone}) {
 			t.Errorf("when there is room: %v", got)
 		}
-		// Without a Sync the write is retried by itself.
+		// Without a Sync, the write is retried automatically.
 		d.set(true, nil)
 		j.DropSend(model.Token{1})
 		time.Sleep(dropDelay)
@@ -163,19 +163,19 @@ func TestJournalOnAFullDisk(t *testing.T) {
 	})
 }
 
-// I15: a disk that hangs delays nobody for longer than they want to wait, and takes no more
-// memory than the limit.
+// A hanging disk blocks callers only as long as they choose, and memory use stays within the limit
+// (I15).
 func TestJournalOnAHangingDisk(t *testing.T) {
 	withJournal(t, func(t *testing.T, j *Journal, d *disk) {
 		hang := make(chan struct{})
 		d.set(false, hang)
 		began := time.Now()
 		j.PutSend(send(3, model.SendDone))
-		time.Sleep(time.Second) // it is being written
+		time.Sleep(time.Second) // the write is now in progress
 		for n := range maxChanges + 1 {
 			j.PutSend(model.Send{Token: model.Token{9, byte(n), byte(n >> 8)}, Phase: model.SendBegun})
 		}
-		j.PutOverlay(model.Overlay{Origin: "a"}) // has a limit of its own
+		j.PutOverlay(model.Overlay{Origin: "a"}) // overlays have their own limit
 		if got := testutil.ToFloat64(j.lost); got != 1 {
 			t.Errorf("%v changes are lost, want 1", got)
 		}
@@ -203,7 +203,7 @@ func TestJournalOnAHangingDisk(t *testing.T) {
 
 func TestSendThatIsSettledAtOnceIsNotWritten(t *testing.T) {
 	withJournal(t, func(t *testing.T, j *Journal, d *disk) {
-		for n := range byte(100) { // at any moment one is under way
+		for n := range byte(100) { // one send is in progress at any time
 			j.PutSend(send(n, model.SendBegun))
 			time.Sleep(putDelay / 3)
 			j.PutSend(send(n, model.SendDone))

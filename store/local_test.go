@@ -40,7 +40,7 @@ func TestEpochGrows(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// A lost file must not start over with epochs that were used.
+	// Epochs are not reused after the file is lost.
 	l := openLocal(t, filepath.Join(t.TempDir(), "local.db"), now.Add(2*time.Hour))
 	if l.Epoch() <= last {
 		t.Errorf("a new file has epoch %d after %d", l.Epoch(), last)

@@ -25,7 +25,7 @@ func recordNames(t *testing.T, s *store.State) (names []string) {
 	return names
 }
 
-// A restored file has all records and the audit, so that its own snapshots are equal.
+// A restored file includes the records and the audit log, so its own snapshots are identical.
 func TestRestoreRecords(t *testing.T) {
 	s := openState(t, statePath(t), fast)
 	sample(t, s, "c1", 42, 3)

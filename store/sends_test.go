@@ -45,7 +45,7 @@ func TestSends(t *testing.T) {
 	}
 }
 
-// A file of a program that knew nothing of sends gets their bucket.
+// A file without the bucket for sends gets one.
 func TestOlderLocalFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "local.db")
 	l := openLocal(t, path, time.Unix(1, 0))
@@ -66,7 +66,7 @@ func TestOlderLocalFile(t *testing.T) {
 	}
 }
 
-// Records that cannot be read are damage.
+// An undecodable record is reported as ErrDamaged.
 func TestDamagedLocalRecords(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "local.db")
 	if err := openLocal(t, path, time.Unix(1, 0)).Close(); err != nil {

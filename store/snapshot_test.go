@@ -32,8 +32,7 @@ func TestSnapshotHeader(t *testing.T) {
 	}
 }
 
-// A snapshot is the state at its index, whatever is written while it is held and
-// read. It can be written twice.
+// A snapshot keeps the state at its index despite concurrent writes, and can be written twice.
 func TestSnapshotHolds(t *testing.T) {
 	s := openState(t, statePath(t), fast)
 	sample(t, s, "c1", 42, 500)
@@ -50,7 +49,7 @@ func TestSnapshotHolds(t *testing.T) {
 		}
 		return tx.PutMeta(store.Meta{Cluster: "c1", Index: 43})
 	})
-	// And after a restore took the file away under it.
+	// It also survives a restore that replaces the file.
 	if err := s.Restore(bytes.NewReader(dump(t, s)), nil); err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +118,7 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// only says that nothing lies beside the file.
+// only checks that the file is alone in its directory.
 func only(t *testing.T, path string) {
 	t.Helper()
 	files, err := os.ReadDir(filepath.Dir(path))
@@ -186,7 +185,7 @@ func TestFailedRestoreLeavesTheOldState(t *testing.T) {
 	}
 }
 
-// A restore that cannot make its new file leaves the old one.
+// A restore that cannot create its new file keeps the old one.
 func TestRestoreWithoutAFile(t *testing.T) {
 	from := openState(t, statePath(t), fast)
 	sample(t, from, "c1", 42, 300)
@@ -219,7 +218,7 @@ func TestRestoreWithoutAFile(t *testing.T) {
 	}
 }
 
-// A crash in a restore leaves half a draft.
+// A crash during a restore leaves a partial draft.
 func TestInterruptedRestore(t *testing.T) {
 	path := statePath(t)
 	s, err := store.OpenState(path, fast)
@@ -238,7 +237,7 @@ func TestInterruptedRestore(t *testing.T) {
 	only(t, path)
 }
 
-// Equal states are equal bytes, whatever happened in the files before.
+// Equal states give equal bytes, regardless of the files' histories.
 func TestSnapshotsOfEqualStatesAreEqual(t *testing.T) {
 	a := openState(t, statePath(t), fast)
 	sample(t, a, "c1", 42, 200)

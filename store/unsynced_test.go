@@ -21,7 +21,7 @@ import (
 	"tocsin/store"
 )
 
-// historyModel is a State beside maps that say what it has, and what its file has.
+// historyModel compares a State and its file with maps of their expected contents.
 type historyModel struct {
 	path         string
 	state        *store.State
@@ -32,7 +32,7 @@ func (m *historyModel) Update(t *rapid.T) {
 	rows, fail := maps.Clone(m.rows), rapid.SampledFrom([]error{nil, nil, io.EOF}).Draw(t, "error")
 	err := m.state.Update(func(tx *store.Tx) error {
 		for _, seq := range rapid.SliceOfN(rapid.Uint64Range(1, 12), 1, 5).Draw(t, "rows") {
-			// The neighbouring buckets must not show up in the history.
+			// The adjacent buckets must not appear in the history.
 			noError(t, errors.Join(tx.PutNode(model.Node{ID: "n"}), tx.PutAudit(&model.AuditEntry{Seq: seq})))
 			if rows[seq] = rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "id"); rows[seq] == "" {
 				delete(rows, seq)
@@ -105,7 +105,7 @@ func TestUnsyncedChangesAgainstAMap(t *testing.T) {
 	})
 }
 
-// Every reader sees the state after one update, wherever a sync is.
+// Readers always see the result of a whole update, even during a sync.
 func TestReadersDuringSyncs(t *testing.T) {
 	t.Parallel()
 	s := openState(t, statePath(t), fast)
@@ -132,7 +132,7 @@ func TestReadersDuringSyncs(t *testing.T) {
 	}
 }
 
-// together calls each function n times, on a goroutine of its own.
+// together calls each function n times, each on its own goroutine.
 func together(t *testing.T, n int, fns ...func() error) {
 	var wg sync.WaitGroup
 	for _, fn := range fns {

@@ -115,7 +115,7 @@ func TestCorruptFile(t *testing.T) {
 	}
 	long := append([]byte{0xff, 0xff, 0xff, 0xff, 0x0f}, text...)
 	if _, _, err := readSilences(bytes.NewReader(long), now, hour); !errors.Is(err, errCorrupt) {
-		t.Errorf("a record without end: %v", err)
+		t.Errorf("an oversized record: %v", err)
 	}
 }
 

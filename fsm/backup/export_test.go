@@ -1,6 +1,6 @@
 package backup
 
-// Cheap is a key whose passphrase costs little to try.
+// Cheap returns a key whose passphrase is fast to derive.
 func Cheap(k Key) Key {
 	k.workFactor = 8
 	return k

@@ -88,8 +88,7 @@ func write(t testing.TB, m *fsm.Machine) []byte {
 	return b.Bytes()
 }
 
-// TestRoundTripLosesNothing: the manifest says what the state is, and what is
-// restored is the same state to the byte.
+// The manifest describes the state, and the restored state is identical byte for byte.
 func TestRoundTripLosesNothing(t *testing.T) {
 	m := filled(t)
 	file := write(t, m)
@@ -117,8 +116,7 @@ func TestRoundTripLosesNothing(t *testing.T) {
 	}
 }
 
-// TestDamageIsNoticed: whatever byte is altered and wherever a file is cut off,
-// it is refused.
+// A file is rejected if any byte is changed or it is truncated anywhere.
 func TestDamageIsNoticed(t *testing.T) {
 	file := write(t, filled(t))
 	if _, err := backup.Check(bytes.NewReader(append(bytes.Clone(file), 0)), backup.Key{}); err == nil {
@@ -134,7 +132,7 @@ func TestDamageIsNoticed(t *testing.T) {
 		refused(fmt.Sprintf("cut off at %d of %d", n, len(file)), file[:n])
 	}
 	refused("without its last byte", file[:len(file)-1])
-	for i := 10; i < len(file); i += 7 { // before that is gzip's time and system
+	for i := 10; i < len(file); i += 7 { // skip gzip's timestamp and OS fields
 		b := bytes.Clone(file)
 		b[i] ^= 0x41
 		refused(fmt.Sprintf("byte %d altered", i), b)
@@ -153,7 +151,7 @@ func TestNewerIsRefused(t *testing.T) {
 			t.Errorf("%s: %v", change[1], err)
 		}
 	}
-	// A manifest that says what the records do not is found out, too.
+	// A manifest that does not match the records is rejected too.
 	if _, err := backup.Check(bytes.NewReader(rewritten(t, file, `"cluster_id": ""`, `"cluster_id": "c9"`)), backup.Key{}); !errors.Is(err, backup.ErrDamaged) {
 		t.Errorf("another cluster's ID: %v", err)
 	}
@@ -209,8 +207,7 @@ func TestEncryption(t *testing.T) {
 	}
 }
 
-// TestFailedSaveKeepsTheOldFile: until a new file is whole, the old one stays, and
-// nothing is left lying about.
+// The old file stays until the new one is complete, and no temporary file is left behind.
 func TestFailedSaveKeepsTheOldFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "b")
 	plain := write(t, filled(t))

@@ -13,10 +13,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "rewrite the golden files")
 
-// releaseBackup is a backup that version 1 made, with the hash of the state in it. It is
-// written once, with -update, and never again.
+// releaseBackup is a backup from release 1, with the hash of its state. It is written once, with
+// -update, and never changed.
 const releaseBackup = "../../testdata/backups/v1.snapshot"
 
 func writeRelease(t *testing.T) {
@@ -30,8 +30,7 @@ func writeRelease(t *testing.T) {
 	}
 }
 
-// TestBackupOfARelease: every later program restores what an earlier one backed up, to
-// the same state.
+// Every later release restores an earlier release's backup to the same state.
 func TestBackupOfARelease(t *testing.T) {
 	if *update {
 		writeRelease(t)

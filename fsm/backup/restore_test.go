@@ -17,7 +17,7 @@ import (
 	"tocsin/store"
 )
 
-// machineIn is a state machine on a file of its own. What opens it closes it.
+// machineIn opens a state machine on its own file. The caller must close it.
 func machineIn(t *rapid.T, dir string) (*fsm.Machine, func()) {
 	state, err := store.OpenState(filepath.Join(dir, "state.db"), store.Options{NoSync: true})
 	if err != nil {
@@ -55,7 +55,7 @@ func drawAlerts(t *rapid.T, name string) model.AlertSet {
 	return model.NewAlertSet(rapid.SliceOfN(rapid.Map(rapid.IntRange(1, 5), func(i int) model.AlertHash { return model.AlertHash(i) }), 0, 4).Draw(t, name)...)
 }
 
-// live lets a cluster live for some commands.
+// live applies random commands to a cluster.
 func live(t *rapid.T, m *fsm.Machine, n int, seed byte) {
 	for i := range n {
 		tok := model.Token{seed, byte(i), 1}
@@ -108,7 +108,7 @@ func found(t *rapid.T, m *fsm.Machine, cluster model.ClusterID) {
 	applied(t, m, command.BootstrapCluster{ID: cluster}, command.PutNode{Node: model.Node{ID: "n1"}})
 }
 
-// copyOf is the state of m in another machine, by way of a backup.
+// copyOf returns a new machine restored from a backup of m.
 func copyOf(t *rapid.T, m, into *fsm.Machine) {
 	s, err := m.Snapshot()
 	if err != nil {
@@ -141,8 +141,7 @@ func bytesOf(t *rapid.T, m *fsm.Machine) []byte {
 	return b.Bytes()
 }
 
-// TestRoundTrip: whatever a cluster has lived through, its backup restored is the
-// same state to the byte, index and hash included.
+// For any history, restoring a backup gives an identical state, including its index and hash.
 func TestRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	n := 0
@@ -161,9 +160,8 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-// TestRestoreOnARunningCluster: afterwards the cluster goes by the configuration
-// and the silences of the backup; its own name, nodes, CA and history stay; what
-// may have been told is certain nowhere unless the ledger knows it; and a second
+// After a restore, the cluster has the backup's configuration and silences, but its own ID, nodes,
+// CA and history. No notification becomes certain unless the ledger knew of it, and a second
 // restore has nothing to do.
 func TestRestoreOnARunningCluster(t *testing.T) {
 	dir := t.TempDir()
@@ -212,7 +210,7 @@ func TestRestoreOnARunningCluster(t *testing.T) {
 			t.Fatalf("a second restore would change %+v", again)
 		}
 		for _, batch := range backup.Batches(cmds) {
-			applied(t, m, batch...) // repeated, because its outcome was not known
+			applied(t, m, batch...) // repeated, as after an unknown outcome
 		}
 		judge(t, before, m.View(), saved.View(), same)
 	})
@@ -261,9 +259,8 @@ func newest(t *rapid.T, m *fsm.Machine) []model.Delivery {
 	return rows
 }
 
-// TestForNewCluster: in a cluster that is founded from a backup nothing of what was told
-// is certain, nothing is forgotten, nobody holds a claim, and the nodes of the
-// old one are gone.
+// A cluster that is bootstrapped from a backup has its whole ledger in doubt, no claims, and none
+// of the old members.
 func TestForNewCluster(t *testing.T) {
 	dir := t.TempDir()
 	n := 0

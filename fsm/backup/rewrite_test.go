@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// rewritten is a file whose manifest says something else, and whose sums agree.
+// rewritten returns a backup with a modified manifest and matching checksums.
 func rewritten(t *testing.T, file []byte, old, with string) []byte {
 	t.Helper()
 	zip, err := gzip.NewReader(bytes.NewReader(file))

@@ -12,7 +12,7 @@ import (
 	"tocsin/store"
 )
 
-// slowState is no state, and takes its time to end after it was refused.
+// slowState writes an invalid snapshot, and is slow to return after its reader has failed.
 type slowState struct {
 	writing atomic.Int32
 	wait    func()
@@ -26,8 +26,7 @@ func (s *slowState) WriteTo(w io.Writer) (int64, error) {
 	return int64(n), err
 }
 
-// TestWriteEndsAfterItsReader: who gets an error may let the state go, so nobody
-// reads it any more then.
+// Write stops reading the state before it returns an error, because the caller may then release it.
 func TestWriteEndsAfterItsReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &slowState{wait: synctest.Wait}

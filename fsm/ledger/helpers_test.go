@@ -15,7 +15,7 @@ func token(name string) (t model.Token) {
 	return t
 }
 
-// alerts are the alerts of the letters of text.
+// alerts returns a set with one alert for each letter of text.
 func alerts(text string) model.AlertSet {
 	var hs []model.AlertHash
 	for _, r := range strings.ReplaceAll(text, " ", "") {

@@ -11,16 +11,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// I8: three nodes with views of their own claim, send, settle late or never,
-// crash, are cut off, page on their own, hear of each other or not, and heal. A
-// receiver that remembers what it was told stands at the other end. At every
-// step the ledger, with what is on its way into it, must be right about the
-// receiver: must ⊆ told ⊆ must ∪ maybe, and resolved really is.
+// Three nodes with their own views claim, send, settle late or never, crash, are partitioned,
+// notify on their own, gossip and heal. A model receiver remembers what it got. At every step, the
+// ledger together with all pending changes must be right about it: must ⊆ notified ⊆ must ∪ maybe,
+// and every alert in resolved was notified as resolved (I8).
 //
-// What is assumed is what fencing and the outbox give: nobody sends under a
-// claim that is over, and an overlay is not merged while its send is under way.
+// The test assumes what fencing and the outbox guarantee: no node sends under a claim that has
+// ended, and no overlay is merged while its send is in flight.
 func TestMustAndMaybeBoundTheReceiver(t *testing.T) {
-	// Ten times the usual number of schedules: what breaks here is rare.
+	// Run ten times the usual number of schedules, because failures here are rare.
 	for range 10 {
 		sandwich(t)
 	}
@@ -40,8 +39,8 @@ func sandwich(t *testing.T) {
 type world struct {
 	entry model.Entry
 	floor uint64
-	// told is what the receiver's last message about an alert said: that it is
-	// firing (true) or resolved (false).
+	// told records whether the receiver's last notification about each alert was firing (true) or
+	// resolved (false).
 	told  map[model.AlertHash]bool
 	nodes []*simNode
 	count int
@@ -53,7 +52,7 @@ type simNode struct {
 	seen model.Entry // the ledger as this node last saw it
 
 	hold *simHold
-	// alone is the message that is being sent without a quorum.
+	// alone is the notification being sent without a quorum.
 	alone *simMessage
 	// overlay is on this node's disk.
 	overlay    *model.Overlay
@@ -63,7 +62,7 @@ type simNode struct {
 
 type simMessage struct {
 	firing, resolved model.AlertSet
-	// before is the node's line when it began.
+	// before is the node's branch at the start of the send.
 	before model.Entry
 }
 
@@ -133,7 +132,7 @@ func (w *world) Claim(t *rapid.T) {
 	}
 }
 
-// Send sends under a claim that is live: the lease says so, even cut off.
+// Send sends under a live claim. The lease guarantees that, even during a partition.
 func (w *world) Send(t *rapid.T) {
 	n := w.node(t, func(n *simNode) bool {
 		return n.hold != nil && !n.hold.sent && n.alone == nil && w.entry.Claim != nil && w.entry.Claim.Token == n.hold.token
@@ -152,7 +151,7 @@ func (w *world) Send(t *rapid.T) {
 	n.hold.firing, n.hold.resolved = firing, resolved
 }
 
-// Report tells the ledger how it went, as late as it likes, once or twice.
+// Report reports the outcome to the ledger, arbitrarily late and possibly twice.
 func (w *world) Report(t *rapid.T) {
 	n := w.node(t, func(n *simNode) bool { return !n.cut && n.hold != nil })
 	switch {
@@ -169,20 +168,20 @@ func (w *world) Report(t *rapid.T) {
 	}
 }
 
-// KeepTold: the settlement was not answered, so the node keeps it as an overlay
-// too, before it sends anything else. It goes on reporting.
+// KeepTold saves an unanswered settlement as an overlay before the node sends anything else. The
+// node keeps reporting it.
 func (w *world) KeepTold(t *rapid.T) {
 	n := w.node(t, func(n *simNode) bool {
 		return n.hold != nil && n.hold.sent && !n.hold.failed && n.hold.kept == n.epoch<<32+n.seq &&
 			n.seen.Claim != nil && n.seen.Claim.Token == n.hold.token
 	})
-	// Nothing but the settlement is in it if the node knows of no overlay.
+	// The overlay holds only the settlement if the node knows of no other overlay.
 	alone := n.overlay == nil && len(n.heard) == 0
 	n.keep(withMessage(w.line(t, n), n.hold.firing, n.hold.resolved), n.seen.Rev)
 	n.overlay.Delivery = model.Delivery{Token: n.hold.token, Outcome: model.OutcomeSent, InLease: alone && rapid.Bool().Draw(t, "in time")}
 }
 
-// withMessage is a line with one more message that arrived.
+// withMessage returns a branch after one more notification has arrived.
 func withMessage(line model.Entry, firing, resolved model.AlertSet) model.Entry {
 	line.Claim = &model.Claim{Token: token("alone"), Rev: line.Rev}
 	line, _ = ledger.Settle(line, model.Settlement{Token: token("alone"), Firing: firing, Resolved: resolved}, 0)
@@ -196,8 +195,7 @@ func (w *world) Expire(t *rapid.T) {
 	w.entry, _ = ledger.Expire(w.entry, model.Expiry{Token: w.entry.Claim.Token})
 }
 
-// Crash forgets all but what is on disk. The outbox may or may not know of a
-// message that was sent.
+// Crash discards everything that is not on disk. The outbox may or may not have recorded a send.
 func (w *world) Crash(t *rapid.T) {
 	n := w.node(t, func(*simNode) bool { return true })
 	if n.hold != nil && !(n.hold.sent && rapid.Bool().Draw(t, "in the outbox")) {
@@ -208,9 +206,9 @@ func (w *world) Crash(t *rapid.T) {
 	clear(n.heard)
 }
 
-// line is what a node believes: the ledger as it last saw it, joined with its
-// own overlay and perhaps with those it heard of. It cannot tell who of them
-// knew of whom, so none stands for another.
+// line returns a node's view: the ledger as it last saw it, joined with its own overlay and perhaps
+// those it has received. It cannot tell which senders knew of each other, so no branch supersedes
+// another.
 func (w *world) line(t *rapid.T, n *simNode) model.Entry {
 	const now = 1 << 40
 	line := n.seen
@@ -234,7 +232,7 @@ func (w *world) line(t *rapid.T, n *simNode) model.Entry {
 	return line
 }
 
-// AloneBegin writes down what is about to be sent without a quorum, in doubt.
+// AloneBegin records a notification that is about to be sent without a quorum as being in doubt.
 func (w *world) AloneBegin(t *rapid.T) {
 	n := w.node(t, func(n *simNode) bool { return n.cut && n.alone == nil })
 	firing, resolved := drawMessage(t)
@@ -257,7 +255,7 @@ func (n *simNode) keep(e model.Entry, base uint64) {
 	}
 }
 
-// AloneArrives is the message at the receiver; the node may learn of it.
+// AloneArrives delivers that notification. The node may or may not learn of it.
 func (w *world) AloneArrives(t *rapid.T) {
 	n := w.node(t, func(n *simNode) bool { return n.alone != nil })
 	w.arrives(n.alone.firing, n.alone.resolved)
@@ -267,19 +265,19 @@ func (w *world) AloneArrives(t *rapid.T) {
 	n.alone = nil
 }
 
-// AloneFails is a message that was lost; the overlay stays in doubt.
+// AloneFails loses that notification, so the overlay stays in doubt.
 func (w *world) AloneFails(t *rapid.T) {
 	w.node(t, func(n *simNode) bool { return n.alone != nil }).alone = nil
 }
 
-// Gossip tells a node of another's overlay: only of what is over.
+// Gossip gives a node another node's overlay, for finished sends only.
 func (w *world) Gossip(t *rapid.T) {
 	from := w.node(t, func(n *simNode) bool { return n.overlay != nil && n.alone == nil })
 	to := w.node(t, func(n *simNode) bool { return n != from })
 	to.heard[from.id] = *from.overlay
 }
 
-// Merge brings a node's own overlay in; its answer may get lost.
+// Merge merges a node's own overlay. The response may be lost.
 func (w *world) Merge(t *rapid.T) {
 	n := w.node(t, func(n *simNode) bool { return !n.cut && n.overlay != nil && n.alone == nil })
 	w.entry, _ = ledger.Merge(w.entry, *n.overlay, w.floor)
@@ -288,7 +286,7 @@ func (w *world) Merge(t *rapid.T) {
 	}
 }
 
-// MergeHeard brings in what a node heard of, which may be old by now.
+// MergeHeard merges an overlay that a node has received, which may be outdated.
 func (w *world) MergeHeard(t *rapid.T) {
 	n := w.node(t, func(n *simNode) bool { return !n.cut && len(n.heard) > 0 })
 	for _, o := range w.nodes {
@@ -298,7 +296,7 @@ func (w *world) MergeHeard(t *rapid.T) {
 	}
 }
 
-// Collect drops the entry, long after everybody has healed.
+// Collect deletes the entry, long after all nodes have healed.
 func (w *world) Collect(t *rapid.T) {
 	e := &w.entry
 	if e.Rev == 0 || e.Claim != nil || len(e.Must)+len(e.Maybe) > 0 || slices.ContainsFunc(w.nodes, func(n *simNode) bool {
@@ -313,8 +311,8 @@ func (w *world) Collect(t *rapid.T) {
 	}
 }
 
-// Check asks the ledger that there will be when all that is under way is in it:
-// a live claim ends in doubt, and the overlays come in any order.
+// Check verifies the ledger as it will be once all pending changes are applied: a live claim
+// expires, and the overlays arrive in any order.
 func (w *world) Check(t *rapid.T) {
 	e := w.entry
 	if e.Claim != nil {
@@ -349,8 +347,8 @@ func (w *world) Check(t *rapid.T) {
 	w.next(t, e)
 }
 
-// next is I1 in small: whatever is true when the views are stable, a node that
-// asks the ledger sends, unless the receiver knows already.
+// next checks I1 in miniature: once views are stable, a node that consults the ledger sends unless
+// the receiver is already up to date.
 func (w *world) next(t *rapid.T, e model.Entry) {
 	truth := someAlerts.Draw(t, "truth")
 	var over model.AlertSet

@@ -9,10 +9,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// known is what a receiver was last told of each alert: that it fires, or not.
+// known records whether a receiver was last notified of each alert as firing.
 type known map[model.AlertHash]bool
 
-// known fails unless the entry is right about the receiver.
+// known fails the test unless the entry is right about the receiver.
 func (w known) known(t *rapid.T, e *model.Entry) {
 	for _, h := range e.Must {
 		if !w[h] {
@@ -29,9 +29,8 @@ func (w known) known(t *rapid.T, e *model.Entry) {
 	}
 }
 
-// I8: whatever two nodes tell that are cut off from each other, with messages that
-// arrive or do not, what each believes of the receiver holds, and what they foretell
-// once they hear of each other.
+// Two partitioned nodes send notifications that may or may not arrive. Each node's view of the
+// receiver stays correct, and so does their predicted merge once they exchange overlays (I8).
 func TestPredictedMergeIsCorrect(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := known{}
@@ -99,8 +98,8 @@ func TestWithOverlays(t *testing.T) {
 	}
 }
 
-// One of two nodes without a quorum was a revision behind. Both have told the same, so
-// nothing of it is in doubt.
+// One of two nodes without a quorum is a revision behind. Both send the same alerts, so nothing is
+// in doubt.
 func TestOverlayThatKnewLessIsNotInDoubt(t *testing.T) {
 	e := model.Entry{Rev: 10, Must: alerts("a")}
 	after := model.Entry{Must: alerts("ab")}
@@ -110,8 +109,8 @@ func TestOverlayThatKnewLessIsNotInDoubt(t *testing.T) {
 	}
 }
 
-// A claim that nobody can end puts nothing in doubt that was told without a quorum
-// later, also where an overlay was merged beside it.
+// A claim that nobody can end does not put later degraded notifications in doubt, even if an
+// overlay was merged during it.
 func TestLiveClaimDoesNotAffectPrediction(t *testing.T) {
 	e, _ := ledger.Grant(model.Entry{Rev: 4, Must: alerts("a")}, model.ClaimRequest{
 		Token: token("t"), Node: "n1", BaseRev: 4, Firing: alerts("ab"),
@@ -130,8 +129,7 @@ func TestLiveClaimDoesNotAffectPrediction(t *testing.T) {
 	}
 }
 
-// A settlement that the ledger has not got yet counts also beside overlays, merged or
-// not.
+// A settlement that has not reached the ledger yet still counts next to overlays, merged or not.
 func TestPendingSettlementCounts(t *testing.T) {
 	e, _ := ledger.Grant(model.Entry{Rev: 4}, model.ClaimRequest{
 		Token: token("t"), Node: "n1", BaseRev: 4, Firing: alerts("ab"),

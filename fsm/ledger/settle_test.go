@@ -8,7 +8,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Resolved keeps what is older than the last message only up to a bound.
+// Resolved keeps only a limited number of alerts from before the last notification.
 func TestResolvedIsBounded(t *testing.T) {
 	var e model.Entry
 	many := make(model.AlertSet, model.MaxResolved+1)
@@ -35,7 +35,7 @@ func TestResolvedIsBounded(t *testing.T) {
 	}
 }
 
-// An imported hash that stayed in doubt would keep the entry open for ever.
+// An imported hash that stayed in doubt would keep the entry open forever.
 func TestMessageDropsImportedHashes(t *testing.T) {
 	e := model.Entry{Must: alerts("a").Union(model.AlertSet{model.ImportedHash(1)}), Resolved: model.AlertSet{model.ImportedHash(2)}}
 	e = ledger.Delivered(e, nil, alerts("b"))

@@ -8,16 +8,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Every node was alone and told the same, and when the cut is over a claim comes
-// up that was out when it began, on which nothing was sent. The entry has moved,
-// but what was told has not: the first overlay is adopted, and with the others,
-// which say the same, nothing is in doubt that would have to be told again.
+// Every node was isolated and sent the same notification. After the heal, an unused claim from
+// before the partition is released. That changes the revision but not the receiver's knowledge, so
+// the overlays are merged without any doubt.
 func TestUnusedClaimPutsNoOverlayInDoubt(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
-		told   bool // there was a message before the cut
+		told   bool // a notification was sent before the partition
 		floor  uint64
-		merged bool // while the claim lives
+		merged bool // while the claim is live
 		doubt  string
 	}{
 		{"told before", true, 0, false, ""},
@@ -61,8 +60,8 @@ func TestUnusedClaimPutsNoOverlayInDoubt(t *testing.T) {
 			if !tt.merged {
 				return
 			}
-			// Two nodes propose at the same time: a merge may come in right
-			// behind a grant that nobody knows of yet.
+			// Two nodes propose concurrently, so a merge may directly follow a grant that its
+			// proposer has not seen.
 			release("t3")
 			if !e.Must.Equal(alerts("ab")) || len(e.Maybe) > 0 {
 				t.Errorf("given back: must %v, maybe %v; want nothing in doubt", e.Must, e.Maybe)
@@ -71,8 +70,8 @@ func TestUnusedClaimPutsNoOverlayInDoubt(t *testing.T) {
 	}
 }
 
-// An overlay that was built on the ledger's line stands for it also where that line
-// was kept apart before, for a claim that came to nothing.
+// An overlay supersedes the ledger's branch that it was built on, even if an unused claim had
+// pinned that branch.
 func TestUnusedClaimUnpinsLedgerBranch(t *testing.T) {
 	terms := ledger.Terms{Member: true}
 	claim := func(e model.Entry, tok string) model.Entry {
@@ -86,7 +85,7 @@ func TestUnusedClaimUnpinsLedgerBranch(t *testing.T) {
 	merge := func(origin model.NodeID, base uint64) {
 		e, _ = ledger.Merge(e, model.Overlay{Key: theKey, Origin: origin, Epoch: 1, Seq: 1, BaseRev: base, Must: alerts("ab")}, 0)
 	}
-	merge("n2", base-1) // it did not know of the first message
+	merge("n2", base-1) // unaware of the first notification
 	e, _ = ledger.Release(e, model.Release{Key: theKey, Token: token("t2"), Node: "n1"})
 	if !e.Maybe.Equal(alerts("b")) {
 		t.Errorf("maybe %v, want the ledger's line to count", e.Maybe)
@@ -97,9 +96,8 @@ func TestUnusedClaimUnpinsLedgerBranch(t *testing.T) {
 	}
 }
 
-// A message whose claim expired was the last also where another claim came after it and
-// was given back unsent: it is certain, whether the settlement or the overlay of its
-// sender comes first.
+// The notification of an expired claim is still the last if the next claim was released unused. It
+// is certain, whether its settlement or its overlay arrives first.
 func TestUnusedClaimOvertakesNothing(t *testing.T) {
 	for _, inLease := range []bool{true, false} {
 		for _, overlayFirst := range []bool{true, false} {

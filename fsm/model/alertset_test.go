@@ -13,8 +13,7 @@ var hashes = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) model.AlertHash {
 	return model.AlertHash(rapid.Uint64Range(0, 20).Draw(t, "hash"))
 }), 0, 12)
 
-// The algebra on sets agrees with the obvious one on maps, and leaves its
-// operands alone.
+// Set operations agree with a map-based implementation, and do not modify their operands.
 func TestAlertSetAlgebra(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		xs, ys := hashes.Draw(t, "xs"), hashes.Draw(t, "ys")
