@@ -32,7 +32,7 @@ func NewAdmin(m *Manager, log *audit.Log, stop func()) *Admin {
 	return &Admin{manager: m, audit: log, stop: stop}
 }
 
-// AddPeer makes a node a member. voter must be true.
+// AddPeer adds a node as a non-voter, which is promoted once it has caught up.
 func (a *Admin) AddPeer(ctx context.Context, actor model.Actor, id model.NodeID, raftAddress string) error {
 	return a.runAudited(ctx, actor, command.Note("node.add", string(id), raftAddress), adminChangeTimeout, func(ctx context.Context) error {
 		return a.manager.AddPeer(ctx, id, raftAddress)
