@@ -7,8 +7,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestAcknowledge takes one alert by the keyboard and two by their boxes, gives one back, and
-// sees another node say the same.
+// TestAcknowledge acknowledges one alert with the keyboard and two with checkboxes, undoes the
+// latter, and checks that another node shows the same.
 func TestAcknowledge(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -18,7 +18,7 @@ func TestAcknowledge(t *testing.T) {
 		p.awaitText("#sec-crit", name+" it is")
 	}
 	p.press("ja")
-	p.write("dialog [name=name]", "ann") // only the first one asks
+	p.write("dialog [name=name]", "ann") // only the first acknowledgment asks for a name
 	p.write("dialog [name=comment]", "calling the bank\r")
 	p.awaitText("#toast", "You are on 1 alert.")
 	p.await("a calm row", `document.querySelectorAll(".row.calm").length === 1`)

@@ -10,7 +10,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// config notifies a receiver that takes everything.
+// config is a format string for a configuration with one webhook.
 const config = `
 route: {receiver: team, group_by: [alertname, cluster], group_wait: 100ms, group_interval: 1s}
 receivers: [{name: team, webhook_configs: [{url: "%s"}]}]
@@ -22,7 +22,8 @@ func startCluster(t *testing.T) *testkit.Cluster {
 	return testkit.StartFixed(t, 3, testkit.NodeOptions{Config: fmt.Sprintf(config, testkit.NewSink(t, "team").URL)})
 }
 
-// TestSilence sees an alert come, silences it on the page and finds the silence.
+// TestSilence silences an alert in the web UI, then extends, expires and restores the silence, and
+// creates a recurring one.
 func TestSilence(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -39,7 +40,7 @@ func TestSilence(t *testing.T) {
 	p.write("dialog [name=name]", "ann")
 	p.write("dialog [name=comment]", "being replaced\r")
 	p.awaitText("#toast", "Silenced for 4 h")
-	p.awaitText("#pane", "Silenced by ann") // though its row has moved
+	p.awaitText("#pane", "Silenced by ann") // the pane stays open although the row has moved
 	p.awaitText("#groups", "Nothing is firing")
 
 	p.click(`.tabs a[href="silences"]`)
@@ -62,7 +63,7 @@ func TestSilence(t *testing.T) {
 	p.awaitText("#groups", "every tue 22:00 for 4h")
 }
 
-// TestSeveral silences two alerts together, with nothing but the keyboard.
+// TestSilenceSeveralByKeyboard silences two alerts together using only the keyboard.
 func TestSeveral(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(config, testkit.NewSink(t, "team").URL)})

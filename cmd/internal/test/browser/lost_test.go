@@ -8,8 +8,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestNodeDies kills the node behind a page, which goes on at another one, then the quorum, and
-// then all.
+// TestNodeDies kills the node that serves a page, which must move to another node. It then kills
+// the remaining nodes one at a time.
 func TestNodeDies(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -21,7 +21,7 @@ func TestNodeDies(t *testing.T) {
 	p.awaitText("#pane", "Who was notified")
 
 	c.Nodes[0].Kill()
-	p.await("it goes on at another node", `!location.href.startsWith("`+site(t, c.Nodes[0])+`") && location.search == "?q=disk"`)
+	p.await("the page moves to another node", `!location.href.startsWith("`+site(t, c.Nodes[0])+`") && location.search == "?q=disk"`)
 	p.awaitText("#sec-crit", "The disk of db1 is full")
 	p.awaitText("#pane", "Who was notified")
 	p.awaitText("#banner", "Down: n1")
@@ -31,7 +31,7 @@ func TestNodeDies(t *testing.T) {
 		shown, other = other, shown
 	}
 	other.Kill()
-	p.awaitText("#banner", "Only 1 of 3") // the next text is also shown during the election before
+	p.awaitText("#banner", "Only 1 of 3") // the next text also appears during the preceding election
 	p.awaitText("#banner", "an hour at most")
 	p.click("#pane [data-key=s]")
 	p.write("dialog [name=name]", "ann")
@@ -41,7 +41,7 @@ func TestNodeDies(t *testing.T) {
 	p.click("#sec-held summary")
 
 	shown.Kill()
-	p.await("it says that nobody answers", `document.querySelector("html.stale #live")`)
+	p.await("the page is marked stale", `document.querySelector("html.stale #live")`)
 	if said := p.says("#live"); !strings.Contains(said, "has been unreachable since") || !strings.Contains(p.says("#groups"), "The disk of db1") {
 		t.Errorf("it says %q, and of alerts %q", said, p.says("#groups"))
 	}

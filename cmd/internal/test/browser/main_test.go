@@ -1,11 +1,3 @@
-// Package browser holds the tests of the web pages: Chromium looks at three real nodes, as
-// people on call do. What the server writes is tested in httpapi/ui; here is what needs a
-// script, a keyboard, a cookie or a node that dies.
-//
-// A test fails if the page's script fails or the page's own policy refuses something. With
-// TOCSIN_PICTURES=FOLDER, TestPages leaves pictures of all pages there.
-//
-// The package has no code besides its tests.
 package browser_test
 
 import (
@@ -27,10 +19,10 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// quit ends the browser of all tests; nil if none needed it.
+// quit stops the shared browser. It is nil if no test started one.
 var quit func()
 
-// browser starts the one browser of all tests.
+// browser returns the context of the shared browser, starting it if necessary.
 func browser(t *testing.T) context.Context {
 	t.Helper()
 	program := testkit.NeedTool(t, "chromium")
@@ -54,9 +46,9 @@ func start(program string) (context.Context, error) {
 	}
 	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(program), chromedp.DisableGPU,
 		chromedp.Flag("host-resolver-rules", "MAP *."+domain+" 127.0.0.1"), chromedp.Flag("no-proxy-server", true),
-		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true)) // it is to speak to the nodes only
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true)) // avoid traffic to anything but the nodes
 	if os.Geteuid() == 0 {
-		opts = append(opts, chromedp.NoSandbox) // it does not start as root otherwise
+		opts = append(opts, chromedp.NoSandbox) // required when running as root
 	}
 	ctx, end := chromedp.NewExecAllocator(context.Background(), opts...)
 	ctx, cancel := chromedp.NewContext(ctx)

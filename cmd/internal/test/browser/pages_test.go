@@ -18,11 +18,11 @@ import (
 // axe is where testdata/setup.sh puts the accessibility checker.
 const axe = "/var/cache/tocsin-test/axe-core/axe.min.js"
 
-// hostile is what somebody may write into a label.
+// hostile is a label value that attempts script injection and text direction spoofing.
 const hostile = `<img src=x onerror="throw 1">` + "\u202egnp.exe"
 
-// TestPages looks at every page, on a wide light screen and a narrow dark one: the
-// accessibility checker finds nothing serious, and nothing runs over the edge.
+// TestPages opens every page on a wide light screen and a narrow dark one. No page may have a
+// serious accessibility violation or scroll horizontally.
 func TestPages(t *testing.T) {
 	t.Parallel()
 	checker, err := os.ReadFile(axe)
@@ -54,7 +54,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// incident is alerts of all kinds.
+// incident returns a varied set of alerts.
 func incident() []testkit.APIAlert {
 	now := time.Now()
 	var out []testkit.APIAlert
@@ -71,7 +71,8 @@ func incident() []testkit.APIAlert {
 	return out
 }
 
-// check looks for serious mistakes, by all rules or some, and for what is wider than the screen.
+// checkAccessibility reports horizontal overflow and serious violations. rules holds extra options
+// for axe.run.
 func (p *tab) check(rules, what string) {
 	p.t.Helper()
 	if p.is("document.scrollingElement.scrollWidth > innerWidth") {
@@ -86,7 +87,7 @@ func (p *tab) check(rules, what string) {
 	}
 }
 
-// picture keeps what the page looks like, if somebody wants to see it.
+// screenshot saves a screenshot if TOCSIN_PICTURES is set.
 func (p *tab) picture(name string) {
 	dir := os.Getenv("TOCSIN_PICTURES")
 	if dir == "" {
@@ -101,7 +102,8 @@ func (p *tab) picture(name string) {
 	}
 }
 
-// TestOtherActions follows a link of Alertmanager, tests a receiver and rolls back.
+// TestOtherActions follows an Alertmanager link, tests a receiver, and rolls back the
+// configuration.
 func TestOtherActions(t *testing.T) {
 	t.Parallel()
 	first := fmt.Sprintf(config, testkit.NewSink(t, "team").URL)

@@ -13,7 +13,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestSignIn signs in with a token where nobody sees anything without one.
+// TestSignIn signs in with a token on a cluster that denies anonymous requests.
 func TestSignIn(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -47,7 +47,7 @@ func TestSignIn(t *testing.T) {
 	p.write("dialog [name=comment]", "being replaced\r")
 	p.awaitText("#toast", "Silenced for 4 h")
 	if all, err := other.Silences(); err == nil {
-		t.Errorf("who shows nothing sees %v", all)
+		t.Errorf("an anonymous request got %v", all)
 	}
 
 	cookie := p.cookie()
@@ -64,8 +64,8 @@ func TestSignIn(t *testing.T) {
 	}
 }
 
-// TestOneSignIn: nodes have names in one domain. A page whose node dies goes on at another
-// name, and is still signed in there.
+// TestSignInSurvivesFailover checks that, with a shared cookie domain, a page stays signed in when
+// it moves to another node.
 func TestOneSignIn(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -85,12 +85,12 @@ func TestOneSignIn(t *testing.T) {
 	p.click("footer button")
 	p.await("signed out", `document.querySelector("footer a[href=sign-in]")`)
 
-	p.do(chromedp.Navigate(c.Nodes[1].Base + "/sign-in")) // an address is outside of the domain
+	p.do(chromedp.Navigate(c.Nodes[1].Base + "/sign-in")) // an IP address is outside the cookie domain
 	p.write("[name=token]", made.Secret+"\r")
 	p.awaitText("footer", "signed in as ann")
 }
 
-// cookie is the page's, as a browser sends it. Its script does not see it.
+// cookie returns the page's cookie as name=value, and checks that it is HttpOnly and SameSite=Lax.
 func (p *tab) cookie() string {
 	p.t.Helper()
 	found, err := chromedp.Run(p.ctx, func(ctx context.Context, t *chromedp.Target) (network.GetCookiesResult, error) {

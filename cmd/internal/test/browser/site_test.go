@@ -39,7 +39,7 @@ func site(t *testing.T, n *testkit.Node) string {
 	return address
 }
 
-// advertiseSites restarts all nodes with flags, and has them advertise their sites to each other.
+// advertiseSites restarts all nodes with flags, and with their sites as advertised web addresses.
 func advertiseSites(t *testing.T, c *testkit.Cluster, flags ...string) {
 	t.Helper()
 	for _, n := range c.Nodes {

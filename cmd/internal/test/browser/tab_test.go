@@ -15,17 +15,17 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// patience is how long a page may take to show something.
+// waitTimeout limits how long a page may take to show something.
 const patience = 30 * time.Second
 
-// tab is a page that somebody looks at. It shares no cookies with others.
+// tab is a browser tab with its own cookies.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
 }
 
-// open shows an address in a tab of its own. What the page's script or its policy complains
-// of fails the test.
+// open opens address in a new tab. A script exception or a security policy violation fails the
+// test.
 func open(t *testing.T, address string) *tab {
 	t.Helper()
 	ctx, end := chromedp.NewContext(browser(t), chromedp.WithNewBrowserContext())
@@ -56,7 +56,7 @@ func open(t *testing.T, address string) *tab {
 	return p
 }
 
-// call is an action that makes one call of the protocol.
+// call returns an action that runs one DevTools protocol command.
 func call[P, R any](c cdp.Command[P, R], params P) chromedp.Action[chromedp.Void] {
 	return chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 		_, err := cdp.Call(ctx, t, c, params)
@@ -69,13 +69,13 @@ func (p *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 	ctx, cancel := context.WithTimeout(p.ctx, patience)
 	defer cancel()
 	if err := chromedp.Do(ctx, actions...); err != nil {
-		p.t.Fatalf("%v; the page says:\n%s", err, p.says("body"))
+		p.t.Fatalf("%v; page text:\n%s", err, p.says("body"))
 	}
 }
 
 func (p *tab) size(width, height int64) { p.t.Helper(); p.do(chromedp.EmulateViewport(width, height)) }
 
-// text is a text that the page calculates.
+// eval returns the string value of a JavaScript expression, or the error text.
 func (p *tab) text(expression string) string {
 	text, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](expression, chromedp.EvalAwaitPromise))
 	if err != nil {
@@ -84,32 +84,32 @@ func (p *tab) text(expression string) string {
 	return text
 }
 
-// says is what can be read in the first element that a selector finds.
+// innerText returns the text of the first element that matches selector.
 func (p *tab) says(selector string) string {
 	return p.text(fmt.Sprintf("document.querySelector(%q)?.innerText ?? ''", selector))
 }
 
-// await waits until an expression of the page is true.
+// await waits until a JavaScript expression is true.
 func (p *tab) await(what, expression string) {
 	p.t.Helper()
 	if !testkit.Eventually(patience, 50*time.Millisecond, func() bool { return p.is(expression) }) {
-		p.t.Fatalf("after %v still not: %s; the page says:\n%s", patience, what, p.says("body"))
+		p.t.Fatalf("after %v still not: %s; page text:\n%s", patience, what, p.says("body"))
 	}
 }
 
-// awaitText waits until an element says something.
+// awaitText waits until an element contains text.
 func (p *tab) awaitText(selector, text string) {
 	p.t.Helper()
 	p.await(selector+" says "+text, fmt.Sprintf("document.querySelector(%q)?.innerText.includes(%q)", selector, text))
 }
 
-// is asks the page; no while it loads.
+// isTrue reports whether a JavaScript expression is true. It returns false while the page loads.
 func (p *tab) is(expression string) bool {
 	yes, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool]("!!("+expression+")"))
 	return err == nil && yes
 }
 
-// click clicks on the middle of an element, with a mouse.
+// click clicks the center of an element with the mouse.
 func (p *tab) click(selector string) {
 	p.t.Helper()
 	p.awaitElement(selector)
@@ -137,7 +137,7 @@ func (p *tab) awaitElement(selector string) {
 	p.await("there is "+selector, fmt.Sprintf(`document.readyState == "complete" && document.querySelector(%q)`, selector))
 }
 
-// write puts a text into a field, as if it were pasted, and sends the form if asked to.
+// write pastes text into a field. A trailing "\r" presses Enter.
 func (p *tab) write(selector, text string) {
 	p.t.Helper()
 	line, send := strings.CutSuffix(text, "\r")
@@ -148,10 +148,10 @@ func (p *tab) write(selector, text string) {
 	}
 }
 
-// press presses a key wherever the focus is.
+// press sends a key to the focused element.
 func (p *tab) press(key string) {
 	p.t.Helper()
-	if len(key) > 1 || key < " " || key > "~" { // one that writes nothing
+	if len(key) > 1 || key < " " || key > "~" { // not a printable character
 		p.do(chromedp.KeyEvent(key))
 		return
 	}

@@ -9,9 +9,9 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestCutCable cuts one node of three off from the other two. Both sides page;
-// the lonely one says that it is degraded; what both tell has one delivery ID;
-// after the cable is back all is told once.
+// TestPartition isolates one node of three. Both sides must notify, the isolated node must report
+// that it is degraded, and duplicates must share a delivery ID. After the partition heals, each
+// notification is sent once.
 func TestCutCable(t *testing.T) {
 	t.Parallel()
 	s := newCableStory(t, "c", "198.51.101")
@@ -32,10 +32,10 @@ func TestCutCable(t *testing.T) {
 
 	l.heal()
 	s.noLongerLonely(c.Nodes[2])
-	// Prometheus repeats what fires, to all that it reaches.
+	// Prometheus resends firing alerts to every node.
 	s.post("lonely", c.Nodes...)
 	s.healed(id)
-	time.Sleep(5 * time.Second) // two turns of the groups
+	time.Sleep(5 * time.Second) // two group intervals
 	s.told("before", 0, 1, 1)
 	s.told("during", 0, 1, 2)
 	s.told("lonely", 0, 1, 1)
@@ -49,9 +49,9 @@ func TestCutCable(t *testing.T) {
 	c.AwaitAgreement(t, 5*time.Second)
 }
 
-// TestCutAgainAfterRestart cuts one node off, heals, starts it again, and cuts it
-// off again: what it tells alone the second time is known to the others after
-// the second healing too, and what both sides tell still has one delivery ID.
+// TestPartitionAgainAfterRestart isolates a node, heals the partition, restarts the node and
+// isolates it again. The other nodes must learn of the notifications that it sent during the second
+// partition too, and duplicates must still share a delivery ID.
 func TestCutAgainAfterRestart(t *testing.T) {
 	t.Parallel()
 	s := newCableStory(t, "d", "198.51.103")
@@ -60,15 +60,15 @@ func TestCutAgainAfterRestart(t *testing.T) {
 		both, alone := fmt.Sprint("both", round), fmt.Sprint("alone", round)
 		s.lan.cut("n3", "n1")
 		s.lan.cut("n3", "n2")
-		time.Sleep(10 * time.Second) // until it is degraded, and gossip has given up the others
+		time.Sleep(10 * time.Second) // until the node is degraded and gossip considers its peers dead
 		s.post(both, s.c.Nodes...)
 		s.post(alone, lonely)
-		s.told(both, 10*time.Second, 2, 2) // by either side
+		s.told(both, 10*time.Second, 2, 2) // once by each side
 		s.told(alone, 10*time.Second, 1, 1)
 		s.lan.heal()
 		s.noLongerLonely(lonely)
 		s.post(alone, s.c.Nodes...)
-		time.Sleep(5 * time.Second) // two turns of the groups
+		time.Sleep(5 * time.Second) // two group intervals
 		s.told(alone, 0, 1, 1)
 		s.told(both, 0, 2, 2)
 		s.sameIDs(both)
@@ -76,7 +76,7 @@ func TestCutAgainAfterRestart(t *testing.T) {
 			lonely.Terminate(t, 15*time.Second)
 			lonely.Restart(t)
 			s.c.AwaitMembers(t, 3, 15*time.Second)
-			s.post("both1", lonely) // Prometheus repeats what fires
+			s.post("both1", lonely) // Prometheus resends firing alerts
 			s.post("alone1", lonely)
 			time.Sleep(3 * time.Second)
 		}
@@ -87,7 +87,7 @@ func TestCutAgainAfterRestart(t *testing.T) {
 	s.c.AwaitAgreement(t, 5*time.Second)
 }
 
-// cableStory is what happens in a test that cuts cables.
+// fixture is a cluster, its webhook receiver and, in tests that need one, its network.
 type cableStory struct {
 	t    *testing.T
 	lan  *lan
@@ -96,7 +96,7 @@ type cableStory struct {
 	zero time.Time
 }
 
-// newCableStory starts three servers on a network of their own.
+// newLANFixture starts three nodes on a private network.
 func newCableStory(t *testing.T, name, prefix string) *cableStory {
 	t.Helper()
 	testkit.SkipOracle(t, 0, "knowing that it is cut off")
@@ -131,7 +131,7 @@ func (s *cableStory) resolve(name string) {
 	}
 }
 
-// of are the notifications of one group.
+// notifications returns the accepted notifications of one group.
 func (s *cableStory) of(name string) []testkit.Arrival {
 	var out []testkit.Arrival
 	for _, a := range s.hook.Accepted() {
@@ -142,16 +142,17 @@ func (s *cableStory) of(name string) []testkit.Arrival {
 	return out
 }
 
-// told waits for at least least notifications of a group; there may be most.
+// awaitNotified waits until a group has between least and most notifications, and fails if it has
+// more.
 func (s *cableStory) told(name string, limit time.Duration, least, most int) {
 	s.t.Helper()
 	testkit.Eventually(limit, 20*time.Millisecond, func() bool { return len(s.of(name)) >= least })
 	if n := len(s.of(name)); n < least || n > most {
-		s.t.Errorf("%s was told %d times by now, want %d to %d", name, n, least, most)
+		s.t.Errorf("%s was notified %d times by now, want %d to %d", name, n, least, most)
 	}
 }
 
-// lonelyOne checks what the cut-off node says of itself.
+// checkIsolated checks that n is degraded and that the majority is not.
 func (s *cableStory) lonelyOne(n *testkit.Node) {
 	s.t.Helper()
 	if v, ok := n.Metric("tocsin_degraded"); !ok || v != 1 {
@@ -167,8 +168,7 @@ func (s *cableStory) lonelyOne(n *testkit.Node) {
 	}
 }
 
-// noLongerLonely waits until the node that was cut off is no longer degraded,
-// and has told the others what it sent meanwhile.
+// awaitReconnected waits until n is no longer degraded and its overlays are merged.
 func (s *cableStory) noLongerLonely(n *testkit.Node) {
 	s.t.Helper()
 	ok := testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool {
@@ -177,12 +177,12 @@ func (s *cableStory) noLongerLonely(n *testkit.Node) {
 		return ok && known && degraded == 0 && unmerged == 0
 	})
 	if !ok {
-		s.t.Errorf("%s is still degraded 20 s after the cable is back, or the others do not know what it sent", n.Name)
+		s.t.Errorf("%s is still degraded 20 s after the partition healed, or has unmerged overlays", n.Name)
 	}
 	s.c.AwaitSettled(s.t, 10*time.Second)
 }
 
-// healed waits until all nodes are of one mind again.
+// awaitCaughtUp waits until every node is healthy and has the silence and all three alerts.
 func (s *cableStory) healed(silence string) {
 	s.t.Helper()
 	for _, n := range s.c.Nodes {
@@ -193,20 +193,19 @@ func (s *cableStory) healed(silence string) {
 			return v == 0 && err == nil && aerr == nil && len(list) == 3
 		})
 		if !ok {
-			s.t.Errorf("%s has not caught up 30 s after the cable is back", n.Name)
+			s.t.Errorf("%s has not caught up 30 s after the partition healed", n.Name)
 		}
 	}
 }
 
-// sameIDs checks that messages which both sides sent have one ID for the same
-// content.
+// checkSameIDs checks that duplicate notifications of a group share a delivery ID.
 func (s *cableStory) sameIDs(name string) {
 	s.t.Helper()
 	ids := map[string]string{}
 	for _, a := range s.of(name) {
 		id := a.Header.Get("Idempotency-Key")
 		if first, ok := ids[a.Message.Status]; ok && first != id {
-			s.t.Errorf("%s was told as %s under the IDs %q and %q, want one", name, a.Message.Status, first, id)
+			s.t.Errorf("%s was notified as %s under the IDs %q and %q, want one", name, a.Message.Status, first, id)
 		}
 		ids[a.Message.Status] = id
 	}

@@ -15,8 +15,7 @@ import (
 	"time"
 )
 
-// makeCert writes cert.pem and key.pem for a host into a folder: a certificate
-// that is its own authority.
+// makeCert writes a self-signed certificate for host and its key to dir, and returns their paths.
 func makeCert(t testing.TB, dir, host string) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

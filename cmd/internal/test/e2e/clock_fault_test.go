@@ -10,9 +10,9 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestClockSteps sets the wall clock of one node of three forward and back by an
-// hour, of the leader and of another, and then right again. Nothing is missed,
-// told twice, or told as resolved while it fires, and a silence goes on (I16).
+// TestClockSteps steps the wall clock of the leader and of a follower by an hour in each direction,
+// and then corrects it. No notification may be missed or repeated, no firing alert may be reported
+// as resolved, and a silence must stay in effect (I16).
 func TestClockSteps(t *testing.T) {
 	t.Parallel()
 	s := newFaultyStory(t, "")
@@ -38,14 +38,14 @@ func TestClockSteps(t *testing.T) {
 	s.once("resolved", names...)
 	s.once("firing", "steady")
 	if n := len(s.of("muted")); n > 0 {
-		t.Errorf("what is silenced was told %d times", n)
+		t.Errorf("the silenced alert was notified %d times", n)
 	}
 	s.c.AwaitAgreement(t, 10*time.Second)
 }
 
-// throughStep lets an alert come and go that only the node hears of whose clock
-// was set.
-func (s *faultyStory) throughStep(name string, victim *testkit.Node) string {
+// fireAndResolve posts an alert only to victim, resolves it, and checks both notifications. It
+// returns name.
+func (s *cableStory) throughStep(name string, victim *testkit.Node) string {
 	s.t.Helper()
 	s.repeat("steady", "muted")
 	began := time.Now()
@@ -53,17 +53,16 @@ func (s *faultyStory) throughStep(name string, victim *testkit.Node) string {
 	if r := victim.PostAlerts(testkit.A("alertname", name).From(now).API(s.zero)); r.Code != http.StatusOK {
 		s.t.Errorf("POST %s: %v", name, r)
 	}
-	// The group wait, and one interval at most.
+	// Allow for group_wait and at most one group_interval.
 	s.told(name, 6*time.Second, 1, 1)
-	s.t.Logf("%s: told after %.1f s", name, time.Since(began).Seconds())
+	s.t.Logf("%s: notified after %.1f s", name, time.Since(began).Seconds())
 	s.resolve(name)
 	s.told(name, 8*time.Second, 2, 2)
 	return name
 }
 
-// repeat posts alerts that fire, without saying until when: each node adds what
-// its clock and the configuration say.
-func (s *faultyStory) repeat(names ...string) {
+// resend posts firing alerts without an end time, so each node computes one from its own clock.
+func (s *cableStory) repeat(names ...string) {
 	s.t.Helper()
 	for _, name := range names {
 		s.post(name, s.c.Nodes...)

@@ -15,9 +15,9 @@ import (
 // diskFault is a fault of one node's disk.
 type diskFault struct {
 	name string
-	// disks: every node has a disk of its own.
+	// disks is set if every node needs its own file system.
 	disks bool
-	// leader: whose disk it is, one after the other.
+	// leader has one element per round: true breaks the leader's disk, false a follower's.
 	leader []bool
 	begin  func(t *testing.T, n *testkit.Node, d *fault.Disk) (end func())
 }
@@ -30,7 +30,7 @@ func diskFaults() []diskFault {
 		}},
 		{"hung", true, []bool{true}, func(t *testing.T, _ *testkit.Node, d *fault.Disk) func() {
 			possible(t, d.Freeze())
-			t.Cleanup(func() { noError(t, d.Thaw()) }) // or nothing could end the process
+			t.Cleanup(func() { noError(t, d.Thaw()) }) // a process blocked on a frozen disk cannot be killed
 			return func() { noError(t, d.Thaw()) }
 		}},
 		{"failing sync", false, []bool{true, false}, func(t *testing.T, n *testkit.Node, _ *fault.Disk) func() {
@@ -42,10 +42,10 @@ func diskFaults() []diskFault {
 	}
 }
 
-// TestDiskFaults breaks the disk of one node of three, of the leader and of
-// another. The node leaves Raft within 10 s, the others go on with a leader of
-// theirs, what only it hears of is told, nothing is told twice, and it tells itself
-// when nobody else can (I15). It comes back without help.
+// TestDiskFaults breaks the disk of the leader and of a follower. The node must leave Raft within
+// 10 s, while the other two keep a leader. Alerts posted only to the broken node must be notified,
+// nothing may be sent twice, and the broken node must notify when no other node can (I15). It must
+// recover without intervention.
 func TestDiskFaults(t *testing.T) {
 	t.Parallel()
 	for _, f := range diskFaults() {
@@ -79,13 +79,13 @@ func diskFaultStory(t *testing.T, f diskFault) {
 	s.c.AwaitAgreement(t, 10*time.Second)
 }
 
-// brokenDisk is one fault from its begin to when it is forgotten.
-func (s *faultyStory) brokenDisk(role string, victim *testkit.Node, begin func() (end func())) {
+// runDiskFault injects one fault, ends it, and checks the recovery.
+func (s *cableStory) brokenDisk(role string, victim *testkit.Node, begin func() (end func())) {
 	s.t.Helper()
 	before, heard, others, alone := "before "+role, "heard by "+role, "without "+role, "alone "+role
 	s.post(before, s.c.Nodes...)
 	s.told(before, 5*time.Second, 1, 1)
-	s.c.AwaitSettled(s.t, 5*time.Second) // or it is in doubt, and told again
+	s.c.AwaitSettled(s.t, 5*time.Second) // otherwise the notification is in doubt and is sent again
 
 	end := begin()
 	s.post(heard, victim)
@@ -96,14 +96,14 @@ func (s *faultyStory) brokenDisk(role string, victim *testkit.Node, begin func()
 		agreed, _ := rest[0].PutReplicatedSilence(testkit.NewSilence("alertname", "nothing", time.Hour))
 		return l != nil && l != victim && s.leads(rest[1]) == l && agreed
 	})
-	s.within(5*time.Second, "it has heard that they are well", func() bool {
+	s.within(5*time.Second, "the victim sees healthy peers", func() bool {
 		st, ok := s.state(victim)
 		return ok && st.othersAreWell()
 	})
 	s.post(others, rest...)
 	s.told(heard, 15*time.Second, 1, 1)
 	s.told(others, 5*time.Second, 1, 1)
-	time.Sleep(6 * time.Second) // in which a node without a quorum would have its turn
+	time.Sleep(6 * time.Second) // long enough for a node without a quorum to take its turn
 	s.once("firing", before, heard, others)
 
 	s.lastOne(alone, victim, rest)
@@ -112,39 +112,40 @@ func (s *faultyStory) brokenDisk(role string, victim *testkit.Node, begin func()
 	s.goesOn(before, heard, others, alone)
 }
 
-// leavesRaft waits until a node has noticed that its disk is broken.
-func (s *faultyStory) leavesRaft(victim *testkit.Node) {
+// awaitLeavesRaft waits until victim reports a storage error.
+func (s *cableStory) leavesRaft(victim *testkit.Node) {
 	s.t.Helper()
-	stop := writing(victim) // a full disk is noticed once it is written to
+	stop := writing(victim) // only a write detects a full disk
 	defer stop()
-	s.within(11*time.Second, "it leaves Raft", func() bool { // ten, and some time to write and to look
+	s.within(11*time.Second, "it leaves Raft", func() bool { // 10 s, plus time to write and to poll
 		st, ok := s.state(victim)
 		return ok && st.Node.Storage != ""
 	})
 }
 
-// goesOn lets groups fire on and then end, when all is well again.
-func (s *faultyStory) goesOn(names ...string) {
+// resendAndResolve resends the groups after the recovery, resolves them, and checks their
+// notifications.
+func (s *cableStory) goesOn(names ...string) {
 	s.t.Helper()
 	for _, name := range names {
-		s.post(name, s.c.Nodes...) // Prometheus repeats what fires
+		s.post(name, s.c.Nodes...) // Prometheus resends firing alerts
 	}
-	time.Sleep(4 * time.Second) // a turn of the groups
+	time.Sleep(4 * time.Second) // one group interval
 	for _, name := range names {
 		s.resolve(name)
 	}
-	s.within(20*time.Second, "all ends are told", func() bool {
+	s.within(20*time.Second, "all groups are notified as resolved", func() bool {
 		return !slices.ContainsFunc(names, func(name string) bool {
 			told := s.of(name)
 			return len(told) == 0 || told[len(told)-1].Message.Status != "resolved"
 		})
 	})
-	time.Sleep(4 * time.Second) // another turn
+	time.Sleep(4 * time.Second) // one group interval
 	s.ended(names...)
 }
 
-// writing writes to a node until the returned function is called. A write to a hung
-// disk takes seconds, in which others can look.
+// startWrites writes to a node until stop is called. It uses a goroutine because a write to a hung
+// disk blocks for seconds.
 func writing(to *testkit.Node) (stop func()) {
 	over, ended := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -154,17 +155,17 @@ func writing(to *testkit.Node) (stop func()) {
 			case <-over:
 				return
 			case <-time.After(50 * time.Millisecond):
-				to.PutSilence(testkit.NewSilence("alertname", "nothing", time.Hour)) // refused in the end
+				to.PutSilence(testkit.NewSilence("alertname", "nothing", time.Hour)) // expected to fail eventually
 			}
 		}
 	}()
 	return func() { close(over); <-ended }
 }
 
-// ended checks that groups were told as firing, and then as resolved once. That
-// they fire may have been told twice, under one ID: the last one did not know
-// what the others had told, and they, stopped, did not know what it told.
-func (s *faultyStory) ended(names ...string) {
+// checkResolved checks that each group was notified as firing and then once as resolved. The firing
+// notification may repeat with the same ID, because the broken node and the suspended nodes could
+// not see each other's notifications.
+func (s *cableStory) ended(names ...string) {
 	s.t.Helper()
 	for _, name := range names {
 		var seen []string
@@ -173,19 +174,19 @@ func (s *faultyStory) ended(names ...string) {
 		}
 		want := append(slices.Repeat([]string{"firing"}, min(2, max(1, len(seen)-1))), "resolved")
 		if !slices.Equal(seen, want) {
-			s.t.Errorf("%s was told as %v, want firing once or twice, and then resolved once", name, seen)
+			s.t.Errorf("%s was notified as %v, want firing once or twice, and then resolved once", name, seen)
 		}
 		s.sameIDs(name)
 	}
 }
 
-// lastOne stops all nodes but the one whose disk is broken: it tells what it
-// hears of.
-func (s *faultyStory) lastOne(name string, last *testkit.Node, rest []*testkit.Node) {
+// checkLastNodeNotifies suspends all nodes except the one with the broken disk, which must then
+// notify.
+func (s *cableStory) lastOne(name string, last *testkit.Node, rest []*testkit.Node) {
 	s.t.Helper()
 	resume := s.pause(rest...)
 	defer resume()
 	s.post(name, last)
-	// It notices, holds its tongue for a peer timeout, and waits for its turn.
+	// The node must detect the loss, hold for a peer timeout, and wait for its turn.
 	s.told(name, 20*time.Second, 1, 1)
 }

@@ -68,7 +68,7 @@ func TestDivergence(t *testing.T) {
 		t.Errorf("firing: %v, want only TocsinStateDiffers for n3", firing)
 	}
 
-	// Each group has its own order of senders, so the altered node is the first for some of them.
+	// Each group ranks the senders differently, so the altered node is first for some groups.
 	var alerts []testkit.APIAlert
 	for i := range 30 {
 		alerts = append(alerts, testkit.APIAlert{Labels: map[string]string{"alertname": fmt.Sprint("a", i)}})

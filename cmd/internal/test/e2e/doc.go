@@ -1,13 +1,9 @@
-// Package e2e holds the end-to-end tests: three real servers on three hosts, a
-// real Prometheus that fires and resolves rules, a real mail server (exim, with
-// STARTTLS and a password), a real HAProxy, cables that are cut, and disks, clocks
-// and processes that are broken (see package fault).
+// Package e2e tests three tocsin nodes on separate hosts together with real software: Prometheus,
+// Exim (with STARTTLS and authentication) and HAProxy. The tests partition the network, and use
+// package fault to break disks, clocks and processes.
 //
-// The hosts are network namespaces on a bridge. The tests run in a network
-// namespace of their own, in which they start themselves again, and refuse to
-// run in one that has a default route: an address that they dial must lead to
-// nobody else. They need root, iproute2 and the programs that they drive; what is
-// missing is named, and fails where everything is required (see package testkit).
-//
-// The package has no code besides its tests.
+// The hosts are network namespaces on a bridge. The test binary re-executes itself in its own
+// network namespace and refuses to run with a default route, so that it cannot reach outside hosts.
+// The tests need root, iproute2 and the programs above. Package testkit decides whether a missing
+// requirement skips or fails a test.
 package e2e

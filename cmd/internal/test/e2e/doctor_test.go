@@ -17,18 +17,18 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// clinic is three nodes on three hosts of a network, and what doctor says there.
+// doctorFixture is a set of nodes on separate hosts, on which the tests run `tocsin doctor`.
 type clinic struct {
 	*lan
 	t     testing.TB
 	hook  *testkit.Sink
 	nodes []*testkit.Node
 	ns    map[string][]string
-	// hasty: a node need not become a member.
+	// noWait is set if start must not wait for the node to become a member.
 	hasty bool
 }
 
-// inHost is where a node's API is for those on its machine.
+// localAPI is the address of a node's API on its own host.
 const inHost = "http://127.0.0.1:9093"
 
 func newClinic(t testing.TB, name, prefix string) *clinic {
@@ -62,7 +62,7 @@ func (c *clinic) start(name string, last int, wrap []string, flags ...string) *t
 	return n
 }
 
-// folder is a data folder on a file system of its own, of 300 MB.
+// dataDir returns a data directory on its own 300 MB file system.
 func (c *clinic) folder(name string) string {
 	c.t.Helper()
 	dir := filepath.Join(c.t.(*testing.T).TempDir(), name)
@@ -75,8 +75,7 @@ func (c *clinic) folder(name string) string {
 	return dir
 }
 
-// ask runs doctor on a node's machine, and gives what is not well, and the exit
-// code.
+// runDoctor runs doctor on a host. It returns the checks that warned or failed, and the exit code.
 func (c *clinic) ask(on string, args ...string) (found []doctor.Check, code int) {
 	c.t.Helper()
 	argv := append(slices.Clone(c.ns[on]), testkit.UnderTest(c.t).Argv[0], "doctor", "-o", "json", "--address", inHost)
@@ -97,7 +96,7 @@ func (c *clinic) ask(on string, args ...string) (found []doctor.Check, code int)
 	return slices.DeleteFunc(found, func(d doctor.Check) bool { return d.Result == doctor.OK || d.Result == doctor.Unknown }), code
 }
 
-// has checks that among what was found is this, with a fix.
+// checkFinding checks that found contains the given finding, with a fix.
 func (c *clinic) has(found []doctor.Check, name, node string, result doctor.Result, finding string) {
 	c.t.Helper()
 	if !slices.ContainsFunc(found, func(d doctor.Check) bool {
@@ -107,7 +106,7 @@ func (c *clinic) has(found []doctor.Check, name, node string, result doctor.Resu
 	}
 }
 
-// drop makes the bridge drop what a host sends to an address and port.
+// drop makes the bridge drop a host's packets to an address and port.
 func (c *clinic) drop(from, to, proto, port string) {
 	c.t.Helper()
 	c.nft(fmt.Sprintf("add table bridge %[1]s\n"+
@@ -117,7 +116,7 @@ func (c *clinic) drop(from, to, proto, port string) {
 		"add rule bridge %[1]s input iifname %[2]s ip daddr %[3]s %[4]s dport %[5]s drop\n", c.name, c.ports[from], to, proto, port))
 }
 
-// TestDoctor makes trouble of many kinds and has doctor find each.
+// TestDoctor causes several kinds of problems and checks that doctor reports each.
 func TestDoctor(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "doctor")
@@ -138,7 +137,7 @@ func TestDoctor(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(c.nodes[1].Dir, "ballast"), make([]byte, 200<<20), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(4 * time.Second) // facts are told again for three
+		time.Sleep(4 * time.Second) // facts are cached for 3 s
 		found, code := c.ask("n3")
 		c.has(found, doctor.CheckModes, "n1", doctor.Warn, state+" (0644)")
 		c.has(found, doctor.CheckFile, "n3", doctor.Warn, "differs from the cluster's configuration")
@@ -166,7 +165,7 @@ func TestDoctor(t *testing.T) {
 		c.has(found, doctor.CheckReceivers, "n2", doctor.Fail, "cannot reach "+c.addr(1)+":"+port+" (hook/webhook[0])")
 		c.has(found, doctor.CheckReplicas, "", doctor.Warn, "prometheus_replica differs (p1, p2), such as Twice")
 		if slices.ContainsFunc(found, func(d doctor.Check) bool { return d.Name == doctor.CheckReceivers && d.Node != "n2" }) {
-			t.Errorf("who else does not reach the receiver? %+v", found)
+			t.Errorf("want only n2 unable to reach the receiver: %+v", found)
 		}
 		c.heal()
 	})
@@ -192,7 +191,7 @@ func TestDoctor(t *testing.T) {
 	})
 }
 
-// TestDoctorAddress: a node that has the others call its own loopback address.
+// TestDoctorAddress checks that doctor reports a node that advertises a loopback address.
 func TestDoctorAddress(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "doctor")

@@ -13,7 +13,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// recorded are the events in a file, by kind.
+// readEvents returns the events in a file, by kind.
 func recorded(t testing.TB, file string) map[string][]map[string]any {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -40,8 +40,7 @@ func recorded(t testing.TB, file string) map[string][]map[string]any {
 	return out
 }
 
-// TestEvents has a node write down everything that happens to some alerts, in
-// Alertmanager's words.
+// TestEvents checks that the event recorder writes each kind of event in Alertmanager's format.
 func TestEvents(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 34, "the event recorder")
@@ -61,7 +60,7 @@ func TestEvents(t *testing.T) {
 		testkit.APIAlert{Labels: map[string]string{"alertname": "less", "severity": "warn"}},
 	)
 	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return len(hook.Accepted()) == 1 }) {
-		t.Fatal("nothing was told")
+		t.Fatal("no notification was sent")
 	}
 	n.PostAlerts(testkit.APIAlert{Labels: map[string]string{"alertname": "loud", "severity": "page"}, EndsAt: new(time.Now().Add(-time.Second))})
 	wanted := []string{
@@ -90,18 +89,18 @@ func TestEvents(t *testing.T) {
 	}
 	n.Terminate(t, 15*time.Second)
 	if len(recorded(t, file)["alertmanagerShutdownEvent"]) != 1 {
-		t.Error("the end is not written down")
+		t.Error("no shutdown event was recorded")
 	}
 }
 
-// TestEventsNeedFeature: as in Alertmanager the key alone does nothing; here that
-// is said.
+// TestEventsNeedFeature checks that event_recorder has no effect without the feature flag, as in
+// Alertmanager, and that Tocsin warns about it.
 func TestEventsNeedFeature(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "the word about it")
+	testkit.SkipOracle(t, 0, "the warning")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: "route: { receiver: hook }\nreceivers: [{ name: hook }]\nevent_recorder: { file_outputs: [{ path: events.jsonl }] }\n"})
 	if _, said := n.Log.Wait(5*time.Second, testkit.Containing("--enable-feature=event-recorder")); !said {
-		t.Error("it is not said that the key has no effect")
+		t.Error("the log does not warn that the key has no effect")
 	}
 	if _, err := os.Stat(filepath.Join(n.Dir, "events.jsonl")); !os.IsNotExist(err) {
 		t.Errorf("the file is there (%v)", err)

@@ -19,27 +19,26 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// exim is a mail server that puts every mail into one box.
+// exim is a mail server that delivers all mail to one mailbox.
 type exim struct {
 	t   testing.TB
 	dir string
-	// CA is the file of the authority of its certificate.
+	// CA is the path of the server's self-signed certificate.
 	CA string
 }
 
-// eximOptions say how a mail server listens.
+// eximOptions configures a mail server.
 type eximOptions struct {
-	// Addr is its address, Host the name that its certificate is for.
+	// Addr is the listen address, and Host the name in the certificate.
 	Addr, Host string
 	Port       int
-	// User and Password, if there are any, are needed to send.
+	// User and Password, if set, are required to send mail.
 	User, Password string
-	// Wrap stands before the command.
+	// Wrap is prepended to the command line.
 	Wrap []string
 }
 
-// mailbox is a folder that the mail server's user may reach; a test's own
-// temporary folder is for its own user only.
+// mailDir returns a directory that Exim's user can access, unlike t.TempDir.
 func mailbox(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "tocsin-mail-")
@@ -53,7 +52,7 @@ func mailbox(t testing.TB) string {
 	return dir
 }
 
-// startExim starts a mail server and waits until it answers; dial reaches it.
+// startExim starts a mail server and waits until it listens.
 func startExim(t testing.TB, o eximOptions) *exim {
 	t.Helper()
 	testkit.NeedRoot(t)
@@ -81,11 +80,10 @@ func startExim(t testing.TB, o eximOptions) *exim {
 	if err := os.WriteFile(conf, []byte(eximConfig(e.dir, cert, key, o)), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	// Pdeathsig would be lost when it changes its user, but it does not: the
-	// listener stays root's.
+	// Pdeathsig is cleared when a process changes its user, but Exim's listener stays root.
 	p := testkit.Start(t, testkit.Spec{Name: "exim", Argv: append(o.Wrap, prog, "-C", conf, "-bdf"), Quiet: true})
 	ready := testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool {
-		if len(o.Wrap) > 0 { // on another host's loopback, out of reach
+		if len(o.Wrap) > 0 { // another host's loopback is unreachable from here
 			log, _ := os.ReadFile(filepath.Join(e.dir, "log", "main"))
 			return strings.Contains(string(log), "daemon started")
 		}
@@ -102,10 +100,10 @@ func startExim(t testing.TB, o eximOptions) *exim {
 	return e
 }
 
-// freeFile is the file that has to be there before the server takes mail for busy@.
+// freeFile returns the path of the file that must exist before Exim accepts mail for busy@.
 func freeFile(dir string) string { return filepath.Join(dir, "free") }
 
-// eximConfig has the checks of a mail's text that Debian's own configuration has.
+// eximConfig returns a configuration that checks messages as strictly as Debian's default.
 func eximConfig(dir, cert, key string, o eximOptions) string {
 	allowed := fmt.Sprintf(`deny local_parts = gone
        message = no such mailbox
@@ -165,14 +163,14 @@ plain:
 `, o.Port, o.Addr, cert, key, dir, allowed, o.User, o.Password)
 }
 
-// letter is a mail that arrived.
+// email is a delivered message.
 type letter struct {
 	From, To, Subject, ID string
-	// Text is all of its parts, decoded.
+	// Text is the decoded text of all parts.
 	Text string
 }
 
-// files are those of the mails that arrived so far.
+// files returns the paths of the delivered messages.
 func (e *exim) files() []string {
 	e.t.Helper()
 	files, err := filepath.Glob(filepath.Join(e.dir, "box", "new", "*"))
@@ -182,7 +180,7 @@ func (e *exim) files() []string {
 	return files
 }
 
-// letters are the mails that arrived so far.
+// emails returns the delivered messages.
 func (e *exim) letters() []letter {
 	e.t.Helper()
 	var out []letter

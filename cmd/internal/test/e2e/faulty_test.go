@@ -11,25 +11,18 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// faultyStory is what happens in a test that breaks things under one of three
-// servers on loopback. The servers' own network is whole.
-type faultyStory struct {
-	*cableStory
-	dirs []string
-}
-
-// trioConfig is the usual configuration.
+// trioConfig returns the configuration that most tests use.
 func trioConfig(url string) string {
 	return fmt.Sprintf(`route: {receiver: hook, group_by: [alertname], group_wait: 1s, group_interval: 3s, repeat_interval: 1h}
 receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 `, url)
 }
 
-// newFaultyStory starts three servers that tell url, which is the sink's if it
-// is empty. Their data folders are dirs, or new ones.
-func newFaultyStory(t *testing.T, url string, dirs ...string) *faultyStory {
+// newLoopbackFixture starts three nodes on loopback addresses. They notify url, or the fixture's
+// sink if url is empty. dirs optionally gives their data directories.
+func newFaultyStory(t *testing.T, url string, dirs ...string) *cableStory {
 	t.Helper()
-	testkit.SkipOracle(t, 0, "living through this")
+	testkit.SkipOracle(t, 0, "surviving this fault")
 	testkit.NeedRoot(t)
 	hook := testkit.NewSink(t, "hook")
 	if url == "" {
@@ -53,11 +46,10 @@ func newFaultyStory(t *testing.T, url string, dirs ...string) *faultyStory {
 		c.AwaitMembers(t, i+1, 10*time.Second)
 	}
 	c.AwaitVoters(t, len(hosts), 10*time.Second)
-	s := &cableStory{t: t, hook: hook, c: c, zero: time.Now()}
-	return &faultyStory{cableStory: s, dirs: dirs}
+	return &cableStory{t: t, hook: hook, c: c, zero: time.Now()}
 }
 
-// nodeState is what a server says of itself and of the cluster.
+// nodeState holds the status fields that the fault tests read.
 type nodeState struct {
 	Node struct {
 		State   string `json:"state"`
@@ -75,7 +67,7 @@ type nodeState struct {
 	} `json:"peers"`
 }
 
-// othersAreWell: it has heard from all others that they have a quorum.
+// peersHealthy reports whether all peers are alive and not degraded.
 func (st nodeState) othersAreWell() bool {
 	for _, p := range st.Peers {
 		if !p.Self && (!p.Alive || p.Degraded) {
@@ -85,13 +77,13 @@ func (st nodeState) othersAreWell() bool {
 	return len(st.Peers) > 1
 }
 
-func (s *faultyStory) state(n *testkit.Node) (out nodeState, ok bool) {
+func (s *cableStory) state(n *testkit.Node) (out nodeState, ok bool) {
 	r := n.Get("/api/tocsin/v1/status")
 	return out, r.Code == 200 && json.Unmarshal([]byte(r.Body), &out) == nil
 }
 
-// leads is the node that a node takes for the leader; nil if there is none.
-func (s *faultyStory) leads(asked *testkit.Node) *testkit.Node {
+// leaderSeenBy returns the leader according to the given node, or nil.
+func (s *cableStory) leads(asked *testkit.Node) *testkit.Node {
 	st, ok := s.state(asked)
 	if !ok || st.Cluster.Leader == nil {
 		return nil
@@ -103,8 +95,8 @@ func (s *faultyStory) leads(asked *testkit.Node) *testkit.Node {
 	return s.c.Nodes[i]
 }
 
-// pick is the leader, or one that is not.
-func (s *faultyStory) pick(leader bool) *testkit.Node {
+// pick returns the leader if leader is true, and a follower otherwise.
+func (s *cableStory) pick(leader bool) *testkit.Node {
 	s.t.Helper()
 	var found *testkit.Node
 	s.within(10*time.Second, "a leader", func() bool { found = s.leads(s.c.Nodes[0]); return found != nil })
@@ -117,13 +109,13 @@ func (s *faultyStory) pick(leader bool) *testkit.Node {
 	return s.others(found)[0]
 }
 
-// others are all nodes but one.
-func (s *faultyStory) others(n *testkit.Node) []*testkit.Node {
+// others returns all nodes except n.
+func (s *cableStory) others(n *testkit.Node) []*testkit.Node {
 	return slices.DeleteFunc(slices.Clone(s.c.Nodes), func(m *testkit.Node) bool { return m == n })
 }
 
-// within waits until something holds.
-func (s *faultyStory) within(limit time.Duration, what string, check func() bool) {
+// within fails the test unless check succeeds within limit.
+func (s *cableStory) within(limit time.Duration, what string, check func() bool) {
 	s.t.Helper()
 	began := time.Now()
 	if !testkit.Eventually(limit, 50*time.Millisecond, check) {
@@ -133,8 +125,8 @@ func (s *faultyStory) within(limit time.Duration, what string, check func() bool
 	s.t.Logf("%s: after %.1f s", what, time.Since(began).Seconds())
 }
 
-// pause stops nodes until the returned function is called.
-func (s *faultyStory) pause(nodes ...*testkit.Node) (resume func()) {
+// pause suspends nodes until resume is called.
+func (s *cableStory) pause(nodes ...*testkit.Node) (resume func()) {
 	s.t.Helper()
 	for _, n := range nodes {
 		if err := fault.Pause(n.PID()); err != nil {
@@ -144,7 +136,7 @@ func (s *faultyStory) pause(nodes ...*testkit.Node) (resume func()) {
 	resume = func() {
 		for _, n := range nodes {
 			if n.Running() {
-				_ = fault.Resume(n.PID()) // a test that goes on tells otherwise
+				_ = fault.Resume(n.PID()) // later checks catch a failure
 			}
 		}
 	}
@@ -152,10 +144,10 @@ func (s *faultyStory) pause(nodes ...*testkit.Node) (resume func()) {
 	return resume
 }
 
-// well waits until every node is in the cluster and not degraded.
-func (s *faultyStory) well(limit time.Duration) {
+// awaitHealthy waits until every node has a leader and working storage, and is not degraded.
+func (s *cableStory) well(limit time.Duration) {
 	s.t.Helper()
-	s.within(limit, "all nodes are well again", func() bool {
+	s.within(limit, "all nodes are healthy again", func() bool {
 		return !slices.ContainsFunc(s.c.Nodes, func(n *testkit.Node) bool {
 			st, ok := s.state(n)
 			v, known := n.Metric("tocsin_degraded")
@@ -164,9 +156,9 @@ func (s *faultyStory) well(limit time.Duration) {
 	})
 }
 
-// once checks that each of the groups was told exactly once as it stands, and
-// once before if it has ended.
-func (s *faultyStory) once(status string, names ...string) {
+// checkOnce checks that each group was notified once as firing and, if status is "resolved", then
+// once as resolved.
+func (s *cableStory) once(status string, names ...string) {
 	s.t.Helper()
 	for _, name := range names {
 		var seen []string
@@ -178,12 +170,12 @@ func (s *faultyStory) once(status string, names ...string) {
 			want = append(want, "resolved")
 		}
 		if !slices.Equal(seen, want) {
-			s.t.Errorf("%s was told as %v, want %v", name, seen, want)
+			s.t.Errorf("%s was notified as %v, want %v", name, seen, want)
 		}
 	}
 }
 
-// possible ends the test if a fault cannot be made on this machine.
+// needFault skips or fails the test if err shows that this machine cannot inject a fault.
 func possible(t *testing.T, err error) {
 	t.Helper()
 	testkit.Need(t, err == nil, fmt.Sprint(err))

@@ -15,16 +15,16 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// newFounding is a story without nodes: see launch.
+// newEmptyFixture returns a fixture with a network but no nodes. Add nodes with launch.
 func newFounding(t *testing.T, name, prefix string) *cableStory {
 	t.Helper()
-	testkit.SkipOracle(t, 0, "founding a cluster")
+	testkit.SkipOracle(t, 0, "bootstrapping a cluster")
 	l := newLAN(t, name, prefix)
 	return &cableStory{t: t, lan: l, hook: testkit.NewSinkAt(t, "hook", l.addr(1)+":0"), c: &testkit.Cluster{}, zero: time.Now()}
 }
 
-// launch starts a node at .10+i with no flags but those that every node has, and the hosts
-// with these numbers as its peers.
+// launch starts node i on a new host at address 10+i, with default flags and the given nodes as
+// peers.
 func (s *cableStory) launch(i int, config string, peers ...int) *testkit.Node {
 	s.t.Helper()
 	name := fmt.Sprint("n", i)
@@ -33,7 +33,7 @@ func (s *cableStory) launch(i int, config string, peers ...int) *testkit.Node {
 	return n
 }
 
-// launchAt starts a node on a host that is there.
+// launchAt starts a node on an existing host.
 func (s *cableStory) launchAt(host []string, last int, o testkit.NodeOptions, peers ...int) *testkit.Node {
 	s.t.Helper()
 	o.Wrap, o.Host = host, s.lan.addr(last)
@@ -51,8 +51,8 @@ func (s *cableStory) launchAt(host []string, last int, o testkit.NodeOptions, pe
 	return n
 }
 
-// clusterAfter waits until nodes have founded one cluster of so many voters, and returns how
-// long that took from the start of the last of them.
+// awaitCluster waits until the running nodes form one cluster with the given number of voters. It
+// returns the time since the last node started.
 func (s *cableStory) clusterAfter(limit time.Duration, voters int) time.Duration {
 	s.t.Helper()
 	began := s.c.Nodes[len(s.c.Nodes)-1].Started
@@ -74,7 +74,7 @@ func (s *cableStory) clusterAfter(limit time.Duration, voters int) time.Duration
 	return time.Since(began)
 }
 
-// standing is what `tocsin status -o json` says of a node and its cluster.
+// clusterStatus holds the status fields that describe a node's membership.
 type standing struct {
 	Node struct {
 		ID      string `json:"id"`
@@ -106,19 +106,19 @@ func (s *cableStory) status(n *testkit.Node) (st standing) {
 	return st
 }
 
-// admin runs a command on a node's machine, as its administrator.
+// admin returns args with the address of n's admin socket.
 func admin(n *testkit.Node, args ...string) []string {
 	return append(args, "--address", "unix://"+filepath.Join(n.Dir, "admin.sock"))
 }
 
-// tell posts an alert to all nodes that run, and waits until the receiver was notified once.
+// postAndAwait posts an alert to all running nodes and waits for exactly one notification.
 func (s *cableStory) tell(name string, limit time.Duration) {
 	s.t.Helper()
 	s.post(name, s.c.Running()...)
 	s.told(name, limit, 1, 1)
 }
 
-// leader is the node that leads.
+// leader returns the current leader.
 func (s *cableStory) leader() *testkit.Node {
 	s.t.Helper()
 	st := s.status(s.c.Running()[0])
@@ -126,13 +126,13 @@ func (s *cableStory) leader() *testkit.Node {
 		return st.Cluster.Leader != nil && s.status(n).Node.ID == st.Cluster.Leader.ID
 	})
 	if i < 0 {
-		s.t.Fatalf("who leads? %+v", st)
+		s.t.Fatalf("no leader: %+v", st)
 	}
 	return s.c.Nodes[i]
 }
 
-// TestTwoOfThreeFound: three nodes name each other and one of them is off. The others
-// found a cluster without it and page, and it joins when it is started.
+// TestTwoOfThreeBootstrap starts two of three nodes that list each other as peers. They must
+// bootstrap a cluster and notify, and the third must join when it starts.
 func TestTwoOfThreeFound(t *testing.T) {
 	t.Parallel()
 	s := newFounding(t, "f", "10.51.106")
@@ -140,18 +140,18 @@ func TestTwoOfThreeFound(t *testing.T) {
 	s.launch(1, config, 1, 2, 3)
 	s.launch(2, config, 1, 2, 3)
 	if took := s.clusterAfter(20*time.Second, 2); took < 10*time.Second {
-		t.Errorf("two of three founded a cluster after %v: they are to wait 10 s for the third", took)
+		t.Errorf("two of three bootstrapped a cluster after %v: want a wait of 10 s for the third", took)
 	}
 	s.tell("two", 5*time.Second)
 	s.launch(3, config, 1, 2, 3)
 	s.clusterAfter(10*time.Second, 3)
 	s.tell("three", 5*time.Second)
-	time.Sleep(3 * time.Second) // another turn of the groups
+	time.Sleep(3 * time.Second) // one group interval
 	s.told("two", 0, 1, 1)
 }
 
-// TestPeersNeverCome: a node that finds none of its peers pages by its own file, and says
-// why it does everywhere where somebody looks.
+// TestPeersNeverStart checks that a node without reachable peers notifies using its local file, and
+// that status and doctor explain why.
 func TestPeersNeverCome(t *testing.T) {
 	t.Parallel()
 	s := newFounding(t, "w", "10.51.107")
@@ -162,23 +162,23 @@ func TestPeersNeverCome(t *testing.T) {
 	s.post("alone", n)
 	s.told("alone", 30*time.Second, 1, 1)
 	if took := s.of("alone")[0].At.Sub(n.Started); took < 17*time.Second || took > 22*time.Second {
-		t.Errorf("it paged %v after its start, want 17.5 s", took)
+		t.Errorf("the node notified %v after its start, want 17.5 s", took)
 	}
 	if r := n.Get("/-/ready"); r.Code != http.StatusOK {
 		t.Errorf("GET /-/ready: %v", r)
 	}
 	for _, args := range [][]string{{"status"}, {"doctor"}} {
-		out, _ := command(t, admin(n, args...)...) // doctor's exit code says that something is wrong
+		out, _ := command(t, admin(n, args...)...) // doctor exits with an error here
 		for _, want := range []string{"no cluster", s.lan.addr(12) + ":9094", s.lan.addr(13) + ":9094"} {
 			if !strings.Contains(out, want) {
-				t.Errorf("tocsin %s does not say %q:\n%s", args[0], want, out)
+				t.Errorf("tocsin %s does not contain %q:\n%s", args[0], want, out)
 			}
 		}
 	}
 }
 
-// TestWithoutUDP: only 9094/tcp is open between the nodes. They found a cluster at once,
-// and when the leader dies another node sends the next page within seconds.
+// TestWithoutUDP blocks UDP between the nodes. They must still bootstrap promptly, and fail over
+// within seconds when the leader dies.
 func TestWithoutUDP(t *testing.T) {
 	t.Parallel()
 	s := newFounding(t, "u", "10.51.108")
@@ -190,7 +190,7 @@ func TestWithoutUDP(t *testing.T) {
 		s.launch(i, config, 1, 2, 3)
 	}
 	if took := s.clusterAfter(15*time.Second, 3); took > 8*time.Second {
-		t.Errorf("three of three founded a cluster after %v, want it at once", took)
+		t.Errorf("three of three bootstrapped a cluster after %v, want it at once", took)
 	}
 	s.tell("before", 5*time.Second)
 	s.c.AwaitSettled(t, 5*time.Second)
@@ -198,7 +198,7 @@ func TestWithoutUDP(t *testing.T) {
 	s.tell("after", 10*time.Second)
 }
 
-// command runs a command of the program under test, and gives what it wrote.
+// runTocsin runs a command of the binary under test and returns its combined output.
 func command(t testing.TB, args ...string) (out string, err error) {
 	t.Helper()
 	argv := testkit.UnderTest(t).Tool(args...)

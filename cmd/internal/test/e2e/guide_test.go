@@ -16,17 +16,17 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// guideNode is a machine set up as a published guide to Alertmanager clusters
-// says, with only the program replaced.
+// guideNode is a machine set up according to a published guide to Alertmanager clusters, with only
+// the binary replaced.
 type guideNode struct {
 	*testkit.Process
 	*testkit.Client
 	mail *exim
 }
 
-// TestGuide follows the guide: its configuration, its three units' command
-// lines, its addresses, its firewall, its load balancer, and then its checks. Then the
-// node that founded the cluster dies, and the next page comes all the same.
+// TestGuide uses the guide's configuration, command lines, addresses, firewall and load balancer,
+// and runs its checks. It then kills the node that bootstrapped the cluster, and expects the next
+// notification anyway.
 func TestGuide(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "the guide's shorthand for mail")
@@ -57,8 +57,7 @@ func TestGuide(t *testing.T) {
 	})
 }
 
-// guideFirewall has a host drop what the guide's firewall drops: all but 9093/tcp,
-// 9094/tcp and 9094/udp.
+// applyGuideFirewall drops all inbound traffic of a host except 9093/tcp, 9094/tcp and 9094/udp.
 func guideFirewall(t *testing.T, host []string) {
 	t.Helper()
 	cmd := exec.Command(host[0], append(host[1:], testkit.NeedTool(t, "nft"), "-f", "-")...)
@@ -78,7 +77,7 @@ chain input {
 	}
 }
 
-// guideAlert looks for the alert that was posted through the load balancer.
+// checkGuideAlert checks that a node lists the alert posted through the load balancer.
 func guideAlert(t *testing.T, nodes []*guideNode) {
 	t.Helper()
 	found := 0
@@ -88,13 +87,13 @@ func guideAlert(t *testing.T, nodes []*guideNode) {
 			found++
 		}
 	}
-	// All of them have it once alerts are exchanged; until then one has.
+	// Only one node has the alert until the nodes exchange it.
 	if found == 0 {
 		t.Error("no node lists the alert for its receiver")
 	}
 }
 
-// guideFile is the path of a file of the guide.
+// guideFile returns the absolute path of one of the guide's files.
 func guideFile(t *testing.T, name string) string {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join("testdata", "guide", name))
@@ -104,9 +103,8 @@ func guideFile(t *testing.T, name string) string {
 	return path
 }
 
-// startGuideNode sets up node i: its mail server on localhost:587, its files in
-// /etc and /var/lib (of this node alone: overlays in a mount namespace), and the
-// server with exactly the guide's flags.
+// startGuideNode starts node i with exactly the guide's flags. The node has its own mail server on
+// localhost:587, and private overlays of /etc and /var/lib.
 func startGuideNode(t *testing.T, l *lan, i int) *guideNode {
 	t.Helper()
 	host := l.host(fmt.Sprint("n", i), 9+i)
@@ -150,8 +148,7 @@ exec "$@"`
 	return n
 }
 
-// guidePeers does the guide's look at the status of each node: ready, with want
-// peers.
+// awaitGuidePeers waits until each node's v1 status is ready and lists want peers.
 func guidePeers(t *testing.T, nodes []*guideNode, want int) {
 	t.Helper()
 	var last string
@@ -184,7 +181,7 @@ func guidePeers(t *testing.T, nodes []*guideNode, want int) {
 	}
 }
 
-// guideStats looks at the load balancer's statistics: all three servers are up.
+// checkGuideStats checks that the load balancer sees all three servers as up.
 func guideStats(t *testing.T, l *lan) {
 	t.Helper()
 	r := testkit.NewClient("http://" + l.addr(20) + ":8404").Get("/stats;csv")
@@ -203,7 +200,7 @@ func guideStats(t *testing.T, l *lan) {
 	}
 }
 
-// letters are all mails that any of the nodes has sent.
+// emails returns the messages that all nodes have sent.
 func letters(nodes []*guideNode) (all []letter) {
 	for _, n := range nodes {
 		all = append(all, n.mail.letters()...)
@@ -211,8 +208,7 @@ func letters(nodes []*guideNode) (all []letter) {
 	return all
 }
 
-// guideMail waits for the guide's alert to be mailed after its group wait, from any of the
-// nodes.
+// checkGuideMail checks that the guide's alert is mailed after its group_wait.
 func guideMail(t *testing.T, nodes []*guideNode, posted time.Time) {
 	t.Helper()
 	if !testkit.Eventually(40*time.Second, 100*time.Millisecond, func() bool { return len(letters(nodes)) > 0 }) {
@@ -230,22 +226,22 @@ func guideMail(t *testing.T, nodes []*guideNode, posted time.Time) {
 		"Description: This is a test alert to verify cluster functionality",
 	} {
 		if !strings.Contains(m.Text, want) {
-			t.Errorf("the mail does not say %q:\n%s", want, m.Text)
+			t.Errorf("the mail does not contain %q:\n%s", want, m.Text)
 		}
 	}
 }
 
-// guideFounderDies kills the first node, which founded the cluster, and posts another alert.
-// It is mailed once. By then the turns of the second and third node at the first alert are
-// over, and nobody has mailed that again.
+// checkGuideFailover kills the first node and posts another alert, which must be mailed once. By
+// then the other nodes' turns for the first alert have passed, so it also checks that they did not
+// repeat it.
 func guideFounderDies(t *testing.T, nodes []*guideNode, post func() testkit.Response) {
 	t.Helper()
 	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { live, ok := nodes[0].Metric("tocsin_claims_live"); return ok && live == 0 }) {
-		t.Error("nobody has noted that the first alert was mailed")
+		t.Error("the first notification is not settled")
 	}
 	nodes[0].Kill()
 	if r := post(); r.Code != http.StatusOK {
-		t.Fatalf("POST /api/v1/alerts through the load balancer, with a server less: %v", r)
+		t.Fatalf("POST /api/v1/alerts through the load balancer, with one server down: %v", r)
 	}
 	testkit.Eventually(45*time.Second, 100*time.Millisecond, func() bool { return len(letters(nodes)) > 1 })
 	time.Sleep(3 * time.Second)

@@ -11,23 +11,22 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// startHAProxy starts a load balancer with a configuration and waits until it
-// answers for a healthy server.
+// startHAProxy starts a load balancer and waits until it reaches a healthy server.
 func startHAProxy(t testing.TB, wrap []string, conf, url string) *testkit.Client {
 	t.Helper()
 	prog := testkit.NeedTool(t, "haproxy")
-	if err := os.MkdirAll("/run/haproxy", 0o755); err != nil { // in this process's own /run
+	if err := os.MkdirAll("/run/haproxy", 0o755); err != nil { // /run is private to this process
 		t.Fatal(err)
 	}
 	p := testkit.Start(t, testkit.Spec{Name: "haproxy", Argv: append(append([]string{}, wrap...), prog, "-db", "-f", conf), Quiet: true})
 	c := testkit.NewClient(url)
 	if !testkit.Eventually(10*time.Second, 100*time.Millisecond, func() bool { return c.Get("/-/healthy").Code == 200 }) {
-		t.Fatalf("haproxy does not answer:\n%s\n%s", p.Out.Text(), p.Log.Text())
+		t.Fatalf("haproxy does not respond:\n%s\n%s", p.Out.Text(), p.Log.Text())
 	}
 	return c
 }
 
-// balancer is the configuration of a plain load balancer.
+// writeHAProxyConfig writes a round-robin configuration and returns its path.
 func balancer(t testing.TB, listen string, servers []string) string {
 	t.Helper()
 	var b strings.Builder

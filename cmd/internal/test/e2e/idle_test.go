@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestIdleConnections: 20 addresses hold 16 connections each to the port of every node, and
-// say nothing. Founding and joining take no longer for that.
+// TestIdleConnections holds 16 idle connections from each of 20 addresses to every node's cluster
+// port. They must not delay bootstrapping or joining.
 func TestIdleConnections(t *testing.T) {
 	t.Parallel()
 	s := newFounding(t, "i", "10.51.109")
@@ -21,11 +21,11 @@ func TestIdleConnections(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		hold(t, from, 16, s.lan.addr(10+i)+":9094")
 	}
-	config := guarded(s.hook.URL, secrets) // the third joins from an address that nobody was given
+	config := guarded(s.hook.URL, secrets) // the third node joins from an address that is in no peer list
 	s.launch(1, config, 1, 2)
 	s.launch(2, config, 1, 2)
 	if took := s.clusterAfter(20*time.Second, 2); took > 10*time.Second {
-		t.Errorf("founding took %v", took)
+		t.Errorf("bootstrapping took %v", took)
 	}
 	s.launch(3, config, 1, 2)
 	if took := s.clusterAfter(20*time.Second, 3); took > 10*time.Second {
@@ -34,8 +34,8 @@ func TestIdleConnections(t *testing.T) {
 	s.tell("page", 5*time.Second)
 }
 
-// hold opens each connections from each address to one, and another for each that is
-// closed, until the test ends.
+// holdConnections keeps each idle connections open from every address in from until the test ends.
+// It replaces connections that are closed.
 func hold(t *testing.T, from []net.IP, each int, to string) {
 	var all sync.WaitGroup
 	t.Cleanup(all.Wait) // t.Context() has ended by then
@@ -51,7 +51,7 @@ func hold(t *testing.T, from []net.IP, each int, to string) {
 	}
 }
 
-// holdOne says nothing on a connection until it is closed or ctx ends.
+// holdConnection keeps one connection idle until it is closed or ctx ends.
 func holdOne(ctx context.Context, from net.IP, to string) {
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: from}, Timeout: time.Second}
 	c, err := d.DialContext(ctx, "tcp", to)

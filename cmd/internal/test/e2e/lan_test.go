@@ -9,8 +9,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// lan is a network of its own: a bridge with the test itself at .1, and hosts in
-// network namespaces.
+// lan is a private network: a bridge with the test at address .1, and hosts in network namespaces.
 type lan struct {
 	t      testing.TB
 	name   string // a letter or two: interface names are short
@@ -18,14 +17,14 @@ type lan struct {
 	ports  map[string]string
 }
 
-// newLAN makes a bridge.
+// newLAN creates a bridge.
 func newLAN(t testing.TB, name, prefix string) *lan {
 	t.Helper()
 	testkit.NeedRoot(t)
 	testkit.NeedTool(t, "ip")
 	l := &lan{t: t, name: name, prefix: prefix, ports: map[string]string{}}
-	// Without an address of its own a bridge takes the lowest of its ports. Then a new host may
-	// change it, and the others answer to the old one until their ARP entry expires.
+	// A bridge without a fixed MAC address uses the lowest of its ports. Adding a host could then
+	// change it, and other hosts would use the old one until their ARP entries expire.
 	l.ip("link", "add", l.bridge(), "address", "02:00:00:00:00:01", "type", "bridge")
 	l.ip("link", "set", l.bridge(), "up")
 	l.ip("addr", "add", l.addr(1)+"/24", "dev", l.bridge())
@@ -35,18 +34,17 @@ func newLAN(t testing.TB, name, prefix string) *lan {
 
 func (l *lan) bridge() string { return "br-" + l.name }
 
-// addr is an address of the network.
+// addr returns the address with the given last byte.
 func (l *lan) addr(last int) string { return fmt.Sprintf("%s.%d", l.prefix, last) }
 
-// host makes a host and gives the words that stand before a command to run it
-// there.
+// host creates a host, and returns the prefix that runs a command on it.
 func (l *lan) host(name string, last int) []string {
 	l.t.Helper()
 	ns, port := l.name+"-"+name, l.name+"-p"+name
 	l.ip("netns", "add", ns)
 	l.t.Cleanup(func() { l.ip("netns", "del", ns) })
 	l.ip("link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", ns)
-	l.t.Cleanup(func() { l.ip("link", "del", port) }) // it would outlive the namespace for a moment, and its name is used again with -count
+	l.t.Cleanup(func() { l.ip("link", "del", port) }) // the link briefly outlives the namespace, and -count reuses its name
 	l.ip("link", "set", port, "master", l.bridge(), "up")
 	l.ip("-n", ns, "link", "set", "lo", "up")
 	l.ip("-n", ns, "addr", "add", l.addr(last)+"/24", "dev", "eth0")
@@ -62,8 +60,7 @@ func (l *lan) ip(args ...string) {
 	}
 }
 
-// cut drops everything between two hosts, both ways, on the bridge; both still
-// reach all others.
+// cut drops all packets between two hosts, in both directions.
 func (l *lan) cut(a, b string) {
 	l.t.Helper()
 	l.nft(fmt.Sprintf("add table bridge %[1]s\n"+
@@ -72,7 +69,7 @@ func (l *lan) cut(a, b string) {
 		"add rule bridge %[1]s cut iifname %[3]s oifname %[2]s drop\n", l.name, l.ports[a], l.ports[b]))
 }
 
-// heal takes back all cuts.
+// heal removes all packet filters.
 func (l *lan) heal() {
 	l.t.Helper()
 	l.nft("delete table bridge " + l.name + "\n")

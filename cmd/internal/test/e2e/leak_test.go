@@ -13,8 +13,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// holds reports which of some texts a node has in its memory or in its data folder:
-// whatever it was sent, in any form that it could read.
+// findInNode returns the texts that occur in n's memory or data directory.
 func holds(t *testing.T, n *testkit.Node, texts ...string) (found []string) {
 	t.Helper()
 	has := make(map[string]bool)
@@ -36,8 +35,8 @@ func holds(t *testing.T, n *testkit.Node, texts ...string) (found []string) {
 		look(b)
 		return err
 	})
-	if err != nil && !os.IsNotExist(err) { // it goes on writing
-		t.Fatalf("read the folder of %s: %v", n.Name, err)
+	if err != nil && !os.IsNotExist(err) { // the node may remove files meanwhile
+		t.Fatalf("read the directory of %s: %v", n.Name, err)
 	}
 	for _, text := range texts {
 		if has[text] {
@@ -47,7 +46,7 @@ func holds(t *testing.T, n *testkit.Node, texts ...string) (found []string) {
 	return found
 }
 
-// readMemory shows all that a process has written to its memory, in pieces.
+// readMemory calls visit with overlapping chunks of the writable memory of a process.
 func readMemory(pid int, look func([]byte)) error {
 	maps, err := os.Open(fmt.Sprintf("/proc/%d/maps", pid))
 	if err != nil {
@@ -59,7 +58,7 @@ func readMemory(pid int, look func([]byte)) error {
 		return err
 	}
 	defer memory.Close()
-	const overlap = 1 << 10 // longer than any text that is looked for
+	const overlap = 1 << 10 // longer than any search text
 	piece := make([]byte, 4<<20)
 	lines := bufio.NewScanner(maps)
 	for lines.Scan() {
@@ -69,7 +68,7 @@ func readMemory(pid int, look func([]byte)) error {
 			continue
 		}
 		for at := from; at < to; at += int64(len(piece) - overlap) {
-			n, _ := memory.ReadAt(piece[:min(int64(len(piece)), to-at)], at) // what is gone by now holds nothing
+			n, _ := memory.ReadAt(piece[:min(int64(len(piece)), to-at)], at) // the region may be unmapped by now
 			look(piece[:n])
 		}
 	}

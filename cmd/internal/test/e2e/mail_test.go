@@ -11,12 +11,11 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestMailArrives through a real server that is strict: from groups of one alert to
-// a thousand, from a name that is not ASCII, with one dead mailbox and a busy one among
-// the receivers.
+// TestMailArrives sends groups of 1 to 1,000 alerts through a strict mail server. The sender's name
+// is not ASCII, one recipient is rejected, and another is deferred.
 //
-// It runs by itself. Making the mail about a thousand alerts counts towards the ten seconds that
-// a send has here, and takes longer than that while the other tests start all their nodes.
+// The test is not parallel. Rendering 1,000 alerts counts toward the 10 s send timeout, and would
+// exceed it while other tests start their nodes.
 func TestMailArrives(t *testing.T) {
 	testkit.SkipOracle(t, 0, "mail that arrives in spite of a dead mailbox")
 	const port = 2525
@@ -53,7 +52,7 @@ receivers: [{name: mail, email_configs: [{to: 'oncall@example.org, gone@example.
 		}
 	}
 	if r := n.Get("/api/tocsin/v1/deliveries"); !strings.Contains(r.Body, "gone@example.org: 550") || !strings.Contains(r.Body, "busy@example.org: 451") {
-		t.Errorf("who got nothing is not named: %v", r)
+		t.Errorf("the deliveries do not name the failed recipients: %v", r)
 	}
 	if err := os.WriteFile(freeFile(server.dir), nil, 0o644); err != nil {
 		t.Fatal(err)
@@ -62,11 +61,11 @@ receivers: [{name: mail, email_configs: [{to: 'oncall@example.org, gone@example.
 		t.Errorf("%d mails to the busy mailbox, want %d", to("busy"), len(sizes))
 	}
 	if got := to("oncall"); got != len(sizes) {
-		t.Errorf("%d mails to who had them, want no more than %d", got, len(sizes))
+		t.Errorf("%d mails to the recipient that already had them, want no more than %d", got, len(sizes))
 	}
 }
 
-// kubernetesAlerts are a group of n, of which one is critical.
+// kubernetesAlerts returns a group of n alerts, one of which is critical.
 func kubernetesAlerts(n int) []testkit.APIAlert {
 	alerts := make([]testkit.APIAlert, n)
 	for i := range alerts {

@@ -30,8 +30,8 @@ func scrape(t testing.TB, n *testkit.Node) map[string]*dto.MetricFamily {
 	return families
 }
 
-// watched are two nodes that have sent something, with all metrics that need an
-// occasion.
+// startActiveCluster starts two nodes, and waits until they export the metrics that appear only
+// after some activity.
 func watched(t testing.TB) *testkit.Cluster {
 	t.Helper()
 	hook := testkit.NewSink(t, "hook")
@@ -40,7 +40,7 @@ func watched(t testing.TB) *testkit.Cluster {
 	c.AwaitVoters(t, 2, 10*time.Second)
 	c.Post(t, testkit.APIAlert{Labels: map[string]string{"alertname": "watched"}})
 	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return len(hook.Accepted()) > 0 }) {
-		t.Fatal("nothing was told")
+		t.Fatal("no notification was sent")
 	}
 	seen := testkit.Eventually(10*time.Second, 100*time.Millisecond, func() bool {
 		_, pings := c.Nodes[0].Metric("alertmanager_cluster_pings_seconds_count")
@@ -54,8 +54,8 @@ func watched(t testing.TB) *testkit.Cluster {
 	return c
 }
 
-// TestMetrics holds a real node's metrics against Alertmanager's list, and the
-// shipped rules and dashboard against the node's metrics.
+// TestMetrics compares a node's metrics with Alertmanager's, and with those that the shipped rules
+// and dashboard use.
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "these metrics")
@@ -75,8 +75,8 @@ func TestMetrics(t *testing.T) {
 	})
 }
 
-// upstreamMetrics: each is there with the same labels, or is among those that
-// have no meaning here.
+// checkUpstreamMetrics checks that each Alertmanager metric is either exported with the same labels
+// or listed as unsupported.
 func upstreamMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 	list, err := os.Open("../../../tocsin/docs/testdata/alertmanager.txt")
 	if err != nil {
@@ -99,9 +99,9 @@ func upstreamMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 		f := families[words[0]]
 		switch {
 		case f == nil && reason == "":
-			t.Errorf("there is no %s, and no word on why", words[0])
+			t.Errorf("%s is neither exported nor listed as unsupported", words[0])
 		case f != nil && reason != "":
-			t.Errorf("there is a %s, which is said to have no meaning", words[0])
+			t.Errorf("%s is exported but listed as unsupported", words[0])
 		case f != nil:
 			sameLabels(t, f, words[1:])
 		}
@@ -126,10 +126,10 @@ func sameLabels(t *testing.T, f *dto.MetricFamily, want []string) {
 	}
 }
 
-// fromOthers are metrics that no node has.
+// absentMetrics are used by rules or panels, but not exported by this test's node.
 var fromOthers = map[string]string{"up": "made by the scraping Prometheus", "tocsin_team_config_ok": "only with teams"}
 
-// readMetrics: what a rule or a panel reads exists.
+// checkQueriedMetrics checks that every metric used by a rule or a panel exists.
 func readMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 	read := map[string]string{}
 	for _, expr := range ruleExpressions(t) {

@@ -12,15 +12,15 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// frozen is how long a sender stands still: much longer than a claim lives.
+// pauseDuration is much longer than a claim's lease.
 const frozen = 40 * time.Second
 
-// The three tests below stop a sender for 40 s at different moments of its first
-// message about an alert, which ends meanwhile. Others tell its beginning and its
-// end; the sender says nothing any more when it wakes (I1, I9, I17).
+// The three tests below suspend a sender at different points of an alert's first notification. The
+// alert resolves meanwhile. Other nodes must send both notifications, and the sender must send
+// nothing after it resumes (I1, I9, I17).
 
-// TestPausedBeforeSend: it has its claim, and no connection yet. Nobody but it
-// could know that nothing was told, so it is told once.
+// TestPausedBeforeSend suspends the sender after it has the claim but before it connects. The
+// notification must arrive once.
 func TestPausedBeforeSend(t *testing.T) {
 	t.Parallel()
 	gate, err := fault.NewGate("127.0.0.1:0")
@@ -45,8 +45,8 @@ func TestPausedBeforeSend(t *testing.T) {
 	s.whilePaused(trap, 1)
 }
 
-// TestPausedDuringSend: the receiver has the message and answers only when the
-// sender has given up. It gets the message again, under the same ID.
+// TestPausedDuringSend delays the receiver's response until the sender has timed out. The
+// notification may be repeated with the same ID.
 func TestPausedDuringSend(t *testing.T) {
 	t.Parallel()
 	s := newFaultyStory(t, "")
@@ -56,8 +56,8 @@ func TestPausedDuringSend(t *testing.T) {
 	s.whilePaused(trap, 2)
 }
 
-// TestPausedAfterSend: the receiver has answered, and the sender has not heard
-// it. The message may be told again, under the same ID.
+// TestPausedAfterSend suspends the sender before it reads the receiver's response. The notification
+// may be repeated with the same ID.
 func TestPausedAfterSend(t *testing.T) {
 	t.Parallel()
 	s := newFaultyStory(t, "")
@@ -67,8 +67,9 @@ func TestPausedAfterSend(t *testing.T) {
 	s.whilePaused(trap, 2)
 }
 
-// springAt stops the sender of the first message before it is answered.
-func (s *faultyStory) springAt(trap *fault.Trap, answer time.Duration) {
+// pauseFirstSender suspends the sender of the first notification, and responds after the given
+// delay.
+func (s *cableStory) springAt(trap *fault.Trap, answer time.Duration) {
 	s.hook.Respond(func(_ int, m *testkit.Message) testkit.SinkResponse {
 		if n := s.c.Sender(m); n != nil && trap.Trigger(n.PID()) {
 			return testkit.SinkResponse{Delay: answer}
@@ -77,40 +78,41 @@ func (s *faultyStory) springAt(trap *fault.Trap, answer time.Duration) {
 	})
 }
 
-// whilePaused is the rest of the story. The beginning may arrive at the receiver
-// up to most times, always under one ID.
-func (s *faultyStory) whilePaused(trap *fault.Trap, most int) {
+// checkTakeover checks that other nodes notify while the sender is suspended. The firing
+// notification may arrive up to most times, always with the same ID.
+func (s *cableStory) whilePaused(trap *fault.Trap, most int) {
 	s.t.Helper()
 	s.t.Cleanup(func() {
 		if pid := trap.PausedPID(); pid != 0 {
-			_ = fault.Resume(pid) // or it could not end well
+			_ = fault.Resume(pid) // a suspended process cannot shut down
 		}
 	})
 	s.within(10*time.Second, "the sender is stopped", func() bool { return trap.PausedPID() != 0 })
-	// The claim's life and the doubt about it, or an election if it led.
-	s.within(18*time.Second, "another node tells the beginning", func() bool { return s.byAnother("firing", trap.PausedPID()) })
+	// Allow for the lease and the doubt period, or for an election if the sender was the leader.
+	s.within(18*time.Second, "another node sends the firing notification", func() bool { return s.byAnother("firing", trap.PausedPID()) })
 	s.endWithout(trap.PausedPID())
-	s.within(8*time.Second, "another node tells the end", func() bool { return s.byAnother("resolved", trap.PausedPID()) })
+	s.within(8*time.Second, "another node sends the resolved notification", func() bool { return s.byAnother("resolved", trap.PausedPID()) })
 	<-trap.Done()
 	noError(s.t, trap.Err())
-	time.Sleep(8 * time.Second) // two turns of the groups, and what the sender had in mind
+	time.Sleep(8 * time.Second) // two group intervals, plus any send that the sender had pending
 	s.well(20 * time.Second)
 
 	s.toldInOrder(most)
 	s.c.AwaitAgreement(s.t, 10*time.Second)
 }
 
-// byAnother reports whether a node other than one has told a state.
-func (s *faultyStory) byAnother(status string, paused int) bool {
+// sentByAnother reports whether a node other than the suspended one has sent a notification with
+// the given status.
+func (s *cableStory) byAnother(status string, paused int) bool {
 	return slices.ContainsFunc(s.all(), func(a testkit.Arrival) bool {
 		n := s.c.Sender(a.Message)
 		return a.Message.Status == status && n != nil && n.PID() != paused
 	})
 }
 
-// toldInOrder checks that the receiver got the beginning up to most times, under
-// one ID, and then the end once. Never the beginning after the end (I17).
-func (s *faultyStory) toldInOrder(most int) {
+// checkOrder checks that the receiver got up to most firing notifications with one ID, and then one
+// resolved notification. Firing must never follow resolved (I17).
+func (s *cableStory) toldInOrder(most int) {
 	s.t.Helper()
 	var story, ids []string
 	for _, a := range s.all() {
@@ -121,15 +123,15 @@ func (s *faultyStory) toldInOrder(most int) {
 	}
 	want := append(slices.Repeat([]string{"firing"}, len(ids)), "resolved")
 	if len(ids) < 1 || len(ids) > most || !slices.Equal(story, want) {
-		s.t.Errorf("the receiver was told %v, want firing up to %d times, and then resolved once", story, most)
+		s.t.Errorf("the receiver got %v, want firing up to %d times, and then resolved once", story, most)
 	}
 	if slices.ContainsFunc(ids, func(id string) bool { return id != ids[0] }) {
 		s.t.Errorf("the same message came under the IDs %q", ids)
 	}
 }
 
-// endWithout posts the end of the alert to all nodes but one.
-func (s *faultyStory) endWithout(paused int) {
+// resolveWithout resolves the alert on all nodes except the suspended one.
+func (s *cableStory) endWithout(paused int) {
 	s.t.Helper()
 	end := time.Since(s.zero).Seconds()
 	for _, n := range s.c.Nodes {
@@ -142,12 +144,12 @@ func (s *faultyStory) endWithout(paused int) {
 	}
 }
 
-// all are the messages that arrived, also those whose sender did not hear of it.
-func (s *faultyStory) all() []testkit.Arrival {
+// arrivals returns all notifications that arrived, even if the sender missed the response.
+func (s *cableStory) all() []testkit.Arrival {
 	var out []testkit.Arrival
 	for _, a := range s.hook.Arrivals() {
 		if a.Message == nil {
-			s.t.Errorf("a request is no notification: %s", a.Problem)
+			s.t.Errorf("a request is not a notification: %s", a.Problem)
 			continue
 		}
 		out = append(out, a)
@@ -155,8 +157,8 @@ func (s *faultyStory) all() []testkit.Arrival {
 	return out
 }
 
-// behind passes what comes through a gate on to the sink.
-func (s *faultyStory) behind(g *fault.Gate) {
+// proxyToSink forwards the connections that g accepts to the sink.
+func (s *cableStory) behind(g *fault.Gate) {
 	to := strings.TrimSuffix(strings.TrimPrefix(s.hook.URL, "http://"), "/hook")
 	go func() {
 		for {
@@ -170,7 +172,7 @@ func (s *faultyStory) behind(g *fault.Gate) {
 	s.t.Cleanup(func() { _ = g.Close() })
 }
 
-// forward joins a connection to an address until either side ends it.
+// forward proxies a connection to an address until either side closes it.
 func forward(in net.Conn, to string) {
 	defer in.Close()
 	out, err := net.Dial("tcp", to)
@@ -179,7 +181,7 @@ func forward(in net.Conn, to string) {
 	}
 	defer out.Close()
 	go func() {
-		_, _ = io.Copy(out, in) // either end ends both
+		_, _ = io.Copy(out, in) // an error also closes both sides
 		_ = out.Close()
 	}()
 	_, _ = io.Copy(in, out)

@@ -45,7 +45,7 @@ func (e *exporter) set(values map[string]float64) {
 	}
 }
 
-// ServeHTTP answers a scrape.
+// ServeHTTP serves a scrape.
 func (e *exporter) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -70,8 +70,7 @@ const rules = `groups:
 // prometheus is a running Prometheus.
 type prometheus struct{ *testkit.Client }
 
-// startPrometheus starts one that scrapes the exporter every second and tells
-// the Alertmanagers at the given addresses.
+// startPrometheus starts a Prometheus that scrapes e every second and sends alerts to targets.
 func startPrometheus(t testing.TB, listen string, e *exporter, targets []string) *prometheus {
 	t.Helper()
 	cfg := fmt.Sprintf(`global: { scrape_interval: 1s, evaluation_interval: 1s, external_labels: { site: e2e } }
@@ -116,8 +115,7 @@ func launchPrometheus(t testing.TB, listen, cfg, rules string) *prometheus {
 	return &prometheus{testkit.NewClient("http://" + listen)}
 }
 
-// firing are the alerts that it holds for firing: when each began, by alertname
-// and node.
+// firing returns the start times of the firing alerts, keyed by "alertname/node".
 func (p *prometheus) firing(t testing.TB) map[string]time.Time {
 	t.Helper()
 	var got struct {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// recorder forwards connections to a node, and keeps what each caller has said.
+// recorder proxies connections to a node and records the bytes that each client sends.
 type recorder struct {
 	address string
 	to      string
@@ -19,7 +19,7 @@ type recorder struct {
 	heard []*tape
 }
 
-// tape is what one caller has said. Safe for concurrent use.
+// tape holds the bytes that one client sent. It is safe for concurrent use.
 type tape struct {
 	mu   sync.Mutex
 	said []byte
@@ -32,7 +32,7 @@ func (t *tape) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// record forwards from an address until the test ends.
+// record proxies from address to the target until the test ends.
 func record(t *testing.T, address, to string) *recorder {
 	t.Helper()
 	l, err := net.Listen("tcp", address)
@@ -71,7 +71,7 @@ func (r *recorder) forward(from net.Conn) {
 	back.Wait()
 }
 
-// replay says again what every caller has said, and gives the answers.
+// replay resends each recorded connection, and returns the responses.
 func (r *recorder) replay() (answers [][]byte) {
 	r.mu.Lock()
 	heard := slices.Clone(r.heard)

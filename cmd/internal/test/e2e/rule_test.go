@@ -16,7 +16,7 @@ const (
 	mailPassword = "secret"
 )
 
-// trio starts three servers on three hosts of a network, at .11 to .13.
+// startTrio starts three nodes on hosts .11 to .13 of l.
 func trio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Cluster {
 	t.Helper()
 	c := &testkit.Cluster{}
@@ -27,8 +27,8 @@ func trio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Cluster {
 			"--web.external-url=http://" + name + ".test/",
 		}, flags...)
 		if testkit.UnderTest(t).Oracle {
-			// Its turns at a group must be over before the group's next one,
-			// or it tells twice.
+			// Every Alertmanager peer's turn must pass before the next flush, or it sends
+			// duplicates.
 			own = append(own, "--cluster.peer-timeout=500ms")
 		} else {
 			own = append(own, "--cluster.peer-name="+name)
@@ -42,16 +42,15 @@ func trio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Cluster {
 	return c
 }
 
-// TestRuleToMailAndWebhook lets a rule of a real Prometheus fire and resolve:
-// each group is told once as firing and once as resolved, by mail and by
-// webhook.
+// TestRuleToMailAndWebhook fires and resolves rules in a real Prometheus. Each group must be
+// notified once as firing and once as resolved, by both mail and webhook.
 func TestRuleToMailAndWebhook(t *testing.T) {
 	t.Parallel()
 	ruleToBoth(t, newLAN(t, "r", "198.51.100"), false)
 }
 
-// TestRuleThroughLoadBalancer is the same with a load balancer in front: each
-// message of Prometheus reaches one node only, now this one and now that.
+// TestRuleThroughLoadBalancer adds a load balancer, so each request from Prometheus reaches only
+// one node.
 func TestRuleThroughLoadBalancer(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "sharing alerts between nodes")
@@ -98,10 +97,10 @@ receivers:
 	exp.set(map[string]float64{`e2e_up{node="a"}`: 0, `e2e_up{node="b"}`: 0, "e2e_disk": 95})
 	told(t, hook, post, 2, 20*time.Second)
 	began := prom.firing(t)
-	time.Sleep(8 * time.Second) // further turns of the groups, in which nothing is due
+	time.Sleep(8 * time.Second) // more flushes, which must send nothing
 	exp.set(healthy)
 	told(t, hook, post, 4, 20*time.Second)
-	time.Sleep(18 * time.Second) // behind a peer timeout
+	time.Sleep(18 * time.Second) // longer than the peer timeout
 	judgeHook(t, hook, began)
 	judgeMail(t, post.letters())
 	for _, n := range c.Nodes {
@@ -111,7 +110,7 @@ receivers:
 	}
 }
 
-// told waits until there are n notifications on both ways, and no more.
+// awaitBoth waits for exactly n webhooks and n emails.
 func told(t *testing.T, hook *testkit.Sink, post *exim, n int, limit time.Duration) {
 	t.Helper()
 	ok := testkit.Eventually(limit, 100*time.Millisecond, func() bool {
@@ -122,8 +121,8 @@ func told(t *testing.T, hook *testkit.Sink, post *exim, n int, limit time.Durati
 	}
 }
 
-// judgeHook checks the four webhooks: both groups, each as firing and then as
-// resolved, with the starts that Prometheus gave.
+// checkWebhooks checks that both groups were notified as firing and as resolved, with the start
+// times from Prometheus.
 func judgeHook(t *testing.T, hook *testkit.Sink, began map[string]time.Time) {
 	t.Helper()
 	var got []string
@@ -131,7 +130,7 @@ func judgeHook(t *testing.T, hook *testkit.Sink, began map[string]time.Time) {
 	for _, a := range hook.Arrivals() {
 		m := a.Message
 		if m == nil {
-			t.Fatalf("a request is no notification: %s", a.Problem)
+			t.Fatalf("a request is not a notification: %s", a.Problem)
 		}
 		var alerts []string
 		for _, one := range m.Alerts {
@@ -167,7 +166,7 @@ func judgeHook(t *testing.T, hook *testkit.Sink, began map[string]time.Time) {
 	}
 }
 
-// judgeMail checks the four mails.
+// checkEmails checks the four emails.
 func judgeMail(t *testing.T, letters []letter) {
 	t.Helper()
 	subjects := map[string]int{}

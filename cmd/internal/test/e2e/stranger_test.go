@@ -20,10 +20,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// secrets are what a stranger is after: tokens as services issue them.
+// secrets are realistic credentials that an outsider must not obtain.
 var secrets = []string{"q7Rk2Vw9Zp4Xs8Lm3Tb6Nc1Yd5Hf0Gj", "Wz4kPq8RtY2mXv6LnB9sHc3D", "8f14e45f-ceea-467f-a0e6-2c9d7b51ea30"}
 
-// guarded is a configuration with these secrets. Its receivers are never notified.
+// configWithSecrets returns a configuration with the secrets in receivers that are never notified.
 func guarded(url string, secrets []string) string {
 	config, _ := strings.CutSuffix(trioConfig(url), "]\n")
 	return config + fmt.Sprintf(`,
@@ -33,15 +33,14 @@ func guarded(url string, secrets []string) string {
 `, secrets[0], secrets[1], secrets[2])
 }
 
-// stranger is somebody's node with a configuration of its own, on a host of its own, that is
-// told to join. It has no flags but those that every node has.
+// launchOutsider starts a node that tries to join from a new host, with its own configuration.
 func (s *cableStory) stranger(name string, last int, flags ...string) *testkit.Node {
 	s.t.Helper()
-	o := testkit.NodeOptions{Name: name, Config: trioConfig("http://" + s.lan.addr(last) + ":1/his-own"), Flags: flags}
+	o := testkit.NodeOptions{Name: name, Config: trioConfig("http://" + s.lan.addr(last) + ":1/outsider"), Flags: flags}
 	return s.launchAt(s.lan.host(name, last), last, o, 1, 2, 3)
 }
 
-// nothingFor checks that a stranger is no member, and has none of the secrets.
+// checkExcluded checks that n is not a member and has none of the secrets.
 func (s *cableStory) nothingFor(n *testkit.Node, voters int, secrets ...string) {
 	s.t.Helper()
 	own := s.status(n)
@@ -54,7 +53,8 @@ func (s *cableStory) nothingFor(n *testkit.Node, voters int, secrets ...string) 
 	}
 }
 
-// unknown checks that the members do not know a node, and how many of them vote.
+// checkNotMember checks that no member lists the node, and that the cluster has the given number of
+// voters.
 func (s *cableStory) unknown(id string, voters int) {
 	s.t.Helper()
 	for _, m := range s.c.Running() {
@@ -70,13 +70,13 @@ func (s *cableStory) unknown(id string, voters int) {
 	}
 }
 
-// TestStranger: with the default flags on both sides nobody gets anything of a cluster
-// whose configuration has secrets, whenever he comes and wherever he is.
+// TestOutsiderGetsNothing checks that, with default flags, no outsider can join or read a cluster
+// whose configuration has secrets, regardless of its address or when it starts.
 func TestStranger(t *testing.T) {
 	t.Parallel()
 	s := newFounding(t, "s", "10.51.110")
 	config := guarded(s.hook.URL, secrets)
-	// Two are there before the founders, one of them at the place of the third.
+	// Two outsiders start before the initial members, one of them at the third member's address.
 	early, inPlace := s.stranger("early", 20), s.stranger("n3", 13)
 	forger := s.forge("forger", "")
 	s.launch(1, config, 1, 2, 3)
@@ -91,7 +91,7 @@ func TestStranger(t *testing.T) {
 	late, stale := s.stranger("late", 21), s.stranger("stale", 22, "--cluster.join-token-file="+s.staleToken())
 	for _, n := range []*testkit.Node{early, inPlace, late, stale} {
 		if !testkit.Eventually(20*time.Second, 50*time.Millisecond, func() bool { return n.Get("/-/healthy").Code == http.StatusOK }) {
-			t.Fatalf("%s does not answer", n.Name)
+			t.Fatalf("%s does not respond", n.Name)
 		}
 	}
 	s.post("decoy", early, inPlace, late, stale)
@@ -104,7 +104,7 @@ func TestStranger(t *testing.T) {
 	s.told("decoy", 0, 0, 0)
 }
 
-// staleToken is the file of a join token that was revoked.
+// revokedToken returns the path of a revoked join token.
 func (s *cableStory) staleToken() string {
 	s.t.Helper()
 	path := filepath.Join(s.t.TempDir(), "token")
@@ -122,7 +122,7 @@ func (s *cableStory) staleToken() string {
 	return path
 }
 
-// must runs a command that has to work.
+// mustRun runs a command that must succeed.
 func (s *cableStory) must(args ...string) string {
 	s.t.Helper()
 	out, err := command(s.t, args...)
@@ -132,8 +132,8 @@ func (s *cableStory) must(args ...string) string {
 	return out
 }
 
-// forge speaks gossip from the test's own address, without a key, as a member of a cluster
-// that has a quorum, until it is called.
+// forgeGossip gossips without a key from the test's address until stop is called. It claims to be a
+// voter in a cluster with a quorum.
 func (s *cableStory) forge(id model.NodeID, cluster string) (stop func()) {
 	s.t.Helper()
 	streams, packets, err := transport.Listen(s.lan.addr(1) + ":9094")
@@ -155,7 +155,7 @@ func (s *cableStory) forge(id model.NodeID, cluster string) (stop func()) {
 		cancel()
 		runs.Wait()
 		if seen := len(g.Members()); seen > 1 {
-			s.t.Errorf("who gossips without a key sees %d nodes", seen-1)
+			s.t.Errorf("a node without the gossip key sees %d nodes", seen-1)
 		}
 		if err := g.Close(); err != nil {
 			s.t.Error(err)
@@ -163,7 +163,7 @@ func (s *cableStory) forge(id model.NodeID, cluster string) (stop func()) {
 	}
 }
 
-// TestReplayedJoin: a genuine join is recorded on its way, and played again.
+// TestReplayedJoin records a real join and replays it.
 func TestReplayedJoin(t *testing.T) {
 	t.Parallel()
 	s := newFounding(t, "y", "10.51.111")
@@ -181,18 +181,18 @@ func TestReplayedJoin(t *testing.T) {
 	}
 	for _, secret := range secrets {
 		if bytes.Contains(bytes.Join(answers, nil), []byte(secret)) {
-			t.Errorf("an answer has the secret %s", secret)
+			t.Errorf("a response has the secret %s", secret)
 		}
 	}
 	if line, said := first.Log.WaitAfter(mark, 0, testkit.Containing("Issued a certificate")); said {
-		t.Errorf("who replayed a join has a certificate: %s", line)
+		t.Errorf("a replayed join got a certificate: %s", line)
 	}
 	s.unknown("nobody", 2)
 }
 
-// TestRemovedNodesFolder: somebody has the data folder of a node that was removed, and the
-// secrets of that time. He gets no vote and nothing that is newer, also with an empty folder,
-// and once the keys are replaced he is not heard either.
+// TestStolenDataDir gives an attacker the data directory and the old secrets of a removed node. The
+// attacker must get no vote and no newer secrets, even with an empty directory. After the keys are
+// rotated, its alerts must be ignored too.
 func TestRemovedNodesFolder(t *testing.T) {
 	t.Parallel()
 	s := newFounding(t, "z", "10.51.112")
@@ -223,11 +223,11 @@ func TestRemovedNodesFolder(t *testing.T) {
 		t.Errorf("the thief's node is %s: %s", st.Node.State, st.Node.Waiting)
 	}
 	if found := holds(t, thief, fresh...); len(found) > 0 {
-		t.Errorf("he has the new secrets %q", found)
+		t.Errorf("the thief has the new secrets %q", found)
 	}
 	s.must(admin(first, "raft", "keys", "rotate", "gossip")...)
 	s.must(admin(first, "raft", "keys", "rotate", "ca")...)
-	time.Sleep(time.Second) // each node hangs up on him by itself
+	time.Sleep(time.Second) // each node closes the attacker's connections on its own
 	s.post("decoy", thief)
 	time.Sleep(5 * time.Second)
 	for _, m := range s.c.Running() {
@@ -240,8 +240,8 @@ func TestRemovedNodesFolder(t *testing.T) {
 	}
 }
 
-// TestNothingToStealYet: who founds a cluster without peers and without a secret lets
-// others in, and names them, until three are there or the hour is over.
+// TestOpenPeriod checks that a cluster bootstrapped without peers or secrets admits nodes without a
+// proof, and reports them, until it has three members.
 func TestNothingToStealYet(t *testing.T) {
 	t.Parallel()
 	s := newFounding(t, "o", "10.51.113")
@@ -266,7 +266,7 @@ func TestNothingToStealYet(t *testing.T) {
 	s.nothingFor(fourth, 3)
 }
 
-// TestTheHourIsOver is the same a little more than an hour after the founding.
+// TestOpenPeriodExpires checks that the open period ends an hour after the bootstrap.
 func TestTheHourIsOver(t *testing.T) {
 	t.Parallel()
 	s := newFounding(t, "h", "10.51.114")

@@ -18,13 +18,13 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// spans is a receiver of OpenTelemetry's spans over HTTP. Safe for concurrent use.
+// spanCollector receives OpenTelemetry spans over HTTP. It is safe for concurrent use.
 type spans struct {
 	mu   sync.Mutex
 	list []*otlp.Span
 }
 
-// ServeHTTP takes an export.
+// ServeHTTP handles an export request.
 func (s *spans) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	var export collector.ExportTraceServiceRequest
@@ -44,7 +44,7 @@ func (s *spans) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// find is the first span of that name with that attribute; nil if there is none.
+// find returns the first span with the given name and attribute, or nil.
 func (s *spans) find(name, attribute, value string) *otlp.Span {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,7 +56,7 @@ func (s *spans) find(name, attribute, value string) *otlp.Span {
 	return nil
 }
 
-// byID is the span with that ID.
+// byID returns the span with the given ID, or nil.
 func (s *spans) byID(id []byte) *otlp.Span {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,7 +68,7 @@ func (s *spans) byID(id []byte) *otlp.Span {
 	return nil
 }
 
-// below reports whether the span of one ID is that of another, or below it.
+// isWithin reports whether the span id is ancestor or one of its descendants.
 func (s *spans) below(id, ancestor []byte) bool {
 	for len(id) > 0 && string(id) != string(ancestor) {
 		id = s.byID(id).GetParentSpanId()
@@ -89,9 +89,8 @@ func attributes(span *otlp.Span) map[string]string {
 	return out
 }
 
-// TestTracing follows an alert from its post, under the trace of who posts it, and
-// from its group's tick to the request at the receiver. Without the key nothing is
-// traced.
+// TestTracing checks that a POST of alerts continues the client's trace, and that a flush is traced
+// through to the receiver's request. Without the tracing section, nothing is traced.
 func TestTracing(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "these spans")
@@ -122,10 +121,10 @@ func TestTracing(t *testing.T) {
 		return told != nil
 	})
 	if told == nil {
-		t.Fatal("nothing was told")
+		t.Fatal("no notification was sent")
 	}
 	id := told.Header.Get("Idempotency-Key")
-	// A span is exported when it has ended, and those above the send end after it.
+	// A span is exported when it ends, and the send's ancestors end after it.
 	var post, send, deliver, flush *otlp.Span
 	if !testkit.Eventually(15*time.Second, 100*time.Millisecond, func() bool {
 		post, send = got.find("post alerts", "", ""), got.find("send", "tocsin.delivery_id", id)
@@ -147,14 +146,14 @@ func TestTracing(t *testing.T) {
 	}
 	request := strings.Split(told.Header.Get("Traceparent"), "-")
 	if len(request) != 4 || request[1] != hex.EncodeToString(send.GetTraceId()) {
-		t.Fatalf("the receiver was told the trace %q, that of the send is %x", request, send.GetTraceId())
+		t.Fatalf("the receiver got the trace %q, that of the send is %x", request, send.GetTraceId())
 	}
 	spanID, err := hex.DecodeString(request[2])
 	if err != nil || !testkit.Eventually(7*time.Second, 100*time.Millisecond, func() bool { return got.below(spanID, send.GetSpanId()) }) {
-		t.Errorf("the receiver was told the span %q, which is not below that of the send", request[2])
+		t.Errorf("the receiver got the span %q, which is not below that of the send", request[2])
 	}
 	if got.find("flush group", "tocsin.group_key", `{}:{alertname="before"}`) != nil && len(hook.Arrivals()) < 2 {
-		t.Error("what was told before tracing was asked for is traced")
+		t.Error("a flush was traced before tracing was enabled")
 	}
 
 	n.WriteConfig(t, plain)
@@ -166,9 +165,9 @@ func TestTracing(t *testing.T) {
 	got.mu.Unlock()
 	n.PostAlerts(testkit.APIAlert{Labels: map[string]string{"alertname": "off"}})
 	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return len(hook.Arrivals()) >= 3 }) {
-		t.Fatal("nothing was told without tracing")
+		t.Fatal("no notification was sent without tracing")
 	}
-	time.Sleep(6 * time.Second) // spans are exported every five
+	time.Sleep(6 * time.Second) // spans are exported every 5 s
 	got.mu.Lock()
 	defer got.mu.Unlock()
 	if len(got.list) > count {

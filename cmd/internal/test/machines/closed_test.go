@@ -8,14 +8,14 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// closed founds another cluster on the machines, with a join token: who has none
-// stays outside.
+// closedCluster bootstraps a new cluster with a join token, and checks that a machine without a
+// token cannot join.
 func (w *world) closed() {
 	first, last := w.machines[0], w.machines[2]
 	program := last.copyIn("tocsin-" + after)
 	for _, m := range w.machines {
 		m.do("systemctl stop tocsin 2>/dev/null; rm -rf /var/lib/tocsin; mkdir -p /etc/tocsin")
-		m.write("/etc/tocsin/alertmanager.yml", w.config()) // any of them may be the one that begins
+		m.write("/etc/tocsin/alertmanager.yml", w.config()) // any machine may be the one that bootstraps
 	}
 	first.do("tocsin raft token create --offline --out /root/token")
 	for _, m := range w.machines {
@@ -53,7 +53,7 @@ func (w *world) closed() {
 	w.toldOnce()
 }
 
-// handOver copies a secret file to another machine.
+// copySecret copies a secret file to another machine.
 func (m *machine) handOver(path string, to *machine) {
 	m.t.Helper()
 	text, err := os.ReadFile(m.path(path))

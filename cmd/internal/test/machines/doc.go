@@ -1,9 +1,8 @@
-// Package machines boots three machines with a real systemd (containers of
-// systemd-nspawn, of the Debian that testdata/machine-image.sh makes) and has
-// Tocsin live there: installed by the package and by the lines of the README,
-// stopped, restarted, upgraded, hung, killed, without power. A source and a
-// receiver outside go on all the while; what fires is told once.
+// Package machines tests Tocsin under a real systemd, in three systemd-nspawn containers that boot
+// the image from testdata/machine-image.sh. Tocsin is installed from the packages with the README's
+// commands, and then stopped, restarted, upgraded, hung, killed and powered off. Alerts keep firing
+// throughout, and each must be notified once.
 //
-// It has tests only. They need root, and run in network, mount and process
-// namespaces of their own: when they end, however they do, the machines end.
+// The tests need root. They run in their own network, mount and PID namespaces, so the containers
+// never outlive them.
 package machines

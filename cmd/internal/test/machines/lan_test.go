@@ -7,19 +7,19 @@ import (
 	"testing"
 )
 
-// address is one of the network that the machines and the test are in.
+// address returns the address with the given last byte on the test network.
 func address(last int) string { return fmt.Sprint("10.77.0.", last) }
 
-// lay lays the network, with the test itself at .1.
+// createBridge creates the test network, with the test at address .1.
 func lay(t *testing.T) {
 	t.Helper()
-	ip(t, "link", "add", "lan", "address", "02:00:00:00:00:01", "type", "bridge") // or it changes with the ports
+	ip(t, "link", "add", "lan", "address", "02:00:00:00:00:01", "type", "bridge") // without a fixed MAC address, adding a port could change it
 	t.Cleanup(func() { ip(t, "link", "del", "lan") })
 	ip(t, "link", "set", "lan", "up")
 	ip(t, "addr", "add", address(1)+"/24", "dev", "lan")
 }
 
-// plug gives a machine its end of a cable.
+// connectHost creates a network namespace and connects it to the bridge.
 func plug(t *testing.T, name, addr string) {
 	t.Helper()
 	ip(t, "netns", "add", name)

@@ -20,11 +20,10 @@ const (
 	commandLimit = 2 * time.Minute
 )
 
-// powerOff is what asks the first process of a container to shut down
-// (SIGRTMIN+4).
+// powerOff (SIGRTMIN+4) asks a container's systemd to shut down.
 const powerOff = syscall.Signal(34 + 4)
 
-// machine is a container with a systemd of its own, and a place on the bridge.
+// machine is a container that runs systemd and is connected to the bridge.
 type machine struct {
 	t    *testing.T
 	name string
@@ -33,7 +32,7 @@ type machine struct {
 	boot *exec.Cmd // systemd-nspawn; nil while it is off
 }
 
-// newMachine makes a machine's disk, names and network; it is off.
+// newMachine creates a machine's file system and network, but does not boot it.
 func newMachine(t *testing.T, number int) *machine {
 	t.Helper()
 	m := &machine{t: t, name: fmt.Sprint("node", number), ip: address(10 + number), dir: t.TempDir()}
@@ -64,7 +63,7 @@ func (m *machine) must(err error) {
 	}
 }
 
-// path is a file of the machine as the test sees it.
+// path returns the host path of a file in the machine.
 func (m *machine) path(p string) string { return filepath.Join(m.dir, "root", p) }
 
 func (m *machine) write(p, text string) {
@@ -72,7 +71,8 @@ func (m *machine) write(p, text string) {
 	m.must(os.WriteFile(m.path(p), []byte(text), 0o644))
 }
 
-// copyIn puts a file of the packages' folder into the machine's /root.
+// copyIn copies a file from the package directory to the machine's /root, and returns its path
+// there.
 func (m *machine) copyIn(name string) string {
 	m.t.Helper()
 	text, err := os.ReadFile(filepath.Join(os.Getenv(envPackages), name))
@@ -98,8 +98,8 @@ func (m *machine) switchOn() {
 	m.must(m.boot.Start())
 }
 
-// controlGroups makes the machine's own control groups: without a systemd around
-// them, containers would share the test's, and mix their units.
+// controlGroups creates the machine's cgroups and returns their paths. On a host without systemd,
+// the containers would otherwise share the test's cgroup and mix up their units.
 func (m *machine) controlGroups() []string {
 	m.t.Helper()
 	var out []string
@@ -114,7 +114,7 @@ func (m *machine) controlGroups() []string {
 	return out
 }
 
-// leader is the machine's first process, as the test sees it; 0 if it is off.
+// initPID returns the host PID of the machine's init process, or 0 if the machine is off.
 func (m *machine) leader() int {
 	if m.boot == nil {
 		return 0
@@ -137,22 +137,23 @@ func (m *machine) awaitBoot() {
 	if !testkit.Eventually(bootLimit, 100*time.Millisecond, func() bool {
 		out, err := m.try("systemctl is-system-running --wait")
 		said = strings.TrimSpace(out)
-		return err == nil || said == "degraded" // a unit of the image that a container has no use for
+		return err == nil || said == "degraded" // some units of the image fail in a container
 	}) {
 		console, _ := os.ReadFile(filepath.Join(m.dir, "console"))
 		m.t.Fatalf("%s has not booted: %q\n%s", m.name, said, console)
 	}
 }
 
-// cutPower ends everything on the machine at once.
+// cutPower kills all processes of the machine at once.
 func (m *machine) cutPower() {
 	m.t.Helper()
 	m.must(syscall.Kill(m.leader(), syscall.SIGKILL))
-	_ = m.boot.Wait() // it says that it was killed
+	_ = m.boot.Wait() // reports the kill
 	m.boot = nil
 }
 
-// end is for the end of the test.
+// shutdown powers off the machine and removes its cgroups. If the test failed, it logs the end of
+// the journal.
 func (m *machine) end() {
 	if m.boot == nil {
 		return
@@ -180,7 +181,7 @@ func (m *machine) end() {
 	}
 }
 
-// removeGroups removes a control group and those below it; they are empty.
+// removeGroups removes an empty cgroup and its descendants.
 func removeGroups(g string) {
 	entries, err := os.ReadDir(g)
 	if err != nil {
@@ -194,7 +195,7 @@ func removeGroups(g string) {
 	_ = os.Remove(g)
 }
 
-// try runs a line of shell on the machine and gives all that it says.
+// run runs a shell command on the machine and returns its combined output.
 func (m *machine) try(line string) (string, error) {
 	leader := m.leader()
 	if leader == 0 {
@@ -209,7 +210,7 @@ func (m *machine) try(line string) (string, error) {
 	return string(out), err
 }
 
-// do runs a line of shell that has to work.
+// mustRun runs a shell command that must succeed, and returns its trimmed output.
 func (m *machine) do(line string) string {
 	m.t.Helper()
 	out, err := m.try(line)

@@ -13,13 +13,13 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// The lines of the README.
+// installLine is the install command from the README.
 const installLine = "tocsin install --peers node1,node2,node3"
 
 func debOf(version string) string { return "tocsin_" + version + "_" + runtime.GOARCH + ".deb" }
 
-// TestThreeMachines is the life of a cluster. Whatever happens to the machines,
-// what fires is told once, and what is over, too.
+// TestThreeMachines runs a cluster through its life cycle. At every step, each alert must be
+// notified once as firing and once as resolved.
 func TestThreeMachines(t *testing.T) {
 	need(t)
 	w := newWorld(t)
@@ -28,20 +28,20 @@ func TestThreeMachines(t *testing.T) {
 		do   func()
 	}{
 		{"boot", w.boot},
-		{"what fails is taken back", w.failToInstall},
+		{"a failed install rolls back", w.failToInstall},
 		{"install", w.install},
 		{"install again", w.installAgain},
 		{"doctor", w.doctor},
-		{"what the service may", w.confined},
+		{"sandbox and permissions", w.confined},
 		{"stop and start the leader", w.stopLeader},
 		{"restart", w.restart},
 		{"reload", w.reload},
 		{"rolling upgrade", w.upgrade},
-		{"a mistake is taken back", w.restoreMistake},
+		{"restore after a mistake", w.restoreMistake},
 		{"kill", w.kill},
 		{"hang", w.hang},
 		{"all without power at once", w.powerCut},
-		{"the end of it all", w.allOver},
+		{"resolve all alerts", w.allOver},
 		{"all data is lost", w.disaster},
 		{"uninstall", w.uninstall},
 		{"the package for RHEL", w.rpmLife},
@@ -71,8 +71,8 @@ func (w *world) boot() {
 	}
 }
 
-// failToInstall puts a program onto a machine whose configuration is not valid, and
-// then onto one whose port is taken: nothing of it stays.
+// failToInstall installs with an invalid configuration, and then with the port in use. Neither
+// attempt may leave anything behind.
 func (w *world) failToInstall() {
 	m := w.machines[2]
 	program := m.copyIn("tocsin-" + before)
@@ -85,7 +85,7 @@ func (w *world) failToInstall() {
 			w.t.Errorf("%s left behind:\n%s", after, found)
 		}
 		if mode := m.do("stat -c '%a %G' /etc/tocsin"); mode != "755 root" {
-			w.t.Errorf("after %s the folder that was there is %s", after, mode)
+			w.t.Errorf("after %s the directory that was there is %s", after, mode)
 		}
 	}
 	if out, err := m.try(program + " install"); err == nil || !strings.Contains(out, "alertmanager.yml:1:") {
@@ -103,7 +103,7 @@ func (w *world) failToInstall() {
 	m.do("systemctl stop squatter; rmdir /etc/tocsin")
 }
 
-// install is what the README says: the package, the configuration, one line.
+// install follows the README: install the package, write the configuration, and run one command.
 func (w *world) install() {
 	for i, m := range w.machines {
 		m.do("apt-get install -q -y /root/" + debOf(before))
@@ -129,7 +129,7 @@ func (w *world) install() {
 	}
 }
 
-// config is the cluster's first configuration.
+// config returns the cluster's first configuration.
 func (w *world) config() string {
 	return fmt.Sprintf("route: {receiver: team, group_by: [alertname], group_wait: 1s, group_interval: 5s, repeat_interval: 4h}\n"+
 		"receivers: [{name: team, webhook_configs: [{url: %q}]}]\n", w.sink.URL)
@@ -149,11 +149,11 @@ func (w *world) installAgain() {
 	}
 }
 
-// doctor has nothing to say of a new cluster, unless it is that the disk below all
-// three machines is slow just now.
+// doctor checks that a new cluster has no findings. It ignores slow syncs, because the three
+// machines share one disk.
 func (w *world) doctor() {
 	for _, m := range w.machines {
-		out, _ := m.try("tocsin doctor -o json") // its exit code sums up what it says
+		out, _ := m.try("tocsin doctor -o json") // the exit code only summarizes the findings
 		var found []doctor.Check
 		if err := json.Unmarshal([]byte(out), &found); err != nil || len(found) == 0 {
 			w.t.Errorf("doctor on %s: %v\n%s", m.name, err, out)
@@ -165,7 +165,7 @@ func (w *world) doctor() {
 	}
 }
 
-// confined looks at what systemd says of the unit, and at who can read what.
+// checkSandbox checks the unit with systemd-analyze, and the file permissions.
 func (w *world) confined() {
 	m := w.machines[0]
 	if out := m.do("systemd-analyze verify --man=no tocsin.service 2>&1"); out != "" {
@@ -183,7 +183,8 @@ func (w *world) confined() {
 	m.do("test -e /usr/share/man/man1/tocsin-install.1 -a -e /usr/share/bash-completion/completions/tocsin")
 }
 
-// stopLeader stops the node that leads: the others go on at once.
+// stopLeader checks that the leader transfers leadership on stop, and that the other nodes keep
+// notifying.
 func (w *world) stopLeader() {
 	m := w.leader()
 	w.fire("WhileStopping")
@@ -213,7 +214,7 @@ func (w *world) restart() {
 	}
 }
 
-// reload changes the configuration on one machine: all run it.
+// reload changes the configuration on one machine and checks that all nodes run it.
 func (w *world) reload() {
 	w.machines[1].do("sed -i 's/repeat_interval: 4h/repeat_interval: 5h/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
 	for _, m := range w.machines {
@@ -224,18 +225,17 @@ func (w *world) reload() {
 	w.machines[1].do("sed -i 's/receiver: nobody/receiver: team/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
 }
 
-// refusedReload has systemd reload a file that the cluster must not run: it fails, and
-// the log says why.
+// checkReloadFails runs edit, and checks that systemctl reload then fails with why in the journal.
 func (w *world) refusedReload(m *machine, edit, why string) {
 	w.t.Helper()
 	if out, err := m.try(edit + " && systemctl reload tocsin"); err == nil {
-		w.t.Errorf("%s took a reload for good that was refused: %s", m.name, out)
+		w.t.Errorf("%s reported a rejected reload as successful: %s", m.name, out)
 	}
 	w.awaitShown(m, "journalctl -u tocsin -n 20 -o cat", why)
 	w.awaitShown(m, "tocsin config show", "repeat_interval: 5h")
 }
 
-// upgrade brings a new version to one machine after the other.
+// upgrade upgrades the machines one at a time.
 func (w *world) upgrade() {
 	for _, m := range w.machines {
 		w.fire("UpgradeOf" + m.name)
@@ -254,7 +254,7 @@ func (w *world) upgrade() {
 	}
 }
 
-// restoreMistake changes things, and has the cluster go by the backup of before.
+// restoreMistake takes a backup, makes changes, and restores the backup.
 func (w *world) restoreMistake() {
 	m := w.machines[0]
 	m.do("tocsin snapshot save /root/backup && tocsin snapshot inspect /root/backup")
@@ -270,7 +270,7 @@ func (w *world) restoreMistake() {
 	}
 }
 
-// awaitShown waits until a command says something.
+// awaitOutput repeats a command until its output contains word.
 func (w *world) awaitShown(m *machine, line, word string) {
 	w.t.Helper()
 	var out string
@@ -278,11 +278,11 @@ func (w *world) awaitShown(m *machine, line, word string) {
 		out, _ = m.try(line)
 		return strings.Contains(out, word)
 	}) {
-		w.t.Fatalf("%s# %s does not say %q:\n%s", m.name, line, word, out)
+		w.t.Fatalf("%s# %s does not contain %q:\n%s", m.name, line, word, out)
 	}
 }
 
-// disaster takes all disks away; what is left is a backup.
+// disaster deletes all data directories and restores the cluster from a backup.
 func (w *world) disaster() {
 	first := w.machines[0]
 	first.do("tocsin silence add Planned -d 1h -c 'kept by the backup' && tocsin snapshot save /root/last")
@@ -304,7 +304,7 @@ func (w *world) disaster() {
 	w.toldOnce()
 }
 
-// kill ends a node without a word: systemd starts it again.
+// kill checks that systemd restarts a killed node.
 func (w *world) kill() {
 	m := w.leader()
 	pid := m.property("MainPID")
@@ -315,7 +315,7 @@ func (w *world) kill() {
 	w.awaitTold("firing", "WhileKilled")
 }
 
-// hang freezes a node: the watchdog finds out, systemd starts it again.
+// hang checks that the systemd watchdog restarts a suspended node.
 func (w *world) hang() {
 	w.awaitSettled()
 	m := w.leader()
@@ -340,7 +340,7 @@ func (w *world) awaitRestart(m *machine, pid string) {
 	}
 }
 
-// powerCut takes the power from all machines at once, and gives it back.
+// powerCut cuts the power of all machines at once and boots them again.
 func (w *world) powerCut() {
 	w.awaitSettled()
 	for _, m := range w.machines {
@@ -357,26 +357,26 @@ func (w *world) powerCut() {
 	w.awaitTold("firing", "AfterThePowerCut")
 }
 
-// allOver ends what fires, and counts what people were told.
+// resolveAndCheck resolves all alerts and checks the notification counts.
 func (w *world) allOver() {
 	w.endAll()
 	w.awaitTold("resolved", w.names...)
 	w.toldOnce()
 }
 
-// toldOnce judges what the receiver was told so far, of alerts that are over.
+// checkNotifiedOnce checks that every alert was notified once as firing and once as resolved.
 func (w *world) toldOnce() {
 	w.t.Helper()
 	for _, name := range w.names {
 		for _, status := range []string{"firing", "resolved"} {
 			if n := w.told(name, status); n != 1 {
-				w.t.Errorf("people were told %d times that %s is %s, want once", n, name, status)
+				w.t.Errorf("notified %d times that %s is %s, want once", n, name, status)
 			}
 		}
 	}
 }
 
-// uninstall takes one machine out: its data stays, until it is said otherwise.
+// uninstall removes one machine from the cluster. Its data must remain until it is purged.
 func (w *world) uninstall() {
 	m := w.machines[2]
 	m.do("tocsin uninstall && tocsin uninstall | grep -c 'already so'")
@@ -385,7 +385,7 @@ func (w *world) uninstall() {
 		w.t.Errorf("after the uninstall: %+v, %v", st.Cluster, err)
 	}
 
-	// Without a package, and from one version to the next.
+	// Install and upgrade without a package.
 	m.do("rm -rf /var/lib/tocsin")
 	for _, version := range []string{before, after} {
 		m.do(strings.Replace(installLine, "tocsin", m.copyIn("tocsin-"+version), 1))

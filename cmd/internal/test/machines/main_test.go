@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// envPackages is the folder with the packages that the tests install.
+	// envPackages names the directory of the packages to install.
 	envPackages = "TOCSIN_MACHINES_PACKAGES"
-	// envImage is the root folder that all machines start from.
+	// envImage names the root file system that the machines boot.
 	envImage     = "TOCSIN_MACHINE_IMAGE"
 	defaultImage = "/var/cache/tocsin-test/machine"
 )
 
-// The versions that are installed, one after the other.
+// The tests install oldVersion and upgrade to newVersion.
 const (
 	before = "0.9.0"
 	after  = "0.9.1"
@@ -31,8 +31,7 @@ func TestMain(m *testing.M) {
 	os.Exit(testkit.Namespaces{Prepare: prepare, Processes: true}.Run(m.Run))
 }
 
-// prepare makes the packages, unless they are there or no test can run: then
-// every test says what it needs.
+// prepare builds the packages, unless they already exist or the tests cannot run on this host.
 func prepare() (func(), error) {
 	if _, err := os.Stat(image()); err != nil || os.Geteuid() != 0 || os.Getenv(envPackages) != "" {
 		return func() {}, nil
@@ -56,7 +55,7 @@ func image() string {
 	return defaultImage
 }
 
-// packages makes the packages of two versions in a folder.
+// buildPackages builds the binaries and packages of both versions in dir.
 func packages(dir string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
@@ -77,8 +76,7 @@ func packages(dir string) error {
 	return nil
 }
 
-// need skips, or where everything is required fails, if this is no place for
-// machines.
+// needMachines skips or fails the test if this host cannot boot the machines.
 func need(t *testing.T) {
 	t.Helper()
 	testkit.NeedRoot(t)

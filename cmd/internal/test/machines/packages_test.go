@@ -24,8 +24,8 @@ func rpmOf(version string) string {
 	return "tocsin-" + version + "-1." + arch + ".rpm"
 }
 
-// TestPackagesHoldWhatInstallDoes compares both packages with the list that
-// `tocsin install` goes by: paths, modes, owners.
+// TestPackagesMatchInstall compares the paths, modes and owners in both packages with the files of
+// `tocsin install`.
 func TestPackagesHoldWhatInstallDoes(t *testing.T) {
 	need(t)
 	docs, err := cli.Docs()
@@ -66,7 +66,7 @@ func orRoot(account string) string {
 	return account
 }
 
-// listing reads what dpkg-deb -c and rpm -qlv print: mode and owner by path.
+// parseListing returns the mode and owner of each path in the output of dpkg-deb -c or rpm -qlv.
 func listing(text string) map[string]string {
 	out := map[string]string{}
 	for line := range strings.Lines(text) {
@@ -81,8 +81,7 @@ func listing(text string) map[string]string {
 	return out
 }
 
-// rpmLife is the package for RHEL, with RHEL's package manager, on a machine that
-// has nothing of Tocsin.
+// rpmLifecycle installs, upgrades and removes the RPM package on a clean machine.
 func (w *world) rpmLife() {
 	m := w.machines[2]
 	for _, version := range []string{before, after} {
@@ -106,8 +105,7 @@ func (w *world) rpmLife() {
 	}
 }
 
-// TestReadmeHasTheseLines: what the README tells people to type is what the
-// machines were made with.
+// TestReadmeCommands checks that the README shows the commands that these tests run.
 func TestReadmeHasTheseLines(t *testing.T) {
 	text, err := os.ReadFile("../../../../README.md")
 	if err != nil {
@@ -115,7 +113,7 @@ func TestReadmeHasTheseLines(t *testing.T) {
 	}
 	for _, line := range []string{installLine, "systemctl reload tocsin", "tocsin uninstall", "tocsin status"} {
 		if !strings.Contains(string(text), "\n    "+line) {
-			t.Errorf("the README does not say %q", line)
+			t.Errorf("the README does not contain %q", line)
 		}
 	}
 }

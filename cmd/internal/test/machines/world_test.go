@@ -12,19 +12,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// limit bounds waiting for a cluster to do what it does within seconds, on a
-// machine that is busy with other things.
+// waitTimeout allows for a busy host. The awaited events normally take seconds.
 const limit = 90 * time.Second
 
-// world is three machines, a receiver, and a source that sends what fires to all
-// of them every second, as Prometheus does.
+// world is three machines, a receiver, and a simulated Prometheus that posts all alerts to every
+// machine each second.
 type world struct {
 	t        *testing.T
 	machines []*machine
 	sink     *testkit.Sink
 
 	mu     sync.Mutex
-	firing map[string]time.Time // by alertname: since when
+	firing map[string]time.Time // start time by alertname
 	ended  map[string]time.Time
 	names  []string
 }
@@ -53,7 +52,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// post sends all that fires or has ended to every machine.
+// post sends all firing and resolved alerts to every machine.
 func (w *world) post() {
 	w.mu.Lock()
 	var alerts []testkit.APIAlert
@@ -73,7 +72,7 @@ func (w *world) post() {
 	all.Wait()
 }
 
-// fire lets an alert fire from now on.
+// fire starts an alert.
 func (w *world) fire(name string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -81,7 +80,7 @@ func (w *world) fire(name string) {
 	w.names = append(w.names, name)
 }
 
-// endAll ends all alerts.
+// resolveAll resolves all alerts.
 func (w *world) endAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -92,7 +91,7 @@ func (w *world) endAll() {
 	}
 }
 
-// told counts the messages that say of an alert that it is firing, or resolved.
+// notificationCount returns the number of notifications in which the alert has the given status.
 func (w *world) told(name, status string) int {
 	n := 0
 	for _, a := range w.sink.Accepted() {
@@ -105,19 +104,18 @@ func (w *world) told(name, status string) int {
 	return n
 }
 
-// awaitTold waits until people know.
+// awaitNotified waits until each alert has been notified with the given status.
 func (w *world) awaitTold(status string, names ...string) {
 	w.t.Helper()
 	for _, name := range names {
 		if !testkit.Eventually(limit, 50*time.Millisecond, func() bool { return w.told(name, status) > 0 }) {
-			w.t.Fatalf("nobody was told that %s is %s", name, status)
+			w.t.Fatalf("no notification that %s is %s", name, status)
 		}
 	}
 }
 
-// awaitQuorum waits until the machines see each other and have agreed on a
-// leader; it is the state that an operator waits for before he goes on to the
-// next machine.
+// awaitQuorum waits until the machines reach each other and have a leader, as an operator would
+// before moving to the next machine.
 func (w *world) awaitQuorum(machines ...*machine) {
 	w.t.Helper()
 	for _, m := range machines {
@@ -134,8 +132,8 @@ func (w *world) awaitQuorum(machines ...*machine) {
 	}
 }
 
-// awaitSettled waits until it is noted what people were told: from a node that stops
-// before that nobody can know, and they are told again.
+// awaitSettled waits until all notifications are recorded. If a node stops before that, its
+// notifications are in doubt and are sent again.
 func (w *world) awaitSettled() {
 	w.t.Helper()
 	for _, m := range w.machines {
@@ -146,12 +144,12 @@ func (w *world) awaitSettled() {
 	}
 }
 
-// leader is the machine that leads.
+// leader returns the leader's machine.
 func (w *world) leader() *machine {
 	w.t.Helper()
 	st, err := w.machines[0].status()
 	if err != nil || st.Cluster.Leader == nil {
-		w.t.Fatalf("who leads? %+v %v", st, err)
+		w.t.Fatalf("no leader: %+v %v", st, err)
 	}
 	for _, m := range w.machines {
 		if m.name == st.Cluster.Leader.Name {
@@ -162,7 +160,7 @@ func (w *world) leader() *machine {
 	return nil
 }
 
-// status is what `tocsin status -o json` says.
+// status returns the output of `tocsin status -o json`.
 func (m *machine) status() (model.Status, error) {
 	var st model.Status
 	out, err := m.try("tocsin status -o json 2>&1")
@@ -172,13 +170,13 @@ func (m *machine) status() (model.Status, error) {
 	return st, json.Unmarshal([]byte(out), &st)
 }
 
-// property is one of systemd's about the service.
+// property returns a systemd property of tocsin.service.
 func (m *machine) property(name string) string {
 	m.t.Helper()
 	return m.do("systemctl show -p " + name + " --value tocsin.service")
 }
 
-// lines are the lines of a text that hold a word.
+// linesContaining returns the trimmed lines of text that contain word.
 func lines(text, word string) (out []string) {
 	for line := range strings.Lines(text) {
 		if strings.Contains(line, word) {
