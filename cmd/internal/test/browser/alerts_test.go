@@ -64,7 +64,7 @@ func TestSilence(t *testing.T) {
 }
 
 // TestSilenceSeveralByKeyboard silences two alerts together using only the keyboard.
-func TestSeveral(t *testing.T) {
+func TestSilenceSeveralByKeyboard(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(config, testkit.NewSink(t, "team").URL)})
 	for _, at := range []string{"db1", "db2", "db3"} {
@@ -79,12 +79,12 @@ func TestSeveral(t *testing.T) {
 	p.press("j")
 	p.press("x")
 	p.awaitText("#picked", "Silence 2 alerts")
-	p.picture("picked")
+	p.screenshot("picked")
 	p.focus("#picked button")
 	p.press("\r")
 	p.awaitText("dialog #preview", "2 alerts would be silenced now")
 	p.awaitText("dialog .chips", "alertname=~")
-	p.picture("picked-sheet")
+	p.screenshot("picked-sheet")
 	p.press(kb.Escape)
 	p.await("the sheet is closed", `!document.querySelector("dialog[open]")`)
 	p.press("k")

@@ -27,7 +27,7 @@ func TestNodeDies(t *testing.T) {
 	p.awaitText("#banner", "Down: n1")
 
 	shown, other := c.Nodes[1], c.Nodes[2]
-	if p.text("location.origin") != site(t, shown) {
+	if p.eval("location.origin") != site(t, shown) {
 		shown, other = other, shown
 	}
 	other.Kill()
@@ -42,7 +42,7 @@ func TestNodeDies(t *testing.T) {
 
 	shown.Kill()
 	p.await("the page is marked stale", `document.querySelector("html.stale #live")`)
-	if said := p.says("#live"); !strings.Contains(said, "has been unreachable since") || !strings.Contains(p.says("#groups"), "The disk of db1") {
-		t.Errorf("it says %q, and of alerts %q", said, p.says("#groups"))
+	if text := p.innerText("#live"); !strings.Contains(text, "has been unreachable since") || !strings.Contains(p.innerText("#groups"), "The disk of db1") {
+		t.Errorf("it says %q, and of alerts %q", text, p.innerText("#groups"))
 	}
 }

@@ -35,21 +35,21 @@ func TestPages(t *testing.T) {
 	p := open(t, site(t, n)+"/")
 	p.signInAsAdmin(n)
 	p.awaitText("#groups", hostile[:20])
-	group := p.text(`document.querySelector(".row .what").getAttribute("href")`)
+	group := p.eval(`document.querySelector(".row .what").getAttribute("href")`)
 	for _, page := range []string{
 		"", group, "?by=cluster", "?q=disk", "silences", "silence-new?for=1h&matcher=alertname%3DDiskFull&every=tue+22:00", "notifications", "routing?labels=a%3Db",
 		"config", "cluster", "wall", "report", "sign-in", "ack?q=disk",
 	} {
 		p.do(chromedp.Navigate(site(t, n) + "/" + page))
-		p.text(string(checker) + "; ''")
+		p.eval(string(checker) + "; ''")
 		for _, s := range []struct {
 			width, height int64
 			scheme, rules string
 		}{{1440, 900, "light", ""}, {390, 800, "dark", `, runOnly: ["color-contrast", "scrollable-region-focusable"]`}} {
 			p.size(s.width, s.height)
 			p.do(call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: s.scheme}}}))
-			p.check(s.rules, fmt.Sprintf("%q at %d px, %s", page, s.width, s.scheme))
-			p.picture(fmt.Sprintf("%s-%d-%s", strings.NewReplacer("?", "-", "=", "-", "%", "").Replace("page-"+page), s.width, s.scheme))
+			p.checkAccessibility(s.rules, fmt.Sprintf("%q at %d px, %s", page, s.width, s.scheme))
+			p.screenshot(fmt.Sprintf("%s-%d-%s", strings.NewReplacer("?", "-", "=", "-", "%", "").Replace("page-"+page), s.width, s.scheme))
 		}
 	}
 }
@@ -73,12 +73,12 @@ func incident() []testkit.APIAlert {
 
 // checkAccessibility reports horizontal overflow and serious violations. rules holds extra options
 // for axe.run.
-func (p *tab) check(rules, what string) {
+func (p *tab) checkAccessibility(rules, what string) {
 	p.t.Helper()
-	if p.is("document.scrollingElement.scrollWidth > innerWidth") {
+	if p.isTrue("document.scrollingElement.scrollWidth > innerWidth") {
 		p.t.Errorf("%s scrolls sideways", what)
 	}
-	found := p.text(`axe.run({resultTypes: ["violations"], preload: false` + rules + `}).then(r => JSON.stringify(
+	found := p.eval(`axe.run({resultTypes: ["violations"], preload: false` + rules + `}).then(r => JSON.stringify(
 		r.violations.filter(v => ["serious", "critical"].includes(v.impact)).map(v => v.id + ": " + v.help + ": " +
 			v.nodes.slice(0, 3).map(n => n.html.slice(0, 200) + " " + n.any.map(a => a.message))), null, " "))`)
 	var all []string
@@ -88,7 +88,7 @@ func (p *tab) check(rules, what string) {
 }
 
 // screenshot saves a screenshot if TOCSIN_PICTURES is set.
-func (p *tab) picture(name string) {
+func (p *tab) screenshot(name string) {
 	dir := os.Getenv("TOCSIN_PICTURES")
 	if dir == "" {
 		return
@@ -113,7 +113,7 @@ func TestOtherActions(t *testing.T) {
 	}
 	p := open(t, site(t, n)+"/")
 	p.signInAsAdmin(n)
-	p.text(`location.hash = "#/silences/new?filter=%7Bjob%3D%22db%22%7D"`)
+	p.eval(`location.hash = "#/silences/new?filter=%7Bjob%3D%22db%22%7D"`)
 	p.awaitText("#silence .chips", `job="db"`)
 
 	p.click(`.tabs a[href="notifications"]`)

@@ -31,7 +31,7 @@ func TestSignIn(t *testing.T) {
 
 	p := open(t, site(t, node)+"/silences?by=ann")
 	p.awaitText("h1", "Sign in")
-	if p.is("isSecureContext") {
+	if p.isTrue("isSecureContext") {
 		t.Fatal("the browser trusts this origin, so the tests miss what happens over plain HTTP")
 	}
 	p.write("[name=token]", "tocsin_wrong\r")
@@ -66,7 +66,7 @@ func TestSignIn(t *testing.T) {
 
 // TestSignInSurvivesFailover checks that, with a shared cookie domain, a page stays signed in when
 // it moves to another node.
-func TestOneSignIn(t *testing.T) {
+func TestSignInSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	var made struct{ Secret string }

@@ -44,12 +44,12 @@ func advertiseSites(t *testing.T, c *testkit.Cluster, flags ...string) {
 	t.Helper()
 	for _, n := range c.Nodes {
 		advertise := "--web.advertise-address=" + strings.TrimPrefix(site(t, n), "http://")
-		n.Terminate(t, patience)
+		n.Terminate(t, waitTimeout)
 		n.Restart(t, append([]string{advertise}, flags...)...)
 	}
-	c.AwaitAgreement(t, patience)
+	c.AwaitAgreement(t, waitTimeout)
 	for _, n := range c.Nodes {
-		if !testkit.Eventually(patience, 50*time.Millisecond, func() bool { return strings.Count(n.Get("/").Body, "."+domain+":") >= len(c.Nodes)-1 }) {
+		if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool { return strings.Count(n.Get("/").Body, "."+domain+":") >= len(c.Nodes)-1 }) {
 			t.Fatalf("%s does not know the other nodes by their names", n.Name)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // waitTimeout limits how long a page may take to show something.
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
 // tab is a browser tab with its own cookies.
 type tab struct {
@@ -30,22 +30,22 @@ func open(t *testing.T, address string) *tab {
 	t.Helper()
 	ctx, end := chromedp.NewContext(browser(t), chromedp.WithNewBrowserContext())
 	p := &tab{t, ctx}
-	var said []chromedp.ConsoleMessage
-	heard := make(chan struct{})
+	var console []chromedp.ConsoleMessage
+	done := make(chan struct{})
 	messages := chromedp.Console(ctx)
 	go func() {
-		defer close(heard)
+		defer close(done)
 		for m, err := range messages {
 			if err != nil {
 				return
 			}
-			said = append(said, m)
+			console = append(console, m)
 		}
 	}()
 	t.Cleanup(func() {
 		end()
-		<-heard
-		for _, m := range said {
+		<-done
+		for _, m := range console {
 			if m.IsException() || m.Source == "security" {
 				t.Errorf("the page complains: %v", m)
 			}
@@ -66,17 +66,17 @@ func call[P, R any](c cdp.Command[P, R], params P) chromedp.Action[chromedp.Void
 
 func (p *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	ctx, cancel := context.WithTimeout(p.ctx, waitTimeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, actions...); err != nil {
-		p.t.Fatalf("%v; page text:\n%s", err, p.says("body"))
+		p.t.Fatalf("%v; page text:\n%s", err, p.innerText("body"))
 	}
 }
 
 func (p *tab) size(width, height int64) { p.t.Helper(); p.do(chromedp.EmulateViewport(width, height)) }
 
 // eval returns the string value of a JavaScript expression, or the error text.
-func (p *tab) text(expression string) string {
+func (p *tab) eval(expression string) string {
 	text, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](expression, chromedp.EvalAwaitPromise))
 	if err != nil {
 		return err.Error()
@@ -85,15 +85,15 @@ func (p *tab) text(expression string) string {
 }
 
 // innerText returns the text of the first element that matches selector.
-func (p *tab) says(selector string) string {
-	return p.text(fmt.Sprintf("document.querySelector(%q)?.innerText ?? ''", selector))
+func (p *tab) innerText(selector string) string {
+	return p.eval(fmt.Sprintf("document.querySelector(%q)?.innerText ?? ''", selector))
 }
 
 // await waits until a JavaScript expression is true.
 func (p *tab) await(what, expression string) {
 	p.t.Helper()
-	if !testkit.Eventually(patience, 50*time.Millisecond, func() bool { return p.is(expression) }) {
-		p.t.Fatalf("after %v still not: %s; page text:\n%s", patience, what, p.says("body"))
+	if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool { return p.isTrue(expression) }) {
+		p.t.Fatalf("after %v still not: %s; page text:\n%s", waitTimeout, what, p.innerText("body"))
 	}
 }
 
@@ -104,7 +104,7 @@ func (p *tab) awaitText(selector, text string) {
 }
 
 // isTrue reports whether a JavaScript expression is true. It returns false while the page loads.
-func (p *tab) is(expression string) bool {
+func (p *tab) isTrue(expression string) bool {
 	yes, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool]("!!("+expression+")"))
 	return err == nil && yes
 }
@@ -128,7 +128,7 @@ func (p *tab) click(selector string) {
 func (p *tab) focus(selector string) {
 	p.t.Helper()
 	p.awaitElement(selector)
-	p.text(fmt.Sprintf("document.querySelector(%q).focus(); ''", selector))
+	p.eval(fmt.Sprintf("document.querySelector(%q).focus(); ''", selector))
 }
 
 // awaitElement waits until the page has loaded and has an element.

@@ -12,107 +12,107 @@ import (
 // TestPartition isolates one node of three. Both sides must notify, the isolated node must report
 // that it is degraded, and duplicates must share a delivery ID. After the partition heals, each
 // notification is sent once.
-func TestCutCable(t *testing.T) {
+func TestPartition(t *testing.T) {
 	t.Parallel()
-	s := newCableStory(t, "c", "198.51.101")
-	l, c := s.lan, s.c
+	s := newLANFixture(t, "c", "198.51.101")
+	l, c := s.lan, s.cluster
 
 	s.post("before", c.Nodes...)
-	s.told("before", 3*time.Second, 1, 1)
+	s.awaitNotified("before", 3*time.Second, 1, 1)
 	c.AwaitSettled(t, 5*time.Second)
 	l.cut("n3", "n1")
 	l.cut("n3", "n2")
 	s.post("during", c.Nodes...)
 	s.post("lonely", c.Nodes[2])
-	s.told("during", 5*time.Second, 1, 2)
-	s.told("lonely", 15*time.Second, 1, 1)
+	s.awaitNotified("during", 5*time.Second, 1, 2)
+	s.awaitNotified("lonely", 15*time.Second, 1, 1)
 	id := c.Nodes[0].MustSilence(t, testkit.NewSilence("alertname", "other", time.Hour))
-	s.lonelyOne(c.Nodes[2])
+	s.checkIsolated(c.Nodes[2])
 	time.Sleep(5 * time.Second)
 
 	l.heal()
-	s.noLongerLonely(c.Nodes[2])
+	s.awaitReconnected(c.Nodes[2])
 	// Prometheus resends firing alerts to every node.
 	s.post("lonely", c.Nodes...)
-	s.healed(id)
+	s.awaitCaughtUp(id)
 	time.Sleep(5 * time.Second) // two group intervals
-	s.told("before", 0, 1, 1)
-	s.told("during", 0, 1, 2)
-	s.told("lonely", 0, 1, 1)
+	s.awaitNotified("before", 0, 1, 1)
+	s.awaitNotified("during", 0, 1, 2)
+	s.awaitNotified("lonely", 0, 1, 1)
 	for _, name := range []string{"before", "during", "lonely"} {
 		s.resolve(name)
-		s.told(name, 8*time.Second, 2, 3)
+		s.awaitNotified(name, 8*time.Second, 2, 3)
 	}
 	time.Sleep(5 * time.Second)
-	s.sameIDs("during")
-	s.sameIDs("lonely")
+	s.checkSameIDs("during")
+	s.checkSameIDs("lonely")
 	c.AwaitAgreement(t, 5*time.Second)
 }
 
 // TestPartitionAgainAfterRestart isolates a node, heals the partition, restarts the node and
 // isolates it again. The other nodes must learn of the notifications that it sent during the second
 // partition too, and duplicates must still share a delivery ID.
-func TestCutAgainAfterRestart(t *testing.T) {
+func TestPartitionAgainAfterRestart(t *testing.T) {
 	t.Parallel()
-	s := newCableStory(t, "d", "198.51.103")
-	lonely := s.c.Nodes[2]
+	s := newLANFixture(t, "d", "198.51.103")
+	isolated := s.cluster.Nodes[2]
 	for round := 1; round <= 2; round++ {
 		both, alone := fmt.Sprint("both", round), fmt.Sprint("alone", round)
 		s.lan.cut("n3", "n1")
 		s.lan.cut("n3", "n2")
 		time.Sleep(10 * time.Second) // until the node is degraded and gossip considers its peers dead
-		s.post(both, s.c.Nodes...)
-		s.post(alone, lonely)
-		s.told(both, 10*time.Second, 2, 2) // once by each side
-		s.told(alone, 10*time.Second, 1, 1)
+		s.post(both, s.cluster.Nodes...)
+		s.post(alone, isolated)
+		s.awaitNotified(both, 10*time.Second, 2, 2) // once by each side
+		s.awaitNotified(alone, 10*time.Second, 1, 1)
 		s.lan.heal()
-		s.noLongerLonely(lonely)
-		s.post(alone, s.c.Nodes...)
+		s.awaitReconnected(isolated)
+		s.post(alone, s.cluster.Nodes...)
 		time.Sleep(5 * time.Second) // two group intervals
-		s.told(alone, 0, 1, 1)
-		s.told(both, 0, 2, 2)
-		s.sameIDs(both)
+		s.awaitNotified(alone, 0, 1, 1)
+		s.awaitNotified(both, 0, 2, 2)
+		s.checkSameIDs(both)
 		if round == 1 {
-			lonely.Terminate(t, 15*time.Second)
-			lonely.Restart(t)
-			s.c.AwaitMembers(t, 3, 15*time.Second)
-			s.post("both1", lonely) // Prometheus resends firing alerts
-			s.post("alone1", lonely)
+			isolated.Terminate(t, 15*time.Second)
+			isolated.Restart(t)
+			s.cluster.AwaitMembers(t, 3, 15*time.Second)
+			s.post("both1", isolated) // Prometheus resends firing alerts
+			s.post("alone1", isolated)
 			time.Sleep(3 * time.Second)
 		}
 	}
 	for name, times := range map[string]int{"alone1": 1, "alone2": 1, "both1": 2, "both2": 2} {
-		s.told(name, 0, times, times)
+		s.awaitNotified(name, 0, times, times)
 	}
-	s.c.AwaitAgreement(t, 5*time.Second)
+	s.cluster.AwaitAgreement(t, 5*time.Second)
 }
 
 // fixture is a cluster, its webhook receiver and, in tests that need one, its network.
-type cableStory struct {
-	t    *testing.T
-	lan  *lan
-	hook *testkit.Sink
-	c    *testkit.Cluster
-	zero time.Time
+type fixture struct {
+	t       *testing.T
+	lan     *lan
+	hook    *testkit.Sink
+	cluster *testkit.Cluster
+	zero    time.Time
 }
 
 // newLANFixture starts three nodes on a private network.
-func newCableStory(t *testing.T, name, prefix string) *cableStory {
+func newLANFixture(t *testing.T, name, prefix string) *fixture {
 	t.Helper()
 	testkit.SkipOracle(t, 0, "knowing that it is cut off")
 	l := newLAN(t, name, prefix)
 	hook := testkit.NewSinkAt(t, "hook", l.addr(1)+":0")
-	c := trio(t, l, fmt.Sprintf(`route: {receiver: hook, group_by: [alertname], group_wait: 1s, group_interval: 2s, repeat_interval: 1h}
+	c := startTrio(t, l, fmt.Sprintf(`route: {receiver: hook, group_by: [alertname], group_wait: 1s, group_interval: 2s, repeat_interval: 1h}
 receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 `, hook.URL), "--cluster.peer-timeout=3s")
-	return &cableStory{t: t, lan: l, hook: hook, c: c, zero: time.Now()}
+	return &fixture{t: t, lan: l, hook: hook, cluster: c, zero: time.Now()}
 }
 
-func (s *cableStory) alert(name string) testkit.Alert {
+func (s *fixture) alert(name string) testkit.Alert {
 	return testkit.A("alertname", name).From(0)
 }
 
-func (s *cableStory) post(name string, to ...*testkit.Node) {
+func (s *fixture) post(name string, to ...*testkit.Node) {
 	s.t.Helper()
 	for _, n := range to {
 		if r := n.PostAlerts(s.alert(name).API(s.zero)); r.Code != http.StatusOK {
@@ -121,10 +121,10 @@ func (s *cableStory) post(name string, to ...*testkit.Node) {
 	}
 }
 
-func (s *cableStory) resolve(name string) {
+func (s *fixture) resolve(name string) {
 	s.t.Helper()
 	end := time.Since(s.zero).Seconds()
-	for _, n := range s.c.Nodes {
+	for _, n := range s.cluster.Nodes {
 		if r := n.PostAlerts(s.alert(name).To(end).API(s.zero)); r.Code != http.StatusOK {
 			s.t.Errorf("POST end of %s to %s: %v", name, n.Name, r)
 		}
@@ -132,7 +132,7 @@ func (s *cableStory) resolve(name string) {
 }
 
 // notifications returns the accepted notifications of one group.
-func (s *cableStory) of(name string) []testkit.Arrival {
+func (s *fixture) notifications(name string) []testkit.Arrival {
 	var out []testkit.Arrival
 	for _, a := range s.hook.Accepted() {
 		if a.Message.GroupLabels["alertname"] == name {
@@ -144,16 +144,16 @@ func (s *cableStory) of(name string) []testkit.Arrival {
 
 // awaitNotified waits until a group has between least and most notifications, and fails if it has
 // more.
-func (s *cableStory) told(name string, limit time.Duration, least, most int) {
+func (s *fixture) awaitNotified(name string, limit time.Duration, least, most int) {
 	s.t.Helper()
-	testkit.Eventually(limit, 20*time.Millisecond, func() bool { return len(s.of(name)) >= least })
-	if n := len(s.of(name)); n < least || n > most {
+	testkit.Eventually(limit, 20*time.Millisecond, func() bool { return len(s.notifications(name)) >= least })
+	if n := len(s.notifications(name)); n < least || n > most {
 		s.t.Errorf("%s was notified %d times by now, want %d to %d", name, n, least, most)
 	}
 }
 
 // checkIsolated checks that n is degraded and that the majority is not.
-func (s *cableStory) lonelyOne(n *testkit.Node) {
+func (s *fixture) checkIsolated(n *testkit.Node) {
 	s.t.Helper()
 	if v, ok := n.Metric("tocsin_degraded"); !ok || v != 1 {
 		s.t.Errorf("tocsin_degraded of %s is %v (%v) while it is cut off, want 1", n.Name, v, ok)
@@ -161,7 +161,7 @@ func (s *cableStory) lonelyOne(n *testkit.Node) {
 	if agreed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", 2*time.Hour)); agreed || r.Code != http.StatusOK {
 		s.t.Errorf("POST silence to the cut-off node: %v (agreed on: %v), want an emergency silence", r, agreed)
 	}
-	for _, other := range s.c.Nodes[:2] {
+	for _, other := range s.cluster.Nodes[:2] {
 		if v, ok := other.Metric("tocsin_degraded"); !ok || v != 0 {
 			s.t.Errorf("tocsin_degraded of %s is %v (%v), want 0: it has a majority", other.Name, v, ok)
 		}
@@ -169,7 +169,7 @@ func (s *cableStory) lonelyOne(n *testkit.Node) {
 }
 
 // awaitReconnected waits until n is no longer degraded and its overlays are merged.
-func (s *cableStory) noLongerLonely(n *testkit.Node) {
+func (s *fixture) awaitReconnected(n *testkit.Node) {
 	s.t.Helper()
 	ok := testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool {
 		degraded, ok := n.Metric("tocsin_degraded")
@@ -179,13 +179,13 @@ func (s *cableStory) noLongerLonely(n *testkit.Node) {
 	if !ok {
 		s.t.Errorf("%s is still degraded 20 s after the partition healed, or has unmerged overlays", n.Name)
 	}
-	s.c.AwaitSettled(s.t, 10*time.Second)
+	s.cluster.AwaitSettled(s.t, 10*time.Second)
 }
 
 // awaitCaughtUp waits until every node is healthy and has the silence and all three alerts.
-func (s *cableStory) healed(silence string) {
+func (s *fixture) awaitCaughtUp(silence string) {
 	s.t.Helper()
-	for _, n := range s.c.Nodes {
+	for _, n := range s.cluster.Nodes {
 		ok := testkit.Eventually(30*time.Second, 200*time.Millisecond, func() bool {
 			v, _ := n.Metric("tocsin_degraded")
 			_, err := n.Silence(silence)
@@ -199,10 +199,10 @@ func (s *cableStory) healed(silence string) {
 }
 
 // checkSameIDs checks that duplicate notifications of a group share a delivery ID.
-func (s *cableStory) sameIDs(name string) {
+func (s *fixture) checkSameIDs(name string) {
 	s.t.Helper()
 	ids := map[string]string{}
-	for _, a := range s.of(name) {
+	for _, a := range s.notifications(name) {
 		id := a.Header.Get("Idempotency-Key")
 		if first, ok := ids[a.Message.Status]; ok && first != id {
 			s.t.Errorf("%s was notified as %s under the IDs %q and %q, want one", name, a.Message.Status, first, id)

@@ -15,11 +15,11 @@ import (
 // as resolved, and a silence must stay in effect (I16).
 func TestClockSteps(t *testing.T) {
 	t.Parallel()
-	s := newFaultyStory(t, "")
+	s := newLoopbackFixture(t, "")
 	mute := testkit.NewSilence("alertname", "muted", 30*time.Minute)
-	s.c.Nodes[0].MustSilence(t, mute)
-	s.repeat("steady", "muted")
-	s.told("steady", 5*time.Second, 1, 1)
+	s.cluster.Nodes[0].MustSilence(t, mute)
+	s.resend("steady", "muted")
+	s.awaitNotified("steady", 5*time.Second, 1, 1)
 	var names []string
 	for i, step := range []struct {
 		leader bool
@@ -28,43 +28,43 @@ func TestClockSteps(t *testing.T) {
 		victim := s.pick(step.leader)
 		t.Logf("the clock of %s (leader: %v) by %v", victim.Name, step.leader, step.offset)
 		clock, err := fault.OpenClock(victim.PID())
-		possible(t, err)
-		possible(t, clock.Step(step.offset))
-		names = append(names, s.throughStep(fmt.Sprint("stepped", i), victim))
+		needFault(t, err)
+		needFault(t, clock.Step(step.offset))
+		names = append(names, s.fireAndResolve(fmt.Sprint("stepped", i), victim))
 		noError(t, clock.Step(0))
-		names = append(names, s.throughStep(fmt.Sprint("right", i), victim))
+		names = append(names, s.fireAndResolve(fmt.Sprint("right", i), victim))
 	}
 	time.Sleep(4 * time.Second)
-	s.once("resolved", names...)
-	s.once("firing", "steady")
-	if n := len(s.of("muted")); n > 0 {
+	s.checkOnce("resolved", names...)
+	s.checkOnce("firing", "steady")
+	if n := len(s.notifications("muted")); n > 0 {
 		t.Errorf("the silenced alert was notified %d times", n)
 	}
-	s.c.AwaitAgreement(t, 10*time.Second)
+	s.cluster.AwaitAgreement(t, 10*time.Second)
 }
 
 // fireAndResolve posts an alert only to victim, resolves it, and checks both notifications. It
 // returns name.
-func (s *cableStory) throughStep(name string, victim *testkit.Node) string {
+func (s *fixture) fireAndResolve(name string, victim *testkit.Node) string {
 	s.t.Helper()
-	s.repeat("steady", "muted")
+	s.resend("steady", "muted")
 	began := time.Now()
 	now := time.Since(s.zero).Seconds()
 	if r := victim.PostAlerts(testkit.A("alertname", name).From(now).API(s.zero)); r.Code != http.StatusOK {
 		s.t.Errorf("POST %s: %v", name, r)
 	}
 	// Allow for group_wait and at most one group_interval.
-	s.told(name, 6*time.Second, 1, 1)
+	s.awaitNotified(name, 6*time.Second, 1, 1)
 	s.t.Logf("%s: notified after %.1f s", name, time.Since(began).Seconds())
 	s.resolve(name)
-	s.told(name, 8*time.Second, 2, 2)
+	s.awaitNotified(name, 8*time.Second, 2, 2)
 	return name
 }
 
 // resend posts firing alerts without an end time, so each node computes one from its own clock.
-func (s *cableStory) repeat(names ...string) {
+func (s *fixture) resend(names ...string) {
 	s.t.Helper()
 	for _, name := range names {
-		s.post(name, s.c.Nodes...)
+		s.post(name, s.cluster.Nodes...)
 	}
 }

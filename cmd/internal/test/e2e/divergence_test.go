@@ -42,7 +42,7 @@ func TestDivergence(t *testing.T) {
 		for _, n := range c.Nodes {
 			var out string
 			if !testkit.Eventually(time.Minute, 500*time.Millisecond, func() bool {
-				out, err = command(t, "status", "--address", n.Base)
+				out, err = runTocsin(t, "status", "--address", n.Base)
 				return err == nil && strings.Contains(out, "DIVERGED") == diverged
 			}) {
 				t.Fatalf("status of %s, want diverged = %v: %v\n%s", n.Name, diverged, err, out)
@@ -52,9 +52,9 @@ func TestDivergence(t *testing.T) {
 	awaitStatus(true)
 	healthy := c.Nodes[0]
 	outputs := map[string]string{"the web UI": healthy.Get("/").Body}
-	outputs["status"], _ = command(t, "status", "--address", healthy.Base)
-	outputs["doctor"], _ = command(t, "doctor", "--address", healthy.Base)
-	outputs["status -o json"], _ = command(t, "status", "-o", "json", "--address", healthy.Base)
+	outputs["status"], _ = runTocsin(t, "status", "--address", healthy.Base)
+	outputs["doctor"], _ = runTocsin(t, "doctor", "--address", healthy.Base)
+	outputs["status -o json"], _ = runTocsin(t, "status", "-o", "json", "--address", healthy.Base)
 	for name, out := range outputs {
 		if !strings.Contains(out, problem) || !strings.Contains(out, repair) {
 			t.Errorf("%s lacks the node or the repair:\n%s", name, out)
@@ -88,7 +88,7 @@ func TestDivergence(t *testing.T) {
 		t.Fatal(err)
 	}
 	victim.Terminate(t, 15*time.Second)
-	if out, err := command(t, "raft", "recover", "--rejoin", "--storage.path", victim.Dir, "--confirm", status.Cluster.ID); err != nil {
+	if out, err := runTocsin(t, "raft", "recover", "--rejoin", "--storage.path", victim.Dir, "--confirm", status.Cluster.ID); err != nil {
 		t.Fatalf("raft recover --rejoin: %v\n%s", err, out)
 	}
 	victim.Restart(t)

@@ -18,23 +18,23 @@ import (
 )
 
 // doctorFixture is a set of nodes on separate hosts, on which the tests run `tocsin doctor`.
-type clinic struct {
-	*lan
+type doctorFixture struct {
+	lan   *lan
 	t     testing.TB
 	hook  *testkit.Sink
 	nodes []*testkit.Node
 	ns    map[string][]string
 	// noWait is set if start must not wait for the node to become a member.
-	hasty bool
+	noWait bool
 }
 
 // localAPI is the address of a node's API on its own host.
-const inHost = "http://127.0.0.1:9093"
+const localAPI = "http://127.0.0.1:9093"
 
-func newClinic(t testing.TB, name, prefix string) *clinic {
+func newDoctorFixture(t testing.TB, name, prefix string) *doctorFixture {
 	t.Helper()
-	c := &clinic{lan: newLAN(t, name, prefix), t: t, ns: map[string][]string{}}
-	c.hook = testkit.NewSinkAt(t, "hook", c.addr(1)+":0")
+	c := &doctorFixture{lan: newLAN(t, name, prefix), t: t, ns: map[string][]string{}}
+	c.hook = testkit.NewSinkAt(t, "hook", c.lan.addr(1)+":0")
 	for i, wrap := range [][]string{nil, {"sh", "-c", `ulimit -n 1000; exec "$0" "$@"`}, nil} {
 		c.start(fmt.Sprintf("n%d", i+1), 11+i, wrap)
 	}
@@ -44,18 +44,18 @@ func newClinic(t testing.TB, name, prefix string) *clinic {
 	return c
 }
 
-func (c *clinic) start(name string, last int, wrap []string, flags ...string) *testkit.Node {
+func (c *doctorFixture) start(name string, last int, wrap []string, flags ...string) *testkit.Node {
 	c.t.Helper()
-	c.ns[name] = c.host(name, last)
+	c.ns[name] = c.lan.host(name, last)
 	o := testkit.NodeOptions{
-		NoWait: c.hasty, Name: name, Wrap: append(slices.Clone(c.ns[name]), wrap...), Dir: c.folder(name), Host: c.addr(last),
+		NoWait: c.noWait, Name: name, Wrap: append(slices.Clone(c.ns[name]), wrap...), Dir: c.dataDir(name), Host: c.lan.addr(last),
 		Config: "route: { receiver: hook, group_wait: 0s }\nreceivers: [{ name: hook, webhook_configs: [{ url: '" + c.hook.URL + "' }] }]\n",
 		Flags: append([]string{
-			"--web.listen-address=" + "0.0.0.0:9093", "--cluster.listen-address=" + c.addr(last) + ":9094", "--cluster.peer-name=" + name,
+			"--web.listen-address=" + "0.0.0.0:9093", "--cluster.listen-address=" + c.lan.addr(last) + ":9094", "--cluster.peer-name=" + name,
 		}, flags...),
 	}
 	if len(c.nodes) > 0 {
-		o.Flags = append(o.Flags, "--cluster.peer="+c.addr(11)+":9094")
+		o.Flags = append(o.Flags, "--cluster.peer="+c.lan.addr(11)+":9094")
 	}
 	n := testkit.StartNode(c.t, o)
 	c.nodes = append(c.nodes, n)
@@ -63,7 +63,7 @@ func (c *clinic) start(name string, last int, wrap []string, flags ...string) *t
 }
 
 // dataDir returns a data directory on its own 300 MB file system.
-func (c *clinic) folder(name string) string {
+func (c *doctorFixture) dataDir(name string) string {
 	c.t.Helper()
 	dir := filepath.Join(c.t.(*testing.T).TempDir(), name)
 	for _, args := range [][]string{{"mkdir", "-m", "700", dir}, {"mount", "-t", "tmpfs", "-o", "size=300m,mode=700", "tmpfs", dir}} {
@@ -76,9 +76,9 @@ func (c *clinic) folder(name string) string {
 }
 
 // runDoctor runs doctor on a host. It returns the checks that warned or failed, and the exit code.
-func (c *clinic) ask(on string, args ...string) (found []doctor.Check, code int) {
+func (c *doctorFixture) runDoctor(on string, args ...string) (found []doctor.Check, code int) {
 	c.t.Helper()
-	argv := append(slices.Clone(c.ns[on]), testkit.UnderTest(c.t).Argv[0], "doctor", "-o", "json", "--address", inHost)
+	argv := append(slices.Clone(c.ns[on]), testkit.UnderTest(c.t).Argv[0], "doctor", "-o", "json", "--address", localAPI)
 	cmd := exec.Command(argv[0], append(argv[1:], args...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -97,7 +97,7 @@ func (c *clinic) ask(on string, args ...string) (found []doctor.Check, code int)
 }
 
 // checkFinding checks that found contains the given finding, with a fix.
-func (c *clinic) has(found []doctor.Check, name, node string, result doctor.Result, finding string) {
+func (c *doctorFixture) checkFinding(found []doctor.Check, name, node string, result doctor.Result, finding string) {
 	c.t.Helper()
 	if !slices.ContainsFunc(found, func(d doctor.Check) bool {
 		return d.Name == name && d.Node == node && d.Result == result && strings.Contains(d.Finding, finding) && d.Fix != ""
@@ -107,26 +107,26 @@ func (c *clinic) has(found []doctor.Check, name, node string, result doctor.Resu
 }
 
 // drop makes the bridge drop a host's packets to an address and port.
-func (c *clinic) drop(from, to, proto, port string) {
+func (c *doctorFixture) drop(from, to, proto, port string) {
 	c.t.Helper()
-	c.nft(fmt.Sprintf("add table bridge %[1]s\n"+
+	c.lan.nft(fmt.Sprintf("add table bridge %[1]s\n"+
 		"add chain bridge %[1]s forward { type filter hook forward priority 0; }\n"+
 		"add chain bridge %[1]s input { type filter hook input priority 0; }\n"+
 		"add rule bridge %[1]s forward iifname %[2]s ip daddr %[3]s %[4]s dport %[5]s drop\n"+
-		"add rule bridge %[1]s input iifname %[2]s ip daddr %[3]s %[4]s dport %[5]s drop\n", c.name, c.ports[from], to, proto, port))
+		"add rule bridge %[1]s input iifname %[2]s ip daddr %[3]s %[4]s dport %[5]s drop\n", c.lan.name, c.lan.ports[from], to, proto, port))
 }
 
 // TestDoctor causes several kinds of problems and checks that doctor reports each.
 func TestDoctor(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "doctor")
-	c := newClinic(t, "dr", "198.51.104")
+	c := newDoctorFixture(t, "dr", "198.51.104")
 
-	healthy, code := c.ask("n1")
+	healthy, code := c.runDoctor("n1")
 	if len(healthy) != 1 || code != 1 {
 		t.Errorf("of healthy nodes doctor says %+v (exit code %d), want only that n2 may open 1000 files", healthy, code)
 	}
-	c.has(healthy, doctor.CheckFiles, "n2", doctor.Warn, "1000 files")
+	c.checkFinding(healthy, doctor.CheckFiles, "n2", doctor.Warn, "1000 files")
 
 	t.Run("on the machine", func(t *testing.T) {
 		state := filepath.Join(c.nodes[0].Dir, "state.db")
@@ -138,10 +138,10 @@ func TestDoctor(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(4 * time.Second) // facts are cached for 3 s
-		found, code := c.ask("n3")
-		c.has(found, doctor.CheckModes, "n1", doctor.Warn, state+" (0644)")
-		c.has(found, doctor.CheckFile, "n3", doctor.Warn, "differs from the cluster's configuration")
-		c.has(found, doctor.CheckDisk, "n2", doctor.Fail, "are free")
+		found, code := c.runDoctor("n3")
+		c.checkFinding(found, doctor.CheckModes, "n1", doctor.Warn, state+" (0644)")
+		c.checkFinding(found, doctor.CheckFile, "n3", doctor.Warn, "differs from the cluster's configuration")
+		c.checkFinding(found, doctor.CheckDisk, "n2", doctor.Fail, "are free")
 		if code != 2 {
 			t.Errorf("exit code %d, want 2", code)
 		}
@@ -156,26 +156,26 @@ func TestDoctor(t *testing.T) {
 		}
 		_, port, _ := strings.Cut(strings.TrimPrefix(c.hook.URL, "http://"), ":")
 		port, _, _ = strings.Cut(port, "/")
-		c.drop("n2", c.addr(1), "tcp", port)
-		c.drop("n1", c.addr(13), "tcp", "9094")
-		c.drop("n1", c.addr(13), "udp", "9094")
+		c.drop("n2", c.lan.addr(1), "tcp", port)
+		c.drop("n1", c.lan.addr(13), "tcp", "9094")
+		c.drop("n1", c.lan.addr(13), "udp", "9094")
 		time.Sleep(4 * time.Second)
-		found, _ := c.ask("n1")
-		c.has(found, doctor.CheckPorts, "n1", doctor.Fail, "n3 at "+c.addr(13)+":9094/tcp (timed out), "+c.addr(13)+":9094/udp")
-		c.has(found, doctor.CheckReceivers, "n2", doctor.Fail, "cannot reach "+c.addr(1)+":"+port+" (hook/webhook[0])")
-		c.has(found, doctor.CheckReplicas, "", doctor.Warn, "prometheus_replica differs (p1, p2), such as Twice")
+		found, _ := c.runDoctor("n1")
+		c.checkFinding(found, doctor.CheckPorts, "n1", doctor.Fail, "n3 at "+c.lan.addr(13)+":9094/tcp (timed out), "+c.lan.addr(13)+":9094/udp")
+		c.checkFinding(found, doctor.CheckReceivers, "n2", doctor.Fail, "cannot reach "+c.lan.addr(1)+":"+port+" (hook/webhook[0])")
+		c.checkFinding(found, doctor.CheckReplicas, "", doctor.Warn, "prometheus_replica differs (p1, p2), such as Twice")
 		if slices.ContainsFunc(found, func(d doctor.Check) bool { return d.Name == doctor.CheckReceivers && d.Node != "n2" }) {
 			t.Errorf("want only n2 unable to reach the receiver: %+v", found)
 		}
-		c.heal()
+		c.lan.heal()
 	})
 
 	t.Run("a node that is down", func(t *testing.T) {
 		c.nodes[2].Kill()
 		time.Sleep(4 * time.Second)
-		found, code := c.ask("n1")
-		c.has(found, doctor.CheckNode, "n3", doctor.Fail, "the node is down")
-		c.has(found, doctor.CheckPorts, "n1", doctor.Fail, "connection refused")
+		found, code := c.runDoctor("n1")
+		c.checkFinding(found, doctor.CheckNode, "n3", doctor.Fail, "the node is down")
+		c.checkFinding(found, doctor.CheckPorts, "n1", doctor.Fail, "connection refused")
 		if code != 2 {
 			t.Errorf("exit code %d, want 2", code)
 		}
@@ -184,10 +184,10 @@ func TestDoctor(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.nodes[2].WriteConfig(t, "route: { receiver: nobody }\n")
-		found, _ = c.ask("n3", "--storage.path="+dir, "--config.file="+filepath.Join(dir, "config.yml"))
-		c.has(found, doctor.CheckNode, inHost, doctor.Fail, "connection refused")
-		c.has(found, doctor.CheckModes, "this machine", doctor.Warn, "local.db (0666)")
-		c.has(found, doctor.CheckFile, "this machine", doctor.Fail, "nobody")
+		found, _ = c.runDoctor("n3", "--storage.path="+dir, "--config.file="+filepath.Join(dir, "config.yml"))
+		c.checkFinding(found, doctor.CheckNode, localAPI, doctor.Fail, "connection refused")
+		c.checkFinding(found, doctor.CheckModes, "this machine", doctor.Warn, "local.db (0666)")
+		c.checkFinding(found, doctor.CheckFile, "this machine", doctor.Fail, "nobody")
 	})
 }
 
@@ -195,15 +195,15 @@ func TestDoctor(t *testing.T) {
 func TestDoctorAddress(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "doctor")
-	c := &clinic{lan: newLAN(t, "da", "198.51.105"), t: t, ns: map[string][]string{}}
-	c.hook = testkit.NewSinkAt(t, "hook", c.addr(1)+":0")
+	c := &doctorFixture{lan: newLAN(t, "da", "198.51.105"), t: t, ns: map[string][]string{}}
+	c.hook = testkit.NewSinkAt(t, "hook", c.lan.addr(1)+":0")
 	c.start("n1", 11, nil, "--raft.advertise-address=127.0.0.1:9094")
-	c.hasty = true
+	c.noWait = true
 	c.start("n2", 12, nil)
 	var found []doctor.Check
 	testkit.Eventually(20*time.Second, time.Second, func() bool {
-		found, _ = c.ask("n1")
+		found, _ = c.runDoctor("n1")
 		return slices.ContainsFunc(found, func(d doctor.Check) bool { return d.Name == doctor.CheckAddress })
 	})
-	c.has(found, doctor.CheckAddress, "n1", doctor.Fail, "127.0.0.1:9094, which is a loopback address")
+	c.checkFinding(found, doctor.CheckAddress, "n1", doctor.Fail, "127.0.0.1:9094, which is a loopback address")
 }

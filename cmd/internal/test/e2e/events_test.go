@@ -14,7 +14,7 @@ import (
 )
 
 // readEvents returns the events in a file, by kind.
-func recorded(t testing.TB, file string) map[string][]map[string]any {
+func readEvents(t testing.TB, file string) map[string][]map[string]any {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	if err != nil && !os.IsNotExist(err) {
@@ -68,7 +68,7 @@ func TestEvents(t *testing.T) {
 	}
 	var got map[string][]map[string]any
 	testkit.Eventually(15*time.Second, 100*time.Millisecond, func() bool {
-		got = recorded(t, file)
+		got = readEvents(t, file)
 		return !slices.ContainsFunc(wanted, func(kind string) bool { return got[kind] == nil })
 	})
 	if kinds := slices.Sorted(maps.Keys(got)); !slices.Equal(kinds, wanted) {
@@ -77,9 +77,9 @@ func TestEvents(t *testing.T) {
 	if len(got["alertCreated"]) != 3 || len(got["alertGrouped"]) != 3 || len(got["silenceCreated"]) != 1 || len(got["alertmanagerStartupEvent"]) != 1 {
 		t.Errorf("events: %d created, %d grouped, %d silences, %d starts", len(got["alertCreated"]), len(got["alertGrouped"]), len(got["silenceCreated"]), len(got["alertmanagerStartupEvent"]))
 	}
-	told, err := json.Marshal(got["notification"][0])
-	if err != nil || !strings.Contains(string(told), `"groupKey":"{}:{alertname=\"loud\"}"`) || !strings.Contains(string(told), `"name":"webhook"`) {
-		t.Errorf("the notification is %s (%v)", told, err)
+	sent, err := json.Marshal(got["notification"][0])
+	if err != nil || !strings.Contains(string(sent), `"groupKey":"{}:{alertname=\"loud\"}"`) || !strings.Contains(string(sent), `"name":"webhook"`) {
+		t.Errorf("the notification is %s (%v)", sent, err)
 	}
 	if muted, _ := json.Marshal(got["silenceMutedAlert"][0]); !strings.Contains(string(muted), `alertname=\"quiet\"`) {
 		t.Errorf("the muted alert is %s", muted)
@@ -88,7 +88,7 @@ func TestEvents(t *testing.T) {
 		t.Errorf("alertmanager_events_recorded_total is %v (%v)", v, ok)
 	}
 	n.Terminate(t, 15*time.Second)
-	if len(recorded(t, file)["alertmanagerShutdownEvent"]) != 1 {
+	if len(readEvents(t, file)["alertmanagerShutdownEvent"]) != 1 {
 		t.Error("no shutdown event was recorded")
 	}
 }
@@ -99,7 +99,7 @@ func TestEventsNeedFeature(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "the warning")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: "route: { receiver: hook }\nreceivers: [{ name: hook }]\nevent_recorder: { file_outputs: [{ path: events.jsonl }] }\n"})
-	if _, said := n.Log.Wait(5*time.Second, testkit.Containing("--enable-feature=event-recorder")); !said {
+	if _, logged := n.Log.Wait(5*time.Second, testkit.Containing("--enable-feature=event-recorder")); !logged {
 		t.Error("the log does not warn that the key has no effect")
 	}
 	if _, err := os.Stat(filepath.Join(n.Dir, "events.jsonl")); !os.IsNotExist(err) {

@@ -39,7 +39,7 @@ type eximOptions struct {
 }
 
 // mailDir returns a directory that Exim's user can access, unlike t.TempDir.
-func mailbox(t testing.TB) string {
+func mailDir(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "tocsin-mail-")
 	if err != nil {
@@ -59,7 +59,7 @@ func startExim(t testing.TB, o eximOptions) *exim {
 	prog := testkit.NeedTool(t, "exim4")
 	owner, err := user.Lookup("Debian-exim")
 	testkit.Need(t, err == nil, "there is no user Debian-exim")
-	e := &exim{t: t, dir: mailbox(t)}
+	e := &exim{t: t, dir: mailDir(t)}
 	cert, key := makeCert(t, e.dir, o.Host)
 	e.CA = cert
 	uid, _ := strconv.Atoi(owner.Uid)
@@ -164,7 +164,7 @@ plain:
 }
 
 // email is a delivered message.
-type letter struct {
+type email struct {
 	From, To, Subject, ID string
 	// Text is the decoded text of all parts.
 	Text string
@@ -181,11 +181,11 @@ func (e *exim) files() []string {
 }
 
 // emails returns the delivered messages.
-func (e *exim) letters() []letter {
+func (e *exim) emails() []email {
 	e.t.Helper()
-	var out []letter
+	var out []email
 	for _, f := range e.files() {
-		l, err := readLetter(f)
+		l, err := readEmail(f)
 		if err != nil {
 			e.t.Errorf("read mail %s: %v", f, err)
 			continue
@@ -195,22 +195,22 @@ func (e *exim) letters() []letter {
 	return out
 }
 
-func readLetter(path string) (letter, error) {
+func readEmail(path string) (email, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return letter{}, err
+		return email{}, err
 	}
 	defer f.Close()
 	m, err := mail.ReadMessage(f)
 	if err != nil {
-		return letter{}, err
+		return email{}, err
 	}
 	subject, err := new(mime.WordDecoder).DecodeHeader(m.Header.Get("Subject"))
 	if err != nil {
-		return letter{}, err
+		return email{}, err
 	}
 	text, err := bodyText(m.Body, m.Header.Get("Content-Type"), m.Header.Get("Content-Transfer-Encoding"))
-	return letter{
+	return email{
 		From: m.Header.Get("From"), To: m.Header.Get("To"), Subject: subject,
 		ID: m.Header.Get("Message-Id"), Text: text,
 	}, err

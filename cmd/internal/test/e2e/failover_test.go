@@ -19,7 +19,7 @@ func TestLeaderKilledUnderPrometheus(t *testing.T) {
 	const groups = 20
 	l := newLAN(t, "k", "198.51.110")
 	hook := testkit.NewSinkAt(t, "hook", l.addr(1)+":0")
-	c := trio(t, l, fmt.Sprintf(`route: {receiver: hook, group_by: [node], group_wait: 5s, group_interval: 3s, repeat_interval: 1h}
+	c := startTrio(t, l, fmt.Sprintf(`route: {receiver: hook, group_by: [node], group_wait: 5s, group_interval: 3s, repeat_interval: 1h}
 receivers: [{name: hook, webhook_configs: [{url: %q}]}]
 `, hook.URL))
 	exp := newExporter(t, l.addr(1))

@@ -20,7 +20,7 @@ receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 
 // newLoopbackFixture starts three nodes on loopback addresses. They notify url, or the fixture's
 // sink if url is empty. dirs optionally gives their data directories.
-func newFaultyStory(t *testing.T, url string, dirs ...string) *cableStory {
+func newLoopbackFixture(t *testing.T, url string, dirs ...string) *fixture {
 	t.Helper()
 	testkit.SkipOracle(t, 0, "surviving this fault")
 	testkit.NeedRoot(t)
@@ -46,7 +46,7 @@ func newFaultyStory(t *testing.T, url string, dirs ...string) *cableStory {
 		c.AwaitMembers(t, i+1, 10*time.Second)
 	}
 	c.AwaitVoters(t, len(hosts), 10*time.Second)
-	return &cableStory{t: t, hook: hook, c: c, zero: time.Now()}
+	return &fixture{t: t, hook: hook, cluster: c, zero: time.Now()}
 }
 
 // nodeState holds the status fields that the fault tests read.
@@ -68,7 +68,7 @@ type nodeState struct {
 }
 
 // peersHealthy reports whether all peers are alive and not degraded.
-func (st nodeState) othersAreWell() bool {
+func (st nodeState) peersHealthy() bool {
 	for _, p := range st.Peers {
 		if !p.Self && (!p.Alive || p.Degraded) {
 			return false
@@ -77,29 +77,29 @@ func (st nodeState) othersAreWell() bool {
 	return len(st.Peers) > 1
 }
 
-func (s *cableStory) state(n *testkit.Node) (out nodeState, ok bool) {
+func (s *fixture) state(n *testkit.Node) (out nodeState, ok bool) {
 	r := n.Get("/api/tocsin/v1/status")
 	return out, r.Code == 200 && json.Unmarshal([]byte(r.Body), &out) == nil
 }
 
 // leaderSeenBy returns the leader according to the given node, or nil.
-func (s *cableStory) leads(asked *testkit.Node) *testkit.Node {
+func (s *fixture) leaderSeenBy(asked *testkit.Node) *testkit.Node {
 	st, ok := s.state(asked)
 	if !ok || st.Cluster.Leader == nil {
 		return nil
 	}
-	i := slices.IndexFunc(s.c.Nodes, func(n *testkit.Node) bool { return n.Name == st.Cluster.Leader.Name })
+	i := slices.IndexFunc(s.cluster.Nodes, func(n *testkit.Node) bool { return n.Name == st.Cluster.Leader.Name })
 	if i < 0 {
 		return nil
 	}
-	return s.c.Nodes[i]
+	return s.cluster.Nodes[i]
 }
 
 // pick returns the leader if leader is true, and a follower otherwise.
-func (s *cableStory) pick(leader bool) *testkit.Node {
+func (s *fixture) pick(leader bool) *testkit.Node {
 	s.t.Helper()
 	var found *testkit.Node
-	s.within(10*time.Second, "a leader", func() bool { found = s.leads(s.c.Nodes[0]); return found != nil })
+	s.within(10*time.Second, "a leader", func() bool { found = s.leaderSeenBy(s.cluster.Nodes[0]); return found != nil })
 	if found == nil {
 		s.t.FailNow()
 	}
@@ -110,12 +110,12 @@ func (s *cableStory) pick(leader bool) *testkit.Node {
 }
 
 // others returns all nodes except n.
-func (s *cableStory) others(n *testkit.Node) []*testkit.Node {
-	return slices.DeleteFunc(slices.Clone(s.c.Nodes), func(m *testkit.Node) bool { return m == n })
+func (s *fixture) others(n *testkit.Node) []*testkit.Node {
+	return slices.DeleteFunc(slices.Clone(s.cluster.Nodes), func(m *testkit.Node) bool { return m == n })
 }
 
 // within fails the test unless check succeeds within limit.
-func (s *cableStory) within(limit time.Duration, what string, check func() bool) {
+func (s *fixture) within(limit time.Duration, what string, check func() bool) {
 	s.t.Helper()
 	began := time.Now()
 	if !testkit.Eventually(limit, 50*time.Millisecond, check) {
@@ -126,7 +126,7 @@ func (s *cableStory) within(limit time.Duration, what string, check func() bool)
 }
 
 // pause suspends nodes until resume is called.
-func (s *cableStory) pause(nodes ...*testkit.Node) (resume func()) {
+func (s *fixture) pause(nodes ...*testkit.Node) (resume func()) {
 	s.t.Helper()
 	for _, n := range nodes {
 		if err := fault.Pause(n.PID()); err != nil {
@@ -145,10 +145,10 @@ func (s *cableStory) pause(nodes ...*testkit.Node) (resume func()) {
 }
 
 // awaitHealthy waits until every node has a leader and working storage, and is not degraded.
-func (s *cableStory) well(limit time.Duration) {
+func (s *fixture) awaitHealthy(limit time.Duration) {
 	s.t.Helper()
 	s.within(limit, "all nodes are healthy again", func() bool {
-		return !slices.ContainsFunc(s.c.Nodes, func(n *testkit.Node) bool {
+		return !slices.ContainsFunc(s.cluster.Nodes, func(n *testkit.Node) bool {
 			st, ok := s.state(n)
 			v, known := n.Metric("tocsin_degraded")
 			return !ok || st.Node.Storage != "" || st.Cluster.Leader == nil || !known || v != 0
@@ -158,11 +158,11 @@ func (s *cableStory) well(limit time.Duration) {
 
 // checkOnce checks that each group was notified once as firing and, if status is "resolved", then
 // once as resolved.
-func (s *cableStory) once(status string, names ...string) {
+func (s *fixture) checkOnce(status string, names ...string) {
 	s.t.Helper()
 	for _, name := range names {
 		var seen []string
-		for _, a := range s.of(name) {
+		for _, a := range s.notifications(name) {
 			seen = append(seen, a.Message.Status)
 		}
 		want := []string{"firing"}
@@ -176,7 +176,7 @@ func (s *cableStory) once(status string, names ...string) {
 }
 
 // needFault skips or fails the test if err shows that this machine cannot inject a fault.
-func possible(t *testing.T, err error) {
+func needFault(t *testing.T, err error) {
 	t.Helper()
 	testkit.Need(t, err == nil, fmt.Sprint(err))
 }

@@ -19,9 +19,9 @@ import (
 // guideNode is a machine set up according to a published guide to Alertmanager clusters, with only
 // the binary replaced.
 type guideNode struct {
-	*testkit.Process
-	*testkit.Client
-	mail *exim
+	process *testkit.Process
+	client  *testkit.Client
+	mail    *exim
 }
 
 // TestGuide uses the guide's configuration, command lines, addresses, firewall and load balancer,
@@ -34,13 +34,13 @@ func TestGuide(t *testing.T) {
 	var nodes []*guideNode
 	for i := 1; i <= 3; i++ {
 		nodes = append(nodes, startGuideNode(t, l, i))
-		guidePeers(t, nodes, i)
+		awaitGuidePeers(t, nodes, i)
 	}
 	lb := startHAProxy(t, l.host("lb", 20), guideFile(t, "haproxy.cfg"), "http://"+l.addr(20)+":9093")
 	if r := lb.Do(http.MethodHead, "/-/healthy", "", nil); r.Code != http.StatusOK {
 		t.Errorf("HEAD /-/healthy through the load balancer: %v", r)
 	}
-	guideStats(t, l)
+	checkGuideStats(t, l)
 
 	body, err := os.ReadFile(guideFile(t, "alert.json"))
 	if err != nil {
@@ -50,15 +50,15 @@ func TestGuide(t *testing.T) {
 	if r := lb.Do(http.MethodPost, "/api/v1/alerts", string(body), nil); r.Code != http.StatusOK {
 		t.Fatalf("POST /api/v1/alerts through the load balancer: %v", r)
 	}
-	guideAlert(t, nodes)
-	guideMail(t, nodes, posted)
-	guideFounderDies(t, nodes, func() testkit.Response {
+	checkGuideAlert(t, nodes)
+	checkGuideMail(t, nodes, posted)
+	checkGuideFailover(t, nodes, func() testkit.Response {
 		return lb.Do(http.MethodPost, "/api/v1/alerts", strings.ReplaceAll(string(body), "TestAlert", "NextAlert"), nil)
 	})
 }
 
 // applyGuideFirewall drops all inbound traffic of a host except 9093/tcp, 9094/tcp and 9094/udp.
-func guideFirewall(t *testing.T, host []string) {
+func applyGuideFirewall(t *testing.T, host []string) {
 	t.Helper()
 	cmd := exec.Command(host[0], append(host[1:], testkit.NeedTool(t, "nft"), "-f", "-")...)
 	cmd.Stdin = strings.NewReader(`table inet ufw {
@@ -78,11 +78,11 @@ chain input {
 }
 
 // checkGuideAlert checks that a node lists the alert posted through the load balancer.
-func guideAlert(t *testing.T, nodes []*guideNode) {
+func checkGuideAlert(t *testing.T, nodes []*guideNode) {
 	t.Helper()
 	found := 0
 	for _, n := range nodes {
-		list, err := n.Alerts()
+		list, err := n.client.Alerts()
 		if err == nil && len(list) == 1 && list[0].Labels["alertname"] == "TestAlert" && list[0].Receivers[0].Name == "warning-alerts" {
 			found++
 		}
@@ -108,7 +108,7 @@ func guideFile(t *testing.T, name string) string {
 func startGuideNode(t *testing.T, l *lan, i int) *guideNode {
 	t.Helper()
 	host := l.host(fmt.Sprint("n", i), 9+i)
-	guideFirewall(t, host)
+	applyGuideFirewall(t, host)
 	n := &guideNode{mail: startExim(t, eximOptions{Addr: "127.0.0.1", Host: "localhost", Port: 587, Wrap: host})}
 	text, err := os.ReadFile(guideFile(t, fmt.Sprintf("node%d.flags", i)))
 	if err != nil {
@@ -131,25 +131,25 @@ cd /var/lib/alertmanager
 shift
 exec "$@"`
 	wrap := append(slices.Clone(host), "sh", "-ec", setup, t.TempDir(), guideFile(t, "alertmanager.yml"))
-	n.Process = testkit.Start(t, testkit.Spec{
+	n.process = testkit.Start(t, testkit.Spec{
 		Name: fmt.Sprint("node", i),
 		Argv: slices.Concat(wrap, testkit.UnderTest(t).Argv, flags),
 		Env:  []string{"SSL_CERT_FILE=" + n.mail.CA},
 	})
-	n.Client = testkit.NewClient("http://" + l.addr(9+i) + ":9093")
-	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return n.Get("/-/ready").Code == 200 }) {
+	n.client = testkit.NewClient("http://" + l.addr(9+i) + ":9093")
+	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return n.client.Get("/-/ready").Code == 200 }) {
 		t.Fatalf("node %d is not ready within 10 s", i)
 	}
 	t.Cleanup(func() {
-		if n.Running() {
-			n.Terminate(t, 30*time.Second) // TimeoutStopSec of the units
+		if n.process.Running() {
+			n.process.Terminate(t, 30*time.Second) // TimeoutStopSec of the units
 		}
 	})
 	return n
 }
 
 // awaitGuidePeers waits until each node's v1 status is ready and lists want peers.
-func guidePeers(t *testing.T, nodes []*guideNode, want int) {
+func awaitGuidePeers(t *testing.T, nodes []*guideNode, want int) {
 	t.Helper()
 	var last string
 	ok := testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool {
@@ -163,14 +163,14 @@ func guidePeers(t *testing.T, nodes []*guideNode, want int) {
 					}
 				}
 			}
-			r := n.Get("/api/v1/status")
-			last = n.Name + ": " + r.String()
+			r := n.client.Get("/api/v1/status")
+			last = n.process.Name + ": " + r.String()
 			if r.Code != 200 || json.Unmarshal([]byte(r.Body), &got) != nil || got.Data.Cluster.Status != "ready" || len(got.Data.Cluster.Peers) != want {
 				return false
 			}
 			for _, p := range got.Data.Cluster.Peers {
 				if !strings.HasPrefix(p.Address, "203.0.113.") || !strings.HasSuffix(p.Address, ":9094") {
-					t.Fatalf("%s lists a peer at %s, want the advertised addresses", n.Name, p.Address)
+					t.Fatalf("%s lists a peer at %s, want the advertised addresses", n.process.Name, p.Address)
 				}
 			}
 		}
@@ -182,7 +182,7 @@ func guidePeers(t *testing.T, nodes []*guideNode, want int) {
 }
 
 // checkGuideStats checks that the load balancer sees all three servers as up.
-func guideStats(t *testing.T, l *lan) {
+func checkGuideStats(t *testing.T, l *lan) {
 	t.Helper()
 	r := testkit.NewClient("http://" + l.addr(20) + ":8404").Get("/stats;csv")
 	rows, err := csv.NewReader(strings.NewReader(strings.TrimPrefix(r.Body, "# "))).ReadAll()
@@ -201,23 +201,23 @@ func guideStats(t *testing.T, l *lan) {
 }
 
 // emails returns the messages that all nodes have sent.
-func letters(nodes []*guideNode) (all []letter) {
+func emails(nodes []*guideNode) (all []email) {
 	for _, n := range nodes {
-		all = append(all, n.mail.letters()...)
+		all = append(all, n.mail.emails()...)
 	}
 	return all
 }
 
 // checkGuideMail checks that the guide's alert is mailed after its group_wait.
-func guideMail(t *testing.T, nodes []*guideNode, posted time.Time) {
+func checkGuideMail(t *testing.T, nodes []*guideNode, posted time.Time) {
 	t.Helper()
-	if !testkit.Eventually(40*time.Second, 100*time.Millisecond, func() bool { return len(letters(nodes)) > 0 }) {
+	if !testkit.Eventually(40*time.Second, 100*time.Millisecond, func() bool { return len(emails(nodes)) > 0 }) {
 		t.Fatal("no mail within 40 s")
 	}
 	if took := time.Since(posted); took < 30*time.Second || took > 33*time.Second {
 		t.Errorf("the mail came %v after the alert, want the group wait of 30 s", took)
 	}
-	m := letters(nodes)[0]
+	m := emails(nodes)[0]
 	if m.Subject != "WARNING: TestAlert" || m.To != "warnings@example.com" || m.From != "alertmanager@example.com" || m.ID == "" {
 		t.Errorf("the mail is %q from %q to %q with the ID %q", m.Subject, m.From, m.To, m.ID)
 	}
@@ -234,19 +234,19 @@ func guideMail(t *testing.T, nodes []*guideNode, posted time.Time) {
 // checkGuideFailover kills the first node and posts another alert, which must be mailed once. By
 // then the other nodes' turns for the first alert have passed, so it also checks that they did not
 // repeat it.
-func guideFounderDies(t *testing.T, nodes []*guideNode, post func() testkit.Response) {
+func checkGuideFailover(t *testing.T, nodes []*guideNode, post func() testkit.Response) {
 	t.Helper()
-	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { live, ok := nodes[0].Metric("tocsin_claims_live"); return ok && live == 0 }) {
+	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { live, ok := nodes[0].client.Metric("tocsin_claims_live"); return ok && live == 0 }) {
 		t.Error("the first notification is not settled")
 	}
-	nodes[0].Kill()
+	nodes[0].process.Kill()
 	if r := post(); r.Code != http.StatusOK {
 		t.Fatalf("POST /api/v1/alerts through the load balancer, with one server down: %v", r)
 	}
-	testkit.Eventually(45*time.Second, 100*time.Millisecond, func() bool { return len(letters(nodes)) > 1 })
+	testkit.Eventually(45*time.Second, 100*time.Millisecond, func() bool { return len(emails(nodes)) > 1 })
 	time.Sleep(3 * time.Second)
 	var subjects []string
-	for _, m := range letters(nodes) {
+	for _, m := range emails(nodes) {
 		subjects = append(subjects, m.Subject)
 	}
 	slices.Sort(subjects)

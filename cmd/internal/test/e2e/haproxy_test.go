@@ -27,7 +27,7 @@ func startHAProxy(t testing.TB, wrap []string, conf, url string) *testkit.Client
 }
 
 // writeHAProxyConfig writes a round-robin configuration and returns its path.
-func balancer(t testing.TB, listen string, servers []string) string {
+func writeHAProxyConfig(t testing.TB, listen string, servers []string) string {
 	t.Helper()
 	var b strings.Builder
 	fmt.Fprintf(&b, `defaults

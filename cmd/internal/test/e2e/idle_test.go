@@ -12,38 +12,38 @@ import (
 // port. They must not delay bootstrapping or joining.
 func TestIdleConnections(t *testing.T) {
 	t.Parallel()
-	s := newFounding(t, "i", "10.51.109")
+	s := newEmptyFixture(t, "i", "10.51.109")
 	var from []net.IP
 	for i := range 20 {
 		s.lan.ip("addr", "add", s.lan.addr(100+i)+"/24", "dev", s.lan.bridge())
 		from = append(from, net.ParseIP(s.lan.addr(100+i)))
 	}
 	for i := 1; i <= 3; i++ {
-		hold(t, from, 16, s.lan.addr(10+i)+":9094")
+		holdConnections(t, from, 16, s.lan.addr(10+i)+":9094")
 	}
-	config := guarded(s.hook.URL, secrets) // the third node joins from an address that is in no peer list
+	config := configWithSecrets(s.hook.URL, secrets) // the third node joins from an address that is in no peer list
 	s.launch(1, config, 1, 2)
 	s.launch(2, config, 1, 2)
-	if took := s.clusterAfter(20*time.Second, 2); took > 10*time.Second {
+	if took := s.awaitCluster(20*time.Second, 2); took > 10*time.Second {
 		t.Errorf("bootstrapping took %v", took)
 	}
 	s.launch(3, config, 1, 2)
-	if took := s.clusterAfter(20*time.Second, 3); took > 10*time.Second {
+	if took := s.awaitCluster(20*time.Second, 3); took > 10*time.Second {
 		t.Errorf("joining took %v", took)
 	}
-	s.tell("page", 5*time.Second)
+	s.postAndAwait("page", 5*time.Second)
 }
 
 // holdConnections keeps each idle connections open from every address in from until the test ends.
 // It replaces connections that are closed.
-func hold(t *testing.T, from []net.IP, each int, to string) {
+func holdConnections(t *testing.T, from []net.IP, each int, to string) {
 	var all sync.WaitGroup
 	t.Cleanup(all.Wait) // t.Context() has ended by then
 	for _, ip := range from {
 		for range each {
 			all.Go(func() {
 				for t.Context().Err() == nil {
-					holdOne(t.Context(), ip, to)
+					holdConnection(t.Context(), ip, to)
 					time.Sleep(50 * time.Millisecond)
 				}
 			})
@@ -52,7 +52,7 @@ func hold(t *testing.T, from []net.IP, each int, to string) {
 }
 
 // holdConnection keeps one connection idle until it is closed or ctx ends.
-func holdOne(ctx context.Context, from net.IP, to string) {
+func holdConnection(ctx context.Context, from net.IP, to string) {
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: from}, Timeout: time.Second}
 	c, err := d.DialContext(ctx, "tcp", to)
 	if err != nil {

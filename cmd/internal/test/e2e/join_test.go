@@ -55,7 +55,7 @@ func (h *namedHost) run(line string, succeeds bool, want ...string) string {
 // TestRaftJoin runs the README's sequence: three servers with no flags, joined by host name (I25).
 func TestRaftJoin(t *testing.T) {
 	t.Parallel()
-	s := newFounding(t, "j", "10.81.0")
+	s := newEmptyFixture(t, "j", "10.81.0")
 	hostsFile := filepath.Join(t.TempDir(), "hosts")
 	write := func(path, text string) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -73,13 +73,13 @@ func TestRaftJoin(t *testing.T) {
 receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 `, s.hook.URL))
 		h.startServer()
-		hosts, s.c.Nodes = append(hosts, h), append(s.c.Nodes, h.node)
+		hosts, s.cluster.Nodes = append(hosts, h), append(s.cluster.Nodes, h.node)
 	}
 	node1, node2, node3 := hosts[0], hosts[1], hosts[2]
 	node2.node.MustSilence(t, testkit.NewSilence("alertname", "Muted", time.Hour))
 	s.post("Muted", node2.node)
 	s.post("Before", node2.node)
-	s.told("Before", 30*time.Second, 1, 1)
+	s.awaitNotified("Before", 30*time.Second, 1, 1)
 	node2.run("tocsin raft join node2", false, "own address")
 
 	// The API must accept alerts throughout the join. Each request has its own connection, so none
@@ -102,7 +102,7 @@ receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 	node2.run("tocsin raft join node1", true, "is a member of cluster", "1 silence,", "data/before-join-")
 	endPosts()
 	node3.run("tocsin raft join node1", true, "is a member of cluster", "0 silences,")
-	s.clusterAfter(30*time.Second, 3)
+	s.awaitCluster(30*time.Second, 3)
 	node3.run("tocsin raft list-peers", true, "node1", "node2", "node3")
 	node1.run("tocsin status", true)
 
@@ -116,7 +116,7 @@ receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 	if v, ok := node2.node.Metric("alertmanager_silences"); !ok || v != 1 {
 		t.Errorf("alertmanager_silences of node2 is %v (%v), want 1", v, ok)
 	}
-	s.told("During", 30*time.Second, 1, 1)
+	s.awaitNotified("During", 30*time.Second, 1, 1)
 
 	for _, h := range hosts {
 		h.node.Terminate(t, 15*time.Second)
@@ -124,9 +124,9 @@ receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 	for _, h := range slices.Backward(hosts) {
 		h.startServer()
 	}
-	s.clusterAfter(30*time.Second, 3)
-	s.tell("After", 30*time.Second)
+	s.awaitCluster(30*time.Second, 3)
+	s.postAndAwait("After", 30*time.Second)
 	for name, want := range map[string]int{"Muted": 0, "Before": 1, "During": 1} {
-		s.told(name, 0, want, want)
+		s.awaitNotified(name, 0, want, want)
 	}
 }

@@ -14,16 +14,16 @@ import (
 )
 
 // findInNode returns the texts that occur in n's memory or data directory.
-func holds(t *testing.T, n *testkit.Node, texts ...string) (found []string) {
+func findInNode(t *testing.T, n *testkit.Node, texts ...string) (found []string) {
 	t.Helper()
 	has := make(map[string]bool)
-	look := func(b []byte) {
+	visit := func(b []byte) {
 		for _, text := range texts {
 			has[text] = has[text] || bytes.Contains(b, []byte(text))
 		}
 	}
 	if n.Running() {
-		if err := readMemory(n.PID(), look); err != nil {
+		if err := readMemory(n.PID(), visit); err != nil {
 			t.Fatalf("read the memory of %s: %v", n.Name, err)
 		}
 	}
@@ -32,7 +32,7 @@ func holds(t *testing.T, n *testkit.Node, texts ...string) (found []string) {
 			return err
 		}
 		b, err := os.ReadFile(path)
-		look(b)
+		visit(b)
 		return err
 	})
 	if err != nil && !os.IsNotExist(err) { // the node may remove files meanwhile
@@ -47,7 +47,7 @@ func holds(t *testing.T, n *testkit.Node, texts ...string) (found []string) {
 }
 
 // readMemory calls visit with overlapping chunks of the writable memory of a process.
-func readMemory(pid int, look func([]byte)) error {
+func readMemory(pid int, visit func([]byte)) error {
 	maps, err := os.Open(fmt.Sprintf("/proc/%d/maps", pid))
 	if err != nil {
 		return err
@@ -69,7 +69,7 @@ func readMemory(pid int, look func([]byte)) error {
 		}
 		for at := from; at < to; at += int64(len(piece) - overlap) {
 			n, _ := memory.ReadAt(piece[:min(int64(len(piece)), to-at)], at) // the region may be unmapped by now
-			look(piece[:n])
+			visit(piece[:n])
 		}
 	}
 	return lines.Err()

@@ -46,7 +46,7 @@ receivers: [{name: mail, email_configs: [{to: 'oncall@example.org, gone@example.
 		rejected, _ := os.ReadFile(filepath.Join(server.dir, "log", "reject"))
 		t.Fatalf("%d mails, want %d\n%s\n%s\n%s", to("oncall"), len(sizes), n.Log.Tail(20), log, rejected)
 	}
-	for _, l := range server.letters() {
+	for _, l := range server.emails() {
 		if !strings.Contains(l.Text, "KubeNodeNotReady") || !strings.HasSuffix(l.From, "<alerts@example.org>") {
 			t.Errorf("from %s: %q does not name the critical alert", l.From, l.Subject)
 		}

@@ -32,7 +32,7 @@ func scrape(t testing.TB, n *testkit.Node) map[string]*dto.MetricFamily {
 
 // startActiveCluster starts two nodes, and waits until they export the metrics that appear only
 // after some activity.
-func watched(t testing.TB) *testkit.Cluster {
+func startActiveCluster(t testing.TB) *testkit.Cluster {
 	t.Helper()
 	hook := testkit.NewSink(t, "hook")
 	c := testkit.StartCluster(t, 2, testkit.NodeOptions{Config: "route: { receiver: hook, group_wait: 0s, group_interval: 1s }\n" +
@@ -59,9 +59,9 @@ func watched(t testing.TB) *testkit.Cluster {
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "these metrics")
-	families := scrape(t, watched(t).Nodes[0])
-	t.Run("Alertmanager's", func(t *testing.T) { upstreamMetrics(t, families) })
-	t.Run("read by rules and dashboard", func(t *testing.T) { readMetrics(t, families) })
+	families := scrape(t, startActiveCluster(t).Nodes[0])
+	t.Run("Alertmanager's", func(t *testing.T) { checkUpstreamMetrics(t, families) })
+	t.Run("read by rules and dashboard", func(t *testing.T) { checkQueriedMetrics(t, families) })
 	t.Run("bounded", func(t *testing.T) {
 		for name, f := range families {
 			limit := 150
@@ -77,7 +77,7 @@ func TestMetrics(t *testing.T) {
 
 // checkUpstreamMetrics checks that each Alertmanager metric is either exported with the same labels
 // or listed as unsupported.
-func upstreamMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
+func checkUpstreamMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 	list, err := os.Open("../../../tocsin/docs/testdata/alertmanager.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ func upstreamMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 		case f != nil && reason != "":
 			t.Errorf("%s is exported but listed as unsupported", words[0])
 		case f != nil:
-			sameLabels(t, f, words[1:])
+			checkSameLabels(t, f, words[1:])
 		}
 	}
 	if count < 90 || len(used) != len(without) {
@@ -111,7 +111,7 @@ func upstreamMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 	}
 }
 
-func sameLabels(t *testing.T, f *dto.MetricFamily, want []string) {
+func checkSameLabels(t *testing.T, f *dto.MetricFamily, want []string) {
 	t.Helper()
 	for _, m := range f.GetMetric() {
 		var got []string
@@ -127,10 +127,10 @@ func sameLabels(t *testing.T, f *dto.MetricFamily, want []string) {
 }
 
 // absentMetrics are used by rules or panels, but not exported by this test's node.
-var fromOthers = map[string]string{"up": "made by the scraping Prometheus", "tocsin_team_config_ok": "only with teams"}
+var absentMetrics = map[string]string{"up": "made by the scraping Prometheus", "tocsin_team_config_ok": "only with teams"}
 
 // checkQueriedMetrics checks that every metric used by a rule or a panel exists.
-func readMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
+func checkQueriedMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 	read := map[string]string{}
 	for _, expr := range ruleExpressions(t) {
 		for _, metric := range testkit.MetricsIn(expr) {
@@ -150,11 +150,11 @@ func readMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 		t.Errorf("only %d metrics are read: %v", len(read), read)
 	}
 	for metric, by := range read {
-		switch _, elsewhere := fromOthers[metric]; {
+		switch _, elsewhere := absentMetrics[metric]; {
 		case families[metric] == nil && !elsewhere:
 			t.Errorf("%s reads %s, which does not exist", by, metric)
 		case families[metric] != nil && elsewhere:
-			t.Errorf("%s is there although it should not be: %s", metric, fromOthers[metric])
+			t.Errorf("%s is there although it should not be: %s", metric, absentMetrics[metric])
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // pauseDuration is much longer than a claim's lease.
-const frozen = 40 * time.Second
+const pauseDuration = 40 * time.Second
 
 // The three tests below suspend a sender at different points of an alert's first notification. The
 // alert resolves meanwhile. Other nodes must send both notifications, and the sender must send
@@ -24,13 +24,13 @@ const frozen = 40 * time.Second
 func TestPausedBeforeSend(t *testing.T) {
 	t.Parallel()
 	gate, err := fault.NewGate("127.0.0.1:0")
-	possible(t, err)
-	s := newFaultyStory(t, "http://"+gate.Addr().String()+"/")
-	s.behind(gate)
-	trap := fault.NewTrap(frozen)
-	s.post("a", s.c.Nodes...)
+	needFault(t, err)
+	s := newLoopbackFixture(t, "http://"+gate.Addr().String()+"/")
+	s.proxyToSink(gate)
+	trap := fault.NewTrap(pauseDuration)
+	s.post("a", s.cluster.Nodes...)
 	var pids []int
-	for _, n := range s.c.Nodes {
+	for _, n := range s.cluster.Nodes {
 		pids = append(pids, n.PID())
 	}
 	sender := 0
@@ -42,37 +42,37 @@ func TestPausedBeforeSend(t *testing.T) {
 		t.Fatalf("pause the sender %d: %v", sender, err)
 	}
 	gate.Open()
-	s.whilePaused(trap, 1)
+	s.checkTakeover(trap, 1)
 }
 
 // TestPausedDuringSend delays the receiver's response until the sender has timed out. The
 // notification may be repeated with the same ID.
 func TestPausedDuringSend(t *testing.T) {
 	t.Parallel()
-	s := newFaultyStory(t, "")
-	trap := fault.NewTrap(frozen)
-	s.springAt(trap, frozen+5*time.Second)
-	s.post("a", s.c.Nodes...)
-	s.whilePaused(trap, 2)
+	s := newLoopbackFixture(t, "")
+	trap := fault.NewTrap(pauseDuration)
+	s.pauseFirstSender(trap, pauseDuration+5*time.Second)
+	s.post("a", s.cluster.Nodes...)
+	s.checkTakeover(trap, 2)
 }
 
 // TestPausedAfterSend suspends the sender before it reads the receiver's response. The notification
 // may be repeated with the same ID.
 func TestPausedAfterSend(t *testing.T) {
 	t.Parallel()
-	s := newFaultyStory(t, "")
-	trap := fault.NewTrap(frozen)
-	s.springAt(trap, 0)
-	s.post("a", s.c.Nodes...)
-	s.whilePaused(trap, 2)
+	s := newLoopbackFixture(t, "")
+	trap := fault.NewTrap(pauseDuration)
+	s.pauseFirstSender(trap, 0)
+	s.post("a", s.cluster.Nodes...)
+	s.checkTakeover(trap, 2)
 }
 
 // pauseFirstSender suspends the sender of the first notification, and responds after the given
 // delay.
-func (s *cableStory) springAt(trap *fault.Trap, answer time.Duration) {
+func (s *fixture) pauseFirstSender(trap *fault.Trap, delay time.Duration) {
 	s.hook.Respond(func(_ int, m *testkit.Message) testkit.SinkResponse {
-		if n := s.c.Sender(m); n != nil && trap.Trigger(n.PID()) {
-			return testkit.SinkResponse{Delay: answer}
+		if n := s.cluster.Sender(m); n != nil && trap.Trigger(n.PID()) {
+			return testkit.SinkResponse{Delay: delay}
 		}
 		return testkit.SinkResponse{}
 	})
@@ -80,7 +80,7 @@ func (s *cableStory) springAt(trap *fault.Trap, answer time.Duration) {
 
 // checkTakeover checks that other nodes notify while the sender is suspended. The firing
 // notification may arrive up to most times, always with the same ID.
-func (s *cableStory) whilePaused(trap *fault.Trap, most int) {
+func (s *fixture) checkTakeover(trap *fault.Trap, most int) {
 	s.t.Helper()
 	s.t.Cleanup(func() {
 		if pid := trap.PausedPID(); pid != 0 {
@@ -89,41 +89,41 @@ func (s *cableStory) whilePaused(trap *fault.Trap, most int) {
 	})
 	s.within(10*time.Second, "the sender is stopped", func() bool { return trap.PausedPID() != 0 })
 	// Allow for the lease and the doubt period, or for an election if the sender was the leader.
-	s.within(18*time.Second, "another node sends the firing notification", func() bool { return s.byAnother("firing", trap.PausedPID()) })
-	s.endWithout(trap.PausedPID())
-	s.within(8*time.Second, "another node sends the resolved notification", func() bool { return s.byAnother("resolved", trap.PausedPID()) })
+	s.within(18*time.Second, "another node sends the firing notification", func() bool { return s.sentByAnother("firing", trap.PausedPID()) })
+	s.resolveWithout(trap.PausedPID())
+	s.within(8*time.Second, "another node sends the resolved notification", func() bool { return s.sentByAnother("resolved", trap.PausedPID()) })
 	<-trap.Done()
 	noError(s.t, trap.Err())
 	time.Sleep(8 * time.Second) // two group intervals, plus any send that the sender had pending
-	s.well(20 * time.Second)
+	s.awaitHealthy(20 * time.Second)
 
-	s.toldInOrder(most)
-	s.c.AwaitAgreement(s.t, 10*time.Second)
+	s.checkOrder(most)
+	s.cluster.AwaitAgreement(s.t, 10*time.Second)
 }
 
 // sentByAnother reports whether a node other than the suspended one has sent a notification with
 // the given status.
-func (s *cableStory) byAnother(status string, paused int) bool {
-	return slices.ContainsFunc(s.all(), func(a testkit.Arrival) bool {
-		n := s.c.Sender(a.Message)
+func (s *fixture) sentByAnother(status string, paused int) bool {
+	return slices.ContainsFunc(s.arrivals(), func(a testkit.Arrival) bool {
+		n := s.cluster.Sender(a.Message)
 		return a.Message.Status == status && n != nil && n.PID() != paused
 	})
 }
 
 // checkOrder checks that the receiver got up to most firing notifications with one ID, and then one
 // resolved notification. Firing must never follow resolved (I17).
-func (s *cableStory) toldInOrder(most int) {
+func (s *fixture) checkOrder(most int) {
 	s.t.Helper()
-	var story, ids []string
-	for _, a := range s.all() {
-		story = append(story, a.Message.Status)
+	var statuses, ids []string
+	for _, a := range s.arrivals() {
+		statuses = append(statuses, a.Message.Status)
 		if a.Message.Status == "firing" {
 			ids = append(ids, a.Header.Get("Idempotency-Key"))
 		}
 	}
 	want := append(slices.Repeat([]string{"firing"}, len(ids)), "resolved")
-	if len(ids) < 1 || len(ids) > most || !slices.Equal(story, want) {
-		s.t.Errorf("the receiver got %v, want firing up to %d times, and then resolved once", story, most)
+	if len(ids) < 1 || len(ids) > most || !slices.Equal(statuses, want) {
+		s.t.Errorf("the receiver got %v, want firing up to %d times, and then resolved once", statuses, most)
 	}
 	if slices.ContainsFunc(ids, func(id string) bool { return id != ids[0] }) {
 		s.t.Errorf("the same message came under the IDs %q", ids)
@@ -131,10 +131,10 @@ func (s *cableStory) toldInOrder(most int) {
 }
 
 // resolveWithout resolves the alert on all nodes except the suspended one.
-func (s *cableStory) endWithout(paused int) {
+func (s *fixture) resolveWithout(paused int) {
 	s.t.Helper()
 	end := time.Since(s.zero).Seconds()
-	for _, n := range s.c.Nodes {
+	for _, n := range s.cluster.Nodes {
 		if n.PID() == paused {
 			continue
 		}
@@ -145,7 +145,7 @@ func (s *cableStory) endWithout(paused int) {
 }
 
 // arrivals returns all notifications that arrived, even if the sender missed the response.
-func (s *cableStory) all() []testkit.Arrival {
+func (s *fixture) arrivals() []testkit.Arrival {
 	var out []testkit.Arrival
 	for _, a := range s.hook.Arrivals() {
 		if a.Message == nil {
@@ -158,7 +158,7 @@ func (s *cableStory) all() []testkit.Arrival {
 }
 
 // proxyToSink forwards the connections that g accepts to the sink.
-func (s *cableStory) behind(g *fault.Gate) {
+func (s *fixture) proxyToSink(g *fault.Gate) {
 	to := strings.TrimSuffix(strings.TrimPrefix(s.hook.URL, "http://"), "/hook")
 	go func() {
 		for {

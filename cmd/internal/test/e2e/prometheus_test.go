@@ -68,7 +68,7 @@ const rules = `groups:
 `
 
 // prometheus is a running Prometheus.
-type prometheus struct{ *testkit.Client }
+type prometheus struct{ client *testkit.Client }
 
 // startPrometheus starts a Prometheus that scrapes e every second and sends alerts to targets.
 func startPrometheus(t testing.TB, listen string, e *exporter, targets []string) *prometheus {
@@ -89,7 +89,7 @@ scrape_configs:
 				ActiveAlertmanagers []struct{ URL string } `json:"activeAlertmanagers"`
 			} `json:"data"`
 		}
-		r := p.Get("/api/v1/alertmanagers")
+		r := p.client.Get("/api/v1/alertmanagers")
 		return r.Code == 200 && json.Unmarshal([]byte(r.Body), &got) == nil && len(got.Data.ActiveAlertmanagers) == len(targets)
 	})
 	if !ok {
@@ -127,7 +127,7 @@ func (p *prometheus) firing(t testing.TB) map[string]time.Time {
 			} `json:"alerts"`
 		} `json:"data"`
 	}
-	r := p.Get("/api/v1/alerts")
+	r := p.client.Get("/api/v1/alerts")
 	if err := json.Unmarshal([]byte(r.Body), &got); err != nil {
 		t.Fatalf("alerts of prometheus: %v: %v", r, err)
 	}

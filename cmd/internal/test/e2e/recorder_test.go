@@ -16,19 +16,19 @@ type recorder struct {
 	open    sync.WaitGroup
 
 	mu    sync.Mutex
-	heard []*tape
+	tapes []*tape
 }
 
 // tape holds the bytes that one client sent. It is safe for concurrent use.
 type tape struct {
 	mu   sync.Mutex
-	said []byte
+	data []byte
 }
 
 func (t *tape) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.said = append(t.said, b...)
+	t.data = append(t.data, b...)
 	return len(b), nil
 }
 
@@ -60,35 +60,35 @@ func (r *recorder) forward(from net.Conn) {
 		return
 	}
 	defer to.Close()
-	said := &tape{}
+	logged := &tape{}
 	r.mu.Lock()
-	r.heard = append(r.heard, said)
+	r.tapes = append(r.tapes, logged)
 	r.mu.Unlock()
 	var back sync.WaitGroup
 	back.Go(func() { _, _ = io.Copy(from, to); _ = from.Close() })
-	_, _ = io.Copy(io.MultiWriter(to, said), from)
+	_, _ = io.Copy(io.MultiWriter(to, logged), from)
 	_ = to.Close()
 	back.Wait()
 }
 
 // replay resends each recorded connection, and returns the responses.
-func (r *recorder) replay() (answers [][]byte) {
+func (r *recorder) replay() (responses [][]byte) {
 	r.mu.Lock()
-	heard := slices.Clone(r.heard)
+	tapes := slices.Clone(r.tapes)
 	r.mu.Unlock()
-	for _, tape := range heard {
+	for _, tape := range tapes {
 		tape.mu.Lock()
-		said := slices.Clone(tape.said)
+		logged := slices.Clone(tape.data)
 		tape.mu.Unlock()
 		c, err := net.Dial("tcp", r.to)
 		if err != nil {
 			continue
 		}
 		_ = c.SetDeadline(time.Now().Add(time.Second))
-		_, _ = c.Write(said)
-		answer, _ := io.ReadAll(c)
-		answers = append(answers, answer)
+		_, _ = c.Write(logged)
+		response, _ := io.ReadAll(c)
+		responses = append(responses, response)
 		_ = c.Close()
 	}
-	return answers
+	return responses
 }

@@ -17,7 +17,7 @@ const (
 )
 
 // startTrio starts three nodes on hosts .11 to .13 of l.
-func trio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Cluster {
+func startTrio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Cluster {
 	t.Helper()
 	c := &testkit.Cluster{}
 	for i := 1; i <= 3; i++ {
@@ -46,7 +46,7 @@ func trio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Cluster {
 // notified once as firing and once as resolved, by both mail and webhook.
 func TestRuleToMailAndWebhook(t *testing.T) {
 	t.Parallel()
-	ruleToBoth(t, newLAN(t, "r", "198.51.100"), false)
+	testRuleToMailAndWebhook(t, newLAN(t, "r", "198.51.100"), false)
 }
 
 // TestRuleThroughLoadBalancer adds a load balancer, so each request from Prometheus reaches only
@@ -54,13 +54,13 @@ func TestRuleToMailAndWebhook(t *testing.T) {
 func TestRuleThroughLoadBalancer(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "sharing alerts between nodes")
-	ruleToBoth(t, newLAN(t, "b", "198.51.102"), true)
+	testRuleToMailAndWebhook(t, newLAN(t, "b", "198.51.102"), true)
 }
 
-func ruleToBoth(t *testing.T, l *lan, balanced bool) {
+func testRuleToMailAndWebhook(t *testing.T, l *lan, balanced bool) {
 	hook := testkit.NewSinkAt(t, "hook", l.addr(1)+":0")
-	post := startExim(t, eximOptions{Addr: l.addr(1), Host: l.addr(1), Port: 2525, User: mailUser, Password: mailPassword})
-	c := trio(t, l, fmt.Sprintf(`global:
+	mail := startExim(t, eximOptions{Addr: l.addr(1), Host: l.addr(1), Port: 2525, User: mailUser, Password: mailPassword})
+	c := startTrio(t, l, fmt.Sprintf(`global:
   smtp_smarthost: %[1]s:2525
   smtp_from: tocsin@mail.test
   smtp_auth_username: %[2]s
@@ -79,30 +79,30 @@ receivers:
   - to: oncall@mail.test
     send_resolved: true
     tls_config: { ca_file: %[5]s }
-`, l.addr(1), mailUser, mailPassword, hook.URL, post.CA))
+`, l.addr(1), mailUser, mailPassword, hook.URL, mail.CA))
 	exp := newExporter(t, l.addr(1))
 	healthy := map[string]float64{`e2e_up{node="a"}`: 1, `e2e_up{node="b"}`: 1, `e2e_up{node="c"}`: 1, "e2e_disk": 10}
 	exp.set(healthy)
 	targets := []string{l.addr(11) + ":9093", l.addr(12) + ":9093", l.addr(13) + ":9093"}
 	if balanced {
 		front := l.addr(1) + ":9093"
-		startHAProxy(t, nil, balancer(t, front, targets), "http://"+front)
+		startHAProxy(t, nil, writeHAProxyConfig(t, front, targets), "http://"+front)
 		targets = []string{front}
 	}
 	prom := startPrometheus(t, l.addr(1)+":9090", exp, targets)
-	if n := len(hook.Arrivals()) + len(post.letters()); n > 0 {
+	if n := len(hook.Arrivals()) + len(mail.emails()); n > 0 {
 		t.Fatalf("%d notifications before anything fired", n)
 	}
 
 	exp.set(map[string]float64{`e2e_up{node="a"}`: 0, `e2e_up{node="b"}`: 0, "e2e_disk": 95})
-	told(t, hook, post, 2, 20*time.Second)
+	awaitBoth(t, hook, mail, 2, 20*time.Second)
 	began := prom.firing(t)
 	time.Sleep(8 * time.Second) // more flushes, which must send nothing
 	exp.set(healthy)
-	told(t, hook, post, 4, 20*time.Second)
+	awaitBoth(t, hook, mail, 4, 20*time.Second)
 	time.Sleep(18 * time.Second) // longer than the peer timeout
-	judgeHook(t, hook, began)
-	judgeMail(t, post.letters())
+	checkWebhooks(t, hook, began)
+	checkEmails(t, mail.emails())
 	for _, n := range c.Nodes {
 		if list, err := n.Alerts(); err != nil || len(list) != 0 {
 			t.Errorf("%s lists %v (%v) after the end, want none", n.Name, list, err)
@@ -111,19 +111,19 @@ receivers:
 }
 
 // awaitBoth waits for exactly n webhooks and n emails.
-func told(t *testing.T, hook *testkit.Sink, post *exim, n int, limit time.Duration) {
+func awaitBoth(t *testing.T, hook *testkit.Sink, mail *exim, n int, limit time.Duration) {
 	t.Helper()
 	ok := testkit.Eventually(limit, 100*time.Millisecond, func() bool {
-		return len(hook.Accepted()) >= n && len(post.letters()) >= n
+		return len(hook.Accepted()) >= n && len(mail.emails()) >= n
 	})
-	if a, b := len(hook.Accepted()), len(post.letters()); !ok || a != n || b != n {
+	if a, b := len(hook.Accepted()), len(mail.emails()); !ok || a != n || b != n {
 		t.Errorf("%d webhooks and %d mails, want %d each", a, b, n)
 	}
 }
 
 // checkWebhooks checks that both groups were notified as firing and as resolved, with the start
 // times from Prometheus.
-func judgeHook(t *testing.T, hook *testkit.Sink, began map[string]time.Time) {
+func checkWebhooks(t *testing.T, hook *testkit.Sink, began map[string]time.Time) {
 	t.Helper()
 	var got []string
 	ids := map[string]bool{}
@@ -167,11 +167,11 @@ func judgeHook(t *testing.T, hook *testkit.Sink, began map[string]time.Time) {
 }
 
 // checkEmails checks the four emails.
-func judgeMail(t *testing.T, letters []letter) {
+func checkEmails(t *testing.T, emails []email) {
 	t.Helper()
 	subjects := map[string]int{}
 	ids := map[string]bool{}
-	for _, l := range letters {
+	for _, l := range emails {
 		subjects[strings.Fields(l.Subject)[0]+" "+strings.Fields(l.Subject)[1]]++
 		ids[l.ID] = true
 		if l.To != "oncall@mail.test" || l.From != "tocsin@mail.test" {

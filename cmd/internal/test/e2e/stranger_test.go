@@ -24,7 +24,7 @@ import (
 var secrets = []string{"q7Rk2Vw9Zp4Xs8Lm3Tb6Nc1Yd5Hf0Gj", "Wz4kPq8RtY2mXv6LnB9sHc3D", "8f14e45f-ceea-467f-a0e6-2c9d7b51ea30"}
 
 // configWithSecrets returns a configuration with the secrets in receivers that are never notified.
-func guarded(url string, secrets []string) string {
+func configWithSecrets(url string, secrets []string) string {
 	config, _ := strings.CutSuffix(trioConfig(url), "]\n")
 	return config + fmt.Sprintf(`,
   {name: pager, pagerduty_configs: [{routing_key: %s}]},
@@ -34,30 +34,30 @@ func guarded(url string, secrets []string) string {
 }
 
 // launchOutsider starts a node that tries to join from a new host, with its own configuration.
-func (s *cableStory) stranger(name string, last int, flags ...string) *testkit.Node {
+func (s *fixture) launchOutsider(name string, last int, flags ...string) *testkit.Node {
 	s.t.Helper()
 	o := testkit.NodeOptions{Name: name, Config: trioConfig("http://" + s.lan.addr(last) + ":1/outsider"), Flags: flags}
 	return s.launchAt(s.lan.host(name, last), last, o, 1, 2, 3)
 }
 
 // checkExcluded checks that n is not a member and has none of the secrets.
-func (s *cableStory) nothingFor(n *testkit.Node, voters int, secrets ...string) {
+func (s *fixture) checkExcluded(n *testkit.Node, voters int, secrets ...string) {
 	s.t.Helper()
 	own := s.status(n)
 	if own.Node.State != "waiting" || own.Cluster.ID != "" {
 		s.t.Errorf("%s is %s in cluster %q", n.Name, own.Node.State, own.Cluster.ID)
 	}
-	s.unknown(own.Node.ID, voters)
-	if found := holds(s.t, n, secrets...); len(found) > 0 {
+	s.checkNotMember(own.Node.ID, voters)
+	if found := findInNode(s.t, n, secrets...); len(found) > 0 {
 		s.t.Errorf("%s has the secrets %q", n.Name, found)
 	}
 }
 
 // checkNotMember checks that no member lists the node, and that the cluster has the given number of
 // voters.
-func (s *cableStory) unknown(id string, voters int) {
+func (s *fixture) checkNotMember(id string, voters int) {
 	s.t.Helper()
-	for _, m := range s.c.Running() {
+	for _, m := range s.cluster.Running() {
 		st := s.status(m)
 		if st.Cluster.Quorum.Voters != voters || !st.Cluster.Quorum.Held {
 			s.t.Errorf("%s: %+v, want a quorum of %d voters", m.Name, st.Cluster, voters)
@@ -72,60 +72,60 @@ func (s *cableStory) unknown(id string, voters int) {
 
 // TestOutsiderGetsNothing checks that, with default flags, no outsider can join or read a cluster
 // whose configuration has secrets, regardless of its address or when it starts.
-func TestStranger(t *testing.T) {
+func TestOutsiderGetsNothing(t *testing.T) {
 	t.Parallel()
-	s := newFounding(t, "s", "10.51.110")
-	config := guarded(s.hook.URL, secrets)
+	s := newEmptyFixture(t, "s", "10.51.110")
+	config := configWithSecrets(s.hook.URL, secrets)
 	// Two outsiders start before the initial members, one of them at the third member's address.
-	early, inPlace := s.stranger("early", 20), s.stranger("n3", 13)
-	forger := s.forge("forger", "")
+	early, inPlace := s.launchOutsider("early", 20), s.launchOutsider("n3", 13)
+	forger := s.forgeGossip("forger", "")
 	s.launch(1, config, 1, 2, 3)
 	s.launch(2, config, 1, 2, 3)
-	s.clusterAfter(20*time.Second, 2)
+	s.awaitCluster(20*time.Second, 2)
 	forger()
-	forger = s.forge("forger", s.status(s.c.Nodes[0]).Cluster.ID)
+	forger = s.forgeGossip("forger", s.status(s.cluster.Nodes[0]).Cluster.ID)
 	defer forger()
-	if found := holds(t, s.c.Nodes[0], secrets...); len(found) != len(secrets) {
+	if found := findInNode(t, s.cluster.Nodes[0], secrets...); len(found) != len(secrets) {
 		t.Fatalf("a member has only the secrets %q: this test looks in the wrong place", found)
 	}
-	late, stale := s.stranger("late", 21), s.stranger("stale", 22, "--cluster.join-token-file="+s.staleToken())
+	late, stale := s.launchOutsider("late", 21), s.launchOutsider("stale", 22, "--cluster.join-token-file="+s.revokedToken())
 	for _, n := range []*testkit.Node{early, inPlace, late, stale} {
 		if !testkit.Eventually(20*time.Second, 50*time.Millisecond, func() bool { return n.Get("/-/healthy").Code == http.StatusOK }) {
 			t.Fatalf("%s does not respond", n.Name)
 		}
 	}
 	s.post("decoy", early, inPlace, late, stale)
-	s.tell("real", 5*time.Second)
+	s.postAndAwait("real", 5*time.Second)
 	time.Sleep(5 * time.Second)
 	for _, n := range []*testkit.Node{early, inPlace, late, stale} {
-		s.nothingFor(n, 2, secrets...)
+		s.checkExcluded(n, 2, secrets...)
 	}
-	s.unknown("forger", 2)
-	s.told("decoy", 0, 0, 0)
+	s.checkNotMember("forger", 2)
+	s.awaitNotified("decoy", 0, 0, 0)
 }
 
 // revokedToken returns the path of a revoked join token.
-func (s *cableStory) staleToken() string {
+func (s *fixture) revokedToken() string {
 	s.t.Helper()
 	path := filepath.Join(s.t.TempDir(), "token")
-	s.must(admin(s.c.Nodes[0], "raft", "token", "create", "--out", path)...)
+	s.mustRun(admin(s.cluster.Nodes[0], "raft", "token", "create", "--out", path)...)
 	var list struct {
 		Tokens []struct {
 			ID string `json:"id"`
 		} `json:"tokens"`
 	}
-	out := s.must(admin(s.c.Nodes[0], "raft", "token", "list", "-o", "json")...)
+	out := s.mustRun(admin(s.cluster.Nodes[0], "raft", "token", "list", "-o", "json")...)
 	if err := json.Unmarshal([]byte(out), &list); err != nil || len(list.Tokens) != 1 {
 		s.t.Fatalf("the join tokens: %v: %s", err, out)
 	}
-	s.must(admin(s.c.Nodes[0], "raft", "token", "revoke", list.Tokens[0].ID)...)
+	s.mustRun(admin(s.cluster.Nodes[0], "raft", "token", "revoke", list.Tokens[0].ID)...)
 	return path
 }
 
 // mustRun runs a command that must succeed.
-func (s *cableStory) must(args ...string) string {
+func (s *fixture) mustRun(args ...string) string {
 	s.t.Helper()
-	out, err := command(s.t, args...)
+	out, err := runTocsin(s.t, args...)
 	if err != nil {
 		s.t.Fatalf("tocsin %s: %v: %s", strings.Join(args, " "), err, out)
 	}
@@ -134,7 +134,7 @@ func (s *cableStory) must(args ...string) string {
 
 // forgeGossip gossips without a key from the test's address until stop is called. It claims to be a
 // voter in a cluster with a quorum.
-func (s *cableStory) forge(id model.NodeID, cluster string) (stop func()) {
+func (s *fixture) forgeGossip(id model.NodeID, cluster string) (stop func()) {
 	s.t.Helper()
 	streams, packets, err := transport.Listen(s.lan.addr(1) + ":9094")
 	if err != nil {
@@ -166,51 +166,51 @@ func (s *cableStory) forge(id model.NodeID, cluster string) (stop func()) {
 // TestReplayedJoin records a real join and replays it.
 func TestReplayedJoin(t *testing.T) {
 	t.Parallel()
-	s := newFounding(t, "y", "10.51.111")
-	config := guarded(s.hook.URL, secrets)
+	s := newEmptyFixture(t, "y", "10.51.111")
+	config := configWithSecrets(s.hook.URL, secrets)
 	first := s.launch(1, config)
-	s.clusterAfter(10*time.Second, 1)
+	s.awaitCluster(10*time.Second, 1)
 	between := record(t, s.lan.addr(1)+":9094", s.lan.addr(11)+":9094")
 	o := testkit.NodeOptions{Name: "n2", Config: config, Flags: []string{"--cluster.peer=" + between.address}}
-	s.c.Nodes = append(s.c.Nodes, s.launchAt(s.lan.host("n2", 12), 12, o))
-	s.clusterAfter(10*time.Second, 2)
+	s.cluster.Nodes = append(s.cluster.Nodes, s.launchAt(s.lan.host("n2", 12), 12, o))
+	s.awaitCluster(10*time.Second, 2)
 	mark := first.Log.Mark()
-	answers := between.replay()
-	if len(answers) < 2 {
-		t.Fatalf("%d connections were recorded, want those of a join", len(answers))
+	responses := between.replay()
+	if len(responses) < 2 {
+		t.Fatalf("%d connections were recorded, want those of a join", len(responses))
 	}
 	for _, secret := range secrets {
-		if bytes.Contains(bytes.Join(answers, nil), []byte(secret)) {
+		if bytes.Contains(bytes.Join(responses, nil), []byte(secret)) {
 			t.Errorf("a response has the secret %s", secret)
 		}
 	}
-	if line, said := first.Log.WaitAfter(mark, 0, testkit.Containing("Issued a certificate")); said {
+	if line, logged := first.Log.WaitAfter(mark, 0, testkit.Containing("Issued a certificate")); logged {
 		t.Errorf("a replayed join got a certificate: %s", line)
 	}
-	s.unknown("nobody", 2)
+	s.checkNotMember("nobody", 2)
 }
 
 // TestStolenDataDir gives an attacker the data directory and the old secrets of a removed node. The
 // attacker must get no vote and no newer secrets, even with an empty directory. After the keys are
 // rotated, its alerts must be ignored too.
-func TestRemovedNodesFolder(t *testing.T) {
+func TestStolenDataDir(t *testing.T) {
 	t.Parallel()
-	s := newFounding(t, "z", "10.51.112")
-	config := guarded(s.hook.URL, secrets)
+	s := newEmptyFixture(t, "z", "10.51.112")
+	config := configWithSecrets(s.hook.URL, secrets)
 	first := s.launch(1, config, 1, 2, 3)
 	s.launch(2, config, 1, 2, 3)
 	gone := s.launch(3, config, 1, 2, 3)
-	s.clusterAfter(15*time.Second, 3)
+	s.awaitCluster(15*time.Second, 3)
 	id := s.status(gone).Node.ID
 	gone.Terminate(t, 10*time.Second)
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(gone.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	s.must(admin(first, "raft", "remove-peer", id)...)
+	s.mustRun(admin(first, "raft", "remove-peer", id)...)
 	fresh := []string{"Zt8yWq3RkX5vPn7LmC2sJd9HbF4gTe6U", "Kd7hRw2VxM9qTz5YpN3cLb8J", "3b9ac9ff-7c1e-4d52-9e0f-6a84d1c7b2e5"}
-	for _, m := range s.c.Running() {
-		m.WriteConfig(t, guarded(s.hook.URL, fresh))
+	for _, m := range s.cluster.Running() {
+		m.WriteConfig(t, configWithSecrets(s.hook.URL, fresh))
 		if !m.Reload(t) {
 			t.Errorf("%s does not load the new secrets", m.Name)
 		}
@@ -218,19 +218,19 @@ func TestRemovedNodesFolder(t *testing.T) {
 	thief := s.launchAt(s.lan.host("thief", 23), 23, testkit.NodeOptions{Name: "thief", Dir: dir}, 1, 2, 3)
 	again := s.launchAt(s.lan.host("again", 24), 24, testkit.NodeOptions{Name: "again", Config: config}, 1, 2, 3)
 	time.Sleep(15 * time.Second)
-	s.nothingFor(again, 2, fresh...)
+	s.checkExcluded(again, 2, fresh...)
 	if st := s.status(thief); st.Node.State != "removed" {
 		t.Errorf("the thief's node is %s: %s", st.Node.State, st.Node.Waiting)
 	}
-	if found := holds(t, thief, fresh...); len(found) > 0 {
+	if found := findInNode(t, thief, fresh...); len(found) > 0 {
 		t.Errorf("the thief has the new secrets %q", found)
 	}
-	s.must(admin(first, "raft", "keys", "rotate", "gossip")...)
-	s.must(admin(first, "raft", "keys", "rotate", "ca")...)
+	s.mustRun(admin(first, "raft", "keys", "rotate", "gossip")...)
+	s.mustRun(admin(first, "raft", "keys", "rotate", "ca")...)
 	time.Sleep(time.Second) // each node closes the attacker's connections on its own
 	s.post("decoy", thief)
 	time.Sleep(5 * time.Second)
-	for _, m := range s.c.Running() {
+	for _, m := range s.cluster.Running() {
 		if st := s.status(m); st.Cluster.Quorum.Voters != 2 || !st.Cluster.Quorum.Held {
 			t.Errorf("%s: %+v, want a quorum of two", m.Name, st.Cluster)
 		}
@@ -242,40 +242,40 @@ func TestRemovedNodesFolder(t *testing.T) {
 
 // TestOpenPeriod checks that a cluster bootstrapped without peers or secrets admits nodes without a
 // proof, and reports them, until it has three members.
-func TestNothingToStealYet(t *testing.T) {
+func TestOpenPeriod(t *testing.T) {
 	t.Parallel()
-	s := newFounding(t, "o", "10.51.113")
+	s := newEmptyFixture(t, "o", "10.51.113")
 	config := trioConfig(s.hook.URL)
 	first := s.launch(1, config)
-	s.clusterAfter(10*time.Second, 1)
+	s.awaitCluster(10*time.Second, 1)
 	for i, name := range []string{"second", "third"} {
 		n := s.launchAt(s.lan.host(name, 20+i), 20+i, testkit.NodeOptions{Name: name, Config: config, Flags: []string{"--cluster.peer-name=" + name}}, 1)
-		s.c.Nodes = append(s.c.Nodes, n)
-		s.clusterAfter(10*time.Second, 2+i)
+		s.cluster.Nodes = append(s.cluster.Nodes, n)
+		s.awaitCluster(10*time.Second, 2+i)
 		for _, args := range [][]string{{"status"}, {"raft", "token", "list"}} {
-			if out := s.must(admin(first, args...)...); !strings.Contains(out, name) || !strings.Contains(out, "without a proof") {
+			if out := s.mustRun(admin(first, args...)...); !strings.Contains(out, name) || !strings.Contains(out, "without a proof") {
 				t.Errorf("tocsin %s does not say that %s joined without a proof:\n%s", strings.Join(args, " "), name, out)
 			}
 		}
 	}
-	if _, said := first.Log.Wait(0, testkit.Containing("Issued a certificate", "second", "open period")); !said {
+	if _, logged := first.Log.Wait(0, testkit.Containing("Issued a certificate", "second", "open period")); !logged {
 		t.Error("the log does not say how the second joined")
 	}
-	fourth := s.stranger("fourth", 22)
+	fourth := s.launchOutsider("fourth", 22)
 	time.Sleep(5 * time.Second)
-	s.nothingFor(fourth, 3)
+	s.checkExcluded(fourth, 3)
 }
 
 // TestOpenPeriodExpires checks that the open period ends an hour after the bootstrap.
-func TestTheHourIsOver(t *testing.T) {
+func TestOpenPeriodExpires(t *testing.T) {
 	t.Parallel()
-	s := newFounding(t, "h", "10.51.114")
+	s := newEmptyFixture(t, "h", "10.51.114")
 	first := s.launch(1, trioConfig(s.hook.URL))
-	s.clusterAfter(10*time.Second, 1)
+	s.awaitCluster(10*time.Second, 1)
 	clock, err := fault.OpenClock(first.PID())
-	possible(t, err)
-	possible(t, clock.Step(61*time.Minute))
-	stranger := s.stranger("late", 20)
+	needFault(t, err)
+	needFault(t, clock.Step(61*time.Minute))
+	stranger := s.launchOutsider("late", 20)
 	time.Sleep(5 * time.Second)
-	s.nothingFor(stranger, 1)
+	s.checkExcluded(stranger, 1)
 }

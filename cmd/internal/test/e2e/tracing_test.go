@@ -19,13 +19,13 @@ import (
 )
 
 // spanCollector receives OpenTelemetry spans over HTTP. It is safe for concurrent use.
-type spans struct {
+type spanCollector struct {
 	mu   sync.Mutex
 	list []*otlp.Span
 }
 
 // ServeHTTP handles an export request.
-func (s *spans) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *spanCollector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	var export collector.ExportTraceServiceRequest
 	if err == nil {
@@ -45,7 +45,7 @@ func (s *spans) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // find returns the first span with the given name and attribute, or nil.
-func (s *spans) find(name, attribute, value string) *otlp.Span {
+func (s *spanCollector) find(name, attribute, value string) *otlp.Span {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, span := range s.list {
@@ -57,7 +57,7 @@ func (s *spans) find(name, attribute, value string) *otlp.Span {
 }
 
 // byID returns the span with the given ID, or nil.
-func (s *spans) byID(id []byte) *otlp.Span {
+func (s *spanCollector) byID(id []byte) *otlp.Span {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, span := range s.list {
@@ -69,7 +69,7 @@ func (s *spans) byID(id []byte) *otlp.Span {
 }
 
 // isWithin reports whether the span id is ancestor or one of its descendants.
-func (s *spans) below(id, ancestor []byte) bool {
+func (s *spanCollector) isWithin(id, ancestor []byte) bool {
 	for len(id) > 0 && string(id) != string(ancestor) {
 		id = s.byID(id).GetParentSpanId()
 	}
@@ -94,7 +94,7 @@ func attributes(span *otlp.Span) map[string]string {
 func TestTracing(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "these spans")
-	got := &spans{}
+	got := &spanCollector{}
 	srv := httptest.NewServer(got)
 	t.Cleanup(srv.Close)
 	hook := testkit.NewSink(t, "hook")
@@ -111,19 +111,19 @@ func TestTracing(t *testing.T) {
 	if r.Code != 200 {
 		t.Fatal(r)
 	}
-	var told *testkit.Arrival
+	var sent *testkit.Arrival
 	testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool {
 		for _, a := range hook.Arrivals() {
 			if a.Message != nil && a.Message.GroupLabels["alertname"] == "after" {
-				told = &a
+				sent = &a
 			}
 		}
-		return told != nil
+		return sent != nil
 	})
-	if told == nil {
+	if sent == nil {
 		t.Fatal("no notification was sent")
 	}
-	id := told.Header.Get("Idempotency-Key")
+	id := sent.Header.Get("Idempotency-Key")
 	// A span is exported when it ends, and the send's ancestors end after it.
 	var post, send, deliver, flush *otlp.Span
 	if !testkit.Eventually(15*time.Second, 100*time.Millisecond, func() bool {
@@ -144,12 +144,12 @@ func TestTracing(t *testing.T) {
 	if claim := got.find("claim", "tocsin.granted", "0 true"); claim == nil {
 		t.Error("there is no span of a granted claim")
 	}
-	request := strings.Split(told.Header.Get("Traceparent"), "-")
+	request := strings.Split(sent.Header.Get("Traceparent"), "-")
 	if len(request) != 4 || request[1] != hex.EncodeToString(send.GetTraceId()) {
 		t.Fatalf("the receiver got the trace %q, that of the send is %x", request, send.GetTraceId())
 	}
 	spanID, err := hex.DecodeString(request[2])
-	if err != nil || !testkit.Eventually(7*time.Second, 100*time.Millisecond, func() bool { return got.below(spanID, send.GetSpanId()) }) {
+	if err != nil || !testkit.Eventually(7*time.Second, 100*time.Millisecond, func() bool { return got.isWithin(spanID, send.GetSpanId()) }) {
 		t.Errorf("the receiver got the span %q, which is not below that of the send", request[2])
 	}
 	if got.find("flush group", "tocsin.group_key", `{}:{alertname="before"}`) != nil && len(hook.Arrivals()) < 2 {

@@ -11,7 +11,7 @@ import (
 func address(last int) string { return fmt.Sprint("10.77.0.", last) }
 
 // createBridge creates the test network, with the test at address .1.
-func lay(t *testing.T) {
+func createBridge(t *testing.T) {
 	t.Helper()
 	ip(t, "link", "add", "lan", "address", "02:00:00:00:00:01", "type", "bridge") // without a fixed MAC address, adding a port could change it
 	t.Cleanup(func() { ip(t, "link", "del", "lan") })
@@ -20,7 +20,7 @@ func lay(t *testing.T) {
 }
 
 // connectHost creates a network namespace and connects it to the bridge.
-func plug(t *testing.T, name, addr string) {
+func connectHost(t *testing.T, name, addr string) {
 	t.Helper()
 	ip(t, "netns", "add", name)
 	t.Cleanup(func() { ip(t, "netns", "del", name) })

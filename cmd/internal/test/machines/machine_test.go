@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	bootLimit    = 60 * time.Second
-	commandLimit = 2 * time.Minute
+	bootTimeout    = 60 * time.Second
+	commandTimeout = 2 * time.Minute
 )
 
 // powerOff (SIGRTMIN+4) asks a container's systemd to shut down.
@@ -51,8 +51,8 @@ func newMachine(t *testing.T, number int) *machine {
 	}
 	m.write("/etc/hosts", hosts)
 	m.must(os.MkdirAll(m.path("/var/log/journal"), 0o755))
-	t.Cleanup(m.end)
-	plug(t, m.name, m.ip)
+	t.Cleanup(m.shutdown)
+	connectHost(t, m.name, m.ip)
 	return m
 }
 
@@ -115,7 +115,7 @@ func (m *machine) controlGroups() []string {
 }
 
 // initPID returns the host PID of the machine's init process, or 0 if the machine is off.
-func (m *machine) leader() int {
+func (m *machine) initPID() int {
 	if m.boot == nil {
 		return 0
 	}
@@ -125,46 +125,46 @@ func (m *machine) leader() int {
 	if err != nil || len(fields) == 0 {
 		return 0
 	}
-	leader, err := strconv.Atoi(fields[0])
+	initPID, err := strconv.Atoi(fields[0])
 	m.must(err)
-	return leader
+	return initPID
 }
 
 // awaitBoot waits until the machine's systemd has started everything.
 func (m *machine) awaitBoot() {
 	m.t.Helper()
-	var said string
-	if !testkit.Eventually(bootLimit, 100*time.Millisecond, func() bool {
-		out, err := m.try("systemctl is-system-running --wait")
-		said = strings.TrimSpace(out)
-		return err == nil || said == "degraded" // some units of the image fail in a container
+	var state string
+	if !testkit.Eventually(bootTimeout, 100*time.Millisecond, func() bool {
+		out, err := m.run("systemctl is-system-running --wait")
+		state = strings.TrimSpace(out)
+		return err == nil || state == "degraded" // some units of the image fail in a container
 	}) {
 		console, _ := os.ReadFile(filepath.Join(m.dir, "console"))
-		m.t.Fatalf("%s has not booted: %q\n%s", m.name, said, console)
+		m.t.Fatalf("%s has not booted: %q\n%s", m.name, state, console)
 	}
 }
 
 // cutPower kills all processes of the machine at once.
 func (m *machine) cutPower() {
 	m.t.Helper()
-	m.must(syscall.Kill(m.leader(), syscall.SIGKILL))
+	m.must(syscall.Kill(m.initPID(), syscall.SIGKILL))
 	_ = m.boot.Wait() // reports the kill
 	m.boot = nil
 }
 
 // shutdown powers off the machine and removes its cgroups. If the test failed, it logs the end of
 // the journal.
-func (m *machine) end() {
+func (m *machine) shutdown() {
 	if m.boot == nil {
 		return
 	}
 	if m.t.Failed() {
-		out, _ := m.try("journalctl --no-pager -q -n 40 -o short-precise -u tocsin; cat /etc/tocsin/tocsin.env")
+		out, _ := m.run("journalctl --no-pager -q -n 40 -o short-precise -u tocsin; cat /etc/tocsin/tocsin.env")
 		m.t.Logf("the end of %s's log:\n%s", m.name, out)
 	}
-	leader := m.leader()
-	if leader != 0 {
-		_ = syscall.Kill(leader, powerOff)
+	initPID := m.initPID()
+	if initPID != 0 {
+		_ = syscall.Kill(initPID, powerOff)
 	}
 	off := make(chan struct{})
 	go func() { _ = m.boot.Wait(); close(off) }()
@@ -172,7 +172,7 @@ func (m *machine) end() {
 	case <-off:
 	case <-time.After(20 * time.Second):
 		m.t.Errorf("%s does not shut down", m.name)
-		_ = syscall.Kill(leader, syscall.SIGKILL)
+		_ = syscall.Kill(initPID, syscall.SIGKILL)
 		<-off
 	}
 	for _, g := range m.controlGroups() {
@@ -196,14 +196,14 @@ func removeGroups(g string) {
 }
 
 // run runs a shell command on the machine and returns its combined output.
-func (m *machine) try(line string) (string, error) {
-	leader := m.leader()
-	if leader == 0 {
+func (m *machine) run(line string) (string, error) {
+	initPID := m.initPID()
+	if initPID == 0 {
 		return "", fmt.Errorf("%s is off", m.name)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "nsenter", "-t", strconv.Itoa(leader), "-m", "-u", "-i", "-n", "-p", "--",
+	cmd := exec.CommandContext(ctx, "nsenter", "-t", strconv.Itoa(initPID), "-m", "-u", "-i", "-n", "-p", "--",
 		"/usr/bin/env", "-i", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "sh", "-c", line)
 	cmd.Dir = "/"
 	out, err := cmd.CombinedOutput()
@@ -211,9 +211,9 @@ func (m *machine) try(line string) (string, error) {
 }
 
 // mustRun runs a shell command that must succeed, and returns its trimmed output.
-func (m *machine) do(line string) string {
+func (m *machine) mustRun(line string) string {
 	m.t.Helper()
-	out, err := m.try(line)
+	out, err := m.run(line)
 	if err != nil {
 		m.t.Fatalf("%s# %s: %v\n%s", m.name, line, err, out)
 	}

@@ -21,9 +21,9 @@ func debOf(version string) string { return "tocsin_" + version + "_" + runtime.G
 // TestThreeMachines runs a cluster through its life cycle. At every step, each alert must be
 // notified once as firing and once as resolved.
 func TestThreeMachines(t *testing.T) {
-	need(t)
+	needMachines(t)
 	w := newWorld(t)
-	for _, chapter := range []struct {
+	for _, step := range []struct {
 		name string
 		do   func()
 	}{
@@ -32,7 +32,7 @@ func TestThreeMachines(t *testing.T) {
 		{"install", w.install},
 		{"install again", w.installAgain},
 		{"doctor", w.doctor},
-		{"sandbox and permissions", w.confined},
+		{"sandbox and permissions", w.checkSandbox},
 		{"stop and start the leader", w.stopLeader},
 		{"restart", w.restart},
 		{"reload", w.reload},
@@ -41,15 +41,15 @@ func TestThreeMachines(t *testing.T) {
 		{"kill", w.kill},
 		{"hang", w.hang},
 		{"all without power at once", w.powerCut},
-		{"resolve all alerts", w.allOver},
+		{"resolve all alerts", w.resolveAndCheck},
 		{"all data is lost", w.disaster},
 		{"uninstall", w.uninstall},
-		{"the package for RHEL", w.rpmLife},
-		{"a cluster with a join token", w.closed},
+		{"the package for RHEL", w.rpmLifecycle},
+		{"a cluster with a join token", w.closedCluster},
 	} {
 		began := time.Now()
-		chapter.do()
-		t.Logf("%-28s %5.1f s", chapter.name, time.Since(began).Seconds())
+		step.do()
+		t.Logf("%-28s %5.1f s", step.name, time.Since(began).Seconds())
 		if t.Failed() {
 			return
 		}
@@ -63,11 +63,11 @@ func (w *world) boot() {
 	for _, m := range w.machines {
 		m.awaitBoot()
 	}
-	w.machines[0].do("ufw --force enable")
-	w.machines[1].do("systemctl enable -q --now firewalld && firewall-cmd --state")
+	w.machines[0].mustRun("ufw --force enable")
+	w.machines[1].mustRun("systemctl enable -q --now firewalld && firewall-cmd --state")
 	for _, m := range w.machines {
-		m.copyIn(debOf(before))
-		m.copyIn(debOf(after))
+		m.copyIn(debOf(oldVersion))
+		m.copyIn(debOf(newVersion))
 	}
 }
 
@@ -75,55 +75,55 @@ func (w *world) boot() {
 // attempt may leave anything behind.
 func (w *world) failToInstall() {
 	m := w.machines[2]
-	program := m.copyIn("tocsin-" + before)
-	m.do("mkdir /etc/tocsin && echo 'route: {receiver: nobody}' >/etc/tocsin/alertmanager.yml && chmod 755 /etc/tocsin")
+	program := m.copyIn("tocsin-" + oldVersion)
+	m.mustRun("mkdir /etc/tocsin && echo 'route: {receiver: nobody}' >/etc/tocsin/alertmanager.yml && chmod 755 /etc/tocsin")
 	traces := func(after string) {
 		w.t.Helper()
-		found, _ := m.try("find /etc /usr/local /var -type f -not -path /etc/tocsin/alertmanager.yml -not -path /etc/tocsin-image | grep -i tocsin;" +
+		found, _ := m.run("find /etc /usr/local /var -type f -not -path /etc/tocsin/alertmanager.yml -not -path /etc/tocsin-image | grep -i tocsin;" +
 			" ls -d /var/lib/tocsin 2>/dev/null; getent passwd tocsin; systemctl --all --no-legend list-units tocsin.service")
 		if strings.TrimSpace(found) != "" {
 			w.t.Errorf("%s left behind:\n%s", after, found)
 		}
-		if mode := m.do("stat -c '%a %G' /etc/tocsin"); mode != "755 root" {
+		if mode := m.mustRun("stat -c '%a %G' /etc/tocsin"); mode != "755 root" {
 			w.t.Errorf("after %s the directory that was there is %s", after, mode)
 		}
 	}
-	if out, err := m.try(program + " install"); err == nil || !strings.Contains(out, "alertmanager.yml:1:") {
+	if out, err := m.run(program + " install"); err == nil || !strings.Contains(out, "alertmanager.yml:1:") {
 		w.t.Errorf("an install with a configuration that is not valid: %v\n%s", err, out)
 	}
 	traces("a bad configuration")
 
-	m.do("rm /etc/tocsin/alertmanager.yml")
-	m.do("systemd-run -q --unit=squatter python3 -m http.server 9093")
-	m.do("until curl -s -o /dev/null localhost:9093; do sleep 0.1; done")
-	if out, err := m.try(program + " install"); err == nil || !strings.Contains(out, "rolled back") || !strings.Contains(out, "--web.listen-address") {
+	m.mustRun("rm /etc/tocsin/alertmanager.yml")
+	m.mustRun("systemd-run -q --unit=squatter python3 -m http.server 9093")
+	m.mustRun("until curl -s -o /dev/null localhost:9093; do sleep 0.1; done")
+	if out, err := m.run(program + " install"); err == nil || !strings.Contains(out, "rolled back") || !strings.Contains(out, "--web.listen-address") {
 		w.t.Errorf("an install with the port taken: %v\n%s", err, out)
 	}
 	traces("a taken port")
-	m.do("systemctl stop squatter; rmdir /etc/tocsin")
+	m.mustRun("systemctl stop squatter; rmdir /etc/tocsin")
 }
 
 // install follows the README: install the package, write the configuration, and run one command.
 func (w *world) install() {
 	for i, m := range w.machines {
-		m.do("apt-get install -q -y /root/" + debOf(before))
+		m.mustRun("apt-get install -q -y /root/" + debOf(oldVersion))
 		if state := m.property("ActiveState"); state != "inactive" {
 			w.t.Fatalf("the package alone started a node: it is %s", state)
 		}
 		m.write("/etc/tocsin/alertmanager.yml", w.config())
-		out := m.do(installLine)
+		out := m.mustRun(installLine)
 		if i < 2 && !strings.Contains(out, "waiting for") {
 			w.t.Errorf("%s does not say what it waits for:\n%s", m.name, out)
 		}
 	}
 	w.awaitQuorum(w.machines...)
 	w.fire("Installed")
-	w.awaitTold("firing", "Installed")
-	if rules := w.machines[0].do("ufw status"); len(lines(rules, w.machines[1].ip)) != 2 || strings.Contains(rules, w.machines[0].ip) {
+	w.awaitNotified("firing", "Installed")
+	if rules := w.machines[0].mustRun("ufw status"); len(linesContaining(rules, w.machines[1].ip)) != 2 || strings.Contains(rules, w.machines[0].ip) {
 		w.t.Errorf("ufw's rules:\n%s", rules)
 	}
 	for _, where := range []string{"--permanent", ""} {
-		if rules := w.machines[1].do("firewall-cmd --list-rich-rules " + where); len(lines(rules, "accept")) != 5 {
+		if rules := w.machines[1].mustRun("firewall-cmd --list-rich-rules " + where); len(linesContaining(rules, "accept")) != 5 {
 			w.t.Errorf("firewalld's rules %s:\n%s", where, rules)
 		}
 	}
@@ -138,14 +138,14 @@ func (w *world) config() string {
 func (w *world) installAgain() {
 	for _, m := range w.machines {
 		pid := m.property("MainPID")
-		out := m.do(installLine)
-		if strings.Contains(out, "done ") || len(lines(out, "unchanged")) < 6 {
+		out := m.mustRun(installLine)
+		if strings.Contains(out, "done ") || len(linesContaining(out, "unchanged")) < 6 {
 			w.t.Errorf("the second install did something:\n%s", out)
 		}
 		if now := m.property("MainPID"); now != pid {
 			w.t.Errorf("the second install restarted %s", m.name)
 		}
-		m.do("rm -f /tmp/before; ls -lR /etc/tocsin >/tmp/before; tocsin uninstall --dry-run; ls -lR /etc/tocsin | cmp - /tmp/before")
+		m.mustRun("rm -f /tmp/before; ls -lR /etc/tocsin >/tmp/before; tocsin uninstall --dry-run; ls -lR /etc/tocsin | cmp - /tmp/before")
 	}
 }
 
@@ -153,7 +153,7 @@ func (w *world) installAgain() {
 // machines share one disk.
 func (w *world) doctor() {
 	for _, m := range w.machines {
-		out, _ := m.try("tocsin doctor -o json") // the exit code only summarizes the findings
+		out, _ := m.run("tocsin doctor -o json") // the exit code only summarizes the findings
 		var found []doctor.Check
 		if err := json.Unmarshal([]byte(out), &found); err != nil || len(found) == 0 {
 			w.t.Errorf("doctor on %s: %v\n%s", m.name, err, out)
@@ -166,21 +166,21 @@ func (w *world) doctor() {
 }
 
 // checkSandbox checks the unit with systemd-analyze, and the file permissions.
-func (w *world) confined() {
+func (w *world) checkSandbox() {
 	m := w.machines[0]
-	if out := m.do("systemd-analyze verify --man=no tocsin.service 2>&1"); out != "" {
+	if out := m.mustRun("systemd-analyze verify --man=no tocsin.service 2>&1"); out != "" {
 		w.t.Errorf("systemd-analyze verify:\n%s", out)
 	}
-	m.do("systemd-analyze security --no-pager --threshold=20 tocsin.service")
+	m.mustRun("systemd-analyze security --no-pager --threshold=20 tocsin.service")
 	for path, want := range map[string]string{
 		"/etc/tocsin": "750 root:tocsin", "/etc/tocsin/tocsin.env": "640 root:tocsin",
 		"/var/lib/tocsin": "700 tocsin:tocsin", "/var/lib/tocsin/state.db": "600 tocsin:tocsin",
 	} {
-		if got := m.do("stat -c '%a %U:%G' " + path); got != want {
+		if got := m.mustRun("stat -c '%a %U:%G' " + path); got != want {
 			w.t.Errorf("%s is %s, want %s", path, got, want)
 		}
 	}
-	m.do("test -e /usr/share/man/man1/tocsin-install.1 -a -e /usr/share/bash-completion/completions/tocsin")
+	m.mustRun("test -e /usr/share/man/man1/tocsin-install.1 -a -e /usr/share/bash-completion/completions/tocsin")
 }
 
 // stopLeader checks that the leader transfers leadership on stop, and that the other nodes keep
@@ -189,93 +189,93 @@ func (w *world) stopLeader() {
 	m := w.leader()
 	w.fire("WhileStopping")
 	began := time.Now()
-	m.do("systemctl stop tocsin")
+	m.mustRun("systemctl stop tocsin")
 	if took := time.Since(began); took > 30*time.Second {
 		w.t.Errorf("the stop took %v", took)
 	}
 	if result := m.property("Result"); result != "success" {
 		w.t.Errorf("the service ended with %s", result)
 	}
-	if out := m.do("journalctl --no-pager -q -u tocsin"); len(lines(out, "Transferred leadership")) == 0 {
+	if out := m.mustRun("journalctl --no-pager -q -u tocsin"); len(linesContaining(out, "Transferred leadership")) == 0 {
 		w.t.Error("the leader did not hand over")
 	}
 	w.fire("WithoutOne")
-	w.awaitTold("firing", "WhileStopping", "WithoutOne")
-	m.do("systemctl start tocsin")
+	w.awaitNotified("firing", "WhileStopping", "WithoutOne")
+	m.mustRun("systemctl start tocsin")
 	w.awaitQuorum(w.machines...)
 }
 
 func (w *world) restart() {
 	for _, m := range w.machines {
 		w.fire("RestartOf" + m.name)
-		m.do("systemctl restart tocsin")
+		m.mustRun("systemctl restart tocsin")
 		w.awaitQuorum(w.machines...)
-		w.awaitTold("firing", "RestartOf"+m.name)
+		w.awaitNotified("firing", "RestartOf"+m.name)
 	}
 }
 
 // reload changes the configuration on one machine and checks that all nodes run it.
 func (w *world) reload() {
-	w.machines[1].do("sed -i 's/repeat_interval: 4h/repeat_interval: 5h/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
+	w.machines[1].mustRun("sed -i 's/repeat_interval: 4h/repeat_interval: 5h/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
 	for _, m := range w.machines {
-		w.awaitShown(m, "tocsin config show", "repeat_interval: 5h")
+		w.awaitOutput(m, "tocsin config show", "repeat_interval: 5h")
 	}
-	w.refusedReload(w.machines[0], "true", "after the file was last changed")
-	w.refusedReload(w.machines[1], "sed -i 's/receiver: team/receiver: nobody/' /etc/tocsin/alertmanager.yml", "alertmanager.yml:1:")
-	w.machines[1].do("sed -i 's/receiver: nobody/receiver: team/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
+	w.checkReloadFails(w.machines[0], "true", "after the file was last changed")
+	w.checkReloadFails(w.machines[1], "sed -i 's/receiver: team/receiver: nobody/' /etc/tocsin/alertmanager.yml", "alertmanager.yml:1:")
+	w.machines[1].mustRun("sed -i 's/receiver: nobody/receiver: team/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
 }
 
 // checkReloadFails runs edit, and checks that systemctl reload then fails with why in the journal.
-func (w *world) refusedReload(m *machine, edit, why string) {
+func (w *world) checkReloadFails(m *machine, edit, why string) {
 	w.t.Helper()
-	if out, err := m.try(edit + " && systemctl reload tocsin"); err == nil {
+	if out, err := m.run(edit + " && systemctl reload tocsin"); err == nil {
 		w.t.Errorf("%s reported a rejected reload as successful: %s", m.name, out)
 	}
-	w.awaitShown(m, "journalctl -u tocsin -n 20 -o cat", why)
-	w.awaitShown(m, "tocsin config show", "repeat_interval: 5h")
+	w.awaitOutput(m, "journalctl -u tocsin -n 20 -o cat", why)
+	w.awaitOutput(m, "tocsin config show", "repeat_interval: 5h")
 }
 
 // upgrade upgrades the machines one at a time.
 func (w *world) upgrade() {
 	for _, m := range w.machines {
 		w.fire("UpgradeOf" + m.name)
-		m.do("apt-get install -q -y /root/" + debOf(after))
+		m.mustRun("apt-get install -q -y /root/" + debOf(newVersion))
 		w.awaitQuorum(w.machines...)
 		st, err := m.status()
-		if err != nil || st.Build.Version != after {
-			w.t.Fatalf("%s runs %q after the upgrade to %s: %v", m.name, st.Build.Version, after, err)
+		if err != nil || st.Build.Version != newVersion {
+			w.t.Fatalf("%s runs %q after the upgrade to %s: %v", m.name, st.Build.Version, newVersion, err)
 		}
-		if out := m.do("grep -c repeat_interval /etc/tocsin/alertmanager.yml; grep cluster.peer= /etc/tocsin/tocsin.env"); out == "" {
+		if out := m.mustRun("grep -c repeat_interval /etc/tocsin/alertmanager.yml; grep cluster.peer= /etc/tocsin/tocsin.env"); out == "" {
 			w.t.Errorf("%s has lost its configuration", m.name)
 		}
 	}
 	for _, m := range w.machines {
-		w.awaitTold("firing", "UpgradeOf"+m.name)
+		w.awaitNotified("firing", "UpgradeOf"+m.name)
 	}
 }
 
 // restoreMistake takes a backup, makes changes, and restores the backup.
 func (w *world) restoreMistake() {
 	m := w.machines[0]
-	m.do("tocsin snapshot save /root/backup && tocsin snapshot inspect /root/backup")
-	w.machines[1].do("tocsin silence add Mistake -d 1h -c 'a mistake'")
-	w.machines[2].do("sed -i 's/repeat_interval: 4h/repeat_interval: 6h/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
-	w.awaitShown(w.machines[0], "tocsin config show", "repeat_interval: 6h")
-	m.do("tocsin snapshot restore /root/backup --yes")
+	m.mustRun("tocsin snapshot save /root/backup && tocsin snapshot inspect /root/backup")
+	w.machines[1].mustRun("tocsin silence add Mistake -d 1h -c 'a mistake'")
+	w.machines[2].mustRun("sed -i 's/repeat_interval: 4h/repeat_interval: 6h/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
+	w.awaitOutput(w.machines[0], "tocsin config show", "repeat_interval: 6h")
+	m.mustRun("tocsin snapshot restore /root/backup --yes")
 	for _, m := range w.machines {
-		w.awaitShown(m, "tocsin config show", "repeat_interval: 5h")
-		if out := m.do("tocsin silence query"); strings.Contains(out, "Mistake") {
+		w.awaitOutput(m, "tocsin config show", "repeat_interval: 5h")
+		if out := m.mustRun("tocsin silence query"); strings.Contains(out, "Mistake") {
 			w.t.Errorf("the silence is still there on %s:\n%s", m.name, out)
 		}
 	}
 }
 
 // awaitOutput repeats a command until its output contains word.
-func (w *world) awaitShown(m *machine, line, word string) {
+func (w *world) awaitOutput(m *machine, line, word string) {
 	w.t.Helper()
 	var out string
-	if !testkit.Eventually(limit, 100*time.Millisecond, func() bool {
-		out, _ = m.try(line)
+	if !testkit.Eventually(waitTimeout, 100*time.Millisecond, func() bool {
+		out, _ = m.run(line)
 		return strings.Contains(out, word)
 	}) {
 		w.t.Fatalf("%s# %s does not contain %q:\n%s", m.name, line, word, out)
@@ -285,34 +285,34 @@ func (w *world) awaitShown(m *machine, line, word string) {
 // disaster deletes all data directories and restores the cluster from a backup.
 func (w *world) disaster() {
 	first := w.machines[0]
-	first.do("tocsin silence add Planned -d 1h -c 'kept by the backup' && tocsin snapshot save /root/last")
+	first.mustRun("tocsin silence add Planned -d 1h -c 'kept by the backup' && tocsin snapshot save /root/last")
 	for _, m := range w.machines {
-		m.do("systemctl stop tocsin; rm -rf /var/lib/tocsin/*")
+		m.mustRun("systemctl stop tocsin; rm -rf /var/lib/tocsin/*")
 	}
-	first.do("tocsin snapshot restore /root/last --storage.path=/var/lib/tocsin")
+	first.mustRun("tocsin snapshot restore /root/last --storage.path=/var/lib/tocsin")
 	for _, m := range w.machines {
-		m.do("systemctl start tocsin")
+		m.mustRun("systemctl start tocsin")
 	}
 	w.awaitQuorum(w.machines...)
 	for _, m := range w.machines {
-		w.awaitShown(m, "tocsin silence query", "Planned")
+		w.awaitOutput(m, "tocsin silence query", "Planned")
 	}
 	w.fire("AfterTheDisaster")
-	w.awaitTold("firing", "AfterTheDisaster")
-	w.endAll()
-	w.awaitTold("resolved", "AfterTheDisaster")
-	w.toldOnce()
+	w.awaitNotified("firing", "AfterTheDisaster")
+	w.resolveAll()
+	w.awaitNotified("resolved", "AfterTheDisaster")
+	w.checkNotifiedOnce()
 }
 
 // kill checks that systemd restarts a killed node.
 func (w *world) kill() {
 	m := w.leader()
 	pid := m.property("MainPID")
-	m.do("kill -KILL " + pid)
+	m.mustRun("kill -KILL " + pid)
 	w.fire("WhileKilled")
 	w.awaitRestart(m, pid)
 	w.awaitQuorum(w.machines...)
-	w.awaitTold("firing", "WhileKilled")
+	w.awaitNotified("firing", "WhileKilled")
 }
 
 // hang checks that the systemd watchdog restarts a suspended node.
@@ -320,19 +320,19 @@ func (w *world) hang() {
 	w.awaitSettled()
 	m := w.leader()
 	pid := m.property("MainPID")
-	m.do("kill -STOP " + pid)
+	m.mustRun("kill -STOP " + pid)
 	w.fire("WhileHung")
 	w.awaitRestart(m, pid)
-	if out := m.do("journalctl --no-pager -q -u tocsin"); len(lines(out, "Watchdog timeout")) == 0 {
+	if out := m.mustRun("journalctl --no-pager -q -u tocsin"); len(linesContaining(out, "Watchdog timeout")) == 0 {
 		w.t.Error("it was not the watchdog that found out")
 	}
 	w.awaitQuorum(w.machines...)
-	w.awaitTold("firing", "WhileHung")
+	w.awaitNotified("firing", "WhileHung")
 }
 
 func (w *world) awaitRestart(m *machine, pid string) {
 	w.t.Helper()
-	if !testkit.Eventually(limit, 200*time.Millisecond, func() bool {
+	if !testkit.Eventually(waitTimeout, 200*time.Millisecond, func() bool {
 		now := m.property("MainPID")
 		return now != pid && now != "0" && m.property("ActiveState") == "active"
 	}) {
@@ -354,22 +354,22 @@ func (w *world) powerCut() {
 	}
 	w.awaitQuorum(w.machines...)
 	w.fire("AfterThePowerCut")
-	w.awaitTold("firing", "AfterThePowerCut")
+	w.awaitNotified("firing", "AfterThePowerCut")
 }
 
 // resolveAndCheck resolves all alerts and checks the notification counts.
-func (w *world) allOver() {
-	w.endAll()
-	w.awaitTold("resolved", w.names...)
-	w.toldOnce()
+func (w *world) resolveAndCheck() {
+	w.resolveAll()
+	w.awaitNotified("resolved", w.names...)
+	w.checkNotifiedOnce()
 }
 
 // checkNotifiedOnce checks that every alert was notified once as firing and once as resolved.
-func (w *world) toldOnce() {
+func (w *world) checkNotifiedOnce() {
 	w.t.Helper()
 	for _, name := range w.names {
 		for _, status := range []string{"firing", "resolved"} {
-			if n := w.told(name, status); n != 1 {
+			if n := w.notificationCount(name, status); n != 1 {
 				w.t.Errorf("notified %d times that %s is %s, want once", n, name, status)
 			}
 		}
@@ -379,23 +379,23 @@ func (w *world) toldOnce() {
 // uninstall removes one machine from the cluster. Its data must remain until it is purged.
 func (w *world) uninstall() {
 	m := w.machines[2]
-	m.do("tocsin uninstall && tocsin uninstall | grep -c 'already so'")
-	m.do("apt-get remove -q -y tocsin; test ! -e /usr/bin/tocsin && test -s /var/lib/tocsin/state.db && test -e /etc/tocsin/tocsin.env")
+	m.mustRun("tocsin uninstall && tocsin uninstall | grep -c 'already so'")
+	m.mustRun("apt-get remove -q -y tocsin; test ! -e /usr/bin/tocsin && test -s /var/lib/tocsin/state.db && test -e /etc/tocsin/tocsin.env")
 	if st, err := w.machines[0].status(); err != nil || st.Cluster.Quorum.Voters != 2 || !st.Cluster.Quorum.Held {
 		w.t.Errorf("after the uninstall: %+v, %v", st.Cluster, err)
 	}
 
 	// Install and upgrade without a package.
-	m.do("rm -rf /var/lib/tocsin")
-	for _, version := range []string{before, after} {
-		m.do(strings.Replace(installLine, "tocsin", m.copyIn("tocsin-"+version), 1))
+	m.mustRun("rm -rf /var/lib/tocsin")
+	for _, version := range []string{oldVersion, newVersion} {
+		m.mustRun(strings.Replace(installLine, "tocsin", m.copyIn("tocsin-"+version), 1))
 		w.awaitQuorum(w.machines...)
 		if st, err := m.status(); err != nil || st.Build.Version != version {
 			w.t.Errorf("version %s was installed, %q runs: %v", version, st.Build.Version, err)
 		}
 	}
-	m.do("tocsin uninstall --purge --confirm node3")
-	if out := m.do("find / -xdev -iname '*tocsin*' -not -path '/root/*' -not -path '/proc/*' -not -path '/etc/tocsin-image' -not -path '*/dpkg/*'; getent passwd tocsin || true"); out != "" {
+	m.mustRun("tocsin uninstall --purge --confirm node3")
+	if out := m.mustRun("find / -xdev -iname '*tocsin*' -not -path '/root/*' -not -path '/proc/*' -not -path '/etc/tocsin-image' -not -path '*/dpkg/*'; getent passwd tocsin || true"); out != "" {
 		w.t.Errorf("the purge left behind:\n%s", out)
 	}
 }

@@ -23,8 +23,8 @@ const (
 
 // The tests install oldVersion and upgrade to newVersion.
 const (
-	before = "0.9.0"
-	after  = "0.9.1"
+	oldVersion = "0.9.0"
+	newVersion = "0.9.1"
 )
 
 func TestMain(m *testing.M) {
@@ -41,7 +41,7 @@ func prepare() (func(), error) {
 		return nil, err
 	}
 	cleanup := func() { _ = os.RemoveAll(dir) }
-	if err := packages(dir); err != nil {
+	if err := buildPackages(dir); err != nil {
 		cleanup()
 		return nil, fmt.Errorf("make the packages: %w", err)
 	}
@@ -56,10 +56,10 @@ func image() string {
 }
 
 // buildPackages builds the binaries and packages of both versions in dir.
-func packages(dir string) error {
+func buildPackages(dir string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
-	for _, version := range []string{before, after} {
+	for _, version := range []string{oldVersion, newVersion} {
 		flags := "-s -w -X github.com/prometheus/common/version.Version=" + version
 		binary := filepath.Join(dir, "tocsin-"+version)
 		for _, args := range [][]string{
@@ -77,7 +77,7 @@ func packages(dir string) error {
 }
 
 // needMachines skips or fails the test if this host cannot boot the machines.
-func need(t *testing.T) {
+func needMachines(t *testing.T) {
 	t.Helper()
 	testkit.NeedRoot(t)
 	for _, tool := range []string{"systemd-nspawn", "nsenter", "ip"} {

@@ -26,8 +26,8 @@ func rpmOf(version string) string {
 
 // TestPackagesMatchInstall compares the paths, modes and owners in both packages with the files of
 // `tocsin install`.
-func TestPackagesHoldWhatInstallDoes(t *testing.T) {
-	need(t)
+func TestPackagesMatchInstall(t *testing.T) {
+	needMachines(t)
 	docs, err := cli.Docs()
 	if err != nil {
 		t.Fatal(err)
@@ -37,14 +37,14 @@ func TestPackagesHoldWhatInstallDoes(t *testing.T) {
 		want[f.Path] = fmt.Sprint(f.Mode, " ", orRoot(f.Owner), "/", orRoot(f.Group))
 	}
 	for name, command := range map[string][]string{
-		debOf(before): {"dpkg-deb", "-c"},
-		rpmOf(before): {"rpm", "-qlvp"},
+		debOf(oldVersion): {"dpkg-deb", "-c"},
+		rpmOf(oldVersion): {"rpm", "-qlvp"},
 	} {
 		out, err := exec.Command(testkit.NeedTool(t, command[0]), append(command[1:], filepath.Join(os.Getenv(envPackages), name))...).Output()
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		got := listing(string(out))
+		got := parseListing(string(out))
 		for _, path := range slices.Sorted(maps.Keys(want)) {
 			if got[path] != want[path] {
 				t.Errorf("%s: %s is %q, want %q", name, path, got[path], want[path])
@@ -67,7 +67,7 @@ func orRoot(account string) string {
 }
 
 // parseListing returns the mode and owner of each path in the output of dpkg-deb -c or rpm -qlv.
-func listing(text string) map[string]string {
+func parseListing(text string) map[string]string {
 	out := map[string]string{}
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
@@ -82,31 +82,31 @@ func listing(text string) map[string]string {
 }
 
 // rpmLifecycle installs, upgrades and removes the RPM package on a clean machine.
-func (w *world) rpmLife() {
+func (w *world) rpmLifecycle() {
 	m := w.machines[2]
-	for _, version := range []string{before, after} {
+	for _, version := range []string{oldVersion, newVersion} {
 		m.copyIn(rpmOf(version))
 	}
-	m.do("rpm -i --nodeps /root/" + rpmOf(before))
-	m.do("rpm -V --nodeps tocsin")
-	m.do("tocsin install")
+	m.mustRun("rpm -i --nodeps /root/" + rpmOf(oldVersion))
+	m.mustRun("rpm -V --nodeps tocsin")
+	m.mustRun("tocsin install")
 	pid := m.property("MainPID")
-	m.do("rpm -U --nodeps /root/" + rpmOf(after))
+	m.mustRun("rpm -U --nodeps /root/" + rpmOf(newVersion))
 	if now := m.property("MainPID"); now == pid || m.property("ActiveState") != "active" {
 		w.t.Errorf("the upgrade by rpm did not restart the node: process %s, %s", now, m.property("ActiveState"))
 	}
-	if st, err := m.status(); err != nil || st.Build.Version != after {
+	if st, err := m.status(); err != nil || st.Build.Version != newVersion {
 		w.t.Errorf("after the upgrade by rpm it is %q: %v", st.Build.Version, err)
 	}
-	m.do("rpm -e --nodeps tocsin")
-	m.do("test ! -e /usr/bin/tocsin && test -s /var/lib/tocsin/state.db")
-	if out, _ := m.try("systemctl is-active tocsin"); strings.TrimSpace(out) == "active" {
+	m.mustRun("rpm -e --nodeps tocsin")
+	m.mustRun("test ! -e /usr/bin/tocsin && test -s /var/lib/tocsin/state.db")
+	if out, _ := m.run("systemctl is-active tocsin"); strings.TrimSpace(out) == "active" {
 		w.t.Error("the node runs on after rpm -e")
 	}
 }
 
 // TestReadmeCommands checks that the README shows the commands that these tests run.
-func TestReadmeHasTheseLines(t *testing.T) {
+func TestReadmeCommands(t *testing.T) {
 	text, err := os.ReadFile("../../../../README.md")
 	if err != nil {
 		t.Fatal(err)

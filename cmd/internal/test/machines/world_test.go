@@ -13,7 +13,7 @@ import (
 )
 
 // waitTimeout allows for a busy host. The awaited events normally take seconds.
-const limit = 90 * time.Second
+const waitTimeout = 90 * time.Second
 
 // world is three machines, a receiver, and a simulated Prometheus that posts all alerts to every
 // machine each second.
@@ -30,7 +30,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	lay(t)
+	createBridge(t)
 	w := &world{t: t, firing: map[string]time.Time{}, ended: map[string]time.Time{}}
 	w.sink = testkit.NewSinkAt(t, "team", address(1)+":0")
 	for i := 1; i <= 3; i++ {
@@ -81,7 +81,7 @@ func (w *world) fire(name string) {
 }
 
 // resolveAll resolves all alerts.
-func (w *world) endAll() {
+func (w *world) resolveAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name := range w.firing {
@@ -92,7 +92,7 @@ func (w *world) endAll() {
 }
 
 // notificationCount returns the number of notifications in which the alert has the given status.
-func (w *world) told(name, status string) int {
+func (w *world) notificationCount(name, status string) int {
 	n := 0
 	for _, a := range w.sink.Accepted() {
 		for _, alert := range a.Message.Alerts {
@@ -105,10 +105,10 @@ func (w *world) told(name, status string) int {
 }
 
 // awaitNotified waits until each alert has been notified with the given status.
-func (w *world) awaitTold(status string, names ...string) {
+func (w *world) awaitNotified(status string, names ...string) {
 	w.t.Helper()
 	for _, name := range names {
-		if !testkit.Eventually(limit, 50*time.Millisecond, func() bool { return w.told(name, status) > 0 }) {
+		if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool { return w.notificationCount(name, status) > 0 }) {
 			w.t.Fatalf("no notification that %s is %s", name, status)
 		}
 	}
@@ -120,7 +120,7 @@ func (w *world) awaitQuorum(machines ...*machine) {
 	w.t.Helper()
 	for _, m := range machines {
 		var last string
-		ok := testkit.Eventually(limit, 200*time.Millisecond, func() bool {
+		ok := testkit.Eventually(waitTimeout, 200*time.Millisecond, func() bool {
 			st, err := m.status()
 			last = fmt.Sprintf("%+v %v", st, err)
 			q := st.Cluster.Quorum
@@ -138,7 +138,7 @@ func (w *world) awaitSettled() {
 	w.t.Helper()
 	for _, m := range w.machines {
 		api := testkit.NewClient("http://" + m.ip + ":9093")
-		if !testkit.Eventually(limit, 50*time.Millisecond, func() bool { live, ok := api.Metric("tocsin_claims_live"); return ok && live == 0 }) {
+		if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool { live, ok := api.Metric("tocsin_claims_live"); return ok && live == 0 }) {
 			w.t.Fatalf("%s still has live claims", m.name)
 		}
 	}
@@ -163,7 +163,7 @@ func (w *world) leader() *machine {
 // status returns the output of `tocsin status -o json`.
 func (m *machine) status() (model.Status, error) {
 	var st model.Status
-	out, err := m.try("tocsin status -o json 2>&1")
+	out, err := m.run("tocsin status -o json 2>&1")
 	if err != nil {
 		return st, fmt.Errorf("%w: %s", err, out)
 	}
@@ -173,11 +173,11 @@ func (m *machine) status() (model.Status, error) {
 // property returns a systemd property of tocsin.service.
 func (m *machine) property(name string) string {
 	m.t.Helper()
-	return m.do("systemctl show -p " + name + " --value tocsin.service")
+	return m.mustRun("systemctl show -p " + name + " --value tocsin.service")
 }
 
 // linesContaining returns the trimmed lines of text that contain word.
-func lines(text, word string) (out []string) {
+func linesContaining(text, word string) (out []string) {
 	for line := range strings.Lines(text) {
 		if strings.Contains(line, word) {
 			out = append(out, strings.TrimSpace(line))
