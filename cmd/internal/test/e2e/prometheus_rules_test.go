@@ -16,32 +16,6 @@ const (
 	mailPassword = "secret"
 )
 
-// startTrio starts three nodes on hosts .11 to .13 of l.
-func startTrio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Cluster {
-	t.Helper()
-	c := &testkit.Cluster{}
-	for i := 1; i <= 3; i++ {
-		name, addr := fmt.Sprintf("n%d", i), l.addr(10+i)
-		own := append([]string{
-			"--web.listen-address=" + addr + ":9093", "--cluster.listen-address=" + addr + ":9094",
-			"--web.external-url=http://" + name + ".test/",
-		}, flags...)
-		if testkit.UnderTest(t).Oracle {
-			// Every Alertmanager peer's turn must pass before the next flush, or it sends
-			// duplicates.
-			own = append(own, "--cluster.peer-timeout=500ms")
-		} else {
-			own = append(own, "--cluster.peer-name="+name)
-		}
-		if i > 1 {
-			own = append(own, "--cluster.peer="+l.addr(11)+":9094")
-		}
-		c.Nodes = append(c.Nodes, testkit.StartNode(t, testkit.NodeOptions{Name: name, Config: cfg, Flags: own, Wrap: l.host(name, 10+i)}))
-		c.AwaitMembers(t, i, time.Duration(2*i)*time.Second)
-	}
-	return c
-}
-
 // TestRuleToMailAndWebhook fires and resolves rules in a real Prometheus. Each group must be
 // notified once as firing and once as resolved, by both mail and webhook.
 func TestRuleToMailAndWebhook(t *testing.T) {

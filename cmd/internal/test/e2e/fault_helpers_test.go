@@ -11,13 +11,6 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// trioConfig returns the configuration that most tests use.
-func trioConfig(url string) string {
-	return fmt.Sprintf(`route: {receiver: hook, group_by: [alertname], group_wait: 1s, group_interval: 3s, repeat_interval: 1h}
-receivers: [{name: hook, webhook_configs: [{url: %s}]}]
-`, url)
-}
-
 // newLoopbackFixture starts three nodes on loopback addresses. They notify url, or the fixture's
 // sink if url is empty. dirs optionally gives their data directories.
 func newLoopbackFixture(t *testing.T, url string, dirs ...string) *fixture {

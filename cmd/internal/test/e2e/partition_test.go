@@ -87,71 +87,6 @@ func TestPartitionAgainAfterRestart(t *testing.T) {
 	s.cluster.AwaitAgreement(t, 5*time.Second)
 }
 
-// fixture is a cluster, its webhook receiver and, in tests that need one, its network.
-type fixture struct {
-	t       *testing.T
-	lan     *lan
-	hook    *testkit.Sink
-	cluster *testkit.Cluster
-	zero    time.Time
-}
-
-// newLANFixture starts three nodes on a private network.
-func newLANFixture(t *testing.T, name, prefix string) *fixture {
-	t.Helper()
-	testkit.SkipOracle(t, 0, "knowing that it is cut off")
-	l := newLAN(t, name, prefix)
-	hook := testkit.NewSinkAt(t, "hook", l.addr(1)+":0")
-	c := startTrio(t, l, fmt.Sprintf(`route: {receiver: hook, group_by: [alertname], group_wait: 1s, group_interval: 2s, repeat_interval: 1h}
-receivers: [{name: hook, webhook_configs: [{url: %s}]}]
-`, hook.URL), "--cluster.peer-timeout=3s")
-	return &fixture{t: t, lan: l, hook: hook, cluster: c, zero: time.Now()}
-}
-
-func (s *fixture) alert(name string) testkit.Alert {
-	return testkit.A("alertname", name).From(0)
-}
-
-func (s *fixture) post(name string, to ...*testkit.Node) {
-	s.t.Helper()
-	for _, n := range to {
-		if r := n.PostAlerts(s.alert(name).API(s.zero)); r.Code != http.StatusOK {
-			s.t.Errorf("POST %s to %s: %v", name, n.Name, r)
-		}
-	}
-}
-
-func (s *fixture) resolve(name string) {
-	s.t.Helper()
-	end := time.Since(s.zero).Seconds()
-	for _, n := range s.cluster.Nodes {
-		if r := n.PostAlerts(s.alert(name).To(end).API(s.zero)); r.Code != http.StatusOK {
-			s.t.Errorf("POST end of %s to %s: %v", name, n.Name, r)
-		}
-	}
-}
-
-// notifications returns the accepted notifications of one group.
-func (s *fixture) notifications(name string) []testkit.Arrival {
-	var out []testkit.Arrival
-	for _, a := range s.hook.Accepted() {
-		if a.Message.GroupLabels["alertname"] == name {
-			out = append(out, a)
-		}
-	}
-	return out
-}
-
-// awaitNotified waits until a group has between least and most notifications, and fails if it has
-// more.
-func (s *fixture) awaitNotified(name string, limit time.Duration, least, most int) {
-	s.t.Helper()
-	testkit.Eventually(limit, 20*time.Millisecond, func() bool { return len(s.notifications(name)) >= least })
-	if n := len(s.notifications(name)); n < least || n > most {
-		s.t.Errorf("%s was notified %d times by now, want %d to %d", name, n, least, most)
-	}
-}
-
 // checkIsolated checks that n is degraded and that the majority is not.
 func (s *fixture) checkIsolated(n *testkit.Node) {
 	s.t.Helper()
@@ -195,18 +130,5 @@ func (s *fixture) awaitCaughtUp(silence string) {
 		if !ok {
 			s.t.Errorf("%s has not caught up 30 s after the partition healed", n.Name)
 		}
-	}
-}
-
-// checkSameIDs checks that duplicate notifications of a group share a delivery ID.
-func (s *fixture) checkSameIDs(name string) {
-	s.t.Helper()
-	ids := map[string]string{}
-	for _, a := range s.notifications(name) {
-		id := a.Header.Get("Idempotency-Key")
-		if first, ok := ids[a.Message.Status]; ok && first != id {
-			s.t.Errorf("%s was notified as %s under the IDs %q and %q, want one", name, a.Message.Status, first, id)
-		}
-		ids[a.Message.Status] = id
 	}
 }

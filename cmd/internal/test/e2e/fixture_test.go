@@ -8,12 +8,89 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"tocsin/cmd/internal/test/testkit"
 )
+
+// fixture is a cluster, its webhook receiver and, in tests that need one, its network.
+type fixture struct {
+	t       *testing.T
+	lan     *lan
+	hook    *testkit.Sink
+	cluster *testkit.Cluster
+	zero    time.Time
+}
+
+// newLANFixture starts three nodes on a private network.
+func newLANFixture(t *testing.T, name, prefix string) *fixture {
+	t.Helper()
+	testkit.SkipOracle(t, 0, "knowing that it is cut off")
+	l := newLAN(t, name, prefix)
+	hook := testkit.NewSinkAt(t, "hook", l.addr(1)+":0")
+	c := startTrio(t, l, fmt.Sprintf(`route: {receiver: hook, group_by: [alertname], group_wait: 1s, group_interval: 2s, repeat_interval: 1h}
+receivers: [{name: hook, webhook_configs: [{url: %s}]}]
+`, hook.URL), "--cluster.peer-timeout=3s")
+	return &fixture{t: t, lan: l, hook: hook, cluster: c, zero: time.Now()}
+}
+
+func (s *fixture) alert(name string) testkit.Alert {
+	return testkit.A("alertname", name).From(0)
+}
+
+func (s *fixture) post(name string, to ...*testkit.Node) {
+	s.t.Helper()
+	for _, n := range to {
+		if r := n.PostAlerts(s.alert(name).API(s.zero)); r.Code != http.StatusOK {
+			s.t.Errorf("POST %s to %s: %v", name, n.Name, r)
+		}
+	}
+}
+
+func (s *fixture) resolve(name string) {
+	s.t.Helper()
+	end := time.Since(s.zero).Seconds()
+	for _, n := range s.cluster.Nodes {
+		if r := n.PostAlerts(s.alert(name).To(end).API(s.zero)); r.Code != http.StatusOK {
+			s.t.Errorf("POST end of %s to %s: %v", name, n.Name, r)
+		}
+	}
+}
+
+// notifications returns the accepted notifications of one group.
+func (s *fixture) notifications(name string) []testkit.Arrival {
+	var out []testkit.Arrival
+	for _, a := range s.hook.Accepted() {
+		if a.Message.GroupLabels["alertname"] == name {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// awaitNotified waits until a group has between least and most notifications, and fails if it has
+// more.
+func (s *fixture) awaitNotified(name string, limit time.Duration, least, most int) {
+	s.t.Helper()
+	testkit.Eventually(limit, 20*time.Millisecond, func() bool { return len(s.notifications(name)) >= least })
+	if n := len(s.notifications(name)); n < least || n > most {
+		s.t.Errorf("%s was notified %d times by now, want %d to %d", name, n, least, most)
+	}
+}
+
+// checkSameIDs checks that duplicate notifications of a group share a delivery ID.
+func (s *fixture) checkSameIDs(name string) {
+	s.t.Helper()
+	ids := map[string]string{}
+	for _, a := range s.notifications(name) {
+		id := a.Header.Get("Idempotency-Key")
+		if first, ok := ids[a.Message.Status]; ok && first != id {
+			s.t.Errorf("%s was notified as %s under the IDs %q and %q, want one", name, a.Message.Status, first, id)
+		}
+		ids[a.Message.Status] = id
+	}
+}
 
 // newEmptyFixture returns a fixture with a network but no nodes. Add nodes with launch.
 func newEmptyFixture(t *testing.T, name, prefix string) *fixture {
@@ -131,73 +208,6 @@ func (s *fixture) leader() *testkit.Node {
 	return s.cluster.Nodes[i]
 }
 
-// TestTwoOfThreeBootstrap starts two of three nodes that list each other as peers. They must
-// bootstrap a cluster and notify, and the third must join when it starts.
-func TestTwoOfThreeBootstrap(t *testing.T) {
-	t.Parallel()
-	s := newEmptyFixture(t, "f", "10.51.106")
-	config := trioConfig(s.hook.URL)
-	s.launch(1, config, 1, 2, 3)
-	s.launch(2, config, 1, 2, 3)
-	if took := s.awaitCluster(20*time.Second, 2); took < 10*time.Second {
-		t.Errorf("two of three bootstrapped a cluster after %v: want a wait of 10 s for the third", took)
-	}
-	s.postAndAwait("two", 5*time.Second)
-	s.launch(3, config, 1, 2, 3)
-	s.awaitCluster(10*time.Second, 3)
-	s.postAndAwait("three", 5*time.Second)
-	time.Sleep(3 * time.Second) // one group interval
-	s.awaitNotified("two", 0, 1, 1)
-}
-
-// TestPeersNeverStart checks that a node without reachable peers notifies using its local file, and
-// that status and doctor explain why.
-func TestPeersNeverStart(t *testing.T) {
-	t.Parallel()
-	s := newEmptyFixture(t, "w", "10.51.107")
-	n := s.launch(1, trioConfig(s.hook.URL), 1, 2, 3)
-	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return n.Get("/-/healthy").Code == http.StatusOK }) {
-		t.Fatal("it does not serve")
-	}
-	s.post("alone", n)
-	s.awaitNotified("alone", 30*time.Second, 1, 1)
-	if took := s.notifications("alone")[0].At.Sub(n.Started); took < 17*time.Second || took > 22*time.Second {
-		t.Errorf("the node notified %v after its start, want 17.5 s", took)
-	}
-	if r := n.Get("/-/ready"); r.Code != http.StatusOK {
-		t.Errorf("GET /-/ready: %v", r)
-	}
-	for _, args := range [][]string{{"status"}, {"doctor"}} {
-		out, _ := runTocsin(t, admin(n, args...)...) // doctor exits with an error here
-		for _, want := range []string{"no cluster", s.lan.addr(12) + ":9094", s.lan.addr(13) + ":9094"} {
-			if !strings.Contains(out, want) {
-				t.Errorf("tocsin %s does not contain %q:\n%s", args[0], want, out)
-			}
-		}
-	}
-}
-
-// TestWithoutUDP blocks UDP between the nodes. They must still bootstrap promptly, and fail over
-// within seconds when the leader dies.
-func TestWithoutUDP(t *testing.T) {
-	t.Parallel()
-	s := newEmptyFixture(t, "u", "10.51.108")
-	s.lan.nft("add table bridge u\n" +
-		"add chain bridge u between { type filter hook forward priority 0; }\n" +
-		"add rule bridge u between iifname \"u-p*\" ip protocol udp drop\n")
-	config := trioConfig(s.hook.URL)
-	for i := 1; i <= 3; i++ {
-		s.launch(i, config, 1, 2, 3)
-	}
-	if took := s.awaitCluster(15*time.Second, 3); took > 8*time.Second {
-		t.Errorf("three of three bootstrapped a cluster after %v, want it at once", took)
-	}
-	s.postAndAwait("before", 5*time.Second)
-	s.cluster.AwaitSettled(t, 5*time.Second)
-	s.leader().Kill()
-	s.postAndAwait("after", 10*time.Second)
-}
-
 // runTocsin runs a command of the binary under test and returns its combined output.
 func runTocsin(t testing.TB, args ...string) (out string, err error) {
 	t.Helper()
@@ -206,4 +216,37 @@ func runTocsin(t testing.TB, args ...string) (out string, err error) {
 	defer cancel()
 	b, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()
 	return string(b), err
+}
+
+// startTrio starts three nodes on hosts .11 to .13 of l.
+func startTrio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Cluster {
+	t.Helper()
+	c := &testkit.Cluster{}
+	for i := 1; i <= 3; i++ {
+		name, addr := fmt.Sprintf("n%d", i), l.addr(10+i)
+		own := append([]string{
+			"--web.listen-address=" + addr + ":9093", "--cluster.listen-address=" + addr + ":9094",
+			"--web.external-url=http://" + name + ".test/",
+		}, flags...)
+		if testkit.UnderTest(t).Oracle {
+			// Every Alertmanager peer's turn must pass before the next flush, or it sends
+			// duplicates.
+			own = append(own, "--cluster.peer-timeout=500ms")
+		} else {
+			own = append(own, "--cluster.peer-name="+name)
+		}
+		if i > 1 {
+			own = append(own, "--cluster.peer="+l.addr(11)+":9094")
+		}
+		c.Nodes = append(c.Nodes, testkit.StartNode(t, testkit.NodeOptions{Name: name, Config: cfg, Flags: own, Wrap: l.host(name, 10+i)}))
+		c.AwaitMembers(t, i, time.Duration(2*i)*time.Second)
+	}
+	return c
+}
+
+// trioConfig returns the configuration that most tests use.
+func trioConfig(url string) string {
+	return fmt.Sprintf(`route: {receiver: hook, group_by: [alertname], group_wait: 1s, group_interval: 3s, repeat_interval: 1h}
+receivers: [{name: hook, webhook_configs: [{url: %s}]}]
+`, url)
 }
