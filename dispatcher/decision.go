@@ -30,6 +30,8 @@ type decision struct {
 	action action
 	// until is when actionWait ends at the latest.
 	until time.Time
+	// leftToPartner is set if the wait is for the partner cluster. The message is then not pending.
+	leftToPartner bool
 	// probe is set if the claim tests whether the ledger responds again. afterOutage is set if it is
 	// made because the quorum has just returned.
 	probe, afterOutage bool

@@ -138,7 +138,7 @@ func (d *delivery) partnerOutlook(base *model.Entry) PartnerOutlook {
 	}
 	p := d.run.setup.Extensions.Partner
 	o := PartnerOutlook{Name: p.Name, After: p.After, SendsNext: d.partnerSendsFirst() && !d.pending.Load() && !d.dispatcher.HasTakenOver()}
-	o.Due = o.SendsNext && d.beginDecision() != nil
+	o.Due = o.SendsNext && d.hasView()
 	o.SentLast = len(base.Branches) == 1 && base.Branches[0].Origin.IsPartner()
 	return o
 }

@@ -55,6 +55,7 @@ func (d *delivery) process(p *permit) {
 			}
 		case dec.action == actionWait:
 			d.releasePermit()
+			d.setPending(!dec.limit.wait && !dec.leftToPartner)
 			if d.park(dec.until) {
 				return
 			}
@@ -96,6 +97,7 @@ func (d *delivery) decide(v *view, now time.Time) decision {
 	}
 	dec.mode = dec.state.quorum.adjustMode(dec.mode, now)
 	if until := d.partnerWait(&dec); until.After(now) {
+		dec.leftToPartner = true
 		return dec.waitUntil(until)
 	}
 	if until := d.backoffWait(&dec); until.After(now) {
