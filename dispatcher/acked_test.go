@@ -13,7 +13,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// acks are the replicated acknowledgements of a rig.
+// acks holds the replicated acknowledgments of a rig.
 type acks struct {
 	mu  sync.Mutex
 	rev uint64
@@ -46,12 +46,12 @@ func (k *acks) set(all ...model.Record) {
 	k.all = all
 }
 
-// use has a dispatcher honour them.
+// use makes a dispatcher honor the acknowledgments.
 func (k *acks) use(o *dispatcher.Options) {
 	o.Acks = ack.NewIndex(func() ack.RecordView { return k }, slog.New(slog.DiscardHandler))
 }
 
-// of makes the record of an acknowledgement of alerts that fire on the first node.
+// recordFor returns an acknowledgment record for alerts that fire on the first node.
 func (k *acks) of(r *rig, lasts time.Duration, specs ...string) model.Record {
 	r.t.Helper()
 	n := r.nodes[0]
@@ -70,7 +70,7 @@ func (k *acks) of(r *rig, lasts time.Duration, specs ...string) model.Record {
 	return a.Record()
 }
 
-// What somebody works on is not repeated; all else is notified as ever.
+// Acknowledged alerts are not repeated. All other notifications are sent as usual.
 func TestAcknowledged(t *testing.T) {
 	k := &acks{}
 	inBubble(t, 3, simple("10s", "1m", "30m"), func(r *rig) {
@@ -89,7 +89,7 @@ func TestAcknowledged(t *testing.T) {
 		}
 		r.until(102 * time.Minute)
 		r.wants("1h40m10s hook firing a,b,c")
-		r.until(140 * time.Minute) // nobody works on c
+		r.until(140 * time.Minute) // c is not acknowledged
 		r.wants("2h11m10s hook firing a,b,c")
 		k.set(both, k.of(r, 4*time.Hour, "c"))
 		r.until(180 * time.Minute)
@@ -121,13 +121,13 @@ func TestAcknowledgementExpires(t *testing.T) {
 		k.set(k.of(r, 2*time.Hour, "a"))
 		r.until(4 * time.Hour)
 		r.wants()
-		k.set() // taken back
+		k.set() // withdrawn
 		r.until(4*time.Hour + 2*time.Minute)
 		r.wants("4h0m10s hook firing a")
 	}, k.use)
 }
 
-// Nobody has acknowledged an alert that fires again after it ended.
+// An acknowledgment does not cover an alert that resolves and fires again.
 func TestAcknowledgedAlertFiresAgain(t *testing.T) {
 	k := &acks{}
 	inBubble(t, 1, simple("10s", "1m", "30m"), func(r *rig) {
@@ -144,8 +144,8 @@ func TestAcknowledgedAlertFiresAgain(t *testing.T) {
 	}, k.use)
 }
 
-// An acknowledgement that comes while a node waits for its claim is honoured by the message,
-// as a silence is (I7).
+// An acknowledgment that arrives while a node waits for its claim applies to the message, like a
+// silence (I7).
 func TestAcknowledgedBeforeTheGrant(t *testing.T) {
 	k := &acks{}
 	inBubble(t, 1, simple("10s", "1m", "30m"), func(r *rig) {

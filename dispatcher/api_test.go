@@ -114,7 +114,7 @@ func TestGroups(t *testing.T) {
 		if got := n.Describer(time.Now())(alert.NewRecord(*recordOf(n, "a job=y instance=1"))).Receivers; !slices.Equal(got, []string{"second", "first"}) {
 			t.Errorf("receivers %v", got)
 		}
-		// Resolved ones are hidden at once, before anybody is told.
+		// Resolved alerts are hidden at once, before they are notified.
 		n.resolve("c job=x")
 		time.Sleep(time.Nanosecond)
 		if got := show(dispatcher.GroupFilter{}); len(got) != 3 {
@@ -123,8 +123,7 @@ func TestGroups(t *testing.T) {
 	})
 }
 
-// TestInhibitedBeforeMuted: a group of which nothing is left for the time intervals to
-// hold back is not muted by them.
+// If all alerts of a group are inhibited, the group does not count as muted by time intervals.
 func TestInhibitedBeforeMuted(t *testing.T) {
 	// The bubble begins at midnight, UTC.
 	conf := replaceOnce(simple("1s", "10s", "4h"), "  group_by", "  routes:\n  - {receiver: hook, matchers: [sev = warning], active_time_intervals: [day]}\n  group_by") + inhibiting + `
@@ -149,7 +148,7 @@ time_intervals: [{name: day, time_intervals: [{times: [{start_time: "08:00", end
 	})
 }
 
-// A group without integrations comes and goes like any other.
+// A group without integrations is created and removed like any other.
 func TestReceiverWithoutIntegrations(t *testing.T) {
 	inBubble(t, 1, twoReceivers, func(r *rig) {
 		n := r.nodes[0]
@@ -221,7 +220,7 @@ func TestEmptyInhibitionRule(t *testing.T) {
 	})
 }
 
-// A refresh touches nothing but the store.
+// A refresh only updates the store.
 func TestRefreshTouchesNoGroup(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -240,7 +239,7 @@ func TestRefreshTouchesNoGroup(t *testing.T) {
 	})
 }
 
-// What one listing keeps for the next does not outlast a change of the group, or a reload.
+// The caches of listings are invalidated by a change of the group, and by a reload.
 func TestListingsFollowChanges(t *testing.T) {
 	inBubble(t, 1, twoReceivers, func(r *rig) {
 		n := r.nodes[0]

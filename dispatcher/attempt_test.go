@@ -112,7 +112,7 @@ func TestDeadlineGrowsForASlowReceiver(t *testing.T) {
 		r.fire("b job=other")
 		r.until(2 * minute)
 		if got := r.last(); got.firing != "b" || got.at != 86*sec {
-			t.Errorf("another group got through as %v, want at its first attempt", got)
+			t.Errorf("another group was delivered as %v, want at its first attempt", got)
 		}
 	})
 }

@@ -13,7 +13,7 @@ import (
 
 var errBehind = errors.New("applied, but this node is behind")
 
-// late is a ledger whose answers come before this node's own state has them.
+// laggingLedger responds before this node's own state has the result.
 type late struct {
 	*seat
 	behind atomic.Bool
@@ -34,8 +34,8 @@ func (l *late) Release(ctx context.Context, r model.Release) error {
 	return errBehind
 }
 
-// A node whose own state is late does not take that for silence: it gives the
-// claim back, and another one sends.
+// A node whose state lags does not treat that as a missing quorum. It releases the claim, and
+// another node sends.
 func TestBehindIsNoSilence(t *testing.T) {
 	var first *late
 	inBubble(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
@@ -43,7 +43,7 @@ func TestBehindIsNoSilence(t *testing.T) {
 		r.fire("a")
 		r.until(50 * sec)
 		if got := r.tellings(); len(got) != 1 || got[0].node != "n1" || got[0].at > 4*sec || got[0].degraded {
-			t.Errorf("told %v", got)
+			t.Errorf("notified %v", got)
 		}
 		if r.nodes[0].Degraded() || r.ledger.tally().expiries != 0 {
 			t.Errorf("degraded %v, %d claims expired", r.nodes[0].Degraded(), r.ledger.tally().expiries)
@@ -57,9 +57,8 @@ func TestBehindIsNoSilence(t *testing.T) {
 	})
 }
 
-// A node that is out of Raft, but hears that the others have a quorum and compares
-// alerts with them, leaves telling to them; where it does not compare, or does not
-// hear it any more, it tells.
+// A node without a quorum leaves notifications to peers that have one, as long as its alerts are in
+// sync with theirs. Otherwise it sends them itself.
 func TestQuorumElsewhere(t *testing.T) {
 	for _, inStep := range []bool{true, false} {
 		inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
@@ -78,7 +77,7 @@ func TestQuorumElsewhere(t *testing.T) {
 				r.until(2*time.Minute + 20*sec)
 			}
 			if got := r.tellings(); len(got) != 1 {
-				t.Errorf("in step %v: told %v", inStep, got)
+				t.Errorf("in sync %v: notified %v", inStep, got)
 			}
 		}, func(o *dispatcher.Options) { o.InSync = func() bool { return inStep } })
 	}

@@ -15,7 +15,7 @@ import (
 	"tocsin/dispatcher/silence"
 )
 
-// deafEar takes every message at once.
+// discardIntegration accepts every message at once.
 type deafEar struct{}
 
 func (deafEar) Identity() string                                          { return "ear" }
@@ -89,7 +89,7 @@ func BenchmarkPostNew(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(batch)), "ns/alert")
 }
 
-// BenchmarkStorm is from the post to the last settlement.
+// BenchmarkStorm measures the time from the post to the last settlement.
 func BenchmarkStorm(b *testing.B) {
 	batch := manyAlerts(20000, 2000)
 	for b.Loop() {
@@ -102,7 +102,7 @@ func BenchmarkStorm(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*2000), "ns/group")
 }
 
-// BenchmarkReload looks at all alerts anew; nothing is to be told.
+// BenchmarkReload regroups all alerts while no notification is due.
 func BenchmarkReload(b *testing.B) {
 	d, _ := benchDispatcher(b, simple("1h", "1h", "4h"))
 	d.Post(manyAlerts(20000, 2000))

@@ -16,7 +16,7 @@ import (
 
 var limits = extended("receivers: {hook: {limit: {messages: 10, per: 10m}}}")
 
-// storm posts n alerts, each of a group of its own, to each node in another order.
+// storm posts n alerts, each in its own group, to each node in a different order.
 func (r *rig) storm(n int) {
 	var specs []string
 	for i := range n {
@@ -28,13 +28,13 @@ func (r *rig) storm(n int) {
 	}
 }
 
-// warnings are the messages about the alerts of storm.
+// warnings returns the messages about the alerts from storm.
 func (r *rig) warnings() []telling {
 	return slices.DeleteFunc(r.tellings(), func(t telling) bool { return t.receiver != "hook" || !strings.HasPrefix(t.firing, "w") })
 }
 
-// All of 45 groups are notified once, never more than ten in ten minutes, whatever happens
-// after a quarter of an hour.
+// Each of 45 groups is notified once, and never more than ten in ten minutes, whichever failure
+// happens after 15 minutes.
 func TestLimit(t *testing.T) {
 	for name, happens := range map[string]func(*rig){
 		"nothing":         func(*rig) {},
@@ -94,7 +94,7 @@ func TestFailingMessagesDoNotUseUpTheLimit(t *testing.T) {
 		r.storm(15)
 		r.until(12 * minute)
 		if got := r.warnings(); len(got) != 5 {
-			t.Errorf("got %v, want the five that the receiver takes", got)
+			t.Errorf("got %v, want the five that the receiver accepts", got)
 		}
 	})
 }
@@ -109,7 +109,8 @@ func TestWhatWaitsIsNotEscalated(t *testing.T) {
 	})
 }
 
-// I22: the message waits for less than a group interval, or for several.
+// I22: the timer starts when the message is sent, whether it waited for less than a group interval
+// or for several.
 func TestEscalationCountsFromTheEndOfTheWait(t *testing.T) {
 	t.Parallel()
 	for _, per := range []string{"90s", "5m"} {
@@ -165,7 +166,7 @@ func TestCriticalAlertComesWhileItsGroupIsQueued(t *testing.T) {
 	}, func(o *dispatcher.Options) { peers.Peers, o.Peers = o.Peers, peers })
 }
 
-// Each message has a new alert and lacks the one before.
+// Each message has one new alert and lacks the previous one.
 func TestLimitCountsWithoutSendResolved(t *testing.T) {
 	t.Parallel()
 	yaml := extended("receivers: {hook: {limit: {messages: 3, per: 1h}}}")

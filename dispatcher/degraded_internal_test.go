@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestDegradedTurn: the turns of a rank that changes while it waits, from moment 0.
+// The turn of a node whose rank changes while it waits. Times count from the start of the turns.
 func TestDegradedTurn(t *testing.T) {
 	const wait = 15 * time.Second
 	from := time.Now()
@@ -27,7 +27,7 @@ func TestDegradedTurn(t *testing.T) {
 		var turn degradedTurn
 		for i, l := range looks {
 			if got := turn.startsAt(l.rank, from, from.Add(l.at), wait).Sub(from); got != l.turn {
-				t.Errorf("%s: look %d: the turn of rank %d is at %v, want %v", name, i, l.rank, got, l.turn)
+				t.Errorf("%s: step %d: the turn of rank %d is at %v, want %v", name, i, l.rank, got, l.turn)
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 
 const ms = time.Millisecond
 
-// failsBefore refuses everything before a moment, counted from the rig's zero.
+// failsBefore returns a responder that fails all requests until d after the start of the rig.
 func failsBefore(r *rig, d time.Duration) func(context.Context, int, *notify.Message) notify.Result {
 	return func(context.Context, int, *notify.Message) notify.Result {
 		if time.Since(r.zero) < d {
@@ -27,8 +27,8 @@ func failsBefore(r *rig, d time.Duration) func(context.Context, int, *notify.Mes
 	}
 }
 
-// What Alertmanager's TestWebhookTimeout asks for: a receiver that is too slow
-// is asked again half a second after its time is over.
+// As in Alertmanager's TestWebhookTimeout, a slow receiver is retried half a second after the
+// timeout.
 func TestTimeoutThenRetry(t *testing.T) {
 	inBubble(t, 1, simple("1s", "1m", "1m"), func(r *rig) {
 		slow := sleeps(sec)
@@ -46,13 +46,13 @@ func TestTimeoutThenRetry(t *testing.T) {
 		r.wants("3s hook firing a")
 		asked := r.moments()
 		if len(asked) != 2 || asked[0] != 2*sec {
-			t.Errorf("asked at %v", asked)
+			t.Errorf("requests at %v", asked)
 		}
 	})
 }
 
-// Retries of one node grow apart, outlive the tick, stay within the group
-// interval, and end when the receiver takes the message.
+// The retries of one node back off up to the group interval, continue across ticks, and end when
+// the receiver accepts the message.
 func TestRetryUntilDelivered(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		r.answer = failsBefore(r, 65*sec)
@@ -60,11 +60,11 @@ func TestRetryUntilDelivered(t *testing.T) {
 		r.until(30 * sec)
 		asked := r.moments()
 		if n := len(asked); n < 6 || n > 16 {
-			t.Errorf("asked %d times in 30s: %v", n, asked)
+			t.Errorf("%d requests in 30s: %v", n, asked)
 		}
 		r.until(100 * sec)
 		if len(r.tellings()) != 1 || r.tellings()[0].firing != "a" || r.tellings()[0].at > 75*sec {
-			t.Errorf("told %v", r.tellings())
+			t.Errorf("notified %v", r.tellings())
 		}
 		asked = r.moments()
 		for i := 1; i < len(asked); i++ {
@@ -84,7 +84,7 @@ func onlyEntry(t *testing.T, r *rig) model.Entry {
 	r.ledger.mu.Lock()
 	defer r.ledger.mu.Unlock()
 	if len(r.ledger.entries) != 1 {
-		t.Fatalf("%d entries, want 1", len(r.ledger.entries))
+		t.Fatalf("%d enattempts, want 1", len(r.ledger.entries))
 	}
 	for _, e := range r.ledger.entries {
 		return *e
@@ -92,7 +92,7 @@ func onlyEntry(t *testing.T, r *rig) model.Entry {
 	panic("unreachable")
 }
 
-// Never delivered and then resolved is still told, as resolved.
+// An alert that resolves before any delivery succeeded still gets a resolved notification.
 func TestUndeliveredThenResolvedIsTold(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		r.answer = failsBefore(r, 25*sec)
@@ -102,7 +102,7 @@ func TestUndeliveredThenResolvedIsTold(t *testing.T) {
 		n.resolve("a")
 		r.until(60 * sec)
 		if len(r.tellings()) != 1 || r.tellings()[0].resolved != "a" || r.tellings()[0].firing != "" {
-			t.Errorf("told %v", r.tellings())
+			t.Errorf("notified %v", r.tellings())
 		}
 		if len(n.Groups(groupsAll)) != 0 {
 			t.Error("the group is still there")
@@ -110,7 +110,7 @@ func TestUndeliveredThenResolvedIsTold(t *testing.T) {
 	})
 }
 
-// An alert stays in its group until each integration was told of its end.
+// An alert stays in its group until each integration was notified of its end.
 func TestResolvedIsKeptForEachIntegration(t *testing.T) {
 	conf := replaceOnce(simple("1s", "10s", "4h"), "  - url: http://localhost/", "  - url: http://localhost/\n  - url: http://localhost/2")
 	inBubble(t, 1, conf, func(r *rig) {
@@ -132,7 +132,7 @@ func TestResolvedIsKeptForEachIntegration(t *testing.T) {
 		}
 		slices.Sort(got)
 		if want := []string{"hook b a", "hook/1 b a"}; !slices.Equal(got, want) {
-			t.Errorf("told %v", got)
+			t.Errorf("notified %v", got)
 		}
 		if gs := n.Groups(dispatcher.GroupFilter{Resolved: true}); len(gs) != 1 || len(gs[0].Alerts) != 1 {
 			t.Errorf("groups %+v", gs)
@@ -140,7 +140,7 @@ func TestResolvedIsKeptForEachIntegration(t *testing.T) {
 	})
 }
 
-// A resolved message that may have arrived, and the alert fires again: it pages.
+// If a resolved message may have been delivered and the alert fires again, it is notified again.
 func TestResolvedInDoubtThenRefirePages(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -152,7 +152,7 @@ func TestResolvedInDoubtThenRefirePages(t *testing.T) {
 		n.fire("a")
 		r.until(60 * sec)
 		if len(r.tellings()) != 2 || r.tellings()[1].firing != "a" {
-			t.Errorf("told %v", r.tellings())
+			t.Errorf("notified %v", r.tellings())
 		}
 	})
 }
@@ -169,7 +169,7 @@ func TestRetryAfterIsHeeded(t *testing.T) {
 		r.until(120 * sec)
 		asked := r.moments()
 		if len(asked) != 2 || asked[1]-asked[0] < 40*sec || asked[1]-asked[0] > 42*sec {
-			t.Errorf("asked at %v", asked)
+			t.Errorf("requests at %v", asked)
 		}
 	})
 }
@@ -188,8 +188,8 @@ func TestRetryAfterIsLimited(t *testing.T) {
 	})
 }
 
-// What cannot be taken is not tried again before the next interval, but each
-// node tries it once, because the fault may be its own.
+// After a permanent error there is no retry before the next interval. But each node tries once,
+// because the cause may be local.
 func TestRefusalForGood(t *testing.T) {
 	inBubble(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
 		r.answer = func(_ context.Context, n int, _ *notify.Message) notify.Result {
@@ -202,20 +202,20 @@ func TestRefusalForGood(t *testing.T) {
 		r.until(30 * sec)
 		asked := r.moments()
 		if len(asked) != 2 || asked[1]-asked[0] > sec {
-			t.Errorf("asked at %v", asked)
+			t.Errorf("requests at %v", asked)
 		}
 		r.until(130 * sec)
 		asked = r.moments()
 		if len(asked) != 4 || asked[2]-asked[1] < 60*sec || asked[3]-asked[2] < 60*sec {
-			t.Errorf("asked at %v", asked)
+			t.Errorf("requests at %v", asked)
 		}
 		if len(r.tellings()) != 1 || len(r.ledger.tally().history) != 4 {
-			t.Errorf("told %v, history %v", r.tellings(), r.ledger.tally().history)
+			t.Errorf("notified %v, history %v", r.tellings(), r.ledger.tally().history)
 		}
 	})
 }
 
-// Failed on one node, delivered by the next at once.
+// After a failure on one node, the next node delivers at once.
 func TestNextRankAfterFailure(t *testing.T) {
 	inBubble(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
 		for _, n := range r.nodes {
@@ -232,13 +232,12 @@ func TestNextRankAfterFailure(t *testing.T) {
 		r.fire("a")
 		r.until(10 * sec)
 		if m := r.last(); len(r.tellings()) != 1 || m.node != "n1" || m.at > 1*sec+1500*ms {
-			t.Errorf("told %v by %s", r.tellings(), m.node)
+			t.Errorf("notified %v by %s", r.tellings(), m.node)
 		}
 	})
 }
 
-// I12: the first rank is dead. The next sends within 1.5 s of the tick, the one
-// after it if that is dead too.
+// I12: if the first rank is dead, the next sends within 1.5 s of the tick, and so on.
 func TestDeadFirstRank(t *testing.T) {
 	for dead := 1; dead <= 2; dead++ {
 		inBubble(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
@@ -252,13 +251,14 @@ func TestDeadFirstRank(t *testing.T) {
 			}
 			r.until(60 * sec)
 			if m := r.last(); len(r.tellings()) != 1 || m.at > 1*sec+1500*ms || m.at < 1*sec+time.Duration(dead)*500*ms {
-				t.Errorf("%d dead: told %v", dead, r.tellings())
+				t.Errorf("%d dead: notified %v", dead, r.tellings())
 			}
 		})
 	}
 }
 
-// I2: all nodes at once, with answers of the ledger slower than the stagger.
+// I2: only one node sends, even if the ledger's latency exceeds the turn interval, so that all
+// nodes claim.
 func TestOneSendUnderQuorum(t *testing.T) {
 	inBubble(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
 		for _, n := range r.nodes {
@@ -269,17 +269,17 @@ func TestOneSendUnderQuorum(t *testing.T) {
 		r.fire("a", "b")
 		r.until(9 * sec)
 		if len(r.tellings()) != 1 {
-			t.Fatalf("told %v", r.tellings())
+			t.Fatalf("notified %v", r.tellings())
 		}
 		r.resolve("a")
 		r.until(60 * sec)
 		if len(r.tellings()) != 2 || r.tellings()[1].resolved != "a" {
-			t.Errorf("told %v", r.tellings())
+			t.Errorf("notified %v", r.tellings())
 		}
 	})
 }
 
-// I7: a silence that is acknowledged before the grant is honoured by the message.
+// I7: a silence that is acknowledged before the grant applies to the message.
 func TestSilenceBeforeGrantIsHonoured(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -297,7 +297,7 @@ func TestSilenceBeforeGrantIsHonoured(t *testing.T) {
 	})
 }
 
-// The same where it leaves nothing: the claim is given back and nothing is sent.
+// If such a silence mutes all alerts, the claim is released and nothing is sent.
 func TestSilenceOfEverythingReleases(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -320,8 +320,7 @@ func TestSilenceOfEverythingReleases(t *testing.T) {
 	})
 }
 
-// A resolved alert that fires again while its message is claimed is not told as
-// resolved.
+// A resolved alert that fires again during the claim is not notified as resolved.
 func TestRefireBeforeGrant(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -338,7 +337,7 @@ func TestRefireBeforeGrant(t *testing.T) {
 	})
 }
 
-// I13: a claim that is granted as the configuration changes is given back.
+// I13: a claim that is granted during a reload is released.
 func TestReloadBetweenClaimAndGrant(t *testing.T) {
 	conf := simple("1s", "10s", "4h")
 	inBubble(t, 1, conf, func(r *rig) {
@@ -351,19 +350,19 @@ func TestReloadBetweenClaimAndGrant(t *testing.T) {
 		n.use(1, conf)
 		r.until(60 * sec)
 		if len(r.tellings()) != 1 || r.ledger.tally().grants != 2 {
-			t.Errorf("told %v after %d grants", r.tellings(), r.ledger.tally().grants)
+			t.Errorf("notified %v after %d grants", r.tellings(), r.ledger.tally().grants)
 		}
 	})
 }
 
-// I12: killed while it holds a claim, the next node sends with the same ID.
+// I12: if a node is killed while it holds a claim, the next node sends with the same delivery ID.
 func TestKilledHolder(t *testing.T) {
 	inBubble(t, 2, simple("1s", "5m", "4h"), func(r *rig) {
 		dead := make(chan struct{})
 		defer close(dead)
 		r.answer = func(ctx context.Context, n int, m *notify.Message) notify.Result {
 			if n == 1 {
-				// Nothing is heard of the node any more.
+				// The node stops responding.
 				r.nodes[0].seat.mu.Lock()
 				r.nodes[0].seat.deaf = true
 				r.nodes[0].seat.mu.Unlock()
@@ -376,7 +375,7 @@ func TestKilledHolder(t *testing.T) {
 		r.until(14 * sec)
 		m := r.last()
 		if len(r.tellings()) != 1 || m.node != "n1" || m.at > 13*sec || m.reason != model.ReasonFirst {
-			t.Errorf("told %v by %s, %s", r.tellings(), m.node, m.reason)
+			t.Errorf("notified %v by %s, %s", r.tellings(), m.node, m.reason)
 		}
 		if r.ledger.tally().expiries != 1 {
 			t.Errorf("%d claims expired", r.ledger.tally().expiries)
@@ -384,9 +383,8 @@ func TestKilledHolder(t *testing.T) {
 	})
 }
 
-// An alert that resolves while another node holds a claim for its firing stays
-// until the claim has ended: the message may have arrived, and then its receiver
-// has to hear of the end.
+// An alert that resolves while another node holds a claim to notify it as firing stays until the
+// claim ends. The message may be delivered, and the receiver then needs the resolved notification.
 func TestResolvedUnderAnothersClaimIsKept(t *testing.T) {
 	inBubble(t, 2, simple("1s", "5s", "4h"), func(r *rig) {
 		r.answer = func(_ context.Context, k int, _ *notify.Message) notify.Result { return notify.Result{} }
@@ -410,8 +408,8 @@ func TestResolvedUnderAnothersClaimIsKept(t *testing.T) {
 	})
 }
 
-// The lease ends while the receiver hangs: the send is given up before another
-// node may begin (I9).
+// If the lease expires while the receiver hangs, the send is aborted before another node may start
+// (I9).
 func TestLeaseBoundsTheSend(t *testing.T) {
 	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -428,12 +426,12 @@ func TestLeaseBoundsTheSend(t *testing.T) {
 		n.fire("a")
 		r.until(8 * sec)
 		if ended != 6*sec {
-			t.Errorf("the send was given up at %v", ended)
+			t.Errorf("the send was aborted at %v", ended)
 		}
 	})
 }
 
-// A wall clock that jumps ends the lease too: the machine may have slept.
+// A jump of the wall clock ends the lease too, because the machine may have been suspended.
 func TestLeaseEndsByTheWallClock(t *testing.T) {
 	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -450,17 +448,16 @@ func TestLeaseEndsByTheWallClock(t *testing.T) {
 		n.Post([]alert.Alert{make1("a", time.Now(), time.Now().Add(9*time.Hour), time.Now())})
 		r.until(8 * sec)
 		if ended == 0 || ended > 3*sec {
-			t.Errorf("the send was given up at %v", ended)
+			t.Errorf("the send was aborted at %v", ended)
 		}
 		r.until(60 * sec)
 		if len(r.tellings()) != 1 {
-			t.Errorf("told %v", r.tellings())
+			t.Errorf("notified %v", r.tellings())
 		}
 	})
 }
 
-// A settlement that gets no answer is kept, reported later, and nothing is sent
-// twice meanwhile.
+// A settlement that gets no response is reported later, and nothing is sent twice meanwhile.
 func TestUnansweredSettlement(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -485,8 +482,8 @@ func TestUnansweredSettlement(t *testing.T) {
 	})
 }
 
-// The same where a leader is known but answers nothing: at worst the message
-// goes out once more, because its claim has expired unsettled.
+// If the leader is known but never responds, the message is sent at most once more, because its
+// claim expires unsettled.
 func TestDeafLedger(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -499,13 +496,13 @@ func TestDeafLedger(t *testing.T) {
 		n.fire("a")
 		r.until(100 * sec)
 		if len(r.tellings()) > 2 || r.tellings()[0].at != sec {
-			t.Errorf("told %v", r.tellings())
+			t.Errorf("notified %v", r.tellings())
 		}
 		r.forget()
 		n.fire("b")
 		r.until(120 * sec)
 		if len(r.tellings()) != 1 || r.tellings()[0].firing != "a,b" || !r.tellings()[0].degraded {
-			t.Errorf("told %v", r.tellings())
+			t.Errorf("notified %v", r.tellings())
 		}
 	})
 }
@@ -539,12 +536,12 @@ time_intervals:
 		r.until(70 * time.Minute)
 		r.sort()
 		if len(r.tellings()) != 2 || r.tellings()[0].at != 60*time.Minute+sec {
-			t.Errorf("told %v", r.tellings())
+			t.Errorf("notified %v", r.tellings())
 		}
 	})
 }
 
-// I18: goroutines come back to where they were.
+// I18: the number of goroutines returns to its baseline.
 func TestNoGoroutineIsLeft(t *testing.T) {
 	before := runtime.NumGoroutine()
 	inBubble(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
@@ -555,7 +552,7 @@ func TestNoGoroutineIsLeft(t *testing.T) {
 			r.fire("a job=j" + string(rune('0'+i)))
 		}
 		r.until(120 * sec)
-		synctest.Wait() // what begins at this moment ends in it
+		synctest.Wait() // let the work that starts now finish
 		if now := runtime.NumGoroutine(); now > quiet {
 			t.Errorf("%d goroutines, %d before", now, quiet)
 		}
@@ -588,7 +585,7 @@ func TestWaitForAnotherNode(t *testing.T) { // not parallel: it counts goroutine
 			r.fire(fmt.Sprintf("a job=j%d", i))
 		}
 		r.until(1100 * time.Millisecond)
-		// A send has two goroutines: that of the attempt, and its supervisor.
+		// A send has two goroutines: the attempt and its supervisor.
 		if more := runtime.NumGoroutine() - quiet; more >= 3*groups || pending() != 3*groups {
 			t.Errorf("%d goroutines for %d sends, %d pending deliveries", more, groups, pending())
 		}

@@ -15,7 +15,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// logBook is a log that tests read.
+// logBuffer collects log output for assertions.
 type logBook struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -27,7 +27,7 @@ func (l *logBook) Write(b []byte) (int, error) {
 	return l.buf.Write(b)
 }
 
-// lines are those that have all of the texts.
+// count returns the number of lines that contain all the texts.
 func (l *logBook) lines(texts ...string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,14 +48,13 @@ func (l *logBook) keep(o *dispatcher.Options) {
 	o.Logger = slog.New(slog.NewTextHandler(l, nil))
 }
 
-// I3: what a receiver may get twice has its cause in the log, with the delivery
-// ID, and in the history.
+// I3: the cause of each possible duplicate is in the history, and in the log with the delivery ID.
 func TestSecondMessageSaysWhy(t *testing.T) {
 	for _, c := range []struct {
 		name, says string
 		first      func(r *rig) func(context.Context, int, *notify.Message) notify.Result
 	}{
-		{"a receiver that took it and did not say so", "an earlier attempt failed", func(*rig) func(context.Context, int, *notify.Message) notify.Result {
+		{"the receiver accepted it without responding", "an earlier attempt failed", func(*rig) func(context.Context, int, *notify.Message) notify.Result {
 			return func(_ context.Context, n int, _ *notify.Message) notify.Result {
 				if n <= 2 {
 					return notify.Result{Err: errRefused, Retryable: true}
@@ -63,7 +62,7 @@ func TestSecondMessageSaysWhy(t *testing.T) {
 				return notify.Result{}
 			}
 		}},
-		{"one that took it at the second try of the same sender", "an earlier attempt failed", func(*rig) func(context.Context, int, *notify.Message) notify.Result {
+		{"the receiver accepted it at the sender's second attempt", "an earlier attempt failed", func(*rig) func(context.Context, int, *notify.Message) notify.Result {
 			return func(_ context.Context, n int, _ *notify.Message) notify.Result {
 				if n == 1 {
 					return notify.Result{Err: errRefused, Retryable: true}
@@ -71,7 +70,7 @@ func TestSecondMessageSaysWhy(t *testing.T) {
 				return notify.Result{}
 			}
 		}},
-		{"a sender that was not heard of again", "did not report the outcome", func(r *rig) func(context.Context, int, *notify.Message) notify.Result {
+		{"the sender disappeared", "did not report the outcome", func(r *rig) func(context.Context, int, *notify.Message) notify.Result {
 			return func(ctx context.Context, n int, _ *notify.Message) notify.Result {
 				if n == 1 {
 					s := r.nodes[0].seat
@@ -92,7 +91,7 @@ func TestSecondMessageSaysWhy(t *testing.T) {
 			r.until(50 * sec)
 			got := r.tellings()
 			if len(got) != 1 || log.lines("perhaps for the second time", got[0].id, c.says) != 1 {
-				t.Errorf("%s: told %v, the log is\n%s", c.name, got, log.buf.String())
+				t.Errorf("%s: notified %v, the log is\n%s", c.name, got, log.buf.String())
 			}
 			rows := r.ledger.tally().history
 			if len(rows) == 0 || rows[len(rows)-1].Reason != model.ReasonDoubt || got[0].reason != model.ReasonFirst {
@@ -105,8 +104,9 @@ func TestSecondMessageSaysWhy(t *testing.T) {
 	}
 }
 
-// A try that ended before anything had left, as where nobody listens, makes the next
-// no second message, with a quorum or without. One that may have arrived does.
+// An attempt that failed before anything was sent, as on a refused connection, does not make the
+// next attempt a possible duplicate, with or without a quorum. An attempt that may have been
+// delivered does.
 func TestUnsentTriesAreNoCause(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -135,7 +135,7 @@ func TestUnsentTriesAreNoCause(t *testing.T) {
 			r.until(5 * time.Minute)
 			got := r.tellings()
 			if len(got) != 1 || log.lines("Notification failed") == 0 || log.lines("perhaps for the second time", "an earlier attempt failed") != c.second {
-				t.Errorf("%s: told %v, the log is\n%s", c.name, got, log.buf.String())
+				t.Errorf("%s: notified %v, the log is\n%s", c.name, got, log.buf.String())
 			}
 			if rows := r.ledger.tally().history; !c.lose && (len(rows) < 2 || rows[len(rows)-1].Reason != model.ReasonFirst) {
 				t.Errorf("%s: the history is %+v", c.name, rows)
@@ -144,8 +144,8 @@ func TestUnsentTriesAreNoCause(t *testing.T) {
 	}
 }
 
-// loseSecond is a receiver that takes the second message, of whose sender nobody hears
-// again until hears is called.
+// loseSecond makes the receiver accept the second message, and disconnects its sender until
+// reconnect is called.
 func loseSecond(r *rig) (hears func()) {
 	s := r.nodes[0].seat
 	deaf := func(is bool) {
@@ -165,8 +165,8 @@ func loseSecond(r *rig) (hears func()) {
 	return func() { deaf(false) }
 }
 
-// What is in doubt stays so, and has its cause, until a message speaks of it: here b,
-// which is silenced while c is told.
+// An alert stays in doubt, with its cause, until a message contains it. Here that is b, which is
+// silenced while c is notified.
 func TestCauseOutlivesOtherMessages(t *testing.T) {
 	var log logBook
 	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
@@ -180,12 +180,12 @@ func TestCauseOutlivesOtherMessages(t *testing.T) {
 		r.fire("c")
 		r.until(150 * sec)
 		if got := r.last(); got.firing != "a,b,c" || log.lines("perhaps for the second time", got.id, "did not report the outcome") != 1 {
-			t.Errorf("told %v, the log is\n%s", r.tellings(), log.buf.String())
+			t.Errorf("notified %v, the log is\n%s", r.tellings(), log.buf.String())
 		}
 	}, log.keep)
 }
 
-// A repetition is one, too, of which nobody knows whether it arrived.
+// A repeat that may have been delivered is a cause of a duplicate too.
 func TestLostRepetitionIsACause(t *testing.T) {
 	var log logBook
 	inBubble(t, 2, simple("1s", "10s", "30s"), func(r *rig) {
@@ -193,13 +193,13 @@ func TestLostRepetitionIsACause(t *testing.T) {
 		r.fire("a")
 		r.until(62 * sec)
 		if log.lines("perhaps for the second time", "did not report the outcome") != 1 {
-			t.Errorf("told %v, the log is\n%s", r.tellings(), log.buf.String())
+			t.Errorf("notified %v, the log is\n%s", r.tellings(), log.buf.String())
 		}
 	}, log.keep)
 }
 
-// An end of which nothing could be sent without a quorum has changed nothing: the alert
-// fires again, and that is no news.
+// A resolved notification that could not be sent without a quorum changes nothing, so the alert is
+// not notified when it fires again.
 func TestUnsentEndIsNoEnd(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		inBubble(t, nodes, simple("1s", "10s", "4h"), func(r *rig) {
@@ -216,7 +216,7 @@ func TestUnsentEndIsNoEnd(t *testing.T) {
 			r.resolve("a")
 			r.until(30 * sec)
 			if len(r.moments()) < 2 {
-				t.Error("nobody has tried to tell the end")
+				t.Error("no node tried to send the resolved notification")
 			}
 			r.fire("a")
 			for _, n := range r.nodes {
@@ -229,7 +229,7 @@ func TestUnsentEndIsNoEnd(t *testing.T) {
 	}
 }
 
-// Without a quorum each message says so: in itself, in the log and in its overlay.
+// A message without a quorum is marked as degraded in its payload, the log and its overlay.
 func TestDegradedMessageSaysSo(t *testing.T) {
 	var log logBook
 	inBubble(t, 1, simple("1s", "1m", "4h"), func(r *rig) {
@@ -240,11 +240,11 @@ func TestDegradedMessageSaysSo(t *testing.T) {
 		r.until(50 * sec)
 		got := r.tellings()
 		if len(got) != 1 || !got[0].degraded || log.lines("sent without a quorum", got[0].id) != 1 || log.lines("No quorum") != 1 {
-			t.Errorf("told %v, the log is\n%s", got, log.buf.String())
+			t.Errorf("notified %v, the log is\n%s", got, log.buf.String())
 		}
 		for _, o := range n.mouth.Overlays(model.DeliveryKey{Group: "{}:{}", Receiver: "hook", Integration: "webhook/0"}) {
 			if d := o.Delivery; !d.Degraded || d.ID != got[0].id || d.At == 0 || d.Outcome != model.OutcomeSent {
-				t.Errorf("the overlay's row is %+v", d)
+				t.Errorf("the overlay's history entry is %+v", d)
 			}
 		}
 		if since := n.DegradedSince(); !since.After(lost) || since.Sub(lost) > 5*sec {

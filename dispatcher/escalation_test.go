@@ -13,7 +13,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// extended is a configuration with a tocsin.yml. Routes lead to hook only.
+// extended returns a configuration with this tocsin.yml. All routes lead to hook.
 func extended(tocsin string) string {
 	yaml := simple("10s", "2m", "4h")
 	for _, name := range []string{"leads", "boss", "sms", "snitch"} {
@@ -41,7 +41,7 @@ func (r *rig) restartAll(yaml string) {
 	}
 }
 
-// breaks has one receiver answer like this between two moments.
+// breakReceiver makes one receiver use this responder between two times.
 func (r *rig) breaks(receiver string, from, to time.Duration, answer func(context.Context, int, *notify.Message) notify.Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,7 +53,7 @@ func (r *rig) breaks(receiver string, from, to time.Duration, answer func(contex
 	}
 }
 
-// to returns what one receiver got, in short.
+// sentTo returns a summary of each message to receiver.
 func (r *rig) to(receiver string) (all []string) {
 	for _, t := range r.tellings() {
 		if t.receiver == receiver {
@@ -83,7 +83,7 @@ func TestEscalatesStepByStep(t *testing.T) {
 	})
 }
 
-// I22. Something happens ten minutes after the alert began.
+// I22: how an event ten minutes after the alert's start affects the escalation timer.
 func TestCountTowardsEscalation(t *testing.T) {
 	for name, c := range map[string]struct {
 		happens func(*rig, *acks)
@@ -136,7 +136,7 @@ func TestCountTowardsEscalation(t *testing.T) {
 	}
 }
 
-// I22: the gate is asked again after the grant.
+// I22: acknowledgments are checked again after the grant.
 func TestAcknowledgedWhileEscalationIsClaimed(t *testing.T) {
 	k := &acks{}
 	inBubble(t, 1, escalates, func(r *rig) {
@@ -154,7 +154,7 @@ func TestAcknowledgedWhileEscalationIsClaimed(t *testing.T) {
 	}, k.use)
 }
 
-// Who was escalated to gets the end of what it knows, and nothing else after an acknowledgement.
+// After an acknowledgment, a stage only gets resolved notifications for the alerts that it knows.
 func TestAcknowledgedAfterEscalation(t *testing.T) {
 	k := &acks{}
 	inBubble(t, 3, escalates, func(r *rig) {
@@ -191,7 +191,7 @@ func TestFallback(t *testing.T) {
 				r.until(3 * minute)
 				c.happens(r)
 				r.until(30 * minute)
-				r.fire("b") // hook works again: this is none of the fallback's business
+				r.fire("b") // hook works again, so the fallback must not get b
 				r.until(45 * minute)
 				if got := fmt.Sprint(r.to("sms")); got != "["+c.want+"]" || len(r.to("hook")) != 2 {
 					r.t.Errorf("sms got %s, want [%s]; hook got %v, want two", got, c.want, r.to("hook"))
@@ -214,8 +214,8 @@ func TestStages(t *testing.T) {
 	}
 }
 
-// twoSendersWithoutAQuorum leaves one node, at 5m, with its own overlay of a group and an older
-// one of a dead node.
+// twoSendersWithoutAQuorum leaves one node, at 5m, with its own overlay for a group and an older
+// overlay from a dead node.
 func (r *rig) twoSendersWithoutAQuorum() {
 	island(5, r.nodes...)
 	r.fire("a")
@@ -238,7 +238,7 @@ func TestFallbackAfterTwoSendersWithoutAQuorum(t *testing.T) {
 	})
 }
 
-// A receiver that hangs takes all of its permits, so most groups cannot even try.
+// A hung receiver uses up its permits, so most groups cannot even try.
 func TestFallbackOfGroupsThatWaitForAPermit(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, fallsBack, func(r *rig) {
@@ -269,7 +269,7 @@ func TestNoFallbackForOneMissedRecipient(t *testing.T) {
 	})
 }
 
-// After a reload the group ticks at once, and the ledger has it wait for the group interval.
+// After a reload the group ticks at once, and the ledger makes it wait for the group interval.
 func TestNoFallbackWhileItIsTooEarly(t *testing.T) {
 	t.Parallel()
 	yaml := extended("receivers: {hook: {fallback: {after: 30s, to: sms}}}")

@@ -9,8 +9,8 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// suspends has a node stand still for d, once, before it can write its next
-// request: nothing of it is heard of in that time, and none of its timers counts.
+// suspend simulates one suspension of the node for d, right before it writes its next request. The
+// node is unreachable meanwhile, and its timers stop.
 func (n *node) suspends(d time.Duration) {
 	done := false
 	n.connect = func() {
@@ -28,8 +28,8 @@ func (n *node) suspends(d time.Duration) {
 	}
 }
 
-// I9, I17: a sender that stood still between its grant and the socket looks at
-// its lease before it writes: another has told a newer state meanwhile.
+// I9, I17: a sender that was suspended between its grant and the write checks its lease first,
+// because another node has sent a newer state meanwhile.
 func TestSuspendedSenderDoesNotSendWhatWas(t *testing.T) {
 	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
 		r.nodes[0].suspends(40 * sec)
@@ -43,13 +43,13 @@ func TestSuspendedSenderDoesNotSendWhatWas(t *testing.T) {
 		r.until(100 * sec)
 		r.wants()
 		if got := gauge(t, r.nodes[0], "tocsin_notifications_kept_back_total"); got != 1 {
-			t.Errorf("%v messages were kept back", got)
+			t.Errorf("%v messages were held back", got)
 		}
 	})
 }
 
-// I17: an alert that is over, and of which it is in doubt what was told last, is
-// not told as firing by a view of before: its end is what is left to tell.
+// I17: an old view does not notify a resolved alert as firing if the last message is in doubt. Only
+// the resolved notification is sent.
 func TestOldViewInDoubtIsNotTold(t *testing.T) {
 	inBubble(t, 1, simple("1s", "20s", "4h"), func(r *rig) {
 		r.answer = failsBefore(r, 12*sec)
@@ -63,11 +63,11 @@ func TestOldViewInDoubtIsNotTold(t *testing.T) {
 	})
 }
 
-// I17: nor when it is back in step: what fired at its last look, ended and was told
-// as resolved by others is not told as firing again.
+// I17: after a node is back in sync, its old view does not notify an alert as firing that its peers
+// have already notified as resolved.
 func TestOldViewIsNotTold(t *testing.T) {
 	inBubble(t, 2, simple("1s", "10m", "4h"), func(r *rig) {
-		// The other node looks again while this one stands still.
+		// The other node ticks again while this node is suspended.
 		r.nodes[1].use(1, simple("1s", "10s", "4h"))
 		r.nodes[0].suspends(40 * sec)
 		r.fire("a")
@@ -75,15 +75,14 @@ func TestOldViewIsNotTold(t *testing.T) {
 		r.nodes[1].resolve("a")
 		r.until(35 * sec)
 		r.wants("11s hook firing a", "21.5s hook resolved a")
-		// It hears of the end as soon as it goes on, before its next look.
+		// It receives the resolved alert as soon as it resumes, before its next tick.
 		r.nodes[0].resolve("a")
 		r.until(30 * time.Minute)
 		r.wants()
 	})
 }
 
-// I17: nor does an old view call a group over because it lacks what has fired since:
-// others have told that.
+// I17: an old view does not end a group because it lacks a newer alert that peers have notified.
 func TestOldViewDoesNotCallTheGroupOver(t *testing.T) {
 	inBubble(t, 2, simple("1s", "60s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -97,8 +96,7 @@ func TestOldViewDoesNotCallTheGroupOver(t *testing.T) {
 		r.until(55 * sec)
 		r.resolve("a")
 		r.nodes[1].fire("b")
-		// Its look at 61s lacks b; what it sees then it cannot tell before the
-		// other does.
+		// Its view at 61s lacks b, and it cannot send before the other node does.
 		deaf(true)
 		r.until(64 * sec)
 		n.fire("b")
@@ -109,9 +107,9 @@ func TestOldViewDoesNotCallTheGroupOver(t *testing.T) {
 	})
 }
 
-// I17: nor does it where something else of the group is in doubt: b fires between the
-// looks of the two nodes, and the one that told of it is not heard to have done so, or
-// had to tell a before it knew of its end.
+// I17: an old view does not end a group in which something else is in doubt. b fires between the
+// ticks of the two nodes. Either the response to its notification is lost, or the sender notified a
+// before it knew of its end.
 func TestOldViewDoesNotEndAGroupInDoubt(t *testing.T) {
 	later := func(r *rig) (*node, *node) {
 		second, first := r.nodes[0], r.nodes[1]
@@ -142,11 +140,11 @@ func TestOldViewDoesNotEndAGroupInDoubt(t *testing.T) {
 			r.until(10 * time.Minute)
 			for _, m := range r.tellings() {
 				if m.firing != "b" {
-					t.Errorf("told %v while b fires", m)
+					t.Errorf("notified %v while b fires", m)
 				}
 			}
 			if len(r.tellings()) == 0 {
-				t.Error("nothing was told")
+				t.Error("nothing was notified")
 			}
 		})
 	})
@@ -162,23 +160,23 @@ func TestOldViewDoesNotEndAGroupInDoubt(t *testing.T) {
 			r.until(10 * time.Minute)
 			for i, m := range r.tellings() {
 				if i > 0 && m.firing == "" {
-					t.Errorf("told %v while b fires", m)
+					t.Errorf("notified %v while b fires", m)
 				}
 			}
 			if all := r.tellings(); len(all) < 2 || all[len(all)-1].resolved != "a" {
-				t.Errorf("told %v, want the end of a at last", all)
+				t.Errorf("notified %v, want the end of a at last", all)
 			}
 		})
 	})
 }
 
-// The same between two tries.
+// The fence also stops a sender that is suspended between two attempts.
 func TestSuspendedBetweenTries(t *testing.T) {
 	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		n.answer = func(context.Context, int, *notify.Message) notify.Result {
-			// It stands still as soon as the first try has failed; that the
-			// wall clock went on is all that it could know.
+			// The node is suspended right after the first attempt fails. It can notice that only by
+			// the wall clock.
 			n.shift.Store(int64(time.Minute))
 			return notify.Result{Err: errRefused, Retryable: true}
 		}
@@ -188,15 +186,15 @@ func TestSuspendedBetweenTries(t *testing.T) {
 		r.fire("a")
 		r.until(5 * sec)
 		if got := len(r.moments()); got != 2 {
-			t.Errorf("asked %d times, want once by either node", got)
+			t.Errorf("%d requests, want once by either node", got)
 		}
 		if got := r.tellings(); len(got) != 1 || got[0].node != "n1" {
-			t.Errorf("told %v", got)
+			t.Errorf("notified %v", got)
 		}
 	})
 }
 
-// Without a quorum too: a node that stood still looks again.
+// A node that is suspended without a quorum also decides again.
 func TestSuspendedIsolatedSender(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -209,13 +207,13 @@ func TestSuspendedIsolatedSender(t *testing.T) {
 		n.fire("a", "b")
 		r.until(30 * sec)
 		if got := r.tellings(); len(got) == 0 || got[0].firing != "a,b" || gauge(t, n, "tocsin_notifications_kept_back_total") != 1 {
-			t.Errorf("told %v", got)
+			t.Errorf("notified %v", got)
 		}
 	})
 }
 
-// A node that sends without a quorum stops before it writes when the others have
-// told meanwhile: the quorum is back, or gossip says so.
+// A node without a quorum does not write its request if its peers have sent meanwhile, whether it
+// learns that from the ledger or from gossip.
 func TestIsolatedSenderIsOvertaken(t *testing.T) {
 	inBubble(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
 		island(3, r.nodes[0])
@@ -240,7 +238,7 @@ func TestIsolatedSenderIsOvertaken(t *testing.T) {
 		r.nodes[0].connect = func() {
 			if first {
 				first = false
-				time.Sleep(20 * sec) // so that it is the turn of the next
+				time.Sleep(20 * sec) // until it is the next node's turn
 			}
 		}
 		r.fire("a")
@@ -249,7 +247,8 @@ func TestIsolatedSenderIsOvertaken(t *testing.T) {
 	})
 }
 
-// Nor does it write when it hears meanwhile that the others have a quorum.
+// A node without a quorum does not write its request if it learns meanwhile that its peers have
+// one.
 func TestIsolatedSenderHearsOfAQuorum(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10m", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -263,12 +262,12 @@ func TestIsolatedSenderHearsOfAQuorum(t *testing.T) {
 		r.until(2 * time.Minute)
 		r.wants()
 		if got := gauge(t, n, "tocsin_notifications_kept_back_total"); got != 1 {
-			t.Errorf("%v messages were kept back", got)
+			t.Errorf("%v messages were held back", got)
 		}
 	})
 }
 
-// unsentWhile is the answer of a receiver that cannot be reached while it is so.
+// unsentWhile returns a responder that cannot be reached while unreachable is set.
 func unsentWhile(unreachable *atomic.Bool) func(context.Context, int, *notify.Message) notify.Result {
 	return func(context.Context, int, *notify.Message) notify.Result {
 		if unreachable.Load() {
@@ -278,8 +277,8 @@ func unsentWhile(unreachable *atomic.Bool) func(context.Context, int, *notify.Me
 	}
 }
 
-// A node that has lost its whole network cannot tell anything, and knows that
-// nothing arrived: once it is back the others have nothing to tell again.
+// A node that has lost its whole network knows that nothing was delivered, so its peers send
+// nothing again after it returns.
 func TestUnsentIsNotDoubted(t *testing.T) {
 	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
 		cut := r.nodes[0]
@@ -295,7 +294,7 @@ func TestUnsentIsNotDoubted(t *testing.T) {
 		r.fire("b")
 		r.until(60 * sec)
 		if len(r.moments()) < 3 {
-			t.Fatal("the node that is cut off does not even try")
+			t.Fatal("the partitioned node did not try to send")
 		}
 		unreachable.Store(false)
 		cut.find()
@@ -307,8 +306,8 @@ func TestUnsentIsNotDoubted(t *testing.T) {
 	})
 }
 
-// What could not be sent at all, and resolved before anybody told it, is told as
-// resolved, during the cut or after it.
+// An alert that could not be sent at all, and resolves before any node notified it, gets a resolved
+// notification during or after the partition.
 func TestUnsentThenResolvedIsTold(t *testing.T) {
 	for _, healed := range []bool{false, true} {
 		inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
@@ -328,14 +327,14 @@ func TestUnsentThenResolvedIsTold(t *testing.T) {
 			unreachable.Store(false)
 			r.until(2 * time.Minute)
 			if got := r.tellings(); len(got) != 1 || got[0].resolved != "a" {
-				t.Errorf("healed %v: told %v", healed, got)
+				t.Errorf("healed %v: notified %v", healed, got)
 			}
 		})
 	}
 }
 
-// A sender that gets no connection to the receiver hands over at once: one that
-// does not can reach it from where it is.
+// A sender that cannot connect to the receiver hands over at once, because another node may be able
+// to.
 func TestUnreachableReceiverIsHandedOver(t *testing.T) {
 	inBubble(t, 3, simple("1s", "35s", "4h"), func(r *rig) {
 		r.nodes[0].answer = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
@@ -350,7 +349,7 @@ func TestUnreachableReceiverIsHandedOver(t *testing.T) {
 	})
 }
 
-// Where nobody reaches it in the first seconds, connecting may take longer.
+// If no node can connect within the first seconds, the connect timeout grows.
 func TestSlowConnectionIsWaitedFor(t *testing.T) {
 	inBubble(t, 1, simple("1s", "35s", "4h"), func(r *rig) {
 		r.answer = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
@@ -364,7 +363,7 @@ func TestSlowConnectionIsWaitedFor(t *testing.T) {
 		r.fire("a")
 		r.until(2 * time.Minute)
 		if got := r.tellings(); len(got) != 1 {
-			t.Errorf("told %v", got)
+			t.Errorf("notified %v", got)
 		}
 	})
 }

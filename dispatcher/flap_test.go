@@ -9,8 +9,8 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// flap has the quorum come and go until stop is called: held for so long in
-// every period, from at on.
+// flap makes the quorum flap from the time at until stop is called. It is held for the duration
+// held in each period.
 func (n *node) flap(at, held, period time.Duration) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -40,15 +40,13 @@ func (n *node) flap(at, held, period time.Duration) (stop func()) {
 	}
 }
 
-// I1, I10: a quorum that comes and goes, and answers nothing, is none, whenever
-// in its course it is looked at.
+// I1, I10: a flapping quorum that never responds counts as no quorum, at any phase of the flapping.
 func TestFlappingQuorum(t *testing.T) {
 	for phase := time.Duration(0); phase < 2*sec; phase += 37 * ms {
 		for _, deaf := range []bool{true, false} {
 			inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 				n := r.nodes[0]
-				// Deaf: what is asked while it is there is not answered. Slow:
-				// it is gone again before it could.
+				// The ledger either does not respond at all, or too slowly for the quorum to last.
 				n.seat.mu.Lock()
 				n.seat.deaf = deaf
 				n.seat.mu.Unlock()
@@ -59,15 +57,15 @@ func TestFlappingQuorum(t *testing.T) {
 				n.fire("a")
 				r.until(20 * sec)
 				if got := r.tellings(); phase < sec && (len(got) != 1 || got[0].at > 5500*ms) {
-					t.Errorf("phase %v, deaf %v: told %v", phase, deaf, got)
+					t.Errorf("phase %v, deaf %v: notified %v", phase, deaf, got)
 				}
 			})
 		}
 	}
 }
 
-// A cut that comes and goes is not told twice: each loss is waited out anew, as
-// long as what the others tell gets through in between.
+// A flapping partition causes no duplicate. Each loss has its own grace period, as long as the
+// peers' settlements arrive in between.
 func TestFlappingCutIsNotToldTwice(t *testing.T) {
 	for phase := time.Duration(0); phase < 4*sec; phase += 130 * ms {
 		inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
@@ -86,14 +84,14 @@ func TestFlappingCutIsNotToldTwice(t *testing.T) {
 			time.Sleep(time.Minute)
 			synctest.Wait()
 			if got := r.tellings(); len(got) != 6 {
-				t.Errorf("phase %v: told %v", phase, got)
+				t.Errorf("phase %v: notified %v", phase, got)
 			}
 		})
 	}
 }
 
-// A settlement that a loss has held up is reported as soon as the quorum is back,
-// if only for a moment, and not told again when the claim expires (I2).
+// A settlement that a quorum loss delayed is reported as soon as the quorum is back, however
+// briefly, so the message is not sent again when the claim would expire (I2).
 func TestSettlementGetsThroughAFlappingQuorum(t *testing.T) {
 	for shift := 50 * ms; shift < sec; shift += 100 * ms {
 		inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {

@@ -17,8 +17,7 @@ const (
 	calledBeat     = "heartbeats: [{name: backup, after: 1h}]\n"
 )
 
-// beats posts alerts, which are silenced, every minute until a moment. The last post is a minute
-// before it.
+// beats posts silenced alerts every minute. The last post is a minute before until.
 func (r *rig) beats(until time.Duration, specs ...string) {
 	r.sils.put("s", "Watchdog", r.zero, r.zero.Add(24*time.Hour))
 	for at := time.Since(r.zero); at < until; at += minute {
@@ -30,7 +29,7 @@ func (r *rig) beats(until time.Duration, specs ...string) {
 	}
 }
 
-// I21.
+// I21: a lost heartbeat is notified once.
 func TestHeartbeatIsLostOnce(t *testing.T) {
 	yaml := extended(prometheusBeat)
 	inBubble(t, 3, yaml, func(r *rig) {
@@ -52,7 +51,7 @@ func TestHeartbeatIsLostOnce(t *testing.T) {
 	})
 }
 
-// The source has beaten until 10m, and something happens a minute later.
+// The source sends beats until 10m, and an event happens a minute later.
 func TestWhenHeartbeatIsLost(t *testing.T) {
 	yaml := extended(prometheusBeat)
 	for name, c := range map[string]struct {
@@ -103,7 +102,7 @@ func TestHeartbeatThatWasNeverHeard(t *testing.T) {
 	})
 }
 
-// A call reaches the other nodes as a marker, and restarts do not put off the loss.
+// A call reaches the other nodes as a marker, and restarts do not postpone the loss.
 func TestCalledHeartbeat(t *testing.T) {
 	yaml := extended(calledBeat)
 	inBubble(t, 2, yaml, func(r *rig) {
@@ -167,7 +166,7 @@ func TestPings(t *testing.T) {
 	})
 }
 
-// I21: a new node gets the alert of a loss some seconds before the marker of its source.
+// I21: a new node receives a HeartbeatLost alert a few seconds before the marker of its source.
 func TestNewNodeDoesNotResolveALoss(t *testing.T) {
 	t.Parallel()
 	for _, beat := range []string{prometheusBeat, replaceOnce(prometheusBeat, ", by: [job]", "")} {

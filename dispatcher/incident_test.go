@@ -30,7 +30,7 @@ func TestIncidentStaysOpenWhileAnAlertFires(t *testing.T) {
 	escalated := strings.Replace(incidents(routeTo("chat", ".+", "")), "{pager:", "{chat: {escalate: [{after: 2m, to: pager}]}, pager:", 1)
 	for name, c := range map[string]struct {
 		before, after string
-		// early: b fires before the edit.
+		// early is set if b fires before the edit.
 		early bool
 	}{
 		"twin added":                {single, double, false},

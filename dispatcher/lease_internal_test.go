@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A message that left while the lease was good did so, however late that is looked
-// at; unless the wall clock says that more time has gone by than the other.
+// A message that was sent while the lease was valid stays covered, however late that is checked,
+// unless the wall clock has advanced more than the monotonic clock.
 func TestLeaseCoversWhatWasSentInIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ahead time.Duration
@@ -16,7 +16,7 @@ func TestLeaseCoversWhatWasSentInIt(t *testing.T) {
 		at := func(d time.Duration) time.Time { return begun.Add(d) }
 		time.Sleep(2 * time.Second)
 		if !l.covers(time.Time{}) || !l.covers(at(time.Second)) {
-			t.Error("not covered while it is good")
+			t.Error("not covered while the lease is valid")
 		}
 		time.Sleep(38 * time.Second)
 		for d, want := range map[time.Duration]bool{

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestLineOfAnEpochThatIsOver: what waits for room when its epoch ends leaves the line,
-// and the others move up in their order.
+// The permits of an ended run leave the queue, and the rest keep their order.
 func TestLineOfAnEpochThatIsOver(t *testing.T) {
 	l := newSendLimiter(4) // one for each integration
 	over, next := &configRun{}, &configRun{}
@@ -32,7 +31,7 @@ func TestLineOfAnEpochThatIsOver(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if n := l.inUse(); n != 0 || len(l.waiting) != 0 {
-		t.Errorf("%d are under way, %d in line", n, len(l.waiting))
+		t.Errorf("%d in flight, %d queued", n, len(l.waiting))
 	}
 }
 
@@ -62,9 +61,9 @@ func TestOneIntegrationDoesNotTakeAllPermits(t *testing.T) {
 	}
 }
 
-// TestHungReceiversLeaveRoom: however the integrations that hang are spread over receivers and
-// teams, other integrations get permits at once, and the number in flight is bounded by the pool,
-// the reserves and one for each integration of the main file.
+// However the hung integrations are spread over receivers and teams, other integrations get permits
+// at once. The number in flight is limited to the pool, the reserves and one per integration of the
+// main file.
 func TestHungReceiversLeaveRoom(t *testing.T) {
 	t.Parallel()
 	for name, hung := range map[string]func(n int) laneKey{
@@ -126,8 +125,8 @@ func TestSlowIntegrationsLeaveHalfOfThePool(t *testing.T) {
 	}
 }
 
-// TestHungReceiversOfOneType do not delay another receiver of that type, whether they hang at
-// their first send or after quick ones.
+// Hung receivers do not delay another receiver of the same type, whether they hang at their first
+// send or after quick ones.
 func TestHungReceiversOfOneType(t *testing.T) {
 	t.Parallel()
 	for _, before := range []pace{paceUnknown, paceQuick} {

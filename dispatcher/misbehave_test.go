@@ -25,7 +25,7 @@ type subject struct {
 	name, yaml string
 	// ok is the body with which the service accepts a message.
 	ok string
-	// url says that the secret is a whole URL.
+	// url is set if the secret is a whole URL.
 	url bool
 }
 
@@ -67,27 +67,26 @@ var subjects = []subject{
 	{name: "wechat", yaml: "api_url: 'http://peer.example/', corp_id: c, agent_id: '1', api_secret_file: FILE", ok: `{"errcode": 0}`},
 }
 
-// misbehaviour is something that a receiver does wrong.
-type misbehaviour struct {
+// misbehavior is something that a receiver does wrong.
+type misbehavior struct {
 	name string
 	// http and smtp handle a request and a connection. They return false to let the peer
-	// respond as usual. If one is nil, the misbehaviour does not apply to that protocol.
+	// respond as usual. If one is nil, the misbehavior does not apply to that protocol.
 	http func(p *peer, w http.ResponseWriter, r *http.Request) bool
 	smtp func(p *peer, c *smtpConn) bool
-	// once limits the misbehaviour to the first request or connection.
+	// once limits the misbehavior to the first request or connection.
 	once bool
-	// change runs after a first notification has arrived. The second one is then judged.
+	// change runs after a first notification was delivered. The test then checks the second.
 	change func(p *peer)
 	// sameGroup makes the second notification an update of the first.
 	sameGroup bool
 	// only lists the subjects that it applies to, and skip those that it does not.
 	only, skip []string
-	// within is the time in which the notification must arrive or, if fails is set, be
-	// reported as failed. The default is the promise for a lost request.
+	// within is the time in which the notification must be delivered or, if fails is set, be
+	// reported as failed. The default is the limit for a lost request.
 	within time.Duration
 	fails  bool
-	// firstAttempt forbids any failure before the notification arrives. says is a part of
-	// the error.
+	// firstAttempt forbids any failure before the delivery. wantError is a substring of the error.
 	firstAttempt bool
 	says         string
 }
@@ -174,7 +173,7 @@ const timedOut = "did not respond in time"
 
 var cannotResend = []string{"pushover", "sns", "sns with the AWS client"}
 
-var misbehaviours = []misbehaviour{
+var misbehaviors = []misbehavior{
 	{name: "hangs once before the headers", once: true, http: hangs, smtp: silentAt("greeting")},
 	{name: "hangs once after the headers", once: true, http: hangsAfter(200), smtp: silentAt("DATA")},
 	{name: "hangs once after an error status", once: true, http: hangsAfter(503)},
@@ -204,14 +203,14 @@ var misbehaviours = []misbehaviour{
 	{name: "moved address", change: (*peer).move, within: 20 * sec},
 }
 
-func (m *misbehaviour) appliesTo(s subject) bool {
+func (m *misbehavior) appliesTo(s subject) bool {
 	if slices.Contains(m.skip, s.name) || m.only != nil && !slices.Contains(m.only, s.name) {
 		return false
 	}
 	return m.change != nil || s.name == "email" && m.smtp != nil || s.name != "email" && m.http != nil
 }
 
-// TestMisbehavingReceivers runs each integration against each misbehaviour of its protocol, in
+// TestMisbehavingReceivers runs each integration against each misbehavior of its protocol, in
 // virtual time. The notification arrives or fails visibly in time, responses are read only up to
 // a limit, and another receiver is notified without delay. No goroutine outlives the bubble.
 func TestMisbehavingReceivers(t *testing.T) {
@@ -222,7 +221,7 @@ func TestMisbehavingReceivers(t *testing.T) {
 		}
 	}
 	for _, s := range subjects {
-		for _, m := range misbehaviours {
+		for _, m := range misbehaviors {
 			if m.appliesTo(s) {
 				t.Run(s.name+"/"+m.name, func(t *testing.T) {
 					file := filepath.Join(t.TempDir(), "secret")
@@ -233,7 +232,7 @@ func TestMisbehavingReceivers(t *testing.T) {
 	}
 }
 
-func misbehave(r *rig, s subject, m *misbehaviour, secretFile string) {
+func misbehave(r *rig, s subject, m *misbehavior, secretFile string) {
 	t := r.t
 	p := newPeer(t, s, m, secretFile)
 	defer p.close()
@@ -308,7 +307,7 @@ func rowsOf(r *rig, receiver string) []model.Delivery {
 	return slices.DeleteFunc(r.ledger.tally().history, func(d model.Delivery) bool { return d.Key.Receiver != receiver })
 }
 
-// timed records when the messages of an integration arrived, and why others failed.
+// timedIntegration records when messages were delivered, and why others failed.
 type timed struct {
 	dispatcher.Integration
 	mu     sync.Mutex

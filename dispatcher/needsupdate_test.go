@@ -37,43 +37,43 @@ func TestNeedsUpdate(t *testing.T) {
 		s     dispatcher.Situation
 		want  model.Reason
 	}{
-		{"never told, nothing there", nil, dispatcher.Situation{}, model.ReasonNone},
-		{"never told, fires", nil, dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
-		{"never told, resolved", nil, dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
-		{"told", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNone},
+		{"never notified, nothing there", nil, dispatcher.Situation{}, model.ReasonNone},
+		{"never notified, fires", nil, dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
+		{"never notified, resolved", nil, dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
+		{"notified", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNone},
 		{"one more", told(model.Entry{Must: set(1)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNewAlerts},
 		{"after all resolved", told(model.Entry{Resolved: set(1)}), dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
 		{"one less, unwanted", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2)}, model.ReasonNone},
 		{"one less", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonSomeResolved},
-		{"one less, told", told(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonNone},
-		{"one gone without a word", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), SendResolved: true}, model.ReasonNone},
+		{"one less, notified", told(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonNone},
+		{"one disappeared without resolving", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), SendResolved: true}, model.ReasonNone},
 		{"all resolved", told(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonAllResolved},
 		{"all resolved, unwanted", told(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(1)}, model.ReasonAllResolved},
-		{"all resolved, told", told(model.Entry{Resolved: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
+		{"all resolved, notified", told(model.Entry{Resolved: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
 		{"resolved beside what is muted", told(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonNone},
-		{"told one resolved, the other muted", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonAllResolved},
-		{"resolved while muted, beside one told as resolved", told(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Resolved: set(2), EndedMuted: set(1), SendResolved: true}, model.ReasonNone},
+		{"notified one resolved, the other muted", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonAllResolved},
+		{"resolved while muted, beside one notified as resolved", told(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Resolved: set(2), EndedMuted: set(1), SendResolved: true}, model.ReasonNone},
 		{"resolved while muted, beside a new resolution", told(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(2), EndedMuted: set(1), SendResolved: true}, model.ReasonAllResolved},
 		{"only muted", told(model.Entry{Must: set(1)}), dispatcher.Situation{Muted: set(1), SendResolved: true}, model.ReasonNone},
 		{"in doubt, fires", told(model.Entry{Maybe: set(1)}), dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
 		{"in doubt, fires beside another", told(model.Entry{Must: set(2), Maybe: set(1)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNewAlerts},
 		{"in doubt, nothing else, resolved", told(model.Entry{Maybe: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonAllResolved},
-		{"in doubt and told as resolved", told(model.Entry{Must: set(2), Maybe: set(1), Resolved: set(1)}), dispatcher.Situation{Firing: set(2), Resolved: set(1), SendResolved: true}, model.ReasonSomeResolved},
+		{"in doubt and notified as resolved", told(model.Entry{Must: set(2), Maybe: set(1), Resolved: set(1)}), dispatcher.Situation{Firing: set(2), Resolved: set(1), SendResolved: true}, model.ReasonSomeResolved},
 		{"in doubt, resolved", told(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonSomeResolved},
 		{"in doubt, resolved, unwanted", told(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2)}, model.ReasonNone},
 		{"in doubt, all resolved, unwanted", told(model.Entry{Maybe: set(2)}), dispatcher.Situation{Resolved: set(2)}, model.ReasonAllResolved},
 		{"in doubt, not there", told(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), SendResolved: true}, model.ReasonNone},
 		{"repeat", told(model.Entry{Must: set(1), Stamp: now - hour - 1}), dispatcher.Situation{Firing: set(1)}, model.ReasonRepeat},
 		{"repeat not yet", told(model.Entry{Must: set(1), Stamp: now - hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
-		{"no repeat of what somebody works on", told(model.Entry{Must: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
-		{"nor after a clock was wrong", told(model.Entry{Must: set(1), Stamp: now + 20000*hour}), dispatcher.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
-		{"a new alert, though somebody works on it", told(model.Entry{Must: set(1)}), dispatcher.Situation{Firing: set(1, 2), Acked: true}, model.ReasonNewAlerts},
-		{"one less of what somebody works on", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true, Acked: true}, model.ReasonSomeResolved},
+		{"acknowledged, no repeat", told(model.Entry{Must: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
+		{"acknowledged, no repeat after a wrong clock", told(model.Entry{Must: set(1), Stamp: now + 20000*hour}), dispatcher.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
+		{"acknowledged, new alert", told(model.Entry{Must: set(1)}), dispatcher.Situation{Firing: set(1, 2), Acked: true}, model.ReasonNewAlerts},
+		{"acknowledged, one resolved", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true, Acked: true}, model.ReasonSomeResolved},
 		{"some recipients have missed it", told(model.Entry{Must: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Firing: set(1), Acked: true, Unfinished: true}, model.ReasonDoubt},
 		{"repeat is for what fires", told(model.Entry{Resolved: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
-		{"told a moment from now", told(model.Entry{Must: set(1), Stamp: now + 30_000}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
-		{"told an hour from now", told(model.Entry{Must: set(1), Stamp: now + hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
-		{"told years from now", told(model.Entry{Must: set(1), Stamp: now + 20000*hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonRepeat},
+		{"notified a moment from now", told(model.Entry{Must: set(1), Stamp: now + 30_000}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
+		{"notified an hour from now", told(model.Entry{Must: set(1), Stamp: now + hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
+		{"notified years from now", told(model.Entry{Must: set(1), Stamp: now + 20000*hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonRepeat},
 	} {
 		c.s.Repeat, c.s.Tick, c.s.Now = time.Hour, now, now
 		if got := dispatcher.NeedsUpdate(c.entry, c.s); got != c.want {
@@ -82,12 +82,12 @@ func TestNeedsUpdate(t *testing.T) {
 	}
 }
 
-// Alertmanager's own dedup, asked the same, says the same where its log can say
-// what ours does: nothing in doubt, nothing muted, no faulty clock, and a
-// message about all that fired before.
+// NeedsUpdate agrees with Alertmanager's dedup stage wherever Alertmanager's log can express the
+// same state: nothing in doubt, nothing muted, no wrong clock, and a message about all alerts that
+// fired before.
 func TestNeedsUpdateAsAlertmanager(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		where := rapid.SliceOfN(rapid.IntRange(0, 2), 5, 5).Draw(t, "where") // 0 away, 1 firing, 2 resolved
+		where := rapid.SliceOfN(rapid.IntRange(0, 2), 5, 5).Draw(t, "where") // 0 absent, 1 firing, 2 resolved
 		known := rapid.SliceOfN(rapid.IntRange(0, 2), 5, 5).Draw(t, "known")
 		fresh, sendResolved := rapid.Bool().Draw(t, "fresh"), rapid.Bool().Draw(t, "sendResolved")
 		age := rapid.Int64Range(0, 4).Draw(t, "age")
@@ -131,7 +131,7 @@ func TestNeedsUpdateAsAlertmanager(t *testing.T) {
 	})
 }
 
-// askUpstream is the reason that Alertmanager's dedup stage gives.
+// upstreamReason returns the reason that Alertmanager's dedup stage gives.
 func askUpstream(t *rapid.T, e *model.Entry, alerts []*upstream.Alert, sendResolved bool, repeat time.Duration, now time.Time) string {
 	log := &fixedLog{}
 	if e != nil {

@@ -15,18 +15,17 @@ import (
 	"tocsin/fsm/model"
 )
 
-// box is the file of a node's outbox, in memory. What a dead process writes does
-// not get there.
+// outboxFile is a node's outbox file, in memory. Writes from a dead process are dropped.
 type box struct {
 	mu   sync.Mutex // guards the rest
 	kept map[model.Token]model.Send
 	puts int
 }
 
-// slot is one process's way to the box.
+// outboxHandle is one process's access to an outboxFile.
 type slot struct {
 	*box
-	dead bool // guarded by box.mu
+	dead bool // guarded by outboxFile.mu
 }
 
 func newBox() *box { return &box{kept: make(map[model.Token]model.Send)} }
@@ -70,7 +69,7 @@ func (b *box) len() int {
 	return len(b.kept)
 }
 
-// with gives a node an outbox and the claims that it may look through.
+// open returns the options that give a node this outbox and the ledger's claims.
 func (b *box) with(r *rig) (options, *slot) {
 	s := &slot{box: b}
 	return func(o *dispatcher.Options) {
@@ -103,7 +102,7 @@ func (l *ledger) claims() iter.Seq[*model.Entry] {
 	}
 }
 
-// die ends a node without a word.
+// kill ends a node abruptly.
 func (r *rig) die(n *node, s *slot) {
 	s.die()
 	n.seat.mu.Lock()
@@ -117,8 +116,8 @@ func (r *rig) die(n *node, s *slot) {
 	r.nodes = r.nodes[:0]
 }
 
-// crash runs a node that dies when dies says so, starts it again a while later,
-// and returns when there was time for anything that may be told.
+// crash runs a node until the callback dies kills it, and restarts it after a delay. It calls check
+// once all notifications have had time to be sent.
 func crash(t *testing.T, after time.Duration, dies func(r *rig, n *node, die func()), check func(r *rig, b *box, again time.Duration)) {
 	t.Helper()
 	conf := simple("1s", "5m", "4h")
@@ -147,10 +146,10 @@ func crash(t *testing.T, after time.Duration, dies func(r *rig, n *node, die fun
 	})
 }
 
-// I12: a claim on which nothing was begun does not have to expire first.
+// I12: a claim on which no send was started is released without waiting for its expiry.
 func TestRestartGivesUnusedClaimsBack(t *testing.T) {
 	crash(t, sec, func(r *rig, n *node, die func()) {
-		// The claim is granted, and the node dies before it knows.
+		// The claim is granted, and the node dies before it learns of that.
 		n.seat.mu.Lock()
 		n.seat.late = 10 * ms
 		n.seat.mu.Unlock()
@@ -158,13 +157,12 @@ func TestRestartGivesUnusedClaimsBack(t *testing.T) {
 	}, func(r *rig, _ *box, again time.Duration) {
 		got := r.tellings()
 		if len(got) != 1 || got[0].at > again+2*sec || r.ledger.tally().expiries != 0 {
-			t.Errorf("started at %v, told %v, %d expiries", again, got, r.ledger.tally().expiries)
+			t.Errorf("started at %v, notified %v, %d expiries", again, got, r.ledger.tally().expiries)
 		}
 	})
 }
 
-// A message that may be on its way is waited for: nobody else sends before the
-// claim has expired.
+// If a message may be in flight, no other node sends before its claim has expired.
 func TestRestartLeavesBegunSendsToExpire(t *testing.T) {
 	crash(t, sec, func(r *rig, n *node, die func()) {
 		n.answer = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
@@ -175,14 +173,13 @@ func TestRestartLeavesBegunSendsToExpire(t *testing.T) {
 	}, func(r *rig, _ *box, again time.Duration) {
 		got := r.tellings()
 		if len(got) != 1 || got[0].at < 11*sec || got[0].at > 15*sec || r.ledger.tally().expiries != 1 {
-			t.Errorf("started at %v, told %v, %d expiries", again, got, r.ledger.tally().expiries)
+			t.Errorf("started at %v, notified %v, %d expiries", again, got, r.ledger.tally().expiries)
 		}
 	})
 }
 
-// I11: what the receiver has taken is not told again, although the sender died
-// before the ledger knew; whether it comes back before or after its claim has
-// expired.
+// I11: a delivered message is not sent again if its sender dies before settling it, whether the
+// sender returns before or after its claim has expired.
 func TestRestartSettlesWhatArrived(t *testing.T) {
 	for _, after := range []time.Duration{sec, 30 * sec} {
 		crash(t, after, func(r *rig, n *node, die func()) {
@@ -196,7 +193,7 @@ func TestRestartSettlesWhatArrived(t *testing.T) {
 		}, func(r *rig, b *box, again time.Duration) {
 			got, tally := r.tellings(), r.ledger.tally()
 			if len(got) != 1 || got[0].at > again || len(tally.history) != 1 {
-				t.Errorf("started at %v, told %v, history %+v", again, got, tally.history)
+				t.Errorf("started at %v, notified %v, history %+v", again, got, tally.history)
 			}
 			if e := onlyEntry(t, r); len(e.Must) != 1 || len(e.Maybe) != 0 {
 				t.Errorf("the ledger has %+v", e)
@@ -208,7 +205,7 @@ func TestRestartSettlesWhatArrived(t *testing.T) {
 	}
 }
 
-// The same where the node comes back without a quorum: it knows what it told.
+// A node that restarts without a quorum also knows what it has delivered.
 func TestRestartInACutKnowsWhatArrived(t *testing.T) {
 	conf := simple("1s", "5m", "4h")
 	inBubble(t, 0, conf, func(r *rig) {
@@ -232,7 +229,7 @@ func TestRestartInACutKnowsWhatArrived(t *testing.T) {
 		next.fire("a")
 		r.until(time.Minute)
 		if got := r.tellings(); len(got) != 1 {
-			t.Errorf("told %v", got)
+			t.Errorf("notified %v", got)
 		}
 		if b.len() != 1 {
 			t.Error("the record is gone before the ledger knows")
@@ -240,12 +237,12 @@ func TestRestartInACutKnowsWhatArrived(t *testing.T) {
 		next.find()
 		r.until(2 * time.Minute)
 		if got := r.tellings(); len(got) != 1 || b.len() != 0 {
-			t.Errorf("told %v, %d records left", got, b.len())
+			t.Errorf("notified %v, %d records left", got, b.len())
 		}
 	})
 }
 
-// Records do not pile up: each is gone when its message is settled or given up.
+// Each record is deleted when its message is settled or released.
 func TestOutboxIsEmptied(t *testing.T) {
 	conf := simple("1s", "10s", "4h")
 	inBubble(t, 0, conf, func(r *rig) {

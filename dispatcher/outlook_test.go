@@ -10,7 +10,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// outlook is that of the node's only group and integration.
+// outlook returns the outlook of the node's only group and integration.
 func (n *node) outlook() dispatcher.Outlook {
 	n.rig.t.Helper()
 	groups := n.Groups(dispatcher.GroupFilter{})
@@ -24,8 +24,7 @@ func (n *node) outlook() dispatcher.Outlook {
 	return all[0]
 }
 
-// Whatever is forecast happens: the next message arrives when the outlook says, and for that
-// reason.
+// The next message is sent at the time and for the reason that the outlook predicts.
 func TestOutlookComesTrue(t *testing.T) {
 	nights := replaceOnce(simple("10s", "1m", "4h"), "  group_wait", "  routes: [{mute_time_intervals: [night]}]\n  group_wait") + `
 time_intervals:

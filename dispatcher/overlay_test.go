@@ -9,8 +9,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// I10, I15: nor does it keep the others from hearing of them: whoever is next in turn
-// would tell the same.
+// I10, I15: a hung disk does not delay the announcement of an overlay. Otherwise the next node in
+// turn would send the same message.
 func TestHangingDiskDoesNotHoldWordBack(t *testing.T) {
 	inBubble(t, 2, simple("1s", "60s", "4h"), func(r *rig) {
 		island(5, r.nodes...)
@@ -21,8 +21,8 @@ func TestHangingDiskDoesNotHoldWordBack(t *testing.T) {
 	})
 }
 
-// What was told without a quorum is in the overlay, message by message, up to a bound,
-// for the history of those who were not there.
+// An overlay lists the messages sent without a quorum, up to a limit, so that they reach the
+// history of the other nodes.
 func TestOverlayTellsOfAllMessages(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -33,11 +33,11 @@ func TestOverlayTellsOfAllMessages(t *testing.T) {
 		}
 		told := r.tellings()
 		if len(told) != 12 {
-			t.Fatalf("told %v", told)
+			t.Fatalf("notified %v", told)
 		}
 		o := n.mouth.Overlays(model.DeliveryKey{Group: "{}:{}", Receiver: "hook", Integration: "webhook/0"})[0]
 		if len(o.Earlier) != model.MaxEarlier || o.Delivery.ID != told[11].id {
-			t.Fatalf("the overlay tells of %d before %s", len(o.Earlier), o.Delivery.ID)
+			t.Fatalf("the overlay lists %d before %s", len(o.Earlier), o.Delivery.ID)
 		}
 		for i, e := range o.Earlier {
 			if d := e.Delivery; d.ID != told[11-model.MaxEarlier+i].id || d.Outcome != model.OutcomeSent || !d.Degraded || d.At == 0 {
@@ -47,8 +47,8 @@ func TestOverlayTellsOfAllMessages(t *testing.T) {
 	})
 }
 
-// A claim of another node that was live when the quorum went stays so for a node that
-// is alone. What it tells itself after that is told: it must not go out again and again.
+// For an isolated node, another node's claim that was live at the quorum loss never ends. That must
+// not make the node repeat its own later messages.
 func TestClaimThatNeverEndsIsDoubtedOnce(t *testing.T) {
 	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
 		r.gossip.apart = func(a, b model.NodeID) bool { return true }
@@ -56,20 +56,21 @@ func TestClaimThatNeverEndsIsDoubtedOnce(t *testing.T) {
 		under.answer = sleeps(5 * sec)
 		r.fire("a")
 		r.until(2 * sec)
-		alone.lose() // it knows of the claim, and never of its end
+		alone.lose() // it knows of the claim, but never learns of its end
 		r.until(7 * sec)
 		r.wants("6s hook firing a")
 		alone.resolve("a")
 		alone.fire("b")
 		r.until(5 * time.Minute)
 		if got := r.tellings(); len(got) != 1 || got[0].firing != "b" || got[0].resolved != "a" {
-			t.Errorf("told %d times: %v", len(got), got[:min(len(got), 4)])
+			t.Errorf("notified %d times: %v", len(got), got[:min(len(got), 4)])
 		}
 	})
 }
 
-// What is put back when a message could not be sent is this process's word, also where
-// the one before had told it: or the doubt stays, and never gets into the ledger.
+// The overlay that is restored after an unsent message carries this process's boot count, even if
+// the previous process wrote it. Otherwise the doubt would remain, and never be merged into the
+// ledger.
 func TestUnsentAfterARestart(t *testing.T) {
 	conf := simple("1s", "10s", "4h")
 	inBubble(t, 1, conf, func(r *rig) {
@@ -90,7 +91,7 @@ func TestUnsentAfterARestart(t *testing.T) {
 		r.until(60 * sec)
 		all := n.mouth.Overlays(model.DeliveryKey{Group: "{}:{}", Receiver: "hook", Integration: "webhook/0"})
 		if len(r.moments()) < 2 || len(all) != 1 || all[0].Epoch != r.starts || len(all[0].Must) != 1 || len(all[0].Maybe) != 0 {
-			t.Errorf("after tries at %v there is %+v", r.moments(), all)
+			t.Errorf("after attempts at %v there is %+v", r.moments(), all)
 		}
 	})
 }

@@ -19,24 +19,24 @@ import (
 	"time"
 )
 
-// peer plays the service of a subject over in-memory connections, in HTTP or SMTP. The host
+// fakeService plays the service of a subject over in-memory connections, in HTTP or SMTP. The host
 // other.example is a webhook that always works.
 type peer struct {
 	t          *testing.T
 	subject    subject
-	does       *misbehaviour
+	does       *misbehavior
 	secretFile string
 	server     *http.Server
 	accepted   chan net.Conn
 	closed     chan struct{}
 	running    sync.WaitGroup
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	conns  []net.Conn
 	secret string
-	// token numbers the valid access token, and address the machine that the name leads to.
+	// token numbers the valid access token, and address the host that the name resolves to.
 	token, address int
-	// requests counts HTTP requests or SMTP connections, and taken the accepted messages.
+	// requests counts HTTP requests or SMTP connections, and accepted counts the accepted messages.
 	requests, taken int
 }
 
@@ -48,7 +48,7 @@ type addressed struct {
 
 type addressKey struct{}
 
-func newPeer(t *testing.T, s subject, m *misbehaviour, secretFile string) *peer {
+func newPeer(t *testing.T, s subject, m *misbehavior, secretFile string) *peer {
 	p := &peer{t: t, subject: s, does: m, secretFile: secretFile, accepted: make(chan net.Conn), closed: make(chan struct{})}
 	p.writeSecret("firstSecret")
 	p.server = &http.Server{Handler: p, ErrorLog: log.New(io.Discard, "", 0), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
@@ -131,7 +131,7 @@ func (p *peer) locked(f func()) {
 	f()
 }
 
-// misbehaves counts a request or connection, and reports whether the misbehaviour applies to it.
+// misbehaves counts a request or connection, and reports whether the misbehavior applies to it.
 func (p *peer) misbehaves() (does bool) {
 	p.locked(func() {
 		p.requests++

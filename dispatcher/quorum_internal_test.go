@@ -9,8 +9,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A claim that nobody answered in a cut says nothing of the time after it: a
-// node with nothing to send is not degraded until it has.
+// A claim that timed out during a partition is forgotten after it, so a node with nothing to send
+// does not stay degraded.
 func TestUnansweredClaimOfACutIsForgottenAfterIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &quorumState{peerTimeout: 15 * time.Second, now: time.Now, logger: slog.New(slog.DiscardHandler)}
@@ -19,12 +19,12 @@ func TestUnansweredClaimOfACutIsForgottenAfterIt(t *testing.T) {
 
 		began := time.Now()
 		if look(whole) {
-			t.Fatal("degraded before the cut")
+			t.Fatal("degraded before the partition")
 		}
 		time.Sleep(claimTimeout)
 		c.claimTimedOut(began)
 		if !look(model.Quorum{LostAt: model.At(time.Now()), Reachable: 1, Voters: 3}) {
-			t.Fatal("not degraded in the cut")
+			t.Fatal("not degraded during the partition")
 		}
 		time.Sleep(time.Minute)
 		look(whole)
@@ -37,7 +37,7 @@ func TestUnansweredClaimOfACutIsForgottenAfterIt(t *testing.T) {
 			t.Error("still degraded, although the quorum has been back for a while")
 		}
 
-		// Without a loss, only an answer ends it.
+		// Without a quorum loss, only a response ends the degraded mode.
 		c.claimTimedOut(time.Now())
 		time.Sleep(time.Minute)
 		if !look(whole) {
@@ -50,9 +50,8 @@ func TestUnansweredClaimOfACutIsForgottenAfterIt(t *testing.T) {
 	})
 }
 
-// Claims that were out when the quorum went say nothing of later ones, however
-// many they were and however often the quorum goes after them. If two losses have
-// cut claims short, and nothing was answered in between, none gets through.
+// Claims that one quorum loss interrupts do not count against later claims, however many they are.
+// If two losses interrupt claims with no response in between, claims count as timed out.
 func TestClaimsCutShortByOneLossAreForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &quorumState{peerTimeout: 15 * time.Second, now: time.Now, logger: slog.New(slog.DiscardHandler)}
@@ -63,7 +62,7 @@ func TestClaimsCutShortByOneLossAreForgotten(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 			c.claimInterrupted(began, model.Quorum{LostAt: model.At(time.Now()), Reachable: 1, Voters: 3})
 		}
-		// flap is longer than the hold, and the quorum never stays.
+		// The flapping lasts longer than the grace period, and the quorum never becomes stable.
 		flap := func() {
 			for range 10 {
 				c.mode(whole, time.Now())
@@ -80,12 +79,12 @@ func TestClaimsCutShortByOneLossAreForgotten(t *testing.T) {
 		}
 		flap()
 		if degraded() {
-			t.Error("claims that one loss cut short count against later ones")
+			t.Error("claims that one loss interrupted count against later ones")
 		}
 		short()
 		flap()
 		if degraded() {
-			t.Error("two losses that lie far apart count as one after the other")
+			t.Error("two losses that lie far apart count as consecutive")
 		}
 		short()
 		time.Sleep(4 * time.Second)
@@ -93,38 +92,38 @@ func TestClaimsCutShortByOneLossAreForgotten(t *testing.T) {
 		short()
 		flap()
 		if degraded() {
-			t.Error("what was cut short before an answer counts after it")
+			t.Error("claims interrupted before a response still count after it")
 		}
 		short()
 		time.Sleep(4 * time.Second)
 		short()
 		flap()
 		if !degraded() {
-			t.Error("a quorum that answers no claim, time and again, counts as one")
+			t.Error("a quorum that never responds to claims counts as a quorum")
 		}
 	})
 }
 
-// A node that has just started does not know for a moment who votes. That it is the
-// only one does not make it isolated then, which would hold back what is over by time.
+// A node that has just started does not know the voters for a moment. A single voter must not count
+// as isolated then, because that would hold back alerts that timed out.
 func TestStartIsNotIsolated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &quorumState{peerTimeout: 15 * time.Second, now: time.Now, logger: slog.New(slog.DiscardHandler)}
 		start := time.Now()
 		if c.mode(model.Quorum{LostAt: model.At(start)}, time.Now()).isolated {
-			t.Error("isolated before it is known who votes")
+			t.Error("isolated before the voters are known")
 		}
 		time.Sleep(150 * time.Millisecond)
 		if c.mode(model.Quorum{Held: true, Voters: 1, Reachable: 1}, time.Now()).isolated {
 			t.Error("the only voter is isolated")
 		}
 		time.Sleep(time.Second)
-		// One that goes on waiting to be a member may be the only one that is left.
+		// A node that keeps waiting to become a member may be the only survivor.
 		start = time.Now()
 		c.mode(model.Quorum{LostAt: model.At(start)}, time.Now())
 		time.Sleep(claimTimeout)
 		if !c.mode(model.Quorum{LostAt: model.At(start)}, time.Now()).isolated {
-			t.Error("a node that sees nobody for long is not isolated")
+			t.Error("a node that reaches no peer for a long time is not isolated")
 		}
 	})
 }

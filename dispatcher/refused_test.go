@@ -15,8 +15,8 @@ func isTooLarge(o *dispatcher.Options) {
 	o.IsPermanent = func(err error) bool { return errors.Is(err, errTooLarge) }
 }
 
-// A claim that is refused for good is not repeated for ever: the message goes
-// out without one, and the node is not degraded for it.
+// A permanently rejected claim is not retried forever. The message is sent without a claim, and the
+// node does not become degraded.
 func TestRefusedClaim(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -32,7 +32,7 @@ func TestRefusedClaim(t *testing.T) {
 	}, isTooLarge)
 }
 
-// A settlement that is refused is an answer too.
+// A rejected settlement counts as a response too.
 func TestRefusedSettlement(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -51,7 +51,7 @@ func TestRefusedSettlement(t *testing.T) {
 	}, isTooLarge)
 }
 
-// A node that cannot get the cluster's configuration tells what nobody else does.
+// A node that cannot get the cluster's configuration sends what no other node sends.
 func TestStaleConfigurationFailsOpen(t *testing.T) {
 	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		r.ledger.setConfig(2)
@@ -60,13 +60,13 @@ func TestStaleConfigurationFailsOpen(t *testing.T) {
 		r.wants()
 		r.until(100 * sec)
 		if len(r.tellings()) != 1 || r.tellings()[0].at > 35*sec {
-			t.Errorf("told %v", r.tellings())
+			t.Errorf("notified %v", r.tellings())
 		}
 	})
 }
 
-// A node that joins claims before the cluster's state names it. That it is denied says
-// nothing of the quorum: what comes later is not sent without one.
+// A joining node claims before the cluster's state lists it. The denial does not mean that the
+// quorum is lost, so later messages still use claims.
 func TestDeniedWhileJoining(t *testing.T) {
 	inBubble(t, 2, simple("1s", "5m", "4h"), func(r *rig) {
 		member, joining := r.nodes[0], r.nodes[1]
@@ -94,7 +94,7 @@ func TestDeniedWhileJoining(t *testing.T) {
 	})
 }
 
-// A node that the cluster's state never names sends what nobody else does.
+// A node that the cluster's state never lists sends what no other node sends.
 func TestDeniedForGoodFailsOpen(t *testing.T) {
 	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		r.ledger.name(r.nodes[0].id, false)
@@ -103,12 +103,12 @@ func TestDeniedForGoodFailsOpen(t *testing.T) {
 		r.wants()
 		r.until(100 * sec)
 		if len(r.tellings()) != 1 || r.tellings()[0].at > 35*sec {
-			t.Errorf("told %v", r.tellings())
+			t.Errorf("notified %v", r.tellings())
 		}
 	})
 }
 
-// A late grant is given back although its delivery is quiet.
+// A late grant is released even if its delivery has nothing due.
 func TestStrayOfAQuietDelivery(t *testing.T) {
 	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -124,7 +124,7 @@ func TestStrayOfAQuietDelivery(t *testing.T) {
 	})
 }
 
-// Stop says so when its time was not enough.
+// Stop returns an error if it has to abort sends.
 func TestStopThatCutsOff(t *testing.T) {
 	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		n := r.nodes[0]

@@ -12,8 +12,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// TestRestIsToldLater: those whom a message did not reach get it at the next tick, alone.
-// While they cannot be reached each node tries once a tick, and news waits for nothing.
+// Recipients that missed a message get it at the next tick, without the other recipients. While
+// they are unreachable, each node tries once per tick, and new alerts are not delayed.
 func TestRestIsToldLater(t *testing.T) {
 	inBubble(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
 		var mu sync.Mutex
@@ -40,7 +40,7 @@ func TestRestIsToldLater(t *testing.T) {
 		defer mu.Unlock()
 		want := []string{"0s 1 false", "1m0s 1 true", "1m0s 1 true", "2m0s 2 false", "3m0s 2 true"}
 		if !slices.Equal(got, want) {
-			t.Errorf("told %q, want %q", got, want)
+			t.Errorf("notified %q, want %q", got, want)
 		}
 	})
 }

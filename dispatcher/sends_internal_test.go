@@ -13,7 +13,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// kept is a ledger of claims, with an outbox and a quorum.
+// claimStore fakes a ledger of claims, an outbox and a quorum.
 type kept struct {
 	Ledger
 	Peers
@@ -57,8 +57,8 @@ func (k *kept) grant(u *trackedSend) {
 	k.claims = append(k.claims, &model.Entry{Key: u.key, Claim: &model.Claim{Node: "n1", Token: u.token}})
 }
 
-// TestSweepReleasesWhatIsNotInUse: a claim that is granted after its delivery gave up, however
-// late, and one of the process before, but none that a delivery may still send on.
+// The sweep releases a claim that is granted after its delivery gave up, however late, and a claim
+// of the previous process. It keeps a claim that a delivery may still send on.
 func TestSweepReleasesWhatIsNotInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &kept{}

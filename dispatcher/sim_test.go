@@ -19,35 +19,35 @@ var (
 	simRuns = flag.Uint64("sim.runs", 150, "how many seeds the simulation runs")
 )
 
-// sim is a cluster on which things go wrong at random, with a receiver that
-// remembers what it was told, and sources that repeat what is true as
-// Prometheus does.
+// sim is a cluster with random failures. Its receiver records the state of each alert, and its
+// sources keep posting the true state, as Prometheus does.
 type sim struct {
 	*rig
 	rng *rand.Rand
-	// faulty: nodes are killed and cut off, tries fail. Otherwise the ledger is
-	// only slow and ranks change.
+	// If faulty is set, nodes are killed and partitioned, and sends fail. Otherwise the ledger is
+	// only slow, and ranks change.
 	faulty bool
 	conf   string
-	// fires is the truth, since when; ever silenced alerts are remembered.
+	// fires is the true state of each alert, and since is when it last changed. Alerts that were
+	// ever silenced are recorded too.
 	fires    map[string]bool
 	starts   map[string]time.Time
 	ended    map[string]time.Time
 	silenced map[string]bool
-	// believes is what the receiver was last told of each alert.
+	// believes is the last state of each alert that the receiver got.
 	believes map[string]bool
 	ids      map[string]int
 	alive    []*node
-	// boxes are the nodes' outboxes, slots the living processes' ways to them.
+	// boxes holds the nodes' outbox files, and slots the handles of the live processes.
 	boxes []*box
 	slots []*slot
 	logMu sync.Mutex // guards log
 	log   []string
-	// calm: nothing goes wrong any more.
+	// calm is set once no more failures are injected.
 	calm bool
 }
 
-// lockedSource is chance that all goroutines of a run draw from.
+// lockedSource is a source of random numbers that all goroutines of a run share.
 type lockedSource struct {
 	mu  sync.Mutex // guards src
 	src rand.Source
@@ -67,7 +67,8 @@ func (s *sim) note(format string, args ...any) {
 	s.log = append(s.log, fmt.Sprintf("%v ", time.Since(s.zero))+fmt.Sprintf(format, args...))
 }
 
-// receive is the receiver: it may refuse, or take a message and not say so.
+// receive returns the receiver's responder. It may reject a message, or accept it and still report
+// a failure.
 func (s *sim) receive(n *node) func(context.Context, int, *notify.Message) notify.Result {
 	return func(_ context.Context, _ int, m *notify.Message) notify.Result {
 		s.mu.Lock()
@@ -85,7 +86,7 @@ func (s *sim) receive(n *node) func(context.Context, int, *notify.Message) notif
 			said = append(said, fmt.Sprint(a.Alert.Name(), !a.Resolved))
 		}
 		s.ids[m.DeliveryID]++
-		s.note("%s told %s (%s) %s roll %d", n.id, strings.Join(said, ","), m.Reason, m.DeliveryID[:6], roll)
+		s.note("%s notified %s (%s) %s roll %d", n.id, strings.Join(said, ","), m.Reason, m.DeliveryID[:6], roll)
 		s.mu.Unlock()
 		if s.faulty && !calm && roll == 1 {
 			return notify.Result{Err: errRefused, Retryable: true}
@@ -94,7 +95,7 @@ func (s *sim) receive(n *node) func(context.Context, int, *notify.Message) notif
 	}
 }
 
-// refresh has the sources tell the truth to every node that lives.
+// refresh posts the true state of all alerts to every live node.
 func (s *sim) refresh() {
 	for _, n := range s.alive {
 		if n.seat.Quorum().Held {
@@ -168,7 +169,7 @@ func (s *sim) step() {
 	}
 }
 
-// kill ends a node without a word and starts it anew with what its disk has.
+// kill ends a node abruptly, and restarts it with the state on its disk.
 func (s *sim) kill(i int) {
 	old := s.alive[i]
 	s.note("kill %s", old.id)
@@ -198,7 +199,7 @@ func (s *sim) kill(i int) {
 	s.graves = append(s.graves, old)
 }
 
-// toggle cuts a node off from the ledger, or brings it back.
+// toggle partitions a node from the ledger, or reconnects it.
 func (s *sim) toggle(n *node) {
 	n.seat.mu.Lock()
 	cut := !n.seat.lost.IsZero()
@@ -246,10 +247,10 @@ func (s *sim) check(t *testing.T, seed uint64) {
 	var wrong []string
 	for _, name := range simAlerts {
 		if s.fires[name] && !s.believes[name] {
-			wrong = append(wrong, name+" fires and nobody was told (I1)")
+			wrong = append(wrong, name+" fires and no one was notified (I1)")
 		}
 		if !s.fires[name] && s.believes[name] && !s.silenced[name] {
-			wrong = append(wrong, name+" is over and nobody was told (I1)")
+			wrong = append(wrong, name+" is over and no one was notified (I1)")
 		}
 	}
 	for id, n := range s.ids {
@@ -295,7 +296,7 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-// post mortem: what the ledger and the overlays say at the end.
+// dumpState formats the ledger and the overlays for a failure message.
 func (s *sim) remains() string {
 	var b strings.Builder
 	names := map[string]string{}

@@ -19,8 +19,8 @@ receivers:
   webhook_configs: [{url: 'http://localhost/'}]
 `
 
-// When all sources of an isolated node go silent at once, its alerts do not time out: what
-// inhibited another alert goes on to.
+// If all sources of an isolated node go silent at once, its alerts do not time out, so inhibitions
+// stay in effect.
 func TestIsolatedNodeIgnoresTimeouts(t *testing.T) {
 	for _, speaks := range []bool{false, true} {
 		inBubble(t, 1, powerAndHosts, func(r *rig) {
@@ -31,7 +31,7 @@ func TestIsolatedNodeIgnoresTimeouts(t *testing.T) {
 			r.wants("1s hook firing power")
 			island(3, n)
 			if speaks {
-				// Another source is heard, so it is the first one that is gone.
+				// Another source posts, so only the first source is gone.
 				r.until(100 * sec)
 				n.fire("other")
 			}
@@ -40,7 +40,7 @@ func TestIsolatedNodeIgnoresTimeouts(t *testing.T) {
 				// Both groups tick at the same moment.
 				got := r.tellings()
 				if len(got) != 2 || got[0].at != 101*sec || got[0].firing+got[1].firing != "hostother" && got[0].firing+got[1].firing != "otherhost" {
-					t.Errorf("told %v", got)
+					t.Errorf("notified %v", got)
 				}
 			} else {
 				r.wants()
@@ -49,9 +49,8 @@ func TestIsolatedNodeIgnoresTimeouts(t *testing.T) {
 	}
 }
 
-// I17: after a heal, or after the process stood still, Raft may have its quorum
-// before the alerts are compared. Until they are, what is over by time is not
-// told; but not for ever, should the exchange be out of order.
+// I17: after a heal or a suspension, Raft may regain its quorum before the alerts are in sync.
+// Until they are, timeouts are not notified, unless the exchange stays broken for too long.
 func TestOutOfStepTellsNoTimeouts(t *testing.T) {
 	for _, mends := range []bool{true, false} {
 		var out atomic.Bool
@@ -65,7 +64,7 @@ func TestOutOfStepTellsNoTimeouts(t *testing.T) {
 			out.Store(true)
 			if mends {
 				r.until(25 * sec)
-				// The comparison shows that it fires on.
+				// The exchange shows that the alert still fires.
 				n.fire("a")
 				out.Store(false)
 			}
@@ -81,7 +80,7 @@ func TestOutOfStepTellsNoTimeouts(t *testing.T) {
 	}
 }
 
-// What a source itself calls resolved is told whether or not the node is in step.
+// An alert that its source resolves is notified whether or not the node is in sync.
 func TestOutOfStepTellsWhatWasSaid(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -93,8 +92,8 @@ func TestOutOfStepTellsWhatWasSaid(t *testing.T) {
 	}, func(o *dispatcher.Options) { o.InSync = func() bool { return false } })
 }
 
-// An alert that was only not heard of again comes back between the tick and the
-// hold: there is nothing to say then, and it is not asked for again and again.
+// If a timed-out alert is posted again between the tick and the end of the grace period, nothing is
+// due, and the node does not keep claiming.
 func TestSilentAlertComesBackBeforeHold(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -111,7 +110,7 @@ func TestSilentAlertComesBackBeforeHold(t *testing.T) {
 		r.until(30 * sec)
 		r.wants()
 		if got := r.ledger.tally().grants - before; got > 1 {
-			t.Errorf("%d claims for nothing", got)
+			t.Errorf("%d needless claims", got)
 		}
 	})
 }

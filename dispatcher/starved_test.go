@@ -11,7 +11,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// unluckyLedger lets all claims of the group "unlucky" time out, and answers all others.
+// unluckyLedger makes all claims of the group "unlucky" time out, and handles the rest.
 type unluckyLedger struct{ dispatcher.Ledger }
 
 func (l unluckyLedger) Claim(ctx context.Context, req model.ClaimRequest) (model.Grant, error) {
@@ -22,7 +22,7 @@ func (l unluckyLedger) Claim(ctx context.Context, req model.ClaimRequest) (model
 	return l.Ledger.Claim(ctx, req)
 }
 
-// On a slow disk some claims are answered in time and others are not. Those that are answered must not
+// On a slow disk, some claims succeed in time and others do not. The successful claims must not
 // prolong the wait of a notification whose claims time out (I1, I10).
 func TestClaimsOfOneGroupTimeOut(t *testing.T) {
 	inBubble(t, 3, simple("1s", "5m", "4h"), func(r *rig) {

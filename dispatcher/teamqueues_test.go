@@ -10,7 +10,7 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// slowSilences take a minute for each alert of the team db.
+// slowSilences takes a minute for each alert of the team db.
 type slowSilences struct {
 	dispatcher.Silences
 	over <-chan struct{}

@@ -40,7 +40,8 @@ func TestRepeatInterval(t *testing.T) {
 		n := r.nodes[0]
 		n.fire("a")
 		r.until(60 * sec)
-		// Ticks at 1, 6, 11, 16 s: the first more than 12 s after a message.
+		// The group ticks at 1, 6, 11 and 16 s. It repeats at the first tick more than 12 s after a
+		// message.
 		r.wants("1s hook firing a", "16s hook firing a", "31s hook firing a", "46s hook firing a")
 	})
 }
@@ -56,9 +57,9 @@ func TestOldAlertIsToldAtOnce(t *testing.T) {
 	})
 }
 
-// An alert that was resolved and fires again waits for the group wait, also if it has its old
-// StartsAt. A Prometheus that could not connect while the alert resolved first sends the
-// request that was waiting, which says that it fires, and then the next one.
+// An alert that resolved and fires again waits for the group wait, even if it has its old StartsAt.
+// A Prometheus that could not connect while the alert resolved first sends its queued request, in
+// which the alert fires, and then the next one.
 func TestOldRequestOfAResolvedAlert(t *testing.T) {
 	for _, c := range []struct {
 		again bool
@@ -82,8 +83,7 @@ func TestOldRequestOfAResolvedAlert(t *testing.T) {
 	}
 }
 
-// When the store is gone through, it does not matter which alert of a group
-// comes first.
+// When groups are rebuilt from the store, the order of their alerts does not matter.
 func TestOldAlertsAreToldAtOnceAfterReload(t *testing.T) {
 	conf := simple("30s", "5m", "4h")
 	inBubble(t, 1, conf, func(r *rig) {
@@ -110,7 +110,7 @@ func TestStartDelay(t *testing.T) {
 		n.Post([]alert.Alert{old})
 		r.until(2 * sec)
 		n.fire("test2")
-		// A reload while nothing may be sent yet returns at once.
+		// A reload during the start delay returns at once.
 		before := time.Now()
 		n.use(1, simple("1s", "6s", "10m"))
 		if took := time.Since(before); took != 0 {
@@ -126,8 +126,7 @@ func TestStartDelay(t *testing.T) {
 	}, func(o *dispatcher.Options) { o.StartDelay = 5 * sec })
 }
 
-// Neither a reload nor a stop waits for the rest of the start
-// delay. The reload is in TestStartDelay.
+// Stop does not wait for the rest of the start delay. TestStartDelay covers reloads.
 func TestStopDuringStartDelay(t *testing.T) {
 	inBubble(t, 1, simple("1s", "6s", "10m"), func(r *rig) {
 		r.nodes[0].fire("a")
@@ -188,9 +187,9 @@ receivers:
 		r.until(25 * sec)
 		r.wants("21s with resolved a")
 		if r.ledger.tally().quiet != 1 {
-			t.Errorf("%d quiet settlements, want the one that closes the log of the receiver without resolved", r.ledger.tally().quiet)
+			t.Errorf("%d silent settlements, want one for the receiver without send_resolved", r.ledger.tally().quiet)
 		}
-		// What fires and resolves between two ticks is not told.
+		// An alert that fires and resolves between two ticks is not notified.
 		n.fire("c")
 		r.until(25*sec + 500*time.Millisecond)
 		n.resolve("c")

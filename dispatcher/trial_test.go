@@ -11,7 +11,7 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// TestTry notifies a receiver once, and leaves nothing behind: no claim and no history.
+// SendTest notifies a receiver once, and leaves no claim and no history entry.
 func TestTry(t *testing.T) {
 	inBubble(t, 1, twoReceivers, func(r *rig) {
 		n := r.nodes[0]
@@ -27,7 +27,7 @@ func TestTry(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.last().id == "" || r.last().alerts[0].Resolved != true {
-			t.Errorf("told %+v", r.last())
+			t.Errorf("notified %+v", r.last())
 		}
 		r.forget()
 		for key := range r.ledger.entries {
@@ -41,7 +41,7 @@ func TestTry(t *testing.T) {
 	})
 }
 
-// TestTryOneAtATime, and not for longer than a person waits.
+// Only one test runs at a time, and it has a timeout.
 func TestTryOneAtATime(t *testing.T) {
 	inBubble(t, 1, twoReceivers, func(r *rig) {
 		n := r.nodes[0]

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// An alert that was muted at its group's first tick is notified when nothing mutes it any
-// more, not a group interval after.
+// An alert that was muted at its group's first tick is notified as soon as nothing mutes it, not a
+// group interval later.
 func TestUnblockedAlertIsNotifiedSoon(t *testing.T) {
 	const inhibits = `
 inhibit_rules:
 - source_matchers: [sev="critical"]
   target_matchers: [sev="warning"]
 `
-	// All begins at midnight.
+	// The bubble starts at midnight.
 	const hours = `
 time_intervals:
 - name: early
@@ -97,8 +97,7 @@ func TestReplacedSilence(t *testing.T) {
 	})
 }
 
-// What depends on a host and is over within the group wait after the host is back is not
-// notified.
+// An inhibited alert that resolves within the group wait after its source is not notified.
 func TestInhibitedAlertsMayEndLater(t *testing.T) {
 	inBubble(t, 1, simple("30s", "1m", "4h")+`
 inhibit_rules:
@@ -120,7 +119,7 @@ inhibit_rules:
 	})
 }
 
-// The next node is as early, if the first does not send.
+// If the first node does not send, the next node is just as early.
 func TestUnblockedAlertIsNotifiedByAnother(t *testing.T) {
 	inBubble(t, 2, simple("1s", "1h", "4h"), func(r *rig) {
 		r.sils.put("s", "a", r.zero, r.zero.Add(time.Minute))
@@ -133,8 +132,8 @@ func TestUnblockedAlertIsNotifiedByAnother(t *testing.T) {
 	})
 }
 
-// While the receiver believes that something of the group fires, messages are a group
-// interval apart, also when a silence expires.
+// While the receiver knows of a firing alert in the group, messages are a group interval apart,
+// even if a silence expires.
 func TestUnblockedAlertKeepsTheGroupInterval(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10m", "4h"), func(r *rig) {
 		r.sils.put("s", "a", r.zero, r.zero.Add(5*time.Minute))
@@ -142,15 +141,15 @@ func TestUnblockedAlertKeepsTheGroupInterval(t *testing.T) {
 		r.fire("a", "b", "c")
 		r.until(29 * time.Minute)
 		r.wants("1s hook firing c", "10m1s hook firing a,c", "25m1s hook firing a,b,c")
-		// From then on the interval counts.
+		// The group interval counts from that message.
 		r.fire("d")
 		r.until(36 * time.Minute)
 		r.wants("35m1s hook firing a,b,c,d")
 	})
 }
 
-// The end of a silence whose alert was notified before does not move the ticks, so others
-// are not later for it.
+// The end of a silence does not move the ticks if its alert was already notified, so it delays no
+// other alert.
 func TestNotifiedAlertMovesNoTick(t *testing.T) {
 	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		r.fire("a")
@@ -163,8 +162,8 @@ func TestNotifiedAlertMovesNoTick(t *testing.T) {
 	})
 }
 
-// An alert that was notified, and then left out of a notification because it was silenced,
-// is no reason to notify anybody early. If it has resolved and fires again, it is.
+// An alert that was notified, and then left out of a message while it was silenced, does not
+// advance the next tick, unless it has resolved and fired again.
 func TestNotifiedAlertIsNotRepeatedEarly(t *testing.T) {
 	for _, c := range []struct {
 		again bool
@@ -188,8 +187,7 @@ func TestNotifiedAlertIsNotRepeatedEarly(t *testing.T) {
 	}
 }
 
-// However often a silence comes and goes, its alert is notified once until the repeat
-// interval is over.
+// However often a silence flaps, its alert is notified once per repeat interval.
 func TestFlappingSilence(t *testing.T) {
 	inBubble(t, 2, simple("1s", "5m", "1h"), func(r *rig) {
 		r.sils.put("s", "a", r.zero, r.zero.Add(time.Hour))
@@ -207,8 +205,8 @@ func TestFlappingSilence(t *testing.T) {
 	})
 }
 
-// Alerts that fire and resolve under a silence that comes and goes make two messages a
-// group interval at most: that something fires, and that all is resolved.
+// Flapping alerts under a flapping silence cause at most two messages per group interval: one
+// firing and one resolved.
 func TestFlappingSilenceOfFlappingAlerts(t *testing.T) {
 	inBubble(t, 1, simple("1s", "5m", "1h"), func(r *rig) {
 		names := []string{"a", "b", "c", "d", "e"}
@@ -233,8 +231,8 @@ func TestFlappingSilenceOfFlappingAlerts(t *testing.T) {
 	})
 }
 
-// The end of a silence costs as much as a look at each of its alerts, and until then
-// nothing is looked at between ticks.
+// The end of a silence costs a constant number of queries per alert. Until then, there are none
+// between ticks.
 func TestManyAlertsUnderOneSilence(t *testing.T) {
 	const groups, each = 300, 10
 	inBubble(t, 1, simple("1s", "1h", "4h"), func(r *rig) {
@@ -254,21 +252,21 @@ func TestManyAlertsUnderOneSilence(t *testing.T) {
 			r.sils.put("t", "b", r.zero, r.zero.Add(time.Duration(40+i)*time.Minute))
 		}
 		if now := asked(); now != before {
-			t.Errorf("%v questions while the silence was active", now-before)
+			t.Errorf("%v queries while the silence was active", now-before)
 		}
 		r.until(30*time.Minute + 3*sec)
 		if got := len(r.tellings()); got != groups {
 			t.Errorf("%d of %d groups notified", got, groups)
 		}
-		// Once to see what is free, once for the tick, once before it is sent.
+		// One query for the inspection, one for the tick, and one before the send.
 		if now := asked(); now-before != 3*groups*each {
-			t.Errorf("%v questions for %d alerts", now-before, groups*each)
+			t.Errorf("%v queries for %d alerts", now-before, groups*each)
 		}
 	})
 }
 
-// An alert that fires again is notified after the group wait, also if the last message
-// of its group was just before: that said that all is resolved.
+// An alert that fires again is notified after the group wait, even right after the group's "all
+// resolved" message.
 func TestFiringAgainWaitsForTheGroupWaitOnly(t *testing.T) {
 	inBubble(t, 1, simple("1s", "1h", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -283,7 +281,7 @@ func TestFiringAgainWaitsForTheGroupWaitOnly(t *testing.T) {
 	})
 }
 
-// A group that is there only for what is muted is a new group to the next alert.
+// For the next alert, a group with only muted alerts behaves like a new group.
 func TestMutedAlertsDoNotDelayOthers(t *testing.T) {
 	inBubble(t, 2, simple("30s", "1h", "4h"), func(r *rig) {
 		r.sils.put("s", "a", r.zero, r.zero.Add(9*time.Hour))
@@ -297,7 +295,7 @@ func TestMutedAlertsDoNotDelayOthers(t *testing.T) {
 	})
 }
 
-// A reload does not begin the group wait again.
+// A reload does not restart the group wait.
 func TestReloadKeepsTheGroupWait(t *testing.T) {
 	conf := simple("30s", "1h", "4h")
 	inBubble(t, 1, conf, func(r *rig) {

@@ -9,8 +9,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Each test here is named after what holds in spite of a weakness that
-// Alertmanager has: first those of one process, then those of several.
+// Each test in this file covers a known weakness of Alertmanager: first those of a single process,
+// then those of a cluster.
 
 func TestRefireAfterResolveUnderSilencePages(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
@@ -31,7 +31,7 @@ func TestRefireAfterResolveUnderSilencePages(t *testing.T) {
 	})
 }
 
-// The same while something else in the group keeps firing.
+// As above, while another alert of the group keeps firing.
 func TestRefireInOpenGroupPages(t *testing.T) {
 	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
@@ -48,8 +48,8 @@ func TestRefireInOpenGroupPages(t *testing.T) {
 	})
 }
 
-// The same with the process killed in between: what the receiver knows is in the
-// ledger, not in the process.
+// As above, with a restart in between. What the receiver knows is in the ledger, not in the
+// process.
 func TestRefireAfterRestartPages(t *testing.T) {
 	conf := simple("1s", "10s", "4h")
 	inBubble(t, 1, conf, func(r *rig) {
@@ -71,7 +71,7 @@ func TestRefireAfterRestartPages(t *testing.T) {
 	})
 }
 
-// Inhibited and time-muted alerts go the same way as silenced ones.
+// Inhibited and time-muted alerts are treated like silenced ones.
 func TestRefireAfterResolveUnderInhibitionPages(t *testing.T) {
 	conf := simple("1s", "10s", "4h") + `
 inhibit_rules:
@@ -188,15 +188,14 @@ inhibit_rules:
 		}
 		for _, m := range r.tellings() {
 			if m.firing != "source" {
-				t.Errorf("told %v", m)
+				t.Errorf("notified %v", m)
 			}
 		}
 	})
 }
 
-// B1: a resolve that reached one node only. The exchange of alerts between nodes
-// is not part of this package; what is, is that the node with the older view
-// does not page again because of it before it hears of the end.
+// A resolved alert reaches only one node. The alert exchange is not part of this package, but the
+// node with the older state must not notify the alert again before it receives the update.
 func TestLaterUpdateWinsOnEveryNode(t *testing.T) {
 	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
 		r.fire("a")
@@ -212,8 +211,8 @@ func TestLaterUpdateWinsOnEveryNode(t *testing.T) {
 
 func TestSlowReceiverIsToldOnce(t *testing.T) {
 	inBubble(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
-		// Slower than the peer timeout, the claim's term and the group
-		// interval, as long as the leader is heard of.
+		// The receiver is slower than the peer timeout, the lease and the group interval, while the
+		// leader stays reachable.
 		r.answer = sleeps(9 * sec)
 		r.fire("a")
 		r.until(60 * sec)
@@ -231,8 +230,7 @@ func TestSilenceExtensionMutesKnownAlerts(t *testing.T) {
 		n.fire("a")
 		r.until(8 * sec)
 		r.wants("6s hook firing a")
-		// The silence is over, and the alert was looked at since; now it is
-		// extended.
+		// The silence has expired, and the group has ticked since. Now the silence is extended.
 		if st := n.Status(recordOf(n, "a"), time.Now()); st.State != "active" {
 			t.Fatalf("status %+v", st)
 		}
@@ -255,7 +253,7 @@ func recordOf(n *node, spec string) *alert.Alert {
 	return r.Load()
 }
 
-// B6: both sides of a cut may page, but with the same delivery ID.
+// Both sides of a partition may notify, but with the same delivery ID.
 func TestBothSidesOfACutSayTheSame(t *testing.T) {
 	inBubble(t, 2, simple("1s", "60s", "4h"), func(r *rig) {
 		r.gossip.apart = func(model.NodeID, model.NodeID) bool { return true }
@@ -282,13 +280,13 @@ func TestBothSidesOfACutSayTheSame(t *testing.T) {
 			t.Errorf("delivery IDs differ: %v", r.tellings())
 		}
 		if len(r.tellings()) == 2 && (r.tellings()[0].degraded || !r.tellings()[1].degraded) {
-			t.Errorf("degraded is told wrongly: %v", r.tellings())
+			t.Errorf("wrong degraded flag: %v", r.tellings())
 		}
 		r.wants("1s hook firing a", "17.5s hook firing a")
 	})
 }
 
-// B7: ranks that change while a delivery waits do not make it go out twice.
+// Ranks that change while a delivery waits cause no duplicate.
 func TestFlappingRanks(t *testing.T) {
 	inBubble(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
 		for i, n := range r.nodes {
@@ -311,7 +309,7 @@ func TestFlappingRanks(t *testing.T) {
 		r.fire("a")
 		r.until(60 * sec)
 		if len(r.tellings()) != 1 {
-			t.Errorf("told %v", r.tellings())
+			t.Errorf("notified %v", r.tellings())
 		}
 	})
 }

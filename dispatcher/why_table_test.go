@@ -11,7 +11,7 @@ import (
 
 const minute = time.Minute
 
-var whyCases = []whyCase{ // only read
+var whyCases = []whyCase{
 	{
 		name: "paged", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) { r.fire("DiskFull severity=critical instance=db1"); r.until(10 * minute) },

@@ -24,10 +24,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// remembers gives a node a memory of changes.
+// withHistory gives a node a history of changes.
 func remembers(o *dispatcher.Options) { o.History = event.NewHistory(o.Now, nil) }
 
-// why is what the node answers to `tocsin why` with these matchers.
+// why returns the output of `tocsin why` on this node for the matchers.
 func (n *node) why(known *acks, matchers ...string) string {
 	n.rig.t.Helper()
 	ms, err := match.Parse(matchers)
@@ -78,7 +78,7 @@ func (n *node) teller(known *acks) *why.Explainer {
 	})
 }
 
-// status has what a story needs of it.
+// status returns the parts of the node's status that a story needs.
 func (n *node) status() model.Status {
 	s := model.Status{Peers: []model.Peer{{ID: "n0", Name: "mon1"}, {ID: "n1", Name: "mon2"}}}
 	if !n.PausedUntil().IsZero() {
@@ -137,8 +137,8 @@ receivers:
 
 var updateWhy = flag.Bool("update", false, "write testdata/why.txt")
 
-// What `tocsin why` says in each situation, word for word: testdata/why.txt. The nodes are
-// real. The day is Saturday, 2000-01-01, and it begins at midnight.
+// TestWhy compares the output of `tocsin why` in each situation with testdata/why.txt. The nodes
+// are real dispatchers. The bubble starts at midnight on Saturday, 2000-01-01.
 func TestWhy(t *testing.T) {
 	const file = "testdata/why.txt"
 	text, err := os.ReadFile(file)
@@ -179,12 +179,12 @@ type whyCase struct {
 	nodes   int
 	conf    string
 	happens func(*rig)
-	// acked is an alert that somebody is on then.
+	// acked is an alert that is acknowledged at the time of the query.
 	acked string
 	ask   []string
 }
 
-// fails is a receiver that answers with an error.
+// fails returns a responder that always fails with this text.
 func fails(text string) func(context.Context, int, *notify.Message) notify.Result {
 	return func(context.Context, int, *notify.Message) notify.Result {
 		return notify.Result{Err: errors.New(text), Retryable: true}

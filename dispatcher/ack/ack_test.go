@@ -22,7 +22,7 @@ func alertOf(name string, ago time.Duration) *alert.Alert {
 	return &a
 }
 
-// recordView is records at a revision.
+// recordView is a set of records at a revision.
 type recordView struct {
 	rev uint64
 	all []model.Record
@@ -60,7 +60,7 @@ func TestWhoWorksOnAnAlert(t *testing.T) {
 			got = append(got, k.By)
 		}
 		if strings.Join(got, " ") != strings.Join(who, " ") {
-			t.Errorf("%v work on it, want %v", got, who)
+			t.Errorf("acknowledged by %v, want %v", got, who)
 		}
 		if end := b.Until(a, at); end.IsZero() != (until == 0) || until != 0 && !end.Equal(ackedAt.Add(until)) {
 			t.Errorf("until %v, want in %v", end, until)
@@ -74,7 +74,7 @@ func TestWhoWorksOnAnAlert(t *testing.T) {
 	is(load, ackedAt, 4*time.Hour, "ann")
 	is(disk, ackedAt.Add(2*time.Hour), 4*time.Hour, "ann")
 	is(disk, ackedAt.Add(4*time.Hour), 0)
-	is(alertOf("Disk", -time.Second), ackedAt.Add(time.Minute), 0) // it ended, and fires again
+	is(alertOf("Disk", -time.Second), ackedAt.Add(time.Minute), 0) // it resolved, and fires again
 	is(alertOf("Net", time.Hour), ackedAt, 0)
 	if b.Get(first.ID) == nil || b.Get("x") != nil {
 		t.Error("not found by its ID")

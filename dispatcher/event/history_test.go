@@ -70,8 +70,8 @@ tocsin_alert_changes_dropped_total %d
 	}
 }
 
-// A change keeps the labels of the alert that inhibits, and the name of its group, when both
-// are gone.
+// A change retains the labels of the inhibiting alert and the key of its group, so they count
+// toward the size limit.
 func TestCountsAllThatItKeeps(t *testing.T) {
 	m := event.NewHistory(func() time.Time { return start }, nil)
 	for i := range 600 {
@@ -84,7 +84,7 @@ func TestCountsAllThatItKeeps(t *testing.T) {
 	}
 }
 
-// What is posted again changes nothing, so nothing is remembered of it.
+// A repeated post changes nothing, so it is not recorded.
 func TestPosted(t *testing.T) {
 	now := start
 	m := event.NewHistory(func() time.Time { return now }, nil)

@@ -22,8 +22,7 @@ func made() *alert.Alert {
 	return &alert.Alert{Labels: alert.NewLabels(map[string]string{"alertname": "Down"}), GeneratorURL: ""}
 }
 
-// TestNothing: without a recorder nothing is written, nothing breaks, and nothing
-// is allocated.
+// A nil Recorder writes nothing and allocates nothing.
 func TestNothing(t *testing.T) {
 	var r *event.Recorder
 	a, s, g := made(), &model.Silence{ID: "x"}, event.Group{Key: "k"}
@@ -47,7 +46,7 @@ func TestNothing(t *testing.T) {
 	}
 }
 
-// TestAddressIsNotLogged checks that an unreachable output is logged by name, because its URL may be a secret.
+// An unreachable output is logged by name, because its URL may be a secret.
 func TestAddressIsNotLogged(t *testing.T) {
 	var log bytes.Buffer // written until Close returns
 	r := event.NewRecorder(event.RecorderOptions{Instance: "n1", Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -65,8 +64,8 @@ func TestAddressIsNotLogged(t *testing.T) {
 	}
 }
 
-// TestFile writes to a file that is named relative to the configuration, and stops
-// when the configuration says so.
+// A file output is relative to the configuration's directory, and stops when it is removed from the
+// configuration.
 func TestFile(t *testing.T) {
 	dir := t.TempDir()
 	silence := &model.Silence{ID: "s1", CreatedBy: "ann", MatcherSets: [][]model.Matcher{{{Type: model.MatchNotRegexp, Name: "a", Value: "b.*"}}}}

@@ -13,7 +13,7 @@ import (
 
 func TestHeartbeatAfterAStall(t *testing.T) {
 	for stall, want := range map[time.Duration]time.Duration{
-		5 * time.Second:  15 * time.Second, // what it had left
+		5 * time.Second:  15 * time.Second, // the time that it had left
 		30 * time.Second: time.Minute,      // it became overdue, so a beat may have been lost
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"tocsin/dispatcher/inhibit"
 )
 
-// rule reads "source | target | equal equal".
+// rule parses "source | target | equal equal".
 func rule(t interface{ Fatal(...any) }, text string) amcommon.InhibitRule {
 	parts := strings.Split(text, " | ")
 	var r amcommon.InhibitRule
@@ -34,7 +34,7 @@ func rule(t interface{ Fatal(...any) }, text string) amcommon.InhibitRule {
 	return r
 }
 
-// world is a store with an inhibitor on it.
+// fixture is an alert store with an inhibitor.
 type world struct {
 	t     *testing.T
 	store *alert.Store
@@ -101,7 +101,7 @@ func TestEqualLabels(t *testing.T) {
 	w.is("sev=warning job=y zone=1", `{job="y", sev="critical", zone="1"}`)
 }
 
-// The last source that fires holds the target, whichever was heard of last.
+// The target stays inhibited while any source fires, whichever source was updated last.
 func TestLastSourceCounts(t *testing.T) {
 	w := newWorld(t, "sev=critical | sev=warning | job")
 	w.put("sev=critical job=x n=1", time.Hour)
@@ -121,7 +121,7 @@ func TestSourceEndsByTime(t *testing.T) {
 	w.is("sev=warning job=x", `{job="x", sev="critical"}`)
 	w.now = w.now.Add(time.Minute)
 	w.is("sev=warning job=x", "")
-	// It comes back after it was forgotten.
+	// The source fires again after it was swept.
 	w.now = w.now.Add(time.Hour)
 	w.is("sev=warning job=x", "")
 	w.ih.Sweep(w.now)
@@ -165,7 +165,7 @@ func TestOldForms(t *testing.T) {
 	w.is("sev=info", "")
 }
 
-// naiveInhibition is the rule as the guide to Alertmanager words it.
+// naiveInhibition implements the rule as Alertmanager's documentation describes it.
 func naiveInhibition(rules []amcommon.InhibitRule, sources []*alert.Alert, target *alert.Alert, now time.Time) bool {
 	matches := func(ms []*labels.Matcher, ls alert.Labels) bool {
 		for _, m := range ms {

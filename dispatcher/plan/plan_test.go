@@ -26,7 +26,7 @@ receivers:
   - {name: db, webhook_configs: [{url: "http://db.example/"}]}
 `
 
-// moment is a cluster at one moment.
+// fixture is the state of a cluster at one moment.
 type moment struct {
 	t      *testing.T
 	old    *config.Config
@@ -34,7 +34,7 @@ type moment struct {
 	ledger map[model.DeliveryKey]*model.Entry
 	sent   []model.Delivery
 	silent string // alertname that is silenced
-	acked  string // team that somebody works for
+	acked  string // team whose alerts are acknowledged
 }
 
 func newMoment(t *testing.T, yaml string) *moment {
@@ -57,7 +57,7 @@ func (m *moment) load(yaml string) *config.Config {
 	return c
 }
 
-// fires adds an alert; told says that all its receivers know of it.
+// fire adds an alert. If notified is set, all its receivers know of it.
 func (m *moment) fires(told bool, pairs ...string) {
 	m.t.Helper()
 	set := make(map[string]string)
@@ -99,7 +99,7 @@ func (m *moment) plan(yaml string) plan.Plan {
 	return p
 }
 
-// text is a plan in short: lines of who moves, is told, is left.
+// summarize formats a plan with one line per move, notification and orphaned entry.
 func text(p plan.Plan) string {
 	var lines []string
 	places := func(ps []plan.Place) string {
@@ -113,7 +113,7 @@ func text(p plan.Plan) string {
 		lines = append(lines, "move "+string(rune('0'+m.Alerts))+" "+m.Example.Get("alertname")+" "+places(m.From)+" > "+places(m.To))
 	}
 	for _, t := range p.Notifications {
-		lines = append(lines, "tell "+t.Key.Receiver+" "+t.Key.Group+" "+t.Reason.String())
+		lines = append(lines, "send "+t.Key.Receiver+" "+t.Key.Group+" "+t.Reason.String())
 	}
 	for _, o := range p.MissedResolved {
 		lines = append(lines, "orphan "+o.Key.Receiver+" "+o.Key.Group+" "+string(rune('0'+o.Alerts)))
@@ -138,7 +138,7 @@ func TestPlans(t *testing.T) {
 		{
 			"a route goes", "",
 			[]string{"    - {matchers: [team=db], receiver: db}\n", "    - {matchers: [team=web], receiver: db}\n"},
-			"move 2 Disk db > all\norphan db {}/{team=\"db\"}:{alertname=\"Disk\"} 2\ntell all {}:{alertname=\"Disk\"} first notification",
+			"move 2 Disk db > all\norphan db {}/{team=\"db\"}:{alertname=\"Disk\"} 2\nsend all {}:{alertname=\"Disk\"} first notification",
 		},
 		{"a matcher changes", "", []string{"team=db", `'team=~"db|web"'`}, "move 2 Disk db > db"},
 		{
@@ -149,12 +149,12 @@ func TestPlans(t *testing.T) {
 		{
 			"an address changes", "",
 			[]string{"http://all.example/", "http://new.example/"},
-			"changed all\norphan all {}:{alertname=\"Up\"} 1\ntell all {}:{alertname=\"Fresh\"} first notification\ntell all {}:{alertname=\"Up\"} first notification",
+			"changed all\norphan all {}:{alertname=\"Up\"} 1\nsend all {}:{alertname=\"Fresh\"} first notification\nsend all {}:{alertname=\"Up\"} first notification",
 		},
 		{
 			"a receiver more", "",
 			[]string{"receiver: db}\n", "receiver: db, continue: true}\n    - {matchers: [team=db], receiver: pager}\n", "receivers:\n", "receivers:\n  - {name: pager, webhook_configs: [{url: 'http://p.example'}]}\n"},
-			"added pager\nmove 2 Disk db > db+pager\ntell pager {}/{team=\"db\"}:{alertname=\"Disk\"} first notification",
+			"added pager\nmove 2 Disk db > db+pager\nsend pager {}/{team=\"db\"}:{alertname=\"Disk\"} first notification",
 		},
 		{
 			"inhibition", "",
@@ -164,7 +164,7 @@ func TestPlans(t *testing.T) {
 		{
 			"repeats come sooner", "",
 			[]string{"  group_by: [alertname]\n", "  group_by: [alertname]\n  repeat_interval: 30s\n  group_interval: 10s\n"},
-			"tell all {}:{alertname=\"Up\"} repeat interval elapsed\ntell db {}/{team=\"db\"}:{alertname=\"Disk\"} repeat interval elapsed",
+			"send all {}:{alertname=\"Up\"} repeat interval elapsed\nsend db {}/{team=\"db\"}:{alertname=\"Disk\"} repeat interval elapsed",
 		},
 		{
 			"at night", "",
@@ -178,7 +178,7 @@ func TestPlans(t *testing.T) {
 			m.fires(true, "alertname", "Up", "instance", "1")
 			m.fires(true, "alertname", "Disk", "team", "db", "instance", "1")
 			m.fires(true, "alertname", "Disk", "team", "db", "instance", "2")
-			m.fires(false, "alertname", "Fresh") // is told soon, whatever runs
+			m.fires(false, "alertname", "Fresh") // due with either configuration
 			yaml := base
 			if len(c.change) > 0 {
 				yaml = strings.NewReplacer(c.change...).Replace(base)
@@ -203,7 +203,7 @@ func TestWhatSomebodyWorksOnIsNotRepeated(t *testing.T) {
 	m.fires(true, "alertname", "Up", "instance", "1")
 	m.fires(true, "alertname", "Disk", "team", "db", "instance", "1")
 	sooner := strings.Replace(base, "  group_by: [alertname]\n", "  group_by: [alertname]\n  repeat_interval: 30s\n  group_interval: 10s\n", 1)
-	if got, want := text(m.plan(sooner)), "tell all {}:{alertname=\"Up\"} repeat interval elapsed"; got != want {
+	if got, want := text(m.plan(sooner)), "send all {}:{alertname=\"Up\"} repeat interval elapsed"; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
@@ -212,7 +212,7 @@ func TestFirstConfiguration(t *testing.T) {
 	m := newMoment(t, base)
 	m.fires(false, "alertname", "Up")
 	m.old = nil
-	if got, want := text(m.plan(base)), "added all,db\nmove 1 Up  > all\ntell all {}:{alertname=\"Up\"} first notification"; got != want {
+	if got, want := text(m.plan(base)), "added all,db\nmove 1 Up  > all\nsend all {}:{alertname=\"Up\"} first notification"; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }

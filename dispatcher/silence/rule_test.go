@@ -26,14 +26,14 @@ func repeating(at, rule, zone string, length time.Duration, more ...model.Pair) 
 	return plan.Put, err
 }
 
-// oneSilence is a view with nothing else.
+// oneSilence is a view with a single silence.
 type oneSilence struct{ s *model.Silence }
 
 func (v oneSilence) Silences() iter.Seq[*model.Silence] { return slices.Values([]*model.Silence{v.s}) }
 func (v oneSilence) SilenceLog() *model.SilenceLog      { return nil }
 func (v oneSilence) SilenceRev() uint64                 { return 1 }
 
-// dueAt is what a new leader writes.
+// dueAt returns the changes that a new leader would write at the given time.
 func dueAt(s model.Silence, at model.Millis) []model.Silence {
 	return silence.NewScheduler(nil, slog.New(slog.DiscardHandler)).Due(oneSilence{&s}, time.UnixMilli(int64(at)))
 }
@@ -41,7 +41,7 @@ func dueAt(s model.Silence, at model.Millis) []model.Silence {
 func TestWindows(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ at, rule, zone, want string }{
-		// Both changes of the clock, east and west of Greenwich, and by half an hour.
+		// Both daylight saving transitions, east and west of Greenwich, and one of half an hour.
 		{"2027-03-26 12:00", "day 02:30", "Europe/Berlin", "03-27 02:30 CET, 03-28 03:30 CEST, 03-29 02:30 CEST"},
 		{"2027-10-29 12:00", "day 02:30", "Europe/Berlin", "10-30 02:30 CEST, 10-31 02:30 CEST, 11-01 02:30 CET"},
 		{"2027-03-12 12:00", "day 02:30", "America/New_York", "03-13 02:30 EST, 03-14 03:30 EDT, 03-15 02:30 EDT"},
@@ -49,7 +49,7 @@ func TestWindows(t *testing.T) {
 		{"2027-10-01 12:00", "day 02:15", "Australia/Lord_Howe", "10-02 02:15 +1030, 10-03 02:45 +11, 10-04 02:15 +11"},
 		{"2027-03-20 12:00", "Sunday 22:00", "Europe/Berlin", "03-21 22:00 CET, 03-28 22:00 CEST, 04-04 22:00 CEST"},
 
-		{"2027-01-05 22:10", "tue 22:00", "", "01-05 22:10 UTC, 01-12 22:00 UTC, 01-19 22:00 UTC"}, // it has begun
+		{"2027-01-05 22:10", "tue 22:00", "", "01-05 22:10 UTC, 01-12 22:00 UTC, 01-19 22:00 UTC"}, // the window has already started
 		{"2027-01-01 12:00", "sat-sun,wed 06:00", "", "01-02 06:00 UTC, 01-03 06:00 UTC, 01-06 06:00 UTC"},
 		{"2027-01-01 12:07", "FREQ=MONTHLY;BYDAY=2TU;BYHOUR=22", "", "01-12 22:00 UTC, 02-09 22:00 UTC, 03-09 22:00 UTC"},
 		{"2028-01-01 12:00", "FREQ=MONTHLY;BYMONTHDAY=-1", "", "01-31 12:00 UTC, 02-29 12:00 UTC, 03-31 12:00 UTC"},
@@ -86,7 +86,7 @@ func TestShortenedWindowDoesNotComeBack(t *testing.T) {
 	}
 }
 
-var badRules = map[string]string{ // only read
+var badRules = map[string]string{
 	"tue": "write days and a time", "t 22:00": "write days", "tue 25:00": "write days", "mon- 01:00": "write days",
 	"FREQ=SECONDLY": "FREQ must be", "FREQ=HOURLY": "FREQ must be", "BYDAY=TU": "FREQ",
 	"FREQ=DAILY;BYSECOND=1": "not supported", "FREQ=DAILY;BYHOUR=1,2": "one time of day", "FREQ=DAILY;BYHOUR=24": "byhour",
@@ -118,7 +118,7 @@ func TestBadRules(t *testing.T) {
 	refused("can only be", "", "", time.Hour, model.Pair{Name: model.SilenceUntil, Value: "friday"})
 }
 
-// No rule makes the leader panic, or write the same window for ever.
+// No rule makes the leader panic, or write the same window forever.
 func FuzzRule(f *testing.F) {
 	f.Add("mon-fri,sun 02:30")
 	f.Add("FREQ=YEARLY;INTERVAL=2;BYMONTH=1,12;BYDAY=5MO,-5SU;BYSETPOS=-1;WKST=SU")

@@ -92,7 +92,7 @@ func TestNewSilence(t *testing.T) {
 		t.Errorf("without a start %+v", p)
 	}
 	if p := change(t, nil, model.Silence{MatcherSets: eq("a", "b"), StartsAt: at(time.Minute), EndsAt: at(time.Hour)}); p.Put.StartsAt != at(time.Minute) {
-		t.Errorf("with a start to come %+v", p)
+		t.Errorf("with a future start %+v", p)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestChangeErrors(t *testing.T) {
 	if !errors.Is(err, silence.ErrNotFound) || err.Error() != "silence not found" {
 		t.Errorf("unknown ID: %v", err)
 	}
-	// What is wrong with it comes before whether it is there.
+	// Validation errors take precedence over ErrNotFound.
 	_, err = silence.PlanChange(nil, model.Silence{ID: "gone", EndsAt: at(time.Hour)}, time.UnixMilli(int64(now)), nil)
 	if !errors.Is(err, silence.ErrInvalid) || err.Error() != "invalid silence: at least one matcher set required" {
 		t.Errorf("invalid: %v", err)

@@ -23,7 +23,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// view is a state of replicated silences.
+// view is an immutable set of silences.
 type view struct {
 	rev  uint64
 	sils map[string]*model.Silence
@@ -47,7 +47,7 @@ func (v *view) Silences() iter.Seq[*model.Silence] {
 	}
 }
 
-// put is the view with one silence more, or changed.
+// put returns a copy of the view in which s is added or replaced.
 func (v *view) put(s model.Silence) *view {
 	n := &view{rev: v.rev + 1, sils: maps.Clone(v.sils)}
 	if n.sils == nil {
@@ -82,8 +82,8 @@ func TestMutes(t *testing.T) {
 	is(time.Minute, "s2")
 	is(time.Hour-time.Millisecond, "s2")
 	is(time.Hour, nil...)
-	// An extension counts for an alert that was looked at after the silence was
-	// over, where Alertmanager goes by what it found then.
+	// Unlike in Alertmanager, an extension also applies to an alert that was queried after the
+	// silence had expired.
 	v = v.put(model.Silence{ID: "s2", MatcherSets: eq("job", "x"), StartsAt: at(time.Minute), EndsAt: at(9 * time.Hour)})
 	is(time.Hour+time.Millisecond, "s2")
 	v = v.put(model.Silence{ID: "s1", MatcherSets: [][]model.Matcher{{{Name: "job", Value: "y"}}, {{Name: "alertname", Type: model.MatchRegexp, Value: "a|b"}}}, EndsAt: at(9 * time.Hour)})
@@ -94,8 +94,7 @@ func TestMutes(t *testing.T) {
 	is(2 * time.Hour)
 }
 
-// A restored backup sets revisions back; nothing that was remembered before may
-// count then.
+// A restored backup rewinds revisions, which must invalidate the cache.
 func TestMutesAfterRestore(t *testing.T) {
 	first := (&view{rev: 100}).put(model.Silence{ID: "s", MatcherSets: eq("job", "x"), EndsAt: at(time.Hour)})
 	other := (&view{rev: 49}).put(model.Silence{ID: "s", MatcherSets: eq("job", "y"), EndsAt: at(time.Hour)})
@@ -249,7 +248,7 @@ func TestChangeCostsOnlyItsAlerts(t *testing.T) {
 	}
 	v = v.drop("a0")
 	if _, all := m.Changed(); !all {
-		t.Error("a silence that is gone is not reported")
+		t.Error("a removed silence is not reported")
 	}
 }
 
@@ -287,8 +286,8 @@ func BenchmarkMutes(b *testing.B) {
 	})
 }
 
-// TestExpiredIsNotMatched: silences are kept for days after their end, and a costly
-// one must not slow pages down until then.
+// Silences are kept for days after they expire, and an expensive one must not slow down
+// notifications meanwhile.
 func TestExpiredIsNotMatched(t *testing.T) {
 	v := (&view{}).put(model.Silence{ID: "s", MatcherSets: [][]model.Matcher{{{Name: "job", Type: model.MatchRegexp, Value: "x|y"}}}, EndsAt: at(time.Hour)})
 	m := silence.NewSilencer(func() silence.View { return v })
@@ -326,26 +325,26 @@ func counter(t *testing.T, from prometheus.Gatherer, name string) float64 {
 	return 0
 }
 
-// TestCostlyMutesNothing: a silence that is in the state although none is taken like
-// this, from a backup perhaps, must not hold pages up.
+// A silence that Validate would reject as too expensive can still be in the state, for example from
+// a backup. It must not delay notifications.
 func TestCostlyMutesNothing(t *testing.T) {
 	s := model.Silence{ID: "s", MatcherSets: [][]model.Matcher{{
 		{Name: "job", Type: model.MatchNotRegexp, Value: strings.Repeat(".{0,1000}", 600) + "z"},
 	}}, StartsAt: at(0), EndsAt: at(time.Hour)}
 	if err := silence.Validate(&s); !errors.Is(err, match.ErrCostly) {
-		t.Errorf("it is taken: %v", err)
+		t.Errorf("it is accepted: %v", err)
 	}
 	v := (&view{}).put(s)
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"job": strings.Repeat("x", 100)}))
 	if got := silence.NewSilencer(func() silence.View { return v }).Mutes(&a, time.UnixMilli(int64(at(time.Minute)))); got != nil {
 		t.Errorf("muted by %v", got)
 	}
-	// Many that are well by themselves are as costly.
+	// Many expressions that are cheap individually are too expensive together.
 	s.MatcherSets = nil
 	for range 100 {
 		s.MatcherSets = append(s.MatcherSets, []model.Matcher{{Name: "job", Type: model.MatchRegexp, Value: strings.Repeat(".{0,1000}", 5) + "z"}})
 	}
 	if err := silence.Validate(&s); !errors.Is(err, match.ErrCostly) {
-		t.Errorf("a hundred together are taken: %v", err)
+		t.Errorf("a hundred together are accepted: %v", err)
 	}
 }

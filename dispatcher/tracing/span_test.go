@@ -9,7 +9,7 @@ import (
 	"tocsin/dispatcher/tracing"
 )
 
-// work is what a delivery does with spans.
+// work uses spans as a delivery does.
 func work(r *http.Request) context.Context {
 	post := tracing.StartFromRequest(r, tracing.SpanPostAlerts)
 	post.SetInt(tracing.AttrAlerts, 3)
@@ -26,7 +26,7 @@ func work(r *http.Request) context.Context {
 	return send.Context(r.Context())
 }
 
-// TestOff: while nothing is traced spans cost nothing.
+// Spans allocate nothing while tracing is off.
 func TestOff(t *testing.T) {
 	r := httptest.NewRequest(http.MethodPost, "/api/v2/alerts", nil)
 	if n := testing.AllocsPerRun(100, func() { work(r) }); n > 0 {
