@@ -21,7 +21,7 @@ inhibit_rules:
 `
 
 func TestStatusAtOnce(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h")+inhibiting, func(r *rig) {
+	withRig(t, 1, simple("1s", "10s", "4h")+inhibiting, func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a sev=warning job=x")
 		a := recordOf(n, "a sev=warning job=x")
@@ -34,14 +34,14 @@ func TestStatusAtOnce(t *testing.T) {
 			}
 		}
 		is("active silenced 0 inhibited 0")
-		r.sils.put("s1", "a", time.Now(), time.Now().Add(time.Hour))
+		r.silences.put("s1", "a", time.Now(), time.Now().Add(time.Hour))
 		is("suppressed silenced 1 inhibited 0")
 		n.fire("src sev=critical job=x")
 		is("suppressed silenced 1 inhibited 1")
 		if by := n.Status(a, time.Now()).InhibitedBy[0]; by != fmt.Sprintf("%016x", recordOf(n, "src sev=critical job=x").Fingerprint) {
 			t.Errorf("inhibited by %s", by)
 		}
-		r.sils.put("s1", "a", r.zero, time.Now().Add(-time.Millisecond))
+		r.silences.put("s1", "a", r.zero, time.Now().Add(-time.Millisecond))
 		time.Sleep(sec)
 		n.resolve("src sev=critical job=x")
 		is("active silenced 0 inhibited 0")
@@ -49,8 +49,8 @@ func TestStatusAtOnce(t *testing.T) {
 }
 
 func TestStatusBeforeAnyConfiguration(t *testing.T) {
-	d := dispatcher.New(dispatcher.Options{Store: alert.NewStore(alert.Options{}), Outbox: &slot{box: newBox()}})
-	a := make1("a", time.Now(), time.Now().Add(time.Hour), time.Now())
+	d := dispatcher.New(dispatcher.Options{Store: alert.NewStore(alert.Options{}), Outbox: &outboxHandle{outboxFile: newOutboxFile()}})
+	a := newAlert("a", time.Now(), time.Now().Add(time.Hour), time.Now())
 	if res := d.Post([]alert.Alert{a}); len(res.Changes) != 1 {
 		t.Errorf("post: %+v", res)
 	}
@@ -81,7 +81,7 @@ receivers:
 `
 
 func TestGroups(t *testing.T) {
-	inBubble(t, 1, twoReceivers, func(r *rig) {
+	withRig(t, 1, twoReceivers, func(r *rig) {
 		n := r.nodes[0]
 		n.fire("b job=y instance=2", "a job=y instance=1", "c job=x")
 		show := func(f dispatcher.GroupFilter) []string {
@@ -129,7 +129,7 @@ func TestInhibitedBeforeMuted(t *testing.T) {
 	conf := replaceOnce(simple("1s", "10s", "4h"), "  group_by", "  routes:\n  - {receiver: hook, matchers: [sev = warning], active_time_intervals: [day]}\n  group_by") + inhibiting + `
 time_intervals: [{name: day, time_intervals: [{times: [{start_time: "08:00", end_time: "18:00"}]}]}]
 `
-	inBubble(t, 1, conf, func(r *rig) {
+	withRig(t, 1, conf, func(r *rig) {
 		n := r.nodes[0]
 		muted := func() (by []string) {
 			for _, g := range n.Groups(dispatcher.GroupFilter{}) {
@@ -150,13 +150,13 @@ time_intervals: [{name: day, time_intervals: [{times: [{start_time: "08:00", end
 
 // A group without integrations is created and removed like any other.
 func TestReceiverWithoutIntegrations(t *testing.T) {
-	inBubble(t, 1, twoReceivers, func(r *rig) {
+	withRig(t, 1, twoReceivers, func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a job=x")
 		r.until(5 * sec)
 		n.resolve("a job=x")
 		r.until(30 * sec)
-		r.wants("1s first firing a", "11s first resolved a")
+		r.expect("1s first firing a", "11s first resolved a")
 		if gs := n.Groups(dispatcher.GroupFilter{Resolved: true}); len(gs) != 0 {
 			t.Errorf("groups left: %+v", gs)
 		}
@@ -172,10 +172,10 @@ func TestReceiverWithoutIntegrations(t *testing.T) {
 }
 
 func TestMetrics(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h")+inhibiting, func(r *rig) {
+	withRig(t, 1, simple("1s", "10s", "4h")+inhibiting, func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a sev=warning job=x", "src sev=critical job=x")
-		r.sils.put("s", "quiet", time.Now(), time.Now().Add(time.Hour))
+		r.silences.put("s", "quiet", time.Now(), time.Now().Add(time.Hour))
 		n.fire("quiet job=z")
 		expect := func(text string, names ...string) {
 			t.Helper()
@@ -213,19 +213,19 @@ alertmanager_dispatcher_aggregation_groups 2
 }
 
 func TestEmptyInhibitionRule(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h")+"\ninhibit_rules:\n-\n", func(r *rig) {
+	withRig(t, 1, simple("1s", "10s", "4h")+"\ninhibit_rules:\n-\n", func(r *rig) {
 		r.nodes[0].fire("a", "b")
 		r.until(5 * sec)
-		r.wants("1s hook firing a,b")
+		r.expect("1s hook firing a,b")
 	})
 }
 
 // A refresh only updates the store.
 func TestRefreshTouchesNoGroup(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a")
-		batch := []alert.Alert{make1("a", r.zero, time.Now().Add(2*time.Hour), time.Now().Add(sec))}
+		batch := []alert.Alert{newAlert("a", r.zero, time.Now().Add(2*time.Hour), time.Now().Add(sec))}
 		if res := n.Post(batch); len(res.Changes) != 0 || res.Refreshed != 1 {
 			t.Errorf("refresh: %+v", res)
 		}
@@ -241,7 +241,7 @@ func TestRefreshTouchesNoGroup(t *testing.T) {
 
 // The caches of listings are invalidated by a change of the group, and by a reload.
 func TestListingsFollowChanges(t *testing.T) {
-	inBubble(t, 1, twoReceivers, func(r *rig) {
+	withRig(t, 1, twoReceivers, func(r *rig) {
 		n := r.nodes[0]
 		lists := func(want string) {
 			t.Helper()
@@ -258,7 +258,7 @@ func TestListingsFollowChanges(t *testing.T) {
 		n.fire("x sev=critical")
 		lists("x active[first], y active[first]")
 		r.ledger.setConfig(2)
-		n.use(2, strings.ReplaceAll(twoReceivers, "first", "other")+inhibiting)
+		n.apply(2, strings.ReplaceAll(twoReceivers, "first", "other")+inhibiting)
 		lists("x active[other], y suppressed[other]")
 		r.until(5 * sec)
 		n.resolve("x sev=critical")

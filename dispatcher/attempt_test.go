@@ -15,8 +15,8 @@ import (
 // A notifier that ignores its context loses its claim at the deadline, and may not write later.
 func TestStuckNotifierIsAbandoned(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
-		r.nodes[0].answer = func(_ context.Context, _ int, m *notify.Message) notify.Result {
+	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
+		r.nodes[0].respond = func(_ context.Context, _ int, m *notify.Message) notify.Result {
 			time.Sleep(time.Minute)
 			if m.Check() == nil {
 				t.Error("an abandoned attempt may still write")
@@ -25,7 +25,7 @@ func TestStuckNotifierIsAbandoned(t *testing.T) {
 		}
 		r.fire("a")
 		r.until(30 * sec)
-		r.wants("12s hook firing a")
+		r.expect("12s hook firing a")
 		if got := gauge(t, r.nodes[0], "tocsin_sends_abandoned"); got != 1 {
 			t.Errorf("%v attempts count as abandoned, want 1", got)
 		}
@@ -38,9 +38,9 @@ func TestStuckNotifierIsAbandoned(t *testing.T) {
 
 func TestAbandonedAttemptsAreLimited(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		free := make(chan struct{})
-		r.answer = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
+		r.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 			<-free
 			return notify.Result{Err: ctx.Err()}
 		}
@@ -51,7 +51,7 @@ func TestAbandonedAttemptsAreLimited(t *testing.T) {
 		}
 		close(free)
 		r.until(time.Hour + minute)
-		if got := r.tellings(); len(got) != 1 {
+		if got := r.notifications(); len(got) != 1 {
 			t.Errorf("after the attempts returned the receiver got %v", got)
 		}
 	})
@@ -60,10 +60,10 @@ func TestAbandonedAttemptsAreLimited(t *testing.T) {
 // I2, I3: the second attempt has the first one's delivery ID, and the first is canceled.
 func TestSecondAttemptBesideTheFirst(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
+	withRig(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
 		var first atomic.Pointer[notify.Message]
 		var canceled atomic.Bool
-		r.answer = func(ctx context.Context, n int, m *notify.Message) notify.Result {
+		r.respond = func(ctx context.Context, n int, m *notify.Message) notify.Result {
 			if n > 1 {
 				if !m.Fresh || m.DeliveryID != first.Load().DeliveryID || canceled.Load() {
 					t.Errorf("the second attempt has %+v; the first is canceled: %v", m, canceled.Load())
@@ -85,9 +85,9 @@ func TestSecondAttemptBesideTheFirst(t *testing.T) {
 			t.Errorf("the first attempt is still in flight: %+v", slow)
 		}
 		r.until(time.Hour)
-		r.wants("16s hook firing a")
-		if rows := r.ledger.tally().history; len(rows) != 1 || rows[0].Tries != 2 || rows[0].Reason != model.ReasonDoubt {
-			t.Errorf("the history does not show the possible duplicate: %+v", rows)
+		r.expect("16s hook firing a")
+		if entries := r.ledger.stats().history; len(entries) != 1 || entries[0].Tries != 2 || entries[0].Reason != model.ReasonDoubt {
+			t.Errorf("the history does not show the possible duplicate: %+v", entries)
 		}
 	})
 }
@@ -95,8 +95,8 @@ func TestSecondAttemptBesideTheFirst(t *testing.T) {
 // A receiver that is slower than the group interval gets a longer deadline, and keeps it.
 func TestDeadlineGrowsForASlowReceiver(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		r.answer = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+		r.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 			select {
 			case <-time.After(25 * sec):
 				return notify.Result{}
@@ -106,7 +106,7 @@ func TestDeadlineGrowsForASlowReceiver(t *testing.T) {
 		}
 		r.fire("a")
 		r.until(minute)
-		if got := r.tellings(); len(got) != 1 {
+		if got := r.notifications(); len(got) != 1 {
 			t.Fatalf("the receiver got %v", got)
 		}
 		r.fire("b job=other")
@@ -120,8 +120,8 @@ func TestDeadlineGrowsForASlowReceiver(t *testing.T) {
 // A timeout does not extend the deadline of the next notification.
 func TestTimeoutIsForgottenAfterDelivery(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
-		r.nodes[0].answer = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
+	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
+		r.nodes[0].respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 			<-ctx.Done()
 			return notify.Result{Err: ctx.Err(), Retryable: true}
 		}
@@ -129,15 +129,15 @@ func TestTimeoutIsForgottenAfterDelivery(t *testing.T) {
 		r.until(25 * sec)
 		r.fire("b")
 		r.until(2 * minute)
-		r.wants("11s hook firing a", "41s hook firing a,b")
+		r.expect("11s hook firing a", "41s hook firing a,b")
 	})
 }
 
 func TestSendToARemovedReceiverEnds(t *testing.T) {
 	t.Parallel()
 	yaml := simple("1s", "5m", "4h")
-	inBubble(t, 1, yaml, func(r *rig) {
-		r.answer = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
+	withRig(t, 1, yaml, func(r *rig) {
+		r.respond = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
 			if m.Receiver != "hook" {
 				return notify.Result{}
 			}
@@ -146,14 +146,14 @@ func TestSendToARemovedReceiverEnds(t *testing.T) {
 		}
 		r.fire("a")
 		r.until(2 * sec)
-		r.nodes[0].use(1, yaml)
+		r.nodes[0].apply(1, yaml)
 		r.until(5 * sec)
 		if got := gauge(t, r.nodes[0], "tocsin_sends_in_flight"); got != 1 {
 			t.Errorf("%v sends are in flight after a reload that keeps the receiver, want 1", got)
 		}
-		r.nodes[0].use(1, strings.NewReplacer("receiver: hook", "receiver: other", "name: hook", "name: other").Replace(yaml))
+		r.nodes[0].apply(1, strings.NewReplacer("receiver: hook", "receiver: other", "name: hook", "name: other").Replace(yaml))
 		r.until(7 * sec)
-		failed := slices.ContainsFunc(r.ledger.tally().history, func(d model.Delivery) bool { return d.Outcome == model.OutcomeFailed })
+		failed := slices.ContainsFunc(r.ledger.stats().history, func(d model.Delivery) bool { return d.Outcome == model.OutcomeFailed })
 		if got := gauge(t, r.nodes[0], "tocsin_sends_in_flight"); got != 0 || !failed {
 			t.Errorf("%v sends are in flight; the history has the failure: %v", got, failed)
 		}

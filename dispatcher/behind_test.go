@@ -14,21 +14,21 @@ import (
 var errBehind = errors.New("applied, but this node is behind")
 
 // laggingLedger responds before this node's own state has the result.
-type late struct {
-	*seat
+type laggingLedger struct {
+	*nodeLedger
 	behind atomic.Bool
 }
 
-func (l *late) Claim(ctx context.Context, req model.ClaimRequest) (model.Grant, error) {
-	g, err := l.seat.Claim(ctx, req)
+func (l *laggingLedger) Claim(ctx context.Context, req model.ClaimRequest) (model.Grant, error) {
+	g, err := l.nodeLedger.Claim(ctx, req)
 	if l.behind.Load() && err == nil {
 		return model.Grant{}, errBehind
 	}
 	return g, err
 }
 
-func (l *late) Release(ctx context.Context, r model.Release) error {
-	if err := l.seat.Release(ctx, r); err != nil || !l.behind.Load() {
+func (l *laggingLedger) Release(ctx context.Context, r model.Release) error {
+	if err := l.nodeLedger.Release(ctx, r); err != nil || !l.behind.Load() {
 		return err
 	}
 	return errBehind
@@ -36,22 +36,22 @@ func (l *late) Release(ctx context.Context, r model.Release) error {
 
 // A node whose state lags does not treat that as a missing quorum. It releases the claim, and
 // another node sends.
-func TestBehindIsNoSilence(t *testing.T) {
-	var first *late
-	inBubble(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
+func TestLaggingNodeReleasesItsClaim(t *testing.T) {
+	var first *laggingLedger
+	withRig(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
 		first.behind.Store(true)
 		r.fire("a")
 		r.until(50 * sec)
-		if got := r.tellings(); len(got) != 1 || got[0].node != "n1" || got[0].at > 4*sec || got[0].degraded {
+		if got := r.notifications(); len(got) != 1 || got[0].node != "n1" || got[0].at > 4*sec || got[0].degraded {
 			t.Errorf("notified %v", got)
 		}
-		if r.nodes[0].Degraded() || r.ledger.tally().expiries != 0 {
-			t.Errorf("degraded %v, %d claims expired", r.nodes[0].Degraded(), r.ledger.tally().expiries)
+		if r.nodes[0].Degraded() || r.ledger.stats().expiries != 0 {
+			t.Errorf("degraded %v, %d claims expired", r.nodes[0].Degraded(), r.ledger.stats().expiries)
 		}
 	}, func(o *dispatcher.Options) {
 		o.IsBehind = func(err error) bool { return errors.Is(err, errBehind) }
 		if first == nil {
-			first = &late{seat: o.Ledger.(*seat)}
+			first = &laggingLedger{nodeLedger: o.Ledger.(*nodeLedger)}
 			o.Ledger = first
 		}
 	})
@@ -60,25 +60,25 @@ func TestBehindIsNoSilence(t *testing.T) {
 // A node without a quorum leaves notifications to peers that have one, as long as its alerts are in
 // sync with theirs. Otherwise it sends them itself.
 func TestQuorumElsewhere(t *testing.T) {
-	for _, inStep := range []bool{true, false} {
-		inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+	for _, inSync := range []bool{true, false} {
+		withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 			n := r.nodes[0]
-			n.seat.mu.Lock()
-			n.seat.voters, n.seat.reachable, n.seat.elsewhere = 3, 3, true
-			n.seat.mu.Unlock()
-			n.lose()
+			n.ledger.mu.Lock()
+			n.ledger.voters, n.ledger.reachable, n.ledger.elsewhere = 3, 3, true
+			n.ledger.mu.Unlock()
+			n.loseQuorum()
 			n.fire("a")
 			r.until(2 * time.Minute)
-			if inStep {
-				r.wants()
-				n.seat.mu.Lock()
-				n.seat.elsewhere = false
-				n.seat.mu.Unlock()
+			if inSync {
+				r.expect()
+				n.ledger.mu.Lock()
+				n.ledger.elsewhere = false
+				n.ledger.mu.Unlock()
 				r.until(2*time.Minute + 20*sec)
 			}
-			if got := r.tellings(); len(got) != 1 {
-				t.Errorf("in sync %v: notified %v", inStep, got)
+			if got := r.notifications(); len(got) != 1 {
+				t.Errorf("in sync %v: notified %v", inSync, got)
 			}
-		}, func(o *dispatcher.Options) { o.InSync = func() bool { return inStep } })
+		}, func(o *dispatcher.Options) { o.InSync = func() bool { return inSync } })
 	}
 }

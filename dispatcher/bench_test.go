@@ -16,15 +16,15 @@ import (
 )
 
 // discardIntegration accepts every message at once.
-type deafEar struct{}
+type discardIntegration struct{}
 
-func (deafEar) Identity() string                                          { return "ear" }
-func (deafEar) SendResolved() bool                                        { return true }
-func (deafEar) CountNotification()                                        {}
-func (deafEar) CountFailure(string)                                       {}
-func (deafEar) Send(context.Context, *notify.Message) (res notify.Result) { return }
+func (discardIntegration) Identity() string                                          { return "ear" }
+func (discardIntegration) SendResolved() bool                                        { return true }
+func (discardIntegration) CountNotification()                                        {}
+func (discardIntegration) CountFailure(string)                                       {}
+func (discardIntegration) Send(context.Context, *notify.Message) (res notify.Result) { return }
 
-func benchDispatcher(b *testing.B, yaml string) (*dispatcher.Dispatcher, *seat) {
+func benchDispatcher(b *testing.B, yaml string) (*dispatcher.Dispatcher, *nodeLedger) {
 	b.Helper()
 	c, err := amconfig.Load(yaml)
 	if err != nil {
@@ -36,14 +36,14 @@ func benchDispatcher(b *testing.B, yaml string) (*dispatcher.Dispatcher, *seat) 
 	}
 	l := newLedger()
 	l.config = 1
-	s := &seat{ledger: l, of: 1, reachable: 1, voters: 1}
-	m := &mouth{gossip: newGossip(), node: "n", all: &[]*mouth{}}
+	s := &nodeLedger{ledger: l, of: 1, reachable: 1, voters: 1}
+	m := &nodeOverlays{gossip: newGossip(), node: "n", all: &[]*nodeOverlays{}}
 	d := dispatcher.New(dispatcher.Options{
 		Ledger: s, Peers: s, Overlay: m, Node: "n", Store: alert.NewStore(alert.Options{}),
-		Outbox: &slot{box: newBox()}, Claims: l.claims,
+		Outbox: &outboxHandle{outboxFile: newOutboxFile()}, Claims: l.claims,
 		Silences: silence.NewSilencer(func() silence.View { return silenceView{} }),
 	})
-	setup := dispatcher.Setup{Rev: 1, Routes: tree, InhibitRules: c.InhibitRules, Receivers: map[string][]dispatcher.Integration{"hook": {deafEar{}}}}
+	setup := dispatcher.Setup{Rev: 1, Routes: tree, InhibitRules: c.InhibitRules, Receivers: map[string][]dispatcher.Integration{"hook": {discardIntegration{}}}}
 	if err := d.ApplySetup(setup); err != nil {
 		b.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func BenchmarkStorm(b *testing.B) {
 	for b.Loop() {
 		d, s := benchDispatcher(b, simple("0s", "1h", "4h"))
 		d.Post(batch)
-		for s.tally().grants < 2000 || d.Pending() > 0 {
+		for s.stats().grants < 2000 || d.Pending() > 0 {
 			time.Sleep(time.Millisecond)
 		}
 	}
@@ -106,7 +106,7 @@ func BenchmarkStorm(b *testing.B) {
 func BenchmarkReload(b *testing.B) {
 	d, _ := benchDispatcher(b, simple("1h", "1h", "4h"))
 	d.Post(manyAlerts(20000, 2000))
-	setup := dispatcher.Setup{Rev: 1, Receivers: map[string][]dispatcher.Integration{"hook": {deafEar{}}}}
+	setup := dispatcher.Setup{Rev: 1, Receivers: map[string][]dispatcher.Integration{"hook": {discardIntegration{}}}}
 	c, _ := amconfig.Load(simple("1h", "1h", "4h"))
 	setup.Routes, _ = route.New(c.Route)
 	b.ReportAllocs()

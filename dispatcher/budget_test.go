@@ -29,8 +29,8 @@ func (r *rig) storm(n int) {
 }
 
 // warnings returns the messages about the alerts from storm.
-func (r *rig) warnings() []telling {
-	return slices.DeleteFunc(r.tellings(), func(t telling) bool { return t.receiver != "hook" || !strings.HasPrefix(t.firing, "w") })
+func (r *rig) warnings() []notification {
+	return slices.DeleteFunc(r.notifications(), func(t notification) bool { return t.receiver != "hook" || !strings.HasPrefix(t.firing, "w") })
 }
 
 // Each of 45 groups is notified once, and never more than ten in ten minutes, whichever failure
@@ -40,11 +40,11 @@ func TestLimit(t *testing.T) {
 		"nothing":         func(*rig) {},
 		"the sender dies": func(r *rig) { r.nodes[0].stop() },
 		"all restart":     func(r *rig) { r.restartAll(limits) },
-		"a reload":        func(r *rig) { r.nodes[0].use(1, limits) },
-		"no quorum":       func(r *rig) { island(7, r.nodes...) },
+		"a reload":        func(r *rig) { r.nodes[0].apply(1, limits) },
+		"no quorum":       func(r *rig) { partition(7, r.nodes...) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, 3, limits, func(r *rig) {
+			withRig(t, 3, limits, func(r *rig) {
 				r.storm(45)
 				r.until(15 * minute)
 				happens(r)
@@ -56,7 +56,7 @@ func TestLimit(t *testing.T) {
 					}
 					seen[m.firing] = true
 				}
-				notices := slices.DeleteFunc(r.tellings(), func(t telling) bool { return seen[t.firing] })
+				notices := slices.DeleteFunc(r.notifications(), func(t notification) bool { return seen[t.firing] })
 				if len(got) != 45 || len(notices) != 2 || notices[0].firing != "AlertStorm" || notices[1].resolved != "AlertStorm" {
 					r.t.Fatalf("%d groups were notified, want 45; notices: %v", len(got), notices)
 				}
@@ -68,15 +68,15 @@ func TestLimit(t *testing.T) {
 	}
 }
 
-func TestCriticalAlertsAndEndsNeverWait(t *testing.T) {
-	inBubble(t, 1, limits, func(r *rig) {
+func TestCriticalAndResolvedAlertsBypassTheLimit(t *testing.T) {
+	withRig(t, 1, limits, func(r *rig) {
 		r.storm(5000)
 		r.until(minute)
-		r.forget()
+		r.clear()
 		r.fire("down job=db severity=critical")
 		r.resolve("w0000 job=0000", "w4999 job=4999")
 		r.until(3 * minute)
-		r.wants("1m10s hook firing down", "2m10s hook resolved w0000")
+		r.expect("1m10s hook firing down", "2m10s hook resolved w0000")
 		if n := r.nodes[0].Pending(); n != 0 {
 			t.Errorf("%d deliveries count as stuck", n)
 		}
@@ -84,8 +84,8 @@ func TestCriticalAlertsAndEndsNeverWait(t *testing.T) {
 }
 
 func TestFailingMessagesDoNotUseUpTheLimit(t *testing.T) {
-	inBubble(t, 3, limits, func(r *rig) {
-		r.breaks("hook", 0, time.Hour, func(_ context.Context, _ int, m *notify.Message) (res notify.Result) {
+	withRig(t, 3, limits, func(r *rig) {
+		r.breakReceiver("hook", 0, time.Hour, func(_ context.Context, _ int, m *notify.Message) (res notify.Result) {
 			if strings.HasPrefix(m.GroupLabels.Get("job"), "000") {
 				res.Err = errRefused
 			}
@@ -99,11 +99,11 @@ func TestFailingMessagesDoNotUseUpTheLimit(t *testing.T) {
 	})
 }
 
-func TestWhatWaitsIsNotEscalated(t *testing.T) {
-	inBubble(t, 3, extended("receivers: {hook: {limit: {messages: 1, per: 1h}, escalate: [{after: 15m, to: leads}]}}"), func(r *rig) {
+func TestRateLimitedMessageIsNotEscalated(t *testing.T) {
+	withRig(t, 3, extended("receivers: {hook: {limit: {messages: 1, per: 1h}, escalate: [{after: 15m, to: leads}]}}"), func(r *rig) {
 		r.storm(3)
 		r.until(50 * minute)
-		if got := fmt.Sprint(r.to("leads")); got != "[15m10s leads firing w0000 15m20.1s leads firing AlertStorm]" {
+		if got := fmt.Sprint(r.sentTo("leads")); got != "[15m10s leads firing w0000 15m20.1s leads firing AlertStorm]" {
 			t.Errorf("leads got %s", got)
 		}
 	})
@@ -114,7 +114,7 @@ func TestWhatWaitsIsNotEscalated(t *testing.T) {
 func TestEscalationCountsFromTheEndOfTheWait(t *testing.T) {
 	t.Parallel()
 	for _, per := range []string{"90s", "5m"} {
-		inBubble(t, 1, extended("receivers: {hook: {limit: {messages: 1, per: "+per+"}, escalate: [{after: 15m, to: leads}]}}"), func(r *rig) {
+		withRig(t, 1, extended("receivers: {hook: {limit: {messages: 1, per: "+per+"}, escalate: [{after: 15m, to: leads}]}}"), func(r *rig) {
 			r.storm(2)
 			r.until(25 * minute)
 			sent, escalated := r.warnings()[1], r.last()
@@ -129,12 +129,12 @@ var oneADay = extended("receivers: {hook: {limit: {messages: 1, per: 24h}}}")
 
 func TestCriticalRepeatDoesNotWaitBehindAWarning(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, replaceOnce(oneADay, "repeat_interval: 4h", "repeat_interval: 9m"), func(r *rig) {
+	withRig(t, 1, replaceOnce(oneADay, "repeat_interval: 4h", "repeat_interval: 9m"), func(r *rig) {
 		r.fire("w job=web", "down job=db severity=critical")
 		r.until(minute)
 		r.fire("slow job=db")
 		r.until(11 * minute)
-		if got := r.to("hook"); !slices.Contains(got, "10m10s hook firing down,slow") {
+		if got := r.sentTo("hook"); !slices.Contains(got, "10m10s hook firing down,slow") {
 			t.Errorf("no repeat among %v", got)
 		}
 	})
@@ -154,15 +154,15 @@ func (p *slowRank) Rank(key model.DeliveryKey) (rank, of int) {
 func TestCriticalAlertComesWhileItsGroupIsQueued(t *testing.T) {
 	t.Parallel()
 	peers := &slowRank{}
-	inBubble(t, 1, oneADay, func(r *rig) {
+	withRig(t, 1, oneADay, func(r *rig) {
 		r.storm(2)
 		r.until(minute)
-		r.forget()
+		r.clear()
 		peers.delay.Store(int64(2*minute + sec)) // from the tick at 2m10s until after the next
 		r.until(3 * minute)
 		r.fire("down job=0001 severity=critical")
 		r.until(5 * minute)
-		r.wants("4m11s hook firing down,w0001")
+		r.expect("4m11s hook firing down,w0001")
 	}, func(o *dispatcher.Options) { peers.Peers, o.Peers = o.Peers, peers })
 }
 
@@ -170,7 +170,7 @@ func TestCriticalAlertComesWhileItsGroupIsQueued(t *testing.T) {
 func TestLimitCountsWithoutSendResolved(t *testing.T) {
 	t.Parallel()
 	yaml := extended("receivers: {hook: {limit: {messages: 3, per: 1h}}}")
-	inBubble(t, 3, replaceOnce(yaml, "- url: http://localhost/", "- {url: 'http://localhost/', send_resolved: false}"), func(r *rig) {
+	withRig(t, 3, replaceOnce(yaml, "- url: http://localhost/", "- {url: 'http://localhost/', send_resolved: false}"), func(r *rig) {
 		for i := range 6 {
 			r.fire(fmt.Sprint("w", i))
 			r.until(time.Duration(i+1) * 2 * minute)
@@ -184,10 +184,10 @@ func TestLimitCountsWithoutSendResolved(t *testing.T) {
 
 func TestLimitAfterTwoSendersWithoutAQuorum(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 2, limits, func(r *rig) {
+	withRig(t, 2, limits, func(r *rig) {
 		r.twoSendersWithoutAQuorum()
 		r.fire("c")
 		r.until(15 * minute)
-		r.wants("6m10.1s hook firing a,b,c")
+		r.expect("6m10.1s hook firing a,b,c")
 	})
 }

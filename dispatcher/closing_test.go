@@ -33,17 +33,17 @@ func (r *rig) edit(routes string) {
 	rev := r.ledger.config
 	r.ledger.mu.Unlock()
 	for _, n := range r.nodes {
-		n.use(rev, incidents(routes))
+		n.apply(rev, incidents(routes))
 	}
 }
 
-// wantsByKey compares the notifications without their times. Group keys are numbered in the
+// expectByKey compares the notifications without their times. Group keys are numbered in the
 // order of their first use.
-func (r *rig) wantsByKey(want string) {
+func (r *rig) expectByKey(want string) {
 	r.t.Helper()
 	var got []string
 	keys := make(map[string]int)
-	for _, t := range r.tellings() {
+	for _, t := range r.notifications() {
 		if keys[t.groupKey] == 0 {
 			keys[t.groupKey] = len(keys) + 1
 		}
@@ -51,7 +51,7 @@ func (r *rig) wantsByKey(want string) {
 		got = append(got, fmt.Sprint(keys[t.groupKey], text))
 	}
 	if text := strings.Join(got, "; "); text != want {
-		r.t.Errorf("notifications:\n\t%s\nwant:\n\t%s\n%v", text, want, r.tellings())
+		r.t.Errorf("notifications:\n\t%s\nwant:\n\t%s\n%v", text, want, r.notifications())
 	}
 }
 
@@ -60,8 +60,8 @@ const inDB, inWeb = "a team=db", "b team=web"
 func TestMutedAlertsCloseIncidents(t *testing.T) {
 	mutes := map[string]func(*rig){
 		"silence": func(r *rig) {
-			r.sils.put("s", "a", r.zero, r.zero.Add(time.Hour))
-			r.sils.put("t", "b", r.zero, r.zero.Add(time.Hour))
+			r.silences.put("s", "a", r.zero, r.zero.Add(time.Hour))
+			r.silences.put("t", "b", r.zero, r.zero.Add(time.Hour))
 		},
 		"inhibition":    func(r *rig) { r.fire("down") },
 		"time interval": func(*rig) {},
@@ -76,7 +76,7 @@ func TestMutedAlertsCloseIncidents(t *testing.T) {
 		"one still fires": {"pager", func(r *rig) { r.resolve(inDB) }, ""},
 		"one by one":      {"pager", func(r *rig) { r.resolve(inDB); r.until(9 * minute); r.resolve(inWeb) }, "; 1 resolved b"},
 		"the sender dies": {"pager", func(r *rig) { r.nodes[0].stop(); r.resolve(inDB, inWeb) }, "; 1 resolved a,b"},
-		"no quorum":       {"pager", func(r *rig) { island(3, r.nodes...); r.resolve(inDB, inWeb) }, "; 1 resolved a,b"},
+		"no quorum":       {"pager", func(r *rig) { partition(3, r.nodes...); r.resolve(inDB, inWeb) }, "; 1 resolved a,b"},
 		"it flaps": {"pager", func(r *rig) {
 			r.resolve(inDB, inWeb)
 			r.until(9 * minute)
@@ -91,13 +91,13 @@ func TestMutedAlertsCloseIncidents(t *testing.T) {
 				if by == "time interval" {
 					more = "mute_time_intervals: [night]"
 				}
-				inBubble(t, 3, incidents(routeTo(c.receiver, ".+", more)), func(r *rig) {
+				withRig(t, 3, incidents(routeTo(c.receiver, ".+", more)), func(r *rig) {
 					r.fire(inDB, inWeb)
 					r.until(5 * minute)
 					mute(r)
 					c.happens(r)
 					r.until(25 * minute)
-					r.wantsByKey("1 firing a,b" + c.want)
+					r.expectByKey("1 firing a,b" + c.want)
 				})
 			})
 		}
@@ -117,7 +117,7 @@ func TestRouteEdits(t *testing.T) {
 	}{
 		"matcher":           {routeTo("R", "db|web|x", ""), inTurn, "1 firing b resolved a; 1 resolved b", ""},
 		"moved route":       {"{routes: [" + routeTo("R", "db|web", "") + "]}", end, "1 resolved a,b", ""},
-		"without a quorum":  {routeTo("R", ".+", ""), func(r *rig) { island(3, r.nodes...); end(r) }, "1 resolved a,b", ""},
+		"without a quorum":  {routeTo("R", ".+", ""), func(r *rig) { partition(3, r.nodes...); end(r) }, "1 resolved a,b", ""},
 		"new alert":         {routeTo("R", ".+", ""), func(r *rig) { r.fire("c team=x"); r.until(15 * minute); end(r) }, "1 firing a,b,c; 1 firing c resolved a,b", ""},
 		"repeat":            {routeTo("R", ".+", ""), func(r *rig) { r.until(35 * minute); end(r) }, "1 firing a,b; 1 resolved a,b", ""},
 		"the next incident": {routeTo("R", ".+", ""), func(r *rig) { end(r); r.until(15 * minute); r.fire(inDB) }, "1 resolved a,b; 2 firing a", ""},
@@ -132,7 +132,7 @@ func TestRouteEdits(t *testing.T) {
 	} {
 		for receiver, want := range map[string]string{"pager": c.pager, "chat": c.chat} {
 			t.Run(name+"/"+receiver, func(t *testing.T) {
-				inBubble(t, 3, incidents(routeTo(receiver, "db|web", "")), func(r *rig) {
+				withRig(t, 3, incidents(routeTo(receiver, "db|web", "")), func(r *rig) {
 					r.fire(inDB, inWeb)
 					r.until(5 * minute)
 					r.edit(strings.ReplaceAll(c.routes, "R", receiver))
@@ -142,7 +142,7 @@ func TestRouteEdits(t *testing.T) {
 					if want == "" {
 						want = c.pager
 					}
-					r.wantsByKey(strings.TrimSuffix(first+want, "; -"))
+					r.expectByKey(strings.TrimSuffix(first+want, "; -"))
 				})
 			})
 		}
@@ -153,17 +153,17 @@ func TestRouteEdits(t *testing.T) {
 func TestRouteEditAcrossRestart(t *testing.T) {
 	for name, routes := range map[string]string{"matcher": routeTo("pager", ".+", ""), "deleted": ""} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, 1, incidents(routeTo("pager", "db", "")), func(r *rig) {
+			withRig(t, 1, incidents(routeTo("pager", "db", "")), func(r *rig) {
 				r.fire(inDB)
 				r.until(5 * minute)
 				r.nodes[0].stop()
 				r.nodes = nil
-				r.add(0, 1).use(1, incidents(routes))
+				r.add(0, 1).apply(1, incidents(routes))
 				r.fire(inDB)
 				r.until(10 * minute)
 				r.resolve(inDB)
 				r.until(15 * minute)
-				r.wantsByKey("1 firing a; 1 resolved a")
+				r.expectByKey("1 firing a; 1 resolved a")
 			})
 		})
 	}
@@ -171,7 +171,7 @@ func TestRouteEditAcrossRestart(t *testing.T) {
 
 // I1: an alert that resolved and fired again while its route was gone is notified again.
 func TestRestoredRouteNotifiesAgain(t *testing.T) {
-	inBubble(t, 3, incidents(routeTo("chat", "db", "")), func(r *rig) {
+	withRig(t, 3, incidents(routeTo("chat", "db", "")), func(r *rig) {
 		r.fire(inDB)
 		r.until(5 * minute)
 		r.edit("")
@@ -180,12 +180,12 @@ func TestRestoredRouteNotifiesAgain(t *testing.T) {
 		r.fire(inDB)
 		r.edit(routeTo("chat", "db", ""))
 		r.until(15 * minute)
-		r.wantsByKey("1 firing a; 1 firing a")
+		r.expectByKey("1 firing a; 1 firing a")
 	})
 }
 
 func TestWhyExplainsTheEnd(t *testing.T) {
-	silence := func(r *rig) { r.sils.put("s", "a", time.Now(), r.zero.Add(time.Hour)) }
+	silence := func(r *rig) { r.silences.put("s", "a", time.Now(), r.zero.Add(time.Hour)) }
 	for name, c := range map[string]struct {
 		receiver string
 		happens  func(*rig)
@@ -196,7 +196,7 @@ func TestWhyExplainsTheEnd(t *testing.T) {
 		"matcher edited":      {"chat", func(r *rig) { r.edit(routeTo("chat", ".+", "")) }, "1 resolved"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, 1, incidents(routeTo(c.receiver, "db", "")), func(r *rig) {
+			withRig(t, 1, incidents(routeTo(c.receiver, "db", "")), func(r *rig) {
 				r.fire(inDB)
 				r.until(5 * minute)
 				c.happens(r)
@@ -206,7 +206,7 @@ func TestWhyExplainsTheEnd(t *testing.T) {
 				if got := r.nodes[0].why(&acks{}, "alertname=a"); !strings.Contains(got, c.want) {
 					t.Errorf("the explanation lacks %q:\n%s", c.want, got)
 				}
-			}, remembers)
+			}, withHistory)
 		})
 	}
 }
@@ -214,14 +214,14 @@ func TestWhyExplainsTheEnd(t *testing.T) {
 // Removing an escalation does not leave its incident open.
 func TestRemovedEscalationIsResolved(t *testing.T) {
 	routes := routeTo("chat", "db", "")
-	inBubble(t, 3, strings.Replace(incidents(routes), "{pager:", "{chat: {escalate: [{after: 2m, to: pager}]}, pager:", 1), func(r *rig) {
+	withRig(t, 3, strings.Replace(incidents(routes), "{pager:", "{chat: {escalate: [{after: 2m, to: pager}]}, pager:", 1), func(r *rig) {
 		r.fire(inDB)
 		r.until(5 * minute)
 		r.edit(routes)
-		r.forget()
+		r.clear()
 		r.resolve(inDB)
 		r.until(10 * minute)
-		r.wantsByKey("1 resolved a; 1 resolved a")
+		r.expectByKey("1 resolved a; 1 resolved a")
 	})
 }
 
@@ -234,17 +234,17 @@ func TestIncidentSurvivesATwin(t *testing.T) {
 		"removed": {double, single, "1 resolved a; 1 resolved a"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, 1, c.before, func(r *rig) {
+			withRig(t, 1, c.before, func(r *rig) {
 				r.fire(inDB)
 				r.until(20 * sec)
-				r.sils.put("s", "a", r.zero, r.zero.Add(time.Hour))
-				r.forget()
-				r.nodes[0].use(1, c.after)
+				r.silences.put("s", "a", r.zero, r.zero.Add(time.Hour))
+				r.clear()
+				r.nodes[0].apply(1, c.after)
 				r.until(3 * time.Minute)
-				r.wantsByKey("")
+				r.expectByKey("")
 				r.resolve(inDB)
 				r.until(10 * time.Minute)
-				r.wantsByKey(c.want)
+				r.expectByKey(c.want)
 			})
 		})
 	}

@@ -14,7 +14,7 @@ func TestDegradedTurn(t *testing.T) {
 		rank int
 		turn time.Duration
 	}
-	for name, looks := range map[string][]look{
+	for name, steps := range map[string][]look{
 		"stays":              {{0, 2, 30 * time.Second}, {20 * time.Second, 2, 30 * time.Second}},
 		"falls back":         {{0, 1, 15 * time.Second}, {5 * time.Second, 2, 30 * time.Second}},
 		"first at last":      {{0, 3, 45 * time.Second}, {40 * time.Second, 0, 40 * time.Second}},
@@ -25,7 +25,7 @@ func TestDegradedTurn(t *testing.T) {
 		"up, down, up again": {{0, 1, 15 * time.Second}, {20 * time.Second, 0, 15 * time.Second}, {21 * time.Second, 2, 30 * time.Second}, {22 * time.Second, 1, 30 * time.Second}},
 	} {
 		var turn degradedTurn
-		for i, l := range looks {
+		for i, l := range steps {
 			if got := turn.startsAt(l.rank, from, from.Add(l.at), wait).Sub(from); got != l.turn {
 				t.Errorf("%s: step %d: the turn of rank %d is at %v, want %v", name, i, l.rank, got, l.turn)
 			}

@@ -30,9 +30,9 @@ func failsBefore(r *rig, d time.Duration) func(context.Context, int, *notify.Mes
 // As in Alertmanager's TestWebhookTimeout, a slow receiver is retried half a second after the
 // timeout.
 func TestTimeoutThenRetry(t *testing.T) {
-	inBubble(t, 1, simple("1s", "1m", "1m"), func(r *rig) {
+	withRig(t, 1, simple("1s", "1m", "1m"), func(r *rig) {
 		slow := sleeps(sec)
-		r.answer = func(ctx context.Context, n int, m *notify.Message) notify.Result {
+		r.respond = func(ctx context.Context, n int, m *notify.Message) notify.Result {
 			if time.Since(r.zero) >= 3*sec {
 				return notify.Result{}
 			}
@@ -43,8 +43,8 @@ func TestTimeoutThenRetry(t *testing.T) {
 		r.until(sec)
 		r.nodes[0].fire("a")
 		r.until(10 * sec)
-		r.wants("3s hook firing a")
-		asked := r.moments()
+		r.expect("3s hook firing a")
+		asked := r.requestTimes()
 		if len(asked) != 2 || asked[0] != 2*sec {
 			t.Errorf("requests at %v", asked)
 		}
@@ -54,19 +54,19 @@ func TestTimeoutThenRetry(t *testing.T) {
 // The retries of one node back off up to the group interval, continue across ticks, and end when
 // the receiver accepts the message.
 func TestRetryUntilDelivered(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		r.answer = failsBefore(r, 65*sec)
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+		r.respond = failsBefore(r, 65*sec)
 		r.nodes[0].fire("a")
 		r.until(30 * sec)
-		asked := r.moments()
+		asked := r.requestTimes()
 		if n := len(asked); n < 6 || n > 16 {
 			t.Errorf("%d requests in 30s: %v", n, asked)
 		}
 		r.until(100 * sec)
-		if len(r.tellings()) != 1 || r.tellings()[0].firing != "a" || r.tellings()[0].at > 75*sec {
-			t.Errorf("notified %v", r.tellings())
+		if len(r.notifications()) != 1 || r.notifications()[0].firing != "a" || r.notifications()[0].at > 75*sec {
+			t.Errorf("notified %v", r.notifications())
 		}
-		asked = r.moments()
+		asked = r.requestTimes()
 		for i := 1; i < len(asked); i++ {
 			if gap := asked[i] - asked[i-1]; gap > 10*sec {
 				t.Errorf("%v without a try", gap)
@@ -84,7 +84,7 @@ func onlyEntry(t *testing.T, r *rig) model.Entry {
 	r.ledger.mu.Lock()
 	defer r.ledger.mu.Unlock()
 	if len(r.ledger.entries) != 1 {
-		t.Fatalf("%d enattempts, want 1", len(r.ledger.entries))
+		t.Fatalf("%d entries, want 1", len(r.ledger.entries))
 	}
 	for _, e := range r.ledger.entries {
 		return *e
@@ -93,18 +93,18 @@ func onlyEntry(t *testing.T, r *rig) model.Entry {
 }
 
 // An alert that resolves before any delivery succeeded still gets a resolved notification.
-func TestUndeliveredThenResolvedIsTold(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		r.answer = failsBefore(r, 25*sec)
+func TestUndeliveredAlertGetsResolvedNotification(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+		r.respond = failsBefore(r, 25*sec)
 		n := r.nodes[0]
 		n.fire("a")
 		r.until(5 * sec)
 		n.resolve("a")
 		r.until(60 * sec)
-		if len(r.tellings()) != 1 || r.tellings()[0].resolved != "a" || r.tellings()[0].firing != "" {
-			t.Errorf("notified %v", r.tellings())
+		if len(r.notifications()) != 1 || r.notifications()[0].resolved != "a" || r.notifications()[0].firing != "" {
+			t.Errorf("notified %v", r.notifications())
 		}
-		if len(n.Groups(groupsAll)) != 0 {
+		if len(n.Groups(allGroups)) != 0 {
 			t.Error("the group is still there")
 		}
 	})
@@ -113,12 +113,12 @@ func TestUndeliveredThenResolvedIsTold(t *testing.T) {
 // An alert stays in its group until each integration was notified of its end.
 func TestResolvedIsKeptForEachIntegration(t *testing.T) {
 	conf := replaceOnce(simple("1s", "10s", "4h"), "  - url: http://localhost/", "  - url: http://localhost/\n  - url: http://localhost/2")
-	inBubble(t, 1, conf, func(r *rig) {
+	withRig(t, 1, conf, func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a", "b")
 		r.until(5 * sec)
-		r.forget()
-		r.answer = func(ctx context.Context, k int, m *notify.Message) notify.Result {
+		r.clear()
+		r.respond = func(ctx context.Context, k int, m *notify.Message) notify.Result {
 			if time.Since(r.zero) < 25*sec && k%2 == 0 {
 				return notify.Result{Err: errRefused}
 			}
@@ -127,7 +127,7 @@ func TestResolvedIsKeptForEachIntegration(t *testing.T) {
 		n.resolve("a")
 		r.until(100 * sec)
 		var got []string
-		for _, m := range r.tellings() {
+		for _, m := range r.notifications() {
 			got = append(got, m.receiver+" "+m.firing+" "+m.resolved)
 		}
 		slices.Sort(got)
@@ -141,25 +141,25 @@ func TestResolvedIsKeptForEachIntegration(t *testing.T) {
 }
 
 // If a resolved message may have been delivered and the alert fires again, it is notified again.
-func TestResolvedInDoubtThenRefirePages(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+func TestRefireAfterResolvedInDoubtNotifies(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a")
 		r.until(5 * sec)
-		r.answer = failsBefore(r, 25*sec)
+		r.respond = failsBefore(r, 25*sec)
 		n.resolve("a")
 		r.until(15 * sec)
 		n.fire("a")
 		r.until(60 * sec)
-		if len(r.tellings()) != 2 || r.tellings()[1].firing != "a" {
-			t.Errorf("notified %v", r.tellings())
+		if len(r.notifications()) != 2 || r.notifications()[1].firing != "a" {
+			t.Errorf("notified %v", r.notifications())
 		}
 	})
 }
 
-func TestRetryAfterIsHeeded(t *testing.T) {
-	inBubble(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
-		r.answer = func(_ context.Context, n int, _ *notify.Message) notify.Result {
+func TestRetryAfterIsHonored(t *testing.T) {
+	withRig(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
+		r.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
 			if n == 1 {
 				return notify.Result{Err: errRefused, Retryable: true, RetryAfter: 40 * sec}
 			}
@@ -167,7 +167,7 @@ func TestRetryAfterIsHeeded(t *testing.T) {
 		}
 		r.fire("a")
 		r.until(120 * sec)
-		asked := r.moments()
+		asked := r.requestTimes()
 		if len(asked) != 2 || asked[1]-asked[0] < 40*sec || asked[1]-asked[0] > 42*sec {
 			t.Errorf("requests at %v", asked)
 		}
@@ -175,8 +175,8 @@ func TestRetryAfterIsHeeded(t *testing.T) {
 }
 
 func TestRetryAfterIsLimited(t *testing.T) {
-	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
-		r.answer = func(_ context.Context, n int, _ *notify.Message) notify.Result {
+	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
+		r.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
 			if n == 1 {
 				return notify.Result{Err: errRefused, Retryable: true, RetryAfter: time.Hour}
 			}
@@ -184,15 +184,15 @@ func TestRetryAfterIsLimited(t *testing.T) {
 		}
 		r.fire("a")
 		r.until(10 * time.Minute)
-		r.wants("5m1s hook firing a")
+		r.expect("5m1s hook firing a")
 	})
 }
 
 // After a permanent error there is no retry before the next interval. But each node tries once,
 // because the cause may be local.
-func TestRefusalForGood(t *testing.T) {
-	inBubble(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
-		r.answer = func(_ context.Context, n int, _ *notify.Message) notify.Result {
+func TestPermanentFailure(t *testing.T) {
+	withRig(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
+		r.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
 			if time.Since(r.zero) > 70*sec {
 				return notify.Result{}
 			}
@@ -200,30 +200,30 @@ func TestRefusalForGood(t *testing.T) {
 		}
 		r.fire("a")
 		r.until(30 * sec)
-		asked := r.moments()
+		asked := r.requestTimes()
 		if len(asked) != 2 || asked[1]-asked[0] > sec {
 			t.Errorf("requests at %v", asked)
 		}
 		r.until(130 * sec)
-		asked = r.moments()
+		asked = r.requestTimes()
 		if len(asked) != 4 || asked[2]-asked[1] < 60*sec || asked[3]-asked[2] < 60*sec {
 			t.Errorf("requests at %v", asked)
 		}
-		if len(r.tellings()) != 1 || len(r.ledger.tally().history) != 4 {
-			t.Errorf("notified %v, history %v", r.tellings(), r.ledger.tally().history)
+		if len(r.notifications()) != 1 || len(r.ledger.stats().history) != 4 {
+			t.Errorf("notified %v, history %v", r.notifications(), r.ledger.stats().history)
 		}
 	})
 }
 
 // After a failure on one node, the next node delivers at once.
 func TestNextRankAfterFailure(t *testing.T) {
-	inBubble(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
+	withRig(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
 		for _, n := range r.nodes {
-			n.seat.mu.Lock()
-			n.seat.latency = 5 * ms
-			n.seat.mu.Unlock()
+			n.ledger.mu.Lock()
+			n.ledger.latency = 5 * ms
+			n.ledger.mu.Unlock()
 		}
-		r.answer = func(_ context.Context, n int, _ *notify.Message) notify.Result {
+		r.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
 			if n <= 2 {
 				return notify.Result{Err: errRefused, Retryable: true}
 			}
@@ -231,8 +231,8 @@ func TestNextRankAfterFailure(t *testing.T) {
 		}
 		r.fire("a")
 		r.until(10 * sec)
-		if m := r.last(); len(r.tellings()) != 1 || m.node != "n1" || m.at > 1*sec+1500*ms {
-			t.Errorf("notified %v by %s", r.tellings(), m.node)
+		if m := r.last(); len(r.notifications()) != 1 || m.node != "n1" || m.at > 1*sec+1500*ms {
+			t.Errorf("notified %v by %s", r.notifications(), m.node)
 		}
 	})
 }
@@ -240,18 +240,18 @@ func TestNextRankAfterFailure(t *testing.T) {
 // I12: if the first rank is dead, the next sends within 1.5 s of the tick, and so on.
 func TestDeadFirstRank(t *testing.T) {
 	for dead := 1; dead <= 2; dead++ {
-		inBubble(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
+		withRig(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
 			for _, n := range r.nodes {
-				n.seat.mu.Lock()
-				n.seat.latency = 10 * ms
-				n.seat.mu.Unlock()
+				n.ledger.mu.Lock()
+				n.ledger.latency = 10 * ms
+				n.ledger.mu.Unlock()
 			}
 			for _, n := range r.nodes[dead:] {
 				n.fire("a")
 			}
 			r.until(60 * sec)
-			if m := r.last(); len(r.tellings()) != 1 || m.at > 1*sec+1500*ms || m.at < 1*sec+time.Duration(dead)*500*ms {
-				t.Errorf("%d dead: notified %v", dead, r.tellings())
+			if m := r.last(); len(r.notifications()) != 1 || m.at > 1*sec+1500*ms || m.at < 1*sec+time.Duration(dead)*500*ms {
+				t.Errorf("%d dead: notified %v", dead, r.notifications())
 			}
 		})
 	}
@@ -260,37 +260,37 @@ func TestDeadFirstRank(t *testing.T) {
 // I2: only one node sends, even if the ledger's latency exceeds the turn interval, so that all
 // nodes claim.
 func TestOneSendUnderQuorum(t *testing.T) {
-	inBubble(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
 		for _, n := range r.nodes {
-			n.seat.mu.Lock()
-			n.seat.latency, n.seat.rank = 700*ms, 0
-			n.seat.mu.Unlock()
+			n.ledger.mu.Lock()
+			n.ledger.latency, n.ledger.rank = 700*ms, 0
+			n.ledger.mu.Unlock()
 		}
 		r.fire("a", "b")
 		r.until(9 * sec)
-		if len(r.tellings()) != 1 {
-			t.Fatalf("notified %v", r.tellings())
+		if len(r.notifications()) != 1 {
+			t.Fatalf("notified %v", r.notifications())
 		}
 		r.resolve("a")
 		r.until(60 * sec)
-		if len(r.tellings()) != 2 || r.tellings()[1].resolved != "a" {
-			t.Errorf("notified %v", r.tellings())
+		if len(r.notifications()) != 2 || r.notifications()[1].resolved != "a" {
+			t.Errorf("notified %v", r.notifications())
 		}
 	})
 }
 
 // I7: a silence that is acknowledged before the grant applies to the message.
-func TestSilenceBeforeGrantIsHonoured(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+func TestSilenceBeforeGrantIsHonored(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
-		n.seat.mu.Lock()
-		n.seat.latency = 200 * ms
-		n.seat.mu.Unlock()
+		n.ledger.mu.Lock()
+		n.ledger.latency = 200 * ms
+		n.ledger.mu.Unlock()
 		n.fire("a", "b")
 		r.until(1100 * ms)
-		r.sils.put("s", "a", time.Now(), time.Now().Add(time.Hour))
+		r.silences.put("s", "a", time.Now(), time.Now().Add(time.Hour))
 		r.until(60 * sec)
-		r.wants("1.2s hook firing b")
+		r.expect("1.2s hook firing b")
 		if e := onlyEntry(t, r); len(e.Must) != 1 || e.Claim != nil {
 			t.Errorf("entry %+v", e)
 		}
@@ -299,73 +299,73 @@ func TestSilenceBeforeGrantIsHonoured(t *testing.T) {
 
 // If such a silence mutes all alerts, the claim is released and nothing is sent.
 func TestSilenceOfEverythingReleases(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
-		n.seat.mu.Lock()
-		n.seat.latency = 200 * ms
-		n.seat.mu.Unlock()
+		n.ledger.mu.Lock()
+		n.ledger.latency = 200 * ms
+		n.ledger.mu.Unlock()
 		n.fire("a")
 		r.until(1100 * ms)
-		r.sils.put("s", "a", time.Now(), time.Now().Add(30*sec))
+		r.silences.put("s", "a", time.Now(), time.Now().Add(30*sec))
 		r.until(20 * sec)
-		r.wants()
-		if e := onlyEntry(t, r); e.Claim != nil || len(e.Must)+len(e.Maybe) != 0 || r.ledger.tally().grants != 1 {
-			t.Errorf("entry %+v after %d grants", e, r.ledger.tally().grants)
+		r.expect()
+		if e := onlyEntry(t, r); e.Claim != nil || len(e.Must)+len(e.Maybe) != 0 || r.ledger.stats().grants != 1 {
+			t.Errorf("entry %+v after %d grants", e, r.ledger.stats().grants)
 		}
 		if n.Pending() != 0 {
 			t.Errorf("%d deliveries pending", n.Pending())
 		}
 		r.until(60 * sec)
-		r.wants("32.3s hook firing a")
+		r.expect("32.3s hook firing a")
 	})
 }
 
 // A resolved alert that fires again during the claim is not notified as resolved.
 func TestRefireBeforeGrant(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a", "b")
 		r.until(5 * sec)
-		n.seat.mu.Lock()
-		n.seat.latency = 200 * ms
-		n.seat.mu.Unlock()
+		n.ledger.mu.Lock()
+		n.ledger.latency = 200 * ms
+		n.ledger.mu.Unlock()
 		n.resolve("a")
 		r.until(11*sec + 100*ms)
 		n.fire("a")
 		r.until(100 * sec)
-		r.wants("1s hook firing a,b")
+		r.expect("1s hook firing a,b")
 	})
 }
 
 // I13: a claim that is granted during a reload is released.
 func TestReloadBetweenClaimAndGrant(t *testing.T) {
 	conf := simple("1s", "10s", "4h")
-	inBubble(t, 1, conf, func(r *rig) {
+	withRig(t, 1, conf, func(r *rig) {
 		n := r.nodes[0]
-		n.seat.mu.Lock()
-		n.seat.latency = 200 * ms
-		n.seat.mu.Unlock()
+		n.ledger.mu.Lock()
+		n.ledger.latency = 200 * ms
+		n.ledger.mu.Unlock()
 		n.fire("a")
 		r.until(1100 * ms)
-		n.use(1, conf)
+		n.apply(1, conf)
 		r.until(60 * sec)
-		if len(r.tellings()) != 1 || r.ledger.tally().grants != 2 {
-			t.Errorf("notified %v after %d grants", r.tellings(), r.ledger.tally().grants)
+		if len(r.notifications()) != 1 || r.ledger.stats().grants != 2 {
+			t.Errorf("notified %v after %d grants", r.notifications(), r.ledger.stats().grants)
 		}
 	})
 }
 
 // I12: if a node is killed while it holds a claim, the next node sends with the same delivery ID.
 func TestKilledHolder(t *testing.T) {
-	inBubble(t, 2, simple("1s", "5m", "4h"), func(r *rig) {
+	withRig(t, 2, simple("1s", "5m", "4h"), func(r *rig) {
 		dead := make(chan struct{})
 		defer close(dead)
-		r.answer = func(ctx context.Context, n int, m *notify.Message) notify.Result {
+		r.respond = func(ctx context.Context, n int, m *notify.Message) notify.Result {
 			if n == 1 {
 				// The node stops responding.
-				r.nodes[0].seat.mu.Lock()
-				r.nodes[0].seat.deaf = true
-				r.nodes[0].seat.mu.Unlock()
+				r.nodes[0].ledger.mu.Lock()
+				r.nodes[0].ledger.unresponsive = true
+				r.nodes[0].ledger.mu.Unlock()
 				<-dead
 				return notify.Result{Err: errRefused}
 			}
@@ -374,11 +374,11 @@ func TestKilledHolder(t *testing.T) {
 		r.fire("a")
 		r.until(14 * sec)
 		m := r.last()
-		if len(r.tellings()) != 1 || m.node != "n1" || m.at > 13*sec || m.reason != model.ReasonFirst {
-			t.Errorf("notified %v by %s, %s", r.tellings(), m.node, m.reason)
+		if len(r.notifications()) != 1 || m.node != "n1" || m.at > 13*sec || m.reason != model.ReasonFirst {
+			t.Errorf("notified %v by %s, %s", r.notifications(), m.node, m.reason)
 		}
-		if r.ledger.tally().expiries != 1 {
-			t.Errorf("%d claims expired", r.ledger.tally().expiries)
+		if r.ledger.stats().expiries != 1 {
+			t.Errorf("%d claims expired", r.ledger.stats().expiries)
 		}
 	})
 }
@@ -386,39 +386,39 @@ func TestKilledHolder(t *testing.T) {
 // An alert that resolves while another node holds a claim to notify it as firing stays until the
 // claim ends. The message may be delivered, and the receiver then needs the resolved notification.
 func TestResolvedUnderAnothersClaimIsKept(t *testing.T) {
-	inBubble(t, 2, simple("1s", "5s", "4h"), func(r *rig) {
-		r.answer = func(_ context.Context, k int, _ *notify.Message) notify.Result { return notify.Result{} }
+	withRig(t, 2, simple("1s", "5s", "4h"), func(r *rig) {
+		r.respond = func(_ context.Context, k int, _ *notify.Message) notify.Result { return notify.Result{} }
 		dead, other := r.nodes[0], r.nodes[1]
-		dead.answer = func(context.Context, int, *notify.Message) notify.Result {
+		dead.respond = func(context.Context, int, *notify.Message) notify.Result {
 			dead.gone.Store(true)
-			dead.mouth.mu.Lock()
-			dead.mouth.gone = true
-			dead.mouth.mu.Unlock()
-			dead.seat.mu.Lock()
-			defer dead.seat.mu.Unlock()
-			dead.seat.deaf = true
+			dead.overlays.mu.Lock()
+			dead.overlays.gone = true
+			dead.overlays.mu.Unlock()
+			dead.ledger.mu.Lock()
+			defer dead.ledger.mu.Unlock()
+			dead.ledger.unresponsive = true
 			return notify.Result{}
 		}
 		r.fire("a")
 		r.until(2 * sec)
-		r.wants("1s hook firing a")
+		r.expect("1s hook firing a")
 		other.resolve("a")
 		r.until(20 * sec)
-		r.wants("11s hook resolved a")
+		r.expect("11s hook resolved a")
 	})
 }
 
 // If the lease expires while the receiver hangs, the send is aborted before another node may start
 // (I9).
-func TestLeaseBoundsTheSend(t *testing.T) {
-	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
+func TestLeaseLimitsTheSend(t *testing.T) {
+	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		var ended time.Duration
-		r.answer = func(ctx context.Context, k int, _ *notify.Message) notify.Result {
+		r.respond = func(ctx context.Context, k int, _ *notify.Message) notify.Result {
 			if k > 1 {
 				return notify.Result{}
 			}
-			n.lose()
+			n.loseQuorum()
 			<-ctx.Done()
 			ended = time.Since(r.zero)
 			return notify.Result{Err: ctx.Err(), Retryable: true}
@@ -433,10 +433,10 @@ func TestLeaseBoundsTheSend(t *testing.T) {
 
 // A jump of the wall clock ends the lease too, because the machine may have been suspended.
 func TestLeaseEndsByTheWallClock(t *testing.T) {
-	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
+	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		var ended time.Duration
-		r.answer = func(ctx context.Context, k int, _ *notify.Message) notify.Result {
+		r.respond = func(ctx context.Context, k int, _ *notify.Message) notify.Result {
 			if k > 1 {
 				return notify.Result{}
 			}
@@ -445,37 +445,37 @@ func TestLeaseEndsByTheWallClock(t *testing.T) {
 			ended = time.Since(r.zero)
 			return notify.Result{Err: ctx.Err(), Retryable: true}
 		}
-		n.Post([]alert.Alert{make1("a", time.Now(), time.Now().Add(9*time.Hour), time.Now())})
+		n.Post([]alert.Alert{newAlert("a", time.Now(), time.Now().Add(9*time.Hour), time.Now())})
 		r.until(8 * sec)
 		if ended == 0 || ended > 3*sec {
 			t.Errorf("the send was aborted at %v", ended)
 		}
 		r.until(60 * sec)
-		if len(r.tellings()) != 1 {
-			t.Errorf("notified %v", r.tellings())
+		if len(r.notifications()) != 1 {
+			t.Errorf("notified %v", r.notifications())
 		}
 	})
 }
 
 // A settlement that gets no response is reported later, and nothing is sent twice meanwhile.
 func TestUnansweredSettlement(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
-		r.answer = func(context.Context, int, *notify.Message) notify.Result {
-			n.lose()
+		r.respond = func(context.Context, int, *notify.Message) notify.Result {
+			n.loseQuorum()
 			return notify.Result{}
 		}
 		n.fire("a")
 		r.until(60 * sec)
-		r.wants("1s hook firing a")
-		n.seat.back()
+		r.expect("1s hook firing a")
+		n.ledger.restore()
 		r.until(64 * sec)
-		if len(r.ledger.tally().history) != 1 {
-			t.Errorf("history %v", r.ledger.tally().history)
+		if len(r.ledger.stats().history) != 1 {
+			t.Errorf("history %v", r.ledger.stats().history)
 		}
-		n.mouth.drain(r.ledger)
+		n.overlays.drain(r.ledger)
 		r.until(200 * sec)
-		r.wants()
+		r.expect()
 		if e := onlyEntry(t, r); len(e.Must) != 1 || len(e.Maybe) != 0 {
 			t.Errorf("entry %+v", e)
 		}
@@ -484,25 +484,25 @@ func TestUnansweredSettlement(t *testing.T) {
 
 // If the leader is known but never responds, the message is sent at most once more, because its
 // claim expires unsettled.
-func TestDeafLedger(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+func TestUnresponsiveLedger(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
-		r.answer = func(context.Context, int, *notify.Message) notify.Result {
-			n.seat.mu.Lock()
-			defer n.seat.mu.Unlock()
-			n.seat.deaf = true
+		r.respond = func(context.Context, int, *notify.Message) notify.Result {
+			n.ledger.mu.Lock()
+			defer n.ledger.mu.Unlock()
+			n.ledger.unresponsive = true
 			return notify.Result{}
 		}
 		n.fire("a")
 		r.until(100 * sec)
-		if len(r.tellings()) > 2 || r.tellings()[0].at != sec {
-			t.Errorf("notified %v", r.tellings())
+		if len(r.notifications()) > 2 || r.notifications()[0].at != sec {
+			t.Errorf("notified %v", r.notifications())
 		}
-		r.forget()
+		r.clear()
 		n.fire("b")
 		r.until(120 * sec)
-		if len(r.tellings()) != 1 || r.tellings()[0].firing != "a,b" || !r.tellings()[0].degraded {
-			t.Errorf("notified %v", r.tellings())
+		if len(r.notifications()) != 1 || r.notifications()[0].firing != "a,b" || !r.notifications()[0].degraded {
+			t.Errorf("notified %v", r.notifications())
 		}
 	})
 }
@@ -517,14 +517,14 @@ time_intervals:
   time_intervals: [{times: [{start_time: "01:00", end_time: "24:00"}]}]
 `
 	muted := replaceOnce(conf, "  group_by", "  routes:\n  - receiver: hook\n    matchers: [job = m]\n    mute_time_intervals: [night]\n  - receiver: hook\n    matchers: [job = a]\n    active_time_intervals: [day]\n  group_by")
-	inBubble(t, 1, muted, func(r *rig) {
+	withRig(t, 1, muted, func(r *rig) {
 		n := r.nodes[0]
 		for _, s := range []string{"muted job=m", "active job=a"} {
-			n.Post([]alert.Alert{make1(s, time.Now(), time.Now().Add(9*time.Hour), time.Now())})
+			n.Post([]alert.Alert{newAlert(s, time.Now(), time.Now().Add(9*time.Hour), time.Now())})
 		}
 		r.until(30 * time.Minute)
-		r.wants()
-		for _, g := range n.Groups(groupsAll) {
+		r.expect()
+		for _, g := range n.Groups(allGroups) {
 			want := "night"
 			if g.Labels.Get("job") == "a" {
 				want = "day"
@@ -535,8 +535,8 @@ time_intervals:
 		}
 		r.until(70 * time.Minute)
 		r.sort()
-		if len(r.tellings()) != 2 || r.tellings()[0].at != 60*time.Minute+sec {
-			t.Errorf("notified %v", r.tellings())
+		if len(r.notifications()) != 2 || r.notifications()[0].at != 60*time.Minute+sec {
+			t.Errorf("notified %v", r.notifications())
 		}
 	})
 }
@@ -544,10 +544,10 @@ time_intervals:
 // I18: the number of goroutines returns to its baseline.
 func TestNoGoroutineIsLeft(t *testing.T) {
 	before := runtime.NumGoroutine()
-	inBubble(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
 		synctest.Wait()
 		quiet := runtime.NumGoroutine()
-		r.answer = failsBefore(r, 30*sec)
+		r.respond = failsBefore(r, 30*sec)
 		for i := range 50 {
 			r.fire("a job=j" + string(rune('0'+i)))
 		}
@@ -556,8 +556,8 @@ func TestNoGoroutineIsLeft(t *testing.T) {
 		if now := runtime.NumGoroutine(); now > quiet {
 			t.Errorf("%d goroutines, %d before", now, quiet)
 		}
-		if len(r.tellings()) != 50 {
-			t.Errorf("%d told", len(r.tellings()))
+		if len(r.notifications()) != 50 {
+			t.Errorf("%d told", len(r.notifications()))
 		}
 	})
 	// The runtime counts the last ones for a moment after the bubble's end.
@@ -571,7 +571,7 @@ func TestNoGoroutineIsLeft(t *testing.T) {
 // Deliveries that wait for another node's claim have no goroutine, and end with the claim.
 func TestWaitForAnotherNode(t *testing.T) { // not parallel: it counts goroutines
 	const groups = 40
-	inBubble(t, 3, simple("1s", "1m", "4h"), func(r *rig) {
+	withRig(t, 3, simple("1s", "1m", "4h"), func(r *rig) {
 		pending := func() (sum int) {
 			for _, n := range r.nodes {
 				sum += n.Pending()
@@ -580,7 +580,7 @@ func TestWaitForAnotherNode(t *testing.T) { // not parallel: it counts goroutine
 		}
 		synctest.Wait()
 		quiet := runtime.NumGoroutine()
-		r.answer = sleeps(200 * time.Millisecond)
+		r.respond = sleeps(200 * time.Millisecond)
 		for i := range groups {
 			r.fire(fmt.Sprintf("a job=j%d", i))
 		}

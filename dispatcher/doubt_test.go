@@ -16,19 +16,19 @@ import (
 )
 
 // logBuffer collects log output for assertions.
-type logBook struct {
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (l *logBook) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.Write(b)
 }
 
 // count returns the number of lines that contain all the texts.
-func (l *logBook) lines(texts ...string) int {
+func (l *logBuffer) count(texts ...string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := 0
@@ -44,12 +44,12 @@ func (l *logBook) lines(texts ...string) int {
 	return n
 }
 
-func (l *logBook) keep(o *dispatcher.Options) {
+func (l *logBuffer) use(o *dispatcher.Options) {
 	o.Logger = slog.New(slog.NewTextHandler(l, nil))
 }
 
 // I3: the cause of each possible duplicate is in the history, and in the log with the delivery ID.
-func TestSecondMessageSaysWhy(t *testing.T) {
+func TestDuplicateHasACause(t *testing.T) {
 	for _, c := range []struct {
 		name, says string
 		first      func(r *rig) func(context.Context, int, *notify.Message) notify.Result
@@ -73,9 +73,9 @@ func TestSecondMessageSaysWhy(t *testing.T) {
 		{"the sender disappeared", "did not report the outcome", func(r *rig) func(context.Context, int, *notify.Message) notify.Result {
 			return func(ctx context.Context, n int, _ *notify.Message) notify.Result {
 				if n == 1 {
-					s := r.nodes[0].seat
+					s := r.nodes[0].ledger
 					s.mu.Lock()
-					s.deaf = true
+					s.unresponsive = true
 					s.mu.Unlock()
 					<-ctx.Done()
 					return notify.Result{Err: ctx.Err()}
@@ -84,30 +84,30 @@ func TestSecondMessageSaysWhy(t *testing.T) {
 			}
 		}},
 	} {
-		var log logBook
-		inBubble(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
-			r.answer = c.first(r)
+		var log logBuffer
+		withRig(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
+			r.respond = c.first(r)
 			r.fire("a")
 			r.until(50 * sec)
-			got := r.tellings()
-			if len(got) != 1 || log.lines("perhaps for the second time", got[0].id, c.says) != 1 {
+			got := r.notifications()
+			if len(got) != 1 || log.count("perhaps for the second time", got[0].id, c.says) != 1 {
 				t.Errorf("%s: notified %v, the log is\n%s", c.name, got, log.buf.String())
 			}
-			rows := r.ledger.tally().history
-			if len(rows) == 0 || rows[len(rows)-1].Reason != model.ReasonDoubt || got[0].reason != model.ReasonFirst {
-				t.Errorf("%s: the history is %+v", c.name, rows)
+			entries := r.ledger.stats().history
+			if len(entries) == 0 || entries[len(entries)-1].Reason != model.ReasonDoubt || got[0].reason != model.ReasonFirst {
+				t.Errorf("%s: the history is %+v", c.name, entries)
 			}
-			r.nodes[0].seat.mu.Lock()
-			r.nodes[0].seat.deaf = false
-			r.nodes[0].seat.mu.Unlock()
-		}, log.keep)
+			r.nodes[0].ledger.mu.Lock()
+			r.nodes[0].ledger.unresponsive = false
+			r.nodes[0].ledger.mu.Unlock()
+		}, log.use)
 	}
 }
 
 // An attempt that failed before anything was sent, as on a refused connection, does not make the
 // next attempt a possible duplicate, with or without a quorum. An attempt that may have been
 // delivered does.
-func TestUnsentTriesAreNoCause(t *testing.T) {
+func TestUnsentAttemptCausesNoDoubt(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		nodes  int
@@ -120,41 +120,41 @@ func TestUnsentTriesAreNoCause(t *testing.T) {
 		{"without a quorum", 1, true, true, 0},
 		{"without a quorum, no answer", 1, true, false, 1},
 	} {
-		var log logBook
-		inBubble(t, c.nodes, simple("1s", "1m", "4h"), func(r *rig) {
-			r.answer = func(_ context.Context, n int, _ *notify.Message) notify.Result {
+		var log logBuffer
+		withRig(t, c.nodes, simple("1s", "1m", "4h"), func(r *rig) {
+			r.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
 				if n <= 5 {
 					return notify.Result{Err: errRefused, Retryable: true, Unsent: c.unsent}
 				}
 				return notify.Result{}
 			}
 			if c.lose {
-				r.nodes[0].lose()
+				r.nodes[0].loseQuorum()
 			}
 			r.fire("a")
 			r.until(5 * time.Minute)
-			got := r.tellings()
-			if len(got) != 1 || log.lines("Notification failed") == 0 || log.lines("perhaps for the second time", "an earlier attempt failed") != c.second {
+			got := r.notifications()
+			if len(got) != 1 || log.count("Notification failed") == 0 || log.count("perhaps for the second time", "an earlier attempt failed") != c.second {
 				t.Errorf("%s: notified %v, the log is\n%s", c.name, got, log.buf.String())
 			}
-			if rows := r.ledger.tally().history; !c.lose && (len(rows) < 2 || rows[len(rows)-1].Reason != model.ReasonFirst) {
-				t.Errorf("%s: the history is %+v", c.name, rows)
+			if entries := r.ledger.stats().history; !c.lose && (len(entries) < 2 || entries[len(entries)-1].Reason != model.ReasonFirst) {
+				t.Errorf("%s: the history is %+v", c.name, entries)
 			}
-		}, log.keep)
+		}, log.use)
 	}
 }
 
 // loseSecond makes the receiver accept the second message, and disconnects its sender until
 // reconnect is called.
-func loseSecond(r *rig) (hears func()) {
-	s := r.nodes[0].seat
+func loseSecond(r *rig) (reconnect func()) {
+	s := r.nodes[0].ledger
 	deaf := func(is bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.deaf = is
+		s.unresponsive = is
 	}
 	var taken atomic.Int32
-	r.answer = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
+	r.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 		if taken.Add(1) != 2 {
 			return notify.Result{}
 		}
@@ -168,81 +168,81 @@ func loseSecond(r *rig) (hears func()) {
 // An alert stays in doubt, with its cause, until a message contains it. Here that is b, which is
 // silenced while c is notified.
 func TestCauseOutlivesOtherMessages(t *testing.T) {
-	var log logBook
-	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
+	var log logBuffer
+	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
 		defer loseSecond(r)()
 		r.fire("a")
 		r.until(5 * sec)
 		r.fire("b")
 		r.until(14 * sec)
-		r.sils.put("s1", "b", r.zero.Add(14*sec), r.zero.Add(75*sec))
+		r.silences.put("s1", "b", r.zero.Add(14*sec), r.zero.Add(75*sec))
 		r.until(30 * sec)
 		r.fire("c")
 		r.until(150 * sec)
-		if got := r.last(); got.firing != "a,b,c" || log.lines("perhaps for the second time", got.id, "did not report the outcome") != 1 {
-			t.Errorf("notified %v, the log is\n%s", r.tellings(), log.buf.String())
+		if got := r.last(); got.firing != "a,b,c" || log.count("perhaps for the second time", got.id, "did not report the outcome") != 1 {
+			t.Errorf("notified %v, the log is\n%s", r.notifications(), log.buf.String())
 		}
-	}, log.keep)
+	}, log.use)
 }
 
 // A repeat that may have been delivered is a cause of a duplicate too.
-func TestLostRepetitionIsACause(t *testing.T) {
-	var log logBook
-	inBubble(t, 2, simple("1s", "10s", "30s"), func(r *rig) {
+func TestLostRepeatCausesDoubt(t *testing.T) {
+	var log logBuffer
+	withRig(t, 2, simple("1s", "10s", "30s"), func(r *rig) {
 		defer loseSecond(r)()
 		r.fire("a")
 		r.until(62 * sec)
-		if log.lines("perhaps for the second time", "did not report the outcome") != 1 {
-			t.Errorf("notified %v, the log is\n%s", r.tellings(), log.buf.String())
+		if log.count("perhaps for the second time", "did not report the outcome") != 1 {
+			t.Errorf("notified %v, the log is\n%s", r.notifications(), log.buf.String())
 		}
-	}, log.keep)
+	}, log.use)
 }
 
 // A resolved notification that could not be sent without a quorum changes nothing, so the alert is
 // not notified when it fires again.
-func TestUnsentEndIsNoEnd(t *testing.T) {
+func TestUnsentResolutionChangesNothing(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
-		inBubble(t, nodes, simple("1s", "10s", "4h"), func(r *rig) {
+		withRig(t, nodes, simple("1s", "10s", "4h"), func(r *rig) {
 			r.fire("a")
 			r.until(5 * sec)
-			r.wants("1s hook firing a")
+			r.expect("1s hook firing a")
 			var unreachable atomic.Bool
 			unreachable.Store(true)
-			r.answer = unsentWhile(&unreachable)
+			r.respond = unsentWhile(&unreachable)
 			for _, n := range r.nodes {
-				n.lose()
+				n.loseQuorum()
 			}
 			r.until(12 * sec)
 			r.resolve("a")
 			r.until(30 * sec)
-			if len(r.moments()) < 2 {
+			if len(r.requestTimes()) < 2 {
 				t.Error("no node tried to send the resolved notification")
 			}
 			r.fire("a")
 			for _, n := range r.nodes {
-				n.find()
+				n.regainQuorum()
 			}
 			unreachable.Store(false)
 			r.until(5 * time.Minute)
-			r.wants()
+			r.expect()
 		})
 	}
 }
 
 // A message without a quorum is marked as degraded in its payload, the log and its overlay.
-func TestDegradedMessageSaysSo(t *testing.T) {
-	var log logBook
-	inBubble(t, 1, simple("1s", "1m", "4h"), func(r *rig) {
+func TestDegradedMessageIsMarked(t *testing.T) {
+	var log logBuffer
+	withRig(t, 1, simple("1s", "1m", "4h"), func(r *rig) {
 		n := r.nodes[0]
-		n.lose()
+		n.loseQuorum()
 		lost := time.Now()
 		n.fire("a")
 		r.until(50 * sec)
-		got := r.tellings()
-		if len(got) != 1 || !got[0].degraded || log.lines("sent without a quorum", got[0].id) != 1 || log.lines("No quorum") != 1 {
+		got := r.notifications()
+		if len(got) != 1 || !got[0].degraded || log.count("sent without a quorum", got[0].id) != 1 || log.count("No quorum") != 1 {
 			t.Errorf("notified %v, the log is\n%s", got, log.buf.String())
 		}
-		for _, o := range n.mouth.Overlays(model.DeliveryKey{Group: "{}:{}", Receiver: "hook", Integration: "webhook/0"}) {
+		for _, o := range n.overlays.Overlays(model.DeliveryKey{Group: "{}:{}", Receiver: "hook", Integration: "webhook/0"}) {
 			if d := o.Delivery; !d.Degraded || d.ID != got[0].id || d.At == 0 || d.Outcome != model.OutcomeSent {
 				t.Errorf("the overlay's history entry is %+v", d)
 			}
@@ -250,10 +250,10 @@ func TestDegradedMessageSaysSo(t *testing.T) {
 		if since := n.DegradedSince(); !since.After(lost) || since.Sub(lost) > 5*sec {
 			t.Errorf("degraded since %v, lost at %v", since, lost)
 		}
-		n.find()
+		n.regainQuorum()
 		r.until(60 * sec)
-		if !n.DegradedSince().IsZero() || log.lines("Quorum restored") != 1 {
+		if !n.DegradedSince().IsZero() || log.count("Quorum restored") != 1 {
 			t.Errorf("still degraded; the log is\n%s", log.buf.String())
 		}
-	}, log.keep)
+	}, log.use)
 }

@@ -10,14 +10,14 @@ import (
 func TestEndedMutedRepeatsNoResolution(t *testing.T) {
 	for _, when := range []string{"before the tick", "at the grant"} {
 		t.Run(when, func(t *testing.T) {
-			inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+			withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 				r.fire("a", "b")
 				r.until(5 * sec)
 				r.resolve("a")
 				r.until(15 * sec)
 				r.fire("a") // between two ticks, so the receiver is not notified
 				r.until(16 * sec)
-				silence := func() { r.sils.put("s", "b", r.zero, r.zero.Add(time.Minute)) }
+				silence := func() { r.silences.put("s", "b", r.zero, r.zero.Add(time.Minute)) }
 				if when == "at the grant" {
 					r.ledger.onGrant = silence
 				} else {
@@ -27,7 +27,7 @@ func TestEndedMutedRepeatsNoResolution(t *testing.T) {
 				r.until(2 * time.Minute)
 				r.fire("b")
 				r.until(3 * time.Minute)
-				r.wants("1s hook firing a,b", "11s hook firing b resolved a", "2m1s hook firing b")
+				r.expect("1s hook firing a,b", "11s hook firing b resolved a", "2m1s hook firing b")
 			})
 		})
 	}
@@ -36,20 +36,20 @@ func TestEndedMutedRepeatsNoResolution(t *testing.T) {
 // I17: a silenced alert that only times out on an isolated node has not ended. The ledger
 // keeps it, so it is not notified again when the silence expires.
 func TestIsolatedNodeKeepsMutedTimeouts(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		n.post(20*sec, "a")
 		r.until(2 * sec)
-		r.wants("1s hook firing a")
-		r.sils.put("s", "a", r.zero, r.zero.Add(time.Minute))
-		island(3, n)
+		r.expect("1s hook firing a")
+		r.silences.put("s", "a", r.zero, r.zero.Add(time.Minute))
+		partition(3, n)
 		r.until(30 * sec)
 		n.fire("other job=x") // a source still reaches the node
 		r.until(50 * sec)
-		n.find()
+		n.regainQuorum()
 		n.fire("a")
-		r.forget()
+		r.clear()
 		r.until(2 * time.Minute)
-		r.wants()
+		r.expect()
 	})
 }

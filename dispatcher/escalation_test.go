@@ -37,15 +37,15 @@ func (r *rig) restartAll(yaml string) {
 		for record := range was.store.All() {
 			n.Merge([]alert.Alert{*record.Load()})
 		}
-		n.use(1, yaml)
+		n.apply(1, yaml)
 	}
 }
 
 // breakReceiver makes one receiver use this responder between two times.
-func (r *rig) breaks(receiver string, from, to time.Duration, answer func(context.Context, int, *notify.Message) notify.Result) {
+func (r *rig) breakReceiver(receiver string, from, to time.Duration, answer func(context.Context, int, *notify.Message) notify.Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.answer = func(ctx context.Context, n int, m *notify.Message) notify.Result {
+	r.respond = func(ctx context.Context, n int, m *notify.Message) notify.Result {
 		if at := time.Since(r.zero); m.Receiver == receiver && from <= at && at < to {
 			return answer(ctx, n, m)
 		}
@@ -54,8 +54,8 @@ func (r *rig) breaks(receiver string, from, to time.Duration, answer func(contex
 }
 
 // sentTo returns a summary of each message to receiver.
-func (r *rig) to(receiver string) (all []string) {
-	for _, t := range r.tellings() {
+func (r *rig) sentTo(receiver string) (all []string) {
+	for _, t := range r.notifications() {
 		if t.receiver == receiver {
 			all = append(all, t.String())
 		}
@@ -64,7 +64,7 @@ func (r *rig) to(receiver string) (all []string) {
 }
 
 func TestEscalatesStepByStep(t *testing.T) {
-	inBubble(t, 3, escalates, func(r *rig) {
+	withRig(t, 3, escalates, func(r *rig) {
 		r.fire("a")
 		r.until(20 * minute)
 		if got := r.last().alerts[0].Alert.Annotations.Get("escalation"); got != "Nobody at hook acknowledged this within 15m." {
@@ -75,7 +75,7 @@ func TestEscalatesStepByStep(t *testing.T) {
 		r.resolve("a", "b")
 		r.until(2 * time.Hour)
 		r.sort()
-		r.wants("10s hook firing a", "15m10s leads firing a", "21m10s hook firing a,b", "21m10s leads firing a,b", "30m10s boss firing a,b",
+		r.expect("10s hook firing a", "15m10s leads firing a", "21m10s hook firing a,b", "21m10s leads firing a,b", "30m10s boss firing a,b",
 			"32m10s boss resolved a,b", "32m10s hook resolved a,b", "32m10s leads resolved a,b")
 		if left := r.nodes[0].Groups(dispatcher.GroupFilter{Resolved: true}); len(left) > 0 {
 			t.Errorf("groups are left: %v", left)
@@ -84,26 +84,26 @@ func TestEscalatesStepByStep(t *testing.T) {
 }
 
 // I22: how an event ten minutes after the alert's start affects the escalation timer.
-func TestCountTowardsEscalation(t *testing.T) {
+func TestEscalationTimer(t *testing.T) {
 	for name, c := range map[string]struct {
 		happens func(*rig, *acks)
 		want    string
 	}{
 		"resolved":     {func(r *rig, _ *acks) { r.resolve("a") }, ""},
-		"acknowledged": {func(r *rig, k *acks) { k.set(k.of(r, time.Hour, "a")) }, ""},
+		"acknowledged": {func(r *rig, k *acks) { k.set(k.recordFor(r, time.Hour, "a")) }, ""},
 		"acknowledged in the last second": {func(r *rig, k *acks) {
 			r.until(15*minute + 9*sec)
-			k.set(k.of(r, time.Hour, "a"))
+			k.set(k.recordFor(r, time.Hour, "a"))
 		}, ""},
-		"the acknowledgement ends": {func(r *rig, k *acks) { k.set(k.of(r, 10*minute, "a")) }, "35m10s leads firing a"},
-		"the silence ends":         {func(r *rig, _ *acks) { r.sils.put("s", "a", r.zero, r.zero.Add(20*minute)) }, "35m10s leads firing a"},
+		"the acknowledgement ends": {func(r *rig, k *acks) { k.set(k.recordFor(r, 10*minute, "a")) }, "35m10s leads firing a"},
+		"the silence ends":         {func(r *rig, _ *acks) { r.silences.put("s", "a", r.zero, r.zero.Add(20*minute)) }, "35m10s leads firing a"},
 		"a reload after the silence": {func(r *rig, _ *acks) {
-			r.sils.put("s", "a", r.zero, r.zero.Add(20*minute))
+			r.silences.put("s", "a", r.zero, r.zero.Add(20*minute))
 			r.until(25 * minute)
-			r.nodes[0].use(1, escalates)
+			r.nodes[0].apply(1, escalates)
 		}, "35m10s leads firing a"},
 		"a new alert after the acknowledgement": {func(r *rig, k *acks) {
-			k.set(k.of(r, time.Hour, "a"))
+			k.set(k.recordFor(r, time.Hour, "a"))
 			r.fire("b")
 		}, "25m10s leads firing a,b"},
 		"the sender dies": {func(r *rig, _ *acks) { r.nodes[0].stop() }, "15m10.5s leads firing a"},
@@ -114,21 +114,21 @@ func TestCountTowardsEscalation(t *testing.T) {
 		}, "15m10s leads firing a,b"},
 		"a clock jumps": {func(r *rig, _ *acks) { r.nodes[0].shift.Store(int64(10 * minute)) }, "15m10s leads firing a"},
 		"no quorum, and a heal": {func(r *rig, _ *acks) {
-			island(7, r.nodes...)
+			partition(7, r.nodes...)
 			r.until(20 * minute)
 			for _, n := range r.nodes {
-				n.find()
+				n.regainQuorum()
 			}
 		}, "15m10s leads firing a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			k := &acks{}
-			inBubble(t, 3, escalates, func(r *rig) {
+			withRig(t, 3, escalates, func(r *rig) {
 				r.fire("a")
 				r.until(10 * minute)
 				c.happens(r, k)
 				r.until(45 * minute)
-				if got := fmt.Sprint(r.to("leads")); got != "["+c.want+"]" {
+				if got := fmt.Sprint(r.sentTo("leads")); got != "["+c.want+"]" {
 					r.t.Errorf("leads got %s, want [%s]", got, c.want)
 				}
 			}, k.use)
@@ -139,15 +139,15 @@ func TestCountTowardsEscalation(t *testing.T) {
 // I22: acknowledgments are checked again after the grant.
 func TestAcknowledgedWhileEscalationIsClaimed(t *testing.T) {
 	k := &acks{}
-	inBubble(t, 1, escalates, func(r *rig) {
+	withRig(t, 1, escalates, func(r *rig) {
 		r.fire("a")
 		r.until(15 * minute)
-		record := k.of(r, time.Hour, "a")
+		record := k.recordFor(r, time.Hour, "a")
 		r.ledger.mu.Lock()
 		r.ledger.onGrant = func() { k.set(record) }
 		r.ledger.mu.Unlock()
 		r.until(45 * minute)
-		r.wants("10s hook firing a")
+		r.expect("10s hook firing a")
 		if k.RecordRev() == 0 {
 			t.Error("no claim was granted")
 		}
@@ -157,17 +157,17 @@ func TestAcknowledgedWhileEscalationIsClaimed(t *testing.T) {
 // After an acknowledgment, a stage only gets resolved notifications for the alerts that it knows.
 func TestAcknowledgedAfterEscalation(t *testing.T) {
 	k := &acks{}
-	inBubble(t, 3, escalates, func(r *rig) {
+	withRig(t, 3, escalates, func(r *rig) {
 		r.fire("a")
 		r.until(16 * minute)
-		r.forget()
-		k.set(k.of(r, time.Hour, "a"))
+		r.clear()
+		k.set(k.recordFor(r, time.Hour, "a"))
 		r.fire("b")
 		r.until(20 * minute)
 		r.resolve("a", "b")
 		r.until(time.Hour)
 		r.sort()
-		r.wants("17m10s hook firing a,b", "21m10s hook resolved a,b", "21m10s leads resolved a")
+		r.expect("17m10s hook firing a,b", "21m10s hook resolved a,b", "21m10s leads resolved a")
 	}, k.use)
 }
 
@@ -181,20 +181,20 @@ func TestFallback(t *testing.T) {
 		"refused":      {fails("503"), 20 * minute, func(*rig) {}, "5m10s sms firing a"},
 		"no answer":    {sleeps(time.Hour), 20 * minute, func(*rig) {}, "5m10s sms firing a"},
 		"back in time": {fails("503"), 3 * minute, func(*rig) {}, ""},
-		"no quorum":    {fails("503"), 20 * minute, func(r *rig) { r.nodes[0].stop(); r.nodes[1].stop(); island(3, r.nodes[2]) }, "5m10s sms firing a"},
+		"no quorum":    {fails("503"), 20 * minute, func(r *rig) { r.nodes[0].stop(); r.nodes[1].stop(); partition(3, r.nodes[2]) }, "5m10s sms firing a"},
 		"all restart":  {fails("503"), 20 * minute, func(r *rig) { r.restartAll(fallsBack) }, "5m10.5s sms firing a"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, 3, fallsBack, func(r *rig) {
-				r.breaks("hook", 0, c.until, c.answer)
+			withRig(t, 3, fallsBack, func(r *rig) {
+				r.breakReceiver("hook", 0, c.until, c.answer)
 				r.fire("a")
 				r.until(3 * minute)
 				c.happens(r)
 				r.until(30 * minute)
 				r.fire("b") // hook works again, so the fallback must not get b
 				r.until(45 * minute)
-				if got := fmt.Sprint(r.to("sms")); got != "["+c.want+"]" || len(r.to("hook")) != 2 {
-					r.t.Errorf("sms got %s, want [%s]; hook got %v, want two", got, c.want, r.to("hook"))
+				if got := fmt.Sprint(r.sentTo("sms")); got != "["+c.want+"]" || len(r.sentTo("hook")) != 2 {
+					r.t.Errorf("sms got %s, want [%s]; hook got %v, want two", got, c.want, r.sentTo("hook"))
 				}
 			})
 		})
@@ -217,35 +217,35 @@ func TestStages(t *testing.T) {
 // twoSendersWithoutAQuorum leaves one node, at 5m, with its own overlay for a group and an older
 // overlay from a dead node.
 func (r *rig) twoSendersWithoutAQuorum() {
-	island(5, r.nodes...)
+	partition(5, r.nodes...)
 	r.fire("a")
 	r.until(minute)
 	r.nodes[0].stop()
-	island(5, r.nodes[1])
+	partition(5, r.nodes[1])
 	r.fire("b")
 	r.until(5 * minute)
-	r.forget()
+	r.clear()
 }
 
 func TestFallbackAfterTwoSendersWithoutAQuorum(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 2, fallsBack, func(r *rig) {
+	withRig(t, 2, fallsBack, func(r *rig) {
 		r.twoSendersWithoutAQuorum()
-		r.breaks("hook", 0, time.Hour, fails("503"))
+		r.breakReceiver("hook", 0, time.Hour, fails("503"))
 		r.fire("c")
 		r.until(15 * minute)
-		r.wants("11m10s sms firing a,b,c")
+		r.expect("11m10s sms firing a,b,c")
 	})
 }
 
 // A hung receiver uses up its permits, so most groups cannot even try.
 func TestFallbackOfGroupsThatWaitForAPermit(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, fallsBack, func(r *rig) {
-		r.breaks("hook", 0, 6*minute, sleeps(time.Hour))
+	withRig(t, 1, fallsBack, func(r *rig) {
+		r.breakReceiver("hook", 0, 6*minute, sleeps(time.Hour))
 		r.storm(10)
 		r.until(5*minute + 11*sec)
-		if got := r.to("sms"); len(got) != 10 {
+		if got := r.sentTo("sms"); len(got) != 10 {
 			t.Errorf("sms got %v, want all ten", got)
 		}
 		r.until(10 * minute)
@@ -254,8 +254,8 @@ func TestFallbackOfGroupsThatWaitForAPermit(t *testing.T) {
 
 func TestNoFallbackForOneMissedRecipient(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, fallsBack, func(r *rig) {
-		r.breaks("hook", 0, time.Hour, func(_ context.Context, _ int, m *notify.Message) notify.Result {
+	withRig(t, 1, fallsBack, func(r *rig) {
+		r.breakReceiver("hook", 0, time.Hour, func(_ context.Context, _ int, m *notify.Message) notify.Result {
 			if m.PendingOnly {
 				return notify.Result{Err: errRefused, Retryable: true, Unsent: true, Data: m.Data}
 			}
@@ -263,9 +263,9 @@ func TestNoFallbackForOneMissedRecipient(t *testing.T) {
 		})
 		r.fire("a")
 		r.until(11 * minute)
-		r.nodes[0].use(1, fallsBack)
+		r.nodes[0].apply(1, fallsBack)
 		r.until(20 * minute)
-		r.wants("10s hook firing a")
+		r.expect("10s hook firing a")
 	})
 }
 
@@ -273,12 +273,12 @@ func TestNoFallbackForOneMissedRecipient(t *testing.T) {
 func TestNoFallbackWhileItIsTooEarly(t *testing.T) {
 	t.Parallel()
 	yaml := extended("receivers: {hook: {fallback: {after: 30s, to: sms}}}")
-	inBubble(t, 1, yaml, func(r *rig) {
+	withRig(t, 1, yaml, func(r *rig) {
 		r.fire("a")
 		r.until(20 * sec)
 		r.fire("b")
-		r.nodes[0].use(1, yaml)
+		r.nodes[0].apply(1, yaml)
 		r.until(5 * minute)
-		r.wants("10s hook firing a", "2m0s hook firing a,b")
+		r.expect("10s hook firing a", "2m0s hook firing a,b")
 	})
 }

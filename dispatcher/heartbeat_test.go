@@ -19,7 +19,7 @@ const (
 
 // beats posts silenced alerts every minute. The last post is a minute before until.
 func (r *rig) beats(until time.Duration, specs ...string) {
-	r.sils.put("s", "Watchdog", r.zero, r.zero.Add(24*time.Hour))
+	r.silences.put("s", "Watchdog", r.zero, r.zero.Add(24*time.Hour))
 	for at := time.Since(r.zero); at < until; at += minute {
 		r.until(at + 500*ms) // between two checks
 		for _, n := range r.nodes {
@@ -32,22 +32,22 @@ func (r *rig) beats(until time.Duration, specs ...string) {
 // I21: a lost heartbeat is notified once.
 func TestHeartbeatIsLostOnce(t *testing.T) {
 	yaml := extended(prometheusBeat)
-	inBubble(t, 3, yaml, func(r *rig) {
+	withRig(t, 3, yaml, func(r *rig) {
 		r.beats(11*minute, "Watchdog job=eu", "Watchdog job=us")
 		r.beats(20*minute, "Watchdog job=us")
 		lost := r.last().alerts[0].Alert
 		if lost.Labels.Get("job") != "eu" || lost.Annotations.Get("description") != "Last heard at 2000-01-01 00:10:01 UTC." {
 			t.Errorf("%v says %v", lost.Labels, lost.Annotations.Map())
 		}
-		r.wants("15m11s hook firing HeartbeatLost")
+		r.expect("15m11s hook firing HeartbeatLost")
 		for _, n := range r.nodes {
 			n.store.GC(n.now())
 		}
 		r.restartAll(yaml)
 		r.beats(40*minute, "Watchdog job=us")
-		r.wants()
+		r.expect()
 		r.beats(50*minute, "Watchdog job=eu", "Watchdog job=us")
-		r.wants("42m0s hook resolved HeartbeatLost")
+		r.expect("42m0s hook resolved HeartbeatLost")
 	})
 }
 
@@ -58,10 +58,10 @@ func TestWhenHeartbeatIsLost(t *testing.T) {
 		happens func(*rig)
 		want    []string
 	}{
-		"a reload":            {func(r *rig) { r.nodes[0].use(1, yaml) }, []string{"15m11s hook firing HeartbeatLost"}},
+		"a reload":            {func(r *rig) { r.nodes[0].apply(1, yaml) }, []string{"15m11s hook firing HeartbeatLost"}},
 		"a clock jumps":       {func(r *rig) { r.nodes[0].shift.Store(int64(time.Hour)) }, []string{"15m11s hook firing HeartbeatLost"}},
 		"resolved is no beat": {func(r *rig) { r.resolve("Watchdog job=eu") }, []string{"15m11s hook firing HeartbeatLost"}},
-		"cut off":             {func(r *rig) { island(3, r.nodes[0]) }, []string{"25m11s hook firing HeartbeatLost"}},
+		"cut off":             {func(r *rig) { partition(3, r.nodes[0]) }, []string{"25m11s hook firing HeartbeatLost"}},
 		"down for longer than its time": {func(r *rig) {
 			r.nodes[0].stop()
 			r.until(20 * minute)
@@ -69,10 +69,10 @@ func TestWhenHeartbeatIsLost(t *testing.T) {
 		}, []string{"25m11s hook firing HeartbeatLost"}},
 		"removed after the loss": {func(r *rig) {
 			r.until(20 * minute)
-			r.nodes[0].use(1, extended(""))
+			r.nodes[0].apply(1, extended(""))
 		}, []string{"15m11s hook firing HeartbeatLost", "22m0s hook resolved HeartbeatLost"}},
 		"other labels in by": {func(r *rig) {
-			r.nodes[0].use(1, strings.Replace(yaml, "by: [job]}", "by: [job, zone]}", 1))
+			r.nodes[0].apply(1, strings.Replace(yaml, "by: [job]}", "by: [job, zone]}", 1))
 			r.beats(30*minute, "Watchdog job=eu zone=a")
 		}, nil},
 		"forgotten": {func(r *rig) {
@@ -84,28 +84,28 @@ func TestWhenHeartbeatIsLost(t *testing.T) {
 		}, []string{"15m11s hook firing HeartbeatLost", "21m11s hook resolved HeartbeatLost"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, 1, yaml, func(r *rig) {
+			withRig(t, 1, yaml, func(r *rig) {
 				r.beats(11*minute, "Watchdog job=eu")
 				c.happens(r)
 				r.until(30 * minute)
-				r.wants(c.want...)
+				r.expect(c.want...)
 			})
 		})
 	}
 }
 
-func TestHeartbeatThatWasNeverHeard(t *testing.T) {
-	inBubble(t, 3, extended(prometheusBeat), func(r *rig) {
+func TestHeartbeatNeverReceived(t *testing.T) {
+	withRig(t, 3, extended(prometheusBeat), func(r *rig) {
 		r.until(10 * minute)
 		r.beats(20*minute, "Watchdog job=eu")
-		r.wants("5m11s hook firing HeartbeatLost", "11m11s hook resolved HeartbeatLost")
+		r.expect("5m11s hook firing HeartbeatLost", "11m11s hook resolved HeartbeatLost")
 	})
 }
 
 // A call reaches the other nodes as a marker, and restarts do not postpone the loss.
 func TestCalledHeartbeat(t *testing.T) {
 	yaml := extended(calledBeat)
-	inBubble(t, 2, yaml, func(r *rig) {
+	withRig(t, 2, yaml, func(r *rig) {
 		r.until(30 * minute)
 		called, other := r.nodes[0], r.nodes[1]
 		if err := called.Heartbeats().Beat("backup", "10.0.0.9"); err != nil {
@@ -125,12 +125,12 @@ func TestCalledHeartbeat(t *testing.T) {
 		r.until(70 * minute)
 		r.restartAll(yaml)
 		r.until(100 * minute)
-		r.wants("1h30m10s hook firing HeartbeatLost")
+		r.expect("1h30m10s hook firing HeartbeatLost")
 	})
 }
 
-func TestSourcesAreBounded(t *testing.T) {
-	inBubble(t, 1, extended(prometheusBeat), func(r *rig) {
+func TestHeartbeatSourcesAreLimited(t *testing.T) {
+	withRig(t, 1, extended(prometheusBeat), func(r *rig) {
 		var specs []string
 		for i := range heartbeat.MaxSources + 50 {
 			specs = append(specs, fmt.Sprint("Watchdog job=", i))
@@ -143,15 +143,15 @@ func TestSourcesAreBounded(t *testing.T) {
 }
 
 func TestPings(t *testing.T) {
-	inBubble(t, 3, extended(prometheusBeat+"pings: [{receiver: snitch, heard: [prom], delivers: [hook]}]"), func(r *rig) {
+	withRig(t, 3, extended(prometheusBeat+"pings: [{receiver: snitch, heard: [prom], delivers: [hook]}]"), func(r *rig) {
 		phase := func(pings int, held string) {
 			t.Helper()
-			if got, is := r.to("snitch"), r.nodes[1].Pings()[0].Held; len(got) != pings || is != held {
+			if got, is := r.sentTo("snitch"), r.nodes[1].Pings()[0].Held; len(got) != pings || is != held {
 				t.Errorf("got %v, held %q; want %d pings, held %q", got, is, pings, held)
 			}
-			r.forget()
+			r.clear()
 		}
-		r.sils.put("all", "TocsinPing", r.zero, r.zero.Add(24*time.Hour))
+		r.silences.put("all", "TocsinPing", r.zero, r.zero.Add(24*time.Hour))
 		r.beats(10*minute, "Watchdog job=eu")
 		phase(11, "")
 		r.nodes[0].stop()
@@ -159,7 +159,7 @@ func TestPings(t *testing.T) {
 		phase(4, "heartbeat prom is lost")
 		r.beats(30*minute, "Watchdog job=eu")
 		phase(10, "")
-		r.breaks("hook", 0, time.Hour, fails("503"))
+		r.breakReceiver("hook", 0, time.Hour, fails("503"))
 		r.fire("a")
 		r.beats(40*minute, "Watchdog job=eu")
 		phase(5, "a notification does not get through to hook")
@@ -170,12 +170,12 @@ func TestPings(t *testing.T) {
 func TestNewNodeDoesNotResolveALoss(t *testing.T) {
 	t.Parallel()
 	for _, beat := range []string{prometheusBeat, replaceOnce(prometheusBeat, ", by: [job]", "")} {
-		inBubble(t, 1, extended(beat), func(r *rig) {
+		withRig(t, 1, extended(beat), func(r *rig) {
 			r.beats(minute, "Watchdog job=eu")
 			r.until(6 * minute)
 			lost := *r.last().alerts[0].Alert
 			n := r.add(1, 2, func(o *dispatcher.Options) { o.InSync = func() bool { return false } })
-			n.use(1, extended(beat))
+			n.apply(1, extended(beat))
 			n.Merge([]alert.Alert{lost})
 			r.until(6*minute + 3*sec)
 			if got, _ := n.store.Get(lost.Hash); got.Load().Resolved(n.now()) {
@@ -187,36 +187,36 @@ func TestNewNodeDoesNotResolveALoss(t *testing.T) {
 
 func TestHeartbeatIsLostAgainAfterTheClockWentBack(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, extended(prometheusBeat), func(r *rig) {
+	withRig(t, 1, extended(prometheusBeat), func(r *rig) {
 		n := r.nodes[0]
 		n.shift.Store(int64(time.Hour))
 		r.beats(minute, "Watchdog job=eu")
 		r.until(6 * minute)
 		r.beats(8*minute, "Watchdog job=eu")
-		r.forget()
+		r.clear()
 		n.shift.Store(0)
 		r.until(15 * minute)
-		r.wants("12m11s hook firing HeartbeatLost")
+		r.expect("12m11s hook firing HeartbeatLost")
 	})
 }
 
 func TestPostedAlertsDoNotCrowdOutALoss(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, extended(prometheusBeat), func(r *rig) {
+	withRig(t, 1, extended(prometheusBeat), func(r *rig) {
 		r.fire("HeartbeatLost job=forged")
 		r.until(minute)
-		r.forget()
+		r.clear()
 		r.until(6 * minute)
-		r.wants("5m11s hook firing HeartbeatLost")
+		r.expect("5m11s hook firing HeartbeatLost")
 	}, func(o *dispatcher.Options) { o.Store = alert.NewStore(alert.Options{PerAlertnameLimit: 1}) })
 }
 
 func TestReloadAddsNoSource(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, extended(prometheusBeat), func(r *rig) {
+	withRig(t, 1, extended(prometheusBeat), func(r *rig) {
 		r.until(minute)
 		r.beats(2*minute, "Watchdog job=eu")
-		r.nodes[0].use(1, extended(prometheusBeat))
+		r.nodes[0].apply(1, extended(prometheusBeat))
 		if got := r.nodes[0].Heartbeats().List(); len(got) != 1 {
 			t.Errorf("watched: %v", got)
 		}

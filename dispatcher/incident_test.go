@@ -9,7 +9,7 @@ import (
 // and how many notifications had none.
 func (r *rig) openIncidents(receiver string) (open map[string]bool, resolves int) {
 	open = make(map[string]bool)
-	for _, t := range r.tellings() {
+	for _, t := range r.notifications() {
 		if !strings.HasPrefix(t.receiver, receiver) {
 			continue
 		}
@@ -41,29 +41,29 @@ func TestIncidentStaysOpenWhileAnAlertFires(t *testing.T) {
 	} {
 		for _, quorum := range []bool{true, false} {
 			t.Run(name+map[bool]string{false: "/no quorum"}[quorum], func(t *testing.T) {
-				inBubble(t, 3, c.before, func(r *rig) {
+				withRig(t, 3, c.before, func(r *rig) {
 					if r.fire(inDB); c.early {
 						r.fire(inWeb)
 					}
 					r.until(5 * minute)
 					for _, n := range r.nodes {
-						n.use(1, c.after)
+						n.apply(1, c.after)
 					}
 					r.until(7 * minute)
 					r.fire(inWeb)
 					r.until(10 * minute)
 					if !quorum {
-						island(3, r.nodes...)
+						partition(3, r.nodes...)
 					}
 					r.resolve(inDB)
 					r.until(15 * minute)
 					if open, resolves := r.openIncidents("pager"); len(open) != 1 || resolves > 0 {
-						t.Errorf("the incident was resolved while b fired: %v", r.tellings())
+						t.Errorf("the incident was resolved while b fired: %v", r.notifications())
 					}
 					r.resolve(inWeb)
 					r.until(20 * minute)
 					if open, _ := r.openIncidents("pager"); len(open) > 0 {
-						t.Errorf("the incident is still open: %v", r.tellings())
+						t.Errorf("the incident is still open: %v", r.notifications())
 					}
 				})
 			})
@@ -74,7 +74,7 @@ func TestIncidentStaysOpenWhileAnAlertFires(t *testing.T) {
 // A reload can move notified alerts to an overflow group.
 func TestOverflowLeavesNoIncidentOpen(t *testing.T) {
 	yaml := strings.Replace(withTeamRoute("routes: [{receiver: quiet, matchers: [job=fill]}]"), "teams:", "receivers: {db/top: {resolve_muted: true}}\nteams:", 1)
-	inBubble(t, 1, yaml, func(r *rig) {
+	withRig(t, 1, yaml, func(r *rig) {
 		specs := teamAlerts(1000)
 		for i := range specs[40:] {
 			specs[40+i] += " job=fill"
@@ -82,7 +82,7 @@ func TestOverflowLeavesNoIncidentOpen(t *testing.T) {
 		r.fire(specs[:40]...)
 		r.until(minute)
 		r.fire(specs[40:]...)
-		r.nodes[0].use(1, yaml)
+		r.nodes[0].apply(1, yaml)
 		r.until(2 * minute)
 		r.resolve(specs[:40]...)
 		r.until(15 * minute)
@@ -100,15 +100,15 @@ func TestFailingSiblingKeepsNoIncidentOpen(t *testing.T) {
 		const hook = `{url: "http://localhost/"}`
 		return replaceOnce(incidents(routes), hook, hook+`, {url: "`+failingURL+`"}`)
 	}
-	inBubble(t, 3, withSibling(routeTo("pager", "db|web", "")), func(r *rig) {
+	withRig(t, 3, withSibling(routeTo("pager", "db|web", "")), func(r *rig) {
 		r.fire(inDB, inWeb)
 		r.until(5 * minute)
 		for _, n := range r.nodes {
-			n.use(1, withSibling(routeTo("pager", "db", "")+routeTo("pager", "web", "")))
+			n.apply(1, withSibling(routeTo("pager", "db", "")+routeTo("pager", "web", "")))
 		}
 		r.until(10 * minute)
 		r.resolve(inDB, inWeb)
 		r.until(15 * minute)
-		r.wantsByKey("1 firing a,b; 1 resolved a,b")
+		r.expectByKey("1 firing a,b; 1 resolved a,b")
 	})
 }

@@ -8,7 +8,7 @@ import (
 
 // A message that was sent while the lease was valid stays covered, however late that is checked,
 // unless the wall clock has advanced more than the monotonic clock.
-func TestLeaseCoversWhatWasSentInIt(t *testing.T) {
+func TestLeaseCoversEarlierSends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ahead time.Duration
 		l := newLease(func() time.Time { return time.Now().Add(ahead) })

@@ -7,7 +7,7 @@ import (
 )
 
 // The permits of an ended run leave the queue, and the rest keep their order.
-func TestLineOfAnEpochThatIsOver(t *testing.T) {
+func TestEndedRunLeavesTheQueue(t *testing.T) {
 	l := newSendLimiter(4) // one for each integration
 	over, next := &configRun{}, &configRun{}
 	var got []string
@@ -64,7 +64,7 @@ func TestOneIntegrationDoesNotTakeAllPermits(t *testing.T) {
 // However the hung integrations are spread over receivers and teams, other integrations get permits
 // at once. The number in flight is limited to the pool, the reserves and one per integration of the
 // main file.
-func TestHungReceiversLeaveRoom(t *testing.T) {
+func TestHungReceiversLeaveCapacity(t *testing.T) {
 	t.Parallel()
 	for name, hung := range map[string]func(n int) laneKey{
 		"one integration":   func(int) laneKey { return laneKey{"", "r", "slack/1"} },

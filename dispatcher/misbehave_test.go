@@ -72,12 +72,12 @@ type misbehavior struct {
 	name string
 	// http and smtp handle a request and a connection. They return false to let the peer
 	// respond as usual. If one is nil, the misbehavior does not apply to that protocol.
-	http func(p *peer, w http.ResponseWriter, r *http.Request) bool
-	smtp func(p *peer, c *smtpConn) bool
+	http func(p *fakeService, w http.ResponseWriter, r *http.Request) bool
+	smtp func(p *fakeService, c *smtpConn) bool
 	// once limits the misbehavior to the first request or connection.
 	once bool
 	// change runs after a first notification was delivered. The test then checks the second.
-	change func(p *peer)
+	change func(p *fakeService)
 	// sameGroup makes the second notification an update of the first.
 	sameGroup bool
 	// only lists the subjects that it applies to, and skip those that it does not.
@@ -88,17 +88,17 @@ type misbehavior struct {
 	fails  bool
 	// firstAttempt forbids any failure before the delivery. wantError is a substring of the error.
 	firstAttempt bool
-	says         string
+	wantError    string
 }
 
-func hangs(_ *peer, _ http.ResponseWriter, r *http.Request) bool {
+func hangs(_ *fakeService, _ http.ResponseWriter, r *http.Request) bool {
 	_, _ = io.Copy(io.Discard, r.Body)
 	<-r.Context().Done()
 	return true
 }
 
-func hangsAfter(status int) func(*peer, http.ResponseWriter, *http.Request) bool {
-	return func(p *peer, w http.ResponseWriter, r *http.Request) bool {
+func hangsAfter(status int) func(*fakeService, http.ResponseWriter, *http.Request) bool {
+	return func(p *fakeService, w http.ResponseWriter, r *http.Request) bool {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.WriteHeader(status)
 		w.(http.Flusher).Flush()
@@ -107,8 +107,8 @@ func hangsAfter(status int) func(*peer, http.ResponseWriter, *http.Request) bool
 }
 
 // floods responds with head, and then repeats filler for as long as the client reads.
-func floods(head, filler string) func(*peer, http.ResponseWriter, *http.Request) bool {
-	return func(p *peer, w http.ResponseWriter, r *http.Request) bool {
+func floods(head, filler string) func(*fakeService, http.ResponseWriter, *http.Request) bool {
+	return func(p *fakeService, w http.ResponseWriter, r *http.Request) bool {
 		_, _ = io.Copy(io.Discard, r.Body)
 		conn, _, _ := w.(http.Hijacker).Hijack()
 		defer conn.Close()
@@ -131,12 +131,12 @@ func (f flushed) Write(b []byte) (int, error) {
 	return n, cmp.Or(err, f.Flush())
 }
 
-func respondsAfter(d time.Duration) func(*peer, http.ResponseWriter, *http.Request) bool {
-	return func(p *peer, _ http.ResponseWriter, _ *http.Request) bool { return !p.pause(d) }
+func respondsAfter(d time.Duration) func(*fakeService, http.ResponseWriter, *http.Request) bool {
+	return func(p *fakeService, _ http.ResponseWriter, _ *http.Request) bool { return !p.pause(d) }
 }
 
-func redirects(status int) func(*peer, http.ResponseWriter, *http.Request) bool {
-	return func(_ *peer, w http.ResponseWriter, r *http.Request) bool {
+func redirects(status int) func(*fakeService, http.ResponseWriter, *http.Request) bool {
+	return func(_ *fakeService, w http.ResponseWriter, r *http.Request) bool {
 		if strings.HasPrefix(r.URL.Path, "/moved") || isTokenRequest(r) {
 			return false
 		}
@@ -145,7 +145,7 @@ func redirects(status int) func(*peer, http.ResponseWriter, *http.Request) bool 
 	}
 }
 
-func refusesEdits(_ *peer, w http.ResponseWriter, r *http.Request) bool {
+func refusesEdits(_ *fakeService, w http.ResponseWriter, r *http.Request) bool {
 	switch {
 	case r.Method == http.MethodPut:
 		http.Error(w, "the issue cannot be edited", http.StatusBadRequest)
@@ -158,15 +158,15 @@ func refusesEdits(_ *peer, w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-func silentAt(command string) func(*peer, *smtpConn) bool {
-	return func(_ *peer, c *smtpConn) bool {
+func silentAt(command string) func(*fakeService, *smtpConn) bool {
+	return func(_ *fakeService, c *smtpConn) bool {
 		c.silentAt = command
 		return false
 	}
 }
 
-func greetsAfter(d time.Duration) func(*peer, *smtpConn) bool {
-	return func(p *peer, _ *smtpConn) bool { return !p.pause(d) }
+func greetsAfter(d time.Duration) func(*fakeService, *smtpConn) bool {
+	return func(p *fakeService, _ *smtpConn) bool { return !p.pause(d) }
 }
 
 const timedOut = "did not respond in time"
@@ -179,12 +179,12 @@ var misbehaviors = []misbehavior{
 	{name: "hangs once after an error status", once: true, http: hangsAfter(503)},
 	{name: "hangs after it has the message", once: true, smtp: silentAt("."), within: 5*minute + 5*sec},
 	{name: "hangs at the end", smtp: silentAt("QUIT"), within: 2 * sec, firstAttempt: true},
-	{name: "always hangs", http: hangs, smtp: silentAt("greeting"), fails: true, within: 5*minute + 5*sec, says: timedOut},
-	{name: "endless error", http: floods("HTTP/1.1 500 No\r\n\r\n", "x"), fails: true, within: minute, smtp: func(p *peer, c *smtpConn) bool {
+	{name: "always hangs", http: hangs, smtp: silentAt("greeting"), fails: true, within: 5*minute + 5*sec, wantError: timedOut},
+	{name: "endless error", http: floods("HTTP/1.1 500 No\r\n\r\n", "x"), fails: true, within: minute, smtp: func(p *fakeService, c *smtpConn) bool {
 		p.flood(c, "421-busy\r\n", 2<<20)
 		return true
 	}},
-	{name: "endless headers", http: floods("HTTP/1.1 200 OK\r\n", "X-Filler: "+strings.Repeat("x", 100)+"\r\n"), fails: true, within: minute, smtp: func(p *peer, c *smtpConn) bool {
+	{name: "endless headers", http: floods("HTTP/1.1 200 OK\r\n", "X-Filler: "+strings.Repeat("x", 100)+"\r\n"), fails: true, within: minute, smtp: func(p *fakeService, c *smtpConn) bool {
 		p.flood(c, "2", 2<<20)
 		return true
 	}},
@@ -194,13 +194,13 @@ var misbehaviors = []misbehavior{
 	{name: "always takes 25 s", http: respondsAfter(25 * sec), smtp: greetsAfter(25 * sec), within: 2 * minute},
 	{name: "always takes 90 s", http: respondsAfter(90 * sec), smtp: greetsAfter(90 * sec), within: 10 * minute},
 	{name: "greets after 4 min", smtp: greetsAfter(4 * minute), within: 4*minute + 2*sec, firstAttempt: true},
-	{name: "redirects to a sign-in page", http: redirects(302), fails: true, within: minute, says: "302"},
+	{name: "redirects to a sign-in page", http: redirects(302), fails: true, within: minute, wantError: "302"},
 	{name: "redirects the message", http: redirects(307), skip: cannotResend, within: 2 * sec, firstAttempt: true},
-	{name: "redirects a body that cannot be resent", http: redirects(307), only: cannotResend, fails: true, within: minute, says: "307"},
-	{name: "rotated secret", change: (*peer).rotate, skip: []string{"sns with the AWS client"}, within: 2 * sec, firstAttempt: true},
-	{name: "revoked token", change: (*peer).revoke, only: []string{"webhook with OAuth2", "wechat"}, within: 2 * sec, firstAttempt: true},
-	{name: "refused edit", http: refusesEdits, change: func(*peer) {}, sameGroup: true, only: []string{"jira", "slack with updates"}, within: 5 * minute, firstAttempt: true, says: "sent "},
-	{name: "moved address", change: (*peer).move, within: 20 * sec},
+	{name: "redirects a body that cannot be resent", http: redirects(307), only: cannotResend, fails: true, within: minute, wantError: "307"},
+	{name: "rotated secret", change: (*fakeService).rotate, skip: []string{"sns with the AWS client"}, within: 2 * sec, firstAttempt: true},
+	{name: "revoked token", change: (*fakeService).revoke, only: []string{"webhook with OAuth2", "wechat"}, within: 2 * sec, firstAttempt: true},
+	{name: "refused edit", http: refusesEdits, change: func(*fakeService) {}, sameGroup: true, only: []string{"jira", "slack with updates"}, within: 5 * minute, firstAttempt: true, wantError: "sent "},
+	{name: "moved address", change: (*fakeService).move, within: 20 * sec},
 }
 
 func (m *misbehavior) appliesTo(s subject) bool {
@@ -225,7 +225,7 @@ func TestMisbehavingReceivers(t *testing.T) {
 			if m.appliesTo(s) {
 				t.Run(s.name+"/"+m.name, func(t *testing.T) {
 					file := filepath.Join(t.TempDir(), "secret")
-					inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) { misbehave(r, s, &m, file) })
+					withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) { misbehave(r, s, &m, file) })
 				})
 			}
 		}
@@ -234,7 +234,7 @@ func TestMisbehavingReceivers(t *testing.T) {
 
 func misbehave(r *rig, s subject, m *misbehavior, secretFile string) {
 	t := r.t
-	p := newPeer(t, s, m, secretFile)
+	p := newFakeService(t, s, m, secretFile)
 	defer p.close()
 	yaml := "route: {receiver: r, group_by: [job], group_wait: 1s, routes: [{matchers: [job=other], receiver: other}]}\n" +
 		"receivers:\n- {name: other, webhook_configs: [{url: 'http://other.example'}]}\n" +
@@ -244,8 +244,8 @@ func misbehave(r *rig, s subject, m *misbehavior, secretFile string) {
 		t.Fatal(err)
 	}
 	setup := dispatcher.NewSetup(c, nil)
-	other := &timed{Integration: setup.Receivers["other"][0]}
-	subjectIntegration := &timed{Integration: setup.Receivers["r"][0]}
+	other := &timedIntegration{Integration: setup.Receivers["other"][0]}
+	subjectIntegration := &timedIntegration{Integration: setup.Receivers["r"][0]}
 	setup.Receivers["other"][0], setup.Receivers["r"][0] = other, subjectIntegration
 	if err := r.nodes[0].ApplySetup(setup); err != nil {
 		t.Fatal(err)
@@ -253,12 +253,12 @@ func misbehave(r *rig, s subject, m *misbehavior, secretFile string) {
 	if m.change != nil {
 		r.fire("before job=before")
 		r.until(minute)
-		if rows := rowsOf(r, "r"); len(rows) != 1 || rows[0].Outcome != model.OutcomeSent {
-			t.Fatalf("before the change: %+v", rows)
+		if entries := historyOf(r, "r"); len(entries) != 1 || entries[0].Outcome != model.OutcomeSent {
+			t.Fatalf("before the change: %+v", entries)
 		}
 		m.change(p)
 	}
-	skip, began := len(rowsOf(r, "r")), time.Since(r.zero)
+	skip, began := len(historyOf(r, "r")), time.Since(r.zero)
 	within := cmp.Or(m.within, minute)
 	if m.within == 0 && notify.Deduplicates(s.kind()) {
 		within = 20 * sec
@@ -274,24 +274,24 @@ func misbehave(r *rig, s subject, m *misbehavior, secretFile string) {
 	if got := other.arrivals(); len(got) != 1 || got[0].Sub(r.zero) != began+2500*ms {
 		t.Errorf("the other receiver was notified at %v, want after the group wait", got)
 	}
-	var rows []model.Delivery
+	var entries []model.Delivery
 	sent := false
-	for at := began + 3*sec; at <= began+sec+within && !sent && (!m.fails || len(rows) == 0); at += sec {
+	for at := began + 3*sec; at <= began+sec+within && !sent && (!m.fails || len(entries) == 0); at += sec {
 		r.until(at)
-		rows = rowsOf(r, "r")[skip:]
-		sent = slices.ContainsFunc(rows, func(d model.Delivery) bool { return d.Outcome == model.OutcomeSent })
+		entries = historyOf(r, "r")[skip:]
+		sent = slices.ContainsFunc(entries, func(d model.Delivery) bool { return d.Outcome == model.OutcomeSent })
 	}
 	switch {
-	case len(rows) == 0:
+	case len(entries) == 0:
 		t.Errorf("the history shows nothing after %v", within)
-	case sent == m.fails, m.firstAttempt && (len(rows) > 1 || m.change != nil && rows[0].Tries > 1), !strings.Contains(rows[0].Error, m.says):
-		t.Errorf("after %v the history begins with %+v", within, rows[:min(3, len(rows))])
-	case strings.Count(rows[0].Error, timedOut) > 1:
-		t.Errorf("the error repeats itself: %s", rows[0].Error)
+	case sent == m.fails, m.firstAttempt && (len(entries) > 1 || m.change != nil && entries[0].Tries > 1), !strings.Contains(entries[0].Error, m.wantError):
+		t.Errorf("after %v the history begins with %+v", within, entries[:min(3, len(entries))])
+	case strings.Count(entries[0].Error, timedOut) > 1:
+		t.Errorf("the error repeats itself: %s", entries[0].Error)
 	case sent && m.http == nil && p.messages() == 0:
 		t.Error("the notification counts as sent, but the receiver has not got it")
 	}
-	if m.says == timedOut && !slices.Contains(subjectIntegration.reasons(), "contextDeadlineExceeded") {
+	if m.wantError == timedOut && !slices.Contains(subjectIntegration.reasons(), "contextDeadlineExceeded") {
 		t.Errorf("the timeout is counted as %v", subjectIntegration.reasons())
 	}
 	if s.name == "email" && m.name != "hangs after it has the message" && p.messages() > skip+1 {
@@ -303,19 +303,19 @@ func misbehave(r *rig, s subject, m *misbehavior, secretFile string) {
 	_ = r.nodes[0].Stop(stopped)
 }
 
-func rowsOf(r *rig, receiver string) []model.Delivery {
-	return slices.DeleteFunc(r.ledger.tally().history, func(d model.Delivery) bool { return d.Key.Receiver != receiver })
+func historyOf(r *rig, receiver string) []model.Delivery {
+	return slices.DeleteFunc(r.ledger.stats().history, func(d model.Delivery) bool { return d.Key.Receiver != receiver })
 }
 
 // timedIntegration records when messages were delivered, and why others failed.
-type timed struct {
+type timedIntegration struct {
 	dispatcher.Integration
 	mu     sync.Mutex
 	at     []time.Time
 	failed []string
 }
 
-func (i *timed) Send(ctx context.Context, m *notify.Message) notify.Result {
+func (i *timedIntegration) Send(ctx context.Context, m *notify.Message) notify.Result {
 	res := i.Integration.Send(ctx, m)
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -325,26 +325,26 @@ func (i *timed) Send(ctx context.Context, m *notify.Message) notify.Result {
 	return res
 }
 
-func (i *timed) CountFailure(reason string) {
+func (i *timedIntegration) CountFailure(reason string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.failed = append(i.failed, reason)
 }
 
-func (i *timed) reasons() []string {
+func (i *timedIntegration) reasons() []string {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return slices.Clone(i.failed)
 }
 
-func (i *timed) arrivals() []time.Time {
+func (i *timedIntegration) arrivals() []time.Time {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return slices.Clone(i.at)
 }
 
 // writeSecret makes secret the only one that the peer accepts, and writes it to the subject's file.
-func (p *peer) writeSecret(secret string) {
+func (p *fakeService) writeSecret(secret string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.secret = secret; p.subject.url {

@@ -25,7 +25,7 @@ func set(hs ...model.AlertHash) model.AlertSet { return model.NewAlertSet(hs...)
 
 func TestNeedsUpdate(t *testing.T) {
 	const now, hour = model.Millis(100 * 3600_000), model.Millis(3600_000)
-	told := func(e model.Entry) *model.Entry {
+	notified := func(e model.Entry) *model.Entry {
 		if e.Stamp == 0 {
 			e.Stamp = now - 1000
 		}
@@ -40,40 +40,40 @@ func TestNeedsUpdate(t *testing.T) {
 		{"never notified, nothing there", nil, dispatcher.Situation{}, model.ReasonNone},
 		{"never notified, fires", nil, dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
 		{"never notified, resolved", nil, dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
-		{"notified", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNone},
-		{"one more", told(model.Entry{Must: set(1)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNewAlerts},
-		{"after all resolved", told(model.Entry{Resolved: set(1)}), dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
-		{"one less, unwanted", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2)}, model.ReasonNone},
-		{"one less", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonSomeResolved},
-		{"one less, notified", told(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonNone},
-		{"one disappeared without resolving", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), SendResolved: true}, model.ReasonNone},
-		{"all resolved", told(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonAllResolved},
-		{"all resolved, unwanted", told(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(1)}, model.ReasonAllResolved},
-		{"all resolved, notified", told(model.Entry{Resolved: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
-		{"resolved beside what is muted", told(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonNone},
-		{"notified one resolved, the other muted", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonAllResolved},
-		{"resolved while muted, beside one notified as resolved", told(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Resolved: set(2), EndedMuted: set(1), SendResolved: true}, model.ReasonNone},
-		{"resolved while muted, beside a new resolution", told(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(2), EndedMuted: set(1), SendResolved: true}, model.ReasonAllResolved},
-		{"only muted", told(model.Entry{Must: set(1)}), dispatcher.Situation{Muted: set(1), SendResolved: true}, model.ReasonNone},
-		{"in doubt, fires", told(model.Entry{Maybe: set(1)}), dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
-		{"in doubt, fires beside another", told(model.Entry{Must: set(2), Maybe: set(1)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNewAlerts},
-		{"in doubt, nothing else, resolved", told(model.Entry{Maybe: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonAllResolved},
-		{"in doubt and notified as resolved", told(model.Entry{Must: set(2), Maybe: set(1), Resolved: set(1)}), dispatcher.Situation{Firing: set(2), Resolved: set(1), SendResolved: true}, model.ReasonSomeResolved},
-		{"in doubt, resolved", told(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonSomeResolved},
-		{"in doubt, resolved, unwanted", told(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2)}, model.ReasonNone},
-		{"in doubt, all resolved, unwanted", told(model.Entry{Maybe: set(2)}), dispatcher.Situation{Resolved: set(2)}, model.ReasonAllResolved},
-		{"in doubt, not there", told(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), SendResolved: true}, model.ReasonNone},
-		{"repeat", told(model.Entry{Must: set(1), Stamp: now - hour - 1}), dispatcher.Situation{Firing: set(1)}, model.ReasonRepeat},
-		{"repeat not yet", told(model.Entry{Must: set(1), Stamp: now - hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
-		{"acknowledged, no repeat", told(model.Entry{Must: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
-		{"acknowledged, no repeat after a wrong clock", told(model.Entry{Must: set(1), Stamp: now + 20000*hour}), dispatcher.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
-		{"acknowledged, new alert", told(model.Entry{Must: set(1)}), dispatcher.Situation{Firing: set(1, 2), Acked: true}, model.ReasonNewAlerts},
-		{"acknowledged, one resolved", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true, Acked: true}, model.ReasonSomeResolved},
-		{"some recipients have missed it", told(model.Entry{Must: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Firing: set(1), Acked: true, Unfinished: true}, model.ReasonDoubt},
-		{"repeat is for what fires", told(model.Entry{Resolved: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
-		{"notified a moment from now", told(model.Entry{Must: set(1), Stamp: now + 30_000}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
-		{"notified an hour from now", told(model.Entry{Must: set(1), Stamp: now + hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
-		{"notified years from now", told(model.Entry{Must: set(1), Stamp: now + 20000*hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonRepeat},
+		{"notified", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNone},
+		{"one more", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNewAlerts},
+		{"after all resolved", notified(model.Entry{Resolved: set(1)}), dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
+		{"one less, unwanted", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2)}, model.ReasonNone},
+		{"one less", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonSomeResolved},
+		{"one less, notified", notified(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonNone},
+		{"one disappeared without resolving", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), SendResolved: true}, model.ReasonNone},
+		{"all resolved", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonAllResolved},
+		{"all resolved, unwanted", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(1)}, model.ReasonAllResolved},
+		{"all resolved, notified", notified(model.Entry{Resolved: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
+		{"resolved beside what is muted", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonNone},
+		{"notified one resolved, the other muted", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonAllResolved},
+		{"resolved while muted, beside one notified as resolved", notified(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Resolved: set(2), EndedMuted: set(1), SendResolved: true}, model.ReasonNone},
+		{"resolved while muted, beside a new resolution", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(2), EndedMuted: set(1), SendResolved: true}, model.ReasonAllResolved},
+		{"only muted", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Muted: set(1), SendResolved: true}, model.ReasonNone},
+		{"in doubt, fires", notified(model.Entry{Maybe: set(1)}), dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
+		{"in doubt, fires beside another", notified(model.Entry{Must: set(2), Maybe: set(1)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNewAlerts},
+		{"in doubt, nothing else, resolved", notified(model.Entry{Maybe: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonAllResolved},
+		{"in doubt and notified as resolved", notified(model.Entry{Must: set(2), Maybe: set(1), Resolved: set(1)}), dispatcher.Situation{Firing: set(2), Resolved: set(1), SendResolved: true}, model.ReasonSomeResolved},
+		{"in doubt, resolved", notified(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonSomeResolved},
+		{"in doubt, resolved, unwanted", notified(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2)}, model.ReasonNone},
+		{"in doubt, all resolved, unwanted", notified(model.Entry{Maybe: set(2)}), dispatcher.Situation{Resolved: set(2)}, model.ReasonAllResolved},
+		{"in doubt, not there", notified(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), SendResolved: true}, model.ReasonNone},
+		{"repeat", notified(model.Entry{Must: set(1), Stamp: now - hour - 1}), dispatcher.Situation{Firing: set(1)}, model.ReasonRepeat},
+		{"repeat not yet", notified(model.Entry{Must: set(1), Stamp: now - hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
+		{"acknowledged, no repeat", notified(model.Entry{Must: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
+		{"acknowledged, no repeat after a wrong clock", notified(model.Entry{Must: set(1), Stamp: now + 20000*hour}), dispatcher.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
+		{"acknowledged, new alert", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Firing: set(1, 2), Acked: true}, model.ReasonNewAlerts},
+		{"acknowledged, one resolved", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true, Acked: true}, model.ReasonSomeResolved},
+		{"some recipients have missed it", notified(model.Entry{Must: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Firing: set(1), Acked: true, Unfinished: true}, model.ReasonDoubt},
+		{"repeat is for what fires", notified(model.Entry{Resolved: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
+		{"notified a moment from now", notified(model.Entry{Must: set(1), Stamp: now + 30_000}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
+		{"notified an hour from now", notified(model.Entry{Must: set(1), Stamp: now + hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
+		{"notified years from now", notified(model.Entry{Must: set(1), Stamp: now + 20000*hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonRepeat},
 	} {
 		c.s.Repeat, c.s.Tick, c.s.Now = time.Hour, now, now
 		if got := dispatcher.NeedsUpdate(c.entry, c.s); got != c.want {
@@ -125,14 +125,14 @@ func TestNeedsUpdateAsAlertmanager(t *testing.T) {
 			e = &entry
 		}
 		got := dispatcher.NeedsUpdate(e, s)
-		if want := askUpstream(t, e, alerts, sendResolved, s.Repeat, tick); got.String() != want {
+		if want := upstreamReason(t, e, alerts, sendResolved, s.Repeat, tick); got.String() != want {
 			t.Fatalf("%s, Alertmanager says %s: %+v, %+v", got, want, e, s)
 		}
 	})
 }
 
 // upstreamReason returns the reason that Alertmanager's dedup stage gives.
-func askUpstream(t *rapid.T, e *model.Entry, alerts []*upstream.Alert, sendResolved bool, repeat time.Duration, now time.Time) string {
+func upstreamReason(t *rapid.T, e *model.Entry, alerts []*upstream.Alert, sendResolved bool, repeat time.Duration, now time.Time) string {
 	log := &fixedLog{}
 	if e != nil {
 		log.entry = &nflogpb.Entry{Timestamp: timestamppb.New(time.UnixMilli(int64(e.Stamp)))}

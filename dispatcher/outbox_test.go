@@ -16,21 +16,21 @@ import (
 )
 
 // outboxFile is a node's outbox file, in memory. Writes from a dead process are dropped.
-type box struct {
+type outboxFile struct {
 	mu   sync.Mutex // guards the rest
 	kept map[model.Token]model.Send
 	puts int
 }
 
 // outboxHandle is one process's access to an outboxFile.
-type slot struct {
-	*box
+type outboxHandle struct {
+	*outboxFile
 	dead bool // guarded by outboxFile.mu
 }
 
-func newBox() *box { return &box{kept: make(map[model.Token]model.Send)} }
+func newOutboxFile() *outboxFile { return &outboxFile{kept: make(map[model.Token]model.Send)} }
 
-func (s *slot) PutSend(r model.Send) {
+func (s *outboxHandle) PutSend(r model.Send) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.dead {
@@ -39,7 +39,7 @@ func (s *slot) PutSend(r model.Send) {
 	}
 }
 
-func (s *slot) DropSend(t model.Token) {
+func (s *outboxHandle) DropSend(t model.Token) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.dead {
@@ -47,7 +47,7 @@ func (s *slot) DropSend(t model.Token) {
 	}
 }
 
-func (s *slot) Sends() ([]model.Send, error) {
+func (s *outboxHandle) Sends() ([]model.Send, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []model.Send
@@ -57,21 +57,21 @@ func (s *slot) Sends() ([]model.Send, error) {
 	return all, nil
 }
 
-func (s *slot) die() {
+func (s *outboxHandle) die() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dead = true
 }
 
-func (b *box) len() int {
+func (b *outboxFile) len() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.kept)
 }
 
 // open returns the options that give a node this outbox and the ledger's claims.
-func (b *box) with(r *rig) (options, *slot) {
-	s := &slot{box: b}
+func (b *outboxFile) open(r *rig) (option, *outboxHandle) {
+	s := &outboxHandle{outboxFile: b}
 	return func(o *dispatcher.Options) {
 		o.Outbox = s
 		o.IsPermanent = func(err error) bool { return errors.Is(err, errTooLarge) }
@@ -103,39 +103,39 @@ func (l *ledger) claims() iter.Seq[*model.Entry] {
 }
 
 // kill ends a node abruptly.
-func (r *rig) die(n *node, s *slot) {
+func (r *rig) kill(n *node, s *outboxHandle) {
 	s.die()
-	n.seat.mu.Lock()
-	n.seat.deaf = true
-	n.seat.mu.Unlock()
-	n.mouth.mu.Lock()
-	n.mouth.gone = true
-	n.mouth.mu.Unlock()
+	n.ledger.mu.Lock()
+	n.ledger.unresponsive = true
+	n.ledger.mu.Unlock()
+	n.overlays.mu.Lock()
+	n.overlays.gone = true
+	n.overlays.mu.Unlock()
 	n.gone.Store(true)
-	r.graves = append(r.graves, n)
+	r.killed = append(r.killed, n)
 	r.nodes = r.nodes[:0]
 }
 
 // crash runs a node until the callback dies kills it, and restarts it after a delay. It calls check
 // once all notifications have had time to be sent.
-func crash(t *testing.T, after time.Duration, dies func(r *rig, n *node, die func()), check func(r *rig, b *box, again time.Duration)) {
+func crash(t *testing.T, after time.Duration, dies func(r *rig, n *node, die func()), check func(r *rig, b *outboxFile, again time.Duration)) {
 	t.Helper()
 	conf := simple("1s", "5m", "4h")
-	inBubble(t, 0, conf, func(r *rig) {
-		b := newBox()
-		with, s := b.with(r)
+	withRig(t, 0, conf, func(r *rig) {
+		b := newOutboxFile()
+		with, s := b.open(r)
 		n := r.add(0, 1, with)
-		n.use(1, conf)
+		n.apply(1, conf)
 		dead := make(chan struct{})
 		var once sync.Once
 		dies(r, n, func() { once.Do(func() { close(dead) }) })
 		n.fire("a")
 		<-dead
-		r.die(n, s)
+		r.kill(n, s)
 		time.Sleep(after)
-		with, _ = b.with(r)
+		with, _ = b.open(r)
 		next := r.add(0, 1, with)
-		next.use(1, conf)
+		next.apply(1, conf)
 		again := time.Since(r.zero)
 		next.fire("a")
 		r.until(again + 2*time.Minute)
@@ -147,17 +147,17 @@ func crash(t *testing.T, after time.Duration, dies func(r *rig, n *node, die fun
 }
 
 // I12: a claim on which no send was started is released without waiting for its expiry.
-func TestRestartGivesUnusedClaimsBack(t *testing.T) {
+func TestRestartReleasesUnusedClaims(t *testing.T) {
 	crash(t, sec, func(r *rig, n *node, die func()) {
 		// The claim is granted, and the node dies before it learns of that.
-		n.seat.mu.Lock()
-		n.seat.late = 10 * ms
-		n.seat.mu.Unlock()
+		n.ledger.mu.Lock()
+		n.ledger.lateGrant = 10 * ms
+		n.ledger.mu.Unlock()
 		time.AfterFunc(1200*ms, die)
-	}, func(r *rig, _ *box, again time.Duration) {
-		got := r.tellings()
-		if len(got) != 1 || got[0].at > again+2*sec || r.ledger.tally().expiries != 0 {
-			t.Errorf("started at %v, notified %v, %d expiries", again, got, r.ledger.tally().expiries)
+	}, func(r *rig, _ *outboxFile, again time.Duration) {
+		got := r.notifications()
+		if len(got) != 1 || got[0].at > again+2*sec || r.ledger.stats().expiries != 0 {
+			t.Errorf("started at %v, notified %v, %d expiries", again, got, r.ledger.stats().expiries)
 		}
 	})
 }
@@ -165,33 +165,33 @@ func TestRestartGivesUnusedClaimsBack(t *testing.T) {
 // If a message may be in flight, no other node sends before its claim has expired.
 func TestRestartLeavesBegunSendsToExpire(t *testing.T) {
 	crash(t, sec, func(r *rig, n *node, die func()) {
-		n.answer = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
+		n.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 			die()
 			<-ctx.Done()
 			return notify.Result{Err: errRefused}
 		}
-	}, func(r *rig, _ *box, again time.Duration) {
-		got := r.tellings()
-		if len(got) != 1 || got[0].at < 11*sec || got[0].at > 15*sec || r.ledger.tally().expiries != 1 {
-			t.Errorf("started at %v, notified %v, %d expiries", again, got, r.ledger.tally().expiries)
+	}, func(r *rig, _ *outboxFile, again time.Duration) {
+		got := r.notifications()
+		if len(got) != 1 || got[0].at < 11*sec || got[0].at > 15*sec || r.ledger.stats().expiries != 1 {
+			t.Errorf("started at %v, notified %v, %d expiries", again, got, r.ledger.stats().expiries)
 		}
 	})
 }
 
 // I11: a delivered message is not sent again if its sender dies before settling it, whether the
 // sender returns before or after its claim has expired.
-func TestRestartSettlesWhatArrived(t *testing.T) {
+func TestRestartSettlesDeliveredMessages(t *testing.T) {
 	for _, after := range []time.Duration{sec, 30 * sec} {
 		crash(t, after, func(r *rig, n *node, die func()) {
-			n.answer = func(context.Context, int, *notify.Message) notify.Result {
-				n.seat.mu.Lock()
-				n.seat.deaf = true
-				n.seat.mu.Unlock()
+			n.respond = func(context.Context, int, *notify.Message) notify.Result {
+				n.ledger.mu.Lock()
+				n.ledger.unresponsive = true
+				n.ledger.mu.Unlock()
 				time.AfterFunc(500*ms, die)
 				return notify.Result{}
 			}
-		}, func(r *rig, b *box, again time.Duration) {
-			got, tally := r.tellings(), r.ledger.tally()
+		}, func(r *rig, b *outboxFile, again time.Duration) {
+			got, tally := r.notifications(), r.ledger.stats()
 			if len(got) != 1 || got[0].at > again || len(tally.history) != 1 {
 				t.Errorf("started at %v, notified %v, history %+v", again, got, tally.history)
 			}
@@ -206,37 +206,37 @@ func TestRestartSettlesWhatArrived(t *testing.T) {
 }
 
 // A node that restarts without a quorum also knows what it has delivered.
-func TestRestartInACutKnowsWhatArrived(t *testing.T) {
+func TestRestartWithoutQuorumKnowsDeliveredMessages(t *testing.T) {
 	conf := simple("1s", "5m", "4h")
-	inBubble(t, 0, conf, func(r *rig) {
-		b := newBox()
-		with, s := b.with(r)
+	withRig(t, 0, conf, func(r *rig) {
+		b := newOutboxFile()
+		with, s := b.open(r)
 		n := r.add(0, 1, with)
-		n.use(1, conf)
-		n.answer = func(context.Context, int, *notify.Message) notify.Result {
-			n.seat.mu.Lock()
-			n.seat.deaf = true
-			n.seat.mu.Unlock()
+		n.apply(1, conf)
+		n.respond = func(context.Context, int, *notify.Message) notify.Result {
+			n.ledger.mu.Lock()
+			n.ledger.unresponsive = true
+			n.ledger.mu.Unlock()
 			return notify.Result{}
 		}
 		n.fire("a")
 		r.until(2 * sec)
-		r.die(n, s)
-		with, _ = b.with(r)
+		r.kill(n, s)
+		with, _ = b.open(r)
 		next := r.add(0, 1, with)
-		next.lose()
-		next.use(1, conf)
+		next.loseQuorum()
+		next.apply(1, conf)
 		next.fire("a")
 		r.until(time.Minute)
-		if got := r.tellings(); len(got) != 1 {
+		if got := r.notifications(); len(got) != 1 {
 			t.Errorf("notified %v", got)
 		}
 		if b.len() != 1 {
 			t.Error("the record is gone before the ledger knows")
 		}
-		next.find()
+		next.regainQuorum()
 		r.until(2 * time.Minute)
-		if got := r.tellings(); len(got) != 1 || b.len() != 0 {
+		if got := r.notifications(); len(got) != 1 || b.len() != 0 {
 			t.Errorf("notified %v, %d records left", got, b.len())
 		}
 	})
@@ -245,12 +245,12 @@ func TestRestartInACutKnowsWhatArrived(t *testing.T) {
 // Each record is deleted when its message is settled or released.
 func TestOutboxIsEmptied(t *testing.T) {
 	conf := simple("1s", "10s", "4h")
-	inBubble(t, 0, conf, func(r *rig) {
-		b := newBox()
-		with, _ := b.with(r)
+	withRig(t, 0, conf, func(r *rig) {
+		b := newOutboxFile()
+		with, _ := b.open(r)
 		n := r.add(0, 1, with)
-		n.use(1, conf)
-		r.answer = failsBefore(r, 20*sec)
+		n.apply(1, conf)
+		r.respond = failsBefore(r, 20*sec)
 		n.fire("a job=x", "b job=y", "c job=z")
 		r.until(time.Minute)
 		if b.puts < 6 || b.len() != 0 {

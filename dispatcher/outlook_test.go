@@ -41,28 +41,28 @@ time_intervals:
 		{"a repeat", simple("10s", "1m", "30m"), func(r *rig) { r.until(5 * time.Minute) }, 31*time.Minute + 10*sec, model.ReasonRepeat},
 		{"one more alert", simple("10s", "1m", "4h"), func(r *rig) { r.until(20 * sec); r.fire("a i=2") }, 70 * sec, model.ReasonNewAlerts},
 		{"the end of a silence", simple("10s", "1m", "4h"), func(r *rig) {
-			r.sils.put("s1", "a", r.zero, r.zero.Add(20*time.Minute))
+			r.silences.put("s1", "a", r.zero, r.zero.Add(20*time.Minute))
 			r.until(2 * time.Minute)
 		}, 20*time.Minute + 10*sec, model.ReasonFirst},
 		{"the end of the night", nights, func(r *rig) { r.until(2 * time.Minute) }, 7 * time.Hour, model.ReasonFirst},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			inBubble(t, 1, c.conf, func(r *rig) {
+			withRig(t, 1, c.conf, func(r *rig) {
 				n := r.nodes[0]
 				n.post(24*time.Hour, "a i=1")
 				c.prepare(r)
-				before := len(r.tellings())
+				before := len(r.notifications())
 				o := n.outlook()
 				if at := o.Next.Sub(r.zero); o.Reason != c.reason || (at-c.want).Abs() > time.Minute {
 					t.Errorf("next at %v because of %v, want %v because of %v", at, o.Reason, c.want, c.reason)
 				}
 				r.until(o.Next.Sub(r.zero) - 61*sec)
-				if early := len(r.tellings()); early != before {
+				if early := len(r.notifications()); early != before {
 					t.Errorf("%d messages came early", early-before)
 				}
 				r.until(o.Next.Sub(r.zero) + 61*sec)
-				if got := r.last(); len(r.tellings()) != before+1 || got.reason != c.reason {
-					t.Errorf("%d messages, the last %v because of %v", len(r.tellings())-before, got, got.reason)
+				if got := r.last(); len(r.notifications()) != before+1 || got.reason != c.reason {
+					t.Errorf("%d messages, the last %v because of %v", len(r.notifications())-before, got, got.reason)
 				}
 			})
 		})
@@ -70,8 +70,8 @@ time_intervals:
 }
 
 func TestOutlookOfAFailure(t *testing.T) {
-	inBubble(t, 1, simple("1s", "1m", "4h"), func(r *rig) {
-		r.answer = func(context.Context, int, *notify.Message) notify.Result {
+	withRig(t, 1, simple("1s", "1m", "4h"), func(r *rig) {
+		r.respond = func(context.Context, int, *notify.Message) notify.Result {
 			return notify.Result{Err: errRefused, Retryable: true}
 		}
 		r.fire("a")

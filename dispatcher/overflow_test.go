@@ -37,12 +37,12 @@ func overflowed(n *node) (groups int, alerts map[string]int) {
 
 func TestTeamWithTooManyGroupsSharesOne(t *testing.T) {
 	for _, storedFirst := range []bool{false, true} {
-		inBubble(t, 1, simple("10s", "5m", "4h"), func(r *rig) {
+		withRig(t, 1, simple("10s", "5m", "4h"), func(r *rig) {
 			n, specs := r.nodes[0], teamAlerts(1000)
 			if storedFirst {
 				n.fire(specs...)
 			}
-			n.use(1, withTeamRoute("routes: [{receiver: quiet}]"))
+			n.apply(1, withTeamRoute("routes: [{receiver: quiet}]"))
 			n.fire(specs...)
 			n.fire(specs...) // a refresh moves nothing
 			n.fire("b job=b", "c job=c")
@@ -70,7 +70,7 @@ func TestTeamWithTooManyOverflowGroupsIsStillNotified(t *testing.T) {
 	yaml := simple("10s", "5m", "4h") + secondFile + "teams: {db: {matchers: [team=db]}}" + teamFile +
 		"route: {receiver: top, group_by: ['...'], routes: [" + strings.Repeat("{receiver: quiet, continue: true},", 250) + "]}\n" +
 		"receivers: [{name: top, webhook_configs: [{url: 'http://x'}]}, {name: quiet}]"
-	inBubble(t, 1, yaml, func(r *rig) {
+	withRig(t, 1, yaml, func(r *rig) {
 		r.fire(teamAlerts(1000)...)
 		r.until(11 * sec)
 		if got := r.last(); got.receiver != "db/top" || !strings.Contains(got.groupKey, "tocsin_overflow") {
@@ -80,7 +80,7 @@ func TestTeamWithTooManyOverflowGroupsIsStillNotified(t *testing.T) {
 }
 
 func TestOverflowGroupGivesTemplatesGroupLabels(t *testing.T) {
-	inBubble(t, 1, withTeamRoute("routes: [{matchers: [kind=fill], receiver: quiet}, {group_by: [job], group_interval: 1m}]"), func(r *rig) {
+	withRig(t, 1, withTeamRoute("routes: [{matchers: [kind=fill], receiver: quiet}, {group_by: [job], group_interval: 1m}]"), func(r *rig) {
 		for _, spec := range teamAlerts(450) {
 			r.fire(spec + " kind=fill")
 		}
@@ -96,7 +96,7 @@ func TestOverflowGroupGivesTemplatesGroupLabels(t *testing.T) {
 
 func TestLargeRouteLabelIsSent(t *testing.T) {
 	yaml := withTeamRoute("routes: [{labels: {a: '{{ .CommonLabels.text }}', b: '{{ .CommonLabels.team }}'}}]")
-	inBubble(t, 1, yaml, func(r *rig) {
+	withRig(t, 1, yaml, func(r *rig) {
 		r.fire("a team=db text=" + strings.Repeat("x", 50_000))
 		r.until(11 * sec)
 		if got := r.last().routeLabels; len(got["a"]) != 50_000 || got["b"] != "db" {

@@ -11,36 +11,36 @@ import (
 
 // I10, I15: a hung disk does not delay the announcement of an overlay. Otherwise the next node in
 // turn would send the same message.
-func TestHangingDiskDoesNotHoldWordBack(t *testing.T) {
-	inBubble(t, 2, simple("1s", "60s", "4h"), func(r *rig) {
-		island(5, r.nodes...)
-		r.nodes[0].mouth.hangs = true
+func TestHungDiskDoesNotBlockAnnouncements(t *testing.T) {
+	withRig(t, 2, simple("1s", "60s", "4h"), func(r *rig) {
+		partition(5, r.nodes...)
+		r.nodes[0].overlays.hangs = true
 		r.fire("a")
 		r.until(100 * sec)
-		r.wants("18.5s hook firing a")
+		r.expect("18.5s hook firing a")
 	})
 }
 
 // An overlay lists the messages sent without a quorum, up to a limit, so that they reach the
 // history of the other nodes.
-func TestOverlayTellsOfAllMessages(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+func TestOverlayListsAllMessages(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
-		n.lose()
+		n.loseQuorum()
 		for i := range 12 {
 			n.fire(fmt.Sprint("a", i))
 			r.until(time.Duration(30+20*i) * sec)
 		}
-		told := r.tellings()
-		if len(told) != 12 {
-			t.Fatalf("notified %v", told)
+		notified := r.notifications()
+		if len(notified) != 12 {
+			t.Fatalf("notified %v", notified)
 		}
-		o := n.mouth.Overlays(model.DeliveryKey{Group: "{}:{}", Receiver: "hook", Integration: "webhook/0"})[0]
-		if len(o.Earlier) != model.MaxEarlier || o.Delivery.ID != told[11].id {
+		o := n.overlays.Overlays(model.DeliveryKey{Group: "{}:{}", Receiver: "hook", Integration: "webhook/0"})[0]
+		if len(o.Earlier) != model.MaxEarlier || o.Delivery.ID != notified[11].id {
 			t.Fatalf("the overlay lists %d before %s", len(o.Earlier), o.Delivery.ID)
 		}
 		for i, e := range o.Earlier {
-			if d := e.Delivery; d.ID != told[11-model.MaxEarlier+i].id || d.Outcome != model.OutcomeSent || !d.Degraded || d.At == 0 {
+			if d := e.Delivery; d.ID != notified[11-model.MaxEarlier+i].id || d.Outcome != model.OutcomeSent || !d.Degraded || d.At == 0 {
 				t.Errorf("message %d is %+v", i, d)
 			}
 		}
@@ -50,19 +50,19 @@ func TestOverlayTellsOfAllMessages(t *testing.T) {
 // For an isolated node, another node's claim that was live at the quorum loss never ends. That must
 // not make the node repeat its own later messages.
 func TestClaimThatNeverEndsIsDoubtedOnce(t *testing.T) {
-	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
 		r.gossip.apart = func(a, b model.NodeID) bool { return true }
 		under, alone := r.nodes[0], r.nodes[1]
-		under.answer = sleeps(5 * sec)
+		under.respond = sleeps(5 * sec)
 		r.fire("a")
 		r.until(2 * sec)
-		alone.lose() // it knows of the claim, but never learns of its end
+		alone.loseQuorum() // it knows of the claim, but never learns of its end
 		r.until(7 * sec)
-		r.wants("6s hook firing a")
+		r.expect("6s hook firing a")
 		alone.resolve("a")
 		alone.fire("b")
 		r.until(5 * time.Minute)
-		if got := r.tellings(); len(got) != 1 || got[0].firing != "b" || got[0].resolved != "a" {
+		if got := r.notifications(); len(got) != 1 || got[0].firing != "b" || got[0].resolved != "a" {
 			t.Errorf("notified %d times: %v", len(got), got[:min(len(got), 4)])
 		}
 	})
@@ -73,25 +73,25 @@ func TestClaimThatNeverEndsIsDoubtedOnce(t *testing.T) {
 // ledger.
 func TestUnsentAfterARestart(t *testing.T) {
 	conf := simple("1s", "10s", "4h")
-	inBubble(t, 1, conf, func(r *rig) {
+	withRig(t, 1, conf, func(r *rig) {
 		before := r.nodes[0]
-		before.lose()
+		before.loseQuorum()
 		before.fire("a")
 		r.until(20 * sec)
-		r.wants("3s hook firing a")
+		r.expect("3s hook firing a")
 		before.stop()
 		n := r.add(0, 1)
-		n.mouth.reborn()
+		n.overlays.restart()
 		var unreachable atomic.Bool
 		unreachable.Store(true)
-		n.answer = unsentWhile(&unreachable)
-		n.lose()
-		n.use(1, conf)
+		n.respond = unsentWhile(&unreachable)
+		n.loseQuorum()
+		n.apply(1, conf)
 		n.fire("a", "b")
 		r.until(60 * sec)
-		all := n.mouth.Overlays(model.DeliveryKey{Group: "{}:{}", Receiver: "hook", Integration: "webhook/0"})
-		if len(r.moments()) < 2 || len(all) != 1 || all[0].Epoch != r.starts || len(all[0].Must) != 1 || len(all[0].Maybe) != 0 {
-			t.Errorf("after attempts at %v there is %+v", r.moments(), all)
+		all := n.overlays.Overlays(model.DeliveryKey{Group: "{}:{}", Receiver: "hook", Integration: "webhook/0"})
+		if len(r.requestTimes()) < 2 || len(all) != 1 || all[0].Epoch != r.starts || len(all[0].Must) != 1 || len(all[0].Maybe) != 0 {
+			t.Errorf("after attempts at %v there is %+v", r.requestTimes(), all)
 		}
 	})
 }

@@ -18,18 +18,18 @@ func (idlePartner) IsFailing(model.DeliveryKey) bool { return false }
 // tocsin_deliveries_pending, and the outlook must name the partner as its sender.
 func TestMessageLeftToPartnerIsNotPending(t *testing.T) {
 	yaml := simple("10s", "1m", "1h") + secondFile + `partner: {name: us, to: ["http://us.example"], home: [job=home], after: 5m}`
-	inBubble(t, 1, yaml, func(r *rig) {
+	withRig(t, 1, yaml, func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a job=away")
 		r.until(2*minute + 500*time.Millisecond)
-		r.wants()
+		r.expect()
 		if got := n.Pending(); got != 0 {
 			t.Errorf("%d deliveries are pending, want 0", got)
 		}
-		if got := n.Outlook(&n.Groups(groupsAll)[0])[0].Partner; !got.SendsNext || !got.Due {
+		if got := n.Outlook(&n.Groups(allGroups)[0])[0].Partner; !got.SendsNext || !got.Due {
 			t.Errorf("partner outlook is %+v, want SendsNext and Due", got)
 		}
 		r.until(10 * minute)
-		r.wants("5m10s hook firing a")
+		r.expect("5m10s hook firing a")
 	}, func(o *dispatcher.Options) { o.Partner = idlePartner{} })
 }

@@ -21,13 +21,13 @@ import (
 
 // fakeService plays the service of a subject over in-memory connections, in HTTP or SMTP. The host
 // other.example is a webhook that always works.
-type peer struct {
+type fakeService struct {
 	t          *testing.T
 	subject    subject
 	does       *misbehavior
 	secretFile string
 	server     *http.Server
-	accepted   chan net.Conn
+	incoming   chan net.Conn
 	closed     chan struct{}
 	running    sync.WaitGroup
 
@@ -37,7 +37,7 @@ type peer struct {
 	// token numbers the valid access token, and address the host that the name resolves to.
 	token, address int
 	// requests counts HTTP requests or SMTP connections, and accepted counts the accepted messages.
-	requests, taken int
+	requests, accepted int
 }
 
 // addressed is the server's end of a connection to one of the peer's addresses.
@@ -48,8 +48,8 @@ type addressed struct {
 
 type addressKey struct{}
 
-func newPeer(t *testing.T, s subject, m *misbehavior, secretFile string) *peer {
-	p := &peer{t: t, subject: s, does: m, secretFile: secretFile, accepted: make(chan net.Conn), closed: make(chan struct{})}
+func newFakeService(t *testing.T, s subject, m *misbehavior, secretFile string) *fakeService {
+	p := &fakeService{t: t, subject: s, does: m, secretFile: secretFile, incoming: make(chan net.Conn), closed: make(chan struct{})}
 	p.writeSecret("firstSecret")
 	p.server = &http.Server{Handler: p, ErrorLog: log.New(io.Discard, "", 0), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 		if secure, ok := c.(*tls.Conn); ok {
@@ -62,19 +62,19 @@ func newPeer(t *testing.T, s subject, m *misbehavior, secretFile string) *peer {
 }
 
 // Accept, Addr and Close implement net.Listener.
-func (p *peer) Accept() (net.Conn, error) {
+func (p *fakeService) Accept() (net.Conn, error) {
 	select {
-	case c := <-p.accepted:
+	case c := <-p.incoming:
 		return c, nil
 	case <-p.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-func (p *peer) Addr() net.Addr { return &net.TCPAddr{} }
-func (p *peer) Close() error   { return nil }
+func (p *fakeService) Addr() net.Addr { return &net.TCPAddr{} }
+func (p *fakeService) Close() error   { return nil }
 
-func (p *peer) close() {
+func (p *fakeService) close() {
 	close(p.closed)
 	p.mu.Lock()
 	for _, c := range p.conns {
@@ -85,7 +85,7 @@ func (p *peer) close() {
 	time.Sleep(time.Minute) // net/http lingers before it closes a connection
 }
 
-func (p *peer) dial(_ context.Context, _, address string) (net.Conn, error) {
+func (p *fakeService) dial(_ context.Context, _, address string) (net.Conn, error) {
 	client, end := net.Pipe()
 	p.mu.Lock()
 	var server net.Conn = addressed{end, p.address}
@@ -105,34 +105,34 @@ func (p *peer) dial(_ context.Context, _, address string) (net.Conn, error) {
 		server = tls.Server(server, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}, SessionTicketsDisabled: true})
 	}
 	select {
-	case p.accepted <- server:
+	case p.incoming <- server:
 		return client, nil
 	case <-p.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-func (p *peer) rotate() {
+func (p *fakeService) rotate() {
 	p.writeSecret("secondSecret")
 	p.revoke()
 }
 
-func (p *peer) revoke() { p.locked(func() { p.token++ }) }
-func (p *peer) move()   { p.locked(func() { p.address++ }) }
+func (p *fakeService) revoke() { p.locked(func() { p.token++ }) }
+func (p *fakeService) move()   { p.locked(func() { p.address++ }) }
 
-func (p *peer) messages() (n int) {
-	p.locked(func() { n = p.taken })
+func (p *fakeService) messages() (n int) {
+	p.locked(func() { n = p.accepted })
 	return n
 }
 
-func (p *peer) locked(f func()) {
+func (p *fakeService) locked(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f()
 }
 
 // misbehaves counts a request or connection, and reports whether the misbehavior applies to it.
-func (p *peer) misbehaves() (does bool) {
+func (p *fakeService) misbehaves() (does bool) {
 	p.locked(func() {
 		p.requests++
 		does = !p.does.once || p.requests == 1
@@ -141,7 +141,7 @@ func (p *peer) misbehaves() (does bool) {
 }
 
 // pause waits for d. It returns false if the peer is closed first.
-func (p *peer) pause(d time.Duration) bool {
+func (p *fakeService) pause(d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true
@@ -151,7 +151,7 @@ func (p *peer) pause(d time.Duration) bool {
 }
 
 // flood repeats filler until the client stops reading, and fails the test after limit bytes.
-func (p *peer) flood(w io.Writer, filler string, limit int) {
+func (p *fakeService) flood(w io.Writer, filler string, limit int) {
 	chunk := []byte(strings.Repeat(filler, 32<<10/len(filler)))
 	for written := 0; written < limit; written += len(chunk) {
 		if _, err := w.Write(chunk); err != nil {
@@ -164,7 +164,7 @@ func (p *peer) flood(w io.Writer, filler string, limit int) {
 func isTokenRequest(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "token") }
 
 // ServeHTTP implements http.Handler.
-func (p *peer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (p *fakeService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Host == "other.example" || p.misbehaves() && p.does.http != nil && p.does.http(p, w, r) {
 		return
 	}
@@ -188,7 +188,7 @@ func (p *peer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case isTokenRequest(r):
 		fmt.Fprintf(w, `{"access_token": %q, "token_type": "Bearer", "expires_in": 86400}`, token)
 	default:
-		p.taken++
+		p.accepted++
 		fmt.Fprint(w, p.subject.ok)
 	}
 }
@@ -200,7 +200,7 @@ type smtpConn struct {
 	silentAt string
 }
 
-func (p *peer) serveSMTP(c *smtpConn) {
+func (p *fakeService) serveSMTP(c *smtpConn) {
 	defer c.Close()
 	if p.misbehaves() && p.does.smtp != nil && p.does.smtp(p, c) {
 		return
@@ -214,7 +214,7 @@ func (p *peer) serveSMTP(c *smtpConn) {
 			if _, err := text.ReadDotBytes(); err != nil {
 				return
 			}
-			p.locked(func() { p.taken++ })
+			p.locked(func() { p.accepted++ })
 			command, reply = ".", "250 queued"
 			continue
 		}
@@ -228,7 +228,7 @@ func (p *peer) serveSMTP(c *smtpConn) {
 	_, _ = io.Copy(io.Discard, c)
 }
 
-func (p *peer) smtpReply(command, line string) string {
+func (p *fakeService) smtpReply(command, line string) string {
 	switch command {
 	case "EHLO":
 		return "250-hello\r\n250 AUTH PLAIN"

@@ -11,7 +11,7 @@ import (
 
 // A claim that timed out during a partition is forgotten after it, so a node with nothing to send
 // does not stay degraded.
-func TestUnansweredClaimOfACutIsForgottenAfterIt(t *testing.T) {
+func TestClaimTimeoutIsForgottenAfterAPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &quorumState{peerTimeout: 15 * time.Second, now: time.Now, logger: slog.New(slog.DiscardHandler)}
 		whole := model.Quorum{Held: true, Reachable: 3, Voters: 3}
@@ -52,7 +52,7 @@ func TestUnansweredClaimOfACutIsForgottenAfterIt(t *testing.T) {
 
 // Claims that one quorum loss interrupts do not count against later claims, however many they are.
 // If two losses interrupt claims with no response in between, claims count as timed out.
-func TestClaimsCutShortByOneLossAreForgotten(t *testing.T) {
+func TestClaimsInterruptedByOneLossAreForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &quorumState{peerTimeout: 15 * time.Second, now: time.Now, logger: slog.New(slog.DiscardHandler)}
 		whole := model.Quorum{Held: true, Reachable: 3, Voters: 3}

@@ -17,15 +17,15 @@ func isTooLarge(o *dispatcher.Options) {
 
 // A permanently rejected claim is not retried forever. The message is sent without a claim, and the
 // node does not become degraded.
-func TestRefusedClaim(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+func TestRejectedClaim(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
-		n.seat.mu.Lock()
-		n.seat.refuses = true
-		n.seat.mu.Unlock()
+		n.ledger.mu.Lock()
+		n.ledger.rejects = true
+		n.ledger.mu.Unlock()
 		n.fire("a")
 		r.until(60 * sec)
-		r.wants("1.05s hook firing a")
+		r.expect("1.05s hook firing a")
 		if n.Degraded() {
 			t.Error("degraded")
 		}
@@ -33,18 +33,18 @@ func TestRefusedClaim(t *testing.T) {
 }
 
 // A rejected settlement counts as a response too.
-func TestRefusedSettlement(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+func TestRejectedSettlement(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
-		r.answer = func(context.Context, int, *notify.Message) notify.Result {
-			n.seat.mu.Lock()
-			defer n.seat.mu.Unlock()
-			n.seat.refuses = true
+		r.respond = func(context.Context, int, *notify.Message) notify.Result {
+			n.ledger.mu.Lock()
+			defer n.ledger.mu.Unlock()
+			n.ledger.rejects = true
 			return notify.Result{}
 		}
 		n.fire("a")
 		r.until(9 * sec)
-		r.wants("1s hook firing a")
+		r.expect("1s hook firing a")
 		if n.Degraded() {
 			t.Error("degraded")
 		}
@@ -53,14 +53,14 @@ func TestRefusedSettlement(t *testing.T) {
 
 // A node that cannot get the cluster's configuration sends what no other node sends.
 func TestStaleConfigurationFailsOpen(t *testing.T) {
-	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
+	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		r.ledger.setConfig(2)
 		r.nodes[0].fire("a")
 		r.until(20 * sec)
-		r.wants()
+		r.expect()
 		r.until(100 * sec)
-		if len(r.tellings()) != 1 || r.tellings()[0].at > 35*sec {
-			t.Errorf("notified %v", r.tellings())
+		if len(r.notifications()) != 1 || r.notifications()[0].at > 35*sec {
+			t.Errorf("notified %v", r.notifications())
 		}
 	})
 }
@@ -68,9 +68,9 @@ func TestStaleConfigurationFailsOpen(t *testing.T) {
 // A joining node claims before the cluster's state lists it. The denial does not mean that the
 // quorum is lost, so later messages still use claims.
 func TestDeniedWhileJoining(t *testing.T) {
-	inBubble(t, 2, simple("1s", "5m", "4h"), func(r *rig) {
+	withRig(t, 2, simple("1s", "5m", "4h"), func(r *rig) {
 		member, joining := r.nodes[0], r.nodes[1]
-		r.ledger.name(joining.id, false)
+		r.ledger.setMember(joining.id, false)
 		joining.fire("a job=x")
 		r.until(2 * sec)
 		if r.ledger.denied(model.DeniedNotMember) == 0 {
@@ -78,46 +78,46 @@ func TestDeniedWhileJoining(t *testing.T) {
 		}
 		member.fire("a job=x")
 		r.until(4 * sec)
-		r.wants("3s hook firing a")
-		r.ledger.name(joining.id, true)
+		r.expect("3s hook firing a")
+		r.ledger.setMember(joining.id, true)
 		r.until(60 * sec)
 		if got := gauge(t, joining, "tocsin_degraded"); got != 0 {
 			t.Errorf("tocsin_degraded is %v, although the quorum was always there", got)
 		}
 		joining.fire("b job=y", "c job=z")
 		r.until(70 * sec)
-		for _, told := range r.tellings() {
-			if told.degraded {
-				t.Errorf("%v was sent without a quorum", told)
+		for _, notified := range r.notifications() {
+			if notified.degraded {
+				t.Errorf("%v was sent without a quorum", notified)
 			}
 		}
 	})
 }
 
 // A node that the cluster's state never lists sends what no other node sends.
-func TestDeniedForGoodFailsOpen(t *testing.T) {
-	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
-		r.ledger.name(r.nodes[0].id, false)
+func TestPermanentDenialFailsOpen(t *testing.T) {
+	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
+		r.ledger.setMember(r.nodes[0].id, false)
 		r.nodes[0].fire("a")
 		r.until(30 * sec)
-		r.wants()
+		r.expect()
 		r.until(100 * sec)
-		if len(r.tellings()) != 1 || r.tellings()[0].at > 35*sec {
-			t.Errorf("notified %v", r.tellings())
+		if len(r.notifications()) != 1 || r.notifications()[0].at > 35*sec {
+			t.Errorf("notified %v", r.notifications())
 		}
 	})
 }
 
 // A late grant is released even if its delivery has nothing due.
-func TestStrayOfAQuietDelivery(t *testing.T) {
-	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
+func TestLateGrantOfAnIdleDeliveryIsReleased(t *testing.T) {
+	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		n := r.nodes[0]
-		n.seat.mu.Lock()
-		n.seat.late = 4 * sec
-		n.seat.mu.Unlock()
+		n.ledger.mu.Lock()
+		n.ledger.lateGrant = 4 * sec
+		n.ledger.mu.Unlock()
 		n.fire("a")
 		r.until(6 * sec)
-		r.wants("4s hook firing a")
+		r.expect("4s hook firing a")
 		if e := onlyEntry(t, r); e.Claim != nil {
 			t.Errorf("the claim is still there: %+v", e.Claim)
 		}
@@ -125,10 +125,10 @@ func TestStrayOfAQuietDelivery(t *testing.T) {
 }
 
 // Stop returns an error if it has to abort sends.
-func TestStopThatCutsOff(t *testing.T) {
-	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
+func TestStopReportsAbortedSends(t *testing.T) {
+	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
 		n := r.nodes[0]
-		r.answer = sleeps(time.Minute)
+		r.respond = sleeps(time.Minute)
 		n.fire("a")
 		r.until(2 * sec)
 		ctx, cancel := context.WithTimeout(context.Background(), sec)

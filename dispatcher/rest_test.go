@@ -14,12 +14,12 @@ import (
 
 // Recipients that missed a message get it at the next tick, without the other recipients. While
 // they are unreachable, each node tries once per tick, and new alerts are not delayed.
-func TestRestIsToldLater(t *testing.T) {
-	inBubble(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
+func TestMissedRecipientsGetAResend(t *testing.T) {
+	withRig(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
 		var mu sync.Mutex
 		var got []string
 		busy := model.Data{{Key: "tocsin.later", Kind: model.DatumStr, Str: "busy@example.org"}}
-		r.answer = func(_ context.Context, _ int, m *notify.Message) notify.Result {
+		r.respond = func(_ context.Context, _ int, m *notify.Message) notify.Result {
 			mu.Lock()
 			defer mu.Unlock()
 			at := time.Since(r.zero).Round(time.Minute)

@@ -61,7 +61,7 @@ func TestScheduleOrder(t *testing.T) {
 	})
 }
 
-func TestScheduleGateAndWake(t *testing.T) {
+func TestScheduleStartDelayAndWake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		zero := time.Now()
 		q := newSchedule(zero.Add(10 * time.Second))

@@ -14,7 +14,7 @@ import (
 )
 
 // claimStore fakes a ledger of claims, an outbox and a quorum.
-type kept struct {
+type claimStore struct {
 	Ledger
 	Peers
 
@@ -23,12 +23,12 @@ type kept struct {
 	released []model.Release
 }
 
-func (*kept) Quorum() model.Quorum         { return model.Quorum{Held: true, Voters: 3} }
-func (*kept) PutSend(model.Send)           {}
-func (*kept) DropSend(model.Token)         {}
-func (*kept) Sends() ([]model.Send, error) { return nil, nil }
+func (*claimStore) Quorum() model.Quorum         { return model.Quorum{Held: true, Voters: 3} }
+func (*claimStore) PutSend(model.Send)           {}
+func (*claimStore) DropSend(model.Token)         {}
+func (*claimStore) Sends() ([]model.Send, error) { return nil, nil }
 
-func (k *kept) Entry(key model.DeliveryKey) (*model.Entry, bool) {
+func (k *claimStore) Entry(key model.DeliveryKey) (*model.Entry, bool) {
 	for e := range k.list() {
 		if e.Key == key {
 			return e, true
@@ -37,7 +37,7 @@ func (k *kept) Entry(key model.DeliveryKey) (*model.Entry, bool) {
 	return nil, false
 }
 
-func (k *kept) Release(_ context.Context, r model.Release) error {
+func (k *claimStore) Release(_ context.Context, r model.Release) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.released = append(k.released, r)
@@ -45,13 +45,13 @@ func (k *kept) Release(_ context.Context, r model.Release) error {
 	return nil
 }
 
-func (k *kept) list() iter.Seq[*model.Entry] {
+func (k *claimStore) list() iter.Seq[*model.Entry] {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Values(slices.Clone(k.claims))
 }
 
-func (k *kept) grant(u *trackedSend) {
+func (k *claimStore) grant(u *trackedSend) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.claims = append(k.claims, &model.Entry{Key: u.key, Claim: &model.Claim{Node: "n1", Token: u.token}})
@@ -59,9 +59,9 @@ func (k *kept) grant(u *trackedSend) {
 
 // The sweep releases a claim that is granted after its delivery gave up, however late, and a claim
 // of the previous process. It keeps a claim that a delivery may still send on.
-func TestSweepReleasesWhatIsNotInUse(t *testing.T) {
+func TestSweepReleasesUnusedClaims(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := &kept{}
+		k := &claimStore{}
 		opts := &Options{
 			Node: "n1", Ledger: k, Peers: k, Outbox: k, Claims: k.list, Now: time.Now,
 			ClusterID: func() model.ClusterID { return "c" }, Logger: slog.New(slog.DiscardHandler),

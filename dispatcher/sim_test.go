@@ -39,8 +39,8 @@ type sim struct {
 	ids      map[string]int
 	alive    []*node
 	// boxes holds the nodes' outbox files, and slots the handles of the live processes.
-	boxes []*box
-	slots []*slot
+	boxes []*outboxFile
+	slots []*outboxHandle
 	logMu sync.Mutex // guards log
 	log   []string
 	// calm is set once no more failures are injected.
@@ -98,8 +98,8 @@ func (s *sim) receive(n *node) func(context.Context, int, *notify.Message) notif
 // refresh posts the true state of all alerts to every live node.
 func (s *sim) refresh() {
 	for _, n := range s.alive {
-		if n.seat.Quorum().Held {
-			n.mouth.drain(s.ledger)
+		if n.ledger.Quorum().Held {
+			n.overlays.drain(s.ledger)
 		}
 		var batch []alert.Alert
 		for _, name := range simAlerts {
@@ -110,7 +110,7 @@ func (s *sim) refresh() {
 			if !s.fires[name] {
 				end = s.ended[name]
 			}
-			batch = append(batch, make1(name, s.starts[name], end, n.now()))
+			batch = append(batch, newAlert(name, s.starts[name], end, n.now()))
 		}
 		n.Post(batch)
 	}
@@ -119,12 +119,12 @@ func (s *sim) refresh() {
 // open starts the nodes.
 func (s *sim) open(size int) {
 	for i := range size {
-		b := newBox()
-		with, slot := b.with(s.rig)
+		b := newOutboxFile()
+		with, slot := b.open(s.rig)
 		n := s.add(i, size, with)
 		s.boxes, s.slots, s.alive = append(s.boxes, b), append(s.slots, slot), append(s.alive, n)
-		n.answer = s.receive(n)
-		n.use(1, s.conf)
+		n.respond = s.receive(n)
+		n.apply(1, s.conf)
 	}
 }
 
@@ -150,14 +150,14 @@ func (s *sim) step() {
 		s.mu.Lock()
 		s.silenced[name] = true
 		s.mu.Unlock()
-		lasts := time.Duration(s.rng.IntN(30)) * sec
-		s.sils.put("s"+name, name, time.Now(), time.Now().Add(lasts))
-		s.note("silence %s for %v", name, lasts)
+		duration := time.Duration(s.rng.IntN(30)) * sec
+		s.silences.put("s"+name, name, time.Now(), time.Now().Add(duration))
+		s.note("silence %s for %v", name, duration)
 	case 6:
-		s.alive[n].use(1, s.conf)
+		s.alive[n].apply(1, s.conf)
 		s.note("reload %s", s.alive[n].id)
 	case 7:
-		seat := s.alive[n].seat
+		seat := s.alive[n].ledger
 		seat.mu.Lock()
 		seat.latency = time.Duration(s.rng.IntN(900)) * ms
 		seat.rank = s.rng.IntN(3)
@@ -173,44 +173,44 @@ func (s *sim) step() {
 func (s *sim) kill(i int) {
 	old := s.alive[i]
 	s.note("kill %s", old.id)
-	old.seat.mu.Lock()
-	old.seat.deaf, old.seat.lost = true, time.Time{}
-	cut := old.seat.frozen != nil
-	old.seat.mu.Unlock()
-	old.mouth.mu.Lock()
-	old.mouth.gone = true
-	old.mouth.mu.Unlock()
+	old.ledger.mu.Lock()
+	old.ledger.unresponsive, old.ledger.lost = true, time.Time{}
+	cut := old.ledger.frozen != nil
+	old.ledger.mu.Unlock()
+	old.overlays.mu.Lock()
+	old.overlays.gone = true
+	old.overlays.mu.Unlock()
 	old.gone.Store(true)
 	s.slots[i].die()
-	with, slot := s.boxes[i].with(s.rig)
+	with, slot := s.boxes[i].open(s.rig)
 	s.slots[i] = slot
 	fresh := s.add(i, 3, with)
 	s.nodes = s.nodes[:len(s.nodes)-1]
-	fresh.answer = s.receive(fresh)
-	fresh.mouth.reborn()
-	fresh.seat.mu.Lock()
-	fresh.seat.rank = old.seat.rank
-	fresh.seat.mu.Unlock()
+	fresh.respond = s.receive(fresh)
+	fresh.overlays.restart()
+	fresh.ledger.mu.Lock()
+	fresh.ledger.rank = old.ledger.rank
+	fresh.ledger.mu.Unlock()
 	if cut {
-		fresh.lose()
+		fresh.loseQuorum()
 	}
-	fresh.use(1, s.conf)
+	fresh.apply(1, s.conf)
 	s.alive[i] = fresh
-	s.graves = append(s.graves, old)
+	s.killed = append(s.killed, old)
 }
 
 // toggle partitions a node from the ledger, or reconnects it.
 func (s *sim) toggle(n *node) {
-	n.seat.mu.Lock()
-	cut := !n.seat.lost.IsZero()
-	n.seat.reachable = 1 + s.rng.IntN(2)
-	n.seat.mu.Unlock()
+	n.ledger.mu.Lock()
+	cut := !n.ledger.lost.IsZero()
+	n.ledger.reachable = 1 + s.rng.IntN(2)
+	n.ledger.mu.Unlock()
 	if cut {
 		s.note("heal %s", n.id)
-		n.find()
+		n.regainQuorum()
 	} else {
 		s.note("cut %s", n.id)
-		n.lose()
+		n.loseQuorum()
 	}
 }
 
@@ -226,12 +226,12 @@ func (s *sim) play() {
 	s.calm = true
 	s.mu.Unlock()
 	for _, n := range s.alive {
-		n.seat.mu.Lock()
-		cut := !n.seat.lost.IsZero()
-		n.seat.latency, n.seat.reachable = 0, 3
-		n.seat.mu.Unlock()
+		n.ledger.mu.Lock()
+		cut := !n.ledger.lost.IsZero()
+		n.ledger.latency, n.ledger.reachable = 0, 3
+		n.ledger.mu.Unlock()
 		if cut {
-			n.find()
+			n.regainQuorum()
 		}
 	}
 	s.note("calm")
@@ -267,7 +267,7 @@ func (s *sim) check(t *testing.T, seed uint64) {
 		}
 	}
 	if wrong != nil {
-		t.Errorf("seed %d (-sim.seed=%d):\n\t%s\n%s", seed, seed, strings.Join(wrong, "\n\t"), strings.Join(s.log, "\n")+"\n"+s.remains())
+		t.Errorf("seed %d (-sim.seed=%d):\n\t%s\n%s", seed, seed, strings.Join(wrong, "\n\t"), strings.Join(s.log, "\n")+"\n"+s.dumpState())
 	}
 }
 
@@ -275,7 +275,7 @@ func TestSimulation(t *testing.T) {
 	run := func(seed uint64) {
 		// The repeat interval is beyond the simulation, so it repairs nothing.
 		conf := simple("2s", "5s", "4h")
-		inBubble(t, 0, conf, func(r *rig) {
+		withRig(t, 0, conf, func(r *rig) {
 			s := &sim{
 				rig: r, rng: rand.New(&lockedSource{src: rand.NewPCG(seed, 1)}), faulty: seed%3 != 0, conf: conf,
 				fires: map[string]bool{}, starts: map[string]time.Time{}, ended: map[string]time.Time{}, silenced: map[string]bool{},
@@ -297,11 +297,11 @@ func TestSimulation(t *testing.T) {
 }
 
 // dumpState formats the ledger and the overlays for a failure message.
-func (s *sim) remains() string {
+func (s *sim) dumpState() string {
 	var b strings.Builder
 	names := map[string]string{}
 	for _, n := range simAlerts {
-		a := make1(n, s.zero, s.zero, s.zero)
+		a := newAlert(n, s.zero, s.zero, s.zero)
 		names[fmt.Sprint(uint64(a.Hash))] = n
 	}
 	text := func(v any) string {
@@ -321,8 +321,8 @@ func (s *sim) remains() string {
 			fmt.Fprintf(&b, "kept of %s: seq %d base %d must %s maybe %s resolved %s\n", of, o.Seq, o.BaseRev, text(o.Must), text(o.Maybe), text(o.Resolved))
 		}
 	}
-	for _, m := range s.mouths {
-		for of, by := range m.heard {
+	for _, m := range s.overlays {
+		for of, by := range m.received {
 			for _, o := range by {
 				fmt.Fprintf(&b, "%s heard of %s: seq %d\n", m.node, of, o.Seq)
 			}

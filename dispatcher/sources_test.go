@@ -23,13 +23,13 @@ receivers:
 // stay in effect.
 func TestIsolatedNodeIgnoresTimeouts(t *testing.T) {
 	for _, speaks := range []bool{false, true} {
-		inBubble(t, 1, powerAndHosts, func(r *rig) {
+		withRig(t, 1, powerAndHosts, func(r *rig) {
 			n := r.nodes[0]
 			n.post(60*sec, "power")
 			n.post(200*sec, "host")
 			r.until(5 * sec)
-			r.wants("1s hook firing power")
-			island(3, n)
+			r.expect("1s hook firing power")
+			partition(3, n)
 			if speaks {
 				// Another source posts, so only the first source is gone.
 				r.until(100 * sec)
@@ -38,12 +38,12 @@ func TestIsolatedNodeIgnoresTimeouts(t *testing.T) {
 			r.until(150 * sec)
 			if speaks {
 				// Both groups tick at the same moment.
-				got := r.tellings()
+				got := r.notifications()
 				if len(got) != 2 || got[0].at != 101*sec || got[0].firing+got[1].firing != "hostother" && got[0].firing+got[1].firing != "otherhost" {
 					t.Errorf("notified %v", got)
 				}
 			} else {
-				r.wants()
+				r.expect()
 			}
 		})
 	}
@@ -51,14 +51,14 @@ func TestIsolatedNodeIgnoresTimeouts(t *testing.T) {
 
 // I17: after a heal or a suspension, Raft may regain its quorum before the alerts are in sync.
 // Until they are, timeouts are not notified, unless the exchange stays broken for too long.
-func TestOutOfStepTellsNoTimeouts(t *testing.T) {
+func TestOutOfSyncNodeNotifiesNoTimeouts(t *testing.T) {
 	for _, mends := range []bool{true, false} {
 		var out atomic.Bool
-		inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
+		withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
 			n := r.nodes[0]
-			r.nodes[1].seat.mu.Lock()
-			r.nodes[1].seat.rank = 1
-			r.nodes[1].seat.mu.Unlock()
+			r.nodes[1].ledger.mu.Lock()
+			r.nodes[1].ledger.rank = 1
+			r.nodes[1].ledger.mu.Unlock()
 			n.post(15*sec, "a")
 			r.until(12 * sec)
 			out.Store(true)
@@ -69,47 +69,47 @@ func TestOutOfStepTellsNoTimeouts(t *testing.T) {
 				out.Store(false)
 			}
 			r.until(40 * sec)
-			r.wants("1s hook firing a")
+			r.expect("1s hook firing a")
 			r.until(100 * sec)
 			if mends {
-				r.wants()
+				r.expect()
 			} else {
-				r.wants("51s hook resolved a")
+				r.expect("51s hook resolved a")
 			}
 		}, func(o *dispatcher.Options) { o.InSync = func() bool { return !out.Load() } })
 	}
 }
 
 // An alert that its source resolves is notified whether or not the node is in sync.
-func TestOutOfStepTellsWhatWasSaid(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+func TestOutOfSyncNodeNotifiesExplicitResolutions(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a")
 		r.until(5 * sec)
 		n.resolve("a")
 		r.until(time.Minute)
-		r.wants("1s hook firing a", "11s hook resolved a")
+		r.expect("1s hook firing a", "11s hook resolved a")
 	}, func(o *dispatcher.Options) { o.InSync = func() bool { return false } })
 }
 
 // If a timed-out alert is posted again between the tick and the end of the grace period, nothing is
 // due, and the node does not keep claiming.
-func TestSilentAlertComesBackBeforeHold(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+func TestTimedOutAlertReturnsDuringGracePeriod(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a")
 		n.post(15*sec, "h")
 		r.until(20 * sec)
-		r.wants("1s hook firing a,h")
-		n.seat.mu.Lock()
-		n.seat.latency = 500 * ms
-		n.seat.mu.Unlock()
+		r.expect("1s hook firing a,h")
+		n.ledger.mu.Lock()
+		n.ledger.latency = 500 * ms
+		n.ledger.mu.Unlock()
 		r.until(21*sec + 100*ms)
-		n.Post([]alert.Alert{make1("h", r.zero, time.Now().Add(time.Hour), time.Now())})
-		before := r.ledger.tally().grants
+		n.Post([]alert.Alert{newAlert("h", r.zero, time.Now().Add(time.Hour), time.Now())})
+		before := r.ledger.stats().grants
 		r.until(30 * sec)
-		r.wants()
-		if got := r.ledger.tally().grants - before; got > 1 {
+		r.expect()
+		if got := r.ledger.stats().grants - before; got > 1 {
 			t.Errorf("%d needless claims", got)
 		}
 	})

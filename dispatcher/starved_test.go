@@ -25,14 +25,14 @@ func (l unluckyLedger) Claim(ctx context.Context, req model.ClaimRequest) (model
 // On a slow disk, some claims succeed in time and others do not. The successful claims must not
 // prolong the wait of a notification whose claims time out (I1, I10).
 func TestClaimsOfOneGroupTimeOut(t *testing.T) {
-	inBubble(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
+	withRig(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
 		r.fire("unlucky job=unlucky")
 		for i := range 60 {
 			r.fire(fmt.Sprint("other job=", i))
 			r.until(time.Duration(i+1) * sec)
 		}
-		var got []telling
-		for _, m := range r.tellings() {
+		var got []notification
+		for _, m := range r.notifications() {
 			if m.firing == "unlucky" {
 				got = append(got, m)
 			}

@@ -30,7 +30,7 @@ func TestSlowGroupsOfOneTeamDelayNoOther(t *testing.T) {
 	var slow slowSilences
 	var over chan struct{}
 	yaml := simple("10s", "5m", "4h") + secondFile + "teams: {db: {matchers: [team=db]}, web: {matchers: [team=web]}}"
-	inBubble(t, 1, yaml, func(r *rig) {
+	withRig(t, 1, yaml, func(r *rig) {
 		defer close(over)
 		for i := range 4 * runtime.GOMAXPROCS(0) {
 			r.fire(fmt.Sprintf("slow team=db job=db%d", i))
@@ -38,7 +38,7 @@ func TestSlowGroupsOfOneTeamDelayNoOther(t *testing.T) {
 		r.until(5 * sec)
 		r.fire("a team=web job=web", "b job=none")
 		r.until(16 * sec)
-		if got := r.tellings(); len(got) != 2 {
+		if got := r.notifications(); len(got) != 2 {
 			t.Errorf("notifications after the group wait: %v", got)
 		}
 	}, func(o *dispatcher.Options) {

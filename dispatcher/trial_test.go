@@ -12,8 +12,8 @@ import (
 )
 
 // SendTest notifies a receiver once, and leaves no claim and no history entry.
-func TestTry(t *testing.T) {
-	inBubble(t, 1, twoReceivers, func(r *rig) {
+func TestSendTest(t *testing.T) {
+	withRig(t, 1, twoReceivers, func(r *rig) {
 		n := r.nodes[0]
 		tried, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "first", By: "ann"})
 		if err != nil || len(tried) != 1 || tried[0].Result.Err != nil || tried[0].Integration != "webhook/0" {
@@ -22,19 +22,19 @@ func TestTry(t *testing.T) {
 		if text := r.last().alerts[0].Alert.Annotations.Get("summary"); text != "TEST of receiver first: nothing is wrong" {
 			t.Errorf("the message says %q", text)
 		}
-		r.wants("0s first firing TocsinTest")
+		r.expect("0s first firing TocsinTest")
 		if _, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "first", Resolved: true}); err != nil {
 			t.Fatal(err)
 		}
 		if r.last().id == "" || r.last().alerts[0].Resolved != true {
 			t.Errorf("notified %+v", r.last())
 		}
-		r.forget()
+		r.clear()
 		for key := range r.ledger.entries {
 			t.Errorf("the ledger has %v", key)
 		}
 		r.until(time.Hour)
-		r.wants()
+		r.expect()
 		if _, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "third"}); !errors.Is(err, dispatcher.ErrNoReceiver) {
 			t.Errorf("a receiver that is not there: %v", err)
 		}
@@ -42,10 +42,10 @@ func TestTry(t *testing.T) {
 }
 
 // Only one test runs at a time, and it has a timeout.
-func TestTryOneAtATime(t *testing.T) {
-	inBubble(t, 1, twoReceivers, func(r *rig) {
+func TestSendTestOneAtATime(t *testing.T) {
+	withRig(t, 1, twoReceivers, func(r *rig) {
 		n := r.nodes[0]
-		n.answer = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
+		n.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 			<-ctx.Done()
 			return notify.Result{Err: ctx.Err()}
 		}

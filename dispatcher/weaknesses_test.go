@@ -12,73 +12,73 @@ import (
 // Each test in this file covers a known weakness of Alertmanager: first those of a single process,
 // then those of a cluster.
 
-func TestRefireAfterResolveUnderSilencePages(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+func TestRefireAfterResolveUnderSilenceNotifies(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a")
 		r.until(2 * sec)
-		r.wants("1s hook firing a")
-		r.sils.put("s", "a", time.Now(), time.Now().Add(20*sec))
+		r.expect("1s hook firing a")
+		r.silences.put("s", "a", time.Now(), time.Now().Add(20*sec))
 		r.until(5 * sec)
 		n.resolve("a")
 		r.until(30 * sec)
-		r.wants()
+		r.expect()
 		n.fire("a")
 		r.until(32 * sec)
-		r.wants("31s hook firing a")
+		r.expect("31s hook firing a")
 		r.until(3600 * sec)
-		r.wants()
+		r.expect()
 	})
 }
 
 // As above, while another alert of the group keeps firing.
-func TestRefireInOpenGroupPages(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+func TestRefireInOpenGroupNotifies(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a", "b")
 		r.until(2 * sec)
-		r.sils.put("s", "a", time.Now(), time.Now().Add(20*sec))
+		r.silences.put("s", "a", time.Now(), time.Now().Add(20*sec))
 		r.until(5 * sec)
 		n.resolve("a")
 		r.until(30 * sec)
-		r.wants("1s hook firing a,b")
+		r.expect("1s hook firing a,b")
 		n.fire("a")
 		r.until(3600 * sec)
-		r.wants("31s hook firing a,b")
+		r.expect("31s hook firing a,b")
 	})
 }
 
 // As above, with a restart in between. What the receiver knows is in the ledger, not in the
 // process.
-func TestRefireAfterRestartPages(t *testing.T) {
+func TestRefireAfterRestartNotifies(t *testing.T) {
 	conf := simple("1s", "10s", "4h")
-	inBubble(t, 1, conf, func(r *rig) {
+	withRig(t, 1, conf, func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a")
 		r.until(2 * sec)
-		r.wants("1s hook firing a")
-		r.sils.put("s", "a", time.Now(), time.Now().Add(20*sec))
+		r.expect("1s hook firing a")
+		r.silences.put("s", "a", time.Now(), time.Now().Add(20*sec))
 		n.resolve("a")
 		r.until(15 * sec)
 		n.stop()
 		again := r.add(0, 1)
 		r.nodes = r.nodes[1:]
-		again.use(1, conf)
+		again.apply(1, conf)
 		r.until(30 * sec)
 		again.fire("a")
 		r.until(40 * sec)
-		r.wants("31s hook firing a")
+		r.expect("31s hook firing a")
 	})
 }
 
 // Inhibited and time-muted alerts are treated like silenced ones.
-func TestRefireAfterResolveUnderInhibitionPages(t *testing.T) {
+func TestRefireAfterResolveUnderInhibitionNotifies(t *testing.T) {
 	conf := simple("1s", "10s", "4h") + `
 inhibit_rules:
 - source_matchers: [alertname = source]
   target_matchers: [alertname = a]
 `
-	inBubble(t, 1, conf, func(r *rig) {
+	withRig(t, 1, conf, func(r *rig) {
 		n := r.nodes[0]
 		n.fire("a")
 		r.until(2 * sec)
@@ -88,15 +88,15 @@ inhibit_rules:
 		r.until(15 * sec)
 		n.resolve("source job=other")
 		r.until(30 * sec)
-		r.wants("1s hook firing a", "3s hook firing source", "23s hook resolved source")
+		r.expect("1s hook firing a", "3s hook firing source", "23s hook resolved source")
 		n.fire("a")
 		r.until(40 * sec)
-		r.wants("31s hook firing a")
+		r.expect("31s hook firing a")
 	})
 }
 
-func TestOneTruthAboutAnAlert(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+func TestGroupsShareTheStoredAlert(t *testing.T) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
 		for i := range 1000 {
 			spec := fmt.Sprintf("a%d job=j%d", i, i%10)
@@ -107,8 +107,8 @@ func TestOneTruthAboutAnAlert(t *testing.T) {
 			}()
 		}
 		r.until(30 * sec)
-		r.wants()
-		if gs := n.Groups(groupsAll); len(gs) != 0 {
+		r.expect()
+		if gs := n.Groups(allGroups); len(gs) != 0 {
 			t.Errorf("%d groups left", len(gs))
 		}
 	})
@@ -116,28 +116,28 @@ func TestOneTruthAboutAnAlert(t *testing.T) {
 
 func TestReloadDoesNotCancelSends(t *testing.T) {
 	conf := simple("1s", "10s", "4h")
-	inBubble(t, 1, conf, func(r *rig) {
+	withRig(t, 1, conf, func(r *rig) {
 		n := r.nodes[0]
-		r.answer = sleeps(2 * sec)
+		r.respond = sleeps(2 * sec)
 		n.fire("a")
 		r.until(2 * sec)
 		r.ledger.setConfig(2)
-		n.use(2, conf)
+		n.apply(2, conf)
 		r.until(60 * sec)
-		r.wants("3s hook firing a")
+		r.expect("3s hook firing a")
 	})
 }
 
 func TestStopWaitsForSendsAndSettles(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
 		n := r.nodes[0]
-		r.answer = sleeps(2 * sec)
+		r.respond = sleeps(2 * sec)
 		n.fire("a")
 		r.until(2 * sec)
 		n.stop()
-		r.wants("3s hook firing a")
-		if len(r.ledger.tally().history) != 1 || r.ledger.tally().history[0].Outcome != model.OutcomeSent {
-			t.Errorf("history %+v", r.ledger.tally().history)
+		r.expect("3s hook firing a")
+		if len(r.ledger.stats().history) != 1 || r.ledger.stats().history[0].Outcome != model.OutcomeSent {
+			t.Errorf("history %+v", r.ledger.stats().history)
 		}
 	})
 }
@@ -162,10 +162,10 @@ receivers:
 - name: hook
   webhook_configs: [{url: http://localhost/}]
 `
-	inBubble(t, 1, conf, func(r *rig) {
+	withRig(t, 1, conf, func(r *rig) {
 		r.nodes[0].fire("a job=x")
 		r.until(60 * sec)
-		r.wants("1s hook firing a", "1s hook firing a")
+		r.expect("1s hook firing a", "1s hook firing a")
 	})
 }
 
@@ -176,17 +176,17 @@ inhibit_rules:
   target_matchers: [sev = warning]
   equal: [job]
 `
-	inBubble(t, 1, conf, func(r *rig) {
+	withRig(t, 1, conf, func(r *rig) {
 		n := r.nodes[0]
 		for i := range 200 {
 			job := fmt.Sprintf(" job=j%d", i)
 			n.fire("target sev=warning"+job, "source sev=critical"+job)
 		}
 		r.until(5 * sec)
-		if len(r.tellings()) != 200 {
-			t.Errorf("%d messages, want 200", len(r.tellings()))
+		if len(r.notifications()) != 200 {
+			t.Errorf("%d messages, want 200", len(r.notifications()))
 		}
-		for _, m := range r.tellings() {
+		for _, m := range r.notifications() {
 			if m.firing != "source" {
 				t.Errorf("notified %v", m)
 			}
@@ -197,7 +197,7 @@ inhibit_rules:
 // A resolved alert reaches only one node. The alert exchange is not part of this package, but the
 // node with the older state must not notify the alert again before it receives the update.
 func TestLaterUpdateWinsOnEveryNode(t *testing.T) {
-	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
 		r.fire("a")
 		r.until(2 * sec)
 		r.nodes[0].resolve("a")
@@ -205,43 +205,43 @@ func TestLaterUpdateWinsOnEveryNode(t *testing.T) {
 		rec, _ := r.nodes[0].store.Get(alert.NewLabels(labelsOf("a")).Hash())
 		r.nodes[1].Merge([]alert.Alert{*rec.Load()})
 		r.until(60 * sec)
-		r.wants("1s hook firing a", "11s hook resolved a")
+		r.expect("1s hook firing a", "11s hook resolved a")
 	})
 }
 
-func TestSlowReceiverIsToldOnce(t *testing.T) {
-	inBubble(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
+func TestSlowReceiverIsNotifiedOnce(t *testing.T) {
+	withRig(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
 		// The receiver is slower than the peer timeout, the lease and the group interval, while the
 		// leader stays reachable.
-		r.answer = sleeps(9 * sec)
+		r.respond = sleeps(9 * sec)
 		r.fire("a")
 		r.until(60 * sec)
-		r.wants("10s hook firing a")
-		if r.ledger.tally().expiries != 0 {
-			t.Errorf("%d claims expired", r.ledger.tally().expiries)
+		r.expect("10s hook firing a")
+		if r.ledger.stats().expiries != 0 {
+			t.Errorf("%d claims expired", r.ledger.stats().expiries)
 		}
 	})
 }
 
 func TestSilenceExtensionMutesKnownAlerts(t *testing.T) {
-	inBubble(t, 1, simple("1s", "10s", "15s"), func(r *rig) {
+	withRig(t, 1, simple("1s", "10s", "15s"), func(r *rig) {
 		n := r.nodes[0]
-		r.sils.put("s", "a", time.Now(), time.Now().Add(5*sec))
+		r.silences.put("s", "a", time.Now(), time.Now().Add(5*sec))
 		n.fire("a")
 		r.until(8 * sec)
-		r.wants("6s hook firing a")
+		r.expect("6s hook firing a")
 		// The silence has expired, and the group has ticked since. Now the silence is extended.
 		if st := n.Status(recordOf(n, "a"), time.Now()); st.State != "active" {
 			t.Fatalf("status %+v", st)
 		}
-		r.sils.put("s", "a", r.zero, time.Now().Add(100*sec))
+		r.silences.put("s", "a", r.zero, time.Now().Add(100*sec))
 		if st := n.Status(recordOf(n, "a"), time.Now()); len(st.SilencedBy) != 1 {
 			t.Errorf("status %+v", st)
 		}
 		r.until(100 * sec)
-		r.wants()
+		r.expect()
 		r.until(150 * sec)
-		r.wants("1m56s hook firing a", "2m16s hook firing a")
+		r.expect("1m56s hook firing a", "2m16s hook firing a")
 	})
 }
 
@@ -254,83 +254,83 @@ func recordOf(n *node, spec string) *alert.Alert {
 }
 
 // Both sides of a partition may notify, but with the same delivery ID.
-func TestBothSidesOfACutSayTheSame(t *testing.T) {
-	inBubble(t, 2, simple("1s", "60s", "4h"), func(r *rig) {
+func TestBothSidesOfAPartitionUseOneDeliveryID(t *testing.T) {
+	withRig(t, 2, simple("1s", "60s", "4h"), func(r *rig) {
 		r.gossip.apart = func(model.NodeID, model.NodeID) bool { return true }
 		a, b := r.nodes[0], r.nodes[1]
-		a.seat.mu.Lock()
-		a.seat.reachable = 2
-		a.seat.mu.Unlock()
-		b.seat.mu.Lock()
-		b.seat.reachable = 1
-		b.seat.mu.Unlock()
-		b.seat.mu.Lock()
-		b.seat.rank, b.seat.of = 0, 1
-		b.seat.mu.Unlock()
-		b.seat.mu.Lock()
-		b.seat.voters = 3
-		b.seat.mu.Unlock()
-		a.seat.mu.Lock()
-		a.seat.voters = 3
-		a.seat.mu.Unlock()
-		b.lose()
+		a.ledger.mu.Lock()
+		a.ledger.reachable = 2
+		a.ledger.mu.Unlock()
+		b.ledger.mu.Lock()
+		b.ledger.reachable = 1
+		b.ledger.mu.Unlock()
+		b.ledger.mu.Lock()
+		b.ledger.rank, b.ledger.of = 0, 1
+		b.ledger.mu.Unlock()
+		b.ledger.mu.Lock()
+		b.ledger.voters = 3
+		b.ledger.mu.Unlock()
+		a.ledger.mu.Lock()
+		a.ledger.voters = 3
+		a.ledger.mu.Unlock()
+		b.loseQuorum()
 		r.fire("a")
 		r.until(40 * sec)
-		if len(r.tellings()) == 2 && r.tellings()[0].id != r.tellings()[1].id {
-			t.Errorf("delivery IDs differ: %v", r.tellings())
+		if len(r.notifications()) == 2 && r.notifications()[0].id != r.notifications()[1].id {
+			t.Errorf("delivery IDs differ: %v", r.notifications())
 		}
-		if len(r.tellings()) == 2 && (r.tellings()[0].degraded || !r.tellings()[1].degraded) {
-			t.Errorf("wrong degraded flag: %v", r.tellings())
+		if len(r.notifications()) == 2 && (r.notifications()[0].degraded || !r.notifications()[1].degraded) {
+			t.Errorf("wrong degraded flag: %v", r.notifications())
 		}
-		r.wants("1s hook firing a", "17.5s hook firing a")
+		r.expect("1s hook firing a", "17.5s hook firing a")
 	})
 }
 
 // Ranks that change while a delivery waits cause no duplicate.
 func TestFlappingRanks(t *testing.T) {
-	inBubble(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
+	withRig(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
 		for i, n := range r.nodes {
-			n.seat.mu.Lock()
-			n.seat.latency = 20 * time.Millisecond
-			n.seat.mu.Unlock()
-			n.seat.mu.Lock()
-			n.seat.rank = 0
-			n.seat.mu.Unlock()
+			n.ledger.mu.Lock()
+			n.ledger.latency = 20 * time.Millisecond
+			n.ledger.mu.Unlock()
+			n.ledger.mu.Lock()
+			n.ledger.rank = 0
+			n.ledger.mu.Unlock()
 			go func() {
 				for k := range 200 {
 					time.Sleep(10 * time.Millisecond)
-					n.seat.mu.Lock()
-					n.seat.rank = (i + k) % 3
-					n.seat.mu.Unlock()
+					n.ledger.mu.Lock()
+					n.ledger.rank = (i + k) % 3
+					n.ledger.mu.Unlock()
 				}
 			}()
 		}
-		r.answer = sleeps(300 * time.Millisecond)
+		r.respond = sleeps(300 * time.Millisecond)
 		r.fire("a")
 		r.until(60 * sec)
-		if len(r.tellings()) != 1 {
-			t.Errorf("notified %v", r.tellings())
+		if len(r.notifications()) != 1 {
+			t.Errorf("notified %v", r.notifications())
 		}
 	})
 }
 
-func TestLastSourceLetsTargetGo(t *testing.T) {
+func TestTargetIsInhibitedUntilTheLastSourceResolves(t *testing.T) {
 	conf := simple("1s", "10s", "4h") + `
 inhibit_rules:
 - source_matchers: [sev = critical]
   target_matchers: [sev = warning]
   equal: [job]
 `
-	inBubble(t, 1, conf, func(r *rig) {
+	withRig(t, 1, conf, func(r *rig) {
 		n := r.nodes[0]
 		n.fire("s1 sev=critical job=x", "s2 sev=critical job=x", "target sev=warning job=x")
 		r.until(5 * sec)
-		r.wants("1s hook firing s1,s2")
+		r.expect("1s hook firing s1,s2")
 		n.resolve("s2 sev=critical job=x")
 		r.until(15 * sec)
-		r.wants("11s hook firing s1 resolved s2")
+		r.expect("11s hook firing s1 resolved s2")
 		n.resolve("s1 sev=critical job=x")
 		r.until(25 * sec)
-		r.wants("21s hook firing target resolved s1")
+		r.expect("21s hook firing target resolved s1")
 	})
 }

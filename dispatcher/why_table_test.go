@@ -49,7 +49,7 @@ var whyCases = []whyCase{
 	{
 		name: "silenced", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			r.sils.put("s1", "DiskFull", r.zero, r.zero.Add(4*time.Hour))
+			r.silences.put("s1", "DiskFull", r.zero, r.zero.Add(4*time.Hour))
 			r.fire("DiskFull severity=critical")
 			r.until(10 * minute)
 		},
@@ -57,7 +57,7 @@ var whyCases = []whyCase{
 	{
 		name: "in a maintenance window", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			r.sils.put("s1", "DiskFull", r.zero, r.zero.Add(2*time.Hour),
+			r.silences.put("s1", "DiskFull", r.zero, r.zero.Add(2*time.Hour),
 				model.Pair{Name: model.SilenceLength, Value: "2h"}, model.Pair{Name: model.SilenceRepeat, Value: "sat 01:00"},
 				model.Pair{Name: model.SilenceSince, Value: "1999-12-01T00:00:00Z"}, model.Pair{Name: model.SilenceZone, Value: "Europe/Berlin"})
 			r.fire("DiskFull")
@@ -67,7 +67,7 @@ var whyCases = []whyCase{
 	{
 		name: "silenced until resolved", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			r.sils.put("s1", "DiskFull", r.zero, r.zero.AddDate(0, 0, 7), model.Pair{Name: model.SilenceUntil, Value: model.UntilResolved})
+			r.silences.put("s1", "DiskFull", r.zero, r.zero.AddDate(0, 0, 7), model.Pair{Name: model.SilenceUntil, Value: model.UntilResolved})
 			r.fire("DiskFull")
 			r.until(10 * minute)
 		},
@@ -77,14 +77,14 @@ var whyCases = []whyCase{
 		happens: func(r *rig) {
 			r.fire("DiskFull severity=critical")
 			r.until(10 * minute)
-			r.sils.put("s1", "DiskFull", r.zero.Add(10*minute), r.zero.Add(4*time.Hour))
+			r.silences.put("s1", "DiskFull", r.zero.Add(10*minute), r.zero.Add(4*time.Hour))
 			r.until(11 * minute)
 		},
 	},
 	{
 		name: "the silence expired 4 minutes ago", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			r.sils.put("s1", "DiskFull", r.zero, r.zero.Add(20*minute))
+			r.silences.put("s1", "DiskFull", r.zero, r.zero.Add(20*minute))
 			r.fire("DiskFull severity=critical")
 			r.until(24 * minute)
 		},
@@ -108,7 +108,7 @@ var whyCases = []whyCase{
 	{
 		name: "inhibited, and then silenced", ask: []string{`alertname="Slow"`},
 		happens: func(r *rig) {
-			r.sils.put("s1", "Slow", r.zero, r.zero.Add(4*time.Hour))
+			r.silences.put("s1", "Slow", r.zero, r.zero.Add(4*time.Hour))
 			r.fire("NodeDown instance=db1 severity=critical")
 			r.fire("Slow instance=db1 severity=warning")
 			r.until(10 * minute)
@@ -119,10 +119,10 @@ var whyCases = []whyCase{
 	{
 		name: "silenced, with a reload", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			r.sils.put("s1", "DiskFull", r.zero, r.zero.Add(4*time.Hour))
+			r.silences.put("s1", "DiskFull", r.zero, r.zero.Add(4*time.Hour))
 			r.fire("DiskFull severity=critical")
 			r.until(10 * minute)
-			r.nodes[0].use(1, whyConf)
+			r.nodes[0].apply(1, whyConf)
 			r.until(20 * minute)
 		},
 	},
@@ -147,7 +147,7 @@ var whyCases = []whyCase{
 	{
 		name: "failed", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			r.answer = fails("503 Service Unavailable")
+			r.respond = fails("503 Service Unavailable")
 			r.fire("DiskFull severity=critical")
 			r.until(50 * sec)
 		},
@@ -209,7 +209,7 @@ var whyCases = []whyCase{
 	{
 		name: "over while it was silenced", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			r.sils.put("s1", "DiskFull", r.zero, r.zero.Add(4*time.Hour))
+			r.silences.put("s1", "DiskFull", r.zero, r.zero.Add(4*time.Hour))
 			r.fire("DiskFull severity=critical")
 			r.until(10 * minute)
 			r.resolve("DiskFull severity=critical")
@@ -273,7 +273,7 @@ var whyCases = []whyCase{
 		name: "no quorum", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
 			r.until(10 * minute)
-			island(3, r.nodes[0])
+			partition(3, r.nodes[0])
 			r.fire("DiskFull severity=critical")
 			r.until(10*minute + 5*sec)
 		},
@@ -281,36 +281,36 @@ var whyCases = []whyCase{
 	{
 		name: "another node is sending", nodes: 2, ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			r.answer = sleeps(20 * sec)
-			r.nodes[0].seat.mu.Lock()
-			r.nodes[0].seat.rank = 1
-			r.nodes[0].seat.mu.Unlock()
-			r.nodes[1].seat.mu.Lock()
-			r.nodes[1].seat.rank = 0
-			r.nodes[1].seat.mu.Unlock()
+			r.respond = sleeps(20 * sec)
+			r.nodes[0].ledger.mu.Lock()
+			r.nodes[0].ledger.rank = 1
+			r.nodes[0].ledger.mu.Unlock()
+			r.nodes[1].ledger.mu.Lock()
+			r.nodes[1].ledger.rank = 0
+			r.nodes[1].ledger.mu.Unlock()
 			r.fire("DiskFull severity=critical")
 			r.until(32 * sec)
 		},
 	},
 	{
 		name: "the receiver hangs", ask: []string{`alertname="DiskFull"`},
-		happens: func(r *rig) { r.answer = sleeps(42 * sec); r.fire("DiskFull"); r.until(69 * sec) },
+		happens: func(r *rig) { r.respond = sleeps(42 * sec); r.fire("DiskFull"); r.until(69 * sec) },
 	},
 	{
 		name: "the receiver hangs again", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			r.answer = sleeps(time.Hour)
+			r.respond = sleeps(time.Hour)
 			r.fire("DiskFull")
 			r.until(2 * minute)
-			r.breaks("team", 0, time.Hour, sleeps(35*sec))
+			r.breakReceiver("team", 0, time.Hour, sleeps(35*sec))
 			r.until(3 * minute)
 		},
 	},
 	{
 		name: "the receiver hangs without a quorum", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			island(3, r.nodes[0])
-			r.answer = sleeps(42 * sec)
+			partition(3, r.nodes[0])
+			r.respond = sleeps(42 * sec)
 			r.fire("DiskFull")
 			r.until(69 * sec)
 		},
@@ -318,10 +318,10 @@ var whyCases = []whyCase{
 	{
 		name: "the error changes", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			r.breaks("team", 0, time.Hour, fails("503"))
+			r.breakReceiver("team", 0, time.Hour, fails("503"))
 			r.fire("DiskFull")
 			r.until(40 * sec)
-			r.breaks("team", 0, time.Hour, fails("connection refused"))
+			r.breakReceiver("team", 0, time.Hour, fails("connection refused"))
 			r.until(2 * minute)
 		},
 	},
@@ -350,7 +350,7 @@ var whyCases = []whyCase{
 	{
 		name: "sent without a quorum", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) {
-			island(3, r.nodes[0])
+			partition(3, r.nodes[0])
 			r.fire("DiskFull severity=critical")
 			r.until(10 * minute)
 		},
@@ -358,7 +358,7 @@ var whyCases = []whyCase{
 	{
 		name: "two receivers fail", ask: []string{`alertname="Cart"`, `receiver!="x"`},
 		happens: func(r *rig) {
-			r.answer = fails("invalid routing key")
+			r.respond = fails("invalid routing key")
 			r.fire("Cart team=shop severity=critical")
 			r.until(40 * sec)
 		},
@@ -381,11 +381,19 @@ var whyCases = []whyCase{
 	},
 	{
 		name: "will fall back", conf: fallsBack, ask: []string{`alertname="DiskFull"`},
-		happens: func(r *rig) { r.breaks("hook", 0, time.Hour, fails("503")); r.fire("DiskFull"); r.until(2 * minute) },
+		happens: func(r *rig) {
+			r.breakReceiver("hook", 0, time.Hour, fails("503"))
+			r.fire("DiskFull")
+			r.until(2 * minute)
+		},
 	},
 	{
 		name: "fell back", conf: fallsBack, ask: []string{`alertname="DiskFull"`},
-		happens: func(r *rig) { r.breaks("hook", 0, time.Hour, fails("503")); r.fire("DiskFull"); r.until(8 * minute) },
+		happens: func(r *rig) {
+			r.breakReceiver("hook", 0, time.Hour, fails("503"))
+			r.fire("DiskFull")
+			r.until(8 * minute)
+		},
 	},
 	{
 		name: "waits for the limit", conf: limits, ask: []string{`alertname=~"w0011|AlertStorm"`},

@@ -25,7 +25,7 @@ import (
 )
 
 // withHistory gives a node a history of changes.
-func remembers(o *dispatcher.Options) { o.History = event.NewHistory(o.Now, nil) }
+func withHistory(o *dispatcher.Options) { o.History = event.NewHistory(o.Now, nil) }
 
 // why returns the output of `tocsin why` on this node for the matchers.
 func (n *node) why(known *acks, matchers ...string) string {
@@ -35,14 +35,14 @@ func (n *node) why(known *acks, matchers ...string) string {
 		n.rig.t.Fatal(err)
 	}
 	var out strings.Builder
-	answer := n.teller(known).Ask(ms)
+	answer := n.explainer(known).Ask(ms)
 	if err := answer.Write(&out); err != nil {
 		n.rig.t.Fatal(err)
 	}
 	return out.String()
 }
 
-func (n *node) teller(known *acks) *why.Explainer {
+func (n *node) explainer(known *acks) *why.Explainer {
 	book := ack.NewIndex(func() ack.RecordView { return known }, slog.New(slog.DiscardHandler))
 	return why.New(why.Options{
 		Acks:   book.Of,
@@ -55,7 +55,7 @@ func (n *node) teller(known *acks) *why.Explainer {
 		},
 		Dispatcher: n.Dispatcher, Changes: n.changes, Status: n.status, Now: n.now, Logger: slog.New(slog.DiscardHandler),
 		Silence: func(id string) (*model.Silence, bool) {
-			for s := range n.rig.sils.view().Silences() {
+			for s := range n.rig.silences.view().Silences() {
 				if s.ID == id {
 					return s, true
 				}
@@ -63,17 +63,17 @@ func (n *node) teller(known *acks) *why.Explainer {
 			return nil, false
 		},
 		History: func(q model.HistoryQuery) ([]model.Delivery, error) {
-			rows := n.rig.ledger.tally().history
+			entries := n.rig.ledger.stats().history
 			for _, integration := range []string{"webhook/0", "webhook/1"} {
-				for _, o := range n.mouth.Overlays(model.DeliveryKey{Group: q.Group, Receiver: q.Receiver, Integration: integration}) {
-					rows = append(rows, o.Delivery)
+				for _, o := range n.overlays.Overlays(model.DeliveryKey{Group: q.Group, Receiver: q.Receiver, Integration: integration}) {
+					entries = append(entries, o.Delivery)
 				}
 			}
-			rows = slices.DeleteFunc(rows, func(d model.Delivery) bool { return d.Outcome == 0 || !q.Matches(&d) })
-			slices.SortStableFunc(rows, func(a, b model.Delivery) int {
+			entries = slices.DeleteFunc(entries, func(d model.Delivery) bool { return d.Outcome == 0 || !q.Matches(&d) })
+			slices.SortStableFunc(entries, func(a, b model.Delivery) int {
 				return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(b.Key.Integration, a.Key.Integration))
 			})
-			return rows[:min(len(rows), q.Limit)], nil
+			return entries[:min(len(entries), q.Limit)], nil
 		},
 	})
 }
@@ -154,17 +154,17 @@ func TestWhy(t *testing.T) {
 	for _, c := range whyCases {
 		t.Run(c.name, func(t *testing.T) {
 			known := &acks{}
-			inBubble(t, max(1, c.nodes), cmp.Or(c.conf, whyConf), func(r *rig) {
+			withRig(t, max(1, c.nodes), cmp.Or(c.conf, whyConf), func(r *rig) {
 				c.happens(r)
 				if c.acked != "" {
-					known.set(known.of(r, 8*time.Hour, c.acked))
+					known.set(known.recordFor(r, 8*time.Hour, c.acked))
 				}
 				got := strings.Trim(r.nodes[0].why(known, c.ask...), "\n")
 				fmt.Fprintf(&all, "# %s\n\n%s\n\n", c.name, got)
 				if want := wants[c.name]; got != want && !*updateWhy {
 					t.Errorf("got\n%s\nwant\n%s", got, want)
 				}
-			}, remembers, known.use)
+			}, withHistory, known.use)
 		})
 	}
 	if *updateWhy {

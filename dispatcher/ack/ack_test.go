@@ -40,7 +40,7 @@ func (v recordView) Records(k model.RecordKind) iter.Seq[model.Record] {
 	}
 }
 
-func TestWhoWorksOnAnAlert(t *testing.T) {
+func TestIndex(t *testing.T) {
 	v := recordView{}
 	b := ack.NewIndex(func() ack.RecordView { return v }, slog.New(slog.DiscardHandler))
 	disk, load := alertOf("Disk", time.Hour), alertOf("Load", time.Minute)
@@ -83,7 +83,7 @@ func TestWhoWorksOnAnAlert(t *testing.T) {
 	is(load, ackedAt, 4*time.Hour, "ann")
 }
 
-func TestWhatCannotBeAcknowledged(t *testing.T) {
+func TestNewRejectsInvalidInput(t *testing.T) {
 	many := make([]*alert.Alert, model.MaxAckAlerts+1)
 	for i := range many {
 		many[i] = alertOf(strconv.Itoa(i), 0)

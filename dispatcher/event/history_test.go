@@ -15,7 +15,7 @@ import (
 
 var start = time.Date(2026, 11, 21, 2, 3, 4, 0, time.UTC)
 
-func about(value string) alert.Alert {
+func alertWithValue(value string) alert.Alert {
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": value}))
 	a.StartsAt = start.UnixNano()
 	return a
@@ -29,11 +29,11 @@ func count(m *event.History) int {
 	return n
 }
 
-func TestForgetsWhatIsOld(t *testing.T) {
+func TestHistoryDropsOldChanges(t *testing.T) {
 	now := start
 	m := event.NewHistory(func() time.Time { return now }, nil)
 	for i := range 1000 {
-		a := about(fmt.Sprint("a", i))
+		a := alertWithValue(fmt.Sprint("a", i))
 		m.AddEnd(event.Resolved, now, &a)
 		now = now.Add(2 * time.Minute)
 	}
@@ -45,13 +45,13 @@ func TestForgetsWhatIsOld(t *testing.T) {
 	}
 }
 
-func TestIsBounded(t *testing.T) {
+func TestHistorySizeIsLimited(t *testing.T) {
 	now, reg := start, prometheus.NewRegistry()
 	m := event.NewHistory(func() time.Time { return now }, reg)
 	const noted = 30_000
 	for i := range noted {
 		now = now.Add(time.Millisecond)
-		a := about(fmt.Sprint(strings.Repeat("x", 1000), i))
+		a := alertWithValue(fmt.Sprint(strings.Repeat("x", 1000), i))
 		m.AddEnd(event.Resolved, now, &a)
 	}
 	left := count(m)
@@ -72,11 +72,11 @@ tocsin_alert_changes_dropped_total %d
 
 // A change retains the labels of the inhibiting alert and the key of its group, so they count
 // toward the size limit.
-func TestCountsAllThatItKeeps(t *testing.T) {
+func TestHistoryCountsRetainedLabels(t *testing.T) {
 	m := event.NewHistory(func() time.Time { return start }, nil)
 	for i := range 600 {
-		source := about(fmt.Sprint(strings.Repeat("x", 30_000), i))
-		a := about("a")
+		source := alertWithValue(fmt.Sprint(strings.Repeat("x", 30_000), i))
+		a := alertWithValue("a")
 		m.Add(event.Change{Kind: event.Inhibited, At: start, Hash: a.Hash, Labels: a.Labels, Source: source.Labels, Group: strings.Repeat("g", 30_000)})
 	}
 	if left := count(m); left > 500 {
@@ -85,18 +85,18 @@ func TestCountsAllThatItKeeps(t *testing.T) {
 }
 
 // A repeated post changes nothing, so it is not recorded.
-func TestPosted(t *testing.T) {
+func TestAddPost(t *testing.T) {
 	now := start
 	m := event.NewHistory(func() time.Time { return now }, nil)
 	store := alert.NewStore(alert.Options{})
 	post := func(from string, ends time.Duration) {
-		a := about("a")
+		a := alertWithValue("a")
 		a.UpdatedAt, a.EndsAt = now.UnixNano(), now.Add(ends).UnixNano()
 		res := store.Put(now, []alert.Alert{a})
 		m.AddPost(from, &res)
 		now = now.Add(time.Second)
 	}
-	heard := about("b")
+	heard := alertWithValue("b")
 	heard.UpdatedAt, heard.EndsAt = now.UnixNano(), now.Add(time.Hour).UnixNano()
 	store.Merge(now, []alert.Alert{heard})
 	post("10.0.0.1", time.Hour)
@@ -120,9 +120,9 @@ func TestPosted(t *testing.T) {
 	}
 }
 
-func BenchmarkNote(b *testing.B) {
+func BenchmarkAdd(b *testing.B) {
 	m := event.NewHistory(time.Now, nil)
-	a := about("DiskFull")
+	a := alertWithValue("DiskFull")
 	for b.Loop() {
 		m.AddEnd(event.Resolved, start, &a)
 	}

@@ -18,14 +18,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-func made() *alert.Alert {
+func newAlert() *alert.Alert {
 	return &alert.Alert{Labels: alert.NewLabels(map[string]string{"alertname": "Down"}), GeneratorURL: ""}
 }
 
 // A nil Recorder writes nothing and allocates nothing.
-func TestNothing(t *testing.T) {
+func TestNilRecorder(t *testing.T) {
 	var r *event.Recorder
-	a, s, g := made(), &model.Silence{ID: "x"}, event.Group{Key: "k"}
+	a, s, g := newAlert(), &model.Silence{ID: "x"}, event.Group{Key: "k"}
 	n := testing.AllocsPerRun(100, func() {
 		r.Created(a)
 		r.Grouped(g, a)
@@ -55,7 +55,7 @@ func TestAddressIsNotLogged(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Apply(eventrecorder.Config{WebhookOutputs: []eventrecorder.WebhookOutputConfig{{Name: "1", URL: &common.SecretURL{URL: address}, HTTPConfig: &commoncfg.HTTPClientConfig{}, MaxRetries: 1}}})
-	r.Created(made())
+	r.Created(newAlert())
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestAddressIsNotLogged(t *testing.T) {
 
 // A file output is relative to the configuration's directory, and stops when it is removed from the
 // configuration.
-func TestFile(t *testing.T) {
+func TestFileOutput(t *testing.T) {
 	dir := t.TempDir()
 	silence := &model.Silence{ID: "s1", CreatedBy: "ann", MatcherSets: [][]model.Matcher{{{Type: model.MatchNotRegexp, Name: "a", Value: "b.*"}}}}
 	r := event.NewRecorder(event.RecorderOptions{
@@ -78,7 +78,7 @@ func TestFile(t *testing.T) {
 		t.Error("outputs are counted wrongly")
 	}
 	r.Apply(c)
-	r.Silenced([]string{"s1", "gone"}, made())
+	r.Silenced([]string{"s1", "gone"}, newAlert())
 	r.SilenceEnded("s1")
 	r.SilenceEnded("gone")
 	if err := r.Close(); err != nil {

@@ -35,16 +35,16 @@ func rule(t interface{ Fatal(...any) }, text string) amcommon.InhibitRule {
 }
 
 // fixture is an alert store with an inhibitor.
-type world struct {
+type fixture struct {
 	t     *testing.T
 	store *alert.Store
 	ih    *inhibit.Inhibitor
 	now   time.Time
 }
 
-func newWorld(t *testing.T, rules ...string) *world {
+func newFixture(t *testing.T, rules ...string) *fixture {
 	t.Helper()
-	w := &world{t: t, store: alert.NewStore(alert.Options{}), now: time.Unix(1_700_000_000, 0)}
+	w := &fixture{t: t, store: alert.NewStore(alert.Options{}), now: time.Unix(1_700_000_000, 0)}
 	var rs []amcommon.InhibitRule
 	for _, r := range rules {
 		rs = append(rs, rule(t, r))
@@ -66,7 +66,7 @@ func labelsOf(spec string) alert.Labels {
 }
 
 // put posts an alert that ends after the given time.
-func (w *world) put(spec string, lasts time.Duration) {
+func (w *fixture) put(spec string, lasts time.Duration) {
 	a := alert.FromLabels(labelsOf(spec))
 	a.StartsAt, a.EndsAt, a.UpdatedAt = w.now.Add(-time.Minute).UnixNano(), w.now.Add(lasts).UnixNano(), w.now.UnixNano()
 	for _, c := range w.store.Put(w.now, []alert.Alert{a}).Changes {
@@ -74,7 +74,7 @@ func (w *world) put(spec string, lasts time.Duration) {
 	}
 }
 
-func (w *world) inhibited(spec string) string {
+func (w *fixture) inhibited(spec string) string {
 	a := alert.FromLabels(labelsOf(spec))
 	by, ok := w.ih.Inhibits(&a, w.now)
 	if !ok {
@@ -83,7 +83,7 @@ func (w *world) inhibited(spec string) string {
 	return by.Labels.String()
 }
 
-func (w *world) is(spec, by string) {
+func (w *fixture) is(spec, by string) {
 	w.t.Helper()
 	if got := w.inhibited(spec); got != by {
 		w.t.Errorf("%s is inhibited by %q, want %q", spec, got, by)
@@ -91,7 +91,7 @@ func (w *world) is(spec, by string) {
 }
 
 func TestEqualLabels(t *testing.T) {
-	w := newWorld(t, "sev=critical | sev=warning | job zone")
+	w := newFixture(t, "sev=critical | sev=warning | job zone")
 	w.put("sev=critical job=x", time.Hour)
 	w.is("sev=warning job=x", `{job="x", sev="critical"}`)
 	w.is("sev=warning job=y", "")
@@ -103,7 +103,7 @@ func TestEqualLabels(t *testing.T) {
 
 // The target stays inhibited while any source fires, whichever source was updated last.
 func TestLastSourceCounts(t *testing.T) {
-	w := newWorld(t, "sev=critical | sev=warning | job")
+	w := newFixture(t, "sev=critical | sev=warning | job")
 	w.put("sev=critical job=x n=1", time.Hour)
 	w.put("sev=critical job=x n=2", time.Hour)
 	w.put("sev=critical job=x n=2", 0)
@@ -116,7 +116,7 @@ func TestLastSourceCounts(t *testing.T) {
 }
 
 func TestSourceEndsByTime(t *testing.T) {
-	w := newWorld(t, "sev=critical | sev=warning | job")
+	w := newFixture(t, "sev=critical | sev=warning | job")
 	w.put("sev=critical job=x", time.Minute)
 	w.is("sev=warning job=x", `{job="x", sev="critical"}`)
 	w.now = w.now.Add(time.Minute)
@@ -132,7 +132,7 @@ func TestSourceEndsByTime(t *testing.T) {
 }
 
 func TestTwoSidedRule(t *testing.T) {
-	w := newWorld(t, `sev=~"critical|both" | sev=~"warning|both" | job`)
+	w := newFixture(t, `sev=~"critical|both" | sev=~"warning|both" | job`)
 	w.put("sev=both job=x n=1", time.Hour)
 	w.is("sev=both job=x n=2", "")
 	w.is("sev=both job=x n=1", "")
@@ -142,7 +142,7 @@ func TestTwoSidedRule(t *testing.T) {
 }
 
 func TestEmptyRule(t *testing.T) {
-	w := newWorld(t, "  |  ", "sev=critical | sev=warning | job")
+	w := newFixture(t, "  |  ", "sev=critical | sev=warning | job")
 	w.put("sev=critical job=x", time.Hour)
 	w.put("sev=info job=y", time.Hour)
 	w.is("sev=info job=x", "")
@@ -152,13 +152,13 @@ func TestEmptyRule(t *testing.T) {
 	}
 }
 
-func TestOldForms(t *testing.T) {
+func TestDeprecatedMatcherForms(t *testing.T) {
 	r := amcommon.InhibitRule{SourceMatch: map[string]string{"sev": "critical"}, TargetMatch: map[string]string{"sev": "warning"}}
 	ih, err := inhibit.New([]amcommon.InhibitRule{r})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorld(t)
+	w := newFixture(t)
 	w.ih = ih
 	w.put("sev=critical", time.Hour)
 	w.is("sev=warning", `{sev="critical"}`)
@@ -198,7 +198,7 @@ func TestAgainstNaive(t *testing.T) {
 		`a="" | b=2 | c`, `a!="",b=1 | b!=1 | c`, "a=1,b=1 |  | c",
 	}
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newWorld(t)
+		w := newFixture(t)
 		var rules []amcommon.InhibitRule
 		for _, text := range rapid.SliceOfN(rapid.SampledFrom(texts), 1, 4).Draw(rt, "rules") {
 			rules = append(rules, rule(rt, text))

@@ -27,7 +27,7 @@ receivers:
 `
 
 // fixture is the state of a cluster at one moment.
-type moment struct {
+type fixture struct {
 	t      *testing.T
 	old    *config.Config
 	alerts *alert.Store
@@ -37,17 +37,17 @@ type moment struct {
 	acked  string // team whose alerts are acknowledged
 }
 
-func newMoment(t *testing.T, yaml string) *moment {
+func newFixture(t *testing.T, yaml string) *fixture {
 	t.Helper()
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
 		t.Fatal(err)
 	}
-	m := &moment{t: t, alerts: alert.NewStore(alert.Options{}), ledger: make(map[model.DeliveryKey]*model.Entry)}
+	m := &fixture{t: t, alerts: alert.NewStore(alert.Options{}), ledger: make(map[model.DeliveryKey]*model.Entry)}
 	m.old = m.load(yaml)
 	return m
 }
 
-func (m *moment) load(yaml string) *config.Config {
+func (m *fixture) load(yaml string) *config.Config {
 	m.t.Helper()
 	yaml, tocsin, _ := strings.Cut(yaml, "# tocsin.yml")
 	c, err := config.Load(&model.ConfigVersion{YAML: []byte(yaml), Tocsin: []byte(tocsin)}, config.Options{})
@@ -58,7 +58,7 @@ func (m *moment) load(yaml string) *config.Config {
 }
 
 // fire adds an alert. If notified is set, all its receivers know of it.
-func (m *moment) fires(told bool, pairs ...string) {
+func (m *fixture) fire(notified bool, pairs ...string) {
 	m.t.Helper()
 	set := make(map[string]string)
 	for i := 0; i < len(pairs); i += 2 {
@@ -67,7 +67,7 @@ func (m *moment) fires(told bool, pairs ...string) {
 	a := alert.FromLabels(alert.NewLabels(set))
 	a.StartsAt, a.UpdatedAt, a.EndsAt = alert.Nanos(now.Add(-time.Hour)), alert.Nanos(now), alert.Nanos(now.Add(time.Hour))
 	m.alerts.Put(now, []alert.Alert{a})
-	if !told {
+	if !notified {
 		return
 	}
 	for _, r := range m.old.Routes.Match(a.Labels) {
@@ -83,7 +83,7 @@ func (m *moment) fires(told bool, pairs ...string) {
 	}
 }
 
-func (m *moment) plan(yaml string) plan.Plan {
+func (m *fixture) plan(yaml string) plan.Plan {
 	m.t.Helper()
 	p, err := plan.Compute(plan.Input{
 		Old: m.old, New: m.load(yaml), Alerts: m.alerts.All(), Now: now,
@@ -100,7 +100,7 @@ func (m *moment) plan(yaml string) plan.Plan {
 }
 
 // summarize formats a plan with one line per move, notification and orphaned entry.
-func text(p plan.Plan) string {
+func summarize(p plan.Plan) string {
 	var lines []string
 	places := func(ps []plan.Place) string {
 		var out []string
@@ -173,12 +173,12 @@ func TestPlans(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := newMoment(t, base)
+			m := newFixture(t, base)
 			m.silent = c.silent
-			m.fires(true, "alertname", "Up", "instance", "1")
-			m.fires(true, "alertname", "Disk", "team", "db", "instance", "1")
-			m.fires(true, "alertname", "Disk", "team", "db", "instance", "2")
-			m.fires(false, "alertname", "Fresh") // due with either configuration
+			m.fire(true, "alertname", "Up", "instance", "1")
+			m.fire(true, "alertname", "Disk", "team", "db", "instance", "1")
+			m.fire(true, "alertname", "Disk", "team", "db", "instance", "2")
+			m.fire(false, "alertname", "Fresh") // due with either configuration
 			yaml := base
 			if len(c.change) > 0 {
 				yaml = strings.NewReplacer(c.change...).Replace(base)
@@ -187,7 +187,7 @@ func TestPlans(t *testing.T) {
 				}
 			}
 			got := m.plan(yaml)
-			if s := text(got); s != c.want {
+			if s := summarize(got); s != c.want {
 				t.Errorf("got\n%s\nwant\n%s", s, c.want)
 			}
 			if got.Alerts != 4 || got.Empty() != (c.want == "") {
@@ -197,22 +197,22 @@ func TestPlans(t *testing.T) {
 	}
 }
 
-func TestWhatSomebodyWorksOnIsNotRepeated(t *testing.T) {
-	m := newMoment(t, base)
+func TestAcknowledgedAlertsAreNotRepeated(t *testing.T) {
+	m := newFixture(t, base)
 	m.acked = "db"
-	m.fires(true, "alertname", "Up", "instance", "1")
-	m.fires(true, "alertname", "Disk", "team", "db", "instance", "1")
+	m.fire(true, "alertname", "Up", "instance", "1")
+	m.fire(true, "alertname", "Disk", "team", "db", "instance", "1")
 	sooner := strings.Replace(base, "  group_by: [alertname]\n", "  group_by: [alertname]\n  repeat_interval: 30s\n  group_interval: 10s\n", 1)
-	if got, want := text(m.plan(sooner)), "send all {}:{alertname=\"Up\"} repeat interval elapsed"; got != want {
+	if got, want := summarize(m.plan(sooner)), "send all {}:{alertname=\"Up\"} repeat interval elapsed"; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
 
 func TestFirstConfiguration(t *testing.T) {
-	m := newMoment(t, base)
-	m.fires(false, "alertname", "Up")
+	m := newFixture(t, base)
+	m.fire(false, "alertname", "Up")
 	m.old = nil
-	if got, want := text(m.plan(base)), "added all,db\nmove 1 Up  > all\nsend all {}:{alertname=\"Up\"} first notification"; got != want {
+	if got, want := summarize(m.plan(base)), "added all,db\nmove 1 Up  > all\nsend all {}:{alertname=\"Up\"} first notification"; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
@@ -222,9 +222,9 @@ func TestWarnings(t *testing.T) {
 receivers:
   db: {escalate: [{after: 30s, to: all}], limit: {messages: 2, per: 10m}}
 heartbeats: [{name: heard, matchers: [alertname=A]}, {name: typo, matchers: [alertname=a]}, {name: job, after: 1h}]`
-	m := newMoment(t, base)
-	m.fires(true, "alertname", "A", "team", "db")
-	m.fires(false, "alertname", "B", "team", "db")
+	m := newFixture(t, base)
+	m.fire(true, "alertname", "A", "team", "db")
+	m.fire(false, "alertname", "B", "team", "db")
 	for _, minutes := range []time.Duration{1, 2, 3, 30} {
 		m.sent = append(m.sent, model.Delivery{At: model.Millis(now.Add(-minutes * time.Minute).UnixMilli())})
 	}
@@ -254,8 +254,8 @@ func TestPlansForIncidents(t *testing.T) {
 		{"class: a", "url: 'http://other.example'", 1, 0},
 		{"routing_key: k", "routing_key: other", 0, 1},
 	} {
-		m := newMoment(t, pager)
-		m.fires(true, "alertname", "Disk", "team", "db")
+		m := newFixture(t, pager)
+		m.fire(true, "alertname", "Disk", "team", "db")
 		if p := m.plan(strings.Replace(pager, c.old, c.new, 1)); len(p.MissedResolved) != c.missed || len(p.Warnings) != c.warnings {
 			t.Errorf("%s: missed = %v, warnings = %q", c.new, p.MissedResolved, p.Warnings)
 		}

@@ -327,7 +327,7 @@ func counter(t *testing.T, from prometheus.Gatherer, name string) float64 {
 
 // A silence that Validate would reject as too expensive can still be in the state, for example from
 // a backup. It must not delay notifications.
-func TestCostlyMutesNothing(t *testing.T) {
+func TestExpensiveSilenceMutesNothing(t *testing.T) {
 	s := model.Silence{ID: "s", MatcherSets: [][]model.Matcher{{
 		{Name: "job", Type: model.MatchNotRegexp, Value: strings.Repeat(".{0,1000}", 600) + "z"},
 	}}, StartsAt: at(0), EndsAt: at(time.Hour)}
