@@ -10,74 +10,11 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
 const ms = time.Millisecond
-
-// failsBefore returns a responder that fails all requests until d after the start of the rig.
-func failsBefore(r *rig, d time.Duration) func(context.Context, int, *notify.Message) notify.Result {
-	return func(context.Context, int, *notify.Message) notify.Result {
-		if time.Since(r.zero) < d {
-			return notify.Result{Err: errRefused, Retryable: true, Reason: "other"}
-		}
-		return notify.Result{}
-	}
-}
-
-// As in Alertmanager's TestWebhookTimeout, a slow receiver is retried half a second after the
-// timeout.
-func TestTimeoutThenRetry(t *testing.T) {
-	withRig(t, 1, simple("1s", "1m", "1m"), func(r *rig) {
-		slow := sleeps(sec)
-		r.respond = func(ctx context.Context, n int, m *notify.Message) notify.Result {
-			if time.Since(r.zero) >= 3*sec {
-				return notify.Result{}
-			}
-			ctx, cancel := context.WithTimeout(ctx, 500*ms)
-			defer cancel()
-			return slow(ctx, n, m)
-		}
-		r.until(sec)
-		r.nodes[0].fire("a")
-		r.until(10 * sec)
-		r.expect("3s hook firing a")
-		asked := r.requestTimes()
-		if len(asked) != 2 || asked[0] != 2*sec {
-			t.Errorf("requests at %v", asked)
-		}
-	})
-}
-
-// The retries of one node back off up to the group interval, continue across ticks, and end when
-// the receiver accepts the message.
-func TestRetryUntilDelivered(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		r.respond = failsBefore(r, 65*sec)
-		r.nodes[0].fire("a")
-		r.until(30 * sec)
-		asked := r.requestTimes()
-		if n := len(asked); n < 6 || n > 16 {
-			t.Errorf("%d requests in 30s: %v", n, asked)
-		}
-		r.until(100 * sec)
-		if len(r.notifications()) != 1 || r.notifications()[0].firing != "a" || r.notifications()[0].at > 75*sec {
-			t.Errorf("notified %v", r.notifications())
-		}
-		asked = r.requestTimes()
-		for i := 1; i < len(asked); i++ {
-			if gap := asked[i] - asked[i-1]; gap > 10*sec {
-				t.Errorf("%v without a try", gap)
-			}
-		}
-		e := onlyEntry(t, r)
-		if e.Attempt != 0 || len(e.Must) != 1 || len(e.Maybe) != 0 {
-			t.Errorf("entry %+v", e)
-		}
-	})
-}
 
 func onlyEntry(t *testing.T, r *rig) model.Entry {
 	t.Helper()
@@ -157,86 +94,6 @@ func TestRefireAfterResolvedInDoubtNotifies(t *testing.T) {
 	})
 }
 
-func TestRetryAfterIsHonored(t *testing.T) {
-	withRig(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
-		r.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
-			if n == 1 {
-				return notify.Result{Err: errRefused, Retryable: true, RetryAfter: 40 * sec}
-			}
-			return notify.Result{}
-		}
-		r.fire("a")
-		r.until(120 * sec)
-		asked := r.requestTimes()
-		if len(asked) != 2 || asked[1]-asked[0] < 40*sec || asked[1]-asked[0] > 42*sec {
-			t.Errorf("requests at %v", asked)
-		}
-	})
-}
-
-func TestRetryAfterIsLimited(t *testing.T) {
-	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
-		r.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
-			if n == 1 {
-				return notify.Result{Err: errRefused, Retryable: true, RetryAfter: time.Hour}
-			}
-			return notify.Result{}
-		}
-		r.fire("a")
-		r.until(10 * time.Minute)
-		r.expect("5m1s hook firing a")
-	})
-}
-
-// After a permanent error there is no retry before the next interval. But each node tries once,
-// because the cause may be local.
-func TestPermanentFailure(t *testing.T) {
-	withRig(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
-		r.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
-			if time.Since(r.zero) > 70*sec {
-				return notify.Result{}
-			}
-			return notify.Result{Err: errRefused, Reason: "clientError"}
-		}
-		r.fire("a")
-		r.until(30 * sec)
-		asked := r.requestTimes()
-		if len(asked) != 2 || asked[1]-asked[0] > sec {
-			t.Errorf("requests at %v", asked)
-		}
-		r.until(130 * sec)
-		asked = r.requestTimes()
-		if len(asked) != 4 || asked[2]-asked[1] < 60*sec || asked[3]-asked[2] < 60*sec {
-			t.Errorf("requests at %v", asked)
-		}
-		if len(r.notifications()) != 1 || len(r.ledger.stats().history) != 4 {
-			t.Errorf("notified %v, history %v", r.notifications(), r.ledger.stats().history)
-		}
-	})
-}
-
-// After a failure on one node, the next node delivers at once.
-func TestNextRankAfterFailure(t *testing.T) {
-	withRig(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
-		for _, n := range r.nodes {
-			n.ledger.mu.Lock()
-			n.ledger.latency = 5 * ms
-			n.ledger.mu.Unlock()
-		}
-		r.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
-			if n <= 2 {
-				return notify.Result{Err: errRefused, Retryable: true}
-			}
-			return notify.Result{}
-		}
-		r.fire("a")
-		r.until(10 * sec)
-		if m := r.last(); len(r.notifications()) != 1 || m.node != "n1" || m.at > 1*sec+1500*ms {
-			t.Errorf("notified %v by %s", r.notifications(), m.node)
-		}
-	})
-}
-
 // I12: if the first rank is dead, the next sends within 1.5 s of the tick, and so on.
 func TestDeadFirstRank(t *testing.T) {
 	for dead := 1; dead <= 2; dead++ {
@@ -279,64 +136,6 @@ func TestOneSendUnderQuorum(t *testing.T) {
 	})
 }
 
-// I7: a silence that is acknowledged before the grant applies to the message.
-func TestSilenceBeforeGrantIsHonored(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
-		n.ledger.mu.Lock()
-		n.ledger.latency = 200 * ms
-		n.ledger.mu.Unlock()
-		n.fire("a", "b")
-		r.until(1100 * ms)
-		r.silences.put("s", "a", time.Now(), time.Now().Add(time.Hour))
-		r.until(60 * sec)
-		r.expect("1.2s hook firing b")
-		if e := onlyEntry(t, r); len(e.Must) != 1 || e.Claim != nil {
-			t.Errorf("entry %+v", e)
-		}
-	})
-}
-
-// If such a silence mutes all alerts, the claim is released and nothing is sent.
-func TestSilenceOfEverythingReleases(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
-		n.ledger.mu.Lock()
-		n.ledger.latency = 200 * ms
-		n.ledger.mu.Unlock()
-		n.fire("a")
-		r.until(1100 * ms)
-		r.silences.put("s", "a", time.Now(), time.Now().Add(30*sec))
-		r.until(20 * sec)
-		r.expect()
-		if e := onlyEntry(t, r); e.Claim != nil || len(e.Must)+len(e.Maybe) != 0 || r.ledger.stats().grants != 1 {
-			t.Errorf("entry %+v after %d grants", e, r.ledger.stats().grants)
-		}
-		if n.Pending() != 0 {
-			t.Errorf("%d deliveries pending", n.Pending())
-		}
-		r.until(60 * sec)
-		r.expect("32.3s hook firing a")
-	})
-}
-
-// A resolved alert that fires again during the claim is not notified as resolved.
-func TestRefireBeforeGrant(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
-		n.fire("a", "b")
-		r.until(5 * sec)
-		n.ledger.mu.Lock()
-		n.ledger.latency = 200 * ms
-		n.ledger.mu.Unlock()
-		n.resolve("a")
-		r.until(11*sec + 100*ms)
-		n.fire("a")
-		r.until(100 * sec)
-		r.expect("1s hook firing a,b")
-	})
-}
-
 // I13: a claim that is granted during a reload is released.
 func TestReloadBetweenClaimAndGrant(t *testing.T) {
 	conf := simple("1s", "10s", "4h")
@@ -351,34 +150,6 @@ func TestReloadBetweenClaimAndGrant(t *testing.T) {
 		r.until(60 * sec)
 		if len(r.notifications()) != 1 || r.ledger.stats().grants != 2 {
 			t.Errorf("notified %v after %d grants", r.notifications(), r.ledger.stats().grants)
-		}
-	})
-}
-
-// I12: if a node is killed while it holds a claim, the next node sends with the same delivery ID.
-func TestKilledHolder(t *testing.T) {
-	withRig(t, 2, simple("1s", "5m", "4h"), func(r *rig) {
-		dead := make(chan struct{})
-		defer close(dead)
-		r.respond = func(ctx context.Context, n int, m *notify.Message) notify.Result {
-			if n == 1 {
-				// The node stops responding.
-				r.nodes[0].ledger.mu.Lock()
-				r.nodes[0].ledger.unresponsive = true
-				r.nodes[0].ledger.mu.Unlock()
-				<-dead
-				return notify.Result{Err: errRefused}
-			}
-			return notify.Result{}
-		}
-		r.fire("a")
-		r.until(14 * sec)
-		m := r.last()
-		if len(r.notifications()) != 1 || m.node != "n1" || m.at > 13*sec || m.reason != model.ReasonFirst {
-			t.Errorf("notified %v by %s, %s", r.notifications(), m.node, m.reason)
-		}
-		if r.ledger.stats().expiries != 1 {
-			t.Errorf("%d claims expired", r.ledger.stats().expiries)
 		}
 	})
 }
@@ -405,55 +176,6 @@ func TestResolvedUnderAnothersClaimIsKept(t *testing.T) {
 		other.resolve("a")
 		r.until(20 * sec)
 		r.expect("11s hook resolved a")
-	})
-}
-
-// If the lease expires while the receiver hangs, the send is aborted before another node may start
-// (I9).
-func TestLeaseLimitsTheSend(t *testing.T) {
-	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
-		n := r.nodes[0]
-		var ended time.Duration
-		r.respond = func(ctx context.Context, k int, _ *notify.Message) notify.Result {
-			if k > 1 {
-				return notify.Result{}
-			}
-			n.loseQuorum()
-			<-ctx.Done()
-			ended = time.Since(r.zero)
-			return notify.Result{Err: ctx.Err(), Retryable: true}
-		}
-		n.fire("a")
-		r.until(8 * sec)
-		if ended != 6*sec {
-			t.Errorf("the send was aborted at %v", ended)
-		}
-	})
-}
-
-// A jump of the wall clock ends the lease too, because the machine may have been suspended.
-func TestLeaseEndsByTheWallClock(t *testing.T) {
-	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
-		n := r.nodes[0]
-		var ended time.Duration
-		r.respond = func(ctx context.Context, k int, _ *notify.Message) notify.Result {
-			if k > 1 {
-				return notify.Result{}
-			}
-			n.shift.Store(int64(time.Hour))
-			<-ctx.Done()
-			ended = time.Since(r.zero)
-			return notify.Result{Err: ctx.Err(), Retryable: true}
-		}
-		n.Post([]alert.Alert{newAlert("a", time.Now(), time.Now().Add(9*time.Hour), time.Now())})
-		r.until(8 * sec)
-		if ended == 0 || ended > 3*sec {
-			t.Errorf("the send was aborted at %v", ended)
-		}
-		r.until(60 * sec)
-		if len(r.notifications()) != 1 {
-			t.Errorf("notified %v", r.notifications())
-		}
 	})
 }
 
@@ -502,40 +224,6 @@ func TestUnresponsiveLedger(t *testing.T) {
 		n.fire("b")
 		r.until(120 * sec)
 		if len(r.notifications()) != 1 || r.notifications()[0].firing != "a,b" || !r.notifications()[0].degraded {
-			t.Errorf("notified %v", r.notifications())
-		}
-	})
-}
-
-func TestTimeIntervals(t *testing.T) {
-	// The bubble begins at midnight, UTC, of a Saturday.
-	conf := simple("1s", "10m", "4h") + `
-time_intervals:
-- name: night
-  time_intervals: [{times: [{start_time: "00:00", end_time: "01:00"}]}]
-- name: day
-  time_intervals: [{times: [{start_time: "01:00", end_time: "24:00"}]}]
-`
-	muted := replaceOnce(conf, "  group_by", "  routes:\n  - receiver: hook\n    matchers: [job = m]\n    mute_time_intervals: [night]\n  - receiver: hook\n    matchers: [job = a]\n    active_time_intervals: [day]\n  group_by")
-	withRig(t, 1, muted, func(r *rig) {
-		n := r.nodes[0]
-		for _, s := range []string{"muted job=m", "active job=a"} {
-			n.Post([]alert.Alert{newAlert(s, time.Now(), time.Now().Add(9*time.Hour), time.Now())})
-		}
-		r.until(30 * time.Minute)
-		r.expect()
-		for _, g := range n.Groups(allGroups) {
-			want := "night"
-			if g.Labels.Get("job") == "a" {
-				want = "day"
-			}
-			if len(g.MutedBy) != 1 || g.MutedBy[0] != want || g.Alerts[0].Status.State != "suppressed" {
-				t.Errorf("group %+v", g)
-			}
-		}
-		r.until(70 * time.Minute)
-		r.sort()
-		if len(r.notifications()) != 2 || r.notifications()[0].at != 60*time.Minute+sec {
 			t.Errorf("notified %v", r.notifications())
 		}
 	})

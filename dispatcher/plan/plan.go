@@ -29,11 +29,6 @@ type Plan struct {
 	Warnings []string
 }
 
-// Empty reports whether nothing would change for anybody.
-func (p *Plan) Empty() bool {
-	return len(p.Moves)+len(p.Notifications)+len(p.MissedResolved)+len(p.Added)+len(p.Removed)+len(p.Changed)+len(p.Warnings) == 0
-}
-
 // Place is a destination of an alert: a group of a receiver, and what mutes the alert there.
 type Place struct {
 	Receiver string `json:"receiver"`

@@ -99,6 +99,10 @@ func (m *fixture) plan(yaml string) plan.Plan {
 	return p
 }
 
+func isEmpty(p plan.Plan) bool {
+	return len(p.Moves)+len(p.Notifications)+len(p.MissedResolved)+len(p.Added)+len(p.Removed)+len(p.Changed)+len(p.Warnings) == 0
+}
+
 // summarize formats a plan with one line per move, notification and orphaned entry.
 func summarize(p plan.Plan) string {
 	var lines []string
@@ -190,8 +194,8 @@ func TestPlans(t *testing.T) {
 			if s := summarize(got); s != c.want {
 				t.Errorf("got\n%s\nwant\n%s", s, c.want)
 			}
-			if got.Alerts != 4 || got.Empty() != (c.want == "") {
-				t.Errorf("%d alerts, empty %v", got.Alerts, got.Empty())
+			if got.Alerts != 4 || isEmpty(got) != (c.want == "") {
+				t.Errorf("%d alerts, empty %v", got.Alerts, isEmpty(got))
 			}
 		})
 	}

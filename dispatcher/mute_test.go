@@ -3,6 +3,8 @@ package dispatcher_test
 import (
 	"testing"
 	"time"
+
+	"tocsin/dispatcher/alert"
 )
 
 // I2: an alert that resolves while it is silenced does not cause a second resolved
@@ -51,5 +53,39 @@ func TestIsolatedNodeKeepsMutedTimeouts(t *testing.T) {
 		r.clear()
 		r.until(2 * time.Minute)
 		r.expect()
+	})
+}
+
+func TestTimeIntervals(t *testing.T) {
+	// The bubble begins at midnight, UTC, of a Saturday.
+	conf := simple("1s", "10m", "4h") + `
+time_intervals:
+- name: night
+  time_intervals: [{times: [{start_time: "00:00", end_time: "01:00"}]}]
+- name: day
+  time_intervals: [{times: [{start_time: "01:00", end_time: "24:00"}]}]
+`
+	muted := replaceOnce(conf, "  group_by", "  routes:\n  - receiver: hook\n    matchers: [job = m]\n    mute_time_intervals: [night]\n  - receiver: hook\n    matchers: [job = a]\n    active_time_intervals: [day]\n  group_by")
+	withRig(t, 1, muted, func(r *rig) {
+		n := r.nodes[0]
+		for _, s := range []string{"muted job=m", "active job=a"} {
+			n.Post([]alert.Alert{newAlert(s, time.Now(), time.Now().Add(9*time.Hour), time.Now())})
+		}
+		r.until(30 * time.Minute)
+		r.expect()
+		for _, g := range n.Groups(allGroups) {
+			want := "night"
+			if g.Labels.Get("job") == "a" {
+				want = "day"
+			}
+			if len(g.MutedBy) != 1 || g.MutedBy[0] != want || g.Alerts[0].Status.State != "suppressed" {
+				t.Errorf("group %+v", g)
+			}
+		}
+		r.until(70 * time.Minute)
+		r.sort()
+		if len(r.notifications()) != 2 || r.notifications()[0].at != 60*time.Minute+sec {
+			t.Errorf("notified %v", r.notifications())
+		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/notify"
 )
 
@@ -110,5 +111,31 @@ func TestSettlementGetsThroughAFlappingQuorum(t *testing.T) {
 			r.until(40 * sec)
 			r.expect("1s hook firing a")
 		})
+	}
+}
+
+// A node without a quorum leaves notifications to peers that have one, as long as its alerts are in
+// sync with theirs. Otherwise it sends them itself.
+func TestQuorumElsewhere(t *testing.T) {
+	for _, inSync := range []bool{true, false} {
+		withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+			n := r.nodes[0]
+			n.ledger.mu.Lock()
+			n.ledger.voters, n.ledger.reachable, n.ledger.elsewhere = 3, 3, true
+			n.ledger.mu.Unlock()
+			n.loseQuorum()
+			n.fire("a")
+			r.until(2 * time.Minute)
+			if inSync {
+				r.expect()
+				n.ledger.mu.Lock()
+				n.ledger.elsewhere = false
+				n.ledger.mu.Unlock()
+				r.until(2*time.Minute + 20*sec)
+			}
+			if got := r.notifications(); len(got) != 1 {
+				t.Errorf("in sync %v: notified %v", inSync, got)
+			}
+		}, func(o *dispatcher.Options) { o.InSync = func() bool { return inSync } })
 	}
 }

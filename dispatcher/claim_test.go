@@ -3,6 +3,9 @@ package dispatcher_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -137,4 +140,83 @@ func TestStopReportsAbortedSends(t *testing.T) {
 			t.Errorf("stop: %v", err)
 		}
 	})
+}
+
+var errBehind = errors.New("applied, but this node is behind")
+
+// laggingLedger responds before this node's own state has the result.
+type laggingLedger struct {
+	*nodeLedger
+	behind atomic.Bool
+}
+
+func (l *laggingLedger) Claim(ctx context.Context, req model.ClaimRequest) (model.Grant, error) {
+	g, err := l.nodeLedger.Claim(ctx, req)
+	if l.behind.Load() && err == nil {
+		return model.Grant{}, errBehind
+	}
+	return g, err
+}
+
+func (l *laggingLedger) Release(ctx context.Context, r model.Release) error {
+	if err := l.nodeLedger.Release(ctx, r); err != nil || !l.behind.Load() {
+		return err
+	}
+	return errBehind
+}
+
+// A node whose state lags does not treat that as a missing quorum. It releases the claim, and
+// another node sends.
+func TestLaggingNodeReleasesItsClaim(t *testing.T) {
+	var first *laggingLedger
+	withRig(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
+		first.behind.Store(true)
+		r.fire("a")
+		r.until(50 * sec)
+		if got := r.notifications(); len(got) != 1 || got[0].node != "n1" || got[0].at > 4*sec || got[0].degraded {
+			t.Errorf("notified %v", got)
+		}
+		if r.nodes[0].Degraded() || r.ledger.stats().expiries != 0 {
+			t.Errorf("degraded %v, %d claims expired", r.nodes[0].Degraded(), r.ledger.stats().expiries)
+		}
+	}, func(o *dispatcher.Options) {
+		o.IsBehind = func(err error) bool { return errors.Is(err, errBehind) }
+		if first == nil {
+			first = &laggingLedger{nodeLedger: o.Ledger.(*nodeLedger)}
+			o.Ledger = first
+		}
+	})
+}
+
+// unluckyLedger makes all claims of the group "unlucky" time out, and handles the rest.
+type unluckyLedger struct{ dispatcher.Ledger }
+
+func (l unluckyLedger) Claim(ctx context.Context, req model.ClaimRequest) (model.Grant, error) {
+	if strings.Contains(req.Key.Group, "unlucky") {
+		<-ctx.Done()
+		return model.Grant{}, ctx.Err()
+	}
+	return l.Ledger.Claim(ctx, req)
+}
+
+// On a slow disk, some claims succeed in time and others do not. The successful claims must not
+// prolong the wait of a notification whose claims time out (I1, I10).
+func TestClaimsOfOneGroupTimeOut(t *testing.T) {
+	withRig(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
+		r.fire("unlucky job=unlucky")
+		for i := range 60 {
+			r.fire(fmt.Sprint("other job=", i))
+			r.until(time.Duration(i+1) * sec)
+		}
+		var got []notification
+		for _, m := range r.notifications() {
+			if m.firing == "unlucky" {
+				got = append(got, m)
+			}
+		}
+		// group_wait, the grace period of 17.5 s, and the claim that is in flight when it ends.
+		if len(got) != 1 || got[0].at < 18500*time.Millisecond || got[0].at > 21500*time.Millisecond {
+			t.Errorf("got %v, want one notification between 18.5 s and 21.5 s", got)
+		}
+	}, func(o *dispatcher.Options) { o.Ledger = unluckyLedger{o.Ledger} })
 }
