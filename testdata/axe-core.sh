@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Fetches the accessibility checker of the browser tests from npm, as its makers publish it.
-# Does nothing if it is there.
+# Fetches axe-core, the accessibility checker of the browser tests, from npm.
+# Does nothing if this version is already installed.
 set -euo pipefail
 
 version=4.14.1

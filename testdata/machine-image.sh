@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Makes the root folder of the machines that cmd/internal/test/machines boots: the same
-# Debian as this machine's, from the same mirrors. Does nothing if it is there.
+# Builds the root file system that cmd/internal/test/machines boots, using the host's
+# Debian release and mirrors. Does nothing if the image is up to date.
 set -euo pipefail
 
 image=${TOCSIN_MACHINE_IMAGE:-/var/cache/tocsin-test/machine}
@@ -15,10 +15,10 @@ sources=()
 for f in /etc/apt/sources.list /etc/apt/sources.list.d/*.{list,sources}; do
 	if [[ -s $f ]]; then sources+=("$f"); fi
 done
-echo "machine-image: making $image (once, a minute or two)"
+echo "machine-image: building $image (takes a minute or two, once)"
 rm -rf "$image.new"
 mkdir -p "$(dirname "$image")"
-# Only one firewall runs on a machine: the tests choose which.
+# Disable both firewalls. The tests enable at most one per machine.
 mmdebstrap --quiet --variant=minbase --include="$packages" \
 	--customize-hook='chroot "$1" systemctl disable -q ufw firewalld' \
 	--customize-hook="echo '$packages' >\"\$1/etc/tocsin-image\"" \

@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Installs what the end-to-end tests drive: Prometheus, Alertmanager (for
-# amtool), a mail server, a load balancer, a browser, and the tools that cut
-# networks and break disks. Does something only as root on Debian or its kin; elsewhere it
-# says which tests will be skipped.
+# Installs the programs that the end-to-end tests need: Prometheus, Alertmanager (for
+# amtool), a mail server, a load balancer, a browser, and fault injection tools.
+# Requires root on a Debian-based system. Elsewhere it only lists the missing packages.
 set -euo pipefail
 
-# package, and a program that it brings
+# Each line has a package and a program that it provides.
 wanted='
 prometheus prometheus
 prometheus-alertmanager amtool
@@ -45,7 +44,7 @@ if [[ $EUID -ne 0 ]] || ! command -v apt-get >/dev/null; then
 	exit 0
 fi
 
-# Installed services must not start: their ports belong to the tests.
+# Keep the installed services from starting, because the tests need their ports.
 policy=/usr/sbin/policy-rc.d
 if [[ ! -e $policy ]]; then
 	printf '#!/bin/sh\nexit 101\n' >"$policy"

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Looks for what nobody has thought of: simulated clusters under random faults
-# for a length of time (such as 10m), then real ones for as long. A failure ends
-# it; the seed is printed, and the logs of a failed real run are kept.
+# Runs simulated clusters under random faults for a given duration (such as 10m), and
+# then real clusters for the same duration. Stops at the first failure and prints its
+# seed. The logs of a failed real run are kept.
 set -euo pipefail
 
-length=${1:?how long, such as 10m}
+length=${1:?duration, such as 10m}
 first=${2:-$(date +%s)} # the first seed
 
 go run ./cmd/internal/test/sim/build -o bin/sim.test

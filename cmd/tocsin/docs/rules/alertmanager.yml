@@ -1,16 +1,16 @@
-# Alerts under the names that Alertmanager's own have, with the same meaning.
+# Alerts with the same names and meanings as Alertmanager's standard alerts.
 groups:
 - name: alertmanager
   rules:
   - alert: AlertmanagerFailedReload
-    # The maximum bridges scrapes that are missing.
+    # max_over_time covers missed scrapes.
     expr: max_over_time(alertmanager_config_last_reload_successful{job=~"alertmanager|tocsin"}[5m]) == 0
     for: 10m
     labels:
       severity: critical
     annotations:
       summary: A node could not load its configuration.
-      description: "{{ $labels.instance }} could not load a configuration and goes on with the one before. Its log says why; `tocsin config check` checks a file."
+      description: "{{ $labels.instance }} failed to load a configuration and still runs the previous one. Check its log, or validate the file with `tocsin config check`."
   - alert: AlertmanagerMembersInconsistent
     expr: |
       max_over_time(alertmanager_cluster_members{job=~"alertmanager|tocsin"}[5m])
@@ -20,7 +20,7 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: A node does not see all others of its cluster.
+      summary: A node does not see all members of its cluster.
       description: "{{ $labels.instance }} sees {{ $value }} nodes of {{ $labels.job }}, itself included. `tocsin doctor` finds blocked ports and wrong addresses."
   - alert: AlertmanagerFailedToSendAlerts
     expr: |
@@ -33,9 +33,9 @@ groups:
       severity: warning
     annotations:
       summary: A node fails to send notifications.
-      description: "{{ $labels.instance }} fails to send {{ $value | humanizePercentage }} of its notifications by {{ $labels.integration }} ({{ $labels.reason }}). Another node takes over what one cannot send."
+      description: "{{ $labels.instance }} fails to send {{ $value | humanizePercentage }} of its {{ $labels.integration }} notifications ({{ $labels.reason }}). Other nodes take over the notifications that it cannot send."
   - alert: AlertmanagerClusterFailedToSendAlerts
-    # A node that has nothing to send has no rate (0 / 0), and min leaves it out.
+    # A node with nothing to send has no failure ratio (0 / 0), so min ignores it.
     expr: |
       min by (job, integration) (
         sum by (job, instance, integration) (rate(alertmanager_notifications_failed_total{job=~"alertmanager|tocsin"}[15m]))
@@ -46,8 +46,8 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: No node gets its notifications through to a receiver.
-      description: "Every node of {{ $labels.job }} that sends by {{ $labels.integration }} fails, at least {{ $value | humanizePercentage }} of the time. `tocsin deliveries --outcome failed` shows which."
+      summary: All nodes fail to send notifications.
+      description: "Every node of {{ $labels.job }} that sends {{ $labels.integration }} notifications fails at least {{ $value | humanizePercentage }} of the time. Run `tocsin deliveries --outcome failed` for details."
   - alert: AlertmanagerConfigInconsistent
     expr: count by (job) (count_values by (job) ("config_hash", alertmanager_config_hash{job=~"alertmanager|tocsin"})) != 1
     for: 20m
@@ -66,7 +66,7 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: Half of the nodes or more are down.
+      summary: At least half of the nodes are down.
       description: "{{ $value | humanizePercentage }} of the nodes of {{ $labels.job }} were up for less than half of the last five minutes."
   - alert: AlertmanagerClusterCrashlooping
     expr: |
@@ -78,7 +78,7 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: Half of the nodes or more start again and again.
+      summary: At least half of the nodes are crash looping.
       description: "{{ $value | humanizePercentage }} of the nodes of {{ $labels.job }} were started five times or more within ten minutes."
   - alert: AlertmanagerClusterFailedPeers
     expr: max_over_time(alertmanager_cluster_failed_peers{job=~"alertmanager|tocsin"}[5m]) > 0
@@ -86,5 +86,5 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: A node has lost others from sight.
-      description: "{{ $labels.instance }} has lost {{ $value }} nodes from sight. If one was taken away for good, `tocsin raft remove-peer` says so to the others."
+      summary: A node cannot reach some of its peers.
+      description: "{{ $labels.instance }} cannot reach {{ $value }} of its peers. If a node is gone permanently, remove it with `tocsin raft remove-peer`."

@@ -67,7 +67,7 @@ tests:
     - exp_labels: { severity: critical, job: alertmanager, instance: a }
       exp_annotations:
         summary: A node could not load its configuration.
-        description: "a could not load a configuration and goes on with the one before. Its log says why; `tocsin config check` checks a file."
+        description: "a failed to load a configuration and still runs the previous one. Check its log, or validate the file with `tocsin config check`."
 
 - name: a node that does not see the others, and the others have lost it
   interval: 1m
