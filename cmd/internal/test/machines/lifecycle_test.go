@@ -379,7 +379,7 @@ func (w *world) checkNotifiedOnce() {
 // uninstall removes one machine from the cluster. Its data must remain until it is purged.
 func (w *world) uninstall() {
 	m := w.machines[2]
-	m.mustRun("tocsin uninstall && tocsin uninstall | grep -c 'already so'")
+	m.mustRun("tocsin uninstall && tocsin uninstall | grep -c '^unchanged'")
 	m.mustRun("apt-get remove -q -y tocsin; test ! -e /usr/bin/tocsin && test -s /var/lib/tocsin/state.db && test -e /etc/tocsin/tocsin.env")
 	if st, err := w.machines[0].status(); err != nil || st.Cluster.Quorum.Voters != 2 || !st.Cluster.Quorum.Held {
 		w.t.Errorf("after the uninstall: %+v, %v", st.Cluster, err)
