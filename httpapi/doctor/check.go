@@ -89,7 +89,7 @@ const (
 	CheckQuorum       = "quorum"
 	CheckSplitCluster = "split cluster"
 	CheckStorage      = "storage"
-	CheckPorts        = "port between nodes"
+	CheckPorts        = "cluster port"
 	CheckPeers        = "configured peers"
 	CheckAddress      = "advertised address"
 	CheckClock        = "clock"

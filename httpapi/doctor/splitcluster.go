@@ -23,7 +23,7 @@ func DescribeSplitCluster(r *model.SplitClusterNode, state model.NodeState) (fin
 	switch {
 	case r.Relation == model.IncarnationNewer && state != model.StateLeftBehind:
 		return fmt.Sprintf("%s is in a newer incarnation of this cluster (%s), but is unreachable over TCP, so this node keeps running: notifications may be duplicated", where, incarnation),
-			fmt.Sprintf("open the port between nodes (TCP 9094 by default) between this node and %s", who)
+			fmt.Sprintf("open the cluster port (TCP 9094 by default) between this node and %s", who)
 	case r.Relation == model.IncarnationNewer:
 		return fmt.Sprintf("the cluster was recovered without this node: %s is in a newer incarnation (%s). This node is no longer a member, and notifies only while it reaches no other node", where, incarnation),
 			fmt.Sprintf("stop it, run `tocsin raft recover --rejoin` on its data directory, and start it with --cluster.peer naming %s", who)

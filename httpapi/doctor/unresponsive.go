@@ -57,7 +57,7 @@ func checkUnresponsive(rep *report, a *Response, nodes []*Facts) {
 			"restart it, or run `ps -o stat,wchan -C tocsin` on its machine: in state T, resume it with `kill -CONT PID`; in state D, it is waiting for the disk")
 	case nodeUnreachable:
 		rep.fail(CheckNode, name, "the node is unreachable: its machine is down, or its ports are blocked ("+a.Error+")",
-			"check that the machine is up; if it is, open the ports that the \"port between nodes\" check lists")
+			"check that the machine is up; if it is, open the ports that the \"cluster port\" check lists")
 	default:
 		if allNonMembers(nodes) {
 			rep.unknown(CheckNode, name, "the node responds only to members: "+a.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")

@@ -20,7 +20,7 @@ func TestFailureModes(t *testing.T) {
 	}{
 		"down":   {reach{"connection refused", "connection refused", "no answer to a ping"}, false, "the node is down", "systemctl start tocsin", false},
 		"hung":   {reach{"", "", "no answer to a ping"}, true, "hung or suspended", "kill -CONT", false},
-		"cut":    {reach{"timed out", "timed out", "no answer to a ping"}, true, "unreachable", "port between nodes", true},
+		"cut":    {reach{"timed out", "timed out", "no answer to a ping"}, true, "unreachable", "cluster port", true},
 		"refuse": {reach{"", "", ""}, false, "sent no diagnostics: because", "journalctl", false},
 		"udp":    {reach{"", "", "no answer to a ping"}, false, "sent no diagnostics: because", "journalctl", true},
 	} {

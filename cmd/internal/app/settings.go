@@ -105,7 +105,7 @@ type RaftSettings struct {
 	BootstrapExpect int
 }
 
-// defaultClusterPort is the default port between nodes.
+// defaultClusterPort is the default cluster port.
 const defaultClusterPort = "9094"
 
 // DefaultAdminSocket is the name of the admin socket in the data directory.
