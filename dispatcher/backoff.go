@@ -85,16 +85,16 @@ func (d *delivery) backoffWait(dec *decision) time.Time {
 // interval.
 func (d *delivery) backoffDelay(failures uint32, res notify.Result) time.Duration {
 	interval := d.group.route.GroupInterval
-	_, of := d.opts.Peers.Rank(d.key)
+	_, senders := d.opts.Peers.Rank(d.key)
 	switch {
 	case res.RetryAfter > 0:
 		return d.retryAfter(res)
-	case int(failures) < of:
+	case int(failures) < senders:
 		return 0
 	case !res.Retryable:
 		return interval
 	default:
-		return min(interval, notify.Backoff(int(failures)-of+2, d.jitter(failures)))
+		return min(interval, notify.Backoff(int(failures)-senders+2, d.jitter(failures)))
 	}
 }
 

@@ -64,13 +64,13 @@ func (l *lease) covers(at time.Time) bool {
 	return max(mono.Sub(l.mono), wall.Sub(l.wall)) < leaseTTL
 }
 
-// keepAlive renews the lease until ctx is canceled, and calls end if the lease expires. The first
+// keepAlive renews the lease until ctx is canceled, and calls abort if the lease expires. The first
 // renewal is leaseRenewInterval after last.
-func (l *lease) keepAlive(ctx context.Context, last time.Time, end context.CancelCauseFunc, renew func(context.Context) error) {
+func (l *lease) keepAlive(ctx context.Context, last time.Time, abort context.CancelCauseFunc, renew func(context.Context) error) {
 	for {
 		left := l.remaining()
 		if left <= 0 {
-			end(errLeaseExpired)
+			abort(errLeaseExpired)
 			return
 		}
 		timer := time.NewTimer(min(left, leaseRenewInterval-time.Since(last)))
@@ -85,8 +85,8 @@ func (l *lease) keepAlive(ctx context.Context, last time.Time, end context.Cance
 		}
 		mono, wall := l.clocks()
 		last = mono
-		try, cancel := context.WithTimeout(ctx, min(renewTimeout, l.remaining()))
-		if renew(try) == nil {
+		renewCtx, cancel := context.WithTimeout(ctx, min(renewTimeout, l.remaining()))
+		if renew(renewCtx) == nil {
 			l.restart(mono, wall)
 		}
 		cancel()

@@ -70,8 +70,8 @@ func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
 	for i := range all {
 		s := &v.group.stages[i]
 		all[i].Stage, f.stageOpens = *s, time.Time{}
-		if at, why := s.opensAt(next, next.firing); !at.IsZero() {
-			all[i].Trigger, f.stageOpens = &why, f.now.Add(max(0, at.Sub(f.monoNow)))
+		if at, trigger := s.opensAt(next, next.firing); !at.IsZero() {
+			all[i].Trigger, f.stageOpens = &trigger, f.now.Add(max(0, at.Sub(f.monoNow)))
 		}
 		all[i].Outlooks = f.stageOutlooks(s)
 	}
@@ -90,14 +90,14 @@ func (d *Dispatcher) newForecast(v *GroupView) *forecast {
 
 // stageOutlooks returns the outlooks of stage s, or those of the route's receiver if s is nil.
 func (f *forecast) stageOutlooks(s *Stage) (all []Outlook) {
-	held := f.group.dispatcher.PausedUntil()
+	pausedUntil := f.group.dispatcher.PausedUntil()
 	for _, to := range f.group.deliveries {
 		if to.stage != s {
 			continue
 		}
 		o := f.outlook(to)
 		if !o.Next.IsZero() {
-			o.Next = later(o.Next, held)
+			o.Next = later(o.Next, pausedUntil)
 		}
 		all = append(all, o)
 	}
@@ -239,8 +239,8 @@ func (d *Dispatcher) MutingIntervals(rt *route.Route) (by []string, until time.T
 	if run == nil || rt == nil {
 		return nil, time.Time{}
 	}
-	why, by := run.mutingIntervals(rt, d.opts.Now())
-	if why == notMuted {
+	trigger, by := run.mutingIntervals(rt, d.opts.Now())
+	if trigger == notMuted {
 		return nil, time.Time{}
 	}
 	until, _ = run.nextUnmuted(rt, d.opts.Now(), week)

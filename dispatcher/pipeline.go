@@ -72,7 +72,8 @@ func (d *delivery) process(p *permit) {
 
 // decide returns what the delivery should do about v, given what this node knows now. It does not
 // block, and modifies neither the delivery nor its view, group or rate limiter. Its steps write
-// only to the decision, which starts with a copy of the delivery's state.
+// only to the decision, which starts with a copy of the delivery's state. (Reading the mode does
+// refresh the node-wide quorumState and sourceLiveness, as it does for every caller.)
 func (d *delivery) decide(v *view, now time.Time) decision {
 	dec := decision{state: d.state, now: now}
 

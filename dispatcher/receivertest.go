@@ -55,10 +55,12 @@ func (d *Dispatcher) SendTest(ctx context.Context, t TestRequest) ([]TestResult,
 	integrations := run.setup.Receivers[t.Receiver]
 	out := make([]TestResult, len(integrations))
 	var sends sync.WaitGroup
-	for i, to := range integrations {
-		m := d.testMessage(t, to.Identity())
+	for i, integration := range integrations {
+		m := d.testMessage(t, integration.Identity())
 		m.Check = ctx.Err
-		sends.Go(func() { out[i] = TestResult{to.Identity(), d.supervisor.send(ctx, to, m, hedgePolicy{}).result} })
+		sends.Go(func() {
+			out[i] = TestResult{integration.Identity(), d.supervisor.send(ctx, integration, m, hedgePolicy{}).result}
+		})
 	}
 	sends.Wait()
 	return out, nil

@@ -32,22 +32,22 @@ func (v *view) recheck(firing, resolved, exempt model.AlertSet, now time.Time) r
 			continue
 		}
 		a := s.record.Load()
-		over := a.Resolved(now)
+		isResolved := a.Resolved(now)
 		reason, _ := m.check(a)
 		switch {
 		case reason != notMuted && !exempt.Has(h):
-			if asFiring || !over {
+			if asFiring || !isResolved {
 				n.muted = append(n.muted, h)
 			} else {
 				n.endedMuted = append(n.endedMuted, h)
 			}
-		case asResolved && over:
+		case asResolved && isResolved:
 			n.resolved = append(n.resolved, h)
 			n.alerts = append(n.alerts, notify.MessageAlert{Alert: a, Resolved: true})
 		case asResolved:
 			n.muted = append(n.muted, h)
 		default:
-			if over {
+			if isResolved {
 				a = s.alert
 				n.ended = append(n.ended, h)
 			}
@@ -61,12 +61,12 @@ func (v *view) recheck(firing, resolved, exempt model.AlertSet, now time.Time) r
 // afterRecheck returns a copy of v without the alerts that recheck removed from firing and
 // resolved.
 func (v *view) afterRecheck(n rechecked, firing, resolved model.AlertSet) *view {
-	by := *v
-	by.firing = v.firing.Minus(firing).Union(n.firing)
-	by.resolved = v.resolved.Minus(resolved).Union(n.resolved)
-	by.muted = v.muted.Union(n.muted)
-	by.endedMuted = v.endedMuted.Union(resolved.Minus(n.resolved).Minus(n.muted))
-	return &by
+	updated := *v
+	updated.firing = v.firing.Minus(firing).Union(n.firing)
+	updated.resolved = v.resolved.Minus(resolved).Union(n.resolved)
+	updated.muted = v.muted.Union(n.muted)
+	updated.endedMuted = v.endedMuted.Union(resolved.Minus(n.resolved).Minus(n.muted))
+	return &updated
 }
 
 // withRechecked is the filter that replaces the alerts of s with the result of a recheck.

@@ -42,9 +42,9 @@ var (
 // sendTimeout returns how long the next send may take, and when it starts a second attempt.
 func (d *delivery) sendTimeout() (time.Duration, hedgePolicy) {
 	t := timeoutsFor(d.key.Integration)
-	usual := min(t.initial, max(d.group.route.GroupInterval, maxSendTime))
-	t.hedge.interval = max(usual, t.hedge.delay)
-	limit := max(usual, d.state.backoff.minTimeout, d.dispatcher.limiter.minTimeout(d.permit))
+	initial := min(t.initial, max(d.group.route.GroupInterval, maxSendTime))
+	t.hedge.interval = max(initial, t.hedge.delay)
+	limit := max(initial, d.state.backoff.minTimeout, d.dispatcher.limiter.minTimeout(d.permit))
 	if limit <= t.hedge.delay {
 		return limit, hedgePolicy{}
 	}

@@ -52,13 +52,13 @@ func (sr *Silencer) WithLogger(logger *slog.Logger) *Silencer {
 }
 
 // Mutes returns the sorted IDs of the silences that match a and are active at now, or nil.
-func (sr *Silencer) Mutes(a *alert.Alert, now time.Time) []string {
+func (sr *Silencer) Mutes(a *alert.Alert, entry time.Time) []string {
 	snap := sr.current()
 	sr.metrics.queries.Inc()
 	if !snap.mayMatch(a.Labels) {
 		return nil
 	}
-	t := model.Millis(now.UnixMilli())
+	t := model.Millis(entry.UnixMilli())
 	return activeIDs(sr.matching(snap, a, t), t)
 }
 
@@ -94,17 +94,17 @@ func (sr *Silencer) matching(snap *snapshot, a *alert.Alert, t model.Millis) []*
 		return cached.found
 	}
 	began := time.Now()
-	now := cacheEntry{rewinds: snap.rewinds, rev: snap.rev, maxRev: snap.maxRev, at: t}
+	entry := cacheEntry{rewinds: snap.rewinds, rev: snap.rev, maxRev: snap.maxRev, at: t}
 	scanned := 0
 	switch {
 	case !known || cached.rewinds != snap.rewinds || cached.rev > snap.rev:
-		now.found, scanned = snap.matching(a.Labels, t)
+		entry.found, scanned = snap.matching(a.Labels, t)
 	default:
-		now.found, scanned = snap.matchingSince(cached.found, cached.maxRev, a.Labels, t)
+		entry.found, scanned = snap.matchingSince(cached.found, cached.maxRev, a.Labels, t)
 	}
 	sr.metrics.observeQuery(time.Since(began), scanned, snap.count)
-	sr.cache.put(a.Hash, now)
-	return now.found
+	sr.cache.put(a.Hash, entry)
+	return entry.found
 }
 
 // current returns the snapshot of the latest view, and builds it if needed.
