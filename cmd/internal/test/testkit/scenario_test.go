@@ -83,7 +83,7 @@ func TestCheckArrivalsReportsEachDifference(t *testing.T) {
 		"alert missing":       {func(m *Message) { m.Alerts = m.Alerts[:1] }, "is missing"},
 		"alert twice":         {func(m *Message) { m.Alerts = append(m.Alerts, m.Alerts[1]) }, "in it twice"},
 		"alert more":          {func(m *Message) { m.Alerts = append(m.Alerts, MessageAlert{Labels: map[string]string{"q": "1"}}) }, "unwanted alert"},
-		"order":               {func(m *Message) { slices.Reverse(m.Alerts) }, "stands before"},
+		"order":               {func(m *Message) { slices.Reverse(m.Alerts) }, "is sorted before"},
 		"resolved start gone": {func(m *Message) { m.Alerts[1].StartsAt = at(0.9) }, "startsAt"},
 	} {
 		t.Run(name, func(t *testing.T) {
