@@ -65,7 +65,7 @@ func (a *amtool) mustRun(args ...string) string {
 	a.t.Helper()
 	o := a.run(args...)
 	if o.code != 0 || o.stderr != "" {
-		a.t.Errorf("amtool %q: exit code %d, says %q", args, o.code, o.stderr)
+		a.t.Errorf("amtool %q: exit code %d, stderr %q", args, o.code, o.stderr)
 	}
 	return o.stdout
 }
@@ -74,7 +74,7 @@ func (a *amtool) mustRun(args ...string) string {
 func (a *amtool) mustFail(wantText string, args ...string) {
 	a.t.Helper()
 	if o := a.run(args...); o.code != 1 || !strings.Contains(o.stderr, wantText) {
-		a.t.Errorf("amtool %q: exit code %d, says %q, want 1 and %q", args, o.code, o.stderr, wantText)
+		a.t.Errorf("amtool %q: exit code %d, stderr %q, want 1 and %q", args, o.code, o.stderr, wantText)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestAmtoolAlerts(t *testing.T) {
 	} {
 		args = append([]string{"alert", "add", "--end=2056-01-02T03:04:05Z"}, args...)
 		if out := a.mustRun(args...); out != "" {
-			t.Errorf("alert add says %q", out)
+			t.Errorf("alert add printed %q", out)
 		}
 	}
 	a.mustFail("at least one label pair required", "alert", "add")
@@ -157,7 +157,7 @@ func TestAmtoolSilences(t *testing.T) {
 	head := "ID                                    Matchers                   Ends At                  Created By  Comment\n"
 	id := a.mustRun("silence", "add", "alertname=x", "host=~a.*", "-c", "why not", "-a", "me", "--end=2056-01-02T03:04:05Z")
 	if !regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`).MatchString(id) {
-		t.Fatalf("silence add says %q, want a UUID", id)
+		t.Fatalf("silence add printed %q, want a UUID", id)
 	}
 	a.mustFail("comment required", "silence", "add", "alertname=x")
 	a.mustFail("no matchers specified", "silence", "add", "-c", "x")

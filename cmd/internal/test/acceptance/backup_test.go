@@ -97,7 +97,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	hook := testkit.NewSink(t, "hook")
 	old := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{})})
 	dir := t.TempDir()
-	old.Post(t, testkit.A("alertname", "told").API(time.Now()))
+	old.Post(t, testkit.A("alertname", "old").API(time.Now()))
 	if !hook.Await(1, 10*time.Second) {
 		t.Fatal("the alert was not notified")
 	}

@@ -66,19 +66,19 @@ func (b badConfig) write(t *testing.T, dir string) {
 }
 
 // checkError checks the text of the error that rejected b.
-func (b badConfig) checkError(t *testing.T, logged string) {
+func (b badConfig) checkError(t *testing.T, text string) {
 	t.Helper()
-	if !strings.Contains(strings.ToLower(logged), strings.ToLower(b.wantText)) {
-		t.Errorf("the error does not mention %q: %s", b.wantText, logged)
+	if !strings.Contains(strings.ToLower(text), strings.ToLower(b.wantText)) {
+		t.Errorf("the error does not mention %q: %s", b.wantText, text)
 	}
-	if strings.Contains(logged, "goroutine ") || strings.Contains(logged, "panic:") {
-		t.Errorf("the error is a crash: %s", logged)
+	if strings.Contains(text, "goroutine ") || strings.Contains(logged, "panic:") {
+		t.Errorf("the error is a crash: %s", text)
 	}
 	if b.line == 0 || testkit.UnderTest(t).Oracle {
 		return
 	}
-	if !strings.Contains(logged, fmt.Sprintf("line %d", b.line)) && !strings.Contains(logged, fmt.Sprintf("config.yml:%d", b.line)) {
-		t.Errorf("the error does not say that it is line %d: %s", b.line, logged)
+	if !strings.Contains(text, fmt.Sprintf("line %d", b.line)) && !strings.Contains(logged, fmt.Sprintf("config.yml:%d", b.line)) {
+		t.Errorf("the error does not name line %d: %s", b.line, text)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestBadConfigOnReload(t *testing.T) {
 			notified := len(hook.Accepted())
 			n.PostAlerts(testkit.A("alertname", name).API(time.Now()))
 			if !hook.Await(notified+1, 3*time.Second) {
-				t.Error("no notification after the refused reload")
+				t.Error("no notification after the rejected reload")
 			}
 		})
 		if !n.Running() {

@@ -74,7 +74,7 @@ func TestBadRequests(t *testing.T) {
 	for _, b := range badRequests {
 		t.Run(b.name, func(t *testing.T) {
 			if b.tocsinOnly {
-				testkit.SkipOracle(t, 0, "refusing it properly")
+				testkit.SkipOracle(t, 0, "rejecting it properly")
 			}
 			r := n.Do(b.method, b.path, b.body, b.header)
 			if r.Code != b.code || !strings.Contains(strings.ToLower(r.Body), strings.ToLower(b.wantText)) {

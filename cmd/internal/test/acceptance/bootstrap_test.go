@@ -90,7 +90,7 @@ func TestWaitsForPeer(t *testing.T) {
 		t.Errorf("POST silence to a waiting node: %v (agreed on: %v), want an emergency silence", r, agreed)
 	}
 	if _, logged := n.Log.Wait(15*time.Second, testkit.Containing("This node has no cluster", "no response from "+host+":9094")); !logged {
-		t.Error("the output does not say within 15 s what it waits for")
+		t.Error("the output does not name the missing peers")
 	}
 	first := testkit.StartNode(t, testkit.NodeOptions{
 		Name: "first", Config: config(hook, routing{}),

@@ -170,10 +170,10 @@ func TestGrafana(t *testing.T) {
 	}
 
 	now := time.Now().UTC()
-	yes, no, name, value, who := true, false, "host", "a", "me"
+	yes, no, name, value, author := true, false, "host", "a", "me"
 	starts, ends := strfmt.DateTime(now), strfmt.DateTime(now.Add(time.Hour))
 	posted, err := json.Marshal(models.PostableSilence{Silence: models.Silence{
-		Matchers: models.Matchers{{Name: &name, Value: &value, IsEqual: &yes, IsRegex: &no}}, StartsAt: &starts, EndsAt: &ends, CreatedBy: &who, Comment: &who,
+		Matchers: models.Matchers{{Name: &name, Value: &value, IsEqual: &yes, IsRegex: &no}}, StartsAt: &starts, EndsAt: &ends, CreatedBy: &author, Comment: &author,
 	}})
 	if err != nil {
 		t.Fatal(err)

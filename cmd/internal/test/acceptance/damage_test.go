@@ -252,29 +252,29 @@ func TestForeignDataDir(t *testing.T) {
 	testkit.SkipOracle(t, 0, "knowing its cluster")
 	cfg := config(testkit.NewSink(t, "hook"), routing{})
 	home := testkit.StartNode(t, testkit.NodeOptions{Name: "home", Config: cfg})
-	stranger := testkit.StartNode(t, testkit.NodeOptions{Name: "stranger", Config: cfg})
+	outsider := testkit.StartNode(t, testkit.NodeOptions{Name: "outsider", Config: cfg})
 	mine := home.MustSilence(t, testkit.NewSilence("a", "home", time.Hour))
-	theirs := stranger.MustSilence(t, testkit.NewSilence("a", "stranger", time.Hour))
-	stranger.Terminate(t, 10*time.Second)
-	stranger.Relaunch(t, "--cluster.peer="+home.Peer)
+	theirs := outsider.MustSilence(t, testkit.NewSilence("a", "outsider", time.Hour))
+	outsider.Terminate(t, 10*time.Second)
+	outsider.Relaunch(t, "--cluster.peer="+home.Peer)
 
-	if _, logged := stranger.Log.Wait(10*time.Second, testkit.Containing("cluster", "another")); !logged {
-		t.Error("the stranger does not say that the peer belongs to another cluster")
+	if _, logged := outsider.Log.Wait(10*time.Second, testkit.Containing("cluster", "another")); !logged {
+		t.Error("the outsider does not say that the peer belongs to another cluster")
 	}
-	if code, ended := stranger.Wait(2 * time.Second); ended && code != 1 {
-		t.Errorf("the stranger ended with exit code %d", code)
+	if code, ended := outsider.Wait(2 * time.Second); ended && code != 1 {
+		t.Errorf("the outsider ended with exit code %d", code)
 	}
 	st, err := home.Status()
 	if err != nil || len(st.Cluster.Peers) != 1 {
 		t.Errorf("the cluster lists %v (%v), want itself only", st.Cluster.Peers, err)
 	}
 	if _, err := home.Silence(theirs); err == nil {
-		t.Error("a silence of the stranger came into the cluster")
+		t.Error("a silence of the outsider came into the cluster")
 	}
-	if stranger.Running() {
-		stranger.AwaitServing(t)
-		if _, err := stranger.Silence(mine); err == nil {
-			t.Error("a silence of the cluster came to the stranger")
+	if outsider.Running() {
+		outsider.AwaitServing(t)
+		if _, err := outsider.Silence(mine); err == nil {
+			t.Error("a silence of the cluster came to the outsider")
 		}
 	}
 	home.MustSilence(t, testkit.NewSilence("a", "still", time.Hour))

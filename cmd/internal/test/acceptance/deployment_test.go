@@ -144,7 +144,7 @@ func (d *deployment) awaitOutput(machine, line, text string) {
 		out, _ = d.run(machine, line)
 		return strings.Contains(strings.Join(strings.Fields(out), " "), text)
 	}) {
-		d.t.Fatalf("%s: %s does not say %q:\n%s", machine, line, text, out)
+		d.t.Fatalf("%s: %s does not contain %q:\n%s", machine, line, text, out)
 	}
 }
 

@@ -106,7 +106,7 @@ func TestFullDisk(t *testing.T) {
 		return agreed
 	})
 	if !healed || !n.Running() {
-		t.Fatalf("60 s after there is space again writes are still refused (running: %v)", n.Running())
+		t.Fatalf("60 s after there is space again writes are still rejected (running: %v)", n.Running())
 	}
 	notify("after", 5*time.Second)
 	if v, ok := n.Metric("tocsin_degraded"); !ok || v != 0 {

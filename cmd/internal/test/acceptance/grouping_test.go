@@ -121,7 +121,7 @@ func TestPermanentErrorIsNotRetried(t *testing.T) {
 		want = 1
 	}
 	if n := len(hook.Arrivals()); n != want {
-		t.Errorf("a receiver that answers 400 was called %d times within its group interval, want %d", n, want)
+		t.Errorf("a receiver that returns 400 was called %d times within its group interval, want %d", n, want)
 	}
 }
 

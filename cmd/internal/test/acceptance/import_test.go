@@ -93,7 +93,7 @@ func TestMigrateCheck(t *testing.T) {
 	}
 	for _, want := range []string{"found Alertmanager 0.", "from its /debug/pprof/cmdline", "active or pending silences: 1", "--cluster.peer (this one has 1)", "the configuration is valid"} {
 		if !strings.Contains(string(out), want) {
-			t.Errorf("the output does not say %q:\n%s", want, out)
+			t.Errorf("the output does not contain %q:\n%s", want, out)
 		}
 	}
 }
@@ -108,12 +108,12 @@ func TestImportsAlertmanagerData(t *testing.T) {
 	o := testkit.NodeOptions{Name: "alertmanager", Dir: t.TempDir(), Config: config(hook, routing{wait: "100ms"}), Program: old}
 	am := testkit.StartNode(t, o)
 	id := am.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
-	notified, muted := testkit.A("alertname", "told").API(time.Now()), testkit.A("alertname", "muted").API(time.Now())
+	notified, muted := testkit.A("alertname", "old").API(time.Now()), testkit.A("alertname", "muted").API(time.Now())
 	am.PostAlerts(notified, muted)
 	if !hook.Await(1, 5*time.Second) {
 		t.Fatal("the Alertmanager did not notify")
 	}
-	awaitLogged(t, am, "told")
+	awaitLogged(t, am, "old")
 	am.Terminate(t, 10*time.Second)
 
 	o.Name, o.Program = "node", ""
@@ -128,6 +128,6 @@ func TestImportsAlertmanagerData(t *testing.T) {
 		names = append(names, a.Message.GroupLabels["alertname"])
 	}
 	if len(names) != 2 || names[1] != "new" {
-		t.Errorf("the receiver was notified of %v, want told and then new", names)
+		t.Errorf("the receiver was notified of %v, want old and then new", names)
 	}
 }

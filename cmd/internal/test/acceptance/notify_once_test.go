@@ -284,7 +284,7 @@ func TestKilledWhileSending(t *testing.T) {
 		t.Fatal("no notification")
 	}
 	if !hook.Await(1, 18*time.Second) {
-		t.Fatal("nobody took over")
+		t.Fatal("no node took over")
 	}
 	time.Sleep(5 * time.Second)
 	all := hook.Arrivals()
@@ -304,7 +304,7 @@ func TestKilledWhileSending(t *testing.T) {
 func awaitLeader(t *testing.T, nodes []*testkit.Node) time.Time {
 	t.Helper()
 	if !testkit.Eventually(7*time.Second, 10*time.Millisecond, func() bool { return slices.ContainsFunc(nodes, isLeader) }) {
-		t.Error("nobody leads 7 s after the leader's death")
+		t.Error("no leader 7 s after the leader's death")
 	}
 	return time.Now()
 }

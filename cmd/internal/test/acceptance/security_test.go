@@ -46,11 +46,11 @@ func TestClosedCluster(t *testing.T) {
 	api := "http://" + hosts[0] + ":9093"
 
 	host := testkit.Loopback()
-	stranger := testkit.Launch(t, testkit.NodeOptions{Name: "stranger", Config: config(hook, routing{}), Flags: flagsOf(host)})
+	outsider := testkit.Launch(t, testkit.NodeOptions{Name: "outsider", Config: config(hook, routing{}), Flags: flagsOf(host)})
 	if !testkit.Eventually(20*time.Second, 50*time.Millisecond, func() bool {
-		return strings.Contains(stranger.Log.Text(), "the cluster is closed and no join token was presented")
+		return strings.Contains(outsider.Log.Text(), "the cluster is closed and no join token was presented")
 	}) {
-		t.Errorf("the stranger was not told why it is refused:\n%s", stranger.Log.Text())
+		t.Errorf("the outsider does not log why it was rejected:\n%s", outsider.Log.Text())
 	}
 	once := filepath.Join(dir, "once")
 	mustRunTocsin(t, "raft", "token", "create", "--out", once, "--address", api)
@@ -59,8 +59,8 @@ func TestClosedCluster(t *testing.T) {
 			t.Errorf("join: %s", out)
 		}
 	}
-	stranger.AwaitServing(t)
-	c.Nodes = append(c.Nodes, stranger)
+	outsider.AwaitServing(t)
+	c.Nodes = append(c.Nodes, outsider)
 	c.AwaitMembers(t, 4, 10*time.Second)
 	list := mustRunTocsin(t, "raft", "token", "list", "--address", api, "-o", "json")
 	for _, file := range []string{bootstrapToken, once} {

@@ -59,7 +59,7 @@ func TestBadFlags(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.tocsinOnly {
-				testkit.SkipOracle(t, 0, "refusing it")
+				testkit.SkipOracle(t, 0, "rejecting it")
 			}
 			n := testkit.Launch(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{}), Flags: []string{c.flag}})
 			checkExitsWithError(t, n.Process)

@@ -112,7 +112,7 @@ func TestRollingUpgrade(t *testing.T) {
 			return r.nodes[i].Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil).Code/100 == 2 || r.tokenDeleted(i, "ci")
 		})
 		if !ok {
-			t.Errorf("node %d still refuses the newer command: %v", i, r.nodes[i].Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil))
+			t.Errorf("node %d still rejects the newer command: %v", i, r.nodes[i].Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil))
 		}
 	}
 	r.resolve("before")
@@ -141,7 +141,7 @@ func (r *rollingCluster) checkMixedVersions(i int) {
 		r.t.Errorf("a command that only the new one knows: %v", got)
 	}
 	if r.tokenDeleted(i, "ci") {
-		r.t.Error("the refused command was applied")
+		r.t.Error("the rejected command was applied")
 	}
 }
 

@@ -34,25 +34,25 @@ var groupPage = regexp.MustCompile(`group\?id=[0-9a-f]+`)
 
 func checkWhy(t *testing.T, n *testkit.Node) {
 	t.Helper()
-	var answer struct {
+	var response struct {
 		Stories []struct {
 			Steps []struct{ Kind, Text string }
 		}
 	}
-	if err := n.DoJSON(t.Context(), http.MethodGet, "/api/tocsin/v1/why?filter=alertname%3Dpaged", nil, &answer); err != nil {
+	if err := n.DoJSON(t.Context(), http.MethodGet, "/api/tocsin/v1/why?filter=alertname%3Dpaged", nil, &response); err != nil {
 		t.Error(err)
 		return
 	}
-	if len(answer.Stories) != 1 {
-		t.Errorf("%s reports %d stories", n.Name, len(answer.Stories))
+	if len(response.Stories) != 1 {
+		t.Errorf("%s reports %d stories", n.Name, len(response.Stories))
 		return
 	}
 	page := html.UnescapeString(n.Get("/" + groupPage.FindString(n.Get("/").Body)).Body)
 	var kinds []string
-	for _, step := range answer.Stories[0].Steps {
+	for _, step := range response.Stories[0].Steps {
 		kinds = append(kinds, step.Kind)
 		if !strings.Contains(page, step.Text) {
-			t.Errorf("%s: the page does not say %q", n.Name, step.Text)
+			t.Errorf("%s: the page does not contain %q", n.Name, step.Text)
 		}
 	}
 	if want := []string{"received", "route", "sent", "next"}; !slices.Equal(kinds, want) {

@@ -73,7 +73,7 @@ func checkDegraded(t *testing.T, n *testkit.Node) {
 		t.Errorf("POST silence without a quorum: %v (agreed on: %v), want an emergency silence", r, agreed)
 	}
 	if took := time.Since(began); took > 2*time.Second {
-		t.Errorf("refusal and silence took %v, want it at once", took)
+		t.Errorf("the two writes took %v, want at most 2 s", took)
 	}
 	if v, ok := n.Metric("tocsin_degraded"); !ok || v != 1 {
 		t.Errorf("tocsin_degraded is %v (%v), want 1", v, ok)

@@ -43,6 +43,6 @@ func TestNodeDies(t *testing.T) {
 	shown.Kill()
 	p.await("the page is marked stale", `document.querySelector("html.stale #live")`)
 	if text := p.innerText("#live"); !strings.Contains(text, "has been unreachable since") || !strings.Contains(p.innerText("#groups"), "The disk of db1") {
-		t.Errorf("it says %q, and of alerts %q", text, p.innerText("#groups"))
+		t.Errorf("status = %q, alerts = %q", text, p.innerText("#groups"))
 	}
 }

@@ -100,7 +100,7 @@ func (p *tab) await(what, expression string) {
 // awaitText waits until an element contains text.
 func (p *tab) awaitText(selector, text string) {
 	p.t.Helper()
-	p.await(selector+" says "+text, fmt.Sprintf("document.querySelector(%q)?.innerText.includes(%q)", selector, text))
+	p.await(selector+" contains "+text, fmt.Sprintf("document.querySelector(%q)?.innerText.includes(%q)", selector, text))
 }
 
 // isTrue reports whether a JavaScript expression is true. It returns false while the page loads.

@@ -124,7 +124,7 @@ func TestDoctor(t *testing.T) {
 
 	healthy, code := c.runDoctor("n1")
 	if len(healthy) != 1 || code != 1 {
-		t.Errorf("of healthy nodes doctor says %+v (exit code %d), want only that n2 may open 1000 files", healthy, code)
+		t.Errorf("on healthy nodes doctor reports %+v (exit code %d), want only that n2 may open 1000 files", healthy, code)
 	}
 	c.checkFinding(healthy, doctor.CheckFiles, "n2", doctor.Warn, "1000 files")
 

@@ -31,11 +31,11 @@ receivers: [{name: mail, email_configs: [{to: 'oncall@example.org, gone@example.
 			t.Fatal(r)
 		}
 	}
-	to := func(who string) int {
+	to := func(recipient string) int {
 		found := 0
 		for _, path := range server.files() {
 			text, _ := os.ReadFile(path)
-			if strings.Contains(string(text), "Envelope-to: "+who+"@example.org") {
+			if strings.Contains(string(text), "Envelope-to: "+recipient+"@example.org") {
 				found++
 			}
 		}

@@ -64,7 +64,7 @@ func (s *fixture) checkNotMember(id string, voters int) {
 		}
 		for _, p := range st.Peers {
 			if id == "" || p.ID == id {
-				s.t.Errorf("%s lists the stranger %q: %+v", m.Name, id, p)
+				s.t.Errorf("%s lists the outsider %q: %+v", m.Name, id, p)
 			}
 		}
 	}
@@ -275,7 +275,7 @@ func TestOpenPeriodExpires(t *testing.T) {
 	clock, err := fault.OpenClock(first.PID())
 	needFault(t, err)
 	needFault(t, clock.Step(61*time.Minute))
-	stranger := s.launchOutsider("late", 20)
+	outsider := s.launchOutsider("late", 20)
 	time.Sleep(5 * time.Second)
-	s.checkExcluded(stranger, 1)
+	s.checkExcluded(outsider, 1)
 }

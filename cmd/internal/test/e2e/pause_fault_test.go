@@ -34,7 +34,7 @@ func TestPausedBeforeSend(t *testing.T) {
 		pids = append(pids, n.PID())
 	}
 	sender := 0
-	s.within(10*time.Second, "somebody connects", func() bool {
+	s.within(10*time.Second, "a node connects", func() bool {
 		sender, err = gate.Dialing(pids...)
 		return sender != 0 || err != nil
 	})

@@ -38,7 +38,7 @@ func (w *world) closedCluster() {
 	last.mustRun("tocsin uninstall --purge --confirm node3")
 	last.mustRun(strings.Replace(installLine, "tocsin", program, 1))
 	if !testkit.Eventually(waitTimeout, time.Second, func() bool { return strings.Contains(last.property("StatusText"), "token") }) {
-		w.t.Errorf("a machine without a token says: %s", last.property("StatusText"))
+		w.t.Errorf("status of a machine without a token: %s", last.property("StatusText"))
 	}
 	if st, err := first.status(); err != nil || st.Cluster.Quorum.Voters != 2 {
 		w.t.Errorf("a machine without a token was let in: %+v %v", st.Cluster, err)

@@ -113,7 +113,7 @@ func (w *world) install() {
 		m.write("/etc/tocsin/alertmanager.yml", w.config())
 		out := m.mustRun(installLine)
 		if i < 2 && !strings.Contains(out, "waiting for") {
-			w.t.Errorf("%s does not say what it waits for:\n%s", m.name, out)
+			w.t.Errorf("%s does not name the missing peers:\n%s", m.name, out)
 		}
 	}
 	w.awaitQuorum(w.machines...)
