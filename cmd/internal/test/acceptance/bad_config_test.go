@@ -71,13 +71,13 @@ func (b badConfig) checkError(t *testing.T, text string) {
 	if !strings.Contains(strings.ToLower(text), strings.ToLower(b.wantText)) {
 		t.Errorf("the error does not mention %q: %s", b.wantText, text)
 	}
-	if strings.Contains(text, "goroutine ") || strings.Contains(logged, "panic:") {
+	if strings.Contains(text, "goroutine ") || strings.Contains(text, "panic:") {
 		t.Errorf("the error is a crash: %s", text)
 	}
 	if b.line == 0 || testkit.UnderTest(t).Oracle {
 		return
 	}
-	if !strings.Contains(text, fmt.Sprintf("line %d", b.line)) && !strings.Contains(logged, fmt.Sprintf("config.yml:%d", b.line)) {
+	if !strings.Contains(text, fmt.Sprintf("line %d", b.line)) && !strings.Contains(text, fmt.Sprintf("config.yml:%d", b.line)) {
 		t.Errorf("the error does not name line %d: %s", b.line, text)
 	}
 }
