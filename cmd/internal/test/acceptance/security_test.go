@@ -54,8 +54,8 @@ func TestClosedCluster(t *testing.T) {
 	}
 	once := filepath.Join(dir, "once")
 	mustRunTocsin(t, "raft", "token", "create", "--out", once, "--address", api)
-	for range 2 {
-		if out := mustRunTocsin(t, "raft", "join", hosts[1], "--join-token-file", once, "--address", "http://"+host+":9093"); !strings.Contains(out, "is a member of cluster") {
+	for _, want := range []string{"is a member of cluster", "is already a member of cluster"} {
+		if out := mustRunTocsin(t, "raft", "join", hosts[1], "--join-token-file", once, "--address", "http://"+host+":9093"); !strings.Contains(out, want) {
 			t.Errorf("join: %s", out)
 		}
 	}
