@@ -142,7 +142,7 @@ func TestBackupUnderLoad(t *testing.T) {
 		found := filepath.Join(dir, fmt.Sprint("found", i))
 		argv := testkit.UnderTest(t).Tool("snapshot", "restore", filepath.Join(dir, fmt.Sprint("backup", i)), "--storage.path", found)
 		out, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).CombinedOutput()
-		want := fmt.Sprintf("index %d, hash %s", s.Manifest.Index, s.Manifest.StateHash)
+		want := fmt.Sprintf("index %d and hash %s", s.Manifest.Index, s.Manifest.StateHash)
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("snapshot restore: %v\n%s\nwant %s", err, out, want)
 		}
