@@ -37,7 +37,8 @@ var (
 	// ErrClosed means that the node is stopping or has stopped.
 	ErrClosed = model.Errorf(model.ErrUnavailable, "this node is stopping; use another node")
 	// ErrStorage means that this node has left Raft temporarily because its disk failed or hangs.
-	ErrStorage = model.Errorf(model.ErrUnavailable, "this node's disk failed, so the node has left Raft for now; use another node")
+	// Its text is short because it prefixes the cause in the node's status and in startup errors.
+	ErrStorage error = &model.Error{Kind: model.ErrUnavailable, Message: "disk failure", Hint: "use another node until this node's disk works again"}
 )
 
 // NoQuorumError is the detailed form of ErrNoQuorum.
