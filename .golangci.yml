@@ -10,6 +10,15 @@ linters:
     - sloglint
     - unparam
   settings:
+    revive:
+      enable-default-rules: true
+      rules:
+        # Parameter names document the signature of a callback, even if unused.
+        - name: unused-parameter
+          disabled: true
+        # Loops that drain a channel or poll a condition have no body.
+        - name: empty-block
+          disabled: true
     sloglint:
       static-msg: true
       msg-style: capitalized
@@ -21,9 +30,10 @@ linters:
     presets:
       - std-error-handling
     rules:
-      # Test helpers keep parameters that today's callers happen to agree on.
+      # Tests start fakes whose errors do not matter, and helpers keep parameters that today's
+      # callers happen to agree on.
       - path: _test\.go
-        linters: [unparam]
+        linters: [errcheck, unparam]
 
 formatters:
   enable:
