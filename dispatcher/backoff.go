@@ -36,7 +36,7 @@ type backoffState struct {
 	resendFailedTick time.Time
 }
 
-// observe records the entry's revision. A new revision voids a denial as too early.
+// observe records the entry's revision. A new revision ends the wait after a "too early" denial.
 func (b *backoffState) observe(rev uint64, now time.Time) {
 	if b.revSeen.IsZero() || b.rev != rev {
 		b.rev, b.revSeen, b.tooEarlyUntil = rev, now, time.Time{}

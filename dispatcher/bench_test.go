@@ -36,7 +36,7 @@ func benchDispatcher(b *testing.B, yaml string) (*dispatcher.Dispatcher, *nodeLe
 	}
 	l := newLedger()
 	l.config = 1
-	s := &nodeLedger{ledger: l, of: 1, reachable: 1, voters: 1}
+	s := &nodeLedger{ledger: l, numNodes: 1, reachable: 1, voters: 1}
 	m := &nodeOverlays{gossip: newGossip(), node: "n", all: &[]*nodeOverlays{}}
 	d := dispatcher.New(dispatcher.Options{
 		Ledger: s, Peers: s, Overlay: m, Node: "n", Store: alert.NewStore(alert.Options{}),
@@ -65,7 +65,7 @@ func manyAlerts(n, groups int) []alert.Alert {
 }
 
 func BenchmarkPostRefresh(b *testing.B) {
-	d, _ := benchDispatcher(b, simple("1h", "1h", "4h"))
+	d, _ := benchDispatcher(b, simpleConfig("1h", "1h", "4h"))
 	batch := manyAlerts(64, 8)
 	d.Post(batch)
 	b.ReportAllocs()
@@ -83,7 +83,7 @@ func BenchmarkPostNew(b *testing.B) {
 	batch := manyAlerts(20000, 2000)
 	b.ReportAllocs()
 	for b.Loop() {
-		d, _ := benchDispatcher(b, simple("1h", "1h", "4h")+inhibiting)
+		d, _ := benchDispatcher(b, simpleConfig("1h", "1h", "4h")+inhibitRules)
 		d.Post(batch)
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(batch)), "ns/alert")
@@ -93,7 +93,7 @@ func BenchmarkPostNew(b *testing.B) {
 func BenchmarkStorm(b *testing.B) {
 	batch := manyAlerts(20000, 2000)
 	for b.Loop() {
-		d, s := benchDispatcher(b, simple("0s", "1h", "4h"))
+		d, s := benchDispatcher(b, simpleConfig("0s", "1h", "4h"))
 		d.Post(batch)
 		for s.stats().grants < 2000 || d.Pending() > 0 {
 			time.Sleep(time.Millisecond)
@@ -104,10 +104,10 @@ func BenchmarkStorm(b *testing.B) {
 
 // BenchmarkReload regroups all alerts while no notification is due.
 func BenchmarkReload(b *testing.B) {
-	d, _ := benchDispatcher(b, simple("1h", "1h", "4h"))
+	d, _ := benchDispatcher(b, simpleConfig("1h", "1h", "4h"))
 	d.Post(manyAlerts(20000, 2000))
 	setup := dispatcher.Setup{Rev: 1, Receivers: map[string][]dispatcher.Integration{"hook": {discardIntegration{}}}}
-	c, _ := amconfig.Load(simple("1h", "1h", "4h"))
+	c, _ := amconfig.Load(simpleConfig("1h", "1h", "4h"))
 	setup.Routes, _ = route.New(c.Route)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -14,56 +14,57 @@ import (
 	"tocsin/fsm/model"
 )
 
-func isTooLarge(o *dispatcher.Options) {
+func withPermanentErrors(o *dispatcher.Options) {
 	o.IsPermanent = func(err error) bool { return errors.Is(err, errTooLarge) }
 }
 
 // A permanently rejected claim is not retried forever. The message is sent without a claim, and the
 // node does not become degraded.
 func TestRejectedClaim(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.ledger.mu.Lock()
 		n.ledger.rejects = true
 		n.ledger.mu.Unlock()
 		n.fire("a")
-		r.until(60 * sec)
-		r.expect("1.05s hook firing a")
+		tc.sleepUntil(60 * sec)
+		tc.expect("1.05s hook firing a")
 		if n.Degraded() {
-			t.Error("degraded")
+			t.Error("Degraded() = true, want false")
 		}
-	}, isTooLarge)
+	}, withPermanentErrors)
 }
 
 // A rejected settlement counts as a response too.
 func TestRejectedSettlement(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
-		r.respond = func(context.Context, int, *notify.Message) notify.Result {
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
+		tc.respond = func(context.Context, int, *notify.Message) notify.Result {
 			n.ledger.mu.Lock()
 			defer n.ledger.mu.Unlock()
 			n.ledger.rejects = true
 			return notify.Result{}
 		}
 		n.fire("a")
-		r.until(9 * sec)
-		r.expect("1s hook firing a")
+		tc.sleepUntil(9 * sec)
+		tc.expect("1s hook firing a")
 		if n.Degraded() {
-			t.Error("degraded")
+			t.Error("Degraded() = true, want false")
 		}
-	}, isTooLarge)
+	}, withPermanentErrors)
 }
 
-// A node that cannot get the cluster's configuration sends what no other node sends.
+// A node that cannot get the cluster's configuration eventually sends without a claim, if no other
+// node sends.
 func TestStaleConfigurationFailsOpen(t *testing.T) {
-	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
-		r.ledger.setConfig(2)
-		r.nodes[0].fire("a")
-		r.until(20 * sec)
-		r.expect()
-		r.until(100 * sec)
-		if len(r.notifications()) != 1 || r.notifications()[0].at > 35*sec {
-			t.Errorf("notified %v", r.notifications())
+	withCluster(t, 1, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
+		tc.ledger.setConfig(2)
+		tc.nodes[0].fire("a")
+		tc.sleepUntil(20 * sec)
+		tc.expect()
+		tc.sleepUntil(100 * sec)
+		if len(tc.notifications()) != 1 || tc.notifications()[0].at > 35*sec {
+			t.Errorf("notified %v, want one notification within 35s", tc.notifications())
 		}
 	})
 }
@@ -71,25 +72,25 @@ func TestStaleConfigurationFailsOpen(t *testing.T) {
 // A joining node claims before the cluster's state lists it. The denial does not mean that the
 // quorum is lost, so later messages still use claims.
 func TestDeniedWhileJoining(t *testing.T) {
-	withRig(t, 2, simple("1s", "5m", "4h"), func(r *rig) {
-		member, joining := r.nodes[0], r.nodes[1]
-		r.ledger.setMember(joining.id, false)
+	withCluster(t, 2, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
+		member, joining := tc.nodes[0], tc.nodes[1]
+		tc.ledger.setMember(joining.id, false)
 		joining.fire("a job=x")
-		r.until(2 * sec)
-		if r.ledger.denied(model.DeniedNotMember) == 0 {
+		tc.sleepUntil(2 * sec)
+		if tc.ledger.denied(model.DeniedNotMember) == 0 {
 			t.Fatal("the joining node was not denied a claim")
 		}
 		member.fire("a job=x")
-		r.until(4 * sec)
-		r.expect("3s hook firing a")
-		r.ledger.setMember(joining.id, true)
-		r.until(60 * sec)
+		tc.sleepUntil(4 * sec)
+		tc.expect("3s hook firing a")
+		tc.ledger.setMember(joining.id, true)
+		tc.sleepUntil(60 * sec)
 		if got := gauge(t, joining, "tocsin_degraded"); got != 0 {
 			t.Errorf("tocsin_degraded is %v, although the quorum was always there", got)
 		}
 		joining.fire("b job=y", "c job=z")
-		r.until(70 * sec)
-		for _, notified := range r.notifications() {
+		tc.sleepUntil(70 * sec)
+		for _, notified := range tc.notifications() {
 			if notified.degraded {
 				t.Errorf("%v was sent without a quorum", notified)
 			}
@@ -97,31 +98,32 @@ func TestDeniedWhileJoining(t *testing.T) {
 	})
 }
 
-// A node that the cluster's state never lists sends what no other node sends.
+// A node that the cluster's state never lists eventually sends without a claim, if no other node
+// sends.
 func TestPermanentDenialFailsOpen(t *testing.T) {
-	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
-		r.ledger.setMember(r.nodes[0].id, false)
-		r.nodes[0].fire("a")
-		r.until(30 * sec)
-		r.expect()
-		r.until(100 * sec)
-		if len(r.notifications()) != 1 || r.notifications()[0].at > 35*sec {
-			t.Errorf("notified %v", r.notifications())
+	withCluster(t, 1, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
+		tc.ledger.setMember(tc.nodes[0].id, false)
+		tc.nodes[0].fire("a")
+		tc.sleepUntil(30 * sec)
+		tc.expect()
+		tc.sleepUntil(100 * sec)
+		if len(tc.notifications()) != 1 || tc.notifications()[0].at > 35*sec {
+			t.Errorf("notified %v, want one notification within 35s", tc.notifications())
 		}
 	})
 }
 
 // A late grant is released even if its delivery has nothing due.
 func TestLateGrantOfAnIdleDeliveryIsReleased(t *testing.T) {
-	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.ledger.mu.Lock()
 		n.ledger.lateGrant = 4 * sec
 		n.ledger.mu.Unlock()
 		n.fire("a")
-		r.until(6 * sec)
-		r.expect("4s hook firing a")
-		if e := onlyEntry(t, r); e.Claim != nil {
+		tc.sleepUntil(6 * sec)
+		tc.expect("4s hook firing a")
+		if e := onlyEntry(t, tc); e.Claim != nil {
 			t.Errorf("the claim is still there: %+v", e.Claim)
 		}
 	})
@@ -129,15 +131,15 @@ func TestLateGrantOfAnIdleDeliveryIsReleased(t *testing.T) {
 
 // Stop returns an error if it has to abort sends.
 func TestStopReportsAbortedSends(t *testing.T) {
-	withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
-		n := r.nodes[0]
-		r.respond = sleeps(time.Minute)
+	withCluster(t, 1, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
+		tc.respond = succeedsAfter(time.Minute)
 		n.fire("a")
-		r.until(2 * sec)
+		tc.sleepUntil(2 * sec)
 		ctx, cancel := context.WithTimeout(context.Background(), sec)
 		defer cancel()
 		if err := n.Stop(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("stop: %v", err)
+			t.Errorf("Stop() = %v, want context.DeadlineExceeded", err)
 		}
 	})
 }
@@ -169,15 +171,15 @@ func (l *laggingLedger) Release(ctx context.Context, r model.Release) error {
 // another node sends.
 func TestLaggingNodeReleasesItsClaim(t *testing.T) {
 	var first *laggingLedger
-	withRig(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
+	withCluster(t, 2, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
 		first.behind.Store(true)
-		r.fire("a")
-		r.until(50 * sec)
-		if got := r.notifications(); len(got) != 1 || got[0].node != "n1" || got[0].at > 4*sec || got[0].degraded {
-			t.Errorf("notified %v", got)
+		tc.fire("a")
+		tc.sleepUntil(50 * sec)
+		if got := tc.notifications(); len(got) != 1 || got[0].node != "n1" || got[0].at > 4*sec || got[0].degraded {
+			t.Errorf("notified %v, want one notification by n1 on a claim within 4s", got)
 		}
-		if r.nodes[0].Degraded() || r.ledger.stats().expiries != 0 {
-			t.Errorf("degraded %v, %d claims expired", r.nodes[0].Degraded(), r.ledger.stats().expiries)
+		if tc.nodes[0].Degraded() || tc.ledger.stats().expiries != 0 {
+			t.Errorf("Degraded() = %v and %d claims expired, want false and 0", tc.nodes[0].Degraded(), tc.ledger.stats().expiries)
 		}
 	}, func(o *dispatcher.Options) {
 		o.IsBehind = func(err error) bool { return errors.Is(err, errBehind) }
@@ -188,7 +190,7 @@ func TestLaggingNodeReleasesItsClaim(t *testing.T) {
 	})
 }
 
-// unluckyLedger makes all claims of the group "unlucky" time out, and handles the rest.
+// unluckyLedger makes all claims of the group "unlucky" time out, and passes other claims on.
 type unluckyLedger struct{ dispatcher.Ledger }
 
 func (l unluckyLedger) Claim(ctx context.Context, req model.ClaimRequest) (model.Grant, error) {
@@ -202,19 +204,20 @@ func (l unluckyLedger) Claim(ctx context.Context, req model.ClaimRequest) (model
 // On a slow disk, some claims succeed in time and others do not. The successful claims must not
 // prolong the wait of a notification whose claims time out (I1, I10).
 func TestClaimsOfOneGroupTimeOut(t *testing.T) {
-	withRig(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
-		r.fire("unlucky job=unlucky")
+	withCluster(t, 3, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
+		tc.fire("unlucky job=unlucky")
 		for i := range 60 {
-			r.fire(fmt.Sprint("other job=", i))
-			r.until(time.Duration(i+1) * sec)
+			tc.fire(fmt.Sprint("other job=", i))
+			tc.sleepUntil(time.Duration(i+1) * sec)
 		}
 		var got []notification
-		for _, m := range r.notifications() {
+		for _, m := range tc.notifications() {
 			if m.firing == "unlucky" {
 				got = append(got, m)
 			}
 		}
-		// group_wait, the grace period of 17.5 s, and the claim that is in flight when it ends.
+		// The wait consists of group_wait, the grace period of 17.5 s, and the timeout of the claim
+		// that is in flight when the grace period ends.
 		if len(got) != 1 || got[0].at < 18500*time.Millisecond || got[0].at > 21500*time.Millisecond {
 			t.Errorf("got %v, want one notification between 18.5 s and 21.5 s", got)
 		}

@@ -24,14 +24,14 @@ const closerName = "closer"
 
 // syncClosers creates or updates a closer for each key in wanted, and retires all other closers.
 // The caller must hold Dispatcher.applyMu.
-func (run *configRun) syncClosers(wanted map[model.DeliveryKey][]*alert.Record) {
+func (run *configRun) syncClosers(recordsByKey map[model.DeliveryKey][]*alert.Record) {
 	for key, g := range run.closers {
-		if wanted[key] == nil {
+		if recordsByKey[key] == nil {
 			g.retire()
 			delete(run.closers, key)
 		}
 	}
-	if len(wanted) == 0 {
+	if len(recordsByKey) == 0 {
 		run.closersByGroupKey.Store(nil)
 		return
 	}
@@ -43,7 +43,7 @@ func (run *configRun) syncClosers(wanted map[model.DeliveryKey][]*alert.Record) 
 	}
 	var all []*group
 	byGroupKey := make(map[string][]*group)
-	for _, key := range slices.SortedFunc(maps.Keys(wanted), model.DeliveryKey.Compare) {
+	for _, key := range slices.SortedFunc(maps.Keys(recordsByKey), model.DeliveryKey.Compare) {
 		g := run.closers[key]
 		if g == nil {
 			if g = run.newCloser(key, interval); g == nil {
@@ -51,10 +51,10 @@ func (run *configRun) syncClosers(wanted map[model.DeliveryKey][]*alert.Record) 
 			}
 			run.closers[key] = g
 		}
-		g.addMembers(wanted[key])
+		g.addMembers(recordsByKey[key])
 		all, byGroupKey[g.key] = append(all, g), append(byGroupKey[g.key], g)
 	}
-	// No closer may tick before it can find the others.
+	// Schedule the closers last, because at its tick a closer looks up the other closers.
 	run.closersByGroupKey.Store(&byGroupKey)
 	for _, g := range all {
 		run.dispatcher.schedule.pushEarlier(&g.tickSlot, time.Now())
@@ -109,16 +109,16 @@ func (d *delivery) gateCloser(v *view, s Situation, base *model.Entry) Situation
 	known := base.Must.Union(base.Maybe)
 	s.Firing, s.Muted, s.Resolved = nil, s.Muted.Union(s.Firing), s.Resolved.Intersect(known)
 	// A node that is out of sync with its peers may lack an alert that still fires (I17).
-	unsure := !base.Must.SubsetOf(s.Resolved) && d.dispatcher.liveness.ignoreTimeouts(d.dispatcher.mode(), time.Now())
-	if known.Intersects(s.Muted) || unsure || slices.ContainsFunc(d.dispatcher.storedRecords(known), func(r *alert.Record) bool { return d.alertInUse(v, r) }) {
+	mayLackAlerts := !base.Must.SubsetOf(s.Resolved) && d.dispatcher.liveness.ignoreTimeouts(d.dispatcher.mode(), time.Now())
+	if known.Intersects(s.Muted) || mayLackAlerts || slices.ContainsFunc(d.dispatcher.storedRecords(known), func(r *alert.Record) bool { return d.alertInUse(v, r) }) {
 		s.Resolved = nil
 	}
 	return s
 }
 
 // alertInUse reports whether a closer must wait for an alert. That is the case if the view lacks
-// the alert, or if a group that may continue or inherit from the key has not finished with it for
-// this integration.
+// the alert, or if a group that took the alert over from the closer's key has yet to notify this
+// integration of its resolution.
 func (d *delivery) alertInUse(v *view, r *alert.Record) bool {
 	g, a := d.group, r.Load()
 	return v.find(a.Hash) == nil || slices.ContainsFunc(g.audience().routes(g.run.setup.Routes, a), func(rt *route.Route) bool {
@@ -148,8 +148,8 @@ type twins struct {
 	all      []Integration
 }
 
-// findTwins returns the twins of identity, or nil if no integration with the same destination wants
-// resolved notifications.
+// findTwins returns the configured integrations that have the same destination as identity and want
+// resolved notifications. It returns nil if there are none.
 func findTwins(identity string, configured []Integration) *twins {
 	t := &twins{identity: identity}
 	for _, i := range configured {

@@ -84,9 +84,9 @@ func (s *stateCollector) Collect(ch chan<- prometheus.Metric) {
 	s.emit(ch, total)
 }
 
-func (s *stateCollector) emit(ch chan<- prometheus.Metric, counts map[State]int, more ...string) {
+func (s *stateCollector) emit(ch chan<- prometheus.Metric, counts map[State]int, extraLabels ...string) {
 	for _, st := range []State{StateActive, StateSuppressed, StateUnprocessed} {
-		ch <- prometheus.MustNewConstMetric(s.desc, prometheus.GaugeValue, float64(counts[st]), append([]string{string(st)}, more...)...)
+		ch <- prometheus.MustNewConstMetric(s.desc, prometheus.GaugeValue, float64(counts[st]), append([]string{string(st)}, extraLabels...)...)
 	}
 }
 

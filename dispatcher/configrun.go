@@ -75,8 +75,8 @@ func newConfigRun(d *Dispatcher, s Setup, ih *inhibit.Inhibitor, old *configRun)
 }
 
 // populate groups the alerts of the store and then schedules the groups. All inhibition sources are
-// indexed before the first tick. counts carries the escalation timers over from the previous run.
-func (run *configRun) populate(store *alert.Store, counts map[model.DeliveryKey]*unacked) {
+// indexed before the first tick. timers holds the escalation timers of the previous run.
+func (run *configRun) populate(store *alert.Store, timers map[model.DeliveryKey]*unacked) {
 	for r := range store.All() {
 		run.inhibitor.Observe(r)
 	}
@@ -88,7 +88,7 @@ func (run *configRun) populate(store *alert.Store, counts map[model.DeliveryKey]
 	for _, g := range run.groups {
 		g.rebuilt = true
 		if len(g.stages) > 0 {
-			g.unacked.Store(counts[g.baseKey()])
+			g.unacked.Store(timers[g.baseKey()])
 		}
 	}
 	run.scheduling = true
@@ -104,10 +104,10 @@ func (run *configRun) applyChanges(changes []alert.Change) {
 	for _, c := range changes {
 		run.inhibitor.Observe(c.Record)
 	}
-	var fresh []*group
+	var toSchedule []*group
 	now := run.opts.Now()
 	for _, c := range changes {
-		fresh = run.addToGroups(fresh, c.Record, firingSince(c, now))
+		toSchedule = run.addToGroups(toSchedule, c.Record, firingSince(c, now))
 		if c.Old != nil && c.Old.Kept(now) && !c.New.Kept(now) && !c.New.Resolved(now) {
 			run.onReposted(c.Record)
 		}
@@ -115,7 +115,7 @@ func (run *configRun) applyChanges(changes []alert.Change) {
 			run.reinspect(run.blockers.blockedBy(blocker{source: c.New.Hash}))
 		}
 	}
-	run.scheduleGroups(fresh)
+	run.scheduleGroups(toSchedule)
 }
 
 // firingSince returns the time from which the alert's group wait is counted. For an alert that was
@@ -140,12 +140,12 @@ func (run *configRun) onReposted(r *alert.Record) {
 	}
 }
 
-// addToGroups adds r to the group of each matching route. It appends to fresh the groups that are
-// new or had only muted alerts; the caller schedules them after the whole batch is grouped. since
-// is when the alert started to fire.
-func (run *configRun) addToGroups(fresh []*group, r *alert.Record, since time.Time) []*group {
+// addToGroups adds r to the group of each matching route. It appends to toSchedule the groups that
+// are new or had only muted alerts; the caller schedules them after the whole batch is grouped.
+// since is the time at which the alert started to fire.
+func (run *configRun) addToGroups(toSchedule []*group, r *alert.Record, since time.Time) []*group {
 	if r.Load().IsMarker() {
-		return fresh
+		return toSchedule
 	}
 	var buf [8]*route.Route
 	var exhausted *allowance // set once r is in the overflow group of this team's top route
@@ -161,10 +161,10 @@ func (run *configRun) addToGroups(fresh []*group, r *alert.Record, since time.Ti
 			}
 		}
 		if g := run.addToGroup(rt, r, to != nil, since); g != nil {
-			fresh = append(fresh, g)
+			toSchedule = append(toSchedule, g)
 		}
 	}
-	return fresh
+	return toSchedule
 }
 
 // addToGroup adds r to its group on route rt, or to the route's overflow group. It returns the
@@ -177,14 +177,14 @@ func (run *configRun) addToGroup(rt *route.Route, r *alert.Record, overflow bool
 	}
 	for {
 		run.mu.RLock()
-		g, open := run.groups[id], run.scheduling
+		g, scheduling := run.groups[id], run.scheduling
 		run.mu.RUnlock()
 		if g == nil {
 			var created bool
 			if g, created = run.createGroup(rt, groupLabels(), since); created {
 				fresh = g
 			}
-		} else if !open {
+		} else if !scheduling {
 			run.advanceFirstTick(g, since)
 		}
 		if g == nil {
@@ -254,14 +254,14 @@ func (run *configRun) advanceFirstTick(g *group, since time.Time) {
 // time that they have already waited, so a reload does not restart the wait. The caller must hold
 // run.mu.
 func (run *configRun) firstTickDelay(rt *route.Route, since time.Time) time.Duration {
-	left := since.Add(rt.GroupWait).Sub(run.opts.Now())
+	remaining := since.Add(rt.GroupWait).Sub(run.opts.Now())
 	switch {
-	case left < 0:
+	case remaining < 0:
 		return 0
 	case run.scheduling:
 		return rt.GroupWait
 	default:
-		return min(left, rt.GroupWait)
+		return min(remaining, rt.GroupWait)
 	}
 }
 
@@ -299,15 +299,15 @@ func (run *configRun) close() map[model.DeliveryKey]*unacked {
 	for _, g := range run.closers {
 		g.close()
 	}
-	counts := make(map[model.DeliveryKey]*unacked)
+	timers := make(map[model.DeliveryKey]*unacked)
 	for _, g := range append(run.listGroups(), run.pings...) {
 		if len(g.stages) > 0 {
-			counts[g.baseKey()] = g.unacked.Load()
+			timers[g.baseKey()] = g.unacked.Load()
 		}
 		g.close()
 		run.removeGroup(g)
 	}
-	return counts
+	return timers
 }
 
 // findGroup returns the group of rt with this hash of labels, or nil.

@@ -134,9 +134,10 @@ func (d *delivery) readLedger(v *view, dec *decision) {
 	dec.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(dec.mode, dec.now)
 }
 
-// sentDespite reports whether a node that knew of claim c has sent without a quorum. Its overlay
-// then records which alerts the claim still leaves in doubt. No node can end the claim without a
-// quorum, and the claim must not put alerts in doubt again after every message.
+// sentDespite reports whether a node that knew of claim c has sent without a quorum. That node's
+// overlay already records which alerts the claim leaves in doubt, so the caller must not add them
+// again. Otherwise they would be in doubt after every message, because no node can end the claim
+// without a quorum.
 func sentDespite(overlays []model.Overlay, c *model.Claim) bool {
 	return slices.ContainsFunc(overlays, func(o model.Overlay) bool { return o.BaseRev >= c.Rev })
 }

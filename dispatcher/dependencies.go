@@ -32,7 +32,7 @@ type Ledger interface {
 type Peers interface {
 	// Rank returns this node's rank, from 0, among the reachable nodes that may send for key, and
 	// the number of those nodes.
-	Rank(key model.DeliveryKey) (rank, of int)
+	Rank(key model.DeliveryKey) (rank, nodes int)
 	// Quorum returns the current state of the quorum.
 	Quorum() model.Quorum
 }
@@ -65,9 +65,9 @@ type Outbox interface {
 	Sends() ([]model.Send, error)
 }
 
-// Acks looks up acknowledgments.
+// Acks looks up acknowledgements.
 type Acks interface {
-	// Until returns the time at which the acknowledgment of a ends, or the zero time if a is not
+	// Until returns the time at which the acknowledgement of a ends, or the zero time if a is not
 	// acknowledged at now.
 	Until(a *alert.Alert, now time.Time) time.Time
 }

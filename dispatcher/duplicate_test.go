@@ -51,10 +51,10 @@ func (l *logBuffer) use(o *dispatcher.Options) {
 // I3: the cause of each possible duplicate is in the history, and in the log with the delivery ID.
 func TestDuplicateHasACause(t *testing.T) {
 	for _, c := range []struct {
-		name, says string
-		first      func(r *rig) func(context.Context, int, *notify.Message) notify.Result
+		name, wantCause string
+		responder       func(tc *testCluster) func(context.Context, int, *notify.Message) notify.Result
 	}{
-		{"the receiver accepted it without responding", "an earlier attempt failed", func(*rig) func(context.Context, int, *notify.Message) notify.Result {
+		{"the receiver accepted the message without responding", "an earlier attempt failed", func(*testCluster) func(context.Context, int, *notify.Message) notify.Result {
 			return func(_ context.Context, n int, _ *notify.Message) notify.Result {
 				if n <= 2 {
 					return notify.Result{Err: errRefused, Retryable: true}
@@ -62,7 +62,7 @@ func TestDuplicateHasACause(t *testing.T) {
 				return notify.Result{}
 			}
 		}},
-		{"the receiver accepted it at the sender's second attempt", "an earlier attempt failed", func(*rig) func(context.Context, int, *notify.Message) notify.Result {
+		{"the receiver accepted the message at the sender's second attempt", "an earlier attempt failed", func(*testCluster) func(context.Context, int, *notify.Message) notify.Result {
 			return func(_ context.Context, n int, _ *notify.Message) notify.Result {
 				if n == 1 {
 					return notify.Result{Err: errRefused, Retryable: true}
@@ -70,10 +70,10 @@ func TestDuplicateHasACause(t *testing.T) {
 				return notify.Result{}
 			}
 		}},
-		{"the sender disappeared", "did not report the outcome", func(r *rig) func(context.Context, int, *notify.Message) notify.Result {
+		{"the sender disappeared", "did not report the outcome", func(tc *testCluster) func(context.Context, int, *notify.Message) notify.Result {
 			return func(ctx context.Context, n int, _ *notify.Message) notify.Result {
 				if n == 1 {
-					s := r.nodes[0].ledger
+					s := tc.nodes[0].ledger
 					s.mu.Lock()
 					s.unresponsive = true
 					s.mu.Unlock()
@@ -85,21 +85,21 @@ func TestDuplicateHasACause(t *testing.T) {
 		}},
 	} {
 		var log logBuffer
-		withRig(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
-			r.respond = c.first(r)
-			r.fire("a")
-			r.until(50 * sec)
-			got := r.notifications()
-			if len(got) != 1 || log.count("perhaps for the second time", got[0].id, c.says) != 1 {
-				t.Errorf("%s: notified %v, the log is\n%s", c.name, got, log.buf.String())
+		withCluster(t, 2, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
+			tc.respond = c.responder(tc)
+			tc.fire("a")
+			tc.sleepUntil(50 * sec)
+			got := tc.notifications()
+			if len(got) != 1 || log.count("perhaps for the second time", got[0].id, c.wantCause) != 1 {
+				t.Errorf("%s: notified %v, want one notification with its cause in the log:\n%s", c.name, got, log.buf.String())
 			}
-			entries := r.ledger.stats().history
+			entries := tc.ledger.stats().history
 			if len(entries) == 0 || entries[len(entries)-1].Reason != model.ReasonDoubt || got[0].reason != model.ReasonFirst {
-				t.Errorf("%s: the history is %+v", c.name, entries)
+				t.Errorf("%s: history = %+v, want ReasonDoubt in the last entry", c.name, entries)
 			}
-			r.nodes[0].ledger.mu.Lock()
-			r.nodes[0].ledger.unresponsive = false
-			r.nodes[0].ledger.mu.Unlock()
+			tc.nodes[0].ledger.mu.Lock()
+			tc.nodes[0].ledger.unresponsive = false
+			tc.nodes[0].ledger.mu.Unlock()
 		}, log.use)
 	}
 }
@@ -109,78 +109,78 @@ func TestDuplicateHasACause(t *testing.T) {
 // delivered does.
 func TestUnsentAttemptCausesNoDoubt(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		nodes  int
-		lose   bool
-		unsent bool
-		second int
+		name           string
+		nodes          int
+		noQuorum       bool
+		unsent         bool
+		wantDuplicates int
 	}{
 		{"one node", 1, false, true, 0},
 		{"two nodes", 2, false, true, 0},
 		{"without a quorum", 1, true, true, 0},
-		{"without a quorum, no answer", 1, true, false, 1},
+		{"without a quorum, no response", 1, true, false, 1},
 	} {
 		var log logBuffer
-		withRig(t, c.nodes, simple("1s", "1m", "4h"), func(r *rig) {
-			r.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
+		withCluster(t, c.nodes, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
+			tc.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
 				if n <= 5 {
 					return notify.Result{Err: errRefused, Retryable: true, Unsent: c.unsent}
 				}
 				return notify.Result{}
 			}
-			if c.lose {
-				r.nodes[0].loseQuorum()
+			if c.noQuorum {
+				tc.nodes[0].loseQuorum()
 			}
-			r.fire("a")
-			r.until(5 * time.Minute)
-			got := r.notifications()
-			if len(got) != 1 || log.count("Notification failed") == 0 || log.count("perhaps for the second time", "an earlier attempt failed") != c.second {
-				t.Errorf("%s: notified %v, the log is\n%s", c.name, got, log.buf.String())
+			tc.fire("a")
+			tc.sleepUntil(5 * time.Minute)
+			got := tc.notifications()
+			if len(got) != 1 || log.count("Notification failed") == 0 || log.count("perhaps for the second time", "an earlier attempt failed") != c.wantDuplicates {
+				t.Errorf("%s: notified %v, want one notification, logged as a duplicate only if an attempt may have arrived:\n%s", c.name, got, log.buf.String())
 			}
-			if entries := r.ledger.stats().history; !c.lose && (len(entries) < 2 || entries[len(entries)-1].Reason != model.ReasonFirst) {
-				t.Errorf("%s: the history is %+v", c.name, entries)
+			if entries := tc.ledger.stats().history; !c.noQuorum && (len(entries) < 2 || entries[len(entries)-1].Reason != model.ReasonFirst) {
+				t.Errorf("%s: history = %+v, want failures followed by ReasonFirst", c.name, entries)
 			}
 		}, log.use)
 	}
 }
 
-// loseSecond makes the receiver accept the second message, and disconnects its sender until
-// reconnect is called.
-func loseSecond(r *rig) (reconnect func()) {
-	s := r.nodes[0].ledger
-	deaf := func(is bool) {
+// loseSecondResponse makes the receiver accept the second message, and disconnects the message's
+// sender until reconnect is called.
+func loseSecondResponse(tc *testCluster) (reconnect func()) {
+	s := tc.nodes[0].ledger
+	setUnresponsive := func(unresponsive bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.unresponsive = is
+		s.unresponsive = unresponsive
 	}
-	var taken atomic.Int32
-	r.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
-		if taken.Add(1) != 2 {
+	var requests atomic.Int32
+	tc.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
+		if requests.Add(1) != 2 {
 			return notify.Result{}
 		}
-		deaf(true)
+		setUnresponsive(true)
 		<-ctx.Done()
 		return notify.Result{Err: ctx.Err()}
 	}
-	return func() { deaf(false) }
+	return func() { setUnresponsive(false) }
 }
 
-// An alert stays in doubt, with its cause, until a message contains it. Here that is b, which is
+// An alert stays in doubt, with its cause, until a message contains it. Here b is in doubt, and is
 // silenced while c is notified.
 func TestCauseOutlivesOtherMessages(t *testing.T) {
 	var log logBuffer
-	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
-		defer loseSecond(r)()
-		r.fire("a")
-		r.until(5 * sec)
-		r.fire("b")
-		r.until(14 * sec)
-		r.silences.put("s1", "b", r.zero.Add(14*sec), r.zero.Add(75*sec))
-		r.until(30 * sec)
-		r.fire("c")
-		r.until(150 * sec)
-		if got := r.last(); got.firing != "a,b,c" || log.count("perhaps for the second time", got.id, "did not report the outcome") != 1 {
-			t.Errorf("notified %v, the log is\n%s", r.notifications(), log.buf.String())
+	withCluster(t, 2, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		defer loseSecondResponse(tc)()
+		tc.fire("a")
+		tc.sleepUntil(5 * sec)
+		tc.fire("b")
+		tc.sleepUntil(14 * sec)
+		tc.silences.put("s1", "b", tc.t0.Add(14*sec), tc.t0.Add(75*sec))
+		tc.sleepUntil(30 * sec)
+		tc.fire("c")
+		tc.sleepUntil(150 * sec)
+		if got := tc.lastNotification(); got.firing != "a,b,c" || log.count("perhaps for the second time", got.id, "did not report the outcome") != 1 {
+			t.Errorf("notified %v, want a,b,c last, logged as a possible duplicate:\n%s", tc.notifications(), log.buf.String())
 		}
 	}, log.use)
 }
@@ -188,12 +188,12 @@ func TestCauseOutlivesOtherMessages(t *testing.T) {
 // A repeat that may have been delivered is a cause of a duplicate too.
 func TestLostRepeatCausesDoubt(t *testing.T) {
 	var log logBuffer
-	withRig(t, 2, simple("1s", "10s", "30s"), func(r *rig) {
-		defer loseSecond(r)()
-		r.fire("a")
-		r.until(62 * sec)
+	withCluster(t, 2, simpleConfig("1s", "10s", "30s"), func(tc *testCluster) {
+		defer loseSecondResponse(tc)()
+		tc.fire("a")
+		tc.sleepUntil(62 * sec)
 		if log.count("perhaps for the second time", "did not report the outcome") != 1 {
-			t.Errorf("notified %v, the log is\n%s", r.notifications(), log.buf.String())
+			t.Errorf("notified %v, want one repeat logged as a possible duplicate:\n%s", tc.notifications(), log.buf.String())
 		}
 	}, log.use)
 }
@@ -202,29 +202,29 @@ func TestLostRepeatCausesDoubt(t *testing.T) {
 // not notified when it fires again.
 func TestUnsentResolutionChangesNothing(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
-		withRig(t, nodes, simple("1s", "10s", "4h"), func(r *rig) {
-			r.fire("a")
-			r.until(5 * sec)
-			r.expect("1s hook firing a")
+		withCluster(t, nodes, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+			tc.fire("a")
+			tc.sleepUntil(5 * sec)
+			tc.expect("1s hook firing a")
 			var unreachable atomic.Bool
 			unreachable.Store(true)
-			r.respond = unsentWhile(&unreachable)
-			for _, n := range r.nodes {
+			tc.respond = unsentWhile(&unreachable)
+			for _, n := range tc.nodes {
 				n.loseQuorum()
 			}
-			r.until(12 * sec)
-			r.resolve("a")
-			r.until(30 * sec)
-			if len(r.requestTimes()) < 2 {
+			tc.sleepUntil(12 * sec)
+			tc.resolve("a")
+			tc.sleepUntil(30 * sec)
+			if len(tc.requestTimes()) < 2 {
 				t.Error("no node tried to send the resolved notification")
 			}
-			r.fire("a")
-			for _, n := range r.nodes {
+			tc.fire("a")
+			for _, n := range tc.nodes {
 				n.regainQuorum()
 			}
 			unreachable.Store(false)
-			r.until(5 * time.Minute)
-			r.expect()
+			tc.sleepUntil(5 * time.Minute)
+			tc.expect()
 		})
 	}
 }
@@ -232,26 +232,26 @@ func TestUnsentResolutionChangesNothing(t *testing.T) {
 // A message without a quorum is marked as degraded in its payload, the log and its overlay.
 func TestDegradedMessageIsMarked(t *testing.T) {
 	var log logBuffer
-	withRig(t, 1, simple("1s", "1m", "4h"), func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.loseQuorum()
 		lost := time.Now()
 		n.fire("a")
-		r.until(50 * sec)
-		got := r.notifications()
+		tc.sleepUntil(50 * sec)
+		got := tc.notifications()
 		if len(got) != 1 || !got[0].degraded || log.count("sent without a quorum", got[0].id) != 1 || log.count("No quorum") != 1 {
-			t.Errorf("notified %v, the log is\n%s", got, log.buf.String())
+			t.Errorf("notified %v, want one degraded notification, logged once as such:\n%s", got, log.buf.String())
 		}
 		for _, o := range n.overlays.Overlays(model.DeliveryKey{Group: "{}:{}", Receiver: "hook", Integration: "webhook/0"}) {
 			if d := o.Delivery; !d.Degraded || d.ID != got[0].id || d.At == 0 || d.Outcome != model.OutcomeSent {
-				t.Errorf("the overlay's history entry is %+v", d)
+				t.Errorf("the overlay's history entry is %+v, want this degraded message with the outcome sent", d)
 			}
 		}
 		if since := n.DegradedSince(); !since.After(lost) || since.Sub(lost) > 5*sec {
-			t.Errorf("degraded since %v, lost at %v", since, lost)
+			t.Errorf("DegradedSince() = %v, want within 5s after the loss at %v", since, lost)
 		}
 		n.regainQuorum()
-		r.until(60 * sec)
+		tc.sleepUntil(60 * sec)
 		if !n.DegradedSince().IsZero() || log.count("Quorum restored") != 1 {
 			t.Errorf("still degraded; the log is\n%s", log.buf.String())
 		}

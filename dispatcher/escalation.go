@@ -39,11 +39,11 @@ func (t Trigger) String() string {
 	return fmt.Sprintf("Nobody at %s acknowledged this within %s.", t.From, prommodel.Duration(t.After))
 }
 
-// Stages returns the stages for groups with the receiver first: the receivers that it escalates to,
-// directly or indirectly, and the fallbacks of all these. A receiver that is reached in several
-// ways is one stage, so it is notified once.
-func Stages(policies map[string]config.Policy, first string) []Stage {
-	all := []Stage{{Receiver: first, Triggers: []Trigger{{}}}}
+// Stages returns the stages of a group that is routed to routeReceiver: the receivers to which
+// routeReceiver escalates, directly or indirectly, and the fallbacks of all of these. A receiver
+// that is reached in several ways is one stage, so that it is notified once.
+func Stages(policies map[string]config.Policy, routeReceiver string) []Stage {
+	all := []Stage{{Receiver: routeReceiver, Triggers: []Trigger{{}}}}
 	stageOf := func(receiver string) *Stage {
 		i := slices.IndexFunc(all, func(s Stage) bool { return s.Receiver == receiver })
 		if i < 0 {
@@ -51,11 +51,11 @@ func Stages(policies map[string]config.Policy, first string) []Stage {
 		}
 		return &all[i]
 	}
-	for queue := []string{first}; len(queue) > 0; queue = queue[1:] {
+	for queue := []string{routeReceiver}; len(queue) > 0; queue = queue[1:] {
 		reached := stageOf(queue[0]).Triggers[0].After
 		for _, step := range policies[queue[0]].Escalate {
 			if s := stageOf(step.To); s.Triggers == nil || reached+step.After < s.Triggers[0].After {
-				s.Triggers, queue = []Trigger{{From: first, After: reached + step.After}}, append(queue, step.To)
+				s.Triggers, queue = []Trigger{{From: routeReceiver, After: reached + step.After}}, append(queue, step.To)
 			}
 		}
 	}
@@ -69,7 +69,7 @@ func Stages(policies map[string]config.Policy, first string) []Stage {
 }
 
 // unacked holds the escalation timers of a group: the monotonic time since which each alert has
-// waited for an acknowledgment. The time is zero while the alert's first message waits for a rate
+// waited for an acknowledgement. The time is zero while the alert's first message waits for a rate
 // limit. The map is immutable.
 type unacked map[model.AlertHash]time.Time
 
@@ -85,12 +85,12 @@ func (u unacked) anyRunning() bool {
 
 // unackedAt returns the escalation timers as of the tick of v. A timer starts at the first tick at
 // which the alert is not muted, acknowledged or rate-limited, so it restarts when a silence or an
-// acknowledgment ends. Each node keeps its own timers, and initializes them from the ledger.
+// acknowledgement ends. Each node keeps its own timers, and initializes them from the ledger.
 func (g *group) unackedAt(v *view) unacked {
 	if len(g.stages) == 0 {
 		return nil
 	}
-	before, counts := g.unacked.Load(), make(unacked)
+	before, timers := g.unacked.Load(), make(unacked)
 	entries, limited := make([]model.Entry, len(g.direct)), len(g.direct) > 0
 	for i, d := range g.direct {
 		entries[i], limited = d.withInherited(v, g.withoutImported(d.knownEntry())), limited && d.limited.Load()
@@ -100,14 +100,14 @@ func (g *group) unackedAt(v *view) unacked {
 		switch {
 		case v.isAcked(h), notified.IsZero() && v.kept.Has(h):
 		case notified.IsZero() && limited:
-			counts[h] = time.Time{}
+			timers[h] = time.Time{}
 		case before != nil:
-			counts[h] = cmp.Or(g.unackedSince(*before, h), v.tick)
+			timers[h] = cmp.Or(g.unackedSince(*before, h), v.tick)
 		default:
-			counts[h] = v.tick.Add(min(0, cmp.Or(notified, v.now).Sub(v.now)))
+			timers[h] = v.tick.Add(min(0, cmp.Or(notified, v.now).Sub(v.now)))
 		}
 	}
-	return counts
+	return timers
 }
 
 // unackedSince returns the start of an alert's timer according to the previous tick, or the zero
@@ -141,7 +141,7 @@ func FirstNotified(entries []model.Entry, a *alert.Alert) (first time.Time) {
 }
 
 // opensAt returns the monotonic time from which the stage is notified of the firing alerts, and the
-// trigger. The time is zero if the stage does not open. It reads the current acknowledgments (I22).
+// trigger. The time is zero if the stage does not open. It reads the current acknowledgements (I22).
 func (s *Stage) opensAt(v *view, firing model.AlertSet) (at time.Time, trigger Trigger) {
 	var oldest time.Time
 	allAcked := true
@@ -204,14 +204,14 @@ const escalationAnnotation = "escalation"
 
 // annotate adds escalationAnnotation to the alerts of a message, if the stage is open.
 func (s *Stage) annotate(v *view, firing model.AlertSet, alerts []notify.MessageAlert) {
-	at, why := s.opensAt(v, firing)
+	at, trigger := s.opensAt(v, firing)
 	if at.IsZero() || at.After(v.tick) {
 		return
 	}
 	for i := range alerts {
 		a := *alerts[i].Alert
 		annotations := a.Annotations.Map()
-		annotations[escalationAnnotation] = why.String()
+		annotations[escalationAnnotation] = trigger.String()
 		a.Annotations = alert.NewAnnotations(annotations)
 		alerts[i].Alert = &a
 	}

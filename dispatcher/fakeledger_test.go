@@ -19,7 +19,7 @@ type ledger struct {
 	watchers map[*func([]model.DeliveryKey)]bool
 	timers   map[model.Token]*time.Timer
 	config   uint64
-	clock    func() time.Time // the leader's
+	clock    func() time.Time // the leader's clock
 	counted  ledgerStats
 	denials  map[model.Denial]int
 	// nonMembers holds the nodes that the cluster's state does not list.
@@ -184,20 +184,20 @@ func (l *ledger) setConfig(rev uint64) {
 }
 
 // denied returns the number of claims that were denied for a reason.
-func (l *ledger) denied(why model.Denial) int {
+func (l *ledger) denied(reason model.Denial) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.denials[why]
+	return l.denials[reason]
 }
 
 // setMember sets whether the cluster's state lists a node.
-func (l *ledger) setMember(id model.NodeID, is bool) {
+func (l *ledger) setMember(id model.NodeID, isMember bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.nonMembers == nil {
 		l.nonMembers = make(map[model.NodeID]bool)
 	}
-	l.nonMembers[id] = !is
+	l.nonMembers[id] = !isMember
 }
 
 // nodeLedger is one node's connection to the ledger. It implements dispatcher.Ledger and
@@ -207,9 +207,9 @@ type nodeLedger struct {
 	mu sync.Mutex
 	// latency delays each response.
 	latency time.Duration
-	// lost is when the node lost its quorum, or zero. unresponsive is set if a leader is known but
+	// lostAt is when the node lost its quorum, or zero. unresponsive is set if a leader is known but
 	// never responds.
-	lost         time.Time
+	lostAt       time.Time
 	unresponsive bool
 	// rejects makes every proposal fail permanently.
 	rejects bool
@@ -217,9 +217,9 @@ type nodeLedger struct {
 	lateGrant time.Duration
 	// frozen is the state that the node had when it lost its quorum.
 	frozen            map[model.DeliveryKey]*model.Entry
-	rank, of          int
+	rank, numNodes    int
 	reachable, voters int
-	elsewhere         bool
+	quorumElsewhere   bool
 }
 
 func (s *nodeLedger) Entry(key model.DeliveryKey) (*model.Entry, bool) {
@@ -250,15 +250,15 @@ func (s *nodeLedger) Watch(changed func([]model.DeliveryKey)) func() {
 // roundTrip simulates the latency and the failures of a proposal.
 func (s *nodeLedger) roundTrip(ctx context.Context) error {
 	s.mu.Lock()
-	latency, lost, deaf, refuses := s.latency, s.lost, s.unresponsive, s.rejects
+	latency, lost, unresponsive, rejects := s.latency, s.lostAt, s.unresponsive, s.rejects
 	s.mu.Unlock()
-	if refuses {
+	if rejects {
 		return errTooLarge
 	}
 	if !lost.IsZero() {
 		return errNoQuorum
 	}
-	if deaf {
+	if unresponsive {
 		<-ctx.Done()
 		return ctx.Err()
 	}
@@ -288,7 +288,7 @@ func (s *nodeLedger) Claim(ctx context.Context, req model.ClaimRequest) (model.G
 	}
 	g := s.claim(req)
 	s.mu.Lock()
-	lost := !s.lost.IsZero()
+	lost := !s.lostAt.IsZero()
 	s.mu.Unlock()
 	s.ledger.mu.Lock()
 	onGrant := s.onGrant
@@ -324,38 +324,38 @@ func (s *nodeLedger) Release(ctx context.Context, r model.Release) error {
 	return s.release(r)
 }
 
-func (s *nodeLedger) Rank(model.DeliveryKey) (rank, of int) {
+func (s *nodeLedger) Rank(model.DeliveryKey) (rank, nodes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.rank, s.of
+	return s.rank, s.numNodes
 }
 
 func (s *nodeLedger) Quorum() model.Quorum {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return model.Quorum{Held: s.lost.IsZero(), LostAt: model.At(s.lost), Reachable: s.reachable, Voters: s.voters, Elsewhere: s.elsewhere}
+	return model.Quorum{Held: s.lostAt.IsZero(), LostAt: model.At(s.lostAt), Reachable: s.reachable, Voters: s.voters, Elsewhere: s.quorumElsewhere}
 }
 
-// restore restores the quorum.
-func (s *nodeLedger) restore() {
+// restoreQuorum restores the quorum.
+func (s *nodeLedger) restoreQuorum() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lost, s.frozen = time.Time{}, nil
+	s.lostAt, s.frozen = time.Time{}, nil
 }
 
 // gossip carries overlays between the nodes of a test.
 type gossip struct {
-	mu   sync.Mutex
-	kept map[model.NodeID]map[model.DeliveryKey]model.Overlay
+	mu     sync.Mutex
+	stored map[model.NodeID]map[model.DeliveryKey]model.Overlay
 	// final marks the stored overlays whose send has ended.
 	final map[model.NodeID]map[model.DeliveryKey]model.OverlayMark
-	// apart reports whether two nodes cannot reach each other.
-	apart func(a, b model.NodeID) bool
-	puts  int
+	// partitioned reports whether two nodes cannot reach each other.
+	partitioned func(a, b model.NodeID) bool
+	puts        int
 }
 
 func newGossip() *gossip {
-	return &gossip{kept: make(map[model.NodeID]map[model.DeliveryKey]model.Overlay), apart: func(a, b model.NodeID) bool { return false }}
+	return &gossip{stored: make(map[model.NodeID]map[model.DeliveryKey]model.Overlay), partitioned: func(a, b model.NodeID) bool { return false }}
 }
 
 // nodeOverlays is one node's end of the gossip. It implements dispatcher.Overlay.
@@ -381,16 +381,16 @@ func (m *nodeOverlays) Keep(o model.Overlay) error {
 		return nil
 	}
 	m.puts++
-	m.store(m.kept, m.node, o)
+	m.store(m.stored, m.node, o)
 	return nil
 }
 
-func (m *nodeOverlays) store(to map[model.NodeID]map[model.DeliveryKey]model.Overlay, of model.NodeID, o model.Overlay) {
-	if to[of] == nil {
-		to[of] = make(map[model.DeliveryKey]model.Overlay)
+func (m *nodeOverlays) store(to map[model.NodeID]map[model.DeliveryKey]model.Overlay, origin model.NodeID, o model.Overlay) {
+	if to[origin] == nil {
+		to[origin] = make(map[model.DeliveryKey]model.Overlay)
 	}
-	if old := to[of][o.Key]; !markOf(old).Covers(o) {
-		to[of][o.Key] = o
+	if old := to[origin][o.Key]; !markOf(old).Covers(o) {
+		to[origin][o.Key] = o
 	}
 }
 
@@ -400,10 +400,10 @@ func (m *nodeOverlays) Announce(o model.Overlay) {
 	if m.gone {
 		return
 	}
-	m.store(m.kept, m.node, o)
+	m.store(m.stored, m.node, o)
 	m.end(o)
 	for _, p := range *m.all {
-		if p != m && !m.apart(m.node, p.node) {
+		if p != m && !m.partitioned(m.node, p.node) {
 			p.store(p.received, m.node, o)
 		}
 	}
@@ -412,8 +412,8 @@ func (m *nodeOverlays) Announce(o model.Overlay) {
 func (m *nodeOverlays) Withdraw(o model.Overlay) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if old, ok := m.kept[m.node][o.Key]; ok && markOf(o).Covers(old) && !m.gone {
-		delete(m.kept[m.node], o.Key)
+	if old, ok := m.stored[m.node][o.Key]; ok && markOf(o).Covers(old) && !m.gone {
+		delete(m.stored[m.node], o.Key)
 	}
 }
 
@@ -424,11 +424,11 @@ func (m *nodeOverlays) Overlays(key model.DeliveryKey) []model.Overlay {
 		return nil
 	}
 	var out []model.Overlay
-	if o, ok := m.kept[m.node][key]; ok {
+	if o, ok := m.stored[m.node][key]; ok {
 		out = append(out, o)
 	}
-	for _, by := range m.received {
-		if o, ok := by[key]; ok {
+	for _, byKey := range m.received {
+		if o, ok := byKey[key]; ok {
 			out = append(out, o)
 		}
 	}
@@ -462,7 +462,7 @@ func markOf(o model.Overlay) model.OverlayMark {
 func (m *nodeOverlays) restart() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, o := range m.kept[m.node] {
+	for _, o := range m.stored[m.node] {
 		m.end(o)
 	}
 }
@@ -470,19 +470,19 @@ func (m *nodeOverlays) restart() {
 // drain merges the node's overlays into the ledger, except those of sends in flight.
 func (m *nodeOverlays) drain(l *ledger) {
 	m.mu.Lock()
-	var mine []model.Overlay
-	for key, o := range m.kept[m.node] {
+	var toMerge []model.Overlay
+	for key, o := range m.stored[m.node] {
 		if !m.final[m.node][key].Covers(o) {
 			continue
 		}
-		mine = append(mine, o)
-		delete(m.kept[m.node], key)
+		toMerge = append(toMerge, o)
+		delete(m.stored[m.node], key)
 		for _, p := range *m.all {
 			delete(p.received[m.node], key)
 		}
 	}
 	m.mu.Unlock()
-	for _, o := range mine {
+	for _, o := range toMerge {
 		l.merge(o)
 	}
 }

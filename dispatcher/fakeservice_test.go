@@ -19,43 +19,44 @@ import (
 	"time"
 )
 
-// fakeService plays the service of a subject over in-memory connections, in HTTP or SMTP. The host
-// other.example is a webhook that always works.
+// fakeService simulates the service of a testedIntegration over in-memory connections, in HTTP or
+// SMTP. The host other.example is a webhook that always works.
 type fakeService struct {
-	t          *testing.T
-	subject    subject
-	does       *misbehavior
-	secretFile string
-	server     *http.Server
-	incoming   chan net.Conn
-	closed     chan struct{}
-	running    sync.WaitGroup
+	t           *testing.T
+	integration testedIntegration
+	misbehavior *misbehavior
+	secretFile  string
+	server      *http.Server
+	incoming    chan net.Conn
+	closed      chan struct{}
+	running     sync.WaitGroup
 
 	mu     sync.Mutex // guards the fields below
 	conns  []net.Conn
 	secret string
-	// token numbers the valid access token, and address the host that the name resolves to.
+	// token is the number of the valid access token. address is the number of the host that the
+	// service's name resolves to.
 	token, address int
 	// requests counts HTTP requests or SMTP connections, and accepted counts the accepted messages.
 	requests, accepted int
 }
 
-// addressed is the server's end of a connection to one of the peer's addresses.
-type addressed struct {
+// addressedConn is the server's end of a connection to one of the service's addresses.
+type addressedConn struct {
 	net.Conn
 	address int
 }
 
 type addressKey struct{}
 
-func newFakeService(t *testing.T, s subject, m *misbehavior, secretFile string) *fakeService {
-	p := &fakeService{t: t, subject: s, does: m, secretFile: secretFile, incoming: make(chan net.Conn), closed: make(chan struct{})}
+func newFakeService(t *testing.T, s testedIntegration, m *misbehavior, secretFile string) *fakeService {
+	p := &fakeService{t: t, integration: s, misbehavior: m, secretFile: secretFile, incoming: make(chan net.Conn), closed: make(chan struct{})}
 	p.writeSecret("firstSecret")
 	p.server = &http.Server{Handler: p, ErrorLog: log.New(io.Discard, "", 0), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 		if secure, ok := c.(*tls.Conn); ok {
 			c = secure.NetConn()
 		}
-		return context.WithValue(ctx, addressKey{}, c.(addressed).address)
+		return context.WithValue(ctx, addressKey{}, c.(addressedConn).address)
 	}}
 	p.running.Go(func() { _ = p.server.Serve(p) })
 	return p
@@ -88,7 +89,7 @@ func (p *fakeService) close() {
 func (p *fakeService) dial(_ context.Context, _, address string) (net.Conn, error) {
 	client, end := net.Pipe()
 	p.mu.Lock()
-	var server net.Conn = addressed{end, p.address}
+	var server net.Conn = addressedConn{end, p.address}
 	p.conns = append(p.conns, end)
 	p.mu.Unlock()
 	switch _, port, _ := net.SplitHostPort(address); port {
@@ -132,15 +133,15 @@ func (p *fakeService) locked(f func()) {
 }
 
 // misbehaves counts a request or connection, and reports whether the misbehavior applies to it.
-func (p *fakeService) misbehaves() (does bool) {
+func (p *fakeService) misbehaves() (applies bool) {
 	p.locked(func() {
 		p.requests++
-		does = !p.does.once || p.requests == 1
+		applies = !p.misbehavior.once || p.requests == 1
 	})
-	return does
+	return applies
 }
 
-// pause waits for d. It returns false if the peer is closed first.
+// pause waits for d. It returns false if the service is closed first.
 func (p *fakeService) pause(d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -165,7 +166,7 @@ func isTokenRequest(r *http.Request) bool { return strings.HasSuffix(r.URL.Path,
 
 // ServeHTTP implements http.Handler.
 func (p *fakeService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.Host == "other.example" || p.misbehaves() && p.does.http != nil && p.does.http(p, w, r) {
+	if r.Host == "other.example" || p.misbehaves() && p.misbehavior.http != nil && p.misbehavior.http(p, w, r) {
 		return
 	}
 	body, _ := io.ReadAll(r.Body)
@@ -174,14 +175,14 @@ func (p *fakeService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	token := fmt.Sprint("accessToken", p.token)
-	allowed := strings.Contains(all, p.secret) || strings.Contains(all, token) || !strings.Contains(p.subject.yaml, "FILE")
-	if strings.HasPrefix(p.subject.ok, "{") || isTokenRequest(r) {
+	allowed := strings.Contains(all, p.secret) || strings.Contains(all, token) || !strings.Contains(p.integration.yaml, "FILE")
+	if strings.HasPrefix(p.integration.successBody, "{") || isTokenRequest(r) {
 		w.Header().Set("Content-Type", "application/json")
 	}
 	switch {
 	case r.Context().Value(addressKey{}) != p.address:
 		w.WriteHeader(http.StatusServiceUnavailable)
-	case !allowed && p.subject.name == "wechat":
+	case !allowed && p.integration.name == "wechat":
 		fmt.Fprint(w, `{"errcode": 40014, "errmsg": "invalid access_token"}`)
 	case !allowed:
 		w.WriteHeader(http.StatusUnauthorized)
@@ -189,7 +190,7 @@ func (p *fakeService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `{"access_token": %q, "token_type": "Bearer", "expires_in": 86400}`, token)
 	default:
 		p.accepted++
-		fmt.Fprint(w, p.subject.ok)
+		fmt.Fprint(w, p.integration.successBody)
 	}
 }
 
@@ -202,7 +203,7 @@ type smtpConn struct {
 
 func (p *fakeService) serveSMTP(c *smtpConn) {
 	defer c.Close()
-	if p.misbehaves() && p.does.smtp != nil && p.does.smtp(p, c) {
+	if p.misbehaves() && p.misbehavior.smtp != nil && p.misbehavior.smtp(p, c) {
 		return
 	}
 	text := textproto.NewConn(c)

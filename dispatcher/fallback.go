@@ -32,8 +32,8 @@ func (d *delivery) startFallbackTimer(v *view, dec *decision) {
 }
 
 // unreachedSince returns the monotonic time since which the group's message has failed to reach
-// every integration of receiver. It returns the zero time if the message has reached one, or none
-// is due.
+// every integration of receiver. It returns the zero time if the message has reached any of them,
+// or if no message is due.
 func (g *group) unreachedSince(receiver string) (since time.Time) {
 	for _, d := range g.deliveries {
 		if d.key.Receiver != receiver {

@@ -13,28 +13,28 @@ import (
 
 func TestFallback(t *testing.T) {
 	for name, c := range map[string]struct {
-		answer  func(context.Context, int, *notify.Message) notify.Result
+		respond func(context.Context, int, *notify.Message) notify.Result
 		until   time.Duration
-		happens func(*rig)
+		event   func(*testCluster)
 		want    string
 	}{
-		"refused":      {fails("503"), 20 * minute, func(*rig) {}, "5m10s sms firing a"},
-		"no answer":    {sleeps(time.Hour), 20 * minute, func(*rig) {}, "5m10s sms firing a"},
-		"back in time": {fails("503"), 3 * minute, func(*rig) {}, ""},
-		"no quorum":    {fails("503"), 20 * minute, func(r *rig) { r.nodes[0].stop(); r.nodes[1].stop(); partition(3, r.nodes[2]) }, "5m10s sms firing a"},
-		"all restart":  {fails("503"), 20 * minute, func(r *rig) { r.restartAll(fallsBack) }, "5m10.5s sms firing a"},
+		"refused":                   {failsWith("503"), 20 * minute, func(*testCluster) {}, "5m10s sms firing a"},
+		"no response":               {succeedsAfter(time.Hour), 20 * minute, func(*testCluster) {}, "5m10s sms firing a"},
+		"receiver recovers in time": {failsWith("503"), 3 * minute, func(*testCluster) {}, ""},
+		"no quorum":                 {failsWith("503"), 20 * minute, func(tc *testCluster) { tc.nodes[0].stop(); tc.nodes[1].stop(); partition(3, tc.nodes[2]) }, "5m10s sms firing a"},
+		"all nodes restart":         {failsWith("503"), 20 * minute, func(tc *testCluster) { tc.restartAll(fallbackConfig) }, "5m10.5s sms firing a"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withRig(t, 3, fallsBack, func(r *rig) {
-				r.breakReceiver("hook", 0, c.until, c.answer)
-				r.fire("a")
-				r.until(3 * minute)
-				c.happens(r)
-				r.until(30 * minute)
-				r.fire("b") // hook works again, so the fallback must not get b
-				r.until(45 * minute)
-				if got := fmt.Sprint(r.sentTo("sms")); got != "["+c.want+"]" || len(r.sentTo("hook")) != 2 {
-					r.t.Errorf("sms got %s, want [%s]; hook got %v, want two", got, c.want, r.sentTo("hook"))
+			withCluster(t, 3, fallbackConfig, func(tc *testCluster) {
+				tc.breakReceiver("hook", 0, c.until, c.respond)
+				tc.fire("a")
+				tc.sleepUntil(3 * minute)
+				c.event(tc)
+				tc.sleepUntil(30 * minute)
+				tc.fire("b") // hook works again, so the fallback must not get b
+				tc.sleepUntil(45 * minute)
+				if got := fmt.Sprint(tc.sentTo("sms")); got != "["+c.want+"]" || len(tc.sentTo("hook")) != 2 {
+					tc.t.Errorf("sms got %s, want [%s]; hook got %v, want two", got, c.want, tc.sentTo("hook"))
 				}
 			})
 		})
@@ -43,56 +43,57 @@ func TestFallback(t *testing.T) {
 
 func TestFallbackAfterTwoSendersWithoutAQuorum(t *testing.T) {
 	t.Parallel()
-	withRig(t, 2, fallsBack, func(r *rig) {
-		r.twoSendersWithoutAQuorum()
-		r.breakReceiver("hook", 0, time.Hour, fails("503"))
-		r.fire("c")
-		r.until(15 * minute)
-		r.expect("11m10s sms firing a,b,c")
+	withCluster(t, 2, fallbackConfig, func(tc *testCluster) {
+		tc.twoSendersWithoutAQuorum()
+		tc.breakReceiver("hook", 0, time.Hour, failsWith("503"))
+		tc.fire("c")
+		tc.sleepUntil(15 * minute)
+		tc.expect("11m10s sms firing a,b,c")
 	})
 }
 
-// A hung receiver uses up its permits, so most groups cannot even try.
+// A hung receiver uses up its permits, so most groups cannot even start a send. They fall back all
+// the same.
 func TestFallbackOfGroupsThatWaitForAPermit(t *testing.T) {
 	t.Parallel()
-	withRig(t, 1, fallsBack, func(r *rig) {
-		r.breakReceiver("hook", 0, 6*minute, sleeps(time.Hour))
-		r.storm(10)
-		r.until(5*minute + 11*sec)
-		if got := r.sentTo("sms"); len(got) != 10 {
+	withCluster(t, 1, fallbackConfig, func(tc *testCluster) {
+		tc.breakReceiver("hook", 0, 6*minute, succeedsAfter(time.Hour))
+		tc.postStorm(10)
+		tc.sleepUntil(5*minute + 11*sec)
+		if got := tc.sentTo("sms"); len(got) != 10 {
 			t.Errorf("sms got %v, want all ten", got)
 		}
-		r.until(10 * minute)
+		tc.sleepUntil(10 * minute)
 	}, func(o *dispatcher.Options) { o.MaxSends = 4 })
 }
 
 func TestNoFallbackForOneMissedRecipient(t *testing.T) {
 	t.Parallel()
-	withRig(t, 1, fallsBack, func(r *rig) {
-		r.breakReceiver("hook", 0, time.Hour, func(_ context.Context, _ int, m *notify.Message) notify.Result {
+	withCluster(t, 1, fallbackConfig, func(tc *testCluster) {
+		tc.breakReceiver("hook", 0, time.Hour, func(_ context.Context, _ int, m *notify.Message) notify.Result {
 			if m.PendingOnly {
 				return notify.Result{Err: errRefused, Retryable: true, Unsent: true, Data: m.Data}
 			}
 			return notify.Result{Data: model.Data{{Key: "tocsin.later", Kind: model.DatumStr, Str: "busy@example.org"}}}
 		})
-		r.fire("a")
-		r.until(11 * minute)
-		r.nodes[0].apply(1, fallsBack)
-		r.until(20 * minute)
-		r.expect("10s hook firing a")
+		tc.fire("a")
+		tc.sleepUntil(11 * minute)
+		tc.nodes[0].apply(1, fallbackConfig)
+		tc.sleepUntil(20 * minute)
+		tc.expect("10s hook firing a")
 	})
 }
 
 // After a reload the group ticks at once, and the ledger makes it wait for the group interval.
 func TestNoFallbackWhileItIsTooEarly(t *testing.T) {
 	t.Parallel()
-	yaml := extended("receivers: {hook: {fallback: {after: 30s, to: sms}}}")
-	withRig(t, 1, yaml, func(r *rig) {
-		r.fire("a")
-		r.until(20 * sec)
-		r.fire("b")
-		r.nodes[0].apply(1, yaml)
-		r.until(5 * minute)
-		r.expect("10s hook firing a", "2m0s hook firing a,b")
+	yaml := withTocsinYAML("receivers: {hook: {fallback: {after: 30s, to: sms}}}")
+	withCluster(t, 1, yaml, func(tc *testCluster) {
+		tc.fire("a")
+		tc.sleepUntil(20 * sec)
+		tc.fire("b")
+		tc.nodes[0].apply(1, yaml)
+		tc.sleepUntil(5 * minute)
+		tc.expect("10s hook firing a", "2m0s hook firing a,b")
 	})
 }

@@ -49,7 +49,7 @@ func (d *delivery) claimFence(l *lease, token model.Token) *fence {
 // process was suspended, if another node has sent for the key, or if this node or its peers have a
 // quorum again.
 func (d *delivery) degradedFence(l *lease, dec *decision) *fence {
-	rev, others := dec.entry.Rev, d.peerMarks(dec.marks)
+	rev, peerMarks := dec.entry.Rev, d.peerMarks(dec.marks)
 	skipsClaim := d.state.quorum.skipsClaim()
 	return &fence{validate: func() error {
 		if l.remaining() <= 0 {
@@ -58,7 +58,7 @@ func (d *delivery) degradedFence(l *lease, dec *decision) *fence {
 		if e, ok := d.opts.Ledger.Entry(d.key); ok && e.Rev != rev {
 			return errSuperseded
 		}
-		if !slices.Equal(others, d.peerMarks(marksOf(d.opts.Overlay.Overlays(d.key)))) {
+		if !slices.Equal(peerMarks, d.peerMarks(marksOf(d.opts.Overlay.Overlays(d.key)))) {
 			return errSuperseded
 		}
 		if m := d.dispatcher.mode(); m.peersSend || !skipsClaim && !m.degraded {

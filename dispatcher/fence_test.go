@@ -13,7 +13,7 @@ import (
 // node is unreachable meanwhile, and its timers stop.
 func (n *node) suspend(d time.Duration) {
 	done := false
-	n.connect = func() {
+	n.beforeSend = func() {
 		if done {
 			return
 		}
@@ -31,19 +31,19 @@ func (n *node) suspend(d time.Duration) {
 // I9, I17: a sender that was suspended between its grant and the write checks its lease first,
 // because another node has sent a newer state meanwhile.
 func TestSuspendedSenderSendsNoStaleState(t *testing.T) {
-	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
-		r.nodes[0].suspend(40 * sec)
-		r.fire("a")
-		r.until(20 * sec)
-		r.expect("11s hook firing a")
-		r.nodes[1].resolve("a")
-		r.until(35 * sec)
-		r.expect("21.5s hook resolved a")
-		r.nodes[0].resolve("a")
-		r.until(100 * sec)
-		r.expect()
-		if got := gauge(t, r.nodes[0], "tocsin_notifications_kept_back_total"); got != 1 {
-			t.Errorf("%v messages were held back", got)
+	withCluster(t, 2, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		tc.nodes[0].suspend(40 * sec)
+		tc.fire("a")
+		tc.sleepUntil(20 * sec)
+		tc.expect("11s hook firing a")
+		tc.nodes[1].resolve("a")
+		tc.sleepUntil(35 * sec)
+		tc.expect("21.5s hook resolved a")
+		tc.nodes[0].resolve("a")
+		tc.sleepUntil(100 * sec)
+		tc.expect()
+		if got := gauge(t, tc.nodes[0], "tocsin_notifications_kept_back_total"); got != 1 {
+			t.Errorf("%v messages were held back, want 1", got)
 		}
 	})
 }
@@ -51,120 +51,122 @@ func TestSuspendedSenderSendsNoStaleState(t *testing.T) {
 // I17: an old view does not notify a resolved alert as firing if the last message is in doubt. Only
 // the resolved notification is sent.
 func TestOldViewInDoubtIsNotSent(t *testing.T) {
-	withRig(t, 1, simple("1s", "20s", "4h"), func(r *rig) {
-		r.respond = failsBefore(r, 12*sec)
-		r.fire("a")
-		r.until(5 * sec)
-		r.resolve("a")
-		r.until(30 * sec)
-		r.expect("21s hook resolved a")
-		r.until(30 * time.Minute)
-		r.expect()
+	withCluster(t, 1, simpleConfig("1s", "20s", "4h"), func(tc *testCluster) {
+		tc.respond = failsBefore(tc, 12*sec)
+		tc.fire("a")
+		tc.sleepUntil(5 * sec)
+		tc.resolve("a")
+		tc.sleepUntil(30 * sec)
+		tc.expect("21s hook resolved a")
+		tc.sleepUntil(30 * time.Minute)
+		tc.expect()
 	})
 }
 
 // I17: after a node is back in sync, its old view does not notify an alert as firing that its peers
 // have already notified as resolved.
 func TestOldViewIsNotSent(t *testing.T) {
-	withRig(t, 2, simple("1s", "10m", "4h"), func(r *rig) {
+	withCluster(t, 2, simpleConfig("1s", "10m", "4h"), func(tc *testCluster) {
 		// The other node ticks again while this node is suspended.
-		r.nodes[1].apply(1, simple("1s", "10s", "4h"))
-		r.nodes[0].suspend(40 * sec)
-		r.fire("a")
-		r.until(20 * sec)
-		r.nodes[1].resolve("a")
-		r.until(35 * sec)
-		r.expect("11s hook firing a", "21.5s hook resolved a")
-		// It receives the resolved alert as soon as it resumes, before its next tick.
-		r.nodes[0].resolve("a")
-		r.until(30 * time.Minute)
-		r.expect()
+		tc.nodes[1].apply(1, simpleConfig("1s", "10s", "4h"))
+		tc.nodes[0].suspend(40 * sec)
+		tc.fire("a")
+		tc.sleepUntil(20 * sec)
+		tc.nodes[1].resolve("a")
+		tc.sleepUntil(35 * sec)
+		tc.expect("11s hook firing a", "21.5s hook resolved a")
+		// The suspended node receives the resolved alert as soon as it resumes, before its next
+		// tick.
+		tc.nodes[0].resolve("a")
+		tc.sleepUntil(30 * time.Minute)
+		tc.expect()
 	})
 }
 
 // I17: an old view does not end a group because it lacks a newer alert that peers have notified.
 func TestOldViewDoesNotEndTheGroup(t *testing.T) {
-	withRig(t, 2, simple("1s", "60s", "4h"), func(r *rig) {
-		n := r.nodes[0]
-		deaf := func(is bool) {
+	withCluster(t, 2, simpleConfig("1s", "60s", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
+		setUnresponsive := func(unresponsive bool) {
 			n.ledger.mu.Lock()
 			defer n.ledger.mu.Unlock()
-			n.ledger.unresponsive = is
+			n.ledger.unresponsive = unresponsive
 		}
-		r.nodes[1].apply(1, simple("1s", "10s", "4h"))
-		r.fire("a")
-		r.until(55 * sec)
-		r.resolve("a")
-		r.nodes[1].fire("b")
-		// Its view at 61s lacks b, and it cannot send before the other node does.
-		deaf(true)
-		r.until(64 * sec)
+		tc.nodes[1].apply(1, simpleConfig("1s", "10s", "4h"))
+		tc.fire("a")
+		tc.sleepUntil(55 * sec)
+		tc.resolve("a")
+		tc.nodes[1].fire("b")
+		// The first node's view at 61s lacks b, and that node cannot send before the other node
+		// does.
+		setUnresponsive(true)
+		tc.sleepUntil(64 * sec)
 		n.fire("b")
-		deaf(false)
-		r.expect("1s hook firing a", "1m1.5s hook firing b resolved a")
-		r.until(30 * time.Minute)
-		r.expect()
+		setUnresponsive(false)
+		tc.expect("1s hook firing a", "1m1.5s hook firing b resolved a")
+		tc.sleepUntil(30 * time.Minute)
+		tc.expect()
 	})
 }
 
-// I17: an old view does not end a group in which something else is in doubt. b fires between the
-// ticks of the two nodes. Either the response to its notification is lost, or the sender notified a
-// before it knew of its end.
+// I17: an old view does not end a group in which another alert is in doubt. Alert b fires between
+// the ticks of the two nodes. In the first case, the response to the notification of b is lost. In
+// the second, the sender notifies alert a before it learns that a has resolved.
 func TestOldViewDoesNotEndAGroupInDoubt(t *testing.T) {
-	later := func(r *rig) (*node, *node) {
-		second, first := r.nodes[0], r.nodes[1]
+	staggerTicks := func(tc *testCluster) (*node, *node) {
+		second, first := tc.nodes[0], tc.nodes[1]
 		for rank, n := range []*node{first, second} {
 			n.ledger.mu.Lock()
 			n.ledger.rank = rank
 			n.ledger.mu.Unlock()
 		}
 		second.fire("a")
-		r.until(300 * ms)
+		tc.sleepUntil(300 * ms)
 		first.fire("a")
 		return first, second
 	}
-	t.Run("the answer is lost", func(t *testing.T) {
-		withRig(t, 2, simple("1s", "60s", "4h"), func(r *rig) {
-			r.nodes[1].respond = func(context.Context, int, *notify.Message) notify.Result {
-				if at := time.Since(r.zero); at > 55*sec && at < 70*sec {
+	t.Run("the response is lost", func(t *testing.T) {
+		withCluster(t, 2, simpleConfig("1s", "60s", "4h"), func(tc *testCluster) {
+			tc.nodes[1].respond = func(context.Context, int, *notify.Message) notify.Result {
+				if at := time.Since(tc.t0); at > 55*sec && at < 70*sec {
 					return notify.Result{Err: errRefused, Retryable: true}
 				}
 				return notify.Result{}
 			}
-			later(r)
-			r.until(55 * sec)
-			r.expect("1.3s hook firing a")
-			r.resolve("a")
-			r.until(61*sec + 100*ms)
-			r.fire("b")
-			r.until(10 * time.Minute)
-			for _, m := range r.notifications() {
+			staggerTicks(tc)
+			tc.sleepUntil(55 * sec)
+			tc.expect("1.3s hook firing a")
+			tc.resolve("a")
+			tc.sleepUntil(61*sec + 100*ms)
+			tc.fire("b")
+			tc.sleepUntil(10 * time.Minute)
+			for _, m := range tc.notifications() {
 				if m.firing != "b" {
 					t.Errorf("notified %v while b fires", m)
 				}
 			}
-			if len(r.notifications()) == 0 {
+			if len(tc.notifications()) == 0 {
 				t.Error("nothing was notified")
 			}
 		})
 	})
-	t.Run("the end comes late", func(t *testing.T) {
-		withRig(t, 2, simple("1s", "60s", "4h"), func(r *rig) {
-			first, second := later(r)
-			r.until(60*sec + 900*ms)
+	t.Run("the resolution arrives late", func(t *testing.T) {
+		withCluster(t, 2, simpleConfig("1s", "60s", "4h"), func(tc *testCluster) {
+			first, second := staggerTicks(tc)
+			tc.sleepUntil(60*sec + 900*ms)
 			second.resolve("a")
-			r.until(61*sec + 100*ms)
-			r.fire("b")
-			r.until(61*sec + 400*ms)
+			tc.sleepUntil(61*sec + 100*ms)
+			tc.fire("b")
+			tc.sleepUntil(61*sec + 400*ms)
 			first.resolve("a")
-			r.until(10 * time.Minute)
-			for i, m := range r.notifications() {
+			tc.sleepUntil(10 * time.Minute)
+			for i, m := range tc.notifications() {
 				if i > 0 && m.firing == "" {
 					t.Errorf("notified %v while b fires", m)
 				}
 			}
-			if all := r.notifications(); len(all) < 2 || all[len(all)-1].resolved != "a" {
-				t.Errorf("notified %v, want the end of a at last", all)
+			if all := tc.notifications(); len(all) < 2 || all[len(all)-1].resolved != "a" {
+				t.Errorf("notified %v, want a resolved in the last notification", all)
 			}
 		})
 	})
@@ -172,42 +174,42 @@ func TestOldViewDoesNotEndAGroupInDoubt(t *testing.T) {
 
 // The fence also stops a sender that is suspended between two attempts.
 func TestSuspendedBetweenAttempts(t *testing.T) {
-	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 2, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.respond = func(context.Context, int, *notify.Message) notify.Result {
-			// The node is suspended right after the first attempt fails. It can notice that only by
-			// the wall clock.
-			n.shift.Store(int64(time.Minute))
+			// The node is suspended right after the first attempt fails. Only its wall clock shows
+			// the suspension.
+			n.clockOffset.Store(int64(time.Minute))
 			return notify.Result{Err: errRefused, Retryable: true}
 		}
-		r.nodes[1].ledger.mu.Lock()
-		r.nodes[1].ledger.rank = 1
-		r.nodes[1].ledger.mu.Unlock()
-		r.fire("a")
-		r.until(5 * sec)
-		if got := len(r.requestTimes()); got != 2 {
-			t.Errorf("%d requests, want once by either node", got)
+		tc.nodes[1].ledger.mu.Lock()
+		tc.nodes[1].ledger.rank = 1
+		tc.nodes[1].ledger.mu.Unlock()
+		tc.fire("a")
+		tc.sleepUntil(5 * sec)
+		if got := len(tc.requestTimes()); got != 2 {
+			t.Errorf("got %d requests, want one from each node", got)
 		}
-		if got := r.notifications(); len(got) != 1 || got[0].node != "n1" {
-			t.Errorf("notified %v", got)
+		if got := tc.notifications(); len(got) != 1 || got[0].node != "n1" {
+			t.Errorf("notified %v, want one notification by n1", got)
 		}
 	})
 }
 
 // A node that is suspended without a quorum also decides again.
 func TestSuspendedIsolatedSender(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.loseQuorum()
-		n.connect = func() {
-			if n.shift.CompareAndSwap(0, int64(time.Minute)) {
+		n.beforeSend = func() {
+			if n.clockOffset.CompareAndSwap(0, int64(time.Minute)) {
 				n.resolve("b")
 			}
 		}
 		n.fire("a", "b")
-		r.until(30 * sec)
-		if got := r.notifications(); len(got) == 0 || got[0].firing != "a,b" || gauge(t, n, "tocsin_notifications_kept_back_total") != 1 {
-			t.Errorf("notified %v", got)
+		tc.sleepUntil(30 * sec)
+		if got := tc.notifications(); len(got) == 0 || got[0].firing != "a,b" || gauge(t, n, "tocsin_notifications_kept_back_total") != 1 {
+			t.Errorf("notified %v, want a,b first, after one message was held back", got)
 		}
 	})
 }
@@ -215,54 +217,54 @@ func TestSuspendedIsolatedSender(t *testing.T) {
 // A node without a quorum does not write its request if its peers have sent meanwhile, whether it
 // learns that from the ledger or from gossip.
 func TestIsolatedSenderIsOvertaken(t *testing.T) {
-	withRig(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
-		partition(3, r.nodes[0])
-		r.nodes[1].ledger.mu.Lock()
-		r.nodes[1].ledger.rank = 0
-		r.nodes[1].ledger.mu.Unlock()
+	withCluster(t, 2, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
+		partition(3, tc.nodes[0])
+		tc.nodes[1].ledger.mu.Lock()
+		tc.nodes[1].ledger.rank = 0
+		tc.nodes[1].ledger.mu.Unlock()
 		first := true
-		r.nodes[0].connect = func() {
+		tc.nodes[0].beforeSend = func() {
 			if first {
 				first = false
 				time.Sleep(2 * sec)
-				r.nodes[0].regainQuorum()
+				tc.nodes[0].regainQuorum()
 			}
 		}
-		r.fire("a")
-		r.until(3 * time.Minute)
-		r.expect("1s hook firing a")
+		tc.fire("a")
+		tc.sleepUntil(3 * time.Minute)
+		tc.expect("1s hook firing a")
 	})
-	withRig(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
-		partition(5, r.nodes...)
+	withCluster(t, 2, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
+		partition(5, tc.nodes...)
 		first := true
-		r.nodes[0].connect = func() {
+		tc.nodes[0].beforeSend = func() {
 			if first {
 				first = false
 				time.Sleep(20 * sec) // until it is the next node's turn
 			}
 		}
-		r.fire("a")
-		r.until(3 * time.Minute)
-		r.expect("32.5s hook firing a")
+		tc.fire("a")
+		tc.sleepUntil(3 * time.Minute)
+		tc.expect("32.5s hook firing a")
 	})
 }
 
 // A node without a quorum does not write its request if it learns meanwhile that its peers have
 // one.
 func TestIsolatedSenderLearnsOfAQuorum(t *testing.T) {
-	withRig(t, 1, simple("1s", "10m", "4h"), func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, simpleConfig("1s", "10m", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
 		partition(3, n)
-		n.connect = func() {
+		n.beforeSend = func() {
 			n.ledger.mu.Lock()
 			defer n.ledger.mu.Unlock()
-			n.ledger.elsewhere = true
+			n.ledger.quorumElsewhere = true
 		}
 		n.fire("a")
-		r.until(2 * time.Minute)
-		r.expect()
+		tc.sleepUntil(2 * time.Minute)
+		tc.expect()
 		if got := gauge(t, n, "tocsin_notifications_kept_back_total"); got != 1 {
-			t.Errorf("%v messages were held back", got)
+			t.Errorf("%v messages were held back, want 1", got)
 		}
 	})
 }
@@ -280,28 +282,28 @@ func unsentWhile(unreachable *atomic.Bool) func(context.Context, int, *notify.Me
 // A node that has lost its whole network knows that nothing was delivered, so its peers send
 // nothing again after it returns.
 func TestUnsentIsNotDoubted(t *testing.T) {
-	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
-		cut := r.nodes[0]
-		r.nodes[1].ledger.mu.Lock()
-		r.nodes[1].ledger.rank = 0
-		r.nodes[1].ledger.mu.Unlock()
+	withCluster(t, 2, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		isolated := tc.nodes[0]
+		tc.nodes[1].ledger.mu.Lock()
+		tc.nodes[1].ledger.rank = 0
+		tc.nodes[1].ledger.mu.Unlock()
 		var unreachable atomic.Bool
-		cut.respond = unsentWhile(&unreachable)
-		r.fire("a")
-		r.until(5 * sec)
+		isolated.respond = unsentWhile(&unreachable)
+		tc.fire("a")
+		tc.sleepUntil(5 * sec)
 		unreachable.Store(true)
-		partition(3, cut)
-		r.fire("b")
-		r.until(60 * sec)
-		if len(r.requestTimes()) < 3 {
+		partition(3, isolated)
+		tc.fire("b")
+		tc.sleepUntil(60 * sec)
+		if len(tc.requestTimes()) < 3 {
 			t.Fatal("the partitioned node did not try to send")
 		}
 		unreachable.Store(false)
-		cut.regainQuorum()
-		r.until(5 * time.Minute)
-		r.expect("1s hook firing a", "11s hook firing a,b")
-		if e := onlyEntry(t, r); len(e.Maybe) != 0 {
-			t.Errorf("in doubt are %v", e.Maybe)
+		isolated.regainQuorum()
+		tc.sleepUntil(5 * time.Minute)
+		tc.expect("1s hook firing a", "11s hook firing a,b")
+		if e := onlyEntry(t, tc); len(e.Maybe) != 0 {
+			t.Errorf("Maybe = %v, want no alert in doubt", e.Maybe)
 		}
 	})
 }
@@ -310,49 +312,49 @@ func TestUnsentIsNotDoubted(t *testing.T) {
 // notification during or after the partition.
 func TestUnsentAlertGetsResolvedNotification(t *testing.T) {
 	for _, healed := range []bool{false, true} {
-		withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-			n := r.nodes[0]
+		withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+			n := tc.nodes[0]
 			var unreachable atomic.Bool
 			unreachable.Store(true)
 			n.respond = unsentWhile(&unreachable)
 			n.loseQuorum()
 			n.fire("a")
-			r.until(15 * sec)
+			tc.sleepUntil(15 * sec)
 			n.resolve("a")
-			r.until(25 * sec)
-			r.expect()
+			tc.sleepUntil(25 * sec)
+			tc.expect()
 			if healed {
 				n.regainQuorum()
 			}
 			unreachable.Store(false)
-			r.until(2 * time.Minute)
-			if got := r.notifications(); len(got) != 1 || got[0].resolved != "a" {
-				t.Errorf("healed %v: notified %v", healed, got)
+			tc.sleepUntil(2 * time.Minute)
+			if got := tc.notifications(); len(got) != 1 || got[0].resolved != "a" {
+				t.Errorf("healed %v: notified %v, want only the resolved notification of a", healed, got)
 			}
 		})
 	}
 }
 
 // A sender that cannot connect to the receiver hands over at once, because another node may be able
-// to.
+// to connect.
 func TestUnreachableReceiverIsHandedOver(t *testing.T) {
-	withRig(t, 3, simple("1s", "35s", "4h"), func(r *rig) {
-		r.nodes[0].respond = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
+	withCluster(t, 3, simpleConfig("1s", "35s", "4h"), func(tc *testCluster) {
+		tc.nodes[0].respond = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
 			<-time.After(m.ConnectTimeout)
 			return notify.Result{Err: errRefused, Retryable: true, Unsent: true}
 		}
-		r.fire("a")
-		r.until(10 * sec)
-		r.expect("5s hook firing a")
-		r.until(5 * time.Minute)
-		r.expect()
+		tc.fire("a")
+		tc.sleepUntil(10 * sec)
+		tc.expect("5s hook firing a")
+		tc.sleepUntil(5 * time.Minute)
+		tc.expect()
 	})
 }
 
 // If no node can connect within the first seconds, the connect timeout grows.
 func TestSlowConnectionIsWaitedFor(t *testing.T) {
-	withRig(t, 1, simple("1s", "35s", "4h"), func(r *rig) {
-		r.respond = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
+	withCluster(t, 1, simpleConfig("1s", "35s", "4h"), func(tc *testCluster) {
+		tc.respond = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
 			if m.ConnectTimeout > 7*sec {
 				<-time.After(7 * sec)
 				return notify.Result{}
@@ -360,10 +362,10 @@ func TestSlowConnectionIsWaitedFor(t *testing.T) {
 			<-time.After(m.ConnectTimeout)
 			return notify.Result{Err: errRefused, Retryable: true, Unsent: true}
 		}
-		r.fire("a")
-		r.until(2 * time.Minute)
-		if got := r.notifications(); len(got) != 1 {
-			t.Errorf("notified %v", got)
+		tc.fire("a")
+		tc.sleepUntil(2 * time.Minute)
+		if got := tc.notifications(); len(got) != 1 {
+			t.Errorf("notified %v, want one notification", got)
 		}
 	})
 }

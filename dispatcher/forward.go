@@ -38,16 +38,16 @@ func (d *delivery) atTarget(base *model.Entry) model.AlertSet {
 }
 
 // withForwarded adds to s the muted alerts that the target has, as firing or resolved. An
-// acknowledgment does not stop the refreshes.
+// acknowledgement does not stop the refreshes.
 func (d *delivery) withForwarded(v *view, s Situation, base *model.Entry) Situation {
 	if !d.forwards() {
 		return s
 	}
-	there := d.atTarget(base)
-	firing := v.muted.Intersect(there)
+	atTarget := d.atTarget(base)
+	firing := v.muted.Intersect(atTarget)
 	s.Firing, s.Muted, s.Acked = s.Firing.Union(firing), s.Muted.Minus(firing), false
 	var resolved model.AlertSet
-	ended := v.endedMuted.Intersect(there)
+	ended := v.endedMuted.Intersect(atTarget)
 	for i := range v.alerts {
 		// An alert that merely timed out may still fire (I17). It will time out at the target too.
 		if a := v.alerts[i].record.Load(); ended.Has(a.Hash) && a.EndsAt <= a.UpdatedAt {
@@ -58,7 +58,7 @@ func (d *delivery) withForwarded(v *view, s Situation, base *model.Entry) Situat
 	return s
 }
 
-// maxHops is how often an alert may be forwarded.
+// maxHops is the maximum number of times that an alert may be forwarded.
 const maxHops = 5
 
 // pathName returns this cluster's name in a forwarding path. A node without a cluster uses its own

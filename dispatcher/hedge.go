@@ -37,16 +37,16 @@ func (s *supervisor) send(ctx context.Context, to Integration, m *notify.Message
 		if !fresh && !hedge.exclusive {
 			return s.start(ctx, to, m)
 		}
-		own := *m
-		if own.Fresh = fresh; hedge.exclusive {
-			own.Commit = func() error {
-				if writer.CompareAndSwap(nil, &own) || writer.Load() == &own {
+		msg := *m
+		if msg.Fresh = fresh; hedge.exclusive {
+			msg.Commit = func() error {
+				if writer.CompareAndSwap(nil, &msg) || writer.Load() == &msg {
 					return nil
 				}
 				return errLostRace
 			}
 		}
-		return s.start(ctx, to, &own)
+		return s.start(ctx, to, &msg)
 	}
 	r := race{supervisor: s, first: start(false), out: hedgeResult{attempts: 1}}
 	var due <-chan time.Time

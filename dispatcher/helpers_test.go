@@ -32,11 +32,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// rig is a cluster of dispatchers in a synctest bubble, with one ledger and one receiver that
-// records its messages. All times in tests count from zero, when the rig was created.
-type rig struct {
+// testCluster is a cluster of dispatchers in a synctest bubble, with one ledger and one receiver
+// that records its messages. All times in tests are relative to t0, the time at which the cluster
+// was created.
+type testCluster struct {
 	t        *testing.T
-	zero     time.Time
+	t0       time.Time
 	ledger   *ledger
 	gossip   *gossip
 	overlays []*nodeOverlays
@@ -51,7 +52,7 @@ type rig struct {
 	mu       sync.Mutex
 	notified []notification
 	// respond returns the result of the receiver's nth request, counted from 1. If it is nil, all
-	// succeed.
+	// requests succeed.
 	respond func(ctx context.Context, n int, m *notify.Message) notify.Result
 	// requests holds the time of each request.
 	requests []time.Duration
@@ -88,21 +89,21 @@ type node struct {
 	losses []model.Loss
 
 	*dispatcher.Dispatcher
-	rig      *rig
+	cluster  *testCluster
 	id       model.NodeID
 	ledger   *nodeLedger
 	overlays *nodeOverlays
 	store    *alert.Store
-	// shift is how far the node's wall clock is ahead.
-	shift atomic.Int64
-	reg   *prometheus.Registry
-	ran   chan struct{}
-	// respond overrides the rig's responder for this node. gone is set once the node's requests no
+	// clockOffset is how far the node's wall clock is ahead.
+	clockOffset atomic.Int64
+	reg         *prometheus.Registry
+	runDone     chan struct{}
+	// respond overrides the cluster's responder for this node. gone is set once the node's requests no
 	// longer arrive.
 	respond func(ctx context.Context, n int, m *notify.Message) notify.Result
 	gone    atomic.Bool
-	// connect runs on the delivery's own goroutine, between the grant and the first attempt.
-	connect func()
+	// beforeSend runs on the delivery's own goroutine, between the grant and the first attempt.
+	beforeSend func()
 	// changes is the node's history, or nil.
 	changes *event.History
 }
@@ -110,73 +111,73 @@ type node struct {
 // option modifies the options of a node before it is created.
 type option func(*dispatcher.Options)
 
-// withRig runs a test with a rig of n nodes.
-func withRig(t *testing.T, n int, yaml string, f func(r *rig), opts ...option) {
+// withCluster runs a test with a cluster of n nodes.
+func withCluster(t *testing.T, n int, yaml string, f func(tc *testCluster), opts ...option) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, zero: time.Now(), ledger: newLedger(), gossip: newGossip(), silences: &silences{}}
-		r.ledger.config = 1
-		r.silences.changed = func() {
-			for _, n := range r.nodes {
+		tc := &testCluster{t: t, t0: time.Now(), ledger: newLedger(), gossip: newGossip(), silences: &silences{}}
+		tc.ledger.config = 1
+		tc.silences.changed = func() {
+			for _, n := range tc.nodes {
 				n.SilencesChanged()
 			}
 		}
 		for i := range n {
-			r.add(i, n, opts...)
+			tc.addNode(i, n, opts...)
 		}
 		defer func() {
-			for _, n := range r.nodes {
+			for _, n := range tc.nodes {
 				n.stop()
 			}
-			for _, n := range r.killed {
+			for _, n := range tc.killed {
 				ctx, cancel := context.WithCancel(context.Background())
 				cancel()
 				_ = n.Stop(ctx)
-				<-n.ran
+				<-n.runDone
 			}
 		}()
-		for _, n := range r.nodes {
+		for _, n := range tc.nodes {
 			n.apply(1, yaml)
 		}
-		f(r)
+		f(tc)
 	})
 }
 
-func (r *rig) add(i, of int, opts ...option) *node {
+func (tc *testCluster) addNode(i, numNodes int, opts ...option) *node {
 	n := &node{
-		rig: r, id: model.NodeID(fmt.Sprintf("n%d", i)), store: alert.NewStore(alert.Options{}),
-		ledger: &nodeLedger{ledger: r.ledger, rank: i, of: of, reachable: of, voters: of},
+		cluster: tc, id: model.NodeID(fmt.Sprintf("n%d", i)), store: alert.NewStore(alert.Options{}),
+		ledger: &nodeLedger{ledger: tc.ledger, rank: i, numNodes: numNodes, reachable: numNodes, voters: numNodes},
 		reg:    prometheus.NewRegistry(),
 	}
-	n.overlays = &nodeOverlays{gossip: r.gossip, node: n.id, received: make(map[model.NodeID]map[model.DeliveryKey]model.Overlay), all: &r.overlays}
-	r.overlays = append(r.overlays, n.overlays)
-	var log io.Writer = io.Discard
-	if os.Getenv("RIG_LOG") != "" {
+	n.overlays = &nodeOverlays{gossip: tc.gossip, node: n.id, received: make(map[model.NodeID]map[model.DeliveryKey]model.Overlay), all: &tc.overlays}
+	tc.overlays = append(tc.overlays, n.overlays)
+	log := io.Discard
+	if os.Getenv("DISPATCHER_TEST_LOG") != "" {
 		log = os.Stderr
 	}
 	o := dispatcher.Options{
 		Ledger: n.ledger, Peers: n.ledger, Overlay: n.overlays, Store: n.store, Node: n.id,
-		Outbox: &outboxHandle{outboxFile: newOutboxFile()}, Claims: r.ledger.claims, Entries: r.ledger.all,
-		Silences: silence.NewSilencer(func() silence.View { return r.silences.view() }).Register(n.reg),
+		Outbox: &outboxHandle{outboxFile: newOutboxFile()}, Claims: tc.ledger.claims, Entries: tc.ledger.all,
+		Silences: silence.NewSilencer(func() silence.View { return tc.silences.view() }).Register(n.reg),
 		Now:      n.now, Registerer: n.reg,
 		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", n.id),
 	}
-	r.starts++
-	o.BootCount = r.starts
+	tc.starts++
+	o.BootCount = tc.starts
 	for _, f := range opts {
 		f(&o)
 	}
 	n.changes = o.History
 	n.Dispatcher = dispatcher.New(o)
 	n.run()
-	r.nodes = append(r.nodes, n)
+	tc.nodes = append(tc.nodes, n)
 	return n
 }
 
 func (n *node) run() {
-	n.ran = make(chan struct{})
+	n.runDone = make(chan struct{})
 	go func() {
-		defer close(n.ran)
+		defer close(n.runDone)
 		_ = n.Run(context.Background())
 	}()
 }
@@ -185,30 +186,30 @@ func (n *node) stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	if err := n.Stop(ctx); err != nil {
-		n.rig.t.Errorf("stop %s: %v", n.id, err)
+		n.cluster.t.Errorf("stop %s: %v", n.id, err)
 	}
-	<-n.ran
+	<-n.runDone
 }
 
-func (n *node) now() time.Time { return time.Now().Add(time.Duration(n.shift.Load())) }
+func (n *node) now() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) }
 
-// secondFile separates the text of alertmanager.yml from that of tocsin.yml.
-const secondFile = "\n# tocsin.yml\n"
+// tocsinSeparator separates the text of alertmanager.yml from that of tocsin.yml.
+const tocsinSeparator = "\n# tocsin.yml\n"
 
-// teamFile separates the text of tocsin.yml from the file of the team db.
-const teamFile = "\n# db.yml\n"
+// teamSeparator separates the text of tocsin.yml from the file of the team "db".
+const teamSeparator = "\n# db.yml\n"
 
 // apply applies a configuration. A receiver gets one integration for each of its webhooks.
 func (n *node) apply(rev uint64, yaml string) {
-	n.rig.t.Helper()
-	yaml, tocsin, extended := strings.Cut(yaml, secondFile)
+	n.cluster.t.Helper()
+	yaml, tocsin, hasTocsin := strings.Cut(yaml, tocsinSeparator)
 	c, err := amconfig.Load(yaml)
 	if err != nil {
-		n.rig.t.Fatalf("load configuration: %v", err)
+		n.cluster.t.Fatalf("load configuration: %v", err)
 	}
 	tree, err := route.New(c.Route)
 	if err != nil {
-		n.rig.t.Fatal(err)
+		n.cluster.t.Fatal(err)
 	}
 	intervals := make(map[string][]timeinterval.TimeInterval)
 	for _, ti := range c.TimeIntervals {
@@ -218,39 +219,39 @@ func (n *node) apply(rev uint64, yaml string) {
 		Rev: rev, Routes: tree, InhibitRules: c.InhibitRules,
 		Intervals: timeinterval.NewIntervener(intervals), Receivers: make(map[string][]dispatcher.Integration),
 	}
-	if extended {
-		tocsin, db, hasTeam := strings.Cut(tocsin, teamFile)
+	if hasTocsin {
+		tocsin, db, hasTeam := strings.Cut(tocsin, teamSeparator)
 		version := &model.ConfigVersion{YAML: []byte(yaml), Tocsin: []byte(tocsin)}
 		if hasTeam {
 			version.Teams = []model.ConfigFile{{Name: "db", Text: []byte(db)}}
 		}
-		whole, err := config.Load(version, config.Options{})
+		loaded, err := config.Load(version, config.Options{})
 		if err != nil {
-			n.rig.t.Fatal(err)
+			n.cluster.t.Fatal(err)
 		}
-		s.Routes, s.Extensions = whole.Routes, whole.Extensions
+		s.Routes, s.Extensions = loaded.Routes, loaded.Extensions
 		if hasTeam {
-			c, s.Template = whole.Upstream, whole.Template
+			c, s.Template = loaded.Upstream, loaded.Template
 		}
 	}
 	for _, rc := range c.Receivers {
 		for i, w := range rc.WebhookConfigs {
-			s.Receivers[rc.Name] = append(s.Receivers[rc.Name], &webhook{node: n, receiver: rc.Name, index: i, twin: w.URL == twinURL, failing: w.URL == failingURL, resolved: w.SendResolved()})
+			s.Receivers[rc.Name] = append(s.Receivers[rc.Name], &webhook{node: n, receiver: rc.Name, index: i, twin: w.URL == twinURL, failing: w.URL == failingURL, sendResolved: w.SendResolved()})
 		}
 	}
 	if err := n.ApplySetup(s); err != nil {
-		n.rig.t.Fatal(err)
+		n.cluster.t.Fatal(err)
 	}
 }
 
-// webhook is an integration that records its messages in the rig.
+// webhook is an integration that records its messages in the test cluster.
 type webhook struct {
-	node     *node
-	receiver string
-	index    int
-	twin     bool
-	failing  bool
-	resolved bool
+	node         *node
+	receiver     string
+	index        int
+	twin         bool
+	failing      bool
+	sendResolved bool
 }
 
 // twinURL gives a webhook the identity of a twin of the receiver's first webhook.
@@ -266,21 +267,21 @@ func (w *webhook) Identity() string {
 	return fmt.Sprintf("webhook/%d", w.index)
 }
 
-func (w *webhook) SendResolved() bool  { return w.resolved }
+func (w *webhook) SendResolved() bool  { return w.sendResolved }
 func (w *webhook) CountFailure(string) {}
 
 func (w *webhook) CountNotification() {
-	if w.node.connect != nil {
-		w.node.connect()
+	if w.node.beforeSend != nil {
+		w.node.beforeSend()
 	}
 }
 
 func (w *webhook) Send(ctx context.Context, m *notify.Message) notify.Result {
-	r := w.node.rig
-	r.mu.Lock()
-	r.requests = append(r.requests, time.Since(r.zero))
-	n, answer := len(r.requests), r.respond
-	r.mu.Unlock()
+	tc := w.node.cluster
+	tc.mu.Lock()
+	tc.requests = append(tc.requests, time.Since(tc.t0))
+	n, respond := len(tc.requests), tc.respond
+	tc.mu.Unlock()
 	if w.node.gone.Load() {
 		<-ctx.Done()
 		return notify.Result{Err: ctx.Err()}
@@ -292,11 +293,11 @@ func (w *webhook) Send(ctx context.Context, m *notify.Message) notify.Result {
 		return notify.Result{Err: errRefused, Retryable: true}
 	}
 	if w.node.respond != nil {
-		answer = w.node.respond
+		respond = w.node.respond
 	}
 	data := model.Data{{Key: "n", Int: int64(n), Kind: model.DatumInt}}
-	if answer != nil {
-		res := answer(ctx, n, m)
+	if respond != nil {
+		res := respond(ctx, n, m)
 		if res.Err != nil {
 			return res
 		}
@@ -312,19 +313,19 @@ func (w *webhook) Send(ctx context.Context, m *notify.Message) notify.Result {
 			firing = append(firing, name)
 		}
 	}
-	if !w.resolved {
+	if !w.sendResolved {
 		resolved = nil
 	}
 	slices.Sort(firing)
 	slices.Sort(resolved)
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
 	name := w.receiver
 	if w.index > 0 {
 		name += fmt.Sprint("/", w.index)
 	}
-	r.notified = append(r.notified, notification{
-		at: time.Since(r.zero), node: w.node.id, receiver: name, firing: strings.Join(firing, ","), resolved: strings.Join(resolved, ","),
+	tc.notified = append(tc.notified, notification{
+		at: time.Since(tc.t0), node: w.node.id, receiver: name, firing: strings.Join(firing, ","), resolved: strings.Join(resolved, ","),
 		reason: m.Reason, id: m.DeliveryID, degraded: m.Degraded, alerts: m.Alerts, groupKey: m.GroupKey,
 		groupLabels: m.GroupLabels, routeLabels: m.RouteLabels,
 	})
@@ -333,40 +334,40 @@ func (w *webhook) Send(ctx context.Context, m *notify.Message) notify.Result {
 
 var errRefused = errors.New("connection refused")
 
-// until sleeps until d after zero, and then waits until all goroutines are blocked.
-func (r *rig) until(d time.Duration) {
-	time.Sleep(d - time.Since(r.zero))
+// sleepUntil sleeps until t0+d, and then waits until all goroutines are blocked.
+func (tc *testCluster) sleepUntil(d time.Duration) {
+	time.Sleep(d - time.Since(tc.t0))
 	synctest.Wait()
 }
 
 // expect checks the notifications so far, in the order of time, and then clears them.
-func (r *rig) expect(lines ...string) {
-	r.t.Helper()
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (tc *testCluster) expect(lines ...string) {
+	tc.t.Helper()
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
 	var got []string
-	for _, t := range r.notified {
+	for _, t := range tc.notified {
 		got = append(got, t.String())
 	}
 	if !slices.Equal(got, lines) {
-		r.t.Fatalf("at %v notified\n\t%s\nwant\n\t%s", time.Since(r.zero), strings.Join(got, "\n\t"), strings.Join(lines, "\n\t"))
+		tc.t.Fatalf("at %v notified\n\t%s\nwant\n\t%s", time.Since(tc.t0), strings.Join(got, "\n\t"), strings.Join(lines, "\n\t"))
 	}
-	r.notified = nil
+	tc.notified = nil
 }
 
-// last returns the newest notification.
-func (r *rig) last() notification {
-	r.t.Helper()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.notified) == 0 {
-		r.t.Fatal("nothing was notified")
+// lastNotification returns the newest notification.
+func (tc *testCluster) lastNotification() notification {
+	tc.t.Helper()
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	if len(tc.notified) == 0 {
+		tc.t.Fatal("nothing was notified")
 	}
-	return r.notified[len(r.notified)-1]
+	return tc.notified[len(tc.notified)-1]
 }
 
-// sleeps returns a responder that succeeds after d.
-func sleeps(d time.Duration) func(context.Context, int, *notify.Message) notify.Result {
+// succeedsAfter returns a responder that succeeds after d.
+func succeedsAfter(d time.Duration) func(context.Context, int, *notify.Message) notify.Result {
 	return func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 		select {
 		case <-time.After(d):
@@ -420,19 +421,19 @@ func labelsOf(spec string) map[string]string {
 	return m
 }
 
-func (r *rig) fire(specs ...string) {
-	for _, n := range r.nodes {
+func (tc *testCluster) fire(specs ...string) {
+	for _, n := range tc.nodes {
 		n.fire(specs...)
 	}
 }
 
-func (r *rig) resolve(specs ...string) {
-	for _, n := range r.nodes {
+func (tc *testCluster) resolve(specs ...string) {
+	for _, n := range tc.nodes {
 		n.resolve(specs...)
 	}
 }
 
-// silences holds the replicated silences of a rig.
+// silences holds the replicated silences of a test cluster.
 type silences struct {
 	// changed is called after each change.
 	changed func()
@@ -486,9 +487,9 @@ func (v silenceView) Silences() iter.Seq[*model.Silence] {
 	}
 }
 
-// simple returns a configuration with one receiver and the given group_wait, group_interval and
+// simpleConfig returns a configuration with one receiver and the given group_wait, group_interval and
 // repeat_interval.
-func simple(wait, interval, repeat string) string {
+func simpleConfig(wait, interval, repeat string) string {
 	return fmt.Sprintf(`
 route:
   receiver: hook
@@ -503,11 +504,11 @@ receivers:
 `, wait, interval, repeat)
 }
 
-// sort orders simultaneous notifications by receiver, because they are sent concurrently.
-func (r *rig) sort() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	slices.SortStableFunc(r.notified, func(a, b notification) int {
+// sortNotifications orders simultaneous notifications by receiver, because they are sent concurrently.
+func (tc *testCluster) sortNotifications() {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	slices.SortStableFunc(tc.notified, func(a, b notification) int {
 		if a.at != b.at {
 			return int(a.at - b.at)
 		}
@@ -516,23 +517,23 @@ func (r *rig) sort() {
 }
 
 // notifications returns a copy of the notifications that have not been cleared.
-func (r *rig) notifications() []notification {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.Clone(r.notified)
+func (tc *testCluster) notifications() []notification {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	return slices.Clone(tc.notified)
 }
 
-func (r *rig) clear() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.notified = nil
+func (tc *testCluster) clearNotifications() {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	tc.notified = nil
 }
 
 // requestTimes returns the time of each request, successful or not.
-func (r *rig) requestTimes() []time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.Clone(r.requests)
+func (tc *testCluster) requestTimes() []time.Duration {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	return slices.Clone(tc.requests)
 }
 
 // allGroups selects all groups.
@@ -540,18 +541,18 @@ var allGroups = dispatcher.GroupFilter{}
 
 // loseQuorum takes the quorum from the node.
 func (n *node) loseQuorum() {
-	n.rig.ledger.mu.Lock()
-	frozen := maps.Clone(n.rig.ledger.entries)
-	n.rig.ledger.mu.Unlock()
+	n.cluster.ledger.mu.Lock()
+	frozen := maps.Clone(n.cluster.ledger.entries)
+	n.cluster.ledger.mu.Unlock()
 	n.ledger.mu.Lock()
 	defer n.ledger.mu.Unlock()
-	n.ledger.lost, n.ledger.frozen = n.now(), frozen
+	n.ledger.lostAt, n.ledger.frozen = n.now(), frozen
 }
 
 // regainQuorum restores the quorum, and merges the overlays that the node wrote meanwhile.
 func (n *node) regainQuorum() {
-	n.ledger.restore()
-	n.overlays.drain(n.rig.ledger)
+	n.ledger.restoreQuorum()
+	n.overlays.drain(n.cluster.ledger)
 }
 
 func replaceOnce(s, old, by string) string { return strings.Replace(s, old, by, 1) }

@@ -13,8 +13,8 @@ import (
 // none of the alerts that they know in a group fires any longer, even if the alerts are muted by
 // then, or a route edit has moved them elsewhere.
 
-// resolvesMuted reports whether the receiver keeps incidents open, and so gets resolved
-// notifications for muted alerts.
+// resolvesMuted reports whether the receiver keeps incidents open, and therefore gets resolved
+// notifications even for muted alerts.
 func (d *delivery) resolvesMuted() bool {
 	return d.integration.SendResolved() && d.run.setup.Extensions.ResolvesMuted(d.key)
 }

@@ -6,10 +6,10 @@ import (
 )
 
 // openIncidents returns the group keys whose last notification to the receiver had a firing alert,
-// and how many notifications had none.
-func (r *rig) openIncidents(receiver string) (open map[string]bool, resolves int) {
+// and the number of notifications without a firing alert.
+func (tc *testCluster) openIncidents(receiver string) (open map[string]bool, resolves int) {
 	open = make(map[string]bool)
-	for _, t := range r.notifications() {
+	for _, t := range tc.notifications() {
 		if !strings.HasPrefix(t.receiver, receiver) {
 			continue
 		}
@@ -25,45 +25,45 @@ func (r *rig) openIncidents(receiver string) (open map[string]bool, resolves int
 func TestIncidentStaysOpenWhileAnAlertFires(t *testing.T) {
 	const hook = `{url: "http://localhost/"}`
 	all := routeTo("pager", ".+", "continue: true")
-	single := incidents(all)
+	single := incidentConfig(all)
 	double := strings.Replace(single, hook, `{url: "`+twinURL+`"}, {url: "`+twinURL+`"}`, 1)
-	escalated := strings.Replace(incidents(routeTo("chat", ".+", "")), "{pager:", "{chat: {escalate: [{after: 2m, to: pager}]}, pager:", 1)
+	escalated := strings.Replace(incidentConfig(routeTo("chat", ".+", "")), "{pager:", "{chat: {escalate: [{after: 2m, to: pager}]}, pager:", 1)
 	for name, c := range map[string]struct {
 		before, after string
-		// early is set if b fires before the edit.
-		early bool
+		// bFiresEarly is set if alert b fires before the edit.
+		bFiresEarly bool
 	}{
 		"twin added":                {single, double, false},
 		"twin removed":              {double, single, false},
-		"identical route removed":   {incidents(all + all), single, false},
+		"identical route removed":   {incidentConfig(all + all), single, false},
 		"escalation becomes direct": {escalated, single, false},
-		"child route takes b":       {single, incidents(routeTo("pager", ".+", "routes: ["+routeTo("pager", "web", "")+"]")), true},
+		"child route takes b":       {single, incidentConfig(routeTo("pager", ".+", "routes: ["+routeTo("pager", "web", "")+"]")), true},
 	} {
 		for _, quorum := range []bool{true, false} {
 			t.Run(name+map[bool]string{false: "/no quorum"}[quorum], func(t *testing.T) {
-				withRig(t, 3, c.before, func(r *rig) {
-					if r.fire(inDB); c.early {
-						r.fire(inWeb)
+				withCluster(t, 3, c.before, func(tc *testCluster) {
+					if tc.fire(dbAlert); c.bFiresEarly {
+						tc.fire(webAlert)
 					}
-					r.until(5 * minute)
-					for _, n := range r.nodes {
+					tc.sleepUntil(5 * minute)
+					for _, n := range tc.nodes {
 						n.apply(1, c.after)
 					}
-					r.until(7 * minute)
-					r.fire(inWeb)
-					r.until(10 * minute)
+					tc.sleepUntil(7 * minute)
+					tc.fire(webAlert)
+					tc.sleepUntil(10 * minute)
 					if !quorum {
-						partition(3, r.nodes...)
+						partition(3, tc.nodes...)
 					}
-					r.resolve(inDB)
-					r.until(15 * minute)
-					if open, resolves := r.openIncidents("pager"); len(open) != 1 || resolves > 0 {
-						t.Errorf("the incident was resolved while b fired: %v", r.notifications())
+					tc.resolve(dbAlert)
+					tc.sleepUntil(15 * minute)
+					if open, resolves := tc.openIncidents("pager"); len(open) != 1 || resolves > 0 {
+						t.Errorf("the incident was resolved while b fired: %v", tc.notifications())
 					}
-					r.resolve(inWeb)
-					r.until(20 * minute)
-					if open, _ := r.openIncidents("pager"); len(open) > 0 {
-						t.Errorf("the incident is still open: %v", r.notifications())
+					tc.resolve(webAlert)
+					tc.sleepUntil(20 * minute)
+					if open, _ := tc.openIncidents("pager"); len(open) > 0 {
+						t.Errorf("the incident is still open: %v", tc.notifications())
 					}
 				})
 			})
@@ -74,19 +74,19 @@ func TestIncidentStaysOpenWhileAnAlertFires(t *testing.T) {
 // A reload can move notified alerts to an overflow group.
 func TestOverflowLeavesNoIncidentOpen(t *testing.T) {
 	yaml := strings.Replace(withTeamRoute("routes: [{receiver: quiet, matchers: [job=fill]}]"), "teams:", "receivers: {db/top: {resolve_muted: true}}\nteams:", 1)
-	withRig(t, 1, yaml, func(r *rig) {
+	withCluster(t, 1, yaml, func(tc *testCluster) {
 		specs := teamAlerts(1000)
 		for i := range specs[40:] {
 			specs[40+i] += " job=fill"
 		}
-		r.fire(specs[:40]...)
-		r.until(minute)
-		r.fire(specs[40:]...)
-		r.nodes[0].apply(1, yaml)
-		r.until(2 * minute)
-		r.resolve(specs[:40]...)
-		r.until(15 * minute)
-		if open, _ := r.openIncidents("db/top"); len(open) > 0 {
+		tc.fire(specs[:40]...)
+		tc.sleepUntil(minute)
+		tc.fire(specs[40:]...)
+		tc.nodes[0].apply(1, yaml)
+		tc.sleepUntil(2 * minute)
+		tc.resolve(specs[:40]...)
+		tc.sleepUntil(15 * minute)
+		if open, _ := tc.openIncidents("db/top"); len(open) > 0 {
 			t.Errorf("%d incidents are still open", len(open))
 		}
 	})
@@ -98,17 +98,17 @@ func TestOverflowLeavesNoIncidentOpen(t *testing.T) {
 func TestFailingSiblingKeepsNoIncidentOpen(t *testing.T) {
 	withSibling := func(routes string) string {
 		const hook = `{url: "http://localhost/"}`
-		return replaceOnce(incidents(routes), hook, hook+`, {url: "`+failingURL+`"}`)
+		return replaceOnce(incidentConfig(routes), hook, hook+`, {url: "`+failingURL+`"}`)
 	}
-	withRig(t, 3, withSibling(routeTo("pager", "db|web", "")), func(r *rig) {
-		r.fire(inDB, inWeb)
-		r.until(5 * minute)
-		for _, n := range r.nodes {
+	withCluster(t, 3, withSibling(routeTo("pager", "db|web", "")), func(tc *testCluster) {
+		tc.fire(dbAlert, webAlert)
+		tc.sleepUntil(5 * minute)
+		for _, n := range tc.nodes {
 			n.apply(1, withSibling(routeTo("pager", "db", "")+routeTo("pager", "web", "")))
 		}
-		r.until(10 * minute)
-		r.resolve(inDB, inWeb)
-		r.until(15 * minute)
-		r.expectByKey("1 firing a,b; 1 resolved a,b")
+		tc.sleepUntil(10 * minute)
+		tc.resolve(dbAlert, webAlert)
+		tc.sleepUntil(15 * minute)
+		tc.expectByKey("1 firing a,b; 1 resolved a,b")
 	})
 }

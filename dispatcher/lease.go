@@ -65,26 +65,26 @@ func (l *lease) covers(at time.Time) bool {
 }
 
 // keepAlive renews the lease until ctx is canceled, and calls abort if the lease expires. The first
-// renewal is leaseRenewInterval after last.
-func (l *lease) keepAlive(ctx context.Context, last time.Time, abort context.CancelCauseFunc, renew func(context.Context) error) {
+// renewal is leaseRenewInterval after lastRenewal.
+func (l *lease) keepAlive(ctx context.Context, lastRenewal time.Time, abort context.CancelCauseFunc, renew func(context.Context) error) {
 	for {
 		left := l.remaining()
 		if left <= 0 {
 			abort(errLeaseExpired)
 			return
 		}
-		timer := time.NewTimer(min(left, leaseRenewInterval-time.Since(last)))
+		timer := time.NewTimer(min(left, leaseRenewInterval-time.Since(lastRenewal)))
 		select {
 		case <-ctx.Done():
 			timer.Stop()
 			return
 		case <-timer.C:
 		}
-		if time.Since(last) < leaseRenewInterval || l.remaining() <= 0 {
+		if time.Since(lastRenewal) < leaseRenewInterval || l.remaining() <= 0 {
 			continue
 		}
 		mono, wall := l.clocks()
-		last = mono
+		lastRenewal = mono
 		renewCtx, cancel := context.WithTimeout(ctx, min(renewTimeout, l.remaining()))
 		if renew(renewCtx) == nil {
 			l.restart(mono, wall)

@@ -16,26 +16,26 @@ func TestLeaseCoversEarlierSends(t *testing.T) {
 		at := func(d time.Duration) time.Time { return begun.Add(d) }
 		time.Sleep(2 * time.Second)
 		if !l.covers(time.Time{}) || !l.covers(at(time.Second)) {
-			t.Error("not covered while the lease is valid")
+			t.Error("covers() = false while the lease is valid, want true")
 		}
 		time.Sleep(38 * time.Second)
 		for d, want := range map[time.Duration]bool{
 			0: true, 2 * time.Second: true, leaseTTL - time.Millisecond: true, leaseTTL: false, 39 * time.Second: false,
 		} {
 			if got := l.covers(at(d)); got != want {
-				t.Errorf("sent after %v: %v", d, got)
+				t.Errorf("covers(start + %v) = %v, want the opposite", d, got)
 			}
 		}
 		if l.covers(time.Time{}) {
-			t.Error("covered after its end")
+			t.Error("covers(now) = true after the lease has expired, want false")
 		}
 		ahead = 10 * time.Second
 		if l.covers(at(2 * time.Second)) {
-			t.Error("covered, although the machine slept")
+			t.Error("covers() = true after the machine was suspended, want false")
 		}
 		l.restart(l.clocks())
 		if !l.covers(at(2 * time.Second)) {
-			t.Error("not covered by a lease that was renewed since")
+			t.Error("covers() = false after a renewal, want true")
 		}
 	})
 }

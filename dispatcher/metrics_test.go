@@ -9,10 +9,10 @@ import (
 )
 
 func TestMetrics(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h")+inhibiting, func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h")+inhibitRules, func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.fire("a sev=warning job=x", "src sev=critical job=x")
-		r.silences.put("s", "quiet", time.Now(), time.Now().Add(time.Hour))
+		tc.silences.put("s", "quiet", time.Now(), time.Now().Add(time.Hour))
 		n.fire("quiet job=z")
 		expect := func(text string, names ...string) {
 			t.Helper()
@@ -26,7 +26,7 @@ alertmanager_alerts{state="active"} 0
 alertmanager_alerts{state="suppressed"} 0
 alertmanager_alerts{state="unprocessed"} 3
 `, "alertmanager_alerts")
-		r.until(5 * sec)
+		tc.sleepUntil(5 * sec)
 		expect(states+`
 alertmanager_alerts{state="active"} 1
 alertmanager_alerts{state="suppressed"} 2

@@ -20,16 +20,17 @@ import (
 	"tocsin/fsm/model"
 )
 
-// subject is an integration under test. FILE in its configuration is a file with its secret.
-type subject struct {
+// testedIntegration is an integration under test. In its YAML, FILE stands for the path of a file
+// that holds its secret.
+type testedIntegration struct {
 	name, yaml string
-	// ok is the body with which the service accepts a message.
-	ok string
-	// url is set if the secret is a whole URL.
-	url bool
+	// successBody is the body with which the service accepts a message.
+	successBody string
+	// secretIsURL is set if the secret is a whole URL.
+	secretIsURL bool
 }
 
-func (s subject) kind() string {
+func (s testedIntegration) kind() string {
 	kind, _, _ := strings.Cut(s.name, " ")
 	return kind
 }
@@ -39,39 +40,39 @@ const (
 	snsOK    = "<PublishResponse><PublishResult><MessageId>1</MessageId></PublishResult></PublishResponse>"
 )
 
-var subjects = []subject{
-	{name: "discord", yaml: "webhook_url_file: FILE", url: true},
+var testedIntegrations = []testedIntegration{
+	{name: "discord", yaml: "webhook_url_file: FILE", secretIsURL: true},
 	{name: "email", yaml: "to: a@example.org, from: b@example.org, smarthost: 'localhost:25', require_tls: false, auth_username: u, auth_password_file: FILE"},
 	{name: "incidentio", yaml: "url: 'http://peer.example', alert_source_token_file: FILE"},
-	{name: "jira", yaml: "api_url: 'http://peer.example', project: OPS, issue_type: Bug, api_type: datacenter, http_config: {authorization: {credentials_file: FILE}}", ok: `{"issues": [], "key": "OPS-1"}`},
-	{name: "mattermost", yaml: "webhook_url_file: FILE", url: true, ok: "ok"},
-	{name: "msteams", yaml: "webhook_url_file: FILE", url: true, ok: "1"},
-	{name: "msteamsv2", yaml: "webhook_url_file: FILE", url: true},
+	{name: "jira", yaml: "api_url: 'http://peer.example', project: OPS, issue_type: Bug, api_type: datacenter, http_config: {authorization: {credentials_file: FILE}}", successBody: `{"issues": [], "key": "OPS-1"}`},
+	{name: "mattermost", yaml: "webhook_url_file: FILE", secretIsURL: true, successBody: "ok"},
+	{name: "msteams", yaml: "webhook_url_file: FILE", secretIsURL: true, successBody: "1"},
+	{name: "msteamsv2", yaml: "webhook_url_file: FILE", secretIsURL: true},
 	{name: "opsgenie", yaml: "api_url: 'http://peer.example/', api_key_file: FILE"},
 	{name: "pagerduty", yaml: "url: 'http://peer.example', routing_key_file: FILE"},
 	{name: "pushover", yaml: "user_key: u, token_file: FILE, http_config: {tls_config: {insecure_skip_verify: true}}"},
-	{name: "rocketchat", yaml: "api_url: 'http://peer.example', token_id: id, token_file: FILE", ok: `{"success": true}`},
-	{name: "slack", yaml: "api_url_file: FILE, channel: c", url: true, ok: "ok"},
+	{name: "rocketchat", yaml: "api_url: 'http://peer.example', token_id: id, token_file: FILE", successBody: `{"success": true}`},
+	{name: "slack", yaml: "api_url_file: FILE, channel: c", secretIsURL: true, successBody: "ok"},
 	{
-		name: "slack with updates", ok: `{"ok": true, "ts": "1", "channel": "C"}`,
+		name: "slack with updates", successBody: `{"ok": true, "ts": "1", "channel": "C"}`,
 		yaml: "api_url: 'https://slack.com/api/chat.postMessage', update_message: true, http_config: {authorization: {credentials_file: FILE}, tls_config: {insecure_skip_verify: true}}",
 	},
-	{name: "sns", yaml: snsTopic + ", http_config: {http_headers: {X-Key: {files: [FILE]}}}", ok: snsOK},
-	{name: "sns with the AWS client", yaml: snsTopic + ", use_aws_http_client: true", ok: snsOK},
-	{name: "telegram", yaml: "api_url: 'http://peer.example', chat_id: 1, bot_token_file: FILE", ok: `{"ok": true, "result": {"message_id": 1, "chat": {"id": 1}}}`},
+	{name: "sns", yaml: snsTopic + ", http_config: {http_headers: {X-Key: {files: [FILE]}}}", successBody: snsOK},
+	{name: "sns with the AWS client", yaml: snsTopic + ", use_aws_http_client: true", successBody: snsOK},
+	{name: "telegram", yaml: "api_url: 'http://peer.example', chat_id: 1, bot_token_file: FILE", successBody: `{"ok": true, "result": {"message_id": 1, "chat": {"id": 1}}}`},
 	{name: "victorops", yaml: "api_url: 'http://peer.example/', routing_key: r, api_key_file: FILE"},
 	{name: "webex", yaml: "api_url: 'http://peer.example', room_id: r, http_config: {authorization: {credentials_file: FILE}}"},
-	{name: "webhook", yaml: "url_file: FILE", url: true},
+	{name: "webhook", yaml: "url_file: FILE", secretIsURL: true},
 	// The token endpoint gets the first request, so it is the one that misbehaves.
 	{name: "webhook with OAuth2", yaml: "url: 'http://peer.example', http_config: {oauth2: {client_id: a, client_secret_file: FILE, token_url: 'http://peer.example/token'}}"},
-	{name: "wechat", yaml: "api_url: 'http://peer.example/', corp_id: c, agent_id: '1', api_secret_file: FILE", ok: `{"errcode": 0}`},
+	{name: "wechat", yaml: "api_url: 'http://peer.example/', corp_id: c, agent_id: '1', api_secret_file: FILE", successBody: `{"errcode": 0}`},
 }
 
 // misbehavior is something that a receiver does wrong.
 type misbehavior struct {
 	name string
-	// http and smtp handle a request and a connection. They return false to let the peer
-	// respond as usual. If one is nil, the misbehavior does not apply to that protocol.
+	// http handles a request, and smtp a connection. They return false to let the service respond
+	// as usual. If either is nil, the misbehavior does not apply to that protocol.
 	http func(p *fakeService, w http.ResponseWriter, r *http.Request) bool
 	smtp func(p *fakeService, c *smtpConn) bool
 	// once limits the misbehavior to the first request or connection.
@@ -80,7 +81,8 @@ type misbehavior struct {
 	change func(p *fakeService)
 	// sameGroup makes the second notification an update of the first.
 	sameGroup bool
-	// only lists the subjects that it applies to, and skip those that it does not.
+	// If only is set, the misbehavior applies only to these integrations. It never applies to those
+	// in skip.
 	only, skip []string
 	// within is the time in which the notification must be delivered or, if fails is set, be
 	// reported as failed. The default is the limit for a lost request.
@@ -114,8 +116,8 @@ func floods(head, filler string) func(*fakeService, http.ResponseWriter, *http.R
 		defer conn.Close()
 		_, _ = io.WriteString(conn, head)
 		if strings.Contains(head, "gzip") && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
-			p.flood(flushed{gzip.NewWriter(conn)}, filler, 2<<20)
-		} else if strings.HasSuffix(head, "\r\n\r\n") || strings.Contains(p.subject.name, "OAuth2") {
+			p.flood(flushingWriter{gzip.NewWriter(conn)}, filler, 2<<20)
+		} else if strings.HasSuffix(head, "\r\n\r\n") || strings.Contains(p.integration.name, "OAuth2") {
 			p.flood(conn, filler, 2<<20)
 		} else {
 			p.flood(conn, filler, 256<<10)
@@ -124,9 +126,9 @@ func floods(head, filler string) func(*fakeService, http.ResponseWriter, *http.R
 	}
 }
 
-type flushed struct{ *gzip.Writer }
+type flushingWriter struct{ *gzip.Writer }
 
-func (f flushed) Write(b []byte) (int, error) {
+func (f flushingWriter) Write(b []byte) (int, error) {
 	n, err := f.Writer.Write(b)
 	return n, cmp.Or(err, f.Flush())
 }
@@ -203,7 +205,7 @@ var misbehaviors = []misbehavior{
 	{name: "moved address", change: (*fakeService).move, within: 20 * sec},
 }
 
-func (m *misbehavior) appliesTo(s subject) bool {
+func (m *misbehavior) appliesTo(s testedIntegration) bool {
 	if slices.Contains(m.skip, s.name) || m.only != nil && !slices.Contains(m.only, s.name) {
 		return false
 	}
@@ -216,24 +218,24 @@ func (m *misbehavior) appliesTo(s subject) bool {
 func TestMisbehavingReceivers(t *testing.T) {
 	t.Setenv("AWS_CA_BUNDLE", "") // with a bundle, SNS always uses the AWS client
 	for _, kind := range notify.Types() {
-		if !slices.ContainsFunc(subjects, func(s subject) bool { return s.name == kind }) {
+		if !slices.ContainsFunc(testedIntegrations, func(s testedIntegration) bool { return s.name == kind }) {
 			t.Errorf("%s is not tested", kind)
 		}
 	}
-	for _, s := range subjects {
+	for _, s := range testedIntegrations {
 		for _, m := range misbehaviors {
 			if m.appliesTo(s) {
 				t.Run(s.name+"/"+m.name, func(t *testing.T) {
 					file := filepath.Join(t.TempDir(), "secret")
-					withRig(t, 1, simple("1s", "5m", "4h"), func(r *rig) { misbehave(r, s, &m, file) })
+					withCluster(t, 1, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) { misbehave(tc, s, &m, file) })
 				})
 			}
 		}
 	}
 }
 
-func misbehave(r *rig, s subject, m *misbehavior, secretFile string) {
-	t := r.t
+func misbehave(tc *testCluster, s testedIntegration, m *misbehavior, secretFile string) {
+	t := tc.t
 	p := newFakeService(t, s, m, secretFile)
 	defer p.close()
 	yaml := "route: {receiver: r, group_by: [job], group_wait: 1s, routes: [{matchers: [job=other], receiver: other}]}\n" +
@@ -247,64 +249,64 @@ func misbehave(r *rig, s subject, m *misbehavior, secretFile string) {
 	other := &timedIntegration{Integration: setup.Receivers["other"][0]}
 	subjectIntegration := &timedIntegration{Integration: setup.Receivers["r"][0]}
 	setup.Receivers["other"][0], setup.Receivers["r"][0] = other, subjectIntegration
-	if err := r.nodes[0].ApplySetup(setup); err != nil {
+	if err := tc.nodes[0].ApplySetup(setup); err != nil {
 		t.Fatal(err)
 	}
 	if m.change != nil {
-		r.fire("before job=before")
-		r.until(minute)
-		if entries := historyOf(r, "r"); len(entries) != 1 || entries[0].Outcome != model.OutcomeSent {
+		tc.fire("before job=before")
+		tc.sleepUntil(minute)
+		if entries := historyOf(tc, "r"); len(entries) != 1 || entries[0].Outcome != model.OutcomeSent {
 			t.Fatalf("before the change: %+v", entries)
 		}
 		m.change(p)
 	}
-	skip, began := len(historyOf(r, "r")), time.Since(r.zero)
+	skip, began := len(historyOf(tc, "r")), time.Since(tc.t0)
 	within := cmp.Or(m.within, minute)
 	if m.within == 0 && notify.Deduplicates(s.kind()) {
 		within = 20 * sec
 	}
 	if m.sameGroup {
-		r.fire("a job=before")
+		tc.fire("a job=before")
 	} else {
-		r.fire("a job=a")
+		tc.fire("a job=a")
 	}
-	r.until(began + 1500*ms)
-	r.fire("b job=other")
-	r.until(began + 3*sec)
-	if got := other.arrivals(); len(got) != 1 || got[0].Sub(r.zero) != began+2500*ms {
+	tc.sleepUntil(began + 1500*ms)
+	tc.fire("b job=other")
+	tc.sleepUntil(began + 3*sec)
+	if got := other.arrivals(); len(got) != 1 || got[0].Sub(tc.t0) != began+2500*ms {
 		t.Errorf("the other receiver was notified at %v, want after the group wait", got)
 	}
 	var entries []model.Delivery
 	sent := false
 	for at := began + 3*sec; at <= began+sec+within && !sent && (!m.fails || len(entries) == 0); at += sec {
-		r.until(at)
-		entries = historyOf(r, "r")[skip:]
+		tc.sleepUntil(at)
+		entries = historyOf(tc, "r")[skip:]
 		sent = slices.ContainsFunc(entries, func(d model.Delivery) bool { return d.Outcome == model.OutcomeSent })
 	}
 	switch {
 	case len(entries) == 0:
 		t.Errorf("the history shows nothing after %v", within)
 	case sent == m.fails, m.firstAttempt && (len(entries) > 1 || m.change != nil && entries[0].Tries > 1), !strings.Contains(entries[0].Error, m.wantError):
-		t.Errorf("after %v the history begins with %+v", within, entries[:min(3, len(entries))])
+		t.Errorf("after %v, history begins with %+v, which lacks the expected outcome, attempts or error", within, entries[:min(3, len(entries))])
 	case strings.Count(entries[0].Error, timedOut) > 1:
 		t.Errorf("the error repeats itself: %s", entries[0].Error)
 	case sent && m.http == nil && p.messages() == 0:
-		t.Error("the notification counts as sent, but the receiver has not got it")
+		t.Error("the notification counts as sent, but the receiver did not get it")
 	}
 	if m.wantError == timedOut && !slices.Contains(subjectIntegration.reasons(), "contextDeadlineExceeded") {
-		t.Errorf("the timeout is counted as %v", subjectIntegration.reasons())
+		t.Errorf("the timeout is counted as %v, want contextDeadlineExceeded", subjectIntegration.reasons())
 	}
 	if s.name == "email" && m.name != "hangs after it has the message" && p.messages() > skip+1 {
-		t.Errorf("the server got %d mails", p.messages())
+		t.Errorf("the server got %d mails, want no duplicate", p.messages())
 	}
 	// Sends in flight are aborted.
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
-	_ = r.nodes[0].Stop(stopped)
+	_ = tc.nodes[0].Stop(stopped)
 }
 
-func historyOf(r *rig, receiver string) []model.Delivery {
-	return slices.DeleteFunc(r.ledger.stats().history, func(d model.Delivery) bool { return d.Key.Receiver != receiver })
+func historyOf(tc *testCluster, receiver string) []model.Delivery {
+	return slices.DeleteFunc(tc.ledger.stats().history, func(d model.Delivery) bool { return d.Key.Receiver != receiver })
 }
 
 // timedIntegration records when messages were delivered, and why others failed.
@@ -343,11 +345,12 @@ func (i *timedIntegration) arrivals() []time.Time {
 	return slices.Clone(i.at)
 }
 
-// writeSecret makes secret the only one that the peer accepts, and writes it to the subject's file.
+// writeSecret makes the service accept only this secret, and writes it to the integration's secret
+// file.
 func (p *fakeService) writeSecret(secret string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.secret = secret; p.subject.url {
+	if p.secret = secret; p.integration.secretIsURL {
 		secret = "http://peer.example/" + secret
 	}
 	if err := os.WriteFile(p.secretFile, []byte(secret), 0o600); err != nil {

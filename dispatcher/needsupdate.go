@@ -38,8 +38,8 @@ type Situation struct {
 // maxClockSkew is how far in the future an entry's timestamp may be before it counts as wrong.
 const maxClockSkew = model.Millis(60_000)
 
-// NeedsUpdate returns the reason why a notification is due, or ReasonNone. e is what the receiver
-// knows; nil means nothing.
+// NeedsUpdate returns the reason why a notification is due, or ReasonNone. e records what the
+// receiver knows; if e is nil, the receiver knows nothing.
 //
 // It follows Alertmanager's rules, with e.Must in place of the firing alerts of the last message,
 // except that:

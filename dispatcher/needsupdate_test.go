@@ -2,7 +2,6 @@ package dispatcher_test
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"testing"
 	"time"
@@ -37,21 +36,21 @@ func TestNeedsUpdate(t *testing.T) {
 		s     dispatcher.Situation
 		want  model.Reason
 	}{
-		{"never notified, nothing there", nil, dispatcher.Situation{}, model.ReasonNone},
+		{"never notified, no alerts", nil, dispatcher.Situation{}, model.ReasonNone},
 		{"never notified, fires", nil, dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
 		{"never notified, resolved", nil, dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
 		{"notified", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNone},
-		{"one more", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNewAlerts},
-		{"after all resolved", notified(model.Entry{Resolved: set(1)}), dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
-		{"one less, unwanted", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2)}, model.ReasonNone},
-		{"one less", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonSomeResolved},
-		{"one less, notified", notified(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonNone},
+		{"one new alert", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNewAlerts},
+		{"fires again after all resolved", notified(model.Entry{Resolved: set(1)}), dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
+		{"one resolved, without send_resolved", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2)}, model.ReasonNone},
+		{"one resolved", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonSomeResolved},
+		{"one resolved, already notified", notified(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonNone},
 		{"one disappeared without resolving", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), SendResolved: true}, model.ReasonNone},
 		{"all resolved", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonAllResolved},
-		{"all resolved, unwanted", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(1)}, model.ReasonAllResolved},
+		{"all resolved, without send_resolved", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(1)}, model.ReasonAllResolved},
 		{"all resolved, notified", notified(model.Entry{Resolved: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
-		{"resolved beside what is muted", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonNone},
-		{"notified one resolved, the other muted", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonAllResolved},
+		{"unknown alert resolved, known alert muted", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonNone},
+		{"one known alert resolved, the other muted", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonAllResolved},
 		{"resolved while muted, beside one notified as resolved", notified(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Resolved: set(2), EndedMuted: set(1), SendResolved: true}, model.ReasonNone},
 		{"resolved while muted, beside a new resolution", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(2), EndedMuted: set(1), SendResolved: true}, model.ReasonAllResolved},
 		{"only muted", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Muted: set(1), SendResolved: true}, model.ReasonNone},
@@ -60,24 +59,24 @@ func TestNeedsUpdate(t *testing.T) {
 		{"in doubt, nothing else, resolved", notified(model.Entry{Maybe: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonAllResolved},
 		{"in doubt and notified as resolved", notified(model.Entry{Must: set(2), Maybe: set(1), Resolved: set(1)}), dispatcher.Situation{Firing: set(2), Resolved: set(1), SendResolved: true}, model.ReasonSomeResolved},
 		{"in doubt, resolved", notified(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true}, model.ReasonSomeResolved},
-		{"in doubt, resolved, unwanted", notified(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2)}, model.ReasonNone},
-		{"in doubt, all resolved, unwanted", notified(model.Entry{Maybe: set(2)}), dispatcher.Situation{Resolved: set(2)}, model.ReasonAllResolved},
-		{"in doubt, not there", notified(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), SendResolved: true}, model.ReasonNone},
+		{"in doubt, resolved, without send_resolved", notified(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2)}, model.ReasonNone},
+		{"in doubt, all resolved, without send_resolved", notified(model.Entry{Maybe: set(2)}), dispatcher.Situation{Resolved: set(2)}, model.ReasonAllResolved},
+		{"in doubt, no longer in the group", notified(model.Entry{Must: set(1), Maybe: set(2)}), dispatcher.Situation{Firing: set(1), SendResolved: true}, model.ReasonNone},
 		{"repeat", notified(model.Entry{Must: set(1), Stamp: now - hour - 1}), dispatcher.Situation{Firing: set(1)}, model.ReasonRepeat},
 		{"repeat not yet", notified(model.Entry{Must: set(1), Stamp: now - hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
 		{"acknowledged, no repeat", notified(model.Entry{Must: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
 		{"acknowledged, no repeat after a wrong clock", notified(model.Entry{Must: set(1), Stamp: now + 20000*hour}), dispatcher.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
 		{"acknowledged, new alert", notified(model.Entry{Must: set(1)}), dispatcher.Situation{Firing: set(1, 2), Acked: true}, model.ReasonNewAlerts},
 		{"acknowledged, one resolved", notified(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Firing: set(1), Resolved: set(2), SendResolved: true, Acked: true}, model.ReasonSomeResolved},
-		{"some recipients have missed it", notified(model.Entry{Must: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Firing: set(1), Acked: true, Unfinished: true}, model.ReasonDoubt},
-		{"repeat is for what fires", notified(model.Entry{Resolved: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
-		{"notified a moment from now", notified(model.Entry{Must: set(1), Stamp: now + 30_000}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
-		{"notified an hour from now", notified(model.Entry{Must: set(1), Stamp: now + hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
-		{"notified years from now", notified(model.Entry{Must: set(1), Stamp: now + 20000*hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonRepeat},
+		{"some recipients missed the last message", notified(model.Entry{Must: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Firing: set(1), Acked: true, Unfinished: true}, model.ReasonDoubt},
+		{"resolved alerts are not repeated", notified(model.Entry{Resolved: set(1), Stamp: now - 9*hour}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
+		{"stamp 30s in the future", notified(model.Entry{Must: set(1), Stamp: now + 30_000}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
+		{"stamp an hour in the future", notified(model.Entry{Must: set(1), Stamp: now + hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonNone},
+		{"stamp years in the future", notified(model.Entry{Must: set(1), Stamp: now + 20000*hour}), dispatcher.Situation{Firing: set(1)}, model.ReasonRepeat},
 	} {
 		c.s.Repeat, c.s.Tick, c.s.Now = time.Hour, now, now
 		if got := dispatcher.NeedsUpdate(c.entry, c.s); got != c.want {
-			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+			t.Errorf("%s: NeedsUpdate() = %s, want %s", c.name, got, c.want)
 		}
 	}
 }
@@ -87,7 +86,7 @@ func TestNeedsUpdate(t *testing.T) {
 // fired before.
 func TestNeedsUpdateAsAlertmanager(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		where := rapid.SliceOfN(rapid.IntRange(0, 2), 5, 5).Draw(t, "where") // 0 absent, 1 firing, 2 resolved
+		states := rapid.SliceOfN(rapid.IntRange(0, 2), 5, 5).Draw(t, "where") // 0 absent, 1 firing, 2 resolved
 		known := rapid.SliceOfN(rapid.IntRange(0, 2), 5, 5).Draw(t, "known")
 		fresh, sendResolved := rapid.Bool().Draw(t, "fresh"), rapid.Bool().Draw(t, "sendResolved")
 		age := rapid.Int64Range(0, 4).Draw(t, "age")
@@ -96,12 +95,12 @@ func TestNeedsUpdateAsAlertmanager(t *testing.T) {
 		var alerts []*upstream.Alert
 		s := dispatcher.Situation{SendResolved: sendResolved, Repeat: 2 * time.Minute, Tick: model.Millis(tick.UnixMilli()), Now: model.Millis(tick.UnixMilli())}
 		entry := model.Entry{Stamp: s.Tick - model.Millis(age*60_000)}
-		for i := range where {
+		for i := range states {
 			a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": string(rune('a' + i))}))
 			h := set(model.AlertHash(xxhash.Sum64String("alertname\xff" + a.Name() + "\xff"))) // as Alertmanager hashes
 			u := a.ToUpstream()
 			u.StartsAt = tick.Add(-time.Hour)
-			switch where[i] {
+			switch states[i] {
 			case 1:
 				s.Firing = s.Firing.Union(h)
 				alerts = append(alerts, u)
@@ -126,7 +125,7 @@ func TestNeedsUpdateAsAlertmanager(t *testing.T) {
 		}
 		got := dispatcher.NeedsUpdate(e, s)
 		if want := upstreamReason(t, e, alerts, sendResolved, s.Repeat, tick); got.String() != want {
-			t.Fatalf("%s, Alertmanager says %s: %+v, %+v", got, want, e, s)
+			t.Fatalf("NeedsUpdate() = %s, want Alertmanager's %s; entry %+v, situation %+v", got, want, e, s)
 		}
 	})
 }
@@ -148,7 +147,7 @@ func upstreamReason(t *rapid.T, e *model.Entry, alerts []*upstream.Alert, sendRe
 	ctx = amnotify.WithGroupKey(ctx, "group")
 	ctx = amnotify.WithGroupLabels(ctx, prommodel.LabelSet{})
 	ctx = amnotify.WithRepeatInterval(ctx, repeat)
-	ctx, out, err := stage.Exec(ctx, slog.New(slog.NewTextHandler(io.Discard, nil)), alerts...)
+	ctx, out, err := stage.Exec(ctx, slog.New(slog.DiscardHandler), alerts...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +156,7 @@ func upstreamReason(t *rapid.T, e *model.Entry, alerts []*upstream.Alert, sendRe
 	}
 	reason, ok := amnotify.NotificationReason(ctx)
 	if !ok {
-		t.Fatal("no reason")
+		t.Fatal("the dedup stage set no notification reason")
 	}
 	return reason.String()
 }

@@ -50,11 +50,11 @@ func newSendTracker(opts *Options, quorum *quorumState) *sendTracker {
 	s := &sendTracker{opts: opts, quorum: quorum, outbox: opts.Outbox, keys: make(map[model.DeliveryKey][]*trackedSend)}
 	// rand.Read never fails.
 	_, _ = rand.Read(s.process[:])
-	left, err := s.outbox.Sends()
+	stored, err := s.outbox.Sends()
 	if err != nil {
 		opts.Logger.Error("Failed to read outbox; notifications that were in flight may be sent twice", "err", err)
 	}
-	for _, r := range left {
+	for _, r := range stored {
 		send := &trackedSend{key: r.Key, token: r.Token, recorded: true}
 		if r.Phase == model.SendDone {
 			send.settlement = &r.Settlement
@@ -116,14 +116,16 @@ func (s *sendTracker) record(send *trackedSend, phase model.SendPhase, st model.
 	s.outbox.PutSend(model.Send{Key: send.key, Token: send.token, Phase: phase, Settlement: st})
 }
 
-// settleLater leaves a settlement that the ledger did not acknowledge in time to sweep.
+// settleLater hands a settlement to sweep for a retry, after the ledger did not acknowledge it in
+// time.
 func (s *sendTracker) settleLater(send *trackedSend, st model.Settlement) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	send.settlement = &st
 }
 
-// releaseLater leaves a release that the ledger did not acknowledge in time to sweep.
+// releaseLater hands a release to sweep for a retry, after the ledger did not acknowledge it in
+// time.
 func (s *sendTracker) releaseLater(send *trackedSend, r model.Release) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,8 +213,8 @@ func (s *sendTracker) unreported() []*trackedSend {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []*trackedSend
-	for _, of := range s.keys {
-		for _, send := range of {
+	for _, sends := range s.keys {
+		for _, send := range sends {
 			if send.settlement != nil || send.release != nil {
 				out = append(out, send)
 			}
@@ -252,7 +254,7 @@ func (s *sendTracker) isLive(key model.DeliveryKey, token model.Token) bool {
 	return ok && e.Claim != nil && e.Claim.Token == token
 }
 
-// report sends the result of u to the ledger.
+// report sends the settlement or the release of send to the ledger.
 func (s *sendTracker) report(ctx context.Context, send *trackedSend) {
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
@@ -290,8 +292,8 @@ func (s *sendTracker) shouldRetry(send *trackedSend, err error) bool {
 func (s *sendTracker) forgetOldSends() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, of := range s.keys {
-		for _, send := range of {
+	for _, sends := range s.keys {
+		for _, send := range sends {
 			if send.recorded && !s.isOwn(send.token) && send.settlement == nil {
 				s.forget(send)
 			}

@@ -18,7 +18,7 @@ type claimStore struct {
 	Ledger
 	Peers
 
-	mu       sync.Mutex // guards the rest
+	mu       sync.Mutex // guards the fields below
 	claims   []*model.Entry
 	released []model.Release
 }
@@ -81,11 +81,11 @@ func TestSweepReleasesUnusedClaims(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if len(k.released) != 2 {
-			t.Fatalf("released: %+v", k.released)
+			t.Fatalf("released %+v, want the late claim and that of the previous process", k.released)
 		}
 		for _, r := range k.released {
 			if r.Token != late.token && r.Token != before.token || r.Failed != (r.Token == before.token) {
-				t.Errorf("released: %+v", r)
+				t.Errorf("released %+v, want only unused claims, with Failed set only for that of the previous process", r)
 			}
 		}
 		if len(s.keys) != 1 {

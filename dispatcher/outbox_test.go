@@ -17,7 +17,7 @@ import (
 
 // outboxFile is a node's outbox file, in memory. Writes from a dead process are dropped.
 type outboxFile struct {
-	mu   sync.Mutex // guards the rest
+	mu   sync.Mutex // guards the fields below
 	kept map[model.Token]model.Send
 	puts int
 }
@@ -69,8 +69,8 @@ func (b *outboxFile) len() int {
 	return len(b.kept)
 }
 
-// open returns the options that give a node this outbox and the ledger's claims.
-func (b *outboxFile) open(r *rig) (option, *outboxHandle) {
+// open returns an option that gives a node this outbox, and the handle that the node will use.
+func (b *outboxFile) open(tc *testCluster) (option, *outboxHandle) {
 	s := &outboxHandle{outboxFile: b}
 	return func(o *dispatcher.Options) {
 		o.Outbox = s
@@ -103,7 +103,7 @@ func (l *ledger) claims() iter.Seq[*model.Entry] {
 }
 
 // kill ends a node abruptly.
-func (r *rig) kill(n *node, s *outboxHandle) {
+func (tc *testCluster) kill(n *node, s *outboxHandle) {
 	s.die()
 	n.ledger.mu.Lock()
 	n.ledger.unresponsive = true
@@ -112,68 +112,69 @@ func (r *rig) kill(n *node, s *outboxHandle) {
 	n.overlays.gone = true
 	n.overlays.mu.Unlock()
 	n.gone.Store(true)
-	r.killed = append(r.killed, n)
-	r.nodes = r.nodes[:0]
+	tc.killed = append(tc.killed, n)
+	tc.nodes = tc.nodes[:0]
 }
 
-// crash runs a node until the callback dies kills it, and restarts it after a delay. It calls check
-// once all notifications have had time to be sent.
-func crash(t *testing.T, after time.Duration, dies func(r *rig, n *node, die func()), check func(r *rig, b *outboxFile, again time.Duration)) {
+// crashAndRestart runs a node until it crashes, and restarts it after downtime. setUpCrash arranges
+// for die to be called at the moment of the crash. check is called once all notifications have had
+// time to be sent.
+func crashAndRestart(t *testing.T, downtime time.Duration, setUpCrash func(tc *testCluster, n *node, die func()), check func(tc *testCluster, b *outboxFile, restartedAt time.Duration)) {
 	t.Helper()
-	conf := simple("1s", "5m", "4h")
-	withRig(t, 0, conf, func(r *rig) {
+	conf := simpleConfig("1s", "5m", "4h")
+	withCluster(t, 0, conf, func(tc *testCluster) {
 		b := newOutboxFile()
-		with, s := b.open(r)
-		n := r.add(0, 1, with)
+		withOutbox, s := b.open(tc)
+		n := tc.addNode(0, 1, withOutbox)
 		n.apply(1, conf)
 		dead := make(chan struct{})
 		var once sync.Once
-		dies(r, n, func() { once.Do(func() { close(dead) }) })
+		setUpCrash(tc, n, func() { once.Do(func() { close(dead) }) })
 		n.fire("a")
 		<-dead
-		r.kill(n, s)
-		time.Sleep(after)
-		with, _ = b.open(r)
-		next := r.add(0, 1, with)
+		tc.kill(n, s)
+		time.Sleep(downtime)
+		withOutbox, _ = b.open(tc)
+		next := tc.addNode(0, 1, withOutbox)
 		next.apply(1, conf)
-		again := time.Since(r.zero)
+		restartedAt := time.Since(tc.t0)
 		next.fire("a")
-		r.until(again + 2*time.Minute)
-		check(r, b, again)
+		tc.sleepUntil(restartedAt + 2*time.Minute)
+		check(tc, b, restartedAt)
 		if got := b.len(); got != 0 {
-			t.Errorf("%d records are left", got)
+			t.Errorf("%d records are left in the outbox, want 0", got)
 		}
 	})
 }
 
 // I12: a claim on which no send was started is released without waiting for its expiry.
 func TestRestartReleasesUnusedClaims(t *testing.T) {
-	crash(t, sec, func(r *rig, n *node, die func()) {
+	crashAndRestart(t, sec, func(tc *testCluster, n *node, die func()) {
 		// The claim is granted, and the node dies before it learns of that.
 		n.ledger.mu.Lock()
 		n.ledger.lateGrant = 10 * ms
 		n.ledger.mu.Unlock()
 		time.AfterFunc(1200*ms, die)
-	}, func(r *rig, _ *outboxFile, again time.Duration) {
-		got := r.notifications()
-		if len(got) != 1 || got[0].at > again+2*sec || r.ledger.stats().expiries != 0 {
-			t.Errorf("started at %v, notified %v, %d expiries", again, got, r.ledger.stats().expiries)
+	}, func(tc *testCluster, _ *outboxFile, restartedAt time.Duration) {
+		got := tc.notifications()
+		if len(got) != 1 || got[0].at > restartedAt+2*sec || tc.ledger.stats().expiries != 0 {
+			t.Errorf("restarted at %v, notified %v, %d expiries; want one notification within 2s of the restart, and no expiry", restartedAt, got, tc.ledger.stats().expiries)
 		}
 	})
 }
 
 // If a message may be in flight, no other node sends before its claim has expired.
 func TestRestartLeavesBegunSendsToExpire(t *testing.T) {
-	crash(t, sec, func(r *rig, n *node, die func()) {
+	crashAndRestart(t, sec, func(tc *testCluster, n *node, die func()) {
 		n.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 			die()
 			<-ctx.Done()
 			return notify.Result{Err: errRefused}
 		}
-	}, func(r *rig, _ *outboxFile, again time.Duration) {
-		got := r.notifications()
-		if len(got) != 1 || got[0].at < 11*sec || got[0].at > 15*sec || r.ledger.stats().expiries != 1 {
-			t.Errorf("started at %v, notified %v, %d expiries", again, got, r.ledger.stats().expiries)
+	}, func(tc *testCluster, _ *outboxFile, restartedAt time.Duration) {
+		got := tc.notifications()
+		if len(got) != 1 || got[0].at < 11*sec || got[0].at > 15*sec || tc.ledger.stats().expiries != 1 {
+			t.Errorf("restarted at %v, notified %v, %d expiries; want one expiry, and one notification after it", restartedAt, got, tc.ledger.stats().expiries)
 		}
 	})
 }
@@ -181,8 +182,8 @@ func TestRestartLeavesBegunSendsToExpire(t *testing.T) {
 // I11: a delivered message is not sent again if its sender dies before settling it, whether the
 // sender returns before or after its claim has expired.
 func TestRestartSettlesDeliveredMessages(t *testing.T) {
-	for _, after := range []time.Duration{sec, 30 * sec} {
-		crash(t, after, func(r *rig, n *node, die func()) {
+	for _, downtime := range []time.Duration{sec, 30 * sec} {
+		crashAndRestart(t, downtime, func(tc *testCluster, n *node, die func()) {
 			n.respond = func(context.Context, int, *notify.Message) notify.Result {
 				n.ledger.mu.Lock()
 				n.ledger.unresponsive = true
@@ -190,16 +191,16 @@ func TestRestartSettlesDeliveredMessages(t *testing.T) {
 				time.AfterFunc(500*ms, die)
 				return notify.Result{}
 			}
-		}, func(r *rig, b *outboxFile, again time.Duration) {
-			got, tally := r.notifications(), r.ledger.stats()
-			if len(got) != 1 || got[0].at > again || len(tally.history) != 1 {
-				t.Errorf("started at %v, notified %v, history %+v", again, got, tally.history)
+		}, func(tc *testCluster, b *outboxFile, restartedAt time.Duration) {
+			got, stats := tc.notifications(), tc.ledger.stats()
+			if len(got) != 1 || got[0].at > restartedAt || len(stats.history) != 1 {
+				t.Errorf("restarted at %v, notified %v, history %+v; want one notification before the restart, and one history entry", restartedAt, got, stats.history)
 			}
-			if e := onlyEntry(t, r); len(e.Must) != 1 || len(e.Maybe) != 0 {
-				t.Errorf("the ledger has %+v", e)
+			if e := onlyEntry(t, tc); len(e.Must) != 1 || len(e.Maybe) != 0 {
+				t.Errorf("entry = %+v, want one alert in Must and none in Maybe", e)
 			}
 			if b.puts != 2 {
-				t.Errorf("%d records were written, want two of one send", b.puts)
+				t.Errorf("%d records were written, want two for the one send", b.puts)
 			}
 		})
 	}
@@ -207,11 +208,11 @@ func TestRestartSettlesDeliveredMessages(t *testing.T) {
 
 // A node that restarts without a quorum also knows what it has delivered.
 func TestRestartWithoutQuorumKnowsDeliveredMessages(t *testing.T) {
-	conf := simple("1s", "5m", "4h")
-	withRig(t, 0, conf, func(r *rig) {
+	conf := simpleConfig("1s", "5m", "4h")
+	withCluster(t, 0, conf, func(tc *testCluster) {
 		b := newOutboxFile()
-		with, s := b.open(r)
-		n := r.add(0, 1, with)
+		withOutbox, s := b.open(tc)
+		n := tc.addNode(0, 1, withOutbox)
 		n.apply(1, conf)
 		n.respond = func(context.Context, int, *notify.Message) notify.Result {
 			n.ledger.mu.Lock()
@@ -220,41 +221,41 @@ func TestRestartWithoutQuorumKnowsDeliveredMessages(t *testing.T) {
 			return notify.Result{}
 		}
 		n.fire("a")
-		r.until(2 * sec)
-		r.kill(n, s)
-		with, _ = b.open(r)
-		next := r.add(0, 1, with)
+		tc.sleepUntil(2 * sec)
+		tc.kill(n, s)
+		withOutbox, _ = b.open(tc)
+		next := tc.addNode(0, 1, withOutbox)
 		next.loseQuorum()
 		next.apply(1, conf)
 		next.fire("a")
-		r.until(time.Minute)
-		if got := r.notifications(); len(got) != 1 {
-			t.Errorf("notified %v", got)
+		tc.sleepUntil(time.Minute)
+		if got := tc.notifications(); len(got) != 1 {
+			t.Errorf("notified %v, want one notification", got)
 		}
 		if b.len() != 1 {
-			t.Error("the record is gone before the ledger knows")
+			t.Error("the outbox record was dropped before the ledger had the settlement")
 		}
 		next.regainQuorum()
-		r.until(2 * time.Minute)
-		if got := r.notifications(); len(got) != 1 || b.len() != 0 {
-			t.Errorf("notified %v, %d records left", got, b.len())
+		tc.sleepUntil(2 * time.Minute)
+		if got := tc.notifications(); len(got) != 1 || b.len() != 0 {
+			t.Errorf("notified %v, %d records left; want one notification and an empty outbox", got, b.len())
 		}
 	})
 }
 
 // Each record is deleted when its message is settled or released.
 func TestOutboxIsEmptied(t *testing.T) {
-	conf := simple("1s", "10s", "4h")
-	withRig(t, 0, conf, func(r *rig) {
+	conf := simpleConfig("1s", "10s", "4h")
+	withCluster(t, 0, conf, func(tc *testCluster) {
 		b := newOutboxFile()
-		with, _ := b.open(r)
-		n := r.add(0, 1, with)
+		withOutbox, _ := b.open(tc)
+		n := tc.addNode(0, 1, withOutbox)
 		n.apply(1, conf)
-		r.respond = failsBefore(r, 20*sec)
+		tc.respond = failsBefore(tc, 20*sec)
 		n.fire("a job=x", "b job=y", "c job=z")
-		r.until(time.Minute)
+		tc.sleepUntil(time.Minute)
 		if b.puts < 6 || b.len() != 0 {
-			t.Errorf("%d records were written, %d are left", b.puts, b.len())
+			t.Errorf("%d records were written, %d are left; want at least 6 written and none left", b.puts, b.len())
 		}
 	})
 }

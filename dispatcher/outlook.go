@@ -106,7 +106,7 @@ func (f *forecast) stageOutlooks(s *Stage) (all []Outlook) {
 
 // forecast predicts the next message of a group. It assumes that the alerts do not change, and
 // checks each time at which a message can become due by itself: the next tick, the next repeat, and
-// the end of a silence, an acknowledgment or a time interval.
+// the end of a silence, an acknowledgement or a time interval.
 type forecast struct {
 	group   *group
 	records []*alert.Record
@@ -239,8 +239,8 @@ func (d *Dispatcher) MutingIntervals(rt *route.Route) (by []string, until time.T
 	if run == nil || rt == nil {
 		return nil, time.Time{}
 	}
-	trigger, by := run.mutingIntervals(rt, d.opts.Now())
-	if trigger == notMuted {
+	reason, by := run.mutingIntervals(rt, d.opts.Now())
+	if reason == notMuted {
 		return nil, time.Time{}
 	}
 	until, _ = run.nextUnmuted(rt, d.opts.Now(), week)

@@ -12,57 +12,57 @@ import (
 
 // outlook returns the outlook of the node's only group and integration.
 func (n *node) outlook() dispatcher.Outlook {
-	n.rig.t.Helper()
+	n.cluster.t.Helper()
 	groups := n.Groups(dispatcher.GroupFilter{})
 	if len(groups) != 1 {
-		n.rig.t.Fatalf("%d groups", len(groups))
+		n.cluster.t.Fatalf("got %d groups, want 1", len(groups))
 	}
 	all := n.Outlook(&groups[0])
 	if len(all) != 1 {
-		n.rig.t.Fatalf("%d integrations", len(all))
+		n.cluster.t.Fatalf("got %d integrations, want 1", len(all))
 	}
 	return all[0]
 }
 
 // The next message is sent at the time and for the reason that the outlook predicts.
 func TestOutlookComesTrue(t *testing.T) {
-	nights := replaceOnce(simple("10s", "1m", "4h"), "  group_wait", "  routes: [{mute_time_intervals: [night]}]\n  group_wait") + `
+	nights := replaceOnce(simpleConfig("10s", "1m", "4h"), "  group_wait", "  routes: [{mute_time_intervals: [night]}]\n  group_wait") + `
 time_intervals:
 - name: night
   time_intervals: [{times: [{start_time: '00:00', end_time: '07:00'}]}]
 `
 	for _, c := range []struct {
 		name, conf string
-		prepare    func(*rig)
+		prepare    func(*testCluster)
 		want       time.Duration
 		reason     model.Reason
 	}{
-		{"a new alert", simple("10s", "1m", "4h"), func(*rig) {}, 10 * sec, model.ReasonFirst},
-		{"a repeat", simple("10s", "1m", "30m"), func(r *rig) { r.until(5 * time.Minute) }, 31*time.Minute + 10*sec, model.ReasonRepeat},
-		{"one more alert", simple("10s", "1m", "4h"), func(r *rig) { r.until(20 * sec); r.fire("a i=2") }, 70 * sec, model.ReasonNewAlerts},
-		{"the end of a silence", simple("10s", "1m", "4h"), func(r *rig) {
-			r.silences.put("s1", "a", r.zero, r.zero.Add(20*time.Minute))
-			r.until(2 * time.Minute)
+		{"a new alert", simpleConfig("10s", "1m", "4h"), func(*testCluster) {}, 10 * sec, model.ReasonFirst},
+		{"a repeat", simpleConfig("10s", "1m", "30m"), func(tc *testCluster) { tc.sleepUntil(5 * time.Minute) }, 31*time.Minute + 10*sec, model.ReasonRepeat},
+		{"one more alert", simpleConfig("10s", "1m", "4h"), func(tc *testCluster) { tc.sleepUntil(20 * sec); tc.fire("a i=2") }, 70 * sec, model.ReasonNewAlerts},
+		{"the end of a silence", simpleConfig("10s", "1m", "4h"), func(tc *testCluster) {
+			tc.silences.put("s1", "a", tc.t0, tc.t0.Add(20*time.Minute))
+			tc.sleepUntil(2 * time.Minute)
 		}, 20*time.Minute + 10*sec, model.ReasonFirst},
-		{"the end of the night", nights, func(r *rig) { r.until(2 * time.Minute) }, 7 * time.Hour, model.ReasonFirst},
+		{"the end of the night", nights, func(tc *testCluster) { tc.sleepUntil(2 * time.Minute) }, 7 * time.Hour, model.ReasonFirst},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			withRig(t, 1, c.conf, func(r *rig) {
-				n := r.nodes[0]
+			withCluster(t, 1, c.conf, func(tc *testCluster) {
+				n := tc.nodes[0]
 				n.post(24*time.Hour, "a i=1")
-				c.prepare(r)
-				before := len(r.notifications())
+				c.prepare(tc)
+				before := len(tc.notifications())
 				o := n.outlook()
-				if at := o.Next.Sub(r.zero); o.Reason != c.reason || (at-c.want).Abs() > time.Minute {
+				if at := o.Next.Sub(tc.t0); o.Reason != c.reason || (at-c.want).Abs() > time.Minute {
 					t.Errorf("next at %v because of %v, want %v because of %v", at, o.Reason, c.want, c.reason)
 				}
-				r.until(o.Next.Sub(r.zero) - 61*sec)
-				if early := len(r.notifications()); early != before {
+				tc.sleepUntil(o.Next.Sub(tc.t0) - 61*sec)
+				if early := len(tc.notifications()); early != before {
 					t.Errorf("%d messages came early", early-before)
 				}
-				r.until(o.Next.Sub(r.zero) + 61*sec)
-				if got := r.last(); len(r.notifications()) != before+1 || got.reason != c.reason {
-					t.Errorf("%d messages, the last %v because of %v", len(r.notifications())-before, got, got.reason)
+				tc.sleepUntil(o.Next.Sub(tc.t0) + 61*sec)
+				if got := tc.lastNotification(); len(tc.notifications()) != before+1 || got.reason != c.reason {
+					t.Errorf("got %d messages, the last being %v with reason %v; want one with the predicted reason", len(tc.notifications())-before, got, got.reason)
 				}
 			})
 		})
@@ -70,14 +70,14 @@ time_intervals:
 }
 
 func TestOutlookOfAFailure(t *testing.T) {
-	withRig(t, 1, simple("1s", "1m", "4h"), func(r *rig) {
-		r.respond = func(context.Context, int, *notify.Message) notify.Result {
+	withCluster(t, 1, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
+		tc.respond = func(context.Context, int, *notify.Message) notify.Result {
 			return notify.Result{Err: errRefused, Retryable: true}
 		}
-		r.fire("a")
-		r.until(30 * sec)
-		if o := r.nodes[0].outlook(); o.Failures == 0 || o.Notified || !o.Last.IsZero() || o.Next.Before(time.Now()) || o.Next.After(time.Now().Add(time.Minute)) {
-			t.Errorf("%+v", o)
+		tc.fire("a")
+		tc.sleepUntil(30 * sec)
+		if o := tc.nodes[0].outlook(); o.Failures == 0 || o.Notified || !o.Last.IsZero() || o.Next.Before(time.Now()) || o.Next.After(time.Now().Add(time.Minute)) {
+			t.Errorf("outlook = %+v, want failures, no delivered message, and a retry within a minute", o)
 		}
 	})
 }

@@ -62,8 +62,8 @@ func (g *group) messageLabels(alerts []notify.MessageAlert) alert.Labels {
 type allowance struct {
 	team string
 	top  *route.Route
-	// overflowed counts the alerts that joined overflow groups. first and last are the times of the
-	// first and the last.
+	// overflowed counts the alerts that joined overflow groups. first and last are the times at
+	// which the first and the last of these alerts joined.
 	overflowed  atomic.Int64
 	first, last atomic.Pointer[time.Time]
 

@@ -11,9 +11,9 @@ import (
 
 // withTeamRoute returns a configuration in which the team db has a group for each alert. A large
 // route label makes each group cost 100 KB of the team's allowance, so that about 400 fit.
-func withTeamRoute(more string) string {
-	return simple("10s", "5m", "4h") + secondFile + "teams: {db: {matchers: [team=db]}}" + teamFile +
-		"route: {receiver: top, group_by: ['...'], labels: {pad: " + strings.Repeat("x", 100_000) + "}, " + more + "}\n" +
+func withTeamRoute(extraYAML string) string {
+	return simpleConfig("10s", "5m", "4h") + tocsinSeparator + "teams: {db: {matchers: [team=db]}}" + teamSeparator +
+		"route: {receiver: top, group_by: ['...'], labels: {pad: " + strings.Repeat("x", 100_000) + "}, " + extraYAML + "}\n" +
 		"receivers: [{name: top, webhook_configs: [{url: 'http://x'}]}, {name: quiet}]"
 }
 
@@ -24,8 +24,9 @@ func teamAlerts(n int) (specs []string) {
 	return specs
 }
 
-// overflowed returns the number of groups, and that of the alerts in overflow groups by receiver.
-func overflowed(n *node) (groups int, alerts map[string]int) {
+// countOverflow returns the number of groups and, for each receiver, the number of alerts in
+// overflow groups.
+func countOverflow(n *node) (groups int, alerts map[string]int) {
 	all, alerts := n.Groups(dispatcher.GroupFilter{}), make(map[string]int)
 	for _, g := range all {
 		if g.Labels.Get("tocsin_overflow") != "" {
@@ -37,8 +38,8 @@ func overflowed(n *node) (groups int, alerts map[string]int) {
 
 func TestTeamWithTooManyGroupsSharesOne(t *testing.T) {
 	for _, storedFirst := range []bool{false, true} {
-		withRig(t, 1, simple("10s", "5m", "4h"), func(r *rig) {
-			n, specs := r.nodes[0], teamAlerts(1000)
+		withCluster(t, 1, simpleConfig("10s", "5m", "4h"), func(tc *testCluster) {
+			n, specs := tc.nodes[0], teamAlerts(1000)
 			if storedFirst {
 				n.fire(specs...)
 			}
@@ -46,20 +47,20 @@ func TestTeamWithTooManyGroupsSharesOne(t *testing.T) {
 			n.fire(specs...)
 			n.fire(specs...) // a refresh moves nothing
 			n.fire("b job=b", "c job=c")
-			groups, alerts := overflowed(n)
+			groups, alerts := countOverflow(n)
 			shared := alerts["db/quiet"]
 			if len(alerts) != 1 || shared < 550 || shared > 650 || groups != 1000-shared+1+2 {
-				t.Errorf("%d groups, and in overflow groups %v", groups, alerts)
+				t.Errorf("got %d groups and the overflow counts %v, want about 600 alerts in one overflow group of db/quiet", groups, alerts)
 			}
 			if got := n.Overflows(); len(got) != 1 || got[0].From != "team db" || got[0].Count != shared {
 				t.Errorf("overflows are %v, want %d of team db", got, shared)
 			}
 
 			n.resolve(specs...)
-			r.until(6 * minute)
+			tc.sleepUntil(6 * minute)
 			n.fire(specs[:300]...)
-			if _, alerts := overflowed(n); len(alerts)+len(n.Overflows()) > 0 {
-				t.Errorf("after the groups ended, overflow groups have %v", alerts)
+			if _, alerts := countOverflow(n); len(alerts)+len(n.Overflows()) > 0 {
+				t.Errorf("after the groups ended, overflow groups have %v, want none", alerts)
 			}
 		})
 	}
@@ -67,27 +68,27 @@ func TestTeamWithTooManyGroupsSharesOne(t *testing.T) {
 
 func TestTeamWithTooManyOverflowGroupsIsStillNotified(t *testing.T) {
 	// Each alert joins 250 groups, which costs more than it adds to the allowance.
-	yaml := simple("10s", "5m", "4h") + secondFile + "teams: {db: {matchers: [team=db]}}" + teamFile +
+	yaml := simpleConfig("10s", "5m", "4h") + tocsinSeparator + "teams: {db: {matchers: [team=db]}}" + teamSeparator +
 		"route: {receiver: top, group_by: ['...'], routes: [" + strings.Repeat("{receiver: quiet, continue: true},", 250) + "]}\n" +
 		"receivers: [{name: top, webhook_configs: [{url: 'http://x'}]}, {name: quiet}]"
-	withRig(t, 1, yaml, func(r *rig) {
-		r.fire(teamAlerts(1000)...)
-		r.until(11 * sec)
-		if got := r.last(); got.receiver != "db/top" || !strings.Contains(got.groupKey, "tocsin_overflow") {
-			t.Errorf("the last notification went to %s for %s", got.receiver, got.groupKey)
+	withCluster(t, 1, yaml, func(tc *testCluster) {
+		tc.fire(teamAlerts(1000)...)
+		tc.sleepUntil(11 * sec)
+		if got := tc.lastNotification(); got.receiver != "db/top" || !strings.Contains(got.groupKey, "tocsin_overflow") {
+			t.Errorf("the last notification went to %s for %s, want the overflow group of db/top", got.receiver, got.groupKey)
 		}
 	})
 }
 
 func TestOverflowGroupGivesTemplatesGroupLabels(t *testing.T) {
-	withRig(t, 1, withTeamRoute("routes: [{matchers: [kind=fill], receiver: quiet}, {group_by: [job], group_interval: 1m}]"), func(r *rig) {
+	withCluster(t, 1, withTeamRoute("routes: [{matchers: [kind=fill], receiver: quiet}, {group_by: [job], group_interval: 1m}]"), func(tc *testCluster) {
 		for _, spec := range teamAlerts(450) {
-			r.fire(spec + " kind=fill")
+			tc.fire(spec + " kind=fill")
 		}
 		for i, job := range []string{"first", "second"} {
-			r.fire(job + " team=db job=" + job)
-			r.until(time.Duration(i)*minute + 30*sec)
-			if got, want := r.last().groupLabels.String(), `{job="`+job+`", tocsin_overflow="true"}`; got != want {
+			tc.fire(job + " team=db job=" + job)
+			tc.sleepUntil(time.Duration(i)*minute + 30*sec)
+			if got, want := tc.lastNotification().groupLabels.String(), `{job="`+job+`", tocsin_overflow="true"}`; got != want {
 				t.Errorf("the group labels are %s, want %s", got, want)
 			}
 		}
@@ -96,11 +97,11 @@ func TestOverflowGroupGivesTemplatesGroupLabels(t *testing.T) {
 
 func TestLargeRouteLabelIsSent(t *testing.T) {
 	yaml := withTeamRoute("routes: [{labels: {a: '{{ .CommonLabels.text }}', b: '{{ .CommonLabels.team }}'}}]")
-	withRig(t, 1, yaml, func(r *rig) {
-		r.fire("a team=db text=" + strings.Repeat("x", 50_000))
-		r.until(11 * sec)
-		if got := r.last().routeLabels; len(got["a"]) != 50_000 || got["b"] != "db" {
-			t.Errorf("a has %d bytes, and b is %q", len(got["a"]), got["b"])
+	withCluster(t, 1, yaml, func(tc *testCluster) {
+		tc.fire("a team=db text=" + strings.Repeat("x", 50_000))
+		tc.sleepUntil(11 * sec)
+		if got := tc.lastNotification().routeLabels; len(got["a"]) != 50_000 || got["b"] != "db" {
+			t.Errorf("a has %d bytes, and b is %q; want 50000 bytes and db", len(got["a"]), got["b"])
 		}
 	})
 }

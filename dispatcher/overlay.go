@@ -135,10 +135,10 @@ func (d *delivery) withdraw(doubt model.Overlay, before *model.Overlay) {
 	d.opts.Overlay.Announce(restored)
 }
 
-// newOverlay returns an overlay which records that the receiver's state is after. It supersedes
+// newOverlay returns an overlay which records that the receiver knows newState. It supersedes
 // everything that this node knows: its own earlier overlays, those of its peers, and the ledger at
 // BaseRev.
-func (d *delivery) newOverlay(dec *decision, after model.Entry, out *outgoing) model.Overlay {
+func (d *delivery) newOverlay(dec *decision, newState model.Entry, out *outgoing) model.Overlay {
 	var earlier []model.EarlierDelivery
 	for i := range dec.overlays {
 		if dec.overlays[i].Origin == d.opts.Node {
@@ -148,7 +148,7 @@ func (d *delivery) newOverlay(dec *decision, after model.Entry, out *outgoing) m
 	return model.Overlay{
 		Key: d.key, Origin: d.opts.Node, Epoch: d.opts.BootCount, Seq: d.dispatcher.overlaySeq.Add(1),
 		BaseRev: dec.entry.Rev, BaseGen: dec.entry.Gen, Stamp: dec.base.Stamp,
-		Must: after.Must, Maybe: after.Maybe, Resolved: after.Resolved, Doubt: after.Doubt,
+		Must: newState.Must, Maybe: newState.Maybe, Resolved: newState.Resolved, Doubt: newState.Doubt,
 		Data: out.data, Delivery: out.record, Earlier: earlier, Includes: d.peerMarks(marksOf(dec.overlays)),
 	}
 }

@@ -10,15 +10,16 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Two partner clusters receive the same alerts. Each notifies its home groups at once, and delays
-// the rest. The partner's notifications are copied into the ledger, after which nothing is due
-// here. The delay always ends, because a reachable partner may still lack the alert (I24).
+// Two partner clusters receive the same alerts. Each cluster notifies at once for the groups whose
+// home it is, and delays the notifications of all other groups. The partner's notifications are
+// copied into the ledger, after which nothing is due here. The delay always ends, because even a
+// reachable partner may lack the alert (I24).
 
 // Partner is this node's view of the partner cluster. Its methods must not block.
 type Partner interface {
 	// LastContact returns the monotonic time of the last contact with the partner. If there was none, it
 	// returns the time of the first attempt, and false.
-	LastContact() (at time.Time, ever bool)
+	LastContact() (at time.Time, contacted bool)
 	// IsFailing reports whether the partner's last attempt for key has failed.
 	IsFailing(key model.DeliveryKey) bool
 }
@@ -51,7 +52,7 @@ func (d *delivery) partnerWait(dec *decision) time.Time {
 	if !d.isShared() {
 		return time.Time{}
 	}
-	lastContact, ever := d.opts.Partner.LastContact()
+	lastContact, contacted := d.opts.Partner.LastContact()
 	var until time.Time
 	if d.partnerSendsFirst() {
 		turn := &dec.state.turn
@@ -62,7 +63,7 @@ func (d *delivery) partnerWait(dec *decision) time.Time {
 		}
 		until = earlier(due, lastContact).Add(d.run.setup.Extensions.Partner.After)
 	}
-	if !ever {
+	if !contacted {
 		until = later(until, lastContact.Add(partnerTimeout))
 	}
 	dec.mode.sendFrom = later(dec.mode.sendFrom, until)
@@ -79,11 +80,11 @@ func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
 	if !d.partnerSendsFirst() {
 		return base
 	}
-	heard, _ := d.opts.Partner.LastContact()
-	if time.Since(heard) < partnerTimeout {
+	lastContact, _ := d.opts.Partner.LastContact()
+	if time.Since(lastContact) < partnerTimeout {
 		return base
 	}
-	lost := d.opts.Now().Add(partnerTimeout - time.Since(heard))
+	lost := d.opts.Now().Add(partnerTimeout - time.Since(lastContact))
 	var firing, resolved model.AlertSet
 	for i := range v.alerts {
 		h, began := v.alerts[i].alert.Hash, alert.Time(v.alerts[i].alert.StartsAt)
@@ -150,8 +151,8 @@ func (d *Dispatcher) HasTakenOver() bool {
 	if run == nil || run.setup.Extensions.Partner == nil {
 		return false
 	}
-	heard, _ := d.opts.Partner.LastContact()
-	return time.Since(heard) >= run.setup.Extensions.Partner.After
+	lastContact, _ := d.opts.Partner.LastContact()
+	return time.Since(lastContact) >= run.setup.Extensions.Partner.After
 }
 
 // SharedGroups returns the labels of the groups that either partner may notify, split into those

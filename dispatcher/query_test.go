@@ -11,7 +11,7 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-const inhibiting = `
+const inhibitRules = `
 inhibit_rules:
 - source_matchers: [sev = critical]
   target_matchers: [sev = warning]
@@ -19,30 +19,30 @@ inhibit_rules:
 `
 
 func TestStatusAtOnce(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h")+inhibiting, func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h")+inhibitRules, func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.fire("a sev=warning job=x")
 		a := recordOf(n, "a sev=warning job=x")
-		is := func(want string) {
+		expectStatus := func(want string) {
 			t.Helper()
 			st := n.Status(a, time.Now())
 			got := fmt.Sprint(st.State, " silenced ", len(st.SilencedBy), " inhibited ", len(st.InhibitedBy))
 			if got != want {
-				t.Errorf("%s, want %s", got, want)
+				t.Errorf("status = %s, want %s", got, want)
 			}
 		}
-		is("active silenced 0 inhibited 0")
-		r.silences.put("s1", "a", time.Now(), time.Now().Add(time.Hour))
-		is("suppressed silenced 1 inhibited 0")
+		expectStatus("active silenced 0 inhibited 0")
+		tc.silences.put("s1", "a", time.Now(), time.Now().Add(time.Hour))
+		expectStatus("suppressed silenced 1 inhibited 0")
 		n.fire("src sev=critical job=x")
-		is("suppressed silenced 1 inhibited 1")
+		expectStatus("suppressed silenced 1 inhibited 1")
 		if by := n.Status(a, time.Now()).InhibitedBy[0]; by != fmt.Sprintf("%016x", recordOf(n, "src sev=critical job=x").Fingerprint) {
-			t.Errorf("inhibited by %s", by)
+			t.Errorf("InhibitedBy = %s, want the fingerprint of src", by)
 		}
-		r.silences.put("s1", "a", r.zero, time.Now().Add(-time.Millisecond))
+		tc.silences.put("s1", "a", tc.t0, time.Now().Add(-time.Millisecond))
 		time.Sleep(sec)
 		n.resolve("src sev=critical job=x")
-		is("active silenced 0 inhibited 0")
+		expectStatus("active silenced 0 inhibited 0")
 	})
 }
 
@@ -50,10 +50,10 @@ func TestStatusBeforeAnyConfiguration(t *testing.T) {
 	d := dispatcher.New(dispatcher.Options{Store: alert.NewStore(alert.Options{}), Outbox: &outboxHandle{outboxFile: newOutboxFile()}})
 	a := newAlert("a", time.Now(), time.Now().Add(time.Hour), time.Now())
 	if res := d.Post([]alert.Alert{a}); len(res.Changes) != 1 {
-		t.Errorf("post: %+v", res)
+		t.Errorf("Post() = %+v, want one change", res)
 	}
 	if st := d.Status(&a, time.Now()); st.State != dispatcher.StateUnprocessed || d.Groups(dispatcher.GroupFilter{}) != nil || d.Describer(time.Now())(alert.NewRecord(a)).Receivers != nil {
-		t.Errorf("status %+v", st)
+		t.Errorf("Status() = %+v, want unprocessed, with no groups and no receivers", st)
 	}
 	if err := d.Stop(t.Context()); err != nil {
 		t.Error(err)
@@ -79,8 +79,8 @@ receivers:
 `
 
 func TestGroups(t *testing.T) {
-	withRig(t, 1, twoReceivers, func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, twoReceivers, func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.fire("b job=y instance=2", "a job=y instance=1", "c job=x")
 		show := func(f dispatcher.GroupFilter) []string {
 			var out []string
@@ -107,16 +107,16 @@ func TestGroups(t *testing.T) {
 			Alert:    func(a *alert.Alert, _ dispatcher.AlertStatus) bool { return a.Name() == "a" },
 		})
 		if want := []string{`first{job="y"} a(active)first`}; !slices.Equal(got, want) {
-			t.Errorf("filtered %v", got)
+			t.Errorf("filtered groups = %v, want only alert a at receiver first", got)
 		}
 		if got := n.Describer(time.Now())(alert.NewRecord(*recordOf(n, "a job=y instance=1"))).Receivers; !slices.Equal(got, []string{"second", "first"}) {
-			t.Errorf("receivers %v", got)
+			t.Errorf("Receivers = %v, want [second first]", got)
 		}
 		// Resolved alerts are hidden at once, before they are notified.
 		n.resolve("c job=x")
 		time.Sleep(time.Nanosecond)
 		if got := show(dispatcher.GroupFilter{}); len(got) != 3 {
-			t.Errorf("after the end %v", got)
+			t.Errorf("after c resolved, groups = %v, want three", got)
 		}
 	})
 }
@@ -124,11 +124,11 @@ func TestGroups(t *testing.T) {
 // If all alerts of a group are inhibited, the group does not count as muted by time intervals.
 func TestInhibitedBeforeMuted(t *testing.T) {
 	// The bubble begins at midnight, UTC.
-	conf := replaceOnce(simple("1s", "10s", "4h"), "  group_by", "  routes:\n  - {receiver: hook, matchers: [sev = warning], active_time_intervals: [day]}\n  group_by") + inhibiting + `
+	conf := replaceOnce(simpleConfig("1s", "10s", "4h"), "  group_by", "  routes:\n  - {receiver: hook, matchers: [sev = warning], active_time_intervals: [day]}\n  group_by") + inhibitRules + `
 time_intervals: [{name: day, time_intervals: [{times: [{start_time: "08:00", end_time: "18:00"}]}]}]
 `
-	withRig(t, 1, conf, func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		n := tc.nodes[0]
 		muted := func() (by []string) {
 			for _, g := range n.Groups(dispatcher.GroupFilter{}) {
 				by = append(by, g.MutedBy...)
@@ -137,7 +137,7 @@ time_intervals: [{name: day, time_intervals: [{times: [{start_time: "08:00", end
 		}
 		n.fire("a sev=warning job=x")
 		if by := muted(); !slices.Equal(by, []string{"day"}) {
-			t.Errorf("muted by %q outside of the active times", by)
+			t.Errorf("muted by %q outside of the active times, want day", by)
 		}
 		n.fire("src sev=critical job=x")
 		if by := muted(); by != nil {
@@ -148,18 +148,18 @@ time_intervals: [{name: day, time_intervals: [{times: [{start_time: "08:00", end
 
 // A group without integrations is created and removed like any other.
 func TestReceiverWithoutIntegrations(t *testing.T) {
-	withRig(t, 1, twoReceivers, func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, twoReceivers, func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.fire("a job=x")
-		r.until(5 * sec)
+		tc.sleepUntil(5 * sec)
 		n.resolve("a job=x")
-		r.until(30 * sec)
-		r.expect("1s first firing a", "11s first resolved a")
+		tc.sleepUntil(30 * sec)
+		tc.expect("1s first firing a", "11s first resolved a")
 		if gs := n.Groups(dispatcher.GroupFilter{Resolved: true}); len(gs) != 0 {
 			t.Errorf("groups left: %+v", gs)
 		}
 		if got := gauge(t, n, "alertmanager_dispatcher_aggregation_groups"); got != 0 {
-			t.Errorf("%v groups counted", got)
+			t.Errorf("the gauge counts %v groups, want 0", got)
 		}
 		for rec := range n.store.All() {
 			if rec.Holds() != 0 {
@@ -170,37 +170,37 @@ func TestReceiverWithoutIntegrations(t *testing.T) {
 }
 
 func TestEmptyInhibitionRule(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h")+"\ninhibit_rules:\n-\n", func(r *rig) {
-		r.nodes[0].fire("a", "b")
-		r.until(5 * sec)
-		r.expect("1s hook firing a,b")
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h")+"\ninhibit_rules:\n-\n", func(tc *testCluster) {
+		tc.nodes[0].fire("a", "b")
+		tc.sleepUntil(5 * sec)
+		tc.expect("1s hook firing a,b")
 	})
 }
 
 // A refresh only updates the store.
 func TestRefreshTouchesNoGroup(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.fire("a")
-		batch := []alert.Alert{newAlert("a", r.zero, time.Now().Add(2*time.Hour), time.Now().Add(sec))}
+		batch := []alert.Alert{newAlert("a", tc.t0, time.Now().Add(2*time.Hour), time.Now().Add(sec))}
 		if res := n.Post(batch); len(res.Changes) != 0 || res.Refreshed != 1 {
-			t.Errorf("refresh: %+v", res)
+			t.Errorf("Post() = %+v, want one refresh and no change", res)
 		}
 		if allocs := testing.AllocsPerRun(100, func() {
 			batch[0].UpdatedAt++
 			batch[0].EndsAt++
 			n.Post(batch)
 		}); allocs > 2 {
-			t.Errorf("%v allocations a refresh", allocs)
+			t.Errorf("%v allocations per refresh, want at most 2", allocs)
 		}
 	})
 }
 
 // The caches of listings are invalidated by a change of the group, and by a reload.
 func TestListingsFollowChanges(t *testing.T) {
-	withRig(t, 1, twoReceivers, func(r *rig) {
-		n := r.nodes[0]
-		lists := func(want string) {
+	withCluster(t, 1, twoReceivers, func(tc *testCluster) {
+		n := tc.nodes[0]
+		expectListing := func(want string) {
 			t.Helper()
 			var got []string
 			for _, a := range n.Groups(dispatcher.GroupFilter{Resolved: true})[0].Alerts {
@@ -211,15 +211,15 @@ func TestListingsFollowChanges(t *testing.T) {
 			}
 		}
 		n.fire("y sev=warning")
-		lists("y active[first]")
+		expectListing("y active[first]")
 		n.fire("x sev=critical")
-		lists("x active[first], y active[first]")
-		r.ledger.setConfig(2)
-		n.apply(2, strings.ReplaceAll(twoReceivers, "first", "other")+inhibiting)
-		lists("x active[other], y suppressed[other]")
-		r.until(5 * sec)
+		expectListing("x active[first], y active[first]")
+		tc.ledger.setConfig(2)
+		n.apply(2, strings.ReplaceAll(twoReceivers, "first", "other")+inhibitRules)
+		expectListing("x active[other], y suppressed[other]")
+		tc.sleepUntil(5 * sec)
 		n.resolve("x sev=critical")
-		r.until(30 * sec)
-		lists("y active[other]")
+		tc.sleepUntil(30 * sec)
+		expectListing("y active[other]")
 	})
 }

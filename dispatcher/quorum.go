@@ -182,29 +182,30 @@ func (s *quorumState) degradedSince() time.Time {
 	return s.sendingSince
 }
 
-// claimTimedOut records that a claim proposed at began got no response in time.
+// claimTimedOut records that a claim, proposed at the time began, got no response in time.
 func (s *quorumState) claimTimedOut(began time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.recordTimeout(began)
 }
 
-// claimInterrupted records that a claim proposed at began got no response because the quorum was
-// lost. One loss interrupts all claims in flight, which predicts nothing about later claims. But if
-// a second loss comes before any response, claims are not getting through, and count as timed out.
+// claimInterrupted records that a claim, proposed at the time began, got no response because the
+// quorum was lost. One loss interrupts all claims in flight, which predicts nothing about later
+// claims. But if a second loss comes before any response, claims are not getting through, and count
+// as timed out.
 func (s *quorumState) claimInterrupted(began time.Time, q model.Quorum) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
 	loss := now.Add(-s.age(q.LostAt.Time))
-	another, late := loss.Sub(s.interruptedBy) > sameLossTolerance, loss.Sub(s.interruptedBy) > s.gracePeriod(q)
+	isNewLoss, isLongAfter := loss.Sub(s.interruptedBy) > sameLossTolerance, loss.Sub(s.interruptedBy) > s.gracePeriod(q)
 	s.interruptedBy = loss
 	switch {
 	case !s.unansweredSince.IsZero():
 		s.recordTimeout(began)
-	case s.interruptedSince.IsZero() || late:
+	case s.interruptedSince.IsZero() || isLongAfter:
 		s.interruptedSince, s.lastTimeout = began, now
-	case another:
+	case isNewLoss:
 		s.recordTimeout(s.interruptedSince)
 	}
 }

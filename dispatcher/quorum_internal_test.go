@@ -14,38 +14,38 @@ import (
 func TestClaimTimeoutIsForgottenAfterAPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &quorumState{peerTimeout: 15 * time.Second, now: time.Now, logger: slog.New(slog.DiscardHandler)}
-		whole := model.Quorum{Held: true, Reachable: 3, Voters: 3}
-		look := func(q model.Quorum) bool { return c.mode(q, time.Now()).degraded }
+		healthy := model.Quorum{Held: true, Reachable: 3, Voters: 3}
+		isDegraded := func(q model.Quorum) bool { return c.mode(q, time.Now()).degraded }
 
 		began := time.Now()
-		if look(whole) {
+		if isDegraded(healthy) {
 			t.Fatal("degraded before the partition")
 		}
 		time.Sleep(claimTimeout)
 		c.claimTimedOut(began)
-		if !look(model.Quorum{LostAt: model.At(time.Now()), Reachable: 1, Voters: 3}) {
+		if !isDegraded(model.Quorum{LostAt: model.At(time.Now()), Reachable: 1, Voters: 3}) {
 			t.Fatal("not degraded during the partition")
 		}
 		time.Sleep(time.Minute)
-		look(whole)
+		isDegraded(healthy)
 		time.Sleep(claimTimeout - time.Millisecond)
-		if !look(whole) {
+		if !isDegraded(healthy) {
 			t.Error("a quorum that may only flap ended the degraded mode at once")
 		}
 		time.Sleep(time.Millisecond)
-		if look(whole) {
+		if isDegraded(healthy) {
 			t.Error("still degraded, although the quorum has been back for a while")
 		}
 
 		// Without a quorum loss, only a response ends the degraded mode.
 		c.claimTimedOut(time.Now())
 		time.Sleep(time.Minute)
-		if !look(whole) {
+		if !isDegraded(healthy) {
 			t.Error("an unanswered claim under quorum was forgotten")
 		}
 		c.claimAnswered()
-		if look(whole) {
-			t.Error("still degraded after an answer")
+		if isDegraded(healthy) {
+			t.Error("still degraded after a response")
 		}
 	})
 }
@@ -55,9 +55,9 @@ func TestClaimTimeoutIsForgottenAfterAPartition(t *testing.T) {
 func TestClaimsInterruptedByOneLossAreForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &quorumState{peerTimeout: 15 * time.Second, now: time.Now, logger: slog.New(slog.DiscardHandler)}
-		whole := model.Quorum{Held: true, Reachable: 3, Voters: 3}
-		degraded := func() bool { return c.mode(whole, time.Now()).degraded }
-		short := func() {
+		healthy := model.Quorum{Held: true, Reachable: 3, Voters: 3}
+		degraded := func() bool { return c.mode(healthy, time.Now()).degraded }
+		interruptClaim := func() {
 			began := time.Now()
 			time.Sleep(10 * time.Millisecond)
 			c.claimInterrupted(began, model.Quorum{LostAt: model.At(time.Now()), Reachable: 1, Voters: 3})
@@ -65,7 +65,7 @@ func TestClaimsInterruptedByOneLossAreForgotten(t *testing.T) {
 		// The flapping lasts longer than the grace period, and the quorum never becomes stable.
 		flap := func() {
 			for range 10 {
-				c.mode(whole, time.Now())
+				c.mode(healthy, time.Now())
 				time.Sleep(500 * time.Millisecond)
 				c.mode(model.Quorum{LostAt: model.At(time.Now()), Reachable: 1, Voters: 3}, time.Now())
 				time.Sleep(3500 * time.Millisecond)
@@ -81,22 +81,22 @@ func TestClaimsInterruptedByOneLossAreForgotten(t *testing.T) {
 		if degraded() {
 			t.Error("claims that one loss interrupted count against later ones")
 		}
-		short()
+		interruptClaim()
 		flap()
 		if degraded() {
 			t.Error("two losses that lie far apart count as consecutive")
 		}
-		short()
+		interruptClaim()
 		time.Sleep(4 * time.Second)
 		c.claimAnswered()
-		short()
+		interruptClaim()
 		flap()
 		if degraded() {
 			t.Error("claims interrupted before a response still count after it")
 		}
-		short()
+		interruptClaim()
 		time.Sleep(4 * time.Second)
-		short()
+		interruptClaim()
 		flap()
 		if !degraded() {
 			t.Error("a quorum that never responds to claims counts as a quorum")

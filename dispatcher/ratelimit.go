@@ -55,9 +55,9 @@ type ticket struct {
 // gatherDelay is how long a message waits for older messages of the same burst to queue.
 const gatherDelay = 100 * time.Millisecond
 
-// newRateLimiters returns the rate limiters of a run. They inherit the message counts of the
-// previous run's.
-func newRateLimiters(run *configRun, before map[model.DeliveryKey]*rateLimiter) map[model.DeliveryKey]*rateLimiter {
+// newRateLimiters returns the rate limiters of a run. They inherit the message counts from
+// previous, the limiters of the previous run.
+func newRateLimiters(run *configRun, previous map[model.DeliveryKey]*rateLimiter) map[model.DeliveryKey]*rateLimiter {
 	all := make(map[model.DeliveryKey]*rateLimiter)
 	for receiver, policy := range run.setup.Extensions.Receivers {
 		if policy.Limit == nil {
@@ -70,7 +70,7 @@ func newRateLimiters(run *configRun, before map[model.DeliveryKey]*rateLimiter) 
 				sent: make(map[string][]time.Time), queue: make(map[*delivery]*ticket),
 			}
 			l.slot = slot{fire: l.admit, run: run}
-			if old := before[key]; old != nil {
+			if old := previous[key]; old != nil {
 				old.mu.Lock()
 				l.sent, old.sent = old.sent, l.sent
 				old.mu.Unlock()
@@ -124,12 +124,13 @@ func (d *delivery) checkRateLimit(v *view, dec *decision) {
 	dec.limit.ticket = ticket{dueSince: dueSince(v, dec), last: dec.last, alerts: len(dec.firing)}
 }
 
-// isAdmitted reports whether d may send the message that follows the message with the stamp last.
-func (l *rateLimiter) isAdmitted(d *delivery, last model.Millis) bool {
+// isAdmitted reports whether d may send its next message. lastStamp is the stamp of its previous
+// message.
+func (l *rateLimiter) isAdmitted(d *delivery, lastStamp model.Millis) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := l.queue[d]
-	return t != nil && t.last == last && !t.admitted.IsZero()
+	return t != nil && t.last == lastStamp && !t.admitted.IsZero()
 }
 
 // update applies the result of checkRateLimit.
@@ -145,8 +146,8 @@ func (l *rateLimiter) update(d *delivery, u *limitUpdate) {
 }
 
 // applies reports whether the limit applies to a message about the firing alerts, if the receiver
-// already has those in known. It applies unless a new alert is exempt or, in a repeat, any alert
-// is.
+// already knows the alerts in known. A message with new alerts bypasses the limit if one of the new
+// alerts is exempt. A repeat bypasses it if any of its alerts is exempt.
 func (l *rateLimiter) applies(v *view, firing, known model.AlertSet) bool {
 	if added := firing.Minus(known); len(added) > 0 {
 		firing = added

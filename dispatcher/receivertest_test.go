@@ -13,53 +13,53 @@ import (
 
 // SendTest notifies a receiver once, and leaves no claim and no history entry.
 func TestSendTest(t *testing.T) {
-	withRig(t, 1, twoReceivers, func(r *rig) {
-		n := r.nodes[0]
-		tried, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "first", By: "ann"})
-		if err != nil || len(tried) != 1 || tried[0].Result.Err != nil || tried[0].Integration != "webhook/0" {
-			t.Fatalf("%+v, %v", tried, err)
+	withCluster(t, 1, twoReceivers, func(tc *testCluster) {
+		n := tc.nodes[0]
+		results, err := n.SendTest(tc.t.Context(), dispatcher.TestRequest{Receiver: "first", By: "ann"})
+		if err != nil || len(results) != 1 || results[0].Result.Err != nil || results[0].Integration != "webhook/0" {
+			t.Fatalf("SendTest() = %+v, %v; want one success at webhook/0", results, err)
 		}
-		if text := r.last().alerts[0].Alert.Annotations.Get("summary"); text != "TEST of receiver first: nothing is wrong" {
-			t.Errorf("the message says %q", text)
+		if text := tc.lastNotification().alerts[0].Alert.Annotations.Get("summary"); text != "TEST of receiver first: nothing is wrong" {
+			t.Errorf("summary = %q, want it marked as a test", text)
 		}
-		r.expect("0s first firing TocsinTest")
-		if _, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "first", Resolved: true}); err != nil {
+		tc.expect("0s first firing TocsinTest")
+		if _, err := n.SendTest(tc.t.Context(), dispatcher.TestRequest{Receiver: "first", Resolved: true}); err != nil {
 			t.Fatal(err)
 		}
-		if r.last().id == "" || r.last().alerts[0].Resolved != true {
-			t.Errorf("notified %+v", r.last())
+		if tc.lastNotification().id == "" || tc.lastNotification().alerts[0].Resolved != true {
+			t.Errorf("notified %+v, want a resolved alert and a delivery ID", tc.lastNotification())
 		}
-		r.clear()
-		for key := range r.ledger.entries {
-			t.Errorf("the ledger has %v", key)
+		tc.clearNotifications()
+		for key := range tc.ledger.entries {
+			t.Errorf("the ledger has %v, want no entry", key)
 		}
-		r.until(time.Hour)
-		r.expect()
-		if _, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "third"}); !errors.Is(err, dispatcher.ErrNoReceiver) {
-			t.Errorf("a receiver that is not there: %v", err)
+		tc.sleepUntil(time.Hour)
+		tc.expect()
+		if _, err := n.SendTest(tc.t.Context(), dispatcher.TestRequest{Receiver: "third"}); !errors.Is(err, dispatcher.ErrNoReceiver) {
+			t.Errorf("SendTest(unknown receiver) = %v, want ErrNoReceiver", err)
 		}
 	})
 }
 
 // Only one test runs at a time, and it has a timeout.
 func TestSendTestOneAtATime(t *testing.T) {
-	withRig(t, 1, twoReceivers, func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, twoReceivers, func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 			<-ctx.Done()
 			return notify.Result{Err: ctx.Err()}
 		}
 		done := make(chan error)
 		go func() {
-			tried, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "first"})
-			done <- errors.Join(err, tried[0].Result.Err)
+			results, err := n.SendTest(tc.t.Context(), dispatcher.TestRequest{Receiver: "first"})
+			done <- errors.Join(err, results[0].Result.Err)
 		}()
 		synctest.Wait()
-		if _, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "second"}); !errors.Is(err, dispatcher.ErrTestInProgress) {
-			t.Errorf("a second test at once: %v", err)
+		if _, err := n.SendTest(tc.t.Context(), dispatcher.TestRequest{Receiver: "second"}); !errors.Is(err, dispatcher.ErrTestInProgress) {
+			t.Errorf("concurrent SendTest() = %v, want ErrTestInProgress", err)
 		}
-		if err := <-done; !errors.Is(err, context.DeadlineExceeded) || time.Since(r.zero) > 20*time.Second {
-			t.Errorf("after %v: %v", time.Since(r.zero), err)
+		if err := <-done; !errors.Is(err, context.DeadlineExceeded) || time.Since(tc.t0) > 20*time.Second {
+			t.Errorf("SendTest returned after %v with %v, want a timeout within 20s", time.Since(tc.t0), err)
 		}
 	})
 }

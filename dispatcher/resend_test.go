@@ -15,14 +15,14 @@ import (
 // Recipients that missed a message get it at the next tick, without the other recipients. While
 // they are unreachable, each node tries once per tick, and new alerts are not delayed.
 func TestMissedRecipientsGetAResend(t *testing.T) {
-	withRig(t, 2, simple("1s", "1m", "4h"), func(r *rig) {
+	withCluster(t, 2, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
 		var mu sync.Mutex
 		var got []string
 		busy := model.Data{{Key: "tocsin.later", Kind: model.DatumStr, Str: "busy@example.org"}}
-		r.respond = func(_ context.Context, _ int, m *notify.Message) notify.Result {
+		tc.respond = func(_ context.Context, _ int, m *notify.Message) notify.Result {
 			mu.Lock()
 			defer mu.Unlock()
-			at := time.Since(r.zero).Round(time.Minute)
+			at := time.Since(tc.t0).Round(time.Minute)
 			got = append(got, fmt.Sprintf("%s %d %v", at, len(m.Alerts), m.PendingOnly))
 			if m.PendingOnly && at < 3*time.Minute {
 				return notify.Result{Err: errRefused, Retryable: true, Unsent: true, Data: m.Data}
@@ -32,10 +32,10 @@ func TestMissedRecipientsGetAResend(t *testing.T) {
 			}
 			return notify.Result{Data: busy}
 		}
-		r.fire("a")
-		r.until(90 * time.Second)
-		r.fire("b")
-		r.until(30 * time.Minute)
+		tc.fire("a")
+		tc.sleepUntil(90 * time.Second)
+		tc.fire("b")
+		tc.sleepUntil(30 * time.Minute)
 		mu.Lock()
 		defer mu.Unlock()
 		want := []string{"0s 1 false", "1m0s 1 true", "1m0s 1 true", "2m0s 2 false", "3m0s 2 true"}

@@ -72,7 +72,7 @@ func (run *configRun) scanLedger() {
 	for _, g := range run.listGroups() {
 		live[g.baseKey()] = g
 	}
-	formers := make(map[Audience][]string)
+	formerKeys := make(map[Audience][]string)
 	closing := make(map[model.DeliveryKey][]*alert.Record)
 	for entry := range run.opts.Entries() {
 		alerts := notifiedAlerts(entry)
@@ -92,8 +92,8 @@ func (run *configRun) scanLedger() {
 			continue
 		}
 		to := AudienceOf(entry.Key)
-		if !slices.Contains(formers[to], name.Group) {
-			formers[to] = append(formers[to], name.Group)
+		if !slices.Contains(formerKeys[to], name.Group) {
+			formerKeys[to] = append(formerKeys[to], name.Group)
 		}
 		records := run.dispatcher.storedRecords(alerts)
 		if slices.ContainsFunc(records, func(r *alert.Record) bool {
@@ -102,18 +102,18 @@ func (run *configRun) scanLedger() {
 			closing[entry.Key] = records
 		}
 	}
-	for keys := range maps.Values(formers) {
+	for keys := range maps.Values(formerKeys) {
 		slices.Sort(keys)
 	}
-	run.formerKeys.Store(&formers)
+	run.formerKeys.Store(&formerKeys)
 	run.syncClosers(closing)
 }
 
-// isDisplaced reports whether an alert of an incident went to an overflow group instead of usual,
-// the group of key. usual may be nil. The caller must hold Dispatcher.applyMu.
-func (run *configRun) isDisplaced(a *alert.Alert, key model.DeliveryKey, usual *group) bool {
+// isDisplaced reports whether an alert of an incident went to an overflow group instead of
+// usualGroup, the group of key. usualGroup may be nil. The caller must hold Dispatcher.applyMu.
+func (run *configRun) isDisplaced(a *alert.Alert, key model.DeliveryKey, usualGroup *group) bool {
 	has := func(g *group) bool { return g != nil && len(g.filterMembers(model.AlertSet{a.Hash})) > 0 }
-	if has(usual) || !run.setup.Extensions.ResolvesMuted(key) {
+	if has(usualGroup) || !run.setup.Extensions.ResolvesMuted(key) {
 		return false
 	}
 	// The overflow group may drop the resolved alert before the closer has succeeded.
@@ -167,23 +167,23 @@ func (g *group) notifiedUnder(key string) model.AlertSet {
 // currentKey returns the ledger key that the group must use now. That is its own key, unless its
 // alerts were notified only under a former key that it can continue.
 func (g *group) currentKey() string {
-	formers := g.formerKeys()
-	if len(formers) == 0 && !g.continuesKey {
+	formerKeys := g.formerKeys()
+	if len(formerKeys) == 0 && !g.continuesKey {
 		return g.ledgerKey
 	}
-	own := g.route.LedgerKey(g.labels)
-	if len(g.filterMembers(g.notifiedUnder(own))) > 0 {
-		return own
+	ownKey := g.route.LedgerKey(g.labels)
+	if len(g.filterMembers(g.notifiedUnder(ownKey))) > 0 {
+		return ownKey
 	}
 	if g.continuesKey && g.canContinue(g.ledgerKey) {
 		return g.ledgerKey
 	}
-	for _, key := range formers {
-		if key != own && g.canContinue(key) {
+	for _, key := range formerKeys {
+		if key != ownKey && g.canContinue(key) {
 			return key
 		}
 	}
-	return own
+	return ownKey
 }
 
 // canContinue reports whether the group has alerts that were notified under key, and no other

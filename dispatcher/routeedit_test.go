@@ -8,43 +8,44 @@ import (
 
 func TestRouteEdits(t *testing.T) {
 	const first = "1 firing a,b; "
-	end := func(r *rig) { r.resolve(inDB, inWeb) }
-	inTurn := func(r *rig) { r.resolve(inDB); r.until(15 * minute); r.resolve(inWeb) }
+	resolveAll := func(tc *testCluster) { tc.resolve(dbAlert, webAlert) }
+	resolveOneByOne := func(tc *testCluster) { tc.resolve(dbAlert); tc.sleepUntil(15 * minute); tc.resolve(webAlert) }
 	for name, c := range map[string]struct {
 		// routes are those after the edit, with R for the receiver.
-		routes  string
-		happens func(*rig)
-		// chat is empty if it is the same as pager.
+		routes string
+		event  func(*testCluster)
+		// pager and chat are the notifications that each receiver should get after the first, or
+		// "-" for none. An empty chat means the same as pager.
 		pager, chat string
 	}{
-		"matcher":           {routeTo("R", "db|web|x", ""), inTurn, "1 firing b resolved a; 1 resolved b", ""},
-		"moved route":       {"{routes: [" + routeTo("R", "db|web", "") + "]}", end, "1 resolved a,b", ""},
-		"without a quorum":  {routeTo("R", ".+", ""), func(r *rig) { partition(3, r.nodes...); end(r) }, "1 resolved a,b", ""},
-		"new alert":         {routeTo("R", ".+", ""), func(r *rig) { r.fire("c team=x"); r.until(15 * minute); end(r) }, "1 firing a,b,c; 1 firing c resolved a,b", ""},
-		"repeat":            {routeTo("R", ".+", ""), func(r *rig) { r.until(35 * minute); end(r) }, "1 firing a,b; 1 resolved a,b", ""},
-		"the next incident": {routeTo("R", ".+", ""), func(r *rig) { end(r); r.until(15 * minute); r.fire(inDB) }, "1 resolved a,b; 2 firing a", ""},
-		"two edits":         {routeTo("R", ".+", ""), func(r *rig) { r.edit(""); r.until(15 * minute); end(r) }, "1 resolved a,b", "-"},
-		"deleted route":     {"", inTurn, "1 resolved a,b", "-"},
-		"split":             {routeTo("R", "db", "") + routeTo("R", "web", ""), inTurn, "1 resolved a,b", "2 resolved a; 3 resolved b"},
-		"narrowed":          {routeTo("R", "db", ""), func(r *rig) { r.resolve(inDB) }, "-", "1 resolved a"},
+		"matcher":           {routeTo("R", "db|web|x", ""), resolveOneByOne, "1 firing b resolved a; 1 resolved b", ""},
+		"moved route":       {"{routes: [" + routeTo("R", "db|web", "") + "]}", resolveAll, "1 resolved a,b", ""},
+		"without a quorum":  {routeTo("R", ".+", ""), func(tc *testCluster) { partition(3, tc.nodes...); resolveAll(tc) }, "1 resolved a,b", ""},
+		"new alert":         {routeTo("R", ".+", ""), func(tc *testCluster) { tc.fire("c team=x"); tc.sleepUntil(15 * minute); resolveAll(tc) }, "1 firing a,b,c; 1 firing c resolved a,b", ""},
+		"repeat":            {routeTo("R", ".+", ""), func(tc *testCluster) { tc.sleepUntil(35 * minute); resolveAll(tc) }, "1 firing a,b; 1 resolved a,b", ""},
+		"the next incident": {routeTo("R", ".+", ""), func(tc *testCluster) { resolveAll(tc); tc.sleepUntil(15 * minute); tc.fire(dbAlert) }, "1 resolved a,b; 2 firing a", ""},
+		"two edits":         {routeTo("R", ".+", ""), func(tc *testCluster) { tc.editRoutes(""); tc.sleepUntil(15 * minute); resolveAll(tc) }, "1 resolved a,b", "-"},
+		"deleted route":     {"", resolveOneByOne, "1 resolved a,b", "-"},
+		"split":             {routeTo("R", "db", "") + routeTo("R", "web", ""), resolveOneByOne, "1 resolved a,b", "2 resolved a; 3 resolved b"},
+		"narrowed":          {routeTo("R", "db", ""), func(tc *testCluster) { tc.resolve(dbAlert) }, "-", "1 resolved a"},
 		"regrouped": {
-			routeTo("R", "db", "group_by: [team]"), inTurn,
+			routeTo("R", "db", "group_by: [team]"), resolveOneByOne,
 			"2 firing a; 2 resolved a; 1 resolved a,b", "2 firing a; 2 resolved a",
 		},
 	} {
 		for receiver, want := range map[string]string{"pager": c.pager, "chat": c.chat} {
 			t.Run(name+"/"+receiver, func(t *testing.T) {
-				withRig(t, 3, incidents(routeTo(receiver, "db|web", "")), func(r *rig) {
-					r.fire(inDB, inWeb)
-					r.until(5 * minute)
-					r.edit(strings.ReplaceAll(c.routes, "R", receiver))
-					r.until(10 * minute)
-					c.happens(r)
-					r.until(max(25*minute, time.Since(r.zero)+3*minute))
+				withCluster(t, 3, incidentConfig(routeTo(receiver, "db|web", "")), func(tc *testCluster) {
+					tc.fire(dbAlert, webAlert)
+					tc.sleepUntil(5 * minute)
+					tc.editRoutes(strings.ReplaceAll(c.routes, "R", receiver))
+					tc.sleepUntil(10 * minute)
+					c.event(tc)
+					tc.sleepUntil(max(25*minute, time.Since(tc.t0)+3*minute))
 					if want == "" {
 						want = c.pager
 					}
-					r.expectByKey(strings.TrimSuffix(first+want, "; -"))
+					tc.expectByKey(strings.TrimSuffix(first+want, "; -"))
 				})
 			})
 		}
@@ -55,17 +56,17 @@ func TestRouteEdits(t *testing.T) {
 func TestRouteEditAcrossRestart(t *testing.T) {
 	for name, routes := range map[string]string{"matcher": routeTo("pager", ".+", ""), "deleted": ""} {
 		t.Run(name, func(t *testing.T) {
-			withRig(t, 1, incidents(routeTo("pager", "db", "")), func(r *rig) {
-				r.fire(inDB)
-				r.until(5 * minute)
-				r.nodes[0].stop()
-				r.nodes = nil
-				r.add(0, 1).apply(1, incidents(routes))
-				r.fire(inDB)
-				r.until(10 * minute)
-				r.resolve(inDB)
-				r.until(15 * minute)
-				r.expectByKey("1 firing a; 1 resolved a")
+			withCluster(t, 1, incidentConfig(routeTo("pager", "db", "")), func(tc *testCluster) {
+				tc.fire(dbAlert)
+				tc.sleepUntil(5 * minute)
+				tc.nodes[0].stop()
+				tc.nodes = nil
+				tc.addNode(0, 1).apply(1, incidentConfig(routes))
+				tc.fire(dbAlert)
+				tc.sleepUntil(10 * minute)
+				tc.resolve(dbAlert)
+				tc.sleepUntil(15 * minute)
+				tc.expectByKey("1 firing a; 1 resolved a")
 			})
 		})
 	}
@@ -73,15 +74,15 @@ func TestRouteEditAcrossRestart(t *testing.T) {
 
 // I1: an alert that resolved and fired again while its route was gone is notified again.
 func TestRestoredRouteNotifiesAgain(t *testing.T) {
-	withRig(t, 3, incidents(routeTo("chat", "db", "")), func(r *rig) {
-		r.fire(inDB)
-		r.until(5 * minute)
-		r.edit("")
-		r.resolve(inDB)
-		r.until(10 * minute)
-		r.fire(inDB)
-		r.edit(routeTo("chat", "db", ""))
-		r.until(15 * minute)
-		r.expectByKey("1 firing a; 1 firing a")
+	withCluster(t, 3, incidentConfig(routeTo("chat", "db", "")), func(tc *testCluster) {
+		tc.fire(dbAlert)
+		tc.sleepUntil(5 * minute)
+		tc.editRoutes("")
+		tc.resolve(dbAlert)
+		tc.sleepUntil(10 * minute)
+		tc.fire(dbAlert)
+		tc.editRoutes(routeTo("chat", "db", ""))
+		tc.sleepUntil(15 * minute)
+		tc.expectByKey("1 firing a; 1 firing a")
 	})
 }

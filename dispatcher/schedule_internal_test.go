@@ -14,7 +14,7 @@ func TestScheduleOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Now()
 		q := newSchedule(now.Add(-time.Hour))
-		epochs := []*configRun{{}, {}}
+		runs := []*configRun{{}, {}}
 		want := map[*slot]time.Duration{}
 		var all []*slot
 		for range rapid.IntRange(0, 60).Draw(t, "n") {
@@ -29,14 +29,14 @@ func TestScheduleOrder(t *testing.T) {
 				q.push(s, now.Add(at))
 				want[s] = at
 			case op == 2 && rapid.IntRange(0, 9).Draw(t, "drop") == 0:
-				q.drop(epochs[0])
+				q.drop(runs[0])
 				for s := range want {
-					if s.run == epochs[0] {
+					if s.run == runs[0] {
 						delete(want, s)
 					}
 				}
 			default:
-				s := &slot{run: rapid.SampledFrom(epochs).Draw(t, "of")}
+				s := &slot{run: rapid.SampledFrom(runs).Draw(t, "of")}
 				at := time.Duration(rapid.IntRange(-50, 0).Draw(t, "at"))
 				q.push(s, now.Add(at))
 				all, want[s] = append(all, s), at
@@ -50,21 +50,21 @@ func TestScheduleOrder(t *testing.T) {
 			}
 			at, ok := want[s]
 			if !ok || !s.at.Equal(now.Add(at)) || s.at.Before(last) {
-				t.Fatalf("popped %v after %v, want %v (%v)", s.at, last, at, ok)
+				t.Fatalf("popped a slot for %v after one for %v, want offset %v (scheduled: %v)", s.at, last, at, ok)
 			}
 			last = s.at
 			delete(want, s)
 		}
 		if s, _ := q.pop(now); s != nil {
-			t.Fatal("a slot too many")
+			t.Fatal("pop returned a slot that should not be scheduled")
 		}
 	})
 }
 
 func TestScheduleStartDelayAndWake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		zero := time.Now()
-		q := newSchedule(zero.Add(10 * time.Second))
+		t0 := time.Now()
+		q := newSchedule(t0.Add(10 * time.Second))
 		ctx, cancel := context.WithCancel(context.Background())
 		workers := make(chan *slot)
 		go q.run(ctx, workers)
@@ -75,16 +75,16 @@ func TestScheduleStartDelayAndWake(t *testing.T) {
 			for {
 				select {
 				case <-workers:
-					fired = append(fired, time.Since(zero))
+					fired = append(fired, time.Since(t0))
 				case <-ctx.Done():
 					return
 				}
 			}
 		}()
-		q.push(&slot{}, zero.Add(time.Second))
-		q.push(&slot{}, zero.Add(30*time.Second))
+		q.push(&slot{}, t0.Add(time.Second))
+		q.push(&slot{}, t0.Add(30*time.Second))
 		time.Sleep(15 * time.Second)
-		q.push(&slot{}, zero.Add(20*time.Second))
+		q.push(&slot{}, t0.Add(20*time.Second))
 		time.Sleep(25 * time.Second)
 		cancel()
 		<-done

@@ -57,10 +57,11 @@ type lane struct {
 	// receiver, team and reserve point into the limiter's maps. team is nil for the main file.
 	receiver, team *int
 	reserve        *[numPaces]int
-	// used counts the integration's permits. own is 1 while its own permit is in use.
-	used, own int
-	queue     []*permit
-	pace      pace
+	// used counts the integration's permits. dedicated is 1 while the integration's own permit is
+	// in use.
+	used, dedicated int
+	queue           []*permit
+	pace            pace
 	// minTimeout is the minimum timeout of the next send, after a slow success.
 	minTimeout time.Duration
 }
@@ -110,8 +111,8 @@ func (l *sendLimiter) release(p *permit) {
 	next := buf[:0]
 	l.mu.Lock()
 	l.count(p, -1)
-	// At most two fit: the permit frees a place in the pool or in a reserve, and the new pace of
-	// its integration may open another.
+	// At most two queued permits fit now: one takes the place that p frees in the pool or in a
+	// reserve, and another may fit because the pace of p's integration has changed.
 	for len(next) < cap(buf) {
 		q := l.grantNext()
 		if q == nil {
@@ -126,10 +127,10 @@ func (l *sendLimiter) release(p *permit) {
 }
 
 // observe records the pace of the send under p, and the minimum timeout for the next send.
-func (l *sendLimiter) observe(p *permit, pace pace, deadline time.Duration) {
+func (l *sendLimiter) observe(p *permit, pace pace, minTimeout time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p.lane.pace, p.lane.minTimeout = pace, deadline
+	p.lane.pace, p.lane.minTimeout = pace, minTimeout
 }
 
 // minTimeout returns the timeout that observe last recorded for the integration of p.
@@ -238,7 +239,7 @@ func (l *sendLimiter) tryAcquire(p *permit) bool {
 		return false
 	case l.pooled < pool && *n.receiver < l.fraction(2) && (n.team == nil || *n.team < l.fraction(4) && l.teams < l.fraction(2)):
 	case n.team == nil && n.pace != paceSlow && n.used == 0:
-		p.reserve = &n.own
+		p.reserve = &n.dedicated
 	case n.used < fewSends && n.reserve[n.pace] < l.fraction(64):
 		p.reserve = &n.reserve[n.pace]
 	default:

@@ -8,22 +8,22 @@ import (
 
 // The permits of an ended run leave the queue, and the rest keep their order.
 func TestEndedRunLeavesTheQueue(t *testing.T) {
-	l := newSendLimiter(4) // one for each integration
-	over, next := &configRun{}, &configRun{}
+	l := newSendLimiter(4) // allows one permit per integration
+	endedRun, nextRun := &configRun{}, &configRun{}
 	var got []string
-	line := func(of *configRun, what string) *permit {
-		n := &permit{key: laneKey{receiver: "hook"}, run: of}
-		n.granted = func() { got = append(got, what+" starts") }
-		n.dropped = func() { got = append(got, what+" quits") }
+	request := func(run *configRun, name string) *permit {
+		n := &permit{key: laneKey{receiver: "hook"}, run: run}
+		n.granted = func() { got = append(got, name+" starts") }
+		n.dropped = func() { got = append(got, name+" quits") }
 		l.request(n)
 		return n
 	}
-	first := line(over, "a")
-	line(over, "b")
-	second := line(next, "c")
-	line(over, "d")
-	third := line(next, "e")
-	l.drop(over)
+	first := request(endedRun, "a")
+	request(endedRun, "b")
+	second := request(nextRun, "c")
+	request(endedRun, "d")
+	third := request(nextRun, "e")
+	l.drop(endedRun)
 	l.release(first)
 	l.release(second)
 	l.release(third)
@@ -31,7 +31,7 @@ func TestEndedRunLeavesTheQueue(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if n := l.inUse(); n != 0 || len(l.waiting) != 0 {
-		t.Errorf("%d in flight, %d queued", n, len(l.waiting))
+		t.Errorf("%d in flight, %d queued; want none", n, len(l.waiting))
 	}
 }
 
@@ -48,11 +48,11 @@ func TestOneIntegrationDoesNotTakeAllPermits(t *testing.T) {
 	first, second, third, quick := request("slow"), request("slow"), request("slow"), request("quick")
 	l.release(quick)
 	if !slices.Equal(granted, []*permit{first, second, quick}) {
-		t.Fatal("the third of the slow integration must wait, and the quick one must not")
+		t.Fatal("the slow integration's third request must wait, and the quick integration's request must not")
 	}
 	l.release(first)
 	if !slices.Contains(granted, third) {
-		t.Fatal("the third did not get the permit of the first")
+		t.Fatal("the third request was not granted after the first permit was released")
 	}
 	l.release(second)
 	l.release(third)
@@ -86,19 +86,19 @@ func TestHungReceiversLeaveCapacity(t *testing.T) {
 		for n := range sends {
 			request(hung(n))
 		}
-		own := 0
+		dedicated := 0
 		for _, n := range l.lanes {
 			if n.team == nil {
-				own++
+				dedicated++
 			}
 		}
-		if n := l.inUse(); n > defaultMaxSends+8+own {
-			t.Errorf("%s: %d sends are in flight", name, n)
+		if n := l.inUse(); n > defaultMaxSends+8+dedicated {
+			t.Errorf("%s: %d sends are in flight, want no more than the pool, one reserve and the dedicated permits", name, n)
 		}
-		others := []laneKey{{"", "oncall", "webhook/1"}, {"", "r", "pagerduty/1"}, {"web", "web/r", "webhook/1"}}
-		for _, key := range others {
+		healthy := []laneKey{{"", "oncall", "webhook/1"}, {"", "r", "pagerduty/1"}, {"web", "web/r", "webhook/1"}}
+		for _, key := range healthy {
 			if p := request(key); !slices.Contains(granted, p) {
-				t.Errorf("%s: %v has to wait", name, key)
+				t.Errorf("%s: healthy integration %v has to wait", name, key)
 			}
 		}
 		l.prune(&Setup{})
@@ -106,8 +106,8 @@ func TestHungReceiversLeaveCapacity(t *testing.T) {
 			l.observe(granted[n], paceSlow, 0)
 			l.release(granted[n])
 		}
-		if l.prune(&Setup{}); len(granted) != sends+len(others) || l.used+l.pooled+l.teams+len(l.lanes)+len(l.shares) != 0 {
-			t.Errorf("%s: %d permits were granted, and the limiter ends as %+v", name, len(granted), l)
+		if l.prune(&Setup{}); len(granted) != sends+len(healthy) || l.used+l.pooled+l.teams+len(l.lanes)+len(l.shares) != 0 {
+			t.Errorf("%s: %d permits were granted and the limiter is %+v, want all granted and the limiter empty", name, len(granted), l)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func TestSlowIntegrationsLeaveHalfOfThePool(t *testing.T) {
 		l.observe(p, paceSlow, 0)
 	}
 	if n := l.inUse(); n != defaultMaxSends/2 {
-		t.Errorf("%d sends to slow integrations are in flight", n)
+		t.Errorf("%d sends to slow integrations are in flight, want half of the pool", n)
 	}
 }
 
@@ -129,13 +129,13 @@ func TestSlowIntegrationsLeaveHalfOfThePool(t *testing.T) {
 // send or after quick ones.
 func TestHungReceiversOfOneType(t *testing.T) {
 	t.Parallel()
-	for _, before := range []pace{paceUnknown, paceQuick} {
+	for _, lastPace := range []pace{paceUnknown, paceQuick} {
 		l := newSendLimiter(defaultMaxSends)
 		var granted []*permit
 		request := func(receiver string) *permit {
 			p := &permit{key: laneKey{"", receiver, "webhook/1"}}
 			p.granted = func() { granted = append(granted, p) }
-			l.laneOf(p.key).pace = before
+			l.laneOf(p.key).pace = lastPace
 			l.request(p)
 			return p
 		}
@@ -144,13 +144,14 @@ func TestHungReceiversOfOneType(t *testing.T) {
 		}
 		first, second := request("oncall"), request("oncall")
 		if !slices.Contains(granted, first) {
-			t.Fatalf("pace %d: the healthy receiver has to wait", before)
+			t.Fatalf("pace %d: the healthy receiver has to wait", lastPace)
 		}
 		l.observe(first, paceQuick, 0)
 		if l.release(first); !slices.Contains(granted, second) {
-			t.Errorf("pace %d: its next send has to wait", before)
+			t.Errorf("pace %d: the healthy receiver's next send has to wait", lastPace)
 		}
-		// Once they are known to be slow, they share half of the pool and one reserve.
+		// Once the hung receivers are known to be slow, they share half of the pool and one
+		// reserve.
 		l.release(second)
 		hung := slices.DeleteFunc(slices.Clone(granted), func(p *permit) bool { return p == first || p == second })
 		for _, p := range hung {
@@ -160,7 +161,7 @@ func TestHungReceiversOfOneType(t *testing.T) {
 			l.release(p)
 		}
 		if n := l.inUse(); n != defaultMaxSends/2+8 {
-			t.Errorf("pace %d: %d sends are in flight", before, n)
+			t.Errorf("pace %d: %d sends are in flight, want half of the pool plus one reserve", lastPace, n)
 		}
 	}
 }

@@ -22,29 +22,29 @@ var (
 // sim is a cluster with random failures. Its receiver records the state of each alert, and its
 // sources keep posting the true state, as Prometheus does.
 type sim struct {
-	*rig
+	*testCluster
 	rng *rand.Rand
 	// If faulty is set, nodes are killed and partitioned, and sends fail. Otherwise the ledger is
 	// only slow, and ranks change.
 	faulty bool
 	conf   string
-	// fires is the true state of each alert, and since is when it last changed. Alerts that were
-	// ever silenced are recorded too.
+	// fires is the true state of each alert. starts and ended are when it last started to fire and
+	// resolved. silenced marks the alerts that were ever silenced.
 	fires    map[string]bool
 	starts   map[string]time.Time
 	ended    map[string]time.Time
 	silenced map[string]bool
-	// believes is the last state of each alert that the receiver got.
-	believes map[string]bool
-	ids      map[string]int
-	alive    []*node
-	// boxes holds the nodes' outbox files, and slots the handles of the live processes.
-	boxes []*outboxFile
-	slots []*outboxHandle
-	logMu sync.Mutex // guards log
-	log   []string
-	// calm is set once no more failures are injected.
-	calm bool
+	// lastNotified is true for each alert whose last notification was as firing.
+	lastNotified map[string]bool
+	ids          map[string]int
+	alive        []*node
+	// outboxes holds the nodes' outbox files, and handles the handles of the live processes.
+	outboxes []*outboxFile
+	handles  []*outboxHandle
+	logMu    sync.Mutex // guards log
+	log      []string
+	// faultsOver is set once no more failures are injected.
+	faultsOver bool
 }
 
 // lockedSource is a source of random numbers that all goroutines of a run share.
@@ -64,7 +64,7 @@ var simAlerts = []string{"a", "b", "c"}
 func (s *sim) note(format string, args ...any) {
 	s.logMu.Lock()
 	defer s.logMu.Unlock()
-	s.log = append(s.log, fmt.Sprintf("%v ", time.Since(s.zero))+fmt.Sprintf(format, args...))
+	s.log = append(s.log, fmt.Sprintf("%v ", time.Since(s.t0))+fmt.Sprintf(format, args...))
 }
 
 // receive returns the receiver's responder. It may reject a message, or accept it and still report
@@ -72,23 +72,23 @@ func (s *sim) note(format string, args ...any) {
 func (s *sim) receive(n *node) func(context.Context, int, *notify.Message) notify.Result {
 	return func(_ context.Context, _ int, m *notify.Message) notify.Result {
 		s.mu.Lock()
-		roll, calm := s.rng.IntN(10), s.calm
+		roll, faultsOver := s.rng.IntN(10), s.faultsOver
 		delay := time.Duration(s.rng.IntN(400)) * ms
 		s.mu.Unlock()
 		time.Sleep(delay)
-		if s.faulty && !calm && (roll == 0 || roll == 2) {
+		if s.faulty && !faultsOver && (roll == 0 || roll == 2) {
 			return notify.Result{Err: errRefused, Retryable: true, Unsent: roll == 2}
 		}
 		s.mu.Lock()
-		var said []string
+		var states []string
 		for _, a := range m.Alerts {
-			s.believes[a.Alert.Name()] = !a.Resolved
-			said = append(said, fmt.Sprint(a.Alert.Name(), !a.Resolved))
+			s.lastNotified[a.Alert.Name()] = !a.Resolved
+			states = append(states, fmt.Sprint(a.Alert.Name(), !a.Resolved))
 		}
 		s.ids[m.DeliveryID]++
-		s.note("%s notified %s (%s) %s roll %d", n.id, strings.Join(said, ","), m.Reason, m.DeliveryID[:6], roll)
+		s.note("%s notified %s (%s) %s roll %d", n.id, strings.Join(states, ","), m.Reason, m.DeliveryID[:6], roll)
 		s.mu.Unlock()
-		if s.faulty && !calm && roll == 1 {
+		if s.faulty && !faultsOver && roll == 1 {
 			return notify.Result{Err: errRefused, Retryable: true}
 		}
 		return notify.Result{}
@@ -116,13 +116,13 @@ func (s *sim) refresh() {
 	}
 }
 
-// open starts the nodes.
-func (s *sim) open(size int) {
+// startNodes starts the nodes.
+func (s *sim) startNodes(size int) {
 	for i := range size {
 		b := newOutboxFile()
-		with, slot := b.open(s.rig)
-		n := s.add(i, size, with)
-		s.boxes, s.slots, s.alive = append(s.boxes, b), append(s.slots, slot), append(s.alive, n)
+		withOutbox, handle := b.open(s.testCluster)
+		n := s.addNode(i, size, withOutbox)
+		s.outboxes, s.handles, s.alive = append(s.outboxes, b), append(s.handles, handle), append(s.alive, n)
 		n.respond = s.receive(n)
 		n.apply(1, s.conf)
 	}
@@ -157,15 +157,15 @@ func (s *sim) step() {
 		s.alive[n].apply(1, s.conf)
 		s.note("reload %s", s.alive[n].id)
 	case 7:
-		seat := s.alive[n].ledger
-		seat.mu.Lock()
-		seat.latency = time.Duration(s.rng.IntN(900)) * ms
-		seat.rank = s.rng.IntN(3)
-		seat.mu.Unlock()
+		conn := s.alive[n].ledger
+		conn.mu.Lock()
+		conn.latency = time.Duration(s.rng.IntN(900)) * ms
+		conn.rank = s.rng.IntN(3)
+		conn.mu.Unlock()
 	case 8, 9:
 		s.kill(n)
 	default:
-		s.toggle(s.alive[n])
+		s.togglePartition(s.alive[n])
 	}
 }
 
@@ -174,24 +174,24 @@ func (s *sim) kill(i int) {
 	old := s.alive[i]
 	s.note("kill %s", old.id)
 	old.ledger.mu.Lock()
-	old.ledger.unresponsive, old.ledger.lost = true, time.Time{}
-	cut := old.ledger.frozen != nil
+	old.ledger.unresponsive, old.ledger.lostAt = true, time.Time{}
+	partitioned := old.ledger.frozen != nil
 	old.ledger.mu.Unlock()
 	old.overlays.mu.Lock()
 	old.overlays.gone = true
 	old.overlays.mu.Unlock()
 	old.gone.Store(true)
-	s.slots[i].die()
-	with, slot := s.boxes[i].open(s.rig)
-	s.slots[i] = slot
-	fresh := s.add(i, 3, with)
+	s.handles[i].die()
+	withOutbox, handle := s.outboxes[i].open(s.testCluster)
+	s.handles[i] = handle
+	fresh := s.addNode(i, 3, withOutbox)
 	s.nodes = s.nodes[:len(s.nodes)-1]
 	fresh.respond = s.receive(fresh)
 	fresh.overlays.restart()
 	fresh.ledger.mu.Lock()
 	fresh.ledger.rank = old.ledger.rank
 	fresh.ledger.mu.Unlock()
-	if cut {
+	if partitioned {
 		fresh.loseQuorum()
 	}
 	fresh.apply(1, s.conf)
@@ -199,17 +199,17 @@ func (s *sim) kill(i int) {
 	s.killed = append(s.killed, old)
 }
 
-// toggle partitions a node from the ledger, or reconnects it.
-func (s *sim) toggle(n *node) {
+// togglePartition partitions a node from the ledger, or reconnects it.
+func (s *sim) togglePartition(n *node) {
 	n.ledger.mu.Lock()
-	cut := !n.ledger.lost.IsZero()
+	partitioned := !n.ledger.lostAt.IsZero()
 	n.ledger.reachable = 1 + s.rng.IntN(2)
 	n.ledger.mu.Unlock()
-	if cut {
+	if partitioned {
 		s.note("heal %s", n.id)
 		n.regainQuorum()
 	} else {
-		s.note("cut %s", n.id)
+		s.note("partition %s", n.id)
 		n.loseQuorum()
 	}
 }
@@ -223,18 +223,18 @@ func (s *sim) play() {
 		}
 	}
 	s.mu.Lock()
-	s.calm = true
+	s.faultsOver = true
 	s.mu.Unlock()
 	for _, n := range s.alive {
 		n.ledger.mu.Lock()
-		cut := !n.ledger.lost.IsZero()
+		partitioned := !n.ledger.lostAt.IsZero()
 		n.ledger.latency, n.ledger.reachable = 0, 3
 		n.ledger.mu.Unlock()
-		if cut {
+		if partitioned {
 			n.regainQuorum()
 		}
 	}
-	s.note("calm")
+	s.note("no more faults")
 	for range 24 {
 		s.refresh()
 		time.Sleep(5 * sec)
@@ -244,47 +244,48 @@ func (s *sim) play() {
 func (s *sim) check(t *testing.T, seed uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var wrong []string
+	var violations []string
 	for _, name := range simAlerts {
-		if s.fires[name] && !s.believes[name] {
-			wrong = append(wrong, name+" fires and no one was notified (I1)")
+		if s.fires[name] && !s.lastNotified[name] {
+			violations = append(violations, name+" fires and no one was notified (I1)")
 		}
-		if !s.fires[name] && s.believes[name] && !s.silenced[name] {
-			wrong = append(wrong, name+" is over and no one was notified (I1)")
+		if !s.fires[name] && s.lastNotified[name] && !s.silenced[name] {
+			violations = append(violations, name+" has resolved and no one was notified (I1)")
 		}
 	}
 	for id, n := range s.ids {
 		if !s.faulty && n > 1 {
-			wrong = append(wrong, fmt.Sprintf("%s was sent %d times (I2)", id, n))
+			violations = append(violations, fmt.Sprintf("%s was sent %d times (I2)", id, n))
 		}
 	}
 	for i, n := range s.alive {
-		if left := s.boxes[i].len(); left != 0 {
-			wrong = append(wrong, fmt.Sprintf("%d records in the outbox of %s (I18)", left, n.id))
+		if left := s.outboxes[i].len(); left != 0 {
+			violations = append(violations, fmt.Sprintf("%d records in the outbox of %s (I18)", left, n.id))
 		}
 		if p := n.Pending(); p != 0 {
-			wrong = append(wrong, fmt.Sprintf("%d deliveries pending on %s", p, n.id))
+			violations = append(violations, fmt.Sprintf("%d deliveries pending on %s", p, n.id))
 		}
 	}
-	if wrong != nil {
-		t.Errorf("seed %d (-sim.seed=%d):\n\t%s\n%s", seed, seed, strings.Join(wrong, "\n\t"), strings.Join(s.log, "\n")+"\n"+s.dumpState())
+	if violations != nil {
+		t.Errorf("seed %d (-sim.seed=%d):\n\t%s\n%s", seed, seed, strings.Join(violations, "\n\t"), strings.Join(s.log, "\n")+"\n"+s.dumpState())
 	}
 }
 
 func TestSimulation(t *testing.T) {
 	run := func(seed uint64) {
-		// The repeat interval is beyond the simulation, so it repairs nothing.
-		conf := simple("2s", "5s", "4h")
-		withRig(t, 0, conf, func(r *rig) {
+		// The repeat interval is longer than the simulation, so that no repeat hides a lost
+		// notification.
+		conf := simpleConfig("2s", "5s", "4h")
+		withCluster(t, 0, conf, func(tc *testCluster) {
 			s := &sim{
-				rig: r, rng: rand.New(&lockedSource{src: rand.NewPCG(seed, 1)}), faulty: seed%3 != 0, conf: conf,
+				testCluster: tc, rng: rand.New(&lockedSource{src: rand.NewPCG(seed, 1)}), faulty: seed%3 != 0, conf: conf,
 				fires: map[string]bool{}, starts: map[string]time.Time{}, ended: map[string]time.Time{}, silenced: map[string]bool{},
-				believes: map[string]bool{}, ids: map[string]int{},
+				lastNotified: map[string]bool{}, ids: map[string]int{},
 			}
-			s.open(3)
+			s.startNodes(3)
 			s.play()
 			s.check(t, seed)
-			r.nodes = s.alive
+			tc.nodes = s.alive
 		})
 	}
 	if *simSeed != 0 {
@@ -301,7 +302,7 @@ func (s *sim) dumpState() string {
 	var b strings.Builder
 	names := map[string]string{}
 	for _, n := range simAlerts {
-		a := newAlert(n, s.zero, s.zero, s.zero)
+		a := newAlert(n, s.t0, s.t0, s.t0)
 		names[fmt.Sprint(uint64(a.Hash))] = n
 	}
 	text := func(v any) string {
@@ -316,15 +317,15 @@ func (s *sim) dumpState() string {
 	for _, e := range s.ledger.entries {
 		fmt.Fprintf(&b, "rev %d gen %d must %s maybe %s resolved %s claim %v\n", e.Rev, e.Gen, text(e.Must), text(e.Maybe), text(e.Resolved), e.Claim)
 	}
-	for of, by := range s.gossip.kept {
-		for _, o := range by {
-			fmt.Fprintf(&b, "kept of %s: seq %d base %d must %s maybe %s resolved %s\n", of, o.Seq, o.BaseRev, text(o.Must), text(o.Maybe), text(o.Resolved))
+	for origin, byKey := range s.gossip.stored {
+		for _, o := range byKey {
+			fmt.Fprintf(&b, "overlay stored by %s: seq %d base %d must %s maybe %s resolved %s\n", origin, o.Seq, o.BaseRev, text(o.Must), text(o.Maybe), text(o.Resolved))
 		}
 	}
 	for _, m := range s.overlays {
-		for of, by := range m.received {
-			for _, o := range by {
-				fmt.Fprintf(&b, "%s heard of %s: seq %d\n", m.node, of, o.Seq)
+		for origin, byKey := range m.received {
+			for _, o := range byKey {
+				fmt.Fprintf(&b, "%s received an overlay from %s: seq %d\n", m.node, origin, o.Seq)
 			}
 		}
 	}

@@ -22,9 +22,9 @@ type SlowSend struct {
 // seconds, sorted by name.
 func (d *Dispatcher) SlowSends() []SlowSend {
 	byName := make(map[model.DeliveryKey]SlowSend)
-	for of, began := range d.longSends.all() {
+	for sender, began := range d.longSends.all() {
 		if age := time.Since(began); age >= maxSendTime {
-			name := model.DeliveryKey{Receiver: of.key.Receiver, Integration: of.key.Integration}
+			name := model.DeliveryKey{Receiver: sender.key.Receiver, Integration: sender.key.Integration}
 			byName[name] = SlowSend{name.Receiver, name.Integration, byName[name].Sends + 1, max(byName[name].Waiting, age)}
 		}
 	}

@@ -28,7 +28,8 @@ const (
 	// abandonTimeout is how long a call may take to return after its context is canceled.
 	abandonTimeout = time.Second
 	// An integration gets no new attempt while maxAbandonedEach of its abandoned calls are running.
-	// Once maxAbandoned are running in total, a single one blocks it.
+	// Once maxAbandoned calls are running in total, an integration is blocked by even one abandoned
+	// call.
 	maxAbandonedEach = 32
 	maxAbandoned     = 1024
 )

@@ -15,22 +15,22 @@ import (
 // A notifier that ignores its context loses its claim at the deadline, and may not write later.
 func TestStuckNotifierIsAbandoned(t *testing.T) {
 	t.Parallel()
-	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
-		r.nodes[0].respond = func(_ context.Context, _ int, m *notify.Message) notify.Result {
+	withCluster(t, 2, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		tc.nodes[0].respond = func(_ context.Context, _ int, m *notify.Message) notify.Result {
 			time.Sleep(time.Minute)
 			if m.Check() == nil {
 				t.Error("an abandoned attempt may still write")
 			}
 			return notify.Result{Err: errRefused}
 		}
-		r.fire("a")
-		r.until(30 * sec)
-		r.expect("12s hook firing a")
-		if got := gauge(t, r.nodes[0], "tocsin_sends_abandoned"); got != 1 {
+		tc.fire("a")
+		tc.sleepUntil(30 * sec)
+		tc.expect("12s hook firing a")
+		if got := gauge(t, tc.nodes[0], "tocsin_sends_abandoned"); got != 1 {
 			t.Errorf("%v attempts count as abandoned, want 1", got)
 		}
-		r.until(2 * minute)
-		if got := gauge(t, r.nodes[0], "tocsin_sends_abandoned"); got != 0 {
+		tc.sleepUntil(2 * minute)
+		if got := gauge(t, tc.nodes[0], "tocsin_sends_abandoned"); got != 0 {
 			t.Errorf("%v attempts count as abandoned after they returned", got)
 		}
 	})
@@ -38,21 +38,21 @@ func TestStuckNotifierIsAbandoned(t *testing.T) {
 
 func TestAbandonedAttemptsAreLimited(t *testing.T) {
 	t.Parallel()
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
 		free := make(chan struct{})
-		r.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
+		tc.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 			<-free
 			return notify.Result{Err: ctx.Err()}
 		}
-		r.fire("a")
-		r.until(time.Hour)
-		if got := gauge(t, r.nodes[0], "tocsin_sends_abandoned"); got < 32 || got > 33 {
-			t.Errorf("%v attempts are abandoned, want the limit of 32 and at most one beside them", got)
+		tc.fire("a")
+		tc.sleepUntil(time.Hour)
+		if got := gauge(t, tc.nodes[0], "tocsin_sends_abandoned"); got < 32 || got > 33 {
+			t.Errorf("%v attempts are abandoned, want the limit of 32, or one more", got)
 		}
 		close(free)
-		r.until(time.Hour + minute)
-		if got := r.notifications(); len(got) != 1 {
-			t.Errorf("after the attempts returned the receiver got %v", got)
+		tc.sleepUntil(time.Hour + minute)
+		if got := tc.notifications(); len(got) != 1 {
+			t.Errorf("after the attempts returned the receiver got %v, want one notification", got)
 		}
 	})
 }
@@ -60,13 +60,13 @@ func TestAbandonedAttemptsAreLimited(t *testing.T) {
 // I2, I3: the second attempt has the first one's delivery ID, and the first is canceled.
 func TestSecondAttemptBesideTheFirst(t *testing.T) {
 	t.Parallel()
-	withRig(t, 3, simple("1s", "5m", "4h"), func(r *rig) {
+	withCluster(t, 3, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
 		var first atomic.Pointer[notify.Message]
 		var canceled atomic.Bool
-		r.respond = func(ctx context.Context, n int, m *notify.Message) notify.Result {
+		tc.respond = func(ctx context.Context, n int, m *notify.Message) notify.Result {
 			if n > 1 {
 				if !m.Fresh || m.DeliveryID != first.Load().DeliveryID || canceled.Load() {
-					t.Errorf("the second attempt has %+v; the first is canceled: %v", m, canceled.Load())
+					t.Errorf("second attempt = %+v, first canceled = %v; want a fresh attempt with the same delivery ID while the first still runs", m, canceled.Load())
 				}
 				return notify.Result{}
 			}
@@ -75,18 +75,18 @@ func TestSecondAttemptBesideTheFirst(t *testing.T) {
 			canceled.Store(true)
 			return notify.Result{Err: ctx.Err(), Retryable: true}
 		}
-		r.fire("a")
-		r.until(12 * sec)
-		if slow := r.nodes[0].SlowSends(); len(slow) != 1 || slow[0].Receiver != "hook" || slow[0].Waiting != 11*sec {
-			t.Errorf("the slow sends are %+v", slow)
+		tc.fire("a")
+		tc.sleepUntil(12 * sec)
+		if slow := tc.nodes[0].SlowSends(); len(slow) != 1 || slow[0].Receiver != "hook" || slow[0].Waiting != 11*sec {
+			t.Errorf("SlowSends() = %+v, want hook, waiting for 11s", slow)
 		}
-		r.until(17 * sec)
-		if slow := r.nodes[0].SlowSends(); !canceled.Load() || len(slow) > 0 {
+		tc.sleepUntil(17 * sec)
+		if slow := tc.nodes[0].SlowSends(); !canceled.Load() || len(slow) > 0 {
 			t.Errorf("the first attempt is still in flight: %+v", slow)
 		}
-		r.until(time.Hour)
-		r.expect("16s hook firing a")
-		if entries := r.ledger.stats().history; len(entries) != 1 || entries[0].Tries != 2 || entries[0].Reason != model.ReasonDoubt {
+		tc.sleepUntil(time.Hour)
+		tc.expect("16s hook firing a")
+		if entries := tc.ledger.stats().history; len(entries) != 1 || entries[0].Tries != 2 || entries[0].Reason != model.ReasonDoubt {
 			t.Errorf("the history does not show the possible duplicate: %+v", entries)
 		}
 	})
@@ -95,8 +95,8 @@ func TestSecondAttemptBesideTheFirst(t *testing.T) {
 // A receiver that is slower than the group interval gets a longer deadline, and keeps it.
 func TestDeadlineGrowsForASlowReceiver(t *testing.T) {
 	t.Parallel()
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		r.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		tc.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 			select {
 			case <-time.After(25 * sec):
 				return notify.Result{}
@@ -104,14 +104,14 @@ func TestDeadlineGrowsForASlowReceiver(t *testing.T) {
 				return notify.Result{Err: ctx.Err(), Retryable: true}
 			}
 		}
-		r.fire("a")
-		r.until(minute)
-		if got := r.notifications(); len(got) != 1 {
-			t.Fatalf("the receiver got %v", got)
+		tc.fire("a")
+		tc.sleepUntil(minute)
+		if got := tc.notifications(); len(got) != 1 {
+			t.Fatalf("the receiver got %v, want one notification", got)
 		}
-		r.fire("b job=other")
-		r.until(2 * minute)
-		if got := r.last(); got.firing != "b" || got.at != 86*sec {
+		tc.fire("b job=other")
+		tc.sleepUntil(2 * minute)
+		if got := tc.lastNotification(); got.firing != "b" || got.at != 86*sec {
 			t.Errorf("another group was delivered as %v, want at its first attempt", got)
 		}
 	})
@@ -120,42 +120,42 @@ func TestDeadlineGrowsForASlowReceiver(t *testing.T) {
 // A timeout does not extend the deadline of the next notification.
 func TestTimeoutIsForgottenAfterDelivery(t *testing.T) {
 	t.Parallel()
-	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
-		r.nodes[0].respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
+	withCluster(t, 2, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		tc.nodes[0].respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 			<-ctx.Done()
 			return notify.Result{Err: ctx.Err(), Retryable: true}
 		}
-		r.fire("a")
-		r.until(25 * sec)
-		r.fire("b")
-		r.until(2 * minute)
-		r.expect("11s hook firing a", "41s hook firing a,b")
+		tc.fire("a")
+		tc.sleepUntil(25 * sec)
+		tc.fire("b")
+		tc.sleepUntil(2 * minute)
+		tc.expect("11s hook firing a", "41s hook firing a,b")
 	})
 }
 
 func TestSendToARemovedReceiverEnds(t *testing.T) {
 	t.Parallel()
-	yaml := simple("1s", "5m", "4h")
-	withRig(t, 1, yaml, func(r *rig) {
-		r.respond = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
+	yaml := simpleConfig("1s", "5m", "4h")
+	withCluster(t, 1, yaml, func(tc *testCluster) {
+		tc.respond = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
 			if m.Receiver != "hook" {
 				return notify.Result{}
 			}
 			<-ctx.Done()
 			return notify.Result{Err: ctx.Err(), Retryable: true}
 		}
-		r.fire("a")
-		r.until(2 * sec)
-		r.nodes[0].apply(1, yaml)
-		r.until(5 * sec)
-		if got := gauge(t, r.nodes[0], "tocsin_sends_in_flight"); got != 1 {
+		tc.fire("a")
+		tc.sleepUntil(2 * sec)
+		tc.nodes[0].apply(1, yaml)
+		tc.sleepUntil(5 * sec)
+		if got := gauge(t, tc.nodes[0], "tocsin_sends_in_flight"); got != 1 {
 			t.Errorf("%v sends are in flight after a reload that keeps the receiver, want 1", got)
 		}
-		r.nodes[0].apply(1, strings.NewReplacer("receiver: hook", "receiver: other", "name: hook", "name: other").Replace(yaml))
-		r.until(7 * sec)
-		failed := slices.ContainsFunc(r.ledger.stats().history, func(d model.Delivery) bool { return d.Outcome == model.OutcomeFailed })
-		if got := gauge(t, r.nodes[0], "tocsin_sends_in_flight"); got != 0 || !failed {
-			t.Errorf("%v sends are in flight; the history has the failure: %v", got, failed)
+		tc.nodes[0].apply(1, strings.NewReplacer("receiver: hook", "receiver: other", "name: hook", "name: other").Replace(yaml))
+		tc.sleepUntil(7 * sec)
+		failed := slices.ContainsFunc(tc.ledger.stats().history, func(d model.Delivery) bool { return d.Outcome == model.OutcomeFailed })
+		if got := gauge(t, tc.nodes[0], "tocsin_sends_in_flight"); got != 0 || !failed {
+			t.Errorf("%v sends are in flight, failure in history = %v; want 0 and true", got, failed)
 		}
 	})
 }

@@ -3,24 +3,24 @@ package dispatcher_test
 import "testing"
 
 func TestTeamAtItsLimitCostsNoOtherAlert(t *testing.T) {
-	withRig(t, 1, extended("teams: {db: {matchers: [team=db], max_alerts: 2}}\n"), func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, withTocsinYAML("teams: {db: {matchers: [team=db], max_alerts: 2}}\n"), func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.fire("a team=db", "b team=db", "c team=db", "d team=web")
-		r.until(minute)
-		if got := r.last().firing; got != "a,b,d" {
-			t.Errorf("notified of %q: %v", got, r.notifications())
+		tc.sleepUntil(minute)
+		if got := tc.lastNotification().firing; got != "a,b,d" {
+			t.Errorf("notified %q as firing, want a,b,d: %v", got, tc.notifications())
 		}
 	})
 }
 
 func TestDroppedAlertIsNotNotifiedAsResolved(t *testing.T) {
-	withRig(t, 1, extended("teams: {db: {matchers: [team=db], max_alerts: 2}}\n"), func(r *rig) {
-		r.fire("a team=db", "b team=db", "c team=db")
-		r.until(minute)
-		r.resolve("a team=db", "b team=db", "c team=db")
-		r.until(10 * minute)
-		if got := r.last().resolved; got != "a,b" {
-			t.Errorf("notified of %q as resolved: %v", got, r.notifications())
+	withCluster(t, 1, withTocsinYAML("teams: {db: {matchers: [team=db], max_alerts: 2}}\n"), func(tc *testCluster) {
+		tc.fire("a team=db", "b team=db", "c team=db")
+		tc.sleepUntil(minute)
+		tc.resolve("a team=db", "b team=db", "c team=db")
+		tc.sleepUntil(10 * minute)
+		if got := tc.lastNotification().resolved; got != "a,b" {
+			t.Errorf("notified %q as resolved, want a,b: %v", got, tc.notifications())
 		}
 	})
 }

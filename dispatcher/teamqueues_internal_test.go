@@ -31,7 +31,7 @@ func TestOwnership(t *testing.T) {
 			o.observe(teams, alert.NewLabels(map[string]string{"team": team}))
 		}
 		if got := o.team(); got != c.want {
-			t.Errorf("a group with alerts of %v belongs to %v", c.alerts, got)
+			t.Errorf("alerts of teams %v: team() = %v, want an owner only if all alerts have the same team", c.alerts, got)
 		}
 	}
 }

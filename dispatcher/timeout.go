@@ -51,9 +51,9 @@ func (d *delivery) sendTimeout() (time.Duration, hedgePolicy) {
 	return limit, t.hedge
 }
 
-// adjustTimeout sets the timeout of later sends, after a send that was allowed to take limit. A
-// timeout extends it only for this notification. A slow success also extends it for the
-// integration's other groups.
+// adjustTimeout sets the timeout of later sends, after a send with the timeout limit. If the send
+// timed out, the timeout grows only for this notification. If it succeeded slowly, the timeout also
+// grows for the integration's other groups.
 func (d *delivery) adjustTimeout(limit, took time.Duration, res notify.Result) {
 	limiter := d.dispatcher.limiter
 	d.state.backoff.minTimeout = 0

@@ -100,10 +100,10 @@ func (d *delivery) takeTurn(dec *decision) {
 	default:
 		// The turns start after the waits that all nodes share, which would otherwise use up part
 		// of the first rank's turn.
-		from := later(later(turn.dueSince, dec.mode.sendFrom), turn.claimEnd)
+		turnsStart := later(later(turn.dueSince, dec.mode.sendFrom), turn.claimEnd)
 		rank, _ := d.opts.Peers.Rank(d.key)
 		dec.action = actionSendDegraded
-		if at := turn.degraded.startsAt(rank, from, dec.now, d.opts.PeerTimeout); at.After(dec.now) {
+		if at := turn.degraded.startsAt(rank, turnsStart, dec.now, d.opts.PeerTimeout); at.After(dec.now) {
 			dec.action, dec.until = actionWait, earlier(at, dec.now.Add(checkInterval))
 		}
 	}
@@ -137,17 +137,17 @@ type degradedTurn struct {
 	movedUp       time.Time
 }
 
-// startsAt records the current rank and returns the start of its turn. The turns begin at from, and
-// each lasts for wait.
-func (t *degradedTurn) startsAt(rank int, from, now time.Time, wait time.Duration) time.Time {
+// startsAt records the current rank and returns the start of that rank's turn. The first turn
+// begins at turnsStart, and each turn lasts for turnLength.
+func (t *degradedTurn) startsAt(rank int, turnsStart, now time.Time, turnLength time.Duration) time.Time {
 	if rank < t.rank {
 		t.movedUp = now
 	}
 	t.rank, t.maxRank = rank, max(t.maxRank, rank)
-	share := time.Duration(rank) * wait
-	at := from.Add(share)
+	offset := time.Duration(rank) * turnLength
+	at := turnsStart.Add(offset)
 	if t.movedUp.IsZero() {
 		return at
 	}
-	return later(at, earlier(from.Add(time.Duration(t.maxRank)*wait), t.movedUp.Add(share)))
+	return later(at, earlier(turnsStart.Add(time.Duration(t.maxRank)*turnLength), t.movedUp.Add(offset)))
 }

@@ -78,10 +78,10 @@ func (g *group) markMuted(alerts model.AlertSet) {
 	g.dispatcher.schedule.push(&g.unblockSlot, time.Now())
 }
 
-// tickIn moves the next tick forward to wait from now, but not before the ledger would grant the
-// group a claim.
+// tickIn moves the next tick forward so that it happens after the duration wait, but not before the
+// ledger would grant the group a claim.
 func (g *group) tickIn(wait time.Duration) {
-	if next, now := g.nextGrant(); !now {
+	if next, grantsNow := g.nextGrant(); !grantsNow {
 		wait = max(wait, next)
 	}
 	g.dispatcher.schedule.advance(&g.tickSlot, time.Now().Add(wait))

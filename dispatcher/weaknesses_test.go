@@ -13,91 +13,92 @@ import (
 // then those of a cluster.
 
 func TestRefireAfterResolveUnderSilenceNotifies(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.fire("a")
-		r.until(2 * sec)
-		r.expect("1s hook firing a")
-		r.silences.put("s", "a", time.Now(), time.Now().Add(20*sec))
-		r.until(5 * sec)
+		tc.sleepUntil(2 * sec)
+		tc.expect("1s hook firing a")
+		tc.silences.put("s", "a", time.Now(), time.Now().Add(20*sec))
+		tc.sleepUntil(5 * sec)
 		n.resolve("a")
-		r.until(30 * sec)
-		r.expect()
+		tc.sleepUntil(30 * sec)
+		tc.expect()
 		n.fire("a")
-		r.until(32 * sec)
-		r.expect("31s hook firing a")
-		r.until(3600 * sec)
-		r.expect()
+		tc.sleepUntil(32 * sec)
+		tc.expect("31s hook firing a")
+		tc.sleepUntil(3600 * sec)
+		tc.expect()
 	})
 }
 
-// As above, while another alert of the group keeps firing.
+// An alert that resolves under a silence and fires again is notified, also while another alert of
+// the group keeps firing.
 func TestRefireInOpenGroupNotifies(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.fire("a", "b")
-		r.until(2 * sec)
-		r.silences.put("s", "a", time.Now(), time.Now().Add(20*sec))
-		r.until(5 * sec)
+		tc.sleepUntil(2 * sec)
+		tc.silences.put("s", "a", time.Now(), time.Now().Add(20*sec))
+		tc.sleepUntil(5 * sec)
 		n.resolve("a")
-		r.until(30 * sec)
-		r.expect("1s hook firing a,b")
+		tc.sleepUntil(30 * sec)
+		tc.expect("1s hook firing a,b")
 		n.fire("a")
-		r.until(3600 * sec)
-		r.expect("31s hook firing a,b")
+		tc.sleepUntil(3600 * sec)
+		tc.expect("31s hook firing a,b")
 	})
 }
 
-// As above, with a restart in between. What the receiver knows is in the ledger, not in the
-// process.
+// An alert that resolves under a silence and fires again is notified, also after a restart. What
+// the receiver knows is in the ledger, not in the process.
 func TestRefireAfterRestartNotifies(t *testing.T) {
-	conf := simple("1s", "10s", "4h")
-	withRig(t, 1, conf, func(r *rig) {
-		n := r.nodes[0]
+	conf := simpleConfig("1s", "10s", "4h")
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.fire("a")
-		r.until(2 * sec)
-		r.expect("1s hook firing a")
-		r.silences.put("s", "a", time.Now(), time.Now().Add(20*sec))
+		tc.sleepUntil(2 * sec)
+		tc.expect("1s hook firing a")
+		tc.silences.put("s", "a", time.Now(), time.Now().Add(20*sec))
 		n.resolve("a")
-		r.until(15 * sec)
+		tc.sleepUntil(15 * sec)
 		n.stop()
-		again := r.add(0, 1)
-		r.nodes = r.nodes[1:]
-		again.apply(1, conf)
-		r.until(30 * sec)
-		again.fire("a")
-		r.until(40 * sec)
-		r.expect("31s hook firing a")
+		restarted := tc.addNode(0, 1)
+		tc.nodes = tc.nodes[1:]
+		restarted.apply(1, conf)
+		tc.sleepUntil(30 * sec)
+		restarted.fire("a")
+		tc.sleepUntil(40 * sec)
+		tc.expect("31s hook firing a")
 	})
 }
 
 // Inhibited and time-muted alerts are treated like silenced ones.
 func TestRefireAfterResolveUnderInhibitionNotifies(t *testing.T) {
-	conf := simple("1s", "10s", "4h") + `
+	conf := simpleConfig("1s", "10s", "4h") + `
 inhibit_rules:
 - source_matchers: [alertname = source]
   target_matchers: [alertname = a]
 `
-	withRig(t, 1, conf, func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.fire("a")
-		r.until(2 * sec)
+		tc.sleepUntil(2 * sec)
 		n.fire("source job=other")
-		r.until(4 * sec)
+		tc.sleepUntil(4 * sec)
 		n.resolve("a")
-		r.until(15 * sec)
+		tc.sleepUntil(15 * sec)
 		n.resolve("source job=other")
-		r.until(30 * sec)
-		r.expect("1s hook firing a", "3s hook firing source", "23s hook resolved source")
+		tc.sleepUntil(30 * sec)
+		tc.expect("1s hook firing a", "3s hook firing source", "23s hook resolved source")
 		n.fire("a")
-		r.until(40 * sec)
-		r.expect("31s hook firing a")
+		tc.sleepUntil(40 * sec)
+		tc.expect("31s hook firing a")
 	})
 }
 
 func TestGroupsShareTheStoredAlert(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
 		for i := range 1000 {
 			spec := fmt.Sprintf("a%d job=j%d", i, i%10)
 			go n.fire(spec)
@@ -106,38 +107,38 @@ func TestGroupsShareTheStoredAlert(t *testing.T) {
 				n.resolve(spec)
 			}()
 		}
-		r.until(30 * sec)
-		r.expect()
+		tc.sleepUntil(30 * sec)
+		tc.expect()
 		if gs := n.Groups(allGroups); len(gs) != 0 {
-			t.Errorf("%d groups left", len(gs))
+			t.Errorf("%d groups left, want 0", len(gs))
 		}
 	})
 }
 
 func TestReloadDoesNotCancelSends(t *testing.T) {
-	conf := simple("1s", "10s", "4h")
-	withRig(t, 1, conf, func(r *rig) {
-		n := r.nodes[0]
-		r.respond = sleeps(2 * sec)
+	conf := simpleConfig("1s", "10s", "4h")
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		n := tc.nodes[0]
+		tc.respond = succeedsAfter(2 * sec)
 		n.fire("a")
-		r.until(2 * sec)
-		r.ledger.setConfig(2)
+		tc.sleepUntil(2 * sec)
+		tc.ledger.setConfig(2)
 		n.apply(2, conf)
-		r.until(60 * sec)
-		r.expect("3s hook firing a")
+		tc.sleepUntil(60 * sec)
+		tc.expect("3s hook firing a")
 	})
 }
 
 func TestStopWaitsForSendsAndSettles(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
-		n := r.nodes[0]
-		r.respond = sleeps(2 * sec)
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
+		tc.respond = succeedsAfter(2 * sec)
 		n.fire("a")
-		r.until(2 * sec)
+		tc.sleepUntil(2 * sec)
 		n.stop()
-		r.expect("3s hook firing a")
-		if len(r.ledger.stats().history) != 1 || r.ledger.stats().history[0].Outcome != model.OutcomeSent {
-			t.Errorf("history %+v", r.ledger.stats().history)
+		tc.expect("3s hook firing a")
+		if len(tc.ledger.stats().history) != 1 || tc.ledger.stats().history[0].Outcome != model.OutcomeSent {
+			t.Errorf("history = %+v, want one sent message", tc.ledger.stats().history)
 		}
 	})
 }
@@ -162,33 +163,33 @@ receivers:
 - name: hook
   webhook_configs: [{url: http://localhost/}]
 `
-	withRig(t, 1, conf, func(r *rig) {
-		r.nodes[0].fire("a job=x")
-		r.until(60 * sec)
-		r.expect("1s hook firing a", "1s hook firing a")
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		tc.nodes[0].fire("a job=x")
+		tc.sleepUntil(60 * sec)
+		tc.expect("1s hook firing a", "1s hook firing a")
 	})
 }
 
 func TestInhibitedFromTheFirstFlush(t *testing.T) {
-	conf := simple("0s", "10s", "4h") + `
+	conf := simpleConfig("0s", "10s", "4h") + `
 inhibit_rules:
 - source_matchers: [sev = critical]
   target_matchers: [sev = warning]
   equal: [job]
 `
-	withRig(t, 1, conf, func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		n := tc.nodes[0]
 		for i := range 200 {
 			job := fmt.Sprintf(" job=j%d", i)
 			n.fire("target sev=warning"+job, "source sev=critical"+job)
 		}
-		r.until(5 * sec)
-		if len(r.notifications()) != 200 {
-			t.Errorf("%d messages, want 200", len(r.notifications()))
+		tc.sleepUntil(5 * sec)
+		if len(tc.notifications()) != 200 {
+			t.Errorf("%d messages, want 200", len(tc.notifications()))
 		}
-		for _, m := range r.notifications() {
+		for _, m := range tc.notifications() {
 			if m.firing != "source" {
-				t.Errorf("notified %v", m)
+				t.Errorf("notified %v, want only the source", m)
 			}
 		}
 	})
@@ -197,67 +198,67 @@ inhibit_rules:
 // A resolved alert reaches only one node. The alert exchange is not part of this package, but the
 // node with the older state must not notify the alert again before it receives the update.
 func TestLaterUpdateWinsOnEveryNode(t *testing.T) {
-	withRig(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
-		r.fire("a")
-		r.until(2 * sec)
-		r.nodes[0].resolve("a")
+	withCluster(t, 2, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		tc.fire("a")
+		tc.sleepUntil(2 * sec)
+		tc.nodes[0].resolve("a")
 		// The exchange brings the state to the other node.
-		rec, _ := r.nodes[0].store.Get(alert.NewLabels(labelsOf("a")).Hash())
-		r.nodes[1].Merge([]alert.Alert{*rec.Load()})
-		r.until(60 * sec)
-		r.expect("1s hook firing a", "11s hook resolved a")
+		rec, _ := tc.nodes[0].store.Get(alert.NewLabels(labelsOf("a")).Hash())
+		tc.nodes[1].Merge([]alert.Alert{*rec.Load()})
+		tc.sleepUntil(60 * sec)
+		tc.expect("1s hook firing a", "11s hook resolved a")
 	})
 }
 
 func TestSlowReceiverIsNotifiedOnce(t *testing.T) {
-	withRig(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
+	withCluster(t, 3, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
 		// The receiver is slower than the peer timeout, the lease and the group interval, while the
 		// leader stays reachable.
-		r.respond = sleeps(9 * sec)
-		r.fire("a")
-		r.until(60 * sec)
-		r.expect("10s hook firing a")
-		if r.ledger.stats().expiries != 0 {
-			t.Errorf("%d claims expired", r.ledger.stats().expiries)
+		tc.respond = succeedsAfter(9 * sec)
+		tc.fire("a")
+		tc.sleepUntil(60 * sec)
+		tc.expect("10s hook firing a")
+		if tc.ledger.stats().expiries != 0 {
+			t.Errorf("%d claims expired, want 0", tc.ledger.stats().expiries)
 		}
 	})
 }
 
 func TestSilenceExtensionMutesKnownAlerts(t *testing.T) {
-	withRig(t, 1, simple("1s", "10s", "15s"), func(r *rig) {
-		n := r.nodes[0]
-		r.silences.put("s", "a", time.Now(), time.Now().Add(5*sec))
+	withCluster(t, 1, simpleConfig("1s", "10s", "15s"), func(tc *testCluster) {
+		n := tc.nodes[0]
+		tc.silences.put("s", "a", time.Now(), time.Now().Add(5*sec))
 		n.fire("a")
-		r.until(8 * sec)
-		r.expect("6s hook firing a")
+		tc.sleepUntil(8 * sec)
+		tc.expect("6s hook firing a")
 		// The silence has expired, and the group has ticked since. Now the silence is extended.
 		if st := n.Status(recordOf(n, "a"), time.Now()); st.State != "active" {
-			t.Fatalf("status %+v", st)
+			t.Fatalf("status = %+v, want active", st)
 		}
-		r.silences.put("s", "a", r.zero, time.Now().Add(100*sec))
+		tc.silences.put("s", "a", tc.t0, time.Now().Add(100*sec))
 		if st := n.Status(recordOf(n, "a"), time.Now()); len(st.SilencedBy) != 1 {
-			t.Errorf("status %+v", st)
+			t.Errorf("status = %+v, want silenced", st)
 		}
-		r.until(100 * sec)
-		r.expect()
-		r.until(150 * sec)
-		r.expect("1m56s hook firing a", "2m16s hook firing a")
+		tc.sleepUntil(100 * sec)
+		tc.expect()
+		tc.sleepUntil(150 * sec)
+		tc.expect("1m56s hook firing a", "2m16s hook firing a")
 	})
 }
 
 func recordOf(n *node, spec string) *alert.Alert {
 	r, ok := n.store.Get(alert.NewLabels(labelsOf(spec)).Hash())
 	if !ok {
-		n.rig.t.Fatalf("no alert %s", spec)
+		n.cluster.t.Fatalf("no alert %s", spec)
 	}
 	return r.Load()
 }
 
 // Both sides of a partition may notify, but with the same delivery ID.
 func TestBothSidesOfAPartitionUseOneDeliveryID(t *testing.T) {
-	withRig(t, 2, simple("1s", "60s", "4h"), func(r *rig) {
-		r.gossip.apart = func(model.NodeID, model.NodeID) bool { return true }
-		a, b := r.nodes[0], r.nodes[1]
+	withCluster(t, 2, simpleConfig("1s", "60s", "4h"), func(tc *testCluster) {
+		tc.gossip.partitioned = func(model.NodeID, model.NodeID) bool { return true }
+		a, b := tc.nodes[0], tc.nodes[1]
 		a.ledger.mu.Lock()
 		a.ledger.reachable = 2
 		a.ledger.mu.Unlock()
@@ -265,7 +266,7 @@ func TestBothSidesOfAPartitionUseOneDeliveryID(t *testing.T) {
 		b.ledger.reachable = 1
 		b.ledger.mu.Unlock()
 		b.ledger.mu.Lock()
-		b.ledger.rank, b.ledger.of = 0, 1
+		b.ledger.rank, b.ledger.numNodes = 0, 1
 		b.ledger.mu.Unlock()
 		b.ledger.mu.Lock()
 		b.ledger.voters = 3
@@ -274,22 +275,22 @@ func TestBothSidesOfAPartitionUseOneDeliveryID(t *testing.T) {
 		a.ledger.voters = 3
 		a.ledger.mu.Unlock()
 		b.loseQuorum()
-		r.fire("a")
-		r.until(40 * sec)
-		if len(r.notifications()) == 2 && r.notifications()[0].id != r.notifications()[1].id {
-			t.Errorf("delivery IDs differ: %v", r.notifications())
+		tc.fire("a")
+		tc.sleepUntil(40 * sec)
+		if len(tc.notifications()) == 2 && tc.notifications()[0].id != tc.notifications()[1].id {
+			t.Errorf("delivery IDs differ: %v", tc.notifications())
 		}
-		if len(r.notifications()) == 2 && (r.notifications()[0].degraded || !r.notifications()[1].degraded) {
-			t.Errorf("wrong degraded flag: %v", r.notifications())
+		if len(tc.notifications()) == 2 && (tc.notifications()[0].degraded || !tc.notifications()[1].degraded) {
+			t.Errorf("wrong degraded flag: %v", tc.notifications())
 		}
-		r.expect("1s hook firing a", "17.5s hook firing a")
+		tc.expect("1s hook firing a", "17.5s hook firing a")
 	})
 }
 
 // Ranks that change while a delivery waits cause no duplicate.
 func TestFlappingRanks(t *testing.T) {
-	withRig(t, 3, simple("1s", "10s", "4h"), func(r *rig) {
-		for i, n := range r.nodes {
+	withCluster(t, 3, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		for i, n := range tc.nodes {
 			n.ledger.mu.Lock()
 			n.ledger.latency = 20 * time.Millisecond
 			n.ledger.mu.Unlock()
@@ -305,32 +306,32 @@ func TestFlappingRanks(t *testing.T) {
 				}
 			}()
 		}
-		r.respond = sleeps(300 * time.Millisecond)
-		r.fire("a")
-		r.until(60 * sec)
-		if len(r.notifications()) != 1 {
-			t.Errorf("notified %v", r.notifications())
+		tc.respond = succeedsAfter(300 * time.Millisecond)
+		tc.fire("a")
+		tc.sleepUntil(60 * sec)
+		if len(tc.notifications()) != 1 {
+			t.Errorf("notified %v, want one notification", tc.notifications())
 		}
 	})
 }
 
 func TestTargetIsInhibitedUntilTheLastSourceResolves(t *testing.T) {
-	conf := simple("1s", "10s", "4h") + `
+	conf := simpleConfig("1s", "10s", "4h") + `
 inhibit_rules:
 - source_matchers: [sev = critical]
   target_matchers: [sev = warning]
   equal: [job]
 `
-	withRig(t, 1, conf, func(r *rig) {
-		n := r.nodes[0]
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		n := tc.nodes[0]
 		n.fire("s1 sev=critical job=x", "s2 sev=critical job=x", "target sev=warning job=x")
-		r.until(5 * sec)
-		r.expect("1s hook firing s1,s2")
+		tc.sleepUntil(5 * sec)
+		tc.expect("1s hook firing s1,s2")
 		n.resolve("s2 sev=critical job=x")
-		r.until(15 * sec)
-		r.expect("11s hook firing s1 resolved s2")
+		tc.sleepUntil(15 * sec)
+		tc.expect("11s hook firing s1 resolved s2")
 		n.resolve("s1 sev=critical job=x")
-		r.until(25 * sec)
-		r.expect("21s hook firing target resolved s1")
+		tc.sleepUntil(25 * sec)
+		tc.expect("21s hook firing target resolved s1")
 	})
 }

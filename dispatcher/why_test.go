@@ -27,35 +27,35 @@ import (
 // withHistory gives a node a history of changes.
 func withHistory(o *dispatcher.Options) { o.History = event.NewHistory(o.Now, nil) }
 
-// why returns the output of `tocsin why` on this node for the matchers.
-func (n *node) why(known *acks, matchers ...string) string {
-	n.rig.t.Helper()
+// explain returns the output of `tocsin why` on this node for the matchers.
+func (n *node) explain(acknowledged *acks, matchers ...string) string {
+	n.cluster.t.Helper()
 	ms, err := match.Parse(matchers)
 	if err != nil {
-		n.rig.t.Fatal(err)
+		n.cluster.t.Fatal(err)
 	}
 	var out strings.Builder
-	answer := n.explainer(known).Ask(ms)
+	answer := n.explainer(acknowledged).Ask(ms)
 	if err := answer.Write(&out); err != nil {
-		n.rig.t.Fatal(err)
+		n.cluster.t.Fatal(err)
 	}
 	return out.String()
 }
 
-func (n *node) explainer(known *acks) *why.Explainer {
-	book := ack.NewIndex(func() ack.RecordView { return known }, slog.New(slog.DiscardHandler))
+func (n *node) explainer(acknowledged *acks) *why.Explainer {
+	index := ack.NewIndex(func() ack.RecordView { return acknowledged }, slog.New(slog.DiscardHandler))
 	return why.New(why.Options{
-		Acks:   book.Of,
+		Acks:   index.Of,
 		Losses: func() []model.Loss { return n.losses },
 		Notes:  func(string) []*model.Note { return nil },
 		Entries: func() iter.Seq[*model.Entry] {
-			n.rig.ledger.mu.Lock()
-			defer n.rig.ledger.mu.Unlock()
-			return maps.Values(maps.Clone(n.rig.ledger.entries))
+			n.cluster.ledger.mu.Lock()
+			defer n.cluster.ledger.mu.Unlock()
+			return maps.Values(maps.Clone(n.cluster.ledger.entries))
 		},
 		Dispatcher: n.Dispatcher, Changes: n.changes, Status: n.status, Now: n.now, Logger: slog.New(slog.DiscardHandler),
 		Silence: func(id string) (*model.Silence, bool) {
-			for s := range n.rig.silences.view().Silences() {
+			for s := range n.cluster.silences.view().Silences() {
 				if s.ID == id {
 					return s, true
 				}
@@ -63,7 +63,7 @@ func (n *node) explainer(known *acks) *why.Explainer {
 			return nil, false
 		},
 		History: func(q model.HistoryQuery) ([]model.Delivery, error) {
-			entries := n.rig.ledger.stats().history
+			entries := n.cluster.ledger.stats().history
 			for _, integration := range []string{"webhook/0", "webhook/1"} {
 				for _, o := range n.overlays.Overlays(model.DeliveryKey{Group: q.Group, Receiver: q.Receiver, Integration: integration}) {
 					entries = append(entries, o.Delivery)
@@ -147,24 +147,24 @@ func TestWhy(t *testing.T) {
 	}
 	wants := make(map[string]string)
 	for section := range strings.SplitSeq("\n"+string(text), "\n# ") {
-		name, says, _ := strings.Cut(section, "\n")
-		wants[name] = strings.Trim(says, "\n")
+		name, output, _ := strings.Cut(section, "\n")
+		wants[name] = strings.Trim(output, "\n")
 	}
 	var all strings.Builder
 	for _, c := range whyCases {
 		t.Run(c.name, func(t *testing.T) {
-			known := &acks{}
-			withRig(t, max(1, c.nodes), cmp.Or(c.conf, whyConf), func(r *rig) {
-				c.happens(r)
+			acknowledged := &acks{}
+			withCluster(t, max(1, c.nodes), cmp.Or(c.conf, whyConf), func(tc *testCluster) {
+				c.scenario(tc)
 				if c.acked != "" {
-					known.set(known.recordFor(r, 8*time.Hour, c.acked))
+					acknowledged.set(acknowledged.recordFor(tc, 8*time.Hour, c.acked))
 				}
-				got := strings.Trim(r.nodes[0].why(known, c.ask...), "\n")
+				got := strings.Trim(tc.nodes[0].explain(acknowledged, c.matchers...), "\n")
 				fmt.Fprintf(&all, "# %s\n\n%s\n\n", c.name, got)
 				if want := wants[c.name]; got != want && !*updateWhy {
 					t.Errorf("got\n%s\nwant\n%s", got, want)
 				}
-			}, withHistory, known.use)
+			}, withHistory, acknowledged.use)
 		})
 	}
 	if *updateWhy {
@@ -175,17 +175,17 @@ func TestWhy(t *testing.T) {
 }
 
 type whyCase struct {
-	name    string
-	nodes   int
-	conf    string
-	happens func(*rig)
+	name     string
+	nodes    int
+	conf     string
+	scenario func(*testCluster)
 	// acked is an alert that is acknowledged at the time of the query.
-	acked string
-	ask   []string
+	acked    string
+	matchers []string
 }
 
-// fails returns a responder that always fails with this text.
-func fails(text string) func(context.Context, int, *notify.Message) notify.Result {
+// failsWith returns a responder that always fails with this text.
+func failsWith(text string) func(context.Context, int, *notify.Message) notify.Result {
 	return func(context.Context, int, *notify.Message) notify.Result {
 		return notify.Result{Err: errors.New(text), Retryable: true}
 	}
