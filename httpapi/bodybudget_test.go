@@ -37,10 +37,11 @@ func startBody(m *bodyBudget, from string, n int) (*limitedBody, error) {
 
 func TestNoCallerCanExhaustBodyBudget(t *testing.T) {
 	for name, c := range map[string]struct {
-		from string
-		each int
-		// lead is how much earlier the honest request began.
-		lead time.Duration
+		from      string
+		bytesEach int
+		// headStart is how much earlier the honest request begins than the hostile requests. If it
+		// is negative, the honest request begins later.
+		headStart time.Duration
 	}{
 		"large bodies":                   {"10.0.0.9", 3100, -time.Second},
 		"many small bodies":              {"10.0.0.9", 50, -time.Second},
@@ -51,34 +52,34 @@ func TestNoCallerCanExhaustBodyBudget(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := newBodyBudget(alertBodies, testMaxBody)
 			var honest *limitedBody
-			if c.lead > 0 {
+			if c.headStart > 0 {
 				honest, _ = startBody(m, "10.0.0.1", 1000)
-				time.Sleep(c.lead)
+				time.Sleep(c.headStart)
 			}
 			var hostile []*limitedBody
-			for range 2 * alertBodies * testMaxBody / c.each {
-				b, _ := startBody(m, c.from, c.each)
+			for range 2 * alertBodies * testMaxBody / c.bytesEach {
+				b, _ := startBody(m, c.from, c.bytesEach)
 				hostile = append(hostile, b)
 				time.Sleep(time.Microsecond)
 			}
-			if c.lead < 0 {
-				time.Sleep(-c.lead)
+			if c.headStart < 0 {
+				time.Sleep(-c.headStart)
 				for _, b := range hostile {
-					_, _ = b.Read(make([]byte, 1)) // it is never idle
+					_, _ = b.Read(make([]byte, 1)) // keep the hostile requests from being idle
 				}
 				honest, _ = startBody(m, "10.0.0.1", 1000)
 			}
 			if _, err := io.ReadAll(honest); err != nil || m.held > m.size+m.reserve {
-				t.Errorf("%s: the honest request got %v, and %d bytes are held", name, err, m.held)
+				t.Errorf("%s: reading the honest request = %v with %d bytes held, want no error and the budget respected", name, err, m.held)
 			}
 			if _, err := hostile[0].Read(make([]byte, 1)); !errors.Is(err, respond.ErrBusy) || !hostile[0].response.(*interruptibleWriter).interrupted {
-				t.Errorf("%s: the oldest hostile request was not ended: %v", name, err)
+				t.Errorf("%s: reading the oldest hostile request = %v, want ErrBusy and an interrupted connection", name, err)
 			}
 			for _, b := range append(hostile, honest) {
 				b.Close()
 			}
 			if m.held != 0 || len(m.byCaller)+len(m.arriving) > 0 {
-				t.Errorf("%s: left over: %d bytes, %v", name, m.held, m.byCaller)
+				t.Errorf("%s: after closing all bodies, %d bytes are held by %v, want none", name, m.held, m.byCaller)
 			}
 		})
 	}
@@ -93,9 +94,9 @@ func TestSmallBodyUsesReserve(t *testing.T) {
 		}
 	}
 	if _, err := startBody(m, "10.0.0.1", testMaxBody/smallFraction); err != nil {
-		t.Errorf("a small body: %v", err)
+		t.Errorf("small body with a full budget: %v", err)
 	}
 	if _, err := startBody(m, "10.0.0.9", testMaxBody); !errors.Is(err, respond.ErrBusy) {
-		t.Errorf("another large body: %v", err)
+		t.Errorf("large body with a full budget: got %v, want ErrBusy", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"tocsin/httpapi"
 )
 
-// The budget is eight bodies of the limit, 1000 bytes, so nine bodies of 900 bytes exceed it.
+// The budget is eight times the body limit of 1000 bytes, so nine bodies of 900 bytes exceed it.
 func TestTotalBodySizeIsLimited(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.MaxBodyBytes = 1000 })
 	send := func(body io.Reader) *httptest.ResponseRecorder {
@@ -24,14 +24,14 @@ func TestTotalBodySizeIsLimited(t *testing.T) {
 	}
 	part := "[" + strings.Repeat(" ", 899)
 	var wg sync.WaitGroup
-	var ends []*io.PipeWriter
+	var writers []*io.PipeWriter
 	for range 8 {
 		in, out := io.Pipe()
-		ends = append(ends, out)
+		writers = append(writers, out)
 		wg.Go(func() {
 			defer in.Close() // otherwise the writer would block after a rejected request
 			if w := send(in); w.Code != http.StatusOK {
-				t.Errorf("a slow sender: got %d %s", w.Code, w.Body)
+				t.Errorf("slow request within the budget: got %d %s, want 200", w.Code, w.Body)
 			}
 		})
 		// The empty write completes on the next read, by which time the first write has been
@@ -44,14 +44,14 @@ func TestTotalBodySizeIsLimited(t *testing.T) {
 	}
 	w := send(strings.NewReader(part + "]"))
 	if w.Code != http.StatusServiceUnavailable || !strings.HasPrefix(w.Body.String(), `{"code":503,"message":"too many large requests`) {
-		t.Errorf("one too many: got %d %s", w.Code, w.Body)
+		t.Errorf("ninth concurrent request: got %d %s, want 503", w.Code, w.Body)
 	}
-	for _, out := range ends {
+	for _, out := range writers {
 		_, _ = io.WriteString(out, "]")
 		_ = out.Close()
 	}
 	wg.Wait()
 	if w := send(strings.NewReader(part + "]")); w.Code != http.StatusOK {
-		t.Errorf("afterwards: got %d %s", w.Code, w.Body)
+		t.Errorf("after the slow requests finished: got %d %s, want 200", w.Code, w.Body)
 	}
 }

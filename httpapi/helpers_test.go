@@ -34,24 +34,24 @@ import (
 // node is a Server with fake services.
 type node struct {
 	losses *ingest.Losses
-	// elapsed advances the clock of losses.
-	elapsed  time.Duration
-	opts     httpapi.Options
-	registry *prometheus.Registry
-	status   model.Status
-	ready    error
-	reload   error
-	reloads  int
-	records  *accesstest.Records
-	keys     *access.Store
-	server   *httpapi.Server
+	// elapsed is added to the clock that n.losses reads.
+	elapsed     time.Duration
+	opts        httpapi.Options
+	registry    *prometheus.Registry
+	status      model.Status
+	readyErr    error
+	reloadErr   error
+	reloads     int
+	records     *accesstest.Records
+	accessStore *access.Store
+	server      *httpapi.Server
 }
 
 // newNode returns a node. change, if not nil, modifies the options first.
 func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	t.Helper()
 	n := &node{registry: prometheus.NewRegistry(), records: &accesstest.Records{}}
-	n.keys = access.NewStore(access.StoreOptions{
+	n.accessStore = access.NewStore(access.StoreOptions{
 		Records: func() access.Records { return n.records }, Writer: n.records, Now: time.Now,
 	})
 	self := model.Peer{ID: "id-a", Name: "a", Gossip: "10.0.0.1:9094", Alive: true, Role: model.RoleLeader, Voter: true}
@@ -70,12 +70,12 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 		Notes:    oncall.NewNotes(func() ack.RecordView { return n.records }, n.records, time.Now),
 		Acks:     oncall.NewAcks(ack.NewIndex(func() ack.RecordView { return n.records }, slog.New(slog.DiscardHandler)), n.records, catchUp, time.Now),
 		Silences: oncall.NewSilences(f, catchUp, 0, time.Now),
-		Versions: f, Planner: f, Members: f, Joining: fakeJoining{}, Admit: fakeJoining{}.Admit, Join: fakeJoining{}.Join, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.keys,
+		Versions: f, Planner: f, Members: f, Joining: fakeJoining{}, Admit: fakeJoining{}.Admit, Join: fakeJoining{}.Join, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.accessStore,
 		Config:   func() *backend.Config { return nil },
 		Status:   func() model.Status { return n.status },
 		Revision: func() uint64 { return 0 },
-		Reload:   func(context.Context) error { n.reloads++; return n.reload },
-		Ready:    func() error { return n.ready },
+		Reload:   func(context.Context) error { n.reloads++; return n.reloadErr },
+		Ready:    func() error { return n.readyErr },
 	}
 	logger := slog.New(slog.DiscardHandler)
 	n.losses = ingest.NewLosses(func() time.Time { return time.Now().Add(n.elapsed) }, nil)
@@ -120,15 +120,15 @@ func (n *node) do(method, target, body string, headers ...string) *httptest.Resp
 // fakes implements the services that these tests do not examine.
 type fakes struct {
 	store *alert.Store
-	// status is called whenever an alert's status is computed.
-	status func()
+	// onStatus, if set, is called whenever an alert's status is computed.
+	onStatus func()
 }
 
 func (f *fakes) Post(a []alert.Alert) alert.PutResult { return f.store.Put(time.Now(), a) }
 
 func (f *fakes) Status(*alert.Alert, time.Time) dispatcher.AlertStatus {
-	if f.status != nil {
-		f.status()
+	if f.onStatus != nil {
+		f.onStatus()
 	}
 	return dispatcher.AlertStatus{State: dispatcher.StateActive}
 }

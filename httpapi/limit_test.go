@@ -46,8 +46,8 @@ func dial(t *testing.T, address, request string) net.Conn {
 // A client that keeps opening connections must not lock out other clients, exhaust file
 // descriptors, or abort active requests.
 func TestIdleConnectionsAreEvicted(t *testing.T) {
-	n, arrived, let := newBlockingNode(t, func(o *httpapi.Options) { o.Web.MaxConnections = 10 })
-	defer let()
+	n, arrived, unblock := newBlockingNode(t, func(o *httpapi.Options) { o.Web.MaxConnections = 10 })
+	defer unblock()
 	address := serve(t, n)
 	busy := dial(t, address, "GET /api/v2/alerts HTTP/1.1\r\nHost: a\r\n\r\n")
 	<-arrived
@@ -57,32 +57,33 @@ func TestIdleConnectionsAreEvicted(t *testing.T) {
 	}
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	if status, _ := fetch(t, client, "http://"+address+"/-/healthy", nil); status != http.StatusOK {
-		t.Errorf("a new client got %d", status)
+		t.Errorf("new client: got %d, want 200", status)
 	}
-	soon := time.Now().Add(5 * time.Second) // the server would close them itself after 10 s
+	deadline := time.Now().Add(5 * time.Second) // the server would close them itself after 10 s
 	for i, c := range idle[:40] {
-		_ = c.SetReadDeadline(soon)
+		_ = c.SetReadDeadline(deadline)
 		if _, err := c.Read(make([]byte, 1)); err == nil || strings.Contains(err.Error(), "timeout") {
 			t.Fatalf("idle connection %d is still open: %v", i, err)
 		}
 	}
-	let()
+	unblock()
 	resp, err := http.ReadResponse(bufio.NewReader(busy), nil)
 	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Errorf("the request under way got %v, %v", resp, err)
+		t.Errorf("request in progress: got %v, %v; want 200", resp, err)
 	}
 }
 
-// saturate adds slow clients until another client is rejected. A fixed number would not work,
-// because the other client's request may take the slot of a slow one.
-func saturate(t *testing.T, addAndAsk func() (status int)) {
+// saturate calls addAndProbe, which adds a slow client and sends a probe request, until the probe
+// is rejected. A fixed number of slow clients would not work, because a probe may take the slot of
+// a slow client.
+func saturate(t *testing.T, addAndProbe func() (status int)) {
 	t.Helper()
 	for range 200 {
-		if addAndAsk() == http.StatusServiceUnavailable {
+		if addAndProbe() == http.StatusServiceUnavailable {
 			return
 		}
 	}
-	t.Fatal("slow clients keep nobody out")
+	t.Fatal("the slow clients never exhausted the concurrency limit")
 }
 
 // Clients that do not read long responses delay other clients only briefly, and the admin socket
@@ -115,7 +116,7 @@ func TestSlowReadersAreEvicted(t *testing.T) {
 		return status
 	})
 	if status, body := fetch(t, socketClient(path), "http://localhost/api/v2/status", nil); status != http.StatusOK {
-		t.Errorf("the admin socket: got %d %s", status, body)
+		t.Errorf("admin socket: got %d %s, want 200", status, body)
 	}
 	for began := time.Now(); ; {
 		status, body := fetch(t, client, url, nil)
@@ -123,7 +124,7 @@ func TestSlowReadersAreEvicted(t *testing.T) {
 			break
 		}
 		if time.Since(began) > 20*time.Second {
-			t.Fatalf("others are still kept out: %d %s", status, body)
+			t.Fatalf("after 20 s: got %d %s, want 200", status, body)
 		}
 	}
 }
@@ -144,7 +145,7 @@ func TestSlowSendersAreEvicted(t *testing.T) {
 	for i := range 32 {
 		dial(t, address, head+"["+strings.Repeat(" ", 997))
 		if status := post(); status != http.StatusOK {
-			t.Fatalf("got %d beside %d slow senders", status, i+1)
+			t.Fatalf("got %d with %d slow senders, want 200", status, i+1)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func TestEveryLossIsRecorded(t *testing.T) {
 		for _, c := range []struct {
 			body   string
 			status int
-			taken  int
+			stored int
 			reason model.LossReason
 		}{
 			{`[{"labels":{"a":1}},` + good + `]`, 400, 1, model.LossInvalid},
@@ -33,15 +33,15 @@ func TestEveryLossIsRecorded(t *testing.T) {
 			n := newNode(t, func(o *httpapi.Options) { o.Web.MaxBodyBytes = 1000 })
 			store := n.opts.Services.Alerts.(*alert.Store)
 			store.SetTeamLimits(now, []alert.TeamLimit{{Name: "db", Max: 1, Owns: func(ls alert.Labels) bool { return ls.Get("team") == "db" }}})
-			what := fmt.Sprintf("%s %.60s", path, c.body)
-			if w := n.do("POST", path, c.body); w.Code != c.status || store.Len() != c.taken {
-				t.Errorf("%s: got %d %s, and %d alerts were taken", what, w.Code, w.Body, store.Len())
+			name := fmt.Sprintf("%s %.60s", path, c.body)
+			if w := n.do("POST", path, c.body); w.Code != c.status || store.Len() != c.stored {
+				t.Errorf("%s: got %d %s with %d alerts stored, want %d with %d", name, w.Code, w.Body, store.Len(), c.status, c.stored)
 			}
 			if got := n.losses.Recent(); len(got) != 1 || got[0].Reason != c.reason || got[0].Count != 1 || got[0].Example == "" {
-				t.Errorf("%s: losses are %+v", what, got)
+				t.Errorf("%s: losses = %+v, want one with reason %v and an example", name, got, c.reason)
 			}
 			if n.elapsed = ingest.LossWindow; len(n.losses.Recent()) > 0 {
-				t.Errorf("%s: the loss is never forgotten", what)
+				t.Errorf("%s: the loss is still listed after LossWindow", name)
 			}
 		}
 	}
@@ -51,12 +51,12 @@ func TestWrongContentTypeIsRecorded(t *testing.T) {
 	n := newNode(t, nil)
 	n.server.Handler().ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("POST", "/api/v2/alerts", strings.NewReader("[]")))
 	if got := n.losses.Recent(); len(got) != 1 || !strings.Contains(got[0].Example, "unsupported media type") {
-		t.Errorf("losses are %+v", got)
+		t.Errorf("losses = %+v, want one about the media type", got)
 	}
 }
 
 func TestSignInBodyIsLimited(t *testing.T) {
 	if w := newNode(t, nil).do("POST", "/sign-in", strings.Repeat("x", 20<<10)); w.Code != http.StatusRequestEntityTooLarge {
-		t.Errorf("got %d", w.Code)
+		t.Errorf("got %d, want 413", w.Code)
 	}
 }

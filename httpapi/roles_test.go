@@ -20,21 +20,21 @@ import (
 // matrixCaller is a caller in the role matrix.
 type matrixCaller struct {
 	name string
-	// may lists the required roles that the caller satisfies on Alertmanager's routes and on
-	// acknowledgements. own lists those for the rest of Tocsin's API.
-	may, own []access.Role
-	// from prepares a request.
-	from func(*http.Request)
+	// roles lists the required roles that the caller satisfies on Alertmanager's routes and on the
+	// routes for acknowledgements and notes. adminAPIRoles lists them for the rest of Tocsin's API.
+	roles, adminAPIRoles []access.Role
+	// prepare makes a request look as if it came from this caller.
+	prepare func(*http.Request)
 }
 
 const (
-	none, poster, viewer, operator, all = access.None, access.Ingest, access.Viewer, access.Operator, access.Admin
+	roleNone, roleIngest, roleViewer, roleOperator, roleAdmin = access.None, access.Ingest, access.Viewer, access.Operator, access.Admin
 )
 
 var pathParameter = regexp.MustCompile(`:[A-Za-z]+`)
 
-// ask sends one request to a route, and returns its status.
-func (n *node) ask(method, path string, from func(*http.Request)) int {
+// statusOf sends one request to a route, and returns the status of the response.
+func (n *node) statusOf(method, path string, prepare func(*http.Request)) int {
 	path = pathParameter.ReplaceAllString(path, "x")
 	path = strings.ReplaceAll(path, "*", "heap")
 	var req *http.Request
@@ -50,7 +50,7 @@ func (n *node) ask(method, path string, from func(*http.Request)) int {
 		cancel()
 		req = req.WithContext(ctx)
 	}
-	from(req)
+	prepare(req)
 	w := httptest.NewRecorder()
 	n.server.Handler().ServeHTTP(w, req)
 	return w.Code
@@ -69,7 +69,7 @@ func socket(r *http.Request) {
 
 func (n *node) token(t *testing.T, name string, role access.Role, ttl time.Duration) string {
 	t.Helper()
-	_, secret, err := n.keys.Create(context.Background(), access.TokenSpec{Name: name, Role: role, TTL: ttl})
+	_, secret, err := n.accessStore.Create(context.Background(), access.TokenSpec{Name: name, Role: role, TTL: ttl})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,87 +84,88 @@ func TestRoleMatrix(t *testing.T) {
 			t.Fatalf("%s %s is not listed in httpapi/access/routes.go", r.Method, r.Path)
 		}
 	}
-	nobody := func(*http.Request) {}
-	always := []access.Role{none}
-	reads := []access.Role{none, viewer}
-	ingests := []access.Role{none, poster}
-	operates := []access.Role{none, poster, viewer, operator}
-	every := append(slices.Clone(operates), all, access.Partner)
-	partners := []access.Role{none, access.Partner}
+	anonymous := func(*http.Request) {}
+	publicOnly := []access.Role{roleNone}
+	viewerRoles := []access.Role{roleNone, roleViewer}
+	ingestRoles := []access.Role{roleNone, roleIngest}
+	operatorRoles := []access.Role{roleNone, roleIngest, roleViewer, roleOperator}
+	allRoles := append(slices.Clone(operatorRoles), roleAdmin, access.Partner)
+	partnerRoles := []access.Role{roleNone, access.Partner}
 	callers := []matrixCaller{
-		{"anonymous, before there are tokens", operates, []access.Role{none, viewer}, nobody},
-		{"loopback, before there are tokens", every, every, loopback},
+		{"anonymous, before there are tokens", operatorRoles, []access.Role{roleNone, roleViewer}, anonymous},
+		{"loopback, before there are tokens", allRoles, allRoles, loopback},
 	}
-	n.matrix(t, callers)
+	n.checkMatrix(t, callers)
 
 	callers = []matrixCaller{
-		{"an ingest token", ingests, ingests, bearer(n.token(t, "i", poster, 0))},
-		{"a viewer token", reads, reads, bearer(n.token(t, "v", viewer, 0))},
-		{"an operator token", operates, operates, bearer(n.token(t, "o", operator, 0))},
-		{"a partner token", partners, partners, bearer(n.token(t, "p", access.Partner, 0))},
-		{"an admin token", every, every, bearer(n.token(t, "a", all, time.Hour))},
-		{"a wrong token", ingests, always, bearer("tocsin_000000000000_" + strings.Repeat("x", 43))},
-		{"anonymous", operates, []access.Role{none, viewer}, nobody},
-		{"loopback", every, every, loopback},
-		{"the admin socket", every, every, socket},
-		{"a viewer token on loopback", reads, reads, func(r *http.Request) {
+		{"an ingest token", ingestRoles, ingestRoles, bearer(n.token(t, "i", roleIngest, 0))},
+		{"a viewer token", viewerRoles, viewerRoles, bearer(n.token(t, "v", roleViewer, 0))},
+		{"an operator token", operatorRoles, operatorRoles, bearer(n.token(t, "o", roleOperator, 0))},
+		{"a partner token", partnerRoles, partnerRoles, bearer(n.token(t, "p", access.Partner, 0))},
+		{"an admin token", allRoles, allRoles, bearer(n.token(t, "a", roleAdmin, time.Hour))},
+		{"a wrong token", ingestRoles, publicOnly, bearer("tocsin_000000000000_" + strings.Repeat("x", 43))},
+		{"anonymous", operatorRoles, []access.Role{roleNone, roleViewer}, anonymous},
+		{"loopback", allRoles, allRoles, loopback},
+		{"the admin socket", allRoles, allRoles, socket},
+		{"a viewer token on loopback", viewerRoles, viewerRoles, func(r *http.Request) {
 			loopback(r)
-			bearer(n.token(t, fmt.Sprint(time.Now().UnixNano()), viewer, 0))(r)
+			bearer(n.token(t, fmt.Sprint(time.Now().UnixNano()), roleViewer, 0))(r)
 		}},
-		{"a proxy on loopback", operates, []access.Role{none, viewer}, func(r *http.Request) { loopback(r); r.Header.Set("X-Forwarded-For", "10.9.9.9") }},
+		{"a proxy on loopback", operatorRoles, []access.Role{roleNone, roleViewer}, func(r *http.Request) { loopback(r); r.Header.Set("X-Forwarded-For", "10.9.9.9") }},
 	}
-	n.matrix(t, callers)
+	n.checkMatrix(t, callers)
 
-	forEver := n.token(t, "b", all, 0)
-	for role, may := range map[access.Role][]access.Role{none: always, poster: ingests, viewer: reads, operator: operates} {
-		if err := accesstest.SetPolicy(context.Background(), n.keys, access.Policy{Anonymous: role}); err != nil {
+	permanentToken := n.token(t, "b", roleAdmin, 0)
+	for role, roles := range map[access.Role][]access.Role{roleNone: publicOnly, roleIngest: ingestRoles, roleViewer: viewerRoles, roleOperator: operatorRoles} {
+		if err := accesstest.SetPolicy(context.Background(), n.accessStore, access.Policy{Anonymous: role}); err != nil {
 			t.Fatal(err)
 		}
-		own := slices.DeleteFunc(slices.Clone(may), func(r access.Role) bool { return r == operator })
-		wrong := always
-		if slices.Contains(may, poster) {
-			wrong = ingests // an invalid token must not cause alerts to be lost
+		adminAPIRoles := slices.DeleteFunc(slices.Clone(roles), func(r access.Role) bool { return r == roleOperator })
+		badTokenRoles := publicOnly
+		if slices.Contains(roles, roleIngest) {
+			badTokenRoles = ingestRoles // an invalid token must not cause alerts to be lost
 		}
-		n.matrix(t, []matrixCaller{
-			{"anonymous, who is " + role.String(), may, own, nobody},
-			{"loopback, where anonymous is " + role.String(), every, every, loopback},
-			{"the admin socket, where anonymous is " + role.String(), every, every, socket},
-			{"a wrong token, where anonymous is " + role.String(), wrong, always, bearer("wrong")},
+		n.checkMatrix(t, []matrixCaller{
+			{"anonymous with the role " + role.String(), roles, adminAPIRoles, anonymous},
+			{"loopback, where anonymous is " + role.String(), allRoles, allRoles, loopback},
+			{"the admin socket, where anonymous is " + role.String(), allRoles, allRoles, socket},
+			{"a wrong token, where anonymous is " + role.String(), badTokenRoles, publicOnly, bearer("wrong")},
 		})
-		if err := accesstest.SetPolicy(context.Background(), n.keys, access.Policy{Anonymous: role, LoopbackOff: true}); err != nil {
+		if err := accesstest.SetPolicy(context.Background(), n.accessStore, access.Policy{Anonymous: role, LoopbackOff: true}); err != nil {
 			t.Fatal(err)
 		}
-		n.matrix(t, []matrixCaller{
-			{"loopback, where it is off and anonymous is " + role.String(), may, own, loopback},
-			{"the admin socket, where loopback is off and anonymous is " + role.String(), every, every, socket},
-			{"an admin token on loopback, where that is off", every, every, func(r *http.Request) {
+		n.checkMatrix(t, []matrixCaller{
+			{"loopback, where loopback is off and anonymous is " + role.String(), roles, adminAPIRoles, loopback},
+			{"the admin socket, where loopback is off and anonymous is " + role.String(), allRoles, allRoles, socket},
+			{"an admin token on loopback, where loopback is off", allRoles, allRoles, func(r *http.Request) {
 				loopback(r)
-				bearer(forEver)(r)
+				bearer(permanentToken)(r)
 			}},
 		})
 	}
 }
 
-func (n *node) matrix(t *testing.T, callers []matrixCaller) {
+// checkMatrix requests every route as each of the callers, and checks which requests are refused.
+func (n *node) checkMatrix(t *testing.T, callers []matrixCaller) {
 	t.Helper()
-	asked := 0
+	requests := 0
 	for _, route := range n.server.Routes() {
 		need, _ := access.RequiredRole(route.Method, route.Path)
 		for _, c := range callers {
-			may := c.may
+			roles := c.roles
 			if need != access.Ingest && strings.HasPrefix(route.Path, admin.Path) && !isOpenLikeSilences(route.Path) || route.Path == "/receiver-test" {
-				may = c.own
+				roles = c.adminAPIRoles
 			}
-			status := n.ask(route.Method, route.Path, c.from)
+			status := n.statusOf(route.Method, route.Path, c.prepare)
 			refused := status == 401 || status == 403 || status == 429
-			if want := !slices.Contains(may, need); refused != want {
-				t.Errorf("%s: %s %s (needs %v): got %d, refused is to be %v", c.name, route.Method, route.Path, need, status, want)
+			if want := !slices.Contains(roles, need); refused != want {
+				t.Errorf("%s: %s %s (requires %v) = %d, want refused: %v", c.name, route.Method, route.Path, need, status, want)
 			}
-			asked++
+			requests++
 		}
 	}
-	if asked < 60*len(callers) {
-		t.Errorf("only %d questions were asked", asked)
+	if requests < 60*len(callers) {
+		t.Errorf("sent only %d requests, want at least 60 per caller", requests)
 	}
 }
 
@@ -178,17 +179,18 @@ func TestViewersCannotWrite(t *testing.T) {
 	n := newNode(t, nil)
 	for _, r := range n.server.Routes() {
 		need, _ := access.RequiredRole(r.Method, r.Path)
-		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-		alerts := strings.HasSuffix(strings.TrimSuffix(r.Path, "/"), "/alerts") || r.Path == admin.Path+"/heartbeats/:name"
-		signs := strings.HasPrefix(r.Path, "/sign-") // signing in or out changes nothing on the node
-		if !reads && !alerts && !signs && need != operator && need != all {
-			t.Errorf("%s %s needs no more than %v", r.Method, r.Path, need)
+		isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+		isIngest := strings.HasSuffix(strings.TrimSuffix(r.Path, "/"), "/alerts") || r.Path == admin.Path+"/heartbeats/:name"
+		isSignInOrOut := strings.HasPrefix(r.Path, "/sign-") // signing in or out changes nothing on the node
+		if !isRead && !isIngest && !isSignInOrOut && need != roleOperator && need != roleAdmin {
+			t.Errorf("%s %s requires %v, want operator or admin", r.Method, r.Path, need)
 		}
-		// These check a configuration, acknowledge an alert, or send a test.
+		// These routes check a configuration, handle acknowledgements, notes or heartbeats, or send
+		// a test notification.
 		harmless := strings.HasPrefix(r.Path, admin.Path+"/config/") || isOpenLikeSilences(r.Path) ||
 			r.Path == admin.Path+"/receivers/:name/test" || strings.HasPrefix(r.Path, admin.Path+"/heartbeats/")
-		if !reads && strings.HasPrefix(r.Path, admin.Path) && need != all && !harmless {
-			t.Errorf("%s %s changes the cluster and needs only %v", r.Method, r.Path, need)
+		if !isRead && strings.HasPrefix(r.Path, admin.Path) && need != roleAdmin && !harmless {
+			t.Errorf("%s %s changes the cluster but requires %v, want admin", r.Method, r.Path, need)
 		}
 	}
 }

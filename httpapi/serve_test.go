@@ -52,24 +52,24 @@ func fetch(t *testing.T, client *http.Client, url string, change func(*http.Requ
 
 func TestServeAndShutdown(t *testing.T) {
 	var log lockedBuffer
-	n, arrived, let := newBlockingNode(t, func(o *httpapi.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	n, arrived, unblock := newBlockingNode(t, func(o *httpapi.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	listeners := listen(t, 2)
 	served := make(chan error, 1)
 	go func() { served <- n.server.Serve(listeners...) }()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for _, l := range listeners {
 		if status, body := fetch(t, client, "http://"+l.Addr().String()+"/-/healthy", nil); status != http.StatusOK || body != "OK" {
-			t.Errorf("%s: got %d %q", l.Addr(), status, body)
+			t.Errorf("%s: got %d %q, want 200 OK", l.Addr(), status, body)
 		}
 		if !regexp.MustCompile(`msg="Listening on" address=` + regexp.QuoteMeta(l.Addr().String())).MatchString(log.String()) {
 			t.Errorf("%s is not in the log: %s", l.Addr(), log.String())
 		}
 	}
 
-	answered := make(chan int, 1)
+	statusCh := make(chan int, 1)
 	go func() {
 		status, _ := fetch(t, client, "http://"+listeners[0].Addr().String()+"/api/v2/alerts", nil)
-		answered <- status
+		statusCh <- status
 	}()
 	<-arrived
 	stopped := make(chan error, 1)
@@ -77,9 +77,9 @@ func TestServeAndShutdown(t *testing.T) {
 	if err := <-served; err != nil {
 		t.Errorf("Serve: %v", err)
 	}
-	let()
-	if status := <-answered; status != http.StatusOK {
-		t.Errorf("a request under way at the end: got %d", status)
+	unblock()
+	if status := <-statusCh; status != http.StatusOK {
+		t.Errorf("request in progress during Shutdown: got %d, want 200", status)
 	}
 	if err := <-stopped; err != nil {
 		t.Errorf("Shutdown: %v", err)
@@ -87,8 +87,8 @@ func TestServeAndShutdown(t *testing.T) {
 }
 
 func TestShutdownTimesOut(t *testing.T) {
-	n, arrived, let := newBlockingNode(t, func(*httpapi.Options) {})
-	defer let()
+	n, arrived, unblock := newBlockingNode(t, func(*httpapi.Options) {})
+	defer unblock()
 	listeners := listen(t, 1)
 	served := make(chan error, 1)
 	go func() { served <- n.server.Serve(listeners...) }()
@@ -102,7 +102,7 @@ func TestShutdownTimesOut(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := n.server.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v", err)
+		t.Errorf("Shutdown = %v, want DeadlineExceeded", err)
 	}
 	if err := <-served; err != nil {
 		t.Errorf("Serve: %v", err)
@@ -114,7 +114,7 @@ func TestServeFailsIfOneListenerFails(t *testing.T) {
 	listeners := listen(t, 2)
 	listeners[1].Close()
 	if err := n.server.Serve(listeners...); err == nil {
-		t.Error("a closed listener: no error")
+		t.Error("Serve with a closed listener = nil, want an error")
 	}
 }
 
@@ -138,13 +138,13 @@ func TestTLSAndUsers(t *testing.T) {
 	for _, l := range listeners {
 		url := "https://" + l.Addr().String() + "/-/healthy"
 		if status, _ := fetch(t, client, url, nil); status != http.StatusUnauthorized {
-			t.Errorf("nobody: got %d", status)
+			t.Errorf("without credentials: got %d, want 401", status)
 		}
 		if status, _ := fetch(t, client, url, func(r *http.Request) { r.SetBasicAuth("anna", "wrong") }); status != http.StatusUnauthorized {
-			t.Errorf("a wrong password: got %d", status)
+			t.Errorf("wrong password: got %d, want 401", status)
 		}
 		if status, body := fetch(t, client, url, func(r *http.Request) { r.SetBasicAuth("anna", "secret") }); status != http.StatusOK || body != "OK" {
-			t.Errorf("the right password: got %d %q", status, body)
+			t.Errorf("correct password: got %d %q, want 200 OK", status, body)
 		}
 	}
 	if err := n.server.Shutdown(t.Context()); err != nil {

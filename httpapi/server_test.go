@@ -22,12 +22,12 @@ import (
 
 func TestOptionsAreChecked(t *testing.T) {
 	if _, err := httpapi.New(httpapi.Options{}); !errors.Is(err, httpapi.ErrOptions) {
-		t.Errorf("got %v", err)
+		t.Errorf("New with empty options = %v, want ErrOptions", err)
 	}
 	opts := newNode(t, nil).opts
 	opts.Registerer, opts.Web.CORSOrigin = nil, "("
 	if _, err := httpapi.New(opts); !errors.Is(err, httpapi.ErrOptions) {
-		t.Errorf("a bad expression: got %v", err)
+		t.Errorf("New with an invalid CORS expression = %v, want ErrOptions", err)
 	}
 }
 
@@ -52,18 +52,18 @@ func TestRoutePrefix(t *testing.T) {
 			}
 		}
 		if got := get(n, "/").Header().Get("Location"); got != "/am" {
-			t.Errorf("/ leads to %q", got)
+			t.Errorf("/ redirects to %q, want /am", got)
 		}
 		if got := get(n, "/am").Header().Get("Location"); got != "/am/" {
-			t.Errorf("/am leads to %q", got)
+			t.Errorf("/am redirects to %q, want /am/", got)
 		}
 		if got := get(n, "/am/api/v2/foo").Body.String(); got != `{"code":404,"message":"path /api/v2/foo was not found"}` {
-			t.Errorf("got %s", got)
+			t.Errorf("unknown API path: got %s, want a 404 message without the prefix", got)
 		}
 	}
 	w := get(newNode(t, func(o *httpapi.Options) { o.Web.RoutePrefix, o.Web.ExternalURL = "/", external }), "/-/healthy")
 	if w.Code != http.StatusOK {
-		t.Errorf("a prefix of / beside an external path: got %d", w.Code)
+		t.Errorf("route prefix / with a path in the external URL: got %d, want 200", w.Code)
 	}
 }
 
@@ -84,15 +84,15 @@ func TestSuperfluousSlashes(t *testing.T) {
 			}
 		}
 		if w := n.do("POST", "http://example.com"+prefix+"//api/v2/alerts", `[{"labels":{"alertname":"a"}}]`); w.Code != http.StatusOK {
-			t.Errorf("POST below %q: got %d %s", prefix, w.Code, w.Body)
+			t.Errorf("POST with prefix %q: got %d %s, want 200", prefix, w.Code, w.Body)
 		}
 		if body := get(n, prefix+"/api/v2/alerts").Body.String(); !strings.Contains(body, `"alertname":"a"`) {
-			t.Errorf("the alert is lost: %s", body)
+			t.Errorf("the posted alert is not listed: %s", body)
 		}
 	}
 }
 
-// Alertmanager's APIs report the Alertmanager version, and Tocsin's API its own.
+// Alertmanager's APIs report the Alertmanager version. Tocsin's API reports the Tocsin version.
 func TestVersions(t *testing.T) {
 	n := newNode(t, nil)
 	for target, want := range map[string]string{
@@ -100,7 +100,7 @@ func TestVersions(t *testing.T) {
 		"/api/tocsin/v1/status": `"version":"1.2.3"`, "/": "Tocsin 1.2.3",
 	} {
 		if body := get(n, target).Body.String(); !strings.Contains(body, want) {
-			t.Errorf("%s has no %s: %s", target, want, body)
+			t.Errorf("the response to %s does not contain %s: %s", target, want, body)
 		}
 	}
 }
@@ -129,22 +129,23 @@ func TestErrorsOutsideAPIs(t *testing.T) {
 	}
 }
 
-func TestPprofIsOffByDefault(t *testing.T) {
+func TestPprofCanBeEnabled(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.Pprof, o.Web.RoutePrefix = true, "/am" })
 	for _, target := range []string{"/am/debug/pprof/", "/am/debug/pprof/goroutine?debug=1", "/am/debug/pprof/cmdline"} {
 		if w := get(n, target); w.Code != http.StatusOK {
-			t.Errorf("%s: got %d %s", target, w.Code, w.Body)
+			t.Errorf("GET %s = %d %s, want 200", target, w.Code, w.Body)
 		}
 	}
 }
 
-// newBlockingNode returns a node whose GET /alerts blocks until it is released.
-func newBlockingNode(t *testing.T, change func(*httpapi.Options)) (n *node, arrived chan struct{}, let func()) {
+// newBlockingNode returns a node whose GET /alerts signals on arrived, and then blocks until
+// unblock is called.
+func newBlockingNode(t *testing.T, change func(*httpapi.Options)) (n *node, arrived chan struct{}, unblock func()) {
 	t.Helper()
 	arrived, release := make(chan struct{}, 64), make(chan struct{})
 	n = newNode(t, func(o *httpapi.Options) {
 		f := o.Services.Dispatcher.(*fakes)
-		f.status = func() {
+		f.onStatus = func() {
 			arrived <- struct{}{}
 			<-release
 		}
@@ -156,7 +157,7 @@ func newBlockingNode(t *testing.T, change func(*httpapi.Options)) (n *node, arri
 }
 
 func TestConcurrentGETsAreLimited(t *testing.T) {
-	n, arrived, let := newBlockingNode(t, func(o *httpapi.Options) { o.Web.GetConcurrency = 2 })
+	n, arrived, unblock := newBlockingNode(t, func(o *httpapi.Options) { o.Web.GetConcurrency = 2 })
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() { get(n, "/api/v2/alerts") })
@@ -164,43 +165,43 @@ func TestConcurrentGETsAreLimited(t *testing.T) {
 	}
 	w := get(n, "/api/v2/status")
 	if w.Code != http.StatusServiceUnavailable || w.Body.String() != "Limit of concurrent GET requests reached (2), try again later.\n\n" {
-		t.Errorf("got %d %q", w.Code, w.Body)
+		t.Errorf("GET above the limit = %d %q, want 503 with Alertmanager's message", w.Code, w.Body)
 	}
 	for _, target := range []string{"/-/healthy", "/-/ready", "/-/quorum", "/metrics"} {
 		if w := get(n, target); w.Code != http.StatusOK {
-			t.Errorf("%s has its part in the limit: got %d %q", target, w.Code, w.Body)
+			t.Errorf("GET %s = %d %q, want 200, because it is exempt from the limit", target, w.Code, w.Body)
 		}
 	}
 	if w := n.do("POST", "/api/v2/alerts", "[]"); w.Code != http.StatusOK {
-		t.Errorf("a POST has its part in the limit: got %d %q", w.Code, w.Body)
+		t.Errorf("POST = %d %q, want 200, because it is exempt from the limit", w.Code, w.Body)
 	}
 	for name, want := range map[string]string{
 		"alertmanager_http_requests_in_flight":               "alertmanager_http_requests_in_flight{method=\"get\"} 2\n",
 		"alertmanager_http_concurrency_limit_exceeded_total": "alertmanager_http_concurrency_limit_exceeded_total{method=\"get\"} 1\n",
 	} {
 		if !strings.Contains(get(n, "/metrics").Body.String(), want) {
-			t.Errorf("%s is not %s", name, want)
+			t.Errorf("metric %s: missing the line %q", name, want)
 		}
 	}
-	let()
+	unblock()
 	wg.Wait()
 	if w := get(n, "/api/v2/status"); w.Code != http.StatusOK {
-		t.Errorf("afterwards: got %d %q", w.Code, w.Body)
+		t.Errorf("after the requests finished: got %d %q, want 200", w.Code, w.Body)
 	}
 }
 
 func TestTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, _, let := newBlockingNode(t, func(o *httpapi.Options) { o.Web.Timeout = 3 * time.Second })
+		n, _, unblock := newBlockingNode(t, func(o *httpapi.Options) { o.Web.Timeout = 3 * time.Second })
 		start := time.Now()
 		w := get(n, "/api/v2/alerts")
 		if w.Code != http.StatusServiceUnavailable || w.Body.String() != "Exceeded configured timeout of 3s.\n" || time.Since(start) != 3*time.Second {
-			t.Errorf("got %d %q after %v", w.Code, w.Body, time.Since(start))
+			t.Errorf("got %d %q after %v, want 503 after 3s", w.Code, w.Body, time.Since(start))
 		}
-		let()
+		unblock()
 		synctest.Wait()
 		if w := get(n, "/api/v2/alerts"); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"labels":{"a":"b"}`) {
-			t.Errorf("in time: got %d %q", w.Code, w.Body)
+			t.Errorf("request within the timeout: got %d %q, want 200 with the alert", w.Code, w.Body)
 		}
 	})
 }
@@ -208,26 +209,26 @@ func TestTimeout(t *testing.T) {
 func TestPanicGets500(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) {
 		f := o.Services.Dispatcher.(*fakes)
-		f.status = func() { panic("BUG: made up") }
+		f.onStatus = func() { panic("BUG: made up") }
 		f.store.Put(time.Now(), []alert.Alert{alert.FromLabels(alert.NewLabels(map[string]string{"a": "b"}))})
 	})
 	w := get(n, "/api/v2/alerts")
 	if w.Code != http.StatusInternalServerError || strings.Contains(w.Body.String(), "made up") {
-		t.Errorf("got %d %q", w.Code, w.Body)
+		t.Errorf("got %d %q, want 500 without the panic's text", w.Code, w.Body)
 	}
 	if got, err := testutil.GatherAndCount(n.registry, "tocsin_http_panics_total"); err != nil || got != 1 {
-		t.Errorf("not counted: %d %v", got, err)
+		t.Errorf("tocsin_http_panics_total has %d series (error %v), want 1", got, err)
 	}
 	if !strings.Contains(get(n, "/metrics").Body.String(), "tocsin_http_panics_total 1\n") {
-		t.Error("not counted")
+		t.Error("/metrics does not show tocsin_http_panics_total 1")
 	}
 }
 
 func TestPanicAbortsStartedResponse(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) {
-		f, asked := o.Services.Dispatcher.(*fakes), 0
-		f.status = func() {
-			if asked++; asked == 1000 {
+		f, calls := o.Services.Dispatcher.(*fakes), 0
+		f.onStatus = func() {
+			if calls++; calls == 1000 {
 				panic("BUG: made up")
 			}
 		}
@@ -243,7 +244,7 @@ func TestPanicAbortsStartedResponse(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	if got, err := io.ReadAll(resp.Body); err == nil {
-		t.Errorf("%d bytes look like the whole of it", len(got))
+		t.Errorf("read %d bytes without an error, want an aborted response", len(got))
 	}
 }
 
@@ -266,11 +267,11 @@ func TestMetricLabelsAreFixed(t *testing.T) {
 		`alertmanager_http_response_size_bytes_sum{handler="/api/v2/alerts",method="get"} 150`,
 	} {
 		if !strings.Contains(metrics, want) {
-			t.Errorf("not there: %s", want)
+			t.Errorf("/metrics does not contain %s", want)
 		}
 	}
 	if strings.Contains(metrics, "random-") || strings.Contains(metrics, "-0000-4000-") || strings.Contains(metrics, "VERB") {
-		t.Error("a label has what a client sent")
+		t.Error("a metric label contains text from a request")
 	}
 	if t.Failed() {
 		t.Log(metrics)
@@ -282,7 +283,7 @@ func TestBodySizeIsLimited(t *testing.T) {
 	long := `[{"labels":{"a":"` + strings.Repeat("x", 2000) + `"}}]`
 	w := n.do("POST", "/api/v2/alerts", long)
 	if w.Code != http.StatusRequestEntityTooLarge || w.Body.String() != "The request's body has 2021 bytes; the limit is 1000.\n" {
-		t.Errorf("got %d %q", w.Code, w.Body)
+		t.Errorf("got %d %q, want 413 with the size and the limit", w.Code, w.Body)
 	}
 	for target, want := range map[string]string{
 		"/api/v2/alerts":              `{"code":413,"message":"The request's body is larger than the limit of 1000 bytes."}`,
@@ -304,19 +305,19 @@ func TestBodySizeIsLimited(t *testing.T) {
 		}
 	}
 	if w := n.do("POST", "/api/v2/alerts", `[{"labels":{"a":"b"}}]`); w.Code != http.StatusOK {
-		t.Errorf("a short one: got %d %q", w.Code, w.Body)
+		t.Errorf("small body: got %d %q, want 200", w.Code, w.Body)
 	}
 }
 
 func TestQuerySizeIsLimited(t *testing.T) {
 	n := newNode(t, nil)
 	if w := get(n, "/api/v2/alerts?filter="+strings.Repeat("a", 40<<10)); w.Code != http.StatusRequestURITooLong {
-		t.Errorf("a long query: got %d", w.Code)
+		t.Errorf("long query: got %d, want 414", w.Code)
 	}
 	if w := get(n, "/api/v2/alerts?"+strings.Repeat("filter=a%3Db&", 600)); w.Code != http.StatusBadRequest {
-		t.Errorf("many parameters: got %d", w.Code)
+		t.Errorf("600 parameters: got %d, want 400", w.Code)
 	}
 	if w := get(n, "/api/v2/alerts?"+strings.Repeat("filter=a%3Db&", 100)+"x=1"); w.Code != http.StatusOK {
-		t.Errorf("a good many parameters: got %d", w.Code)
+		t.Errorf("101 parameters: got %d, want 200", w.Code)
 	}
 }

@@ -38,7 +38,7 @@ func TestAdminSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := newNode(t, func(o *httpapi.Options) { o.Web.ConfigFile = config })
-	if err := accesstest.SetPolicy(t.Context(), n.keys, access.Policy{Anonymous: access.None}); err != nil {
+	if err := accesstest.SetPolicy(t.Context(), n.accessStore, access.Policy{Anonymous: access.None}); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, "admin.sock")
@@ -47,13 +47,13 @@ func TestAdminSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the socket's mode is %v, %v", info.Mode(), err)
+		t.Errorf("socket mode = %v (%v), want 0600", info.Mode(), err)
 	}
 	served := make(chan error, 1)
 	go func() { served <- n.server.ServeSocket(l) }()
 	status, body := fetch(t, socketClient(path), "http://localhost/api/tocsin/v1/tokens", nil)
 	if status != http.StatusOK || body != "{\"tokens\":[]}\n" {
-		t.Errorf("got %d %s", status, body)
+		t.Errorf("GET /tokens = %d %s, want 200 with an empty list", status, body)
 	}
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost/api/tocsin/v1/tokens", strings.NewReader(`{"name":"a","role":"viewer"}`))
 	if err != nil {
@@ -64,12 +64,12 @@ func TestAdminSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	resp.Body.Close()
-	said := n.records.Audit()
-	if want := fmt.Sprintf("unix:%d token.create a", os.Getuid()); resp.StatusCode != 201 || !strings.HasPrefix(said[len(said)-1], want) {
-		t.Errorf("got %d, the audit has %q", resp.StatusCode, said)
+	audit := n.records.Audit()
+	if want := fmt.Sprintf("unix:%d token.create a", os.Getuid()); resp.StatusCode != 201 || !strings.HasPrefix(audit[len(audit)-1], want) {
+		t.Errorf("POST /tokens = %d with audit log %q, want 201 and an entry %q", resp.StatusCode, audit, want)
 	}
 	if _, err := httpapi.ListenSocket(path); !errors.Is(err, httpapi.ErrSocketInUse) {
-		t.Errorf("a second one: %v", err)
+		t.Errorf("second ListenSocket = %v, want ErrSocketInUse", err)
 	}
 	if err := n.server.Shutdown(t.Context()); err != nil {
 		t.Error(err)
@@ -78,15 +78,15 @@ func TestAdminSocket(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("after the end it is still there: %v", err)
+		t.Errorf("Stat of the socket after Shutdown = %v, want ErrNotExist", err)
 	}
 }
 
 // A stale socket is removed, but a regular file is not.
 func TestStaleAdminSocket(t *testing.T) {
 	dir := t.TempDir()
-	left := filepath.Join(dir, "left.sock")
-	old, err := net.ListenUnix("unix", &net.UnixAddr{Name: left, Net: "unix"})
+	stalePath := filepath.Join(dir, "left.sock")
+	old, err := net.ListenUnix("unix", &net.UnixAddr{Name: stalePath, Net: "unix"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func TestStaleAdminSocket(t *testing.T) {
 	if err := old.Close(); err != nil {
 		t.Fatal(err)
 	}
-	l, err := httpapi.ListenSocket(left)
+	l, err := httpapi.ListenSocket(stalePath)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,13 +106,13 @@ func TestStaleAdminSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := httpapi.ListenSocket(file); err == nil {
-		t.Error("a file was taken for a socket")
+		t.Error("ListenSocket on a regular file succeeded, want an error")
 	}
 	if text, err := os.ReadFile(file); err != nil || string(text) != "precious" {
-		t.Errorf("the file is %q, %v", text, err)
+		t.Errorf("file content = %q (%v), want it unchanged", text, err)
 	}
 	if _, err := httpapi.ListenSocket(filepath.Join(dir, strings.Repeat("x", 120))); err == nil {
-		t.Error("a path that is too long was taken")
+		t.Error("ListenSocket with a path that is too long succeeded, want an error")
 	}
 }
 
@@ -161,7 +161,7 @@ func TestTLSAndTokens(t *testing.T) {
 					t.Errorf("caller %d: got %d %s, want %d", i, status, body, f.want[i])
 				}
 				if strings.Contains(body, token[20:]) {
-					t.Error("the token's secret is in an answer")
+					t.Error("the response contains the token's secret")
 				}
 			}
 			if err := n.server.Shutdown(t.Context()); err != nil {
@@ -186,7 +186,7 @@ func TestAdminSocketNeedsNoPrefix(t *testing.T) {
 	go func() { served <- n.server.ServeSocket(l) }()
 	for _, target := range []string{"/-/healthy", "/am/-/healthy", "/api/tocsin/v1/tokens", "/am/api/tocsin/v1/tokens"} {
 		if status, body := fetch(t, socketClient(path), "http://localhost"+target, nil); status != http.StatusOK {
-			t.Errorf("%s: %d %s", target, status, body)
+			t.Errorf("GET %s = %d %s, want 200", target, status, body)
 		}
 	}
 	if err := n.server.Shutdown(t.Context()); err != nil {

@@ -86,34 +86,34 @@ func TestPostAlerts(t *testing.T) {
 			t.Errorf("%s:\ngot  %d %s\nwant %d %s", tc.body, w.Code, w.Body, tc.status, tc.want)
 		}
 		if w.Header().Get("Content-Type") != "application/json" || w.Header().Get("Cache-Control") != "no-cache, no-store, must-revalidate" {
-			t.Errorf("headers: %v", w.Header())
+			t.Errorf("headers = %v, want JSON and no caching", w.Header())
 		}
 	}
 	for _, body := range []string{``, `{"a":1}`, `[null]`, `[`, `[{"labels":{"a":1}}]`} {
 		w := newNode(t).do("POST", "/api/v1/alerts", strings.NewReader(body))
 		if w.Code != 400 || !strings.HasPrefix(w.Body.String(), `{"status":"error","errorType":"bad_data","error":"`) {
-			t.Errorf("%s: got %d %s", body, w.Code, w.Body)
+			t.Errorf("POST %s = %d %s, want 400 bad_data", body, w.Code, w.Body)
 		}
 	}
-	w := newNode(t).do("POST", "/api/v1/alerts", io.MultiReader(strings.NewReader("["), broken{}))
+	w := newNode(t).do("POST", "/api/v1/alerts", io.MultiReader(strings.NewReader("["), failingReader{}))
 	if w.Code != 400 {
-		t.Errorf("a sender who breaks off: got %d %s", w.Code, w.Body)
+		t.Errorf("read error in the body: got %d %s, want 400", w.Code, w.Body)
 	}
 }
 
-type broken struct{}
+type failingReader struct{}
 
-func (broken) Read([]byte) (int, error) { return 0, errors.New("connection reset") }
+func (failingReader) Read([]byte) (int, error) { return 0, errors.New("connection reset") }
 
 func TestPostedAlertsAreStored(t *testing.T) {
 	n := newNode(t)
 	n.do("POST", "/api/v1/alerts", strings.NewReader(`[{"labels":{"alertname":"T"}},{"labels":{"alertname":""}}]`))
 	if n.store.Len() != 1 {
-		t.Fatalf("%d alerts are there, want 1", n.store.Len())
+		t.Fatalf("%d alerts are stored, want 1", n.store.Len())
 	}
 	for r := range n.store.All() {
 		if got := alert.Time(r.Load().EndsAt); !got.Equal(now.Add(time.Minute)) {
-			t.Errorf("ends at %v: the resolve timeout was not used", got)
+			t.Errorf("EndsAt = %v, want now plus the resolve timeout", got)
 		}
 	}
 }
@@ -132,7 +132,7 @@ func TestStatus(t *testing.T) {
 	n.config, n.status = nil, model.Status{}
 	w = n.do("GET", "/api/v1/status", nil)
 	if w.Code != 200 || !json.Valid(w.Body.Bytes()) || !strings.Contains(w.Body.String(), `"clusterStatus":null`) {
-		t.Errorf("before the first configuration, alone: got %d %s", w.Code, w.Body)
+		t.Errorf("single node without a configuration: got %d %s, want 200 with a null clusterStatus", w.Code, w.Body)
 	}
 }
 
@@ -143,7 +143,7 @@ func TestRemovedEndpoints(t *testing.T) {
 		w := n.do(method, "/api/v1/"+path, nil)
 		want := `{"status":"deprecated","error":"The Alertmanager v1 API was deprecated in version 0.16.0 and is removed as of version 0.27.0 - please use the equivalent route in the v2 API"}` + "\n"
 		if w.Code != http.StatusGone || w.Body.String() != want {
-			t.Errorf("%s: got %d %s", call, w.Code, w.Body)
+			t.Errorf("%s = %d %s, want 410 with the deprecation message", call, w.Code, w.Body)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func TestMayCall(t *testing.T) {
 		ctx := WithRole(WithActor(t.Context(), model.Actor{Name: name}), Operator)
 		for _, route := range []string{ReadAudit, TestReceiver} {
 			if got := MayCall(ctx, route); got != want {
-				t.Errorf("%s, %s: got %v, want %v", name, route, got, want)
+				t.Errorf("MayCall(%s, %s) = %v, want %v", name, route, got, want)
 			}
 		}
 	}
@@ -39,7 +39,7 @@ func TestMayCall(t *testing.T) {
 func TestOnlyWebUIAcceptsCookie(t *testing.T) {
 	for path, want := range map[string]bool{"/silences": true, "/metrics": false, "/api/v2/alerts": false, adminPath + "/snapshot": false} {
 		if got := requirementOf("GET", path).webUI; got != want {
-			t.Errorf("%s: page = %v, want %v", path, got, want)
+			t.Errorf("%s: webUI = %v, want %v", path, got, want)
 		}
 	}
 }

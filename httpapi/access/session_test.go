@@ -11,67 +11,67 @@ import (
 )
 
 // signIn returns the session cookie for a secret.
-func (d *fixture) signIn(secret string) *http.Cookie {
-	d.t.Helper()
-	c, err := d.gate.SignIn(httptest.NewRequest(http.MethodPost, "/sign-in", nil), secret)
+func (fx *fixture) signIn(secret string) *http.Cookie {
+	fx.t.Helper()
+	c, err := fx.gate.SignIn(httptest.NewRequest(http.MethodPost, "/sign-in", nil), secret)
 	if err != nil {
-		d.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 	return c
 }
 
 func TestSession(t *testing.T) {
-	d := newFixture(t, "")
-	secret := d.token("ann", access.Operator, 0)
-	c := d.signIn(" " + secret + "\n")
+	fx := newFixture(t, "")
+	secret := fx.token("ann", access.Operator, 0)
+	c := fx.signIn(" " + secret + "\n")
 	if !c.HttpOnly || c.SameSite != http.SameSiteLaxMode || c.Secure || c.Path != "" {
-		t.Errorf("the cookie is %v", c)
+		t.Errorf("cookie = %v, want HttpOnly and SameSite=Lax, without Secure or Path", c)
 	}
 	if strings.Contains(c.Value, secret[20:]) {
 		t.Error("the secret is in the cookie")
 	}
 	cookie := c.Name + "=" + c.Value
-	d.expect(http.StatusOK, "token:ann", tests, "Cookie", cookie)
-	d.expect(http.StatusUnauthorized, "", tests)
-	d.expect(http.StatusUnauthorized, "", audits, "Cookie", cookie)
-	d.expect(http.StatusOK, access.Anonymous, silences, "Cookie", cookie)
-	d.expect(http.StatusUnauthorized, "", tests, "Authorization", "Bearer "+c.Value)
+	fx.expect(http.StatusOK, "token:ann", postReceiverTest, "Cookie", cookie)
+	fx.expect(http.StatusUnauthorized, "", postReceiverTest)
+	fx.expect(http.StatusUnauthorized, "", getAudit, "Cookie", cookie)
+	fx.expect(http.StatusOK, access.Anonymous, postSilence, "Cookie", cookie)
+	fx.expect(http.StatusUnauthorized, "", postReceiverTest, "Authorization", "Bearer "+c.Value)
 
-	for name, other := range map[string]string{
+	for name, forged := range map[string]string{
 		"changed": c.Value[:len(c.Value)-8] + "AAAAAAAA", "later": strings.Replace(c.Value, ".17", ".18", 1), "empty": "", "dots": "..", "half": c.Value[:20],
 	} {
-		if d.ask(tests, "Cookie", c.Name+"="+other).Code == http.StatusOK {
-			t.Errorf("%s: a cookie that nobody got is taken", name)
+		if fx.send(postReceiverTest, "Cookie", c.Name+"="+forged).Code == http.StatusOK {
+			t.Errorf("%s: a forged cookie was accepted", name)
 		}
 	}
 	// An invalid cookie is ignored, so routes that need no token still work.
-	d.expect(http.StatusOK, access.Anonymous, "GET /silences", "Cookie", c.Name+"=old")
+	fx.expect(http.StatusOK, access.Anonymous, "GET /silences", "Cookie", c.Name+"=old")
 
-	d.now = d.now.Add(31 * 24 * time.Hour)
-	d.expect(http.StatusUnauthorized, "", tests, "Cookie", cookie)
-	cookie = c.Name + "=" + d.signIn(secret).Value
-	d.expect(http.StatusOK, "token:ann", tests, "Cookie", cookie)
-	if _, err := d.keys.Revoke(t.Context(), "ann"); err != nil {
+	fx.now = fx.now.Add(31 * 24 * time.Hour)
+	fx.expect(http.StatusUnauthorized, "", postReceiverTest, "Cookie", cookie)
+	cookie = c.Name + "=" + fx.signIn(secret).Value
+	fx.expect(http.StatusOK, "token:ann", postReceiverTest, "Cookie", cookie)
+	if _, err := fx.store.Revoke(t.Context(), "ann"); err != nil {
 		t.Fatal(err)
 	}
-	d.token("bob", access.Operator, 0)
-	d.expect(http.StatusUnauthorized, "", tests, "Cookie", cookie)
+	fx.token("bob", access.Operator, 0)
+	fx.expect(http.StatusUnauthorized, "", postReceiverTest, "Cookie", cookie)
 }
 
 func TestSignInIsThrottled(t *testing.T) {
-	d := newFixture(t, "")
-	d.token("ann", access.Operator, 0)
+	fx := newFixture(t, "")
+	fx.token("ann", access.Operator, 0)
 	r := httptest.NewRequest(http.MethodPost, "/sign-in", nil)
 	r.Header.Set("X-Forwarded-Proto", "https")
 	for range 11 {
-		if _, err := d.gate.SignIn(r, "tocsin_guess"); err == nil {
-			t.Fatal("a guess is taken")
+		if _, err := fx.gate.SignIn(r, "tocsin_guess"); err == nil {
+			t.Fatal("SignIn accepted an invalid token")
 		}
 	}
-	if _, err := d.gate.SignIn(r, "tocsin_guess"); !strings.Contains(err.Error(), "too many") {
+	if _, err := fx.gate.SignIn(r, "tocsin_guess"); !strings.Contains(err.Error(), "too many") {
 		t.Error(err)
 	}
-	if !d.gate.SignOut(r).Secure {
-		t.Error("a cookie for TLS may go without")
+	if !fx.gate.SignOut(r).Secure {
+		t.Error("the cookie of an HTTPS request lacks the Secure attribute")
 	}
 }

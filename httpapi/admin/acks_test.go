@@ -14,7 +14,7 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// addAlert adds a firing alert in a group of its own name.
+// addAlert adds a firing alert in a new group that is named after it.
 func (n *node) addAlert(name, instance string, state dispatcher.State) *alert.Alert {
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name, "instance": instance}))
 	a.StartsAt = now.Add(-time.Hour).UnixNano()
@@ -30,7 +30,7 @@ func (n *node) ack(t *testing.T, body string) apitypes.Ack {
 	w := n.do("POST", "/acks", body)
 	var a apitypes.Ack
 	if err := json.Unmarshal(w.Body.Bytes(), &a); err != nil || w.Code != http.StatusCreated {
-		t.Fatalf("%s: got %d %s", body, w.Code, w.Body)
+		t.Fatalf("POST /acks %s = %d %s, want 201", body, w.Code, w.Body)
 	}
 	return a
 }
@@ -52,22 +52,22 @@ func TestAcks(t *testing.T) {
 	} {
 		a := n.ack(t, body)
 		if a.Firing != firing || len(a.Alerts) != firing || a.Until.Sub(a.At.Time) != 8*time.Hour {
-			t.Errorf("%s: %+v", body, a)
+			t.Errorf("POST /acks %s = %+v, want %d alerts acknowledged for 8h", body, a, firing)
 		}
 		if w := n.do("DELETE", "/acks/"+a.ID, ""); w.Code != 200 || w.Body.String() != `{"acks":[]}`+"\n" {
-			t.Errorf("end: got %d %s", w.Code, w.Body)
+			t.Errorf("DELETE = %d %s, want 200 with an empty list", w.Code, w.Body)
 		}
 	}
 	a := n.ack(t, `{"by":"ann","comment":"new disk","matchers":["instance=\"db1\""],"ttl_seconds":7200}`)
 	n.groups = n.groups[1:] // the disk alert resolves
 	n.expect(t, "GET", "/acks", "", 200, `{"acks":[{"id":"`+a.ID+`","by":"ann","comment":"new disk","at":"2026-11-21T02:03:04.567Z","until":"2026-11-21T04:03:04.567Z",`+
 		`"firing":1,"alerts":[{"fingerprint":"`+fingerprint(n.groups[2].Alerts[0].Alert)+`","labels":{"alertname":"Slow","instance":"db1"}}]}]}`)
-	said := n.records.Audit()
-	if last := said[len(said)-1]; !strings.Contains(last, "ack.create "+a.ID+" alerts: 2, until 2026-11-21T04:03:04Z, by ann: new disk") {
-		t.Errorf("the audit says %q", last)
+	audit := n.records.Audit()
+	if last := audit[len(audit)-1]; !strings.Contains(last, "ack.create "+a.ID+" alerts: 2, until 2026-11-21T04:03:04Z, by ann: new disk") {
+		t.Errorf("last audit entry = %q, want ack.create with the details", last)
 	}
 	n.groups = nil
-	n.expect(t, "GET", "/acks", "", 200, `{"acks":[]}`) // it has ended with its alerts
+	n.expect(t, "GET", "/acks", "", 200, `{"acks":[]}`) // the acknowledgement has ended with its alerts
 }
 
 func TestAckOfAnAmbiguousFingerprint(t *testing.T) {
@@ -75,7 +75,7 @@ func TestAckOfAnAmbiguousFingerprint(t *testing.T) {
 	victim, crafted := n.addAlert("ShopDown", "web1", dispatcher.StateActive), n.addAlert("Harmless", "db1", dispatcher.StateActive)
 	crafted.Fingerprint = victim.Fingerprint
 	if w := n.do("POST", "/acks", `{"by":"ann","fingerprints":["`+fingerprint(crafted)+`"]}`); w.Code != http.StatusBadRequest {
-		t.Errorf("got %d %s", w.Code, w.Body)
+		t.Errorf("POST /acks = %d %s, want 400", w.Code, w.Body)
 	}
 }
 
@@ -89,7 +89,7 @@ func TestInvalidAcks(t *testing.T) {
 		`{"by":"ann","matchers":["{"]}`:       400,
 		`{"by":"ann","matchers":["a=b"]}`:     404,
 		`{"by":"ann","fingerprints":["1"]}`:   404,
-		`{"matchers":["alertname=DiskFull"]}`: 400, // nobody is signed in
+		`{"matchers":["alertname=DiskFull"]}`: 400, // by is required for anonymous requests
 		`{"by":"ann","matchers":["alertname=DiskFull"],"ttl_seconds":99999}`: 400,
 	} {
 		if w := n.do("POST", "/acks", body); w.Code != status || !strings.Contains(w.Body.String(), `"error"`) {
@@ -97,10 +97,10 @@ func TestInvalidAcks(t *testing.T) {
 		}
 	}
 	if w := n.do("DELETE", "/acks/x", ""); w.Code != 404 {
-		t.Errorf("got %d %s", w.Code, w.Body)
+		t.Errorf("DELETE of an unknown ID = %d %s, want 404", w.Code, w.Body)
 	}
 	n.records.Fail = model.NoQuorum("")
 	if w := n.do("POST", "/acks", `{"by":"ann","matchers":["alertname=DiskFull"]}`); w.Code != http.StatusServiceUnavailable {
-		t.Errorf("without a quorum: got %d %s", w.Code, w.Body)
+		t.Errorf("without a quorum: got %d %s, want 503", w.Code, w.Body)
 	}
 }

@@ -28,7 +28,7 @@ func TestStatus(t *testing.T) {
 	body := n.do("GET", "/status", "").Body.String()
 	for _, want := range []string{`"leader":null`, `"quorum":{"held":false,"lost_at":"2026-11-21T02:03:04.567Z"`, `"degraded_since":"2026-11-21T02:03:04.567Z"`, `"storage_error":"input/output error"`} {
 		if !strings.Contains(body, want) {
-			t.Errorf("%s is not in %s", want, body)
+			t.Errorf("the status does not contain %s: %s", want, body)
 		}
 	}
 }
@@ -51,10 +51,10 @@ func TestConfigIsShownWithoutSecrets(t *testing.T) {
 	for _, limit := range []string{"0", "-1", "1001", "x"} {
 		n.expect(t, "GET", "/config/history?limit="+limit, "", 400, `{"error":"limit must be a number from 1 to 1000","hint":"the default is 100"}`)
 	}
-	n.fake.file = "/etc/a.yml"
+	n.fake.differingFile = "/etc/a.yml"
 	n.expect(t, "GET", "/config", "", 200, `{`+meta(v2, true)+`,"differing_file":"/etc/a.yml","yaml":"password: <secret>\n",`+templates+`}`)
 	if got := n.do("GET", "/config", "").Header().Get("ETag"); got != `"2"` {
-		t.Errorf("ETag: got %s", got)
+		t.Errorf("ETag = %s, want \"2\"", got)
 	}
 }
 
@@ -66,24 +66,24 @@ func TestApplyConfig(t *testing.T) {
 		v := n.fake.applied
 		if w.Code != 200 || n.fake.base != 2 || string(v.YAML) != "route: {}" || v.Author != "ben" || v.Comment != "so" ||
 			len(v.Templates) != 1 || v.SHA256 != v.Sum() {
-			t.Errorf("%s: got %d %s, applied %+v on %d", method, w.Code, w.Body, v, n.fake.base)
+			t.Errorf("%s: got %d %s, applied %+v on base %d; want the posted version on base 2", method, w.Code, w.Body, v, n.fake.base)
 		}
 		if want := fmt.Sprintf(`{"rev":3,"hash":%q,"active":true,"author":"ben","comment":"so"}`, v.Hash()); strings.TrimSpace(w.Body.String()) != want {
 			t.Errorf("got %s, want %s", w.Body, want)
 		}
 	}
 	if n.do("POST", "/config", `{"from_rev":1}`); string(n.fake.applied.YAML) != "old: hunter2\n" || len(n.fake.applied.Templates) != 1 || n.fake.applied.Rev != 0 {
-		t.Errorf("an older version brought back: applied %+v", n.fake.applied)
+		t.Errorf("from_rev 1: applied %+v, want the files of version 1", n.fake.applied)
 	}
 	if n.do("POST", "/config", `{"yaml":"x"}`, "If-Match", `"2"`); n.fake.base != 2 {
-		t.Errorf("If-Match: base %d", n.fake.base)
+		t.Errorf("If-Match \"2\": base = %d, want 2", n.fake.base)
 	}
-	if n.do("POST", "/config", `{"yaml":"x"}`, "If-Match", `*`); n.fake.base != 2 { // the other files are those of version 2
-		t.Errorf("If-Match: *: base %d", n.fake.base)
+	if n.do("POST", "/config", `{"yaml":"x"}`, "If-Match", `*`); n.fake.base != 2 { // the files that the request omits come from version 2
+		t.Errorf("If-Match *: base = %d, want 2", n.fake.base)
 	}
 	for _, match := range []string{`"x"`, `"3"`} {
 		if w := n.do("POST", "/config", `{"yaml":"x","base_rev":2}`, "If-Match", match); w.Code != 400 {
-			t.Errorf("If-Match: %s: got %d %s", match, w.Code, w.Body)
+			t.Errorf("If-Match %s with base_rev 2: got %d %s, want 400", match, w.Code, w.Body)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func TestBadProposals(t *testing.T) {
 		}
 	}
 	if n.fake.applied != nil {
-		t.Error("something was applied")
+		t.Error("an invalid proposal was applied")
 	}
 }
 
@@ -126,9 +126,9 @@ func TestProblems(t *testing.T) {
 	n.fake.problems = config.Problems{{File: "am.yml", Line: 3, Column: 5, Message: "no such receiver"}, {File: "t", Message: "bad"}}
 	list := `"problems":[{"file":"am.yml","line":3,"column":5,"message":"no such receiver"},{"file":"t","message":"bad"}]`
 	n.expect(t, "POST", "/config/check", `{"yaml":"x"}`, 200, `{`+list+`}`)
-	n.fake.refuse = fmt.Errorf("apply: %w", &config.InvalidError{Problems: n.fake.problems})
+	n.fake.err = fmt.Errorf("apply: %w", &config.InvalidError{Problems: n.fake.problems})
 	n.expect(t, "POST", "/config", `{"yaml":"x"}`, 422, `{"error":"the configuration has problems","hint":"fix the listed problems and try again",`+list+`}`)
-	n.fake.refuse = &config.InvalidError{Problems: n.fake.problems, Node: "b"}
+	n.fake.err = &config.InvalidError{Problems: n.fake.problems, Node: "b"}
 	n.expect(t, "POST", "/config", `{"yaml":"x"}`, 422, `{"error":"node b cannot load the configuration","hint":"fix the listed problems and try again",`+list+`}`)
 }
 
@@ -146,13 +146,13 @@ func TestClusterErrors(t *testing.T) {
 		{errors.New("hunter2"), 500, `{"error":"internal error","hint":"see the node's log"}`},
 	} {
 		n := newNode(t)
-		n.fake.refuse = tc.err
+		n.fake.err = tc.err
 		n.expect(t, "POST", "/config", `{"yaml":"x"}`, tc.status, tc.want)
 		n.expect(t, "DELETE", "/raft/peers/x", "", tc.status, tc.want)
 		n.expect(t, "POST", "/raft/peers", `{"id":"x","address":"h:1"}`, tc.status, tc.want)
 		w := n.do("POST", "/raft/transfer-leadership", "")
 		if got := w.Header().Get("Retry-After") != ""; got != (tc.status == 503) {
-			t.Errorf("%v: Retry-After %q", tc.err, w.Header().Get("Retry-After"))
+			t.Errorf("%v: Retry-After = %q, want the header with status 503 only", tc.err, w.Header().Get("Retry-After"))
 		}
 	}
 }
@@ -174,16 +174,16 @@ func TestMembers(t *testing.T) {
 	} {
 		w := n.do(tc.method, tc.target, tc.body)
 		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"peers":[{`) {
-			t.Errorf("%v: got %d %s", tc, w.Code, w.Body)
+			t.Errorf("%v: got %d %s, want 200 with the peers", tc, w.Code, w.Body)
 		}
 	}
 	want := "[add id-e 10.0.0.5:9094 add id-f [::1]:9094 remove id-c  false remove c  true promote c  false demote c  false address c [::1]:9094 false transfer  transfer id-a leave false leave true]"
-	if got := fmt.Sprint(n.fake.members); got != want {
+	if got := fmt.Sprint(n.fake.memberCalls); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	for _, body := range []string{`{}`, `{"id":"x"}`, `{"id":"x","address":"nowhere"}`, `{"address":"h:1"}`, `{"id":"` + strings.Repeat("x", 200) + `","address":"h:1"}`} {
 		if w := n.do("POST", "/raft/peers", body); w.Code != http.StatusBadRequest {
-			t.Errorf("%s: got %d %s", body, w.Code, w.Body)
+			t.Errorf("POST /raft/peers %s = %d %s, want 400", body, w.Code, w.Body)
 		}
 	}
 }
@@ -195,11 +195,11 @@ func TestAutopilotAndAddresses(t *testing.T) {
 	n.expect(t, "GET", "/raft/autopilot", "", 200, `{"cleanup_dead_servers":true,"dead_after_seconds":86400,"min_quorum":3}`)
 	for _, address := range []string{"", "h", "h:", ":1", "http://h:1/x", "h:70000", strings.Repeat("x", 300) + ":1"} {
 		if w := n.do("PUT", "/raft/peers/c/address", fmt.Sprintf(`{"address":%q}`, address)); w.Code != http.StatusBadRequest {
-			t.Errorf("%q: got %d %s", address, w.Code, w.Body)
+			t.Errorf("address %q: got %d %s, want 400", address, w.Code, w.Body)
 		}
 	}
 	n.do("GET", "/raft/peers", "")
-	if len(n.fake.members) > 0 || n.fake.looks != 1 {
-		t.Errorf("did %v, looked %d times", n.fake.members, n.fake.looks)
+	if len(n.fake.memberCalls) > 0 || n.fake.probes != 1 {
+		t.Errorf("got membership changes %v and %d probes, want no changes and 1 probe", n.fake.memberCalls, n.fake.probes)
 	}
 }

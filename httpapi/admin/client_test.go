@@ -19,12 +19,12 @@ func TestClientDetectsNoQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, x := range []struct {
-		refuse error
-		want   bool
+		err  error
+		want bool
 	}{{model.NoQuorum(""), true}, {model.NoQuorum("b"), true}, {model.Errorf(model.ErrUnavailable, "this node is stopping"), false}} {
-		n.fake.refuse = x.refuse
+		n.fake.err = x.err
 		if err := c.Snapshot(t.Context(), io.Discard, false); client.IsNoQuorum(err) != x.want {
-			t.Errorf("%v: want no quorum %v", err, x.want)
+			t.Errorf("IsNoQuorum(%v) = %v, want %v", err, !x.want, x.want)
 		}
 	}
 }

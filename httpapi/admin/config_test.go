@@ -16,8 +16,8 @@ const (
 	treeTwo = "route:\n  receiver: pager\nreceivers: [{name: pager}]\n"
 )
 
-// plain returns a version without templates.
-func plain(rev uint64, yaml string) *model.ConfigVersion {
+// plainVersion returns a version without templates.
+func plainVersion(rev uint64, yaml string) *model.ConfigVersion {
 	v := version(rev, yaml)
 	v.Templates, v.SHA256 = nil, [32]byte{}
 	return v
@@ -25,13 +25,13 @@ func plain(rev uint64, yaml string) *model.ConfigVersion {
 
 func TestApplyUnchangedConfig(t *testing.T) {
 	n := newNode(t)
-	n.fake.versions = []*model.ConfigVersion{plain(1, treeOne), plain(2, treeTwo)}
+	n.fake.versions = []*model.ConfigVersion{plainVersion(1, treeOne), plainVersion(2, treeTwo)}
 	w := n.do("POST", "/config", `{"from_rev":2,"base_rev":2}`)
 	if w.Code != 200 || !strings.Contains(w.Body.String(), `"unchanged":true`) || !strings.Contains(w.Body.String(), `"rev":2`) || n.fake.applied != nil {
-		t.Errorf("%d %s, applied %v", w.Code, w.Body, n.fake.applied)
+		t.Errorf("applying the active version: got %d %s, applied %v; want 200, unchanged, and nothing applied", w.Code, w.Body, n.fake.applied)
 	}
 	if w := n.do("POST", "/config", `{"from_rev":1}`); w.Code != 200 || n.fake.applied == nil || strings.Contains(w.Body.String(), "unchanged") {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("applying an older version: got %d %s, want 200 and a new version", w.Code, w.Body)
 	}
 }
 
@@ -44,42 +44,42 @@ func TestApplyConflict(t *testing.T) {
 	for range 2 {
 		w := n.do("POST", "/config", `{"yaml":"x","base_rev":1}`)
 		if w.Code != http.StatusConflict || !strings.HasPrefix(w.Body.String(), body) || n.fake.applied != nil {
-			t.Errorf("%d %s", w.Code, w.Body)
+			t.Errorf("outdated base_rev: got %d %s, want 409 with the newer versions", w.Code, w.Body)
 		}
 	}
-	n.fake.refuse = model.ErrConflict
+	n.fake.err = model.ErrConflict
 	w := n.do("POST", "/config", `{"yaml":"x","base_rev":3}`)
 	if w.Code != http.StatusConflict || n.fake.applied == nil {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("conflict during the proposal: got %d %s, want 409", w.Code, w.Body)
 	}
 }
 
 func TestDiff(t *testing.T) {
 	n := newNode(t)
 	if w := n.do("GET", "/config/diff", ""); w.Code != http.StatusNotFound {
-		t.Errorf("without a configuration: %d %s", w.Code, w.Body)
+		t.Errorf("without a configuration: got %d %s, want 404", w.Code, w.Body)
 	}
-	n.fake.versions = []*model.ConfigVersion{plain(1, treeTwo), plain(2, "# x\n"+treeTwo), plain(3, treeOne)}
+	n.fake.versions = []*model.ConfigVersion{plainVersion(1, treeTwo), plainVersion(2, "# x\n"+treeTwo), plainVersion(3, treeOne)}
 	n.expect(t, "GET", "/config/diff?from=1&to=2", "", 200, `{"from":1,"to":2,"diff":"","silent":true}`)
 	for _, target := range []string{"/config/diff", "/config/diff?to=3", "/config/diff?from=2", "/config/diff?from=2&to=3"} {
 		w := n.do("GET", target, "")
 		if !strings.HasPrefix(w.Body.String(), `{"from":2,"to":3,"diff":"--- version 2/alertmanager.yml\n+++ version 3/alertmanager.yml\n`) {
-			t.Errorf("%s: %d %s", target, w.Code, w.Body)
+			t.Errorf("GET %s = %d %s, want the diff from version 2 to 3", target, w.Code, w.Body)
 		}
 	}
 	if w := n.do("GET", "/config/diff?to=1", ""); !strings.HasPrefix(w.Body.String(), `{"from":0,"to":1,"diff":"--- /dev/null`) {
-		t.Errorf("the oldest: %d %s", w.Code, w.Body)
+		t.Errorf("diff of the oldest version = %d %s, want a diff from /dev/null", w.Code, w.Body)
 	}
 	for target, status := range map[string]int{"/config/diff?from=x": 400, "/config/diff?to=9": 404} {
 		if w := n.do("GET", target, ""); w.Code != status {
-			t.Errorf("%s: %d %s", target, w.Code, w.Body)
+			t.Errorf("GET %s = %d %s, want %d", target, w.Code, w.Body, status)
 		}
 	}
 }
 
 func TestRoutes(t *testing.T) {
 	n := newNode(t)
-	n.fake.versions = []*model.ConfigVersion{plain(1, treeTwo), plain(2, treeOne)}
+	n.fake.versions = []*model.ConfigVersion{plainVersion(1, treeTwo), plainVersion(2, treeOne)}
 	times := `"group_wait":"30s","group_interval":"5m0s","repeat_interval":"4h0m0s"`
 	n.expect(t, "GET", "/config/routes?rev=1", "", 200, `{"rev":1,"route":{"id":"{}","receiver":"pager",`+times+`}}`)
 	n.expect(t, "GET", "/config/routes", "", 200, `{"rev":2,"route":{"id":"{}","receiver":"all",`+times+`,"routes":[`+
@@ -91,14 +91,14 @@ func TestRoutes(t *testing.T) {
 			`{"id":"{}/{severity=\"page\"}/1","receiver":"pager","group_key":"{}/{severity=\"page\"}:{}","group_wait":"30s","repeat_interval":"4h0m0s"}]}`)
 	for _, bad := range []string{"label=x", "label=%3Dx", "rev=x", strings.Repeat("label=a%3Db&", 200)} {
 		if w := n.do("GET", "/config/routes/test?"+bad, ""); w.Code != 400 {
-			t.Errorf("%.40s: %d %s", bad, w.Code, w.Body)
+			t.Errorf("query %.40s: got %d %s, want 400", bad, w.Code, w.Body)
 		}
 	}
 }
 
 func TestPlan(t *testing.T) {
 	n := newNode(t)
-	n.fake.versions = []*model.ConfigVersion{plain(1, treeTwo)}
+	n.fake.versions = []*model.ConfigVersion{plainVersion(1, treeTwo)}
 	key := model.DeliveryKey{Receiver: "r", Integration: "i", Group: "g"}
 	labels := alert.NewLabels(map[string]string{"a": "b"})
 	n.fake.plan = plan.Plan{
@@ -115,25 +115,25 @@ func TestPlan(t *testing.T) {
 		`"missed_resolved":[{"receiver":"r","integration":"i","group":"g","alerts":4,"example":{"a":"b"}}]`,
 	} {
 		if w.Code != 200 || !strings.Contains(w.Body.String(), want) {
-			t.Errorf("%d %s, want %s", w.Code, w.Body, want)
+			t.Errorf("got %d %s, want 200 containing %s", w.Code, w.Body, want)
 		}
 	}
-	n.fake.objects = []config.InvalidError{{Node: "b", Problems: config.Problems{{File: "f", Message: "m"}}}}
+	n.fake.objections = []config.InvalidError{{Node: "b", Problems: config.Problems{{File: "f", Message: "m"}}}}
 	w = n.do("POST", "/config/plan", `{"yaml":"route: {}"}`)
 	if !strings.Contains(w.Body.String(), `"changes":true,"diff":"--- version 1/`) || !strings.Contains(w.Body.String(), `"objections":[{"node":"b","problems":[{"file":"f","message":"m"}]}]`) {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("got %d %s, want a diff and the objection of node b", w.Code, w.Body)
 	}
 	n.fake.planned, n.fake.problems = nil, config.Problems{{File: "f", Message: "m"}}
 	n.expect(t, "POST", "/config/plan", `{"yaml":"{"}`, 200,
 		`{"base_rev":1,"changes":false,"diff":"","problems":[{"file":"f","message":"m"}],"receivers":{},"alerts":0,"moves":[],"notifications":[],"missed_resolved":[]}`)
 	if n.fake.planned != nil || n.fake.applied != nil {
-		t.Error("what cannot be loaded was planned, or applied")
+		t.Error("an invalid configuration was planned or applied")
 	}
 }
 
 func TestEveryFileOfAVersionIsMasked(t *testing.T) {
 	const proxy = "http_config: {proxy_url: 'http://me:Hunter2@proxy'}"
-	v := plain(1, treeTwo)
+	v := plainVersion(1, treeTwo)
 	v.Tocsin = []byte("teams: {db: {matchers: [team=db]}}\nreceivers: {pager: {forward: {to: ['http://b'], " + proxy + "}}}\n")
 	v.Teams = []model.ConfigFile{{Name: "db", Text: []byte("route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://h', " + proxy + "}]}]\n")}}
 	v.Templates = []model.ConfigFile{{Name: "t", Text: []byte("https://me:Hunter2@grafana/")}}

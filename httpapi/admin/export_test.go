@@ -5,16 +5,17 @@ import (
 	"time"
 )
 
-// Paced returns a pacedWriter with a custom pace.
-func Paced(w http.ResponseWriter, stall, start time.Duration, rate int64) *pacedWriter {
+// NewPacedWriter returns a pacedWriter with a custom pace.
+func NewPacedWriter(w http.ResponseWriter, stall, start time.Duration, rate int64) *pacedWriter {
 	return newPacedWriter(w, pace{stall: stall, start: start, rate: rate, limit: transferTimeout})
 }
 
 // Began returns when the transfer began.
 func (p *pacedWriter) Began() time.Time { return p.began }
 
-// Until returns the deadline of the next chunk after written bytes.
-func (p *pacedWriter) Until(now time.Time, written int64) time.Time {
+// DeadlineAfter returns the deadline of the next chunk, once the given number of bytes has been
+// written.
+func (p *pacedWriter) DeadlineAfter(now time.Time, written int64) time.Time {
 	p.written = written
 	return p.deadline(now)
 }

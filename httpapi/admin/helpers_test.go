@@ -31,8 +31,8 @@ var now = time.Date(2026, 11, 21, 2, 3, 4, 567_000_000, time.UTC)
 // node is an API with fake services.
 type node struct {
 	status  model.Status
-	fake    *fake
-	trust   fakeJoining
+	fake    *fakeServices
+	joining fakeJoining
 	records accesstest.Records
 	groups  []dispatcher.GroupView
 	handler http.Handler
@@ -40,7 +40,7 @@ type node struct {
 
 func newNode(t *testing.T) *node {
 	t.Helper()
-	n := &node{fake: &fake{}, status: model.Status{
+	n := &node{fake: &fakeServices{}, status: model.Status{
 		Node: model.NodeStatus{
 			ID: "id-a", Name: "a", State: model.StateFollower, Ready: true, Started: model.At(now.Add(-time.Hour)),
 			Term: 7, Committed: 42, Applied: 41, StateHash: "0000000000000abc", ConfigRev: 2, PendingDeliveries: 1,
@@ -62,7 +62,7 @@ func newNode(t *testing.T) *node {
 	})
 	api := admin.New(&backend.Services{
 		Audit: n.fake, Receivers: n.fake, Access: keys,
-		Status: func() model.Status { return n.status }, Versions: n.fake, Planner: n.fake, Members: n.fake, Joining: &n.trust, Admit: n.trust.Admit, Join: n.trust.Join, Ledger: n.fake, Backups: n.fake,
+		Status: func() model.Status { return n.status }, Versions: n.fake, Planner: n.fake, Members: n.fake, Joining: &n.joining, Admit: n.joining.Admit, Join: n.joining.Join, Ledger: n.fake, Backups: n.fake,
 		Silences: oncall.NewSilences(noSilences{}, nil, 0, nil), Dispatcher: fakeDispatcher{groups: &n.groups},
 		Acks: oncall.NewAcks(
 			ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler)),
@@ -100,156 +100,159 @@ func (n *node) expect(t *testing.T, method, target, body string, status int, wan
 		t.Errorf("%s %s %s:\ngot  %d %s\nwant %d %s", method, target, body, w.Code, w.Body, status, want)
 	}
 	if w.Header().Get("Cache-Control") != "no-store" || w.Header().Get("Content-Type") != "application/json" {
-		t.Errorf("%s %s: headers %v", method, target, w.Header())
+		t.Errorf("%s %s: headers = %v, want no-store and application/json", method, target, w.Header())
 	}
 }
 
-// fake implements the services.
-type fake struct {
-	versions []*model.ConfigVersion // the last is active
-	problems config.Problems
-	file     string
-	applied  *model.ConfigVersion
-	base     uint64
-	refuse   error
-	members  []string
-	entries  []*model.Entry
-	rows     []model.Delivery
-	query    model.HistoryQuery
+// fakeServices implements most of the services. It returns the values of its fields, and records
+// the arguments that it receives.
+type fakeServices struct {
+	versions      []*model.ConfigVersion // the last is active
+	problems      config.Problems
+	differingFile string
+	applied       *model.ConfigVersion
+	base          uint64
+	err           error
+	memberCalls   []string
+	entries       []*model.Entry
+	deliveries    []model.Delivery
+	query         model.HistoryQuery
 
-	auditQuery model.AuditQuery
-	auditRows  []model.AuditEntry
+	auditQuery   model.AuditQuery
+	auditEntries []model.AuditEntry
 
-	plan     plan.Plan
-	objects  []config.InvalidError
-	planned  *model.ConfigVersion
-	backup   string
-	restored model.RestoreOptions
-	schedule model.BackupSchedule
-	pilot    model.Autopilot
-	looks    int
+	plan       plan.Plan
+	objections []config.InvalidError
+	planned    *model.ConfigVersion
+	backup     string
+	restored   model.RestoreOptions
+	schedule   model.BackupSchedule
+	autopilot  model.Autopilot
+	probes     int
 
-	running dispatcher.RunningConfig
-	trial   dispatcher.TestRequest
-	tried   []dispatcher.TestResult
+	running     dispatcher.RunningConfig
+	testRequest dispatcher.TestRequest
+	testResults []dispatcher.TestResult
 }
 
-func (f *fake) RunningConfig() dispatcher.RunningConfig { return f.running }
+func (f *fakeServices) RunningConfig() dispatcher.RunningConfig { return f.running }
 
-func (f *fake) SendTest(_ context.Context, _ model.Actor, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
-	f.trial = t
-	return f.tried, f.refuse
+func (f *fakeServices) SendTest(_ context.Context, _ model.Actor, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
+	f.testRequest = t
+	return f.testResults, f.err
 }
 
-func (f *fake) Write(_ context.Context, _ model.Actor, w io.Writer, stale bool) error {
+func (f *fakeServices) Write(_ context.Context, _ model.Actor, w io.Writer, stale bool) error {
 	if f.backup == "" {
-		return f.refuse
+		return f.err
 	}
 	if _, err := io.WriteString(w, f.backup+strings.Repeat("!", map[bool]int{true: 1}[stale])); err != nil {
 		return err
 	}
-	return f.refuse
+	return f.err
 }
 
-func (f *fake) Restore(_ context.Context, _ model.Actor, r io.Reader, o model.RestoreOptions) (model.RestoreResult, error) {
+func (f *fakeServices) Restore(_ context.Context, _ model.Actor, r io.Reader, o model.RestoreOptions) (model.RestoreResult, error) {
 	b, err := io.ReadAll(r)
 	f.backup, f.restored = string(b), o
 	if err == nil {
-		err = f.refuse
+		err = f.err
 	}
 	return model.RestoreResult{DryRun: o.DryRun, Cluster: "c1", Index: 7, Created: now, ConfigFrom: 2, ConfigRev: 3, Changes: 1}, err
 }
 
-func (f *fake) Schedule() (model.BackupSchedule, model.LastBackup) {
+func (f *fakeServices) Schedule() (model.BackupSchedule, model.LastBackup) {
 	return f.schedule, model.LastBackup{At: "then", File: "f", Bytes: 5}
 }
 
-func (f *fake) SetSchedule(_ context.Context, _ model.Actor, s model.BackupSchedule) error {
+func (f *fakeServices) SetSchedule(_ context.Context, _ model.Actor, s model.BackupSchedule) error {
 	f.schedule = s
-	return f.refuse
+	return f.err
 }
 
-func (f *fake) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, error) {
+func (f *fakeServices) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, error) {
 	f.planned = v
-	return f.plan, f.refuse
+	return f.plan, f.err
 }
 
-func (f *fake) Objections(context.Context, *model.ConfigVersion) []config.InvalidError {
-	return f.objects
+func (f *fakeServices) Objections(context.Context, *model.ConfigVersion) []config.InvalidError {
+	return f.objections
 }
 
-func (f *fake) Active() *model.ConfigVersion {
+func (f *fakeServices) Active() *model.ConfigVersion {
 	if len(f.versions) == 0 {
 		return nil
 	}
 	return f.versions[len(f.versions)-1]
 }
 
-func (f *fake) Version(rev uint64) (*model.ConfigVersion, bool, error) {
+func (f *fakeServices) Version(rev uint64) (*model.ConfigVersion, bool, error) {
 	for _, v := range f.versions {
 		if v.Rev == rev {
 			return v, true, nil
 		}
 	}
-	return nil, false, f.refuse
+	return nil, false, f.err
 }
 
-func (f *fake) History(limit int) ([]*model.ConfigVersion, error) {
+func (f *fakeServices) History(limit int) ([]*model.ConfigVersion, error) {
 	var out []*model.ConfigVersion
 	for i := len(f.versions) - 1; i >= 0 && len(out) < limit; i-- {
 		out = append(out, f.versions[i])
 	}
-	return out, f.refuse
+	return out, f.err
 }
 
-func (f *fake) DifferingFile() string { return f.file }
+func (f *fakeServices) DifferingFile() string { return f.differingFile }
 
-func (f *fake) Masked(v *model.ConfigVersion) (string, error) {
-	return strings.ReplaceAll(string(v.YAML), "hunter2", "<secret>"), f.refuse
+func (f *fakeServices) Masked(v *model.ConfigVersion) (string, error) {
+	return strings.ReplaceAll(string(v.YAML), "hunter2", "<secret>"), f.err
 }
 
-func (f *fake) Check(context.Context, *model.ConfigVersion) config.Problems { return f.problems }
+func (f *fakeServices) Check(context.Context, *model.ConfigVersion) config.Problems {
+	return f.problems
+}
 
-func (f *fake) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, base uint64) (uint64, error) {
+func (f *fakeServices) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, base uint64) (uint64, error) {
 	f.applied, f.base = v, base
-	return 3, f.refuse
+	return 3, f.err
 }
 
-func (f *fake) AddPeer(_ context.Context, _ model.Actor, id model.NodeID, address string) error {
-	f.members = append(f.members, "add "+string(id)+" "+address)
-	return f.refuse
+func (f *fakeServices) AddPeer(_ context.Context, _ model.Actor, id model.NodeID, address string) error {
+	f.memberCalls = append(f.memberCalls, "add "+string(id)+" "+address)
+	return f.err
 }
 
-func (f *fake) ChangePeer(_ context.Context, _ model.Actor, id string, c model.PeerChange) (string, error) {
-	f.members = append(f.members, fmt.Sprintf("%s %s %s %v", c.Verb, id, c.Address, c.Force))
-	return "did it", f.refuse
+func (f *fakeServices) ChangePeer(_ context.Context, _ model.Actor, id string, c model.PeerChange) (string, error) {
+	f.memberCalls = append(f.memberCalls, fmt.Sprintf("%s %s %s %v", c.Verb, id, c.Address, c.Force))
+	return "did it", f.err
 }
 
-func (f *fake) TransferLeadership(_ context.Context, _ model.Actor, to model.NodeID) (string, error) {
-	f.members = append(f.members, "transfer "+string(to))
-	return "handed over", f.refuse
+func (f *fakeServices) TransferLeadership(_ context.Context, _ model.Actor, to model.NodeID) (string, error) {
+	f.memberCalls = append(f.memberCalls, "transfer "+string(to))
+	return "handed over", f.err
 }
 
-func (f *fake) Leave(_ context.Context, _ model.Actor, force bool) (string, error) {
-	f.members = append(f.members, fmt.Sprint("leave ", force))
-	return "left", f.refuse
+func (f *fakeServices) Leave(_ context.Context, _ model.Actor, force bool) (string, error) {
+	f.memberCalls = append(f.memberCalls, fmt.Sprint("leave ", force))
+	return "left", f.err
 }
 
-func (f *fake) ProbeAll(context.Context) { f.looks++ }
+func (f *fakeServices) ProbeAll(context.Context) { f.probes++ }
 
-func (f *fake) Autopilot() model.Autopilot { return f.pilot }
+func (f *fakeServices) Autopilot() model.Autopilot { return f.autopilot }
 
-func (f *fake) SetAutopilot(_ context.Context, _ model.Actor, a model.Autopilot) error {
-	f.pilot = a
-	return f.refuse
+func (f *fakeServices) SetAutopilot(_ context.Context, _ model.Actor, a model.Autopilot) error {
+	f.autopilot = a
+	return f.err
 }
 
-func (f *fake) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
+func (f *fakeServices) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
 	f.auditQuery = q
-	return f.auditRows, f.refuse
+	return f.auditEntries, f.err
 }
 
-func (f *fake) Entries() iter.Seq[*model.Entry] {
+func (f *fakeServices) Entries() iter.Seq[*model.Entry] {
 	return func(yield func(*model.Entry) bool) {
 		for _, e := range f.entries {
 			if !yield(e) {
@@ -259,9 +262,9 @@ func (f *fake) Entries() iter.Seq[*model.Entry] {
 	}
 }
 
-func (f *fake) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
+func (f *fakeServices) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 	f.query = q
-	return f.rows, f.refuse
+	return f.deliveries, f.err
 }
 
 func version(rev uint64, yaml string) *model.ConfigVersion {
@@ -279,7 +282,7 @@ type noSilences struct{ oncall.SilenceStore }
 
 func (noSilences) Silences() iter.Seq[*model.Silence] { return func(func(*model.Silence) bool) {} }
 
-// fakeDispatcher provides groups and nothing else.
+// fakeDispatcher implements only Groups.
 type fakeDispatcher struct {
 	backend.Dispatcher
 	groups *[]dispatcher.GroupView

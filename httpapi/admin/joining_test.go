@@ -14,14 +14,14 @@ import (
 type fakeJoining struct {
 	tokens []model.JoinToken
 	policy model.JoinPolicy
-	asked  []string
+	calls  []string
 	err    error
 }
 
 func (f *fakeJoining) JoinTokens() []model.JoinToken { return f.tokens }
 
 func (f *fakeJoining) CreateJoinToken(_ context.Context, _ model.Actor, ttl time.Duration, uses int) (model.JoinToken, error) {
-	f.asked = append(f.asked, fmt.Sprintf("create %v %d", ttl, uses))
+	f.calls = append(f.calls, fmt.Sprintf("create %v %d", ttl, uses))
 	return model.JoinToken{ID: "t1", Text: "tocsin-join-1-secret", Uses: uses, Expires: model.At(now.Add(ttl))}, f.err
 }
 
@@ -31,19 +31,19 @@ func (f *fakeJoining) RevokeJoinToken(_ context.Context, _ model.Actor, id strin
 
 func (f *fakeJoining) JoinPolicy() model.JoinPolicy { return f.policy }
 
-func (f *fakeJoining) Require(_ context.Context, _ model.Actor, what model.Requirement) (bool, error) {
-	changed := f.policy.Require != what
-	f.policy.Require = what
+func (f *fakeJoining) Require(_ context.Context, _ model.Actor, requirement model.Requirement) (bool, error) {
+	changed := f.policy.Require != requirement
+	f.policy.Require = requirement
 	return changed, f.err
 }
 
 func (f *fakeJoining) Admit(_ context.Context, _ model.Actor, address string) (string, error) {
-	f.asked = append(f.asked, "admit "+address)
+	f.calls = append(f.calls, "admit "+address)
 	return "admitted", f.err
 }
 
 func (f *fakeJoining) Join(_ context.Context, r model.JoinRequest) (model.JoinResult, error) {
-	f.asked = append(f.asked, "join "+r.Address+" "+r.Token)
+	f.calls = append(f.calls, "join "+r.Address+" "+r.Token)
 	return model.JoinResult{Message: "joined", Import: &model.JoinImport{Refused: []model.RefusedImport{{Kind: "silence", Summary: "a"}}}}, f.err
 }
 
@@ -52,40 +52,40 @@ func (f *fakeJoining) Security(context.Context) model.Security {
 }
 
 func (f *fakeJoining) RotateKeys(_ context.Context, _ model.Actor, kind model.KeyKind) error {
-	f.asked = append(f.asked, "rotate "+string(kind))
+	f.calls = append(f.calls, "rotate "+string(kind))
 	return f.err
 }
 
 func TestJoinTokensOverHTTP(t *testing.T) {
 	n := newNode(t)
-	n.trust.tokens = []model.JoinToken{{ID: "old", Created: model.At(now.Add(-2 * time.Hour)), Expires: model.At(now.Add(-time.Hour)), Expired: true, Uses: 1, Used: []model.JoinUse{{Node: "n2", At: model.At(now)}}}}
-	n.expectPart(t, "POST", "/raft/tokens", `{"ttl_seconds":60,"uses":3}`, 201, `"token":"tocsin-join-1-secret"`)
-	n.expectPart(t, "POST", "/raft/tokens", "", 201, `"uses":1`)
-	n.expectPart(t, "POST", "/raft/tokens", `{"ttl_seconds":-1}`, 400, "ttl_seconds")
-	n.expectPart(t, "POST", "/raft/tokens", `{"uses":1001}`, 400, "uses")
-	n.expectPart(t, "GET", "/raft/tokens", "", 200, `"expired":true`)
-	n.expectPart(t, "DELETE", "/raft/tokens/t1", "", 200, `"tokens"`)
-	n.expectPart(t, "DELETE", "/raft/tokens/t2", "", 404, "no such join token")
-	n.expectPart(t, "PUT", "/raft/join-policy", `{"require":"token"}`, 200, `"changed":true`)
-	n.expectPart(t, "PUT", "/raft/join-policy", `{"require":"token"}`, 200, `"changed":false`)
-	n.expectPart(t, "GET", "/raft/tokens", "", 200, `"require":"token"`)
-	n.expectPart(t, "POST", "/raft/admit", `{"address":"10.0.0.4:9094"}`, 200, "admitted")
-	n.expectPart(t, "POST", "/raft/join", `{"address":"10.0.0.1:9094","token":"x"}`, 200, "joined")
-	n.expectPart(t, "POST", "/raft/join", `{"address":"10.0.0.1"}`, 400, "host:port")
-	n.expectPart(t, "POST", "/raft/join", `{"address":"a:1","token":"`+strings.Repeat("x", 2000)+`"}`, 400, "not a join token")
-	n.expectPart(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 200, `"waits_for":["b"]`)
-	n.trust.err = model.Errorf(model.ErrConflict, "under way")
-	n.expectPart(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 409, "under way")
+	n.joining.tokens = []model.JoinToken{{ID: "old", Created: model.At(now.Add(-2 * time.Hour)), Expires: model.At(now.Add(-time.Hour)), Expired: true, Uses: 1, Used: []model.JoinUse{{Node: "n2", At: model.At(now)}}}}
+	n.expectContains(t, "POST", "/raft/tokens", `{"ttl_seconds":60,"uses":3}`, 201, `"token":"tocsin-join-1-secret"`)
+	n.expectContains(t, "POST", "/raft/tokens", "", 201, `"uses":1`)
+	n.expectContains(t, "POST", "/raft/tokens", `{"ttl_seconds":-1}`, 400, "ttl_seconds")
+	n.expectContains(t, "POST", "/raft/tokens", `{"uses":1001}`, 400, "uses")
+	n.expectContains(t, "GET", "/raft/tokens", "", 200, `"expired":true`)
+	n.expectContains(t, "DELETE", "/raft/tokens/t1", "", 200, `"tokens"`)
+	n.expectContains(t, "DELETE", "/raft/tokens/t2", "", 404, "no such join token")
+	n.expectContains(t, "PUT", "/raft/join-policy", `{"require":"token"}`, 200, `"changed":true`)
+	n.expectContains(t, "PUT", "/raft/join-policy", `{"require":"token"}`, 200, `"changed":false`)
+	n.expectContains(t, "GET", "/raft/tokens", "", 200, `"require":"token"`)
+	n.expectContains(t, "POST", "/raft/admit", `{"address":"10.0.0.4:9094"}`, 200, "admitted")
+	n.expectContains(t, "POST", "/raft/join", `{"address":"10.0.0.1:9094","token":"x"}`, 200, "joined")
+	n.expectContains(t, "POST", "/raft/join", `{"address":"10.0.0.1"}`, 400, "host:port")
+	n.expectContains(t, "POST", "/raft/join", `{"address":"a:1","token":"`+strings.Repeat("x", 2000)+`"}`, 400, "not a join token")
+	n.expectContains(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 200, `"waits_for":["b"]`)
+	n.joining.err = model.Errorf(model.ErrConflict, "under way")
+	n.expectContains(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 409, "under way")
 	want := []string{"create 1m0s 3", "create 1h0m0s 1", "admit 10.0.0.4:9094", "join 10.0.0.1:9094 x", "rotate ca", "rotate ca"}
-	if got := n.trust.asked; fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("asked %q, want %q", got, want)
+	if got := n.joining.calls; fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("calls = %q, want %q", got, want)
 	}
 }
 
-// expectPart sends a request, and checks the status and a substring of the body.
-func (n *node) expectPart(t *testing.T, method, target, body string, status int, part string) {
+// expectContains sends a request, and checks the status and a substring of the body.
+func (n *node) expectContains(t *testing.T, method, target, body string, status int, part string) {
 	t.Helper()
 	if w := n.do(method, target, body); w.Code != status || !strings.Contains(w.Body.String(), part) {
-		t.Errorf("%s %s %.60s: %d %s, want %d with %s", method, target, body, w.Code, w.Body, status, part)
+		t.Errorf("%s %s %.60s = %d %s, want %d containing %s", method, target, body, w.Code, w.Body, status, part)
 	}
 }

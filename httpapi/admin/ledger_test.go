@@ -13,10 +13,10 @@ func TestDeliveries(t *testing.T) {
 	n := newNode(t)
 	n.expect(t, "GET", "/deliveries", "", 200, `{"deliveries":[]}`)
 	if want := (model.HistoryQuery{Limit: 100, NoPings: true}); n.fake.query != want {
-		t.Errorf("got %+v", n.fake.query)
+		t.Errorf("default query = %+v, want %+v", n.fake.query, want)
 	}
 	at := model.Millis(now.UnixMilli())
-	n.fake.rows = []model.Delivery{
+	n.fake.deliveries = []model.Delivery{
 		{ID: "d3", Key: key, Node: "id-z", Outcome: model.OutcomeSent, Reason: model.ReasonFirst, Firing: 1, Tries: 1, At: at, Degraded: true},
 		{Seq: 2, ID: "d2", Key: key, Node: "id-a", Outcome: model.OutcomeFailed, Reason: model.ReasonRepeat, Firing: 1, Tries: 2, At: at, Took: 1500, Error: "500 <oops>", Degraded: true},
 		{Seq: 1, ID: "d1", Key: key, Node: "id-b", Outcome: model.OutcomeSent, Reason: model.ReasonFirst, Firing: 3, Resolved: 1, Tries: 1, At: at},
@@ -33,7 +33,7 @@ func TestDeliveries(t *testing.T) {
 	n.expect(t, "GET", "/deliveries?before=x", "", 400, `{"error":"before must be the seq of a delivery"}`)
 	n.expect(t, "GET", "/deliveries?outcome=lost", "", 400, `{"error":"outcome must be sent, failed or expired","hint":"omit it to list all outcomes"}`)
 	n.expect(t, "GET", "/deliveries?limit=5000", "", 400, `{"error":"limit must be a number from 1 to 1000","hint":"the default is 100"}`)
-	n.fake.refuse = errors.New("disk")
+	n.fake.err = errors.New("disk")
 	n.expect(t, "GET", "/deliveries", "", 500, `{"error":"internal error","hint":"see the node's log"}`)
 }
 

@@ -50,46 +50,46 @@ func fetchSpec(t *testing.T) (*node, []byte) {
 	n := newNode(t)
 	w := n.do("GET", "/openapi.yaml", "")
 	if w.Code != 200 || w.Header().Get("Content-Type") != "application/yaml" {
-		t.Fatalf("%d %v", w.Code, w.Header())
+		t.Fatalf("GET /openapi.yaml = %d %v, want 200 with application/yaml", w.Code, w.Header())
 	}
 	return n, w.Body.Bytes()
 }
 
-// pathParam is echo's form of a parameter in a path.
-var pathParam = regexp.MustCompile(`:([a-z_]+)`)
+// echoParam matches a path parameter in Echo's syntax.
+var echoParam = regexp.MustCompile(`:([a-z_]+)`)
 
-// echoParam is OpenAPI's form of a parameter in a path.
-var echoParam = regexp.MustCompile(`\{([a-z_]+)\}`)
+// openAPIParam matches a path parameter in OpenAPI's syntax.
+var openAPIParam = regexp.MustCompile(`\{([a-z_]+)\}`)
 
 // The served routes and the described routes must be the same set.
 func TestEveryRouteIsDescribed(t *testing.T) {
 	n, text := fetchSpec(t)
 	served := make(map[string]bool)
 	for _, r := range n.handler.(*echo.Echo).Routes() {
-		path, ours := strings.CutPrefix(r.Path, admin.Path)
-		if !ours || r.Method == echo.RouteNotFound {
+		path, isAdmin := strings.CutPrefix(r.Path, admin.Path)
+		if !isAdmin || r.Method == echo.RouteNotFound {
 			continue
 		}
-		served[strings.ToLower(r.Method)+" "+pathParam.ReplaceAllString(path, "{$1}")] = true
+		served[strings.ToLower(r.Method)+" "+echoParam.ReplaceAllString(path, "{$1}")] = true
 	}
-	written := make(map[string]bool)
+	described := make(map[string]bool)
 	for path, operations := range parseSpec(t, text).Paths {
 		for method := range operations {
-			written[method+" "+path] = true
+			described[method+" "+path] = true
 		}
 	}
-	for _, what := range slices.Sorted(maps.Keys(served)) {
-		if !written[what] {
-			t.Errorf("%s is served and not described in openapi.yaml", what)
+	for _, route := range slices.Sorted(maps.Keys(served)) {
+		if !described[route] {
+			t.Errorf("%s is served and not described in openapi.yaml", route)
 		}
 	}
-	for _, what := range slices.Sorted(maps.Keys(written)) {
-		if !served[what] {
-			t.Errorf("%s is described in openapi.yaml and not served", what)
+	for _, route := range slices.Sorted(maps.Keys(described)) {
+		if !served[route] {
+			t.Errorf("%s is described in openapi.yaml and not served", route)
 		}
 	}
 	if len(served) < 10 {
-		t.Errorf("only %d routes were found", len(served))
+		t.Errorf("found %d routes, want at least 10", len(served))
 	}
 }
 
@@ -104,42 +104,42 @@ func TestDescriptionIsComplete(t *testing.T) {
 	ids := make(map[string]string)
 	for path, operations := range d.Paths {
 		for method, op := range operations {
-			what := method + " " + path
+			route := method + " " + path
 			if other := ids[op.OperationID]; op.OperationID == "" || other != "" {
-				t.Errorf("%s: its operationId %q is missing, or is that of %s, too", what, op.OperationID, other)
+				t.Errorf("%s: operationId %q is empty or also used by %q", route, op.OperationID, other)
 			}
-			ids[op.OperationID] = what
+			ids[op.OperationID] = route
 			if op.Summary == "" || len(op.Tags) != 1 || !tags[op.Tags[0]] {
-				t.Errorf("%s needs a summary and one known tag", what)
+				t.Errorf("%s needs a summary and one known tag", route)
 			}
-			need, _ := access.RequiredRole(strings.ToUpper(method), admin.Path+echoParam.ReplaceAllString(path, ":$1"))
+			need, _ := access.RequiredRole(strings.ToUpper(method), admin.Path+openAPIParam.ReplaceAllString(path, ":$1"))
 			if op.Role != need.String() {
-				t.Errorf("%s needs the role %v: write x-tocsin-role: %v below its operationId, it has %q", what, need, need, op.Role)
+				t.Errorf("%s requires the role %v: set x-tocsin-role: %v instead of %q", route, need, need, op.Role)
 			}
 			if len(op.Responses) == 0 || method != "get" && op.Responses["403"] == nil {
-				t.Errorf("%s lacks answers, or the one for who may not: %v", what, op.Responses)
+				t.Errorf("%s: responses = %v, want at least one, and 403 for methods other than GET", route, op.Responses)
 			}
-			checkPathParameters(t, what, path, op.Parameters, d.Components.Parameters)
+			checkPathParameters(t, route, path, op.Parameters, d.Components.Parameters)
 		}
 	}
 }
 
-func checkPathParameters(t *testing.T, what, path string, given []parameter, known map[string]parameter) {
+func checkPathParameters(t *testing.T, route, path string, params []parameter, known map[string]parameter) {
 	t.Helper()
-	var has []string
-	for _, p := range given {
+	var described []string
+	for _, p := range params {
 		if p.Ref != "" {
 			p = known[p.Ref[strings.LastIndexByte(p.Ref, '/')+1:]]
 		}
 		if p.In == "path" {
-			has = append(has, "{"+p.Name+"}")
+			described = append(described, "{"+p.Name+"}")
 		}
 	}
-	wanted := regexp.MustCompile(`\{[^}]*\}`).FindAllString(path, -1)
-	slices.Sort(has)
-	slices.Sort(wanted)
-	if !slices.Equal(has, wanted) {
-		t.Errorf("%s: parameters of the path %v, described %v", what, wanted, has)
+	inPath := regexp.MustCompile(`\{[^}]*\}`).FindAllString(path, -1)
+	slices.Sort(described)
+	slices.Sort(inPath)
+	if !slices.Equal(described, inPath) {
+		t.Errorf("%s: the path has the parameters %v, but the description has %v", route, inPath, described)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestDescriptionHasNoDeadReferences(t *testing.T) {
 	var known []string
 	for kind, all := range root["components"].(map[string]any) {
 		if kind == "securitySchemes" {
-			continue // these are named without a reference
+			continue // security schemes are referred to by name, not by $ref
 		}
 		for name := range all.(map[string]any) {
 			known = append(known, "#/components/"+kind+"/"+name)
@@ -163,7 +163,7 @@ func TestDescriptionHasNoDeadReferences(t *testing.T) {
 	}
 	for ref := range used {
 		if !slices.Contains(known, ref) {
-			t.Errorf("%s is not there", ref)
+			t.Errorf("$ref %s does not resolve", ref)
 		}
 	}
 	for _, name := range known {
@@ -173,18 +173,18 @@ func TestDescriptionHasNoDeadReferences(t *testing.T) {
 	}
 }
 
-func eachReference(v any, do func(string)) {
+func eachReference(v any, visit func(string)) {
 	switch v := v.(type) {
 	case map[string]any:
 		if ref, ok := v["$ref"].(string); ok {
-			do(ref)
+			visit(ref)
 		}
 		for _, e := range v {
-			eachReference(e, do)
+			eachReference(e, visit)
 		}
 	case []any:
 		for _, e := range v {
-			eachReference(e, do)
+			eachReference(e, visit)
 		}
 	}
 }

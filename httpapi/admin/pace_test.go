@@ -11,20 +11,21 @@ import (
 	"tocsin/httpapi/admin"
 )
 
-// A client that does not read is disconnected. One that keeps the pace gets the whole backup.
+// A client that does not read is disconnected. A client that reads fast enough gets the whole
+// backup.
 func TestStalledDownloadIsAborted(t *testing.T) {
 	type outcome struct {
 		n   int
 		err error
 	}
-	const size = 64 << 20 // more than sockets keep
+	const size = 64 << 20 // more than the socket buffers hold
 	done := make(chan outcome, 1)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		stall := 300 * time.Millisecond
 		if r.URL.Path == "/reads" {
 			stall = 20 * time.Second // allow for pauses on a busy machine
 		}
-		n, err := admin.Paced(w, stall, time.Minute, 1).Write(make([]byte, size))
+		n, err := admin.NewPacedWriter(w, stall, time.Minute, 1).Write(make([]byte, size))
 		done <- outcome{n, err}
 	}))
 	defer srv.Close()
@@ -38,10 +39,10 @@ func TestStalledDownloadIsAborted(t *testing.T) {
 	select {
 	case got := <-done:
 		if got.err == nil {
-			t.Errorf("a client that does not read has taken %d bytes", got.n)
+			t.Errorf("client that does not read: Write = %d, nil; want an error", got.n)
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("a client that does not read is waited for")
+		t.Fatal("Write still blocks on a client that does not read")
 	}
 
 	resp, err := http.Get(srv.URL + "/reads")
@@ -57,13 +58,13 @@ func TestStalledDownloadIsAborted(t *testing.T) {
 		}
 	}
 	if got := <-done; got.err != nil || read != size {
-		t.Errorf("a client that reads got %d bytes, %v", read, got.err)
+		t.Errorf("client that reads: got %d bytes and error %v, want %d bytes", read, got.err, size)
 	}
 }
 
 // A client cannot evade the limit by reading slowly but steadily.
 func TestBackupPace(t *testing.T) {
-	w := admin.Paced(httptest.NewRecorder(), 20*time.Second, time.Minute, 1000)
+	w := admin.NewPacedWriter(httptest.NewRecorder(), 20*time.Second, time.Minute, 1000)
 	began := w.Began()
 	for _, c := range []struct {
 		after   time.Duration
@@ -73,11 +74,11 @@ func TestBackupPace(t *testing.T) {
 		{0, 0, 20 * time.Second},
 		{50 * time.Second, 0, time.Minute},
 		{50 * time.Second, 100_000, 70 * time.Second},
-		{200 * time.Second, 100_000, 160 * time.Second}, // over already
+		{200 * time.Second, 100_000, 160 * time.Second}, // the deadline has already passed
 		{time.Hour - time.Second, 1 << 40, time.Hour},
 	} {
-		if got := w.Until(began.Add(c.after), c.written).Sub(began); got != c.want {
-			t.Errorf("after %v with %d bytes: by %v, want %v", c.after, c.written, got, c.want)
+		if got := w.DeadlineAfter(began.Add(c.after), c.written).Sub(began); got != c.want {
+			t.Errorf("deadline after %v and %d bytes = %v, want %v", c.after, c.written, got, c.want)
 		}
 	}
 }

@@ -39,24 +39,24 @@ func TestReceivers(t *testing.T) {
 
 func TestReceiverTest(t *testing.T) {
 	n := newNode(t)
-	n.fake.tried = []dispatcher.TestResult{
+	n.fake.testResults = []dispatcher.TestResult{
 		{Integration: "slack/1", Result: notify.Result{Status: 200, Took: 64 * time.Millisecond}},
 		{Integration: "email/2", Result: notify.Result{Err: errors.New("no such mailbox")}},
 	}
 	n.expect(t, "POST", "/receivers/shop/test", "", 200,
 		`{"results":[{"integration":"slack/1","ok":true,"status":200,"took_ms":64},{"integration":"email/2","ok":false,"took_ms":0,"error":"no such mailbox"}]}`)
-	if n.fake.trial.Receiver != "shop" || n.fake.trial.Resolved {
-		t.Errorf("tried %+v", n.fake.trial)
+	if n.fake.testRequest.Receiver != "shop" || n.fake.testRequest.Resolved {
+		t.Errorf("test request = %+v, want a firing test of receiver shop", n.fake.testRequest)
 	}
 	n.do("POST", "/receivers/a%2Fb/test", `{"resolved":true}`)
-	if n.fake.trial.Receiver != "a/b" || !n.fake.trial.Resolved {
-		t.Errorf("tried %+v", n.fake.trial)
+	if n.fake.testRequest.Receiver != "a/b" || !n.fake.testRequest.Resolved {
+		t.Errorf("test request = %+v, want a resolved test of receiver a/b", n.fake.testRequest)
 	}
-	n.fake.refuse = dispatcher.ErrNoReceiver
+	n.fake.err = dispatcher.ErrNoReceiver
 	n.expect(t, "POST", "/receivers/nope/test", "", 404, "{\"error\":\"no route leads to a receiver of that name\",\"hint\":\"`tocsin receiver list` shows them\"}")
-	n.fake.refuse = dispatcher.ErrTestInProgress
+	n.fake.err = dispatcher.ErrTestInProgress
 	if w := n.do("POST", "/receivers/shop/test", ""); w.Code != 409 {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("during another test: got %d %s, want 409", w.Code, w.Body)
 	}
 }
 
@@ -65,6 +65,6 @@ func TestReport(t *testing.T) {
 	n.expect(t, "GET", "/report", "", 200, `{"since":"2026-11-20T14:03:04.567Z","until":"2026-11-21T02:03:04.567Z","firing":0,"resolved":0,"groups":0,`+
 		`"noisiest":[],"failed":[],"silences":[],"changes":[]}`)
 	if w := n.do("GET", "/report?since=2026-11-22T00:00:00Z", ""); w.Code != 400 {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("since in the future: got %d %s, want 400", w.Code, w.Body)
 	}
 }

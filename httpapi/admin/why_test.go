@@ -10,7 +10,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-func (f *fake) Ask(ms []*labels.Matcher) timeline.Answer {
+func (f *fakeServices) Ask(ms []*labels.Matcher) timeline.Answer {
 	return timeline.Answer{Now: model.At(now), Stories: []timeline.Explanation{{Story: timeline.Story{Receiver: ms[len(ms)-1].String()}}}}
 }
 
@@ -20,6 +20,6 @@ func TestWhy(t *testing.T) {
 		`{"now":"2026-11-21T02:03:04.567Z","stories":[{"verdict":{"first":""},"labels":null,"state":"","receiver":"b=~\"c.*\"","group":"","notified":false,"steps":null}]}`)
 	n.expect(t, "GET", "/why", "", 400, `{"error":"no alert is selected","hint":"pass filter=alertname=\"NAME\""}`)
 	if w := n.do("GET", "/why?filter=a%3D~(", ""); w.Code != 400 {
-		t.Errorf("a matcher that cannot be read: %d %s", w.Code, w.Body)
+		t.Errorf("invalid matcher: got %d %s, want 400", w.Code, w.Body)
 	}
 }

@@ -14,6 +14,6 @@ func TestAlertmanagerVersionMatchesGoMod(t *testing.T) {
 		t.Fatal(err)
 	}
 	if want := "github.com/prometheus/alertmanager v" + backend.AlertmanagerVersion + "\n"; !strings.Contains(string(mod), want) {
-		t.Errorf("go.mod has another Alertmanager than %s", backend.AlertmanagerVersion)
+		t.Errorf("go.mod does not require Alertmanager v%s, which is AlertmanagerVersion", backend.AlertmanagerVersion)
 	}
 }

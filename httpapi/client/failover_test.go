@@ -17,12 +17,12 @@ type fakeNode struct {
 	calls atomic.Int32
 }
 
-func newFakeNode(t *testing.T, quorum int, handler http.HandlerFunc) *fakeNode {
+func newFakeNode(t *testing.T, quorumStatus int, handler http.HandlerFunc) *fakeNode {
 	t.Helper()
 	n := &fakeNode{}
 	n.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/-/quorum" {
-			w.WriteHeader(quorum)
+			w.WriteHeader(quorumStatus)
 			return
 		}
 		n.calls.Add(1)
@@ -73,7 +73,7 @@ func TestFailoverSkipsUnresponsiveNodes(t *testing.T) {
 		}
 	}
 	if c.Address() != last.URL || last.calls.Load() != 2 {
-		t.Errorf("current address %s; the last node got %d calls", c.Address(), last.calls.Load())
+		t.Errorf("the client uses %s, and the last node got %d calls; want the last node and 2 calls", c.Address(), last.calls.Load())
 	}
 }
 
@@ -86,7 +86,7 @@ func TestOnlyReadsAreRetried(t *testing.T) {
 	}
 	_, err := newClient(t, first.URL, second.URL).PutSilence(t.Context(), client.Silence{})
 	if err == nil || !strings.Contains(err.Error(), "check before you repeat it") || !strings.Contains(err.Error(), first.URL) {
-		t.Errorf("interrupted write: %v", err)
+		t.Errorf("interrupted write: got %v, want an error that names the first node and warns against repeating the write", err)
 	}
 	if n := second.calls.Load(); n != 1 {
 		t.Errorf("the second node got %d calls, want only the read", n)
@@ -94,13 +94,13 @@ func TestOnlyReadsAreRetried(t *testing.T) {
 }
 
 func TestWritesPreferQuorum(t *testing.T) {
-	alone := newFakeNode(t, http.StatusServiceUnavailable, serveSilenceID)
-	held := newFakeNode(t, http.StatusOK, serveSilenceID)
-	if _, err := newClient(t, alone.URL, held.URL).PutSilence(t.Context(), client.Silence{}); err != nil || held.calls.Load() != 1 {
-		t.Errorf("%v, and the node with a quorum got %d calls", err, held.calls.Load())
+	noQuorum := newFakeNode(t, http.StatusServiceUnavailable, serveSilenceID)
+	withQuorum := newFakeNode(t, http.StatusOK, serveSilenceID)
+	if _, err := newClient(t, noQuorum.URL, withQuorum.URL).PutSilence(t.Context(), client.Silence{}); err != nil || withQuorum.calls.Load() != 1 {
+		t.Errorf("PutSilence = %v, and the node with a quorum got %d calls; want nil and 1", err, withQuorum.calls.Load())
 	}
-	if _, err := newClient(t, "127.0.0.1:1", alone.URL).PutSilence(t.Context(), client.Silence{}); err != nil || alone.calls.Load() != 1 {
-		t.Errorf("none has a quorum: %v, and the responding node got %d calls", err, alone.calls.Load())
+	if _, err := newClient(t, "127.0.0.1:1", noQuorum.URL).PutSilence(t.Context(), client.Silence{}); err != nil || noQuorum.calls.Load() != 1 {
+		t.Errorf("without any quorum: PutSilence = %v, and the responding node got %d calls; want nil and 1", err, noQuorum.calls.Load())
 	}
 }
 
@@ -111,17 +111,17 @@ func TestNoNodeResponds(t *testing.T) {
 	}
 	for _, part := range []string{"127.0.0.1:1 (", "127.0.0.1:2 (", "connection refused", "start one of them"} {
 		if !strings.Contains(err.Error(), part) {
-			t.Errorf("%v lacks %q", err, part)
+			t.Errorf("error %q does not contain %q", err, part)
 		}
 	}
 	if strings.Contains(err.Error(), "hunter2") {
-		t.Errorf("the error has a password: %v", err)
+		t.Errorf("the error contains the password: %v", err)
 	}
 }
 
 func TestSingleNodeCallRejectsSeveralAddresses(t *testing.T) {
 	n := newFakeNode(t, http.StatusOK, serveNoSilences)
 	if _, err := newClient(t, n.URL, n.URL).Leave(t.Context(), false); err == nil || n.calls.Load() != 0 {
-		t.Errorf("%v after %d calls", err, n.calls.Load())
+		t.Errorf("Leave = %v after %d calls, want an error and no calls", err, n.calls.Load())
 	}
 }

@@ -31,9 +31,9 @@ func healthyNodes() []*doctor.Facts {
 			},
 			Config: doctor.ConfigFile{Path: "/etc/tocsin/alertmanager.yml"},
 		}
-		for other, h := range host {
-			if other != id {
-				f.Peers = append(f.Peers, doctor.PeerProbe{ID: other, Name: other, Alive: true, Raft: h + ":9094", Gossip: h + ":9094"})
+		for peerID, h := range host {
+			if peerID != id {
+				f.Peers = append(f.Peers, doctor.PeerProbe{ID: peerID, Name: peerID, Alive: true, Raft: h + ":9094", Gossip: h + ":9094"})
 			}
 		}
 		slices.SortFunc(f.Peers, func(x, y doctor.PeerProbe) int { return strings.Compare(x.ID, y.ID) })
@@ -54,11 +54,11 @@ func TestHealthy(t *testing.T) {
 	checks := doctor.Diagnose(responses(healthyNodes()))
 	for _, c := range checks {
 		if c.Result != doctor.OK || c.Fix != "" {
-			t.Errorf("%+v", c)
+			t.Errorf("got %+v, want OK without a fix", c)
 		}
 	}
 	if len(checks) < 30 || doctor.ExitCode(checks) != 0 {
-		t.Errorf("%d checks, exit code %d", len(checks), doctor.ExitCode(checks))
+		t.Errorf("got %d checks and exit code %d, want at least 30 and 0", len(checks), doctor.ExitCode(checks))
 	}
 }
 
@@ -75,23 +75,23 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		finding string // substring
 		fix     string // substring
 	}{
-		"has no cluster": {func(a, _, _ *doctor.Facts) {
+		"node has no cluster": {func(a, _, _ *doctor.Facts) {
 			a.Node.State, a.Cluster.Quorum.Held, a.Node.Waiting, a.Node.NoCluster = "waiting", false, "the others", "This node has no cluster. It notifies using its own file."
 		}, doctor.CheckMember, "a", doctor.Fail, "It notifies using its own file", "--cluster.peer"},
-		"open to strangers": {
+		"anyone can join": {
 			func(a, b, _ *doctor.Facts) {
 				a.JoinWarnings = []string{"anyone who reaches port 9094 can join"}
 				b.JoinWarnings = a.JoinWarnings
 			},
 			doctor.CheckJoinPolicy, "a", doctor.Warn, "anyone who reaches port 9094 can join", "security-nodes",
 		},
-		"a forgotten start delay": {
+		"paused by a start delay": {
 			func(a, _, _ *doctor.Facts) {
 				a.Node.Paused, a.Node.PausedUntil = "This node sends no notifications until 12:00:00 UTC.", model.At(now.Add(time.Hour))
 			},
 			doctor.CheckPaused, "a", doctor.Warn, "This node sends no notifications until 12:00:00 UTC", "restart the node without the flag",
 		},
-		"refuses alerts": {func(a, _, _ *doctor.Facts) {
+		"alerts rejected for several reasons": {func(a, _, _ *doctor.Facts) {
 			a.Rejected = []doctor.RejectedSender{
 				{Address: "10.0.0.9", Posts: 4, Last: now, Reason: "no_token"},
 				{Address: "10.0.0.8", Posts: 1, Last: now, Reason: "role"},
@@ -99,13 +99,13 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 				{Address: "y", Posts: 1, Last: now, Reason: "no_token"},
 			}
 		}, doctor.CheckRejected, "a", doctor.Fail, "7 requests with alerts were rejected in the last 5 minutes, the last at 08:00:00 UTC, from 10.0.0.9 (no token), 10.0.0.8 (wrong role), x (no token), 1 more", "tocsin token create prometheus --role ingest"},
-		"drops alerts": {func(a, _, _ *doctor.Facts) {
+		"alerts dropped": {func(a, _, _ *doctor.Facts) {
 			a.Losses = []model.Loss{{Reason: model.LossTeamLimit, Count: 7, First: model.At(now), Last: model.At(now), From: "10.0.0.8", Example: `alert "A" of team db`}}
 		}, doctor.CheckDropped, "a", doctor.Fail, `08:00:00 UTC from 10.0.0.8 (alert "A" of team db)`, "max_alerts"},
-		"repairs alerts": {func(a, _, _ *doctor.Facts) {
+		"alerts repaired": {func(a, _, _ *doctor.Facts) {
 			a.Losses = []model.Loss{{Reason: model.LossRepaired, Count: 2, First: model.At(now), Last: model.At(now)}}
 		}, doctor.CheckDropped, "a", doctor.Warn, "an invalid field dropped or corrected: 2 since", "fix the sender"},
-		"refuses a role": {func(a, _, _ *doctor.Facts) {
+		"alerts rejected because of the role": {func(a, _, _ *doctor.Facts) {
 			a.Rejected = []doctor.RejectedSender{{Address: "10.0.0.8", Posts: 1, Last: now, Reason: "role"}}
 		}, doctor.CheckRejected, "a", doctor.Fail, "from 10.0.0.8 (wrong role)", "under alertmanagers in prometheus.yml"},
 		"file cannot be read": {
@@ -124,95 +124,95 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 			func(a, _, _ *doctor.Facts) { a.AbsentPeers = []string{"nod3:9094 does not resolve: no such host"} },
 			doctor.CheckPeers, "a", doctor.Warn, "--cluster.peer: nod3:9094 does not resolve", "correct it",
 		},
-		"leaves notifications to others": {
+		"paused without a quorum": {
 			func(a, _, _ *doctor.Facts) {
 				a.Node.Paused = "This node has no quorum and leaves notifications to the other nodes."
 			},
 			doctor.CheckPaused, "a", doctor.Warn, "leaves notifications to the other nodes", "\"quorum\" check",
 		},
-		"refused newcomer": {
+		"new node refused admission": {
 			func(a, b, _ *doctor.Facts) {
 				a.RefusedNodes = []model.RefusedNode{{Address: "10.0.0.4:9094", Reason: "nobody has admitted it", Next: "run `tocsin raft admit 10.0.0.4:9094` on a member"}}
 				b.RefusedNodes = a.RefusedNodes
 			},
 			doctor.CheckJoinPolicy, "", doctor.Warn, "a node at 10.0.0.4:9094 was refused admission to the cluster: nobody has admitted it", "if it is yours, run `tocsin raft admit 10.0.0.4:9094`",
 		},
-		"waits, and it is known why": {
+		"waiting, with a known next step": {
 			func(a, _, _ *doctor.Facts) { a.Node.Waiting, a.Next = "a certificate", "copy the file" },
 			doctor.CheckMember, "a", doctor.Fail, "a certificate", "copy the file",
 		},
-		"waits": {func(a, _, _ *doctor.Facts) { a.Node.Waiting = "the others" }, doctor.CheckMember, "a", doctor.Fail, "waiting to become", "--cluster.peer"},
+		"waiting, without a known next step": {func(a, _, _ *doctor.Facts) { a.Node.Waiting = "the others" }, doctor.CheckMember, "a", doctor.Fail, "waiting to become", "--cluster.peer"},
 		"peer of another cluster": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{ID: "x", Name: "am9", Cluster: "c9", Address: "10.0.0.9:9094", Peer: true}}
 		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 (am9) belongs to another cluster (c9)", "empty data directory"},
-		"called from another cluster": {func(a, _, _ *doctor.Facts) {
+		"contacted by a node of another cluster": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{ID: "x", Name: "am9", Cluster: "c9", Address: "10.0.0.9:9094"}}
 		}, doctor.CheckMember, "a", doctor.Warn, "node 10.0.0.9:9094 (am9) belongs to another cluster (c9) and contacts", "start it with an empty data directory"},
 		"peer with another key": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{Address: "10.0.0.9:9094", Peer: true}}
 		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 gossips with a key", "--cluster.join-token-file"},
-		"own certificates": {func(a, _, _ *doctor.Facts) { a.TLSProblem = "--cluster.tls-config cannot be used" }, doctor.CheckCertificate, "a", doctor.Fail, "tls-config", "restore the files"},
-		"no quorum":        {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Held, a.Cluster.Quorum.Reachable = false, 1 }, doctor.CheckQuorum, "a", doctor.Fail, "1 of 3 voters", "start the nodes"},
-		"no spare":         {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Reachable = 2 }, doctor.CheckQuorum, "a", doctor.Warn, "one more failure", "start the nodes"},
+		"unusable TLS configuration":          {func(a, _, _ *doctor.Facts) { a.TLSProblem = "--cluster.tls-config cannot be used" }, doctor.CheckCertificate, "a", doctor.Fail, "tls-config", "restore the files"},
+		"no quorum":                           {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Held, a.Cluster.Quorum.Reachable = false, 1 }, doctor.CheckQuorum, "a", doctor.Fail, "1 of 3 voters", "start the nodes"},
+		"quorum tolerates no further failure": {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Reachable = 2 }, doctor.CheckQuorum, "a", doctor.Warn, "one more failure", "start the nodes"},
 		"left behind": {func(a, _, _ *doctor.Facts) {
 			a.Node.State, a.Cluster.Quorum.Held = "left-behind", false
 			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Incarnation: model.Incarnation{Number: 2, Begun: model.At(now)}, Relation: "newer", Quorum: true}}
 		}, doctor.CheckMember, "a", doctor.Fail, "recovered without this node: n2 at 10.0.0.9:9094 is in a newer incarnation (incarnation 2, started 2026-11-21 08:00:00 UTC)", "tocsin raft recover --rejoin"},
 		"left behind, alone": {func(a, _, _ *doctor.Facts) { a.Node.State, a.Cluster.Quorum.Held = "left-behind", false }, doctor.CheckMember, "a", doctor.Fail, "no other node is reachable", "restart this node"},
-		"newer generation, by gossip only": {func(a, _, _ *doctor.Facts) {
+		"newer incarnation seen only by gossip": {func(a, _, _ *doctor.Facts) {
 			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Incarnation: model.Incarnation{Number: 2}, Relation: "newer", Quorum: true}}
 		}, doctor.CheckSplitCluster, "a", doctor.Fail, "unreachable over TCP", "TCP 9094"},
-		"older generation": {func(a, _, _ *doctor.Facts) {
+		"peer in an older incarnation": {func(a, _, _ *doctor.Facts) {
 			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Incarnation: model.Incarnation{Number: 1}, Relation: "older"}}
 		}, doctor.CheckSplitCluster, "a", doctor.Fail, "n2 is still in an older incarnation of this cluster (incarnation 1)", "stop n2, run `tocsin raft recover --rejoin`"},
-		"two generations": {func(_, b, _ *doctor.Facts) {
+		"peer in an unrelated incarnation": {func(_, b, _ *doctor.Facts) {
 			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Incarnation: model.Incarnation{Number: 2, Begun: model.At(now)}, Relation: "apart", Quorum: true}}
 		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters have this ID: n2", "stop all nodes of the cluster that you discard"},
-		"outside leader": {func(_, b, _ *doctor.Facts) {
+		"separate quorum in the same incarnation": {func(_, b, _ *doctor.Facts) {
 			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Incarnation: model.Incarnation{Number: 1}, Relation: "same", Quorum: true}}
 		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters have this ID: n2", "--rejoin"},
-		"two leaders":         {func(a, _, c *doctor.Facts) { a.Node.State, c.Node.State = "leader", "leader" }, doctor.CheckSplitCluster, "", doctor.Fail, "a and c all claim to be the leader", "tocsin help recover"},
-		"storage":             {func(a, _, _ *doctor.Facts) { a.Node.Storage = "input/output error" }, doctor.CheckStorage, "a", doctor.Fail, "input/output", "/var/lib/tocsin"},
-		"blocked":             {func(a, _, _ *doctor.Facts) { a.Peers[0].RaftTCP = "timed out" }, doctor.CheckPorts, "a", doctor.Fail, "b at 10.0.0.2:9094/tcp", "ufw allow proto tcp from 10.0.0.1 to any port 9094"},
-		"udp blocked":         {func(_, _, c *doctor.Facts) { c.Peers[1].GossipUDP = "no answer to a ping" }, doctor.CheckPorts, "c", doctor.Warn, "10.0.0.2:9094/udp", "proto udp"},
-		"nobody listens":      {func(a, _, _ *doctor.Facts) { a.Peers[1].RaftTCP = "connection refused" }, doctor.CheckPorts, "a", doctor.Fail, "c at", "start c"},
-		"advertises loopback": {func(a, _, _ *doctor.Facts) { a.Self.Gossip = "127.0.0.1:9094" }, doctor.CheckAddress, "a", doctor.Fail, "a loopback address", "--cluster.advertise-address=IP:PORT, using an address that the other nodes can reach (its machine has 10.0.0.1)"},
-		"advertises any":      {func(a, _, _ *doctor.Facts) { a.Self.Raft = "0.0.0.0:9094" }, doctor.CheckAddress, "a", doctor.Fail, "not the address of any machine", "--raft.advertise-address"},
-		"clock off":           {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = float(-2) }, doctor.CheckClock, "a", doctor.Warn, "2s behind", "timedatectl"},
-		"clock wrong":         {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew, a.Self.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
-		"clock unknown":       {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = nil }, doctor.CheckClock, "a", doctor.Unknown, "not been compared", "try again"},
-		"file is invalid":     {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Invalid = true, true }, doctor.CheckFile, "a", doctor.Warn, "is not valid", "tocsin config check"},
-		"file differs":        {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckFile, "a", doctor.Warn, "differs from the cluster's configuration", "tocsin config apply"},
-		"other program":       {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
-		"behind":              {func(a, _, _ *doctor.Facts) { a.Node.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "8900 log entries behind", "ports and disk"},
-		"other config":        {func(a, _, _ *doctor.Facts) { a.Node.ConfigRev = 3 }, doctor.CheckConfig, "", doctor.Fail, "version 3 on a", "log"},
-		"receiver from one":   {func(_, b, _ *doctor.Facts) { b.Receivers[0].Error = "timed out" }, doctor.CheckReceivers, "b", doctor.Fail, "hook.test:443 (ops/webhook[0])", "other nodes reach it"},
-		"nothing through": {func(_, b, _ *doctor.Facts) {
+		"two leaders":                        {func(a, _, c *doctor.Facts) { a.Node.State, c.Node.State = "leader", "leader" }, doctor.CheckSplitCluster, "", doctor.Fail, "a and c all claim to be the leader", "tocsin help recover"},
+		"storage error":                      {func(a, _, _ *doctor.Facts) { a.Node.Storage = "input/output error" }, doctor.CheckStorage, "a", doctor.Fail, "input/output", "/var/lib/tocsin"},
+		"TCP port blocked":                   {func(a, _, _ *doctor.Facts) { a.Peers[0].RaftTCP = "timed out" }, doctor.CheckPorts, "a", doctor.Fail, "b at 10.0.0.2:9094/tcp", "ufw allow proto tcp from 10.0.0.1 to any port 9094"},
+		"UDP port blocked":                   {func(_, _, c *doctor.Facts) { c.Peers[1].GossipUDP = "no answer to a ping" }, doctor.CheckPorts, "c", doctor.Warn, "10.0.0.2:9094/udp", "proto udp"},
+		"connection refused":                 {func(a, _, _ *doctor.Facts) { a.Peers[1].RaftTCP = "connection refused" }, doctor.CheckPorts, "a", doctor.Fail, "c at", "start c"},
+		"advertises loopback":                {func(a, _, _ *doctor.Facts) { a.Self.Gossip = "127.0.0.1:9094" }, doctor.CheckAddress, "a", doctor.Fail, "a loopback address", "--cluster.advertise-address=IP:PORT, using an address that the other nodes can reach (its machine has 10.0.0.1)"},
+		"advertises 0.0.0.0":                 {func(a, _, _ *doctor.Facts) { a.Self.Raft = "0.0.0.0:9094" }, doctor.CheckAddress, "a", doctor.Fail, "not the address of any machine", "--raft.advertise-address"},
+		"small clock skew":                   {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = float(-2) }, doctor.CheckClock, "a", doctor.Warn, "2s behind", "timedatectl"},
+		"large clock skew":                   {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew, a.Self.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
+		"clock unknown":                      {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = nil }, doctor.CheckClock, "a", doctor.Unknown, "not been compared", "try again"},
+		"file is invalid":                    {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Invalid = true, true }, doctor.CheckFile, "a", doctor.Warn, "is not valid", "tocsin config check"},
+		"file differs":                       {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckFile, "a", doctor.Warn, "differs from the cluster's configuration", "tocsin config apply"},
+		"versions differ":                    {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
+		"replication lag":                    {func(a, _, _ *doctor.Facts) { a.Node.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "8900 log entries behind", "ports and disk"},
+		"active configurations differ":       {func(a, _, _ *doctor.Facts) { a.Node.ConfigRev = 3 }, doctor.CheckConfig, "", doctor.Fail, "version 3 on a", "log"},
+		"receiver unreachable from one node": {func(_, b, _ *doctor.Facts) { b.Receivers[0].Error = "timed out" }, doctor.CheckReceivers, "b", doctor.Fail, "hook.test:443 (ops/webhook[0])", "other nodes reach it"},
+		"integration keeps failing": {func(_, b, _ *doctor.Facts) {
 			b.Node.Applied, b.Failing = b.Node.Applied+1, []doctor.FailingIntegration{{Receiver: "ops", Integration: "webhook[0]", Times: 7, Since: now, Error: "status 403"}}
 		}, doctor.CheckDeliveries, "", doctor.Fail, "ops/webhook[0] since 2026-11-21 08:00:00 UTC, 7 times: status 403", "tocsin deliveries --outcome failed"},
 		"slow send": {func(_, b, _ *doctor.Facts) {
 			b.SlowSends = []doctor.SlowSend{{Receiver: "ops", Integration: "webhook[0]", Sends: 2, Seconds: 40}}
 		}, doctor.CheckDeliveries, "b", doctor.Warn, "ops/webhook[0] has not responded for 40 s", "check the receiver"},
-		"source of one": {func(_, b, c *doctor.Facts) { b.Sources, c.Sources = nil, nil }, doctor.CheckSources, "", doctor.Warn, "prom1:9090 posts its alerts to some nodes, but not to b, c", "alerting.alertmanagers"},
-		"source lost":   {func(_, _, c *doctor.Facts) { c.Sources[0].Last = now.Add(-9 * time.Minute) }, doctor.CheckSources, "", doctor.Warn, "not to c", "9093"},
-		"replicas": {func(a, _, _ *doctor.Facts) {
+		"source posts to one node only":    {func(_, b, c *doctor.Facts) { b.Sources, c.Sources = nil, nil }, doctor.CheckSources, "", doctor.Warn, "prom1:9090 posts its alerts to some nodes, but not to b, c", "alerting.alertmanagers"},
+		"source stopped posting to a node": {func(_, _, c *doctor.Facts) { c.Sources[0].Last = now.Add(-9 * time.Minute) }, doctor.CheckSources, "", doctor.Warn, "not to c", "9093"},
+		"replica label not dropped": {func(a, _, _ *doctor.Facts) {
 			a.ReplicaLabels = []doctor.ReplicaLabel{{Label: "prometheus_replica", Values: []string{"p1", "p2"}, Alerts: 7, Example: "Down"}}
 		}, doctor.CheckReplicas, "", doctor.Warn, "7 alerts", "labeldrop, regex: prometheus_replica"},
 		"disk full":        {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].Free = 90 << 20 }, doctor.CheckDisk, "a", doctor.Fail, "90 MiB of 50 GiB", "free up space"},
 		"disk nearly full": {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].Free = 4 << 30 }, doctor.CheckDisk, "a", doctor.Warn, "4.0 GiB of 50 GiB", "free up space"},
-		"inodes":           {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].InodesFree = 10 }, doctor.CheckDisk, "a", doctor.Warn, "10 of 1000 inodes", "small files"},
-		"slow":             {func(a, _, _ *doctor.Facts) { a.Machine.Sync.Median = .08 }, doctor.CheckSync, "a", doctor.Warn, "takes 80ms", "SSD"},
-		"very slow":        {func(a, _, _ *doctor.Facts) { a.Machine.Sync.Median = .8 }, doctor.CheckSync, "a", doctor.Fail, "takes 800ms", "iostat"},
+		"few free inodes":  {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].InodesFree = 10 }, doctor.CheckDisk, "a", doctor.Warn, "10 of 1000 inodes", "small files"},
+		"slow fsync":       {func(a, _, _ *doctor.Facts) { a.Machine.Sync.Median = .08 }, doctor.CheckSync, "a", doctor.Warn, "takes 80ms", "SSD"},
+		"very slow fsync":  {func(a, _, _ *doctor.Facts) { a.Machine.Sync.Median = .8 }, doctor.CheckSync, "a", doctor.Fail, "takes 800ms", "iostat"},
 		"slow to apply":    {func(a, _, _ *doctor.Facts) { a.ApplyP99 = 1.024 }, doctor.CheckSync, "a", doctor.Warn, "1.024s", "SSD"},
-		"read-only":        {func(a, _, _ *doctor.Facts) { a.Machine.Sync = doctor.SyncLatency{Error: "read-only file system"} }, doctor.CheckSync, "a", doctor.Fail, "read-only", "writable"},
-		"modes": {func(a, _, _ *doctor.Facts) {
+		"read-only disk":   {func(a, _, _ *doctor.Facts) { a.Machine.Sync = doctor.SyncLatency{Error: "read-only file system"} }, doctor.CheckSync, "a", doctor.Fail, "read-only", "writable"},
+		"unsafe file modes": {func(a, _, _ *doctor.Facts) {
 			a.Machine.Modes = []doctor.FileMode{{Path: "/var/lib/tocsin/state.db", Mode: "0644", Want: "0600"}}
 		}, doctor.CheckModes, "a", doctor.Warn, "state.db (0644)", "chmod 0600 /var/lib/tocsin/state.db"},
-		"few files":        {func(a, _, _ *doctor.Facts) { a.Machine.FilesLimit = 1024 }, doctor.CheckFiles, "a", doctor.Warn, "1024 files", "LimitNOFILE"},
-		"files used up":    {func(a, _, _ *doctor.Facts) { a.Machine.OpenFiles = 60000 }, doctor.CheckFiles, "a", doctor.Fail, "60000 of 65536", "LimitNOFILE"},
-		"certificate ends": {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(48 * time.Hour) }, doctor.CheckCertificate, "a", doctor.Warn, "2026-11-23", "log"},
-		"certificate over": {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(-time.Hour) }, doctor.CheckCertificate, "a", doctor.Fail, "2026-11-21", "tocsin help security-nodes"},
-		"backup old":       {func(a, _, _ *doctor.Facts) { a.LastBackup = at(-72 * time.Hour) }, doctor.CheckBackup, "a", doctor.Warn, "72h0m0s old", "tocsin snapshot save"},
+		"low open-file limit":            {func(a, _, _ *doctor.Facts) { a.Machine.FilesLimit = 1024 }, doctor.CheckFiles, "a", doctor.Warn, "1024 files", "LimitNOFILE"},
+		"open-file limit nearly reached": {func(a, _, _ *doctor.Facts) { a.Machine.OpenFiles = 60000 }, doctor.CheckFiles, "a", doctor.Fail, "60000 of 65536", "LimitNOFILE"},
+		"certificate expires soon":       {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(48 * time.Hour) }, doctor.CheckCertificate, "a", doctor.Warn, "2026-11-23", "log"},
+		"certificate expired":            {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(-time.Hour) }, doctor.CheckCertificate, "a", doctor.Fail, "2026-11-21", "tocsin help security-nodes"},
+		"backup old":                     {func(a, _, _ *doctor.Facts) { a.LastBackup = at(-72 * time.Hour) }, doctor.CheckBackup, "a", doctor.Warn, "72h0m0s old", "tocsin snapshot save"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := healthyNodes()
@@ -224,11 +224,11 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 				}
 			}
 			if len(reported) != 1 {
-				t.Fatalf("%d checks report a problem: %+v", len(reported), reported)
+				t.Fatalf("%d checks report a problem, want 1: %+v", len(reported), reported)
 			}
 			got := reported[0]
 			if got.Name != c.check || got.Node != c.node || got.Result != c.result || !strings.Contains(got.Finding, c.finding) || !strings.Contains(got.Fix, c.fix) {
-				t.Errorf("got %+v", got)
+				t.Errorf("got %+v, want check %q on node %q with result %v, finding %q and fix %q", got, c.check, c.node, c.result, c.finding, c.fix)
 			}
 		})
 	}
@@ -237,7 +237,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 func TestUnresponsiveNode(t *testing.T) {
 	checks := doctor.Diagnose([]doctor.Response{{ID: "x", Name: "n3", Error: "it does not answer"}})
 	if len(checks) != 1 || checks[0].Node != "n3" || checks[0].Result != doctor.Fail || !strings.Contains(checks[0].Fix, "journalctl") || doctor.ExitCode(checks) != 2 {
-		t.Errorf("got %+v", checks)
+		t.Errorf("got %+v, want one failure for n3 that suggests journalctl", checks)
 	}
 }
 
@@ -247,7 +247,7 @@ func TestRemovedAndRunning(t *testing.T) {
 	for _, c := range doctor.Diagnose(all) {
 		if c.Node == "n4" && (c.Result != doctor.Warn || !strings.Contains(c.Finding, "was removed from the cluster but is still running") || !strings.Contains(c.Fix, "stop it")) ||
 			c.Node != "n4" && c.Result != doctor.OK {
-			t.Errorf("got %+v", c)
+			t.Errorf("got %+v, want a warning for n4 and OK for the other nodes", c)
 		}
 	}
 }
@@ -259,7 +259,7 @@ func TestAllNodesPaused(t *testing.T) {
 		n.Node.Paused, n.Node.PausedUntil = "This node sends no notifications until 12:00:00 UTC.", model.At(now.Add(time.Hour))
 	}
 	if checks := doctor.Diagnose(responses(nodes)); doctor.ExitCode(checks) != 2 {
-		t.Errorf("got %+v", checks)
+		t.Errorf("got %+v, want exit code 2", checks)
 	}
 }
 
@@ -268,7 +268,7 @@ func TestTooLittleDataIsNoProblem(t *testing.T) {
 	nodes[1].Sources, nodes[1].Node.Started = nil, model.At(now.Add(-time.Minute))
 	for _, c := range doctor.Diagnose(responses(nodes)) {
 		if c.Result != doctor.OK {
-			t.Errorf("a node that was just started: %+v", c)
+			t.Errorf("node that has just started: got %+v, want OK", c)
 		}
 	}
 	for _, n := range nodes {
@@ -276,19 +276,20 @@ func TestTooLittleDataIsNoProblem(t *testing.T) {
 	}
 	checks := doctor.Diagnose(responses(nodes))
 	if i := slices.IndexFunc(checks, func(c doctor.Check) bool { return c.Result != doctor.OK }); checks[i].Name != doctor.CheckSources || checks[i].Result != doctor.Unknown || doctor.ExitCode(checks) != 0 {
-		t.Errorf("nobody posts: %+v", checks[i])
+		t.Errorf("without any source: got %+v, want an unknown result for the sources check", checks[i])
 	}
 }
 
-// Digests under different keys are not compared.
-func TestFilesOfTwoRounds(t *testing.T) {
+// Each round of diagnosis has its own digest key, so digests from different rounds are not
+// compared.
+func TestDigestsOfDifferentRoundsAreNotCompared(t *testing.T) {
 	nodes := healthyNodes()
 	for i, n := range nodes {
 		n.Round, n.Files = []string{"r", "r", "s"}[i], []doctor.LocalFile{{Path: "/x", Name: "x", Digest: []string{"1", "1", "2"}[i]}, {Path: "/own"}}
 	}
 	for _, c := range doctor.Diagnose(responses(nodes)) {
 		if c.Result != doctor.OK {
-			t.Errorf("%+v", c)
+			t.Errorf("got %+v, want OK", c)
 		}
 	}
 }
@@ -304,7 +305,7 @@ func TestOneMachine(t *testing.T) {
 	}
 	for _, c := range doctor.Diagnose(responses(nodes)) {
 		if c.Result != doctor.OK {
-			t.Errorf("%+v", c)
+			t.Errorf("got %+v, want OK", c)
 		}
 	}
 }
@@ -313,7 +314,7 @@ func TestBehindNAT(t *testing.T) {
 	nodes := healthyNodes()
 	nodes[0].Self.Gossip, nodes[0].Self.Raft = "192.0.2.1:9094", "192.0.2.1:9094"
 	if i := slices.IndexFunc(doctor.Diagnose(responses(nodes)), func(c doctor.Check) bool { return c.Result != doctor.OK }); i >= 0 {
-		t.Error("an address that the others reach is reported as wrong")
+		t.Error("an address that the other nodes can reach is reported as a problem")
 	}
 	for _, n := range nodes[1:] {
 		n.Peers[0].RaftTCP = "timed out"
@@ -323,9 +324,9 @@ func TestBehindNAT(t *testing.T) {
 		return c.Name == doctor.CheckAddress && c.Node == "a" && c.Result == doctor.Fail && strings.Contains(c.Finding, "not an address of its machine") &&
 			strings.HasPrefix(c.Fix, "restart it")
 	}) {
-		t.Errorf("got %+v", checks)
+		t.Errorf("got %+v, want the address check of node a to fail", checks)
 	}
-	if twice := slices.DeleteFunc(checks, func(c doctor.Check) bool { return c.Name != doctor.CheckAddress || c.Node != "a" }); len(twice) != 1 {
-		t.Errorf("reported %d times", len(twice))
+	if addressChecks := slices.DeleteFunc(checks, func(c doctor.Check) bool { return c.Name != doctor.CheckAddress || c.Node != "a" }); len(addressChecks) != 1 {
+		t.Errorf("the address of node a is reported %d times, want once", len(addressChecks))
 	}
 }

@@ -20,18 +20,18 @@ func TestInspectMachine(t *testing.T) {
 	}
 	m := doctor.InspectMachine(t.Context(), dir)
 	if m.Sync.Writes == 0 || m.Sync.Median <= 0 || m.Sync.Error != "" || len(m.Modes) != 0 || len(m.Disks) != 1 || m.Disks[0].Size == 0 || m.FilesLimit == 0 {
-		t.Errorf("got %+v", m)
+		t.Errorf("InspectMachine = %+v, want fsync timings, one disk, a file limit and no unsafe modes", m)
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
-		t.Errorf("left behind: %v (%v)", left, err)
+	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
+		t.Errorf("the directory contains %v (%v), want only state.db", files, err)
 	}
 	if err := os.Chmod(file, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if m := doctor.InspectMachine(t.Context(), dir); !slices.Equal(m.Modes, []doctor.FileMode{{Path: file, Mode: "0644", Want: "0600"}}) {
-		t.Errorf("got the modes %+v", m.Modes)
+		t.Errorf("Modes = %+v, want state.db with 0644 instead of 0600", m.Modes)
 	}
 	if m := doctor.InspectMachine(t.Context(), filepath.Join(dir, "gone")); m.Sync.Error == "" || len(m.Disks) != 1 || m.Disks[0].Error == "" {
-		t.Errorf("missing directory: %+v", m)
+		t.Errorf("missing directory: got %+v, want errors for fsync and the disk", m)
 	}
 }

@@ -11,34 +11,34 @@ import (
 // A stopped, a hung and a partitioned node get different findings, and no firewall is blamed
 // for the first two.
 func TestFailureModes(t *testing.T) {
-	type reach struct{ raft, gossip, udp string }
+	type probeErrors struct{ raft, gossip, udp string }
 	for name, c := range map[string]struct {
-		reach        reach
-		silent       bool
+		probes       probeErrors
+		timedOut     bool
 		finding, fix string
 		firewall     bool
 	}{
-		"down":   {reach{"connection refused", "connection refused", "no answer to a ping"}, false, "the node is down", "systemctl start tocsin", false},
-		"hung":   {reach{"", "", "no answer to a ping"}, true, "hung or suspended", "kill -CONT", false},
-		"cut":    {reach{"timed out", "timed out", "no answer to a ping"}, true, "unreachable", "cluster port", true},
-		"refuse": {reach{"", "", ""}, false, "sent no diagnostics: because", "journalctl", false},
-		"udp":    {reach{"", "", "no answer to a ping"}, false, "sent no diagnostics: because", "journalctl", true},
+		"down":                   {probeErrors{"connection refused", "connection refused", "no answer to a ping"}, false, "the node is down", "systemctl start tocsin", false},
+		"hung":                   {probeErrors{"", "", "no answer to a ping"}, true, "hung or suspended", "kill -CONT", false},
+		"partitioned":            {probeErrors{"timed out", "timed out", "no answer to a ping"}, true, "unreachable", "cluster port", true},
+		"responds with an error": {probeErrors{"", "", ""}, false, "sent no diagnostics: because", "journalctl", false},
+		"UDP blocked":            {probeErrors{"", "", "no answer to a ping"}, false, "sent no diagnostics: because", "journalctl", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := healthyNodes()
 			for _, n := range nodes[:2] {
 				p := &n.Peers[len(n.Peers)-1]
-				p.RaftTCP, p.GossipTCP, p.GossipUDP = c.reach.raft, c.reach.gossip, c.reach.udp
+				p.RaftTCP, p.GossipTCP, p.GossipUDP = c.probes.raft, c.probes.gossip, c.probes.udp
 			}
-			all := append(responses(nodes[:2]), doctor.Response{ID: "c", Name: "c", Error: "because", TimedOut: c.silent})
+			all := append(responses(nodes[:2]), doctor.Response{ID: "c", Name: "c", Error: "because", TimedOut: c.timedOut})
 			checks := doctor.Diagnose(all)
 			i := slices.IndexFunc(checks, func(x doctor.Check) bool { return x.Name == doctor.CheckNode && x.Node == "c" })
 			if got := checks[i]; got.Result != doctor.Fail || !strings.Contains(got.Finding, c.finding) || !strings.Contains(got.Fix, c.fix) {
-				t.Errorf("got %+v", got)
+				t.Errorf("got %+v, want a failure with finding %q and fix %q", got, c.finding, c.fix)
 			}
 			firewall := slices.ContainsFunc(checks, func(x doctor.Check) bool { return strings.Contains(x.Fix, "ufw") })
 			if firewall != c.firewall {
-				t.Errorf("a firewall is blamed: %v, in %+v", firewall, checks)
+				t.Errorf("firewall blamed = %v, want %v: %+v", firewall, c.firewall, checks)
 			}
 		})
 	}
@@ -51,6 +51,6 @@ func TestDiagnoseOnNonMember(t *testing.T) {
 	checks := doctor.Diagnose([]doctor.Response{{Facts: a}, {ID: "b", Error: "no"}, {ID: "c", Error: "no"}})
 	failed := slices.DeleteFunc(checks, func(c doctor.Check) bool { return c.Result != doctor.Fail })
 	if len(failed) != 1 || failed[0].Name != doctor.CheckMember || !strings.Contains(failed[0].Finding, "was removed") {
-		t.Errorf("got %+v", failed)
+		t.Errorf("failed checks = %+v, want only the membership check", failed)
 	}
 }

@@ -31,10 +31,10 @@ func TestFindFailing(t *testing.T) {
 	}, now)
 	want := doctor.FailingIntegration{Receiver: "broken", Integration: "webhook[0]", Times: 2, Since: now.Add(-20 * time.Minute), Error: "no route to broken"}
 	if len(got) != 1 || !got[0].Since.Equal(want.Since) {
-		t.Fatalf("failing: %+v, want %+v", got, want)
+		t.Fatalf("findFailing = %+v, want %+v", got, want)
 	}
 	if got[0].Since = want.Since; got[0] != want {
-		t.Errorf("failing: %+v, want %+v", got[0], want)
+		t.Errorf("findFailing = %+v, want %+v", got[0], want)
 	}
 }
 
@@ -52,7 +52,7 @@ func TestFindPartlyFailing(t *testing.T) {
 		delivery("old", "not gone@example.org", 48*time.Hour),
 	}, now)
 	if len(got) != 1 || got[0].Receiver != "dead" || !got[0].Partly || got[0].Times != 2 || got[0].Error != "not gone@example.org" {
-		t.Errorf("%+v", got)
+		t.Errorf("findFailing = %+v, want two partial failures of receiver dead", got)
 	}
 }
 

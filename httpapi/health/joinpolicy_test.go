@@ -22,7 +22,7 @@ func TestJoinWarnings(t *testing.T) {
 	} {
 		got := joinWarnings(c.policy, now)
 		if len(got) != len(c.want) || len(got) > 0 && !strings.Contains(got[0], c.want[0]) {
-			t.Errorf("%s: %q, want %q", name, got, c.want)
+			t.Errorf("%s: joinWarnings = %q, want %q", name, got, c.want)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func TestDial(t *testing.T) {
 	dialTargets(t.Context(), targets)
 	for i, want := range []string{"", "", "connection refused", "was wrong before", "TLS: ", "its URL is a template"} {
 		if got := targets[i].Error; got != want && !(want == "TLS: " && strings.HasPrefix(got, want)) {
-			t.Errorf("%d: %q, want %q", i, got, want)
+			t.Errorf("target %d: error = %q, want %q", i, got, want)
 		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())

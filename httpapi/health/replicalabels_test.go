@@ -22,9 +22,9 @@ func TestFindReplicaLabels(t *testing.T) {
 	}
 	got := findReplicaLabels(slices.Values(list))
 	if len(got) != 1 || got[0].Label != "replica" || !slices.Equal(got[0].Values, []string{"p1", "p2"}) || got[0].Alerts != 2 || got[0].Example != "Down" {
-		t.Errorf("got %+v", got)
+		t.Errorf("findReplicaLabels = %+v, want the label replica with p1 and p2 on 2 alerts", got)
 	}
 	if got := findReplicaLabels(slices.Values(list[5:])); len(got) != 0 {
-		t.Errorf("without replica labels: %+v", got)
+		t.Errorf("without replica labels: got %+v, want none", got)
 	}
 }

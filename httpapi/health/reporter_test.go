@@ -85,7 +85,7 @@ func TestRunRefreshesDeliveryWarnings(t *testing.T) {
 		r := NewReporter(o)
 		go r.Run(t.Context())
 		if got := r.deliveryWarnings(); got != nil {
-			t.Errorf("before the first refresh: %q", got)
+			t.Errorf("before the first refresh: warnings = %q, want none", got)
 		}
 		time.Sleep(refreshInterval + time.Second)
 		want := "failing for team/" + key.Integration + " since 2000-01-01 00:00:10 UTC, 2 times"
@@ -95,7 +95,7 @@ func TestRunRefreshesDeliveryWarnings(t *testing.T) {
 		recovered.Store(true)
 		time.Sleep(refreshInterval)
 		if got := r.deliveryWarnings(); len(got) != 0 {
-			t.Errorf("after a success: %q", got)
+			t.Errorf("after a success: warnings = %q, want none", got)
 		}
 	})
 }

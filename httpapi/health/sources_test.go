@@ -34,13 +34,13 @@ func TestSources(t *testing.T) {
 		{Name: "prom2.test", Posts: 1, First: start, Last: start},
 	}
 	if got := s.List(); !slices.Equal(got, want) {
-		t.Errorf("got %+v", got)
+		t.Errorf("List() = %+v, want %+v", got, want)
 	}
 	for i := range 2000 {
 		s.Record(newAlert(t, fmt.Sprintf("http://p%d/", i), "alertname", "x"), start.Add(time.Hour+time.Duration(i)*time.Second))
 	}
 	if got := s.List(); len(got) > 512 || slices.ContainsFunc(got, func(x doctor.Source) bool { return x.Name == "prom2.test" }) {
-		t.Errorf("%d sources are remembered", len(got))
+		t.Errorf("List() has %d sources, want at most 512 and the oldest evicted", len(got))
 	}
 }
 

@@ -18,20 +18,21 @@ import (
 	"tocsin/httpapi/ingest"
 )
 
-type taken struct{ alerts []alert.Alert }
+// recordingDispatcher collects the alerts that are posted to it.
+type recordingDispatcher struct{ alerts []alert.Alert }
 
-func (k *taken) Post(a []alert.Alert) alert.PutResult {
-	k.alerts = append(k.alerts, a...)
+func (posted *recordingDispatcher) Post(a []alert.Alert) alert.PutResult {
+	posted.alerts = append(posted.alerts, a...)
 	return alert.PutResult{}
 }
 
-func newIngester(reg prometheus.Registerer) (*ingest.Ingester, *taken) {
-	k := &taken{}
+func newIngester(reg prometheus.Registerer) (*ingest.Ingester, *recordingDispatcher) {
+	posted := &recordingDispatcher{}
 	return ingest.New(ingest.Options{
-		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: k,
+		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: posted,
 		ResolveTimeout: func() time.Duration { return 5 * time.Minute }, Registerer: reg,
 		Logger: slog.New(slog.DiscardHandler), Now: time.Now,
-	}), k
+	}), posted
 }
 
 func request(body io.Reader, length int64) *http.Request {
@@ -42,20 +43,20 @@ func request(body io.Reader, length int64) *http.Request {
 
 func TestIngestMetrics(t *testing.T) {
 	reg := prometheus.NewRegistry()
-	door, k := newIngester(reg)
+	ingester, posted := newIngester(reg)
 	const body = `[{"labels":{"a":"1"}},{"labels":{"a":"2"},"endsAt":"2020-01-01T00:00:00Z"},{"labels":{}}]`
 	for _, r := range []*http.Request{
 		request(strings.NewReader(body), int64(len(body))),
 		request(iotest.OneByteReader(strings.NewReader(body)), -1),
 		request(iotest.DataErrReader(strings.NewReader(body)), 5),
 	} {
-		batch, err := door.Ingest(r, "v2")
+		batch, err := ingester.Ingest(r, "v2")
 		if err != nil || len(batch.Invalid) != 1 {
-			t.Errorf("got %+v, %v", batch, err)
+			t.Errorf("Ingest = %+v, %v; want one invalid alert and no error", batch, err)
 		}
 	}
-	if len(k.alerts) != 6 {
-		t.Errorf("%d alerts were handed on, want 6", len(k.alerts))
+	if len(posted.alerts) != 6 {
+		t.Errorf("the dispatcher received %d alerts, want 6", len(posted.alerts))
 	}
 	err := testutil.GatherAndCompare(reg, strings.NewReader(`
 # HELP alertmanager_alerts_invalid_total The total number of received alerts that were invalid.
@@ -75,33 +76,33 @@ alertmanager_alerts_received_total{status="resolved",version="v2"} 3
 }
 
 func TestIngestRejectsUnreadableBody(t *testing.T) {
-	door, k := newIngester(nil)
+	ingester, posted := newIngester(nil)
 	var bad *alert.BodyError
-	if _, err := door.Ingest(request(strings.NewReader(`[{"labels":{"a":"b"}},`), -1), "v2"); !errors.As(err, &bad) {
-		t.Errorf("half a body: got %v", err)
+	if _, err := ingester.Ingest(request(strings.NewReader(`[{"labels":{"a":"b"}},`), -1), "v2"); !errors.As(err, &bad) {
+		t.Errorf("truncated body: got %v, want a BodyError", err)
 	}
 	broken := errors.New("connection reset")
-	if _, err := door.Ingest(request(iotest.ErrReader(broken), 10), "v2"); !errors.Is(err, broken) {
-		t.Errorf("a sender who breaks off: got %v", err)
+	if _, err := ingester.Ingest(request(iotest.ErrReader(broken), 10), "v2"); !errors.Is(err, broken) {
+		t.Errorf("read error: got %v, want %v", err, broken)
 	}
-	if len(k.alerts) != 0 {
-		t.Errorf("%d alerts were handed on", len(k.alerts))
+	if len(posted.alerts) != 0 {
+		t.Errorf("the dispatcher received %d alerts, want none", len(posted.alerts))
 	}
 }
 
 func TestFormatErrors(t *testing.T) {
 	b := &alert.Batch{}
 	if got := ingest.FormatErrors(b); got != "" {
-		t.Errorf("got %q", got)
+		t.Errorf("FormatErrors without errors = %q, want an empty string", got)
 	}
 	b.Invalid = []error{errors.New("one"), errors.New("two")}
 	if got := ingest.FormatErrors(b); got != "one\ntwo" {
-		t.Errorf("got %q", got)
+		t.Errorf("FormatErrors = %q, want one line per error", got)
 	}
 	for range 5000 {
 		b.Reject(errors.New("x"))
 	}
 	if got := ingest.FormatErrors(b); strings.Count(got, "\n") != 1000 || !strings.HasSuffix(got, "\nand 4002 more") {
-		t.Errorf("got %d lines, the last %q", strings.Count(got, "\n"), got[len(got)-20:])
+		t.Errorf("got %d newlines and the ending %q, want 1000 and \"and 4002 more\"", strings.Count(got, "\n"), got[len(got)-20:])
 	}
 }

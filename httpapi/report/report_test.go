@@ -11,11 +11,11 @@ import (
 	"tocsin/httpapi/report"
 )
 
-var until = time.Date(2026, 11, 21, 8, 0, 0, 0, time.UTC)
+var periodEnd = time.Date(2026, 11, 21, 8, 0, 0, 0, time.UTC)
 
-// entryAt returns a history entry from the given number of minutes before the end.
+// entryAt returns a history entry from the given number of minutes before periodEnd.
 func entryAt(minutes int, group, integration string, outcome model.Outcome, firing uint32) model.Delivery {
-	at := model.Millis(until.Add(-time.Duration(minutes) * time.Minute).UnixMilli())
+	at := model.Millis(periodEnd.Add(-time.Duration(minutes) * time.Minute).UnixMilli())
 	d := model.Delivery{
 		Seq: uint64(10_000 - minutes), Key: model.DeliveryKey{Receiver: "shop", Integration: integration, Group: group},
 		Outcome: outcome, Firing: firing, At: at, Stamp: at,
@@ -27,10 +27,10 @@ func entryAt(minutes int, group, integration string, outcome model.Outcome, firi
 }
 
 // history returns a function that pages through rows as the state machine does.
-func history(rows []model.Delivery) func(model.HistoryQuery) ([]model.Delivery, error) {
+func history(entries []model.Delivery) func(model.HistoryQuery) ([]model.Delivery, error) {
 	return func(q model.HistoryQuery) ([]model.Delivery, error) {
 		var out []model.Delivery
-		for _, d := range rows {
+		for _, d := range entries {
 			if (q.Before == 0 || d.Seq < q.Before) && len(out) < q.Limit {
 				out = append(out, d)
 			}
@@ -42,7 +42,7 @@ func history(rows []model.Delivery) func(model.HistoryQuery) ([]model.Delivery, 
 func silences(all ...*model.Silence) iter.Seq[*model.Silence] { return slices.Values(all) }
 
 func TestBuild(t *testing.T) {
-	rows := []model.Delivery{
+	entries := []model.Delivery{
 		entryAt(1, "disk", "slack", model.OutcomeSent, 0),
 		entryAt(10, "disk", "slack", model.OutcomeSent, 1),
 		entryAt(11, "disk", "pagerduty", model.OutcomeSent, 1),
@@ -52,12 +52,12 @@ func TestBuild(t *testing.T) {
 		entryAt(50, "slow", "slack", model.OutcomeSent, 1),
 		entryAt(800, "old", "slack", model.OutcomeSent, 1),
 	}
-	at := func(d time.Duration) model.Millis { return model.Millis(until.Add(d).UnixMilli()) }
-	var asked model.AuditQuery
+	at := func(d time.Duration) model.Millis { return model.Millis(periodEnd.Add(d).UnixMilli()) }
+	var auditQuery model.AuditQuery
 	r, err := report.Build(report.Sources{
-		Deliveries: history(rows),
+		Deliveries: history(entries),
 		Audit: func(q model.AuditQuery) ([]model.AuditEntry, error) {
-			asked = q
+			auditQuery = q
 			return []model.AuditEntry{{Stamp: at(-time.Hour), Who: model.Actor{Name: "ann"}, Action: "silence.create", Outcome: "ok"}}, nil
 		},
 		Silences: silences(
@@ -65,18 +65,18 @@ func TestBuild(t *testing.T) {
 			&model.Silence{ID: "over", StartsAt: at(-time.Hour), EndsAt: at(-time.Minute)},
 			&model.Silence{ID: "soon", StartsAt: at(-time.Hour), EndsAt: at(time.Hour), Comment: "new disks"},
 		),
-	}, until.Add(-12*time.Hour), until)
+	}, periodEnd.Add(-12*time.Hour), periodEnd)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if r.Firing != 4 || r.Resolved != 1 || r.Groups != 2 || len(r.Noisiest) != 2 || r.Noisiest[0].Group != "disk" || r.Noisiest[0].Times != 2 {
-		t.Errorf("counted %+v", r)
+		t.Errorf("report = %+v, want 4 firing, 1 resolved, 2 groups, and disk as the noisiest", r)
 	}
 	if len(r.Failed) != 2 || r.Failed[0].Integration != "email" || r.Failed[0].Works || !r.Failed[1].Works || r.Failed[0].Error != "answered 503" {
-		t.Errorf("failed %+v", r.Failed)
+		t.Errorf("Failed = %+v, want email still failing and pagerduty working again", r.Failed)
 	}
-	if len(r.Silences) != 2 || r.Silences[0].ID != "soon" || len(r.Changes) != 1 || asked.Since != at(-12*time.Hour) {
-		t.Errorf("silences %+v, changes %+v", r.Silences, r.Changes)
+	if len(r.Silences) != 2 || r.Silences[0].ID != "soon" || len(r.Changes) != 1 || auditQuery.Since != at(-12*time.Hour) {
+		t.Errorf("Silences = %+v, Changes = %+v; want the 2 active silences in order of expiry, and 1 change in the period", r.Silences, r.Changes)
 	}
 	if _, err := json.Marshal(r); err != nil {
 		t.Error(err)
@@ -85,16 +85,16 @@ func TestBuild(t *testing.T) {
 
 // Build stops paging through the history at the start of the period.
 func TestBuildReadsOnlyThePeriod(t *testing.T) {
-	var rows []model.Delivery
+	var entries []model.Delivery
 	for i := range 5000 {
-		rows = append(rows, entryAt(i, "disk", "slack", model.OutcomeSent, 1))
+		entries = append(entries, entryAt(i, "disk", "slack", model.OutcomeSent, 1))
 	}
-	calls, all := 0, history(rows)
+	calls, all := 0, history(entries)
 	r, err := report.Build(report.Sources{Silences: silences(), Deliveries: func(q model.HistoryQuery) ([]model.Delivery, error) {
 		calls++
 		return all(q)
-	}}, until.Add(-1500*time.Minute), until)
+	}}, periodEnd.Add(-1500*time.Minute), periodEnd)
 	if err != nil || r.Firing != 1500 || calls != 2 || r.Truncated {
-		t.Errorf("%d notifications in %d calls, %v", r.Firing, calls, err)
+		t.Errorf("got %d notifications in %d calls and error %v, want 1500 in 2 calls", r.Firing, calls, err)
 	}
 }

@@ -16,19 +16,19 @@ import (
 
 // press submits the first button with the given caption, follows the redirect, and returns the
 // page.
-func (p page) press(h http.Handler, says string) page {
+func (p page) press(h http.Handler, caption string) page {
 	p.t.Helper()
 	for _, b := range p.all("<button>") {
-		if text(b) != says {
+		if text(b) != caption {
 			continue
 		}
 		w := post(h, "/"+attr(b, "formaction"), "name=ben")
 		if w.Code == http.StatusSeeOther {
 			w = get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))
 		}
-		return read(p.t, w)
+		return parsePage(p.t, w)
 	}
-	p.t.Fatalf("no button says %q", says)
+	p.t.Fatalf("no button says %q", caption)
 	return p
 }
 
@@ -38,25 +38,25 @@ func TestAcknowledge(t *testing.T) {
 	n.add("Down severity=critical", "Nobody can pay", time.Hour)
 	n.add("Slow severity=warning", "Search is slow", time.Hour)
 	h := n.handler(t)
-	list := read(t, get(h, "/"))
+	list := parsePage(t, get(h, "/"))
 	if len(list.all("hot")) != 1 || len(list.all("calm")) != 0 {
-		t.Error("the alert does not need somebody")
+		t.Error("before the acknowledgement: want one hot row and no calm row")
 	}
-	one := list.press(h, "Ack")
-	one.expectText("<article>", "Nobody can pay", "ann is on it · acknowledged 0 s ago", "firing, ann is on it", "not before, because ann is on it")
-	one.expectText("#toast", "You are on 1 alert. Repeats stop for up to 8 h.")
-	list = read(t, get(h, "/"))
+	groupPage := list.press(h, "Ack")
+	groupPage.expectText("<article>", "Nobody can pay", "ann is on it · acknowledged 0 s ago", "firing, ann is on it", "not before, because ann is on it")
+	groupPage.expectText("#toast", "You are on 1 alert. Repeats stop for up to 8 h.")
+	list = parsePage(t, get(h, "/"))
 	list.expectText("row", "Critical: Nobody can pay", "ann is on it")
 	if len(list.all("hot")) != 0 || len(list.all("calm")) != 1 {
-		t.Error("the alert still needs somebody")
+		t.Error("after the acknowledgement: want one calm row and no hot row")
 	}
 	list.press(h, "Unack").expectText("#toast", "Acknowledgement ended")
-	if len(read(t, get(h, "/")).all("calm")) != 0 {
-		t.Error("somebody is still on it")
+	if len(parsePage(t, get(h, "/")).all("calm")) != 0 {
+		t.Error("a row is still calm after Unack")
 	}
 	n.role = access.Viewer
-	if buttons := read(t, get(h, "/")).all("do"); len(buttons[0].Attr) != 1 || text(buttons[0]) != "" {
-		t.Errorf("who may only read is offered %q", text(buttons[0]))
+	if buttons := parsePage(t, get(h, "/")).all("do"); len(buttons[0].Attr) != 1 || text(buttons[0]) != "" {
+		t.Errorf("a viewer is offered the action %q, want none", text(buttons[0]))
 	}
 }
 
@@ -65,19 +65,20 @@ func TestAcknowledgedGroupGrows(t *testing.T) {
 	n := newNode()
 	n.add("Down severity=critical instance=a", "a is down", time.Hour)
 	h := n.handler(t)
-	read(t, get(h, "/")).press(h, "Ack")
+	parsePage(t, get(h, "/")).press(h, "Ack")
 	late := n.add("Down severity=critical instance=b", "b is down", time.Minute)
 	n.groups[0].Alerts = append(n.groups[0].Alerts, *late)
 	n.groups = n.groups[:1]
 	h = n.handler(t)
-	p := read(t, get(h, "/"))
+	p := parsePage(t, get(h, "/"))
 	p.expectText("do", "Ack")
 	if len(p.all("calm")) != 0 {
-		t.Error("nobody is on the new alert, and the group is calm")
+		t.Error("the group is shown as acknowledged although its new alert is not")
 	}
 }
 
-// Acknowledging a fold covers all its groups and no others.
+// Acknowledging a fold, which is one row for several similar groups, covers all of its groups and
+// no others.
 func TestAcknowledgeAFold(t *testing.T) {
 	n := newNode()
 	for _, c := range []string{"eu", "us", "ap"} {
@@ -86,20 +87,20 @@ func TestAcknowledgeAFold(t *testing.T) {
 	n.add("Crash severity=critical cluster=cn", "It crashes", time.Hour)
 	suppress(n.add("Crash severity=warning cluster=au", "It crashes", time.Hour), dispatcher.AlertStatus{SilencedBy: []string{"s"}})
 	h := n.handler(t)
-	fold := read(t, get(h, "/")).all("fold")[0]
-	var where string
+	fold := parsePage(t, get(h, "/")).all("fold")[0]
+	var action string
 	for e := range fold.Descendants() {
-		if e.Type == html.ElementNode && attr(e, "formaction") != "" && where == "" {
-			where = attr(e, "formaction")
+		if e.Type == html.ElementNode && attr(e, "formaction") != "" && action == "" {
+			action = attr(e, "formaction")
 		}
 	}
-	w := post(h, "/"+where, "")
+	w := post(h, "/"+action, "")
 	if w.Code != http.StatusSeeOther {
-		t.Fatalf("%s: %d", where, w.Code)
+		t.Fatalf("POST %s = %d, want 303", action, w.Code)
 	}
-	read(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).expectText("#toast", "You are on 3 alerts.")
-	if calm := len(read(t, get(h, "/")).all("calm")); calm != 5 { // the fold, its lines, what is silenced
-		t.Errorf("%d calm rows", calm)
+	parsePage(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).expectText("#toast", "You are on 3 alerts.")
+	if calm := len(parsePage(t, get(h, "/")).all("calm")); calm != 5 { // the fold, its three groups, and the silenced alert
+		t.Errorf("got %d calm rows, want 5", calm)
 	}
 }
 
@@ -111,15 +112,15 @@ func TestAcknowledgeSeveral(t *testing.T) {
 	}
 	h := n.handler(t)
 	form := url.Values{}
-	for _, box := range read(t, get(h, "/")).all("<input>") {
+	for _, box := range parsePage(t, get(h, "/")).all("<input>") {
 		if attr(box, "name") == "group" && len(form["group"]) < 2 {
 			form.Add("group", attr(box, "value"))
 		}
 	}
 	w := post(h, "/ack", form.Encode())
-	read(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).expectText("#toast", "You are on 2 alerts.")
-	if calm := len(read(t, get(h, "/")).all("calm")); calm != 2 {
-		t.Errorf("%d calm rows", calm)
+	parsePage(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).expectText("#toast", "You are on 2 alerts.")
+	if calm := len(parsePage(t, get(h, "/")).all("calm")); calm != 2 {
+		t.Errorf("got %d calm rows, want 2", calm)
 	}
 }
 
@@ -133,12 +134,12 @@ func TestInvalidAcknowledgement(t *testing.T) {
 		"/ack?group=none":                     "alert was selected",
 	} {
 		if w := post(h, target, ""); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), want) {
-			t.Errorf("%s: %d", target, w.Code)
+			t.Errorf("POST %s = %d, want 400 containing %q", target, w.Code, want)
 		}
 	}
 	n.records.Fail = model.NoQuorum("")
 	if w := post(h, "/ack?q=Down", ""); w.Code != http.StatusServiceUnavailable {
-		t.Errorf("without a quorum: %d", w.Code)
+		t.Errorf("without a quorum: got %d, want 503", w.Code)
 	}
 }
 
@@ -151,14 +152,14 @@ func TestAckLink(t *testing.T) {
 	n.add("Down severity=critical cluster=us", "Nobody can order", time.Hour)
 	h := n.handler(t)
 	const link = "/ack?receiver=team&filter=alertname%3DDown&filter=cluster%3Deu"
-	p := read(t, get(h, link))
+	p := parsePage(t, get(h, link))
 	p.expectText("form", "Nobody can pay", "Acknowledge 1 critical alert")
-	if said := n.records.Audit(); len(said) > 0 {
-		t.Errorf("opening the link did %v", said)
+	if audit := n.records.Audit(); len(audit) > 0 {
+		t.Errorf("opening the link wrote the audit entries %v, want none", audit)
 	}
 	post(h, "/"+attr(p.all("form")[0], "action"), "comment=calling+the+bank")
-	read(t, get(h, link)).expectText("form", "ann is on it already", "calling the bank")
-	read(t, get(h, "/ack?filter=cluster%3Dus")).expectText("form", "Acknowledge 1 critical alert")
-	read(t, get(h, "/ack?filter=cluster%3Dap")).expectText("form", "Nothing to acknowledge")
-	read(t, get(h, "/ack?filter=a%3D~%22(%22")).expectText("form", "Invalid matcher")
+	parsePage(t, get(h, link)).expectText("form", "ann is on it already", "calling the bank")
+	parsePage(t, get(h, "/ack?filter=cluster%3Dus")).expectText("form", "Acknowledge 1 critical alert")
+	parsePage(t, get(h, "/ack?filter=cluster%3Dap")).expectText("form", "Nothing to acknowledge")
+	parsePage(t, get(h, "/ack?filter=a%3D~%22(%22")).expectText("form", "Invalid matcher")
 }

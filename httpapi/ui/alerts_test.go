@@ -27,7 +27,7 @@ func TestMostUrgentIsFirst(t *testing.T) {
 	p.expectText("counts", "1 critical 5,000 warning 0 info")
 	p.expectText("<title>", "(1) Nobody can pay")
 	if rows := len(p.all("row")); rows != 40 {
-		t.Errorf("%d rows", rows)
+		t.Errorf("got %d rows, want 40", rows)
 	}
 	p.expectText("bar", "1–40 of 5001")
 	n.page(t, "/?page=2").expectText("bar", "41–80 of 5001")
@@ -40,8 +40,8 @@ func TestCriticalAlertsAreOnFirstPage(t *testing.T) {
 		n.add(fmt.Sprintf("Down%d severity=critical", i), "it is down", time.Hour)
 	}
 	n.add("Slow severity=warning", "it is slow", time.Hour)
-	if rows := len(n.page(t, "/").all("crit")) - 1; rows != 90 { // one is the count
-		t.Errorf("%d critical rows of 90", rows)
+	if rows := len(n.page(t, "/").all("crit")) - 1; rows != 90 { // the counter at the top has the same class
+		t.Errorf("got %d critical rows, want 90", rows)
 	}
 	n.page(t, "/?page=2").expectText("row", "it is slow")
 }
@@ -52,17 +52,17 @@ func TestWhoWasNotified(t *testing.T) {
 		change(&o)
 		return o
 	}
-	told := func(o *dispatcher.Outlook) { o.Notified, o.Last = true, now.Add(-11*time.Minute) }
+	notified := func(o *dispatcher.Outlook) { o.Notified, o.Last = true, now.Add(-11*time.Minute) }
 	failed := func(o *dispatcher.Outlook) { o.Failures, o.Next = 3, now.Add(20*time.Second) }
 	for want, all := range map[string][]dispatcher.Outlook{
 		"No one is notified receiver team has no integrations":  nil,
-		"team: Slack, PagerDuty notified 11 min ago":            {with(slack, told), with(pager, told)},
-		"Slack of team failed PagerDuty notified 11 min ago":    {with(slack, failed), with(pager, told)},
+		"team: Slack, PagerDuty notified 11 min ago":            {with(slack, notified), with(pager, notified)},
+		"Slack of team failed PagerDuty notified 11 min ago":    {with(slack, failed), with(pager, notified)},
 		"No one reached: Slack of team failed next try in 20 s": {with(slack, failed)},
 		"Forwarding to team failed next try in 20 s":            {with(dispatcher.Outlook{Integration: "forward/1", ForwardTTL: time.Hour}, failed)},
 		"team: Slack will be notified in 28 s":                  {with(slack, func(o *dispatcher.Outlook) { o.Next = now.Add(28 * time.Second) })},
 		"team: Slack is being notified":                         {with(slack, func(o *dispatcher.Outlook) { o.Sending = true })},
-		"team: Slack, Slack 2 notified 11 min ago":              {with(slack, told), with(slack, told)},
+		"team: Slack, Slack 2 notified 11 min ago":              {with(slack, notified), with(slack, notified)},
 	} {
 		n := newNode()
 		n.outlook["team"] = all
@@ -80,7 +80,7 @@ func TestSuppressedAlerts(t *testing.T) {
 	p := n.page(t, "/")
 	p.expectText("#sec-held", "1 alert for which no one is notified", "Inhibited by ApiDown")
 	if len(p.all("sec")) != 2 {
-		t.Error("what is held back is among what fires")
+		t.Error("the suppressed alert is not in a section of its own")
 	}
 	for want, s := range map[string]dispatcher.AlertStatus{
 		"Silenced by ben for another 6 h: new disk is coming": {SilencedBy: []string{"s1"}},
@@ -140,7 +140,7 @@ func TestSearch(t *testing.T) {
 			}
 		}
 		if fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("%s finds %v, want %v", query, got, want)
+			t.Errorf("query %s: got %v, want %v", query, got, want)
 		}
 		if want == nil {
 			p.expectText("quiet", "No alerts match", "3 alerts firing")
@@ -170,18 +170,18 @@ func TestHostileTexts(t *testing.T) {
 		pages = append(pages, get(h, "/"+m[1]).Body.String())
 	}
 	if len(pages) != 6 {
-		t.Fatalf("%d pages", len(pages))
+		t.Fatalf("got %d pages, want the list and 5 groups", len(pages))
 	}
 	for _, body := range pages {
-		safe(t, body)
+		expectSafeHTML(t, body)
 		if strings.Contains(body, "\u202e") || len(body) > 100_000 {
-			t.Errorf("a page of %d bytes, or one that turns its text around", len(body))
+			t.Errorf("a page of %d bytes is too long or contains a right-to-left override", len(body))
 		}
 	}
 }
 
-// safe checks that a page has no executable content, and links only to HTTP URLs.
-func safe(t *testing.T, body string) {
+// expectSafeHTML checks that a page has no executable content, and links only to HTTP URLs.
+func expectSafeHTML(t *testing.T, body string) {
 	t.Helper()
 	root, err := html.Parse(strings.NewReader(body))
 	if err != nil {
@@ -195,29 +195,29 @@ func safe(t *testing.T, body string) {
 		if e.Data == "script" {
 			scripts++
 			if e.FirstChild != nil {
-				t.Errorf("a script in the page: %s", text(e))
+				t.Errorf("the page has an inline script: %s", text(e))
 			}
 		}
 		if e.Data == "img" || e.Data == "style" || e.Data == "iframe" {
-			t.Errorf("there is a %s", e.Data)
+			t.Errorf("the page has a forbidden <%s> element", e.Data)
 		}
 		for _, a := range e.Attr {
 			if strings.HasPrefix(a.Key, "on") || a.Key == "style" {
-				t.Errorf("%s has the attribute %s", e.Data, a.Key)
+				t.Errorf("<%s> has the forbidden attribute %s", e.Data, a.Key)
 			}
 			if a.Key == "href" || a.Key == "src" || a.Key == "action" {
 				address, err := url.Parse(a.Val)
 				if err != nil || address.Scheme != "" && address.Scheme != "http" && address.Scheme != "https" || strings.HasPrefix(a.Val, "/") {
-					t.Errorf("%s leads to %.80s", e.Data, a.Val)
+					t.Errorf("<%s> links to %.80s, want a relative or HTTP URL", e.Data, a.Val)
 				}
 				if (e.Data == "script" || e.Data == "link") && address.Host != "" {
-					t.Errorf("%s comes from another host: %s", e.Data, a.Val)
+					t.Errorf("<%s> loads from another host: %s", e.Data, a.Val)
 				}
 			}
 		}
 	}
 	if scripts != 1 {
-		t.Errorf("%d scripts", scripts)
+		t.Errorf("got %d scripts, want 1", scripts)
 	}
 }
 
@@ -228,20 +228,20 @@ func TestResponseHeaders(t *testing.T) {
 	w := get(h, "/")
 	policy := w.Header().Get("Content-Security-Policy")
 	if !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") || strings.Contains(policy, "*") {
-		t.Errorf("the policy is %s", policy)
+		t.Errorf("Content-Security-Policy = %s, want default-src 'none' without unsafe sources or wildcards", policy)
 	}
 	if again := get(h, "/", "If-None-Match", w.Header().Get("ETag")); again.Code != http.StatusNotModified || again.Body.Len() > 0 {
-		t.Errorf("the same page again: %d, %d bytes", again.Code, again.Body.Len())
+		t.Errorf("unchanged page: got %d with %d bytes, want 304 without a body", again.Code, again.Body.Len())
 	}
 	n.add("Down severity=critical job=b", "Nobody can log in", time.Minute)
 	if again := get(n.handler(t), "/", "If-None-Match", w.Header().Get("ETag")); again.Code != http.StatusOK {
-		t.Errorf("another page: %d", again.Code)
+		t.Errorf("changed page: got %d, want 200", again.Code)
 	}
 	for path, kind := range map[string]string{
 		"/app.css": "text/css; charset=utf-8", "/app.js": "text/javascript; charset=utf-8", "/favicon.ico": "image/svg+xml", "/favicon.svg": "image/svg+xml",
 	} {
 		if w := get(h, path); w.Code != http.StatusOK || w.Header().Get("Content-Type") != kind {
-			t.Errorf("%s: %d %s", path, w.Code, w.Header().Get("Content-Type"))
+			t.Errorf("GET %s = %d %s, want 200 %s", path, w.Code, w.Header().Get("Content-Type"), kind)
 		}
 	}
 }

@@ -14,19 +14,19 @@ func newLoadedNode(alerts, groups int) *node {
 	n := newNode()
 	n.groups = make([]dispatcher.GroupView, groups)
 	for i := range alerts {
-		of := i % groups
-		g := &n.groups[of]
+		groupIndex := i % groups
+		g := &n.groups[groupIndex]
 		a := alert.FromLabels(alert.NewLabels(map[string]string{
-			"alertname": fmt.Sprintf("Alert%d", of%40), "instance": fmt.Sprintf("host-%d.example.com:9100", i), "job": "node",
-			"severity": "warning", "cluster": fmt.Sprintf("eu-%d", of), "namespace": fmt.Sprintf("ns-%d", i%200), "pod": fmt.Sprintf("pod-%d", i),
+			"alertname": fmt.Sprintf("Alert%d", groupIndex%40), "instance": fmt.Sprintf("host-%d.example.com:9100", i), "job": "node",
+			"severity": "warning", "cluster": fmt.Sprintf("eu-%d", groupIndex), "namespace": fmt.Sprintf("ns-%d", i%200), "pod": fmt.Sprintf("pod-%d", i),
 		}))
 		a.Annotations = alert.NewAnnotations(map[string]string{
 			"summary":     fmt.Sprintf("Instance host-%d.example.com:9100 has a problem", i),
 			"description": fmt.Sprintf("The value is %d, which is more than 80%% for the last 10 minutes. \"Look\" at the dashboard.", i),
-			"runbook_url": fmt.Sprintf("https://runbooks.example.com/Alert%d", of),
+			"runbook_url": fmt.Sprintf("https://runbooks.example.com/Alert%d", groupIndex),
 		})
 		a.StartsAt = now.Add(-time.Duration(i) * time.Second).UnixNano()
-		g.Labels = alert.NewLabels(map[string]string{"alertname": fmt.Sprintf("Alert%d", of%40), "cluster": fmt.Sprintf("eu-%d", of)})
+		g.Labels = alert.NewLabels(map[string]string{"alertname": fmt.Sprintf("Alert%d", groupIndex%40), "cluster": fmt.Sprintf("eu-%d", groupIndex)})
 		g.Key, g.Receiver = "{}:"+g.Labels.String(), "team"
 		g.LedgerKey = g.Key
 		g.Alerts = append(g.Alerts, dispatcher.GroupedAlert{Alert: &a, Status: &dispatcher.AlertStatus{State: dispatcher.StateActive}, Receivers: []string{"team"}})

@@ -23,7 +23,7 @@ func TestOpenBrowsersShareAPage(t *testing.T) {
 			browsers.Go(func() {
 				for i := range 8 {
 					if i < 4 {
-						n.changed.Store(uint64(i))
+						n.revision.Store(uint64(i))
 					}
 					get(h, "/")
 					time.Sleep(1500 * time.Millisecond)
@@ -31,26 +31,26 @@ func TestOpenBrowsersShareAPage(t *testing.T) {
 			})
 		}
 		browsers.Wait()
-		if got := n.asked.Load(); got != 5 {
-			t.Errorf("the groups were looked at %d times for 20 browsers, want 4 after changes and 1 after a while", got)
+		if got := n.groupsCalls.Load(); got != 5 {
+			t.Errorf("Groups was called %d times for 20 browsers, want 5: 4 after changes and 1 after the cache expired", got)
 		}
 		get(h, "/")
 		if w := post(h, "/silences", "matcher=a%3Db&for=4h&comment=x"); w.Code != http.StatusSeeOther {
-			t.Fatalf("no silence: %d", w.Code)
+			t.Fatalf("POST /silences = %d, want 303", w.Code)
 		}
 		n.groups = nil
 		if body := get(h, "/").Body.String(); !strings.Contains(body, "1 silence active") {
-			t.Error("the page is the one from before the silence")
+			t.Error("the page does not show the new silence")
 		}
-		read(t, get(h, "/")).expectText("<footer>", "a, signed in as ann")
+		parsePage(t, get(h, "/")).expectText("<footer>", "a, signed in as ann")
 		n.role = access.Viewer
 		if strings.Contains(get(h, "/").Body.String(), "silence-new") {
-			t.Error("who may only read got the page of somebody else")
+			t.Error("a viewer got the cached page of an operator")
 		}
 	})
 }
 
-// While one browser waits for a new page, the others get the previous one.
+// While one browser waits for a new page to be rendered, other browsers get the previous page.
 func TestBrowsersDoNotQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode()
@@ -58,10 +58,10 @@ func TestBrowsersDoNotQueue(t *testing.T) {
 		h := n.handler(t)
 		get(h, "/")
 		time.Sleep(6 * time.Second)
-		n.slow = make(chan struct{})
-		defer close(n.slow)
+		n.groupsGate = make(chan struct{})
+		defer close(n.groupsGate)
 		go get(h, "/")
 		synctest.Wait()
-		read(t, get(h, "/")).expectText("row", "Nobody can pay")
+		parsePage(t, get(h, "/")).expectText("row", "Nobody can pay")
 	})
 }

@@ -44,7 +44,7 @@ func TestHealth(t *testing.T) {
 		if c.notice != "" {
 			p.expectText("#banner", c.notice)
 		} else if len(p.all("notice")) > 0 {
-			t.Errorf("%s: there is a notice", c.live)
+			t.Errorf("%s: got a notice, want none", c.live)
 		}
 	}
 }

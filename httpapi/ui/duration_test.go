@@ -15,10 +15,10 @@ func TestParseUntil(t *testing.T) {
 		got, err := parseUntil(text, now)
 		if want == "" {
 			if err == nil {
-				t.Errorf("%q is %v", text, got)
+				t.Errorf("parseUntil(%q) = %v, want an error", text, got)
 			}
 		} else if err != nil || got.Format("Mon 15:04") != want || !got.After(now) {
-			t.Errorf("%q is %v %v, want %s", text, got, err, want)
+			t.Errorf("parseUntil(%q) = %v, %v; want %s", text, got, err, want)
 		}
 	}
 }

@@ -44,26 +44,26 @@ type node struct {
 	config   *model.ConfigVersion
 	status   model.Status
 
-	// asked counts the calls of Groups.
-	asked atomic.Int64
-	// slow, if not nil, blocks Groups until it is closed.
-	slow chan struct{}
-	// changed is the revision of the state.
-	changed   atomic.Uint64
-	mutedBy   []string
-	inhibitor *alert.Alert
-	running   dispatcher.RunningConfig
-	changes   *event.History
-	versions  []*model.ConfigVersion
-	history   []model.Delivery // newest first
-	entries   []*model.Entry
-	rows      []model.AuditEntry
-	// role is the caller's role, refused the error for every write, and undo the URL that reverts
-	// the last change.
-	role    access.Role
-	refused error
-	undo    string
-	// records are the acknowledgements.
+	// groupsCalls counts the calls of Groups.
+	groupsCalls atomic.Int64
+	// groupsGate, if not nil, blocks Groups until it is closed.
+	groupsGate chan struct{}
+	// revision is the revision of the state.
+	revision     atomic.Uint64
+	mutedBy      []string
+	inhibitor    *alert.Alert
+	running      dispatcher.RunningConfig
+	changes      *event.History
+	versions     []*model.ConfigVersion
+	history      []model.Delivery // newest first
+	entries      []*model.Entry
+	auditEntries []model.AuditEntry
+	// role is the caller's role. writeErr, if set, is returned by every write. undoURL is the URL
+	// that reverts the last change.
+	role     access.Role
+	writeErr error
+	undoURL  string
+	// records stores the acknowledgements and notes.
 	records accesstest.Records
 	// applied is the last applied version, and plan the result of Plan.
 	applied *model.ConfigVersion
@@ -71,9 +71,9 @@ type node struct {
 }
 
 func (n *node) Groups(dispatcher.GroupFilter) []dispatcher.GroupView {
-	n.asked.Add(1)
-	if n.slow != nil {
-		<-n.slow
+	n.groupsCalls.Add(1)
+	if n.groupsGate != nil {
+		<-n.groupsGate
 	}
 	return n.groups
 }
@@ -102,8 +102,8 @@ func (n *node) Version(rev uint64) (*model.ConfigVersion, bool, error) {
 func (n *node) Check(context.Context, *model.ConfigVersion) config.Problems { return nil }
 
 func (n *node) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error) {
-	if n.refused != nil {
-		return 0, n.refused
+	if n.writeErr != nil {
+		return 0, n.writeErr
 	}
 	if baseRev != 0 && baseRev != n.config.Rev {
 		return 0, model.Errorf(model.ErrConflict, "the configuration was changed meanwhile")
@@ -143,10 +143,10 @@ func (n *node) History(int) ([]*model.ConfigVersion, error) { return n.versions,
 
 // Deliveries returns the history entries that match q.
 func (n *node) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
-	same := func(want, have string) bool { return want == "" || want == have }
+	matches := func(want, have string) bool { return want == "" || want == have }
 	var out []model.Delivery
 	for _, d := range n.history {
-		if same(q.Group, d.Key.Group) && same(q.Receiver, d.Key.Receiver) && same(q.Integration, d.Key.Integration) && (q.Outcome == 0 || q.Outcome == d.Outcome) {
+		if matches(q.Group, d.Key.Group) && matches(q.Receiver, d.Key.Receiver) && matches(q.Integration, d.Key.Integration) && (q.Outcome == 0 || q.Outcome == d.Outcome) {
 			out = append(out, d)
 		}
 	}
@@ -174,10 +174,10 @@ func (n *node) Silence(id string) (*model.Silence, bool) {
 	return nil, false
 }
 
-// WriteSilence applies a change, unless n.refused is set.
+// WriteSilence applies a change, unless n.writeErr is set.
 func (n *node) WriteSilence(_ context.Context, _ model.Actor, p silence.Change) error {
-	if n.refused != nil {
-		return n.refused
+	if n.writeErr != nil {
+		return n.writeErr
 	}
 	for i, s := range n.silences {
 		if changed := *s; s.ID == p.Expire {
@@ -237,7 +237,7 @@ func (n *node) add(labels, summary string, ago time.Duration) *dispatcher.Groupe
 	return &g.Alerts[0]
 }
 
-func (n *node) Audit(model.AuditQuery) ([]model.AuditEntry, error) { return n.rows, nil }
+func (n *node) Audit(model.AuditQuery) ([]model.AuditEntry, error) { return n.auditEntries, nil }
 
 // suppress marks an alert as suppressed.
 func suppress(a *dispatcher.GroupedAlert, s dispatcher.AlertStatus) {
@@ -251,16 +251,16 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	clock := func() time.Time { return now }
 	acks := ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler))
 	notes := oncall.NewNotes(func() ack.RecordView { return &n.records }, &n.records, clock)
-	teller := why.New(why.Options{
+	explainer := why.New(why.Options{
 		Notes: notes.Of,
 		Acks:  acks.Of, Entries: n.Entries, Dispatcher: n, Silence: n.Silence, History: n.Deliveries, Changes: n.changes, Status: func() model.Status { return n.status },
 		Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
 	p, err := ui.New(&backend.Services{
-		Why: teller, Notes: notes, Dispatcher: n, Versions: n, Planner: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: noHeartbeats{},
+		Why: explainer, Notes: notes, Dispatcher: n, Versions: n, Planner: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: noHeartbeats{},
 		Silences: oncall.NewSilences(n, func(context.Context) error { return nil }, 0, clock),
 		Acks:     oncall.NewAcks(acks, &n.records, func(context.Context) error { return nil }, clock),
-		Revision: n.changed.Load, Status: func() model.Status { return n.status },
+		Revision: n.revision.Load, Status: func() model.Status { return n.status },
 	}, n, "", slog.New(slog.DiscardHandler), clock)
 	if err != nil {
 		tb.Fatal(err)
@@ -305,10 +305,10 @@ type page struct {
 
 func (n *node) page(t *testing.T, target string) page {
 	t.Helper()
-	return read(t, get(n.handler(t), target))
+	return parsePage(t, get(n.handler(t), target))
 }
 
-func read(t *testing.T, w *httptest.ResponseRecorder) page {
+func parsePage(t *testing.T, w *httptest.ResponseRecorder) page {
 	t.Helper()
 	root, err := html.Parse(strings.NewReader(w.Body.String()))
 	if err != nil {
@@ -318,13 +318,13 @@ func read(t *testing.T, w *httptest.ResponseRecorder) page {
 }
 
 // all returns the elements that match a selector: a class, #id or <tag>.
-func (p page) all(which string) []*html.Node {
+func (p page) all(selector string) []*html.Node {
 	var out []*html.Node
 	for e := range p.root.Descendants() {
 		if e.Type != html.ElementNode {
 			continue
 		}
-		if id, ok := strings.CutPrefix(which, "#"); ok && attr(e, "id") == id || which == "<"+e.Data+">" || strings.Contains(" "+attr(e, "class")+" ", " "+which+" ") {
+		if id, ok := strings.CutPrefix(selector, "#"); ok && attr(e, "id") == id || selector == "<"+e.Data+">" || strings.Contains(" "+attr(e, "class")+" ", " "+selector+" ") {
 			out = append(out, e)
 		}
 	}
@@ -355,16 +355,16 @@ func text(e *html.Node) string {
 }
 
 // expectText checks that the first element that matches the selector contains each of wants.
-func (p page) expectText(which string, wants ...string) {
+func (p page) expectText(selector string, wants ...string) {
 	p.t.Helper()
-	found := p.all(which)
+	found := p.all(selector)
 	if len(found) == 0 {
-		p.t.Errorf("there is no %s", which)
+		p.t.Errorf("no element matches %s", selector)
 		return
 	}
 	for _, want := range wants {
 		if got := text(found[0]); !strings.Contains(got, want) {
-			p.t.Errorf("%s says %q, want %q", which, got, want)
+			p.t.Errorf("text of %s = %q, want it to contain %q", selector, got, want)
 		}
 	}
 }

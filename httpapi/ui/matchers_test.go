@@ -15,7 +15,7 @@ func TestSilenceOfSeveral(t *testing.T) {
 	}
 	n.add("Slow severity=critical cluster=eu", "It is slow", time.Minute)
 	n.add("Slow severity=warning cluster=us", "It is slow", time.Minute)
-	ids := make([]string, 4) // of the first four
+	ids := make([]string, 4) // the IDs of the first four groups
 	for _, row := range n.page(t, "/?by=instance").all("row") {
 		for i, want := range []string{"db1", "db2", "db3", "Critical"} {
 			if strings.Contains(text(row), want) {

@@ -21,26 +21,26 @@ func TestNotes(t *testing.T) {
 	h, id := n.handler(t), why.GroupID("team", n.groups[0].LedgerKey)
 	const note = `<b>see</b> https://t.example/4?a=1&b="x, not javascript:alert(1)`
 	post(h, "/note?group="+id, "name=mallory&comment="+url.QueryEscape(note))
-	p := read(t, get(h, "/group?id="+id))
+	p := parsePage(t, get(h, "/group?id="+id))
 	p.expectText("noted", "Note by ann", note)
 	if !strings.Contains(p.body, `href="https://t.example/4?a=1&amp;b="`) || strings.Contains(p.body, `href="javascript`) {
-		t.Errorf("the links are wrong: %s", p.body)
+		t.Errorf("want only the HTTPS URL to be a link: %s", p.body)
 	}
-	if tags := read(t, get(h, "/")).all("tag"); len(tags) != 1 || text(tags[0]) != "1 note" {
-		t.Errorf("%d groups have a note", len(tags))
+	if tags := parsePage(t, get(h, "/")).all("tag"); len(tags) != 1 || text(tags[0]) != "1 note" {
+		t.Errorf("got %d note tags, want one that reads \"1 note\"", len(tags))
 	}
 	n.role = access.Viewer
 	if body := get(h, "/group?id="+id).Body.String(); strings.Contains(body, "Remove") || strings.Contains(body, "Add a note") {
-		t.Error("who may only read is offered a change")
+		t.Error("a viewer is offered to add or remove a note")
 	}
 	n.role = access.Operator
 	if len(p.press(h, "Remove").all("noted")) != 0 {
-		t.Error("the note is still there")
+		t.Error("the note is still shown after Remove")
 	}
-	read(t, post(h, "/note?group=none", "comment=x")).expectText("#toast", "no longer exists")
+	parsePage(t, post(h, "/note?group=none", "comment=x")).expectText("#toast", "no longer exists")
 	n.records.Fail = model.NoQuorum("")
 	if w := post(h, "/note?group="+id, "comment=typed"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), `value="typed"`) {
-		t.Errorf("without a quorum: %d %s", w.Code, w.Body)
+		t.Errorf("without a quorum: got %d %s, want 503 with the input preserved", w.Code, w.Body)
 	}
 }
 
@@ -50,7 +50,7 @@ func TestListShowsEarlierFirings(t *testing.T) {
 		n := newNode()
 		a := n.add("Down severity=critical", "Nobody can pay", 10*time.Minute)
 		n.changes = event.NewHistory(func() time.Time { return now }, nil)
-		for i := range 2 * earlier { // two groups notice each end
+		for i := range 2 * earlier { // each resolution is recorded by two groups
 			at := now.Add(time.Duration(i/2-earlier) * time.Hour)
 			n.changes.Add(event.Change{Kind: event.TimedOut, Hash: a.Alert.Hash, StartsAt: at, At: at})
 		}

@@ -18,23 +18,23 @@ func TestNotifications(t *testing.T) {
 		{Integration: "slack/1a2b", Failures: 3, Next: now.Add(20 * time.Second)}, {Integration: "pagerduty/3c", Notified: true, Last: now},
 	}
 	n.running.Integrations = map[string][]string{"team": {"slack/1a2b", "pagerduty/3c"}, "quiet": nil}
-	n.entries = []*model.Entry{{Key: row(0, 0, "").Key, Attempt: 3}}
-	n.history = []model.Delivery{row(model.OutcomeFailed, time.Minute, "503 <b>down</b>"), row(model.OutcomeSent, 5*time.Hour, ""), row(model.OutcomeSent, 30*time.Hour, "")}
+	n.entries = []*model.Entry{{Key: historyEntry(0, 0, "").Key, Attempt: 3}}
+	n.history = []model.Delivery{historyEntry(model.OutcomeFailed, time.Minute, "503 <b>down</b>"), historyEntry(model.OutcomeSent, 5*time.Hour, ""), historyEntry(model.OutcomeSent, 30*time.Hour, "")}
 	p := n.page(t, "/notifications")
 	p.expectText("crit", "Slack of team is not accepting notifications: 503 <b>down</b> 1 notification waiting, next attempt in 20 s. Nobody can pay reached PagerDuty")
 	p.expectText("stack", "Slack team 1 1 5 h ago", "PagerDuty team 0 0 none", "none: no one is notified quiet")
 	p.expectText("#history", "Slack team", "503 <b>down</b>", "delivered 64 ms")
-	safe(t, p.body)
+	expectSafeHTML(t, p.body)
 	if got := text(n.page(t, "/notifications?outcome=failed").all("#history")[0]); strings.Contains(got, "delivered") {
-		t.Error("what was delivered is among what failed")
+		t.Error("the filter outcome=failed lists a delivered notification")
 	}
 	h := n.handler(t)
-	read(t, post(h, "/receiver-test?receiver=team", "")).expectText("#toast", "Slack accepted the test notification in 0 ms. PagerDuty failed: 401 no such key.")
+	parsePage(t, post(h, "/receiver-test?receiver=team", "")).expectText("#toast", "Slack accepted the test notification in 0 ms. PagerDuty failed: 401 no such key.")
 	if w := post(h, "/receiver-test?receiver=nobody", ""); w.Code != http.StatusConflict {
-		t.Errorf("a receiver that is not there: %d", w.Code)
+		t.Errorf("test of an unknown receiver: got %d, want 409", w.Code)
 	}
 	if buttons := strings.Count(p.body, `formaction="receiver-test?receiver=team"`); buttons != 1 {
-		t.Errorf("%d buttons test the same receiver", buttons)
+		t.Errorf("got %d test buttons for the receiver, want 1", buttons)
 	}
 	n.entries, n.history = nil, nil
 	n.page(t, "/notifications").expectText("head", "All are delivered.")

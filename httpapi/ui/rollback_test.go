@@ -23,29 +23,29 @@ func TestRollback(t *testing.T) {
 		Moves: []plan.Move{{Alerts: 2, Example: alert.NewLabels(map[string]string{"alertname": "Down"}), From: []plan.Place{{Receiver: "b"}}, To: []plan.Place{{Receiver: "a"}}}},
 	}
 	if p := n.page(t, "/config"); strings.Contains(p.body, "config-rollback") {
-		t.Error("it is offered to go back to the version in use")
+		t.Error("the page offers a rollback to the active version")
 	}
 	p := n.page(t, "/config?version=3")
 	p.expectText("notice", "2 notifications would be sent because of it.", "2 alerts would notify a instead of b", "Roll back to 3")
 
 	h := n.handler(t)
 	if w := post(h, "/config-rollback?version=3&base=2", ""); w.Code != http.StatusBadRequest || n.applied != nil {
-		t.Errorf("based on an old version: %d", w.Code)
+		t.Errorf("outdated base version: got %d, want 400 and nothing applied", w.Code)
 	}
 	if w := post(h, "/config-rollback?version=2&base=4", ""); w.Code != http.StatusNotFound {
-		t.Errorf("a version that is gone: %d", w.Code)
+		t.Errorf("unknown version: got %d, want 404", w.Code)
 	}
 	w := post(h, "/config-rollback?version=3&base=4", "")
 	if w.Code != http.StatusSeeOther || string(n.applied.YAML) != "route: {receiver: a}\n" || n.applied.Author != "token:ann" || n.applied.Comment != "rollback to version 3" {
-		t.Fatalf("%d, and applied is %+v", w.Code, n.applied)
+		t.Fatalf("rollback = %d, applied %+v; want 303 and the files of version 3", w.Code, n.applied)
 	}
-	p = read(t, get(h, "/"+w.Header().Get("Location")))
+	p = parsePage(t, get(h, "/"+w.Header().Get("Location")))
 	p.expectText("#toast", "Version 3 is in use again. Undo")
 	if !strings.Contains(p.body, "config-rollback?version=4") {
 		t.Error("undo does not lead to version 4")
 	}
 	n.role = access.Operator
 	if p := n.page(t, "/config?version=3"); strings.Contains(p.body, "config-rollback") {
-		t.Error("who may not roll back is offered to")
+		t.Error("an operator is offered a rollback")
 	}
 }

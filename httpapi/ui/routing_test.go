@@ -51,12 +51,12 @@ func TestRouting(t *testing.T) {
 	} {
 		p := n.page(t, "/routing?labels="+url.QueryEscape(labels))
 		p.expectText("#answer", want)
-		safe(t, p.body)
+		expectSafeHTML(t, p.body)
 	}
 	p := n.page(t, "/routing?labels="+url.QueryEscape(`team="shop" severity="critical"`))
 	p.expectText("hit", `severity="critical" shop-page PagerDuty, Slack repeats every 60 min`)
 	if on := len(p.all("on")); on != 3 {
-		t.Errorf("%d routes on the way, want 3", on)
+		t.Errorf("%d routes are marked as matching, want 3", on)
 	}
 	p.expectText("stack", "cluster none")
 }
@@ -75,7 +75,7 @@ func TestConfiguration(t *testing.T) {
 	p.expectText("add", "receiver: silent")
 	p = n.page(t, "/config?version=3")
 	p.expectText("#content", "What version 3 changed", "tocsin config apply --from-rev 3")
-	safe(t, p.body)
+	expectSafeHTML(t, p.body)
 	if strings.Contains(p.body, "hunter2") {
 		t.Error("a secret is on the page")
 	}

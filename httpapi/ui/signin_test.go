@@ -19,16 +19,16 @@ func TestSignInRedirectsLocally(t *testing.T) {
 	} {
 		w := post(h, "/sign-in", "token=right&next="+url.QueryEscape(next))
 		if got := w.Header().Get("Location"); w.Code != http.StatusSeeOther || got != want || w.Header().Get("Set-Cookie") == "" {
-			t.Errorf("%q leads to %q with %d", next, got, w.Code)
+			t.Errorf("next=%q: redirect to %q with status %d, want %q with 303 and a cookie", next, got, w.Code, want)
 		}
 	}
 	w := post(h, "/sign-in", "token=wrong&next=silences")
-	p := read(t, w)
+	p := parsePage(t, w)
 	if p.expectText("form", "Not signed in: unknown token."); w.Code != http.StatusUnauthorized || !strings.Contains(p.body, `value="silences"`) {
-		t.Errorf("%d, and the page to go on to is lost", w.Code)
+		t.Errorf("wrong token: got %d, want 401 with the next parameter preserved", w.Code)
 	}
 	if w := post(h, "/sign-out", ""); !strings.Contains(w.Header().Get("Set-Cookie"), "Max-Age=0") {
-		t.Error("the cookie stays")
+		t.Error("signing out does not delete the cookie")
 	}
 }
 
@@ -41,7 +41,7 @@ func TestAnonymousSeesOnlySignIn(t *testing.T) {
 	p := n.page(t, "/sign-in")
 	for _, secret := range []string{"nodes up", "10.0.0.2", "1.2.3", "Silences"} {
 		if strings.Contains(p.body, secret) {
-			t.Errorf("a stranger reads %s", secret)
+			t.Errorf("the sign-in page reveals %q", secret)
 		}
 	}
 }
@@ -53,10 +53,10 @@ func TestOtherNodes(t *testing.T) {
 	n.status.Peers = append(n.status.Peers, model.Peer{ID: "d", Role: model.RoleOutside, API: "10.0.0.4:9093", Alive: true})
 	w := get(n.handler(t), "/")
 	if policy := w.Header().Get("Content-Security-Policy"); !strings.Contains(policy, "connect-src 'self' 10.0.0.2:9093;") {
-		t.Errorf("the policy is %s", policy)
+		t.Errorf("Content-Security-Policy = %s, want connect-src with only the other member's valid address", policy)
 	}
-	if got := attr(read(t, w).all("<body>")[0], "data-nodes"); got != "10.0.0.2:9093/ " {
-		t.Errorf("the other nodes are %q", got)
+	if got := attr(parsePage(t, w).all("<body>")[0], "data-nodes"); got != "10.0.0.2:9093/ " {
+		t.Errorf("data-nodes = %q, want only 10.0.0.2:9093/", got)
 	}
 }
 
@@ -68,8 +68,8 @@ func TestWall(t *testing.T) {
 	}
 	p := n.page(t, "/wall")
 	p.expectText("#groups", "Critical", "Nobody can pay", "It is slow and 2 more")
-	if len(p.all("<button>"))+len(p.all("<nav>")) > 1 { // one closes the list of keys
-		t.Error("there is something to click")
+	if len(p.all("<button>"))+len(p.all("<nav>")) > 1 { // one button closes the list of keyboard shortcuts
+		t.Error("the wall board has buttons or navigation")
 	}
 }
 
@@ -85,7 +85,7 @@ func TestGroupedByALabel(t *testing.T) {
 		got = append(got, text(s)[:12])
 	}
 	if len(got) != 3 || !strings.HasPrefix(got[0], "eu ") || !strings.HasPrefix(got[1], "us ") || !strings.HasPrefix(got[2], "no cluster") {
-		t.Errorf("sections %q", got)
+		t.Errorf("sections = %q, want eu, us and no cluster", got)
 	}
 	p.expectText("find", "by severity", "by cluster")
 }

@@ -33,14 +33,14 @@ func TestSilences(t *testing.T) {
 	p.expectText("#s-s3", "60 min to go")
 	p.expectText("#expired", "load test", "60 min ago", "Renew")
 	if strings.Contains(p.body, "long over") {
-		t.Error("a silence is shown that expired yesterday")
+		t.Error("the page shows a silence that expired 30 hours ago")
 	}
 	if rows := len(n.page(t, "/silences?by=ann").all("sil")); rows != 2 {
-		t.Errorf("%d silences of ann", rows)
+		t.Errorf("got %d silences by ann, want 2", rows)
 	}
 	n.role = access.Viewer
 	if p := n.page(t, "/silences"); strings.Contains(p.body, "silence-expire") || strings.Contains(p.body, "silence-new") {
-		t.Error("who may not change silences is offered to")
+		t.Error("a viewer is offered to create or expire silences")
 	}
 }
 
@@ -74,31 +74,31 @@ func TestSilenceByForms(t *testing.T) {
 		t.Helper()
 		w := post(h, target, form)
 		if w.Code != http.StatusSeeOther {
-			t.Fatalf("%s: %d %s", target, w.Code, text(read(t, w).all("#toast")[0]))
+			t.Fatalf("POST %s = %d %s, want 303", target, w.Code, text(parsePage(t, w).all("#toast")[0]))
 		}
-		p := read(t, get(h, "/"+w.Header().Get("Location")))
+		p := parsePage(t, get(h, "/"+w.Header().Get("Location")))
 		p.expectText("#toast", want)
-		n.undo = ""
+		n.undoURL = ""
 		for e := range p.all("#toast")[0].ChildNodes() {
-			n.undo += attr(e, "action")
+			n.undoURL += attr(e, "action")
 		}
 		return n.silences[len(n.silences)-1]
 	}
 	s := follow("/silences", "matcher=instance%3D%22db1%22&matcher=&for=4h&comment=new+disk", "Silenced for 4 h. Undo")
 	if s.CreatedBy != "ann" || s.Comment != "new disk" || s.EndsAt != millis(4*time.Hour) || s.MatcherSets[0][0].String() != `instance="db1"` {
-		t.Errorf("made %+v", s)
+		t.Errorf("created %+v, want ann's silence of db1 for 4 h", s)
 	}
 	if s = follow("/silence-extend?by=1h&id="+s.ID, "", "expires in 5 h. Undo"); s.EndsAt != millis(5*time.Hour) {
-		t.Errorf("extended to %v", s.EndsAt)
+		t.Errorf("after extending: EndsAt = %v, want 5 h from now", s.EndsAt)
 	}
-	if s = follow("/"+n.undo, "", "active for 4 h."); s.EndsAt != millis(4*time.Hour) {
-		t.Errorf("put back to %v", s.EndsAt)
+	if s = follow("/"+n.undoURL, "", "active for 4 h."); s.EndsAt != millis(4*time.Hour) {
+		t.Errorf("after undoing the extension: EndsAt = %v, want 4 h from now", s.EndsAt)
 	}
 	if s = follow("/silence-expire?id="+s.ID, "", "Silence expired. Undo"); s.EndsAt > millis(0) {
-		t.Errorf("not expired: %v", s.EndsAt)
+		t.Errorf("after expiring: EndsAt = %v, want it in the past", s.EndsAt)
 	}
-	if s = follow("/"+n.undo, "", "active for 4 h."); s.EndsAt != millis(4*time.Hour) || len(n.silences) != 2 {
-		t.Errorf("not active again: %v", s.EndsAt)
+	if s = follow("/"+n.undoURL, "", "active for 4 h."); s.EndsAt != millis(4*time.Hour) || len(n.silences) != 2 {
+		t.Errorf("after undoing the expiry: EndsAt = %v, want a new silence that ends 4 h from now", s.EndsAt)
 	}
 }
 
@@ -113,16 +113,16 @@ func TestInvalidSilence(t *testing.T) {
 	} {
 		w := post(h, "/silences", form)
 		if w.Code != http.StatusBadRequest {
-			t.Errorf("%s: %d", form, w.Code)
+			t.Errorf("POST %s = %d, want 400", form, w.Code)
 		}
-		read(t, w).expectText("#toast", want)
+		parsePage(t, w).expectText("#toast", want)
 	}
-	n.refused = model.NoQuorum("")
+	n.writeErr = model.NoQuorum("")
 	w := post(h, "/silences", "matcher=a%3Db&for=4h&comment=keep+this")
-	p := read(t, w)
+	p := parsePage(t, w)
 	p.expectText("#toast", "Not saved: no quorum")
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(p.body, `value="keep this"`) || len(n.silences) > 0 {
-		t.Errorf("%d, and what was typed is gone", w.Code)
+		t.Errorf("without a quorum: got %d, want 503 with the input preserved and no silence", w.Code)
 	}
 }
 
@@ -131,17 +131,17 @@ func TestSilencesWithRules(t *testing.T) {
 	n := newNode()
 	h := n.handler(t)
 	const form = "matcher=cluster%3Ddb&comment=patches&tz=Europe/Berlin&every=tue+22:00&for="
-	read(t, get(h, "/silence-new?"+form+"4h")).expectText("#windows", "Tue Nov 24 22:00 to Wed Nov 25 02:00 CET", "Tue Dec 8")
-	read(t, post(h, "/silences", form+"1w")).expectText("#toast", "Not saved", "until the next begins")
-	read(t, post(h, "/silences", form+"resolved")).expectText("#toast", "the length of each window")
+	parsePage(t, get(h, "/silence-new?"+form+"4h")).expectText("#windows", "Tue Nov 24 22:00 to Wed Nov 25 02:00 CET", "Tue Dec 8")
+	parsePage(t, post(h, "/silences", form+"1w")).expectText("#toast", "Not saved", "until the next begins")
+	parsePage(t, post(h, "/silences", form+"resolved")).expectText("#toast", "the length of each window")
 	post(h, "/silences", form+"4h")
-	p := read(t, get(h, "/silences"))
+	p := parsePage(t, get(h, "/silences"))
 	p.expectText("sil", "every tue 22:00 for 4h, Europe/Berlin", "4 d to go")
 	p = p.press(h, "Skip once")
 	p.expectText("sil", "11 d to go")
 	post(h, "/"+attr(p.all("#toast")[0].LastChild, "action"), "")
-	read(t, get(h, "/silences")).expectText("sil", "4 d to go")
+	parsePage(t, get(h, "/silences")).expectText("sil", "4 d to go")
 
 	post(h, "/silences", "matcher=a%3Db&comment=disk&for=resolved")
-	read(t, get(h, "/silences")).expectText("sil", "until resolved", "7 d left")
+	parsePage(t, get(h, "/silences")).expectText("sil", "until resolved", "7 d left")
 }

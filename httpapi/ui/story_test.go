@@ -12,14 +12,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// storyOf returns the text of the timeline of the node's only group.
-func (n *node) storyOf(t *testing.T) string {
+// timelineText returns the text of the timeline of the node's only group.
+func (n *node) timelineText(t *testing.T) string {
 	t.Helper()
 	link := groupLink.FindString(n.page(t, "/").body)
 	return text(n.page(t, "/"+link).all("story")[0])
 }
 
-func row(outcome model.Outcome, ago time.Duration, failure string) model.Delivery {
+func historyEntry(outcome model.Outcome, ago time.Duration, failure string) model.Delivery {
 	return model.Delivery{
 		Seq: 7, Key: model.DeliveryKey{Receiver: "team", Integration: "slack/1a2b", Group: "{}:Down severity=critical"},
 		Outcome: outcome, At: millis(-ago), Stamp: millis(-ago), Firing: 1, Tries: 1, Took: 64, Error: failure,
@@ -38,13 +38,13 @@ func TestStory(t *testing.T) {
 			slack := slack
 			slack.Notified = true
 			n.outlook["team"] = []dispatcher.Outlook{slack}
-			n.history = []model.Delivery{row(model.OutcomeSent, time.Minute, "")}
+			n.history = []model.Delivery{historyEntry(model.OutcomeSent, time.Minute, "")}
 		}, []string{"Started firing", "The default route leads to receiver team", "Slack notified 1 firing, accepted in 64 ms", "Slack is notified again in 57 min If it still fires."}},
 		{"failed", func(n *node, _ *dispatcher.GroupedAlert) {
 			slack := slack
 			slack.Failures, slack.Next = 3, now.Add(20*time.Second)
 			n.outlook["team"] = []dispatcher.Outlook{slack}
-			n.history = []model.Delivery{row(model.OutcomeFailed, time.Minute, "503"), row(model.OutcomeFailed, 2*time.Minute, "503"), row(model.OutcomeFailed, 3*time.Minute, "timeout")}
+			n.history = []model.Delivery{historyEntry(model.OutcomeFailed, time.Minute, "503"), historyEntry(model.OutcomeFailed, 2*time.Minute, "503"), historyEntry(model.OutcomeFailed, 3*time.Minute, "timeout")}
 		}, []string{"Slack failed 3 times first error: timeout; last error, at", "Slack is tried again in 20 s"}},
 		{"no integrations", func(n *node, _ *dispatcher.GroupedAlert) { n.outlook["team"] = nil }, []string{
 			"Receiver team has no integrations Nothing was sent, and nothing will be.",
@@ -65,10 +65,10 @@ func TestStory(t *testing.T) {
 			a := n.add("Down severity=critical cluster=eu", "Nobody can pay", 10*time.Minute)
 			n.groups[0].LedgerKey = "{}:Down severity=critical"
 			c.change(n, a)
-			got := n.storyOf(t)
+			got := n.timelineText(t)
 			for _, want := range c.want {
 				if !strings.Contains(got, want) {
-					t.Errorf("the story is %q, want %q", got, want)
+					t.Errorf("timeline = %q, want it to contain %q", got, want)
 				}
 			}
 		})

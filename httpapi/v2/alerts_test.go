@@ -34,7 +34,7 @@ func TestAlertsAreWrittenAsAlertmanagerDoes(t *testing.T) {
 		t.Errorf("got %d\n%s\nwant\n%s", w.Code, w.Body, want)
 	}
 	if got := w.Header().Get("Content-Type"); got != "application/json" {
-		t.Errorf("Content-Type: got %q", got)
+		t.Errorf("Content-Type = %q, want application/json", got)
 	}
 }
 
@@ -55,7 +55,7 @@ func roundTrip[T interface{ Validate(strfmt.Registry) error }](t *testing.T, bod
 	}
 	plain := strings.NewReplacer(`\u003c`, "<", `\u003e`, ">", `\u0026`, "&").Replace(string(again))
 	if plain != strings.TrimSuffix(body, "\n") {
-		t.Errorf("Alertmanager's models write\n%s\nwe wrote\n%s", plain, body)
+		t.Errorf("Alertmanager's models encode\n%s\nbut the response is\n%s", plain, body)
 	}
 }
 
@@ -70,9 +70,9 @@ func TestAlertsSurviveAlertmanagersModels(t *testing.T) {
 func TestAlertFilters(t *testing.T) {
 	n := newNode(t)
 	n.put("alertname=active", "alertname=both,severity=both", "alertname=silenced", "alertname=inhibited", "alertname=over")
-	over := alert.FromLabels(labelsOf("alertname=over"))
-	over.StartsAt, over.EndsAt, over.UpdatedAt = 1, alert.Nanos(now.Add(-time.Second)), alert.Nanos(now)
-	n.store.Put(now, []alert.Alert{over})
+	resolved := alert.FromLabels(labelsOf("alertname=over"))
+	resolved.StartsAt, resolved.EndsAt, resolved.UpdatedAt = 1, alert.Nanos(now.Add(-time.Second)), alert.Nanos(now)
+	n.store.Put(now, []alert.Alert{resolved})
 	n.disp.suppress("alertname=silenced", dispatcher.AlertStatus{SilencedBy: []string{"s"}})
 	n.disp.suppress("alertname=inhibited", dispatcher.AlertStatus{InhibitedBy: []string{"f"}})
 
@@ -101,14 +101,14 @@ func TestAlertFilters(t *testing.T) {
 		"receiver=team-x&receiver_matchers=owner%3Dy": "both",
 		"nonsense=1":                                  "active both inhibited silenced",
 	} {
-		if got := names(t, n.do("GET", "/api/v2/alerts?"+query, "").Body.String()); got != want {
+		if got := alertNames(t, n.do("GET", "/api/v2/alerts?"+query, "").Body.String()); got != want {
 			t.Errorf("?%s: got %q, want %q", query, got, want)
 		}
 	}
 }
 
-// names returns the sorted alert names in a response.
-func names(t *testing.T, body string) string {
+// alertNames returns the sorted alert names in a response.
+func alertNames(t *testing.T, body string) string {
 	t.Helper()
 	var list models.GettableAlerts
 	if err := json.Unmarshal([]byte(body), &list); err != nil {
@@ -118,14 +118,14 @@ func names(t *testing.T, body string) string {
 	for i, a := range list {
 		out = append(out, a.Labels["alertname"])
 		if i > 0 && *list[i-1].Fingerprint >= *a.Fingerprint {
-			t.Errorf("not ordered by fingerprint: %s", body)
+			t.Errorf("the alerts are not ordered by fingerprint: %s", body)
 		}
 	}
 	return sorted(out)
 }
 
-// The statuses and bodies are those of Alertmanager 0.34, with two exceptions: it drops the
-// connection on a null alert, and rejects an invalid generator URL.
+// The statuses and bodies are those of Alertmanager 0.34, with two exceptions: Alertmanager drops
+// the connection on a null alert, and rejects an invalid generator URL.
 func TestPostAlerts(t *testing.T) {
 	for _, tc := range []struct {
 		body   string
@@ -157,7 +157,7 @@ func TestPostAlerts(t *testing.T) {
 	for _, body := range []string{`[null]`, `{"a":1}`, `"x"`, `[1]`, `{`, `[{"labels":{"a":1}}]`, `[{"labels":["a"]}]`} {
 		w := newNode(t).do("POST", "/api/v2/alerts", body)
 		if w.Code != 400 && w.Code != 422 || !strings.HasPrefix(w.Body.String(), `{"code":`) {
-			t.Errorf("%s: got %d %s", body, w.Code, w.Body)
+			t.Errorf("POST %s = %d %s, want 400 or 422 with a JSON error", body, w.Code, w.Body)
 		}
 	}
 }
@@ -166,10 +166,10 @@ func TestPostedAlertsAreListedAtOnce(t *testing.T) {
 	n := newNode(t)
 	w := n.do("POST", "/api/v2/alerts", `[{"labels":{"alertname":"new"}},{"labels":{"alertname":""}}]`)
 	if w.Code != http.StatusBadRequest {
-		t.Errorf("a bad alert among good ones: got %d %s", w.Code, w.Body)
+		t.Errorf("one valid and one invalid alert: got %d %s, want 400", w.Code, w.Body)
 	}
-	if got := names(t, n.do("GET", "/api/v2/alerts", "").Body.String()); got != "new" {
-		t.Errorf("got %q: the good alert is not there", got)
+	if got := alertNames(t, n.do("GET", "/api/v2/alerts", "").Body.String()); got != "new" {
+		t.Errorf("listed alerts = %q, want the valid alert", got)
 	}
 	list := n.do("GET", "/api/v2/alerts", "").Body.String()
 	if !strings.Contains(list, `"endsAt":"2026-11-21T02:08:04.567Z"`) {

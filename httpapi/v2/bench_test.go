@@ -35,15 +35,15 @@ func newLoadedNode(b *testing.B, count int) *node {
 	return n
 }
 
-// sink is a ResponseWriter that discards the body.
-type sink struct {
+// discardWriter is a ResponseWriter that discards the body.
+type discardWriter struct {
 	header http.Header
 	bytes  int64
 }
 
-func (s *sink) Header() http.Header         { return s.header }
-func (s *sink) WriteHeader(int)             {}
-func (s *sink) Write(p []byte) (int, error) { s.bytes += int64(len(p)); return len(p), nil }
+func (s *discardWriter) Header() http.Header         { return s.header }
+func (s *discardWriter) WriteHeader(int)             {}
+func (s *discardWriter) Write(p []byte) (int, error) { s.bytes += int64(len(p)); return len(p), nil }
 
 func benchGet(b *testing.B, n *node, target string) {
 	b.Helper()
@@ -51,7 +51,7 @@ func benchGet(b *testing.B, n *node, target string) {
 	b.ReportAllocs()
 	var size int64
 	for b.Loop() {
-		w := &sink{header: http.Header{}}
+		w := &discardWriter{header: http.Header{}}
 		n.handler.ServeHTTP(w, req)
 		size = w.bytes
 	}

@@ -16,7 +16,7 @@ func TestListingStopsAfterDisconnect(t *testing.T) {
 		w := httptest.NewRecorder()
 		n.handler.ServeHTTP(w, httptest.NewRequestWithContext(ctx, "GET", path, nil))
 		if w.Body.String() != "[]\n" {
-			t.Errorf("%s: it went on, and answered %s", path, w.Body)
+			t.Errorf("GET %s with a canceled context = %s, want an empty list", path, w.Body)
 		}
 	}
 }

@@ -15,23 +15,23 @@ func TestRequestErrors(t *testing.T) {
 	}{
 		{"unknown path", "GET", "/api/v2/foo", "", nil, 404, `{"code":404,"message":"path /api/v2/foo was not found"}`, ""},
 		{"base path", "GET", "/api/v2/", "", nil, 404, `{"code":404,"message":"path /api/v2/ was not found"}`, ""},
-		{"below a list", "GET", "/api/v2/alerts/foo", "", nil, 404, `{"code":404,"message":"path /api/v2/alerts/foo was not found"}`, ""},
+		{"path below alerts", "GET", "/api/v2/alerts/foo", "", nil, 404, `{"code":404,"message":"path /api/v2/alerts/foo was not found"}`, ""},
 		{"silence without ID", "GET", "/api/v2/silence/", "", nil, 404, `{"code":404,"message":"path /api/v2/silence/ was not found"}`, ""},
 		{"PUT", "PUT", "/api/v2/alerts", "", nil, 405, `{"code":405,"message":"method PUT is not allowed, but [GET,POST] are"}`, "GET,POST"},
-		{"POST of status", "POST", "/api/v2/status", "", nil, 405, `{"code":405,"message":"method POST is not allowed, but [GET] are"}`, "GET"},
+		{"POST to status", "POST", "/api/v2/status", "", nil, 405, `{"code":405,"message":"method POST is not allowed, but [GET] are"}`, "GET"},
 		{"HEAD", "HEAD", "/api/v2/alerts", "", nil, 405, `{"code":405,"message":"method HEAD is not allowed, but [GET,POST] are"}`, "GET,POST"},
 		{"PUT of a silence", "PUT", "/api/v2/silence/11111111-1111-1111-1111-111111111111", "", nil, 405, `{"code":405,"message":"method PUT is not allowed, but [DELETE,GET] are"}`, "DELETE,GET"},
-		{"text", "POST", "/api/v2/alerts", "[]", []string{"Content-Type", "text/plain"}, 415, `{"code":415,"message":"unsupported media type \"text/plain\", only [application/json] are allowed"}`, ""},
-		{"no type", "POST", "/api/v2/alerts", "[]", []string{"Content-Type", ""}, 415, `{"code":415,"message":"unsupported media type \"application/octet-stream\", only [application/json] are allowed"}`, ""},
-		{"longer type", "POST", "/api/v2/alerts", "[]", []string{"Content-Type", "application/jsonfoo;"}, 415, `{"code":415,"message":"unsupported media type \"application/jsonfoo\", only [application/json] are allowed"}`, ""},
-		{"no media type", "POST", "/api/v2/alerts", "[]", []string{"Content-Type", ";;"}, 400, `{"code":400,"message":"parsing Content-Type header from \";;\" failed, because mime: no media type"}`, ""},
-		{"type of a silence", "POST", "/api/v2/silences", "{}", []string{"Content-Type", "text/plain"}, 415, `{"code":415,"message":"unsupported media type \"text/plain\", only [application/json] are allowed"}`, ""},
-		{"will have text", "GET", "/api/v2/status", "", []string{"Accept", "text/plain"}, 406, `{"code":406,"message":"unsupported media type requested, only [application/json] are available"}`, ""},
-		{"will have any text", "GET", "/api/v2/status", "", []string{"Accept", "text/*"}, 406, `{"code":406,"message":"unsupported media type requested, only [application/json] are available"}`, ""},
-		{"will not have JSON", "GET", "/api/v2/status", "", []string{"Accept", "application/json;q=0, text/html"}, 406, `{"code":406,"message":"unsupported media type requested, only [application/json] are available"}`, ""},
-		{"no UUID", "GET", "/api/v2/silence/foo", "", nil, 422, `{"code":601,"message":"silenceID in path must be of type uuid: \"foo\""}`, ""},
-		{"no UUID to delete", "DELETE", "/api/v2/silence/foo", "", nil, 422, `{"code":601,"message":"silenceID in path must be of type uuid: \"foo\""}`, ""},
-		{"blank", "GET", "/api/v2/silence/%20", "", nil, 422, `{"code":601,"message":"silenceID in path must be of type uuid: \" \""}`, ""},
+		{"Content-Type is text", "POST", "/api/v2/alerts", "[]", []string{"Content-Type", "text/plain"}, 415, `{"code":415,"message":"unsupported media type \"text/plain\", only [application/json] are allowed"}`, ""},
+		{"Content-Type is missing", "POST", "/api/v2/alerts", "[]", []string{"Content-Type", ""}, 415, `{"code":415,"message":"unsupported media type \"application/octet-stream\", only [application/json] are allowed"}`, ""},
+		{"Content-Type only starts with JSON", "POST", "/api/v2/alerts", "[]", []string{"Content-Type", "application/jsonfoo;"}, 415, `{"code":415,"message":"unsupported media type \"application/jsonfoo\", only [application/json] are allowed"}`, ""},
+		{"Content-Type is malformed", "POST", "/api/v2/alerts", "[]", []string{"Content-Type", ";;"}, 400, `{"code":400,"message":"parsing Content-Type header from \";;\" failed, because mime: no media type"}`, ""},
+		{"Content-Type of a silence is text", "POST", "/api/v2/silences", "{}", []string{"Content-Type", "text/plain"}, 415, `{"code":415,"message":"unsupported media type \"text/plain\", only [application/json] are allowed"}`, ""},
+		{"accepts only plain text", "GET", "/api/v2/status", "", []string{"Accept", "text/plain"}, 406, `{"code":406,"message":"unsupported media type requested, only [application/json] are available"}`, ""},
+		{"accepts only text types", "GET", "/api/v2/status", "", []string{"Accept", "text/*"}, 406, `{"code":406,"message":"unsupported media type requested, only [application/json] are available"}`, ""},
+		{"rejects JSON", "GET", "/api/v2/status", "", []string{"Accept", "application/json;q=0, text/html"}, 406, `{"code":406,"message":"unsupported media type requested, only [application/json] are available"}`, ""},
+		{"GET with an invalid ID", "GET", "/api/v2/silence/foo", "", nil, 422, `{"code":601,"message":"silenceID in path must be of type uuid: \"foo\""}`, ""},
+		{"DELETE with an invalid ID", "DELETE", "/api/v2/silence/foo", "", nil, 422, `{"code":601,"message":"silenceID in path must be of type uuid: \"foo\""}`, ""},
+		{"blank ID", "GET", "/api/v2/silence/%20", "", nil, 422, `{"code":601,"message":"silenceID in path must be of type uuid: \" \""}`, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			w := newNode(t).do(tc.method, tc.target, tc.body, tc.headers...)
@@ -42,10 +42,10 @@ func TestRequestErrors(t *testing.T) {
 				t.Errorf("Allow: got %q, want %q", got, tc.allow)
 			}
 			if got := w.Header().Get("Content-Type"); got != "application/json" {
-				t.Errorf("Content-Type: got %q", got)
+				t.Errorf("Content-Type = %q, want application/json", got)
 			}
 			if got := w.Header().Get("Cache-Control"); got != "no-store" {
-				t.Errorf("Cache-Control: got %q", got)
+				t.Errorf("Cache-Control = %q, want no-store", got)
 			}
 		})
 	}
@@ -54,14 +54,14 @@ func TestRequestErrors(t *testing.T) {
 func TestAcceptHeader(t *testing.T) {
 	for _, accept := range []string{"", "*/*", "application/json", "text/html,application/*;q=0.9", "application/json; charset=utf-8"} {
 		if w := newNode(t).do("GET", "/api/v2/status", "", "Accept", accept); w.Code != http.StatusOK {
-			t.Errorf("Accept %q: got %d %s", accept, w.Code, w.Body)
+			t.Errorf("Accept %q: got %d %s, want 200", accept, w.Code, w.Body)
 		}
 	}
 }
 
 func TestWritesIgnoreAcceptHeader(t *testing.T) {
 	if w := newNode(t).do("POST", "/api/v2/alerts", `[{"labels":{"a":"b"}}]`, "Accept", "text/plain"); w.Code != http.StatusOK {
-		t.Errorf("got %d %s", w.Code, w.Body)
+		t.Errorf("got %d %s, want 200", w.Code, w.Body)
 	}
 }
 

@@ -17,10 +17,10 @@ func fuzzBody(f *testing.F, target string, seeds ...string) {
 	f.Fuzz(func(t *testing.T, body string) {
 		w := n.do(http.MethodPost, target, body)
 		if w.Code >= http.StatusInternalServerError {
-			t.Errorf("%q: got %d %s", body, w.Code, w.Body)
+			t.Errorf("POST %q = %d %s, want no server error", body, w.Code, w.Body)
 		}
 		if w.Body.Len() > 0 && !json.Valid(w.Body.Bytes()) {
-			t.Errorf("%q: not JSON: %s", body, w.Body)
+			t.Errorf("POST %q: the response is not JSON: %s", body, w.Body)
 		}
 	})
 }
@@ -30,7 +30,7 @@ func FuzzPostAlerts(f *testing.F) {
 }
 
 func FuzzPostSilence(f *testing.F) {
-	fuzzBody(f, "/api/v2/silences", `null`, post(oneMatcher), post(`"matchers":[null]`), post(`"matcherSets":[[{"name":"a","value":"(","isRegex":true}],null]`),
+	fuzzBody(f, "/api/v2/silences", `null`, silenceBody(oneMatcher), silenceBody(`"matchers":[null]`), silenceBody(`"matcherSets":[[{"name":"a","value":"(","isRegex":true}],null]`),
 		`{"startsAt":"9999-12-31T23:59:59Z","endsAt":"","comment":null,"createdBy":"","matchers":[{}],"annotations":null,"id":"x"}`)
 }
 
@@ -42,12 +42,12 @@ func FuzzQuery(f *testing.F) {
 	}
 	n := newNode(f)
 	n.put("alertname=A", "alertname=B,severity=both")
-	n.silences.keep(example(idA, -1, 1e15))
+	n.silences.insert(newSilence(idA, -1, 1e15))
 	f.Fuzz(func(t *testing.T, name, value string) {
 		for _, path := range []string{"alerts", "alerts/groups", "silences", "receivers"} {
 			w := n.do(http.MethodGet, "/api/v2/"+path+"?"+url.Values{name: {value}}.Encode(), "")
 			if w.Code >= http.StatusInternalServerError || !json.Valid(w.Body.Bytes()) {
-				t.Errorf("%s %q=%q: got %d %s", path, name, value, w.Code, w.Body)
+				t.Errorf("%s with %q=%q: got %d %s, want JSON and no server error", path, name, value, w.Code, w.Body)
 			}
 		}
 	})

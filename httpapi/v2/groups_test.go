@@ -52,17 +52,17 @@ func TestGroupsAreWrittenAsAlertmanagerDoes(t *testing.T) {
 	x := `"receivers":[{"name":"team-x"}],"startsAt":"2026-11-21T02:02:04.567Z","status":{"inhibitedBy":[],"mutedBy":[],"silencedBy":[],"state":"active"},`
 	y := `"receivers":[{"name":"team-y"},{"name":"team-x"}],"startsAt":"2026-11-21T02:02:04.567Z","status":{"inhibitedBy":[],"mutedBy":["night"],"silencedBy":[],"state":"suppressed"},`
 	want := `[{"alerts":[` +
-		`{"annotations":{"summary":"It is \"0\" <b>"},` + head + `"` + fp("alertname=A,instance=1") + `",` + x + tail + `{"alertname":"A","instance":"1"}},` +
-		`{"annotations":{"summary":"It is \"1\" <b>"},` + head + `"` + fp("alertname=A,instance=2") + `",` + x + tail + `{"alertname":"A","instance":"2"}}],` +
+		`{"annotations":{"summary":"It is \"0\" <b>"},` + head + `"` + fingerprintOf("alertname=A,instance=1") + `",` + x + tail + `{"alertname":"A","instance":"1"}},` +
+		`{"annotations":{"summary":"It is \"1\" <b>"},` + head + `"` + fingerprintOf("alertname=A,instance=2") + `",` + x + tail + `{"alertname":"A","instance":"2"}}],` +
 		`"labels":{"alertname":"A"},"receiver":{"name":"team-x"},"routeLabels":{"a":"1","z":"2"}},` +
-		`{"alerts":[{"annotations":{"summary":"It is \"2\" <b>"},` + head + `"` + fp("alertname=B") + `",` + y + tail + `{"alertname":"B"}}],` +
+		`{"alerts":[{"annotations":{"summary":"It is \"2\" <b>"},` + head + `"` + fingerprintOf("alertname=B") + `",` + y + tail + `{"alertname":"B"}}],` +
 		`"labels":{},"receiver":{"name":"team-y"},"routeLabels":{}}]` + "\n"
 	if w.Code != http.StatusOK || w.Body.String() != want {
 		t.Errorf("got %d\n%s\nwant\n%s", w.Code, w.Body, want)
 	}
 	roundTrip(t, w.Body.String(), &models.AlertGroups{})
 	if w := newNode(t).do("GET", "/api/v2/alerts/groups", ""); w.Body.String() != "[]\n" {
-		t.Errorf("without groups: got %s", w.Body)
+		t.Errorf("without groups: got %s, want an empty list", w.Body)
 	}
 }
 

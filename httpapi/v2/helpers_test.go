@@ -30,7 +30,7 @@ import (
 	v2 "tocsin/httpapi/v2"
 )
 
-// now is the time of all tests.
+// now is the fixed time of all tests.
 var now = time.Date(2026, 11, 21, 2, 3, 4, 567_000_000, time.UTC)
 
 func TestMain(m *testing.M) {
@@ -137,22 +137,22 @@ func labelsOf(text string) alert.Labels {
 	return alert.NewLabels(m)
 }
 
-// fakeDispatcher routes alerts of severity "both" to two receivers, and all others to the first.
-// Alerts are active unless status overrides that.
+// fakeDispatcher routes alerts of severity "both" to two receivers, and all other alerts to team-x.
+// An alert is active unless it has an entry in the status map.
 type fakeDispatcher struct {
 	backend.Dispatcher // nil; API v2 calls only the methods below
 
 	store  *alert.Store
 	status map[uint64]dispatcher.AlertStatus
 	groups []dispatcher.GroupView
-	// asked counts the calls of Status.
-	asked int
+	// statusCalls counts the calls of Status.
+	statusCalls int
 }
 
 func (d *fakeDispatcher) Post(alerts []alert.Alert) alert.PutResult { return d.store.Put(now, alerts) }
 
 func (d *fakeDispatcher) Status(a *alert.Alert, _ time.Time) dispatcher.AlertStatus {
-	d.asked++
+	d.statusCalls++
 	if st, ok := d.status[a.Fingerprint]; ok {
 		return st
 	}
@@ -202,10 +202,10 @@ type fakeSilences struct {
 	mu  sync.Mutex
 	all map[string]*model.Silence
 	rev uint64
-	// refuse holds the errors for the next writes. meddle runs before each write.
-	refuse []error
-	meddle func()
-	plans  []silence.Change
+	// writeErrs holds the errors for the next writes. beforeWrite runs before each write.
+	writeErrs   []error
+	beforeWrite func()
+	changes     []silence.Change
 }
 
 func (f *fakeSilences) Silence(id string) (*model.Silence, bool) {
@@ -227,13 +227,13 @@ func (f *fakeSilences) Silences() iter.Seq[*model.Silence] {
 func (f *fakeSilences) WriteSilence(_ context.Context, _ model.Actor, p silence.Change) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.meddle != nil {
-		f.meddle()
+	if f.beforeWrite != nil {
+		f.beforeWrite()
 	}
-	f.plans = append(f.plans, p)
-	if len(f.refuse) > 0 {
-		err := f.refuse[0]
-		f.refuse = f.refuse[1:]
+	f.changes = append(f.changes, p)
+	if len(f.writeErrs) > 0 {
+		err := f.writeErrs[0]
+		f.writeErrs = f.writeErrs[1:]
 		return err
 	}
 	if p.Put.ID != "" && p.BaseRev != 0 && f.all[p.Put.ID].Rev != p.BaseRev {
@@ -254,8 +254,8 @@ func (f *fakeSilences) WriteSilence(_ context.Context, _ model.Actor, p silence.
 	return nil
 }
 
-// keep stores a silence without validation.
-func (f *fakeSilences) keep(s model.Silence) {
+// insert stores a silence without validation.
+func (f *fakeSilences) insert(s model.Silence) {
 	f.rev++
 	s.Rev = f.rev
 	f.all[s.ID] = &s
@@ -268,4 +268,4 @@ func sorted(words []string) string {
 	return strings.Join(words, " ")
 }
 
-func fp(labels string) string { return fmt.Sprintf("%016x", labelsOf(labels).Fingerprint()) }
+func fingerprintOf(labels string) string { return fmt.Sprintf("%016x", labelsOf(labels).Fingerprint()) }

@@ -26,16 +26,16 @@ func TestExpensiveRegexpsAreRejected(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		w := n.do("GET", "/api/v2/"+path, "")
 		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "too costly to match") {
-			t.Errorf("%.40s: got %d %.200s", path, w.Code, w.Body)
+			t.Errorf("%.40s: got %d %.200s, want 400 for a costly expression", path, w.Code, w.Body)
 		}
 		runtime.ReadMemStats(&after)
-		if took := after.TotalAlloc - before.TotalAlloc; took > 16<<20 {
-			t.Errorf("%.40s: it took %d bytes, so something was compiled", path, took)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 16<<20 {
+			t.Errorf("%.40s: allocated %d bytes, want at most 16 MiB; was the expression compiled?", path, allocated)
 		}
 	}
 	body := `{"matchers":[{"name":"a","value":"` + strings.Repeat(".{0,1000}", 50) + `z","isRegex":true}],"startsAt":"2026-11-21T02:03:04Z","endsAt":"2027-11-21T02:03:04Z","createdBy":"x","comment":"y"}`
 	w := n.do("POST", "/api/v2/silences", body)
 	if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "write .* in place of") {
-		t.Errorf("silence: got %d %.200s", w.Code, w.Body)
+		t.Errorf("silence: got %d %.200s, want 400 with a hint", w.Code, w.Body)
 	}
 }

@@ -29,14 +29,14 @@ func TestStatusOfSingleOrWaitingNode(t *testing.T) {
 	var st models.AlertmanagerStatus
 	roundTrip(t, w.Body.String(), &st)
 	if *st.Cluster.Status != "settling" || *st.Config.Original != "" {
-		t.Errorf("got %s", w.Body)
+		t.Errorf("got %s, want the status settling and an empty configuration", w.Body)
 	}
 	n.status.Cluster = model.ClusterStatus{Status: "disabled"}
 	w = n.do("GET", "/api/v2/status", "")
 	st = models.AlertmanagerStatus{}
 	roundTrip(t, w.Body.String(), &st)
 	if *st.Cluster.Status != "disabled" {
-		t.Errorf("got %s", w.Body)
+		t.Errorf("got %s, want the status disabled", w.Body)
 	}
 }
 
