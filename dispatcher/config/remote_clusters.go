@@ -82,7 +82,7 @@ func (l *loader) addForwards() error {
 }
 
 func (f *Forward) build(receiver string, o notify.Options) (*notify.Integration, error) {
-	forward := notify.ForwardConfig{Labels: f.Labels, Valid: f.Valid, HTTP: *f.HTTPConfig}
+	forward := notify.ForwardConfig{Labels: f.Labels, TTL: f.Valid, HTTP: *f.HTTPConfig}
 	for _, to := range f.To {
 		u, err := url.Parse(to)
 		if err != nil {

@@ -18,11 +18,11 @@ import (
 type attempt struct {
 	ctx        context.Context
 	deliveryID string
-	// began is the time at which the notifier was called.
-	began time.Time
-	// check is Message.Check, and may be nil. observed is set if all of the integration's writes go
-	// through mayWrite.
-	check    func() error
+	// startedAt is the time at which the notifier was called.
+	startedAt time.Time
+	// check is Message.Check, and may be nil.
+	check func() error
+	// observed is set if all of the integration's writes go through mayWrite.
 	observed bool
 	// commit is Message.Commit.
 	commit func() error
@@ -32,8 +32,8 @@ type attempt struct {
 	connectTimeout time.Duration
 	// proxySecrets belongs to the integration and is read-only.
 	proxySecrets secrets
-	// onlyTo restricts the email recipients. If it is empty, all recipients get the message.
-	onlyTo []string
+	// onlyRecipients restricts the email recipients. If it is empty, all recipients get the message.
+	onlyRecipients []string
 	// releaseRenderSlot releases the message's slot in the RenderLimiter. It is nil for a probe.
 	releaseRenderSlot func()
 	// notifier makes the requests.
@@ -45,8 +45,8 @@ type attempt struct {
 	connectTimer *time.Timer
 	// timedOutConnecting is set if connectTimer aborted the attempt.
 	timedOutConnecting bool
-	// wroteAt is when this process finished writing the last request. sentAt is the best estimate
-	// of when the last byte of a request that got a response left the machine.
+	// wroteAt is when this process finished writing the last request. sentAt estimates when the
+	// last byte of a request left the machine, and is only updated once the response arrives.
 	wroteAt, sentAt time.Time
 	// written is set once any part of the message may have left the machine.
 	written bool
@@ -93,7 +93,7 @@ func (att *attempt) recordResponse(resp *http.Response, now time.Time) {
 
 // lastResponse returns the status of the last response, or 0 if there was none, and its Retry-After
 // delay.
-func (att *attempt) lastResponse() (status int, after time.Duration) {
+func (att *attempt) lastResponse() (status int, retryAfter time.Duration) {
 	att.mu.Lock()
 	defer att.mu.Unlock()
 	return att.status, att.retryAfter
@@ -206,8 +206,8 @@ func (att *attempt) startConnecting() {
 	att.connectTimer = time.AfterFunc(att.connectTimeout, att.abortConnecting)
 }
 
-// handshakeTimeout is the time, in addition to Message.ConnectTimeout, that a peer which has
-// accepted the connection gets for the TLS handshake or proxy tunnel.
+// handshakeTimeout is the time allowed for the TLS handshake or proxy tunnel, in addition to
+// Message.ConnectTimeout, once the peer has accepted the connection.
 const handshakeTimeout = 10 * time.Second
 
 // extendConnecting extends the connect timeout, because the peer has accepted the connection.
@@ -258,13 +258,13 @@ func (att *attempt) wroteRequest() {
 	att.wroteAt = time.Now()
 }
 
-// updateSentAt records, when a response arrives, when the last byte of its request left. The
-// kernel's time is correct even if this process was suspended in between. If the connection is
-// already closed, updateSentAt uses now, because wroteAt is recorded before the transport flushes
-// and may be too early. The caller must hold the lock.
+// updateSentAt is called when a response arrives, and records when the last byte of the request
+// left the machine. It asks the kernel, whose answer is correct even if this process was suspended
+// in between. If the connection is already closed, updateSentAt uses now, because wroteAt is
+// recorded before the transport flushes and may be too early. The caller must hold the lock.
 func (att *attempt) updateSentAt(now time.Time) {
 	at := now
-	if now.Sub(att.began) < quickResponse {
+	if now.Sub(att.startedAt) < quickResponse {
 		att.sentAt = at
 		return
 	}

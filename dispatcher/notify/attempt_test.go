@@ -39,12 +39,12 @@ func TestCheckRunsAfterConnecting(t *testing.T) {
 	}}
 	s.Start()
 	defer s.Close()
-	i := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
-	for _, fails := range []bool{true, false} {
-		var asked atomic.Int32
+	i := loadIntegrations(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
+	for _, checkFails := range []bool{true, false} {
+		var checkCalls atomic.Int32
 		m := message()
 		m.Check = func() error {
-			if asked.Add(1) == 1 {
+			if checkCalls.Add(1) == 1 {
 				return nil // the initial check, before connecting
 			}
 			for limit := time.Now().Add(10 * time.Second); !connected.Load() && time.Now().Before(limit); {
@@ -53,20 +53,20 @@ func TestCheckRunsAfterConnecting(t *testing.T) {
 			if !connected.Load() {
 				t.Error("Check was called before there was a connection")
 			}
-			if fails {
+			if checkFails {
 				return errLate
 			}
 			return nil
 		}
 		r := i.Send(t.Context(), m)
-		if asked.Load() != 2 || (r.Err != nil) != fails || r.Unsent != fails {
-			t.Errorf("asked %d times, the result is %+v", asked.Load(), r)
+		if checkCalls.Load() != 2 || (r.Err != nil) != checkFails || r.Unsent != checkFails {
+			t.Errorf("Check was called %d times, Send() = %+v; want 2 calls, and an unsent failure only if Check fails", checkCalls.Load(), r)
 		}
 	}
 	s.Close()
 	close(got)
 	if n := len(got); n != 1 {
-		t.Errorf("%d requests arrived, want the one that was let go", n)
+		t.Errorf("%d requests arrived, want only the one whose Check succeeded", n)
 	}
 }
 
@@ -89,18 +89,18 @@ func TestUnsent(t *testing.T) {
 			_ = c.Close()
 		}
 	}()
-	i := build(t, webhookYAML("{url: '"+url+"'}"), config.Options{})[0]
+	i := loadIntegrations(t, webhookYAML("{url: '"+url+"'}"), config.Options{})[0]
 	if r := i.Send(t.Context(), message()); r.Err == nil || r.Unsent {
-		t.Errorf("after it hung up: %+v", r)
+		t.Errorf("receiver closed the connection: Send() = %+v, want a failure that is not Unsent", r)
 	}
 	l.Close()
 	if r := i.Send(t.Context(), message()); r.Err == nil || !r.Unsent || !r.Retryable {
-		t.Errorf("where nobody listens: %+v", r)
+		t.Errorf("connection refused: Send() = %+v, want an unsent, retryable failure", r)
 	}
 	m := message()
 	m.Check = func() error { return errLate }
 	if r := i.Send(t.Context(), m); r.Err == nil || !r.Unsent {
-		t.Errorf("where it is not let go: %+v", r)
+		t.Errorf("Check failed: Send() = %+v, want an unsent failure", r)
 	}
 }
 
@@ -108,24 +108,24 @@ func TestUnsent(t *testing.T) {
 // prevents delivery.
 func TestMailIsCheckedBeforeItsEnd(t *testing.T) {
 	s := newMailServer(t)
-	i := build(t, mailConfig(s, "{to: a@example.com}"), config.Options{})[0]
+	i := loadIntegrations(t, mailConfig(s, "{to: a@example.com}"), config.Options{})[0]
 	m := message()
-	asked := 0
+	checkCalls := 0
 	m.Check = func() error {
-		if asked++; asked == 2 {
+		if checkCalls++; checkCalls == 2 {
 			return errLate
 		}
 		return nil
 	}
 	if r := i.Send(t.Context(), m); r.Err == nil || !r.Unsent || !r.Retryable {
-		t.Errorf("the result is %+v", r)
+		t.Errorf("Send() = %+v, want an unsent, retryable failure", r)
 	}
 	m.Check = nil
 	if r := i.Send(t.Context(), m); r.Err != nil {
 		t.Error(r.Err)
 	}
 	if got := s.count(); got != 1 {
-		t.Errorf("%d letters arrived, want the one that was let go", got)
+		t.Errorf("%d messages arrived, want only the one without a failing Check", got)
 	}
 }
 
@@ -134,25 +134,25 @@ func TestCheckOverHTTP2(t *testing.T) {
 	var got atomic.Int32
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor != 2 {
-			t.Errorf("spoken is %s", r.Proto)
+			t.Errorf("protocol = %s, want HTTP/2", r.Proto)
 		}
 		got.Add(1)
 	}))
 	s.EnableHTTP2 = true
 	s.StartTLS()
 	defer s.Close()
-	i := build(t, webhookYAML("{url: '"+s.URL+"', http_config: {tls_config: {insecure_skip_verify: true}}}"), config.Options{})[0]
+	i := loadIntegrations(t, webhookYAML("{url: '"+s.URL+"', http_config: {tls_config: {insecure_skip_verify: true}}}"), config.Options{})[0]
 	for n := range 3 {
 		m := message()
-		asked := 0
+		checkCalls := 0
 		m.Check = func() error {
-			if asked++; asked == 2 && n == 1 {
+			if checkCalls++; checkCalls == 2 && n == 1 {
 				return errLate
 			}
 			return nil
 		}
 		if r := i.Send(t.Context(), m); (r.Err != nil) != (n == 1) || r.Unsent != (n == 1) {
-			t.Errorf("message %d: %+v", n, r)
+			t.Errorf("message %d: Send() = %+v, want an unsent failure for message 1 only", n, r)
 		}
 	}
 	if got.Load() != 2 {
@@ -162,8 +162,8 @@ func TestCheckOverHTTP2(t *testing.T) {
 
 // If no connection can be made, the attempt ends unsent, so that another node can try.
 func TestConnectTimeout(t *testing.T) {
-	const bound = 50 * time.Millisecond
-	never := config.Options{Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+	const connectTimeout = 50 * time.Millisecond
+	hangingDial := config.Options{Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		select {
 		case <-ctx.Done():
 		case <-t.Context().Done():
@@ -173,11 +173,11 @@ func TestConnectTimeout(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	m := message()
-	m.ConnectTimeout = bound
+	m.ConnectTimeout = connectTimeout
 	for _, text := range []string{webhookYAML("{url: 'https://hook.example'}"), silentMailYAML(t, "greeting")} {
 		began := time.Now()
-		if r := build(t, text, never)[0].Send(ctx, m); r.Err == nil || !r.Unsent || !r.Retryable || time.Since(began) < bound || ctx.Err() != nil {
-			t.Errorf("after %v: %+v", time.Since(began), r)
+		if r := loadIntegrations(t, text, hangingDial)[0].Send(ctx, m); r.Err == nil || !r.Unsent || !r.Retryable || time.Since(began) < connectTimeout || ctx.Err() != nil {
+			t.Errorf("after %v: Send() = %+v, want an unsent, retryable failure at the connect timeout", time.Since(began), r)
 		}
 	}
 }
@@ -189,16 +189,16 @@ func TestConnectTimeoutSparesFinalSMTPReply(t *testing.T) {
 	defer end(nil)
 	m := message()
 	m.ConnectTimeout = 2 * time.Second // long enough for a busy machine to reach the last line
-	asked := 0
+	checkCalls := 0
 	m.Check = func() error {
-		if asked++; asked == 2 { // right before the last line
+		if checkCalls++; checkCalls == 2 { // right before the last line
 			time.AfterFunc(m.ConnectTimeout+100*time.Millisecond, func() { end(context.DeadlineExceeded) })
 		}
 		return nil
 	}
-	r := build(t, silentMailYAML(t, "."), config.Options{})[0].Send(ctx, m)
+	r := loadIntegrations(t, silentMailYAML(t, "."), config.Options{})[0].Send(ctx, m)
 	if r.Err == nil || r.Unsent || !errors.Is(r.Err, context.DeadlineExceeded) {
-		t.Errorf("%+v", r)
+		t.Errorf("Send() = %+v, want DeadlineExceeded and not Unsent", r)
 	}
 }
 
@@ -209,7 +209,7 @@ func TestAbandonedRequestIsReset(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	i := build(t, webhookYAML("{url: 'http://"+l.Addr().String()+"'}"), config.Options{})[0]
+	i := loadIntegrations(t, webhookYAML("{url: 'http://"+l.Addr().String()+"'}"), config.Options{})[0]
 	ctx, abort := context.WithCancel(t.Context())
 	defer abort()
 	ended := make(chan error, 1)
@@ -226,7 +226,7 @@ func TestAbandonedRequestIsReset(t *testing.T) {
 		ended <- err
 	}()
 	if r := i.Send(ctx, message()); r.Err == nil || r.Unsent {
-		t.Errorf("%+v", r)
+		t.Errorf("Send() = %+v, want a failure that is not Unsent", r)
 	}
 	if err := <-ended; !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the connection ended with %v, want a reset", err)
@@ -236,7 +236,7 @@ func TestAbandonedRequestIsReset(t *testing.T) {
 // The transport retries a request that it wrote to a dead idle connection. The connect timeout
 // applies to that retry too.
 func TestConnectTimeoutAppliesToTransportRetry(t *testing.T) {
-	const bound = time.Second // long enough for a busy machine to write to the idle connection
+	const connectTimeout = time.Second // long enough for a busy machine to write to the idle connection
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -268,45 +268,45 @@ func TestConnectTimeoutAppliesToTransportRetry(t *testing.T) {
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	i := build(t, webhookYAML("{url: 'http://"+l.Addr().String()+"'}"), config.Options{Dial: dial})[0]
+	i := loadIntegrations(t, webhookYAML("{url: 'http://"+l.Addr().String()+"'}"), config.Options{Dial: dial})[0]
 	m := message()
 	m.DeliveryID = "first"
 	if r := i.Send(t.Context(), m); r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	m.ConnectTimeout, m.DeliveryID = bound, "second"
+	m.ConnectTimeout, m.DeliveryID = connectTimeout, "second"
 	began := time.Now()
 	r := i.Send(t.Context(), m)
 	if r.Err == nil || r.Unsent || !r.Unreached || !r.Retryable || dials.Load() != 2 {
-		t.Errorf("%+v after %d dials", r, dials.Load())
+		t.Errorf("Send() = %+v after %d dials, want an unreached, retryable failure that is not Unsent, after 2 dials", r, dials.Load())
 	}
-	if took := time.Since(began); took < bound || took > time.Minute {
-		t.Errorf("it took %v", took)
+	if took := time.Since(began); took < connectTimeout || took > time.Minute {
+		t.Errorf("Send took %v, want about the connect timeout", took)
 	}
 }
 
 // SentAt is when the request left, not when the response arrived or was read.
 func TestSentAt(t *testing.T) {
-	const slow = 300 * time.Millisecond
-	var at time.Time
+	const responseDelay = 300 * time.Millisecond
+	var arrivedAt time.Time
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
-		at = time.Now()
-		time.Sleep(slow)
+		arrivedAt = time.Now()
+		time.Sleep(responseDelay)
 	}))
 	defer s.Close()
-	i := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
+	i := loadIntegrations(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
 	r := i.Send(t.Context(), message())
-	if r.Err != nil || r.SentAt.IsZero() || r.SentAt.After(at.Add(slow/2)) {
-		t.Errorf("it was there at %v, and left at %v: %v", at, r.SentAt, r.Err)
+	if r.Err != nil || r.SentAt.IsZero() || r.SentAt.After(arrivedAt.Add(responseDelay/2)) {
+		t.Errorf("request arrived at %v, SentAt = %v, error = %v; want SentAt near the arrival, and no error", arrivedAt, r.SentAt, r.Err)
 	}
 }
 
 // One dead address of the server must not use up the whole connect timeout.
 func TestMailTriesTheNextAddress(t *testing.T) {
 	t.Parallel()
-	const connect = time.Minute
-	var left []time.Duration
+	const totalTimeout = time.Minute
+	var timeouts []time.Duration
 	var d net.Dialer
 	d.Resolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		client, server := net.Pipe()
@@ -315,12 +315,12 @@ func TestMailTriesTheNextAddress(t *testing.T) {
 	}}
 	d.ControlContext = func(ctx context.Context, _, _ string, _ syscall.RawConn) error {
 		if deadline, ok := ctx.Deadline(); ok {
-			left = append(left, time.Until(deadline))
+			timeouts = append(timeouts, time.Until(deadline))
 		}
 		return errLate
 	}
-	if _, err := notify.Dialer(d, connect)(t.Context(), "tcp4", "mail.example.:25"); len(left) != 2 || left[0] > connect*2/3 {
-		t.Errorf("the addresses have the timeouts %v of %v: %v", left, connect, err)
+	if _, err := notify.Dialer(d, totalTimeout)(t.Context(), "tcp4", "mail.example.:25"); len(timeouts) != 2 || timeouts[0] > totalTimeout*2/3 {
+		t.Errorf("dial timeouts = %v with a total of %v (error: %v), want two addresses that share the total", timeouts, totalTimeout, err)
 	}
 }
 

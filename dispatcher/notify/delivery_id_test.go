@@ -16,24 +16,24 @@ func TestDeliveryID(t *testing.T) {
 	if again := notify.DeliveryID("c", key, 3, set(1, 2, 2), set(5)); again != base || len(base) != 32 {
 		t.Errorf("the same message has the IDs %s and %s", base, again)
 	}
-	moved := model.DeliveryKey{Group: "gr", Receiver: "", Integration: "i"}
-	others := map[string]string{
+	shiftedKey := model.DeliveryKey{Group: "gr", Receiver: "", Integration: "i"}
+	variants := map[string]string{
 		"cluster":    notify.DeliveryID("d", key, 3, set(1, 2), set(5)),
-		"key":        notify.DeliveryID("c", moved, 3, set(1, 2), set(5)),
+		"key":        notify.DeliveryID("c", shiftedKey, 3, set(1, 2), set(5)),
 		"generation": notify.DeliveryID("c", key, 4, set(1, 2), set(5)),
 		"firing":     notify.DeliveryID("c", key, 3, set(1), set(5)),
 		"resolved":   notify.DeliveryID("c", key, 3, set(1, 2), set()),
 		"sides":      notify.DeliveryID("c", key, 3, set(1), set(2, 5)),
 	}
 	seen := map[string]string{base: "base"}
-	for what, id := range others {
+	for variant, id := range variants {
 		if before, ok := seen[id]; ok {
-			t.Errorf("another %s has the ID of %s", what, before)
+			t.Errorf("DeliveryID is the same for the variants %s and %s, want different IDs", variant, before)
 		}
-		seen[id] = what
+		seen[id] = variant
 	}
 	// Receivers store the ID, so it must not change between releases.
 	if base != "395315c06dae7cf0d84532dc2f978968" {
-		t.Errorf("the ID is %s", base)
+		t.Errorf("DeliveryID() = %s, want the ID that earlier releases computed", base)
 	}
 }

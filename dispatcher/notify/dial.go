@@ -21,14 +21,14 @@ type dialer struct {
 	// base has the resolver and, for a team, the address check.
 	base net.Dialer
 	// override, if set, opens the connections instead of base.
-	override DialFunc
-	known    *addressCache
+	override  DialFunc
+	addresses *addressCache
 }
 
 func newDialer(o Options) *dialer {
-	d := &dialer{override: o.Dial, known: &sharedAddresses}
+	d := &dialer{override: o.Dial, addresses: &sharedAddresses}
 	if o.Team {
-		d.known = &addressCache{} // a team must not evict other receivers' addresses
+		d.addresses = &addressCache{} // a team must not evict other receivers' addresses
 	}
 	if o.Team && !o.LocalAddresses {
 		d.base.Control = checkTeamAddress
@@ -41,14 +41,14 @@ const defaultConnectTimeout = 30 * time.Second
 
 // dial connects to address, and reports the accepted connection to the attempt in ctx.
 func (d *dialer) dial(ctx context.Context, network, address string) (c net.Conn, err error) {
-	att, limit := attemptFrom(ctx), defaultConnectTimeout
+	att, timeout := attemptFrom(ctx), defaultConnectTimeout
 	if att != nil {
-		limit = cmp.Or(att.connectTimeout, limit)
+		timeout = cmp.Or(att.connectTimeout, timeout)
 	}
 	if d.override != nil {
 		c, err = d.override(ctx, network, address)
 	} else {
-		c, err = d.dialWithin(ctx, network, address, limit)
+		c, err = d.dialWithin(ctx, network, address, timeout)
 	}
 	if err == nil {
 		att.extendConnecting()
@@ -56,13 +56,14 @@ func (d *dialer) dial(ctx context.Context, network, address string) (c net.Conn,
 	return c, err
 }
 
-// dialWithin resolves address and connects to it. If DNS fails or takes more than half of limit, it
-// falls back to the IP address that last worked, unless DNS reports that the name does not exist.
-func (d *dialer) dialWithin(ctx context.Context, network, address string, limit time.Duration) (net.Conn, error) {
+// dialWithin resolves address and connects to it. If DNS fails or takes more than half of timeout,
+// it falls back to the IP address that last worked, unless DNS reports that the name does not
+// exist.
+func (d *dialer) dialWithin(ctx context.Context, network, address string, timeout time.Duration) (net.Conn, error) {
 	// A net.Dialer moves on from an unresponsive address to the next only if it has a timeout. The
 	// extra second lets the attempt's own timeout fire first.
 	base := d.base
-	base.Timeout = limit + time.Second
+	base.Timeout = timeout + time.Second
 	var resolved atomic.Bool
 	base.Control = func(network, address string, c syscall.RawConn) error {
 		if resolved.Store(true); d.base.Control == nil {
@@ -70,25 +71,25 @@ func (d *dialer) dialWithin(ctx context.Context, network, address string, limit 
 		}
 		return d.base.Control(network, address, c)
 	}
-	byName, cancel := context.WithCancel(ctx)
+	lookupCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	last := d.known.get(address)
-	if last != "" {
-		defer time.AfterFunc(limit/2, func() {
+	lastAddr := d.addresses.get(address)
+	if lastAddr != "" {
+		defer time.AfterFunc(timeout/2, func() {
 			if !resolved.Load() {
 				cancel()
 			}
 		}).Stop()
 	}
-	c, err := base.DialContext(byName, network, address)
+	c, err := base.DialContext(lookupCtx, network, address)
 	if err == nil {
-		d.known.set(address, c.RemoteAddr().String())
+		d.addresses.set(address, c.RemoteAddr().String())
 		return c, nil
 	}
-	if dns, ok := errors.AsType[*net.DNSError](err); last == "" || resolved.Load() || ctx.Err() != nil || ok && dns.IsNotFound {
+	if dns, ok := errors.AsType[*net.DNSError](err); lastAddr == "" || resolved.Load() || ctx.Err() != nil || ok && dns.IsNotFound {
 		return nil, err
 	}
-	c, lastErr := base.DialContext(ctx, network, last)
+	c, lastErr := base.DialContext(ctx, network, lastAddr)
 	if lastErr != nil {
 		return nil, fmt.Errorf("%w; at the last known address: %w", err, lastErr)
 	}
@@ -106,26 +107,26 @@ var sharedAddresses addressCache
 
 const maxKnownAddresses = 1024
 
-func (k *addressCache) get(name string) string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.byName[name]
+func (cache *addressCache) get(name string) string {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	return cache.byName[name]
 }
 
-func (k *addressCache) set(name, ip string) {
+func (cache *addressCache) set(name, ip string) {
 	if name == ip {
 		return
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.byName == nil {
-		k.byName = make(map[string]string)
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if cache.byName == nil {
+		cache.byName = make(map[string]string)
 	}
-	if k.byName[name] == "" && len(k.byName) >= maxKnownAddresses {
-		for other := range k.byName {
-			delete(k.byName, other)
+	if cache.byName[name] == "" && len(cache.byName) >= maxKnownAddresses {
+		for evicted := range cache.byName {
+			delete(cache.byName, evicted)
 			break
 		}
 	}
-	k.byName[name] = ip
+	cache.byName[name] = ip
 }

@@ -26,7 +26,7 @@ func TestTeamAddresses(t *testing.T) {
 	} {
 		for host := range strings.FieldsSeq(hosts) {
 			if err := notify.CheckTeamAddress("tcp", host+":80", nil); (err == nil) != allowed {
-				t.Errorf("%s: %v", host, err)
+				t.Errorf("CheckTeamAddress(%s) = %v, want allowed = %t", host, err, allowed)
 			}
 		}
 	}
@@ -57,7 +57,7 @@ func TestTeamConnectionsAreChecked(t *testing.T) {
 		"sns_configs: [{topic_arn: 'arn:aws:sns:us-east-1:1:t', use_aws_http_client: true, sigv4: {region: us-east-1, access_key: a, secret_key: b}, http_config: {proxy_url: '" + s.URL + "'}}]",
 	} {
 		if err := send("", integration); err == nil || !strings.Contains(err.Error(), "a team's receiver cannot connect") || len(s.take()) > 0 {
-			t.Errorf("%s: %v", integration, err)
+			t.Errorf("%s: Send error = %v, want a forbidden address and no request", integration, err)
 		}
 	}
 	t.Setenv("AWS_ENDPOINT_URL", s.URL)
@@ -113,7 +113,7 @@ func TestLastAddressIsUsedWhileDNSFails(t *testing.T) {
 		code.Store(uint32(step.code))
 		c, err := dial(t.Context(), "tcp4", "hook.example.:"+port)
 		if (err == nil) != step.connects {
-			t.Errorf("step %d, %v: %v", n, step.code, err)
+			t.Errorf("step %d, DNS code %v: dial error = %v, want success = %t", n, step.code, err, step.connects)
 		}
 		if err == nil {
 			c.Close()

@@ -16,8 +16,8 @@ import (
 // digest describes a group without using the configured templates. It is the fallback when their
 // output is too long, fails to render, or is rejected.
 type digest struct {
-	// all has all alerts of the message. sorted has the same alerts, most urgent first.
-	all    *template.Data
+	// data describes the whole message. sorted has the same alerts as data, most urgent first.
+	data   *template.Data
 	sorted template.Alerts
 }
 
@@ -28,15 +28,15 @@ func (d *digest) title() string {
 	return d.state() + " " + headline(&d.sorted[0])
 }
 
-// text returns the group's state, followed by a paragraph for each alert in short.
-func (d *digest) text(short *template.Data) string {
+// text returns the group's state, followed by a paragraph for each alert in subset.
+func (d *digest) text(subset *template.Data) string {
 	var b strings.Builder
 	b.WriteString(d.state())
-	if len(d.all.GroupLabels) > 0 {
-		b.WriteString(" " + d.all.GroupLabels.SortedPairs().String())
+	if len(d.data.GroupLabels) > 0 {
+		b.WriteString(" " + d.data.GroupLabels.SortedPairs().String())
 	}
-	for i := range short.Alerts {
-		a := &short.Alerts[i]
+	for i := range subset.Alerts {
+		a := &subset.Alerts[i]
 		b.WriteString("\n\n" + headline(a))
 		if rest := a.Labels.Remove([]string{prommodel.AlertNameLabel, alert.SeverityLabel}); len(rest) > 0 {
 			b.WriteString("\n" + rest.SortedPairs().String())
@@ -48,11 +48,11 @@ func (d *digest) text(short *template.Data) string {
 // maxWorst limits the number of alerts that worst lists.
 const maxWorst = 5
 
-// worst lists the most urgent alerts of a group with mixed severities, whose title therefore shows
-// none. For other groups it returns "".
+// worst lists the most urgent alerts of a group with mixed severities, because the title of such a
+// group shows no severity. For other groups it returns "".
 func (d *digest) worst() string {
 	alerts := d.sorted.Firing()
-	if len(alerts) < 2 || d.all.CommonLabels[alert.SeverityLabel] != "" {
+	if len(alerts) < 2 || d.data.CommonLabels[alert.SeverityLabel] != "" {
 		return ""
 	}
 	var lines []string
@@ -61,18 +61,18 @@ func (d *digest) worst() string {
 			lines = append(lines, headline(&alerts[i]))
 		}
 	}
-	if left := len(alerts) - len(lines); left > 0 {
-		lines = append(lines, fmt.Sprintf("and %d more", left))
+	if omitted := len(alerts) - len(lines); omitted > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more", omitted))
 	}
 	return strings.Join(lines, "\n")
 }
 
 func (d *digest) state() string {
 	state := "[RESOLVED]"
-	if n := len(d.all.Alerts.Firing()); n > 0 {
+	if n := len(d.data.Alerts.Firing()); n > 0 {
 		state = fmt.Sprintf("[FIRING:%d]", n)
 	}
-	if d.all.RouteLabels[LabelDegraded] != "" {
+	if d.data.RouteLabels[LabelDegraded] != "" {
 		state += " (sent without a quorum)"
 	}
 	return state
@@ -81,24 +81,24 @@ func (d *digest) state() string {
 // omittedNote returns the number of alerts after the first n and a link to them, or "" if there are
 // none.
 func (d *digest) omittedNote(n int) string {
-	left := d.sorted[n:]
-	if len(left) == 0 {
+	omitted := d.sorted[n:]
+	if len(omitted) == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("\n\nand %d more", len(left))
+	text := fmt.Sprintf("\n\nand %d more", len(omitted))
 	critical := 0
-	for i := range left {
-		if urgency(&left[i]) == alert.Critical {
+	for i := range omitted {
+		if urgency(&omitted[i]) == alert.Critical {
 			critical++
 		}
 	}
 	if critical > 0 {
 		text += fmt.Sprintf(", %d of them critical", critical)
 	}
-	if d.all.ExternalURL == "" {
+	if d.data.ExternalURL == "" {
 		return text
 	}
-	return text + ": " + d.all.ExternalURL + "/#/alerts?receiver=" + url.QueryEscape(d.all.Receiver)
+	return text + ": " + d.data.ExternalURL + "/#/alerts?receiver=" + url.QueryEscape(d.data.Receiver)
 }
 
 // headline describes an alert in one line.

@@ -70,8 +70,8 @@ func (m *emailNotifier) send(ctx context.Context, alerts []*upstreamalert.Alert)
 	if err != nil {
 		return false, err
 	}
-	if att := attemptFrom(ctx); att != nil && len(att.onlyTo) > 0 {
-		to = slices.DeleteFunc(to, func(addr string) bool { return !slices.Contains(att.onlyTo, addr) })
+	if att := attemptFrom(ctx); att != nil && len(att.onlyRecipients) > 0 {
+		to = slices.DeleteFunc(to, func(addr string) bool { return !slices.Contains(att.onlyRecipients, addr) })
 		if len(to) == 0 { // the pending recipients are no longer configured
 			return false, nil
 		}
@@ -90,14 +90,14 @@ func (m *emailNotifier) send(ctx context.Context, alerts []*upstreamalert.Alert)
 	return false, nil
 }
 
-// withContextError adds the context's error to err, if that is what ended the session.
+// withContextError adds the context's error to err, if the end of the context aborted the session.
 func withContextError(ctx context.Context, err error) error {
-	why := context.Cause(ctx)
-	if why == nil && errors.Is(err, os.ErrDeadlineExceeded) {
+	cause := context.Cause(ctx)
+	if cause == nil && errors.Is(err, os.ErrDeadlineExceeded) {
 		// The connection takes its deadline from the context, and may time out first.
-		why = context.DeadlineExceeded
+		cause = context.DeadlineExceeded
 	}
-	return withCause(err, why)
+	return withCause(err, cause)
 }
 
 // addresses renders and parses the sender and the recipients.

@@ -56,16 +56,17 @@ const (
 	maxLine = 998
 )
 
-// fold breaks a header into lines. It does not break before the offset from, where the name ends.
-func fold(line string, from int) string {
+// fold breaks a header into lines. It does not break before the offset minOffset, at which the
+// header's name ends.
+func fold(line string, minOffset int) string {
 	var b strings.Builder
 	for len(line) > foldAt {
-		at := breakAt(line, from)
+		at := breakAt(line, minOffset)
 		if at == len(line) {
 			break
 		}
 		b.WriteString(line[:at] + "\r\n")
-		line, from = " "+strings.TrimPrefix(line[at:], " "), 1
+		line, minOffset = " "+strings.TrimPrefix(line[at:], " "), 1
 	}
 	return b.String() + line
 }
@@ -73,11 +74,11 @@ func fold(line string, from int) string {
 // breakAt returns the offset at which to break line: the last space that keeps it short, or else
 // the next space, or else maxLine. It never breaks within leading white space, because RFC 5322,
 // section 3.2.2 forbids lines that contain nothing else.
-func breakAt(line string, from int) int {
-	from = max(from, len(line)-len(strings.TrimLeft(line, " \t"))+1)
+func breakAt(line string, minOffset int) int {
+	minOffset = max(minOffset, len(line)-len(strings.TrimLeft(line, " \t"))+1)
 	at := strings.LastIndexByte(line[:foldAt+1], ' ')
-	if at < from {
-		start := min(max(foldAt, from), len(line))
+	if at < minOffset {
+		start := min(max(foldAt, minOffset), len(line))
 		at = start + strings.IndexByte(line[start:]+" ", ' ')
 	}
 	return min(at, maxLine)

@@ -15,9 +15,9 @@ type recipientError struct {
 	reply *textproto.Error
 }
 
-func (u recipientError) Error() string { return fmt.Sprintf("%s: %v", u.addr, u.reply) }
+func (e recipientError) Error() string { return fmt.Sprintf("%s: %v", e.addr, e.reply) }
 
-func (u recipientError) Unwrap() error { return u.reply }
+func (e recipientError) Unwrap() error { return e.reply }
 
 // setRejected records the recipients that were rejected while others were accepted.
 func (att *attempt) setRejected(rejected []recipientError) {
@@ -35,10 +35,10 @@ func (att *attempt) rejectedRecipients() (warning string, pending []string) {
 	att.mu.Lock()
 	defer att.mu.Unlock()
 	var all []string
-	for _, u := range att.rejected {
-		all = append(all, u.Error())
-		if !isPermanentSMTP(u) {
-			pending = append(pending, u.addr)
+	for _, e := range att.rejected {
+		all = append(all, e.Error())
+		if !isPermanentSMTP(e) {
+			pending = append(pending, e.addr)
 		}
 	}
 	if len(all) > 0 {
@@ -70,9 +70,9 @@ func withPending(data model.Data, pending []string) model.Data {
 	if len(pending) == 0 {
 		return data
 	}
-	more := append(data, model.Datum{Key: pendingDatum, Kind: model.DatumStr, Str: strings.Join(pending, " ")})
-	if dataSize(more) > model.MaxDataBytes {
-		return data // they will get the next message instead
+	extended := append(data, model.Datum{Key: pendingDatum, Kind: model.DatumStr, Str: strings.Join(pending, " ")})
+	if dataSize(extended) > model.MaxDataBytes {
+		return data // the pending recipients get the next message instead
 	}
-	return more
+	return extended
 }

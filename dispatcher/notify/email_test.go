@@ -57,13 +57,13 @@ func TestGuideMail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const place = "smtp_smarthost: 'localhost:587'"
-	text := strings.Replace(string(guide), place, fmt.Sprintf(`smtp_smarthost: '%s'
+	const smarthostLine = "smtp_smarthost: 'localhost:587'"
+	text := strings.Replace(string(guide), smarthostLine, fmt.Sprintf(`smtp_smarthost: '%s'
   smtp_auth_username: user
   smtp_auth_password: hush-password
   smtp_tls_config: {ca_file: '%s', server_name: example.com}`, s.addr, s.caFile), 1)
-	if !strings.Contains(string(guide), place) {
-		t.Fatal("the guide's mail server is not where it was")
+	if !strings.Contains(string(guide), smarthostLine) {
+		t.Fatal("the guide no longer has the smtp_smarthost line that this test replaces")
 	}
 	c, err := config.Load(&model.ConfigVersion{YAML: []byte(text)}, config.Options{})
 	if err != nil {
@@ -74,23 +74,23 @@ func TestGuideMail(t *testing.T) {
 	if r := c.Receivers[route.Receiver].Integrations[0].Send(t.Context(), m); r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	got := s.one(t)
+	got := s.takeOnly(t)
 	if got.user != "user" || got.password != "hush-password" || !got.tls {
-		t.Errorf("the session is %+v", got)
+		t.Errorf("received %+v, want it authenticated and sent over TLS", got)
 	}
 	if got.from != "alertmanager@example.com" || len(got.to) != 1 || got.to[0] != "critical@example.com" {
-		t.Errorf("sent from %s to %v", got.from, got.to)
+		t.Errorf("sent from %s to %v, want the guide's addresses", got.from, got.to)
 	}
 	headers, parts := readMail(t, got.text)
 	if headers.Get("Subject") != "CRITICAL: Down" {
-		t.Errorf("subject is %q", headers.Get("Subject"))
+		t.Errorf("Subject = %q, want CRITICAL: Down", headers.Get("Subject"))
 	}
 	const body = "\r\nAlert: It burns\r\nSeverity: critical\r\nInstance: two\r\nDescription: Bad & <worse>\r\n\r\n"
 	if len(parts) != 1 || parts["text/plain"] != body {
-		t.Errorf("the parts are %q", parts)
+		t.Errorf("parts = %q, want only the plain text %q", parts, body)
 	}
 	if id := headers.Get("Message-Id"); !strings.HasPrefix(id, "<0123456789abcdef0123456789abcdef@") {
-		t.Errorf("message ID is %q", id)
+		t.Errorf("Message-Id = %q, want it to start with the delivery ID", id)
 	}
 }
 
@@ -137,34 +137,34 @@ func TestMailIsAlertmanagers(t *testing.T) {
 	} {
 		s := newMailServer(t)
 		text := mailConfig(s, entry)
-		if r := build(t, text, config.Options{})[0].Send(t.Context(), message()); r.Err != nil {
+		if r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), message()); r.Err != nil {
 			t.Fatal(r.Err)
 		}
-		ours := s.one(t)
+		ours := s.takeOnly(t)
 		theirConfig, err := amconfig.Load(text)
 		if err != nil {
 			t.Fatal(err)
 		}
 		sendUpstream(t, theirConfig.Receivers[0].EmailConfigs[0])
-		compareMails(t, entry, ours, s.one(t))
+		compareMails(t, entry, ours, s.takeOnly(t))
 	}
 }
 
 // A degraded email has a note in its subject and title, unless a template file redefines the
 // subject. Templates can also test for it themselves.
 func TestDegradedMailIsMarked(t *testing.T) {
-	const mark = "(sent without a quorum)"
+	const quorumNote = "(sent without a quorum)"
 	s := newMailServer(t)
 	text := mailConfig(s, "{to: 'a@example.com', headers: {X-Alone: '{{ .RouteLabels.tocsin_degraded }}'}, send_resolved: true}")
-	own := model.ConfigFile{Name: "own.tmpl", Text: []byte(`{{ define "__subject" }}ours{{ end }}`)}
+	customSubject := model.ConfigFile{Name: "own.tmpl", Text: []byte(`{{ define "__subject" }}ours{{ end }}`)}
 	for _, c := range []struct {
-		degraded       bool
-		files          []model.ConfigFile
-		subject, alone string
+		degraded            bool
+		files               []model.ConfigFile
+		subject, wantHeader string
 	}{
-		{true, nil, mark, "true"},
+		{true, nil, quorumNote, "true"},
 		{false, nil, "", ""},
-		{true, []model.ConfigFile{own}, "ours", "true"},
+		{true, []model.ConfigFile{customSubject}, "ours", "true"},
 	} {
 		loaded, err := config.Load(&model.ConfigVersion{YAML: []byte(text), Templates: c.files}, config.Options{})
 		if err != nil {
@@ -177,13 +177,13 @@ func TestDegradedMailIsMarked(t *testing.T) {
 				t.Fatal(r.Err)
 			}
 		}
-		headers, parts := readMail(t, s.one(t).text)
+		headers, parts := readMail(t, s.takeOnly(t).text)
 		got := strings.Join(headers["Subject"], "|")
-		if !strings.HasSuffix(got, c.subject) || strings.Contains(got+fmt.Sprint(parts), mark) != (c.subject == mark) {
-			t.Errorf("degraded %v: the subject is %q, want %q in it, and in the body if it is ours", c.degraded, got, c.subject)
+		if !strings.HasSuffix(got, c.subject) || strings.Contains(got+fmt.Sprint(parts), quorumNote) != (c.subject == quorumNote) {
+			t.Errorf("degraded %v: Subject = %q, want the suffix %q, and the quorum note only with the default subject", c.degraded, got, c.subject)
 		}
-		if got := strings.Join(headers["X-Alone"], "|"); got != c.alone {
-			t.Errorf("degraded %v: a template reads %q, want %q", c.degraded, got, c.alone)
+		if got := strings.Join(headers["X-Alone"], "|"); got != c.wantHeader {
+			t.Errorf("degraded %v: a template reads %q, want %q", c.degraded, got, c.wantHeader)
 		}
 	}
 }
@@ -212,7 +212,7 @@ func compareMails(t *testing.T, entry string, ours, theirs receivedMail) {
 	}
 }
 
-// upstreamMessage returns the result of message as input for Alertmanager's notifiers.
+// upstreamMessage returns the test message (see message) as input for Alertmanager's notifiers.
 func upstreamMessage(ctx context.Context) (context.Context, []*upstream.Alert) {
 	m := message()
 	ctx = amnotify.WithGroupKey(ctx, m.GroupKey)
@@ -246,7 +246,7 @@ func sendUpstream(t *testing.T, c *email.EmailConfig) {
 // A server that hangs in any phase does not block the sender past its deadline (I9).
 func TestMailEndsWithItsContext(t *testing.T) {
 	for _, silentAt := range []string{"greeting", "EHLO", "MAIL", "RCPT", "DATA", "."} {
-		i := build(t, silentMailYAML(t, silentAt), config.Options{})[0]
+		i := loadIntegrations(t, silentMailYAML(t, silentAt), config.Options{})[0]
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		start := time.Now()
 		r := i.Send(ctx, message())
@@ -255,27 +255,27 @@ func TestMailEndsWithItsContext(t *testing.T) {
 			t.Errorf("silent at %s: Send returned after %v", silentAt, took)
 		}
 		if !errors.Is(r.Err, context.DeadlineExceeded) || !r.Retryable || r.Reason != "contextDeadlineExceeded" {
-			t.Errorf("silent at %s: the result is %+v", silentAt, r)
+			t.Errorf("server silent at %s: Send() = %+v, want a retryable DeadlineExceeded", silentAt, r)
 		}
 	}
 }
 
 // The connection's deadline can expire before the context's.
 func TestConnectionNoticesItsDeadlineFirst(t *testing.T) {
-	late := &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}
-	if err := notify.WithContextError(t.Context(), late); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, late) {
-		t.Errorf("got %v", err)
+	timeoutErr := &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}
+	if err := notify.WithContextError(t.Context(), timeoutErr); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, timeoutErr) {
+		t.Errorf("WithContextError(connection timeout) = %v, want it to wrap the timeout and DeadlineExceeded", err)
 	}
 	if err := notify.WithContextError(t.Context(), io.EOF); !errors.Is(err, io.EOF) || errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("where the server hung up: %v", err)
+		t.Errorf("WithContextError(EOF) = %v, want EOF without DeadlineExceeded", err)
 	}
 }
 
 func TestMailFailures(t *testing.T) {
 	s := newMailServer(t)
 	for _, tc := range []struct {
-		entry, says string
-		retryable   bool
+		entry, wantErr string
+		retryable      bool
 	}{
 		{"{to: refused@example.com}", "send to refused@example.com: 550", false},
 		{"{to: 'refused@example.com, busy@example.com'}", "send to busy@example.com: 451", true},
@@ -286,16 +286,16 @@ func TestMailFailures(t *testing.T) {
 		{"{to: a@example.com, tls_config: {ca_file: /not/there}}", "TLS configuration", false},
 	} {
 		text := mailConfig(s, tc.entry)
-		r := build(t, text, config.Options{})[0].Send(t.Context(), message())
-		if r.Err == nil || !strings.Contains(r.Err.Error(), tc.says) || r.Retryable != tc.retryable {
-			t.Errorf("%s: the result is %+v", tc.entry, r)
+		r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), message())
+		if r.Err == nil || !strings.Contains(r.Err.Error(), tc.wantErr) || r.Retryable != tc.retryable {
+			t.Errorf("%s: Send() = %+v, want an error containing %q and Retryable = %t", tc.entry, r, tc.wantErr, tc.retryable)
 		}
 		if r.Err != nil && strings.Contains(r.Err.Error(), "hush") {
 			t.Errorf("%s: the error shows a secret", tc.entry)
 		}
 	}
 	if n := s.count(); n != 0 {
-		t.Errorf("%d messages arrived", n)
+		t.Errorf("%d messages arrived, want none", n)
 	}
 }
 
@@ -303,23 +303,23 @@ func TestMailFailures(t *testing.T) {
 // temporary failure are retried.
 func TestRejectedRecipientDoesNotBlockOthers(t *testing.T) {
 	s := newMailServer(t)
-	i := build(t, mailConfig(s, "{to: 'a@example.com, refused@example.com, busy@example.com, b@example.com'}"), config.Options{})[0]
+	i := loadIntegrations(t, mailConfig(s, "{to: 'a@example.com, refused@example.com, busy@example.com, b@example.com'}"), config.Options{})[0]
 	r := i.Send(t.Context(), message())
 	if r.Err != nil || !strings.Contains(r.Warning, "refused@example.com: 550") || !strings.Contains(r.Warning, "busy@example.com: 451") {
-		t.Fatalf("%+v", r)
+		t.Fatalf("Send() = %+v, want success with a warning about both rejected recipients", r)
 	}
-	if got := s.one(t); strings.Join(got.to, " ") != "a@example.com b@example.com" || !notify.HasPendingRecipients(r.Data) {
-		t.Errorf("it went to %q, with %+v to keep", got.to, r.Data)
+	if got := s.takeOnly(t); strings.Join(got.to, " ") != "a@example.com b@example.com" || !notify.HasPendingRecipients(r.Data) {
+		t.Errorf("recipients = %q, data = %+v; want the two accepted recipients, and a pending one in the data", got.to, r.Data)
 	}
-	rest := message()
-	rest.PendingOnly, rest.Data = true, r.Data
-	if r := i.Send(t.Context(), rest); r.Err == nil || !r.Retryable || !r.Unsent || !notify.HasPendingRecipients(r.Data) {
-		t.Errorf("while it is busy: %+v", r)
+	retry := message()
+	retry.PendingOnly, retry.Data = true, r.Data
+	if r := i.Send(t.Context(), retry); r.Err == nil || !r.Retryable || !r.Unsent || !notify.HasPendingRecipients(r.Data) {
+		t.Errorf("recipient still busy: Send() = %+v, want an unsent, retryable failure that keeps it pending", r)
 	}
-	s.free(true)
-	r = i.Send(t.Context(), rest)
-	if got := s.one(t); r.Err != nil || strings.Join(got.to, " ") != "busy@example.com" || notify.HasPendingRecipients(r.Data) {
-		t.Errorf("%+v, it went to %q", r, got.to)
+	s.setAcceptBusy(true)
+	r = i.Send(t.Context(), retry)
+	if got := s.takeOnly(t); r.Err != nil || strings.Join(got.to, " ") != "busy@example.com" || notify.HasPendingRecipients(r.Data) {
+		t.Errorf("Send() = %+v, recipients = %q; want delivery to the pending recipient only", r, got.to)
 	}
 }
 
@@ -335,44 +335,44 @@ func TestMailHeaders(t *testing.T) {
 	m.Alerts = []notify.MessageAlert{{Alert: &a}}
 	entry := "{to: 'Jörg Müller <a@example.com>, b@example.com', from: 'Überwachung <alerts@example.com>', headers: {X-Long: '" +
 		strings.Repeat("wörd ", 100) + "', X-Word: '" + strings.Repeat("y", 1500) + "'}}"
-	r := build(t, mailConfig(s, entry), config.Options{})[0].Send(t.Context(), m)
+	r := loadIntegrations(t, mailConfig(s, entry), config.Options{})[0].Send(t.Context(), m)
 	if r.Err != nil || r.Warning != "" {
-		t.Fatalf("%+v", r)
+		t.Fatalf("Send() = %+v, want success without a warning", r)
 	}
-	got := s.one(t)
+	got := s.takeOnly(t)
 	for line := range strings.Lines(got.text) {
 		if len(line) > 1000 || !strings.Contains(line, "yyy") && len(line) > 86 {
-			t.Errorf("a line of %d bytes: %s", len(line), line)
+			t.Errorf("line of %d bytes was not folded: %s", len(line), line)
 		}
 	}
 	headers, _ := readMail(t, got.text)
 	from, err := headers.AddressList("From")
 	if err != nil || len(from) != 1 || from[0].Name != "Überwachung" || from[0].Address != "alerts@example.com" {
-		t.Errorf("%v: from %v: %s", err, from, headers.Get("From"))
+		t.Errorf("error = %v, From = %v (raw: %s); want the configured sender", err, from, headers.Get("From"))
 	}
 	to, err := headers.AddressList("To")
 	if err != nil || len(to) != 2 || to[0].Name != "Jörg Müller" || to[1].Address != "b@example.com" {
-		t.Errorf("%v: to %v: %s", err, to, headers.Get("To"))
+		t.Errorf("error = %v, To = %v (raw: %s); want the two configured recipients", err, to, headers.Get("To"))
 	}
 	subject, err := new(mime.WordDecoder).DecodeHeader(headers.Get("Subject"))
 	if err != nil || !strings.HasPrefix(subject, "[FIRING:1] Down (xx") || len(subject) > 250 {
-		t.Errorf("%v: the subject is %q", err, subject)
+		t.Errorf("error = %v, Subject = %q; want the default subject in at most 250 bytes", err, subject)
 	}
 	if long, err := new(mime.WordDecoder).DecodeHeader(headers.Get("X-Long")); err != nil || strings.Count(long, "wörd ") != 100 {
-		t.Errorf("%v: a long header is %q", err, long)
+		t.Errorf("error = %v, X-Long = %q; want all 100 words", err, long)
 	}
 }
 
 // An email whose header template fails is delivered without that header, with a warning.
 func TestMailWithFailingHeaderTemplate(t *testing.T) {
 	s := newMailServer(t)
-	r := build(t, mailConfig(s, "{to: a@example.com, headers: {X: '{{ .Nothing.Here }}'}}"), config.Options{})[0].Send(t.Context(), message())
+	r := loadIntegrations(t, mailConfig(s, "{to: a@example.com, headers: {X: '{{ .Nothing.Here }}'}}"), config.Options{})[0].Send(t.Context(), message())
 	if r.Err != nil || !strings.Contains(r.Warning, "can't evaluate field Nothing") || strings.Contains(r.Warning, "tocsin_fit") {
-		t.Fatalf("%+v", r)
+		t.Fatalf("Send() = %+v, want success with a warning that quotes only the template's error", r)
 	}
-	headers, parts := readMail(t, s.one(t).text)
+	headers, parts := readMail(t, s.takeOnly(t).text)
 	if !strings.HasPrefix(headers.Get("Subject"), "[FIRING:1]") || headers["X"] != nil || !strings.Contains(parts["text/html"], "CRITICAL Down: It burns") {
-		t.Errorf("%v\n%s", headers, parts)
+		t.Errorf("want a plain message without the header X, got:\n%v\n%s", headers, parts)
 	}
 }
 

@@ -14,13 +14,13 @@ import (
 // maskedError is a delivery error that is safe to show. It wraps only the context's error, because
 // the errors of Alertmanager's notifiers can contain secrets.
 type maskedError struct {
-	text string
-	ctx  error
+	text   string
+	ctxErr error
 }
 
-func (f *maskedError) Error() string { return f.text }
+func (masked *maskedError) Error() string { return masked.text }
 
-func (f *maskedError) Unwrap() error { return f.ctx }
+func (masked *maskedError) Unwrap() error { return masked.ctxErr }
 
 // maskError returns err with the attempt's secrets masked, truncated to model.MaxErrorBytes.
 func maskError(err error, att *attempt) *maskedError {
@@ -29,14 +29,14 @@ func maskError(err error, att *attempt) *maskedError {
 	if errors.As(err, &tmplErr) { // the wrapping errors only describe the sandbox
 		text = "template failed: " + tmplErr.Error()
 	}
-	f := &maskedError{text: truncateBytes(strings.ToValidUTF8(att.mask(text, err), "\uFFFD"), model.MaxErrorBytes)}
+	masked := &maskedError{text: truncateBytes(strings.ToValidUTF8(att.mask(text, err), "\uFFFD"), model.MaxErrorBytes)}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		f.ctx = context.DeadlineExceeded
+		masked.ctxErr = context.DeadlineExceeded
 	case errors.Is(err, context.Canceled):
-		f.ctx = context.Canceled
+		masked.ctxErr = context.Canceled
 	}
-	return f
+	return masked
 }
 
 // RetryableFailure returns the result for a retryable attempt that failed outside of Send. err must
@@ -67,9 +67,9 @@ func verdictOf(retry bool, err error, reason upstream.Reason) upstream.NotifyVer
 	}
 }
 
-// withCause returns err with exactly one mention of cause, the reason why its context ended.
-// net/http sometimes returns the cause itself, and some of Alertmanager's notifiers append it
-// anyway.
+// withCause returns err with exactly one mention of cause, which is the reason why the request's
+// context ended. net/http sometimes returns the cause itself, and some of Alertmanager's notifiers
+// then append it a second time.
 func withCause(err, cause error) error {
 	if cause == nil {
 		return err

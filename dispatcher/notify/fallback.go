@@ -10,9 +10,9 @@ import (
 	amconfig "github.com/prometheus/alertmanager/config"
 )
 
-// optionalFields lists, by integration type, the configuration fields that a message can do
-// without: lists, links, appearance, and options that cause further requests. A service may reject
-// any of them.
+// optionalFields lists, by integration type, the configuration fields that a message does not need:
+// lists, links, appearance, and options that cause further requests. A service may reject any of
+// them.
 var optionalFields = map[string][]string{
 	"discord": {"Username", "AvatarURL"},
 	"mattermost": {
@@ -38,19 +38,19 @@ func withoutOptional(rc amconfig.Receiver, name string, index int, o Options) fu
 		if !hasOptional(conf, name) {
 			return nil
 		}
-		bare := reflect.New(conf.Type())
-		bare.Elem().Set(conf)
+		stripped := reflect.New(conf.Type())
+		stripped.Elem().Set(conf)
 		for _, field := range optionalFields[name] {
-			bare.Elem().FieldByName(field).SetZero()
+			stripped.Elem().FieldByName(field).SetZero()
 		}
-		alone := amconfig.Receiver{Name: rc.Name, Labels: rc.Labels}
-		v := reflect.ValueOf(&alone).Elem()
+		single := amconfig.Receiver{Name: rc.Name, Labels: rc.Labels}
+		v := reflect.ValueOf(&single).Elem()
 		for f := range v.NumField() {
 			if yamlKey(v.Type().Field(f)) == name+"_configs" {
-				v.Field(f).Set(reflect.Append(v.Field(f), bare))
+				v.Field(f).Set(reflect.Append(v.Field(f), stripped))
 			}
 		}
-		r, err := buildIntegrations(alone, o)
+		r, err := buildIntegrations(single, o)
 		if err != nil {
 			o.Logger.Warn("Failed to build the integration without optional fields", "receiver", rc.Name, "type", name, "err", err)
 			return nil
@@ -75,41 +75,41 @@ func hasOptional(conf reflect.Value, name string) bool {
 //  1. a new message instead of an edit or a reply, or a webhook's default JSON instead of a
 //     payload that cannot be rendered
 //  2. a short, plain message that does not use the configured templates
-//  3. the same without optionalFields, except for a webhook, whose only optional field is its
-//     payload
+//  3. the plain message without optionalFields; this step is skipped for a webhook, whose only
+//     optional field is its payload
 func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 	first := i.send(ctx, m, false)
-	r, how := first, ""
-	retry := func(with *Integration, m *Message, plain bool, as string) {
+	r, usedFallback := first, ""
+	retry := func(integration *Integration, m *Message, plain bool, description string) {
 		took, unsent := r.Took, r.Unsent
-		r, how = with.send(ctx, m, plain), as
+		r, usedFallback = integration.send(ctx, m, plain), description
 		r.Took, r.Unsent = r.Took+took, r.Unsent && unsent
 	}
-	fresh := m
+	newMessage := m
 	if i.Name() == "slack" && len(m.previousData()) > 0 && (r.contentRejected || isOperationDenied(r)) {
-		fresh = new(*m)
-		fresh.Data = nil
-		retry(i, fresh, false, "sent as a new message, because the earlier one could not be used")
+		newMessage = new(*m)
+		newMessage.Data = nil
+		retry(i, newMessage, false, "sent as a new message, because the earlier one could not be used")
 	}
-	if i.Name() == "webhook" && r.contentRejected && r.Unsent && i.bare() != nil {
-		if retry(i.bare(), m, false, "sent as the default JSON, because the payload failed"); r.contentRejected {
-			retry(i.bare(), m, true, "sent as the default JSON and shortened, because the payload failed")
+	if i.Name() == "webhook" && r.contentRejected && r.Unsent && i.withoutOptionalFields() != nil {
+		if retry(i.withoutOptionalFields(), m, false, "sent as the default JSON, because the payload failed"); r.contentRejected {
+			retry(i.withoutOptionalFields(), m, true, "sent as the default JSON and shortened, because the payload failed")
 		}
-		// A receiver that expects its own format may respond to another with any error.
+		// A receiver that expects the custom payload may reject the default JSON with any status.
 		r.contentRejected = r.contentRejected || r.Status == http.StatusInternalServerError || isOperationDenied(r)
 	}
 	if r.contentRejected {
-		retry(i, fresh, true, "sent short and plain, because the whole message failed")
+		retry(i, newMessage, true, "sent short and plain, because the whole message failed")
 	}
 	if r.contentRejected && i.Name() != "webhook" || i.Name() == "opsgenie" && isOperationDenied(r) {
-		if bare := i.bare(); bare != nil {
-			retry(bare, fresh, true, "sent short and plain and without optional fields, because the whole message failed")
+		if stripped := i.withoutOptionalFields(); stripped != nil {
+			retry(stripped, newMessage, true, "sent short and plain and without optional fields, because the whole message failed")
 		}
 	}
 	switch {
-	case how == "":
+	case usedFallback == "":
 	case r.Err == nil:
-		r.Warning = strings.TrimSuffix(how+": "+first.Err.Error()+"; "+r.Warning, "; ")
+		r.Warning = strings.TrimSuffix(usedFallback+": "+first.Err.Error()+"; "+r.Warning, "; ")
 	case r.Retryable:
 		r.Data = m.Data
 	default: // the first response is the most informative

@@ -13,7 +13,7 @@ import (
 func TestSlackReplacesRejectedEdit(t *testing.T) {
 	for _, status := range []int{http.StatusOK, http.StatusNotFound} {
 		var posts []string
-		s := newGroupSends(t, "slack_configs: [{api_url: 'https://slack.com/api/chat.postMessage', update_message: true, text: own",
+		s := newGroupSender(t, "slack_configs: [{api_url: 'https://slack.com/api/chat.postMessage', update_message: true, text: own",
 			func(w http.ResponseWriter, r *http.Request, body string) {
 				if strings.HasSuffix(r.URL.Path, "update") {
 					w.WriteHeader(status)
@@ -26,7 +26,7 @@ func TestSlackReplacesRejectedEdit(t *testing.T) {
 		s.send(model.ReasonFirst, "warning")
 		s.send(model.ReasonNewAlerts, "critical")
 		if len(posts) != 2 || !strings.Contains(posts[1], `"own"`) || !strings.Contains(fmt.Sprint(s.data), "ts2") {
-			t.Errorf("status %d: posts = %q, data = %v", status, posts, s.data)
+			t.Errorf("status %d: posts = %q, data = %v; want a second post with the configured text, and its timestamp in the data", status, posts, s.data)
 		}
 	}
 }
@@ -37,7 +37,7 @@ func TestOptionalPartsDoNotStopNotification(t *testing.T) {
 		victorOps = "victorops_configs: [{api_key: k, routing_key: r, "
 		jira      = "jira_configs: [{api_url: 'https://jira.example/rest/api/2', project: P, issue_type: Bug, "
 	)
-	for name, c := range map[string]struct{ config, refused, kept string }{
+	for name, c := range map[string]struct{ config, rejectedText, wantText string }{
 		"empty responder":    {"opsgenie_configs: [{api_key: k, responders: [{type: team, name: '{{ .CommonLabels.no }}'}, {type: team, name: ops}]", `{"type":"team"}`, "ops"},
 		"unknown responder":  {"opsgenie_configs: [{api_key: k, responders: [{type: team, name: gone}]", "gone", "alias"},
 		"second request":     {"opsgenie_configs: [{api_key: k, update_alerts: true", "/message", "alias"},
@@ -55,16 +55,16 @@ func TestOptionalPartsDoNotStopNotification(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var last string
-			newGroupSends(t, c.config, func(w http.ResponseWriter, r *http.Request, body string) {
-				if last = body; strings.Contains(r.URL.Path+body, c.refused) {
+			newGroupSender(t, c.config, func(w http.ResponseWriter, r *http.Request, body string) {
+				if last = body; strings.Contains(r.URL.Path+body, c.rejectedText) {
 					w.WriteHeader(http.StatusBadRequest)
 					fmt.Fprint(w, `{"ok":false,"error_code":400,"description":"Bad Request"}`)
 				} else if r.Host != "sns.example" {
 					fmt.Fprint(w, `{"ok":true,"result":{"message_id":1,"chat":{"id":1}}}`)
 				}
 			}).send(model.ReasonFirst, "critical")
-			if !strings.Contains(last, c.kept) {
-				t.Errorf("the notification lacks %q: %s", c.kept, last)
+			if !strings.Contains(last, c.wantText) {
+				t.Errorf("the notification lacks %q: %s", c.wantText, last)
 			}
 		})
 	}
@@ -73,21 +73,21 @@ func TestOptionalPartsDoNotStopNotification(t *testing.T) {
 // A message whose markup Telegram rejects, or whose template fails, is delivered as plain text,
 // with the reason in the warning.
 func TestRejectedMarkupFallsBackToPlain(t *testing.T) {
-	for message, why := range map[string]string{
+	for message, wantWarning := range map[string]string{
 		`parse_mode: MarkdownV2, message: '*{{ .Status }}* {{ range .Alerts }}{{ .Labels.pod }}. {{ end }}'`: "can't parse entities",
 		`parse_mode: HTML, message: '{{ .Status }}<br>{{ range .Alerts }}{{ .Labels.pod }}{{ end }}'`:        "can't parse entities",
 		`message: '{{ if eq .Status "resolved" }}over{{ end }}'`:                                             "message text is empty",
 		`message: '{{ (index .Alerts 7).Labels.pod }}'`:                                                      "index out of range",
 	} {
 		s := newFakeService(t, "telegram")
-		m := kubernetes(3)
+		m := kubernetesMessage(3)
 		m.Degraded = true
-		r := build(t, telegramYAML(s.URL, "{chat_id: 1, "+message+"}"), config.Options{})[0].Send(t.Context(), m)
-		if r.Err != nil || !strings.Contains(r.Warning, why) {
-			t.Errorf("%s: the result is %+v", message, r)
+		r := loadIntegrations(t, telegramYAML(s.URL, "{chat_id: 1, "+message+"}"), config.Options{})[0].Send(t.Context(), m)
+		if r.Err != nil || !strings.Contains(r.Warning, wantWarning) {
+			t.Errorf("%s: Send() = %+v, want success with a warning containing %q", message, r, wantWarning)
 			continue
 		}
-		text, _ := telegramText(s.last(t).at("text"), s.last(t).at("parse_mode"))
+		text, _ := telegramText(s.last(t).stringAt("text"), s.last(t).stringAt("parse_mode"))
 		for _, want := range []string{"[FIRING:3] (sent without a quorum)", "CRITICAL KubeNodeNotReady: Pod api-00002-", "namespace=shop, pod="} {
 			if !strings.Contains(text, want) {
 				t.Errorf("%s: %q is not in\n%s", message, want, text)
@@ -99,17 +99,18 @@ func TestRejectedMarkupFallsBackToPlain(t *testing.T) {
 // If every fallback is rejected, each form of the message is sent only once.
 func TestEachFallbackIsTriedOnce(t *testing.T) {
 	for name := range services {
-		i, s := oneOf(t, name)
-		s.service.wrong = func(*posted) string { return "chat not found" }
-		r := i.Send(t.Context(), kubernetes(3))
-		if r.Err == nil || r.Retryable || len(s.refused) > 3*requestsOf(name) {
-			t.Errorf("%s: %+v after %d requests", name, r, len(s.refused))
+		i, s := newServiceIntegration(t, name)
+		s.service.validate = func(*serviceRequest) string { return "chat not found" }
+		r := i.Send(t.Context(), kubernetesMessage(3))
+		if r.Err == nil || r.Retryable || len(s.rejections) > 3*maxRequestsPerAttempt(name) {
+			t.Errorf("%s: Send() = %+v after %d requests, want a permanent failure after at most three forms", name, r, len(s.rejections))
 		}
 	}
 }
 
-// requestsOf returns the maximum number of requests before a message fails.
-func requestsOf(name string) int {
+// maxRequestsPerAttempt returns how many requests the named integration may make for one form of a
+// message.
+func maxRequestsPerAttempt(name string) int {
 	if name == "sns" { // the SDK has its own retries
 		return 3
 	}

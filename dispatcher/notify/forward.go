@@ -34,9 +34,9 @@ type ForwardConfig struct {
 	To []*url.URL
 	// Labels are added to alerts that lack them.
 	Labels map[string]string
-	// Valid is how long an alert keeps firing at the target unless it is posted again.
-	Valid time.Duration
-	HTTP  commoncfg.HTTPClientConfig
+	// TTL is how long an alert keeps firing at the target unless it is posted again.
+	TTL  time.Duration
+	HTTP commoncfg.HTTPClientConfig
 }
 
 // forwarder posts alerts as Prometheus does.
@@ -82,7 +82,7 @@ func (i *Integration) ForwardTTL() time.Duration {
 	if i.forward == nil {
 		return 0
 	}
-	return i.forward.conf.Valid
+	return i.forward.conf.TTL
 }
 
 const (
@@ -102,10 +102,10 @@ func (i *Integration) sendForward(ctx context.Context, m *Message) Result {
 	results := make([]Result, len(f.conf.To))
 	startGrace := sync.OnceValue(func() *time.Timer { return time.AfterFunc(forwardGrace, cancel) })
 	var posts sync.WaitGroup
-	for n, to := range f.conf.To {
+	for n, target := range f.conf.To {
 		posts.Go(func() {
 			results[n] = i.try(ctx, m, func(ctx context.Context) upstream.NotifyVerdict {
-				retry, err := f.postAll(ctx, to, alerts)
+				retry, err := f.postAll(ctx, target, alerts)
 				return verdictOf(retry, err, upstream.DefaultReason)
 			})
 			if results[n].Err == nil {
@@ -155,14 +155,14 @@ func (f *forwarder) postable(m *Message) []postableAlert {
 	out := make([]postableAlert, len(m.Alerts))
 	for n, t := range m.Alerts {
 		a := t.Alert
-		p := postableAlert{a.Labels.Map(), a.Annotations.Map(), alert.Time(a.StartsAt), m.Now.Add(f.conf.Valid), a.GeneratorURL}
+		p := postableAlert{a.Labels.Map(), a.Annotations.Map(), alert.Time(a.StartsAt), m.Now.Add(f.conf.TTL), a.GeneratorURL}
 		for name, value := range f.conf.Labels {
 			p.Labels[name] = cmp.Or(p.Labels[name], value)
 		}
 		if t.Resolved {
 			p.EndsAt = resolvedEnd(alert.Time(a.EndsAt), m.Now)
 		}
-		if p.StartsAt.After(p.EndsAt) { // the target would reject it
+		if p.StartsAt.After(p.EndsAt) { // the target rejects an alert that starts after its end
 			p.StartsAt = p.EndsAt
 		}
 		out[n] = p
@@ -172,9 +172,9 @@ func (f *forwarder) postable(m *Message) []postableAlert {
 
 // postAll posts alerts in batches. It continues after a rejected batch, so that one alert that is
 // invalid at the target does not block the others.
-func (f *forwarder) postAll(ctx context.Context, to *url.URL, alerts []postableAlert) (retry bool, firstErr error) {
+func (f *forwarder) postAll(ctx context.Context, target *url.URL, alerts []postableAlert) (retry bool, firstErr error) {
 	for batch := range slices.Chunk(alerts, forwardBatch) {
-		_, retry, err := f.post(ctx, to, batch)
+		_, retry, err := f.post(ctx, target, batch)
 		if retry {
 			return true, err
 		}
@@ -184,12 +184,12 @@ func (f *forwarder) postAll(ctx context.Context, to *url.URL, alerts []postableA
 }
 
 // post makes one request. date is the target's Date header, or zero if there is none.
-func (f *forwarder) post(ctx context.Context, to *url.URL, alerts []postableAlert) (date time.Time, retry bool, err error) {
+func (f *forwarder) post(ctx context.Context, target *url.URL, alerts []postableAlert) (date time.Time, retry bool, err error) {
 	body, err := json.Marshal(alerts)
 	if err != nil {
 		return date, false, fmt.Errorf("encode alerts: %w", err)
 	}
-	resp, err := upstream.PostJSON(ctx, attemptFrom(ctx).notifier.client, to.JoinPath("api/v2/alerts").String(), bytes.NewReader(body))
+	resp, err := upstream.PostJSON(ctx, attemptFrom(ctx).notifier.client, target.JoinPath("api/v2/alerts").String(), bytes.NewReader(body))
 	if err != nil {
 		return date, true, err
 	}
@@ -218,10 +218,10 @@ func (i *Integration) Probe(ctx context.Context, now func() time.Time) []ProbeRe
 	}
 	out := make([]ProbeResult, len(i.forward.conf.To))
 	var posts sync.WaitGroup
-	for n, to := range i.forward.conf.To {
+	for n, target := range i.forward.conf.To {
 		posts.Go(func() {
-			p := ProbeResult{Host: to.Host}
-			date, err := i.probe(ctx, to, &p)
+			p := ProbeResult{Host: target.Host}
+			date, err := i.probe(ctx, target, &p)
 			p.Err = err
 			if !date.IsZero() {
 				p.Ahead = date.Sub(now()).Truncate(time.Second)
@@ -234,7 +234,7 @@ func (i *Integration) Probe(ctx context.Context, now func() time.Time) []ProbeRe
 }
 
 // probe posts an empty list to one address and sets p.Status. date is the target's Date header.
-func (i *Integration) probe(ctx context.Context, to *url.URL, p *ProbeResult) (date time.Time, err error) {
+func (i *Integration) probe(ctx context.Context, target *url.URL, p *ProbeResult) (date time.Time, err error) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	att := &attempt{proxySecrets: i.proxySecrets, abort: abort}
@@ -244,7 +244,7 @@ func (i *Integration) probe(ctx context.Context, to *url.URL, p *ProbeResult) (d
 		return date, maskError(err, att)
 	}
 	context.AfterFunc(ctx, att.notifier.conns.close)
-	date, _, err = i.forward.post(ctx, to, []postableAlert{})
+	date, _, err = i.forward.post(ctx, target, []postableAlert{})
 	_ = att.close() // the connection is closed anyway
 	if p.Status, _ = att.lastResponse(); err != nil {
 		return date, maskError(err, att)

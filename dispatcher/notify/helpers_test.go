@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// build loads a configuration with one receiver, and returns its integrations.
-func build(t testing.TB, text string, o config.Options) []*notify.Integration {
+// loadIntegrations loads a configuration with one receiver, and returns its integrations.
+func loadIntegrations(t testing.TB, text string, o config.Options) []*notify.Integration {
 	t.Helper()
 	c, err := config.Load(&model.ConfigVersion{YAML: []byte(text)}, o)
 	if err != nil {
@@ -40,8 +40,8 @@ func build(t testing.TB, text string, o config.Options) []*notify.Integration {
 	return nil
 }
 
-// begun is the start time of all alerts in these tests.
-var begun = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+// alertStart is the start time of all alerts in these tests.
+var alertStart = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // newAlert returns an alert with the given label names and values.
 func newAlert(resolved bool, pairs ...string) notify.MessageAlert {
@@ -50,9 +50,9 @@ func newAlert(resolved bool, pairs ...string) notify.MessageAlert {
 		m[pairs[i]] = pairs[i+1]
 	}
 	a := alert.FromLabels(alert.NewLabels(m))
-	a.StartsAt = begun.UnixNano()
-	a.UpdatedAt = begun.Add(time.Minute).UnixNano()
-	a.EndsAt = begun.Add(time.Hour).UnixNano()
+	a.StartsAt = alertStart.UnixNano()
+	a.UpdatedAt = alertStart.Add(time.Minute).UnixNano()
+	a.EndsAt = alertStart.Add(time.Hour).UnixNano()
 	a.Annotations = alert.NewAnnotations(map[string]string{"summary": "It burns", "description": "Bad & <worse>"})
 	return notify.MessageAlert{Alert: &a, Resolved: resolved}
 }
@@ -69,41 +69,41 @@ func message() *notify.Message {
 			newAlert(false, "alertname", "Down", "instance", "two", "severity", "critical"),
 			newAlert(true, "alertname", "Down", "instance", "one", "severity", "critical"),
 		},
-		Now:            begun.Add(2 * time.Hour),
+		Now:            alertStart.Add(2 * time.Hour),
 		RepeatInterval: 4 * time.Hour,
 		DeliveryID:     "0123456789abcdef0123456789abcdef",
 	}
 }
 
-// groupSends sends the notifications of one group, each through a new integration as on another
-// node, and passes the data on as the ledger does.
-type groupSends struct {
+// groupSender sends the notifications of one group. Each goes through a new integration, as if
+// another node sent it, and gets the previous notification's data, as it would from the ledger.
+type groupSender struct {
 	t      *testing.T
 	server *httptest.Server
 	config string
 	data   model.Data
 }
 
-func newGroupSends(t *testing.T, config string, serve func(w http.ResponseWriter, r *http.Request, body string)) *groupSends {
+func newGroupSender(t *testing.T, config string, serve func(w http.ResponseWriter, r *http.Request, body string)) *groupSender {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json")
 		serve(w, r, string(body))
 	}))
 	t.Cleanup(server.Close)
-	return &groupSends{t: t, server: server, config: config}
+	return &groupSender{t: t, server: server, config: config}
 }
 
-func (s *groupSends) send(reason model.Reason, severity string) notify.Result {
+func (s *groupSender) send(reason model.Reason, severity string) notify.Result {
 	s.t.Helper()
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "A", "severity": severity}))
 	m := message()
 	m.Reason, m.Data, m.Alerts = reason, s.data, []notify.MessageAlert{{Alert: &a, Resolved: reason == model.ReasonAllResolved}}
 	m.DeliveryID = fmt.Sprint("id", int(reason))
 	text := "route: {receiver: r}\nreceivers: [{name: r, " + s.config + ", send_resolved: true, http_config: {tls_config: {insecure_skip_verify: true}}}]}]"
-	r := build(s.t, text, toServer(s.server))[0].Send(s.t.Context(), m)
+	r := loadIntegrations(s.t, text, toServer(s.server))[0].Send(s.t.Context(), m)
 	if r.Err != nil {
-		s.t.Fatalf("%v: %v", reason, r.Err)
+		s.t.Fatalf("Send(%v) failed: %v", reason, r.Err)
 	}
 	s.data = r.Data
 	return r

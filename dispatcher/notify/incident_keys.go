@@ -19,8 +19,8 @@ import (
 
 // PagerDuty, Opsgenie and VictorOps file an incident under a configured key, and only a request
 // with the same key resolves it. A templated key can change while the incident is open, so the
-// ledger keeps all keys that were used until the group resolves. The keys are secrets, so they are
-// encrypted, with a key derived from the template's text.
+// ledger keeps all keys that were used until the group resolves. Because these keys are secrets,
+// the ledger stores them encrypted. The encryption key is derived from the template's text.
 const (
 	// openPrefix begins the keys of all data that describe something still open at the service.
 	openPrefix = "tocsin.open."
@@ -109,14 +109,14 @@ func (k *incidentKey) data(ctx context.Context, m *Message) *template.Data {
 // sendKeyed sends m through an integration whose key is a template. A firing notification goes
 // to the current key. A resolved notification also goes to every key that was used before.
 func (i *Integration) sendKeyed(ctx context.Context, m *Message) Result {
-	to := func(key string) Result {
+	sendWithKey := func(key string) Result {
 		keyed := *m
 		keyed.key = key
 		return i.sendWithFallback(ctx, &keyed)
 	}
 	current := i.key.render(ctx, m)
 	earlier := slices.DeleteFunc(i.key.open(datum(m.Data, keysDatum)), func(k string) bool { return k == "" || k == current })
-	r := to(current)
+	r := sendWithKey(current)
 	if slices.ContainsFunc(m.Alerts, func(a MessageAlert) bool { return !a.Resolved }) {
 		if r.Err == nil {
 			keys := append(earlier[max(0, len(earlier)+1-maxKeys):], current)
@@ -124,9 +124,10 @@ func (i *Integration) sendKeyed(ctx context.Context, m *Message) Result {
 		}
 		return r
 	}
-	// A key that the service rejects was probably revoked, and must not make the others fail.
+	// A key that the service rejects was probably revoked, so its rejection must not fail the whole
+	// notification.
 	for _, key := range earlier {
-		next := to(key)
+		next := sendWithKey(key)
 		if r.Err != nil && !r.Retryable || next.Retryable {
 			r, next = next, r
 		}

@@ -19,7 +19,7 @@ func TestResolveGoesToEveryKey(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got []string
-			s := newGroupSends(t, config, func(w http.ResponseWriter, r *http.Request, body string) {
+			s := newGroupSender(t, config, func(w http.ResponseWriter, r *http.Request, body string) {
 				_, rest, _ := strings.Cut(r.URL.Path+r.Header.Get("Authorization")+body, "key-")
 				if got = append(got, rest[:3]); rest[:3] == "old" && len(got) > 1 {
 					w.WriteHeader(http.StatusUnauthorized) // revoked meanwhile

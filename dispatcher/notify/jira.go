@@ -64,8 +64,8 @@ func (e *jiraError) Error() string {
 // errNoTransition means that an issue does not offer the configured transition.
 var errNoTransition = errors.New("the issue does not have this transition")
 
-// isJiraRejection reports whether repeating the request would fail again, although a different
-// request may succeed.
+// isJiraRejection reports whether err is a permanent rejection: the same request would fail again,
+// although a different request may succeed.
 func isJiraRejection(err error) bool {
 	e, ok := errors.AsType[*jiraError](err)
 	return ok && isPermanentStatus(e.status) && e.status != http.StatusUnauthorized || errors.Is(err, errNoTransition)
@@ -265,8 +265,8 @@ func (s *jiraSend) searchAll(ctx context.Context, firing bool) ([]jiraIssue, err
 	return found.Issues, nil
 }
 
-// reopenWindow returns how long after closing an issue is still reopened, or 0 if issues are never
-// reopened.
+// reopenWindow returns the time after its closing during which an issue can be reopened, or 0 if
+// issues are never reopened.
 func (n *jiraNotifier) reopenWindow() time.Duration {
 	if n.conf.ReopenTransition == "" {
 		return 0
@@ -283,8 +283,9 @@ func (n *jiraNotifier) shouldReopen(issue *jiraIssue) bool {
 	return err != nil || time.Since(closed) <= n.reopenWindow()
 }
 
-// create creates an issue, and stores its key after the keys in open.
-func (s *jiraSend) create(ctx context.Context, open []string) error {
+// create creates an issue. It stores openKeys, followed by the new issue's key, as the group's
+// issues.
+func (s *jiraSend) create(ctx context.Context, openKeys []string) error {
 	fields, err := s.fields()
 	if err != nil {
 		return err
@@ -299,7 +300,7 @@ func (s *jiraSend) create(ctx context.Context, open []string) error {
 	if err != nil && !errors.Is(err, errNotJSON) {
 		return fmt.Errorf("create issue: %w", err)
 	}
-	s.store.SetStr(issuesDatum, strings.Join(append(open[max(0, len(open)+1-maxIssues):], created.Key), " "))
+	s.store.SetStr(issuesDatum, strings.Join(append(openKeys[max(0, len(openKeys)+1-maxIssues):], created.Key), " "))
 	s.rememberFields(fields)
 	return nil
 }

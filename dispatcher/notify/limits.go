@@ -19,8 +19,8 @@ type field struct {
 	// list is set if the text describes alerts one by one. An overlong list omits alerts; any other
 	// text is truncated.
 	list bool
-	// optional fields are left empty in a plain message. structured fields use the configured
-	// template even there.
+	// An optional field is left empty in a plain message. A structured field uses its configured
+	// template even in a plain message.
 	optional, structured bool
 	// sanitize, if set, converts any text to one that the service accepts.
 	sanitize func(string) string

@@ -23,26 +23,26 @@ func TestLimitedFieldsExist(t *testing.T) {
 		name, _, _ := strings.Cut(service, ".")
 		for _, path := range paths {
 			if name == "email" && (path == "Subject" || path == "Header") {
-				continue // they are in a map
+				continue // email headers are map entries, not struct fields
 			}
-			at := configs[name]
+			typ := configs[name]
 			for _, part := range strings.Split(path, ".") {
-				for at != nil && (at.Kind() == reflect.Pointer || at.Kind() == reflect.Slice) {
-					at = at.Elem()
+				for typ != nil && (typ.Kind() == reflect.Pointer || typ.Kind() == reflect.Slice) {
+					typ = typ.Elem()
 				}
-				if at == nil || at.Kind() != reflect.Struct {
+				if typ == nil || typ.Kind() != reflect.Struct {
 					t.Fatalf("%s has no %s", service, path)
 				}
-				f, ok := at.FieldByName(part)
+				f, ok := typ.FieldByName(part)
 				if !ok {
 					t.Fatalf("%s has no %s", service, path)
 				}
-				at = f.Type
+				typ = f.Type
 			}
 		}
 	}
 	for _, name := range notify.Types() {
-		if known[name] == nil && name != "incidentio" { // which has no texts
+		if known[name] == nil && name != "incidentio" { // incident.io has no text fields
 			t.Errorf("%s has no limits", name)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 
 const (
 	// minSecretLen is the length in bytes of the shortest secret that is masked on its own. Masking
-	// shorter ones would garble more than it hides. They are still masked as part of the path,
-	// header or user:password pair in which they were sent.
+	// shorter secrets would garble too much ordinary text. They are still masked as part of the
+	// path, header or user:password pair in which they were sent.
 	minSecretLen = 4
 	// minEmbeddedLen is the length from which a secret is masked even inside a word.
 	minEmbeddedLen = 8
@@ -48,11 +48,11 @@ func (s secrets) mask(text string) string {
 }
 
 // find calls hide for each occurrence of a secret in text, either verbatim or under up to four
-// layers of escaping. It also searches base64 and hex, nested up to layers deep.
-func (s secrets) find(text string, layers int, hide func(from, to int)) {
+// levels of escaping. It also searches base64 and hex encodings, nested at most maxDepth deep.
+func (s secrets) find(text string, maxDepth int, hide func(from, to int)) {
 	r := newMappedText(text)
 	for range 5 {
-		read, folded := string(r.text), foldText(string(r.text))
+		decoded, folded := string(r.text), foldText(string(r.text))
 		for secret := range s {
 			for from := 0; ; {
 				i := strings.Index(folded[from:], secret)
@@ -60,20 +60,20 @@ func (s secrets) find(text string, layers int, hide func(from, to int)) {
 					break
 				}
 				from += i + len(secret)
-				if len(secret) >= minEmbeddedLen || isWord(read, from-len(secret), from) {
-					hide(r.at[from-len(secret)], r.at[from])
+				if len(secret) >= minEmbeddedLen || isWord(decoded, from-len(secret), from) {
+					hide(r.offsets[from-len(secret)], r.offsets[from])
 				}
 			}
 		}
-		if layers > 0 {
-			for _, run := range base64Run.FindAllStringIndex(read, -1) {
-				if s.inBase64(read[run[0]:run[1]], layers-1) {
-					hide(r.at[run[0]], r.at[run[1]])
+		if maxDepth > 0 {
+			for _, run := range base64Run.FindAllStringIndex(decoded, -1) {
+				if s.inBase64(decoded[run[0]:run[1]], maxDepth-1) {
+					hide(r.offsets[run[0]], r.offsets[run[1]])
 				}
 			}
-			for _, run := range hexRun.FindAllStringIndex(read, -1) {
-				if s.inHex(read[run[0]:run[1]], layers-1) {
-					hide(r.at[run[0]], r.at[run[1]])
+			for _, run := range hexRun.FindAllStringIndex(decoded, -1) {
+				if s.inHex(decoded[run[0]:run[1]], maxDepth-1) {
+					hide(r.offsets[run[0]], r.offsets[run[1]])
 				}
 			}
 		}
@@ -117,7 +117,7 @@ var standardAlphabet = strings.NewReplacer("-", "+", "_", "/", "=", "")
 
 // inBase64 reports whether a run of base64 contains a secret. The encoding may start in the middle
 // of the run, for example after a path segment.
-func (s secrets) inBase64(run string, layers int) (found bool) {
+func (s secrets) inBase64(run string, maxDepth int) (found bool) {
 	run = standardAlphabet.Replace(run)
 	for skip := range 4 {
 		part := run[skip:]
@@ -125,7 +125,7 @@ func (s secrets) inBase64(run string, layers int) (found bool) {
 			part = part[:len(part)-1]
 		}
 		if plain, err := base64.RawStdEncoding.DecodeString(part); err == nil {
-			s.find(string(plain), layers, func(int, int) { found = true })
+			s.find(string(plain), maxDepth, func(int, int) { found = true })
 		}
 	}
 	return found
@@ -135,25 +135,25 @@ func (s secrets) inBase64(run string, layers int) (found bool) {
 var hexRun = regexp.MustCompile(`[0-9A-Fa-f]{8,}`)
 
 // inHex reports whether a run of hex digits contains a secret, at either alignment.
-func (s secrets) inHex(run string, layers int) (found bool) {
+func (s secrets) inHex(run string, maxDepth int) (found bool) {
 	for skip := range 2 {
 		plain, _ := hex.DecodeString(run[skip:]) // decodes everything but a trailing odd digit
-		s.find(string(plain), layers, func(int, int) { found = true })
+		s.find(string(plain), maxDepth, func(int, int) { found = true })
 	}
 	return found
 }
 
-// mappedText is a decoded text that maps back to the original. Byte i comes from the original bytes
-// at[i] to at[i+1].
+// mappedText is a decoded text that maps back to the original. text[i] was decoded from the
+// original's bytes offsets[i] to offsets[i+1].
 type mappedText struct {
-	text []byte
-	at   []int
+	text    []byte
+	offsets []int
 }
 
 func newMappedText(text string) mappedText {
 	r := mappedText{[]byte(text), make([]int, len(text)+1)}
-	for i := range r.at {
-		r.at[i] = i
+	for i := range r.offsets {
+		r.offsets[i] = i
 	}
 	return r
 }
@@ -161,15 +161,15 @@ func newMappedText(text string) mappedText {
 // unescape removes one layer of URL, HTML, JSON and Go escapes. The result is shorter if there were
 // any.
 func (r mappedText) unescape() mappedText {
-	out := mappedText{make([]byte, 0, len(r.text)), make([]int, 0, len(r.at))}
+	out := mappedText{make([]byte, 0, len(r.text)), make([]int, 0, len(r.offsets))}
 	for i := 0; i < len(r.text); {
 		plain, n := unescapeFirst(r.text[i:])
 		for _, c := range []byte(plain) {
-			out.text, out.at = append(out.text, c), append(out.at, r.at[i])
+			out.text, out.offsets = append(out.text, c), append(out.offsets, r.offsets[i])
 		}
 		i += n
 	}
-	out.at = append(out.at, r.at[len(r.text)])
+	out.offsets = append(out.offsets, r.offsets[len(r.text)])
 	return out
 }
 
@@ -181,16 +181,16 @@ func unescapeFirst(text []byte) (plain string, n int) {
 			return string([]byte{byte(b)}), 3
 		}
 	case c == '&':
-		const longest = 10
-		if end := bytes.IndexByte(text[:min(len(text), longest)], ';'); end > 0 {
+		const maxEscapeLen = 10
+		if end := bytes.IndexByte(text[:min(len(text), maxEscapeLen)], ';'); end > 0 {
 			entity := string(text[:end+1])
 			if plain := html.UnescapeString(entity); plain != entity {
 				return plain, len(entity)
 			}
 		}
 	case c == '\\' && len(text) >= 2:
-		const longest = 10
-		escape := string(text[:min(len(text), longest)])
+		const maxEscapeLen = 10
+		escape := string(text[:min(len(text), maxEscapeLen)])
 		if char, wide, rest, err := strconv.UnquoteChar(escape, '"'); err == nil {
 			if !wide {
 				return string([]byte{byte(char)}), len(escape) - len(rest)

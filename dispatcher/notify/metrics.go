@@ -61,8 +61,8 @@ func NewMetrics(o MetricsOptions) *Metrics {
 		names = append(names, "receiver_name")
 	}
 	factory := promauto.With(o.Registerer)
-	counter := func(name, help string, more ...string) *prometheus.CounterVec {
-		return factory.NewCounterVec(prometheus.CounterOpts{Namespace: "alertmanager", Name: name, Help: help}, slices.Concat(names, more))
+	counter := func(name, help string, extraLabels ...string) *prometheus.CounterVec {
+		return factory.NewCounterVec(prometheus.CounterOpts{Namespace: "alertmanager", Name: name, Help: help}, slices.Concat(names, extraLabels))
 	}
 	m := &Metrics{
 		perReceiver:    o.ReceiverNames,

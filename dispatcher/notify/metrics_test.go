@@ -47,7 +47,7 @@ func TestMetricsAreAlertmanagers(t *testing.T) {
 	got, want := series(t, ours), series(t, theirs)
 	for s := range want {
 		if !got[s] {
-			t.Errorf("there is no %s", s)
+			t.Errorf("missing series %s, which Alertmanager has", s)
 		}
 	}
 	for s := range got {
@@ -61,17 +61,17 @@ func TestMetricsAreAlertmanagers(t *testing.T) {
 }
 
 func TestMetricsCount(t *testing.T) {
-	for _, names := range []bool{false, true} {
+	for _, receiverNames := range []bool{false, true} {
 		s := newSink(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) })
 		reg := prometheus.NewRegistry()
-		m := notify.NewMetrics(notify.MetricsOptions{Registerer: reg, ReceiverNames: names})
-		is := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{Metrics: m})
-		m.Prepare([]*notify.Receiver{{Name: "r", Integrations: is}})
-		m.CountNotification(is[0])
-		r := is[0].Send(t.Context(), message())
-		m.CountFailure(is[0], r.Reason)
+		m := notify.NewMetrics(notify.MetricsOptions{Registerer: reg, ReceiverNames: receiverNames})
+		integrations := loadIntegrations(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{Metrics: m})
+		m.Prepare([]*notify.Receiver{{Name: "r", Integrations: integrations}})
+		m.CountNotification(integrations[0])
+		r := integrations[0].Send(t.Context(), message())
+		m.CountFailure(integrations[0], r.Reason)
 		label := ""
-		if names {
+		if receiverNames {
 			label = `,receiver_name="r"`
 		}
 		want := strings.ReplaceAll(`
@@ -85,7 +85,7 @@ alertmanager_notification_requests_total{integration="webhook"LABEL} 1
 # TYPE alertmanager_notifications_total counter
 alertmanager_notifications_total{integration="webhook"LABEL} 1
 `, "LABEL", label)
-		if !names {
+		if !receiverNames {
 			for _, typ := range notify.Types() {
 				if typ == "webhook" {
 					continue
@@ -104,8 +104,8 @@ alertmanager_notifications_total{integration="webhook"LABEL} 1
 		if err != nil {
 			t.Error(err)
 		}
-		if n, err := testutil.GatherAndCount(reg, "alertmanager_notifications_failed_total"); err != nil || names && n != 13 || !names && n != 13*18 {
-			t.Errorf("there are %d series of failures, %v", n, err)
+		if n, err := testutil.GatherAndCount(reg, "alertmanager_notifications_failed_total"); err != nil || receiverNames && n != 13 || !receiverNames && n != 13*18 {
+			t.Errorf("got %d failure series (error: %v), want 13 per integration type", n, err)
 		}
 	}
 }

@@ -43,7 +43,8 @@ type notifier struct {
 	// time.
 	secretFiles []string
 	secretSum   [sha256.Size]byte
-	// turn is a lock, held by the attempt in current. It is nil if attempts may run concurrently.
+	// turn is a lock that serializes attempts, and current is the attempt that holds it. turn is
+	// nil if attempts may run concurrently.
 	turn    chan struct{}
 	current atomic.Pointer[attempt]
 
@@ -69,10 +70,10 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 		return n, nil
 	}
 	settings := httpConfigOf(conf)
-	rec := n.wrapTransport(name, settings)
-	rec.followsRedirects = rec.followsRedirects && !o.Team
+	transport := n.wrapTransport(name, settings)
+	transport.followsRedirects = transport.followsRedirects && !o.Team
 	if _, ok := conf.(*webhook.WebhookConfig); ok {
-		rec.addsIdempotencyKey = !setsHeader(settings, idempotencyKey)
+		transport.addsIdempotencyKey = !setsHeader(settings, idempotencyKey)
 	}
 	if c, ok := conf.(*jira.JiraConfig); ok {
 		n.upstream = upstream.NewIntegration(&jiraNotifier{c, n.client, o}, c, name, 0, rc.Name)
@@ -109,7 +110,7 @@ func (n *notifier) adoptAWSClient() {
 }
 
 // filesReadOnce returns the secret files that Alertmanager's notifier reads only when it is built.
-// All others are read for each message.
+// All other secret files are read for each message.
 func filesReadOnce(conf any) []string {
 	switch c := conf.(type) {
 	case *rocketchat.RocketchatConfig:
@@ -146,42 +147,43 @@ type notifierCache struct {
 const turnTimeout = 5 * time.Second
 
 // acquire returns the current notifier, or a new one if fresh is set. The caller must call release.
-func (ns *notifierCache) acquire(att *attempt, fresh bool) (*notifier, error) {
-	var waited <-chan time.Time
+func (cache *notifierCache) acquire(att *attempt, fresh bool) (*notifier, error) {
+	var turnExpired <-chan time.Time
 	for {
-		n, built, err := ns.use(fresh)
+		n, built, err := cache.use(fresh)
 		switch {
 		case err != nil:
 			return nil, err
 		case !built && n.secretSum != checksum(n.secretFiles):
-			ns.retire(n)
-			ns.leave(n)
+			cache.retire(n)
+			cache.leave(n)
 			continue
 		case built || n.turn == nil:
 			n.takeTurn(att)
 			return n, nil
-		case waited == nil:
-			waited = time.After(turnTimeout)
+		case turnExpired == nil:
+			turnExpired = time.After(turnTimeout)
 		}
 		select {
 		case n.turn <- struct{}{}:
-			if ns.isCurrent(n) {
+			if cache.isCurrent(n) {
 				n.takeTurn(att)
 				return n, nil
 			}
 			<-n.turn
-		case <-waited:
+		case <-turnExpired:
 			fresh = true
 		case <-att.ctx.Done():
 			err = fmt.Errorf("wait for the previous send: %w", context.Cause(att.ctx))
 		}
-		if ns.leave(n); err != nil {
+		if cache.leave(n); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// takeTurn sets the attempt for requests whose context has none. The caller must hold n.turn.
+// takeTurn records att as the current attempt, for requests whose context does not carry one. The
+// caller must hold n.turn, unless it is nil.
 func (n *notifier) takeTurn(att *attempt) {
 	if n.turn != nil {
 		n.current.Store(att)
@@ -190,49 +192,49 @@ func (n *notifier) takeTurn(att *attempt) {
 
 // use registers a user of the current notifier, building one if necessary. If built is true, the
 // caller holds the notifier's turn.
-func (ns *notifierCache) use(fresh bool) (n *notifier, built bool, err error) {
-	ns.mu.Lock()
-	if n = ns.current; n != nil && !fresh {
+func (cache *notifierCache) use(fresh bool) (n *notifier, built bool, err error) {
+	cache.mu.Lock()
+	if n = cache.current; n != nil && !fresh {
 		n.users++
-		ns.mu.Unlock()
+		cache.mu.Unlock()
 		return n, false, nil
 	}
-	ns.mu.Unlock()
+	cache.mu.Unlock()
 	// Building reads files, which may block, so it runs without the lock.
-	if n, err = ns.build(); err != nil {
+	if n, err = cache.build(); err != nil {
 		return nil, false, err
 	}
 	if n.users = 1; n.turn != nil {
 		n.turn <- struct{}{}
 	}
-	ns.mu.Lock()
-	defer ns.mu.Unlock()
-	if old := ns.current; old != nil && old.users == 0 {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if old := cache.current; old != nil && old.users == 0 {
 		old.conns.close()
 	}
-	ns.current = n
+	cache.current = n
 	return n, true, nil
 }
 
-func (ns *notifierCache) isCurrent(n *notifier) bool {
-	ns.mu.Lock()
-	defer ns.mu.Unlock()
-	return ns.current == n
+func (cache *notifierCache) isCurrent(n *notifier) bool {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	return cache.current == n
 }
 
 // retire prevents later attempts from using n. The caller must be, or have been, one of its users.
-func (ns *notifierCache) retire(n *notifier) {
-	ns.mu.Lock()
-	defer ns.mu.Unlock()
-	if ns.current == n {
-		ns.current = nil
+func (cache *notifierCache) retire(n *notifier) {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if cache.current == n {
+		cache.current = nil
 	}
 }
 
 // release undoes acquire, and retires n if the attempt failed.
-func (ns *notifierCache) release(n *notifier, failed bool) {
+func (cache *notifierCache) release(n *notifier, failed bool) {
 	if failed {
-		ns.retire(n)
+		cache.retire(n)
 	} else {
 		n.delivered.Store(true)
 	}
@@ -240,14 +242,14 @@ func (ns *notifierCache) release(n *notifier, failed bool) {
 		// Leave n.current set, so that a notifier that is still running finds its canceled context.
 		<-n.turn
 	}
-	ns.leave(n)
+	cache.leave(n)
 }
 
 // leave unregisters a user. The last user of a retired notifier closes its connections.
-func (ns *notifierCache) leave(n *notifier) {
-	ns.mu.Lock()
-	defer ns.mu.Unlock()
-	if n.users--; n.users == 0 && ns.current != n {
+func (cache *notifierCache) leave(n *notifier) {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if n.users--; n.users == 0 && cache.current != n {
 		n.conns.close()
 	}
 }

@@ -28,9 +28,9 @@ func toServer(s *httptest.Server) config.Options {
 }
 
 // newTLSSink returns a sink that serves TLS with an untrusted certificate.
-func newTLSSink(t *testing.T, answer http.HandlerFunc) *sink {
+func newTLSSink(t *testing.T, handler http.HandlerFunc) *sink {
 	t.Helper()
-	s := &sink{answer: answer}
+	s := &sink{handler: handler}
 	s.Server = httptest.NewTLSServer(s)
 	t.Cleanup(s.Close)
 	return s
@@ -55,7 +55,7 @@ receivers:
 `
 	send := func(m *notify.Message) (request, notify.Result) {
 		// A new integration each time, as on another node.
-		r := build(t, text, toServer(s.Server))[0].Send(t.Context(), m)
+		r := loadIntegrations(t, text, toServer(s.Server))[0].Send(t.Context(), m)
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}
@@ -72,11 +72,11 @@ receivers:
 	m.Data = r.Data
 	second, r := send(m)
 	if second.path != "/api/chat.update" || !strings.Contains(second.body, `"ts":"1700000000.0001"`) || fmt.Sprint(r.Data) != fmt.Sprint(want) {
-		t.Errorf("the second message goes to %s as %s and leaves %v", second.path, second.body, r.Data)
+		t.Errorf("the second message goes to %s as %s and leaves the data %v, want an update of the first message and unchanged data", second.path, second.body, r.Data)
 	}
 	m.Reason = model.ReasonFirst
 	if third, _ := send(m); third.path != "/api/chat.postMessage" || strings.Contains(third.body, `"ts"`) {
-		t.Errorf("the first message of the next incident goes to %s as %s", third.path, third.body)
+		t.Errorf("the first message of the next incident goes to %s as %s, want a new post", third.path, third.body)
 	}
 }
 
@@ -85,28 +85,28 @@ func TestDataOutlivesFailure(t *testing.T) {
 	s := newSink(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
 	m := message()
 	m.Data = model.Data{{Key: "f", Kind: model.DatumFloat, Float: 1.5}, {Key: "i", Kind: model.DatumInt, Int: -7}, {Key: "s", Str: "x"}}
-	i := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
+	i := loadIntegrations(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
 	if r := i.Send(t.Context(), m); r.Err == nil || fmt.Sprint(r.Data) != fmt.Sprint(m.Data) {
-		t.Errorf("after a failure the result is %+v", r)
+		t.Errorf("Send() = %+v, want a failure with unchanged data", r)
 	}
-	s.answer = nil
+	s.handler = nil
 	if r := i.Send(t.Context(), m); r.Err != nil || fmt.Sprint(r.Data) != fmt.Sprint(m.Data) {
-		t.Errorf("an integration that keeps nothing changes the data: %+v", r)
+		t.Errorf("Send() = %+v, want success with unchanged data", r)
 	}
 }
 
-// Sends are serialized, because the notifier modifies itself, and each honors its own context.
+// Sends are serialized, because Telegram's notifier modifies itself while it sends.
 func TestTelegramTakesTurns(t *testing.T) {
-	var at, most atomic.Int32
+	var inFlight, maxInFlight atomic.Int32
 	s := newSink(t, func(w http.ResponseWriter, _ *http.Request) {
-		now := at.Add(1)
-		for m := most.Load(); now > m && !most.CompareAndSwap(m, now); m = most.Load() {
+		now := inFlight.Add(1)
+		for m := maxInFlight.Load(); now > m && !maxInFlight.CompareAndSwap(m, now); m = maxInFlight.Load() {
 		}
-		at.Add(-1)
+		inFlight.Add(-1)
 		fmt.Fprint(w, `{"ok":true,"result":{"message_id":1,"chat":{"id":1}}}`)
 	})
 	text := "route: {receiver: r}\nreceivers: [{name: r, telegram_configs: [{api_url: '" + s.URL + "', bot_token: '1:hush', chat_id: 1, parse_mode: ''}]}]\n"
-	i := build(t, text, config.Options{})[0]
+	i := loadIntegrations(t, text, config.Options{})[0]
 	var wg sync.WaitGroup
 	for range 10 {
 		wg.Go(func() {
@@ -116,8 +116,8 @@ func TestTelegramTakesTurns(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if most.Load() != 1 || len(s.take()) != 10 {
-		t.Errorf("%d sends ran at once", most.Load())
+	if maxInFlight.Load() != 1 || len(s.take()) != 10 {
+		t.Errorf("at most %d sends ran at once, want 10 sends, one at a time", maxInFlight.Load())
 	}
 }
 
@@ -129,14 +129,14 @@ func TestWaitingForATurnEnds(t *testing.T) {
 		<-release
 	})
 	text := "route: {receiver: r}\nreceivers: [{name: r, telegram_configs: [{api_url: '" + s.URL + "', bot_token: '1:hush', chat_id: 1}]}]\n"
-	i := build(t, text, config.Options{})[0]
+	i := loadIntegrations(t, text, config.Options{})[0]
 	var wg sync.WaitGroup
 	wg.Go(func() { i.Send(context.Background(), message()) })
 	<-arrived
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if r := i.Send(ctx, message()); r.Err == nil || !r.Retryable || r.Reason != "contextDeadlineExceeded" {
-		t.Errorf("the result is %+v", r)
+		t.Errorf("Send() = %+v, want a retryable contextDeadlineExceeded", r)
 	}
 	close(release)
 	wg.Wait()
@@ -154,7 +154,7 @@ func TestConcurrentWeChatSends(t *testing.T) {
 	text := "route: {receiver: r}\nreceivers: [{name: r, wechat_configs: [{api_url: '" + s.URL + "', api_secret: hush-w, corp_id: c}], " +
 		"pagerduty_configs: [{url: '" + s.URL + "', routing_key: k}]}]\n"
 	var wg sync.WaitGroup
-	for _, i := range build(t, text, config.Options{}) {
+	for _, i := range loadIntegrations(t, text, config.Options{}) {
 		for range 5 {
 			wg.Go(func() {
 				if r := i.Send(context.Background(), message()); r.Err != nil {
@@ -182,9 +182,9 @@ func TestPushoverResponsesAreRecorded(t *testing.T) {
 		w.WriteHeader(http.StatusTooManyRequests)
 	})
 	text := "route: {receiver: r}\nreceivers: [{name: r, pushover_configs: [{user_key: hush-u, token: hush-t, http_config: {tls_config: {insecure_skip_verify: true}}}]}]\n"
-	r := build(t, text, toServer(s.Server))[0].Send(t.Context(), message())
+	r := loadIntegrations(t, text, toServer(s.Server))[0].Send(t.Context(), message())
 	if r.Status != 429 || !r.Retryable || r.RetryAfter != 9*time.Second {
-		t.Errorf("the result is %+v", r)
+		t.Errorf("Send() = %+v, want a retryable status 429 with RetryAfter 9s", r)
 	}
 }
 
@@ -201,7 +201,7 @@ func TestConnectionsAreReused(t *testing.T) {
 			open.Add(-1)
 		}
 	}
-	s.answer = func(w http.ResponseWriter, _ *http.Request) {
+	s.handler = func(w http.ResponseWriter, _ *http.Request) {
 		if err := json.NewEncoder(w).Encode(strings.Repeat("x", 1000)); err != nil {
 			t.Error(err)
 		}
@@ -209,21 +209,21 @@ func TestConnectionsAreReused(t *testing.T) {
 	s.Start()
 	defer s.Close()
 	text := "route: {receiver: r}\nreceivers: [{name: r, webex_configs: [{api_url: '" + s.URL + "', room_id: r, http_config: {authorization: {credentials: x}}}]}]\n"
-	i := build(t, text, config.Options{})[0]
+	i := loadIntegrations(t, text, config.Options{})[0]
 	for range 20 {
 		if r := i.Send(t.Context(), message()); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
 	// The server notices a closed connection a moment later.
-	for late := time.Now().Add(30 * time.Second); open.Load() > 3; time.Sleep(time.Millisecond) {
-		if time.Now().After(late) {
+	for deadline := time.Now().Add(30 * time.Second); open.Load() > 3; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
 			t.Fatalf("%d connections are open after 20 messages", open.Load())
 		}
 	}
 }
 
-// TestSlackRepliesInThread checks that another node replies to the first message.
+// A node that did not send the first message still replies in its thread.
 func TestSlackRepliesInThread(t *testing.T) {
 	s := newTLSSink(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -234,23 +234,22 @@ receivers: [{name: r, slack_configs: [{api_url: 'https://slack.com/api/chat.post
   post_updates_to_thread: true, http_config: {tls_config: {insecure_skip_verify: true}}}]}]`
 	m := message()
 	m.Data = model.Data{{Key: "channelId", Str: "C42"}, {Key: "threadTs", Str: "1700000000.0001"}}
-	r := build(t, text, toServer(s.Server))[0].Send(t.Context(), m)
+	r := loadIntegrations(t, text, toServer(s.Server))[0].Send(t.Context(), m)
 	if r.Err != nil || fmt.Sprint(r.Data) != fmt.Sprint(m.Data) {
 		t.Fatalf("result = %+v, want the data of the first message", r)
 	}
 	if body := s.take()[0].body; !strings.Contains(body, `"thread_ts":"1700000000.0001"`) {
-		t.Errorf("not a reply: %s", body)
+		t.Errorf("body = %s, want the thread_ts of the first message", body)
 	}
 }
 
-// TestTelegramTimeout checks that the configured timeout survives the replacement of
-// the request's context.
+// The configured timeout still applies after roundTripper has replaced the request's context.
 func TestTelegramTimeout(t *testing.T) {
 	s := newSink(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	text := "route: {receiver: r}\nreceivers: [{name: r, telegram_configs: [{api_url: '" + s.URL + "', bot_token: '1:hush', chat_id: 1, timeout: 50ms}]}]\n"
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	r := build(t, text, config.Options{})[0].Send(ctx, message())
+	r := loadIntegrations(t, text, config.Options{})[0].Send(ctx, message())
 	if r.Err == nil || !r.Retryable || ctx.Err() != nil {
 		t.Errorf("result = %+v, context: %v; want a retryable error before the context ends", r, ctx.Err())
 	}

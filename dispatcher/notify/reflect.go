@@ -13,14 +13,14 @@ import (
 
 // withOnly returns a copy of rc that has only the given integration.
 func withOnly(rc amconfig.Receiver, name string, index int) amconfig.Receiver {
-	one := amconfig.Receiver{Name: rc.Name}
+	single := amconfig.Receiver{Name: rc.Name}
 	v := reflect.ValueOf(rc)
 	for f := range v.NumField() {
 		if yamlKey(v.Type().Field(f)) == name+"_configs" {
-			reflect.ValueOf(&one).Elem().Field(f).Set(v.Field(f).Slice(index, index+1))
+			reflect.ValueOf(&single).Elem().Field(f).Set(v.Field(f).Slice(index, index+1))
 		}
 	}
-	return one
+	return single
 }
 
 // configOf returns the configuration of one integration, such as webhook_configs[index] for

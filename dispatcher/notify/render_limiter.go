@@ -11,9 +11,11 @@ import (
 type RenderLimiter struct{ slots chan struct{} }
 
 const (
-	// manyAlerts is the size from which a message needs a slot. It takes about 0.5 ms to render.
+	// manyAlerts is the number of alerts from which a message needs a slot. A message of that size
+	// takes about 0.5 ms to render.
 	manyAlerts = 32
-	// slotTTL releases the slot of a message that is expensive, or is blocked on something else.
+	// slotTTL limits how long a message holds its slot, in case it is expensive to render or is
+	// blocked on something else.
 	slotTTL = 50 * time.Millisecond
 	// slotTimeout is how long a message waits for a slot before it proceeds without one.
 	slotTimeout = 2 * time.Second

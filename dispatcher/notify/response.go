@@ -19,11 +19,11 @@ const (
 	bodyTimeout = 2 * time.Second
 )
 
-// limitedBody is a response body that returns the error end after a number of bytes.
+// limitedBody is a response body that returns limitErr once it has no bytes remaining.
 type limitedBody struct {
 	io.ReadCloser
-	left int
-	end  error
+	remaining int
+	limitErr  error
 	// timer closes the body after bodyTimeout. It may be nil.
 	timer *time.Timer
 }
@@ -33,9 +33,9 @@ func limitBody(resp *http.Response, statusDecides bool) {
 	if resp.Body == http.NoBody {
 		return
 	}
-	b := &limitedBody{ReadCloser: resp.Body, left: maxBodyBytes, end: errResponseTooLong}
+	b := &limitedBody{ReadCloser: resp.Body, remaining: maxBodyBytes, limitErr: errResponseTooLong}
 	if resp.StatusCode/100 != 2 {
-		b.left, b.end, statusDecides = maxErrorBodyBytes, io.EOF, true
+		b.remaining, b.limitErr, statusDecides = maxErrorBodyBytes, io.EOF, true
 	}
 	if statusDecides {
 		b.timer = time.AfterFunc(bodyTimeout, func() { _ = b.ReadCloser.Close() })
@@ -45,11 +45,11 @@ func limitBody(resp *http.Response, statusDecides bool) {
 
 // Read implements io.Reader.
 func (b *limitedBody) Read(p []byte) (int, error) {
-	if b.left == 0 {
-		return 0, b.end
+	if b.remaining == 0 {
+		return 0, b.limitErr
 	}
-	n, err := b.ReadCloser.Read(p[:min(len(p), b.left)])
-	b.left -= n
+	n, err := b.ReadCloser.Read(p[:min(len(p), b.remaining)])
+	b.remaining -= n
 	return n, err
 }
 
@@ -97,18 +97,18 @@ func (r *roundTripper) checkRedirect(req *http.Request, resp *http.Response) err
 	if status/100 != 3 {
 		return nil
 	}
-	to, err := resp.Location()
+	location, err := resp.Location()
 	if err != nil {
 		return fmt.Errorf("the receiver responded with a redirect (%d) without a valid location", status)
 	}
-	why := "which would drop the message"
+	problem := "which would drop the message"
 	switch {
 	case !r.followsRedirects:
-		why = "and this receiver follows no redirects"
+		problem = "and this receiver follows no redirects"
 	case req.Method == http.MethodGet:
 		return nil
 	case (status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect) && req.GetBody != nil:
 		return nil
 	}
-	return fmt.Errorf("the receiver responded with a redirect (%d) to %s%s, %s; check the URL and the credentials", status, to.Host, to.EscapedPath(), why)
+	return fmt.Errorf("the receiver responded with a redirect (%d) to %s%s, %s; check the URL and the credentials", status, location.Host, location.EscapedPath(), problem)
 }

@@ -17,8 +17,8 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// webYAML configures every HTTP integration, all with the same server.
-const webYAML = `
+// httpIntegrationsYAML configures every HTTP integration, all with the same server.
+const httpIntegrationsYAML = `
 global:
   opsgenie_api_url: 'URL'
   opsgenie_api_key: hush-opsgenie
@@ -56,15 +56,15 @@ receivers:
     wechat_configs: [{agent_id: '1'}]
 `
 
-// web builds the integrations of webYAML for a server. Pushover is omitted because its URL is not
-// configurable.
-func web(t testing.TB, url string, o config.Options) []*notify.Integration {
+// buildHTTPIntegrations builds the integrations of httpIntegrationsYAML for a server. Pushover is
+// omitted because its URL is not configurable.
+func buildHTTPIntegrations(t testing.TB, url string, o config.Options) []*notify.Integration {
 	t.Helper()
-	is := build(t, strings.ReplaceAll(webYAML, "URL", url), o)
-	if len(is) != 16 {
-		t.Fatalf("there are %d integrations, want 16", len(is))
+	integrations := loadIntegrations(t, strings.ReplaceAll(httpIntegrationsYAML, "URL", url), o)
+	if len(integrations) != 16 {
+		t.Fatalf("there are %d integrations, want 16", len(integrations))
 	}
-	return is
+	return integrations
 }
 
 // Status 429 is retryable for every integration, and the requested delay is honored.
@@ -75,12 +75,12 @@ func TestTooManyRequests(t *testing.T) {
 		w.WriteHeader(http.StatusTooManyRequests)
 		fmt.Fprint(w, `{"ok":false,"error_code":429,"description":"slow down at `+r.URL.Path+`","parameters":{"retry_after":7}}`)
 	})
-	for _, i := range web(t, s.URL, config.Options{}) {
+	for _, i := range buildHTTPIntegrations(t, s.URL, config.Options{}) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		r := i.Send(ctx, message())
 		cancel()
 		if r.Err == nil || !r.Retryable || r.Reason != "rateLimited" || r.RetryAfter != 7*time.Second || r.Status != 429 {
-			t.Errorf("%s: the result is %+v", i.Name(), r)
+			t.Errorf("%s: Send() = %+v, want a retryable rateLimited failure with status 429 and RetryAfter 7s", i.Name(), r)
 		}
 		if r.Err != nil && strings.Contains(r.Err.Error(), "hush") {
 			t.Errorf("%s: the error shows a secret: %v", i.Name(), r.Err)
@@ -110,13 +110,13 @@ func TestResponseClassification(t *testing.T) {
 			w.Header().Set("Retry-After", "3")
 			w.WriteHeader(tc.status)
 		})
-		for _, i := range web(t, s.URL, config.Options{}) {
+		for _, i := range buildHTTPIntegrations(t, s.URL, config.Options{}) {
 			if i.Name() == "sns" { // the AWS SDK has its own retries
 				continue
 			}
 			r := i.Send(t.Context(), message())
 			if r.Err == nil || r.Retryable != tc.retryable || r.Reason != tc.reason || r.Status != tc.status {
-				t.Errorf("%s after %d: the result is %+v", i.Name(), tc.status, r)
+				t.Errorf("%s, status %d: Send() = %+v, want reason %s and Retryable = %t", i.Name(), tc.status, r, tc.reason, tc.retryable)
 			}
 		}
 	}
@@ -138,7 +138,7 @@ func TestRetryAfterForms(t *testing.T) {
 			w.Header().Set("Retry-After", value)
 			w.WriteHeader(http.StatusServiceUnavailable)
 		})
-		r := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0].Send(t.Context(), message())
+		r := loadIntegrations(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0].Send(t.Context(), message())
 		if r.RetryAfter != want {
 			t.Errorf("Retry-After %q is parsed as %v, want %v", value, r.RetryAfter, want)
 		}
@@ -149,13 +149,13 @@ func TestRetryAfterForms(t *testing.T) {
 func TestUnreachableServer(t *testing.T) {
 	s := newSink(t, nil)
 	s.Close()
-	for _, i := range web(t, s.URL, config.Options{}) {
+	for _, i := range buildHTTPIntegrations(t, s.URL, config.Options{}) {
 		if i.Name() == "sns" {
 			continue
 		}
 		r := i.Send(t.Context(), message())
 		if r.Err == nil || !r.Retryable || r.Status != 0 {
-			t.Errorf("%s: the result is %+v", i.Name(), r)
+			t.Errorf("%s: Send() = %+v, want a retryable failure without a status", i.Name(), r)
 		}
 		if r.Err != nil && strings.Contains(r.Err.Error(), "hush") {
 			t.Errorf("%s: the error shows a secret: %v", i.Name(), r.Err)
@@ -173,7 +173,7 @@ func TestSlowServer(t *testing.T) {
 		}
 	})
 	defer close(release)
-	for _, i := range web(t, s.URL, config.Options{}) {
+	for _, i := range buildHTTPIntegrations(t, s.URL, config.Options{}) {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		start := time.Now()
 		r := i.Send(ctx, message())
@@ -182,7 +182,7 @@ func TestSlowServer(t *testing.T) {
 			t.Errorf("%s: Send returned after %v", i.Name(), took)
 		}
 		if !errors.Is(r.Err, context.DeadlineExceeded) || r.Reason != "contextDeadlineExceeded" || !r.Retryable {
-			t.Errorf("%s: the result is %+v", i.Name(), r)
+			t.Errorf("%s: Send() = %+v, want a retryable DeadlineExceeded", i.Name(), r)
 		}
 	}
 }
@@ -193,9 +193,9 @@ func TestErrorsAreShort(t *testing.T) {
 		w.WriteHeader(http.StatusBadRequest)
 		fmt.Fprint(w, strings.Repeat("ü", 10000)+"\xff")
 	})
-	r := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0].Send(t.Context(), message())
+	r := loadIntegrations(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0].Send(t.Context(), message())
 	if n := len(r.Err.Error()); n > 512 || n < 400 || !strings.HasSuffix(r.Err.Error(), "ü…") {
-		t.Errorf("the error has %d bytes: %v", n, r.Err)
+		t.Errorf("error has %d bytes, want 400 to 512 that end with an ellipsis: %v", n, r.Err)
 	}
 }
 
@@ -211,10 +211,10 @@ func TestSecretsFromFiles(t *testing.T) {
 	}
 	text := "route: {receiver: r}\nreceivers: [{name: r, telegram_configs: [{api_url: '" + s.URL + "', bot_token_file: " + dir + "/token, chat_id: 1}], " +
 		"webhook_configs: [{url_file: " + dir + "/url}]}]\n"
-	for _, i := range build(t, text, config.Options{}) {
+	for _, i := range loadIntegrations(t, text, config.Options{}) {
 		r := i.Send(t.Context(), message())
 		if r.Err == nil || strings.Contains(r.Err.Error(), "hush") || !strings.Contains(r.Err.Error(), "refused") {
-			t.Errorf("%s: the error is %v", i.Name(), r.Err)
+			t.Errorf("%s: error = %v, want a refused connection without secrets", i.Name(), r.Err)
 		}
 	}
 }
@@ -224,14 +224,14 @@ func TestBackoff(t *testing.T) {
 		-1: 0, 0: 0, 1: 500 * time.Millisecond, 2: 750 * time.Millisecond, 3: 1125 * time.Millisecond, 100: time.Minute, 1 << 40: time.Minute,
 	} {
 		if got := notify.Backoff(failed, 0.5); got != want {
-			t.Errorf("after %d tries the wait is %v, want %v", failed, got, want)
+			t.Errorf("Backoff(%d, 0.5) = %v, want %v", failed, got, want)
 		}
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		failed, chance := rapid.IntRange(1, 1000).Draw(t, "failed"), rapid.Float64Range(0, 0.999).Draw(t, "chance")
-		got, middle := notify.Backoff(failed, chance), notify.Backoff(failed, 0.5)
+		failed, random := rapid.IntRange(1, 1000).Draw(t, "failed"), rapid.Float64Range(0, 0.999).Draw(t, "chance")
+		got, middle := notify.Backoff(failed, random), notify.Backoff(failed, 0.5)
 		if got < middle/2 || got >= middle*3/2 {
-			t.Fatalf("the wait %v is not around %v", got, middle)
+			t.Fatalf("Backoff() = %v, want within half of %v either way", got, middle)
 		}
 		if next := notify.Backoff(failed+1, 0.5); next < middle {
 			t.Fatalf("the wait shrinks from %v to %v", middle, next)

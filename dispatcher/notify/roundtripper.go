@@ -37,10 +37,11 @@ type roundTripper struct {
 	followsRedirects bool
 	// statusDecides is set if the notifier ignores the body of a 2xx response.
 	statusDecides bool
-	// oauth2 is set if a request may wait for a token, which ignores the request's context.
+	// oauth2 is set if a request may wait for an OAuth 2.0 token. That wait ignores the request's
+	// context.
 	oauth2 bool
-	// current is the attempt for requests whose notifier drops the context. It is set only for
-	// notifiers with serialized sends.
+	// current points to the attempt that is in progress, for notifiers that do not pass their
+	// context on to the request. Only notifiers with serialized sends store an attempt in it.
 	current *atomic.Pointer[attempt]
 }
 
@@ -137,16 +138,16 @@ var teamsErrorStatus = regexp.MustCompile(`endpoint returned HTTP error (\d{3})`
 
 // applyBodyStatus replaces the status of resp with the one reported in its body, if any.
 func applyBodyStatus(resp *http.Response) error {
-	const most = 4096
-	start, err := io.ReadAll(io.LimitReader(resp.Body, most))
+	const maxPrefixBytes = 4096
+	prefix, err := io.ReadAll(io.LimitReader(resp.Body, maxPrefixBytes))
 	if err != nil && resp.StatusCode/100 == 2 {
 		return err
 	}
 	resp.Body = struct {
 		io.Reader
 		io.Closer
-	}{io.MultiReader(bytes.NewReader(start), resp.Body), resp.Body}
-	if found := teamsErrorStatus.FindSubmatch(start); found != nil {
+	}{io.MultiReader(bytes.NewReader(prefix), resp.Body), resp.Body}
+	if found := teamsErrorStatus.FindSubmatch(prefix); found != nil {
 		resp.StatusCode, _ = strconv.Atoi(string(found[1])) // three digits
 	}
 	return nil

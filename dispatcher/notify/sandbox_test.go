@@ -16,9 +16,9 @@ func TestTemplatedResponderNeedsNoPlainMessage(t *testing.T) {
 	defer server.Close()
 	text := "route: {receiver: r}\nreceivers: [{name: r, opsgenie_configs: [{api_url: '" + server.URL +
 		"/', api_key: k, responders: [{type: team, id: '{{ .CommonLabels.no }}', name: '{{ .RouteLabels.team }}'}]}]}]"
-	r := build(t, text, config.Options{})[0].Send(t.Context(), message())
+	r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), message())
 	if r.Err != nil || r.Warning != "" || !strings.Contains(string(body), `{"name":"core","type":"team"}`) {
-		t.Errorf("error %v, warning %q, body %s", r.Err, r.Warning, body)
+		t.Errorf("error %v, warning %q, body %s; want the rendered responder, and no error or warning", r.Err, r.Warning, body)
 	}
 }
 
@@ -39,23 +39,23 @@ func TestEveryTemplateRunsUnderTheBudget(t *testing.T) {
 		`incidentio_configs: [{url: 'URL', alert_source_token: k, metadata: {a: 'BIG'}}]`,
 		`sns_configs: [{api_url: 'URL', topic_arn: t, sigv4: {region: r, access_key: a, secret_key: s}, attributes: {'BIG': a}}]`,
 	} {
-		i := build(t, "route: {receiver: r}\nreceivers: [{name: r, "+fill.Replace(integration)+"}]", config.Options{})[0]
+		i := loadIntegrations(t, "route: {receiver: r}\nreceivers: [{name: r, "+fill.Replace(integration)+"}]", config.Options{})[0]
 		r := i.Send(t.Context(), message())
-		said := r.Warning
+		problem := r.Warning
 		if r.Err != nil {
-			said = r.Err.Error()
+			problem = r.Err.Error()
 		}
-		if !strings.Contains(said, "too expensive") {
-			t.Errorf("%s: the result is %.300q", integration, said)
+		if !strings.Contains(problem, "too expensive") {
+			t.Errorf("%s: error or warning = %.300q, want it to contain \"too expensive\"", integration, problem)
 		}
 		if strings.Contains(integration, "text:") && r.Err != nil {
 			t.Errorf("%s: no plain message arrived: %v", integration, r.Err)
 		}
 	}
 	// This key parses only inside the template that makeKeysOverridable wraps around it.
-	const half = `pagerduty_configs: [{url: 'URL', routing_key: 'k{{ end }}{{ if 1 }}'}]`
-	i := build(t, "route: {receiver: r}\nreceivers: [{name: r, "+fill.Replace(half)+"}]", config.Options{})[0]
+	const incomplete = `pagerduty_configs: [{url: 'URL', routing_key: 'k{{ end }}{{ if 1 }}'}]`
+	i := loadIntegrations(t, "route: {receiver: r}\nreceivers: [{name: r, "+fill.Replace(incomplete)+"}]", config.Options{})[0]
 	if r := i.Send(t.Context(), message()); r.Err == nil {
-		t.Error("half a template ran outside of the sandbox")
+		t.Error("Send succeeded with an incomplete template, which must have run outside of the sandbox")
 	}
 }

@@ -103,7 +103,7 @@ func (s secrets) addRequest(r *http.Request) {
 
 func (s secrets) addForm(body []byte) {
 	for pair := range bytes.SplitSeq(body, []byte("&")) {
-		if name, value, _ := bytes.Cut(pair, []byte("=")); isSecretName(name) || string(name) == "user" { // Pushover's
+		if name, value, _ := bytes.Cut(pair, []byte("=")); isSecretName(name) || string(name) == "user" { // "user" is Pushover's user key
 			s.add(string(value))
 		}
 	}
@@ -202,10 +202,10 @@ func (s secrets) addHeader(value string) {
 // masked entirely, because it is unknown which request headers such a response echoes.
 var quotedInput = regexp.MustCompile(`(?s)(?:"|line: ).+`)
 
-// addErrors adds the secrets of requests that are known only from the errors wrapped by err: those
-// that failed, and OAuth 2.0 token requests.
+// addErrors adds the secrets of requests that are known only from the errors wrapped by err. These
+// are requests that got no response, and OAuth 2.0 token requests.
 func (s secrets) addErrors(err error) {
-	switch e := err.(type) {
+	switch e := err.(type) { //nolint:errorlint // addErrors visits each wrapped error itself
 	case nil:
 		return
 	case *url.Error:
@@ -222,7 +222,7 @@ func (s secrets) addErrors(err error) {
 			s.addRequest(e.Response.Request)
 		}
 	}
-	switch e := err.(type) {
+	switch e := err.(type) { //nolint:errorlint // this is the unwrapping
 	case interface{ Unwrap() []error }:
 		for _, inner := range e.Unwrap() {
 			s.addErrors(inner)

@@ -31,9 +31,10 @@ import (
 	"tocsin/dispatcher/tracing"
 )
 
-// hushYAML configures every HTTP integration, with secrets inline and in files, URLs, templates and
-// headers. Each secret begins with "hush". All are sent, except the key that signs AWS requests.
-const hushYAML = `
+// secretsYAML configures every HTTP integration, with secrets inline and in files, URLs, templates
+// and headers. Each secret that is sent begins with "hush". The key that signs AWS requests is
+// never sent.
+const secretsYAML = `
 global:
   telegram_api_url: URL
   jira_api_url: URL/rest/api/2
@@ -115,61 +116,62 @@ receivers:
 
 // echoServer is a receiver that echoes requests.
 type echoServer struct {
-	mu    sync.Mutex
-	how   string
-	heard strings.Builder
+	mu sync.Mutex
+	// mode selects the form in which a request is echoed.
+	mode     string
+	received strings.Builder
 }
 
 // ServeHTTP implements http.Handler.
 func (p *echoServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	said := r.Method + " " + r.RequestURI
+	echo := r.Method + " " + r.RequestURI
 	for name, values := range r.Header {
 		if strings.HasPrefix(name, "X-") || name == "Authorization" {
-			said += " " + name + ": " + values[0]
+			echo += " " + name + ": " + values[0]
 		}
 	}
 	name, password, _ := r.BasicAuth()
-	said += " " + name + " " + password + " " + string(body)
+	echo += " " + name + " " + password + " " + string(body)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.heard.WriteString(said + "\n")
-	p.answer(w, r, said)
+	p.received.WriteString(echo + "\n")
+	p.respond(w, r, echo)
 }
 
-func (p *echoServer) answer(w http.ResponseWriter, r *http.Request, said string) {
-	line := strings.Join(strings.Fields(said), " ")
-	switch p.how {
+func (p *echoServer) respond(w http.ResponseWriter, r *http.Request, echo string) {
+	line := strings.Join(strings.Fields(echo), " ")
+	switch p.mode {
 	case "redirect":
 		if r.URL.Path != "/there" {
-			http.Redirect(w, r, "/there?from="+url.QueryEscape(said[:min(len(said), 2000)]), http.StatusTemporaryRedirect)
+			http.Redirect(w, r, "/there?from="+url.QueryEscape(echo[:min(len(echo), 2000)]), http.StatusTemporaryRedirect)
 			return
 		}
-		http.Error(w, said, http.StatusGone)
+		http.Error(w, echo, http.StatusGone)
 	case "status line":
-		hijacked(w, "HTTP/1.1 404 "+line+"\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+		writeRawResponse(w, "HTTP/1.1 404 "+line+"\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
 	case "no HTTP":
-		hijacked(w, strings.ReplaceAll(line, " ", ",")+"\r\n\r\n") // a line without spaces is quoted in full
+		writeRawResponse(w, strings.ReplaceAll(line, " ", ",")+"\r\n\r\n") // a line without spaces is quoted in full
 	case "no answer":
-		hijacked(w, "")
+		writeRawResponse(w, "")
 	case "404", "200":
-		status := map[string]int{"200": 200, "404": 404}[p.how]
-		if r.PostFormValue("Action") != "" || strings.Contains(said, "AWS4") {
+		status := map[string]int{"200": 200, "404": 404}[p.mode]
+		if r.PostFormValue("Action") != "" || strings.Contains(echo, "AWS4") {
 			w.WriteHeader(http.StatusNotFound)
-			fmt.Fprintf(w, "<ErrorResponse><Error><Code>No</Code><Message>%s</Message></Error></ErrorResponse>", html.EscapeString(said))
+			fmt.Fprintf(w, "<ErrorResponse><Error><Code>No</Code><Message>%s</Message></Error></ErrorResponse>", html.EscapeString(echo))
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(status)
-		said := map[string]any{"description": said, "error": said, "errmsg": said, "errcode": 1, "error_code": 404}
+		echo := map[string]any{"description": echo, "error": echo, "errmsg": echo, "errcode": 1, "error_code": 404}
 		if strings.HasSuffix(r.URL.Path, "/gettoken") {
-			said = map[string]any{"access_token": "hushAccess"}
+			echo = map[string]any{"access_token": "hushAccess"}
 		}
-		_ = json.NewEncoder(w).Encode(said)
+		_ = json.NewEncoder(w).Encode(echo)
 	}
 }
 
-func hijacked(w http.ResponseWriter, answer string) {
+func writeRawResponse(w http.ResponseWriter, answer string) {
 	conn, _, err := w.(http.Hijacker).Hijack()
 	if err != nil {
 		panic(err)
@@ -191,8 +193,8 @@ func TestEchoedSecretsAreMasked(t *testing.T) {
 	defer plain.Close()
 	defer secure.Close()
 	dir := t.TempDir()
-	text := strings.NewReplacer("USERURL", strings.Replace(plain.URL, "//", "//hushName@", 1), "URL", plain.URL, "DIR", dir).Replace(hushYAML)
-	for _, name := range regexp.MustCompile(`DIR/([\w.]+)`).FindAllStringSubmatch(hushYAML, -1) {
+	text := strings.NewReplacer("USERURL", strings.Replace(plain.URL, "//", "//hushName@", 1), "URL", plain.URL, "DIR", dir).Replace(secretsYAML)
+	for _, name := range regexp.MustCompile(`DIR/([\w.]+)`).FindAllStringSubmatch(secretsYAML, -1) {
 		content := name[1] + "\n"
 		if secret, ok := strings.CutSuffix(name[1], ".url"); ok {
 			content = plain.URL + "/" + secret + "\n"
@@ -215,23 +217,23 @@ func TestEchoedSecretsAreMasked(t *testing.T) {
 	spans := tracetest.NewInMemoryExporter()
 	otel.SetTracerProvider(tracing.Redact(tracesdk.NewTracerProvider(tracesdk.WithSyncer(spans))))
 	defer otel.SetTracerProvider(noop.NewTracerProvider())
-	all := build(t, text, o)
-	for _, p.how = range []string{"404", "200", "redirect", "status line", "no HTTP", "no answer"} {
+	all := loadIntegrations(t, text, o)
+	for _, p.mode = range []string{"404", "200", "redirect", "status line", "no HTTP", "no answer"} {
 		for _, i := range all {
-			if i.Name() == "sns" && strings.HasPrefix(p.how, "no ") { // the AWS SDK has its own retries
+			if i.Name() == "sns" && strings.HasPrefix(p.mode, "no ") { // the AWS SDK has its own retries
 				continue
 			}
 			log.Reset()
 			spans.Reset()
 			r := i.Send(t.Context(), message())
 			if shown := fmt.Sprintf("%v %s %v %s %+v", r.Err, r.Warning, r.Data, log.String(), spans.GetSpans()); revealsSecret(shown) {
-				t.Errorf("%s, %s/%d: %.300s", p.how, i.Name(), i.Index(), shown)
+				t.Errorf("mode %s, %s/%d: output reveals a secret: %.300s", p.mode, i.Name(), i.Index(), shown)
 			}
 		}
 	}
-	for _, secret := range regexp.MustCompile(`hush\w*`).FindAllString(hushYAML, -1) {
-		if heard := p.heard.String(); !strings.Contains(heard, secret) || strings.Contains(heard, secret+"%0A") {
-			t.Errorf("%s was not sent, or with a line break", secret)
+	for _, secret := range regexp.MustCompile(`hush\w*`).FindAllString(secretsYAML, -1) {
+		if received := p.received.String(); !strings.Contains(received, secret) || strings.Contains(received, secret+"%0A") {
+			t.Errorf("secret %s was not sent, or was sent with a trailing line break", secret)
 		}
 	}
 }
@@ -245,10 +247,10 @@ func TestEchoedSMTPPasswordIsMasked(t *testing.T) {
 	}
 	text := mailConfig(s, "{to: 'a@example.com, refused@example.com'}")
 	for password, want := range map[string]string{"password: hush-password": "550", "password: hush-other": "535", "password_file: " + file: "535"} {
-		i := build(t, strings.Replace(text, "password: hush-password", password, 1), config.Options{})[0]
+		i := loadIntegrations(t, strings.Replace(text, "password: hush-password", password, 1), config.Options{})[0]
 		r := i.Send(t.Context(), message())
 		if shown := fmt.Sprint(r.Err, r.Warning); revealsSecret(shown) || !strings.Contains(shown, want) || !strings.Contains(shown, "<secret>") {
-			t.Errorf("%s: %s", password, shown)
+			t.Errorf("%s: error and warning = %s, want code %s and a masked password", password, shown, want)
 		}
 	}
 }
@@ -276,7 +278,7 @@ func TestEncodings(t *testing.T) {
 	} {
 		if got := notify.Masked("no such channel: "+written+"; try another", secret); revealsSecret(got) ||
 			!strings.HasPrefix(got, "no such channel: ") || !strings.HasSuffix(got, "; try another") || !strings.Contains(got, "<secret>") {
-			t.Errorf("%s is shown as %s", written, got)
+			t.Errorf("Masked(%s) = %s, want only the secret masked", written, got)
 		}
 	}
 	for text, want := range map[string]string{
@@ -285,7 +287,7 @@ func TestEncodings(t *testing.T) {
 		strings.Repeat("x", 1<<20)[:9]: "xxxxxxxxx",
 	} {
 		if got := notify.Masked(text, "test", "to"); got != want {
-			t.Errorf("%s is shown as %s", text, got)
+			t.Errorf("Masked(%s) = %s, want %s", text, got, want)
 		}
 	}
 }
@@ -300,9 +302,9 @@ func TestEchoedProxyCredentialsAreMasked(t *testing.T) {
 		via := "proxy_url: '" + strings.Replace(proxy.URL, "//", "//"+user+"@", 1) + "'"
 		text := "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://hook.test/', http_config: {" + via + "}}, " +
 			"{url: 'http://hook.test/', http_config: {oauth2: {client_id: a, client_secret: b, token_url: 'http://idp.test/', " + via + "}}}]}]"
-		for _, i := range build(t, text, config.Options{}) {
+		for _, i := range loadIntegrations(t, text, config.Options{}) {
 			if shown := fmt.Sprint(i.Send(t.Context(), message()).Err); !strings.Contains(shown, "who is Basic <secret>") {
-				t.Errorf("%s, webhook %d: %s", user, i.Index(), shown)
+				t.Errorf("proxy user %s, webhook %d: error = %s, want masked credentials", user, i.Index(), shown)
 			}
 		}
 	}

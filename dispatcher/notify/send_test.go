@@ -29,7 +29,7 @@ func TestPanicIsContained(t *testing.T) {
 	}, slog.New(slog.NewTextHandler(&b, nil)))
 	r := i.Send(t.Context(), message())
 	if r.Err == nil || r.Retryable || r.Reason != "other" || !strings.Contains(r.Err.Error(), "out of cheese") {
-		t.Errorf("the result is %+v", r)
+		t.Errorf("Send() = %+v, want a permanent failure that quotes the panic", r)
 	}
 	if !strings.Contains(b.String(), "stack=") {
 		t.Errorf("the stack is not logged: %s", b.String())
@@ -47,13 +47,13 @@ func TestContext(t *testing.T) {
 			receiver, _ := amnotify.ReceiverName(ctx)
 			group, _ := amnotify.GroupLabels(ctx)
 			labels, _ := amnotify.RouteLabels(ctx)
-			why, _ := amnotify.NotificationReason(ctx)
+			gotReason, _ := amnotify.NotificationReason(ctx)
 			now, _ := amnotify.Now(ctx)
 			repeat, _ := amnotify.RepeatInterval(ctx)
-			got := fmt.Sprintln(key, receiver, group, labels, why, now, repeat, len(as))
-			all := fmt.Sprintln(`{}/{severity="critical"}:{alertname="Down"}`, "a.b", `{alertname="Down"}`, `{team="core"}`, want, begun.Add(2*time.Hour), 4*time.Hour, 2)
-			if got != all {
-				t.Errorf("the context has\n%s\nwant\n%s", got, all)
+			got := fmt.Sprintln(key, receiver, group, labels, gotReason, now, repeat, len(as))
+			wantValues := fmt.Sprintln(`{}/{severity="critical"}:{alertname="Down"}`, "a.b", `{alertname="Down"}`, `{team="core"}`, want, alertStart.Add(2*time.Hour), 4*time.Hour, 2)
+			if got != wantValues {
+				t.Errorf("the context has\n%s\nwant\n%s", got, wantValues)
 			}
 			return false, nil
 		}, slog.New(slog.DiscardHandler))
@@ -77,11 +77,11 @@ func TestDataSizeIsLimited(t *testing.T) {
 	m.Data = model.Data{{Key: "old", Str: "v"}}
 	size -= len("old") + len("v")
 	if r := i.Send(t.Context(), m); r.Err != nil || len(r.Data) != 2 {
-		t.Errorf("what just fits is not kept: %d, %v", len(r.Data), r.Err)
+		t.Errorf("data at the size limit: got %d values and error %v, want 2 values", len(r.Data), r.Err)
 	}
 	size++
 	if r := i.Send(t.Context(), m); r.Err != nil || fmt.Sprint(r.Data) != fmt.Sprint(m.Data) {
-		t.Errorf("what is too much leaves %d values, %v", len(r.Data), r.Err)
+		t.Errorf("data over the size limit: got %d values and error %v, want the previous data", len(r.Data), r.Err)
 	}
 }
 
@@ -93,7 +93,7 @@ func TestCanceled(t *testing.T) {
 		return true, fmt.Errorf("send: %w", ctx.Err())
 	}, slog.New(slog.DiscardHandler))
 	if r := i.Send(ctx, message()); !errors.Is(r.Err, context.Canceled) || r.Reason != "contextCanceled" {
-		t.Errorf("the result is %+v", r)
+		t.Errorf("Send() = %+v, want context.Canceled with the reason contextCanceled", r)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestTracingLayerIsFound(t *testing.T) {
 	t.Parallel()
 	below := new(http.Transport)
 	if got := notify.Untraced(tracing.Transport(below)); got != below {
-		t.Errorf("got a %T: every request pays for tracing", got)
+		t.Errorf("Untraced() = %T, want the transport below the tracing layer", got)
 	}
 }
 
@@ -109,32 +109,32 @@ func TestTracingLayerIsFound(t *testing.T) {
 func TestLargeMessagesTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var begun atomic.Int32
+		var started atomic.Int32
 		i := notify.NewFake(func(ctx context.Context, _ ...*upstream.Alert) (bool, error) {
-			begun.Add(1)
+			started.Add(1)
 			<-ctx.Done()
 			return false, nil
 		}, slog.New(slog.DiscardHandler))
 		renderers := notify.NewRenderLimiter(2)
 		send := func(alerts int) {
-			m := kubernetes(alerts)
+			m := kubernetesMessage(alerts)
 			m.RenderLimiter = renderers
 			go i.Send(t.Context(), m)
 		}
-		after := func(d time.Duration, want int32) {
+		expectStartedAfter := func(d time.Duration, want int32) {
 			t.Helper()
 			time.Sleep(d)
-			if synctest.Wait(); begun.Load() != want {
-				t.Errorf("%d messages have begun, want %d", begun.Load(), want)
+			if synctest.Wait(); started.Load() != want {
+				t.Errorf("%d sends have started, want %d", started.Load(), want)
 			}
 		}
 		for range 50 {
 			send(32)
 		}
-		after(0, 1)
+		expectStartedAfter(0, 1)
 		send(1)
-		after(0, 2)
-		after(50*time.Millisecond, 3)
-		after(1950*time.Millisecond, 51)
+		expectStartedAfter(0, 2)
+		expectStartedAfter(50*time.Millisecond, 3)
+		expectStartedAfter(1950*time.Millisecond, 51)
 	})
 }

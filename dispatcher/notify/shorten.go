@@ -125,7 +125,7 @@ func (f field) withFewerAlerts(data *template.Data, render renderer, fullLen int
 			if f.count(text) > f.max {
 				return true
 			}
-			fitting = text // the last one that fits is the longest
+			fitting = text // the last text that fits during the search is the longest
 			return false
 		})
 		if fitting != "" {

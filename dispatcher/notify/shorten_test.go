@@ -14,12 +14,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// kubernetes returns a message about n typical Kubernetes alerts. The last in Alertmanager's order
-// is critical, and the others are warnings.
-func kubernetes(n int) *notify.Message {
+// kubernetesMessage returns a message about n typical Kubernetes alerts. The last alert in
+// Alertmanager's order is critical, and the others are warnings.
+func kubernetesMessage(n int) *notify.Message {
 	m := &notify.Message{
 		GroupKey: `{}:{cluster="eu-west-2"}`, Receiver: "team", GroupLabels: alert.NewLabels(map[string]string{"cluster": "eu-west-2"}),
-		Reason: model.ReasonFirst, Now: begun, DeliveryID: "0123456789abcdef0123456789abcdef",
+		Reason: model.ReasonFirst, Now: alertStart, DeliveryID: "0123456789abcdef0123456789abcdef",
 	}
 	for i := range n {
 		name, severity, what := "KubePodCrashLooping", "warning", "is restarting repeatedly"
@@ -31,7 +31,7 @@ func kubernetes(n int) *notify.Message {
 			"alertname": name, "cluster": "eu-west-2", "container": "api", "job": "kube-state-metrics",
 			"namespace": "shop", "pod": pod, "severity": severity,
 		}))
-		a.StartsAt = begun.UnixNano()
+		a.StartsAt = alertStart.UnixNano()
 		a.GeneratorURL = "http://prometheus.example.org:9090/graph?g0.expr=rate%28kube_pod_container_status_restarts_total%5B5m%5D%29+%3E+0&g0.tab=1"
 		a.Annotations = alert.NewAnnotations(map[string]string{
 			"summary":     "Pod " + pod + " " + what + ".",
@@ -43,21 +43,21 @@ func kubernetes(n int) *notify.Message {
 	return m
 }
 
-// If a group does not fit in a message, the message has whole alerts, most urgent first, and the
-// number of the others.
+// If a group does not fit in a message, the message lists whole alerts, most urgent first, and
+// counts the omitted ones.
 func TestTelegramNamesAlerts(t *testing.T) {
 	s := newFakeService(t, "telegram")
-	i := build(t, telegramYAML(s.URL, "{chat_id: 1}"), config.Options{})[0]
-	if r := i.Send(t.Context(), kubernetes(20)); r.Err != nil {
+	i := loadIntegrations(t, telegramYAML(s.URL, "{chat_id: 1}"), config.Options{})[0]
+	if r := i.Send(t.Context(), kubernetesMessage(20)); r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	text, _ := telegramText(s.last(t).at("text"), "HTML")
-	named := strings.Count(text, "runbook_url")
-	if named < 5 || !strings.Contains(text, fmt.Sprintf("and %d more", 20-named)) || strings.Count(text, "Source: ") != named {
-		t.Errorf("%d alerts are named:\n%s", named, text)
+	text, _ := telegramText(s.last(t).stringAt("text"), "HTML")
+	listed := strings.Count(text, "runbook_url")
+	if listed < 5 || !strings.Contains(text, fmt.Sprintf("and %d more", 20-listed)) || strings.Count(text, "Source: ") != listed {
+		t.Errorf("message lists %d alerts, want at least 5 complete ones and a count of the rest:\n%s", listed, text)
 	}
-	if worst, other := strings.Index(text, "KubeNodeNotReady"), strings.Index(text, "KubePodCrashLooping"); worst < 0 || worst > other {
-		t.Errorf("the worst is not the first:\n%s", text)
+	if criticalAt, warningAt := strings.Index(text, "KubeNodeNotReady"), strings.Index(text, "KubePodCrashLooping"); criticalAt < 0 || criticalAt > warningAt {
+		t.Errorf("the critical alert is not listed first:\n%s", text)
 	}
 }
 
@@ -70,17 +70,18 @@ func TestMSTeamsAcceptsLargeGroups(t *testing.T) {
 	for _, name := range []string{"msteams", "msteamsv2"} {
 		s := newFakeService(t, name)
 		text := "route: {receiver: r}\nreceivers: [{name: r, " + name + "_configs: [{webhook_url: '" + s.URL + "'}]}]\n"
-		if r := build(t, text, config.Options{})[0].Send(t.Context(), kubernetes(50)); r.Err != nil {
+		if r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), kubernetesMessage(50)); r.Err != nil {
 			t.Fatalf("%s: %v", name, r.Err)
 		}
 		if got := s.last(t).text(); !strings.Contains(got, "KubeNodeNotReady") || !strings.Contains(got, " more") {
-			t.Errorf("%s got\n%s", name, got)
+			t.Errorf("%s: want the critical alert and a count of omitted ones, got:\n%s", name, got)
 		}
 	}
 }
 
-// oneOf returns an integration of the named type, connected to a fake of its service.
-func oneOf(t testing.TB, name string) (*notify.Integration, *fakeService) {
+// newServiceIntegration returns an integration of the named type, connected to a fake of its
+// service.
+func newServiceIntegration(t testing.TB, name string) (*notify.Integration, *fakeService) {
 	t.Helper()
 	s := newFakeService(t, name)
 	if name == "pushover" {
@@ -88,28 +89,28 @@ func oneOf(t testing.TB, name string) (*notify.Integration, *fakeService) {
 			return new(net.Dialer).DialContext(ctx, network, s.Listener.Addr().String())
 		}
 		text := "route: {receiver: r}\nreceivers: [{name: r, pushover_configs: [{token: hush-token, user_key: hush-user, http_config: {tls_config: {insecure_skip_verify: true}}}]}]\n"
-		return build(t, text, config.Options{Dial: dial})[0], s
+		return loadIntegrations(t, text, config.Options{Dial: dial})[0], s
 	}
-	for _, i := range web(t, s.URL, config.Options{}) {
+	for _, i := range buildHTTPIntegrations(t, s.URL, config.Options{}) {
 		if i.Name() == name {
 			return i, s
 		}
 	}
-	t.Fatalf("there is no %s", name)
+	t.Fatalf("no integration of type %s is configured", name)
 	return nil, nil
 }
 
 // Every HTTP integration delivers groups of any size, and names the critical alert.
 func TestNotificationsArrive(t *testing.T) {
-	messages := map[int]*notify.Message{1: kubernetes(1), 10: kubernetes(10), 100: kubernetes(100), 1000: kubernetes(1000)}
+	messages := map[int]*notify.Message{1: kubernetesMessage(1), 10: kubernetesMessage(10), 100: kubernetesMessage(100), 1000: kubernetesMessage(1000)}
 	for name := range services {
-		i, s := oneOf(t, name)
+		i, s := newServiceIntegration(t, name)
 		for n, m := range messages {
-			s.taken, s.refused = nil, nil
+			s.accepted, s.rejections = nil, nil
 			r := i.Send(t.Context(), m)
 			// A webhook's limit is unknown until it rejects a message.
-			if r.Err != nil || len(s.refused) > 0 && name != "webhook" {
-				t.Errorf("%s, %d alerts: %v, refused: %q", name, n, r.Err, s.refused)
+			if r.Err != nil || len(s.rejections) > 0 && name != "webhook" {
+				t.Errorf("%s, %d alerts: %v, refused: %q", name, n, r.Err, s.rejections)
 				continue
 			}
 			if got := s.last(t).text(); !strings.Contains(got, "KubeNodeNotReady") {
@@ -119,8 +120,8 @@ func TestNotificationsArrive(t *testing.T) {
 	}
 }
 
-// odd has label and annotation values that are hard for services or their markup.
-var odd = map[string]string{
+// awkwardValues are label and annotation values that are hard for services or their markup.
+var awkwardValues = map[string]string{
 	"long":     strings.Repeat("abcdefghi ", 2000),
 	"emoji":    strings.Repeat("\U0001F525\U0001F469\u200d\U0001F692", 3000),
 	"markup":   strings.Repeat(`<b>&amp; <!channel> *_~[x](y){{ .z }}</p> "\ `+"`", 5),
@@ -129,30 +130,30 @@ var odd = map[string]string{
 	"empty":    "",
 }
 
-// An alert with an odd label and annotation is delivered, both alone and with others. The odd value
-// is also a group label.
+// An alert with an awkward label and annotation value is delivered, both alone and with other
+// alerts. The same value is also used as a group label.
 func TestNotificationsWithOddValuesArrive(t *testing.T) {
 	for name := range services {
-		i, s := oneOf(t, name)
-		for what, value := range odd {
+		i, s := newServiceIntegration(t, name)
+		for what, value := range awkwardValues {
 			for _, n := range []int{1, 20} {
-				m := kubernetes(n)
-				bad := m.Alerts[n-1].Alert
-				labels := maps.Collect(bad.Labels.All())
+				m := kubernetesMessage(n)
+				original := m.Alerts[n-1].Alert
+				labels := maps.Collect(original.Labels.All())
 				labels["odd"] = value
-				worse := alert.FromLabels(alert.NewLabels(labels))
-				worse.Annotations = alert.NewAnnotations(map[string]string{"summary": value, "description": value})
-				m.Alerts[n-1].Alert = &worse
+				awkward := alert.FromLabels(alert.NewLabels(labels))
+				awkward.Annotations = alert.NewAnnotations(map[string]string{"summary": value, "description": value})
+				m.Alerts[n-1].Alert = &awkward
 				m.GroupLabels = alert.NewLabels(map[string]string{"cluster": "eu-west-2", "odd": value})
 				if r := i.Send(t.Context(), m); r.Err != nil {
-					t.Errorf("%s, %s, %d alerts: %v, refused: %q", name, what, n, r.Err, s.refused)
+					t.Errorf("%s, %s, %d alerts: %v, refused: %q", name, what, n, r.Err, s.rejections)
 				} else if r.Warning != "" {
 					t.Logf("%s, %s, %d alerts: %s", name, what, n, r.Warning)
 				}
 				if got := s.last(t).text(); !strings.Contains(got, "KubeNodeNotReady") {
 					t.Errorf("%s, %s, %d alerts: the critical one is not named in\n%.2000s", name, what, n, got)
 				}
-				s.taken, s.refused = nil, nil
+				s.accepted, s.rejections = nil, nil
 			}
 		}
 	}
@@ -160,11 +161,11 @@ func TestNotificationsWithOddValuesArrive(t *testing.T) {
 
 // Status 200 with an error in the body is a failure.
 func TestMSTeamsErrorInBody(t *testing.T) {
-	i, s := oneOf(t, "msteams")
-	s.service.wrong = func(p *posted) string { return tooLong("message", p.raw, byteLength, 5000) }
-	r := i.Send(t.Context(), kubernetes(20))
+	i, s := newServiceIntegration(t, "msteams")
+	s.service.validate = func(p *serviceRequest) string { return tooLong("message", p.raw, byteLength, 5000) }
+	r := i.Send(t.Context(), kubernetesMessage(20))
 	if r.Err != nil || !strings.Contains(r.Warning, "413") || !strings.Contains(s.last(t).text(), "KubeNodeNotReady") {
-		t.Errorf("%+v, refused: %q", r, s.refused)
+		t.Errorf("Send() = %+v, rejections = %q; want a shorter message with the critical alert, and a warning about status 413", r, s.rejections)
 	}
 }
 
@@ -172,27 +173,27 @@ func TestMSTeamsErrorInBody(t *testing.T) {
 // unknown.
 func TestCustomPayloadIsShortened(t *testing.T) {
 	s := newFakeService(t, "webhook")
-	s.service.wrong = func(p *posted) string { return tooLong("text", p.at("text"), characters, 4096) }
+	s.service.validate = func(p *serviceRequest) string { return tooLong("text", p.stringAt("text"), characters, 4096) }
 	text := webhookYAML("{url: '" + s.URL + "', payload: {text: '{{ range .Alerts }}{{ .Labels.alertname }} {{ .Annotations.summary }} {{ end }}', count: '{{ len .Alerts }}', kind: card}}")
-	r := build(t, text, config.Options{})[0].Send(t.Context(), kubernetes(100))
+	r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), kubernetesMessage(100))
 	if r.Err != nil || r.Warning == "" {
 		t.Fatal(r)
 	}
-	if p := s.last(t); !strings.HasPrefix(p.at("text"), "KubeNodeNotReady") || p.at("kind") != "card" || !strings.Contains(p.raw, `"count":100`) {
-		t.Errorf("sent was %s", p.raw)
+	if p := s.last(t); !strings.HasPrefix(p.stringAt("text"), "KubeNodeNotReady") || p.stringAt("kind") != "card" || !strings.Contains(p.raw, `"count":100`) {
+		t.Errorf("payload = %s, want the critical alert first, and kind and count unchanged", p.raw)
 	}
 }
 
 // The message must not be in the URL, which is limited to about 8,000 bytes: 1,024 characters can
 // take 12,288 bytes there.
 func TestPushoverAcceptsNonASCII(t *testing.T) {
-	i, s := oneOf(t, "pushover")
+	i, s := newServiceIntegration(t, "pushover")
 	m := message()
 	a := *m.Alerts[0].Alert
 	a.Annotations = alert.NewAnnotations(map[string]string{"summary": strings.Repeat("警报", 480)})
 	m.Alerts = []notify.MessageAlert{{Alert: &a}}
 	if r := i.Send(t.Context(), m); r.Err != nil || r.Warning != "" || !strings.Contains(s.last(t).form.Get("message"), "警报") || strings.Contains(s.last(t).uri, "hush") {
-		t.Errorf("%+v, refused: %q, asked for %s", r, s.refused, s.last(t).uri)
+		t.Errorf("Send() = %+v, rejections = %q, URI = %s; want the full message in the body, and no secret in the URI", r, s.rejections, s.last(t).uri)
 	}
 }
 
@@ -207,8 +208,8 @@ func TestUnknownValuesAreSanitized(t *testing.T) {
 		text := "global: {" + c.global + ": '" + s.URL + "'}\nroute: {receiver: r}\nreceivers: [{name: r, " + c.name + "_configs: [{" + c.entry + "}]}]\n"
 		m := message()
 		m.Alerts = []notify.MessageAlert{newAlert(false, "alertname", "Down", "severity", "page")}
-		if r := build(t, text, config.Options{})[0].Send(t.Context(), m); r.Err != nil || r.Warning != "" || s.last(t).at(c.path) != c.want {
-			t.Errorf("%s: %+v, sent was %s", c.name, r, s.last(t).raw)
+		if r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), m); r.Err != nil || r.Warning != "" || s.last(t).stringAt(c.path) != c.want {
+			t.Errorf("%s: Send() = %+v, payload = %s; want %s = %q", c.name, r, s.last(t).raw, c.path, c.want)
 		}
 	}
 }

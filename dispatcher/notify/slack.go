@@ -9,8 +9,9 @@ import (
 	upstream "github.com/prometheus/alertmanager/notify"
 )
 
-// slackNotifier wraps Alertmanager's Slack notifier to fail if a template does. That notifier
-// ignores the error, and sends a message in which the field and all later ones are empty.
+// slackNotifier wraps Alertmanager's Slack notifier so that a template error fails the send.
+// Alertmanager's notifier ignores the error, and sends a message in which the failed field and all
+// later fields are empty.
 type slackNotifier struct {
 	next upstream.Integration
 	// templates is the concatenation of all templates in the configuration.

@@ -31,16 +31,16 @@ type receivedMail struct {
 type mailServer struct {
 	addr, caFile string
 
-	mu      sync.Mutex
-	letters []receivedMail
-	// idle makes the server accept mail for busy@example.com.
-	idle bool
+	mu       sync.Mutex
+	messages []receivedMail
+	// acceptBusy makes the server accept mail for busy@example.com, instead of failing temporarily.
+	acceptBusy bool
 }
 
-func (s *mailServer) free(idle bool) {
+func (s *mailServer) setAcceptBusy(accept bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.idle = idle
+	s.acceptBusy = accept
 }
 
 func newMailServer(t *testing.T) *mailServer {
@@ -76,23 +76,23 @@ func newMailServer(t *testing.T) *mailServer {
 	return s
 }
 
-// one returns the only message that arrived since the last call.
-func (s *mailServer) one(t *testing.T) receivedMail {
+// takeOnly returns the only message that arrived since the last call.
+func (s *mailServer) takeOnly(t *testing.T) receivedMail {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.letters) != 1 {
-		t.Fatalf("%d messages arrived, want one", len(s.letters))
+	if len(s.messages) != 1 {
+		t.Fatalf("%d messages arrived, want one", len(s.messages))
 	}
-	l := s.letters[0]
-	s.letters = nil
+	l := s.messages[0]
+	s.messages = nil
 	return l
 }
 
 func (s *mailServer) count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.letters)
+	return len(s.messages)
 }
 
 // NewSession implements smtp.Backend.
@@ -101,9 +101,9 @@ func (s *mailServer) NewSession(c *smtp.Conn) (smtp.Session, error) {
 }
 
 type mailSession struct {
-	server *mailServer
-	conn   *smtp.Conn
-	letter receivedMail
+	server  *mailServer
+	conn    *smtp.Conn
+	message receivedMail
 }
 
 func (s *mailSession) AuthMechanisms() []string { return []string{sasl.Plain} }
@@ -113,30 +113,30 @@ func (s *mailSession) Auth(string) (sasl.Server, error) {
 		if password != "hush-password" {
 			return &smtp.SMTPError{Code: 535, Message: "no: " + password}
 		}
-		s.letter.user, s.letter.password = user, password
+		s.message.user, s.message.password = user, password
 		return nil
 	}), nil
 }
 
 func (s *mailSession) Mail(from string, _ *smtp.MailOptions) error {
-	if s.letter.user == "" {
+	if s.message.user == "" {
 		return smtp.ErrAuthRequired
 	}
-	_, s.letter.tls = s.conn.TLSConnectionState()
-	s.letter.from = from
+	_, s.message.tls = s.conn.TLSConnectionState()
+	s.message.from = from
 	return nil
 }
 
 func (s *mailSession) Rcpt(to string, _ *smtp.RcptOptions) error {
 	if strings.HasPrefix(to, "refused") {
-		return &smtp.SMTPError{Code: 550, Message: "nobody here, " + base64.StdEncoding.EncodeToString([]byte("\x00user\x00"+s.letter.password))}
+		return &smtp.SMTPError{Code: 550, Message: "nobody here, " + base64.StdEncoding.EncodeToString([]byte("\x00user\x00"+s.message.password))}
 	}
 	s.server.mu.Lock()
 	defer s.server.mu.Unlock()
-	if strings.HasPrefix(to, "busy") && !s.server.idle {
+	if strings.HasPrefix(to, "busy") && !s.server.acceptBusy {
 		return &smtp.SMTPError{Code: 451, Message: "try again in five minutes"}
 	}
-	s.letter.to = append(s.letter.to, to)
+	s.message.to = append(s.message.to, to)
 	return nil
 }
 
@@ -145,14 +145,14 @@ func (s *mailSession) Data(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	s.letter.text = string(text)
+	s.message.text = string(text)
 	s.server.mu.Lock()
 	defer s.server.mu.Unlock()
-	s.server.letters = append(s.server.letters, s.letter)
+	s.server.messages = append(s.server.messages, s.message)
 	return nil
 }
 
-func (s *mailSession) Reset() { s.letter.from, s.letter.to, s.letter.text = "", nil, "" }
+func (s *mailSession) Reset() { s.message.from, s.message.to, s.message.text = "", nil, "" }
 
 func (s *mailSession) Logout() error { return nil }
 
@@ -173,7 +173,7 @@ func newSilentServer(t *testing.T, silentAt string) string {
 			}
 			done.Go(func() {
 				defer func() { _ = conn.Close() }()
-				answerUntil(conn, silentAt)
+				serveSMTPUntil(conn, silentAt)
 			})
 		}
 	})
@@ -196,33 +196,33 @@ receivers: [{name: r, email_configs: [{to: b@example.com}]}]
 `, newSilentServer(t, silentAt))
 }
 
-// answerUntil serves an SMTP session. From the command silentAt on, it only reads until the client
+// serveSMTPUntil serves an SMTP session. From the command silentAt on, it only reads until the client
 // disconnects.
-func answerUntil(conn net.Conn, silentAt string) {
-	say := func(line string) { fmt.Fprintf(conn, "%s\r\n", line) }
+func serveSMTPUntil(conn net.Conn, silentAt string) {
+	reply := func(line string) { fmt.Fprintf(conn, "%s\r\n", line) }
 	r := bufio.NewReader(conn)
 	silent := silentAt == "greeting"
 	if !silent {
-		say("220 mail.example.com")
+		reply("220 mail.example.com")
 	}
-	data := false
+	inData := false
 	for {
 		line, err := r.ReadString('\n')
 		if err != nil {
 			return
 		}
 		command := strings.ToUpper(strings.TrimSpace(line))
-		if data && command != "." {
+		if inData && command != "." {
 			continue
 		}
 		if silent = silent || strings.HasPrefix(command, silentAt); silent {
 			continue
 		}
-		data = command == "DATA"
-		if data {
-			say("354 go on")
+		inData = command == "DATA"
+		if inData {
+			reply("354 go on")
 		} else {
-			say("250 fine")
+			reply("250 fine")
 		}
 	}
 }

@@ -37,12 +37,12 @@ func withLimits(rc amconfig.Receiver) amconfig.Receiver {
 			continue
 		}
 		list := reflect.ValueOf(sandbox.WrapAll(v.Field(i).Interface(), notTemplated))
-		fits := reflect.MakeSlice(list.Type(), list.Len(), list.Len())
-		for at := range list.Len() {
-			c := list.Index(at)
-			fits.Index(at).Set(applyLimits(c, limitsKey(service, c.Interface()), ""))
+		limited := reflect.MakeSlice(list.Type(), list.Len(), list.Len())
+		for j := range list.Len() {
+			c := list.Index(j)
+			limited.Index(j).Set(applyLimits(c, limitsKey(service, c.Interface()), ""))
 		}
-		v.Field(i).Set(fits)
+		v.Field(i).Set(limited)
 	}
 	return rc
 }
@@ -91,9 +91,9 @@ func applyLimits(v reflect.Value, service, path string) reflect.Value {
 		c := reflect.New(v.Type()).Elem()
 		c.Set(v)
 		for i := range v.NumField() {
-			below := strings.TrimPrefix(path+"."+v.Type().Field(i).Name, ".")
-			if hasLimits(service, below) {
-				c.Field(i).Set(applyLimits(v.Field(i), service, below))
+			fieldPath := strings.TrimPrefix(path+"."+v.Type().Field(i).Name, ".")
+			if hasLimits(service, fieldPath) {
+				c.Field(i).Set(applyLimits(v.Field(i), service, fieldPath))
 			}
 		}
 		return c
@@ -111,24 +111,24 @@ func hasLimits(service, path string) bool {
 	return false
 }
 
-// mapStrings returns a copy of v with by applied to every non-empty string except map keys.
-func mapStrings(v reflect.Value, by func(string) string) reflect.Value {
+// mapStrings returns a copy of v with transform applied to every non-empty string except map keys.
+func mapStrings(v reflect.Value, transform func(string) string) reflect.Value {
 	c := reflect.New(v.Type()).Elem()
 	c.Set(v)
 	switch {
 	case v.Kind() == reflect.String && v.Len() > 0:
-		c.SetString(by(v.String()))
+		c.SetString(transform(v.String()))
 	case v.Kind() == reflect.Interface && !v.IsNil():
-		c.Set(mapStrings(v.Elem(), by))
+		c.Set(mapStrings(v.Elem(), transform))
 	case v.Kind() == reflect.Slice && !v.IsNil():
 		c.Set(reflect.MakeSlice(v.Type(), v.Len(), v.Len()))
 		for i := range v.Len() {
-			c.Index(i).Set(mapStrings(v.Index(i), by))
+			c.Index(i).Set(mapStrings(v.Index(i), transform))
 		}
 	case v.Kind() == reflect.Map && !v.IsNil():
 		c.Set(reflect.MakeMapWithSize(v.Type(), v.Len()))
 		for it := v.MapRange(); it.Next(); {
-			c.SetMapIndex(it.Key(), mapStrings(it.Value(), by))
+			c.SetMapIndex(it.Key(), mapStrings(it.Value(), transform))
 		}
 	}
 	return c

@@ -46,9 +46,9 @@ func (att *attempt) watch(c *net.TCPConn) {
 }
 
 // resetOnClose makes c, which may be nil, discard its unsent data if it is closed before the
-// response arrives, and restores the previous connection. Otherwise the kernel would keep
-// retransmitting an abandoned request for minutes, and it could arrive after another node has sent
-// a newer one. The caller must hold the lock.
+// response arrives. Otherwise the kernel would keep retransmitting an abandoned request for
+// minutes, and the request could arrive after another node has sent a newer one. The connection of
+// the previous call reverts to closing normally. The caller must hold the lock.
 func (att *attempt) resetOnClose(c *net.TCPConn) {
 	const drop, deliver = 0, -1
 	if att.conn != nil && att.conn != c {

@@ -25,8 +25,8 @@ func TestBusyReceiverKeepsItsConnection(t *testing.T) {
 		_, _ = io.Copy(io.Discard, r.Body)
 	}))
 	defer s.Close()
-	i := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
-	if r := i.Send(t.Context(), kubernetes(1000)); r.Err != nil {
+	i := loadIntegrations(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
+	if r := i.Send(t.Context(), kubernetesMessage(1000)); r.Err != nil {
 		t.Error(r.Err)
 	}
 }
@@ -47,7 +47,7 @@ func TestDeadConnectionIsClosed(t *testing.T) {
 	}
 	s.Start()
 	defer s.Close()
-	i := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
+	i := loadIntegrations(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
 	if r := i.Send(t.Context(), message()); r.Err != nil {
 		t.Fatal(r.Err)
 	}
@@ -56,7 +56,7 @@ func TestDeadConnectionIsClosed(t *testing.T) {
 	defer cancel()
 	// The transport may or may not repeat the request by itself on a new connection.
 	if r := i.Send(ctx, message()); ctx.Err() != nil || r.Err != nil && !r.Retryable {
-		t.Errorf("the send ended with %+v; its context with %v", r, ctx.Err())
+		t.Errorf("Send() = %+v, context error = %v; want success or a retryable failure before the context ends", r, ctx.Err())
 	}
 }
 

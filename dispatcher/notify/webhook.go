@@ -26,8 +26,8 @@ type webhookSender struct {
 	version string
 	// extended adds the fields deliveryId and degraded.
 	extended bool
-	// url is the URL or its template. file, if set, is a file that contains it instead.
-	url, file string
+	// url is the URL or its template. urlFile, if set, names a file that contains the URL instead.
+	url, urlFile string
 	// metadata holds the templates of incident.io's metadata field.
 	metadata map[string]string
 	// maxAlerts and maxBytes limit a message. Zero means no limit.
@@ -56,9 +56,9 @@ func newWebhookSender(conf any, client *http.Client, o Options) *webhookSender {
 			return nil
 		}
 		h.extended = true
-		h.version, h.url, h.file, h.maxAlerts, h.timeout = "4", string(c.URL), c.URLFile, int(c.MaxAlerts), c.Timeout
+		h.version, h.url, h.urlFile, h.maxAlerts, h.timeout = "4", string(c.URL), c.URLFile, int(c.MaxAlerts), c.Timeout
 	case *incidentio.IncidentioConfig:
-		h.version, h.file, h.maxAlerts, h.timeout, h.maxBytes = "1", c.URLFile, int(c.MaxAlerts), c.Timeout, maxIncidentIOBytes
+		h.version, h.urlFile, h.maxAlerts, h.timeout, h.maxBytes = "1", c.URLFile, int(c.MaxAlerts), c.Timeout, maxIncidentIOBytes
 		h.metadata = c.Metadata
 		if c.URL != nil {
 			h.url = c.URL.String()
@@ -76,18 +76,18 @@ func (h *webhookSender) notify(ctx context.Context, m *Message, alerts []Message
 	if err != nil {
 		return upstream.Unrecoverable(err, upstream.DefaultReason)
 	}
-	f := payloadEncoder{version: h.version, externalURL: h.externalURL, extended: h.extended, now: time.Now()}
+	enc := payloadEncoder{version: h.version, externalURL: h.externalURL, extended: h.extended, now: time.Now()}
 	if !plain { // the metadata templates may be what failed
-		if f.metadata, err = h.renderMetadata(ctx, m, alerts); err != nil {
+		if enc.metadata, err = h.renderMetadata(ctx, m, alerts); err != nil {
 			return upstream.Unrecoverable(err, upstream.DefaultReason)
 		}
 	}
 	if h.timeout > 0 {
-		var end context.CancelFunc
-		ctx, end = context.WithTimeoutCause(ctx, h.timeout, fmt.Errorf("the configured timeout of %s expired", h.timeout))
-		defer end()
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, h.timeout, fmt.Errorf("the configured timeout of %s expired", h.timeout))
+		defer cancel()
 	}
-	resp, err := upstream.PostJSON(ctx, h.client, url, bytes.NewReader(h.body(f, m, alerts, plain)))
+	resp, err := upstream.PostJSON(ctx, h.client, url, bytes.NewReader(h.body(enc, m, alerts, plain)))
 	if err != nil {
 		return upstream.Retry(0, withCause(err, context.Cause(ctx)), upstream.DefaultReason)
 	}
@@ -121,8 +121,8 @@ func (h *webhookSender) templateData(ctx context.Context, m *Message) *template.
 // renderURL returns the URL to send m to.
 func (h *webhookSender) renderURL(ctx context.Context, m *Message) (string, error) {
 	url := h.url
-	if h.file != "" {
-		content, err := os.ReadFile(h.file)
+	if h.urlFile != "" {
+		content, err := os.ReadFile(h.urlFile)
 		if err != nil {
 			return "", fmt.Errorf("read url_file: %w", err)
 		}
@@ -158,13 +158,13 @@ func escapeInvalid(url string) string {
 
 // body returns a payload that fits the receiver's limits. The buffer is not pooled, because the
 // HTTP client may still be reading it after an early response.
-func (h *webhookSender) body(f payloadEncoder, m *Message, alerts []MessageAlert, plain bool) []byte {
+func (h *webhookSender) body(enc payloadEncoder, m *Message, alerts []MessageAlert, plain bool) []byte {
 	sortAlerts(alerts)
 	sent := alerts
 	if h.maxAlerts > 0 && len(alerts) > h.maxAlerts {
 		sent = sortedByUrgency(alerts)[:h.maxAlerts]
 	}
-	body := f.encode(m, alerts, sent)
+	body := enc.encode(m, alerts, sent)
 	limit := h.maxBytes
 	if plain {
 		limit = min(maxPlainBytes, len(body)/4)
@@ -173,9 +173,9 @@ func (h *webhookSender) body(f payloadEncoder, m *Message, alerts []MessageAlert
 		return body
 	}
 	sent = sortedByUrgency(sent)
-	if len(f.encode(m, alerts, sent[:1])) > limit {
-		f.width = wideWidth
+	if len(enc.encode(m, alerts, sent[:1])) > limit {
+		enc.width = wideWidth
 	}
-	fits := 1 + sort.Search(len(sent)-1, func(n int) bool { return len(f.encode(m, alerts, sent[:n+2])) > limit })
-	return f.encode(m, alerts, sent[:fits])
+	count := 1 + sort.Search(len(sent)-1, func(n int) bool { return len(enc.encode(m, alerts, sent[:n+2])) > limit })
+	return enc.encode(m, alerts, sent[:count])
 }

@@ -34,31 +34,31 @@ type webhookPayload struct {
 	Degraded   bool              `json:"degraded,omitempty"`
 }
 
-// encode returns the payload for alerts. It lists only the subset sent, and counts the rest as
-// truncated.
-func (f payloadEncoder) encode(m *Message, alerts, sent []MessageAlert) []byte {
+// encode returns the payload for a group's alerts. The payload lists only those in included, which
+// must be a subset of alerts, and counts the rest as truncated.
+func (enc payloadEncoder) encode(m *Message, alerts, included []MessageAlert) []byte {
 	data := &template.Data{
-		Receiver: regexp.QuoteMeta(m.Receiver), Status: "resolved", Alerts: make(template.Alerts, len(sent)),
+		Receiver: regexp.QuoteMeta(m.Receiver), Status: "resolved", Alerts: make(template.Alerts, len(included)),
 		NotificationReason: upstreamReason(m.Reason).String(),
-		GroupLabels:        f.values(m.GroupLabels.All()),
-		CommonLabels:       f.values(commonPairs(alerts, func(a *alert.Alert) pairs { return a.Labels })),
-		CommonAnnotations:  f.values(commonPairs(alerts, func(a *alert.Alert) pairs { return a.Annotations })),
-		RouteLabels:        f.values(maps.All(m.RouteLabels)),
-		ExternalURL:        f.externalURL,
+		GroupLabels:        enc.values(m.GroupLabels.All()),
+		CommonLabels:       enc.values(commonPairs(alerts, func(a *alert.Alert) pairs { return a.Labels })),
+		CommonAnnotations:  enc.values(commonPairs(alerts, func(a *alert.Alert) pairs { return a.Annotations })),
+		RouteLabels:        enc.values(maps.All(m.RouteLabels)),
+		ExternalURL:        enc.externalURL,
 	}
 	if slices.ContainsFunc(alerts, func(t MessageAlert) bool { return !t.Resolved }) {
 		data.Status = "firing"
 	}
-	for i, t := range sent {
-		data.Alerts[i] = f.alert(t)
+	for i, t := range included {
+		data.Alerts[i] = enc.alert(t)
 	}
 	if m.Degraded {
 		data.RouteLabels[LabelDegraded] = "true"
 	}
-	body := webhookPayload{Metadata: f.metadata, Message: webhook.Message{
-		Data: data, Version: f.version, GroupKey: m.GroupKey, TruncatedAlerts: uint64(len(alerts) - len(sent)),
+	body := webhookPayload{Metadata: enc.metadata, Message: webhook.Message{
+		Data: data, Version: enc.version, GroupKey: m.GroupKey, TruncatedAlerts: uint64(len(alerts) - len(included)),
 	}}
-	if f.extended && m.DeliveryID != "" {
+	if enc.extended && m.DeliveryID != "" {
 		if body.DeliveryID, body.Degraded = m.DeliveryID, m.Degraded; m.Degraded {
 			data.NotificationReason += " (sent without a quorum)"
 		}
@@ -85,14 +85,14 @@ func sortedByUrgency(alerts []MessageAlert) []MessageAlert {
 	return sorted
 }
 
-func (f payloadEncoder) alert(t MessageAlert) template.Alert {
+func (enc payloadEncoder) alert(t MessageAlert) template.Alert {
 	a := template.Alert{
-		Status: "firing", Labels: f.values(t.Alert.Labels.All()), Annotations: f.values(t.Alert.Annotations.All()),
+		Status: "firing", Labels: enc.values(t.Alert.Labels.All()), Annotations: enc.values(t.Alert.Annotations.All()),
 		StartsAt: alert.Time(t.Alert.StartsAt), GeneratorURL: t.Alert.GeneratorURL,
 		Fingerprint: prommodel.Fingerprint(t.Alert.Fingerprint).String(),
 	}
 	if t.Resolved {
-		a.Status, a.EndsAt = "resolved", resolvedEnd(alert.Time(t.Alert.EndsAt), f.now)
+		a.Status, a.EndsAt = "resolved", resolvedEnd(alert.Time(t.Alert.EndsAt), enc.now)
 	}
 	return a
 }
@@ -103,12 +103,13 @@ type pairs interface {
 	Get(name string) string
 }
 
-// commonPairs iterates over the pairs that all alerts share.
-func commonPairs(alerts []MessageAlert, of func(*alert.Alert) pairs) iter.Seq2[string, string] {
+// commonPairs iterates over the pairs that all alerts share. pairsOf selects an alert's labels or
+// its annotations.
+func commonPairs(alerts []MessageAlert, pairsOf func(*alert.Alert) pairs) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		for n, v := range of(alerts[0].Alert).All() {
-			other := func(t MessageAlert) bool { return of(t.Alert).Get(n) != v }
-			if !slices.ContainsFunc(alerts[1:], other) && !yield(n, v) {
+		for n, v := range pairsOf(alerts[0].Alert).All() {
+			differs := func(t MessageAlert) bool { return pairsOf(t.Alert).Get(n) != v }
+			if !slices.ContainsFunc(alerts[1:], differs) && !yield(n, v) {
 				return
 			}
 		}
@@ -116,11 +117,11 @@ func commonPairs(alerts []MessageAlert, of func(*alert.Alert) pairs) iter.Seq2[s
 }
 
 // values collects pairs, truncating their values to the encoder's width.
-func (f payloadEncoder) values(all iter.Seq2[string, string]) template.KV {
+func (enc payloadEncoder) values(all iter.Seq2[string, string]) template.KV {
 	kv := template.KV{}
 	for n, v := range all {
-		if f.width > 0 {
-			v = truncateValue(v, f.width)
+		if enc.width > 0 {
+			v = truncateValue(v, enc.width)
 		}
 		kv[n] = v
 	}
