@@ -27,15 +27,15 @@ func TestBatch(t *testing.T) {
 	r := newReplica(t)
 	n := func(id model.NodeID) command.Command { return command.PutNode{Node: model.Node{ID: id}} }
 	results := r.apply(
-		logged(t, 3, 1, n("a"), n("b")),
+		logEntry(t, 3, 1, n("a"), n("b")),
 		fsm.LogEntry{Index: 4, Term: 2},
 		fsm.LogEntry{Index: 6, Term: 2, Data: []byte("junk")},
-		logged(t, 7, 1, command.RemoveNode{ID: "a"}, command.Expire{Expiry: model.Expiry{Key: theKey, Token: token("t")}}),
+		logEntry(t, 7, 1, command.RemoveNode{ID: "a"}, command.Expire{Expiry: model.Expiry{Key: testKey, Token: token("t")}}),
 	)
 	var codes []command.Code
 	for _, rs := range results {
 		if rs == nil {
-			t.Error("an entry has no results at all")
+			t.Error("ApplyBatch returned nil for an entry, want a non-nil slice of results")
 		}
 		for _, r := range rs {
 			codes = append(codes, r.Code)
@@ -46,46 +46,47 @@ func TestBatch(t *testing.T) {
 		t.Errorf("codes are %v, want %v", codes, want)
 	}
 	if v := r.View(); v.Index() != 7 || v.Term() != 1 || len(slices.Collect(v.Nodes())) != 1 {
-		t.Errorf("the view is at %d of term %d", v.Index(), v.Term())
+		t.Errorf("view is at index %d, term %d; want index 7, term 1, with one node", v.Index(), v.Term())
 	}
 	hash := r.View().StateHash()
 	// Entries that are already applied are skipped, with a result for each command.
-	again := r.apply(logged(t, 3, 1, n("a"), n("b")), logged(t, 7, 1, n("a")), logged(t, 8, 1, n("c")), fsm.LogEntry{Index: 2})
+	again := r.apply(logEntry(t, 3, 1, n("a"), n("b")), logEntry(t, 7, 1, n("a")), logEntry(t, 8, 1, n("c")), fsm.LogEntry{Index: 2})
 	if len(again[0]) != 2 || again[0][1].Code != command.CodeSkipped || again[0][1].Index != 3 ||
 		again[1][0].Code != command.CodeSkipped || again[2][0].Code != command.CodeOK || len(again[3]) != 0 {
-		t.Errorf("results are %+v", again)
+		t.Errorf("results of a partly applied batch = %+v, want entries 3 and 7 skipped and entry 8 applied", again)
 	}
 	if _, ok := r.View().Node("a"); ok {
 		t.Error("a skipped entry was applied")
 	}
 	if r.View().StateHash() == hash {
-		t.Error("the hash did not change")
+		t.Error("the state hash did not change after a new entry")
 	}
-	if got := r.apply(logged(t, 5, 1, n("x"))); got[0][0].Code != command.CodeSkipped {
-		t.Errorf("a batch of nothing new: %+v", got)
+	if got := r.apply(logEntry(t, 5, 1, n("x"))); got[0][0].Code != command.CodeSkipped {
+		t.Errorf("results of an already applied batch = %+v, want CodeSkipped", got)
 	}
 }
 
-// A no-op advances the index but not the hash, because nodes see different no-ops.
+// A no-op advances the index but not the hash, because Raft does not pass the same no-ops to every
+// node's state machine.
 func TestNoopMovesOnlyTheIndex(t *testing.T) {
 	r := newReplica(t)
-	r.do(1, command.BootstrapCluster{ID: "c"})
+	r.applyCommands(1, command.BootstrapCluster{ID: "c"})
 	hash := r.View().StateHash()
 	r.apply(fsm.LogEntry{Index: 50, Term: 3})
 	if v := r.View(); v.Index() != 50 || v.Term() != 3 || v.StateHash() != hash {
-		t.Errorf("at %d of term %d, hash %x", v.Index(), v.Term(), v.StateHash())
+		t.Errorf("after a no-op: index %d, term %d, hash %x; want index 50, term 3, hash %x", v.Index(), v.Term(), v.StateHash(), hash)
 	}
 }
 
 func TestTooNewStopsTheMachine(t *testing.T) {
 	r := newReplica(t)
-	r.do(1, command.BootstrapCluster{ID: "c"})
+	r.applyCommands(1, command.BootstrapCluster{ID: "c"})
 	before := r.dump()
 	_, err := r.ApplyBatch([]fsm.LogEntry{
-		logged(t, 2, 1, command.PutNode{Node: model.Node{ID: "a"}}), {Index: 3, Term: 1, Data: wire.Encode(&command.Envelope{Version: command.Version + 1})},
+		logEntry(t, 2, 1, command.PutNode{Node: model.Node{ID: "a"}}), {Index: 3, Term: 1, Data: wire.Encode(&command.Envelope{Version: command.Version + 1})},
 	})
 	if !errors.Is(err, command.ErrTooNew) {
-		t.Errorf("a command of a newer program: %v", err)
+		t.Errorf("ApplyBatch with a newer command version = %v, want ErrTooNew", err)
 	}
 	if !bytes.Equal(r.dump(), before) || r.View().Index() != 1 {
 		t.Error("part of the batch was applied")
@@ -104,61 +105,61 @@ func TestMinVersionBeyondThisRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := fsm.Open(fsm.Options{State: state}); !errors.Is(err, command.ErrTooNew) {
-		t.Errorf("opening it: %v", err)
+		t.Errorf("Open = %v, want ErrTooNew", err)
 	}
 }
 
 func TestWaitApplied(t *testing.T) {
 	r := newReplica(t)
-	r.do(1, command.BootstrapCluster{ID: "c"})
+	r.applyCommands(1, command.BootstrapCluster{ID: "c"})
 	ctx := context.Background()
 	if err := r.WaitApplied(ctx, 1); err != nil {
-		t.Errorf("waiting for what is there: %v", err)
+		t.Errorf("WaitApplied for an applied index = %v, want nil", err)
 	}
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t)
-		var wait sync.WaitGroup
+		var wg sync.WaitGroup
 		for range 5 {
-			wait.Go(func() {
+			wg.Go(func() {
 				if err := r.WaitApplied(ctx, 3); err != nil {
 					t.Error(err)
 				}
 				if got := r.View().Index(); got < 3 {
-					t.Errorf("woken at %d", got)
+					t.Errorf("WaitApplied(3) returned at index %d", got)
 				}
 			})
 		}
-		short, cancel := context.WithCancelCause(ctx)
-		why := errors.New("why")
-		wait.Go(func() {
-			if err := r.WaitApplied(short, 9); !errors.Is(err, why) {
-				t.Errorf("cancelled waiting: %v", err)
+		cancelableCtx, cancel := context.WithCancelCause(ctx)
+		cause := errors.New("why")
+		wg.Go(func() {
+			if err := r.WaitApplied(cancelableCtx, 9); !errors.Is(err, cause) {
+				t.Errorf("canceled WaitApplied = %v, want the cause of the cancellation", err)
 			}
 		})
-		wait.Go(func() {
+		wg.Go(func() {
 			if err := r.WaitApplied(ctx, 1000); !errors.Is(err, fsm.ErrClosed) {
-				t.Errorf("waiting over the end: %v", err)
+				t.Errorf("WaitApplied during Close = %v, want ErrClosed", err)
 			}
 		})
 		synctest.Wait()
 		for i := range 4 {
-			r.do(model.Millis(i), command.PutNode{Node: model.Node{ID: "n"}})
+			r.applyCommands(model.Millis(i), command.PutNode{Node: model.Node{ID: "n"}})
 			synctest.Wait()
 		}
-		cancel(why)
+		cancel(cause)
 		synctest.Wait()
 		if err := r.Close(); err != nil {
 			t.Error(err)
 		}
-		wait.Wait()
-		if _, err := r.ApplyBatch([]fsm.LogEntry{logged(t, 5, 1, command.GC{})}); !errors.Is(err, fsm.ErrClosed) {
-			t.Errorf("applying to a closed machine: %v", err)
+		wg.Wait()
+		if _, err := r.ApplyBatch([]fsm.LogEntry{logEntry(t, 5, 1, command.GC{})}); !errors.Is(err, fsm.ErrClosed) {
+			t.Errorf("ApplyBatch after Close = %v, want ErrClosed", err)
 		}
 		if err := r.WaitApplied(ctx, 4); err != nil {
-			t.Errorf("waiting for what is there, closed: %v", err)
+			t.Errorf("WaitApplied for an applied index after Close = %v, want nil", err)
 		}
 		if r.View().Index() != 4 {
-			t.Error("the view is gone with the closing")
+			t.Error("View after Close does not return the last state")
 		}
 	})
 }
@@ -168,28 +169,28 @@ func TestObserve(t *testing.T) {
 	var changes []fsm.Change
 	cancel := r.Observe(func(c fsm.Change) {
 		if r.View().Index() != c.Index {
-			t.Error("told before the view was there")
+			t.Error("the observer was called before the new view was published")
 		}
 		changes = append(changes, c)
 	})
-	r.ok(1, command.PutNode{Node: model.Node{ID: "n1"}})
-	r.ok(1, configOf("a", "1"))
-	r.ok(1, command.PutSilence{Silence: model.Silence{ID: "s"}})
-	r.do(1, command.Release{Release: model.Release{Key: theKey, Token: token("t"), Node: "n1"}})
+	r.mustApply(1, command.PutNode{Node: model.Node{ID: "n1"}})
+	r.mustApply(1, putConfigCommand("a", "1"))
+	r.mustApply(1, command.PutSilence{Silence: model.Silence{ID: "s"}})
+	r.applyCommands(1, command.Release{Release: model.Release{Key: testKey, Token: token("t"), Node: "n1"}})
 	k2 := model.DeliveryKey{Group: "a"}
 	claim := func(k model.DeliveryKey) command.Command {
 		return command.Claim{ClaimRequest: model.ClaimRequest{Key: k, Token: token("t"), Node: "n1", ConfigRev: 1}}
 	}
-	r.do(1, claim(theKey), claim(k2), claim(theKey))
+	r.applyCommands(1, claim(testKey), claim(k2), claim(testKey))
 	cancel()
 	cancel()
-	r.ok(1, command.RemoveNode{ID: "n1"})
+	r.mustApply(1, command.RemoveNode{ID: "n1"})
 	want := []fsm.Change{
 		{Index: 1, Nodes: true},
 		{Index: 2, Config: true},
 		{Index: 3, Silences: true},
 		{Index: 4},
-		{Index: 5, Keys: []model.DeliveryKey{k2, theKey}},
+		{Index: 5, Keys: []model.DeliveryKey{k2, testKey}},
 	}
 	if !slices.EqualFunc(changes, want, func(a, b fsm.Change) bool {
 		ka, kb := a.Keys, b.Keys
@@ -202,52 +203,52 @@ func TestObserve(t *testing.T) {
 
 // A restore wakes all waiters, because it may include the entries that they wait for.
 func TestRestoreWakes(t *testing.T) {
-	from := newReplica(t)
-	from.ok(1, command.PutNode{Node: model.Node{ID: "n1"}})
-	from.ok(1, command.Claim{ClaimRequest: model.ClaimRequest{Key: theKey, Token: token("t"), Node: "n1"}})
-	from.apply(fsm.LogEntry{Index: 40, Term: 2})
-	snap := from.dump()
+	source := newReplica(t)
+	source.mustApply(1, command.PutNode{Node: model.Node{ID: "n1"}})
+	source.mustApply(1, command.Claim{ClaimRequest: model.ClaimRequest{Key: testKey, Token: token("t"), Node: "n1"}})
+	source.apply(fsm.LogEntry{Index: 40, Term: 2})
+	snap := source.dump()
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t)
-		old := model.DeliveryKey{Group: "old"}
-		r.ok(1, command.PutNode{Node: model.Node{ID: "n2"}})
-		r.ok(1, command.Claim{ClaimRequest: model.ClaimRequest{Key: old, Token: token("t"), Node: "n2"}})
+		oldKey := model.DeliveryKey{Group: "old"}
+		r.mustApply(1, command.PutNode{Node: model.Node{ID: "n2"}})
+		r.mustApply(1, command.Claim{ClaimRequest: model.ClaimRequest{Key: oldKey, Token: token("t"), Node: "n2"}})
 		var last fsm.Change
 		defer r.Observe(func(c fsm.Change) { last = c })()
-		var wait sync.WaitGroup
-		wait.Go(func() {
+		var wg sync.WaitGroup
+		wg.Go(func() {
 			if err := r.WaitApplied(context.Background(), 40); err != nil {
 				t.Error(err)
 			}
 		})
 		synctest.Wait()
-		held := r.View()
+		oldView := r.View()
 		if err := r.Restore(bytes.NewReader(snap)); err != nil {
 			t.Fatal(err)
 		}
-		wait.Wait()
+		wg.Wait()
 		if !last.Restored || !last.Config || !last.Silences || !last.Nodes || last.Index != 40 || len(last.Keys) != 2 ||
-			!slices.Contains(last.Keys, theKey) || !slices.Contains(last.Keys, old) {
-			t.Errorf("observers were told %+v", last)
+			!slices.Contains(last.Keys, testKey) || !slices.Contains(last.Keys, oldKey) {
+			t.Errorf("observed change = %+v, want all flags set, index 40, and the keys of both ledgers", last)
 		}
-		if _, ok := held.Entry(old); !ok || held.Index() != 2 {
-			t.Error("a view that was held changed under the restore")
+		if _, ok := oldView.Entry(oldKey); !ok || oldView.Index() != 2 {
+			t.Error("Restore modified a view that was obtained earlier")
 		}
-		if v := r.View(); v.ClaimCount() != 1 || v.StateHash() != from.View().StateHash() {
-			t.Errorf("restored with %d claims", v.ClaimCount())
+		if v := r.View(); v.ClaimCount() != 1 || v.StateHash() != source.View().StateHash() {
+			t.Errorf("restored state has %d claims, want 1 and the hash of the source", v.ClaimCount())
 		}
 	})
 }
 
 func TestFailedRestoreKeepsTheView(t *testing.T) {
-	from := newReplica(t)
-	from.ok(1, command.BootstrapCluster{ID: "c1"})
-	snap := from.dump()
+	source := newReplica(t)
+	source.mustApply(1, command.BootstrapCluster{ID: "c1"})
+	snap := source.dump()
 	r := newReplica(t)
-	r.ok(1, command.BootstrapCluster{ID: "c2"})
+	r.mustApply(1, command.BootstrapCluster{ID: "c2"})
 	before := r.View()
-	told := false
-	defer r.Observe(func(fsm.Change) { told = true })()
+	observed := false
+	defer r.Observe(func(fsm.Change) { observed = true })()
 	for _, f := range []struct {
 		in   io.Reader
 		want error
@@ -260,31 +261,31 @@ func TestFailedRestoreKeepsTheView(t *testing.T) {
 			t.Errorf("restore returned %v, want %v", err, f.want)
 		}
 	}
-	if r.View() != before || told {
-		t.Error("a failed restore changed the view")
+	if r.View() != before || observed {
+		t.Error("a failed restore changed the view or called an observer")
 	}
-	r.ok(1, command.PutNode{Node: model.Node{ID: "n"}})
+	r.mustApply(1, command.PutNode{Node: model.Node{ID: "n"}})
 }
 
 func TestSnapshotWhileApplying(t *testing.T) {
 	r := newReplica(t)
-	r.ok(1, command.BootstrapCluster{ID: "c1"})
+	r.mustApply(1, command.BootstrapCluster{ID: "c1"})
 	s, err := r.Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Release()
-	r.ok(1, command.PutNode{Node: model.Node{ID: "n"}})
+	r.mustApply(1, command.PutNode{Node: model.Node{ID: "n"}})
 	var b bytes.Buffer
 	if _, err := s.WriteTo(&b); err != nil {
 		t.Fatal(err)
 	}
-	to := newReplica(t)
-	if err := to.Restore(&b); err != nil {
+	target := newReplica(t)
+	if err := target.Restore(&b); err != nil {
 		t.Fatal(err)
 	}
-	if v := to.View(); s.Index() != 1 || s.Term() != 1 || v.Index() != 1 || len(slices.Collect(v.Nodes())) != 0 {
-		t.Errorf("the snapshot at %d holds index %d", s.Index(), v.Index())
+	if v := target.View(); s.Index() != 1 || s.Term() != 1 || v.Index() != 1 || len(slices.Collect(v.Nodes())) != 0 {
+		t.Errorf("snapshot has index %d and restores to index %d, want 1 and no later changes", s.Index(), v.Index())
 	}
 }
 
@@ -300,7 +301,7 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &replica{t: t, Machine: m}
-	r.do(1, command.BootstrapCluster{ID: "c"}, command.RemoveNode{ID: "n"}, command.Expire{Expiry: model.Expiry{Key: theKey, Token: token("t")}})
+	r.applyCommands(1, command.BootstrapCluster{ID: "c"}, command.RemoveNode{ID: "n"}, command.Expire{Expiry: model.Expiry{Key: testKey, Token: token("t")}})
 	r.apply(fsm.LogEntry{Index: 2, Term: 1, Data: []byte("junk")})
 	want := `
 # HELP tocsin_fsm_applied_index Index of the last log entry that this node has applied.
@@ -317,12 +318,12 @@ tocsin_fsm_commands_total{command="unreadable",result="invalid"} 1
 		t.Error(err)
 	}
 	if problems, err := testutil.GatherAndLint(reg); err != nil || len(problems) > 0 {
-		t.Errorf("the metrics have faults: %v, %v", problems, err)
+		t.Errorf("GatherAndLint = %v, %v; want no problems", problems, err)
 	}
 	if err := m.Close(); err != nil {
 		t.Error(err)
 	}
 	if n, err := testutil.GatherAndCount(reg); err != nil || n != 0 {
-		t.Errorf("%d metrics are left after closing, %v", n, err)
+		t.Errorf("GatherAndCount after Close = %d, %v; want 0", n, err)
 	}
 }

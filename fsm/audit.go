@@ -50,14 +50,14 @@ func (s *stage) applySigned(c command.Signed) command.Result {
 }
 
 func (s *stage) addAudit(a model.AuditEntry) {
-	s.mixValue('a', &a)
-	s.fail(s.tx.PutAudit(&a))
+	s.addValueToHash('a', &a)
+	s.recordErr(s.tx.PutAudit(&a))
 	recent := s.v.recentAudit[max(0, len(s.v.recentAudit)+1-auditDedupWindow):]
 	s.v.recentAudit = append(recent, newAuditRef(&a)) // safe to share: older views never read beyond their length
 	if a.Seq > MaxAuditEntries {
 		first := a.Seq - MaxAuditEntries
-		s.mix('A', binary.BigEndian.AppendUint64(nil, first))
-		s.fail(s.tx.DeleteAudit(first))
+		s.addToHash('A', binary.BigEndian.AppendUint64(nil, first))
+		s.recordErr(s.tx.DeleteAudit(first))
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 	"tocsin/store"
 )
 
-// group returns a set of n alerts.
-func group(n int) model.AlertSet {
+// alertSetOfSize returns a set of n alerts.
+func alertSetOfSize(n int) model.AlertSet {
 	s := make(model.AlertSet, n)
 	for i := range s {
 		s[i] = model.AlertHash(i) * 0x9e3779b9
@@ -35,13 +35,13 @@ func benchReplica(b *testing.B, noSync bool, entries, size int) *replica {
 	}
 	r := &replica{t: b, Machine: m, state: state}
 	b.Cleanup(r.close)
-	r.ok(1, command.PutNode{Node: model.Node{ID: "n1"}})
+	r.mustApply(1, command.PutNode{Node: model.Node{ID: "n1"}})
 	for from := 0; from < entries; from += 500 {
 		var cmds []command.Command
 		for i := from; i < min(from+500, entries); i++ {
-			cmds = append(cmds, command.MergeOverlay{Overlay: model.Overlay{Key: benchKey(i), Origin: "n1", Epoch: 1, Seq: 1, Must: group(size)}})
+			cmds = append(cmds, command.MergeOverlay{Overlay: model.Overlay{Key: benchKey(i), Origin: "n1", Epoch: 1, Seq: 1, Must: alertSetOfSize(size)}})
 		}
-		r.do(1, cmds...)
+		r.applyCommands(1, cmds...)
 	}
 	r.log = nil
 	return r
@@ -51,15 +51,15 @@ func benchKey(i int) model.DeliveryKey {
 	return model.DeliveryKey{Group: fmt.Sprintf("{}/{team=%q}:{alertname=%q}", "x", fmt.Sprint(i)), Receiver: "team", Integration: "webhook/0011223344556677"}
 }
 
-// One notification takes a claim and a settlement. Entries are applied in batches, as Raft delivers
-// them under load.
+// BenchmarkNotify measures the claim and the settlement that one notification needs. Entries are
+// applied in batches, as Raft delivers them under load.
 func BenchmarkNotify(b *testing.B) {
 	for _, noSync := range []bool{false, true} {
 		for _, batch := range []int{1, 64} {
 			for _, alerts := range []int{5, 100} {
 				b.Run(fmt.Sprintf("sync=%v/batch=%d/alerts=%d", !noSync, batch, alerts), func(b *testing.B) {
 					r := benchReplica(b, noSync, 10_000, alerts)
-					firing := group(alerts)
+					firing := alertSetOfSize(alerts)
 					b.ResetTimer()
 					b.ReportAllocs()
 					for n := 0; n < b.N; n += batch {
@@ -79,10 +79,10 @@ func notify(b *testing.B, r *replica, n, batch int, firing model.AlertSet) {
 	for i := range batch {
 		k := benchKey((n + i) % 10_000)
 		tok := token(fmt.Sprint(n + i))
-		claims = append(claims, logged(b, at+uint64(i)+1, 1, command.Claim{ClaimRequest: model.ClaimRequest{
+		claims = append(claims, logEntry(b, at+uint64(i)+1, 1, command.Claim{ClaimRequest: model.ClaimRequest{
 			Key: k, Token: tok, Node: "n1", BaseRev: r.entry(k).Rev, Firing: firing,
 		}}))
-		settles = append(settles, logged(b, at+uint64(batch+i)+1, 1, command.Settle{Settlement: model.Settlement{
+		settles = append(settles, logEntry(b, at+uint64(batch+i)+1, 1, command.Settle{Settlement: model.Settlement{
 			Key: k, Token: tok, Node: "n1", Firing: firing, Delivery: model.Delivery{ID: "0123456789abcdef", Outcome: model.OutcomeSent},
 		}}))
 	}
@@ -93,7 +93,7 @@ func notify(b *testing.B, r *replica, n, batch int, firing model.AlertSet) {
 		}
 		for i := range results {
 			if results[i][0].Code != command.CodeOK {
-				b.Fatalf("%+v", results[i])
+				b.Fatalf("result = %+v, want CodeOK", results[i])
 			}
 		}
 	}

@@ -8,17 +8,18 @@ import (
 	"tocsin/fsm/wire"
 )
 
-// Checksum returns a hash of the whole state at Index, for comparison with other nodes (I5). It
-// covers StateHash, which is stored and only describes the changes that were applied, and every
-// record as it was read from the state file or written since.
+// Checksum returns a hash of the whole state at Index, for comparison with other nodes (I5).
+// StateHash alone describes only the changes that were applied, and would miss a record that was
+// corrupted on disk. Checksum therefore also covers the content of every record, as it was read
+// from the state file or written since.
 func (v *View) Checksum() uint64 {
 	meta := v.meta()
 	return xxhash.Sum64(wire.Encode(&meta)) + v.contentSum
 }
 
-// ChecksumAt returns the View.Checksum that the state had after the log entry at index. ok is false
-// unless that entry is among the last 1,024, and the machine has applied it or was opened or
-// restored at it.
+// ChecksumAt returns the View.Checksum that the state had after the log entry at index. ok is true
+// only for the last 1,024 entries, and only for entries from the index at which the machine was
+// last opened or restored.
 func (m *Machine) ChecksumAt(index uint64) (sum uint64, ok bool) { return m.checksums.get(index) }
 
 // checksum is the View.Checksum at one index.
@@ -42,7 +43,7 @@ func (r *checksumRing) add(sums []checksum) {
 	}
 }
 
-// reset discards all checksums and records that of v.
+// reset discards all checksums and records the checksum of v.
 func (r *checksumRing) reset(v *View) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

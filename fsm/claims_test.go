@@ -20,7 +20,7 @@ import (
 func TestClaimTranscripts(t *testing.T) {
 	files, err := filepath.Glob("../testdata/claims/*.txt")
 	if err != nil || len(files) < 5 {
-		t.Fatalf("found %d transcripts, %v", len(files), err)
+		t.Fatalf("Glob found %d transcripts (error: %v), want at least 5", len(files), err)
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
@@ -34,13 +34,13 @@ func TestClaimTranscripts(t *testing.T) {
 					t.Fatal(err)
 				}
 			} else if got != string(want) {
-				t.Errorf("%s is not what happens. It is:\n%s", file, got)
+				t.Errorf("output differs from %s; got:\n%s", file, got)
 			}
 		})
 	}
 }
 
-var theKey = model.DeliveryKey{Group: "{}:{}", Receiver: "team", Integration: "webhook"}
+var testKey = model.DeliveryKey{Group: "{}:{}", Receiver: "team", Integration: "webhook"}
 
 // transcript runs one file.
 type transcript struct {
@@ -50,9 +50,9 @@ type transcript struct {
 func newTranscript(t *testing.T) *transcript {
 	s := &transcript{newReplica(t)}
 	for _, n := range []model.NodeID{"n1", "n2", "n3"} {
-		s.ok(0, command.PutNode{Node: model.Node{ID: n}})
+		s.mustApply(0, command.PutNode{Node: model.Node{ID: n}})
 	}
-	s.ok(0, configOf("route: {}", "config 1"))
+	s.mustApply(0, putConfigCommand("route: {}", "config 1"))
 	return s
 }
 
@@ -67,7 +67,7 @@ func (s *transcript) run(text string) string {
 			out.WriteString(line)
 		default:
 			out.WriteString(line)
-			for _, l := range s.line(strings.TrimSpace(line)) {
+			for _, l := range s.runLine(strings.TrimSpace(line)) {
 				out.WriteString("    " + l + "\n")
 			}
 		}
@@ -75,12 +75,12 @@ func (s *transcript) run(text string) string {
 	return out.String()
 }
 
-// line runs "TIME WORDS: PART | PART" and returns the result.
-func (s *transcript) line(line string) []string {
+// runLine runs a line of the form "TIME COMMAND: ARG | ARG" and returns the lines of its output.
+func (s *transcript) runLine(line string) []string {
 	s.t.Helper()
 	head, tail, _ := strings.Cut(line, ": ")
 	words := strings.Fields(head)
-	stamp := millis(s.t, words[0])
+	stamp := parseMillis(s.t, words[0])
 	words = words[1:]
 	parts := map[string]string{}
 	for p := range strings.SplitSeq(tail, "|") {
@@ -90,11 +90,11 @@ func (s *transcript) line(line string) []string {
 	if words[0] == "history" {
 		return s.history()
 	}
-	c := s.command(words, parts)
-	return []string{answer(s.do(stamp, c)[0]), describe(s.View(), theKey)}
+	c := s.parseCommand(words, parts)
+	return []string{formatResult(s.applyCommands(stamp, c)[0]), formatEntry(s.View(), testKey)}
 }
 
-func (s *transcript) command(words []string, parts map[string]string) command.Command {
+func (s *transcript) parseCommand(words []string, parts map[string]string) command.Command {
 	s.t.Helper()
 	number := func(text string) uint64 {
 		n, err := strconv.ParseUint(text, 10, 64)
@@ -105,63 +105,63 @@ func (s *transcript) command(words []string, parts map[string]string) command.Co
 	}
 	part := func(name string) model.AlertSet { return alerts(parts[name]) }
 	_, quiet := parts["quiet"]
-	row := model.Delivery{ID: "id", Outcome: model.OutcomeSent}
+	delivery := model.Delivery{ID: "id", Outcome: model.OutcomeSent}
 	if quiet {
-		row = model.Delivery{}
+		delivery = model.Delivery{}
 	}
 	switch verb := words[1]; verb {
 	case "applies": // n1 applies config 2
-		return configOf("route: {}", "config "+words[3])
+		return putConfigCommand("route: {}", "config "+words[3])
 	case "claims": // n1 claims t1 on rev 0
 		config := uint64(1)
 		if c, ok := parts["config"]; ok {
 			config = number(c)
 		}
 		return command.Claim{ClaimRequest: model.ClaimRequest{
-			Key: theKey, Token: token(words[2]), Node: model.NodeID(words[0]), BaseRev: number(words[5]), ConfigRev: config,
-			Firing: part("firing"), Resolved: part("resolved"), MinGap: int64(millis(s.t, parts["gap"])),
+			Key: testKey, Token: token(words[2]), Node: model.NodeID(words[0]), BaseRev: number(words[5]), ConfigRev: config,
+			Firing: part("firing"), Resolved: part("resolved"), MinGap: int64(parseMillis(s.t, parts["gap"])),
 		}}
 	case "settles": // n1 settles t1
 		return command.Settle{Settlement: model.Settlement{
-			Key: theKey, Token: token(words[2]), Node: model.NodeID(words[0]), Firing: part("firing"), Resolved: part("resolved"),
-			Data: data(parts["data"]), Delivery: row,
+			Key: testKey, Token: token(words[2]), Node: model.NodeID(words[0]), Firing: part("firing"), Resolved: part("resolved"),
+			Data: parseData(parts["data"]), Delivery: delivery,
 		}}
 	case "releases": // n1 releases t1
 		failed, ok := parts["failed"]
 		return command.Release{Release: model.Release{
-			Key: theKey, Token: token(words[2]), Node: model.NodeID(words[0]), Failed: ok,
-			NotBefore: millis(s.t, strings.TrimPrefix(failed, "until ")), Delivery: model.Delivery{ID: "id", Error: "no answer"},
+			Key: testKey, Token: token(words[2]), Node: model.NodeID(words[0]), Failed: ok,
+			NotBefore: parseMillis(s.t, strings.TrimPrefix(failed, "until ")), Delivery: model.Delivery{ID: "id", Error: "no answer"},
 		}}
 	case "expires": // t1 expires
-		return command.Expire{Expiry: model.Expiry{Key: theKey, Token: token(words[0])}}
+		return command.Expire{Expiry: model.Expiry{Key: testKey, Token: token(words[0])}}
 	case "merges": // n3 merges 1.2 on rev 4
-		if of, ok := parts["of"]; ok {
-			row.Token = token(of)
+		if tokenText, ok := parts["of"]; ok {
+			delivery.Token = token(tokenText)
 		}
 		epoch, seq, _ := strings.Cut(words[2], ".")
 		return command.MergeOverlay{Overlay: model.Overlay{
-			Key: theKey, Origin: model.NodeID(words[0]), Epoch: number(epoch), Seq: number(seq), BaseRev: number(words[5]),
-			Must: part("must"), Maybe: part("maybe"), Resolved: part("resolved"), Data: data(parts["data"]),
-			Stamp: millis(s.t, parts["stamp"]), Delivery: row,
+			Key: testKey, Origin: model.NodeID(words[0]), Epoch: number(epoch), Seq: number(seq), BaseRev: number(words[5]),
+			Must: part("must"), Maybe: part("maybe"), Resolved: part("resolved"), Data: parseData(parts["data"]),
+			Stamp: parseMillis(s.t, parts["stamp"]), Delivery: delivery,
 		}}
 	case "collects": // n1 collects entries before 300s
-		return command.GC{EntriesBefore: millis(s.t, words[4])}
+		return command.GC{EntriesBefore: parseMillis(s.t, words[4])}
 	default:
-		s.t.Fatalf("no command %q", verb)
+		s.t.Fatalf("unknown command %q", verb)
 		return nil
 	}
 }
 
 func (s *transcript) history() []string {
 	s.t.Helper()
-	rows, err := s.History(model.HistoryQuery{})
+	deliveries, err := s.History(model.HistoryQuery{})
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	var lines []string
-	for _, d := range rows {
+	for _, d := range deliveries {
 		line := fmt.Sprintf("%d: at %s %s %s by %s, %d firing, %d resolved",
-			d.Seq, clock(d.Stamp), name(d.Token), d.Outcome, d.Node, d.Firing, d.Resolved)
+			d.Seq, formatMillis(d.Stamp), tokenName(d.Token), d.Outcome, d.Node, d.Firing, d.Resolved)
 		if d.Degraded {
 			line += ", degraded"
 		}
@@ -170,10 +170,10 @@ func (s *transcript) history() []string {
 	return lines
 }
 
-func answer(r command.Result) string {
+func formatResult(r command.Result) string {
 	switch {
 	case r.Code == command.CodeDenied && r.Grant.RetryAfter > 0:
-		return fmt.Sprintf("denied: %s, retry after %s", r.Grant.Denied, clock(model.Millis(r.Grant.RetryAfter)))
+		return fmt.Sprintf("denied: %s, retry after %s", r.Grant.Denied, formatMillis(model.Millis(r.Grant.RetryAfter)))
 	case r.Code == command.CodeDenied:
 		return fmt.Sprintf("denied: %s", r.Grant.Denied)
 	case r.Grant.Index != 0:
@@ -183,8 +183,9 @@ func answer(r command.Result) string {
 	}
 }
 
-// describe formats the entry of a key on one line.
-func describe(v *fsm.View, k model.DeliveryKey) string {
+// formatEntry formats the ledger entry for k on one line. In the output, "told at" is Entry.Stamp,
+// "lapsed" names an expired claim, and "line of" names the origin of a branch.
+func formatEntry(v *fsm.View, k model.DeliveryKey) string {
 	e, ok := v.Entry(k)
 	if !ok {
 		return "no entry"
@@ -192,7 +193,7 @@ func describe(v *fsm.View, k model.DeliveryKey) string {
 	parts := []string{fmt.Sprintf("rev %d gen %d", e.Rev, e.Gen)}
 	add := func(format string, args ...any) { parts = append(parts, fmt.Sprintf(format, args...)) }
 	if e.Stamp != 0 {
-		add("told at %s", clock(e.Stamp))
+		add("told at %s", formatMillis(e.Stamp))
 	}
 	for _, s := range []struct {
 		name string
@@ -206,13 +207,13 @@ func describe(v *fsm.View, k model.DeliveryKey) string {
 		add("data %s=%s", d.Key, d.Str)
 	}
 	if e.Attempt > 0 {
-		add("attempt %d, next not before %s", e.Attempt, clock(e.NotBefore))
+		add("attempt %d, next not before %s", e.Attempt, formatMillis(e.NotBefore))
 	}
 	if c := e.Claim; c != nil {
-		add("claim %s of %s on rev %d", name(c.Token), c.Node, c.BaseRev)
+		add("claim %s of %s on rev %d", tokenName(c.Token), c.Node, c.BaseRev)
 	}
 	for _, c := range e.ExpiredClaims {
-		add("lapsed %s", name(c.Token))
+		add("lapsed %s", tokenName(c.Token))
 	}
 	for _, m := range e.Merged {
 		add("merged %s %d.%d", m.Origin, m.Epoch, m.Seq)
@@ -246,7 +247,7 @@ func letters(s model.AlertSet) string {
 	return b.String()
 }
 
-func data(text string) model.Data {
+func parseData(text string) model.Data {
 	k, v, ok := strings.Cut(text, "=")
 	if !ok {
 		return nil
@@ -254,9 +255,9 @@ func data(text string) model.Data {
 	return model.Data{{Key: k, Str: v}}
 }
 
-func name(t model.Token) string { return strings.TrimRight(string(t[:]), "\x00") }
+func tokenName(t model.Token) string { return strings.TrimRight(string(t[:]), "\x00") }
 
-func millis(t testing.TB, text string) model.Millis {
+func parseMillis(t testing.TB, text string) model.Millis {
 	t.Helper()
 	if text == "" {
 		return 0
@@ -268,4 +269,4 @@ func millis(t testing.TB, text string) model.Millis {
 	return model.Millis(d.Milliseconds())
 }
 
-func clock(m model.Millis) string { return (time.Duration(m) * time.Millisecond).String() }
+func formatMillis(m model.Millis) string { return (time.Duration(m) * time.Millisecond).String() }

@@ -45,9 +45,9 @@ func (m *Machine) ConfigVersion(rev uint64) (*model.ConfigVersion, error) {
 
 // putConfig makes a version the active one. A repeated proposal gets the same result as the first.
 func (s *stage) putConfig(c command.PutConfig) command.Result {
-	for _, known := range s.v.configs {
-		if known.token == c.Token {
-			return command.Result{Code: command.CodeOK, Rev: known.rev}
+	for _, retained := range s.v.configs {
+		if retained.token == c.Token {
+			return command.Result{Code: command.CodeOK, Rev: retained.rev}
 		}
 	}
 	var active uint64
@@ -68,13 +68,13 @@ func (s *stage) putConfig(c command.PutConfig) command.Result {
 		}
 	}
 	v.Rev, v.Stamp, v.Token = active+1, s.stamp, c.Token
-	s.mixValue('k', &v)
-	s.fail(s.tx.PutConfig(&v))
+	s.addValueToHash('k', &v)
+	s.recordErr(s.tx.PutConfig(&v))
 	s.v.config = &v
 	s.v.configs = append(slices.Clip(s.v.configs), newConfigRef(&v))
 	if len(s.v.configs) > MaxConfigVersions {
 		i := expendableConfig(s.v.configs)
-		s.fail(s.tx.DeleteConfig(s.v.configs[i].rev))
+		s.recordErr(s.tx.DeleteConfig(s.v.configs[i].rev))
 		s.v.configs = slices.Delete(s.v.configs, i, i+1) // append has copied the slice
 	}
 	s.change.Config = true

@@ -34,20 +34,20 @@ func newConfigRef(v *model.ConfigVersion) configRef {
 // expendableConfig returns the index of the version to delete from kept, which is sorted oldest
 // first and is longer than recentConfigVersions.
 //
-// A version is useful for a rollback if it directly precedes or follows a change of some file. Its
-// age is the number of later changes of that file. The version with the highest age is deleted, and
-// the oldest of those if there is a tie. The result depends only on kept, so a node that starts
-// from a snapshot makes the same choice as the others.
+// A version is useful for a rollback if it directly precedes or follows a change of some file. The
+// version's age is the number of later changes of that file. The version with the highest age is
+// deleted; in a tie, the oldest version is. The result depends only on kept, so a node that starts
+// from a snapshot makes the same choice as all other nodes.
 func expendableConfig(kept []configRef) int {
 	age := make([]int, len(kept))
 	for i := range age {
 		age[i] = math.MaxInt
 	}
-	later := make(map[string]int)
+	laterChanges := make(map[string]int)
 	for i := len(kept) - 1; i > 0; i-- {
 		changed := func(name string) {
-			age[i], age[i-1] = min(age[i], later[name]), min(age[i-1], later[name])
-			later[name]++
+			age[i], age[i-1] = min(age[i], laterChanges[name]), min(age[i-1], laterChanges[name])
+			laterChanges[name]++
 		}
 		for name, sum := range kept[i].files {
 			if kept[i-1].files[name] != sum {
@@ -55,7 +55,7 @@ func expendableConfig(kept []configRef) int {
 			}
 		}
 		for name := range kept[i-1].files {
-			if _, stays := kept[i].files[name]; !stays {
+			if _, exists := kept[i].files[name]; !exists {
 				changed(name)
 			}
 		}

@@ -34,38 +34,38 @@ func TestFailedSync(t *testing.T) {
 	}
 	r := &replica{t: t, Machine: m, state: state}
 	t.Cleanup(r.close)
-	r.do(1, command.PutNode{Node: model.Node{ID: "n1"}})
-	r.do(1, command.PutNode{Node: model.Node{ID: "n1", Name: "x"}})
+	r.applyCommands(1, command.PutNode{Node: model.Node{ID: "n1"}})
+	r.applyCommands(1, command.PutNode{Node: model.Node{ID: "n1", Name: "x"}})
 	index := r.View().Index()
 
-	good, err := syscall.Dup(int(file.Fd()))
+	originalFD, err := syscall.Dup(int(file.Fd()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	full, err := syscall.Open("/dev/full", syscall.O_RDWR, 0)
+	devFull, err := syscall.Open("/dev/full", syscall.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Dup3(full, int(file.Fd()), syscall.O_CLOEXEC); err != nil {
+	if err := syscall.Dup3(devFull, int(file.Fd()), syscall.O_CLOEXEC); err != nil {
 		t.Fatal(err)
 	}
-	batch := []fsm.LogEntry{logged(t, index+1, 1, command.Claim{ClaimRequest: model.ClaimRequest{
-		Key: theKey, Token: token("t"), Node: "n1", Firing: alerts("a"),
+	batch := []fsm.LogEntry{logEntry(t, index+1, 1, command.Claim{ClaimRequest: model.ClaimRequest{
+		Key: testKey, Token: token("t"), Node: "n1", Firing: alerts("a"),
 	}})}
 	r.apply(batch...)
 	if err := r.Sync(); !errors.Is(err, store.ErrDiskFull) {
-		t.Errorf("a sync on a full disk: %v", err)
+		t.Errorf("Sync on a full disk = %v, want ErrDiskFull", err)
 	}
-	join := logged(t, index+2, 1, command.PutNode{Node: model.Node{ID: "n2"}})
+	join := logEntry(t, index+2, 1, command.PutNode{Node: model.Node{ID: "n2"}})
 	if _, err := r.ApplyBatch([]fsm.LogEntry{join}); !errors.Is(err, store.ErrDiskFull) {
-		t.Errorf("a new member on a full disk: %v", err)
+		t.Errorf("adding a member on a full disk = %v, want ErrDiskFull", err)
 	}
-	if err := errors.Join(syscall.Dup3(good, int(file.Fd()), syscall.O_CLOEXEC), syscall.Close(good), syscall.Close(full)); err != nil {
+	if err := errors.Join(syscall.Dup3(originalFD, int(file.Fd()), syscall.O_CLOEXEC), syscall.Close(originalFD), syscall.Close(devFull)); err != nil {
 		t.Fatal(err)
 	}
 	before := r.View()
 	r.close()
 	if v := openReplica(t, path).View(); v.Index() != index+2 || v.ClaimCount() != 1 || v.StateHash() != before.StateHash() {
-		t.Errorf("the file has index %d and %d claims, the view had index %d", v.Index(), v.ClaimCount(), before.Index())
+		t.Errorf("reopened state has index %d and %d claims, want index %d, one claim and the same hash", v.Index(), v.ClaimCount(), before.Index())
 	}
 }

@@ -13,25 +13,25 @@ import (
 // of its overlays were merged.
 func TestEarlierDeliveriesAreInTheHistory(t *testing.T) {
 	r := newReplica(t)
-	told := func(epoch, seq uint64) model.EarlierDelivery {
+	delivery := func(epoch, seq uint64) model.EarlierDelivery {
 		return model.EarlierDelivery{Epoch: epoch, Seq: seq, Delivery: model.Delivery{ID: fmt.Sprint(epoch, ".", seq), Outcome: model.OutcomeSent}}
 	}
 	merge := func(last model.EarlierDelivery, earlier ...model.EarlierDelivery) {
-		r.ok(0, command.MergeOverlay{Overlay: model.Overlay{
-			Key: theKey, Origin: "n3", Epoch: last.Epoch, Seq: last.Seq, Must: alerts("a"), Delivery: last.Delivery, Earlier: earlier,
+		r.mustApply(0, command.MergeOverlay{Overlay: model.Overlay{
+			Key: testKey, Origin: "n3", Epoch: last.Epoch, Seq: last.Seq, Must: alerts("a"), Delivery: last.Delivery, Earlier: earlier,
 		}})
 	}
-	merge(told(1, 4), told(1, 2))
-	merge(told(2, 3), told(1, 2), told(1, 4), told(1, 6), told(2, 1))
-	merge(told(2, 2), told(2, 1)) // arrives late
-	rows, err := r.History(model.HistoryQuery{})
+	merge(delivery(1, 4), delivery(1, 2))
+	merge(delivery(2, 3), delivery(1, 2), delivery(1, 4), delivery(1, 6), delivery(2, 1))
+	merge(delivery(2, 2), delivery(2, 1)) // arrives late
+	deliveries, err := r.History(model.HistoryQuery{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, d := range rows {
-		if d.Key != theKey || d.Node != "n3" || !d.Degraded {
-			t.Errorf("%+v", d)
+	for _, d := range deliveries {
+		if d.Key != testKey || d.Node != "n3" || !d.Degraded {
+			t.Errorf("history entry = %+v, want a degraded delivery by n3 for the test's key", d)
 		}
 		got = append(got, d.ID)
 	}

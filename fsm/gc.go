@@ -36,12 +36,12 @@ func (s *stage) collectRecords() {
 	}
 }
 
-func (s *stage) collectSilences(before model.Millis) {
+func (s *stage) collectSilences(cutoff model.Millis) {
 	var expired []*model.Silence
 	for sil := range s.v.Silences() {
-		// Do not use IsOver, which includes the end itself: all releases must delete the same
-		// silences.
-		if sil.EndsAt < before && !sil.Repeats() {
+		// Do not use IsOver, which treats a silence as over at exactly EndsAt. All releases must
+		// delete the same silences, so this comparison must not change.
+		if sil.EndsAt < cutoff && !sil.Repeats() {
 			expired = append(expired, sil)
 		}
 	}
@@ -50,12 +50,13 @@ func (s *stage) collectSilences(before model.Millis) {
 	}
 }
 
-// collectEntries deletes closed entries that have not changed since before. An open entry is kept
-// regardless of its age, because its alerts could otherwise never be notified as resolved.
-func (s *stage) collectEntries(before model.Millis) {
+// collectEntries deletes closed ledger entries whose last change is older than cutoff. An open
+// entry is kept regardless of its age, because its alerts could otherwise never be notified as
+// resolved.
+func (s *stage) collectEntries(cutoff model.Millis) {
 	var expired []*model.Entry
 	for e := range s.v.Entries() {
-		if e.Claim == nil && len(e.Must)+len(e.Maybe) == 0 && max(e.Stamp, e.Changed) < before {
+		if e.Claim == nil && len(e.Must)+len(e.Maybe) == 0 && max(e.Stamp, e.Changed) < cutoff {
 			expired = append(expired, e)
 		}
 	}
@@ -70,7 +71,7 @@ func (s *stage) collectHistory(c command.GC) {
 	var expired []uint64
 	for d, err := range s.tx.OldestDeliveries() {
 		if err != nil {
-			s.fail(err)
+			s.recordErr(err)
 			return
 		}
 		old := c.HistoryBefore > 0 && d.Stamp < c.HistoryBefore

@@ -52,8 +52,8 @@ func (r *replica) close() {
 	}
 }
 
-// logged returns a log entry with the given commands.
-func logged(t testing.TB, index uint64, stamp model.Millis, cmds ...command.Command) fsm.LogEntry {
+// logEntry returns a log entry with the given commands.
+func logEntry(t testing.TB, index uint64, stamp model.Millis, cmds ...command.Command) fsm.LogEntry {
 	t.Helper()
 	b, err := command.Encode(command.Envelope{Stamp: stamp, Proposer: "n1", Commands: cmds})
 	if err != nil {
@@ -62,10 +62,10 @@ func logged(t testing.TB, index uint64, stamp model.Millis, cmds ...command.Comm
 	return fsm.LogEntry{Index: index, Term: 1, Data: b}
 }
 
-// do applies one log entry at a stamp and returns its results.
-func (r *replica) do(stamp model.Millis, cmds ...command.Command) []command.Result {
+// applyCommands applies cmds as one log entry with the given timestamp, and returns their results.
+func (r *replica) applyCommands(stamp model.Millis, cmds ...command.Command) []command.Result {
 	r.t.Helper()
-	return r.apply(logged(r.t, r.View().Index()+1, stamp, cmds...))[0]
+	return r.apply(logEntry(r.t, r.View().Index()+1, stamp, cmds...))[0]
 }
 
 func (r *replica) apply(batch ...fsm.LogEntry) [][]command.Result {
@@ -81,12 +81,12 @@ func (r *replica) apply(batch ...fsm.LogEntry) [][]command.Result {
 	return results
 }
 
-// ok applies one command that must succeed.
-func (r *replica) ok(stamp model.Millis, c command.Command) command.Result {
+// mustApply applies one command that must succeed.
+func (r *replica) mustApply(stamp model.Millis, c command.Command) command.Result {
 	r.t.Helper()
-	res := r.do(stamp, c)[0]
+	res := r.applyCommands(stamp, c)[0]
 	if res.Code != command.CodeOK {
-		r.t.Fatalf("%v: %v %v", c.Kind(), res.Code, res.Detail)
+		r.t.Fatalf("result of %v = %v (%v), want CodeOK", c.Kind(), res.Code, res.Detail)
 	}
 	return res
 }
@@ -119,7 +119,7 @@ func token(name string) (t model.Token) {
 	return t
 }
 
-func configOf(yaml string, tok string) command.PutConfig {
+func putConfigCommand(yaml string, tok string) command.PutConfig {
 	v := model.ConfigVersion{YAML: []byte(yaml), Author: "ann"}
 	v.SHA256 = v.Sum()
 	return command.PutConfig{Token: token(tok), Version: v}

@@ -52,13 +52,13 @@ func (s *stage) addDelivery(d model.Delivery) {
 	d.Seq = s.v.historySeq
 	d.Stamp = s.stamp
 	d.Error = truncate(d.Error, model.MaxErrorBytes)
-	s.mixValue('d', &d)
-	s.fail(s.tx.PutDelivery(&d))
+	s.addValueToHash('d', &d)
+	s.recordErr(s.tx.PutDelivery(&d))
 }
 
 func (s *stage) deleteDelivery(seq uint64) {
-	s.mix('D', binary.BigEndian.AppendUint64(nil, seq))
-	s.fail(s.tx.DeleteDelivery(seq))
+	s.addToHash('D', binary.BigEndian.AppendUint64(nil, seq))
+	s.recordErr(s.tx.DeleteDelivery(seq))
 }
 
 // truncate returns at most n bytes of s, without splitting a character.

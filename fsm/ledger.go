@@ -78,7 +78,7 @@ func (s *stage) mergeOverlay(o model.Overlay) command.Result {
 	after, verdict := ledger.Merge(before, o, s.v.revFloor)
 	if verdict == ledger.Accepted {
 		s.putEntry(after)
-		s.addEarlier(&before, &o)
+		s.addEarlierDeliveries(&before, &o)
 	}
 	// The overlay adds nothing to the history if it was saved before its send, if nothing had to be
 	// sent, or if its settlement arrived first.
@@ -90,9 +90,9 @@ func (s *stage) mergeOverlay(o model.Overlay) command.Result {
 	return resultOf(after.Rev, verdict, command.CodeConflict)
 }
 
-// addEarlier adds the deliveries to the history whose overlays were replaced before they could be
-// merged.
-func (s *stage) addEarlier(before *model.Entry, o *model.Overlay) {
+// addEarlierDeliveries adds o.Earlier to the history. These are the deliveries of overlays that o
+// replaced before they could be merged.
+func (s *stage) addEarlierDeliveries(before *model.Entry, o *model.Overlay) {
 	mark := model.OverlayMark{Origin: o.Origin}
 	if i := slices.IndexFunc(before.Merged, func(m model.OverlayMark) bool { return m.Origin == o.Origin }); i >= 0 {
 		mark = before.Merged[i]
@@ -106,11 +106,11 @@ func (s *stage) addEarlier(before *model.Entry, o *model.Overlay) {
 	}
 }
 
-// resultOf converts a verdict of the ledger. unknown is the code to use if the claim does not
-// exist.
-func resultOf(rev uint64, v ledger.Verdict, unknown command.Code) command.Result {
+// resultOf converts a verdict of the ledger to a result. codeIfUnknown is the result's code if the
+// claim does not exist.
+func resultOf(rev uint64, v ledger.Verdict, codeIfUnknown command.Code) command.Result {
 	if v == ledger.Unknown {
-		return command.Result{Code: unknown, Rev: rev, Detail: "no such claim"}
+		return command.Result{Code: codeIfUnknown, Rev: rev, Detail: "no such claim"}
 	}
 	return command.Result{Code: command.CodeOK, Rev: rev}
 }
@@ -126,16 +126,16 @@ func (s *stage) entry(k model.DeliveryKey) model.Entry {
 
 func (s *stage) putEntry(e model.Entry) {
 	e = ledger.Stamped(e, s.stamp)
-	s.mixValue('e', &e)
-	s.fail(s.tx.PutEntry(&e))
+	s.addValueToHash('e', &e)
+	s.recordErr(s.tx.PutEntry(&e))
 	s.v.setEntry(&e)
 	s.change.Keys = append(s.change.Keys, e.Key)
 }
 
 // deleteEntry deletes e, which must not have a claim.
 func (s *stage) deleteEntry(e *model.Entry) {
-	s.mixValue('E', &e.Key)
-	s.fail(s.tx.DeleteEntry(e.Key))
+	s.addValueToHash('E', &e.Key)
+	s.recordErr(s.tx.DeleteEntry(e.Key))
 	s.v.entries.Delete(e)
 	s.v.revFloor = max(s.v.revFloor, e.Rev)
 	s.change.Keys = append(s.change.Keys, e.Key)

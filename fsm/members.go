@@ -14,7 +14,7 @@ func (s *stage) bootstrapCluster(id model.ClusterID) command.Result {
 		return command.Result{Code: command.CodeOK}
 	case "":
 		s.v.cluster = id
-		s.mix('c', []byte(id))
+		s.addToHash('c', []byte(id))
 		return command.Result{Code: command.CodeOK}
 	default:
 		return command.Result{
@@ -50,21 +50,21 @@ func (s *stage) setMinVersion(v uint32) command.Result {
 	}
 	if v > s.v.minVersion {
 		s.v.minVersion = v
-		s.mixValue('v', &command.SetMinVersion{Version: v})
+		s.addValueToHash('v', &command.SetMinVersion{Version: v})
 	}
 	return command.Result{Code: command.CodeOK, Rev: uint64(v)}
 }
 
 func (s *stage) putNode(n model.Node) {
-	s.mixValue('n', &n)
-	s.fail(s.tx.PutNode(n))
+	s.addValueToHash('n', &n)
+	s.recordErr(s.tx.PutNode(n))
 	s.v.nodes.Set(n)
 	s.change.Nodes = true
 }
 
 func (s *stage) deleteNode(n model.Node) {
-	s.mix('N', []byte(n.ID))
-	s.fail(s.tx.DeleteNode(n.ID))
+	s.addToHash('N', []byte(n.ID))
+	s.recordErr(s.tx.DeleteNode(n.ID))
 	s.v.nodes.Delete(n)
 	s.change.Nodes = true
 }

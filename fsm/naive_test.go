@@ -8,14 +8,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// naive is an independent implementation of a ledger entry. It works alert by alert instead of with
-// sets, never discards anything, and shares no code with package ledger.
-type naive struct {
+// naiveEntry is an independent implementation of a ledger entry. It works alert by alert instead of
+// with sets, never discards a branch, and shares no code with package ledger.
+type naiveEntry struct {
 	rev, gen, floor uint64
 	exists          bool
-	// moved is the last revision that changed the receiver's knowledge. blank is set if there was
-	// none.
-	moved          uint64
+	// knowledgeRev is the last revision that changed the receiver's knowledge. blank is set if no
+	// revision has changed it.
+	knowledgeRev   uint64
 	blank          bool
 	stamp, changed model.Millis
 	attempt        uint32
@@ -24,13 +24,13 @@ type naive struct {
 	cause  model.Cause
 	doubts map[model.AlertHash]bool
 
-	line  naiveBranch
-	lines []naiveBranch // the branches merged since the last other change
+	current  naiveBranch
+	branches []naiveBranch // the branches merged since the last other change
 
-	claim  *naiveClaim
-	lapsed []naiveClaim
-	ended  []naiveEnd
-	marks  map[model.NodeID][2]uint64
+	claim   *naiveClaim
+	expired []naiveClaim
+	ended   []naiveEnd
+	marks   map[model.NodeID][2]uint64
 
 	configRev uint64
 	grants    int // number of claims granted
@@ -48,7 +48,7 @@ type naiveBranch struct {
 	base, at       uint64
 	pinned, absent bool
 	stamp          model.Millis
-	of             map[model.AlertHash]belief
+	beliefs        map[model.AlertHash]belief
 }
 
 type naiveClaim struct {
@@ -56,8 +56,8 @@ type naiveClaim struct {
 	node             model.NodeID
 	rev, index       uint64
 	firing, resolved model.AlertSet
-	// nth is the ordinal number of the claim.
-	nth int
+	// grantNumber is the value of naiveEntry.grants when the claim was granted.
+	grantNumber int
 }
 
 type naiveEnd struct {
@@ -65,28 +65,30 @@ type naiveEnd struct {
 	settled bool
 }
 
-// Members of the naive cluster.
-func naiveMember(n model.NodeID) bool { return n == "n1" || n == "n2" || n == "n3" }
+// isNaiveMember reports whether n is a member of the test's cluster.
+func isNaiveMember(n model.NodeID) bool { return n == "n1" || n == "n2" || n == "n3" }
 
-func (n *naive) bump() {
-	n.stir()
-	n.moved, n.blank = n.rev, false
+// advance increments the revision for a change that affects the receiver's knowledge.
+func (n *naiveEntry) advance() {
+	n.advanceIdle()
+	n.knowledgeRev, n.blank = n.rev, false
 }
 
-// stir is like bump, for a change that does not affect the receiver's knowledge.
-func (n *naive) stir() {
+// advanceIdle increments the revision for a change that does not affect the receiver's knowledge.
+func (n *naiveEntry) advanceIdle() {
 	if !n.exists {
-		n.rev, n.moved, n.exists, n.blank = n.floor, n.floor, true, true
+		n.rev, n.knowledgeRev, n.exists, n.blank = n.floor, n.floor, true, true
 	}
 	n.rev++
 }
 
-func (l naiveBranch) each(f func(model.AlertHash, belief) belief, more ...model.AlertSet) naiveBranch {
-	all := maps.Clone(l.of)
+// mapBeliefs returns a copy of l with f applied to each of its alerts and to each alert in extra.
+func (l naiveBranch) mapBeliefs(f func(model.AlertHash, belief) belief, extra ...model.AlertSet) naiveBranch {
+	all := maps.Clone(l.beliefs)
 	if all == nil {
 		all = map[model.AlertHash]belief{}
 	}
-	for _, s := range more {
+	for _, s := range extra {
 		for _, h := range s {
 			if _, ok := all[h]; !ok {
 				all[h] = belief{}
@@ -96,12 +98,12 @@ func (l naiveBranch) each(f func(model.AlertHash, belief) belief, more ...model.
 	for h, b := range all {
 		all[h] = f(h, b)
 	}
-	l.of = all
+	l.beliefs = all
 	return l
 }
 
-func (l naiveBranch) told(firing, resolved model.AlertSet) naiveBranch {
-	return l.each(func(h model.AlertHash, b belief) belief {
+func (l naiveBranch) delivered(firing, resolved model.AlertSet) naiveBranch {
+	return l.mapBeliefs(func(h model.AlertHash, b belief) belief {
 		switch {
 		case firing.Has(h):
 			return belief{firing: 'F'}
@@ -115,8 +117,8 @@ func (l naiveBranch) told(firing, resolved model.AlertSet) naiveBranch {
 	}, firing, resolved)
 }
 
-func (l naiveBranch) doubted(firing, resolved model.AlertSet) naiveBranch {
-	return l.each(func(h model.AlertHash, b belief) belief {
+func (l naiveBranch) maybeDelivered(firing, resolved model.AlertSet) naiveBranch {
+	return l.mapBeliefs(func(h model.AlertHash, b belief) belief {
 		switch {
 		case firing.Has(h) && b.firing == 'F':
 			return belief{firing: 'F'}
@@ -130,8 +132,8 @@ func (l naiveBranch) doubted(firing, resolved model.AlertSet) naiveBranch {
 	}, firing, resolved)
 }
 
-func (l naiveBranch) missed(firing model.AlertSet) naiveBranch {
-	return l.each(func(h model.AlertHash, b belief) belief {
+func (l naiveBranch) notSent(firing model.AlertSet) naiveBranch {
+	return l.mapBeliefs(func(h model.AlertHash, b belief) belief {
 		switch {
 		case !firing.Has(h):
 			return b
@@ -143,60 +145,61 @@ func (l naiveBranch) missed(firing model.AlertSet) naiveBranch {
 	}, firing)
 }
 
-func naiveJoin(lines []naiveBranch) naiveBranch {
-	out := naiveBranch{of: map[model.AlertHash]belief{}, stamp: lines[0].stamp}
-	for _, l := range lines {
+func naiveJoin(branches []naiveBranch) naiveBranch {
+	out := naiveBranch{beliefs: map[model.AlertHash]belief{}, stamp: branches[0].stamp}
+	for _, l := range branches {
 		out.stamp = min(out.stamp, l.stamp)
-		for h := range l.of {
-			out.of[h] = belief{}
+		for h := range l.beliefs {
+			out.beliefs[h] = belief{}
 		}
 	}
-	for h := range out.of {
-		firing, not, resolved := true, true, true
-		for _, l := range lines {
-			firing = firing && l.of[h].firing == 'F'
-			not = not && l.of[h].firing == 0
-			resolved = resolved && l.of[h].resolved
+	for h := range out.beliefs {
+		firing, notFiring, resolved := true, true, true
+		for _, l := range branches {
+			firing = firing && l.beliefs[h].firing == 'F'
+			notFiring = notFiring && l.beliefs[h].firing == 0
+			resolved = resolved && l.beliefs[h].resolved
 		}
 		b := belief{firing: '?', resolved: resolved}
 		if firing {
 			b.firing = 'F'
-		} else if not {
+		} else if notFiring {
 			b.firing = 0
 		}
-		out.of[h] = b
+		out.beliefs[h] = b
 	}
 	return out
 }
 
-func (n *naive) alone(l naiveBranch) {
-	n.line, n.lines = l, nil
+// collapseTo makes l the only branch.
+func (n *naiveEntry) collapseTo(l naiveBranch) {
+	n.current, n.branches = l, nil
 }
 
-func (n *naive) find(t model.Token) (lapsed int, ended *naiveEnd) {
-	lapsed = slices.IndexFunc(n.lapsed, func(c naiveClaim) bool { return c.token == t })
+func (n *naiveEntry) findToken(t model.Token) (expiredIndex int, ended *naiveEnd) {
+	expiredIndex = slices.IndexFunc(n.expired, func(c naiveClaim) bool { return c.token == t })
 	for i := range n.ended {
 		if n.ended[i].token == t {
 			ended = &n.ended[i]
 		}
 	}
-	return lapsed, ended
+	return expiredIndex, ended
 }
 
-func (n *naive) claims(q model.ClaimRequest, index uint64, stamp model.Millis) (model.Denial, uint64) {
+func (n *naiveEntry) applyClaim(q model.ClaimRequest, index uint64, stamp model.Millis) (model.Denial, uint64) {
 	if n.claim != nil && n.claim.token == q.Token {
 		return model.Granted, n.claim.index
 	}
-	lapsed, ended := n.find(q.Token)
+	expiredIndex, ended := n.findToken(q.Token)
 	open := false
-	for _, b := range n.line.of {
+	for _, b := range n.current.beliefs {
 		open = open || b.firing != 0
 	}
 	gap := int64(stamp - n.stamp)
 	switch {
-	case lapsed >= 0 || ended != nil:
+	case expiredIndex >= 0 || ended != nil:
 		return model.DeniedSpent, index
-	case !naiveMember(q.Node):
+	case !isNaiveMember(q.Node):
 		return model.DeniedNotMember, index
 	case n.claim != nil:
 		return model.DeniedClaimed, index
@@ -207,27 +210,27 @@ func (n *naive) claims(q model.ClaimRequest, index uint64, stamp model.Millis) (
 	case open && gap >= 0 && gap < q.MinGap:
 		return model.DeniedTooEarly, index
 	}
-	n.stir()
+	n.advanceIdle()
 	n.grants++
 	n.claim = &naiveClaim{q.Token, q.Node, n.rev, index, q.Firing, q.Resolved, n.grants}
-	n.alone(n.line)
+	n.collapseTo(n.current)
 	return model.Granted, index
 }
 
-func (n *naive) settles(s model.Settlement, stamp model.Millis) command.Code {
-	lapsed, ended := n.find(s.Token)
+func (n *naiveEntry) applySettle(s model.Settlement, stamp model.Millis) command.Code {
+	expiredIndex, ended := n.findToken(s.Token)
 	var last bool
-	beside := model.CauseExpired
+	concurrentCause := model.CauseExpired
 	switch {
 	case n.claim != nil && n.claim.token == s.Token:
 		last = n.rev == n.claim.rev
 		n.claim = nil
-		beside = model.CausePartition
-	case lapsed >= 0:
-		last = n.claim == nil && n.moved == n.lapsed[lapsed].rev+1
-		n.lapsed = slices.Delete(slices.Clone(n.lapsed), lapsed, lapsed+1)
+		concurrentCause = model.CausePartition
+	case expiredIndex >= 0:
+		last = n.claim == nil && n.knowledgeRev == n.expired[expiredIndex].rev+1
+		n.expired = slices.Delete(slices.Clone(n.expired), expiredIndex, expiredIndex+1)
 		if !last && s.Delivery.InLease {
-			n.end(s.Token, true)
+			n.recordEnd(s.Token, true)
 			return command.CodeOK
 		}
 	case ended != nil && ended.settled:
@@ -235,49 +238,49 @@ func (n *naive) settles(s model.Settlement, stamp model.Millis) command.Code {
 	default:
 		return command.CodeConflict
 	}
-	after := n.line.told(s.Firing, s.Resolved)
+	after := n.current.delivered(s.Firing, s.Resolved)
 	quiet := s.Delivery.Outcome == 0
 	switch {
 	case last:
-		n.alone(after)
+		n.collapseTo(after)
 		n.attempt, n.notBefore = 0, 0
 		if !quiet {
-			n.tells(s.Firing, s.Resolved)
+			n.clearDoubt(s.Firing, s.Resolved)
 		}
 		if !quiet {
 			n.stamp = stamp
 		}
 	default:
-		n.doubt(beside, differ(n.line, after))
-		n.alone(naiveJoin([]naiveBranch{n.line, after}))
+		n.addDoubt(concurrentCause, disputedAlerts(n.current, after))
+		n.collapseTo(naiveJoin([]naiveBranch{n.current, after}))
 		if !quiet {
 			n.stamp = min(n.stamp, stamp)
 		}
 	}
-	n.end(s.Token, true)
-	n.bump()
+	n.recordEnd(s.Token, true)
+	n.advance()
 	n.gen++
 	return command.CodeOK
 }
 
-func (n *naive) end(t model.Token, settled bool) {
+func (n *naiveEntry) recordEnd(t model.Token, settled bool) {
 	n.ended = append(slices.Clone(n.ended), naiveEnd{t, settled})
 	n.ended = n.ended[max(0, len(n.ended)-model.MaxSpent):]
 }
 
-func (n *naive) releases(r model.Release) command.Code {
+func (n *naiveEntry) applyRelease(r model.Release) command.Code {
 	if n.claim == nil || n.claim.token != r.Token {
-		if _, ended := n.find(r.Token); ended != nil && !ended.settled {
+		if _, ended := n.findToken(r.Token); ended != nil && !ended.settled {
 			return command.CodeOK
 		}
 		return command.CodeNotFound
 	}
 	switch {
 	case r.Unsent && r.Failed:
-		n.alone(n.line.missed(n.claim.firing))
+		n.collapseTo(n.current.notSent(n.claim.firing))
 	case r.Failed:
-		n.alone(n.line.doubted(n.claim.firing, n.claim.resolved))
-		n.doubt(model.CauseFailed, n.claim.firing, n.claim.resolved)
+		n.collapseTo(n.current.maybeDelivered(n.claim.firing, n.claim.resolved))
+		n.addDoubt(model.CauseFailed, n.claim.firing, n.claim.resolved)
 	}
 	if r.Failed {
 		n.attempt++
@@ -285,47 +288,47 @@ func (n *naive) releases(r model.Release) command.Code {
 	}
 	switch {
 	case r.Failed:
-		n.alone(n.line)
-		n.bump()
-	case n.lines != nil:
-		n.lines = slices.Clone(n.lines)
-		for i := range n.lines {
-			n.lines[i].pinned = false
+		n.collapseTo(n.current)
+		n.advance()
+	case n.branches != nil:
+		n.branches = slices.Clone(n.branches)
+		for i := range n.branches {
+			n.branches[i].pinned = false
 		}
-		n.together()
-		n.bump()
-	case n.moved < n.claim.rev:
-		n.stir()
-		if l := len(n.lapsed) - 1; l >= 0 && n.moved == n.lapsed[l].rev+1 {
-			n.lapsed = slices.Clone(n.lapsed)
-			n.lapsed[l].nth = n.grants
+		n.joinBranches()
+		n.advance()
+	case n.knowledgeRev < n.claim.rev:
+		n.advanceIdle()
+		if l := len(n.expired) - 1; l >= 0 && n.knowledgeRev == n.expired[l].rev+1 {
+			n.expired = slices.Clone(n.expired)
+			n.expired[l].grantNumber = n.grants
 		}
 	default:
-		n.bump()
+		n.advance()
 	}
 	n.claim = nil
-	n.end(r.Token, false)
+	n.recordEnd(r.Token, false)
 	return command.CodeOK
 }
 
-func (n *naive) expires(t model.Token) command.Code {
+func (n *naiveEntry) applyExpire(t model.Token) command.Code {
 	if n.claim == nil || n.claim.token != t {
-		if lapsed, _ := n.find(t); lapsed >= 0 {
+		if expiredIndex, _ := n.findToken(t); expiredIndex >= 0 {
 			return command.CodeOK
 		}
 		return command.CodeNotFound
 	}
-	n.alone(n.line.doubted(n.claim.firing, n.claim.resolved))
-	n.doubt(model.CauseExpired, n.claim.firing, n.claim.resolved)
-	n.lapsed = append(slices.Clone(n.lapsed), *n.claim)
-	n.lapsed = n.lapsed[max(0, len(n.lapsed)-model.MaxExpiredClaims):]
+	n.collapseTo(n.current.maybeDelivered(n.claim.firing, n.claim.resolved))
+	n.addDoubt(model.CauseExpired, n.claim.firing, n.claim.resolved)
+	n.expired = append(slices.Clone(n.expired), *n.claim)
+	n.expired = n.expired[max(0, len(n.expired)-model.MaxExpiredClaims):]
 	n.claim = nil
-	n.bump()
+	n.advance()
 	return command.CodeOK
 }
 
-// merges keeps every branch, and recomputes for each pair whether one supersedes the other.
-func (n *naive) merges(o model.Overlay) command.Code {
+// applyMerge keeps every branch, and recomputes for each pair whether one supersedes the other.
+func (n *naiveEntry) applyMerge(o model.Overlay) command.Code {
 	if m, ok := n.marks[o.Origin]; ok && (m[0] > o.Epoch || m[0] == o.Epoch && m[1] >= o.Seq) {
 		return command.CodeOK
 	}
@@ -334,22 +337,22 @@ func (n *naive) merges(o model.Overlay) command.Code {
 		n.marks = map[model.NodeID][2]uint64{}
 	}
 	n.marks[o.Origin] = [2]uint64{o.Epoch, o.Seq}
-	if n.knows(o) {
+	if n.absorbSettlement(o) {
 		return command.CodeOK
 	}
-	if n.lines == nil {
-		l := n.line
-		l.origin, l.at, l.pinned, l.stamp = "", n.moved, n.claim != nil, n.stamp
+	if n.branches == nil {
+		l := n.current
+		l.origin, l.at, l.pinned, l.stamp = "", n.knowledgeRev, n.claim != nil, n.stamp
 		l.absent = n.blank
 		if !n.exists {
 			l.at, l.absent = n.floor, true
 		}
-		n.lines = []naiveBranch{l}
+		n.branches = []naiveBranch{l}
 	}
-	n.ends(o)
-	n.bump()
+	n.endClaimByOverlay(o)
+	n.advance()
 	l := naiveBranch{origin: o.Origin, epoch: o.Epoch, seq: o.Seq, base: o.BaseRev, at: n.rev, stamp: o.Stamp}
-	l = l.each(func(h model.AlertHash, b belief) belief {
+	l = l.mapBeliefs(func(h model.AlertHash, b belief) belief {
 		switch {
 		case o.Must.Has(h):
 			b.firing = 'F'
@@ -359,66 +362,66 @@ func (n *naive) merges(o model.Overlay) command.Code {
 		b.resolved = o.Resolved.Has(h)
 		return b
 	}, o.Must, o.Maybe, o.Resolved)
-	n.lines = append(slices.Clone(n.lines), l)
-	if lines := n.together(); len(lines) > 1 {
-		n.doubt(model.CausePartition, differ(lines...))
+	n.branches = append(slices.Clone(n.branches), l)
+	if branches := n.joinBranches(); len(branches) > 1 {
+		n.addDoubt(model.CausePartition, disputedAlerts(branches...))
 	} else {
 		n.cause, n.doubts = model.CauseNone, nil
 	}
-	n.doubt(o.Doubt.Cause, o.Doubt.Alerts)
+	n.addDoubt(o.Doubt.Cause, o.Doubt.Alerts)
 	n.attempt, n.notBefore = 0, 0
 	n.gen++
 	return command.CodeOK
 }
 
-// together joins the branches that are not superseded, and returns them.
-func (n *naive) together() []naiveBranch {
+// joinBranches joins the branches that are not superseded, and returns them.
+func (n *naiveEntry) joinBranches() []naiveBranch {
 	var maximal []naiveBranch
-	for _, x := range n.lines {
-		if !slices.ContainsFunc(n.lines, func(y naiveBranch) bool { return y.standsFor(x) }) {
+	for _, x := range n.branches {
+		if !slices.ContainsFunc(n.branches, func(y naiveBranch) bool { return y.supersedes(x) }) {
 			maximal = append(maximal, x)
 		}
 	}
 	if !slices.ContainsFunc(maximal, func(x naiveBranch) bool { return x.base > 0 }) {
 		maximal = slices.DeleteFunc(maximal, func(x naiveBranch) bool { return x.absent })
 	}
-	n.line = naiveJoin(maximal)
-	n.stamp = n.line.stamp
+	n.current = naiveJoin(maximal)
+	n.stamp = n.current.stamp
 	return maximal
 }
 
-// knows reports whether the overlay is only a settlement that is already recorded, or was sent
-// before a later claim.
-func (n *naive) knows(o model.Overlay) bool {
+// absorbSettlement reports whether the overlay is only a settlement that is already recorded, or
+// whose notification was sent before a later claim. In the latter case, it ends the expired claim.
+func (n *naiveEntry) absorbSettlement(o model.Overlay) bool {
 	if !o.Delivery.InLease || o.Delivery.Outcome != model.OutcomeSent || o.Delivery.Token == (model.Token{}) {
 		return false
 	}
-	i, ended := n.find(o.Delivery.Token)
+	i, ended := n.findToken(o.Delivery.Token)
 	if ended != nil && ended.settled {
 		return true
 	}
-	if i < 0 || n.lapsed[i].node != o.Origin || n.lapsed[i].rev != o.BaseRev || n.lapsed[i].nth == n.grants {
+	if i < 0 || n.expired[i].node != o.Origin || n.expired[i].rev != o.BaseRev || n.expired[i].grantNumber == n.grants {
 		return false
 	}
-	n.lapsed = slices.Delete(slices.Clone(n.lapsed), i, i+1)
-	n.end(o.Delivery.Token, true)
+	n.expired = slices.Delete(slices.Clone(n.expired), i, i+1)
+	n.recordEnd(o.Delivery.Token, true)
 	return true
 }
 
-// ends handles an overlay that settles a claim of its node.
-func (n *naive) ends(o model.Overlay) {
-	mine := func(c naiveClaim) bool {
+// endClaimByOverlay handles an overlay that settles a claim of its node.
+func (n *naiveEntry) endClaimByOverlay(o model.Overlay) {
+	isReported := func(c naiveClaim) bool {
 		return c.token == o.Delivery.Token && c.node == o.Origin && c.rev == o.BaseRev && o.Delivery.Outcome == model.OutcomeSent
 	}
-	i := slices.IndexFunc(n.lapsed, mine)
-	unmoved := o.BaseRev + 1 // granted, expired or settled
+	i := slices.IndexFunc(n.expired, isReported)
+	revIfUnchanged := o.BaseRev + 1 // the revision after the grant's expiry or settlement
 	settled := false
 	switch {
-	case n.claim != nil && mine(*n.claim):
+	case n.claim != nil && isReported(*n.claim):
 		n.claim = nil
-		unmoved = o.BaseRev
+		revIfUnchanged = o.BaseRev
 	case i >= 0:
-		n.lapsed = slices.Delete(slices.Clone(n.lapsed), i, i+1)
+		n.expired = slices.Delete(slices.Clone(n.expired), i, i+1)
 	default:
 		last := len(n.ended) - 1
 		if o.Delivery.Outcome != model.OutcomeSent || last < 0 || n.ended[last] != (naiveEnd{o.Delivery.Token, true}) {
@@ -427,20 +430,20 @@ func (n *naive) ends(o model.Overlay) {
 		settled = true
 	}
 	if !settled {
-		n.end(o.Delivery.Token, true)
+		n.recordEnd(o.Delivery.Token, true)
 	}
-	n.lines = slices.Clone(n.lines)
-	for i := range n.lines {
-		if l := &n.lines[i]; l.origin == "" {
+	n.branches = slices.Clone(n.branches)
+	for i := range n.branches {
+		if l := &n.branches[i]; l.origin == "" {
 			l.pinned = n.claim != nil
-			if l.at == unmoved {
+			if l.at == revIfUnchanged {
 				l.at = o.BaseRev
 			}
 		}
 	}
 }
 
-func (l naiveBranch) standsFor(x naiveBranch) bool {
+func (l naiveBranch) supersedes(x naiveBranch) bool {
 	switch {
 	case l.origin == "":
 		return false
@@ -451,21 +454,21 @@ func (l naiveBranch) standsFor(x naiveBranch) bool {
 	}
 }
 
-func (n *naive) collects(before model.Millis) {
-	for _, b := range n.line.of {
+func (n *naiveEntry) applyGC(before model.Millis) {
+	for _, b := range n.current.beliefs {
 		if b.firing != 0 {
 			return
 		}
 	}
 	if n.exists && n.claim == nil && max(n.stamp, n.changed) < before {
-		*n = naive{floor: max(n.floor, n.rev), configRev: n.configRev}
+		*n = naiveEntry{floor: max(n.floor, n.rev), configRev: n.configRev}
 	}
 }
 
 // sets returns the naive entry's beliefs as the alert sets of a real entry.
-func (n *naive) sets() (must, maybe, resolved model.AlertSet) {
+func (n *naiveEntry) sets() (must, maybe, resolved model.AlertSet) {
 	var f, q, r []model.AlertHash
-	for h, b := range n.line.of {
+	for h, b := range n.current.beliefs {
 		switch b.firing {
 		case 'F':
 			f = append(f, h)

@@ -7,23 +7,23 @@ import (
 	"tocsin/fsm/model"
 )
 
-// doubt puts alerts in doubt for a cause.
-func (n *naive) doubt(c model.Cause, of ...model.AlertSet) {
+// addDoubt puts alerts in doubt for a cause.
+func (n *naiveEntry) addDoubt(c model.Cause, sets ...model.AlertSet) {
 	n.doubts = maps.Clone(n.doubts)
 	if n.doubts == nil {
 		n.doubts = make(map[model.AlertHash]bool)
 	}
-	for _, s := range of {
+	for _, s := range sets {
 		for _, h := range s {
 			n.doubts[h], n.cause = true, c
 		}
 	}
 }
 
-// tells records a notification that has arrived.
-func (n *naive) tells(of ...model.AlertSet) {
+// clearDoubt removes the doubt about alerts whose notification has arrived.
+func (n *naiveEntry) clearDoubt(sets ...model.AlertSet) {
 	n.doubts = maps.Clone(n.doubts)
-	for _, s := range of {
+	for _, s := range sets {
 		for _, h := range s {
 			delete(n.doubts, h)
 		}
@@ -33,19 +33,19 @@ func (n *naive) tells(of ...model.AlertSet) {
 	}
 }
 
-// differ returns the alerts on which the branches disagree.
-func differ(lines ...naiveBranch) model.AlertSet {
+// disputedAlerts returns the alerts on which the branches disagree.
+func disputedAlerts(branches ...naiveBranch) model.AlertSet {
 	var out []model.AlertHash
-	joined := naiveJoin(lines)
-	for h, b := range joined.of {
+	joined := naiveJoin(branches)
+	for h, b := range joined.beliefs {
 		maybe := 0
-		for _, l := range lines {
-			if l.of[h].firing == '?' {
+		for _, l := range branches {
+			if l.beliefs[h].firing == '?' {
 				maybe++
 			}
 		}
-		mentioned := slices.ContainsFunc(lines, func(l naiveBranch) bool { return l.of[h] != belief{} })
-		if mentioned && b.firing != 'F' && !b.resolved && maybe < len(lines) {
+		mentioned := slices.ContainsFunc(branches, func(l naiveBranch) bool { return l.beliefs[h] != belief{} })
+		if mentioned && b.firing != 'F' && !b.resolved && maybe < len(branches) {
 			out = append(out, h)
 		}
 	}

@@ -78,15 +78,15 @@ func (s *stage) dropRecord(c command.DropRecord) command.Result {
 
 func (s *stage) putRecord(r model.Record) {
 	r.Rev, r.Stamp = s.index, s.stamp
-	s.mixValue('r', &r)
-	s.fail(s.tx.PutRecord(&r))
+	s.addValueToHash('r', &r)
+	s.recordErr(s.tx.PutRecord(&r))
 	s.v.records.Set(&r)
 	s.recordsChanged()
 }
 
 func (s *stage) deleteRecord(r model.Record) {
-	s.mixValue('R', &model.Record{Kind: r.Kind, Name: r.Name})
-	s.fail(s.tx.DeleteRecord(r.Kind, r.Name))
+	s.addValueToHash('R', &model.Record{Kind: r.Kind, Name: r.Name})
+	s.recordErr(s.tx.DeleteRecord(r.Kind, r.Name))
 	s.v.records.Delete(&r)
 	s.recordsChanged()
 }

@@ -48,20 +48,20 @@ func TestLogOfARelease(t *testing.T) {
 		r.apply(fsm.LogEntry{Index: index, Term: 1, Data: data})
 	}
 	if got := fmt.Sprintf("%016x", r.View().StateHash()); got != hash {
-		t.Errorf("the log of version 1 makes the hash %s, want %s", got, hash)
+		t.Errorf("replaying the log of version 1 gives the hash %s, want %s", got, hash)
 	}
 	snap, err := os.ReadFile(releaseSnapshot)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(r.dump(), snap) {
-		t.Error("the log of version 1 does not make its snapshot")
+		t.Error("replaying the log of version 1 gives a state that differs from its snapshot")
 	}
-	from := newReplica(t)
-	if err := from.Restore(bytes.NewReader(snap)); err != nil {
+	restored := newReplica(t)
+	if err := restored.Restore(bytes.NewReader(snap)); err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprintf("%016x", from.View().StateHash()); got != hash {
+	if got := fmt.Sprintf("%016x", restored.View().StateHash()); got != hash {
 		t.Errorf("the snapshot of version 1 has the hash %s, want %s", got, hash)
 	}
 }
@@ -70,7 +70,7 @@ func writeRelease(t *testing.T) {
 	t.Helper()
 	r := newReplica(t)
 	for i, c := range releaseCommands() {
-		r.ok(model.Millis(1000*(i+1)), c)
+		r.mustApply(model.Millis(1000*(i+1)), c)
 	}
 	var b strings.Builder
 	for _, e := range r.log {
@@ -88,13 +88,13 @@ func writeRelease(t *testing.T) {
 func releaseCommands() []command.Command {
 	claim := func(tok string, base uint64, firing, resolved string) command.Command {
 		return command.Claim{ClaimRequest: model.ClaimRequest{
-			Key: theKey, Token: token(tok), Node: "n1", BaseRev: base, ConfigRev: 1,
+			Key: testKey, Token: token(tok), Node: "n1", BaseRev: base, ConfigRev: 1,
 			Firing: alerts(firing), Resolved: alerts(resolved), Reason: model.ReasonFirst,
 		}}
 	}
 	settle := func(tok, firing, resolved string) command.Command {
 		return command.Settle{Settlement: model.Settlement{
-			Key: theKey, Token: token(tok), Node: "n1", Firing: alerts(firing), Resolved: alerts(resolved), Data: data("ts=1.5"),
+			Key: testKey, Token: token(tok), Node: "n1", Firing: alerts(firing), Resolved: alerts(resolved), Data: parseData("ts=1.5"),
 			Delivery: model.Delivery{ID: "id", Tries: 1, Took: 20, Outcome: model.OutcomeSent},
 		}}
 	}
@@ -102,20 +102,20 @@ func releaseCommands() []command.Command {
 		command.BootstrapCluster{ID: "c1"},
 		command.PutNode{Node: model.Node{ID: "n1", Name: "one", API: "h:9093", Version: "0.1", Commands: 1}},
 		command.PutNode{Node: model.Node{ID: "n2"}},
-		configOf("route: {receiver: team}\n", "config"),
+		putConfigCommand("route: {receiver: team}\n", "config"),
 		command.PutSilence{Silence: silenceOf("s1", 10, 20, "disk")},
 		command.PutSilence{Silence: silenceOf("s2", 10, 9000, "net")},
 		command.ExpireSilence{ID: "s2", At: 7000},
 		claim("t1", 0, "ab", ""), settle("t1", "ab", ""),
 		claim("t2", 2, "bc", "a"),
-		command.Expire{Expiry: model.Expiry{Key: theKey, Token: token("t2")}},
+		command.Expire{Expiry: model.Expiry{Key: testKey, Token: token("t2")}},
 		claim("t3", 4, "bc", "a"), settle("t2", "bc", "a"), settle("t3", "b", "a"),
 		claim("t4", 7, "b", ""),
 		command.Release{Release: model.Release{
-			Key: theKey, Token: token("t4"), Node: "n1", Failed: true, NotBefore: 99_000, Delivery: model.Delivery{ID: "id", Error: "no"},
+			Key: testKey, Token: token("t4"), Node: "n1", Failed: true, NotBefore: 99_000, Delivery: model.Delivery{ID: "id", Error: "no"},
 		}},
 		command.MergeOverlay{Overlay: model.Overlay{
-			Key: theKey, Origin: "n2", Epoch: 1, Seq: 2, BaseRev: 7, Stamp: 5000, Must: alerts("b"), Maybe: alerts("c"), Data: data("ts=2"),
+			Key: testKey, Origin: "n2", Epoch: 1, Seq: 2, BaseRev: 7, Stamp: 5000, Must: alerts("b"), Maybe: alerts("c"), Data: parseData("ts=2"),
 			Delivery: model.Delivery{ID: "id", Firing: 1, Outcome: model.OutcomeSent},
 			Doubt:    model.Doubt{Cause: model.CauseFailed, Alerts: alerts("c")},
 			Earlier:  []model.EarlierDelivery{{Epoch: 1, Seq: 1, Delivery: model.Delivery{ID: "id", Firing: 1, Outcome: model.OutcomeSent}}},

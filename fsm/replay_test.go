@@ -15,7 +15,7 @@ import (
 	"tocsin/fsm/wire"
 )
 
-var someKey = rapid.SampledFrom([]model.DeliveryKey{theKey, {Group: "g2", Receiver: "r"}, {Group: "g3", Receiver: "r"}})
+var someKey = rapid.SampledFrom([]model.DeliveryKey{testKey, {Group: "g2", Receiver: "r"}, {Group: "g3", Receiver: "r"}})
 
 // drawCommand draws a command, using v to make it likely to have an effect.
 func drawCommand(t *rapid.T, v *fsm.View) command.Command {
@@ -33,16 +33,16 @@ func drawCommand(t *rapid.T, v *fsm.View) command.Command {
 	id := fmt.Sprint("s", rapid.IntRange(0, 4).Draw(t, "silence"))
 	node := someNode.Draw(t, "node")
 	at := someStamp.Draw(t, "at")
-	row := model.Delivery{ID: "d", Outcome: model.OutcomeSent, Error: "e"}
+	delivery := model.Delivery{ID: "d", Outcome: model.OutcomeSent, Error: "e"}
 	switch rapid.IntRange(0, 19).Draw(t, "kind") {
 	case 0:
 		return command.BootstrapCluster{ID: model.ClusterID(rapid.SampledFrom([]string{"c1", "c2"}).Draw(t, "cluster"))}
 	case 1:
-		c := configOf(string(tok.String()), name(tok))
+		c := putConfigCommand(string(tok.String()), tokenName(tok))
 		c.BaseRev = rapid.Uint64Range(0, 3).Draw(t, "base")
 		return c
 	case 2, 3:
-		c := command.PutSilence{Silence: model.Silence{ID: id, StartsAt: at, EndsAt: at + 20, Comment: name(tok)}, MaxSilences: 4}
+		c := command.PutSilence{Silence: model.Silence{ID: id, StartsAt: at, EndsAt: at + 20, Comment: tokenName(tok)}, MaxSilences: 4}
 		if s, ok := v.Silence(id); ok {
 			c.BaseRev = s.Rev
 		}
@@ -50,17 +50,17 @@ func drawCommand(t *rapid.T, v *fsm.View) command.Command {
 	case 4:
 		return command.ExpireSilence{ID: id, At: at}
 	case 5:
-		return command.Settle{Settlement: model.Settlement{Key: key, Token: tok, Node: node, Firing: firing, Resolved: resolved, Delivery: row}}
+		return command.Settle{Settlement: model.Settlement{Key: key, Token: tok, Node: node, Firing: firing, Resolved: resolved, Delivery: delivery}}
 	case 6:
-		return command.Release{Release: model.Release{Key: key, Token: tok, Node: node, Failed: at > 50, NotBefore: at, Delivery: row}}
+		return command.Release{Release: model.Release{Key: key, Token: tok, Node: node, Failed: at > 50, NotBefore: at, Delivery: delivery}}
 	case 7:
 		return command.Expire{Expiry: model.Expiry{Key: key, Token: tok}}
 	case 8:
 		return command.MergeOverlay{Overlay: model.Overlay{
-			Key: key, Origin: node, Epoch: 1, Seq: uint64(at), BaseRev: rev, Must: firing, Resolved: resolved, Delivery: row,
+			Key: key, Origin: node, Epoch: 1, Seq: uint64(at), BaseRev: rev, Must: firing, Resolved: resolved, Delivery: delivery,
 		}}
 	case 9:
-		return command.PutNode{Node: model.Node{ID: node, Name: name(tok)}}
+		return command.PutNode{Node: model.Node{ID: node, Name: tokenName(tok)}}
 	case 10:
 		return command.RemoveNode{ID: node}
 	case 11:
@@ -68,11 +68,11 @@ func drawCommand(t *rapid.T, v *fsm.View) command.Command {
 	case 12:
 		return command.SetMinVersion{Version: 1}
 	case 13:
-		return drawRecord(t, v, name(tok))
+		return drawRecord(t, v, tokenName(tok))
 	case 14:
 		return command.DropRecord{Record: someRecordKind.Draw(t, "record"), Name: "a", BaseRev: model.AnyRev}
 	case 15:
-		return command.SignedBy(model.Actor{Name: "token:" + name(tok)}, node, tok, drawRecord(t, v, name(tok)))
+		return command.SignedBy(model.Actor{Name: "token:" + tokenName(tok)}, node, tok, drawRecord(t, v, tokenName(tok)))
 	case 16:
 		return command.SignedBy(model.Actor{Name: "local"}, node, tok, command.Note("node.remove", string(node), ""))
 	default:
@@ -114,7 +114,7 @@ func drawLog(t *rapid.T, r *replica, entries int) {
 			for range rapid.IntRange(1, 3).Draw(t, "commands") {
 				cmds = append(cmds, drawCommand(t, r.View()))
 			}
-			r.apply(logged(r.t, index, someStamp.Draw(t, "stamp"), cmds...))
+			r.apply(logEntry(r.t, index, someStamp.Draw(t, "stamp"), cmds...))
 		}
 	}
 }
@@ -165,19 +165,19 @@ func TestSameLogSameState(t *testing.T) {
 			rt.Fatalf("hash %x at %d, want %x at %d", got.StateHash(), got.Index(), hash, first.View().Index())
 		}
 		if !bytes.Equal(second.dump(), want) {
-			rt.Fatal("the hashes are equal and the states are not")
+			rt.Fatal("the states differ, although their hashes are equal")
 		}
-		sameViews(rt, first.View(), second.View())
+		checkViewsEqual(rt, first.View(), second.View())
 		// Reloading the file produces the same view.
 		third := newReplica(t)
 		if err := third.Restore(bytes.NewReader(want)); err != nil {
 			rt.Fatal(err)
 		}
-		sameViews(rt, first.View(), third.View())
+		checkViewsEqual(rt, first.View(), third.View())
 	})
 }
 
-func sameViews(t *rapid.T, a, b *fsm.View) {
+func checkViewsEqual(t *rapid.T, a, b *fsm.View) {
 	t.Helper()
 	text := func(v *fsm.View) string {
 		s := fmt.Sprint(v.Index(), v.Term(), v.StateHash(), v.Checksum(), v.Cluster(), v.MinVersion(), v.SilenceRev(), v.ClaimCount(), v.AuditCount())
@@ -206,29 +206,29 @@ func sameViews(t *rapid.T, a, b *fsm.View) {
 }
 
 // The hash reveals a node whose state has diverged.
-func TestHashTellsStatesApart(t *testing.T) {
+func TestDifferentStatesHaveDifferentHashes(t *testing.T) {
 	seen := map[uint64]string{}
 	for _, f := range []struct {
 		name string
 		cmds []command.Command
 	}{
-		{"nothing", nil},
+		{"no commands", nil},
 		{"a node", []command.Command{command.PutNode{Node: model.Node{ID: "n1"}}}},
 		{"another node", []command.Command{command.PutNode{Node: model.Node{ID: "n2"}}}},
 		{"a cluster", []command.Command{command.BootstrapCluster{ID: "c1"}}},
 		{"a silence", []command.Command{command.PutSilence{Silence: model.Silence{ID: "a"}}}},
-		{"a claim denied", []command.Command{command.Claim{ClaimRequest: model.ClaimRequest{Key: theKey, Token: token("t"), Node: "n1"}}}},
+		{"a denied claim", []command.Command{command.Claim{ClaimRequest: model.ClaimRequest{Key: testKey, Token: token("t"), Node: "n1"}}}},
 		{"a minimum version", []command.Command{command.SetMinVersion{Version: 1}}},
 		{"a record", []command.Command{command.PutRecord{Record: 1, Name: "a"}}},
 		{"a record of another kind", []command.Command{command.PutRecord{Record: 2, Name: "a"}}},
 		{"a record with a body", []command.Command{command.PutRecord{Record: 1, Name: "a", Body: []byte("b")}}},
-		{"a note", []command.Command{command.SignedBy(model.Actor{Name: "local"}, "n1", token("t"), command.Note("a", "b", ""))}},
-		{"a note by somebody", []command.Command{command.SignedBy(model.Actor{Name: "unix:1"}, "n1", token("t"), command.Note("a", "b", ""))}},
+		{"an audit entry", []command.Command{command.SignedBy(model.Actor{Name: "local"}, "n1", token("t"), command.Note("a", "b", ""))}},
+		{"an audit entry by another actor", []command.Command{command.SignedBy(model.Actor{Name: "unix:1"}, "n1", token("t"), command.Note("a", "b", ""))}},
 	} {
 		r := newReplica(t)
-		r.do(1, f.cmds...)
+		r.applyCommands(1, f.cmds...)
 		if other, ok := seen[r.View().StateHash()]; ok {
-			t.Errorf("%s has the hash of %s", f.name, other)
+			t.Errorf("the state with %s has the same hash as the state with %s", f.name, other)
 		}
 		seen[r.View().StateHash()] = f.name
 	}
@@ -242,22 +242,22 @@ func TestApplyingTwiceChangesNothing(t *testing.T) {
 		for range 30 {
 			c := drawCommand(rt, r.View())
 			stamp := someStamp.Draw(rt, "stamp")
-			first := r.do(stamp, c)[0]
+			first := r.applyCommands(stamp, c)[0]
 			before := r.View()
-			second := r.do(stamp, c)[0]
+			second := r.applyCommands(stamp, c)[0]
 			after := r.View()
 			if second.Code != first.Code || second.Rev != first.Rev {
-				rt.Fatalf("%v %+v: answered %+v, then %+v", c.Kind(), c, first, second)
+				rt.Fatalf("%v %+v: first result %+v, second result %+v; want the same", c.Kind(), c, first, second)
 			}
 			if first.Grant.Denied == model.Granted && first.Grant != second.Grant {
-				rt.Fatalf("granted %+v, then %+v", first.Grant, second.Grant)
+				rt.Fatalf("first grant %+v, second grant %+v; want the same", first.Grant, second.Grant)
 			}
-			sameContent(rt, c, before, after)
+			checkUnchanged(rt, c, before, after)
 		}
 	})
 }
 
-func sameContent(t *rapid.T, c command.Command, a, b *fsm.View) {
+func checkUnchanged(t *rapid.T, c command.Command, a, b *fsm.View) {
 	t.Helper()
 	same := slices.EqualFunc(slices.Collect(a.Entries()), slices.Collect(b.Entries()), func(x, y *model.Entry) bool { return x == y }) &&
 		slices.EqualFunc(slices.Collect(a.Silences()), slices.Collect(b.Silences()), func(x, y *model.Silence) bool { return x == y }) &&

@@ -37,7 +37,8 @@ func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 		return command.Result{Code: command.CodeOK, Rev: old.Rev}
 	}
 	ended := *old
-	// Do not use State, which differs at the end itself: all releases must write the same silence.
+	// Do not use State, which treats a silence as expired at exactly EndsAt. All releases must
+	// write the same silence, so these comparisons must not change.
 	if c.At < old.StartsAt || c.At > old.EndsAt {
 		ended.StartsAt = c.At
 	}
@@ -60,16 +61,16 @@ func SameSilence(a, b *model.Silence) bool {
 
 func (s *stage) putSilence(sil model.Silence) {
 	sil.Rev = s.index
-	s.mixValue('s', &sil)
-	s.fail(s.tx.PutSilence(&sil))
+	s.addValueToHash('s', &sil)
+	s.recordErr(s.tx.PutSilence(&sil))
 	s.v.silences.Set(&sil)
 	s.v.silenceLog = s.v.silenceLog.Append(&sil)
 	s.silencesChanged()
 }
 
 func (s *stage) deleteSilence(sil *model.Silence) {
-	s.mix('S', []byte(sil.ID))
-	s.fail(s.tx.DeleteSilence(sil.ID))
+	s.addToHash('S', []byte(sil.ID))
+	s.recordErr(s.tx.DeleteSilence(sil.ID))
 	s.v.silences.Delete(sil)
 	s.v.silenceLog = new(model.SilenceLog)
 	s.silencesChanged()

@@ -22,30 +22,30 @@ func fullChange(before, after *View) Change {
 }
 
 // Snapshot is a consistent view of the state file at one log index. It must be released.
-type Snapshot struct{ held *store.Snapshot }
+type Snapshot struct{ pinned *store.Snapshot }
 
 // Snapshot pins the current state, so that it can be written out while the Machine keeps applying.
 func (m *Machine) Snapshot() (*Snapshot, error) {
-	held, err := m.state.Snapshot()
+	pinned, err := m.state.Snapshot()
 	if err != nil {
 		return nil, err
 	}
-	return &Snapshot{held}, nil
+	return &Snapshot{pinned}, nil
 }
 
 // Index returns the index of the last log entry in the snapshot.
-func (s *Snapshot) Index() uint64 { return s.held.Meta().Index }
+func (s *Snapshot) Index() uint64 { return s.pinned.Meta().Index }
 
 // Term returns the term of the entry at Index.
-func (s *Snapshot) Term() uint64 { return s.held.Meta().Term }
+func (s *Snapshot) Term() uint64 { return s.pinned.Meta().Term }
 
 // WriteTo writes the snapshot to w. Equal states produce equal bytes on every node.
-func (s *Snapshot) WriteTo(w io.Writer) (int64, error) { return s.held.WriteTo(w) }
+func (s *Snapshot) WriteTo(w io.Writer) (int64, error) { return s.pinned.WriteTo(w) }
 
 // Release frees the snapshot. It may be called more than once.
 func (s *Snapshot) Release() {
 	// Ending a read transaction fails only if it has already ended.
-	_ = s.held.Release()
+	_ = s.pinned.Release()
 }
 
 // Restore replaces the state with the snapshot in r, and notifies waiters and observers. On error,

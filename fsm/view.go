@@ -95,20 +95,20 @@ func (v *View) Config() *model.ConfigVersion { return v.config }
 
 // Entry returns the ledger entry for key.
 func (v *View) Entry(key model.DeliveryKey) (*model.Entry, bool) {
-	p := probes.Get().(*probe)
-	defer probes.Put(p)
+	p := searchKeys.Get().(*searchKey)
+	defer searchKeys.Put(p)
 	p.entry.Key = key
 	return v.entries.GetHint(&p.entry, &p.last)
 }
 
-// probe is a reusable search key. One notification looks up the same key about ten times, so the
-// path hint usually hits.
-type probe struct {
+// searchKey is a reusable key for lookups in the tree of entries. One notification looks up the
+// same key about ten times, so the path hint from the previous lookup is usually right.
+type searchKey struct {
 	entry model.Entry // only Key is set; the tree makes it escape to the heap
 	last  btree.PathHint
 }
 
-var probes = sync.Pool{New: func() any { return new(probe) }}
+var searchKeys = sync.Pool{New: func() any { return new(searchKey) }}
 
 // Entries returns all ledger entries, sorted by key.
 func (v *View) Entries() iter.Seq[*model.Entry] { return v.entries.Scan }

@@ -74,8 +74,8 @@ func (w *watch) close() {
 }
 
 // Observe calls fn after each change has become visible in View. Calls are made in order, from the
-// goroutine that applies the log, so fn must not block or apply. A call may still be in progress
-// when cancel returns.
+// goroutine that applies the log, so fn must not block or call ApplyBatch. A call may still be in
+// progress when cancel returns.
 func (m *Machine) Observe(fn func(Change)) (cancel func()) {
 	w := &m.watch
 	w.mu.Lock()

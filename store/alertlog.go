@@ -58,8 +58,9 @@ func (l *AlertLog) Read(fn func(Record)) error {
 	return err
 }
 
-// Append adds records and syncs the file. After a crash, a prefix of them remains. It returns
-// ErrDiskFull if the disk is full, and fs.ErrNotExist if the file has been removed.
+// Append adds records and syncs the file. A crash during the call may leave only the first few of
+// the records. It returns ErrDiskFull if the disk is full, and fs.ErrNotExist if the file has been
+// removed.
 func (l *AlertLog) Append(records iter.Seq[Record]) error {
 	w, err := alertsWAL.open(l.path, os.O_WRONLY, l.opts)
 	if err != nil {
@@ -88,7 +89,7 @@ func (l *AlertLog) Rewrite(records iter.Seq[Record]) error {
 	return nil
 }
 
-// scan calls fn with every record and its offset, and returns the end of the last.
+// scan calls fn with every record and its offset, and returns the offset after the last record.
 func (l *AlertLog) scan(fn func(at int64, r Record)) (end int64, err error) {
 	w, err := alertsWAL.open(l.path, os.O_RDONLY, Options{})
 	if err != nil {

@@ -18,8 +18,8 @@ type logModel struct {
 	path string
 	log  *store.AlertLog
 	want map[uint64]string
-	// written is the file that was opened last.
-	written *os.File
+	// lastOpened is the file that the log opened most recently.
+	lastOpened *os.File
 }
 
 func noError(t rapid.TB, err error) {
@@ -50,8 +50,8 @@ func (m *logModel) bytes(t *rapid.T) []byte {
 func (m *logModel) Open(t *rapid.T) {
 	var err error
 	m.log, err = store.OpenAlertLog(m.path, store.Options{NoSync: true, OpenFile: func(name string, flag int, perm os.FileMode) (f *os.File, err error) {
-		m.written, err = os.OpenFile(name, flag, perm)
-		return m.written, err
+		m.lastOpened, err = os.OpenFile(name, flag, perm)
+		return m.lastOpened, err
 	}})
 	noError(t, err)
 }
@@ -73,11 +73,11 @@ func (m *logModel) Rewrite(t *rapid.T) {
 func (m *logModel) Fail(t *rapid.T) {
 	records := func(yield func(store.Record) bool) {
 		yield(store.Record{Key: 1, Body: make([]byte, 70<<10)})
-		m.written.Close()
+		m.lastOpened.Close()
 		yield(store.Record{Key: 2})
 	}
 	if m.log.Append(records) == nil || m.log.Rewrite(records) == nil {
-		t.Fatal("a write that failed returns no error")
+		t.Fatal("Append or Rewrite returned nil after its file was closed, want an error")
 	}
 }
 
@@ -86,15 +86,15 @@ func (m *logModel) PowerCut(t *rapid.T) {
 	before, records := m.bytes(t)[:m.log.Size()], someRecords.Draw(t, "records")
 	noError(t, m.log.Append(slices.Values(records)))
 	tail := m.bytes(t)[len(before):]
-	good := rapid.IntRange(0, len(tail)).Draw(t, "good bytes")
-	if good < len(tail) && rapid.Bool().Draw(t, "hole") {
-		tail[good]++
+	intactBytes := rapid.IntRange(0, len(tail)).Draw(t, "good bytes")
+	if intactBytes < len(tail) && rapid.Bool().Draw(t, "hole") {
+		tail[intactBytes]++
 	} else {
-		tail = tail[:good]
+		tail = tail[:intactBytes]
 	}
 	noError(t, os.WriteFile(m.path, append(before, tail...), 0o600))
 	for _, r := range records {
-		if good -= 16 + len(r.Body); good >= 0 {
+		if intactBytes -= 16 + len(r.Body); intactBytes >= 0 {
 			m.apply(r)
 		}
 	}
@@ -105,7 +105,7 @@ func (m *logModel) Check(t *rapid.T) {
 	got, n := map[uint64]string{}, 0
 	noError(t, m.log.Read(func(r store.Record) { got[r.Key], n = string(r.Body), n+1 }))
 	if !maps.Equal(got, m.want) || n != len(got) {
-		t.Fatalf("%d records were read: %v, want %v", n, got, m.want)
+		t.Fatalf("Read returned %d records: %v, want %v", n, got, m.want)
 	}
 }
 
@@ -125,15 +125,15 @@ func TestAlertLogNoticesDamage(t *testing.T) {
 	l, err := store.OpenAlertLog(path, store.Options{})
 	noError(t, err)
 	noError(t, l.Append(slices.Values([]store.Record{{Key: 1, Body: []byte("firing")}, {Key: 1, Body: []byte("resolved")}})))
-	whole, err := os.ReadFile(path)
+	intact, err := os.ReadFile(path)
 	noError(t, err)
-	for i := range whole {
-		flipped := slices.Clone(whole)
+	for i := range intact {
+		flipped := slices.Clone(intact)
 		flipped[i] ^= 0x80
-		for how, b := range map[string][]byte{"flipped": flipped, "cut": whole[:i]} {
+		for damage, b := range map[string][]byte{"flipped": flipped, "truncated": intact[:i]} {
 			noError(t, os.WriteFile(path, b, 0o600))
 			if _, err := store.OpenAlertLog(path, store.Options{}); !errors.Is(err, store.ErrDamaged) {
-				t.Errorf("%s at %d: %v", how, i, err)
+				t.Errorf("file %s at byte %d: OpenAlertLog = %v, want ErrDamaged", damage, i, err)
 			}
 		}
 	}

@@ -15,15 +15,15 @@ import (
 	"tocsin/store"
 )
 
-// closedState returns the bytes of a populated state file.
-func closedState(t *testing.T) []byte {
+// populatedStateBytes returns the bytes of a populated state file.
+func populatedStateBytes(t *testing.T) []byte {
 	t.Helper()
 	path := statePath(t)
-	s, err := store.OpenState(path, fast)
+	s, err := store.OpenState(path, noSync)
 	if err != nil {
 		t.Fatal(err)
 	}
-	sample(t, s, "c1", 42, 3000)
+	populate(t, s, "c1", 42, 3000)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -41,12 +41,12 @@ func openBytes(t *testing.T, b []byte) error {
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, err := store.OpenState(path, fast)
+	s, err := store.OpenState(path, noSync)
 	if err != nil {
 		// The caller sets a corrupt file aside and retries in the same process, so no lock may
 		// remain.
-		if s, again := store.OpenState(path, fast); errors.Is(again, store.ErrLocked) {
-			t.Errorf("the damaged file is still locked: %v, %v", s, again)
+		if s, again := store.OpenState(path, noSync); errors.Is(again, store.ErrLocked) {
+			t.Errorf("second OpenState of a damaged file = %v, %v; want the lock to be released", s, again)
 		}
 		return err
 	}
@@ -54,15 +54,15 @@ func openBytes(t *testing.T, b []byte) error {
 }
 
 func TestTruncatedFile(t *testing.T) {
-	whole := closedState(t)
-	if err := openBytes(t, whole); err != nil {
-		t.Fatalf("the whole file: %v", err)
+	intact := populatedStateBytes(t)
+	if err := openBytes(t, intact); err != nil {
+		t.Fatalf("opening the intact file: %v", err)
 	}
-	used := len(bytes.TrimRight(whole, "\x00"))
+	used := len(bytes.TrimRight(intact, "\x00"))
 	for _, n := range []int{1, 100, 4096, 4097, 8192, 3 * 4096, 4 * 4096, used / 4, used / 2, used - 9000, used - 4096} {
-		err := openBytes(t, whole[:n])
+		err := openBytes(t, intact[:n])
 		if !errors.Is(err, store.ErrDamaged) {
-			t.Errorf("cut off at %d of %d bytes: %v", n, used, err)
+			t.Errorf("file truncated to %d of %d bytes: OpenState = %v, want ErrDamaged", n, used, err)
 		}
 	}
 }
@@ -73,28 +73,28 @@ func TestForeignFile(t *testing.T) {
 		junk[i] = byte(i * 7)
 	}
 	if err := openBytes(t, junk); !errors.Is(err, store.ErrDamaged) {
-		t.Errorf("junk: %v", err)
+		t.Errorf("OpenState of junk = %v, want ErrDamaged", err)
 	}
 	path := filepath.Join(t.TempDir(), "local.db")
-	l, err := store.OpenLocal(path, fast)
+	l, err := store.OpenLocal(path, noSync)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := store.OpenState(path, fast); !errors.Is(err, store.ErrDamaged) {
-		t.Errorf("a local file opened as the state: %v", err)
+	if _, err := store.OpenState(path, noSync); !errors.Is(err, store.ErrDamaged) {
+		t.Errorf("OpenState of a local file = %v, want ErrDamaged", err)
 	}
 	editBolt(t, path, func(tx *bbolt.Tx) error { return tx.DeleteBucket([]byte("meta")) })
-	if _, err := store.OpenState(path, fast); !errors.Is(err, store.ErrDamaged) {
-		t.Errorf("another program's file: %v", err)
+	if _, err := store.OpenState(path, noSync); !errors.Is(err, store.ErrDamaged) {
+		t.Errorf("OpenState of another program's bbolt file = %v, want ErrDamaged", err)
 	}
 }
 
 func TestNewerSchema(t *testing.T) {
 	path := statePath(t)
-	s, err := store.OpenState(path, fast)
+	s, err := store.OpenState(path, noSync)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,20 +104,20 @@ func TestNewerSchema(t *testing.T) {
 	editBolt(t, path, func(tx *bbolt.Tx) error {
 		return tx.Bucket([]byte("meta")).Put([]byte("schema"), binary.BigEndian.AppendUint32(nil, store.Schema+1))
 	})
-	if _, err := store.OpenState(path, fast); !errors.Is(err, store.ErrNewerSchema) {
-		t.Errorf("a file of a newer schema: %v", err)
+	if _, err := store.OpenState(path, noSync); !errors.Is(err, store.ErrNewerSchema) {
+		t.Errorf("OpenState = %v, want ErrNewerSchema", err)
 	}
 }
 
 // No corruption may crash the process when a file is opened and read, and a file that is accepted
 // must be readable.
 func TestRandomDamage(t *testing.T) {
-	whole := closedState(t)
-	used := len(bytes.TrimRight(whole, "\x00"))
+	intact := populatedStateBytes(t)
+	used := len(bytes.TrimRight(intact, "\x00"))
 	rng := rand.New(rand.NewPCG(1, 2))
 	damaged := 0
 	for range 150 {
-		b := bytes.Clone(whole)
+		b := bytes.Clone(intact)
 		// bbolt has no page checksums, so corruption inside a value shows only when it is decoded.
 		// Headers and pointers are at the start of a page.
 		for range 1 + rng.IntN(4) {
@@ -128,10 +128,10 @@ func TestRandomDamage(t *testing.T) {
 		if err := os.WriteFile(path, b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s, err := store.OpenState(path, fast)
+		s, err := store.OpenState(path, noSync)
 		if err != nil {
 			if !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrNewerSchema) {
-				t.Errorf("damage is not called so: %v", err)
+				t.Errorf("OpenState of a corrupt file = %v, want ErrDamaged or ErrNewerSchema", err)
 			}
 			damaged++
 			continue
@@ -149,17 +149,17 @@ func TestRandomDamage(t *testing.T) {
 		}
 	}
 	if damaged < 30 {
-		t.Errorf("only %d of 150 damaged files were seen as such", damaged)
+		t.Errorf("OpenState rejected %d of 150 corrupt files, want at least 30", damaged)
 	}
 }
 
 func TestUnreadableRecord(t *testing.T) {
 	path := statePath(t)
-	s, err := store.OpenState(path, fast)
+	s, err := store.OpenState(path, noSync)
 	if err != nil {
 		t.Fatal(err)
 	}
-	sample(t, s, "c1", 42, 1)
+	populate(t, s, "c1", 42, 1)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -169,13 +169,13 @@ func TestUnreadableRecord(t *testing.T) {
 			tx.Bucket([]byte("state")).Put([]byte("state"), []byte("junk")),
 		)
 	})
-	s = openState(t, path, fast)
+	s = openState(t, path, noSync)
 	err = s.View(func(tx *store.Tx) error {
 		_, err := tx.Meta()
 		return err
 	})
 	if !errors.Is(err, store.ErrDamaged) {
-		t.Errorf("junk for meta: %v", err)
+		t.Errorf("Meta with a corrupt record = %v, want ErrDamaged", err)
 	}
 	err = s.View(func(tx *store.Tx) error {
 		for _, err := range tx.Silences() {
@@ -186,7 +186,7 @@ func TestUnreadableRecord(t *testing.T) {
 		return nil
 	})
 	if !errors.Is(err, store.ErrDamaged) || !errors.Is(err, wire.ErrMalformed) {
-		t.Errorf("junk for a silence: %v", err)
+		t.Errorf("Silences with a corrupt record = %v, want ErrDamaged and ErrMalformed", err)
 	}
 }
 

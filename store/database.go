@@ -44,13 +44,15 @@ const (
 	shrinkRetryDelay = 10 * time.Minute
 )
 
-// openDatabase opens or creates a file, and removes any draft left by a crash.
+// openDatabase opens or creates a file. It removes any draft, an unfinished replacement of the
+// file, that a crash has left behind.
 func openDatabase(path string, o Options, l layout) (*database, error) {
 	db, err := openFile(path, o, l)
 	if err != nil {
 		return nil, err
 	}
-	// Only now that we hold the lock can the draft not belong to another process.
+	// Remove the draft only now that the file is locked. Before that, it might belong to another
+	// process.
 	if err := removeIfExists(path + suffixDraft); err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, errors.Join(err, db.Close()))
 	}
@@ -84,7 +86,7 @@ func (d *database) use(fn func(*bbolt.DB) error) error {
 	if err != nil {
 		return err
 	}
-	defer d.release(h)
+	defer d.release(h) //nolint:errcheck // can fail only in closing a file that is no longer live
 	return fn(h.db)
 }
 
@@ -132,11 +134,11 @@ func (d *database) replace(fill func(*bbolt.DB) error) error {
 	if err := removeIfExists(draft); err != nil {
 		return err
 	}
-	db, err := bbolt.Open(draft, fileMode, d.o.bolt())
+	db, err := bbolt.Open(draft, fileMode, d.o.boltOptions())
 	if err != nil {
 		return errors.Join(classify(err), removeIfExists(draft))
 	}
-	// The draft stays open, so the file at d.path is never unlocked.
+	// The draft stays open and locked across the rename, so the file at d.path is never unlocked.
 	if err = fill(db); err == nil {
 		err = os.Rename(draft, d.path)
 	}

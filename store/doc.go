@@ -18,8 +18,9 @@
 // ordinary reads under bbolt's lock. Then every key and value is read, and bbolt's own check runs.
 // Any failure is [ErrDamaged], and [SetAside] moves such a file out of the way.
 //
-// Except in raft.db, the freelist is written with each commit, because the scan that would rebuild
-// it panics on a goroutine where the panic cannot be recovered.
+// Except in raft.db, the freelist is written with each commit. Otherwise bbolt would rebuild it by
+// scanning the file, and on a corrupt file that scan panics on a goroutine of its own, where the
+// panic cannot be recovered.
 //
 // The package supports I5, I11 and I14; see `tocsin help invariants`.
 package store

@@ -35,7 +35,7 @@ func classify(err error) error {
 	if err == nil {
 		return nil
 	}
-	for cause, ours := range map[error]error{
+	for cause, sentinel := range map[error]error{
 		berrors.ErrTimeout:         ErrLocked,
 		berrors.ErrInvalid:         ErrDamaged,
 		berrors.ErrChecksum:        ErrDamaged,
@@ -46,7 +46,7 @@ func classify(err error) error {
 		syscall.EDQUOT:             ErrDiskFull,
 	} {
 		if errors.Is(err, cause) {
-			return fmt.Errorf("%w: %w", ours, err)
+			return fmt.Errorf("%w: %w", sentinel, err)
 		}
 	}
 	// bbolt does not wrap the error from growing the file.

@@ -12,8 +12,8 @@ import (
 	"tocsin/store"
 )
 
-// fast disables fsync, because these tests simulate no power failures.
-var fast = store.Options{NoSync: true}
+// noSync disables fsync, because these tests simulate no power failures.
+var noSync = store.Options{NoSync: true}
 
 func openState(t *testing.T, path string, o store.Options) *store.State {
 	t.Helper()
@@ -38,8 +38,8 @@ func update(t *testing.T, s *store.State, fn func(*store.Tx) error) {
 	}
 }
 
-// sample writes one record of each kind, and n ledger entries.
-func sample(t *testing.T, s *store.State, cluster model.ClusterID, index uint64, n int) {
+// populate writes one record of each kind, and n ledger entries.
+func populate(t *testing.T, s *store.State, cluster model.ClusterID, index uint64, n int) {
 	t.Helper()
 	update(t, s, func(tx *store.Tx) error {
 		for i := range n {
@@ -85,7 +85,7 @@ func dump(t *testing.T, s *store.State) []byte {
 		t.Fatal(err)
 	}
 	if n != int64(b.Len()) {
-		t.Fatalf("WriteTo says %d bytes, wrote %d", n, b.Len())
+		t.Fatalf("WriteTo returned %d, but wrote %d bytes", n, b.Len())
 	}
 	if err := snap.Release(); err != nil {
 		t.Fatal(err)

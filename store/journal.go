@@ -36,10 +36,11 @@ type Journal struct {
 
 	mu   sync.Mutex // guards the fields below
 	next *batch
-	// fresh holds the sends that are in neither the file nor next. Most are settled before they are
-	// due, and so are never written.
-	fresh map[model.Token]freshSend
-	due   time.Time // time of the next write; zero if nothing is pending
+	// deferred holds the records of recently begun sends, which are neither in the file nor in the
+	// next batch. Most sends are settled before their record is due, so the record is never
+	// written.
+	deferred map[model.Token]deferredSend
+	due      time.Time // time of the next write; zero if nothing is pending
 	// failing is set if the last write failed.
 	failing bool
 }
@@ -47,7 +48,7 @@ type Journal struct {
 // changes holds new values by bucket and key. A nil value deletes the record.
 type changes map[string]map[string][]byte
 
-type freshSend struct {
+type deferredSend struct {
 	send model.Send
 	due  time.Time
 }
@@ -70,9 +71,10 @@ const (
 	journalRetryInterval = 5 * time.Second
 )
 
-// The maximum time that each kind of change waits for others to share its write. A completed send
-// is the most urgent, because a crash would cause a duplicate. The record of a begun send only
-// tells the next process how long to wait, and an obsolete record is harmless.
+// The maximum time that each kind of change is delayed, so that it can share a transaction with
+// other changes. The record of a completed send is the most urgent, because losing it in a crash
+// would cause a duplicate. The record of a begun send only tells the next process how long to wait.
+// A deletion is the least urgent, because an obsolete record is harmless.
 const (
 	putDelay   = 5 * time.Millisecond
 	begunDelay = 50 * time.Millisecond
@@ -81,11 +83,11 @@ const (
 
 // startJournal returns a Journal that runs until stop is called.
 func startJournal(db *database, write func(changes) error, o Options) *Journal {
-	ctx, end := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
 	metrics := promauto.With(o.Registerer)
 	j := &Journal{
-		db: db, write: write, log: o.logger(), cancel: end, done: make(chan struct{}),
-		timer: time.NewTimer(time.Hour), next: newBatch(), fresh: make(map[model.Token]freshSend),
+		db: db, write: write, log: o.logger(), cancel: cancel, done: make(chan struct{}),
+		timer: time.NewTimer(time.Hour), next: newBatch(), deferred: make(map[model.Token]deferredSend),
 		lost: metrics.NewCounter(prometheus.CounterOpts{
 			Name: "tocsin_journal_changes_lost_total", Help: "Total number of send records that were not written to the local file because too many were pending.",
 		}),
@@ -109,14 +111,14 @@ func (j *Journal) stop() {
 func (j *Journal) PutSend(s model.Send) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	switch previous, fresh := j.fresh[s.Token]; {
-	case fresh:
-		j.fresh[s.Token] = freshSend{s, previous.due}
+	switch previous, isDeferred := j.deferred[s.Token]; {
+	case isDeferred:
+		j.deferred[s.Token] = deferredSend{s, previous.due}
 	case s.Phase != model.SendBegun:
 		j.addSend(s)
 		j.writeWithin(putDelay)
-	case len(j.fresh) < maxChanges:
-		j.fresh[s.Token] = freshSend{s, time.Now().Add(begunDelay)}
+	case len(j.deferred) < maxChanges:
+		j.deferred[s.Token] = deferredSend{s, time.Now().Add(begunDelay)}
 		j.writeWithin(begunDelay)
 	default:
 		j.lost.Inc()
@@ -129,8 +131,8 @@ func (j *Journal) addSend(s model.Send) { j.add(bucketSends, s.Token[:], wire.En
 func (j *Journal) DropSend(t model.Token) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if _, fresh := j.fresh[t]; fresh {
-		delete(j.fresh, t)
+	if _, isDeferred := j.deferred[t]; isDeferred {
+		delete(j.deferred, t)
 		return
 	}
 	j.add(bucketSends, t[:], nil)
@@ -157,7 +159,7 @@ func (j *Journal) DropWrite(name string) { j.change(bucketWrites, []byte(name), 
 // Sync waits until all changes made so far are on disk, the write fails, or ctx is canceled.
 func (j *Journal) Sync(ctx context.Context) error {
 	j.mu.Lock()
-	j.takeFresh(begunDelay)
+	j.enqueueDeferred(begunDelay)
 	b := j.next
 	j.writeWithin(0)
 	j.mu.Unlock()
@@ -190,19 +192,19 @@ func (j *Journal) add(bucket, key, value []byte) {
 	values[string(key)] = value
 }
 
-// takeFresh moves the fresh sends that are due within d into the next batch, and schedules a write
-// for the rest. The caller must hold j.mu.
-func (j *Journal) takeFresh(d time.Duration) {
+// enqueueDeferred moves the deferred sends that are due within d into the next batch, and schedules
+// a write for the rest. The caller must hold j.mu.
+func (j *Journal) enqueueDeferred(d time.Duration) {
 	now, next := time.Now(), begunDelay
-	for token, s := range j.fresh {
-		if left := s.due.Sub(now); left > d {
-			next = min(next, left)
+	for token, s := range j.deferred {
+		if remaining := s.due.Sub(now); remaining > d {
+			next = min(next, remaining)
 			continue
 		}
 		j.addSend(s.send)
-		delete(j.fresh, token)
+		delete(j.deferred, token)
 	}
-	if len(j.fresh) > 0 {
+	if len(j.deferred) > 0 {
 		j.writeWithin(next)
 	}
 }
@@ -232,13 +234,14 @@ func (j *Journal) run(ctx context.Context) {
 	}
 }
 
-// flush writes all pending changes, and the fresh sends that are due within d, in one transaction.
+// flush writes all pending changes, and the deferred sends that are due within d, in one
+// transaction.
 func (j *Journal) flush(d time.Duration) {
 	j.mu.Lock()
 	b := j.next
 	j.due = time.Time{}
-	if j.takeFresh(d); len(b.changes) > 0 {
-		j.takeFresh(putDelay) // they would otherwise need their own write right afterwards
+	if j.enqueueDeferred(d); len(b.changes) > 0 {
+		j.enqueueDeferred(putDelay) // sends that are almost due would otherwise need their own write
 	}
 	j.next = newBatch()
 	j.mu.Unlock()

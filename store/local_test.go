@@ -12,7 +12,7 @@ import (
 
 func openLocal(t *testing.T, path string, now time.Time) *store.Local {
 	t.Helper()
-	o := fast
+	o := noSync
 	o.Now = func() time.Time { return now }
 	l, err := store.OpenLocal(path, o)
 	if err != nil {
@@ -33,7 +33,7 @@ func TestEpochGrows(t *testing.T) {
 	for i, at := range []time.Time{now, now, now.Add(-time.Hour), time.Unix(-5, 0), now.Add(time.Hour)} {
 		l := openLocal(t, path, at)
 		if l.Epoch() <= last {
-			t.Errorf("start %d has epoch %d after %d", i, l.Epoch(), last)
+			t.Errorf("start %d has epoch %d, want more than %d", i, l.Epoch(), last)
 		}
 		last = l.Epoch()
 		if err := l.Close(); err != nil {
@@ -43,7 +43,7 @@ func TestEpochGrows(t *testing.T) {
 	// Epochs are not reused after the file is lost.
 	l := openLocal(t, filepath.Join(t.TempDir(), "local.db"), now.Add(2*time.Hour))
 	if l.Epoch() <= last {
-		t.Errorf("a new file has epoch %d after %d", l.Epoch(), last)
+		t.Errorf("a new file has epoch %d, want more than %d", l.Epoch(), last)
 	}
 }
 
@@ -71,19 +71,19 @@ func TestOverlays(t *testing.T) {
 	check := func(when string) {
 		t.Helper()
 		if got, err := l.Journal.Overlays(); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: %+v, %v", when, got, err)
+			t.Errorf("%s: Overlays = %+v, %v; want %+v", when, got, err, want)
 		}
 	}
-	check("after putting")
+	check("after PutOverlay")
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
 	l = openLocal(t, path, time.Unix(1, 0))
-	check("after opening again")
+	check("after reopening")
 	l.Journal.DropOverlay(want[0])
 	if err := l.Journal.Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	want = want[1:]
-	check("after deleting one")
+	check("after DropOverlay")
 }

@@ -27,6 +27,6 @@ func lockFile(f *os.File, wait time.Duration) error {
 	}
 }
 
-// unlockFile releases the lock explicitly, because closing the file does not while a mapping of it
-// is leaked.
+// unlockFile releases the lock explicitly. Closing the file is not enough, because a leaked memory
+// mapping keeps the lock alive.
 func unlockFile(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }

@@ -40,7 +40,7 @@ func openFile(path string, o Options, l layout) (*bbolt.DB, error) {
 	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
 		return nil, fmt.Errorf("create the directory of %s: %w", path, classify(err))
 	}
-	db, err := openChecked(path, o.bolt())
+	db, err := openChecked(path, o.boltOptions())
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}

@@ -44,7 +44,7 @@ func (o Options) now() time.Time {
 	return o.Now()
 }
 
-func (o Options) bolt() *bbolt.Options {
+func (o Options) boltOptions() *bbolt.Options {
 	b := &bbolt.Options{
 		Timeout:         o.LockTimeout,
 		FreelistType:    bbolt.FreelistMapType,

@@ -30,11 +30,11 @@ const (
 // so a corrupt one can make it panic, read unmapped memory, or loop while allocating. It does none
 // of that on a file that passes this check.
 type pageChecker struct {
-	r       io.ReaderAt
-	size    uint64
-	page    uint64 // page size in bytes
-	limit   uint64 // ID of the first unallocated page
-	visited []bool
+	r        io.ReaderAt
+	size     uint64
+	pageSize uint64 // page size in bytes
+	limit    uint64 // ID of the first unallocated page
+	visited  []bool
 }
 
 type boltMeta struct{ pageSize, root, freelist, limit, txid uint64 }
@@ -46,7 +46,7 @@ func checkPages(r io.ReaderAt, size int64) error {
 	if err != nil {
 		return err
 	}
-	p.page, p.limit = m.pageSize, m.limit
+	p.pageSize, p.limit = m.pageSize, m.limit
 	if m.limit > p.size/m.pageSize {
 		return damaged("it is truncated at %d bytes, but should have %d pages of %d bytes", size, m.limit, m.pageSize)
 	}
@@ -60,8 +60,8 @@ func checkPages(r io.ReaderAt, size int64) error {
 	return p.tree(m.root)
 }
 
-// meta returns the newer of the valid meta pages. The offset of the second depends on the page
-// size, which only the meta pages record, so every possible size is tried.
+// meta returns the newer of the valid meta pages. The offset of the second meta page depends on the
+// page size, which only the meta pages record, so every possible size is tried.
 func (p *pageChecker) meta() (boltMeta, error) {
 	best, err := p.metaAt(0)
 	found := err == nil
@@ -120,7 +120,7 @@ func (p *pageChecker) load(id uint64) (flags, count uint16, body []byte, err err
 		return 0, 0, nil, damaged("page %d is not in use", id)
 	}
 	head := make([]byte, pageHeader)
-	if err := p.read(head, id*p.page); err != nil {
+	if err := p.read(head, id*p.pageSize); err != nil {
 		return 0, 0, nil, err
 	}
 	order := binary.NativeEndian
@@ -134,8 +134,8 @@ func (p *pageChecker) load(id uint64) (flags, count uint16, body []byte, err err
 		}
 		p.visited[i] = true
 	}
-	body = make([]byte, (overflow+1)*p.page)
-	if err := p.read(body, id*p.page); err != nil {
+	body = make([]byte, (overflow+1)*p.pageSize)
+	if err := p.read(body, id*p.pageSize); err != nil {
 		return 0, 0, nil, err
 	}
 	return order.Uint16(head[8:]), order.Uint16(head[10:]), body, nil
@@ -235,8 +235,8 @@ func (p *pageChecker) bucket(id uint64, value []byte) error {
 	return p.leaf(id, inline, int(order.Uint16(inline[10:])))
 }
 
-// inBounds reports whether an element's key and value lie within the page. The element is at offset
-// at, and its data starts pos bytes later.
-func inBounds(body []byte, at int, pos, k, v uint32) bool {
-	return uint64(at)+uint64(pos)+uint64(k)+uint64(v) <= uint64(len(body)) && pos >= elementBytes
+// inBounds reports whether an element's key and value lie within the page body. The element starts
+// at offset, and its data starts pos bytes later.
+func inBounds(body []byte, offset int, pos, k, v uint32) bool {
+	return uint64(offset)+uint64(pos)+uint64(k)+uint64(v) <= uint64(len(body)) && pos >= elementBytes
 }

@@ -35,17 +35,17 @@ func ReadRaftDB(path string) (*raftboltdb.BoltStore, error) {
 	return openRaftDB(path, Options{}, true)
 }
 
-// raftBolt returns the bbolt options for the Raft log. The freelist is not stored, because it is
-// long after a compaction and every commit would rewrite it.
-func (o Options) raftBolt(readOnly bool) *bbolt.Options {
-	b := o.bolt()
+// raftBoltOptions returns the bbolt options for the Raft log. The freelist is not stored, because
+// it becomes large when the log is compacted, and every commit would rewrite it.
+func (o Options) raftBoltOptions(readOnly bool) *bbolt.Options {
+	b := o.boltOptions()
 	b.NoFreelistSync, b.ReadOnly = true, readOnly
 	b.InitialMmapSize = 0 // there are no long-lived readers
 	return b
 }
 
 func openRaftDB(path string, o Options, readOnly bool) (*raftboltdb.BoltStore, error) {
-	db, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: o.raftBolt(readOnly), NoSync: o.NoSync, MsgpackUseNewTimeFormat: true})
+	db, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: o.raftBoltOptions(readOnly), NoSync: o.NoSync, MsgpackUseNewTimeFormat: true})
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, classify(err))
 	}
@@ -79,7 +79,7 @@ func checkRaftDB(path string, o Options) error {
 	} else if info.Size() == 0 {
 		return fmt.Errorf("open %s: %w", path, damaged("it is empty"))
 	}
-	b := o.raftBolt(true)
+	b := o.raftBoltOptions(true)
 	b.PreLoadFreelist = true // otherwise bbolt loads it later, on a goroutine where a panic is fatal
 	db, err := openChecked(path, b)
 	if err != nil {

@@ -27,8 +27,8 @@ func recordNames(t *testing.T, s *store.State) (names []string) {
 
 // A restored file includes the records and the audit log, so its own snapshots are identical.
 func TestRestoreRecords(t *testing.T) {
-	s := openState(t, statePath(t), fast)
-	sample(t, s, "c1", 42, 3)
+	s := openState(t, statePath(t), noSync)
+	populate(t, s, "c1", 42, 3)
 	update(t, s, func(tx *store.Tx) error {
 		for _, r := range []model.Record{{Kind: 2, Name: "b"}, {Kind: 1, Name: "z"}, {Kind: 2, Name: "a"}, {Kind: 2, Name: "gone"}} {
 			if err := tx.PutRecord(&r); err != nil {
@@ -45,15 +45,15 @@ func TestRestoreRecords(t *testing.T) {
 		}
 		return tx.DeleteRecord(2, "gone")
 	})
-	other := openState(t, statePath(t), fast)
+	other := openState(t, statePath(t), noSync)
 	if err := other.Restore(bytes.NewReader(dump(t, s)), nil); err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(dump(t, other), dump(t, s)) {
-		t.Error("the restored state is another")
+		t.Error("the restored state differs from the original")
 	}
 	if got := recordNames(t, other); len(got) != 3 || got[0] != "z" || got[1] != "a" || got[2] != "b" {
-		t.Errorf("records are %v", got)
+		t.Errorf("record names = %v, want [z a b]", got)
 	}
 	err := other.View(func(tx *store.Tx) error {
 		var seqs []uint64
@@ -64,7 +64,7 @@ func TestRestoreRecords(t *testing.T) {
 			seqs = append(seqs, a.Seq)
 		}
 		if len(seqs) != 2 || seqs[0] != 3 || seqs[1] != 2 {
-			t.Errorf("rows are %v", seqs)
+			t.Errorf("audit entries = %v, want [3 2]", seqs)
 		}
 		return nil
 	})

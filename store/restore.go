@@ -67,15 +67,15 @@ func (s *State) restore(r io.Reader, check func(*Tx) error) error {
 
 // copyRecords copies the records of a snapshot into db, and verifies its checksum.
 func copyRecords(db *bbolt.DB, in *sumReader, h Header) error {
-	for left := h.Length; left > 0; {
+	for remaining := h.Length; remaining > 0; {
 		err := db.Update(func(tx *bbolt.Tx) error {
-			for n := uint64(0); left > 0 && n < copyBatchBytes; {
-				got, err := copyRecord(tx, in, left)
+			for n := uint64(0); remaining > 0 && n < copyBatchBytes; {
+				got, err := copyRecord(tx, in, remaining)
 				if err != nil {
 					return err
 				}
 				n += got
-				left -= got
+				remaining -= got
 			}
 			return nil
 		})
@@ -99,9 +99,9 @@ func verifyChecksum(in *sumReader) error {
 	return nil
 }
 
-// copyRecord copies one record of at most left bytes, and returns its length.
-func copyRecord(tx *bbolt.Tx, in *sumReader, left uint64) (uint64, error) {
-	bucket, b, k, n, err := readRecord(in, left)
+// copyRecord copies one record of at most remaining bytes, and returns its length.
+func copyRecord(tx *bbolt.Tx, in *sumReader, remaining uint64) (uint64, error) {
+	bucket, b, k, n, err := readRecord(in, remaining)
 	if err != nil {
 		return 0, err
 	}
@@ -111,9 +111,9 @@ func copyRecord(tx *bbolt.Tx, in *sumReader, left uint64) (uint64, error) {
 	return n, to.Put(b[:k:k], b[k:])
 }
 
-// readRecord reads one record of at most left bytes. b holds its key followed by its value, k is
-// the length of the key, and n is the number of bytes read.
-func readRecord(in *sumReader, left uint64) (bucket byte, b []byte, k int, n uint64, err error) {
+// readRecord reads one record of at most remaining bytes. data holds the record's key followed by
+// its value, and n is the number of bytes read.
+func readRecord(in *sumReader, remaining uint64) (bucket byte, data []byte, keyLen int, n uint64, err error) {
 	start := in.n
 	if bucket, err = in.ReadByte(); err != nil {
 		return 0, nil, 0, 0, eofAsDamage(err)
@@ -127,14 +127,14 @@ func readRecord(in *sumReader, left uint64) (bucket byte, b []byte, k int, n uin
 		return 0, nil, 0, 0, eofAsDamage(err)
 	}
 	if int(bucket) >= len(stateLayout.buckets) || key == 0 || key > bbolt.MaxKeySize || value > maxRecordBytes ||
-		in.n-start+key+value > left {
+		in.n-start+key+value > remaining {
 		return 0, nil, 0, 0, fmt.Errorf("%w: a record header is invalid", ErrDamaged)
 	}
-	b = make([]byte, key+value)
-	if err := readFull(in, b); err != nil {
+	data = make([]byte, key+value)
+	if err := readFull(in, data); err != nil {
 		return 0, nil, 0, 0, err
 	}
-	return bucket, b, int(key), in.n - start, nil
+	return bucket, data, int(key), in.n - start, nil
 }
 
 // verifyState decodes every record of a restored state, so that an unreadable state never replaces

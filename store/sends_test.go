@@ -33,7 +33,7 @@ func TestSends(t *testing.T) {
 	l = openLocal(t, path, time.Unix(1, 0))
 	got, err := l.Journal.Sends()
 	if want := []model.Send{begun, done}; err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("kept are %+v, %v, want %+v", got, err, want)
+		t.Errorf("Sends after reopening = %+v, %v; want %+v", got, err, want)
 	}
 	l.Journal.DropSend(begun.Token)
 	l.Journal.DropSend(done.Token)
@@ -41,11 +41,11 @@ func TestSends(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := l.Journal.Sends(); err != nil || len(got) != 0 {
-		t.Errorf("after dropping all: %+v, %v", got, err)
+		t.Errorf("Sends after dropping all = %+v, %v; want none", got, err)
 	}
 }
 
-// A file without the bucket for sends gets one.
+// OpenLocal adds the bucket for sends to a file that lacks it.
 func TestOlderLocalFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "local.db")
 	l := openLocal(t, path, time.Unix(1, 0))
@@ -59,10 +59,10 @@ func TestOlderLocalFile(t *testing.T) {
 	})
 	l = openLocal(t, path, time.Unix(1, 0))
 	if got, err := l.Journal.Sends(); err != nil || len(got) != 0 {
-		t.Errorf("sends are %v, %v", got, err)
+		t.Errorf("Sends = %v, %v; want none", got, err)
 	}
 	if got, err := l.Journal.Overlays(); err != nil || len(got) != 1 {
-		t.Errorf("overlays are %v, %v", got, err)
+		t.Errorf("Overlays = %v, %v; want one", got, err)
 	}
 }
 
@@ -77,6 +77,6 @@ func TestDamagedLocalRecords(t *testing.T) {
 	})
 	l := openLocal(t, path, time.Unix(1, 0))
 	if _, err := l.Journal.Sends(); !errors.Is(err, store.ErrDamaged) {
-		t.Errorf("a send that is not one: %v", err)
+		t.Errorf("Sends with a corrupt record = %v, want ErrDamaged", err)
 	}
 }

@@ -115,10 +115,10 @@ func (s *Snapshot) write(w *bufio.Writer) error {
 
 // records visits all records in bucket and key order, so that equal states produce equal bytes
 // regardless of the file's history.
-func (s *Snapshot) records(each func(bucket byte, k, v []byte) error) error {
+func (s *Snapshot) records(visit func(bucket byte, k, v []byte) error) error {
 	for i := range stateLayout.buckets {
 		for k, v := range s.tx.ascend(bucket(i)) {
-			if err := each(byte(i), k, v); err != nil {
+			if err := visit(byte(i), k, v); err != nil {
 				return err
 			}
 		}

@@ -15,8 +15,8 @@ import (
 )
 
 func TestSnapshotHeader(t *testing.T) {
-	s := openState(t, statePath(t), fast)
-	sample(t, s, "c1", 42, 5)
+	s := openState(t, statePath(t), noSync)
+	populate(t, s, "c1", 42, 5)
 	b := dump(t, s)
 	h, err := store.ReadHeader(bytes.NewReader(b))
 	if err != nil {
@@ -24,18 +24,18 @@ func TestSnapshotHeader(t *testing.T) {
 	}
 	want := store.Header{Format: 1, Schema: 1, Cluster: "c1", Index: 42, Term: 3, Length: h.Length}
 	if h != want {
-		t.Errorf("header is %+v", h)
+		t.Errorf("header = %+v, want %+v", h, want)
 	}
 	const fixed, sum = 8 + 6 + 2 + 24, 32
 	if h.Length != uint64(len(b)-fixed-sum) {
-		t.Errorf("length is %d of %d bytes", h.Length, len(b))
+		t.Errorf("Length = %d in a snapshot of %d bytes, want the size without header and checksum", h.Length, len(b))
 	}
 }
 
 // A snapshot keeps the state at its index despite concurrent writes, and can be written twice.
-func TestSnapshotHolds(t *testing.T) {
-	s := openState(t, statePath(t), fast)
-	sample(t, s, "c1", 42, 500)
+func TestSnapshotIgnoresLaterWrites(t *testing.T) {
+	s := openState(t, statePath(t), noSync)
+	populate(t, s, "c1", 42, 500)
 	want := dump(t, s)
 	snap, err := s.Snapshot()
 	if err != nil {
@@ -49,18 +49,18 @@ func TestSnapshotHolds(t *testing.T) {
 		}
 		return tx.PutMeta(store.Meta{Cluster: "c1", Index: 43})
 	})
-	// It also survives a restore that replaces the file.
+	// The snapshot also survives a restore that replaces the file.
 	if err := s.Restore(bytes.NewReader(dump(t, s)), nil); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
 		var got bytes.Buffer
 		if _, err := snap.WriteTo(&got); err != nil || !bytes.Equal(got.Bytes(), want) {
-			t.Errorf("the snapshot changed: %v", err)
+			t.Errorf("the snapshot changed after later writes (error: %v)", err)
 		}
 	}
 	if snap.Meta().Index != 42 || metaOf(t, s).Index != 43 {
-		t.Errorf("snapshot at %d, state at %d", snap.Meta().Index, metaOf(t, s).Index)
+		t.Errorf("snapshot is at index %d and state at %d, want 42 and 43", snap.Meta().Index, metaOf(t, s).Index)
 	}
 	for range 2 {
 		if err := snap.Release(); err != nil {
@@ -68,58 +68,58 @@ func TestSnapshotHolds(t *testing.T) {
 		}
 	}
 	if _, err := snap.WriteTo(io.Discard); !errors.Is(err, store.ErrClosed) {
-		t.Errorf("writing a released snapshot: %v", err)
+		t.Errorf("WriteTo after Release = %v, want ErrClosed", err)
 	}
 }
 
 func TestRestore(t *testing.T) {
-	from := openState(t, statePath(t), fast)
-	sample(t, from, "c1", 42, 20_000)
-	snap := dump(t, from)
+	source := openState(t, statePath(t), noSync)
+	populate(t, source, "c1", 42, 20_000)
+	snap := dump(t, source)
 	for _, f := range []struct {
 		name    string
 		prepare func(*store.State)
 	}{
 		{"into an empty state", func(*store.State) {}},
-		{"into the same cluster", func(s *store.State) { sample(t, s, "c1", 7, 100) }},
+		{"into the same cluster", func(s *store.State) { populate(t, s, "c1", 7, 100) }},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			path := statePath(t)
-			to, err := store.OpenState(path, fast)
+			target, err := store.OpenState(path, noSync)
 			if err != nil {
 				t.Fatal(err)
 			}
-			f.prepare(to)
-			looked := false
-			err = to.Restore(iotest.HalfReader(bytes.NewReader(snap)), func(tx *store.Tx) error {
+			f.prepare(target)
+			checked := false
+			err = target.Restore(iotest.HalfReader(bytes.NewReader(snap)), func(tx *store.Tx) error {
 				m, err := tx.Meta()
-				looked = m.Index == 42
+				checked = m.Index == 42
 				return err
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !looked {
-				t.Error("the new state was not shown before it took over")
+			if !checked {
+				t.Error("Restore did not call the check function with the new state")
 			}
-			if !bytes.Equal(dump(t, to), snap) {
-				t.Error("what was restored is not what was held")
+			if !bytes.Equal(dump(t, target), snap) {
+				t.Error("the restored state differs from the snapshot")
 			}
-			update(t, to, func(tx *store.Tx) error { return tx.PutEntry(entry(99_999)) })
-			if err := to.Close(); err != nil {
+			update(t, target, func(tx *store.Tx) error { return tx.PutEntry(entry(99_999)) })
+			if err := target.Close(); err != nil {
 				t.Fatal(err)
 			}
-			only(t, path)
-			to = openState(t, path, fast)
-			if got := len(entries(t, to)); got != 20_001 {
-				t.Errorf("%d entries after opening it again", got)
+			checkNoLeftoverFiles(t, path)
+			target = openState(t, path, noSync)
+			if got := len(entries(t, target)); got != 20_001 {
+				t.Errorf("got %d entries after reopening, want 20001", got)
 			}
 		})
 	}
 }
 
-// only checks that the file is alone in its directory.
-func only(t *testing.T, path string) {
+// checkNoLeftoverFiles checks that the file is alone in its directory.
+func checkNoLeftoverFiles(t *testing.T, path string) {
 	t.Helper()
 	files, err := os.ReadDir(filepath.Dir(path))
 	if err != nil {
@@ -133,64 +133,64 @@ func only(t *testing.T, path string) {
 }
 
 func TestFailedRestoreLeavesTheOldState(t *testing.T) {
-	from := openState(t, statePath(t), fast)
-	sample(t, from, "c1", 42, 300)
-	good := dump(t, from)
+	source := openState(t, statePath(t), noSync)
+	populate(t, source, "c1", 42, 300)
+	good := dump(t, source)
 	edit := func(change func(b []byte)) []byte {
 		b := bytes.Clone(good)
 		change(b)
 		return b
 	}
-	other := openState(t, statePath(t), fast)
-	sample(t, other, "c2", 42, 3)
-	no := errors.New("no")
+	other := openState(t, statePath(t), noSync)
+	populate(t, other, "c2", 42, 3)
+	errRejected := errors.New("no")
 	broken := errors.New("broken pipe")
-	fine := func(*store.Tx) error { return nil }
+	accept := func(*store.Tx) error { return nil }
 	for _, f := range []struct {
 		name  string
 		r     io.Reader
 		check func(*store.Tx) error
 		want  error
 	}{
-		{"nothing", bytes.NewReader(nil), fine, store.ErrNotSnapshot},
-		{"another magic", bytes.NewReader(edit(func(b []byte) { b[0] = 'X' })), fine, store.ErrNotSnapshot},
-		{"a newer format", bytes.NewReader(edit(func(b []byte) { binary.BigEndian.PutUint16(b[8:], 9) })), fine, store.ErrNewerSchema},
-		{"a newer schema", bytes.NewReader(edit(func(b []byte) { binary.BigEndian.PutUint16(b[10:], 9) })), fine, store.ErrNewerSchema},
-		{"no schema", bytes.NewReader(edit(func(b []byte) { binary.BigEndian.PutUint16(b[10:], 0) })), fine, store.ErrDamaged},
-		{"another cluster", bytes.NewReader(dump(t, other)), fine, store.ErrOtherCluster},
-		{"a header of another index", bytes.NewReader(edit(func(b []byte) { b[23]++ })), fine, store.ErrDamaged},
-		{"a header cut off", bytes.NewReader(good[:20]), fine, store.ErrDamaged},
-		{"half of it", bytes.NewReader(good[:len(good)/2]), fine, store.ErrDamaged},
-		{"no checksum", bytes.NewReader(good[:len(good)-32]), fine, store.ErrDamaged},
-		{"a flipped bit", bytes.NewReader(edit(func(b []byte) { b[len(b)/2] ^= 1 })), fine, store.ErrDamaged},
-		{"another checksum", bytes.NewReader(edit(func(b []byte) { b[len(b)-1] ^= 1 })), fine, store.ErrDamaged},
-		{"a length too long", bytes.NewReader(edit(func(b []byte) { b[32]++ })), fine, store.ErrDamaged},
-		{"a connection that breaks", io.MultiReader(bytes.NewReader(good[:5000]), iotest.ErrReader(broken)), fine, broken},
-		{"a check that says no", bytes.NewReader(good), func(*store.Tx) error { return no }, no},
+		{"empty input", bytes.NewReader(nil), accept, store.ErrNotSnapshot},
+		{"wrong magic", bytes.NewReader(edit(func(b []byte) { b[0] = 'X' })), accept, store.ErrNotSnapshot},
+		{"newer format", bytes.NewReader(edit(func(b []byte) { binary.BigEndian.PutUint16(b[8:], 9) })), accept, store.ErrNewerSchema},
+		{"newer schema", bytes.NewReader(edit(func(b []byte) { binary.BigEndian.PutUint16(b[10:], 9) })), accept, store.ErrNewerSchema},
+		{"schema 0", bytes.NewReader(edit(func(b []byte) { binary.BigEndian.PutUint16(b[10:], 0) })), accept, store.ErrDamaged},
+		{"another cluster", bytes.NewReader(dump(t, other)), accept, store.ErrOtherCluster},
+		{"wrong index in the header", bytes.NewReader(edit(func(b []byte) { b[23]++ })), accept, store.ErrDamaged},
+		{"truncated header", bytes.NewReader(good[:20]), accept, store.ErrDamaged},
+		{"truncated records", bytes.NewReader(good[:len(good)/2]), accept, store.ErrDamaged},
+		{"missing checksum", bytes.NewReader(good[:len(good)-32]), accept, store.ErrDamaged},
+		{"flipped bit", bytes.NewReader(edit(func(b []byte) { b[len(b)/2] ^= 1 })), accept, store.ErrDamaged},
+		{"wrong checksum", bytes.NewReader(edit(func(b []byte) { b[len(b)-1] ^= 1 })), accept, store.ErrDamaged},
+		{"wrong length in the header", bytes.NewReader(edit(func(b []byte) { b[32]++ })), accept, store.ErrDamaged},
+		{"read error", io.MultiReader(bytes.NewReader(good[:5000]), iotest.ErrReader(broken)), accept, broken},
+		{"rejected by the check function", bytes.NewReader(good), func(*store.Tx) error { return errRejected }, errRejected},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			path := statePath(t)
-			s := openState(t, path, fast)
-			sample(t, s, "c1", 7, 10)
+			s := openState(t, path, noSync)
+			populate(t, s, "c1", 7, 10)
 			before := dump(t, s)
 			if err := s.Restore(f.r, f.check); !errors.Is(err, f.want) {
 				t.Errorf("restore returned %v, want %v", err, f.want)
 			}
 			if !bytes.Equal(dump(t, s), before) {
-				t.Error("the old state is not what it was")
+				t.Error("a failed restore changed the state")
 			}
-			only(t, path)
+			checkNoLeftoverFiles(t, path)
 			update(t, s, func(tx *store.Tx) error { return tx.PutMeta(store.Meta{Cluster: "c1", Index: 8}) })
 		})
 	}
 }
 
 // A restore that cannot create its new file keeps the old one.
-func TestRestoreWithoutAFile(t *testing.T) {
-	from := openState(t, statePath(t), fast)
-	sample(t, from, "c1", 42, 300)
+func TestRestoreCannotCreateFile(t *testing.T) {
+	source := openState(t, statePath(t), noSync)
+	populate(t, source, "c1", 42, 300)
 	path := statePath(t)
-	o := fast
+	o := noSync
 	cause := errors.New("too many open files")
 	o.OpenFile = func(name string, flag int, perm os.FileMode) (*os.File, error) {
 		if name != path {
@@ -199,49 +199,49 @@ func TestRestoreWithoutAFile(t *testing.T) {
 		return os.OpenFile(name, flag, perm)
 	}
 	s := openState(t, path, o)
-	sample(t, s, "c1", 7, 10)
+	populate(t, s, "c1", 7, 10)
 	before := dump(t, s)
-	if err := s.Restore(bytes.NewReader(dump(t, from)), nil); !errors.Is(err, cause) {
-		t.Errorf("restore returned %v", err)
+	if err := s.Restore(bytes.NewReader(dump(t, source)), nil); !errors.Is(err, cause) {
+		t.Errorf("Restore = %v, want %v", err, cause)
 	}
 	if !bytes.Equal(dump(t, s), before) {
-		t.Error("the old state is not served on")
+		t.Error("a failed restore changed the state")
 	}
 	update(t, s, func(tx *store.Tx) error { return tx.PutEntry(entry(1000)) })
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	only(t, path)
-	s = openState(t, path, fast)
+	checkNoLeftoverFiles(t, path)
+	s = openState(t, path, noSync)
 	if got := len(entries(t, s)); got != 11 {
-		t.Errorf("%d entries in the old file", got)
+		t.Errorf("got %d entries after reopening, want 11", got)
 	}
 }
 
-// A crash during a restore leaves a partial draft.
+// A crash during a restore leaves a partial new file, which the next OpenState removes.
 func TestInterruptedRestore(t *testing.T) {
 	path := statePath(t)
-	s, err := store.OpenState(path, fast)
+	s, err := store.OpenState(path, noSync)
 	if err != nil {
 		t.Fatal(err)
 	}
-	sample(t, s, "c1", 7, 10)
+	populate(t, s, "c1", 7, 10)
 	before := dump(t, s)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 	noError(t, os.WriteFile(path+".new", []byte("half"), 0o600))
-	if !bytes.Equal(dump(t, openState(t, path, fast)), before) {
-		t.Error("the state is not what it was")
+	if !bytes.Equal(dump(t, openState(t, path, noSync)), before) {
+		t.Error("the leftover file changed the state")
 	}
-	only(t, path)
+	checkNoLeftoverFiles(t, path)
 }
 
 // Equal states give equal bytes, regardless of the files' histories.
 func TestSnapshotsOfEqualStatesAreEqual(t *testing.T) {
-	a := openState(t, statePath(t), fast)
-	sample(t, a, "c1", 42, 200)
-	b := openState(t, statePath(t), fast)
+	a := openState(t, statePath(t), noSync)
+	populate(t, a, "c1", 42, 200)
+	b := openState(t, statePath(t), noSync)
 	for i := 999; i >= 0; i-- {
 		update(t, b, func(tx *store.Tx) error { return tx.PutEntry(entry(i)) })
 	}
@@ -253,7 +253,7 @@ func TestSnapshotsOfEqualStatesAreEqual(t *testing.T) {
 		}
 		return tx.PutSilence(&model.Silence{ID: "s1"})
 	})
-	sample(t, b, "c1", 42, 0)
+	populate(t, b, "c1", 42, 0)
 	if !bytes.Equal(dump(t, a), dump(t, b)) {
 		t.Error("equal states make different snapshots")
 	}
@@ -261,16 +261,16 @@ func TestSnapshotsOfEqualStatesAreEqual(t *testing.T) {
 
 func FuzzRestore(f *testing.F) {
 	dir := f.TempDir()
-	from, err := store.OpenState(filepath.Join(dir, "from.db"), fast)
+	source, err := store.OpenState(filepath.Join(dir, "from.db"), noSync)
 	if err != nil {
 		f.Fatal(err)
 	}
-	if err := from.Update(func(tx *store.Tx) error {
+	if err := source.Update(func(tx *store.Tx) error {
 		return errors.Join(tx.PutEntry(entry(1)), tx.PutMeta(store.Meta{Cluster: "c1", Index: 5}))
 	}); err != nil {
 		f.Fatal(err)
 	}
-	snap, err := from.Snapshot()
+	snap, err := source.Snapshot()
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -280,14 +280,14 @@ func FuzzRestore(f *testing.F) {
 	}
 	f.Add(b.Bytes())
 	f.Add([]byte("TOCSNAP\x00"))
-	to, err := store.OpenState(filepath.Join(dir, "to.db"), fast)
+	target, err := store.OpenState(filepath.Join(dir, "to.db"), noSync)
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, in []byte) {
-		err := to.Restore(bytes.NewReader(in), nil)
+		err := target.Restore(bytes.NewReader(in), nil)
 		if err == nil && !bytes.Equal(in, b.Bytes()) {
-			t.Error("restored something that nobody wrote")
+			t.Error("Restore accepted input that differs from the only valid snapshot")
 		}
 	})
 }

@@ -19,8 +19,8 @@ import (
 type State struct {
 	db *database
 
-	// updateMu is held to replace unsynced, and is acquired after db.writeMu. A tree is immutable
-	// once it is stored in unsynced.
+	// updateMu is held while the field unsynced is replaced, and is acquired after db.writeMu. A
+	// tree is immutable once it is stored in that field.
 	updateMu sync.Mutex
 	unsynced atomic.Pointer[btree.BTreeG[*change]]
 }
@@ -32,7 +32,7 @@ type change struct {
 	deleted    bool
 }
 
-// maxUnsynced limits the changes in memory. An Update that finds this many syncs first.
+// maxUnsynced limits the changes in memory. If the limit is reached, Update calls Sync first.
 const maxUnsynced = 1 << 16
 
 func newUnsynced() *btree.BTreeG[*change] {
@@ -83,14 +83,15 @@ func (s *State) View(fn func(*Tx) error) error {
 	if err != nil {
 		return err
 	}
-	defer end()
+	defer end() //nolint:errcheck // ending a read transaction loses no data
 	return fn(tx)
 }
 
 // begin starts a read transaction, which the caller must finish by calling end.
 func (s *State) begin() (_ *Tx, end func() error, err error) {
 	for {
-		// If unsynced is the same before and after, the file holds nothing newer than it.
+		// If s.unsynced does not change while the file's transaction begins, the file holds nothing
+		// newer than that tree. Otherwise, try again.
 		unsynced := s.unsynced.Load()
 		h, err := s.db.acquire()
 		if err != nil {
@@ -124,10 +125,10 @@ func (s *State) Sync() error {
 	s.updateMu.Lock()
 	defer s.updateMu.Unlock()
 	rest := newUnsynced()
-	if now := s.unsynced.Load(); now != written {
+	if current := s.unsynced.Load(); current != written {
 		var hint btree.PathHint
-		for c := range now.Scan {
-			if was, _ := written.GetHint(c, &hint); was != c {
+		for c := range current.Scan {
+			if synced, _ := written.GetHint(c, &hint); synced != c {
 				rest.Load(c)
 			}
 		}

@@ -18,7 +18,7 @@ func TestStateSurvivesClosing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sample(t, s, "c1", 42, 10)
+	populate(t, s, "c1", 42, 10)
 	before := dump(t, s)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -26,21 +26,21 @@ func TestStateSurvivesClosing(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Errorf("closing twice: %v", err)
 	}
-	s = openState(t, path, fast)
+	s = openState(t, path, noSync)
 	if after := dump(t, s); string(after) != string(before) {
-		t.Error("the state changed by closing")
+		t.Error("the state changed after Close and reopening")
 	}
 	if got := entries(t, s); len(got) != 10 || !reflect.DeepEqual(got[3], entry(3)) {
-		t.Errorf("entries came back as %+v", got)
+		t.Errorf("entries after reopening = %+v, want the 10 that were written", got)
 	}
 	if m := metaOf(t, s); m.Index != 42 || m.Hash != 0xfeed || m.Cluster != "c1" {
-		t.Errorf("meta came back as %+v", m)
+		t.Errorf("Meta after reopening = %+v, want index 42, hash 0xfeed, cluster c1", m)
 	}
 }
 
 func TestFilesAreForTheirOwnerOnly(t *testing.T) {
 	path := statePath(t)
-	openState(t, path, fast)
+	openState(t, path, noSync)
 	for name, want := range map[string]os.FileMode{path: 0o600, filepath.Dir(path): 0o700} {
 		info, err := os.Stat(name)
 		if err != nil {
@@ -53,8 +53,8 @@ func TestFilesAreForTheirOwnerOnly(t *testing.T) {
 }
 
 func TestUpdateIsAllOrNothing(t *testing.T) {
-	s := openState(t, statePath(t), fast)
-	sample(t, s, "c1", 1, 3)
+	s := openState(t, statePath(t), noSync)
+	populate(t, s, "c1", 1, 3)
 	before := dump(t, s)
 	cause := errors.New("no")
 	err := s.Update(func(tx *store.Tx) error {
@@ -67,15 +67,15 @@ func TestUpdateIsAllOrNothing(t *testing.T) {
 		return cause
 	})
 	if !errors.Is(err, cause) {
-		t.Errorf("Update returned %v", err)
+		t.Errorf("Update = %v, want the error of its function", err)
 	}
 	if string(dump(t, s)) != string(before) {
-		t.Error("a failed update left something behind")
+		t.Error("a failed Update changed the state")
 	}
 }
 
 func TestOrderOfRecords(t *testing.T) {
-	s := openState(t, statePath(t), fast)
+	s := openState(t, statePath(t), noSync)
 	update(t, s, func(tx *store.Tx) error {
 		for seq := uint64(1); seq <= 300; seq++ {
 			if err := tx.PutDelivery(&model.Delivery{Seq: seq}); err != nil {
@@ -103,23 +103,23 @@ func TestOrderOfRecords(t *testing.T) {
 		}
 		for i, seq := range got {
 			if seq != f.first-uint64(i) {
-				t.Fatalf("before %d: row %d is %d", f.before, i, seq)
+				t.Fatalf("Deliveries(%d): entry %d has Seq %d, want a descending sequence from %d", f.before, i, seq, f.first)
 			}
 		}
 		if f.first > 0 && len(got) != int(f.first)-1 {
-			t.Errorf("before %d: %d rows", f.before, len(got))
+			t.Errorf("Deliveries(%d) returned %d entries, want %d", f.before, len(got), f.first-1)
 		}
 	}
 	err := s.View(func(tx *store.Tx) error {
 		for c, err := range tx.Configs() {
 			if err != nil || c.Rev != 300 {
-				t.Errorf("the newest config is %v, %v", c, err)
+				t.Errorf("first of Configs = %v, %v; want version 300", c, err)
 			}
 			break
 		}
 		c, err := tx.Config(1000)
 		if c != nil || err != nil {
-			t.Errorf("a version that is not there is %v, %v", c, err)
+			t.Errorf("Config of a missing version = %v, %v; want nil, nil", c, err)
 		}
 		return err
 	})
@@ -130,7 +130,7 @@ func TestOrderOfRecords(t *testing.T) {
 
 // A group's labels may be longer than bbolt's longest key.
 func TestLongKeys(t *testing.T) {
-	s := openState(t, statePath(t), fast)
+	s := openState(t, statePath(t), noSync)
 	long := make([]byte, 100_000)
 	for i := range long {
 		long[i] = 'x'
@@ -140,38 +140,38 @@ func TestLongKeys(t *testing.T) {
 	update(t, s, func(tx *store.Tx) error { return errors.Join(tx.PutEntry(a), tx.PutEntry(b)) })
 	update(t, s, func(tx *store.Tx) error { return tx.DeleteEntry(a.Key) })
 	if got := entries(t, s); len(got) != 1 || got[0].Key != b.Key {
-		t.Errorf("there are %d entries", len(got))
+		t.Errorf("got %d entries, want only the one that was not deleted", len(got))
 	}
 }
 
 func TestLocked(t *testing.T) {
 	path := statePath(t)
-	openState(t, path, fast)
+	openState(t, path, noSync)
 	_, err := store.OpenState(path, store.Options{LockTimeout: 50 * time.Millisecond})
 	if !errors.Is(err, store.ErrLocked) {
-		t.Errorf("opening a file twice: %v", err)
+		t.Errorf("second OpenState of the same file = %v, want ErrLocked", err)
 	}
 }
 
 func TestClosed(t *testing.T) {
-	s := openState(t, statePath(t), fast)
+	s := openState(t, statePath(t), noSync)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	nothing := func(*store.Tx) error { return nil }
+	noop := func(*store.Tx) error { return nil }
 	_, snapErr := s.Snapshot()
-	for what, err := range map[string]error{
-		"update": s.Update(nothing), "view": s.View(nothing), "snapshot": snapErr, "restore": s.Restore(nil, nil),
+	for op, err := range map[string]error{
+		"update": s.Update(noop), "view": s.View(noop), "snapshot": snapErr, "restore": s.Restore(nil, nil),
 	} {
 		if !errors.Is(err, store.ErrClosed) {
-			t.Errorf("%s of a closed store: %v", what, err)
+			t.Errorf("%s after Close = %v, want ErrClosed", op, err)
 		}
 	}
 }
 
 func TestSize(t *testing.T) {
-	s := openState(t, statePath(t), fast)
-	sample(t, s, "c1", 1, 2000)
+	s := openState(t, statePath(t), noSync)
+	populate(t, s, "c1", 1, 2000)
 	update(t, s, func(tx *store.Tx) error {
 		for i := range 2000 {
 			if err := tx.DeleteEntry(entry(i).Key); err != nil {
@@ -182,7 +182,7 @@ func TestSize(t *testing.T) {
 	})
 	used, free, err := s.Size()
 	if err != nil || used < 100_000 || free < used/2 || free > used {
-		t.Errorf("%d bytes, %d of them free, %v", used, free, err)
+		t.Errorf("Size = %d, %d, %v; want at least 100000 bytes, at least half of them free", used, free, err)
 	}
 }
 
@@ -200,15 +200,15 @@ func TestSetAside(t *testing.T) {
 		}
 		b, err := os.ReadFile(name)
 		if err != nil || string(b) != text {
-			t.Errorf("%s holds %q, %v", name, b, err)
+			t.Errorf("%s contains %q (error: %v), want %q", name, b, err, text)
 		}
 		names = append(names, filepath.Base(name))
 	}
 	want := []string{"state.db.damaged-20261121T000203Z", "state.db.damaged-20261121T000203Z-2"}
 	if !reflect.DeepEqual(names, want) {
-		t.Errorf("set aside as %q", names)
+		t.Errorf("new names = %q, want %q", names, want)
 	}
 	if _, err := store.SetAside(path, now); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("setting nothing aside: %v", err)
+		t.Errorf("SetAside of a missing file = %v, want ErrNotExist", err)
 	}
 }

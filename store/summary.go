@@ -45,19 +45,19 @@ func (s *Summary) read(in *sumReader) (err error) {
 	}
 	var bucket byte
 	var last []byte
-	for left := s.Header.Length; left > 0; {
-		at, b, k, n, err := readRecord(in, left)
+	for remaining := s.Header.Length; remaining > 0; {
+		recordBucket, b, k, n, err := readRecord(in, remaining)
 		if err != nil {
 			return err
 		}
-		if at < bucket || at == bucket && last != nil && bytes.Compare(last, b[:k]) >= 0 {
+		if recordBucket < bucket || recordBucket == bucket && last != nil && bytes.Compare(last, b[:k]) >= 0 {
 			return fmt.Errorf("%w: its records are out of order", ErrDamaged)
 		}
-		bucket, last = at, b[:k]
-		if err := s.count(stateLayout.buckets[at], b[:k], b[k:]); err != nil {
+		bucket, last = recordBucket, b[:k]
+		if err := s.count(stateLayout.buckets[recordBucket], b[k:]); err != nil {
 			return err
 		}
-		left -= n
+		remaining -= n
 	}
 	if err := verifyChecksum(in); err != nil {
 		return err
@@ -72,7 +72,7 @@ func (s *Summary) read(in *sumReader) (err error) {
 }
 
 // count decodes one record and adds it to the summary.
-func (s *Summary) count(bucket string, key, value []byte) (err error) {
+func (s *Summary) count(bucket string, value []byte) (err error) {
 	s.Counts[bucket]++
 	switch bucket {
 	case "state":

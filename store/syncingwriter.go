@@ -2,8 +2,9 @@ package store
 
 import "io"
 
-// SyncingWriter calls Sync after every 2 MiB that it writes to To. That keeps each sync short,
-// which matters because the sync of a claim queues behind it on the same disk.
+// SyncingWriter passes writes on to the writer in its field To, and calls Sync after every 2 MiB.
+// That keeps each sync short, which matters because a claim cannot commit until the Raft log is
+// synced, and that sync has to wait for this one on the same disk.
 type SyncingWriter struct {
 	To       io.Writer
 	Sync     func() error

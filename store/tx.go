@@ -9,9 +9,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Schema is the version of the state file's layout. Files and snapshots with a newer one are
-// rejected. If a second version is added, a file must keep the first until it holds data that needs
-// the second, because older nodes receive snapshots from newer ones during a rolling upgrade.
+// Schema is the version of the state file's layout. Files and snapshots with a newer version are
+// rejected. If version 2 is added, a file must stay at version 1 until it holds data that needs
+// version 2, because older nodes receive snapshots from newer nodes during a rolling upgrade.
 const Schema = 1
 
 // stateLayout lists the buckets of the state file. Snapshots refer to them by index, so new ones

@@ -23,22 +23,22 @@ import (
 
 // historyModel compares a State and its file with maps of their expected contents.
 type historyModel struct {
-	path         string
-	state        *store.State
-	rows, synced map[uint64]string
+	path               string
+	state              *store.State
+	deliveries, synced map[uint64]string
 }
 
 func (m *historyModel) Update(t *rapid.T) {
-	rows, fail := maps.Clone(m.rows), rapid.SampledFrom([]error{nil, nil, io.EOF}).Draw(t, "error")
+	deliveries, fail := maps.Clone(m.deliveries), rapid.SampledFrom([]error{nil, nil, io.EOF}).Draw(t, "error")
 	err := m.state.Update(func(tx *store.Tx) error {
 		for _, seq := range rapid.SliceOfN(rapid.Uint64Range(1, 12), 1, 5).Draw(t, "rows") {
 			// The adjacent buckets must not appear in the history.
 			noError(t, errors.Join(tx.PutNode(model.Node{ID: "n"}), tx.PutAudit(&model.AuditEntry{Seq: seq})))
-			if rows[seq] = rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "id"); rows[seq] == "" {
-				delete(rows, seq)
+			if deliveries[seq] = rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "id"); deliveries[seq] == "" {
+				delete(deliveries, seq)
 				noError(t, tx.DeleteDelivery(seq))
 			} else {
-				noError(t, tx.PutDelivery(&model.Delivery{Seq: seq, ID: rows[seq]}))
+				noError(t, tx.PutDelivery(&model.Delivery{Seq: seq, ID: deliveries[seq]}))
 			}
 		}
 		return fail
@@ -47,13 +47,13 @@ func (m *historyModel) Update(t *rapid.T) {
 		t.Fatal(err)
 	}
 	if err == nil {
-		m.rows = rows
+		m.deliveries = deliveries
 	}
 }
 
 func (m *historyModel) Sync(t *rapid.T) {
 	noError(t, m.state.Sync())
-	m.synced = m.rows
+	m.synced = m.deliveries
 }
 
 func (m *historyModel) Crash(t *rapid.T) {
@@ -63,32 +63,32 @@ func (m *historyModel) Crash(t *rapid.T) {
 	noError(t, err)
 	b, err := io.ReadAll(io.LimitReader(f, size))
 	noError(t, errors.Join(err, f.Close(), m.state.Close(), os.WriteFile(m.path, b, 0o600)))
-	m.state, err = store.OpenState(m.path, fast)
+	m.state, err = store.OpenState(m.path, noSync)
 	noError(t, err)
-	m.rows = m.synced
+	m.deliveries = m.synced
 }
 
 func (m *historyModel) Check(t *rapid.T) {
 	limit, before := rapid.IntRange(1, 13).Draw(t, "limit"), rapid.Uint64Max(14).Draw(t, "before")
-	same := func(rows iter.Seq2[*model.Delivery, error], want []uint64) {
+	expectSeqs := func(deliveries iter.Seq2[*model.Delivery, error], want []uint64) {
 		var got []uint64
-		for d, err := range rows {
-			if err != nil || d.ID != m.rows[d.Seq] {
-				t.Fatalf("row %+v, %v; want %v", d, err, m.rows)
+		for d, err := range deliveries {
+			if err != nil || d.ID != m.deliveries[d.Seq] {
+				t.Fatalf("got delivery %+v (error: %v), want one of %v", d, err, m.deliveries)
 			}
 			if got = append(got, d.Seq); len(got) == limit {
 				break
 			}
 		}
 		if !slices.Equal(got, want[:min(limit, len(want))]) {
-			t.Fatalf("rows %v, want %v", got, want)
+			t.Fatalf("sequence numbers = %v, want %v", got, want)
 		}
 	}
 	noError(t, m.state.View(func(tx *store.Tx) error {
-		want := slices.Sorted(maps.Keys(m.rows))
-		same(tx.OldestDeliveries(), want)
+		want := slices.Sorted(maps.Keys(m.deliveries))
+		expectSeqs(tx.OldestDeliveries(), want)
 		slices.Reverse(want)
-		same(tx.Deliveries(before), slices.DeleteFunc(want, func(n uint64) bool { return before > 0 && n >= before }))
+		expectSeqs(tx.Deliveries(before), slices.DeleteFunc(want, func(n uint64) bool { return before > 0 && n >= before }))
 		return nil
 	}))
 }
@@ -96,9 +96,9 @@ func (m *historyModel) Check(t *rapid.T) {
 func TestUnsyncedChangesAgainstAMap(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
-		m := &historyModel{path: statePath(t), rows: map[uint64]string{}, synced: map[uint64]string{}}
+		m := &historyModel{path: statePath(t), deliveries: map[uint64]string{}, synced: map[uint64]string{}}
 		var err error
-		m.state, err = store.OpenState(m.path, fast)
+		m.state, err = store.OpenState(m.path, noSync)
 		noError(rt, err)
 		defer func() { noError(rt, m.state.Close()) }()
 		rt.Repeat(rapid.StateMachineActions(m))
@@ -108,15 +108,15 @@ func TestUnsyncedChangesAgainstAMap(t *testing.T) {
 // Readers always see the result of a whole update, even during a sync.
 func TestReadersDuringSyncs(t *testing.T) {
 	t.Parallel()
-	s := openState(t, statePath(t), fast)
-	whole := func(tx *store.Tx) error {
+	s := openState(t, statePath(t), noSync)
+	checkConsistent := func(tx *store.Tx) error {
 		m, err := tx.Meta()
-		rows := uint64(0)
+		deliveries := uint64(0)
 		for range tx.Deliveries(0) {
-			rows++
+			deliveries++
 		}
-		if rows != m.HistorySeq {
-			t.Errorf("%d rows at %d", rows, m.HistorySeq)
+		if deliveries != m.HistorySeq {
+			t.Errorf("a reader saw %d deliveries with HistorySeq %d, want them equal", deliveries, m.HistorySeq)
 		}
 		return err
 	}
@@ -126,14 +126,14 @@ func TestReadersDuringSyncs(t *testing.T) {
 		seq++
 		return errors.Join(tx.PutDelivery(&model.Delivery{Seq: seq}), tx.PutMeta(store.Meta{HistorySeq: seq}))
 	}
-	together(t, updates, s.Sync, func() error { return s.View(whole) }, func() error { return s.Update(add) })
-	if noError(t, s.View(whole)); metaOf(t, s).HistorySeq != updates {
-		t.Errorf("the state is at %+v", metaOf(t, s))
+	runConcurrently(t, updates, s.Sync, func() error { return s.View(checkConsistent) }, func() error { return s.Update(add) })
+	if noError(t, s.View(checkConsistent)); metaOf(t, s).HistorySeq != updates {
+		t.Errorf("Meta = %+v, want HistorySeq %d", metaOf(t, s), updates)
 	}
 }
 
-// together calls each function n times, each on its own goroutine.
-func together(t *testing.T, n int, fns ...func() error) {
+// runConcurrently calls each function n times, each on its own goroutine.
+func runConcurrently(t *testing.T, n int, fns ...func() error) {
 	var wg sync.WaitGroup
 	for _, fn := range fns {
 		wg.Go(func() {
@@ -157,25 +157,25 @@ func sizeOf(t rapid.TB, path string) int64 {
 
 func TestStateFileShrinks(t *testing.T) {
 	t.Parallel()
-	s := openState(t, statePath(t), fast)
-	sample(t, s, "c1", 7, 10)
+	s := openState(t, statePath(t), noSync)
+	populate(t, s, "c1", 7, 10)
 	update(t, s, func(tx *store.Tx) error { return tx.PutConfig(&model.ConfigVersion{Rev: 3, YAML: make([]byte, 5<<20)}) })
-	held, err := s.Snapshot()
+	snap, err := s.Snapshot()
 	noError(t, err)
 	update(t, s, func(tx *store.Tx) error { return tx.DeleteConfig(3) })
 	noError(t, s.Update(func(tx *store.Tx) error { return tx.PutEntry(entry(11)) }))
 	before, large := dump(t, s), sizeOf(t, s.Path())
 	s.Shrink()
 	if small := sizeOf(t, s.Path()); large < 5<<20 || small > 1<<20 {
-		t.Errorf("from %d bytes to %d", large, small)
+		t.Errorf("file shrank from %d to %d bytes, want from over 5 MiB to under 1 MiB", large, small)
 	}
-	if n, err := held.WriteTo(io.Discard); err != nil || n < 5<<20 {
-		t.Errorf("a snapshot of the old file has %d bytes: %v", n, err)
+	if n, err := snap.WriteTo(io.Discard); err != nil || n < 5<<20 {
+		t.Errorf("WriteTo of a snapshot taken before Shrink = %d, %v; want over 5 MiB", n, err)
 	}
-	noError(t, errors.Join(held.Release(), s.Close()))
-	only(t, s.Path())
-	if !bytes.Equal(dump(t, openState(t, s.Path(), fast)), before) {
-		t.Error("the state has changed")
+	noError(t, errors.Join(snap.Release(), s.Close()))
+	checkNoLeftoverFiles(t, s.Path())
+	if !bytes.Equal(dump(t, openState(t, s.Path(), noSync)), before) {
+		t.Error("Shrink changed the state")
 	}
 }
 
@@ -191,6 +191,6 @@ func TestLocalFileShrinks(t *testing.T) {
 	noError(t, l.Journal.Sync(t.Context()))
 	writes, err := l.Journal.Writes()
 	if small := sizeOf(t, path); large < 5<<20 || small > 1<<20 || fmt.Sprintf("%s", writes) != "[kept]" {
-		t.Errorf("from %d bytes to %d, with %d records: %v", large, small, len(writes), err)
+		t.Errorf("file shrank from %d to %d bytes and has %d records (error: %v), want from over 5 MiB to under 1 MiB and one record", large, small, len(writes), err)
 	}
 }

@@ -6,10 +6,10 @@
 // state.snap (a snapshot of package store), and SHA256SUMS for `sha256sum -c`. The whole archive
 // may be encrypted with age, using a passphrase or public keys.
 //
-// [Check] verifies the length and checksum of each part, the manifest against the records, and that
-// nothing follows the end. [Save] writes a temporary file, syncs it, reads it back and renames it,
-// so a file under its final name is complete. The state comes from a read transaction, so a backup
-// blocks no writes.
+// [Check] verifies the length and checksum of each part, that the manifest matches the records, and
+// that the archive has no trailing data. [Save] writes a temporary file, syncs it, reads it back
+// and renames it, so a file under its final name is complete. The state comes from a read
+// transaction, so a backup blocks no writes.
 //
 // The manifest contains no secrets, but the state includes the configuration, token hashes and the
 // CA's key. Files therefore have mode 0600, and should be encrypted.
@@ -24,8 +24,9 @@
 // request, because some may have been revoked.
 //
 // The running cluster keeps its ID, members, CA, join tokens, policies, history and audit log. If
-// the backup is an earlier state of the same cluster, it also keeps its ledger, which is more
-// recent. Otherwise the backup's ledger is merged as being in doubt, so that firing alerts are sent
-// again and ended ones are resolved: a notification may be repeated, but none is lost.
-// [ForNewCluster] does the same for a cluster that is bootstrapped from a backup.
+// the backup is an earlier state of the same cluster, the cluster also keeps its ledger, which is
+// more recent. Otherwise the backup's ledger is merged with all of its alerts in doubt, so that the
+// receivers are notified again of both firing and resolved alerts. A notification may therefore be
+// repeated, but none is lost. [ForNewCluster] does the same for a cluster that is bootstrapped from
+// a backup.
 package backup

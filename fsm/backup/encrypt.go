@@ -85,11 +85,11 @@ func encrypt(w io.Writer, k Key) (io.WriteCloser, error) {
 	if !k.Encrypts() {
 		return nopCloser{w}, nil
 	}
-	to, err := k.recipients()
+	recipients, err := k.recipients()
 	if err != nil {
 		return nil, err
 	}
-	return age.Encrypt(w, to...)
+	return age.Encrypt(w, recipients...)
 }
 
 type nopCloser struct{ io.Writer }
@@ -112,14 +112,14 @@ func decrypt(r *bufio.Reader, k Key) (io.Reader, error) {
 	if !k.canDecrypt() {
 		return nil, ErrEncrypted
 	}
-	with, err := k.identities()
+	identities, err := k.identities()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrWrongKey, err)
 	}
-	in, err := age.Decrypt(r, with...)
-	var none *age.NoIdentityMatchError
+	in, err := age.Decrypt(r, identities...)
+	var noMatch *age.NoIdentityMatchError
 	switch {
-	case errors.As(err, &none):
+	case errors.As(err, &noMatch):
 		return nil, ErrWrongKey
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)

@@ -1,7 +1,7 @@
 package backup
 
-// Cheap returns a key whose passphrase is fast to derive.
-func Cheap(k Key) Key {
+// WithFastKDF returns k with a low scrypt cost, so that tests with a passphrase run quickly.
+func WithFastKDF(k Key) Key {
 	k.workFactor = 8
 	return k
 }

@@ -20,7 +20,7 @@ import (
 	"tocsin/store"
 )
 
-func machine(t testing.TB) (*fsm.Machine, *store.State) {
+func newMachine(t testing.TB) (*fsm.Machine, *store.State) {
 	t.Helper()
 	state, err := store.OpenState(filepath.Join(t.TempDir(), "state.db"), store.Options{NoSync: true})
 	if err != nil {
@@ -52,9 +52,9 @@ func silence(i int) command.Command {
 	}}
 }
 
-func filled(t testing.TB) *fsm.Machine {
+func populatedMachine(t testing.TB) *fsm.Machine {
 	t.Helper()
-	m, _ := machine(t)
+	m, _ := newMachine(t)
 	apply(t, m, command.BootstrapCluster{ID: "c1"}, command.PutNode{Node: model.Node{ID: "n1", Name: "one"}})
 	for i := range 20 {
 		apply(t, m, silence(i))
@@ -70,11 +70,11 @@ func filled(t testing.TB) *fsm.Machine {
 	return m
 }
 
-func about() backup.Origin {
+func testOrigin() backup.Origin {
 	return backup.Origin{Version: "1.2.3", Node: "one", Created: time.Unix(1_700_000_000, 0)}
 }
 
-func write(t testing.TB, m *fsm.Machine) []byte {
+func backupBytes(t testing.TB, m *fsm.Machine) []byte {
 	t.Helper()
 	s, err := m.Snapshot()
 	if err != nil {
@@ -82,7 +82,7 @@ func write(t testing.TB, m *fsm.Machine) []byte {
 	}
 	defer s.Release()
 	var b bytes.Buffer
-	if _, err := backup.Write(&b, s, about()); err != nil {
+	if _, err := backup.Write(&b, s, testOrigin()); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()
@@ -90,70 +90,70 @@ func write(t testing.TB, m *fsm.Machine) []byte {
 
 // The manifest describes the state, and the restored state is identical byte for byte.
 func TestRoundTripLosesNothing(t *testing.T) {
-	m := filled(t)
-	file := write(t, m)
-	man, err := backup.Check(bytes.NewReader(file), backup.Key{})
+	m := populatedMachine(t)
+	file := backupBytes(t, m)
+	manifest, err := backup.Check(bytes.NewReader(file), backup.Key{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	v := m.View()
-	if man.Cluster != "c1" || man.Index != v.Index() || man.StateHash != fmt.Sprintf("%016x", v.StateHash()) ||
-		man.Counts["silences"] != 20 || man.Counts["entries"] != 1 || man.Counts["history"] != 1 || man.Counts["nodes"] != 1 {
-		t.Errorf("the manifest is %+v", man)
+	if manifest.Cluster != "c1" || manifest.Index != v.Index() || manifest.StateHash != fmt.Sprintf("%016x", v.StateHash()) ||
+		manifest.Counts["silences"] != 20 || manifest.Counts["entries"] != 1 || manifest.Counts["history"] != 1 || manifest.Counts["nodes"] != 1 {
+		t.Errorf("manifest = %+v, want it to match the state", manifest)
 	}
-	again, _ := machine(t)
+	restored, _ := newMachine(t)
 	_, err = backup.Read(bytes.NewReader(file), backup.Key{}, func(_ backup.Manifest, state io.Reader) error {
-		return again.Restore(state)
+		return restored.Restore(state)
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := again.View(); w.StateHash() != v.StateHash() || w.Index() != v.Index() {
+	if w := restored.View(); w.StateHash() != v.StateHash() || w.Index() != v.Index() {
 		t.Errorf("restored at %d with hash %x, want %d with %x", w.Index(), w.StateHash(), v.Index(), v.StateHash())
 	}
-	if !bytes.Equal(write(t, again), file) {
-		t.Error("a backup of what was restored is not the same file")
+	if !bytes.Equal(backupBytes(t, restored), file) {
+		t.Error("a backup of the restored state differs from the original backup")
 	}
 }
 
 // A file is rejected if any byte is changed or it is truncated anywhere.
 func TestDamageIsNoticed(t *testing.T) {
-	file := write(t, filled(t))
+	file := backupBytes(t, populatedMachine(t))
 	if _, err := backup.Check(bytes.NewReader(append(bytes.Clone(file), 0)), backup.Key{}); err == nil {
-		t.Error("a byte behind the end is not noticed")
+		t.Error("Check accepted a file with a trailing byte")
 	}
-	refused := func(what string, b []byte) {
+	expectRejected := func(desc string, b []byte) {
 		_, err := backup.Check(bytes.NewReader(b), backup.Key{})
 		if !errors.Is(err, backup.ErrDamaged) && !errors.Is(err, backup.ErrNotArchive) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: Check = %v, want ErrDamaged or ErrNotArchive", desc, err)
 		}
 	}
 	for n := 0; n < len(file); n += 13 {
-		refused(fmt.Sprintf("cut off at %d of %d", n, len(file)), file[:n])
+		expectRejected(fmt.Sprintf("truncated to %d of %d bytes", n, len(file)), file[:n])
 	}
-	refused("without its last byte", file[:len(file)-1])
+	expectRejected("last byte missing", file[:len(file)-1])
 	for i := 10; i < len(file); i += 7 { // skip gzip's timestamp and OS fields
 		b := bytes.Clone(file)
 		b[i] ^= 0x41
-		refused(fmt.Sprintf("byte %d altered", i), b)
+		expectRejected(fmt.Sprintf("byte %d altered", i), b)
 	}
-	refused("a text", []byte("route:\n  receiver: x\n"))
-	refused("nothing", nil)
+	expectRejected("YAML file", []byte("route:\n  receiver: x\n"))
+	expectRejected("empty file", nil)
 }
 
 func TestNewerIsRefused(t *testing.T) {
-	m, _ := machine(t)
-	file := write(t, m)
+	m, _ := newMachine(t)
+	file := backupBytes(t, m)
 	for _, change := range [][2]string{
 		{`"format": 1`, `"format": 9`}, {`"command_version": 0`, `"command_version": 99`}, {`"schema": 1`, `"schema": 99`},
 	} {
-		if _, err := backup.Check(bytes.NewReader(rewritten(t, file, change[0], change[1])), backup.Key{}); !errors.Is(err, backup.ErrTooNew) {
-			t.Errorf("%s: %v", change[1], err)
+		if _, err := backup.Check(bytes.NewReader(withManifestEdit(t, file, change[0], change[1])), backup.Key{}); !errors.Is(err, backup.ErrTooNew) {
+			t.Errorf("manifest with %s: Check = %v, want ErrTooNew", change[1], err)
 		}
 	}
 	// A manifest that does not match the records is rejected too.
-	if _, err := backup.Check(bytes.NewReader(rewritten(t, file, `"cluster_id": ""`, `"cluster_id": "c9"`)), backup.Key{}); !errors.Is(err, backup.ErrDamaged) {
-		t.Errorf("another cluster's ID: %v", err)
+	if _, err := backup.Check(bytes.NewReader(withManifestEdit(t, file, `"cluster_id": ""`, `"cluster_id": "c9"`)), backup.Key{}); !errors.Is(err, backup.ErrDamaged) {
+		t.Errorf("manifest with another cluster's ID: Check = %v, want ErrDamaged", err)
 	}
 }
 
@@ -162,23 +162,23 @@ func TestEncryption(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, err := age.GenerateX25519Identity()
+	otherID, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
 	}
-	plain := write(t, filled(t))
+	plain := backupBytes(t, populatedMachine(t))
 	fill := func(w io.Writer) error { _, err := w.Write(plain); return err }
-	for name, c := range map[string]struct{ seal, open, wrong backup.Key }{
-		"passphrase": {backup.Cheap(backup.Key{Passphrase: "right"}), backup.Key{Passphrase: "right"}, backup.Key{Passphrase: "wrong"}},
+	for name, c := range map[string]struct{ encryptKey, decryptKey, wrongKey backup.Key }{
+		"passphrase": {backup.WithFastKDF(backup.Key{Passphrase: "right"}), backup.Key{Passphrase: "right"}, backup.Key{Passphrase: "wrong"}},
 		"recipient": {
 			backup.Key{Recipients: []string{id.Recipient().String()}},
 			backup.Key{Identities: "# a comment\n" + id.String() + "\n"},
-			backup.Key{Identities: other.String()},
+			backup.Key{Identities: otherID.String()},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "b")
-			s, err := backup.Save(path, c.seal, fill)
+			s, err := backup.Save(path, c.encryptKey, fill)
 			if err != nil || s.Manifest.Cluster != "c1" {
 				t.Fatal(s, err)
 			}
@@ -187,21 +187,21 @@ func TestEncryption(t *testing.T) {
 				t.Fatal(len(file), s.Bytes, err)
 			}
 			if info, _ := os.Stat(path); info.Mode().Perm() != 0o600 {
-				t.Errorf("its mode is %v", info.Mode())
+				t.Errorf("file mode = %v, want 0600", info.Mode())
 			}
-			for want, k := range map[error]backup.Key{nil: c.open, backup.ErrWrongKey: c.wrong, backup.ErrEncrypted: {}} {
+			for want, k := range map[error]backup.Key{nil: c.decryptKey, backup.ErrWrongKey: c.wrongKey, backup.ErrEncrypted: {}} {
 				if _, err := backup.Check(bytes.NewReader(file), k); !errors.Is(err, want) {
-					t.Errorf("want %v, got %v", want, err)
+					t.Errorf("Check = %v, want %v", err, want)
 				}
 			}
 			for _, n := range []int{40, len(file) / 2, len(file) - 1} {
-				if _, err := backup.Check(bytes.NewReader(file[:n]), c.open); !errors.Is(err, backup.ErrDamaged) {
-					t.Errorf("cut off at %d: %v", n, err)
+				if _, err := backup.Check(bytes.NewReader(file[:n]), c.decryptKey); !errors.Is(err, backup.ErrDamaged) {
+					t.Errorf("truncated to %d bytes: Check = %v, want ErrDamaged", n, err)
 				}
 			}
 			file[len(file)-20] ^= 1
-			if _, err := backup.Check(bytes.NewReader(file), c.open); !errors.Is(err, backup.ErrDamaged) {
-				t.Errorf("altered: %v", err)
+			if _, err := backup.Check(bytes.NewReader(file), c.decryptKey); !errors.Is(err, backup.ErrDamaged) {
+				t.Errorf("one bit flipped: Check = %v, want ErrDamaged", err)
 			}
 		})
 	}
@@ -210,26 +210,26 @@ func TestEncryption(t *testing.T) {
 // The old file stays until the new one is complete, and no temporary file is left behind.
 func TestFailedSaveKeepsTheOldFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "b")
-	plain := write(t, filled(t))
+	plain := backupBytes(t, populatedMachine(t))
 	id, _ := age.GenerateX25519Identity()
-	ok := func(w io.Writer) error { _, err := w.Write(plain); return err }
-	if _, err := backup.Save(path, backup.Key{}, ok); err != nil {
+	writeAll := func(w io.Writer) error { _, err := w.Write(plain); return err }
+	if _, err := backup.Save(path, backup.Key{}, writeAll); err != nil {
 		t.Fatal(err)
 	}
-	gone := errors.New("the connection broke")
+	errBroken := errors.New("the connection broke")
 	for _, k := range []backup.Key{{}, {Recipients: []string{id.Recipient().String()}}} {
-		_, err := backup.Save(path, k, func(w io.Writer) error { _, err := w.Write(plain[:500]); return errors.Join(err, gone) })
-		if !errors.Is(err, gone) {
-			t.Errorf("got %v", err)
+		_, err := backup.Save(path, k, func(w io.Writer) error { _, err := w.Write(plain[:500]); return errors.Join(err, errBroken) })
+		if !errors.Is(err, errBroken) {
+			t.Errorf("Save = %v, want the writer's error", err)
 		}
 		if _, err := backup.Save(path, k, func(w io.Writer) error { _, err := w.Write(plain[:500]); return err }); !errors.Is(err, backup.ErrDamaged) {
-			t.Errorf("cut off: %v", err)
+			t.Errorf("Save of a truncated backup = %v, want ErrDamaged", err)
 		}
 	}
 	if b, err := os.ReadFile(path); err != nil || !bytes.Equal(b, plain) {
-		t.Error("the old file is not there any more", err)
+		t.Error("a failed Save changed or removed the old file:", err)
 	}
 	if all, _ := os.ReadDir(filepath.Dir(path)); len(all) != 1 {
-		t.Errorf("left behind: %v", all)
+		t.Errorf("directory contains %v, want only the old file", all)
 	}
 }

@@ -63,8 +63,8 @@ type Origin struct {
 	Created       time.Time
 }
 
-func newManifest(s *store.Summary, a Origin) Manifest {
-	m := Manifest{Format: formatVersion, Version: a.Version, Node: a.Node, Created: a.Created.UTC().Truncate(time.Millisecond)}
+func newManifest(s *store.Summary, origin Origin) Manifest {
+	m := Manifest{Format: formatVersion, Version: origin.Version, Node: origin.Node, Created: origin.Created.UTC().Truncate(time.Millisecond)}
 	m.describe(s)
 	return m
 }
@@ -113,15 +113,15 @@ func (m *Manifest) firstMismatch(s *store.Summary) string {
 // parseManifest decodes a manifest, and rejects a backup that this release cannot restore.
 func parseManifest(b []byte) (Manifest, error) {
 	// Check the format first, because a newer one may have changed anything else.
-	var form struct {
+	var header struct {
 		Format  int    `json:"format"`
 		Version string `json:"tocsin_version"`
 	}
-	if err := json.Unmarshal(b, &form); err != nil || form.Format < 1 {
+	if err := json.Unmarshal(b, &header); err != nil || header.Format < 1 {
 		return Manifest{}, fmt.Errorf("%w: its manifest cannot be read", ErrDamaged)
 	}
-	if form.Format > formatVersion {
-		return Manifest{}, fmt.Errorf("%w: by %s, in format %d; this release supports up to %d", ErrTooNew, form.Version, form.Format, formatVersion)
+	if header.Format > formatVersion {
+		return Manifest{}, fmt.Errorf("%w: by %s, in format %d; this release supports up to %d", ErrTooNew, header.Version, header.Format, formatVersion)
 	}
 	var m Manifest
 	if err := json.Unmarshal(b, &m); err != nil {

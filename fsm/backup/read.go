@@ -13,8 +13,8 @@ import (
 	"tocsin/store"
 )
 
-// Check reads a whole backup and verifies it. It returns one of this package's errors, or that of
-// r.
+// Check reads a whole backup and verifies it. It returns one of this package's errors, or the error
+// from reading r.
 func Check(r io.Reader, k Key) (Manifest, error) {
 	var sum store.Summary
 	m, err := Read(r, k, func(_ Manifest, state io.Reader) (err error) {
@@ -24,8 +24,8 @@ func Check(r io.Reader, k Key) (Manifest, error) {
 	if err != nil {
 		return Manifest{}, err
 	}
-	if what := m.firstMismatch(&sum); what != "" {
-		return Manifest{}, fmt.Errorf("%w: the %s in its manifest does not match its records", ErrDamaged, what)
+	if field := m.firstMismatch(&sum); field != "" {
+		return Manifest{}, fmt.Errorf("%w: the %s in its manifest does not match its records", ErrDamaged, field)
 	}
 	return m, nil
 }
@@ -41,11 +41,11 @@ func Read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Mani
 }
 
 func read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Manifest, error) {
-	opened, err := decrypt(bufio.NewReaderSize(r, 1<<16), k)
+	plaintext, err := decrypt(bufio.NewReaderSize(r, 1<<16), k)
 	if err != nil {
 		return Manifest{}, err
 	}
-	in := bufio.NewReaderSize(opened, 1<<16) // keeps gzip from reading past the end of its stream
+	in := bufio.NewReaderSize(plaintext, 1<<16) // keeps gzip from reading past the end of its stream
 	zip, err := gzip.NewReader(in)
 	switch {
 	case isDecryptError(err):
@@ -152,8 +152,8 @@ func checkEnd(parts *tar.Reader, zip *gzip.Reader, in io.Reader) error {
 
 // classify wraps a read error in the matching error of this package, if there is one.
 func classify(err error) error {
-	for _, ours := range []error{ErrNotArchive, ErrDamaged, ErrTooNew, ErrEncrypted, ErrWrongKey} {
-		if errors.Is(err, ours) {
+	for _, sentinel := range []error{ErrNotArchive, ErrDamaged, ErrTooNew, ErrEncrypted, ErrWrongKey} {
+		if errors.Is(err, sentinel) {
 			return err
 		}
 	}

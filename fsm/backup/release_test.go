@@ -21,11 +21,11 @@ const releaseBackup = "../../testdata/backups/v1.snapshot"
 
 func writeRelease(t *testing.T) {
 	t.Helper()
-	m := filled(t)
+	m := populatedMachine(t)
 	apply(t, m, command.SignedBy(model.Actor{Name: "local"}, "n1", model.Token{9}, command.PutRecord{
 		Record: model.RecordAPIToken, Name: "ci", Body: []byte("secret"),
 	}))
-	if err := os.WriteFile(releaseBackup, write(t, m), 0o644); err != nil {
+	if err := os.WriteFile(releaseBackup, backupBytes(t, m), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -39,17 +39,17 @@ func TestBackupOfARelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	man, err := backup.Check(bytes.NewReader(b), backup.Key{})
+	manifest, err := backup.Check(bytes.NewReader(b), backup.Key{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, _ := machine(t)
+	m, _ := newMachine(t)
 	_, err = backup.Read(bytes.NewReader(b), backup.Key{}, func(_ backup.Manifest, in io.Reader) error { return m.Restore(in) })
 	v := m.View()
-	if err != nil || fmt.Sprintf("%016x", v.StateHash()) != man.StateHash || v.SilenceCount() != 20 || v.EntryCount() != 1 || v.AuditCount() != 1 {
-		t.Errorf("restored at %d with hash %016x, %v; the backup says %+v", v.Index(), v.StateHash(), err, man)
+	if err != nil || fmt.Sprintf("%016x", v.StateHash()) != manifest.StateHash || v.SilenceCount() != 20 || v.EntryCount() != 1 || v.AuditCount() != 1 {
+		t.Errorf("restored to index %d with hash %016x (error: %v), want the state of manifest %+v", v.Index(), v.StateHash(), err, manifest)
 	}
 	if r, ok := v.Record(model.RecordAPIToken, "ci"); !ok || string(r.Body) != "secret" {
-		t.Errorf("the record is %v", r)
+		t.Errorf("restored API token = %v, want the body \"secret\"", r)
 	}
 }

@@ -29,8 +29,8 @@ type RestoreOptions struct {
 
 // Plan holds the commands of a restore, and a summary of their effect.
 type Plan struct {
-	// Config activates the backup's configuration. It is nil if that is already active, or the
-	// backup has none.
+	// Config activates the backup's configuration. It is nil if that configuration is already
+	// active, or if the backup has none.
 	Config *command.PutConfig
 	// ConfigFrom is that configuration's version number in the backup.
 	ConfigFrom uint64
@@ -162,9 +162,10 @@ func Batches(cmds []command.Command) [][]command.Command {
 	return out
 }
 
-// IsAncestor reports whether backup is an earlier state of live, rather than of another cluster or
-// incarnation. It compares their delivery histories: newest holds the backup's newest entries, and
-// find looks up an entry in the live history.
+// IsAncestor reports whether backup is an earlier state of live, rather than a state of another
+// cluster or incarnation. It compares their delivery histories. The argument newest holds the
+// newest entries of the backup's history, and the function find looks up an entry in the live
+// history.
 func IsAncestor(live, backup *fsm.View, newest []model.Delivery, find func(seq uint64) (model.Delivery, bool)) bool {
 	if live.Cluster() != backup.Cluster() || backup.Index() > live.Index() {
 		return false
@@ -184,7 +185,7 @@ func overlayOrigin(backup *fsm.View) model.NodeID {
 	return model.NodeID(fmt.Sprintf("restore:%016x", backup.StateHash()))
 }
 
-// planLedger merges the backup's ledger as being in doubt.
+// planLedger adds the commands that merge the backup's ledger with all of its alerts in doubt.
 func (p *Plan) planLedger(backup *fsm.View) {
 	for e := range backup.Entries() {
 		if o := doubtOverlay(e, overlayOrigin(backup)); len(o.Maybe) > 0 {

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// rewritten returns a backup with a modified manifest and matching checksums.
-func rewritten(t *testing.T, file []byte, old, with string) []byte {
+// withManifestEdit returns a backup with a modified manifest and matching checksums.
+func withManifestEdit(t *testing.T, file []byte, oldText, newText string) []byte {
 	t.Helper()
 	zip, err := gzip.NewReader(bytes.NewReader(file))
 	if err != nil {
@@ -21,34 +21,34 @@ func rewritten(t *testing.T, file []byte, old, with string) []byte {
 	in := tar.NewReader(zip)
 	var out bytes.Buffer
 	zipped := gzip.NewWriter(&out)
-	to := tar.NewWriter(zipped)
-	var was, is string
+	tarOut := tar.NewWriter(zipped)
+	var oldSum, newSum string
 	for h, err := in.Next(); err == nil; h, err = in.Next() {
 		b, err := io.ReadAll(in)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if h.Name == "manifest.json" {
-			was = fmt.Sprintf("%x", sha256.Sum256(b))
-			if !bytes.Contains(b, []byte(old)) {
-				t.Fatalf("the manifest has no %s: %s", old, b)
+			oldSum = fmt.Sprintf("%x", sha256.Sum256(b))
+			if !bytes.Contains(b, []byte(oldText)) {
+				t.Fatalf("the manifest has no %s: %s", oldText, b)
 			}
-			b = bytes.Replace(b, []byte(old), []byte(with), 1)
-			is = fmt.Sprintf("%x", sha256.Sum256(b))
+			b = bytes.Replace(b, []byte(oldText), []byte(newText), 1)
+			newSum = fmt.Sprintf("%x", sha256.Sum256(b))
 		}
 		if h.Name == "SHA256SUMS" {
-			b = []byte(strings.Replace(string(b), was, is, 1))
+			b = []byte(strings.Replace(string(b), oldSum, newSum, 1))
 		}
 		h.Size = int64(len(b))
-		if err := to.WriteHeader(h); err != nil {
+		if err := tarOut.WriteHeader(h); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := to.Write(b); err != nil {
+		if _, err := tarOut.Write(b); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if to.Close() != nil || zipped.Close() != nil {
-		t.Fatal("cannot write")
+	if tarOut.Close() != nil || zipped.Close() != nil {
+		t.Fatal("failed to close the rewritten archive")
 	}
 	return out.Bytes()
 }

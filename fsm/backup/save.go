@@ -20,11 +20,11 @@ type Saved struct {
 	Manifest Manifest
 }
 
-// Save encrypts the backup that write produces with k, and atomically replaces the file at path
-// with it. The old file stays until the new one has been synced and read back.
+// Save calls write to produce a backup, encrypts it with k, and atomically replaces the file at
+// path. The old file stays until the new one has been synced and read back.
 //
-// If k can decrypt the file, it is read back with Check. Otherwise the backup is checked before it
-// is encrypted, and only the file's bytes are compared.
+// If k can decrypt the file, the file is read back with Check. Otherwise the backup is checked
+// before it is encrypted, and reading it back verifies only the file's checksum.
 func Save(path string, k Key, write func(io.Writer) error) (Saved, error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+partialSuffix+"*") // 0600
 	if err != nil {
@@ -47,8 +47,8 @@ func Save(path string, k Key, write func(io.Writer) error) (Saved, error) {
 
 const partialSuffix = ".partial-"
 
-// IsPartial reports whether name is that of a temporary file of Save, which is either in use or
-// left over from a crash.
+// IsPartial reports whether name is a temporary file of Save. Such a file is either being written
+// or left over from a crash.
 func IsPartial(name string) bool {
 	return strings.HasPrefix(name, ".") && strings.Contains(name, partialSuffix)
 }
@@ -101,7 +101,7 @@ func (s *Saved) readBack(f *os.File, k Key, canCheck bool, want []byte) error {
 
 // writeAndCheck calls write with w, and runs Check on the data as it passes.
 func writeAndCheck(w io.Writer, write func(io.Writer) error) (Manifest, error) {
-	r, side := io.Pipe()
+	r, toChecker := io.Pipe()
 	var m Manifest
 	checked := make(chan error, 1)
 	go func() {
@@ -110,8 +110,8 @@ func writeAndCheck(w io.Writer, write func(io.Writer) error) (Manifest, error) {
 		_ = r.CloseWithError(errors.Join(err, errCheckDone))
 		checked <- err
 	}()
-	err := write(io.MultiWriter(w, side))
-	_ = side.CloseWithError(err)
+	err := write(io.MultiWriter(w, toChecker))
+	_ = toChecker.CloseWithError(err)
 	cerr := <-checked
 	if err != nil {
 		return Manifest{}, err

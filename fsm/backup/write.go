@@ -20,12 +20,12 @@ type State interface {
 
 // Write writes an unencrypted backup of s to w. It reads s twice, because the manifest comes first
 // in the archive.
-func Write(w io.Writer, s State, a Origin) (Manifest, error) {
+func Write(w io.Writer, s State, origin Origin) (Manifest, error) {
 	sum, err := summarize(s)
 	if err != nil {
 		return Manifest{}, fmt.Errorf("make a backup: %w", err)
 	}
-	m := newManifest(&sum, a)
+	m := newManifest(&sum, origin)
 	if err := m.write(w, s); err != nil {
 		return Manifest{}, fmt.Errorf("write a backup: %w", err)
 	}

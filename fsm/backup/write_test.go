@@ -26,16 +26,17 @@ func (s *slowState) WriteTo(w io.Writer) (int64, error) {
 	return int64(n), err
 }
 
-// Write stops reading the state before it returns an error, because the caller may then release it.
-func TestWriteEndsAfterItsReader(t *testing.T) {
+// Write must not return an error while the state's WriteTo is still running, because the caller may
+// then release the state.
+func TestWriteWaitsForWriteTo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &slowState{wait: synctest.Wait}
-		_, err := backup.Write(io.Discard, s, about())
+		_, err := backup.Write(io.Discard, s, testOrigin())
 		if !errors.Is(err, store.ErrNotSnapshot) {
-			t.Fatalf("got %v, want that it is no state", err)
+			t.Fatalf("Write = %v, want ErrNotSnapshot", err)
 		}
 		if s.writing.Load() != 0 {
-			t.Error("the state is read on after the error")
+			t.Error("WriteTo was still running when Write returned")
 		}
 	})
 }

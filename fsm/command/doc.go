@@ -9,7 +9,7 @@
 //
 // The meaning of a command never changes (I5). New behavior needs a new kind or field, a higher
 // [Version], and a Since method on the command. An envelope has the lowest version that covers its
-// commands. A node that meets an unknown kind, field or version gets [ErrTooNew] and must stop
-// applying, because the others will continue. Input that no version could have written is
-// [ErrMalformed], and all releases reject it alike.
+// commands. A node that decodes an unknown kind, field or version gets [ErrTooNew]. It must stop
+// rather than skip the entry, because nodes with a newer release will apply it. Input that no
+// version could have written is [ErrMalformed], and all releases reject it alike.
 package command

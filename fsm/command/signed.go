@@ -40,12 +40,12 @@ func Describe(c Command) (action, target, detail string) {
 
 // SignedBy wraps c with its audit entry, which names the actor and the node that received the
 // request. It truncates fields that are too long.
-func SignedBy(who model.Actor, node model.NodeID, token model.Token, c Command) Signed {
+func SignedBy(actor model.Actor, node model.NodeID, token model.Token, c Command) Signed {
 	s := Signed{Command: c}
-	if already, ok := c.(Signed); ok {
-		s.Command = already.Command
+	if signed, ok := c.(Signed); ok {
+		s.Command = signed.Command
 	}
-	s.Who, s.Node, s.Token = who, node, token
+	s.Who, s.Node, s.Token = actor, node, token
 	s.Action, s.Target, s.Detail = Describe(c)
 	s.Who.Name = truncate(s.Who.Name, model.MaxActorBytes/2)
 	s.Who.Address = truncate(s.Who.Address, model.MaxActorBytes/2)
@@ -80,7 +80,8 @@ type Signed struct {
 	Command Command `cbor:"-"`
 }
 
-// Note returns an audit entry for an action that is not itself a command.
+// Note returns a command that only writes an audit entry, for an action that does not change the
+// replicated state.
 func Note(action, target, detail string) Signed {
 	return Signed{Action: action, Target: target, Detail: detail}
 }

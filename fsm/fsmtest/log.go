@@ -111,16 +111,16 @@ func (l *Log) Propose(ctx context.Context, cmds ...command.Command) ([]command.R
 	return results[0], nil
 }
 
-// ProposeAs is like Propose, but records the commands in the audit log if who has a name.
-func (l *Log) ProposeAs(ctx context.Context, who model.Actor, cmds ...command.Command) ([]command.Result, error) {
-	if who.Name == "" {
+// ProposeAs is like Propose, but records the commands in the audit log if actor has a name.
+func (l *Log) ProposeAs(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error) {
+	if actor.Name == "" {
 		return l.Propose(ctx, cmds...)
 	}
 	signed := make([]command.Command, len(cmds))
 	for i, c := range cmds {
 		var token model.Token
 		rand.Read(token[:]) // never fails
-		signed[i] = command.SignedBy(who, nodeID, token, c)
+		signed[i] = command.SignedBy(actor, nodeID, token, c)
 	}
 	return l.Propose(ctx, signed...)
 }

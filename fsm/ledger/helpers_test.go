@@ -8,7 +8,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-var theKey = model.DeliveryKey{Group: "{}:{}", Receiver: "team", Integration: "webhook"}
+var testKey = model.DeliveryKey{Group: "{}:{}", Receiver: "team", Integration: "webhook"}
 
 func token(name string) (t model.Token) {
 	copy(t[:], name)

@@ -10,8 +10,9 @@ import (
 // importPrefix starts the origin of every overlay that Import returns.
 const importPrefix = "import:"
 
-// Import returns the overlay that adds other, an entry of the cluster from, to this cluster's entry
-// e. It returns false if e already includes it. e is the zero Entry if there is none.
+// Import returns the overlay that adds foreign, a ledger entry of the cluster source, to this
+// cluster's entry e. It returns false if e already includes foreign. e is the zero Entry if this
+// cluster has no entry for the key.
 //
 // The two clusters notified the same receiver independently, usually about alerts from different
 // sources. Unlike Merge, Import therefore trusts each side about the alerts that the other never
@@ -19,12 +20,12 @@ const importPrefix = "import:"
 // notification resolved the whole group.
 //
 // If two imports are based on the same revision, Merge puts their differences in doubt. Calling
-// Import again on the result returns an overlay that repairs this.
-func Import(e, other model.Entry, from model.ClusterID) (model.Overlay, bool) {
+// Import again on the result returns an overlay that removes this doubt.
+func Import(e, foreign model.Entry, source model.ClusterID) (model.Overlay, bool) {
 	o := model.Overlay{
-		Key: other.Key, Origin: importPrefix + model.NodeID(from), Epoch: 1, Seq: 1, BaseRev: e.Rev, BaseGen: e.Gen,
+		Key: foreign.Key, Origin: importPrefix + model.NodeID(source), Epoch: 1, Seq: 1, BaseRev: e.Rev, BaseGen: e.Gen,
 	}
-	parts, doubt := []known{knownOf(&e), knownOf(&other)}, e.Doubt.With(other.Doubt.Cause, other.Doubt.Alerts)
+	parts, doubt := []knowledge{knowledgeOf(&e), knowledgeOf(&foreign)}, e.Doubt.With(foreign.Doubt.Cause, foreign.Doubt.Alerts)
 	if i := slices.IndexFunc(e.Merged, func(m model.OverlayMark) bool { return m.Origin == o.Origin }); i >= 0 {
 		if parts = concurrentImports(&e); len(parts) < 2 {
 			return model.Overlay{}, false
@@ -41,23 +42,23 @@ func Import(e, other model.Entry, from model.ClusterID) (model.Overlay, bool) {
 }
 
 // concurrentImports returns the branches of e if all of them are imports, and nil otherwise.
-func concurrentImports(e *model.Entry) []known {
-	var parts []known
+func concurrentImports(e *model.Entry) []knowledge {
+	var parts []knowledge
 	for _, b := range e.Branches {
 		switch {
 		case b.Absent:
 		case !strings.HasPrefix(string(b.Origin), importPrefix):
 			return nil
 		default:
-			parts = append(parts, known{b.Must, b.Maybe, b.Resolved, b.Stamp, b.Data})
+			parts = append(parts, knowledge{b.Must, b.Maybe, b.Resolved, b.Stamp, b.Data})
 		}
 	}
 	return parts
 }
 
 // unite returns what a receiver knows after independent senders have notified it.
-func unite(parts []known) known {
-	var all, last known
+func unite(parts []knowledge) knowledge {
+	var all, last knowledge
 	for _, p := range parts {
 		all.must, all.maybe, all.resolved = all.must.Union(p.must), all.maybe.Union(p.maybe), all.resolved.Union(p.resolved)
 		if p.stamp >= last.stamp {

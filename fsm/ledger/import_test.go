@@ -37,7 +37,7 @@ func TestImport(t *testing.T) {
 		o, due := ledger.Import(c.ours, c.theirs, "b")
 		e, _ := ledger.Merge(c.ours, o, 0)
 		if !due || !e.Must.Equal(c.must) || !e.Maybe.Equal(c.maybe) || !e.Resolved.Equal(c.resolved) || e.Stamp != max(c.ours.Stamp, c.theirs.Stamp) {
-			t.Errorf("%s: got %+v", name, e)
+			t.Errorf("%s: entry after the import = %+v, want must %v, maybe %v, resolved %v", name, e, c.must, c.maybe, c.resolved)
 		}
 		if _, due := ledger.Import(e, c.theirs, "b"); due {
 			t.Errorf("%s: the import is not idempotent", name)
@@ -63,6 +63,6 @@ func TestConcurrentImportsAreRepaired(t *testing.T) {
 		e, _ = ledger.Merge(e, c, 0)
 	}
 	if !e.Must.Equal(model.NewAlertSet(1, 2, 3)) || len(e.Maybe)+len(e.Doubt.Alerts) > 0 {
-		t.Errorf("got %+v", e)
+		t.Errorf("entry = %+v, want must [1 2 3] and nothing in doubt", e)
 	}
 }

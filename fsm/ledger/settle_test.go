@@ -15,23 +15,23 @@ func TestResolvedIsBounded(t *testing.T) {
 	for i := range many {
 		many[i] = model.AlertHash(i + 1000)
 	}
-	tell := func(firing, resolved model.AlertSet) {
+	claimAndSettle := func(firing, resolved model.AlertSet) {
 		e, _ = ledger.Grant(e, model.ClaimRequest{Token: token(fmt.Sprint(e.Rev)), BaseRev: e.Rev}, ledger.Terms{Member: true})
 		e, _ = ledger.Settle(e, model.Settlement{
 			Token: e.Claim.Token, Firing: firing, Resolved: resolved, Delivery: model.Delivery{Outcome: model.OutcomeSent},
 		}, 1)
 	}
-	tell(nil, many)
+	claimAndSettle(nil, many)
 	if !e.Resolved.Equal(many) {
-		t.Error("a message's own alerts were dropped")
+		t.Error("Resolved lacks alerts of the last notification, which are exempt from the limit")
 	}
-	tell(nil, alerts("a"))
+	claimAndSettle(nil, alerts("a"))
 	if !e.Resolved.Equal(alerts("a")) {
-		t.Errorf("%d resolved alerts are kept", len(e.Resolved))
+		t.Errorf("Resolved has %d alerts, want only the alert of the last notification", len(e.Resolved))
 	}
-	tell(alerts("b"), alerts("b c"))
+	claimAndSettle(alerts("b"), alerts("b c"))
 	if !e.Must.Equal(alerts("b")) || !e.Resolved.Equal(alerts("a c")) {
-		t.Errorf("an alert that is both counts as must %v, resolved %v", e.Must, e.Resolved)
+		t.Errorf("after notifying b as both firing and resolved: must %v, resolved %v; want must b, resolved a and c", e.Must, e.Resolved)
 	}
 }
 
@@ -40,6 +40,6 @@ func TestMessageDropsImportedHashes(t *testing.T) {
 	e := model.Entry{Must: alerts("a").Union(model.AlertSet{model.ImportedHash(1)}), Resolved: model.AlertSet{model.ImportedHash(2)}}
 	e = ledger.Delivered(e, nil, alerts("b"))
 	if len(e.Must) > 0 || !e.Maybe.Equal(alerts("a")) || !e.Resolved.Equal(alerts("b")) {
-		t.Errorf("must %v, maybe %v, resolved %v", e.Must, e.Maybe, e.Resolved)
+		t.Errorf("must %v, maybe %v, resolved %v; want only maybe a and resolved b", e.Must, e.Maybe, e.Resolved)
 	}
 }

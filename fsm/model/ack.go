@@ -5,20 +5,21 @@ import "tocsin/fsm/wire"
 // Ack is an acknowledgement: a user is working on some firing alerts, so their notifications are
 // not repeated. Unlike a silence, it does not suppress notifications about new or resolved alerts.
 type Ack struct {
-	// ID is the name of its record.
+	// ID identifies the acknowledgement, and is the Name of the Record that stores it.
 	ID string `cbor:"1,keyasint,omitempty"`
 	// By is the user who is working on the alerts.
 	By      string `cbor:"2,keyasint,omitempty"`
 	Comment string `cbor:"3,keyasint,omitempty"`
-	// At is when it was created, and Until when it expires if its alerts are still firing.
+	// At is the creation time. Until is the time at which the acknowledgement expires, even if the
+	// alerts are still firing.
 	At    Millis `cbor:"4,keyasint,omitempty"`
 	Until Millis `cbor:"5,keyasint,omitempty"`
-	// Alerts holds up to MaxAckAlerts alerts that were firing at At.
+	// Alerts holds the acknowledged alerts, at most MaxAckAlerts of them.
 	Alerts AlertSet `cbor:"6,keyasint,omitempty"`
 	// Newest is the latest start time among Alerts. An alert with a later start has resolved and
 	// fired again, and is not acknowledged.
 	Newest Millis `cbor:"7,keyasint,omitempty"`
-	// Team is the team of the token that wrote it, if any.
+	// Team is the team of the API token that created the acknowledgement, if any.
 	Team string `cbor:"8,keyasint,omitempty"`
 }
 

@@ -1,6 +1,7 @@
 package model
 
-// ActorLocal is the name of an [Actor] on the node's own machine that has presented no token.
+// ActorLocal is the [Actor] name for a request that comes from the node's own machine without a
+// token.
 const ActorLocal = "local"
 
 // Actor identifies who requested a change.

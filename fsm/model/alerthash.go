@@ -6,12 +6,13 @@ import (
 	"slices"
 )
 
-// AlertHash identifies an alert by its labels. It is the start of the SHA-256 over the sorted
-// pairs name 0xff value 0xff, so a sender cannot construct labels with the hash of another alert.
+// AlertHash identifies an alert by its labels. It is taken from the SHA-256 of the sorted labels,
+// each encoded as name, 0xff, value, 0xff. A sender therefore cannot construct labels that have the
+// hash of another alert.
 //
-// The highest values are reserved for imported hashes. Alertmanager's notification log has only
-// the xxhash of each alert, so a ledger entry that was imported from it refers to alerts in that
-// way until its next notification.
+// The highest values are reserved for imported hashes. Alertmanager's notification log has only the
+// xxhash of each alert, so a ledger entry that was imported from that log refers to alerts by their
+// xxhash until its next notification.
 type AlertHash uint64
 
 // firstImported is the lowest imported hash. The 48 bits that remain distinguish the alerts of
@@ -27,7 +28,7 @@ func NewAlertHash(sum [sha256.Size]byte) AlertHash {
 func ImportedHash(xxhash uint64) AlertHash { return firstImported | AlertHash(xxhash) }
 
 // CutImported splits s into the hashes that identify alerts and the imported hashes.
-func (s AlertSet) CutImported() (own, imported AlertSet) {
+func (s AlertSet) CutImported() (native, imported AlertSet) {
 	switch i, _ := slices.BinarySearch(s, firstImported); i {
 	case len(s):
 		return s, nil

@@ -19,7 +19,7 @@ func TestAlertSetAlgebra(t *testing.T) {
 		xs, ys := hashes.Draw(t, "xs"), hashes.Draw(t, "ys")
 		a, b := model.NewAlertSet(xs...), model.NewAlertSet(ys...)
 		a0, b0 := slices.Clone(a), slices.Clone(b)
-		inA, inB := member(xs), member(ys)
+		inA, inB := membershipMap(xs), membershipMap(ys)
 		pick := func(in func(model.AlertHash) bool) (s model.AlertSet) {
 			for h := range model.AlertHash(21) {
 				if in(h) {
@@ -37,27 +37,27 @@ func TestAlertSetAlgebra(t *testing.T) {
 			{"minus", a.Minus(b), pick(func(h model.AlertHash) bool { return inA[h] && !inB[h] })},
 		} {
 			if !f.got.Equal(f.want) {
-				t.Fatalf("%s of %v and %v is %v", f.name, a, b, f.got)
+				t.Fatalf("%s(%v, %v) = %v, want %v", f.name, a, b, f.got, f.want)
 			}
 		}
 		if got, want := a.SubsetOf(b), len(a.Minus(b)) == 0; got != want {
-			t.Fatalf("%v subset of %v: %v", a, b, got)
+			t.Fatalf("%v.SubsetOf(%v) = %v, want %v", a, b, got, want)
 		}
 		if got, want := a.Intersects(b), len(a.Intersect(b)) > 0; got != want {
-			t.Fatalf("%v meets %v: %v", a, b, got)
+			t.Fatalf("%v.Intersects(%v) = %v, want %v", a, b, got, want)
 		}
 		for h := range model.AlertHash(21) {
 			if a.Has(h) != inA[h] {
-				t.Fatalf("%v has %d: %v", a, h, a.Has(h))
+				t.Fatalf("%v.Has(%d) = %v, want %v", a, h, a.Has(h), inA[h])
 			}
 		}
 		if !a.Equal(a0) || !b.Equal(b0) {
-			t.Fatal("an operand changed")
+			t.Fatal("an operation modified its operand")
 		}
 	})
 }
 
-func member(hs []model.AlertHash) map[model.AlertHash]bool {
+func membershipMap(hs []model.AlertHash) map[model.AlertHash]bool {
 	m := map[model.AlertHash]bool{}
 	for _, h := range hs {
 		m[h] = true

@@ -43,9 +43,9 @@ type RestoreResult struct {
 	Cluster ClusterID `json:"cluster_id"`
 	Index   uint64    `json:"index"`
 	Created time.Time `json:"created"`
-	// Foreign is set if the backup belongs to another cluster. OtherIncarnation is set if it has
-	// this cluster's ID but is not an earlier state of it, for example after a recovery. In both
-	// cases, the notifications that it records are restored as being in doubt.
+	// Foreign is set if the backup belongs to another cluster. OtherIncarnation is set if the
+	// backup has this cluster's ID but is not an earlier state of this cluster, for example after a
+	// recovery. In both cases, the backup's ledger is restored with all of its alerts in doubt.
 	Foreign          bool `json:"foreign,omitempty"`
 	OtherIncarnation bool `json:"other_incarnation,omitempty"`
 	// ConfigFrom is the version in the backup that was restored as ConfigRev. Both are 0 if the
@@ -55,7 +55,7 @@ type RestoreResult struct {
 	SilencesCreated int    `json:"silences_created"`
 	SilencesChanged int    `json:"silences_changed"`
 	SilencesExpired int    `json:"silences_expired"`
-	// Doubted is the number of ledger entries that were restored as being in doubt.
+	// Doubted is the number of ledger entries that were restored with their alerts in doubt.
 	Doubted int `json:"doubted"`
 	// Settings describes each changed setting. Tokens names the restored API tokens.
 	Settings []string `json:"settings,omitempty"`

@@ -32,9 +32,9 @@ type ClaimRequest struct {
 	Firing    AlertSet    `cbor:"6,keyasint,omitempty"`
 	Resolved  AlertSet    `cbor:"7,keyasint,omitempty"`
 	Reason    Reason      `cbor:"8,keyasint,omitempty"`
-	// MinGap is the minimum time since the entry's last notification, in milliseconds: slightly
-	// less than the group interval, or the repeat interval for a repeat. It applies only while the
-	// entry is open.
+	// MinGap is the time, in milliseconds, that must have passed since the entry's last
+	// notification. It is slightly less than the group interval or, for a repeated notification,
+	// the repeat interval. It applies only while the entry is open.
 	MinGap int64 `cbor:"9,keyasint,omitempty"`
 }
 
@@ -87,8 +87,9 @@ type Grant struct {
 // Settlement reports what the holder of a claim has sent. Firing and Resolved are the alerts that
 // the notification contained, and are subsets of the claim's.
 //
-// A settlement whose Delivery has no Outcome is quiet: nothing was sent, but the entry's alert sets
-// are updated. Its Stamp and Data are kept, and the history gets no entry.
+// A settlement whose Delivery has no Outcome is called quiet: nothing was sent, but the entry's
+// alert sets are updated. The entry's Stamp and Data are unchanged, and nothing is added to the
+// history.
 type Settlement struct {
 	Key      DeliveryKey `cbor:"1,keyasint"`
 	Token    Token       `cbor:"2,keyasint,omitzero"`
@@ -104,10 +105,10 @@ type Release struct {
 	Key   DeliveryKey `cbor:"1,keyasint"`
 	Token Token       `cbor:"2,keyasint,omitzero"`
 	Node  NodeID      `cbor:"3,keyasint,omitempty"`
-	// Failed is set if an attempt was made but the receiver did not confirm it. The entry then
-	// counts the attempt and stores NotBefore, Delivery is added to the history, and the claim's
-	// alerts are in doubt as after an expiry, because the request may have arrived. If Failed is
-	// not set, nothing was sent.
+	// Failed is set if an attempt was made but the receiver did not confirm it. In that case the
+	// entry's Attempt is incremented, NotBefore is stored, and Delivery is added to the history.
+	// The claim's alerts are put in doubt, as after an expiry, because the request may have
+	// arrived. If Failed is not set, nothing was sent.
 	Failed bool `cbor:"4,keyasint,omitempty"`
 	// Unsent is set if the attempt failed before anything was transmitted, for example because the
 	// connection was refused. Nothing is in doubt then.

@@ -33,7 +33,7 @@ func (p ConfigProblem) Place() string {
 
 // ConfigProblems lists the problems of a configuration in source order. Use Err to return it as
 // an error.
-type ConfigProblems []ConfigProblem
+type ConfigProblems []ConfigProblem //nolint:errname // also lists warnings, which are not returned as errors
 
 // Error returns the problems, one per line.
 func (ps ConfigProblems) Error() string {

@@ -25,13 +25,13 @@ func (k DeliveryKey) String() string {
 	return k.Receiver + "/" + k.Integration + "/" + k.Group
 }
 
-// via separates the group key from the name of the routed receiver in the result of Via.
-const via = ` via "`
+// viaSeparator separates the group key from the name of the routed receiver in the result of Via.
+const viaSeparator = ` via "`
 
 // Via returns the key of the same group at an escalation or fallback receiver. It differs from the
 // key that a direct route to that receiver would have.
 func (k DeliveryKey) Via(receiver string) DeliveryKey {
-	k.Group, k.Receiver = k.Group+via+strconv.Quote(k.Receiver)[1:], receiver
+	k.Group, k.Receiver = k.Group+viaSeparator+strconv.Quote(k.Receiver)[1:], receiver
 	return k
 }
 
@@ -39,8 +39,8 @@ func (k DeliveryKey) Via(receiver string) DeliveryKey {
 // inverse of Via.
 func (k DeliveryKey) Routed() (receiver, group string) {
 	if rest, quoted := strings.CutSuffix(k.Group, `"`); quoted {
-		if i := strings.LastIndex(rest, via); i >= 0 {
-			if name, err := strconv.Unquote(k.Group[i+len(via)-1:]); err == nil {
+		if i := strings.LastIndex(rest, viaSeparator); i >= 0 {
+			if name, err := strconv.Unquote(k.Group[i+len(viaSeparator)-1:]); err == nil {
 				return name, k.Group[:i]
 			}
 		}

@@ -10,8 +10,9 @@ import (
 type Divergence struct {
 	// Index is the log index at which the states were compared.
 	Index uint64 `json:"index"`
-	// Majority is set if most members have the same state, in which case Nodes lists the others.
-	// Otherwise the correct state is unknown, and Nodes lists all compared members.
+	// Majority is set if most members have the same state. Nodes then lists the members that differ
+	// from the majority. Otherwise the correct state is unknown, and Nodes lists all compared
+	// members.
 	Majority bool           `json:"majority"`
 	Nodes    []ComparedNode `json:"nodes"`
 	// Problem and Repair are human-readable sentences without a final period.

@@ -1,8 +1,8 @@
 package model
 
 // Doubt lists the alerts for which a notification may be a duplicate, and the cause (I3). It omits
-// alerts that are in Entry.Maybe for other reasons: those that the last notification did not
-// mention, and those for which nothing was ever transmitted. It is immutable.
+// alerts that are in Entry.Maybe only because the last notification did not mention them, or
+// because an attempt failed before transmitting anything. A Doubt is immutable.
 type Doubt struct {
 	// Cause applies to the most recently added alerts. It is CauseNone if Alerts is empty.
 	Cause  Cause    `cbor:"1,keyasint,omitempty"`

@@ -10,7 +10,7 @@ import (
 
 // ErrorKind classifies an [Error] by what the caller can do about it. Each kind is itself an
 // error, so errors.Is(err, ErrConflict) tests for it.
-type ErrorKind string
+type ErrorKind string //nolint:errname // its values are the sentinel errors below
 
 // The kinds of [Error].
 const (
@@ -88,8 +88,9 @@ func (e *Error) Temporary() bool { return e.Kind == ErrUnavailable || e.Kind == 
 // AsError returns err as clients may see it, or false if err is nil or an internal error.
 //
 // The kind is that of the outermost *Error or ErrorKind in err's chain; an expired deadline counts
-// as ErrUnknownOutcome. The message is the whole text of err, unless the error is temporary: the
-// text around a temporary error describes the cluster's internals, so it goes into Cause.
+// as ErrUnknownOutcome. The message is normally the whole text of err. For a temporary error, the
+// text that its wrappers added describes the cluster's internals, so that text appears only in
+// Cause.
 func AsError(err error) (*Error, bool) {
 	var (
 		e     Error
@@ -109,7 +110,7 @@ func AsError(err error) (*Error, bool) {
 	} else {
 		e.Message = err.Error()
 	}
-	if err != error(found) {
+	if err != error(found) { //nolint:errorlint // tests whether err itself is the *Error, without a wrapper
 		e.Cause = err
 	}
 	return &e, true

@@ -11,14 +11,14 @@ type Heartbeats struct {
 	Pings      []Ping      `json:"pings"`
 }
 
-// Heartbeat is one source of a heartbeat.
+// Heartbeat describes one source that is expected to send regular heartbeats.
 type Heartbeat struct {
 	Name string `json:"name"`
-	// Labels distinguishes the sources of one heartbeat.
+	// Labels distinguishes sources that have the same Name.
 	Labels map[string]string `json:"labels,omitempty"`
 	// After is how long the source may be silent before it counts as lost.
 	After Seconds `json:"after_seconds"`
-	// Last is when the last beat was received, or zero, and From is its sender.
+	// Last is the time at which the last heartbeat was received, or zero. From is its sender.
 	Last Time   `json:"last,omitzero"`
 	From string `json:"from,omitempty"`
 	Lost bool   `json:"lost"`

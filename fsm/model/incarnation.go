@@ -10,15 +10,16 @@ type Incarnation struct {
 	FromBackup bool   `json:"from_backup,omitempty"`
 }
 
-// SplitClusterNode is a node that has this cluster's ID but belongs to a separate cluster.
+// SplitClusterNode is a node on the other side of a split: it has the same cluster ID as this node,
+// but is in a different Raft group.
 type SplitClusterNode struct {
 	ID   NodeID `json:"id"`
 	Name string `json:"name,omitempty"`
 	// Address is the node's cluster address, if known.
 	Address     string      `json:"address,omitempty"`
 	Incarnation Incarnation `json:"line"`
-	// Relation compares its incarnation with this node's. It is IncarnationSame if the node has a
-	// separate quorum within the same incarnation.
+	// Relation compares that node's incarnation with this node's. It is IncarnationSame if that
+	// node is in a separate quorum within the same incarnation.
 	Relation Relation `json:"relation"`
 	Quorum   bool     `json:"quorum,omitempty"`
 }

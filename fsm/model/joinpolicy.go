@@ -17,12 +17,14 @@ const (
 // JoinPolicy determines which nodes may join.
 type JoinPolicy struct {
 	Require Requirement `json:"require"`
-	// OpenUntil ends the initial period in which nodes may join from any address, unless the
-	// cluster has enough members sooner. It is zero if there is no such period. It exists because a
-	// node that bootstraps without peers knows no addresses.
+	// OpenUntil is the end of the open period, in which nodes may join from any address. The period
+	// ends sooner once the cluster has enough members. OpenUntil is zero if there is no such
+	// period. The period exists because a node that bootstraps without peers does not know which
+	// addresses to expect.
 	OpenUntil time.Time `json:"open_until,omitzero"`
-	// ClosedIn is the number of the incarnation that ended the period by reaching enough members. A
-	// cluster that is bootstrapped from a backup has a higher number, and is open again.
+	// ClosedIn is the number of the incarnation in which the cluster reached enough members and so
+	// ended the open period. A cluster that is bootstrapped from a backup has a higher number, and
+	// is open again.
 	ClosedIn uint64 `json:"closed_in,omitempty"`
 	// Admitted lists the addresses that an operator has admitted.
 	Admitted []Admitted `json:"admitted,omitempty"`

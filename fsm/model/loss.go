@@ -21,7 +21,8 @@ const (
 	LossTeamOverflow LossReason = "team_overflow"
 )
 
-// Loss is a series of dropped alerts with the same reason, each within an hour of the last.
+// Loss is a series of alerts that were dropped for the same reason, each within an hour of the
+// previous one.
 type Loss struct {
 	Reason LossReason `json:"reason"`
 	Count  int        `json:"count"`

@@ -5,15 +5,15 @@ import "tocsin/fsm/wire"
 // Note is a user's comment on one or more groups. It outlives the alerts, so that the next person
 // finds it when they fire again. It does not affect notifications.
 type Note struct {
-	// ID is the name of its record.
+	// ID identifies the note, and is the Name of the Record that stores it.
 	ID   string `cbor:"1,keyasint,omitempty"`
 	By   string `cbor:"2,keyasint,omitempty"`
 	Text string `cbor:"3,keyasint,omitempty"`
 	At   Millis `cbor:"4,keyasint,omitempty"`
-	// Groups holds the IDs of the groups. About is a readable name for the first of them.
+	// Groups holds the IDs of the groups. About is a readable name of the first group.
 	Groups []string `cbor:"5,keyasint,omitempty"`
 	About  string   `cbor:"6,keyasint,omitempty"`
-	// Team is the team of the token that wrote it, if any.
+	// Team is the team of the API token that created the note, if any.
 	Team string `cbor:"7,keyasint,omitempty"`
 }
 

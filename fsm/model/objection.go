@@ -4,7 +4,8 @@ package model
 type Objection struct {
 	// Node is the name of the voter.
 	Node string
-	// Reason is the voter's response, which only the asking service can decode. It is empty if Err is set.
+	// Reason is the voter's encoded response. Its format is defined by the service that requested
+	// the vote. It is empty if Err is set.
 	Reason []byte
 	// Err is set if the voter could not evaluate the request.
 	Err error

@@ -20,12 +20,13 @@ type PartnerStatus struct {
 	// started. Error is the reason why the last exchange failed.
 	LastContact Time   `json:"heard,omitzero"`
 	Error       string `json:"error,omitempty"`
-	// Groups is the number of groups that the partner normally notifies for. TakenOver is set if it
-	// has been unreachable for so long that these groups no longer wait for it.
+	// Groups is the number of groups whose notifications the partner normally sends. TakenOver is
+	// set if the partner has been unreachable for so long that this cluster sends them without
+	// waiting.
 	Groups    int  `json:"groups"`
 	TakenOver bool `json:"taken_over"`
-	// ClockAhead is the number of seconds by which its clock is ahead, or 0 if that is at most
-	// three.
+	// ClockAhead is the number of seconds by which the partner's clock is ahead, or 0 if the
+	// difference is at most three seconds.
 	ClockAhead float64 `json:"clock_ahead_seconds,omitempty"`
 }
 

@@ -15,7 +15,7 @@ type Peer struct {
 	Raft    string `json:"raft_address"`
 	API     string `json:"api_address,omitempty"`
 	Version string `json:"version,omitempty"`
-	// ConfigRev is the configuration version that it runs, or 0 if unknown.
+	// ConfigRev is the configuration version that the node runs, or 0 if unknown.
 	ConfigRev uint64 `json:"config_rev,omitempty"`
 	// Degraded (it has no quorum), StorageFailed, Waiting (it has no cluster) and Draining (it is
 	// shutting down) are reported by the node itself.
@@ -29,17 +29,20 @@ type Peer struct {
 	// Silent is set if the node does not send notifications yet.
 	Silent   bool `json:"silent,omitempty"`
 	Draining bool `json:"draining,omitempty"`
-	// Applied is the last applied index that it reported, at time Contact. Lag is the number of
-	// entries by which it trails the most advanced live member. They are zero and nil if unknown.
+	// Applied is the last applied index that the node reported, and Contact is the time of that
+	// report. Lag is the number of entries by which the node trails the most advanced live member.
+	// Each is zero or nil if unknown.
 	Applied uint64 `json:"applied_index,omitempty"`
 	Lag     *int64 `json:"lag,omitempty"`
 	Contact Time   `json:"last_contact,omitzero"`
-	// Commands is the newest command version that it supports.
+	// Commands is the newest command version that the node supports.
 	Commands uint32 `json:"command_version,omitempty"`
-	// LastSeen is when it was last known to be alive. In a Status, it is zero for a live node.
+	// LastSeen is when the node was last known to be alive. In a Status, it is zero for a live
+	// node.
 	LastSeen Time `json:"last_seen,omitzero"`
-	// ClockSkew is the number of seconds by which its clock is ahead of the majority's, or nil if
-	// unknown. ClockCorrected is set if it uses the majority's time instead of its own.
+	// ClockSkew is the number of seconds by which the node's clock is ahead of the majority's, or
+	// nil if unknown. ClockCorrected is set if the node uses the majority's time instead of its
+	// own.
 	ClockSkew      *float64 `json:"clock_skew_seconds,omitempty"`
 	ClockCorrected bool     `json:"clock_corrected,omitempty"`
 }

@@ -18,7 +18,7 @@ type Quorum struct {
 	// having a leader. If this node is not a member yet and knows no voters, one member's report is
 	// enough.
 	Elsewhere bool `json:"-"`
-	// ElsewhereAt is the time of the last such report, or zero. It matters because a node is
-	// noticed to be unreachable only after some seconds.
+	// ElsewhereAt is the time of the last such report, or zero. Callers need it to judge how fresh
+	// Elsewhere is, because it takes several seconds to notice that a node has become unreachable.
 	ElsewhereAt time.Time `json:"-"`
 }

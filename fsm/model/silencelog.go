@@ -11,7 +11,8 @@ type SilenceLog struct {
 // maxSilenceLog limits the length of a log. Appending to a full log starts a new one.
 const maxSilenceLog = 1024
 
-// Append returns the log after s was written. Use a new, empty log after any other change.
+// Append returns a log that extends l with a write of s. After a change that is not a write, such
+// as a deletion, start a new, empty log instead.
 func (l *SilenceLog) Append(s *Silence) *SilenceLog {
 	if l.length == maxSilenceLog {
 		return new(SilenceLog)
@@ -19,8 +20,8 @@ func (l *SilenceLog) Append(s *Silence) *SilenceLog {
 	return &SilenceLog{s, l, l.length + 1}
 }
 
-// Since returns the newest version of each silence that was written after old. It returns false
-// if l does not continue old, or if either is nil.
+// Since returns the newest version of each silence that was appended after old. It returns false if
+// l was not built by appending to old, or if either is nil.
 func (l *SilenceLog) Since(old *SilenceLog) ([]*Silence, bool) {
 	var written []*Silence
 	seen := make(map[string]bool)

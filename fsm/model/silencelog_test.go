@@ -12,11 +12,11 @@ func TestSilenceLog(t *testing.T) {
 	empty := new(model.SilenceLog)
 	l := empty.Append(a1).Append(b).Append(a2)
 	if got, ok := l.Since(empty); !ok || !slices.Equal(got, []*model.Silence{a2, b}) {
-		t.Errorf("since the start: %v, %v", got, ok)
+		t.Errorf("Since(empty) = %v, %v; want the newest versions of a and b", got, ok)
 	}
 	for _, other := range []*model.SilenceLog{nil, new(model.SilenceLog), empty.Append(a1), l.Append(b)} {
 		if _, ok := l.Since(other); ok {
-			t.Errorf("it continues %v", other)
+			t.Errorf("Since(%v) succeeded, want false for a log that is not a predecessor", other)
 		}
 	}
 	for range 2000 {

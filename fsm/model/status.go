@@ -28,8 +28,8 @@ type NodeStatus struct {
 	State NodeState `json:"state"`
 	// Ready is set once the node is a member and has applied the state that it joined with.
 	Ready bool `json:"ready"`
-	// Waiting describes what a node that is not a member is waiting for, and Next what the operator
-	// can do.
+	// Waiting is set while the node is not a member, and describes what it is waiting for. Next
+	// suggests what the operator can do about it.
 	Waiting string `json:"waiting,omitempty"`
 	Next    string `json:"-"`
 	// Joining is set if the node is a member but still lacks its vote, or the state that the leader
@@ -91,8 +91,8 @@ type ClusterStatus struct {
 	Quorum Quorum `json:"quorum"`
 	// Incarnation is nil for the first incarnation.
 	Incarnation *Incarnation `json:"line,omitempty"`
-	// SplitClusterNodes lists the nodes that have this cluster's ID but belong to a separate
-	// cluster.
+	// SplitClusterNodes lists the nodes that have this cluster's ID but are in a different Raft
+	// group.
 	SplitClusterNodes []SplitClusterNode `json:"split_cluster_nodes,omitempty"`
 	// Divergence is nil unless this node has found members with different states.
 	Divergence *Divergence `json:"divergence,omitempty"`
@@ -117,12 +117,13 @@ type OtherClusterNode struct {
 	Peer bool `json:"peer"`
 }
 
-// DuplicateNode is a member whose ID a second process uses, usually on a copy of its data directory.
+// DuplicateNode is a member whose ID is also used by a second process, which usually runs on a copy
+// of the member's data directory.
 type DuplicateNode struct {
 	ID   NodeID `json:"id"`
 	Name string `json:"name"`
-	// Address is the member's gossip address as the reporting node knows it, and OtherAddress that
-	// of the second process.
+	// Address is the member's gossip address as the reporting node knows it. OtherAddress is the
+	// gossip address of the second process.
 	Address      string `json:"address"`
 	OtherAddress string `json:"other_address"`
 }

@@ -13,8 +13,8 @@ type Token [16]byte
 // ErrBadToken reports text that is not a valid token.
 var ErrBadToken = errors.New("not a token of 32 hexadecimal digits")
 
-// ParseToken parses the result of [Token.String].
-func ParseToken(s string) (Token, error) {
+// parseToken parses the result of [Token.String].
+func parseToken(s string) (Token, error) {
 	var t Token
 	if len(s) != 2*len(t) {
 		return Token{}, fmt.Errorf("parse token %q: %w", s, ErrBadToken)
@@ -36,7 +36,7 @@ func (t Token) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
 // UnmarshalText implements [encoding.TextUnmarshaler].
 func (t *Token) UnmarshalText(b []byte) error {
-	p, err := ParseToken(string(b))
+	p, err := parseToken(string(b))
 	if err != nil {
 		return err
 	}

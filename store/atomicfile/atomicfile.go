@@ -23,7 +23,7 @@ func Copy(path string, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	defer f.Cleanup()
+	defer f.Cleanup() //nolint:errcheck // at worst, a temporary file is left behind
 	if _, err := io.Copy(f, r); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ var mutants = []mutant{
 		{"fsm/ledger/settle.go", "		e = MaybeDelivered(e, model.CauseFailed, e.Claim.Firing, e.Claim.Resolved)\n", ""},
 	}},
 	{"settle-drops-maybe", "silence", 3, []patch{
-		{"fsm/ledger/known.go", "		maybe:    maybe,\n", "		maybe:    maybe[:0],\n"},
+		{"fsm/ledger/knowledge.go", "		maybe:    maybe,\n", "		maybe:    maybe[:0],\n"},
 	}},
 	{"settle-reads-local-clock", "delay,clock", 3, []patch{
 		{"fsm/ledger/settle.go", "import (\n", "import (\n	\"time\"\n"},
@@ -59,7 +59,7 @@ var mutants = []mutant{
 		{"cluster/consensus/propose.go", "	if err := r.opts.Machine.WaitApplied(ctx, a.Index); err != nil {\n		return a.Results, fmt.Errorf(\"%w: entry %d: %w\", ErrBehind, a.Index, err)\n	}\n	return a.Results, nil\n", "	return a.Results, nil\n"},
 	}},
 	{"doubt-has-no-cause", "no-answer", 3, []patch{
-		{"fsm/ledger/known.go", "	e.Doubt = e.Doubt.With(why, firing.Union(resolved))\n", ""},
+		{"fsm/ledger/knowledge.go", "	e.Doubt = e.Doubt.With(cause, firing.Union(resolved))\n", ""},
 	}},
 	{"history-has-the-last-message-only", "all-alone,cut,cut-leader", 3, []patch{
 		{"dispatcher/overlay.go", "Earlier: earlier,", "Earlier: earlier[:0],"},

@@ -6,36 +6,37 @@ import (
 	"tocsin/fsm/model"
 )
 
-// known is what a receiver knows after one branch of notifications. The alerts that it believes to
-// be firing include must and are included in must ∪ maybe (I8). It believes all of resolved to be
-// resolved.
-type known struct {
+// knowledge describes what a receiver believes after one branch of notifications. The set of alerts
+// that the receiver believes to be firing lies between two bounds: must ⊆ firing ⊆ must ∪ maybe
+// (I8). The receiver certainly believes the alerts in the field resolved to be resolved.
+type knowledge struct {
 	must, maybe, resolved model.AlertSet
 
 	stamp model.Millis
 	data  model.Data
 }
 
-func knownOf(e *model.Entry) known {
-	return known{e.Must, e.Maybe, e.Resolved, e.Stamp, e.Data}
+func knowledgeOf(e *model.Entry) knowledge {
+	return knowledge{e.Must, e.Maybe, e.Resolved, e.Stamp, e.Data}
 }
 
-func (k known) storeIn(e *model.Entry) {
+func (k knowledge) storeIn(e *model.Entry) {
 	e.Must, e.Maybe, e.Resolved = k.must, k.maybe, k.resolved
 	e.Stamp, e.Data = k.stamp, k.data
 }
 
-// delivered returns k after a notification has arrived. Alerts that it does not mention move to
-// maybe, because a sender that never had an alert must not erase the receiver's knowledge of it.
-// Imported hashes are dropped, since no notification could ever resolve them.
-func (k known) delivered(firing, resolved model.AlertSet) known {
+// delivered returns k after a notification has arrived. Firing alerts that the notification does
+// not mention move to k.maybe, because the sender may never have received them, while the receiver
+// still believes them to be firing. Imported hashes are dropped, since no notification could ever
+// resolve them.
+func (k knowledge) delivered(firing, resolved model.AlertSet) knowledge {
 	resolved = resolved.Minus(firing)
 	maybe, _ := k.must.Union(k.maybe).Minus(firing).Minus(resolved).CutImported()
 	before, _ := k.resolved.Minus(firing).Minus(resolved).CutImported()
 	if len(before) > model.MaxResolved {
 		before = nil
 	}
-	return known{
+	return knowledge{
 		must:     firing,
 		maybe:    maybe,
 		resolved: before.Union(resolved),
@@ -44,12 +45,12 @@ func (k known) delivered(firing, resolved model.AlertSet) known {
 	}
 }
 
-// maybeDelivered returns k after a notification that may have arrived. Its resolved alerts leave
-// must, so that they are notified if they fire again.
-func (k known) maybeDelivered(firing, resolved model.AlertSet) known {
+// maybeDelivered returns k after a notification that may have arrived. The notification's resolved
+// alerts are removed from k.must, so that they are notified if they fire again.
+func (k knowledge) maybeDelivered(firing, resolved model.AlertSet) knowledge {
 	resolved = resolved.Minus(firing)
 	must := k.must.Minus(resolved)
-	return known{
+	return knowledge{
 		must:     must,
 		maybe:    k.maybe.Union(firing).Union(k.must.Intersect(resolved)).Minus(must),
 		resolved: k.resolved.Minus(firing),
@@ -59,7 +60,7 @@ func (k known) maybeDelivered(firing, resolved model.AlertSet) known {
 }
 
 // notSent returns k after a notification that was certainly not sent.
-func (k known) notSent(firing model.AlertSet) known {
+func (k knowledge) notSent(firing model.AlertSet) knowledge {
 	k.maybe = k.maybe.Union(firing.Minus(k.must))
 	k.resolved = k.resolved.Minus(firing)
 	return k
@@ -67,29 +68,29 @@ func (k known) notSent(firing model.AlertSet) known {
 
 // Delivered returns e after a notification has arrived.
 func Delivered(e model.Entry, firing, resolved model.AlertSet) model.Entry {
-	knownOf(&e).delivered(firing, resolved).storeIn(&e)
+	knowledgeOf(&e).delivered(firing, resolved).storeIn(&e)
 	e.Doubt = e.Doubt.Without(firing, resolved)
 	return e
 }
 
-// MaybeDelivered returns e after a notification that may have arrived. why is the cause of the
-// doubt.
-func MaybeDelivered(e model.Entry, why model.Cause, firing, resolved model.AlertSet) model.Entry {
-	knownOf(&e).maybeDelivered(firing, resolved).storeIn(&e)
-	e.Doubt = e.Doubt.With(why, firing.Union(resolved))
+// MaybeDelivered returns e after a notification that may have arrived. cause is recorded in
+// e.Doubt.
+func MaybeDelivered(e model.Entry, cause model.Cause, firing, resolved model.AlertSet) model.Entry {
+	knowledgeOf(&e).maybeDelivered(firing, resolved).storeIn(&e)
+	e.Doubt = e.Doubt.With(cause, firing.Union(resolved))
 	return e
 }
 
 // NotSent returns e after a notification that was certainly not sent. Its firing alerts are added
 // to Maybe, so that they still get a resolved notification.
 func NotSent(e model.Entry, firing model.AlertSet) model.Entry {
-	knownOf(&e).notSent(firing).storeIn(&e)
+	knowledgeOf(&e).notSent(firing).storeIn(&e)
 	return e
 }
 
 // join returns what the receiver knows after concurrent branches: only what all of them agree on is
 // certain. The integration's data comes from the newest branch, with ties broken by compareData.
-func join(branches []known) known {
+func join(branches []knowledge) knowledge {
 	j := branches[0]
 	all := j.must.Union(j.maybe)
 	newest := j.stamp
@@ -107,14 +108,14 @@ func join(branches []known) known {
 }
 
 // uncertain returns the alerts on which the branches disagree.
-func uncertain(branches []known, joined known) model.AlertSet {
+func uncertain(branches []knowledge, joined knowledge) model.AlertSet {
 	var all model.AlertSet
-	same := joined.maybe
+	maybeInAll := joined.maybe
 	for _, t := range branches {
 		all = all.Union(t.must).Union(t.maybe).Union(t.resolved)
-		same = same.Intersect(t.maybe)
+		maybeInAll = maybeInAll.Intersect(t.maybe)
 	}
-	return all.Minus(joined.must).Minus(joined.resolved).Minus(same)
+	return all.Minus(joined.must).Minus(joined.resolved).Minus(maybeInAll)
 }
 
 // compareData defines a total order on integration data, so that a tie is broken the same way in
@@ -137,9 +138,9 @@ func compareData(a, b model.Data) int {
 // WithOverlays returns e with the alert sets that it will have once overlays are merged. Its
 // revisions and claim are unchanged.
 //
-// A live claim is ignored. Merge would treat its notification as concurrent with every overlay, and
-// without a quorum nobody can end the claim, so every degraded send would stay in doubt. The caller
-// must add that doubt once, with [MaybeDelivered].
+// A live claim is ignored. Merge would treat the claim's notification as concurrent with every
+// overlay, and without a quorum nobody can end the claim, so every degraded send would stay in
+// doubt. Instead, the caller must put the claim's alerts in doubt once, with [MaybeDelivered].
 func WithOverlays(e model.Entry, overlays []model.Overlay) model.Entry {
 	if len(overlays) == 0 {
 		return e
@@ -149,7 +150,7 @@ func WithOverlays(e model.Entry, overlays []model.Overlay) model.Entry {
 	for _, o := range overlays {
 		f, _ = Merge(f, o, 0)
 	}
-	return withKnown(e, &f)
+	return withKnowledge(e, &f)
 }
 
 // WithSettlement returns e with the alert sets that it will have once s is applied, and without the
@@ -159,25 +160,26 @@ func WithSettlement(e model.Entry, s model.Settlement) model.Entry {
 	if verdict != Accepted {
 		return e
 	}
-	e = withKnown(e, &f)
+	e = withKnowledge(e, &f)
 	e.Claim = f.Claim
 	return e
 }
 
-// withKnown returns e with the receiver's knowledge taken from f, as a single branch.
-func withKnown(e model.Entry, f *model.Entry) model.Entry {
-	knownOf(f).storeIn(&e)
+// withKnowledge returns e with the receiver's knowledge taken from f, as a single branch.
+func withKnowledge(e model.Entry, f *model.Entry) model.Entry {
+	knowledgeOf(f).storeIn(&e)
 	e.Doubt, e.Branches = f.Doubt, nil
 	return e
 }
 
-// Stamped updates Changed, Opened and Failing of an entry that a rule has changed at stamp.
+// Stamped returns e with the timestamps Changed, Opened and Failing updated for a change at time
+// stamp.
 func Stamped(e model.Entry, stamp model.Millis) model.Entry {
-	since := func(was model.Millis, holds bool) model.Millis {
+	since := func(previous model.Millis, holds bool) model.Millis {
 		if !holds {
 			return 0
 		}
-		return cmp.Or(was, stamp)
+		return cmp.Or(previous, stamp)
 	}
 	e.Changed, e.Opened, e.Failing = stamp, since(e.Opened, e.IsOpen()), since(e.Failing, e.Attempt > 0)
 	return e
