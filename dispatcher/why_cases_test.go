@@ -13,7 +13,7 @@ const minute = time.Minute
 
 var whyCases = []whyCase{
 	{
-		name: "paged", matchers: []string{`alertname="DiskFull"`},
+		name: "notified", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) { tc.fire("DiskFull severity=critical instance=db1"); tc.sleepUntil(10 * minute) },
 	},
 	{
@@ -98,7 +98,7 @@ var whyCases = []whyCase{
 		},
 	},
 	{
-		name: "inhibited by a label that neither has", matchers: []string{`alertname="Slow"`},
+		name: "inhibited through a label that neither alert has", matchers: []string{`alertname="Slow"`},
 		scenario: func(tc *testCluster) {
 			tc.fire("ApiDown cluster=eu severity=critical")
 			tc.fire("Slow cluster=eu severity=warning")
@@ -163,11 +163,11 @@ var whyCases = []whyCase{
 		},
 	},
 	{
-		name: "somebody is on it", matchers: []string{`alertname="DiskFull"`}, acked: "DiskFull team=often",
+		name: "acknowledged", matchers: []string{`alertname="DiskFull"`}, acked: "DiskFull team=often",
 		scenario: func(tc *testCluster) { tc.fire("DiskFull team=often"); tc.sleepUntil(13 * minute) },
 	},
 	{
-		name: "repeated for long", matchers: []string{`alertname="DiskFull"`},
+		name: "repeated many times", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.nodes[0].post(2*time.Hour, "DiskFull team=often")
 			tc.sleepUntil(100 * minute)
@@ -201,7 +201,7 @@ var whyCases = []whyCase{
 		},
 	},
 	{
-		name: "too short", matchers: []string{`alertname="DiskFull"`},
+		name: "resolved within group_wait", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.fire("DiskFull severity=critical")
 			tc.sleepUntil(12 * sec)
@@ -210,7 +210,7 @@ var whyCases = []whyCase{
 		},
 	},
 	{
-		name: "over while it was silenced", matchers: []string{`alertname="DiskFull"`},
+		name: "resolved while silenced", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.silences.put("s1", "DiskFull", tc.t0, tc.t0.Add(4*time.Hour))
 			tc.fire("DiskFull severity=critical")
@@ -220,14 +220,14 @@ var whyCases = []whyCase{
 		},
 	},
 	{
-		name: "its Prometheus died", matchers: []string{`alertname="DiskFull"`},
+		name: "timed out", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.nodes[0].post(4*minute, "DiskFull severity=critical")
 			tc.sleepUntil(20 * minute)
 		},
 	},
 	{
-		name: "over without integrations", matchers: []string{`alertname="CertExpires"`},
+		name: "resolved without integrations", matchers: []string{`alertname="CertExpires"`},
 		scenario: func(tc *testCluster) {
 			tc.fire("CertExpires severity=info")
 			tc.sleepUntil(10 * minute)
@@ -247,7 +247,7 @@ var whyCases = []whyCase{
 		},
 	},
 	{
-		name: "over before the node was started", matchers: []string{`alertname="DiskFull"`, `instance="db1"`},
+		name: "resolved before the node started", matchers: []string{`alertname="DiskFull"`, `instance="db1"`},
 		scenario: func(tc *testCluster) {
 			tc.fire("DiskFull instance=db1")
 			tc.sleepUntil(10 * minute)
@@ -257,22 +257,22 @@ var whyCases = []whyCase{
 		},
 	},
 	{
-		name: "never heard of, and nothing comes", matchers: []string{`alertname="DiskFull"`},
+		name: "unknown alert, and no alerts arrive", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) { tc.sleepUntil(10 * minute) },
 	},
 	{
-		name: "never heard of", matchers: []string{`alertname="DiskFull"`},
+		name: "unknown alert", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) { tc.fire("Slow"); tc.sleepUntil(10 * minute) },
 	},
 	{
-		name: "another label", matchers: []string{`alertname="DiskFull"`, `instance="db9"`},
+		name: "one label differs", matchers: []string{`alertname="DiskFull"`, `instance="db9"`},
 		scenario: func(tc *testCluster) {
 			tc.fire("DiskFull instance=db1", "DiskFull instance=db2")
 			tc.sleepUntil(10 * minute)
 		},
 	},
 	{
-		name: "misspelt", matchers: []string{`alertname="diskfull"`},
+		name: "misspelled name", matchers: []string{`alertname="diskfull"`},
 		scenario: func(tc *testCluster) { tc.fire("DiskFull instance=db1"); tc.sleepUntil(10 * minute) },
 	},
 	{

@@ -11,34 +11,34 @@ import (
 	"tocsin/fsm/model"
 )
 
-// MaxDuration is the default and maximum duration of an acknowledgment: one shift. After that, the
+// maxDuration is the default and maximum duration of an acknowledgement: one shift. After that, the
 // alerts must be acknowledged again.
-const MaxDuration = 8 * time.Hour
+const maxDuration = 8 * time.Hour
 
 // ErrInvalid is wrapped by all errors of New, which add the reason.
 var ErrInvalid = errors.New("not acknowledged")
 
-// New returns an acknowledgment of alerts that are firing at now. A duration of 0 means
-// MaxDuration. It accepts 1 to model.MaxAckAlerts alerts, and by and comment may have
-// model.MaxAckText bytes in total.
-func New(by, comment string, alerts []*alert.Alert, duration time.Duration, now time.Time) (*model.Ack, error) {
+// New returns an acknowledgement of alerts that are firing at now. A duration of 0 means
+// maxDuration. It accepts 1 to model.MaxAckAlerts alerts. author and comment may together have
+// model.MaxAckText bytes.
+func New(author, comment string, alerts []*alert.Alert, duration time.Duration, now time.Time) (*model.Ack, error) {
 	if duration == 0 {
-		duration = MaxDuration
+		duration = maxDuration
 	}
 	switch {
 	case len(alerts) == 0:
 		return nil, fmt.Errorf("%w: no firing, unmuted alert was selected", ErrInvalid)
 	case len(alerts) > model.MaxAckAlerts:
 		return nil, fmt.Errorf("%w: %d alerts are selected, but the limit is %d: select fewer", ErrInvalid, len(alerts), model.MaxAckAlerts)
-	case duration < 0 || duration > MaxDuration:
-		return nil, fmt.Errorf("%w: it can last %d hours at most; a silence can last longer", ErrInvalid, int(MaxDuration.Hours()))
-	case by == "":
+	case duration < 0 || duration > maxDuration:
+		return nil, fmt.Errorf("%w: it can last %d hours at most; a silence can last longer", ErrInvalid, int(maxDuration.Hours()))
+	case author == "":
 		return nil, fmt.Errorf("%w: a name is required", ErrInvalid)
-	case len(by)+len(comment) > model.MaxAckText:
+	case len(author)+len(comment) > model.MaxAckText:
 		return nil, fmt.Errorf("%w: the name and the comment are longer than %d bytes", ErrInvalid, model.MaxAckText)
 	}
 	a := &model.Ack{
-		ID: newID(), By: by, Comment: comment,
+		ID: newID(), By: author, Comment: comment,
 		At: model.Millis(now.UnixMilli()), Until: model.Millis(now.Add(duration).UnixMilli()),
 	}
 	hashes := make([]model.AlertHash, len(alerts))

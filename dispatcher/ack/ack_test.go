@@ -42,45 +42,45 @@ func (v recordView) Records(k model.RecordKind) iter.Seq[model.Record] {
 
 func TestIndex(t *testing.T) {
 	v := recordView{}
-	b := ack.NewIndex(func() ack.RecordView { return v }, slog.New(slog.DiscardHandler))
+	index := ack.NewIndex(func() ack.RecordView { return v }, slog.New(slog.DiscardHandler))
 	disk, load := alertOf("Disk", time.Hour), alertOf("Load", time.Minute)
-	add := func(by string, lasts time.Duration, at time.Time, alerts ...*alert.Alert) *model.Ack {
+	add := func(by string, duration time.Duration, at time.Time, alerts ...*alert.Alert) *model.Ack {
 		t.Helper()
-		a, err := ack.New(by, "", alerts, lasts, at)
+		a, err := ack.New(by, "", alerts, duration, at)
 		if err != nil {
 			t.Fatal(err)
 		}
 		v = recordView{v.rev + 1, append(v.all, a.Record())}
 		return a
 	}
-	is := func(a *alert.Alert, at time.Time, until time.Duration, who ...string) {
+	expectAcked := func(a *alert.Alert, at time.Time, until time.Duration, authors ...string) {
 		t.Helper()
 		var got []string
-		for _, k := range b.Of(a, at) {
+		for _, k := range index.Of(a, at) {
 			got = append(got, k.By)
 		}
-		if strings.Join(got, " ") != strings.Join(who, " ") {
-			t.Errorf("acknowledged by %v, want %v", got, who)
+		if strings.Join(got, " ") != strings.Join(authors, " ") {
+			t.Errorf("acknowledged by %v, want %v", got, authors)
 		}
-		if end := b.Until(a, at); end.IsZero() != (until == 0) || until != 0 && !end.Equal(ackedAt.Add(until)) {
-			t.Errorf("until %v, want in %v", end, until)
+		if end := index.Until(a, at); end.IsZero() != (until == 0) || until != 0 && !end.Equal(ackedAt.Add(until)) {
+			t.Errorf("Until() = %v, want %v after ackedAt", end, until)
 		}
 	}
-	is(disk, ackedAt, 0)
+	expectAcked(disk, ackedAt, 0)
 	first := add("ann", 4*time.Hour, ackedAt, disk, load)
-	is(disk, ackedAt, 4*time.Hour, "ann")
+	expectAcked(disk, ackedAt, 4*time.Hour, "ann")
 	add("ben", time.Hour, ackedAt.Add(time.Minute), disk)
-	is(disk, ackedAt.Add(time.Minute), 4*time.Hour, "ben", "ann")
-	is(load, ackedAt, 4*time.Hour, "ann")
-	is(disk, ackedAt.Add(2*time.Hour), 4*time.Hour, "ann")
-	is(disk, ackedAt.Add(4*time.Hour), 0)
-	is(alertOf("Disk", -time.Second), ackedAt.Add(time.Minute), 0) // it resolved, and fires again
-	is(alertOf("Net", time.Hour), ackedAt, 0)
-	if b.Get(first.ID) == nil || b.Get("x") != nil {
-		t.Error("not found by its ID")
+	expectAcked(disk, ackedAt.Add(time.Minute), 4*time.Hour, "ben", "ann")
+	expectAcked(load, ackedAt, 4*time.Hour, "ann")
+	expectAcked(disk, ackedAt.Add(2*time.Hour), 4*time.Hour, "ann")
+	expectAcked(disk, ackedAt.Add(4*time.Hour), 0)
+	expectAcked(alertOf("Disk", -time.Second), ackedAt.Add(time.Minute), 0) // it resolved, and fires again
+	expectAcked(alertOf("Net", time.Hour), ackedAt, 0)
+	if index.Get(first.ID) == nil || index.Get("x") != nil {
+		t.Error("Get must find the first acknowledgement by its ID, and nothing by an unknown ID")
 	}
 	v = recordView{v.rev + 1, append([]model.Record{{Kind: model.RecordAck, Name: "bad", Body: []byte("?")}}, v.all...)}
-	is(load, ackedAt, 4*time.Hour, "ann")
+	expectAcked(load, ackedAt, 4*time.Hour, "ann")
 }
 
 func TestNewRejectsInvalidInput(t *testing.T) {
@@ -92,18 +92,18 @@ func TestNewRejectsInvalidInput(t *testing.T) {
 	for name, c := range map[string]struct {
 		by, comment string
 		alerts      []*alert.Alert
-		lasts       time.Duration
+		duration    time.Duration
 		want        string
 	}{
-		"nothing":  {"ann", "", nil, 0, "no firing, unmuted alert"},
-		"too many": {"ann", "", many, 0, "select fewer"},
-		"too long": {"ann", "", many[:1], 9 * time.Hour, "8 hours at most"},
-		"the past": {"ann", "", many[:1], -time.Hour, "8 hours at most"},
-		"nobody":   {"", "", many[:1], 0, "a name is required"},
-		"a novel":  {"ann", long, many[:1], 0, "longer than"},
+		"no alerts":         {"ann", "", nil, 0, "no firing, unmuted alert"},
+		"too many alerts":   {"ann", "", many, 0, "select fewer"},
+		"duration too long": {"ann", "", many[:1], 9 * time.Hour, "8 hours at most"},
+		"negative duration": {"ann", "", many[:1], -time.Hour, "8 hours at most"},
+		"no author":         {"", "", many[:1], 0, "a name is required"},
+		"comment too long":  {"ann", long, many[:1], 0, "longer than"},
 	} {
-		if _, err := ack.New(c.by, c.comment, c.alerts, c.lasts, ackedAt); !errors.Is(err, ack.ErrInvalid) || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v", name, err)
+		if _, err := ack.New(c.by, c.comment, c.alerts, c.duration, ackedAt); !errors.Is(err, ack.ErrInvalid) || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: New() = %v, want ErrInvalid with the reason", name, err)
 		}
 	}
 	a, err := ack.New("a", long[1:], many[1:], 0, ackedAt)
@@ -111,6 +111,6 @@ func TestNewRejectsInvalidInput(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := len(a.Record().Body); n > model.MaxRecordBytes {
-		t.Errorf("the largest one has %d bytes, a record %d at most", n, model.MaxRecordBytes)
+		t.Errorf("the largest acknowledgement has %d bytes, want at most %d", n, model.MaxRecordBytes)
 	}
 }

@@ -20,7 +20,7 @@ type RecordView interface {
 	Records(model.RecordKind) iter.Seq[model.Record]
 }
 
-// Index finds the acknowledgments of an alert in the latest view. It is safe for concurrent use.
+// Index finds the acknowledgements of an alert in the latest view. It is safe for concurrent use.
 type Index struct {
 	view   func() RecordView
 	logger *slog.Logger
@@ -29,10 +29,10 @@ type Index struct {
 	latest atomic.Pointer[snapshot]
 }
 
-// snapshot holds the acknowledgments of one revision.
+// snapshot holds the acknowledgements of one revision.
 type snapshot struct {
 	rev uint64
-	// byAlert holds the acknowledgments of each alert, newest first.
+	// byAlert holds the acknowledgements of each alert, newest first.
 	byAlert map[model.AlertHash][]*model.Ack
 	byID    map[string]*model.Ack
 }
@@ -44,7 +44,7 @@ func NewIndex(view func() RecordView, logger *slog.Logger) *Index {
 	return ix
 }
 
-// Of returns the acknowledgments that cover a at now, newest first, or nil.
+// Of returns the acknowledgements that cover a at now, newest first, or nil.
 func (ix *Index) Of(a *alert.Alert, now time.Time) []*model.Ack {
 	var out []*model.Ack
 	for x := range ix.current().covering(a, now) {
@@ -53,7 +53,7 @@ func (ix *Index) Of(a *alert.Alert, now time.Time) []*model.Ack {
 	return out
 }
 
-// Until returns the end of the last acknowledgment that covers a at now, or the zero time if there
+// Until returns the end of the last acknowledgement that covers a at now, or the zero time if there
 // is none.
 func (ix *Index) Until(a *alert.Alert, now time.Time) time.Time {
 	var last model.Millis
@@ -66,10 +66,10 @@ func (ix *Index) Until(a *alert.Alert, now time.Time) time.Time {
 	return time.UnixMilli(int64(last))
 }
 
-// Get returns the acknowledgment with this ID, or nil.
+// Get returns the acknowledgement with this ID, or nil.
 func (ix *Index) Get(id string) *model.Ack { return ix.current().byID[id] }
 
-// covering yields the unexpired acknowledgments of a. An alert that has resolved and fired again
+// covering yields the unexpired acknowledgements of a. An alert that has resolved and fired again
 // has a later start, and is no longer covered.
 func (snap *snapshot) covering(a *alert.Alert, now time.Time) iter.Seq[*model.Ack] {
 	return func(yield func(*model.Ack) bool) {
@@ -105,7 +105,7 @@ func (ix *Index) build(v RecordView) *snapshot {
 	for r := range v.Records(model.RecordAck) {
 		a, err := model.AckOf(r)
 		if err != nil {
-			ix.logger.Error("Failed to decode acknowledgment; ignoring it", "id", r.Name, "err", err)
+			ix.logger.Error("Failed to decode acknowledgement; ignoring it", "id", r.Name, "err", err)
 			continue
 		}
 		all = append(all, a)

@@ -17,14 +17,14 @@ const loadBatch = 1024
 // again.
 func (s *Saver) Load(merge func([]alert.Alert) alert.PutResult) {
 	began, now := time.Now(), s.now()
-	var loaded, kept, bad int
-	var first error
+	var loaded, kept, corrupt int
+	var firstErr error
 	batch := make([]alert.Alert, 0, loadBatch)
 	err := s.file.Read(func(r store.Record) {
 		a, err := decodeRecord(r, now)
 		if err != nil {
-			bad++
-			first = cmp.Or(first, err)
+			corrupt++
+			firstErr = cmp.Or(firstErr, err)
 			s.markDirty(model.AlertHash(r.Key))
 			return
 		}
@@ -46,8 +46,8 @@ func (s *Saver) Load(merge func([]alert.Alert) alert.PutResult) {
 	switch {
 	case err != nil:
 		s.log.Error("Failed to read saved alerts; waiting for sources and peers to resend them", "loaded", loaded, "err", err)
-	case bad > 0:
-		s.log.Error("Dropped corrupt saved alerts; waiting for sources and peers to resend them", "loaded", loaded, "dropped", bad, "err", first)
+	case corrupt > 0:
+		s.log.Error("Dropped corrupt saved alerts; waiting for sources and peers to resend them", "loaded", loaded, "dropped", corrupt, "err", firstErr)
 		s.wake()
 	case loaded > 0:
 		s.log.Info("Loaded saved alerts", "count", loaded, "awaiting_resend", kept, "duration", time.Since(began))

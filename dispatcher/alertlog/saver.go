@@ -195,10 +195,10 @@ func (s *Saver) flush() {
 
 // write brings the file up to date, and reports whether it succeeded.
 func (s *Saver) write() bool {
-	batch, all := s.takeDirty()
+	batch, rewrite := s.takeDirty()
 	var err error
 	switch {
-	case all:
+	case rewrite:
 		err = s.file.Rewrite(s.allRecords)
 	case len(batch) > 0:
 		err = s.file.Append(s.records(batch))
@@ -215,7 +215,7 @@ func (s *Saver) write() bool {
 	for _, h := range batch {
 		s.markDirty(h)
 	}
-	s.rewrite = s.rewrite || all || errors.Is(err, fs.ErrNotExist)
+	s.rewrite = s.rewrite || rewrite || errors.Is(err, fs.ErrNotExist)
 	s.recordFailure(err)
 	return false
 }
@@ -237,17 +237,17 @@ func (s *Saver) recordSuccess(n int) {
 	}
 }
 
-// takeDirty empties the dirty set and returns its contents. If all is true, the whole file must be
+// takeDirty empties the dirty set and returns its contents. If rewrite is true, the whole file must be
 // rewritten.
-func (s *Saver) takeDirty() (batch []model.AlertHash, all bool) {
+func (s *Saver) takeDirty() (batch []model.AlertHash, rewrite bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	batch, all, s.writing = s.order, s.rewrite, len(s.dirty)
-	if all {
+	batch, rewrite, s.writing = s.order, s.rewrite, len(s.dirty)
+	if rewrite {
 		s.writing = s.alerts.Len()
 	}
 	s.dirty, s.order, s.rewrite = make(map[model.AlertHash]struct{}), nil, false
-	return batch, all
+	return batch, rewrite
 }
 
 // records returns the current records of the alerts in batch. A record without a body deletes its
@@ -291,18 +291,18 @@ func (s *Saver) sweep() {
 	next := int64(math.MaxInt64)
 	s.sweptAt, s.nextEnd = now, next
 	s.mu.Unlock()
-	var over []model.AlertHash
+	var timedOut []model.AlertHash
 	for r := range s.alerts.All() {
 		if a := r.Load(); !a.Resolved(now) {
 			next = min(next, a.EndsAt)
 		} else if a.TimedOut(now) && !a.TimedOut(from) {
-			over = append(over, a.Hash)
+			timedOut = append(timedOut, a.Hash)
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.nextEnd = min(s.nextEnd, next)
-	for _, h := range over {
+	for _, h := range timedOut {
 		s.markDirty(h)
 		s.wake()
 	}

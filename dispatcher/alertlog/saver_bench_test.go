@@ -14,10 +14,10 @@ import (
 
 const savedAlerts = 100_000
 
-// fullStore returns a store with savedAlerts alerts, which it has reported to changed.
-func fullStore(now time.Time, changed func([]alert.Change, alert.Origin)) *alert.Store {
+// fullStore returns a store with savedAlerts alerts. onChange is subscribed before they are added.
+func fullStore(now time.Time, onChange func([]alert.Change, alert.Origin)) *alert.Store {
 	s := alert.NewStore(alert.Options{})
-	s.Subscribe(changed)
+	s.Subscribe(onChange)
 	s.Put(now, benchAlerts(savedAlerts))
 	return s
 }
@@ -44,7 +44,7 @@ func BenchmarkSaveAndLoad(b *testing.B) {
 		b.ReportMetric(saved.Seconds(), "s/save")
 		b.ReportMetric(time.Since(began).Seconds(), "s/load")
 		if fresh.Len() != savedAlerts {
-			b.Fatalf("%d alerts were loaded", fresh.Len())
+			b.Fatalf("%d alerts were loaded, want all", fresh.Len())
 		}
 	}
 }

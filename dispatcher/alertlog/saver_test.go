@@ -131,11 +131,11 @@ func newFixture(t *testing.T, file *fakeFile) *fixture {
 	return d
 }
 
-// post stores an alert that ends after lasts.
-func (d *fixture) post(name string, lasts time.Duration) alert.Alert {
+// post stores an alert that ends after ttl.
+func (d *fixture) post(name string, ttl time.Duration) alert.Alert {
 	now := time.Now()
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
-	a.StartsAt, a.UpdatedAt, a.EndsAt = now.Add(-time.Hour).UnixNano(), now.UnixNano(), now.Add(lasts).UnixNano()
+	a.StartsAt, a.UpdatedAt, a.EndsAt = now.Add(-time.Hour).UnixNano(), now.UnixNano(), now.Add(ttl).UnixNano()
 	d.alerts.Put(now, []alert.Alert{a})
 	return a
 }
@@ -189,7 +189,7 @@ func TestSaverBatchesWrites(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		records, writes := d.file.count()
 		if n := writes - began; n > 70 || records != 10_001 {
-			t.Errorf("10,000 alerts in 10 s: %d writes, %d records", n, records)
+			t.Errorf("10,000 alerts in 10 s: %d writes, %d records; want at most 70 writes and 10,001 records", n, records)
 		}
 	})
 }
@@ -209,7 +209,7 @@ func TestSaverBadDisk(t *testing.T) {
 		d.file.fail(nil)
 		time.Sleep(retryInterval)
 		if records, _ := d.file.count(); records != 100 || d.saver.pending() != 0 || d.logged.count() != 2 {
-			t.Errorf("%d are saved, %d wait, %d lines", records, d.saver.pending(), d.logged.count())
+			t.Errorf("%d alerts saved, %d pending and %d log lines, want 100, 0 and 2", records, d.saver.pending(), d.logged.count())
 		}
 		hang := make(chan struct{})
 		d.file.block(hang)
@@ -255,7 +255,7 @@ func TestSaverFlush(t *testing.T) {
 		began := time.Now()
 		d.stop()
 		if records, _ := d.file.count(); records != 1000 || time.Since(began) > time.Second {
-			t.Errorf("%d are saved after %v at the end", records, time.Since(began))
+			t.Errorf("%d alerts saved %v after the stop, want 1000 within a second", records, time.Since(began))
 		}
 	})
 }
@@ -287,13 +287,13 @@ func TestSaverLimitsDirtySet(t *testing.T) {
 		time.Sleep(time.Second)
 		d.saver.mu.Lock()
 		if n := len(d.saver.dirty); n > d.saver.dirtyLimit {
-			t.Errorf("the dirty set has %d alerts", n)
+			t.Errorf("the dirty set has %d alerts, want at most its limit", n)
 		}
 		d.saver.mu.Unlock()
 		file.fail(nil)
 		time.Sleep(retryInterval + 2*time.Second)
 		if records, _ := file.count(); records != n || d.saver.pending() != 0 {
-			t.Errorf("%d are saved, want %d; %d wait", records, n, d.saver.pending())
+			t.Errorf("%d alerts saved, want %d; %d pending, want 0", records, n, d.saver.pending())
 		}
 	})
 }
@@ -303,8 +303,8 @@ func TestSaverRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := newFakeFile()
 		d := newFixture(t, file)
-		over, said := d.post("over", 10*time.Second), d.post("said", time.Hour)
-		lapses, lasts := d.post("lapses", time.Minute), d.post("lasts", time.Hour)
+		timedOutBeforeStop, resolvedBySource := d.post("over", 10*time.Second), d.post("said", time.Hour)
+		timesOutWhileDown, longLived := d.post("lapses", time.Minute), d.post("lasts", time.Hour)
 		time.Sleep(20 * time.Second)
 		d.post("said", 0)
 		time.Sleep(time.Second)
@@ -317,25 +317,25 @@ func TestSaverRestart(t *testing.T) {
 		for _, c := range []struct {
 			a              alert.Alert
 			resolved, kept bool
-		}{{over, true, false}, {said, true, false}, {lapses, false, true}, {lasts, false, false}} {
+		}{{timedOutBeforeStop, true, false}, {resolvedBySource, true, false}, {timesOutWhileDown, false, true}, {longLived, false, false}} {
 			r, ok := d.alerts.Get(c.a.Hash)
 			if !ok {
 				t.Fatalf("%s was not loaded", c.a.Name())
 			}
 			if a := r.Load(); a.Resolved(now) != c.resolved || a.Kept(now) != c.kept {
-				t.Errorf("%s: resolved %v, kept %v", a.Name(), a.Resolved(now), a.Kept(now))
+				t.Errorf("%s: unexpected Resolved() = %v or Kept() = %v", a.Name(), a.Resolved(now), a.Kept(now))
 			}
 		}
 		d.saver.Collected(d.alerts.GC(now))
 		time.Sleep(time.Second)
-		if n, _ := file.count(); n != 2 || file.has(over) || file.has(said) || !file.has(lapses) || !file.has(lasts) {
-			t.Errorf("%d records are left", n)
+		if n, _ := file.count(); n != 2 || file.has(timedOutBeforeStop) || file.has(resolvedBySource) || !file.has(timesOutWhileDown) || !file.has(longLived) {
+			t.Errorf("%d records are left, want those of the two firing alerts", n)
 		}
 		// The source never resends the alert, so it is resolved at the next start.
 		time.Sleep(2 * time.Minute)
 		d.stop()
 		d = newFixture(t, file)
-		if r, ok := d.alerts.Get(lapses.Hash); !ok || !r.Load().Resolved(time.Now()) {
+		if r, ok := d.alerts.Get(timesOutWhileDown.Hash); !ok || !r.Load().Resolved(time.Now()) {
 			t.Error("an alert that was never resent is kept firing a second time")
 		}
 	})
@@ -353,7 +353,7 @@ func TestSaverCompacts(t *testing.T) {
 			}
 			time.Sleep(sweepInterval + time.Second)
 			if records, _ := d.file.count(); records != n || d.file.Size() > 3*n*each {
-				t.Fatalf("the file has %d alerts in %d bytes", records, d.file.Size())
+				t.Fatalf("the file has %d alerts in %d bytes, want all alerts in at most three times their size", records, d.file.Size())
 			}
 		}
 		time.Sleep(time.Hour + time.Minute)

@@ -40,14 +40,14 @@ func (s *Store) Subscribe(x *exchange.Exchange) (cancel func()) {
 func (s *Store) forward(x *exchange.Exchange, changes []alert.Change) {
 	var transitions []uint64
 	refreshes := make([]uint64, 0, 256) // fits a typical Prometheus batch on the stack
-	urgent, near := false, s.now().Add(urgentRefreshWindow).UnixNano()
+	urgent, urgentBefore := false, s.now().Add(urgentRefreshWindow).UnixNano()
 	for _, c := range changes {
 		if c.Kind != alert.Refreshed {
 			transitions = append(transitions, uint64(c.New.Hash))
 			continue
 		}
 		refreshes = append(refreshes, uint64(c.New.Hash))
-		urgent = urgent || c.Old.EndsAt != 0 && c.Old.EndsAt < near
+		urgent = urgent || c.Old.EndsAt != 0 && c.Old.EndsAt < urgentBefore
 	}
 	x.Changed(transitions, refreshes, urgent)
 }

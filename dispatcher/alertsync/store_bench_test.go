@@ -34,14 +34,14 @@ func benchPair(b *testing.B, stores [2]*alert.Store) (exchanges [2]*exchange.Exc
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}
 	for i, store := range stores {
-		port := &Store{alerts: store, now: time.Now, merge: func(as []alert.Alert) alert.PutResult { return store.Merge(time.Now(), as) }}
+		syncStore := &Store{alerts: store, now: time.Now, merge: func(as []alert.Alert) alert.PutResult { return store.Merge(time.Now(), as) }}
 		exchanges[i] = exchange.New(exchange.Options{
-			Self: string(rune('a' + i)), Store: port, Dial: dial, Listener: listeners[i], ExpectPeers: true,
+			Self: string(rune('a' + i)), Store: syncStore, Dial: dial, Listener: listeners[i], ExpectPeers: true,
 			Peers: func() []exchange.Peer {
 				return []exchange.Peer{{ID: string(rune('a' + 1 - i)), Address: listeners[1-i].Addr().String()}}
 			},
 		})
-		port.Subscribe(exchanges[i])
+		syncStore.Subscribe(exchanges[i])
 		wg.Go(func() { _ = exchanges[i].Run(ctx) })
 	}
 	return exchanges

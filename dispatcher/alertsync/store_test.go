@@ -17,28 +17,28 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// swarm is a set of nodes that consist only of an alert store and an exchange. It needs a synctest
-// bubble.
-type swarm struct {
+// testCluster is a set of nodes that consist only of an alert store and an exchange. It needs a
+// synctest bubble.
+type testCluster struct {
 	net   *clustertest.Network
-	nodes []*swarmNode
+	nodes []*testNode
 	stop  context.CancelFunc
 	done  sync.WaitGroup
 }
 
-type swarmNode struct {
+type testNode struct {
 	*exchange.Exchange
 	store *Store
 	ip    string
 	skew  time.Duration
 }
 
-func newSwarm(t rapid.TB, size int, skews []time.Duration) *swarm {
-	s := &swarm{net: clustertest.New(1)}
+func newTestCluster(t rapid.TB, size int, skews []time.Duration) *testCluster {
+	s := &testCluster{net: clustertest.New(1)}
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	for i := range size {
-		n := &swarmNode{ip: fmt.Sprintf("10.0.0.%d", i+1), skew: skews[i]}
+		n := &testNode{ip: fmt.Sprintf("10.0.0.%d", i+1), skew: skews[i]}
 		store := alert.NewStore(alert.Options{})
 		n.store = &Store{alerts: store, now: n.now, merge: func(as []alert.Alert) alert.PutResult { return hold(store.Merge(n.now(), as)) }}
 		listener, err := s.net.Host(n.ip).Listen(9094)
@@ -62,13 +62,13 @@ func newSwarm(t rapid.TB, size int, skews []time.Duration) *swarm {
 	return s
 }
 
-func (s *swarm) close() {
+func (s *testCluster) close() {
 	s.stop()
 	s.done.Wait()
 	clustertest.Drain()
 }
 
-func (s *swarm) peers(size int) (out []exchange.Peer) {
+func (s *testCluster) peers(size int) (out []exchange.Peer) {
 	for i := range size {
 		ip := fmt.Sprintf("10.0.0.%d", i+1)
 		out = append(out, exchange.Peer{ID: ip, Address: ip + ":9094"})
@@ -76,10 +76,10 @@ func (s *swarm) peers(size int) (out []exchange.Peer) {
 	return out
 }
 
-func (n *swarmNode) now() time.Time { return time.Now().Add(n.skew) }
+func (n *testNode) now() time.Time { return time.Now().Add(n.skew) }
 
 // post stores an alert as the API would.
-func (n *swarmNode) post(name string, ends time.Duration, text string) {
+func (n *testNode) post(name string, ends time.Duration, text string) {
 	now := n.now()
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
 	a.Annotations = alert.NewAnnotations(map[string]string{"text": text})
@@ -96,7 +96,7 @@ func hold(res alert.PutResult) alert.PutResult {
 }
 
 // state describes each of the node's alerts, by name.
-func (n *swarmNode) state() map[string]string {
+func (n *testNode) state() map[string]string {
 	out := make(map[string]string)
 	for r := range n.store.alerts.All() {
 		a := r.Load()
@@ -107,25 +107,26 @@ func (n *swarmNode) state() map[string]string {
 
 // step is a post, a partition or a heal, followed by a pause.
 type step struct {
-	cut, heal bool
-	node      int
-	name      string
-	ends      time.Duration
-	text      string
-	pause     time.Duration
+	partition, heal bool
+	node            int
+	name            string
+	ends            time.Duration
+	text            string
+	pause           time.Duration
 }
 
-// drawSteps draws posts, and partitions if cuts is set, with pauses between least and 8 s.
-func drawSteps(t *rapid.T, least time.Duration, cuts bool) []step {
+// drawSteps draws posts, and partitions if withPartitions is set, with pauses between minPause and
+// 8 s.
+func drawSteps(t *rapid.T, minPause time.Duration, withPartitions bool) []step {
 	return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) step {
 		s := step{
 			node:  rapid.IntRange(0, 2).Draw(t, "node"),
-			pause: time.Duration(rapid.Int64Range(int64(least), int64(8*time.Second)).Draw(t, "pause")),
+			pause: time.Duration(rapid.Int64Range(int64(minPause), int64(8*time.Second)).Draw(t, "pause")),
 		}
-		switch what := rapid.IntRange(0, 6).Draw(t, "what"); {
-		case cuts && what == 0:
-			s.cut = true
-		case cuts && what == 1:
+		switch kind := rapid.IntRange(0, 6).Draw(t, "what"); {
+		case withPartitions && kind == 0:
+			s.partition = true
+		case withPartitions && kind == 1:
 			s.heal = true
 		default:
 			s.name, s.text = rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name"), rapid.SampledFrom([]string{"x", "y"}).Draw(t, "text")
@@ -135,10 +136,10 @@ func drawSteps(t *rapid.T, least time.Duration, cuts bool) []step {
 	}), 1, 12).Draw(t, "steps")
 }
 
-func (s *swarm) do(st step) {
+func (s *testCluster) do(st step) {
 	n, other := s.nodes[st.node], s.nodes[(st.node+1)%3]
 	switch {
-	case st.cut:
+	case st.partition:
 		s.net.Cut(n.ip, other.ip)
 		s.net.Cut(other.ip, n.ip)
 	case st.heal:
@@ -149,13 +150,13 @@ func (s *swarm) do(st step) {
 	time.Sleep(st.pause)
 }
 
-// inBubble runs f on a swarm of three. f must neither draw values nor fail the test, because rapid
-// implements both with panics.
-func inBubble(t *testing.T, rt *rapid.T, skews []time.Duration, f func(*swarm) error) {
+// inBubble runs f on a cluster of three nodes. f must neither draw values nor fail the test,
+// because rapid implements both with panics.
+func inBubble(t *testing.T, rt *rapid.T, skews []time.Duration, f func(*testCluster) error) {
 	t.Helper()
 	var err error
 	synctest.Test(t, func(*testing.T) {
-		s := newSwarm(rt, 3, skews)
+		s := newTestCluster(rt, 3, skews)
 		defer s.close()
 		err = f(s)
 	})
@@ -175,7 +176,7 @@ func drawSkews(t *rapid.T) []time.Duration {
 func TestStoresConverge(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawSteps(rt, 0, true)
-		inBubble(t, rt, drawSkews(rt), func(s *swarm) error {
+		inBubble(t, rt, drawSkews(rt), func(s *testCluster) error {
 			for _, st := range steps {
 				s.do(st)
 			}
@@ -196,15 +197,15 @@ func TestStoresConverge(t *testing.T) {
 func TestStoresMatchSingleNode(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawSteps(rt, 1100*time.Millisecond, false)
-		inBubble(t, rt, make([]time.Duration, 3), func(s *swarm) error {
-			one := &swarmNode{store: &Store{alerts: alert.NewStore(alert.Options{}), now: time.Now}}
+		inBubble(t, rt, make([]time.Duration, 3), func(s *testCluster) error {
+			single := &testNode{store: &Store{alerts: alert.NewStore(alert.Options{}), now: time.Now}}
 			for _, st := range steps {
-				one.post(st.name, st.ends, st.text)
+				single.post(st.name, st.ends, st.text)
 				s.do(st)
 			}
 			for _, n := range s.nodes {
-				if a, b := one.state(), n.state(); !maps.Equal(a, b) {
-					return fmt.Errorf("one node has %v\nthis one has %v", a, b)
+				if a, b := single.state(), n.state(); !maps.Equal(a, b) {
+					return fmt.Errorf("a single node has %v\na node of the cluster has %v", a, b)
 				}
 			}
 			return nil
@@ -212,8 +213,8 @@ func TestStoresMatchSingleNode(t *testing.T) {
 	})
 }
 
-// An alert that its source keeps refreshing, on any node, times out on none (I17), however short
-// its lifetime.
+// An alert does not time out on any node while its source keeps refreshing it on some node (I17),
+// however short its lifetime.
 func TestNoTimeoutWhileRefreshed(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		ends := time.Duration(rapid.IntRange(500, 20_000).Draw(rt, "ends")) * time.Millisecond
@@ -223,13 +224,13 @@ func TestNoTimeoutWhileRefreshed(t *testing.T) {
 				pause: time.Duration(rapid.Int64Range(int64(ends)/4, int64(ends)-int64(50*time.Millisecond)).Draw(t, "pause")),
 			}
 		}), 2, 10).Draw(rt, "steps")
-		inBubble(t, rt, make([]time.Duration, 3), func(s *swarm) error {
+		inBubble(t, rt, make([]time.Duration, 3), func(s *testCluster) error {
 			for _, st := range steps {
 				next := time.Now().Add(st.pause)
 				s.nodes[st.node].post(st.name, st.ends, st.text)
 				for time.Sleep(10 * time.Millisecond); time.Now().Before(next); time.Sleep(50 * time.Millisecond) {
-					if i := slices.IndexFunc(s.nodes, (*swarmNode).over); i >= 0 {
-						return fmt.Errorf("over on node %d at %v: %v", i, time.Now(), s.nodes[i].state())
+					if i := slices.IndexFunc(s.nodes, (*testNode).hasNoFiringAlert); i >= 0 {
+						return fmt.Errorf("the alert timed out on node %d at %v: %v", i, time.Now(), s.nodes[i].state())
 					}
 				}
 			}
@@ -242,7 +243,7 @@ func TestNoTimeoutWhileRefreshed(t *testing.T) {
 // must not count as an update from the source (I17).
 func TestRestartedNodesResolveNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSwarm(t, 3, make([]time.Duration, 3))
+		s := newTestCluster(t, 3, make([]time.Duration, 3))
 		defer s.close()
 		saved := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "saved"}))
 		for i, n := range s.nodes {
@@ -274,8 +275,8 @@ func TestRestartedNodesResolveNothing(t *testing.T) {
 	})
 }
 
-// over reports whether the node has no firing alert.
-func (n *swarmNode) over() bool {
+// hasNoFiringAlert reports whether the node's only alert is missing or resolved.
+func (n *testNode) hasNoFiringAlert() bool {
 	for r := range n.store.alerts.All() {
 		return r.Load().Resolved(n.now())
 	}

@@ -13,8 +13,8 @@ import (
 // the notification log, it returns an error along with the commands for the silences.
 func (im *Importer) commands(files map[string][]byte) ([]command.Command, []skipped, error) {
 	cmds, skips := im.silenceCommands(files[silencesFile])
-	notifications, more, err := im.notificationCommands(files[notificationLogFile])
-	return append(cmds, notifications...), append(skips, more...), err
+	notifications, moreSkips, err := im.notificationCommands(files[notificationLogFile])
+	return append(cmds, notifications...), append(skips, moreSkips...), err
 }
 
 // silenceCommands returns the commands that import Alertmanager's silences, except those of which
@@ -28,11 +28,11 @@ func (im *Importer) silenceCommands(text []byte) ([]command.Command, []skipped) 
 	var cmds []command.Command
 	for _, s := range all {
 		put := command.PutSilence{Silence: s}
-		if have, ok := view.Silence(s.ID); ok {
-			if have.UpdatedAt >= s.UpdatedAt {
+		if existing, ok := view.Silence(s.ID); ok {
+			if existing.UpdatedAt >= s.UpdatedAt {
 				continue
 			}
-			put.BaseRev = have.Rev
+			put.BaseRev = existing.Rev
 		}
 		if err := command.Validate(put); err != nil {
 			skips = append(skips, skipped{Record: s.ID, Reason: err.Error()})

@@ -9,7 +9,7 @@
 // # Matching notifications to receivers
 //
 // Alertmanager identifies an integration by its position in the receiver, whereas Tocsin identifies
-// it by its destination. It identifies a group by route and labels, which several routes may share.
-// The log can therefore be interpreted only with the configuration that Alertmanager ran, or one
-// that lists the integrations in the same order.
+// it by its destination. Alertmanager also identifies a group by route and labels, which several
+// routes may share. The log can therefore be interpreted only with the configuration that
+// Alertmanager ran, or one that lists the integrations in the same order.
 package amimport

@@ -187,7 +187,7 @@ func (im *Importer) importOnce(ctx context.Context, files map[string][]byte) (re
 	}
 	done := receipt{Skipped: len(skips)}
 	for _, c := range cmds {
-		if _, is := c.(command.PutSilence); is {
+		if _, isSilence := c.(command.PutSilence); isSilence {
 			done.Silences++
 		} else {
 			done.Notifications++

@@ -102,7 +102,7 @@ func (c *testCluster) expectInherited(comment string, firing model.AlertSet) {
 		}
 	}
 	if n != 1 {
-		c.t.Errorf("the ledger has %d entries", n)
+		c.t.Errorf("the ledger has %d entries, want 1", n)
 	}
 }
 
@@ -112,8 +112,8 @@ func TestImport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		time.Sleep(time.Hour)
-		older, younger := alertmanagerDir(t, start, "before", 1, 2), alertmanagerDir(t, start.Add(time.Minute), "after", 2, 3)
-		for _, order := range [][]string{{older, younger}, {younger, older}} {
+		older, newer := alertmanagerDir(t, start, "before", 1, 2), alertmanagerDir(t, start.Add(time.Minute), "after", 2, 3)
+		for _, order := range [][]string{{older, newer}, {newer, older}} {
 			c := newTestCluster(t, importYAML)
 			var log bytes.Buffer
 			for _, dir := range order {
@@ -130,7 +130,7 @@ func TestImport(t *testing.T) {
 					}
 					after, err := os.ReadFile(filepath.Join(dir, notificationLogFile))
 					if err != nil || !bytes.Equal(before, after) {
-						t.Errorf("the file was touched: %v", err)
+						t.Errorf("the import modified Alertmanager's file, or it cannot be read: %v", err)
 					}
 				}
 			}
@@ -141,11 +141,11 @@ func TestImport(t *testing.T) {
 				}
 			}
 			for _, dir := range order {
-				note := filepath.Join(dir, receiptFile)
-				if info, err := os.Stat(note); err != nil || info.Mode().Perm() != 0o600 {
-					t.Errorf("the receipt: %v, %v", info, err)
+				receiptPath := filepath.Join(dir, receiptFile)
+				if info, err := os.Stat(receiptPath); err != nil || info.Mode().Perm() != 0o600 {
+					t.Errorf("Stat(receipt) = %v, %v; want mode 0600", info, err)
 				}
-				if err := os.Remove(note); err != nil {
+				if err := os.Remove(receiptPath); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -174,10 +174,10 @@ func TestImportWaitsForTheCluster(t *testing.T) {
 		began := time.Now()
 		ended := o.Start(t.Context())
 		if time.Since(began) > 0 {
-			t.Error("the node waits for the import")
+			t.Error("Start waited for the import")
 		}
 		if in := c.inherited.Load(); in == nil || in.Silences["s1"] == nil || len(in.Sent) != 1 {
-			t.Errorf("inherited data during the import: %+v", in)
+			t.Errorf("inherited data during the import: %+v, want the silence and one notification", in)
 		}
 		<-ended
 		c.expectInherited("why", model.AlertSet{model.ImportedHash(1)})

@@ -8,8 +8,8 @@ const origin model.NodeID = "alertmanager"
 // epoch is the same for all imported overlays, which use their timestamps as sequence numbers.
 const epoch = 1
 
-// overlay returns the overlay that merges t into entry, which is nil if the ledger has no entry for
-// the key. It returns false if entry is at least as recent as t.
+// overlay returns the overlay that merges the notification t into entry. entry is nil if the ledger
+// has no entry for the key. overlay returns false if entry is at least as recent as t.
 //
 // Between Alertmanagers, the newest notification replaces all earlier ones. The same applies here
 // if entry holds only imported data. Otherwise, alerts that Tocsin has sent and t does not mention

@@ -33,13 +33,13 @@ type skipped struct {
 	Reason string
 }
 
-// forEachRecord decodes each length-prefixed record of r into a message from empty, and passes it
-// to do. Any error wraps errCorrupt.
-func forEachRecord[M proto.Message](r io.Reader, empty func() M, do func(M)) error {
+// forEachRecord decodes each length-prefixed record of r into a message from newMessage, and passes
+// the message to handle. Any error wraps errCorrupt.
+func forEachRecord[M proto.Message](r io.Reader, newMessage func() M, handle func(M)) error {
 	in := bufio.NewReader(r)
 	options := protodelim.UnmarshalOptions{MaxSize: maxRecordBytes}
 	for n := 1; ; n++ {
-		m := empty()
+		m := newMessage()
 		err := options.UnmarshalFrom(in, m)
 		switch {
 		case errors.Is(err, io.EOF):
@@ -49,7 +49,7 @@ func forEachRecord[M proto.Message](r io.Reader, empty func() M, do func(M)) err
 		case n > maxRecords:
 			return fmt.Errorf("%w: %w", errCorrupt, errTooManyRecords)
 		}
-		do(m)
+		handle(m)
 	}
 }
 

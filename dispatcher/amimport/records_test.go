@@ -80,7 +80,7 @@ func TestReadSilences(t *testing.T) {
 		ids = append(ids, s.ID)
 	}
 	if strings.Join(ids, " ") != "expired old plain sets" {
-		t.Fatalf("read %v", ids)
+		t.Fatalf("read %v, want expired, old, plain and sets", ids)
 	}
 	want := model.Silence{
 		ID: "plain", CreatedBy: "anna", Comment: "why", StartsAt: now - hour, EndsAt: now + hour, UpdatedAt: now - hour,
@@ -90,32 +90,32 @@ func TestReadSilences(t *testing.T) {
 		t.Errorf("got  %+v\nwant %+v", got[2], want)
 	}
 	if got[1].CreatedBy != "ben" || got[1].Comment != "long ago" {
-		t.Errorf("of an old version: %+v", got[1])
+		t.Errorf("silence in the old format = %+v, want the author and text of its first comment", got[1])
 	}
 	sets := [][]model.Matcher{{{Type: model.MatchNotEqual, Name: "x", Value: "1"}}, {{Type: model.MatchNotRegexp, Name: "y", Value: "2"}}}
 	if !reflect.DeepEqual(got[3].MatcherSets, sets) || !reflect.DeepEqual(got[3].Annotations, []model.Pair{{Name: "a", Value: "1"}, {Name: "b", Value: "2"}}) {
-		t.Errorf("with sets: %+v", got[3])
+		t.Errorf("silence with matcher sets = %+v, want both sets and sorted annotations", got[3])
 	}
 	if len(skips) != 4 || skips[0].Record != "receivers" || skips[1].Record != "all" || skips[2].Reason != "it has no ID" {
-		t.Errorf("left out: %+v", skips)
+		t.Errorf("skipped = %+v, want receivers, all and two without an ID", skips)
 	}
 }
 
 // The records before a corrupt one are returned.
 func TestCorruptFile(t *testing.T) {
 	text := file(t, oldSilence("a", nil), oldSilence("b", nil))
-	for _, cut := range []int{1, 3, 40} {
-		got, _, err := readSilences(bytes.NewReader(text[:len(text)-cut]), now, hour)
+	for _, missing := range []int{1, 3, 40} {
+		got, _, err := readSilences(bytes.NewReader(text[:len(text)-missing]), now, hour)
 		if !errors.Is(err, errCorrupt) || len(got) != 1 {
-			t.Errorf("%d bytes short: %d silences, %v", cut, len(got), err)
+			t.Errorf("%d bytes short: %d silences, %v; want one silence and errCorrupt", missing, len(got), err)
 		}
 	}
 	if _, _, err := readSilences(strings.NewReader("what is this?"), now, hour); !errors.Is(err, errCorrupt) {
-		t.Errorf("another file: %v", err)
+		t.Errorf("file in another format: %v, want errCorrupt", err)
 	}
 	long := append([]byte{0xff, 0xff, 0xff, 0xff, 0x0f}, text...)
 	if _, _, err := readSilences(bytes.NewReader(long), now, hour); !errors.Is(err, errCorrupt) {
-		t.Errorf("an oversized record: %v", err)
+		t.Errorf("an oversized record: %v, want errCorrupt", err)
 	}
 }
 
@@ -184,7 +184,7 @@ func TestReadNotifications(t *testing.T) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 	if len(skips) != 5 || !strings.Contains(skips[0].Reason, "no route") || skips[0].Record != `{}/{gone="x"}:{} of all/webhook[1]` {
-		t.Errorf("left out: %+v", skips)
+		t.Errorf("skipped = %+v, want five, the first for its missing route", skips)
 	}
 }
 

@@ -71,10 +71,10 @@ type History struct {
 	// only to copy the list.
 	chunks []chunk
 	bytes  int
-	// No change after since is missing. lastPost and lastPostFrom describe the latest post of
-	// alerts.
-	since, lastPost time.Time
-	lastPostFrom    string
+	// completeSince is the time after which no change is missing. lastPost and lastPostFrom
+	// describe the latest post of alerts.
+	completeSince, lastPost time.Time
+	lastPostFrom            string
 }
 
 // chunk is a batch of changes that are dropped together.
@@ -120,7 +120,7 @@ const chunkLength = 128
 
 // NewHistory returns an empty History. r may be nil.
 func NewHistory(now func() time.Time, r prometheus.Registerer) *History {
-	return &History{now: now, since: now(), dropped: promauto.With(r).NewCounter(prometheus.CounterOpts{
+	return &History{now: now, completeSince: now(), dropped: promauto.With(r).NewCounter(prometheus.CounterOpts{
 		Name: "tocsin_alert_changes_dropped_total",
 		Help: "State changes of alerts that this node dropped early because its history was full.",
 	})}
@@ -156,8 +156,8 @@ func (h *History) trim() {
 		if newest.After(cutoff) {
 			h.dropped.Add(float64(len(p.changes)))
 		}
-		if newest.After(h.since) {
-			h.since = newest
+		if newest.After(h.completeSince) {
+			h.completeSince = newest
 		}
 		h.bytes -= p.bytes
 		h.chunks[0] = chunk{}
@@ -192,10 +192,10 @@ func (h *History) Since() time.Time {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if cutoff := h.now().Add(-HistoryRetention); h.since.Before(cutoff) {
+	if cutoff := h.now().Add(-HistoryRetention); h.completeSince.Before(cutoff) {
 		return cutoff
 	}
-	return h.since
+	return h.completeSince
 }
 
 // AddPost records the firing alerts that a post from the given address brought: new alerts, alerts

@@ -21,9 +21,9 @@ func alertWithValue(value string) alert.Alert {
 	return a
 }
 
-func count(m *event.History) int {
+func count(history *event.History) int {
 	n := 0
-	for range m.All() {
+	for range history.All() {
 		n++
 	}
 	return n
@@ -31,99 +31,99 @@ func count(m *event.History) int {
 
 func TestHistoryDropsOldChanges(t *testing.T) {
 	now := start
-	m := event.NewHistory(func() time.Time { return now }, nil)
+	history := event.NewHistory(func() time.Time { return now }, nil)
 	for i := range 1000 {
 		a := alertWithValue(fmt.Sprint("a", i))
-		m.AddEnd(event.Resolved, now, &a)
+		history.AddEnd(event.Resolved, now, &a)
 		now = now.Add(2 * time.Minute)
 	}
-	if n := count(m); n != 719 && n != 720 {
+	if n := count(history); n != 719 && n != 720 {
 		t.Errorf("%d changes of the last 24 hours, want one every two minutes", n)
 	}
-	if got := m.Since(); !got.Equal(now.Add(-event.HistoryRetention)) {
-		t.Errorf("since %v, now is %v", got, now)
+	if got := history.Since(); !got.Equal(now.Add(-event.HistoryRetention)) {
+		t.Errorf("Since() = %v, want 24 hours before %v", got, now)
 	}
 }
 
 func TestHistorySizeIsLimited(t *testing.T) {
 	now, reg := start, prometheus.NewRegistry()
-	m := event.NewHistory(func() time.Time { return now }, reg)
-	const noted = 30_000
-	for i := range noted {
+	history := event.NewHistory(func() time.Time { return now }, reg)
+	const added = 30_000
+	for i := range added {
 		now = now.Add(time.Millisecond)
 		a := alertWithValue(fmt.Sprint(strings.Repeat("x", 1000), i))
-		m.AddEnd(event.Resolved, now, &a)
+		history.AddEnd(event.Resolved, now, &a)
 	}
-	left := count(m)
-	if left < 10_000 || left > 16_000 {
-		t.Errorf("%d changes of more than 1 kB are kept", left)
+	kept := count(history)
+	if kept < 10_000 || kept > 16_000 {
+		t.Errorf("%d changes of more than 1 kB are kept, want 10,000 to 16,000", kept)
 	}
 	want := fmt.Sprintf(`# HELP tocsin_alert_changes_dropped_total State changes of alerts that this node dropped early because its history was full.
 # TYPE tocsin_alert_changes_dropped_total counter
 tocsin_alert_changes_dropped_total %d
-`, noted-left)
+`, added-kept)
 	if err := testutil.GatherAndCompare(reg, strings.NewReader(want)); err != nil {
 		t.Error(err)
 	}
-	if since := m.Since(); !since.After(start) || since.After(now) {
-		t.Errorf("complete since %v, and %d changes were dropped", since, noted-left)
+	if since := history.Since(); !since.After(start) || since.After(now) {
+		t.Errorf("Since() = %v after %d changes were dropped, want a time after the start", since, added-kept)
 	}
 }
 
 // A change retains the labels of the inhibiting alert and the key of its group, so they count
 // toward the size limit.
 func TestHistoryCountsRetainedLabels(t *testing.T) {
-	m := event.NewHistory(func() time.Time { return start }, nil)
+	history := event.NewHistory(func() time.Time { return start }, nil)
 	for i := range 600 {
 		source := alertWithValue(fmt.Sprint(strings.Repeat("x", 30_000), i))
 		a := alertWithValue("a")
-		m.Add(event.Change{Kind: event.Inhibited, At: start, Hash: a.Hash, Labels: a.Labels, Source: source.Labels, Group: strings.Repeat("g", 30_000)})
+		history.Add(event.Change{Kind: event.Inhibited, At: start, Hash: a.Hash, Labels: a.Labels, Source: source.Labels, Group: strings.Repeat("g", 30_000)})
 	}
-	if left := count(m); left > 500 {
-		t.Errorf("%d changes of 60 kB are kept", left)
+	if kept := count(history); kept > 500 {
+		t.Errorf("%d changes of 60 kB are kept, want at most 500", kept)
 	}
 }
 
 // A repeated post changes nothing, so it is not recorded.
 func TestAddPost(t *testing.T) {
 	now := start
-	m := event.NewHistory(func() time.Time { return now }, nil)
+	history := event.NewHistory(func() time.Time { return now }, nil)
 	store := alert.NewStore(alert.Options{})
 	post := func(from string, ends time.Duration) {
 		a := alertWithValue("a")
 		a.UpdatedAt, a.EndsAt = now.UnixNano(), now.Add(ends).UnixNano()
 		res := store.Put(now, []alert.Alert{a})
-		m.AddPost(from, &res)
+		history.AddPost(from, &res)
 		now = now.Add(time.Second)
 	}
-	heard := alertWithValue("b")
-	heard.UpdatedAt, heard.EndsAt = now.UnixNano(), now.Add(time.Hour).UnixNano()
-	store.Merge(now, []alert.Alert{heard})
+	fromPeer := alertWithValue("b")
+	fromPeer.UpdatedAt, fromPeer.EndsAt = now.UnixNano(), now.Add(time.Hour).UnixNano()
+	store.Merge(now, []alert.Alert{fromPeer})
 	post("10.0.0.1", time.Hour)
 	post("10.0.0.2", time.Hour)
 	post("10.0.0.1", 0)
 	post("10.0.0.2", time.Hour)
-	heard.UpdatedAt = now.UnixNano()
+	fromPeer.UpdatedAt = now.UnixNano()
 	for range 2 {
-		res := store.Put(now, []alert.Alert{heard})
-		m.AddPost("10.0.0.3", &res)
+		res := store.Put(now, []alert.Alert{fromPeer})
+		history.AddPost("10.0.0.3", &res)
 	}
 	var got []string
-	for c := range m.All() {
+	for c := range history.All() {
 		got = append(got, c.Labels.Get("alertname")+" "+c.By)
 	}
 	if want := "[a 10.0.0.1 a 10.0.0.2 b 10.0.0.3]"; fmt.Sprint(got) != want {
 		t.Errorf("got %v, want %s", got, want)
 	}
-	if at, from := m.LastPost(); from != "10.0.0.3" || !at.Equal(now) {
-		t.Errorf("the last post was at %v from %s", at, from)
+	if at, from := history.LastPost(); from != "10.0.0.3" || !at.Equal(now) {
+		t.Errorf("LastPost() = %v, %s; want now and 10.0.0.3", at, from)
 	}
 }
 
 func BenchmarkAdd(b *testing.B) {
-	m := event.NewHistory(time.Now, nil)
+	history := event.NewHistory(time.Now, nil)
 	a := alertWithValue("DiskFull")
 	for b.Loop() {
-		m.AddEnd(event.Resolved, start, &a)
+		history.AddEnd(event.Resolved, start, &a)
 	}
 }

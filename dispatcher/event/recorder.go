@@ -188,14 +188,15 @@ func (r *Recorder) Silenced(ids []string, a *alert.Alert) {
 	}
 }
 
-// Inhibited records that the alert with the fingerprint by inhibits a at a tick of its group.
-func (r *Recorder) Inhibited(by uint64, a *alert.Alert) {
+// Inhibited records that a is inhibited at a tick of its group. sourceFingerprint identifies the
+// inhibiting alert.
+func (r *Recorder) Inhibited(sourceFingerprint uint64, a *alert.Alert) {
 	if r == nil {
 		return
 	}
 	r.record(func() eventrecorder.EventData {
 		u := a.ToUpstream()
-		return eventrecorder.NewInhibitionMutedAlertEvent(nil, u.Fingerprint(), u.Labels, []prommodel.Fingerprint{prommodel.Fingerprint(by)})
+		return eventrecorder.NewInhibitionMutedAlertEvent(nil, u.Fingerprint(), u.Labels, []prommodel.Fingerprint{prommodel.Fingerprint(sourceFingerprint)})
 	})
 }
 

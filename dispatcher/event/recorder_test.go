@@ -38,7 +38,7 @@ func TestNilRecorder(t *testing.T) {
 		r.Stopped()
 	})
 	if n > 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("%v allocations, want 0", n)
 	}
 	r.Apply(eventrecorder.Config{})
 	if err := r.Close(); err != nil {
@@ -60,7 +60,7 @@ func TestAddressIsNotLogged(t *testing.T) {
 		t.Fatal(err)
 	}
 	if strings.Contains(log.String(), "hush") || !strings.Contains(log.String(), "output=webhook:1") {
-		t.Errorf("the log is %s", log.String())
+		t.Errorf("log = %s, want the output's name but not its URL", log.String())
 	}
 }
 
@@ -75,7 +75,7 @@ func TestFileOutput(t *testing.T) {
 	})
 	c := eventrecorder.Config{FileOutputs: []eventrecorder.FileOutputConfig{{Name: "1", Path: "events.jsonl"}}}
 	if event.CountOutputs(c) != 1 || event.CountOutputs(eventrecorder.Config{}) != 0 {
-		t.Error("outputs are counted wrongly")
+		t.Error("CountOutputs must return 1 for one output and 0 for none")
 	}
 	r.Apply(c)
 	r.Silenced([]string{"s1", "gone"}, newAlert())
@@ -85,7 +85,7 @@ func TestFileOutput(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c.FileOutputs[0].Path != "events.jsonl" {
-		t.Error("the configuration was changed")
+		t.Error("Apply modified the caller's configuration")
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "events.jsonl"))
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")

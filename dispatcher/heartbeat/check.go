@@ -56,16 +56,16 @@ func (w *Watcher) Check() {
 	w.resolveRecovered(lost)
 }
 
-// resume excludes a suspension of the process from the source's silence. If the source became
-// overdue during it, its beat may have been lost, so it gets the same grace period as after a
-// start.
+// resume subtracts a suspension of the process from the time for which the source has been silent.
+// If the source became overdue during the suspension, its beat may have been lost, so it gets the
+// same grace period as after a start.
 func (s *source) resume(now time.Time, gap time.Duration) {
-	silent := now.Sub(s.since)
-	left := s.timeout() - max(0, silent-gap)
-	if left > 0 && silent >= s.timeout() {
-		left = max(left, min(s.timeout(), startGrace))
+	silentFor := now.Sub(s.since)
+	remaining := s.timeout() - max(0, silentFor-gap)
+	if remaining > 0 && silentFor >= s.timeout() {
+		remaining = max(remaining, min(s.timeout(), startGrace))
 	}
-	s.since = now.Add(left - s.timeout())
+	s.since = now.Add(remaining - s.timeout())
 }
 
 // drainInbox processes the store's changes since the last check.
@@ -74,7 +74,7 @@ func (w *Watcher) drainInbox(now time.Time) {
 	in := w.inbox
 	w.inbox = newInbox()
 	w.inboxMu.Unlock()
-	for r := range in.own {
+	for r := range in.generated {
 		if r.Load().IsMarker() {
 			w.trackMarker(r)
 		} else {
@@ -110,9 +110,10 @@ func (w *Watcher) countSources() {
 	}
 }
 
-// firingAlert returns the HeartbeatLost alert of s if it fires and refers to the source's last
-// beat, and nil otherwise. An alert that is newer than the marker may have overtaken a later
-// marker, or may come from a partitioned node. The times of the beats distinguish these cases.
+// firingAlert returns the HeartbeatLost alert of s if that alert fires and refers to the source's
+// last beat, and nil otherwise. An alert that is newer than the marker either arrived ahead of a
+// later marker, and is valid, or comes from a partitioned node that missed a beat. The times of the
+// beats distinguish these cases.
 func (w *Watcher) firingAlert(s *source) *alert.Alert {
 	r, ok := w.opts.Store.Get(s.lostLabels.Hash())
 	if !ok {
@@ -121,8 +122,8 @@ func (w *Watcher) firingAlert(s *source) *alert.Alert {
 	a := r.Load()
 	last := a.Annotations.Get(config.LastBeatAnnotation)
 	at, err := time.Parse(time.RFC3339Nano, last)
-	ahead := err == nil && at.After(s.beat.at) && a.UpdatedAt > s.marker.Load().UpdatedAt
-	if a.Resolved(w.opts.Now()) || last != s.beat.String() && !ahead {
+	newerBeat := err == nil && at.After(s.beat.at) && a.UpdatedAt > s.marker.Load().UpdatedAt
+	if a.Resolved(w.opts.Now()) || last != s.beat.String() && !newerBeat {
 		return nil
 	}
 	return a

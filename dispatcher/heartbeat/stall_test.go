@@ -13,8 +13,8 @@ import (
 
 func TestHeartbeatAfterAStall(t *testing.T) {
 	for stall, want := range map[time.Duration]time.Duration{
-		5 * time.Second:  15 * time.Second, // the time that it had left
-		30 * time.Second: time.Minute,      // it became overdue, so a beat may have been lost
+		5 * time.Second:  15 * time.Second, // the rest of its timeout
+		30 * time.Second: time.Minute,      // the source became overdue, so a beat may have been lost
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store := alert.NewStore(alert.Options{})

@@ -36,7 +36,7 @@ const MaxSources = 1000
 // Errors of Beat and Forget.
 var (
 	ErrUnknown     = errors.New("there is no such heartbeat: `tocsin heartbeat list` shows those that are watched")
-	ErrNotCallable = errors.New("this heartbeat has matchers: it is fed by alerts, and cannot be called")
+	errNotCallable = errors.New("this heartbeat has matchers: it is fed by alerts, and cannot be called")
 )
 
 // Watcher watches the heartbeats of a configuration. It is safe for concurrent use.
@@ -60,9 +60,9 @@ type Watcher struct {
 
 // inbox collects the changed records between two checks. The size of the store limits it.
 type inbox struct {
-	// own holds markers and HeartbeatLost alerts. beats holds alerts that were posted to this node
-	// and match a heartbeat.
-	own, beats map[*alert.Record]struct{}
+	// generated holds markers and HeartbeatLost alerts. beats holds alerts that were posted to this
+	// node and match a heartbeat.
+	generated, beats map[*alert.Record]struct{}
 }
 
 func newInbox() inbox {
@@ -102,7 +102,7 @@ func (w *Watcher) onStoreChange(changes []alert.Change, from alert.Origin) {
 		switch a := c.New; {
 		case c.Kind != alert.Refreshed && (a.IsMarker() || isOwnLostAlert(a)):
 			w.inboxMu.Lock()
-			w.inbox.own[c.Record] = struct{}{}
+			w.inbox.generated[c.Record] = struct{}{}
 			w.inboxMu.Unlock()
 		case from == alert.Posted && w.IsBeat(a) && !a.Resolved(w.opts.Now()):
 			w.inboxMu.Lock()
@@ -154,7 +154,7 @@ func (w *Watcher) find(name string) *heartbeat {
 
 // Beat records a call from the given address to a heartbeat without matchers. Like a post of
 // alerts, it waits for neither the disk nor other nodes. The error wraps ErrUnknown or
-// ErrNotCallable.
+// errNotCallable.
 func (w *Watcher) Beat(name, from string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -162,7 +162,7 @@ func (w *Watcher) Beat(name, from string) error {
 	case h == nil:
 		return fmt.Errorf("call %q: %w", name, ErrUnknown)
 	case !h.isCallable():
-		return fmt.Errorf("call %q: %w", name, ErrNotCallable)
+		return fmt.Errorf("call %q: %w", name, errNotCallable)
 	default:
 		w.writeBeat(sourceLabels(h.config, alert.Labels{}), beat{eventReceived, w.opts.Now(), from})
 		return nil
@@ -195,22 +195,22 @@ func (w *Watcher) recordPost(h *heartbeat, a *alert.Alert) {
 func (w *Watcher) Forget(name string, labels map[string]string) ([]model.Heartbeat, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var gone []model.Heartbeat
+	var forgotten []model.Heartbeat
 	for _, s := range w.sources {
-		with := s.status().Labels
-		maps.Copy(with, labels)
-		if s.heartbeat.config.Name == name && s.isWatched() && maps.Equal(with, s.status().Labels) {
-			gone = append(gone, s.status())
+		merged := s.status().Labels
+		maps.Copy(merged, labels)
+		if s.heartbeat.config.Name == name && s.isWatched() && maps.Equal(merged, s.status().Labels) {
+			forgotten = append(forgotten, s.status())
 			w.writeBeat(s.marker.Load().Labels, beat{event: eventForgotten, at: w.opts.Now()})
 		}
 	}
-	if len(gone) == 0 {
+	if len(forgotten) == 0 {
 		return nil, fmt.Errorf("forget %q: %w", model.Heartbeat{Name: name, Labels: labels}.Source(), ErrUnknown)
 	}
 	if w.countSources(); w.find(name).sources == 0 {
 		w.writeBeat(sourceLabels(w.find(name).config, alert.Labels{}), beat{event: eventAdded, at: w.opts.Now()})
 	}
-	return sortBySource(gone), nil
+	return sortBySource(forgotten), nil
 }
 
 // List returns all watched sources, sorted by name and labels.

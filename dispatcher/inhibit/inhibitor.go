@@ -86,8 +86,8 @@ func (ih *Inhibitor) Find(a *alert.Alert, now time.Time) (by *alert.Alert, index
 		}
 		// If matching is too expensive, assume that the alert is on both sides, so that it cannot
 		// inhibit itself.
-		both := rule.source.MatchWithin(&budget, a.Labels) || budget.Exceeded()
-		if by, ok := rule.sources.find(rule.appendKey(keyBuf[:0], a.Labels), now, both); ok {
+		twoSided := rule.source.MatchWithin(&budget, a.Labels) || budget.Exceeded()
+		if by, ok := rule.sources.find(rule.appendKey(keyBuf[:0], a.Labels), now, twoSided); ok {
 			return by, i, true
 		}
 	}

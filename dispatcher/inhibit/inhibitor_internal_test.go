@@ -14,6 +14,6 @@ func TestRulesDoNotCopyLongValues(t *testing.T) {
 		return r.appendKey(nil, alert.NewLabels(map[string]string{"x": strings.Repeat("a", 100_000) + end}))
 	}
 	if one := key("1"); len(one) > 100 || !bytes.Equal(one, key("1")) || bytes.Equal(one, key("2")) {
-		t.Errorf("the key has %d bytes: %.100q", len(one), one)
+		t.Errorf("key has %d bytes (%.100q), want a short key that differs only if the values do", len(one), one)
 	}
 }

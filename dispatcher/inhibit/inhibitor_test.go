@@ -15,7 +15,7 @@ import (
 	"tocsin/dispatcher/inhibit"
 )
 
-// rule parses "source | target | equal equal".
+// rule parses a rule of the form "SOURCE MATCHERS | TARGET MATCHERS | EQUAL LABELS".
 func rule(t interface{ Fatal(...any) }, text string) amcommon.InhibitRule {
 	parts := strings.Split(text, " | ")
 	var r amcommon.InhibitRule
@@ -65,10 +65,10 @@ func labelsOf(spec string) alert.Labels {
 	return alert.NewLabels(m)
 }
 
-// put posts an alert that ends after the given time.
-func (w *fixture) put(spec string, lasts time.Duration) {
+// put posts an alert that ends after ttl.
+func (w *fixture) put(spec string, ttl time.Duration) {
 	a := alert.FromLabels(labelsOf(spec))
-	a.StartsAt, a.EndsAt, a.UpdatedAt = w.now.Add(-time.Minute).UnixNano(), w.now.Add(lasts).UnixNano(), w.now.UnixNano()
+	a.StartsAt, a.EndsAt, a.UpdatedAt = w.now.Add(-time.Minute).UnixNano(), w.now.Add(ttl).UnixNano(), w.now.UnixNano()
 	for _, c := range w.store.Put(w.now, []alert.Alert{a}).Changes {
 		w.ih.Observe(c.Record)
 	}
@@ -83,7 +83,7 @@ func (w *fixture) inhibited(spec string) string {
 	return by.Labels.String()
 }
 
-func (w *fixture) is(spec, by string) {
+func (w *fixture) expectInhibitedBy(spec, by string) {
 	w.t.Helper()
 	if got := w.inhibited(spec); got != by {
 		w.t.Errorf("%s is inhibited by %q, want %q", spec, got, by)
@@ -93,12 +93,12 @@ func (w *fixture) is(spec, by string) {
 func TestEqualLabels(t *testing.T) {
 	w := newFixture(t, "sev=critical | sev=warning | job zone")
 	w.put("sev=critical job=x", time.Hour)
-	w.is("sev=warning job=x", `{job="x", sev="critical"}`)
-	w.is("sev=warning job=y", "")
-	w.is("sev=warning job=x zone=1", "")
-	w.is("sev=info job=x", "")
+	w.expectInhibitedBy("sev=warning job=x", `{job="x", sev="critical"}`)
+	w.expectInhibitedBy("sev=warning job=y", "")
+	w.expectInhibitedBy("sev=warning job=x zone=1", "")
+	w.expectInhibitedBy("sev=info job=x", "")
 	w.put("sev=critical job=y zone=1", time.Hour)
-	w.is("sev=warning job=y zone=1", `{job="y", sev="critical", zone="1"}`)
+	w.expectInhibitedBy("sev=warning job=y zone=1", `{job="y", sev="critical", zone="1"}`)
 }
 
 // The target stays inhibited while any source fires, whichever source was updated last.
@@ -107,48 +107,48 @@ func TestLastSourceCounts(t *testing.T) {
 	w.put("sev=critical job=x n=1", time.Hour)
 	w.put("sev=critical job=x n=2", time.Hour)
 	w.put("sev=critical job=x n=2", 0)
-	w.is("sev=warning job=x", `{job="x", n="1", sev="critical"}`)
+	w.expectInhibitedBy("sev=warning job=x", `{job="x", n="1", sev="critical"}`)
 	w.put("sev=critical job=x n=2", time.Hour)
 	w.put("sev=critical job=x n=1", 0)
-	w.is("sev=warning job=x", `{job="x", n="2", sev="critical"}`)
+	w.expectInhibitedBy("sev=warning job=x", `{job="x", n="2", sev="critical"}`)
 	w.put("sev=critical job=x n=2", 0)
-	w.is("sev=warning job=x", "")
+	w.expectInhibitedBy("sev=warning job=x", "")
 }
 
 func TestSourceEndsByTime(t *testing.T) {
 	w := newFixture(t, "sev=critical | sev=warning | job")
 	w.put("sev=critical job=x", time.Minute)
-	w.is("sev=warning job=x", `{job="x", sev="critical"}`)
+	w.expectInhibitedBy("sev=warning job=x", `{job="x", sev="critical"}`)
 	w.now = w.now.Add(time.Minute)
-	w.is("sev=warning job=x", "")
+	w.expectInhibitedBy("sev=warning job=x", "")
 	// The source fires again after it was swept.
 	w.now = w.now.Add(time.Hour)
-	w.is("sev=warning job=x", "")
+	w.expectInhibitedBy("sev=warning job=x", "")
 	w.ih.Sweep(w.now)
 	w.put("sev=critical job=x", time.Minute)
-	w.is("sev=warning job=x", `{job="x", sev="critical"}`)
+	w.expectInhibitedBy("sev=warning job=x", `{job="x", sev="critical"}`)
 	w.ih.Sweep(w.now)
-	w.is("sev=warning job=x", `{job="x", sev="critical"}`)
+	w.expectInhibitedBy("sev=warning job=x", `{job="x", sev="critical"}`)
 }
 
 func TestTwoSidedRule(t *testing.T) {
 	w := newFixture(t, `sev=~"critical|both" | sev=~"warning|both" | job`)
 	w.put("sev=both job=x n=1", time.Hour)
-	w.is("sev=both job=x n=2", "")
-	w.is("sev=both job=x n=1", "")
-	w.is("sev=warning job=x", `{job="x", n="1", sev="both"}`)
+	w.expectInhibitedBy("sev=both job=x n=2", "")
+	w.expectInhibitedBy("sev=both job=x n=1", "")
+	w.expectInhibitedBy("sev=warning job=x", `{job="x", n="1", sev="both"}`)
 	w.put("sev=critical job=x", time.Hour)
-	w.is("sev=both job=x n=2", `{job="x", sev="critical"}`)
+	w.expectInhibitedBy("sev=both job=x n=2", `{job="x", sev="critical"}`)
 }
 
 func TestEmptyRule(t *testing.T) {
 	w := newFixture(t, "  |  ", "sev=critical | sev=warning | job")
 	w.put("sev=critical job=x", time.Hour)
 	w.put("sev=info job=y", time.Hour)
-	w.is("sev=info job=x", "")
-	w.is("sev=warning job=x", `{job="x", sev="critical"}`)
+	w.expectInhibitedBy("sev=info job=x", "")
+	w.expectInhibitedBy("sev=warning job=x", `{job="x", sev="critical"}`)
 	if w.ih.Len() != 2 {
-		t.Errorf("%d rules", w.ih.Len())
+		t.Errorf("Len() = %d, want 2", w.ih.Len())
 	}
 }
 
@@ -161,8 +161,8 @@ func TestDeprecatedMatcherForms(t *testing.T) {
 	w := newFixture(t)
 	w.ih = ih
 	w.put("sev=critical", time.Hour)
-	w.is("sev=warning", `{sev="critical"}`)
-	w.is("sev=info", "")
+	w.expectInhibitedBy("sev=warning", `{sev="critical"}`)
+	w.expectInhibitedBy("sev=info", "")
 }
 
 // naiveInhibition implements the rule as Alertmanager's documentation describes it.

@@ -16,11 +16,11 @@ func TestEmergencySilenceLastsAtMostAnHour(t *testing.T) {
 	n := newNode(t)
 	n.loseQuorum()
 	if _, err := n.silences.Put(t.Context(), ann, newSilence("job", "db", 24*time.Hour), false); err != nil || len(n.offline) != 1 {
-		t.Fatalf("err = %v, %d offline writes", err, len(n.offline))
+		t.Fatalf("err = %v, %d offline writes; want one offline write", err, len(n.offline))
 	}
 	got := n.offline[0].Command.(command.PutSilence).Silence
 	if time.Until(got.EndsAt.Time()) > time.Hour || !strings.Contains(got.Comment, "emergency silence") {
-		t.Errorf("ends at %v with comment %q", got.EndsAt.Time(), got.Comment)
+		t.Errorf("silence ends at %v with comment %q, want at most an hour and the emergency note", got.EndsAt.Time(), got.Comment)
 	}
 }
 
@@ -31,7 +31,7 @@ func TestLongSilenceCannotBeExtendedWithoutQuorum(t *testing.T) {
 	longer := s
 	longer.EndsAt += 1000
 	if _, err := n.silences.Put(t.Context(), ann, longer, false); !errors.Is(err, model.ErrUnavailable) || len(n.offline) != 0 {
-		t.Fatalf("extending: err = %v, %d offline writes", err, len(n.offline))
+		t.Fatalf("extending: err = %v, %d offline writes; want ErrUnavailable and no write", err, len(n.offline))
 	}
 	s.Comment = "edited"
 	if _, err := n.silences.Put(t.Context(), ann, s, false); err != nil {
@@ -54,6 +54,6 @@ func TestAcksNeedNoQuorumButNotesDo(t *testing.T) {
 		t.Errorf("adding a note: err = %v, want no quorum", err)
 	}
 	if len(n.offline) != 1 || n.offline[0].Action != "ack.create" {
-		t.Errorf("offline writes: %+v", n.offline)
+		t.Errorf("offline writes = %+v, want only the acknowledgement", n.offline)
 	}
 }

@@ -61,31 +61,31 @@ func (s *Silences) Current(ctx context.Context, id string) (*model.Silence, erro
 	return nil, cmp.Or(staleErr, silence.ErrNotFound)
 }
 
-// Put creates want, or changes the silence with its ID, and returns the resulting ID. singleSet
-// is set for a client that knows only one matcher set, so that it does not remove the others by
-// accident.
-func (s *Silences) Put(ctx context.Context, caller Caller, want model.Silence, singleSet bool) (id string, err error) {
+// Put creates the silence requested, or changes the silence with its ID, and returns the resulting
+// ID. singleSet is set for a client that knows only one matcher set, so that it does not remove the
+// other sets by accident.
+func (s *Silences) Put(ctx context.Context, caller Caller, requested model.Silence, singleSet bool) (id string, err error) {
 	err = retryOnConflict(func() (err error) {
-		want := want
+		requested := requested
 		var existing *model.Silence
-		if want.ID != "" {
-			if existing, err = s.Current(ctx, want.ID); err != nil {
+		if requested.ID != "" {
+			if existing, err = s.Current(ctx, requested.ID); err != nil {
 				return err
 			}
 		}
-		if singleSet && existing != nil && len(existing.MatcherSets) > 1 && slices.Equal(existing.MatcherSets[0], want.MatcherSets[0]) {
-			want.MatcherSets = existing.MatcherSets
+		if singleSet && existing != nil && len(existing.MatcherSets) > 1 && slices.Equal(existing.MatcherSets[0], requested.MatcherSets[0]) {
+			requested.MatcherSets = existing.MatcherSets
 		}
-		if err := caller.restrictSilence(&want); err != nil {
+		if err := caller.restrictSilence(&requested); err != nil {
 			return err
 		}
 		if err := caller.AuthorizeSilence(existing); err != nil {
 			return err
 		}
-		if n := encodedSize(&want); s.maxBytes > 0 && n > s.maxBytes {
+		if n := encodedSize(&requested); s.maxBytes > 0 && n > s.maxBytes {
 			return fmt.Errorf("%w: %d bytes (limit: %d bytes)", ErrTooLarge, n, s.maxBytes)
 		}
-		change, err := silence.PlanChange(existing, want, s.now(), uuid.NewString)
+		change, err := silence.PlanChange(existing, requested, s.now(), uuid.NewString)
 		if err != nil {
 			return err
 		}
@@ -115,7 +115,8 @@ func (s *Silences) Expire(ctx context.Context, caller Caller, id string) error {
 	})
 }
 
-// maxAttempts limits how often a change is planned when others change the same silence concurrently.
+// maxAttempts limits how often a change is planned again because other clients change the same
+// silence concurrently.
 const maxAttempts = 4
 
 func retryOnConflict(attempt func() error) error {

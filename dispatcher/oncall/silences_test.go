@@ -33,21 +33,21 @@ func TestPutRejectsLargeSilence(t *testing.T) {
 
 func TestTeamSilencesOnlyItsOwnAlerts(t *testing.T) {
 	n, db := newNode(t), teamCaller(t, "db")
-	own := n.mustPut(t, db, newSilence("job", "backup", time.Hour))
-	if set := own.MatcherSets[0]; len(set) != 2 || set[1].Name != "team" || set[1].Value != "db" {
+	teamSilence := n.mustPut(t, db, newSilence("job", "backup", time.Hour))
+	if set := teamSilence.MatcherSets[0]; len(set) != 2 || set[1].Name != "team" || set[1].Value != "db" {
 		t.Errorf("matchers = %v, want team=db to be added", set)
 	}
 	if _, err := n.silences.Put(t.Context(), db, newSilence("team", "web", time.Hour), false); !errors.Is(err, model.ErrPermissionDenied) {
-		t.Errorf("silencing another team: err = %v", err)
+		t.Errorf("silencing another team: err = %v, want ErrPermissionDenied", err)
 	}
 	global := n.mustPut(t, ann, newSilence("job", "backup", time.Hour))
 	if _, err := n.silences.Put(t.Context(), db, global, false); !errors.Is(err, model.ErrPermissionDenied) {
-		t.Errorf("changing a global silence: err = %v", err)
+		t.Errorf("changing a global silence: err = %v, want ErrPermissionDenied", err)
 	}
 	if err := n.silences.Expire(t.Context(), db, global.ID); !errors.Is(err, model.ErrPermissionDenied) {
-		t.Errorf("expiring a global silence: err = %v", err)
+		t.Errorf("expiring a global silence: err = %v, want ErrPermissionDenied", err)
 	}
-	if err := n.silences.Expire(t.Context(), db, own.ID); err != nil {
+	if err := n.silences.Expire(t.Context(), db, teamSilence.ID); err != nil {
 		t.Errorf("expiring its own silence: %v", err)
 	}
 }

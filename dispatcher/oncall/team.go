@@ -34,16 +34,16 @@ func (c Caller) foreignAlertsError() error {
 	return c.Team.Deny("these alerts do not match " + c.Team.Matchers.String())
 }
 
-// filterAlerts returns the alerts that the caller owns. It fails if all of them belong to others.
+// filterAlerts returns the alerts that the caller owns. It fails if the caller owns none of them.
 func (c Caller) filterAlerts(alerts []*alert.Alert) ([]*alert.Alert, error) {
 	if c.Team == nil || len(alerts) == 0 {
 		return alerts, nil
 	}
-	own := slices.DeleteFunc(slices.Clone(alerts), func(a *alert.Alert) bool { return !c.owns(a.Labels) })
-	if len(own) == 0 {
+	owned := slices.DeleteFunc(slices.Clone(alerts), func(a *alert.Alert) bool { return !c.owns(a.Labels) })
+	if len(owned) == 0 {
 		return nil, c.foreignAlertsError()
 	}
-	return own, nil
+	return owned, nil
 }
 
 // authorizeRecord returns an error unless the caller may remove a record that team wrote.

@@ -66,7 +66,7 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record) (*evaluation
 // routeAlerts assigns the firing records to their places and groups.
 func (ev *evaluation) routeAlerts(in *Input, inhibitor *inhibit.Inhibitor, records []*alert.Record) {
 	intervalReasons := make(map[*route.Route]string)
-	sets := make(map[*group]*hashes)
+	sets := make(map[*group]*groupHashes)
 	for _, r := range records {
 		a := r.Load()
 		if a.Resolved(in.Now) {
@@ -93,8 +93,8 @@ func (ev *evaluation) routeAlerts(in *Input, inhibitor *inhibit.Inhibitor, recor
 	}
 }
 
-// hashes collects the sets of a group.
-type hashes struct{ firing, muted []model.AlertHash }
+// groupHashes collects the firing and the muted alerts of a group.
+type groupHashes struct{ firing, muted []model.AlertHash }
 
 func (ev *evaluation) addPlace(a *alert.Alert, r *route.Route, muted string) {
 	ev.places[a.Hash] = append(ev.places[a.Hash], Place{
@@ -103,14 +103,14 @@ func (ev *evaluation) addPlace(a *alert.Alert, r *route.Route, muted string) {
 }
 
 // addToGroup adds an alert to its group on route r.
-func (ev *evaluation) addToGroup(sets map[*group]*hashes, a *alert.Alert, r *route.Route, muted, acked bool) {
+func (ev *evaluation) addToGroup(sets map[*group]*groupHashes, a *alert.Alert, r *route.Route, muted, acked bool) {
 	key := groupKey{r.Receiver, r.LedgerKey(r.GroupLabels(a.Labels))}
 	g := ev.groups[key]
 	if g == nil {
 		g = &group{route: r, ledgerKey: key.ledger, audience: dispatcher.Audience{Receiver: r.Receiver, Labels: r.GroupHash(a.Labels)}}
 		ev.audiences[g.audience] = append(ev.audiences[g.audience], g)
 		ev.groups[key] = g
-		sets[g] = &hashes{}
+		sets[g] = &groupHashes{}
 	}
 	s := sets[g]
 	if muted {

@@ -42,7 +42,7 @@ type Place struct {
 // Move counts the alerts that have the same places before the change, and the same places after it.
 type Move struct {
 	Alerts int
-	// Example is one of them.
+	// Example is the labels of one of these alerts.
 	Example  alert.Labels
 	From, To []Place
 }
@@ -51,7 +51,7 @@ type Move struct {
 type Notification struct {
 	Key    model.DeliveryKey
 	Reason model.Reason
-	// Firing counts its alerts, and Example is one of them.
+	// Firing counts the notification's alerts, and Example is the labels of one of them.
 	Firing  int
 	Example alert.Labels
 }
@@ -61,7 +61,7 @@ type Notification struct {
 type MissedResolved struct {
 	Key    model.DeliveryKey
 	Alerts int
-	// Example is one of them.
+	// Example is the labels of one of these alerts.
 	Example alert.Labels
 }
 
@@ -107,25 +107,25 @@ func Compute(in Input) (Plan, error) {
 // findMoves returns the alerts whose places differ, grouped by their old and new places.
 func findMoves(before, after *evaluation) []Move {
 	type way struct{ from, to string }
-	by := make(map[way]*Move)
+	moves := make(map[way]*Move)
 	for h, a := range after.alerts {
 		from, to := before.places[h], after.places[h]
 		if slices.Equal(from, to) {
 			continue
 		}
 		w := way{placesKey(from), placesKey(to)}
-		m := by[w]
+		m := moves[w]
 		if m == nil {
 			m = &Move{Example: a.Labels, From: from, To: to}
-			by[w] = m
+			moves[w] = m
 		}
 		m.Alerts++
 		if alert.CompareLabels(a.Labels, m.Example) < 0 {
 			m.Example = a.Labels
 		}
 	}
-	out := make([]Move, 0, len(by))
-	for _, m := range by {
+	out := make([]Move, 0, len(moves))
+	for _, m := range moves {
 		out = append(out, *m)
 	}
 	slices.SortFunc(out, func(a, b Move) int {
@@ -146,18 +146,18 @@ func placesKey(places []Place) string {
 
 // diffReceivers compares the receivers of two configurations by name.
 func diffReceivers(before, after *config.Config) (added, removed, changed []string) {
-	old, now := identitiesByReceiver(before), identitiesByReceiver(after)
-	for name, ids := range now {
-		had, ok := old[name]
+	old, current := identitiesByReceiver(before), identitiesByReceiver(after)
+	for name, ids := range current {
+		oldIDs, ok := old[name]
 		switch {
 		case !ok:
 			added = append(added, name)
-		case had != nil && ids != nil && !slices.Equal(had, ids):
+		case oldIDs != nil && ids != nil && !slices.Equal(oldIDs, ids):
 			changed = append(changed, name)
 		}
 	}
 	for name := range old {
-		if _, ok := now[name]; !ok {
+		if _, ok := current[name]; !ok {
 			removed = append(removed, name)
 		}
 	}

@@ -28,13 +28,13 @@ receivers:
 
 // fixture is the state of a cluster at one moment.
 type fixture struct {
-	t      *testing.T
-	old    *config.Config
-	alerts *alert.Store
-	ledger map[model.DeliveryKey]*model.Entry
-	sent   []model.Delivery
-	silent string // alertname that is silenced
-	acked  string // team whose alerts are acknowledged
+	t        *testing.T
+	old      *config.Config
+	alerts   *alert.Store
+	ledger   map[model.DeliveryKey]*model.Entry
+	sent     []model.Delivery
+	silenced string // alertname that is silenced
+	acked    string // team whose alerts are acknowledged
 }
 
 func newFixture(t *testing.T, yaml string) *fixture {
@@ -87,11 +87,13 @@ func (m *fixture) plan(yaml string) plan.Plan {
 	m.t.Helper()
 	p, err := plan.Compute(plan.Input{
 		Old: m.old, New: m.load(yaml), Alerts: m.alerts.All(), Now: now,
-		Silenced: func(a *alert.Alert, _ time.Time) bool { return m.silent != "" && a.Labels.Get("alertname") == m.silent },
-		Acked:    func(a *alert.Alert, _ time.Time) bool { return a.Labels.Get("team") == m.acked && m.acked != "" },
-		Entry:    func(k model.DeliveryKey) (*model.Entry, bool) { e, ok := m.ledger[k]; return e, ok },
-		Sent:     func(string) []model.Delivery { return m.sent },
-		Entries:  maps.Values(m.ledger),
+		Silenced: func(a *alert.Alert, _ time.Time) bool {
+			return m.silenced != "" && a.Labels.Get("alertname") == m.silenced
+		},
+		Acked:   func(a *alert.Alert, _ time.Time) bool { return a.Labels.Get("team") == m.acked && m.acked != "" },
+		Entry:   func(k model.DeliveryKey) (*model.Entry, bool) { e, ok := m.ledger[k]; return e, ok },
+		Sent:    func(string) []model.Delivery { return m.sent },
+		Entries: maps.Values(m.ledger),
 	})
 	if err != nil {
 		m.t.Fatal(err)
@@ -122,9 +124,9 @@ func summarize(p plan.Plan) string {
 	for _, o := range p.MissedResolved {
 		lines = append(lines, "orphan "+o.Key.Receiver+" "+o.Key.Group+" "+string(rune('0'+o.Alerts)))
 	}
-	for what, names := range map[string][]string{"added": p.Added, "removed": p.Removed, "changed": p.Changed} {
+	for kind, names := range map[string][]string{"added": p.Added, "removed": p.Removed, "changed": p.Changed} {
 		if len(names) > 0 {
-			lines = append(lines, what+" "+strings.Join(names, ","))
+			lines = append(lines, kind+" "+strings.Join(names, ","))
 		}
 	}
 	slices.Sort(lines)
@@ -133,20 +135,20 @@ func summarize(p plan.Plan) string {
 
 func TestPlans(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		silent string
-		change []string // old, new, old, new…
-		want   string
+		name     string
+		silenced string
+		change   []string // old, new, old, new…
+		want     string
 	}{
-		{"the same", "", nil, ""},
+		{"no change", "", nil, ""},
 		{
-			"a route goes", "",
+			"route no longer matches", "",
 			[]string{"    - {matchers: [team=db], receiver: db}\n", "    - {matchers: [team=web], receiver: db}\n"},
 			"move 2 Disk db > all\norphan db {}/{team=\"db\"}:{alertname=\"Disk\"} 2\nsend all {}:{alertname=\"Disk\"} first notification",
 		},
 		{"a matcher changes", "", []string{"team=db", `'team=~"db|web"'`}, "move 2 Disk db > db"},
 		{
-			"that is silenced", "Disk",
+			"route no longer matches a silenced alert", "Disk",
 			[]string{"    - {matchers: [team=db], receiver: db}\n", "    - {matchers: [team=web], receiver: db}\n"},
 			"move 2 Disk db > all\norphan db {}/{team=\"db\"}:{alertname=\"Disk\"} 2",
 		},
@@ -156,7 +158,7 @@ func TestPlans(t *testing.T) {
 			"changed all\norphan all {}:{alertname=\"Up\"} 1\nsend all {}:{alertname=\"Fresh\"} first notification\nsend all {}:{alertname=\"Up\"} first notification",
 		},
 		{
-			"a receiver more", "",
+			"receiver is added", "",
 			[]string{"receiver: db}\n", "receiver: db, continue: true}\n    - {matchers: [team=db], receiver: pager}\n", "receivers:\n", "receivers:\n  - {name: pager, webhook_configs: [{url: 'http://p.example'}]}\n"},
 			"added pager\nmove 2 Disk db > db+pager\nsend pager {}/{team=\"db\"}:{alertname=\"Disk\"} first notification",
 		},
@@ -166,19 +168,19 @@ func TestPlans(t *testing.T) {
 			"move 2 Disk db > db inhibition",
 		},
 		{
-			"repeats come sooner", "",
+			"shorter repeat interval", "",
 			[]string{"  group_by: [alertname]\n", "  group_by: [alertname]\n  repeat_interval: 30s\n  group_interval: 10s\n"},
 			"send all {}:{alertname=\"Up\"} repeat interval elapsed\nsend db {}/{team=\"db\"}:{alertname=\"Disk\"} repeat interval elapsed",
 		},
 		{
-			"at night", "",
+			"mute time interval is added", "",
 			[]string{"receiver: db}\n", "receiver: db, mute_time_intervals: [noon]}\ntime_intervals: [{name: noon, time_intervals: [{times: [{start_time: '11:00', end_time: '13:00'}]}]}]\n"},
 			"move 2 Disk db > db mute_time_interval",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newFixture(t, base)
-			m.silent = c.silent
+			m.silenced = c.silenced
 			m.fire(true, "alertname", "Up", "instance", "1")
 			m.fire(true, "alertname", "Disk", "team", "db", "instance", "1")
 			m.fire(true, "alertname", "Disk", "team", "db", "instance", "2")
@@ -187,7 +189,7 @@ func TestPlans(t *testing.T) {
 			if len(c.change) > 0 {
 				yaml = strings.NewReplacer(c.change...).Replace(base)
 				if yaml == base {
-					t.Fatal("nothing is changed")
+					t.Fatal("the replacement did not change the configuration")
 				}
 			}
 			got := m.plan(yaml)
@@ -195,7 +197,7 @@ func TestPlans(t *testing.T) {
 				t.Errorf("got\n%s\nwant\n%s", s, c.want)
 			}
 			if got.Alerts != 4 || isEmpty(got) != (c.want == "") {
-				t.Errorf("%d alerts, empty %v", got.Alerts, isEmpty(got))
+				t.Errorf("plan has %d alerts and empty = %v, want 4 alerts, and an empty plan only without a change", got.Alerts, isEmpty(got))
 			}
 		})
 	}
@@ -222,7 +224,7 @@ func TestFirstConfiguration(t *testing.T) {
 }
 
 func TestWarnings(t *testing.T) {
-	const with = base + `# tocsin.yml
+	const withExtensions = base + `# tocsin.yml
 receivers:
   db: {escalate: [{after: 30s, to: all}], limit: {messages: 2, per: 10m}}
 heartbeats: [{name: heard, matchers: [alertname=A]}, {name: typo, matchers: [alertname=a]}, {name: job, after: 1h}]`
@@ -236,11 +238,11 @@ heartbeats: [{name: heard, matchers: [alertname=A]}, {name: typo, matchers: [ale
 Nothing matches heartbeat typo now: it would page in 5m
 Heartbeat job would page in 1h, unless it is called before
 Messages to db that were beyond this limit in the last 24 hours: 1`
-	if got := strings.Join(m.plan(with).Warnings, "\n"); got != want {
+	if got := strings.Join(m.plan(withExtensions).Warnings, "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	if m.old = m.load(with); len(m.plan(with).Warnings) > 0 {
-		t.Errorf("without a change: %q", m.plan(with).Warnings)
+	if m.old = m.load(withExtensions); len(m.plan(withExtensions).Warnings) > 0 {
+		t.Errorf("without a change: %q, want no warnings", m.plan(withExtensions).Warnings)
 	}
 }
 
@@ -261,7 +263,7 @@ func TestPlansForIncidents(t *testing.T) {
 		m := newFixture(t, pager)
 		m.fire(true, "alertname", "Disk", "team", "db")
 		if p := m.plan(strings.Replace(pager, c.old, c.new, 1)); len(p.MissedResolved) != c.missed || len(p.Warnings) != c.warnings {
-			t.Errorf("%s: missed = %v, warnings = %q", c.new, p.MissedResolved, p.Warnings)
+			t.Errorf("%s: unexpected number of missed resolutions (%v) or warnings (%q)", c.new, p.MissedResolved, p.Warnings)
 		}
 	}
 }

@@ -25,9 +25,9 @@ func findWarnings(in *Input, before, after *evaluation) []string {
 func keyWarnings(in *Input, before, after *evaluation) (all []string) {
 	open := make(map[string]int)
 	for e := range in.Entries {
-		is := func(i *notify.Integration) bool { return i.Identity() == e.Key.Integration }
-		old, now := before.integrations(e.Key.Receiver), after.integrations(e.Key.Receiver)
-		if i, j := slices.IndexFunc(old, is), slices.IndexFunc(now, is); len(e.Must) > 0 && i >= 0 && j >= 0 && !old[i].SameIncidentKey(now[j]) {
+		isEntryIntegration := func(i *notify.Integration) bool { return i.Identity() == e.Key.Integration }
+		old, current := before.integrations(e.Key.Receiver), after.integrations(e.Key.Receiver)
+		if i, j := slices.IndexFunc(old, isEntryIntegration), slices.IndexFunc(current, isEntryIntegration); len(e.Must) > 0 && i >= 0 && j >= 0 && !old[i].SameIncidentKey(current[j]) {
 			open[e.Key.Receiver]++
 		}
 	}
@@ -42,9 +42,9 @@ func keyWarnings(in *Input, before, after *evaluation) (all []string) {
 func escalationWarnings(in *Input, before, after *evaluation) (all []string) {
 	groups := make(map[string]int)
 	for key := range after.groups {
-		was := before.escalatedTo(in, key)
+		alreadyEscalated := before.escalatedTo(in, key)
 		for _, to := range after.escalatedTo(in, key) {
-			if !slices.Contains(was, to) {
+			if !slices.Contains(alreadyEscalated, to) {
 				groups[to]++
 			}
 		}
@@ -85,9 +85,9 @@ func (ev *evaluation) escalatedTo(in *Input, key groupKey) (to []string) {
 func heartbeatWarnings(before, after *evaluation) (all []string) {
 	alerts := slices.Collect(maps.Values(after.alerts))
 	for _, h := range after.extensions().Heartbeats {
-		same := func(o config.Heartbeat) bool { return o.Name == h.Name && o.Matchers.String() == h.Matchers.String() }
+		isSameHeartbeat := func(o config.Heartbeat) bool { return o.Name == h.Name && o.Matchers.String() == h.Matchers.String() }
 		switch {
-		case slices.ContainsFunc(before.extensions().Heartbeats, same):
+		case slices.ContainsFunc(before.extensions().Heartbeats, isSameHeartbeat):
 		case h.Matchers.Empty():
 			all = append(all, fmt.Sprintf("Heartbeat %s would page in %s, unless it is called before", h.Name, prommodel.Duration(h.After)))
 		case !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return h.Matchers.Match(a.Labels) }):
@@ -106,7 +106,7 @@ func limitWarnings(in *Input, before, after *evaluation) (all []string) {
 		if limit == nil || old != nil && old.Messages == limit.Messages && old.Per == limit.Per {
 			continue
 		}
-		over, within := 0, make(map[string][]time.Time)
+		excess, within := 0, make(map[string][]time.Time)
 		for _, d := range slices.Backward(in.Sent(name)) {
 			at, to := model.AtMillis(d.At).Time, d.Key.Integration
 			within[to] = slices.DeleteFunc(within[to], func(t time.Time) bool { return at.Sub(t) >= limit.Per })
@@ -115,11 +115,11 @@ func limitWarnings(in *Input, before, after *evaluation) (all []string) {
 			case len(within[to]) < limit.Messages:
 				within[to] = append(within[to], at)
 			default:
-				over++
+				excess++
 			}
 		}
-		if over > 0 {
-			all = append(all, fmt.Sprintf("Messages to %s that were beyond this limit in the last 24 hours: %d", name, over))
+		if excess > 0 {
+			all = append(all, fmt.Sprintf("Messages to %s that were beyond this limit in the last 24 hours: %d", name, excess))
 		}
 	}
 	return all

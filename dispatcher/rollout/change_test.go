@@ -17,27 +17,27 @@ func TestSubmit(t *testing.T) {
 		}
 		second := &model.ConfigVersion{YAML: []byte(secondYAML)}
 		if v, changed, err := submit(Change{Files: second, Author: "ada"}); err != nil || !changed || v.Rev != 2 || v.Author != "ada (token:ci)" {
-			t.Fatalf("a new file: %+v, %v, %v", v, changed, err)
+			t.Fatalf("Submit(new file) = %+v, %v, %v; want version 2 by ada (token:ci)", v, changed, err)
 		}
 		if rev := n.manager.Running().Rev; rev != 2 {
 			t.Errorf("Submit returned while version %d was running", rev)
 		}
 		if v, changed, err := submit(Change{Files: second}); err != nil || changed || v.Rev != 2 {
-			t.Errorf("the same file again: %+v, %v, %v", v, changed, err)
+			t.Errorf("Submit(same file) = %+v, %v, %v; want version 2, unchanged", v, changed, err)
 		}
 		if _, _, err := submit(Change{FromRev: 1, BaseRev: 1}); !errors.Is(err, model.ErrConflict) {
-			t.Errorf("an outdated base: %v", err)
+			t.Errorf("Submit(outdated base) = %v, want ErrConflict", err)
 		}
 		if _, _, err := submit(Change{FromRev: 9}); !errors.Is(err, model.ErrNotFound) {
-			t.Errorf("an unknown version: %v", err)
+			t.Errorf("Submit(unknown version) = %v, want ErrNotFound", err)
 		}
 		if _, _, err := submit(Change{Files: &model.ConfigVersion{YAML: []byte("route: {}")}}); !errors.As(err, new(*config.InvalidError)) {
-			t.Errorf("an invalid file: %v", err)
+			t.Errorf("Submit(invalid file) = %v, want an InvalidError", err)
 		}
 		if _, _, err := submit(Change{FromRev: 1, BaseRev: 2}); err != nil {
-			t.Errorf("a rollback: %v", err)
+			t.Errorf("Submit(rollback) = %v, want nil", err)
 		}
-		n.wantActive(3, firstYAML)
+		n.expectActive(3, firstYAML)
 	})
 }
 
@@ -50,7 +50,7 @@ func TestSubmitRebasesAfterConflict(t *testing.T) {
 		if _, _, err := Submit(t.Context(), n.manager, model.Actor{}, Change{Files: &model.ConfigVersion{Tocsin: []byte(teams)}}); err != nil {
 			t.Fatal(err)
 		}
-		n.wantActive(3, secondYAML)
+		n.expectActive(3, secondYAML)
 		if got := string(n.manager.active().Tocsin); got != teams {
 			t.Errorf("tocsin.yml is %q, want %q", got, teams)
 		}
@@ -67,7 +67,7 @@ func TestAuthor(t *testing.T) {
 		{"user:ben", "ada", "ada (user:ben)"},
 	} {
 		if got := authorOf(model.Actor{Name: c.actor}, c.claimed); got != c.want {
-			t.Errorf("%s claims %q: %q, want %q", c.actor, c.claimed, got, c.want)
+			t.Errorf("authorOf(%s, %q) = %q, want %q", c.actor, c.claimed, got, c.want)
 		}
 	}
 }

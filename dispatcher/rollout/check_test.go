@@ -19,17 +19,17 @@ func TestVote(t *testing.T) {
 
 		reason, err := Vote(t.Context(), voter, wire.Encode(v))
 		if err != nil || len(reason) == 0 {
-			t.Fatalf("a voter without url.txt returned %q, %v", reason, err)
+			t.Fatalf("Vote() without url.txt = %q, %v; want an objection", reason, err)
 		}
 		_, undecodable := Vote(t.Context(), voter, []byte("garbage"))
 		n.objections = []model.Objection{{Node: "b", Reason: reason}, {Node: "c", Err: undecodable}}
 		got := n.manager.Objections(t.Context(), v)
 		if len(got) != 2 || got[0].Node != "b" || got[0].Problems[0].Line != 2 || !strings.Contains(got[1].Problems[0].Message, "same release") {
-			t.Errorf("got objections %+v", got)
+			t.Errorf("Objections() = %+v, want the missing file on b and the decoding error on c", got)
 		}
 
 		if reason, err := Vote(t.Context(), voter, wire.Encode(&model.ConfigVersion{YAML: []byte(firstYAML)})); reason != nil || err != nil {
-			t.Errorf("a valid version got %q, %v", reason, err)
+			t.Errorf("Vote(valid version) = %q, %v; want no objection", reason, err)
 		}
 	})
 }

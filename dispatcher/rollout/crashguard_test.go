@@ -11,7 +11,7 @@ func TestCrashGuard(t *testing.T) {
 	dir := t.TempDir()
 	start := func() *CrashGuard { return OpenCrashGuard(dir, slog.New(slog.DiscardHandler)) }
 	web, db := model.ConfigFile{Name: "web", Text: []byte("a")}, model.ConfigFile{Name: "db", Text: []byte("b")}
-	deadly := model.ConfigFile{Name: "db", Text: []byte("c")}
+	crashing := model.ConfigFile{Name: "db", Text: []byte("c")}
 	version := func(rev uint64, db model.ConfigFile) *model.ConfigVersion {
 		return &model.ConfigVersion{Rev: rev, Teams: []model.ConfigFile{db, web}}
 	}
@@ -19,16 +19,16 @@ func TestCrashGuard(t *testing.T) {
 		g := start()
 		// The state on disk may be one version behind the log.
 		g.Begin(version(1, db))(true)
-		leftOut := g.LeaveOut(deadly) != ""
+		leftOut := g.LeaveOut(crashing) != ""
 		if leftOut != (crashes >= maxLoadCrashes) || g.LeaveOut(web) != "" || g.LeaveOut(db) != "" {
-			t.Fatalf("at start %d the state is %+v", crashes+1, g.state)
+			t.Fatalf("start %d: state = %+v, want only the crashing file left out, and only after maxLoadCrashes", crashes+1, g.state)
 		}
-		if end := g.Begin(version(2, deadly)); leftOut {
+		if end := g.Begin(version(2, crashing)); leftOut {
 			end(true)
 		}
 	}
 	start().Begin(version(3, db))(true)
-	if why := start().LeaveOut(deadly); why != "" {
-		t.Errorf("after a rollback the file cannot be tried again: %s", why)
+	if reason := start().LeaveOut(crashing); reason != "" {
+		t.Errorf("after a rollback the file cannot be tried again: %s", reason)
 	}
 }

@@ -110,7 +110,7 @@ func (n *testNode) applyElsewhere(yaml string) {
 	n.log.MustApply(command.PutConfig{Token: newToken(), Version: *v.Texts()})
 }
 
-func (n *testNode) wantApplied(revs ...uint64) {
+func (n *testNode) expectApplied(revs ...uint64) {
 	n.t.Helper()
 	synctest.Wait()
 	if !slices.Equal(n.applied, revs) {
@@ -118,14 +118,14 @@ func (n *testNode) wantApplied(revs ...uint64) {
 	}
 }
 
-func (n *testNode) wantActive(rev uint64, yaml string) {
+func (n *testNode) expectActive(rev uint64, yaml string) {
 	n.t.Helper()
 	if got := n.manager.active(); got.Rev != rev || string(got.YAML) != yaml {
 		n.t.Errorf("version %d is active:\n%s\nwant version %d:\n%s", got.Rev, got.YAML, rev, yaml)
 	}
 }
 
-func (n *testNode) wantDiffers(want float64) {
+func (n *testNode) expectDiffers(want float64) {
 	n.t.Helper()
 	if got := testutil.ToFloat64(n.manager.metrics.differs); got != want {
 		n.t.Errorf("tocsin_config_file_differs is %v, want %v", got, want)

@@ -19,7 +19,7 @@ type ChecksumStore interface {
 	SetConfigFileAt(name string, rev uint64, sum [32]byte) error
 }
 
-// localFiles tells this node's edited configuration files from stale ones.
+// localFiles distinguishes this node's edited configuration files from stale ones.
 //
 // A file is edited if it has changed since the active version arrived at this node, or since the
 // two last matched. A file that differs from the active version but is not edited is stale. That

@@ -14,13 +14,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// wantStale checks that a reload rejects the file as older than version rev.
-func (n *testNode) wantStale(rev string) {
+// expectStale checks that a reload rejects the file as older than version rev.
+func (n *testNode) expectStale(rev string) {
 	n.t.Helper()
 	synctest.Wait()
 	err := n.reload()
 	if !errors.Is(err, model.ErrConflict) || !strings.Contains(err.Error(), "got version "+rev+" (made") || !strings.Contains(err.Error(), "`tocsin config apply "+n.file+"`") {
-		n.t.Errorf("reloading a stale file returned %v", err)
+		n.t.Errorf("reloading a stale file returned %v, want ErrConflict with the version and the fix", err)
 	}
 	if got := testutil.ToFloat64(n.manager.metrics.success); got != 1 {
 		n.t.Errorf("alertmanager_config_last_reload_successful is %v, although the file and the running version are valid", got)
@@ -32,10 +32,10 @@ func TestReloadRejectsStaleFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
 		n.applyElsewhere(secondYAML)
-		n.wantStale("2")
-		n.wantStale("2")
-		n.wantActive(2, secondYAML)
-		n.wantDiffers(1)
+		n.expectStale("2")
+		n.expectStale("2")
+		n.expectActive(2, secondYAML)
+		n.expectDiffers(1)
 	})
 }
 
@@ -55,12 +55,12 @@ func TestReloadOfARevert(t *testing.T) {
 				if err := copied(n); err != nil {
 					t.Error(err)
 				}
-				n.wantActive(2, secondYAML)
+				n.expectActive(2, secondYAML)
 				n.write(firstYAML)
 				if err := n.reload(); err != nil {
 					t.Error(err)
 				}
-				n.wantActive(3, firstYAML)
+				n.expectActive(3, firstYAML)
 			})
 		})
 	}
@@ -74,12 +74,12 @@ func TestReloadAfterARestart(t *testing.T) {
 		n.stop()
 		n.applyElsewhere(secondYAML)
 		n.start()
-		n.wantStale("2")
+		n.expectStale("2")
 
 		n.stop()
 		n.write(thirdYAML)
 		n.start()
-		n.wantActive(3, thirdYAML)
+		n.expectActive(3, thirdYAML)
 	})
 }
 
@@ -92,13 +92,13 @@ func TestConcurrentReloads(t *testing.T) {
 		if err := n.reload(); err != nil {
 			t.Error(err)
 		}
-		n.wantActive(2, secondYAML)
+		n.expectActive(2, secondYAML)
 
 		n.write(thirdYAML)
 		n.log.BeforeNext(func() { n.applyElsewhere(firstYAML) })
-		n.wantStale("3")
-		n.wantActive(3, firstYAML)
-		n.wantStale("3")
+		n.expectStale("3")
+		n.expectActive(3, firstYAML)
+		n.expectStale("3")
 	})
 }
 
@@ -127,9 +127,9 @@ func TestReloadOnANewNode(t *testing.T) {
 		n.write(firstYAML)
 		n.log.BeforeNext(func() { n.applyElsewhere(secondYAML) })
 		if err := n.reload(); !errors.Is(err, model.ErrConflict) {
-			t.Errorf("Reload returned %v", err)
+			t.Errorf("Reload returned %v, want ErrConflict", err)
 		}
-		n.wantActive(1, secondYAML)
+		n.expectActive(1, secondYAML)
 	})
 }
 
@@ -146,7 +146,7 @@ func TestReloadRightAfterTheStart(t *testing.T) {
 		if err := n.reload(); err != nil {
 			t.Error(err)
 		}
-		n.wantActive(2, secondYAML)
+		n.expectActive(2, secondYAML)
 	})
 }
 
@@ -160,8 +160,8 @@ func TestReloadIgnoresComments(t *testing.T) {
 		if err := n.reload(); err != nil {
 			t.Error(err)
 		}
-		n.wantActive(2, "# on node1\n"+firstYAML)
-		n.wantDiffers(0)
+		n.expectActive(2, "# on node1\n"+firstYAML)
+		n.expectDiffers(0)
 	})
 }
 
@@ -182,15 +182,15 @@ func TestReloadWithoutTheTemplates(t *testing.T) {
 		}
 		n.write(templates + secondYAML)
 		if err := n.reload(); err == nil || !strings.Contains(err.Error(), n.file+":1:13: t/*.tmpl matches no file, but matches 1 in the active version 2") {
-			t.Errorf("Reload returned %v", err)
+			t.Errorf("Reload returned %v, want an error about the missing templates", err)
 		}
-		n.wantActive(2, templates+firstYAML)
+		n.expectActive(2, templates+firstYAML)
 
 		// Version 1 ran without the templates, so it is accepted again.
 		n.write(templates + firstYAML)
 		if err := n.reload(); err != nil {
 			t.Error(err)
 		}
-		n.wantActive(3, templates+firstYAML)
+		n.expectActive(3, templates+firstYAML)
 	})
 }

@@ -44,7 +44,7 @@ type Cluster interface {
 	AskVoters(ctx context.Context, request []byte) []model.Objection
 }
 
-// Peers is what this node knows about the other nodes, and tells them, through gossip.
+// Peers exchanges state with the other nodes through gossip.
 type Peers interface {
 	Quorum() model.Quorum
 	// ConfigLoaded announces the version that this node runs.
@@ -118,9 +118,9 @@ func New(o Options) *Manager {
 // Run loads each version that becomes active, until ctx is canceled.
 //
 // If the cluster has no version yet, Run proposes this node's files as the first. It does so only
-// once the node has caught up and imported is closed, so that the cluster has the silences and
+// once the node has caught up and importDone is closed, so that the cluster has the silences and
 // notification log of a replaced Alertmanager before it starts to notify.
-func (m *Manager) Run(ctx context.Context, imported <-chan struct{}) {
+func (m *Manager) Run(ctx context.Context, importDone <-chan struct{}) {
 	atStart, _ := config.Bundle(m.opts.File) // reloadAtStart reports an unreadable file
 	var reload sync.WaitGroup
 	defer reload.Wait()
@@ -144,7 +144,7 @@ func (m *Manager) Run(ctx context.Context, imported <-chan struct{}) {
 
 	var (
 		caughtUp = m.opts.Cluster.Ready()
-		ready    <-chan struct{} // becomes imported once the node has caught up
+		ready    <-chan struct{} // becomes importDone once the node has caught up
 		maySeed  bool
 	)
 	for {
@@ -157,7 +157,7 @@ func (m *Manager) Run(ctx context.Context, imported <-chan struct{}) {
 			m.loadActive()
 			m.reportDrift()
 		case <-caughtUp:
-			caughtUp, ready = nil, imported
+			caughtUp, ready = nil, importDone
 		case <-ready:
 			ready, maySeed = nil, true
 			m.seed(ctx)

@@ -9,13 +9,13 @@ import (
 func TestFirstConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
-		n.wantApplied(1)
-		n.wantDiffers(0)
+		n.expectApplied(1)
+		n.expectDiffers(0)
 		if got := n.manager.active(); got.Author != "file of test" || string(got.YAML) != firstYAML || n.announced != 1 {
-			t.Errorf("first version %+v, announced %d", got, n.announced)
+			t.Errorf("active = %+v, announced %d; want this node's file as version 1", got, n.announced)
 		}
 		if running := n.manager.Running(); running.Rev != 1 || len(running.ReceiverNames) != 1 || running.ResolveTimeout != 5*time.Minute {
-			t.Errorf("running %+v", running)
+			t.Errorf("Running() = %+v, want version 1 with one receiver and the default resolve timeout", running)
 		}
 	})
 }
@@ -24,10 +24,10 @@ func TestFirstConfigurationIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, "route: {}")
 		time.Sleep(10 * time.Second)
-		n.wantApplied()
+		n.expectApplied()
 		n.write(firstYAML)
 		time.Sleep(10 * time.Second)
-		n.wantApplied(1)
+		n.expectApplied(1)
 	})
 }
 
@@ -41,14 +41,14 @@ func TestStandaloneUntilThereIsAVersion(t *testing.T) {
 			t.Error("the local file runs without waiting for the cluster's version")
 		}
 		time.Sleep(time.Minute)
-		n.wantApplied(0)
+		n.expectApplied(0)
 		n.write(secondYAML)
 		if err := n.reload(); err != nil {
 			t.Fatal(err)
 		}
-		n.wantApplied(0, 0)
+		n.expectApplied(0, 0)
 		if running := n.manager.Running(); running.Rev != 0 || running.ReceiverNames[0].Name != "b" {
-			t.Errorf("running %+v", running)
+			t.Errorf("Running() = %+v, want the second file as version 0", running)
 		}
 		n.write("route: {}")
 		if err := n.reload(); err == nil {
@@ -56,12 +56,12 @@ func TestStandaloneUntilThereIsAVersion(t *testing.T) {
 		}
 		n.write(secondYAML)
 		n.bootstrap()
-		n.wantApplied(0, 0)
+		n.expectApplied(0, 0)
 		if n.renumbered != 1 || n.manager.Running().Rev != 1 || n.announced != 1 {
 			t.Errorf("renumbered to %d, runs %d, announced %d; want 1", n.renumbered, n.manager.Running().Rev, n.announced)
 		}
 		n.applyElsewhere(firstYAML)
-		n.wantApplied(0, 0, 2)
+		n.expectApplied(0, 0, 2)
 	})
 }
 
@@ -70,11 +70,11 @@ func TestFileThatDiffersChangesNothing(t *testing.T) {
 		n := newTestNode(t, firstYAML)
 		n.write(secondYAML)
 		time.Sleep(10 * time.Minute)
-		n.wantApplied(1)
-		n.wantDiffers(1)
+		n.expectApplied(1)
+		n.expectDiffers(1)
 		n.write(firstYAML)
 		time.Sleep(2 * time.Minute)
-		n.wantDiffers(0)
+		n.expectDiffers(0)
 	})
 }
 
@@ -82,7 +82,7 @@ func TestVersionThatThisNodeCannotLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
 		n.applyElsewhere("route: {receiver: nobody}\n")
-		n.wantApplied(1)
+		n.expectApplied(1)
 		if n.announced != 1 {
 			t.Errorf("announced version %d, want 1", n.announced)
 		}
@@ -90,7 +90,7 @@ func TestVersionThatThisNodeCannotLoad(t *testing.T) {
 			t.Error("WaitLoaded succeeded for a version that does not load")
 		}
 		n.applyElsewhere(secondYAML)
-		n.wantApplied(1, 3)
+		n.expectApplied(1, 3)
 	})
 }
 
@@ -109,7 +109,7 @@ func TestSeedDoesNotReplaceAVersion(t *testing.T) {
 		if !proposed {
 			t.Fatal("the node did not try to seed")
 		}
-		n.wantApplied(1)
+		n.expectApplied(1)
 		if got := string(n.manager.active().YAML); got != secondYAML {
 			t.Errorf("the active version is\n%s\nwant the one that was there first", got)
 		}

@@ -72,7 +72,7 @@ func (m *metrics) recordReload(ok bool) {
 }
 
 // recordDrift records whether the local files differ from the active version, and reports whether
-// they have just started to.
+// the difference is new.
 func (m *metrics) recordDrift(differs bool) bool {
 	if !differs {
 		m.differs.Set(0)

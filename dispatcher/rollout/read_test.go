@@ -22,6 +22,6 @@ func TestReadNewLogsWarnings(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(log.String(), "level=WARN") || !strings.Contains(log.String(), file+":4:1") {
-		t.Errorf("the log has %q", log.String())
+		t.Errorf("log = %q, want a warning with the position 4:1", log.String())
 	}
 }

@@ -19,7 +19,7 @@ func TestReload(t *testing.T) {
 		if err := n.reload(); err != nil {
 			t.Fatal(err)
 		}
-		n.wantApplied(1, 1) // applied again, which restarts the timers
+		n.expectApplied(1, 1) // applied again, which restarts the timers
 		if before == nil || n.manager.Running() == before {
 			t.Error("a reload of an unchanged file did not rebuild the receivers")
 		}
@@ -27,9 +27,9 @@ func TestReload(t *testing.T) {
 		if err := n.reload(); err != nil {
 			t.Fatal(err)
 		}
-		n.wantApplied(1, 1, 2)
+		n.expectApplied(1, 1, 2)
 		if rev := n.manager.active().Rev; rev != 2 {
-			t.Errorf("version %d is active", rev)
+			t.Errorf("version %d is active, want 2", rev)
 		}
 	})
 }
@@ -40,24 +40,24 @@ func TestReloadFails(t *testing.T) {
 		n.write("route:\n  receiver: a\n  group_wait: soon\nreceivers: [{nam: a}]\n")
 		err := n.reload()
 		if err == nil || !strings.Contains(err.Error(), n.file+":3:") || !strings.Contains(err.Error(), n.file+":4:") {
-			t.Errorf("a bad file: %v", err)
+			t.Errorf("Reload(bad file) = %v, want errors in lines 3 and 4", err)
 		}
 		if got := testutil.ToFloat64(n.manager.metrics.success); got != 0 {
-			t.Errorf("alertmanager_config_last_reload_successful is %v after a failed reload", got)
+			t.Errorf("alertmanager_config_last_reload_successful is %v after a failed reload, want 0", got)
 		}
 		n.write(secondYAML)
 		down := errors.New("no leader")
 		n.log.Fail(down)
 		if err := n.reload(); !errors.Is(err, down) {
-			t.Errorf("without a cluster: %v", err)
+			t.Errorf("Reload() without a leader = %v, want the proposal's error", err)
 		}
-		n.wantApplied(1)
+		n.expectApplied(1)
 		n.log.Fail(nil)
 		if err := n.reload(); err != nil {
 			t.Error(err)
 		}
 		if got := testutil.ToFloat64(n.manager.metrics.success); got != 1 {
-			t.Errorf("alertmanager_config_last_reload_successful is %v after a good reload", got)
+			t.Errorf("alertmanager_config_last_reload_successful is %v after a good reload, want 1", got)
 		}
 	})
 }
@@ -71,7 +71,7 @@ func TestVersionThatAnotherNodeCannotLoad(t *testing.T) {
 		n.write(secondYAML)
 		err := n.reload()
 		if err == nil || !strings.Contains(err.Error(), "node3 cannot load") || !strings.Contains(err.Error(), "alertmanager.yml:4:2: ca.pem is not there") {
-			t.Errorf("Reload returned %v", err)
+			t.Errorf("Reload returned %v, want the objection of node3", err)
 		}
 		if rev := n.manager.active().Rev; rev != 1 {
 			t.Errorf("version %d runs although a voter cannot load it", rev)

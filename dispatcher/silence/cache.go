@@ -19,11 +19,11 @@ const (
 	maxShardSize = 16384
 )
 
-// cacheEntry is the result for one alert in the snapshot with these rewinds, rev and maxRev. It
-// omits the silences that had expired at the time at.
+// cacheEntry holds the silences that match one alert. rewinds, rev and maxRev are those of the
+// snapshot in which they were found. Silences that had expired at queriedAt are omitted.
 type cacheEntry struct {
 	rewinds, rev, maxRev uint64
-	at                   model.Millis
+	queriedAt            model.Millis
 	found                []*compiled
 }
 

@@ -144,8 +144,9 @@ func toWall(t time.Time) time.Time {
 	return t.UTC().Add(time.Duration(offset) * time.Second)
 }
 
-// fromWall returns the time at which clocks in zone show wall. If they show it twice or skip it,
-// the offset from before the transition applies, as in RFC 5545.
+// fromWall returns the instant at which clocks in zone show the time wall. If a daylight saving
+// transition repeats or skips that time, the offset from before the transition applies, as in RFC
+// 5545.
 func fromWall(wall time.Time, zone *time.Location) time.Time {
 	byOffsetOn := func(day int) time.Time {
 		_, offset := wall.AddDate(0, 0, day).In(zone).Zone()

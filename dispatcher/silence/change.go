@@ -27,49 +27,50 @@ type Change struct {
 // ErrNotFound means that no silence has the ID. The text is part of the API.
 var ErrNotFound = errors.New("silence not found")
 
-// PlanChange returns the change that creates want or, if want.ID is set, updates existing. existing
-// is nil if no silence has that ID. A silence keeps its ID unless the update alters what it muted
-// before now. In that case it is expired, and replaced by a silence with an ID from newID.
+// PlanChange returns the change that creates the silence requested or, if requested.ID is set,
+// updates the silence existing. existing is nil if no silence has that ID. A silence keeps its ID
+// unless the update alters what it muted before now. In that case it is expired, and replaced by a
+// silence with an ID from newID.
 //
 // The error is ErrNotFound, or wraps ErrInvalid.
-func PlanChange(existing *model.Silence, want model.Silence, now time.Time, newID func() string) (Change, error) {
+func PlanChange(existing *model.Silence, requested model.Silence, now time.Time, newID func() string) (Change, error) {
 	at := model.Millis(now.UnixMilli())
-	if want.StartsAt == 0 {
-		want.StartsAt = at
+	if requested.StartsAt == 0 {
+		requested.StartsAt = at
 	}
-	if err := Validate(&want); err != nil {
+	if err := Validate(&requested); err != nil {
 		return Change{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if want.ID != "" && existing == nil {
+	if requested.ID != "" && existing == nil {
 		return Change{}, ErrNotFound
 	}
-	want.UpdatedAt = at
-	if err := applyRule(existing, &want, now); err != nil {
+	requested.UpdatedAt = at
+	if err := applyRule(existing, &requested, now); err != nil {
 		return Change{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if existing != nil && canUpdate(existing, &want, at) {
-		want.ID = existing.ID
-		return Change{ID: want.ID, Put: want, BaseRev: existing.Rev}, nil
+	if existing != nil && canUpdate(existing, &requested, at) {
+		requested.ID = existing.ID
+		return Change{ID: requested.ID, Put: requested, BaseRev: existing.Rev}, nil
 	}
 	p := Change{At: at}
 	if existing != nil && !existing.IsOver(at) {
 		p.Expire = existing.ID
 	}
-	want.ID, want.StartsAt = newID(), max(want.StartsAt, at)
-	p.ID, p.Put = want.ID, want
+	requested.ID, requested.StartsAt = newID(), max(requested.StartsAt, at)
+	p.ID, p.Put = requested.ID, requested
 	return p, nil
 }
 
-// canUpdate reports whether old can be changed to want in place.
-func canUpdate(old, want *model.Silence, now model.Millis) bool {
-	if !slices.EqualFunc(old.MatcherSets, want.MatcherSets, slices.Equal[[]model.Matcher]) {
+// canUpdate reports whether the silence old can be changed in place to requested.
+func canUpdate(old, requested *model.Silence, now model.Millis) bool {
+	if !slices.EqualFunc(old.MatcherSets, requested.MatcherSets, slices.Equal[[]model.Matcher]) {
 		return false
 	}
 	switch old.State(now) {
 	case model.SilenceActive:
-		return unixSeconds(old.StartsAt) == unixSeconds(want.StartsAt) && want.EndsAt >= now
+		return unixSeconds(old.StartsAt) == unixSeconds(requested.StartsAt) && requested.EndsAt >= now
 	case model.SilencePending:
-		return want.StartsAt >= now
+		return requested.StartsAt >= now
 	default:
 		return false
 	}

@@ -21,25 +21,25 @@ func change(t *testing.T, old *model.Silence, want model.Silence) silence.Change
 func TestNewSilence(t *testing.T) {
 	p := change(t, nil, model.Silence{MatcherSets: eq("a", "b"), StartsAt: at(-time.Hour), EndsAt: at(time.Hour), Comment: "c"})
 	if p.ID != "new" || p.Put.ID != "new" || p.BaseRev != 0 || p.Expire != "" || p.Put.StartsAt != now || p.Put.UpdatedAt != now || p.Put.Comment != "c" {
-		t.Errorf("%+v", p)
+		t.Errorf("change = %+v, want a new silence that starts now", p)
 	}
 	if p := change(t, nil, model.Silence{MatcherSets: eq("a", "b"), EndsAt: at(time.Hour)}); p.Put.StartsAt != now {
-		t.Errorf("without a start %+v", p)
+		t.Errorf("without a start: change = %+v, want the start to be now", p)
 	}
 	if p := change(t, nil, model.Silence{MatcherSets: eq("a", "b"), StartsAt: at(time.Minute), EndsAt: at(time.Hour)}); p.Put.StartsAt != at(time.Minute) {
-		t.Errorf("with a future start %+v", p)
+		t.Errorf("with a future start: change = %+v, want the start kept", p)
 	}
 }
 
 func TestChangeErrors(t *testing.T) {
 	_, err := silence.PlanChange(nil, model.Silence{ID: "gone", MatcherSets: eq("a", "b"), EndsAt: at(time.Hour)}, time.UnixMilli(int64(now)), nil)
 	if !errors.Is(err, silence.ErrNotFound) || err.Error() != "silence not found" {
-		t.Errorf("unknown ID: %v", err)
+		t.Errorf("unknown ID: %v, want ErrNotFound", err)
 	}
 	// Validation errors take precedence over ErrNotFound.
 	_, err = silence.PlanChange(nil, model.Silence{ID: "gone", EndsAt: at(time.Hour)}, time.UnixMilli(int64(now)), nil)
 	if !errors.Is(err, silence.ErrInvalid) || err.Error() != "invalid silence: at least one matcher set required" {
-		t.Errorf("invalid: %v", err)
+		t.Errorf("invalid silence with an unknown ID: %v, want ErrInvalid", err)
 	}
 }
 
@@ -52,7 +52,7 @@ func TestChangeInPlaceOrNot(t *testing.T) {
 		name    string
 		old     model.Silence
 		want    model.Silence
-		keeps   bool
+		keepsID bool
 		expires bool
 	}{
 		{"comment", active, with(active, func(s *model.Silence) { s.Comment = "x" }), true, false},
@@ -68,11 +68,11 @@ func TestChangeInPlaceOrNot(t *testing.T) {
 		{"expired", expired, with(expired, func(s *model.Silence) { s.EndsAt = at(time.Hour) }), false, false},
 	} {
 		p := change(t, &c.old, c.want)
-		if c.keeps && (p.ID != "old" || p.Put.ID != "old" || p.BaseRev != 5 || p.Expire != "" || p.Put.StartsAt != c.want.StartsAt) {
-			t.Errorf("%s: %+v", c.name, p)
+		if c.keepsID && (p.ID != "old" || p.Put.ID != "old" || p.BaseRev != 5 || p.Expire != "" || p.Put.StartsAt != c.want.StartsAt) {
+			t.Errorf("%s: change = %+v, want an update in place", c.name, p)
 		}
-		if !c.keeps && (p.ID != "new" || p.Put.ID != "new" || p.BaseRev != 0 || p.Put.StartsAt < now || (p.Expire == "old") != c.expires) {
-			t.Errorf("%s: %+v", c.name, p)
+		if !c.keepsID && (p.ID != "new" || p.Put.ID != "new" || p.BaseRev != 0 || p.Put.StartsAt < now || (p.Expire == "old") != c.expires) {
+			t.Errorf("%s: change = %+v, want a replacement with a new ID", c.name, p)
 		}
 	}
 }

@@ -44,11 +44,12 @@ func newMetrics(sr *Silencer) *metrics {
 	return m
 }
 
-// observeQuery records a query that matched scanned out of count silences.
-func (m *metrics) observeQuery(took time.Duration, scanned, count int) {
+// observeQuery records a query for which scanned of the total silences were matched against the
+// alert.
+func (m *metrics) observeQuery(took time.Duration, scanned, total int) {
 	m.duration.Observe(took.Seconds())
 	m.scanned.Add(float64(scanned))
-	m.skipped.Add(float64(max(0, count-scanned)))
+	m.skipped.Add(float64(max(0, total-scanned)))
 }
 
 // Register registers the Silencer's metrics with reg, which may be nil, and returns sr. It panics if

@@ -122,23 +122,23 @@ func parseRule(s *model.Silence) (calendar, time.Duration, error) {
 	return days, length, err
 }
 
-// applyRule validates the rule of want, and gives a new rule its first window. If the rule is that
-// of existing, the client's times are kept, so that it can change the current window.
-func applyRule(existing, want *model.Silence, now time.Time) error {
-	same := existing != nil && !existing.IsOver(model.Millis(now.UnixMilli()))
-	if same && len(want.Annotations) == 0 { // the client may not know about annotations
+// applyRule validates the rule of requested, and gives a new rule its first window. If existing has
+// the same rule, the client's times are kept, so that the client can change the current window.
+func applyRule(existing, requested *model.Silence, now time.Time) error {
+	sameRule := existing != nil && !existing.IsOver(model.Millis(now.UnixMilli()))
+	if sameRule && len(requested.Annotations) == 0 { // the client may not know about annotations
 		for _, name := range ruleAnnotations {
-			annotate(want, name, existing.Annotation(name))
+			annotate(requested, name, existing.Annotation(name))
 		}
 	}
-	same = same && !slices.ContainsFunc(ruleAnnotations, func(name string) bool { return want.Annotation(name) != existing.Annotation(name) })
+	sameRule = sameRule && !slices.ContainsFunc(ruleAnnotations, func(name string) bool { return requested.Annotation(name) != existing.Annotation(name) })
 	switch {
-	case want.Annotation(model.SilenceUntil) != "":
-		return validateUntil(want, now)
-	case want.Annotation(model.SilenceRepeat) == "", same && int64(want.EndsAt) > now.UnixMilli():
+	case requested.Annotation(model.SilenceUntil) != "":
+		return validateUntil(requested, now)
+	case requested.Annotation(model.SilenceRepeat) == "", sameRule && int64(requested.EndsAt) > now.UnixMilli():
 		return nil
 	default:
-		_, err := FirstWindows(want, now)
+		_, err := FirstWindows(requested, now)
 		return err
 	}
 }

@@ -13,15 +13,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// repeating plans a silence with a rule at a time in UTC.
-func repeating(at, rule, zone string, length time.Duration, more ...model.Pair) (model.Silence, error) {
+// planRepeating returns a new silence with a rule, as planned at the UTC time at.
+func planRepeating(at, rule, zone string, length time.Duration, annotations ...model.Pair) (model.Silence, error) {
 	now, err := time.Parse("2006-01-02 15:04", at)
 	if err != nil {
 		return model.Silence{}, err
 	}
 	plan, err := silence.PlanChange(nil, model.Silence{
 		MatcherSets: [][]model.Matcher{{{Name: "a", Value: "b"}}}, EndsAt: model.Millis(now.Add(length).UnixMilli()),
-		Annotations: slices.Concat([]model.Pair{{Name: model.SilenceRepeat, Value: rule}}, more, []model.Pair{{Name: model.SilenceZone, Value: zone}}),
+		Annotations: slices.Concat([]model.Pair{{Name: model.SilenceRepeat, Value: rule}}, annotations, []model.Pair{{Name: model.SilenceZone, Value: zone}}),
 	}, now, func() string { return "id" })
 	return plan.Put, err
 }
@@ -56,7 +56,7 @@ func TestWindows(t *testing.T) {
 		{"2027-01-01 12:00", "FREQ=WEEKLY;INTERVAL=2;COUNT=2", "", "01-01 12:00 UTC, 01-15 12:00 UTC"},
 		{"2027-01-01 12:00", "FREQ=DAILY;UNTIL=20270102T120000Z", "", "01-01 12:00 UTC, 01-02 12:00 UTC"},
 	} {
-		s, err := repeating(c.at, c.rule, c.zone, 20*time.Minute)
+		s, err := planRepeating(c.at, c.rule, c.zone, 20*time.Minute)
 		if err != nil {
 			t.Fatal(c.rule, err)
 		}
@@ -65,10 +65,10 @@ func TestWindows(t *testing.T) {
 		for s.Repeats() && len(got) < 3 {
 			got = append(got, time.UnixMilli(int64(s.StartsAt)).In(zone).Format("01-02 15:04 MST"))
 			if len(dueAt(s, s.EndsAt-1)) > 0 {
-				t.Errorf("%s: a window is cut short", c.rule)
+				t.Errorf("%s: a window is advanced before its end", c.rule)
 			}
 			if s = dueAt(s, s.EndsAt)[0]; s.EndsAt-s.StartsAt != 20*60_000 {
-				t.Errorf("%s: a window lasts %d ms", c.rule, s.EndsAt-s.StartsAt)
+				t.Errorf("%s: a window lasts %d ms, want 20 minutes", c.rule, s.EndsAt-s.StartsAt)
 			}
 		}
 		if strings.Join(got, ", ") != c.want {
@@ -79,10 +79,10 @@ func TestWindows(t *testing.T) {
 
 func TestShortenedWindowDoesNotComeBack(t *testing.T) {
 	t.Parallel()
-	s, err := repeating("2027-01-01 12:00", "day 22:00", "", time.Hour)
+	s, err := planRepeating("2027-01-01 12:00", "day 22:00", "", time.Hour)
 	s.EndsAt = s.StartsAt + 1000
 	if next := dueAt(s, s.EndsAt+1); err != nil || next[0].StartsAt != s.StartsAt+24*3600_000 {
-		t.Errorf("%+v, %v", next, err)
+		t.Errorf("next = %+v, err = %v; want the next day's window", next, err)
 	}
 }
 
@@ -97,25 +97,25 @@ var badRules = map[string]string{
 
 func TestBadRules(t *testing.T) {
 	t.Parallel()
-	refused := func(want, rule, zone string, length time.Duration, more ...model.Pair) {
+	expectRejected := func(want, rule, zone string, length time.Duration, annotations ...model.Pair) {
 		t.Helper()
-		if _, err := repeating("2027-01-01 12:00", rule, zone, length, more...); !errors.Is(err, silence.ErrInvalid) || !strings.Contains(err.Error(), want) {
+		if _, err := planRepeating("2027-01-01 12:00", rule, zone, length, annotations...); !errors.Is(err, silence.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", rule, err, want)
 		}
 	}
 	for rule, want := range badRules {
-		refused(want, rule, "", time.Hour)
+		expectRejected(want, rule, "", time.Hour)
 	}
 	for _, zone := range []string{"Berlin", "Local", "../../etc/passwd"} {
-		refused("unknown time zone", "day 03:00", zone, time.Hour)
+		expectRejected("unknown time zone", "day 03:00", zone, time.Hour)
 	}
-	refused("until the next begins", "sat,sun 00:00", "", 24*time.Hour)
-	refused("from 1m", "day 03:00", "", time.Second)
-	refused("from 1970", "day 03:00", "", time.Hour, model.Pair{Name: model.SilenceSince, Value: "0001-01-01T00:00:00Z"})
+	expectRejected("until the next begins", "sat,sun 00:00", "", 24*time.Hour)
+	expectRejected("from 1m", "day 03:00", "", time.Second)
+	expectRejected("from 1970", "day 03:00", "", time.Hour, model.Pair{Name: model.SilenceSince, Value: "0001-01-01T00:00:00Z"})
 	until := model.Pair{Name: model.SilenceUntil, Value: model.UntilResolved}
-	refused("not both", "day 03:00", "", time.Hour, until)
-	refused("7 days", "", "", 8*24*time.Hour, until)
-	refused("can only be", "", "", time.Hour, model.Pair{Name: model.SilenceUntil, Value: "friday"})
+	expectRejected("not both", "day 03:00", "", time.Hour, until)
+	expectRejected("7 days", "", "", 8*24*time.Hour, until)
+	expectRejected("can only be", "", "", time.Hour, model.Pair{Name: model.SilenceUntil, Value: "friday"})
 }
 
 // No rule makes the leader panic, or write the same window forever.
@@ -124,12 +124,12 @@ func FuzzRule(f *testing.F) {
 	f.Add("FREQ=YEARLY;INTERVAL=2;BYMONTH=1,12;BYDAY=5MO,-5SU;BYSETPOS=-1;WKST=SU")
 	f.Add("FREQ=WEEKLY;COUNT=9;BYMONTHDAY=31,-31;BYHOUR=2;BYMINUTE=5;BYSETPOS=1")
 	f.Fuzz(func(t *testing.T, rule string) {
-		s, err := repeating("2027-01-01 12:00", rule, "Europe/Berlin", time.Hour)
+		s, err := planRepeating("2027-01-01 12:00", rule, "Europe/Berlin", time.Hour)
 		if err != nil || rule == "" {
 			return
 		}
 		if next := dueAt(s, s.EndsAt+1)[0]; next.Repeats() && next.EndsAt <= s.EndsAt {
-			t.Errorf("%+v follows %+v", next, s)
+			t.Errorf("window %+v does not end after its predecessor %+v", next, s)
 		}
 	})
 }

@@ -22,10 +22,10 @@ const scanInterval = 30 * time.Second
 type Scheduler struct {
 	alerts iter.Seq[*alert.Alert]
 	logger *slog.Logger
-	// ruled holds the silences that have a rule, as of revision rev.
-	rev   uint64
-	log   *model.SilenceLog
-	ruled []*model.Silence
+	// withRule holds the silences that have a rule, as of revision rev.
+	rev      uint64
+	log      *model.SilenceLog
+	withRule []*model.Silence
 	// lastFiring is when an alert of each until-resolved silence last fired, as of lastScan.
 	lastFiring map[string]time.Time
 	lastScan   time.Time
@@ -45,7 +45,7 @@ func (sch *Scheduler) Due(v View, now time.Time) []model.Silence {
 		sch.refresh(v)
 	}
 	var due []model.Silence
-	for _, s := range sch.ruled {
+	for _, s := range sch.withRule {
 		if s.Repeats() && now.UnixMilli() >= int64(s.EndsAt) {
 			due = append(due, sch.advance(s, now))
 		}
@@ -56,20 +56,21 @@ func (sch *Scheduler) Due(v View, now time.Time) []model.Silence {
 	return due
 }
 
-// refresh updates sch.ruled from v. It scans all silences only if one with a rule may have changed.
+// refresh updates sch.withRule from v. It scans all silences only if a silence with a rule may have
+// changed.
 func (sch *Scheduler) refresh(v View) {
 	hasRule := func(s *model.Silence) bool { return s.Repeats() || IsUntilResolved(s) }
-	written, logged := v.SilenceLog().Since(sch.log)
+	written, inLog := v.SilenceLog().Since(sch.log)
 	sch.rev, sch.log = v.SilenceRev(), v.SilenceLog()
-	if logged && !slices.ContainsFunc(written, func(s *model.Silence) bool {
-		return hasRule(s) || slices.ContainsFunc(sch.ruled, func(old *model.Silence) bool { return old.ID == s.ID })
+	if inLog && !slices.ContainsFunc(written, func(s *model.Silence) bool {
+		return hasRule(s) || slices.ContainsFunc(sch.withRule, func(old *model.Silence) bool { return old.ID == s.ID })
 	}) {
 		return
 	}
-	sch.ruled = nil
+	sch.withRule = nil
 	for s := range v.Silences() {
 		if hasRule(s) {
-			sch.ruled = append(sch.ruled, s)
+			sch.withRule = append(sch.withRule, s)
 		}
 	}
 }
@@ -83,8 +84,8 @@ func (sch *Scheduler) advance(s *model.Silence, now time.Time) model.Silence {
 		}
 		next.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), func(p model.Pair) bool { return slices.Contains(ruleAnnotations, p.Name) })
 	}
-	// Do not use now: the later of two changes wins, and that must be a user who expired the
-	// silence on a partitioned node.
+	// Do not set UpdatedAt to now. The later of two changes wins, and a user who expired the
+	// silence on a partitioned node must win over this change.
 	next.UpdatedAt++
 	return next
 }
@@ -94,7 +95,7 @@ func (sch *Scheduler) advance(s *model.Silence, now time.Time) model.Silence {
 func (sch *Scheduler) expireResolved(now time.Time) (due []model.Silence) {
 	at, before := model.Millis(now.UnixMilli()), sch.lastFiring
 	sch.lastScan, sch.lastFiring = now, make(map[string]time.Time)
-	for _, s := range sch.ruled {
+	for _, s := range sch.withRule {
 		if !IsUntilResolved(s) || s.State(at) != model.SilenceActive {
 			continue
 		}
@@ -111,11 +112,11 @@ func (sch *Scheduler) expireResolved(now time.Time) (due []model.Silence) {
 	return due
 }
 
-// lastFired returns when an alert that s matches last fired, or last if that is later.
-func (sch *Scheduler) lastFired(s *model.Silence, last, now time.Time) time.Time {
+// lastFired returns when an alert that s matches last fired, or previous if that is later.
+func (sch *Scheduler) lastFired(s *model.Silence, previous, now time.Time) time.Time {
 	matches, err := Matcher(s)
 	if err != nil {
-		return last // it mutes nothing, and the Silencer has logged that
+		return previous // it mutes nothing, and the Silencer has logged that
 	}
 	for a := range sch.alerts {
 		if !matches(a.Labels) {
@@ -124,9 +125,9 @@ func (sch *Scheduler) lastFired(s *model.Silence, last, now time.Time) time.Time
 		if !a.Resolved(now) {
 			return now
 		}
-		if end, _ := a.ExpiresAt(); end.After(last) {
-			last = end
+		if end, _ := a.ExpiresAt(); end.After(previous) {
+			previous = end
 		}
 	}
-	return last
+	return previous
 }

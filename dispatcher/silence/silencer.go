@@ -52,13 +52,13 @@ func (sr *Silencer) WithLogger(logger *slog.Logger) *Silencer {
 }
 
 // Mutes returns the sorted IDs of the silences that match a and are active at now, or nil.
-func (sr *Silencer) Mutes(a *alert.Alert, entry time.Time) []string {
+func (sr *Silencer) Mutes(a *alert.Alert, now time.Time) []string {
 	snap := sr.current()
 	sr.metrics.queries.Inc()
 	if !snap.mayMatch(a.Labels) {
 		return nil
 	}
-	t := model.Millis(entry.UnixMilli())
+	t := model.Millis(now.UnixMilli())
 	return activeIDs(sr.matching(snap, a, t), t)
 }
 
@@ -89,12 +89,12 @@ func (sr *Silencer) Changed() (ids []string, all bool) {
 // the cache.
 func (sr *Silencer) matching(snap *snapshot, a *alert.Alert, t model.Millis) []*compiled {
 	cached, known := sr.cache.get(a.Hash)
-	known = known && cached.at <= t // if the clock was set back, an expired silence may be active again
+	known = known && cached.queriedAt <= t // if the clock was set back, an expired silence may be active again
 	if known && cached.rewinds == snap.rewinds && (cached.rev == snap.rev || cached.rev < snap.rev && snap.isUnaffected(cached, a.Labels)) {
 		return cached.found
 	}
 	began := time.Now()
-	entry := cacheEntry{rewinds: snap.rewinds, rev: snap.rev, maxRev: snap.maxRev, at: t}
+	entry := cacheEntry{rewinds: snap.rewinds, rev: snap.rev, maxRev: snap.maxRev, queriedAt: t}
 	scanned := 0
 	switch {
 	case !known || cached.rewinds != snap.rewinds || cached.rev > snap.rev:
@@ -121,13 +121,13 @@ func (sr *Silencer) current() *snapshot {
 	if snap.rev == v.SilenceRev() {
 		return snap
 	}
-	written, logged := v.SilenceLog().Since(snap.log)
-	if sr.anyChanged = sr.anyChanged || !logged || len(sr.changed)+len(written) > maxChanged; !sr.anyChanged {
+	written, inLog := v.SilenceLog().Since(snap.log)
+	if sr.anyChanged = sr.anyChanged || !inLog || len(sr.changed)+len(written) > maxChanged; !sr.anyChanged {
 		for _, s := range written {
 			sr.changed = append(sr.changed, s.ID)
 		}
 	}
-	next, err := snap.next(v, written, logged)
+	next, err := snap.next(v, written, inLog)
 	if err != nil {
 		sr.metrics.compileErrors.WithLabelValues("index").Inc()
 		sr.logger.Error("Failed to compile silence; it mutes nothing", "err", err)

@@ -69,29 +69,29 @@ func TestMutes(t *testing.T) {
 	v := &view{}
 	m := silence.NewSilencer(func() silence.View { return v })
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "a", "job": "x"}))
-	is := func(d time.Duration, want ...string) {
+	expectMutes := func(d time.Duration, want ...string) {
 		t.Helper()
 		if got := m.Mutes(&a, time.UnixMilli(int64(at(d)))); !slices.Equal(got, want) {
 			t.Errorf("at %v muted by %v, want %v", d, got, want)
 		}
 	}
-	is(0)
+	expectMutes(0)
 	v = v.put(model.Silence{ID: "s2", MatcherSets: eq("job", "x"), StartsAt: at(time.Minute), EndsAt: at(time.Hour)})
-	is(0)
-	is(time.Minute-time.Millisecond, nil...)
-	is(time.Minute, "s2")
-	is(time.Hour-time.Millisecond, "s2")
-	is(time.Hour, nil...)
+	expectMutes(0)
+	expectMutes(time.Minute-time.Millisecond, nil...)
+	expectMutes(time.Minute, "s2")
+	expectMutes(time.Hour-time.Millisecond, "s2")
+	expectMutes(time.Hour, nil...)
 	// Unlike in Alertmanager, an extension also applies to an alert that was queried after the
 	// silence had expired.
 	v = v.put(model.Silence{ID: "s2", MatcherSets: eq("job", "x"), StartsAt: at(time.Minute), EndsAt: at(9 * time.Hour)})
-	is(time.Hour+time.Millisecond, "s2")
+	expectMutes(time.Hour+time.Millisecond, "s2")
 	v = v.put(model.Silence{ID: "s1", MatcherSets: [][]model.Matcher{{{Name: "job", Value: "y"}}, {{Name: "alertname", Type: model.MatchRegexp, Value: "a|b"}}}, EndsAt: at(9 * time.Hour)})
-	is(2*time.Hour, "s1", "s2")
+	expectMutes(2*time.Hour, "s1", "s2")
 	v = v.put(model.Silence{ID: "s2", MatcherSets: eq("job", "z"), EndsAt: at(9 * time.Hour)})
-	is(2*time.Hour, "s1")
+	expectMutes(2*time.Hour, "s1")
 	v = v.drop("s1")
-	is(2 * time.Hour)
+	expectMutes(2 * time.Hour)
 }
 
 // A restored backup rewinds revisions, which must invalidate the cache.
@@ -108,10 +108,10 @@ func TestMutesAfterRestore(t *testing.T) {
 	}{{first, true, false}, {other, false, true}, {first, true, false}, {other.put(model.Silence{ID: "t", MatcherSets: eq("job", "x"), EndsAt: at(time.Hour)}), true, true}} {
 		v = c.v
 		if got := m.Mutes(&x, time.UnixMilli(int64(now))) != nil; got != c.x {
-			t.Errorf("%d: x is muted: %v", i, got)
+			t.Errorf("case %d: x muted = %v, want the opposite", i, got)
 		}
 		if got := m.Mutes(&y, time.UnixMilli(int64(now))) != nil; got != c.y {
-			t.Errorf("%d: y is muted: %v", i, got)
+			t.Errorf("case %d: y muted = %v, want the opposite", i, got)
 		}
 	}
 }
@@ -208,7 +208,8 @@ func TestMutesFromManyGoroutines(t *testing.T) {
 	wg.Wait()
 }
 
-// The changes cross several merges of layers.
+// A change of one silence is matched only against the alerts that it may mute. The test makes
+// enough changes to merge layers several times.
 func TestChangeCostsOnlyItsAlerts(t *testing.T) {
 	const n = 200
 	v := &view{}
@@ -218,14 +219,14 @@ func TestChangeCostsOnlyItsAlerts(t *testing.T) {
 	silence := func(id string, i int) {
 		v = v.put(model.Silence{ID: fmt.Sprint(id, i), MatcherSets: eq("job", fmt.Sprint(i)), EndsAt: at(time.Hour)})
 	}
-	list := func(want int) float64 {
+	queryAll := func(want int) float64 {
 		t.Helper()
 		const scanned = "alertmanager_silences_query_silences_scanned_total"
 		before := counter(t, metrics, scanned)
 		for i := range n {
 			a := alert.FromLabels(alert.NewLabels(map[string]string{"job": fmt.Sprint(i)}))
 			if got := m.Mutes(&a, time.UnixMilli(int64(now))); len(got) != want {
-				t.Fatalf("alert %d is muted by %v", i, got)
+				t.Fatalf("alert %d is muted by %v, want one silence of each round so far", i, got)
 			}
 		}
 		return counter(t, metrics, scanned) - before
@@ -233,18 +234,18 @@ func TestChangeCostsOnlyItsAlerts(t *testing.T) {
 	for i := range n {
 		silence("a", i)
 	}
-	list(1)
+	queryAll(1)
 	m.Changed()
 	scans := 0
 	for i := range n {
 		silence("b", i)
 		if ids, all := m.Changed(); all || !slices.Equal(ids, []string{fmt.Sprint("b", i)}) {
-			t.Fatalf("change %d is reported as %v, %v", i, ids, all)
+			t.Fatalf("after change %d, Changed() = %v, %v; want only that silence", i, ids, all)
 		}
 		scans += int(v.scans.Load())
 	}
-	if matched := list(2); matched > 2*n || scans > 0 {
-		t.Errorf("%d changes read all silences %d times, and a listing matched %v", n, scans, matched)
+	if matched := queryAll(2); matched > 2*n || scans > 0 {
+		t.Errorf("%d changes caused %d scans of all silences and %v matches, want no scan and at most two matches per alert", n, scans, matched)
 	}
 	v = v.drop("a0")
 	if _, all := m.Changed(); !all {
@@ -293,21 +294,21 @@ func TestExpiredIsNotMatched(t *testing.T) {
 	m := silence.NewSilencer(func() silence.View { return v })
 	metrics := prometheus.NewRegistry()
 	m.Register(metrics)
-	is := func(job string, d time.Duration, muted bool, matched float64) {
+	expectMutes := func(job string, d time.Duration, muted bool, matched float64) {
 		t.Helper()
 		a := alert.FromLabels(alert.NewLabels(map[string]string{"job": job}))
 		if got := m.Mutes(&a, time.UnixMilli(int64(at(d)))); (got != nil) != muted {
-			t.Errorf("at %v muted by %v", d, got)
+			t.Errorf("at %v: unexpected Mutes() = %v", d, got)
 		}
 		if got := counter(t, metrics, "alertmanager_silences_query_silences_scanned_total"); got != matched {
 			t.Errorf("at %v silences were matched %v times, want %v", d, got, matched)
 		}
 	}
-	is("x", 2*time.Hour, false, 0)
-	is("x", 3*time.Hour, false, 0)
-	is("x", time.Minute, true, 1) // a clock that was set back
-	is("y", time.Minute, true, 2)
-	is("y", 2*time.Hour, false, 2)
+	expectMutes("x", 2*time.Hour, false, 0)
+	expectMutes("x", 3*time.Hour, false, 0)
+	expectMutes("x", time.Minute, true, 1) // a clock that was set back
+	expectMutes("y", time.Minute, true, 2)
+	expectMutes("y", 2*time.Hour, false, 2)
 }
 
 func counter(t *testing.T, from prometheus.Gatherer, name string) float64 {
@@ -332,12 +333,12 @@ func TestExpensiveSilenceMutesNothing(t *testing.T) {
 		{Name: "job", Type: model.MatchNotRegexp, Value: strings.Repeat(".{0,1000}", 600) + "z"},
 	}}, StartsAt: at(0), EndsAt: at(time.Hour)}
 	if err := silence.Validate(&s); !errors.Is(err, match.ErrCostly) {
-		t.Errorf("it is accepted: %v", err)
+		t.Errorf("Validate() = %v, want ErrCostly", err)
 	}
 	v := (&view{}).put(s)
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"job": strings.Repeat("x", 100)}))
 	if got := silence.NewSilencer(func() silence.View { return v }).Mutes(&a, time.UnixMilli(int64(at(time.Minute)))); got != nil {
-		t.Errorf("muted by %v", got)
+		t.Errorf("Mutes() = %v, want nil", got)
 	}
 	// Many expressions that are cheap individually are too expensive together.
 	s.MatcherSets = nil
@@ -345,6 +346,6 @@ func TestExpensiveSilenceMutesNothing(t *testing.T) {
 		s.MatcherSets = append(s.MatcherSets, []model.Matcher{{Name: "job", Type: model.MatchRegexp, Value: strings.Repeat(".{0,1000}", 5) + "z"}})
 	}
 	if err := silence.Validate(&s); !errors.Is(err, match.ErrCostly) {
-		t.Errorf("a hundred together are accepted: %v", err)
+		t.Errorf("Validate(100 expressions) = %v, want ErrCostly", err)
 	}
 }

@@ -53,11 +53,12 @@ func (snap *snapshot) get(id string) *compiled {
 	return nil
 }
 
-// next returns the snapshot of v, and compiles only the silences that have changed. If logged is
-// set, written lists them. Silences that do not compile mute nothing, and are named in the error.
-func (snap *snapshot) next(v View, written []*model.Silence, logged bool) (*snapshot, error) {
+// next returns the snapshot of v, and compiles only the silences that have changed. If inLog is
+// set, the silence log covers all changes, and written lists the changed silences. Silences that do
+// not compile mute nothing, and are named in the error.
+func (snap *snapshot) next(v View, written []*model.Silence, inLog bool) (*snapshot, error) {
 	candidates := slices.Values(written)
-	if !logged {
+	if !inLog {
 		candidates = v.Silences()
 	}
 	changed := make(map[string]*compiled)
@@ -82,7 +83,7 @@ func (snap *snapshot) next(v View, written []*model.Silence, logged bool) (*snap
 		n.rewinds++
 	}
 	older := snap.layers
-	if gone := !logged && seen != n.count; gone {
+	if anyRemoved := !inLog && seen != n.count; anyRemoved {
 		for s := range v.Silences() {
 			changed[s.ID] = cmp.Or(changed[s.ID], snap.get(s.ID))
 		}
@@ -144,9 +145,9 @@ func (snap *snapshot) isUnaffected(cached cacheEntry, ls alert.Labels) bool {
 	})
 }
 
-// matchingSince is like matching, but starts from old, the result of an older snapshot whose
-// highest revision was maxRev. There must have been no rewind since.
-func (snap *snapshot) matchingSince(old []*compiled, maxRev uint64, ls alert.Labels, t model.Millis) (found []*compiled, scanned int) {
+// matchingSince is like matching, but starts from previous, which is the result of an older
+// snapshot whose highest revision was maxRev. There must have been no rewind since.
+func (snap *snapshot) matchingSince(previous []*compiled, maxRev uint64, ls alert.Labels, t model.Millis) (found []*compiled, scanned int) {
 	candidates := make([]*compiled, 0, 16)
 	for _, layer := range snap.layers {
 		if layer.maxRev > maxRev {
@@ -154,7 +155,7 @@ func (snap *snapshot) matchingSince(old []*compiled, maxRev uint64, ls alert.Lab
 		}
 	}
 	candidates = slices.DeleteFunc(candidates, func(c *compiled) bool { return c.silence.Rev <= maxRev })
-	return snap.filter(append(candidates, old...), ls, t)
+	return snap.filter(append(candidates, previous...), ls, t)
 }
 
 // filter returns the candidates that are current, match, and have not expired at t, sorted by ID

@@ -20,12 +20,10 @@ var (
 	ErrInvalid = errors.New("invalid silence")
 	// ErrEndBeforeStart means that a silence would not end after its start. The text is the
 	// response of POST /silences.
-	//lint:ignore ST1005 clients see it like this
-	ErrEndBeforeStart = errors.New("Failed to create silence: start time must be before end time")
+	ErrEndBeforeStart = errors.New("Failed to create silence: start time must be before end time") //nolint:staticcheck // Alertmanager's text
 	// ErrEndInPast means that a silence would have ended already. The text is the response of POST
 	// /silences.
-	//lint:ignore ST1005 clients see it like this
-	ErrEndInPast = errors.New("Failed to create silence: end time can't be in the past")
+	ErrEndInPast = errors.New("Failed to create silence: end time can't be in the past") //nolint:staticcheck // Alertmanager's text
 )
 
 // ValidateTimes performs the first checks of POST /silences, and returns ErrEndBeforeStart or

@@ -33,13 +33,13 @@ func (x *Exporter) Stop() { x.upstream.Stop() }
 // in effect.
 func (x *Exporter) Apply(c upstream.TracingConfig) error {
 	if c.TLSConfig != nil {
-		own := *c.TLSConfig
-		for _, file := range []*string{&own.CAFile, &own.CertFile, &own.KeyFile} {
+		tlsConfig := *c.TLSConfig
+		for _, file := range []*string{&tlsConfig.CAFile, &tlsConfig.CertFile, &tlsConfig.KeyFile} {
 			if *file != "" && !filepath.IsAbs(*file) {
 				*file = filepath.Join(x.dir, *file)
 			}
 		}
-		c.TLSConfig = &own
+		c.TLSConfig = &tlsConfig
 	}
 	if err := x.upstream.ApplyConfig(c); err != nil {
 		return err

@@ -9,8 +9,8 @@ import (
 	"tocsin/dispatcher/tracing"
 )
 
-// work uses spans as a delivery does.
-func work(r *http.Request) context.Context {
+// useSpans uses spans as a delivery does.
+func useSpans(r *http.Request) context.Context {
 	post := tracing.StartFromRequest(r, tracing.SpanPostAlerts)
 	post.SetInt(tracing.AttrAlerts, 3)
 	post.End()
@@ -29,10 +29,10 @@ func work(r *http.Request) context.Context {
 // Spans allocate nothing while tracing is off.
 func TestOff(t *testing.T) {
 	r := httptest.NewRequest(http.MethodPost, "/api/v2/alerts", nil)
-	if n := testing.AllocsPerRun(100, func() { work(r) }); n > 0 {
-		t.Errorf("%v allocations", n)
+	if n := testing.AllocsPerRun(100, func() { useSpans(r) }); n > 0 {
+		t.Errorf("%v allocations, want 0", n)
 	}
-	if work(r) != r.Context() {
+	if useSpans(r) != r.Context() {
 		t.Error("a context has a span although nothing is traced")
 	}
 }

@@ -129,19 +129,19 @@ func (ex *Explainer) describeDrops(now time.Time) (out []string) {
 		return nil
 	}
 	for _, l := range ex.opts.Losses() {
-		what := "Alerts dropped as invalid"
+		description := "Alerts dropped as invalid"
 		switch l.Reason {
 		case model.LossRepaired:
 			continue
 		case model.LossRequest:
-			what = "Requests dropped as unreadable"
+			description = "Requests dropped as unreadable"
 		case model.LossAlertnameLimit:
-			what = "Alerts dropped at --alerts.per-alertname-limit"
+			description = "Alerts dropped at --alerts.per-alertname-limit"
 		case model.LossTeamLimit:
-			what = "Alerts dropped at their team's max_alerts"
+			description = "Alerts dropped at their team's max_alerts"
 		default:
 		}
-		out = append(out, fmt.Sprintf("%s: %d, the last at %s UTC from %s (%s).", what, l.Count, timeline.Clock(l.Last.Time, now), l.From, l.Example))
+		out = append(out, fmt.Sprintf("%s: %d, the last at %s UTC from %s (%s).", description, l.Count, timeline.Clock(l.Last.Time, now), l.From, l.Example))
 	}
 	return out
 }
@@ -154,7 +154,7 @@ const maxNearValues = 5
 func (ex *Explainer) describeNearMisses(ms []*labels.Matcher) string {
 	values := make([]map[string]struct{}, len(ms))
 	ex.opts.Dispatcher.Groups(dispatcher.GroupFilter{Resolved: true, Alert: func(a *alert.Alert, _ dispatcher.AlertStatus) bool {
-		if i, ok := onlyMiss(ms, a.Labels); ok {
+		if i, ok := onlyMismatch(ms, a.Labels); ok {
 			if values[i] == nil {
 				values[i] = make(map[string]struct{})
 			}
@@ -182,9 +182,9 @@ func (ex *Explainer) describeNearMisses(ms []*labels.Matcher) string {
 	return ""
 }
 
-// onlyMiss returns the index of the only matcher that does not match ls. It returns false if there
-// is no such matcher, or several.
-func onlyMiss(ms []*labels.Matcher, ls alert.Labels) (int, bool) {
+// onlyMismatch returns the index of the only matcher that does not match ls. It returns false if
+// there is no such matcher, or several.
+func onlyMismatch(ms []*labels.Matcher, ls alert.Labels) (int, bool) {
 	miss := -1
 	for i, m := range ms {
 		if match.MatchesValue(m, ls.Get(m.Name)) {

@@ -21,7 +21,7 @@ import (
 // Ended is a group whose alerts have ended. It is represented by the alert that ended last.
 type Ended struct {
 	Receiver, Group string
-	// More counts its other alerts.
+	// More counts the other alerts of the group.
 	More int
 
 	last  *event.Change
@@ -45,8 +45,8 @@ func (ex *Explainer) Ended(selects func(alert.Labels) bool) []Ended {
 	for _, c := range changes {
 		for _, rt := range routes.Match(c.Labels) {
 			key := place{rt.Receiver, keys.groupKey(routes, rt, c)}
-			i, known := at[key]
-			if !known {
+			i, found := at[key]
+			if !found {
 				at[key] = len(out)
 				out = append(out, Ended{Receiver: key.receiver, Group: key.group, last: c, route: rt})
 				continue
@@ -82,13 +82,13 @@ func (ex *Explainer) ledgerKeys(changes []*event.Change) ledgerKeys {
 // groupKey returns the ledger key of an alert's group on a route. That is a former key if the alert
 // was notified only before a route edit.
 func (k ledgerKeys) groupKey(routes *route.Tree, rt *route.Route, c *event.Change) string {
-	own := rt.LedgerKey(rt.GroupLabels(c.Labels))
-	key, to := own, dispatcher.Audience{Receiver: rt.Receiver, Labels: rt.GroupHash(c.Labels)}
+	ownKey := rt.LedgerKey(rt.GroupLabels(c.Labels))
+	key, to := ownKey, dispatcher.Audience{Receiver: rt.Receiver, Labels: rt.GroupHash(c.Labels)}
 	for _, e := range k[c.Hash] {
 		switch receiver, group := e.Key.Routed(); {
 		case receiver != rt.Receiver || e.Stamp < model.MillisOf(c.StartsAt):
-		case group == own:
-			return own
+		case group == ownKey:
+			return ownKey
 		case dispatcher.AudienceOf(e.Key) == to && dispatcher.HasLeft(routes, c.Labels, e.Key):
 			key = group
 		}
@@ -101,12 +101,12 @@ func (k ledgerKeys) groupKey(routes *route.Tree, rt *route.Route, c *event.Chang
 func (ex *Explainer) lastEnds(selects func(alert.Labels) bool) []*event.Change {
 	last := make(map[model.AlertHash]*event.Change)
 	for c := range ex.opts.Changes.All() {
-		was, known := last[c.Hash]
+		previous, found := last[c.Hash]
 		switch {
-		case !known && !selects(c.Labels):
+		case !found && !selects(c.Labels):
 			last[c.Hash] = nil
-		case known && was == nil:
-		case known && isEnd(was) && isEnd(&c):
+		case found && previous == nil:
+		case found && isEnd(previous) && isEnd(&c):
 		default:
 			last[c.Hash] = new(c)
 		}
@@ -128,12 +128,12 @@ func (ex *Explainer) EndedStory(e *Ended) timeline.Story {
 	ids := running.Integrations[e.Receiver]
 	names := displayNames(ids)
 	s := timeline.Story{Labels: c.Labels.Map(), More: e.More, State: stateOver, Receiver: e.Receiver, Group: e.Group}
-	known := ex.lastFiringChanges(c.Hash, e.Receiver, e.Group)
-	holds := ex.muteSteps(known, e.route)
-	s.Steps = append(receivedSteps(c.StartsAt, known), ex.routeStep(e.route, c.Labels, e.Receiver, names))
+	changes := ex.lastFiringChanges(c.Hash, e.Receiver, e.Group)
+	muteSteps := ex.muteSteps(changes, e.route)
+	s.Steps = append(receivedSteps(c.StartsAt, changes), ex.routeStep(e.route, c.Labels, e.Receiver, names))
 	s.Steps[0].Note = ex.Recent().Again(c.Hash, c.StartsAt)
-	s.Steps = append(s.Steps, holds...)
-	q := &sentQuery{receiver: e.Receiver, group: e.Group, since: c.StartsAt, holds: holds, names: make(map[string]string)}
+	s.Steps = append(s.Steps, muteSteps...)
+	q := &sentQuery{receiver: e.Receiver, group: e.Group, since: c.StartsAt, muteSteps: muteSteps, names: make(map[string]string)}
 	for i, id := range ids {
 		q.names[id] = names[i]
 		if running.ResolvesMuted[e.Receiver+"/"+id] {
@@ -143,16 +143,16 @@ func (ex *Explainer) EndedStory(e *Ended) timeline.Story {
 	sent := ex.sentSteps(q)
 	s.Steps = append(s.Steps, sent...)
 	s.Notified = slices.ContainsFunc(sent, func(s timeline.Step) bool {
-		return s.Kind == timeline.Sent && (s.At.Before(c.At) || !isMutedAt(holds, c.At))
+		return s.Kind == timeline.Sent && (s.At.Before(c.At) || !isMutedAt(muteSteps, c.At))
 	})
 	if len(ids) == 0 {
 		s.Steps = append(s.Steps, noIntegrationsStep(e.Receiver))
 	}
-	s.Steps = append(s.Steps, endStep(c, s.Notified, e.unnotifiedReason(holds, ids)))
+	s.Steps = append(s.Steps, endStep(c, s.Notified, e.unnotifiedReason(muteSteps, ids)))
 	for i, id := range ids {
 		if s.Notified && running.NoResolved[e.Receiver+"/"+id] {
 			s.Steps = append(s.Steps, timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: names[i] + " is not notified of that", Note: "It has send_resolved: false."})
-		} else if s.Notified && isMutedAt(holds, c.At) && !running.ResolvesMuted[e.Receiver+"/"+id] {
+		} else if s.Notified && isMutedAt(muteSteps, c.At) && !running.ResolvesMuted[e.Receiver+"/"+id] {
 			s.Steps = append(s.Steps, timeline.Step{
 				At: model.At(c.At), Kind: timeline.Over, Text: names[i] + " gets no resolved notification",
 				Note: "The alert was muted when it resolved, and the receiver doesn't have resolve_muted: true.",
@@ -184,13 +184,13 @@ func endStep(c *event.Change, notified bool, unnotified string) timeline.Step {
 
 // unnotifiedReason explains why no one was notified while the alert fired. It returns "" if other
 // steps explain it.
-func (e *Ended) unnotifiedReason(holds []timeline.Step, integrations []string) string {
+func (e *Ended) unnotifiedReason(muteSteps []timeline.Step, integrations []string) string {
 	lasted := e.last.At.Sub(e.last.StartsAt)
 	switch {
 	case len(integrations) == 0:
 		return ""
-	case len(holds) > 0 && holds[len(holds)-1].Kind == timeline.Held:
-		by := holds[len(holds)-1].Text
+	case len(muteSteps) > 0 && muteSteps[len(muteSteps)-1].Kind == timeline.Held:
+		by := muteSteps[len(muteSteps)-1].Text
 		return "No one was notified: it was " + strings.ToLower(by[:1]) + by[1:] + " until then."
 	case lasted < e.route.GroupWait:
 		return fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", timeline.Span(lasted), timeline.Span(e.route.GroupWait))
@@ -257,14 +257,14 @@ func (ex *Explainer) recordedMatches(ms []*labels.Matcher) []timeline.Explanatio
 // mayContain reports whether a group with these labels may have contained an alert that matches all
 // matchers. At least one matcher must refer to a label of the group.
 func mayContain(groupLabels map[string]string, ms []*labels.Matcher) bool {
-	some := false
+	anyMatched := false
 	for _, m := range ms {
 		if value, has := groupLabels[m.Name]; has {
 			if !match.MatchesValue(m, value) {
 				return false
 			}
-			some = true
+			anyMatched = true
 		}
 	}
-	return some
+	return anyMatched
 }

@@ -31,7 +31,7 @@ type Options struct {
 	Dispatcher Dispatcher
 	// Silence looks up a silence by its ID.
 	Silence func(id string) (*model.Silence, bool)
-	// Acks returns the acknowledgments that cover an alert at a time, newest first.
+	// Acks returns the acknowledgements that cover an alert at a time, newest first.
 	Acks func(*alert.Alert, time.Time) []*model.Ack
 	// Notes returns the notes of the group with this GroupID, oldest first.
 	Notes func(group string) []*model.Note

@@ -72,7 +72,7 @@ func StateOf(a *dispatcher.GroupedAlert) string {
 // Name returns the group's alertname label, or "" if it is not grouped by alertname.
 func (g *Group) Name() string { return g.View.Labels.Get("alertname") }
 
-// GroupID returns the ID of a group for use in URLs. Acknowledgment links use it, so a sender of
+// GroupID returns the ID of a group for use in URLs. Acknowledgement links use it, so a sender of
 // alerts must not be able to construct a group with the ID of another.
 func GroupID(receiver, ledgerKey string) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(receiver+"\xff"+ledgerKey)))

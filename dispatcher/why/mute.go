@@ -17,21 +17,21 @@ import (
 
 // lastFiringChanges returns the changes of an alert's latest firing, as seen by one of its groups.
 func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group string) []*event.Change {
-	var own []*event.Change
+	var changes []*event.Change
 	for c := range ex.opts.Changes.All() {
 		if c.Hash != hash || c.Group != "" && (c.Group != group || c.Receiver != receiver) {
 			continue
 		}
-		if n := len(own); n > 0 && isEnd(own[n-1]) {
+		if n := len(changes); n > 0 && isEnd(changes[n-1]) {
 			if isEnd(&c) {
 				continue // several groups observed the same end
 			}
-			own = nil
+			changes = nil
 		}
-		own = append(own, new(c))
+		changes = append(changes, new(c))
 	}
-	slices.SortStableFunc(own, func(a, b *event.Change) int { return a.At.Compare(b.At) })
-	return own
+	slices.SortStableFunc(changes, func(a, b *event.Change) int { return a.At.Compare(b.At) })
+	return changes
 }
 
 func isEnd(c *event.Change) bool { return c.Kind == event.Resolved || c.Kind == event.TimedOut }
@@ -69,13 +69,13 @@ func (ex *Explainer) muteSteps(all []*event.Change, rt *route.Route) []timeline.
 	return out
 }
 
-// unmutedStep describes the end of the muting that was describes.
-func unmutedStep(was *timeline.Step, at time.Time) timeline.Step {
+// unmutedStep returns the step that ends the muting described by muteStep.
+func unmutedStep(muteStep *timeline.Step, at time.Time) timeline.Step {
 	s := timeline.Step{At: model.At(at), Kind: timeline.Unmuted, Text: "Not muted any more"}
 	switch {
-	case was.Silence != "":
-		s.Text, s.Silence = "The silence expired", was.Silence
-	case was.By != nil:
+	case muteStep.Silence != "":
+		s.Text, s.Silence = "The silence expired", muteStep.Silence
+	case muteStep.By != nil:
 		s.Text = "Not inhibited any more"
 	}
 	return s
@@ -110,26 +110,26 @@ func (ex *Explainer) currentMuteStep(g *Group) timeline.Step {
 }
 
 // withCurrentMute appends the current state to the steps from muteSteps. current is nil if nothing
-// mutes the alert. If the last step already describes current, it only gets its end time.
-func withCurrentMute(all []timeline.Step, now *timeline.Step, at time.Time) []timeline.Step {
+// mutes the alert. If the last step already describes current, that step only gets its end time.
+func withCurrentMute(all []timeline.Step, current *timeline.Step, now time.Time) []timeline.Step {
 	n := len(all)
-	holds := n > 0 && all[n-1].Kind == timeline.Held
+	wasMuted := n > 0 && all[n-1].Kind == timeline.Held
 	switch {
-	case now == nil && holds:
-		return append(all, unmutedStep(&all[n-1], at))
-	case now == nil:
+	case current == nil && wasMuted:
+		return append(all, unmutedStep(&all[n-1], now))
+	case current == nil:
 		return all
-	case holds && all[n-1].Text == now.Text:
-		all[n-1].Until, all[n-1].Note = now.Until, now.Note
-		if n == 1 && now.At.Before(all[0].At.Time) {
-			all[0].At = now.At
+	case wasMuted && all[n-1].Text == current.Text:
+		all[n-1].Until, all[n-1].Note = current.Until, current.Note
+		if n == 1 && current.At.Before(all[0].At.Time) {
+			all[0].At = current.At
 		}
 		return all
 	default:
-		if n > 0 && now.At.Before(all[n-1].At.Time) {
-			now.At = model.At(at)
+		if n > 0 && current.At.Before(all[n-1].At.Time) {
+			current.At = model.At(now)
 		}
-		return append(all, *now)
+		return append(all, *current)
 	}
 }
 

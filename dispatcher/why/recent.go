@@ -41,12 +41,12 @@ func (ex *Explainer) Recent() *Recent {
 	return r
 }
 
-// Again describes how often an alert has fired, up to and including the firing that started at
-// began, for example "9th time in 24 h". It returns "" for the first time.
-func (r *Recent) Again(hash model.AlertHash, began time.Time) string {
+// Again describes how often an alert has fired, up to and including the firing that startsAt at
+// startsAt, for example "9th time in 24 h". It returns "" for the first time.
+func (r *Recent) Again(hash model.AlertHash, startsAt time.Time) string {
 	n := 1
 	for _, earlier := range r.starts[hash] {
-		if earlier.Before(began) {
+		if earlier.Before(startsAt) {
 			n++
 		}
 	}

@@ -13,21 +13,21 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A story reads at most maxHistory notifications, and shows the first firstSent and the last
-// lastSent.
+// A story reads at most maxHistory notifications, and shows the oldestShown oldest and the
+// newestShown newest of them.
 const (
-	maxHistory = 50
-	firstSent  = 2
-	lastSent   = 5
+	maxHistory  = 50
+	oldestShown = 2
+	newestShown = 5
 )
 
 // sentQuery selects the notifications of a group.
 type sentQuery struct {
 	receiver, group string
 	since           time.Time
-	// holds describes when the alert was muted. A message sent at such a time was about other
+	// muteSteps describes when the alert was muted. A message sent at such a time was about other
 	// alerts.
-	holds []timeline.Step
+	muteSteps []timeline.Step
 	// resolvedAt is when the alert resolved. A later resolved notification is shown even if the
 	// alert was muted. It is zero unless the receiver gets such notifications.
 	resolvedAt time.Time
@@ -50,7 +50,7 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 	for _, d := range slices.Backward(deliveries) {
 		at, id := model.AtMillis(d.At).Time, d.Key.Integration
 		closes := !q.resolvedAt.IsZero() && !at.Before(q.resolvedAt) && d.Firing == 0
-		if at.Before(q.since) || isMutedAt(q.holds, at) && !closes {
+		if at.Before(q.since) || isMutedAt(q.muteSteps, at) && !closes {
 			continue
 		}
 		name := cmp.Or(q.names[id], IntegrationName(id))
@@ -80,11 +80,11 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 }
 
 // isMutedAt reports whether the alert was muted at the given time.
-func isMutedAt(holds []timeline.Step, at time.Time) bool {
+func isMutedAt(muteSteps []timeline.Step, at time.Time) bool {
 	held := false
-	for i := range holds {
-		if !holds[i].At.After(at) {
-			held = holds[i].Kind == timeline.Held
+	for i := range muteSteps {
+		if !muteSteps[i].At.After(at) {
+			held = muteSteps[i].Kind == timeline.Held
 		}
 	}
 	return held
@@ -92,16 +92,16 @@ func isMutedAt(holds []timeline.Step, at time.Time) bool {
 
 // elideMiddle replaces the middle of a long list with one step.
 func elideMiddle(all []timeline.Step) []timeline.Step {
-	left := len(all) - firstSent - lastSent
-	if left < 2 {
+	numHidden := len(all) - oldestShown - newestShown
+	if numHidden < 2 {
 		return all
 	}
-	hidden := all[firstSent : firstSent+left]
-	middle := timeline.Step{At: hidden[0].At, Kind: timeline.Sent, Text: fmt.Sprintf("%d more notifications", left)}
+	hidden := all[oldestShown : oldestShown+numHidden]
+	middle := timeline.Step{At: hidden[0].At, Kind: timeline.Sent, Text: fmt.Sprintf("%d more notifications", numHidden)}
 	if slices.ContainsFunc(hidden, func(s timeline.Step) bool { return s.Kind == timeline.Failed }) {
 		middle.Note = "Some of them failed."
 	}
-	return slices.Concat(all[:firstSent], []timeline.Step{middle}, all[firstSent+left:])
+	return slices.Concat(all[:oldestShown], []timeline.Step{middle}, all[oldestShown+numHidden:])
 }
 
 func deliveryStep(d *model.Delivery, name string) timeline.Step {

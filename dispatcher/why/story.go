@@ -17,58 +17,58 @@ import (
 // Story returns the story of a group with firing alerts.
 func (ex *Explainer) Story(g *Group) timeline.Story {
 	a, now := g.Lead.Alert, ex.opts.Now()
-	out := ex.leadOutlook(g)
+	outlooks := ex.leadOutlook(g)
 	s := timeline.Story{
 		Labels: a.Labels.Map(), More: len(g.View.Alerts) - 1, State: StateOf(g.Lead), Receiver: g.View.Receiver, Group: g.View.LedgerKey,
-		Notified: slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }),
+		Notified: slices.ContainsFunc(outlooks, func(o dispatcher.Outlook) bool { return o.Notified }),
 	}
-	known := ex.lastFiringChanges(a.Hash, g.View.Receiver, g.View.LedgerKey)
-	if n := len(known); n > 0 && isEnd(known[n-1]) {
-		known = nil // it fires again, and only another node saw that start
+	changes := ex.lastFiringChanges(a.Hash, g.View.Receiver, g.View.LedgerKey)
+	if n := len(changes); n > 0 && isEnd(changes[n-1]) {
+		changes = nil // the alert fires again, and only another node saw it start
 	}
-	began := alert.Time(a.StartsAt)
-	s.Steps = append(receivedSteps(began, known), ex.routeStep(g.View.Route, a.Labels, g.View.Receiver, IntegrationNames(out)))
-	s.Steps[0].Note = ex.Recent().Again(a.Hash, began)
+	startsAt := alert.Time(a.StartsAt)
+	s.Steps = append(receivedSteps(startsAt, changes), ex.routeStep(g.View.Route, a.Labels, g.View.Receiver, IntegrationNames(outlooks)))
+	s.Steps[0].Note = ex.Recent().Again(a.Hash, startsAt)
 	if a.Name() == config.HeartbeatLost {
 		s.Steps[0].Note = a.Annotations.Get("summary") + ". " + a.Annotations.Get("description")
 	}
-	if len(out) == 0 {
+	if len(outlooks) == 0 {
 		s.Steps = append(s.Steps, noIntegrationsStep(g.View.Receiver))
 	}
-	var hold *timeline.Step
+	var currentMute *timeline.Step
 	if g.Held {
-		hold = new(ex.currentMuteStep(g))
+		currentMute = new(ex.currentMuteStep(g))
 	}
-	holds := withCurrentMute(ex.muteSteps(known, g.View.Route), hold, now)
-	s.Steps = append(s.Steps, holds...)
-	if len(out) > 0 {
-		q := &sentQuery{receiver: g.View.Receiver, group: g.View.LedgerKey, since: began, holds: holds, names: make(map[string]string)}
-		for i, name := range IntegrationNames(out) {
-			q.names[out[i].Integration] = name
+	muteSteps := withCurrentMute(ex.muteSteps(changes, g.View.Route), currentMute, now)
+	s.Steps = append(s.Steps, muteSteps...)
+	if len(outlooks) > 0 {
+		q := &sentQuery{receiver: g.View.Receiver, group: g.View.LedgerKey, since: startsAt, muteSteps: muteSteps, names: make(map[string]string)}
+		for i, name := range IntegrationNames(outlooks) {
+			q.names[outlooks[i].Integration] = name
 		}
 		s.Steps = append(s.Steps, ex.sentSteps(q)...)
-		s.Steps = append(s.Steps, partnerSentSteps(out)...)
+		s.Steps = append(s.Steps, partnerSentSteps(outlooks)...)
 	}
 	ack := ex.Ack(g)
 	if ack != nil {
 		s.Steps = append(s.Steps, ackStep(ack))
 	}
-	s.Steps = sortSteps(s.Steps, began)
+	s.Steps = sortSteps(s.Steps, startsAt)
 	ex.addNotes(&s)
-	upcoming := append(ex.upcomingSteps(g, ack, out), ex.escalationSteps(g)...)
+	upcoming := append(ex.upcomingSteps(g, ack, outlooks), ex.escalationSteps(g)...)
 	slices.SortStableFunc(upcoming, byTime)
 	s.Steps = append(s.Steps, upcoming...)
 	return s
 }
 
-// sortSteps sorts steps by time, with none before the alert's arrival. If a notification precedes
-// the arrival at this node, as after a restart, the story starts at began, when the alert started
-// firing.
-func sortSteps(steps []timeline.Step, began time.Time) []timeline.Step {
+// sortSteps sorts steps by time, and moves any step that precedes the alert's arrival up to that
+// arrival. But if a notification precedes the arrival at this node, as after a restart, the story
+// starts at startsAt, when the alert started firing.
+func sortSteps(steps []timeline.Step, startsAt time.Time) []timeline.Step {
 	if slices.ContainsFunc(steps, func(s timeline.Step) bool {
-		return (s.Kind == timeline.Sent || s.Kind == timeline.Failed || s.Kind == timeline.Acked) && !s.At.Before(began) && s.At.Before(steps[0].At.Time)
+		return (s.Kind == timeline.Sent || s.Kind == timeline.Failed || s.Kind == timeline.Acked) && !s.At.Before(startsAt) && s.At.Before(steps[0].At.Time)
 	}) {
-		steps = slices.Insert(steps, 0, timeline.Step{At: model.At(began), Kind: timeline.Received, Text: "Started firing", Note: steps[0].Note})
+		steps = slices.Insert(steps, 0, timeline.Step{At: model.At(startsAt), Kind: timeline.Received, Text: "Started firing", Note: steps[0].Note})
 		steps[1].Note = ""
 	}
 	first := steps[0].At
@@ -86,31 +86,31 @@ func byTime(a, b timeline.Step) int { return a.At.Compare(b.At.Time) }
 // leadOutlook returns the group's outlooks from the perspective of its lead alert, which counts as
 // not notified if it joined after the last message.
 func (ex *Explainer) leadOutlook(g *Group) []dispatcher.Outlook {
-	out := ex.opts.Dispatcher.Outlook(g.View)
-	for i := range out {
-		if o := &out[i]; o.Notified && o.Known != nil && !o.Known.Has(g.Lead.Alert.Hash) {
+	outlooks := ex.opts.Dispatcher.Outlook(g.View)
+	for i := range outlooks {
+		if o := &outlooks[i]; o.Notified && o.Known != nil && !o.Known.Has(g.Lead.Alert.Hash) {
 			o.Notified, o.Last = false, time.Time{}
 		}
 	}
-	return out
+	return outlooks
 }
 
 // usualReceiveDelay is how soon after its start an alert is normally received.
 const usualReceiveDelay = time.Minute
 
 // receivedSteps describes when and from where this node received an alert.
-func receivedSteps(began time.Time, known []*event.Change) []timeline.Step {
-	i := slices.IndexFunc(known, func(c *event.Change) bool { return c.Kind == event.Received })
+func receivedSteps(startsAt time.Time, changes []*event.Change) []timeline.Step {
+	i := slices.IndexFunc(changes, func(c *event.Change) bool { return c.Kind == event.Received })
 	if i < 0 {
-		return []timeline.Step{{At: model.At(began), Kind: timeline.Received, Text: "Started firing"}}
+		return []timeline.Step{{At: model.At(startsAt), Kind: timeline.Received, Text: "Started firing"}}
 	}
-	from := known[i].By
+	from := changes[i].By
 	if from == "" || from == "@" {
 		from = "this machine"
 	}
-	s := timeline.Step{At: model.At(known[i].At), Kind: timeline.Received, Text: "Received from " + from}
-	if known[i].At.Sub(began) > usualReceiveDelay {
-		return []timeline.Step{{At: model.At(began), Kind: timeline.Received, Text: "Started firing"}, s}
+	s := timeline.Step{At: model.At(changes[i].At), Kind: timeline.Received, Text: "Received from " + from}
+	if changes[i].At.Sub(startsAt) > usualReceiveDelay {
+		return []timeline.Step{{At: model.At(startsAt), Kind: timeline.Received, Text: "Started firing"}, s}
 	}
 	return []timeline.Step{s}
 }
@@ -127,14 +127,14 @@ func (ex *Explainer) routeStep(rt *route.Route, labels alert.Labels, receiver st
 	} else if matchers := pathMatchers(running.Routes.Root(), rt); len(matchers) > 0 {
 		s.Text = "Route `" + strings.Join(matchers, "`, `") + "` leads to receiver " + receiver
 	}
-	var others []string
+	var otherReceivers []string
 	for _, r := range running.Routes.Match(labels) {
 		if r.ID != rt.ID {
-			others = append(others, r.Receiver)
+			otherReceivers = append(otherReceivers, r.Receiver)
 		}
 	}
-	if len(others) > 0 {
-		s.Note = strings.TrimPrefix(s.Note+"; other routes lead to "+strings.Join(others, ", "), "; ")
+	if len(otherReceivers) > 0 {
+		s.Note = strings.TrimPrefix(s.Note+"; other routes lead to "+strings.Join(otherReceivers, ", "), "; ")
 	}
 	if ex.opts.Teams == nil {
 		return s
@@ -147,16 +147,16 @@ func (ex *Explainer) routeStep(rt *route.Route, labels alert.Labels, receiver st
 
 // pathMatchers returns the matchers on the path from one route down to another.
 func pathMatchers(from, to *route.Route) []string {
-	var own []string
+	var matchers []string
 	for _, m := range from.Matchers {
-		own = append(own, m.String())
+		matchers = append(matchers, m.String())
 	}
 	if from.ID == to.ID {
-		return own
+		return matchers
 	}
 	for _, child := range from.Routes {
 		if below := pathMatchers(child, to); len(below) > 0 {
-			return append(own, below...)
+			return append(matchers, below...)
 		}
 	}
 	return nil
@@ -166,7 +166,7 @@ func noIntegrationsStep(receiver string) timeline.Step {
 	return timeline.Step{Kind: timeline.Failed, Text: "Receiver " + receiver + " has no integrations", Note: "Nothing was sent, and nothing will be."}
 }
 
-// Ack returns the newest acknowledgment of the group's lead alert, or nil unless all unmuted alerts
+// Ack returns the newest acknowledgement of the group's lead alert, or nil unless all unmuted alerts
 // of the group are acknowledged.
 func (ex *Explainer) Ack(g *Group) *model.Ack {
 	now := ex.opts.Now()
@@ -182,7 +182,7 @@ func (ex *Explainer) Ack(g *Group) *model.Ack {
 	return nil
 }
 
-// ackStep describes an acknowledgment.
+// ackStep describes an acknowledgement.
 func ackStep(a *model.Ack) timeline.Step {
 	return timeline.Step{At: model.AtMillis(a.At), Kind: timeline.Acked, Text: a.By + " is on it", Note: a.Comment}
 }

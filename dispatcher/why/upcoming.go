@@ -12,8 +12,8 @@ import (
 )
 
 // upcomingSteps describes the next notifications, assuming that nothing changes.
-func (ex *Explainer) upcomingSteps(g *Group, ack *model.Ack, out []dispatcher.Outlook) []timeline.Step {
-	if len(out) == 0 {
+func (ex *Explainer) upcomingSteps(g *Group, ack *model.Ack, outlooks []dispatcher.Outlook) []timeline.Step {
+	if len(outlooks) == 0 {
 		return nil
 	}
 	var steps []timeline.Step
@@ -21,9 +21,9 @@ func (ex *Explainer) upcomingSteps(g *Group, ack *model.Ack, out []dispatcher.Ou
 	if node := &status.Node; node.Paused != "" {
 		steps = append(steps, timeline.Step{At: model.At(ex.opts.Now()), Kind: timeline.Paused, Text: "Paused", Note: node.Paused})
 	}
-	names := IntegrationNames(out)
-	for i := range out {
-		o := &out[i]
+	names := IntegrationNames(outlooks)
+	for i := range outlooks {
+		o := &outlooks[i]
 		switch {
 		case o.Limit != nil:
 			steps = append(steps, rateLimitStep(names[i], o, ex.opts.Now()))
@@ -95,7 +95,8 @@ func forwardStep(o *dispatcher.Outlook) timeline.Step {
 	return s
 }
 
-// withPartner adds to the step of the next message that the partner will send it, if so.
+// withPartner names the partner cluster in the step of the next message, if the partner will send
+// that message.
 func withPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step {
 	if p.SendsNext {
 		s.Text += " by partner " + p.Name

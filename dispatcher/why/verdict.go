@@ -26,16 +26,16 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 		return timeline.Verdict{First: "No one is notified", Then: "receiver " + receiver + " has no integrations"}
 	}
 	names := IntegrationNames(all)
-	var known, failed []string
+	var notified, failed []string
 	var last, next time.Time
-	var hangs, retryHangs time.Time // start of a send that has no response yet
+	var hangsSince, retryHangsSince time.Time // start of a send that has no response yet
 	sending := false
 	for i := range all {
 		o := &all[i]
 		sending = sending || o.Sending
 		if o.Sending && isSlow(o.SendingSince, now) {
-			if hangs = o.SendingSince; o.Failures > 0 {
-				retryHangs = o.SendingSince
+			if hangsSince = o.SendingSince; o.Failures > 0 {
+				retryHangsSince = o.SendingSince
 			}
 		}
 		switch {
@@ -43,7 +43,7 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 			failed = append(failed, names[i])
 			next = o.Next
 		case o.Notified:
-			known = append(known, names[i])
+			notified = append(notified, names[i])
 			last = later(last, o.Last)
 		case next.IsZero() || !o.Next.IsZero() && o.Next.Before(next):
 			next = o.Next
@@ -51,26 +51,26 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 	}
 	to := receiver + ": " + strings.Join(names, ", ")
 	retry, retryAt := nextTryText(next), model.At(next)
-	if !retryHangs.IsZero() {
-		retry, retryAt = "trying again, no response for", model.At(retryHangs)
+	if !retryHangsSince.IsZero() {
+		retry, retryAt = "trying again, no response for", model.At(retryHangsSince)
 	}
 	switch {
 	case len(failed) > 0 && len(all) == 1 && all[0].ForwardTTL > 0: // people are reached by other routes
 		return timeline.Verdict{First: "Forwarding to " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
-	case len(failed) > 0 && len(known) == 0:
+	case len(failed) > 0 && len(notified) == 0:
 		return timeline.Verdict{First: noOneReached + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
 	case len(failed) > 0:
-		return timeline.Verdict{First: strings.Join(failed, ", ") + " of " + receiver + " failed", Then: strings.Join(known, ", ") + " notified", At: model.At(last), After: "ago", Failed: true}
-	case len(known) > 0 && all[0].ForwardTTL > 0 && all[0].Notified:
+		return timeline.Verdict{First: strings.Join(failed, ", ") + " of " + receiver + " failed", Then: strings.Join(notified, ", ") + " notified", At: model.At(last), After: "ago", Failed: true}
+	case len(notified) > 0 && all[0].ForwardTTL > 0 && all[0].Notified:
 		return timeline.Verdict{First: receiver, Then: "forwarded", At: model.At(all[0].Last), After: "ago"}
-	case len(known) > 0:
-		return timeline.Verdict{First: receiver + ": " + strings.Join(known, ", "), Then: "notified", At: model.At(last), After: "ago"}
+	case len(notified) > 0:
+		return timeline.Verdict{First: receiver + ": " + strings.Join(notified, ", "), Then: "notified", At: model.At(last), After: "ago"}
 	case all[0].Limit != nil:
 		return timeline.Verdict{First: "Waits", Then: "receiver " + receiver + " is at " + limitText(all[0].Limit)}
 	case all[0].Partner.Due:
 		return timeline.Verdict{First: to, Then: "left to partner " + all[0].Partner.Name}
-	case !hangs.IsZero():
-		return timeline.Verdict{First: to, Then: "is being notified, no response for", At: model.At(hangs)}
+	case !hangsSince.IsZero():
+		return timeline.Verdict{First: to, Then: "is being notified, no response for", At: model.At(hangsSince)}
 	case sending:
 		return timeline.Verdict{First: to, Then: "is being notified"}
 	case next.IsZero():
