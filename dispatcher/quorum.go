@@ -182,18 +182,17 @@ func (s *quorumState) degradedSince() time.Time {
 	return s.sendingSince
 }
 
-// claimTimedOut records that a claim, proposed at the time began, got no response in time.
-func (s *quorumState) claimTimedOut(began time.Time) {
+// claimTimedOut records that a claim got no response in time.
+func (s *quorumState) claimTimedOut(proposedAt time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.recordTimeout(began)
+	s.recordTimeout(proposedAt)
 }
 
-// claimInterrupted records that a claim, proposed at the time began, got no response because the
-// quorum was lost. One loss interrupts all claims in flight, which predicts nothing about later
-// claims. But if a second loss comes before any response, claims are not getting through, and count
-// as timed out.
-func (s *quorumState) claimInterrupted(began time.Time, q model.Quorum) {
+// claimInterrupted records that a claim got no response because the quorum was lost. One loss
+// interrupts all claims in flight, which predicts nothing about later claims. But if a second loss
+// comes before any response, claims are not getting through, and count as timed out.
+func (s *quorumState) claimInterrupted(proposedAt time.Time, q model.Quorum) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -202,9 +201,9 @@ func (s *quorumState) claimInterrupted(began time.Time, q model.Quorum) {
 	s.interruptedBy = loss
 	switch {
 	case !s.unansweredSince.IsZero():
-		s.recordTimeout(began)
+		s.recordTimeout(proposedAt)
 	case s.interruptedSince.IsZero() || isLongAfter:
-		s.interruptedSince, s.lastTimeout = began, now
+		s.interruptedSince, s.lastTimeout = proposedAt, now
 	case isNewLoss:
 		s.recordTimeout(s.interruptedSince)
 	}

@@ -54,12 +54,12 @@ func (w *quorumWait) claimTimeout(m mode) time.Duration {
 	return min(claimTimeout, max(0, time.Until(w.since.Add(m.gracePeriod)))+minClaimTimeout)
 }
 
-// claimTimedOut records that a claim, proposed at the time began, timed out despite a quorum. It
-// gives up on claims after gracePeriod. quorumState cannot do that, because it starts over with
-// each response, and on a slow disk some claims succeed while others keep timing out.
-func (w *quorumWait) claimTimedOut(began, now time.Time, gracePeriod time.Duration) {
+// claimTimedOut records that a claim timed out despite a quorum, and gives up on claims after
+// gracePeriod. quorumState cannot do that, because it starts over with each response, and on a slow
+// disk some claims succeed while others keep timing out.
+func (w *quorumWait) claimTimedOut(proposedAt, now time.Time, gracePeriod time.Duration) {
 	if w.firstTimeout.IsZero() {
-		w.firstTimeout = began
+		w.firstTimeout = proposedAt
 	}
 	if end := w.firstTimeout.Add(gracePeriod); !now.Before(end) {
 		w.starvedAt = end
