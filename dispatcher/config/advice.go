@@ -9,18 +9,18 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// advice returns a better message for common mistakes that the parsers explain poorly, or "". at is
-// the responsible node, text is the parser's error, and p is the walker's position.
-func advice(at *yaml.Node, text string, p place) string {
+// advice returns a better message for common mistakes that the parsers explain poorly, or "". node
+// is the responsible node, text is the parser's error, and p is the walker's position.
+func advice(node *yaml.Node, text string, p position) string {
 	switch {
-	case isUnquotedTemplate(at):
+	case isUnquotedTemplate(node):
 		return "a string that begins with {{ needs quotes; if it is meant for Jinja or Helm, render the file first"
-	case placeholder.MatchString(at.Value):
-		return placeholderMessage(at, p)
-	case isURL(p.typ) && at.Kind == yaml.ScalarNode && !strings.Contains(at.Value, ":/"):
+	case placeholder.MatchString(node.Value):
+		return placeholderMessage(node, p)
+	case isURL(p.typ) && node.Kind == yaml.ScalarNode && !strings.Contains(node.Value, ":/"):
 		return "must begin with http:// or https://"
 	case strings.Contains(text, "start time cannot be equal or greater than end time"):
-		from, to := lookup(at, "start_time"), lookup(at, "end_time")
+		from, to := lookup(node, "start_time"), lookup(node, "end_time")
 		if to != nil && to.Value == "00:00" {
 			return "use end_time 24:00 for a window that ends at midnight"
 		}
@@ -29,16 +29,16 @@ func advice(at *yaml.Node, text string, p place) string {
 		}
 	}
 	for _, r := range wrappingRanges {
-		if from, to, ok := strings.Cut(at.Value, ":"); ok && strings.Contains(text, r.complaint) {
-			return fmt.Sprintf("%s wraps around; write two entries, %s:%s and %s:%s", at.Value, from, r.last, r.first, to)
+		if from, to, ok := strings.Cut(node.Value, ":"); ok && strings.Contains(text, r.parserMessage) {
+			return fmt.Sprintf("%s wraps around; write two entries, %s:%s and %s:%s", node.Value, from, r.last, r.first, to)
 		}
 	}
 	return ""
 }
 
-// wrappingRanges describes ranges that wrap around, such as november:february, by the parser's
-// error for them.
-var wrappingRanges = [...]struct{ complaint, last, first string }{
+// wrappingRanges recognizes ranges that wrap around, such as november:february, by the parser's
+// error for them. first and last are the ends of the full range, for the suggested fix.
+var wrappingRanges = [...]struct{ parserMessage, last, first string }{
 	{"is before start month", "december", "january"},
 	{"is always before start day", "-1", "1"},
 	{"end day must be negative", "-1", "1"},
@@ -55,29 +55,29 @@ var placeholder = regexp.MustCompile(`\$\{\w+\}`)
 
 // placeholderMessage returns the message for a value with a placeholder. It quotes only the
 // placeholder, because the rest may be secret.
-func placeholderMessage(n *yaml.Node, p place) string {
-	or := ""
+func placeholderMessage(n *yaml.Node, p position) string {
+	fileHint := ""
 	if p.hasFileKey {
-		or = fmt.Sprintf(", or use %s_file", p.key)
+		fileHint = fmt.Sprintf(", or use %s_file", p.key)
 	}
-	return fmt.Sprintf("%s is not replaced, because environment variables are not expanded; substitute it first (for example with envsubst)%s", placeholder.FindString(n.Value), or)
+	return fmt.Sprintf("%s is not replaced, because environment variables are not expanded; substitute it first (for example with envsubst)%s", placeholder.FindString(n.Value), fileHint)
 }
 
 // unrenderedText is the message for a file that another tool should have rendered first.
 const unrenderedText = "this looks like an unrendered Jinja or Helm template; render it first"
 
 var (
-	tabbed     = regexp.MustCompile(`^ *(- *)?\t`)
-	unrendered = regexp.MustCompile(`^\s*\{[{%]`)
-	unquoted   = regexp.MustCompile("(?:^\\s*|: +|- +)(\\{\\{|[@`%*])")
+	tabIndent      = regexp.MustCompile(`^ *(- *)?\t`)
+	unrenderedLine = regexp.MustCompile(`^\s*\{[{%]`)
+	needsQuotes    = regexp.MustCompile("(?:^\\s*|: +|- +)(\\{\\{|[@`%*])")
 )
 
 // syntaxAdvice returns advice for a line with a YAML syntax error, or "".
 func syntaxAdvice(line, parserError string) string {
-	switch m := unquoted.FindStringSubmatch(line); {
-	case tabbed.MatchString(line):
+	switch m := needsQuotes.FindStringSubmatch(line); {
+	case tabIndent.MatchString(line):
 		return "there is a tab in the indentation; YAML requires spaces"
-	case unrendered.MatchString(line):
+	case unrenderedLine.MatchString(line):
 		return unrenderedText
 	case m != nil:
 		return fmt.Sprintf("a string that begins with %s needs quotes", m[1])
@@ -114,10 +114,10 @@ func didYouMean(word string, candidates []string) string {
 // editDistance returns the number of insertions, deletions, substitutions and adjacent
 // transpositions that turn a into b.
 func editDistance(a, b string) int {
-	before, last := make([]int, len(b)+1), make([]int, len(b)+1)
+	prevPrev, prev := make([]int, len(b)+1), make([]int, len(b)+1)
 	row := make([]int, len(b)+1)
-	for j := range last {
-		last[j] = j
+	for j := range prev {
+		prev[j] = j
 	}
 	for i := 1; i <= len(a); i++ {
 		row[0] = i
@@ -126,12 +126,12 @@ func editDistance(a, b string) int {
 			if a[i-1] == b[j-1] {
 				cost = 0
 			}
-			row[j] = min(last[j]+1, row[j-1]+1, last[j-1]+cost)
+			row[j] = min(prev[j]+1, row[j-1]+1, prev[j-1]+cost)
 			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], before[j-2]+1)
+				row[j] = min(row[j], prevPrev[j-2]+1)
 			}
 		}
-		before, last, row = last, row, before
+		prevPrev, prev, row = prev, row, prevPrev
 	}
-	return last[len(b)]
+	return prev[len(b)]
 }

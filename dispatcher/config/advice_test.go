@@ -9,22 +9,22 @@ import (
 
 // Common mistakes are reported with their position and a fix.
 func TestAdvice(t *testing.T) {
-	const around = "route: {receiver: a}\nreceivers:\n  - name: a\n"
+	const header = "route: {receiver: a}\nreceivers:\n  - name: a\n"
 	for text, want := range map[string]string{
-		around + "    slack_configs:\n      - api_url: ${SLACK_URL}\n":                                                                       "5:18: api_url: ${SLACK_URL} is not replaced, because environment variables are not expanded; substitute it first (for example with envsubst), or use api_url_file",
-		around + "    slack_configs:\n      - {channel: b, api_url: 'hooks/${TOKEN}'}\n":                                                     "5:31: api_url: ${TOKEN} is not replaced",
-		around + "    webhook_configs:\n      - url: 127.0.0.1:9/x\n":                                                                        "5:14: url: must begin with http:// or https://",
-		around + "    webhook_configs:\n      - url: localhost:9/x\n":                                                                        "5:14: url: must begin with http:// or",
-		around + "time_intervals:\n  - name: n\n    time_intervals:\n      - times:\n          - {start_time: '22:00', end_time: '06:00'}\n": "8:13: a window that spans midnight needs two entries, 22:00 to 24:00 and 00:00 to 06:00",
-		around + "time_intervals:\n  - name: n\n    time_intervals:\n      - times:\n          - {start_time: '06:00', end_time: '06:00'}\n": "8:13: start time cannot be equal or greater than end time",
-		around + "time_intervals:\n  - name: n\n    time_intervals:\n      - times:\n          - {start_time: '18:00', end_time: '00:00'}\n": "8:13: use end_time 24:00 for a window that ends at midnight",
-		around + "time_intervals:\n  - {name: n, time_intervals: [{months: ['november:february']}]}\n":                                       "5:42: november:february wraps around; write two entries, november:december and january:february",
-		around + "time_intervals:\n  - {name: n, time_intervals: [{days_of_month: ['28:3']}]}\n":                                             "5:49: 28:3 wraps around; write two entries, 28:-1 and 1:3",
-		around + "    slack_configs:\n      - title: {{ .Status }}\n":                                                                        "5:16: title: a string that begins with {{ needs quotes",
-		around + "    slack_configs:\n      - title: {{ .Status }} now\n":                                                                    "5: not valid YAML: a string that begins with {{ needs quotes",
-		around + "    slack_configs:\n      - channel: @team\n":                                                                              "5: not valid YAML: a string that begins with @ needs quotes",
-		around + "    slack_configs:\n      - title: Alert: down\n":                                                                          "5: not valid YAML: a string that contains a colon followed by a space needs quotes",
-		around + "templates:\n  - *.tmpl\n":                                                                                                  "5: not valid YAML: a string that begins with * needs quotes",
+		header + "    slack_configs:\n      - api_url: ${SLACK_URL}\n":                                                                       "5:18: api_url: ${SLACK_URL} is not replaced, because environment variables are not expanded; substitute it first (for example with envsubst), or use api_url_file",
+		header + "    slack_configs:\n      - {channel: b, api_url: 'hooks/${TOKEN}'}\n":                                                     "5:31: api_url: ${TOKEN} is not replaced",
+		header + "    webhook_configs:\n      - url: 127.0.0.1:9/x\n":                                                                        "5:14: url: must begin with http:// or https://",
+		header + "    webhook_configs:\n      - url: localhost:9/x\n":                                                                        "5:14: url: must begin with http:// or",
+		header + "time_intervals:\n  - name: n\n    time_intervals:\n      - times:\n          - {start_time: '22:00', end_time: '06:00'}\n": "8:13: a window that spans midnight needs two entries, 22:00 to 24:00 and 00:00 to 06:00",
+		header + "time_intervals:\n  - name: n\n    time_intervals:\n      - times:\n          - {start_time: '06:00', end_time: '06:00'}\n": "8:13: start time cannot be equal or greater than end time",
+		header + "time_intervals:\n  - name: n\n    time_intervals:\n      - times:\n          - {start_time: '18:00', end_time: '00:00'}\n": "8:13: use end_time 24:00 for a window that ends at midnight",
+		header + "time_intervals:\n  - {name: n, time_intervals: [{months: ['november:february']}]}\n":                                       "5:42: november:february wraps around; write two entries, november:december and january:february",
+		header + "time_intervals:\n  - {name: n, time_intervals: [{days_of_month: ['28:3']}]}\n":                                             "5:49: 28:3 wraps around; write two entries, 28:-1 and 1:3",
+		header + "    slack_configs:\n      - title: {{ .Status }}\n":                                                                        "5:16: title: a string that begins with {{ needs quotes",
+		header + "    slack_configs:\n      - title: {{ .Status }} now\n":                                                                    "5: not valid YAML: a string that begins with {{ needs quotes",
+		header + "    slack_configs:\n      - channel: @team\n":                                                                              "5: not valid YAML: a string that begins with @ needs quotes",
+		header + "    slack_configs:\n      - title: Alert: down\n":                                                                          "5: not valid YAML: a string that contains a colon followed by a space needs quotes",
+		header + "templates:\n  - *.tmpl\n":                                                                                                  "5: not valid YAML: a string that begins with * needs quotes",
 		"route:\n\treceiver: a\n":                                                                                                            "2: not valid YAML: there is a tab in the indentation; YAML requires spaces",
 		"route:\n  receiver: a\n\t\tgroup_by: [x]\n":                                                                                         "3: not valid YAML: there is a tab",
 		"{{ alertmanager_config | to_nice_yaml }}\n":                                                                                         "1:1: this looks like an unrendered Jinja or Helm template; render it first",

@@ -106,13 +106,13 @@ func TemplateGlobs(path string, v *model.ConfigVersion) (count int, empty []stri
 	return len(globs), empty
 }
 
-// LostTemplates reports the template patterns in v that match none of its files but matched some in
-// before, the previous version. That usually means that v was read on a machine that lacks a
+// LostTemplates reports the template patterns in v that match none of its files, but matched some
+// files of the previous version. That usually means that v was read on a machine that lacks a
 // directory. name is the file name to use in the problems, and dir is the directory that patterns
-// are relative to. before may be nil.
-func LostTemplates(name, dir string, v, before *model.ConfigVersion) Problems {
+// are relative to. previous may be nil.
+func LostTemplates(name, dir string, v, previous *model.ConfigVersion) Problems {
 	d, _ := newDocument(name, v.YAML)
-	if d == nil || before == nil {
+	if d == nil || previous == nil {
 		return nil
 	}
 	var out Problems
@@ -120,10 +120,10 @@ func LostTemplates(name, dir string, v, before *model.ConfigVersion) Problems {
 		if n.Kind != yaml.ScalarNode || countMatches(dir, n.Value, v.Templates) > 0 {
 			continue
 		}
-		if had := countMatches(dir, n.Value, before.Templates); had > 0 {
+		if matchedBefore := countMatches(dir, n.Value, previous.Templates); matchedBefore > 0 {
 			out = append(out, d.problem(n, fmt.Sprintf(
 				"%s matches no file, but matches %d in the active version %d; copy the templates to the machine that read this file, or remove this line if they are no longer needed",
-				n.Value, had, before.Rev)))
+				n.Value, matchedBefore, previous.Rev)))
 		}
 	}
 	return out
@@ -131,14 +131,14 @@ func LostTemplates(name, dir string, v, before *model.ConfigVersion) Problems {
 
 // countMatches returns the number of files that match pattern.
 func countMatches(dir, pattern string, files []model.ConfigFile) (n int) {
-	from := func(path string) string {
+	resolve := func(path string) string {
 		if filepath.IsAbs(path) {
 			return path
 		}
 		return filepath.Join(dir, path)
 	}
 	for _, f := range files {
-		if ok, err := filepath.Match(from(pattern), from(f.Name)); ok && err == nil {
+		if ok, err := filepath.Match(resolve(pattern), resolve(f.Name)); ok && err == nil {
 			n++
 		}
 	}

@@ -51,7 +51,7 @@ func TestBundle(t *testing.T) {
 		t.Errorf("templates are %q, want %q", names, want)
 	}
 	if v.SHA256 != v.Sum() || v.SHA256 == [32]byte{} {
-		t.Error("the sum is not that of the version")
+		t.Error("SHA256 is zero or differs from Sum()")
 	}
 	c, err := config.Load(v, config.Options{BaseDir: dir})
 	if err != nil {
@@ -60,26 +60,26 @@ func TestBundle(t *testing.T) {
 	// The configuration lists z before a, so a's definition wins.
 	got, err := c.Template.ExecuteTextString(`{{ template "who" }} {{ template "only" }} {{ template "far" }} {{ template "y.tmpl" }}`, nil)
 	if err != nil || got != "a z far whole file" {
-		t.Errorf("templates render %q, %v", got, err)
+		t.Errorf("text templates render %q, %v; want each name's winning definition", got, err)
 	}
 	html, err := c.Template.ExecuteHTMLString(`{{ template "who" }} {{ template "y.tmpl" }}`, nil)
 	if err != nil || html != "a whole file" {
-		t.Errorf("HTML templates render %q, %v", html, err)
+		t.Errorf("HTML templates render %q, %v; want each name's winning definition", html, err)
 	}
 }
 
 func TestBundleErrors(t *testing.T) {
 	if _, err := config.Bundle(filepath.Join(t.TempDir(), "none.yml")); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a missing file says %v", err)
+		t.Errorf("Bundle(missing file) = %v, want fs.ErrNotExist", err)
 	}
 	dir := writeFiles(t, map[string]string{"am.yml": "templates: ['[']\nroute: 1"})
 	if _, err := config.Bundle(filepath.Join(dir, "am.yml")); !errors.Is(err, filepath.ErrBadPattern) {
-		t.Errorf("a bad pattern says %v", err)
+		t.Errorf("Bundle(bad pattern) = %v, want filepath.ErrBadPattern", err)
 	}
 	dir = writeFiles(t, map[string]string{"am.yml": "\t"})
 	v, err := config.Bundle(filepath.Join(dir, "am.yml"))
 	if err != nil || string(v.YAML) != "\t" {
-		t.Errorf("a text that is no YAML is not bundled: %v", err)
+		t.Errorf("Bundle(invalid YAML): error = %v, want the text bundled unchanged", err)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestTemplateProblems(t *testing.T) {
 	}
 	// Without the files, it is unknown whether the template exists.
 	if ps := config.Check("x.yml", []byte(yaml)); len(ps) > 0 {
-		t.Errorf("Check finds %v", ps)
+		t.Errorf("Check() = %v, want no problems", ps)
 	}
 }
 
@@ -119,6 +119,6 @@ func TestFileOfTwoPatterns(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := c.Template.ExecuteTextString(`{{ template "team" }}`, nil); err != nil || got != "custom" {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("template renders %q, %v; want custom", got, err)
 	}
 }

@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "update the golden file")
 
 // TestBroken compares the problems of all broken sample configurations with the golden file.
 func TestBroken(t *testing.T) {
-	paths, err := filepath.Glob(filepath.Join(configs, "broken", "*.yml"))
+	paths, err := filepath.Glob(filepath.Join(sampleDir, "broken", "*.yml"))
 	if err != nil || len(paths) < 20 {
 		t.Fatalf("found %d broken configurations: %v", len(paths), err)
 	}
@@ -44,13 +44,13 @@ func TestBroken(t *testing.T) {
 	if bytes.Contains(got.Bytes(), []byte("hush")) {
 		t.Error("a problem shows a secret")
 	}
-	golden := filepath.Join(configs, "broken.golden")
+	golden := filepath.Join(sampleDir, "broken.golden")
 	if *update {
 		if err := os.WriteFile(golden, got.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	compareLines(t, got.String(), string(read(t, "broken.golden")))
+	compareLines(t, got.String(), string(readSample(t, "broken.golden")))
 }
 
 func compareLines(t *testing.T, got, want string) {
@@ -89,21 +89,21 @@ func TestAgreesWithAlertmanager(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, theirs := amconfig.Load(string(text))
-			if ours := config.Check("x.yml", text); (len(ours) == 0) != (theirs == nil) {
-				t.Errorf("%s: we find %v, Alertmanager says %v", p, ours, theirs)
+			_, upstreamErr := amconfig.Load(string(text))
+			if problems := config.Check("x.yml", text); (len(problems) == 0) != (upstreamErr == nil) {
+				t.Errorf("%s: Check() = %v, but Alertmanager's parser returns %v; want both to accept or both to reject", p, problems, upstreamErr)
 			}
 		}
 	}
 	if samples < 50 {
-		t.Errorf("there were only %d samples", samples)
+		t.Errorf("found %d samples, want at least 50", samples)
 	}
 }
 
 // FuzzCheck checks that Check never panics, and that Alertmanager loads everything that passes.
 func FuzzCheck(f *testing.F) {
 	for _, name := range []string{"guide.yml", "all.yml", "broken/nulls.yml", "broken/merged.yml", "broken/matchers.yml", "broken/bomb.yml"} {
-		b, err := os.ReadFile(filepath.Join(configs, name))
+		b, err := os.ReadFile(filepath.Join(sampleDir, name))
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -121,7 +121,7 @@ func FuzzCheck(f *testing.F) {
 			t.Fatal(err)
 		}
 		if _, err := amconfig.Load(string(exported)); err != nil {
-			t.Fatalf("Alertmanager refuses what passed: %v", err)
+			t.Fatalf("Alertmanager rejects a file that passed Check: %v", err)
 		}
 	})
 }

@@ -60,7 +60,7 @@ func (d *document) clampMonths() bool {
 
 // clampInterval clamps the months of one interval, and reports whether none is left. Such an
 // interval must be removed: it should never match, but an interval without months matches all year.
-func (d *document) clampInterval(interval *yaml.Node) (never bool) {
+func (d *document) clampInterval(interval *yaml.Node) (neverMatches bool) {
 	months := lookup(interval, "months")
 	if len(elements(months)) == 0 {
 		return false
@@ -172,7 +172,7 @@ func (d *document) rewriteSubject(mail, key, value *yaml.Node) *Problem {
 	return nil
 }
 
-// syntheticKey returns a key that counts as explicitly written at the position of at.
+// syntheticKey returns a key that counts as explicitly written at the position of the node at.
 func (d *document) syntheticKey(at *yaml.Node, key string) *yaml.Node {
 	k := textNode(at, key)
 	k.Style = 0

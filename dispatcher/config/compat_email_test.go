@@ -11,17 +11,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// rewritten returns Alertmanager's view of text twice: with an additional key that forces a
-// rewrite, and without it.
-func rewritten(t interface {
+// parseRewritten adds an email receiver to text, and returns two configurations as Alertmanager
+// prints them. For got, the receiver has the additional key subject, which forces a rewrite of the
+// file. For want, it has the standard equivalent.
+func parseRewritten(t interface {
 	Helper()
 	Fatalf(string, ...any)
 }, text string,
 ) (got, want string) {
 	t.Helper()
-	const ours = "\nreceivers:\n  - name: ours\n    email_configs: [{to: a@example.com, subject: x}]\n"
-	const theirs = "\nreceivers:\n  - name: ours\n    email_configs: [{to: a@example.com, headers: {Subject: x}}]\n"
-	exported, err := config.Export(&model.ConfigVersion{YAML: []byte(strings.Replace(text, "\nreceivers:\n", ours, 1))})
+	const withExtraKey = "\nreceivers:\n  - name: ours\n    email_configs: [{to: a@example.com, subject: x}]\n"
+	const withStandardKey = "\nreceivers:\n  - name: ours\n    email_configs: [{to: a@example.com, headers: {Subject: x}}]\n"
+	exported, err := config.Export(&model.ConfigVersion{YAML: []byte(strings.Replace(text, "\nreceivers:\n", withExtraKey, 1))})
 	if err != nil {
 		t.Fatalf("export: %v\n%s", err, text)
 	}
@@ -29,7 +30,7 @@ func rewritten(t interface {
 	if err != nil {
 		t.Fatalf("load the export: %v\n%s", err, exported)
 	}
-	b, err := amconfig.Load(strings.Replace(text, "\nreceivers:\n", theirs, 1))
+	b, err := amconfig.Load(strings.Replace(text, "\nreceivers:\n", withStandardKey, 1))
 	if err != nil {
 		t.Fatalf("load the original: %v\n%s", err, text)
 	}
@@ -39,7 +40,7 @@ func rewritten(t interface {
 // Rewriting an additional key preserves the meaning of the rest: anchors, merges, styles and the
 // spellings of true.
 func TestRewritingChangesNothing(t *testing.T) {
-	got, want := rewritten(t, `
+	got, want := parseRewritten(t, `
 global: {smtp_smarthost: 'm.example:25', smtp_from: f@example.com, smtp_require_tls: off, resolve_timeout: 5m}
 route:
   receiver: r
@@ -98,9 +99,9 @@ func TestAnyTextSurvivesRewriting(t *testing.T) {
 		if _, err := amconfig.Load(text); err != nil {
 			t.Skip("not a configuration")
 		}
-		got, want := rewritten(t, text)
+		got, want := parseRewritten(t, text)
 		if got != want {
-			t.Fatalf("it reads\n%s\nwant\n%s", got, want)
+			t.Fatalf("rewritten configuration:\n%s\nwant\n%s", got, want)
 		}
 	})
 }
@@ -109,6 +110,6 @@ func TestAnyTextSurvivesRewriting(t *testing.T) {
 func TestPathsAreNoTemplates(t *testing.T) {
 	text := "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url_file: '/x/{{', http_config: {basic_auth: {username: '{{', password: '{{ x'}}}]}]\n"
 	if ps := config.Check("x.yml", []byte(text)); len(ps) > 0 {
-		t.Errorf("problems are %v", ps)
+		t.Errorf("Check() = %v, want no problems", ps)
 	}
 }

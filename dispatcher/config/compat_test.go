@@ -8,7 +8,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-const minimal = "route: {receiver: r}\nreceivers: [{name: r}]\n"
+const minimalYAML = "route: {receiver: r}\nreceivers: [{name: r}]\n"
 
 func TestSettingsOfAlertmanager035(t *testing.T) {
 	receiver := func(entry string) string { return "route: {receiver: r}\nreceivers: [{name: r, " + entry + "}]\n" }
@@ -21,15 +21,15 @@ func TestSettingsOfAlertmanager035(t *testing.T) {
 		"Rocket.Chat text":    receiver("rocketchat_configs: [{token: t, token_id: i, message_text: '{{ .Status }}'}]"),
 		"incident.io":         receiver("incidentio_configs: [{url: 'https://example.com', alert_source_token: t, metadata: {a: '{{ .Status }}'}}]"),
 		"addDuration":         receiver(`webhook_configs: [{url: 'https://example.com', payload: {from: '{{ range .Alerts }}{{ .StartsAt | addDuration "-30m" }}{{ end }}'}}]`),
-		"weekdays that wrap":  minimal + "time_intervals: [{name: w, time_intervals: [{weekdays: ['friday:monday']}]}]\n",
-		"named event outputs": minimal + "event_recorder: {file_outputs: [{name: audit, path: events.jsonl}]}\n",
+		"weekdays that wrap":  minimalYAML + "time_intervals: [{name: w, time_intervals: [{weekdays: ['friday:monday']}]}]\n",
+		"named event outputs": minimalYAML + "event_recorder: {file_outputs: [{name: audit, path: events.jsonl}]}\n",
 	} {
 		t.Run(name, func(t *testing.T) { wantWarnings(t, &model.ConfigVersion{YAML: []byte(text)}) })
 	}
 }
 
 func TestUnnamedEventOutputsAreNumbered(t *testing.T) {
-	c := load(t, minimal+"event_recorder: {file_outputs: [{path: a}, {name: '1', path: b}, {path: c}], stdout_outputs: [{}]}\n")
+	c := load(t, minimalYAML+"event_recorder: {file_outputs: [{path: a}, {name: '1', path: b}, {path: c}], stdout_outputs: [{}]}\n")
 	var names []string
 	for _, o := range c.Upstream.EventRecorder.FileOutputs {
 		names = append(names, o.Name)
@@ -40,7 +40,7 @@ func TestUnnamedEventOutputsAreNumbered(t *testing.T) {
 	}
 }
 
-// TestMonthsOutOfRange checks that such months match what they matched in Alertmanager 0.34.
+// Months outside 1 to 12 match the same times as they did in Alertmanager 0.34.
 func TestMonthsOutOfRange(t *testing.T) {
 	for months, want := range map[string]string{
 		`["13"]`:          "[]",
@@ -48,7 +48,7 @@ func TestMonthsOutOfRange(t *testing.T) {
 		`["November:14"]`: "[11 12]",
 		`["0:2"]`:         "[1 2]",
 	} {
-		text := minimal + "time_intervals: [{name: i, time_intervals: [{months: " + months + "}]}]\n"
+		text := minimalYAML + "time_intervals: [{name: i, time_intervals: [{months: " + months + "}]}]\n"
 		wantWarnings(t, &model.ConfigVersion{YAML: []byte(text)}, "f.yml:3:55: months: ")
 		intervals := load(t, text).Intervals
 		var got []int

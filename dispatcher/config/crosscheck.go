@@ -31,9 +31,9 @@ func (c *checker) crossCheck() {
 // checkLossNotified reports a heartbeat whose loss would notify nobody. Teams' files are not
 // considered, because they may be skipped.
 func (c *checker) checkLossNotified(tree *route.Tree, h *Heartbeat, at *yaml.Node) {
-	set := map[string]string{"alertname": HeartbeatLost, HeartbeatLabel: h.Name}
-	maps.Copy(set, h.Labels)
-	lost := alert.NewLabels(set)
+	lostLabels := map[string]string{"alertname": HeartbeatLost, HeartbeatLabel: h.Name}
+	maps.Copy(lostLabels, h.Labels)
+	lost := alert.NewLabels(lostLabels)
 	routes := tree.Match(lost)
 	if !slices.ContainsFunc(routes, func(r *route.Route) bool { return c.notifies(r.Receiver) || c.forwards(r.Receiver) }) {
 		c.extWalker.report(at, "no one would be notified if this heartbeat is lost: %s goes to the receiver %q, which has no integrations; add labels here, or a route for it", lost, routes[0].Receiver)

@@ -10,9 +10,10 @@ import (
 type culpritSearch struct {
 	ctx context.Context
 	try func(*yaml.Node) error
-	// cost is the number of nodes that one call of try reads, and left is the remaining budget.
-	// Without a budget, the search would take time quadratic in the size of the document.
-	cost, left int
+	// cost is the number of nodes that one call of try reads, and budget is the number that may
+	// still be read. Without a budget, the search would take time quadratic in the size of the
+	// document.
+	cost, budget int
 }
 
 // culpritBudget is the total number of nodes that a search may read.
@@ -32,39 +33,39 @@ func textBytes(n *yaml.Node) int {
 
 // findCulprit returns the part of n that makes try fail. See culpritSearch.narrow.
 func findCulprit(ctx context.Context, n *yaml.Node, try func(*yaml.Node) error) *yaml.Node {
-	return (&culpritSearch{ctx: ctx, try: try, cost: countNodes(n) + textBytes(n)/bytesPerNode, left: culpritBudget}).narrow(n)
+	return (&culpritSearch{ctx: ctx, try: try, cost: countNodes(n) + textBytes(n)/bytesPerNode, budget: culpritBudget}).narrow(n)
 }
 
 // passes reports whether try succeeds for n. It returns false once the budget is exhausted.
-func (b *culpritSearch) passes(n *yaml.Node) bool {
-	b.left -= b.cost
-	return b.left >= 0 && b.ctx.Err() == nil && b.try(n) == nil
+func (s *culpritSearch) passes(n *yaml.Node) bool {
+	s.budget -= s.cost
+	return s.budget >= 0 && s.ctx.Err() == nil && s.try(n) == nil
 }
 
 // narrow returns the smallest part of n whose removal fixes the error. It prefers the last such key
 // or entry, because the later of two conflicting settings is usually the mistake. It returns n
 // itself if no single part is responsible, for example if a key is missing. For a scalar value, it
 // returns the key.
-func (b *culpritSearch) narrow(n *yaml.Node) *yaml.Node {
+func (s *culpritSearch) narrow(n *yaml.Node) *yaml.Node {
 	width := 1
 	if n.Kind == yaml.MappingNode {
 		width = 2
 	}
-	for i := len(n.Content) - width; i >= 0 && b.left >= 0; i -= width {
-		if !b.passes(without(n, i)) {
+	for i := len(n.Content) - width; i >= 0 && s.budget >= 0; i -= width {
+		if !s.passes(without(n, i)) {
 			continue
 		}
-		whole := n.Content[i+width-1]
-		outer := b.try
-		b.try = func(smaller *yaml.Node) error {
+		child := n.Content[i+width-1]
+		outerTry := s.try
+		s.try = func(smaller *yaml.Node) error {
 			c := *n
 			c.Content = append([]*yaml.Node{}, n.Content...)
 			c.Content[i+width-1] = smaller
-			return outer(&c)
+			return outerTry(&c)
 		}
-		inner := b.narrow(whole)
-		b.try = outer
-		if inner == whole {
+		inner := s.narrow(child)
+		s.try = outerTry
+		if inner == child {
 			return n.Content[i]
 		}
 		return inner

@@ -13,12 +13,14 @@ import (
 )
 
 // checkDecode decodes a node with Alertmanager's parser, and reports any error at the smallest
-// responsible part. If whole is false, the parts with known problems are removed first. An error is
-// then reported only if a specific part causes it, because the removal may itself cause errors
-// about missing keys.
-func (w *walker) checkDecode(p place, whole bool) {
+// responsible part.
+//
+// If skipFailed is set, the children that already have a problem are left out. That can itself
+// cause errors about missing keys, so in this mode an error is ignored unless it can be traced to
+// one child.
+func (w *walker) checkDecode(p position, skipFailed bool) {
 	n := withoutNestedLists(p)
-	if !whole {
+	if skipFailed {
 		n = w.withoutFailed(n)
 	}
 	try := func(n *yaml.Node) error { return decode(n, p.typ) }
@@ -27,14 +29,14 @@ func (w *walker) checkDecode(p place, whole bool) {
 		return
 	}
 	at := findCulprit(w.ctx, n, try)
-	if at == n && !whole {
+	if at == n && skipFailed {
 		return
 	}
 	w.reportDecodeError(at, err, p)
 }
 
 // reportDecodeError reports the parser's error at a node, or better advice if there is any.
-func (w *walker) reportDecodeError(at *yaml.Node, err error, p place) {
+func (w *walker) reportDecodeError(at *yaml.Node, err error, p position) {
 	text := explain(err, p)
 	if better := advice(at, text, p); better != "" {
 		text = withKey(p.key, better)
@@ -43,7 +45,7 @@ func (w *walker) reportDecodeError(at *yaml.Node, err error, p place) {
 }
 
 // checkEntries decodes each entry of a list separately, and reports whether that found a problem.
-func (w *walker) checkEntries(n *yaml.Node, p place, try func(*yaml.Node) error) bool {
+func (w *walker) checkEntries(n *yaml.Node, p position, try func(*yaml.Node) error) bool {
 	found := false
 	for _, e := range elements(n) {
 		if w.stopped() {
@@ -60,7 +62,7 @@ func (w *walker) checkEntries(n *yaml.Node, p place, try func(*yaml.Node) error)
 // withoutNestedLists returns the node at p without lists whose entries have their own unmarshaler,
 // such as a route's routes and a receiver's integrations. Those are checked separately, and
 // decoding them again at every level would take time proportional to the depth.
-func withoutNestedLists(p place) *yaml.Node {
+func withoutNestedLists(p position) *yaml.Node {
 	s := schemaOf(deref(p.typ))
 	if s == nil || p.node.Kind != yaml.MappingNode {
 		return p.node
@@ -106,10 +108,15 @@ func decode(n *yaml.Node, t reflect.Type) (err error) {
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("Alertmanager's parser crashed on this; most likely a key that another key requires is missing (%v)", p)
+			err = parserPanicError(p)
 		}
 	}()
 	return yamlv2.UnmarshalStrict(text, reflect.New(t).Interface())
+}
+
+// parserPanicError returns the error for a panic of Alertmanager's parser.
+func parserPanicError(recovered any) error {
+	return fmt.Errorf("this crashed Alertmanager's parser, probably because a required key is missing (%v)", recovered)
 }
 
 var (
@@ -124,7 +131,7 @@ var kindNames = map[string]string{
 }
 
 // explain rewrites a parser's error for the author of the file.
-func explain(err error, p place) string {
+func explain(err error, p position) string {
 	text := strings.TrimSpace(parserPrefix.ReplaceAllString(err.Error(), ""))
 	if m := wrongKind.FindStringSubmatch(text); m != nil {
 		text = "this must not be " + cmp.Or(kindNames[m[1]], "a value of this type")
@@ -173,7 +180,7 @@ func (w *walker) checkIntegrations() {
 			if at == global {
 				at = key
 			}
-			w.report(at, "%s", explain(err, place{}))
+			w.report(at, "%s", explain(err, position{}))
 			w.discard(global)
 			return
 		}
@@ -187,7 +194,7 @@ func (w *walker) checkIntegrations() {
 			return
 		}
 		at := findCulprit(w.ctx, entry, func(n *yaml.Node) error { return parseIntegration(global, list, n) })
-		w.report(at, "%s", explain(err, place{}))
+		w.report(at, "%s", explain(err, position{}))
 		w.discard(entry)
 	})
 }
@@ -237,7 +244,7 @@ func parseIntegration(global *yaml.Node, list string, entry *yaml.Node) error {
 func parseUpstream(text []byte) (c *amconfig.Config, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			c, err = nil, fmt.Errorf("Alertmanager's parser crashed on this; most likely a key that another key requires is missing (%v)", p)
+			c, err = nil, parserPanicError(p)
 		}
 	}()
 	return amconfig.Load(string(text))
@@ -260,6 +267,6 @@ func (w *walker) parseWhole() *amconfig.Config {
 		}
 		return err
 	})
-	w.report(at, "%s", explain(err, place{}))
+	w.report(at, "%s", explain(err, position{}))
 	return nil
 }

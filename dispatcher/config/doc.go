@@ -6,10 +6,10 @@
 //
 // # Validation
 //
-// Alertmanager's parser has the last word: nothing is accepted that it rejects. The checks that
-// run before it exist to report all problems instead of only the first, to locate them, and to
-// catch input on which it would panic, such as an empty list entry. The known keys are derived
-// from Alertmanager's types by reflection, so this package does not list them.
+// Nothing is accepted that Alertmanager's parser rejects. The checks that run before that parser
+// exist to report all problems instead of only the first, to locate them, and to catch input on
+// which the parser would panic, such as an empty list entry. The known keys are derived from
+// Alertmanager's types by reflection, so this package does not list them.
 //
 // # Additional keys
 //

@@ -35,8 +35,8 @@ type Extensions struct {
 type Policy struct {
 	// Fallback is notified if notifications to the receiver keep failing.
 	Fallback *Step `yaml:"fallback"`
-	// Escalate lists the receivers to notify while nobody acknowledges. After is ascending, and To
-	// is unique.
+	// Escalate lists the receivers to notify as long as nobody acknowledges the alerts. The steps
+	// are in ascending order of After, and no receiver appears twice.
 	Escalate []Step   `yaml:"escalate"`
 	Limit    *Limit   `yaml:"limit"`
 	Forward  *Forward `yaml:"forward"`
@@ -44,14 +44,16 @@ type Policy struct {
 	ResolveMuted *bool `yaml:"resolve_muted"`
 }
 
-// incidentTypes keep an incident open until they get a resolved notification.
+// incidentTypes are the integration types that keep an incident open until they get a resolved
+// notification.
 var incidentTypes = []string{"pagerduty", "opsgenie", "victorops", "incidentio", "jira"}
 
-// ResolvesMuted reports whether the integration of key, if it has send_resolved, gets the
-// resolved notification for alerts that were muted or routed elsewhere after it was notified.
+// ResolvesMuted reports whether the integration that key names gets a resolved notification for
+// alerts that were muted or routed elsewhere after it had been notified of them. This only matters
+// if the integration has send_resolved.
 func (e Extensions) ResolvesMuted(key model.DeliveryKey) bool {
-	if set := e.Receivers[key.Receiver].ResolveMuted; set != nil {
-		return *set && !notify.IsForward(key.Integration)
+	if override := e.Receivers[key.Receiver].ResolveMuted; override != nil {
+		return *override && !notify.IsForward(key.Integration)
 	}
 	kind, _, _ := strings.Cut(key.Integration, "/")
 	return slices.Contains(incidentTypes, kind)
@@ -63,7 +65,8 @@ type Step struct {
 	To    string        `yaml:"to"`
 }
 
-// Limit allows a receiver at most Messages notifications per Per. Messages is at least 1.
+// Limit caps the notifications of a receiver at Messages in each period of length Per. Messages is
+// at least 1.
 type Limit struct {
 	Messages int           `yaml:"messages"`
 	Per      time.Duration `yaml:"per"`
@@ -103,8 +106,8 @@ type Heartbeat struct {
 const (
 	HeartbeatLost  = "HeartbeatLost"
 	HeartbeatLabel = "heartbeat"
-	// LastBeatAnnotation identifies the last beat before the loss. Only alerts that have it count
-	// as a loss.
+	// LastBeatAnnotation identifies the last beat before the loss. A HeartbeatLost alert counts as
+	// a loss only if it has this annotation.
 	LastBeatAnnotation = "tocsin_last_beat"
 )
 
@@ -114,7 +117,8 @@ type Ping struct {
 	Receiver string `yaml:"receiver"`
 	// Every is the interval. The default is 1m.
 	Every time.Duration `yaml:"every"`
-	// Heard lists heartbeats and Delivers lists receivers. Pings stop while any of them is failing.
+	// Heard lists names of heartbeats, and Delivers lists names of receivers. Pings stop while any
+	// of these heartbeats is lost or any of these receivers is failing.
 	Heard    []string `yaml:"heard"`
 	Delivers []string `yaml:"delivers"`
 }

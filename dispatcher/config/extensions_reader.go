@@ -32,8 +32,8 @@ const (
 // types. A value that failed those checks is treated as absent, and is not reported again.
 type extensionsReader struct {
 	w *walker
-	// main is the root of the main file. If it is nil, all receivers are assumed to exist.
-	main *yaml.Node
+	// mainRoot is the root of the main file. If it is nil, all receivers are assumed to exist.
+	mainRoot *yaml.Node
 	// steps maps each receiver to the nodes that name its fallback and escalation receivers.
 	steps map[string][]*yaml.Node
 	teams Teams
@@ -56,16 +56,16 @@ func (c *checker) readExtensions(text []byte) {
 	}
 	r := extensionsReader{w: newWalker(c.ctx, d), steps: make(map[string][]*yaml.Node)}
 	if c.walker != nil {
-		r.main = c.walker.doc.root
+		r.mainRoot = c.walker.doc.root
 	}
 	r.w.decodeAs = decodeAs
-	r.w.visit(place{node: d.root, typ: extensionsType})
+	r.w.visit(position{node: d.root, typ: extensionsType})
 	r.w.reportSecondDocument(text)
-	c.extWalker, c.extensions = r.w, r.all(d.root)
+	c.extWalker, c.extensions = r.w, r.readAll(d.root)
 	c.targets = c.extensions.targets()
 }
 
-func (r *extensionsReader) all(root *yaml.Node) Extensions {
+func (r *extensionsReader) readAll(root *yaml.Node) Extensions {
 	r.teams = r.readTeams(root)
 	e := Extensions{Receivers: make(map[string]Policy), Teams: r.teams}
 	for name, n := range r.pairs(root, "receivers", maxEntries) {
@@ -131,7 +131,7 @@ func (r *extensionsReader) step(from string, n *yaml.Node) Step {
 	s := Step{After: r.duration(r.required(n, "after", "15m"), 0)}
 	if to := r.required(n, "to", "RECEIVER"); to != nil {
 		s.To, r.steps[from] = to.Value, append(r.steps[from], to)
-		if t := r.teams.byPrefix(from); t == nil || !t.Owns(s.To) { // otherwise it is checked with the team's file
+		if t := r.teams.byPrefix(from); t == nil || !t.Owns(s.To) { // a step within one team is checked with the team's file
 			r.target(to)
 		}
 	}
@@ -232,9 +232,9 @@ func (r *extensionsReader) partner(n *yaml.Node) *Partner {
 func (r *extensionsReader) receiver(n *yaml.Node) string {
 	if t := r.teams.byPrefix(n.Value); t != nil {
 		r.w.report(n, "only receivers of the team %s may refer to %q; name a receiver of %s", t.Name, n.Value, MainFile)
-	} else if r.main != nil && receiverNode(r.main, n.Value) == r.main {
+	} else if r.mainRoot != nil && receiverNode(r.mainRoot, n.Value) == r.mainRoot {
 		var names []string
-		for _, e := range elements(lookup(r.main, "receivers")) {
+		for _, e := range elements(lookup(r.mainRoot, "receivers")) {
 			names = append(names, valueOf[string](lookup(e, "name")))
 		}
 		r.w.report(n, "there is no receiver %q%s", n.Value, cmp.Or(didYouMean(n.Value, names), "; add it to the receivers of "+MainFile))
@@ -248,7 +248,7 @@ func (r *extensionsReader) target(n *yaml.Node) string {
 		return ""
 	}
 	forwards := r.optional(lookup(lookup(r.w.doc.root, "receivers"), n.Value), "forward") != nil
-	if at := receiverNode(r.main, n.Value); at != r.main && !hasIntegrations(at) && !forwards {
+	if at := receiverNode(r.mainRoot, n.Value); at != r.mainRoot && !hasIntegrations(at) && !forwards {
 		r.w.report(n, "the receiver %q has no integrations, so it notifies nobody; add one in %s or name another receiver", n.Value, MainFile)
 	}
 	return r.receiver(n)

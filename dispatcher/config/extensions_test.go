@@ -14,7 +14,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-const extended = `route: {receiver: oncall, group_by: [alertname]}
+const extendedYAML = `route: {receiver: oncall, group_by: [alertname]}
 receivers:
   - {name: oncall, webhook_configs: [{url: "http://x/oncall"}]}
   - {name: sms, webhook_configs: [{url: "http://x/sms"}]}
@@ -24,13 +24,14 @@ receivers:
   - {name: global}
 `
 
-func with(extensions string) *model.ConfigVersion {
-	return &model.ConfigVersion{YAML: []byte(extended), Tocsin: []byte(extensions)}
+// withExtensions returns a version with extendedYAML and the given tocsin.yml.
+func withExtensions(extensions string) *model.ConfigVersion {
+	return &model.ConfigVersion{YAML: []byte(extendedYAML), Tocsin: []byte(extensions)}
 }
 
 func TestExtensionsGetTheirDefaults(t *testing.T) {
 	dir := t.TempDir()
-	c, err := config.Load(with(`
+	c, err := config.Load(withExtensions(`
 receivers:
   oncall:
     fallback: {after: 1s, to: sms}
@@ -80,7 +81,7 @@ func wantProblems(t *testing.T, got config.Problems, want ...string) {
 }
 
 func TestAllProblemsOfBothFilesAreReported(t *testing.T) {
-	v := with(`receivers:
+	v := withExtensions(`receivers:
   oncal: {limit: {messages: 0, per: 10}}
   oncall:
     fallback: {after: 5m, to: nobody}
@@ -132,20 +133,20 @@ func TestExtensionsThatCannotWorkHere(t *testing.T) {
 		"---\n---\npings: []":          ":1:1: the file is empty",
 		strings.Repeat("#", 256<<10+1): ": the file has 262145 bytes",
 	} {
-		v := with(text)
-		v.YAML = []byte(strings.Replace(extended, "]}", "], routes: [{matchers: [severity=info], receiver: global}]}", 1))
+		v := withExtensions(text)
+		v.YAML = []byte(strings.Replace(extendedYAML, "]}", "], routes: [{matchers: [severity=info], receiver: global}]}", 1))
 		wantProblems(t, config.CheckVersion("a.yml", v, o), "tocsin.yml"+want)
 	}
 }
 
 func TestWarningsOfExtensions(t *testing.T) {
-	v := with(`receivers:
+	v := withExtensions(`receivers:
   unused: {limit: {messages: 1, per: 1m}}
   global: {forward: {to: ["http://a"]}}
 heartbeats: [{name: a, matchers: [a=b], after: 1m}, {name: b, after: 1m}]
 partner: {name: us, to: ["http://b"], home: [region=eu]}
 `)
-	v.YAML = []byte(strings.Replace(extended, "]}", "], routes: [{receiver: global, continue: true}]}", 1))
+	v.YAML = []byte(strings.Replace(extendedYAML, "]}", "], routes: [{receiver: global, continue: true}]}", 1))
 	wantWarnings(t, v,
 		"f.yml:1:27: a group can mix alerts of this cluster and its partner",
 		`f.yml:1:59: alerts that take this route are forwarded, and "oncall" is not notified`,
@@ -155,14 +156,14 @@ partner: {name: us, to: ["http://b"], home: [region=eu]}
 
 // A value of the wrong type is reported wherever it occurs, and never causes a panic.
 func TestExtensionsOfAnyShape(t *testing.T) {
-	for _, frame := range []string{
+	for _, pattern := range []string{
 		"receivers: X", "receivers: {oncall: X}", "receivers: {oncall: {fallback: X, escalate: X, limit: X, forward: X}}",
 		"receivers: {oncall: {escalate: [X, {after: X, to: X}, X], forward: {to: X, labels: X, http_config: X}}}",
 		"heartbeats: X", "heartbeats: [X, {name: X, matchers: X, by: X}]", "pings: [X, {receiver: X, heard: X, delivers: X}]",
 		"partner: X", "teams: {a: X, b: {matchers: X}}",
 	} {
 		for _, x := range []string{"5", "[null]", "[[a]]", "{a: [b]}", "''"} {
-			if text := strings.ReplaceAll(frame, "X", x); len(config.CheckVersion("a.yml", with(text), config.Options{})) == 0 {
+			if text := strings.ReplaceAll(pattern, "X", x); len(config.CheckVersion("a.yml", withExtensions(text), config.Options{})) == 0 {
 				t.Errorf("%s was accepted", text)
 			}
 		}

@@ -72,7 +72,7 @@ func (r *extensionsReader) optional(n *yaml.Node, key string) *yaml.Node {
 }
 
 // required is like optional, but reports a missing key. It reports nothing if the mapping has an
-// unknown key, which is probably a misspelling of this one.
+// unknown key, because that is probably a misspelling of the required key.
 func (r *extensionsReader) required(n *yaml.Node, key, example string) *yaml.Node {
 	for i := 0; i < len(n.Content); i += 2 {
 		if r.w.discarded[n.Content[i]] {
@@ -214,6 +214,6 @@ func (r *extensionsReader) urls(n *yaml.Node) []string {
 
 // client returns the settings under the key "http_config", or the defaults.
 func (r *extensionsReader) client(n *yaml.Node) *commoncfg.HTTPClientConfig {
-	plain := commoncfg.DefaultHTTPClientConfig
-	return cmp.Or(valueOf[*commoncfg.HTTPClientConfig](r.optional(n, "http_config")), &plain)
+	defaults := commoncfg.DefaultHTTPClientConfig
+	return cmp.Or(valueOf[*commoncfg.HTTPClientConfig](r.optional(n, "http_config")), &defaults)
 }

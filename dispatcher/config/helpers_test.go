@@ -9,7 +9,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-const configs = "../../testdata/config"
+const sampleDir = "../../testdata/config"
 
 func TestMain(m *testing.M) {
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
@@ -18,10 +18,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// read returns the contents of a sample configuration.
-func read(t testing.TB, name string) []byte {
+// readSample returns the contents of a sample configuration.
+func readSample(t testing.TB, name string) []byte {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join(configs, name))
+	b, err := os.ReadFile(filepath.Join(sampleDir, name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,17 +31,17 @@ func read(t testing.TB, name string) []byte {
 // load compiles a configuration.
 func load(t testing.TB, text string) *config.Config {
 	t.Helper()
-	c, err := config.Load(&model.ConfigVersion{YAML: []byte(text)}, config.Options{BaseDir: configs})
+	c, err := config.Load(&model.ConfigVersion{YAML: []byte(text)}, config.Options{BaseDir: sampleDir})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return c
 }
 
-// bundle returns a sample configuration with its templates.
-func bundle(t testing.TB, name string) *model.ConfigVersion {
+// bundleSample returns a sample configuration with its templates.
+func bundleSample(t testing.TB, name string) *model.ConfigVersion {
 	t.Helper()
-	v, err := config.Bundle(filepath.Join(configs, name))
+	v, err := config.Bundle(filepath.Join(sampleDir, name))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -54,18 +54,19 @@ var selectors = map[string][]string{
 //
 // An identity is the type and a hash of the entry's destination keys. Defaults and global settings
 // are excluded, because they can change with Alertmanager's version. Integrations with the same
-// destination also get a hash of their selectors, and a number if those are equal too.
+// destination also get a hash of their selectors, and a sequence number if their selectors are
+// equal too.
 type identities struct {
-	byPlace map[identityPlace]string
+	byIntegration map[integrationRef]string
 }
 
-type identityPlace struct {
+type integrationRef struct {
 	name  string
 	index int
 }
 
-// Number of hex digits used from the destination hash and the selector hash. So few digits reveal
-// nothing about a secret.
+// The number of hex digits taken from the destination hash and from the selector hash. They are too
+// few to reveal a secret.
 const (
 	identityDigits = 10
 	selectorDigits = 4
@@ -73,21 +74,21 @@ const (
 
 // newIdentities names the integrations of a receiver.
 func newIdentities(receiver *yaml.Node) *identities {
-	ids := &identities{byPlace: make(map[identityPlace]string)}
-	shape := schemaOf(receiverType)
+	ids := &identities{byIntegration: make(map[integrationRef]string)}
+	receiverSchema := schemaOf(receiverType)
 	for i := 0; i+1 < len(receiver.Content); i += 2 {
 		list := receiver.Content[i].Value
 		name, ok := integrationKey(list)
-		if typ := shape.typeOf(list); ok && typ != nil {
+		if typ := receiverSchema.typeOf(list); ok && typ != nil {
 			ids.add(name, elements(receiver.Content[i+1]), typ.Elem())
 		}
 	}
 	return ids
 }
 
-// of returns the identity of the integration with the given type and index.
-func (ids *identities) of(name string, index int) string {
-	return ids.byPlace[identityPlace{name, index}]
+// lookup returns the identity of the integration with the given type and index.
+func (ids *identities) lookup(name string, index int) string {
+	return ids.byIntegration[integrationRef{name, index}]
 }
 
 func (ids *identities) add(name string, entries []*yaml.Node, typ reflect.Type) {
@@ -97,16 +98,16 @@ func (ids *identities) add(name string, entries []*yaml.Node, typ reflect.Type) 
 		bases[i] = name + "/" + digest(e, typ, destinations[name])[:identityDigits]
 		count[bases[i]]++
 	}
-	same := make(map[string]int)
+	occurrences := make(map[string]int)
 	for i, e := range entries {
 		id := bases[i]
 		if count[id] > 1 && selectors[name] != nil {
 			id += "-" + digest(e, typ, selectors[name])[:selectorDigits]
 		}
-		if same[id]++; same[id] > 1 {
-			id += "#" + strconv.Itoa(same[id])
+		if occurrences[id]++; occurrences[id] > 1 {
+			id += "#" + strconv.Itoa(occurrences[id])
 		}
-		ids.byPlace[identityPlace{name, i}] = id
+		ids.byIntegration[integrationRef{name, i}] = id
 	}
 }
 

@@ -8,8 +8,9 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// For every key of every type, a new value changes the identity exactly if the key is listed as a
-// destination, even if another integration has the same destination.
+// For every key of every integration type, a new value changes the identity exactly if the key is
+// listed in destinations. If the receiver has a second integration of that type, keys listed in
+// selectors change the identity too.
 func TestOnlyDestinationsChangeIdentity(t *testing.T) {
 	types := 0
 	for list := range receiverType.Fields() {
@@ -19,12 +20,12 @@ func TestOnlyDestinationsChangeIdentity(t *testing.T) {
 			continue
 		}
 		types++
-		identity := func(field, value string, twins int) string {
+		identity := func(field, value string, siblings int) string {
 			var receiver yaml.Node
-			if err := yaml.Unmarshal([]byte(key+": [{"+field+": "+value+"}"+strings.Repeat(", {}", twins)+"]"), &receiver); err != nil {
+			if err := yaml.Unmarshal([]byte(key+": [{"+field+": "+value+"}"+strings.Repeat(", {}", siblings)+"]"), &receiver); err != nil {
 				t.Fatal(err)
 			}
-			return newIdentities(receiver.Content[0]).of(name, 0)
+			return newIdentities(receiver.Content[0]).lookup(name, 0)
 		}
 		found := 0
 		for f := range deref(list.Type.Elem()).Fields() {
@@ -37,10 +38,10 @@ func TestOnlyDestinationsChangeIdentity(t *testing.T) {
 				found++
 			}
 			if changes := identity(field, "a", 0) != identity(field, "b", 0); changes != destination {
-				t.Errorf("%s: %s changes the identity: %v", name, field, changes)
+				t.Errorf("%s: changing %s changes the identity = %v, want true only for a destination key", name, field, changes)
 			}
 			if changes := identity(field, "a", 1) != identity(field, "b", 1); changes != (destination || selector) {
-				t.Errorf("%s: %s changes the identity of a twin: %v", name, field, changes)
+				t.Errorf("%s with a second integration: changing %s changes the identity = %v, want true only for a destination or selector key", name, field, changes)
 			}
 		}
 		if len(destinations[name]) == 0 || found != len(destinations[name])+len(selectors[name]) {

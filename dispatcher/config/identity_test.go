@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// ids returns the identities of a receiver with the given integration lists, in order.
-func ids(t *testing.T, lists string) []string {
+// identitiesOf returns the identities of a receiver with the given integration lists, in order.
+func identitiesOf(t *testing.T, lists string) []string {
 	t.Helper()
 	c := load(t, "global: {smtp_smarthost: 'm.example:25', smtp_from: a@example.com, opsgenie_api_key: k}\n"+
 		"route: {receiver: r}\nreceivers:\n  - name: r\n"+lists)
@@ -19,7 +19,7 @@ func ids(t *testing.T, lists string) []string {
 	return out
 }
 
-func mails(to ...string) string {
+func emailConfigs(to ...string) string {
 	var b strings.Builder
 	b.WriteString("    email_configs:\n")
 	for _, a := range to {
@@ -30,14 +30,14 @@ func mails(to ...string) string {
 
 func TestIdentityIgnoresPosition(t *testing.T) {
 	a, b, c := "{to: a@example.com}", "{to: b@example.com}", "{to: c@example.com}"
-	first := ids(t, mails(a, b, c))
-	second := ids(t, mails(c, a, b))
+	first := identitiesOf(t, emailConfigs(a, b, c))
+	second := identitiesOf(t, emailConfigs(c, a, b))
 	if want := []string{first[2], first[0], first[1]}; !slices.Equal(second, want) {
-		t.Errorf("reordered, the identities are %v, want %v", second, want)
+		t.Errorf("identities after reordering = %v, want %v", second, want)
 	}
-	third := ids(t, mails(b))
+	third := identitiesOf(t, emailConfigs(b))
 	if third[0] != first[1] {
-		t.Errorf("alone, the identity is %v, want %v", third[0], first[1])
+		t.Errorf("identity without the other integrations = %v, want %v", third[0], first[1])
 	}
 	if first[0] == first[1] || first[1] == first[2] {
 		t.Errorf("different receivers have equal identities: %v", first)
@@ -46,7 +46,7 @@ func TestIdentityIgnoresPosition(t *testing.T) {
 
 // Changes that do not affect the destination do not change the identity.
 func TestIdentityIsStable(t *testing.T) {
-	base := ids(t, mails("{to: a@example.com, headers: {X: y}, auth_password: one}"))
+	base := identitiesOf(t, emailConfigs("{to: a@example.com, headers: {X: y}, auth_password: one}"))
 	for _, same := range []string{
 		"{to: a@example.com, headers: {X: z}}",
 		"{to: a@example.com, smarthost: 'other.example:25', headers: {X: y}}",
@@ -56,20 +56,20 @@ func TestIdentityIsStable(t *testing.T) {
 		"{to: a@example.com, headers: {X: y}, html: '{{ .Status }}'}",
 		"{to: a@example.com, headers: {X: y}, tls_config: {insecure_skip_verify: true}}",
 	} {
-		if got := ids(t, mails(same)); got[0] != base[0] {
+		if got := identitiesOf(t, emailConfigs(same)); got[0] != base[0] {
 			t.Errorf("%s has the identity %s, want %s", same, got[0], base[0])
 		}
 	}
-	yes, always := ids(t, mails("{to: a@example.com, require_tls: yes}")), ids(t, mails("{to: a@example.com, require_tls: true}"))
-	if yes[0] != always[0] {
-		t.Errorf("two words for true make two identities: %v, %v", yes, always)
+	withYes, withTrue := identitiesOf(t, emailConfigs("{to: a@example.com, require_tls: yes}")), identitiesOf(t, emailConfigs("{to: a@example.com, require_tls: true}"))
+	if withYes[0] != withTrue[0] {
+		t.Errorf("identities for \"yes\" and \"true\" = %v and %v, want them equal", withYes, withTrue)
 	}
-	for _, other := range []string{
+	for _, entry := range []string{
 		"{to: b@example.com, headers: {X: y}}",
 		"{to: '{{ .CommonLabels.owner }}'}",
 	} {
-		if got := ids(t, mails(other)); got[0] == base[0] {
-			t.Errorf("%s has the same identity %s", other, got[0])
+		if got := identitiesOf(t, emailConfigs(entry)); got[0] == base[0] {
+			t.Errorf("%s has the identity %s, want one that differs from the base's", entry, got[0])
 		}
 	}
 }
@@ -77,12 +77,12 @@ func TestIdentityIsStable(t *testing.T) {
 // Secret URLs distinguish integrations without appearing in their identities.
 func TestIdentityOfAddresses(t *testing.T) {
 	a, b := "    webhook_configs: [{url: 'http://x.example/a'}]\n", "    webhook_configs: [{url: 'http://x.example/b'}]\n"
-	if ids(t, a)[0] == ids(t, b)[0] {
-		t.Error("two addresses have one identity")
+	if identitiesOf(t, a)[0] == identitiesOf(t, b)[0] {
+		t.Error("two different URLs have the same identity")
 	}
-	both := ids(t, "    webhook_configs: [{url: 'http://x.example/b'}, {url: 'http://x.example/a'}]\n")
-	if both[0] != ids(t, b)[0] || both[1] != ids(t, a)[0] {
-		t.Errorf("together, the identities are %v", both)
+	both := identitiesOf(t, "    webhook_configs: [{url: 'http://x.example/b'}, {url: 'http://x.example/a'}]\n")
+	if both[0] != identitiesOf(t, b)[0] || both[1] != identitiesOf(t, a)[0] {
+		t.Errorf("identities in one receiver = %v, want the same as in separate receivers", both)
 	}
 }
 
@@ -97,12 +97,12 @@ func TestIdentitiesWithSameDestination(t *testing.T) {
 		}
 		return b.String()
 	}
-	ab, ba := ids(t, list("hush-a", "hush-b")), ids(t, list("hush-b", "hush-a"))
+	ab, ba := identitiesOf(t, list("hush-a", "hush-b")), identitiesOf(t, list("hush-b", "hush-a"))
 	if ab[0] == ab[1] || ab[0] != ba[1] || ab[1] != ba[0] {
-		t.Errorf("identities are %v and %v", ab, ba)
+		t.Errorf("identities = %v, and in reverse order %v; want two distinct identities that follow their keys", ab, ba)
 	}
-	same := ids(t, list("hush-a", "hush-a"))
+	same := identitiesOf(t, list("hush-a", "hush-a"))
 	if same[1] != same[0]+"#2" {
-		t.Errorf("identities of equal ones are %v", same)
+		t.Errorf("identities of identical integrations = %v, want the suffix #2 on the second", same)
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The month in which the clocks go forward is an hour short. Alertmanager 0.34 counted it a day short.
+// The month in which daylight saving time begins is an hour shorter. Alertmanager 0.34 mistook that
+// for a day less.
 func TestLastDayOfMonthWithDaylightSaving(t *testing.T) {
 	c, err := config.Load(&model.ConfigVersion{YAML: []byte(`route: {receiver: a}
 receivers: [{name: a}]
@@ -19,7 +20,7 @@ time_intervals: [{name: last, time_intervals: [{days_of_month: ['-1'], location:
 	}
 	for day, want := range map[int]bool{30: false, 31: true} {
 		if got, _, err := c.Intervals.Mutes([]string{"last"}, time.Date(2027, time.March, day, 12, 0, 0, 0, time.UTC)); err != nil || got != want {
-			t.Errorf("March %d is muted: %v, %v; want %v", day, got, err, want)
+			t.Errorf("Mutes(March %d) = %v, %v; want %v", day, got, err, want)
 		}
 	}
 }

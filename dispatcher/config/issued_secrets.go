@@ -13,8 +13,8 @@ var (
 )
 
 // issuedFormats lists the keys under which a service accepts only credentials that it issued, and
-// the format of those credentials. The receiver of a proof could guess a weak secret offline, so a
-// value counts as issued only if all of these hold:
+// the format of those credentials. A node that receives a join proof could guess a weak secret
+// offline, so a value counts as issued only if all of these hold:
 //
 //   - Its key is listed here. Other keys hold passwords that people choose, or widely known
 //     names such as Pushover's user_key and Rocket.Chat's token_id.
@@ -43,8 +43,8 @@ var issuedFormats = map[string]*regexp.Regexp{
 }
 
 // issuedAt returns text if a service issued it for the given key, or else "".
-func issuedAt(place, text string) string {
-	if like := issuedFormats[place]; like == nil || !like.MatchString(text) || !isPlausibleSecret(text) {
+func issuedAt(keyPath, text string) string {
+	if format := issuedFormats[keyPath]; format == nil || !format.MatchString(text) || !isPlausibleSecret(text) {
 		return ""
 	}
 	return strings.ReplaceAll(text, " ", "") // Gmail displays passwords in groups of four letters
@@ -83,8 +83,8 @@ func issuedInURL(text string) string {
 	return strings.Join(runs, " ")
 }
 
-// minDistinctChars is the minimum number of distinct characters in a token. Of Gmail's passwords,
-// which are the shortest, one in five million has fewer.
+// minDistinctChars is the minimum number of distinct characters in a token. Gmail's passwords are
+// the shortest tokens, and only one in five million of them has fewer distinct characters.
 const minDistinctChars = 6
 
 // exampleTokens are lower-case fragments of tokens from manuals, and of common filler values.
@@ -106,15 +106,15 @@ var exampleTokens = []string{
 // nor the base64 encoding of printable text.
 func isPlausibleSecret(text string) bool {
 	var seen [256]bool
-	different := 0
+	distinct := 0
 	for _, b := range []byte(text) {
 		if !seen[b] {
 			seen[b] = true
-			different++
+			distinct++
 		}
 	}
 	low := strings.ToLower(text)
-	return different >= minDistinctChars && !isBase64Text(text) &&
+	return distinct >= minDistinctChars && !isBase64Text(text) &&
 		!slices.ContainsFunc(exampleTokens, func(e string) bool { return strings.Contains(low, e) })
 }
 
@@ -135,7 +135,7 @@ func looksRandom(run string) bool {
 // countClassChanges counts the transitions between digits, upper case and lower case in run. Words
 // have few. The transition after a word's initial capital is not counted.
 func countClassChanges(run string) int {
-	const digit, small, capital = 1, 2, 3
+	const digit, lower, upper = 1, 2, 3
 	n, last := 0, 0
 	for _, c := range run {
 		kind := 0
@@ -143,11 +143,11 @@ func countClassChanges(run string) int {
 		case c >= '0' && c <= '9':
 			kind = digit
 		case c >= 'a' && c <= 'z':
-			kind = small
+			kind = lower
 		case c >= 'A' && c <= 'Z':
-			kind = capital
+			kind = upper
 		}
-		if kind != last && kind != 0 && last != 0 && !(last == capital && kind == small) {
+		if kind != last && kind != 0 && last != 0 && !(last == upper && kind == lower) {
 			n++
 		}
 		last = kind

@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	small     = "abcdefghijklmnopqrstuvwxyz"
+	lowerCase = "abcdefghijklmnopqrstuvwxyz"
 	digits    = "0123456789"
 	hexDigits = "0123456789abcdef"
-	alnum     = digits + small + "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	alnum     = digits + lowerCase + "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 	urlSafe   = alnum + "-_"
 )
 
 // tokenGenerator deterministically generates tokens in the formats of services.
 type tokenGenerator struct{ *rand.Rand }
 
-func (m tokenGenerator) of(alphabet string, n int) string {
+func (m tokenGenerator) randomString(alphabet string, n int) string {
 	b := make([]byte, n)
 	for i := range b {
 		b[i] = alphabet[m.IntN(len(alphabet))]
@@ -32,79 +32,87 @@ func (m tokenGenerator) of(alphabet string, n int) string {
 }
 
 func (m tokenGenerator) uuid() string {
-	return m.of(hexDigits, 8) + "-" + m.of(hexDigits, 4) + "-4" + m.of(hexDigits, 3) + "-" + m.of("89ab", 1) + m.of(hexDigits, 3) + "-" + m.of(hexDigits, 12)
+	return m.randomString(hexDigits, 8) + "-" + m.randomString(hexDigits, 4) + "-4" + m.randomString(hexDigits, 3) + "-" + m.randomString("89ab", 1) + m.randomString(hexDigits, 3) + "-" + m.randomString(hexDigits, 12)
 }
 
-// services has a function for each service that generates a configuration value. Names without a
-// dot generate URLs.
-var services = map[string]func(tokenGenerator) string{
-	"incidentio.alert_source_token": func(m tokenGenerator) string { return m.of(hexDigits, 64) },
+// tokenGenerators has a function for each service that generates a configuration value. The entries
+// that are named after a key in issuedFormats generate tokens, and the others generate URLs.
+var tokenGenerators = map[string]func(tokenGenerator) string{
+	"incidentio.alert_source_token": func(m tokenGenerator) string { return m.randomString(hexDigits, 64) },
 	"jira.http_config.basic_auth.password": func(m tokenGenerator) string {
-		return "ATATT3xFfGF0" + m.of(urlSafe, 171) + "=" + m.of("0123456789ABCDEF", 8)
+		return "ATATT3xFfGF0" + m.randomString(urlSafe, 171) + "=" + m.randomString("0123456789ABCDEF", 8)
 	},
 	"opsgenie.api_key":      tokenGenerator.uuid,
-	"pagerduty.routing_key": func(m tokenGenerator) string { return m.of(alnum, 32) },
-	"pagerduty.service_key": func(m tokenGenerator) string { return m.of(hexDigits, 32) },
-	"pushover.token":        func(m tokenGenerator) string { return "a" + m.of(digits+small, 29) },
-	"rocketchat.token":      func(m tokenGenerator) string { return m.of(urlSafe, 43) },
+	"pagerduty.routing_key": func(m tokenGenerator) string { return m.randomString(alnum, 32) },
+	"pagerduty.service_key": func(m tokenGenerator) string { return m.randomString(hexDigits, 32) },
+	"pushover.token":        func(m tokenGenerator) string { return "a" + m.randomString(digits+lowerCase, 29) },
+	"rocketchat.token":      func(m tokenGenerator) string { return m.randomString(urlSafe, 43) },
 	"slack.http_config.authorization.credentials": func(m tokenGenerator) string {
-		return "xoxb-" + m.of(digits, 12) + "-" + m.of(digits, 13) + "-" + m.of(alnum, 24)
+		return "xoxb-" + m.randomString(digits, 12) + "-" + m.randomString(digits, 13) + "-" + m.randomString(alnum, 24)
 	},
-	"sns.sigv4.secret_key":                        func(m tokenGenerator) string { return m.of(alnum+"+/", 40) },
-	"telegram.bot_token":                          func(m tokenGenerator) string { return m.of(digits, 10) + ":AA" + m.of(urlSafe, 33) },
+	"sns.sigv4.secret_key":                        func(m tokenGenerator) string { return m.randomString(alnum+"+/", 40) },
+	"telegram.bot_token":                          func(m tokenGenerator) string { return m.randomString(digits, 10) + ":AA" + m.randomString(urlSafe, 33) },
 	"victorops.api_key":                           tokenGenerator.uuid,
-	"webex.http_config.authorization.credentials": func(m tokenGenerator) string { return m.of(alnum, 64) + "_PF84_" + m.uuid() },
-	"wechat.api_secret":                           func(m tokenGenerator) string { return m.of(urlSafe, 43) },
-	"amazonaws.com.auth_password":                 func(m tokenGenerator) string { return "B" + m.of(alnum+"+/", 43) },
-	"gmail.com.auth_password":                     func(m tokenGenerator) string { return m.of(small, 16) },
-	"sendgrid.net.auth_password":                  func(m tokenGenerator) string { return "SG." + m.of(urlSafe, 22) + "." + m.of(urlSafe, 43) },
+	"webex.http_config.authorization.credentials": func(m tokenGenerator) string { return m.randomString(alnum, 64) + "_PF84_" + m.uuid() },
+	"wechat.api_secret":                           func(m tokenGenerator) string { return m.randomString(urlSafe, 43) },
+	"amazonaws.com.auth_password":                 func(m tokenGenerator) string { return "B" + m.randomString(alnum+"+/", 43) },
+	"gmail.com.auth_password":                     func(m tokenGenerator) string { return m.randomString(lowerCase, 16) },
+	"sendgrid.net.auth_password": func(m tokenGenerator) string {
+		return "SG." + m.randomString(urlSafe, 22) + "." + m.randomString(urlSafe, 43)
+	},
 
 	"Slack": func(m tokenGenerator) string {
-		return "https://hooks.slack.com/services/T" + m.of(alnum[:10], 8) + "/B0/" + m.of(alnum, 24)
+		return "https://hooks.slack.com/services/T" + m.randomString(alnum[:10], 8) + "/B0/" + m.randomString(alnum, 24)
 	},
-	"Slack's workflows": func(m tokenGenerator) string { return "https://hooks.slack.com/triggers/T0/12/" + m.of(hexDigits, 32) },
-	"Discord":           func(m tokenGenerator) string { return "https://discord.com/api/webhooks/12/" + m.of(urlSafe, 68) },
+	"Slack's workflows": func(m tokenGenerator) string {
+		return "https://hooks.slack.com/triggers/T0/12/" + m.randomString(hexDigits, 32)
+	},
+	"Discord": func(m tokenGenerator) string {
+		return "https://discord.com/api/webhooks/12/" + m.randomString(urlSafe, 68)
+	},
 	"Mattermost": func(m tokenGenerator) string {
-		return "https://chat.corp.com/hooks/" + m.of("ybndrfg8ejkmcpqxot1uwisza345h769", 26)
+		return "https://chat.corp.com/hooks/" + m.randomString("ybndrfg8ejkmcpqxot1uwisza345h769", 26)
 	},
 	"Rocket.Chat": func(m tokenGenerator) string {
-		return "https://chat.corp.com/hooks/" + m.of(hexDigits, 24) + "/" + m.of(alnum, 48)
+		return "https://chat.corp.com/hooks/" + m.randomString(hexDigits, 24) + "/" + m.randomString(alnum, 48)
 	},
 	"Teams": func(m tokenGenerator) string {
-		return "https://x.webhook.office.com/webhookb2/" + m.uuid() + "@" + m.uuid() + "/IncomingWebhook/" + m.of(hexDigits, 32) + "/" + m.uuid()
+		return "https://x.webhook.office.com/webhookb2/" + m.uuid() + "@" + m.uuid() + "/IncomingWebhook/" + m.randomString(hexDigits, 32) + "/" + m.uuid()
 	},
 	"Teams' workflows": func(m tokenGenerator) string {
-		return "https://prod-1.westeurope.logic.azure.com:443/workflows/" + m.of(hexDigits, 32) +
-			"/triggers/manual/paths/invoke?api-version=2016-06-01&sp=%2Ftriggers%2Fmanual%2Frun&sv=1.0&sig=" + m.of(urlSafe, 43)
+		return "https://prod-1.westeurope.logic.azure.com:443/workflows/" + m.randomString(hexDigits, 32) +
+			"/triggers/manual/paths/invoke?api-version=2016-06-01&sp=%2Ftriggers%2Fmanual%2Frun&sv=1.0&sig=" + m.randomString(urlSafe, 43)
 	},
 	"Squadcast": func(m tokenGenerator) string {
-		return "https://api.squadcast.com/v2/incidents/prometheus/" + m.of(hexDigits, 40)
+		return "https://api.squadcast.com/v2/incidents/prometheus/" + m.randomString(hexDigits, 40)
 	},
-	"a UUID in a path":   func(m tokenGenerator) string { return "https://oncall.corp.com/hook/" + m.uuid() },
-	"a token in a query": func(m tokenGenerator) string { return "https://oncall.corp.com/?channel=2&token=" + m.of(urlSafe, 64) },
+	"a UUID in a path": func(m tokenGenerator) string { return "https://oncall.corp.com/hook/" + m.uuid() },
+	"a token in a query": func(m tokenGenerator) string {
+		return "https://oncall.corp.com/?channel=2&token=" + m.randomString(urlSafe, 64)
+	},
 }
 
-func issuedIn(place, text string) string {
+func issuedIn(keyPath, text string) string {
 	if strings.Contains(text, "://") {
 		return issuedInURL(text)
 	}
-	return issuedAt(place, text)
+	return issuedAt(keyPath, text)
 }
 
 // Each of 1,000 generated tokens per service counts as issued.
 func TestTokensCount(t *testing.T) {
-	for place := range issuedFormats {
-		if services[place] == nil {
-			t.Errorf("%s: no token of it is tried", place)
+	for keyPath := range issuedFormats {
+		if tokenGenerators[keyPath] == nil {
+			t.Errorf("%s has no entry in tokenGenerators", keyPath)
 		}
 	}
-	for place, token := range services {
+	for keyPath, token := range tokenGenerators {
 		m, seen := tokenGenerator{rand.New(rand.NewPCG(1, 2))}, make(map[string]bool)
 		for range 1_000 {
 			text := token(m)
-			found := issuedIn(place, text)
+			found := issuedIn(keyPath, text)
 			if found == "" || seen[found] {
-				t.Errorf("%s: %s does not count", place, text)
+				t.Errorf("%s: %s is not recognized as a distinct issued secret", keyPath, text)
 				break
 			}
 			seen[found] = true
@@ -136,9 +144,9 @@ func guessable() []string {
 
 func TestGuessableTextsDoNotCount(t *testing.T) {
 	for _, text := range guessable() {
-		for place := range issuedFormats {
-			if found := issuedAt(place, text); found != "" && place != "incidentio.alert_source_token" {
-				t.Errorf("%s: %s counts", place, text)
+		for keyPath := range issuedFormats {
+			if found := issuedAt(keyPath, text); found != "" && keyPath != "incidentio.alert_source_token" {
+				t.Errorf("%s: guessable value %s is taken for an issued secret", keyPath, text)
 			}
 		}
 		for _, address := range []string{
@@ -146,7 +154,7 @@ func TestGuessableTextsDoNotCount(t *testing.T) {
 			"https://a.corp.com/?token=%s&x=y", "https://me:%s@a.corp.com/", "https://%s/",
 		} {
 			if found := issuedInURL(fmt.Sprintf(address, text)); found != "" {
-				t.Errorf(address+" counts", text)
+				t.Errorf(address+" is taken for a URL with an issued secret", text)
 			}
 		}
 	}
@@ -156,17 +164,18 @@ func TestGuessableTextsDoNotCount(t *testing.T) {
 		"https://discord.com/api/webhooks/223704706495545344/3d89bb7572e0fb30d8128367b3b1b44fecd1726de135cbe28a41f8b2f777c372ba2939e72279b94526ff5d1bd4358d65cf11",
 	} {
 		if found := issuedInURL(address); found != "" {
-			t.Errorf("%s counts", address)
+			t.Errorf("%s is taken for a URL with an issued secret", address)
 		}
 	}
 }
 
-// One token in several URLs is one secret, because whoever receives at one of them knows it.
+// A token that appears in several URLs is one secret, because anyone who knows one of the URLs
+// knows the token.
 func TestOneTokenIsOneSecret(t *testing.T) {
 	const token = "0f8c2e7a-91b4-4d0f-a3e6-d51c7b2a9e44"
 	a, b := issuedInURL("https://a.corp.com/generic/"+token+"/ops"), issuedInURL("https://a.corp.com/generic/"+token+"/web?x=1")
 	if a != token || b != token {
-		t.Errorf("%s and %s", a, b)
+		t.Errorf("issuedInURL() = %s and %s, want the bare token for both", a, b)
 	}
 }
 
@@ -185,32 +194,32 @@ func TestEverySecretIsClassified(t *testing.T) {
 	for i := range receiverType.NumField() {
 		f := receiverType.Field(i)
 		if name, ok := integrationKey(yamlName(f)); ok {
-			secretPlaces(f.Type.Elem(), name, found)
+			collectSecretPaths(f.Type.Elem(), name, found)
 		}
 	}
-	for place := range found {
-		if issuedFormats[place] == nil && !strings.Contains(place, ".http_config.") && !strings.Contains(place, ".tls_config.") && !slices.Contains(userChosen, place) {
-			t.Errorf("%s: does a service issue it? If so, add it to issuedFormats; otherwise add it to userChosen", place)
+	for keyPath := range found {
+		if issuedFormats[keyPath] == nil && !strings.Contains(keyPath, ".http_config.") && !strings.Contains(keyPath, ".tls_config.") && !slices.Contains(userChosen, keyPath) {
+			t.Errorf("%s: does a service issue it? If so, add it to issuedFormats; otherwise add it to userChosen", keyPath)
 		}
 	}
-	for place := range issuedFormats {
-		if !found[place] && !strings.Contains(place, ".auth_password") {
-			t.Errorf("%s: there is no such secret", place)
+	for keyPath := range issuedFormats {
+		if !found[keyPath] && !strings.Contains(keyPath, ".auth_password") {
+			t.Errorf("%s: there is no such secret", keyPath)
 		}
 	}
 }
 
-// secretPlaces collects the paths of all secrets that are not URLs.
-func secretPlaces(typ reflect.Type, place string, found map[string]bool) {
+// collectSecretPaths collects the paths of all secrets that are not URLs.
+func collectSecretPaths(typ reflect.Type, keyPath string, found map[string]bool) {
 	if isSecret(typ) {
 		if !isSecretURL(typ) {
-			found[place] = true
+			found[keyPath] = true
 		}
 		return
 	}
 	if s := schemaOf(deref(typ)); s != nil {
 		for key, inner := range s.keys {
-			secretPlaces(inner, place+"."+key, found)
+			collectSecretPaths(inner, keyPath+"."+key, found)
 		}
 	}
 }

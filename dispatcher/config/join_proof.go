@@ -26,12 +26,13 @@ type Proof struct {
 	// Secrets are the values that a service issued, and that therefore cannot be guessed. They are
 	// sorted and distinct, and there are at most 32. See issuedFormats.
 	Secrets []string
-	// Passwords is the concatenation of all other masked values, or "" if there are none or one
-	// cannot be read. They may have been chosen by people, so they must not be exposed to offline
-	// guessing.
+	// Passwords is the concatenation of all masked values that are not in Secrets. It is "" if
+	// there are no such values, or if one of them cannot be read. They may have been chosen by
+	// people, so they must not be exposed to offline guessing.
 	Passwords string
-	// Guarded is set if the configuration has anything worth stealing: any masked value, except the
-	// URL of an internal webhook without a user or query.
+	// Guarded is set if the configuration contains any credential, even one that is too weak for
+	// Secrets. Every masked value counts as a credential, except the URL of an internal webhook
+	// without a user or query.
 	Guarded bool
 }
 
@@ -42,8 +43,8 @@ const maxProofSecrets = 32
 var errUnparsed = errors.New("the configuration cannot be parsed; run `tocsin config check` to see why")
 
 // ProofOf extracts the proof from the files that every node has: the main file and tocsin.yml.
-// Secrets in tocsin.yml, and those embedded in other values, are used as passwords only if there
-// are no others.
+// Secrets in tocsin.yml, and secrets embedded in other values, are used as passwords only if the
+// proof would otherwise be empty.
 //
 // ProofOf reads secret files, resolving relative paths in HTTP settings against baseDir. If a file
 // cannot be read, it returns an error along with the proof from the rest of the version.
@@ -58,23 +59,23 @@ func ProofOf(v *model.ConfigVersion, baseDir string) (Proof, error) {
 	}
 	(&Config{Upstream: c}).setDirectory(baseDir)
 	proof, err := proofIn(c)
-	others := sensitiveValues(d, configType)
-	if second, _ := newDocument(ExtensionsFile, v.Tocsin); second != nil {
-		others = append(others, sensitiveValues(second, extensionsType)...)
+	embedded := sensitiveValues(d, configType)
+	if extensions, _ := newDocument(ExtensionsFile, v.Tocsin); extensions != nil {
+		embedded = append(embedded, sensitiveValues(extensions, extensionsType)...)
 	}
-	if len(others) > 0 {
+	if len(embedded) > 0 {
 		proof.Guarded = true
 		if err == nil && len(proof.Secrets) == 0 && proof.Passwords == "" {
-			slices.Sort(others)
-			proof.Passwords = strings.Join(slices.Compact(others), "\x00")
+			slices.Sort(embedded)
+			proof.Passwords = strings.Join(slices.Compact(embedded), "\x00")
 		}
 	}
 	return proof, err
 }
 
-// HasSecrets reports whether a file has anything worth stealing, as defined by Proof.Guarded. name
-// is MainFile, ExtensionsFile or the name of a team's file. It returns true for a file that cannot
-// be parsed, and reads no other files.
+// HasSecrets reports whether a file contains any credential, as defined by Proof.Guarded. name is
+// MainFile, ExtensionsFile or the name of a team's file. It returns true for a file that cannot be
+// parsed, and reads no other files.
 func HasSecrets(name string, text []byte) bool {
 	if isBlank(text) {
 		return false
@@ -100,7 +101,7 @@ func sensitiveValues(d *document, typ reflect.Type) (texts []string) {
 
 func proofIn(c *amconfig.Config) (Proof, error) {
 	// Global secrets count only where a receiver inherits them.
-	var global, p prover
+	var global, p proofCollector
 	global.visit(reflect.ValueOf(c.Global), "global")
 	p.guarded = global.guarded
 	for _, r := range c.Receivers {
@@ -121,17 +122,17 @@ func proofIn(c *amconfig.Config) (Proof, error) {
 	return out, p.err
 }
 
-// prover collects a Proof.
-type prover struct {
+// proofCollector collects a Proof.
+type proofCollector struct {
 	secrets   []string
 	passwords []string // masked values that are not in secrets
 	guarded   bool
 	err       error // the first error
 }
 
-// visit collects the secrets in v. place is the integration type and the keys leading to v, joined
-// by dots.
-func (p *prover) visit(v reflect.Value, place string) {
+// visit collects the secrets in v. keyPath is the integration type and the keys leading to v,
+// joined by dots.
+func (p *proofCollector) visit(v reflect.Value, keyPath string) {
 	for v.Kind() == reflect.Pointer {
 		if v.IsNil() {
 			return
@@ -140,25 +141,25 @@ func (p *prover) visit(v reflect.Value, place string) {
 	}
 	switch {
 	case isSecret(v.Type()):
-		p.addSecret(place, secretText(v), isSecretURL(v.Type()))
+		p.addSecret(keyPath, secretText(v), isSecretURL(v.Type()))
 	case v.Type() == reflect.TypeFor[url.Userinfo]():
 		p.guarded = true // a proxy's credentials
 	case v.Kind() == reflect.Slice:
 		for i := range v.Len() {
-			p.visit(v.Index(i), place)
+			p.visit(v.Index(i), keyPath)
 		}
 	case v.Kind() == reflect.Map:
 		for it := v.MapRange(); it.Next(); {
-			p.visit(it.Value(), place)
+			p.visit(it.Value(), keyPath)
 		}
 	case v.Kind() == reflect.Struct:
-		p.fields(v, place)
+		p.fields(v, keyPath)
 	}
 }
 
-func (p *prover) fields(v reflect.Value, place string) {
+func (p *proofCollector) fields(v reflect.Value, keyPath string) {
 	if mail, ok := v.Interface().(email.EmailConfig); ok {
-		place = domainOf(mail.Smarthost.Host) // the provider that issued the password
+		keyPath = domainOf(mail.Smarthost.Host) // the provider that issued the password
 	}
 	s := cmp.Or(schemaOf(v.Type()), &schema{})
 	for i := range v.NumField() {
@@ -170,11 +171,11 @@ func (p *prover) fields(v reflect.Value, place string) {
 		key, isFile := strings.CutSuffix(name, "_file")
 		switch typ := s.typeOf(key); {
 		case isFile && typ != nil && isSecret(typ):
-			p.addFile(place+"."+key, v.Field(i).String(), isSecretURL(typ))
-		case name == "files": // of HTTP headers
+			p.addFile(keyPath+"."+key, v.Field(i).String(), isSecretURL(typ))
+		case name == "files": // files that hold the values of HTTP headers
 			p.guarded = p.guarded || v.Field(i).Len() > 0
 		default:
-			p.visit(v.Field(i), place+"."+name)
+			p.visit(v.Field(i), keyPath+"."+name)
 		}
 	}
 }
@@ -191,7 +192,7 @@ func secretText(v reflect.Value) string {
 }
 
 // addFile is like addSecret, for a value in a file.
-func (p *prover) addFile(place, path string, isAddress bool) {
+func (p *proofCollector) addFile(keyPath, path string, isAddress bool) {
 	if path == "" {
 		return
 	}
@@ -201,7 +202,7 @@ func (p *prover) addFile(place, path string, isAddress bool) {
 		p.err = cmp.Or(p.err, fmt.Errorf("read secret: %w", err))
 		return
 	}
-	p.addSecret(place, text, isAddress)
+	p.addSecret(keyPath, text, isAddress)
 }
 
 // maxSecretBytes limits the bytes read from a secret file.
@@ -225,11 +226,11 @@ func readSecret(path string) (string, error) {
 }
 
 // addSecret classifies a value as an issued secret or a password.
-func (p *prover) addSecret(place, text string, isAddress bool) {
+func (p *proofCollector) addSecret(keyPath, text string, isAddress bool) {
 	if text == "" {
 		return
 	}
-	found := issuedAt(place, text)
+	found := issuedAt(keyPath, text)
 	if isAddress {
 		found = issuedInURL(text)
 	}
@@ -246,8 +247,8 @@ func (p *prover) addSecret(place, text string, isAddress bool) {
 
 // isInternalURL reports whether a URL has no user or query, and a host that is not on the public
 // internet.
-func isInternalURL(isAddress string) bool {
-	u, err := url.Parse(isAddress)
+func isInternalURL(rawURL string) bool {
+	u, err := url.Parse(rawURL)
 	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
 		return false
 	}
@@ -255,8 +256,8 @@ func isInternalURL(isAddress string) bool {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return ip.IsLoopback() || ip.IsPrivate() || ip.IsLinkLocalUnicast()
 	}
-	top, known := publicsuffix.PublicSuffix(strings.ToLower(host))
-	return !known && !strings.Contains(top, ".")
+	suffix, isICANN := publicsuffix.PublicSuffix(strings.ToLower(host))
+	return !isICANN && !strings.Contains(suffix, ".")
 }
 
 // domainOf returns the last two labels of a host name.

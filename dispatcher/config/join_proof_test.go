@@ -32,30 +32,30 @@ func TestProofOfSecrets(t *testing.T) {
 		want             []string
 		guarded          bool
 	}{
-		"nothing":                 {"", "", nil, false},
-		"an adapter":              {"", "webhook_configs: [{url: 'http://discord-adapter:9094/hook'}]", nil, false},
-		"a typed user":            {"", "webhook_configs: [{url: 'http://me:why@discord-adapter:9094/hook'}]", nil, true},
-		"somebody's webhook":      {"", "webhook_configs: [{url: 'https://alerts.example.com/hook'}]", nil, true},
-		"a service of Kubernetes": {"", "webhook_configs: [{url: 'http://adapter.monitoring:9094/hook'}, {url: 'http://10.0.0.1/'}, {url: 'http://a.b.svc.cluster.local/'}]", nil, false},
-		"typed password":          {"", "webhook_configs: [{url: 'http://a/', http_config: {basic_auth: {username: u, password: " + id + "}}}]", nil, true},
-		"one":                     {"", "pagerduty_configs: [{routing_key: " + key + "}]", []string{key}, true},
-		"two, one of them twice": {
+		"no integrations":  {"", "", nil, false},
+		"internal webhook": {"", "webhook_configs: [{url: 'http://discord-adapter:9094/hook'}]", nil, false},
+		"internal webhook with a password in its URL": {"", "webhook_configs: [{url: 'http://me:why@discord-adapter:9094/hook'}]", nil, true},
+		"public webhook": {"", "webhook_configs: [{url: 'https://alerts.example.com/hook'}]", nil, true},
+		"Kubernetes services and private addresses": {"", "webhook_configs: [{url: 'http://adapter.monitoring:9094/hook'}, {url: 'http://10.0.0.1/'}, {url: 'http://a.b.svc.cluster.local/'}]", nil, false},
+		"user-chosen password":                      {"", "webhook_configs: [{url: 'http://a/', http_config: {basic_auth: {username: u, password: " + id + "}}}]", nil, true},
+		"one issued secret":                         {"", "pagerduty_configs: [{routing_key: " + key + "}]", []string{key}, true},
+		"two issued secrets, one of them used twice": {
 			"slack_api_url: 'https://hooks.slack.com/services/T0/B0/" + hook + "'",
 			"slack_configs: [{channel: a}, {channel: b}], opsgenie_configs: [{api_key: " + id + "}]",
 			[]string{id, hook},
 			true,
 		},
-		"a global one that nobody uses": {"slack_api_url: 'https://hooks.slack.com/services/T0/B0/" + hook + "'", "", nil, true},
+		"global secret that no receiver inherits": {"slack_api_url: 'https://hooks.slack.com/services/T0/B0/" + hook + "'", "", nil, true},
 		"Gmail": {
 			"smtp_smarthost: 'smtp.gmail.com:587', smtp_from: a@b.c, smtp_auth_password: 'xkzy qplm nbvt grwa'", "email_configs: [{to: b@b.c}]",
 			[]string{"xkzyqplmnbvtgrwa"},
 			true,
 		},
-		"another mail server": {"smtp_smarthost: 'mail.example.com:587', smtp_from: a@b.c, smtp_auth_password: 'xkzyqplmnbvtgrwa'", "email_configs: [{to: b@b.c}]", nil, true},
+		"Gmail's password format at another mail server": {"smtp_smarthost: 'mail.example.com:587', smtp_from: a@b.c, smtp_auth_password: 'xkzyqplmnbvtgrwa'", "email_configs: [{to: b@b.c}]", nil, true},
 	} {
 		got, err := proofOf(t, c.global, c.receiver)
 		if err != nil || !slices.Equal(got.Secrets, c.want) || got.Guarded != c.guarded {
-			t.Errorf("%s: %v, %v; want %v, guarded %v", name, got, err, c.want, c.guarded)
+			t.Errorf("%s: ProofOf() = %v, %v; want secrets %v, guarded %v", name, got, err, c.want, c.guarded)
 		}
 	}
 }
@@ -63,13 +63,13 @@ func TestProofOfSecrets(t *testing.T) {
 // Passwords does not depend on order, and contains neither public values nor issued secrets.
 func TestProofOfPasswords(t *testing.T) {
 	const mail = "smtp_smarthost: 'mail.example.com:587', smtp_from: a@b.c, smtp_auth_password: summer"
-	one, err := proofOf(t, mail, "email_configs: [{to: b@b.c}], webhook_configs: [{url: 'http://adapter:9094/hook'}, {url: 'http://a/', http_config: {basic_auth: {username: u, password: winter}}}]")
-	if err != nil || one.Passwords != "summer\x00winter" {
-		t.Errorf("%q, %v", one.Passwords, err)
+	original, err := proofOf(t, mail, "email_configs: [{to: b@b.c}], webhook_configs: [{url: 'http://adapter:9094/hook'}, {url: 'http://a/', http_config: {basic_auth: {username: u, password: winter}}}]")
+	if err != nil || original.Passwords != "summer\x00winter" {
+		t.Errorf("Passwords = %q, error = %v; want only the two passwords, sorted", original.Passwords, err)
 	}
-	other, err := proofOf(t, "", "webhook_configs: [{url: 'http://a/', http_config: {basic_auth: {username: u, password: winter}}}], email_configs: [{to: b@b.c, from: a@b.c, smarthost: 'mail.example.com:587', auth_password: summer}]")
-	if err != nil || other.Passwords != one.Passwords {
-		t.Errorf("%q, want %q (%v)", other.Passwords, one.Passwords, err)
+	reordered, err := proofOf(t, "", "webhook_configs: [{url: 'http://a/', http_config: {basic_auth: {username: u, password: winter}}}], email_configs: [{to: b@b.c, from: a@b.c, smarthost: 'mail.example.com:587', auth_password: summer}]")
+	if err != nil || reordered.Passwords != original.Passwords {
+		t.Errorf("Passwords after reordering = %q, want %q (error: %v)", reordered.Passwords, original.Passwords, err)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestProofOfFiles(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key")
 	receiver := "pagerduty_configs: [{routing_key_file: " + path + "}]"
 	if got, err := proofOf(t, "", receiver); !errors.Is(err, fs.ErrNotExist) || !got.Guarded {
-		t.Errorf("a file that is not there: %v, %v", got, err)
+		t.Errorf("missing file: ProofOf() = %v, %v; want Guarded and fs.ErrNotExist", got, err)
 	}
 	for text, want := range map[string]int{key + "\n": 1, "\n": -1} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -86,30 +86,30 @@ func TestProofOfFiles(t *testing.T) {
 		}
 		got, err := proofOf(t, "", receiver)
 		if !got.Guarded || (err != nil) != (want < 0) || len(got.Secrets) != max(want, 0) {
-			t.Errorf("file with %q: %v, %v", text, got, err)
+			t.Errorf("file with %q: ProofOf() = %v, %v; want Guarded, with one secret or an error for an empty file", text, got, err)
 		}
 	}
 }
 
 // The sample has every integration type, all with user-chosen secrets.
 func TestProofOfAllReceivers(t *testing.T) {
-	got, err := config.ProofOf(&model.ConfigVersion{YAML: read(t, "all.yml")}, configs)
+	got, err := config.ProofOf(&model.ConfigVersion{YAML: readSample(t, "all.yml")}, sampleDir)
 	if !got.Guarded {
-		t.Errorf("%v, %v", got, err)
+		t.Errorf("ProofOf() = %v, %v; want Guarded", got, err)
 	}
 }
 
 // FuzzProofOf checks that no input causes a panic or an endless read.
 func FuzzProofOf(f *testing.F) {
-	f.Add(read(f, "guide.yml"))
-	f.Add(read(f, "all.yml"))
-	f.Add(read(f, "broken/nulls.yml"))
-	f.Add(read(f, "broken/bomb.yml"))
+	f.Add(readSample(f, "guide.yml"))
+	f.Add(readSample(f, "all.yml"))
+	f.Add(readSample(f, "broken/nulls.yml"))
+	f.Add(readSample(f, "broken/bomb.yml"))
 	f.Add([]byte("route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url_file: /dev/zero}, {url: 'http://[::1%25a]/?{{'}]}]"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		got, err := config.ProofOf(&model.ConfigVersion{YAML: text}, configs)
+		got, err := config.ProofOf(&model.ConfigVersion{YAML: text}, sampleDir)
 		if len(got.Secrets) > 32 || len(got.Secrets) > 0 && !got.Guarded || err != nil && strings.Contains(err.Error(), "\x00") {
-			t.Errorf("%v, %v", got, err)
+			t.Errorf("ProofOf() = %v, %v; want at most 32 secrets, Guarded if there are any, and no passwords in the error", got, err)
 		}
 	})
 }
@@ -117,6 +117,6 @@ func FuzzProofOf(f *testing.F) {
 func TestProofErrorRevealsNoSecret(t *testing.T) {
 	_, err := proofOf(t, "slack_api_url: 'hunter2 hunter2'", "")
 	if err == nil || strings.Contains(err.Error(), "hunter2") {
-		t.Error(err)
+		t.Errorf("ProofOf() error = %v, want an error without the secret", err)
 	}
 }

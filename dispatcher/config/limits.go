@@ -92,24 +92,24 @@ func (w *walker) checkTeamLimits(c *amconfig.Config) {
 // it still has a group.
 func maxDeliveries(r *amconfig.Route, inherited string, integrations map[string]int) int {
 	receiver := cmp.Or(r.Receiver, inherited)
-	most, continued := max(1, integrations[receiver]), 0
+	largest, continued := max(1, integrations[receiver]), 0
 	for _, child := range r.Routes {
 		n := continued + maxDeliveries(child, receiver, integrations)
-		if most = max(most, n); child.Continue {
+		if largest = max(largest, n); child.Continue {
 			continued = n
 		}
 	}
-	return most
+	return largest
 }
 
 // dryRunTemplates renders each template of the routes and receivers once for a sample alert, and
-// reports the first that exceeds its budget. It reads the parsed configuration, because the
-// document may have a string in another encoding. The templates of a team's file share one budget,
-// which limits the duration of the check.
+// reports the first that exceeds its budget. It takes the templates from the parsed configuration,
+// because the YAML document may encode a string differently, for example as !!binary. The templates
+// of a team's file share one budget, which limits the duration of the check.
 func (c *checker) dryRunTemplates(box *sandbox.Sandbox) {
 	w, data, seen, failed := c.walker, sampleData(), make(map[string]bool), false
-	run := c.activeConfig()
-	eachString(reflect.ValueOf([]any{run.Route, run.Receivers}), "", func(_, text string) {
+	active := c.activeConfig()
+	eachString(reflect.ValueOf([]any{active.Route, active.Receivers}), "", func(_, text string) {
 		if failed || seen[text] || !strings.Contains(text, "{{") || w.stopped() {
 			return
 		}
@@ -137,7 +137,7 @@ func sampleData() *template.Data {
 
 // checkRegexpCost reports regular expressions at p that are too expensive to match, before anything
 // compiles them. It returns true if the node must not be decoded.
-func (w *walker) checkRegexpCost(p place) bool {
+func (w *walker) checkRegexpCost(p position) bool {
 	texts := []*yaml.Node{p.node}
 	switch deref(p.typ) {
 	case matchersType:

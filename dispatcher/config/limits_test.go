@@ -33,7 +33,7 @@ func TestTheCheckRendersTemplates(t *testing.T) {
 			"the file alone": config.CheckTeam("b.yml", []byte(file)),
 		} {
 			if len(got) != 1 || !strings.Contains(got.Error(), "too expensive") {
-				t.Errorf("as %s,\n%s\nhas the problems %v", name, file, got)
+				t.Errorf("checked as %s,\n%s\nhas the problems %v, want one about an expensive template", name, file, got)
 			}
 		}
 	}
@@ -51,20 +51,20 @@ func TestATeamCanWriteUsualTemplates(t *testing.T) {
 func TestExpandedTeamFileIsLimited(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 50_000)
-	routes := func(more string) string { return "route: {receiver: r, " + more + "}\nreceivers: [{name: r}]" }
+	routes := func(settings string) string { return "route: {receiver: r, " + settings + "}\nreceivers: [{name: r}]" }
 	list := func(entry string, n int) string { return "[" + strings.Repeat(entry+",", n) + "]" }
 	for name, c := range map[string]struct{ file, want string }{
-		"long keys":       {routes("routes: [{matchers: [a=" + long + "], routes: " + list("{}", 100) + "}]"), "these routes need"},
-		"long labels":     {routes("labels: {a: " + long + "}, routes: " + list("{}", 100)), "these routes need"},
-		"many routes":     {routes("routes: " + list("{}", 30_000)), "keys and values"},
-		"long aliases":    {routes("group_by: [&a " + long + strings.Repeat(",*a", 1000) + "]"), "too large"},
-		"many groups":     {routes("routes: " + list("{continue: true}", 300)), "can cause 300 notifications"},
-		"many webhooks":   {teamHead + "  webhook_configs: " + list("{url: 'http://x'}", 300), "can cause 300 notifications"},
-		"many patterns":   {routes("routes: " + list(`{matchers: ['a=~".*[ab]{500}"']}`, 100)), "too costly to match together"},
-		"many rules":      {teamFile + "inhibit_rules: " + list("{}", 101), "101 inhibition rules"},
-		"many mistakes":   {routes("routes: " + list("{receiver: s}", 500)), "stopped after 100 problems"},
-		"large classes":   {routes(`routes: [{match_re: {a: '` + strings.Repeat(`\pL`, 2000) + `'}}]`), "too costly"},
-		"many exclusives": {routes("routes: " + list("{matchers: [a=b]}", 500)), ""},
+		"long keys":                    {routes("routes: [{matchers: [a=" + long + "], routes: " + list("{}", 100) + "}]"), "these routes need"},
+		"long labels":                  {routes("labels: {a: " + long + "}, routes: " + list("{}", 100)), "these routes need"},
+		"many routes":                  {routes("routes: " + list("{}", 30_000)), "keys and values"},
+		"long aliases":                 {routes("group_by: [&a " + long + strings.Repeat(",*a", 1000) + "]"), "too large"},
+		"many groups":                  {routes("routes: " + list("{continue: true}", 300)), "can cause 300 notifications"},
+		"many webhooks":                {teamHead + "  webhook_configs: " + list("{url: 'http://x'}", 300), "can cause 300 notifications"},
+		"many patterns":                {routes("routes: " + list(`{matchers: ['a=~".*[ab]{500}"']}`, 100)), "too costly to match together"},
+		"many rules":                   {teamFile + "inhibit_rules: " + list("{}", 101), "101 inhibition rules"},
+		"many mistakes":                {routes("routes: " + list("{receiver: s}", 500)), "stopped after 100 problems"},
+		"large classes":                {routes(`routes: [{match_re: {a: '` + strings.Repeat(`\pL`, 2000) + `'}}]`), "too costly"},
+		"many routes without continue": {routes("routes: " + list("{matchers: [a=b]}", 500)), ""},
 	} {
 		got := config.CheckTeam("b.yml", []byte(c.file))
 		if (len(got) == 0) != (c.want == "") || len(got) > 0 && !strings.Contains(got.Error(), c.want) {
@@ -73,7 +73,7 @@ func TestExpandedTeamFileIsLimited(t *testing.T) {
 	}
 	main := routes("routes: [{matchers: [a=" + long + "], routes: " + list("{}", 3000) + "}]")
 	if got := config.CheckVersion("a.yml", &model.ConfigVersion{YAML: []byte(main)}, config.Options{}); len(got) != 1 || !strings.Contains(got.Error(), "the routes need") {
-		t.Errorf("the main file has the problems %.300v", got)
+		t.Errorf("CheckVersion(main file) = %.300v, want one problem about the size of the routes", got)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestAMergeHidesNothing(t *testing.T) {
 	wantProblems(t, config.CheckTeam("b.yml", []byte(file)), "b.yml:1:1: a later << also sets route")
 	c := loadVersion(t, withTeam("<<: {route: {receiver: r, group_interval: 1ms}}\nroute: {receiver: r}\nreceivers: [{name: r}]"))
 	if r := c.Routes.Match(alertOf("b"))[1]; r.Receiver != "b/r" || r.GroupInterval != 5*time.Minute {
-		t.Errorf("%s runs with a group_interval of %s, which was not checked", r.Receiver, r.GroupInterval)
+		t.Errorf("receiver %s has the group_interval %s, want b/r with the default, which is the value that was checked", r.Receiver, r.GroupInterval)
 	}
 	// The main file must run as it does in Alertmanager.
 	wantProblems(t, config.Warnings("a.yml", &model.ConfigVersion{YAML: []byte(file)}), "a.yml:1:1: a later << also sets route")
@@ -96,6 +96,6 @@ func TestACheckEndsWithItsContext(t *testing.T) {
 	o := config.Options{LeaveOut: func(model.ConfigFile) string { cancel(); return "" }}
 	got := config.CheckVersionContext(ctx, "a.yml", withTeam(teamFile), o)
 	if len(got) == 0 || !strings.Contains(got.Error(), "teams/b.yml:1:1: the check was interrupted") {
-		t.Errorf("the problems are %v", got)
+		t.Errorf("CheckVersionContext() = %v, want the check of teams/b.yml interrupted", got)
 	}
 }

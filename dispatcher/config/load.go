@@ -110,7 +110,7 @@ func (l *loader) buildOptions(receiver string) notify.Options {
 	ids := newIdentities(receiverNode(l.checker.walker.doc.root, receiver))
 	return notify.Options{
 		Template:   l.config.Template,
-		Identities: ids.of,
+		Identities: ids.lookup,
 		Logger:     l.options.Logger,
 		Dial:       l.options.Dial,
 		Metrics:    l.options.Metrics,

@@ -21,12 +21,12 @@ import (
 
 // The guide's configuration works unchanged.
 func TestGuide(t *testing.T) {
-	v := bundle(t, "guide.yml")
+	v := bundleSample(t, "guide.yml")
 	if ps := config.Check("guide.yml", v.YAML); len(ps) > 0 {
-		t.Errorf("Check finds:\n%v", ps)
+		t.Errorf("Check() found problems, want none:\n%v", ps)
 	}
 	if ps := config.CheckVersion("guide.yml", v, config.Options{}); len(ps) > 0 {
-		t.Errorf("CheckVersion finds:\n%v", ps)
+		t.Errorf("CheckVersion() found problems, want none:\n%v", ps)
 	}
 	c, err := config.Load(v, config.Options{})
 	if err != nil {
@@ -34,13 +34,13 @@ func TestGuide(t *testing.T) {
 	}
 	mail := c.Upstream.Receivers[1].EmailConfigs[0]
 	if mail.Headers["Subject"] != "CRITICAL: {{ .GroupLabels.alertname }}" {
-		t.Errorf("subject is %q", mail.Headers["Subject"])
+		t.Errorf("Subject header = %q, want the guide's subject", mail.Headers["Subject"])
 	}
 	if !strings.HasPrefix(mail.Text, "{{ range .Alerts }}\nAlert:") || mail.HTML != "" {
-		t.Errorf("text is %q and html %q", mail.Text, mail.HTML)
+		t.Errorf("text = %q, html = %q; want the guide's body and no HTML", mail.Text, mail.HTML)
 	}
 	if got := c.Routes.Match(alert.NewLabels(map[string]string{"severity": "warning"}))[0].Receiver; got != "warning-alerts" {
-		t.Errorf("a warning goes to %s", got)
+		t.Errorf("a warning is routed to %s, want warning-alerts", got)
 	}
 	if _, err := amconfig.Load(string(v.YAML)); err == nil {
 		t.Error("Alertmanager accepts the guide's text, so this test proves nothing")
@@ -49,7 +49,7 @@ func TestGuide(t *testing.T) {
 
 func TestExport(t *testing.T) {
 	for _, name := range []string{"guide.yml", "all.yml"} {
-		v := bundle(t, name)
+		v := bundleSample(t, name)
 		out, err := config.Export(v)
 		if err != nil {
 			t.Fatal(err)
@@ -59,31 +59,31 @@ func TestExport(t *testing.T) {
 			t.Fatalf("%s: Alertmanager refuses the export: %v", name, err)
 		}
 		if name == "all.yml" && string(out) != string(v.YAML) {
-			t.Error("a text without keys of ours is changed by the export")
+			t.Error("Export changed a file without additional keys")
 		}
-		loaded, err := config.Load(v, config.Options{BaseDir: configs})
+		loaded, err := config.Load(v, config.Options{BaseDir: sampleDir})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if loaded.Masked() != c.String() {
-			t.Errorf("%s: Alertmanager would show\n%s\nwe show\n%s", name, c, loaded.Masked())
+			t.Errorf("%s: Alertmanager prints\n%s\nbut Masked() =\n%s", name, c, loaded.Masked())
 		}
 	}
 	_, err := config.Export(&model.ConfigVersion{YAML: []byte("route: 1")})
 	var problems config.Problems
 	if !errors.As(err, &problems) {
-		t.Errorf("exporting a broken text says %v, want Problems", err)
+		t.Errorf("Export(invalid file) = %v, want Problems", err)
 	}
 }
 
 // All eighteen integration types are built from one configuration, each with an identity, and no
 // secret is revealed.
 func TestAllIntegrations(t *testing.T) {
-	v := bundle(t, "all.yml")
-	if ps := config.CheckVersion("all.yml", v, config.Options{BaseDir: configs}); len(ps) > 0 {
+	v := bundleSample(t, "all.yml")
+	if ps := config.CheckVersion("all.yml", v, config.Options{BaseDir: sampleDir}); len(ps) > 0 {
 		t.Fatal(ps)
 	}
-	c, err := config.Load(v, config.Options{BaseDir: configs})
+	c, err := config.Load(v, config.Options{BaseDir: sampleDir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,28 +92,28 @@ func TestAllIntegrations(t *testing.T) {
 	for _, i := range c.Receivers["everything"].Integrations {
 		types = append(types, i.Name())
 		if !strings.HasPrefix(i.Identity(), i.Name()+"/") || seen[i.Identity()] {
-			t.Errorf("the identity of %s is %q", i.Name(), i.Identity())
+			t.Errorf("identity of %s = %q, want a unique identity that starts with the type", i.Name(), i.Identity())
 		}
 		seen[i.Identity()] = true
 	}
 	slices.Sort(types)
 	if !slices.Equal(types, notify.Types()) {
-		t.Errorf("built are %v, want %v", types, notify.Types())
+		t.Errorf("built types = %v, want %v", types, notify.Types())
 	}
 	if strings.Contains(c.Masked(), "hush") {
 		t.Error("the masked text shows a secret")
 	}
 	if _, err := amconfig.Load(c.Masked()); err != nil {
-		t.Errorf("Alertmanager does not read the masked text: %v", err)
+		t.Errorf("Alertmanager cannot parse the masked text: %v", err)
 	}
 	if _, ok := c.Receivers["unused"]; ok || len(c.Receivers) != 3 {
-		t.Errorf("built are %d receivers, want the three that routes name", len(c.Receivers))
+		t.Errorf("built %d receivers, want the three that routes name", len(c.Receivers))
 	}
 	if len(c.ReceiverNames) != 4 || c.ReceiverNames[0].Labels["owner"] != "ops" || c.ReceiverNames[3].Name != "unused" {
-		t.Errorf("receivers for the API are %v", c.ReceiverNames)
+		t.Errorf("ReceiverNames = %v, want all four, in order and with their labels", c.ReceiverNames)
 	}
 	if c.ResolveTimeout != 3*time.Minute || len(c.InhibitRules) != 1 || c.Rev != v.Rev {
-		t.Errorf("resolve timeout %v, %d inhibit rules, revision %d", c.ResolveTimeout, len(c.InhibitRules), c.Rev)
+		t.Errorf("resolve timeout = %v, inhibit rules = %d, revision = %d; want 3m, 1 and the version's revision", c.ResolveTimeout, len(c.InhibitRules), c.Rev)
 	}
 	for _, name := range []string{"nights", "workdays"} {
 		if _, _, err := c.Intervals.Mutes([]string{name}, time.Now()); err != nil {
@@ -122,8 +122,8 @@ func TestAllIntegrations(t *testing.T) {
 	}
 }
 
-// Filling in an app token leaves settings that Alertmanager's parser forbids, but the masked text
-// must still parse.
+// When Alertmanager fills in a global Slack app token, the result has settings that its own parser
+// forbids. The masked text must still parse.
 func TestMaskedSlackToken(t *testing.T) {
 	c := load(t, `
 global: {slack_app_token: hush-token}
@@ -137,7 +137,7 @@ receivers:
 		t.Errorf("the masked text shows a secret:\n%s", c.Masked())
 	}
 	if _, err := amconfig.Load(c.Masked()); err != nil {
-		t.Errorf("Alertmanager does not read the masked text: %v\n%s", err, c.Masked())
+		t.Errorf("Alertmanager cannot parse the masked text: %v\n%s", err, c.Masked())
 	}
 }
 
@@ -164,22 +164,22 @@ receivers:
   - name: b
     webhook_configs: [{url: 'http://x.example', http_config: {tls_config: {ca_file: not-there.pem}}}]
 `)}
-	here, elsewhere := config.Options{BaseDir: configs, NeedFiles: true}, config.Options{BaseDir: configs, Elsewhere: true}
-	for _, o := range []config.Options{here, {BaseDir: configs}} {
+	localOptions, elsewhereOptions := config.Options{BaseDir: sampleDir, NeedFiles: true}, config.Options{BaseDir: sampleDir, Elsewhere: true}
+	for _, o := range []config.Options{localOptions, {BaseDir: sampleDir}} {
 		ps := config.CheckVersion("x.yml", v, o)
 		if len(ps) != 1 || ps[0].Line != 6 || !strings.Contains(ps[0].Message, "not-there.pem") {
-			t.Errorf("problems are %v", ps)
+			t.Errorf("CheckVersion() = %v, want one problem about not-there.pem in line 6", ps)
 		}
 	}
-	if _, err := config.Load(v, here); err == nil {
-		t.Error("a receiver without its certificate is loaded")
+	if _, err := config.Load(v, localOptions); err == nil {
+		t.Error("Load succeeded although the CA file is missing")
 	}
-	if c, err := config.Load(v, elsewhere); err != nil || len(c.Receivers) != 0 || len(config.CheckVersion("x.yml", v, elsewhere)) != 0 {
-		t.Errorf("to run elsewhere: %v, %+v", err, c)
+	if c, err := config.Load(v, elsewhereOptions); err != nil || len(c.Receivers) != 0 || len(config.CheckVersion("x.yml", v, elsewhereOptions)) != 0 {
+		t.Errorf("Load(Elsewhere): error = %v, config = %+v; want no receivers, no error and no problems", err, c)
 	}
 	v.YAML = bytes.Replace(v.YAML, []byte("receiver: b"), []byte("receiver: a"), 1)
-	if _, err := config.Load(v, here); err != nil || len(config.CheckVersion("x.yml", v, here)) != 0 {
-		t.Errorf("a receiver that nobody uses keeps the configuration from running: %v", err)
+	if _, err := config.Load(v, localOptions); err != nil || len(config.CheckVersion("x.yml", v, localOptions)) != 0 {
+		t.Errorf("Load() error = %v, want no error or problem for an unused broken receiver", err)
 	}
 }
 
@@ -209,11 +209,11 @@ receivers:
 	for _, f := range c.Files {
 		got = append(got, filepath.Base(f.Path))
 		if missing := filepath.Base(f.Path) == "gone"; missing != (f.Err != nil) {
-			t.Errorf("%s: %v", f.Path, f.Err)
+			t.Errorf("%s: Err = %v, want an error only for the missing file", f.Path, f.Err)
 		}
 	}
 	if !slices.Equal(got, []string{"gone", "password", "url"}) {
-		t.Errorf("files are %v", got)
+		t.Errorf("Files = %v, want gone, password and url", got)
 	}
 }
 
@@ -236,7 +236,7 @@ receivers:
           basic_auth: {username: u, password_file: gone}
 `)}
 	if ps := config.CheckVersion("x.yml", v, config.Options{BaseDir: dir}); len(ps) > 0 {
-		t.Errorf("what runs may name a file that is gone: %v", ps)
+		t.Errorf("CheckVersion() without NeedFiles = %v, want no problems", ps)
 	}
 	ps := config.CheckVersion("x.yml", v, config.Options{BaseDir: dir, NeedFiles: true})
 	if len(ps) != 1 || ps[0].Line != 10 || !strings.Contains(ps[0].Message, filepath.Join(dir, "gone")) {

@@ -134,9 +134,9 @@ func setDirectories(list reflect.Value, dir string) {
 
 // unreadablePath returns the path of the file that err failed to read, or "".
 func unreadablePath(err error) string {
-	var failed *fs.PathError
-	if errors.As(err, &failed) {
-		return failed.Path
+	var pathErr *fs.PathError
+	if errors.As(err, &pathErr) {
+		return pathErr.Path
 	}
 	return ""
 }

@@ -29,10 +29,10 @@ func TestLostTemplates(t *testing.T) {
 	} {
 		got := config.LostTemplates("a.yml", "/etc/am", c.v, before)
 		if c.want == "" && len(got) > 0 || c.want != "" && (len(got) != 1 || !strings.Contains(got[0].String(), c.want)) {
-			t.Errorf("%s: %v, want %q", c.v.YAML, got, c.want)
+			t.Errorf("LostTemplates(%s) = %v, want %q", c.v.YAML, got, c.want)
 		}
 	}
 	if got := config.LostTemplates("a.yml", "/etc/am", before, nil); got != nil {
-		t.Errorf("the first version: %v", got)
+		t.Errorf("LostTemplates() without a previous version = %v, want nil", got)
 	}
 }

@@ -27,13 +27,13 @@ const (
 
 // secret is one masked value.
 type secret struct {
-	// place is the path of keys to the value. List elements are identified by name if they have
-	// one, so that inserting a receiver does not make all later ones look changed.
-	place string
-	text  string
-	// typed is set if the value has one of Alertmanager's secret types, and isURL if that type is a
-	// URL.
-	typed, isURL bool
+	// path is the path of keys to the value. List elements are identified by name if they have one,
+	// so that inserting a receiver does not make all later ones look changed.
+	path string
+	text string
+	// hasSecretType is set if the value has one of Alertmanager's secret types, and isURL is set if
+	// that type is a URL.
+	hasSecretType, isURL bool
 }
 
 // mask returns a copy of a tree with its secrets masked, and the secrets. They are:
@@ -44,36 +44,36 @@ type secret struct {
 //   - in a receiver or in HTTP settings, headers and parameters with such names.
 func mask(root *yaml.Node, typ reflect.Type) (*yaml.Node, []secret) {
 	var m masker
-	return m.node(root, typ, maskPlace{}), m.found
+	return m.node(root, typ, maskPosition{}), m.found
 }
 
 type masker struct{ found []secret }
 
-// maskPlace describes a node's position in the tree.
-type maskPlace struct {
+// maskPosition describes a node's position in the tree.
+type maskPosition struct {
 	path, key string
-	// sent is set if the values here are sent to a service. named is set if a user-chosen key marks
-	// them as secret.
-	sent, named bool
+	// sentToService is set if the values here are sent to a service. hasSecretName is set if they
+	// are under a user-chosen key whose name marks them as secret.
+	sentToService, hasSecretName bool
 }
 
-// maxPlace limits the length of a path in bytes, so that long names and deep nesting stay cheap.
-const maxPlace = 256
+// maxPathBytes limits the length of a path in bytes, so that long names and deep nesting stay cheap.
+const maxPathBytes = 256
 
-// extend returns the path with parts appended, truncated to maxPlace.
-func (p maskPlace) extend(parts ...string) string {
+// extend returns the path with parts appended, truncated to maxPathBytes.
+func (p maskPosition) extend(parts ...string) string {
 	path := p.path
 	for _, part := range parts {
-		path += part[:min(len(part), maxPlace-len(path))]
+		path += part[:min(len(part), maxPathBytes-len(path))]
 	}
 	return strings.TrimPrefix(path, ".")
 }
 
 var anyType = reflect.TypeFor[any]()
 
-func (m *masker) node(n *yaml.Node, typ reflect.Type, at maskPlace) *yaml.Node {
+func (m *masker) node(n *yaml.Node, typ reflect.Type, pos maskPosition) *yaml.Node {
 	if n.Kind == yaml.ScalarNode {
-		if shown := m.scalar(n, typ, at); shown != n.Value {
+		if shown := m.scalar(n, typ, pos); shown != n.Value {
 			return textNode(n, shown)
 		}
 		return n
@@ -85,25 +85,25 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, at maskPlace) *yaml.Node {
 		elem = t.Elem()
 	}
 	for i, e := range elements(n) {
-		inner, name := at, strconv.Itoa(i)
+		inner, name := pos, strconv.Itoa(i)
 		if named := lookup(e, "name"); named != nil {
 			name = cmp.Or(named.Value, name)
 		}
-		inner.path = at.extend("[", name, "]")
+		inner.path = pos.extend("[", name, "]")
 		c.Content[i] = m.node(e, elem, inner)
 	}
 	if n.Kind != yaml.MappingNode {
 		return &c
 	}
-	s := cmp.Or(schemaOf(t), &schema{rest: elem})
+	s := cmp.Or(schemaOf(t), &schema{otherKeys: elem})
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i].Value
 		_, integration := integrationKey(key)
-		inner := maskPlace{path: at.extend(".", key), key: key, sent: at.sent || integration || key == "http_config"}
+		inner := maskPosition{path: pos.extend(".", key), key: key, sentToService: pos.sentToService || integration || key == "http_config"}
 		if s.keys[key] == nil {
-			inner.named = at.named || at.sent && secretName.MatchString(key)
+			inner.hasSecretName = pos.hasSecretName || pos.sentToService && secretName.MatchString(key)
 		} else {
-			inner.named = at.named && key == "values" // a header's values are secret, but its file paths are not
+			inner.hasSecretName = pos.hasSecretName && key == "values" // a header's values are secret, but its file paths are not
 		}
 		c.Content[i+1] = m.node(n.Content[i+1], cmp.Or(s.typeOf(key), anyType), inner)
 	}
@@ -111,21 +111,21 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, at maskPlace) *yaml.Node {
 }
 
 // scalar returns the masked form of a value.
-func (m *masker) scalar(n *yaml.Node, typ reflect.Type, at maskPlace) string {
-	note := func(text string) { m.found = append(m.found, secret{place: at.path, text: text}) }
+func (m *masker) scalar(n *yaml.Node, typ reflect.Type, pos maskPosition) string {
+	record := func(text string) { m.found = append(m.found, secret{path: pos.path, text: text}) }
 	switch {
 	case n.Value == "" || isNull(n):
 		return n.Value
 	case isSecret(typ):
-		m.found = append(m.found, secret{place: at.path, text: n.Value, typed: true, isURL: isSecretURL(typ)})
+		m.found = append(m.found, secret{path: pos.path, text: n.Value, hasSecretType: true, isURL: isSecretURL(typ)})
 		return secretMark
-	case at.named && !strings.Contains(n.Value, "{{"):
-		note(n.Value)
+	case pos.hasSecretName && !strings.Contains(n.Value, "{{"):
+		record(n.Value)
 		return secretMark
-	case isURL(typ) || at.key == "token_url" || at.key == "api_url" || at.key == "to" && strings.Contains(n.Value, "://"):
-		return maskServiceURL(n.Value, note)
+	case isURL(typ) || pos.key == "token_url" || pos.key == "api_url" || pos.key == "to" && strings.Contains(n.Value, "://"):
+		return maskServiceURL(n.Value, record)
 	default:
-		return maskURLs(n.Value, note)
+		return maskURLs(n.Value, record)
 	}
 }
 
@@ -143,32 +143,32 @@ var (
 	credentialsInURL = regexp.MustCompile(`(?s)^(\w+://|)(.+)@`)
 )
 
-// maskURLs masks the credentials of all URLs in a text, and passes each to note.
-func maskURLs(text string, note func(string)) string {
+// maskURLs masks the credentials of all URLs in a text, and calls record with each credential.
+func maskURLs(text string, record func(string)) string {
 	if !strings.Contains(text, "@") {
 		return text
 	}
-	return maskCredentials(credentialsInText, text, note)
+	return maskCredentials(credentialsInText, text, record)
 }
 
 // maskServiceURL masks the credentials and the secret parameters of a URL, which may be invalid.
-func maskServiceURL(text string, note func(string)) string {
+func maskServiceURL(text string, record func(string)) string {
 	if u, err := url.Parse(text); err != nil || u.Host == "" || u.User != nil {
-		text = maskCredentials(credentialsInURL, text, note)
+		text = maskCredentials(credentialsInURL, text, record)
 	}
 	return parameter.ReplaceAllStringFunc(text, func(found string) string {
 		m := parameter.FindStringSubmatch(found)
 		if m[3] == urlMark || !secretName.MatchString(m[2]) && !secretParameter.MatchString(m[2]) {
 			return found
 		}
-		note(m[3])
+		record(m[3])
 		return m[1] + m[2] + "=" + urlMark
 	})
 }
 
 // maskCredentials masks the password wherever pattern matches a scheme and credentials. A user name
 // without a password is a token, so it is masked instead.
-func maskCredentials(pattern *regexp.Regexp, text string, note func(string)) string {
+func maskCredentials(pattern *regexp.Regexp, text string, record func(string)) string {
 	return pattern.ReplaceAllStringFunc(text, func(found string) string {
 		m := pattern.FindStringSubmatch(found)
 		shown, hidden := "", strings.TrimSuffix(m[2], ":")
@@ -178,9 +178,9 @@ func maskCredentials(pattern *regexp.Regexp, text string, note func(string)) str
 		if hidden == urlMark || hidden == secretMark {
 			return found
 		}
-		note(hidden)
+		record(hidden)
 		if end := strings.IndexAny(hidden, "/?#"); end > 0 {
-			note(hidden[:end]) // the URL parser's error quotes this part as a port
+			record(hidden[:end]) // the URL parser's error quotes this part as a port
 		}
 		return m[1] + shown + urlMark + "@"
 	})
@@ -207,7 +207,7 @@ func (w *walker) redact(text string) string {
 }
 
 // checkMaskedValue reports a value that was copied from a masked view of the configuration.
-func (w *walker) checkMaskedValue(p place) {
+func (w *walker) checkMaskedValue(p position) {
 	switch {
 	case p.node.Kind != yaml.ScalarNode:
 	case isSecret(p.typ) && p.node.Value == secretMark:
@@ -225,7 +225,7 @@ func (w *walker) checkMaskedValue(p place) {
 func maskedText(c *amconfig.Config, w *walker) string {
 	text, root := c.String(), w.doc.root
 	if _, err := parseUpstream([]byte(text)); err == nil {
-		if !slices.ContainsFunc(w.secrets, func(s secret) bool { return !s.typed }) {
+		if !slices.ContainsFunc(w.secrets, func(s secret) bool { return !s.hasSecretType }) {
 			return text
 		}
 		var filledIn yaml.Node

@@ -10,8 +10,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// views returns every form in which a version is displayed.
-func views(t *testing.T, v *model.ConfigVersion) string {
+// allViews returns the concatenation of every form in which a version is displayed.
+func allViews(t *testing.T, v *model.ConfigVersion) string {
 	t.Helper()
 	d, err := config.Compare(nil, v)
 	if err != nil {
@@ -23,7 +23,7 @@ func views(t *testing.T, v *model.ConfigVersion) string {
 	}
 	if c, err := config.Load(v, config.Options{}); err == nil {
 		if _, err := amconfig.Load(c.Masked()); err != nil {
-			t.Errorf("Alertmanager cannot read the status: %v", err)
+			t.Errorf("Alertmanager cannot parse the masked text: %v", err)
 		}
 		all += c.Masked()
 	}
@@ -67,29 +67,29 @@ func TestSecretsInsideOtherValues(t *testing.T) {
 	versions["forward"] = &model.ConfigVersion{YAML: []byte(file("")), Tocsin: []byte("receivers: {r: {forward: {to: ['http://me:Hunter2@b']}}}")}
 	versions["template"] = versionOf(1, file(""), model.ConfigFile{Name: "t", Text: []byte("https://me:Hunter2@grafana/")})
 	for name, v := range versions {
-		for line := range strings.Lines(views(t, v)) {
+		for line := range strings.Lines(allViews(t, v)) {
 			if strings.Contains(line, "Hunter2") {
-				t.Errorf("%s: shown in %q", name, line)
+				t.Errorf("%s: the secret is revealed in %q", name, line)
 			}
 		}
 	}
 }
 
 func TestAChangedProxyPasswordIsADifference(t *testing.T) {
-	with := func(password string) *model.ConfigVersion {
+	withPassword := func(password string) *model.ConfigVersion {
 		return versionOf(1, "global: {http_config: {proxy_url: 'http://me:"+password+"@proxy'}}\nroute: {receiver: r}\nreceivers: [{name: r}]\n")
 	}
-	d, err := config.Compare(with("one"), with("two"))
+	d, err := config.Compare(withPassword("one"), withPassword("two"))
 	if err != nil || d.Text != "" || len(d.Secrets) != 1 || d.Secrets[0] != "global.http_config.proxy_url" {
-		t.Errorf("got %+v, %v", d, err)
+		t.Errorf("Compare() = %+v, %v; want only proxy_url listed as a changed secret", d, err)
 	}
-	if got := config.Warnings("f", with("xxxxx")); len(got) != 1 {
-		t.Errorf("a masked password gives the warnings %v", got)
+	if got := config.Warnings("f", withPassword("xxxxx")); len(got) != 1 {
+		t.Errorf("Warnings(masked password) = %v, want one warning", got)
 	}
 }
 
 func TestOrdinaryValuesAreShown(t *testing.T) {
-	got := views(t, versionOf(1, `
+	got := allViews(t, versionOf(1, `
 route: {receiver: r, match: {}, routes: [{match: {token: visible1}}]}
 receivers:
 - name: r
@@ -110,7 +110,7 @@ func TestRouteLabelsOfTocsinAreReserved(t *testing.T) {
 		text := []byte("route: " + route + "\nreceivers: [{name: r}]\n")
 		for _, got := range []config.Problems{config.Check("f", text), config.CheckTeam("f", text)} {
 			if len(got) != 1 || !strings.Contains(got[0].Message, "reserved") {
-				t.Errorf("%s: got %v", route, got)
+				t.Errorf("%s: problems = %v, want one about a reserved label", route, got)
 			}
 		}
 	}

@@ -62,14 +62,14 @@ func newDedupHandler(next slog.Handler) *dedupHandler {
 }
 
 // Enabled implements slog.Handler. It drops debug records, which are not worth remembering.
-func (o *dedupHandler) Enabled(ctx context.Context, l slog.Level) bool {
-	return l >= slog.LevelInfo && o.next.Enabled(ctx, l)
+func (h *dedupHandler) Enabled(ctx context.Context, l slog.Level) bool {
+	return l >= slog.LevelInfo && h.next.Enabled(ctx, l)
 }
 
 // Handle implements slog.Handler.
-func (o *dedupHandler) Handle(ctx context.Context, r slog.Record) error {
+func (h *dedupHandler) Handle(ctx context.Context, r slog.Record) error {
 	var b strings.Builder
-	b.WriteString(o.prefix)
+	b.WriteString(h.prefix)
 	b.WriteString(r.Level.String())
 	b.WriteString(r.Message)
 	r.Attrs(func(a slog.Attr) bool {
@@ -77,24 +77,24 @@ func (o *dedupHandler) Handle(ctx context.Context, r slog.Record) error {
 		b.WriteString(a.String())
 		return true
 	})
-	if !o.seen.add(b.String()) {
+	if !h.seen.add(b.String()) {
 		return nil
 	}
-	return o.next.Handle(ctx, r)
+	return h.next.Handle(ctx, r)
 }
 
 // WithAttrs implements slog.Handler.
-func (o *dedupHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	with := o.prefix
+func (h *dedupHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	prefix := h.prefix
 	for _, a := range attrs {
-		with += a.String() + "\x00"
+		prefix += a.String() + "\x00"
 	}
-	return &dedupHandler{next: o.next.WithAttrs(attrs), seen: o.seen, prefix: with}
+	return &dedupHandler{next: h.next.WithAttrs(attrs), seen: h.seen, prefix: prefix}
 }
 
 // WithGroup implements slog.Handler.
-func (o *dedupHandler) WithGroup(name string) slog.Handler {
-	return &dedupHandler{next: o.next.WithGroup(name), seen: o.seen, prefix: o.prefix + name + "\x00"}
+func (h *dedupHandler) WithGroup(name string) slog.Handler {
+	return &dedupHandler{next: h.next.WithGroup(name), seen: h.seen, prefix: h.prefix + name + "\x00"}
 }
 
 func (s *recordSet) add(record string) bool {

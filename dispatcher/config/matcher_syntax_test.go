@@ -27,14 +27,14 @@ func TestMode(t *testing.T) {
 			t.Fatal(err)
 		}
 		if ok := len(config.Check("x", text("foo=~[a-z]+\\d"))) == 0; ok != tc.classic {
-			t.Errorf("%q takes the classic form: %v", tc.mode, ok)
+			t.Errorf("mode %q accepts the classic syntax = %v, want %v", tc.mode, ok, tc.classic)
 		}
 		if ok := len(config.Check("x", text("\"fóo\"=x"))) == 0; ok != tc.utf8 {
-			t.Errorf("%q takes the UTF-8 form: %v", tc.mode, ok)
+			t.Errorf("mode %q accepts the UTF-8 syntax = %v, want %v", tc.mode, ok, tc.utf8)
 		}
 	}
 	if err := config.InitMode("nonsense", nil); err == nil {
-		t.Error("an unknown mode is taken")
+		t.Error("InitMode(nonsense) succeeded, want an error")
 	}
 }
 

@@ -7,11 +7,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Problem and Problems are defined in package model, so that API clients can use them without
-// importing this package.
+// Problem and Problems are aliases. The types are defined in package model, so that API clients can
+// use them without importing this package.
 type (
-	Problem  = model.ConfigProblem
-	Problems = model.ConfigProblems
+	// Problem is one mistake in a file, with its position.
+	Problem = model.ConfigProblem
+	// Problems is a list of problems. It implements error.
+	Problems = model.ConfigProblems //nolint:errname // mostly used as a list of findings
 )
 
 // sortProblems sorts ps by position, with the main file first, and removes duplicates.

@@ -26,10 +26,10 @@ inhibit_rules:
 	for _, p := range problems {
 		lines = append(lines, p.Line)
 		if !strings.Contains(p.Message, "too costly to match") {
-			t.Error(p)
+			t.Errorf("got problem %v, want only problems about costly expressions", p)
 		}
 	}
 	if fmt.Sprint(lines) != "[4 5 8 10]" {
-		t.Errorf("problems in lines %v", lines)
+		t.Errorf("problems are in lines %v, want [4 5 8 10]", lines)
 	}
 }

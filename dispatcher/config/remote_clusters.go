@@ -15,11 +15,12 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// checkForwarders reports forwarding receivers that would share a group with notifications for
-// people. Such a group repeats every few minutes; see addForwards.
+// checkForwarders reports a forwarding receiver that also has integrations, or that is the target
+// of a fallback or an escalation. A forwarded group repeats every few minutes (see addForwards), so
+// it must not also notify people.
 func (r *extensionsReader) checkForwarders() {
 	for name, n := range r.pairs(r.w.doc.root, "receivers", maxEntries) {
-		if at := receiverNode(r.main, name.Value); r.optional(n, "forward") != nil && at != r.main && hasIntegrations(at) {
+		if at := receiverNode(r.mainRoot, name.Value); r.optional(n, "forward") != nil && at != r.mainRoot && hasIntegrations(at) {
 			r.w.report(name, "the receiver %q forwards, so it cannot have integrations; move them to another receiver, and route to both with continue: true", name.Value)
 		}
 		for _, to := range r.steps[name.Value] {
@@ -58,7 +59,7 @@ func (w *walker) checkRemoteCluster(n *yaml.Node, client *commoncfg.HTTPClientCo
 }
 
 // addForwards adds the forwarding integrations, and shortens the intervals of their routes so that
-// alerts are posted again between a quarter and a third of Forward.Valid.
+// alerts are posted again after a quarter to a third of Forward.Valid has passed.
 func (l *loader) addForwards() error {
 	c := l.config
 	for name, r := range c.Receivers {

@@ -17,7 +17,7 @@ func TestInvalidRemoteClusters(t *testing.T) {
 		`partner: {name: us, to: ["http://self"], home: [alertname="a"]}`:                              `1:26: self is a node of this cluster`,
 		`receivers: {global: {forward: {to: ["http://a"], http_config: {tls_config: {ca: no PEM}}}}}`:  `1:31: http_config: `,
 	} {
-		if err := config.CheckVersion(config.MainFile, with(text), o).Err(); err == nil || !strings.Contains(err.Error(), "tocsin.yml:"+want) {
+		if err := config.CheckVersion(config.MainFile, withExtensions(text), o).Err(); err == nil || !strings.Contains(err.Error(), "tocsin.yml:"+want) {
 			t.Errorf("%s\n got %v\nwant %s", text, err, want)
 		}
 	}

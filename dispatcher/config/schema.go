@@ -41,11 +41,11 @@ func deref(t reflect.Type) reflect.Type {
 	return t
 }
 
-// schema describes the YAML form of a struct type. rest is the type of the values of all other
-// keys, or nil if other keys are not allowed.
+// schema describes the YAML form of a struct type. keys maps each known key to the type of its
+// value. otherKeys is the value type for all other keys, or nil if other keys are not allowed.
 type schema struct {
-	keys map[string]reflect.Type
-	rest reflect.Type
+	keys      map[string]reflect.Type
+	otherKeys reflect.Type
 }
 
 // schemaOf returns the schema of t, or nil if t has no YAML keys.
@@ -68,7 +68,7 @@ func schemaOf(t reflect.Type) *schema {
 			s.keys[name] = f.Type
 		}
 	}
-	if len(s.keys) == 0 && s.rest == nil {
+	if len(s.keys) == 0 && s.otherKeys == nil {
 		return nil
 	}
 	return s
@@ -77,13 +77,13 @@ func schemaOf(t reflect.Type) *schema {
 // inline adds the keys of an inlined type.
 func (s *schema) inline(t reflect.Type) {
 	if t.Kind() == reflect.Map {
-		s.rest = t.Elem()
+		s.otherKeys = t.Elem()
 		return
 	}
 	if inner := schemaOf(t); inner != nil {
 		maps.Copy(s.keys, inner.keys)
-		if inner.rest != nil {
-			s.rest = inner.rest
+		if inner.otherKeys != nil {
+			s.otherKeys = inner.otherKeys
 		}
 	}
 }
@@ -93,7 +93,7 @@ func (s *schema) typeOf(key string) reflect.Type {
 	if t, ok := s.keys[key]; ok {
 		return t
 	}
-	return s.rest
+	return s.otherKeys
 }
 
 // isSecret reports whether Alertmanager masks values of type t. Such types are all named Secret,

@@ -57,7 +57,7 @@ func (ts Teams) Limits() []alert.TeamLimit {
 	return all
 }
 
-// byPrefix returns the team whose prefix name has, or nil.
+// byPrefix returns the team for a name of the form "team/...", or nil.
 func (ts Teams) byPrefix(name string) *Team {
 	if prefix, _, ok := strings.Cut(name, "/"); ok {
 		return ts[prefix]
@@ -82,7 +82,7 @@ func TeamFile(team string) string { return "teams/" + team + ".yml" }
 
 // readTeams reads the teams section of tocsin.yml.
 func (r *extensionsReader) readTeams(root *yaml.Node) Teams {
-	var before []*Team
+	var accepted []*Team
 	all := make(Teams)
 	for name, n := range r.pairs(root, "teams", maxTeams) {
 		t := &Team{
@@ -96,14 +96,14 @@ func (r *extensionsReader) readTeams(root *yaml.Node) Teams {
 		}
 		all[t.Name] = t
 		r.checkPrefixUnused(t, name)
-		switch i := slices.IndexFunc(before, func(o *Team) bool { return !route.Disjoint(t.Matchers.List, o.Matchers.List) }); {
+		switch i := slices.IndexFunc(accepted, func(o *Team) bool { return !route.Disjoint(t.Matchers.List, o.Matchers.List) }); {
 		case t.Matchers.Empty():
 		case t.Matchers.Match(alert.Labels{}):
 			r.w.report(lookup(n, "matchers"), `these matchers also match alerts without any of their labels; add a matcher such as team=%q`, t.Name)
 		case i >= 0:
-			r.w.report(lookup(n, "matchers"), "these matchers may also match alerts of the team %s; give the two teams different values or prefixes for one label", before[i].Name)
+			r.w.report(lookup(n, "matchers"), "these matchers may also match alerts of the team %s; give the two teams different values or prefixes for one label", accepted[i].Name)
 		default:
-			before = append(before, t)
+			accepted = append(accepted, t)
 		}
 	}
 	return all
@@ -111,7 +111,7 @@ func (r *extensionsReader) readTeams(root *yaml.Node) Teams {
 
 func (r *extensionsReader) checkPrefixUnused(t *Team, at *yaml.Node) {
 	for _, list := range []string{"receivers", "time_intervals", "mute_time_intervals"} {
-		for _, e := range elements(lookup(r.main, list)) {
+		for _, e := range elements(lookup(r.mainRoot, list)) {
 			if name := lookup(e, "name"); name != nil && t.Owns(name.Value) {
 				r.w.report(at, "names that begin with %s/ are reserved for this team; rename %q in line %d of %s", t.Name, name.Value, name.Line, MainFile)
 			}

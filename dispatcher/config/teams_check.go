@@ -16,9 +16,9 @@ import (
 	"tocsin/dispatcher/route"
 )
 
-// The author of a team's file chooses where its receivers send. They must therefore have access to
-// nothing outside the file. It is parsed without the global settings of the main file, and may not
-// use a node's files, environment or cloud identity.
+// The author of a team's file chooses where its receivers send. The file must therefore have no
+// access to anything outside itself: it is parsed without the global settings of the main file, and
+// may not use a node's files, environment or cloud identity.
 
 // maxTeamBytes limits the size of a team's file.
 const maxTeamBytes = 128 << 10
@@ -46,7 +46,8 @@ func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
 	if c.read(text, forbiddenForTeams); c.upstream == nil {
 		return c
 	}
-	// Two parsers have read the file. Check again on Alertmanager's result, which is what runs.
+	// The walker saw the file through a different YAML parser. Repeat the security checks on the
+	// result of Alertmanager's parser, because that is the configuration that runs.
 	w := c.walker
 	w.reportSecondDocument(text)
 	w.checkTeamLimits(c.upstream)
@@ -68,7 +69,7 @@ func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
 
 // forbiddenForTeams returns the reason why a team's file may not have the key at p, or "" if it
 // may.
-func forbiddenForTeams(parent, p place) string {
+func forbiddenForTeams(parent, p position) string {
 	switch {
 	case parent.typ == configType && !slices.Contains(teamSections, p.key):
 		return "only the main file can have " + p.key + "; put the settings that a receiver needs in the receiver"
@@ -87,7 +88,7 @@ func forbiddenForTeams(parent, p place) string {
 // checkTeamScope reports matchers that can match none of the team's alerts. They are harmless,
 // because the team's matchers are added to them, but are certainly a mistake.
 func (w *walker) checkTeamScope(t *Team, c *amconfig.Config) {
-	within := func(at *yaml.Node, list amcommon.Matchers, equal map[string]string) {
+	checkInScope := func(at *yaml.Node, list amcommon.Matchers, equal map[string]string) {
 		all := slices.Clone(labels.Matchers(list))
 		for name, value := range equal {
 			all = append(all, &labels.Matcher{Name: name, Value: value})
@@ -98,7 +99,7 @@ func (w *walker) checkTeamScope(t *Team, c *amconfig.Config) {
 	}
 	var visit func(r *amconfig.Route, at *yaml.Node)
 	visit = func(r *amconfig.Route, at *yaml.Node) {
-		within(at, r.Matchers, r.Match)
+		checkInScope(at, r.Matchers, r.Match)
 		for i, child := range r.Routes {
 			visit(child, entry(at, "routes", i))
 		}
@@ -106,22 +107,22 @@ func (w *walker) checkTeamScope(t *Team, c *amconfig.Config) {
 	visit(c.Route, lookup(w.doc.root, "route"))
 	for i, r := range c.InhibitRules {
 		at := entry(w.doc.root, "inhibit_rules", i)
-		within(at, r.SourceMatchers, r.SourceMatch)
-		within(at, r.TargetMatchers, r.TargetMatch)
+		checkInScope(at, r.SourceMatchers, r.SourceMatch)
+		checkInScope(at, r.TargetMatchers, r.TargetMatch)
 	}
 }
 
-// checkTeamReceivers checks that a team's file defines the receivers that tocsin.yml names, and
-// marks those that are targets as active.
+// checkTeamReceivers checks that a team's file defines the receivers that tocsin.yml names. It
+// marks a receiver as active if it is the target of a fallback or an escalation.
 func (c *checker) checkTeamReceivers(t *Team, e *Extensions) {
 	root, targets := c.walker.doc.root, e.targets()
-	for _, full := range slices.Concat(targets, slices.Collect(maps.Keys(e.Receivers))) {
-		name, own := strings.CutPrefix(full, t.Name+"/")
+	for _, fullName := range slices.Concat(targets, slices.Collect(maps.Keys(e.Receivers))) {
+		name, isTeamReceiver := strings.CutPrefix(fullName, t.Name+"/")
 		switch {
-		case !own:
+		case !isTeamReceiver:
 		case !c.notifies(name):
-			c.walker.report(receiverNode(root, name), "%s names the receiver %q; add %q here with an integration, or remove it there", ExtensionsFile, full, name)
-		case slices.Contains(targets, full):
+			c.walker.report(receiverNode(root, name), "%s names the receiver %q; add %q here with an integration, or remove it there", ExtensionsFile, fullName, name)
+		case slices.Contains(targets, fullName):
 			c.targets = append(c.targets, name)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 // and returns the problems of all of them.
 func (l *loader) addTeams() (all Problems) {
 	c := l.config
-	whole, root := *c.Upstream, *c.Upstream.Route
-	whole.Route, c.Upstream = &root, &whole
+	merged, root := *c.Upstream, *c.Upstream.Route
+	merged.Route, c.Upstream = &root, &merged
 	var routes []*amconfig.Route
 	for _, f := range l.version.Teams {
 		t := c.Extensions.Teams[f.Name]
@@ -31,23 +31,23 @@ func (l *loader) addTeams() (all Problems) {
 				continue
 			}
 		}
-		part, problems := l.loadTeam(t, f.Text)
+		teamConfig, problems := l.loadTeam(t, f.Text)
 		if len(problems) > 0 {
 			t.Problem, all = problems[0].String(), append(all, problems...)
 			continue
 		}
-		routes = append(routes, part.Route)
-		whole.Receivers = slices.Concat(whole.Receivers, part.Receivers)
-		whole.InhibitRules = slices.Concat(whole.InhibitRules, part.InhibitRules)
-		whole.TimeIntervals = slices.Concat(whole.TimeIntervals, part.TimeIntervals)
-		whole.MuteTimeIntervals = slices.Concat(whole.MuteTimeIntervals, part.MuteTimeIntervals)
+		routes = append(routes, teamConfig.Route)
+		merged.Receivers = slices.Concat(merged.Receivers, teamConfig.Receivers)
+		merged.InhibitRules = slices.Concat(merged.InhibitRules, teamConfig.InhibitRules)
+		merged.TimeIntervals = slices.Concat(merged.TimeIntervals, teamConfig.TimeIntervals)
+		merged.MuteTimeIntervals = slices.Concat(merged.MuteTimeIntervals, teamConfig.MuteTimeIntervals)
 	}
 	// Leading routes with continue must still see every alert, whatever a team does with it.
-	at := 0
-	for at < len(root.Routes) && root.Routes[at].Continue {
-		at++
+	insertAt := 0
+	for insertAt < len(root.Routes) && root.Routes[insertAt].Continue {
+		insertAt++
 	}
-	root.Routes = slices.Concat(root.Routes[:at], routes, root.Routes[at:])
+	root.Routes = slices.Concat(root.Routes[:insertAt], routes, root.Routes[insertAt:])
 	c.Extensions.Receivers = maps.Clone(c.Extensions.Receivers)
 	maps.DeleteFunc(c.Extensions.Receivers, func(name string, _ Policy) bool {
 		return c.Extensions.Teams.byPrefix(name) != nil && c.Receivers[name] == nil
@@ -55,18 +55,19 @@ func (l *loader) addTeams() (all Problems) {
 	return all
 }
 
-// newProblems returns all without the problems of team files that the active version already skips.
-func (l *loader) newProblems(all Problems) Problems {
+// withoutKnownProblems removes from all the problems of team files that the active version already
+// skips.
+func (l *loader) withoutKnownProblems(all Problems) Problems {
 	if len(all) == 0 || l.options.Active == nil || l.checker.ctx.Err() != nil {
 		return all
 	}
 	active := cmp.Or(l.options.Active(), &model.ConfigVersion{})
-	was, err := Load(active, Options{Elsewhere: true, LeaveOut: l.options.LeaveOut})
+	activeConfig, err := Load(active, Options{Elsewhere: true, LeaveOut: l.options.LeaveOut})
 	if err != nil {
 		return all
 	}
 	for _, f := range active.Teams {
-		if t := was.Extensions.Teams[f.Name]; t != nil && t.Problem != "" && l.config.Extensions.Teams[f.Name] != nil && slices.ContainsFunc(l.version.Teams, f.Equal) {
+		if t := activeConfig.Extensions.Teams[f.Name]; t != nil && t.Problem != "" && l.config.Extensions.Teams[f.Name] != nil && slices.ContainsFunc(l.version.Teams, f.Equal) {
 			all = slices.DeleteFunc(all, func(p Problem) bool { return p.File == TeamFile(f.Name) })
 		}
 	}
@@ -98,13 +99,13 @@ func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
 			c.walker.problems[i] = Problem{File: c.name, Message: "it calls a broken template: " + p.String()}
 		}
 	}
-	own := loader{options: l.options, checker: c, config: l.config}
+	teamLoader := loader{options: l.options, checker: c, config: l.config}
 	routed, built := c.activeReceivers(), make(map[string]*notify.Receiver)
 	t.applyScope(c.upstream)
 	for _, rc := range c.upstream.Receivers {
 		if name := strings.TrimPrefix(rc.Name, t.Name+"/"); routed[name] {
 			var err error
-			o := own.buildOptions(name)
+			o := teamLoader.buildOptions(name)
 			o.Team, o.LocalAddresses = true, t.LocalReceivers
 			if built[rc.Name], err = notify.Build(rc, o); err != nil {
 				c.walker.report(receiverNode(c.walker.doc.root, name), "%v", err)

@@ -28,10 +28,10 @@ receivers: [{name: rest}, {name: central, webhook_configs: [{url: "http://x/cent
 	teamFile   = teamHead + "  webhook_configs: [{url: 'http://x/team'}]\n"
 )
 
-// withTeam returns a version with three teams. b is the file of the second team.
-func withTeam(b string) *model.ConfigVersion {
+// withTeam returns a version with the teams a, b and c. fileOfB is the text of team b's file.
+func withTeam(fileOfB string) *model.ConfigVersion {
 	return &model.ConfigVersion{YAML: []byte(sharedFile), Tocsin: []byte(threeTeams), Teams: []model.ConfigFile{
-		{Name: "a", Text: []byte(teamFile)}, {Name: "b", Text: []byte(b)}, {Name: "c", Text: []byte(teamFile)},
+		{Name: "a", Text: []byte(teamFile)}, {Name: "b", Text: []byte(fileOfB)}, {Name: "c", Text: []byte(teamFile)},
 	}}
 }
 
@@ -69,16 +69,16 @@ inhibit_rules: [{source_matchers: [alertname=A], target_matchers: ['team=~".*"']
 		for _, r := range c.InhibitRules[:2] {
 			source, target := match.NewSet(r.SourceMatchers).Match(alertOf(team)), match.NewSet(r.TargetMatchers).Match(alertOf(team))
 			if source != (team == "b") || target != source {
-				t.Errorf("an alert of %s inhibits: %v, is inhibited: %v", team, source, target)
+				t.Errorf("alert of team %s: matches as source = %v, as target = %v; want true only for team b", team, source, target)
 			}
 		}
 	}
 	if got := c.Routes.Match(alertOf("b"))[1].MuteTimeIntervals[0]; got != "b/always" || c.Upstream.TimeIntervals[0].Name != got {
-		t.Errorf("the time interval is %s", got)
+		t.Errorf("time interval = %s, want b/always in both the route and the list", got)
 	}
 	for _, r := range c.Upstream.Receivers[1:] {
 		if has := r.WebhookConfigs[0].HTTPConfig.Authorization != nil; has != (r.Name == "central") {
-			t.Errorf("%s has the global credentials: %v", r.Name, has)
+			t.Errorf("%s has the global credentials = %v, want true only for central", r.Name, has)
 		}
 	}
 }
@@ -87,7 +87,7 @@ inhibit_rules: [{source_matchers: [alertname=A], target_matchers: ['team=~".*"']
 // other change.
 func TestOneOfThreeFilesIsBroken(t *testing.T) {
 	t.Parallel()
-	whole := loadVersion(t, withTeam(teamFile))
+	intact := loadVersion(t, withTeam(teamFile))
 	client := func(s string) string {
 		return teamHead + "  webhook_configs: [{url: 'http://x', http_config: {" + s + "}}]"
 	}
@@ -113,16 +113,16 @@ func TestOneOfThreeFilesIsBroken(t *testing.T) {
 	} {
 		v := withTeam(text)
 		if got := config.CheckVersion("a.yml", v, config.Options{}); len(got) == 0 || got[0].File != "teams/b.yml" || !strings.Contains(got.Error(), want) {
-			t.Errorf("%.200s\nhas the problems %v, want %s", text, got, want)
+			t.Errorf("%.200s\nhas the problems %v, want one in teams/b.yml that contains %s", text, got, want)
 		}
 		c := loadVersion(t, v)
 		if got, _ := routeTeamAlert(c, "b"); got != "central rest" || len(c.Extensions.Teams.SkippedFiles()) != 1 || c.Receivers["b/r"] != nil {
-			t.Errorf("%s: its alerts go to %s; left out: %q", want, got, c.Extensions.Teams.SkippedFiles())
+			t.Errorf("case %s: team b's alerts go to %s, skipped files = %q; want the main file's routes and one skipped file", want, got, c.Extensions.Teams.SkippedFiles())
 		}
 		for _, team := range []string{"a", "c"} {
-			_, before := routeTeamAlert(whole, team)
+			_, before := routeTeamAlert(intact, team)
 			if _, keys := routeTeamAlert(c, team); !slices.Equal(keys, before) {
-				t.Errorf("%s: the keys of %s are %q, were %q", want, team, keys, before)
+				t.Errorf("case %s: ledger keys of team %s = %q, want %q", want, team, keys, before)
 			}
 		}
 	}
@@ -132,7 +132,7 @@ func TestOneOfThreeFilesIsBroken(t *testing.T) {
 }
 
 func TestTeamsShareNoAlert(t *testing.T) {
-	for other, want := range map[string][]string{
+	for matcher, want := range map[string][]string{
 		`ns=web`: nil, `ns=~"web|www"`: nil, `ns=~"web-.*"`: nil,
 		`ns=db-1`:         {"tocsin.yml:2:16: these matchers may also match alerts of the team db"},
 		`ns=~"d.*"`:       {"tocsin.yml:2:16: these matchers may"},
@@ -141,7 +141,7 @@ func TestTeamsShareNoAlert(t *testing.T) {
 		`team=web`:        {"tocsin.yml:2:16: these matchers may"},
 		`ns=""`:           {"tocsin.yml:2:16: these matchers also match alerts without any"},
 	} {
-		wantProblems(t, config.CheckExtensions("tocsin.yml", fmt.Appendf(nil, "teams: {db: {matchers: ['ns=~\"db-.*\"']},\n w: {matchers: ['%s']}}", other)), want...)
+		wantProblems(t, config.CheckExtensions("tocsin.yml", fmt.Appendf(nil, "teams: {db: {matchers: ['ns=~\"db-.*\"']},\n w: {matchers: ['%s']}}", matcher)), want...)
 	}
 }
 
@@ -149,7 +149,7 @@ func TestMaxAlertsOfATeam(t *testing.T) {
 	for value, want := range map[string]string{"0": "max_alerts must be at least 1", "-1": "max_alerts must be at least 1", "many": "must be a whole number"} {
 		problems := config.CheckExtensions("tocsin.yml", []byte("teams: {db: {matchers: [team=db], max_alerts: "+value+"}}"))
 		if len(problems) != 1 || !strings.Contains(problems[0].String(), want) {
-			t.Errorf("%s: %v, want %q", value, problems, want)
+			t.Errorf("max_alerts: %s has the problems %v, want %q", value, problems, want)
 		}
 	}
 }
@@ -158,12 +158,12 @@ func TestStepsOfATeamsReceiver(t *testing.T) {
 	v := withTeam(teamFile + "- {name: leads, webhook_configs: [{url: 'http://x/leads'}]}")
 	v.Tocsin = []byte(threeTeams + "receivers: {b/r: {escalate: [{after: 1m, to: b/leads}, {after: 2m, to: central}]}}")
 	if c := loadVersion(t, v); c.Receivers["b/leads"] == nil || len(c.Extensions.Receivers["b/r"].Escalate) != 2 {
-		t.Errorf("receivers %v, policies %v", c.Receivers, c.Extensions.Receivers)
+		t.Errorf("receivers = %v, policies = %v; want b/leads built, and two escalation steps for b/r", c.Receivers, c.Extensions.Receivers)
 	}
 	v.Teams[1].Text = []byte(teamFile)
 	wantProblems(t, config.CheckVersion("a.yml", v, config.Options{}), `teams/b.yml:1:1: tocsin.yml names the receiver "b/leads"`)
 	if c := loadVersion(t, v); len(c.Extensions.Receivers) > 0 {
-		t.Errorf("a file that is left out has policies: %v", c.Extensions.Receivers)
+		t.Errorf("policies = %v, want none for a skipped team file", c.Extensions.Receivers)
 	}
 	v.Tocsin = []byte(threeTeams + "receivers: {a/r: {fallback: {after: 1m, to: b/r}}}")
 	wantProblems(t, config.CheckVersion("a.yml", v, config.Options{}), "tocsin.yml:2:45: only receivers of the team b")
@@ -175,6 +175,6 @@ func TestStepsOfATeamsReceiver(t *testing.T) {
 func TestDiffOfATeamMasksItsOwnSecrets(t *testing.T) {
 	d, err := config.Compare(withTeam("password: swordfish"), withTeam(teamFile+"- name: hunter22"))
 	if err != nil || strings.Contains(d.Text, "x/team") || strings.Contains(d.Text, "swordfish") || !strings.Contains(d.Text, "name: hunter22") {
-		t.Errorf("%v\n%s", err, d.Text)
+		t.Errorf("Compare() error = %v, want a diff that masks only the team's own secrets:\n%s", err, d.Text)
 	}
 }

@@ -106,20 +106,21 @@ func matchesGlob(glob, name string) bool {
 
 // addFiles parses the template files of a version, and reports whether all are valid.
 func (w *walker) addFiles(t *templates, files []model.ConfigFile) bool {
-	good := true
+	allValid := true
 	for _, f := range inLoadOrder(files, globsOf(w.doc.root)) {
 		if err := t.add(f); err != nil {
 			line, column, message := splitTemplateError(err)
 			w.problems = append(w.problems, Problem{File: f.Name, Line: line, Column: column, Message: message})
-			good = false
+			allValid = false
 		}
 	}
-	return good
+	return allValid
 }
 
 // findUndefined reports calls of undefined templates in files. Calls that the configuration can
-// reach are returned in broken, and the others, which are harmless for now, in idle.
-func (t *templates) findUndefined(files []model.ConfigFile, c *amconfig.Config) (broken, idle Problems) {
+// reach are returned in broken. The remaining calls are harmless for now, and are returned in
+// unused.
+func (t *templates) findUndefined(files []model.ConfigFile, c *amconfig.Config) (broken, unused Problems) {
 	var used map[string]bool
 	for _, f := range files {
 		missing, _ := t.undefinedCalls(path.Base(f.Name), string(f.Text)) // the file has already been parsed successfully
@@ -128,26 +129,27 @@ func (t *templates) findUndefined(files []model.ConfigFile, c *amconfig.Config) 
 				used = t.reachable(c)
 			}
 			// A later file may have replaced the definition.
-			stillCalled := slices.ContainsFunc(callsOf(t.text.Lookup(m.in)), func(h call) bool { return h.name == m.name })
+			stillCalled := slices.ContainsFunc(callsOf(t.text.Lookup(m.caller)), func(h call) bool { return h.name == m.name })
 			p := Problem{File: f.Name, Line: m.line, Message: t.undefinedMessage(m.name)}
-			if stillCalled && used[m.in] {
+			if stillCalled && used[m.caller] {
 				broken = append(broken, p)
 				continue
 			}
-			p.Message += fmt.Sprintf("; it is called in %q, which no receiver uses", m.in)
-			idle = append(idle, p)
+			p.Message += fmt.Sprintf("; it is called in %q, which no receiver uses", m.caller)
+			unused = append(unused, p)
 		}
 	}
-	return broken, idle
+	return broken, unused
 }
 
 func (t *templates) undefinedMessage(name string) string {
 	return fmt.Sprintf("there is no template %q%s", name, didYouMean(name, t.names()))
 }
 
-// checkInlineTemplates parses the templates in the YAML, and reports whether any calls an undefined
-// template. It checks calls only if complete is set, meaning that t has all template files.
-func (w *walker) checkInlineTemplates(t *templates, texts []place, complete bool) (hasUndefined bool) {
+// checkInlineTemplates parses the templates in the YAML, and reports whether any of them calls an
+// undefined template. It checks calls only if haveAllFiles is set, meaning that t has all template
+// files.
+func (w *walker) checkInlineTemplates(t *templates, texts []position, haveAllFiles bool) (hasUndefined bool) {
 	for _, p := range texts {
 		n := p.node
 		if w.failed[n] || w.stopped() {
@@ -159,7 +161,7 @@ func (w *walker) checkInlineTemplates(t *templates, texts []place, complete bool
 			w.reportInText(n, line, message)
 			continue
 		}
-		if !complete {
+		if !haveAllFiles {
 			continue
 		}
 		for _, c := range missing[:min(len(missing), maxProblems)] {
@@ -180,11 +182,11 @@ func (w *walker) reportInText(n *yaml.Node, line int, message string) {
 	w.problems = append(w.problems, p)
 }
 
-var templatePlace = regexp.MustCompile(`(?s)template: [^:]*:(\d+)(?::(\d+))?: (.*)$`)
+var templateErrorPosition = regexp.MustCompile(`(?s)template: [^:]*:(\d+)(?::(\d+))?: (.*)$`)
 
 // splitTemplateError extracts the position from an error of the template packages.
 func splitTemplateError(err error) (line, column int, message string) {
-	m := templatePlace.FindStringSubmatch(err.Error())
+	m := templateErrorPosition.FindStringSubmatch(err.Error())
 	if m == nil {
 		return 0, 0, "bad template: " + err.Error()
 	}
@@ -218,8 +220,8 @@ func unmatchedGlobs(root *yaml.Node, files []model.ConfigFile) []*yaml.Node {
 type call struct {
 	name string
 	line int
-	// in is the name of the calling template.
-	in string
+	// caller is the name of the calling template.
+	caller string
 }
 
 // undefinedCalls returns the calls in text of templates that neither text nor the set defines,
@@ -248,7 +250,7 @@ func callsOf(d *texttemplate.Template) []call {
 	}
 	found := calls(d.Root)
 	for i := range found {
-		found[i].in = d.Name()
+		found[i].caller = d.Name()
 	}
 	return found
 }

@@ -41,7 +41,8 @@ func (t *templates) markDegradedSubject() error {
 }
 
 // addWorstAlerts makes the default Slack and Rocket.Chat messages list the most urgent alerts.
-// Alertmanager's have only a title, which may not mention one critical alert among many warnings.
+// Alertmanager's default messages have only a title, which may not mention one critical alert among
+// many warnings.
 func (t *templates) addWorstAlerts() error {
 	for _, service := range []string{"slack", "rocketchat"} {
 		name, text := service+".default.text", fmt.Sprintf("{{ %s %q . }}", notify.WorstFunc, service)

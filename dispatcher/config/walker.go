@@ -24,22 +24,22 @@ type walker struct {
 	// none.
 	work, maxWork match.Work
 	problems      Problems
-	// failed has the nodes with a problem at or below them. discarded has those among them that are
-	// fully reported, and are left out when their parent is decoded.
+	// failed has the nodes with a problem at or below them. discarded has the failed nodes that
+	// need no further checks, and are left out when their parent is decoded.
 	failed, discarded map[*yaml.Node]bool
 	// secrets must not appear in any problem.
 	secrets []secret
-	// templates are the values that are templates, and placeholders those that refer to an
-	// environment variable.
-	templates, placeholders []place
-	// forbids, if set, returns the reason why the known key at p is not allowed, or "".
-	forbids func(parent, p place) string
-	// decodeAs maps types to other types whose syntax they use.
+	// templates are the values that contain a template. placeholders are the values that refer to
+	// an environment variable.
+	templates, placeholders []position
+	// forbiddenReason, if set, returns the reason why the known key at p is not allowed, or "".
+	forbiddenReason func(parent, p position) string
+	// decodeAs maps a type to a substitute, whose YAML syntax is checked instead.
 	decodeAs map[reflect.Type]reflect.Type
 }
 
-// place is a position in the walk.
-type place struct {
+// position is a node in the walk, together with its type and context.
+type position struct {
 	node *yaml.Node
 	typ  reflect.Type
 	// key is the node's key, or "" for a list element.
@@ -67,9 +67,9 @@ func (w *walker) report(at *yaml.Node, format string, args ...any) {
 }
 
 // visit checks the subtree at p.
-func (w *walker) visit(p place) {
-	if other, ok := w.decodeAs[p.typ]; ok {
-		p.typ = other
+func (w *walker) visit(p position) {
+	if substitute, ok := w.decodeAs[p.typ]; ok {
+		p.typ = substitute
 	}
 	if p.node == w.doc.root {
 		_, w.secrets = mask(p.node, p.typ)
@@ -93,7 +93,7 @@ func (w *walker) visit(p place) {
 	// Let Alertmanager's parser decode the node, without any parts that are already known to be
 	// invalid.
 	if w.decodesSeparately(p) && !w.stopped() {
-		w.checkDecode(p, len(w.problems) == before)
+		w.checkDecode(p, len(w.problems) != before)
 	}
 	if len(w.problems) > before {
 		w.failed[p.node] = true
@@ -103,7 +103,7 @@ func (w *walker) visit(p place) {
 
 // descends reports whether the walker visits the children of p. It does not for a list with its own
 // unmarshaler, whose elements are written differently from their Go type.
-func (w *walker) descends(p place) bool {
+func (w *walker) descends(p position) bool {
 	t := deref(p.typ)
 	switch {
 	case t.Kind() == reflect.Interface:
@@ -120,20 +120,20 @@ func (w *walker) descends(p place) bool {
 // decodesSeparately reports whether the node at p is decoded on its own. That applies to nodes that
 // the walker does not descend into, and to types with their own unmarshaler. The root is decoded
 // last, by parseWhole.
-func (w *walker) decodesSeparately(p place) bool {
+func (w *walker) decodesSeparately(p position) bool {
 	if p.typ == configType || deref(p.typ).Kind() == reflect.Interface {
 		return false
 	}
 	return hasUnmarshaler(p.typ) || !w.descends(p)
 }
 
-func (w *walker) mapping(p place) {
+func (w *walker) mapping(p position) {
 	w.checkDuplicateKeys(p.node)
 	t := deref(p.typ)
 	s := schemaOf(t)
 	for i := 0; i+1 < len(p.node.Content); i += 2 {
 		key, value := p.node.Content[i], p.node.Content[i+1]
-		inner := place{node: value, key: key.Value, typ: t, templated: p.templated, receiver: p.receiver}
+		inner := position{node: value, key: key.Value, typ: t, templated: p.templated, receiver: p.receiver}
 		switch {
 		case s != nil:
 			if inner.typ = s.typeOf(key.Value); inner.typ == nil {
@@ -152,11 +152,11 @@ func (w *walker) mapping(p place) {
 	}
 }
 
-func (w *walker) forbidden(key *yaml.Node, parent, p place) bool {
-	if w.forbids == nil {
+func (w *walker) forbidden(key *yaml.Node, parent, p position) bool {
+	if w.forbiddenReason == nil {
 		return false
 	}
-	reason := w.forbids(parent, p)
+	reason := w.forbiddenReason(parent, p)
 	if reason != "" {
 		w.report(key, "%s", reason)
 		w.discard(key)
@@ -165,7 +165,7 @@ func (w *walker) forbidden(key *yaml.Node, parent, p place) bool {
 }
 
 // templatedBelow reports whether the strings under key are templates.
-func templatedBelow(p place, key string, typ reflect.Type) bool {
+func templatedBelow(p position, key string, typ reflect.Type) bool {
 	switch {
 	case deref(p.typ) == receiverType:
 		_, ok := integrationKey(key)
@@ -183,10 +183,10 @@ func (w *walker) reportUnknownKey(key *yaml.Node, typ reflect.Type) {
 	}
 	known := slices.Collect(maps.Keys(schemaOf(deref(typ)).keys))
 	advice := didYouMean(key.Value, append(known, extraKeys(typ)...))
-	switch has := func(t reflect.Type) bool { return schemaOf(t).typeOf(key.Value) != nil }; {
-	case typ == configType && has(extensionsType), deref(typ) == receiverType && has(reflect.TypeFor[Policy]()):
+	switch hasKey := func(t reflect.Type) bool { return schemaOf(t).typeOf(key.Value) != nil }; {
+	case typ == configType && hasKey(extensionsType), deref(typ) == receiverType && hasKey(reflect.TypeFor[Policy]()):
 		advice = "; it belongs in " + ExtensionsFile
-	case typ == extensionsType && has(configType):
+	case typ == extensionsType && hasKey(configType):
 		advice = "; it belongs in " + MainFile
 	case advice == "" && deref(typ).PkgPath() == extensionsType.PkgPath():
 		slices.Sort(known)
@@ -213,7 +213,7 @@ func (w *walker) checkDuplicateKeys(n *yaml.Node) {
 	}
 }
 
-func (w *walker) list(p place) {
+func (w *walker) list(p position) {
 	t := deref(p.typ)
 	elem := t
 	if t.Kind() == reflect.Slice {
@@ -225,12 +225,12 @@ func (w *walker) list(p place) {
 			w.discard(n)
 			continue
 		}
-		w.visit(place{node: n, typ: elem, templated: p.templated, receiver: p.receiver})
+		w.visit(position{node: n, typ: elem, templated: p.templated, receiver: p.receiver})
 	}
 }
 
 // scalar collects templates and placeholders for later checks.
-func (w *walker) scalar(p place) {
+func (w *walker) scalar(p position) {
 	if p.node.Kind != yaml.ScalarNode {
 		return
 	}

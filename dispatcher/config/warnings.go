@@ -33,10 +33,10 @@ func Warnings(name string, v *model.ConfigVersion) Problems {
 		}
 	}
 	w.reportSecondDocument(v.YAML)
-	w.problems = slices.Concat(w.problems, w.doc.warnings, w.doc.hidden)
+	w.problems = slices.Concat(w.problems, w.doc.warnings, w.doc.hiddenByMerge)
 	if t, err := newTemplates(); err == nil && w.addFiles(t, v.Templates) {
-		_, idle := t.findUndefined(v.Templates, c.activeConfig())
-		w.problems = append(w.problems, idle...)
+		_, unused := t.findUndefined(v.Templates, c.activeConfig())
+		w.problems = append(w.problems, unused...)
 		_, unrouted := c.splitByActive(w.templates)
 		w.checkInlineTemplates(t, unrouted, true)
 	}
@@ -66,12 +66,12 @@ func (w *walker) warnEmailAddresses() {
 	}
 }
 
-func (w *walker) warnSender(from *yaml.Node) {
-	if !isLiteral(from) {
+func (w *walker) warnSender(sender *yaml.Node) {
+	if !isLiteral(sender) {
 		return
 	}
-	if _, err := netmail.ParseAddress(from.Value); err != nil {
-		w.report(from, "no mail can be sent from %q (%v): write one address, like Alerts <alerts@example.org>", from.Value, err)
+	if _, err := netmail.ParseAddress(sender.Value); err != nil {
+		w.report(sender, "no mail can be sent from %q (%v): write one address, like Alerts <alerts@example.org>", sender.Value, err)
 	}
 }
 
@@ -95,7 +95,7 @@ func (c *checker) warnExtensions() {
 		if !h.Matchers.Empty() && h.After < minHeartbeatAfter {
 			w.report(lookup(n, "after"), "Prometheus resends an alert only every minute or two, so this may cause false alerts; write 2m or more")
 		}
-		c.checkLossNotified(tree, h, n) // only a warning if the labels in by can change the route
+		c.checkLossNotified(tree, h, n) // only a warning here, because the labels listed under "by" may select another route
 	}
 	routed := c.activeReceivers()
 	for name := range c.extensions.Receivers {
@@ -125,19 +125,19 @@ func (c *checker) warnForwardOnly(r *route.Route, n *yaml.Node) {
 }
 
 // warnMixedGroups warns about routes in the subtree of r whose groups can mix values of a label in
-// partner.home. from is the node from which r inherits group_by.
-func (c *checker) warnMixedGroups(label string, r *route.Route, n, from *yaml.Node) {
+// partner.home. n is the node of r, and groupBySource is the node from which r inherits group_by.
+func (c *checker) warnMixedGroups(label string, r *route.Route, n, groupBySource *yaml.Node) {
 	if slices.ContainsFunc(r.Matchers, func(m *labels.Matcher) bool { return m.Name == label && m.Type == labels.MatchEqual }) {
 		return
 	}
 	if key, _ := pair(n, "group_by"); key != nil {
-		from = key
+		groupBySource = key
 	}
 	if !r.GroupByAll && !slices.Contains(r.GroupBy, label) && c.notifies(r.Receiver) {
-		c.walker.report(from, "a group can mix alerts of this cluster and its partner, so both may notify; add %s to group_by", label)
+		c.walker.report(groupBySource, "a group can mix alerts of this cluster and its partner, so both may notify; add %s to group_by", label)
 	}
 	for i, child := range r.Routes {
-		c.warnMixedGroups(label, child, entry(n, "routes", i), from)
+		c.warnMixedGroups(label, child, entry(n, "routes", i), groupBySource)
 	}
 }
 

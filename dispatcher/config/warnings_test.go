@@ -59,9 +59,9 @@ route: {receiver: other}
 // Broken templates are only warnings if nothing uses them. They are rejected if a receiver can
 // reach them, even through Alertmanager's defaults.
 func TestBrokenTemplatesThatNothingUses(t *testing.T) {
-	version := func(title, pack string) *model.ConfigVersion {
+	version := func(title, templateFile string) *model.ConfigVersion {
 		text := "templates: ['*.tmpl']\nroute: {receiver: r}\nreceivers: [{name: r, slack_configs: [{api_url: 'http://x', channel: a" + title + "}]}]\n"
-		return &model.ConfigVersion{YAML: []byte(text), Templates: []model.ConfigFile{{Name: "pack.tmpl", Text: []byte(pack)}}}
+		return &model.ConfigVersion{YAML: []byte(text), Templates: []model.ConfigFile{{Name: "pack.tmpl", Text: []byte(templateFile)}}}
 	}
 	const title = `, title: '{{ template "good" . }}'`
 	const pack = `{{ define "good" }}x{{ end }}` + "\n" + `{{ define "never" }}{{ template "gone" . }}{{ end }}`
@@ -69,12 +69,12 @@ func TestBrokenTemplatesThatNothingUses(t *testing.T) {
 	replaced := version(title, pack)
 	replaced.Templates = append(replaced.Templates, model.ConfigFile{Name: "z.tmpl", Text: []byte(`{{ define "never" }}new{{ end }}{{ define "good" }}{{ template "never" }}{{ end }}`)})
 	wantWarnings(t, replaced, `pack.tmpl:2: there is no template "gone"`)
-	for title, pack := range map[string]string{
+	for title, templateFile := range map[string]string{
 		title: `{{ define "good" }}{{ if .Status }}{{ template "gone" . }}{{ end }}{{ end }}`,
 		"":    `{{ define "slack.default.title" }}{{ template "gone" . }}{{ end }}`,
 	} {
-		if ps := config.CheckVersion("f.yml", version(title, pack), config.Options{}); len(ps) != 1 || !strings.HasPrefix(ps[0].String(), `pack.tmpl:1: there is no template "gone"`) {
-			t.Errorf("%s: %v", pack, ps)
+		if ps := config.CheckVersion("f.yml", version(title, templateFile), config.Options{}); len(ps) != 1 || !strings.HasPrefix(ps[0].String(), `pack.tmpl:1: there is no template "gone"`) {
+			t.Errorf("%s: CheckVersion() = %v, want one problem about the missing template", templateFile, ps)
 		}
 	}
 }
@@ -98,9 +98,9 @@ receivers: [{name: r, slack_configs: [{api_url: 'http://x', channel: a, title: '
 `)}
 	ps := config.CheckVersion("f.yml", v, config.Options{})
 	if len(ps) != 2 || ps[0].String() != "f.yml:2:5: /etc/none/*.tmpl matches no file, so its templates are missing" || ps[1].Line != 4 {
-		t.Errorf("got %v", ps)
+		t.Errorf("CheckVersion() = %v, want the empty pattern and the call in line 4 reported", ps)
 	}
 	if ps := config.CheckVersion("f.yml", v, config.Options{Elsewhere: true}); len(ps) != 0 {
-		t.Errorf("to run elsewhere: %v", ps)
+		t.Errorf("CheckVersion(Elsewhere) = %v, want no problems", ps)
 	}
 }

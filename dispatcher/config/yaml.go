@@ -68,19 +68,19 @@ func without(n *yaml.Node, i int) *yaml.Node {
 	return &c
 }
 
-// textNode returns a string scalar with the position of at.
-func textNode(at *yaml.Node, value string) *yaml.Node {
-	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Style: yaml.DoubleQuotedStyle, Value: value, Line: at.Line, Column: at.Column}
+// textNode returns a string scalar with the position of the node pos.
+func textNode(pos *yaml.Node, value string) *yaml.Node {
+	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Style: yaml.DoubleQuotedStyle, Value: value, Line: pos.Line, Column: pos.Column}
 }
 
-// mappingNode returns a mapping with the position of at.
-func mappingNode(at *yaml.Node, pairs ...*yaml.Node) *yaml.Node {
-	return &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Content: pairs, Line: at.Line, Column: at.Column}
+// mappingNode returns a mapping with the position of the node pos.
+func mappingNode(pos *yaml.Node, pairs ...*yaml.Node) *yaml.Node {
+	return &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Content: pairs, Line: pos.Line, Column: pos.Column}
 }
 
-// listNode returns a list with the position of at.
-func listNode(at *yaml.Node, items ...*yaml.Node) *yaml.Node {
-	return &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq", Content: items, Line: at.Line, Column: at.Column}
+// listNode returns a list with the position of the node pos.
+func listNode(pos *yaml.Node, items ...*yaml.Node) *yaml.Node {
+	return &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq", Content: items, Line: pos.Line, Column: pos.Column}
 }
 
 // encode returns YAML that yaml.v2 and yaml.v3 parse identically. Plain scalars stay plain, so that
@@ -112,12 +112,12 @@ func quoted(n *yaml.Node) *yaml.Node {
 
 // sortedKeys returns the indexes of the keys in mapping.Content, sorted by key.
 func sortedKeys(mapping *yaml.Node) []int {
-	var at []int
+	var indexes []int
 	for i := 0; i+1 < len(mapping.Content); i += 2 {
-		at = append(at, i)
+		indexes = append(indexes, i)
 	}
-	slices.SortStableFunc(at, func(a, b int) int { return strings.Compare(mapping.Content[a].Value, mapping.Content[b].Value) })
-	return at
+	slices.SortStableFunc(indexes, func(a, b int) int { return strings.Compare(mapping.Content[a].Value, mapping.Content[b].Value) })
+	return indexes
 }
 
 // countNodes returns the number of nodes in a tree.
@@ -160,8 +160,8 @@ func findValue(n *yaml.Node, path string) *yaml.Node {
 		if n.Kind == yaml.MappingNode && i%2 == 0 {
 			continue // a key
 		}
-		if at := findValue(child, path); at != nil {
-			return at
+		if found := findValue(child, path); found != nil {
+			return found
 		}
 	}
 	return nil
