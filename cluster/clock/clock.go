@@ -25,16 +25,16 @@ type Clock struct {
 	source atomic.Pointer[source]
 	steps  chan struct{}
 
-	mu      sync.Mutex // guards the fields below
-	samples map[model.NodeID]sample
-	verdict Verdict
-	judged  time.Duration // Elapsed at the last call of Judge
+	mu       sync.Mutex // guards the fields below
+	samples  map[model.NodeID]sample
+	verdict  Verdict
+	judgedAt time.Duration // Elapsed at the last call of Judge
 }
 
 // source is what Now reads until the next call of Judge.
 type source struct {
-	base Base
-	own  bool // use the machine's clock while it stays near base
+	base       Base
+	useMachine bool // use the machine's clock as long as it stays near base
 }
 
 // New returns a Clock that follows the machine's clock until it has measurements of other clocks.
@@ -47,10 +47,10 @@ func New(o Options) *Clock {
 		o.Elapsed = func() time.Duration { return time.Since(start) }
 	}
 	c := &Clock{opts: o, steps: make(chan struct{}, 1), samples: make(map[model.NodeID]sample)}
-	_, own, at := c.read()
-	c.verdict = Verdict{Belief: Belief{Base: own}, Median: own, Clocks: 1}
-	c.judged = at
-	c.source.Store(&source{base: own, own: true})
+	_, machineBase, at := c.read()
+	c.verdict = Verdict{Belief: Belief{Base: machineBase}, Median: machineBase, Clocks: 1}
+	c.judgedAt = at
+	c.source.Store(&source{base: machineBase, useMachine: true})
 	return c
 }
 
@@ -62,10 +62,10 @@ func (c *Clock) read() (time.Time, Base, time.Duration) {
 
 // Now returns the corrected time. It has no monotonic reading.
 func (c *Clock) Now() time.Time {
-	wall, own, elapsed := c.read()
+	wall, machineBase, elapsed := c.read()
 	src := c.source.Load()
-	stepped := src.own && !near(own, src.base, MaxStep)
-	if src.own && !stepped {
+	stepped := src.useMachine && !near(machineBase, src.base, maxStep)
+	if src.useMachine && !stepped {
 		return wall
 	}
 	if stepped {
@@ -99,24 +99,24 @@ type Report struct {
 
 // Report returns this clock's reading for another node.
 func (c *Clock) Report() Report {
-	wall, own, elapsed := c.read()
+	wall, machineBase, elapsed := c.read()
 	src := c.source.Load()
 	believed := int64(src.base) + int64(elapsed)
-	if src.own && near(own, src.base, MaxStep) {
+	if src.useMachine && near(machineBase, src.base, maxStep) {
 		believed = wall.UnixNano()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return Report{
 		Wall: wall.UnixNano(), Believed: believed, Confirmed: c.verdict.Belief.Confirmed, Corrected: c.verdict.Belief.Corrected,
-		Skew: int64(own.Sub(c.verdict.Median)),
+		Skew: int64(machineBase.Sub(c.verdict.Median)),
 	}
 }
 
 // Observe records another node's report. sent and received are the values of Elapsed when the
 // request was sent and the response arrived.
-func (c *Clock) Observe(from model.NodeID, t Report, sent, received time.Duration) {
-	s, ok := newSample(t, sent, received)
+func (c *Clock) Observe(from model.NodeID, report Report, sent, received time.Duration) {
+	s, ok := newSample(report, sent, received)
 	if !ok {
 		return
 	}
@@ -127,22 +127,22 @@ func (c *Clock) Observe(from model.NodeID, t Report, sent, received time.Duratio
 	}
 }
 
-// Judge decides which time to use, from the recent measurements of the nodes for which among
-// returns true. voters is the number of voters in the cluster, or 0 if unknown.
-func (c *Clock) Judge(voters int, among func(model.NodeID) bool) Verdict {
+// Judge decides which time to use. It considers the recent measurements of the nodes for which
+// mayVote returns true. voters is the number of voters in the cluster, or 0 if unknown.
+func (c *Clock) Judge(voters int, mayVote func(model.NodeID) bool) Verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, own, at := c.read()
-	e := Evidence{Own: own, Voters: voters, Previous: c.verdict.Belief, Elapsed: at - c.judged}
+	_, machineBase, at := c.read()
+	e := Evidence{Own: machineBase, Voters: voters, Previous: c.verdict.Belief, Elapsed: at - c.judgedAt}
 	for id, s := range c.samples {
 		switch {
 		case at-s.at > sampleTTL:
 			delete(c.samples, id)
-		case at-s.at <= sampleFreshTTL && among(id):
+		case at-s.at <= sampleFreshTTL && mayVote(id):
 			e.Votes = append(e.Votes, s.vote)
 		}
 	}
-	c.verdict, c.judged = Judge(e), at
-	c.source.Store(&source{base: c.verdict.Belief.Base, own: !c.verdict.Belief.Corrected})
+	c.verdict, c.judgedAt = Judge(e), at
+	c.source.Store(&source{base: c.verdict.Belief.Base, useMachine: !c.verdict.Belief.Corrected})
 	return c.verdict
 }

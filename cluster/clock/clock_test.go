@@ -22,56 +22,56 @@ func newMachine(skew time.Duration) *machine {
 }
 
 // measure records another machine's clock with the given round-trip time.
-func (m *machine) measure(id model.NodeID, o *machine, trip time.Duration) {
+func (m *machine) measure(id model.NodeID, peer *machine, roundTrip time.Duration) {
 	sent := m.Elapsed()
-	time.Sleep(trip / 2)
-	told := o.Report()
-	time.Sleep(trip - trip/2)
-	m.Observe(id, told, sent, m.Elapsed())
+	time.Sleep(roundTrip / 2)
+	report := peer.Report()
+	time.Sleep(roundTrip - roundTrip/2)
+	m.Observe(id, report, sent, m.Elapsed())
 }
 
 func (m *machine) offset() time.Duration { return time.Until(m.Now()) }
 
-func all(model.NodeID) bool { return true }
+func everyNode(model.NodeID) bool { return true }
 
 // A jump of the machine's clock is followed only once the other clocks confirm it.
 func TestJumpNeedsConfirmation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, c := newMachine(0), newMachine(0), newMachine(100*time.Millisecond)
-		round := func() clock.Verdict {
+		measureAndJudge := func() clock.Verdict {
 			a.measure("b", b, 20*time.Millisecond)
 			a.measure("c", c, 20*time.Millisecond)
-			return a.Judge(3, all)
+			return a.Judge(3, everyNode)
 		}
-		if v := round(); !v.Belief.Confirmed || v.Belief.Corrected || a.offset() != 0 {
-			t.Fatalf("three clocks agree: %+v, off by %v", v, a.offset())
+		if v := measureAndJudge(); !v.Belief.Confirmed || v.Belief.Corrected || a.offset() != 0 {
+			t.Fatalf("with three agreeing clocks: verdict = %+v, offset = %v; want confirmed, uncorrected and 0", v, a.offset())
 		}
 		for _, step := range []time.Duration{time.Hour, -time.Hour, 3 * time.Second} {
 			a.skew = step
 			if off := a.offset().Abs(); off > time.Second {
-				t.Errorf("set by %v: off by %v before any measurement", step, off)
+				t.Errorf("jump of %v: offset before any measurement = %v, want at most 1s", step, off)
 			}
 			select {
 			case <-a.Steps():
 			default:
-				t.Errorf("set by %v: Steps was not signaled", step)
+				t.Errorf("jump of %v: Steps was not signaled", step)
 			}
-			v := round()
+			v := measureAndJudge()
 			if step.Abs() > clock.Tolerance && (!v.Belief.Corrected || a.offset().Abs() > time.Second) {
-				t.Errorf("set by %v: %+v, off by %v after measuring the others", step, v, a.offset())
+				t.Errorf("jump of %v: after measuring the peers, verdict = %+v, offset = %v; want corrected to within 1s", step, v, a.offset())
 			}
 			if s := a.Status(); (s.Skew - step).Abs() > 200*time.Millisecond {
-				t.Errorf("set by %v: reported skew is %v", step, s.Skew)
+				t.Errorf("jump of %v: Skew = %v, want the size of the jump", step, s.Skew)
 			}
 			a.skew = 0
-			if round(); a.offset() != 0 {
-				t.Errorf("set back: off by %v", a.offset())
+			if measureAndJudge(); a.offset() != 0 {
+				t.Errorf("after undoing the jump: offset = %v, want 0", a.offset())
 			}
 		}
 		// All three clocks jump, as they appear to when this machine was suspended.
 		a.skew, b.skew, c.skew = time.Hour, time.Hour, time.Hour
-		if round(); a.offset() != time.Hour {
-			t.Errorf("all were set by an hour: off by %v", a.offset())
+		if measureAndJudge(); a.offset() != time.Hour {
+			t.Errorf("after all clocks jumped by 1h: offset = %v, want 1h", a.offset())
 		}
 	})
 }
@@ -80,18 +80,18 @@ func TestJumpNeedsConfirmation(t *testing.T) {
 func TestClockAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newMachine(0), newMachine(0)
-		a.Judge(1, all)
+		a.Judge(1, everyNode)
 		a.skew = time.Hour
 		if a.offset() != 0 {
 			t.Errorf("a jump was followed immediately")
 		}
-		if a.Judge(1, all); a.offset() != time.Hour {
-			t.Errorf("alone: off by %v after its clock was set, want an hour", a.offset())
+		if a.Judge(1, everyNode); a.offset() != time.Hour {
+			t.Errorf("single node: offset after a jump = %v, want 1h", a.offset())
 		}
 		a.measure("b", b, 3*time.Second)
 		a.measure("c", b, 3*time.Second)
-		if v := a.Judge(3, all); v.Clocks != 1 {
-			t.Errorf("%d clocks count, but the responses took 3 s", v.Clocks)
+		if v := a.Judge(3, everyNode); v.Clocks != 1 {
+			t.Errorf("Clocks = %d, want 1, because both responses were too slow", v.Clocks)
 		}
 	})
 }
@@ -103,21 +103,21 @@ func TestClockIsHeldWhileAlone(t *testing.T) {
 		a, b, c := newMachine(0), newMachine(0), newMachine(0)
 		a.measure("b", b, 0)
 		a.measure("c", c, 0)
-		a.Judge(3, all)
+		a.Judge(3, everyNode)
 		time.Sleep(20 * time.Second)
-		if v := a.Judge(3, all); v.Clocks != 1 || !v.Belief.Confirmed {
-			t.Fatalf("partitioned: %+v", v)
+		if v := a.Judge(3, everyNode); v.Clocks != 1 || !v.Belief.Confirmed {
+			t.Fatalf("verdict during a partition = %+v, want one clock and a confirmed time", v)
 		}
 		a.skew = -time.Hour
 		for range 60 {
 			time.Sleep(2 * time.Second)
-			if a.Judge(3, all); a.offset() != 0 {
-				t.Fatalf("off by %v", a.offset())
+			if a.Judge(3, everyNode); a.offset() != 0 {
+				t.Fatalf("offset = %v, want 0", a.offset())
 			}
 		}
 		a.skew = 0
-		if v := a.Judge(3, all); v.Belief.Corrected || a.offset() != 0 {
-			t.Errorf("set back: %+v, off by %v", v, a.offset())
+		if v := a.Judge(3, everyNode); v.Belief.Corrected || a.offset() != 0 {
+			t.Errorf("after undoing the jump: verdict = %+v, offset = %v; want uncorrected and 0", v, a.offset())
 		}
 	})
 }
@@ -129,12 +129,12 @@ func TestPreciseMeasurementIsPreferred(t *testing.T) {
 		a.measure("b", b, 2*time.Millisecond)
 		a.measure("b", b, 800*time.Millisecond)
 		if got := a.Status().Peers["b"]; got.Error != time.Millisecond || got.Offset.Round(time.Second) != time.Minute {
-			t.Errorf("measured %+v", got)
+			t.Errorf("peer clock = %+v, want an offset of 1m with an error of 1ms", got)
 		}
 		b.skew = 0
 		a.measure("b", b, 800*time.Millisecond)
 		if got := a.Status().Peers["b"]; got.Offset.Round(time.Second) != 0 {
-			t.Errorf("after it was set: %+v", got)
+			t.Errorf("peer clock after its jump = %+v, want an offset of 0", got)
 		}
 	})
 }

@@ -12,12 +12,13 @@ type Base int64
 func (b Base) Sub(o Base) time.Duration { return time.Duration(b - o) }
 
 const (
-	// MaxStep is the largest jump of the machine's clock that is followed immediately.
-	MaxStep = 2 * time.Second
+	// maxStep is the largest jump of the machine's clock that is followed immediately.
+	maxStep = 2 * time.Second
 	// Tolerance is how far the machine's clock may be from the median and still be used.
 	Tolerance = 5 * time.Second
-	// These provide hysteresis. A corrected node returns to its own clock only within
-	// returnTolerance of the median, and keeps its correction while that is within maxJitter.
+	// returnTolerance and maxJitter provide hysteresis. A node with a corrected time returns to its
+	// machine's clock only when that clock is within returnTolerance of the median. Until then, it
+	// keeps the same correction as long as the corrected time is within maxJitter of the median.
 	returnTolerance = Tolerance / 2
 	maxJitter       = 500 * time.Millisecond
 	// holdTimeout is how long a node that reaches no peer ignores a jump.
@@ -39,8 +40,8 @@ type Belief struct {
 	Confirmed bool
 	// Corrected is set if Base is not the machine's clock.
 	Corrected bool
-	// Alone is how long the machine's clock has contradicted Base with no peer to consult. It stays
-	// 0 if peers had already outvoted that clock.
+	// Alone is how long the machine's clock has contradicted Base while no peer was reachable. It
+	// stays 0 if the peers had outvoted the machine's clock before they became unreachable.
 	Alone time.Duration
 }
 
@@ -79,9 +80,9 @@ func Judge(e Evidence) Verdict {
 	switch {
 	case len(votes) >= 3:
 		out.Median = median(votes, e.Previous)
-		out.Belief = e.follow(out.Median)
+		out.Belief = e.beliefFromMedian(out.Median)
 	case len(votes) == 2 && len(clocks) == 1:
-		out.Belief = e.alone()
+		out.Belief = e.beliefWithoutPeers()
 	default:
 		out.Belief = Belief{Base: e.Own}
 	}
@@ -89,8 +90,9 @@ func Judge(e Evidence) Verdict {
 	return out
 }
 
-// lastConfirmed returns the time that a majority last confirmed, according to this node or else a
-// peer. A single-node cluster has none.
+// lastConfirmed returns the time that a majority last confirmed, as remembered by this node or,
+// failing that, by a peer. It reports false if there is no such time, and always in a single-node
+// cluster.
 func (e Evidence) lastConfirmed() (Base, bool) {
 	if e.Voters == 1 && len(e.Votes) == 0 {
 		return 0, false
@@ -106,15 +108,15 @@ func (e Evidence) lastConfirmed() (Base, bool) {
 	return 0, false
 }
 
-// follow returns the belief for a known median.
-func (e Evidence) follow(med Base) Belief {
-	within := Tolerance
+// beliefFromMedian returns the belief for a known median.
+func (e Evidence) beliefFromMedian(med Base) Belief {
+	tolerance := Tolerance
 	if e.Previous.Corrected {
-		within = returnTolerance
+		tolerance = returnTolerance
 	}
 	b := Belief{Base: e.Own, Confirmed: e.Previous.Confirmed}
 	switch {
-	case near(e.Own, med, within):
+	case near(e.Own, med, tolerance):
 	case e.Previous.Corrected && near(e.Previous.Base, med, maxJitter):
 		b.Base, b.Corrected = e.Previous.Base, true
 	default:
@@ -123,8 +125,8 @@ func (e Evidence) follow(med Base) Belief {
 	return b
 }
 
-// alone returns the belief of a node that reaches no peer.
-func (e Evidence) alone() Belief {
+// beliefWithoutPeers returns the belief of a node that reaches no peer.
+func (e Evidence) beliefWithoutPeers() Belief {
 	if near(e.Own, e.Previous.Base, Tolerance) {
 		return Belief{Base: e.Own, Confirmed: true}
 	}
@@ -152,14 +154,14 @@ func isConfirmed(clocks []Base, b Base, voters int) bool {
 
 // median returns the middle value. Of two middle values it picks the one closer to the previous
 // belief, because the average of two groups that disagree would be wrong for both.
-func median(clocks []Base, before Belief) Base {
+func median(clocks []Base, previous Belief) Base {
 	s := slices.Clone(clocks)
 	slices.Sort(s)
 	low, high := s[(len(s)-1)/2], s[len(s)/2]
-	if before.Base.Sub(low).Abs() <= high.Sub(before.Base).Abs() {
+	if previous.Base.Sub(low).Abs() <= high.Sub(previous.Base).Abs() {
 		return low
 	}
 	return high
 }
 
-func near(a, b Base, within time.Duration) bool { return a.Sub(b).Abs() <= within }
+func near(a, b Base, tolerance time.Duration) bool { return a.Sub(b).Abs() <= tolerance }

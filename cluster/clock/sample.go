@@ -14,24 +14,24 @@ const (
 
 // sample is one measurement of another node's clock.
 type sample struct {
-	vote      Vote
-	roundTrip time.Duration
-	at        time.Duration // value of Elapsed
-	corrected bool
-	reported  time.Duration
+	vote         Vote
+	roundTrip    time.Duration
+	at           time.Duration // value of Elapsed
+	corrected    bool
+	reportedSkew time.Duration
 }
 
-// newSample assumes that t was taken in the middle of the round trip. It reports false if the round
-// trip was too long.
-func newSample(t Report, sent, received time.Duration) (sample, bool) {
+// newSample returns the sample for a report, which it assumes was made in the middle of the round
+// trip. It reports false if the round trip was too long.
+func newSample(report Report, sent, received time.Duration) (sample, bool) {
 	trip := received - sent
 	if trip < 0 || trip > maxRoundTrip {
 		return sample{}, false
 	}
 	middle := int64(sent + trip/2)
 	return sample{
-		vote:      Vote{Wall: Base(t.Wall - middle), Believed: Base(t.Believed - middle), Confirmed: t.Confirmed},
-		roundTrip: trip, at: received, corrected: t.Corrected, reported: time.Duration(t.Skew),
+		vote:      Vote{Wall: Base(report.Wall - middle), Believed: Base(report.Believed - middle), Confirmed: report.Confirmed},
+		roundTrip: trip, at: received, corrected: report.Corrected, reportedSkew: time.Duration(report.Skew),
 	}, true
 }
 

@@ -25,8 +25,8 @@ type PeerClock struct {
 	Offset, Skew time.Duration
 	// Error is the maximum measurement error, half of the round-trip time.
 	Error time.Duration
-	// Corrected is set if the peer does not use its machine's time. Reported is the peer's own
-	// estimate of its skew.
+	// Corrected is set if the peer does not use its machine's time. Reported is the skew that the
+	// peer reports for itself.
 	Corrected bool
 	Reported  time.Duration
 }
@@ -35,22 +35,22 @@ type PeerClock struct {
 func (c *Clock) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, own, at := c.read()
+	_, machineBase, at := c.read()
 	v := c.verdict
 	if v.Clocks < 3 && !v.Belief.Corrected {
-		v.Median = own
+		v.Median = machineBase
 	}
 	s := Status{
-		Skew: own.Sub(v.Median), Corrected: v.Belief.Corrected, Clocks: v.Clocks,
+		Skew: machineBase.Sub(v.Median), Corrected: v.Belief.Corrected, Clocks: v.Clocks,
 		Peers: make(map[model.NodeID]PeerClock, len(c.samples)),
 	}
-	for id, h := range c.samples {
-		if at-h.at > sampleFreshTTL {
+	for id, measured := range c.samples {
+		if at-measured.at > sampleFreshTTL {
 			continue
 		}
 		s.Peers[id] = PeerClock{
-			Offset: h.vote.Wall.Sub(own), Skew: h.vote.Wall.Sub(v.Median), Error: h.roundTrip / 2,
-			Corrected: h.corrected, Reported: h.reported,
+			Offset: measured.vote.Wall.Sub(machineBase), Skew: measured.vote.Wall.Sub(v.Median), Error: measured.roundTrip / 2,
+			Corrected: measured.corrected, Reported: measured.reportedSkew,
 		}
 	}
 	return s

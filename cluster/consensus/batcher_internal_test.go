@@ -13,23 +13,23 @@ import (
 
 // Only the batch that follows a busy batch is delayed, and only if it is not full.
 func TestCommitDelay(t *testing.T) {
-	const write = time.Millisecond
+	const writeTime = time.Millisecond
 	for _, c := range []struct {
-		name       string
-		second     int             // proposals that arrive while the first batch is written
-		third      []int           // command counts of the proposals that arrive during the second
-		wantStarts []time.Duration // start times of the batches
+		name        string
+		secondBatch int             // number of proposals that arrive while the first batch is written
+		thirdBatch  []int           // command counts of the proposals that arrive while the second batch is written
+		wantStarts  []time.Duration // start times of the batches
 	}{
-		{"quiet", busyBatch - 1, []int{1}, []time.Duration{0, write, 2 * write}},
-		{"busy", busyBatch, []int{1}, []time.Duration{0, write, write + commitDelay}},
-		{"full", busyBatch, []int{command.MaxCommands, 1}, []time.Duration{0, write, 2 * write, write + commitDelay}},
+		{"after a small batch", busyBatch - 1, []int{1}, []time.Duration{0, writeTime, 2 * writeTime}},
+		{"after a busy batch", busyBatch, []int{1}, []time.Duration{0, writeTime, writeTime + commitDelay}},
+		{"full batch after a busy batch", busyBatch, []int{command.MaxCommands, 1}, []time.Duration{0, writeTime, 2 * writeTime, writeTime + commitDelay}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var starts []time.Duration
 			began := time.Now()
 			b := newBatcher(t.Context(), 1, func(context.Context, []command.Part) (reply, error) {
 				starts = append(starts, time.Since(began))
-				time.Sleep(write)
+				time.Sleep(writeTime)
 				return reply{}, errNotLeader
 			})
 			var proposers sync.WaitGroup
@@ -39,9 +39,9 @@ func TestCommitDelay(t *testing.T) {
 					synctest.Wait()
 				}
 			}
-			propose(slices.Repeat([]int{1}, 1+c.second)...)
-			time.Sleep(write * 3 / 2)
-			propose(c.third...)
+			propose(slices.Repeat([]int{1}, 1+c.secondBatch)...)
+			time.Sleep(writeTime * 3 / 2)
+			propose(c.thirdBatch...)
 			proposers.Wait()
 			b.close()
 			if !slices.Equal(starts, c.wantStarts) {

@@ -23,7 +23,7 @@ var ErrLagging = errors.New("this node is behind the leader")
 func (r *Raft) CatchUp(ctx context.Context) error {
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
-	for try := 0; ; try++ {
+	for attempt := 0; ; attempt++ {
 		index, err := r.readIndex(ctx)
 		if err == nil {
 			if err = r.opts.Machine.WaitApplied(ctx, index); err != nil {
@@ -33,7 +33,7 @@ func (r *Raft) CatchUp(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if !r.waitRetry(ctx, try, false) {
+		if !r.waitRetry(ctx, attempt, false) {
 			return r.NoQuorum(err)
 		}
 	}

@@ -24,12 +24,12 @@ type lessor struct {
 	mu     sync.Mutex // guards the fields below
 	leases map[model.DeliveryKey]*list.Element
 	order  *list.List // of lease, ordered by expiry
-	kick   chan struct{}
+	wakeup chan struct{}
 }
 
 type lease struct {
-	expiry model.Expiry
-	ends   time.Time
+	expiry   model.Expiry
+	deadline time.Time
 }
 
 // maxExpiries limits the claims that one log entry expires.
@@ -42,7 +42,7 @@ func newLessor(machine *fsm.Machine, d time.Duration, expire func(context.Contex
 		expire:  expire,
 		leases:  make(map[model.DeliveryKey]*list.Element),
 		order:   list.New(),
-		kick:    make(chan struct{}, 1),
+		wakeup:  make(chan struct{}, 1),
 	}
 }
 
@@ -85,24 +85,24 @@ func (l *lessor) renew(key model.DeliveryKey, token model.Token) error {
 	return nil
 }
 
-// arm starts a claim's timer with the full TTL.
+// arm calls start with the full TTL.
 func (l *lessor) arm(x model.Expiry, restart bool) { l.start(x, l.ttl, restart) }
 
 // start starts a claim's timer. A running timer is replaced only if restart is set. The new timer
 // must not expire before any existing one. The caller must hold l.mu.
-func (l *lessor) start(x model.Expiry, left time.Duration, restart bool) {
+func (l *lessor) start(x model.Expiry, remaining time.Duration, restart bool) {
 	if el := l.leases[x.Key]; el != nil {
 		if el.Value.(lease).expiry.Token == x.Token && !restart {
 			return
 		}
 		l.order.Remove(el)
 	}
-	l.leases[x.Key] = l.order.PushBack(lease{x, time.Now().Add(left)})
+	l.leases[x.Key] = l.order.PushBack(lease{x, time.Now().Add(remaining)})
 	if l.order.Len() > 1 {
 		return // run is waiting for an earlier lease
 	}
 	select {
-	case l.kick <- struct{}{}:
+	case l.wakeup <- struct{}{}:
 	default:
 	}
 }
@@ -128,7 +128,7 @@ func (l *lessor) run(ctx context.Context) {
 			t.Stop()
 			return
 		case <-t.C:
-		case <-l.kick:
+		case <-l.wakeup:
 			t.Stop()
 		}
 	}
@@ -141,8 +141,8 @@ func (l *lessor) takeExpired() (expired []model.Expiry, wait time.Duration) {
 	now := time.Now()
 	for el := l.order.Front(); el != nil; el = l.order.Front() {
 		x := el.Value.(lease)
-		if left := x.ends.Sub(now); left > 0 {
-			return expired, left
+		if remaining := x.deadline.Sub(now); remaining > 0 {
+			return expired, remaining
 		}
 		if len(expired) == maxExpiries {
 			return expired, 0

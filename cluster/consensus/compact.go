@@ -19,8 +19,8 @@ const (
 )
 
 // compactor triggers a snapshot, which truncates the log, when the entries since the last snapshot
-// exceed both the size of the state and minLogLimit. Raft itself considers only their number. The
-// compactor also replaces a snapshot that exceeds both.
+// take more bytes than both the state and minLogLimit. Raft itself considers only the number of
+// entries. The compactor also replaces a snapshot that is larger than that limit.
 type compactor struct {
 	e     *engine
 	files *snapshotStore
@@ -53,11 +53,11 @@ func (c *compactor) run(ctx context.Context) {
 
 // compact takes a snapshot if one is due.
 func (c *compactor) compact(ctx context.Context) error {
-	state, err := c.opts.Machine.Size()
+	stateSize, err := c.opts.Machine.Size()
 	if err != nil {
 		return err
 	}
-	limit := max(state, minLogLimit)
+	limit := max(stateSize, minLogLimit)
 	if c.e.disk.written.Load() <= cmp.Or(c.opts.LogLimit, limit) && c.files.size.Load() <= limit {
 		return nil
 	}

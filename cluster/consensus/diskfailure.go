@@ -45,9 +45,9 @@ func (g *guardedLog) write(op string, f func() error) error {
 	return err
 }
 
-// GetLog implements raft.LogStore. A failure takes the node out of Raft, because as leader it could
-// never replicate that entry. Raft panics if it cannot read an entry to apply, but those come from
-// the cache or were checked when the engine started.
+// GetLog implements raft.LogStore. A read error takes the node out of Raft, because as leader it
+// could never replicate the unreadable entry. Raft panics if it cannot read an entry that it must
+// apply, but such entries come from the cache or were checked when the engine started.
 func (g *guardedLog) GetLog(index uint64, log *raft.Log) error {
 	err := g.log.GetLog(index, log)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
@@ -128,8 +128,8 @@ type diskHealth struct {
 	mu    sync.Mutex // guards the fields below
 	err   error
 	since time.Time
-	// until is the index that must be applied before a failure to apply counts as resolved.
-	until uint64
+	// awaitIndex is the index that must be applied before a failure to apply counts as resolved.
+	awaitIndex uint64
 }
 
 func (s *diskHealth) get() (since time.Time, err error) {
@@ -139,35 +139,35 @@ func (s *diskHealth) get() (since time.Time, err error) {
 }
 
 // fail records a failure and reports whether the disk was healthy before.
-func (s *diskHealth) fail(err error, until uint64, now time.Time) bool {
+func (s *diskHealth) fail(err error, awaitIndex uint64, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.until = max(s.until, until)
-	fresh := s.err == nil
-	if fresh {
+	s.awaitIndex = max(s.awaitIndex, awaitIndex)
+	wasHealthy := s.err == nil
+	if wasHealthy {
 		s.since = now
 	}
 	s.err = err
-	return fresh
+	return wasHealthy
 }
 
-func (s *diskHealth) pending() uint64 {
+func (s *diskHealth) pendingIndex() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.until
+	return s.awaitIndex
 }
 
 // clear marks the disk as healthy and reports whether it had failed.
 func (s *diskHealth) clear() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	was := s.err != nil
-	s.err, s.since, s.until = nil, time.Time{}, 0
-	return was
+	hadFailed := s.err != nil
+	s.err, s.since, s.awaitIndex = nil, time.Time{}, 0
+	return hadFailed
 }
 
-func (r *Raft) reportDiskFailure(err error, until uint64) {
-	if r.disk.fail(err, until, r.opts.Now()) {
+func (r *Raft) reportDiskFailure(err error, awaitIndex uint64) {
+	if r.disk.fail(err, awaitIndex, r.opts.Now()) {
 		r.log.Error("Disk failed; leaving Raft and notifying without a quorum until it recovers",
 			"err", err, "retry_in", r.opts.Timing.ReopenDelay)
 	} else {
@@ -178,7 +178,7 @@ func (r *Raft) reportDiskFailure(err error, until uint64) {
 
 // awaitHealthy waits until the entries that failed have been applied, and then clears the failure.
 func (r *Raft) awaitHealthy(ctx context.Context) {
-	if until := r.disk.pending(); until > 0 && r.opts.Machine.WaitApplied(ctx, until) != nil {
+	if awaitIndex := r.disk.pendingIndex(); awaitIndex > 0 && r.opts.Machine.WaitApplied(ctx, awaitIndex) != nil {
 		return
 	}
 	if ctx.Err() == nil && r.disk.clear() {

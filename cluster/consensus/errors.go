@@ -87,13 +87,13 @@ func (e *NoQuorumError) Unwrap() error {
 	return public
 }
 
-// TooNewError is the detailed form of ErrTooNew. A member must stop if it meets a command that it
-// does not know, so no command is proposed before all members support it.
+// TooNewError is the detailed form of ErrTooNew. A member must stop if the log contains a command
+// that it does not know, so no command is proposed before all members support it.
 type TooNewError struct {
 	// Need is the required command version, and Have is the version that all members support.
 	Need, Have uint32
-	// Old describes the members that do not support Need. It is empty if all do, but the cluster
-	// has not raised its version yet.
+	// Old describes the members that do not support Need. It is empty if all members support it,
+	// but the cluster has not raised its version yet.
 	Old []string
 }
 

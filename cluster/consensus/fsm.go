@@ -31,8 +31,8 @@ type fsmAdapter struct {
 	// it.
 	lastIndex uint64
 
-	// stuck is the last index of a batch that failed or is still running. It is atomic because it
-	// is read while a hung write holds mu.
+	// stuck is the last index of a batch that has failed or is still being applied. It is atomic
+	// because it is read while a hung write holds mu.
 	stuck atomic.Uint64
 }
 
@@ -100,9 +100,9 @@ func (a *fsmAdapter) apply(batch []fsm.LogEntry, marker []byte) ([][]command.Res
 	return results, nil
 }
 
-// stop waits for the current batch and makes later ones fail, so that their futures resolve instead
-// of being abandoned at shutdown. Their outcome is unknown to the proposers, and the next engine
-// applies them.
+// stop waits for the current batch and makes later batches fail, so that their futures resolve
+// instead of being abandoned at shutdown. The proposers of those batches see an unknown outcome,
+// and the next engine applies the entries.
 func (a *fsmAdapter) stop() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -155,10 +155,10 @@ func (a *fsmAdapter) Restore(r io.ReadCloser) error {
 type fsmSnapshot struct{ snapshot *fsm.Snapshot }
 
 // Release implements raft.FSMSnapshot.
-func (h fsmSnapshot) Release() { h.snapshot.Release() }
+func (s fsmSnapshot) Release() { s.snapshot.Release() }
 
 // Persist implements raft.FSMSnapshot. Raft closes or cancels the sink.
-func (h fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	_, err := h.snapshot.WriteTo(sink)
+func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	_, err := s.snapshot.WriteTo(sink)
 	return err
 }

@@ -17,14 +17,14 @@ const (
 
 // runGC periodically deletes data that is older than Options.Retention.
 func (t *Term) runGC() {
-	seen := t.r.opts.Machine.View().HistorySeq()
+	lastSeq := t.r.opts.Machine.View().HistorySeq()
 	for clock.Sleep(t.ctx, gcInterval) {
 		// One command deletes a limited number of entries, so propose enough to keep up with the
 		// additions.
-		added := t.r.opts.Machine.View().HistorySeq() - seen
-		seen += added
-		before := model.Millis(t.r.opts.Now().Add(-t.r.opts.Retention).UnixMilli())
-		gc := command.GC{SilencesBefore: before, EntriesBefore: before, HistoryBefore: before, HistoryMax: maxHistoryEntries}
+		added := t.r.opts.Machine.View().HistorySeq() - lastSeq
+		lastSeq += added
+		cutoff := model.Millis(t.r.opts.Now().Add(-t.r.opts.Retention).UnixMilli())
+		gc := command.GC{SilencesBefore: cutoff, EntriesBefore: cutoff, HistoryBefore: cutoff, HistoryMax: maxHistoryEntries}
 		var err error
 		for n := uint64(0); n <= added && err == nil; n += command.MaxGCDeliveries {
 			_, err = t.Propose(t.ctx, gc)

@@ -104,8 +104,8 @@ func (t *Timing) SetDefaults() error {
 }
 
 // DiskFaults is consulted before every synced write and every applied batch. An error fails the
-// operation. Tests use it to simulate a slow, hung or full disk, and a node that runs on a
-// temporary copy of its data uses it to stay out of Raft.
+// operation. Tests use it to simulate a slow, hung or full disk. A node that runs on a temporary
+// copy of its data also uses it, to stay out of Raft.
 type DiskFaults interface {
 	BeforeWrite() error
 	BeforeApply() error

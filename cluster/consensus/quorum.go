@@ -14,10 +14,10 @@ import (
 type quorum struct {
 	mu   sync.Mutex // guards the fields below
 	held bool
-	// checked is the last check that found a quorum. confirmed is the latest time at which that
-	// quorum was certain.
-	checked, confirmed time.Time
-	lost               time.Time // start of the current outage
+	// checkedAt is the time of the last check that found a quorum. confirmedAt is the latest time
+	// at which that quorum was certain.
+	checkedAt, confirmedAt time.Time
+	lostAt                 time.Time // start of the current outage
 }
 
 // QuorumInterval is how often CheckQuorum must be called.
@@ -31,22 +31,22 @@ const suspendedGap = 10 * QuorumInterval
 func (q *quorum) update(held bool, confirmed time.Time) (changed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	now, was := time.Now(), q.held
+	now, wasHeld := time.Now(), q.held
 	q.held = held
 	switch {
-	case held && !was:
-		q.checked, q.confirmed = now, now
+	case held && !wasHeld:
+		q.checkedAt, q.confirmedAt = now, now
 	case held:
-		q.checked = now
-		if confirmed.After(q.confirmed) {
-			q.confirmed = confirmed
+		q.checkedAt = now
+		if confirmed.After(q.confirmedAt) {
+			q.confirmedAt = confirmed
 		}
-	case was && now.Sub(q.checked) < suspendedGap:
-		q.lost = q.confirmed
-	case was:
-		q.lost = now
+	case wasHeld && now.Sub(q.checkedAt) < suspendedGap:
+		q.lostAt = q.confirmedAt
+	case wasHeld:
+		q.lostAt = now
 	}
-	return held != was
+	return held != wasHeld
 }
 
 // HasQuorum reports whether the last CheckQuorum found a reachable leader.
@@ -63,7 +63,7 @@ func (r *Raft) WithoutQuorumFor() time.Duration {
 	if r.quorum.held {
 		return 0
 	}
-	return time.Since(r.quorum.lost)
+	return time.Since(r.quorum.lostAt)
 }
 
 // CheckQuorum reports whether there is a quorum now, and whether that has changed since the last
@@ -76,9 +76,9 @@ func (r *Raft) CheckQuorum() (held, changed bool) {
 // holdsQuorum reports whether this node is the leader or has had contact with the leader within an
 // election timeout. A node with a failed disk has no quorum.
 //
-// confirmed is the latest time at which the quorum was certain. For a follower, that is the
-// leader's last message. For a leader it is one lease ago, because a leader steps down after a
-// lease without a quorum.
+// confirmed is the latest time at which the quorum was certain. For a follower, that is the time of
+// the leader's last message. For a leader it is LeaderLeaseTimeout ago, because a leader steps down
+// after that long without a quorum.
 func (r *Raft) holdsQuorum() (held bool, confirmed time.Time) {
 	e := r.engine.Load()
 	if e == nil || e.failure() != nil {

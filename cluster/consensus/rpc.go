@@ -15,16 +15,16 @@ import (
 // callRemoteLeader sends one request to the leader, which must be another node. The recipient never
 // forwards it: a node that is no longer the leader responds with CodeNotLeader.
 func (r *Raft) callRemoteLeader(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
-	id, at := r.Leader()
+	id, address := r.Leader()
 	switch {
 	case r.isRetired():
 		return nil, fmt.Errorf("%w: %w", errRetired, r.retireCause)
-	case at == "":
+	case address == "":
 		return nil, errNoLeader
 	case id == r.opts.Self:
 		return nil, errNotLeader
 	}
-	return r.opts.Client.Call(ctx, at, kind, body)
+	return r.opts.Client.Call(ctx, address, kind, body)
 }
 
 // CallLeader sends a request to the leader, or calls local if this node is the leader. It retries
@@ -78,11 +78,11 @@ func (r *Raft) Handle(ctx context.Context, kind uint8, body []byte) (response []
 
 // NotLeaderError returns a follower's response to a leader-only request.
 func (r *Raft) NotLeaderError() error {
-	id, at := r.Leader()
+	id, address := r.Leader()
 	if id == r.opts.Self {
-		at = ""
+		address = ""
 	}
-	return &transport.RemoteError{Code: transport.CodeNotLeader, Message: at}
+	return &transport.RemoteError{Code: transport.CodeNotLeader, Message: address}
 }
 
 // handlePropose commits a proposal forwarded by another node.
@@ -102,12 +102,12 @@ func (r *Raft) handlePropose(ctx context.Context, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, transport.Refusef("%v", err)
 	}
-	a, err := r.toRaft.submit(ctx, p)
+	resp, err := r.toRaft.submit(ctx, p)
 	if err != nil {
 		return nil, toRemoteError(err)
 	}
 	wake(e.forwarded)
-	return wire.Encode(&a), nil
+	return wire.Encode(&resp), nil
 }
 
 func (r *Raft) handleRenew(body []byte) error {
@@ -115,11 +115,11 @@ func (r *Raft) handleRenew(body []byte) error {
 	if t == nil {
 		return r.NotLeaderError()
 	}
-	var q renewRequest
-	if err := wire.Decode(body, &q); err != nil {
+	var req renewRequest
+	if err := wire.Decode(body, &req); err != nil {
 		return transport.Refusef("%v", err)
 	}
-	if err := t.lessor.renew(q.Key, q.Token); err != nil {
+	if err := t.lessor.renew(req.Key, req.Token); err != nil {
 		return transport.Refusef("%v", err)
 	}
 	return nil

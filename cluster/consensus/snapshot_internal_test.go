@@ -29,6 +29,6 @@ func TestSnapshotThatFillsTheDiskIsRemoved(t *testing.T) {
 	sink.SnapshotSink = fullSink{sink.SnapshotSink}
 	err = sink.Cancel()
 	if left, _ := os.ReadDir(files.dir); err != nil || len(left) > 0 {
-		t.Errorf("%v is left, %v", left, err)
+		t.Errorf("after Cancel: files = %v, error = %v; want neither", left, err)
 	}
 }

@@ -44,8 +44,8 @@ func newStreamLayer(port Port, address string) *streamLayer {
 func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	id, at := splitQualified(address)
-	c, err := s.port.DialRaft(ctx, id, at)
+	id, hostPort := splitQualified(address)
+	c, err := s.port.DialRaft(ctx, id, hostPort)
 	if err != nil {
 		return nil, err
 	}
@@ -124,14 +124,14 @@ type addressBook struct{ r *Raft }
 // ServerAddr returns a node's current address, qualified with its ID.
 func (b addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	node := model.NodeID(id)
-	at := b.r.Address(node)
+	hostPort := b.r.Address(node)
 	switch {
-	case at == "":
+	case hostPort == "":
 		return "", fmt.Errorf("address of node %s: %w", id, ErrUnknownPeer)
 	case node == b.r.opts.Self:
-		return raft.ServerAddress(at), nil // Raft advertises this one, so it has no ID
+		return raft.ServerAddress(hostPort), nil // Raft advertises its own address, so it must not contain the ID
 	}
-	return qualifyAddress(node, at), nil
+	return qualifyAddress(node, hostPort), nil
 }
 
 // Address returns the address that a node advertises or, if that is unknown, its address in the
@@ -152,8 +152,8 @@ func qualifyAddress(id model.NodeID, address string) raft.ServerAddress {
 
 // splitQualified reverses qualifyAddress. id is empty for a plain address.
 func splitQualified(a raft.ServerAddress) (id model.NodeID, address string) {
-	if name, at, ok := strings.Cut(string(a), "@"); ok {
-		return model.NodeID(name), at
+	if name, hostPort, ok := strings.Cut(string(a), "@"); ok {
+		return model.NodeID(name), hostPort
 	}
 	return "", string(a)
 }

@@ -13,17 +13,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Transfer transfers leadership to the given voter or, if to is empty, to any eligible voter.
+// Transfer transfers leadership to target or, if target is empty, to any eligible voter.
 //
 // The target must first show that it has caught up. Raft's own choice could be a dead node, and
-// Raft would wait for an unreachable or lagging target until it times out. Two such waits in one
-// term can leave it in a transfer forever, rejecting all entries (hashicorp/raft issue 696).
-func (t *Term) Transfer(ctx context.Context, to model.NodeID) error {
+// Raft would wait for an unreachable or lagging target until it times out. Two such timeouts in one
+// term can leave Raft in the transfer state forever, where it rejects all entries (hashicorp/raft
+// issue 696).
+func (t *Term) Transfer(ctx context.Context, target model.NodeID) error {
 	for _, s := range t.e.configuration().Servers {
-		if !s.Voter || s.ID == t.e.id || to != "" && s.ID != to || !t.isReachable(s.ID) {
+		if !s.Voter || s.ID == t.e.id || target != "" && s.ID != target || !t.isReachable(s.ID) {
 			continue
 		}
-		if (to != "" || t.r.opts.Peers.CanLead(s.ID)) && t.awaitCaughtUp(ctx, s) {
+		if (target != "" || t.r.opts.Peers.CanLead(s.ID)) && t.awaitCaughtUp(ctx, s) {
 			err := t.change(ctx, func() raft.Future {
 				return t.e.raft.LeadershipTransferToServer(raft.ServerID(s.ID), raft.ServerAddress(s.Address))
 			})
@@ -42,15 +43,15 @@ var errTransferStuck = errors.New("leadership transfer is stuck")
 // transfer. Raft reports the failure after one election timeout, but stays in the transfer for as
 // long as the target does not respond, so two more timeouts are allowed. It returns when ctx is
 // canceled.
-func (e *engine) watchTransfers(ctx context.Context, election time.Duration, log *slog.Logger) {
+func (e *engine) watchTransfers(ctx context.Context, electionTimeout time.Duration, log *slog.Logger) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-e.transferFailed:
 		}
-		deadline := time.Now().Add(2 * election)
-		for errors.Is(e.barrier(ctx), raft.ErrLeadershipTransferInProgress) && clock.Sleep(ctx, election/10) {
+		deadline := time.Now().Add(2 * electionTimeout)
+		for errors.Is(e.barrier(ctx), raft.ErrLeadershipTransferInProgress) && clock.Sleep(ctx, electionTimeout/10) {
 			if time.Now().After(deadline) {
 				log.Warn("Leadership transfer is stuck; restarting Raft on this node")
 				e.fail(&resetError{errTransferStuck, func() {}})

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// buckets is the number of checksums in a comparison. With 50,000 alerts, one differing alert costs
-// a listing of about 50.
+// buckets is the number of checksums in a comparison. With 50,000 alerts, a bucket holds about 50,
+// all of which are listed if one of them differs.
 const buckets = 1024
 
 // bucketOf uses the upper bits of the hash, because the store uses the lower ones.
@@ -18,9 +18,9 @@ const noHorizon = math.MaxInt64
 // sums holds one order-independent checksum per bucket.
 type sums [buckets]uint64
 
-// sumsOf computes the checksums of the offered alerts that were last updated at or before horizon.
-// Some refreshes are in transit at any moment, so a horizon in the past compares only those that
-// should have arrived.
+// sumsOf computes the checksums of the alerts that have Entry.Offer set and were last updated at or
+// before horizon. Some refreshes are in transit at any moment, and a horizon in the past leaves
+// them out of the comparison.
 func sumsOf(s Store, horizon int64) *sums {
 	var out sums
 	for e := range s.Entries() {

@@ -14,8 +14,9 @@ const (
 	// settledAge is the minimum age of the updates in a periodic comparison. Newer ones may still
 	// be in transit.
 	settledAge = 30 * time.Second
-	// compareCostFactor limits the cost of requested comparisons. The link waits this many times as
-	// long as the last one took, and at least a second.
+	// compareCostFactor limits the share of time spent on requested comparisons. Before the next
+	// comparison, the link waits for the duration of the last one times this factor, and at least a
+	// second.
 	compareCostFactor = 20
 	// maxPeerSilence is how long a responsive peer may send no requests before this node assumes
 	// that the peer cannot reach it, and fetches the peer's alerts.
@@ -25,7 +26,7 @@ const (
 // runComparer compares this node's alerts with the peer's: when the peer is first reached, after
 // each failure, on request, and at regular intervals.
 func (l *link) runComparer(ctx context.Context) {
-	wait, horizon := minBackoff, int64(noHorizon)
+	backoff, horizon := minBackoff, int64(noHorizon)
 	for {
 		began := time.Now()
 		err := l.reconcile(ctx, horizon)
@@ -35,9 +36,9 @@ func (l *link) runComparer(ctx context.Context) {
 		minDelay, maxDelay := max(time.Second, compareCostFactor*time.Since(began)), l.x.opts.CompareInterval
 		if err != nil {
 			l.markDown(err)
-			minDelay, maxDelay, wait = wait, wait, min(2*wait, maxBackoff)
+			minDelay, maxDelay, backoff = backoff, backoff, min(2*backoff, maxBackoff)
 		} else {
-			wait = minBackoff
+			backoff = minBackoff
 		}
 		requested, ok := l.waitForCompare(ctx, minDelay, maxDelay)
 		if !ok {
@@ -81,21 +82,21 @@ func (l *link) reconcile(ctx context.Context, horizon int64) error {
 		return err
 	}
 	invalidations := l.beginCompare()
-	for from := 0; from < buckets; {
-		q := compareRequest{horizon: horizon, from: from, sums: *sumsOf(l.x.opts.Store, horizon)}
+	for firstBucket := 0; firstBucket < buckets; {
+		q := compareRequest{horizon: horizon, firstBucket: firstBucket, sums: *sumsOf(l.x.opts.Store, horizon)}
 		response, err := l.call(ctx, kindCompare, q.append(l.x.newRequest()))
 		if err != nil {
 			return err
 		}
 		c := response.compareResponse()
-		if response.err != nil || c.next <= from || c.next > buckets {
+		if response.err != nil || c.nextBucket <= firstBucket || c.nextBucket > buckets {
 			return errMalformed
 		}
 		l.markUp()
-		if err := l.repair(ctx, c, from); err != nil {
+		if err := l.repair(ctx, c, firstBucket); err != nil {
 			return err
 		}
-		from = c.next
+		firstBucket = c.nextBucket
 	}
 	l.x.metrics.countComparison(horizon)
 	l.markCompared(invalidations)
@@ -115,8 +116,8 @@ func (l *link) runOnConnect(ctx context.Context) error {
 	return l.x.opts.OnConnect(ctx, p)
 }
 
-// beginCompare returns the current invalidation count. If the peer is down, it also skips the feed,
-// because the comparison covers it.
+// beginCompare returns the current invalidation count. If the peer is down, it also moves the link
+// to the end of the feed, because the comparison will transfer the skipped changes.
 func (l *link) beginCompare() (invalidations uint64) {
 	f := l.x.feed
 	f.mu.Lock()
@@ -124,7 +125,7 @@ func (l *link) beginCompare() (invalidations uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.up {
-		l.read, l.since, l.urgent = f.end(), time.Time{}, false
+		l.feedPos, l.unsentSince, l.urgent = f.end(), time.Time{}, false
 	}
 	return l.invalidations
 }
@@ -132,10 +133,10 @@ func (l *link) beginCompare() (invalidations uint64) {
 // markUp records that the peer responds, which starts the sender.
 func (l *link) markUp() {
 	l.mu.Lock()
-	was := l.up
+	wasUp := l.up
 	l.up = true
 	l.mu.Unlock()
-	if !was {
+	if !wasUp {
 		signal(l.wake)
 	}
 }
@@ -143,26 +144,26 @@ func (l *link) markUp() {
 // markCompared records a completed comparison, unless the link was invalidated after beginCompare.
 func (l *link) markCompared(invalidations uint64) {
 	l.mu.Lock()
-	was := l.compared
+	wasCompared := l.compared
 	l.compared = l.up && l.invalidations == invalidations
-	is := l.compared
+	isCompared := l.compared
 	l.mu.Unlock()
-	if is && !was {
+	if isCompared && !wasCompared {
 		l.x.opts.Logger.Info("Alerts in sync with peer", "peer", model.NodeID(l.id))
 		l.x.setSynced("Received alerts from peers")
 	}
 }
 
 // repair transfers the differences in the buckets that c covers.
-func (l *link) repair(ctx context.Context, c *compareResponse, from int) error {
-	p := plan{own: make(map[uint64]Entry)}
-	own, theirs := c.differ.listing(l.x.opts.Store), make([][]Entry, buckets)
+func (l *link) repair(ctx context.Context, c *compareResponse, firstBucket int) error {
+	p := plan{local: make(map[uint64]Entry)}
+	local, remote := c.differing.listing(l.x.opts.Store), make([][]Entry, buckets)
 	for _, e := range c.entries {
-		theirs[bucketOf(e.State.Hash)] = append(theirs[bucketOf(e.State.Hash)], e)
+		remote[bucketOf(e.State.Hash)] = append(remote[bucketOf(e.State.Hash)], e)
 	}
-	for b := from; b < c.next; b++ {
-		if c.differ.has(b) {
-			p.addBucket(own[b], theirs[b])
+	for b := firstBucket; b < c.nextBucket; b++ {
+		if c.differing.has(b) {
+			p.addBucket(local[b], remote[b])
 		}
 	}
 	if len(p.refreshLocal) > 0 {
@@ -188,18 +189,18 @@ func (l *link) repair(ctx context.Context, c *compareResponse, from int) error {
 type plan struct {
 	push, pull, refresh []uint64
 	refreshLocal        []State
-	own                 map[uint64]Entry // entries of the current bucket
+	local               map[uint64]Entry // local entries of the current bucket
 }
 
 // addBucket adds the transfers that one bucket needs.
-func (p *plan) addBucket(own, theirs []Entry) {
-	clear(p.own)
-	for _, e := range own {
-		p.own[e.State.Hash] = e
+func (p *plan) addBucket(local, remote []Entry) {
+	clear(p.local)
+	for _, e := range local {
+		p.local[e.State.Hash] = e
 	}
-	for _, t := range theirs {
-		o, known := p.own[t.State.Hash]
-		delete(p.own, t.State.Hash)
+	for _, t := range remote {
+		o, known := p.local[t.State.Hash]
+		delete(p.local, t.State.Hash)
 		switch {
 		case !known:
 			if t.Offer {
@@ -219,7 +220,7 @@ func (p *plan) addBucket(own, theirs []Entry) {
 			p.pull, p.push = append(p.pull, t.State.Hash), append(p.push, t.State.Hash)
 		}
 	}
-	for h, e := range p.own {
+	for h, e := range p.local {
 		if e.Offer {
 			p.push = append(p.push, h)
 		}
@@ -262,11 +263,11 @@ const (
 
 // chooseAction compares a peer's state with the local one. known is false if there is no local
 // state.
-func chooseAction(own State, known bool, theirs State) action {
+func chooseAction(local State, known bool, remote State) action {
 	switch {
-	case !known || own.Sum != theirs.Sum:
+	case !known || local.Sum != remote.Sum:
 		return actionMerge
-	case theirs.Updated > own.Updated, theirs.Updated == own.Updated && theirs.Ends > own.Ends:
+	case remote.Updated > local.Updated, remote.Updated == local.Updated && remote.Ends > local.Ends:
 		return actionRefresh
 	default:
 		return actionKeep

@@ -17,8 +17,8 @@ type Exchange struct {
 	feed    *feed
 	client  *transport.Client
 	metrics *metrics
-	// boot identifies this run of the process.
-	boot    uint64
+	// bootID is a random number that identifies this run of the process.
+	bootID  uint64
 	started time.Time
 	// lastPoll is when Run last polled Options.Peers, in nanoseconds since started.
 	lastPoll atomic.Int64
@@ -34,7 +34,7 @@ type Exchange struct {
 func New(opts Options) *Exchange {
 	opts.setDefaults()
 	x := &Exchange{
-		opts: opts, feed: newFeed(opts.QueueSize), boot: rand.Uint64(), started: time.Now(),
+		opts: opts, feed: newFeed(opts.QueueSize), bootID: rand.Uint64(), started: time.Now(),
 		synced: make(chan struct{}),
 	}
 	x.links.Store(new([]*link))
@@ -76,10 +76,10 @@ func (x *Exchange) Changed(transitions, refreshes []uint64, urgent bool) {
 // peers to expect, or Options.SyncTimeout has passed.
 func (x *Exchange) Synced() <-chan struct{} { return x.synced }
 
-// IsInSync reports whether this node receives the same alerts as the others. That is the case if it
-// has no peers and expects none, or if at least one peer has been compared since it was last
-// unreachable and this process has not been suspended since. Otherwise, an alert that expired here
-// may have been refreshed elsewhere.
+// IsInSync reports whether this node receives the same alerts as its peers. That is the case if it
+// has no peers and expects none. It is also the case if a comparison with at least one peer has
+// completed, and since then the peer has stayed reachable and this process has not been suspended.
+// While IsInSync is false, an alert that expired here may have been refreshed elsewhere.
 func (x *Exchange) IsInSync() bool {
 	if x.sinceLastPoll() > suspendedGap {
 		return false
@@ -95,10 +95,10 @@ func (x *Exchange) sinceLastPoll() time.Duration {
 // Run exchanges alerts until ctx is canceled, and then flushes pending changes for at most a
 // second. It closes Options.Listener.
 func (x *Exchange) Run(ctx context.Context) error {
-	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
+	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var server, links sync.WaitGroup
 	s := &transport.Server{Handler: x.serve, MaxRunning: 4, MaxConns: 32, WriteTimeout: x.opts.Timeout, IdleTimeout: idleTimeout, Logger: x.opts.Logger}
-	server.Go(func() { s.Serve(serving, x.opts.Listener) })
+	server.Go(func() { s.Serve(serveCtx, x.opts.Listener) })
 	x.pollPeers(ctx, &links)
 	links.Wait()
 	stop()
@@ -132,7 +132,7 @@ func (x *Exchange) pollPeers(ctx context.Context, links *sync.WaitGroup) {
 
 func (x *Exchange) updateLinks(ctx context.Context, wg *sync.WaitGroup, peers []Peer) {
 	old := x.allLinks()
-	fresh := make([]*link, 0, len(peers))
+	current := make([]*link, 0, len(peers))
 	for _, p := range peers {
 		if p.ID == x.opts.Self {
 			continue
@@ -142,19 +142,19 @@ func (x *Exchange) updateLinks(ctx context.Context, wg *sync.WaitGroup, peers []
 			l = newLink(x, p)
 		}
 		l.setAddress(p.Address)
-		fresh = append(fresh, l)
+		current = append(current, l)
 	}
-	if slices.Equal(old, fresh) {
+	if slices.Equal(old, current) {
 		return
 	}
-	x.links.Store(&fresh)
-	for _, l := range fresh {
+	x.links.Store(&current)
+	for _, l := range current {
 		if !slices.Contains(old, l) {
 			l.start(ctx, wg)
 		}
 	}
 	for _, l := range old {
-		if !slices.Contains(fresh, l) {
+		if !slices.Contains(current, l) {
 			l.stop()
 		}
 	}
@@ -173,7 +173,7 @@ func (x *Exchange) checkSyncTimeout() {
 // setSynced closes Synced and logs msg, the first time that it is called.
 func (x *Exchange) setSynced(msg string) {
 	x.syncedOnce.Do(func() {
-		x.opts.Logger.Info(msg, "after", time.Since(x.started))
+		x.opts.Logger.Info(msg, "after", time.Since(x.started)) //nolint:sloglint // every caller passes a constant
 		close(x.synced)
 	})
 }

@@ -9,17 +9,17 @@ import (
 
 // An alert posted to one node reaches all nodes immediately.
 func TestPush(t *testing.T) {
-	bubble(t, 3, nil, func(r *testCluster) {
+	runCluster(t, 3, nil, func(r *testCluster) {
 		r.awaitInSync()
 		r.nodes[0].post(hashes(0, 10_000)...)
 		r.nodes[1].post(hashes(20_000, 10)...)
-		if took := r.until(time.Second, "all have the alerts", r.equal); took > 100*time.Millisecond {
-			t.Errorf("it took %s", took)
+		if took := r.waitUntil(time.Second, "all nodes have the alerts", r.haveSameAlerts); took > 100*time.Millisecond {
+			t.Errorf("replication took %s, want at most 100ms", took)
 		}
 		if n := len(r.nodes[2].clone()); n != 10_010 {
-			t.Errorf("a node has %d alerts", n)
+			t.Errorf("the third node has %d alerts, want 10010", n)
 		}
-		if n := r.nodes[0].value(t, "tocsin_exchange_lag_seconds"); n == 0 {
+		if n := r.nodes[0].metric(t, "tocsin_exchange_lag_seconds"); n == 0 {
 			t.Error("the lag is not measured")
 		}
 	})
@@ -27,51 +27,51 @@ func TestPush(t *testing.T) {
 
 // Refreshes are sent without bodies, within one round.
 func TestRefresh(t *testing.T) {
-	bubble(t, 3, nil, func(r *testCluster) {
+	runCluster(t, 3, nil, func(r *testCluster) {
 		r.awaitInSync()
 		all := hashes(0, 1000)
 		r.nodes[0].post(all...)
-		r.until(time.Second, "all have the alerts", r.equal)
+		r.waitUntil(time.Second, "all nodes have the alerts", r.haveSameAlerts)
 		time.Sleep(time.Minute)
 		before := r.nodes[1].mergedBodies()
 		r.nodes[0].refresh(all...)
-		r.until(1100*time.Millisecond, "all are refreshed", r.equal)
+		r.waitUntil(1100*time.Millisecond, "all nodes have the refreshes", r.haveSameAlerts)
 		if n := r.nodes[1].mergedBodies() - before; n != 0 {
-			t.Errorf("%d bodies were sent for refreshes", n)
+			t.Errorf("%d bodies were sent for refreshes, want 0", n)
 		}
 		time.Sleep(time.Second)
-		r.nodes[0].move(all[:1]...)
+		r.nodes[0].extendLocally(all[:1]...)
 		r.nodes[0].Changed(nil, all[:1], true)
-		if took := r.until(time.Second, "all are refreshed", r.equal); took > 20*time.Millisecond {
-			t.Errorf("an urgent refresh took %s", took)
+		if took := r.waitUntil(time.Second, "all nodes have the urgent refresh", r.haveSameAlerts); took > 20*time.Millisecond {
+			t.Errorf("an urgent refresh took %s, want at most 20ms", took)
 		}
 	})
 }
 
 // A peer requests the body of a refreshed alert that it does not have.
 func TestRefreshOfUnknownAlert(t *testing.T) {
-	bubble(t, 2, nil, func(r *testCluster) {
+	runCluster(t, 2, nil, func(r *testCluster) {
 		r.awaitInSync()
 		r.nodes[0].put(fakeAlert{hash: 1, updated: 1, text: 1})
 		r.nodes[1].put(fakeAlert{hash: 2, updated: 1, text: 1})
 		r.nodes[0].put(fakeAlert{hash: 2, updated: 2, starts: -1, text: 2})
 		r.nodes[0].Changed(nil, []uint64{1, 2}, false)
-		r.until(1100*time.Millisecond, "the peer has the alerts", r.equal)
+		r.waitUntil(1100*time.Millisecond, "the peer has the alerts", r.haveSameAlerts)
 	})
 }
 
 // If every node receives every post, only states and checksums are exchanged.
 func TestAllSourcesReachAllNodes(t *testing.T) {
-	bubble(t, 3, nil, func(r *testCluster) {
+	runCluster(t, 3, nil, func(r *testCluster) {
 		r.awaitInSync()
 		all := hashes(0, 600)
 		for _, n := range r.nodes {
 			n.post(all...)
 		}
-		r.until(time.Second, "all have the same", r.equal)
+		r.waitUntil(time.Second, "all nodes have the same alerts", r.haveSameAlerts)
 		time.Sleep(30 * time.Second)
-		taken, bytes := r.nodes[1].mergedBodies(), r.nodes[1].value(t, "tocsin_exchange_bytes_total", "received")
-		full := r.nodes[1].value(t, "tocsin_exchange_full_syncs_total")
+		bodiesBefore, bytes := r.nodes[1].mergedBodies(), r.nodes[1].metric(t, "tocsin_exchange_bytes_total", "received")
+		fullSyncsBefore := r.nodes[1].metric(t, "tocsin_exchange_full_syncs_total")
 		for range 60 {
 			for i := range 60 {
 				for _, n := range r.nodes {
@@ -81,24 +81,24 @@ func TestAllSourcesReachAllNodes(t *testing.T) {
 				time.Sleep(time.Second - 3*time.Millisecond)
 			}
 		}
-		if n := r.nodes[1].mergedBodies() - taken; n != 0 {
-			t.Errorf("%d bodies were sent", n)
+		if n := r.nodes[1].mergedBodies() - bodiesBefore; n != 0 {
+			t.Errorf("%d bodies were sent, want 0", n)
 		}
-		bytes = r.nodes[1].value(t, "tocsin_exchange_bytes_total", "received") - bytes
+		bytes = r.nodes[1].metric(t, "tocsin_exchange_bytes_total", "received") - bytes
 		// Each of two peers refreshes ten alerts a second and compares once a minute, as does this
 		// node.
 		if limit := 3600*2*(10*32+2*40) + 60*2*2*9000; bytes > float64(limit) {
 			t.Errorf("%.0f bytes received in an hour, want %d at most", bytes, limit)
 		}
-		if n := r.nodes[1].value(t, "tocsin_exchange_full_syncs_total") - full; n != 0 {
-			t.Errorf("%.0f full comparisons after the initial one", n)
+		if n := r.nodes[1].metric(t, "tocsin_exchange_full_syncs_total") - fullSyncsBefore; n != 0 {
+			t.Errorf("%.0f full comparisons after the initial one, want 0", n)
 		}
 	})
 }
 
 // A node that starts empty has all alerts before it reports being in sync.
 func TestLateJoinerGetsAll(t *testing.T) {
-	bubble(t, 3, nil, func(r *testCluster) {
+	runCluster(t, 3, nil, func(r *testCluster) {
 		r.awaitInSync()
 		r.nodes[2].stop()
 		all := hashes(0, 60_000)
@@ -109,9 +109,9 @@ func TestLateJoinerGetsAll(t *testing.T) {
 		r.start(2)
 		<-r.nodes[2].Synced()
 		if n := len(r.nodes[2].clone()); n != 60_001 {
-			t.Errorf("in sync with %d alerts", n)
+			t.Errorf("Synced with %d alerts, want 60001", n)
 		}
-		r.until(time.Second, "the others have its alerts", func() bool {
+		r.waitUntil(time.Second, "the other nodes have the new node's alert", func() bool {
 			_, a := r.nodes[0].State(3)
 			_, b := r.nodes[1].State(3)
 			return a && b
@@ -121,12 +121,12 @@ func TestLateJoinerGetsAll(t *testing.T) {
 
 // An alert that is not offered is not sent to a node that lacks it, but does update an older state.
 func TestUnofferedAlertIsNotSent(t *testing.T) {
-	bubble(t, 2, func(o *exchange.Options) { o.CompareInterval = 10 * time.Second }, func(r *testCluster) {
+	runCluster(t, 2, func(o *exchange.Options) { o.CompareInterval = 10 * time.Second }, func(r *testCluster) {
 		r.awaitInSync()
 		a, b := r.nodes[0], r.nodes[1]
 		a.mu.Lock()
-		a.alerts[1], a.over[1] = fakeAlert{hash: 1, updated: 5}, true
-		a.alerts[2], a.over[2] = fakeAlert{hash: 2, updated: 5, ends: 4}, true
+		a.alerts[1], a.notOffered[1] = fakeAlert{hash: 1, updated: 5}, true
+		a.alerts[2], a.notOffered[2] = fakeAlert{hash: 2, updated: 5, ends: 4}, true
 		a.mu.Unlock()
 		b.put(fakeAlert{hash: 2, updated: 3, ends: 9})
 		time.Sleep(20 * time.Second)
@@ -134,7 +134,7 @@ func TestUnofferedAlertIsNotSent(t *testing.T) {
 			t.Error("an alert that is not offered was sent")
 		}
 		if s, _ := b.State(2); s.Ends != 4 {
-			t.Errorf("the end is not known: %+v", s)
+			t.Errorf("peer's state = %+v, want Ends = 4", s)
 		}
 	})
 }
@@ -143,10 +143,10 @@ func TestUnofferedAlertIsNotSent(t *testing.T) {
 // seconds of healing.
 func TestHeal(t *testing.T) {
 	for _, length := range []time.Duration{2 * time.Second, time.Minute} {
-		bubble(t, 3, nil, func(r *testCluster) {
+		runCluster(t, 3, nil, func(r *testCluster) {
 			r.awaitInSync()
 			r.nodes[0].post(hashes(0, 100)...)
-			r.until(time.Second, "all have the alerts", r.equal)
+			r.waitUntil(time.Second, "all nodes have the alerts", r.haveSameAlerts)
 			r.net.Split([]string{r.nodes[0].ip}, []string{r.nodes[1].ip, r.nodes[2].ip})
 			r.nodes[0].post(hashes(1000, 100)...)
 			r.nodes[1].post(hashes(2000, 100)...)
@@ -156,7 +156,7 @@ func TestHeal(t *testing.T) {
 				t.Error("IsInSync does not match the partition")
 			}
 			r.net.Heal()
-			r.until(3*time.Second, "all have the same", r.equal)
+			r.waitUntil(3*time.Second, "all nodes have the same alerts", r.haveSameAlerts)
 			r.awaitInSync()
 		})
 	}
@@ -164,29 +164,29 @@ func TestHeal(t *testing.T) {
 
 // Two nodes that cannot reach each other exchange alerts through a third.
 func TestRelayThroughThirdNode(t *testing.T) {
-	bubble(t, 3, nil, func(r *testCluster) {
+	runCluster(t, 3, nil, func(r *testCluster) {
 		r.awaitInSync()
 		r.net.Split([]string{r.nodes[0].ip}, []string{r.nodes[1].ip})
 		time.Sleep(10 * time.Second)
 		for i := range 5 {
 			r.nodes[i%2].post(hashes(100*i, 10)...)
-			r.until(5*time.Second, "all have the same", r.equal)
+			r.waitUntil(5*time.Second, "all nodes have the same alerts", r.haveSameAlerts)
 		}
 	})
 }
 
 // A slow peer loses no alerts when the feed overflows.
 func TestOverflow(t *testing.T) {
-	bubble(t, 2, func(o *exchange.Options) { o.QueueSize = 50 }, func(r *testCluster) {
+	runCluster(t, 2, func(o *exchange.Options) { o.QueueSize = 50 }, func(r *testCluster) {
 		r.awaitInSync()
 		r.nodes[0].post(hashes(0, 1000)...)
-		r.until(5*time.Second, "the peer has all", r.equal)
-		if n := r.nodes[0].value(t, "tocsin_exchange_transitions_overflowed_total"); n != 950 {
+		r.waitUntil(5*time.Second, "the peer has all alerts", r.haveSameAlerts)
+		if n := r.nodes[0].metric(t, "tocsin_exchange_transitions_overflowed_total"); n != 950 {
 			t.Errorf("%.0f transitions overflowed, want 950", n)
 		}
 		r.nodes[0].refresh(hashes(0, 1000)...)
-		r.until(5*time.Second, "the peer has all", r.equal)
-		if n := r.nodes[0].value(t, "tocsin_exchange_refreshes_shed_total"); n != 950 {
+		r.waitUntil(5*time.Second, "the peer has all refreshes", r.haveSameAlerts)
+		if n := r.nodes[0].metric(t, "tocsin_exchange_refreshes_shed_total"); n != 950 {
 			t.Errorf("%.0f refreshes were shed, want 950", n)
 		}
 	})
@@ -194,18 +194,18 @@ func TestOverflow(t *testing.T) {
 
 // A hung peer does not delay another peer.
 func TestHungPeerDelaysNoOther(t *testing.T) {
-	bubble(t, 3, nil, func(r *testCluster) {
+	runCluster(t, 3, nil, func(r *testCluster) {
 		r.awaitInSync()
 		r.net.Split([]string{r.nodes[2].ip}, []string{r.nodes[0].ip, r.nodes[1].ip})
 		for i := range 100 {
 			r.nodes[0].post(hashes(i, 1)...)
-			r.until(100*time.Millisecond, "the other peer has it", func() bool {
+			r.waitUntil(100*time.Millisecond, "the reachable peer has the alert", func() bool {
 				_, ok := r.nodes[1].State(hashes(i, 1)[0])
 				return ok
 			})
 			time.Sleep(100 * time.Millisecond)
 		}
-		if r.nodes[0].value(t, "tocsin_exchange_peers_behind") != 1 {
+		if r.nodes[0].metric(t, "tocsin_exchange_peers_behind") != 1 {
 			t.Error("the peer that hangs does not count as behind")
 		}
 	})
@@ -213,20 +213,20 @@ func TestHungPeerDelaysNoOther(t *testing.T) {
 
 // A restarted peer gets all alerts again, even if its outage went unnoticed.
 func TestRestartOfAPeer(t *testing.T) {
-	bubble(t, 2, nil, func(r *testCluster) {
+	runCluster(t, 2, nil, func(r *testCluster) {
 		r.awaitInSync()
 		r.nodes[0].post(hashes(0, 10)...)
-		r.until(time.Second, "the peer has all", r.equal)
+		r.waitUntil(time.Second, "the peer has all alerts", r.haveSameAlerts)
 		r.nodes[1].stop()
 		r.nodes[1].fakeStore = newFakeStore()
 		r.start(1)
-		r.until(3*time.Second, "the peer has all", r.equal)
+		r.waitUntil(3*time.Second, "the restarted peer has all alerts", r.haveSameAlerts)
 	})
 }
 
 // An alert received just before shutdown still reaches the peer.
 func TestStopFlushesPendingAlerts(t *testing.T) {
-	bubble(t, 2, nil, func(r *testCluster) {
+	runCluster(t, 2, nil, func(r *testCluster) {
 		r.awaitInSync()
 		r.nodes[0].post(1)
 		r.nodes[0].cancel()
@@ -239,20 +239,20 @@ func TestStopFlushesPendingAlerts(t *testing.T) {
 
 func TestSynced(t *testing.T) {
 	t.Run("no peers", func(t *testing.T) {
-		bubble(t, 1, nil, func(r *testCluster) {
+		runCluster(t, 1, nil, func(r *testCluster) {
 			began := time.Now()
 			<-r.nodes[0].Synced()
 			if time.Since(began) != 0 || !r.nodes[0].IsInSync() {
-				t.Errorf("a node without others waited %s", time.Since(began))
+				t.Errorf("a single node waited %s, want it in sync immediately", time.Since(began))
 			}
 		})
 	})
 	t.Run("no peer responds", func(t *testing.T) {
-		bubble(t, 1, func(o *exchange.Options) { o.ExpectPeers = true }, func(r *testCluster) {
+		runCluster(t, 1, func(o *exchange.Options) { o.ExpectPeers = true }, func(r *testCluster) {
 			began := time.Now()
 			<-r.nodes[0].Synced()
 			if took := time.Since(began); took < 5*time.Second || took > 6*time.Second || r.nodes[0].IsInSync() {
-				t.Errorf("waited %s", took)
+				t.Errorf("Synced after %s, want 5s to 6s with IsInSync false", took)
 			}
 		})
 	})

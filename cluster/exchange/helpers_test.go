@@ -44,15 +44,15 @@ func (t fakeAlert) merge(in fakeAlert) fakeAlert {
 
 // fakeStore is a Store of fakeAlerts.
 type fakeStore struct {
-	mu      sync.Mutex
-	alerts  map[uint64]fakeAlert
-	over    map[uint64]bool // hashes that are not offered
-	bodies  int             // number of bodies merged
-	padding int             // added to each body
+	mu         sync.Mutex
+	alerts     map[uint64]fakeAlert
+	notOffered map[uint64]bool // hashes that are not offered
+	bodies     int             // number of bodies merged
+	padding    int             // number of bytes added to each body
 }
 
 func newFakeStore() *fakeStore {
-	return &fakeStore{alerts: make(map[uint64]fakeAlert), over: make(map[uint64]bool)}
+	return &fakeStore{alerts: make(map[uint64]fakeAlert), notOffered: make(map[uint64]bool)}
 }
 
 func (s *fakeStore) Entries() iter.Seq[exchange.Entry] {
@@ -60,7 +60,7 @@ func (s *fakeStore) Entries() iter.Seq[exchange.Entry] {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for h, t := range s.alerts {
-			if !yield(exchange.Entry{State: t.state(), Offer: !s.over[h]}) {
+			if !yield(exchange.Entry{State: t.state(), Offer: !s.notOffered[h]}) {
 				return
 			}
 		}
@@ -138,10 +138,10 @@ func (s *fakeStore) clone() map[uint64]fakeAlert {
 // testCluster is a set of nodes on an in-memory network in a synctest bubble.
 type testCluster struct {
 	*testing.T
-	net   *clustertest.Network
-	nodes []*node
-	tune  func(*exchange.Options)
-	sizes int
+	net       *clustertest.Network
+	nodes     []*node
+	configure func(*exchange.Options)
+	size      int
 }
 
 type node struct {
@@ -155,10 +155,12 @@ type node struct {
 
 const port = 9094
 
-func bubble(t *testing.T, size int, tune func(*exchange.Options), f func(*testCluster)) {
+// runCluster calls f with a running cluster of the given size. configure, if not nil, adjusts the
+// options of each node.
+func runCluster(t *testing.T, size int, configure func(*exchange.Options), f func(*testCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &testCluster{T: t, net: clustertest.New(1), tune: tune, sizes: size}
+		r := &testCluster{T: t, net: clustertest.New(1), configure: configure, size: size}
 		for i := range size {
 			r.nodes = append(r.nodes, &node{fakeStore: newFakeStore(), id: fmt.Sprintf("n%d", i), ip: fmt.Sprintf("10.0.0.%d", i+1)})
 			r.open(i)
@@ -190,13 +192,13 @@ func (r *testCluster) open(i int) {
 	}
 	n.metrics = prometheus.NewRegistry()
 	o := exchange.Options{
-		Self: n.id, Store: n.fakeStore, Dial: host.Dial, Listener: listener, ExpectPeers: r.sizes > 1,
+		Self: n.id, Store: n.fakeStore, Dial: host.Dial, Listener: listener, ExpectPeers: r.size > 1,
 		Peers:      func() []exchange.Peer { return r.peers(i) },
 		Registerer: n.metrics,
 		Logger:     slog.New(slog.NewTextHandler(r.Output(), nil)).With("node", n.id),
 	}
-	if r.tune != nil {
-		r.tune(&o)
+	if r.configure != nil {
+		r.configure(&o)
 	}
 	n.Exchange = exchange.New(o)
 }
@@ -214,7 +216,7 @@ func (n *node) run(r *testCluster) {
 }
 
 func (r *testCluster) peers(self int) (out []exchange.Peer) {
-	for i := range r.sizes {
+	for i := range r.size {
 		if i != self {
 			out = append(out, exchange.Peer{ID: fmt.Sprintf("n%d", i), Address: fmt.Sprintf("10.0.0.%d:%d", i+1, port)})
 		}
@@ -227,8 +229,8 @@ func (n *node) stop() {
 	<-n.done
 }
 
-// value returns the value of one of the node's metrics.
-func (n *node) value(t *testing.T, name string, labels ...string) float64 {
+// metric returns the sum of the node's series that have the given name and label values.
+func (n *node) metric(t *testing.T, name string, labels ...string) float64 {
 	t.Helper()
 	families, err := n.metrics.Gather()
 	if err != nil {
@@ -240,11 +242,11 @@ func (n *node) value(t *testing.T, name string, labels ...string) float64 {
 			continue
 		}
 		for _, m := range f.GetMetric() {
-			var has []string
+			var labelValues []string
 			for _, l := range m.GetLabel() {
-				has = append(has, l.GetValue())
+				labelValues = append(labelValues, l.GetValue())
 			}
-			if !slices.ContainsFunc(labels, func(l string) bool { return !slices.Contains(has, l) }) {
+			if !slices.ContainsFunc(labels, func(l string) bool { return !slices.Contains(labelValues, l) }) {
 				sum += m.GetCounter().GetValue() + m.GetGauge().GetValue() + float64(m.GetHistogram().GetSampleCount())
 			}
 		}
@@ -255,9 +257,9 @@ func (n *node) value(t *testing.T, name string, labels ...string) float64 {
 // awaitInSync waits until all nodes are in sync.
 func (r *testCluster) awaitInSync() {
 	r.Helper()
-	r.until(10*time.Second, "all nodes are in sync", func() bool {
+	r.waitUntil(10*time.Second, "all nodes are in sync", func() bool {
 		for _, n := range r.nodes {
-			if n.value(r.T, "tocsin_exchange_peers_behind") != 0 || !n.IsInSync() {
+			if n.metric(r.T, "tocsin_exchange_peers_behind") != 0 || !n.IsInSync() {
 				return false
 			}
 		}
@@ -265,13 +267,13 @@ func (r *testCluster) awaitInSync() {
 	})
 }
 
-// until polls holds every 10 ms of fake time, and returns how long it took to become true.
-func (r *testCluster) until(limit time.Duration, what string, holds func() bool) time.Duration {
+// waitUntil polls cond every 10 ms of fake time, and returns how long it took to become true.
+func (r *testCluster) waitUntil(limit time.Duration, description string, cond func() bool) time.Duration {
 	r.Helper()
 	began := time.Now()
-	for !holds() {
+	for !cond() {
 		if time.Since(began) > limit {
-			r.Fatalf("not within %s: %s", limit, what)
+			r.Fatalf("timed out after %s waiting until %s", limit, description)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -288,11 +290,12 @@ func (n *node) post(hashes ...uint64) {
 
 // refresh extends the end times of alerts.
 func (n *node) refresh(hashes ...uint64) {
-	n.move(hashes...)
+	n.extendLocally(hashes...)
 	n.Changed(nil, hashes, false)
 }
 
-func (n *node) move(hashes ...uint64) {
+// extendLocally extends the end times of alerts without notifying the exchange.
+func (n *node) extendLocally(hashes ...uint64) {
 	for _, h := range hashes {
 		n.mu.Lock()
 		t := n.alerts[h]
@@ -302,7 +305,7 @@ func (n *node) move(hashes ...uint64) {
 	}
 }
 
-func (r *testCluster) equal() bool {
+func (r *testCluster) haveSameAlerts() bool {
 	first := r.nodes[0].clone()
 	for _, n := range r.nodes[1:] {
 		if !maps.Equal(first, n.clone()) {

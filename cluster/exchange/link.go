@@ -21,9 +21,9 @@ type link struct {
 
 	mu      sync.Mutex // guards the fields below
 	address string
-	read    position
-	// since is when the oldest unsent transition was added, or zero if there is none.
-	since time.Time
+	feedPos position
+	// unsentSince is when the oldest unsent transition was added, or zero if there is none.
+	unsentSince time.Time
 	// urgent is set if refreshes must not wait for the next round.
 	urgent bool
 	// up is set while the peer responds. compared is set once a comparison has completed since the
@@ -31,8 +31,8 @@ type link struct {
 	up, compared bool
 	// invalidations counts how often compared was reset.
 	invalidations uint64
-	// boot identifies the peer's process. lastRequest is when the peer last sent a request.
-	boot        uint64
+	// bootID identifies the peer's process. lastRequest is when the peer last sent a request.
+	bootID      uint64
 	lastRequest time.Time
 }
 
@@ -67,7 +67,7 @@ func (l *link) isInSync() bool {
 func (l *link) isBehind() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.up || !l.compared || !l.since.IsZero() && time.Since(l.since) > time.Second
+	return !l.up || !l.compared || !l.unsentSince.IsZero() && time.Since(l.unsentSince) > time.Second
 }
 
 func (l *link) setAddress(address string) {
@@ -79,8 +79,8 @@ func (l *link) setAddress(address string) {
 // notify wakes the sender. The caller must hold the feed's lock.
 func (l *link) notify(transitions, urgent bool) {
 	l.mu.Lock()
-	if transitions && l.since.IsZero() {
-		l.since = time.Now()
+	if transitions && l.unsentSince.IsZero() {
+		l.unsentSince = time.Now()
 	}
 	l.urgent = l.urgent || urgent
 	l.mu.Unlock()
@@ -116,21 +116,21 @@ func signal(c chan struct{}) {
 // markDown records a failed request.
 func (l *link) markDown(err error) {
 	l.mu.Lock()
-	was := l.up
+	wasUp := l.up
 	l.up, l.compared = false, false
 	l.invalidations++
 	l.mu.Unlock()
-	if was {
+	if wasUp {
 		l.x.opts.Logger.Warn("Alert exchange with peer failed", "peer", model.NodeID(l.id), "err", err)
 		signal(l.compareNow)
 	}
 }
 
-// observeBoot records the peer's boot number, and requests a comparison if the peer has restarted.
+// observeBoot records the peer's boot ID, and requests a comparison if the peer has restarted.
 func (l *link) observeBoot(boot uint64) {
 	l.mu.Lock()
-	restarted := l.boot != 0 && l.boot != boot
-	l.boot = boot
+	restarted := l.bootID != 0 && l.bootID != boot
+	l.bootID = boot
 	l.mu.Unlock()
 	if restarted {
 		l.requestCompare()
@@ -139,7 +139,7 @@ func (l *link) observeBoot(boot uint64) {
 
 // newRequest returns an encoded request header.
 func (x *Exchange) newRequest() []byte {
-	return header{from: x.opts.Self, boot: x.boot, unreachable: x.unreachable()}.append(nil)
+	return header{from: x.opts.Self, bootID: x.bootID, unreachable: x.unreachable()}.append(nil)
 }
 
 // call sends a request and returns a reader positioned after the response's header.

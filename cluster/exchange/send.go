@@ -11,24 +11,24 @@ const flushTimeout = time.Second
 
 // runSender sends transitions as they arrive, and refreshes once per round.
 func (l *link) runSender(ctx context.Context) {
-	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	sendCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(flushTimeout, cancel) })()
 	round := time.NewTicker(l.x.opts.RefreshInterval)
 	defer round.Stop()
 	for ctx.Err() == nil {
-		due := false
+		refreshDue := false
 		select {
 		case <-l.wake:
 		case <-round.C:
-			due = true
+			refreshDue = true
 			l.checkPeerSilence()
 		case <-ctx.Done():
 		}
 		if !l.isUp() {
 			continue
 		}
-		if err := l.send(sending, due); err != nil {
+		if err := l.send(sendCtx, refreshDue); err != nil {
 			l.markDown(err)
 		}
 	}
@@ -51,11 +51,11 @@ const (
 	maxRefreshes   = 8192
 )
 
-// send sends all pending transitions and then, if due is set, the refreshes.
-func (l *link) send(ctx context.Context, due bool) error {
+// send sends all pending transitions and then, if refreshDue is set, the refreshes.
+func (l *link) send(ctx context.Context, refreshDue bool) error {
 	for {
 		hashes, since, urgent := l.nextTransitions()
-		due = due || urgent
+		refreshDue = refreshDue || urgent
 		if len(hashes) == 0 {
 			break
 		}
@@ -64,14 +64,14 @@ func (l *link) send(ctx context.Context, due bool) error {
 		}
 		l.x.metrics.lag.Observe(time.Since(since).Seconds())
 	}
-	if !due {
+	if !refreshDue {
 		return nil
 	}
 	hashes, more := l.nextRefreshes()
 	if err := l.refresh(ctx, hashes); err != nil || !more {
 		return err
 	}
-	// Transitions go first.
+	// More refreshes are pending, but any new transitions must be sent first.
 	return l.send(ctx, true)
 }
 
@@ -82,11 +82,11 @@ func (l *link) nextTransitions() (hashes []uint64, since time.Time, urgent bool)
 	f.mu.Lock()
 	l.mu.Lock()
 	var lost uint64
-	hashes, l.read.transitions, lost = f.transitions.read(nil, l.read.transitions, maxTransitions)
-	since, urgent = l.since, l.urgent
+	hashes, l.feedPos.transitions, lost = f.transitions.read(nil, l.feedPos.transitions, maxTransitions)
+	since, urgent = l.unsentSince, l.urgent
 	l.urgent = false
-	if l.read.transitions == f.transitions.end() {
-		l.since = time.Time{}
+	if l.feedPos.transitions == f.transitions.end() {
+		l.unsentSince = time.Time{}
 	}
 	l.mu.Unlock()
 	f.mu.Unlock()
@@ -102,8 +102,8 @@ func (l *link) nextRefreshes() (hashes []uint64, more bool) {
 	f.mu.Lock()
 	l.mu.Lock()
 	var lost uint64
-	hashes, l.read.refreshes, lost = f.refreshes.read(nil, l.read.refreshes, maxRefreshes)
-	more = l.read.refreshes < f.refreshes.end()
+	hashes, l.feedPos.refreshes, lost = f.refreshes.read(nil, l.feedPos.refreshes, maxRefreshes)
+	more = l.feedPos.refreshes < f.refreshes.end()
 	l.mu.Unlock()
 	f.mu.Unlock()
 	if lost > 0 {
@@ -123,16 +123,16 @@ func (l *link) push(ctx context.Context, hashes []uint64) error {
 	for len(hashes) > 0 {
 		// Most alerts take less than 512 bytes.
 		b := slices.Grow(l.x.newRequest(), min(chunkBytes+chunkBytes/8, 512*len(hashes)))
-		empty, sent := len(b), 0
+		headerLen, sent := len(b), 0
 		for len(hashes) > 0 && len(b) < chunkBytes {
-			was := len(b)
+			lenBefore := len(b)
 			b = appendRecord(b, l.x.opts.Store, hashes[0])
-			if len(b) > was {
+			if len(b) > lenBefore {
 				sent++
 			}
 			hashes = hashes[1:]
 		}
-		if len(b) == empty {
+		if len(b) == headerLen {
 			continue
 		}
 		if _, err := l.call(ctx, kindPush, b); err != nil {

@@ -16,7 +16,7 @@ func (x *Exchange) serve(_ context.Context, kind uint8, body []byte) ([]byte, er
 	if h := r.header(); r.err == nil {
 		x.observeRequest(h)
 	}
-	out := binary.LittleEndian.AppendUint64(nil, x.boot)
+	out := binary.LittleEndian.AppendUint64(nil, x.bootID)
 	switch kind {
 	case kindPush:
 		if records := r.records(); r.err == nil {
@@ -45,7 +45,7 @@ func (x *Exchange) observeRequest(h header) {
 		l.mu.Lock()
 		l.lastRequest = time.Now()
 		l.mu.Unlock()
-		l.observeBoot(h.boot)
+		l.observeBoot(h.bootID)
 	}
 	for _, id := range h.unreachable {
 		if l := x.findLink(id); l != nil && l.isUp() {
@@ -61,12 +61,12 @@ func (x *Exchange) serveRefresh(out []byte, r *reader) []byte {
 	}
 	var refreshes []State
 	for _, s := range states {
-		own, known := x.opts.Store.State(s.Hash)
-		switch chooseAction(own, known, s) {
+		local, known := x.opts.Store.State(s.Hash)
+		switch chooseAction(local, known, s) {
 		case actionRefresh:
 			refreshes = append(refreshes, s)
 		case actionMerge:
-			if !known || s.Updated >= own.Updated {
+			if !known || s.Updated >= local.Updated {
 				out = binary.LittleEndian.AppendUint64(out, s.Hash)
 			}
 		}
@@ -80,33 +80,33 @@ func (x *Exchange) serveCompare(out []byte, r *reader) []byte {
 	if r.err != nil {
 		return out
 	}
-	own := sumsOf(x.opts.Store, q.horizon)
+	local := sumsOf(x.opts.Store, q.horizon)
 	var c compareResponse
-	for b := q.from; b < buckets; b++ {
-		if own[b] != q.sums[b] {
-			c.differ.add(b)
+	for b := q.firstBucket; b < buckets; b++ {
+		if local[b] != q.sums[b] {
+			c.differing.add(b)
 		}
 	}
-	listing := c.differ.listing(x.opts.Store)
-	for c.next = q.from; c.next < buckets; c.next++ {
+	listing := c.differing.listing(x.opts.Store)
+	for c.nextBucket = q.firstBucket; c.nextBucket < buckets; c.nextBucket++ {
 		if len(c.entries)*entryBytes >= listingChunkBytes {
 			break
 		}
-		c.entries = append(c.entries, listing[c.next]...)
+		c.entries = append(c.entries, listing[c.nextBucket]...)
 	}
 	return c.append(out)
 }
 
 func (x *Exchange) servePull(out []byte, r *reader) []byte {
 	hashes := r.hashes()
-	done, at := 0, len(out)
+	done, countOffset := 0, len(out)
 	out = slices.Grow(out, min(chunkBytes+chunkBytes/8, 512*len(hashes)))
 	out = binary.LittleEndian.AppendUint32(out, 0)
 	for done < len(hashes) && len(out) < chunkBytes {
 		out = appendRecord(out, x.opts.Store, hashes[done])
 		done++
 	}
-	binary.LittleEndian.PutUint32(out[at:], uint32(done))
+	binary.LittleEndian.PutUint32(out[countOffset:], uint32(done))
 	return out
 }
 
@@ -114,13 +114,13 @@ func (x *Exchange) servePull(out []byte, r *reader) []byte {
 // peers.
 func (x *Exchange) receive(records []record) {
 	var bodies [][]byte
-	var refreshes, before, theirs []State
+	var refreshes, before, remote []State
 	for i := range records {
-		own, known := x.opts.Store.State(records[i].state.Hash)
-		switch chooseAction(own, known, records[i].state) {
+		local, known := x.opts.Store.State(records[i].state.Hash)
+		switch chooseAction(local, known, records[i].state) {
 		case actionMerge:
 			bodies = append(bodies, records[i].body)
-			before, theirs = append(before, own), append(theirs, records[i].state)
+			before, remote = append(before, local), append(remote, records[i].state)
 		case actionRefresh:
 			refreshes = append(refreshes, records[i].state)
 		}
@@ -134,9 +134,9 @@ func (x *Exchange) receive(records []record) {
 	}
 	x.metrics.merged.Add(float64(len(bodies)))
 	var merged []uint64
-	for i, t := range theirs {
-		own, known := x.opts.Store.State(t.Hash)
-		if known && own != before[i] && own != t {
+	for i, t := range remote {
+		local, known := x.opts.Store.State(t.Hash)
+		if known && local != before[i] && local != t {
 			merged = append(merged, t.Hash)
 		}
 	}

@@ -22,40 +22,40 @@ func blockDials(id string) func(*exchange.Options) {
 
 // The alerts of a peer that cannot dial this node are fetched from it.
 func TestOneWayConnectivity(t *testing.T) {
-	bubble(t, 2, blockDials("n1"), func(r *testCluster) {
-		r.until(5*time.Second, "one of them is in sync", r.nodes[0].IsInSync)
+	runCluster(t, 2, blockDials("n1"), func(r *testCluster) {
+		r.waitUntil(5*time.Second, "n0 is in sync", r.nodes[0].IsInSync)
 		for i := range 3 {
 			r.nodes[1].post(hashes(i, 1)...)
-			r.until(7*time.Second, "its alert is fetched", r.equal)
+			r.waitUntil(7*time.Second, "n0 has fetched the alert of n1", r.haveSameAlerts)
 			r.nodes[0].post(hashes(10+i, 1)...)
-			r.until(100*time.Millisecond, "it receives pushes as usual", r.equal)
+			r.waitUntil(100*time.Millisecond, "n1 has received the push", r.haveSameAlerts)
 		}
 	})
 }
 
 // A peer that restarts between two rounds and sends no requests is detected by its first response.
 func TestRestartDetectedByResponse(t *testing.T) {
-	bubble(t, 2, blockDials("n1"), func(r *testCluster) {
-		r.until(5*time.Second, "one of them is in sync", r.nodes[0].IsInSync)
+	runCluster(t, 2, blockDials("n1"), func(r *testCluster) {
+		r.waitUntil(5*time.Second, "n0 is in sync", r.nodes[0].IsInSync)
 		r.nodes[0].post(hashes(0, 10)...)
-		r.until(time.Second, "the peer has all", r.equal)
+		r.waitUntil(time.Second, "the peer has all alerts", r.haveSameAlerts)
 		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1500 * time.Millisecond)))
 		r.nodes[1].stop()
 		r.nodes[1].fakeStore = newFakeStore()
 		r.start(1)
-		r.until(2*time.Second, "the peer has all", r.equal)
+		r.waitUntil(2*time.Second, "the restarted peer has all alerts", r.haveSameAlerts)
 	})
 }
 
 // A suspended process is out of sync from the moment it resumes, and compares immediately.
 func TestSuspendedProcess(t *testing.T) {
-	var still atomic.Bool
-	bubble(t, 2, func(o *exchange.Options) {
+	var suspend atomic.Bool
+	runCluster(t, 2, func(o *exchange.Options) {
 		if peers := o.Peers; o.Self == "n0" {
 			o.Peers = func() []exchange.Peer {
-				if still.Load() {
+				if suspend.Load() {
 					time.Sleep(20 * time.Second)
-					still.Store(false)
+					suspend.Store(false)
 				}
 				return peers()
 			}
@@ -63,22 +63,22 @@ func TestSuspendedProcess(t *testing.T) {
 	}, func(r *testCluster) {
 		r.awaitInSync()
 		n := r.nodes[0]
-		full := n.value(t, "tocsin_exchange_full_syncs_total")
-		still.Store(true)
+		fullSyncsBefore := n.metric(t, "tocsin_exchange_full_syncs_total")
+		suspend.Store(true)
 		time.Sleep(10 * time.Second)
 		if n.IsInSync() {
 			t.Error("a suspended process reports being in sync")
 		}
 		time.Sleep(12 * time.Second)
-		if !n.IsInSync() || n.value(t, "tocsin_exchange_full_syncs_total") != full+1 {
-			t.Errorf("in sync: %v; %v comparisons after %v", n.IsInSync(), n.value(t, "tocsin_exchange_full_syncs_total"), full)
+		if !n.IsInSync() || n.metric(t, "tocsin_exchange_full_syncs_total") != fullSyncsBefore+1 {
+			t.Errorf("after resuming: IsInSync = %v with %v full comparisons, want true with one more than %v", n.IsInSync(), n.metric(t, "tocsin_exchange_full_syncs_total"), fullSyncsBefore)
 		}
 	})
 }
 
 // After a partition, a node reports being in sync only once it has the alerts that it missed.
 func TestNotInSyncUntilCompared(t *testing.T) {
-	bubble(t, 2, nil, func(r *testCluster) {
+	runCluster(t, 2, nil, func(r *testCluster) {
 		r.awaitInSync()
 		a, b := r.nodes[0], r.nodes[1]
 		r.net.Split([]string{a.ip}, []string{b.ip})
@@ -86,12 +86,12 @@ func TestNotInSyncUntilCompared(t *testing.T) {
 		b.post(hashes(0, 100)...)
 		r.net.Heal()
 		r.net.Delay(a.ip, b.ip, 100*time.Millisecond)
-		r.until(10*time.Second, "the node is in sync", func() bool {
-			in := a.IsInSync()
-			if n := len(a.clone()); in && n != 100 {
-				t.Fatalf("in sync with %d alerts", n)
+		r.waitUntil(10*time.Second, "the node is in sync", func() bool {
+			inSync := a.IsInSync()
+			if n := len(a.clone()); inSync && n != 100 {
+				t.Fatalf("in sync with %d alerts, want 100", n)
 			}
-			return in
+			return inSync
 		})
 	})
 }
@@ -99,30 +99,30 @@ func TestNotInSyncUntilCompared(t *testing.T) {
 // No alert is transferred before OnConnect has succeeded, on first contact and after each outage.
 func TestOnConnect(t *testing.T) {
 	var refuse atomic.Bool
-	var done atomic.Int64
+	var connects atomic.Int64
 	refuse.Store(true)
-	bubble(t, 2, func(o *exchange.Options) {
+	runCluster(t, 2, func(o *exchange.Options) {
 		o.OnConnect = func(context.Context, exchange.Peer) error {
 			if refuse.Load() {
 				return errors.New("not yet")
 			}
-			done.Add(1)
+			connects.Add(1)
 			return nil
 		}
 	}, func(r *testCluster) {
-		apart := func(when string) {
+		expectNoTransfer := func(when string) {
 			t.Helper()
 			time.Sleep(3 * time.Second)
-			if r.equal() {
+			if r.haveSameAlerts() {
 				t.Errorf("%s: alerts were transferred before OnConnect succeeded", when)
 			}
 		}
 		r.nodes[0].post(hashes(0, 3)...)
-		apart("first contact")
+		expectNoTransfer("first contact")
 		refuse.Store(false)
-		r.until(3*time.Second, "the peer has all", r.equal)
+		r.waitUntil(3*time.Second, "the peer has all alerts", r.haveSameAlerts)
 		r.awaitInSync() // one link may have done all the work, so wait for the other
-		if n := done.Load(); n != 2 {
+		if n := connects.Load(); n != 2 {
 			t.Errorf("OnConnect ran %d times at the first contact of two nodes, want 2", n)
 		}
 		refuse.Store(true)
@@ -130,20 +130,20 @@ func TestOnConnect(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		r.nodes[1].post(hashes(10, 3)...)
 		r.net.Heal()
-		apart("after a cut")
+		expectNoTransfer("after a partition")
 		refuse.Store(false)
-		r.until(3*time.Second, "both have all", r.equal)
+		r.waitUntil(3*time.Second, "both nodes have all alerts", r.haveSameAlerts)
 	})
 }
 
 // A suspension counts as an outage, so OnConnect runs again.
 func TestOnConnectAfterSuspend(t *testing.T) {
-	var done atomic.Int64
+	var connects atomic.Int64
 	var freeze atomic.Bool
-	bubble(t, 2, func(o *exchange.Options) {
+	runCluster(t, 2, func(o *exchange.Options) {
 		o.OnConnect = func(context.Context, exchange.Peer) error {
 			if o.Self == "n0" {
-				done.Add(1)
+				connects.Add(1)
 			}
 			return nil
 		}
@@ -156,14 +156,14 @@ func TestOnConnectAfterSuspend(t *testing.T) {
 		}
 	}, func(r *testCluster) {
 		r.nodes[0].post(hashes(0, 3)...)
-		r.until(3*time.Second, "the peer has all", r.equal)
+		r.waitUntil(3*time.Second, "the peer has all alerts", r.haveSameAlerts)
 		time.Sleep(10 * time.Second)
-		if n := done.Load(); n != 1 {
+		if n := connects.Load(); n != 1 {
 			t.Fatalf("OnConnect ran %d times at the first contact, want 1", n)
 		}
 		freeze.Store(true)
 		time.Sleep(10 * time.Second)
-		if n := done.Load(); n != 2 {
+		if n := connects.Load(); n != 2 {
 			t.Errorf("OnConnect ran %d times after the suspension, want 2", n)
 		}
 	})

@@ -38,9 +38,9 @@ var errMalformed = errors.New("malformed message")
 
 // header starts every request.
 type header struct {
-	// from is the sender's ID, and boot identifies its process.
-	from string
-	boot uint64
+	// from is the sender's ID, and bootID identifies its process.
+	from   string
+	bootID uint64
 	// unreachable lists the peers that the sender cannot reach, so that the receiver can relay
 	// their alerts.
 	unreachable []string
@@ -48,7 +48,7 @@ type header struct {
 
 func (h header) append(b []byte) []byte {
 	b = appendText(append(b, wireVersion), h.from)
-	b = binary.LittleEndian.AppendUint64(b, h.boot)
+	b = binary.LittleEndian.AppendUint64(b, h.bootID)
 	b = append(b, byte(len(h.unreachable)))
 	for _, id := range h.unreachable {
 		b = appendText(b, id)
@@ -147,7 +147,7 @@ func (r *reader) header() header {
 	if v := r.byte(); v != wireVersion {
 		r.err = errMalformed
 	}
-	h := header{from: r.text(), boot: r.uint64()}
+	h := header{from: r.text(), bootID: r.uint64()}
 	n := int(r.byte())
 	if n > maxUnreachable {
 		r.err = errMalformed
@@ -191,43 +191,43 @@ func (r *reader) records() []record {
 	return out
 }
 
-// compareRequest is the body of kindCompare. It holds the checksums of the buckets starting at
-// from.
+// compareRequest is the body of kindCompare. Only sums[firstBucket:] is sent.
 type compareRequest struct {
-	horizon int64
-	from    int
-	sums    sums
+	horizon     int64
+	firstBucket int
+	sums        sums
 }
 
 func (c *compareRequest) append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(c.horizon))
-	b = binary.LittleEndian.AppendUint16(b, uint16(c.from))
-	return appendHashes(b, c.sums[c.from:])
+	b = binary.LittleEndian.AppendUint16(b, uint16(c.firstBucket))
+	return appendHashes(b, c.sums[c.firstBucket:])
 }
 
 func (r *reader) compareRequest() *compareRequest {
-	c := &compareRequest{horizon: int64(r.uint64()), from: int(r.uint16())}
-	if c.from >= buckets || len(r.rest) != 8*(buckets-c.from) {
+	c := &compareRequest{horizon: int64(r.uint64()), firstBucket: int(r.uint16())}
+	if c.firstBucket >= buckets || len(r.rest) != 8*(buckets-c.firstBucket) {
 		r.err = errMalformed
 		return c
 	}
-	for i := c.from; i < buckets; i++ {
+	for i := c.firstBucket; i < buckets; i++ {
 		c.sums[i] = r.uint64()
 	}
 	return c
 }
 
-// compareResponse lists the differing buckets below next, and their entries.
+// compareResponse lists the buckets that differ, and their entries. It covers the buckets up to,
+// but not including, nextBucket.
 type compareResponse struct {
-	next    int
-	differ  bucketSet
-	entries []Entry
+	nextBucket int
+	differing  bucketSet
+	entries    []Entry
 }
 
 func (c *compareResponse) append(b []byte) []byte {
-	b = slices.Grow(b, 2+len(c.differ)+entryBytes*len(c.entries))
-	b = binary.LittleEndian.AppendUint16(b, uint16(c.next))
-	b = append(b, c.differ[:]...)
+	b = slices.Grow(b, 2+len(c.differing)+entryBytes*len(c.entries))
+	b = binary.LittleEndian.AppendUint16(b, uint16(c.nextBucket))
+	b = append(b, c.differing[:]...)
 	for _, e := range c.entries {
 		b = appendState(b, e.State)
 		if e.Offer {
@@ -240,8 +240,8 @@ func (c *compareResponse) append(b []byte) []byte {
 }
 
 func (r *reader) compareResponse() *compareResponse {
-	c := &compareResponse{next: int(r.uint16())}
-	copy(c.differ[:], r.bytes(len(c.differ)))
+	c := &compareResponse{nextBucket: int(r.uint16())}
+	copy(c.differing[:], r.bytes(len(c.differing)))
 	c.entries = make([]Entry, 0, len(r.rest)/entryBytes)
 	for r.more() {
 		c.entries = append(c.entries, Entry{State: r.state(), Offer: r.byte() != 0})

@@ -11,34 +11,34 @@ import (
 func TestWireRoundTrip(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := header{
-			from: rapid.StringN(0, 20, maxID).Draw(rt, "from"), boot: rapid.Uint64().Draw(rt, "boot"),
+			from: rapid.StringN(0, 20, maxID).Draw(rt, "from"), bootID: rapid.Uint64().Draw(rt, "boot"),
 			unreachable: rapid.SliceOfN(rapid.StringN(0, 5, maxID), 0, maxUnreachable).Draw(rt, "cut"),
 		}
-		q := compareRequest{horizon: rapid.Int64().Draw(rt, "horizon"), from: rapid.IntRange(0, buckets-1).Draw(rt, "from")}
-		for i := q.from; i < buckets; i++ {
+		q := compareRequest{horizon: rapid.Int64().Draw(rt, "horizon"), firstBucket: rapid.IntRange(0, buckets-1).Draw(rt, "from")}
+		for i := q.firstBucket; i < buckets; i++ {
 			q.sums[i] = uint64(i)
 		}
 		r := &reader{rest: q.append(h.append(nil))}
-		if got := r.header(); got.from != h.from || got.boot != h.boot || len(got.unreachable) != len(h.unreachable) {
-			rt.Fatalf("header %+v, read %+v", h, got)
+		if got := r.header(); got.from != h.from || got.bootID != h.bootID || len(got.unreachable) != len(h.unreachable) {
+			rt.Fatalf("decoded header = %+v, want %+v", got, h)
 		}
 		if got := r.compareRequest(); r.err != nil || !reflect.DeepEqual(*got, q) {
-			rt.Fatalf("comparison from %d, read from %d: %v", q.from, got.from, r.err)
+			rt.Fatalf("decoded request differs: first bucket = %d, want %d (error: %v)", got.firstBucket, q.firstBucket, r.err)
 		}
-		c := compareResponse{next: rapid.IntRange(0, buckets).Draw(rt, "next")}
+		c := compareResponse{nextBucket: rapid.IntRange(0, buckets).Draw(rt, "next")}
 		for range rapid.IntRange(0, 5).Draw(rt, "entries") {
 			e := Entry{State: State{rapid.Uint64().Draw(rt, "hash"), rapid.Int64().Draw(rt, "updated"), rapid.Int64().Draw(rt, "ends"), rapid.Uint64().Draw(rt, "sum")}, Offer: rapid.Bool().Draw(rt, "offer")}
 			c.entries = append(c.entries, e)
-			c.differ.add(bucketOf(e.State.Hash))
+			c.differing.add(bucketOf(e.State.Hash))
 		}
 		r = &reader{rest: c.append(nil)}
 		got := r.compareResponse()
-		if r.err != nil || got.next != c.next || got.differ != c.differ || len(got.entries) != len(c.entries) {
-			rt.Fatalf("response %+v, read %+v: %v", c, got, r.err)
+		if r.err != nil || got.nextBucket != c.nextBucket || got.differing != c.differing || len(got.entries) != len(c.entries) {
+			rt.Fatalf("decoded response = %+v, want %+v (error: %v)", got, c, r.err)
 		}
 		for i := range c.entries {
-			if got.entries[i] != c.entries[i] || !got.differ.has(bucketOf(c.entries[i].State.Hash)) {
-				rt.Fatalf("entry %+v, read %+v", c.entries[i], got.entries[i])
+			if got.entries[i] != c.entries[i] || !got.differing.has(bucketOf(c.entries[i].State.Hash)) {
+				rt.Fatalf("decoded entry = %+v, want %+v", got.entries[i], c.entries[i])
 			}
 		}
 	})
@@ -51,7 +51,7 @@ func TestMixCoversAllFields(t *testing.T) {
 		n := uint64(i)
 		for _, s := range [...]State{{Hash: n}, {Hash: 1 << 60, Updated: int64(n + 1)}, {Hash: 1 << 60, Ends: int64(n + 1)}, {Hash: 1 << 60, Sum: n + 1}} {
 			if o, ok := seen[mix(s)]; ok && o != s {
-				t.Fatalf("%+v and %+v mix to the same", s, o)
+				t.Fatalf("%+v and %+v have the same checksum", s, o)
 			}
 			seen[mix(s)] = s
 		}
@@ -80,13 +80,13 @@ func TestQueue(t *testing.T) {
 			}
 			for i, h := range out {
 				if h != start+missed+uint64(i) {
-					rt.Fatalf("read %d at %d", h, start+missed+uint64(i))
+					rt.Fatalf("read hash %d, want %d", h, start+missed+uint64(i))
 				}
 			}
 			got, at = append(got, out...), next
 		}
 		if uint64(len(got))+lost != at || len(q.hashes) > q.limit {
-			rt.Fatalf("read %d, lost %d, at %d; %d are kept", len(got), lost, at, len(q.hashes))
+			rt.Fatalf("%d read + %d lost, position %d, %d hashes kept; want the sum to equal the position, and at most the limit kept", len(got), lost, at, len(q.hashes))
 		}
 	})
 }
@@ -101,7 +101,7 @@ func FuzzServe(f *testing.F) {
 	f.Fuzz(func(t *testing.T, kind uint8, body []byte) {
 		out, err := x.serve(t.Context(), kind, body)
 		if (err == nil) != (len(out) > 0) {
-			t.Fatalf("responded with %d bytes and %v", len(out), err)
+			t.Fatalf("serve returned %d bytes and error %v, want either a response or an error", len(out), err)
 		}
 	})
 }

@@ -15,8 +15,9 @@ var errMessageTooLarge = errors.New("message does not fit a gossip packet")
 const maxQueued = 4096
 
 // A broadcast is sent retransmitsPerNode times for each live node, counting at most
-// maxRetransmitNodes. That is more often than memberlist sends its own messages, which receivers
-// forward. Here only the origin sends, and two packets to the same node count twice.
+// maxRetransmitNodes nodes. memberlist sends its own messages less often, because their receivers
+// forward them. A broadcast is sent only by its origin, and each packet counts as a send even if it
+// goes to a node that already has the message.
 const (
 	retransmitsPerNode = 4
 	maxRetransmitNodes = 16

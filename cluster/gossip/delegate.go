@@ -13,8 +13,8 @@ import (
 // errOtherCluster makes memberlist ignore a node.
 var errOtherCluster = errors.New("node of another cluster")
 
-// delegate implements memberlist's callbacks. They must not block. Most run under memberlist's
-// lock, so they must not call back into memberlist.
+// delegate implements memberlist's callbacks. They must not block. Most of them run under
+// memberlist's lock, so they must not call back into memberlist.
 type delegate struct{ g *Gossip }
 
 var (
@@ -29,7 +29,7 @@ var (
 func (d *delegate) NodeMeta(int) []byte {
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
-	return d.g.encoded
+	return d.g.encodedMeta
 }
 
 // NotifyMsg receives a broadcast from another node.
@@ -116,7 +116,7 @@ func (d *delegate) AckPayload() []byte { return nil }
 // NotifyPingComplete records how long a ping took.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, _ []byte) {
 	if m, ok := d.g.Member(model.NodeID(n.Name)); ok {
-		d.g.observe(m.Meta.ID, func(name string) { d.g.metrics.pings.WithLabelValues(name).Observe(rtt.Seconds()) })
+		d.g.withLabel(m.Meta.ID, func(name string) { d.g.metrics.pings.WithLabelValues(name).Observe(rtt.Seconds()) })
 	}
 	d.g.markAcked(n)
 }

@@ -20,7 +20,7 @@ const (
 // conflict records that a member's ID was announced from another address.
 type conflict struct {
 	address, otherAddress string
-	first, last           time.Time
+	firstSeen, lastSeen   time.Time
 }
 
 // recordConflict records a conflict. It keeps at most one per member.
@@ -32,27 +32,27 @@ func (g *Gossip) recordConflict(id model.NodeID, address, otherAddress string) {
 		return
 	}
 	now, c := time.Now(), g.conflicts[id]
-	if c.address != address || c.otherAddress != otherAddress || now.Sub(c.last) > duplicateTTL {
-		c = conflict{address: address, otherAddress: otherAddress, first: now}
+	if c.address != address || c.otherAddress != otherAddress || now.Sub(c.lastSeen) > duplicateTTL {
+		c = conflict{address: address, otherAddress: otherAddress, firstSeen: now}
 	}
-	c.last = now
+	c.lastSeen = now
 	if g.conflicts == nil {
 		g.conflicts = make(map[model.NodeID]conflict)
 	}
 	g.conflicts[id] = c
 }
 
-// Duplicates returns the members that are alive at their address, and whose ID a process at another
-// address has used within the last five minutes, ordered by ID.
+// Duplicates returns the members whose ID is in use twice, ordered by ID. Such a member is alive at
+// its own address, and a process at another address has used its ID within the last five minutes.
 func (g *Gossip) Duplicates() []model.DuplicateNode {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var out []model.DuplicateNode
 	for id, c := range g.conflicts {
 		switch m := g.members[id]; {
-		case m == nil || !m.Alive || m.Address != c.address || time.Since(c.last) > duplicateTTL:
+		case m == nil || !m.Alive || m.Address != c.address || time.Since(c.lastSeen) > duplicateTTL:
 			delete(g.conflicts, id)
-		case time.Since(c.first) > addressChangeDelay && m.Since.Before(c.first) && (m.Self || m.Acked.After(c.first)):
+		case time.Since(c.firstSeen) > addressChangeDelay && m.Since.Before(c.firstSeen) && (m.Self || m.Acked.After(c.firstSeen)):
 			out = append(out, model.DuplicateNode{ID: id, Name: m.Meta.Name, Address: c.address, OtherAddress: c.otherAddress})
 		}
 	}

@@ -26,7 +26,7 @@ func TestCopyOfAMemberIsReported(t *testing.T) {
 		n.Split([]string{"10.0.0.4"}, []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"})
 		time.Sleep(7 * time.Minute)
 		if got := nodes[0].Duplicates(); len(got) != 0 {
-			t.Errorf("duplicates are %+v after the copy has gone", got)
+			t.Errorf("Duplicates() = %+v after the copy has gone, want none", got)
 		}
 		for _, node := range append(nodes, twin) {
 			node.stop()
@@ -45,7 +45,7 @@ func TestMovedMemberIsNoDuplicate(t *testing.T) {
 		for range 120 {
 			time.Sleep(time.Second)
 			if got := nodes[0].Duplicates(); len(got) != 0 {
-				t.Fatalf("duplicates are %+v", got)
+				t.Fatalf("Duplicates() = %+v, want none", got)
 			}
 		}
 		for _, node := range append(nodes, moved) {

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// SetKeys replaces the encryption keys. The first key encrypts, and all keys decrypt. shared
-// indicates that other nodes have the keys too; until then this node joins no peer. SetKeys does
-// nothing if gossip was opened without keys.
+// SetKeys replaces the encryption keys. The first key encrypts, and all keys decrypt. The shared
+// argument indicates that other nodes have the keys too. While it is false, this node joins no
+// peer. SetKeys does nothing if gossip was opened without keys.
 func (g *Gossip) SetKeys(keys [][]byte, shared bool) error {
 	if g.keyring != nil {
 		g.mu.Lock()

@@ -21,8 +21,8 @@ type logWriter struct {
 	logger   *slog.Logger
 	throttle throttle
 
-	mu    sync.Mutex           // guards since
-	since map[string]time.Time // when each sender's gossip first failed to decrypt
+	mu           sync.Mutex           // guards since
+	firstFailure map[string]time.Time // when each sender's gossip first failed to decrypt
 }
 
 // unreadablePatterns match memberlist's log lines about malformed input. The rest of such a line
@@ -71,7 +71,7 @@ func (w *logWriter) Write(b []byte) (int, error) {
 		}
 		return len(b), nil
 	}
-	w.logger.Log(context.Background(), level, strings.TrimPrefix(text, "memberlist: "))
+	w.logger.Log(context.Background(), level, strings.TrimPrefix(text, "memberlist: ")) //nolint:sloglint // passes on the library's message
 	return len(b), nil
 }
 
@@ -98,14 +98,14 @@ func (w *logWriter) logUnreadable(text string) {
 func (w *logWriter) isPersistent(from string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	since, known := w.since[from]
+	since, known := w.firstFailure[from]
 	if known {
 		return time.Since(since) >= unreadableGracePeriod
 	}
-	if w.since == nil || len(w.since) >= maxSenders {
-		w.since = make(map[string]time.Time)
+	if w.firstFailure == nil || len(w.firstFailure) >= maxSenders {
+		w.firstFailure = make(map[string]time.Time)
 	}
-	w.since[from] = time.Now()
+	w.firstFailure[from] = time.Now()
 	return false
 }
 

@@ -15,7 +15,7 @@ func TestOversizedMetaOmitsIncarnation(t *testing.T) {
 			t.Fatal(err)
 		}
 		if m, err := gossip.DecodeMeta(b); err != nil || m.Name != name || m.Incarnation != want {
-			t.Errorf("name of %d bytes: decoded %d bytes, incarnation %q, error %v", len(name), len(m.Name), m.Incarnation, err)
+			t.Errorf("name of %d bytes: decoded a name of %d bytes, incarnation %q, error %v; want incarnation %q", len(name), len(m.Name), m.Incarnation, err, want)
 		}
 	}
 }

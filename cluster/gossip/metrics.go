@@ -178,18 +178,18 @@ func (p *peerInfo) Collect(ch chan<- prometheus.Metric) {
 // Per-peer series exist only for the names of current members.
 //
 // A scrape holds a vector's lock while it waits for gauges that need g.mu, so vectors must not be
-// used with g.mu held. Instead, creating and deleting a series both look up the name under
-// g.seriesMu, which scrapes never take. A member gives up its name before the series is deleted, so
-// any concurrent creation happens before the deletion.
+// used with g.mu held. Instead, the code that creates or deletes a series looks up the name while
+// it holds g.seriesMu, which scrapes never take. A name is removed from g.members before its series
+// is deleted, so a concurrent creation either precedes the deletion or does not find the name.
 
 // countAlive counts an alive message from a known member. A new member's first message is counted
 // by markAlive, because a series for a node that never becomes a member would never be deleted.
 func (g *Gossip) countAlive(id model.NodeID) {
-	g.observe(id, func(name string) { g.metrics.alive.WithLabelValues(name).Inc() })
+	g.withLabel(id, func(name string) { g.metrics.alive.WithLabelValues(name).Inc() })
 }
 
-// observe calls f with the member's metric label, if the member exists.
-func (g *Gossip) observe(id model.NodeID, f func(name string)) {
+// withLabel calls f with the member's metric label, if the member exists.
+func (g *Gossip) withLabel(id model.NodeID, f func(name string)) {
 	g.seriesMu.Lock()
 	defer g.seriesMu.Unlock()
 	if name := g.labelOf(id); name != "" {

@@ -18,8 +18,8 @@ func TestStaleNameCreatesNoSeries(t *testing.T) {
 	g.metrics = newMetrics(g)
 	d := &delegate{g}
 	for _, c := range []struct {
-		name  string
-		taken bool
+		name     string
+		accepted bool
 	}{{"am2", true}, {"stale", false}, {"staler", false}} {
 		meta := Meta{ID: "n2", Name: c.name}
 		b, err := meta.Encode()
@@ -30,7 +30,7 @@ func TestStaleNameCreatesNoSeries(t *testing.T) {
 		if err := d.NotifyAlive(n); err != nil {
 			t.Fatal(err)
 		}
-		if c.taken {
+		if c.accepted {
 			g.markAlive(n)
 		}
 	}
@@ -48,17 +48,17 @@ func TestPrunedMemberLeavesNoSeries(t *testing.T) {
 	g.metrics = newMetrics(g)
 	for range 200 {
 		g.members["n2"] = &Member{Meta: Meta{ID: "n2"}}
-		var forgotten sync.WaitGroup
-		g.observe("n2", func(name string) {
-			forgotten.Go(g.pruneLost)
+		var pruning sync.WaitGroup
+		g.withLabel("n2", func(name string) {
+			pruning.Go(g.pruneLost)
 			for g.labelOf("n2") != "" {
 				runtime.Gosched()
 			}
 			g.metrics.alive.WithLabelValues(name).Inc()
 		})
-		forgotten.Wait()
+		pruning.Wait()
 		if got := testutil.CollectAndCount(g.metrics.alive); got != 0 {
-			t.Fatalf("there are %d series and no nodes", got)
+			t.Fatalf("%d series remain after the last node was pruned, want 0", got)
 		}
 	}
 }

@@ -53,11 +53,11 @@ func TestScrapeWhileNodesJoin(t *testing.T) {
 
 // addNodesDuring adds nodes, up to a thousand per round, until scrape returns.
 func addNodesDuring[T any](g *Gossip, round int, scrape func() (T, error)) error {
-	over := make(chan error, 1)
-	go func() { _, err := scrape(); over <- err }()
+	scrapeDone := make(chan error, 1)
+	go func() { _, err := scrape(); scrapeDone <- err }()
 	for i := 0; ; i++ {
 		select {
-		case err := <-over:
+		case err := <-scrapeDone:
 			return err
 		default:
 		}

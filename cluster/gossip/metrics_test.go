@@ -54,22 +54,22 @@ func aliveMessages(t *testing.T, n *node, name string) float64 {
 func TestSeriesFollowMemberNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
-		soon := func(o *gossip.Options) { o.Timing.ReconnectTimeout = time.Minute }
-		a := open(t, n, 1, nil, soon)
+		forgetQuickly := func(o *gossip.Options) { o.Timing.ReconnectTimeout = time.Minute }
+		a := open(t, n, 1, nil, forgetQuickly)
 		b := open(t, n, 2, []string{"10.0.0.1:9094"})
 		time.Sleep(time.Minute)
-		want(t, "at first", peerLabels(t, a), "am1 am2")
+		expectEqual(t, "labels initially", peerLabels(t, a), "am1 am2")
 		if err := b.UpdateMeta(func(m *gossip.Meta) { m.Name = "other" }); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		want(t, "with another name", peerLabels(t, a), "am1 other")
-		want(t, "of itself", peerLabels(t, b), "am1 other")
+		expectEqual(t, "labels after the peer was renamed", peerLabels(t, a), "am1 other")
+		expectEqual(t, "labels on the renamed peer", peerLabels(t, b), "am1 other")
 
 		b.stop()
 		b = open(t, n, 2, []string{"10.0.0.1:9094"}, func(o *gossip.Options) { o.Meta.Name = "third" })
 		time.Sleep(time.Minute)
-		want(t, "started under another name", peerLabels(t, a), "am1 third")
+		expectEqual(t, "labels after the peer restarted under another name", peerLabels(t, a), "am1 third")
 
 		b.stop()
 		c := open(t, n, 3, []string{"10.0.0.1:9094"}, func(o *gossip.Options) { o.Meta.Name = "third" })
@@ -83,10 +83,10 @@ func TestSeriesFollowMemberNames(t *testing.T) {
 		if _, known := a.Member("n2"); known {
 			t.Fatal("the lost node was not pruned, so the test proves nothing")
 		}
-		want(t, "with another node of that name", peerLabels(t, a), "am1 third")
+		expectEqual(t, "labels after another node took over the name", peerLabels(t, a), "am1 third")
 		c.stop()
 		time.Sleep(5 * time.Minute)
-		want(t, "alone", peerLabels(t, a), "am1")
+		expectEqual(t, "labels after all peers were pruned", peerLabels(t, a), "am1")
 		a.stop()
 		clustertest.Drain()
 	})

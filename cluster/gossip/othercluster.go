@@ -14,8 +14,8 @@ import (
 // sighting records contact with a node of another cluster. The node's ID, Name and Cluster are
 // empty if its gossip uses a key that this node does not have.
 type sighting struct {
-	node        model.OtherClusterNode
-	first, last time.Time
+	node                model.OtherClusterNode
+	firstSeen, lastSeen time.Time
 }
 
 // unreadableGracePeriod is how long a peer's gossip must be unreadable before the peer counts as a
@@ -23,13 +23,13 @@ type sighting struct {
 const unreadableGracePeriod = 30 * time.Second
 
 func newSighting(m Meta, address string) sighting {
-	return sighting{node: model.OtherClusterNode{ID: m.ID, Name: m.Name, Cluster: m.Cluster, Address: address}, last: time.Now()}
+	return sighting{node: model.OtherClusterNode{ID: m.ID, Name: m.Name, Cluster: m.Cluster, Address: address}, lastSeen: time.Now()}
 }
 
 // isConfirmed reports whether the node is known to be in another cluster, rather than still
 // joining.
-func (f sighting) isConfirmed() bool {
-	return f.node.ID != "" || f.last.Sub(f.first) >= unreadableGracePeriod
+func (seen sighting) isConfirmed() bool {
+	return seen.node.ID != "" || seen.lastSeen.Sub(seen.firstSeen) >= unreadableGracePeriod
 }
 
 const (
@@ -43,25 +43,25 @@ const (
 // sightings is keyed by cluster and node ID, or by address if those are unknown.
 type sightings map[string]sighting
 
-// record stores f and reports whether it has just become confirmed.
-func (fs sightings) record(f sighting) (first bool) {
-	key := string(f.node.Cluster) + "/" + string(f.node.ID)
-	if f.node.ID == "" {
-		key = f.node.Address
+// record stores a sighting and reports whether it has just become confirmed.
+func (s sightings) record(seen sighting) (newlyConfirmed bool) {
+	key := string(seen.node.Cluster) + "/" + string(seen.node.ID)
+	if seen.node.ID == "" {
+		key = seen.node.Address
 	}
-	old, known := fs[key]
-	f.first = f.last
-	if known && f.last.Sub(old.last) <= sightingTTL {
-		f.first = old.first
+	old, known := s[key]
+	seen.firstSeen = seen.lastSeen
+	if known && seen.lastSeen.Sub(old.lastSeen) <= sightingTTL {
+		seen.firstSeen = old.firstSeen
 	}
-	if !known && len(fs) >= maxOtherClusterNodes {
-		maps.DeleteFunc(fs, func(_ string, old sighting) bool { return f.last.Sub(old.last) > sightingTTL })
+	if !known && len(s) >= maxOtherClusterNodes {
+		maps.DeleteFunc(s, func(_ string, old sighting) bool { return seen.lastSeen.Sub(old.lastSeen) > sightingTTL })
 	}
-	if !known && len(fs) >= maxOtherClusterNodes {
+	if !known && len(s) >= maxOtherClusterNodes {
 		return false
 	}
-	fs[key] = f
-	return f.isConfirmed() && (!known || !old.isConfirmed())
+	s[key] = seen
+	return seen.isConfirmed() && (!known || !old.isConfirmed())
 }
 
 // OtherClusterNodes returns the nodes of other clusters seen within the last minute, ordered by
@@ -81,17 +81,17 @@ func (g *Gossip) OtherClusterNodes() []model.OtherClusterNode {
 		}
 	}
 	var out []model.OtherClusterNode
-	for _, f := range found {
-		if f.node.Peer = slices.Contains(g.initial, f.node.Address); now.Sub(f.last) <= sightingTTL && f.isConfirmed() && f.node.Cluster != g.meta.Cluster {
-			out = append(out, f.node)
+	for _, seen := range found {
+		if seen.node.Peer = slices.Contains(g.peerAddresses, seen.node.Address); now.Sub(seen.lastSeen) <= sightingTTL && seen.isConfirmed() && seen.node.Cluster != g.meta.Cluster {
+			out = append(out, seen.node)
 		}
 	}
 	// A configured peer in another cluster introduces all its members. List only the peer.
 	hasPeer := make(map[model.ClusterID]bool)
-	for _, f := range out {
-		hasPeer[f.Cluster] = hasPeer[f.Cluster] || f.Peer
+	for _, seen := range out {
+		hasPeer[seen.Cluster] = hasPeer[seen.Cluster] || seen.Peer
 	}
-	out = slices.DeleteFunc(out, func(f model.OtherClusterNode) bool { return !f.Peer && hasPeer[f.Cluster] })
+	out = slices.DeleteFunc(out, func(seen model.OtherClusterNode) bool { return !seen.Peer && hasPeer[seen.Cluster] })
 	slices.SortFunc(out, func(a, b model.OtherClusterNode) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address))
 	})
@@ -106,59 +106,59 @@ func (g *Gossip) rejectIfOtherCluster(meta Meta, address string) bool {
 	if foreign {
 		toLog = g.recordSighting(toLog, meta, address)
 	}
-	own := g.meta.Cluster
+	ourCluster := g.meta.Cluster
 	g.mu.Unlock()
-	g.logOtherClusterNodes(own, toLog)
+	g.logOtherClusterNodes(ourCluster, toLog)
 	return foreign
 }
 
 // recordSighting stores a node of another cluster, and appends it to toLog if it is new. The caller
 // must hold g.mu.
 func (g *Gossip) recordSighting(toLog []sighting, meta Meta, address string) []sighting {
-	f := newSighting(meta, address)
-	if !g.otherClusters.record(f) {
+	seen := newSighting(meta, address)
+	if !g.otherClusters.record(seen) {
 		return toLog
 	}
-	f.node.Peer = slices.Contains(g.initial, address)
-	return append(toLog, f)
+	seen.node.Peer = slices.Contains(g.peerAddresses, address)
+	return append(toLog, seen)
 }
 
-func (g *Gossip) logOtherClusterNodes(own model.ClusterID, nodes []sighting) {
-	for _, f := range nodes {
+func (g *Gossip) logOtherClusterNodes(ourCluster model.ClusterID, nodes []sighting) {
+	for _, seen := range nodes {
 		hint := "give each cluster its own peers and --cluster.label; if the node should join this cluster, start it with an empty data directory"
-		if f.node.Peer {
+		if seen.node.Peer {
 			hint = "it is a configured peer of this node; to join its cluster, start this node with an empty data directory"
 		}
-		g.opts.Logger.Error("Refused node of another cluster", slog.Any("node", f.node.ID), slog.String("name", f.node.Name), slog.String("address", f.node.Address),
-			slog.Any("its_cluster", f.node.Cluster), slog.Any("our_cluster", own), slog.String("next", hint))
+		g.opts.Logger.Error("Refused node of another cluster", slog.Any("node", seen.node.ID), slog.String("name", seen.node.Name), slog.String("address", seen.node.Address),
+			slog.Any("its_cluster", seen.node.Cluster), slog.Any("our_cluster", ourCluster), slog.String("next", hint))
 	}
 }
 
 // recordUnreadable records a peer whose gossip uses an unknown key. It does nothing until this node
 // has a cluster.
 func (g *Gossip) recordUnreadable(ctx context.Context, address string) {
-	own := g.Meta().Cluster
-	if own == "" {
+	ourCluster := g.Meta().Cluster
+	if ourCluster == "" {
 		return
 	}
-	f := newSighting(Meta{}, address)
+	seen := newSighting(Meta{}, address)
 	if g.opts.Identify != nil {
-		f.node.ID, f.node.Cluster = g.opts.Identify(ctx, address)
+		seen.node.ID, seen.node.Cluster = g.opts.Identify(ctx, address)
 	}
-	if f.node.Cluster == own || f.node.Cluster == "" {
-		f.node.ID, f.node.Cluster = "", "" // not another cluster: one side may have missed a key rotation
+	if seen.node.Cluster == ourCluster || seen.node.Cluster == "" {
+		seen.node.ID, seen.node.Cluster = "", "" // not another cluster: one side may have missed a key rotation
 	}
-	f.last = time.Now()
+	seen.lastSeen = time.Now()
 	g.mu.Lock()
-	first := g.otherClusters.record(f)
-	f.node.Peer = slices.Contains(g.initial, address)
+	newlyConfirmed := g.otherClusters.record(seen)
+	seen.node.Peer = slices.Contains(g.peerAddresses, address)
 	g.mu.Unlock()
 	switch {
-	case !first:
-	case f.node.ID != "":
-		g.logOtherClusterNodes(own, []sighting{f})
+	case !newlyConfirmed:
+	case seen.node.ID != "":
+		g.logOtherClusterNodes(ourCluster, []sighting{seen})
 	default:
-		g.opts.Logger.Error("Peer encrypts its gossip with an unknown key", "address", address, "our_cluster", own,
+		g.opts.Logger.Error("Peer encrypts its gossip with an unknown key", "address", address, "our_cluster", ourCluster,
 			"next", "to join the peer's cluster, start this node with an empty data directory; otherwise see `tocsin help security-nodes`")
 	}
 }

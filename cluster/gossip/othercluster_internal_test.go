@@ -12,14 +12,14 @@ func TestExpiredSightingsAreEvicted(t *testing.T) {
 	now := time.Now()
 	for i := range 2 * maxOtherClusterNodes {
 		f := newSighting(Meta{}, fmt.Sprintf("10.0.0.%d:9094", i))
-		f.last = now
+		f.lastSeen = now
 		fs.record(f)
 	}
 	if len(fs) != maxOtherClusterNodes {
 		t.Errorf("got %d sightings, want at most %d", len(fs), maxOtherClusterNodes)
 	}
 	late := newSighting(Meta{ID: "n", Cluster: "c"}, "")
-	late.last = now.Add(sightingTTL + time.Second)
+	late.lastSeen = now.Add(sightingTTL + time.Second)
 	if !fs.record(late) {
 		t.Error("a current node was not recorded")
 	}

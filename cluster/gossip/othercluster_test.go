@@ -19,8 +19,8 @@ func TestOtherClusterIsReportedOnBothSides(t *testing.T) {
 		a := open(t, n, 1, nil, func(o *gossip.Options) { o.Meta.Cluster = "red" })
 		b := open(t, n, 2, []string{"10.0.0.1:9094"})
 		time.Sleep(10 * time.Second)
-		if fs := append(a.OtherClusterNodes(), b.OtherClusterNodes()...); len(fs) != 0 {
-			t.Errorf("a node without a cluster is listed as a node of another cluster: %+v", fs)
+		if reported := append(a.OtherClusterNodes(), b.OtherClusterNodes()...); len(reported) != 0 {
+			t.Errorf("a node without a cluster is listed as a node of another cluster: %+v", reported)
 		}
 		c := open(t, n, 3, []string{"10.0.0.1:9094"}, func(o *gossip.Options) { o.Meta.Cluster = "red" })
 		time.Sleep(10 * time.Second)
@@ -29,12 +29,12 @@ func TestOtherClusterIsReportedOnBothSides(t *testing.T) {
 		}
 		for range 5 {
 			time.Sleep(time.Minute)
-			fa, fb := a.OtherClusterNodes(), b.OtherClusterNodes()
-			if len(fa) != 1 || fa[0].ID != "n2" || fa[0].Cluster != "blue" || fa[0].Peer {
-				t.Errorf("red has met %+v", fa)
+			seenByRed, seenByBlue := a.OtherClusterNodes(), b.OtherClusterNodes()
+			if len(seenByRed) != 1 || seenByRed[0].ID != "n2" || seenByRed[0].Cluster != "blue" || seenByRed[0].Peer {
+				t.Errorf("OtherClusterNodes() on red = %+v, want only n2 of cluster blue, not as a configured peer", seenByRed)
 			}
-			if len(fb) != 1 || fb[0].ID != "n1" || fb[0].Cluster != "red" || fb[0].Address != "10.0.0.1:9094" || !fb[0].Peer {
-				t.Errorf("blue has met %+v", fb)
+			if len(seenByBlue) != 1 || seenByBlue[0].ID != "n1" || seenByBlue[0].Cluster != "red" || seenByBlue[0].Address != "10.0.0.1:9094" || !seenByBlue[0].Peer {
+				t.Errorf("OtherClusterNodes() on blue = %+v, want only the configured peer n1 of cluster red", seenByBlue)
 			}
 		}
 		if got := strings.Count(b.log.String(), "to join its cluster, start this node with an empty data directory"); got != 1 {
@@ -43,8 +43,8 @@ func TestOtherClusterIsReportedOnBothSides(t *testing.T) {
 		a.stop()
 		c.stop()
 		time.Sleep(3 * time.Minute)
-		if fs := b.OtherClusterNodes(); len(fs) != 0 {
-			t.Errorf("a stopped node is still reported: %+v", fs)
+		if reported := b.OtherClusterNodes(); len(reported) != 0 {
+			t.Errorf("a stopped node is still reported: %+v", reported)
 		}
 		b.stop()
 		clustertest.Drain()
@@ -55,21 +55,21 @@ func TestOtherClusterIsReportedOnBothSides(t *testing.T) {
 func TestPeerWithAnotherKeyIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
-		key := func(b byte) setup {
+		key := func(b byte) option {
 			return func(o *gossip.Options) { o.Keys = [][]byte{bytes.Repeat([]byte{b}, 32)} }
 		}
 		a := open(t, n, 1, nil, key(1), func(o *gossip.Options) { o.Meta.Cluster = "red" })
 		b := open(t, n, 2, []string{"10.0.0.1:9094"}, key(2), func(o *gossip.Options) { o.Meta.Cluster = "blue" })
 		c := open(t, n, 3, []string{"10.0.0.1:9094"}, key(3))
 		time.Sleep(time.Minute)
-		if fs := b.OtherClusterNodes(); len(fs) != 1 || fs[0].Address != "10.0.0.1:9094" || fs[0].Cluster != "" || !fs[0].Peer {
-			t.Errorf("blue has met %+v", fs)
+		if reported := b.OtherClusterNodes(); len(reported) != 1 || reported[0].Address != "10.0.0.1:9094" || reported[0].Cluster != "" || !reported[0].Peer {
+			t.Errorf("OtherClusterNodes() on blue = %+v, want only the configured peer's address", reported)
 		}
 		if got := strings.Count(b.log.String(), "Peer encrypts its gossip with an unknown key"); got != 1 {
-			t.Errorf("blue logged it %d times, want once:\n%s", got, b.log)
+			t.Errorf("blue logged the unknown key %d times, want once:\n%s", got, b.log)
 		}
-		if fs := c.OtherClusterNodes(); len(fs) != 0 || strings.Contains(c.log.String(), "level=ERROR") {
-			t.Errorf("a node that waits for its cluster's keys: %+v\n%s", fs, c.log)
+		if reported := c.OtherClusterNodes(); len(reported) != 0 || strings.Contains(c.log.String(), "level=ERROR") {
+			t.Errorf("node without a cluster: OtherClusterNodes() = %+v, want none and no logged error\n%s", reported, c.log)
 		}
 		a.stop()
 		b.stop()

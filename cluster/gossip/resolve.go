@@ -59,7 +59,7 @@ func (g *Gossip) PeerAddresses() (addresses, unresolved []string, ok bool) {
 			unresolved = append(unresolved, p.Peer)
 		}
 	}
-	addresses = slices.Clone(g.initial)
+	addresses = slices.Clone(g.peerAddresses)
 	slices.Sort(addresses)
 	return slices.Compact(addresses), unresolved, g.settled
 }
@@ -105,18 +105,18 @@ func (g *Gossip) resolvePeers(ctx context.Context) []ConfiguredPeer {
 
 // setConfigured stores the result of resolvePeers. The caller must hold g.mu.
 func (g *Gossip) setConfigured(configured []ConfiguredPeer) {
-	g.configured, g.initial = configured, nil
+	g.configured, g.peerAddresses = configured, nil
 	for _, p := range configured {
-		g.initial = append(g.initial, p.Addresses...)
+		g.peerAddresses = append(g.peerAddresses, p.Addresses...)
 	}
-	maps.DeleteFunc(g.reached, func(a string, _ bool) bool { return !slices.Contains(g.initial, a) })
+	maps.DeleteFunc(g.reached, func(a string, _ bool) bool { return !slices.Contains(g.peerAddresses, a) })
 }
 
 // warnPeer logs a problem with a configured peer. It is throttled because peers can be resolved
 // every second.
 func (g *Gossip) warnPeer(msg, peer string, err error) {
 	if g.peerLog.allow(peer) {
-		g.opts.Logger.Warn(msg, "peer", peer, "err", err)
+		g.opts.Logger.Warn(msg, "peer", peer, "err", err) //nolint:sloglint // every caller passes a constant
 	}
 }
 

@@ -19,12 +19,12 @@ func TestAbsentPeers(t *testing.T) {
 		defer a.stop()
 		const mistyped = "[nod3:9094 does not resolve: lookup nod3: no such host nobody:9094 (10.0.0.8:9094) does not respond 10.0.0.9:9094 does not respond]"
 		time.Sleep(30 * time.Second)
-		want(t, "before node2 is there", fmt.Sprint(a.AbsentPeers()), "[node2:9094 (10.0.0.2:9094) does not respond "+mistyped[1:])
+		expectEqual(t, "before node2 starts", fmt.Sprint(a.AbsentPeers()), "[node2:9094 (10.0.0.2:9094) does not respond "+mistyped[1:])
 		b := open(t, n, 2, nil)
 		time.Sleep(30 * time.Second)
-		want(t, "with node2", fmt.Sprint(a.AbsentPeers()), mistyped)
+		expectEqual(t, "with node2", fmt.Sprint(a.AbsentPeers()), mistyped)
 		b.stop()
 		time.Sleep(time.Minute)
-		want(t, "after node2 was lost", fmt.Sprint(a.AbsentPeers()), mistyped)
+		expectEqual(t, "after node2 was lost", fmt.Sprint(a.AbsentPeers()), mistyped)
 	})
 }

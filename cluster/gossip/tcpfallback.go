@@ -12,11 +12,12 @@ import (
 // affected member every second.
 const (
 	fallbackInterval = time.Second
-	// Members are probed in turn. UDP counts as blocked after silentRounds rounds without a
-	// response, but no sooner than minSilence.
+	// memberlist probes the members in turn. UDP counts as blocked once a member has not responded
+	// for silentRounds rounds of probes, and for at least minSilence.
 	silentRounds = 3
 	minSilence   = 5 * time.Second
-	// lostGracePeriod is how long a lost member is still included, since it may be alive.
+	// lostGracePeriod is how long the push/pulls continue with a lost member, since it may still be
+	// alive.
 	lostGracePeriod = time.Minute
 )
 

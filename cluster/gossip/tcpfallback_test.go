@@ -40,7 +40,7 @@ func TestWithoutUDP(t *testing.T) {
 			block()
 			for range 600 {
 				for _, x := range nodes {
-					if got := alive(x); got != "n1 n2 n3" {
+					if got := aliveIDs(x); got != "n1 n2 n3" {
 						t.Fatalf("%s sees %s after a short partition", x.Meta().ID, got)
 					}
 				}
@@ -56,7 +56,7 @@ func TestWithoutUDP(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for i, x := range nodes {
 			if i < 2 {
-				want(t, fmt.Sprint("after the end of n3, n", i+1), alive(x), "n1 n2")
+				expectEqual(t, fmt.Sprint("after n3 was closed, alive on n", i+1), aliveIDs(x), "n1 n2")
 			}
 			x.stop()
 		}

@@ -100,8 +100,8 @@ func (t *transport) accept() {
 // FinalAdvertiseAddr returns the address chosen by advertiseAddress.
 func (t *transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	parsed := net.ParseIP(ip)
-	if short := parsed.To4(); short != nil {
-		parsed = short
+	if ipv4 := parsed.To4(); ipv4 != nil {
+		parsed = ipv4
 	}
 	return parsed, port, nil
 }
@@ -129,15 +129,15 @@ func (t *transport) DialTimeout(address string, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	held := &dialedConn{Conn: c, owner: t}
+	conn := &dialedConn{Conn: c, owner: t}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ctx.Err() != nil {
 		_ = c.Close()
 		return nil, t.ctx.Err()
 	}
-	t.dialed[held] = struct{}{}
-	return held, nil
+	t.dialed[conn] = struct{}{}
+	return conn, nil
 }
 
 // Shutdown closes all dialed streams and the sockets.

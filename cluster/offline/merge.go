@@ -45,7 +45,7 @@ func (d *Deliveries) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-d.kick:
+		case <-d.wakeup:
 		case <-t.C:
 		}
 		for {
@@ -61,8 +61,8 @@ func (d *Deliveries) Run(ctx context.Context) {
 func (d *Deliveries) observe(c fsm.Change) {
 	d.mu.Lock()
 	relevant := c.Restored
-	for i := 0; i < len(c.Keys) && !relevant && len(d.keys) > 0; i++ {
-		_, relevant = d.keys[c.Keys[i]]
+	for i := 0; i < len(c.Keys) && !relevant && len(d.overlays) > 0; i++ {
+		_, relevant = d.overlays[c.Keys[i]]
 	}
 	d.mu.Unlock()
 	if relevant {
@@ -72,9 +72,9 @@ func (d *Deliveries) observe(c fsm.Change) {
 
 // dropMerged deletes the overlays that are in the ledger, and received ones that have expired.
 func (d *Deliveries) dropMerged() {
-	for _, k := range d.all() {
-		if d.isMerged(k.overlay) || !k.own && time.Since(k.at) > remoteOverlayTTL {
-			d.drop(k.overlay.Key, markOf(k.overlay))
+	for _, p := range d.all() {
+		if d.isMerged(p.overlay) || !p.isOwn && time.Since(p.storedAt) > remoteOverlayTTL {
+			d.drop(p.overlay.Key, markOf(p.overlay))
 		}
 	}
 }
@@ -89,17 +89,17 @@ func (d *Deliveries) mergeBatch(ctx context.Context) bool {
 	var cmds []command.Command
 	bytes := 0
 	isLeader := d.opts.Ledger.IsLeader()
-	for _, k := range d.all() {
+	for _, p := range d.all() {
 		if len(cmds) == maxMerge || bytes > maxMergeBytes {
 			break
 		}
-		if k.inFlight {
+		if p.inFlight {
 			continue
 		}
-		if (k.own || k.urgent || isLeader && time.Since(k.at) > orphanAge) && !d.shouldPostpone(k) {
-			due = append(due, k)
-			cmds = append(cmds, command.MergeOverlay{Overlay: d.rebase(k.overlay)})
-			bytes += k.bytes
+		if (p.isOwn || p.urgent || isLeader && time.Since(p.storedAt) > orphanAge) && !d.shouldPostpone(p) {
+			due = append(due, p)
+			cmds = append(cmds, command.MergeOverlay{Overlay: d.rebase(p.overlay)})
+			bytes += p.bytes
 		}
 	}
 	if len(cmds) == 0 {
@@ -119,32 +119,33 @@ func (d *Deliveries) mergeBatch(ctx context.Context) bool {
 	return progress
 }
 
-// shouldPostpone reports whether k must wait for a claim on its key to end. Merging it during
-// another send would make both notifications uncertain. After that send is settled, only the alerts
-// in which they differ are uncertain. This is common when a partition heals, because the overlay's
-// alerts are claimed as soon as they arrive.
-func (d *Deliveries) shouldPostpone(k pendingOverlay) bool {
-	e, ok := d.opts.Machine.View().Entry(k.overlay.Key)
-	if !ok || e.Claim == nil || e.Claim.Token == k.overlay.Delivery.Token {
+// shouldPostpone reports whether the overlay must wait for a claim on its key to end. Merging it
+// while another node is sending would leave it uncertain which alerts the receiver knows, for all
+// alerts of both notifications. After that send is settled, only the alerts in which the two differ
+// are uncertain. The case is common when a partition heals, because the overlay's alerts are
+// claimed as soon as they arrive.
+func (d *Deliveries) shouldPostpone(p pendingOverlay) bool {
+	e, ok := d.opts.Machine.View().Entry(p.overlay.Key)
+	if !ok || e.Claim == nil || e.Claim.Token == p.overlay.Delivery.Token {
 		return false
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	current, known := d.keys[k.overlay.Key][k.overlay.Origin]
+	current, known := d.overlays[p.overlay.Key][p.overlay.Origin]
 	if !known {
 		return true
 	}
 	if current.postponedAt.IsZero() {
 		current.postponedAt = time.Now()
-		d.keys[k.overlay.Key][k.overlay.Origin] = current
+		d.overlays[p.overlay.Key][p.overlay.Origin] = current
 	}
 	return time.Since(current.postponedAt) < claimWaitTimeout
 }
 
 // rebase returns o in a form that this node's ledger can merge. An overlay's base is the ledger
-// revision that its node had seen. After a recovery, the same number may refer to the old
-// incarnation, so the base of a non-member's overlay is cleared. Members' overlays keep it, because
-// without a base their notifications would be uncertain and be resent repeatedly.
+// revision that its node had seen. After a recovery, a non-member's revision numbers may refer to
+// the old incarnation, so the base of its overlay is cleared. A member's overlay keeps its base,
+// because without one its notification would count as uncertain and be resent repeatedly.
 func (d *Deliveries) rebase(o model.Overlay) model.Overlay {
 	if incarnation.WasRecovered(d.opts.Machine.View()) && o.Origin != d.opts.Self && !d.opts.Ledger.HasMember(o.Origin) {
 		o.BaseRev, o.BaseGen = 0, 0
@@ -152,19 +153,20 @@ func (d *Deliveries) rebase(o model.Overlay) model.Overlay {
 	return o
 }
 
-// handleResult processes the result of merging k, and reports whether k was deleted.
-func (d *Deliveries) handleResult(k pendingOverlay, r command.Result) bool {
+// handleResult processes the result of merging an overlay, and reports whether the overlay was
+// deleted.
+func (d *Deliveries) handleResult(p pendingOverlay, r command.Result) bool {
 	switch r.Code {
 	case command.CodeOK:
 		d.opts.Logger.Info("Merged notification sent without a quorum into the ledger",
-			"group_key", k.overlay.Key.Group, "receiver", k.overlay.Key.Receiver, "origin", k.overlay.Origin)
+			"group_key", p.overlay.Key.Group, "receiver", p.overlay.Key.Receiver, "origin", p.overlay.Origin)
 	case command.CodeInvalid:
 		d.opts.Logger.Error("Dropped invalid overlay",
-			"group_key", k.overlay.Key.Group, "receiver", k.overlay.Key.Receiver, "origin", k.overlay.Origin, "err", r.Detail)
+			"group_key", p.overlay.Key.Group, "receiver", p.overlay.Key.Receiver, "origin", p.overlay.Origin, "err", r.Detail)
 	default:
 		return false
 	}
 	d.merged.Inc()
-	d.drop(k.overlay.Key, markOf(k.overlay))
+	d.drop(p.overlay.Key, markOf(p.overlay))
 	return true
 }

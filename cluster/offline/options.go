@@ -57,5 +57,5 @@ type Options struct {
 	Logger  *slog.Logger
 	// Authorize returns an error if this node's state does not permit a write that the actor made
 	// at the given time. If Authorize is nil, all writes are permitted.
-	Authorize func(who model.Actor, made model.Millis) error
+	Authorize func(actor model.Actor, madeAt model.Millis) error
 }

@@ -14,19 +14,19 @@ import (
 // Target is the ID of that object.
 type write struct {
 	cmd command.Signed
-	// made is when the change was made, by the cluster's clock. The later of two changes to a
+	// madeAt is when the change was made, by the cluster's clock. The later of two changes to a
 	// target wins.
-	made model.Millis
-	own  bool
-	// at is when this node stored the write.
-	at time.Time
+	madeAt model.Millis
+	isOwn  bool
+	// storedAt is when this node stored the write.
+	storedAt time.Time
 	// raw is the output of encode.
 	raw []byte
 }
 
 // encode encodes w as a log entry, which also checks that the log would accept it.
 func (w write) encode() ([]byte, error) {
-	return command.Encode(command.Envelope{Stamp: w.made, Commands: []command.Command{w.cmd}})
+	return command.Encode(command.Envelope{Stamp: w.madeAt, Commands: []command.Command{w.cmd}})
 }
 
 func decodeWrite(b []byte) (write, error) {
@@ -36,7 +36,7 @@ func decodeWrite(b []byte) (write, error) {
 	}
 	if len(e.Commands) == 1 {
 		if c, ok := e.Commands[0].(command.Signed); ok && isAllowedOffline(c) {
-			return write{cmd: c, made: e.Stamp, raw: slices.Clone(b)}, nil
+			return write{cmd: c, madeAt: e.Stamp, raw: slices.Clone(b)}, nil
 		}
 	}
 	return write{}, fmt.Errorf("%w: not a change to a silence or an acknowledgement", ErrRejected)
@@ -66,11 +66,11 @@ func (w write) rebase(v *fsm.View) (command.Signed, bool) {
 	switch c := w.cmd.Command.(type) {
 	case command.PutSilence:
 		c.BaseRev = 0
-		if have, ok := v.Silence(w.cmd.Target); ok {
-			if have.UpdatedAt >= c.Silence.UpdatedAt {
+		if current, ok := v.Silence(w.cmd.Target); ok {
+			if current.UpdatedAt >= c.Silence.UpdatedAt {
 				return next, false
 			}
-			c.BaseRev = have.Rev
+			c.BaseRev = current.Rev
 		}
 		next.Command = c
 		return next, true
@@ -87,16 +87,16 @@ func (w write) rebase(v *fsm.View) (command.Signed, bool) {
 // revBase distinguishes the revisions of offline silences from those in the replicated state.
 const revBase = 1 << 62
 
-// changesOf builds the successor of old from the writes in all.
-func changesOf(all map[string]write, old *model.OfflineChanges) *model.OfflineChanges {
+// changesOf returns the combined effect of the given writes, as the revision that follows old.
+func changesOf(writes map[string]write, old *model.OfflineChanges) *model.OfflineChanges {
 	next := &model.OfflineChanges{Silences: make(map[string]*model.Silence), Acks: make(map[string]model.Record), Rev: old.Rev + 1}
-	for id, w := range all {
+	for id, w := range writes {
 		switch c := w.cmd.Command.(type) {
 		case command.PutSilence:
 			s := c.Silence
 			s.Rev = revBase | next.Rev
-			if was := old.Silences[id]; was != nil && was.UpdatedAt == s.UpdatedAt {
-				s.Rev = was.Rev
+			if previous := old.Silences[id]; previous != nil && previous.UpdatedAt == s.UpdatedAt {
+				s.Rev = previous.Rev
 			}
 			next.Silences[id] = &s
 		case command.PutRecord:

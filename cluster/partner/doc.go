@@ -6,9 +6,10 @@
 //
 // Every node polls one node of the partner once a second. Nothing is pushed, so a stolen token
 // cannot be used to mark a notification as sent. The state is hashed into buckets. A request
-// carries the checksums of the buckets that the node has, and the Report contains those that
-// differ. Any node can therefore respond, and no exchange state needs to survive a restart. A node
-// without a quorum does not respond, because its ledger lacks its latest notifications.
+// carries the checksums of the polling node's copy of the buckets, and the Report contains the
+// buckets that differ. Any node can therefore respond, and no exchange state needs to survive a
+// restart. A node without a quorum does not respond, because its ledger lacks its latest
+// notifications.
 //
 // The leader proposes the changes. Until they are applied, each node presents the partner's
 // notifications to the dispatcher as overlays.
@@ -25,9 +26,10 @@
 //
 // The later of two changes to a silence wins, by the clocks of the two clusters.
 //
-// An acknowledgement belongs to the cluster that created it. The other cluster keeps a copy and a
-// receipt for as long as it is reported. A receipt without its copy means that a user ended the
-// copy. That is reported back, and the owner ends the original.
+// An acknowledgement belongs to the cluster that created it. The other cluster stores two records
+// for as long as the owner reports it: a copy, and a receipt that shows that the copy was made. If
+// the receipt exists but the copy does not, a user has ended the copy. This is reported back, and
+// the owner then ends the original.
 //
 // The package upholds I6 and I24 (see `tocsin help invariants`).
 package partner

@@ -27,23 +27,23 @@ var (
 // exchange tries the partner's nodes in turn, starting with the last one that responded. It reports
 // whether the report was incomplete.
 func (l *Link) exchange(ctx context.Context, s *session) (more bool) {
-	c, old := s.config.Load(), s.theirs.Load()
+	c, old := s.config.Load(), s.partnerState.Load()
 	var failures []string
 	for range c.URLs {
-		address := c.URLs[s.next%len(c.URLs)]
+		address := c.URLs[s.nextURL%len(c.URLs)]
 		report, err := fetch(ctx, c.Client, address, old.state.sums())
 		if err == nil && report.Cluster == l.opts.View().Cluster() {
 			err = errSelf
 		}
 		if err == nil {
-			s.theirs.Store(old.with(report, l.opts.Now()))
+			s.partnerState.Store(old.withReport(report, l.opts.Now()))
 			if s.failure.Swap(nil) != nil {
 				l.opts.Logger.Info("Partner is reachable again", "partner", c.Name)
 			}
 			return report.More
 		}
 		failures = append(failures, hostOf(address)+": "+err.Error())
-		s.next++
+		s.nextURL++
 	}
 	failure := strings.Join(failures, "; ")
 	if s.failure.Swap(&failure) == nil && ctx.Err() == nil {
@@ -91,8 +91,8 @@ func fetch(ctx context.Context, client *http.Client, address string, sums []byte
 	return &report, nil
 }
 
-// with returns a copy of r updated with a report that arrived at now.
-func (r *replica) with(report *Report, now time.Time) *replica {
+// withReport returns a copy of r, updated with a report that arrived at the given time.
+func (r *replica) withReport(report *Report, now time.Time) *replica {
 	next := &replica{cluster: report.Cluster, terms: report.Terms, lastContact: time.Now()}
 	if r.cluster == report.Cluster || r.cluster == "" {
 		next.state, next.complete = r.state, r.complete || !report.More

@@ -27,7 +27,8 @@ type Options struct {
 	Quorum func() model.Quorum
 	Now    func() time.Time
 	View   func() *fsm.View
-	// Shared reports whether both clusters send for a key. Other keys are not reported.
+	// Shared reports whether both clusters can send the notifications of a key. Only such keys are
+	// reported.
 	Shared func(model.DeliveryKey) bool
 	Logger *slog.Logger
 }
@@ -38,7 +39,7 @@ type Config struct {
 	// URLs lists the report endpoints of the partner's nodes. At least one is required.
 	URLs   []string
 	Client *http.Client
-	// Terms holds this cluster's terms.
+	// Terms holds the settings of this cluster that the partner compares with its own.
 	Terms Terms
 }
 
@@ -49,21 +50,22 @@ type Link struct {
 	wake    chan struct{}
 
 	mu sync.Mutex // guards the fields below
-	// own caches the reported state for ownView. reports counts the calls of Report.
-	own     *state
-	ownView *fsm.View
-	reports int
+	// localState caches the state that this node reports, and was built from localView. reports
+	// counts the calls of Report.
+	localState *state
+	localView  *fsm.View
+	reports    int
 }
 
 // session lasts as long as the configuration names the same partner.
 type session struct {
-	began  time.Time
-	config atomic.Pointer[Config]
-	theirs atomic.Pointer[replica]
+	startedAt    time.Time
+	config       atomic.Pointer[Config]
+	partnerState atomic.Pointer[replica]
 	// failure is the error of the last exchange, or nil if it succeeded.
 	failure atomic.Pointer[string]
-	// next is the index of the URL to try first. Only Run uses it.
-	next int
+	// nextURL is the index of the URL to try first. Only Run uses it.
+	nextURL int
 }
 
 // New returns a Link without a partner.
@@ -77,8 +79,8 @@ func (l *Link) SetConfig(c *Config) {
 		return
 	}
 	if s == nil || s.config.Load().Name != c.Name {
-		s = &session{began: time.Now()}
-		s.theirs.Store(&replica{})
+		s = &session{startedAt: time.Now()}
+		s.partnerState.Store(&replica{})
 	}
 	s.config.Store(c)
 	l.current.Store(s)
@@ -112,14 +114,15 @@ func (l *Link) Run(ctx context.Context) error {
 	}
 }
 
-// ErrNoQuorum means that this node cannot report because it has no quorum.
-var ErrNoQuorum = errors.New("this node has no quorum, so its ledger may be incomplete")
+// errNoQuorum means that this node cannot report because it has no quorum.
+var errNoQuorum = errors.New("this node has no quorum, so its ledger may be incomplete")
 
-// Report returns the buckets whose checksums differ from sums. It returns ErrNoQuorum.
+// Report returns the buckets whose checksums differ from sums. It fails with errNoQuorum if this
+// node has no quorum.
 func (l *Link) Report(sums []byte) (*Report, error) {
 	v := l.opts.View()
 	if !l.opts.Quorum().Held || v.Cluster() == "" {
-		return nil, ErrNoQuorum
+		return nil, errNoQuorum
 	}
 	r := &Report{Cluster: v.Cluster(), Now: model.MillisOf(l.opts.Now())}
 	if s := l.current.Load(); s != nil {
@@ -127,26 +130,26 @@ func (l *Link) Report(sums []byte) (*Report, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ownView != v {
-		l.own, l.ownView = stateOf(v, l.opts.Shared), v
+	if l.localView != v {
+		l.localState, l.localView = stateOf(v, l.opts.Shared), v
 	}
 	l.reports++
-	r.Buckets, r.More = l.own.differing(sums, l.reports%bucketCount)
+	r.Buckets, r.More = l.localState.differing(sums, l.reports%bucketCount)
 	return r, nil
 }
 
 // LastContact returns the time of the partner's last report, with a monotonic reading. Until the
 // partner's state has been fetched completely once, it returns the time at which polling began, and
 // false.
-func (l *Link) LastContact() (at time.Time, ever bool) {
+func (l *Link) LastContact() (at time.Time, ok bool) {
 	s := l.current.Load()
 	if s == nil {
 		return time.Time{}, false
 	}
-	if r := s.theirs.Load(); r.complete {
+	if r := s.partnerState.Load(); r.complete {
 		return r.lastContact, true
 	}
-	return s.began, false
+	return s.startedAt, false
 }
 
 // find returns the partner's state and its entry for key. The entry is nil if there is none.
@@ -155,7 +158,7 @@ func (l *Link) find(key model.DeliveryKey) (*replica, *reportedEntry) {
 	if s == nil {
 		return nil, nil
 	}
-	r := s.theirs.Load()
+	r := s.partnerState.Load()
 	return r, r.state.find(key)
 }
 
@@ -181,7 +184,7 @@ func (l *Link) Status() (*model.PartnerStatus, Terms) {
 	if s == nil {
 		return nil, Terms{}
 	}
-	r := s.theirs.Load()
+	r := s.partnerState.Load()
 	status := &model.PartnerStatus{Name: s.config.Load().Name, ClockAhead: r.clockAhead.Seconds()}
 	if r.complete {
 		status.LastContact = model.At(l.opts.Now().Add(-time.Since(r.lastContact)))

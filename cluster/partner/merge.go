@@ -99,14 +99,14 @@ func newSilences(v *fsm.View, b *bucket, now model.Millis) (all []change) {
 	for _, s := range b.Silences {
 		s.Rev = 0
 		put, action := command.PutSilence{Silence: s}, "silence.create"
-		have, ok := v.Silence(s.ID)
+		current, ok := v.Silence(s.ID)
 		switch {
 		case !ok && s.State(now) == model.SilenceExpired: // it may have been garbage-collected here
 			continue
-		case ok && (have.UpdatedAt >= s.UpdatedAt || fsm.SameSilence(have, &s)):
+		case ok && (current.UpdatedAt >= s.UpdatedAt || fsm.SameSilence(current, &s)):
 			continue
 		case ok:
-			put.BaseRev, action = have.Rev, "silence.change"
+			put.BaseRev, action = current.Rev, "silence.change"
 		}
 		detail := s.MatcherText() + " until " + model.AtMillis(s.EndsAt).UTC().Format(time.RFC3339) + ", created by " + s.CreatedBy
 		all = append(all, change{command.As(put, action, s.ID, detail)})
@@ -157,7 +157,7 @@ func (l *Link) merge(ctx context.Context, s *session) {
 	}
 	var batch []command.Command
 	size, now := 0, model.MillisOf(l.opts.Now())
-	for c := range s.theirs.Load().changes(l.opts.View(), now) {
+	for c := range s.partnerState.Load().changes(l.opts.View(), now) {
 		l.sign(c, s.config.Load().Name)
 		encoded, err := command.Encode(command.Envelope{Stamp: now, Commands: c})
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 
 const (
 	bucketCount = 128
-	// pageBytes is the encoded size after which no further bucket is added to a report.
-	pageBytes = 256 << 10
+	// reportChunkBytes is the encoded size after which no further bucket is added to a report.
+	reportChunkBytes = 256 << 10
 )
 
 // Report is a cluster's response to its partner.
@@ -34,8 +34,8 @@ type Report struct {
 type Terms struct {
 	// Routes is a hash of the routes and receivers.
 	Routes string `json:"routes"`
-	// Home lists the matchers of the alerts that the cluster notifies without delay. It is empty if
-	// the cluster has no partner.
+	// Home lists the matchers of the alerts for which this cluster sends notifications first,
+	// without waiting for its partner. It is empty if the cluster has no partner.
 	Home []string `json:"home"`
 }
 
@@ -151,23 +151,24 @@ func (s *state) sums() (all []byte) {
 	return all
 }
 
-// differing returns up to about pageBytes of the buckets whose checksums differ from sums. It
-// starts at index from, so that frequently changing buckets do not starve the others.
-func (s *state) differing(sums []byte, from int) (page map[int]*bucket, more bool) {
-	page = make(map[int]*bucket)
+// differing returns the buckets whose checksums differ from sums, up to a total of about
+// reportChunkBytes. It starts at index first and wraps around, so that frequently changing buckets
+// do not starve the others.
+func (s *state) differing(sums []byte, first int) (buckets map[int]*bucket, more bool) {
+	buckets = make(map[int]*bucket)
 	size := 0
 	for n := range bucketCount {
-		i := (from + n) % bucketCount
+		i := (first + n) % bucketCount
 		if i < len(sums)/8 && binary.BigEndian.Uint64(sums[8*i:]) == s[i].Sum {
 			continue
 		}
-		if size >= pageBytes {
-			return page, true
+		if size >= reportChunkBytes {
+			return buckets, true
 		}
-		page[i] = &s[i]
+		buckets[i] = &s[i]
 		size += s[i].size()
 	}
-	return page, false
+	return buckets, false
 }
 
 func (b *bucket) size() (n int) {

@@ -12,11 +12,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-func TestLargeStateComesInPages(t *testing.T) {
-	theirs := new(state)
+func TestLargeStateTakesSeveralReports(t *testing.T) {
+	partnerState := new(state)
 	add := func(i int) model.DeliveryKey {
 		e := &model.Entry{Key: model.DeliveryKey{Group: fmt.Sprintf("%0100d", i)}, OwnRev: 1}
-		theirs.bucketOf(e.Key.Group).addEntry(model.OverlayMark{}, e)
+		partnerState.bucketOf(e.Key.Group).addEntry(model.OverlayMark{}, e)
 		return e.Key
 	}
 	for i := range 10_000 {
@@ -25,23 +25,23 @@ func TestLargeStateComesInPages(t *testing.T) {
 	r := &replica{}
 	fetch := func(cluster model.ClusterID) int {
 		report := &Report{Cluster: cluster}
-		report.Buckets, report.More = theirs.differing(r.state.sums(), 7)
-		r = r.with(report, time.Now())
+		report.Buckets, report.More = partnerState.differing(r.state.sums(), 7)
+		r = r.withReport(report, time.Now())
 		return len(report.Buckets)
 	}
-	pages := 0
-	for ; !r.complete && pages < bucketCount; pages++ {
+	reports := 0
+	for ; !r.complete && reports < bucketCount; reports++ {
 		fetch("us")
 	}
-	if pages < 2 || !reflect.DeepEqual(&r.state, theirs) {
-		t.Fatalf("the state is incomplete after %d pages", pages)
+	if reports < 2 || !reflect.DeepEqual(&r.state, partnerState) {
+		t.Fatalf("after %d reports: want a complete copy of the state that took at least 2 reports", reports)
 	}
 	key := add(10_000)
 	if n := fetch("us"); n != 1 || r.state.find(key) == nil {
-		t.Errorf("%d buckets were sent for one change; the entry is %v", n, r.state.find(key))
+		t.Errorf("%d buckets were sent for one change; the entry is %v; want 1 bucket with the new entry", n, r.state.find(key))
 	}
 	if fetch("another"); r.complete || r.state.find(key) != nil {
-		t.Error("the state of one cluster counts for another")
+		t.Error("the old state was kept after the partner's cluster ID changed")
 	}
 }
 
@@ -51,7 +51,7 @@ func TestFetchRejectsInvalidResponses(t *testing.T) {
 		_, err := fetch(t.Context(), server.Client(), server.URL, nil)
 		server.Close()
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%d: %v", status, err)
+			t.Errorf("status %d: error = %v, want it to contain %q and not the response body", status, err, want)
 		}
 	}
 }

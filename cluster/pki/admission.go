@@ -20,8 +20,8 @@ type Admission struct {
 	Used []Use `json:"used,omitempty"`
 	// By names the token's creator, for display.
 	By string `json:"by,omitempty"`
-	// CA is the fingerprint in the token, or empty if the token has none. The token is void once
-	// that CA is retired.
+	// CA is the CA fingerprint that the token contains, or empty if it contains none. The token is
+	// void once that CA is retired.
 	CA string `json:"authority,omitempty"`
 }
 
@@ -44,20 +44,20 @@ func NewAdmission(t Token, uses int, by string, now time.Time) Admission {
 	return a
 }
 
-// Admit returns a copy of a that records the node's use of the token. proven indicates that the
-// node has proved that it knows the secret. A node may repeat its request, because the response may
-// have been lost. Errors wrap ErrWrongToken, ErrTokenExpired or ErrTokenUsed.
-func (a Admission) Admit(node model.NodeID, proven bool, now time.Time) (Admission, error) {
+// Admit returns a copy of the admission that records the node's use of the token. hasProof must be
+// true only if the node has proved that it knows the secret. A node may repeat its request, because
+// the response may have been lost. Errors wrap ErrWrongToken, errTokenExpired or errTokenUsed.
+func (a Admission) Admit(node model.NodeID, hasProof bool, now time.Time) (Admission, error) {
 	switch {
-	case !proven:
+	case !hasProof:
 		return a, fmt.Errorf("%w: the node does not know its secret", ErrWrongToken)
 	case a.IsExpired(now):
-		return a, fmt.Errorf("%w: it was valid until %s; the local time is %s", ErrTokenExpired, formatTime(a.Expires), formatTime(now))
+		return a, fmt.Errorf("%w: it was valid until %s; the local time is %s", errTokenExpired, formatTime(a.Expires), formatTime(now))
 	case slices.ContainsFunc(a.Used, func(u Use) bool { return u.Node == node }):
 		return a, nil
 	case a.Uses > 0 && len(a.Used) >= a.Uses:
 		last := a.Used[len(a.Used)-1]
-		return a, fmt.Errorf("%w: %d of %d times, last by node %s on %s", ErrTokenUsed, len(a.Used), a.Uses, last.Node, formatTime(last.At))
+		return a, fmt.Errorf("%w: %d of %d times, last by node %s on %s", errTokenUsed, len(a.Used), a.Uses, last.Node, formatTime(last.At))
 	}
 	a.Used = append(slices.Clone(a.Used), Use{Node: node, At: now.UTC().Truncate(time.Second)})
 	if a.Uses == 0 && len(a.Used) > maxUsed {
@@ -82,10 +82,10 @@ func (a Admission) TokenKey() (TokenKey, error) {
 	return TokenKey(a.Key), nil
 }
 
-// Encode returns the stored form of a.
+// Encode returns the stored form of the admission.
 func (a Admission) Encode() []byte { return encode(a) }
 
-// ParseAdmission parses the output of Admission.Encode. It returns ErrMalformed.
+// ParseAdmission parses the output of Admission.Encode. Errors wrap ErrMalformed.
 func ParseAdmission(b []byte) (Admission, error) {
 	var a Admission
 	return a, decode(b, &a, "join token record")

@@ -14,7 +14,7 @@ type Bundle []*x509.Certificate
 // maxBundle limits the CAs in a bundle.
 const maxBundle = 8
 
-// ParseBundle parses DER-encoded CA certificates. It returns ErrMalformed.
+// ParseBundle parses DER-encoded CA certificates. Errors wrap ErrMalformed.
 func ParseBundle(certificates [][]byte) (Bundle, error) {
 	if len(certificates) == 0 || len(certificates) > maxBundle {
 		return nil, fmt.Errorf("%w bundle of %d CAs", ErrMalformed, len(certificates))

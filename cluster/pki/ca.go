@@ -27,7 +27,8 @@ const (
 	backdating = 24 * time.Hour
 )
 
-// NewCA generates a CA for a cluster. It returns ErrBadName if the ID does not fit a certificate.
+// NewCA generates a CA for a cluster. It fails with ErrBadName if a certificate cannot hold the
+// cluster's ID.
 func NewCA(cluster model.ClusterID, now time.Time) (*CA, error) {
 	name := Name{Cluster: cluster}
 	if err := name.check(); err != nil {
@@ -67,8 +68,8 @@ func (a *CA) Cluster() model.ClusterID {
 // Fingerprint returns the fingerprint of the CA's certificate.
 func (a *CA) Fingerprint() Fingerprint { return FingerprintOf(a.Certificate) }
 
-// Sign issues a node certificate for r. It returns ErrBadName if the node ID does not fit a
-// certificate.
+// Sign issues a node certificate for r. It fails with ErrBadName if a certificate cannot hold the
+// node's ID.
 func (a *CA) Sign(r Request, now time.Time) (*x509.Certificate, error) {
 	name := Name{Cluster: a.Cluster(), Node: r.Node}
 	if err := name.check(); err != nil || r.Node == "" {
@@ -128,11 +129,11 @@ func newSerial() *big.Int {
 	return new(big.Int).SetBytes(b)
 }
 
-// MarshalKey returns the CA's private key in PKCS #8 form. Only members of the cluster may be able
-// to read it.
+// MarshalKey returns the CA's private key in PKCS #8 form. It must never be disclosed outside the
+// cluster.
 func (a *CA) MarshalKey() ([]byte, error) { return MarshalKey(a.key) }
 
-// ParseCA parses a DER certificate and the output of CA.MarshalKey. It returns ErrMalformed.
+// ParseCA parses a DER certificate and the output of CA.MarshalKey. Errors wrap ErrMalformed.
 func ParseCA(certificate, key []byte) (*CA, error) {
 	c, err := x509.ParseCertificate(certificate)
 	if err != nil {

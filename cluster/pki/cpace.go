@@ -53,22 +53,22 @@ func newPace(password, channel string, session []byte, secret *ristretto255.Scal
 func (p *Pace) Share() []byte { return p.share }
 
 // Agree derives the key from the peer's share. Both sides get the same key if their passwords
-// match. own is this node's side.
-func (p *Pace) Agree(own Side, other []byte) (TokenKey, error) {
-	client, server := p.share, other
-	if own == SideServer {
-		client, server = other, p.share
+// match. localSide is this node's side of the connection.
+func (p *Pace) Agree(localSide Side, peerShare []byte) (TokenKey, error) {
+	client, server := p.share, peerShare
+	if localSide == SideServer {
+		client, server = peerShare, p.share
 	}
-	return p.agree(other, [][2]string{{string(client), string(SideClient)}, {string(server), string(SideServer)}})
+	return p.agree(peerShare, [][2]string{{string(client), string(SideClient)}, {string(server), string(SideServer)}})
 }
 
 // agree derives the key. shares holds each share with the name of its sender.
-func (p *Pace) agree(other []byte, shares [][2]string) (key TokenKey, err error) {
-	theirs, err := ristretto255.NewIdentityElement().SetCanonicalBytes(other)
-	if err != nil || theirs.Equal(ristretto255.NewIdentityElement()) == 1 {
+func (p *Pace) agree(peerShare []byte, shares [][2]string) (key TokenKey, err error) {
+	peerElement, err := ristretto255.NewIdentityElement().SetCanonicalBytes(peerShare)
+	if err != nil || peerElement.Equal(ristretto255.NewIdentityElement()) == 1 {
 		return key, errBadShare
 	}
-	common := ristretto255.NewIdentityElement().ScalarMult(p.secret, theirs).Bytes()
+	common := ristretto255.NewIdentityElement().ScalarMult(p.secret, peerElement).Bytes()
 	var b []byte
 	for _, s := range []string{paceKey, string(p.session), string(common)} {
 		b = withLength(b, s)

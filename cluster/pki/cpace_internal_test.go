@@ -35,10 +35,10 @@ func TestPaceVectors(t *testing.T) {
 	shares := [][2]string{{string(a.Share()), "ADa"}, {string(b.Share()), "ADb"}}
 	want := unhex("4c5469a16b2364c4b944ebc1a79e51d1674ad47db26e8718154f59faebfaa52d")
 	for _, side := range []struct {
-		p     *Pace
-		other []byte
+		p         *Pace
+		peerShare []byte
 	}{{a, b.Share()}, {b, a.Share()}} {
-		if key, err := side.p.agree(side.other, shares); err != nil || !bytes.Equal(key[:], want) {
+		if key, err := side.p.agree(side.peerShare, shares); err != nil || !bytes.Equal(key[:], want) {
 			t.Errorf("key %x (%v), want %x", key[:], err, want)
 		}
 	}
@@ -47,7 +47,7 @@ func TestPaceVectors(t *testing.T) {
 func TestPace(t *testing.T) {
 	for name, c := range map[string]struct {
 		password, binding string
-		same              bool
+		wantEqual         bool
 	}{
 		"the same password":  {"secret", "connection", true},
 		"another password":   {"Secret", "connection", false},
@@ -56,12 +56,12 @@ func TestPace(t *testing.T) {
 		a, b := NewPace("secret", []byte("connection")), NewPace(c.password, []byte(c.binding))
 		x, errA := a.Agree(SideClient, b.Share())
 		y, errB := b.Agree(SideServer, a.Share())
-		if errA != nil || errB != nil || (x == y) != c.same {
-			t.Errorf("%s: the keys are the same: %v (%v, %v)", name, x == y, errA, errB)
+		if errA != nil || errB != nil || (x == y) != c.wantEqual {
+			t.Errorf("%s: keys equal = %v, want %v (errors: %v, %v)", name, x == y, c.wantEqual, errA, errB)
 		}
 	}
 	a := NewPace("secret", []byte("connection"))
-	for name, share := range map[string][]byte{"nothing": nil, "zero": make([]byte, 32), "no element": bytes.Repeat([]byte{0xff}, 32)} {
+	for name, share := range map[string][]byte{"empty input": nil, "the identity element": make([]byte, 32), "an invalid encoding": bytes.Repeat([]byte{0xff}, 32)} {
 		if _, err := a.Agree(SideClient, share); err == nil {
 			t.Errorf("%s was accepted as a share", name)
 		}

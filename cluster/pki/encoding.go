@@ -13,8 +13,8 @@ func encode(v any) []byte {
 	return b
 }
 
-func decode(b []byte, to any, kind string) error {
-	if err := json.Unmarshal(b, to); err != nil {
+func decode(b []byte, dst any, kind string) error {
+	if err := json.Unmarshal(b, dst); err != nil {
 		return fmt.Errorf("%w %s", ErrMalformed, kind)
 	}
 	return nil

@@ -35,10 +35,10 @@ var (
 	ErrNewerToken = model.Errorf(model.ErrInvalid, "the join token was created by a newer version of Tocsin")
 	// ErrWrongToken means that the two sides have different secrets.
 	ErrWrongToken = errors.New("the join token is wrong")
-	// ErrTokenExpired means that a token has expired.
-	ErrTokenExpired = errors.New("the join token has expired")
-	// ErrTokenUsed means that a token has reached its use limit.
-	ErrTokenUsed = errors.New("the join token has been used")
+	// errTokenExpired means that a token has expired.
+	errTokenExpired = errors.New("the join token has expired")
+	// errTokenUsed means that a token has reached its use limit.
+	errTokenUsed = errors.New("the join token has been used")
 	// ErrTokenVoid means that the CA named in a token has been retired.
 	ErrTokenVoid = errors.New("the join token is void: the cluster's CA was replaced after it was created")
 	// ErrTokenNeeded means that the cluster requires a token and none was presented.

@@ -18,9 +18,9 @@ var hints = []struct {
 	{ErrNotToken, "a token begins with " + tokenPrefix + " and is created with `tocsin raft token create`"},
 	{ErrNewerToken, "create the token with this version, or upgrade this node"},
 	{ErrWrongToken, "create a new one with `tocsin raft token create` on a member; all initial members need the same file"},
-	{ErrTokenExpired, "create a new one with `tocsin raft token create` on a member"},
+	{errTokenExpired, "create a new one with `tocsin raft token create` on a member"},
 	{ErrTokenVoid, "create a new one with `tocsin raft token create` on a member"},
-	{ErrTokenUsed, "create a new one with `tocsin raft token create` on a member, with --uses if it is for several nodes"},
+	{errTokenUsed, "create a new one with `tocsin raft token create` on a member, with --uses if it is for several nodes"},
 	{ErrTokenNeeded, "start the node with --cluster.join-token-file, or run `tocsin raft join ADDRESS --join-token-file FILE` on it; create a token with `tocsin raft token create` on a member"},
 }
 
@@ -33,8 +33,8 @@ type hinter interface {
 // Explain returns the reason for a refusal and its hint. Neither contains text supplied by the
 // refused peer. Both are empty for an unknown error.
 func Explain(err error) (reason, hint string) {
-	if own, ok := errors.AsType[hinter](err); ok {
-		return own.Error(), own.Hint()
+	if hinted, ok := errors.AsType[hinter](err); ok {
+		return hinted.Error(), hinted.Hint()
 	}
 	for _, n := range hints {
 		if errors.Is(err, n.err) {

@@ -43,8 +43,8 @@ func (k identity) encode() []byte {
 	return append(b, '\n')
 }
 
-// SavedName returns the name in the certificate of saved data (see Options.Saved). It returns
-// ErrMalformed, ErrUnknownCA or an error from NameOf.
+// SavedName returns the name in the node certificate that b contains. b is the data passed to
+// Options.Save. Errors are ErrMalformed, ErrUnknownCA or those of NameOf.
 func SavedName(b []byte) (Name, error) {
 	k, err := parseIdentity(b)
 	if err != nil {

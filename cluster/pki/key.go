@@ -26,8 +26,7 @@ func MarshalKey(k *ecdsa.PrivateKey) ([]byte, error) {
 	return b, nil
 }
 
-// parseKey parses the output of MarshalKey. It returns ErrMalformed, and never includes the input
-// in an error.
+// parseKey parses the output of MarshalKey. Errors wrap ErrMalformed, and never include the input.
 func parseKey(b []byte) (*ecdsa.PrivateKey, error) {
 	k, err := x509.ParsePKCS8PrivateKey(b)
 	if err != nil {

@@ -32,11 +32,11 @@ func certificate(t *testing.T, a *pki.CA, node model.NodeID, at time.Time) *x509
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked, err := pki.NewRequest(node, key)
+	request, err := pki.NewRequest(node, key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := pki.ParseRequest(asked)
+	r, err := pki.ParseRequest(request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,45 +65,45 @@ func TestBundleVerify(t *testing.T) {
 	web := *provisional
 	web.URIs = nil
 	for name, c := range map[string]struct {
-		shown []*x509.Certificate
+		chain []*x509.Certificate
 		now   time.Time
 		want  error
 		text  string
 	}{
-		"ours":              {shown: []*x509.Certificate{certificate(t, ours, "n1", now)}},
-		"of the successor":  {shown: []*x509.Certificate{certificate(t, successor, "n1", now)}},
-		"clock an hour off": {shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(-time.Hour)},
-		"clock at 1970":     {shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: time.Unix(0, 0)},
-		"last minute":       {shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(pki.NodeLifetime - time.Minute)},
-		"none":              {want: pki.ErrNoCertificate},
+		"signed by the current CA": {chain: []*x509.Certificate{certificate(t, ours, "n1", now)}},
+		"signed by the next CA":    {chain: []*x509.Certificate{certificate(t, successor, "n1", now)}},
+		"clock an hour off":        {chain: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(-time.Hour)},
+		"clock at 1970":            {chain: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: time.Unix(0, 0)},
+		"a minute before expiry":   {chain: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(pki.NodeLifetime - time.Minute)},
+		"no certificate":           {want: pki.ErrNoCertificate},
 		"expired": {
-			shown: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(pki.NodeLifetime + time.Minute),
+			chain: []*x509.Certificate{certificate(t, ours, "n1", now)}, now: now.Add(pki.NodeLifetime + time.Minute),
 			want: pki.ErrExpired, text: "node n1 was valid until 2030-04-02 03:04 UTC; the local time is 2030-04-02 03:05 UTC",
 		},
-		"of another cluster": {
-			shown: []*x509.Certificate{certificate(t, blue, "n1", now)},
+		"signed by another cluster's CA": {
+			chain: []*x509.Certificate{certificate(t, blue, "n1", now)},
 			want:  pki.ErrOtherCluster, text: "node n1 belongs to cluster blue, this is cluster red",
 		},
-		"of an impostor": {shown: []*x509.Certificate{certificate(t, impostor, "n1", now)}, want: pki.ErrUnknownCA},
+		"signed by an impostor": {chain: []*x509.Certificate{certificate(t, impostor, "n1", now)}, want: pki.ErrUnknownCA},
 		// Only the first certificate of a chain counts.
-		"an impostor's first": {
-			shown: []*x509.Certificate{certificate(t, impostor, "n1", now), certificate(t, ours, "n1", now)},
+		"impostor's certificate before a valid one": {
+			chain: []*x509.Certificate{certificate(t, impostor, "n1", now), certificate(t, ours, "n1", now)},
 			want:  pki.ErrUnknownCA,
 		},
-		"the authority itself": {shown: []*x509.Certificate{ours.Certificate}, want: pki.ErrForeign},
-		"provisional":          {shown: []*x509.Certificate{provisional}, want: pki.ErrProvisional},
-		"of a web server":      {shown: []*x509.Certificate{&web}, want: pki.ErrForeign},
-		"removed":              {shown: []*x509.Certificate{certificate(t, ours, "gone", now)}, want: pki.ErrRemoved, text: "gone"},
+		"the CA's own certificate": {chain: []*x509.Certificate{ours.Certificate}, want: pki.ErrForeign},
+		"provisional":              {chain: []*x509.Certificate{provisional}, want: pki.ErrProvisional},
+		"web server certificate":   {chain: []*x509.Certificate{&web}, want: pki.ErrForeign},
+		"removed node":             {chain: []*x509.Certificate{certificate(t, ours, "gone", now)}, want: pki.ErrRemoved, text: "gone"},
 	} {
 		at := c.now
 		if at.IsZero() {
 			at = now
 		}
-		who, err := bundle.Verify(c.shown, pki.VerifyOptions{
+		subject, err := bundle.Verify(c.chain, pki.VerifyOptions{
 			Cluster: "red", Now: at, Removed: func(id model.NodeID) bool { return id == "gone" },
 		})
-		if !errors.Is(err, c.want) || c.want == nil && who != (pki.Name{Cluster: "red", Node: "n1"}) {
-			t.Errorf("%s: %v, %v, want %v", name, who, err, c.want)
+		if !errors.Is(err, c.want) || c.want == nil && subject != (pki.Name{Cluster: "red", Node: "n1"}) {
+			t.Errorf("%s: Verify() = %v, %v; want error %v", name, subject, err, c.want)
 		}
 		if err != nil && !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%s: got %q, want it to contain %q", name, err, c.text)
@@ -137,11 +137,11 @@ func TestNodeCertificate(t *testing.T) {
 func TestBadNamesAreRefused(t *testing.T) {
 	for _, id := range []string{"", "a/b", "a b", "ä", "a@b", "a%2fb", strings.Repeat("a", 129)} {
 		if _, err := pki.NewCA(model.ClusterID(id), now); !errors.Is(err, pki.ErrBadName) {
-			t.Errorf("CA of %q: %v", id, err)
+			t.Errorf("NewCA(%q) = %v, want ErrBadName", id, err)
 		}
 		key, _ := pki.NewKey()
 		if _, err := newCA(t, "red").Sign(pki.Request{Node: model.NodeID(id), Key: &key.PublicKey}, now); !errors.Is(err, pki.ErrBadName) {
-			t.Errorf("certificate of %q: %v", id, err)
+			t.Errorf("Sign for node %q = %v, want ErrBadName", id, err)
 		}
 	}
 }
@@ -158,13 +158,13 @@ func TestRequestsAreChecked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, err := pki.NewRequest("n1", weak)
+	weakRequest, err := pki.NewRequest("n1", weak)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, b := range map[string][]byte{"nothing": nil, "forged": forged, "cut": good[:50], "another curve": other} {
+	for name, b := range map[string][]byte{"empty": nil, "forged": forged, "truncated": good[:50], "another curve": weakRequest} {
 		if _, err := pki.ParseRequest(b); !errors.Is(err, pki.ErrBadRequest) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: ParseRequest() = %v, want ErrBadRequest", name, err)
 		}
 	}
 }
@@ -175,19 +175,19 @@ func TestCARoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := pki.ParseCA(a.Certificate.Raw, key)
+	parsed, err := pki.ParseCA(a.Certificate.Raw, key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := certificate(t, again, "n1", now)
+	c := certificate(t, parsed, "n1", now)
 	if (pki.Bundle{a.Certificate}).Signer(c) == nil {
 		t.Error("the parsed CA signs differently from the original")
 	}
 	if _, err := pki.ParseCA(b.Certificate.Raw, key); !errors.Is(err, pki.ErrMalformed) {
-		t.Errorf("another CA's key: %v", err)
+		t.Errorf("ParseCA with another CA's key = %v, want ErrMalformed", err)
 	}
 	if _, err := pki.ParseCA(a.Certificate.Raw, key[:20]); !errors.Is(err, pki.ErrMalformed) {
-		t.Errorf("truncated key: %v", err)
+		t.Errorf("ParseCA with a truncated key = %v, want ErrMalformed", err)
 	}
 }
 
@@ -195,18 +195,18 @@ func TestBundleRoundTrip(t *testing.T) {
 	a, b := newCA(t, "red"), newCA(t, "red")
 	got, err := pki.ParseBundle(pki.Bundle{a.Certificate, b.Certificate}.Raw())
 	if err != nil || len(got) != 2 || !got.Has(b.Fingerprint()) || got.Cluster() != "red" {
-		t.Errorf("%v, %v", got, err)
+		t.Errorf("ParseBundle() = %v, %v; want both CAs of cluster red", got, err)
 	}
 	node := certificate(t, a, "n1", now)
 	for name, raw := range map[string][][]byte{
-		"nothing": nil, "noise": {[]byte("noise")}, "of a node": {node.Raw},
+		"empty": nil, "noise": {[]byte("noise")}, "node certificate": {node.Raw},
 		"too many": {a.Certificate.Raw, a.Certificate.Raw, a.Certificate.Raw, a.Certificate.Raw, a.Certificate.Raw, a.Certificate.Raw, a.Certificate.Raw, a.Certificate.Raw, a.Certificate.Raw},
 	} {
 		if _, err := pki.ParseBundle(raw); !errors.Is(err, pki.ErrMalformed) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: ParseBundle() = %v, want ErrMalformed", name, err)
 		}
 	}
 	if mixed := (pki.Bundle{a.Certificate, newCA(t, "blue").Certificate}).Cluster(); mixed != "" {
-		t.Errorf("a mixed bundle is of cluster %s", mixed)
+		t.Errorf("Cluster() of a mixed bundle = %q, want none", mixed)
 	}
 }

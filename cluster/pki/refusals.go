@@ -34,7 +34,7 @@ func (r *Refusals) Log(msg string, from net.Addr, reason error, args ...any) {
 	if hint := Hint(reason); hint != "" {
 		args = append(args, "next", hint)
 	}
-	r.Logger.Warn(msg, args...)
+	r.Logger.Warn(msg, args...) //nolint:sloglint // every caller passes a constant
 }
 
 // Count returns the number of refusals, including those that were not logged.

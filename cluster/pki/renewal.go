@@ -17,8 +17,8 @@ type Grant struct {
 	Rev uint64
 }
 
-// Adopt makes g this node's identity and saves it. It returns ErrMalformed, ErrUnknownCA or an
-// error from Options.Save.
+// Adopt makes g this node's identity and saves it. Errors are ErrMalformed, ErrUnknownCA or those
+// of Options.Save.
 func (t *Trust) Adopt(g Grant) error {
 	key, err := MarshalKey(g.Key)
 	if err != nil {
@@ -101,7 +101,7 @@ func (t *Trust) needsRenewal(bundle Bundle, signer *CA, renewBefore time.Time) b
 func (t *Trust) renew(signer *CA, k *identity, renewBefore time.Time) error {
 	now := t.opts.Now()
 	if now.Before(renewBefore) {
-		now = renewBefore // the clock of the node that requested renewal is ahead
+		now = renewBefore // the clock of the node that requested the renewal is ahead of ours
 	}
 	key, err := NewKey()
 	if err != nil {

@@ -28,7 +28,7 @@ func NewRequest(node model.NodeID, key *ecdsa.PrivateKey) ([]byte, error) {
 	return b, nil
 }
 
-// ParseRequest parses and verifies a certificate request. It returns ErrBadRequest.
+// ParseRequest parses and verifies a certificate request. Errors wrap ErrBadRequest.
 func ParseRequest(b []byte) (Request, error) {
 	r, err := x509.ParseCertificateRequest(b)
 	if err != nil {

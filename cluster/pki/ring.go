@@ -42,7 +42,7 @@ type Report struct {
 
 // Get returns the item with the given ID.
 func (r Ring) Get(id string) (Item, bool) {
-	i := slices.IndexFunc(r.Items, func(it Item) bool { return it.ID == id })
+	i := slices.IndexFunc(r.Items, func(item Item) bool { return item.ID == id })
 	if i < 0 {
 		return Item{}, false
 	}
@@ -55,8 +55,8 @@ func (r Ring) Current() (Item, bool) { return r.Get(r.Using) }
 // IDs returns the IDs of all items.
 func (r Ring) IDs() []string {
 	out := make([]string, len(r.Items))
-	for i, it := range r.Items {
-		out[i] = it.ID
+	for i, item := range r.Items {
+		out[i] = item.ID
 	}
 	return out
 }
@@ -64,15 +64,15 @@ func (r Ring) IDs() []string {
 // IsRotating reports whether a rotation is in progress.
 func (r Ring) IsRotating() bool { return len(r.Items) > 1 }
 
-// Add returns a ring that starts a rotation to it. It reports false if a rotation is already in
-// progress.
-func (r Ring) Add(it Item) (Ring, bool) {
+// Add returns a ring that starts a rotation to the given item. It reports false if a rotation is
+// already in progress.
+func (r Ring) Add(item Item) (Ring, bool) {
 	if r.IsRotating() || len(r.Items) >= maxRing {
 		return r, false
 	}
-	next := Ring{Items: append(slices.Clone(r.Items), it), Using: r.Using}
+	next := Ring{Items: append(slices.Clone(r.Items), item), Using: r.Using}
 	if next.Using == "" {
-		next.Using = it.ID
+		next.Using = item.ID
 	}
 	return next, true
 }
@@ -97,25 +97,25 @@ func (s Step) String() string {
 
 // Advance takes the next step of a rotation if the reports of all nodes allow it. It returns the
 // resulting ring, whether that differs from r, and the step that the rotation now waits for.
-func (r Ring) Advance(all []Report) (next Ring, changed bool, waits Step) {
+func (r Ring) Advance(reports []Report) (next Ring, changed bool, waitingFor Step) {
 	if !r.IsRotating() {
 		return r, false, StepNone
 	}
 	newest := r.Items[len(r.Items)-1]
 	if r.Using != newest.ID {
-		if !every(all, func(n Report) bool { return slices.Contains(n.Accepts, newest.ID) }) {
+		if !every(reports, func(n Report) bool { return slices.Contains(n.Accepts, newest.ID) }) {
 			return r, false, StepAccept
 		}
 		return Ring{Items: r.Items, Using: newest.ID}, true, StepUse
 	}
-	if !every(all, func(n Report) bool { return n.Uses == newest.ID }) {
+	if !every(reports, func(n Report) bool { return n.Uses == newest.ID }) {
 		return r, false, StepUse
 	}
 	return Ring{Items: []Item{newest}, Using: newest.ID}, true, StepNone
 }
 
-func every(all []Report, ok func(Report) bool) bool {
-	return !slices.ContainsFunc(all, func(n Report) bool { return !ok(n) })
+func every(reports []Report, ok func(Report) bool) bool {
+	return !slices.ContainsFunc(reports, func(n Report) bool { return !ok(n) })
 }
 
 // NewGossipKey returns a random gossip key as a ring item.
@@ -150,28 +150,28 @@ func (a *CA) Item(now time.Time) (Item, error) {
 }
 
 // Open returns all CAs as a trust bundle, and the CA in use as the signer. The signer is nil if its
-// key is missing. Open returns ErrMalformed.
+// key is missing. Errors wrap ErrMalformed.
 func (a CARing) Open() (Bundle, *CA, error) {
 	raw := make([][]byte, len(a.Items))
-	for i, it := range a.Items {
-		raw[i] = it.Public
+	for i, item := range a.Items {
+		raw[i] = item.Public
 	}
 	bundle, err := ParseBundle(raw)
 	if err != nil {
 		return nil, nil, err
 	}
-	it, ok := a.Current()
-	if !ok || len(it.Secret) == 0 {
+	item, ok := a.Current()
+	if !ok || len(item.Secret) == 0 {
 		return bundle, nil, nil
 	}
-	signer, err := ParseCA(it.Public, it.Secret)
+	signer, err := ParseCA(item.Public, item.Secret)
 	return bundle, signer, err
 }
 
-// Encode returns the stored form of a.
+// Encode returns the stored form of the ring.
 func (a CARing) Encode() []byte { return encode(a) }
 
-// ParseCARing parses the output of CARing.Encode. It returns ErrMalformed.
+// ParseCARing parses the output of CARing.Encode. Errors wrap ErrMalformed.
 func ParseCARing(b []byte) (CARing, error) {
 	var a CARing
 	return a, decode(b, &a, "CA ring")
@@ -180,7 +180,7 @@ func ParseCARing(b []byte) (CARing, error) {
 // Encode returns the stored form of r.
 func (r Ring) Encode() []byte { return encode(r) }
 
-// ParseRing parses the output of Ring.Encode. It returns ErrMalformed.
+// ParseRing parses the output of Ring.Encode. Errors wrap ErrMalformed.
 func ParseRing(b []byte) (Ring, error) {
 	var r Ring
 	return r, decode(b, &r, "key ring")

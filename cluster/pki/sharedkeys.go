@@ -40,15 +40,16 @@ func (ks SharedKeys) Proofs(side Side, binding, transcript []byte) [][]byte {
 	return out
 }
 
-// CountProven returns how many keys match one of the proofs. It compares in constant time.
+// CountProven returns the number of keys for which proofs contains a valid proof. It compares in
+// constant time.
 func (ks SharedKeys) CountProven(proofs [][]byte, side Side, binding, transcript []byte) (count int) {
 	if len(proofs) > MaxShared {
 		return 0
 	}
-	for _, own := range ks.Proofs(side, binding, transcript) {
+	for _, expected := range ks.Proofs(side, binding, transcript) {
 		found := 0
 		for _, p := range proofs {
-			found |= equal(p, own)
+			found |= equal(p, expected)
 		}
 		count += found
 	}

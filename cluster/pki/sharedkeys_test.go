@@ -18,13 +18,13 @@ func TestSharedKeys(t *testing.T) {
 		proofs [][]byte
 		want   int
 	}{
-		"all, in another order":     {proofs("three", "two", "one"), 3},
-		"two, and one that differs": {proofs("one", "two", "other"), 2},
-		"one among wrong ones":      {proofs("x", "y", "two", "z"), 1},
-		"one, again and again":      {slices.Repeat(proofs("one"), 20), 1},
-		"none":                      {nil, 0},
-		"malformed":                 {[][]byte{nil, {1}, bytes.Repeat([]byte{0}, 32)}, 0},
-		"more than are looked at":   {slices.Repeat(proofs("one", "two", "three"), 20), 0},
+		"all secrets in another order": {proofs("three", "two", "one"), 3},
+		"two of three secrets match":   {proofs("one", "two", "other"), 2},
+		"one of four secrets matches":  {proofs("x", "y", "two", "z"), 1},
+		"one valid proof repeated":     {slices.Repeat(proofs("one"), 20), 1},
+		"none":                         {nil, 0},
+		"malformed":                    {[][]byte{nil, {1}, bytes.Repeat([]byte{0}, 32)}, 0},
+		"more than MaxShared proofs":   {slices.Repeat(proofs("one", "two", "three"), 20), 0},
 	} {
 		if got := member.CountProven(test.proofs, pki.SideClient, binding, transcript); got != test.want {
 			t.Errorf("%s: %d proven, want %d", name, got, test.want)

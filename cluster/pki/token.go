@@ -58,7 +58,7 @@ func NewToken(ca Fingerprint, expires time.Time) Token {
 // String returns the ID in hexadecimal.
 func (id TokenID) String() string { return hex.EncodeToString(id[:]) }
 
-// ParseTokenID parses the output of TokenID.String. It returns ErrNotToken.
+// ParseTokenID parses the output of TokenID.String. Errors wrap ErrNotToken.
 func ParseTokenID(s string) (id TokenID, err error) {
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != len(id) {

@@ -20,7 +20,7 @@ func TestTokenRoundTrip(t *testing.T) {
 		for _, text := range []string{want.Text(), " " + want.Text() + "\r\n", strings.ToUpper(want.Text())} {
 			got, err := pki.ParseToken(text)
 			if err != nil || got != want {
-				t.Errorf("%v, %v, want %v", got, err, want)
+				t.Errorf("ParseToken() = %v, %v; want %v", got, err, want)
 			}
 		}
 	}
@@ -35,7 +35,7 @@ func TestTypoIsDetected(t *testing.T) {
 				continue
 			}
 			if _, err := pki.ParseToken(text[:i] + string(r) + text[i+1:]); !errors.Is(err, pki.ErrMistyped) {
-				t.Fatalf("letter %d as %c: %v", i, r, err)
+				t.Fatalf("ParseToken with letter %d changed to %c = %v, want ErrMistyped", i, r, err)
 			}
 		}
 	}
@@ -46,7 +46,7 @@ func TestTypoIsDetected(t *testing.T) {
 	} {
 		for _, s := range texts {
 			if _, err := pki.ParseToken(s); !errors.Is(err, want) {
-				t.Errorf("%.20q: %v, want %v", s, err, want)
+				t.Errorf("ParseToken(%.20q) = %v, want %v", s, err, want)
 			}
 		}
 	}
@@ -58,11 +58,11 @@ func TestTokenSecretIsNotPrinted(t *testing.T) {
 	var log bytes.Buffer
 	slog.New(slog.NewJSONHandler(&log, nil)).Info("x", "token", token, "key", key)
 	slog.New(slog.NewTextHandler(&log, nil)).Info("x", "token", token, "key", key)
-	shown := log.String() + fmt.Sprintf("%v %+v %#v %s %v %#v", token, token, token, token, key, key)
+	output := log.String() + fmt.Sprintf("%v %+v %#v %s %v %#v", token, token, token, token, key, key)
 	text := token.Text()
 	secret := text[len(text)-20:]
-	if strings.Contains(shown, secret) || strings.Contains(shown, fmt.Sprintf("%x", key[:8])) || !strings.Contains(shown, token.ID.String()) {
-		t.Errorf("secret leaked in %s", shown)
+	if strings.Contains(output, secret) || strings.Contains(output, fmt.Sprintf("%x", key[:8])) || !strings.Contains(output, token.ID.String()) {
+		t.Errorf("secret leaked in %s", output)
 	}
 }
 
@@ -77,17 +77,17 @@ func TestProof(t *testing.T) {
 		t.Error("a valid proof was rejected")
 	}
 	for name, ok := range map[string]bool{
-		"another token":                    other.Key().Verify(proof, pki.SideClient, binding, transcript),
-		"a token with another end":         later.Key().Verify(proof, pki.SideClient, binding, transcript),
-		"the other side's":                 key.Verify(proof, pki.SideServer, binding, transcript),
-		"another connection":               key.Verify(proof, pki.SideClient, []byte("another"), transcript),
-		"something else said":              key.Verify(proof, pki.SideClient, binding, []byte("x")),
-		"bytes moved from one to the next": key.Verify(proof, pki.SideClient, []byte("this connectionm"), []byte("y request")),
-		"nothing":                          key.Verify(nil, pki.SideClient, binding, transcript),
-		"half of it":                       key.Verify(proof[:16], pki.SideClient, binding, transcript),
+		"another token":                           other.Key().Verify(proof, pki.SideClient, binding, transcript),
+		"another expiry":                          later.Key().Verify(proof, pki.SideClient, binding, transcript),
+		"the other side":                          key.Verify(proof, pki.SideServer, binding, transcript),
+		"another connection":                      key.Verify(proof, pki.SideClient, []byte("another"), transcript),
+		"another transcript":                      key.Verify(proof, pki.SideClient, binding, []byte("x")),
+		"a byte moved from transcript to binding": key.Verify(proof, pki.SideClient, []byte("this connectionm"), []byte("y request")),
+		"an empty proof":                          key.Verify(nil, pki.SideClient, binding, transcript),
+		"a truncated proof":                       key.Verify(proof[:16], pki.SideClient, binding, transcript),
 	} {
 		if ok {
-			t.Errorf("%s counts as a proof", name)
+			t.Errorf("Verify succeeded with %s", name)
 		}
 	}
 }
@@ -100,9 +100,9 @@ func FuzzParseToken(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := pki.ParseToken(token.Text())
-		if err != nil || again != token {
-			t.Errorf("%v, %v", again, err)
+		reparsed, err := pki.ParseToken(token.Text())
+		if err != nil || reparsed != token {
+			t.Errorf("ParseToken(token.Text()) = %v, %v; want %v", reparsed, err, token)
 		}
 	})
 }
@@ -110,11 +110,11 @@ func FuzzParseToken(f *testing.F) {
 func TestRotationKeepsNodesCompatible(t *testing.T) {
 	ring, ok := pki.Ring{}.Add(pki.Item{ID: "a"})
 	if !ok || ring.Using != "a" || ring.IsRotating() {
-		t.Fatalf("first: %+v", ring)
+		t.Fatalf("ring after the first Add = %+v, want item a in use and no rotation", ring)
 	}
 	ring, ok = ring.Add(pki.Item{ID: "b"})
 	if !ok || ring.Using != "a" {
-		t.Fatalf("second: %+v", ring)
+		t.Fatalf("ring after the second Add = %+v, want item a still in use", ring)
 	}
 	if _, ok := ring.Add(pki.Item{ID: "c"}); ok {
 		t.Error("a second rotation began during the first")
@@ -137,16 +137,16 @@ func TestRotationKeepsNodesCompatible(t *testing.T) {
 			for _, from := range nodes {
 				for _, to := range nodes {
 					if _, ok := to.Get(from.Using); !ok {
-						t.Fatalf("%+v does not understand %+v", to, from)
+						t.Fatalf("a node with ring %+v does not accept the item used by a node with ring %+v", to, from)
 					}
 				}
 			}
 		}
 	}
 	if changes != 2 || ring.Using != "b" || ring.IsRotating() {
-		t.Errorf("%d changes to %+v, want 2 to b alone", changes, ring)
+		t.Errorf("after %d changes the ring is %+v, want 2 changes and only item b", changes, ring)
 	}
-	if _, changed, waits := ring.Advance(reports(nodes)); changed || waits != pki.StepNone {
+	if _, changed, waitingFor := ring.Advance(reports(nodes)); changed || waitingFor != pki.StepNone {
 		t.Error("a ring without a rotation changed")
 	}
 }
@@ -155,14 +155,14 @@ func TestRotationWaitsForAllNodes(t *testing.T) {
 	ring := pki.Ring{Items: []pki.Item{{ID: "a"}, {ID: "b"}}, Using: "a"}
 	behind := pki.Report{Accepts: []string{"a"}, Uses: "a"}
 	ready := pki.Report{Accepts: []string{"a", "b"}, Uses: "a"}
-	if _, changed, waits := ring.Advance([]pki.Report{ready, behind}); changed || waits != pki.StepAccept {
+	if _, changed, waitingFor := ring.Advance([]pki.Report{ready, behind}); changed || waitingFor != pki.StepAccept {
 		t.Error("advanced although a node does not accept the new item")
 	}
 	ring, changed, _ := ring.Advance([]pki.Report{ready, ready})
 	if !changed || ring.Using != "b" || len(ring.Items) != 2 {
-		t.Fatalf("%+v", ring)
+		t.Fatalf("ring = %+v, want both items, with b in use", ring)
 	}
-	if _, changed, waits := ring.Advance([]pki.Report{ready, {Accepts: []string{"a", "b"}, Uses: "b"}}); changed || waits != pki.StepUse {
+	if _, changed, waitingFor := ring.Advance([]pki.Report{ready, {Accepts: []string{"a", "b"}, Uses: "b"}}); changed || waitingFor != pki.StepUse {
 		t.Error("dropped the old item, which a node still uses")
 	}
 }

@@ -17,22 +17,22 @@ import (
 // node is a Trust with its own clock and disk.
 type node struct {
 	*pki.Trust
-	now  time.Time
-	kept []byte
-	full error // returned by Save
+	now     time.Time
+	saved   []byte
+	saveErr error // returned by Save
 }
 
-func open(t *testing.T, id model.NodeID, kept []byte) *node {
+func open(t *testing.T, id model.NodeID, saved []byte) *node {
 	t.Helper()
 	n := &node{now: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)}
 	var err error
 	n.Trust, err = pki.Open(pki.Options{
-		Node: id, Saved: kept, Now: func() time.Time { return n.now }, Logger: slog.New(slog.DiscardHandler),
+		Node: id, Saved: saved, Now: func() time.Time { return n.now }, Logger: slog.New(slog.DiscardHandler),
 		Save: func(b []byte) error {
-			if n.full == nil {
-				n.kept = b
+			if n.saveErr == nil {
+				n.saved = b
 			}
-			return n.full
+			return n.saveErr
 		},
 	})
 	if err != nil {
@@ -71,7 +71,7 @@ func TestOlderStateIsNotFollowed(t *testing.T) {
 	if _, err := n.Follow(used, 9, pki.Ring{}); err != nil {
 		t.Fatal(err)
 	}
-	for _, n := range []*node{n, open(t, "n1", n.kept)} {
+	for _, n := range []*node{n, open(t, "n1", n.saved)} {
 		if changed, err := n.Follow(replaced, 8, pki.Ring{}); err != nil || changed {
 			t.Errorf("followed a retired CA: %v, %v", changed, err)
 		}
@@ -85,27 +85,27 @@ func TestMemberRenewsItsCertificate(t *testing.T) {
 		t.Error("a new node has a certificate")
 	}
 	if !follow(t, n, a) || n.Cluster() != "red" || follow(t, n, a) {
-		t.Error("a member has not signed its own certificate once")
+		t.Error("a new member did not issue its own certificate exactly once")
 	}
 	first := n.Certificate()
 	n.now = n.now.Add(59 * 24 * time.Hour)
 	if follow(t, n, a) {
-		t.Error("renewed before two thirds of its life")
+		t.Error("the certificate was renewed before two thirds of its lifetime")
 	}
 	n.now = n.now.Add(2 * 24 * time.Hour)
 	if !follow(t, n, a) || n.Certificate().Equal(first) || !n.Certificate().NotAfter.After(first.NotAfter) {
-		t.Error("not renewed after two thirds of its life")
+		t.Error("the certificate was not renewed after two thirds of its lifetime")
 	}
 	a.RenewBefore = n.now.Add(time.Minute).Truncate(time.Second) // from a clock that is ahead
 	second := n.Certificate()
 	if !follow(t, n, a) || n.Certificate().Equal(second) || follow(t, n, a) {
 		t.Error("not renewed exactly once after RenewBefore was set")
 	}
-	again := open(t, "n1", n.kept)
-	if !again.Certificate().Equal(n.Certificate()) || !again.Bundle().Has(pki.FingerprintOf(n.Bundle()[0])) {
+	reopened := open(t, "n1", n.saved)
+	if !reopened.Certificate().Equal(n.Certificate()) || !reopened.Bundle().Has(pki.FingerprintOf(n.Bundle()[0])) {
 		t.Error("the certificate was not saved")
 	}
-	renamed := open(t, "n2", n.kept)
+	renamed := open(t, "n2", n.saved)
 	if renamed.Cluster() != "" || !follow(t, renamed, a) || renamed.Cluster() != "red" {
 		t.Error("a node under a new ID uses its old certificate")
 	}
@@ -114,13 +114,13 @@ func TestMemberRenewsItsCertificate(t *testing.T) {
 func TestFailedSaveIsRetried(t *testing.T) {
 	n := open(t, "n1", nil)
 	a := newCARing(t, "red", n.now)
-	n.full = errors.New("no space")
-	if _, err := n.Follow(a, 1, pki.Ring{}); !errors.Is(err, n.full) {
-		t.Errorf("follow: %v", err)
+	n.saveErr = errors.New("no space")
+	if _, err := n.Follow(a, 1, pki.Ring{}); !errors.Is(err, n.saveErr) {
+		t.Errorf("Follow() = %v, want the error from Save", err)
 	}
-	n.full = nil
+	n.saveErr = nil
 	follow(t, n, a)
-	if open(t, "n1", n.kept).Cluster() != "red" {
+	if open(t, "n1", n.saved).Cluster() != "red" {
 		t.Error("the failed save was not retried")
 	}
 }
@@ -128,7 +128,7 @@ func TestFailedSaveIsRetried(t *testing.T) {
 func TestDamagedFileIsIgnored(t *testing.T) {
 	n := open(t, "n1", nil)
 	follow(t, n, newCARing(t, "red", n.now))
-	for name, b := range map[string][]byte{"noise": []byte("noise"), "half": n.kept[:len(n.kept)/2], "empty object": []byte("{}")} {
+	for name, b := range map[string][]byte{"noise": []byte("noise"), "half": n.saved[:len(n.saved)/2], "empty object": []byte("{}")} {
 		if open(t, "n1", b).Cluster() != "" {
 			t.Errorf("%s: a certificate was read", name)
 		}
@@ -136,7 +136,7 @@ func TestDamagedFileIsIgnored(t *testing.T) {
 }
 
 // handshake connects two nodes over a pipe and verifies the peer on both sides.
-func handshake(t *testing.T, client, server *node) (byClient, byServer error) {
+func handshake(t *testing.T, client, server *node) (clientErr, serverErr error) {
 	t.Helper()
 	a, b := net.Pipe()
 	defer a.Close()
@@ -155,9 +155,9 @@ func handshake(t *testing.T, client, server *node) (byClient, byServer error) {
 	if err := errors.Join(c.HandshakeContext(t.Context()), <-done); err != nil {
 		t.Fatal(err)
 	}
-	_, byClient = client.Verify(c.ConnectionState())
-	_, byServer = server.Verify(s.ConnectionState())
-	return byClient, byServer
+	_, clientErr = client.Verify(c.ConnectionState())
+	_, serverErr = server.Verify(s.ConnectionState())
+	return clientErr, serverErr
 }
 
 func TestVerifyOnBothSides(t *testing.T) {
@@ -167,26 +167,26 @@ func TestVerifyOnBothSides(t *testing.T) {
 	follow(t, b, red)
 	follow(t, blue, newCARing(t, "blue", a.now))
 	for name, c := range map[string]struct {
-		client, server     *node
-		byClient, byServer error
+		client, server       *node
+		clientErr, serverErr error
 	}{
-		"members":           {a, b, nil, nil},
-		"a stranger calls":  {stranger, b, pki.ErrNotEnrolled, pki.ErrProvisional},
-		"calls a stranger":  {a, stranger, pki.ErrProvisional, pki.ErrNotEnrolled},
-		"of other clusters": {a, blue, pki.ErrOtherCluster, pki.ErrOtherCluster},
+		"two members":            {a, b, nil, nil},
+		"client is not enrolled": {stranger, b, pki.ErrNotEnrolled, pki.ErrProvisional},
+		"server is not enrolled": {a, stranger, pki.ErrProvisional, pki.ErrNotEnrolled},
+		"different clusters":     {a, blue, pki.ErrOtherCluster, pki.ErrOtherCluster},
 	} {
-		byClient, byServer := handshake(t, c.client, c.server)
-		if !errors.Is(byClient, c.byClient) || !errors.Is(byServer, c.byServer) {
-			t.Errorf("%s: client %v, server %v", name, byClient, byServer)
+		clientErr, serverErr := handshake(t, c.client, c.server)
+		if !errors.Is(clientErr, c.clientErr) || !errors.Is(serverErr, c.serverErr) {
+			t.Errorf("%s: client error = %v, server error = %v; want %v, %v", name, clientErr, serverErr, c.clientErr, c.serverErr)
 		}
 	}
 	b.SetRemoved(map[model.NodeID]bool{"a": true})
-	if byClient, byServer := handshake(t, a, b); byClient != nil || !errors.Is(byServer, pki.ErrRemoved) {
-		t.Errorf("removed: client %v, server %v", byClient, byServer)
+	if clientErr, serverErr := handshake(t, a, b); clientErr != nil || !errors.Is(serverErr, pki.ErrRemoved) {
+		t.Errorf("removed client: client error = %v, server error = %v; want nil, ErrRemoved", clientErr, serverErr)
 	}
-	a.now = a.now.Add(91 * 24 * time.Hour) // its clock is wrong
-	if byClient, _ := handshake(t, a, b); !errors.Is(byClient, pki.ErrExpired) {
-		t.Errorf("expired: %v", byClient)
+	a.now = a.now.Add(91 * 24 * time.Hour) // the client's clock is wrong
+	if clientErr, _ := handshake(t, a, b); !errors.Is(clientErr, pki.ErrExpired) {
+		t.Errorf("expired certificate: client error = %v, want ErrExpired", clientErr)
 	}
 }
 
@@ -199,6 +199,6 @@ func TestRefusalsAreThrottledPerHost(t *testing.T) {
 		}
 	}
 	if got := strings.Count(log.String(), "refused"); got != 2 || r.Count() != 20 || !strings.Contains(log.String(), "next=") {
-		t.Errorf("logged %d times, counted %d:\n%s", got, r.Count(), &log)
+		t.Errorf("logged %d times, counted %d; want 2 records with a hint and a count of 20:\n%s", got, r.Count(), &log)
 	}
 }

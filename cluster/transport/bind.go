@@ -9,7 +9,7 @@ import (
 const (
 	// bindAttempts is how often Listen tries to find a port that is free for both TCP and UDP.
 	bindAttempts = 10
-	// packetBufferBytes is more than most systems allow.
+	// packetBufferBytes is the requested size of the UDP receive buffer. Most systems grant less.
 	packetBufferBytes = 2 << 20
 )
 

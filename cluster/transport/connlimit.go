@@ -13,14 +13,14 @@ const minIdleTime = time.Second
 // even from many addresses, must not lock out other nodes, so half of the slots are reserved for
 // known hosts.
 //
-// When no slot is free, a new connection evicts the oldest connection of the host that has the
-// most. The evicted connection must be older than minIdleTime, unless its host has at least two
-// more connections than the new connection's host.
+// When no slot is free, a new connection evicts the oldest connection of the host that has the most
+// connections. The evicted connection must be older than minIdleTime, unless its host has at least
+// two more connections than the new connection's host.
 //
 // ConnLimit is safe for concurrent use.
 type ConnLimit struct {
-	slots int
-	known func(host string) bool
+	slots       int
+	isKnownHost func(host string) bool
 
 	mu     sync.Mutex // guards the fields below
 	conns  map[net.Conn]*limitedConn
@@ -34,19 +34,20 @@ type limitedConn struct {
 	pinned bool
 }
 
-// NewConnLimit returns a ConnLimit with the given number of slots, at least two. known reports
-// whether a host belongs to a member or a configured peer. If known is nil, no host does.
-func NewConnLimit(slots int, known func(host string) bool) *ConnLimit {
-	if known == nil {
-		known = func(string) bool { return false }
+// NewConnLimit returns a ConnLimit with the given number of slots, at least two. isKnownHost
+// reports whether a host belongs to a member or a configured peer. If it is nil, all hosts are
+// unknown.
+func NewConnLimit(slots int, isKnownHost func(host string) bool) *ConnLimit {
+	if isKnownHost == nil {
+		isKnownHost = func(string) bool { return false }
 	}
-	return &ConnLimit{slots: slots, known: known, conns: make(map[net.Conn]*limitedConn)}
+	return &ConnLimit{slots: slots, isKnownHost: isKnownHost, conns: make(map[net.Conn]*limitedConn)}
 }
 
 // Add takes a slot for c until Remove is called. It reports false if no slot is available.
 func (l *ConnLimit) Add(c net.Conn) bool {
 	host := hostOf(c)
-	entry := &limitedConn{host: host, known: l.known(host), since: time.Now()}
+	entry := &limitedConn{host: host, known: l.isKnownHost(host), since: time.Now()}
 	evicted, ok := l.add(c, entry)
 	if evicted != nil {
 		_ = evicted.Close()

@@ -22,45 +22,45 @@ func (c *fakeConn) Close() error         { c.closed = true; return nil }
 func TestConnLimitEviction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const member, a, b, c = "10.0.0.1", "10.1.0.1", "10.1.0.2", "10.1.0.3"
-		w := transport.NewConnLimit(8, func(host string) bool { return host == member })
-		enter := func(host string, want bool) *fakeConn {
+		limit := transport.NewConnLimit(8, func(host string) bool { return host == member })
+		add := func(host string, want bool) *fakeConn {
 			t.Helper()
 			x := &fakeConn{host: host}
-			if got := w.Add(x); got != want {
-				t.Fatalf("%s got a slot: %v, want %v", host, got, want)
+			if got := limit.Add(x); got != want {
+				t.Fatalf("Add(connection from %s) = %v, want %v", host, got, want)
 			}
 			return x
 		}
-		closed := func(x *fakeConn, want bool) {
+		expectClosed := func(x *fakeConn, want bool) {
 			t.Helper()
 			if x.closed != want {
 				t.Fatalf("a connection from %s is closed: %v, want %v", x.host, x.closed, want)
 			}
 		}
-		first, second := enter(a, true), enter(a, true)
-		enter(a, true)
-		enter(a, true)
-		enter(a, false) // half of the slots are reserved for known hosts
-		enter(member, true)
-		closed(first, false)
+		first, second := add(a, true), add(a, true)
+		add(a, true)
+		add(a, true)
+		add(a, false) // half of the slots are reserved for known hosts
+		add(member, true)
+		expectClosed(first, false)
 		time.Sleep(time.Millisecond)
-		w.Pin(first, true)
-		fromB := enter(b, true) // b has fewer connections than a
-		closed(first, false)    // it is pinned
-		w.Pin(first, false)
-		fromC := enter(c, true)
+		limit.Pin(first, true)
+		fromB := add(b, true)      // host b has fewer connections than host a
+		expectClosed(first, false) // the first connection is pinned
+		limit.Pin(first, false)
+		fromC := add(c, true)
 		if !first.closed && !second.closed {
 			t.Error("the oldest connection of the busiest host was not evicted")
 		}
-		enter(b, false) // a has two, b would have two
+		add(b, false) // host a has two connections, and host b would then have as many
 		time.Sleep(time.Second)
-		enter(c, true) // the oldest connection has been idle for minIdleTime
-		closed(fromB, false)
-		closed(fromC, false)
-		w.Remove(fromB)
-		enter(b, true)
-		w.Close()
-		closed(fromC, true)
-		enter(member, false)
+		add(c, true) // the oldest connection has been idle for minIdleTime
+		expectClosed(fromB, false)
+		expectClosed(fromC, false)
+		limit.Remove(fromB)
+		add(b, true)
+		limit.Close()
+		expectClosed(fromC, true)
+		add(member, false)
 	})
 }

@@ -17,7 +17,7 @@ import (
 
 const (
 	helloTimeout         = 5 * time.Second
-	maxOtherClusterNodes = 256 // limits how many are logged
+	maxOtherClusterNodes = 256 // limits the nodes of other clusters that are logged
 	maxHelloBytes        = 4 << 10
 )
 
@@ -51,8 +51,8 @@ func (h Hello) isOtherCluster(o Hello) bool {
 // cluster than h's. An abandoned bootstrap can be revived from the log of the node that started it,
 // and nodes that have since joined another attempt must not vote in it.
 func (h Hello) hasOtherBootstrap(o Hello) bool {
-	own := cmp.Or(h.Cluster, h.Bootstrap)
-	return o.Cluster == "" && o.Bootstrap != "" && own != "" && o.Bootstrap != own
+	local := cmp.Or(h.Cluster, h.Bootstrap)
+	return o.Cluster == "" && o.Bootstrap != "" && local != "" && o.Bootstrap != local
 }
 
 func writeHello(w io.Writer, h Hello) error {
@@ -107,12 +107,12 @@ func (p *Port) greet(ctx context.Context, c net.Conn, alertsOnly bool) (Hello, e
 
 // exchangeHellos sends this node's hello and validates the response.
 func (p *Port) exchangeHellos(c net.Conn, alertsOnly bool) (Hello, error) {
-	certified, err := p.verifyPeer(c, alertsOnly)
+	certifiedID, err := p.verifyPeer(c, alertsOnly)
 	if err != nil {
 		return Hello{}, p.refuse(c, "Refused outgoing cluster connection", err)
 	}
-	own := p.opts.Self()
-	if err := writeHello(c, own); err != nil {
+	local := p.opts.Self()
+	if err := writeHello(c, local); err != nil {
 		return Hello{}, fmt.Errorf("write hello: %w", err)
 	}
 	remote, err := readHello(c)
@@ -125,10 +125,10 @@ func (p *Port) exchangeHellos(c net.Conn, alertsOnly bool) (Hello, error) {
 	if remote.Refused && remote.Reason != "" {
 		return Hello{}, p.handleRefusal(remote, c.RemoteAddr())
 	}
-	if certified != "" && certified != remote.Node {
-		return Hello{}, fmt.Errorf("node %s claims to be %s: %w", certified, remote.Node, ErrOtherNode)
+	if certifiedID != "" && certifiedID != remote.Node {
+		return Hello{}, fmt.Errorf("node %s claims to be %s: %w", certifiedID, remote.Node, ErrOtherNode)
 	}
-	if remote.Refused || remote.isOtherCluster(own) {
+	if remote.Refused || remote.isOtherCluster(local) {
 		return Hello{}, p.otherClusterError(remote, c.RemoteAddr())
 	}
 	if !alertsOnly {
@@ -143,7 +143,7 @@ func (p *Port) acceptHello(c net.Conn, protocol string) (net.Conn, error) {
 		return nil, err
 	}
 	alertsOnly := protocol == ProtocolExchange
-	certified, err := p.verifyPeer(c, alertsOnly)
+	certifiedID, err := p.verifyPeer(c, alertsOnly)
 	if err != nil {
 		return nil, p.refuse(c, msgRefusedIncoming, err)
 	}
@@ -154,20 +154,20 @@ func (p *Port) acceptHello(c net.Conn, protocol string) (net.Conn, error) {
 	if remote.Refused {
 		return nil, p.handleRefusal(remote, c.RemoteAddr())
 	}
-	if err := p.checkNode(remote.Node, certified, alertsOnly); err != nil {
+	if err := p.checkNode(remote.Node, certifiedID, alertsOnly); err != nil {
 		return nil, p.refuse(c, msgRefusedIncoming, err)
 	}
-	own := p.opts.Self()
+	local := p.opts.Self()
 	if reason, err := p.opts.Check(remote, c.RemoteAddr().String(), alertsOnly); err != nil {
-		own.Refused, own.OtherIncarnation, own.Reason = true, true, reason
-		p.sendRefusal(c, own)
+		local.Refused, local.OtherIncarnation, local.Reason = true, true, reason
+		p.sendRefusal(c, local)
 		return nil, err
 	}
-	own.Refused = own.isOtherCluster(remote) || protocol == ProtocolRaft && own.hasOtherBootstrap(remote)
-	if err := writeHello(c, own); err != nil {
+	local.Refused = local.isOtherCluster(remote) || protocol == ProtocolRaft && local.hasOtherBootstrap(remote)
+	if err := writeHello(c, local); err != nil {
 		return nil, fmt.Errorf("write hello: %w", err)
 	}
-	if own.Refused {
+	if local.Refused {
 		return nil, p.otherClusterError(remote, c.RemoteAddr())
 	}
 	return p.conns.add(c, remote.Node, alertsOnly), c.SetDeadline(time.Time{})
@@ -176,15 +176,15 @@ func (p *Port) acceptHello(c net.Conn, protocol string) (net.Conn, error) {
 // checkNode returns an error if the ID that a node claims differs from the one in its certificate,
 // or if the node was removed. For certificates of the cluster's CA, verifyPeer has already checked
 // for removal. Operator-provided certificates name no node, so that check happens here.
-func (p *Port) checkNode(claimed, certified model.NodeID, alertsOnly bool) error {
-	if certified != "" && certified != claimed {
-		return fmt.Errorf("node %s claims to be %s: %w", certified, claimed, ErrOtherNode)
+func (p *Port) checkNode(claimedID, certifiedID model.NodeID, alertsOnly bool) error {
+	if certifiedID != "" && certifiedID != claimedID {
+		return fmt.Errorf("node %s claims to be %s: %w", certifiedID, claimedID, ErrOtherNode)
 	}
 	if t := p.opts.Trust; t == nil || !t.IsExternal() || alertsOnly {
 		return nil
 	}
-	if _, removed := p.opts.Removed()[claimed]; removed {
-		return fmt.Errorf("%w: %s", pki.ErrRemoved, claimed)
+	if _, removed := p.opts.Removed()[claimedID]; removed {
+		return fmt.Errorf("%w: %s", pki.ErrRemoved, claimedID)
 	}
 	return nil
 }
@@ -213,15 +213,16 @@ func (p *Port) refuse(c net.Conn, msg string, reason error) error {
 	if !errors.Is(reason, pki.ErrProvisional) && !errors.Is(reason, pki.ErrNotEnrolled) {
 		p.opts.Refusals.Log(msg, c.RemoteAddr(), reason)
 	}
-	own := p.opts.Self()
-	own.Refused, own.Removed, own.Reason = true, errors.Is(reason, pki.ErrRemoved), WithHint(reason)
-	p.sendRefusal(c, own)
+	local := p.opts.Self()
+	local.Refused, local.Removed, local.Reason = true, errors.Is(reason, pki.ErrRemoved), WithHint(reason)
+	p.sendRefusal(c, local)
 	return reason
 }
 
-// sendRefusal sends own and gives the peer time to read it before the connection is closed.
-func (p *Port) sendRefusal(c net.Conn, own Hello) {
-	if writeHello(c, own) == nil {
+// sendRefusal sends a refusing hello and gives the peer time to read it before the connection is
+// closed.
+func (p *Port) sendRefusal(c net.Conn, local Hello) {
+	if writeHello(c, local) == nil {
 		Linger(c)
 	}
 }

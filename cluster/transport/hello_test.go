@@ -18,9 +18,9 @@ func TestHelloEndsWithItsContext(t *testing.T) {
 		port := transport.NewPort(transport.PortOptions{
 			Self: func() transport.Hello { return transport.Hello{Node: "a"} },
 			Dialer: transport.Dialer{Dial: func(context.Context, string) (net.Conn, error) {
-				here, there := net.Pipe()
-				go func() { _, _ = io.Copy(io.Discard, there) }()
-				return here, nil
+				clientEnd, serverEnd := net.Pipe()
+				go func() { _, _ = io.Copy(io.Discard, serverEnd) }()
+				return clientEnd, nil
 			}},
 		})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -28,7 +28,7 @@ func TestHelloEndsWithItsContext(t *testing.T) {
 		began := time.Now()
 		_, err := port.Dial(ctx, "", "10.0.0.2:9094", transport.ProtocolRPC)
 		if took := time.Since(began); !errors.Is(err, context.Canceled) || took != time.Second {
-			t.Errorf("%v after %s, want %v after 1s", err, took, context.Canceled)
+			t.Errorf("Dial() = %v after %s, want %v after 1s", err, took, context.Canceled)
 		}
 	})
 }

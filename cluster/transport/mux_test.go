@@ -92,7 +92,7 @@ func TestProtocolsOverLoopback(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := roundTrip(t, c); got != want {
-			t.Errorf("%s answered %q, want %q", protocol, got, want)
+			t.Errorf("%s responded with %q, want %q", protocol, got, want)
 		}
 	}
 	stop()
@@ -189,7 +189,7 @@ func TestMuxRetriesFailedAccept(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := roundTrip(t, c); got != "raft:hello" {
-			t.Errorf("got %q", got)
+			t.Errorf(`response = %q, want "raft:hello"`, got)
 		}
 		stop()
 		wg.Wait()
@@ -209,12 +209,12 @@ func TestCloseEndsConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	far, err := l.Accept()
+	accepted, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	stop()
-	if _, err := far.Read(make([]byte, 1)); err == nil {
+	if _, err := accepted.Read(make([]byte, 1)); err == nil {
 		t.Error("an accepted connection outlived the mux")
 	}
 	if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
@@ -238,7 +238,7 @@ func TestListenerCanBeReopened(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := roundTrip(t, c); got != "again hello" {
-		t.Errorf("got %q", got)
+		t.Errorf(`response = %q, want "again hello"`, got)
 	}
 	_ = second.Close()
 	wg.Wait()
@@ -259,7 +259,7 @@ func newTestCA(t *testing.T) *testCA {
 	return a
 }
 
-func issue(t *testing.T, by *testCA, tmpl *x509.Certificate) (*ecdsa.PrivateKey, *x509.Certificate) {
+func issue(t *testing.T, ca *testCA, tmpl *x509.Certificate) (*ecdsa.PrivateKey, *x509.Certificate) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -270,8 +270,8 @@ func issue(t *testing.T, by *testCA, tmpl *x509.Certificate) (*ecdsa.PrivateKey,
 		tmpl.SerialNumber = big.NewInt(1)
 	}
 	parent, signer := tmpl, key
-	if by != nil {
-		parent, signer = by.cert, by.key
+	if ca != nil {
+		parent, signer = ca.cert, ca.key
 	}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, parent, &key.PublicKey, signer)
 	if err != nil {
@@ -333,7 +333,7 @@ func TestMutualTLSWithReload(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := roundTrip(t, c); got != "rpc hello" {
-			t.Errorf("got %q", got)
+			t.Errorf(`response = %q, want "rpc hello"`, got)
 		}
 		if serial.Load() != want {
 			t.Errorf("server presented certificate %d, want %d", serial.Load(), want)
@@ -367,15 +367,15 @@ func TestTLSRefusesUnknownClients(t *testing.T) {
 		"known certificate":   {TLS: config(leaf)},
 	} {
 		c, err := d.Connect(t.Context(), m.Addr().String(), transport.ProtocolRaft)
-		answered := false
+		responded := false
 		if err == nil {
 			_, _ = c.Write([]byte("hello"))
 			b, _ := io.ReadAll(c)
-			answered = string(b) == "hello"
+			responded = string(b) == "hello"
 			_ = c.Close()
 		}
-		if want := name == "known certificate"; answered != want {
-			t.Errorf("%s: answered %v, want %v (%v)", name, answered, want, err)
+		if want := name == "known certificate"; responded != want {
+			t.Errorf("%s: got a response = %v, want %v (dial error: %v)", name, responded, want, err)
 		}
 	}
 	// A protocol without a listener fails the handshake.
@@ -426,7 +426,7 @@ func TestGossipSharesThePort(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := roundTrip(t, c); got != "raft hello" {
-		t.Errorf("TLS stream: got %q", got)
+		t.Errorf(`response over TLS = %q, want "raft hello"`, got)
 	}
 	stop()
 	wg.Wait()

@@ -38,7 +38,7 @@ type PortOptions struct {
 	Self func() Hello
 	// Check returns an error if h comes from another incarnation of the cluster, along with a
 	// reason to send to that node. alertsOnly is set for connections of the alert exchange.
-	Check func(h Hello, from string, alertsOnly bool) (why string, err error)
+	Check func(h Hello, from string, alertsOnly bool) (reason string, err error)
 	// Removed returns the nodes that were removed from the cluster, with the time of removal.
 	Removed func() map[model.NodeID]time.Time
 	// IsKnownHost reports whether host belongs to a member or a configured peer. See ConnLimit.

@@ -52,7 +52,7 @@ func (l *helloListener) run() {
 }
 
 func (l *helloListener) handshake(c net.Conn) {
-	known, err := l.hello(c)
+	identified, err := l.hello(c)
 	l.pending.Remove(c)
 	if err != nil {
 		l.log.Debug("Connection refused", "remote", c.RemoteAddr(), "err", err)
@@ -60,9 +60,9 @@ func (l *helloListener) handshake(c net.Conn) {
 		return
 	}
 	select {
-	case l.conns <- known:
+	case l.conns <- identified:
 	case <-l.done:
-		_ = known.Close()
+		_ = identified.Close()
 	}
 }
 

@@ -186,9 +186,9 @@ func (p *clientConn) call(ctx context.Context, kind uint8, body []byte) ([]byte,
 		return nil, notSent(err)
 	}
 	defer p.removePending(id)
-	if whole, err := p.w.write(frame{id: id, kind: kind, body: body}); err != nil {
+	if wroteAll, err := p.w.write(frame{id: id, kind: kind, body: body}); err != nil {
 		p.fail(err)
-		if whole {
+		if wroteAll {
 			return nil, noResponse(err)
 		}
 		// The peer ignores a partial frame.
@@ -259,9 +259,9 @@ func (p *clientConn) readResponses(conn net.Conn) error {
 	}
 }
 
-// unresponsiveTimeout is how long a request may wait without any response arriving on its
-// connection before the connection is dropped. A partition may have killed it silently, and the
-// next request must not wait on it too.
+// unresponsiveTimeout is how long a connection may deliver no response at all while a request is
+// waiting. After that it is dropped, because a partition may have killed it silently, and the next
+// request must not wait on a dead connection too.
 const unresponsiveTimeout = 2 * time.Second
 
 // failIfUnresponsive drops the connection if a request was sent at least unresponsiveTimeout ago

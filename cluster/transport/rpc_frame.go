@@ -40,23 +40,23 @@ func appendFrame(b []byte, f frame) []byte {
 var errOverBudget = errors.New("too many bytes of requests in memory")
 
 // budget limits the total bytes of frames held in memory.
-type budget struct{ left atomic.Int64 }
+type budget struct{ remaining atomic.Int64 }
 
 func newBudget(bytes int) *budget {
 	b := &budget{}
-	b.left.Store(int64(bytes))
+	b.remaining.Store(int64(bytes))
 	return b
 }
 
 func (b *budget) acquire(n int) bool {
-	if b.left.Add(-int64(n)) >= 0 {
+	if b.remaining.Add(-int64(n)) >= 0 {
 		return true
 	}
 	b.release(n)
 	return false
 }
 
-func (b *budget) release(n int) { b.left.Add(int64(n)) }
+func (b *budget) release(n int) { b.remaining.Add(int64(n)) }
 
 // chunkBytes is how much of a body is read and charged to the budget at a time.
 const chunkBytes = 64 << 10
@@ -112,8 +112,9 @@ type frameWriter struct {
 	buf     []byte
 }
 
-// write sends f. whole is set if the connection accepted the entire frame, even if err is not nil.
-func (w *frameWriter) write(f frame) (whole bool, err error) {
+// write sends f. wroteAll is set if the connection accepted the entire frame, even if err is not
+// nil.
+func (w *frameWriter) write(f frame) (wroteAll bool, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.buf = appendFrame(w.buf[:0], f)

@@ -48,7 +48,7 @@ func TestResponsesMatchRequests(t *testing.T) {
 				body := strings.Repeat("x", 50-i)
 				got, err := c.Call(t.Context(), address, uint8(i), []byte(body))
 				if err != nil || string(got) != fmt.Sprintf("%d:%s", i, body) {
-					t.Errorf("request %d got %q, %v", i, got, err)
+					t.Errorf("request %d got %q, %v; want its own echo", i, got, err)
 				}
 			})
 		}
@@ -68,7 +68,7 @@ func TestResponseCodes(t *testing.T) {
 		var refusal *transport.RemoteError
 		if _, err := c.Call(t.Context(), address, 1, nil); !errors.As(err, &refusal) ||
 			refusal.Code != transport.CodeNotLeader || refusal.Message != "10.0.0.3:9094" {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want CodeNotLeader with the leader's address", err)
 		}
 		if _, err := c.Call(t.Context(), address, 2, nil); !errors.As(err, &refusal) || refusal.Code != transport.CodeUnknown {
 			t.Errorf("got %v, want an unknown outcome", err)
@@ -80,9 +80,9 @@ func TestResponseCodes(t *testing.T) {
 func TestNotSentVersusNoResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
-		asked := make(chan struct{}, 10)
+		received := make(chan struct{}, 10)
 		c, stop := serve(t, n, func(ctx context.Context, _ uint8, _ []byte) ([]byte, error) {
-			asked <- struct{}{}
+			received <- struct{}{}
 			<-ctx.Done()
 			return nil, ctx.Err()
 		})
@@ -97,14 +97,14 @@ func TestNotSentVersusNoResponse(t *testing.T) {
 		if _, err := c.Call(ctx, address, 1, nil); !errors.Is(err, transport.ErrNoResponse) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("timeout: %v, want ErrNoResponse", err)
 		}
-		<-asked
+		<-received
 		// The server crashes after receiving the request.
 		errs := make(chan error, 1)
 		go func() {
 			_, err := c.Call(t.Context(), address, 1, nil)
 			errs <- err
 		}()
-		<-asked
+		<-received
 		n.Crash("10.0.0.1")
 		if err := <-errs; !errors.Is(err, transport.ErrNoResponse) {
 			t.Errorf("crash: %v, want ErrNoResponse", err)
@@ -133,7 +133,7 @@ func TestCallDuringPartition(t *testing.T) {
 		}
 		n.Heal()
 		if _, err := c.Call(t.Context(), address, 1, []byte("x")); err != nil {
-			t.Errorf("healed: %v", err)
+			t.Errorf("Call after the partition healed: %v", err)
 		}
 		stop()
 	})
@@ -142,11 +142,11 @@ func TestCallDuringPartition(t *testing.T) {
 func TestServerMaxRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
-		running, most := 0, 0
+		running, maxRunning := 0, 0
 		c, stop := serve(t, clustertest.New(1), func(context.Context, uint8, []byte) ([]byte, error) {
 			mu.Lock()
 			running++
-			most = max(most, running)
+			maxRunning = max(maxRunning, running)
 			mu.Unlock()
 			time.Sleep(time.Millisecond)
 			mu.Lock()
@@ -163,8 +163,8 @@ func TestServerMaxRunning(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if most != 4 {
-			t.Errorf("%d ran at once, want 4", most)
+		if maxRunning != 4 {
+			t.Errorf("%d handlers ran at once, want 4", maxRunning)
 		}
 		stop()
 	})
@@ -182,7 +182,7 @@ func TestMalformedFrameGetsNoResponse(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n, err := conn.Read(make([]byte, 10)); err == nil {
-			t.Errorf("got %d bytes for garbage", n)
+			t.Errorf("got a response of %d bytes to a malformed frame, want none", n)
 		}
 		_ = conn.Close()
 		stop()
@@ -221,13 +221,13 @@ func TestCanceledCallKeepsDial(t *testing.T) {
 				}
 				return echoHandler(ctx, kind, body)
 			})
-			gone, cancel := context.WithCancel(t.Context())
+			canceledCtx, cancel := context.WithCancel(t.Context())
 			cancel()
-			if _, err := c.Call(gone, address, 1, nil); err == nil {
+			if _, err := c.Call(canceledCtx, address, 1, nil); err == nil {
 				t.Error("a canceled call succeeded")
 			}
 			if got, err := c.Call(t.Context(), address, 2, []byte("x")); err != nil || string(got) != "2:x" {
-				t.Errorf("the next request got %q, %v", got, err)
+				t.Errorf(`the next request got %q, %v; want "2:x"`, got, err)
 			}
 			stop()
 		}
