@@ -13,8 +13,9 @@ import (
 
 // These tests pin the project's fixed design decisions. Change them only with the owner's consent.
 
-// TestRequiredLibraries checks that the binary links each required library, unreplaced, and
-// that our own code imports it: a dependency could link one that we no longer use.
+// TestRequiredLibraries checks that the binary links each required library without a replace
+// directive. It also checks that our own code imports the library, because a dependency could keep
+// it linked after we have stopped using it.
 func TestRequiredLibraries(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "tocsin")
 	goCommand(t, "build", "-buildvcs=false", "-o", binary, ".")

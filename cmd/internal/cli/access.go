@@ -125,7 +125,7 @@ func (con *console) printDenied(a *apitypes.AccessPolicy) {
 	}
 }
 
-// rejectsAnonymousAlerts reports whether a rejects alerts that are posted without a token.
+// rejectsAnonymousAlerts reports whether the policy rejects alerts that are posted without a token.
 func rejectsAnonymousAlerts(a *apitypes.AccessPolicy) bool {
 	return a.Anonymous == apitypes.RoleNone || a.Anonymous == apitypes.RoleViewer
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func newAckCmd(s Streams) *cobra.Command {
-	var n apitypes.CreateAckRequest
+	var req apitypes.CreateAckRequest
 	var duration string
 	cmd, r := withRemoteFlags(&cobra.Command{
 		Use:   "ack MATCHER...",
@@ -31,9 +31,9 @@ func newAckCmd(s Streams) *cobra.Command {
 	}, s)
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
-	fs.StringVarP(&n.Comment, "comment", "c", "", "Comment to show with the acknowledgement.")
+	fs.StringVarP(&req.Comment, "comment", "c", "", "Comment to show with the acknowledgement.")
 	fs.StringVarP(&duration, "duration", "d", "8h", "Maximum duration, such as 30m or 2h.")
-	fs.StringVarP(&n.By, "author", "a", "", "Author of the acknowledgement. Defaults to the token's name, or to your user name.")
+	fs.StringVarP(&req.By, "author", "a", "", "Author of the acknowledgement. Defaults to the token's name, or to your user name.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d, err := model.ParseDuration(duration)
 		if err != nil || d <= 0 {
@@ -42,19 +42,19 @@ func newAckCmd(s Streams) *cobra.Command {
 		if _, err := parseMatchers(args); err != nil {
 			return err
 		}
-		n.TTL, n.Matchers = int64(time.Duration(d).Seconds()), withAlertname(args)
-		if n.By == "" && r.tokenFile == "" {
-			n.By = username()
+		req.TTL, req.Matchers = int64(time.Duration(d).Seconds()), withAlertname(args)
+		if req.By == "" && r.tokenFile == "" {
+			req.By = username()
 		}
-		return r.call(cmd, func(ctx context.Context, c *client.Client) error { return r.addAck(ctx, c, n) })
+		return r.call(cmd, func(ctx context.Context, c *client.Client) error { return r.addAck(ctx, c, req) })
 	}
 	cmd.AddCommand(newAckListCmd(r), newAckEndCmd(r))
 	return cmd
 }
 
 // addAck acknowledges alerts and prints the ID.
-func (r *remote) addAck(ctx context.Context, c *client.Client, n apitypes.CreateAckRequest) error {
-	a, err := c.AddAck(ctx, n)
+func (r *remote) addAck(ctx context.Context, c *client.Client, req apitypes.CreateAckRequest) error {
+	a, err := c.AddAck(ctx, req)
 	if err != nil {
 		return err
 	}

@@ -15,26 +15,26 @@ func TestAck(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/acks": {code: 201, body: ackJSON}})
 	got := n.run("ack", "DiskFull", "instance=~db.*", "-a", "ann", "-c", "deleting old logs", "-d", "2h")
 	if got.code != 0 || got.out != "5a1b2c3d4e\n" || !strings.Contains(got.err, "ann acknowledged 2 alerts until 2026-11-20 10:00:00 UTC") {
-		t.Fatal(got)
+		t.Fatalf("got %+v, want the ID on stdout and a summary on stderr", got)
 	}
 	assertJSON(t, n.requests[0].body, `{"matchers":["alertname=\"DiskFull\"","instance=~db.*"],"by":"ann","comment":"deleting old logs","ttl_seconds":7200}`)
 
 	t.Setenv("SUDO_USER", "ben")
 	if got := n.run("ack", "DiskFull"); got.code != 0 {
-		t.Fatal(got)
+		t.Fatalf("got %+v, want success", got)
 	}
-	var asked apitypes.CreateAckRequest
-	if err := json.Unmarshal([]byte(n.requests[1].body), &asked); err != nil || asked.By != "ben" || asked.TTL != 8*3600 {
-		t.Errorf("defaults: %+v, %v", asked, err)
+	var sent apitypes.CreateAckRequest
+	if err := json.Unmarshal([]byte(n.requests[1].body), &sent); err != nil || sent.By != "ben" || sent.TTL != 8*3600 {
+		t.Errorf("defaults: got %+v, %v; want the sudo user as author and 8h", sent, err)
 	}
 	for _, args := range [][]string{{"ack"}, {"ack", "DiskFull", "-d", "soon"}, {"ack", "DiskFull", "--nonsense"}, {"ack", "a=b", "c"}} {
 		if got := n.run(args...); got.code != 2 || strings.Contains(got.err, "unknown command") {
-			t.Errorf("%v: %+v", args, got)
+			t.Errorf("%v: got %+v, want a usage error about the arguments", args, got)
 		}
 	}
 	n.responses["POST /api/tocsin/v1/acks"] = response{code: 404, body: `{"error":"not acknowledged: no alert","hint":"look"}`}
 	if got := n.run("ack", "DiskFull"); got.code != 1 || !strings.Contains(got.err, "not acknowledged: no alert") {
-		t.Error(got)
+		t.Errorf("got %+v, want the node's error", got)
 	}
 }
 
@@ -46,6 +46,6 @@ func TestAckListAndEnd(t *testing.T) {
 	})
 	golden(t, "ack_list.txt", n.run("ack", "list", "--utc").out)
 	if got := n.run("ack", "end", "nope", "5a1b2c3d4e"); got.code != 1 || !strings.Contains(got.err, "no such acknowledgement: nope") || len(n.requests) != 3 {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want an error for the unknown ID, and both IDs sent", got)
 	}
 }

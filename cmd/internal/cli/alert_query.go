@@ -25,21 +25,21 @@ func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alert
 	if err != nil {
 		return fmt.Errorf("list alert groups: %w", err)
 	}
-	by, notified := make(map[string][]string), make(map[string]bool)
+	mutedBy, notified := make(map[string][]string), make(map[string]bool)
 	for _, g := range groups {
 		for i := range g.Alerts {
 			a := &g.Alerts[i]
-			by[a.Fingerprint] = append(by[a.Fingerprint], a.Status.MutedBy...)
+			mutedBy[a.Fingerprint] = append(mutedBy[a.Fingerprint], a.Status.MutedBy...)
 			notified[a.Fingerprint] = notified[a.Fingerprint] || len(a.Status.MutedBy) == 0
 		}
 	}
 	for i := range alerts {
 		a := &alerts[i]
-		if len(by[a.Fingerprint]) == 0 {
+		if len(mutedBy[a.Fingerprint]) == 0 {
 			continue
 		}
-		slices.Sort(by[a.Fingerprint])
-		a.Status.MutedBy = slices.Compact(by[a.Fingerprint])
+		slices.Sort(mutedBy[a.Fingerprint])
+		a.Status.MutedBy = slices.Compact(mutedBy[a.Fingerprint])
 		if !notified[a.Fingerprint] {
 			a.Status.State = stateSuppressed
 		}
@@ -65,33 +65,33 @@ func alertState(s *client.AlertStatus) string {
 }
 
 // formatSuppressors lists the silences, alerts, time intervals and acknowledgements that suppress
-// notifications for a.
-func (con *console) formatSuppressors(a *client.Alert, k *suppressors) string {
+// the alert's notifications.
+func (con *console) formatSuppressors(a *client.Alert, names *suppressors) string {
 	s := &a.Status
 	var inhibiting []string
 	for _, id := range s.InhibitedBy {
-		inhibiting = append(inhibiting, cmp.Or(k.causes[id], id))
+		inhibiting = append(inhibiting, cmp.Or(names.alertNames[id], id))
 	}
 	var silences []string
 	for _, id := range s.SilencedBy {
 		silences = append(silences, con.shortID(id))
 	}
-	var by []string
+	var parts []string
 	for _, kind := range []struct {
 		label string
 		names []string
-	}{{"silence", silences}, {"alert", inhibiting}, {"time interval", s.MutedBy}, {"ack", k.acked[a.Fingerprint]}} {
+	}{{"silence", silences}, {"alert", inhibiting}, {"time interval", s.MutedBy}, {"ack", names.acked[a.Fingerprint]}} {
 		if len(kind.names) > 0 {
-			by = append(by, kind.label+" "+strings.Join(kind.names, ", "))
+			parts = append(parts, kind.label+" "+strings.Join(kind.names, ", "))
 		}
 	}
-	return strings.Join(by, "; ")
+	return strings.Join(parts, "; ")
 }
 
 // suppressors holds display names, keyed by alert fingerprint.
 type suppressors struct {
-	// causes holds the name and labels of inhibiting alerts.
-	causes map[string]string
+	// alertNames holds the name and labels of inhibiting alerts.
+	alertNames map[string]string
 	// acked holds the authors of each alert's acknowledgements.
 	acked map[string][]string
 }
@@ -186,7 +186,7 @@ func (r *remote) queryAlerts(ctx context.Context, c *client.Client, q client.Ale
 
 // printAlertTable prints alerts, followed by the number of alerts that q hides.
 func (r *remote) printAlertTable(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
-	causes, err := fetchAlertNames(ctx, c, alerts)
+	alertNames, err := fetchAlertNames(ctx, c, alerts)
 	if err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (r *remote) printAlertTable(ctx context.Context, c *client.Client, q client
 		return fmt.Errorf("list acknowledgements: %w", err)
 	}
 	slices.SortStableFunc(alerts, byUrgency)
-	if err := r.con.printTruncated(nil, func(t *table) { r.con.writeAlertRows(t, alerts, &suppressors{causes, ackAuthors(acks)}) }); err != nil {
+	if err := r.con.printTruncated(nil, func(t *table) { r.con.writeAlertRows(t, alerts, &suppressors{alertNames, ackAuthors(acks)}) }); err != nil {
 		return err
 	}
 	// Warn if notifications are paused, because an active alert suggests that someone was notified.
@@ -221,15 +221,15 @@ func titleOf(a *client.Alert) string {
 	return alert.Title(alert.NewLabels(a.Labels), alert.NewAnnotations(a.Annotations))
 }
 
-func (con *console) writeAlertRows(t *table, alerts []client.Alert, k *suppressors) {
+func (con *console) writeAlertRows(t *table, alerts []client.Alert, names *suppressors) {
 	t.row("SEVERITY", "STARTED", "ALERTNAME", "STATE", "SUMMARY", "BY", "LABELS")
 	for i := range alerts {
 		a := &alerts[i]
-		t.row(severityOf(a).String(), con.formatTime(a.StartsAt), a.Labels[alertnameLabel], alertState(&a.Status), titleOf(a), orDash(con.formatSuppressors(a, k)), orDash(formatOtherLabels(a)))
+		t.row(severityOf(a).String(), con.formatTime(a.StartsAt), a.Labels[alertnameLabel], alertState(&a.Status), titleOf(a), orDash(con.formatSuppressors(a, names)), orDash(formatOtherLabels(a)))
 	}
 }
 
-// formatOtherLabels formats all labels of a except alertname.
+// formatOtherLabels formats all of an alert's labels except alertname.
 func formatOtherLabels(a *client.Alert) string {
 	others := maps.Clone(a.Labels)
 	delete(others, alertnameLabel)

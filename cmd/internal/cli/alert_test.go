@@ -24,7 +24,7 @@ func TestAlertQuery(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"GET /api/v2/alerts": {body: twoAlerts}, "GET /api/v2/alerts/groups": {body: "[]"}, "GET /api/tocsin/v1/status": healthyStatus})
 	got := n.run("alert", "query", "DiskFull", "instance=~db.*", "-s", "-r", "te.*", "--utc")
 	if got.code != 0 {
-		t.Fatal(got)
+		t.Fatalf("got %+v, want success", got)
 	}
 	golden(t, "alert_query.txt", got.out)
 	want := "GET /api/v2/alerts?active=false&filter=alertname%3D%22DiskFull%22&filter=instance%3D~db.%2A&inhibited=false&receiver=te.%2A&silenced=true&unprocessed=false"
@@ -37,7 +37,7 @@ func TestAlertQuery(t *testing.T) {
 	n.requests = nil
 	golden(t, "alert_query.json", n.run("alert", "query", "-o", "json").out)
 	if n.requests[0].line != "GET /api/v2/alerts?active=true&inhibited=false&silenced=false&unprocessed=false" || len(n.requests) != 2 {
-		t.Errorf("without a state requested %v", n.requests)
+		t.Errorf("without a state requested %v, want active alerts and their groups only", n.requests)
 	}
 }
 
@@ -63,12 +63,12 @@ func TestAlertQueryCountsHiddenAlerts(t *testing.T) {
 		}
 		if last := n.requests[len(n.requests)-1].line; c.stderr != "" &&
 			last != "GET /api/v2/alerts?active="+strconv.FormatBool(c.flag != "-a")+"&filter=alertname%3D%22A%22&inhibited=true&silenced=true&unprocessed=false" {
-			t.Errorf("%s: requested %s", c.flag, last)
+			t.Errorf("%s: requested %s, want a query for the hidden states", c.flag, last)
 		}
 	}
 	n.responses["GET /api/v2/alerts"] = response{body: twoAlerts}
 	if got := n.run("alert", "query", "-si"); got.err != "1 active not shown (use -A to show them)\n" {
-		t.Errorf("hidden active alert: %+v", got)
+		t.Errorf("hidden active alert: got %+v, want it counted on stderr", got)
 	}
 	n.responses["GET /api/v2/alerts"] = response{body: "[]"}
 	if got := n.run("alert", "query", "A"); got.err != "" {
@@ -92,7 +92,7 @@ func TestAlertQueryInTerminal(t *testing.T) {
 	}
 	golden(t, "alert_narrow.txt", out.String())
 	if got := run("", "__complete", "why", "--address", n.URL, ""); !strings.HasPrefix(got.out, "Bad\ta summary") {
-		t.Errorf("completion: %+v", got)
+		t.Errorf("completion: got %+v, want the most severe alert first", got)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestAlertQueryWarnsWhenPaused(t *testing.T) {
 		"GET /api/tocsin/v1/status": {body: statusJSON(`{"held":true,"reachable":3,"voters":3}`, `,"paused":"This node sends no notifications until 12:00:00 UTC."`)},
 	})
 	if got := n.run("alert", "query", "-asi"); got.code != 0 || got.err != "This node sends no notifications until 12:00:00 UTC.\n" {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want the pause warning on stderr", got)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestAlertAdd(t *testing.T) {
 	got := n.run("alert", "add", "DiskFull", "instance=db1", `path="/var lib"`, "--annotation", "summary=a=b", "--annotation=empty=",
 		"--start", "2026-11-20T08:00:00Z", "--generator-url", "http://prom/graph")
 	if got.code != 0 || got.out != "" {
-		t.Fatal(got)
+		t.Fatalf("got %+v, want success and no output", got)
 	}
 	assertJSON(t, n.requests[0].body, `[{"labels":{"alertname":"DiskFull","instance":"db1","path":"/var lib"},
 		"annotations":{"summary":"a=b","empty":""},"startsAt":"2026-11-20T08:00:00Z","generatorURL":"http://prom/graph"}]`)

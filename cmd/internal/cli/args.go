@@ -36,15 +36,15 @@ func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
 	return usageErrorf("unknown command %q for %q", args[0], cmd.CommandPath())
 }
 
-// argsBetween requires from minArgs to maxArgs arguments; a negative maxArgs means no limit. want
-// describes the arguments in error messages.
-func argsBetween(minArgs, maxArgs int, want string) cobra.PositionalArgs {
+// argsBetween requires from minArgs to maxArgs arguments; a negative maxArgs means no limit.
+// description names the expected arguments in error messages.
+func argsBetween(minArgs, maxArgs int, description string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) < minArgs:
-			return usageErrorf("%s requires %s", cmd.CommandPath(), want)
+			return usageErrorf("%s requires %s", cmd.CommandPath(), description)
 		case maxArgs >= 0 && len(args) > maxArgs:
-			return usageErrorf("unexpected argument %q: %s takes %s", args[maxArgs], cmd.CommandPath(), want)
+			return usageErrorf("unexpected argument %q: %s takes %s", args[maxArgs], cmd.CommandPath(), description)
 		}
 		return nil
 	}

@@ -13,9 +13,9 @@ func TestAuditList(t *testing.T) {
 	golden(t, "audit_list.txt", got.out)
 	want := "GET /api/tocsin/v1/audit?action=silence&before=7&limit=3&since=2026-01-02T02%3A04%3A05Z&target=5a&who=ann"
 	if got.code != 0 || n.requests[0].line != want {
-		t.Errorf("%+v, requests %s", got, n.requests[0].line)
+		t.Errorf("got %+v, requests %s; want all flags in the query", got, n.requests[0].line)
 	}
 	if got := n.run("audit", "list", "-o", "json", "--since", "7d"); got.code != 0 || !strings.Contains(got.out, `"who": "token:ann"`) || !strings.Contains(n.requests[1].line, "since=") {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want JSON entries, and since in the query", got)
 	}
 }

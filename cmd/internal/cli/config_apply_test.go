@@ -18,7 +18,7 @@ func TestConfigApply(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {body: `{"rev":4,"hash":"0123456789ab","active":true}`}})
 	got := n.run("config", "apply", file, "-a", "ada", "-c", "why", "--if-rev", "3")
 	if got.code != 0 || got.out != "version 4 is active\n" {
-		t.Fatal(got)
+		t.Fatalf("got %+v, want version 4 to be active", got)
 	}
 	for _, want := range []string{`"yaml":"route:`, `"name":"team.tmpl"`, `"author":"ada"`, `"comment":"why"`, `"base_rev":3`} {
 		if !strings.Contains(n.requests[0].body, want) {
@@ -26,22 +26,22 @@ func TestConfigApply(t *testing.T) {
 		}
 	}
 	if got := n.run("config", "apply", "--from-rev", "2", "-a", "ada"); got.code != 0 {
-		t.Error(got)
+		t.Errorf("got %+v, want success", got)
 	}
 	assertJSON(t, n.requests[1].body, `{"author":"ada","from_rev":2}`)
 	if got := n.run("config", "apply"); got.code != 2 {
-		t.Error(got)
+		t.Errorf("got %+v, want a usage error", got)
 	}
 	refusing := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {code: 422, body: `{"error":"the configuration has problems",
 		"hint":"fix the listed problems and try again","problems":[{"file":"alertmanager.yml","line":2,"column":3,"message":"no such receiver"},
 		{"file":"team.tmpl","line":1,"message":"unclosed action"}]}`}})
 	got = refusing.run("config", "apply", file)
 	if got.code != 1 || !strings.Contains(got.err, "fix the listed problems") {
-		t.Error(got)
+		t.Errorf("got %+v, want failure with the node's hint", got)
 	}
 	inJSON := refusing.run("config", "apply", file, "-o", "json")
 	if inJSON.code != 1 || inJSON.err != got.err {
-		t.Errorf("as JSON: %+v", inJSON)
+		t.Errorf("as JSON: got %+v, want the same exit code and stderr as for a table", inJSON)
 	}
 	assertJSON(t, inJSON.out, `{"error":"the configuration has problems","hint":"fix the listed problems and try again","problems":[`+
 		`{"file":"`+file+`","line":2,"column":3,"message":"no such receiver"},{"file":"`+filepath.Join(dir, "team.tmpl")+`","line":1,"message":"unclosed action"}]}`)
@@ -57,14 +57,14 @@ func TestConfigRollback(t *testing.T) {
 	const warning = "the next edit and reload will undo this"
 	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {body: `{"rev":5,"hash":"0123456789ab","active":true}`}})
 	if got := n.run("config", "rollback", "3", "-a", "ada", "--if-version", "4"); got.code != 0 || got.out != "version 5 is active\n" || !strings.Contains(got.err, warning) {
-		t.Error(got)
+		t.Errorf("got %+v, want version 5 to be active, and the rollback warning", got)
 	}
 	assertJSON(t, n.requests[0].body, `{"author":"ada","comment":"rollback to version 3","from_rev":3,"base_rev":4}`)
 	n.run("config", "rollback", "3", "-a", "ada", "-m", "it paged everybody")
 	assertJSON(t, n.requests[1].body, `{"author":"ada","comment":"it paged everybody","from_rev":3}`)
 	for _, bad := range [][]string{{"config", "rollback"}, {"config", "rollback", "0"}, {"config", "rollback", "x"}, {"config", "show", "x"}, {"config", "diff", "1", "2", "3"}} {
 		if got := n.run(bad...); got.code != 2 {
-			t.Error(bad, got)
+			t.Errorf("%v: got %+v, want a usage error", bad, got)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestConfigApplyUnchanged(t *testing.T) {
 	file := filepath.Join(writeFiles(t, "a.yml", routedConfig), "a.yml")
 	for _, args := range [][]string{{"apply", file}, {"rollback", "3"}} {
 		if got := n.run(append([]string{"config"}, args...)...); got.code != 0 || got.out != "nothing to change: version 4 is identical\n" || got.err != "" {
-			t.Error(got)
+			t.Errorf("got %+v, want nothing to change, and no warning", got)
 		}
 	}
 }
@@ -103,6 +103,6 @@ func TestConfigApplyShowsProgress(t *testing.T) {
 	errs := notifyingBuffer{call: markPrinted}
 	code := cli.Main([]string{"config", "rollback", "3", "--address", n.URL}, cli.Streams{In: strings.NewReader(""), Out: &out, Err: &errs})
 	if code != 0 || out.String() != "version 4 is active\n" || !strings.HasPrefix(errs.String(), "validating the configuration on all nodes (1 s)\n") {
-		t.Error(code, out.String(), errs.String())
+		t.Errorf("got exit code %d, stdout %q, stderr %q; want success after a progress message", code, out.String(), errs.String())
 	}
 }

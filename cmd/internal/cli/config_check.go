@@ -32,21 +32,21 @@ func newConfigCheckCmd(r *remote) *cobra.Command {
 			if err := config.InitMode(config.ModeDefault, nil); err != nil {
 				return err
 			}
-			bad, check := 0, r.checkConfigFile
+			failed, check := 0, r.checkConfigFile
 			if team != "" {
 				check = r.checkTeamFile
 			}
 			for _, file := range args {
 				if err := check(file); err != nil {
 					fmt.Fprintln(r.con.stderr, err)
-					bad++
+					failed++
 					if err := r.con.printProblemsJSON(file, err); err != nil {
 						return err
 					}
 				}
 			}
-			if bad > 0 {
-				return fmt.Errorf("validation failed for %d of %s", bad, pluralize(len(args), "file"))
+			if failed > 0 {
+				return fmt.Errorf("validation failed for %d of %s", failed, pluralize(len(args), "file"))
 			}
 			return nil
 		},
@@ -96,11 +96,11 @@ func (r *remote) checkConfigFile(file string) error {
 	})
 }
 
-// misnamedExtensions returns a warning if there is a tocsin.yaml next to the main file, whose path
-// may be empty.
-func misnamedExtensions(main string) config.Problems {
-	file := filepath.Join(filepath.Dir(main), "tocsin.yaml")
-	if text, err := os.ReadFile(file); main == "" || err != nil || config.HasRoute(text) {
+// misnamedExtensions returns a warning if the directory of mainPath contains a tocsin.yaml, which
+// is ignored. It returns nil if mainPath is empty.
+func misnamedExtensions(mainPath string) config.Problems {
+	file := filepath.Join(filepath.Dir(mainPath), "tocsin.yaml")
+	if text, err := os.ReadFile(file); mainPath == "" || err != nil || config.HasRoute(text) {
 		return nil
 	}
 	return config.Problems{{File: file, Message: "this file is ignored; rename it to " + config.ExtensionsFile}}
@@ -109,9 +109,9 @@ func misnamedExtensions(main string) config.Problems {
 // checkExtensionsFile validates a tocsin.yml, together with the main file in the same directory if
 // there is one.
 func (r *remote) checkExtensionsFile(file, text string) error {
-	main := filepath.Join(filepath.Dir(file), config.MainFile)
-	if _, err := os.Stat(main); err == nil {
-		return r.checkConfigFile(main)
+	mainPath := filepath.Join(filepath.Dir(file), config.MainFile)
+	if _, err := os.Stat(mainPath); err == nil {
+		return r.checkConfigFile(mainPath)
 	}
 	if err := config.CheckExtensions(file, []byte(text)).Err(); err != nil {
 		return err
@@ -119,7 +119,8 @@ func (r *remote) checkExtensionsFile(file, text string) error {
 	return r.con.printPartialCheck(file, "the names of its receivers")
 }
 
-// printPartialCheck reports that file is valid, apart from what only the cluster can check.
+// printPartialCheck reports that file is valid, apart from the parts that only the cluster can
+// check.
 func (con *console) printPartialCheck(file, unchecked string) error {
 	return con.print(map[string]string{"file": file, "unchecked": unchecked}, func(t *table) {
 		t.row(fmt.Sprintf("%s: valid on its own; `tocsin config plan` also checks %s", file, unchecked))

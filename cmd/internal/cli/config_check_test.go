@@ -22,15 +22,15 @@ func TestConfigCheck(t *testing.T) {
 		"bad.yml", "route:\n  receiver: nobody\n  group_wait: soon\nreceivers:\n  - name: team\n    webhok_configs: []\n")
 	good, bad := filepath.Join(dir, "good.yml"), filepath.Join(dir, "bad.yml")
 	if got := run("", "config", "check", good); got.code != 0 || got.out != good+": valid: 1 receiver, 0 inhibit rules, 1 template\n" {
-		t.Error(got)
+		t.Errorf("got %+v, want a summary of the valid file", got)
 	}
 	got := run("", "config", "check", good, bad, filepath.Join(dir, "none.yml"))
 	if got.code != 1 || !strings.Contains(got.err, "validation failed for 2 of 3 files") {
-		t.Error(got)
+		t.Errorf("got %+v, want 2 of 3 files to fail", got)
 	}
 	for _, want := range []string{bad + ":3:", bad + ":6:", "none.yml"} {
 		if !strings.Contains(got.err, want) {
-			t.Errorf("does not name %s:\n%s", want, got.err)
+			t.Errorf("stderr does not name %s:\n%s", want, got.err)
 		}
 	}
 	// The JSON output has one object per file.
@@ -58,14 +58,14 @@ func TestConfigCheck(t *testing.T) {
 	if got.code != 1 || len(files) != 3 || files[0].Receivers != 1 || len(files[0].Problems) != 0 || files[1].File != bad ||
 		len(files[1].Problems) < 2 || files[1].Problems[0].File != bad || files[1].Problems[0].Line == 0 ||
 		len(files[2].Problems) != 1 || !strings.Contains(files[2].Problems[0].Message, "no such file") {
-		t.Errorf("code %d, %+v", got.code, files)
+		t.Errorf("code %d, %+v; want one valid file, one with problems and one missing", got.code, files)
 	}
 }
 
 // A referenced file may exist only on the nodes, so a missing one is a warning, not an error.
 func TestConfigCheckWarnsOfMissingFiles(t *testing.T) {
 	dir := writeFiles(t, "hook", "http://127.0.0.1:1/", "c.yml", "")
-	file, gone := filepath.Join(dir, "c.yml"), filepath.Join(dir, "gone")
+	file, missingPath := filepath.Join(dir, "c.yml"), filepath.Join(dir, "gone")
 	write := func(path string) {
 		t.Helper()
 		text := "route: {receiver: team}\nreceivers:\n  - name: team\n    webhook_configs:\n      - url_file: " + path + "\n"
@@ -73,23 +73,23 @@ func TestConfigCheckWarnsOfMissingFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write(gone)
+	write(missingPath)
 	got := run("", "config", "check", file)
-	if got.code != 0 || !strings.Contains(got.out, ": valid") || !strings.HasPrefix(got.err, file+":5:19: warning: ") || !strings.Contains(got.err, gone) {
-		t.Error(got)
+	if got.code != 0 || !strings.Contains(got.out, ": valid") || !strings.HasPrefix(got.err, file+":5:19: warning: ") || !strings.Contains(got.err, missingPath) {
+		t.Errorf("got %+v, want a valid file and a warning at the missing path", got)
 	}
-	if got := run("", "config", "check", file, "-o", "json"); got.err != "" || !strings.Contains(got.out, `"missing_files"`) || !strings.Contains(got.out, gone) {
-		t.Error(got)
+	if got := run("", "config", "check", file, "-o", "json"); got.err != "" || !strings.Contains(got.out, `"missing_files"`) || !strings.Contains(got.out, missingPath) {
+		t.Errorf("got %+v, want missing_files in the JSON and nothing on stderr", got)
 	}
 	write(filepath.Join(dir, "hook"))
 	if got := run("", "config", "check", file); got.code != 0 || got.err != "" {
-		t.Errorf("existing file: %+v", got)
+		t.Errorf("existing file: got %+v, want no warning", got)
 	}
 	// A missing CA file is also only a warning, although a node could not build the receiver
 	// without it.
-	write(filepath.Join(dir, "hook") + "\n        http_config: {tls_config: {ca_file: " + gone + "}}")
+	write(filepath.Join(dir, "hook") + "\n        http_config: {tls_config: {ca_file: " + missingPath + "}}")
 	if got := run("", "config", "check", file); got.code != 0 || !strings.HasPrefix(got.err, file+":6:45: warning: on this machine: ") {
-		t.Error(got)
+		t.Errorf("got %+v, want a warning at the ca_file", got)
 	}
 }
 
@@ -97,9 +97,9 @@ func TestConfigCheckWarnsOfInvalidEmail(t *testing.T) {
 	text := "global: {smtp_smarthost: 'localhost:25', smtp_from: a@example.org}\nroute: {receiver: team}\nreceivers: [{name: team, email_configs: [{to: oncall}]}]\n"
 	file := filepath.Join(writeFiles(t, "c.yml", text), "c.yml")
 	if got := run("", "config", "check", file); got.code != 0 || !strings.HasPrefix(got.err, file+":3:") || !strings.Contains(got.err, `: warning: no mail can be sent to "oncall"`) {
-		t.Error(got)
+		t.Errorf("got %+v, want a warning about the address", got)
 	}
 	if got := run("", "config", "check", file, "-o", "json"); got.code != 0 || got.err != "" || !strings.Contains(got.out, `"warnings"`) {
-		t.Error(got)
+		t.Errorf("got %+v, want warnings in the JSON and nothing on stderr", got)
 	}
 }

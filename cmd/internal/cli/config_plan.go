@@ -82,7 +82,7 @@ func (con *console) reportPlanProblems(result *apitypes.ConfigPlan, paths source
 	case len(result.Problems)+len(result.Objections) > 0:
 		return fmt.Errorf("%w: fix the problems above", errInvalidPlan)
 	case result.Changes:
-		return exitChanges
+		return errPlanHasChanges
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (con *console) printMoves(p *apitypes.ConfigPlan) {
 	con.printf("Routing changes among the %s firing now:\n", pluralize(p.Alerts, "alert"))
 	for i := range p.Moves {
 		m := &p.Moves[i]
-		con.printf("  %d such as %s\n    from %s\n      to %s\n", m.Alerts, formatLabelSet(m.Example), formatPlaces(m.From), formatPlaces(m.To))
+		con.printf("  %d such as %s\n    from %s\n      to %s\n", m.Alerts, formatLabelSet(m.Example), formatDestinations(m.From), formatDestinations(m.To))
 	}
 }
 
@@ -153,12 +153,12 @@ func (con *console) printNotifications(p *apitypes.ConfigPlan) {
 	}
 }
 
-func formatPlaces(places []apitypes.Destination) string {
-	if len(places) == 0 {
+func formatDestinations(destinations []apitypes.Destination) string {
+	if len(destinations) == 0 {
 		return "nowhere"
 	}
-	texts := make([]string, len(places))
-	for i, p := range places {
+	texts := make([]string, len(destinations))
+	for i, p := range destinations {
 		texts[i] = p.Receiver + " " + p.Group
 		if p.Muted != "" {
 			texts[i] += " (muted: " + p.Muted + ")"

@@ -28,15 +28,15 @@ func TestConfigPlan(t *testing.T) {
 		n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config/plan": {body: c.response}})
 		got := n.run("config", "plan", file)
 		if got.code != c.code || got.err != c.err {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v, want exit code %d and stderr %q", got, c.code, c.err)
 		}
 		if c.out == "golden" {
 			golden(t, "config_plan.txt", got.out)
 		} else if c.out != "" && got.out != c.out {
-			t.Errorf("%+v", got)
+			t.Errorf("stdout = %q, want %q", got.out, c.out)
 		}
 	}
 	if got := run("", "config", "plan"); got.code != 1 {
-		t.Error(got)
+		t.Errorf("got %+v, want exit code 1 for a usage error", got)
 	}
 }

@@ -36,7 +36,7 @@ func TestConfigReloadFromUnitFile(t *testing.T) {
 	} {
 		n := newFakeNode(t, map[string]response{"POST /-/reload": c.response})
 		if got := n.run(args...); got.code != c.code || got.out+got.err != c.want {
-			t.Errorf("%+v, want %d %q", got, c.code, c.want)
+			t.Errorf("got %+v, want exit code %d and output %q", got, c.code, c.want)
 		}
 	}
 }

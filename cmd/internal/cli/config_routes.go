@@ -86,12 +86,12 @@ func (con *console) printMatchedRoutes(matched *apitypes.RouteTestResult, tree b
 	return con.printTruncated(matched, func(t *table) {
 		t.row("RECEIVER", "NOTIFIES", "WAITS", "REPEATS", "MUTED IN", "ROUTE", "GROUP")
 		for i := range matched.Routes {
-			by := &matched.Routes[i]
-			notifies := strings.Join(by.Integrations, ", ")
+			matchedRoute := &matched.Routes[i]
+			notifies := strings.Join(matchedRoute.Integrations, ", ")
 			if notifies == "" && source.file == "" && source.rev == 0 {
 				notifies = "no one: it has no integrations"
 			}
-			t.row(by.Receiver, orDash(notifies), by.GroupWait, "every "+by.RepeatInterval, orDash(strings.Join(by.MutedIn, ", ")), by.ID, by.GroupKey)
+			t.row(matchedRoute.Receiver, orDash(notifies), matchedRoute.GroupWait, "every "+matchedRoute.RepeatInterval, orDash(strings.Join(matchedRoute.MutedIn, ", ")), matchedRoute.ID, matchedRoute.GroupKey)
 		}
 	})
 }
@@ -118,23 +118,23 @@ func (r *remote) showRoutes(cmd *cobra.Command, source *routeSource) error {
 	return nil
 }
 
-// drawRoute prints route and its children. first prefixes the route's own line, and rest the lines
-// of its children.
-func drawRoute(w io.Writer, route *apitypes.Route, first, rest string) {
+// drawRoute prints route and its children. linePrefix starts the route's own line, and childPrefix
+// starts the lines of its children.
+func drawRoute(w io.Writer, route *apitypes.Route, linePrefix, childPrefix string) {
 	name := "{" + strings.Join(route.Matchers, ",") + "}"
 	if name == "{}" {
 		name = "default-route"
 	}
-	more := ""
+	continueText := ""
 	if route.Continue {
-		more = "  continue: true"
+		continueText = "  continue: true"
 	}
-	fmt.Fprintf(w, "%s%s%s  receiver: %s\n", first, name, more, route.Receiver)
+	fmt.Fprintf(w, "%s%s%s  receiver: %s\n", linePrefix, name, continueText, route.Receiver)
 	for i := range route.Routes {
 		if i == len(route.Routes)-1 {
-			drawRoute(w, &route.Routes[i], rest+"└── ", rest+"    ")
+			drawRoute(w, &route.Routes[i], childPrefix+"└── ", childPrefix+"    ")
 		} else {
-			drawRoute(w, &route.Routes[i], rest+"├── ", rest+"│   ")
+			drawRoute(w, &route.Routes[i], childPrefix+"├── ", childPrefix+"│   ")
 		}
 	}
 }

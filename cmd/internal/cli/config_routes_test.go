@@ -27,22 +27,22 @@ func TestConfigRoutes(t *testing.T) {
 	shown := run("", "config", "routes", "show", "--config.file", file)
 	golden(t, "config_routes.txt", shown.out)
 	if got := run("", "config", "routes", "--config.file", file); got != shown {
-		t.Error(got)
+		t.Errorf("got %+v, want the same as from routes show", got)
 	}
 	tree := run("", "config", "routes", "show", "--config.file", file, "-o", "json")
-	tried := run("", "config", "routes", "test", "--config.file", file, "-o", "json", "team=db", "severity=page")
+	tested := run("", "config", "routes", "test", "--config.file", file, "-o", "json", "team=db", "severity=page")
 	n := newFakeNode(t, map[string]response{
 		"GET /api/tocsin/v1/config/routes":      {body: `{"rev":3,"route":` + tree.out + `}`},
-		"GET /api/tocsin/v1/config/routes/test": {body: tried.out},
+		"GET /api/tocsin/v1/config/routes/test": {body: tested.out},
 	})
 	if got := n.run("config", "routes"); got != shown {
 		t.Errorf("%+v\nwant %+v", got, shown)
 	}
 	if got := n.run("config", "routes", "test", "team=db", "severity=page", "--rev", "3"); got.code != 0 || got.out != "pager,pager\n" {
-		t.Error(got)
+		t.Errorf("got %+v, want pager,pager", got)
 	}
-	if asked := n.requests[1].line; asked != "GET /api/tocsin/v1/config/routes/test?label=team%3Ddb&label=severity%3Dpage&rev=3" {
-		t.Error(asked)
+	if requested := n.requests[1].line; requested != "GET /api/tocsin/v1/config/routes/test?label=team%3Ddb&label=severity%3Dpage&rev=3" {
+		t.Errorf("got %+v, want both labels and the version in the query", requested)
 	}
 }
 
@@ -70,6 +70,6 @@ func TestConfigRoutesTest(t *testing.T) {
 	}
 	bad := filepath.Join(filepath.Dir(file), "bad.yml")
 	if got := run("", "config", "routes", "--config.file", bad); got.code != 1 || !strings.Contains(got.err, bad+":1:") {
-		t.Error(got)
+		t.Errorf("got %+v, want an error at line 1", got)
 	}
 }

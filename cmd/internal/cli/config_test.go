@@ -18,20 +18,20 @@ func TestConfigShowAndHistory(t *testing.T) {
 	const fileDiffers = "Warning: /etc/a.yml on the responding node differs from this version.\nHint: on that node, run `tocsin config plan /etc/a.yml`"
 	shown := n.run("config", "show")
 	if golden(t, "config_show.txt", shown.out); !strings.HasPrefix(shown.err, fileDiffers) {
-		t.Error(shown.err)
+		t.Errorf("got %+v, want a warning that the node's file differs", shown.err)
 	}
 	golden(t, "config_history.txt", n.run("config", "history", "-n", "5").out)
 	if got := n.run("config", "show", "--rev", "2"); got.code != 1 || got.err != "tocsin: there is no version 2\nHint: look at the history\n" {
-		t.Error(got)
+		t.Errorf("got %+v, want the node's error and hint", got)
 	}
 
 	dir := filepath.Join(t.TempDir(), "out")
 	if got := n.run("config", "export", dir); got.code != 0 || !strings.HasPrefix(got.err, fileDiffers) {
-		t.Fatal(got)
+		t.Fatalf("got %+v, want success with a warning that the node's file differs", got)
 	}
 	for name, want := range map[string]string{"alertmanager.yml": "route:\n  receiver: team\n", "team.tmpl": "hello"} {
 		if text, err := os.ReadFile(filepath.Join(dir, name)); err != nil || string(text) != want {
-			t.Errorf("exported %s: %q, %v", name, text, err)
+			t.Errorf("exported %s = %q, %v; want %q", name, text, err, want)
 		}
 	}
 	if got := n.run("config", "export", dir); got.code != 1 {

@@ -200,8 +200,8 @@ func (s *deliveryFilter) fetch(ctx context.Context, c *client.Client, q client.D
 	}
 }
 
-// matches reports whether d matches the filter. It records deliveries for which this cannot be
-// decided.
+// matches reports whether d matches the filter. If the group of d lacks a label that a matcher
+// needs, it reports false and counts d as undecided.
 func (s *deliveryFilter) matches(d *apitypes.Delivery) bool {
 	groupLabels := route.ParseKeyLabels(d.Group)
 	var missing []string

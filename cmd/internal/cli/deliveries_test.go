@@ -39,9 +39,9 @@ func TestDeliveriesByMatcher(t *testing.T) {
 		limit, _ := strconv.Atoi(r.URL.Query().Get("limit"))
 		rows := []row{}
 		for i := before; i > 0 && len(rows) < limit; i-- {
-			if of := r.URL.Query().Get("receiver"); of == "" || of == "day" {
+			if receiver := r.URL.Query().Get("receiver"); receiver == "" || receiver == "day" {
 				rows = append(rows, row{i, "day", groups[i-1]})
-			} else if of == "gone" && i == 1 && r.URL.Query().Get("outcome") == "" { // a receiver that was removed from the configuration
+			} else if receiver == "gone" && i == 1 && r.URL.Query().Get("outcome") == "" { // a receiver that was removed from the configuration
 				rows = append(rows, row{i, "gone", groups[0]})
 			}
 		}
@@ -57,24 +57,24 @@ func TestDeliveriesByMatcher(t *testing.T) {
 	for len(groups) < 1500 {
 		groups = append(groups, `{}:{alertname="C"}`)
 	}
-	const lacks = "Not shown: 3 notifications for groups that lack the label alertname and may have contained this alert.\n" +
+	const undecidedNotice = "Not shown: 3 notifications for groups that lack the label alertname and may have contained this alert.\n" +
 		"Hint: query by group with `tocsin deliveries team=web`, `tocsin deliveries team=web 'zone=\"a b\"'`\n"
 	for _, c := range []struct {
 		args   []string
 		rows   int
 		stderr string
 	}{
-		{[]string{"A"}, 1, lacks},
-		{[]string{"A", "-n", "1"}, 1, lacks},
+		{[]string{"A"}, 1, undecidedNotice},
+		{[]string{"A", "-n", "1"}, 1, undecidedNotice},
 		{[]string{"Now"}, 1, "2 notifications for groups that lack the label alertname and may have contained this alert.\n" +
 			"Hint: query by group with `tocsin deliveries team=web`, `tocsin deliveries --group '{}:{}'`\n"},
 		{[]string{"team=web", `zone="a b"`}, 1, "lack the label team, zone and"},
 		{[]string{"alertname=A", `path=~".*x"`}, 1, "lack the label alertname, path and"},
 		{[]string{`"a name"=~"x.*"`}, 1, "lack the label a name and"},
-		{[]string{"alertname=~A|B"}, 2, lacks},
+		{[]string{"alertname=~A|B"}, 2, undecidedNotice},
 		{[]string{"C", "-n", "1200"}, -1, "--limit"},
 		{[]string{"C", "-n", "7"}, 7, ""},
-		{[]string{"D"}, 0, lacks},
+		{[]string{"D"}, 0, undecidedNotice},
 		{[]string{"D", "instance=db1"}, 0, "3 notifications for groups that lack the label alertname, instance and"},
 		{[]string{"-r", "night"}, 0, ""},
 		{[]string{"-r", "nobody"}, -1, `receiver "nobody" not found in the configuration or the history` + "\nHint: the receivers are day, night"},
@@ -110,6 +110,6 @@ func TestDeliveries(t *testing.T) {
 		t.Errorf("got request %s, want %s", n.requests[0].line, want)
 	}
 	if got := n.run("deliveries", "-n", "0"); got.code != 2 {
-		t.Error(got)
+		t.Errorf("got %+v, want a usage error", got)
 	}
 }

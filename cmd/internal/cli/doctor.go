@@ -91,8 +91,8 @@ func (r *remote) queryDoctor(cmd *cobra.Command, addresses []string) (doctorResp
 	for _, address := range addresses {
 		r.address = address
 		err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			more, err := c.Doctor(ctx)
-			out.nodes = append(out.nodes, more...)
+			responses, err := c.Doctor(ctx)
+			out.nodes = append(out.nodes, responses...)
 			return err
 		})
 		var apiErr *client.Error
@@ -148,18 +148,18 @@ func dedupeByNode(responses []doctor.Response) []doctor.Response {
 
 // checkLocalNode checks the data directory and configuration file of a node that does not respond.
 func (f *doctorFlags) checkLocalNode(ctx context.Context) []doctor.Check {
-	const here = "this machine"
+	const localNode = "this machine"
 	var checks []doctor.Check
 	switch _, err := os.Stat(f.dataDir); {
 	case err != nil:
 		checks = append(checks, doctor.Check{
-			Name: doctor.CheckDisk, Node: here, Result: doctor.Unknown, Finding: "cannot check data directory " + f.dataDir + ": " + err.Error(),
+			Name: doctor.CheckDisk, Node: localNode, Result: doctor.Unknown, Finding: "cannot check data directory " + f.dataDir + ": " + err.Error(),
 			Fix: "pass the same --storage.path as the unit file",
 		})
 	default:
 		m := doctor.InspectMachine(ctx, f.dataDir)
 		m.OpenFiles, m.FilesLimit = 0, 0 // these describe this process, not the node
-		checks = append(checks, doctor.DiagnoseMachine(here, &m)...)
+		checks = append(checks, doctor.DiagnoseMachine(localNode, &m)...)
 	}
 	return append(checks, f.checkLocalConfig())
 }

@@ -11,11 +11,11 @@ func TestDoctorRequestErrors(t *testing.T) {
 		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {code: code, body: `{"error":"no","hint":"because"}`}})
 		got := n.run("doctor")
 		if got.code != 2 || !strings.Contains(got.out, "the node is running") || !strings.Contains(got.out, fix) || strings.Contains(got.out, "systemctl") || strings.Contains(got.out, "this machine") {
-			t.Errorf("%d: %+v", code, got)
+			t.Errorf("%d: got %+v, want advice for a running node and no local checks", code, got)
 		}
 	}
 	if got := run("", "doctor", "--address", "http://127.0.0.1:1"); got.code != 2 || !strings.Contains(got.out, "systemctl status tocsin") || !strings.Contains(got.out, "this machine") {
-		t.Errorf("unreachable node: %+v", got)
+		t.Errorf("unreachable node: got %+v, want advice to check the service, and local checks", got)
 	}
 }
 
@@ -25,7 +25,7 @@ func TestDoctorDifferingConfigFile(t *testing.T) {
 		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"id":"n1","facts":{"node":{"id":"n1"},"config_file":{"path":"/etc/a.yml",` + file + `}}}]}`}})
 		if got := n.run("doctor"); !strings.Contains(got.out, "do not overwrite it with the output of `tocsin config show`") ||
 			strings.Contains(file, "differs") != strings.Contains(got.out, "`tocsin config plan /etc/a.yml` shows the difference") {
-			t.Errorf("%s: %+v", file, got)
+			t.Errorf("%s: got %+v, want a warning against overwriting the file", file, got)
 		}
 	}
 }

@@ -33,8 +33,8 @@ func usageErrorf(format string, args ...any) error {
 // errReported marks a failure that has already been logged or printed.
 var errReported = errors.New("reported already")
 
-// exitChanges is the exit code of a plan that would change the configuration.
-const exitChanges = exitCodeError(2)
+// errPlanHasChanges sets the exit code of a plan that would change the configuration.
+const errPlanHasChanges = exitCodeError(2)
 
 // exitCodeError makes the process exit with a specific code and print nothing more.
 type exitCodeError int

@@ -21,19 +21,19 @@ type escapingWriter struct{ io.Writer }
 // Write implements io.Writer.
 func (v escapingWriter) Write(p []byte) (int, error) {
 	var out []byte
-	kept := 0 // p[:kept] has been copied to out
+	copied := 0 // p[:copied] has been copied to out
 	for i := 0; i < len(p); {
 		r, n := utf8.DecodeRune(p[i:])
 		if isControl(r) && r != '\t' && r != '\n' && !bytes.HasPrefix(p[i:], []byte("\r\n")) {
-			out = fmt.Appendf(append(out, p[kept:i]...), `\u%04x`, r)
-			kept = i + n
+			out = fmt.Appendf(append(out, p[copied:i]...), `\u%04x`, r)
+			copied = i + n
 		}
 		i += n
 	}
-	if kept == 0 {
+	if copied == 0 {
 		return v.Writer.Write(p)
 	}
-	if _, err := v.Writer.Write(append(out, p[kept:]...)); err != nil {
+	if _, err := v.Writer.Write(append(out, p[copied:]...)); err != nil {
 		return 0, err
 	}
 	return len(p), nil

@@ -18,21 +18,21 @@ func TestOutputEscapesControlCharacters(t *testing.T) {
 		"GET /api/v2/silences":      {body: hostile.Replace(twoSilences)},
 		"GET /api/tocsin/v1/status": {code: 500, body: `"` + wire + `"`},
 	})
-	for _, what := range []string{"alert", "silence", "status"} {
+	for _, command := range []string{"alert", "silence", "status"} {
 		for _, output := range []string{"table", "json"} {
-			args := []string{what, "query", "-o", output}
-			if what == "status" {
-				args = []string{what, "-o", output}
+			args := []string{command, "query", "-o", output}
+			if command == "status" {
+				args = []string{command, "-o", output}
 			}
 			got := n.run(args...)
-			shown := got.out + got.err
-			if i := strings.IndexFunc(shown, func(r rune) bool { return (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) && r != '\n' }); i >= 0 || !strings.Contains(shown, `a\u001b[2J`) {
-				t.Errorf("%v: %q", args, shown)
+			printed := got.out + got.err
+			if i := strings.IndexFunc(printed, func(r rune) bool { return (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) && r != '\n' }); i >= 0 || !strings.Contains(printed, `a\u001b[2J`) {
+				t.Errorf("%v: %q, want all control characters escaped", args, printed)
 			}
-			if output == "json" && what == "silence" {
+			if output == "json" && command == "silence" {
 				var silences []struct{ CreatedBy string }
 				if err := json.Unmarshal([]byte(got.out), &silences); err != nil || silences[0].CreatedBy != text {
-					t.Errorf("%v: %v, %q", args, err, got.out)
+					t.Errorf("%v: %v, %q; want the original text after decoding", args, err, got.out)
 				}
 			}
 		}

@@ -31,11 +31,11 @@ func (con *console) formatTime(t instant) string {
 
 // formatRelative formats t as "in 5m" or "5m ago".
 func (con *console) formatRelative(t instant) string {
-	left := t.UTC().Sub(con.now())
-	if left > 0 {
-		return "in " + formatDuration(left)
+	remaining := t.UTC().Sub(con.now())
+	if remaining > 0 {
+		return "in " + formatDuration(remaining)
 	}
-	return formatDuration(-left) + " ago"
+	return formatDuration(-remaining) + " ago"
 }
 
 // formatDuration rounds d to a single unit.

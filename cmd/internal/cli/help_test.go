@@ -10,7 +10,7 @@ import (
 func TestHelpShowsEveryTopic(t *testing.T) {
 	topics, err := docs.Topics()
 	if err != nil || len(topics) == 0 {
-		t.Fatal(topics, err)
+		t.Fatalf("Topics() = %v, %v; want at least one topic", topics, err)
 	}
 	list := run("", "help")
 	for _, topic := range topics {
@@ -20,17 +20,17 @@ func TestHelpShowsEveryTopic(t *testing.T) {
 		got := run("", "help", topic.Name)
 		// A command with the same name is printed first.
 		if got.code != 0 || !strings.Contains(got.out, topic.Text) {
-			t.Errorf("help %s: %d %s%s", topic.Name, got.code, got.out, got.err)
+			t.Errorf("help %s: %d %s%s, want the text of the topic", topic.Name, got.code, got.out, got.err)
 		}
 	}
 }
 
 func TestHelpOfCommands(t *testing.T) {
 	if got := run("", "help", "config", "apply"); got.code != 0 || !strings.Contains(got.out, "tocsin config apply") {
-		t.Errorf("%d %s", got.code, got.out)
+		t.Errorf("%d %s, want the help of config apply", got.code, got.out)
 	}
 	got := run("", "help", "nonsense")
 	if got.code != 2 || !strings.Contains(got.err, `unknown command or help topic "nonsense"`) {
-		t.Errorf("%d %s", got.code, got.err)
+		t.Errorf("%d %s, want a usage error that names the topic", got.code, got.err)
 	}
 }

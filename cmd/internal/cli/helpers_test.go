@@ -23,10 +23,10 @@ type result struct {
 	out, err string
 }
 
-// run runs a command line with in as its standard input.
-func run(in string, args ...string) result {
+// run runs a command line with the given standard input.
+func run(stdin string, args ...string) result {
 	var out, errs bytes.Buffer
-	code := cli.Main(args, cli.Streams{In: strings.NewReader(in), Out: &out, Err: &errs})
+	code := cli.Main(args, cli.Streams{In: strings.NewReader(stdin), Out: &out, Err: &errs})
 	return result{code, out.String(), errs.String()}
 }
 

@@ -21,8 +21,9 @@ const (
 )
 
 // checkMembersStopped probes the other members of s and returns the names of those that do not
-// respond. It fails with hint if a member reports a quorum. Unless force is set, it also fails if
-// any member is running, because that member's changes could be lost.
+// respond. If a member reports a quorum, it returns an error that ends with the given hint. Unless
+// force is set, it also fails if any member is running, because that member's changes could be
+// lost.
 func (r *remote) checkMembersStopped(ctx context.Context, s *recovery.NodeState, force bool, hint string) (unreachable []string, err error) {
 	for i := range s.Members {
 		m := &s.Members[i]
@@ -61,8 +62,8 @@ type memberProbe struct {
 }
 
 // probeMember reports whether m is running. It tries the member's API, then its cluster port.
-func probeMember(ctx context.Context, id model.ClusterID, m *recovery.Member) (a memberProbe, running bool) {
-	a.name = cmp.Or(m.Name, string(m.ID))
+func probeMember(ctx context.Context, id model.ClusterID, m *recovery.Member) (probe memberProbe, running bool) {
+	probe.name = cmp.Or(m.Name, string(m.ID))
 	if c, err := client.New(m.API, client.Options{}); m.API != "" && err == nil {
 		statusCtx, cancel := context.WithTimeout(ctx, probeStatusTimeout)
 		st, err := c.Status(statusCtx)
@@ -70,24 +71,24 @@ func probeMember(ctx context.Context, id model.ClusterID, m *recovery.Member) (a
 		var apiErr *client.Error
 		switch {
 		case err == nil && st.Cluster.ID == id && st.Cluster.Quorum.Held:
-			a.quorum, a.members = &st.Cluster.Quorum, make(map[model.NodeID]bool)
+			probe.quorum, probe.members = &st.Cluster.Quorum, make(map[model.NodeID]bool)
 			for i := range st.Peers {
-				a.members[st.Peers[i].ID] = st.Peers[i].IsMember()
+				probe.members[st.Peers[i].ID] = st.Peers[i].IsMember()
 			}
-			return a, true
+			return probe, true
 		case err == nil && st.Cluster.ID == id:
-			a.detail = fmt.Sprintf("at %s is running without a quorum", m.API)
-			return a, true
+			probe.detail = fmt.Sprintf("at %s is running without a quorum", m.API)
+			return probe, true
 		case errors.As(err, &apiErr):
-			a.detail = fmt.Sprintf("at %s is running but did not report whether it has a quorum (%s)", m.API, withoutHint(err))
-			return a, true
+			probe.detail = fmt.Sprintf("at %s is running but did not report whether it has a quorum (%s)", m.API, withoutHint(err))
+			return probe, true
 		}
 	}
 	conn, err := (&net.Dialer{Timeout: probeDialTimeout}).DialContext(ctx, "tcp", m.Raft)
 	if err != nil {
-		return a, false
+		return probe, false
 	}
 	_ = conn.Close()
-	a.detail = fmt.Sprintf("does not respond on its API, but its cluster port %s is open", m.Raft)
-	return a, true
+	probe.detail = fmt.Sprintf("does not respond on its API, but its cluster port %s is open", m.Raft)
+	return probe, true
 }

@@ -14,6 +14,6 @@ func TestInterruptedProbeFails(t *testing.T) {
 	cancel()
 	members := []recovery.Member{{ID: "n2", API: "127.0.0.1:1", Raft: "127.0.0.1:1"}}
 	if unreachable, err := (&remote{}).checkMembersStopped(ctx, &recovery.NodeState{Members: members}, false, ""); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v, %v", unreachable, err)
+		t.Errorf("got %v, %v; want context.Canceled", unreachable, err)
 	}
 }

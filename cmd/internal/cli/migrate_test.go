@@ -23,7 +23,7 @@ func TestMigrateCheck(t *testing.T) {
 	} {
 		got := run("", append([]string{"migrate", "check"}, c.args...)...)
 		if got.code != c.code || !strings.Contains(got.out+got.err, c.want) {
-			t.Errorf("%v: %+v", c.args, got)
+			t.Errorf("%v: got %+v, want exit code %d and %q in the output", c.args, got, c.code, c.want)
 		}
 	}
 }

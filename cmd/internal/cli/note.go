@@ -18,7 +18,7 @@ func newNoteCmd(s Streams) *cobra.Command {
 }
 
 func newNoteAddCmd(r *remote) *cobra.Command {
-	var n apitypes.CreateNoteRequest
+	var req apitypes.CreateNoteRequest
 	cmd := &cobra.Command{
 		Use:   "add MATCHER...",
 		Short: "Add a note to an alert's group and print its ID",
@@ -28,21 +28,21 @@ func newNoteAddCmd(r *remote) *cobra.Command {
 		Args:              argsBetween(1, -1, "at least one matcher"),
 		ValidArgsFunction: r.completeAlerts(),
 	}
-	cmd.Flags().StringVarP(&n.Text, "comment", "c", "", "Text of the note.")
-	cmd.Flags().StringVarP(&n.By, "author", "a", "", "Author of the note. Defaults to the token's name, or to your user name.")
+	cmd.Flags().StringVarP(&req.Text, "comment", "c", "", "Text of the note.")
+	cmd.Flags().StringVarP(&req.By, "author", "a", "", "Author of the note. Defaults to the token's name, or to your user name.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if n.Text == "" {
+		if req.Text == "" {
 			return usageErrorf("the note has no text\nHint: pass it with -c")
 		}
 		if _, err := parseMatchers(args); err != nil {
 			return err
 		}
-		n.Matchers = withAlertname(args)
-		if n.By == "" && r.tokenFile == "" {
-			n.By = username()
+		req.Matchers = withAlertname(args)
+		if req.By == "" && r.tokenFile == "" {
+			req.By = username()
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			note, err := c.AddNote(ctx, n)
+			note, err := c.AddNote(ctx, req)
 			if err != nil {
 				return err
 			}
@@ -66,8 +66,8 @@ func newNoteListCmd(r *remote) *cobra.Command {
 				}
 				return r.con.printTruncated(notes, func(t *table) {
 					t.row("ID", "TIME", "BY", "ALERT", "NOTE")
-					for _, n := range notes {
-						t.row(n.ID, r.con.formatTime(n.At), n.By, n.About, n.Text)
+					for _, req := range notes {
+						t.row(req.ID, r.con.formatTime(req.At), req.By, req.About, req.Text)
 					}
 				})
 			})

@@ -24,8 +24,8 @@ func newAutopilotCmd(r *remote) *cobra.Command {
 }
 
 func newAutopilotSetCmd(r *remote) *cobra.Command {
-	var want model.Autopilot
-	var after time.Duration
+	var requested model.Autopilot
+	var deadAfter time.Duration
 	cmd := &cobra.Command{
 		Use:   "set",
 		Short: "Change the autopilot settings",
@@ -36,9 +36,9 @@ func newAutopilotSetCmd(r *remote) *cobra.Command {
 		Args: noArgs,
 	}
 	fs := cmd.Flags()
-	fs.BoolVar(&want.Cleanup, "cleanup-dead-servers", false, "Remove members that have been down for --dead-after.")
-	fs.DurationVar(&after, "dead-after", 24*time.Hour, "Downtime after which a member is removed. At least 10m.")
-	fs.IntVar(&want.MinQuorum, "min-quorum", 3, "Minimum number of voters to keep.")
+	fs.BoolVar(&requested.Cleanup, "cleanup-dead-servers", false, "Remove members that have been down for --dead-after.")
+	fs.DurationVar(&deadAfter, "dead-after", 24*time.Hour, "Downtime after which a member is removed. At least 10m.")
+	fs.IntVar(&requested.MinQuorum, "min-quorum", 3, "Minimum number of voters to keep.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !fs.Changed("cleanup-dead-servers") && !fs.Changed("dead-after") && !fs.Changed("min-quorum") {
 			return usageErrorf("nothing to set: specify --cleanup-dead-servers, --dead-after or --min-quorum")
@@ -49,13 +49,13 @@ func newAutopilotSetCmd(r *remote) *cobra.Command {
 				return a, err
 			}
 			if fs.Changed("cleanup-dead-servers") {
-				a.Cleanup = want.Cleanup
+				a.Cleanup = requested.Cleanup
 			}
 			if fs.Changed("dead-after") {
-				a.DeadAfterSeconds = int64(after / time.Second)
+				a.DeadAfterSeconds = int64(deadAfter / time.Second)
 			}
 			if fs.Changed("min-quorum") {
-				a.MinQuorum = want.MinQuorum
+				a.MinQuorum = requested.MinQuorum
 			}
 			return c.SetAutopilot(ctx, a)
 		})
@@ -63,9 +63,9 @@ func newAutopilotSetCmd(r *remote) *cobra.Command {
 	return cmd
 }
 
-func (r *remote) callAutopilot(cmd *cobra.Command, do func(context.Context, *client.Client) (model.Autopilot, error)) error {
+func (r *remote) callAutopilot(cmd *cobra.Command, fn func(context.Context, *client.Client) (model.Autopilot, error)) error {
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		a, err := do(ctx, c)
+		a, err := fn(ctx, c)
 		if err != nil {
 			return err
 		}

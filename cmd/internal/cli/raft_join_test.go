@@ -22,7 +22,7 @@ func TestRaftJoinAwaitsOutcome(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var got model.JoinRequest
 		if err := json.NewDecoder(r.Body).Decode(&got); err != nil || got != (model.JoinRequest{Address: "node1:9094", ImportToken: "secret"}) {
-			t.Errorf("request: %+v, %v", got, err)
+			t.Errorf("request: got %+v, %v; want the default port and the import token", got, err)
 		}
 		result := model.JoinResult{Pending: true}
 		switch requests.Add(1) {
@@ -58,10 +58,10 @@ func TestRaftJoinTokenFlags(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var got model.JoinRequest
 		if err := json.NewDecoder(r.Body).Decode(&got); err != nil || got.Token != joinToken {
-			t.Errorf("request: %+v, %v", got, err)
+			t.Errorf("request: got %+v, %v; want the join token", got, err)
 		}
 		if got := r.Header.Get("Authorization"); got != "Bearer api-secret" {
-			t.Errorf("Authorization = %q", got)
+			t.Errorf("Authorization = %q, want the API token", got)
 		}
 		_ = json.NewEncoder(w).Encode(model.JoinResult{Message: "joined"})
 	}))
@@ -69,6 +69,6 @@ func TestRaftJoinTokenFlags(t *testing.T) {
 	got := run("", "raft", "join", "node1", "--address", node.URL,
 		"--token-file", filepath.Join(dir, "api"), "--join-token-file", filepath.Join(dir, "join"))
 	if got.code != 0 || got.out != "joined\n" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want the node's message", got)
 	}
 }

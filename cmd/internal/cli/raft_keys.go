@@ -36,7 +36,7 @@ func newKeysShowCmd(r *remote) *cobra.Command {
 }
 
 func (con *console) printSecurity(s model.Security) error {
-	own := cmp.Or(s.Certificate, &model.Certificate{})
+	cert := cmp.Or(s.Certificate, &model.Certificate{})
 	return con.print(s, func(t *table) {
 		switch {
 		case !s.TLS:
@@ -44,12 +44,12 @@ func (con *console) printSecurity(s model.Security) error {
 			return
 		case s.Own:
 			t.row("Between nodes", "TLS with your own certificates (--cluster.tls-config)")
-			t.row("This node's certificate expires", formatTime(own.Ends))
+			t.row("This node's certificate expires", formatTime(cert.Ends))
 			return
 		}
 		t.row("Between nodes", "TLS")
 		t.row("To join", formatJoinPolicy(s.Join))
-		t.row("This node's certificate expires", formatTime(own.Ends)+", renewed on "+formatTime(own.Due))
+		t.row("This node's certificate expires", formatTime(cert.Ends)+", renewed on "+formatTime(cert.Due))
 		t.row("The CA expires", formatTime(s.CAEnds))
 		for _, k := range s.Keys {
 			t.row("In use: "+string(k.Kind), formatKeyStatus(k))

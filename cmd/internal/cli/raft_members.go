@@ -14,10 +14,10 @@ import (
 const nodeArg = "a node ID or name from list-peers"
 
 // changeMember runs a membership change and prints its result.
-func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *client.Client) (apitypes.ChangeResult, error)) error {
+func (r *remote) changeMember(cmd *cobra.Command, fn func(context.Context, *client.Client) (apitypes.ChangeResult, error)) error {
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		done := r.con.startProgress("waiting for the cluster")
-		result, err := do(ctx, c)
+		result, err := fn(ctx, c)
 		done()
 		if err != nil {
 			return err

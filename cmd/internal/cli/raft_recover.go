@@ -159,20 +159,20 @@ func writeNodeStateRows(t *table, s *recovery.NodeState) {
 	t.row("Next", "run this on every survivor; on the one with the highest term, then index: `tocsin raft recover --lead`")
 }
 
-// confirmClusterID requires the cluster's ID before a destructive action. It prompts if given is
-// empty.
-func (r *remote) confirmClusterID(s *recovery.NodeState, given, action string) error {
-	if given == "" {
+// confirmClusterID requires the cluster's ID before a destructive action. It prompts if enteredID
+// is empty.
+func (r *remote) confirmClusterID(s *recovery.NodeState, enteredID, action string) error {
+	if enteredID == "" {
 		fmt.Fprintf(r.con.stderr, "This %s of cluster %s, index %d. Type the cluster's ID to continue: ", action, s.Cluster, s.LastIndex)
 		line, err := bufio.NewReader(r.con.stdin).ReadString('\n')
 		if err != nil && line == "" {
 			fmt.Fprintln(r.con.stderr)
 			return errors.New("nothing was changed: confirmation required\nHint: pass the cluster's ID with --confirm to skip the prompt")
 		}
-		given = strings.TrimSpace(line)
+		enteredID = strings.TrimSpace(line)
 	}
-	if given != string(s.Cluster) {
-		return fmt.Errorf("nothing was changed: the cluster is %s, not %q", s.Cluster, given)
+	if enteredID != string(s.Cluster) {
+		return fmt.Errorf("nothing was changed: the cluster is %s, not %q", s.Cluster, enteredID)
 	}
 	return nil
 }

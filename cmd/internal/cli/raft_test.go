@@ -13,19 +13,19 @@ const peersJSON = `[
  {"id":"n3","name":"","role":"learner","self":false,"alive":false,"gossip_address":"","raft_address":"10.0.0.3:9094","last_seen":"2026-11-20T08:00:00.000Z"}]`
 
 func TestRaft(t *testing.T) {
-	all := response{body: `{"message":"did it","peers":` + peersJSON + `}`}
+	peersResponse := response{body: `{"message":"did it","peers":` + peersJSON + `}`}
 	n := newFakeNode(t, map[string]response{
-		"GET /api/tocsin/v1/raft/peers":                all,
-		"POST /api/tocsin/v1/raft/peers":               all,
-		"DELETE /api/tocsin/v1/raft/peers/n3":          all,
-		"DELETE /api/tocsin/v1/raft/peers/node 3":      all,
-		"POST /api/tocsin/v1/raft/peers/n3/promote":    all,
-		"POST /api/tocsin/v1/raft/peers/n3/demote":     all,
-		"PUT /api/tocsin/v1/raft/peers/n3/address":     all,
+		"GET /api/tocsin/v1/raft/peers":                peersResponse,
+		"POST /api/tocsin/v1/raft/peers":               peersResponse,
+		"DELETE /api/tocsin/v1/raft/peers/n3":          peersResponse,
+		"DELETE /api/tocsin/v1/raft/peers/node 3":      peersResponse,
+		"POST /api/tocsin/v1/raft/peers/n3/promote":    peersResponse,
+		"POST /api/tocsin/v1/raft/peers/n3/demote":     peersResponse,
+		"PUT /api/tocsin/v1/raft/peers/n3/address":     peersResponse,
 		"GET /api/tocsin/v1/raft/autopilot":            {body: `{"cleanup_dead_servers":false,"dead_after_seconds":86400,"min_quorum":3}`},
 		"PUT /api/tocsin/v1/raft/autopilot":            {body: `{"cleanup_dead_servers":true,"dead_after_seconds":86400,"min_quorum":3}`},
-		"POST /api/tocsin/v1/raft/transfer-leadership": all,
-		"POST /api/tocsin/v1/raft/leave":               all,
+		"POST /api/tocsin/v1/raft/transfer-leadership": peersResponse,
+		"POST /api/tocsin/v1/raft/leave":               peersResponse,
 	})
 	golden(t, "list_peers.txt", n.run("raft", "list-peers").out)
 	for _, c := range []struct {
@@ -39,7 +39,7 @@ func TestRaft(t *testing.T) {
 		{[]string{"raft", "autopilot", "set", "--cleanup-dead-servers"}, `{"cleanup_dead_servers":true,"dead_after_seconds":86400,"min_quorum":3}`},
 	} {
 		if got := n.run(c.args...); got.code != 0 {
-			t.Errorf("%v: %+v", c.args, got)
+			t.Errorf("%v: got %+v, want success", c.args, got)
 		}
 		assertJSON(t, n.requests[len(n.requests)-1].body, c.want)
 	}
@@ -47,23 +47,23 @@ func TestRaft(t *testing.T) {
 		{"remove-peer", "n3"}, {"remove-peer", "node 3", "--force"}, {"promote", "n3"}, {"demote", "n3"}, {"transfer-leadership"},
 	} {
 		if got := n.run(append([]string{"raft"}, args...)...); got.code != 0 || got.out != "did it\n" {
-			t.Errorf("%v: %+v", args, got)
+			t.Errorf("%v: got %+v, want the node's message", args, got)
 		}
 	}
 	if got := n.run("leave"); got.code != 0 || got.out != "did it\n" {
-		t.Errorf("leave: %+v", got)
+		t.Errorf("leave: got %+v, want the node's message", got)
 	}
 	if got := n.run("raft", "autopilot", "get"); got.code != 0 || !strings.Contains(got.out, "Dead after           24h0m0s") {
-		t.Error(got)
+		t.Errorf("got %+v, want the autopilot settings", got)
 	}
 	if got := n.run("raft", "autopilot", "set"); got.code != 2 {
-		t.Error(got)
+		t.Errorf("got %+v, want a usage error", got)
 	}
-	lost := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/raft/peers": {body: strings.Replace(all.body, `"leader"`, `"voter"`, 1)}})
-	if got := lost.run("raft", "list-peers"); got.code != 0 || !strings.Contains(got.err, "no leader, so this is the local view of node node1") {
-		t.Error(got)
+	leaderless := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/raft/peers": {body: strings.Replace(peersResponse.body, `"leader"`, `"voter"`, 1)}})
+	if got := leaderless.run("raft", "list-peers"); got.code != 0 || !strings.Contains(got.err, "no leader, so this is the local view of node node1") {
+		t.Errorf("got %+v, want a warning that there is no leader", got)
 	}
 	if got := n.run("raft", "remove-peer"); got.code != 2 || !strings.Contains(got.err, "list-peers") {
-		t.Error(got)
+		t.Errorf("got %+v, want a usage error that mentions list-peers", got)
 	}
 }

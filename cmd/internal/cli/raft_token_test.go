@@ -19,11 +19,11 @@ func TestJoinTokenCreateKeepsExistingFile(t *testing.T) {
 		{"raft", "token", "create", "--offline", "--out", file},
 	} {
 		if got := n.run(args...); got.code != 1 || len(n.requests) > 0 || !strings.Contains(got.err, "file exists") {
-			t.Errorf("%v: %+v", args, got)
+			t.Errorf("%v: got %+v, want a file exists error and no request", args, got)
 		}
 	}
 	if text, err := os.ReadFile(file); err != nil || string(text) != "mine" {
-		t.Errorf("the file has %q, %v", text, err)
+		t.Errorf("the file has %q, %v; want it unchanged", text, err)
 	}
 }
 
@@ -33,6 +33,6 @@ func TestJoinTokenList(t *testing.T) {
 		{"id":"a","expires":"2036-01-01T00:00:00Z","uses":1,"used":[]},{"id":"b","expires":"2036-01-01T00:00:00Z","void":true,"uses":1,"used":[]}]}`}})
 	got := n.run("raft", "token", "list")
 	if got.code != 0 || strings.Count(got.out, "2036-01-01") != 1 || strings.Count(got.out, "void: the CA was replaced") != 1 {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want one expiry date and one void token", got)
 	}
 }

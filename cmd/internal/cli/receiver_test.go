@@ -17,17 +17,17 @@ func TestReceiver(t *testing.T) {
 	got := n.run("receiver", "test", "shop")
 	golden(t, "receiver_test.txt", got.out)
 	if got.code != 1 || !strings.Contains(got.err, "1 of 2 integrations of receiver shop failed") {
-		t.Error(got)
+		t.Errorf("got %+v, want 1 of 2 integrations to fail", got)
 	}
 	n.run("receiver", "test", "shop", "--resolved")
 	assertJSON(t, n.requests[len(n.requests)-1].body, `{"resolved":true}`)
 	if got := n.run("receiver", "test", "quiet"); got.code != 1 || !strings.Contains(got.err, "has no integrations: no one is notified") {
-		t.Error(got)
+		t.Errorf("got %+v, want an error that there are no integrations", got)
 	}
 	if got := n.run("receiver", "test", "nope"); got.code != 1 || !strings.Contains(got.err, "no route leads to a receiver of that name") {
-		t.Error(got)
+		t.Errorf("got %+v, want the node's error", got)
 	}
 	if got := run("", "__complete", "receiver", "test", "--address", n.URL, "s"); !strings.Contains(got.out, "shop\tslack/1, pagerduty/2") {
-		t.Errorf("completion: %+v", got)
+		t.Errorf("completion: got %+v, want shop with its integrations", got)
 	}
 }

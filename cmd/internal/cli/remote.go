@@ -46,8 +46,8 @@ func withRemoteFlags(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
 	return cmd, r
 }
 
-// call runs do with a client and a context that expires after --timeout.
-func (r *remote) call(cmd *cobra.Command, do func(context.Context, *client.Client) error) error {
+// call runs fn with a client and a context that expires after --timeout.
+func (r *remote) call(cmd *cobra.Command, fn func(context.Context, *client.Client) error) error {
 	if r.con.output != formatTable && r.con.output != formatWide && r.con.output != formatJSON {
 		return usageErrorf("--output must be table, wide or json, not %q", r.con.output)
 	}
@@ -57,7 +57,7 @@ func (r *remote) call(cmd *cobra.Command, do func(context.Context, *client.Clien
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), r.timeout)
 	defer cancel()
-	return addQuorumHint(ctx, c, do(ctx, c))
+	return addQuorumHint(ctx, c, fn(ctx, c))
 }
 
 // client returns a client for the nodes selected by the flags.
@@ -102,7 +102,8 @@ func isSocketReachable(path string) bool {
 	return true
 }
 
-// addQuorumHint adds the nodes to start to a no-quorum error. It returns other errors unchanged.
+// addQuorumHint adds a hint to a no-quorum error that names the nodes to start. It returns other
+// errors unchanged.
 func addQuorumHint(ctx context.Context, c *client.Client, err error) error {
 	var apiErr *client.Error
 	if !client.IsNoQuorum(err) || !errors.As(err, &apiErr) {
@@ -112,8 +113,8 @@ func addQuorumHint(ctx context.Context, c *client.Client, err error) error {
 	if perr != nil {
 		return err
 	}
-	if next := quorumHint(peers); next != "" {
-		apiErr.Hint = next + "; until then, see `tocsin help failures`"
+	if hint := quorumHint(peers); hint != "" {
+		apiErr.Hint = hint + "; until then, see `tocsin help failures`"
 	}
 	return err
 }

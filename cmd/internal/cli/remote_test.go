@@ -32,7 +32,8 @@ func TestNoQuorumHintNamesVoters(t *testing.T) {
 	}
 }
 
-// The token is sent in whichever header is free, and never to the target of a redirect.
+// The token is sent as a bearer token, or in X-Tocsin-Token if the address uses basic
+// authentication. It is never sent to the target of a redirect.
 func TestTokenFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte("  tocsin_x_y\n"), 0o600); err != nil {
@@ -54,18 +55,18 @@ func TestTokenFile(t *testing.T) {
 	withUser := strings.Replace(one.URL, "http://", "http://u:p@", 1)
 	for _, address := range []string{one.URL, withUser} {
 		if r := run("", "access", "show", "--address", address, "--token-file", file); r.code != 0 {
-			t.Fatalf("%+v", r)
+			t.Fatalf("got %+v, want success", r)
 		}
 	}
 	if got[0].Get("Authorization") != "Bearer tocsin_x_y" || got[0].Get("X-Tocsin-Token") != "" {
-		t.Errorf("without basic authentication: headers %v", got[0])
+		t.Errorf("without basic authentication: headers %v, want a bearer token only", got[0])
 	}
 	if !strings.HasPrefix(got[1].Get("Authorization"), "Basic ") || got[1].Get("X-Tocsin-Token") != "tocsin_x_y" {
-		t.Errorf("with basic authentication: headers %v", got[1])
+		t.Errorf("with basic authentication: headers %v, want the token in X-Tocsin-Token", got[1])
 	}
 	t.Setenv("TOCSIN_TOKEN_FILE", file)
 	if r := run("", "access", "show", "--address", one.URL); r.code != 0 || got[2].Get("Authorization") != "Bearer tocsin_x_y" {
-		t.Errorf("with TOCSIN_TOKEN_FILE: %+v %v", r, got[2])
+		t.Errorf("with TOCSIN_TOKEN_FILE: got %+v %v, want the token sent", r, got[2])
 	}
 	redirectTo = two.URL
 	if r := run("", "access", "show", "--address", withUser); r.code == 0 || len(got) != 4 {
@@ -76,7 +77,7 @@ func TestTokenFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r := run("", "access", "show", "--address", one.URL); r.code != 1 || !strings.Contains(r.err, "token create") || len(got) != 4 {
-			t.Errorf("%q: %+v", bad, r)
+			t.Errorf("%q: got %+v, want a hint to create a token and no request", bad, r)
 		}
 	}
 }
@@ -102,28 +103,28 @@ func TestAdminSocketIsDefault(t *testing.T) {
 	go func() { defer close(done); srv.Serve(l) }()
 	const want = "Anonymous role: viewer. Tokens: 7.\n"
 	if r := run("", "access", "show"); r.code != 0 || r.out != want {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v, want the response from the admin socket", r)
 	}
 	path, err := filepath.Abs("data/admin.sock")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if r := run("", "access", "show", "--address", "unix://"+path); r.code != 0 || r.out != want {
-		t.Errorf("explicit socket address: %+v", r)
+		t.Errorf("explicit socket address: got %+v, want the response from the admin socket", r)
 	}
 	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/access": {body: `{"anonymous":"none","loopback":true,"tokens":1}`}})
 	if r := n.run("access", "show"); r.out != "Anonymous role: none. Tokens: 1.\n" {
-		t.Errorf("another address was given: %+v", r)
+		t.Errorf("another address was given: got %+v, want the response from that address", r)
 	}
 	t.Setenv("TOCSIN_ADDRESS", n.URL)
 	if r := run("", "access", "show"); r.out != "Anonymous role: none. Tokens: 1.\n" {
-		t.Errorf("another address is in the environment: %+v", r)
+		t.Errorf("another address is in the environment: got %+v, want the response from that address", r)
 	}
 	if err := srv.Close(); err != nil {
 		t.Error(err)
 	}
 	<-done
 	if r := run("", "access", "show", "--address", "unix://"+path); r.code != 1 || !strings.Contains(r.err, path) {
-		t.Errorf("a dead socket: %+v", r)
+		t.Errorf("a dead socket: got %+v, want an error that names the socket", r)
 	}
 }

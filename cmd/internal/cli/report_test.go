@@ -14,10 +14,10 @@ func TestReport(t *testing.T) {
 	got := n.run("report", "--since", "2026-11-20T20:00:00Z", "--until", "2026-11-21T08:00:00Z")
 	golden(t, "report.md", got.out)
 	if want := "GET /api/tocsin/v1/report?since=2026-11-20T20%3A00%3A00Z&until=2026-11-21T08%3A00%3A00Z"; got.code != 0 || n.requests[0].line != want {
-		t.Errorf("%+v, requests %s", got, n.requests[0].line)
+		t.Errorf("got %+v, requests %s; want both times in the query", got, n.requests[0].line)
 	}
 	n.responses["GET /api/tocsin/v1/report"] = response{body: `{"since":"2026-11-20T20:00:00Z","until":"2026-11-21T08:00:00Z"}`}
 	if got := n.run("report"); got.code != 0 || !strings.Contains(got.out, "No one was notified") {
-		t.Error(got)
+		t.Errorf("got %+v, want a report that no one was notified", got)
 	}
 }

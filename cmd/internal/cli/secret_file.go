@@ -13,12 +13,12 @@ import (
 // maxTokenBytes limits how much of a token file is read.
 const maxTokenBytes = 4 << 10
 
-// readAPIToken returns the token in file, or "" if file is empty.
-func readAPIToken(file string) (string, error) {
-	if file == "" {
+// readAPIToken returns the token in the file at path, or "" if path is empty.
+func readAPIToken(path string) (string, error) {
+	if path == "" {
 		return "", nil
 	}
-	f, err := os.Open(file)
+	f, err := os.Open(path)
 	if err != nil {
 		return "", fmt.Errorf("read API token: %w", err)
 	}
@@ -29,22 +29,22 @@ func readAPIToken(file string) (string, error) {
 	}
 	token := strings.TrimSpace(string(text))
 	if token == "" || strings.ContainsAny(token, " \n\r\t") {
-		return "", fmt.Errorf("read API token from %s: %w", file, errMalformedTokenFile)
+		return "", fmt.Errorf("read API token from %s: %w", path, errMalformedTokenFile)
 	}
 	return token, nil
 }
 
 var errMalformedTokenFile = errors.New("the file must contain exactly one token\nHint: create a token with `tocsin token create`")
 
-// readJoinToken reads and validates a join token from file, or from stdin if file is "-". It
-// returns "" if file is empty.
-func readJoinToken(file string, stdin io.Reader) (string, error) {
-	if file == "" {
+// readJoinToken reads and validates a join token from the file at path, or from stdin if path is
+// "-". It returns "" if path is empty.
+func readJoinToken(path string, stdin io.Reader) (string, error) {
+	if path == "" {
 		return "", nil
 	}
 	in := stdin
-	if file != "-" {
-		f, err := os.Open(file)
+	if path != "-" {
+		f, err := os.Open(path)
 		if err != nil {
 			return "", fmt.Errorf("read join token: %w", err)
 		}
@@ -56,13 +56,14 @@ func readJoinToken(file string, stdin io.Reader) (string, error) {
 		return "", fmt.Errorf("read join token: %w", err)
 	}
 	if _, err := pki.ParseToken(string(b)); err != nil {
-		return "", fmt.Errorf("read join token from %s: %w\nHint: %s", file, err, pki.Hint(err))
+		return "", fmt.Errorf("read join token from %s: %w\nHint: %s", path, err, pki.Hint(err))
 	}
 	return strings.TrimSpace(string(b)), nil
 }
 
-// secretFile is the destination of a new secret. It is created first, so that no token is issued
-// that cannot be saved. A nil *secretFile means that the secret is printed.
+// secretFile is the destination of a new secret. The file is created before the token is requested,
+// so that no token is issued that cannot be saved. A nil *secretFile means that the secret is
+// printed.
 type secretFile struct {
 	path string
 	file *os.File

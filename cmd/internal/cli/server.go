@@ -49,7 +49,7 @@ func serve(ctx context.Context, s Streams, fs *app.Flags) error {
 	logger.Info("Starting Tocsin", "version", version.Info())
 	logger.Info("Build context", "build_context", version.BuildContext())
 	for _, w := range fs.Warnings() {
-		logger.Warn(w)
+		logger.Warn(w) //nolint:sloglint // each warning is a complete message
 	}
 	reload := make(chan os.Signal, 1)
 	signal.Notify(reload, syscall.SIGHUP)
@@ -77,7 +77,7 @@ func logFatalError(logger *slog.Logger, err error) {
 	var problems config.Problems
 	if errors.As(err, &problems) {
 		for _, p := range problems {
-			logger.Error(p.String())
+			logger.Error(p.String()) //nolint:sloglint // starts with file:line, as in config check
 		}
 		err = fmt.Errorf("the configuration has %s, listed above", pluralize(len(problems), "problem"))
 	}

@@ -66,8 +66,9 @@ func (times *silenceTimeFlags) apply(s *client.Silence, now time.Time) error {
 	return nil
 }
 
-// putSilence stores s and prints its ID. It updates s with the times that the node assigned: the
-// first window of a recurring silence, or at most an hour without a quorum.
+// putSilence stores s and prints its ID. It updates s with the times that the node stored, which
+// can differ: a recurring silence gets its first window, and a silence created without a quorum
+// lasts at most an hour.
 func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
 	id, err := c.PutSilence(ctx, *s)
 	if err != nil {
@@ -114,17 +115,17 @@ func (r *remote) withSilenceArgs(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// forEachSilence calls do for each silence that names selects. It continues after a failure and
-// returns all errors.
-func (r *remote) forEachSilence(cmd *cobra.Command, names []string, do func(context.Context, *client.Client, *client.Silence) error) error {
-	if _, err := parseMatchers(slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !isMatcher(n) })); err != nil {
+// forEachSilence calls fn for each silence that matches selectors, which are IDs, ID prefixes or
+// matchers. It continues after a failure and returns all errors.
+func (r *remote) forEachSilence(cmd *cobra.Command, selectors []string, fn func(context.Context, *client.Client, *client.Silence) error) error {
+	if _, err := parseMatchers(slices.DeleteFunc(slices.Clone(selectors), func(n string) bool { return !isMatcher(n) })); err != nil {
 		return err
 	}
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		selected, err := selectSilences(ctx, c, names)
+		selected, err := selectSilences(ctx, c, selectors)
 		errs := []error{err}
 		for i := range selected {
-			if err := do(ctx, c, &selected[i]); err != nil {
+			if err := fn(ctx, c, &selected[i]); err != nil {
 				errs = append(errs, fmt.Errorf("silence %s: %w", selected[i].ID, err))
 			}
 		}
@@ -132,27 +133,27 @@ func (r *remote) forEachSilence(cmd *cobra.Command, names []string, do func(cont
 	})
 }
 
-// selectSilences returns the silences that names select, and an error for each name that selects
-// none.
-func selectSilences(ctx context.Context, c *client.Client, names []string) ([]client.Silence, error) {
+// selectSilences returns the silences that match selectors, and an error for each selector that
+// matches none.
+func selectSilences(ctx context.Context, c *client.Client, selectors []string) ([]client.Silence, error) {
 	var matchers []string
 	var out []client.Silence
 	var errs []error
 	all, err := c.CurrentSilences(ctx)
-	var stale error
+	var staleErr error
 	if client.IsUnavailable(err) { // without a quorum, fall back to the silences that this node knows
-		stale = err
+		staleErr = err
 		all, err = c.Silences(ctx, nil)
 	}
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range names {
-		if isMatcher(name) {
-			matchers = append(matchers, name)
+	for _, selector := range selectors {
+		if isMatcher(selector) {
+			matchers = append(matchers, selector)
 			continue
 		}
-		s, err := findSilence(all, name)
+		s, err := findSilence(all, selector)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -167,21 +168,21 @@ func selectSilences(ctx context.Context, c *client.Client, names []string) ([]cl
 		}
 		out, errs = append(out, matched...), append(errs, err)
 	}
-	if err = errors.Join(errs...); err != nil && stale != nil {
-		err = fmt.Errorf("this node may not know all silences, so some of %s were not changed: %w", strings.Join(names, " "), stale)
+	if err = errors.Join(errs...); err != nil && staleErr != nil {
+		err = fmt.Errorf("this node may not know all silences, so some of %s were not changed: %w", strings.Join(selectors, " "), staleErr)
 	}
 	return out, err
 }
 
-// findSilence returns the silence whose ID is name, or the only unexpired silence whose ID starts
-// with name.
-func findSilence(all []client.Silence, name string) (client.Silence, error) {
+// findSilence returns the silence whose ID is selector, or else the only unexpired silence whose ID
+// starts with selector.
+func findSilence(all []client.Silence, selector string) (client.Silence, error) {
 	var found []client.Silence
 	for _, s := range all {
-		if s.ID == name {
+		if s.ID == selector {
 			return s, nil
 		}
-		if strings.HasPrefix(s.ID, name) && !isExpired(&s) {
+		if strings.HasPrefix(s.ID, selector) && !isExpired(&s) {
 			found = append(found, s)
 		}
 	}
@@ -189,9 +190,9 @@ func findSilence(all []client.Silence, name string) (client.Silence, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: `tocsin silence query` lists the silences", name)
+		return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: `tocsin silence query` lists the silences", selector)
 	default:
-		return client.Silence{}, fmt.Errorf("%d silences have IDs that begin with %s, such as %s and %s\nHint: use a longer prefix", len(found), name, found[0].ID, found[1].ID)
+		return client.Silence{}, fmt.Errorf("%d silences have IDs that begin with %s, such as %s and %s\nHint: use a longer prefix", len(found), selector, found[0].ID, found[1].ID)
 	}
 }
 

@@ -21,48 +21,48 @@ type silenceAddFlags struct {
 }
 
 func newSilenceAddCmd(r *remote) *cobra.Command {
-	var n silenceAddFlags
+	var flags silenceAddFlags
 	cmd := &cobra.Command{
 		Use:   "add MATCHER...",
 		Short: "Add a silence and print its ID",
 		Long: "Silence the alerts that match all matchers. Use --dry-run to list those alerts first.\n" +
 			"See `tocsin help maintenance` for recurring silences.\n\n" + matcherHelp,
 		Args: argsBetween(1, -1, "at least one matcher"),
-		RunE: func(cmd *cobra.Command, args []string) error { return r.addSilence(cmd, &n, args) },
+		RunE: func(cmd *cobra.Command, args []string) error { return r.addSilence(cmd, &flags, args) },
 	}
-	n.times.register(cmd, "1h")
+	flags.times.register(cmd, "1h")
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
-	n.rule.register(fs, &n.times.duration)
-	fs.BoolVar(&n.dryRun, "dry-run", false, "List the matching alerts without adding the silence.")
-	fs.StringVarP(&n.author, "author", "a", username(), "Author of the silence.")
-	fs.StringVarP(&n.comment, "comment", "c", "", "Reason for the silence.")
-	fs.StringArrayVar(&n.annotations, "annotation", nil, "Annotation as name=value. May be repeated.")
+	flags.rule.register(fs, &flags.times.duration)
+	fs.BoolVar(&flags.dryRun, "dry-run", false, "List the matching alerts without adding the silence.")
+	fs.StringVarP(&flags.author, "author", "a", username(), "Author of the silence.")
+	fs.StringVarP(&flags.comment, "comment", "c", "", "Reason for the silence.")
+	fs.StringArrayVar(&flags.annotations, "annotation", nil, "Annotation as name=value. May be repeated.")
 	return cmd
 }
 
-func (r *remote) addSilence(cmd *cobra.Command, n *silenceAddFlags, args []string) error {
+func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []string) error {
 	ms, err := parseMatchers(args)
 	if err != nil {
 		return err
 	}
-	if err := n.applyRule(cmd.Flags()); err != nil {
+	if err := flags.applyRule(cmd.Flags()); err != nil {
 		return err
 	}
-	if n.dryRun {
+	if flags.dryRun {
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 			return r.queryAlerts(ctx, c, queryAllStates(withAlertname(args)))
 		})
 	}
-	if n.comment == "" {
+	if flags.comment == "" {
 		return usageErrorf("a comment is required\nHint: give the reason with -c")
 	}
 	now := r.con.now().UTC()
-	s := client.Silence{CreatedBy: n.author, Comment: n.comment, StartsAt: now, Matchers: toAPIMatchers(ms)}
-	if err := n.times.apply(&s, now); err != nil {
+	s := client.Silence{CreatedBy: flags.author, Comment: flags.comment, StartsAt: now, Matchers: toAPIMatchers(ms)}
+	if err := flags.times.apply(&s, now); err != nil {
 		return err
 	}
-	if s.Annotations, err = parsePairs("annotation", n.annotations); err != nil {
+	if s.Annotations, err = parsePairs("annotation", flags.annotations); err != nil {
 		return err
 	}
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {

@@ -71,11 +71,11 @@ func (q *silenceQueryFlags) predicate(now time.Time) (func(client.Silence) bool,
 		within = time.Duration(d)
 	}
 	return func(s client.Silence) bool {
-		left := s.EndsAt.Sub(now)
+		remaining := s.EndsAt.Sub(now)
 		switch {
-		case (left < 0 && !toModelSilence(&s).Repeats()) != q.expired:
+		case (remaining < 0 && !toModelSilence(&s).Repeats()) != q.expired:
 			return false
-		case within != 0 && left.Abs() > within:
+		case within != 0 && remaining.Abs() > within:
 			return false
 		case q.createdBy != "" && q.createdBy != s.CreatedBy:
 			return false

@@ -32,24 +32,24 @@ func (f *ruleFlags) register(fs *pflag.FlagSet, duration *string) {
 }
 
 // applyRule converts the rule flags to annotations and a duration.
-func (n *silenceAddFlags) applyRule(fs *pflag.FlagSet) error {
-	f := &n.rule
+func (flags *silenceAddFlags) applyRule(fs *pflag.FlagSet) error {
+	f := &flags.rule
 	repeat := cmp.Or(f.every, f.rrule)
 	switch {
 	case f.every != "" && f.rrule != "", repeat != "" && f.untilResolved:
 		return usageErrorf("specify only one of --every, --rrule and --until-resolved")
 	case repeat == "" && f.zone != "":
 		return usageErrorf("--zone requires --every or --rrule")
-	case repeat != "" && n.times.end != "":
+	case repeat != "" && flags.times.end != "":
 		return usageErrorf("--end is not valid for a recurring silence\nHint: use --for for the length of a window, and UNTIL in --rrule for the last day")
-	case f.rrule != "" && n.times.start == "" && !strings.Contains(strings.ToUpper(f.rrule), "BYHOUR="):
+	case f.rrule != "" && flags.times.start == "" && !strings.Contains(strings.ToUpper(f.rrule), "BYHOUR="):
 		return usageErrorf("--rrule requires a time of day\nHint: append ;BYHOUR=22, or pass --start")
 	case repeat != "":
-		n.annotations = append(n.annotations, model.SilenceRepeat+"="+repeat, model.SilenceZone+"="+cmp.Or(f.zone, "UTC"))
+		flags.annotations = append(flags.annotations, model.SilenceRepeat+"="+repeat, model.SilenceZone+"="+cmp.Or(f.zone, "UTC"))
 	case f.untilResolved:
-		n.annotations = append(n.annotations, model.SilenceUntil+"="+model.UntilResolved)
+		flags.annotations = append(flags.annotations, model.SilenceUntil+"="+model.UntilResolved)
 		if !fs.Changed("duration") && !fs.Changed("for") {
-			n.times.duration = silence.MaxUntilResolved.String()
+			flags.times.duration = silence.MaxUntilResolved.String()
 		}
 	}
 	return nil

@@ -52,7 +52,7 @@ func TestSilenceAdd(t *testing.T) {
 	got := n.run("silence", "add", "DiskFull", "instance!~db.*", "-a", "ada", "-c", "new disk", "-d", "2d", "--annotation", "ticket=7",
 		"--start", "2126-11-20T08:00:00Z")
 	if got.code != 0 || got.out != "abc\n" || got.err != "Active from 2126-11-20 08:00:00 UTC until 2126-11-22 08:00:00 UTC. Matches 2 firing alerts.\n" {
-		t.Fatal(got)
+		t.Fatalf("got %+v, want the ID, the active period and 2 matches", got)
 	}
 	if want := "GET /api/v2/alerts?active=true&filter=alertname%3D%22DiskFull%22&filter=instance%21~db.%2A&inhibited=true&silenced=true&unprocessed=true"; n.requests[2].line != want {
 		t.Errorf("got request %s, want %s", n.requests[2].line, want)
@@ -64,18 +64,18 @@ func TestSilenceAdd(t *testing.T) {
 	before := time.Now().Add(-time.Second)
 	n.requests, n.responses["GET /api/v2/alerts"] = nil, response{body: "[]"}
 	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || got.out != "abc\n" || !strings.Contains(got.err, "Warning: no firing alert matches. Check the labels") {
-		t.Fatal(got)
+		t.Fatalf("got %+v, want the ID and a warning that nothing matches", got)
 	}
 	n.responses["GET /api/v2/alerts"] = response{code: 500}
 	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || got.out != "abc\n" || !strings.Contains(got.err, "Failed to count") {
-		t.Errorf("failing alert query: %+v", got)
+		t.Errorf("failing alert query: got %+v, want the ID and a warning", got)
 	}
 	var s client.Silence
 	if err := json.Unmarshal([]byte(n.requests[0].body), &s); err != nil {
 		t.Fatal(err)
 	}
 	if s.StartsAt.Before(before) || s.EndsAt.Sub(s.StartsAt) != time.Hour || s.CreatedBy == "" {
-		t.Errorf("defaults: %+v", s)
+		t.Errorf("defaults: got %+v, want 1h from now, with an author", s)
 	}
 	if got := n.run("silence", "add", "a=b", "-c", "x", "--end", "2001-01-01T00:00:00Z"); got.code != 2 {
 		t.Errorf("a silence that ends before it begins was sent: %+v", got)
@@ -85,7 +85,7 @@ func TestSilenceAdd(t *testing.T) {
 func TestSilenceDryRun(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"GET /api/v2/alerts": {body: twoAlerts}, "GET /api/v2/alerts/groups": {body: "[]"}, "GET /api/tocsin/v1/status": healthyStatus})
 	if got := n.run("silence", "add", "DiskFull", "--dry-run"); got.code != 0 || !strings.Contains(got.out, "Disk of db1") {
-		t.Error(got)
+		t.Errorf("got %+v, want the matching alerts", got)
 	}
 }
 
@@ -114,25 +114,25 @@ func (n *fakeNode) lastPutSilence() client.Silence {
 func TestSilenceUpdate(t *testing.T) {
 	n := newSilenceNode(t)
 	if got := n.run("silence", "update", activeID, "-c", "longer", "-d", "3h"); got.code != 0 || got.out != activeID+"\n" {
-		t.Fatal(got)
+		t.Fatalf("got %+v, want the silence's ID", got)
 	}
 	s := n.lastPutSilence()
 	if left := time.Until(s.EndsAt); left > 3*time.Hour || left < 3*time.Hour-time.Minute || s.Comment != "longer" || s.ID != activeID || s.CreatedBy != "ada" {
-		t.Errorf("sent %+v", s)
+		t.Errorf("sent %+v, want the same silence with the new comment, ending in 3h", s)
 	}
 	if got := n.run("silence", "update", activeID, "--start", "2126-11-20T08:00:00Z", "-d", "3h"); got.code != 0 || n.lastPutSilence().EndsAt.Sub(n.lastPutSilence().StartsAt) != 3*time.Hour {
-		t.Errorf("%+v, sent %+v", got, n.lastPutSilence())
+		t.Errorf("got %+v, sent %+v; want a silence of 3h", got, n.lastPutSilence())
 	}
 }
 
 func TestSilenceExtend(t *testing.T) {
 	n := newSilenceNode(t)
 	if got := n.run("silence", "extend", "1111", "+2h"); got.code != 0 || n.lastPutSilence().EndsAt.Format(time.RFC3339) != "2126-11-20T11:00:00Z" || !strings.Contains(got.err, "Active until 2126-11-20 11:00:00 UTC") {
-		t.Errorf("%+v, sent %+v", got, n.lastPutSilence())
+		t.Errorf("got %+v, sent %+v; want an end 2h later", got, n.lastPutSilence())
 	}
 	for _, args := range [][]string{{"+2h"}, {"1111"}, {"1111", "-c"}, {"1111", "soon"}} {
 		if got := n.run(append([]string{"silence", "extend"}, args...)...); got.code != 2 {
-			t.Errorf("extend %v: %+v", args, got)
+			t.Errorf("extend %v: got %+v, want a usage error", args, got)
 		}
 	}
 }
@@ -156,10 +156,10 @@ func TestSilenceExpire(t *testing.T) {
 		got := n.run("silence", "expire", c.name)
 		last := n.requests[len(n.requests)-1].line
 		if c.stderr == "" && (got.code != 0 || last != "DELETE /api/v2/silence/"+activeID) {
-			t.Errorf("expire %s: %+v, then %s", c.name, got, last)
+			t.Errorf("expire %s: got %+v, then %s; want the silence deleted", c.name, got, last)
 		}
 		if c.stderr != "" && (got.code != 1 || !strings.Contains(got.err, c.stderr) || strings.HasPrefix(last, "DELETE")) {
-			t.Errorf("expire %s: %+v, then %s", c.name, got, last)
+			t.Errorf("expire %s: got %+v, then %s; want an error and no deletion", c.name, got, last)
 		}
 	}
 	n := newSilenceNode(t)
@@ -176,18 +176,18 @@ func TestSilenceImport(t *testing.T) {
 	}
 	got := n.run("silence", "import", "-w", "1", file)
 	if got.code != 0 || got.out != "imported 2 silences\n" || len(n.requests) != 2 || !strings.Contains(n.requests[0].body, `"id":"11111111`) {
-		t.Errorf("%+v, %+v", got, n.requests)
+		t.Errorf("got %+v, %+v; want 2 silences imported with their IDs", got, n.requests)
 	}
 	if got := n.run("silence", "import", "-w", "1", "--force", file); got.code != 0 || strings.Contains(n.requests[2].body, `"id"`) {
-		t.Errorf("%+v, %+v", got, n.requests[2])
+		t.Errorf("got %+v, %+v; want a silence without an ID", got, n.requests[2])
 	}
 	if got := run("{", "silence", "import", "--address", n.URL); got.code != 1 || !strings.Contains(got.err, "couldn't unmarshal input data") {
-		t.Error(got)
+		t.Errorf("got %+v, want a parse error", got)
 	}
 	refusing := newFakeNode(t, map[string]response{"POST /api/v2/silences": {code: 400, body: `"invalid silence"`}})
 	got = run(twoSilences, "silence", "import", "-w", "1", "--address", refusing.URL)
 	if got.code != 1 || !strings.Contains(got.err, "couldn't import 2 out of 2 silences") {
-		t.Error(got)
+		t.Errorf("got %+v, want both imports to fail", got)
 	}
 }
 
@@ -198,7 +198,7 @@ func TestSilenceRuleFlags(t *testing.T) {
 		"--every=x --end=2126-11-20T08:00:00Z": "use --for", "--rrule=FREQ=DAILY": "time of day",
 	} {
 		if got := n.run(strings.Fields("silence add Disk -c x " + flags)...); got.code != 2 || !strings.Contains(got.err, want) || len(n.requests) > 0 {
-			t.Errorf("%s: %+v", flags, got)
+			t.Errorf("%s: got %+v, want a usage error and no request", flags, got)
 		}
 	}
 }

@@ -44,12 +44,12 @@ func newSilenceExtendCmd(r *remote) *cobra.Command {
 		Example: "  tocsin silence extend 2080 +2h\n  tocsin silence extend cluster=eu-west-1 +30m",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			last := len(args) - 1
-			by, err := model.ParseDuration(strings.TrimPrefix(args[last], "+"))
-			if err != nil || by <= 0 || last == 0 {
+			extension, err := model.ParseDuration(strings.TrimPrefix(args[last], "+"))
+			if err != nil || extension <= 0 || last == 0 {
 				return usageErrorf("expected silences followed by a duration, such as: tocsin silence extend 2080 +2h")
 			}
 			return r.forEachSilence(cmd, args[:last], func(ctx context.Context, c *client.Client, s *client.Silence) error {
-				s.EndsAt = s.EndsAt.Add(time.Duration(by))
+				s.EndsAt = s.EndsAt.Add(time.Duration(extension))
 				if err := r.putSilence(ctx, c, s); err != nil {
 					return err
 				}

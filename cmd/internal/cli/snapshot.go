@@ -50,7 +50,7 @@ func (k *keyFlags) readKey() (backup.Key, error) {
 	out := backup.Key{Recipients: k.recipients}
 	for _, f := range []struct {
 		flag, path string
-		to         *string
+		dst        *string
 	}{{"--passphrase-file", k.passphrase, &out.Passphrase}, {"--identity-file", k.identity, &out.Identities}} {
 		if f.path == "" {
 			continue
@@ -59,7 +59,7 @@ func (k *keyFlags) readKey() (backup.Key, error) {
 		if err != nil {
 			return out, usageError{fmt.Errorf("%s: %w", f.flag, err)}
 		}
-		if *f.to = strings.TrimRight(string(b), "\r\n"); *f.to == "" {
+		if *f.dst = strings.TrimRight(string(b), "\r\n"); *f.dst == "" {
 			return out, usageErrorf("%s: %s is empty", f.flag, f.path)
 		}
 	}
@@ -193,7 +193,7 @@ func writeManifestRows(t *table, m *backup.Manifest) {
 func withBackupHint(path string, err error) error {
 	for _, cause := range []struct {
 		reason error
-		next   string
+		hint   string
 	}{
 		{backup.ErrTooNew, "use the version of Tocsin that created it, or a newer one"},
 		{backup.ErrEncrypted, "pass --passphrase-file or --identity-file"},
@@ -202,7 +202,7 @@ func withBackupHint(path string, err error) error {
 		{backup.ErrDamaged, "use another backup, or save a new one"},
 	} {
 		if errors.Is(err, cause.reason) {
-			return fmt.Errorf("%s: %w\nHint: %s", path, err, cause.next)
+			return fmt.Errorf("%s: %w\nHint: %s", path, err, cause.hint)
 		}
 	}
 	return err

@@ -13,7 +13,7 @@ func TestBackupHintPriority(t *testing.T) {
 	for range 100 { // a random order would sometimes pass
 		err := withBackupHint("x", errors.Join(backup.ErrDamaged, backup.ErrNotArchive, backup.ErrWrongKey))
 		if !strings.HasSuffix(err.Error(), "pass the passphrase or key that it was encrypted with") {
-			t.Fatal(err)
+			t.Fatalf("got %+v, want the hint for ErrWrongKey", err)
 		}
 	}
 }

@@ -57,11 +57,11 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 			}
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			got, err := r.uploadBackup(ctx, c, args[0], k, o)
+			result, err := r.uploadBackup(ctx, c, args[0], k, o)
 			if err != nil {
 				return err
 			}
-			return r.con.printRestored(&got)
+			return r.con.printRestored(&result)
 		})
 	}
 	return cmd
@@ -105,11 +105,11 @@ func (r *remote) uploadBackup(ctx context.Context, c *client.Client, path string
 	return c.Restore(ctx, in, o)
 }
 
-func (con *console) printRestored(got *model.RestoreResult) error {
+func (con *console) printRestored(result *model.RestoreResult) error {
 	if con.output == formatJSON {
-		return printJSON(con.stdout, got)
+		return printJSON(con.stdout, result)
 	}
-	con.printf("%s", formatRestoreResult(got))
+	con.printf("%s", formatRestoreResult(result))
 	return nil
 }
 
@@ -167,10 +167,10 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, k 
 	defer f.Close()
 	restrictUmask()
 	done := r.con.startProgress("bootstrapping the cluster")
-	var got recovery.BootstrapResult
+	var result recovery.BootstrapResult
 	var unreachable []string
 	_, err = backup.Read(f, k, func(_ backup.Manifest, state io.Reader) (err error) {
-		got, err = recovery.DataDir{Path: dir, Actor: localActor(), Permit: func(id model.ClusterID, old []recovery.Member) (err error) {
+		result, err = recovery.DataDir{Path: dir, Actor: localActor(), Permit: func(id model.ClusterID, old []recovery.Member) (err error) {
 			unreachable, err = r.checkMembersStopped(ctx, &recovery.NodeState{Cluster: id, Members: old}, o.force, "to add this machine, start it with an empty data directory and --cluster.peer; to restore the backup to that cluster, omit --storage.path")
 			return err
 		}}.Bootstrap(state)
@@ -183,23 +183,23 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, k 
 	case err != nil:
 		return withBackupHint(path, err)
 	}
-	if hash := fmt.Sprintf("%016x", got.StateHash); got.Index != m.Index || hash != m.StateHash {
-		return fmt.Errorf("BUG: the restored state is at index %d with hash %s, the backup at %d with %s", got.Index, hash, m.Index, m.StateHash)
+	if hash := fmt.Sprintf("%016x", result.StateHash); result.Index != m.Index || hash != m.StateHash {
+		return fmt.Errorf("BUG: the restored state is at index %d with hash %s, the backup at %d with %s", result.Index, hash, m.Index, m.StateHash)
 	}
 	if len(unreachable) > 0 {
 		fmt.Fprintf(r.con.stderr, "Warning: no response from %s. Make sure that they are stopped before you start this node. "+
 			"Otherwise, two clusters with the same ID will both send notifications.\n", strings.Join(unreachable, ", "))
 	}
-	return r.printBootstrapped(dir, &got)
+	return r.printBootstrapped(dir, &result)
 }
 
 // printBootstrapped prints the result of bootstrapFromBackup and the next steps.
-func (r *remote) printBootstrapped(dir string, got *recovery.BootstrapResult) error {
-	hash := fmt.Sprintf("%016x", got.StateHash)
+func (r *remote) printBootstrapped(dir string, result *recovery.BootstrapResult) error {
+	hash := fmt.Sprintf("%016x", result.StateHash)
 	r.con.printf("bootstrapped in %s: the first node of cluster %s, at the backup's index %d and hash %s\n"+
 		"old members removed: %d; groups in doubt, which are notified again if firing: %d\n"+
 		"next: start this node without --cluster.peer and without --raft.bootstrap-expect, then the others with empty data directories and --cluster.peer naming it\n",
-		dir, got.Cluster, got.Index, hash, got.Nodes, got.Doubted)
+		dir, result.Cluster, result.Index, hash, result.Nodes, result.Doubted)
 	if r.con.output == formatJSON {
 		return printJSON(r.con.stdout, struct {
 			Dir       string `json:"dir"`
@@ -209,7 +209,7 @@ func (r *remote) printBootstrapped(dir string, got *recovery.BootstrapResult) er
 			StateHash string `json:"state_hash"`
 			Doubted   int    `json:"doubted"`
 			Nodes     int    `json:"nodes_forgotten"`
-		}{dir, string(got.Cluster), string(got.Node), got.Index, hash, got.Doubted, got.Nodes})
+		}{dir, string(result.Cluster), string(result.Node), result.Index, hash, result.Doubted, result.Nodes})
 	}
 	return nil
 }

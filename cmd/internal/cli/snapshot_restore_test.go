@@ -20,23 +20,23 @@ func TestRestoreRejectsRunningCluster(t *testing.T) {
 	})
 	dir := t.TempDir()
 	file := filepath.Join(dir, "backup")
-	living := command.PutNode{Node: model.Node{ID: "n2", Name: "node2", API: strings.TrimPrefix(n.URL, "http://")}}
-	if err := os.WriteFile(file, newBackup(t, living), 0o600); err != nil {
+	member := command.PutNode{Node: model.Node{ID: "n2", Name: "node2", API: strings.TrimPrefix(n.URL, "http://")}}
+	if err := os.WriteFile(file, newBackup(t, member), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data")
 	if got.code != 1 || !strings.Contains(got.err, "the cluster has a quorum: node node2") || !strings.Contains(got.err, "--cluster.peer") {
-		t.Error(got)
+		t.Errorf("got %+v, want an error that the cluster has a quorum", got)
 	}
-	if left, err := os.ReadDir(dir + "/data"); err != nil || len(left) > 0 {
-		t.Errorf("the directory holds %v, %v", left, err)
+	if entries, err := os.ReadDir(dir + "/data"); err != nil || len(entries) > 0 {
+		t.Errorf("the directory holds %v, %v; want it empty", entries, err)
 	}
 	n.responses["GET /api/tocsin/v1/status"] = response{body: `{"cluster":{"id":"c1","quorum":{"held":false,"reachable":1,"voters":3}}}`}
 	if got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data"); got.code != 1 || !strings.Contains(got.err, "node2") || !strings.Contains(got.err, "is running without a quorum\nHint: stop it first") {
-		t.Error(got)
+		t.Errorf("got %+v, want an error that node2 is running", got)
 	}
 	if got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data", "--force"); got.code != 0 || !strings.Contains(got.err, "is running without a quorum") {
-		t.Error(got)
+		t.Errorf("got %+v, want success with a warning that node2 is running", got)
 	}
 }
 
@@ -52,19 +52,19 @@ func TestRestoreProbesClusterPort(t *testing.T) {
 	}
 	dir := t.TempDir()
 	file := filepath.Join(dir, "backup")
-	living := command.PutNode{Node: model.Node{ID: "n2", Name: "node2", Raft: l.Addr().String(), API: api.Addr().String()}}
-	if err := os.WriteFile(file, newBackup(t, living), 0o600); err != nil {
+	member := command.PutNode{Node: model.Node{ID: "n2", Name: "node2", Raft: l.Addr().String(), API: api.Addr().String()}}
+	if err := os.WriteFile(file, newBackup(t, member), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data")
 	if got.code != 1 || !strings.Contains(got.err, "node2") || !strings.Contains(got.err, "its cluster port "+l.Addr().String()) {
-		t.Error(got)
+		t.Errorf("got %+v, want an error that the cluster port of node2 is open", got)
 	}
 	if err := errors.Join(l.Close(), api.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data"); got.code != 0 || !strings.Contains(got.err, "no response from node1, node2. Make sure that they are stopped") {
-		t.Error(got)
+		t.Errorf("got %+v, want success with a warning about both members", got)
 	}
 }
 
@@ -81,29 +81,29 @@ func TestRestoreConfirmation(t *testing.T) {
 	restore := func(in string, flags ...string) (result, []string) {
 		before := len(n.requests)
 		got := run(in, append([]string{"snapshot", "restore", file, "--address", n.URL}, flags...)...)
-		var asked []string
+		var requests []string
 		for _, a := range n.requests[before:] {
-			asked = append(asked, a.line)
+			requests = append(requests, a.line)
 		}
-		return got, asked
+		return got, requests
 	}
 	for in, want := range map[string]string{"": "pass --yes", "no\n": `expected yes, got "no"`, "\n": "nothing was changed"} {
-		got, asked := restore(in)
-		if got.code != 1 || !strings.Contains(got.err, want) || !strings.Contains(got.err, "would be restored") || !strings.Contains(got.err, "expires 2 silences created after the backup") || !slices.Equal(asked, []string{dry}) {
-			t.Errorf("typed %q: %+v, requests %v", in, got, asked)
+		got, requests := restore(in)
+		if got.code != 1 || !strings.Contains(got.err, want) || !strings.Contains(got.err, "would be restored") || !strings.Contains(got.err, "expires 2 silences created after the backup") || !slices.Equal(requests, []string{dry}) {
+			t.Errorf("typed %q: got %+v, requests %v; want a preview and a failed confirmation", in, got, requests)
 		}
 	}
-	if got, asked := restore("yes\n"); got.code != 0 || !slices.Equal(asked, []string{dry, apply}) {
-		t.Errorf("%+v, requests %v", got, asked)
+	if got, requests := restore("yes\n"); got.code != 0 || !slices.Equal(requests, []string{dry, apply}) {
+		t.Errorf("got %+v, requests %v; want a dry run and then the restore", got, requests)
 	}
-	if got, asked := restore("", "--yes"); got.code != 0 || !slices.Equal(asked, []string{apply}) {
-		t.Errorf("%+v, requests %v", got, asked)
+	if got, requests := restore("", "--yes"); got.code != 0 || !slices.Equal(requests, []string{apply}) {
+		t.Errorf("got %+v, requests %v; want only the restore", got, requests)
 	}
-	if got, asked := restore("", "--dry-run"); got.code != 0 || !slices.Equal(asked, []string{dry}) {
-		t.Errorf("%+v, requests %v", got, asked)
+	if got, requests := restore("", "--dry-run"); got.code != 0 || !slices.Equal(requests, []string{dry}) {
+		t.Errorf("got %+v, requests %v; want only a dry run", got, requests)
 	}
 	n.responses[apply] = response{body: `{"cluster_id":"c1","created":"2027-01-15T08:00:00Z","changes":0}`}
 	if got, _ := restore(""); got.code != 0 || !strings.Contains(got.out, "nothing to do") {
-		t.Errorf("nothing to change: %+v", got)
+		t.Errorf("nothing to change: got %+v, want success without a prompt", got)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"tocsin/store"
 )
 
-// newBackup returns a small backup that also contains the effects of more.
-func newBackup(t *testing.T, more ...command.Command) []byte {
+// newBackup returns a small backup, made after also applying extraCommands.
+func newBackup(t *testing.T, extraCommands ...command.Command) []byte {
 	t.Helper()
 	state, err := store.OpenState(filepath.Join(t.TempDir(), "state.db"), store.Options{NoSync: true})
 	if err != nil {
@@ -32,20 +32,20 @@ func newBackup(t *testing.T, more ...command.Command) []byte {
 		command.BootstrapCluster{ID: "c1"},
 		command.PutNode{Node: model.Node{ID: "n1", Name: "node1"}},
 		command.PutSilence{Silence: model.Silence{ID: "s1", StartsAt: 1, EndsAt: 2}},
-	}, more...)})
+	}, extraCommands...)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := m.ApplyBatch([]fsm.LogEntry{{Index: 7, Term: 2, Data: data}}); err != nil {
 		t.Fatal(err)
 	}
-	held, err := m.Snapshot()
+	snapshot, err := m.Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer held.Release()
+	defer snapshot.Release()
 	var b bytes.Buffer
-	if _, err := backup.Write(&b, held, backup.Origin{Version: "1.2.3", Node: "node1", Created: time.Unix(1_800_000_000, 0)}); err != nil {
+	if _, err := backup.Write(&b, snapshot, backup.Origin{Version: "1.2.3", Node: "node1", Created: time.Unix(1_800_000_000, 0)}); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()
@@ -61,14 +61,14 @@ func TestSnapshotFiles(t *testing.T) {
 		}
 		return path
 	}
-	whole, cut, text := file("whole", backup), file("cut", backup[:len(backup)/2]), file("text", []byte("route:\n"))
+	intact, truncated, text := file("whole", backup), file("cut", backup[:len(backup)/2]), file("text", []byte("route:\n"))
 	altered := bytes.Clone(backup)
 	altered[len(altered)/2] ^= 4
 	bad, pass := file("altered", altered), file("pass", []byte("secret\n"))
-	golden(t, "snapshot_inspect.txt", run("", "snapshot", "inspect", whole).out)
+	golden(t, "snapshot_inspect.txt", run("", "snapshot", "inspect", intact).out)
 	n := newFakeNode(t, nil)
 	for _, c := range []struct{ path, want string }{
-		{cut, "it is truncated\nHint: use another backup"}, {text, "not a backup made by tocsin"}, {bad, "the backup is damaged"}, {dir + "/none", "no such file"},
+		{truncated, "it is truncated\nHint: use another backup"}, {text, "not a backup made by tocsin"}, {bad, "the backup is damaged"}, {dir + "/none", "no such file"},
 	} {
 		for _, args := range [][]string{{"inspect", c.path}, {"restore", c.path, "--address", n.URL}, {"restore", c.path, "--storage.path", dir + "/data"}} {
 			if got := run("", append([]string{"snapshot"}, args...)...); got.code != 1 || !strings.Contains(got.err, c.want) {
@@ -79,17 +79,17 @@ func TestSnapshotFiles(t *testing.T) {
 	if _, err := os.Stat(dir + "/data"); err == nil {
 		t.Error("a bad backup created a data directory")
 	}
-	if got := run("", "snapshot", "inspect", whole, "--passphrase-file", dir+"/none"); got.code != 2 {
-		t.Error(got)
+	if got := run("", "snapshot", "inspect", intact, "--passphrase-file", dir+"/none"); got.code != 2 {
+		t.Errorf("got %+v, want a usage error", got)
 	}
-	if got := run("", "snapshot", "save", whole, "--passphrase-file", pass, "--recipient", "age1x"); got.code != 2 || !strings.Contains(got.err, "not both") {
-		t.Error(got)
+	if got := run("", "snapshot", "save", intact, "--passphrase-file", pass, "--recipient", "age1x"); got.code != 2 || !strings.Contains(got.err, "not both") {
+		t.Errorf("got %+v, want a usage error about the two kinds of key", got)
 	}
-	if got := run("", "snapshot", "restore", whole, "--storage.path", dir+"/data"); got.code != 0 || !strings.Contains(got.out, "bootstrapped in") {
-		t.Error(got)
+	if got := run("", "snapshot", "restore", intact, "--storage.path", dir+"/data"); got.code != 0 || !strings.Contains(got.out, "bootstrapped in") {
+		t.Errorf("got %+v, want a bootstrapped directory", got)
 	}
-	if got := run("", "snapshot", "restore", whole, "--storage.path", dir+"/data"); got.code != 1 || !strings.Contains(got.err, "use an empty directory") {
-		t.Error(got)
+	if got := run("", "snapshot", "restore", intact, "--storage.path", dir+"/data"); got.code != 1 || !strings.Contains(got.err, "use an empty directory") {
+		t.Errorf("got %+v, want a hint to use an empty directory", got)
 	}
 }
 
@@ -103,33 +103,33 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 		"PUT /api/tocsin/v1/snapshot/schedule": {body: `{"every_seconds":3600,"keep":24,"dir":"backups","last":{}}`},
 	})
 	if got := n.run("snapshot", "save", dir+"/b"); got.code != 0 || !strings.Contains(got.out, "verified") {
-		t.Error(got)
+		t.Errorf("got %+v, want a verified backup", got)
 	}
 	if b, err := os.ReadFile(dir + "/b"); err != nil || !bytes.Equal(b, backup) {
-		t.Error("the file is not what the node sent", err)
+		t.Errorf("the saved file differs from the backup that the node sent (read error: %v)", err)
 	}
 	golden(t, "snapshot_restore.txt", n.run("snapshot", "restore", dir+"/b", "--force", "--yes").out)
 	if last := n.requests[len(n.requests)-1]; last.line != "POST /api/tocsin/v1/snapshot/restore?force=true" || last.body != string(backup) {
-		t.Errorf("got request %s", last.line)
+		t.Errorf("got request %s, want a forced restore with the backup as its body", last.line)
 	}
 	if got := n.run("snapshot", "schedule", "--every", "1h"); got.code != 0 || !strings.Contains(got.out, "none yet") {
-		t.Error(got)
+		t.Errorf("got %+v, want a schedule without backups yet", got)
 	}
 	assertJSON(t, n.requests[len(n.requests)-1].body, `{"every_seconds":3600,"keep":24,"dir":"backups"}`)
 	broken := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/snapshot": {body: string(backup[:len(backup)-9])}})
 	if got := broken.run("snapshot", "save", dir+"/b"); got.code != 1 || !strings.Contains(got.err, "cut off") {
-		t.Error(got)
+		t.Errorf("got %+v, want an error about the truncated download", got)
 	}
-	lost := newFakeNode(t, map[string]response{
+	noQuorum := newFakeNode(t, map[string]response{
 		"GET /api/tocsin/v1/snapshot":   {code: 503, body: `{"error":"no quorum","hint":"start them"}`},
 		"GET /api/tocsin/v1/raft/peers": {code: 503},
 	})
-	if got := lost.run("snapshot", "save", dir+"/c"); got.code != 1 || !strings.Contains(got.err, "no quorum\nHint: start them") || !strings.Contains(got.err, "--stale") {
-		t.Error(got)
+	if got := noQuorum.run("snapshot", "save", dir+"/c"); got.code != 1 || !strings.Contains(got.err, "no quorum\nHint: start them") || !strings.Contains(got.err, "--stale") {
+		t.Errorf("got %+v, want the node's error and a hint about --stale", got)
 	}
 	busy := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/snapshot": {code: 503, body: "Limit of concurrent GET requests reached (8), try again later.\n"}})
 	if got := busy.run("snapshot", "save", dir+"/c"); got.code != 1 || !strings.Contains(got.err, "Limit of") || strings.Contains(got.err, "--stale") {
-		t.Error(got)
+		t.Errorf("got %+v, want the node's error without a hint about --stale", got)
 	}
 	if b, _ := os.ReadFile(dir + "/b"); !bytes.Equal(b, backup) {
 		t.Error("a truncated backup replaced a good one")

@@ -108,11 +108,11 @@ func formatPending(n *model.NodeStatus) string {
 
 // formatIncarnation describes the recovery that started the cluster's current incarnation.
 func formatIncarnation(incarnation *model.Incarnation) string {
-	how := "when %s was made the only voter"
+	format := "when %s was made the only voter"
 	if incarnation.FromBackup {
-		how = "when the cluster was bootstrapped from a backup on %s"
+		format = "when the cluster was bootstrapped from a backup on %s"
 	}
-	return fmt.Sprintf("incarnation %d began at %s, "+how, incarnation.Number, formatTime(incarnation.Begun), cmp.Or(incarnation.By, "a node"))
+	return fmt.Sprintf("incarnation %d began at %s, "+format, incarnation.Number, formatTime(incarnation.Begun), cmp.Or(incarnation.By, "a node"))
 }
 
 // electionGracePeriod is how long a lost quorum is attributed to an election in progress.
@@ -195,12 +195,12 @@ func formatClockSkew(p *model.Peer) string {
 	if p.ClockSkew == nil || math.Abs(*p.ClockSkew) <= 1 {
 		return ""
 	}
-	off := time.Duration(math.Abs(*p.ClockSkew) * float64(time.Second)).Round(100 * time.Millisecond)
+	skew := time.Duration(math.Abs(*p.ClockSkew) * float64(time.Second)).Round(100 * time.Millisecond)
 	direction := "ahead"
 	if *p.ClockSkew < 0 {
 		direction = "behind"
 	}
-	text := fmt.Sprintf("clock %s %s", off, direction)
+	text := fmt.Sprintf("clock %s %s", skew, direction)
 	if p.ClockCorrected {
 		text += " (using cluster time)"
 	}

@@ -21,38 +21,38 @@ func TestStatus(t *testing.T) {
 	golden(t, "status.txt", n.run("status").out)
 	golden(t, "status.json", n.run("status", "-o", "json").out)
 
-	lost := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(
+	noQuorum := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(
 		`{"held":false,"lost_at":"2026-11-20T08:00:00.000Z","reachable":1,"voters":3}`,
 		`,"degraded_since":"2026-11-20T08:00:15.000Z","storage_error":"disk full"`)}})
-	golden(t, "status_lost.txt", lost.run("status").out)
+	golden(t, "status_lost.txt", noQuorum.run("status").out)
 
-	held := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(
+	paused := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(
 		`{"held":false,"lost_at":"2026-11-20T08:00:00.000Z","reachable":1,"voters":3}`, `,"paused":"This node sends no notifications until 08:00:17 UTC."`)}})
-	if got := held.run("status"); !strings.Contains(got.out, "PAUSED     This node sends no notifications until 08:00:17 UTC.\n") {
-		t.Errorf("paused node:\n%s", got.out)
+	if got := paused.run("status"); !strings.Contains(got.out, "PAUSED     This node sends no notifications until 08:00:17 UTC.\n") {
+		t.Errorf("paused node: want a PAUSED line in\n%s", got.out)
 	}
 
-	alone := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: strings.Replace(statusJSON(`{"held":false,"reachable":0,"voters":0}`,
+	noCluster := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: strings.Replace(statusJSON(`{"held":false,"reachable":0,"voters":0}`,
 		`,"waiting":"the others","degraded_since":"2026-11-20T08:00:15.000Z","no_cluster":"This node has no cluster. It pages by its own file."`), `"config_rev":3`, `"config_rev":0`, 1)}})
-	if got := alone.run("status"); !strings.Contains(got.out, "Waiting    This node has no cluster. It pages by its own file.\n") ||
+	if got := noCluster.run("status"); !strings.Contains(got.out, "Waiting    This node has no cluster. It pages by its own file.\n") ||
 		!strings.Contains(got.out, "Config     this node's own file\n") || strings.Contains(got.out, "Degraded") {
-		t.Errorf("a node without a cluster:\n%s", got.out)
+		t.Errorf("node without a cluster: want Waiting and its own file, but not Degraded, in\n%s", got.out)
 	}
 
 	electing := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(
 		`{"held":false,"lost_at":"`+time.Now().UTC().Format(time.RFC3339Nano)+`","reachable":2,"voters":3}`, "")}})
 	if got := electing.run("status"); !strings.Contains(got.out, "an election is in progress") {
-		t.Errorf("right after losing the leader:\n%s", got.out)
+		t.Errorf("right after losing the leader: want an election to be mentioned in\n%s", got.out)
 	}
 
-	cut := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(`{"held":false,"lost_at":"2026-11-20T08:00:00.000Z","reachable":3,"voters":3}`, "")}})
-	if got := cut.run("status"); !strings.Contains(got.out, "enough voters are up, but this node cannot reach a leader: `tocsin doctor`") {
-		t.Errorf("Raft blocked, gossip open:\n%s", got.out)
+	raftBlocked := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(`{"held":false,"lost_at":"2026-11-20T08:00:00.000Z","reachable":3,"voters":3}`, "")}})
+	if got := raftBlocked.run("status"); !strings.Contains(got.out, "enough voters are up, but this node cannot reach a leader: `tocsin doctor`") {
+		t.Errorf("Raft blocked but gossip open: want advice to run tocsin doctor in\n%s", got.out)
 	}
 
-	apart := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: strings.Replace(statusJSON(`{"held":true,"reachable":1,"voters":1}`, ""),
+	withOtherCluster := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: strings.Replace(statusJSON(`{"held":true,"reachable":1,"voters":1}`, ""),
 		`"peers":`, `"other_cluster_nodes":[{"id":"n9","name":"am9","cluster":"c9","address":"10.0.0.9:9094","peer":true}],"peers":`, 1)}})
-	if got, want := apart.run("status"), "Foreign    peer 10.0.0.9:9094 (am9) belongs to another cluster (c9): to join it, start this node with an empty data directory"; !strings.Contains(got.out, want) {
+	if got, want := withOtherCluster.run("status"), "Foreign    peer 10.0.0.9:9094 (am9) belongs to another cluster (c9): to join it, start this node with an empty data directory"; !strings.Contains(got.out, want) {
 		t.Errorf("want %q in\n%s", want, got.out)
 	}
 }
@@ -67,7 +67,7 @@ func TestStatusOfNonMember(t *testing.T) {
 		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: `{"node":` + node + `,"cluster":{"id":"c1","enabled":true,
 			"quorum":{"held":false,"reachable":3,"voters":3,"lost_at":"2026-11-20T08:00:00.000Z"}}}`}})
 		if got := n.run("status"); got.code != 0 || !strings.Contains(got.out, want) || strings.Contains(got.out, "LOST") || strings.Contains(got.out, "ports") {
-			t.Errorf("%s: %+v", node, got)
+			t.Errorf("%s: got %+v, want an explanation other than a lost quorum", node, got)
 		}
 	}
 }

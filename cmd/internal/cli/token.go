@@ -181,17 +181,17 @@ requests cannot post alerts, the command asks for confirmation unless you pass -
 // confirmRevoke asks for confirmation if revoking the token could cause alerts to be rejected.
 // Token usage is not tracked, so it assumes that the token is in use.
 func (r *remote) confirmRevoke(cmd *cobra.Command, name string) error {
-	ask := false
+	needsConfirmation := false
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		all, err := c.Tokens(ctx)
 		if err != nil || !slices.ContainsFunc(all, func(t apitypes.Token) bool { return t.Name == name && t.Role == apitypes.RoleIngest && !t.Expired }) {
 			return err
 		}
 		a, err := c.Access(ctx)
-		ask = rejectsAnonymousAlerts(&a)
+		needsConfirmation = rejectsAnonymousAlerts(&a)
 		return err
 	})
-	if err != nil || !ask {
+	if err != nil || !needsConfirmation {
 		return err
 	}
 	fmt.Fprintf(r.con.stderr, "Alerts posted with token %s will be rejected, and no one will be notified of them.\n"+

@@ -21,23 +21,23 @@ func TestTokenCommands(t *testing.T) {
 	got := n.run("token", "list")
 	golden(t, "token_list.txt", got.out)
 	if got := n.run("token", "list", "-o", "json"); got.code != 0 || !strings.Contains(got.out, `"expired": true`) {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want the expired flag in the JSON", got)
 	}
 	if got := n.run("token", "revoke", "ann"); got.code != 0 || got.out != "Revoked token ann.\n" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want a confirmation", got)
 	}
 	if got := n.run("token", "revoke", "nobody"); got.code != 1 || !strings.Contains(got.err, "tocsin token list") {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want a hint to list the tokens", got)
 	}
 	got = n.run("token", "create", "ci", "--role", "admin", "--ttl", "90d")
 	if got.code != 0 || !strings.Contains(got.out, "\n\ntocsin_0c_hush\n") || !strings.Contains(got.out, "expires at 2026-04-02") {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want the secret and its expiry", got)
 	}
 	if last := n.requests[len(n.requests)-1]; last.body != `{"name":"ci","role":"admin","ttl_seconds":7776000}` {
-		t.Errorf("got request %s", last.body)
+		t.Errorf("got request %s, want the name, role and TTL", last.body)
 	}
 	if got := n.run("token", "create", "--name", "ci", "--role", "admin", "-o", "json"); got.code != 0 || !strings.Contains(got.out, `"secret": "tocsin_0c_hush"`) {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want the secret in the JSON", got)
 	}
 	for _, args := range [][]string{
 		{"token", "create", "--role", "admin"},
@@ -51,7 +51,7 @@ func TestTokenCommands(t *testing.T) {
 	} {
 		before := len(n.requests)
 		if got := n.run(args...); got.code != 2 || len(n.requests) != before {
-			t.Errorf("%v: %+v", args, got)
+			t.Errorf("%v: got %+v, want a usage error and no request", args, got)
 		}
 	}
 }
@@ -81,9 +81,9 @@ func TestTokenRevokeConfirmation(t *testing.T) {
 			args = append(args, "--yes")
 		}
 		got := run(c.typed, args...)
-		ended := strings.HasPrefix(n.requests[len(n.requests)-1].line, "DELETE")
-		if got.out != c.out || !strings.Contains(got.err, c.err) || c.err == "" && got.err != "" || ended != (c.out != "") || ended != (got.code == 0) {
-			t.Errorf("%+v: %+v, requests %v", c, got, n.requests)
+		deleted := strings.HasPrefix(n.requests[len(n.requests)-1].line, "DELETE")
+		if got.out != c.out || !strings.Contains(got.err, c.err) || c.err == "" && got.err != "" || deleted != (c.out != "") || deleted != (got.code == 0) {
+			t.Errorf("got %+v and requests %v, want the outcome of case %+v", got, n.requests, c)
 		}
 	}
 }
@@ -98,19 +98,19 @@ func TestTokenCreateToFile(t *testing.T) {
 	got := n.run("token", "create", "ci", "--role", "admin", "--to", file)
 	text, err := os.ReadFile(file)
 	if got.code != 0 || err != nil || string(text) != "tocsin_0c_hush\n" || strings.Contains(got.out+got.err, "hush") {
-		t.Errorf("%+v, the file has %q, %v", got, text, err)
+		t.Errorf("got %+v, the file has %q, %v; want the secret in the file and not in the output", got, text, err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("mode %v, %v", info.Mode(), err)
+		t.Errorf("mode %v, %v; want 0600", info.Mode(), err)
 	}
-	asked := len(n.requests)
-	if got := n.run("token", "create", "ci", "--role", "admin", "--to", file); got.code != 1 || len(n.requests) != asked {
-		t.Errorf("existing file: %+v", got)
+	requestsBefore := len(n.requests)
+	if got := n.run("token", "create", "ci", "--role", "admin", "--to", file); got.code != 1 || len(n.requests) != requestsBefore {
+		t.Errorf("existing file: got %+v, want failure and no request", got)
 	}
 	n.responses["POST /api/tocsin/v1/tokens"] = response{code: 409, body: `{"error":"there is a token \"ci\" already"}`}
 	other := filepath.Join(t.TempDir(), "other")
 	if got := n.run("token", "create", "ci", "--role", "admin", "--to", other); got.code != 1 {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want failure", got)
 	}
 	if _, err := os.Stat(other); !os.IsNotExist(err) {
 		t.Errorf("an empty file was left: %v", err)

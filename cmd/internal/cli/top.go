@@ -282,17 +282,17 @@ func (t *topModel) selectedMatchers() []string {
 
 // acknowledge returns a command that acknowledges the selected group.
 func (t *topModel) acknowledge() tea.Cmd {
-	n := apitypes.CreateAckRequest{Matchers: t.selectedMatchers()}
-	if n.Matchers == nil {
+	req := apitypes.CreateAckRequest{Matchers: t.selectedMatchers()}
+	if req.Matchers == nil {
 		return nil
 	}
 	if t.r.tokenFile == "" {
-		n.By = username()
+		req.By = username()
 	}
 	return func() tea.Msg {
 		ctx, cancel := context.WithTimeout(t.ctx, topRequestTimeout)
 		defer cancel()
-		a, err := t.client.AddAck(ctx, n)
+		a, err := t.client.AddAck(ctx, req)
 		if err != nil {
 			return noticeMsg{"Not acknowledged: " + withoutHint(err)}
 		}

@@ -12,8 +12,8 @@ import (
 // topRow is an alert group in the list.
 type topRow struct {
 	group client.AlertGroup
-	// lead is the most urgent alert, which represents the group.
-	lead client.Alert
+	// topAlert is the most urgent alert, which represents the group.
+	topAlert client.Alert
 	// searchText is the lowercase text that the filter is matched against.
 	searchText string
 }
@@ -25,7 +25,7 @@ func buildTopRows(groups []client.AlertGroup) (rows []topRow, counts string) {
 		if len(g.Alerts) == 0 {
 			continue
 		}
-		row := topRow{group: g, lead: slices.MinFunc(g.Alerts, byUrgency)}
+		row := topRow{group: g, topAlert: slices.MinFunc(g.Alerts, byUrgency)}
 		words := []string{g.Receiver.Name}
 		for i := range g.Alerts {
 			a := &g.Alerts[i]
@@ -35,7 +35,7 @@ func buildTopRows(groups []client.AlertGroup) (rows []topRow, counts string) {
 		row.searchText = strings.ToLower(strings.Join(words, " "))
 		rows = append(rows, row)
 	}
-	slices.SortStableFunc(rows, func(a, b topRow) int { return byUrgency(a.lead, b.lead) })
+	slices.SortStableFunc(rows, func(a, b topRow) int { return byUrgency(a.topAlert, b.topAlert) })
 	return rows, formatAlertCounts(alerts)
 }
 
@@ -70,10 +70,10 @@ func (row *topRow) matches(words []string) bool {
 }
 
 // silenceLabels returns the labels that a silence for the group should match: the group's labels
-// or, if it has none, those of its lead alert.
+// or, if it has none, those of its most urgent alert.
 func (row *topRow) silenceLabels() map[string]string {
 	if len(row.group.Labels) > 0 {
 		return maps.Clone(row.group.Labels)
 	}
-	return maps.Clone(row.lead.Labels)
+	return maps.Clone(row.topAlert.Labels)
 }

@@ -129,7 +129,7 @@ func (s *screen) expectLine(line int, part string) {
 	}
 }
 
-func someGroups() []client.AlertGroup {
+func sampleGroups() []client.AlertGroup {
 	return []client.AlertGroup{
 		topGroup("Slow", "warning", "active", 3*time.Minute),
 		topGroup("Quiet", "critical", stateSuppressed, time.Minute),
@@ -138,7 +138,7 @@ func someGroups() []client.AlertGroup {
 }
 
 func TestTopOrdersByUrgency(t *testing.T) {
-	s := newScreen(t, &fakeTopClient{groups: someGroups()})
+	s := newScreen(t, &fakeTopClient{groups: sampleGroups()})
 	s.expectLine(0, "1 critical · 1 warning · 1 silenced · http://node1:9093")
 	s.expectLine(1, "critical   2h  DiskFull is [2J wrong → shop  alertname=DiskFull")
 	s.expectLine(2, "warning    3m  Slow")
@@ -147,7 +147,7 @@ func TestTopOrdersByUrgency(t *testing.T) {
 }
 
 func TestTopFilters(t *testing.T) {
-	s := newScreen(t, &fakeTopClient{groups: someGroups()})
+	s := newScreen(t, &fakeTopClient{groups: sampleGroups()})
 	s.press("/", "s", "L", "o", "x")
 	s.expectLine(1, "")
 	s.press("backspace", "enter")
@@ -155,13 +155,13 @@ func TestTopFilters(t *testing.T) {
 	s.expectLine(1, "Slow")
 	s.press("esc")
 	s.expectLine(1, "DiskFull")
-	if s.model.shown[s.model.selected].lead.Labels["alertname"] != "Slow" {
+	if s.model.shown[s.model.selected].topAlert.Labels["alertname"] != "Slow" {
 		t.Error("filtering changed the selection")
 	}
 }
 
 func TestTopSilences(t *testing.T) {
-	node := &fakeTopClient{groups: someGroups()}
+	node := &fakeTopClient{groups: sampleGroups()}
 	s := newScreen(t, node)
 	s.press("j", "s")
 	s.expectLine(7, "Silence alertname=Slow for: 2h")
@@ -170,7 +170,7 @@ func TestTopSilences(t *testing.T) {
 	s.press("o", "k", "enter")
 	s.expectLine(7, "Silenced alertname=Slow until 02:30 UTC")
 	if got := formatMatchers(node.put.Matchers); got != `alertname="Slow"` || node.put.Comment != "ok" || node.put.EndsAt.Sub(node.put.StartsAt) != 30*time.Minute {
-		t.Errorf("sent %+v", node.put)
+		t.Errorf("sent %+v, want a silence of 30m for Slow with the typed reason", node.put)
 	}
 	node.put = client.Silence{}
 	s.press("s", "enter", "enter")
@@ -185,19 +185,19 @@ func TestTopSilences(t *testing.T) {
 }
 
 func TestTopAcknowledges(t *testing.T) {
-	node := &fakeTopClient{groups: someGroups()}
+	node := &fakeTopClient{groups: sampleGroups()}
 	s := newScreen(t, node)
 	s.press("j", "a")
 	s.expectLine(7, "ann acknowledged 1 alert until 03:00 UTC")
 	s.do(s.model.refresh)
 	s.expectLine(2, "[acked by ann]")
 	if len(node.matchers) != 1 || node.matchers[0] != `alertname="Slow"` {
-		t.Errorf("acknowledged %v", node.matchers)
+		t.Errorf("acknowledged %v, want the selected group, Slow", node.matchers)
 	}
 }
 
 func TestTopShowsTimeline(t *testing.T) {
-	node := &fakeTopClient{groups: someGroups()}
+	node := &fakeTopClient{groups: sampleGroups()}
 	s := newScreen(t, node)
 	s.press("w")
 	s.expectLine(0, "one")
@@ -208,12 +208,12 @@ func TestTopShowsTimeline(t *testing.T) {
 	s.press("q")
 	s.expectLine(1, "DiskFull")
 	if len(node.matchers) != 1 || node.matchers[0] != `alertname="DiskFull"` {
-		t.Errorf("asked why of %v", node.matchers)
+		t.Errorf("Why was called with %v, want the selected group, DiskFull", node.matchers)
 	}
 }
 
 func TestTopKeepsListOnError(t *testing.T) {
-	node := &fakeTopClient{groups: someGroups()}
+	node := &fakeTopClient{groups: sampleGroups()}
 	s := newScreen(t, node)
 	node.err = errors.New("no node responded")
 	s.do(s.model.refresh)
@@ -229,7 +229,7 @@ func TestTopRuns(t *testing.T) {
 	r := &remote{con: &console{now: time.Now}}
 	r.con.width = 80
 	var out bytes.Buffer
-	program := tea.NewProgram(newTopModel(t.Context(), &fakeTopClient{groups: someGroups()}, r),
+	program := tea.NewProgram(newTopModel(t.Context(), &fakeTopClient{groups: sampleGroups()}, r),
 		tea.WithContext(t.Context()), tea.WithInput(strings.NewReader("q")), tea.WithOutput(&out), tea.WithWindowSize(80, 10), tea.WithoutSignalHandler())
 	if _, err := program.Run(); err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 )
 
-// timelineView is the scrollable output of why.
+// timelineView is a scrollable view of the timeline that `tocsin why` prints.
 type timelineView struct {
 	lines  []string
 	offset int // index of the first visible line

@@ -34,12 +34,12 @@ func (t *topModel) renderLines() []string {
 		return t.renderTimeline()
 	}
 	out := []string{t.renderLine(stylePlain, t.renderHeader())}
-	space := max(1, t.height-2)
-	first := max(0, min(t.selected-space/2, len(t.shown)-space))
-	for i := first; i < min(first+space, len(t.shown)); i++ {
+	listHeight := max(1, t.height-2)
+	first := max(0, min(t.selected-listHeight/2, len(t.shown)-listHeight))
+	for i := first; i < min(first+listHeight, len(t.shown)); i++ {
 		out = append(out, t.renderRow(&t.shown[i], i == t.selected))
 	}
-	for len(out) < space+1 {
+	for len(out) < listHeight+1 {
 		out = append(out, "")
 	}
 	return append(out, t.renderFooter())
@@ -62,7 +62,7 @@ func (t *topModel) renderHeader() string {
 }
 
 func (t *topModel) renderRow(row *topRow, selected bool) string {
-	a := &row.lead
+	a := &row.topAlert
 	severity, style := severityOf(a), stylePlain
 	switch {
 	case selected:
@@ -81,8 +81,8 @@ func (t *topModel) renderRow(row *topRow, selected bool) string {
 	if a.Status.State == stateSuppressed {
 		text += " [" + alertState(&a.Status) + "]"
 	}
-	if by := t.acked[a.Fingerprint]; len(by) > 0 {
-		text += " [acked by " + strings.Join(by, ", ") + "]"
+	if authors := t.acked[a.Fingerprint]; len(authors) > 0 {
+		text += " [acked by " + strings.Join(authors, ", ") + "]"
 	}
 	return t.renderLine(style, text+" → "+row.group.Receiver.Name+"  "+formatLabelArgs(row.group.Labels))
 }

@@ -18,7 +18,7 @@ import (
 
 func newUninstallCmd(s Streams) *cobra.Command {
 	i := &installer{con: newConsole(s)}
-	var r install.UninstallOptions
+	var opts install.UninstallOptions
 	var confirm string
 	var force bool
 	cmd := &cobra.Command{
@@ -30,23 +30,23 @@ func newUninstallCmd(s Streams) *cobra.Command {
 		Args: noArgs,
 	}
 	i.addFlags(cmd)
-	cmd.Flags().BoolVar(&r.Purge, "purge", false, "Also remove "+install.ConfigDir+", "+install.DataDir+" and the user. This cannot be undone.")
+	cmd.Flags().BoolVar(&opts.Purge, "purge", false, "Also remove "+install.ConfigDir+", "+install.DataDir+" and the user. This cannot be undone.")
 	cmd.Flags().BoolVar(&force, "force", false, forceQuorumHelp)
 	cmd.Flags().StringVar(&confirm, "confirm", "", "Host name of this machine, to confirm --purge without a prompt.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if r.Purge && !i.dryRun {
+		if opts.Purge && !i.dryRun {
 			if err := i.confirmPurge(confirm); err != nil {
 				return err
 			}
 		}
-		return i.uninstall(cmd.Context(), r, force)
+		return i.uninstall(cmd.Context(), opts, force)
 	}
 	return cmd
 }
 
 // confirmPurge requires the host name of the machine whose data will be deleted. It prompts if
-// typed is empty.
-func (i *installer) confirmPurge(typed string) error {
+// enteredName is empty.
+func (i *installer) confirmPurge(enteredName string) error {
 	want, err := os.Hostname()
 	if err != nil {
 		return fmt.Errorf("get host name: %w", err)
@@ -54,20 +54,20 @@ func (i *installer) confirmPurge(typed string) error {
 	if i.root != "" {
 		want = i.root
 	}
-	if typed == "" {
+	if enteredName == "" {
 		fmt.Fprintf(i.con.stderr, "This permanently deletes the configuration, data and history of this node.\n"+
 			"Type %q to continue: ", want)
-		if _, err := fmt.Fscanln(i.con.stdin, &typed); err != nil && typed == "" {
+		if _, err := fmt.Fscanln(i.con.stdin, &enteredName); err != nil && enteredName == "" {
 			return errors.New("nothing was removed")
 		}
 	}
-	if typed != want {
-		return fmt.Errorf("nothing was removed: expected %q, got %q", want, typed)
+	if enteredName != want {
+		return fmt.Errorf("nothing was removed: expected %q, got %q", want, enteredName)
 	}
 	return nil
 }
 
-func (i *installer) uninstall(ctx context.Context, r install.UninstallOptions, force bool) error {
+func (i *installer) uninstall(ctx context.Context, opts install.UninstallOptions, force bool) error {
 	docs, err := Docs()
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func (i *installer) uninstall(ctx context.Context, r install.UninstallOptions, f
 	if err != nil {
 		return err
 	}
-	p := install.PlanUninstall(r, facts, docs)
+	p := install.PlanUninstall(opts, facts, docs)
 	if i.root == "" {
 		if err := i.prependLeaveStep(ctx, &p, force); err != nil {
 			return err

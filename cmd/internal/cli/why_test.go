@@ -16,6 +16,6 @@ func TestWhy(t *testing.T) {
 		t.Errorf("got request %s, want %s", n.requests[0].line, want)
 	}
 	if got := n.run("why"); got.code != 2 {
-		t.Errorf("without an alert: %+v", got)
+		t.Errorf("without an alert: got %+v, want a usage error", got)
 	}
 }

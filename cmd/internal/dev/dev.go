@@ -104,7 +104,7 @@ func (d *demo) startSink() (string, error) {
 		return "", fmt.Errorf("start the receiver: %w", err)
 	}
 	d.server = &http.Server{Handler: &sink{screen: d.screen, now: time.Now}, ReadHeaderTimeout: time.Minute}
-	go d.server.Serve(l) // returns when stop closes the server
+	go func() { _ = d.server.Serve(l) }() // returns when stop closes the server
 	return l.Addr().String(), nil
 }
 
@@ -143,7 +143,7 @@ func (d *demo) welcomeText(took time.Duration) string {
 // addressFlag returns the --address flag for the examples, or "" if the first node has the default
 // port.
 func (d *demo) addressFlag() string {
-	if first := d.nodes[0]; first.web != "127.0.0.1:9093" {
+	if first := d.nodes[0]; first.apiAddress != "127.0.0.1:9093" {
 		return " --address " + strings.TrimSuffix(first.url(), "/")
 	}
 	return ""
@@ -158,5 +158,5 @@ type screen struct {
 func (s *screen) print(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	io.WriteString(s.out, text)
+	_, _ = io.WriteString(s.out, text)
 }

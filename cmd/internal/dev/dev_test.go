@@ -42,14 +42,14 @@ func (s *screen) String() string {
 func (s *screen) waitFor(t *testing.T, pattern string) []string {
 	t.Helper()
 	re := regexp.MustCompile(pattern)
-	for late := time.After(2 * time.Minute); ; {
+	for timeout := time.After(2 * time.Minute); ; {
 		if m := re.FindStringSubmatch(s.String()); m != nil {
 			return m
 		}
 		select {
 		case <-s.wrote:
-		case <-late:
-			t.Fatalf("not on the screen: %s\n%s", pattern, s)
+		case <-timeout:
+			t.Fatalf("timed out waiting for output that matches %s\n%s", pattern, s)
 		}
 	}
 }
@@ -68,8 +68,8 @@ func TestDemo(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	out := &screen{wrote: make(chan struct{}, 1)}
-	keys, pressed := io.Pipe()
-	defer pressed.Close()
+	keys, keyboard := io.Pipe()
+	defer keyboard.Close()
 	done := make(chan error, 1)
 	go func() {
 		done <- dev.Run(ctx, dev.Options{Program: "tocsin", LogLevel: "error", Keys: keys, Out: out, Err: io.Discard})
@@ -78,7 +78,7 @@ func TestDemo(t *testing.T) {
 	node3 := out.waitFor(t, `node3 .* (http://127\.0\.0\.1:\d+)/\n`)[1]
 	out.waitFor(t, `(?s)tocsin alert add DiskFull.*tocsin silence add DiskFull.*tocsin status`)
 	out.waitFor(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +firing +DiskFillsUp instance=db1 `)
-	if _, err := io.WriteString(pressed, "1"); err != nil {
+	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}
 	out.waitFor(t, `Killed node1. Still running: node2`)
@@ -88,7 +88,7 @@ func TestDemo(t *testing.T) {
 	}
 	resp.Body.Close()
 	out.waitFor(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +firing +Other instance=db1\n`)
-	if _, err := io.WriteString(pressed, "1"); err != nil {
+	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}
 	out.waitFor(t, `Restarting node1`)
@@ -102,14 +102,14 @@ func TestDemo(t *testing.T) {
 		t.Errorf("the demo cluster has warnings: %v\n%s", err, status)
 	}
 
-	if _, err := io.WriteString(pressed, "q"); err != nil {
+	if _, err := io.WriteString(keyboard, "q"); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	left, err := os.ReadDir(temp)
-	if err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v, %v", left, err)
+	entries, err := os.ReadDir(temp)
+	if err != nil || len(entries) > 0 {
+		t.Errorf("temporary directory holds %v, %v; want it empty", entries, err)
 	}
 }

@@ -41,10 +41,10 @@ func (d *demo) startIncident(ctx context.Context) {
 		tick := time.NewTicker(resendInterval)
 		defer tick.Stop()
 		for began := time.Now(); ; {
-			at := time.Since(began)
-			alerts, more := alertsAt(at, time.Now())
+			elapsed := time.Since(began)
+			alerts, stillFiring := alertsAt(elapsed, time.Now())
 			d.postAlerts(ctx, alerts)
-			if !more {
+			if !stillFiring {
 				return
 			}
 			select {
@@ -64,21 +64,21 @@ type postableAlert struct {
 	EndsAt      time.Time         `json:"endsAt"`
 }
 
-// alertsAt returns the alerts that have started by the offset at, including resolved ones. more is
-// false once all have resolved.
-func alertsAt(at time.Duration, now time.Time) (alerts []postableAlert, more bool) {
+// alertsAt returns the alerts that have started when the incident has run for elapsed, including
+// the resolved ones. stillFiring is false once all have resolved.
+func alertsAt(elapsed time.Duration, now time.Time) (alerts []postableAlert, stillFiring bool) {
 	for _, s := range incident {
-		more = more || at < s.until
-		if at < s.from {
+		stillFiring = stillFiring || elapsed < s.until
+		if elapsed < s.from {
 			continue
 		}
 		ends := now.Add(alertTTL)
-		if at >= s.until {
+		if elapsed >= s.until {
 			ends = now
 		}
-		alerts = append(alerts, postableAlert{s.labels, map[string]string{"summary": s.summary}, now.Add(s.from - at), ends})
+		alerts = append(alerts, postableAlert{s.labels, map[string]string{"summary": s.summary}, now.Add(s.from - elapsed), ends})
 	}
-	return alerts, more
+	return alerts, stillFiring
 }
 
 // postAlerts posts alerts to every node.

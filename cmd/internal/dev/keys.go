@@ -73,18 +73,18 @@ func (d *demo) toggleNode(n *node) {
 		return
 	}
 	n.kill()
-	var left []string
+	var running []string
 	for _, o := range d.nodes {
 		if o.isRunning() {
-			left = append(left, o.name+" "+o.url())
+			running = append(running, o.name+" "+o.url())
 		}
 	}
-	switch len(left) {
+	switch len(running) {
 	case 0:
 		d.screen.print(fmt.Sprintf("\nKilled %s. No nodes are left, so no notifications are sent.\n", n.name))
 	case 1:
-		d.screen.print(fmt.Sprintf("\nKilled %s. One node is left: %s. It notifies without a quorum, up to 20 s later.\n", n.name, left[0]))
+		d.screen.print(fmt.Sprintf("\nKilled %s. One node is left: %s. It notifies without a quorum, up to 20 s later.\n", n.name, running[0]))
 	default:
-		d.screen.print(fmt.Sprintf("\nKilled %s. Still running: %s.\n", n.name, strings.Join(left, ", ")))
+		d.screen.print(fmt.Sprintf("\nKilled %s. Still running: %s.\n", n.name, strings.Join(running, ", ")))
 	}
 }

@@ -14,10 +14,10 @@ import (
 // node is a demo node, which may or may not be running.
 type node struct {
 	name string
-	// web and cluster are the host:port of its API and its cluster port.
-	web, cluster string
-	data         string
-	peers        []string
+	// apiAddress and cluster are the host:port of its API and its cluster port.
+	apiAddress, clusterAddress string
+	dataDir                    string
+	peers                      []string
 
 	cmd  *exec.Cmd     // nil until the node is first started
 	done chan struct{} // closed when the process exits
@@ -37,7 +37,7 @@ func newNodes(dir string) ([]*node, error) {
 			return nil, err
 		}
 		name := fmt.Sprintf("node%d", i+1)
-		nodes = append(nodes, &node{name: name, web: web, cluster: cluster, data: filepath.Join(dir, name)})
+		nodes = append(nodes, &node{name: name, apiAddress: web, clusterAddress: cluster, dataDir: filepath.Join(dir, name)})
 		peers = append(peers, cluster)
 	}
 	for _, n := range nodes {
@@ -59,14 +59,14 @@ func freeAddress(port int) (string, error) {
 	return l.Addr().String(), nil
 }
 
-func (n *node) url() string { return "http://" + n.web + "/" }
+func (n *node) url() string { return "http://" + n.apiAddress + "/" }
 
 // startNode starts a node's process.
 func (d *demo) startNode(n *node) error {
 	args := []string{
-		"server", "--config.file=" + d.config, "--storage.path=" + n.data, "--log.level=" + d.opts.LogLevel,
-		"--web.listen-address=" + n.web, "--web.external-url=" + n.url(),
-		"--cluster.listen-address=" + n.cluster, "--cluster.peer-name=" + n.name,
+		"server", "--config.file=" + d.config, "--storage.path=" + n.dataDir, "--log.level=" + d.opts.LogLevel,
+		"--web.listen-address=" + n.apiAddress, "--web.external-url=" + n.url(),
+		"--cluster.listen-address=" + n.clusterAddress, "--cluster.peer-name=" + n.name,
 	}
 	for _, p := range n.peers {
 		args = append(args, "--cluster.peer="+p)

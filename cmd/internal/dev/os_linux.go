@@ -16,15 +16,15 @@ func childAttr() *syscall.SysProcAttr {
 // disableLineBuffering makes a terminal deliver keys immediately and without echo. It does nothing
 // if f is not a terminal.
 func disableLineBuffering(f *os.File) (undo func()) {
-	before, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+	original, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
 	if err != nil {
 		return func() {}
 	}
-	now := *before
-	now.Lflag &^= unix.ICANON | unix.ECHO
-	now.Cc[unix.VMIN], now.Cc[unix.VTIME] = 1, 0
-	if err := unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, &now); err != nil {
+	unbuffered := *original
+	unbuffered.Lflag &^= unix.ICANON | unix.ECHO
+	unbuffered.Cc[unix.VMIN], unbuffered.Cc[unix.VTIME] = 1, 0
+	if err := unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, &unbuffered); err != nil {
 		return func() {}
 	}
-	return func() { _ = unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, before) }
+	return func() { _ = unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, original) }
 }

@@ -29,6 +29,6 @@ func TestSinkPrintsNotifications(t *testing.T) {
 	w = httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", strings.NewReader("nonsense")))
 	if w.Code != http.StatusBadRequest {
-		t.Errorf("invalid JSON: got status %d", w.Code)
+		t.Errorf("invalid JSON: got status %d, want 400", w.Code)
 	}
 }

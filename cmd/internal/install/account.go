@@ -10,8 +10,8 @@ import (
 
 // accountStep creates the user and group that the service runs as.
 type accountStep struct {
-	// sysusers is the path of the sysusers.d file.
-	sysusers string
+	// sysusersPath is the path of the sysusers.d file.
+	sysusersPath string
 }
 
 func (s accountStep) String() string { return "create user and group " + accountName }
@@ -28,7 +28,7 @@ func (s accountStep) Done(ctx context.Context, m *Machine) (bool, error) {
 // Do implements Step. It falls back to groupadd and useradd without systemd-sysusers.
 func (s accountStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
 	if m.hasCommand(ctx, "systemd-sysusers") {
-		args := []string{path.Base(s.sysusers)} // systemd-sysusers searches its own directories
+		args := []string{path.Base(s.sysusersPath)} // systemd-sysusers searches its own directories
 		if m.Root != "" {
 			args = append(args, "--root="+m.Root)
 		}

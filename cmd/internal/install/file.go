@@ -66,17 +66,17 @@ func (s fileStep) Do(_ context.Context, m *Machine) (func(context.Context) error
 	if err != nil {
 		return nil, errors.Join(err, undoDirs())
 	}
-	before, err := saveFile(path)
+	saved, err := saveFile(path)
 	if err != nil {
 		return nil, errors.Join(err, undoDirs())
 	}
-	undo := func(context.Context) error { return errors.Join(before.restore(path), undoDirs()) }
-	return undo, s.write(m, path, before)
+	undo := func(context.Context) error { return errors.Join(saved.restore(path), undoDirs()) }
+	return undo, s.write(m, path, saved)
 }
 
-func (s fileStep) write(m *Machine, path string, before *savedFile) error {
+func (s fileStep) write(m *Machine, path string, saved *savedFile) error {
 	switch {
-	case s.file.IsDir() && before.info == nil:
+	case s.file.IsDir() && saved.info == nil:
 		if err := os.Mkdir(path, s.file.Mode.Perm()); err != nil {
 			return err
 		}
@@ -203,9 +203,9 @@ func (s removeStep) Do(_ context.Context, m *Machine) (func(context.Context) err
 	if s.recursive {
 		return nil, os.RemoveAll(path)
 	}
-	before, err := saveFile(path)
+	saved, err := saveFile(path)
 	if err != nil {
 		return nil, err
 	}
-	return func(context.Context) error { return before.restore(path) }, os.Remove(path)
+	return func(context.Context) error { return saved.restore(path) }, os.Remove(path)
 }

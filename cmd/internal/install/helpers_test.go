@@ -16,10 +16,10 @@ import (
 
 // fakeMachine is a temporary root directory whose external commands are only recorded.
 type fakeMachine struct {
-	t       *testing.T
-	machine install.Machine
-	called  []string
-	// Commands that contain failOn fail.
+	t        *testing.T
+	machine  install.Machine
+	commands []string
+	// failOn, if not empty, makes every command line that contains it fail.
 	failOn string
 	// outputs maps command lines to their output.
 	outputs map[string]string
@@ -29,53 +29,53 @@ var errExit = errors.New("exit status 1")
 
 func newFakeMachine(t *testing.T) *fakeMachine {
 	t.Helper()
-	r := &fakeMachine{t: t, outputs: map[string]string{}}
-	r.machine.Root, r.machine.Exec = t.TempDir(), r.exec
-	r.write("/etc/passwd", "root:x:0:0::/:\n")
-	r.write("/etc/group", "root:x:0:\n")
-	return r
+	fake := &fakeMachine{t: t, outputs: map[string]string{}}
+	fake.machine.Root, fake.machine.Exec = t.TempDir(), fake.exec
+	fake.write("/etc/passwd", "root:x:0:0::/:\n")
+	fake.write("/etc/group", "root:x:0:\n")
+	return fake
 }
 
-func (r *fakeMachine) write(path, text string) {
-	r.t.Helper()
-	to := filepath.Join(r.machine.Root, path)
-	if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), os.WriteFile(to, []byte(text), 0o644)); err != nil {
-		r.t.Fatal(err)
+func (fake *fakeMachine) write(path, text string) {
+	fake.t.Helper()
+	hostPath := filepath.Join(fake.machine.Root, path)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(hostPath), 0o755), os.WriteFile(hostPath, []byte(text), 0o644)); err != nil {
+		fake.t.Fatal(err)
 	}
 }
 
-func (r *fakeMachine) read(path string) string {
-	r.t.Helper()
-	text, err := os.ReadFile(filepath.Join(r.machine.Root, path))
+func (fake *fakeMachine) read(path string) string {
+	fake.t.Helper()
+	text, err := os.ReadFile(filepath.Join(fake.machine.Root, path))
 	if err != nil {
-		r.t.Fatal(err)
+		fake.t.Fatal(err)
 	}
 	return string(text)
 }
 
 // exec fakes the machine's external commands.
-func (r *fakeMachine) exec(_ context.Context, name string, args ...string) (string, error) {
+func (fake *fakeMachine) exec(_ context.Context, name string, args ...string) (string, error) {
 	line := strings.Join(append([]string{name}, args...), " ")
-	r.called = append(r.called, line)
-	if r.failOn != "" && strings.Contains(line, r.failOn) {
+	fake.commands = append(fake.commands, line)
+	if fake.failOn != "" && strings.Contains(line, fake.failOn) {
 		return "", errExit
 	}
 	switch name {
 	case "systemd-sysusers":
-		r.write("/etc/passwd", "root:x:0:0::/:\ntocsin:x:990:991::/:\n")
-		r.write("/etc/group", "root:x:0:\ntocsin:x:991:\n")
+		fake.write("/etc/passwd", "root:x:0:0::/:\ntocsin:x:990:991::/:\n")
+		fake.write("/etc/group", "root:x:0:\ntocsin:x:991:\n")
 	case "userdel":
-		r.write("/etc/passwd", "root:x:0:0::/:\n")
-		r.write("/etc/group", "root:x:0:\n")
+		fake.write("/etc/passwd", "root:x:0:0::/:\n")
+		fake.write("/etc/group", "root:x:0:\n")
 	}
-	return r.outputs[line], nil
+	return fake.outputs[line], nil
 }
 
 // tree returns the mode and contents of every file under the root.
-func (r *fakeMachine) tree() map[string]string {
-	r.t.Helper()
+func (fake *fakeMachine) tree() map[string]string {
+	fake.t.Helper()
 	out := map[string]string{}
-	err := filepath.WalkDir(r.machine.Root, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(fake.machine.Root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -91,11 +91,11 @@ func (r *fakeMachine) tree() map[string]string {
 			}
 			text = string(b)
 		}
-		out[strings.TrimPrefix(path, r.machine.Root)] = info.Mode().String() + " " + text
+		out[strings.TrimPrefix(path, fake.machine.Root)] = info.Mode().String() + " " + text
 		return nil
 	})
 	if err != nil {
-		r.t.Fatal(err)
+		fake.t.Fatal(err)
 	}
 	return out
 }

@@ -10,13 +10,13 @@ import (
 	"tocsin/cmd/internal/install"
 )
 
-func plan(t *testing.T, r *fakeMachine, o install.Options, change func(*install.Facts)) install.Plan {
+func plan(t *testing.T, fake *fakeMachine, o install.Options, change func(*install.Facts)) install.Plan {
 	t.Helper()
 	if err := o.Normalize(); err != nil {
 		t.Fatal(err)
 	}
 	facts := threeNodeFacts()
-	inspected, err := install.Inspect(t.Context(), &r.machine, &o, "/tmp/tocsin")
+	inspected, err := install.Inspect(t.Context(), &fake.machine, &o, "/tmp/tocsin")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,64 +30,64 @@ func plan(t *testing.T, r *fakeMachine, o install.Options, change func(*install.
 var threeNodes = install.Options{Peers: []string{"a", "b:9094", "c"}}
 
 func TestInstallIsIdempotent(t *testing.T) {
-	r := newFakeMachine(t)
+	fake := newFakeMachine(t)
 	var first, second outcomes
-	if err := install.Run(t.Context(), &r.machine, plan(t, r, threeNodes, nil).Steps, first.report); err != nil {
+	if err := install.Run(t.Context(), &fake.machine, plan(t, fake, threeNodes, nil).Steps, first.report); err != nil {
 		t.Fatal(err)
 	}
-	before := r.tree()
-	if err := install.Run(t.Context(), &r.machine, plan(t, r, threeNodes, nil).Steps, second.report); err != nil {
+	before := fake.tree()
+	if err := install.Run(t.Context(), &fake.machine, plan(t, fake, threeNodes, nil).Steps, second.report); err != nil {
 		t.Fatal(err)
 	}
 	if first.count(install.Applied) != len(first) || second.count(install.Unchanged) != len(second) || len(second) != len(first) {
-		t.Errorf("first %v\nsecond %v", first, second)
+		t.Errorf("outcomes of the first run = %v, want all done\noutcomes of the second run = %v, want all unchanged", first, second)
 	}
-	if !maps.Equal(before, r.tree()) {
+	if !maps.Equal(before, fake.tree()) {
 		t.Error("the second install changed something")
 	}
 	want := `TOCSIN_CLUSTER="--cluster.peer=a:9094 --cluster.peer=b:9094 --cluster.peer=c:9094"`
-	if env := r.read(install.EnvFile); !strings.Contains(env, want+"\n") {
+	if env := fake.read(install.EnvFile); !strings.Contains(env, want+"\n") {
 		t.Errorf("flags:\n%s\nwant %s", env, want)
 	}
-	if unit := r.read("/etc/systemd/system/tocsin.service"); !strings.Contains(unit, "ExecStart=/usr/local/bin/tocsin server ") {
-		t.Errorf("unit:\n%s", unit)
+	if unit := fake.read("/etc/systemd/system/tocsin.service"); !strings.Contains(unit, "ExecStart=/usr/local/bin/tocsin server ") {
+		t.Errorf("unit:\n%s, want ExecStart to run the installed binary", unit)
 	}
 }
 
 func TestDryRunChangesNothing(t *testing.T) {
-	r := newFakeMachine(t)
-	before := r.tree()
+	fake := newFakeMachine(t)
+	before := fake.tree()
 	var o outcomes
-	if err := install.DryRun(t.Context(), &r.machine, plan(t, r, threeNodes, nil).Steps, o.report); err != nil {
+	if err := install.DryRun(t.Context(), &fake.machine, plan(t, fake, threeNodes, nil).Steps, o.report); err != nil {
 		t.Fatal(err)
 	}
-	if o.count(install.Pending) != len(o) || !maps.Equal(before, r.tree()) || len(r.called) != 0 {
-		t.Errorf("%v, called %q", o, r.called)
+	if o.count(install.Pending) != len(o) || !maps.Equal(before, fake.tree()) || len(fake.commands) != 0 {
+		t.Errorf("outcomes = %v, commands = %q; want all pending, no commands and no changed files", o, fake.commands)
 	}
 }
 
 // TestFailedStepRollsBack makes each external command fail in turn.
 func TestFailedStepRollsBack(t *testing.T) {
-	live := func(f *install.Facts) { f.HasSystemd, f.Firewall = true, install.UFW }
-	for _, fails := range []string{
+	withSystemdAndUFW := func(f *install.Facts) { f.HasSystemd, f.Firewall = true, install.UFW }
+	for _, failingCommand := range []string{
 		"systemd-sysusers", "ufw show", "ufw allow 9093", "ufw allow from 10.0.0.3 to any port 9094 proto udp",
 		"systemctl enable", "systemctl daemon-reload", "systemctl restart",
 	} {
-		t.Run(fails, func(t *testing.T) {
-			r := newFakeMachine(t)
-			r.write(install.ConfigFile, "theirs\n")
-			before := r.tree()
-			r.failOn = fails
+		t.Run(failingCommand, func(t *testing.T) {
+			fake := newFakeMachine(t)
+			fake.write(install.ConfigFile, "theirs\n")
+			before := fake.tree()
+			fake.failOn = failingCommand
 			var o outcomes
-			err := install.Run(t.Context(), &r.machine, plan(t, r, threeNodes, live).Steps, o.report)
+			err := install.Run(t.Context(), &fake.machine, plan(t, fake, threeNodes, withSystemdAndUFW).Steps, o.report)
 			if !errors.Is(err, errExit) || o.count(install.Failed) != 1 {
-				t.Fatalf("%v: %v", o, err)
+				t.Fatalf("outcomes = %v, error = %v; want one step to fail with the command's error", o, err)
 			}
-			if after := r.tree(); !maps.Equal(before, after) {
-				t.Errorf("before: %q\nafter:  %q", keys(before), keys(after))
+			if after := fake.tree(); !maps.Equal(before, after) {
+				t.Errorf("the rollback did not restore the files\nbefore: %q\nafter:  %q", keys(before), keys(after))
 			}
-			for _, c := range r.called {
-				if rule, added := strings.CutPrefix(c, "ufw allow"); added && !slices.Contains(r.called, "ufw delete allow"+strings.TrimSuffix(rule, " comment tocsin")) {
+			for _, c := range fake.commands {
+				if rule, added := strings.CutPrefix(c, "ufw allow"); added && !slices.Contains(fake.commands, "ufw delete allow"+strings.TrimSuffix(rule, " comment tocsin")) {
 					t.Errorf("rule was not removed: %s", c)
 				}
 			}
@@ -98,83 +98,83 @@ func TestFailedStepRollsBack(t *testing.T) {
 func keys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
 func TestRollbackRestartsService(t *testing.T) {
-	r := newFakeMachine(t)
-	r.outputs["systemctl show -p ActiveState,ExecMainStartTimestampMonotonic tocsin.service"] = "ActiveState=active\nExecMainStartTimestampMonotonic=1\n"
-	r.write("/usr/local/bin/tocsin", "previous binary")
-	r.failOn = "systemctl restart"
+	fake := newFakeMachine(t)
+	fake.outputs["systemctl show -p ActiveState,ExecMainStartTimestampMonotonic tocsin.service"] = "ActiveState=active\nExecMainStartTimestampMonotonic=1\n"
+	fake.write("/usr/local/bin/tocsin", "previous binary")
+	fake.failOn = "systemctl restart"
 	var o outcomes
-	err := install.Run(t.Context(), &r.machine, plan(t, r, threeNodes, func(f *install.Facts) { f.HasSystemd = true }).Steps, o.report)
-	if err == nil || r.read("/usr/local/bin/tocsin") != "previous binary" {
-		t.Fatalf("%v, program %q", err, r.read("/usr/local/bin/tocsin"))
+	err := install.Run(t.Context(), &fake.machine, plan(t, fake, threeNodes, func(f *install.Facts) { f.HasSystemd = true }).Steps, o.report)
+	if err == nil || fake.read("/usr/local/bin/tocsin") != "previous binary" {
+		t.Fatalf("error = %v, binary = %q; want an error and the previous binary", err, fake.read("/usr/local/bin/tocsin"))
 	}
-	if n := len(r.called); !slices.Equal(r.called[n-2:], []string{"systemctl daemon-reload", "systemctl restart tocsin.service"}) {
-		t.Errorf("at the end: %q", r.called)
+	if n := len(fake.commands); !slices.Equal(fake.commands[n-2:], []string{"systemctl daemon-reload", "systemctl restart tocsin.service"}) {
+		t.Errorf("commands = %q, want them to end with a reload and a restart", fake.commands)
 	}
 }
 
 func TestInstallPreservesOperatorFiles(t *testing.T) {
-	r := newFakeMachine(t)
-	r.write(install.ConfigFile, "mine\n")
-	r.write(install.EnvFile, "# mine\nTOCSIN_OPTIONS='--log.level=debug'\nTOCSIN_CLUSTER=\"--cluster.peer=old:9094\"")
+	fake := newFakeMachine(t)
+	fake.write(install.ConfigFile, "mine\n")
+	fake.write(install.EnvFile, "# mine\nTOCSIN_OPTIONS='--log.level=debug'\nTOCSIN_CLUSTER=\"--cluster.peer=old:9094\"")
 	var o outcomes
-	if err := install.Run(t.Context(), &r.machine, plan(t, r, threeNodes, nil).Steps, o.report); err != nil {
+	if err := install.Run(t.Context(), &fake.machine, plan(t, fake, threeNodes, nil).Steps, o.report); err != nil {
 		t.Fatal(err)
 	}
-	env := r.read(install.EnvFile)
-	if r.read(install.ConfigFile) != "mine\n" || !strings.HasPrefix(env, "# mine\nTOCSIN_OPTIONS='--log.level=debug'\nTOCSIN_CLUSTER=\"--cluster.peer=a") || strings.Contains(env, "old") {
-		t.Errorf("configuration %q, flags %q", r.read(install.ConfigFile), env)
+	env := fake.read(install.EnvFile)
+	if fake.read(install.ConfigFile) != "mine\n" || !strings.HasPrefix(env, "# mine\nTOCSIN_OPTIONS='--log.level=debug'\nTOCSIN_CLUSTER=\"--cluster.peer=a") || strings.Contains(env, "old") {
+		t.Errorf("configuration %q, flags %q; want both files preserved, except for the cluster flags", fake.read(install.ConfigFile), env)
 	}
 	// Without peers, the flags stay.
-	if err := install.Run(t.Context(), &r.machine, plan(t, r, install.Options{}, nil).Steps, o.report); err != nil || r.read(install.EnvFile) != env {
-		t.Errorf("%v, flags %q", err, r.read(install.EnvFile))
+	if err := install.Run(t.Context(), &fake.machine, plan(t, fake, install.Options{}, nil).Steps, o.report); err != nil || fake.read(install.EnvFile) != env {
+		t.Errorf("install without peers: error = %v, flags = %q; want the flags unchanged", err, fake.read(install.EnvFile))
 	}
 }
 
 func TestDefaultConfigWarning(t *testing.T) {
-	r := newFakeMachine(t)
+	fake := newFakeMachine(t)
 	warns := func() bool {
-		return slices.ContainsFunc(plan(t, r, threeNodes, nil).Notes, func(n string) bool { return strings.Contains(n, "no one is notified") })
+		return slices.ContainsFunc(plan(t, fake, threeNodes, nil).Notes, func(n string) bool { return strings.Contains(n, "no one is notified") })
 	}
-	r.write(install.DataDir+"/nflog", "an Alertmanager's")
+	fake.write(install.DataDir+"/nflog", "an Alertmanager's")
 	if !warns() {
 		t.Error("no warning without a configuration")
 	}
 	var o outcomes
-	if err := install.Run(t.Context(), &r.machine, plan(t, r, threeNodes, nil).Steps, o.report); err != nil {
+	if err := install.Run(t.Context(), &fake.machine, plan(t, fake, threeNodes, nil).Steps, o.report); err != nil {
 		t.Fatal(err)
 	}
 	if !warns() {
 		t.Error("no warning for the default configuration")
 	}
-	r.write(install.ConfigFile, "theirs\n")
+	fake.write(install.ConfigFile, "theirs\n")
 	if warns() {
 		t.Error("unexpected warning for a custom configuration")
 	}
 }
 
 func TestUninstall(t *testing.T) {
-	r := newFakeMachine(t)
+	fake := newFakeMachine(t)
 	var o outcomes
-	if err := install.Run(t.Context(), &r.machine, plan(t, r, threeNodes, nil).Steps, o.report); err != nil {
+	if err := install.Run(t.Context(), &fake.machine, plan(t, fake, threeNodes, nil).Steps, o.report); err != nil {
 		t.Fatal(err)
 	}
-	r.write(install.DataDir+"/state.db", "data")
+	fake.write(install.DataDir+"/state.db", "data")
 	o = nil
-	if err := install.Run(t.Context(), &r.machine, install.PlanUninstall(install.UninstallOptions{}, threeNodeFacts(), docs).Steps, o.report); err != nil {
+	if err := install.Run(t.Context(), &fake.machine, install.PlanUninstall(install.UninstallOptions{}, threeNodeFacts(), docs).Steps, o.report); err != nil {
 		t.Fatal(err)
 	}
-	if r.read(install.DataDir+"/state.db") != "data" || r.read(install.ConfigFile) == "" {
-		t.Error("data is gone")
+	if fake.read(install.DataDir+"/state.db") != "data" || fake.read(install.ConfigFile) == "" {
+		t.Error("uninstall removed the data or the configuration")
 	}
-	for path := range r.tree() {
+	for path := range fake.tree() {
 		if strings.Contains(path, "tocsin") && !strings.HasPrefix(path, install.ConfigDir) && !strings.HasPrefix(path, install.DataDir) {
 			t.Errorf("%s is left", path)
 		}
 	}
-	if err := install.Run(t.Context(), &r.machine, install.PlanUninstall(install.UninstallOptions{Purge: true}, threeNodeFacts(), docs).Steps, o.report); err != nil {
+	if err := install.Run(t.Context(), &fake.machine, install.PlanUninstall(install.UninstallOptions{Purge: true}, threeNodeFacts(), docs).Steps, o.report); err != nil {
 		t.Fatal(err)
 	}
-	for path := range r.tree() {
+	for path := range fake.tree() {
 		if strings.Contains(path, "tocsin") {
 			t.Errorf("%s is left after a purge", path)
 		}
@@ -182,43 +182,43 @@ func TestUninstall(t *testing.T) {
 }
 
 func TestInstallCopiesJoinToken(t *testing.T) {
-	r := newFakeMachine(t)
+	fake := newFakeMachine(t)
 	o := threeNodes
 	o.Token = "secret\n"
-	p := plan(t, r, o, nil)
+	p := plan(t, fake, o, nil)
 	for _, s := range p.Steps {
 		if strings.Contains(s.String(), "secret") {
 			t.Errorf("a step reveals the token: %s", s)
 		}
 	}
 	var out outcomes
-	if err := install.Run(t.Context(), &r.machine, p.Steps, out.report); err != nil {
+	if err := install.Run(t.Context(), &fake.machine, p.Steps, out.report); err != nil {
 		t.Fatal(err)
 	}
-	if r.read(install.TokenFile) != "secret\n" || !strings.Contains(r.read(install.EnvFile), "--cluster.join-token-file="+install.TokenFile) {
-		t.Errorf("token %q, flags %q", r.read(install.TokenFile), r.read(install.EnvFile))
+	if fake.read(install.TokenFile) != "secret\n" || !strings.Contains(fake.read(install.EnvFile), "--cluster.join-token-file="+install.TokenFile) {
+		t.Errorf("token %q, flags %q; want the token copied and named in the flags", fake.read(install.TokenFile), fake.read(install.EnvFile))
 	}
-	if mode := r.tree()[install.TokenFile]; !strings.HasPrefix(mode, "-rw-r-----") {
-		t.Errorf("the token's mode is %s", mode)
+	if mode := fake.tree()[install.TokenFile]; !strings.HasPrefix(mode, "-rw-r-----") {
+		t.Errorf("the token's mode is %s, want 0640", mode)
 	}
 }
 
 func TestOptionsNormalize(t *testing.T) {
 	for name, o := range map[string]install.Options{
-		"a shell in a name":     {Peers: []string{"a$(id)"}},
-		"a space in a name":     {Peers: []string{"a b"}},
-		"a specifier in a name": {Peers: []string{"%H"}},
-		"no port":               {Peers: []string{"a:http"}},
-		"a name to advertise":   {Peers: []string{"a"}, Advertise: "b"},
-		"a URL":                 {Peers: []string{"http://a:9094"}},
+		"shell substitution in a peer":   {Peers: []string{"a$(id)"}},
+		"space in a peer":                {Peers: []string{"a b"}},
+		"systemd specifier in a peer":    {Peers: []string{"%H"}},
+		"non-numeric port":               {Peers: []string{"a:http"}},
+		"host name as advertise address": {Peers: []string{"a"}, Advertise: "b"},
+		"URL as a peer":                  {Peers: []string{"http://a:9094"}},
 	} {
 		if err := o.Normalize(); !errors.Is(err, install.ErrInvalidOptions) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: %v, want ErrInvalidOptions", name, err)
 		}
 	}
 	o := install.Options{Peers: []string{"a", "10.0.0.1", "fd00::1", "[fd00::1]:9094", "b:1"}}
 	if err := o.Normalize(); err != nil || !slices.Equal(o.Peers, []string{"a:9094", "10.0.0.1:9094", "[fd00::1]:9094", "b:1"}) {
-		t.Errorf("%q, %v", o.Peers, err)
+		t.Errorf("Peers = %q, error = %v; want default ports added and the duplicate removed", o.Peers, err)
 	}
 }
 
@@ -227,6 +227,6 @@ func TestInspectRejectsEmptyRoot(t *testing.T) {
 	m := &install.Machine{Root: t.TempDir()}
 	_, err := install.Inspect(t.Context(), m, &install.Options{}, "/usr/bin/tocsin")
 	if err == nil || !strings.Contains(err.Error(), "has no /etc/passwd") || !strings.Contains(err.Error(), m.Root) {
-		t.Errorf("empty directory: %v", err)
+		t.Errorf("empty directory: %v, want an error about /etc/passwd", err)
 	}
 }

@@ -2,7 +2,7 @@ package install
 
 import (
 	"cmp"
-	_ "embed"
+	_ "embed" // for go:embed
 	"io/fs"
 	"path"
 	"slices"
@@ -35,10 +35,10 @@ var (
 
 // Layout specifies where the binary and its supporting files are installed.
 type Layout struct {
-	Binary   string
-	unitDir  string
-	share    string // prefix for man pages and shell completion
-	sysusers string
+	Binary      string
+	unitDir     string
+	shareDir    string // prefix for man pages and shell completion
+	sysusersDir string
 	// Packaged is set if a package owns the files, so that install and uninstall skip them.
 	Packaged bool
 }
@@ -46,21 +46,21 @@ type Layout struct {
 // LocalLayout returns the layout of a manual installation, under /usr/local.
 func LocalLayout() Layout {
 	return Layout{
-		Binary:   "/usr/local/bin/tocsin",
-		unitDir:  "/etc/systemd/system",
-		share:    "/usr/local/share",
-		sysusers: "/usr/local/lib/sysusers.d",
+		Binary:      "/usr/local/bin/tocsin",
+		unitDir:     "/etc/systemd/system",
+		shareDir:    "/usr/local/share",
+		sysusersDir: "/usr/local/lib/sysusers.d",
 	}
 }
 
 // PackageLayout returns the layout of the Debian and RHEL packages.
 func PackageLayout() Layout {
 	return Layout{
-		Binary:   "/usr/bin/tocsin",
-		unitDir:  "/usr/lib/systemd/system",
-		share:    "/usr/share",
-		sysusers: "/usr/lib/sysusers.d",
-		Packaged: true,
+		Binary:      "/usr/bin/tocsin",
+		unitDir:     "/usr/lib/systemd/system",
+		shareDir:    "/usr/share",
+		sysusersDir: "/usr/lib/sysusers.d",
+		Packaged:    true,
 	}
 }
 
@@ -68,7 +68,7 @@ func PackageLayout() Layout {
 func (l Layout) UnitPath() string { return path.Join(l.unitDir, unitName) }
 
 // sysusersPath returns the path of the sysusers.d file that declares the account.
-func (l Layout) sysusersPath() string { return path.Join(l.sysusers, "tocsin.conf") }
+func (l Layout) sysusersPath() string { return path.Join(l.sysusersDir, "tocsin.conf") }
 
 // Doc is a man page or a shell completion script.
 type Doc struct {
@@ -90,7 +90,7 @@ const (
 )
 
 func (l Layout) docDir(k DocKind) string {
-	return path.Join(l.share, map[DocKind]string{
+	return path.Join(l.shareDir, map[DocKind]string{
 		ManPage:        "man/man1",
 		BashCompletion: "bash-completion/completions",
 		ZshCompletion:  "zsh/site-functions",
@@ -108,8 +108,8 @@ type File struct {
 	// Owner and Group are names. Empty means root.
 	Owner, Group string
 	Text         []byte
-	// doc is set for man pages and completion scripts.
-	doc bool
+	// isDoc is set for man pages and completion scripts.
+	isDoc bool
 	// Preserve is set if the file belongs to the operator or the node once it exists. It is never
 	// overwritten, and survives an uninstall.
 	Preserve bool
@@ -134,10 +134,10 @@ func Files(l Layout, binary []byte, docs []Doc) []File {
 		{Path: l.sysusersPath(), Description: "sysusers file", Mode: 0o644, Text: []byte(sysusersText)},
 	}
 	for _, d := range docs {
-		files = append(files, File{Path: path.Join(l.docDir(d.Kind), d.Name), Description: string(d.Kind), Mode: 0o644, Text: d.Text, doc: true})
+		files = append(files, File{Path: path.Join(l.docDir(d.Kind), d.Name), Description: string(d.Kind), Mode: 0o644, Text: d.Text, isDoc: true})
 	}
-	own := len(files) - len(docs)
-	slices.SortFunc(files[own:], func(a, b File) int { return cmp.Compare(a.Path, b.Path) })
+	firstDoc := len(files) - len(docs)
+	slices.SortFunc(files[firstDoc:], func(a, b File) int { return cmp.Compare(a.Path, b.Path) })
 	return files
 }
 

@@ -58,11 +58,11 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 			p.Steps = append(p.Steps, fileStep{file})
 		}
 	}
-	p.Steps = append(p.Steps, accountStep{sysusers: f.Layout.sysusersPath()})
-	docs := stepGroup{text: "create man pages and shell completion in " + f.Layout.share}
+	p.Steps = append(p.Steps, accountStep{sysusersPath: f.Layout.sysusersPath()})
+	docs := stepGroup{text: "create man pages and shell completion in " + f.Layout.shareDir}
 	for _, file := range files {
 		switch {
-		case file.doc:
+		case file.isDoc:
 			docs.steps = append(docs.steps, fileStep{file})
 		case file.Path != f.Layout.sysusersPath():
 			p.Steps = append(p.Steps, fileStep{file})
@@ -90,8 +90,8 @@ func clusterFlagsFor(o Options, f Facts) (flags, notes []string) {
 	if o.Token != "" || slices.Contains(clusterFlags(f.Env), tokenFlag) {
 		flags = append(flags, tokenFlag)
 	}
-	if _, unknown := remotePeerIPs(o.Peers, f); len(unknown) > 0 && f.HasSystemd {
-		notes = append(notes, "these names do not resolve yet: "+strings.Join(unknown, ", "))
+	if _, unresolved := remotePeerIPs(o.Peers, f); len(unresolved) > 0 && f.HasSystemd {
+		notes = append(notes, "these names do not resolve yet: "+strings.Join(unresolved, ", "))
 	}
 	if f.HasData && len(peersOf(clusterFlags(f.Env))) == 0 {
 		notes = append(notes, fmt.Sprintf("%s already holds data, so this node stays in its current cluster. "+
@@ -104,11 +104,11 @@ const tokenFlag = "--cluster.join-token-file=" + TokenFile
 
 // remotePeerIPs returns the addresses of the peers other than this machine, and the host names that
 // did not resolve.
-func remotePeerIPs(peers []string, f Facts) (ips []netip.Addr, unknown []string) {
+func remotePeerIPs(peers []string, f Facts) (ips []netip.Addr, unresolved []string) {
 	for _, host := range hostsOf(peers) {
 		found := f.Resolved[host]
 		if len(found) == 0 {
-			unknown = append(unknown, host)
+			unresolved = append(unresolved, host)
 		}
 		for _, ip := range found {
 			if !slices.Contains(f.Addresses, ip) && !ip.IsLoopback() && !slices.Contains(ips, ip) {
@@ -116,15 +116,15 @@ func remotePeerIPs(peers []string, f Facts) (ips []netip.Addr, unknown []string)
 			}
 		}
 	}
-	return ips, unknown
+	return ips, unresolved
 }
 
 // addFirewall adds the step that opens the API and cluster ports.
 func (p *Plan) addFirewall(env string, f Facts) {
-	ips, unknown := remotePeerIPs(peersOf(clusterFlags(env)), f)
+	ips, unresolved := remotePeerIPs(peersOf(clusterFlags(env)), f)
 	p.Steps = append(p.Steps, firewallStep{f.Firewall, ips})
-	if len(unknown) > 0 {
+	if len(unresolved) > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("%s gets no rule for %s, which does not resolve: allow 9094/tcp and 9094/udp from there, or run this command again later",
-			f.Firewall, strings.Join(unknown, ", ")))
+			f.Firewall, strings.Join(unresolved, ", ")))
 	}
 }

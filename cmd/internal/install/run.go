@@ -6,7 +6,8 @@ import (
 	"fmt"
 )
 
-// Step is an idempotent change to a machine. Its String method describes it as an imperative.
+// Step is an idempotent change to a machine. Its String method describes the change in the
+// imperative, such as "enable tocsin.service".
 type Step interface {
 	fmt.Stringer
 	// Done reports whether the machine is already in the desired state. It changes nothing.
@@ -79,11 +80,11 @@ func applyStep(ctx context.Context, m *Machine, s Step, report ReportFunc) (func
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	already, err := s.Done(ctx, m)
+	done, err := s.Done(ctx, m)
 	if err != nil {
 		return nil, err
 	}
-	if already {
+	if done {
 		report(s, Unchanged, nil)
 		return nil, nil
 	}
@@ -102,7 +103,7 @@ func recordChange(m *Machine, s Step) {
 	}
 }
 
-// rollBack undoes applied in reverse order. It continues after errors.
+// rollBack undoes the applied steps in reverse order. It continues after errors.
 func rollBack(ctx context.Context, m *Machine, applied []appliedStep, report ReportFunc) error {
 	var errs []error
 	for i := len(applied) - 1; i >= 0; i-- {
@@ -129,11 +130,11 @@ type stepGroup struct {
 	steps []Step
 }
 
-func (b stepGroup) String() string { return b.text }
+func (g stepGroup) String() string { return g.text }
 
 // Done implements Step.
-func (b stepGroup) Done(ctx context.Context, m *Machine) (bool, error) {
-	for _, s := range b.steps {
+func (g stepGroup) Done(ctx context.Context, m *Machine) (bool, error) {
+	for _, s := range g.steps {
 		if done, err := s.Done(ctx, m); !done || err != nil {
 			return false, err
 		}
@@ -142,7 +143,7 @@ func (b stepGroup) Done(ctx context.Context, m *Machine) (bool, error) {
 }
 
 // Do implements Step.
-func (b stepGroup) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
+func (g stepGroup) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
 	var applied []appliedStep
 	undo := func(ctx context.Context) error {
 		var errs []error
@@ -151,7 +152,7 @@ func (b stepGroup) Do(ctx context.Context, m *Machine) (func(context.Context) er
 		}
 		return errors.Join(errs...)
 	}
-	for _, s := range b.steps {
+	for _, s := range g.steps {
 		u, err := applyStep(ctx, m, s, func(Step, Outcome, error) {})
 		if u != nil {
 			applied = append(applied, appliedStep{s, u})

@@ -47,12 +47,12 @@ func (s startStep) Done(ctx context.Context, m *Machine) (bool, error) {
 			return false, nil
 		}
 	}
-	since, ok := serviceStartTime(ctx, m)
+	startedAt, ok := serviceStartTime(ctx, m)
 	if !ok {
 		return false, nil
 	}
 	for _, f := range s.files {
-		if info, err := os.Stat(m.hostPath(f)); err == nil && info.ModTime().After(since) {
+		if info, err := os.Stat(m.hostPath(f)); err == nil && info.ModTime().After(startedAt) {
 			return false, nil
 		}
 	}

@@ -9,7 +9,7 @@ type UninstallOptions struct {
 }
 
 // PlanUninstall returns the plan for an uninstall. It skips files that a package owns.
-func PlanUninstall(r UninstallOptions, f Facts, docs []Doc) Plan {
+func PlanUninstall(opts UninstallOptions, f Facts, docs []Doc) Plan {
 	p := Plan{}
 	if f.HasSystemd {
 		p.Steps = append(p.Steps, stopStep{})
@@ -25,7 +25,7 @@ func PlanUninstall(r UninstallOptions, f Facts, docs []Doc) Plan {
 		p.Steps = append(p.Steps, unloadStep{})
 	}
 	switch {
-	case r.Purge:
+	case opts.Purge:
 		p.Steps = append(p.Steps,
 			removeStep{description: "configuration directory", path: ConfigDir, recursive: true},
 			removeStep{description: "data directory", path: DataDir, recursive: true},
@@ -41,11 +41,11 @@ func PlanUninstall(r UninstallOptions, f Facts, docs []Doc) Plan {
 }
 
 func (p *Plan) removeFiles(l Layout, docs []Doc) {
-	docSteps := stepGroup{text: "remove man pages and shell completion from " + l.share}
+	docSteps := stepGroup{text: "remove man pages and shell completion from " + l.shareDir}
 	for _, file := range Files(l, nil, docs) {
 		switch step := (removeStep{description: file.Description, path: file.Path}); {
 		case file.Preserve:
-		case file.doc:
+		case file.isDoc:
 			docSteps.steps = append(docSteps.steps, step)
 		default:
 			p.Steps = append(p.Steps, step)

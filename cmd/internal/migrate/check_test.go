@@ -79,18 +79,18 @@ func inspectAndCheck(t *testing.T, s Source) []Finding {
 // finding that requires action.
 func expectFindings(t *testing.T, got []Finding, want map[string]Level) {
 	t.Helper()
-	for words, level := range want {
-		if !slices.ContainsFunc(got, func(f Finding) bool { return f.Level == level && strings.Contains(f.Text, words) }) {
-			t.Errorf("no finding %q at level %v in\n%+v", words, level, got)
+	for substring, level := range want {
+		if !slices.ContainsFunc(got, func(f Finding) bool { return f.Level == level && strings.Contains(f.Text, substring) }) {
+			t.Errorf("no finding %q at level %v in\n%+v", substring, level, got)
 		}
 	}
 	for _, f := range got {
 		known := false
-		for words := range want {
-			known = known || strings.Contains(f.Text, words)
+		for substring := range want {
+			known = known || strings.Contains(f.Text, substring)
 		}
 		if f.Level >= Todo && !known {
-			t.Errorf("not expected: %+v", f)
+			t.Errorf("unexpected finding that requires action: %+v", f)
 		}
 	}
 	if !slices.IsSortedFunc(got, func(a, b Finding) int { return int(b.Level) - int(a.Level) }) {
@@ -141,7 +141,7 @@ func TestBlockers(t *testing.T) {
 	got := inspectAndCheck(t, Source{ConfigFile: bad, Flags: "--storage.path=/x --no-such-flag"})
 	expectFindings(t, got, map[string]Level{"unknown flag: --no-such-flag": Blocker, "bad.yml:2:": Blocker})
 	if MaxLevel(got) != Blocker {
-		t.Error(MaxLevel(got))
+		t.Errorf("MaxLevel() = %v, want %v", MaxLevel(got), Blocker)
 	}
 	got = inspectAndCheck(t, Source{Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "gone") + " --cluster.peer=nowhere --data.retention=0s"})
 	expectFindings(t, got, map[string]Level{
@@ -159,7 +159,7 @@ func TestNothingToDo(t *testing.T) {
 	got := inspectAndCheck(t, Source{ConfigFile: good, Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "web.yml")})
 	expectFindings(t, got, nil)
 	if MaxLevel(got) != Changes {
-		t.Errorf("%v: %+v", MaxLevel(got), got)
+		t.Errorf("MaxLevel() = %v, want %v; findings: %+v", MaxLevel(got), Changes, got)
 	}
 }
 
@@ -198,17 +198,17 @@ func TestDebianDefaults(t *testing.T) {
 			"/api/v2/status":   strings.Replace(status, `"version":"0.25.0"`, `"version":"0.25.0","branch":"debian/sid"`, 1),
 			"/api/v2/silences": "[]", "/metrics": "", "/debug/pprof/cmdline": "/usr/bin/prometheus-alertmanager\x00" + flags,
 		})
-		do := ""
+		fix := ""
 		for _, f := range inspectAndCheck(t, Source{URL: u}) {
 			if f.Level == Todo && f.Topic == "flags" {
-				do = f.Fix
+				fix = f.Fix
 			}
 			if strings.Contains(f.Text, "is relative") {
-				t.Errorf("flags %q: %s", flags, f.Text)
+				t.Errorf("flags %q: unexpected finding: %s", flags, f.Text)
 			}
 		}
-		if strings.TrimPrefix(do, "run tocsin server with ") != want {
-			t.Errorf("flags %q: to do is %q, want %q", flags, do, want)
+		if strings.TrimPrefix(fix, "run tocsin server with ") != want {
+			t.Errorf("flags %q: suggested fix = %q, want %q", flags, fix, want)
 		}
 	}
 }
@@ -219,11 +219,11 @@ func TestInspectErrors(t *testing.T) {
 		u.User = url.UserPassword("ada", "hunter22")
 		_, err := Inspect(context.Background(), Source{URL: u})
 		if err == nil || strings.Contains(err.Error(), "hunter22") {
-			t.Errorf("%v: %v", responses, err)
+			t.Errorf("%v: %v, want an error without the password", responses, err)
 		}
 	}
 	if _, err := Inspect(context.Background(), Source{ConfigFile: "/no/such/file"}); !errors.Is(err, os.ErrNotExist) {
-		t.Error(err)
+		t.Errorf("got %+v, want os.ErrNotExist", err)
 	}
 }
 
@@ -236,10 +236,10 @@ func TestSplitCommandLine(t *testing.T) {
 		`a\ b '\' "\""`:       {"a b", `\`, `"`},
 	} {
 		if got, err := splitCommandLine(line); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%q: %q, %v, want %q", line, got, err, want)
+			t.Errorf("splitCommandLine(%q) = %q, %v; want %q", line, got, err, want)
 		}
 	}
 	if _, err := splitCommandLine(`--a="b`); !errors.Is(err, errUnterminatedQuote) {
-		t.Error(err)
+		t.Errorf("got %+v, want errUnterminatedQuote", err)
 	}
 }

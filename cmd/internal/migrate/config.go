@@ -32,15 +32,15 @@ func (r *findings) checkConfig(f *Alertmanager) {
 		v = bundled
 		problems = config.CheckVersion(f.ConfigFile, v, config.Options{BaseDir: filepath.Dir(f.ConfigFile), Elsewhere: true})
 	}
-	bad := false
+	hasBlocker := false
 	for _, p := range problems {
 		if f.Masked && strings.Contains(p.Message, "<secret>") {
 			continue // the API masks secrets
 		}
-		bad = true
+		hasBlocker = true
 		r.add(Blocker, "config", "correct it", "%s", p)
 	}
-	if bad {
+	if hasBlocker {
 		return
 	}
 	r.add(Same, "config", "", "the configuration is valid")

@@ -41,10 +41,10 @@ func (r *findings) add(l Level, topic, fix, format string, args ...any) {
 	*r = append(*r, Finding{Level: l, Topic: topic, Text: fmt.Sprintf(format, args...), Fix: fix})
 }
 
-// MaxLevel returns the highest level among all, or Same if there are no findings.
-func MaxLevel(all []Finding) Level {
+// MaxLevel returns the highest level in list, or Same if list is empty.
+func MaxLevel(list []Finding) Level {
 	worst := Same
-	for _, f := range all {
+	for _, f := range list {
 		worst = max(worst, f.Level)
 	}
 	return worst

@@ -25,9 +25,9 @@ func (r *findings) checkFlags(f *Alertmanager) {
 		r.add(Blocker, "flags", "remove or correct it", "tocsin server does not accept this command line (from %s): %v", f.ArgsFrom, err)
 		return
 	}
-	given := 0
-	set.Visit(func(*pflag.Flag) { given++ })
-	r.add(Same, "flags", "", "its flags (%d, from %s) have the same meaning, except as noted", given, f.ArgsFrom)
+	flagCount := 0
+	set.Visit(func(*pflag.Flag) { flagCount++ })
+	r.add(Same, "flags", "", "its flags (%d, from %s) have the same meaning, except as noted", flagCount, f.ArgsFrom)
 	if f.Debian {
 		r.checkDebianDefaults(&server.Settings, set)
 	}
@@ -48,17 +48,17 @@ func (r *findings) checkFlags(f *Alertmanager) {
 // checkDebianDefaults reports the paths that Debian's build uses without a flag, and sets them in
 // s.
 func (r *findings) checkDebianDefaults(s *app.Settings, set *pflag.FlagSet) {
-	var add []string
+	var missingFlags []string
 	if !set.Changed("config.file") {
 		s.ConfigFile = "/etc/prometheus/alertmanager.yml"
-		add = append(add, "--config.file="+s.ConfigFile)
+		missingFlags = append(missingFlags, "--config.file="+s.ConfigFile)
 	}
 	if !set.Changed("storage.path") {
 		s.DataDir = "/var/lib/prometheus/alertmanager"
-		add = append(add, "--storage.path="+s.DataDir)
+		missingFlags = append(missingFlags, "--storage.path="+s.DataDir)
 	}
-	if len(add) > 0 {
-		r.add(Todo, "flags", "run tocsin server with "+strings.Join(add, " "), "Debian's Alertmanager has built-in default paths; Tocsin needs them as flags")
+	if len(missingFlags) > 0 {
+		r.add(Todo, "flags", "run tocsin server with "+strings.Join(missingFlags, " "), "Debian's Alertmanager has built-in default paths; Tocsin needs them as flags")
 	}
 }
 

@@ -24,7 +24,7 @@ type Alertmanager struct {
 	Version string
 	// Debian is set for Debian's build, which has different default paths.
 	Debian bool
-	// Args holds its flags.
+	// Args holds the Alertmanager's flags.
 	Args []string
 	// ArgsFrom describes where Args came from. It is empty if the flags are unknown.
 	ArgsFrom string
@@ -35,7 +35,8 @@ type Alertmanager struct {
 	Masked bool
 	// Hash is the value of alertmanager_config_hash, or 0 if it is unknown.
 	Hash float64
-	// Members is the size of its cluster, or 0 if that is unknown or clustering is off.
+	// Members is the size of the Alertmanager's cluster, or 0 if that is unknown or clustering is
+	// off.
 	Members int
 	// Silences counts the active and pending silences.
 	Silences int
@@ -45,13 +46,14 @@ type Alertmanager struct {
 
 // Source specifies where to find an Alertmanager.
 type Source struct {
-	// URL is its base URL, including any route prefix. If it is nil, no request is made.
+	// URL is the Alertmanager's base URL, including any route prefix. If URL is nil, no request is
+	// made.
 	URL *url.URL
 	// Transport defaults to http.DefaultTransport.
 	Transport http.RoundTripper
-	// Flags is its command line. If it is empty, the flags are detected.
+	// Flags is the Alertmanager's command line. If Flags is empty, the flags are detected.
 	Flags string
-	// ConfigFile is the path of its configuration file. It is optional.
+	// ConfigFile is the path of the Alertmanager's configuration file. It is optional.
 	ConfigFile string
 	// Proc is the mount point of procfs, normally "/proc".
 	Proc string
@@ -112,8 +114,8 @@ func (am *Alertmanager) readAPI(ctx context.Context, s Source) error {
 	return nil
 }
 
-func (am *Alertmanager) addMissing(what string, err error) {
-	am.Missing = append(am.Missing, fmt.Sprintf("%s could not be read: %v", what, err))
+func (am *Alertmanager) addMissing(subject string, err error) {
+	am.Missing = append(am.Missing, fmt.Sprintf("%s could not be read: %v", subject, err))
 }
 
 // readFlags takes the command line from s.Flags, the pprof endpoint or procfs, in that order.
@@ -141,8 +143,9 @@ func (am *Alertmanager) readFlags(ctx context.Context, s Source) error {
 	return nil
 }
 
-// readConfigFile replaces the API's view of the configuration with the file, which also has the
-// secrets and the original keys, and locates the templates.
+// readConfigFile replaces the configuration from the API with the file's content. Unlike the API's
+// version, the file has the secrets and the original keys, and its path is needed to find the
+// templates.
 func (am *Alertmanager) readConfigFile(s Source) error {
 	if s.ConfigFile == "" {
 		return nil
@@ -155,12 +158,12 @@ func (am *Alertmanager) readConfigFile(s Source) error {
 	return nil
 }
 
-func (s *Source) getJSON(ctx context.Context, into any, path ...string) error {
+func (s *Source) getJSON(ctx context.Context, dst any, path ...string) error {
 	text, err := s.get(ctx, path...)
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(text, into); err != nil {
+	if err := json.Unmarshal(text, dst); err != nil {
 		return fmt.Errorf("%s: %w: %w", s.URL.JoinPath(path...).Redacted(), errNotAlertmanager, err)
 	}
 	return nil

@@ -49,10 +49,11 @@ func TestArchitectureReferences(t *testing.T) {
 	}
 }
 
-// isDeclared reports whether one of the files declares a function, method or type.
-func isDeclared(t *testing.T, files, name string) bool {
+// isDeclared reports whether a file that matches glob declares a function, method or type with the
+// given name.
+func isDeclared(t *testing.T, glob, name string) bool {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join(root, files))
+	paths, err := filepath.Glob(filepath.Join(root, glob))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,12 +51,12 @@ func TestTopics(t *testing.T) {
 func TestFind(t *testing.T) {
 	for _, name := range []string{"CONFIG", "config.md", "config"} {
 		if topic, err := Find(name); err != nil || topic.Name != "config" {
-			t.Errorf("%s: %q, %v", name, topic.Name, err)
+			t.Errorf("%s: %q, %v; want the topic config", name, topic.Name, err)
 		}
 	}
 	for _, name := range []string{"", "nothing", "../doc", "docs.go"} {
 		if _, err := Find(name); !errors.Is(err, ErrNoTopic) {
-			t.Errorf("%q: %v", name, err)
+			t.Errorf("%q: %v, want ErrNoTopic", name, err)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func TestTopicWithoutTitle(t *testing.T) {
 	for _, text := range []string{"", "no title\n", "#\n", "#title\n", "\n# late\n"} {
 		files := fstest.MapFS{"a.md": {Data: []byte(text)}}
 		if _, err := readTopics(files); !errors.Is(err, errNoTitle) {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("%q: %v, want errNoTitle", text, err)
 		}
 	}
 }

@@ -77,14 +77,14 @@ func TestEveryRuleIsTested(t *testing.T) {
 	}
 	list := parseRules(t, text)
 	if len(list) < 20 {
-		t.Fatalf("there are %d rules", len(list))
+		t.Fatalf("there are %d rules, want at least 20", len(list))
 	}
 	for _, r := range list {
 		if !strings.Contains(tests, `alertname="`+r.Alert+`"`) {
 			t.Errorf("no scenario tests %s", r.Alert)
 		}
 		if r.Annotations["summary"] == "" || r.Annotations["description"] == "" || !slices.Contains([]string{"critical", "warning", "info"}, r.Labels["severity"]) {
-			t.Errorf("%s has the labels %v and the annotations %v", r.Alert, r.Labels, r.Annotations)
+			t.Errorf("%s has the labels %v and the annotations %v, want a severity, a summary and a description", r.Alert, r.Labels, r.Annotations)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func TestMixinNames(t *testing.T) {
 		"AlertmanagerConfigInconsistent", "AlertmanagerClusterDown", "AlertmanagerClusterCrashlooping", "AlertmanagerClusterFailedPeers",
 	} {
 		if !slices.ContainsFunc(parseRules(t, text), func(r rule) bool { return r.Alert == name }) {
-			t.Errorf("there is no %s", name)
+			t.Errorf("no rule is named %s", name)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func TestRulesForAJob(t *testing.T) {
 	promtool(t, "check", "rules", writeRuleFile(t, text))
 	for _, r := range parseRules(t, text) {
 		if strings.Contains(r.Expr, "=~") || strings.Count(r.Expr, `{job="pager-eu"}`) == 0 || strings.Count(r.Expr, "{") != strings.Count(r.Expr, `{job="pager-eu"}`) {
-			t.Errorf("%s has %s", r.Alert, r.Expr)
+			t.Errorf("%s has %s, want every selector to match exactly that job", r.Alert, r.Expr)
 		}
 	}
 	for _, bad := range []string{`a"b`, "a\nb", `a\b`, `a{}`, strings.Repeat("a", 201)} {
@@ -129,7 +129,7 @@ func TestDashboardParses(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(panels) < 30 {
-		t.Fatalf("the dashboard has %d expressions", len(panels))
+		t.Fatalf("the dashboard has %d expressions, want at least 30", len(panels))
 	}
 	text := "groups:\n- name: dashboard\n  rules:\n"
 	for i, p := range panels {
