@@ -40,7 +40,7 @@ var mutants = []mutant{
 		{"cluster/offline/deliveries.go", "	if !d.markSent(o) {\n", "	if false {\n"},
 	}},
 	{"lease-never-ends", "crash,late,kill-all", 3, []patch{
-		{"cluster/consensus/claimexpiry.go", "		if left := x.ends.Sub(now); left > 0 {\n", "		if left := x.ends.Sub(now) + time.Hour; left > 0 {\n"},
+		{"cluster/consensus/claimexpiry.go", "		if remaining := x.deadline.Sub(now); remaining > 0 {\n", "		if remaining := x.deadline.Sub(now) + time.Hour; remaining > 0 {\n"},
 	}},
 	{"every-node-ranks-first", "split", 4, []patch{
 		{"cluster/peers/rank.go", "	own := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	own := weight(ps.self, key)\n"},
@@ -56,7 +56,7 @@ var mutants = []mutant{
 		{"dispatcher/recheck.go", "		case reason != notMuted &&", "		case reason > 200 &&"},
 	}},
 	{"write-returns-before-local-apply", "silence,delay", 3, []patch{
-		{"cluster/consensus/propose.go", "	if err := r.opts.Machine.WaitApplied(ctx, a.Index); err != nil {\n		return a.Results, fmt.Errorf(\"%w: entry %d: %w\", ErrBehind, a.Index, err)\n	}\n	return a.Results, nil\n", "	return a.Results, nil\n"},
+		{"cluster/consensus/propose.go", "	if err := r.opts.Machine.WaitApplied(ctx, resp.Index); err != nil {\n		return resp.Results, fmt.Errorf(\"%w: entry %d: %w\", ErrBehind, resp.Index, err)\n	}\n	return resp.Results, nil\n", "	return resp.Results, nil\n"},
 	}},
 	{"doubt-has-no-cause", "no-answer", 3, []patch{
 		{"fsm/ledger/knowledge.go", "	e.Doubt = e.Doubt.With(cause, firing.Union(resolved))\n", ""},
