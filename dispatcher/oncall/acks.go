@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
@@ -18,7 +20,7 @@ type RecordWriter interface {
 	DropRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error
 }
 
-// Acks creates and ends acknowledgements. It is safe for concurrent use.
+// Acks creates, lists and ends acknowledgements. It is safe for concurrent use.
 type Acks struct {
 	index   *ack.Index
 	writer  RecordWriter
@@ -36,6 +38,40 @@ func (s *Acks) Of(a *alert.Alert, now time.Time) []*model.Ack { return s.index.O
 
 // Get returns the acknowledgement with the given ID, or nil.
 func (s *Acks) Get(id string) *model.Ack { return s.index.Get(id) }
+
+// ActiveAck is an acknowledgement together with those of its alerts that are still firing.
+type ActiveAck struct {
+	Ack    *model.Ack
+	Alerts []*alert.Alert
+}
+
+// List returns the acknowledgements that cover an alert of the given groups at now, newest first.
+func (s *Acks) List(groups []dispatcher.GroupView, now time.Time) []ActiveAck {
+	var active []ActiveAck
+	indexByID := make(map[string]int)
+	seen := make(map[model.AlertHash]bool)
+	for _, g := range groups {
+		for _, a := range g.Alerts {
+			if seen[a.Alert.Hash] {
+				continue
+			}
+			seen[a.Alert.Hash] = true
+			for _, covering := range s.Of(a.Alert, now) {
+				i, ok := indexByID[covering.ID]
+				if !ok {
+					i = len(active)
+					indexByID[covering.ID] = i
+					active = append(active, ActiveAck{Ack: covering})
+				}
+				active[i].Alerts = append(active[i].Alerts, a.Alert)
+			}
+		}
+	}
+	slices.SortFunc(active, func(x, y ActiveAck) int {
+		return cmp.Or(cmp.Compare(y.Ack.At, x.Ack.At), cmp.Compare(x.Ack.ID, y.Ack.ID))
+	})
+	return active
+}
 
 // Add acknowledges firing alerts for ttl; 0 means the maximum. It skips the alerts that do not
 // belong to the caller's team. The errors include those of ack.New.
