@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// alertBodies and otherBodies are the sizes of the two budgets, as multiples of the maximum
-	// body size.
+	// alertBodies and otherBodies are the sizes of the budgets for posted alerts and for all other
+	// requests, as multiples of the maximum body size.
 	alertBodies, otherBodies = 8, 2
-	// smallFraction defines a small body as a fraction of the maximum size: 1 MiB by default.
+	// A body counts as small up to 1/smallFraction of the maximum size, which is 1 MiB by default.
 	smallFraction = 32
 	// maxSignInBytes limits the only form that a caller without any role can post.
 	maxSignInBytes = 16 << 10
@@ -67,15 +67,15 @@ func (l *bodyLimits) wrap(next http.Handler) http.Handler {
 }
 
 // bodyBudget limits the total number of bytes read from a set of request bodies. When it is
-// exhausted, bodies that are still arriving are evicted: first those from the address that holds
-// the most bytes, and among them the one with the largest product of size and age. A caller that
-// exhausts the budget therefore displaces its own requests, however it paces them. Behind a proxy,
-// slow and large requests are evicted first.
+// exhausted, it evicts a body that is still arriving. It picks the address that holds the most
+// bytes, and among that address's bodies the one with the largest product of size and age. A caller
+// that exhausts the budget therefore displaces its own requests, no matter how it times them.
+// Behind a proxy, where all requests share an address, slow and large requests are evicted first.
 //
 // A body that has arrived completely cannot be evicted. If such bodies exhaust the budget, small
 // bodies may still use a reserve.
 type bodyBudget struct {
-	size, reserve, small int64
+	size, reserve, smallBytes int64
 
 	mu       sync.Mutex // guards the fields below, and the mutable fields of each limitedBody
 	held     int64
@@ -85,7 +85,7 @@ type bodyBudget struct {
 
 func newBodyBudget(bodies, maxBytes int64) *bodyBudget {
 	return &bodyBudget{
-		size: bodies * maxBytes, reserve: maxBytes, small: maxBytes / smallFraction,
+		size: bodies * maxBytes, reserve: maxBytes, smallBytes: maxBytes / smallFraction,
 		byCaller: make(map[string]int64), arriving: make(map[*limitedBody]struct{}),
 	}
 }
@@ -98,10 +98,10 @@ type limitedBody struct {
 	response http.ResponseWriter
 	caller   string
 	began    time.Time
-	// read is the number of bytes charged to the budget. released is set once the body is evicted
-	// or closed.
-	read     int64
-	released bool
+	// bytesRead is the number of bytes charged to the budget. released is set once the body is
+	// evicted or closed.
+	bytesRead int64
+	released  bool
 }
 
 func (bb *bodyBudget) newBody(w http.ResponseWriter, r *http.Request, limit int64) *limitedBody {
@@ -125,22 +125,22 @@ func (b *limitedBody) Close() error {
 	return nil
 }
 
-// charge adds n bytes of b to the budget, and reports whether b may continue. more is set if
-// further bytes may arrive.
-func (bb *bodyBudget) charge(b *limitedBody, n int64, more bool) bool {
+// charge adds n bytes of b to the budget, and reports whether b may continue. stillArriving is set
+// if further bytes may follow.
+func (bb *bodyBudget) charge(b *limitedBody, n int64, stillArriving bool) bool {
 	bb.mu.Lock()
 	defer bb.mu.Unlock()
 	if b.released {
 		return false
 	}
-	b.read += n
+	b.bytesRead += n
 	bb.held += n
 	bb.byCaller[b.caller] += n
 	bb.arriving[b] = struct{}{}
 	for n > 0 && bb.held > bb.size {
 		victim := bb.victim()
 		if victim == b {
-			if b.read > bb.small || bb.held > bb.size+bb.reserve {
+			if b.bytesRead > bb.smallBytes || bb.held > bb.size+bb.reserve {
 				bb.release(b)
 			}
 			break
@@ -150,7 +150,7 @@ func (bb *bodyBudget) charge(b *limitedBody, n int64, more bool) bool {
 			bb.release(victim)
 		}
 	}
-	if !more {
+	if !stillArriving {
 		delete(bb.arriving, b)
 	}
 	return !b.released
@@ -162,7 +162,7 @@ func (bb *bodyBudget) victim() (worst *limitedBody) {
 	var mostHeld int64
 	var mostCost float64
 	for b := range bb.arriving {
-		held, cost := bb.byCaller[b.caller], float64(b.read)*now.Sub(b.began).Seconds()
+		held, cost := bb.byCaller[b.caller], float64(b.bytesRead)*now.Sub(b.began).Seconds()
 		if worst == nil || held > mostHeld || held == mostHeld && cost > mostCost {
 			worst, mostHeld, mostCost = b, held, cost
 		}
@@ -172,10 +172,10 @@ func (bb *bodyBudget) victim() (worst *limitedBody) {
 
 // release removes b from the budget. The caller must hold bb.mu.
 func (bb *bodyBudget) release(b *limitedBody) {
-	bb.held -= b.read
-	if bb.byCaller[b.caller] -= b.read; bb.byCaller[b.caller] == 0 {
+	bb.held -= b.bytesRead
+	if bb.byCaller[b.caller] -= b.bytesRead; bb.byCaller[b.caller] == 0 {
 		delete(bb.byCaller, b.caller)
 	}
 	delete(bb.arriving, b)
-	b.read, b.released = 0, true
+	b.bytesRead, b.released = 0, true
 }

@@ -19,7 +19,8 @@ type connLimit struct {
 	clock uint64
 }
 
-// connState is the state of a connection, and the connLimit.clock at which it began.
+// connState is the state of a connection. since is the value of connLimit.clock when the state
+// began.
 type connState struct {
 	busy  bool
 	idle  bool // between two requests; a new connection is neither busy nor idle
@@ -73,12 +74,12 @@ func (c *connLimit) allIdle() bool {
 	return true
 }
 
-func (c *connLimit) victim() (found net.Conn) {
+func (c *connLimit) victim() (victim net.Conn) {
 	var best connState
 	for conn, s := range c.open {
-		if found == nil || best.busy && !s.busy || best.busy == s.busy && s.since < best.since {
-			found, best = conn, s
+		if victim == nil || best.busy && !s.busy || best.busy == s.busy && s.since < best.since {
+			victim, best = conn, s
 		}
 	}
-	return found
+	return victim
 }

@@ -10,12 +10,12 @@ import (
 	"tocsin/httpapi/admin"
 )
 
-// catchUp is the middleware that keeps a node from deciding a write on stale state. A handler may
-// respond from local state alone, with "no change", 404 or 409. So the node first catches up with
-// the leader, and responds with 503 if it cannot.
+// catchUp is the middleware that keeps a node from deciding a write on stale state. Without it, a
+// handler could respond with "no change", 404 or 409 from outdated local state. So the node first
+// catches up with the leader, and responds with 503 if it cannot.
 //
-// The same applies to an API GET with consistent=true, and to any request that a newly joined node
-// would otherwise authorize with the default access policy.
+// The node also catches up before an API GET with consistent=true, and before any request that a
+// newly joined node would otherwise authorize with the default access policy.
 func (s *Server) catchUp(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		if s.needsCurrentState(c) {
@@ -54,14 +54,15 @@ var worksWithoutQuorum = map[string]bool{
 	admin.Path + "/heartbeats/:name/forget": true,
 	admin.Path + "/config/check":            true,
 
-	// These also serve a node that is in no cluster, and check for themselves.
+	// These also serve a node that is in no cluster. Their handlers check for a quorum if they need
+	// one.
 	"/-/reload":                true,
 	admin.Path + "/raft/admit": true,
 	admin.Path + "/raft/join":  true,
 	admin.Path + "/raft/leave": true,
 
-	// Silences and acknowledgements are accepted in an emergency. Their service catches up before
-	// it reads an existing one.
+	// Silences and acknowledgements are accepted in an emergency, without a quorum. Package oncall
+	// tries to catch up before it reads an existing silence or acknowledgement.
 	"/api/v2/silences":           true,
 	"/api/v2/silence/:silenceID": true,
 	"/silences":                  true,

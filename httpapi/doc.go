@@ -1,9 +1,9 @@
 // Package httpapi serves a node's HTTP endpoints.
 //
 // It owns the listeners, the routing, and the middleware that applies to every request: limits,
-// cross-origin rules and metrics. It serves health checks, metrics, reloads and the remains of
-// Alertmanager's API v1 itself. The other handlers are in the packages v2 (Alertmanager's API),
-// admin (Tocsin's own API) and ui; package access authorizes requests for all of them.
+// cross-origin rules and metrics. It also has the handlers for health checks, metrics, reloads and
+// what is left of Alertmanager's API v1. The other handlers are in the packages v2 (Alertmanager's
+// API), admin (Tocsin's own API) and ui. Package access authorizes the requests to all handlers.
 //
 // It guarantees the following (see also `tocsin help invariants`):
 //

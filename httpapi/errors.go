@@ -32,13 +32,13 @@ func (s *Server) handleError(err error, c echo.Context) {
 			return
 		}
 	}
-	if no, ok := model.AsError(err); ok && access.OffersSignIn(c) {
-		if err = s.ui.Deny(c, no); err == nil {
+	if denied, ok := model.AsError(err); ok && access.OffersSignIn(c) {
+		if err = s.ui.ShowDenied(c, denied); err == nil {
 			return
 		}
 	}
 	if model.IsTemporary(err) {
-		if err = s.ui.Unavailable(c, err); err == nil {
+		if err = s.ui.ShowUnavailable(c, err); err == nil {
 			return
 		}
 	}
@@ -71,7 +71,7 @@ func (s *Server) recoverPanics(next http.Handler) http.Handler {
 			if v == nil {
 				return
 			}
-			if v == http.ErrAbortHandler {
+			if v == http.ErrAbortHandler { //nolint:errorlint // net/http compares the panic value in the same way
 				panic(v)
 			}
 			s.metrics.panics.Inc()

@@ -11,8 +11,8 @@ import (
 )
 
 // getLimit limits the number of concurrent GET requests. As in Alertmanager, requests over the
-// limit are rejected instead of queued. Unlike there, a client that stops reading its response is
-// evicted to free a slot.
+// limit are rejected instead of queued. Unlike Alertmanager, it frees a slot by evicting a client
+// that has stopped reading its response.
 type getLimit struct {
 	slots    chan struct{}
 	blocked  blockedWrites

@@ -53,7 +53,7 @@ type Web struct {
 	// applies.
 	MaxBodyBytes int64
 	// CORSOrigin is a regular expression, anchored at both ends, for the origins from which
-	// browsers may call API v2. If it is empty, none may.
+	// browsers may call API v2. If it is empty, no other origin may call it.
 	CORSOrigin string
 	// CookieDomain is the domain whose hosts share the session cookie. It may be empty.
 	CookieDomain string

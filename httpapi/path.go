@@ -30,13 +30,13 @@ func withPrefix(prefix string, h http.Handler) http.Handler {
 
 // withPath returns a shallow copy of r whose path is rewritten by change.
 func withPath(r *http.Request, change func(string) string) *http.Request {
-	other, u := *r, *r.URL
+	clone, u := *r, *r.URL
 	u.Path = change(u.Path)
 	if u.RawPath != "" {
 		u.RawPath = change(u.RawPath)
 	}
-	other.URL = &u
-	return &other
+	clone.URL = &u
+	return &clone
 }
 
 var repeatedSlashes = regexp.MustCompile("//+")
@@ -46,18 +46,18 @@ var repeatedSlashes = regexp.MustCompile("//+")
 // follows the redirect that Alertmanager sends. Index pages keep their trailing slash, because
 // their links are relative to it.
 func withCleanPath(prefix string, h http.Handler) http.Handler {
-	tidy := func(path string) string {
+	clean := func(path string) string {
 		path = repeatedSlashes.ReplaceAllString(path, "/")
-		switch short := strings.TrimSuffix(path, "/"); short {
+		switch trimmed := strings.TrimSuffix(path, "/"); trimmed {
 		case "", prefix, prefix + "/debug/pprof":
 			return path
 		default:
-			return short
+			return trimmed
 		}
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if path := r.URL.Path; strings.HasSuffix(path, "/") || strings.Contains(path, "//") {
-			r = withPath(r, tidy)
+			r = withPath(r, clean)
 		}
 		h.ServeHTTP(w, r)
 	})

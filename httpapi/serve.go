@@ -66,14 +66,14 @@ func (s *Server) Serve(listeners ...net.Listener) error {
 		wg.Wait()
 		close(errs)
 	}()
-	var failed error
+	var firstErr error
 	for err := range errs {
-		if err != nil && failed == nil {
-			failed = err
+		if err != nil && firstErr == nil {
+			firstErr = err
 			s.servers.close()
 		}
 	}
-	return failed
+	return firstErr
 }
 
 func (s *Server) serveOne(l net.Listener, srv *http.Server) error {
@@ -84,8 +84,8 @@ func (s *Server) serveOne(l net.Listener, srv *http.Server) error {
 	return fmt.Errorf("serve HTTP on %s: %w", l.Addr(), err)
 }
 
-// Idle reports whether no connection from the network has a request in progress or has yet to send
-// its first one.
+// Idle reports whether all connections from the network are between two requests. A new connection
+// that has not sent a request yet is not idle.
 func (s *Server) Idle() bool { return s.connLimit.allIdle() }
 
 // Shutdown stops accepting requests and waits for the active ones. If ctx ends first, it closes

@@ -67,9 +67,9 @@ func WithRole(ctx context.Context, r Role) context.Context {
 	return context.WithValue(ctx, roleKey{}, r)
 }
 
-// May reports whether the caller in ctx has the permissions of need. A team's admin is not an admin
-// of the cluster. The web UI uses May to hide actions; the Gate enforces access.
-func May(ctx context.Context, need Role) bool {
+// May reports whether the caller in ctx has the permissions of the required role. A team's admin is
+// not an admin of the cluster. The web UI uses May to hide actions; the Gate enforces access.
+func May(ctx context.Context, required Role) bool {
 	r, _ := ctx.Value(roleKey{}).(Role)
-	return r.Allows(need) && (need != Admin || TeamOf(ctx) == nil)
+	return r.Allows(required) && (required != Admin || TeamOf(ctx) == nil)
 }

@@ -37,15 +37,15 @@ func (g *Gate) credentialOf(r *http.Request) credential {
 			c.secret = password
 		}
 	}
-	if own := r.Header.Get(TokenHeader); own != "" {
-		c.secret = own
+	if headerToken := r.Header.Get(TokenHeader); headerToken != "" {
+		c.secret = headerToken
 	}
 	return c
 }
 
 // basicAuthUsers looks up users in exporter-toolkit's configuration file. The toolkit has already
-// checked the password. Like the toolkit, it reads the file on each request, so the file can change
-// while the node runs.
+// checked the password. As in the toolkit, the file is read on each request, so it can change while
+// the node runs.
 type basicAuthUsers struct{ file string }
 
 func (u basicAuthUsers) has(name string) bool {

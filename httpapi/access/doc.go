@@ -12,7 +12,7 @@
 //   - A token takes precedence over the caller's address, so an invalid token is rejected even
 //     on the node's own machine. Without a token, that machine has the admin role, so that
 //     operators cannot lock themselves out.
-//   - A forwarding header never makes a request local, and a request with one is never local.
+//   - A request with a forwarding header is never local, whatever address the header contains.
 //   - A team's token reads like a viewer, and writes only through teamRoutes.
 //   - A secret appears only in the response that creates it, never in a log or an audit entry.
 package access

@@ -31,12 +31,12 @@ const (
 var reasons = [...]string{reasonUnknown, reasonExpired, reasonThrottled, reasonNoToken, reasonRole}
 
 func badTokenError(err error) *model.Error {
-	why := reasonUnknown
+	cause := reasonUnknown
 	if errors.Is(err, errExpiredToken) {
-		why = reasonExpired
+		cause = reasonExpired
 	}
 	return &model.Error{
-		Kind: model.ErrUnauthenticated, Message: err.Error(), Cause: reason(why),
+		Kind: model.ErrUnauthenticated, Message: err.Error(), Cause: reason(cause),
 		Hint: "run `tocsin token list` on a node to see the valid tokens",
 	}
 }
@@ -49,20 +49,20 @@ func throttledError() *model.Error {
 }
 
 // noTokenError returns the error for an anonymous request that needs more than the anonymous role.
-// It asks for a token only if the cluster has any.
-func noTokenError(need requirement, hasTokens, loopbackOff bool) *model.Error {
-	local := "requests from the node itself need no token"
+// The error challenges the client for a token only if the cluster has tokens.
+func noTokenError(required requirement, hasTokens, loopbackOff bool) *model.Error {
+	localHint := "requests from the node itself need no token"
 	if loopbackOff {
-		local = "on the node itself, `sudo tocsin` uses the admin socket, which needs no token"
+		localHint = "on the node itself, `sudo tocsin` uses the admin socket, which needs no token"
 	}
 	if hasTokens {
 		return &model.Error{
-			Kind: model.ErrUnauthenticated, Message: "this requires a token with the " + need.role.String() + " role", Cause: reason(reasonNoToken),
-			Hint: "pass the token with --token-file or as `Authorization: Bearer`, or sign in with it in a browser; " + local,
+			Kind: model.ErrUnauthenticated, Message: "this requires a token with the " + required.role.String() + " role", Cause: reason(reasonNoToken),
+			Hint: "pass the token with --token-file or as `Authorization: Bearer`, or sign in with it in a browser; " + localHint,
 		}
 	}
-	text := "this requires a token with the " + need.role.String() + " role, or a request from the node itself"
-	if need.adminAPI && need.role == Admin {
+	text := "this requires a token with the " + required.role.String() + " role, or a request from the node itself"
+	if required.adminAPI && required.role == Admin {
 		text = "this change is only accepted from the node itself"
 	}
 	hint := "run the command on the node itself, against 127.0.0.1 and not through a proxy, or create a token there with `tocsin token create`"
@@ -72,9 +72,9 @@ func noTokenError(need requirement, hasTokens, loopbackOff bool) *model.Error {
 	return &model.Error{Kind: model.ErrPermissionDenied, Message: text, Cause: reason(reasonNoToken), Hint: hint}
 }
 
-func wrongRoleError(have, need Role) *model.Error {
+func wrongRoleError(have, required Role) *model.Error {
 	return &model.Error{
-		Kind: model.ErrPermissionDenied, Message: "this requires the " + need.String() + " role, but you have the " + have.String() + " role", Cause: reason(reasonRole),
-		Hint: "create a suitable token with `tocsin token create --role " + need.String() + "` on a node",
+		Kind: model.ErrPermissionDenied, Message: "this requires the " + required.String() + " role, but you have the " + have.String() + " role", Cause: reason(reasonRole),
+		Hint: "create a suitable token with `tocsin token create --role " + required.String() + "` on a node",
 	}
 }

@@ -96,107 +96,107 @@ func (g *Gate) Routed(c echo.Context) bool {
 // routing. Requests without a route are passed on, for the router to reject.
 func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
-		need, routed := g.requirements[c.Request().Method+" "+c.Path()]
+		required, routed := g.requirements[c.Request().Method+" "+c.Path()]
 		if !routed {
 			return next(c)
 		}
-		who, err := g.admit(c.Request(), need)
-		ctx := who.attach(c.Request().Context())
-		if need.role != Ingest { // posting alerts writes no replicated state, and must stay cheap
-			ctx = context.WithValue(ctx, admissionKey{}, admission{g, c.Request(), need})
+		identity, err := g.admit(c.Request(), required)
+		ctx := identity.attach(c.Request().Context())
+		if required.role != Ingest { // posting alerts writes no replicated state, and must stay cheap
+			ctx = context.WithValue(ctx, admissionKey{}, admission{g, c.Request(), required})
 		}
 		c.SetRequest(c.Request().WithContext(ctx))
 		if err != nil {
-			c.Set(signInKey, need.webUI && strings.Contains(c.Request().Header.Get("Accept"), "text/html"))
-			g.reject(c, who, err)
-			if need.role == Ingest {
+			c.Set(signInKey, required.webUI && strings.Contains(c.Request().Header.Get("Accept"), "text/html"))
+			g.reject(c, identity, err)
+			if required.role == Ingest {
 				g.refusedPosts.WithLabelValues(reasonOf(err)).Inc()
 				g.posters.recordRejected(remoteHost(c.Request()), reasonOf(err))
 			}
 			return err
 		}
-		if need.role == Ingest {
-			g.posters.recordAccepted(remoteHost(c.Request()), &who)
+		if required.role == Ingest {
+			g.posters.recordAccepted(remoteHost(c.Request()), &identity)
 		}
 		return next(c)
 	}
 }
 
 // admit identifies the caller of r and checks it against the route's requirement.
-func (g *Gate) admit(r *http.Request, need requirement) (caller, *model.Error) {
-	n := g.store.current()
-	who, err := g.identify(r, n, need)
+func (g *Gate) admit(r *http.Request, required requirement) (caller, *model.Error) {
+	snap := g.store.current()
+	identity, err := g.identify(r, snap, required)
 	if err != nil {
-		return who, err
+		return identity, err
 	}
-	role := need.effectiveRole(who.role, who.anonymous)
+	role := required.effectiveRole(identity.role, identity.anonymous)
 	switch {
-	case role.Allows(need.role):
-		denied := g.resolveTeam(&who, need)
-		return who, denied
-	case who.anonymous:
-		return who, noTokenError(need, len(n.byID) > 0, n.policy.LoopbackOff)
+	case role.Allows(required.role):
+		denied := g.resolveTeam(&identity, required)
+		return identity, denied
+	case identity.anonymous:
+		return identity, noTokenError(required, len(snap.byID) > 0, snap.policy.LoopbackOff)
 	default:
-		return who, wrongRoleError(role, need.role)
+		return identity, wrongRoleError(role, required.role)
 	}
 }
 
 // identify returns the caller of r. As long as the cluster has no tokens, it ignores any token in
 // the request, as Alertmanager does.
-func (g *Gate) identify(r *http.Request, n *snapshot, need requirement) (caller, *model.Error) {
-	who := g.identifyByAddress(r, n)
-	given := g.credentialOf(r)
-	if given.user != "" {
-		who.actor.Name = "user:" + given.user
-		if who.anonymous {
-			who.role, who.anonymous = Operator, false
+func (g *Gate) identify(r *http.Request, snap *snapshot, required requirement) (caller, *model.Error) {
+	identity := g.identifyByAddress(r, snap)
+	creds := g.credentialOf(r)
+	if creds.user != "" {
+		identity.actor.Name = "user:" + creds.user
+		if identity.anonymous {
+			identity.role, identity.anonymous = Operator, false
 		}
 	}
-	if len(n.byID) == 0 {
-		return who, nil
+	if len(snap.byID) == 0 {
+		return identity, nil
 	}
-	t, err := g.findToken(r, n, need, given.secret)
+	t, err := g.findToken(r, snap, required, creds.secret)
 	if t == nil && err == nil {
-		return who, nil
+		return identity, nil
 	}
 	if err == nil {
-		who.actor.Name = "token:" + t.Name
-		who.role, who.anonymous = t.Role, false
+		identity.actor.Name = "token:" + t.Name
+		identity.role, identity.anonymous = t.Role, false
 		if t.Team != "" {
-			who.team = &config.Team{Name: t.Team}
+			identity.team = &config.Team{Name: t.Team}
 		}
-		return who, nil
+		return identity, nil
 	}
 	denied := badTokenError(err)
-	if need.role == None || need.role == Ingest && n.policy.Anonymous.Allows(Ingest) {
+	if required.role == None || required.role == Ingest && snap.policy.Anonymous.Allows(Ingest) {
 		// If anonymous requests may post alerts, an expired token must not cause alerts to be lost.
 		g.refused.WithLabelValues(reasonOf(denied)).Inc()
-		who.actor.Name = Anonymous
-		who.role, who.anonymous = n.policy.Anonymous, true
-		return who, nil
+		identity.actor.Name = Anonymous
+		identity.role, identity.anonymous = snap.policy.Anonymous, true
+		return identity, nil
 	}
 	if !g.failures.allow(remoteHost(r)) {
-		return who, throttledError()
+		return identity, throttledError()
 	}
-	return who, denied
+	return identity, denied
 }
 
 // findToken returns the token for a secret or, in the web UI, for the session cookie. It returns
 // nil if the request has neither. An expired session is not an error: the browser is simply signed
 // out.
-func (g *Gate) findToken(r *http.Request, n *snapshot, need requirement, secret string) (*Token, error) {
+func (g *Gate) findToken(r *http.Request, snap *snapshot, required requirement, secret string) (*Token, error) {
 	switch {
 	case secret != "":
-		return g.store.find(n, secret)
-	case need.webUI:
-		return g.store.sessionToken(n, r, g.newCookie(r).Name), nil
+		return g.store.find(snap, secret)
+	case required.webUI:
+		return g.store.sessionToken(snap, r, g.newCookie(r).Name), nil
 	default:
 		return nil, nil
 	}
 }
 
 // reject counts and logs a denied request, and sets the response headers.
-func (g *Gate) reject(c echo.Context, who caller, r *model.Error) {
+func (g *Gate) reject(c echo.Context, identity caller, r *model.Error) {
 	g.refused.WithLabelValues(reasonOf(r)).Inc()
 	h := c.Response().Header()
 	if r.Kind == model.ErrUnauthenticated && !OffersSignIn(c) {
@@ -204,11 +204,11 @@ func (g *Gate) reject(c echo.Context, who caller, r *model.Error) {
 		h.Add("WWW-Authenticate", `Bearer realm="Tocsin"`)
 	}
 	respond.SetRetryAfter(c.Response(), r)
-	// A challenge for a token is routine, so it is not logged.
+	// A challenge for a token is a normal part of authentication, so it is not logged.
 	isChallenge := reasonOf(r) == reasonNoToken && r.Kind != model.ErrPermissionDenied
-	if !isChallenge && g.logThrottle.allow(who.actor.Address) {
+	if !isChallenge && g.logThrottle.allow(identity.actor.Address) {
 		g.logger.Warn("Request denied", "method", c.Request().Method, "path", c.Path(),
-			"who", who.actor.Name, "from", remoteHost(c.Request()), "reason", reasonOf(r))
+			"who", identity.actor.Name, "from", remoteHost(c.Request()), "reason", reasonOf(r))
 	}
 }
 

@@ -30,7 +30,7 @@ var forwardingHeaders = [...]string{
 
 // identifyByAddress returns the caller of a request without credentials: an admin on the node's own
 // machine, and otherwise anonymous.
-func (g *Gate) identifyByAddress(r *http.Request, n *snapshot) caller {
+func (g *Gate) identifyByAddress(r *http.Request, snap *snapshot) caller {
 	if p, ok := r.Context().Value(peerKey{}).(Peer); ok {
 		name := "unix"
 		if p.UID >= 0 {
@@ -38,10 +38,10 @@ func (g *Gate) identifyByAddress(r *http.Request, n *snapshot) caller {
 		}
 		return caller{actor: model.Actor{Name: name}, role: Admin}
 	}
-	if !n.policy.LoopbackOff && isLocal(r) {
+	if !snap.policy.LoopbackOff && isLocal(r) {
 		return caller{actor: model.Actor{Name: Local}, role: Admin}
 	}
-	return caller{actor: model.Actor{Name: Anonymous, Address: remoteHost(r)}, role: n.policy.Anonymous, anonymous: true}
+	return caller{actor: model.Actor{Name: Anonymous, Address: remoteHost(r)}, role: snap.policy.Anonymous, anonymous: true}
 }
 
 // isLocal reports whether a request comes from this machine. The connection must come from a

@@ -9,15 +9,16 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// PostsWindow is how long a poster is remembered. Prometheus resends firing alerts within this
-// time.
+// PostsWindow is how long a poster, an address that posts alerts, is remembered. Prometheus resends
+// firing alerts within this time.
 const PostsWindow = 5 * time.Minute
 
 // maxPosters limits each set of posters. The least recently seen address is evicted.
 const maxPosters = 64
 
-// PosterLog records, in memory, the addresses whose alerts this node rejected, and those that post
-// without a token. A nil *PosterLog records nothing. It is safe for concurrent use.
+// PosterLog records two sets of addresses in memory: those whose alerts this node rejected, and
+// those that post alerts without a token. A nil *PosterLog records nothing. It is safe for
+// concurrent use.
 type PosterLog struct {
 	now func() time.Time
 
@@ -66,17 +67,17 @@ func (p *PosterLog) recordRejected(address, reason string) {
 // recordAccepted records an accepted request. A request with a token removes its address from the
 // tokenless posters. Earlier rejections stay on record, because other senders behind the same
 // address may still be losing alerts.
-func (p *PosterLog) recordAccepted(address string, who *caller) {
+func (p *PosterLog) recordAccepted(address string, identity *caller) {
 	if p == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !who.isTokenless() {
+	if !identity.isTokenless() {
 		delete(p.tokenless, address)
 		return
 	}
-	p.tokenless.record(apitypes.AlertSender{Address: address, Local: !who.anonymous, Last: p.now()})
+	p.tokenless.record(apitypes.AlertSender{Address: address, Local: !identity.anonymous, Last: p.now()})
 }
 
 // Requests are counted in time buckets.

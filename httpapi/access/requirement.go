@@ -41,18 +41,18 @@ var formRoutes = map[string]string{
 // requirementOf returns the requirement of a route. path has no route prefix.
 func requirementOf(method, path string) requirement {
 	role, _ := RequiredRole(method, path)
-	n := requirement{role: role, webUI: strings.Count(path, "/") == 1 && path != "/metrics", openToTeams: isTeamRoute(method, path)}
+	req := requirement{role: role, webUI: strings.Count(path, "/") == 1 && path != "/metrics", openToTeams: isTeamRoute(method, path)}
 	if api, ok := formRoutes[method+" "+path]; ok {
 		_, path, _ = strings.Cut(api, " ")
 	}
-	n.adminAPI = strings.HasPrefix(path, adminPath) && !strings.HasPrefix(path, acksPath) && !strings.HasPrefix(path, notesPath)
-	return n
+	req.adminAPI = strings.HasPrefix(path, adminPath) && !strings.HasPrefix(path, acksPath) && !strings.HasPrefix(path, notesPath)
+	return req
 }
 
 // effectiveRole returns the role that applies on this route. Alertmanager lets anyone create
 // silences, but in Tocsin's own API an anonymous caller may only read or send a heartbeat.
-func (n requirement) effectiveRole(role Role, anonymous bool) Role {
-	if anonymous && n.adminAPI && n.role != Ingest {
+func (req requirement) effectiveRole(role Role, anonymous bool) Role {
+	if anonymous && req.adminAPI && req.role != Ingest {
 		return min(role, Viewer)
 	}
 	return role
@@ -62,7 +62,7 @@ func (n requirement) effectiveRole(role Role, anonymous bool) Role {
 // UI uses it for content that belongs to another route.
 func MayCall(ctx context.Context, route string) bool {
 	method, path, _ := strings.Cut(route, " ")
-	n := requirementOf(method, path)
+	req := requirementOf(method, path)
 	role, _ := ctx.Value(roleKey{}).(Role)
-	return n.effectiveRole(role, Actor(ctx).Name == Anonymous).Allows(n.role) && (TeamOf(ctx) == nil || n.openToTeams || n.role == Viewer)
+	return req.effectiveRole(role, Actor(ctx).Name == Anonymous).Allows(req.role) && (TeamOf(ctx) == nil || req.openToTeams || req.role == Viewer)
 }

@@ -48,17 +48,17 @@ func (r Role) String() string {
 	return roleNames[r]
 }
 
-// Allows reports whether r includes the permissions of need.
-func (r Role) Allows(need Role) bool {
-	switch need {
+// Allows reports whether r includes the permissions of the required role.
+func (r Role) Allows(required Role) bool {
+	switch required {
 	case None:
 		return true
 	case Partner:
 		return r == Partner || r == Admin
 	case Ingest, Viewer:
-		return r == need || r >= Operator && r <= Admin
+		return r == required || r >= Operator && r <= Admin
 	default:
-		return r >= need && r <= Admin
+		return r >= required && r <= Admin
 	}
 }
 

@@ -52,14 +52,14 @@ func (t *Token) newSession(secret string, expires time.Time) string {
 
 // sessionToken returns the token of the request's session cookie, or nil if there is no valid
 // cookie.
-func (s *Store) sessionToken(n *snapshot, r *http.Request, name string) *Token {
+func (s *Store) sessionToken(snap *snapshot, r *http.Request, name string) *Token {
 	cookie, err := r.Cookie(name)
 	if err != nil {
 		return nil
 	}
 	end := strings.LastIndexByte(cookie.Value, '.')
 	id, expires, ok := strings.Cut(cookie.Value[:max(0, end)], ".")
-	t := n.byID[id]
+	t := snap.byID[id]
 	until, err := strconv.ParseInt(expires, 10, 64)
 	if !ok || t == nil || err != nil || s.now().Unix() >= until || t.Expired(s.now()) {
 		return nil

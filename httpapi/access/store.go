@@ -128,9 +128,9 @@ func (s *Store) find(n *snapshot, secret string) (*Token, error) {
 func (s *Store) Tokens() []Token {
 	var all []Token
 	for _, t := range s.current().byID {
-		shown := *t
-		shown.Hash = nil
-		all = append(all, shown)
+		redacted := *t
+		redacted.Hash = nil
+		all = append(all, redacted)
 	}
 	slices.SortFunc(all, func(a, b Token) int { return strings.Compare(a.Name, b.Name) })
 	return all
@@ -153,28 +153,28 @@ const MaxTTL = 100 * 365 * 24 * time.Hour
 var ErrTokenSpec = errors.New("cannot create token")
 
 // Create creates a token and returns it with its secret, which is not stored anywhere. It returns
-// ErrTokenSpec if n is invalid, and model.ErrConflict if the name is taken.
-func (s *Store) Create(ctx context.Context, n TokenSpec) (Token, string, error) {
+// ErrTokenSpec if spec is invalid, and model.ErrConflict if the name is taken.
+func (s *Store) Create(ctx context.Context, spec TokenSpec) (Token, string, error) {
 	switch {
-	case !tokenName.MatchString(n.Name):
+	case !tokenName.MatchString(spec.Name):
 		return Token{}, "", fmt.Errorf("%w: %w", ErrTokenSpec, errTokenName)
-	case n.Role == None || n.Role > Partner:
+	case spec.Role == None || spec.Role > Partner:
 		return Token{}, "", fmt.Errorf("%w: the role must be ingest, viewer, operator, admin or partner", ErrTokenSpec)
-	case n.Role == Partner && n.Team != "":
+	case spec.Role == Partner && spec.Team != "":
 		return Token{}, "", fmt.Errorf("%w: a partner token reads the data of all teams, so it cannot have a team", ErrTokenSpec)
-	case n.TTL < 0 || n.TTL > MaxTTL:
+	case spec.TTL < 0 || spec.TTL > MaxTTL:
 		return Token{}, "", fmt.Errorf("%w: the TTL must be between 0 (never expires) and 100 years", ErrTokenSpec)
 	}
-	secret, t := generateToken(n.Name, n.Role)
+	secret, t := generateToken(spec.Name, spec.Role)
 	now := s.now()
 	t.Created, t.CreatedBy = model.MillisOf(now), Actor(ctx).Name
-	detail := "role " + n.Role.String() + ", never expires"
-	if n.TTL > 0 {
-		end := now.Add(n.TTL)
+	detail := "role " + spec.Role.String() + ", never expires"
+	if spec.TTL > 0 {
+		end := now.Add(spec.TTL)
 		t.Expires = model.MillisOf(end)
-		detail = "role " + n.Role.String() + ", until " + end.UTC().Format(time.RFC3339)
+		detail = "role " + spec.Role.String() + ", until " + end.UTC().Format(time.RFC3339)
 	}
-	if t.Team = n.Team; t.Team != "" {
+	if t.Team = spec.Team; t.Team != "" {
 		detail += ", team " + t.Team
 	}
 	record := model.Record{Kind: model.RecordAPIToken, Name: t.Name, Body: t.encode()}

@@ -11,8 +11,8 @@ import (
 )
 
 // teamRoutes lists the routes, beyond a viewer's, that a team's token may use if it has the
-// required role. Each of them keeps its changes within TeamOf. A new route is closed to teams until
-// it is listed here.
+// required role. The handler of each route must limit its changes to the team that TeamOf returns.
+// A new route is closed to teams until it is listed here.
 var teamRoutes = []string{
 	"POST /api/v1/alerts", "POST /api/v2/alerts",
 	"POST /api/v2/silences", "DELETE /api/v2/silence/:silenceID",
@@ -30,18 +30,18 @@ func isTeamRoute(method, path string) bool {
 
 // resolveTeam replaces the name of the caller's team with its configuration. It returns an error if
 // the team does not exist, or if the route is closed to teams.
-func (g *Gate) resolveTeam(who *caller, need requirement) *model.Error {
-	if who.team == nil || need.role == None || need.role == Viewer {
+func (g *Gate) resolveTeam(identity *caller, required requirement) *model.Error {
+	if identity.team == nil || required.role == None || required.role == Viewer {
 		return nil
 	}
-	t := g.teams()[who.team.Name]
+	t := g.teams()[identity.team.Name]
 	switch {
-	case !need.openToTeams:
-		return TeamError(who.team, "this request affects the whole cluster")
+	case !required.openToTeams:
+		return TeamError(identity.team, "this request affects the whole cluster")
 	case t == nil:
-		return TeamError(who.team, config.ExtensionsFile+" has no such team")
+		return TeamError(identity.team, config.ExtensionsFile+" has no such team")
 	}
-	who.team = t
+	identity.team = t
 	return nil
 }
 
@@ -55,19 +55,11 @@ func TeamError(t *config.Team, detail string) *model.Error {
 
 type teamKey struct{}
 
-// TeamOf returns the team of the request's token, or nil. On routes that need only Viewer, only its
-// Name is set.
+// TeamOf returns the team of the request's token, or nil. On routes that require only Viewer, only
+// the team's Name is set.
 func TeamOf(ctx context.Context) *config.Team {
 	t, _ := ctx.Value(teamKey{}).(*config.Team)
 	return t
-}
-
-// TeamName returns the name of the team of the request's token, or "".
-func TeamName(ctx context.Context) string {
-	if t := TeamOf(ctx); t != nil {
-		return t.Name
-	}
-	return ""
 }
 
 // CheckReceiverTest returns an error if the caller belongs to a team that does not own the

@@ -10,7 +10,7 @@ import (
 
 // Limits on failed attempts from one address.
 const (
-	// An address may fail failureBurst times at once, and once more per failureInterval.
+	// An address may fail failureBurst times in a row, and after that once per failureInterval.
 	failureBurst    = 10
 	failureInterval = 6 * time.Second
 	// maxAddresses limits the tracked addresses. Further addresses share one limiter.

@@ -27,7 +27,7 @@ type Token struct {
 	Role Role   `json:"role"`
 	// Team, if set, restricts the token's writes to that team.
 	Team string `json:"team,omitempty"`
-	// Expires is 0 for a token that never expires.
+	// Created is the creation time. Expires is the expiry time, or 0 if the token never expires.
 	Created   model.Millis `json:"created"`
 	Expires   model.Millis `json:"expires,omitempty"`
 	CreatedBy string       `json:"created_by,omitempty"`
@@ -67,8 +67,8 @@ func hashSecret(secret string) []byte {
 // parseSecretID returns the token ID in a secret, or false if the secret is malformed.
 func parseSecretID(secret string) (string, bool) {
 	rest, ok := strings.CutPrefix(secret, secretPrefix)
-	id, _, cut := strings.Cut(rest, "_")
-	return id, ok && cut && len(secret) == secretLength && len(id) == hex.EncodedLen(idBytes)
+	id, _, hasSeparator := strings.Cut(rest, "_")
+	return id, ok && hasSeparator && len(secret) == secretLength && len(id) == hex.EncodedLen(idBytes)
 }
 
 // matches reports whether secret belongs to t. It runs in constant time.

@@ -33,29 +33,29 @@ func (a *API) getTokens(c echo.Context) error {
 }
 
 func (a *API) createToken(c echo.Context) error {
-	var n apitypes.CreateTokenRequest
-	if err := readBody(c, &n); err != nil {
+	var req apitypes.CreateTokenRequest
+	if err := readBody(c, &req); err != nil {
 		return err
 	}
-	role, err := access.ParseRole(n.Role)
+	role, err := access.ParseRole(req.Role)
 	if err != nil {
 		return badRequest(err.Error(), "")
 	}
-	if n.TTL < 0 || n.TTL > int64(access.MaxTTL.Seconds()) {
+	if req.TTL < 0 || req.TTL > int64(access.MaxTTL.Seconds()) {
 		return badRequest("ttl_seconds must be between 0 (never expires) and 100 years", "")
 	}
-	if n.Team != "" && a.svc.Teams()[n.Team] == nil {
+	if req.Team != "" && a.svc.Teams()[req.Team] == nil {
 		return errNoTeam
 	}
 	t, secret, err := a.svc.Access.Create(c.Request().Context(), access.TokenSpec{
-		Name: n.Name, Role: role, Team: n.Team, TTL: time.Duration(n.TTL) * time.Second,
+		Name: req.Name, Role: role, Team: req.Team, TTL: time.Duration(req.TTL) * time.Second,
 	})
 	switch {
 	case errors.Is(err, access.ErrTokenSpec):
 		return badRequest(err.Error(), "")
 	case errors.Is(err, model.ErrConflict):
 		return &apiError{http.StatusConflict, errorBody{
-			Error: fmt.Sprintf("a token named %q already exists", n.Name), Hint: "revoke it first, or choose another name",
+			Error: fmt.Sprintf("a token named %q already exists", req.Name), Hint: "revoke it first, or choose another name",
 		}}
 	case err != nil:
 		return err
@@ -89,26 +89,26 @@ func (a *API) getAccess(c echo.Context) error {
 
 // setAccess changes the fields of the policy that the request sets.
 func (a *API) setAccess(c echo.Context) error {
-	var set apitypes.SetAccessRequest
-	if err := readBody(c, &set); err != nil {
+	var req apitypes.SetAccessRequest
+	if err := readBody(c, &req); err != nil {
 		return err
 	}
-	if set.Anonymous == nil && set.Loopback == nil {
+	if req.Anonymous == nil && req.Loopback == nil {
 		return badRequest("nothing to change", "set anonymous or loopback")
 	}
 	var role access.Role
-	if set.Anonymous != nil {
+	if req.Anonymous != nil {
 		var err error
-		if role, err = access.ParseRole(*set.Anonymous); err != nil {
+		if role, err = access.ParseRole(*req.Anonymous); err != nil {
 			return badRequest(err.Error(), "")
 		}
 	}
 	err := a.svc.Access.ChangePolicy(c.Request().Context(), func(p *access.Policy) {
-		if set.Anonymous != nil {
+		if req.Anonymous != nil {
 			p.Anonymous = role
 		}
-		if set.Loopback != nil {
-			p.LoopbackOff = !*set.Loopback
+		if req.Loopback != nil {
+			p.LoopbackOff = !*req.Loopback
 		}
 	})
 	switch {

@@ -53,16 +53,16 @@ func (a *API) writeVersion(c echo.Context, v *model.ConfigVersion, differingFile
 	}
 	out := a.versionSummary(v)
 	out.YAML, out.DifferingFile = masked, differingFile
-	shown, err := config.MaskedFiles(v)
+	maskedFiles, err := config.MaskedFiles(v)
 	if err != nil {
 		return err
 	}
 	for _, t := range v.Templates {
-		out.Templates = append(out.Templates, apitypes.File{Name: t.Name, Text: shown[t.Name]})
+		out.Templates = append(out.Templates, apitypes.File{Name: t.Name, Text: maskedFiles[t.Name]})
 	}
-	out.Tocsin = shown[config.ExtensionsFile]
+	out.Tocsin = maskedFiles[config.ExtensionsFile]
 	for _, f := range v.Teams {
-		out.Teams = append(out.Teams, apitypes.File{Name: f.Name, Text: shown[config.TeamFile(f.Name)]})
+		out.Teams = append(out.Teams, apitypes.File{Name: f.Name, Text: maskedFiles[config.TeamFile(f.Name)]})
 	}
 	c.Response().Header().Set("ETag", strconv.Quote(strconv.FormatUint(v.Rev, 10)))
 	respond.JSON(c.Response(), http.StatusOK, out)
@@ -96,8 +96,8 @@ func (a *API) getHistory(c echo.Context) error {
 	return nil
 }
 
-// getDiff compares two versions. "to" defaults to the active version, and "from" to the one before
-// "to".
+// getDiff compares two versions. The parameter "to" defaults to the active version, and the
+// parameter "from" to its predecessor.
 func (a *API) getDiff(c echo.Context) error {
 	to, err := a.versionParam(c, "to")
 	if err != nil {
@@ -143,9 +143,9 @@ func (a *API) previousVersion(v *model.ConfigVersion) (*model.ConfigVersion, err
 	if err != nil {
 		return nil, err
 	}
-	for _, other := range all {
-		if other.Rev < v.Rev {
-			return other, nil
+	for _, candidate := range all {
+		if candidate.Rev < v.Rev {
+			return candidate, nil
 		}
 	}
 	return nil, nil

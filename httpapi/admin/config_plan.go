@@ -35,11 +35,11 @@ func (a *API) planConfig(c echo.Context) error {
 	for _, o := range a.svc.Planner.Objections(c.Request().Context(), v) {
 		out.Objections = append(out.Objections, apitypes.NodeProblems{Node: o.Node, Problems: o.Problems})
 	}
-	found, err := a.svc.Planner.Plan(c.Request().Context(), v)
+	effects, err := a.svc.Planner.Plan(c.Request().Context(), v)
 	if err != nil {
 		return err
 	}
-	fillPlan(&out, &found)
+	fillPlan(&out, &effects)
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
@@ -70,10 +70,10 @@ func destinations(places []plan.Place) []apitypes.Destination {
 }
 
 // truncate returns at most MaxLimit elements of all, and sets *more if it leaves any out.
-func truncate[T any](all []T, more *bool) []T {
+func truncate[T any](all []T, truncated *bool) []T {
 	if len(all) <= apitypes.MaxLimit {
 		return all
 	}
-	*more = true
+	*truncated = true
 	return all[:apitypes.MaxLimit]
 }

@@ -113,7 +113,7 @@ func (a *API) conflictError(base uint64) error {
 		return err
 	}
 	active := revOf(a.svc.Versions.Active())
-	f := &apiError{http.StatusConflict, errorBody{
+	apiErr := &apiError{http.StatusConflict, errorBody{
 		Error: fmt.Sprintf("version %d is active, not %d", active, base),
 		Hint:  fmt.Sprintf("review the changes with `tocsin config diff %d %d`, then base the change on version %d", base, active, active),
 	}}
@@ -122,13 +122,13 @@ func (a *API) conflictError(base uint64) error {
 			break
 		}
 		meta := a.versionSummary(v)
-		f.body.Since = append(f.body.Since, meta)
-		f.body.Error += fmt.Sprintf("; version %d is by %s at %s", v.Rev, cmp.Or(v.Author, "somebody"), meta.At)
+		apiErr.body.Since = append(apiErr.body.Since, meta)
+		apiErr.body.Error += fmt.Sprintf("; version %d is by %s at %s", v.Rev, cmp.Or(v.Author, "somebody"), meta.At)
 		if v.Comment != "" {
-			f.body.Error += fmt.Sprintf(" (%s)", v.Comment)
+			apiErr.body.Error += fmt.Sprintf(" (%s)", v.Comment)
 		}
 	}
-	return f
+	return apiErr
 }
 
 func revOf(v *model.ConfigVersion) uint64 {
@@ -200,8 +200,8 @@ func validateProposal(p *apitypes.ConfigProposal) error {
 	return nil
 }
 
-// baseRev returns the version that the change is based on, from the body or from If-Match. 0
-// matches any version.
+// baseRev returns the version that the change is based on, from the body or from If-Match. It
+// returns 0 if the change may be based on any version.
 func baseRev(p *apitypes.ConfigProposal, ifMatch string) (uint64, error) {
 	if ifMatch == "" || ifMatch == "*" {
 		return p.BaseRev, nil

@@ -14,7 +14,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// apiError is an error with its response.
+// apiError is an error that carries the status and the body of its response.
 type apiError struct {
 	status int
 	body   errorBody

@@ -6,8 +6,8 @@ import (
 )
 
 // NewPacedWriter returns a pacedWriter with a custom pace.
-func NewPacedWriter(w http.ResponseWriter, stall, start time.Duration, rate int64) *pacedWriter {
-	return newPacedWriter(w, pace{stall: stall, start: start, rate: rate, limit: transferTimeout})
+func NewPacedWriter(w http.ResponseWriter, chunkTimeout, grace time.Duration, minRate int64) *pacedWriter {
+	return newPacedWriter(w, pace{chunkTimeout: chunkTimeout, grace: grace, minRate: minRate, totalTimeout: transferTimeout})
 }
 
 // Began returns when the transfer began.

@@ -22,20 +22,20 @@ func (a *API) getJoinTokens(c echo.Context) error {
 }
 
 func (a *API) createJoinToken(c echo.Context) error {
-	n := apitypes.CreateJoinTokenRequest{TTL: 3600, Uses: 1}
+	req := apitypes.CreateJoinTokenRequest{TTL: 3600, Uses: 1}
 	if c.Request().ContentLength != 0 {
-		if err := readBody(c, &n); err != nil {
+		if err := readBody(c, &req); err != nil {
 			return err
 		}
 	}
-	if n.TTL < 1 || n.TTL > int64(maxJoinTTL.Seconds()) {
+	if req.TTL < 1 || req.TTL > int64(maxJoinTTL.Seconds()) {
 		return badRequest("ttl_seconds must be between 1 second and 10 years", "")
 	}
-	if n.Uses < 0 || n.Uses > maxJoinUses {
+	if req.Uses < 0 || req.Uses > maxJoinUses {
 		return badRequest("uses must be between 1 and 1000, or 0 for unlimited", "")
 	}
 	ctx := c.Request().Context()
-	t, err := a.svc.Joining.CreateJoinToken(ctx, access.Actor(ctx), time.Duration(n.TTL)*time.Second, n.Uses)
+	t, err := a.svc.Joining.CreateJoinToken(ctx, access.Actor(ctx), time.Duration(req.TTL)*time.Second, req.Uses)
 	if err != nil {
 		return err
 	}

@@ -126,10 +126,10 @@ func (a *API) getLedger(c echo.Context) error {
 func ledgerFilter(c echo.Context) func(*model.Entry) bool {
 	receiver, group := c.QueryParam("receiver"), c.QueryParam("group")
 	integration, claimed := c.QueryParam("integration"), c.QueryParam("claimed") == "true"
-	same := func(want, have string) bool { return want == "" || want == have }
+	matches := func(want, have string) bool { return want == "" || want == have }
 	return func(e *model.Entry) bool {
-		return same(receiver, e.Key.Receiver) && same(group, e.Key.Group) &&
-			same(integration, e.Key.Integration) && (!claimed || e.Claim != nil)
+		return matches(receiver, e.Key.Receiver) && matches(group, e.Key.Group) &&
+			matches(integration, e.Key.Integration) && (!claimed || e.Claim != nil)
 	}
 }
 

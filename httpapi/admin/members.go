@@ -104,19 +104,19 @@ func (a *API) writeChangeResult(c echo.Context, message string) error {
 }
 
 func (a *API) transferLeadership(c echo.Context) error {
-	var to struct {
+	var req struct {
 		ID model.NodeID `json:"id"`
 	}
 	if c.Request().ContentLength != 0 {
-		if err := readBody(c, &to); err != nil {
+		if err := readBody(c, &req); err != nil {
 			return err
 		}
 	}
-	message, err := a.svc.Members.TransferLeadership(c.Request().Context(), access.Actor(c.Request().Context()), to.ID)
+	message, err := a.svc.Members.TransferLeadership(c.Request().Context(), access.Actor(c.Request().Context()), req.ID)
 	if err != nil {
 		return err
 	}
-	a.logger.Info("Transferred leadership", "to", to.ID, "result", message, "from", c.RealIP())
+	a.logger.Info("Transferred leadership", "to", req.ID, "result", message, "from", c.RealIP())
 	return a.writeChangeResult(c, message)
 }
 

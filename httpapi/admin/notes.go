@@ -32,21 +32,21 @@ func (a *API) getNotes(c echo.Context) error {
 	for _, n := range slices.Backward(all[max(0, len(all)-limit):]) {
 		out = append(out, newNote(n))
 	}
-	respond.JSON(c.Response(), http.StatusOK, apitypes.NoteList{out})
+	respond.JSON(c.Response(), http.StatusOK, apitypes.NoteList{Notes: out})
 	return nil
 }
 
 func (a *API) addNote(c echo.Context) error {
-	var n apitypes.CreateNoteRequest
-	if err := readBody(c, &n); err != nil {
+	var req apitypes.CreateNoteRequest
+	if err := readBody(c, &req); err != nil {
 		return err
 	}
-	stories, err := a.findStories(n.Matchers)
+	stories, err := a.findStories(req.Matchers)
 	if err != nil {
 		return err
 	}
 	ctx := c.Request().Context()
-	created, err := a.svc.Notes.Add(ctx, access.Caller(ctx), cmp.Or(n.By, access.SignedIn(access.Actor(ctx))), n.Text, stories...)
+	created, err := a.svc.Notes.Add(ctx, access.Caller(ctx), cmp.Or(req.By, access.SignedIn(access.Actor(ctx))), req.Text, stories...)
 	if errors.Is(err, oncall.ErrInvalidNote) {
 		return badRequest(err.Error(), "")
 	}
@@ -66,16 +66,16 @@ func (a *API) findStories(matchers []string) ([]*timeline.Story, error) {
 	if len(ms) == 0 {
 		return nil, badRequest("no alert is selected", "set matchers")
 	}
-	found := a.why.Ask(ms)
-	switch n := len(found.Stories) + found.More; {
+	answer := a.why.Ask(ms)
+	switch n := len(answer.Stories) + answer.More; {
 	case n == 0:
 		return nil, &apiError{http.StatusNotFound, errorBody{Error: "no matching alert is firing or has fired recently", Hint: "`tocsin alert query --all` lists the labels"}}
-	case found.More > 0:
+	case answer.More > 0:
 		return nil, badRequest(fmt.Sprintf("these alerts are in %d groups, but a note can be attached to at most %d", n, why.MaxStories), "add a matcher")
 	}
-	stories := make([]*timeline.Story, len(found.Stories))
+	stories := make([]*timeline.Story, len(answer.Stories))
 	for i := range stories {
-		stories[i] = &found.Stories[i].Story
+		stories[i] = &answer.Stories[i].Story
 	}
 	return stories, nil
 }

@@ -12,24 +12,25 @@ import (
 // Writing the backup to a file first would avoid this. But then a node with a full disk could not
 // be backed up, and the secrets would be on disk twice.
 type pace struct {
-	// stall limits the time for one chunk. After start, the client must average rate bytes per
-	// second.
-	stall, start time.Duration
-	rate         int64
-	// limit is the maximum total duration.
-	limit time.Duration
+	// chunkTimeout limits the time for writing one chunk.
+	chunkTimeout time.Duration
+	// minRate is the average speed, in bytes per second, that is required once grace has passed.
+	grace   time.Duration
+	minRate int64
+	// totalTimeout limits the duration of the whole download.
+	totalTimeout time.Duration
 }
 
 // backupPace returns a pace that a link of 0.5 Mbit/s can sustain.
 func backupPace() pace {
-	return pace{stall: 20 * time.Second, start: time.Minute, rate: 64 << 10, limit: transferTimeout}
+	return pace{chunkTimeout: 20 * time.Second, grace: time.Minute, minRate: 64 << 10, totalTimeout: transferTimeout}
 }
 
 // chunkBytes is the size of each write, and thus the amount of data that one deadline covers.
 const chunkBytes = 64 << 10
 
-// pacedWriter extends the write deadline as long as the client keeps the pace. It enforces nothing
-// if the underlying writer has no deadlines.
+// pacedWriter extends the write deadline as long as the client reads fast enough. It enforces
+// nothing if the underlying writer has no deadlines.
 type pacedWriter struct {
 	http.ResponseWriter
 	pace    pace
@@ -47,25 +48,25 @@ func (p *pacedWriter) Write(b []byte) (n int, err error) {
 	for len(b) > 0 {
 		chunk := b[:min(len(b), chunkBytes)]
 		_ = p.rc.SetWriteDeadline(p.deadline(time.Now()))
-		done, err := p.ResponseWriter.Write(chunk)
-		n, p.written = n+done, p.written+int64(done)
+		chunkWritten, err := p.ResponseWriter.Write(chunk)
+		n, p.written = n+chunkWritten, p.written+int64(chunkWritten)
 		if err != nil {
 			return n, err
 		}
-		b = b[done:]
+		b = b[chunkWritten:]
 	}
 	return n, nil
 }
 
 // deadline returns the time by which the next chunk must be written.
 func (p *pacedWriter) deadline(now time.Time) time.Time {
-	end := now.Add(p.pace.stall)
-	for _, other := range []time.Time{
-		p.began.Add(p.pace.start + time.Duration(float64(p.written)/float64(p.pace.rate)*float64(time.Second))),
-		p.began.Add(p.pace.limit),
+	end := now.Add(p.pace.chunkTimeout)
+	for _, limit := range []time.Time{
+		p.began.Add(p.pace.grace + time.Duration(float64(p.written)/float64(p.pace.minRate)*float64(time.Second))),
+		p.began.Add(p.pace.totalTimeout),
 	} {
-		if other.Before(end) {
-			end = other
+		if limit.Before(end) {
+			end = limit
 		}
 	}
 	return end

@@ -21,11 +21,11 @@ func TestStalledDownloadIsAborted(t *testing.T) {
 	const size = 64 << 20 // more than the socket buffers hold
 	done := make(chan outcome, 1)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		stall := 300 * time.Millisecond
+		chunkTimeout := 300 * time.Millisecond
 		if r.URL.Path == "/reads" {
-			stall = 20 * time.Second // allow for pauses on a busy machine
+			chunkTimeout = 20 * time.Second // allow for pauses on a busy machine
 		}
-		n, err := admin.NewPacedWriter(w, stall, time.Minute, 1).Write(make([]byte, size))
+		n, err := admin.NewPacedWriter(w, chunkTimeout, time.Minute, 1).Write(make([]byte, size))
 		done <- outcome{n, err}
 	}))
 	defer srv.Close()

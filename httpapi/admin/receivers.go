@@ -15,8 +15,8 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// listReceivers returns the receivers in the order in which routes use them, followed by those that
-// only tocsin.yml uses.
+// listReceivers returns the receivers in the order in which routes use them, followed by the
+// receivers that only tocsin.yml uses.
 func listReceivers(running dispatcher.RunningConfig) []apitypes.Receiver {
 	out := []apitypes.Receiver{}
 	if running.Routes == nil {
@@ -58,8 +58,8 @@ func (a *API) testReceiver(c echo.Context) error {
 	}
 	ctx, name := c.Request().Context(), c.Param("name")
 	if c.Request().URL.RawPath != "" { // the router did not unescape the name
-		if plain, err := url.PathUnescape(name); err == nil {
-			name = plain
+		if unescaped, err := url.PathUnescape(name); err == nil {
+			name = unescaped
 		}
 	}
 	if err := access.CheckReceiverTest(ctx, name); err != nil {

@@ -15,7 +15,8 @@ import (
 // defaultReportPeriod is the period of a report if the request sets no start.
 const defaultReportPeriod = 12 * time.Hour
 
-// getReport summarizes a period. It includes changes only if the caller may read the audit log.
+// getReport summarizes a period. It includes audit entries only if the caller may read the audit
+// log.
 func (a *API) getReport(c echo.Context) error {
 	since, err := timeParam(c, "since")
 	if err != nil {
@@ -34,11 +35,11 @@ func (a *API) getReport(c echo.Context) error {
 	if since >= until {
 		return badRequest("since must be before until", "")
 	}
-	from := report.Sources{Deliveries: a.svc.Ledger.Deliveries, Silences: a.svc.Silences.Silences()}
+	sources := report.Sources{Deliveries: a.svc.Ledger.Deliveries, Silences: a.svc.Silences.Silences()}
 	if access.MayCall(c.Request().Context(), access.ReadAudit) {
-		from.Audit = a.svc.Audit.Audit
+		sources.Audit = a.svc.Audit.Audit
 	}
-	r, err := report.Build(from, since.Time(), until.Time())
+	r, err := report.Build(sources, since.Time(), until.Time())
 	if err != nil {
 		return err
 	}

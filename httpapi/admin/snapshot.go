@@ -45,14 +45,14 @@ func (a *API) getSnapshot(c echo.Context) error {
 
 func (a *API) restoreSnapshot(c echo.Context) (err error) {
 	var o model.RestoreOptions
-	for name, to := range map[string]*bool{"force": &o.Force, "dry_run": &o.DryRun, "api_tokens": &o.Tokens} {
-		if *to, err = boolParam(c, name); err != nil {
+	for name, field := range map[string]*bool{"force": &o.Force, "dry_run": &o.DryRun, "api_tokens": &o.Tokens} {
+		if *field, err = boolParam(c, name); err != nil {
 			return err
 		}
 	}
 	extendDeadlines(c.Response())
 	body := http.MaxBytesReader(c.Response(), c.Request().Body, maxSnapshotBytes)
-	done, err := a.svc.Backups.Restore(c.Request().Context(), access.Actor(c.Request().Context()), body, o)
+	result, err := a.svc.Backups.Restore(c.Request().Context(), access.Actor(c.Request().Context()), body, o)
 	if status, text, ok := respond.BodyError(err); ok {
 		return &apiError{status, errorBody{Error: text}}
 	}
@@ -60,9 +60,9 @@ func (a *API) restoreSnapshot(c echo.Context) (err error) {
 		return err
 	}
 	if !o.DryRun {
-		a.logger.Warn("Restored backup", "cluster", done.Cluster, "index", done.Index, "changes", done.Changes, "from", c.RealIP())
+		a.logger.Warn("Restored backup", "cluster", result.Cluster, "index", result.Index, "changes", result.Changes, "from", c.RealIP())
 	}
-	respond.JSON(c.Response(), http.StatusOK, done)
+	respond.JSON(c.Response(), http.StatusOK, result)
 	return nil
 }
 

@@ -42,8 +42,8 @@ type ConfigDiff struct {
 // ConfigProposal is the body of POST /config, /config/check and /config/plan. Omitted files keep
 // their current contents.
 type ConfigProposal struct {
-	// Team limits the change to that team's file, which is replaced with YAML or with its
-	// contents in FromRev. An empty YAML removes the file.
+	// Team limits the change to that team's file. The file is replaced with YAML, or with the
+	// contents that it had in version FromRev. An empty YAML removes the file.
 	Team      string `json:"team,omitempty"`
 	YAML      string `json:"yaml,omitempty"`
 	Templates []File `json:"templates,omitempty"`

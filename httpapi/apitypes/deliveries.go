@@ -28,6 +28,7 @@ type Delivery struct {
 	Error      string     `json:"error,omitempty"`
 	// Degraded is set if the notification was sent without a quorum.
 	Degraded bool `json:"degraded,omitempty"`
-	// Unmerged is set if such a notification is not in the replicated history yet.
+	// Unmerged is set if the notification was sent without a quorum and is not in the replicated
+	// history yet.
 	Unmerged bool `json:"unmerged,omitempty"`
 }

@@ -10,7 +10,7 @@ type Note struct {
 	At   model.Time `json:"at"`
 	// Groups holds the IDs of the groups, as used in the URLs of the web UI.
 	Groups []string `json:"groups"`
-	// About describes an alert of the first group.
+	// About is the title of the first group, shown to identify the note's subject.
 	About string `json:"about"`
 }
 

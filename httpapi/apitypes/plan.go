@@ -23,7 +23,7 @@ type ConfigPlan struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// FileWarnings lists settings that are valid but cannot work.
 	FileWarnings model.ConfigProblems `json:"file_warnings,omitempty"`
-	// Truncated is set if a list was cut to MaxLimit entries.
+	// Truncated is set if a list was shortened to MaxLimit entries.
 	Truncated bool `json:"more,omitempty"`
 }
 
@@ -40,7 +40,8 @@ type ReceiverChanges struct {
 	Changed []string `json:"changed,omitempty"`
 }
 
-// RoutingChange describes firing alerts that would move between the same destinations.
+// RoutingChange describes the firing alerts that would all move from the destinations in From to
+// the destinations in To.
 type RoutingChange struct {
 	Alerts int `json:"alerts"`
 	// Example holds the labels of one of the alerts.

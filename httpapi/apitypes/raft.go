@@ -19,7 +19,7 @@ type ChangeResult struct {
 
 // CreateJoinTokenRequest is the body of POST /raft/tokens.
 type CreateJoinTokenRequest struct {
-	// TTL is the token's lifetime in seconds, from 1 to ten years.
+	// TTL is the token's lifetime in seconds, from one second to ten years.
 	TTL int64 `json:"ttl_seconds"`
 	// Uses is the number of nodes that may join with the token: at most 1000, or 0 for no limit.
 	Uses int `json:"uses"`

@@ -8,8 +8,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Members changes the membership of the cluster. A result named message describes the outcome to
-// the operator. A node that is not a member causes model.ErrNotFound.
+// Members changes the membership of the cluster. Some methods return a message that describes the
+// outcome to the operator. Naming a node that is not a member causes model.ErrNotFound.
 type Members interface {
 	// AddPeer adds a node, which becomes a voter once it has caught up.
 	AddPeer(ctx context.Context, actor model.Actor, id model.NodeID, raftAddress string) error
@@ -27,7 +27,8 @@ type Members interface {
 // Joining manages which nodes may join the cluster, and the keys that nodes use between them.
 type Joining interface {
 	JoinTokens() []model.JoinToken
-	// CreateJoinToken creates a token that admits uses nodes, or any number if uses is 0.
+	// CreateJoinToken creates a token that admits the given number of nodes, or any number if uses
+	// is 0.
 	CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.Duration, uses int) (model.JoinToken, error)
 	RevokeJoinToken(ctx context.Context, actor model.Actor, id string) (found bool, err error)
 	JoinPolicy() model.JoinPolicy
@@ -41,8 +42,8 @@ type Joining interface {
 
 // Backups saves and restores the replicated state.
 type Backups interface {
-	// Write streams a backup to w. The backup includes every acknowledged write, unless stale is
-	// set: then it has this node's state, and needs no quorum.
+	// Write streams a backup to w. The backup includes every acknowledged write. If stale is set,
+	// it contains this node's local state instead, and needs no quorum.
 	Write(ctx context.Context, actor model.Actor, w io.Writer, stale bool) error
 	// Restore reads a whole backup from r before it changes anything.
 	Restore(ctx context.Context, actor model.Actor, r io.Reader, o model.RestoreOptions) (model.RestoreResult, error)

@@ -22,7 +22,7 @@ type Versions interface {
 	// DifferingFile returns the path of this node's configuration file if it differs from the
 	// active version, and otherwise "".
 	DifferingFile() string
-	// Check validates a version of which only the texts are set.
+	// Check validates a proposed version, in which only the files are set.
 	Check(context.Context, *model.ConfigVersion) config.Problems
 	// Apply makes v the active version, and returns its revision once this node runs it. It returns
 	// model.ErrConflict unless baseRev is 0 or the active revision, and a *config.InvalidError if a

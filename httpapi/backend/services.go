@@ -65,7 +65,8 @@ type Services struct {
 	Backups Backups
 	// Doctor gathers the diagnostic facts of all nodes, as a value that encodes to a JSON array.
 	Doctor func(context.Context) any `backend:"optional"`
-	// Partner returns the report for a partner cluster whose buckets have the given checksums.
+	// Partner returns the report for a partner cluster. sums holds the checksums of the buckets
+	// that the partner already has.
 	Partner func(sums []byte) (any, error) `backend:"optional"`
 
 	// Access control.

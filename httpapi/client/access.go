@@ -22,8 +22,8 @@ func (c *Client) Tokens(ctx context.Context) ([]apitypes.Token, error) {
 }
 
 // CreateToken creates an API token. Only this response contains its secret.
-func (c *Client) CreateToken(ctx context.Context, n apitypes.CreateTokenRequest) (apitypes.Token, error) {
-	return call[apitypes.Token](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "tokens"}, body: n})
+func (c *Client) CreateToken(ctx context.Context, req apitypes.CreateTokenRequest) (apitypes.Token, error) {
+	return call[apitypes.Token](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "tokens"}, body: req})
 }
 
 // RevokeToken revokes the named API token.

@@ -20,8 +20,8 @@ func (c *Client) Acks(ctx context.Context) ([]apitypes.Ack, error) {
 }
 
 // AddAck acknowledges the firing alerts that n selects.
-func (c *Client) AddAck(ctx context.Context, n apitypes.CreateAckRequest) (apitypes.Ack, error) {
-	return call[apitypes.Ack](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "acks"}, body: n})
+func (c *Client) AddAck(ctx context.Context, req apitypes.CreateAckRequest) (apitypes.Ack, error) {
+	return call[apitypes.Ack](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "acks"}, body: req})
 }
 
 // EndAck ends the acknowledgement with the given ID.

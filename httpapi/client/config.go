@@ -53,11 +53,11 @@ func (c *Client) ApplyConfig(ctx context.Context, p apitypes.ConfigProposal) (ap
 	return call[apitypes.ConfigVersion](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "config"}, body: p})
 }
 
-// DiffConfig compares two versions. If to is 0, it is the active version. If from is 0, it is the
-// version before to.
-func (c *Client) DiffConfig(ctx context.Context, from, to uint64) (apitypes.ConfigDiff, error) {
+// DiffConfig compares two versions. A toRev of 0 selects the active version, and a fromRev of 0
+// selects the predecessor of toRev.
+func (c *Client) DiffConfig(ctx context.Context, fromRev, toRev uint64) (apitypes.ConfigDiff, error) {
 	query := url.Values{}
-	for name, rev := range map[string]uint64{"from": from, "to": to} {
+	for name, rev := range map[string]uint64{"from": fromRev, "to": toRev} {
 		if rev != 0 {
 			query.Set(name, strconv.FormatUint(rev, 10))
 		}

@@ -20,8 +20,8 @@ type failover struct {
 // pingTimeout limits how long failover waits for one node before it tries the next.
 const pingTimeout = time.Second
 
-// ErrSingleAddress is returned by calls that act on one node if the client has several addresses.
-var ErrSingleAddress = errors.New("this command acts on one node, but several addresses were given\nHint: pass a single --address")
+// errSingleAddress is returned by calls that act on one node if the client has several addresses.
+var errSingleAddress = errors.New("this command acts on one node, but several addresses were given\nHint: pass a single --address")
 
 func (f *failover) current() *node { return f.nodes[f.index.Load()] }
 
@@ -33,7 +33,7 @@ func (f *failover) send(ctx context.Context, r request) (*http.Response, error) 
 		return f.nodes[0].send(ctx, r)
 	}
 	if r.singleNode {
-		return nil, ErrSingleAddress
+		return nil, errSingleAddress
 	}
 	for range f.nodes {
 		if err := f.selectNode(ctx, r.method != http.MethodGet || r.consistent); err != nil {

@@ -11,7 +11,7 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// Report summarizes the time from since to until. A zero until means now.
+// Report summarizes the period between two times. If until is zero, the period ends now.
 func (c *Client) Report(ctx context.Context, since, until time.Time) (apitypes.Report, error) {
 	query := url.Values{"since": {since.UTC().Format(time.RFC3339)}}
 	if !until.IsZero() {

@@ -21,8 +21,8 @@ func (c *Client) JoinTokens(ctx context.Context) (JoinTokens, error) {
 }
 
 // CreateJoinToken creates a join token. Only this response contains its secret.
-func (c *Client) CreateJoinToken(ctx context.Context, n apitypes.CreateJoinTokenRequest) (model.JoinToken, error) {
-	return call[model.JoinToken](ctx, c, request{method: http.MethodPost, path: raftPath("tokens"), body: n})
+func (c *Client) CreateJoinToken(ctx context.Context, req apitypes.CreateJoinTokenRequest) (model.JoinToken, error) {
+	return call[model.JoinToken](ctx, c, request{method: http.MethodPost, path: raftPath("tokens"), body: req})
 }
 
 // RevokeJoinToken revokes a join token and returns the remaining ones.

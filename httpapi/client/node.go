@@ -22,8 +22,8 @@ type node struct {
 	displayAddress string
 }
 
-// ErrInvalidAddress is wrapped by the errors of [New] and [ParseAddress].
-var ErrInvalidAddress = errors.New("not an address such as http://127.0.0.1:9093")
+// errInvalidAddress is wrapped by the errors of New and ParseAddress.
+var errInvalidAddress = errors.New("not an address such as http://127.0.0.1:9093")
 
 const socketScheme = "unix://"
 
@@ -118,7 +118,7 @@ func ParseAddress(address string) (*url.URL, error) {
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return nil, fmt.Errorf("%q: %w", address, ErrInvalidAddress)
+		return nil, fmt.Errorf("%q: %w", address, errInvalidAddress)
 	}
 	return u, nil
 }

@@ -18,8 +18,8 @@ func (c *Client) Notes(ctx context.Context) ([]apitypes.Note, error) {
 }
 
 // AddNote adds a note to the groups that n selects.
-func (c *Client) AddNote(ctx context.Context, n apitypes.CreateNoteRequest) (apitypes.Note, error) {
-	return call[apitypes.Note](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "notes"}, body: n})
+func (c *Client) AddNote(ctx context.Context, req apitypes.CreateNoteRequest) (apitypes.Note, error) {
+	return call[apitypes.Note](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "notes"}, body: req})
 }
 
 // RemoveNote removes the note with the given ID.

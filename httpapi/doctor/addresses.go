@@ -62,9 +62,9 @@ func allLoopback(all []*Facts) bool {
 
 // routableAddresses returns the addresses that other machines may be able to reach, for use in a
 // message.
-func routableAddresses(own []string) []string {
+func routableAddresses(addresses []string) []string {
 	var out []string
-	for _, s := range own {
+	for _, s := range addresses {
 		if ip, err := netip.ParseAddr(s); err == nil && !ip.IsLoopback() && !ip.IsLinkLocalUnicast() {
 			out = append(out, s)
 		}
@@ -78,8 +78,8 @@ func routableAddresses(own []string) []string {
 // unreachableFromAll reports whether other nodes probed n and all of them failed.
 func unreachableFromAll(n *Facts, all []*Facts) bool {
 	probed := false
-	for _, other := range all {
-		for _, p := range other.Peers {
+	for _, prober := range all {
+		for _, p := range prober.Peers {
 			if p.ID != string(n.Node.ID) {
 				continue
 			}

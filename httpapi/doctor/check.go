@@ -27,13 +27,13 @@ type Check struct {
 
 // ExitCode returns 2 if a check failed, 1 if a check warned, and 0 otherwise. Unknown counts as OK.
 func ExitCode(checks []Check) int {
-	is := func(rs ...Result) bool {
+	hasResult := func(rs ...Result) bool {
 		return slices.ContainsFunc(checks, func(c Check) bool { return slices.Contains(rs, c.Result) })
 	}
 	switch {
-	case is(Fail):
+	case hasResult(Fail):
 		return 2
-	case is(Warn):
+	case hasResult(Warn):
 		return 1
 	default:
 		return 0
@@ -96,7 +96,7 @@ const (
 	CheckVersions     = "same version"
 	CheckConfig       = "same configuration"
 	CheckLag          = "same state"
-	CheckFile         = "configuration file"
+	CheckConfigFile   = "configuration file"
 	CheckTeams        = "teams"
 	CheckLocalFiles   = "receiver files"
 	CheckReceivers    = "receivers"
@@ -112,7 +112,7 @@ const (
 	CheckDisk         = "disk space"
 	CheckSync         = "disk speed"
 	CheckModes        = "permissions"
-	CheckFiles        = "open files"
+	CheckOpenFiles    = "open files"
 	CheckCertificate  = "certificates"
 	CheckBackup       = "backup"
 )

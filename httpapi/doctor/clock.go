@@ -19,21 +19,21 @@ func checkClock(rep *report, n *Facts) {
 		}
 		return
 	}
-	off := time.Duration(*n.Self.ClockSkew * float64(time.Second))
-	text := fmt.Sprintf("%v ahead of most nodes' clocks", off.Round(time.Millisecond))
+	offset := time.Duration(*n.Self.ClockSkew * float64(time.Second))
+	text := fmt.Sprintf("%v ahead of most nodes' clocks", offset.Round(time.Millisecond))
 	switch {
-	case off.Abs() < 10*time.Millisecond:
+	case offset.Abs() < 10*time.Millisecond:
 		text = "the clock agrees with most nodes' clocks"
-	case off < 0:
-		text = fmt.Sprintf("%v behind most nodes' clocks", -off.Round(time.Millisecond))
+	case offset < 0:
+		text = fmt.Sprintf("%v behind most nodes' clocks", -offset.Round(time.Millisecond))
 	}
 	const fix = "set the clock and check time synchronization: `timedatectl`, `chronyc tracking`"
 	switch {
 	case n.Self.ClockCorrected:
 		rep.fail(CheckClock, name, text+"; the node uses their time until this is fixed", fix)
-	case off.Abs() > clockFailOffset:
+	case offset.Abs() > clockFailOffset:
 		rep.fail(CheckClock, name, text, fix)
-	case off.Abs() > clockWarnOffset:
+	case offset.Abs() > clockWarnOffset:
 		rep.warn(CheckClock, name, text, fix)
 	default:
 		rep.ok(CheckClock, name, text)

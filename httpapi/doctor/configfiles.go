@@ -7,8 +7,9 @@ import (
 )
 
 func checkConfigFile(rep *report, n *Facts) {
-	// Every reload would reject a copy of the masked text.
-	const masked = "do not overwrite it with the output of `tocsin config show`, in which secrets are masked"
+	// The operator must not copy the masked text into the file, because every reload would reject
+	// it.
+	const maskedAdvice = "do not overwrite it with the output of `tocsin config show`, in which secrets are masked"
 	name, c := n.name(), &n.Config
 	for _, problem := range c.LeftOut {
 		rep.fail(CheckTeams, name, problem, "correct the team's file, then run `tocsin config apply --team TEAM FILE`")
@@ -16,13 +17,13 @@ func checkConfigFile(rep *report, n *Facts) {
 	switch {
 	case c.Path == "":
 	case c.Error != "":
-		rep.warn(CheckFile, name, c.Path+" cannot be read: "+c.Error, "the cluster keeps its configuration; correct or restore the file, but "+masked)
+		rep.warn(CheckConfigFile, name, c.Path+" cannot be read: "+c.Error, "the cluster keeps its configuration; correct or restore the file, but "+maskedAdvice)
 	case c.Invalid:
-		rep.warn(CheckFile, name, c.Path+" is not valid, so the node runs the cluster's configuration without its changes", "`tocsin config check "+c.Path+"` lists the problems; correct them and reload")
+		rep.warn(CheckConfigFile, name, c.Path+" is not valid, so the node runs the cluster's configuration without its changes", "`tocsin config check "+c.Path+"` lists the problems; correct them and reload")
 	case c.Differs:
-		rep.warn(CheckFile, name, c.Path+" differs from the cluster's configuration", "`tocsin config plan "+c.Path+"` shows the difference; then run `tocsin config apply "+c.Path+"`, or edit the file by hand; "+masked)
+		rep.warn(CheckConfigFile, name, c.Path+" differs from the cluster's configuration", "`tocsin config plan "+c.Path+"` shows the difference; then run `tocsin config apply "+c.Path+"`, or edit the file by hand; "+maskedAdvice)
 	default:
-		rep.ok(CheckFile, name, c.Path+" matches the cluster's configuration")
+		rep.ok(CheckConfigFile, name, c.Path+" matches the cluster's configuration")
 	}
 }
 

@@ -9,10 +9,10 @@ import (
 
 // checkVersions reports nodes that run different versions of Tocsin or of the configuration.
 func checkVersions(rep *report, nodes []*Facts) {
-	by := func(of func(*Facts) string) map[string][]string {
+	groupNodesBy := func(keyOf func(*Facts) string) map[string][]string {
 		out := map[string][]string{}
 		for _, n := range nodes {
-			out[of(n)] = append(out[of(n)], n.name())
+			out[keyOf(n)] = append(out[keyOf(n)], n.name())
 		}
 		return out
 	}
@@ -26,13 +26,13 @@ func checkVersions(rep *report, nodes []*Facts) {
 	if len(nodes) < 2 {
 		return
 	}
-	programs := by(func(n *Facts) string { return n.Version })
-	if len(programs) > 1 {
-		rep.warn(CheckVersions, "", describe(programs), "this is normal during an upgrade; finish it so that all nodes run the same version")
+	versions := groupNodesBy(func(n *Facts) string { return n.Version })
+	if len(versions) > 1 {
+		rep.warn(CheckVersions, "", describe(versions), "this is normal during an upgrade; finish it so that all nodes run the same version")
 	} else {
-		rep.ok(CheckVersions, "", describe(programs))
+		rep.ok(CheckVersions, "", describe(versions))
 	}
-	configs := by(func(n *Facts) string { return fmt.Sprintf("version %d", n.Node.ConfigRev) })
+	configs := groupNodesBy(func(n *Facts) string { return fmt.Sprintf("version %d", n.Node.ConfigRev) })
 	if len(configs) > 1 {
 		rep.fail(CheckConfig, "", describe(configs), "try again in a few seconds; if this persists, see the log of the node that is behind for why it cannot load the new version")
 	} else {

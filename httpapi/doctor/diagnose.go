@@ -7,16 +7,16 @@ func Diagnose(responses []Response) []Check {
 	var rep report
 	var nodes []*Facts
 	for i := range responses {
-		if a := &responses[i]; a.Facts != nil {
-			nodes = append(nodes, a.Facts)
-			rep.ok(CheckNode, a.Facts.name(), "the node responds")
+		if resp := &responses[i]; resp.Facts != nil {
+			nodes = append(nodes, resp.Facts)
+			rep.ok(CheckNode, resp.Facts.name(), "the node responds")
 		}
 	}
 	hung := map[string]bool{}
 	for i := range responses {
-		if a := &responses[i]; a.Facts == nil {
-			checkUnresponsive(&rep, a, nodes)
-			hung[a.ID] = inferFailure(a, nodes) == nodeHung
+		if resp := &responses[i]; resp.Facts == nil {
+			checkUnresponsive(&rep, resp, nodes)
+			hung[resp.ID] = inferFailure(resp, nodes) == nodeHung
 		}
 	}
 	allPaused := !slices.ContainsFunc(nodes, func(n *Facts) bool { return n.Node.PausedUntil.IsZero() })

@@ -19,11 +19,11 @@ func checkCertificatesAndBackup(rep *report, n *Facts) {
 		rep.fail(CheckCertificate, name, n.TLSProblem, "restore the files; they are read for each connection, so no restart is needed")
 	}
 	if n.CertificateExpiry != nil {
-		left := n.CertificateExpiry.Sub(n.Time)
+		remaining := n.CertificateExpiry.Sub(n.Time)
 		switch text := "the node's earliest certificate expiry is " + n.CertificateExpiry.UTC().Format("2006-01-02 15:04 MST"); {
-		case left <= 0:
+		case remaining <= 0:
 			rep.fail(CheckCertificate, name, text, "the other nodes reject the certificate; see this node's log and `tocsin help security-nodes`")
-		case left < minCertificateValidity:
+		case remaining < minCertificateValidity:
 			rep.warn(CheckCertificate, name, text, "certificates are renewed automatically; see the node's log for why this one was not")
 		default:
 			rep.ok(CheckCertificate, name, text)

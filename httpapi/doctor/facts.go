@@ -9,7 +9,8 @@ import (
 
 // Facts describes one node: its state, its machine, and the peers and receivers that it can reach.
 type Facts struct {
-	// Node, Cluster and Self are taken from the node's model.Status. Self is the node's own entry in the list of peers.
+	// Node, Cluster and Self are taken from the node's model.Status. Self is the node's own entry
+	// in the list of peers.
 	Node    model.NodeStatus    `json:"node"`
 	Cluster model.ClusterStatus `json:"cluster"`
 	Self    model.Peer          `json:"self"`
@@ -18,7 +19,8 @@ type Facts struct {
 	Time time.Time `json:"time"`
 	// Next is the suggested fix for a node that is not a member, if one is known.
 	Next string `json:"next,omitempty"`
-	// JoinWarnings describes weak join policies, and members that joined without a proof.
+	// JoinWarnings describes weak join policies, and members that joined without proving that they
+	// belong to the cluster.
 	JoinWarnings []string `json:"join_warnings,omitempty"`
 	// RefusedNodes have asked to join the cluster and were refused.
 	RefusedNodes []model.RefusedNode `json:"refused_nodes,omitempty"`
@@ -41,8 +43,8 @@ type Facts struct {
 	Looped   int       `json:"forwards_looped,omitempty"`
 	// Partner is nil if no partner cluster is configured.
 	Partner *Partner `json:"partner,omitempty"`
-	// Round identifies the key of the digests in Files. Only digests of the same round can be
-	// compared.
+	// Round identifies the diagnosis for which the digests in Files were computed. Each diagnosis
+	// uses a new key, so only digests with the same Round can be compared.
 	Round   string      `json:"round,omitempty"`
 	Files   []LocalFile `json:"files,omitempty"`
 	Sources []Source    `json:"sources,omitempty"`

@@ -14,15 +14,16 @@ func RefusedNodeFix(next string) string {
 	return "if it is yours, " + next
 }
 
-// checkRefusedNodes reports each node that was refused admission, once for all members.
+// checkRefusedNodes reports each node that was refused admission. A node that several members
+// refused is reported once.
 func checkRefusedNodes(rep *report, nodes []*Facts) {
-	named := map[string]bool{}
+	reported := map[string]bool{}
 	for _, n := range nodes {
 		for _, c := range n.RefusedNodes {
-			if !named[c.Address] {
+			if !reported[c.Address] {
 				rep.warn(CheckJoinPolicy, "", fmt.Sprintf("a node at %s was refused admission to the cluster: %s", c.Address, c.Reason), RefusedNodeFix(c.Next))
 			}
-			named[c.Address] = true
+			reported[c.Address] = true
 		}
 	}
 }

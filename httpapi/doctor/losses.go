@@ -16,8 +16,8 @@ func checkLosses(rep *report, n *Facts) {
 		rep.ok(CheckDropped, n.name(), "no alerts were dropped in the last hour")
 	}
 	for _, l := range n.Losses {
-		what, fix := describeLoss(l.Reason)
-		finding := fmt.Sprintf("%s: %d since %s, the last at %s from %s (%s)", what, l.Count,
+		description, fix := describeLoss(l.Reason)
+		finding := fmt.Sprintf("%s: %d since %s, the last at %s from %s (%s)", description, l.Count,
 			l.First.UTC().Format(time.DateTime+" UTC"), l.Last.UTC().Format(time.TimeOnly+" UTC"), l.From, l.Example)
 		if l.Reason != model.LossRepaired && n.Time.Sub(l.Last.Time) < ongoingLossWindow {
 			rep.fail(CheckDropped, n.name(), finding, fix)
@@ -27,7 +27,7 @@ func checkLosses(rep *report, n *Facts) {
 	}
 }
 
-func describeLoss(reason model.LossReason) (what, fix string) {
+func describeLoss(reason model.LossReason) (description, fix string) {
 	switch reason {
 	case model.LossRequest:
 		return "requests with alerts that were dropped as unreadable", "make the sender post a JSON array with Content-Type: application/json, within --web.max-body-bytes"

@@ -11,14 +11,15 @@ const (
 	gib = 1 << 30
 	// Free space is compared with an absolute size and with a fraction of the disk; see
 	// checkDiskSpace.
-	diskFail, diskFailPart = gib / 8, 0.02
-	diskWarn, diskWarnPart = 20 * gib, 0.10
-	inodesPart             = 0.05
-	// syncSlow delays notifications noticeably, and syncBad is too slow for a cluster.
-	syncSlow, syncBad = 50 * time.Millisecond, 500 * time.Millisecond
-	// An alert storm may exhaust a limit of open files below filesLow.
-	filesLow  = 4096
-	filesPart = 0.8
+	diskFailBytes, diskFailFraction = gib / 8, 0.02
+	diskWarnBytes, diskWarnFraction = 20 * gib, 0.10
+	minFreeInodesFraction           = 0.05
+	// An fsync that takes longer than syncWarnLatency delays notifications noticeably. Above
+	// syncFailLatency, the disk is too slow for a cluster.
+	syncWarnLatency, syncFailLatency = 50 * time.Millisecond, 500 * time.Millisecond
+	// An alert storm may exhaust a limit of open files that is below minFilesLimit.
+	minFilesLimit        = 4096
+	maxOpenFilesFraction = 0.8
 )
 
 // DiagnoseMachine runs the checks that do not need a running node.
@@ -35,8 +36,8 @@ func checkMachine(rep *report, name string, m *Machine) {
 	checkDiskSpeed(rep, name, m)
 	if len(m.Modes) > 0 {
 		var fixes []string
-		for _, one := range m.Modes[:min(len(m.Modes), 3)] {
-			fixes = append(fixes, "chmod "+one.Want+" "+one.Path)
+		for _, mode := range m.Modes[:min(len(m.Modes), 3)] {
+			fixes = append(fixes, "chmod "+mode.Want+" "+mode.Path)
 		}
 		rep.warn(CheckModes, name, fmt.Sprintf("other users can access %d files or directories, such as %s (%s)", len(m.Modes), m.Modes[0].Path, m.Modes[0].Mode),
 			"run `"+strings.Join(fixes, " && ")+"`; they may contain secrets")
@@ -45,12 +46,12 @@ func checkMachine(rep *report, name string, m *Machine) {
 	}
 	switch {
 	case m.FilesLimit == 0:
-	case m.FilesLimit < filesLow:
-		rep.warn(CheckFiles, name, fmt.Sprintf("the process may open only %d files, which an alert storm can exhaust", m.FilesLimit), "set LimitNOFILE=65536 in the unit, or run `ulimit -n 65536` before starting the node")
-	case float64(m.OpenFiles) > filesPart*float64(m.FilesLimit):
-		rep.fail(CheckFiles, name, fmt.Sprintf("the process has %d of %d files open", m.OpenFiles, m.FilesLimit), "set LimitNOFILE=65536 in the unit, and run `ss -tp` to find the open connections")
+	case m.FilesLimit < minFilesLimit:
+		rep.warn(CheckOpenFiles, name, fmt.Sprintf("the process may open only %d files, which an alert storm can exhaust", m.FilesLimit), "set LimitNOFILE=65536 in the unit, or run `ulimit -n 65536` before starting the node")
+	case float64(m.OpenFiles) > maxOpenFilesFraction*float64(m.FilesLimit):
+		rep.fail(CheckOpenFiles, name, fmt.Sprintf("the process has %d of %d files open", m.OpenFiles, m.FilesLimit), "set LimitNOFILE=65536 in the unit, and run `ss -tp` to find the open connections")
 	default:
-		rep.ok(CheckFiles, name, fmt.Sprintf("%d of %d", m.OpenFiles, m.FilesLimit))
+		rep.ok(CheckOpenFiles, name, fmt.Sprintf("%d of %d", m.OpenFiles, m.FilesLimit))
 	}
 }
 
@@ -59,18 +60,18 @@ func checkDiskSpace(rep *report, name string, d *Disk) {
 		rep.fail(CheckDisk, name, d.Path+": "+d.Error, "check that the data directory exists and its disk is mounted")
 		return
 	}
-	part := 1.0
+	freeFraction := 1.0
 	if d.Size > 0 {
-		part = float64(d.Free) / float64(d.Size)
+		freeFraction = float64(d.Free) / float64(d.Size)
 	}
 	text := fmt.Sprintf("%s of %s are free in %s", formatBytes(d.Free), formatBytes(d.Size), d.Path)
 	const fix = "free up space: `du -xh --max-depth=2 / | sort -h | tail`; a node whose disk is full leaves Raft but keeps notifying"
 	switch {
-	case d.Free < diskFail || part < diskFailPart && d.Free < diskWarn:
+	case d.Free < diskFailBytes || freeFraction < diskFailFraction && d.Free < diskWarnBytes:
 		rep.fail(CheckDisk, name, text, fix)
-	case part < diskWarnPart && d.Free < diskWarn:
+	case freeFraction < diskWarnFraction && d.Free < diskWarnBytes:
 		rep.warn(CheckDisk, name, text, fix)
-	case d.Inodes > 0 && float64(d.InodesFree) < inodesPart*float64(d.Inodes):
+	case d.Inodes > 0 && float64(d.InodesFree) < minFreeInodesFraction*float64(d.Inodes):
 		rep.warn(CheckDisk, name, fmt.Sprintf("%d of %d inodes are free in %s", d.InodesFree, d.Inodes, d.Path), "remove small files: `du --inodes -x --max-depth=2 / | sort -n | tail`")
 	default:
 		rep.ok(CheckDisk, name, text)
@@ -90,9 +91,9 @@ func checkDiskSpeed(rep *report, name string, m *Machine) {
 	text := fmt.Sprintf("a synced write to %s takes %v (worst of %d: %v)", m.DataDir, median.Round(time.Microsecond), s.Writes, time.Duration(s.Worst*float64(time.Second)).Round(time.Microsecond))
 	const fix = "put the data directory on a local SSD, and check for other writers: `iostat -x 1`"
 	switch {
-	case median > syncBad:
+	case median > syncFailLatency:
 		rep.fail(CheckSync, name, text, fix)
-	case median > syncSlow:
+	case median > syncWarnLatency:
 		rep.warn(CheckSync, name, text, fix)
 	default:
 		rep.ok(CheckSync, name, text)
@@ -101,7 +102,7 @@ func checkDiskSpeed(rep *report, name string, m *Machine) {
 
 // checkApplyLatency reports slow writes that the node has measured in normal operation.
 func checkApplyLatency(rep *report, n *Facts) {
-	if took := time.Duration(n.ApplyP99 * float64(time.Second)); took > syncBad {
+	if took := time.Duration(n.ApplyP99 * float64(time.Second)); took > syncFailLatency {
 		rep.warn(CheckSync, n.name(), fmt.Sprintf("since the node started, 1%% of writes took %v or more to reach the disk", took.Round(time.Millisecond)),
 			"put the data directory on a local SSD, and check for other writers: `iostat -x 1`")
 	}

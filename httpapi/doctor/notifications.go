@@ -34,22 +34,22 @@ type endpoint struct {
 
 // endpointResult summarizes the connection attempts of all nodes to one endpoint.
 type endpointResult struct {
-	users  []string          // receiver/integration
-	failed map[string]string // error by node
-	nodes  int
+	integrations []string          // receiver/integration
+	failed       map[string]string // error by node
+	nodes        int
 }
 
 // checkReceivers reports the receiver addresses that nodes cannot connect to.
 func checkReceivers(rep *report, nodes []*Facts) {
-	places := groupByEndpoint(rep, nodes)
-	for _, p := range slices.SortedFunc(maps.Keys(places), func(a, b endpoint) int { return cmp.Compare(a.address, b.address) }) {
-		o := places[p]
-		what := strings.Join(o.users, ", ")
+	endpoints := groupByEndpoint(rep, nodes)
+	for _, p := range slices.SortedFunc(maps.Keys(endpoints), func(a, b endpoint) int { return cmp.Compare(a.address, b.address) }) {
+		o := endpoints[p]
+		description := strings.Join(o.integrations, ", ")
 		if p.proxy {
-			what += " through a proxy"
+			description += " through a proxy"
 		}
 		for _, node := range slices.Sorted(maps.Keys(o.failed)) {
-			finding := fmt.Sprintf("the node cannot reach %s (%s): %s", p.address, what, o.failed[node])
+			finding := fmt.Sprintf("the node cannot reach %s (%s): %s", p.address, description, o.failed[node])
 			if len(o.failed) < o.nodes {
 				rep.fail(CheckReceivers, node, finding, "other nodes reach it: compare this machine's firewall, routes, DNS (/etc/resolv.conf) and proxy with theirs")
 			} else {
@@ -67,23 +67,23 @@ func checkReceivers(rep *report, nodes []*Facts) {
 // groupByEndpoint groups the connection attempts by endpoint. It reports the integrations whose
 // address is not known in advance as Unknown.
 func groupByEndpoint(rep *report, nodes []*Facts) map[endpoint]*endpointResult {
-	places := map[endpoint]*endpointResult{}
+	endpoints := map[endpoint]*endpointResult{}
 	for _, n := range nodes {
 		seen := map[endpoint]bool{}
 		for _, t := range n.Receivers {
-			user := t.Receiver + "/" + t.Integration
+			integration := t.Receiver + "/" + t.Integration
 			if t.Address == "" {
-				rep.unknown(CheckReceivers, n.name(), fmt.Sprintf("the address of %s is unknown: %s", user, t.Error), "send a test alert: `tocsin alert add`")
+				rep.unknown(CheckReceivers, n.name(), fmt.Sprintf("the address of %s is unknown: %s", integration, t.Error), "send a test alert: `tocsin alert add`")
 				continue
 			}
 			p := endpoint{t.Address, t.Proxy}
-			o := places[p]
+			o := endpoints[p]
 			if o == nil {
 				o = &endpointResult{failed: map[string]string{}}
-				places[p] = o
+				endpoints[p] = o
 			}
-			if !slices.Contains(o.users, user) {
-				o.users = append(o.users, user)
+			if !slices.Contains(o.integrations, integration) {
+				o.integrations = append(o.integrations, integration)
 			}
 			if !seen[p] {
 				seen[p] = true
@@ -94,7 +94,7 @@ func groupByEndpoint(rep *report, nodes []*Facts) map[endpoint]*endpointResult {
 			}
 		}
 	}
-	return places
+	return endpoints
 }
 
 // FailingIntegration is an integration whose recent notifications have failed.
@@ -110,11 +110,12 @@ type FailingIntegration struct {
 	Error string    `json:"error"`
 }
 
-// SlowSend describes the sends to one integration that have long been in flight on a node.
+// SlowSend describes the sends to one integration that have been in flight on a node for a long
+// time.
 type SlowSend struct {
 	Receiver    string `json:"receiver"`
 	Integration string `json:"integration"`
-	// Sends is their number, and Seconds is the age of the oldest.
+	// Sends is the number of these sends, and Seconds is the age of the oldest.
 	Sends   int `json:"sends"`
 	Seconds int `json:"seconds"`
 }
@@ -127,12 +128,12 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 	}
 	newest := slices.MaxFunc(nodes, func(a, b *Facts) int { return cmp.Compare(a.Node.Applied, b.Node.Applied) })
 	for _, x := range newest.Failing {
-		since := fmt.Sprintf("%s/%s since %s, %d times: %s", x.Receiver, x.Integration, x.Since.UTC().Format(time.DateTime+" UTC"), x.Times, x.Error)
+		details := fmt.Sprintf("%s/%s since %s, %d times: %s", x.Receiver, x.Integration, x.Since.UTC().Format(time.DateTime+" UTC"), x.Times, x.Error)
 		if x.Partly {
-			rep.warn(CheckDeliveries, "", "notifications are truncated or miss some recipients at "+since, "`tocsin deliveries` lists every notification")
+			rep.warn(CheckDeliveries, "", "notifications are truncated or miss some recipients at "+details, "`tocsin deliveries` lists every notification")
 			continue
 		}
-		rep.fail(CheckDeliveries, "", "notifications have been failing for "+since, "`tocsin deliveries --outcome failed` lists every attempt; Tocsin keeps retrying")
+		rep.fail(CheckDeliveries, "", "notifications have been failing for "+details, "`tocsin deliveries --outcome failed` lists every attempt; Tocsin keeps retrying")
 	}
 	for _, n := range nodes {
 		for _, s := range n.SlowSends {

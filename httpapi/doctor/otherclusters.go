@@ -15,8 +15,8 @@ type Forward struct {
 	// Status is the HTTP status, or 0 if there was no response.
 	Status int    `json:"status,omitempty"`
 	Error  string `json:"error,omitempty"`
-	// Ahead is how far the target's clock is ahead, and Valid is how long a forwarded alert fires
-	// there. Both are in seconds.
+	// Ahead is how far the target's clock is ahead. Valid is how long a forwarded alert keeps
+	// firing in the target unless it is refreshed. Both are in seconds.
 	Ahead float64 `json:"clock_ahead_seconds"`
 	Valid float64 `json:"valid_seconds"`
 }
@@ -32,7 +32,7 @@ func absOffset(ahead float64) time.Duration { return (time.Duration(ahead) * tim
 func checkForwards(rep *report, n *Facts) {
 	for _, t := range n.Forwards {
 		target := fmt.Sprintf("%s (receiver %s)", t.Address, t.Receiver)
-		off := absOffset(t.Ahead)
+		offset := absOffset(t.Ahead)
 		switch {
 		case t.Status == http.StatusUnauthorized || t.Status == http.StatusForbidden:
 			rep.fail(CheckForwards, n.name(), target+" rejects the token: "+t.Error,
@@ -42,10 +42,10 @@ func checkForwards(rep *report, n *Facts) {
 				"configure its base URL, with its route prefix if it has one; Alertmanager has had this API since 0.16")
 		case t.Error != "":
 			rep.fail(CheckForwards, n.name(), target+" does not accept alerts: "+t.Error, "check the address, that the target is running, and that the network allows the connection")
-		case off.Seconds() >= t.Valid/2:
-			rep.fail(CheckForwards, n.name(), fmt.Sprintf("the clock of %s is %s off: alerts resolve there too early or too late", target, off), clockFix)
-		case off >= maxSiteSkew:
-			rep.warn(CheckForwards, n.name(), fmt.Sprintf("the clock of %s is %s off", target, off), clockFix)
+		case offset.Seconds() >= t.Valid/2:
+			rep.fail(CheckForwards, n.name(), fmt.Sprintf("the clock of %s is %s off: alerts resolve there too early or too late", target, offset), clockFix)
+		case offset >= maxSiteSkew:
+			rep.warn(CheckForwards, n.name(), fmt.Sprintf("the clock of %s is %s off", target, offset), clockFix)
 		}
 	}
 	if n.Looped > 0 {
@@ -60,11 +60,12 @@ func checkForwards(rep *report, n *Facts) {
 // Partner describes the partner cluster, and how its configuration compares with this cluster's.
 type Partner struct {
 	model.PartnerStatus
-	// Mutual is set if the partner has a partner configured too.
+	// Mutual is set if the partner cluster is configured with a partner as well.
 	Mutual     bool `json:"mutual"`
 	SameRoutes bool `json:"same_routes"`
-	// HomeInBoth and HomeInNeither hold the labels of one group that is at home in both clusters or
-	// in neither. Each is empty if there is no such group.
+	// HomeInBoth holds the labels of a group that matches partner.home in both clusters, and
+	// HomeInNeither the labels of a group that matches it in neither. Each is empty if there is no
+	// such group.
 	HomeInBoth    string `json:"home_in_both,omitempty"`
 	HomeInNeither string `json:"home_in_neither,omitempty"`
 }

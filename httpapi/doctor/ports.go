@@ -40,7 +40,7 @@ func checkPeerPorts(rep *report, n *Facts, p *PeerProbe, udp udpLosses) {
 		rep.unknown(CheckPorts, n.name(), "the address of "+peer+" is unknown", "start "+peer+", or remove it with `tocsin raft remove-peer`")
 		return
 	}
-	var failures, open []string
+	var failures, openCommands []string
 	from, _, _ := net.SplitHostPort(n.Self.Raft)
 	for _, w := range []struct{ address, proto, err string }{
 		{p.Raft, "tcp", p.RaftTCP}, {p.Gossip, "tcp", p.GossipTCP}, {p.Gossip, "udp", p.GossipUDP},
@@ -50,12 +50,12 @@ func checkPeerPorts(rep *report, n *Facts, p *PeerProbe, udp udpLosses) {
 		}
 		_, port, _ := net.SplitHostPort(w.address)
 		failures = append(failures, fmt.Sprintf("%s/%s (%s)", w.address, w.proto, w.err))
-		open = append(open, fmt.Sprintf("ufw allow proto %s from %s to any port %s", w.proto, from, port))
+		openCommands = append(openCommands, fmt.Sprintf("ufw allow proto %s from %s to any port %s", w.proto, from, port))
 	}
 	if len(failures) == 0 {
 		return
 	}
-	fix := fmt.Sprintf("open the port on the machine of %s and on any firewall in between: `%s` (with firewalld: `firewall-cmd --permanent --add-port=PORT/PROTOCOL`)", peer, strings.Join(open, " && "))
+	fix := fmt.Sprintf("open the port on the machine of %s and on any firewall in between: `%s` (with firewalld: `firewall-cmd --permanent --add-port=PORT/PROTOCOL`)", peer, strings.Join(openCommands, " && "))
 	finding := fmt.Sprintf("the node cannot reach %s at %s", peer, strings.Join(failures, ", "))
 	if p.onlyUDP() {
 		rep.warn(CheckPorts, n.name(), finding+"; TCP is enough, but gossip is faster with both", udp.fix(n, p, peer))
@@ -92,7 +92,7 @@ func DescribeNetError(err error) string {
 type link struct{ from, to string }
 
 // udpLosses records the links on which only UDP fails. A lost ping does not show which machine
-// dropped it, or its reply, but the losses of the other nodes often do.
+// dropped the ping or its reply, but comparing the losses of all nodes often does.
 type udpLosses struct {
 	lost map[link]bool
 	// responded holds the facts of the nodes that responded, by ID.
@@ -116,20 +116,21 @@ func findUDPLosses(nodes []*Facts) udpLosses {
 
 func (r *PeerProbe) onlyUDP() bool { return r.GossipUDP != "" && r.GossipTCP == "" && r.RaftTCP == "" }
 
-// lostElsewhere reports whether UDP is lost between node and any peer except other.
-func (p udpLosses) lostElsewhere(node, other string) bool {
+// lostElsewhere reports whether UDP is lost between node and any peer other than exceptPeer.
+func (p udpLosses) lostElsewhere(node, exceptPeer string) bool {
 	for l := range p.lost {
-		if l.from == node && l.to != other || l.to == node && l.from != other {
+		if l.from == node && l.to != exceptPeer || l.to == node && l.from != exceptPeer {
 			return true
 		}
 	}
 	return false
 }
 
-// pingSucceeded reports whether node from has reported a reply from node to.
-func (p udpLosses) pingSucceeded(from, to string) bool {
-	n := p.responded[from]
-	return n != nil && slices.ContainsFunc(n.Peers, func(r PeerProbe) bool { return r.ID == to && r.GossipUDP == "" })
+// pingSucceeded reports whether the node fromID has received a reply to its ping from the node
+// toID.
+func (p udpLosses) pingSucceeded(fromID, toID string) bool {
+	n := p.responded[fromID]
+	return n != nil && slices.ContainsFunc(n.Peers, func(r PeerProbe) bool { return r.ID == toID && r.GossipUDP == "" })
 }
 
 // fix returns the fix for a ping that was lost between n and the peer with the given name.
@@ -143,15 +144,15 @@ func (p udpLosses) fix(n *Facts, r *PeerProbe, peer string) string {
 		return fmt.Sprintf("%s is hung, so it does not reply to pings; see the \"node responds\" check", peer)
 	}
 	const firewalld = " (with firewalld: `firewall-cmd --permanent --add-port=PORT/udp`)"
-	there, here := allow(n.Self.Gossip, r.Gossip), allow(r.Gossip, n.Self.Gossip)
+	ruleOnPeer, ruleOnNode := allow(n.Self.Gossip, r.Gossip), allow(r.Gossip, n.Self.Gossip)
 	returnPathOK := p.pingSucceeded(r.ID, string(n.Node.ID)) // The path from the peer to n works.
-	mine, theirs := p.lostElsewhere(string(n.Node.ID), r.ID), p.lostElsewhere(r.ID, string(n.Node.ID))
+	nodeLosesMore, peerLosesMore := p.lostElsewhere(string(n.Node.ID), r.ID), p.lostElsewhere(r.ID, string(n.Node.ID))
 	switch {
-	case returnPathOK, theirs && !mine:
-		return fmt.Sprintf("open the port on the machine of %s and on any firewall in between: %s%s", peer, there, firewalld)
-	case mine && !theirs:
-		return fmt.Sprintf("only pings to and from this node are lost: allow incoming UDP on the machine of %s itself: %s%s", n.name(), here, firewalld)
+	case returnPathOK, peerLosesMore && !nodeLosesMore:
+		return fmt.Sprintf("open the port on the machine of %s and on any firewall in between: %s%s", peer, ruleOnPeer, firewalld)
+	case nodeLosesMore && !peerLosesMore:
+		return fmt.Sprintf("only pings to and from this node are lost: allow incoming UDP on the machine of %s itself: %s%s", n.name(), ruleOnNode, firewalld)
 	default:
-		return fmt.Sprintf("the ping or its reply is lost: allow UDP on both machines and in between: on %s run %s, on %s run %s%s", peer, there, n.name(), here, firewalld)
+		return fmt.Sprintf("the ping or its reply is lost: allow UDP on both machines and in between: on %s run %s, on %s run %s%s", peer, ruleOnPeer, n.name(), ruleOnNode, firewalld)
 	}
 }

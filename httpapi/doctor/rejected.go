@@ -40,9 +40,9 @@ func describeRejected(all []RejectedSender) (finding, fix string) {
 	return finding, "if the sender is a Prometheus, " + IngestFix(reasons...)
 }
 
-// IngestFix explains how to give a token to a Prometheus that is rejected for the given reasons. No
-// reasons means that it has no token. Anonymous access is not suggested if all senders have a token
-// with the wrong role, because it would not help them.
+// IngestFix explains how to give a token to a Prometheus that is rejected for the given reasons. If
+// no reason is given, it assumes that the Prometheus has no token. Anonymous access is not
+// suggested if all senders have a token with the wrong role, because it would not help them.
 func IngestFix(reasons ...string) string {
 	fix := "run `tocsin token create prometheus --role ingest --to prometheus.token` on a node, " +
 		"copy the file to the Prometheus machine, and add `authorization: {credentials_file: FILE}` under alertmanagers in prometheus.yml"

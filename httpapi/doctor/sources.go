@@ -9,30 +9,30 @@ import (
 )
 
 const (
-	// minPosts is how often a source must have posted before it matters that a node has not
-	// received any of its posts.
+	// minPosts is how often a source must have posted before a node that received none of these
+	// posts is reported.
 	minPosts = 20
 	// sourceTimeout is how long a source may be silent before it counts as gone.
 	sourceTimeout = 5 * time.Minute
 )
 
 // checkSources reports sources that post to only some nodes. Nodes share their alerts, so this is
-// harmless until those nodes fail.
+// harmless until the nodes that receive the posts fail.
 func checkSources(rep *report, nodes []*Facts) {
 	if len(nodes) < 2 {
 		return
 	}
-	known := false
-	for name, by := range groupBySource(nodes) {
-		if by.posts < minPosts {
+	enoughPosts := false
+	for name, activity := range groupBySource(nodes) {
+		if activity.posts < minPosts {
 			continue
 		}
-		known = true
+		enoughPosts = true
 		var missed []string
 		for _, n := range nodes {
-			at, known := by.at[string(n.Node.ID)]
+			source, seen := activity.byNode[string(n.Node.ID)]
 			// A node that has just started may not have received a post yet.
-			if n.Time.Sub(n.Node.Started.Time) < sourceTimeout && !known || known && by.last.Sub(at.Last) < sourceTimeout {
+			if n.Time.Sub(n.Node.Started.Time) < sourceTimeout && !seen || seen && activity.last.Sub(source.Last) < sourceTimeout {
 				continue
 			}
 			missed = append(missed, n.name())
@@ -44,7 +44,7 @@ func checkSources(rep *report, nodes []*Facts) {
 		}
 	}
 	switch {
-	case known:
+	case enoughPosts:
 		rep.okIfUnreported(CheckSources, "", "all sources post to all nodes")
 	default:
 		rep.unknown(CheckSources, "", "not enough data yet: no Prometheus has sent enough batches", fmt.Sprintf("try again in about %d minutes", minPosts))
@@ -53,9 +53,9 @@ func checkSources(rep *report, nodes []*Facts) {
 
 // sourceActivity summarizes the posts of one source to all nodes.
 type sourceActivity struct {
-	posts uint64
-	last  time.Time
-	at    map[string]Source // by node ID
+	posts  uint64
+	last   time.Time
+	byNode map[string]Source // by node ID
 }
 
 func groupBySource(nodes []*Facts) map[string]*sourceActivity {
@@ -67,11 +67,11 @@ func groupBySource(nodes []*Facts) map[string]*sourceActivity {
 			}
 			h := out[s.Name]
 			if h == nil {
-				h = &sourceActivity{at: map[string]Source{}}
+				h = &sourceActivity{byNode: map[string]Source{}}
 				out[s.Name] = h
 			}
 			h.posts += s.Posts
-			h.at[string(n.Node.ID)] = s
+			h.byNode[string(n.Node.ID)] = s
 			if s.Last.After(h.last) {
 				h.last = s.Last
 			}

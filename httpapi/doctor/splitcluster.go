@@ -8,13 +8,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// DescribeSplitCluster returns the finding and the fix for a node in the given state that has
-// discovered r.
+// DescribeSplitCluster returns the finding and the fix for a node that has discovered r, a node on
+// the other side of a split. state is the state of the discovering node.
 func DescribeSplitCluster(r *model.SplitClusterNode, state model.NodeState) (finding, fix string) {
-	who := cmp.Or(r.Name, string(r.ID))
-	where := who
+	name := cmp.Or(r.Name, string(r.ID))
+	nameAndAddress := name
 	if r.Address != "" {
-		where += " at " + r.Address
+		nameAndAddress += " at " + r.Address
 	}
 	incarnation := fmt.Sprintf("incarnation %d", r.Incarnation.Number)
 	if !r.Incarnation.Begun.IsZero() {
@@ -22,16 +22,16 @@ func DescribeSplitCluster(r *model.SplitClusterNode, state model.NodeState) (fin
 	}
 	switch {
 	case r.Relation == model.IncarnationNewer && state != model.StateLeftBehind:
-		return fmt.Sprintf("%s is in a newer incarnation of this cluster (%s), but is unreachable over TCP, so this node keeps running: notifications may be duplicated", where, incarnation),
-			fmt.Sprintf("open the cluster port (TCP 9094 by default) between this node and %s", who)
+		return fmt.Sprintf("%s is in a newer incarnation of this cluster (%s), but is unreachable over TCP, so this node keeps running: notifications may be duplicated", nameAndAddress, incarnation),
+			fmt.Sprintf("open the cluster port (TCP 9094 by default) between this node and %s", name)
 	case r.Relation == model.IncarnationNewer:
-		return fmt.Sprintf("the cluster was recovered without this node: %s is in a newer incarnation (%s). This node is no longer a member, and notifies only while it reaches no other node", where, incarnation),
-			fmt.Sprintf("stop it, run `tocsin raft recover --rejoin` on its data directory, and start it with --cluster.peer naming %s", who)
+		return fmt.Sprintf("the cluster was recovered without this node: %s is in a newer incarnation (%s). This node is no longer a member, and notifies only while it reaches no other node", nameAndAddress, incarnation),
+			fmt.Sprintf("stop it, run `tocsin raft recover --rejoin` on its data directory, and start it with --cluster.peer naming %s", name)
 	case r.Relation == model.IncarnationOlder:
-		return fmt.Sprintf("%s is still in an older incarnation of this cluster (%s), which was recovered without it; its connections are refused", where, incarnation),
-			fmt.Sprintf("stop %s, run `tocsin raft recover --rejoin` on its data directory, and start it with --cluster.peer naming this node", who)
+		return fmt.Sprintf("%s is still in an older incarnation of this cluster (%s), which was recovered without it; its connections are refused", nameAndAddress, incarnation),
+			fmt.Sprintf("stop %s, run `tocsin raft recover --rejoin` on its data directory, and start it with --cluster.peer naming this node", name)
 	default:
-		return fmt.Sprintf("two clusters have this ID: %s belongs to a separate cluster with the same history (%s), so notifications are duplicated", where, incarnation),
+		return fmt.Sprintf("two clusters have this ID: %s belongs to a separate cluster with the same history (%s), so notifications are duplicated", nameAndAddress, incarnation),
 			"compare the two with `tocsin status` and `tocsin silence query`; stop all nodes of the cluster that you discard, run `tocsin raft recover --rejoin` on each, and start them with --cluster.peer naming a node of the other cluster"
 	}
 }
@@ -41,7 +41,7 @@ func checkSplitCluster(rep *report, nodes []*Facts) {
 	var leaders []string
 	for _, n := range nodes {
 		for i := range n.Cluster.SplitClusterNodes {
-			if r := &n.Cluster.SplitClusterNodes[i]; r.Relation != model.IncarnationNewer || n.Node.State != model.StateLeftBehind { // checkMembership reports the excluded case.
+			if r := &n.Cluster.SplitClusterNodes[i]; r.Relation != model.IncarnationNewer || n.Node.State != model.StateLeftBehind { // checkMembership reports a node that was left behind.
 				finding, fix := DescribeSplitCluster(r, n.Node.State)
 				rep.fail(CheckSplitCluster, n.name(), finding, fix)
 			}

@@ -21,16 +21,16 @@ const (
 )
 
 // inferFailure returns the failure mode of a node that sent no facts.
-func inferFailure(a *Response, nodes []*Facts) failureMode {
+func inferFailure(resp *Response, nodes []*Facts) failureMode {
 	out := failureUnknown
 	for _, n := range nodes {
 		for i := range n.Peers {
 			p := &n.Peers[i]
 			switch {
-			case p.ID != a.ID:
+			case p.ID != resp.ID:
 			case p.RaftTCP == connectionRefused:
 				return nodeDown
-			case p.RaftTCP == "" && a.TimedOut:
+			case p.RaftTCP == "" && resp.TimedOut:
 				return nodeHung
 			case p.RaftTCP == timedOut:
 				out = nodeUnreachable
@@ -41,29 +41,29 @@ func inferFailure(a *Response, nodes []*Facts) failureMode {
 }
 
 // checkUnresponsive reports a node that sent no facts.
-func checkUnresponsive(rep *report, a *Response, nodes []*Facts) {
+func checkUnresponsive(rep *report, resp *Response, nodes []*Facts) {
 	const logs = "`systemctl status tocsin`, `journalctl -u tocsin -n 50`"
-	name := nameOf(a)
-	if a.Removed {
+	name := nameOf(resp)
+	if resp.Removed {
 		rep.warn(CheckNode, name, "the node was removed from the cluster but is still running", removedFix)
 		return
 	}
-	switch inferFailure(a, nodes) {
+	switch inferFailure(resp, nodes) {
 	case nodeDown:
-		rep.fail(CheckNode, name, "the node is down: no process listens on its port ("+a.Error+")",
+		rep.fail(CheckNode, name, "the node is down: no process listens on its port ("+resp.Error+")",
 			"run `systemctl start tocsin` on its machine; if it does not stay up, see "+logs)
 	case nodeHung:
-		rep.fail(CheckNode, name, "the node is hung or suspended: its ports accept connections, but it does not respond ("+a.Error+")",
+		rep.fail(CheckNode, name, "the node is hung or suspended: its ports accept connections, but it does not respond ("+resp.Error+")",
 			"restart it, or run `ps -o stat,wchan -C tocsin` on its machine: in state T, resume it with `kill -CONT PID`; in state D, it is waiting for the disk")
 	case nodeUnreachable:
-		rep.fail(CheckNode, name, "the node is unreachable: its machine is down, or its ports are blocked ("+a.Error+")",
+		rep.fail(CheckNode, name, "the node is unreachable: its machine is down, or its ports are blocked ("+resp.Error+")",
 			"check that the machine is up; if it is, open the ports that the \"cluster port\" check lists")
 	default:
 		if allNonMembers(nodes) {
-			rep.unknown(CheckNode, name, "the node responds only to members: "+a.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")
+			rep.unknown(CheckNode, name, "the node responds only to members: "+resp.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")
 			return
 		}
-		rep.fail(CheckNode, name, "the node sent no diagnostics: "+a.Error, "on its machine, run "+logs+" and `tocsin doctor`")
+		rep.fail(CheckNode, name, "the node sent no diagnostics: "+resp.Error, "on its machine, run "+logs+" and `tocsin doctor`")
 	}
 }
 
@@ -77,4 +77,4 @@ func allNonMembers(nodes []*Facts) bool {
 	return len(nodes) > 0
 }
 
-func nameOf(a *Response) string { return cmp.Or(a.Name, a.ID) }
+func nameOf(resp *Response) string { return cmp.Or(resp.Name, resp.ID) }

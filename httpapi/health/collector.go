@@ -18,10 +18,11 @@ import (
 )
 
 const (
-	// collectTimeout limits collecting this node's facts, and clusterTimeout those of all nodes.
+	// collectTimeout limits collecting this node's facts. clusterTimeout limits collecting the
+	// facts of all nodes.
 	collectTimeout = 8 * time.Second
 	clusterTimeout = 12 * time.Second
-	// factsTTL is how long facts are cached, so that no client can make this node probe the others
+	// factsTTL is how long facts are cached, so that no client can make this node probe its peers
 	// continuously.
 	factsTTL = 3 * time.Second
 )
@@ -41,7 +42,8 @@ type CollectorOptions struct {
 	Sources *Sources
 	// Losses returns the posted alerts that were recently dropped or repaired.
 	Losses func() []model.Loss
-	// IsUnprovable reports whether the cluster has secrets, but none that a new node could prove.
+	// IsUnprovable reports whether the cluster has secrets, but none with which a new node could
+	// prove that it belongs to the cluster.
 	IsUnprovable func() bool
 	// CertificateExpiry returns the earliest expiry of the node's certificates, and LastBackup the
 	// time of its last scheduled backup. Each returns the zero time if there is none.
@@ -91,22 +93,22 @@ func (c *Collector) Collect(ctx context.Context) []doctor.Response {
 	defer cancel()
 	key := make([]byte, fileKeyBytes)
 	rand.Read(key) // never fails
-	var others []cluster.Examination
+	var peerResults []cluster.Examination
 	var wg sync.WaitGroup
-	wg.Go(func() { others = c.opts.Peers.Examine(ctx, key) })
+	wg.Go(func() { peerResults = c.opts.Peers.Examine(ctx, key) })
 	out := []doctor.Response{c.ownResponse(ctx, key)}
 	wg.Wait()
-	for _, x := range others {
-		a := doctor.Response{ID: string(x.ID), Name: x.Name, Removed: x.Removed}
+	for _, x := range peerResults {
+		resp := doctor.Response{ID: string(x.ID), Name: x.Name, Removed: x.Removed}
 		err := x.Err
 		if err == nil {
-			err = json.Unmarshal(x.Body, &a.Facts)
+			err = json.Unmarshal(x.Body, &resp.Facts)
 		}
 		if err != nil {
-			a.Facts, a.Error = nil, err.Error()
-			a.TimedOut = isTimeout(err)
+			resp.Facts, resp.Error = nil, err.Error()
+			resp.TimedOut = isTimeout(err)
 		}
-		out = append(out, a)
+		out = append(out, resp)
 	}
 	return out
 }
@@ -177,7 +179,7 @@ func (c *Collector) firingAlerts() iter.Seq[*alert.Alert] {
 	now := c.cluster.Now()
 	return func(yield func(*alert.Alert) bool) {
 		for r := range c.opts.Alerts.All() {
-			if a := r.Load(); !a.Resolved(now) && !yield(a) {
+			if resp := r.Load(); !resp.Resolved(now) && !yield(resp) {
 				return
 			}
 		}

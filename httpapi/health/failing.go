@@ -12,7 +12,8 @@ import (
 // historyLimit is the number of recent deliveries that are inspected.
 const historyLimit = 500
 
-// failureWindow is the maximum age of the latest failure. Retries are at most a few minutes apart.
+// failureWindow is how recent its latest failure must be for an integration to count as failing.
+// Retries are at most a few minutes apart.
 const failureWindow = 15 * time.Minute
 
 // partialFailureWindow replaces failureWindow for partial failures, which are not retried until the

@@ -10,7 +10,8 @@ import (
 // Nodes compare the files that the configuration refers to, such as passwords, without revealing
 // them. The collecting node sends a new random key to all nodes, and each responds with the MACs of
 // its files. The key never leaves the nodes, so the digests in an API response do not help to guess
-// a file. A node learns nothing that it could not have sent to itself with a configuration.
+// a file. The collecting node does know the key, but gains nothing: as a member, it could apply a
+// configuration that sends it the files.
 
 // fileKeyBytes is the size of the key.
 const fileKeyBytes = 32

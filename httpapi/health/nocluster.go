@@ -21,9 +21,9 @@ func (r *Reporter) describeNotifying() string {
 	if running == nil {
 		return "It has not loaded its configuration file yet and sends no notifications; check its log for errors in the file"
 	}
-	by := "its own file"
+	configName := "its own file"
 	if running.Rev > 0 {
-		by = fmt.Sprintf("version %d of the configuration, the last that it had", running.Rev)
+		configName = fmt.Sprintf("version %d of the configuration, the last that it had", running.Rev)
 	}
 	when := "once it reaches no other node that has a quorum"
 	if until := r.pausedUntil(); !until.IsZero() {
@@ -31,7 +31,7 @@ func (r *Reporter) describeNotifying() string {
 	} else if since := r.opts.Dispatcher.DegradedSince(); !since.IsZero() {
 		when = "since " + formatTime(since)
 	}
-	return "It notifies using " + by + " " + when + "; other nodes may send duplicates"
+	return "It notifies using " + configName + " " + when + "; other nodes may send duplicates"
 }
 
 // noClusterLogInterval is how often an unchanged warning about a missing cluster is repeated.

@@ -25,11 +25,11 @@ func (c *Collector) probeForwards(ctx context.Context) []doctor.Forward {
 	defer cancel()
 	out := make([][]doctor.Forward, len(running.Receivers))
 	var probes sync.WaitGroup
-	for at, name := range slices.Sorted(maps.Keys(running.Receivers)) {
+	for index, name := range slices.Sorted(maps.Keys(running.Receivers)) {
 		probes.Go(func() {
 			for _, i := range running.Receivers[name].Integrations {
 				for _, p := range i.Probe(ctx, c.cluster.Now) {
-					out[at] = append(out[at], doctor.Forward{
+					out[index] = append(out[index], doctor.Forward{
 						Receiver: name, Address: p.Host, Status: p.Status, Error: doctor.DescribeNetError(p.Err),
 						Ahead: p.Ahead.Seconds(), Valid: i.ForwardTTL().Seconds(),
 					})
@@ -54,23 +54,23 @@ func (r *Reporter) partnerStatus() *model.PartnerStatus {
 // partnerFacts compares this cluster's configuration with the partner's. It returns nil if there is
 // no partner.
 func (r *Reporter) partnerFacts() *doctor.Partner {
-	s, theirs := r.opts.Partner.Status()
+	s, partnerTerms := r.opts.Partner.Status()
 	running := r.opts.Configs.Running()
 	if s == nil || running == nil {
 		return nil
 	}
-	f := &doctor.Partner{PartnerStatus: *s, Mutual: len(theirs.Home) > 0, SameRoutes: theirs.Routes == running.RoutesHash()}
-	matchers, err := match.Parse(theirs.Home)
+	f := &doctor.Partner{PartnerStatus: *s, Mutual: len(partnerTerms.Home) > 0, SameRoutes: partnerTerms.Routes == running.RoutesHash()}
+	matchers, err := match.Parse(partnerTerms.Home)
 	if err != nil {
 		f.Error = "its partner.home cannot be parsed: " + err.Error()
 		return f
 	}
-	theirHome := match.NewSet(matchers)
+	partnerHome := match.NewSet(matchers)
 	home, away := r.opts.Dispatcher.SharedGroups()
-	if i := slices.IndexFunc(home, theirHome.Match); i >= 0 {
+	if i := slices.IndexFunc(home, partnerHome.Match); i >= 0 {
 		f.HomeInBoth = home[i].String()
 	}
-	if rest := slices.DeleteFunc(away, theirHome.Match); len(rest) > 0 {
+	if rest := slices.DeleteFunc(away, partnerHome.Match); len(rest) > 0 {
 		f.HomeInNeither = rest[0].String()
 	}
 	return f

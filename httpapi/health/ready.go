@@ -17,10 +17,11 @@ var (
 // Ready returns an error while alerts should go to other nodes, or while a rolling update must not
 // continue.
 //
-// A node without a cluster is ready once it notifies on its own; otherwise nodes that are started
-// one after the other would never form a cluster. A node that has discovered a cluster is not ready
-// until it has a vote there, because an update could take down the majority. A former member is
-// ready only while it notifies, which it does if it reaches no node with a quorum.
+// A node without a cluster is ready once it notifies on its own. Otherwise, if each node is started
+// only when the previous one is ready, the nodes would never form a cluster. A node that has
+// discovered a cluster is not ready until it is a voter, because a rolling update could otherwise
+// take down the majority. A former member is ready only while it notifies, which it does if it
+// reaches no node with a quorum.
 func (r *Reporter) Ready() error {
 	s := r.opts.Cluster.Status()
 	notifying := !r.opts.Dispatcher.DegradedSince().IsZero() && !r.opts.Dispatcher.DefersToPeers() && r.opts.Configs.Running() != nil

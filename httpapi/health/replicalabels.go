@@ -18,13 +18,14 @@ const (
 	maxValues = 5
 )
 
-// duplicateKey identifies an alert without one of its labels.
+// duplicateKey is shared by alerts that differ only in one label. otherLabelsHash is the hash of
+// the remaining labels.
 type duplicateKey struct {
-	label string
-	rest  uint64
+	label           string
+	otherLabelsHash uint64
 }
 
-// duplicates describes the alerts that share a duplicateKey.
+// duplicateSet describes the alerts that share a duplicateKey.
 type duplicateSet struct {
 	values  []string
 	example string
@@ -92,7 +93,8 @@ func appendValue(list []string, s string) []string {
 }
 
 // isReplicaLabel reports whether label is commonly used to distinguish Prometheus replicas. Labels
-// such as instance or cluster are not: alerts that differ only in them are about different things.
+// such as instance or cluster do not count, because alerts that differ in them are about different
+// things.
 func isReplicaLabel(label string) bool {
 	label = strings.ToLower(label)
 	return strings.Contains(label, "replica") ||

@@ -83,7 +83,7 @@ type ReporterOptions struct {
 // Reporter describes the condition of a node. It is safe for concurrent use.
 type Reporter struct {
 	opts ReporterOptions
-	// failing is the result of the last call of failingIntegrations by Run, or nil.
+	// failing is the latest result of failingIntegrations, which Run refreshes. It is nil at first.
 	failing atomic.Pointer[[]doctor.FailingIntegration]
 }
 

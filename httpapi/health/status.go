@@ -25,8 +25,8 @@ func (r *Reporter) Status() model.Status {
 	return s
 }
 
-// warnings returns one sentence for each problem that s has no field for. Viewers can read them, so
-// they do not name the senders of alerts.
+// warnings returns one sentence for each problem that s has no field for. Viewers can read the
+// warnings, so the text does not name the senders of alerts.
 func (r *Reporter) warnings(s *model.Status) (all []string) {
 	for _, p := range s.AbsentPeers {
 		all = append(all, fmt.Sprintf("--cluster.peer: %s; correct it, or remove it if that machine is gone", p))

@@ -81,7 +81,7 @@ func (in *Ingester) Ingest(r *http.Request, version string) (alert.Batch, error)
 	defer span.End()
 	buf := bufferPool.Get().(*requestBuffers)
 	defer buf.release()
-	defer r.Body.Close() // the body does not count against the server's limit while the response is written
+	defer r.Body.Close() // release the body's share of the server's memory budget before the response is written
 	body, err := readBody(r, buf.body)
 	if err != nil {
 		in.RecordRejected(r, err)

@@ -21,7 +21,7 @@ func enforceTeam(ctx context.Context, b *alert.Batch) {
 		switch {
 		case !t.Matchers.Match(a.Labels):
 			b.Reject(access.TeamError(t, fmt.Sprintf("the alert %.100q does not match %.200s", a.Labels.Get("alertname"), t.Matchers)))
-		case route.IsStorm(a.Labels): // it would go to any receiver, past the routes
+		case route.IsStorm(a.Labels): // a storm alert bypasses the routes, so it could reach any receiver
 			b.Reject(access.TeamError(t, "only Tocsin raises "+route.StormAlertName))
 		default:
 			return false

@@ -12,15 +12,15 @@ const (
 	// smallBodyBytes is the size up to which a request never waits, so that an alert from a quiet
 	// source overtakes a flood from another.
 	smallBodyBytes = 16 << 10
-	// shedDelay is the wait from which the node counts as overloaded.
+	// A request that has waited for shedDelay or longer treats the node as overloaded.
 	shedDelay = 100 * time.Millisecond
 	// waitTimeout ends the wait, so that one expensive request cannot hold up all others. It is
 	// less than alert.LateThreshold.
 	waitTimeout = 500 * time.Millisecond
 )
 
-// throttle limits large requests to all CPUs but one, which is left for notifications. The server's
-// limit on bodies also limits how many requests wait.
+// throttle lets large requests use all CPUs but one, which is left for notifications. The number of
+// waiting requests is limited by the server's budget for request bodies.
 type throttle struct {
 	slots        chan struct{}
 	waited, shed prometheus.Counter

@@ -31,10 +31,10 @@ const (
 	maxEntries = 100_000
 )
 
-// Build returns the report for the period from since, inclusive, to until, exclusive.
+// Build returns the report for the period [since, until).
 func Build(src Sources, since, until time.Time) (apitypes.Report, error) {
 	r := apitypes.Report{Since: model.At(since), Until: model.At(until), Failed: []apitypes.ReportFailure{}, Silences: []apitypes.ReportSilence{}, Changes: []apitypes.ReportChange{}}
-	n := counter{from: model.MillisOf(since), to: model.MillisOf(until), groups: make(map[key]*groupCount), failed: make(map[key]*apitypes.ReportFailure)}
+	n := counter{from: model.MillisOf(since), to: model.MillisOf(until), groups: make(map[receiverKey]*groupCount), failed: make(map[receiverKey]*apitypes.ReportFailure)}
 	if err := n.read(src.Deliveries, &r); err != nil {
 		return r, fmt.Errorf("read the notification history: %w", err)
 	}
@@ -55,27 +55,27 @@ func Build(src Sources, since, until time.Time) (apitypes.Report, error) {
 	return r, nil
 }
 
-// key identifies a group or an integration of a receiver.
-type key struct{ receiver, name string }
+// receiverKey identifies a group or an integration of a receiver.
+type receiverKey struct{ receiver, name string }
 
 // groupCount counts the notifications of a group by integration.
 type groupCount struct {
-	by   map[string]int
-	last model.Millis
+	byIntegration map[string]int
+	last          model.Millis
 }
 
 // counter accumulates history entries, from newest to oldest.
 type counter struct {
 	from, to model.Millis
-	groups   map[key]*groupCount
-	failed   map[key]*apitypes.ReportFailure
-	// works holds the integrations with a success that is newer than the current entry.
-	works map[key]bool
+	groups   map[receiverKey]*groupCount
+	failed   map[receiverKey]*apitypes.ReportFailure
+	// hasLaterSuccess holds the integrations with a success that is newer than the current entry.
+	hasLaterSuccess map[receiverKey]bool
 }
 
 // read counts history entries until it reaches one from before the period.
 func (n *counter) read(deliveries func(model.HistoryQuery) ([]model.Delivery, error), r *apitypes.Report) error {
-	n.works = make(map[key]bool)
+	n.hasLaterSuccess = make(map[receiverKey]bool)
 	q := model.HistoryQuery{NoPings: true, Limit: pageSize}
 	for range maxEntries / pageSize {
 		entries, err := deliveries(q)
@@ -101,37 +101,37 @@ func (n *counter) read(deliveries func(model.HistoryQuery) ([]model.Delivery, er
 }
 
 func (n *counter) count(d *model.Delivery, r *apitypes.Report) {
-	to := key{d.Key.Receiver, d.Key.Integration}
+	integration := receiverKey{d.Key.Receiver, d.Key.Integration}
 	if d.Outcome != model.OutcomeSent {
-		f := n.failed[to]
+		f := n.failed[integration]
 		if f == nil {
-			f = &apitypes.ReportFailure{Receiver: to.receiver, Integration: to.name, Last: model.AtMillis(d.At), Error: d.Error, Works: n.works[to]}
-			n.failed[to] = f
+			f = &apitypes.ReportFailure{Receiver: integration.receiver, Integration: integration.name, Last: model.AtMillis(d.At), Error: d.Error, Works: n.hasLaterSuccess[integration]}
+			n.failed[integration] = f
 		}
 		f.Times++
 		return
 	}
-	n.works[to] = true
+	n.hasLaterSuccess[integration] = true
 	if d.Firing == 0 {
 		r.Resolved++
 		return
 	}
 	r.Firing++
-	group := key{d.Key.Receiver, d.Key.Group}
+	group := receiverKey{d.Key.Receiver, d.Key.Group}
 	g := n.groups[group]
 	if g == nil {
-		g = &groupCount{by: make(map[string]int)}
+		g = &groupCount{byIntegration: make(map[string]int)}
 		n.groups[group] = g
 	}
-	g.by[d.Key.Integration]++
+	g.byIntegration[d.Key.Integration]++
 	g.last = max(g.last, d.At)
 }
 
 // fill stores the totals in r, highest counts first.
 func (n *counter) fill(r *apitypes.Report) {
 	groups := make([]apitypes.ReportGroup, 0, len(n.groups))
-	for at, g := range n.groups {
-		groups = append(groups, apitypes.ReportGroup{Group: at.name, Receiver: at.receiver, Times: slices.Max(slices.Collect(maps.Values(g.by))), Last: model.AtMillis(g.last)})
+	for key, g := range n.groups {
+		groups = append(groups, apitypes.ReportGroup{Group: key.name, Receiver: key.receiver, Times: slices.Max(slices.Collect(maps.Values(g.byIntegration))), Last: model.AtMillis(g.last)})
 	}
 	slices.SortFunc(groups, func(a, b apitypes.ReportGroup) int {
 		return cmp.Or(cmp.Compare(b.Times, a.Times), b.Last.Compare(a.Last.Time), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Receiver, b.Receiver))

@@ -35,7 +35,7 @@ func Status(kind model.ErrorKind) int {
 	}
 }
 
-// SetRetryAfter sets the Retry-After header, in whole seconds, if a retry may cure e.
+// SetRetryAfter sets the Retry-After header, in whole seconds, if retrying after e may succeed.
 func SetRetryAfter(w http.ResponseWriter, e *model.Error) {
 	if e.Temporary() || e.RetryAfter > 0 {
 		delay := cmp.Or(max(e.RetryAfter, 0), defaultRetryDelay)
@@ -43,7 +43,8 @@ func SetRetryAfter(w http.ResponseWriter, e *model.Error) {
 	}
 }
 
-// WithHint returns the message of e followed by its hint, for responses that have one text.
+// WithHint returns the message of e followed by its hint, for response formats that have no
+// separate field for a hint.
 func WithHint(e *model.Error) string {
 	if e.Hint == "" {
 		return e.Error()

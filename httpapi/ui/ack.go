@@ -36,7 +36,7 @@ func (vb *viewBuilder) acksOf(a *dispatcher.GroupedAlert) []*model.Ack {
 // unacknowledge them. params are the query parameters that select those groups.
 func (vb *viewBuilder) offerAck(r *row, groups []*why.Group, params ...string) {
 	var first *model.Ack
-	one := true
+	singleAck := true
 	for _, g := range groups {
 		a := vb.ui.svc.Why.Ack(g)
 		if a == nil {
@@ -48,10 +48,10 @@ func (vb *viewBuilder) offerAck(r *row, groups []*why.Group, params ...string) {
 		if first == nil {
 			first = a
 		}
-		one = one && a.ID == first.ID
+		singleAck = singleAck && a.ID == first.ID
 	}
 	r.Acked, r.Verdict = true, why.AckVerdict(first)
-	if vb.canWrite && one {
+	if vb.canWrite && singleAck {
 		r.Unack = buildURL("ack-end", append([]string{"ack", first.ID}, params...)...)
 	}
 }
@@ -69,11 +69,11 @@ func (u *UI) getAck(c echo.Context) error {
 	q = url.Values{"group": q["group"], "alertname": q["alertname"], "q": {a.Text}, "receiver": {a.Receiver}, "severity": {a.Severity}}
 	chosen, _ := vb.selectAlerts(ctx, q)
 	b.Preview = newPreview(chosen, false, vb)
-	switch on := vb.ackOfAll(chosen); {
+	switch existing := vb.ackOfAll(chosen); {
 	case len(chosen) == 0:
 		b.Lead, b.Hint = "Nothing to acknowledge", "These alerts are resolved, silenced, inhibited or muted."
-	case on != nil:
-		b.Lead, b.Hint = on.By+" is on it already", on.Comment
+	case existing != nil:
+		b.Lead, b.Hint = existing.By+" is on it already", existing.Comment
 	default:
 		b.Lead, b.Hint = b.Preview.Summary()+" firing", "Others see that you are on it, and repeats stop. New alerts still notify."
 		b.Action, b.Button = "ack?"+q.Encode(), "Acknowledge "+b.Preview.Summary()
@@ -81,16 +81,17 @@ func (u *UI) getAck(c echo.Context) error {
 	return u.show(c, "comment", frame{Title: "Acknowledge", Body: b})
 }
 
-// ackOfAll returns an acknowledgement of one of the alerts, or nil unless all are acknowledged.
-func (vb *viewBuilder) ackOfAll(alerts []*dispatcher.GroupedAlert) (one *model.Ack) {
+// ackOfAll returns nil unless all of the alerts are acknowledged. If they are, it returns one of
+// their acknowledgements.
+func (vb *viewBuilder) ackOfAll(alerts []*dispatcher.GroupedAlert) (found *model.Ack) {
 	for _, a := range alerts {
 		acks := vb.acksOf(a)
 		if len(acks) == 0 {
 			return nil
 		}
-		one = acks[0]
+		found = acks[0]
 	}
-	return one
+	return found
 }
 
 // postAck acknowledges the alerts of the selected groups or of a search. It redirects to the group
@@ -125,11 +126,11 @@ func (u *UI) endAck(c echo.Context) error {
 }
 
 // afterAckURL returns the view to show after a change: the group or the list.
-func afterAckURL(q url.Values, done ...string) string {
+func afterAckURL(q url.Values, toastParams ...string) string {
 	if len(q["group"]) != 1 || q.Get("group") == "" {
-		return buildURL("./", done...)
+		return buildURL("./", toastParams...)
 	}
-	return buildURL("group", append(done, "id", q.Get("group"))...)
+	return buildURL("group", append(toastParams, "id", q.Get("group"))...)
 }
 
 // ackToast returns the toast for the previous acknowledgement action, from the query parameters.

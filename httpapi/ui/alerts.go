@@ -36,13 +36,14 @@ type alertsBody struct {
 	// Resolved lists the groups that resolved in the last 24 hours.
 	Resolved []resolvedGroup
 	Silences int
-	Unready  bool
-	// Silence is the URL for silencing the Silencing alerts that the query selects. It is empty if
-	// the query selects everything, or if the caller may not write.
-	Silence   string
-	Silencing int
-	// This page shows the entries From to To, out of Of. Next is the number of the next page, or 0.
-	From, To, Of, Next int
+	NoConfig bool
+	// Silence is the URL for silencing the alerts that the query selects, and SilenceCount is their
+	// number. Silence is empty if the query selects everything, or if the caller may not write.
+	Silence      string
+	SilenceCount int
+	// This page shows the entries numbered From to To, out of Total. Next is the number of the next
+	// page, or 0.
+	From, To, Total, Next int
 }
 
 // section holds the rows of one severity, or of one value of a label.
@@ -53,10 +54,10 @@ type section struct {
 
 func (vb *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
 	chosen := a.search(ctx, vb.groups)
-	b := alertsBody{Query: a, Counts: countAlerts(chosen), Silences: vb.activeSilences(), Unready: vb.ui.svc.Versions.Active() == nil}
+	b := alertsBody{Query: a, Counts: countAlerts(chosen), Silences: vb.activeSilences(), NoConfig: vb.ui.svc.Versions.Active() == nil}
 	b.Counts.Unattended = vb.hasUnattended(chosen)
-	b.Silencing = b.Counts.severity(a.Severity)
-	if vb.canWrite && a.IsFiltered() && a.State == "" && b.Silencing > 0 {
+	b.SilenceCount = b.Counts.severity(a.Severity)
+	if vb.canWrite && a.IsFiltered() && a.State == "" && b.SilenceCount > 0 {
 		b.Silence = a.silenceURL()
 	}
 	b.Chips = countChips(a, b.Counts)
@@ -67,17 +68,17 @@ func (vb *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
 	}
 	entries := foldGroups(groups, a.By)
 	vb.foldLines = linesPerFold(entries)
-	at := len(entries)
+	firstHeld := len(entries)
 	for i, e := range entries {
 		if e[0].Held && a.State == "" {
-			at = i
+			firstHeld = i
 			break
 		}
 	}
 	b.By = labelsToGroupBy(vb.groups, a.By)
-	sortBySection(entries[:at], a.By)
-	b.addPage(vb, entries[:at], a.Page)
-	held := entries[at:]
+	sortBySection(entries[:firstHeld], a.By)
+	b.addPage(vb, entries[:firstHeld], a.Page)
+	held := entries[firstHeld:]
 	if b.From <= 1 {
 		for _, e := range held[:min(len(held), pageSize)] {
 			b.Held = append(b.Held, vb.row(e))
@@ -92,18 +93,18 @@ func (vb *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
 
 // addPage adds the entries of the given page to b, in sections.
 func (b *alertsBody) addPage(vb *viewBuilder, entries []entry, page int) {
-	first := pageSize
+	firstPageSize := pageSize
 	for i := range min(len(entries), maxFirstPage) {
 		if entries[i][0].Severity == alert.Critical {
-			first = max(first, i+1)
+			firstPageSize = max(firstPageSize, i+1)
 		}
 	}
-	from, to := 0, first
+	from, to := 0, firstPageSize
 	if page > 1 {
-		from, to = first+(page-2)*pageSize, first+(page-1)*pageSize
+		from, to = firstPageSize+(page-2)*pageSize, firstPageSize+(page-1)*pageSize
 	}
 	from, to = min(from, len(entries)), min(to, len(entries))
-	b.From, b.To, b.Of = from+1, to, len(entries)
+	b.From, b.To, b.Total = from+1, to, len(entries)
 	if to < len(entries) {
 		b.Next = max(page, 1) + 1
 	}
@@ -124,9 +125,9 @@ func (vb *viewBuilder) row(e entry) row {
 }
 
 func (vb *viewBuilder) activeSilences() int {
-	n, at := 0, model.MillisOf(vb.now)
+	n, firstHeld := 0, model.MillisOf(vb.now)
 	for s := range vb.ui.svc.Silences.Silences() {
-		if s.State(at) == model.SilenceActive {
+		if s.State(firstHeld) == model.SilenceActive {
 			n++
 		}
 	}
@@ -147,12 +148,12 @@ func (u *UI) getAlerts(c echo.Context) error {
 // role.
 func (u *UI) showCached(c echo.Context, name string, a *alertQuery) error {
 	ctx := c.Request().Context()
-	who := access.Actor(ctx)
-	key := fmt.Sprint(name, a.PageURL(a.Page), access.May(ctx, access.Operator), hasToken(who), access.SignedIn(who) == "")
+	actor := access.Actor(ctx)
+	key := fmt.Sprint(name, a.PageURL(a.Page), access.May(ctx, access.Operator), hasToken(actor), access.SignedIn(actor) == "")
 	status := u.svc.Status()
-	page, err := u.cache.page(key, fmt.Sprint(clusterHealth(&status), otherNodes(&status)), u.currentSnapshot, func(now *snapshot) ([]byte, error) {
+	page, err := u.cache.page(key, fmt.Sprint(clusterHealth(&status), otherNodes(&status)), u.currentSnapshot, func(snap *snapshot) ([]byte, error) {
 		ctx := context.WithoutCancel(ctx) // other callers may be waiting for this page
-		f := u.builderFor(ctx, now).alertsFrame(ctx, a)
+		f := u.builderFor(ctx, snap).alertsFrame(ctx, a)
 		f.User = userPlaceholder
 		if f.Wall = name == "wall"; f.Wall {
 			f.Pane, f.Body = false, wallBody(f.Body.(alertsBody))
@@ -162,7 +163,7 @@ func (u *UI) showCached(c echo.Context, name string, a *alertQuery) error {
 	if err != nil {
 		return err
 	}
-	return u.writePage(c, 0, page.withUser(describeUser(who)))
+	return u.writePage(c, 0, page.withUser(describeUser(actor)))
 }
 
 // alertsFrame returns the alerts view.

@@ -37,15 +37,15 @@ func (u *UI) newBuilder(ctx context.Context) *viewBuilder {
 	return u.builderFor(ctx, u.currentSnapshot())
 }
 
-// eachAlert calls do once for each alert.
-func (vb *viewBuilder) eachAlert(do func(*dispatcher.GroupedAlert)) {
+// eachAlert calls visit once for each alert, even if it is in several groups.
+func (vb *viewBuilder) eachAlert(visit func(*dispatcher.GroupedAlert)) {
 	seen := make(map[model.AlertHash]struct{})
 	for i := range vb.groups {
 		for j := range vb.groups[i].Alerts {
 			a := &vb.groups[i].Alerts[j]
-			if _, twice := seen[a.Alert.Hash]; !twice {
+			if _, duplicate := seen[a.Alert.Hash]; !duplicate {
 				seen[a.Alert.Hash] = struct{}{}
-				do(a)
+				visit(a)
 			}
 		}
 	}

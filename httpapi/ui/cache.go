@@ -27,7 +27,7 @@ type pageCache struct {
 // snapshot holds the groups at one moment. It is immutable.
 type snapshot struct {
 	groups []dispatcher.GroupView
-	// rev is Options.Revision before the groups were read, and took is the duration of the read.
+	// rev is Services.Revision before the groups were read, and took is the duration of the read.
 	rev  uint64
 	at   time.Time
 	took time.Duration
@@ -73,8 +73,8 @@ func (u *UI) currentSnapshot() *snapshot {
 }
 
 // page returns the page for key, and renders it again if the snapshot or clusterState has changed.
-// While it is being rendered, other callers get the previous page if that is recent. If they
-// waited, they would use up --web.get-concurrency.
+// While the page is being rendered, other callers get the previous page if it is recent, because
+// waiting callers would use up --web.get-concurrency.
 func (s *pageCache) page(key, clusterState string, getSnapshot func() *snapshot, render func(*snapshot) ([]byte, error)) (*renderedPage, error) {
 	s.mu.Lock()
 	p := s.pages[key]
@@ -93,15 +93,15 @@ func (s *pageCache) page(key, clusterState string, getSnapshot func() *snapshot,
 		p.renderMu.Lock()
 	}
 	defer p.renderMu.Unlock()
-	now := getSnapshot()
-	if e := p.last.Load(); e != nil && e.at.Equal(now.at) && e.clusterState == clusterState {
+	snap := getSnapshot()
+	if e := p.last.Load(); e != nil && e.at.Equal(snap.at) && e.clusterState == clusterState {
 		return &e.page, nil
 	}
-	body, err := render(now)
+	body, err := render(snap)
 	if err != nil {
 		return nil, err
 	}
-	e := &cachedPage{renderedPage{body, computeETag(body)}, now.at, clusterState}
+	e := &cachedPage{renderedPage{body, computeETag(body)}, snap.at, clusterState}
 	p.last.Store(e)
 	return &e.page, nil
 }

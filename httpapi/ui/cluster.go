@@ -18,10 +18,10 @@ type clusterBody struct {
 	Title, Effect string
 	Nodes         []nodeRow
 	// Steps lists what the operator should do, if anything.
-	Steps   []string
-	Pending int
-	Watched model.Heartbeats
-	Facts   [][2]string
+	Steps      []string
+	Pending    int
+	Heartbeats model.Heartbeats
+	Facts      [][2]string
 }
 
 type nodeRow struct {
@@ -34,7 +34,7 @@ type nodeRow struct {
 
 func (u *UI) getCluster(c echo.Context) error {
 	st := u.svc.Status()
-	b := clusterBody{Pending: st.Node.PendingDeliveries, Watched: u.svc.Heartbeats.List()}
+	b := clusterBody{Pending: st.Node.PendingDeliveries, Heartbeats: u.svc.Heartbeats.List()}
 	voters, up := 0, 0
 	var down []string
 	for i := range st.Peers {
@@ -69,17 +69,17 @@ func (u *UI) getCluster(c echo.Context) error {
 // describeTolerance returns how many nodes are up, and how many more may fail.
 func describeTolerance(up, voters int) (title, effect string) {
 	title = fmt.Sprintf("%d of %d nodes are up", up, voters)
-	switch left := up - voters/2 - 1; {
+	switch spare := up - voters/2 - 1; {
 	case voters <= 1:
 		return "Single node", "If it fails, no one is notified. Add two nodes."
-	case left < 0:
+	case spare < 0:
 		return title, "Notifications are still sent, but may be delayed or duplicated. Silences last an hour at most, and the configuration cannot be changed."
-	case left == 0:
+	case spare == 0:
 		return title, "If one more fails, notifications may be delayed or duplicated."
-	case left == 1:
+	case spare == 1:
 		return title, "Any one may fail without effect."
 	default:
-		return title, fmt.Sprintf("Any %d may fail without effect.", left)
+		return title, fmt.Sprintf("Any %d may fail without effect.", spare)
 	}
 }
 

@@ -17,12 +17,12 @@ import (
 type configBody struct {
 	Active   uint64
 	Versions []versionRow
-	// From and To are the compared versions. From is 0 if To is the first.
+	// From and To are the compared versions. From is 0 if To is the oldest version.
 	From, To uint64
 	Lines    []diffLine
 	Secrets  []string
-	// Same is set if the two versions are equivalent.
-	Same bool
+	// Equivalent is set if the two versions are equivalent.
+	Equivalent bool
 	// Rollback is set if To is not the active version and the caller may roll back to it.
 	Rollback *rollback
 }
@@ -93,7 +93,7 @@ func (u *UI) addDiff(b *configBody) error {
 	if err != nil {
 		return fmt.Errorf("compare version %d with %d: %w", b.From, b.To, err)
 	}
-	b.Secrets, b.Same = d.Secrets, d.Empty()
+	b.Secrets, b.Equivalent = d.Secrets, d.Empty()
 	for line := range strings.Lines(d.Text) {
 		if len(b.Lines) == maxDiff {
 			b.Lines = append(b.Lines, diffLine{"gap", "Truncated. Run `tocsin config diff` for the rest."})

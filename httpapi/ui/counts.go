@@ -45,8 +45,8 @@ func countChips(a *alertQuery, c counts) []countChip {
 }
 
 // setToggle makes the chip select value, or clear the parameter if value is already selected.
-func (c *countChip) setToggle(a *alertQuery, param, now, value string) {
-	if c.Selected = now == value; c.Selected {
+func (c *countChip) setToggle(a *alertQuery, param, current, value string) {
+	if c.Selected = current == value; c.Selected {
 		value = ""
 	}
 	c.URL = a.With(param, value)
@@ -67,7 +67,7 @@ func countAlerts(views []dispatcher.GroupView) counts {
 		for j := range views[i].Alerts {
 			a := &views[i].Alerts[j]
 			if len(a.Receivers) != 1 {
-				if _, twice := seen[a.Alert.Hash]; twice {
+				if _, duplicate := seen[a.Alert.Hash]; duplicate {
 					continue
 				}
 				seen[a.Alert.Hash] = struct{}{}

@@ -21,9 +21,9 @@ func (u *UI) showSilenceError(c echo.Context, err error) error {
 	})
 }
 
-// Unavailable responds to a change that was rejected before its handler ran, with the
+// ShowUnavailable responds to a change that was rejected before its handler ran, with the
 // Alerts view and the reason.
-func (u *UI) Unavailable(c echo.Context, err error) error { return u.showAlertsError(c, err) }
+func (u *UI) ShowUnavailable(c echo.Context, err error) error { return u.showAlertsError(c, err) }
 
 // describeError returns the status and the message for a failed change.
 func (u *UI) describeError(err error) (int, string) {

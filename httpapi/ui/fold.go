@@ -9,19 +9,19 @@ import (
 	"tocsin/dispatcher/why"
 )
 
-// minFold is the number of groups with the same alert name from which they are folded.
+// minFold is the smallest number of similar groups that are folded into one row.
 const minFold = 3
 
 // entry is an item of the list: one group, or a fold of groups with the same alert name, severity
 // and state.
 type entry []*why.Group
 
-// foldGroups sorts groups by urgency and folds similar ones. If by is set, only groups with the
-// same value of that label are folded. A fold takes the position of its first group.
-func foldGroups(groups []why.Group, by string) []entry {
-	type kind struct {
+// foldGroups sorts groups by urgency and folds similar ones. If sectionLabel is set, only groups
+// with the same value of that label are folded. A fold takes the position of its first group.
+func foldGroups(groups []why.Group, sectionLabel string) []entry {
+	type foldKey struct {
 		name     string
-		place    string
+		section  string
 		severity alert.Severity
 		held     bool
 	}
@@ -30,21 +30,23 @@ func foldGroups(groups []why.Group, by string) []entry {
 		order[i] = &groups[i]
 	}
 	slices.SortFunc(order, why.ByUrgency)
-	kindOf := func(g *why.Group) kind { return kind{g.Name(), sectionValue(g, by), g.Severity, g.Held} }
-	size := make(map[kind]int)
+	keyOf := func(g *why.Group) foldKey {
+		return foldKey{g.Name(), sectionValue(g, sectionLabel), g.Severity, g.Held}
+	}
+	size := make(map[foldKey]int)
 	for _, g := range order {
-		size[kindOf(g)]++
+		size[keyOf(g)]++
 	}
 	var out []entry
-	at := make(map[kind]int)
+	entryIndex := make(map[foldKey]int)
 	for _, g := range order {
-		k := kindOf(g)
-		i, known := at[k]
+		k := keyOf(g)
+		i, known := entryIndex[k]
 		if known && k.name != "" && size[k] >= minFold {
 			out[i] = append(out[i], g)
 			continue
 		}
-		at[k] = len(out)
+		entryIndex[k] = len(out)
 		out = append(out, entry{g})
 	}
 	return out
@@ -57,14 +59,14 @@ const maxGroupByLabels = 8
 // the chosen label.
 func labelsToGroupBy(views []dispatcher.GroupView, chosen string) []choice {
 	groups, values := make(map[string]int), make(map[string]string)
-	several := make(map[string]bool)
+	hasSeveralValues := make(map[string]bool)
 	for i := range views {
 		for n, v := range views[i].Labels.All() {
 			if alert.IsGenericLabel(n) || len(n) > maxText {
 				continue
 			}
 			if first, known := values[n]; known {
-				several[n] = several[n] || first != v
+				hasSeveralValues[n] = hasSeveralValues[n] || first != v
 			} else {
 				values[n] = v
 			}
@@ -73,7 +75,7 @@ func labelsToGroupBy(views []dispatcher.GroupView, chosen string) []choice {
 	}
 	var out []choice
 	for n := range groups {
-		if several[n] && n != chosen {
+		if hasSeveralValues[n] && n != chosen {
 			out = append(out, choice{Value: n, Text: "by " + clip(n), N: groups[n]})
 		}
 	}
@@ -86,35 +88,35 @@ func labelsToGroupBy(views []dispatcher.GroupView, chosen string) []choice {
 }
 
 // sectionValue returns the value of the label that the list is grouped by, or "".
-func sectionValue(g *why.Group, by string) string {
-	if by == "" {
+func sectionValue(g *why.Group, sectionLabel string) string {
+	if sectionLabel == "" {
 		return ""
 	}
-	return g.Lead.Alert.Labels.Get(by)
+	return g.Lead.Alert.Labels.Get(sectionLabel)
 }
 
 // sortBySection makes the entries of each section adjacent. Sections keep the order of their first
 // entries.
-func sortBySection(entries []entry, by string) {
-	if by == "" {
+func sortBySection(entries []entry, sectionLabel string) {
+	if sectionLabel == "" {
 		return
 	}
 	first := make(map[string]int)
 	for _, e := range entries {
-		if v := sectionValue(e[0], by); first[v] == 0 {
+		if v := sectionValue(e[0], sectionLabel); first[v] == 0 {
 			first[v] = len(first) + 1
 		}
 	}
 	slices.SortStableFunc(entries, func(a, b entry) int {
-		return cmp.Compare(first[sectionValue(a[0], by)], first[sectionValue(b[0], by)])
+		return cmp.Compare(first[sectionValue(a[0], sectionLabel)], first[sectionValue(b[0], sectionLabel)])
 	})
 }
 
 // newSection returns the empty section that e belongs in.
-func newSection(e entry, by string) section {
-	if by == "" {
+func newSection(e entry, sectionLabel string) section {
+	if sectionLabel == "" {
 		return section{ID: "sec-" + severityClass(e[0].Severity), Label: severityLabel(e[0].Severity)}
 	}
-	v := sectionValue(e[0], by)
-	return section{ID: "by-" + why.GroupID(by, v), Label: cmp.Or(clip(v), "no "+clip(by))}
+	v := sectionValue(e[0], sectionLabel)
+	return section{ID: "by-" + why.GroupID(sectionLabel, v), Label: cmp.Or(clip(v), "no "+clip(sectionLabel))}
 }

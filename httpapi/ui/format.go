@@ -105,8 +105,8 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// marked escapes text, and turns the parts in backticks into <code> elements.
-func marked(text string) template.HTML {
+// markCode escapes text, and turns the parts in backticks into <code> elements.
+func markCode(text string) template.HTML {
 	var b strings.Builder
 	for i, part := range strings.Split(clip(text), "`") {
 		if part = template.HTMLEscapeString(part); i%2 == 1 {
@@ -120,17 +120,17 @@ func marked(text string) template.HTML {
 // urlPattern finds URLs in text, without trailing punctuation.
 var urlPattern = regexp.MustCompile(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
 
-// linked escapes text, and turns its URLs into links.
-func linked(text string) template.HTML {
+// linkify escapes text, and turns its URLs into links.
+func linkify(text string) template.HTML {
 	var b strings.Builder
-	text, done := stripControls(text), 0
-	for _, at := range urlPattern.FindAllStringIndex(text, -1) {
-		if target := template.HTMLEscapeString(safeURL(text[at[0]:at[1]])); target != "" {
-			fmt.Fprintf(&b, `%s<a href="%s" rel="noreferrer">%[2]s</a>`, template.HTMLEscapeString(text[done:at[0]]), target)
-			done = at[1]
+	text, copied := stripControls(text), 0
+	for _, loc := range urlPattern.FindAllStringIndex(text, -1) {
+		if target := template.HTMLEscapeString(safeURL(text[loc[0]:loc[1]])); target != "" {
+			fmt.Fprintf(&b, `%s<a href="%s" rel="noreferrer">%[2]s</a>`, template.HTMLEscapeString(text[copied:loc[0]]), target)
+			copied = loc[1]
 		}
 	}
-	return template.HTML(b.String() + template.HTMLEscapeString(text[done:]))
+	return template.HTML(b.String() + template.HTMLEscapeString(text[copied:]))
 }
 
 // groupTitle returns a title for a group from the labels in its ledger key.

@@ -34,7 +34,8 @@ type groupBody struct {
 
 // integrationStatus is the notification state of one integration.
 type integrationStatus struct {
-	// To is the receiver. For an escalation, it also says when the receiver is notified.
+	// Name is the name of the integration, and To is its receiver. For an escalation, To also
+	// describes when the receiver is notified.
 	Name, To string
 	Outlook  dispatcher.Outlook
 }
@@ -150,9 +151,9 @@ func (vb *viewBuilder) firingGroupBody(g *why.Group) groupBody {
 	if slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }) {
 		b.Why = "Why you were notified"
 	}
-	for _, wanted := range []bool{true, false} {
+	for _, wantFiring := range []bool{true, false} {
 		for i := range g.View.Alerts {
-			if a := &g.View.Alerts[i]; (why.StateOf(a) == why.Firing) == wanted && len(b.Alerts) < maxAlerts {
+			if a := &g.View.Alerts[i]; (why.StateOf(a) == why.Firing) == wantFiring && len(b.Alerts) < maxAlerts {
 				b.Alerts = append(b.Alerts, vb.alertDetail(a))
 			}
 		}

@@ -21,24 +21,24 @@ type health struct {
 type notice struct{ Kind, Lead, Text string }
 
 func clusterHealth(s *model.Status) health {
-	up, all := 0, 0
+	up, total := 0, 0
 	var down []string
 	for _, p := range s.Peers {
 		if !p.IsMember() && !p.Self {
 			continue
 		}
-		all++
+		total++
 		if p.Alive && !p.Unanswering {
 			up++
 		} else {
 			down = append(down, p.DisplayName())
 		}
 	}
-	h := health{Node: s.Node.Name, State: "live", Text: fmt.Sprintf("%d of %d nodes up", up, all)}
-	if all <= 1 {
+	h := health{Node: s.Node.Name, State: "live", Text: fmt.Sprintf("%d of %d nodes up", up, total)}
+	if total <= 1 {
 		h.State, h.Text = "degraded", "Single node"
 	}
-	if n := worstNotice(s, up, all, down); n.Lead != "" {
+	if n := worstNotice(s, up, total, down); n.Lead != "" {
 		h.State, h.Notices = "degraded", []notice{n}
 	}
 	if d := s.Cluster.Divergence; d != nil {
@@ -57,9 +57,9 @@ func clusterHealth(s *model.Status) health {
 func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
 
 // worstNotice returns the notice for the cluster's most serious problem, or the zero notice.
-func worstNotice(s *model.Status, up, all int, down []string) notice {
+func worstNotice(s *model.Status, up, total int, down []string) notice {
 	missing := strings.Join(down, " and ")
-	few := fmt.Sprintf("Only %d of %d nodes %s up.", up, all, map[bool]string{true: "is", false: "are"}[up == 1])
+	headline := fmt.Sprintf("Only %d of %d nodes %s up.", up, total, map[bool]string{true: "is", false: "are"}[up == 1])
 	switch {
 	case s.Node.Storage != "":
 		return notice{"crit", "The disk of this node failed.", s.Node.Storage + ". It still sends notifications, on its own."}
@@ -70,13 +70,13 @@ func worstNotice(s *model.Status, up, all int, down []string) notice {
 	case s.Node.Waiting != "":
 		return notice{"warn", "This node is not a member of a cluster yet.", s.Node.Waiting}
 	case !s.Node.DegradedSince.IsZero() && missing != "":
-		return notice{"crit", few, "Down: " + missing + ". Notifications are still sent, but may be delayed or duplicated. Silences last an hour at most, and the configuration cannot be changed."}
+		return notice{"crit", headline, "Down: " + missing + ". Notifications are still sent, but may be delayed or duplicated. Silences last an hour at most, and the configuration cannot be changed."}
 	case !s.Cluster.Quorum.Held && missing != "":
-		return notice{"crit", few, "Down: " + missing + ". Notifications wait a few seconds for the other nodes, and are then sent. Silences last an hour at most, and the configuration cannot be changed."}
+		return notice{"crit", headline, "Down: " + missing + ". Notifications wait a few seconds for the other nodes, and are then sent. Silences last an hour at most, and the configuration cannot be changed."}
 	case !s.Cluster.Quorum.Held:
 		return notice{"warn", "The nodes are electing a leader.", "The configuration cannot be changed for a moment. Notifications are still sent."}
 	case missing != "":
-		return notice{"warn", fmt.Sprintf("%d of %d nodes are up.", up, all), "Down: " + missing + ". Notifications are sent as usual."}
+		return notice{"warn", fmt.Sprintf("%d of %d nodes are up.", up, total), "Down: " + missing + ". Notifications are sent as usual."}
 	default:
 		return notice{}
 	}

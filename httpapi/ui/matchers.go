@@ -20,9 +20,9 @@ import (
 
 // selectAlerts splits the firing alerts into those that q selects, by group, alert name or search,
 // and the rest.
-func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected, others []*dispatcher.GroupedAlert) {
+func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected, unselected []*dispatcher.GroupedAlert) {
 	found := make(map[model.AlertHash]bool)
-	take := func(v *dispatcher.GroupView) {
+	selectGroup := func(v *dispatcher.GroupView) {
 		for i := range v.Alerts {
 			found[v.Alerts[i].Alert.Hash] = true
 		}
@@ -30,12 +30,12 @@ func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected
 	for i := range vb.groups {
 		v := &vb.groups[i]
 		if slices.Contains(q["group"], why.GroupID(v.Receiver, v.LedgerKey)) || slices.Contains(q["alertname"], v.Labels.Get("alertname")) {
-			take(v)
+			selectGroup(v)
 		}
 	}
 	if a := parseAlertQuery(q); a.IsFiltered() && !q.Has("filter") {
 		for _, v := range a.filterByState(a.search(ctx, vb.groups)) {
-			take(&v)
+			selectGroup(&v)
 		}
 	}
 	vb.eachAlert(func(a *dispatcher.GroupedAlert) {
@@ -44,10 +44,10 @@ func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected
 		case found[a.Alert.Hash]:
 			selected = append(selected, a)
 		default:
-			others = append(others, a)
+			unselected = append(unselected, a)
 		}
 	})
-	return selected, others
+	return selected, unselected
 }
 
 // Limits on the search for matchers.
@@ -58,19 +58,19 @@ const (
 	maxValues = 50
 )
 
-// minimalMatchers returns matchers that match all selected alerts and as few of the others as
-// possible, preferring fewer matchers. They always include the alert name, so that a different
-// alert on the same host is not silenced by accident.
-func minimalMatchers(selected, others []*dispatcher.GroupedAlert) []*labels.Matcher {
-	t := newMatcherSearch(commonMatchers(selected), others)
+// minimalMatchers returns matchers that match all selected alerts and as few unselected alerts as
+// possible, preferring fewer matchers. The matchers always include the alert name, so that a
+// different alert on the same host is not silenced by accident.
+func minimalMatchers(selected, unselected []*dispatcher.GroupedAlert) []*labels.Matcher {
+	t := newMatcherSearch(commonMatchers(selected), unselected)
 	var best uint
-	least := [3]int{len(others) + 1}
+	bestCost := [3]int{len(unselected) + 1}
 	for set := uint(1); set < 1<<len(t.matchers); set++ {
 		if t.matchers[0].Name == "alertname" && set&1 == 0 {
 			continue
 		}
-		if cost := t.cost(set); slices.Compare(cost[:], least[:]) < 0 {
-			best, least = set, cost
+		if cost := t.cost(set); slices.Compare(cost[:], bestCost[:]) < 0 {
+			best, bestCost = set, cost
 		}
 	}
 	return t.subset(best)
@@ -105,13 +105,13 @@ func (t *matcherSearch) cost(set uint) [3]int {
 		cost[2] += len(m.Value)
 	}
 	for word := range t.matched[0] {
-		left := ^uint64(0)
+		matchedByAll := ^uint64(0)
 		for i := range t.matched {
 			if set&(1<<i) != 0 {
-				left &= t.matched[i][word]
+				matchedByAll &= t.matched[i][word]
 			}
 		}
-		cost[0] += bits.OnesCount64(left)
+		cost[0] += bits.OnesCount64(matchedByAll)
 	}
 	return cost
 }
@@ -130,10 +130,10 @@ func (t *matcherSearch) subset(set uint) []*labels.Matcher {
 // the labels with the fewest values.
 func commonMatchers(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
 	values := make(map[string]map[string]bool)
-	has := make(map[string]int)
+	alertsWithLabel := make(map[string]int)
 	for _, a := range alerts {
 		for n, v := range a.Alert.Labels.All() {
-			if has[n]++; values[n] == nil {
+			if alertsWithLabel[n]++; values[n] == nil {
 				values[n] = make(map[string]bool)
 			}
 			if len(values[n]) <= maxValues {
@@ -143,7 +143,7 @@ func commonMatchers(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
 	}
 	var out []*labels.Matcher
 	for n, vs := range values {
-		if m := matcherForValues(n, vs); has[n] == len(alerts) && len(vs) <= maxValues && n != alert.SeverityLabel && len(m.Value) <= maxURLBytes {
+		if m := matcherForValues(n, vs); alertsWithLabel[n] == len(alerts) && len(vs) <= maxValues && n != alert.SeverityLabel && len(m.Value) <= maxURLBytes {
 			out = append(out, m)
 		}
 	}

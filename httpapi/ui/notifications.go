@@ -22,10 +22,10 @@ type notificationsBody struct {
 	Integrations []integrationRow
 	Rows         []historyRow
 	Outcome      string
-	// Counted is the number of notifications behind the integrations table. Full is set if older
-	// ones were left out.
-	Counted int
-	Full    bool
+	// Counted is the number of notifications that the integrations table is based on. Truncated is set
+	// if older notifications were left out.
+	Counted   int
+	Truncated bool
 	// Older is the URL of the next page of the history, or empty.
 	Older string
 }
@@ -47,14 +47,14 @@ type integrationRow struct {
 	None           bool
 	Sent, Failed   int
 	Last           time.Time
-	Hours          []hour
+	Hours          []hourBar
 	// Test is the URL that tests the receiver. It is empty if the caller may not test, or if an
 	// earlier row has the same button.
 	Test string
 }
 
-// hour is one bar in the chart of the last day. Class is "ok", "no" or empty.
-type hour struct {
+// hourBar is one bar in the chart of the last day. Class is "ok", "no" or empty.
+type hourBar struct {
 	X     int
 	Class string
 }
@@ -105,44 +105,44 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 
 // failing returns the integrations that have notifications waiting for a retry.
 func (vb *viewBuilder) failing() []failure {
-	waits := make(map[string]bool)
+	hasRetry := make(map[string]bool)
 	for e := range vb.ui.svc.Ledger.Entries() {
 		if e.Attempt > 0 {
-			waits[why.GroupID(e.Key.Receiver, e.Key.Group)] = true
+			hasRetry[why.GroupID(e.Key.Receiver, e.Key.Group)] = true
 		}
 	}
-	by := make(map[string]*failure)
+	failures := make(map[string]*failure)
 	for i := range vb.groups {
 		v := &vb.groups[i]
-		if !waits[why.GroupID(v.Receiver, v.LedgerKey)] {
+		if !hasRetry[why.GroupID(v.Receiver, v.LedgerKey)] {
 			continue
 		}
 		all := vb.ui.svc.Dispatcher.Outlook(v)
 		names := why.IntegrationNames(all)
 		for j := range all {
 			if all[j].Failures > 0 && !all[j].Next.IsZero() {
-				vb.addFailure(by, v, all, names, j)
+				vb.addFailure(failures, v, all, names, j)
 			}
 		}
 	}
-	out := make([]failure, 0, len(by))
-	for _, key := range slices.Sorted(maps.Keys(by)) {
-		out = append(out, *by[key])
+	out := make([]failure, 0, len(failures))
+	for _, key := range slices.Sorted(maps.Keys(failures)) {
+		out = append(out, *failures[key])
 	}
 	return out
 }
 
 // addFailure adds a group to the failure of its i-th integration.
-func (vb *viewBuilder) addFailure(by map[string]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int) {
+func (vb *viewBuilder) addFailure(failures map[string]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int) {
 	o := &all[i]
 	key := v.Receiver + "\xff" + o.Integration
-	f := by[key]
+	f := failures[key]
 	if f == nil {
 		f = &failure{Name: names[i] + " of " + clip(v.Receiver), Next: o.Next}
 		if rows, err := vb.ui.svc.Ledger.Deliveries(model.HistoryQuery{Receiver: v.Receiver, Integration: o.Integration, Outcome: model.OutcomeFailed, Limit: 1}); err == nil && len(rows) > 0 {
 			f.Error = clip(rows[0].Error)
 		}
-		by[key] = f
+		failures[key] = f
 	}
 	if o.Next.Before(f.Next) {
 		f.Next = o.Next
@@ -151,14 +151,14 @@ func (vb *viewBuilder) addFailure(by map[string]*failure, v *dispatcher.GroupVie
 		f.More++
 		return
 	}
-	var known []string
+	var notified []string
 	for j := range all {
 		if all[j].Notified {
-			known = append(known, names[j])
+			notified = append(notified, names[j])
 		}
 	}
 	g := why.NewGroup(v)
-	f.Groups = append(f.Groups, failedGroup{g.ID(), alertTitle(g.Lead), strings.Join(known, ", ")})
+	f.Groups = append(f.Groups, failedGroup{g.ID(), alertTitle(g.Lead), strings.Join(notified, ", ")})
 }
 
 // Waiting returns the number of notifications that are waiting for a retry.
@@ -166,18 +166,18 @@ func (f *failure) Waiting() int { return len(f.Groups) + f.More }
 
 // countIntegrations fills the integrations table from the notifications of the last day.
 func (b *notificationsBody) countIntegrations(vb *viewBuilder, rows []model.Delivery) {
-	type place struct{ receiver, integration string }
-	at := make(map[place]*integrationRow)
+	type integrationKey struct{ receiver, integration string }
+	rowByKey := make(map[integrationKey]*integrationRow)
 	running := vb.ui.svc.Dispatcher.RunningConfig().Integrations
 	for _, receiver := range slices.Sorted(maps.Keys(running)) {
 		for _, id := range running[receiver] {
-			at[place{receiver, id}] = newIntegrationRow(why.IntegrationName(id), receiver)
+			rowByKey[integrationKey{receiver, id}] = newIntegrationRow(why.IntegrationName(id), receiver)
 		}
 	}
-	b.Full = len(rows) == countedRows
+	b.Truncated = len(rows) == countedRows
 	for i := range rows {
 		d := &rows[i]
-		r, ago := at[place{d.Key.Receiver, d.Key.Integration}], vb.now.Sub(d.At.Time())
+		r, ago := rowByKey[integrationKey{d.Key.Receiver, d.Key.Integration}], vb.now.Sub(d.At.Time())
 		if r == nil || ago < 0 || ago >= 24*time.Hour {
 			continue
 		}
@@ -192,7 +192,7 @@ func (b *notificationsBody) countIntegrations(vb *viewBuilder, rows []model.Deli
 		r.Failed++
 		bar.Class = "no"
 	}
-	for _, r := range at {
+	for _, r := range rowByKey {
 		b.Integrations = append(b.Integrations, *r)
 	}
 	for receiver, ids := range running {
@@ -214,7 +214,7 @@ func (b *notificationsBody) countIntegrations(vb *viewBuilder, rows []model.Deli
 }
 
 func newIntegrationRow(name, receiver string) *integrationRow {
-	r := &integrationRow{Name: name, Receiver: clip(receiver), Hours: make([]hour, 24), Test: buildURL("receiver-test", "receiver", receiver)}
+	r := &integrationRow{Name: name, Receiver: clip(receiver), Hours: make([]hourBar, 24), Test: buildURL("receiver-test", "receiver", receiver)}
 	for i := range r.Hours {
 		r.Hours[i].X = 6 * i
 	}

@@ -32,7 +32,8 @@ type alertQuery struct {
 	Page int
 	// Problem describes matchers that could not be parsed, and are ignored.
 	Problem string
-	// Matchers is set if the text consists only of matchers, so that a silence can use them.
+	// Matchers holds the matchers of the search text if it has no other words, so that a silence
+	// can use them.
 	Matchers string
 
 	pattern  *regexp.Regexp
@@ -112,7 +113,7 @@ func (a *alertQuery) silenceURL() string {
 func (a *alertQuery) HiddenParams() map[string]string {
 	kept := a.params()
 	delete(kept, "q")
-	delete(kept, "by") // the form has fields for both
+	delete(kept, "by") // the form has its own fields for q and by
 	maps.DeleteFunc(kept, func(_, v string) bool { return v == "" })
 	return kept
 }
@@ -145,13 +146,13 @@ func (a *alertQuery) filterByState(views []dispatcher.GroupView) []dispatcher.Gr
 func filterAlerts(views []dispatcher.GroupView, keep func(*dispatcher.GroupView, *dispatcher.GroupedAlert) bool) []dispatcher.GroupView {
 	var out []dispatcher.GroupView
 	for _, g := range views {
-		var left []dispatcher.GroupedAlert
+		var kept []dispatcher.GroupedAlert
 		for i := range g.Alerts {
 			if keep(&g, &g.Alerts[i]) {
-				left = append(left, g.Alerts[i])
+				kept = append(kept, g.Alerts[i])
 			}
 		}
-		if g.Alerts = left; len(left) > 0 {
+		if g.Alerts = kept; len(kept) > 0 {
 			out = append(out, g)
 		}
 	}

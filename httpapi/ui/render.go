@@ -53,9 +53,9 @@ func (u *UI) show(c echo.Context, name string, f frame) error {
 }
 
 func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
-	status, who := u.svc.Status(), access.Actor(ctx)
-	f.Now, f.Assets, f.User, f.HasToken = u.now().UTC(), u.assetHash, cmp.Or(f.User, describeUser(who)), hasToken(who)
-	f.NeedsName = access.SignedIn(who) == ""
+	status, actor := u.svc.Status(), access.Actor(ctx)
+	f.Now, f.Assets, f.User, f.HasToken = u.now().UTC(), u.assetHash, cmp.Or(f.User, describeUser(actor)), hasToken(actor)
+	f.NeedsName = access.SignedIn(actor) == ""
 	if f.CanWrite = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
 		f.Tabs, f.Health, f.Version = tabs, clusterHealth(&status), status.Build.Version
 		for _, n := range otherNodes(&status) {

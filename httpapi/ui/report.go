@@ -16,10 +16,10 @@ import (
 type reportBody struct {
 	Report apitypes.Report
 	// Hours is the length of the reported period. Choices are the lengths on offer.
-	Hours   int
-	Choices []int
-	Noisy   []noisyGroup
-	Broken  []failedIntegration
+	Hours              int
+	Choices            []int
+	Noisy              []noisyGroup
+	FailedIntegrations []failedIntegration
 }
 
 // noisyGroup is a group with many notifications.
@@ -45,20 +45,20 @@ func (u *UI) getReport(c echo.Context) error {
 	if n, err := strconv.Atoi(c.QueryParam("hours")); err == nil && n > 0 && n <= maxReportHours {
 		b.Hours = n
 	}
-	from := report.Sources{Deliveries: u.svc.Ledger.Deliveries, Silences: u.svc.Silences.Silences()}
+	sources := report.Sources{Deliveries: u.svc.Ledger.Deliveries, Silences: u.svc.Silences.Silences()}
 	if access.MayCall(c.Request().Context(), access.ReadAudit) {
-		from.Audit = u.svc.Audit.Audit
+		sources.Audit = u.svc.Audit.Audit
 	}
 	now := u.now()
 	var err error
-	if b.Report, err = report.Build(from, now.Add(-time.Duration(b.Hours)*time.Hour), now); err != nil {
+	if b.Report, err = report.Build(sources, now.Add(-time.Duration(b.Hours)*time.Hour), now); err != nil {
 		return err
 	}
 	for _, g := range b.Report.Noisiest {
 		b.Noisy = append(b.Noisy, noisyGroup{why.GroupID(g.Receiver, g.Group), groupTitle(g.Group), clip(g.Receiver), g.Times, g.Last.Time})
 	}
 	for _, f := range b.Report.Failed {
-		b.Broken = append(b.Broken, failedIntegration{why.IntegrationName(f.Integration), clip(f.Receiver), clip(f.Error), f.Times, f.Last.Time, f.Works})
+		b.FailedIntegrations = append(b.FailedIntegrations, failedIntegration{why.IntegrationName(f.Integration), clip(f.Receiver), clip(f.Error), f.Times, f.Last.Time, f.Works})
 	}
 	return u.show(c, "report", frame{Title: "Report", Tab: "Notifications", Body: b})
 }

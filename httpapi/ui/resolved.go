@@ -23,17 +23,17 @@ const maxResolved = 40
 func (vb *viewBuilder) resolvedGroups() []resolvedGroup {
 	since := model.MillisOf(vb.now.Add(-24 * time.Hour))
 	var newest []resolvedGroup
-	at := make(map[string]int)
+	indexByID := make(map[string]int)
 	for e := range vb.ui.svc.Ledger.Entries() {
 		if e.IsOpen() || len(e.Resolved) == 0 || e.Stamp < since {
 			continue
 		}
 		id := why.GroupID(e.Key.Routed())
-		if i, known := at[id]; known {
+		if i, known := indexByID[id]; known {
 			newest[i].At = later(newest[i].At, e.Stamp.Time())
 			continue
 		}
-		at[id] = len(newest)
+		indexByID[id] = len(newest)
 		newest = append(newest, resolvedGroup{ID: id, At: e.Stamp.Time(), key: e.Key})
 	}
 	return newestFirst(newest)

@@ -32,17 +32,17 @@ const maxEffects = 5
 
 // planRollback evaluates a rollback to v against the current alerts.
 func (u *UI) planRollback(ctx context.Context, v *model.ConfigVersion, active uint64) rollback {
-	again := rollbackVersion(v)
-	if problems := u.svc.Versions.Check(ctx, again); len(problems) > 0 {
+	proposal := rollbackVersion(v)
+	if problems := u.svc.Versions.Check(ctx, proposal); len(problems) > 0 {
 		return rollback{Effect: "This version is no longer valid: " + clip(fmt.Sprint(problems[0]))}
 	}
-	found, err := u.svc.Planner.Plan(ctx, again)
+	effects, err := u.svc.Planner.Plan(ctx, proposal)
 	if err != nil {
 		u.logger.Error("Failed to plan rollback", "rev", v.Rev, "err", err)
 		return rollback{Effect: "The effects could not be computed. See the node's log."}
 	}
 	r := rollback{
-		Effect: summarizeEffects(&found), Lines: describeEffects(&found),
+		Effect: summarizeEffects(&effects), Lines: describeEffects(&effects),
 		URL: buildURL("config-rollback", "version", strconv.FormatUint(v.Rev, 10), "base", strconv.FormatUint(active, 10)),
 	}
 	return r
@@ -85,11 +85,11 @@ func describeEffects(p *plan.Plan) []string {
 		missed.add(why.IntegrationName(o.Key.Integration)+" of "+clip(o.Key.Receiver), o.Alerts)
 	}
 	out := slices.Clone(p.Warnings)
-	for _, way := range moved.first() {
-		out = append(out, count(moved.n[way], "alert")+" would notify "+way)
+	for _, destination := range moved.first() {
+		out = append(out, count(moved.n[destination], "alert")+" would notify "+destination)
 	}
-	for _, who := range missed.first() {
-		out = append(out, who+" would never get the resolved notification for "+count(missed.n[who], "alert"))
+	for _, receiver := range missed.first() {
+		out = append(out, receiver+" would never get the resolved notification for "+count(missed.n[receiver], "alert"))
 	}
 	for _, list := range []struct {
 		what  string
@@ -149,9 +149,9 @@ func (u *UI) rollBack(c echo.Context) error {
 	if old == nil {
 		return u.showConfig(c, http.StatusNotFound, &toast{Text: fmt.Sprintf("Not rolled back: version %d is no longer retained.", rev)})
 	}
-	v, who := rollbackVersion(old), access.Actor(c.Request().Context())
-	v.Author = who.Name
-	if _, err = u.svc.Versions.Apply(c.Request().Context(), who, v, base); err != nil {
+	v, actor := rollbackVersion(old), access.Actor(c.Request().Context())
+	v.Author = actor.Name
+	if _, err = u.svc.Versions.Apply(c.Request().Context(), actor, v, base); err != nil {
 		status, text := u.describeError(err)
 		if invalid := (*config.InvalidError)(nil); errors.As(err, &invalid) {
 			status, text = http.StatusBadRequest, "Not rolled back: "+invalid.Error()+"."

@@ -36,19 +36,19 @@ type routeMatch struct {
 }
 
 // routeNode is a node of the routing tree. OnPath is set if the tested alert passes through the
-// route, and Hit if it ends there.
+// route, and Matched if it ends there.
 type routeNode struct {
-	Matchers     []string
-	Receiver, To string
-	Notes        []string
-	OnPath, Hit  bool
-	Routes       []*routeNode
+	Matchers        []string
+	Receiver, To    string
+	Notes           []string
+	OnPath, Matched bool
+	Routes          []*routeNode
 }
 
-// ruleRow is an inhibition rule. Now counts the alerts that it inhibits.
+// ruleRow is an inhibition rule. Inhibited counts the alerts that it currently inhibits.
 type ruleRow struct {
 	Source, Target, Equal string
-	Now                   int
+	Inhibited             int
 }
 
 // maxRoutes limits the routes shown.
@@ -58,21 +58,21 @@ func (u *UI) getRouting(c echo.Context) error {
 	vb := u.newBuilder(c.Request().Context())
 	running := u.svc.Dispatcher.RunningConfig()
 	b := routingBody{Labels: strings.TrimSpace(c.QueryParam("labels"))}
-	var taken []*route.Route
+	var matched []*route.Route
 	if b.Labels != "" && running.Routes != nil {
 		ls, err := parseLabels(b.Labels)
 		if err != nil {
 			b.Problem = err.Error()
 		} else {
-			taken = running.Routes.Match(ls)
+			matched = running.Routes.Match(ls)
 		}
 	}
-	for _, r := range taken {
+	for _, r := range matched {
 		b.Matches = append(b.Matches, vb.routeMatch(r, &running))
 	}
 	if running.Routes != nil {
-		left := maxRoutes
-		b.Root = vb.routeNode(running.Routes.Root(), taken, &running, &left)
+		remaining := maxRoutes
+		b.Root = vb.routeNode(running.Routes.Root(), matched, &running, &remaining)
 	}
 	b.Rules = vb.ruleRows(&running)
 	return u.show(c, "routing", frame{Title: "Routing", Tab: "Routing", Body: b})
@@ -123,8 +123,8 @@ func (vb *viewBuilder) routeMatch(r *route.Route, running *dispatcher.RunningCon
 	return a
 }
 
-func (vb *viewBuilder) routeNode(r *route.Route, taken []*route.Route, running *dispatcher.RunningConfig, left *int) *routeNode {
-	*left--
+func (vb *viewBuilder) routeNode(r *route.Route, matched []*route.Route, running *dispatcher.RunningConfig, remaining *int) *routeNode {
+	*remaining--
 	n := &routeNode{Matchers: routeMatchers(r), Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running)}
 	n.Notes = append(n.Notes, "repeats every "+timeline.Span(r.RepeatInterval))
 	if names := strings.Join(r.MuteTimeIntervals, ", "); names != "" {
@@ -139,15 +139,15 @@ func (vb *viewBuilder) routeNode(r *route.Route, taken []*route.Route, running *
 	if r.Continue {
 		n.Notes = append(n.Notes, "continues")
 	}
-	for _, t := range taken {
-		n.Hit = n.Hit || t == r
+	for _, t := range matched {
+		n.Matched = n.Matched || t == r
 	}
-	n.OnPath = n.Hit
+	n.OnPath = n.Matched
 	for _, child := range r.Routes {
-		if *left > 0 {
-			below := vb.routeNode(child, taken, running, left)
-			n.OnPath = n.OnPath || below.OnPath
-			n.Routes = append(n.Routes, below)
+		if *remaining > 0 {
+			childNode := vb.routeNode(child, matched, running, remaining)
+			n.OnPath = n.OnPath || childNode.OnPath
+			n.Routes = append(n.Routes, childNode)
 		}
 	}
 	return n
@@ -171,7 +171,7 @@ func (vb *viewBuilder) ruleRows(running *dispatcher.RunningConfig) []ruleRow {
 			return
 		}
 		if _, rule, ok := vb.ui.svc.Dispatcher.InhibitedBy(a.Alert); ok && rule < len(out) {
-			out[rule].Now++
+			out[rule].Inhibited++
 		}
 	})
 	return out

@@ -20,8 +20,9 @@ type row struct {
 	ID string
 	// Kind is the CSS class of the severity, and Label its name.
 	Kind, Label string
-	Held        bool
-	Title       string
+	// Held is set if the alerts are suppressed.
+	Held  bool
+	Title string
 	// More counts the alerts besides the one in Title.
 	More    int
 	Name    string
@@ -29,13 +30,13 @@ type row struct {
 	Links   []link
 	Verdict timeline.Verdict
 	Since   time.Time
-	// Again describes how often the alert has fired. Unsilenced is when its silence expired, if
-	// that was within the last hour.
+	// Again describes how often the alert has fired recently. Unsilenced is the time at which its
+	// silence expired, if that was within the last hour.
 	Again      string
 	Notes      int
 	Unsilenced time.Time
-	// Where distinguishes a line within its fold. Spread summarizes a fold, such as "3 alerts in 3
-	// clusters".
+	// Where is the text that distinguishes a line from the other lines of its fold. Spread
+	// summarizes a fold, such as "3 alerts in 3 clusters".
 	Where, Spread string
 	Lines         []row
 	// MoreLines counts the groups of a fold that are not shown. Filter matches all of them.
@@ -184,8 +185,8 @@ func safeURL(target string) string {
 	return target
 }
 
-// A fold shows between minLines and maxLines of its groups. The folds of a page share pageLines,
-// because lines that nobody expands account for most of the cost of a page.
+// A fold shows between minLines and maxLines of its groups. All folds of a page together aim for
+// pageLines lines, because collapsed lines account for most of the cost of rendering a page.
 const (
 	minLines  = 5
 	maxLines  = 40

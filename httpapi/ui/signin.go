@@ -42,11 +42,11 @@ func (u *UI) postSignIn(c echo.Context) error {
 		c.SetCookie(cookie)
 		return c.Redirect(http.StatusSeeOther, safeRedirect(next))
 	}
-	status, why := http.StatusUnauthorized, err.Error()
+	status, reason := http.StatusUnauthorized, err.Error()
 	if r, ok := model.AsError(err); ok {
-		status, why = respond.Status(r.Kind), r.Message
+		status, reason = respond.Status(r.Kind), r.Message
 	}
-	return u.show(c, "sign-in", frame{Status: status, Title: "Sign in", Body: signInBody{Why: "Not signed in: " + why + ".", Next: next, Form: true}})
+	return u.show(c, "sign-in", frame{Status: status, Title: "Sign in", Body: signInBody{Why: "Not signed in: " + reason + ".", Next: next, Form: true}})
 }
 
 func (u *UI) signOut(c echo.Context) error {
@@ -64,8 +64,8 @@ func safeRedirect(next string) string {
 	return "./" + strings.TrimSuffix(u.EscapedPath()+"?"+u.RawQuery, "?")
 }
 
-// Deny responds to a request that the gate has rejected, and offers to sign in.
-func (u *UI) Deny(c echo.Context, denied *model.Error) error {
+// ShowDenied responds to a request that the gate has rejected, and offers to sign in.
+func (u *UI) ShowDenied(c echo.Context, denied *model.Error) error {
 	r := c.Request()
 	b := signInBody{Why: denied.Message + ".", Form: respond.Status(denied.Kind) != http.StatusForbidden || access.SignedIn(access.Actor(r.Context())) != ""}
 	if !b.Form {

@@ -33,12 +33,12 @@ func (u *UI) extendSilence(c echo.Context) error {
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
-	by, err := parseDuration(c.QueryParam("by"))
+	extension, err := parseDuration(c.QueryParam("by"))
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
 	want := *s
-	want.EndsAt += model.Millis(by.Milliseconds())
+	want.EndsAt += model.Millis(extension.Milliseconds())
 	return u.putSilence(c, want, "done", "extended", "end", formatMillis(s.EndsAt))
 }
 
@@ -57,8 +57,9 @@ func (u *UI) renewSilence(c echo.Context) error {
 	return u.putSilence(c, want, "done", "renewed")
 }
 
-// putSilence writes a silence and redirects to the list. done holds the parameters for its toast.
-func (u *UI) putSilence(c echo.Context, want model.Silence, done ...string) error {
+// putSilence writes a silence and redirects to the list. toastParams holds the query parameters for
+// the toast that the list then shows.
+func (u *UI) putSilence(c echo.Context, want model.Silence, toastParams ...string) error {
 	if err := silence.ValidateTimes(&want, u.now()); err != nil {
 		return u.showSilenceError(c, err)
 	}
@@ -67,7 +68,7 @@ func (u *UI) putSilence(c echo.Context, want model.Silence, done ...string) erro
 		return u.showSilenceError(c, err)
 	}
 	u.cache.invalidate()
-	return c.Redirect(http.StatusSeeOther, buildURL("silences", append(done, "id", id)...))
+	return c.Redirect(http.StatusSeeOther, buildURL("silences", append(toastParams, "id", id)...))
 }
 
 func (u *UI) findSilence(id string) *model.Silence {
@@ -94,8 +95,8 @@ func (u *UI) skipWindow(c echo.Context) error {
 
 // silenceActions returns the buttons of a silence that has not expired.
 func silenceActions(s *model.Silence) []action {
-	extend := func(text, by string) action {
-		return action{text, buildURL("silence-extend", "id", s.ID, "by", by), "opt"}
+	extend := func(text, extension string) action {
+		return action{text, buildURL("silence-extend", "id", s.ID, "by", extension), "opt"}
 	}
 	expire := buildURL("silence-expire", "id", s.ID)
 	switch {
@@ -115,8 +116,8 @@ func (u *UI) silenceToast(c echo.Context) *toast {
 	if c.QueryParam("done") == "" || s == nil || !access.May(c.Request().Context(), access.Operator) {
 		return nil
 	}
-	left := timeline.Span(s.EndsAt.Time().Sub(u.now()))
-	when := "for " + left
+	remaining := timeline.Span(s.EndsAt.Time().Sub(u.now()))
+	when := "for " + remaining
 	if start := s.StartsAt.Time(); start.After(u.now()) {
 		when = "in " + timeline.Span(start.Sub(u.now())) + ", for " + timeline.Span(s.EndsAt.Time().Sub(start))
 	}
@@ -128,7 +129,7 @@ func (u *UI) silenceToast(c echo.Context) *toast {
 		}
 		return &toast{"Silenced " + when + ".", buildURL("silence-expire", "id", id)}
 	case "extended":
-		return &toast{"This silence expires in " + left + ".", undo}
+		return &toast{"This silence expires in " + remaining + ".", undo}
 	case "skipped":
 		return &toast{"Skipped. It is active again " + when + ".", undo}
 	case "expired":

@@ -24,14 +24,15 @@ import (
 
 // silenceBody holds the data for silence.html, the form for a new silence.
 type silenceBody struct {
-	// Matchers are the selected matchers. Narrow are further labels of the matching alerts.
+	// Matchers are the selected matchers. Narrow holds further labels of the matching alerts, which
+	// the user can add to narrow the silence.
 	Matchers, Narrow []choice
-	// Typed is a matcher that could not be parsed.
-	Typed   string
-	For     []choice
-	Until   string
-	Repeat  repetition
-	Comment string
+	// InvalidMatcher is a matcher that could not be parsed.
+	InvalidMatcher string
+	For            []choice
+	Until          string
+	Repeat         repetition
+	Comment        string
 	// Name is the author. It cannot be edited if SignedIn is set.
 	Name     string
 	SignedIn bool
@@ -51,7 +52,7 @@ type choice struct {
 type preview struct {
 	Problem     string
 	N, Critical int
-	// Firing counts the alerts that are not suppressed yet, and Extra those among them that the
+	// Firing counts the alerts that are not suppressed yet. Extra counts the firing alerts that the
 	// user did not select.
 	Firing    int
 	Extra     int
@@ -81,20 +82,20 @@ func (u *UI) getSilence(c echo.Context) error {
 // silenceForm fills in the form from query parameters or posted values.
 func (u *UI) silenceForm(c echo.Context, q url.Values) silenceBody {
 	vb := u.newBuilder(c.Request().Context())
-	who := access.SignedIn(access.Actor(c.Request().Context()))
+	user := access.SignedIn(access.Actor(c.Request().Context()))
 	b := silenceBody{
-		CanWrite: vb.canWrite, Comment: q.Get("comment"), Name: cmp.Or(who, q.Get("name")), SignedIn: who != "", Until: q.Get("until"),
+		CanWrite: vb.canWrite, Comment: q.Get("comment"), Name: cmp.Or(user, q.Get("name")), SignedIn: user != "", Until: q.Get("until"),
 		For: durationChoices(cmp.Or(q.Get("for"), "4h")), Repeat: previewRepetition(q, vb.now),
 	}
 	texts := formMatchers(q)
 	ms, err := match.Parse(texts)
 	if err != nil {
-		b.Preview.Problem, b.Typed = err.Error(), texts[len(texts)-1]
+		b.Preview.Problem, b.InvalidMatcher = err.Error(), texts[len(texts)-1]
 		return b
 	}
-	picked, others := vb.selectAlerts(c.Request().Context(), q)
+	picked, unselected := vb.selectAlerts(c.Request().Context(), q)
 	if len(picked) > 0 {
-		ms = minimalMatchers(picked, others)
+		ms = minimalMatchers(picked, unselected)
 	}
 	found, err := vb.matchingAlerts(newSilence(ms))
 	if err != nil {
@@ -133,7 +134,7 @@ func formMatchers(q url.Values) []string {
 	return texts[:min(len(texts), maxMatchers)]
 }
 
-func durationChoices(on string) []choice {
+func durationChoices(selected string) []choice {
 	all := []choice{
 		{Value: "30m", Text: "30 min"},
 		{Value: "1h", Text: "1 h"},
@@ -144,7 +145,7 @@ func durationChoices(on string) []choice {
 		{Value: "other", Text: "other"},
 	}
 	for i := range all {
-		all[i].Selected = all[i].Value == on
+		all[i].Selected = all[i].Value == selected
 	}
 	return all
 }
@@ -163,16 +164,16 @@ func newSilence(ms []*labels.Matcher) *model.Silence {
 
 // narrowingChoices returns labels that would narrow the silence, most common first.
 func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []choice {
-	have := make(map[string]int)
+	alertCounts := make(map[string]int)
 	for _, a := range found {
 		for n, v := range a.Alert.Labels.All() {
 			if !slices.ContainsFunc(ms, func(m *labels.Matcher) bool { return m.Name == n && m.Type == labels.MatchEqual }) && len(v) <= maxText {
-				have[matcherText(n, v)]++
+				alertCounts[matcherText(n, v)]++
 			}
 		}
 	}
-	out := make([]choice, 0, len(have))
-	for text, n := range have {
+	out := make([]choice, 0, len(alertCounts))
+	for text, n := range alertCounts {
 		out = append(out, choice{Value: text, Text: clip(text), N: n})
 	}
 	slices.SortFunc(out, func(a, b choice) int { return cmp.Or(cmp.Compare(b.N, a.N), cmp.Compare(a.Value, b.Value)) })

@@ -40,8 +40,8 @@ type silenceRow struct {
 	// Alerts describes how many alerts the silence matches now. Unused is set if there are none.
 	Alerts string
 	Unused bool
-	// At is when the silence starts, expires or expired. Suffix follows the time until or since
-	// then.
+	// At is when the silence starts, expires or expired. The view shows the distance to At,
+	// followed by Suffix, as in "9 min left".
 	At      time.Time
 	Suffix  string
 	Actions []action
@@ -66,30 +66,30 @@ func (u *UI) getSilences(c echo.Context) error {
 	return u.show(c, "silences", frame{Title: "Silences", Tab: "Silences", Live: true, Toast: u.silenceToast(c), Body: body})
 }
 
-func (u *UI) buildSilencesBody(ctx context.Context, by string, unused bool) silencesBody {
+func (u *UI) buildSilencesBody(ctx context.Context, author string, unused bool) silencesBody {
 	vb := u.newBuilder(ctx)
-	hidden := vb.muteCounts()
+	muted := vb.muteCounts()
 	b := silencesBody{CanWrite: vb.canWrite}
 	now := model.MillisOf(vb.now)
-	parts := []silenceSection{{Title: "Expiring soon"}, {Title: "Active"}, {Title: "Start later"}, {Title: "Expired in the last 24 hours", Closed: true}}
+	sections := []silenceSection{{Title: "Expiring soon"}, {Title: "Active"}, {Title: "Start later"}, {Title: "Expired in the last 24 hours", Closed: true}}
 	critical, mine, idle := 0, 0, 0
 	user := access.SignedIn(access.Actor(ctx))
 	for _, s := range vb.sortedSilences() {
-		part := silenceSectionOf(s, now)
-		h := hidden[s.ID]
-		row := vb.silenceRow(s, part, h)
-		if part != sectionExpired {
+		sectionIndex := silenceSectionOf(s, now)
+		h := muted[s.ID]
+		row := vb.silenceRow(s, sectionIndex, h)
+		if sectionIndex != sectionExpired {
 			b.Total++
 			mine += btoi(user != "" && s.CreatedBy == user)
 			idle += btoi(row.Unused)
 		}
-		if by != "" && s.CreatedBy != by || unused && (!row.Unused || part == sectionExpired) {
+		if author != "" && s.CreatedBy != author || unused && (!row.Unused || sectionIndex == sectionExpired) {
 			continue
 		}
-		if part == sectionExpiring {
+		if sectionIndex == sectionExpiring {
 			critical += h.critical
 		}
-		sec := &parts[part]
+		sec := &sections[sectionIndex]
 		if len(sec.Rows) == maxSilences {
 			sec.More++
 			continue
@@ -97,12 +97,12 @@ func (u *UI) buildSilencesBody(ctx context.Context, by string, unused bool) sile
 		sec.Rows = append(sec.Rows, row)
 	}
 	if critical > 0 {
-		parts[0].Note = "Then " + count(critical, "critical alert") + " will notify again"
+		sections[0].Note = "Then " + count(critical, "critical alert") + " will notify again"
 	}
-	b.Sections = slices.DeleteFunc(parts, func(s silenceSection) bool { return len(s.Rows) == 0 })
-	b.Filters = []countChip{{Label: "All", N: b.Total, URL: "silences", Selected: by == "" && !unused}}
+	b.Sections = slices.DeleteFunc(sections, func(s silenceSection) bool { return len(s.Rows) == 0 })
+	b.Filters = []countChip{{Label: "All", N: b.Total, URL: "silences", Selected: author == "" && !unused}}
 	if mine > 0 {
-		b.Filters = append(b.Filters, countChip{Label: "Mine", N: mine, URL: buildURL("silences", "by", user), Selected: by == user})
+		b.Filters = append(b.Filters, countChip{Label: "Mine", N: mine, URL: buildURL("silences", "by", user), Selected: author == user})
 	}
 	if idle > 0 {
 		b.Filters = append(b.Filters, countChip{Label: "Matching nothing", N: idle, URL: "silences?unused", Selected: unused})
@@ -182,12 +182,12 @@ func (vb *viewBuilder) muteCounts() map[string]muteCount {
 	return out
 }
 
-func (vb *viewBuilder) silenceRow(s *model.Silence, part int, h muteCount) silenceRow {
+func (vb *viewBuilder) silenceRow(s *model.Silence, sectionIndex int, h muteCount) silenceRow {
 	r := silenceRow{
 		ID: s.ID, Comment: cmp.Or(clip(s.Comment), "No reason given"), Matchers: clip(s.MatcherText()),
 		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: s.EndsAt.Time(), Suffix: "left", Rule: clip(silence.RuleText(s)),
 	}
-	switch part {
+	switch sectionIndex {
 	case sectionPending:
 		r.At, r.Suffix = s.StartsAt.Time(), "to go"
 		if !r.At.After(vb.now) {

@@ -83,7 +83,7 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 
 func (u *UI) funcs() template.FuncMap {
 	return template.FuncMap{
-		"age": u.age, "clock": u.clock, "clip": clip, "count": count, "thousands": thousands, "span": timeline.Span, "marked": marked, "linked": linked,
+		"age": u.age, "clock": u.clock, "clip": clip, "count": count, "thousands": thousands, "span": timeline.Span, "markCode": markCode, "linkify": linkify,
 	}
 }
 

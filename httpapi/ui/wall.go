@@ -17,12 +17,12 @@ func (u *UI) getWall(c echo.Context) error {
 
 // wallBody reduces b to its first unacknowledged rows, without buttons.
 func wallBody(b alertsBody) alertsBody {
-	left := maxWallEntries
+	remaining := maxWallEntries
 	for i := range b.Sections {
 		s := &b.Sections[i]
 		s.Rows = slices.DeleteFunc(s.Rows, func(r row) bool { return r.Acked })
-		s.Rows = s.Rows[:min(len(s.Rows), left)]
-		left -= len(s.Rows)
+		s.Rows = s.Rows[:min(len(s.Rows), remaining)]
+		remaining -= len(s.Rows)
 		for j := range s.Rows {
 			r := &s.Rows[j] // a fold is shown as a plain row for its first group
 			r.ID, r.Lines = strings.TrimPrefix(r.ID, "f"), nil

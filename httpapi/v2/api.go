@@ -34,7 +34,8 @@ func (a *API) Register(g *echo.Group) {
 	g.DELETE("/silence/:silenceID", a.checkAccept(a.deleteSilence))
 }
 
-// checkAccept wraps the handler of a request without a body.
+// checkAccept wraps the handler of a request without a body. It rejects clients that do not accept
+// JSON.
 func (a *API) checkAccept(h echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		c.Response().Header().Set("Cache-Control", "no-store")

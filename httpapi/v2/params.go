@@ -110,8 +110,8 @@ func (f *receiverFilter) matchesLabels(receiver string) bool {
 	return false
 }
 
-// matchesAny reports whether an alert with these receivers matches. One receiver must match the
-// name, and one, possibly another, the labels.
+// matchesAny reports whether an alert with these receivers matches. Some receiver must match the
+// name, and some receiver, not necessarily the same one, must match the labels.
 func (f *receiverFilter) matchesAny(receivers []string) bool {
 	return f.isEmpty() || slices.ContainsFunc(receivers, f.matchesName) && slices.ContainsFunc(receivers, f.matchesLabels)
 }

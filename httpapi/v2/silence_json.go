@@ -155,16 +155,16 @@ func validateMatchers(field string, set []*postableMatcher) error {
 		return requestErrorf(codeMinItems, "%s in body should have at least 1 items", field)
 	}
 	for i, m := range set {
-		at := fmt.Sprintf("%s.%d", field, i)
+		path := fmt.Sprintf("%s.%d", field, i)
 		switch {
 		case m == nil:
-			return missingFieldError(at)
+			return missingFieldError(path)
 		case m.IsRegex == nil:
-			return missingFieldError(at + ".isRegex")
+			return missingFieldError(path + ".isRegex")
 		case m.Name == nil:
-			return missingFieldError(at + ".name")
+			return missingFieldError(path + ".name")
 		case m.Value == nil:
-			return missingFieldError(at + ".value")
+			return missingFieldError(path + ".value")
 		}
 	}
 	return nil

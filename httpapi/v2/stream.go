@@ -19,7 +19,7 @@ import (
 // socket takes a third of the time.
 type streamWriter struct {
 	buf []byte
-	// While sender is sending chunk, it owns the fields from chunk to err.
+	// While the goroutine in sender is running, it owns the fields chunk, w, rc, sent and err.
 	sender sync.WaitGroup
 	chunk  []byte
 	w      http.ResponseWriter
@@ -27,7 +27,8 @@ type streamWriter struct {
 	sent   bool
 	err    error
 
-	// urls caches the JSON of the first generator URLs. All alerts of a rule share one URL.
+	// urls caches the JSON encoding of the first generator URLs in the response. All alerts of a
+	// rule share one URL.
 	urls map[string][]byte
 	// days caches formatted dates.
 	days [64]struct {

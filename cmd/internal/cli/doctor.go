@@ -165,7 +165,7 @@ func (f *doctorFlags) checkLocalNode(ctx context.Context) []doctor.Check {
 }
 
 func (f *doctorFlags) checkLocalConfig() doctor.Check {
-	c := doctor.Check{Name: doctor.CheckFile, Node: "this machine", Result: doctor.OK, Finding: f.configFile + " can be loaded"}
+	c := doctor.Check{Name: doctor.CheckConfigFile, Node: "this machine", Result: doctor.OK, Finding: f.configFile + " can be loaded"}
 	file, err := config.Bundle(f.configFile)
 	if err != nil {
 		c.Result, c.Finding, c.Fix = doctor.Unknown, err.Error(), "pass the same --config.file as the unit file"

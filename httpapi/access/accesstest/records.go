@@ -30,27 +30,27 @@ func (r *Records) RecordRev() uint64 {
 }
 
 // Record returns the record of the given kind and name.
-func (r *Records) Record(k model.RecordKind, name string) (model.Record, bool) {
+func (r *Records) Record(kind model.RecordKind, name string) (model.Record, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if i := r.index(k, name); i >= 0 {
+	if i := r.index(kind, name); i >= 0 {
 		return r.all[i], true
 	}
 	return model.Record{}, false
 }
 
-func (r *Records) index(k model.RecordKind, name string) int {
-	return slices.IndexFunc(r.all, func(x model.Record) bool { return x.Kind == k && x.Name == name })
+func (r *Records) index(kind model.RecordKind, name string) int {
+	return slices.IndexFunc(r.all, func(x model.Record) bool { return x.Kind == kind && x.Name == name })
 }
 
 // Records returns the records of one kind.
-func (r *Records) Records(k model.RecordKind) iter.Seq[model.Record] {
+func (r *Records) Records(kind model.RecordKind) iter.Seq[model.Record] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := slices.Clone(r.all)
 	return func(yield func(model.Record) bool) {
 		for _, x := range all {
-			if x.Kind == k && !yield(x) {
+			if x.Kind == kind && !yield(x) {
 				return
 			}
 		}
@@ -107,14 +107,14 @@ func (r *Records) Audit() []string {
 }
 
 // Insert adds a record without validating its body.
-func (r *Records) Insert(k model.RecordKind, name, body string) {
+func (r *Records) Insert(kind model.RecordKind, name, body string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rev++
-	r.all = append(r.all, model.Record{Kind: k, Name: name, Rev: r.rev, Body: []byte(body)})
+	r.all = append(r.all, model.Record{Kind: kind, Name: name, Rev: r.rev, Body: []byte(body)})
 }
 
 // SetPolicy replaces the whole policy with p.
-func SetPolicy(ctx context.Context, k *access.Store, p access.Policy) error {
-	return k.ChangePolicy(ctx, func(now *access.Policy) { *now = p })
+func SetPolicy(ctx context.Context, store *access.Store, p access.Policy) error {
+	return store.ChangePolicy(ctx, func(current *access.Policy) { *current = p })
 }

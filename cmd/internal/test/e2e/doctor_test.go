@@ -126,7 +126,7 @@ func TestDoctor(t *testing.T) {
 	if len(healthy) != 1 || code != 1 {
 		t.Errorf("on healthy nodes doctor reports %+v (exit code %d), want only that n2 may open 1000 files", healthy, code)
 	}
-	c.checkFinding(healthy, doctor.CheckFiles, "n2", doctor.Warn, "1000 files")
+	c.checkFinding(healthy, doctor.CheckOpenFiles, "n2", doctor.Warn, "1000 files")
 
 	t.Run("on the machine", func(t *testing.T) {
 		state := filepath.Join(c.nodes[0].Dir, "state.db")
@@ -140,7 +140,7 @@ func TestDoctor(t *testing.T) {
 		time.Sleep(4 * time.Second) // facts are cached for 3 s
 		found, code := c.runDoctor("n3")
 		c.checkFinding(found, doctor.CheckModes, "n1", doctor.Warn, state+" (0644)")
-		c.checkFinding(found, doctor.CheckFile, "n3", doctor.Warn, "differs from the cluster's configuration")
+		c.checkFinding(found, doctor.CheckConfigFile, "n3", doctor.Warn, "differs from the cluster's configuration")
 		c.checkFinding(found, doctor.CheckDisk, "n2", doctor.Fail, "are free")
 		if code != 2 {
 			t.Errorf("exit code %d, want 2", code)
@@ -187,7 +187,7 @@ func TestDoctor(t *testing.T) {
 		found, _ = c.runDoctor("n3", "--storage.path="+dir, "--config.file="+filepath.Join(dir, "config.yml"))
 		c.checkFinding(found, doctor.CheckNode, localAPI, doctor.Fail, "connection refused")
 		c.checkFinding(found, doctor.CheckModes, "this machine", doctor.Warn, "local.db (0666)")
-		c.checkFinding(found, doctor.CheckFile, "this machine", doctor.Fail, "nobody")
+		c.checkFinding(found, doctor.CheckConfigFile, "this machine", doctor.Fail, "nobody")
 	})
 }
 
