@@ -14,39 +14,39 @@ func TestResolvedByTime(t *testing.T) {
 		want bool
 	}{
 		{"no end", 0, false},
-		{"end ahead", at(time.Nanosecond), false},
+		{"end in the future", at(time.Nanosecond), false},
 		{"end now", at(0), true},
-		{"end behind", at(-time.Second), true},
+		{"end in the past", at(-time.Second), true},
 		{"end before the epoch", -1, true},
 	}
 	for _, tt := range tests {
 		a := alert.Alert{EndsAt: tt.ends}
 		if got := a.Resolved(base); got != tt.want {
-			t.Errorf("%s: resolved = %v, want %v", tt.name, got, tt.want)
+			t.Errorf("%s: Resolved() = %v, want %v", tt.name, got, tt.want)
 		}
 		if got := a.ToUpstream().ResolvedAt(base); got != tt.want {
-			t.Errorf("%s: Alertmanager says resolved = %v", tt.name, got)
+			t.Errorf("%s: ToUpstream().ResolvedAt() = %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }
 
 func TestToUpstream(t *testing.T) {
-	a := build("disk", "full", times{start: 0, end: time.Minute, updated: time.Second})
+	a := newAlert("disk", "full", times{start: 0, end: time.Minute, updated: time.Second})
 	a.GeneratorURL = "http://prom/graph"
 	a.Timeout = true
 	u := a.ToUpstream()
 	if u.Name() != "disk" || u.Annotations["summary"] != "full" || u.GeneratorURL != "http://prom/graph" || !u.Timeout {
-		t.Errorf("upstream alert is %+v", u)
+		t.Errorf("ToUpstream() = %+v, want the same name, summary, URL and Timeout", u)
 	}
 	if !u.StartsAt.Equal(base) || !u.EndsAt.Equal(base.Add(time.Minute)) || !u.UpdatedAt.Equal(base.Add(time.Second)) {
-		t.Errorf("upstream times are %v, %v, %v", u.StartsAt, u.EndsAt, u.UpdatedAt)
+		t.Errorf("ToUpstream() times = %v, %v, %v; want those of the original", u.StartsAt, u.EndsAt, u.UpdatedAt)
 	}
 	if uint64(u.Fingerprint()) != a.Fingerprint {
 		t.Errorf("fingerprint is %v, want %x", u.Fingerprint(), a.Fingerprint)
 	}
 	var none alert.Alert
 	if u := none.ToUpstream(); !u.StartsAt.IsZero() || !u.EndsAt.IsZero() || u.GeneratorURL != "" || u.Annotations == nil {
-		t.Errorf("upstream of the zero alert is %+v", u)
+		t.Errorf("ToUpstream() of the zero alert = %+v, want zero times, no URL and non-nil annotations", u)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestNanos(t *testing.T) {
 	}
 	for _, tt := range tests {
 		if got := alert.Time(alert.Nanos(tt.in)); !got.Equal(tt.want) {
-			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
+			t.Errorf("%s: Time(Nanos()) = %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }

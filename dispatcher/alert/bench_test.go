@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	perRequest = 64
-	benchSize  = 20_000
+	alertsPerRequest = 64
+	benchSize        = 20_000
 	// maxHeapPerAlert is the memory budget in bytes for an alert with 8 labels and 300 bytes of
 	// annotations.
 	maxHeapPerAlert = 850
 )
 
-// bodies returns n alerts in requests of perRequest each, as Prometheus sends them. Each alert has
-// 8 labels, two of them unique, and 300 bytes of annotations.
-func bodies(n int) [][]byte {
+// requestBodies returns n alerts in requests of alertsPerRequest each, as Prometheus sends them.
+// Each alert has 8 labels, two of them unique, and 300 bytes of annotations.
+func requestBodies(n int) [][]byte {
 	var out [][]byte
-	for i := 0; i < n; i += perRequest {
+	for i := 0; i < n; i += alertsPerRequest {
 		var b bytes.Buffer
 		b.WriteByte('[')
-		for j := i; j < min(n, i+perRequest); j++ {
+		for j := i; j < min(n, i+alertsPerRequest); j++ {
 			if j > i {
 				b.WriteByte(',')
 			}
@@ -45,19 +45,19 @@ func writeAlert(b *bytes.Buffer, i int) {
 }
 
 func BenchmarkNew(b *testing.B) {
-	reqs := bodies(benchSize)
+	reqs := requestBodies(benchSize)
 	b.ReportAllocs()
 	for b.Loop() {
 		s := alert.NewStore(alert.Options{})
 		d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
-		spent := cpu()
+		spent := cpuTime()
 		post(b, s, d, reqs, base)
-		report(b, cpu()-spent, benchSize)
+		reportCPU(b, cpuTime()-spent, benchSize)
 	}
 }
 
 func BenchmarkRefresh(b *testing.B) {
-	refresh(b, alert.NewStore(alert.Options{}))
+	benchmarkRefresh(b, alert.NewStore(alert.Options{}))
 }
 
 // BenchmarkRefreshWithSubscribers is BenchmarkRefresh with two subscribers that inspect every
@@ -74,27 +74,27 @@ func BenchmarkRefreshWithSubscribers(b *testing.B) {
 			}
 		})
 	}
-	refresh(b, s)
+	benchmarkRefresh(b, s)
 }
 
-func refresh(b *testing.B, s *alert.Store) {
+func benchmarkRefresh(b *testing.B, s *alert.Store) {
 	b.Helper()
-	reqs := bodies(benchSize)
+	reqs := requestBodies(benchSize)
 	d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
 	post(b, s, d, reqs, base)
 	b.ReportAllocs()
-	spent, n := cpu(), 0
+	spent, n := cpuTime(), 0
 	for b.Loop() {
 		n++
 		if res := post(b, s, d, reqs, base.Add(time.Duration(n)*time.Second)); res != benchSize {
 			b.Fatalf("%d of %d were refreshes", res, benchSize)
 		}
 	}
-	report(b, cpu()-spent, n*benchSize)
+	reportCPU(b, cpuTime()-spent, n*benchSize)
 }
 
 func BenchmarkDecodeKnown(b *testing.B) {
-	reqs := bodies(perRequest)
+	reqs := requestBodies(alertsPerRequest)
 	s := alert.NewStore(alert.Options{})
 	d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
 	post(b, s, d, reqs, base)
@@ -121,13 +121,13 @@ func post(tb testing.TB, s *alert.Store, d *alert.Decoder, reqs [][]byte, now ti
 	return refreshed
 }
 
-func report(b *testing.B, spent time.Duration, alerts int) {
+func reportCPU(b *testing.B, spent time.Duration, alerts int) {
 	b.Helper()
 	b.ReportMetric(spent.Seconds()*100_000/float64(alerts), "cpu-s/100k-alerts")
 }
 
-// cpu returns the CPU time that the process has used.
-func cpu() time.Duration {
+// cpuTime returns the CPU time that the process has used.
+func cpuTime() time.Duration {
 	var ru syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &ru); err != nil {
 		panic(err)
@@ -136,26 +136,26 @@ func cpu() time.Duration {
 }
 
 func TestHeapPerAlert(t *testing.T) {
-	reqs := bodies(benchSize)
+	reqs := requestBodies(benchSize)
 	s := alert.NewStore(alert.Options{})
 	d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
-	before := heap()
+	before := liveHeap()
 	post(t, s, d, reqs, base)
-	fresh := (heap() - before) / benchSize
+	fresh := (liveHeap() - before) / benchSize
 	for i := range 5 {
 		post(t, s, d, reqs, base.Add(time.Duration(i+1)*time.Second))
 	}
-	refreshed := (heap() - before) / benchSize
+	refreshed := (liveHeap() - before) / benchSize
 	runtime.KeepAlive(s)
 	runtime.KeepAlive(reqs)
-	t.Logf("live heap an alert: %d bytes new, %d bytes refreshed", fresh, refreshed)
+	t.Logf("live heap per alert: %d bytes when new, %d bytes after refreshes", fresh, refreshed)
 	if fresh > maxHeapPerAlert || refreshed > maxHeapPerAlert {
-		t.Errorf("live heap an alert is %d bytes, %d after refreshes; the limit is %d", fresh, refreshed, maxHeapPerAlert)
+		t.Errorf("live heap per alert = %d bytes, and %d after refreshes; want at most %d", fresh, refreshed, maxHeapPerAlert)
 	}
 }
 
-// heap returns the size of the live heap. Freeing interned strings takes two collections.
-func heap() int64 {
+// liveHeap returns the size of the live heap. Freeing interned strings takes two collections.
+func liveHeap() int64 {
 	for range 3 {
 		runtime.GC()
 	}

@@ -62,8 +62,8 @@ type PutResult struct {
 // Drop describes a valid alert that the store rejected.
 type Drop struct {
 	Labels Labels
-	// Collided is set if another alert has the same hash. Otherwise Team names the team that is at
-	// its limit, or is empty if the alertname is.
+	// Collided is set if another alert has the same hash. Otherwise the alert exceeded a limit:
+	// that of the team named in Team or, if Team is empty, that of its alertname.
 	Collided bool
 	Team     string
 }
@@ -95,10 +95,11 @@ func (o Origin) String() string {
 	}
 }
 
-// expiryGrace is how long before its end an alert is treated as resolved when an update moves the
-// end. A group may drop an alert the moment it ends. An update that is classified just before that
-// and stored just after must not count as a mere refresh, because no group would have the alert.
-// Prometheus refreshes alerts minutes before they end.
+// expiryGrace is how long before its end an alert is already treated as resolved when an update
+// moves that end. A group may drop an alert the moment it ends. If an update is classified just
+// before that moment and stored just after it, the update must not count as a mere refresh, because
+// no group would add the alert again. Ordinary refreshes are not affected, because Prometheus sends
+// them minutes before the end.
 const expiryGrace = 15 * time.Second
 
 func classifyChange(old, upd *Alert, now int64) ChangeKind {

@@ -60,10 +60,10 @@ func (k *sortKey) compare(o *sortKey) int {
 // ordered by value.
 func CompareLabels(a, b Labels) int {
 	x, y := a.cursor(), b.cursor()
-	if x.left != y.left {
-		return cmp.Compare(x.left, y.left)
+	if x.remaining != y.remaining {
+		return cmp.Compare(x.remaining, y.remaining)
 	}
-	for x.left > 0 {
+	for x.remaining > 0 {
 		xName, xValue := x.next()
 		if yName, yValue := y.next(); xName != yName || xValue != yValue {
 			return cmp.Or(strings.Compare(yName, xName), strings.Compare(xValue, yValue))

@@ -14,28 +14,28 @@ func TestOrderIsAlertmanagers(t *testing.T) {
 		a := alert.FromLabels(alert.NewLabels(drawLabelMap(t, 4)))
 		b := alert.FromLabels(alert.NewLabels(drawLabelMap(t, 4)))
 		ua, ub := a.ToUpstream(), b.ToUpstream()
-		if got, want := alert.Compare(&a, &b), order(upstream.AlertSlice{ua, ub}.Less); got != want {
-			t.Fatalf("compare %s with %s: %d, want %d", a.Labels, b.Labels, got, want)
+		if got, want := alert.Compare(&a, &b), wantOrder(upstream.AlertSlice{ua, ub}.Less); got != want {
+			t.Fatalf("Compare(%s, %s) = %d, want %d", a.Labels, b.Labels, got, want)
 		}
 		before := func(i, j int) bool {
 			sets := [...]*upstream.Alert{ua, ub}
 			return sets[i].Labels.Before(sets[j].Labels)
 		}
-		if got, want := alert.CompareLabels(a.Labels, b.Labels), order(before); got != want {
-			t.Fatalf("compare labels %s with %s: %d, want %d", a.Labels, b.Labels, got, want)
+		if got, want := alert.CompareLabels(a.Labels, b.Labels), wantOrder(before); got != want {
+			t.Fatalf("CompareLabels(%s, %s) = %d, want %d", a.Labels, b.Labels, got, want)
 		}
 		byFingerprint := func(i, j int) bool {
 			sets := [...]*upstream.Alert{ua, ub}
 			return sets[i].Fingerprint() < sets[j].Fingerprint()
 		}
-		if got, want := alert.CompareFingerprint(&a, &b), order(byFingerprint); got != want {
-			t.Fatalf("compare fingerprints of %s with %s: %d, want %d", a.Labels, b.Labels, got, want)
+		if got, want := alert.CompareFingerprint(&a, &b), wantOrder(byFingerprint); got != want {
+			t.Fatalf("CompareFingerprint(%s, %s) = %d, want %d", a.Labels, b.Labels, got, want)
 		}
 	})
 }
 
-// order returns the expected result of comparing element 0 with element 1.
-func order(less func(i, j int) bool) int {
+// wantOrder returns the expected result of comparing element 0 with element 1.
+func wantOrder(less func(i, j int) bool) int {
 	switch {
 	case less(0, 1):
 		return -1

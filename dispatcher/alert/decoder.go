@@ -44,7 +44,8 @@ type Arrival struct {
 	Now time.Time
 	// ResolveTimeout is added to Now for alerts that have no end time.
 	ResolveTimeout time.Duration
-	// Overloaded makes the decoder drop refreshes that can wait until the next one.
+	// Overloaded makes the decoder drop a refresh if the alert will safely last until the next
+	// refresh.
 	Overloaded bool
 	// Buffer, if it is large enough, is used as the backing array of Batch.Alerts. It may be nil.
 	Buffer []Alert
@@ -113,7 +114,7 @@ func NewDecoder(opts DecoderOptions) *Decoder {
 // Decode decodes a body. It returns a *BodyError if the body is too large or is not a JSON array.
 // Otherwise the batch has all valid alerts, even if others are invalid. The batch does not refer to
 // the memory of body. As in Alertmanager, data after the array is ignored.
-func (d *Decoder) Decode(body []byte, at Arrival) (Batch, error) {
+func (d *Decoder) Decode(body []byte, arrival Arrival) (Batch, error) {
 	if len(body) > d.opts.MaxBytes {
 		return Batch{}, &BodyError{
 			Code: CodeTooLarge, Offset: -1,
@@ -126,12 +127,12 @@ func (d *Decoder) Decode(body []byte, at Arrival) (Batch, error) {
 		r.close()
 		d.scratch.Put(r)
 	}()
-	b := Batch{Alerts: at.Buffer[:0]}
-	if d.scanArray(&scanner{body: body}, r, at, &b) {
+	b := Batch{Alerts: arrival.Buffer[:0]}
+	if d.scanArray(&scanner{body: body}, r, arrival, &b) {
 		return b, nil
 	}
 	b = Batch{Alerts: b.Alerts[:0]}
-	if err := d.decodeArray(r, at, &b); err != nil {
+	if err := d.decodeArray(r, arrival, &b); err != nil {
 		return Batch{}, err
 	}
 	return b, nil
@@ -142,27 +143,27 @@ const maxGuessBytes = prefetchBatch * 4 << 10
 
 // scanArray is the fast path of decodeArray. It returns false if the scanner cannot handle the
 // body.
-func (d *Decoder) scanArray(s *scanner, r *reader, at Arrival, b *Batch) bool {
-	for i, more := 0, s.first('[', ']'); more; i, more = i+1, s.next(']') {
+func (d *Decoder) scanArray(s *scanner, r *reader, arrival Arrival, b *Batch) bool {
+	for i, more := 0, s.enter('[', ']'); more; i, more = i+1, s.next(']') {
 		if i%prefetchBatch == 0 {
-			d.opts.Stored.Guess(r.guesses[:], s.body[s.at:min(s.at+maxGuessBytes, len(s.body))])
+			d.opts.Stored.Guess(r.guesses[:], s.body[s.pos:min(s.pos+maxGuessBytes, len(s.body))])
 		}
 		if s.scanAlert(r, r.guesses[i%prefetchBatch]); s.gaveUp {
 			return false
 		}
-		d.addAlert(r, i, at, b)
+		d.addAlert(r, i, arrival, b)
 	}
 	return !s.gaveUp
 }
 
-func (d *Decoder) decodeArray(r *reader, at Arrival, b *Batch) error {
+func (d *Decoder) decodeArray(r *reader, arrival Arrival, b *Batch) error {
 	switch r.json.PeekKind() {
 	case jsontext.KindBeginArray:
 	case jsontext.KindNull:
 		return r.skip()
 	default:
 		r.reset()
-		r.quiet = false
+		r.omitProblem = false
 		if err := r.skipUnexpected("an array of alerts"); err != nil {
 			return err
 		}
@@ -172,18 +173,18 @@ func (d *Decoder) decodeArray(r *reader, at Arrival, b *Batch) error {
 		return err
 	}
 	for i := 0; r.json.PeekKind() != jsontext.KindEndArray; i++ {
-		r.quiet = len(b.Invalid) == MaxInvalid
+		r.omitProblem = len(b.Invalid) == MaxInvalid
 		if err := r.readAlert(); err != nil {
 			return err
 		}
-		d.addAlert(r, i, at, b)
+		d.addAlert(r, i, arrival, b)
 	}
 	return r.readDelimiter()
 }
 
 // addAlert validates the alert that r has just read, which has index i in the body, and adds it or
 // its error to b.
-func (d *Decoder) addAlert(r *reader, i int, at Arrival, b *Batch) {
+func (d *Decoder) addAlert(r *reader, i int, arrival Arrival, b *Batch) {
 	switch {
 	case r.malformed:
 		b.Reject(r.problem)
@@ -192,8 +193,8 @@ func (d *Decoder) addAlert(r *reader, i int, at Arrival, b *Batch) {
 		b.Reject(requiredError(strconv.Itoa(i) + ".labels"))
 		return
 	}
-	known := d.findStored(r)
-	a := Alert{StartsAt: r.startsAt, EndsAt: r.endsAt, UpdatedAt: at.Now.UnixNano()}
+	stored := d.findStored(r)
+	a := Alert{StartsAt: r.startsAt, EndsAt: r.endsAt, UpdatedAt: arrival.Now.UnixNano()}
 	if a.StartsAt == 0 {
 		a.StartsAt = a.EndsAt
 	}
@@ -202,15 +203,15 @@ func (d *Decoder) addAlert(r *reader, i int, at Arrival, b *Batch) {
 	}
 	if a.EndsAt == 0 {
 		a.Timeout = true
-		a.EndsAt = Nanos(at.Now.Add(at.ResolveTimeout))
+		a.EndsAt = Nanos(arrival.Now.Add(arrival.ResolveTimeout))
 	}
 	if a.resolvedAt(a.UpdatedAt) {
 		b.Resolved++
 	} else {
 		b.Firing++
 	}
-	startCorrected, validURL := a.correctStart(), r.checkURL(known)
-	switch err := d.complete(r, known, &a); {
+	startCorrected, validURL := a.correctStart(), r.checkURL(stored)
+	switch err := d.complete(r, stored, &a); {
 	case err != nil:
 		b.Reject(err)
 		return
@@ -220,7 +221,7 @@ func (d *Decoder) addAlert(r *reader, i int, at Arrival, b *Batch) {
 		b.noteRepair(&a, "startsAt is after the end of the alert, and was moved back")
 	}
 	// Never shed the first alert: it shows that the sender is alive.
-	if at.Overloaded && len(b.Alerts) > 0 && known != nil && d.canShed(known, &a) {
+	if arrival.Overloaded && len(b.Alerts) > 0 && stored != nil && d.canShed(stored, &a) {
 		b.Shed++
 		return
 	}
@@ -230,9 +231,10 @@ func (d *Decoder) addAlert(r *reader, i int, at Arrival, b *Batch) {
 // maxSkew is the largest clock error of a sender that is corrected for.
 const maxSkew = time.Minute
 
-// correctStart fixes a start time that is after the end time, and reports whether it did. This
-// happens if a sender's clock is ahead, or if it resolves an alert with a start time of "now".
-// Neither explains times that are in the past and far apart, so those remain invalid.
+// correctStart fixes a start time that is after the end time, and reports whether it did. Such
+// times occur if a sender's clock is ahead, or if it resolves an alert with a start time of "now".
+// Neither cause explains times that are in the past and far apart, so such an alert remains
+// invalid.
 func (a *Alert) correctStart() bool {
 	if a.StartsAt <= a.EndsAt {
 		return false
@@ -245,38 +247,38 @@ func (a *Alert) correctStart() bool {
 }
 
 // canShed reports whether upd can be dropped under overload. That requires that upd only extends
-// old, and that old will outlast the next two refreshes: it has at least two minutes left, and two
-// thirds of the lifetime that upd would give it. With Prometheus's default of one refresh a minute,
-// every second refresh qualifies.
+// the end of old, and that old will outlast the next two refreshes: old must have at least two
+// minutes left, and at least two thirds of the lifetime that upd would give it. With Prometheus's
+// default of one refresh a minute, every second refresh qualifies.
 func (d *Decoder) canShed(old, upd *Alert) bool {
-	left, given := old.EndsAt-upd.UpdatedAt, upd.EndsAt-upd.UpdatedAt
-	return old.EndsAt > upd.UpdatedAt && upd.EndsAt >= old.EndsAt && left >= max(int64(2*time.Minute), given/3*2) &&
+	remaining, newLifetime := old.EndsAt-upd.UpdatedAt, upd.EndsAt-upd.UpdatedAt
+	return old.EndsAt > upd.UpdatedAt && upd.EndsAt >= old.EndsAt && remaining >= max(int64(2*time.Minute), newLifetime/3*2) &&
 		old.Timeout == upd.Timeout && old.keptUntil == 0 && sameContent(old, upd) &&
 		(d.opts.IsVital == nil || !d.opts.IsVital(old))
 }
 
 // complete sets the labels, annotations and URL of a. It validates them in the same order as
 // Alertmanager.
-func (d *Decoder) complete(r *reader, known, a *Alert) error {
+func (d *Decoder) complete(r *reader, stored, a *Alert) error {
 	if a.EndsAt < a.StartsAt {
 		return errors.New("start time must be before end time")
 	}
-	if r.labels.len() == 0 && r.labelsOf == nil {
+	if r.labels.len() == 0 && r.labelsFrom == nil {
 		return errors.New("at least one label pair required")
 	}
-	if known == nil {
+	if stored == nil {
 		a.Labels, a.Fingerprint, a.Hash = r.labels.labels(), r.labels.fingerprint(), r.hash
 		if err := r.labels.validate(d.opts.ValidName); err != nil {
 			return fmt.Errorf("invalid label set: %w", err)
 		}
 	} else {
-		a.Labels, a.Fingerprint, a.Hash = known.Labels, known.Fingerprint, known.Hash
+		a.Labels, a.Fingerprint, a.Hash = stored.Labels, stored.Fingerprint, stored.Hash
 	}
 	r.annotations.normalize(keepEmpty)
-	if r.annotationsOf != nil {
-		a.Annotations = r.annotationsOf.Annotations
-	} else if known != nil && r.annotations.equal(known.Annotations.list...) {
-		a.Annotations = known.Annotations
+	if r.annotationsFrom != nil {
+		a.Annotations = r.annotationsFrom.Annotations
+	} else if stored != nil && r.annotations.equal(stored.Annotations.list...) {
+		a.Annotations = stored.Annotations
 	} else {
 		a.Annotations = r.annotations.annotations()
 		if err := r.annotations.validate(d.opts.ValidName); err != nil {
@@ -290,8 +292,8 @@ func (d *Decoder) complete(r *reader, known, a *Alert) error {
 // findStored returns the stored alert with the labels that r has read, or nil. It compares the
 // labels, not just their hash.
 func (d *Decoder) findStored(r *reader) *Alert {
-	if r.labelsOf != nil {
-		return r.labelsOf
+	if r.labelsFrom != nil {
+		return r.labelsFrom
 	}
 	r.labels.normalize(dropEmpty)
 	r.hash = r.labels.hash()

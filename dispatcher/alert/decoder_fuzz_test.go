@@ -40,49 +40,49 @@ func decodesAsAlertmanager(t *testing.T, body []byte) {
 	got, err := d.Decode(body, arrival)
 	want := decodeByAlertmanager(body)
 	if code := codeOf(t, err); code != want.code {
-		t.Fatalf("%q: code %d (%v), want %d (%v)", body, code, err, want.code, want.refused)
+		t.Fatalf("Decode(%q): code = %d (%v), want %d (%v)", body, code, err, want.code, want.bodyErr)
 	}
 	want.compare(t, got)
 	// Decoding again, with the labels in the store, gives the same result.
 	s.Put(base, slices.Clone(got.Alerts))
 	again, _ := d.Decode(body, arrival)
 	want.compare(t, again)
-	// So does decoding when every lookup returns a similar alert.
-	near := alert.FromLabels(alert.NewLabels(map[string]string{"a": "0123456789", "b": `"ü`}))
-	near.Annotations = alert.NewAnnotations(map[string]string{"s": "t"})
-	misled, _ := alert.NewDecoder(alert.DecoderOptions{Stored: colliding{alert.NewRecord(near)}}).Decode(body, arrival)
-	want.compare(t, misled)
+	// The result is also the same if every lookup in the store returns a similar but wrong alert.
+	similar := alert.FromLabels(alert.NewLabels(map[string]string{"a": "0123456789", "b": `"ü`}))
+	similar.Annotations = alert.NewAnnotations(map[string]string{"s": "t"})
+	withWrongGuess, _ := alert.NewDecoder(alert.DecoderOptions{Stored: collidingFinder{alert.NewRecord(similar)}}).Decode(body, arrival)
+	want.compare(t, withWrongGuess)
 }
 
 func codeOf(t *testing.T, err error) alert.Code {
-	var refused *alert.BodyError
-	if err != nil && !errors.As(err, &refused) {
+	var bodyErr *alert.BodyError
+	if err != nil && !errors.As(err, &bodyErr) {
 		t.Fatalf("error is not a BodyError: %v", err)
 	}
-	if refused == nil {
+	if bodyErr == nil {
 		return 0
 	}
-	return refused.Code
+	return bodyErr.Code
 }
 
-// expected is Alertmanager's result for a body.
-type expected struct {
+// upstreamResult is Alertmanager's result for a body.
+type upstreamResult struct {
 	code    alert.Code
-	refused error
+	bodyErr error
 	alerts  []*upstream.Alert
 	invalid []error
 }
 
-func decodeByAlertmanager(body []byte) expected {
+func decodeByAlertmanager(body []byte) upstreamResult {
 	var elements []json.RawMessage
 	err := json.NewDecoder(bytes.NewReader(body)).Decode(&elements)
 	switch {
 	case errors.Is(err, io.EOF):
-		return expected{code: alert.CodeRequired, refused: err}
+		return upstreamResult{code: alert.CodeRequired, bodyErr: err}
 	case err != nil:
-		return expected{code: alert.CodeParse, refused: err}
+		return upstreamResult{code: alert.CodeParse, bodyErr: err}
 	}
-	var x expected
+	var x upstreamResult
 	for _, raw := range elements {
 		var fields struct {
 			Labels, Annotations models.LabelSet
@@ -123,7 +123,7 @@ func convert(p *models.PostableAlert) *upstream.Alert {
 	if a.EndsAt.IsZero() {
 		a.Timeout, a.EndsAt = true, base.Add(5*time.Minute)
 	}
-	if late := a.StartsAt.Sub(a.EndsAt); late > 0 && (late <= time.Minute || base.Sub(a.StartsAt) <= time.Minute) {
+	if startAfterEnd := a.StartsAt.Sub(a.EndsAt); startAfterEnd > 0 && (startAfterEnd <= time.Minute || base.Sub(a.StartsAt) <= time.Minute) {
 		a.StartsAt = slices.MinFunc([]time.Time{a.EndsAt, base}, time.Time.Compare)
 	}
 	for n, v := range a.Labels {
@@ -137,7 +137,7 @@ func convert(p *models.PostableAlert) *upstream.Alert {
 // representable clamps a time to the range of an Alert. The epoch becomes the zero time.
 func representable(d strfmt.DateTime) time.Time { return alert.Time(alert.Nanos(time.Time(d))) }
 
-func (x expected) compare(t *testing.T, got alert.Batch) {
+func (x upstreamResult) compare(t *testing.T, got alert.Batch) {
 	t.Helper()
 	if len(got.Alerts) != len(x.alerts) || got.Rejected() != len(x.invalid) {
 		t.Fatalf("%d alerts and %v invalid, want %d and %v", len(got.Alerts), got.Invalid, len(x.alerts), x.invalid)
@@ -150,24 +150,26 @@ func (x expected) compare(t *testing.T, got alert.Batch) {
 		}
 		// Equal labels must have equal text, however the body encoded them.
 		if a := got.Alerts[i]; a.Labels != alert.NewLabels(a.Labels.Map()) || !a.Annotations.Equal(alert.NewAnnotations(a.Annotations.Map())) {
-			t.Fatalf("alert %d differs from one that is made of its maps: %#v", i, a)
+			t.Fatalf("alert %d differs from the alert rebuilt from its label and annotation maps: %#v", i, a)
 		}
 		if prommodel.Fingerprint(got.Alerts[i].Fingerprint) != w.Fingerprint() || got.Alerts[i].Hash != got.Alerts[i].Labels.Hash() {
-			t.Fatalf("alert %d has fingerprint %x and hash %x", i, got.Alerts[i].Fingerprint, got.Alerts[i].Hash)
+			t.Fatalf("alert %d has fingerprint %x and hash %x, want those of its labels", i, got.Alerts[i].Fingerprint, got.Alerts[i].Hash)
 		}
 	}
 	for i := range got.Invalid {
-		if _, schema := errors.AsType[*alert.BodyError](got.Invalid[i]); schema && x.invalid[i] == errSchema {
+		if _, schema := errors.AsType[*alert.BodyError](got.Invalid[i]); schema && errors.Is(x.invalid[i], errSchema) {
 			continue
 		}
 		// If several names are invalid, Alertmanager reports an arbitrary one.
-		if g, w := got.Invalid[i].Error(), x.invalid[i].Error(); g != w && !bothNames(g, w) {
+		if g, w := got.Invalid[i].Error(), x.invalid[i].Error(); g != w && !bothInvalidName(g, w) {
 			t.Fatalf("invalid %d: %q, want %q", i, g, w)
 		}
 	}
 }
 
-func bothNames(a, b string) bool {
+// bothInvalidName reports whether both messages are about an invalid label name, or both about an
+// invalid annotation name.
+func bothInvalidName(a, b string) bool {
 	for _, prefix := range []string{"invalid label set: invalid name ", "invalid annotations: invalid name "} {
 		if len(a) > len(prefix) && len(b) > len(prefix) && a[:len(prefix)] == prefix && b[:len(prefix)] == prefix {
 			return true

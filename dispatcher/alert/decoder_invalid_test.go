@@ -10,18 +10,18 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-func decodeBetweenGoodAlerts(t *testing.T, flawed string) alert.Batch {
+func decodeBetweenGoodAlerts(t *testing.T, malformed string) alert.Batch {
 	t.Helper()
-	body := `[{"labels":{"n":"first"}},` + flawed + `,{"labels":{"n":"last"}}]`
+	body := `[{"labels":{"n":"first"}},` + malformed + `,{"labels":{"n":"last"}}]`
 	b, err := alert.NewDecoder(alert.DecoderOptions{}).Decode([]byte(body), arrival)
 	if n := len(b.Alerts); err != nil || n < 2 || b.Alerts[0].Labels.Get("n") != "first" || b.Alerts[n-1].Labels.Get("n") != "last" {
-		t.Fatalf("%.100s costs the other alerts: %v, %+v", flawed, err, b.Alerts)
+		t.Fatalf("Decode() with %.100s: error = %v, alerts = %+v; want the valid alerts before and after it", malformed, err, b.Alerts)
 	}
 	return b
 }
 
 func TestMalformedAlertIsRejectedAlone(t *testing.T) {
-	for flawed, want := range map[string]string{
+	for malformed, want := range map[string]string{
 		`{}`:                         "1.labels in body is required",
 		`{"labels":null}`:            "1.labels in body is required",
 		`null`:                       `null at "/1" after offset 25 is not an alert`,
@@ -35,9 +35,9 @@ func TestMalformedAlertIsRejectedAlone(t *testing.T) {
 		`{"startsAt":1,"labels":{"a":"b"}}`:           "is not a time",
 		`{"endsAt":"soon","labels":{"a":"b"}}`:        `"soon"`,
 	} {
-		b := decodeBetweenGoodAlerts(t, flawed)
+		b := decodeBetweenGoodAlerts(t, malformed)
 		if _, schema := errors.AsType[*alert.BodyError](b.Err()); len(b.Alerts) != 2 || b.Rejected() != 1 || !schema || !strings.Contains(b.Err().Error(), want) {
-			t.Errorf("%s: %d alerts and %v, want 2 and %q", flawed, len(b.Alerts), b.Invalid, want)
+			t.Errorf("%s: %d alerts and %v, want 2 and %q", malformed, len(b.Alerts), b.Invalid, want)
 		}
 	}
 }
@@ -46,21 +46,21 @@ func TestInvalidAlertsTakeBoundedMemory(t *testing.T) {
 	huge := strings.Repeat("x", 1<<20)
 	b := decodeBetweenGoodAlerts(t, `{"endsAt":"`+huge+`"},{"labels":{"`+huge+`":1}},`+strings.Repeat("1,", 2*alert.MaxInvalid)+"{}")
 	if len(b.Invalid) != alert.MaxInvalid || b.Rejected() != 2*alert.MaxInvalid+3 || len(b.Err().Error()) > 300*alert.MaxInvalid {
-		t.Errorf("%d refused, %d listed in %d bytes", b.Rejected(), len(b.Invalid), len(b.Err().Error()))
+		t.Errorf("%d alerts were rejected and %d listed in %d bytes; want all rejected, and MaxInvalid short errors", b.Rejected(), len(b.Invalid), len(b.Err().Error()))
 	}
 }
 
-func stamp(d time.Duration) string { return base.Add(d).Format(time.RFC3339Nano) }
+func timestamp(d time.Duration) string { return base.Add(d).Format(time.RFC3339Nano) }
 
 func TestMinorErrorsAreRepaired(t *testing.T) {
 	span := func(start, end time.Duration) string {
-		return fmt.Sprintf(`"startsAt":%q,"endsAt":%q`, stamp(start), stamp(end))
+		return fmt.Sprintf(`"startsAt":%q,"endsAt":%q`, timestamp(start), timestamp(end))
 	}
 	for fields, want := range map[string]times{
 		`"generatorURL":"grafana.example.org/explore"`: {end: 5 * time.Minute},
 		`"generatorURL":"http://a b/"`:                 {end: 5 * time.Minute},
 		`"generatorURL":{"url":"http://a/"}`:           {end: 5 * time.Minute},
-		`"startsAt":"` + stamp(2*time.Hour) + `"`:      {end: 5 * time.Minute},
+		`"startsAt":"` + timestamp(2*time.Hour) + `"`:  {end: 5 * time.Minute},
 		span(0, -time.Second):                          {start: -time.Second, end: -time.Second},
 		span(0, -time.Hour):                            {start: -time.Hour, end: -time.Hour},
 		span(-time.Hour+time.Second, -time.Hour):       {start: -time.Hour, end: -time.Hour},
@@ -68,9 +68,9 @@ func TestMinorErrorsAreRepaired(t *testing.T) {
 	} {
 		b := decodeBetweenGoodAlerts(t, `{"labels":{"alertname":"A"},`+fields+`}`)
 		if len(b.Alerts) != 3 || b.Repaired != 1 || !strings.HasPrefix(b.FirstRepair, `alert "A": `) {
-			t.Errorf("%s: %d alerts, %d repaired (%s), invalid: %v", fields, len(b.Alerts), b.Repaired, b.FirstRepair, b.Err())
+			t.Errorf("%s: got %d alerts, %d repaired (%s), invalid: %v; want 3 alerts, 1 repaired", fields, len(b.Alerts), b.Repaired, b.FirstRepair, b.Err())
 		} else if a := &b.Alerts[1]; a.StartsAt != at(want.start) || a.EndsAt != at(want.end) || a.GeneratorURL != "" {
-			t.Errorf("%s: %s from %q", fields, show(a), a.GeneratorURL)
+			t.Errorf("%s: got %s with URL %q, want the times %+v and no URL", fields, describe(a), a.GeneratorURL, want)
 		}
 	}
 }
@@ -85,10 +85,10 @@ func TestSenderWithClockAheadCanResolve(t *testing.T) {
 		{20 * time.Second, 15 * time.Second, 20 * time.Second},
 	} {
 		s := alert.NewStore(alert.Options{})
-		s.Put(base.Add(-time.Second), []alert.Alert{member("x", "1", times{start: -time.Hour, end: c.old, updated: -time.Second})})
-		s.Put(base, []alert.Alert{member("x", "1", times{start: -time.Hour, end: c.posted})})
-		if a := only(s); a.EndsAt != at(c.want) {
-			t.Errorf("an end in %v after one in %v: %s", c.posted, c.old, show(a))
+		s.Put(base.Add(-time.Second), []alert.Alert{newInstanceAlert("x", "1", times{start: -time.Hour, end: c.old, updated: -time.Second})})
+		s.Put(base, []alert.Alert{newInstanceAlert("x", "1", times{start: -time.Hour, end: c.posted})})
+		if a := onlyAlert(s); a.EndsAt != at(c.want) {
+			t.Errorf("posted end %v, stored end %v: got %s, want the end %v", c.posted, c.old, describe(a), c.want)
 		}
 	}
 }

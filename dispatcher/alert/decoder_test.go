@@ -16,7 +16,7 @@ import (
 
 var arrival = alert.Arrival{Now: base, ResolveTimeout: 5 * time.Minute}
 
-func classic(name string) bool { return prommodel.LegacyValidation.IsValidLabelName(name) }
+func isClassicName(name string) bool { return prommodel.LegacyValidation.IsValidLabelName(name) }
 
 func TestDecodeValidAlert(t *testing.T) {
 	body := `[{
@@ -37,16 +37,16 @@ func TestDecodeValidAlert(t *testing.T) {
 		t.Errorf("hash %x and fingerprint %x are not those of the labels", a.Hash, a.Fingerprint)
 	}
 	if got := a.Annotations; !got.Equal(alert.NewAnnotations(map[string]string{"summary": "full", "empty": ""})) {
-		t.Errorf("annotations are %v", got.Map())
+		t.Errorf("annotations = %v, want summary and the empty annotation", got.Map())
 	}
 	if a.StartsAt != at(-time.Hour)+123456789 || a.EndsAt != at(5*time.Minute) || a.UpdatedAt != at(0) || a.Timeout {
-		t.Errorf("times are %s", show(a))
+		t.Errorf("got %s, want the times of the body", describe(a))
 	}
 	if a.GeneratorURL != "http://prom/graph?g0.expr=up" {
-		t.Errorf("generator is %q", a.GeneratorURL)
+		t.Errorf("GeneratorURL = %q, want the URL of the body", a.GeneratorURL)
 	}
 	if b.Firing != 1 || b.Resolved != 0 {
-		t.Errorf("counted %d firing and %d resolved", b.Firing, b.Resolved)
+		t.Errorf("counted %d firing and %d resolved, want 1 and 0", b.Firing, b.Resolved)
 	}
 }
 
@@ -75,18 +75,18 @@ func TestDecodeFillsInTimes(t *testing.T) {
 		}
 		b, err := alert.NewDecoder(alert.DecoderOptions{}).Decode([]byte(body), arrival)
 		if err != nil || len(b.Alerts) != 1 {
-			t.Errorf("%s: %v, batch %+v", tt.times, err, b)
+			t.Errorf("%s: Decode() error = %v, batch = %+v; want one alert", tt.times, err, b)
 			continue
 		}
 		if a := b.Alerts[0]; a.StartsAt != at(tt.starts) || a.EndsAt != at(tt.ends) || a.Timeout != tt.timeout {
-			t.Errorf("%s: %s", tt.times, show(&a))
+			t.Errorf("%s: got %s, want start %v, end %v, timeout %t", tt.times, describe(&a), tt.starts, tt.ends, tt.timeout)
 		}
 		firing := 0
 		if tt.ends > 0 {
 			firing = 1
 		}
 		if b.Firing != firing || b.Resolved != 1-firing {
-			t.Errorf("%s: counted %d firing, %d resolved", tt.times, b.Firing, b.Resolved)
+			t.Errorf("%s: counted %d firing and %d resolved, want %d and %d", tt.times, b.Firing, b.Resolved, firing, 1-firing)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func TestDecodeReportsInvalidAlerts(t *testing.T) {
 		{`"labels": {"": "c"}, "startsAt": "2026-03-01T11:30:00Z", "endsAt": "2026-03-01T11:00:00Z"`, "start time must be before end time"},
 	}
 	good := `{"labels": {"good": "1", "a-b": ""}, "annotations": {"ok": "\ud800"}}`
-	d := alert.NewDecoder(alert.DecoderOptions{ValidName: classic})
+	d := alert.NewDecoder(alert.DecoderOptions{ValidName: isClassicName})
 	for _, tt := range tests {
 		b, err := d.Decode([]byte(`[{`+tt.alert+`}, `+good+`]`), arrival)
 		if err != nil || len(b.Invalid) != 1 || b.Err().Error() != tt.want {
@@ -114,12 +114,12 @@ func TestDecodeReportsInvalidAlerts(t *testing.T) {
 			t.Errorf("%s: the valid alert was not kept: %v", tt.alert, b.Alerts)
 		}
 		if b.Firing+b.Resolved != 2 {
-			t.Errorf("%s: counted %d firing and %d resolved", tt.alert, b.Firing, b.Resolved)
+			t.Errorf("%s: counted %d firing and %d resolved, want 2 in total", tt.alert, b.Firing, b.Resolved)
 		}
 	}
 	b, err := d.Decode([]byte(`[{"labels": {}}, {"labels": {"": "b"}}]`), arrival)
 	if want := "at least one label pair required\n" + `invalid label set: invalid name ""`; err != nil || b.Err().Error() != want {
-		t.Errorf("two invalid alerts: %v, %q", err, b.Err())
+		t.Errorf("two invalid alerts: Decode() error = %v, Err() = %q; want nil and %q", err, b.Err(), want)
 	}
 }
 
@@ -146,19 +146,19 @@ func TestDecodeRejectsInvalidBodies(t *testing.T) {
 	d := alert.NewDecoder(alert.DecoderOptions{MaxBytes: 100})
 	for _, tt := range tests {
 		b, err := d.Decode([]byte(tt.body), arrival)
-		var refused *alert.BodyError
-		if !errors.As(err, &refused) {
-			t.Errorf("%s: error is %v", tt.body, err)
+		var bodyErr *alert.BodyError
+		if !errors.As(err, &bodyErr) {
+			t.Errorf("%s: error = %v, want a *BodyError", tt.body, err)
 			continue
 		}
-		if refused.Code != tt.code || !strings.Contains(err.Error(), tt.want) || refused.Offset != tt.offset {
-			t.Errorf("%s: code %d at %d: %v; want code %d at %d with %q", tt.body, refused.Code, refused.Offset, err, tt.code, tt.offset, tt.want)
+		if bodyErr.Code != tt.code || !strings.Contains(err.Error(), tt.want) || bodyErr.Offset != tt.offset {
+			t.Errorf("%s: code %d at %d: %v; want code %d at %d with %q", tt.body, bodyErr.Code, bodyErr.Offset, err, tt.code, tt.offset, tt.want)
 		}
-		if refused.Code == alert.CodeParse && !strings.HasPrefix(err.Error(), `parsing alerts body from "" failed, because `) {
-			t.Errorf("%s: message is %q", tt.body, err)
+		if bodyErr.Code == alert.CodeParse && !strings.HasPrefix(err.Error(), `parsing alerts body from "" failed, because `) {
+			t.Errorf("%s: message = %q, want Alertmanager's prefix for parse errors", tt.body, err)
 		}
 		if len(b.Alerts)+len(b.Invalid) != 0 {
-			t.Errorf("%s: a refused body still has alerts: %+v", tt.body, b)
+			t.Errorf("%s: batch = %+v, want no alerts from a rejected body", tt.body, b)
 		}
 	}
 }
@@ -167,7 +167,7 @@ func TestDecodeEmpty(t *testing.T) {
 	for _, body := range []string{`null`, `[]`, ` [ ] `, `[] and more`} {
 		b, err := alert.NewDecoder(alert.DecoderOptions{}).Decode([]byte(body), arrival)
 		if err != nil || len(b.Alerts) != 0 || b.Err() != nil {
-			t.Errorf("%s: %v, batch %+v", body, err, b)
+			t.Errorf("Decode(%s): error = %v, batch = %+v; want an empty batch", body, err, b)
 		}
 	}
 }
@@ -175,16 +175,16 @@ func TestDecodeEmpty(t *testing.T) {
 func TestDecodeLimitsNesting(t *testing.T) {
 	body := `[{"labels": {"a": "b"}, "x": ` + strings.Repeat("[", 20_000) + strings.Repeat("]", 20_000) + `}]`
 	_, err := alert.NewDecoder(alert.DecoderOptions{}).Decode([]byte(body), arrival)
-	var refused *alert.BodyError
-	if !errors.As(err, &refused) || refused.Code != alert.CodeParse {
-		t.Errorf("20000 levels: %v", err)
+	var bodyErr *alert.BodyError
+	if !errors.As(err, &bodyErr) || bodyErr.Code != alert.CodeParse {
+		t.Errorf("20,000 levels of nesting: error = %v, want CodeParse", err)
 	}
 }
 
 func TestDecodeRepeatedNames(t *testing.T) {
-	many := `"a": "first"`
+	manyLabels := `"a": "first"`
 	for i := range 40 {
-		many += fmt.Sprintf(`, "l%02d": "%d", "a": "%d"`, 39-i, i, i)
+		manyLabels += fmt.Sprintf(`, "l%02d": "%d", "a": "%d"`, 39-i, i, i)
 	}
 	tests := []struct{ fields, labels, annotation string }{
 		{`"labels": {"a": "1", "a": "2"}`, `{a="2"}`, ""},
@@ -198,38 +198,38 @@ func TestDecodeRepeatedNames(t *testing.T) {
 	for _, tt := range tests {
 		b, err := d.Decode([]byte("[{"+tt.fields+"}]"), arrival)
 		if err != nil || len(b.Alerts) != 1 {
-			t.Errorf("%s: %v, %v", tt.fields, err, b.Err())
+			t.Errorf("%s: error = %v, invalid = %v; want one valid alert", tt.fields, err, b.Err())
 			continue
 		}
 		if a := &b.Alerts[0]; a.Labels.String() != tt.labels || a.Annotations.Get("s") != tt.annotation {
-			t.Errorf("%s: %s", tt.fields, show(a))
+			t.Errorf("%s: got %s, want labels %s and annotation %q", tt.fields, describe(a), tt.labels, tt.annotation)
 		}
 	}
-	b, err := d.Decode([]byte(`[{"labels": {`+many+`}}]`), arrival)
+	b, err := d.Decode([]byte(`[{"labels": {`+manyLabels+`}}]`), arrival)
 	if err != nil || len(b.Alerts) != 1 || b.Alerts[0].Labels.Get("a") != "39" || b.Alerts[0].Labels.Len() != 41 {
-		t.Errorf("of many repeated labels not the last counts: %v, %+v", err, b)
+		t.Errorf("label repeated 41 times: error = %v, batch = %+v; want the last value to win", err, b)
 	}
 }
 
-// colliding is a Finder that returns the same record for every hash.
-type colliding struct{ record *alert.Record }
+// collidingFinder is a Finder that returns the same record for every hash.
+type collidingFinder struct{ record *alert.Record }
 
-func (c colliding) Get(model.AlertHash) (*alert.Record, bool) { return c.record, true }
+func (c collidingFinder) Get(model.AlertHash) (*alert.Record, bool) { return c.record, true }
 
 func TestDecodeComparesLabelsNotHashes(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
 	known := alert.FromLabels(alert.NewLabels(map[string]string{"a": "1", "b": "2"}))
 	s.Put(base, []alert.Alert{known})
-	d := alert.NewDecoder(alert.DecoderOptions{Stored: colliding{record(t, s, known)}})
+	d := alert.NewDecoder(alert.DecoderOptions{Stored: collidingFinder{mustGetRecord(t, s, known)}})
 	for _, want := range []string{`{a="1", b="3"}`, `{a="1", c="2"}`, `{a="1"}`, `{a="1", b="2", c="3"}`, `{a="1", b="2"}`} {
 		body := strings.NewReplacer("=", `":`, ", ", `, "`, "{", `{"`).Replace(want)
 		b, err := d.Decode([]byte(`[{"labels": `+body+`}]`), arrival)
 		if err != nil || len(b.Alerts) != 1 {
-			t.Errorf("%s: %v, %v", want, err, b.Err())
+			t.Errorf("%s: error = %v, invalid = %v; want one valid alert", want, err, b.Err())
 			continue
 		}
 		if a := &b.Alerts[0]; a.Labels.String() != want || a.Hash != a.Labels.Hash() {
-			t.Errorf("%s was read as %s with hash %x", want, a.Labels, a.Hash)
+			t.Errorf("%s was decoded as %s with hash %x, want the same labels and their own hash", want, a.Labels, a.Hash)
 		}
 	}
 }
@@ -244,12 +244,12 @@ func TestDecodeReusesStoredText(t *testing.T) {
 		t.Fatalf("decode: %v", err)
 	}
 	s.Put(base, b.Alerts)
-	old := only(s)
+	old := onlyAlert(s)
 	for _, tt := range []struct{ name, body, annotation, url string }{
 		{"same", first, "y", "http://g"},
 		{"other order", `[{"generatorURL": "http://g", "annotations": {"x": "y"}, "labels": {"a": "1", "c": "", "b": "2"}}]`, "y", "http://g"},
 		{"other annotation", `[{"labels": {"b": "2", "a": "1"}, "annotations": {"x": "z"}, "generatorURL": "http://h"}]`, "z", "http://h"},
-		{"nothing else", `[{"labels": {"b": "2", "a": "1"}}]`, "", ""},
+		{"labels only", `[{"labels": {"b": "2", "a": "1"}}]`, "", ""},
 	} {
 		b, err := d.Decode([]byte(tt.body), arrival)
 		if err != nil || len(b.Alerts) != 1 {
@@ -257,10 +257,10 @@ func TestDecodeReusesStoredText(t *testing.T) {
 		}
 		a := &b.Alerts[0]
 		if unsafe.StringData(a.Labels.Get("a")) != unsafe.StringData(old.Labels.Get("a")) || a.Hash != old.Hash || a.Fingerprint != old.Fingerprint {
-			t.Errorf("%s: the labels are not the record's", tt.name)
+			t.Errorf("%s: the labels do not share the stored alert's memory, hash and fingerprint", tt.name)
 		}
 		if a.Annotations.Get("x") != tt.annotation || a.GeneratorURL != tt.url {
-			t.Errorf("%s: %s from %q", tt.name, show(a), a.GeneratorURL)
+			t.Errorf("%s: got %s with URL %q, want annotation %q and URL %q", tt.name, describe(a), a.GeneratorURL, tt.annotation, tt.url)
 		}
 	}
 }
@@ -280,7 +280,7 @@ func TestDecodeDoesNotAliasBody(t *testing.T) {
 		t.Fatalf("decode: %v", err)
 	}
 	if a := &b.Alerts[0]; a.Name() != "one" || a.Annotations.Get("summary") != "text" || a.GeneratorURL != "http://g" {
-		t.Errorf("the alert changed with the body: %s", show(a))
+		t.Errorf("the alert changed with the body: %s", describe(a))
 	}
 }
 
@@ -294,7 +294,7 @@ func TestDecodeIsSafeForConcurrentUse(t *testing.T) {
 				name := fmt.Sprintf("n%d", n%50)
 				b, err := d.Decode(fmt.Appendf(nil, `[{"labels":{"alertname":%q,"i":"%d"}}]`, name, i), arrival)
 				if err != nil || len(b.Alerts) != 1 || b.Alerts[0].Name() != name {
-					t.Errorf("decode: %v, %+v", err, b)
+					t.Errorf("Decode() error = %v, batch = %+v; want the posted alert", err, b)
 					return
 				}
 				s.Put(base, b.Alerts)
@@ -303,7 +303,7 @@ func TestDecodeIsSafeForConcurrentUse(t *testing.T) {
 	}
 }
 
-func (c colliding) Guess(dst []*alert.Alert, _ []byte) {
+func (c collidingFinder) Guess(dst []*alert.Alert, _ []byte) {
 	r, _ := c.Get(0)
 	for i := range dst {
 		dst[i] = r.Load()

@@ -18,7 +18,7 @@ func TestRank(t *testing.T) {
 	slices.Reverse(got)
 	slices.SortFunc(got, alert.Rank.Compare)
 	if !slices.Equal(got, want) {
-		t.Errorf("the order is %+v", got)
+		t.Errorf("sorted ranks = %+v, want %+v", got, want)
 	}
 }
 
@@ -32,7 +32,7 @@ func TestTitle(t *testing.T) {
 	} {
 		got := alert.Title(ls, alert.NewAnnotations(map[string]string{c.name: c.text}))
 		if got != c.want {
-			t.Errorf("%s %q: %q, want %q", c.name, c.text, got, c.want)
+			t.Errorf("Title() with %s = %q is %q, want %q", c.name, c.text, got, c.want)
 		}
 	}
 }

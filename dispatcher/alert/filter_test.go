@@ -22,9 +22,9 @@ func matcher(t testing.TB, typ labels.MatchType, name, value string) *labels.Mat
 func TestFilterTestsPresence(t *testing.T) {
 	const eq, ne, re, nre = labels.MatchEqual, labels.MatchNotEqual, labels.MatchRegexp, labels.MatchNotRegexp
 	tests := []struct {
-		typ                  labels.MatchType
-		value                string
-		absent, b, bb, empty bool // without x, with x="b", x="bb", x=""
+		typ                                  labels.MatchType
+		value                                string
+		wantAbsent, wantB, wantBB, wantEmpty bool // the expected match without x, and with x="b", x="bb" and x=""
 	}{
 		{eq, "", true, false, false, true},
 		{re, "", true, false, false, true},
@@ -44,10 +44,10 @@ func TestFilterTestsPresence(t *testing.T) {
 			set  map[string]string
 			want bool
 		}{
-			{map[string]string{"y": "b"}, tt.absent},
-			{map[string]string{"x": "b"}, tt.b},
-			{map[string]string{"x": "bb", "y": "b"}, tt.bb},
-			{map[string]string{"x": ""}, tt.empty},
+			{map[string]string{"y": "b"}, tt.wantAbsent},
+			{map[string]string{"x": "b"}, tt.wantB},
+			{map[string]string{"x": "bb", "y": "b"}, tt.wantBB},
+			{map[string]string{"x": ""}, tt.wantEmpty},
 		} {
 			name := fmt.Sprintf("x%s%q on %v", tt.typ, tt.value, c.set)
 			if got := f.Match(alert.NewLabels(c.set)); got != c.want {
@@ -73,9 +73,9 @@ func TestFilterNeedsAllMatchers(t *testing.T) {
 		}
 		m := drawLabelMap(rt, 4)
 		want := true
-		for _, each := range ms {
-			v, present := m[each.Name]
-			want = want && (each.Matches(v) || each.Value == "" && present && each.Type != labels.MatchEqual && each.Type != labels.MatchRegexp)
+		for _, oneMatcher := range ms {
+			v, present := m[oneMatcher.Name]
+			want = want && (oneMatcher.Matches(v) || oneMatcher.Value == "" && present && oneMatcher.Type != labels.MatchEqual && oneMatcher.Type != labels.MatchRegexp)
 		}
 		f := alert.NewFilter(ms)
 		if got := f.Match(alert.NewLabels(m)); got != want {

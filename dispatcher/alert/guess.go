@@ -32,8 +32,8 @@ func (x *jsonIndex) add(r *Record) {
 	part.put(key, r)
 }
 
-// isPlain reports whether no name or value is empty or needs escaping. Only such labels have a zero
-// byte in their entry.
+// isPlain reports whether no name or value is empty or needs escaping. It looks for a zero byte in
+// the header entries, which only such names and values cause.
 func (ls Labels) isPlain() bool {
 	c := ls.cursor()
 	return strings.IndexByte(ls.text[c.entry:c.json], 0) < 0
@@ -49,7 +49,7 @@ func (x *jsonIndex) sweep() {
 
 // Guess sets dst, which has at most 64 elements, to the stored alerts that probably correspond to
 // the first alerts in json. Elements without a candidate are nil. A guess can be wrong, so the
-// caller must compare it.
+// caller must compare it with the JSON.
 func (s *Store) Guess(dst []*Alert, json []byte) {
 	keys := appendKeys(make([]uint64, 0, prefetchBatch), json)
 	prefetchSlots(len(keys), func(i int) (*index, uint64) { return &s.byJSON[keys[i]%shardCount], keys[i] })

@@ -6,14 +6,15 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// Ledgers, acknowledgments and peers rely on the hash being the same in every release.
+// Ledgers, acknowledgements and peers rely on the hash being the same in every release.
 func TestHashIsStable(t *testing.T) {
 	if got := alert.NewLabels(map[string]string{"alertname": "A"}).Hash(); got != 0xfec7ded29d30d732 {
-		t.Errorf("the hash is %#x", got)
+		t.Errorf("Hash() = %#x, want the value that earlier releases computed", got)
 	}
 }
 
-// The last label of crafted was computed by running xxhash backwards.
+// The value of the label zz was computed by running xxhash backwards, so that both label sets
+// collide.
 func TestCraftedAlertDoesNotDisplaceAnother(t *testing.T) {
 	victim := alert.NewLabels(map[string]string{"alertname": "ShopDown", "severity": "critical", "team": "web"})
 	crafted := alert.NewLabels(map[string]string{"alertname": "Harmless", "team": "db", "zz": "144757xxxxqW0bHzPJ"})
@@ -22,6 +23,6 @@ func TestCraftedAlertDoesNotDisplaceAnother(t *testing.T) {
 	}
 	s := alert.NewStore(alert.Options{})
 	if res := s.Put(base, []alert.Alert{alert.FromLabels(crafted), alert.FromLabels(victim)}); s.Len() != 2 {
-		t.Errorf("the store has %d of 2 alerts: %+v", s.Len(), res)
+		t.Errorf("the store has %d alerts, want 2; Put() = %+v", s.Len(), res)
 	}
 }

@@ -2,7 +2,6 @@ package alert_test
 
 import (
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"testing"
@@ -19,7 +18,7 @@ import (
 // TestMain enables UTF-8 label names in Alertmanager's packages, which serve as the oracle. They
 // start in classic mode.
 func TestMain(m *testing.M) {
-	compat.InitFromFlags(slog.New(slog.NewTextHandler(io.Discard, nil)), featurecontrol.NoopFlags{})
+	compat.InitFromFlags(slog.New(slog.DiscardHandler), featurecontrol.NoopFlags{})
 	os.Exit(m.Run())
 }
 
@@ -47,15 +46,15 @@ func labelSet(m map[string]string) prommodel.LabelSet {
 // times are the timestamps of an alert, as offsets from base.
 type times struct{ start, end, updated time.Duration }
 
-// build returns an alert with the given name and summary.
-func build(name, summary string, ts times) alert.Alert {
+// newAlert returns an alert with the given name and summary.
+func newAlert(name, summary string, ts times) alert.Alert {
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
 	a.Annotations = alert.NewAnnotations(map[string]string{"summary": summary})
 	a.StartsAt, a.EndsAt, a.UpdatedAt = at(ts.start), at(ts.end), at(ts.updated)
 	return a
 }
 
-func record(t rapid.TB, s *alert.Store, a alert.Alert) *alert.Record {
+func mustGetRecord(t rapid.TB, s *alert.Store, a alert.Alert) *alert.Record {
 	t.Helper()
 	r, ok := s.Get(a.Hash)
 	if !ok {
@@ -64,8 +63,8 @@ func record(t rapid.TB, s *alert.Store, a alert.Alert) *alert.Record {
 	return r
 }
 
-// show formats an alert for failure messages.
-func show(a *alert.Alert) string {
+// describe formats an alert for failure messages.
+func describe(a *alert.Alert) string {
 	if a == nil {
 		return "none"
 	}

@@ -5,10 +5,10 @@ import (
 	"sync"
 )
 
-// internCache holds recently decoded annotations, so that alerts share the text of common ones. An
-// eviction only costs an extra copy, so the cache needs no reference counts or cleanup. An
-// annotation enters as a candidate and becomes common when it is seen again. The many annotations
-// that are unique to one alert therefore evict only each other.
+// internCache holds recently decoded annotations, so that alerts share the text of common
+// annotations. An eviction only costs an extra copy, so the cache needs no reference counts or
+// cleanup. An annotation enters as a candidate and becomes common when it is seen again. The many
+// annotations that are unique to one alert therefore evict only each other.
 var internCache [2048]struct {
 	sync.Mutex
 	common, candidate internEntry
@@ -20,7 +20,7 @@ type internEntry struct {
 	pair Labels
 }
 
-func (r *internEntry) is(hash uint64, name, value []byte) bool {
+func (r *internEntry) matches(hash uint64, name, value []byte) bool {
 	if r.hash != hash {
 		return false
 	}
@@ -38,9 +38,9 @@ func intern(name, value []byte) (pair Labels) {
 	bucket := &internCache[hash>>1%uint64(len(internCache))]
 	bucket.Lock()
 	switch {
-	case bucket.common.is(hash, name, value):
+	case bucket.common.matches(hash, name, value):
 		pair = bucket.common.pair
-	case bucket.candidate.is(hash, name, value):
+	case bucket.candidate.matches(hash, name, value):
 		pair = bucket.candidate.pair
 		bucket.common, bucket.candidate = bucket.candidate, bucket.common
 	default:

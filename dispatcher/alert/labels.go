@@ -13,7 +13,8 @@ import (
 // Labels is an immutable set of labels, sorted by name. Two Labels are equal (==) if and only if
 // they have the same names and values. The zero value is empty.
 //
-// Names and values are substrings of one string, so clone any that outlives its alert.
+// Names and values are substrings of one string, so clone a name or value that must outlive its
+// alert.
 type Labels struct {
 	// text ends with the labels as JSON, so that a listing can copy them and a refresh can compare
 	// them in one operation. The header before the JSON has one entry per label. All numbers are
@@ -78,8 +79,9 @@ func (b builder) labels() Labels {
 // cursor iterates over labels.
 type cursor struct {
 	text string
-	// left is the number of unread labels. entry and json are the offsets of the next label.
-	left, entry, json int
+	// remaining is the number of unread labels. entry and json are the offsets of the next label's
+	// header entry and of its JSON.
+	remaining, entry, json int
 }
 
 func (ls Labels) cursor() cursor {
@@ -92,7 +94,7 @@ func (ls Labels) cursor() cursor {
 func (c *cursor) next() (name, value string) {
 	n, at := uvarint(c.text, c.entry)
 	v, at := uvarint(c.text, at)
-	c.left--
+	c.remaining--
 	if n == 0 {
 		name, at = unpack(c.text, at)
 		value, c.entry = unpack(c.text, at)
@@ -111,7 +113,7 @@ func (ls Labels) json() string {
 }
 
 // Len returns the number of labels.
-func (ls Labels) Len() int { return ls.cursor().left }
+func (ls Labels) Len() int { return ls.cursor().remaining }
 
 // Size returns the memory used by the labels, in bytes.
 func (ls Labels) Size() int { return len(ls.text) }
@@ -136,7 +138,7 @@ func (ls Labels) Lookup(name string) (string, bool) {
 func (ls Labels) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		c := ls.cursor()
-		for c.left > 0 {
+		for c.remaining > 0 {
 			if !yield(c.next()) {
 				return
 			}

@@ -53,7 +53,7 @@ func hashByAlertmanager(t *testing.T, m map[string]string) model.AlertHash {
 	stage := notify.NewDedupStage(resolvedSender{}, emptyLog{}, &nflogpb.Receiver{})
 	ctx, _, err := stage.Exec(ctx, nil, upstream.New(prommodel.Alert{Labels: labelSet(m)}, time.Time{}, false))
 	if err != nil {
-		t.Fatalf("ask upstream: %v", err)
+		t.Fatalf("DedupStage.Exec() failed: %v", err)
 	}
 	firing, ok := notify.FiringAlerts(ctx)
 	if !ok || len(firing) != 1 {
@@ -79,7 +79,7 @@ func TestLabelsAreSortedAndFound(t *testing.T) {
 		m := drawLabelMap(t, 6)
 		ls := alert.NewLabels(m)
 		if !maps.Equal(ls.Map(), m) {
-			t.Fatalf("labels %v hold %v", m, ls.Map())
+			t.Fatalf("NewLabels(%v).Map() = %v, want the same map", m, ls.Map())
 		}
 		var names []string
 		for n := range ls.All() {
@@ -94,7 +94,7 @@ func TestLabelsAreSortedAndFound(t *testing.T) {
 			}
 		}
 		if v, ok := ls.Lookup("absent"); ok || v != "" || ls.Get("absent") != "" {
-			t.Fatalf("found a label that is not there: %q", v)
+			t.Fatalf("Lookup(absent) = %q, want no such label", v)
 		}
 		if got, want := ls.String(), labelSet(m).String(); got != want {
 			t.Fatalf("string is %s, want %s", got, want)
@@ -111,7 +111,7 @@ func TestSelect(t *testing.T) {
 		maps.DeleteFunc(m, func(name, _ string) bool { return !keep(name) })
 		got, want := all.Select(keep), alert.NewLabels(m)
 		if got != want || got.Len() != len(m) || !maps.Equal(got.Map(), m) || all.HashSelected(keep) != want.Hash() {
-			t.Fatalf("of %s, %s are selected, want %q", all, got, m)
+			t.Fatalf("%s.Select() = %s, want %q", all, got, m)
 		}
 	})
 }
@@ -123,7 +123,7 @@ func TestAnnotationsRoundTrip(t *testing.T) {
 		)).Draw(t, "annotations")
 		as := alert.NewAnnotations(m)
 		if !maps.Equal(as.Map(), m) || as.Len() != len(m) {
-			t.Fatalf("annotations %v hold %v", m, as.Map())
+			t.Fatalf("NewAnnotations(%v).Map() = %v, want the same map", m, as.Map())
 		}
 		var names []string
 		for n, v := range as.All() {
@@ -136,7 +136,7 @@ func TestAnnotationsRoundTrip(t *testing.T) {
 			t.Fatalf("names are not ascending: %q", names)
 		}
 		if !as.Equal(alert.NewAnnotations(maps.Clone(m))) {
-			t.Fatalf("equal annotations differ")
+			t.Fatalf("Equal() = false for annotations built from the same map")
 		}
 	})
 }

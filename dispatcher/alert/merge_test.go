@@ -14,17 +14,17 @@ import (
 	"tocsin/fsm/model"
 )
 
-// mem models Alertmanager's in-memory provider for one label set.
-type mem struct{ alert *upstream.Alert }
+// memProvider models Alertmanager's in-memory provider for one label set.
+type memProvider struct{ alert *upstream.Alert }
 
-func (m *mem) put(in *upstream.Alert) {
+func (m *memProvider) put(in *upstream.Alert) {
 	if old := m.alert; old != nil {
 		if (in.EndsAt.After(old.StartsAt) && in.EndsAt.Before(old.EndsAt)) ||
 			(in.StartsAt.After(old.StartsAt) && in.StartsAt.Before(old.EndsAt)) {
 			posted := in
 			in = old.Merge(in)
-			// The only difference: a sender whose clock is ahead can resolve an alert. All end
-			// times here are within a minute.
+			// Tocsin differs only in that a sender whose clock is ahead can resolve an alert. The
+			// condition on maxSkew is omitted, because all end times here are within a minute.
 			if left := time.Until(posted.EndsAt); !posted.Timeout && left > 0 && left < time.Until(old.EndsAt)/4 {
 				in.EndsAt = posted.EndsAt
 			}
@@ -36,17 +36,17 @@ func (m *mem) put(in *upstream.Alert) {
 func TestPutMergesAsAlertmanager(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		synctest.Test(t, func(*testing.T) {
-			s, m := alert.NewStore(alert.Options{}), mem{}
+			s, m := alert.NewStore(alert.Options{}), memProvider{}
 			for range rapid.IntRange(1, 8).Draw(rt, "updates") {
 				time.Sleep(time.Duration(rapid.IntRange(1, 5).Draw(rt, "pause")) * time.Second)
 				a := drawUpdate(rt, time.Now())
 				m.put(a.ToUpstream())
 				s.Put(time.Now(), []alert.Alert{a})
-				got := record(t, s, a).Load().ToUpstream()
+				got := mustGetRecord(t, s, a).Load().ToUpstream()
 				if !got.StartsAt.Equal(m.alert.StartsAt) || !got.EndsAt.Equal(m.alert.EndsAt) ||
 					!got.UpdatedAt.Equal(m.alert.UpdatedAt) || got.Timeout != m.alert.Timeout ||
 					!got.Annotations.Equal(m.alert.Annotations) {
-					rt.Fatalf("after %s:\n got %+v\nwant %+v", show(&a), got, m.alert)
+					rt.Fatalf("after %s:\n got %+v\nwant %+v", describe(&a), got, m.alert)
 				}
 			}
 		})
@@ -115,12 +115,12 @@ func TestResolvedStaysResolved(t *testing.T) {
 
 func TestOvertakenUpdateChangesNothing(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	resolved := build("x", "new", times{start: 0, end: 2 * time.Minute, updated: 2 * time.Minute})
-	firing := build("x", "old", times{start: 0, end: 6 * time.Minute, updated: time.Minute})
+	resolved := newAlert("x", "new", times{start: 0, end: 2 * time.Minute, updated: 2 * time.Minute})
+	firing := newAlert("x", "old", times{start: 0, end: 6 * time.Minute, updated: time.Minute})
 	s.Put(base, []alert.Alert{resolved})
 	res := s.Put(base, []alert.Alert{firing})
-	if got := record(t, s, firing).Load(); got.EndsAt != resolved.EndsAt || !got.Annotations.Equal(resolved.Annotations) {
-		t.Errorf("an older update made of %s: %s", show(&resolved), show(got))
+	if got := mustGetRecord(t, s, firing).Load(); got.EndsAt != resolved.EndsAt || !got.Annotations.Equal(resolved.Annotations) {
+		t.Errorf("an older update changed %s to %s, want no change", describe(&resolved), describe(got))
 	}
 	if len(res.Changes) != 0 || res.Refreshed != 1 {
 		t.Errorf("result is %+v, want one refresh", res)
@@ -129,22 +129,22 @@ func TestOvertakenUpdateChangesNothing(t *testing.T) {
 
 func TestPostSupersedesMergedState(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	ahead := build("x", "skewed", times{start: 0, end: 10 * time.Minute, updated: time.Hour})
+	ahead := newAlert("x", "skewed", times{start: 0, end: 10 * time.Minute, updated: time.Hour})
 	s.Merge(base, []alert.Alert{ahead})
-	resolve := build("x", "here", times{start: 0, end: time.Minute, updated: time.Minute})
+	resolve := newAlert("x", "here", times{start: 0, end: time.Minute, updated: time.Minute})
 	res := s.Put(base.Add(time.Minute), []alert.Alert{resolve})
-	got := record(t, s, ahead).Load()
+	got := mustGetRecord(t, s, ahead).Load()
 	if !got.Resolved(base.Add(time.Minute)) || got.UpdatedAt <= ahead.UpdatedAt {
-		t.Errorf("after a node with a fast clock, a resolve posted here makes %s", show(got))
+		t.Errorf("resolved by a post after a merge from a node with a fast clock: got %s, want it resolved with a later UpdatedAt", describe(got))
 	}
 	if len(res.Changes) != 1 || res.Changes[0].Kind != alert.Resolved {
 		t.Errorf("changes are %+v, want one resolved", res.Changes)
 	}
-	other := alert.NewStore(alert.Options{})
-	other.Merge(base, []alert.Alert{ahead})
-	other.Merge(base, []alert.Alert{*got})
-	if got := record(t, other, ahead).Load(); !got.Resolved(base.Add(time.Minute)) {
-		t.Errorf("the node with the fast clock still has %s", show(got))
+	fastNode := alert.NewStore(alert.Options{})
+	fastNode.Merge(base, []alert.Alert{ahead})
+	fastNode.Merge(base, []alert.Alert{*got})
+	if got := mustGetRecord(t, fastNode, ahead).Load(); !got.Resolved(base.Add(time.Minute)) {
+		t.Errorf("the node with the fast clock has %s, want it resolved", describe(got))
 	}
 }
 
@@ -152,43 +152,43 @@ func TestPostSupersedesMergedState(t *testing.T) {
 // from other nodes, in either order, but do apply if there are none (I17).
 func TestLatePostDoesNotSupersedeMergedState(t *testing.T) {
 	now := base.Add(time.Minute)
-	before := build("x", "", times{end: 20 * time.Second, updated: time.Second})
-	late := build("x", "", times{end: 4 * time.Minute, updated: 25 * time.Second})
-	resolved := build("x", "", times{end: 50 * time.Second, updated: 50 * time.Second})
-	for _, first := range []bool{true, false} {
+	before := newAlert("x", "", times{end: 20 * time.Second, updated: time.Second})
+	late := newAlert("x", "", times{end: 4 * time.Minute, updated: 25 * time.Second})
+	resolved := newAlert("x", "", times{end: 50 * time.Second, updated: 50 * time.Second})
+	for _, mergedFirst := range []bool{true, false} {
 		s := alert.NewStore(alert.Options{})
 		s.Put(base.Add(time.Second), []alert.Alert{before})
-		if first {
+		if mergedFirst {
 			s.Merge(now, []alert.Alert{resolved})
 		}
 		s.Put(now, []alert.Alert{late})
-		if got := record(t, s, late).Load(); got.Resolved(now) != first {
-			t.Errorf("heard first %t: it is %s", first, show(got))
+		if got := mustGetRecord(t, s, late).Load(); got.Resolved(now) != mergedFirst {
+			t.Errorf("resolution merged before the late post = %t: got %s, want it resolved only in that case", mergedFirst, describe(got))
 		}
 		s.Merge(now, []alert.Alert{resolved})
-		if got := record(t, s, late).Load(); got.EndsAt != resolved.EndsAt {
-			t.Errorf("heard first %t: at the end it is %s, want %s", first, show(got), show(&resolved))
+		if got := mustGetRecord(t, s, late).Load(); got.EndsAt != resolved.EndsAt {
+			t.Errorf("resolution merged before the late post = %t: finally got %s, want %s", mergedFirst, describe(got), describe(&resolved))
 		}
 	}
 }
 
 func TestRepeatedPostChangesNothing(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	a := build("x", "", times{start: 0, end: 5 * time.Minute, updated: time.Second})
+	a := newAlert("x", "", times{start: 0, end: 5 * time.Minute, updated: time.Second})
 	s.Merge(base, []alert.Alert{a})
-	heard := only(s)
+	merged := onlyAlert(s)
 	s.Put(base, []alert.Alert{a})
-	if only(s) != heard {
-		t.Errorf("the post that a peer was told of, too, makes %s", show(only(s)))
+	if onlyAlert(s) != merged {
+		t.Errorf("posting an update that was already merged changed the alert to %s", describe(onlyAlert(s)))
 	}
 }
 
 func TestMergeWithEqualUpdatedAt(t *testing.T) {
 	variants := []alert.Alert{
-		build("x", "a", times{start: 0, end: 5 * time.Minute, updated: time.Second}),
-		build("x", "a", times{start: 0, end: time.Second, updated: time.Second}),
-		build("x", "b", times{start: -time.Second, end: time.Second, updated: time.Second}),
-		build("x", "b", times{start: 0, end: 6 * time.Minute, updated: time.Second}),
+		newAlert("x", "a", times{start: 0, end: 5 * time.Minute, updated: time.Second}),
+		newAlert("x", "a", times{start: 0, end: time.Second, updated: time.Second}),
+		newAlert("x", "b", times{start: -time.Second, end: time.Second, updated: time.Second}),
+		newAlert("x", "b", times{start: 0, end: 6 * time.Minute, updated: time.Second}),
 	}
 	variants[0].Timeout = true
 	for i := range variants {
@@ -196,11 +196,11 @@ func TestMergeWithEqualUpdatedAt(t *testing.T) {
 			a, b := alert.NewStore(alert.Options{}), alert.NewStore(alert.Options{})
 			a.Merge(base, []alert.Alert{variants[i], variants[j]})
 			b.Merge(base, []alert.Alert{variants[j], variants[i]})
-			if show(only(a)) != show(only(b)) {
-				t.Errorf("%d and %d make\n%s or\n%s", i, j, show(only(a)), show(only(b)))
+			if describe(onlyAlert(a)) != describe(onlyAlert(b)) {
+				t.Errorf("merging variants %d and %d depends on their order:\n%s\n%s", i, j, describe(onlyAlert(a)), describe(onlyAlert(b)))
 			}
-			if want := max(variants[i].EndsAt, variants[j].EndsAt); only(a).EndsAt != want {
-				t.Errorf("%d and %d end at %v", i, j, alert.Time(only(a).EndsAt))
+			if want := max(variants[i].EndsAt, variants[j].EndsAt); onlyAlert(a).EndsAt != want {
+				t.Errorf("merged variants %d and %d end at %v, want the later of their ends", i, j, alert.Time(onlyAlert(a).EndsAt))
 			}
 		}
 	}
@@ -232,31 +232,31 @@ func TestNodesConverge(t *testing.T) {
 			}
 		}
 		for _, n := range nodes[1:] {
-			if a, b := only(nodes[0]), only(n); show(a) != show(b) {
-				rt.Fatalf("nodes differ:\n%s\n%s", show(a), show(b))
+			if a, b := onlyAlert(nodes[0]), onlyAlert(n); describe(a) != describe(b) {
+				rt.Fatalf("nodes differ:\n%s\n%s", describe(a), describe(b))
 			}
 		}
-		before := only(nodes[0])
-		if res := nodes[0].Merge(now, []alert.Alert{orNothing(before)}); before != nil && (len(res.Changes) != 0 || only(nodes[0]) != before) {
-			rt.Fatalf("hearing of the same state again changed it: %+v", res)
+		before := onlyAlert(nodes[0])
+		if res := nodes[0].Merge(now, []alert.Alert{valueOrPlaceholder(before)}); before != nil && (len(res.Changes) != 0 || onlyAlert(nodes[0]) != before) {
+			rt.Fatalf("merging the same state again changed the alert: %+v", res)
 		}
 	})
 }
 
 func exchange(from, to *alert.Store, now time.Time) {
-	if a := only(from); a != nil {
+	if a := onlyAlert(from); a != nil {
 		to.Merge(now, []alert.Alert{*a})
 	}
 }
 
-func only(s *alert.Store) *alert.Alert {
+func onlyAlert(s *alert.Store) *alert.Alert {
 	for r := range s.All() {
 		return r.Load()
 	}
 	return nil
 }
 
-func orNothing(a *alert.Alert) alert.Alert {
+func valueOrPlaceholder(a *alert.Alert) alert.Alert {
 	if a == nil {
 		return alert.Alert{Hash: model.AlertHash(1)}
 	}

@@ -76,35 +76,35 @@ func (m *storeModel) Copy(t *rapid.T) {
 }
 
 func (m *storeModel) Search(t *rapid.T) {
-	by := &labels.Matcher{
+	searchMatcher := &labels.Matcher{
 		Type: rapid.SampledFrom([]labels.MatchType{labels.MatchEqual, labels.MatchNotEqual}).Draw(t, "type"),
 		Name: someText.Draw(t, "name"), Value: rapid.OneOf(someText, rapid.Just("")).Draw(t, "value"),
 	}
 	want := maps.Clone(m.want)
-	maps.DeleteFunc(want, func(_ string, p plainAlert) bool { return !by.Matches(p.Labels[by.Name]) })
-	m.compare(t, alert.NewFilter([]*labels.Matcher{by}), want)
+	maps.DeleteFunc(want, func(_ string, p plainAlert) bool { return !searchMatcher.Matches(p.Labels[searchMatcher.Name]) })
+	m.compare(t, alert.NewFilter([]*labels.Matcher{searchMatcher}), want)
 }
 
 func (m *storeModel) Check(t *rapid.T) { m.compare(t, alert.Filter{}, m.want) }
 
 func (m *storeModel) compare(t *rapid.T, f alert.Filter, want map[string]plainAlert) {
 	got, n := map[string]plainAlert{}, 0
-	for _, r := range inOrder(t, m.store, f) {
+	for _, r := range sortedCandidates(t, m.store, f) {
 		if a := r.Load(); f.Match(a.Labels) {
 			p := plainAlert{Annotations: a.Annotations.Map(), EndsAt: alert.Time(a.EndsAt)}
-			if err := json.Unmarshal(a.Labels.AppendJSON(nil), &p.Labels); err != nil || record(t, m.store, *a) != r {
-				t.Fatalf("%s is no JSON, or has two records: %v", a.Labels, err)
+			if err := json.Unmarshal(a.Labels.AppendJSON(nil), &p.Labels); err != nil || mustGetRecord(t, m.store, *a) != r {
+				t.Fatalf("%s does not encode as valid JSON, or has two records: %v", a.Labels, err)
 			}
 			got[string(toJSON(a.Labels.Map()))], n = p, n+1
 		}
 	}
 	if !reflect.DeepEqual(got, want) || n != len(want) || m.store.Len() != len(m.want) {
-		t.Fatalf("%d of %d alerts: %v, want %v", n, m.store.Len(), got, want)
+		t.Fatalf("listed %d of %d stored alerts: %v, want %v", n, m.store.Len(), got, want)
 	}
 }
 
-// inOrder returns the candidates, and checks that they are sorted by fingerprint.
-func inOrder(t rapid.TB, s *alert.Store, f alert.Filter) []*alert.Record {
+// sortedCandidates returns the candidates, and checks that they are sorted by fingerprint.
+func sortedCandidates(t rapid.TB, s *alert.Store, f alert.Filter) []*alert.Record {
 	records := slices.Collect(s.Candidates(f))
 	if !slices.IsSortedFunc(records, func(a, b *alert.Record) int { return alert.CompareFingerprint(a.Load(), b.Load()) }) {
 		t.Fatal("the records are not in the order of their fingerprints")
@@ -135,12 +135,12 @@ func FuzzStore(f *testing.F) {
 // the scanner or by the reader.
 func TestSingleByteMutationsOfABody(t *testing.T) {
 	t.Parallel()
-	const usual = `[{"annotations":{"s":"t"},"endsAt":"2026-03-01T12:04:00Z","generatorURL":"/g\u0026","labels":{"a":"0123456789","b":"\"ü"}}, {"annotations":{},"generatorURL":"/g\u0026","endsAt":"2026-03-01T12:04:00Z","labels":{"c":""}}]`
-	for i := range len(usual) {
-		decodesAsAlertmanager(t, []byte(usual[:i]))
+	const typicalBody = `[{"annotations":{"s":"t"},"endsAt":"2026-03-01T12:04:00Z","generatorURL":"/g\u0026","labels":{"a":"0123456789","b":"\"ü"}}, {"annotations":{},"generatorURL":"/g\u0026","endsAt":"2026-03-01T12:04:00Z","labels":{"c":""}}]`
+	for i := range len(typicalBody) {
+		decodesAsAlertmanager(t, []byte(typicalBody[:i]))
 		for _, c := range append(strings.Split("\"\\,:{}[] \n\x1f\x7f\xffx", ""), "") {
-			decodesAsAlertmanager(t, []byte(usual[:i]+c+usual[i:]))
-			decodesAsAlertmanager(t, []byte(usual[:i]+c+usual[i+1:]))
+			decodesAsAlertmanager(t, []byte(typicalBody[:i]+c+typicalBody[i:]))
+			decodesAsAlertmanager(t, []byte(typicalBody[:i]+c+typicalBody[i+1:]))
 		}
 	}
 }
@@ -163,7 +163,7 @@ func TestInvalidNameIsRejectedEveryTime(t *testing.T) {
 	d := alert.NewDecoder(alert.DecoderOptions{ValidName: func(name string) bool { return name == "a" }})
 	b, err := d.Decode([]byte(`[{"labels":{"":"0"}},{"labels":{"a":"1"}},{"labels":{"b":"2"}},{"labels":{"b":"3"}},{"labels":{"a":"4"}}]`), arrival)
 	if err != nil || len(b.Alerts) != 2 || len(b.Invalid) != 3 {
-		t.Errorf("%d are taken and %v refused: %v", len(b.Alerts), b.Invalid, err)
+		t.Errorf("got %d valid alerts, invalid: %v, error: %v; want 2 valid and 3 invalid", len(b.Alerts), b.Invalid, err)
 	}
 }
 
@@ -175,9 +175,9 @@ func TestScannerDateCache(t *testing.T) {
 		first, second := `"`+day+`T00:02:03.004Z"`, `"`+day+`T23:50:50.987Z"`
 		for i := range len(second) {
 			for _, c := range `0469/:"` {
-				near := second[:i] + string(c) + second[i+1:]
-				decodesAsAlertmanager(t, fmt.Appendf(nil, body, first, near))
-				decodesAsAlertmanager(t, fmt.Appendf(nil, body, near, first))
+				mutated := second[:i] + string(c) + second[i+1:]
+				decodesAsAlertmanager(t, fmt.Appendf(nil, body, first, mutated))
+				decodesAsAlertmanager(t, fmt.Appendf(nil, body, mutated, first))
 			}
 		}
 	}
@@ -189,15 +189,15 @@ func TestIndexesGrowAndShrink(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
 	var all []alert.Alert
 	for i := range 5000 {
-		all = append(all, build(fmt.Sprint(i), "", times{end: time.Duration(1 + i%3)}))
+		all = append(all, newAlert(fmt.Sprint(i), "", times{end: time.Duration(1 + i%3)}))
 	}
-	for some := range slices.Chunk(all, 1000) {
-		inOrder(t, s, alert.Filter{})
-		s.Put(base, some)
+	for chunk := range slices.Chunk(all, 1000) {
+		sortedCandidates(t, s, alert.Filter{})
+		s.Put(base, chunk)
 	}
 	for d := range time.Duration(4) {
 		s.GC(base.Add(d))
-		if n := len(inOrder(t, s, alert.Filter{})); n != s.Len() {
+		if n := len(sortedCandidates(t, s, alert.Filter{})); n != s.Len() {
 			t.Fatalf("after %v, %d of %d alerts are listed", d, n, s.Len())
 		}
 		for _, a := range all {
@@ -206,7 +206,7 @@ func TestIndexesGrowAndShrink(t *testing.T) {
 			s.Guess(guesses[:], a.Labels.AppendJSON([]byte(`{"annotations":{},"labels":`)))
 			guess := guesses[0]
 			if want := a.EndsAt > at(d); found != want || (guess != nil) != want || want && guess.Hash != a.Hash {
-				t.Fatalf("after %v, %s: found %v, guessed %s", d, a.Labels, found, show(guess))
+				t.Fatalf("after %v, %s: Get found it = %v, Guess returned %s; want it stored = %v", d, a.Labels, found, describe(guess), want)
 			}
 		}
 	}

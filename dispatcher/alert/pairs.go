@@ -19,8 +19,8 @@ type pairs struct {
 	// source is the JSON object that the scanner read the pairs from, without its opening brace. It
 	// is nil if the reader read them, or if they have changed since.
 	source []byte
-	// valid caches, by position, the names that validate has accepted.
-	valid [32]string
+	// validNames caches, by position, the names that validate has accepted.
+	validNames [32]string
 }
 
 // span locates a pair in pairs.text: the name begins at start, the value at middle, and the next
@@ -46,9 +46,9 @@ func (p *pairs) name(s span) []byte  { return p.text[s.start : s.middle-1] }
 func (p *pairs) value(s span) []byte { return p.text[s.middle : s.end-1] }
 
 // normalize sorts the pairs by name, keeps only the last of any duplicates, and removes empty
-// values if drop is set. Afterwards p.text contains exactly the remaining pairs, in order.
-func (p *pairs) normalize(drop bool) {
-	if p.isNormalized(drop) {
+// values if omitEmpty is set. Afterwards p.text contains exactly the remaining pairs, in order.
+func (p *pairs) normalize(omitEmpty bool) {
+	if p.isNormalized(omitEmpty) {
 		return
 	}
 	slices.SortStableFunc(p.spans, func(a, b span) int { return bytes.Compare(p.name(a), p.name(b)) })
@@ -57,7 +57,7 @@ func (p *pairs) normalize(drop bool) {
 		if i+1 < len(p.spans) && bytes.Equal(p.name(s), p.name(p.spans[i+1])) {
 			continue
 		}
-		if drop && len(p.value(s)) == 0 {
+		if omitEmpty && len(p.value(s)) == 0 {
 			continue
 		}
 		start := len(out)
@@ -70,9 +70,9 @@ func (p *pairs) normalize(drop bool) {
 // isNormalized reports whether normalize would change nothing. This is the usual case, because
 // Prometheus sorts its labels. A JSON null resets both text and spans, so the text always begins
 // with the first span.
-func (p *pairs) isNormalized(drop bool) bool {
+func (p *pairs) isNormalized(omitEmpty bool) bool {
 	for i, s := range p.spans {
-		if drop && len(p.value(s)) == 0 {
+		if omitEmpty && len(p.value(s)) == 0 {
 			return false
 		}
 		if i > 0 && bytes.Compare(p.name(p.spans[i-1]), p.name(s)) >= 0 {
@@ -108,20 +108,20 @@ func (p *pairs) equal(parts ...Labels) bool {
 	return len(rest) == 0
 }
 
-// validate returns an error for the first invalid name. Values were converted to valid UTF-8 when
-// they were read. Most alerts have the same names as the previous one, and those are not checked
-// again.
+// validate returns an error for the first invalid name. Values need no check, because they were
+// converted to valid UTF-8 when they were read. Most alerts have the same names as the previous
+// alert, and such names are not checked again.
 func (p *pairs) validate(valid func(string) bool) error {
 	for i, s := range p.spans {
-		name, last := p.name(s), &p.valid[i%len(p.valid)]
-		if len(name) > 0 && string(name) == *last {
+		name, cached := p.name(s), &p.validNames[i%len(p.validNames)]
+		if len(name) > 0 && string(name) == *cached {
 			continue
 		}
 		text := string(name)
 		if !valid(text) {
 			return fmt.Errorf("invalid name %.200q", text)
 		}
-		*last = text
+		*cached = text
 	}
 	return nil
 }

@@ -75,12 +75,12 @@ func prefetch(alerts []*Alert) {
 	runtime.KeepAlive(sum)
 }
 
-// prefetchSlots loads the slots of n keys into the CPU cache. of returns the index and the key for
-// each. n must not exceed prefetchBatch.
-func prefetchSlots(n int, of func(i int) (*index, uint64)) {
+// prefetchSlots loads the slots of n keys into the CPU cache. keyAt returns the i-th key and the
+// index that it belongs to. n must not exceed prefetchBatch.
+func prefetchSlots(n int, keyAt func(i int) (*index, uint64)) {
 	homes := make([]*slot, 0, 2*prefetchBatch)
 	for i := range n {
-		x, key := of(i)
+		x, key := keyAt(i)
 		x.mu.RLock()
 		if x.used > 0 {
 			home := x.home(key) // probing often continues into the next cache line

@@ -32,7 +32,8 @@ type TeamLimit struct {
 type teamQuota struct {
 	limit  TeamLimit
 	alerts *quota
-	// excessOf has the excess bytes of each oversized stored alert, and excess is their sum.
+	// excessOf has the excess bytes of each oversized stored alert, and excess is their sum. See
+	// Alert.excess.
 	excessOf map[*Record]int
 	excess   int
 }
@@ -43,8 +44,8 @@ type teamQuota struct {
 const ordinaryBytes, baseExcess, excessPerAlert = 4 << 10, 32 << 20, 1 << 10
 
 // mergedFactor multiplies every limit for alerts from other nodes. Nodes that reach a limit at the
-// same time have accepted different alerts, and each must also accept those of its peers, or it
-// would miss their refreshes and resolutions. The factor is enough for as many nodes.
+// same time have accepted different alerts. Each node must also accept the alerts of its peers, or
+// it would miss their refreshes and resolutions. The value is enough for a cluster of five nodes.
 const mergedFactor = 5
 
 // excess returns the number of bytes by which the alert exceeds ordinaryBytes.
@@ -117,16 +118,17 @@ func (q *quotas) teamOf(a *Alert) *teamQuota {
 }
 
 // admit reports whether the limits allow r to change from old (nil for a new alert) to upd, and if
-// so, records the change. Otherwise team names the team that is at its limit, or is empty if the
-// alertname is. Alerts that are already firing, or were raised by this node, are always admitted.
+// so, records the change. If not, team names the team that is at its limit, or is empty if the
+// limit per alertname was reached. Alerts that are already firing, or were raised by this node, are
+// always admitted.
 //
 // A posted alert that is resolved and not yet stored is also checked against the number of stored
-// alerts. Otherwise a dropped alert would be notified as resolved as soon as the others resolve,
-// and a flood of resolved alerts would be unlimited.
+// alerts. Otherwise an alert that was dropped while firing would be notified as resolved as soon as
+// the admitted alerts resolve, and a flood of resolved alerts would be unlimited.
 //
 // If a stored alert grows beyond its team's byte limit, admit gives upd the annotations and URL of
 // old. Dropping the update instead would make the alert time out, or lose its resolution.
-func (q *quotas) admit(r *Record, old, upd *Alert, now int64, from Origin) (team string, ok bool) {
+func (q *quotas) admit(r *Record, old, upd *Alert, now int64, origin Origin) (team string, ok bool) {
 	if !q.enabled() || old != nil && !old.resolvedAt(now) && upd.end() >= old.end() && upd.excess() == old.excess() {
 		return "", true
 	}
@@ -135,7 +137,7 @@ func (q *quotas) admit(r *Record, old, upd *Alert, now int64, from Origin) (team
 	resolved := upd.resolvedAt(now)
 	name, t := upd.Name(), q.teamOf(upd)
 	factor := 1
-	if from == Merged {
+	if origin == Merged {
 		factor = mergedFactor
 	}
 	if t != nil && old != nil && !t.fits(r, upd, factor) {
@@ -149,12 +151,12 @@ func (q *quotas) admit(r *Record, old, upd *Alert, now int64, from Origin) (team
 		return "", true
 	}
 	n := q.names[name]
-	unknown := resolved && from == Posted
+	newAndResolved := resolved && origin == Posted
 	switch {
-	case from == Raised || upd.IsMarker() || old != nil && !old.resolvedAt(now):
-	case n != nil && (!n.hasCapacity(r, q.perName, factor, now) || unknown && len(n.stored) >= q.perName):
+	case origin == Raised || upd.IsMarker() || old != nil && !old.resolvedAt(now):
+	case n != nil && (!n.hasCapacity(r, q.perName, factor, now) || newAndResolved && len(n.stored) >= q.perName):
 		return "", false
-	case t != nil && (!t.alerts.hasCapacity(r, t.limit.Max, factor, now) || !t.fits(r, upd, factor) || unknown && len(t.alerts.stored) >= t.limit.Max):
+	case t != nil && (!t.alerts.hasCapacity(r, t.limit.Max, factor, now) || !t.fits(r, upd, factor) || newAndResolved && len(t.alerts.stored) >= t.limit.Max):
 		return t.limit.Name, false
 	}
 	if t != nil {
@@ -212,7 +214,7 @@ func (n *quota) put(r *Record, a *Alert, resolved bool) {
 // hasCapacity reports whether r is already counted, or fewer than factor times limit alerts are
 // firing. It sweeps only if an alert may have timed out since the last sweep.
 func (n *quota) hasCapacity(r *Record, limit, factor int, now int64) bool {
-	if _, in := n.firing[r]; in {
+	if _, counted := n.firing[r]; counted {
 		return true
 	}
 	if len(n.firing)/factor >= limit && n.nextEnd <= now {

@@ -14,11 +14,11 @@ func TestTeamLimit(t *testing.T) {
 	limit := func(now time.Duration, n int) {
 		s.SetTeamLimits(base.Add(now), []alert.TeamLimit{{Name: "db", Max: n, Owns: func(ls alert.Labels) bool { return ls.Get("alertname") != "web" }}})
 	}
-	put := func(what string, now time.Duration, name, instance string, end time.Duration, dropped bool) {
+	put := func(step string, now time.Duration, name, instance string, end time.Duration, dropped bool) {
 		t.Helper()
-		res := s.Put(base.Add(now), []alert.Alert{member(name, instance, times{end: end, updated: now})})
+		res := s.Put(base.Add(now), []alert.Alert{newInstanceAlert(name, instance, times{end: end, updated: now})})
 		if (res.Limited > 0) != dropped || dropped && res.Dropped[0].Team != "db" {
-			t.Errorf("%s: dropped %+v", what, res.Dropped)
+			t.Errorf("%s: Dropped = %+v, want dropped for team db = %t", step, res.Dropped, dropped)
 		}
 	}
 	put("before any limit", 0, "x", "1", time.Minute, false)
@@ -32,7 +32,7 @@ func TestTeamLimit(t *testing.T) {
 	put("a new alert at the limit", 2*time.Second, "x", "4", time.Hour, true)
 	put("a new alert after a timeout", time.Minute, "x", "5", 2*time.Minute, false)
 	put("a refresh", 90*time.Second, "x", "5", time.Hour, false)
-	put("a new alert after the end before the refresh", 3*time.Minute, "y", "1", time.Hour, true)
+	put("a new alert while a refreshed one is past its original end", 3*time.Minute, "y", "1", time.Hour, true)
 	put("an alert that fires again", 3*time.Minute, "x", "2", time.Hour, true)
 	put("a resolve", 4*time.Minute, "x", "1", 4*time.Minute, false)
 	put("a new alert after a resolve", 4*time.Minute, "y", "1", time.Hour, false)
@@ -45,7 +45,7 @@ func TestTeamLimitBoundsResolvedAlerts(t *testing.T) {
 	s.SetTeamLimits(base, []alert.TeamLimit{{Name: "db", Max: 2, Owns: func(alert.Labels) bool { return true }}})
 	resolved := func(instances ...string) (all []alert.Alert) {
 		for _, i := range instances {
-			all = append(all, member("x", i, times{end: time.Second, updated: time.Second}))
+			all = append(all, newInstanceAlert("x", i, times{end: time.Second, updated: time.Second}))
 		}
 		return all
 	}
@@ -56,12 +56,12 @@ func TestTeamLimitBoundsResolvedAlerts(t *testing.T) {
 	if s.Merge(now, resolved("5")).Limited > 0 {
 		t.Error("a resolved alert that another node had accepted was dropped")
 	}
-	if s.Put(now, []alert.Alert{member("x", "6", times{end: 48 * time.Hour})}).Limited > 0 {
-		t.Error("resolved alerts took the room of a firing one")
+	if s.Put(now, []alert.Alert{newInstanceAlert("x", "6", times{end: 48 * time.Hour})}).Limited > 0 {
+		t.Error("a firing alert was dropped because resolved alerts counted against the limit")
 	}
 	now = now.Add(24 * time.Hour)
 	if s.GC(now); s.Put(now, resolved("7")).Limited > 0 {
-		t.Error("collected alerts still count")
+		t.Error("an alert was dropped because collected alerts still count against the limit")
 	}
 }
 
@@ -70,7 +70,7 @@ func TestTeamLimitBoundsBytes(t *testing.T) {
 	s.SetTeamLimits(base, []alert.TeamLimit{{Name: "db", Max: 100, Owns: func(alert.Labels) bool { return true }}})
 	large := alert.NewAnnotations(map[string]string{"a": strings.Repeat("x", 1<<20)})
 	put := func(instance int, now time.Duration, annotations alert.Annotations) *alert.Alert {
-		a := member("x", strconv.Itoa(instance), times{end: now + time.Hour, updated: now})
+		a := newInstanceAlert("x", strconv.Itoa(instance), times{end: now + time.Hour, updated: now})
 		a.Annotations = annotations
 		s.Put(base.Add(now), []alert.Alert{a})
 		if r, ok := s.Get(a.Hash); ok {
@@ -85,14 +85,14 @@ func TestTeamLimitBoundsBytes(t *testing.T) {
 		t.Errorf("%d alerts of 1 MiB are stored, want 32", s.Len())
 	}
 	if put(50, 0, alert.Annotations{}) == nil {
-		t.Fatal("large alerts took the room of a small one")
+		t.Fatal("a small alert was dropped because large alerts exhausted the byte limit")
 	}
 	if a := put(50, time.Minute, large); a.Annotations.Size() > 0 || a.EndsAt != base.Add(time.Minute+time.Hour).UnixNano() {
-		t.Errorf("an alert that grew has %d bytes of annotations and ends at %v", a.Annotations.Size(), alert.Time(a.EndsAt))
+		t.Errorf("alert that grew beyond the limit has %d bytes of annotations and ends at %v; want the old annotations and the new end", a.Annotations.Size(), alert.Time(a.EndsAt))
 	}
 	put(0, time.Minute, alert.Annotations{})
 	if put(51, time.Minute, large) == nil {
-		t.Error("an alert that shrank made no room")
+		t.Error("a large alert was dropped although another alert had shrunk")
 	}
 }
 
@@ -101,18 +101,18 @@ func TestLimitsAllowAlertsFromOtherNodes(t *testing.T) {
 	team := alert.NewStore(alert.Options{})
 	team.SetTeamLimits(base, []alert.TeamLimit{{Name: "db", Max: 1, Owns: func(alert.Labels) bool { return true }}})
 	for name, s := range map[string]*alert.Store{"team": team, "alertname": alert.NewStore(alert.Options{PerAlertnameLimit: 1})} {
-		s.Put(base, []alert.Alert{member("x", "own", times{end: time.Hour})})
+		s.Put(base, []alert.Alert{newInstanceAlert("x", "own", times{end: time.Hour})})
 		for i := range 100 {
-			s.Merge(base, []alert.Alert{member("x", strconv.Itoa(i), times{end: time.Hour})})
+			s.Merge(base, []alert.Alert{newInstanceAlert("x", strconv.Itoa(i), times{end: time.Hour})})
 		}
 		if s.Len() != 5 {
 			t.Errorf("%s: %d alerts are stored, want 5", name, s.Len())
 		}
-		res := s.Put(base.Add(time.Minute), []alert.Alert{member("x", "0", times{end: time.Minute, updated: time.Minute})})
+		res := s.Put(base.Add(time.Minute), []alert.Alert{newInstanceAlert("x", "0", times{end: time.Minute, updated: time.Minute})})
 		if len(res.Changes) != 1 || res.Changes[0].Kind != alert.Resolved {
-			t.Errorf("%s: the resolve of another node's alert did %+v", name, res)
+			t.Errorf("%s: resolving another node's alert: Put() = %+v, want one Resolved change", name, res)
 		}
-		if s.Put(base.Add(time.Minute), []alert.Alert{member("x", "new", times{end: time.Hour})}).Limited != 1 {
+		if s.Put(base.Add(time.Minute), []alert.Alert{newInstanceAlert("x", "new", times{end: time.Hour})}).Limited != 1 {
 			t.Errorf("%s: a posted alert was accepted above the limit", name)
 		}
 	}

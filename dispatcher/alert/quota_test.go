@@ -16,7 +16,8 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-func member(name, instance string, ts times) alert.Alert {
+// newInstanceAlert returns an alert with the labels alertname and instance.
+func newInstanceAlert(name, instance string, ts times) alert.Alert {
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name, "instance": instance}))
 	a.StartsAt, a.EndsAt, a.UpdatedAt = at(ts.start), at(ts.end), at(ts.updated)
 	return a
@@ -35,28 +36,28 @@ func TestQuotaCountsFiringAlerts(t *testing.T) {
 				s.GC(now)
 				continue
 			}
-			a := member(rapid.SampledFrom([]string{"x", "x", "x", "y"}).Draw(t, "name"),
+			a := newInstanceAlert(rapid.SampledFrom([]string{"x", "x", "x", "y"}).Draw(t, "name"),
 				fmt.Sprint(rapid.IntRange(0, 3).Draw(t, "instance")), times{start: clock - time.Second, updated: clock})
 			a.EndsAt = now.Add(time.Duration(rapid.IntRange(0, 8).Draw(t, "length")) * time.Second).UnixNano()
 
-			fires := firingOf(s, a.Name(), now)
+			firing := countFiring(s, a.Name(), now)
 			r, known := s.Get(a.Hash)
-			mayEnter := fires < limit || known && (!r.Load().Resolved(now) || a.Resolved(now))
+			wantAdmitted := firing < limit || known && (!r.Load().Resolved(now) || a.Resolved(now))
 			if !known && a.Resolved(now) {
-				mayEnter = firingOf(s, a.Name(), base.Add(-time.Hour)) < limit // all stored alerts
+				wantAdmitted = countFiring(s, a.Name(), base.Add(-time.Hour)) < limit // all stored alerts
 			}
 			res := s.Put(now, []alert.Alert{a})
-			if (res.Limited == 0) != mayEnter {
-				t.Fatalf("%d of %s fire, limited = %d: %s", fires, a.Name(), res.Limited, show(&a))
+			if (res.Limited == 0) != wantAdmitted {
+				t.Fatalf("with %d alerts of %s firing, Limited = %d for %s; want admitted = %t", firing, a.Name(), res.Limited, describe(&a), wantAdmitted)
 			}
-			if n := firingOf(s, a.Name(), now); n > limit {
+			if n := countFiring(s, a.Name(), now); n > limit {
 				t.Fatalf("%d alerts of %s fire, the limit is %d", n, a.Name(), limit)
 			}
 		}
 	})
 }
 
-func firingOf(s *alert.Store, name string, now time.Time) int {
+func countFiring(s *alert.Store, name string, now time.Time) int {
 	n := 0
 	for r := range s.All() {
 		if a := r.Load(); a.Name() == name && !a.Resolved(now) {
@@ -72,46 +73,46 @@ func TestQuotaFreesCapacity(t *testing.T) {
 		t.Helper()
 		return s.Put(base.Add(now), []alert.Alert{a}).Limited
 	}
-	if put(0, member("x", "1", times{end: time.Minute})) != 0 {
-		t.Errorf("the first was limited")
+	if put(0, newInstanceAlert("x", "1", times{end: time.Minute})) != 0 {
+		t.Errorf("the first alert was dropped, want it admitted")
 	}
-	if put(0, member("x", "2", times{end: time.Minute})) != 1 || s.Len() != 1 {
-		t.Errorf("the second was let in")
+	if put(0, newInstanceAlert("x", "2", times{end: time.Minute})) != 1 || s.Len() != 1 {
+		t.Errorf("the second alert was admitted, want it dropped")
 	}
-	if put(0, member("y", "1", times{end: time.Minute})) != 0 {
-		t.Errorf("another alertname was limited")
+	if put(0, newInstanceAlert("y", "1", times{end: time.Minute})) != 0 {
+		t.Errorf("an alert with another alertname was dropped, want it admitted")
 	}
-	if put(time.Second, member("x", "1", times{end: 2 * time.Minute, updated: time.Second})) != 0 {
-		t.Errorf("a refresh was limited")
+	if put(time.Second, newInstanceAlert("x", "1", times{end: 2 * time.Minute, updated: time.Second})) != 0 {
+		t.Errorf("a refresh was dropped, want it admitted")
 	}
-	if put(time.Minute, member("x", "2", times{end: 3 * time.Minute})) != 1 {
-		t.Errorf("the end before the refresh still counts")
+	if put(time.Minute, newInstanceAlert("x", "2", times{end: 3 * time.Minute})) != 1 {
+		t.Errorf("a new alert was admitted at the original end of a refreshed alert, want it dropped")
 	}
-	if put(2*time.Minute, member("x", "2", times{end: 3 * time.Minute})) != 0 {
-		t.Errorf("no room after the first ended by time")
+	if put(2*time.Minute, newInstanceAlert("x", "2", times{end: 3 * time.Minute})) != 0 {
+		t.Errorf("a new alert was dropped after the first had timed out, want it admitted")
 	}
-	if put(2*time.Minute, member("x", "2", times{end: 2 * time.Minute, updated: 2 * time.Minute})) != 0 {
-		t.Errorf("a resolve was limited")
+	if put(2*time.Minute, newInstanceAlert("x", "2", times{end: 2 * time.Minute, updated: 2 * time.Minute})) != 0 {
+		t.Errorf("a resolution was dropped, want it admitted")
 	}
-	if put(2*time.Minute, member("x", "3", times{end: 9 * time.Minute})) != 0 {
-		t.Errorf("no room after a resolve")
+	if put(2*time.Minute, newInstanceAlert("x", "3", times{end: 9 * time.Minute})) != 0 {
+		t.Errorf("a new alert was dropped after a resolution, want it admitted")
 	}
-	if put(2*time.Minute, member("x", "1", times{start: 2 * time.Minute, end: 9 * time.Minute, updated: 2 * time.Minute})) != 1 {
-		t.Errorf("the first fires again beyond the limit")
+	if put(2*time.Minute, newInstanceAlert("x", "1", times{start: 2 * time.Minute, end: 9 * time.Minute, updated: 2 * time.Minute})) != 1 {
+		t.Errorf("an alert that fires again was admitted beyond the limit, want it dropped")
 	}
 }
 
 // The quota must not keep collected records in memory.
 func TestQuotaReleasesCollectedRecords(t *testing.T) {
 	s := alert.NewStore(alert.Options{PerAlertnameLimit: 5})
-	a := member("x", "1", times{end: time.Minute})
+	a := newInstanceAlert("x", "1", times{end: time.Minute})
 	r := weak.Make(s.Put(base, []alert.Alert{a}).Changes[0].Record)
 	if got := s.GC(base.Add(time.Hour)); len(got) != 1 {
 		t.Fatalf("collected %d records, want 1", len(got))
 	}
 	runtime.GC()
 	if r.Value() != nil {
-		t.Errorf("a collected record is still referred to")
+		t.Errorf("a collected record is still reachable")
 	}
 	runtime.KeepAlive(s)
 }
@@ -120,7 +121,7 @@ func TestQuotaMetrics(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	s := alert.NewStore(alert.Options{PerAlertnameLimit: 1, NamesInMetrics: true, Registerer: reg})
 	s.Put(base, []alert.Alert{
-		member("x", "1", times{end: time.Minute}), member("x", "2", times{end: time.Minute}), member("x", "3", times{end: time.Minute}),
+		newInstanceAlert("x", "1", times{end: time.Minute}), newInstanceAlert("x", "2", times{end: time.Minute}), newInstanceAlert("x", "3", times{end: time.Minute}),
 	})
 	want := `
 # HELP alertmanager_alerts_limited_total Alerts that were dropped because their alertname was at its limit.
@@ -141,7 +142,7 @@ func TestNamesKeepNoLabelsAlive(t *testing.T) {
 	t.Parallel()
 	s := alert.NewStore(alert.Options{PerAlertnameLimit: 2, NamesInMetrics: true})
 	put := func(instance string, end time.Duration) weak.Pointer[byte] {
-		a := member("x", instance, times{end: end})
+		a := newInstanceAlert("x", instance, times{end: end})
 		s.Put(base, []alert.Alert{a})
 		return weak.Make(unsafe.StringData(a.Name()))
 	}
@@ -149,7 +150,7 @@ func TestNamesKeepNoLabelsAlive(t *testing.T) {
 	s.GC(base.Add(24 * time.Hour))
 	runtime.GC()
 	if first.Value() != nil || dropped.Value() != nil {
-		t.Errorf("labels in memory: of the collected alert %v, of the dropped alert %v", first.Value() != nil, dropped.Value() != nil)
+		t.Errorf("labels still in memory: collected alert %v, dropped alert %v; want neither", first.Value() != nil, dropped.Value() != nil)
 	}
 	runtime.KeepAlive(s)
 }

@@ -27,15 +27,15 @@ type reader struct {
 	startsAt, endsAt    int64
 	generator           []byte
 	// malformed is set if a value has the wrong type or format. problem describes the first such
-	// value, unless quiet is set.
-	malformed, quiet bool
-	problem          error
-	// labelsOf and annotationsOf, if set, are stored alerts with the same labels or annotations.
-	// The corresponding pairs are then empty.
-	labelsOf, annotationsOf *Alert
-	// hash is the hash of labels. It is not set if labelsOf is.
+	// value, unless omitProblem is set.
+	malformed, omitProblem bool
+	problem                error
+	// labelsFrom and annotationsFrom, if set, are stored alerts with the same labels or
+	// annotations. The corresponding pairs are then empty.
+	labelsFrom, annotationsFrom *Alert
+	// hash is the hash of labels. It is only set if labelsFrom is nil.
 	hash model.AlertHash
-	// url is generator after validation.
+	// url is the generator URL once it has been validated.
 	url string
 	// text is a scratch buffer for one string.
 	text []byte
@@ -71,7 +71,7 @@ func (r *reader) close() {
 func (r *reader) reset() {
 	r.labels.reset()
 	r.annotations.reset()
-	r.labelsOf, r.annotationsOf, r.url = nil, nil, ""
+	r.labelsFrom, r.annotationsFrom, r.url = nil, nil, ""
 	r.hasLabels, r.startsAt, r.endsAt, r.generator = false, 0, 0, r.generator[:0]
 	r.malformed, r.problem = false, nil
 }
@@ -176,7 +176,7 @@ func (r *reader) readTime(t *int64) error {
 	r.text = text
 	ns, err := parseTime(text)
 	if err != nil && r.markMalformed() {
-		r.problem = parseError(offset, fmt.Errorf("%.300s", err))
+		r.problem = parseError(offset, fmt.Errorf("%.300s", err)) //nolint:errorlint // %w cannot truncate the message
 	}
 	*t = ns
 	return nil
@@ -236,7 +236,7 @@ func (r *reader) skip() error {
 func (r *reader) markMalformed() bool {
 	first := !r.malformed
 	r.malformed = true
-	return first && !r.quiet
+	return first && !r.omitProblem
 }
 
 // skipUnexpected skips a value of the wrong type and marks the alert as malformed. It returns an
@@ -245,14 +245,14 @@ func (r *reader) skipUnexpected(want string) error {
 	if !r.markMalformed() {
 		return r.skip()
 	}
-	offset, where, kind := r.json.InputOffset(), r.json.StackPointer(), r.json.PeekKind()
+	offset, pointer, kind := r.json.InputOffset(), r.json.StackPointer(), r.json.PeekKind()
 	if err := r.json.SkipValue(); err != nil {
 		return r.bodyError(err)
 	}
 	if p := r.json.StackPointer(); p != "" {
-		where = p
+		pointer = p
 	}
-	r.problem = parseError(offset, fmt.Errorf("%s at %.200q after offset %d is not %s", kindName(kind), where, offset, want))
+	r.problem = parseError(offset, fmt.Errorf("%s at %.200q after offset %d is not %s", kindName(kind), pointer, offset, want))
 	return nil
 }
 
@@ -276,13 +276,13 @@ func isURI(b []byte) bool {
 	return err == nil
 }
 
-// checkURL reports whether the generator URL is valid, and if so, sets r.url. The URL of the stored
-// alert, known, is not validated again.
-func (r *reader) checkURL(known *Alert) bool {
+// checkURL reports whether the generator URL is valid, and if so, sets r.url. It does not validate
+// a URL again that equals the URL of stored, which may be nil.
+func (r *reader) checkURL(stored *Alert) bool {
 	switch {
 	case r.url != "":
-	case known != nil && known.GeneratorURL == string(r.generator):
-		r.url = known.GeneratorURL
+	case stored != nil && stored.GeneratorURL == string(r.generator):
+		r.url = stored.GeneratorURL
 	case len(r.generator) == 0 || isURI(r.generator):
 		r.url = internURL(r.generator)
 	default:

@@ -8,8 +8,8 @@ type Record struct {
 	// holds is the reference count, or retired after garbage collection.
 	holds atomic.Int32
 	// arrived is the original UpdatedAt of the last update posted to this node. The stored
-	// UpdatedAt can be later, because Put advances it past updates from other nodes. The shard's
-	// lock guards arrived.
+	// UpdatedAt can be later, because Put advances it past updates from other nodes. The field is
+	// guarded by the shard's lock.
 	arrived int64
 	// Memo lets the dispatcher cache values derived from the labels. The store does not use it.
 	Memo atomic.Pointer[any]

@@ -9,18 +9,18 @@ const maxRefreshWindow = 5 * time.Minute
 // Restore returns the state of a saved alert for a process that starts at now. ended reports
 // whether the alert had already ended while the previous process was running.
 //
-// An alert that was still firing may have been refreshed while the node was down. Its sender
-// promised a refresh within the time between UpdatedAt and EndsAt; Prometheus uses four times its
-// resend interval. Restore therefore keeps the alert firing for that long after now, but at most
-// five minutes. In that time, an alert whose end has passed is Kept: it is not resolved and
-// inhibits other alerts, but it triggers no notification.
+// An alert that was still firing may have been refreshed while the node was down. The time between
+// UpdatedAt and EndsAt is its refresh window, within which the sender promised a refresh;
+// Prometheus uses four times its resend interval. Restore therefore keeps the alert firing for one
+// refresh window after now, but for at most five minutes. During that time, an alert whose end has
+// passed is Kept: it is not resolved and inhibits other alerts, but it triggers no notification.
 //
 // Any new update from the sender, to this node or another, replaces the kept state. If another node
 // has a refresh from before now, that refresh is kept in the same way, because that node may have
 // been down too. The kept state is not part of the wire format.
 //
-// The saved alert need not be the latest refresh, because all refreshes have the same time between
-// update and end. See Drifted.
+// The saved alert need not be the latest refresh, because all refreshes have the same refresh
+// window. See Drifted.
 func Restore(a Alert, now time.Time, ended bool) Alert {
 	a.keptUntil = 0
 	if ended || !a.canTimeOut() {
@@ -55,7 +55,7 @@ func (a *Alert) Outlived(now time.Time) bool {
 // rather than resolving it explicitly.
 func (a *Alert) TimedOut(now time.Time) bool { return a.canTimeOut() && a.resolvedAt(now.UnixNano()) }
 
-// minDrift is the change in the refresh window that is attributed to request jitter.
+// minDrift is the largest change of the refresh window that is always attributed to request jitter.
 const minDrift = 2 * time.Second
 
 // Drifted reports whether upd, a refresh of old, must be saved because Restore would treat the two
@@ -65,11 +65,11 @@ func Drifted(old, upd *Alert) bool {
 	if old.canTimeOut() != upd.canTimeOut() || old.Timeout != upd.Timeout {
 		return true
 	}
-	was, is := old.refreshWindow(), upd.refreshWindow()
-	if is == maxRefreshWindow {
-		return was != maxRefreshWindow || old.EndsAt != upd.EndsAt
+	oldWindow, newWindow := old.refreshWindow(), upd.refreshWindow()
+	if newWindow == maxRefreshWindow {
+		return oldWindow != maxRefreshWindow || old.EndsAt != upd.EndsAt
 	}
-	return (is - was).Abs() > max(minDrift, was/8)
+	return (newWindow - oldWindow).Abs() > max(minDrift, oldWindow/8)
 }
 
 // canTimeOut reports whether the alert was firing at its last update and has an end time.

@@ -13,9 +13,9 @@ func TestRestore(t *testing.T) {
 	for _, c := range []struct {
 		name                string
 		end, updated, start time.Duration
-		over                bool
-		// The alert is kept from keptFrom to keptTo, and resolves at fires.
-		keptFrom, keptTo, fires time.Duration
+		hadEnded            bool
+		// The alert is kept from keptFrom to keptTo, and resolves at resolvesAt.
+		keptFrom, keptTo, resolvesAt time.Duration
 	}{
 		{"timed out while the node was down", 4 * m, 0, 10 * m, false, 10 * m, 14 * m, 14 * m},
 		{"would time out before the next refresh", 4 * m, 0, 4*m - s, false, 4 * m, 8*m - s, 8*m - s},
@@ -28,24 +28,24 @@ func TestRestore(t *testing.T) {
 		{"clock was set back", 4 * m, 0, -time.Hour, false, 0, 0, 4 * m},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			saved := build("a", "x", times{-m, c.end, c.updated})
-			a := alert.Restore(saved, base.Add(c.start), c.over)
+			saved := newAlert("a", "x", times{-m, c.end, c.updated})
+			a := alert.Restore(saved, base.Add(c.start), c.hadEnded)
 			if a.EndsAt != saved.EndsAt || a.UpdatedAt != saved.UpdatedAt {
 				t.Error("Restore changed EndsAt or UpdatedAt")
 			}
-			for _, d := range []time.Duration{c.start, c.end - 1, c.end, c.keptFrom, c.keptTo - 1, c.keptTo, c.fires - 1, c.fires, c.fires + time.Hour} {
+			for _, d := range []time.Duration{c.start, c.end - 1, c.end, c.keptFrom, c.keptTo - 1, c.keptTo, c.resolvesAt - 1, c.resolvesAt, c.resolvesAt + time.Hour} {
 				if d < c.start {
 					continue
 				}
 				now := base.Add(d)
 				if got, want := a.Kept(now), c.keptFrom <= d && d < c.keptTo; got != want {
-					t.Errorf("at %v kept is %v", d, got)
+					t.Errorf("Kept(%v) = %v, want %v", d, got, want)
 				}
-				if got, want := a.Resolved(now), d >= c.fires; got != want {
-					t.Errorf("at %v resolved is %v", d, got)
+				if got, want := a.Resolved(now), d >= c.resolvesAt; got != want {
+					t.Errorf("Resolved(%v) = %v, want %v", d, got, want)
 				}
-				if got, want := a.Outlived(now), c.keptTo > 0 && d >= c.fires; got != want {
-					t.Errorf("at %v outlived is %v", d, got)
+				if got, want := a.Outlived(now), c.keptTo > 0 && d >= c.resolvesAt; got != want {
+					t.Errorf("Outlived(%v) = %v, want %v", d, got, want)
 				}
 			}
 		})
@@ -55,12 +55,12 @@ func TestRestore(t *testing.T) {
 // A kept alert is replaced by its resolution, and by any update posted since the restart.
 func TestUpdateReplacesKeptAlert(t *testing.T) {
 	start := base.Add(10 * time.Minute)
-	saved := build("a", "x", times{-time.Minute, 4 * time.Minute, 0})
-	fires := build("a", "x", times{-time.Minute, 14*time.Minute + 5*time.Second, 10*time.Minute + 5*time.Second})
-	ended := build("a", "x", times{-time.Minute, 9 * time.Minute, 10*time.Minute + 5*time.Second})
-	lapsed := build("a", "x", times{-time.Minute, 5 * time.Minute, time.Minute})
-	endedBefore := build("a", "x", times{-time.Minute, time.Minute, time.Minute})
-	older := build("a", "x", times{-time.Minute, 3 * time.Minute, -time.Second})
+	saved := newAlert("a", "x", times{-time.Minute, 4 * time.Minute, 0})
+	firing := newAlert("a", "x", times{-time.Minute, 14*time.Minute + 5*time.Second, 10*time.Minute + 5*time.Second})
+	ended := newAlert("a", "x", times{-time.Minute, 9 * time.Minute, 10*time.Minute + 5*time.Second})
+	laterRefresh := newAlert("a", "x", times{-time.Minute, 5 * time.Minute, time.Minute})
+	endedBefore := newAlert("a", "x", times{-time.Minute, time.Minute, time.Minute})
+	older := newAlert("a", "x", times{-time.Minute, 3 * time.Minute, -time.Second})
 	for _, c := range []struct {
 		name           string
 		in             alert.Alert
@@ -68,13 +68,13 @@ func TestUpdateReplacesKeptAlert(t *testing.T) {
 		kind           alert.ChangeKind // 0: nothing changes
 		kept, resolved bool
 	}{
-		{"posted as firing", fires, alert.Posted, alert.Changed, false, false},
-		{"firing on a peer", fires, alert.Merged, alert.Changed, false, false},
+		{"posted as firing", firing, alert.Posted, alert.Changed, false, false},
+		{"firing on a peer", firing, alert.Merged, alert.Changed, false, false},
 		{"posted as resolved", ended, alert.Posted, alert.Resolved, false, true},
 		{"resolved on a peer", ended, alert.Merged, alert.Resolved, false, true},
-		{"a peer has a later refresh from before the start", lapsed, alert.Merged, alert.Changed, true, false},
+		{"a peer has a later refresh from before the start", laterRefresh, alert.Merged, alert.Changed, true, false},
 		{"resolved on a peer before the start", endedBefore, alert.Merged, alert.Resolved, false, true},
-		{"a peer has the same", saved, alert.Merged, 0, true, false},
+		{"a peer has the same update", saved, alert.Merged, 0, true, false},
 		{"a peer has an older update", older, alert.Merged, 0, true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -94,9 +94,9 @@ func TestUpdateReplacesKeptAlert(t *testing.T) {
 			case c.kind != 0 && (len(changes) != 1 || changes[0].Kind != c.kind):
 				t.Errorf("changes are %v, want %v", changes, c.kind)
 			}
-			a := record(t, s, saved).Load()
+			a := mustGetRecord(t, s, saved).Load()
 			if a.Kept(now) != c.kept || a.Resolved(now) != c.resolved || a.Outlived(now.Add(time.Hour)) != c.kept {
-				t.Errorf("kept %v, resolved %v: %s", a.Kept(now), a.Resolved(now), show(a))
+				t.Errorf("Kept() = %v, Resolved() = %v for %s; want %v and %v", a.Kept(now), a.Resolved(now), describe(a), c.kept, c.resolved)
 			}
 		})
 	}
@@ -106,12 +106,12 @@ func TestUpdateReplacesKeptAlert(t *testing.T) {
 func TestKeptAlertIsNotCollected(t *testing.T) {
 	start := base.Add(10 * time.Minute)
 	s := alert.NewStore(alert.Options{})
-	s.Merge(start, []alert.Alert{alert.Restore(build("a", "x", times{0, 4 * time.Minute, 0}), start, false)})
+	s.Merge(start, []alert.Alert{alert.Restore(newAlert("a", "x", times{0, 4 * time.Minute, 0}), start, false)})
 	if gone := s.GC(start.Add(4*time.Minute - 1)); len(gone) != 0 {
-		t.Error("it was collected while it was kept")
+		t.Error("the alert was collected while it was kept")
 	}
 	if gone := s.GC(start.Add(4 * time.Minute)); len(gone) != 1 {
-		t.Error("it was not collected after")
+		t.Error("the alert was not collected after it had timed out")
 	}
 }
 
@@ -129,13 +129,13 @@ func TestDrifted(t *testing.T) {
 		{"delayed refresh", saved, times{0, 5 * m, m + 2*s}, false},
 		{"longer refresh window", saved, times{0, 9 * m, m}, true},
 		{"shorter refresh window", saved, times{0, 2 * m, m}, true},
-		{"an end that is set, seen again", times{0, 2 * time.Hour, 0}, times{0, 2 * time.Hour, m}, false},
-		{"an end far away that moves", times{0, 2 * time.Hour, 0}, times{0, 3 * time.Hour, m}, true},
+		{"distant end that stays the same", times{0, 2 * time.Hour, 0}, times{0, 2 * time.Hour, m}, false},
+		{"distant end that moves", times{0, 2 * time.Hour, 0}, times{0, 3 * time.Hour, m}, true},
 		{"from resolved to firing", times{0, m, m}, times{0, 4 * m, m}, true},
 	} {
-		old, upd := build("a", "x", c.old), build("a", "x", c.upd)
+		old, upd := newAlert("a", "x", c.old), newAlert("a", "x", c.upd)
 		if got := alert.Drifted(&old, &upd); got != c.want {
-			t.Errorf("%s: %v", c.name, got)
+			t.Errorf("%s: Drifted() = %v, want %v", c.name, got, c.want)
 		}
 	}
 }

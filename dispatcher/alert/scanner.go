@@ -13,24 +13,25 @@ import (
 // other input, valid or not, it gives up, and the reader parses the body from the start.
 type scanner struct {
 	body   []byte
-	at     int
+	pos    int
 	gaveUp bool
-	// start and end cache the dates of the previous alert.
-	start, end day
+	// startDate and endDate cache the dates of the previous alert.
+	startDate, endDate cachedDate
 }
 
-// day is a date that parseTime has validated. Other times on that date need no calendar arithmetic.
-type day struct {
+// cachedDate is a date that parseTime has validated. Other times on that date need no calendar
+// arithmetic.
+type cachedDate struct {
 	json     [len(`"2006-01-02T`)]byte
 	midnight int64 // nanoseconds since the Unix epoch, or 0 if unset
 }
 
 // skip consumes white space, and then c if it is next. It reports whether it consumed c.
 func (s *scanner) skip(c byte) bool {
-	for ; s.at < len(s.body); s.at++ {
-		switch s.body[s.at] {
+	for ; s.pos < len(s.body); s.pos++ {
+		switch s.body[s.pos] {
 		case c:
-			s.at++
+			s.pos++
 			return true
 		case ' ', '\n', '\t', '\r':
 		default:
@@ -47,10 +48,11 @@ func (s *scanner) expect(c byte) {
 }
 
 // giveUp moves to the end of the body, so that all loops terminate.
-func (s *scanner) giveUp() { s.gaveUp, s.at = true, len(s.body) }
+func (s *scanner) giveUp() { s.gaveUp, s.pos = true, len(s.body) }
 
-// first enters an array or object, and reports whether it has any elements.
-func (s *scanner) first(begin, end byte) bool {
+// enter consumes the opening delimiter of an array or object, and reports whether it has any
+// elements.
+func (s *scanner) enter(begin, end byte) bool {
 	s.expect(begin)
 	return !s.gaveUp && !s.skip(end)
 }
@@ -68,25 +70,25 @@ func (s *scanner) next(end byte) bool {
 // suitable as a key for looking up known strings.
 func (s *scanner) rawString() []byte {
 	s.expect('"')
-	rest := s.body[s.at:]
+	rest := s.body[s.pos:]
 	n := bytes.IndexByte(rest, '"')
 	if n < 0 {
 		s.giveUp()
 		return nil
 	}
-	s.at += n + 1
+	s.pos += n + 1
 	return rest[:n]
 }
 
 // appendString appends the contents of the next string to dst.
 func (s *scanner) appendString(dst []byte) []byte {
 	s.expect('"')
-	rest := s.body[s.at:]
+	rest := s.body[s.pos:]
 	n := literalPrefixLen(rest)
 	dst = append(dst, rest[:n]...)
-	s.at += n
+	s.pos += n
 	if n < len(rest) && rest[n] == '"' {
-		s.at++
+		s.pos++
 		return dst
 	}
 	return s.appendEscaped(dst)
@@ -94,14 +96,14 @@ func (s *scanner) appendString(dst []byte) []byte {
 
 // appendEscaped appends the rest of a string, using the JSON library to validate and unquote it.
 func (s *scanner) appendEscaped(dst []byte) []byte {
-	for i := s.at; i < len(s.body); i++ {
+	for i := s.pos; i < len(s.body); i++ {
 		switch s.body[i] {
 		case '\\':
 			i++
 		case '"':
 			var buf [512]byte
-			out, err := jsontext.AppendUnquote(dst, append(append(buf[:0], '"'), s.body[s.at:i+1]...))
-			if s.at = i + 1; err != nil {
+			out, err := jsontext.AppendUnquote(dst, append(append(buf[:0], '"'), s.body[s.pos:i+1]...))
+			if s.pos = i + 1; err != nil {
 				s.giveUp()
 			}
 			return out
@@ -116,24 +118,24 @@ func (s *scanner) appendEscaped(dst []byte) []byte {
 func (s *scanner) scanAlert(r *reader, guess *Alert) {
 	r.reset()
 	var seen [fieldGenerator + 1]bool
-	for more := s.first('{', '}'); more; more = s.next('}') {
+	for more := s.enter('{', '}'); more; more = s.next('}') {
 		f := exactField(s.rawString())
 		s.expect(':')
 		switch {
 		case f == fieldUnknown || seen[f]:
 			s.giveUp()
 		case f == fieldLabels && guess != nil && s.skipIfEqual(guess.Labels):
-			r.labelsOf = guess
+			r.labelsFrom = guess
 		case f == fieldLabels:
 			s.scanPairs(&r.labels)
 		case f == fieldAnnotations && guess != nil && s.skipIfEqual(guess.Annotations.list...):
-			r.annotationsOf = guess
+			r.annotationsFrom = guess
 		case f == fieldAnnotations:
 			s.scanPairs(&r.annotations)
 		case f == fieldStartsAt:
-			r.startsAt = s.scanTime(r, &s.start)
+			r.startsAt = s.scanTime(r, &s.startDate)
 		case f == fieldEndsAt:
-			r.endsAt = s.scanTime(r, &s.end)
+			r.endsAt = s.scanTime(r, &s.endDate)
 		default:
 			s.scanURL(r, guess)
 		}
@@ -145,7 +147,7 @@ func (s *scanner) scanAlert(r *reader, guess *Alert) {
 // skipIfEqual consumes the next object if it is not empty and is byte for byte the JSON of parts.
 // It reports whether it did.
 func (s *scanner) skipIfEqual(parts ...Labels) bool {
-	rest, before := s.body[s.at:], byte('{')
+	rest, before := s.body[s.pos:], byte('{')
 	for _, ls := range parts {
 		json := ls.json()
 		if json == "" || len(rest) < len(json)+2 || rest[0] != before || string(rest[1:1+len(json)]) != json {
@@ -156,13 +158,13 @@ func (s *scanner) skipIfEqual(parts ...Labels) bool {
 	if len(parts) == 0 || rest[0] != '}' {
 		return false
 	}
-	s.at = len(s.body) - len(rest) + 1
+	s.pos = len(s.body) - len(rest) + 1
 	return true
 }
 
 func (s *scanner) scanPairs(p *pairs) {
-	more := s.first('{', '}')
-	from := s.at
+	more := s.enter('{', '}')
+	from := s.pos
 	for ; more; more = s.next('}') {
 		start := len(p.text)
 		name := append(s.appendString(p.text), separator)
@@ -170,22 +172,22 @@ func (s *scanner) scanPairs(p *pairs) {
 		p.text = append(s.appendString(name), separator)
 		p.add(start, len(name))
 	}
-	p.source = s.body[from:s.at]
+	p.source = s.body[from:s.pos]
 }
 
 // scanURL reads the generator URL. All alerts of a rule have the same URL, so the reader caches
 // valid ones.
 func (s *scanner) scanURL(r *reader, guess *Alert) {
 	const maxURLs, maxBytes = 256, 4 << 10
-	from := s.at
+	from := s.pos
 	raw := s.rawString()
 	if r.url = r.urls[string(raw)]; r.url != "" || s.gaveUp {
 		return
 	}
-	end := s.at
-	s.at = from
+	end := s.pos
+	s.pos = from
 	r.generator = s.appendString(r.generator[:0])
-	if s.gaveUp || s.at != end || len(raw) == 0 || len(raw) > maxBytes || !r.checkURL(guess) {
+	if s.gaveUp || s.pos != end || len(raw) == 0 || len(raw) > maxBytes || !r.checkURL(guess) {
 		return
 	}
 	if r.urls == nil || len(r.urls) == maxURLs {
@@ -194,12 +196,12 @@ func (s *scanner) scanURL(r *reader, guess *Alert) {
 	r.urls[string(raw)] = r.url
 }
 
-func (s *scanner) scanTime(r *reader, last *day) int64 {
-	rest := s.body[s.at:]
-	clock, usual := timeOfDay(rest)
-	if usual && last.midnight != 0 && string(rest[:len(last.json)]) == string(last.json[:]) {
-		s.at += len(prometheusTime)
-		return last.midnight + clock
+func (s *scanner) scanTime(r *reader, cached *cachedDate) int64 {
+	rest := s.body[s.pos:]
+	clock, isPrometheusLayout := timeOfDay(rest)
+	if isPrometheusLayout && cached.midnight != 0 && string(rest[:len(cached.json)]) == string(cached.json[:]) {
+		s.pos += len(prometheusTime)
+		return cached.midnight + clock
 	}
 	r.text = s.appendString(r.text[:0])
 	ns, err := parseTime(r.text)
@@ -207,9 +209,9 @@ func (s *scanner) scanTime(r *reader, last *day) int64 {
 		s.giveUp()
 	}
 	// Do not cache a date at either end of the representable range, where times are clamped.
-	if usual && len(r.text) == len(prometheusTime)-2 && ns > 0 && ns < maxTime.UnixNano()-int64(24*time.Hour) {
-		copy(last.json[:], rest)
-		last.midnight = ns - clock
+	if isPrometheusLayout && len(r.text) == len(prometheusTime)-2 && ns > 0 && ns < maxTime.UnixNano()-int64(24*time.Hour) {
+		copy(cached.json[:], rest)
+		cached.midnight = ns - clock
 	}
 	return ns
 }
@@ -236,7 +238,7 @@ func timeOfDay(b []byte) (ns int64, ok bool) {
 // literalPrefixLen returns the number of leading bytes of s that are ASCII and need no escaping in
 // a JSON string. It checks eight bytes at a time.
 func literalPrefixLen[S string | []byte](s S) int {
-	const each = 0x0101010101010101
+	const everyByte = 0x0101010101010101
 	i := 0
 	for ; i+8 <= len(s); i += 8 {
 		b := s[i : i+8]
@@ -244,8 +246,8 @@ func literalPrefixLen[S string | []byte](s S) int {
 			uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
 		// Each subtraction sets the top bit of any byte that is too small. A borrow can only mark
 		// later bytes.
-		marks := w | (w - ' '*each) | ((w ^ '"'*each) - each) | ((w ^ '\\'*each) - each)
-		if marks &= 0x80 * each; marks != 0 {
+		marks := w | (w - ' '*everyByte) | ((w ^ '"'*everyByte) - everyByte) | ((w ^ '\\'*everyByte) - everyByte)
+		if marks &= 0x80 * everyByte; marks != 0 {
 			return i + bits.TrailingZeros64(marks)/8
 		}
 	}

@@ -14,12 +14,12 @@ func TestSeverity(t *testing.T) {
 	}
 	for value, severity := range want {
 		if got := alert.ParseSeverity(value); got != severity {
-			t.Errorf("%q is %s, want %s", value, got, severity)
+			t.Errorf("ParseSeverity(%q) = %s, want %s", value, got, severity)
 		}
 	}
 	all := []alert.Severity{alert.Info, alert.Critical, alert.Warning}
 	slices.Sort(all)
 	if all[0] != alert.Critical || all[2] != alert.Info {
-		t.Errorf("sorted they are %v", all)
+		t.Errorf("sorted severities = %v, want the most urgent first", all)
 	}
 }

@@ -11,39 +11,39 @@ import (
 )
 
 func TestChangeKinds(t *testing.T) {
-	firing := build("x", "one", times{start: 0, end: 5 * time.Minute, updated: 0})
+	firing := newAlert("x", "one", times{start: 0, end: 5 * time.Minute, updated: 0})
 	later := firing
 	later.EndsAt, later.UpdatedAt = at(6*time.Minute), at(time.Minute)
-	reworded := build("x", "two", times{start: 0, end: 6 * time.Minute, updated: time.Minute})
-	restarted := build("x", "one", times{start: 5 * time.Minute, end: 6 * time.Minute, updated: 7 * time.Minute})
-	resolved := build("x", "one", times{start: 0, end: time.Minute, updated: time.Minute})
-	early := build("x", "one", times{start: 0, end: 5*time.Minute - time.Second, updated: 5*time.Minute - time.Second})
-	again := build("x", "one", times{start: 7 * time.Minute, end: 12 * time.Minute, updated: 7 * time.Minute})
+	reworded := newAlert("x", "two", times{start: 0, end: 6 * time.Minute, updated: time.Minute})
+	restarted := newAlert("x", "one", times{start: 5 * time.Minute, end: 6 * time.Minute, updated: 7 * time.Minute})
+	resolved := newAlert("x", "one", times{start: 0, end: time.Minute, updated: time.Minute})
+	early := newAlert("x", "one", times{start: 0, end: 5*time.Minute - time.Second, updated: 5*time.Minute - time.Second})
+	again := newAlert("x", "one", times{start: 7 * time.Minute, end: 12 * time.Minute, updated: 7 * time.Minute})
 
 	tests := []struct {
-		name    string
-		before  []alert.Alert
-		put     alert.Alert
-		now     time.Duration
-		want    alert.ChangeKind // 0: refreshed
-		endsNow bool
+		name         string
+		before       []alert.Alert
+		put          alert.Alert
+		now          time.Duration
+		want         alert.ChangeKind // 0: refreshed
+		wantResolved bool
 	}{
-		{"first", nil, firing, 0, alert.New, false},
-		{"first and resolved", nil, resolved, time.Minute, alert.New, true},
-		{"same again", []alert.Alert{firing}, firing, 0, 0, false},
+		{"new alert", nil, firing, 0, alert.New, false},
+		{"new alert that is already resolved", nil, resolved, time.Minute, alert.New, true},
+		{"identical update", []alert.Alert{firing}, firing, 0, 0, false},
 		{"later end", []alert.Alert{firing}, later, time.Minute, 0, false},
-		{"annotation", []alert.Alert{firing}, reworded, time.Minute, alert.Changed, false},
+		{"changed annotation", []alert.Alert{firing}, reworded, time.Minute, alert.Changed, false},
 		{"resolve", []alert.Alert{firing}, resolved, time.Minute, alert.Resolved, true},
 		{"resolve again", []alert.Alert{firing, resolved}, resolved, time.Minute, 0, true},
 		{"fires again", []alert.Alert{firing, resolved}, again, 7 * time.Minute, alert.Changed, false},
-		{"goes on well before its end", []alert.Alert{firing}, later, 5*time.Minute - 16*time.Second, 0, false},
-		{"goes on close to its end", []alert.Alert{firing}, later, 5*time.Minute - 15*time.Second, alert.Changed, false},
-		{"goes on at its end", []alert.Alert{firing}, later, 5 * time.Minute, alert.Changed, false},
-		{"same again close to its end", []alert.Alert{firing}, firing, 5*time.Minute - time.Second, 0, false},
+		{"extended well before its end", []alert.Alert{firing}, later, 5*time.Minute - 16*time.Second, 0, false},
+		{"extended close to its end", []alert.Alert{firing}, later, 5*time.Minute - 15*time.Second, alert.Changed, false},
+		{"extended at its end", []alert.Alert{firing}, later, 5 * time.Minute, alert.Changed, false},
+		{"identical update close to its end", []alert.Alert{firing}, firing, 5*time.Minute - time.Second, 0, false},
 		{"resolve close to its end", []alert.Alert{firing}, early, 5*time.Minute - time.Second, alert.Resolved, true},
 		{"fires again from the same start", []alert.Alert{firing, resolved}, later, 2 * time.Minute, alert.Changed, false},
-		{"fires again after it ended by time", []alert.Alert{firing}, again, 7 * time.Minute, alert.Changed, false},
-		{"ended by time, told so", []alert.Alert{firing}, restarted, 7 * time.Minute, alert.Changed, true},
+		{"fires again after it timed out", []alert.Alert{firing}, again, 7 * time.Minute, alert.Changed, false},
+		{"resolved with a new start after it timed out", []alert.Alert{firing}, restarted, 7 * time.Minute, alert.Changed, true},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -62,9 +62,9 @@ func TestChangeKinds(t *testing.T) {
 			} else if len(res.Changes) != 1 || res.Changes[0].Kind != tt.want || res.Refreshed != 0 {
 				t.Fatalf("result is %+v, want one change: %v", res, tt.want)
 			}
-			r := record(t, s, tt.put)
-			if got := r.Load().Resolved(now); got != tt.endsNow {
-				t.Errorf("resolved = %v, want %v: %s", got, tt.endsNow, show(r.Load()))
+			r := mustGetRecord(t, s, tt.put)
+			if got := r.Load().Resolved(now); got != tt.wantResolved {
+				t.Errorf("resolved = %v, want %v: %s", got, tt.wantResolved, describe(r.Load()))
 			}
 			if tt.name == "later end" && (len(published) != 1 || published[0].Kind != alert.Refreshed || published[0].Old == published[0].New) {
 				t.Errorf("subscriber got %+v, want one refresh", published)
@@ -80,7 +80,7 @@ func TestPutComputesHash(t *testing.T) {
 	s.Put(base, batch)
 	r, ok := s.Get(a.Labels.Hash())
 	if !ok || r.Load().Fingerprint != a.Labels.Fingerprint() {
-		t.Fatalf("an alert without a hash was not given one")
+		t.Fatalf("Put did not compute the hash and fingerprint of an alert without them")
 	}
 	batch[0].EndsAt = 1
 	if r.Load().EndsAt != at(time.Minute) {
@@ -90,25 +90,25 @@ func TestPutComputesHash(t *testing.T) {
 
 func TestCollisionIsDroppedAndCounted(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	a := build("x", "", times{end: time.Minute})
-	b := build("y", "", times{end: time.Minute})
+	a := newAlert("x", "", times{end: time.Minute})
+	b := newAlert("y", "", times{end: time.Minute})
 	b.Hash = a.Hash
 	s.Put(base, []alert.Alert{a})
 	if res := s.Put(base, []alert.Alert{b}); res.Collided != 1 || len(res.Changes) != 0 {
 		t.Errorf("result is %+v, want one collision", res)
 	}
-	if got := record(t, s, a).Load().Name(); got != "x" {
-		t.Errorf("the record is of alert %q now", got)
+	if got := mustGetRecord(t, s, a).Load().Name(); got != "x" {
+		t.Errorf("the record has the alert %q, want x", got)
 	}
 }
 
 func TestGCRemovesResolvedUnheldRecords(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	over := build("over", "", times{end: time.Minute})
-	held := build("held", "", times{end: time.Minute})
-	firing := build("firing", "", times{end: 5 * time.Minute})
-	s.Put(base, []alert.Alert{over, held, firing})
-	gone, kept := record(t, s, over), record(t, s, held)
+	expired := newAlert("over", "", times{end: time.Minute})
+	held := newAlert("held", "", times{end: time.Minute})
+	firing := newAlert("firing", "", times{end: 5 * time.Minute})
+	s.Put(base, []alert.Alert{expired, held, firing})
+	gone, kept := mustGetRecord(t, s, expired), mustGetRecord(t, s, held)
 	for range 2 {
 		if !kept.Hold() {
 			t.Fatalf("a record in the store cannot be held")
@@ -128,23 +128,23 @@ func TestGCRemovesResolvedUnheldRecords(t *testing.T) {
 	}
 	kept.Release()
 	if got := s.GC(now); len(got) != 1 || got[0] != kept || s.Len() != 1 {
-		t.Errorf("collected %d records after the drop, %d stay; want 1 and 1", len(got), s.Len())
+		t.Errorf("collected %d records after the last Release, %d remain; want 1 and 1", len(got), s.Len())
 	}
-	if res := s.Put(now, []alert.Alert{over}); len(res.Changes) != 1 || res.Changes[0].Kind != alert.New || res.Changes[0].Record == gone {
-		t.Errorf("an alert that was collected comes back as %+v", res)
+	if res := s.Put(now, []alert.Alert{expired}); len(res.Changes) != 1 || res.Changes[0].Kind != alert.New || res.Changes[0].Record == gone {
+		t.Errorf("Put() of a collected alert = %+v, want a New change with a new record", res)
 	}
 }
 
 func TestReleaseWithoutHoldPanics(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	a := build("x", "", times{end: time.Minute})
+	a := newAlert("x", "", times{end: time.Minute})
 	s.Put(base, []alert.Alert{a})
 	defer func() {
 		if recover() == nil {
-			t.Errorf("a drop without a hold did not panic")
+			t.Errorf("Release without Hold did not panic")
 		}
 	}()
-	record(t, s, a).Release()
+	mustGetRecord(t, s, a).Release()
 }
 
 func TestHoldRacesGC(t *testing.T) {
@@ -152,7 +152,7 @@ func TestHoldRacesGC(t *testing.T) {
 	now := base.Add(time.Hour)
 	var wg sync.WaitGroup
 	for i := range 200 {
-		a := build(time.Duration(i).String(), "", times{end: time.Minute})
+		a := newAlert(time.Duration(i).String(), "", times{end: time.Minute})
 		r := s.Put(base, []alert.Alert{a}).Changes[0].Record
 		wg.Go(func() {
 			for range 50 {
@@ -173,7 +173,7 @@ func TestHoldRacesGC(t *testing.T) {
 	wg.Wait()
 	s.GC(now)
 	if s.Len() != 0 {
-		t.Errorf("%d records stay", s.Len())
+		t.Errorf("%d records remain, want 0", s.Len())
 	}
 }
 
@@ -184,17 +184,17 @@ func TestRunCollects(t *testing.T) {
 		a.EndsAt = time.Now().Add(90 * time.Second).UnixNano()
 		s.Put(time.Now(), []alert.Alert{a})
 		ctx, cancel := context.WithCancel(t.Context())
-		var when time.Duration
+		var collectedAfter time.Duration
 		begin, done := time.Now(), make(chan struct{})
 		go func() {
 			defer close(done)
-			s.Run(ctx, func(rs []*alert.Record) { when = time.Since(begin) })
+			s.Run(ctx, func(rs []*alert.Record) { collectedAfter = time.Since(begin) })
 		}()
 		time.Sleep(10 * time.Minute)
 		cancel()
 		<-done
-		if when != 2*time.Minute || s.Len() != 0 {
-			t.Errorf("collected after %v, %d stay; want 2m and 0", when, s.Len())
+		if collectedAfter != 2*time.Minute || s.Len() != 0 {
+			t.Errorf("collected after %v, %d stay; want 2m and 0", collectedAfter, s.Len())
 		}
 	})
 }

@@ -19,7 +19,8 @@ type subscriber struct {
 
 // Subscribe registers notify to be called by every Put, Merge and Raise that changes something,
 // before it returns. notify receives the changes in the order of the batch, including refreshes,
-// but not updates that had no effect. cancel unsubscribes without waiting for calls in progress.
+// but not updates that had no effect. Calling cancel unsubscribes without waiting for calls in
+// progress.
 //
 // notify runs concurrently on the updating goroutines, with no store lock held. It must not block,
 // and must not retain changes, which is reused. Changes of one record can arrive out of order, so

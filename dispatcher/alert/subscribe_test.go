@@ -28,20 +28,20 @@ func TestSubscribe(t *testing.T) {
 	s := alert.NewStore(alert.Options{PerAlertnameLimit: 2})
 	var first, second changeLog
 	cancel := s.Subscribe(first.record)
-	s.Put(base, []alert.Alert{build("a", "x", times{0, time.Hour, 0}), build("b", "x", times{0, time.Hour, 0})})
+	s.Put(base, []alert.Alert{newAlert("a", "x", times{0, time.Hour, 0}), newAlert("b", "x", times{0, time.Hour, 0})})
 	cancelTwo := s.Subscribe(second.record)
-	refresh := build("a", "x", times{0, 2 * time.Hour, time.Second})
-	s.Put(base.Add(time.Second), []alert.Alert{refresh, build("b", "y", times{0, time.Hour, time.Second})})
-	s.Merge(base.Add(time.Second), []alert.Alert{refresh}) // it is known
-	s.Merge(base.Add(2*time.Second), []alert.Alert{build("c", "x", times{0, time.Hour, time.Second})})
+	refresh := newAlert("a", "x", times{0, 2 * time.Hour, time.Second})
+	s.Put(base.Add(time.Second), []alert.Alert{refresh, newAlert("b", "y", times{0, time.Hour, time.Second})})
+	s.Merge(base.Add(time.Second), []alert.Alert{refresh}) // already stored, so nothing is published
+	s.Merge(base.Add(2*time.Second), []alert.Alert{newAlert("c", "x", times{0, time.Hour, time.Second})})
 	cancel()
 	cancel()
-	res := s.Put(base.Add(3*time.Second), []alert.Alert{build("a", "x", times{0, 2 * time.Second, 3 * time.Second})})
+	res := s.Put(base.Add(3*time.Second), []alert.Alert{newAlert("a", "x", times{0, 2 * time.Second, 3 * time.Second})})
 	if len(res.Changes) != 1 || res.Changes[0].Kind != alert.Resolved {
-		t.Errorf("the result has %v, want the end of a", res.Changes)
+		t.Errorf("Changes = %v, want one Resolved change", res.Changes)
 	}
 	cancelTwo()
-	s.Put(base.Add(4*time.Second), []alert.Alert{build("d", "x", times{0, time.Hour, 4 * time.Second})})
+	s.Put(base.Add(4*time.Second), []alert.Alert{newAlert("d", "x", times{0, time.Hour, 4 * time.Second})})
 
 	want := []string{"posted refreshed a", "posted changed b", "merged new c"}
 	if all := append([]string{"posted new a", "posted new b"}, want...); !slices.Equal(first.got, all) {
@@ -57,10 +57,10 @@ func TestSubscribeResult(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
 	var h changeLog
 	s.Subscribe(h.record)
-	s.Put(base, []alert.Alert{build("a", "x", times{0, time.Hour, 0})})
-	res := s.Put(base.Add(time.Second), []alert.Alert{build("a", "x", times{0, 2 * time.Hour, time.Second})})
+	s.Put(base, []alert.Alert{newAlert("a", "x", times{0, time.Hour, 0})})
+	res := s.Put(base.Add(time.Second), []alert.Alert{newAlert("a", "x", times{0, 2 * time.Hour, time.Second})})
 	if len(res.Changes) != 0 || res.Refreshed != 1 || len(h.got) != 2 {
-		t.Errorf("result %+v, told %q", res, h.got)
+		t.Errorf("Put() = %+v, subscriber got %q; want only a counted refresh in the result, and two published changes", res, h.got)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestSubscribeConcurrently(t *testing.T) {
 			name := fmt.Sprint(p)
 			for i := range rounds {
 				d := time.Duration(i) * time.Second
-				s.Put(base.Add(d), []alert.Alert{build(name, "x", times{0, time.Hour + d, d})})
+				s.Put(base.Add(d), []alert.Alert{newAlert(name, "x", times{0, time.Hour + d, d})})
 			}
 		})
 	}
@@ -87,7 +87,7 @@ func TestSubscribeConcurrently(t *testing.T) {
 	}
 	for p := range posters {
 		if n, r := counts[fmt.Sprintf("posted new %d", p)], counts[fmt.Sprintf("posted refreshed %d", p)]; n != 1 || r != rounds-1 {
-			t.Errorf("poster %d: published %d times as new, %d times as refreshed", p, n, r)
+			t.Errorf("poster %d: published %d times as new and %d times as refreshed, want 1 and %d", p, n, r, rounds-1)
 		}
 	}
 }

@@ -29,76 +29,76 @@ func (s *Store) Raise(now time.Time, a Alert) PutResult { return s.apply(now, []
 
 // update is the state of applying one batch to the store.
 type update struct {
-	now  int64
-	from Origin
-	res  PutResult
+	now    int64
+	origin Origin
+	res    PutResult
 	// published collects the changes for subscribers. It is nil if there are no subscribers.
 	published *[]Change
 }
 
 func (s *Store) apply(now time.Time, batch []Alert, from Origin) PutResult {
 	subs := s.subs.list()
-	b := update{now: now.UnixNano(), from: from, published: s.subs.buffer(subs)}
+	u := update{now: now.UnixNano(), origin: from, published: s.subs.buffer(subs)}
 	for i := range batch {
 		if i%prefetchBatch == 0 {
 			prefetchSlots(min(prefetchBatch, len(batch)-i), func(j int) (*index, uint64) {
 				return s.shard(batch[i+j].Hash), uint64(batch[i+j].Hash)
 			})
 		}
-		in := &batch[i]
-		if in.Hash == 0 && in.Fingerprint == 0 {
-			in.Hash, in.Fingerprint = in.Labels.Hash(), in.Labels.Fingerprint()
+		incoming := &batch[i]
+		if incoming.Hash == 0 && incoming.Fingerprint == 0 {
+			incoming.Hash, incoming.Fingerprint = incoming.Labels.Hash(), incoming.Labels.Fingerprint()
 		}
-		s.applyOne(in, &b)
-		if i == 1 && len(b.res.Changes) == 2 { // the whole batch is probably changes
-			b.res.Changes = slices.Grow(b.res.Changes, len(batch)-2)
+		s.applyOne(incoming, &u)
+		if i == 1 && len(u.res.Changes) == 2 { // the first two updates were changes, so the rest probably are too
+			u.res.Changes = slices.Grow(u.res.Changes, len(batch)-2)
 		}
 	}
-	s.metrics.countCollided(b.res)
-	s.subs.publish(subs, b.published, from)
-	return b.res
+	s.metrics.countCollided(u.res)
+	s.subs.publish(subs, u.published, from)
+	return u.res
 }
 
-func (s *Store) applyOne(in *Alert, b *update) {
-	sh := s.shard(in.Hash)
+func (s *Store) applyOne(incoming *Alert, u *update) {
+	sh := s.shard(incoming.Hash)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	r := sh.get(uint64(in.Hash))
+	r := sh.get(uint64(incoming.Hash))
 	if r == nil {
-		s.insert(in, b)
+		s.insert(incoming, u)
 		return
 	}
 	old := r.Load()
-	if !old.Labels.Equal(in.Labels) || old.IsMarker() && !in.IsMarker() {
-		b.res.Collided++
-		b.res.Dropped = append(b.res.Dropped, Drop{Labels: in.Labels, Collided: true})
+	if !old.Labels.Equal(incoming.Labels) || old.IsMarker() && !incoming.IsMarker() {
+		u.res.Collided++
+		u.res.Dropped = append(u.res.Dropped, Drop{Labels: incoming.Labels, Collided: true})
 		return
 	}
 	unconfirmed := r.arrived == 0
-	upd := r.nextState(old, in, b)
+	upd := r.nextState(old, incoming, u)
 	if unconfirmed && r.arrived != 0 {
-		b.res.Confirmed = append(b.res.Confirmed, r)
+		u.res.Confirmed = append(u.res.Confirmed, r)
 	}
-	kind := classifyChange(old, upd, b.now)
+	kind := classifyChange(old, upd, u.now)
 	if kind == Refreshed && upd == old {
-		b.res.Refreshed++
+		u.res.Refreshed++
 		return
 	}
-	if !s.admit(r, old, upd, b) {
+	if !s.admit(r, old, upd, u) {
 		return
 	}
 	r.alert.Store(upd)
-	b.record(Change{Record: r, Old: old, New: upd, Kind: kind})
+	u.record(Change{Record: r, Old: old, New: upd, Kind: kind})
 }
 
 // admit reports whether the limits allow r to change from old to upd. If not, it records the drop.
-func (s *Store) admit(r *Record, old, upd *Alert, b *update) bool {
-	team, ok := s.quotas.admit(r, old, upd, b.now, b.from)
+func (s *Store) admit(r *Record, old, upd *Alert, u *update) bool {
+	team, ok := s.quotas.admit(r, old, upd, u.now, u.origin)
 	if ok {
 		return true
 	}
-	b.res.Limited++
-	b.res.Dropped = append(b.res.Dropped, Drop{Labels: upd.Labels, Team: team})
+	u.res.Limited++
+	u.res.Dropped = append(u.res.Dropped, Drop{Labels: upd.Labels, Team: team})
 	if team == "" {
 		s.metrics.countLimited(upd)
 	}
@@ -106,31 +106,31 @@ func (s *Store) admit(r *Record, old, upd *Alert, b *update) bool {
 }
 
 // record adds c to the changes for subscribers and to the result, where a refresh is only counted.
-func (b *update) record(c Change) {
-	if b.published != nil {
-		*b.published = append(*b.published, c)
+func (u *update) record(c Change) {
+	if u.published != nil {
+		*u.published = append(*u.published, c)
 	}
 	if c.Kind == Refreshed {
-		b.res.Refreshed++
+		u.res.Refreshed++
 		return
 	}
-	b.res.Changes = append(b.res.Changes, c)
+	u.res.Changes = append(u.res.Changes, c)
 }
 
 // insert adds a record. The caller must hold the shard's lock.
-func (s *Store) insert(in *Alert, b *update) {
-	a := *in
+func (s *Store) insert(incoming *Alert, u *update) {
+	a := *incoming
 	r := &Record{}
-	if b.from != Merged {
+	if u.origin != Merged {
 		r.arrived = a.UpdatedAt
 	}
 	r.alert.Store(&a)
-	if !s.admit(r, nil, &a, b) {
+	if !s.admit(r, nil, &a, u) {
 		return
 	}
 	s.shard(a.Hash).put(uint64(a.Hash), r)
 	s.table.add(r)
 	s.byJSON.add(r)
 	s.size.Add(1)
-	b.record(Change{Record: r, New: &a, Kind: New})
+	u.record(Change{Record: r, New: &a, Kind: New})
 }

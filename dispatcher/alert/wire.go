@@ -56,7 +56,8 @@ func (a *Alert) Size() int {
 	for _, pair := range a.Annotations.list {
 		n += pair.Size()
 	}
-	// The encoding has no JSON punctuation, and each of these texts has at least one pair's worth.
+	// The encoding has no JSON punctuation. The labels and each annotation contain at least one
+	// pair's punctuation, so subtract that much.
 	return n - (1+a.Annotations.Len())*punctuation
 }
 
@@ -132,9 +133,9 @@ func readAnnotations(section []byte) (Annotations, error) {
 	return Annotations{append([]Labels(nil), list...)}, err
 }
 
-// readPairs calls each for every packed name and value in b. Names must be strictly ascending. All
+// readPairs calls visit for every packed name and value in b. Names must be strictly ascending. All
 // text must be valid UTF-8, because label hashes depend on that.
-func readPairs(b []byte, each func(name, value []byte)) error {
+func readPairs(b []byte, visit func(name, value []byte)) error {
 	for last, first := []byte(nil), true; len(b) > 0; first = false {
 		name, rest, ok1 := cutSection(b)
 		value, rest, ok2 := cutSection(rest)
@@ -144,7 +145,7 @@ func readPairs(b []byte, each func(name, value []byte)) error {
 		case !first && string(last) >= string(name):
 			return fmt.Errorf("%w: names are not sorted", ErrWire)
 		}
-		each(name, value)
+		visit(name, value)
 		last, b = name, rest
 	}
 	return nil

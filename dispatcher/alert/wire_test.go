@@ -31,30 +31,30 @@ func TestWireRoundTrip(t *testing.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
-		if show(&got) != show(&a) || got.GeneratorURL != a.GeneratorURL || !got.Labels.Equal(a.Labels) ||
+		if describe(&got) != describe(&a) || got.GeneratorURL != a.GeneratorURL || !got.Labels.Equal(a.Labels) ||
 			got.Hash != a.Hash || got.Fingerprint != a.Fingerprint || !got.Annotations.Equal(a.Annotations) {
-			rt.Fatalf("written %s, read %s", show(&a), show(&got))
+			rt.Fatalf("written %s, read %s", describe(&a), describe(&got))
 		}
 		same := bytes.Equal(alert.AppendWire(nil, &a), alert.AppendWire(nil, &b))
-		if equal := show(&a) == show(&b) && a.GeneratorURL == b.GeneratorURL; same != equal {
-			rt.Fatalf("equal alerts: %v, equal bytes: %v: %s and %s", equal, same, show(&a), show(&b))
+		if equal := describe(&a) == describe(&b) && a.GeneratorURL == b.GeneratorURL; same != equal {
+			rt.Fatalf("equal alerts: %v, equal bytes: %v: %s and %s", equal, same, describe(&a), describe(&b))
 		}
 		refreshed := a
 		refreshed.EndsAt, refreshed.UpdatedAt = b.EndsAt, b.UpdatedAt
 		if refreshed.Checksum() != a.Checksum() {
-			rt.Fatal("the sum depends on the end or the time of update")
+			rt.Fatal("Checksum() changed with EndsAt and UpdatedAt")
 		}
 		refreshed.StartsAt++
 		if refreshed.Checksum() == a.Checksum() {
-			rt.Fatal("the sum does not depend on the start")
+			rt.Fatal("Checksum() did not change with StartsAt")
 		}
 	})
 }
 
 func TestWireRejectsOversizedSections(t *testing.T) {
-	for _, over := range []bool{false, true} {
+	for _, oversized := range []bool{false, true} {
 		size := alert.MaxWireSection - 10
-		if over {
+		if oversized {
 			size += 10
 		}
 		text := strings.Repeat("x", size)
@@ -63,11 +63,11 @@ func TestWireRejectsOversizedSections(t *testing.T) {
 			"annotation": {Annotations: alert.NewAnnotations(map[string]string{"a": text})},
 		} {
 			wire := alert.AppendWire(nil, &a)
-			if (len(wire) == 0) != over {
-				t.Errorf("%s of %d bytes: written with %d bytes", name, size, len(wire))
+			if (len(wire) == 0) != oversized {
+				t.Errorf("%s of %d bytes: AppendWire wrote %d bytes, want none only above the limit", name, size, len(wire))
 			}
-			if _, err := alert.ReadWire(wire); (err != nil) != over {
-				t.Errorf("%s of %d bytes: read with %v", name, size, err)
+			if _, err := alert.ReadWire(wire); (err != nil) != oversized {
+				t.Errorf("%s of %d bytes: ReadWire() error = %v, want an error only above the limit", name, size, err)
 			}
 		}
 	}
@@ -75,13 +75,13 @@ func TestWireRejectsOversizedSections(t *testing.T) {
 
 func TestWireRejectsNewerVersion(t *testing.T) {
 	if _, err := alert.ReadWire([]byte{2}); !errors.Is(err, alert.ErrWireVersion) {
-		t.Errorf("a newer version is read with %v", err)
+		t.Errorf("ReadWire(newer version) = %v, want ErrWireVersion", err)
 	}
 }
 
 // FuzzReadWire checks that every valid encoding round-trips to the same bytes.
 func FuzzReadWire(f *testing.F) {
-	a := build("x", "summary", times{start: 1, end: 2, updated: 3})
+	a := newAlert("x", "summary", times{start: 1, end: 2, updated: 3})
 	a.GeneratorURL = "http://x"
 	wire := alert.AppendWire(nil, &a)
 	f.Add(wire)
@@ -96,13 +96,13 @@ func FuzzReadWire(f *testing.F) {
 			return
 		}
 		if again := alert.AppendWire(nil, &a); !bytes.Equal(again, b) {
-			t.Fatalf("read %x, written %x", b, again)
+			t.Fatalf("decoding and encoding %x gives %x, want the same bytes", b, again)
 		}
 	})
 }
 
 func BenchmarkWire(b *testing.B) {
-	a := build("x", strings.Repeat("some words of a summary ", 8), times{start: 1, end: 2, updated: 3})
+	a := newAlert("x", strings.Repeat("some words of a summary ", 8), times{start: 1, end: 2, updated: 3})
 	a.Labels = alert.NewLabels(map[string]string{
 		"alertname": "x", "instance": "host-1:9100", "job": "node", "severity": "page", "cluster": "eu-1", "namespace": "default",
 	})

@@ -57,7 +57,8 @@ type maskPosition struct {
 	sentToService, hasSecretName bool
 }
 
-// maxPathBytes limits the length of a path in bytes, so that long names and deep nesting stay cheap.
+// maxPathBytes limits the length of a path in bytes, so that long names and deep nesting stay
+// cheap.
 const maxPathBytes = 256
 
 // extend returns the path with parts appended, truncated to maxPathBytes.

@@ -101,8 +101,8 @@ func (w *walker) checkDefined(name *yaml.Node, defined []string, kind string) {
 // reservedPrefix starts the names of the route labels that Tocsin itself passes to templates.
 const reservedPrefix = "tocsin_"
 
-// checkReservedLabels reports route labels with a reserved name in the subtree of r. at is the YAML node
-// of r.
+// checkReservedLabels reports route labels with a reserved name in the subtree of r. at is the YAML
+// node of r.
 func (w *walker) checkReservedLabels(r *amconfig.Route, at *yaml.Node) {
 	for name := range r.Labels {
 		if strings.HasPrefix(string(name), reservedPrefix) {

@@ -17,9 +17,10 @@ const (
 // Budget limits the work of regular expressions on long label values during one lookup for one
 // alert. Work assumes values of 64 characters, but a value can be megabytes long.
 //
-// A matcher that exceeds the budget does not match, even if it is negated. It therefore neither
-// silences nor inhibits the alert, which stays on the parent route and is still notified. The
-// result does not depend on timing, so all nodes agree on it.
+// A matcher that exceeds the budget does not match, even if it is negated. Such a matcher therefore
+// neither silences nor inhibits the alert, and on a route it leaves the alert with the parent
+// route, so that the alert is still notified. The result does not depend on timing, so all nodes
+// agree on it.
 //
 // The zero Budget is ready to use.
 type Budget struct {

@@ -28,13 +28,13 @@ func TestLongValues(t *testing.T) {
 		}
 		ls := alert.NewLabels(map[string]string{"x": strings.Repeat("a", c.length)})
 		if set, filter := match.NewSet(ms).Match(ls), match.NewFilter(ms).Match(ls); set != c.want || filter != c.want {
-			t.Errorf("%.30s on %d bytes: the set says %v, the filter %v, want %v", c.matcher, c.length, set, filter, c.want)
+			t.Errorf("%.30s on %d bytes: Set.Match() = %v, Filter.Match() = %v, want %v", c.matcher, c.length, set, filter, c.want)
 		}
 	}
 }
 
-// A team's matchers come last in its silences and rules, but must still spare other teams' alerts
-// the expensive ones.
+// A team's matchers are appended to those of its silences and rules. They must still run first, so
+// that the expensive matchers never run on other teams' alerts.
 func TestCheapMatchersRunFirst(t *testing.T) {
 	ms, err := match.Parse([]string{`x=~".*a.*"`, `team=~"db|storage"`})
 	if err != nil {
@@ -43,6 +43,6 @@ func TestCheapMatchersRunFirst(t *testing.T) {
 	var b match.Budget
 	ls := alert.NewLabels(map[string]string{"team": "web", "x": strings.Repeat("a", 1000)})
 	if match.NewSet(ms).MatchWithin(&b, ls) || b != (match.Budget{}) {
-		t.Errorf("another team's alert has cost %v", b)
+		t.Errorf("budget after matching another team's alert = %v, want no match and nothing spent", b)
 	}
 }

@@ -10,12 +10,14 @@ import (
 // Index finds the sets that can match an alert. Each set is indexed under the rarest of the labels
 // that it requires. T is the caller's identifier for a set. An Index is immutable.
 type Index[T any] struct {
-	names []byValue[T]
-	rest  []T
+	names []valueIndex[T]
+	// unindexed has the items whose sets require no label. They are always candidates.
+	unindexed []T
 }
 
-// byValue has the items indexed under one label name. Even many sets use few distinct names.
-type byValue[T any] struct {
+// valueIndex has the items indexed under one label name, by label value. Index keeps these in a
+// slice, because even many sets use only a few distinct names.
+type valueIndex[T any] struct {
 	name  string
 	items map[string][]T
 }
@@ -38,13 +40,13 @@ func NewIndex[T any](entries []Entry[T]) *Index[T] {
 	for _, e := range entries {
 		l, ok := rarest(e.Set.requiredLabels(), counts)
 		if !ok {
-			x.rest = append(x.rest, e.Item)
+			x.unindexed = append(x.unindexed, e.Item)
 			continue
 		}
 		items := byName[l.Name]
 		if items == nil {
 			items = make(map[string][]T)
-			byName[l.Name], x.names = items, append(x.names, byValue[T]{l.Name, items})
+			byName[l.Name], x.names = items, append(x.names, valueIndex[T]{l.Name, items})
 		}
 		items[l.Value] = append(items[l.Value], e.Item)
 	}
@@ -68,10 +70,10 @@ func (x *Index[T]) AppendCandidates(dst []T, ls alert.Labels) []T {
 			dst = append(dst, n.items[value]...)
 		}
 	}
-	return append(dst, x.rest...)
+	return append(dst, x.unindexed...)
 }
 
 // HasCandidates reports whether AppendCandidates would append any item.
 func (x *Index[T]) HasCandidates(ls alert.Labels) bool {
-	return len(x.rest) > 0 || slices.ContainsFunc(x.names, func(n byValue[T]) bool { return n.items[ls.Get(n.name)] != nil })
+	return len(x.unindexed) > 0 || slices.ContainsFunc(x.names, func(n valueIndex[T]) bool { return n.items[ls.Get(n.name)] != nil })
 }

@@ -31,9 +31,9 @@ func UpstreamType(t model.MatchType) labels.MatchType {
 // as if they were expressions.
 func (w *Work) AddText(text string) error {
 	text = withoutExpressions(text)
-	before, most := *w, *w
+	before, highest := *w, *w
 	// Alertmanager tries both syntaxes before it chooses one, so count the more expensive result.
-	for _, read := range []func(string) (labels.Matchers, error){
+	for _, parser := range []func(string) (labels.Matchers, error){
 		parse.Matchers,
 		func(s string) (labels.Matchers, error) { return labels.ParseMatchers(s) },
 		func(s string) (labels.Matchers, error) {
@@ -41,7 +41,7 @@ func (w *Work) AddText(text string) error {
 			return labels.Matchers{m}, err
 		},
 	} {
-		ms, err := read(text)
+		ms, err := parser(text)
 		if err != nil {
 			continue
 		}
@@ -51,9 +51,9 @@ func (w *Work) AddText(text string) error {
 				return err
 			}
 		}
-		most = max(most, *w)
+		highest = max(highest, *w)
 	}
-	*w = most
+	*w = highest
 	return nil
 }
 

@@ -10,8 +10,8 @@ import (
 	"tocsin/dispatcher/match"
 )
 
-// names returns an alternation of n cloud-style host names: long, and with few common prefixes.
-func names(n int, format string) string {
+// hostNames returns an alternation of n cloud-style host names: long, and with few common prefixes.
+func hostNames(n int, format string) string {
 	out := make([]string, n)
 	for i := range out {
 		out[i] = fmt.Sprintf(format, uint32(i)*2654435761, i%7)
@@ -25,10 +25,10 @@ func TestWork(t *testing.T) {
 		costly           bool
 	}{
 		{"word", "node1", false},
-		{"5,000 host names", names(5000, "ip-%08x.eu-west-%d.compute.internal"), false},
-		{"5,000 escaped host names", names(5000, `%08x\.eu-west-%d\.example\.com`), false},
-		{"5,000 hosts with any port", names(5000, "ip-%08x.eu-west-%d.compute:.*"), false},
-		{"2,000 names anywhere", ".*(" + names(2000, "%08x-%d-prod") + ").*", false},
+		{"5,000 host names", hostNames(5000, "ip-%08x.eu-west-%d.compute.internal"), false},
+		{"5,000 escaped host names", hostNames(5000, `%08x\.eu-west-%d\.example\.com`), false},
+		{"5,000 hosts with any port", hostNames(5000, "ip-%08x.eu-west-%d.compute:.*"), false},
+		{"2,000 names anywhere", ".*(" + hostNames(2000, "%08x-%d-prod") + ").*", false},
 		{"namespaces", "(kube-.*|openshift-.*|default|monitoring|.+-system)", false},
 		{"addresses", `(?i)(([0-9]{1,3}\.){3}[0-9]{1,3}|([0-9a-f]{0,4}:){2,7}[0-9a-f]{0,4})(:\d+)?`, false},
 		{"long value", ".{0,1000}", false},
@@ -37,14 +37,14 @@ func TestWork(t *testing.T) {
 		{"repetitions in captures", strings.Repeat("(.{0,1000})", 20) + "z", true},
 		{"repetitions beyond the value's 64th character", ".{65}" + strings.Repeat(".{0,1000}", 20) + "z", true},
 		{"repetitions of repetitions", strings.Repeat("((.{0,10}){0,10}){0,10}", 20) + "z", true},
-		{"letters that overlap", ".*(" + names(20, "%x%da{1000}") + ")", true},
+		{"letters that overlap", ".*(" + hostNames(20, "%x%da{1000}") + ")", true},
 		{"large program", strings.Repeat("[a-z]{1000}", 1001), true},
-		{"nothing, often", strings.Repeat("(){1000}", 1001), true},
+		{"many repetitions of an empty group", strings.Repeat("(){1000}", 1001), true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var w match.Work
 			if err := w.Add(c.expression); errors.Is(err, match.ErrCostly) != c.costly || err != nil && !c.costly {
-				t.Errorf("work %d: %v, want costly: %v", w, err, c.costly)
+				t.Errorf("Add() = %v with work %d, want costly = %v", err, w, c.costly)
 			}
 		})
 	}
@@ -68,11 +68,11 @@ func TestWorkOfText(t *testing.T) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		if err := new(match.Work).AddText(text); errors.Is(err, match.ErrCostly) != want || err != nil && !want {
-			t.Errorf("%.40s: %v", text, err)
+			t.Errorf("AddText(%.40s) = %v, want costly = %v", text, err, want)
 		}
 		runtime.ReadMemStats(&after)
-		if took := after.TotalAlloc - before.TotalAlloc; took > 16<<20 {
-			t.Errorf("%.40s: it took %d bytes, so something was compiled", text, took)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 16<<20 {
+			t.Errorf("AddText(%.40s) allocated %d bytes, so it must have compiled an expression", text, allocated)
 		}
 	}
 }

@@ -196,8 +196,8 @@ receivers: [{name: r, email_configs: [{to: b@example.com}]}]
 `, newSilentServer(t, silentAt))
 }
 
-// serveSMTPUntil serves an SMTP session. From the command silentAt on, it only reads until the client
-// disconnects.
+// serveSMTPUntil serves an SMTP session. From the command silentAt on, it only reads until the
+// client disconnects.
 func serveSMTPUntil(conn net.Conn, silentAt string) {
 	reply := func(line string) { fmt.Fprintf(conn, "%s\r\n", line) }
 	r := bufio.NewReader(conn)

@@ -141,7 +141,8 @@ func (h *webhookSender) renderURL(ctx context.Context, m *Message) (string, erro
 	return url, nil
 }
 
-// invalidInURL matches valid percent escapes, stray percent signs, number signs and control characters.
+// invalidInURL matches valid percent escapes, stray percent signs, number signs and control
+// characters.
 var invalidInURL = regexp.MustCompile(`%[0-9A-Fa-f]{2}|[%#\x00-\x20\x7f]`)
 
 // escapeInvalid escapes the characters that would make a rendered URL invalid, so that a label

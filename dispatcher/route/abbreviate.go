@@ -10,8 +10,8 @@ const (
 	// maxGroupBytes is the size above which a group's labels are abbreviated. They are part of the
 	// group key, which every delivery repeats and which must fit in a claim.
 	maxGroupBytes = 32 << 10
-	// An abbreviation keeps at most keptLabels labels, of at most keptBytes each.
-	keptLabels, keptBytes = 32, 256
+	// An abbreviation keeps at most maxKeptLabels labels, of at most maxKeptBytes each.
+	maxKeptLabels, maxKeptBytes = 32, 256
 	// digestLabel holds the hash of all labels of an abbreviated group.
 	digestLabel = "tocsin_group"
 )
@@ -24,7 +24,7 @@ func abbreviate(group alert.Labels) alert.Labels {
 	}
 	kept := make(map[string]string)
 	for name, value := range group.All() {
-		if len(kept) < keptLabels && len(name)+len(value) <= keptBytes {
+		if len(kept) < maxKeptLabels && len(name)+len(value) <= maxKeptBytes {
 			kept[name] = value
 		}
 	}

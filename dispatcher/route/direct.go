@@ -32,15 +32,15 @@ func IsStorm(ls alert.Labels) bool {
 // WithStormRoutes returns a copy of the tree with a direct route for each receiver's storm alert.
 // These routes use the intervals of the root.
 func (t *Tree) WithStormRoutes(receivers []string) *Tree {
-	with := *t
-	with.storms = make(map[string]*Route, len(receivers))
+	clone := *t
+	clone.storms = make(map[string]*Route, len(receivers))
 	for i, name := range receivers {
 		r := NewDirect(StormAlertName, name)
 		r.Idx = len(t.routes) + i
 		r.GroupWait, r.GroupInterval, r.RepeatInterval = t.root.GroupWait, t.root.GroupInterval, t.root.RepeatInterval
-		with.storms[name] = r
+		clone.storms[name] = r
 	}
-	return &with
+	return &clone
 }
 
 // stormRoute returns the route of a storm alert, or nil for any other alert.

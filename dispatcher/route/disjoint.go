@@ -8,9 +8,9 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 )
 
-// Disjoint reports whether provably no alert matches both a and b. It detects two cases for a
-// label: one list allows only a few values and the other rejects them all, or the lists require
-// incompatible prefixes.
+// Disjoint reports whether it can prove that no alert matches both a and b. It detects two cases
+// for a label: one list allows only a few values and the other list rejects them all, or the lists
+// require incompatible prefixes.
 func Disjoint(a, b labels.Matchers) bool {
 	for _, x := range a {
 		for _, y := range b {
@@ -34,11 +34,11 @@ func excludes(x, y *labels.Matcher) bool {
 	if values, ok := literalsOf(re); ok {
 		return !slices.ContainsFunc(values, y.Matches)
 	}
-	other, err := syntax.Parse(y.Value, syntax.Perl)
+	yRegexp, err := syntax.Parse(y.Value, syntax.Perl)
 	if y.Type != labels.MatchRegexp || err != nil {
 		return false
 	}
 	xPrefix, xOK := prefixOf(re)
-	yPrefix, yOK := prefixOf(other)
+	yPrefix, yOK := prefixOf(yRegexp)
 	return xOK && yOK && !strings.HasPrefix(xPrefix, yPrefix) && !strings.HasPrefix(yPrefix, xPrefix)
 }

@@ -22,21 +22,21 @@ func GroupKeyOf(ledgerKey string) string { return ledgerKey[:strings.LastIndexBy
 // key consists of the route key, a colon, labels such as {a="x", b="y"}, and an optional suffix
 // such as #2.
 func ParseKeyLabels(key string) map[string]string {
-	at := labelsOffset(key)
-	if at < 0 {
+	offset := labelsOffset(key)
+	if offset < 0 {
 		return nil
 	}
 	out := make(map[string]string)
-	for rest := key[at:]; !strings.HasPrefix(rest, "}"); rest = strings.TrimPrefix(rest, ", ") {
-		name, after, ok := cutName(rest)
-		value, err := strconv.QuotedPrefix(after)
+	for rest := key[offset:]; !strings.HasPrefix(rest, "}"); rest = strings.TrimPrefix(rest, ", ") {
+		name, afterName, ok := cutName(rest)
+		value, err := strconv.QuotedPrefix(afterName)
 		if !ok || err != nil {
 			return nil
 		}
 		if out[name], err = strconv.Unquote(value); err != nil {
 			return nil
 		}
-		rest = after[len(value):]
+		rest = afterName[len(value):]
 	}
 	return out
 }
@@ -54,7 +54,7 @@ func cutName(text string) (name, rest string, ok bool) {
 // labelsOffset returns the offset after the last unquoted ":{" in key, where the group labels
 // begin. It returns -1 if there is none.
 func labelsOffset(key string) int {
-	at, quoted := -1, false
+	offset, quoted := -1, false
 	for i := 0; i < len(key); i++ {
 		switch {
 		case quoted && key[i] == '\\':
@@ -62,8 +62,8 @@ func labelsOffset(key string) int {
 		case key[i] == '"':
 			quoted = !quoted
 		case !quoted && strings.HasPrefix(key[i:], ":{"):
-			at = i + len(":{")
+			offset = i + len(":{")
 		}
 	}
-	return at
+	return offset
 }

@@ -41,11 +41,11 @@ func (r *Route) renderLabels(tmpl *template.Template, group alert.Labels, alerts
 	for _, p := range r.Labels {
 		raw[prommodel.LabelName(p.Name)] = prommodel.LabelValue(p.Value)
 	}
-	sent := make([]*upstream.Alert, len(alerts))
+	upstreamAlerts := make([]*upstream.Alert, len(alerts))
 	for i, a := range alerts {
-		sent[i] = a.ToUpstream()
+		upstreamAlerts[i] = a.ToUpstream()
 	}
-	data := tmpl.Data(r.Receiver, toLabelSet(group), raw, unknownReason, sent...)
+	data := tmpl.Data(r.Receiver, toLabelSet(group), raw, unknownReason, upstreamAlerts...)
 	out := make(map[string]string, len(r.Labels))
 	var errs error
 	exceeded := 0

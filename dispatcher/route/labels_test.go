@@ -42,7 +42,7 @@ func TestRenderLabels(t *testing.T) {
 	got, err := r.RenderLabels(tmpl, alert.NewLabels(map[string]string{"team": "core"}), []*alert.Alert{&a})
 	want := map[string]string{"team": "core", "static": "x", "both": "core/1"}
 	if !maps.Equal(got, want) {
-		t.Errorf("labels are %v, want %v", got, want)
+		t.Errorf("RenderLabels() = %v, want %v", got, want)
 	}
 	for _, name := range []string{"bad", "round", "without_end"} {
 		if err == nil || !strings.Contains(err.Error(), "route label "+name) {
@@ -71,7 +71,7 @@ func TestRouteLabelsHaveASmallBudget(t *testing.T) {
 		}
 		got, err := tree.Root().RenderListingLabels(tmpl, alert.Labels{}, nil)
 		if !errors.Is(err, sandbox.ErrBudget) || len(got) != 3 || got["c"] != "1" || len(got["a"]) != 4000 || got["static"] != "x" {
-			t.Errorf("%s: %d labels, error %v", name, len(got), err)
+			t.Errorf("%s: got %d labels and error %v, want ErrBudget and all labels but the expensive one", name, len(got), err)
 		}
 	}
 }

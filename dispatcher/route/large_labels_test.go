@@ -11,8 +11,8 @@ import (
 	"tocsin/dispatcher/route"
 )
 
-func withLongValue(end string) alert.Labels {
-	return alert.NewLabels(map[string]string{"alertname": "A", "x": strings.Repeat("a", 900_000) + end})
+func withLongValue(suffix string) alert.Labels {
+	return alert.NewLabels(map[string]string{"alertname": "A", "x": strings.Repeat("a", 900_000) + suffix})
 }
 
 func TestHugeGroupsHaveShortKeys(t *testing.T) {
@@ -21,11 +21,11 @@ func TestHugeGroupsHaveShortKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := tree.Root()
-	one, two := r.GroupLabels(withLongValue("1")), r.GroupLabels(withLongValue("2"))
-	if key := r.LedgerKey(one); len(key) > 100 || key == r.LedgerKey(two) || one.Get("alertname") != "A" {
-		t.Errorf("the keys are %.200s and %.200s", key, r.LedgerKey(two))
+	first, second := r.GroupLabels(withLongValue("1")), r.GroupLabels(withLongValue("2"))
+	if key := r.LedgerKey(first); len(key) > 100 || key == r.LedgerKey(second) || first.Get("alertname") != "A" {
+		t.Errorf("ledger keys = %.200s and %.200s, want short, distinct keys for groups that keep their alertname", key, r.LedgerKey(second))
 	}
-	if r.GroupHash(withLongValue("1")) != one.Hash() {
+	if r.GroupHash(withLongValue("1")) != first.Hash() {
 		t.Error("GroupHash is not the hash of GroupLabels")
 	}
 }
@@ -45,7 +45,7 @@ func TestRoutesShareTheBudgetForLongValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := tree.Match(withLongValue("")); len(got) > 2 || got[0] != tree.Root().Routes[0] {
-		t.Errorf("the alert takes %d routes, first %s", len(got), got[0].ID)
+		t.Errorf("the alert matches %d routes, starting with %s; want at most 2, starting with the first", len(got), got[0].ID)
 	}
 }
 
@@ -60,6 +60,6 @@ func TestHugeAlertsTakeFewRoutes(t *testing.T) {
 	}
 	small := alert.NewLabels(map[string]string{"x": strings.Repeat("a", 10_000)})
 	if huge, small := len(tree.Match(withLongValue(""))), len(tree.Match(small)); huge != 10 || small != 250 {
-		t.Errorf("a huge alert takes %d routes, a small one %d", huge, small)
+		t.Errorf("a huge alert matches %d routes and a small one %d, want 10 and 250", huge, small)
 	}
 }

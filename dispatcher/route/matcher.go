@@ -73,25 +73,26 @@ func (cm *matcher) matches(ls alert.Labels, b *match.Budget) bool {
 	if !ok {
 		return cm.matchesEmpty != cm.negate
 	}
-	var hit bool
+	var matched bool
 	switch cm.kind {
 	case kindEqual:
-		hit = v == cm.value
+		matched = v == cm.value
 	case kindSet:
-		_, hit = cm.literals[v]
+		_, matched = cm.literals[v]
 	case kindPrefix:
-		hit = strings.HasPrefix(v, cm.prefix) && strings.IndexByte(v[len(cm.prefix):], '\n') < 0
+		matched = strings.HasPrefix(v, cm.prefix) && strings.IndexByte(v[len(cm.prefix):], '\n') < 0
 	default:
 		if !b.Allow(cm.work, v) {
 			return false
 		}
-		hit = cm.regexp.MatchString(v)
+		matched = cm.regexp.MatchString(v)
 	}
-	return hit != cm.negate
+	return matched != cm.negate
 }
 
 // prefixOf returns the prefix if re consists of a literal prefix followed by ".*".
 func prefixOf(re *syntax.Regexp) (string, bool) {
+	//
 	switch {
 	case isDotStar(re):
 		return "", true
@@ -127,22 +128,22 @@ func literalsOf(re *syntax.Regexp) ([]string, bool) {
 	case syntax.OpLiteral:
 		return []string{string(re.Rune)}, isLiteral(re)
 	case syntax.OpCharClass:
-		return classOf(re)
+		return classLiterals(re)
 	case syntax.OpCapture:
 		return literalsOf(re.Sub[0])
 	case syntax.OpQuest:
 		texts, ok := literalsOf(re.Sub[0])
 		return append(texts, ""), ok
 	case syntax.OpAlternate:
-		return alternatesOf(re.Sub)
+		return alternationLiterals(re.Sub)
 	case syntax.OpConcat:
-		return concatsOf(re.Sub)
+		return concatLiterals(re.Sub)
 	default:
 		return nil, false
 	}
 }
 
-func classOf(re *syntax.Regexp) ([]string, bool) {
+func classLiterals(re *syntax.Regexp) ([]string, bool) {
 	var texts []string
 	for i := 0; i+1 < len(re.Rune); i += 2 {
 		for r := re.Rune[i]; r <= re.Rune[i+1]; r++ {
@@ -155,19 +156,19 @@ func classOf(re *syntax.Regexp) ([]string, bool) {
 	return texts, true
 }
 
-func alternatesOf(subs []*syntax.Regexp) ([]string, bool) {
+func alternationLiterals(subs []*syntax.Regexp) ([]string, bool) {
 	var texts []string
 	for _, sub := range subs {
-		more, ok := literalsOf(sub)
-		if !ok || len(texts)+len(more) > maxLiterals {
+		subTexts, ok := literalsOf(sub)
+		if !ok || len(texts)+len(subTexts) > maxLiterals {
 			return nil, false
 		}
-		texts = append(texts, more...)
+		texts = append(texts, subTexts...)
 	}
 	return texts, true
 }
 
-func concatsOf(subs []*syntax.Regexp) ([]string, bool) {
+func concatLiterals(subs []*syntax.Regexp) ([]string, bool) {
 	texts := []string{""}
 	for _, sub := range subs {
 		tails, ok := literalsOf(sub)

@@ -17,7 +17,7 @@ func TestEveryMatcher(t *testing.T) {
 	texts := append(append([]string{"a\uFFFDb", "\uFFFD", "\xff", "X", "xyy", "xy\n"}, values...), regexps...)
 	for typ := labels.MatchEqual; typ <= labels.MatchNotRegexp; typ++ {
 		for _, text := range regexps {
-			m := must(t, typ, "l", text)
+			m := mustMatcher(t, typ, "l", text)
 			tree, err := route.New(&amconfig.Route{Receiver: "r", Routes: []*amconfig.Route{{Matchers: amcommon.Matchers{m}}}})
 			if err != nil {
 				t.Fatal(err)

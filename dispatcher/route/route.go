@@ -13,8 +13,8 @@ import (
 
 // Route is a node of a routing tree. It is shared and must not be modified.
 type Route struct {
-	// Key is the matchers of all routes from the root to this one, joined with "/". It is part of
-	// group keys, and need not be unique.
+	// Key is the text of the matchers of all routes from the root to this one, joined with "/". It
+	// is part of group keys, and need not be unique.
 	Key string
 	// ID is like Key, but includes each route's position among its siblings, so it is unique.
 	ID string
@@ -71,9 +71,9 @@ func (r *Route) GroupHash(ls alert.Labels) model.AlertHash {
 
 func (r *Route) groupsBy(name string) bool { return r.GroupByAll || slices.Contains(r.GroupBy, name) }
 
-// maxRoutedBytes limits the size of an alert's labels times the number of its routes. Beyond the
-// limit, "continue" has no effect. Each route creates a group and notifications, which all repeat
-// the labels.
+// maxRoutedBytes limits the size of an alert's labels times the number of its routes, because each
+// route creates a group and notifications that all repeat the labels. Beyond the limit, "continue"
+// has no effect.
 const maxRoutedBytes = 8 << 20
 
 // appendMatches appends the routes in the subtree of r that ls is routed to.
@@ -90,8 +90,8 @@ func (r *Route) appendMatches(dst []*Route, ls alert.Labels, b *match.Budget) []
 	before, candidates := len(dst), r.children.AppendCandidates(buf[:0], ls)
 	slices.Sort(candidates)
 	for _, i := range candidates {
-		child, was := r.Routes[i], len(dst)
-		if dst = child.appendMatches(dst, ls, b); len(dst) > was && (!child.Continue || len(dst)*ls.Size() > maxRoutedBytes) {
+		child, lenBeforeChild := r.Routes[i], len(dst)
+		if dst = child.appendMatches(dst, ls, b); len(dst) > lenBeforeChild && (!child.Continue || len(dst)*ls.Size() > maxRoutedBytes) {
 			break
 		}
 	}

@@ -8,26 +8,26 @@ const maxTreeSize = 256 << 20
 // EstimateSize estimates the bytes needed by the tree of cr and one group on each route, without
 // building the tree. The result can far exceed the size of the configuration, because every route
 // repeats the matchers and labels of its ancestors.
-func EstimateSize(cr *amconfig.Route) int { return sizeBelow(cr, 0) }
+func EstimateSize(cr *amconfig.Route) int { return subtreeSize(cr, 0) }
 
-func sizeBelow(cr *amconfig.Route, inherited int) int {
+func subtreeSize(cr *amconfig.Route, inherited int) int {
 	const perItem, perRoute = 32, 512
-	own := inherited + perItem
+	size := inherited + perItem
 	for _, m := range cr.Matchers {
-		own += perItem + len(m.Name) + len(m.Value)
+		size += perItem + len(m.Name) + len(m.Value)
 	}
 	for name, value := range cr.Match {
-		own += perItem + len(name) + len(value)
+		size += perItem + len(name) + len(value)
 	}
 	for name, re := range cr.MatchRE {
-		own += perItem + len(name) + len(re.Original)
+		size += perItem + len(name) + len(re.Original)
 	}
 	for name, value := range cr.Labels {
-		own += perItem + len(name) + len(value)
+		size += perItem + len(name) + len(value)
 	}
-	total := perRoute + 2*own // Key and ID
+	total := perRoute + 2*size // Key and ID
 	for _, child := range cr.Routes {
-		total += sizeBelow(child, own)
+		total += subtreeSize(child, size)
 	}
 	return total
 }

@@ -32,11 +32,11 @@ var (
 
 func genMatcher(t *rapid.T) *labels.Matcher {
 	typ := labels.MatchType(rapid.IntRange(0, 3).Draw(t, "type"))
-	from := values
+	candidates := values
 	if typ >= labels.MatchRegexp {
-		from = regexps
+		candidates = regexps
 	}
-	m, err := labels.NewMatcher(typ, rapid.SampledFrom(names).Draw(t, "name"), rapid.SampledFrom(from).Draw(t, "value"))
+	m, err := labels.NewMatcher(typ, rapid.SampledFrom(names).Draw(t, "name"), rapid.SampledFrom(candidates).Draw(t, "value"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,14 +82,14 @@ func genOptions(t *rapid.T, r *amconfig.Route) {
 	case 2:
 		r.GroupByAll = true
 	}
-	wait := func(name string) *prommodel.Duration {
+	drawDuration := func(name string) *prommodel.Duration {
 		if rapid.Bool().Draw(t, name) {
 			return nil
 		}
 		d := prommodel.Duration(time.Duration(rapid.IntRange(0, 90).Draw(t, name)) * time.Second)
 		return &d
 	}
-	r.GroupWait, r.GroupInterval, r.RepeatInterval = wait("wait"), wait("interval"), wait("repeat")
+	r.GroupWait, r.GroupInterval, r.RepeatInterval = drawDuration("wait"), drawDuration("interval"), drawDuration("repeat")
 	r.MuteTimeIntervals = rapid.SampledFrom([][]string{nil, {"night"}}).Draw(t, "mute")
 	r.ActiveTimeIntervals = rapid.SampledFrom([][]string{nil, {"day"}}).Draw(t, "active")
 	if rapid.Bool().Draw(t, "labels") {
@@ -101,8 +101,7 @@ func genLabels(t *rapid.T) map[string]string {
 	return rapid.MapOfN(rapid.SampledFrom(names), rapid.SampledFrom(values[1:]), 0, 4).Draw(t, "labels")
 }
 
-// TestSameAsAlertmanager compares trees, matches and group keys with
-// Alertmanager's own.
+// Trees, matches and group keys equal those that Alertmanager computes.
 func TestSameAsAlertmanager(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cr := genRoute(t, 0)
@@ -124,12 +123,12 @@ func compareRoutes(t *rapid.T, ours *route.Route, theirs *dispatch.Route) {
 		t.Fatalf("route is %q %q %d, want %q %q %d", ours.Key, ours.ID, ours.Idx, theirs.Key(), theirs.ID(), theirs.Idx)
 	}
 	o := theirs.RouteOpts
-	var by []string
+	var groupBy []string
 	for n := range o.GroupBy {
-		by = append(by, string(n))
+		groupBy = append(groupBy, string(n))
 	}
-	slices.Sort(by)
-	same := ours.Receiver == o.Receiver && slices.Equal(ours.GroupBy, by) && ours.GroupByAll == o.GroupByAll &&
+	slices.Sort(groupBy)
+	same := ours.Receiver == o.Receiver && slices.Equal(ours.GroupBy, groupBy) && ours.GroupByAll == o.GroupByAll &&
 		ours.GroupWait == o.GroupWait && ours.GroupInterval == o.GroupInterval && ours.RepeatInterval == o.RepeatInterval &&
 		slices.Equal(ours.MuteTimeIntervals, o.MuteTimeIntervals) && slices.Equal(ours.ActiveTimeIntervals, o.ActiveTimeIntervals) &&
 		len(ours.Labels) == len(o.Labels) && ours.Continue == theirs.Continue
@@ -164,7 +163,7 @@ func compareMatches(t *rapid.T, ours *route.Tree, theirs *dispatch.Route, m map[
 		wantIDs = append(wantIDs, r.ID())
 	}
 	if !slices.Equal(gotIDs, wantIDs) {
-		t.Fatalf("%v takes %q, want %q", m, gotIDs, wantIDs)
+		t.Fatalf("Match(%v) = %q, want %q", m, gotIDs, wantIDs)
 	}
 	for i, r := range got {
 		group := make(prommodel.LabelSet)
@@ -223,9 +222,9 @@ func TestLedgerKeysOfIdenticalRoutes(t *testing.T) {
 
 func TestMatchDoesNotAllocate(t *testing.T) {
 	tree, err := route.New(&amconfig.Route{Receiver: "a", Routes: []*amconfig.Route{
-		{Matchers: amcommon.Matchers{must(t, labels.MatchRegexp, "severity", "critical|page")}, Continue: true},
-		{Matchers: amcommon.Matchers{must(t, labels.MatchNotRegexp, "job", "db-.*")}, Continue: true},
-		{Matchers: amcommon.Matchers{must(t, labels.MatchNotEqual, "job", "x")}},
+		{Matchers: amcommon.Matchers{mustMatcher(t, labels.MatchRegexp, "severity", "critical|page")}, Continue: true},
+		{Matchers: amcommon.Matchers{mustMatcher(t, labels.MatchNotRegexp, "job", "db-.*")}, Continue: true},
+		{Matchers: amcommon.Matchers{mustMatcher(t, labels.MatchNotEqual, "job", "x")}},
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -236,11 +235,11 @@ func TestMatchDoesNotAllocate(t *testing.T) {
 		t.Errorf("matching allocates %v times, want 0", n)
 	}
 	if len(dst) != 3 {
-		t.Errorf("matches are %d, want 3", len(dst))
+		t.Errorf("got %d matches, want 3", len(dst))
 	}
 }
 
-func must(t testing.TB, typ labels.MatchType, name, value string) *labels.Matcher {
+func mustMatcher(t testing.TB, typ labels.MatchType, name, value string) *labels.Matcher {
 	t.Helper()
 	m, err := labels.NewMatcher(typ, name, value)
 	if err != nil {
@@ -254,7 +253,7 @@ func BenchmarkMatch(b *testing.B) {
 	for _, team := range []string{"core", "edge", "data", "web", "ops", "lab"} {
 		root.Routes = append(root.Routes, &amconfig.Route{
 			Receiver: team,
-			Matchers: amcommon.Matchers{must(b, labels.MatchRegexp, "team", team+"|"+team+"-.*"), must(b, labels.MatchRegexp, "severity", "critical|warning")},
+			Matchers: amcommon.Matchers{mustMatcher(b, labels.MatchRegexp, "team", team+"|"+team+"-.*"), mustMatcher(b, labels.MatchRegexp, "severity", "critical|warning")},
 		})
 	}
 	tree, err := route.New(root)

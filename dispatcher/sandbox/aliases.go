@@ -15,8 +15,9 @@ var (
 // checkAliases charges for the YAML aliases in out. Alertmanager parses some outputs as YAML and
 // sends them as JSON, in which every alias is expanded.
 //
-// It does not parse out, because parsers disagree about which texts are valid, and Alertmanager's
-// expands the aliases as it parses. It assumes the worst instead: each alias doubles the size.
+// It does not parse out, because YAML parsers disagree about which texts are valid, and
+// Alertmanager's parser expands the aliases while it parses. It assumes the worst instead: each
+// alias doubles the size.
 func (x *execution) checkAliases(out string) error {
 	if strings.HasPrefix(out, "\xff\xfe") || strings.HasPrefix(out, "\xfe\xff") {
 		return x.fail("writes UTF-16, which could hide YAML aliases")

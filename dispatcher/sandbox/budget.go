@@ -19,13 +19,14 @@ const (
 	baseMemory, memoryPerByte, maxMemory = 4 << 20, 64, 64 << 20
 	baseOutput, outputPerByte, maxOutput = 1 << 20, 16, 32 << 20
 
-	// executionTimeout catches work that the step count underestimates. It includes the wait for a
-	// lane.
+	// executionTimeout catches work that the step count underestimates. It includes the time spent
+	// waiting for a lane; see enterLane.
 	executionTimeout = 10 * time.Second
 	// maxDepth limits the nesting of actions across all template calls, and therefore the stack.
 	maxDepth = 2000
 
-	// An execution that needs more than this must hold a slot in its lane.
+	// An execution that needs more steps or memory than this counts as expensive, and must hold a
+	// slot in its lane.
 	cheapSteps, cheapMemory = 50_000, 512 << 10
 )
 
@@ -83,15 +84,16 @@ func (b *budget) limitToLabels(listing bool) {
 
 // execution is the state of rendering one text of a message.
 type execution struct {
-	budget  *budget
-	sandbox *Sandbox
-	ctx     context.Context
-	data    *template.Data
-	began   time.Time
-	// held is the memory, in bytes, that the running programs have allocated.
-	held, depth int
-	// nextClock is the step count at which the clock is read again.
-	nextClock int
+	budget    *budget
+	sandbox   *Sandbox
+	ctx       context.Context
+	data      *template.Data
+	startedAt time.Time
+	// allocated is the memory, in bytes, that the running programs have allocated. depth is their
+	// nesting; see maxDepth.
+	allocated, depth int
+	// nextClockCheck is the step count at which the clock is read again.
+	nextClockCheck int
 	// lane is the lane in which the execution holds a slot, or nil.
 	lane chan struct{}
 	// expressions caches compiled regular expressions by pattern.
@@ -101,7 +103,7 @@ type execution struct {
 }
 
 func (x *execution) end() {
-	x.budget.spent += time.Since(x.began)
+	x.budget.spent += time.Since(x.startedAt)
 	if x.lane != nil {
 		<-x.lane
 	}
@@ -118,10 +120,10 @@ func (x *execution) step(n int) error {
 	if x.budget.steps += n; x.budget.steps > x.budget.stepLimit {
 		return x.fail("takes more than %d steps", x.budget.stepLimit)
 	}
-	if x.budget.steps < x.nextClock {
+	if x.budget.steps < x.nextClockCheck {
 		return nil
 	}
-	x.nextClock = x.budget.steps + stepsPerClock
+	x.nextClockCheck = x.budget.steps + stepsPerClock
 	if err := x.ctx.Err(); err != nil {
 		x.exceeded = err
 		return err
@@ -136,15 +138,15 @@ func (x *execution) step(n int) error {
 }
 
 func (x *execution) timeLeft() time.Duration {
-	return executionTimeout - x.budget.spent - time.Since(x.began)
+	return executionTimeout - x.budget.spent - time.Since(x.startedAt)
 }
 
 // checkMemory returns an error unless n more bytes can be allocated.
 func (x *execution) checkMemory(n int) error {
-	if n > x.budget.memoryLimit-x.held {
+	if n > x.budget.memoryLimit-x.allocated {
 		return x.fail("needs more than %d bytes of memory", x.budget.memoryLimit)
 	}
-	if x.held+n > cheapMemory {
+	if x.allocated+n > cheapMemory {
 		return x.enterLane()
 	}
 	return nil
@@ -156,7 +158,7 @@ func (x *execution) allocate(n int) error {
 	if err := x.checkMemory(n); err != nil {
 		return err
 	}
-	x.held += n
+	x.allocated += n
 	return x.step(1 + n/bytesPerStep)
 }
 
@@ -173,9 +175,9 @@ func (x *execution) chargeOutput(out string, err error) (string, error) {
 	return out, nil
 }
 
-// enterLane waits for a slot among the expensive executions of the receiver's team. A team's
-// expensive templates therefore use at most one CPU and one memory budget, however many messages
-// are due.
+// enterLane waits for a slot in the lane of the receiver's team. A lane is a semaphore for
+// expensive executions. A team's expensive templates therefore use at most one CPU and one memory
+// budget, however many messages are due.
 func (x *execution) enterLane() error {
 	if x.lane != nil {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/alertmanager/template"
 )
 
-// extent is the printed size of a value. A list that contains another list twice needs little more
-// memory, but has twice the extent.
+// extent is the size of a value when it is printed. It can far exceed the value's memory: a list
+// that contains another list twice needs little more memory, but has twice the extent.
 type extent struct {
 	bytes int
 	// values counts the strings and numbers, each of which printf can pad.
@@ -41,7 +41,7 @@ func (e *extent) addAlerts(all ...template.Alert) {
 		a := &all[i]
 		e.addStrings(a.Status, a.GeneratorURL, a.Fingerprint)
 		e.addPairs(a.Labels, a.Annotations)
-		e.add(extent{128, 8}) // two times
+		e.add(extent{128, 8}) // StartsAt and EndsAt
 	}
 }
 

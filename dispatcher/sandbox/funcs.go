@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/alertmanager/template"
 )
 
-// growth is the largest ratio between the result of an ordinary function and its arguments: JSON
-// and JavaScript escape one byte as six.
-const growth = 6
+// maxGrowth is the largest ratio between the size of an ordinary function's result and that of its
+// arguments. JSON and JavaScript escape one byte as six.
+const maxGrowth = 6
 
 // builtins are the functions of package template that allocate.
 var builtins = texttemplate.FuncMap{
@@ -43,9 +43,11 @@ func (p *program) funcs(all texttemplate.FuncMap, used map[string]bool) texttemp
 			}
 			return v
 		},
-		"routeLabels":  func(name string) (string, error) { return p.x.routeLabel(name) },
-		"match":        func(pattern, text string) (bool, error) { return p.x.match(pattern, text) },
-		"reReplaceAll": func(pattern, with, text string) (string, error) { return p.x.replaceAll(pattern, with, text) },
+		"routeLabels": func(name string) (string, error) { return p.x.routeLabel(name) },
+		"match":       func(pattern, text string) (bool, error) { return p.x.match(pattern, text) },
+		"reReplaceAll": func(pattern, replacement, text string) (string, error) {
+			return p.x.replaceAll(pattern, replacement, text)
+		},
 	}
 	for name := range used {
 		switch {
@@ -101,9 +103,9 @@ func largestResult(name string, args []reflect.Value, size extent) float64 {
 	case "printf":
 		width, uses := padding(args[0].String())
 		values -= 2 // the format and the list of arguments are not padded
-		return uses * (growth*bytes + values*width)
+		return uses * (maxGrowth*bytes + values*width)
 	default:
-		return growth * bytes
+		return maxGrowth * bytes
 	}
 }
 

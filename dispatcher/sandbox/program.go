@@ -42,7 +42,7 @@ func (s *Sandbox) parse(text string) (*texttemplate.Template, error) {
 // compile returns a program that runs the named template of parsed.
 func (s *Sandbox) compile(parsed *texttemplate.Template, name string, html bool) (*program, error) {
 	c := compiler{
-		own: parsed, shared: s.defined,
+		local: parsed, shared: s.defined,
 		trees: make(map[string]*parse.Tree), escapeWork: make(map[string]int), used: make(map[string]bool),
 	}
 	if work := c.template(name); html && work > maxEscapeWork {
@@ -72,10 +72,11 @@ func (s *Sandbox) compile(parsed *texttemplate.Template, name string, html bool)
 
 // compiler copies templates and inserts charges into the copies.
 type compiler struct {
-	// own has the text and its definitions. shared has the templates of the set.
-	own, shared *texttemplate.Template
-	trees       map[string]*parse.Tree
-	escapeWork  map[string]int
+	// local has the text being compiled and the templates that it defines. shared has the templates
+	// of the set.
+	local, shared *texttemplate.Template
+	trees         map[string]*parse.Tree
+	escapeWork    map[string]int
 	// used has the names of the functions that the templates call.
 	used map[string]bool
 }
@@ -103,7 +104,7 @@ func (c *compiler) template(name string) int {
 	if c.trees[name] != nil {
 		return c.escapeWork[name]
 	}
-	t := c.own.Lookup(name)
+	t := c.local.Lookup(name)
 	// As in package template, an empty definition does not replace an existing one.
 	if shared := c.shared.Lookup(name); name != "" && shared != nil && (t == nil || parse.IsEmptyTree(t.Root)) {
 		t = shared

@@ -28,9 +28,9 @@ type expression struct {
 	tree *syntax.Regexp
 	// size is the approximate number of instructions.
 	size int
-	// resumed skips one character and captures the next match as its first group. It lets a search
-	// continue after a match, with that character as the context for ^ and \b.
-	resumed *regexp.Regexp
+	// continuation skips one character and captures the next match as its first group. It lets a
+	// search continue after a match, with that character as the context for ^ and \b.
+	continuation *regexp.Regexp
 }
 
 // compileRegexp compiles a pattern, at most once per execution.
@@ -92,47 +92,47 @@ func (x *execution) match(pattern, text string) (bool, error) {
 }
 
 // replaceAll implements the template function reReplaceAll.
-func (x *execution) replaceAll(pattern, with, text string) (string, error) {
+func (x *execution) replaceAll(pattern, replacement, text string) (string, error) {
 	e, err := x.compileRegexp(pattern)
 	if err != nil {
 		return "", err
 	}
 	n := float64(len(text) + 1)
-	if n*n*float64(e.size) > maxDirectWork || n*float64(len(with)+1) > cheapMemory {
-		return x.replaceEach(e, with, text)
+	if n*n*float64(e.size) > maxDirectWork || n*float64(len(replacement)+1) > cheapMemory {
+		return x.replaceEach(e, replacement, text)
 	}
 	if err := x.step(1 + (len(text)+1)*e.size/instructionsPerStep); err != nil {
 		return "", err
 	}
-	out := e.ReplaceAllString(text, with)
+	out := e.ReplaceAllString(text, replacement)
 	return out, x.allocate(len(out))
 }
 
 // replaceEach is like Regexp.ReplaceAllString, but charges for each character and each match.
-func (x *execution) replaceEach(e *expression, with, text string) (string, error) {
+func (x *execution) replaceEach(e *expression, replacement, text string) (string, error) {
 	var out []byte
-	references, copied := strings.Count(with, "$"), 0
+	references, copied := strings.Count(replacement, "$"), 0
 	for from := 0; from <= len(text); {
-		at, err := x.find(e, text, from)
+		indexes, err := x.find(e, text, from)
 		if err != nil {
 			return "", err
 		}
-		if at == nil {
+		if indexes == nil {
 			break
 		}
-		if err := x.checkMemory(len(with) + references*(at[1]-at[0])); err != nil {
+		if err := x.checkMemory(len(replacement) + references*(indexes[1]-indexes[0])); err != nil {
 			return "", err
 		}
 		before := len(out)
-		out = append(out, text[copied:at[0]]...)
-		if at[1] > copied || at[0] == 0 { // not an empty match directly after another match
-			out = e.ExpandString(out, with, text, at)
+		out = append(out, text[copied:indexes[0]]...)
+		if indexes[1] > copied || indexes[0] == 0 { // not an empty match directly after another match
+			out = e.ExpandString(out, replacement, text, indexes)
 		}
 		if err := x.allocate(len(out) - before + references); err != nil {
 			return "", err
 		}
 		_, width := utf8.DecodeRuneInString(text[from:])
-		copied, from = at[1], max(at[1], from+max(1, width))
+		copied, from = indexes[1], max(indexes[1], from+max(1, width))
 	}
 	return string(out) + text[copied:], x.allocate(len(text) - copied)
 }
@@ -143,43 +143,43 @@ func (x *execution) find(e *expression, text string, from int) ([]int, error) {
 	start := from - width
 	r := &chargingReader{text: strings.NewReader(text[start:]), x: x, size: e.size}
 	if from == 0 {
-		at := e.FindReaderSubmatchIndex(r)
-		return at, r.err
+		indexes := e.FindReaderSubmatchIndex(r)
+		return indexes, r.err
 	}
-	if e.resumed == nil {
+	if e.continuation == nil {
 		var err error
-		if e.resumed, err = regexp.Compile(`\A(?s:..*?)(` + e.tree.String() + `)`); err != nil {
+		if e.continuation, err = regexp.Compile(`\A(?s:..*?)(` + e.tree.String() + `)`); err != nil {
 			return nil, err
 		}
 	}
-	at := e.resumed.FindReaderSubmatchIndex(r)
-	if at == nil {
+	indexes := e.continuation.FindReaderSubmatchIndex(r)
+	if indexes == nil {
 		return nil, r.err
 	}
-	for i := range at {
-		if at[i] >= 0 {
-			at[i] += start
+	for i := range indexes {
+		if indexes[i] >= 0 {
+			indexes[i] += start
 		}
 	}
-	return at[2:], r.err
+	return indexes[2:], r.err
 }
 
 // chargingReader reports EOF early, and sets err, when the budget is exceeded.
 type chargingReader struct {
 	text *strings.Reader
 	x    *execution
-	// size is charged for each character. owed counts the instructions that have not been charged
-	// yet.
-	size, owed int
-	err        error
+	// size is the number of instructions to charge for each character. uncharged counts the
+	// instructions that have not been charged yet.
+	size, uncharged int
+	err             error
 }
 
 // ReadRune implements io.RuneReader.
 func (r *chargingReader) ReadRune() (rune, int, error) {
 	const perCharacter = 16 // the cost of reading, in instructions
-	if r.owed += perCharacter + r.size; r.owed >= instructionsPerStep && r.err == nil {
-		r.err = r.x.step(r.owed / instructionsPerStep)
-		r.owed %= instructionsPerStep
+	if r.uncharged += perCharacter + r.size; r.uncharged >= instructionsPerStep && r.err == nil {
+		r.err = r.x.step(r.uncharged / instructionsPerStep)
+		r.uncharged %= instructionsPerStep
 	}
 	if r.err != nil {
 		return 0, 0, io.EOF

@@ -66,10 +66,10 @@ func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttem
 // Renderer executes one text with the given data.
 type Renderer = func(*template.Data) (string, error)
 
-// Render executes text, which may be wrapped, under the budget of the message that data describes.
-// If choose is not nil, Render returns the result of choose, which may execute the text several
-// times with parts of the data to find an output that fits.
-func (s *Sandbox) Render(text string, html bool, data *template.Data, choose func(Renderer) (string, error)) (string, error) {
+// Render executes text, which may be wrapped (see WrapAll), under the budget of the message that
+// data describes. If fit is not nil, Render calls fit instead and returns its result. fit may
+// execute the text several times, with parts of the data, to find an output that is short enough.
+func (s *Sandbox) Render(text string, html bool, data *template.Data, fit func(Renderer) (string, error)) (string, error) {
 	x := s.begin(context.Background(), data)
 	defer x.end()
 	text, isValue := unwrap(text)
@@ -80,10 +80,10 @@ func (s *Sandbox) Render(text string, html bool, data *template.Data, choose fun
 		}
 		return out, err
 	}
-	if choose == nil {
+	if fit == nil {
 		return x.chargeOutput(render(data))
 	}
-	return x.chargeOutput(choose(render))
+	return x.chargeOutput(fit(render))
 }
 
 // routeLabel renders one of data's route labels, whose values are templates. The label may use half
@@ -140,7 +140,7 @@ func (s *Sandbox) begin(ctx context.Context, data *template.Data) *execution {
 		s.mu.Unlock()
 		runtime.AddCleanup(data, s.forget, key)
 	}
-	return &execution{budget: b, sandbox: s, ctx: ctx, data: data, began: time.Now()}
+	return &execution{budget: b, sandbox: s, ctx: ctx, data: data, startedAt: time.Now()}
 }
 
 func (s *Sandbox) forget(key weak.Pointer[template.Data]) {
@@ -197,12 +197,12 @@ func (x *execution) execute(src source, data *template.Data) (string, error) {
 // maxErrorBytes limits the length of an error message, which can quote a value of any size.
 const maxErrorBytes = 1000
 
-// run executes p. Afterwards it refunds the memory that p was charged for, which is garbage except
-// for the output.
+// run executes p. Afterwards it refunds the memory that p was charged for, because all of that
+// memory except the output is garbage by then.
 func (x *execution) run(p *program, data *template.Data) (string, error) {
-	held, depth := x.held, x.depth
+	allocated, depth := x.allocated, x.depth
 	p.x = x
-	defer func() { p.x, x.held, x.depth = nil, held, depth }()
+	defer func() { p.x, x.allocated, x.depth = nil, allocated, depth }()
 	out := output{x: x}
 	err := p.template.Execute(&out, data)
 	switch {

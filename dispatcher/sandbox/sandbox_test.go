@@ -26,7 +26,7 @@ func newSet(t testing.TB) (set *template.Template, s *Sandbox) {
 	return set, s
 }
 
-func message(alerts int) *template.Data {
+func newData(alerts int) *template.Data {
 	d := &template.Data{
 		Receiver: "db/r", Status: "firing", ExternalURL: "http://x",
 		GroupLabels: template.KV{"alertname": "A"}, CommonLabels: template.KV{"alertname": "A", "job": "<j>", "Join": "j"},
@@ -57,12 +57,12 @@ func TestOutputIsAlertmanagers(t *testing.T) {
 		`{{ routeLabels "raw" }} {{ .CommonLabels.none }} {{ print nil }} {{ match "^f" .Status }} {{ .Status | title | js }}`,
 	} {
 		for _, execute := range []func(string, any) (string, error){set.ExecuteTextString, set.ExecuteHTMLString} {
-			want, err := execute(text, message(3))
+			want, err := execute(text, newData(3))
 			if err != nil {
 				t.Fatal(err)
 			}
 			for range 2 { // the second run reuses the program
-				if got, err := execute(wrapText(text), message(3)); got != want || err != nil {
+				if got, err := execute(wrapText(text), newData(3)); got != want || err != nil {
 					t.Errorf("%s\nwrites %q, %v\nwant   %q", text, got, err, want)
 				}
 			}
@@ -74,7 +74,7 @@ func TestBudgetGrowsWithTheMessage(t *testing.T) {
 	set, _ := newSet(t)
 	synctest.Test(t, func(t *testing.T) {
 		for _, text := range []string{`{{ template "email.default.html" . }}`, `{{ .Alerts.Firing | toJson }}`} {
-			if _, err := set.ExecuteHTMLString(wrapText(text), message(3000)); err != nil {
+			if _, err := set.ExecuteHTMLString(wrapText(text), newData(3000)); err != nil {
 				t.Errorf("%s: %v", text, err)
 			}
 		}
@@ -119,26 +119,26 @@ func TestExpensiveTemplatesFail(t *testing.T) {
 				_, s := newSet(t)
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
-				if _, err := s.Render(callTemplate(valueFunc, text), false, message(1), nil); !errors.Is(err, ErrBudget) {
+				if _, err := s.Render(callTemplate(valueFunc, text), false, newData(1), nil); !errors.Is(err, ErrBudget) {
 					t.Errorf("error is %v, want ErrBudget", err)
 				}
 				runtime.ReadMemStats(&after)
-				if took := after.TotalAlloc - before.TotalAlloc; took > 200<<20 {
-					t.Errorf("allocated %d bytes", took)
+				if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 200<<20 {
+					t.Errorf("allocated %d bytes, want at most 200 MiB", allocated)
 				}
 			})
 		})
 	}
 	set, s := newSet(t)
-	if _, err := s.Render(nested("{{ range 0 }}", 60, ""), true, message(1), nil); !errors.Is(err, ErrBudget) {
+	if _, err := s.Render(nested("{{ range 0 }}", 60, ""), true, newData(1), nil); !errors.Is(err, ErrBudget) {
 		t.Errorf("nested loops in HTML: error is %v, want ErrBudget", err)
 	}
 	const cycle = `{{ $a := append (list 1 2) 3 }}{{ append $a (append $a 0) }}`
-	if got, err := set.ExecuteTextString(wrapText(cycle), message(1)); got != "[1 2 3 [1 2 3 0]]" {
-		t.Errorf("a list that would contain itself is %q, %v", got, err)
+	if got, err := set.ExecuteTextString(wrapText(cycle), newData(1)); got != "[1 2 3 [1 2 3 0]]" {
+		t.Errorf("appending a list to itself gives %q, %v; want a list without a cycle", got, err)
 	}
 	for _, function := range []string{enterFunc + " -1 -1", textFunc + ` "" .`} {
-		if _, err := set.ExecuteTextString(wrapText(" {{ "+function+" }}"), message(1)); err == nil {
+		if _, err := set.ExecuteTextString(wrapText(" {{ "+function+" }}"), newData(1)); err == nil {
 			t.Errorf("a template can call %s", function)
 		}
 	}
@@ -147,7 +147,7 @@ func TestExpensiveTemplatesFail(t *testing.T) {
 func TestTextsOfAMessageShareTheBudget(t *testing.T) {
 	set, _ := newSet(t)
 	for _, text := range []string{`{{ printf "%600000s" "" }}`, `{{ range 300000 }}{{ end }}`} {
-		data := message(1)
+		data := newData(1)
 		if _, err := set.ExecuteTextString(wrapText(text), data); err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
@@ -161,18 +161,18 @@ func TestOnlyTheSameTeamWaitsForAnExpensiveTemplate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, s := newSet(t)
 		const expensive = `{{ printf "%600000s" "" }}`
-		running := s.begin(t.Context(), message(1))
+		running := s.begin(t.Context(), newData(1))
 		must(running.enterLane())
 		defer running.end()
-		other, began := message(1), time.Now()
-		other.Receiver = "web/r"
-		_, otherErr := s.Render(expensive, false, other, nil)
-		_, cheapErr := s.Render(`{{ .Status }}`, false, message(1), nil)
+		otherTeam, began := newData(1), time.Now()
+		otherTeam.Receiver = "web/r"
+		_, otherErr := s.Render(expensive, false, otherTeam, nil)
+		_, cheapErr := s.Render(`{{ .Status }}`, false, newData(1), nil)
 		if otherErr != nil || cheapErr != nil || time.Since(began) > 0 {
-			t.Errorf("another team: %v; a cheap template: %v; after %s", otherErr, cheapErr, time.Since(began))
+			t.Errorf("errors: another team's template %v, a cheap template %v, after %s; want no errors and no wait", otherErr, cheapErr, time.Since(began))
 		}
-		if _, err := s.Render(expensive, false, message(1), nil); !errors.Is(err, ErrBudget) || time.Since(began) != executionTimeout {
-			t.Errorf("the same team: %v after %s", err, time.Since(began))
+		if _, err := s.Render(expensive, false, newData(1), nil); !errors.Is(err, ErrBudget) || time.Since(began) != executionTimeout {
+			t.Errorf("the same team's expensive template: error %v after %s, want ErrBudget after executionTimeout", err, time.Since(began))
 		}
 	})
 }
@@ -181,8 +181,8 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 	_, s := newSet(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := s.Check(ctx, `{{ range 99999999999 }}{{ end }}`, message(1)); !errors.Is(err, context.Canceled) {
-		t.Errorf("error is %v", err)
+	if err := s.Check(ctx, `{{ range 99999999999 }}{{ end }}`, newData(1)); !errors.Is(err, context.Canceled) {
+		t.Errorf("Check() = %v, want context.Canceled", err)
 	}
 }
 
@@ -190,13 +190,13 @@ func TestReplaceEachIsReplaceAll(t *testing.T) {
 	_, s := newSet(t)
 	for _, pattern := range []string{``, `a*`, `^a`, `(?m)^.`, `\b`, `\Ba`, `$`, `(?P<x>a)|(b)`, `(?i)A+?`, `é|`, `\Qa.`, `(?U)a.*`, `(?s).`, `\pL{2}`} {
 		for _, text := range []string{"", "a", "baaac", "aa ab\néa.\n\xffa"} {
-			x := s.begin(t.Context(), message(1))
+			x := s.begin(t.Context(), newData(1))
 			e, err := x.compileRegexp(pattern)
 			must(err)
-			const with = "<$0|${x}|$2>"
-			want := regexp.MustCompile(pattern).ReplaceAllString(text, with)
-			if got, err := x.replaceEach(e, with, text); got != want || err != nil {
-				t.Errorf("%q in %q: %q, %v; want %q", pattern, text, got, err, want)
+			const replacement = "<$0|${x}|$2>"
+			want := regexp.MustCompile(pattern).ReplaceAllString(text, replacement)
+			if got, err := x.replaceEach(e, replacement, text); got != want || err != nil {
+				t.Errorf("replaceEach(%q, %q) = %q, %v; want %q", pattern, text, got, err, want)
 			}
 			x.end()
 		}
@@ -219,6 +219,6 @@ func TestWrapAll(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got.More[0], want.More[0])
 	}
 	if !reflect.DeepEqual(original, build(text, text, text, "[&a x, *a]")) {
-		t.Error("the original has changed")
+		t.Error("WrapAll modified its argument")
 	}
 }

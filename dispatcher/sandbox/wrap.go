@@ -14,9 +14,9 @@ const (
 	labelFunc = "tocsin_label"
 )
 
-// wrapText returns a template that runs text in the sandbox of the executing set. It returns a
-// string without actions unchanged. It also wraps a string that does not parse, because that could
-// parse as part of a longer text.
+// wrapText returns a template that runs text in the sandbox of the template set that executes it.
+// It returns a string without actions unchanged. It wraps even a string that does not parse,
+// because the string could become valid when it is embedded in a longer template.
 func wrapText(text string) string {
 	if !strings.Contains(text, "{{") {
 		return text

@@ -18,12 +18,12 @@ func SinceReceived(c *net.TCPConn) (time.Duration, bool) {
 	return since(c, func(i *unix.TCPInfo) uint32 { return i.Last_data_recv })
 }
 
-func since(c *net.TCPConn, of func(*unix.TCPInfo) uint32) (time.Duration, bool) {
+func since(c *net.TCPConn, field func(*unix.TCPInfo) uint32) (time.Duration, bool) {
 	i := tcpInfo(c)
 	if i == nil {
 		return 0, false
 	}
-	return time.Duration(of(i)) * time.Millisecond, true
+	return time.Duration(field(i)) * time.Millisecond, true
 }
 
 // Stalled reports whether the peer has acknowledged nothing for limit, although data or window

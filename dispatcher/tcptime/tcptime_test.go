@@ -14,8 +14,8 @@ func TestSince(t *testing.T) {
 	if _, ok := tcptime.SinceSent(nil); ok {
 		t.Error("got a result for a nil connection")
 	}
-	a, b := pair(t)
-	say := func(from, to net.Conn) {
+	a, b := connectedPair(t)
+	transfer := func(from, to net.Conn) {
 		t.Helper()
 		if _, err := from.Write([]byte("x")); err != nil {
 			t.Fatal(err)
@@ -25,23 +25,23 @@ func TestSince(t *testing.T) {
 		}
 	}
 	const pause = 300 * time.Millisecond
-	say(a, b)
-	time.Sleep(pause) // real time is what is measured
-	say(b, a)
-	received, also := tcptime.SinceReceived(a)
-	sent, ok := tcptime.SinceSent(a)
+	transfer(a, b)
+	time.Sleep(pause) // the kernel keeps these times, so a fake clock would not work
+	transfer(b, a)
+	received, receivedOK := tcptime.SinceReceived(a)
+	sent, sentOK := tcptime.SinceSent(a)
 	if runtime.GOOS != "linux" {
-		if ok || also {
+		if sentOK || receivedOK {
 			t.Error("got a result on an unsupported system")
 		}
 		return
 	}
-	if slack := 50 * time.Millisecond; !ok || !also || sent-received < pause-slack {
-		t.Errorf("it last sent %v ago (known: %v), and received %v ago (known: %v), want %v between them", sent, ok, received, also, pause)
+	if slack := 50 * time.Millisecond; !sentOK || !receivedOK || sent-received < pause-slack {
+		t.Errorf("SinceSent() = %v, %v and SinceReceived() = %v, %v; want both known, and %v apart", sent, sentOK, received, receivedOK, pause)
 	}
 }
 
-func pair(t *testing.T) (a, b *net.TCPConn) {
+func connectedPair(t *testing.T) (a, b *net.TCPConn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -62,8 +62,8 @@ func pair(t *testing.T) (a, b *net.TCPConn) {
 
 // A peer that does not read keeps its window closed, but it is alive.
 func TestClosedWindowIsNotStalled(t *testing.T) {
-	a, _ := pair(t)
-	_ = a.SetWriteDeadline(time.Now().Add(500 * time.Millisecond)) // real time is what is measured
+	a, _ := connectedPair(t)
+	_ = a.SetWriteDeadline(time.Now().Add(500 * time.Millisecond)) // the write blocks in the kernel, so this needs real time
 	for chunk := make([]byte, 1<<20); ; {
 		if _, err := a.Write(chunk); err != nil {
 			break
