@@ -122,9 +122,9 @@ func (d *delivery) readLedger(v *view, dec *decision) {
 	if !dec.mode.degraded {
 		base = ledger.WithOverlays(base, local.unsent(dec.entry.Gen))
 	}
-	base = d.group.withoutImported(base) // imported.go
-	base = d.withInherited(v, base)      // routeedit.go
-	base = d.withUnreported(v, base)     // partner.go
+	base = d.group.withoutImported(base) // imported_hashes.go
+	base = d.withInherited(v, base)      // route_edit.go
+	base = d.withUnreported(v, base)     // partner_cluster.go
 	if c := known.Claim; c != nil && !sentDespite(dec.overlays, c) {
 		// The holder of the claim is about to send, and may fail. Until the result is known, the
 		// group must keep the alerts of that message.

@@ -118,18 +118,18 @@ func (d *delivery) decide(v *view, now time.Time) decision {
 func (d *delivery) situation(v *view, base *model.Entry, ignoreTimeouts bool, fresh *rechecked) Situation {
 	s := v.situation(d.integration.SendResolved(), ignoreTimeouts, base)
 	if fresh == nil {
-		s = d.withoutOutdated(v, s, base) // partner.go
+		s = d.withoutOutdated(v, s, base) // partner_cluster.go
 	}
-	s = d.withForwarded(v, s, base) // forward.go
+	s = d.withForwarded(v, s, base) // forwarding.go
 	if fresh != nil {
-		s = d.withRechecked(v, s, fresh) // recheck.go
+		s = d.withRechecked(v, s, fresh) // recheck_before_send.go
 	}
 	s = d.gateStage(v, s, base)  // escalation.go
-	s = d.gatePing(s, base)      // ping.go
-	s = d.gateCloser(v, s, base) // closer.go
-	s = d.keepIncidentOpen(s)    // incident.go
+	s = d.gatePing(s, base)      // outgoing_ping.go
+	s = d.gateCloser(v, s, base) // incident_closer.go
+	s = d.keepIncidentOpen(s)    // resolve_muted.go
 	if fresh == nil {
-		s = d.withMutedEnds(s, base) // incident.go
+		s = d.withMutedEnds(s, base) // resolve_muted.go
 	}
 	return s
 }

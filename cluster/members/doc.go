@@ -4,8 +4,8 @@
 //
 // A node without a cluster polls its peers (discovery.go). Package bootstrap decides from their
 // responses whether it joins a cluster (join.go), bootstraps one (bootstrap.go) or waits. An operator
-// can also name a member to join at (joinat.go). The only member of a cluster may abandon it for
-// another cluster (joinother.go).
+// can also name a member to join at (joinataddress.go). The only member of a cluster may abandon it for
+// another cluster (joinothercluster.go).
 //
 // A node that has lost its Raft log joins under a new ID, because it may have voted under the old
 // one. It sends the old ID along, so that the leader can remove the voter that will never return.

@@ -15,12 +15,12 @@
 //
 // # Long and rejected messages
 //
-// A text that exceeds the service's limit (limits.go) is shortened (shorten.go). Lists omit the
+// A text that exceeds the service's limit (length_limits.go) is shortened (shorten.go). Lists omit the
 // least urgent alerts and end with a count and a link; titles are truncated. Webhooks and
 // incident.io omit whole alerts, and count them in truncatedAlerts.
 //
 // If a service rejects a message because of its content, Send falls back to simpler forms, down
-// to a short plain message that uses none of the configured templates (fallback.go).
+// to a short plain message that uses none of the configured templates (fallback_message.go).
 // Result.Warning names the fallback that was used.
 //
 // # Differences from Alertmanager
@@ -34,7 +34,7 @@
 //     failure get the message later, unless the group resolves first; see Message.PendingOnly.
 //   - Email honors its context in every phase, and folds and encodes its headers (RFC 2047).
 //   - Telegram sends are serialized and honor their context.
-//   - An SNS FIFO topic gets a deduplication ID per message, not per group (sns.go).
+//   - An SNS FIFO topic gets a deduplication ID per message, not per group (sns_fifo.go).
 //   - [BuildForward] adds an integration that posts alerts to another cluster.
 //
 // # Misbehaving receivers
@@ -46,8 +46,8 @@
 // # Secrets
 //
 // Receivers often echo parts of a request in their errors. Secrets are masked before any text is
-// returned or logged. They are collected from the requests that were actually sent (secrets.go),
-// which covers values from files and templates, and are found in any common encoding (mask.go).
+// returned or logged. They are collected from the requests that were actually sent (secret_collect.go),
+// which covers values from files and templates, and are found in any common encoding (secret_mask.go).
 //
 // Retries and takeovers have the same delivery ID (I3), and a Receiver is built from one
 // configuration and never changes (I13). See "tocsin help invariants".

@@ -1,6 +1,6 @@
 // Package access authenticates and authorizes HTTP requests.
 //
-// It defines the roles, the role that each route requires (routes.go), API tokens, and the policy
+// It defines the roles, the role that each route requires (routeroles.go), API tokens, and the policy
 // for anonymous requests. By default a node behaves like Alertmanager: anyone may read, post alerts
 // and change silences. Tocsin's own API is read-only for anonymous requests; changes need a token,
 // or must come from the node's own machine, over loopback or the admin socket.

@@ -43,17 +43,17 @@ var mutants = []mutant{
 		{"cluster/consensus/claimexpiry.go", "		if remaining := x.deadline.Sub(now); remaining > 0 {\n", "		if remaining := x.deadline.Sub(now) + time.Hour; remaining > 0 {\n"},
 	}},
 	{"every-node-ranks-first", "split", 4, []patch{
-		{"cluster/peers/rank.go", "	own := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	own := weight(ps.self, key)\n"},
+		{"cluster/peers/senderrank.go", "	own := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	own := weight(ps.self, key)\n"},
 	}},
 	{"no-grace-period", "all-alone,cut,split", 3, []patch{
-		{"dispatcher/quorum.go", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n	if q.Voters > 0 {\n		return 0\n	}\n"},
+		{"dispatcher/quorum_grace_period.go", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n	if q.Voters > 0 {\n		return 0\n	}\n"},
 	}},
 	{"isolated-node-resolves-on-timeout", "isolate", 3, []patch{
 		{"dispatcher/decision.go", "	dec.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(dec.mode, dec.now)\n", "	dec.ignoreTimeouts = false\n"},
-		{"dispatcher/liveness.go", "	if !m.isolated {\n		return wall\n	}\n", "	if m.isolated || !m.isolated {\n		return wall\n	}\n"},
+		{"dispatcher/source_liveness.go", "	if !m.isolated {\n		return wall\n	}\n", "	if m.isolated || !m.isolated {\n		return wall\n	}\n"},
 	}},
 	{"silences-are-not-rechecked", "silence-race,delay", 3, []patch{
-		{"dispatcher/recheck.go", "		case reason != notMuted &&", "		case reason > 200 &&"},
+		{"dispatcher/recheck_before_send.go", "		case reason != notMuted &&", "		case reason > 200 &&"},
 	}},
 	{"write-returns-before-local-apply", "silence,delay", 3, []patch{
 		{"cluster/consensus/propose.go", "	if err := r.opts.Machine.WaitApplied(ctx, resp.Index); err != nil {\n		return resp.Results, fmt.Errorf(\"%w: entry %d: %w\", ErrBehind, resp.Index, err)\n	}\n	return resp.Results, nil\n", "	return resp.Results, nil\n"},
@@ -74,22 +74,22 @@ var mutants = []mutant{
 		{"cluster/offline/writes.go", "	if !needed {\n", "	if needed || !needed {\n"},
 	}},
 	{"ack-suppresses-new-alerts", "ack", 3, []patch{
-		{"dispatcher/needsupdate.go", "	if !s.Firing.SubsetOf(e.Must) {\n", "	if !s.Acked && !s.Firing.SubsetOf(e.Must) {\n"},
+		{"dispatcher/needs_update.go", "	if !s.Firing.SubsetOf(e.Must) {\n", "	if !s.Acked && !s.Firing.SubsetOf(e.Must) {\n"},
 	}},
 	{"aborted-bootstrap-keeps-its-log", "bootstrap", 3, []patch{
 		{"cluster/members/bootstrap.go", "	if promised == \"\" ||", "	if promised != \"\" ||"},
 	}},
 	{"heartbeats-bypass-main-loop", "suspend", 3, []patch{
-		{"cluster/consensus/transport.go", "func (*holdingTransport) SetHeartbeatHandler(func(raft.RPC)) {}\n", ""},
+		{"cluster/consensus/holdingtransport.go", "func (*holdingTransport) SetHeartbeatHandler(func(raft.RPC)) {}\n", ""},
 	}},
 	{"write-is-decided-on-stale-state", "apply,apply,cut,cut-leader", 3, []patch{
-		{"httpapi/consistency.go", "		if s.needsCurrentState(c) {\n", "		if false {\n"},
+		{"httpapi/stalewrites.go", "		if s.needsCurrentState(c) {\n", "		if false {\n"},
 	}},
 	{"hung-disk-is-not-noticed", "disk-hang", 3, []patch{
 		{"cluster/consensus/diskfailure.go", "time.AfterFunc(w.limit, ", "time.AfterFunc(w.limit+time.Hour, "},
 	}},
 	{"raft-log-is-not-synced", "power-cut,silence", 3, []patch{
-		{"cluster/consensus/log.go", "store.OpenRaftDB(f.LogPath(), store.Options{})", "store.OpenRaftDB(f.LogPath(), store.Options{NoSync: true})"},
+		{"cluster/consensus/logstore.go", "store.OpenRaftDB(f.LogPath(), store.Options{})", "store.OpenRaftDB(f.LogPath(), store.Options{NoSync: true})"},
 	}},
 	{"old-votes-stay", "bootstrap", 3, []patch{
 		{"cluster/members/bootstrap.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},

@@ -20,7 +20,7 @@ import (
 //     open under it (group.currentKey). The receiver notices nothing.
 //   - If it cannot, because groups were split or merged, the alerts that it inherits count as
 //     notified (Inherit).
-//   - A former key that no group continues is closed when its alerts have resolved (closer.go).
+//   - A former key that no group continues is closed when its alerts have resolved (incident_closer.go).
 
 // scanInterval is how often the ledger is scanned for former keys. A reload scans at once; the
 // periodic scan finds entries and alerts that arrive later.
