@@ -5,11 +5,12 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// offlineAuthorizer returns the check for changes that were made without a quorum.
+// offlineAuthorizer returns a function that checks whether an actor was allowed to make a change
+// that a node accepted without a quorum.
 func (n *Node) offlineAuthorizer() func(model.Actor, model.Millis) error {
-	keys := access.NewStore(access.StoreOptions{Records: func() access.Records { return n.machine.View() }, Now: n.opts.Now})
-	return func(who model.Actor, made model.Millis) error {
-		return keys.AuthorizeActor(who, made.Time(), access.Operator)
+	tokens := access.NewStore(access.StoreOptions{Records: func() access.Records { return n.machine.View() }, Now: n.opts.Now})
+	return func(actor model.Actor, madeAt model.Millis) error {
+		return tokens.AuthorizeActor(actor, madeAt.Time(), access.Operator)
 	}
 }
 

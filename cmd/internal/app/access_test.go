@@ -12,7 +12,7 @@ import (
 )
 
 // doRemote sends a request from another machine. headers holds pairs of name and value.
-func (n *labNode) doRemote(method, path, body string, headers ...string) *httptest.ResponseRecorder {
+func (n *testNode) doRemote(method, path, body string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.RemoteAddr = "10.0.0.77:4242"
 	r.Header.Set("Content-Type", "application/json")
@@ -24,14 +24,14 @@ func (n *labNode) doRemote(method, path, body string, headers ...string) *httpte
 	return w
 }
 
-func (l *lab) token(n *labNode, name, role string, ttl time.Duration) string {
-	l.t.Helper()
+func (tc *testCluster) issueToken(n *testNode, name, role string, ttl time.Duration) string {
+	tc.t.Helper()
 	w := n.do(http.MethodPost, "/api/tocsin/v1/tokens", fmt.Sprintf(`{"name":%q,"role":%q,"ttl_seconds":%d}`, name, role, int(ttl.Seconds())))
-	var made struct{ Secret string }
-	if err := json.Unmarshal(w.Body.Bytes(), &made); w.Code != http.StatusCreated || err != nil || made.Secret == "" {
-		l.t.Fatalf("create token %s: %d %s", name, w.Code, w.Body)
+	var created struct{ Secret string }
+	if err := json.Unmarshal(w.Body.Bytes(), &created); w.Code != http.StatusCreated || err != nil || created.Secret == "" {
+		tc.t.Fatalf("create token %s: %d %s", name, w.Code, w.Body)
 	}
-	return made.Secret
+	return created.Secret
 }
 
 const silenceFormat = `{"matchers":[{"name":"a","value":"b","isRegex":false}],"startsAt":"2000-01-01T00:00:00Z","endsAt":"2100-01-01T00:00:00Z","createdBy":"%s","comment":"c"}`
@@ -40,22 +40,22 @@ const silenceFormat = `{"matchers":[{"name":"a","value":"b","isRegex":false}],"s
 // names the token's owner, whatever author a request claims.
 func TestTokensAreReplicated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
-		a, b, c := l.nodes[0], l.nodes[1], l.nodes[2]
-		ann := l.token(a, "ann", "operator", 3*time.Minute)
-		bob := l.token(a, "bob", "viewer", 0)
+		tc := newTestCluster(t, 3)
+		a, b, c := tc.nodes[0], tc.nodes[1], tc.nodes[2]
+		ann := tc.issueToken(a, "ann", "operator", 3*time.Minute)
+		bob := tc.issueToken(a, "bob", "viewer", 0)
 		if w := a.do(http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"none"}`); w.Code != http.StatusOK {
-			t.Fatalf("%d %s", w.Code, w.Body)
+			t.Fatalf("PUT access = %d %s, want 200", w.Code, w.Body)
 		}
 		waitFor(t, 5*time.Second, "the other nodes know the tokens", func() bool {
 			return b.doRemote("GET", "/api/v2/status", "", "Authorization", "Bearer "+bob).Code == 200 && b.doRemote("GET", "/api/v2/status", "").Code == 401
 		})
 		w := b.doRemote("POST", "/api/v2/silences", fmt.Sprintf(silenceFormat, "the boss"), "Authorization", "Bearer "+ann)
 		if w.Code != http.StatusOK {
-			t.Fatalf("an operator's silence: %d %s", w.Code, w.Body)
+			t.Fatalf("creating a silence as an operator = %d %s, want 200", w.Code, w.Body)
 		}
 		if w := b.doRemote("POST", "/api/v2/silences", fmt.Sprintf(silenceFormat, "ann"), "Authorization", "Bearer "+bob); w.Code != http.StatusForbidden {
-			t.Errorf("a viewer's silence: %d %s", w.Code, w.Body)
+			t.Errorf("creating a silence as a viewer = %d %s, want 403", w.Code, w.Body)
 		}
 		waitFor(t, 5*time.Second, "all nodes have ann's audit entry", func() bool {
 			body := c.do("GET", "/api/tocsin/v1/audit?who=ann", "").Body.String()
@@ -63,50 +63,50 @@ func TestTokensAreReplicated(t *testing.T) {
 				strings.Contains(body, "created by the boss") && strings.Contains(body, `"node_name":"node2"`)
 		})
 		if body := c.do("GET", "/api/tocsin/v1/audit?action=token", "").Body.String(); strings.Count(body, `"token.create"`) != 2 || !strings.Contains(body, `"who":"local"`) {
-			t.Errorf("the audit of tokens is %s", body)
+			t.Errorf("audit log of tokens = %s, want two token.create entries by local", body)
 		}
 
 		// A partitioned node still authenticates requests, but rejects changes.
-		for _, n := range []*labNode{a, c} {
-			l.net.Cut(b.ip, n.ip)
+		for _, n := range []*testNode{a, c} {
+			tc.net.Cut(b.ip, n.ip)
 		}
 		time.Sleep(30 * time.Second)
 		if w := b.doRemote("GET", "/api/v2/status", "", "Authorization", "Bearer "+bob); w.Code != http.StatusOK {
-			t.Errorf("without a quorum: %d %s", w.Code, w.Body)
+			t.Errorf("read with a token on a partitioned node = %d %s, want 200", w.Code, w.Body)
 		}
 		if w := b.do("POST", "/api/tocsin/v1/tokens", `{"name":"eve","role":"admin"}`); w.Code != http.StatusServiceUnavailable || strings.Contains(w.Body.String(), "tocsin_") {
-			t.Errorf("a token without a quorum: %d %s", w.Code, w.Body)
+			t.Errorf("creating a token without a quorum = %d %s, want 503 and no secret", w.Code, w.Body)
 		}
 		if w := a.do("DELETE", "/api/tocsin/v1/tokens/bob", ""); w.Code != http.StatusOK {
-			t.Errorf("revoke: %d %s", w.Code, w.Body)
+			t.Errorf("revoking a token = %d %s, want 200", w.Code, w.Body)
 		}
 		if w := a.doRemote("GET", "/api/v2/status", "", "Authorization", "Bearer "+bob); w.Code != http.StatusUnauthorized {
-			t.Errorf("revoked: %d %s", w.Code, w.Body)
+			t.Errorf("read with a revoked token = %d %s, want 401", w.Code, w.Body)
 		}
-		l.net.Heal()
+		tc.net.Heal()
 		waitFor(t, time.Minute, "the token is revoked on the node that was partitioned", func() bool {
 			return b.doRemote("GET", "/api/v2/status", "", "Authorization", "Bearer "+bob).Code == 401
 		})
 		time.Sleep(3 * time.Minute)
 		if w := c.doRemote("GET", "/api/v2/status", "", "Authorization", "Bearer "+ann); w.Code != http.StatusUnauthorized {
-			t.Errorf("expired: %d %s", w.Code, w.Body)
+			t.Errorf("read with an expired token = %d %s, want 401", w.Code, w.Body)
 		}
 	})
 }
 
-// Everybody may read the status, so it must not reveal who posts alerts.
+// Anyone may read the status, so it must not reveal the addresses of clients that post alerts.
 func TestStatusNamesNoAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newLab(t, 1).nodes[0]
+		n := newTestCluster(t, 1).nodes[0]
 		if w := n.do("PUT", "/api/tocsin/v1/access", `{"anonymous":"viewer"}`); w.Code != http.StatusOK {
-			t.Fatalf("%d %s", w.Code, w.Body)
+			t.Fatalf("PUT access = %d %s, want 200", w.Code, w.Body)
 		}
 		if w := n.doRemote("POST", "/api/v2/alerts", "[]"); w.Code != http.StatusForbidden {
-			t.Fatalf("%d %s", w.Code, w.Body)
+			t.Fatalf("anonymous POST of alerts = %d %s, want 403", w.Code, w.Body)
 		}
 		body := n.doRemote("GET", "/api/tocsin/v1/status", "").Body.String()
 		if !strings.Contains(body, "rejected in the last 5 minutes: 1;") || !strings.Contains(body, "tocsin doctor") || strings.Contains(body, "10.0.0.77") {
-			t.Errorf("the status is %s", body)
+			t.Errorf("status = %s, want it to count the rejected sender without its address", body)
 		}
 	})
 }

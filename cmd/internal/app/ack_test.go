@@ -17,43 +17,43 @@ func TestEveryNodeHonorsAnAck(t *testing.T) {
 		t.Skip("runs three nodes for 42 minutes")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabWith(t, 3, func(n *labNode) {
-			often := strings.Replace(labConfig, "repeat_interval: 12h", "repeat_interval: 5m", 1)
-			if err := os.WriteFile(n.opts.Settings.ConfigFile, []byte(often), 0o600); err != nil {
+		tc := newTestClusterWith(t, 3, func(n *testNode) {
+			fastRepeat := strings.Replace(testConfig, "repeat_interval: 12h", "repeat_interval: 5m", 1)
+			if err := os.WriteFile(n.opts.Settings.ConfigFile, []byte(fastRepeat), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		})
 		wantNotifications := func(want int, when string) {
 			t.Helper()
-			if got := len(l.inbox.about("Disk", "firing")); got != want {
+			if got := len(tc.receiver.notificationsFor("Disk", "firing")); got != want {
 				t.Fatalf("%d notifications %s, want %d", got, when, want)
 			}
 		}
-		l.post(`{"alertname":"Disk"}`, time.Now().Add(24*time.Hour))
+		tc.post(`{"alertname":"Disk"}`, time.Now().Add(24*time.Hour))
 		time.Sleep(time.Minute)
-		wantNotifications(1, "at first")
-		leader, others := l.leader()
-		w := others[0].do("POST", "/api/tocsin/v1/acks", `{"by":"ann","matchers":["alertname=Disk"]}`)
+		wantNotifications(1, "before the acknowledgement")
+		leader, followers := tc.leader()
+		w := followers[0].do("POST", "/api/tocsin/v1/acks", `{"by":"ann","matchers":["alertname=Disk"]}`)
 		var a apitypes.Ack
 		if err := json.Unmarshal(w.Body.Bytes(), &a); err != nil || a.Firing != 1 {
-			t.Fatalf("acknowledged: %d %s", w.Code, w.Body)
+			t.Fatalf("POST acks = %d %s, want one acknowledged alert", w.Code, w.Body)
 		}
 		time.Sleep(20 * time.Minute)
-		wantNotifications(1, "while it is acknowledged")
-		for _, n := range l.nodes {
+		wantNotifications(1, "while the alert is acknowledged")
+		for _, n := range tc.nodes {
 			if list := n.mustDo(t, "GET", "/api/tocsin/v1/acks", ""); !strings.Contains(list, `"by":"ann"`) {
-				t.Errorf("%s lists %s", n.ip, list)
+				t.Errorf("acknowledgements on %s = %s, want the one by ann", n.ip, list)
 			}
 		}
 
-		l.net.Split([]string{leader.ip}, []string{others[0].ip, others[1].ip})
-		l.net.Split([]string{others[0].ip}, []string{others[1].ip})
+		tc.net.Split([]string{leader.ip}, []string{followers[0].ip, followers[1].ip})
+		tc.net.Split([]string{followers[0].ip}, []string{followers[1].ip})
 		time.Sleep(20 * time.Minute)
-		wantNotifications(1, "while it is acknowledged and nobody has a quorum")
-		l.net.Heal()
-		waitFor(t, time.Minute, "the quorum is back", func() bool { return others[1].Cluster().Peers.Quorum().Held })
+		wantNotifications(1, "while the alert is acknowledged and all nodes are isolated")
+		tc.net.Heal()
+		waitFor(t, time.Minute, "the quorum is back", func() bool { return followers[1].Cluster().Peers.Quorum().Held })
 
-		others[1].mustDo(t, "DELETE", "/api/tocsin/v1/acks/"+a.ID, "")
+		followers[1].mustDo(t, "DELETE", "/api/tocsin/v1/acks/"+a.ID, "")
 		time.Sleep(time.Minute)
 		wantNotifications(2, "after the acknowledgement ended")
 	})
@@ -63,23 +63,23 @@ func TestEveryNodeHonorsAnAck(t *testing.T) {
 func TestNotesAreReplicated(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabWith(t, 3, func(*labNode) {})
+		tc := newTestClusterWith(t, 3, func(*testNode) {})
 		add := func(matcher, text string, want int) {
 			t.Helper()
-			if w := l.nodes[1].do("POST", "/api/tocsin/v1/notes", `{"by":"ann","matchers":["`+matcher+`"],"text":"`+text+`"}`); w.Code != want {
+			if w := tc.nodes[1].do("POST", "/api/tocsin/v1/notes", `{"by":"ann","matchers":["`+matcher+`"],"text":"`+text+`"}`); w.Code != want {
 				t.Fatalf("%s: got %d %s, want %d", matcher, w.Code, w.Body, want)
 			}
 		}
-		l.post(`{"alertname":"Disk"}`, time.Now().Add(10*time.Second))
+		tc.post(`{"alertname":"Disk"}`, time.Now().Add(10*time.Second))
 		time.Sleep(time.Minute)
 		add("alertname=Disk", "old WAL files", 201)
 		for _, name := range []string{"Disk", "A", "B", "C"} {
-			l.post(`{"alertname":"`+name+`"}`, time.Now().Add(time.Hour))
+			tc.post(`{"alertname":"`+name+`"}`, time.Now().Add(time.Hour))
 		}
 		time.Sleep(5 * time.Second)
-		for _, n := range l.nodes {
-			if story := n.mustDo(t, "GET", "/api/tocsin/v1/why?filter=alertname%3DDisk", ""); !strings.Contains(story, `"Note by ann","note":"old WAL files"`) {
-				t.Errorf("%s responded %s", n.ip, story)
+		for _, n := range tc.nodes {
+			if timeline := n.mustDo(t, "GET", "/api/tocsin/v1/why?filter=alertname%3DDisk", ""); !strings.Contains(timeline, `"Note by ann","note":"old WAL files"`) {
+				t.Errorf("timeline on %s = %s, want ann's note in it", n.ip, timeline)
 			}
 		}
 		add("alertname=None", "x", 404)

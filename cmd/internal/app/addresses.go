@@ -38,13 +38,13 @@ func (o *Options) detectAdvertiseAddress() {
 	}
 }
 
-// addressFacingPeers returns the address under which the peers see this machine: the address of a
-// peer that is this machine itself, or else the source address of the route to a peer. It returns
-// the zero Addr if there is neither.
-func addressFacingPeers(peers, own []netip.Addr, source func(netip.Addr) netip.Addr) netip.Addr {
+// addressFacingPeers returns the address under which the peers see this machine. If one of peers is
+// among localIPs, that is the result. Otherwise it is the source address of the route to a peer. It
+// returns the zero Addr if there is neither.
+func addressFacingPeers(peers, localIPs []netip.Addr, source func(netip.Addr) netip.Addr) netip.Addr {
 	peers = slices.DeleteFunc(slices.Clone(peers), netip.Addr.IsLoopback)
 	for _, p := range peers {
-		if slices.Contains(own, p) {
+		if slices.Contains(localIPs, p) {
 			return p
 		}
 	}
@@ -95,13 +95,14 @@ func interfaceIPs(interfaces []net.Addr) (ips []netip.Addr) {
 	return ips
 }
 
-// advertisedHost returns the host of given, or else the host of bind, or else a private address of
-// this machine if bind is a wildcard. It returns "" if there is none.
-func advertisedHost(given, bind string, interfaces []net.Addr) string {
-	if host, _, err := net.SplitHostPort(given); err == nil && host != "" {
+// advertisedHost returns the host that this node advertises. It prefers the host of advertiseAddr,
+// and then the host of bindAddr. If bindAddr is a wildcard, it picks a private address from
+// interfaces. It returns "" if it finds no host.
+func advertisedHost(advertiseAddr, bindAddr string, interfaces []net.Addr) string {
+	if host, _, err := net.SplitHostPort(advertiseAddr); err == nil && host != "" {
 		return host
 	}
-	host, _, err := net.SplitHostPort(bind)
+	host, _, err := net.SplitHostPort(bindAddr)
 	if err != nil {
 		return ""
 	}
@@ -115,37 +116,37 @@ func advertisedHost(given, bind string, interfaces []net.Addr) string {
 // IPv4, then private IPv6, then loopback.
 func privateHost(interfaces []net.Addr) string {
 	ips := interfaceIPs(interfaces)
-	for _, fits := range []func(netip.Addr) bool{
+	for _, matches := range []func(netip.Addr) bool{
 		func(ip netip.Addr) bool { return ip.Is4() && ip.IsPrivate() },
 		func(ip netip.Addr) bool { return ip.IsPrivate() },
 		func(ip netip.Addr) bool { return ip.Is4() && ip.IsLoopback() },
 	} {
-		if i := slices.IndexFunc(ips, fits); i >= 0 {
+		if i := slices.IndexFunc(ips, matches); i >= 0 {
 			return ips[i].String()
 		}
 	}
 	return ""
 }
 
-// externalURL parses given, which defaults to the host name with the port of listen. The path of
-// the result has no trailing slash.
-func externalURL(given, listen string) (*url.URL, error) {
-	if given == "" {
+// externalURL parses rawURL. If rawURL is empty, the URL is built from the host name and
+// listenAddr's port. The path of the result has no trailing slash.
+func externalURL(rawURL, listenAddr string) (*url.URL, error) {
+	if rawURL == "" {
 		host, err := os.Hostname()
 		if err != nil {
 			return nil, fmt.Errorf("find host name for --web.external-url: %w", err)
 		}
-		given = "http://" + host + "/"
-		if _, port, err := net.SplitHostPort(listen); err == nil {
-			given = "http://" + net.JoinHostPort(host, port) + "/"
+		rawURL = "http://" + host + "/"
+		if _, port, err := net.SplitHostPort(listenAddr); err == nil {
+			rawURL = "http://" + net.JoinHostPort(host, port) + "/"
 		}
 	}
-	u, err := url.Parse(given)
+	u, err := url.Parse(rawURL)
 	if err != nil {
 		return nil, fmt.Errorf("%w: --web.external-url: %w", ErrSettings, err)
 	}
 	if u.Scheme != "http" && u.Scheme != "https" {
-		return nil, fmt.Errorf("%w: --web.external-url %q must begin with http:// or https://", ErrSettings, given)
+		return nil, fmt.Errorf("%w: --web.external-url %q must begin with http:// or https://", ErrSettings, rawURL)
 	}
 	u.Path = cleanPrefix(u.Path)
 	return u, nil
@@ -159,9 +160,10 @@ func cleanPrefix(path string) string {
 	return "/" + path
 }
 
-// ownURL returns a function that reports whether a URL leads to this node, as far as it can tell
-// without network access. Every voter checks a new configuration, so all of them are covered.
-func ownURL(external *url.URL, listeners []net.Listener) func(*url.URL) bool {
+// selfURLMatcher returns a function that reports whether a URL leads to this node, as far as that
+// can be determined without network access. It recognizes only this node. That is enough, because
+// every voter runs the same check on a new configuration.
+func selfURLMatcher(external *url.URL, listeners []net.Listener) func(*url.URL) bool {
 	return func(u *url.URL) bool {
 		if u.Host == external.Host && strings.Trim(u.Path, "/") == strings.Trim(external.Path, "/") {
 			return true
@@ -188,11 +190,11 @@ func listensAt(l net.Listener, u *url.URL) bool {
 
 // apiAddress returns the address of the API that this node advertises.
 func (n *Node) apiAddress() string {
-	if given := n.opts.Settings.Web.AdvertiseAddress; given != "" {
-		return given
+	if configured := n.opts.Settings.Web.AdvertiseAddress; configured != "" {
+		return configured
 	}
-	listen := n.WebAddress()
-	_, port, err := net.SplitHostPort(listen)
+	listenAddr := n.WebAddress()
+	_, port, err := net.SplitHostPort(listenAddr)
 	if err != nil {
 		return "" // no listener, or one without a port
 	}
@@ -200,9 +202,9 @@ func (n *Node) apiAddress() string {
 	if err != nil {
 		n.opts.Logger.Warn("Failed to list the addresses of this machine", "err", err)
 	}
-	host := advertisedHost("", listen, nil)
+	host := advertisedHost("", listenAddr, nil)
 	if host == "" {
-		host = advertisedHost(n.opts.Settings.Cluster.AdvertiseAddress, listen, interfaces)
+		host = advertisedHost(n.opts.Settings.Cluster.AdvertiseAddress, listenAddr, interfaces)
 	}
 	return net.JoinHostPort(host, port)
 }

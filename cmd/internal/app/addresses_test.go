@@ -13,7 +13,7 @@ func TestExternalURL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ given, listen, want string }{
+	for _, c := range []struct{ rawURL, listen, want string }{
 		{"", "127.0.0.1:9093", "http://" + host + ":9093"},
 		{"", "[::]:9093", "http://" + host + ":9093"},
 		{"", "", "http://" + host},
@@ -21,14 +21,14 @@ func TestExternalURL(t *testing.T) {
 		{"https://example.com/alerts/", ":9093", "https://example.com/alerts"},
 		{"https://example.com//a/b//", ":9093", "https://example.com/a/b"},
 	} {
-		got, err := externalURL(c.given, c.listen)
+		got, err := externalURL(c.rawURL, c.listen)
 		if err != nil || got.String() != c.want {
-			t.Errorf("externalURL(%q, %q) = %v, %v, want %s", c.given, c.listen, got, err, c.want)
+			t.Errorf("externalURL(%q, %q) = %v, %v, want %s", c.rawURL, c.listen, got, err, c.want)
 		}
 	}
 	for _, bad := range []string{"ftp://example.com", "example.com", "http://[", ":"} {
 		if got, err := externalURL(bad, ":9093"); err == nil || !strings.Contains(err.Error(), "--web.external-url") {
-			t.Errorf("externalURL(%q) = %v, %v", bad, got, err)
+			t.Errorf("externalURL(%q) = %v, %v; want an error that names the flag", bad, got, err)
 		}
 	}
 }
@@ -46,9 +46,9 @@ func TestAdvertisedHost(t *testing.T) {
 	}
 	machine := cidr("127.0.0.1/8", "::1/128", "203.0.113.7/24", "fd00::7/64", "10.1.2.3/8")
 	for _, c := range []struct {
-		given, bind string
-		interfaces  []net.Addr
-		want        string
+		advertise, bind string
+		interfaces      []net.Addr
+		want            string
 	}{
 		{"10.9.9.9:9094", "0.0.0.0:9093", machine, "10.9.9.9"},
 		{":9094", "0.0.0.0:9093", machine, "10.1.2.3"},
@@ -60,8 +60,8 @@ func TestAdvertisedHost(t *testing.T) {
 		{"", "0.0.0.0:9093", cidr("127.0.0.1/8", "203.0.113.7/24"), "127.0.0.1"},
 		{"", "0.0.0.0:9093", nil, ""},
 	} {
-		if got := advertisedHost(c.given, c.bind, c.interfaces); got != c.want {
-			t.Errorf("advertisedHost(%q, %q, %v) = %q, want %q", c.given, c.bind, c.interfaces, got, c.want)
+		if got := advertisedHost(c.advertise, c.bind, c.interfaces); got != c.want {
+			t.Errorf("advertisedHost(%q, %q, %v) = %q, want %q", c.advertise, c.bind, c.interfaces, got, c.want)
 		}
 	}
 }
@@ -73,7 +73,7 @@ func TestAddressFacingPeers(t *testing.T) {
 		}
 		return out
 	}
-	own := ips("127.0.0.1", "172.17.0.1", "10.1.2.3", "203.0.113.7")
+	localIPs := ips("127.0.0.1", "172.17.0.1", "10.1.2.3", "203.0.113.7")
 	source := func(to netip.Addr) netip.Addr {
 		switch {
 		case to.Is6():
@@ -94,8 +94,8 @@ func TestAddressFacingPeers(t *testing.T) {
 		{ips("127.0.0.1"), "invalid IP"},
 		{nil, "invalid IP"},
 	} {
-		if got := addressFacingPeers(c.peers, own, source).String(); got != c.want {
-			t.Errorf("facing(%v) = %s, want %s", c.peers, got, c.want)
+		if got := addressFacingPeers(c.peers, localIPs, source).String(); got != c.want {
+			t.Errorf("addressFacingPeers(%v) = %s, want %s", c.peers, got, c.want)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (n *Node) restoreAlerts() (*alertlog.Saver, error) {
 	path := filepath.Join(n.opts.Settings.DataDir, alertsFile)
 	file, err := openOrReplace(n, path, func() (*store.AlertLog, error) { return store.OpenAlertLog(path, store.Options{}) })
 	if err != nil {
-		return nil, asDataError(err)
+		return nil, markUnwritable(err)
 	}
 	s := alertlog.NewSaver(file, n.alerts, n.cluster.Now, n.opts.Logger, n.opts.Registerer)
 	s.Load(n.dispatcher.Merge)

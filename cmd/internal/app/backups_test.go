@@ -19,7 +19,7 @@ import (
 const adminPath = "/api/tocsin/v1"
 
 // mustDo makes a request that must return 200, and returns the response body.
-func (n *labNode) mustDo(t *testing.T, method, path, body string) string {
+func (n *testNode) mustDo(t *testing.T, method, path, body string) string {
 	t.Helper()
 	w := n.do(method, path, body)
 	if w.Code != http.StatusOK {
@@ -28,7 +28,7 @@ func (n *labNode) mustDo(t *testing.T, method, path, body string) string {
 	return w.Body.String()
 }
 
-func (n *labNode) silenceNow(t *testing.T, name string) string {
+func (n *testNode) silenceNow(t *testing.T, name string) string {
 	t.Helper()
 	var out struct{ SilenceID string }
 	body := fmt.Sprintf(`{"matchers":[{"name":"alertname","value":%q,"isRegex":false}],"startsAt":%q,"endsAt":%q,"createdBy":"me","comment":"why"}`,
@@ -43,46 +43,46 @@ func (n *labNode) silenceNow(t *testing.T, name string) string {
 // restore changes nothing, and neither does a rejected one.
 func TestRestoreOfARunningCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
-		kept := l.nodes[0].silenceNow(t, "kept")
-		l.post(`{"alertname":"before"}`, time.Now().Add(24*time.Hour))
-		waitFor(t, time.Minute, "it is notified", func() bool { return len(l.inbox.about("before", "firing")) == 1 })
-		backup := l.nodes[1].mustDo(t, "GET", adminPath+"/snapshot", "")
+		tc := newTestCluster(t, 3)
+		kept := tc.nodes[0].silenceNow(t, "kept")
+		tc.post(`{"alertname":"before"}`, time.Now().Add(24*time.Hour))
+		waitFor(t, time.Minute, "the first alert is notified", func() bool { return len(tc.receiver.notificationsFor("before", "firing")) == 1 })
+		backup := tc.nodes[1].mustDo(t, "GET", adminPath+"/snapshot", "")
 
-		l.post(`{"alertname":"after"}`, time.Now().Add(24*time.Hour))
-		waitFor(t, time.Minute, "it is notified", func() bool { return len(l.inbox.about("after", "firing")) == 1 })
-		l.nodes[2].mustDo(t, "DELETE", "/api/v2/silence/"+kept, "")
-		added := l.nodes[2].silenceNow(t, "added")
-		yaml, err := json.Marshal(map[string]string{"yaml": strings.Replace(labConfig, "12h", "13h", 1)})
+		tc.post(`{"alertname":"after"}`, time.Now().Add(24*time.Hour))
+		waitFor(t, time.Minute, "the second alert is notified", func() bool { return len(tc.receiver.notificationsFor("after", "firing")) == 1 })
+		tc.nodes[2].mustDo(t, "DELETE", "/api/v2/silence/"+kept, "")
+		added := tc.nodes[2].silenceNow(t, "added")
+		yaml, err := json.Marshal(map[string]string{"yaml": strings.Replace(testConfig, "12h", "13h", 1)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.nodes[0].mustDo(t, "POST", adminPath+"/config", string(yaml))
+		tc.nodes[0].mustDo(t, "POST", adminPath+"/config", string(yaml))
 
-		before := l.nodes[0].Machine().View()
-		for what, bad := range map[string]string{
+		before := tc.nodes[0].Machine().View()
+		for wantMessage, bad := range map[string]string{
 			"it is truncated": backup[:len(backup)/2], "not a backup made by tocsin": "x", "the backup is damaged": backup[:len(backup)/2] + "?" + backup[len(backup)/2+1:],
 		} {
-			if w := l.nodes[0].do("POST", adminPath+"/snapshot/restore", bad); w.Code != 422 || !strings.Contains(w.Body.String(), what) {
-				t.Errorf("%s: %d %s", what, w.Code, w.Body)
+			if w := tc.nodes[0].do("POST", adminPath+"/snapshot/restore", bad); w.Code != 422 || !strings.Contains(w.Body.String(), wantMessage) {
+				t.Errorf("restore of an invalid backup: want 422 with %q, got %d %s", wantMessage, w.Code, w.Body)
 			}
 		}
-		if got := l.nodes[0].mustDo(t, "POST", adminPath+"/snapshot/restore?dry_run=true", backup); !strings.Contains(got, `"config_from":1`) {
-			t.Errorf("dry run: %s", got)
+		if got := tc.nodes[0].mustDo(t, "POST", adminPath+"/snapshot/restore?dry_run=true", backup); !strings.Contains(got, `"config_from":1`) {
+			t.Errorf("dry run = %s, want config_from 1", got)
 		}
-		if v := l.nodes[0].Machine().View(); v.Config().Rev != before.Config().Rev || v.SilenceRev() != before.SilenceRev() {
+		if v := tc.nodes[0].Machine().View(); v.Config().Rev != before.Config().Rev || v.SilenceRev() != before.SilenceRev() {
 			t.Fatal("a rejected restore or a dry run changed the state")
 		}
 
-		got := l.nodes[2].mustDo(t, "POST", adminPath+"/snapshot/restore", backup)
+		got := tc.nodes[2].mustDo(t, "POST", adminPath+"/snapshot/restore", backup)
 		if !strings.Contains(got, `"config_from":1,"config_rev":3`) || !strings.Contains(got, `"silences_changed":1,"silences_expired":1,"doubted":0`) {
-			t.Errorf("restore: %s", got)
+			t.Errorf("restore = %s, want version 1 restored as 3, one silence changed and one expired", got)
 		}
 		time.Sleep(time.Second)
-		for _, n := range l.nodes {
+		for _, n := range tc.nodes {
 			v := n.Machine().View()
-			if string(v.Config().YAML) != labConfig || v.Config().Rev != 3 {
-				t.Errorf("%s runs version %d", n.ip, v.Config().Rev)
+			if string(v.Config().YAML) != testConfig || v.Config().Rev != 3 {
+				t.Errorf("%s runs version %d, want version 3 with the backup's text", n.ip, v.Config().Rev)
 			}
 			for id, want := range map[string]model.SilenceState{kept: model.SilenceActive, added: model.SilenceExpired} {
 				if s, ok := v.Silence(id); !ok || s.State(model.Millis(time.Now().UnixMilli())) != want {
@@ -90,42 +90,43 @@ func TestRestoreOfARunningCluster(t *testing.T) {
 				}
 			}
 		}
-		if got := l.nodes[0].mustDo(t, "POST", adminPath+"/snapshot/restore", backup); !strings.Contains(got, `"changes":0`) {
-			t.Errorf("second restore: %s", got)
+		if got := tc.nodes[0].mustDo(t, "POST", adminPath+"/snapshot/restore", backup); !strings.Contains(got, `"changes":0`) {
+			t.Errorf("second restore = %s, want no changes", got)
 		}
 		time.Sleep(10 * time.Minute)
 		for _, name := range []string{"before", "after"} {
-			if n := len(l.inbox.about(name, "firing")); n != 1 {
+			if n := len(tc.receiver.notificationsFor(name, "firing")); n != 1 {
 				t.Errorf("%s was notified %d times, want once", name, n)
 			}
 		}
 	})
 }
 
-// A backup of another cluster is rejected unless forced. Its notifications are then in doubt.
+// A backup of another cluster is rejected unless the restore is forced. The alerts in its ledger
+// are then in doubt.
 func TestRestoreOfAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		other := newLab(t, 1)
-		id := other.nodes[0].silenceNow(t, "theirs")
-		other.post(`{"alertname":"theirs sent"}`, time.Now().Add(24*time.Hour))
-		waitFor(t, time.Minute, "it is notified", func() bool { return len(other.inbox.about("theirs sent", "firing")) == 1 })
-		backup := other.nodes[0].mustDo(t, "GET", adminPath+"/snapshot", "")
-		l := newLab(t, 1)
-		n := l.nodes[0]
+		foreignCluster := newTestCluster(t, 1)
+		id := foreignCluster.nodes[0].silenceNow(t, "theirs")
+		foreignCluster.post(`{"alertname":"theirs sent"}`, time.Now().Add(24*time.Hour))
+		waitFor(t, time.Minute, "the alert is notified", func() bool { return len(foreignCluster.receiver.notificationsFor("theirs sent", "firing")) == 1 })
+		backup := foreignCluster.nodes[0].mustDo(t, "GET", adminPath+"/snapshot", "")
+		tc := newTestCluster(t, 1)
+		n := tc.nodes[0]
 		if w := n.do("POST", adminPath+"/snapshot/restore", backup); w.Code != 422 || !strings.Contains(w.Body.String(), "pass --force") {
-			t.Errorf("unforced: %d %s", w.Code, w.Body)
+			t.Errorf("restore without force = %d %s, want 422 that suggests --force", w.Code, w.Body)
 		}
 		cluster := n.Machine().View().Cluster()
 		if got := n.mustDo(t, "POST", adminPath+"/snapshot/restore?force=true", backup); !strings.Contains(got, `"foreign":true`) || !strings.Contains(got, `"doubted":1`) {
-			t.Errorf("forced: %s", got)
+			t.Errorf("forced restore = %s, want a foreign backup with one ledger entry in doubt", got)
 		}
 		v := n.Machine().View()
 		if _, ok := v.Silence(id); !ok || v.Cluster() != cluster {
-			t.Errorf("silence exists: %v, the cluster is %s, was %s", ok, v.Cluster(), cluster)
+			t.Errorf("silence exists = %v, cluster ID = %s; want true and the unchanged ID %s", ok, v.Cluster(), cluster)
 		}
 		// The receiver may not know of the alert, so it is notified again.
-		l.post(`{"alertname":"theirs sent"}`, time.Now().Add(24*time.Hour))
-		waitFor(t, time.Minute, "the firing alert is notified again", func() bool { return len(l.inbox.about("theirs sent", "firing")) == 1 })
+		tc.post(`{"alertname":"theirs sent"}`, time.Now().Add(24*time.Hour))
+		waitFor(t, time.Minute, "the firing alert is notified again", func() bool { return len(tc.receiver.notificationsFor("theirs sent", "firing")) == 1 })
 	})
 }
 
@@ -133,8 +134,8 @@ func TestRestoreOfAnotherCluster(t *testing.T) {
 // removed.
 func TestScheduledBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2)
-		files := func(n *labNode) int {
+		tc := newTestCluster(t, 2)
+		files := func(n *testNode) int {
 			all, err := filepath.Glob(filepath.Join(n.opts.Settings.DataDir, "backups", "*"))
 			if err != nil {
 				t.Fatal(err)
@@ -142,45 +143,46 @@ func TestScheduledBackups(t *testing.T) {
 			return len(all)
 		}
 		for _, bad := range []string{`{"every_seconds":5}`, `{"every_seconds":60,"keep":-1}`, `{"every_seconds":60,"dir":"../x"}`, `{"every_seconds":60,"recipients":["me"]}`} {
-			if w := l.nodes[0].do("PUT", adminPath+"/snapshot/schedule", bad); w.Code != 422 {
-				t.Errorf("%s: %d %s", bad, w.Code, w.Body)
+			if w := tc.nodes[0].do("PUT", adminPath+"/snapshot/schedule", bad); w.Code != 422 {
+				t.Errorf("PUT of the invalid schedule %s = %d %s, want 422", bad, w.Code, w.Body)
 			}
 		}
-		l.nodes[0].mustDo(t, "PUT", adminPath+"/snapshot/schedule", `{"every_seconds":60,"keep":2}`)
+		tc.nodes[0].mustDo(t, "PUT", adminPath+"/snapshot/schedule", `{"every_seconds":60,"keep":2}`)
 		time.Sleep(10 * time.Second)
-		for _, n := range l.nodes {
+		for _, n := range tc.nodes {
 			if got := files(n); got != 1 {
 				t.Errorf("%s has %d backups at first, want one", n.ip, got)
 			}
 		}
-		foreign := filepath.Join(l.nodes[1].opts.Settings.DataDir, "backups", "notes.txt")
+		foreign := filepath.Join(tc.nodes[1].opts.Settings.DataDir, "backups", "notes.txt")
 		if err := os.WriteFile(foreign, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Minute)
-		if a, b := files(l.nodes[0]), files(l.nodes[1]); a != 2 || b != 3 {
-			t.Errorf("after minutes there are %d and %d files, want 2 backups on each, and a note on one", a, b)
+		if a, b := files(tc.nodes[0]), files(tc.nodes[1]); a != 2 || b != 3 {
+			t.Errorf("after five minutes the nodes have %d and %d files, want 2 and 3 (two backups each, plus notes.txt)", a, b)
 		}
-		if got := l.nodes[1].mustDo(t, "GET", adminPath+"/snapshot/schedule", ""); !strings.Contains(got, `"keep":2,"dir":"backups"`) || !strings.Contains(got, "tocsin-node2-") {
-			t.Errorf("schedule: %s", got)
+		if got := tc.nodes[1].mustDo(t, "GET", adminPath+"/snapshot/schedule", ""); !strings.Contains(got, `"keep":2,"dir":"backups"`) || !strings.Contains(got, "tocsin-node2-") {
+			t.Errorf("schedule = %s, want keep 2, the default directory and node2's last backup", got)
 		}
-		l.nodes[1].mustDo(t, "PUT", adminPath+"/snapshot/schedule", `{"every_seconds":0}`)
+		tc.nodes[1].mustDo(t, "PUT", adminPath+"/snapshot/schedule", `{"every_seconds":0}`)
 		time.Sleep(time.Second)
-		if err := os.RemoveAll(filepath.Join(l.nodes[0].opts.Settings.DataDir, "backups")); err != nil {
+		if err := os.RemoveAll(filepath.Join(tc.nodes[0].opts.Settings.DataDir, "backups")); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Minute)
-		if got := files(l.nodes[0]); got != 0 {
-			t.Errorf("%d backups were made after the schedule was ended", got)
+		if got := files(tc.nodes[0]); got != 0 {
+			t.Errorf("%d backups were made after the schedule was removed, want 0", got)
 		}
 	})
 }
 
-// Backups taken while the clock was ahead are deleted first. So are files left by a crash.
+// Backups taken while the clock was ahead are deleted before current ones. Temporary files left by
+// a crash are deleted too.
 func TestBackupsAfterAClockThatWasAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1)
-		data := l.nodes[0].opts.Settings.DataDir
+		tc := newTestCluster(t, 1)
+		data := tc.nodes[0].opts.Settings.DataDir
 		dir := filepath.Join(data, "backups")
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)
@@ -196,23 +198,23 @@ func TestBackupsAfterAClockThatWasAhead(t *testing.T) {
 		if err := os.Chtimes(filepath.Join(dir, crashed), old, old); err != nil {
 			t.Fatal(err)
 		}
-		l.nodes[0].mustDo(t, "PUT", adminPath+"/snapshot/schedule", `{"every_seconds":60,"keep":2}`)
+		tc.nodes[0].mustDo(t, "PUT", adminPath+"/snapshot/schedule", `{"every_seconds":60,"keep":2}`)
 		for _, want := range []int{1, 0} { // backups with future timestamps that remain after each minute
 			time.Sleep(70 * time.Second)
-			left, mine := 0, 0
+			remaining, current := 0, 0
 			all, err := os.ReadDir(dir)
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, e := range all {
 				if slices.Contains(ahead, e.Name()) {
-					left++
+					remaining++
 				} else if e.Name() != crashed {
-					mine++
+					current++
 				}
 			}
-			if left != want || mine != 2-want {
-				t.Errorf("there are %d backups from the future and %d from now, want %d and %d: %v", left, mine, want, 2-want, all)
+			if remaining != want || current != 2-want {
+				t.Errorf("there are %d backups from the future and %d from now, want %d and %d: %v", remaining, current, want, 2-want, all)
 			}
 		}
 		if _, err := os.Stat(filepath.Join(dir, crashed)); !os.IsNotExist(err) {
@@ -224,16 +226,16 @@ func TestBackupsAfterAClockThatWasAhead(t *testing.T) {
 // A restore that was interrupted by a crash leaves no secrets behind.
 func TestStartRemovesInterruptedRestores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1)
-		left := filepath.Join(l.nodes[0].opts.Settings.DataDir, ".restore-1")
-		if err := errors.Join(os.Mkdir(left, 0o700), os.WriteFile(filepath.Join(left, "backup"), nil, 0o600)); err != nil {
+		tc := newTestCluster(t, 1)
+		remaining := filepath.Join(tc.nodes[0].opts.Settings.DataDir, ".restore-1")
+		if err := errors.Join(os.Mkdir(remaining, 0o700), os.WriteFile(filepath.Join(remaining, "backup"), nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		if err := l.nodes[0].Close(t.Context()); err != nil {
+		if err := tc.nodes[0].Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		l.start(l.nodes[0])
-		if _, err := os.Stat(left); !os.IsNotExist(err) {
+		tc.start(tc.nodes[0])
+		if _, err := os.Stat(remaining); !os.IsNotExist(err) {
 			t.Error("the file of the interrupted restore still exists")
 		}
 	})

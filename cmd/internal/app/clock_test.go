@@ -15,85 +15,86 @@ import (
 	"tocsin/cluster/clustertest"
 )
 
-// clockLab is a lab whose nodes' wall clocks can be set.
-type clockLab struct {
-	*lab
+// skewedCluster is a testCluster whose nodes' wall clocks can be set.
+type skewedCluster struct {
+	*testCluster
 	skews  []atomic.Int64 // of each node's clock, in nanoseconds
 	starts map[string]time.Time
 	ends   map[string]time.Time
 }
 
-// newClockLab starts three nodes whose clocks are off by skews from the start.
-func newClockLab(t *testing.T, skews ...time.Duration) *clockLab {
+// newSkewedCluster starts one node for each skew. Each node's clock is wrong by its skew from the
+// start.
+func newSkewedCluster(t *testing.T, skews ...time.Duration) *skewedCluster {
 	t.Helper()
-	l := &clockLab{lab: &lab{t: t, net: clustertest.New(1)}, skews: make([]atomic.Int64, len(skews))}
-	l.starts, l.ends = make(map[string]time.Time), make(map[string]time.Time)
-	l.inbox = newInbox(t, l.net.Host("10.0.0.100"))
+	tc := &skewedCluster{testCluster: &testCluster{t: t, net: clustertest.New(1)}, skews: make([]atomic.Int64, len(skews))}
+	tc.starts, tc.ends = make(map[string]time.Time), make(map[string]time.Time)
+	tc.receiver = newFakeReceiver(t, tc.net.Host("10.0.0.100"))
 	file := filepath.Join(t.TempDir(), "alertmanager.yml")
-	if err := os.WriteFile(file, []byte(labConfig), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(testConfig), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(l.stop)
+	t.Cleanup(tc.stop)
 	for i, skew := range skews {
-		n := l.newNode(i, len(skews), file)
-		l.skews[i].Store(int64(skew))
-		n.opts.Now = func() time.Time { return time.Now().Add(time.Duration(l.skews[i].Load())) }
-		l.nodes = append(l.nodes, n)
-		l.start(n)
+		n := tc.newNode(i, len(skews), file)
+		tc.skews[i].Store(int64(skew))
+		n.opts.Now = func() time.Time { return time.Now().Add(time.Duration(tc.skews[i].Load())) }
+		tc.nodes = append(tc.nodes, n)
+		tc.start(n)
 	}
-	for _, n := range l.nodes {
+	for _, n := range tc.nodes {
 		waitFor(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
 	}
 	time.Sleep(5 * time.Second)
-	return l
+	return tc
 }
 
-// run simulates a Prometheus for d. Every 15 s it posts the firing alerts, valid for a minute, and
-// the recently resolved ones.
-func (l *clockLab) run(d time.Duration, firing ...string) {
-	l.t.Helper()
+// simulatePrometheus posts alerts for the duration d. Every 15 s it posts the firing alerts, valid
+// for a minute, and the recently resolved ones.
+func (tc *skewedCluster) simulatePrometheus(d time.Duration, firing ...string) {
+	tc.t.Helper()
 	for range d / (15 * time.Second) {
-		l.postRound(firing...)
+		tc.postRound(firing...)
 		time.Sleep(15 * time.Second)
 	}
 }
 
-// postRound posts one round of the alerts of run.
-func (l *clockLab) postRound(firing ...string) {
-	l.t.Helper()
+// postRound posts the firing and the recently resolved alerts once.
+func (tc *skewedCluster) postRound(firing ...string) {
+	tc.t.Helper()
 	now := time.Now()
 	for _, name := range firing {
-		if _, ok := l.starts[name]; !ok {
-			l.starts[name] = now
+		if _, ok := tc.starts[name]; !ok {
+			tc.starts[name] = now
 		}
-		l.postAlert(name, now.Add(time.Minute))
+		tc.postAlert(name, now.Add(time.Minute))
 	}
-	for name, end := range l.ends {
+	for name, end := range tc.ends {
 		if now.Sub(end) < 2*time.Minute {
-			l.postAlert(name, end)
+			tc.postAlert(name, end)
 		}
 	}
 }
 
 // postAlert posts an alert to all nodes.
-func (l *clockLab) postAlert(name string, ends time.Time) {
-	l.t.Helper()
+func (tc *skewedCluster) postAlert(name string, ends time.Time) {
+	tc.t.Helper()
 	body := fmt.Sprintf(`[{"labels":{"alertname":%q},"startsAt":%q,"endsAt":%q}]`, name,
-		l.starts[name].Format(time.RFC3339Nano), ends.Format(time.RFC3339Nano))
-	for _, n := range l.nodes {
+		tc.starts[name].Format(time.RFC3339Nano), ends.Format(time.RFC3339Nano))
+	for _, n := range tc.nodes {
 		if w := n.do(http.MethodPost, "/api/v2/alerts", body); w.Code != http.StatusOK {
-			l.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
+			tc.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
 		}
 	}
 }
 
-func (l *clockLab) end(name string) { l.ends[name] = time.Now() }
+func (tc *skewedCluster) resolve(name string) { tc.ends[name] = time.Now() }
 
 // wantNotified checks how often an alert was notified with the given status.
-func (l *clockLab) wantNotified(name, status string, want int) {
-	l.t.Helper()
-	if got := l.inbox.about(name, status); len(got) != want {
-		l.t.Errorf("%s is notified as %s %d times, want %d: %+v", name, status, len(got), want, got)
+func (tc *skewedCluster) wantNotified(name, status string, want int) {
+	tc.t.Helper()
+	if got := tc.receiver.notificationsFor(name, status); len(got) != want {
+		tc.t.Errorf("%s is notified as %s %d times, want %d: %+v", name, status, len(got), want, got)
 	}
 }
 
@@ -101,69 +102,70 @@ func (l *clockLab) wantNotified(name, status string, want int) {
 // and resolve (I16).
 func TestSetClockChangesNothing(t *testing.T) {
 	for _, c := range []struct {
-		who  string
+		role string
 		step time.Duration
 	}{{"leader", time.Hour}, {"follower", -time.Hour}, {"leader", 4 * time.Second}} {
-		t.Run(fmt.Sprintf("%s by %v", c.who, c.step), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%s by %v", c.role, c.step), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newClockLab(t, 0, 0, 0)
-				leader, others := l.leader()
-				set := leader
-				if c.who == "follower" {
-					set = others[0]
+				tc := newSkewedCluster(t, 0, 0, 0)
+				leader, followers := tc.leader()
+				skewedNode := leader
+				if c.role == "follower" {
+					skewedNode = followers[0]
 				}
-				l.run(time.Minute, "Before", "Before2", "Before3")
-				l.set(set, c.step)
-				l.run(2*time.Minute, "Before", "Before2", "Before3", "During", "During2", "During3")
+				tc.simulatePrometheus(time.Minute, "Before", "Before2", "Before3")
+				tc.setSkew(skewedNode, c.step)
+				tc.simulatePrometheus(2*time.Minute, "Before", "Before2", "Before3", "During", "During2", "During3")
 				for _, name := range []string{"Before", "Before2", "Before3", "During", "During2", "During3"} {
-					l.wantNotified(name, "firing", 1)
-					l.wantNotified(name, "resolved", 0)
+					tc.wantNotified(name, "firing", 1)
+					tc.wantNotified(name, "resolved", 0)
 				}
-				l.end("Before")
-				l.end("During")
-				l.run(time.Minute, "Before2", "Before3", "During2", "During3")
-				l.wantNotified("Before", "resolved", 1)
-				l.wantNotified("During", "resolved", 1)
-				l.set(set, 0)
-				l.run(2*time.Minute, "Before2", "Before3", "During2", "During3", "After")
+				tc.resolve("Before")
+				tc.resolve("During")
+				tc.simulatePrometheus(time.Minute, "Before2", "Before3", "During2", "During3")
+				tc.wantNotified("Before", "resolved", 1)
+				tc.wantNotified("During", "resolved", 1)
+				tc.setSkew(skewedNode, 0)
+				tc.simulatePrometheus(2*time.Minute, "Before2", "Before3", "During2", "During3", "After")
 				for _, name := range []string{"Before", "Before2", "Before3", "During", "During2", "During3", "After"} {
-					l.wantNotified(name, "firing", 1)
+					tc.wantNotified(name, "firing", 1)
 				}
 				for _, name := range []string{"Before2", "Before3", "During2", "During3", "After"} {
-					l.wantNotified(name, "resolved", 0)
+					tc.wantNotified(name, "resolved", 0)
 				}
-				l.wantNotified("Before", "resolved", 1)
-				l.wantNotified("During", "resolved", 1)
+				tc.wantNotified("Before", "resolved", 1)
+				tc.wantNotified("During", "resolved", 1)
 			})
 		})
 	}
 }
 
-// A clock that is wrong before the node starts or restarts changes nothing either (I16).
+// A clock that is already wrong when the node starts or restarts does not affect notifications
+// (I16).
 func TestWrongClockFromTheStart(t *testing.T) {
-	for wrong, off := range []time.Duration{-time.Hour, 7 * time.Minute, time.Hour} {
-		t.Run(fmt.Sprintf("node %d by %v", wrong+1, off), func(t *testing.T) {
+	for skewedIndex, skew := range []time.Duration{-time.Hour, 7 * time.Minute, time.Hour} {
+		t.Run(fmt.Sprintf("node %d by %v", skewedIndex+1, skew), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				skews := make([]time.Duration, 3)
-				skews[wrong] = off
-				l := newClockLab(t, skews...)
-				l.run(2*time.Minute, "A", "B", "C")
-				n := l.nodes[wrong]
+				skews[skewedIndex] = skew
+				tc := newSkewedCluster(t, skews...)
+				tc.simulatePrometheus(2*time.Minute, "A", "B", "C")
+				n := tc.nodes[skewedIndex]
 				if err := n.Close(context.Background()); err != nil {
 					t.Fatal(err)
 				}
-				l.start(n)
-				l.run(2*time.Minute, "A", "B", "C", "D")
-				l.end("A")
-				l.run(time.Minute, "B", "C", "D")
+				tc.start(n)
+				tc.simulatePrometheus(2*time.Minute, "A", "B", "C", "D")
+				tc.resolve("A")
+				tc.simulatePrometheus(time.Minute, "B", "C", "D")
 				for _, name := range []string{"A", "B", "C", "D"} {
-					l.wantNotified(name, "firing", 1)
+					tc.wantNotified(name, "firing", 1)
 				}
-				l.wantNotified("A", "resolved", 1)
+				tc.wantNotified("A", "resolved", 1)
 				for _, name := range []string{"B", "C", "D"} {
-					l.wantNotified(name, "resolved", 0)
+					tc.wantNotified(name, "resolved", 0)
 				}
-				l.wantSkew(n, off)
+				tc.wantSkew(n, skew)
 			})
 		})
 	}
@@ -172,39 +174,39 @@ func TestWrongClockFromTheStart(t *testing.T) {
 // A node whose clock is set during a partition keeps using its previous time.
 func TestSetClockDuringPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newClockLab(t, 0, 0, 0)
-		leader, others := l.leader()
-		l.run(time.Minute, "A", "B")
-		l.net.Split([]string{leader.ip}, []string{others[0].ip, others[1].ip})
-		l.run(30*time.Second, "A", "B")
-		l.set(leader, time.Hour)
-		l.run(2*time.Minute, "A", "B")
-		l.net.Heal()
-		l.run(2*time.Minute, "A", "B")
-		l.wantNotified("A", "firing", 1)
-		l.wantNotified("A", "resolved", 0)
-		l.wantNotified("B", "resolved", 0)
+		tc := newSkewedCluster(t, 0, 0, 0)
+		leader, followers := tc.leader()
+		tc.simulatePrometheus(time.Minute, "A", "B")
+		tc.net.Split([]string{leader.ip}, []string{followers[0].ip, followers[1].ip})
+		tc.simulatePrometheus(30*time.Second, "A", "B")
+		tc.setSkew(leader, time.Hour)
+		tc.simulatePrometheus(2*time.Minute, "A", "B")
+		tc.net.Heal()
+		tc.simulatePrometheus(2*time.Minute, "A", "B")
+		tc.wantNotified("A", "firing", 1)
+		tc.wantNotified("A", "resolved", 0)
+		tc.wantNotified("B", "resolved", 0)
 	})
 }
 
-func (l *clockLab) set(n *labNode, skew time.Duration) {
-	for i, o := range l.nodes {
+func (tc *skewedCluster) setSkew(n *testNode, skew time.Duration) {
+	for i, o := range tc.nodes {
 		if o == n {
-			l.skews[i].Store(int64(skew))
+			tc.skews[i].Store(int64(skew))
 		}
 	}
 }
 
 // wantSkew checks that all nodes report the skew of one node.
-func (l *clockLab) wantSkew(of *labNode, skew time.Duration) {
-	l.t.Helper()
-	for _, n := range l.nodes {
+func (tc *skewedCluster) wantSkew(skewedNode *testNode, skew time.Duration) {
+	tc.t.Helper()
+	for _, n := range tc.nodes {
 		for _, p := range n.Cluster().Peers.ListPeers() {
-			if p.ID != of.Cluster().ID() {
+			if p.ID != skewedNode.Cluster().ID() {
 				continue
 			}
 			if p.ClockSkew == nil || !p.ClockCorrected || math.Abs(*p.ClockSkew-skew.Seconds()) > 1 {
-				l.t.Errorf("%s shows the clock of %s as %+v, want it off by %v", n.ip, of.ip, p, skew)
+				tc.t.Errorf("%s shows the clock of %s as %+v, want it off by %v", n.ip, skewedNode.ip, p, skew)
 			}
 		}
 	}

@@ -33,8 +33,8 @@ func (n *Node) startCluster() error {
 		opts.Disk = n.opts.temp
 	}
 	node, err := cluster.Open(opts)
-	if _, inFile := errors.AsType[*fs.PathError](err); (inFile || errors.Is(err, store.ErrDiskFull)) && datadir.IsUnwritable(err) {
-		return dataError{err}
+	if _, isPathError := errors.AsType[*fs.PathError](err); (isPathError || errors.Is(err, store.ErrDiskFull)) && datadir.IsUnwritable(err) {
+		return unwritableError{err}
 	}
 	if err != nil {
 		return n.opts.explainClusterError(err)
@@ -84,9 +84,9 @@ func (n *Node) clusterOptions() cluster.Options {
 	}
 }
 
-// nodeName returns --cluster.peer-name, or else the host name, with the cluster port if that is not
-// the default. It returns "", which stands for the node's ID, if that name would not be stable or
-// unique.
+// nodeName returns the value of --cluster.peer-name. The default is the host name, followed by the
+// cluster port unless that is the default port. If such a name would not be stable or unique,
+// nodeName returns "", and the node's ID is used as its name.
 func nodeName(c *ClusterSettings) string {
 	host, err := os.Hostname()
 	_, port, _ := net.SplitHostPort(c.ListenAddress)

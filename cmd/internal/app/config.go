@@ -17,9 +17,10 @@ import (
 	"tocsin/httpapi/backend"
 )
 
-// checkFirstConfig prepares loading configurations, and validates the file of a node that has no
-// other configuration. Such a node notifies by that file until it has a cluster, or bootstraps one
-// with it. A former member gets the cluster's version from its log or from its peers instead.
+// checkFirstConfig sets up the options for loading configurations. If the node has no other
+// configuration, it also validates --config.file, because the node will use that file to notify
+// until it has a cluster, or to bootstrap one. A node that was already a member needs no valid
+// file: it gets the cluster's version from its log or from its peers.
 func (n *Node) checkFirstConfig() error {
 	s := &n.opts.Settings
 	n.crashGuard = rollout.OpenCrashGuard(s.DataDir, n.opts.Logger)
@@ -50,7 +51,8 @@ func (n *Node) startRollout() error {
 		Registerer: n.opts.Registerer,
 	})
 	n.startTask("configuration", closeTimeout, func(ctx context.Context) error {
-		// Start returns once Alertmanager's silences are in effect here, so no configuration runs without them.
+		// Start returns only once the silences imported from Alertmanager are in effect on this
+		// node, so that no notification is sent without them.
 		imported := n.importer().Start(ctx)
 		n.rollout.Run(ctx, imported)
 		<-imported
@@ -75,7 +77,7 @@ func (n *Node) loadOptions() config.Options {
 		ExternalURL: n.externalURL,
 		Active:      func() *model.ConfigVersion { return n.machine.View().Config() },
 		LeaveOut:    n.crashGuard.LeaveOut,
-		OwnURL:      ownURL(n.externalURL, n.listeners),
+		OwnURL:      selfURLMatcher(n.externalURL, n.listeners),
 		Logger:      n.opts.Logger,
 		Dial:        n.opts.Overrides.ReceiverDial,
 		Metrics:     notify.NewMetrics(notify.MetricsOptions{Registerer: n.opts.Registerer, ReceiverNames: n.opts.Features.EnableReceiverNamesInMetrics()}),
@@ -124,7 +126,7 @@ func (n *Node) applyConfig(c *config.Config) error {
 		n.opts.Logger.Error("Failed to apply tracing configuration", "err", err)
 	}
 	if n.events == nil && event.CountOutputs(c.Upstream.EventRecorder) > 0 {
-		n.opts.Logger.Warn("event_recorder in the configuration has no effect without --enable-feature=event-recorder")
+		n.opts.Logger.Warn("The event_recorder section of the configuration has no effect without --enable-feature=event-recorder")
 	}
 	n.events.Apply(c.Upstream.EventRecorder)
 	n.recordStart()

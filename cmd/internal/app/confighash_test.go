@@ -29,13 +29,13 @@ const (
 type series [3][]string
 
 // scrape scrapes the instance whose turn it is.
-func (s *series) scrape(n int, l *lab, gatherers []prometheus.Gatherer, metric string) {
-	for i := range l.nodes {
-		seen := "_"
+func (s *series) scrape(n int, tc *testCluster, gatherers []prometheus.Gatherer, metric string) {
+	for i := range tc.nodes {
+		scraped := "_"
 		if n%scrapeEvery == i {
-			seen = valueOf(l.t, gatherers[i], metric)
+			scraped = valueOf(tc.t, gatherers[i], metric)
 		}
-		s[i] = append(s[i], seen)
+		s[i] = append(s[i], scraped)
 	}
 }
 
@@ -62,8 +62,10 @@ func valueOf(t *testing.T, g prometheus.Gatherer, metric string) string {
 	return "stale"
 }
 
-// TestConfigNotSyncedStaysSilent applies a hundred versions to three busy nodes, scrapes them as
-// Prometheus does, and evaluates the rule that compares their hashes with promtool at every step.
+// TestConfigNotSyncedStaysSilent checks that rolling out configurations does not trigger the common
+// alerting rule that compares the nodes' configuration hashes. It applies a hundred versions to
+// three busy nodes, scrapes them as Prometheus does, and evaluates the rule with promtool at every
+// step.
 func TestConfigNotSyncedStaysSilent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs a hundred configurations")
@@ -73,14 +75,14 @@ func TestConfigNotSyncedStaysSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { hashes, revs = scrapeApplies(t, 100) })
 	for i := range hashes {
 		if last := hashes.last(i); last == "stale" || last != hashes.last(0) {
-			t.Errorf("at rest instance %d shows the hash %s, the first %s", i, last, hashes.last(0))
+			t.Errorf("after the last apply, instance %d has the hash %s, want %s as on instance 0", i, last, hashes.last(0))
 		}
 	}
-	if out, err := evaluate(t, promtool, hashes); err != nil {
-		t.Errorf("the rule did not stay silent: %v\n%s", err, out)
+	if out, err := evaluateRule(t, promtool, hashes); err != nil {
+		t.Errorf("the alerting rule fired: %v\n%s", err, out)
 	}
 	// The revisions differ in the same scrapes, which shows that the rule can fire.
-	if out, err := evaluate(t, promtool, revs); err == nil {
+	if out, err := evaluateRule(t, promtool, revs); err == nil {
 		t.Errorf("the rule does not fire when instances differ:\n%s", out)
 	}
 }
@@ -88,40 +90,40 @@ func TestConfigNotSyncedStaysSilent(t *testing.T) {
 // scrapeApplies applies versions to a cluster, and scrapes it until it is idle again.
 func scrapeApplies(t *testing.T, applies int) (hashes, revs series) {
 	var gatherers []prometheus.Gatherer
-	l := newLabWith(t, 3, func(n *labNode) {
+	tc := newTestClusterWith(t, 3, func(n *testNode) {
 		r := prometheus.NewRegistry()
 		n.opts.Registerer = r // with a Gatherer, the node would use a registry of its own
 		gatherers = append(gatherers, r)
 	})
-	chance := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(1, 2))
 	begin := time.Now()
-	rest := 0 // steps since the last apply
+	idleSteps := 0 // steps since the last apply
 	done := 0
-	for n := 0; rest < 40; n++ {
+	for n := 0; idleSteps < 40; n++ {
 		until := begin.Add(time.Duration(n) * step)
 		for done < applies && n > 10 {
-			wait := time.Duration(chance.Int64N(int64(9 * time.Second)))
+			wait := time.Duration(rng.Int64N(int64(9 * time.Second)))
 			if time.Now().Add(wait).After(until) {
 				break
 			}
 			time.Sleep(wait)
-			apply(t, l.nodes[chance.IntN(3)], done)
+			applyNthConfig(t, tc.nodes[rng.IntN(3)], done)
 			done++
-			l.post(fmt.Sprintf(`{"alertname":"Load%d"}`, done), time.Now().Add(time.Hour))
+			tc.post(fmt.Sprintf(`{"alertname":"Load%d"}`, done), time.Now().Add(time.Hour))
 		}
 		if done == applies {
-			rest++
+			idleSteps++
 		}
 		time.Sleep(time.Until(until))
-		hashes.scrape(n, l, gatherers, "alertmanager_config_hash")
-		revs.scrape(n, l, gatherers, "tocsin_config_rev")
+		hashes.scrape(n, tc, gatherers, "alertmanager_config_hash")
+		revs.scrape(n, tc, gatherers, "tocsin_config_rev")
 	}
 	return hashes, revs
 }
 
-func apply(t *testing.T, n *labNode, nth int) {
+func applyNthConfig(t *testing.T, n *testNode, nth int) {
 	t.Helper()
-	body, err := json.Marshal(map[string]string{"yaml": fmt.Sprintf("# %d\n%s", nth, labConfig)})
+	body, err := json.Marshal(map[string]string{"yaml": fmt.Sprintf("# %d\n%s", nth, testConfig)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,8 +132,8 @@ func apply(t *testing.T, n *labNode, nth int) {
 	}
 }
 
-// evaluate runs promtool to check that the rule stays silent over the series.
-func evaluate(t *testing.T, promtool string, seen series) (string, error) {
+// evaluateRule runs promtool to check that the rule stays silent over the series.
+func evaluateRule(t *testing.T, promtool string, scraped series) (string, error) {
 	t.Helper()
 	rule, err := filepath.Abs("testdata/not_synced.yml")
 	if err != nil {
@@ -139,11 +141,11 @@ func evaluate(t *testing.T, promtool string, seen series) (string, error) {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "rule_files: [%q]\nevaluation_interval: %s\ntests:\n  - interval: %s\n    input_series:\n", rule, step, step)
-	for i := range seen {
-		fmt.Fprintf(&b, "      - series: alertmanager_config_hash{instance=\"%d\"}\n        values: %q\n", i, strings.Join(seen[i], " "))
+	for i := range scraped {
+		fmt.Fprintf(&b, "      - series: alertmanager_config_hash{instance=\"%d\"}\n        values: %q\n", i, strings.Join(scraped[i], " "))
 	}
 	b.WriteString("    alert_rule_test:\n")
-	for n := range seen[0] {
+	for n := range scraped[0] {
 		fmt.Fprintf(&b, "      - {eval_time: %s, alertname: PrometheusAlertmanagerConfigNotSynced, exp_alerts: []}\n", time.Duration(n)*step)
 	}
 	file := filepath.Join(t.TempDir(), "test.yml")

@@ -12,39 +12,39 @@ import (
 	"testing/synctest"
 )
 
-// A version needs a file that one of three nodes lacks. Every node rejects it with that node's
-// name, and accepts it once the file exists (I13).
+// A configuration needs a file that one of three nodes lacks. Every node rejects the configuration
+// and names the node without the file. Once the file exists, the configuration is accepted (I13).
 func TestVotersAreAskedFirst(t *testing.T) {
 	server := httptest.NewTLSServer(nil)
 	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
 	server.Close()
 	synctest.Test(t, func(t *testing.T) {
-		var folders []string
-		l := newLabWith(t, 3, func(n *labNode) {
+		var dirs []string
+		tc := newTestClusterWith(t, 3, func(n *testNode) {
 			dir := t.TempDir()
 			n.opts.Settings.ConfigFile = filepath.Join(dir, "alertmanager.yml")
-			writeFile(t, n.opts.Settings.ConfigFile, labConfig)
+			writeFile(t, n.opts.Settings.ConfigFile, testConfig)
 			writeFile(t, filepath.Join(dir, "ca.pem"), ca)
-			folders = append(folders, dir)
+			dirs = append(dirs, dir)
 		})
-		missing := filepath.Join(folders[2], "ca.pem")
+		missing := filepath.Join(dirs[2], "ca.pem")
 		if err := os.Remove(missing); err != nil {
 			t.Fatal(err)
 		}
-		body, err := json.Marshal(map[string]string{"yaml": strings.Replace(labConfig, "hook\n",
+		body, err := json.Marshal(map[string]string{"yaml": strings.Replace(testConfig, "hook\n",
 			"hook\n        http_config: {tls_config: {ca_file: ca.pem}}\n", 1)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, n := range l.nodes {
+		for _, n := range tc.nodes {
 			w := n.do(http.MethodPut, "/api/tocsin/v1/config", string(body))
-			if text := w.Body.String(); w.Code != http.StatusUnprocessableEntity || n != l.nodes[2] && !strings.Contains(text, "node node3 cannot load") {
-				t.Errorf("%s responded %d %s", n.ip, w.Code, text)
+			if text := w.Body.String(); w.Code != http.StatusUnprocessableEntity || n != tc.nodes[2] && !strings.Contains(text, "node node3 cannot load") {
+				t.Errorf("apply on %s = %d %s, want 422 that names node3", n.ip, w.Code, text)
 			}
 		}
 		writeFile(t, missing, ca)
-		if w := l.nodes[0].do(http.MethodPut, "/api/tocsin/v1/config", string(body)); w.Code != http.StatusOK {
-			t.Errorf("a version that all nodes can load got %d %s", w.Code, w.Body)
+		if w := tc.nodes[0].do(http.MethodPut, "/api/tocsin/v1/config", string(body)); w.Code != http.StatusOK {
+			t.Errorf("apply after creating the file = %d %s, want 200", w.Code, w.Body)
 		}
 	})
 }

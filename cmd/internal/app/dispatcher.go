@@ -20,7 +20,7 @@ import (
 // dispatcherStopTimeout is how long sends in flight may take when the node stops.
 const dispatcherStopTimeout = 5 * time.Second
 
-// isPermanent reports whether a retry cannot fix an error of the ledger.
+// isPermanent reports whether err, an error from writing to the ledger, would recur on every retry.
 func isPermanent(err error) bool {
 	return errors.Is(err, consensus.ErrRejected) || errors.Is(err, consensus.ErrTooLarge)
 }
@@ -65,7 +65,8 @@ func (n *Node) startDispatcher() error {
 		n.cluster.Offline.Writes.Observe(n.dispatcher.SilencesChanged)
 		return n.dispatcher.Run(ctx)
 	})
-	// Let the other nodes take over this node's turns before it stops sending.
+	// Tell the other nodes that this node is draining, so that they take over its notifications
+	// before it stops sending.
 	n.closers.push("draining", closeTimeout, func(context.Context) error {
 		n.cluster.Peers.SetDraining(true)
 		return nil

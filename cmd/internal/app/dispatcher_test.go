@@ -10,9 +10,11 @@ import (
 
 // Only errors that no retry can fix are permanent.
 func TestIsPermanent(t *testing.T) {
+	noSuchClaim := fmt.Errorf("settle k: %w", fmt.Errorf("%w: not found: no such claim", consensus.ErrRejected))
+	tooLarge := fmt.Errorf("%w: 2 MiB", consensus.ErrTooLarge)
 	for err, want := range map[error]bool{
-		fmt.Errorf("settle k: %w", fmt.Errorf("%w: not found: no such claim", consensus.ErrRejected)): true,
-		fmt.Errorf("%w: 2 MiB", consensus.ErrTooLarge):                                                true,
+		noSuchClaim:                           true,
+		tooLarge:                              true,
 		&consensus.NoQuorumError{}:            false,
 		consensus.ErrOutcomeUnknown:           false,
 		consensus.ErrBusy:                     false,
@@ -20,7 +22,7 @@ func TestIsPermanent(t *testing.T) {
 		fmt.Errorf("%w", consensus.ErrClosed): false,
 	} {
 		if got := isPermanent(err); got != want {
-			t.Errorf("%v: %v", err, got)
+			t.Errorf("isPermanent(%v) = %v, want %v", err, got, want)
 		}
 	}
 }

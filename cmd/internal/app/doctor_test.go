@@ -19,14 +19,14 @@ import (
 // The incomplete facts of a canceled request are not cached for the next one.
 func TestCanceledExamineIsNotCached(t *testing.T) {
 	url, _ := newWebhook(t)
-	n := open(t, singleNodeOptions(t, hookConfig(url)))
+	n := openNode(t, singleNodeOptions(t, hookConfig(url)))
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	if r := receiverOf(canceled, t, n); r.Error == "" {
 		t.Fatal("a canceled request reached the receiver, so the test proves nothing")
 	}
 	if r := receiverOf(t.Context(), t, n); r.Error != "" {
-		t.Errorf("the receiver is not reached: %s", r.Error)
+		t.Errorf("Examine after a canceled request reports %q for the receiver, want no error", r.Error)
 	}
 }
 
@@ -37,12 +37,12 @@ func TestExamineCanBeCanceled(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	n := open(t, singleNodeOptions(t, hookConfig("https://"+l.Addr().String())))
-	first, end := context.WithCancel(t.Context())
+	n := openNode(t, singleNodeOptions(t, hookConfig("https://"+l.Addr().String())))
+	firstCtx, cancelFirst := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
-	wg.Go(func() { n.Examine(first) })
+	wg.Go(func() { n.Examine(firstCtx) })
 	defer wg.Wait()
-	defer end()
+	defer cancelFirst()
 	c, err := l.Accept() // the first request now waits for the TLS handshake
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestExamineCanBeCanceled(t *testing.T) {
 	cancel()
 	responses := n.Examine(canceled)
 	if len(responses) != 1 || responses[0].Facts != nil || !strings.Contains(responses[0].Error, "another diagnosis") {
-		t.Errorf("%+v", responses)
+		t.Errorf("canceled Examine = %+v, want one error about another diagnosis in progress", responses)
 	}
 }
 
@@ -60,7 +60,7 @@ func receiverOf(ctx context.Context, t *testing.T, n *app.Node) doctor.Target {
 	t.Helper()
 	responses := n.Examine(ctx)
 	if len(responses) != 1 || responses[0].Facts == nil || len(responses[0].Facts.Receivers) != 1 {
-		t.Fatalf("%+v", responses)
+		t.Fatalf("Examine = %+v, want one response with one receiver", responses)
 	}
 	return responses[0].Facts.Receivers[0]
 }
@@ -74,7 +74,7 @@ receivers:
   - name: team
     webhook_configs: [{url: 'http://10.0.0.100:80/hook', http_config: {authorization: {credentials_file: token}}}]
 `
-		l := newLabWith(t, 3, func(n *labNode) {
+		tc := newTestClusterWith(t, 3, func(n *testNode) {
 			dir := t.TempDir()
 			n.opts.Settings.ConfigFile = filepath.Join(dir, "alertmanager.yml")
 			token := map[bool]string{true: "old-token", false: "new-token\n"}[n.ip == "10.0.0.2"]
@@ -86,15 +86,15 @@ receivers:
 		})
 		var digests []string
 		for range 2 {
-			responses := l.nodes[0].Examine(t.Context())
+			responses := tc.nodes[0].Examine(t.Context())
 			if len(responses) != 3 {
-				t.Fatalf("%+v", responses)
+				t.Fatalf("Examine = %+v, want three responses", responses)
 			}
 			checks := doctor.Diagnose(responses)
 			if !slices.ContainsFunc(checks, func(c doctor.Check) bool {
 				return c.Name == doctor.CheckLocalFiles && c.Result == doctor.Warn && strings.HasSuffix(c.Finding, "/token has one content on node1 and node3, another on node2")
 			}) {
-				t.Errorf("Diagnose() = %+v", checks)
+				t.Errorf("Diagnose() = %+v, want a warning that the token file differs on node2", checks)
 			}
 			body, err := json.Marshal(responses)
 			if err != nil || strings.Contains(string(body), "-token") {
@@ -103,7 +103,7 @@ receivers:
 			digests = append(digests, responses[0].Facts.Files[0].Digest)
 		}
 		if digests[0] == digests[1] {
-			t.Error("the digests are equal in two rounds")
+			t.Error("two calls of Examine returned the same digest, want different ones")
 		}
 	})
 }

@@ -20,36 +20,36 @@ type silence struct {
 }
 
 // silenceFor asks a node to silence an alert, and returns the silence's ID.
-func (l *lab) silenceFor(n *labNode, alertname string, d time.Duration) string {
-	l.t.Helper()
+func (tc *testCluster) silenceFor(n *testNode, alertname string, d time.Duration) string {
+	tc.t.Helper()
 	now := time.Now()
 	w := n.do(http.MethodPost, "/api/v2/silences", fmt.Sprintf(
 		`{"matchers":[{"name":"alertname","value":%q,"isRegex":false}],"startsAt":%q,"endsAt":%q,"createdBy":"ann","comment":"loud"}`,
 		alertname, now.Format(time.RFC3339Nano), now.Add(d).Format(time.RFC3339Nano)))
-	var made struct {
+	var created struct {
 		ID string `json:"silenceID"`
 	}
-	if err := json.Unmarshal(w.Body.Bytes(), &made); err != nil || w.Code != http.StatusOK {
-		l.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
+	if err := json.Unmarshal(w.Body.Bytes(), &created); err != nil || w.Code != http.StatusOK {
+		tc.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
 	}
-	return made.ID
+	return created.ID
 }
 
 // ack acknowledges an alert at a node, and returns the acknowledgement's ID.
-func (l *lab) ack(n *labNode, alertname string) string {
-	l.t.Helper()
+func (tc *testCluster) ack(n *testNode, alertname string) string {
+	tc.t.Helper()
 	w := n.do(http.MethodPost, "/api/tocsin/v1/acks", fmt.Sprintf(`{"matchers":["alertname=%s"],"by":"ann","comment":"on it"}`, alertname))
-	var made struct {
+	var created struct {
 		ID string `json:"id"`
 	}
-	if err := json.Unmarshal(w.Body.Bytes(), &made); err != nil || made.ID == "" {
-		l.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
+	if err := json.Unmarshal(w.Body.Bytes(), &created); err != nil || created.ID == "" {
+		tc.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
 	}
-	return made.ID
+	return created.ID
 }
 
 // silence returns a node's copy of a silence, or nil.
-func (n *labNode) silence(id string) *silence {
+func (n *testNode) silence(id string) *silence {
 	w := n.do(http.MethodGet, "/api/v2/silence/"+id, "")
 	var s silence
 	if w.Code != http.StatusOK || json.Unmarshal(w.Body.Bytes(), &s) != nil {
@@ -62,16 +62,16 @@ func (n *labNode) silence(id string) *silence {
 // nodes get it after the heal, and the audit log names its author.
 func TestEmergencySilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newLab(t, 5))
-		island, rest := s.nodes[:2], s.nodes[2:]
-		for _, n := range island {
-			s.partition(n, rest)
+		s := newScenario(newTestCluster(t, 5))
+		minority, majority := s.nodes[:2], s.nodes[2:]
+		for _, n := range minority {
+			s.partition(n, majority)
 		}
 		time.Sleep(30 * time.Second)
 
-		id := s.silenceFor(island[0], "Loud", 4*time.Hour)
+		id := s.silenceFor(minority[0], "Loud", 4*time.Hour)
 		latest := time.Now().Add(time.Hour)
-		for _, n := range island {
+		for _, n := range minority {
 			got := n.silence(id)
 			if got == nil {
 				t.Fatalf("%s does not know of the silence", n.ip)
@@ -80,23 +80,23 @@ func TestEmergencySilence(t *testing.T) {
 				t.Errorf("%s: ends at %s, want %s at the latest; comment %q", n.ip, got.EndsAt, latest, got.Comment)
 			}
 		}
-		if rest[0].silence(id) != nil {
+		if majority[0].silence(id) != nil {
 			t.Error("the silence crossed the partition")
 		}
 		s.fire("Loud")
 		s.fire("Other")
 		time.Sleep(time.Second)
-		acked := s.ack(island[1], "Other")
-		if got := island[0].do(http.MethodGet, "/api/tocsin/v1/acks", "").Body.String(); !strings.Contains(got, acked) {
-			t.Errorf("%s does not know of the acknowledgement %s: %s", island[0].ip, acked, got)
+		acked := s.ack(minority[1], "Other")
+		if got := minority[0].do(http.MethodGet, "/api/tocsin/v1/acks", "").Body.String(); !strings.Contains(got, acked) {
+			t.Errorf("%s does not know of the acknowledgement %s: %s", minority[0].ip, acked, got)
 		}
 		time.Sleep(time.Minute)
 		s.wantNotified("Loud", "firing", 1, 1) // by the nodes that do not know of the silence
 		s.wantNotified("Other", "firing", 2, 2)
 
-		ended := s.silenceFor(island[1], "Short", time.Hour)
-		if w := island[0].do(http.MethodDelete, "/api/v2/silence/"+ended, ""); w.Code != http.StatusOK {
-			t.Errorf("expire: %d %s", w.Code, w.Body)
+		ended := s.silenceFor(minority[1], "Short", time.Hour)
+		if w := minority[0].do(http.MethodDelete, "/api/v2/silence/"+ended, ""); w.Code != http.StatusOK {
+			t.Errorf("expiring a silence without a quorum = %d %s, want 200", w.Code, w.Body)
 		}
 		s.net.Heal()
 		waitFor(t, time.Minute, "all nodes have the silences", func() bool {
@@ -114,7 +114,7 @@ func TestEmergencySilence(t *testing.T) {
 			return true
 		})
 		time.Sleep(time.Minute)
-		entries, err := rest[0].Machine().Audit(model.AuditQuery{Action: "silence.create", Limit: 10})
+		entries, err := majority[0].Machine().Audit(model.AuditQuery{Action: "silence.create", Limit: 10})
 		if err != nil || len(entries) != 1 || entries[0].Target != id || !strings.Contains(entries[0].Detail, "created by ann") {
 			t.Errorf("audit: %+v, %v; want the silence %s once", entries, err, id)
 		}
@@ -124,7 +124,7 @@ func TestEmergencySilence(t *testing.T) {
 // Without a quorum, a silence with more than an hour left can be edited, but not extended.
 func TestLongSilenceWithoutQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newLab(t, 3))
+		s := newScenario(newTestCluster(t, 3))
 		n := s.nodes[0]
 		id := s.silenceFor(n, "Loud", 4*time.Hour)
 		s.partition(n, s.nodes[1:])
@@ -146,52 +146,52 @@ func TestLongSilenceWithoutQuorum(t *testing.T) {
 			}
 			w := n.do(http.MethodPost, "/api/v2/silences", string(body))
 			if got := n.silence(id); w.Code != c.code || got.Comment != c.comment || !got.EndsAt.Equal(end) {
-				t.Errorf("extend by %s: %d %s, then %+v", c.by, w.Code, w.Body, got)
+				t.Errorf("extending by %s = %d %s, and the silence is %+v; want status %d and an unchanged end", c.by, w.Code, w.Body, got, c.code)
 			}
 		}
 	})
 }
 
-// acked reports whether a node lists an acknowledgement.
-func (n *labNode) acked(id string) bool {
+// listsAck reports whether a node lists an acknowledgement.
+func (n *testNode) listsAck(id string) bool {
 	return strings.Contains(n.do(http.MethodGet, "/api/tocsin/v1/acks", "").Body.String(), id)
 }
 
-// An acknowledgement that was made without a quorum stays ended, both on the node where it was made
-// and on a node that missed its end.
+// An acknowledgement that was made without a quorum does not come back after it has been ended:
+// neither from the node where it was made, nor from a node that missed its end.
 func TestEndedAckStaysEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newLab(t, 5))
-		a, b, rest := s.nodes[0], s.nodes[1], s.nodes[2:]
-		s.partition(a, rest)
-		s.partition(b, rest)
+		s := newScenario(newTestCluster(t, 5))
+		a, b, majority := s.nodes[0], s.nodes[1], s.nodes[2:]
+		s.partition(a, majority)
+		s.partition(b, majority)
 		time.Sleep(30 * time.Second)
 		s.fire("One")
 		s.fire("Two")
 		time.Sleep(time.Second)
-		end := func(n *labNode, id string) {
+		end := func(n *testNode, id string) {
 			t.Helper()
 			if w := n.do(http.MethodDelete, "/api/tocsin/v1/acks/"+id, ""); w.Code != http.StatusOK {
-				t.Fatalf("end at %s: %d %s", n.ip, w.Code, w.Body)
+				t.Fatalf("ending the acknowledgement on %s = %d %s, want 200", n.ip, w.Code, w.Body)
 			}
 		}
 
 		one := s.ack(a, "One")
 		end(b, one)
-		if a.acked(one) || b.acked(one) {
-			t.Error("without a quorum, the end did not count")
+		if a.listsAck(one) || b.listsAck(one) {
+			t.Error("an acknowledgement that was ended without a quorum is still listed")
 		}
 
 		two := s.ack(a, "Two")
 		s.net.Heal()
-		s.partition(b, append([]*labNode{a}, rest...))
-		waitFor(t, time.Minute, "the cluster has the acknowledgement", func() bool { return rest[0].acked(two) })
-		end(rest[0], two)
+		s.partition(b, append([]*testNode{a}, majority...))
+		waitFor(t, time.Minute, "the cluster has the acknowledgement", func() bool { return majority[0].listsAck(two) })
+		end(majority[0], two)
 		s.net.Heal()
 		time.Sleep(time.Minute)
 		for _, n := range s.nodes {
-			if n.acked(one) || n.acked(two) {
-				t.Errorf("at %s an ended acknowledgement is back", n.ip)
+			if n.listsAck(one) || n.listsAck(two) {
+				t.Errorf("%s lists an ended acknowledgement again", n.ip)
 			}
 		}
 	})
@@ -200,20 +200,20 @@ func TestEndedAckStaysEnded(t *testing.T) {
 // A silence that is created on a removed node has no effect on the cluster.
 func TestRemovedNodeSilencesNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabWith(t, 3, withTLS)
-		leader, others := l.leader()
-		gone := others[0]
-		l.remove(leader, gone)
+		tc := newTestClusterWith(t, 3, withTLS)
+		leader, followers := tc.leader()
+		removed := followers[0]
+		tc.remove(leader, removed)
 		time.Sleep(time.Minute)
 		now := time.Now()
-		w := gone.do(http.MethodPost, "/api/v2/silences", fmt.Sprintf(
+		w := removed.do(http.MethodPost, "/api/v2/silences", fmt.Sprintf(
 			`{"matchers":[{"name":"alertname","value":".+","isRegex":true}],"startsAt":%q,"endsAt":%q,"createdBy":"eve","comment":"all"}`,
 			now.Format(time.RFC3339Nano), now.Add(time.Hour).Format(time.RFC3339Nano)))
 		if w.Code == http.StatusOK {
 			t.Log("the removed node accepted the silence locally")
 		}
 		time.Sleep(2 * time.Minute)
-		for _, n := range []*labNode{leader, others[1]} {
+		for _, n := range []*testNode{leader, followers[1]} {
 			if got := n.do(http.MethodGet, "/api/v2/silences", "").Body.String(); strings.Contains(got, "eve") {
 				t.Errorf("%s has the silence: %s", n.ip, got)
 			}

@@ -21,7 +21,7 @@ func OpenOrCopy(ctx context.Context, o Options) (*Node, error) {
 	return openOrCopy(ctx, o, probeInterval)
 }
 
-// CrashWhileLoading leaves the traces of repeated crashes during the loading of v in dir.
+// CrashWhileLoading makes dir look as if the node had repeatedly crashed while loading v.
 func CrashWhileLoading(dir string, v *model.ConfigVersion) {
 	for range 2 {
 		rollout.OpenCrashGuard(dir, slog.New(slog.DiscardHandler)).Begin(v)

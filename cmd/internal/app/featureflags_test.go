@@ -22,9 +22,9 @@ func TestReceiverSeriesFollowTheConfiguration(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()
-		l := newLabWith(t, 1, func(n *labNode) { n.opts.Features, n.opts.Registerer, n.opts.Gatherer = features, registry, registry })
-		n := l.nodes[0]
-		has := func(text string) bool {
+		tc := newTestClusterWith(t, 1, func(n *testNode) { n.opts.Features, n.opts.Registerer, n.opts.Gatherer = features, registry, registry })
+		n := tc.nodes[0]
+		metricsContain := func(text string) bool {
 			return strings.Contains(n.do(http.MethodGet, "/metrics", "").Body.String(), text)
 		}
 		reload := func(yaml string) {
@@ -34,13 +34,13 @@ func TestReceiverSeriesFollowTheConfiguration(t *testing.T) {
 			}
 		}
 		const series = `alertmanager_notifications_total{integration="webhook",receiver_name="team"} `
-		waitFor(t, time.Minute, "the series reads 0", func() bool { return has(series + "0") })
-		l.post(`{"alertname":"A"}`, time.Now().Add(time.Hour))
-		waitFor(t, time.Minute, "the series reads 1", func() bool { return has(series + "1") })
-		if reload(labConfig + "  - name: unused\n"); !has(series + "1") {
+		waitFor(t, time.Minute, "the series reads 0", func() bool { return metricsContain(series + "0") })
+		tc.post(`{"alertname":"A"}`, time.Now().Add(time.Hour))
+		waitFor(t, time.Minute, "the series reads 1", func() bool { return metricsContain(series + "1") })
+		if reload(testConfig + "  - name: unused\n"); !metricsContain(series + "1") {
 			t.Error("a reload has reset the series")
 		}
-		if reload(strings.ReplaceAll(labConfig, "team", "other")); has(`receiver_name="team"`) {
+		if reload(strings.ReplaceAll(testConfig, "team", "other")); metricsContain(`receiver_name="team"`) {
 			t.Error("the series of a removed receiver remain")
 		}
 	})

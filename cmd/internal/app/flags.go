@@ -121,13 +121,13 @@ func (s *Flags) Warnings() []string {
 	var out []string
 	for _, w := range s.ignoredFlagWarnings() {
 		if s.set.Changed(w.flag) {
-			out = append(out, "--"+w.flag+" "+w.instead)
+			out = append(out, "--"+w.flag+" "+w.message)
 		}
 	}
 	return out
 }
 
-type warning struct{ flag, instead string }
+type warning struct{ flag, message string }
 
 func (s *Flags) ignoredFlagWarnings() []warning {
 	all := []warning{
@@ -192,8 +192,8 @@ func (s flagSet) boolVar(p *bool, name, help string) {
 	no.NoOptDefVal, no.Hidden = "true", true
 }
 
-// negation is the value of a --no- form.
-type negation struct{ of *bool }
+// negation is the pflag.Value of a --no- flag. It stores the opposite value in target.
+type negation struct{ target *bool }
 
 func (n *negation) String() string   { return "" }
 func (n *negation) Type() string     { return "bool" }
@@ -204,7 +204,7 @@ func (n *negation) Set(text string) error {
 	if err != nil {
 		return err
 	}
-	*n.of = !no
+	*n.target = !no
 	return nil
 }
 

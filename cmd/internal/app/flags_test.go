@@ -26,7 +26,7 @@ func TestParse(t *testing.T) {
 		args []string
 		want func(*app.Settings)
 	}{
-		"nothing": {nil, func(*app.Settings) {}},
+		"no flags": {nil, func(*app.Settings) {}},
 		"equals sign": {
 			[]string{"--config.file=/etc/a.yml", "--storage.path=/var/lib/a", "--data.retention=240h"},
 			func(s *app.Settings) {
@@ -53,11 +53,11 @@ func TestParse(t *testing.T) {
 				s.Cluster.Peers, s.Web.ListenAddresses = []string{"a:9094", "b:9094,c"}, []string{":1", ":2"}
 			},
 		},
-		"switches": {
+		"boolean flags": {
 			[]string{"--log.silences", "--web.systemd-socket", "--web.enable-pprof"},
 			func(s *app.Settings) { s.Silences.Log, s.Web.SystemdSocket, s.Web.Server.Pprof = true, true, true },
 		},
-		"switches off": {
+		"negated boolean flags": {
 			[]string{"--log.silences", "--no-log.silences", "--no-web.systemd-socket"},
 			func(*app.Settings) {},
 		},
@@ -117,7 +117,7 @@ func TestParseRejectsInvalidFlags(t *testing.T) {
 func TestUnitFiles(t *testing.T) {
 	units, err := filepath.Glob("testdata/*.service")
 	if err != nil || len(units) != 3 {
-		t.Fatalf("%d unit files, %v", len(units), err)
+		t.Fatalf("found %d unit files (error: %v), want 3", len(units), err)
 	}
 	for i, unit := range units {
 		s, err := parse(t, execStart(t, unit)...)
@@ -128,7 +128,7 @@ func TestUnitFiles(t *testing.T) {
 			t.Errorf("%s: %v", unit, err)
 		}
 		if w := s.Warnings(); len(w) > 0 {
-			t.Errorf("%s: warns %q", unit, w)
+			t.Errorf("%s: Warnings = %q, want none", unit, w)
 		}
 		want := app.DefaultSettings()
 		want.ConfigFile, want.DataDir = "/etc/alertmanager/alertmanager.yml", "/var/lib/alertmanager"
@@ -167,7 +167,7 @@ func TestWarnings(t *testing.T) {
 	}
 	got := s.Warnings()
 	if len(got) != 1 || !strings.HasPrefix(got[0], "--cluster.settle-timeout ") {
-		t.Errorf("warnings %q", got)
+		t.Errorf("Warnings = %q, want one, about --cluster.settle-timeout", got)
 	}
 }
 
@@ -182,13 +182,13 @@ func TestLogger(t *testing.T) {
 		}
 		var b bytes.Buffer
 		logger := s.Log.Logger(&b)
-		logger.Info("not this")
+		logger.Info("not this") //nolint:sloglint // a message that must be filtered out
 		logger.Warn("Listening on", "address", "127.0.0.1:9093")
 		if got := b.String(); !strings.Contains(got, want) || strings.Contains(got, "not this") {
-			t.Errorf("%s: logged %s", format, got)
+			t.Errorf("%s: log = %s, want only the warning", format, got)
 		}
 		if format == "logfmt" && !strings.Contains(b.String(), `msg="Listening on" address=127.0.0.1:9093`) {
-			t.Errorf("logged %s", b.String())
+			t.Errorf("log = %s, want the message and its address in logfmt", b.String())
 		}
 	}
 }

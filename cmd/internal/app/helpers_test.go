@@ -23,26 +23,26 @@ import (
 	"tocsin/fsm/model"
 )
 
-// lab is a cluster of whole nodes on an in-memory network, for use in a synctest bubble. Only the
-// network is replaced.
-type lab struct {
-	t     *testing.T
-	net   *clustertest.Network
-	inbox *inbox
-	nodes []*labNode
+// testCluster is a cluster of whole nodes on an in-memory network, for use in a synctest bubble.
+// Only the network is replaced.
+type testCluster struct {
+	t        *testing.T
+	net      *clustertest.Network
+	receiver *fakeReceiver
+	nodes    []*testNode
 }
 
-type labNode struct {
+type testNode struct {
 	*app.Node
 	ip   string
 	opts app.Options
 	host *clustertest.Host
 }
 
-// clusterPort is the port between the nodes of the lab.
+// clusterPort is the port on which the test nodes talk to each other.
 const clusterPort = 9094
 
-const labConfig = `route:
+const testConfig = `route:
   receiver: team
   group_by: [alertname]
   group_wait: 2s
@@ -54,46 +54,47 @@ receivers:
       - url: http://10.0.0.100:80/hook
 `
 
-// newLab starts size nodes that form a cluster together, and waits until all
+// newTestCluster starts size nodes that form a cluster together, and waits until all
 // of them are members.
-func newLab(t *testing.T, size int) *lab {
+func newTestCluster(t *testing.T, size int) *testCluster {
 	t.Helper()
-	return newLabWith(t, size, func(*labNode) {})
+	return newTestClusterWith(t, size, func(*testNode) {})
 }
 
-// newLabWith is like newLab, but calls change for each node before it is started.
-func newLabWith(t *testing.T, size int, change func(*labNode)) *lab {
+// newTestClusterWith is like newTestCluster, but calls configure for each node before it is
+// started.
+func newTestClusterWith(t *testing.T, size int, configure func(*testNode)) *testCluster {
 	t.Helper()
-	l := &lab{t: t, net: clustertest.New(1)}
-	l.inbox = newInbox(t, l.net.Host("10.0.0.100"))
+	tc := &testCluster{t: t, net: clustertest.New(1)}
+	tc.receiver = newFakeReceiver(t, tc.net.Host("10.0.0.100"))
 	file := filepath.Join(t.TempDir(), "alertmanager.yml")
-	if err := os.WriteFile(file, []byte(labConfig), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(testConfig), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for i := range size {
-		n := l.newNode(i, size, file)
-		change(n)
-		l.nodes = append(l.nodes, n)
+		n := tc.newNode(i, size, file)
+		configure(n)
+		tc.nodes = append(tc.nodes, n)
 	}
-	t.Cleanup(l.stop)
-	for _, n := range l.nodes {
-		l.start(n)
+	t.Cleanup(tc.stop)
+	for _, n := range tc.nodes {
+		tc.start(n)
 	}
-	for _, n := range l.nodes {
+	for _, n := range tc.nodes {
 		waitFor(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
 	}
-	return l
+	return tc
 }
 
 // withTLS makes a node use TLS between nodes, as it does outside of tests.
-func withTLS(n *labNode) { n.opts.Overrides.Security.OverInjected = true }
+func withTLS(n *testNode) { n.opts.Overrides.Security.OverInjected = true }
 
-func (l *lab) newNode(i, size int, file string) *labNode {
+func (tc *testCluster) newNode(i, size int, file string) *testNode {
 	ip := fmt.Sprintf("10.0.0.%d", i+1)
-	n := &labNode{ip: ip, host: l.net.Host(ip)}
+	n := &testNode{ip: ip, host: tc.net.Host(ip)}
 	s := app.DefaultSettings()
 	s.ConfigFile = file
-	s.DataDir = l.t.TempDir()
+	s.DataDir = tc.t.TempDir()
 	s.Cluster.ListenAddress = n.host.Address(clusterPort)
 	s.Cluster.PeerName = fmt.Sprintf("node%d", i+1)
 	if size > 1 {
@@ -102,7 +103,7 @@ func (l *lab) newNode(i, size int, file string) *labNode {
 			s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprintf("10.0.0.%d:%d", peer+1, clusterPort))
 		}
 	}
-	n.opts = app.Options{Settings: s, Logger: slog.New(slog.NewTextHandler(l.t.Output(), &slog.HandlerOptions{Level: logLevel()})).With("node", s.Cluster.PeerName)}
+	n.opts = app.Options{Settings: s, Logger: slog.New(slog.NewTextHandler(tc.t.Output(), &slog.HandlerOptions{Level: logLevel()})).With("node", s.Cluster.PeerName)}
 	return n
 }
 
@@ -118,23 +119,23 @@ func logLevel() slog.Level {
 }
 
 // start opens the node on its host.
-func (l *lab) start(n *labNode) {
-	l.t.Helper()
+func (tc *testCluster) start(n *testNode) {
+	tc.t.Helper()
 	stream, packets, err := n.host.Bind(clusterPort)
 	if err != nil {
-		l.t.Fatal(err)
+		tc.t.Fatal(err)
 	}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return n.host.Dial(ctx, address) }
 	n.opts.Overrides.NoWeb = true
 	n.opts.Overrides.Transports = cluster.Transports{Stream: stream, Packets: packets, Dial: n.dialByName, Resolve: n.host.Resolve}
 	n.opts.Overrides.ReceiverDial = dial
-	if n.Node, err = app.OpenOrCopy(l.t.Context(), n.opts); err != nil {
-		l.t.Fatalf("open %s: %v", n.ip, err)
+	if n.Node, err = app.OpenOrCopy(tc.t.Context(), n.opts); err != nil {
+		tc.t.Fatalf("open %s: %v", n.ip, err)
 	}
 }
 
 // dialByName resolves host names, as a real dialer does.
-func (n *labNode) dialByName(ctx context.Context, address string) (net.Conn, error) {
+func (n *testNode) dialByName(ctx context.Context, address string) (net.Conn, error) {
 	host, port, _ := net.SplitHostPort(address)
 	if ips, err := n.host.Resolve(ctx, host); err == nil && len(ips) > 0 {
 		address = net.JoinHostPort(ips[0], port)
@@ -142,44 +143,44 @@ func (n *labNode) dialByName(ctx context.Context, address string) (net.Conn, err
 	return n.host.Dial(ctx, address)
 }
 
-func (l *lab) stop() {
-	for _, n := range l.nodes {
+func (tc *testCluster) stop() {
+	for _, n := range tc.nodes {
 		if n.Node == nil {
 			continue
 		}
 		if err := n.Close(context.Background()); err != nil {
-			l.t.Errorf("close %s: %v", n.ip, err)
+			tc.t.Errorf("close %s: %v", n.ip, err)
 		}
 	}
-	l.inbox.Close()
+	tc.receiver.Close()
 	clustertest.Drain()
 }
 
 // leader returns the leader and the other nodes.
-func (l *lab) leader() (leader *labNode, others []*labNode) {
-	for _, n := range l.nodes {
+func (tc *testCluster) leader() (leader *testNode, followers []*testNode) {
+	for _, n := range tc.nodes {
 		if n.Cluster().Status().Node.State == model.StateLeader {
 			leader = n
 		} else {
-			others = append(others, n)
+			followers = append(followers, n)
 		}
 	}
-	return leader, others
+	return leader, followers
 }
 
 // post posts an alert to all nodes, as Prometheus does.
-func (l *lab) post(labels string, ends time.Time) {
-	l.t.Helper()
+func (tc *testCluster) post(labels string, ends time.Time) {
+	tc.t.Helper()
 	body := fmt.Sprintf(`[{"labels":%s,"startsAt":%q,"endsAt":%q}]`, labels,
 		time.Now().Add(-time.Second).Format(time.RFC3339Nano), ends.Format(time.RFC3339Nano))
-	for _, n := range l.nodes {
+	for _, n := range tc.nodes {
 		if w := n.do(http.MethodPost, "/api/v2/alerts", body); w.Code != http.StatusOK {
-			l.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
+			tc.t.Fatalf("%s responded %d: %s", n.ip, w.Code, w.Body)
 		}
 	}
 }
 
-func (n *labNode) do(method, path, body string) *httptest.ResponseRecorder {
+func (n *testNode) do(method, path, body string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.RemoteAddr, r.Host = "127.0.0.1:4242", "localhost" // loopback has the admin role
 	r.Header.Set("Content-Type", "application/json")
@@ -188,12 +189,12 @@ func (n *labNode) do(method, path, body string) *httptest.ResponseRecorder {
 	return w
 }
 
-// waitFor polls holds every 100 ms of virtual time, and fails the test after limit.
-func waitFor(t *testing.T, limit time.Duration, what string, holds func() bool) {
+// waitFor polls cond every 100 ms of virtual time, and fails the test after timeout.
+func waitFor(t *testing.T, limit time.Duration, desc string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(limit); !holds(); time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(limit); !cond(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("timed out after %s waiting until %s", limit, what)
+			t.Fatalf("timed out after %s waiting until %s", limit, desc)
 		}
 	}
 }
@@ -207,27 +208,27 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// inbox is a receiver on the lab's network.
-type inbox struct{ *testkit.Sink }
+// fakeReceiver is a webhook receiver on the test network.
+type fakeReceiver struct{ *testkit.Sink }
 
-// notification is a message that the inbox received.
+// notification is a message that the fakeReceiver got.
 type notification struct {
 	*testkit.Message
 	At time.Time
 	ID string
 }
 
-func newInbox(t *testing.T, host *clustertest.Host) *inbox {
+func newFakeReceiver(t *testing.T, host *clustertest.Host) *fakeReceiver {
 	t.Helper()
 	listener, err := host.Listen(80)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &inbox{testkit.NewSinkOn("hook", listener)}
+	return &fakeReceiver{testkit.NewSinkOn("hook", listener)}
 }
 
 // notifications returns all received messages.
-func (in *inbox) notifications() []notification {
+func (in *fakeReceiver) notifications() []notification {
 	var out []notification
 	for _, a := range in.Arrivals() {
 		if a.Problem != "" {
@@ -238,8 +239,8 @@ func (in *inbox) notifications() []notification {
 	return out
 }
 
-// about returns the notifications with the given alertname and status.
-func (in *inbox) about(name, status string) []notification {
+// notificationsFor returns the notifications with the given alertname and status.
+func (in *fakeReceiver) notificationsFor(name, status string) []notification {
 	return slices.DeleteFunc(in.notifications(), func(p notification) bool {
 		return p.Status != status || len(p.Alerts) == 0 || p.Alerts[0].Labels["alertname"] != name
 	})
@@ -265,10 +266,10 @@ func (l *logBuffer) String() string {
 
 // isSettled reports whether the cluster has recovered from a partition: there are no overlays or
 // claims, one node leads, and all states are equal.
-func (l *lab) isSettled() bool {
+func (tc *testCluster) isSettled() bool {
 	leaders := 0
-	first := l.nodes[0].Machine().View()
-	for _, n := range l.nodes {
+	first := tc.nodes[0].Machine().View()
+	for _, n := range tc.nodes {
 		s, v := n.Cluster().Status(), n.Machine().View()
 		if s.Node.State == model.StateLeader {
 			leaders++
@@ -285,53 +286,55 @@ func silenceJSON() string {
 }
 
 // isolate partitions every node from every other. All nodes still reach the receiver.
-func (l *lab) isolate() {
-	for i, n := range l.nodes {
-		l.partition(n, l.nodes[:i])
+func (tc *testCluster) isolate() {
+	for i, n := range tc.nodes {
+		tc.partition(n, tc.nodes[:i])
 	}
 }
 
-// partition separates n from others.
-func (l *lab) partition(n *labNode, others []*labNode) {
+// partition separates n from each node in others.
+func (tc *testCluster) partition(n *testNode, others []*testNode) {
 	for _, o := range others {
 		if o != n {
-			l.net.Split([]string{n.ip}, []string{o.ip})
+			tc.net.Split([]string{n.ip}, []string{o.ip})
 		}
 	}
 }
 
 // scenario fires and resolves alerts, each in its own group.
 type scenario struct {
-	*lab
-	at map[string]time.Time // when each state was posted
+	*testCluster
+	postedAt map[string]time.Time // when each "name/status" was posted
 }
 
-func newScenario(l *lab) *scenario { return &scenario{lab: l, at: make(map[string]time.Time)} }
+func newScenario(tc *testCluster) *scenario {
+	return &scenario{testCluster: tc, postedAt: make(map[string]time.Time)}
+}
 
 func (s *scenario) fire(name string) {
-	s.at[name+"/firing"] = time.Now()
+	s.postedAt[name+"/firing"] = time.Now()
 	s.post(fmt.Sprintf(`{"alertname":%q}`, name), time.Now().Add(2*time.Hour))
 }
 
 func (s *scenario) resolve(name string) {
-	s.at[name+"/resolved"] = time.Now()
+	s.postedAt[name+"/resolved"] = time.Now()
 	s.post(fmt.Sprintf(`{"alertname":%q}`, name), time.Now().Add(-time.Millisecond))
 }
 
-// wantNotified checks that a state was notified between least and most times, always with the same
-// delivery ID. It returns the delay of the first notification.
-func (s *scenario) wantNotified(name, status string, least, most int) time.Duration {
+// wantNotified checks that an alert was notified with the given status between minCount and
+// maxCount times, always with the same delivery ID. It returns the delay of the first notification.
+func (s *scenario) wantNotified(name, status string, minCount, maxCount int) time.Duration {
 	s.t.Helper()
-	got := s.inbox.about(name, status)
-	if len(got) < least || len(got) > most {
-		s.t.Errorf("%s %s was notified %d times, want %d to %d", name, status, len(got), least, most)
+	got := s.receiver.notificationsFor(name, status)
+	if len(got) < minCount || len(got) > maxCount {
+		s.t.Errorf("%s %s was notified %d times, want %d to %d", name, status, len(got), minCount, maxCount)
 	}
 	var first time.Duration
 	for i, p := range got {
 		if p.ID == "" || p.ID != got[0].ID {
 			s.t.Errorf("%s %s: delivery IDs %q and %q (I3)", name, status, got[0].ID, p.ID)
 		}
-		if d := p.At.Sub(s.at[name+"/"+status]); i == 0 || d < first {
+		if d := p.At.Sub(s.postedAt[name+"/"+status]); i == 0 || d < first {
 			first = d
 		}
 	}
@@ -347,14 +350,14 @@ func (s *scenario) wantDelay(name string, got, limit time.Duration) {
 	}
 }
 
-const labGroupWait = 2 * time.Second
+const testGroupWait = 2 * time.Second
 
-// wantNothingSince checks that nothing was notified after at.
-func (s *scenario) wantNothingSince(at time.Time) {
+// wantNothingSince checks that nothing was notified after the time healed.
+func (s *scenario) wantNothingSince(healed time.Time) {
 	s.t.Helper()
-	for _, p := range s.inbox.notifications() {
-		if p.At.After(at) {
-			s.t.Errorf("notified %v after the heal: %s %s (%s)", p.At.Sub(at), p.Status, p.GroupKey, p.Reason)
+	for _, p := range s.receiver.notifications() {
+		if p.At.After(healed) {
+			s.t.Errorf("notified %v after the heal: %s %s (%s)", p.At.Sub(healed), p.Status, p.GroupKey, p.Reason)
 		}
 	}
 }

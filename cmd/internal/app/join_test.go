@@ -19,48 +19,49 @@ import (
 	"tocsin/fsm/model"
 )
 
-// These tests check I25.
+// These tests check that a single-node cluster can join another cluster (I25).
 
 // newLoneNodes starts size nodes without peers, each with a configuration file of its own.
-func newLoneNodes(t *testing.T, size int, changes ...func(*labNode)) *lab {
+func newLoneNodes(t *testing.T, size int, changes ...func(*testNode)) *testCluster {
 	t.Helper()
-	l := newLabWith(t, size, func(n *labNode) {
+	tc := newTestClusterWith(t, size, func(n *testNode) {
 		s := &n.opts.Settings
 		s.Cluster.Peers, s.Raft.BootstrapExpect = nil, 0
 		s.ConfigFile = filepath.Join(t.TempDir(), "alertmanager.yml")
-		n.writeConfig(t, labConfig)
+		n.writeConfig(t, testConfig)
 		withTLS(n)
 		for _, change := range changes {
 			change(n)
 		}
 	})
-	for _, n := range l.nodes {
-		l.net.Name(n.opts.Settings.Cluster.PeerName, n.ip)
+	for _, n := range tc.nodes {
+		tc.net.Name(n.opts.Settings.Cluster.PeerName, n.ip)
 	}
 	time.Sleep(5 * time.Second)
-	return l
+	return tc
 }
 
-func (n *labNode) writeConfig(t *testing.T, text string) {
+func (n *testNode) writeConfig(t *testing.T, text string) {
 	t.Helper()
 	if err := os.WriteFile(n.opts.Settings.ConfigFile, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (l *lab) closeNode(n *labNode) {
+func (tc *testCluster) closeNode(n *testNode) {
 	if err := n.Close(context.Background()); err != nil {
-		l.t.Errorf("close %s: %v", n.ip, err)
+		tc.t.Errorf("close %s: %v", n.ip, err)
 	}
 }
 
-func (l *lab) reopen(n *labNode) {
-	l.closeNode(n)
-	l.start(n)
+func (tc *testCluster) reopen(n *testNode) {
+	tc.closeNode(n)
+	tc.start(n)
 }
 
-// askToJoin sends one request. It returns the response's text if that is an error.
-func (n *labNode) askToJoin(r model.JoinRequest) (result model.JoinResult, refusal string) {
+// askToJoin sends one join request. If the node rejects it, refusal holds the status and body of
+// the response.
+func (n *testNode) askToJoin(r model.JoinRequest) (result model.JoinResult, refusal string) {
 	body, _ := json.Marshal(r)
 	w := n.do(http.MethodPost, "/api/tocsin/v1/raft/join", string(body))
 	if w.Code != http.StatusOK || json.Unmarshal(w.Body.Bytes(), &result) != nil {
@@ -70,33 +71,33 @@ func (n *labNode) askToJoin(r model.JoinRequest) (result model.JoinResult, refus
 }
 
 // tryJoin does the work of the CLI and of Serve: it repeats the request, and restarts the node on demand.
-func (l *lab) tryJoin(n *labNode, r model.JoinRequest) (result model.JoinResult, refusal string) {
+func (tc *testCluster) tryJoin(n *testNode, r model.JoinRequest) (result model.JoinResult, refusal string) {
 	for range 30 {
 		if result, refusal = n.askToJoin(r); refusal != "" || !result.Pending {
 			return result, refusal
 		}
 		if isClosed(n.Restart()) {
-			l.reopen(n)
+			tc.reopen(n)
 		}
 	}
 	return result, "still pending: " + result.Message
 }
 
-func (l *lab) mustJoin(n *labNode, r model.JoinRequest) model.JoinImport {
-	l.t.Helper()
-	result, refusal := l.tryJoin(n, r)
+func (tc *testCluster) mustJoin(n *testNode, r model.JoinRequest) model.JoinImport {
+	tc.t.Helper()
+	result, refusal := tc.tryJoin(n, r)
 	if refusal != "" || result.Import == nil {
-		l.t.Fatalf("%s did not join: %s %+v", n.ip, refusal, result)
+		tc.t.Fatalf("%s did not join: %s %+v", n.ip, refusal, result)
 	}
 	return *result.Import
 }
 
 func joinAt(host string) model.JoinRequest { return model.JoinRequest{Address: host + ":9094"} }
 
-func (l *lab) awaitOneCluster(nodes ...*labNode) {
-	l.t.Helper()
-	waitFor(l.t, time.Minute, "one cluster with all nodes as voters", func() bool {
-		return !slices.ContainsFunc(nodes, func(n *labNode) bool {
+func (tc *testCluster) awaitOneCluster(nodes ...*testNode) {
+	tc.t.Helper()
+	waitFor(tc.t, time.Minute, "one cluster with all nodes as voters", func() bool {
+		return !slices.ContainsFunc(nodes, func(n *testNode) bool {
 			q := n.Cluster().Peers.Quorum()
 			return !q.Held || q.Voters != len(nodes) || n.Machine().View().Cluster() != nodes[0].Machine().View().Cluster()
 		})
@@ -104,7 +105,7 @@ func (l *lab) awaitOneCluster(nodes ...*labNode) {
 }
 
 // fire posts an alert that started long ago, so that a node that gets it need not wait for group_wait.
-func (n *labNode) fire(t *testing.T, name, instance string) {
+func (n *testNode) fire(t *testing.T, name, instance string) {
 	t.Helper()
 	n.mustDo(t, http.MethodPost, "/api/v2/alerts", fmt.Sprintf(`[{"labels":{"alertname":%q,"instance":%q},"startsAt":%q,"endsAt":%q}]`,
 		name, instance, time.Now().Add(-time.Hour).Format(time.RFC3339), time.Now().Add(10*time.Hour).Format(time.RFC3339)))
@@ -114,16 +115,16 @@ func silenceOf(label, value string) string {
 	return strings.Replace(silenceJSON(), `"name":"a","value":"b"`, fmt.Sprintf(`"name":%q,"value":%q`, label, value), 1)
 }
 
-func (n *labNode) mute(t *testing.T, label, value string) (id string) {
+func (n *testNode) addSilence(t *testing.T, label, value string) (id string) {
 	t.Helper()
-	var made struct{ SilenceID string }
-	if err := json.Unmarshal([]byte(n.mustDo(t, http.MethodPost, "/api/v2/silences", silenceOf(label, value))), &made); err != nil {
+	var created struct{ SilenceID string }
+	if err := json.Unmarshal([]byte(n.mustDo(t, http.MethodPost, "/api/v2/silences", silenceOf(label, value))), &created); err != nil {
 		t.Fatal(err)
 	}
-	return made.SilenceID
+	return created.SilenceID
 }
 
-func (n *labNode) ack(t *testing.T, name string) {
+func (n *testNode) ack(t *testing.T, name string) {
 	t.Helper()
 	if w := n.do(http.MethodPost, "/api/tocsin/v1/acks", `{"by":"ann","matchers":["alertname=`+name+`"]}`); w.Code != http.StatusCreated {
 		t.Fatalf("ack: %d %s", w.Code, w.Body)
@@ -131,12 +132,12 @@ func (n *labNode) ack(t *testing.T, name string) {
 }
 
 // createToken posts body to a route that creates a token, and returns the token's text.
-func (n *labNode) createToken(t *testing.T, route, body string) string {
+func (n *testNode) createToken(t *testing.T, route, body string) string {
 	t.Helper()
 	w := n.do(http.MethodPost, "/api/tocsin/v1/"+route, body)
-	var made struct{ Secret, Token any }
-	_ = json.Unmarshal(w.Body.Bytes(), &made)
-	for _, v := range []any{made.Secret, made.Token} {
+	var created struct{ Secret, Token any }
+	_ = json.Unmarshal(w.Body.Bytes(), &created)
+	for _, v := range []any{created.Secret, created.Token} {
 		if text, ok := v.(string); ok {
 			return text
 		}
@@ -145,8 +146,8 @@ func (n *labNode) createToken(t *testing.T, route, body string) string {
 	return ""
 }
 
-// remote sends a request from another machine.
-func (n *labNode) remote(method, path, body, token string) int {
+// remoteStatus sends a request from another machine.
+func (n *testNode) remoteStatus(method, path, body, token string) int {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")
 	if token != "" {
@@ -157,11 +158,11 @@ func (n *labNode) remote(method, path, body, token string) int {
 	return w.Code
 }
 
-func (l *lab) wantNotifications(when string, want map[string]int) {
-	l.t.Helper()
+func (tc *testCluster) wantNotifications(when string, want map[string]int) {
+	tc.t.Helper()
 	for name, count := range want {
-		if got := len(l.inbox.about(name, "firing")); got != count {
-			l.t.Errorf("%s: %d notifications of %s, want %d", when, got, name, count)
+		if got := len(tc.receiver.notificationsFor(name, "firing")); got != count {
+			tc.t.Errorf("%s: %d notifications of %s, want %d", when, got, name, count)
 		}
 	}
 }
@@ -170,57 +171,57 @@ func TestThreeLoneNodesBecomeOneCluster(t *testing.T) {
 	for _, tls := range []bool{true, false} {
 		t.Run(fmt.Sprint("tls=", tls), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLoneNodes(t, 3, func(n *labNode) { n.opts.Overrides.Security.OverInjected = tls })
-				first := l.nodes[0]
-				for _, n := range l.nodes {
-					n.mute(t, "alertname", "Muted"+n.ip)
+				tc := newLoneNodes(t, 3, func(n *testNode) { n.opts.Overrides.Security.OverInjected = tls })
+				first := tc.nodes[0]
+				for _, n := range tc.nodes {
+					n.addSilence(t, "alertname", "Muted"+n.ip)
 					n.fire(t, "Muted"+n.ip, "a")
 					n.fire(t, "Own"+n.ip, "a")
 					n.fire(t, "Everywhere", "a")
 					n.fire(t, "SameGroup", n.ip)
 				}
 				time.Sleep(time.Minute)
-				l.nodes[1].ack(t, "Everywhere")
+				tc.nodes[1].ack(t, "Everywhere")
 				want := map[string]int{"Everywhere": 3, "SameGroup": 3}
-				for _, n := range l.nodes {
+				for _, n := range tc.nodes {
 					want["Muted"+n.ip], want["Own"+n.ip] = 0, 1
 				}
-				l.wantNotifications("before the join", want)
+				tc.wantNotifications("before the join", want)
 
 				var wg sync.WaitGroup
-				for i, n := range l.nodes[1:] {
+				for i, n := range tc.nodes[1:] {
 					wg.Go(func() {
-						result, refusal := l.tryJoin(n, joinAt("node1"))
-						im := result.Import
-						if im == nil || im.Silences != 1 || im.Acks != 1-i || im.Notifications != 3 || len(im.Refused) > 0 || im.ConfigChanged {
-							t.Errorf("%s: %s %+v", n.ip, refusal, im)
+						result, refusal := tc.tryJoin(n, joinAt("node1"))
+						imported := result.Import
+						if imported == nil || imported.Silences != 1 || imported.Acks != 1-i || imported.Notifications != 3 || len(imported.Refused) > 0 || imported.ConfigChanged {
+							t.Errorf("join of %s: refusal %q, import %+v; want its silence, acknowledgements and ledger entries imported", n.ip, refusal, imported)
 						}
 					})
 				}
 				wg.Wait()
-				l.awaitOneCluster(l.nodes...)
-				l.nodes[2].fire(t, "New", "a")
+				tc.awaitOneCluster(tc.nodes...)
+				tc.nodes[2].fire(t, "New", "a")
 				want["New"] = 1
 				time.Sleep(2 * time.Minute)
-				l.wantNotifications("after the join", want)
+				tc.wantNotifications("after the join", want)
 				if alerts := first.mustDo(t, http.MethodGet, "/api/v2/alerts", ""); !strings.Contains(alerts, "Own10.0.0.3") {
 					t.Errorf("node1 lacks the alerts of node3: %s", alerts)
 				}
 
-				if again, refusal := l.nodes[1].askToJoin(joinAt("node1")); !strings.HasPrefix(again.Message, "nothing to do") || again.Import == nil {
-					t.Errorf("repeated join: %+v %s", again, refusal)
+				if again, refusal := tc.nodes[1].askToJoin(joinAt("node1")); !strings.HasPrefix(again.Message, "nothing to do") || again.Import == nil {
+					t.Errorf("repeated join = %+v, refusal %q; want nothing to do", again, refusal)
 				}
 
-				for _, n := range l.nodes {
-					l.closeNode(n)
+				for _, n := range tc.nodes {
+					tc.closeNode(n)
 				}
-				for _, n := range slices.Backward(l.nodes) {
-					l.start(n)
+				for _, n := range slices.Backward(tc.nodes) {
+					tc.start(n)
 				}
-				l.awaitOneCluster(l.nodes...)
+				tc.awaitOneCluster(tc.nodes...)
 				time.Sleep(time.Minute)
-				l.wantNotifications("after a restart of all nodes", want)
-				waitFor(t, time.Minute, "the states are equal", l.isSettled)
+				tc.wantNotifications("after a restart of all nodes", want)
+				waitFor(t, time.Minute, "the states are equal", tc.isSettled)
 			})
 		})
 	}
@@ -228,16 +229,16 @@ func TestThreeLoneNodesBecomeOneCluster(t *testing.T) {
 
 func TestRefusedJoinChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLoneNodes(t, 3)
-		target, n, member := l.nodes[0], l.nodes[1], l.nodes[2]
-		l.mustJoin(member, joinAt("node1"))
-		l.awaitOneCluster(target, member)
+		tc := newLoneNodes(t, 3)
+		target, n, member := tc.nodes[0], tc.nodes[1], tc.nodes[2]
+		tc.mustJoin(member, joinAt("node1"))
+		tc.awaitOneCluster(target, member)
 		target.mustDo(t, http.MethodPut, "/api/tocsin/v1/raft/join-policy", `{"require":"token"}`)
 		withToken := joinAt("node1")
 		withToken.Token = target.createToken(t, "raft/tokens", "")
-		n.mute(t, "alertname", "Muted")
+		n.addSilence(t, "alertname", "Muted")
 		before := n.Machine().View().Cluster()
-		refused := func(n *labNode, r model.JoinRequest, want string) {
+		refused := func(n *testNode, r model.JoinRequest, want string) {
 			t.Helper()
 			if _, refusal := n.askToJoin(r); !strings.HasPrefix(refusal, "422") || !strings.Contains(refusal, want) || isClosed(n.Restart()) {
 				t.Fatalf("join at %s: %q, want %q", r.Address, refusal, want)
@@ -252,51 +253,51 @@ func TestRefusedJoinChangesNothing(t *testing.T) {
 
 		// The next two attempts get a certificate, which uses up the single-use token.
 		n.opts.Settings.Cluster.AdvertiseAddress = "10.0.0.77:9094"
-		l.reopen(n)
+		tc.reopen(n)
 		refused(n, withToken, "cannot reach the joining node at 10.0.0.77:9094")
 		n.opts.Settings.Cluster.AdvertiseAddress = ""
-		l.reopen(n)
-		l.closeNode(member)
+		tc.reopen(n)
+		tc.closeNode(member)
 		time.Sleep(10 * time.Second)
 		refused(n, withToken, "no leader")
 
 		n.fire(t, "Muted", "a")
 		n.fire(t, "Disk", "a")
 		time.Sleep(10 * time.Second)
-		l.wantNotifications("after the refusals", map[string]int{"Muted": 0, "Disk": 1})
+		tc.wantNotifications("after the refusals", map[string]int{"Muted": 0, "Disk": 1})
 		if got := n.Machine().View().Cluster(); got != before {
 			t.Errorf("the node is in cluster %s, want %s", got, before)
 		}
 
-		l.start(member)
-		l.awaitOneCluster(target, member)
-		l.mustJoin(n, withToken)
-		l.awaitOneCluster(l.nodes...)
+		tc.start(member)
+		tc.awaitOneCluster(target, member)
+		tc.mustJoin(n, withToken)
+		tc.awaitOneCluster(tc.nodes...)
 	})
 }
 
 func TestLoneNodesJoinEachOther(t *testing.T) {
-	for _, lead := range []time.Duration{0, 5 * time.Millisecond, 60 * time.Millisecond, time.Second} {
-		t.Run(lead.String(), func(t *testing.T) {
+	for _, headStart := range []time.Duration{0, 5 * time.Millisecond, 60 * time.Millisecond, time.Second} {
+		t.Run(headStart.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLoneNodes(t, 2)
-				l.net.Delay("10.0.0.1", "10.0.0.2", 10*time.Millisecond)
+				tc := newLoneNodes(t, 2)
+				tc.net.Delay("10.0.0.1", "10.0.0.2", 10*time.Millisecond)
 				var wg sync.WaitGroup
-				for i, n := range l.nodes {
-					n.mute(t, "alertname", n.ip)
+				for i, n := range tc.nodes {
+					n.addSilence(t, "alertname", n.ip)
 					wg.Go(func() {
-						time.Sleep(time.Duration(i) * lead)
-						n.askToJoin(joinAt(l.nodes[1-i].ip))
+						time.Sleep(time.Duration(i) * headStart)
+						n.askToJoin(joinAt(tc.nodes[1-i].ip))
 					})
 				}
 				wg.Wait()
-				moving := slices.DeleteFunc(slices.Clone(l.nodes), func(n *labNode) bool { return !isClosed(n.Restart()) })
+				moving := slices.DeleteFunc(slices.Clone(tc.nodes), func(n *testNode) bool { return !isClosed(n.Restart()) })
 				if len(moving) != 1 {
 					t.Fatalf("%d nodes leave their cluster, want 1", len(moving))
 				}
-				l.reopen(moving[0])
-				l.awaitOneCluster(l.nodes...)
-				waitFor(t, time.Minute, "both silences are imported", func() bool { return l.nodes[0].Machine().View().SilenceCount() == 2 })
+				tc.reopen(moving[0])
+				tc.awaitOneCluster(tc.nodes...)
+				waitFor(t, time.Minute, "both silences are imported", func() bool { return tc.nodes[0].Machine().View().SilenceCount() == 2 })
 			})
 		})
 	}
@@ -304,25 +305,25 @@ func TestLoneNodesJoinEachOther(t *testing.T) {
 
 func TestJoinAdoptsTheClustersConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLoneNodes(t, 2)
-		target, n := l.nodes[0], l.nodes[1]
-		n.writeConfig(t, strings.Replace(labConfig, "12h", "7h", 1))
+		tc := newLoneNodes(t, 2)
+		target, n := tc.nodes[0], tc.nodes[1]
+		n.writeConfig(t, strings.Replace(testConfig, "12h", "7h", 1))
 		if err := n.Reload(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		want := target.Machine().View().Config()
-		if im := l.mustJoin(n, joinAt("node1")); !im.ConfigChanged || im.ConfigVersion != want.Rev {
-			t.Errorf("result: %+v", im)
+		if imported := tc.mustJoin(n, joinAt("node1")); !imported.ConfigChanged || imported.ConfigVersion != want.Rev {
+			t.Errorf("import = %+v, want a change to the cluster's configuration version", imported)
 		}
 		for range 2 {
-			l.awaitOneCluster(l.nodes...)
+			tc.awaitOneCluster(tc.nodes...)
 			if err := n.Reload(t.Context()); err == nil || !strings.Contains(err.Error(), "was not applied") {
-				t.Errorf("reload of the stale file: %v", err)
+				t.Errorf("Reload of the outdated file = %v, want an error that it was not applied", err)
 			}
-			l.reopen(n)
+			tc.reopen(n)
 		}
 		time.Sleep(time.Minute)
-		for _, n := range l.nodes {
+		for _, n := range tc.nodes {
 			if status := n.mustDo(t, http.MethodGet, "/api/v2/status", ""); n.Machine().View().Config().Sum() != want.Sum() || !strings.Contains(status, "repeat_interval: 12h") {
 				t.Errorf("%s does not run the cluster's configuration: %s", n.ip, status)
 			}
@@ -332,13 +333,13 @@ func TestJoinAdoptsTheClustersConfiguration(t *testing.T) {
 
 func TestImportPassesTheAccessPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLoneNodes(t, 2)
-		target, n := l.nodes[0], l.nodes[1]
+		tc := newLoneNodes(t, 2)
+		target, n := tc.nodes[0], tc.nodes[1]
 		target.mustDo(t, http.MethodPost, "/api/tocsin/v1/config", `{"tocsin":"teams: {db: {matchers: [team=db]}}"}`)
 		target.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"viewer"}`)
 		oldAdmin := n.createToken(t, "tokens", `{"name":"old","role":"admin"}`)
-		n.mute(t, "team", "db")
-		foreign := n.mute(t, "team", "web")
+		n.addSilence(t, "team", "db")
+		foreign := n.addSilence(t, "team", "web")
 		n.fire(t, "Disk", "a")
 		time.Sleep(10 * time.Second)
 		n.ack(t, "Disk")
@@ -355,36 +356,36 @@ func TestImportPassesTheAccessPolicy(t *testing.T) {
 		} {
 			r := joinAt("node1")
 			r.ImportToken = c.token
-			im := l.mustJoin(n, r)
-			named := slices.ContainsFunc(im.Refused, func(r model.RefusedImport) bool { return r.ID == foreign && strings.Contains(r.Reason, c.reason) })
-			if im.Silences != c.silences || im.Acks != c.acks || len(im.Refused) != c.refused || named != (c.refused > 0) {
-				t.Errorf("want %q: %+v", c.reason, im)
+			imported := tc.mustJoin(n, r)
+			named := slices.ContainsFunc(imported.Refused, func(r model.RefusedImport) bool { return r.ID == foreign && strings.Contains(r.Reason, c.reason) })
+			if imported.Silences != c.silences || imported.Acks != c.acks || len(imported.Refused) != c.refused || named != (c.refused > 0) {
+				t.Errorf("import with the expected refusal %q = %+v, want %d silences, %d acknowledgements, %d refused", c.reason, imported, c.silences, c.acks, c.refused)
 			}
 			time.Sleep(time.Second)
 			if v := target.Machine().View(); v.SilenceCount() != c.silences || v.RecordCount(model.RecordAck) != c.acks {
-				t.Errorf("want %q: the cluster has %d silences and %d acks", c.reason, v.SilenceCount(), v.RecordCount(model.RecordAck))
+				t.Errorf("after the import with the expected refusal %q, the cluster has %d silences and %d acknowledgements; want %d and %d", c.reason, v.SilenceCount(), v.RecordCount(model.RecordAck), c.silences, c.acks)
 			}
 		}
 		if audit := target.mustDo(t, http.MethodGet, "/api/tocsin/v1/audit", ""); !strings.Contains(audit, "silence.import") || !strings.Contains(audit, "token:op") {
-			t.Errorf("audit log: %s", audit)
+			t.Errorf("audit log = %s, want a silence.import by token:op", audit)
 		}
 		for token, want := range map[string]int{oldAdmin: http.StatusUnauthorized, "": http.StatusUnauthorized} {
-			if got := n.remote(http.MethodPost, "/api/v2/silences", silenceJSON(), token); got != want {
+			if got := n.remoteStatus(http.MethodPost, "/api/v2/silences", silenceJSON(), token); got != want {
 				t.Errorf("silence with token %q: %d, want %d", token, got, want)
 			}
 		}
 		if b, err := os.ReadFile(filepath.Join(n.opts.Settings.DataDir, datadir.JoinFile)); err != nil || strings.Contains(string(b), "import_token") || strings.Contains(string(b), "credentials") {
-			t.Errorf("the finished join keeps a secret: %v", err)
+			t.Errorf("the record of the finished join still contains a secret (read error: %v)", err)
 		}
 	})
 }
 
-// The target disappears right after it has admitted the node. The node must work as before, across
-// restarts, and complete the join by itself.
+// The target cluster disappears right after it has admitted the node. The node must work as before,
+// across restarts, and complete the join by itself.
 func TestStalledJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLoneNodes(t, 2)
-		target, n := l.nodes[0], l.nodes[1]
+		tc := newLoneNodes(t, 2)
+		target, n := tc.nodes[0], tc.nodes[1]
 		n.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"ingest"}`)
 		n.mustDo(t, http.MethodPost, "/api/v2/silences",
 			strings.Replace(silenceOf("alertname", "Nightly"), `"endsAt":"2100-01-01T00:00:00Z"`, `"endsAt":"2000-01-01T00:02:00Z","annotations":{"tocsin_repeat":"day 03:00"}`, 1))
@@ -393,88 +394,88 @@ func TestStalledJoin(t *testing.T) {
 		if result, refusal := n.askToJoin(joinAt("node1")); !result.Pending {
 			t.Fatal(refusal)
 		}
-		n.mute(t, "alertname", "Muted") // after the admission, before the restart
+		n.addSilence(t, "alertname", "Muted") // after the admission, before the restart
 		n.fire(t, "Muted", "a")
-		l.net.Split([]string{target.ip}, []string{n.ip})
+		tc.net.Split([]string{target.ip}, []string{n.ip})
 		n.writeConfig(t, "not a configuration")
-		l.reopen(n)
+		tc.reopen(n)
 		n.fire(t, "During", "a")
 		time.Sleep(time.Minute)
-		l.reopen(n)
+		tc.reopen(n)
 		time.Sleep(3 * time.Minute)
 		want := map[string]int{"Before": 1, "Muted": 0, "During": 1}
-		l.wantNotifications("while the join is stalled", want)
+		tc.wantNotifications("while the join is stalled", want)
 		if result, refusal := n.askToJoin(joinAt("node1")); !result.Pending || !strings.Contains(result.Message, "waiting for a leader") {
-			t.Errorf("stalled join: %+v %s", result, refusal)
+			t.Errorf("join request during the stall = %+v, refusal %q; want it pending and waiting for a leader", result, refusal)
 		}
-		if got := n.remote(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusForbidden {
+		if got := n.remoteStatus(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusForbidden {
 			t.Errorf("anonymous read: %d; the previous access policy must still apply", got)
 		}
 		if w := n.do(http.MethodPost, "/api/v2/silences", silenceJSON()); w.Code != http.StatusServiceUnavailable {
-			t.Errorf("silence during the join: %d %s", w.Code, w.Body)
+			t.Errorf("creating a silence during the join = %d %s, want 503", w.Code, w.Body)
 		}
 
-		l.net.Heal()
-		l.awaitOneCluster(l.nodes...)
+		tc.net.Heal()
+		tc.awaitOneCluster(tc.nodes...)
 		time.Sleep(2 * time.Minute)
-		l.wantNotifications("after the join", want)
-		im := l.mustJoin(n, joinAt("node1"))
+		tc.wantNotifications("after the join", want)
+		imported := tc.mustJoin(n, joinAt("node1"))
 		repeats := slices.ContainsFunc(slices.Collect(target.Machine().View().Silences()), (*model.Silence).Repeats)
-		if im.Silences != 2 || !repeats {
-			t.Errorf("recurring silence imported: %t, result: %+v", repeats, im)
+		if imported.Silences != 2 || !repeats {
+			t.Errorf("recurring silence imported = %t, import = %+v; want true and 2 silences", repeats, imported)
 		}
 
 		n.mustDo(t, http.MethodPost, "/api/tocsin/v1/raft/leave", "{}")
-		n.opts.Settings.DataDir = im.KeptIn
-		l.reopen(n)
-		l.awaitOneCluster(n)
-		if v := n.Machine().View(); v.SilenceCount() != 2 || v.Cluster() == im.Cluster {
-			t.Errorf("the kept data is cluster %s with %d silences", v.Cluster(), v.SilenceCount())
+		n.opts.Settings.DataDir = imported.KeptIn
+		tc.reopen(n)
+		tc.awaitOneCluster(n)
+		if v := n.Machine().View(); v.SilenceCount() != 2 || v.Cluster() == imported.Cluster {
+			t.Errorf("the saved data directory has cluster ID %s and %d silences, want the previous cluster with 2", v.Cluster(), v.SilenceCount())
 		}
 	})
 }
 
 func TestStalledJoinCanBeRedirected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLoneNodes(t, 3)
-		n := l.nodes[1]
-		n.mute(t, "alertname", "Muted")
+		tc := newLoneNodes(t, 3)
+		n := tc.nodes[1]
+		n.addSilence(t, "alertname", "Muted")
 		n.askToJoin(joinAt("node1"))
-		l.closeNode(l.nodes[0])
-		l.reopen(n)
-		if im := l.mustJoin(n, joinAt("node3")); im.Silences != 1 {
-			t.Errorf("result: %+v", im)
+		tc.closeNode(tc.nodes[0])
+		tc.reopen(n)
+		if imported := tc.mustJoin(n, joinAt("node3")); imported.Silences != 1 {
+			t.Errorf("import = %+v, want 1 silence", imported)
 		}
-		l.awaitOneCluster(l.nodes[1:]...)
+		tc.awaitOneCluster(tc.nodes[1:]...)
 	})
 }
 
-// A slow network spreads the join over seconds. The node is stopped at different points of it, and
-// the other member must never see its alerts before its silences and ledger.
+// A slow network spreads the join over seconds, and the node is stopped at different points during
+// it. The other member must never get the node's alerts before the node's silences and ledger.
 func TestInterruptedJoinResumes(t *testing.T) {
 	for _, after := range []time.Duration{0, 300 * time.Millisecond, 900 * time.Millisecond, 2 * time.Second} {
 		t.Run(after.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLoneNodes(t, 2)
-				n := l.nodes[1]
-				n.mute(t, "alertname", "Muted")
+				tc := newLoneNodes(t, 2)
+				n := tc.nodes[1]
+				n.addSilence(t, "alertname", "Muted")
 				n.fire(t, "Muted", "a")
 				n.fire(t, "Before", "a")
 				time.Sleep(10 * time.Second)
-				l.net.Delay("10.0.0.1", "10.0.0.2", 50*time.Millisecond)
+				tc.net.Delay("10.0.0.1", "10.0.0.2", 50*time.Millisecond)
 				n.askToJoin(joinAt("node1"))
-				l.reopen(n)
+				tc.reopen(n)
 				time.Sleep(after)
-				l.net.Split([]string{"10.0.0.1"}, []string{"10.0.0.2"})
-				l.closeNode(n)
+				tc.net.Split([]string{"10.0.0.1"}, []string{"10.0.0.2"})
+				tc.closeNode(n)
 				time.Sleep(10 * time.Second)
-				l.net.Heal()
-				l.start(n)
-				l.awaitOneCluster(l.nodes...)
+				tc.net.Heal()
+				tc.start(n)
+				tc.awaitOneCluster(tc.nodes...)
 				time.Sleep(time.Minute)
-				l.wantNotifications("after the join", map[string]int{"Before": 1, "Muted": 0})
-				if im := l.mustJoin(n, joinAt("node1")); im.Silences != 1 || im.Notifications != 1 {
-					t.Errorf("result: %+v", im)
+				tc.wantNotifications("after the join", map[string]int{"Before": 1, "Muted": 0})
+				if imported := tc.mustJoin(n, joinAt("node1")); imported.Silences != 1 || imported.Notifications != 1 {
+					t.Errorf("import = %+v, want 1 silence and 1 notification", imported)
 				}
 			})
 		})
@@ -484,30 +485,30 @@ func TestInterruptedJoinResumes(t *testing.T) {
 // After a crash, the last silence is only in the Raft log, and a notification still has its claim.
 func TestJoinAfterCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLoneNodes(t, 2)
-		target, n := l.nodes[0], l.nodes[1]
-		l.net.Freeze("10.0.0.100")
+		tc := newLoneNodes(t, 2)
+		target, n := tc.nodes[0], tc.nodes[1]
+		tc.net.Freeze("10.0.0.100")
 		n.fire(t, "InFlight", "a")
-		waitFor(t, 10*time.Second, "the claim", func() bool { return n.Machine().View().ClaimCount() == 1 })
+		waitFor(t, 10*time.Second, "the notification is claimed", func() bool { return n.Machine().View().ClaimCount() == 1 })
 		n.askToJoin(joinAt("node1"))
-		n.mute(t, "alertname", "Muted")
+		n.addSilence(t, "alertname", "Muted")
 		synctest.Wait()
 		crashed := t.TempDir()
 		if err := os.CopyFS(crashed, os.DirFS(n.opts.Settings.DataDir)); err != nil {
 			t.Fatal(err)
 		}
-		_ = n.Close(t.Context()) // reports the notification that it abandons
-		l.net.Thaw("10.0.0.100")
+		_ = n.Close(t.Context()) // returns an error for the abandoned notification
+		tc.net.Thaw("10.0.0.100")
 		time.Sleep(time.Second)
-		before := len(l.inbox.notifications())
+		before := len(tc.receiver.notifications())
 		n.opts.Settings.DataDir = crashed
-		l.start(n)
-		if im := l.mustJoin(n, joinAt("node1")); im.Silences != 1 || im.Notifications != 1 {
-			t.Errorf("result: %+v", im)
+		tc.start(n)
+		if imported := tc.mustJoin(n, joinAt("node1")); imported.Silences != 1 || imported.Notifications != 1 {
+			t.Errorf("import = %+v, want 1 silence and 1 notification", imported)
 		}
 		n.fire(t, "InFlight", "a")
 		time.Sleep(time.Minute)
-		if got := len(l.inbox.notifications()) - before; got != 1 || target.Machine().View().ClaimCount() > 0 {
+		if got := len(tc.receiver.notifications()) - before; got != 1 || target.Machine().View().ClaimCount() > 0 {
 			t.Errorf("the notification in doubt was sent %d more times, want once and no claim left", got)
 		}
 	})
@@ -516,41 +517,41 @@ func TestJoinAfterCrash(t *testing.T) {
 // A machine replaces a dead member at its address, and the follower that admits it fails.
 func TestLoneNodeReplacesDeadMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabWith(t, 5, withTLS)
-		_, followers := l.leader()
+		tc := newTestClusterWith(t, 5, withTLS)
+		_, followers := tc.leader()
 		n, via := followers[0], followers[1]
-		l.closeNode(n)
+		tc.closeNode(n)
 		s := &n.opts.Settings
 		s.DataDir, s.Cluster.Peers, s.Raft.BootstrapExpect = t.TempDir(), nil, 0
-		l.start(n)
+		tc.start(n)
 		time.Sleep(5 * time.Second)
 		if result, refusal := n.askToJoin(joinAt(via.ip)); !result.Pending {
 			t.Fatal(refusal)
 		}
-		l.closeNode(via)
-		l.mustJoin(n, joinAt(via.ip))
-		l.start(via)
-		l.awaitOneCluster(l.nodes...)
+		tc.closeNode(via)
+		tc.mustJoin(n, joinAt(via.ip))
+		tc.start(via)
+		tc.awaitOneCluster(tc.nodes...)
 	})
 }
 
 // TestJoinImportsNoNotificationsOfAnotherDestination joins two nodes whose receivers differ only in a secret.
 func TestJoinImportsNoNotificationsOfAnotherDestination(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLoneNodes(t, 2, func(n *labNode) {
-			n.writeConfig(t, labConfig+"        http_config: {authorization: {credentials: key-of-"+n.ip+"}}\n")
+		tc := newLoneNodes(t, 2, func(n *testNode) {
+			n.writeConfig(t, testConfig+"        http_config: {authorization: {credentials: key-of-"+n.ip+"}}\n")
 		})
-		target, n := l.nodes[0], l.nodes[1]
+		target, n := tc.nodes[0], tc.nodes[1]
 		n.fire(t, "Disk", "a")
 		time.Sleep(10 * time.Second)
 		request := joinAt("node1")
 		request.Token = target.createToken(t, "raft/tokens", `{"ttl_seconds":600,"uses":1}`)
-		if im := l.mustJoin(n, request); im.Notifications != 0 {
-			t.Errorf("imported %d notification records", im.Notifications)
+		if imported := tc.mustJoin(n, request); imported.Notifications != 0 {
+			t.Errorf("imported %d ledger entries, want 0", imported.Notifications)
 		}
 		time.Sleep(2 * time.Minute)
 		var keys []string
-		for _, a := range l.inbox.Arrivals() {
+		for _, a := range tc.receiver.Arrivals() {
 			keys = append(keys, a.Header.Get("Authorization"))
 		}
 		if want := []string{"Bearer key-of-" + n.ip, "Bearer key-of-" + target.ip}; !slices.Equal(keys, want) {
@@ -563,82 +564,82 @@ func TestJoinImportsNoNotificationsOfAnotherDestination(t *testing.T) {
 // lets them finish after the join.
 func TestOldPermissionsEndWithTheJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLoneNodes(t, 2)
-		target, n := l.nodes[0], l.nodes[1]
+		tc := newLoneNodes(t, 2)
+		target, n := tc.nodes[0], tc.nodes[1]
 		target.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"none"}`)
-		old := n.createToken(t, "tokens", `{"name":"old","role":"admin"}`)
+		oldToken := n.createToken(t, "tokens", `{"name":"old","role":"admin"}`)
 		n.askToJoin(joinAt("node1"))
-		l.net.Split([]string{target.ip}, []string{n.ip})
-		l.reopen(n)
+		tc.net.Split([]string{target.ip}, []string{n.ip})
+		tc.reopen(n)
 		time.Sleep(time.Second)
 
 		var wg sync.WaitGroup
 		joined := make(chan struct{})
 		for _, c := range []struct{ method, path, body, token string }{
-			{http.MethodGet, "/api/tocsin/v1/snapshot?consistent=true&stale=true", "", old},
-			{http.MethodGet, "/api/tocsin/v1/snapshot", "", old},
-			{http.MethodPost, "/api/tocsin/v1/raft/tokens", `{"ttl_seconds":600,"uses":1}`, old},
-			{http.MethodPost, "/api/tocsin/v1/tokens", `{"name":"new","role":"admin"}`, old},
+			{http.MethodGet, "/api/tocsin/v1/snapshot?consistent=true&stale=true", "", oldToken},
+			{http.MethodGet, "/api/tocsin/v1/snapshot", "", oldToken},
+			{http.MethodPost, "/api/tocsin/v1/raft/tokens", `{"ttl_seconds":600,"uses":1}`, oldToken},
+			{http.MethodPost, "/api/tocsin/v1/tokens", `{"name":"new","role":"admin"}`, oldToken},
 			{http.MethodPost, "/api/v2/silences", silenceJSON(), ""},
 		} {
 			wg.Go(func() {
-				r := httptest.NewRequest(c.method, c.path, heldBody{strings.NewReader(c.body), joined})
+				r := httptest.NewRequest(c.method, c.path, blockedBody{strings.NewReader(c.body), joined})
 				r.Header.Set("Content-Type", "application/json")
 				if c.token != "" {
 					r.Header.Set("Authorization", "Bearer "+c.token)
 				}
 				w := httptest.NewRecorder()
 				if n.Handler().ServeHTTP(w, r); w.Code < 400 {
-					t.Errorf("%s %s: status %d", c.method, c.path, w.Code)
+					t.Errorf("%s %s = %d, want an error status", c.method, c.path, w.Code)
 				}
 			})
 		}
 		synctest.Wait()
-		l.net.Heal()
-		l.mustJoin(n, joinAt("node1"))
+		tc.net.Heal()
+		tc.mustJoin(n, joinAt("node1"))
 		close(joined)
 		wg.Wait()
 	})
 }
 
-// heldBody is a request body that cannot be read until release is closed.
-type heldBody struct {
+// blockedBody is a request body that cannot be read until release is closed.
+type blockedBody struct {
 	body    *strings.Reader
 	release <-chan struct{}
 }
 
-func (h heldBody) Read(p []byte) (int, error) {
+func (h blockedBody) Read(p []byte) (int, error) {
 	<-h.release
 	return h.body.Read(p)
 }
 
 func TestAcknowledgementsHoldDuringAStalledJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLoneNodes(t, 2, func(n *labNode) { n.writeConfig(t, strings.Replace(labConfig, "12h", "1m", 1)) })
-		n := l.nodes[1]
+		tc := newLoneNodes(t, 2, func(n *testNode) { n.writeConfig(t, strings.Replace(testConfig, "12h", "1m", 1)) })
+		n := tc.nodes[1]
 		n.fire(t, "Disk", "a")
 		time.Sleep(10 * time.Second)
 		n.ack(t, "Disk")
 		n.askToJoin(joinAt("node1"))
-		l.closeNode(l.nodes[0])
-		l.reopen(n)
+		tc.closeNode(tc.nodes[0])
+		tc.reopen(n)
 		time.Sleep(5 * time.Minute)
-		l.wantNotifications("while the join is stalled", map[string]int{"Disk": 1})
+		tc.wantNotifications("while the join is stalled", map[string]int{"Disk": 1})
 	})
 }
 
 func TestStalledJoinFollowsAReinstalledNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLoneNodes(t, 2)
-		target, n := l.nodes[0], l.nodes[1]
-		n.mute(t, "alertname", "Muted")
+		tc := newLoneNodes(t, 2)
+		target, n := tc.nodes[0], tc.nodes[1]
+		n.addSilence(t, "alertname", "Muted")
 		n.askToJoin(joinAt("node1"))
 		target.opts.Settings.DataDir = t.TempDir()
-		l.reopen(target)
-		l.reopen(n)
-		if im := l.mustJoin(n, joinAt("node1")); im.Silences != 1 {
-			t.Errorf("result: %+v", im)
+		tc.reopen(target)
+		tc.reopen(n)
+		if imported := tc.mustJoin(n, joinAt("node1")); imported.Silences != 1 {
+			t.Errorf("import = %+v, want 1 silence", imported)
 		}
-		l.awaitOneCluster(l.nodes...)
+		tc.awaitOneCluster(tc.nodes...)
 	})
 }

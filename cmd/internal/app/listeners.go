@@ -104,7 +104,7 @@ func (n *Node) openListeners() error {
 func (n *Node) openAdminSocket() (net.Listener, error) {
 	settings := n.opts.Settings
 	settings.DataDir = n.opts.storagePath() // where clients look for the socket
-	path := settings.AdminSocket()
+	path := settings.adminSocketPath()
 	if path == "" || n.opts.Overrides.Listeners != nil {
 		return nil, nil
 	}

@@ -42,7 +42,7 @@ type Node struct {
 	opts    Options
 	closers closers
 
-	// These channels signal the node's owner; see Left and Restart.
+	// These channels signal the code that runs the node, normally Serve; see Left and Restart.
 	failed      chan error
 	failOnce    sync.Once
 	left        chan struct{}
@@ -112,8 +112,8 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	for _, step := range []func() error{
 		n.deferTempCopyClose,
 		n.openListeners,
-		func() error { return asDataError(n.resumeJoin()) },
-		func() error { return asDataError(n.openData()) },
+		func() error { return markUnwritable(n.resumeJoin()) },
+		func() error { return markUnwritable(n.openData()) },
 		n.checkFirstConfig,
 		n.startCluster,
 		n.startTracing,
@@ -149,14 +149,14 @@ func (n *Node) Close(ctx context.Context) error { return n.closers.closeAll(ctx)
 // Left is closed when the node has left its cluster and must be stopped.
 func (n *Node) Left() <-chan struct{} { return n.left }
 
-// Restart is closed when the node's owner must close it and open it again: to complete a join, or
-// to return to a data directory that could not be written.
+// Restart is closed when the caller must close the node and open it again. That is needed to
+// complete a join, or to switch back to a data directory that has become writable again.
 func (n *Node) Restart() <-chan struct{} { return n.restart }
 
-// requestRestart asks the node's owner to restart it.
+// requestRestart closes the Restart channel.
 func (n *Node) requestRestart() { n.restartOnce.Do(func() { close(n.restart) }) }
 
-// requestStop asks the node's owner to stop it.
+// requestStop closes the Left channel.
 func (n *Node) requestStop() { n.leaveOnce.Do(func() { close(n.left) }) }
 
 // Ready is closed when the node is a member of a cluster and has caught up.
@@ -189,8 +189,8 @@ func (n *Node) Reload(ctx context.Context) error {
 	return n.rollout.Reload(ctx, access.Actor(ctx))
 }
 
-// startTask runs f in a goroutine until the node is closed, and then gives it timeout to return. If
-// f returns an error before that, the node has failed.
+// startTask runs f in a goroutine. Closing the node cancels f's context and waits up to timeout for
+// f to return. If f returns an error before that, the node has failed.
 func (n *Node) startTask(name string, timeout time.Duration, f func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

@@ -41,9 +41,9 @@ func singleNodeOptions(t *testing.T, config string) app.Options {
 	return app.Options{Settings: s, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))}
 }
 
-// open starts a node that is closed when the test ends, and waits until it has its
+// openNode starts a node that is closed when the test ends, and waits until it has its
 // configuration.
-func open(t *testing.T, o app.Options) *app.Node {
+func openNode(t *testing.T, o app.Options) *app.Node {
 	t.Helper()
 	registry := prometheus.NewRegistry()
 	o.Registerer, o.Gatherer = registry, registry
@@ -59,13 +59,13 @@ func open(t *testing.T, o app.Options) *app.Node {
 // awaitConfig waits for the configuration, which on a busy machine may take longer than Open waits.
 func awaitConfig(t *testing.T, n *app.Node) {
 	t.Helper()
-	for late := time.Now().Add(realTimeout); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(realTimeout); ; time.Sleep(20 * time.Millisecond) {
 		w := httptest.NewRecorder()
 		n.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/api/v2/receivers", nil))
 		if strings.Contains(w.Body.String(), `"name"`) {
 			return
 		}
-		if time.Now().After(late) {
+		if time.Now().After(deadline) {
 			t.Fatalf("the node has no configuration: %s", w.Body)
 		}
 	}
@@ -101,13 +101,13 @@ func hookConfig(url string) string {
 func TestOneNode(t *testing.T) {
 	url, got := newWebhook(t)
 	o := singleNodeOptions(t, hookConfig(url))
-	n := open(t, o)
+	n := openNode(t, o)
 	postOne(t, n, "A")
 	wantNotification(t, got, "A")
 
 	// I11: a restart repeats no settled notification.
 	closeNode(t, n)
-	n = open(t, o)
+	n = openNode(t, o)
 	postOne(t, n, "A")
 	postOne(t, n, "B")
 	wantNotification(t, got, "B")
@@ -147,26 +147,26 @@ func TestDataDirIsPrivate(t *testing.T) {
 	if err := os.MkdirAll(o.Settings.DataDir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	theirs := filepath.Join(o.Settings.DataDir, "nflog") // left by an Alertmanager
-	if err := os.WriteFile(theirs, []byte("old"), 0o644); err != nil {
+	nflog := filepath.Join(o.Settings.DataDir, "nflog") // left by an Alertmanager
+	if err := os.WriteFile(nflog, []byte("old"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	open(t, o)
+	openNode(t, o)
 	err := filepath.WalkDir(o.Settings.DataDir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || path == theirs {
+		if err != nil || path == nflog {
 			return err
 		}
 		info, err := d.Info()
 		if err == nil && info.Mode().Perm()&0o077 != 0 && d.Name() != "snapshots" { // inside the raft directory, which is private
-			t.Errorf("%s has mode %v", path, info.Mode())
+			t.Errorf("%s has mode %v, want no access for group and others", path, info.Mode())
 		}
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b, err := os.ReadFile(theirs); err != nil || string(b) != "old" {
-		t.Errorf("Alertmanager's file is now %q, %v", b, err)
+	if b, err := os.ReadFile(nflog); err != nil || string(b) != "old" {
+		t.Errorf("Alertmanager's file contains %q (error: %v), want it unchanged", b, err)
 	}
 }
 
@@ -191,7 +191,7 @@ func TestPortInUse(t *testing.T) {
 			closeNode(t, n)
 		}
 		if err == nil || !strings.Contains(err.Error(), flag) || !strings.Contains(err.Error(), taken) {
-			t.Errorf("%s: %v", flag, err)
+			t.Errorf("Open with the address of %s in use = %v, want an error that names the flag and the address", flag, err)
 		}
 	}
 }
@@ -201,20 +201,20 @@ func TestBadFirstConfiguration(t *testing.T) {
 	_, err := app.Open(t.Context(), o)
 	for _, place := range []string{":3:", ":5:"} {
 		if err == nil || !strings.Contains(err.Error(), o.Settings.ConfigFile+place) {
-			t.Errorf("does not name %s: %v", place, err)
+			t.Errorf("want an error that names the position %s, got %v", place, err)
 		}
 	}
-	// Nothing stayed open.
+	// The failed Open has left nothing locked, so a second one succeeds.
 	if err := os.WriteFile(o.Settings.ConfigFile, []byte(hookConfig("http://127.0.0.1:1")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	open(t, o)
+	openNode(t, o)
 }
 
 func TestDamagedFilesAreSetAside(t *testing.T) {
 	url, got := newWebhook(t)
 	o := singleNodeOptions(t, hookConfig(url))
-	n := open(t, o)
+	n := openNode(t, o)
 	postOne(t, n, "A")
 	wantNotification(t, got, "A")
 	closeNode(t, n)
@@ -223,7 +223,7 @@ func TestDamagedFilesAreSetAside(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	n = open(t, o)
+	n = openNode(t, o)
 	for _, file := range []string{"state.db", "local.db", "alerts.wal"} {
 		if aside, err := filepath.Glob(filepath.Join(o.Settings.DataDir, file+"*")); err != nil || len(aside) < 2 {
 			t.Errorf("%s was not set aside: %v, %v", file, aside, err)
@@ -240,7 +240,7 @@ func TestMetricsAndSilenceLog(t *testing.T) {
 	o.Settings.Silences.Log = true
 	var logged strings.Builder
 	o.Logger = slog.New(slog.NewTextHandler(&logged, nil))
-	n := open(t, o)
+	n := openNode(t, o)
 	resp, err := http.Post("http://"+n.WebAddress()+"/api/v2/silences", "application/json", strings.NewReader(silenceJSON()))
 	if err != nil {
 		t.Fatal(err)
@@ -265,18 +265,18 @@ func TestMetricsAndSilenceLog(t *testing.T) {
 	}
 	closeNode(t, n)
 	if !strings.Contains(logged.String(), `msg="Silence set"`) {
-		t.Errorf("--log.silences logged\n%s", logged.String())
+		t.Errorf("log with --log.silences lacks the silence:\n%s", logged.String())
 	}
 }
 
 func TestDataDirInUse(t *testing.T) {
 	o := singleNodeOptions(t, hookConfig("http://127.0.0.1:1"))
-	open(t, o)
+	openNode(t, o)
 	n, err := app.Open(t.Context(), o)
 	if err == nil {
 		closeNode(t, n)
 	}
 	if !errors.Is(err, store.ErrLocked) || !strings.Contains(err.Error(), "--storage.path") {
-		t.Errorf("a second node on the same directory: %v", err)
+		t.Errorf("Open of a second node on the same directory = %v, want ErrLocked that names --storage.path", err)
 	}
 }

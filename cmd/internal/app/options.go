@@ -24,8 +24,8 @@ type Options struct {
 	Gatherer   prometheus.Gatherer
 	// Started is the start time of the process. It defaults to the time of Open.
 	Started time.Time
-	// Now is the machine's wall clock; nil means time.Now. Alerts and silences use the corrected
-	// time instead: cluster.Node.Now.
+	// Now is the machine's wall clock; nil means time.Now. Alerts and silences use cluster.Node.Now
+	// instead, which corrects this clock by the majority's.
 	Now func() time.Time
 	// Elapsed reads a clock that cannot be set and that keeps running while the machine is
 	// suspended. It defaults to the monotonic clock.
@@ -72,12 +72,12 @@ func (o *Options) setDefaults() {
 	}
 }
 
-// withOwnRegistry returns o with a new registry for one node. A node's collectors stay registered
-// when it closes.
+// withOwnRegistry returns o with a new registry for one node. A node does not unregister its
+// collectors when it closes, so a restarted node cannot reuse the registry.
 func (o Options) withOwnRegistry() Options {
 	if o.Registerer != nil && o.Gatherer != nil {
-		own := prometheus.NewRegistry()
-		o.Registerer, o.Gatherer = own, prometheus.Gatherers{o.Gatherer, own}
+		registry := prometheus.NewRegistry()
+		o.Registerer, o.Gatherer = registry, prometheus.Gatherers{o.Gatherer, registry}
 	}
 	return o
 }

@@ -15,11 +15,11 @@ import (
 // heal.
 func TestAllNodesIsolated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newLab(t, 3))
+		s := newScenario(newTestCluster(t, 3))
 		s.fire("Before")
 		time.Sleep(40 * time.Second)
 		s.isolate()
-		cut := time.Now()
+		isolatedAt := time.Now()
 		time.Sleep(time.Second)
 		s.fire("Early")
 		time.Sleep(24 * time.Second)
@@ -28,11 +28,11 @@ func TestAllNodesIsolated(t *testing.T) {
 		s.resolve("Early")
 		time.Sleep(60 * time.Second)
 		s.wantNotified("Before", "firing", 1, 1)
-		s.wantDelay("Early", s.wantNotified("Early", "firing", 1, 3)+s.at["Early/firing"].Sub(cut), 19*time.Second)
-		s.wantDelay("Late", s.wantNotified("Late", "firing", 1, 3), labGroupWait+500*time.Millisecond)
+		s.wantDelay("Early", s.wantNotified("Early", "firing", 1, 3)+s.postedAt["Early/firing"].Sub(isolatedAt), 19*time.Second)
+		s.wantDelay("Late", s.wantNotified("Late", "firing", 1, 3), testGroupWait+500*time.Millisecond)
 		s.wantNotified("Early", "resolved", 1, 3)
 		for _, n := range s.nodes {
-			if n.DegradedSince().Before(cut) {
+			if n.DegradedSince().Before(isolatedAt) {
 				t.Errorf("%s does not report that it is degraded", n.ip)
 			}
 		}
@@ -50,16 +50,16 @@ func TestAllNodesIsolated(t *testing.T) {
 // The majority notifies without delay, the minority once more with the same delivery ID, and
 // neither repeats it after the heal.
 func TestLongPartition(t *testing.T) {
-	for _, whom := range []string{"leader", "follower"} {
-		t.Run(whom, func(t *testing.T) {
+	for _, role := range []string{"leader", "follower"} {
+		t.Run(role, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScenario(newLab(t, 3))
+				s := newScenario(newTestCluster(t, 3))
 				time.Sleep(10 * time.Second)
-				cut, others := s.leader()
-				if whom == "follower" {
-					cut = others[0]
+				isolated, followers := s.leader()
+				if role == "follower" {
+					isolated = followers[0]
 				}
-				s.partition(cut, s.nodes)
+				s.partition(isolated, s.nodes)
 				time.Sleep(5 * time.Second)
 				for i := range 12 {
 					s.fire(fmt.Sprintf("A%d", i))
@@ -72,7 +72,7 @@ func TestLongPartition(t *testing.T) {
 				time.Sleep(2 * time.Minute)
 				for i := range 12 {
 					name := fmt.Sprintf("A%d", i)
-					s.wantDelay(name, s.wantNotified(name, "firing", 1, 2), labGroupWait+1500*time.Millisecond)
+					s.wantDelay(name, s.wantNotified(name, "firing", 1, 2), testGroupWait+1500*time.Millisecond)
 					if i < 6 {
 						s.wantNotified(name, "resolved", 1, 2)
 					}
@@ -90,7 +90,7 @@ func TestLongPartition(t *testing.T) {
 // If Raft is blocked but gossip works, only one node notifies.
 func TestOneNotifiesWithoutTCP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newLab(t, 3))
+		s := newScenario(newTestCluster(t, 3))
 		time.Sleep(10 * time.Second)
 		for i, n := range s.nodes {
 			for _, o := range s.nodes[:i] {
@@ -104,7 +104,7 @@ func TestOneNotifiesWithoutTCP(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		for i := range 6 {
 			name := fmt.Sprintf("A%d", i)
-			s.wantDelay(name, s.wantNotified(name, "firing", 1, 1), labGroupWait+500*time.Millisecond)
+			s.wantDelay(name, s.wantNotified(name, "firing", 1, 1), testGroupWait+500*time.Millisecond)
 		}
 		s.net.Heal()
 		healed := time.Now()
@@ -114,37 +114,39 @@ func TestOneNotifiesWithoutTCP(t *testing.T) {
 	})
 }
 
-// TestDeadFirstRank checks I12.
+// TestDeadFirstRank checks I12: if the node whose turn it is dies, another node notifies soon
+// afterwards.
 func TestDeadFirstRank(t *testing.T) {
-	for whom, limit := range map[string]time.Duration{"follower": 1500 * time.Millisecond, "leader": 3 * time.Second} {
-		t.Run(whom, func(t *testing.T) {
+	for role, limit := range map[string]time.Duration{"follower": 1500 * time.Millisecond, "leader": 3 * time.Second} {
+		t.Run(role, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScenario(newLab(t, 3))
+				s := newScenario(newTestCluster(t, 3))
 				time.Sleep(10 * time.Second)
-				dead, others := s.leader()
-				if whom == "follower" {
-					dead = others[0]
+				dead, followers := s.leader()
+				if role == "follower" {
+					dead = followers[0]
 				}
 				// The notifications are due at the moment when the node dies.
 				for i := range 12 {
 					s.fire(fmt.Sprintf("A%d", i))
 				}
-				time.Sleep(labGroupWait - time.Millisecond)
+				time.Sleep(testGroupWait - time.Millisecond)
 				s.net.Kill(dead.ip)
 				time.Sleep(time.Minute)
 				for i := range 12 {
 					name := fmt.Sprintf("A%d", i)
-					s.wantDelay(name, s.wantNotified(name, "firing", 1, 1), labGroupWait+limit)
+					s.wantDelay(name, s.wantNotified(name, "firing", 1, 1), testGroupWait+limit)
 				}
 			})
 		})
 	}
 }
 
-// TestKilledHoldingTheClaim checks I12, including when the holder of the claim is the leader.
+// TestKilledHoldingTheClaim checks I12 for a node that dies while it holds the claim, even if that
+// node is the leader.
 func TestKilledHoldingTheClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newLab(t, 3))
+		s := newScenario(newTestCluster(t, 3))
 		time.Sleep(10 * time.Second)
 		// A send takes a second, in which it can be interrupted.
 		for _, n := range s.nodes {
@@ -152,7 +154,7 @@ func TestKilledHoldingTheClaim(t *testing.T) {
 		}
 		s.fire("A")
 		var holder string
-		waitFor(t, 10*time.Second, "somebody claims", func() bool {
+		waitFor(t, 10*time.Second, "a node holds the claim", func() bool {
 			for e := range s.nodes[0].Machine().View().Claims() {
 				holder = string(e.Claim.Node)
 			}
@@ -164,12 +166,12 @@ func TestKilledHoldingTheClaim(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Minute)
-		if got := s.inbox.about("A", "firing"); len(got) == 0 || len(got) > 2 {
-			t.Errorf("notified %d times", len(got))
-		} else if d := got[len(got)-1].At.Sub(s.at["A/firing"]); d > labGroupWait+12*time.Second+time.Second { // the send itself takes the last one
-			t.Errorf("notified after %v", d)
+		if got := s.receiver.notificationsFor("A", "firing"); len(got) == 0 || len(got) > 2 {
+			t.Errorf("notified %d times, want 1 or 2", len(got))
+		} else if d := got[len(got)-1].At.Sub(s.postedAt["A/firing"]); d > testGroupWait+12*time.Second+time.Second { // the last second is for the send itself
+			t.Errorf("the last notification arrived after %v, want at most the group wait plus 13 s", d)
 		} else if strings.TrimSpace(got[0].ID) != got[len(got)-1].ID {
-			t.Errorf("delivery IDs %q and %q (I3)", got[0].ID, got[len(got)-1].ID)
+			t.Errorf("delivery IDs are %q and %q, want them equal (I3)", got[0].ID, got[len(got)-1].ID)
 		}
 	})
 }
@@ -178,31 +180,31 @@ func TestKilledHoldingTheClaim(t *testing.T) {
 // so it is sent only once.
 func TestMinorityNotificationIsNotRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newLab(t, 3))
-		leader, others := s.leader()
-		lonely := others[0]
+		s := newScenario(newTestCluster(t, 3))
+		leader, followers := s.leader()
+		isolated := followers[0]
 		for round := range 3 {
-			s.partition(lonely, s.nodes)
+			s.partition(isolated, s.nodes)
 			time.Sleep(20 * time.Second)
 			name := "Alone" + string(rune('A'+round))
-			s.postTo(lonely, name, time.Now(), time.Now().Add(time.Hour))
+			s.postTo(isolated, name, time.Now(), time.Now().Add(time.Hour))
 			time.Sleep(10 * time.Second)
-			if got := s.inbox.about(name, "firing"); len(got) != 1 {
-				t.Fatalf("alone it was notified %d times, want once", len(got))
+			if got := s.receiver.notificationsFor(name, "firing"); len(got) != 1 {
+				t.Fatalf("the isolated node notified %d times, want once", len(got))
 			}
 			// One link heals before the other. Alerts can cross it immediately, but the overlay
 			// cannot be merged yet.
 			s.net.Heal()
-			s.partition(lonely, []*labNode{leader})
+			s.partition(isolated, []*testNode{leader})
 			time.Sleep(20 * time.Second)
 			s.net.Heal()
 			waitFor(t, 30*time.Second, "overlays are merged and states are equal", s.isSettled)
 			time.Sleep(time.Minute)
-			if got := s.inbox.about(name, "firing"); len(got) != 1 {
-				t.Errorf("after the heal it was notified %d times, want once: %+v", len(got), got)
+			if got := s.receiver.notificationsFor(name, "firing"); len(got) != 1 {
+				t.Errorf("after the heal the alert has been notified %d times, want once: %+v", len(got), got)
 			}
 			if !slices.Contains(leader.firingAlerts(t), name) {
-				t.Error("the others do not have the alert")
+				t.Error("the leader does not have the isolated node's alert")
 			}
 		}
 	})

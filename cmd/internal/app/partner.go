@@ -19,7 +19,8 @@ func (n *Node) startPartner() error {
 	return nil
 }
 
-// partnerConfig returns the link's part of c, or nil if c has no partner.
+// partnerConfig returns the part of c that configures the link to the partner cluster, or nil if c
+// names no partner.
 func partnerConfig(c *config.Config) *partner.Config {
 	p := c.Extensions.Partner
 	if p == nil {

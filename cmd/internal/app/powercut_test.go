@@ -28,34 +28,35 @@ receivers:
       - url: http://10.0.0.100:80/hook
 `
 
-// power simulates power cuts: nodes stop at once, and restart with the contents of their disks.
-type power struct {
-	*lab
-	zero   time.Time
-	graves sync.WaitGroup
+// powerCutCluster simulates power cuts: nodes stop instantly, and restart with the contents of
+// their disks.
+type powerCutCluster struct {
+	*testCluster
+	t0        time.Time      // all times in a test are relative to t0
+	shutdowns sync.WaitGroup // of nodes that were killed
 }
 
-func newPower(t *testing.T, change func(*labNode)) *power {
+func newPowerCutCluster(t *testing.T, configure func(*testNode)) *powerCutCluster {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "alertmanager.yml")
 	if err := os.WriteFile(file, []byte(restartConfig), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := &power{lab: newLabWith(t, 3, func(n *labNode) {
+	p := &powerCutCluster{testCluster: newTestClusterWith(t, 3, func(n *testNode) {
 		n.opts.Settings.ConfigFile = file
-		change(n)
+		configure(n)
 	})}
-	t.Cleanup(p.graves.Wait)
-	p.zero = time.Now()
+	t.Cleanup(p.shutdowns.Wait)
+	p.t0 = time.Now()
 	return p
 }
 
-// until sleeps until d after zero.
-func (p *power) until(d time.Duration) { time.Sleep(time.Until(p.zero.Add(d))) }
+// sleepUntil sleeps until t0+d.
+func (p *powerCutCluster) sleepUntil(d time.Duration) { time.Sleep(time.Until(p.t0.Add(d))) }
 
-// off kills nodes. It copies their disks while nothing runs, so that their shutdown cannot change
-// the data.
-func (p *power) off(nodes []*labNode) {
+// powerOff kills nodes. It first copies their data directories while all goroutines are blocked, so
+// that the cleanup of the old nodes cannot change the data.
+func (p *powerCutCluster) powerOff(nodes []*testNode) {
 	p.t.Helper()
 	synctest.Wait()
 	for _, n := range nodes {
@@ -65,14 +66,14 @@ func (p *power) off(nodes []*labNode) {
 		}
 		n.opts.Settings.DataDir, n.Node = dir, nil
 		p.net.Kill(n.ip)
-		p.graves.Go(func() {
+		p.shutdowns.Go(func() {
 			_ = dead.Cluster().Close()
 			_ = dead.Close(context.Background())
 		})
 	}
 }
 
-func (p *power) on(nodes []*labNode) {
+func (p *powerCutCluster) powerOn(nodes []*testNode) {
 	p.t.Helper()
 	for _, n := range nodes {
 		n.host = p.net.Host(n.ip)
@@ -80,11 +81,11 @@ func (p *power) on(nodes []*labNode) {
 	}
 }
 
-// send posts an alert to all running nodes. Its start and end are relative to zero.
-func (p *power) send(labels string, starts, ends time.Duration) {
+// postAlert posts an alert to all running nodes. Its start and end are relative to t0.
+func (p *powerCutCluster) postAlert(labels string, starts, ends time.Duration) {
 	p.t.Helper()
 	body := fmt.Sprintf(`[{"labels":%s,"startsAt":%q,"endsAt":%q}]`, labels,
-		p.zero.Add(starts).Format(time.RFC3339Nano), p.zero.Add(ends).Format(time.RFC3339Nano))
+		p.t0.Add(starts).Format(time.RFC3339Nano), p.t0.Add(ends).Format(time.RFC3339Nano))
 	for _, n := range p.nodes {
 		if n.Node == nil {
 			continue
@@ -95,102 +96,110 @@ func (p *power) send(labels string, starts, ends time.Duration) {
 	}
 }
 
-// message is an expected notification: its status, its number of alerts, and a time range relative
-// to zero.
-type message struct {
+// wantedNotification is an expected notification: its status, its number of alerts, and a time
+// range relative to t0.
+type wantedNotification struct {
 	status   string
 	alerts   int
 	from, to time.Duration
 }
 
-// wants checks all notifications of an alertname.
-func (p *power) wants(name, why string, want ...message) {
+// expectNotifications checks that the notifications for an alertname are exactly those in want.
+// reason explains the expectation in a failure message.
+func (p *powerCutCluster) expectNotifications(name, reason string, want ...wantedNotification) {
 	p.t.Helper()
 	var sent []string
-	good := true
-	for _, g := range p.inbox.notifications() {
+	matches := true
+	for _, g := range p.receiver.notifications() {
 		if len(g.Alerts) == 0 || g.Alerts[0].Labels["alertname"] != name {
 			continue
 		}
-		at, i := g.At.Sub(p.zero), len(sent)
+		at, i := g.At.Sub(p.t0), len(sent)
 		sent = append(sent, fmt.Sprintf("%s of %d at %v", g.Status, len(g.Alerts), at))
-		good = good && i < len(want) && want[i].status == g.Status && want[i].alerts == len(g.Alerts) && want[i].from <= at && at <= want[i].to
+		matches = matches && i < len(want) && want[i].status == g.Status && want[i].alerts == len(g.Alerts) && want[i].from <= at && at <= want[i].to
 	}
-	if !good || len(sent) != len(want) {
-		p.t.Errorf("%s was notified: %s; want %v: %s", name, strings.Join(sent, ", "), want, why)
+	if !matches || len(sent) != len(want) {
+		p.t.Errorf("notifications for %s: got [%s], want %v (%s)", name, strings.Join(sent, ", "), want, reason)
 	}
 }
 
-// TestPowerFailure kills all nodes at once, and starts them 13 s later.
+// TestPowerFailure kills all nodes at 50 s, and starts them 13 s later. Each alert covers one case:
+//
+//   - Stays is valid for an hour.
+//   - Ends resolves just before the power cut.
+//   - Lapses is never refreshed, and Fires is refreshed only after the restart.
+//   - Roof inhibits Floor.
+//   - Unsaid starts too shortly before the power cut to be notified.
+//   - Old is a group that gets a new alert after the restart.
 func TestPowerFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s, interval = time.Second, 30 * time.Second
-		p := newPower(t, func(*labNode) {})
+		p := newPowerCutCluster(t, func(*testNode) {})
 		for _, name := range []string{"Ends", "Lapses", "Fires", "Roof", "Stays"} {
-			p.send(fmt.Sprintf(`{"alertname":%q}`, name), -s, 60*s)
+			p.postAlert(fmt.Sprintf(`{"alertname":%q}`, name), -s, 60*s)
 		}
-		p.send(`{"alertname":"Stays"}`, -s, 3600*s)
+		p.postAlert(`{"alertname":"Stays"}`, -s, 3600*s)
 		time.Sleep(s) // let the inhibiting alerts arrive first
-		p.send(`{"alertname":"Floor"}`, 0, 60*s)
-		p.until(40 * s)
-		p.send(`{"alertname":"Old","i":"1"}`, 40*s, 3600*s)
-		p.until(49 * s)
-		p.send(`{"alertname":"Ends"}`, -s, 49*s)
-		p.send(`{"alertname":"Unsaid"}`, 48*s, 60*s)
-		p.send(`{"alertname":"Old","i":"3"}`, 48*s, 60*s) // it fires only while all nodes are down
-		p.until(50 * s)
-		p.off(p.nodes)
+		p.postAlert(`{"alertname":"Floor"}`, 0, 60*s)
+		p.sleepUntil(40 * s)
+		p.postAlert(`{"alertname":"Old","i":"1"}`, 40*s, 3600*s)
+		p.sleepUntil(49 * s)
+		p.postAlert(`{"alertname":"Ends"}`, -s, 49*s)
+		p.postAlert(`{"alertname":"Unsaid"}`, 48*s, 60*s)
+		p.postAlert(`{"alertname":"Old","i":"3"}`, 48*s, 60*s) // it fires only while all nodes are down
+		p.sleepUntil(50 * s)
+		p.powerOff(p.nodes)
 
-		p.until(63 * s)
-		p.on(p.nodes)
-		p.until(64 * s)
-		p.send(`{"alertname":"Floor"}`, 0, 304*s)
-		p.send(`{"alertname":"Old","i":"2"}`, 64*s, 3600*s)
-		p.until(70 * s)
-		p.send(`{"alertname":"Unsaid"}`, 48*s, 3600*s)
-		p.until(80 * s)
-		p.send(`{"alertname":"Fires"}`, -s, 3600*s)
-		p.send(`{"alertname":"Roof"}`, -s, 3600*s)
-		p.until(300 * s)
+		p.sleepUntil(63 * s)
+		p.powerOn(p.nodes)
+		p.sleepUntil(64 * s)
+		p.postAlert(`{"alertname":"Floor"}`, 0, 304*s)
+		p.postAlert(`{"alertname":"Old","i":"2"}`, 64*s, 3600*s)
+		p.sleepUntil(70 * s)
+		p.postAlert(`{"alertname":"Unsaid"}`, 48*s, 3600*s)
+		p.sleepUntil(80 * s)
+		p.postAlert(`{"alertname":"Fires"}`, -s, 3600*s)
+		p.postAlert(`{"alertname":"Roof"}`, -s, 3600*s)
+		p.sleepUntil(300 * s)
 
-		first := message{"firing", 1, 2 * s, 4 * s}
-		p.wants("Stays", "I11: it was notified, and keeps firing", first)
-		p.wants("Ends", "I11: it had not been resolved before", first, message{"resolved", 1, 63 * s, 73 * s})
-		p.wants("Lapses", "its source gets another minute to refresh it", first, message{"resolved", 1, 123 * s, 123*s + interval})
-		p.wants("Fires", "I17: its source could not refresh it while all were down", first)
-		p.wants("Roof", "I17: the same, and it inhibits", first)
-		p.wants("Floor", "inhibition holds from the first flush")
-		p.wants("Old", "I11: a new alert waits for a group interval since the last notification, and no longer",
-			message{"firing", 1, 42 * s, 43 * s}, message{"firing", 2, 42*s + interval, 44*s + interval})
-		p.wants("Unsaid", "it was not notified before, and its source has refreshed it", message{"firing", 1, 70 * s, 74 * s})
+		first := wantedNotification{"firing", 1, 2 * s, 4 * s}
+		p.expectNotifications("Stays", "I11: a restart does not repeat a notification", first)
+		p.expectNotifications("Ends", "I11: the resolution had not been notified before the power cut", first, wantedNotification{"resolved", 1, 63 * s, 73 * s})
+		p.expectNotifications("Lapses", "an alert that timed out during the outage gets another minute to be refreshed", first, wantedNotification{"resolved", 1, 123 * s, 123*s + interval})
+		p.expectNotifications("Fires", "I17: an alert survives an outage during which it could not be refreshed", first)
+		p.expectNotifications("Roof", "I17: an inhibiting alert survives an outage during which it could not be refreshed", first)
+		p.expectNotifications("Floor", "inhibition applies from the first flush after the restart")
+		p.expectNotifications("Old", "I11: a new alert waits for a group interval since the last notification, and no longer",
+			wantedNotification{"firing", 1, 42 * s, 43 * s}, wantedNotification{"firing", 2, 42*s + interval, 44*s + interval})
+		p.expectNotifications("Unsaid", "an alert that was not notified before the power cut is notified once it is refreshed", wantedNotification{"firing", 1, 70 * s, 74 * s})
 	})
 }
 
-// A node that restarts with alerts that the others have long forgotten causes no notification
-// (I17).
+// A node that restarts with alerts that the other nodes have long since deleted causes no
+// notification (I17).
 func TestStaleNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s = time.Second
-		p := newPower(t, func(n *labNode) { n.opts.Settings.Alerts.GCInterval = time.Minute })
+		p := newPowerCutCluster(t, func(n *testNode) { n.opts.Settings.Alerts.GCInterval = time.Minute })
 		stale := p.nodes[2:]
-		p.send(`{"alertname":"Known"}`, -s, 60*s)
-		p.send(`{"alertname":"Group","i":"1"}`, -s, 3600*s)
-		p.until(9 * s)
-		p.send(`{"alertname":"Blip"}`, 9*s, 69*s)
-		p.send(`{"alertname":"Group","i":"2"}`, 9*s, 69*s)
-		p.until(10 * s)
-		p.off(stale)
-		p.send(`{"alertname":"Blip"}`, 9*s, 10*s)
-		p.send(`{"alertname":"Group","i":"2"}`, 9*s, 10*s)
-		p.until(30 * s)
-		p.send(`{"alertname":"Known"}`, -s, 30*s)
-		p.until(80 * s)
-		p.on(stale)
-		p.until(175 * s)
+		p.postAlert(`{"alertname":"Known"}`, -s, 60*s)
+		p.postAlert(`{"alertname":"Group","i":"1"}`, -s, 3600*s)
+		p.sleepUntil(9 * s)
+		p.postAlert(`{"alertname":"Blip"}`, 9*s, 69*s)
+		p.postAlert(`{"alertname":"Group","i":"2"}`, 9*s, 69*s)
+		p.sleepUntil(10 * s)
+		p.powerOff(stale)
+		p.postAlert(`{"alertname":"Blip"}`, 9*s, 10*s)
+		p.postAlert(`{"alertname":"Group","i":"2"}`, 9*s, 10*s)
+		p.sleepUntil(30 * s)
+		p.postAlert(`{"alertname":"Known"}`, -s, 30*s)
+		p.sleepUntil(80 * s)
+		p.powerOn(stale)
+		p.sleepUntil(175 * s)
 
-		first := message{"firing", 1, 2 * s, 4 * s}
-		p.wants("Known", "it was resolved while the node was down", first, message{"resolved", 1, 30 * s, 64 * s})
-		p.wants("Blip", "it resolved before its first notification")
-		p.wants("Group", "the same, beside an alert that keeps firing", first, message{"firing", 2, 30 * s, 35 * s})
+		first := wantedNotification{"firing", 1, 2 * s, 4 * s}
+		p.expectNotifications("Known", "the alert resolved while the node was down", first, wantedNotification{"resolved", 1, 30 * s, 64 * s})
+		p.expectNotifications("Blip", "the alert resolved before its first notification")
+		p.expectNotifications("Group", "one alert resolved before its first notification, in a group with another that keeps firing", first, wantedNotification{"firing", 2, 30 * s, 35 * s})
 	})
 }

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// pods simulates a StatefulSet without volumes: a replaced pod keeps its name, but gets an empty
-// directory and a new address.
-type pods struct{ *lab }
+// statefulSet simulates a Kubernetes StatefulSet without volumes: a replaced pod keeps its name,
+// but gets an empty directory and a new address.
+type statefulSet struct{ *testCluster }
 
-func (p pods) start(i int, n *labNode) {
+func (p statefulSet) start(i int, n *testNode) {
 	n.opts.Settings.Raft.BootstrapExpect, n.opts.Settings.Cluster.Peers = 0, nil
 	for pod := range 3 {
 		n.opts.Settings.Cluster.Peers = append(n.opts.Settings.Cluster.Peers, fmt.Sprintf("am-%d:%d", pod, clusterPort))
@@ -22,12 +22,12 @@ func (p pods) start(i int, n *labNode) {
 	withTLS(n)
 	p.net.Name(n.opts.Settings.Cluster.PeerName, n.ip)
 	p.nodes[i] = n
-	p.lab.start(n)
+	p.testCluster.start(n)
 }
 
 // replace stops a pod and starts it again, as a rolling update does, and waits until it is
 // ready.
-func (p pods) replace(i int) {
+func (p statefulSet) replace(i int) {
 	p.t.Helper()
 	old := p.nodes[i]
 	if err := old.Close(context.Background()); err != nil {
@@ -37,7 +37,7 @@ func (p pods) replace(i int) {
 	p.awaitReady(p.nodes[i])
 }
 
-func (p pods) awaitReady(n *labNode) {
+func (p statefulSet) awaitReady(n *testNode) {
 	p.t.Helper()
 	waitFor(p.t, 75*time.Second, "a pod is ready", func() bool { return n.do(http.MethodGet, "/-/ready", "").Code == http.StatusOK })
 }
@@ -46,7 +46,7 @@ func (p pods) awaitReady(n *labNode) {
 // notification.
 func TestRollingUpdateWithoutVolumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := pods{newPartitionedLab(t, 3)}
+		p := statefulSet{newPartitionedCluster(t, 3)}
 		p.net.Heal()
 		for i, n := range p.nodes {
 			p.start(i, n)
@@ -57,7 +57,7 @@ func TestRollingUpdateWithoutVolumes(t *testing.T) {
 		silence := fmt.Sprintf(`{"matchers":[{"name":"alertname","value":"Quiet","isRegex":false}],"startsAt":%q,"endsAt":%q,"createdBy":"ann","comment":"known"}`,
 			time.Now().Format(time.RFC3339), time.Now().Add(time.Hour).Format(time.RFC3339))
 		if w := p.nodes[0].do(http.MethodPost, "/api/v2/silences", silence); w.Code != http.StatusOK {
-			t.Fatalf("silence: %d %s", w.Code, w.Body)
+			t.Fatalf("POST silences = %d %s, want 200", w.Code, w.Body)
 		}
 		ends := time.Now().Add(time.Hour)
 		post := func() {
@@ -69,12 +69,12 @@ func TestRollingUpdateWithoutVolumes(t *testing.T) {
 		for i := 2; i >= 0; i-- {
 			p.replace(i)
 			if q := p.nodes[i].Cluster().Peers.Quorum(); q.Voters != 3 || q.Reachable != 3 || !q.Held {
-				t.Fatalf("am-%d is ready, and the quorum is %+v", i, q)
+				t.Fatalf("am-%d is ready with quorum %+v, want 3 reachable voters", i, q)
 			}
 			post()
 		}
 		time.Sleep(time.Minute)
-		if fires, quiet := p.inbox.about("Fires", "firing"), p.inbox.about("Quiet", "firing"); len(fires) != 1 || len(quiet) != 0 {
+		if fires, quiet := p.receiver.notificationsFor("Fires", "firing"), p.receiver.notificationsFor("Quiet", "firing"); len(fires) != 1 || len(quiet) != 0 {
 			t.Errorf("notified %d times for the firing alert and %d times for the silenced one; want 1 and 0", len(fires), len(quiet))
 		}
 		if c := p.nodes[0].Machine().View().Config(); c == nil || c.Rev != 1 {

@@ -53,11 +53,11 @@ func TestReceiverResponsesAreRedacted(t *testing.T) {
 		"[{url_file: %[1]s/url, http_config: {basic_auth: {username: me, password_file: %[1]s/password}}}]}]\n", dir))
 	var log lockedBuffer
 	o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	n := open(t, o)
+	n := openNode(t, o)
 	postOne(t, n, "A")
 	var history string
-	for late := time.Now().Add(realTimeout); !strings.Contains(history, "Cannot POST"); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(late) {
+	for deadline := time.Now().Add(realTimeout); !strings.Contains(history, "Cannot POST"); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
 			t.Fatalf("the history has no response: %s", history)
 		}
 		w := httptest.NewRecorder()
@@ -65,23 +65,23 @@ func TestReceiverResponsesAreRedacted(t *testing.T) {
 		history = w.Body.String()
 	}
 	closeNode(t, n)
-	kept, files := map[string]string{"the history": history, "the log": log.String()}, 0
+	outputs, files := map[string]string{"the history": history, "the log": log.String()}, 0
 	err := filepath.WalkDir(o.Settings.DataDir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return err
 		}
 		text, err := os.ReadFile(path)
-		kept[path] = string(text)
+		outputs[path] = string(text)
 		files += min(1, bytes.Count(text, []byte("Cannot POST")))
 		return err
 	})
-	if err != nil || files == 0 || !strings.Contains(kept["the log"], "Cannot POST") {
-		t.Errorf("%v, the response is in %d files, the log is %s", err, files, kept["the log"])
+	if err != nil || files == 0 || !strings.Contains(outputs["the log"], "Cannot POST") {
+		t.Errorf("want the receiver's response in a file and in the log; got error %v, %d files, log %s", err, files, outputs["the log"])
 	}
-	for where, text := range kept {
+	for source, text := range outputs {
 		for _, secret := range []string{"hushpa", "bWU6aHVzaH"} { // me:hush
 			if at := strings.Index(text, secret); at >= 0 {
-				t.Errorf("%s has a secret: %q", where, text[max(0, at-100):min(len(text), at+50)])
+				t.Errorf("%s has a secret: %q", source, text[max(0, at-100):min(len(text), at+50)])
 			}
 		}
 	}
@@ -122,38 +122,38 @@ receivers:
         auth_password: PLANTED-mail
 `
 
-// Secrets of the configuration, of tokens and of records appear in no response and in no log line,
-// although every receiver fails with them.
+// Secrets from the configuration, from tokens and from records appear in no response and in no log
+// line, even though every notification that uses them fails.
 func TestSecretsAreNeverRevealed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
-		l := newLabWith(t, 2, func(n *labNode) {
+		tc := newTestClusterWith(t, 2, func(n *testNode) {
 			registry := prometheus.NewRegistry()
 			n.opts.Registerer, n.opts.Gatherer = registry, registry
 			n.opts.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		})
-		a := l.nodes[0]
+		a := tc.nodes[0]
 		body, err := json.Marshal(map[string]string{"yaml": secretConfig, "author": "ann"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // so that there is a difference to show
 			if w := a.do("POST", "/api/tocsin/v1/config", string(body)); w.Code != http.StatusOK {
-				t.Fatalf("apply: %d %s", w.Code, w.Body)
+				t.Fatalf("POST config = %d %s, want 200", w.Code, w.Body)
 			}
 			body = bytes.ReplaceAll(body, []byte("PLANTED-"), []byte("PLANTED-2-"))
 		}
-		secret := l.token(a, "ann", "admin", 0)
+		secret := tc.issueToken(a, "ann", "admin", 0)
 		for _, kind := range []model.RecordKind{model.RecordPKI, model.RecordJoinToken, model.RecordAPIToken, model.RecordBackup} {
 			put := command.PutRecord{Record: kind, Name: "planted", Body: []byte("PLANTED-record")}
 			if _, err := a.Cluster().Raft.ProposeAs(t.Context(), model.Actor{Name: "local"}, put); err != nil {
 				t.Fatal(err)
 			}
 		}
-		l.post(`{"alertname":"x"}`, time.Now().Add(time.Hour))
+		tc.post(`{"alertname":"x"}`, time.Now().Add(time.Hour))
 		time.Sleep(time.Minute)
-		wrong := secret[:len(secret)-3] + "xxx"
-		a.doRemote("GET", "/api/v2/status", "", "Authorization", "Bearer "+wrong)
+		wrongToken := secret[:len(secret)-3] + "xxx"
+		a.doRemote("GET", "/api/v2/status", "", "Authorization", "Bearer "+wrongToken)
 		// Validation errors must not reveal secrets either.
 		broken := strings.ReplaceAll(secretConfig, "smtp_auth_password: PLANTED-smtp", "smtp_auth_password: [PLANTED-smtp]")
 		if body, err = json.Marshal(map[string]string{"yaml": broken}); err != nil {
@@ -170,28 +170,28 @@ func TestSecretsAreNeverRevealed(t *testing.T) {
 				continue // a backup is the state itself
 			}
 			path = strings.NewReplacer(":rev", "2", ":silenceID", "x", ":sid", "x").Replace(path)
-			for _, n := range l.nodes {
+			for _, n := range tc.nodes {
 				w := n.doRemote(method, path, "", "Authorization", "Bearer "+secret)
 				responses[n.ip+" "+route] = w.Body.String()
 				if w.Code == http.StatusUnauthorized || w.Code == http.StatusForbidden {
-					t.Errorf("%s: %d %s", route, w.Code, w.Body)
+					t.Errorf("%s = %d %s, want the admin token to be accepted", route, w.Code, w.Body)
 				}
 			}
 		}
 		responses["the log"] = log.String()
-		for where, text := range responses {
-			for _, s := range []string{"PLANTED", secret[20:], wrong[20:]} {
+		for source, text := range responses {
+			for _, s := range []string{"PLANTED", secret[20:], wrongToken[20:]} {
 				if i := strings.Index(text, s); i >= 0 {
-					t.Errorf("%s has a secret: …%s…", where, text[max(0, i-120):min(len(text), i+60)])
+					t.Errorf("%s has a secret: …%s…", source, text[max(0, i-120):min(len(text), i+60)])
 				}
 			}
 		}
-		for what, want := range map[string]string{
+		for source, want := range map[string]string{
 			"the log": "Notification failed", a.ip + " GET /api/tocsin/v1/config": "slack_configs", a.ip + " GET /api/tocsin/v1/audit": "api_token.create",
 			a.ip + " GET /api/tocsin/v1/deliveries": "team", a.ip + " GET /api/tocsin/v1/tokens": `"ann"`,
 		} {
-			if !strings.Contains(responses[what], want) {
-				t.Errorf("%s lacks %q, so the test proves nothing: %.300s", what, want, responses[what])
+			if !strings.Contains(responses[source], want) {
+				t.Errorf("%s lacks %q, so the test proves nothing: %.300s", source, want, responses[source])
 			}
 		}
 	})

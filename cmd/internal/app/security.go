@@ -20,11 +20,11 @@ func (n *Node) clusterSecurity() (cluster.Security, error) {
 	s.Proofs = n.proofs.Proofs
 	c := &n.opts.Settings.Cluster
 	if c.TLSConfigFile != "" {
-		own, err := n.ownCertificates(c.TLSConfigFile)
+		certs, err := n.loadExternalCerts(c.TLSConfigFile)
 		if err != nil {
 			return s, err
 		}
-		s.Own = own
+		s.Own = certs
 	}
 	if c.JoinTokenFile == "" {
 		return s, nil
@@ -48,10 +48,10 @@ func (n *Node) clusterSecurity() (cluster.Security, error) {
 	return s, err
 }
 
-// ownCertificates loads --cluster.tls-config. As with Alertmanager, a new node does not start if
+// loadExternalCerts loads --cluster.tls-config. As with Alertmanager, a new node does not start if
 // the file is unusable, so that the person who installs it sees the error. A node that has a
 // configuration starts anyway, and notifies without a quorum until the files are restored.
-func (n *Node) ownCertificates(path string) (*pki.ExternalCerts, error) {
+func (n *Node) loadExternalCerts(path string) (*pki.ExternalCerts, error) {
 	n.tlsFile = tlsfile.New(path)
 	err := n.tlsFile.Check()
 	if err != nil && n.machine.View().Config() == nil {

@@ -90,13 +90,13 @@ func writePEM(t *testing.T, dir, name, kind string, der []byte) {
 	}
 }
 
-// onLoopback opens a node on the real network, after change has modified its settings.
-func onLoopback(t *testing.T, change func(*app.Settings)) (*app.Node, error) {
+// openOnLoopback opens a node on the real network, after configure has modified its settings.
+func openOnLoopback(t *testing.T, configure func(*app.Settings)) (*app.Node, error) {
 	t.Helper()
-	return onLoopbackWith(t, nil, change)
+	return openOnLoopbackWithLogger(t, nil, configure)
 }
 
-func onLoopbackWith(t *testing.T, logger *slog.Logger, change func(*app.Settings)) (*app.Node, error) {
+func openOnLoopbackWithLogger(t *testing.T, logger *slog.Logger, configure func(*app.Settings)) (*app.Node, error) {
 	t.Helper()
 	s := app.DefaultSettings()
 	s.DataDir = t.TempDir()
@@ -105,7 +105,7 @@ func onLoopbackWith(t *testing.T, logger *slog.Logger, change func(*app.Settings
 		t.Fatal(err)
 	}
 	s.Cluster.ListenAddress, s.Raft.ListenAddress = "127.0.0.1:0", "127.0.0.1:0"
-	change(&s)
+	configure(&s)
 	n, err := app.Open(t.Context(), app.Options{Settings: s, Logger: logger, Overrides: app.Overrides{NoWeb: true}})
 	if err == nil {
 		t.Cleanup(func() { _ = n.Close(context.Background()) })
@@ -114,23 +114,25 @@ func onLoopbackWith(t *testing.T, logger *slog.Logger, change func(*app.Settings
 }
 
 func TestOwnCertificatesBetweenNodes(t *testing.T) {
-	own := writeOwnPKI(t)
+	tlsConfig := writeOwnPKI(t)
 	var log logBuffer
-	a, err := onLoopbackWith(t, slog.New(slog.NewTextHandler(&log, nil)), func(s *app.Settings) { s.Cluster.TLSConfigFile = own })
+	a, err := openOnLoopbackWithLogger(t, slog.New(slog.NewTextHandler(&log, nil)), func(s *app.Settings) { s.Cluster.TLSConfigFile = tlsConfig })
 	if err != nil {
 		t.Fatal(err)
 	}
 	<-a.Ready()
-	b, err := onLoopback(t, func(s *app.Settings) { s.Cluster.TLSConfigFile, s.Cluster.Peers = own, []string{a.GossipAddress()} })
+	b, err := openOnLoopback(t, func(s *app.Settings) {
+		s.Cluster.TLSConfigFile, s.Cluster.Peers = tlsConfig, []string{a.GossipAddress()}
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	<-b.Ready()
 	if x, y := a.Cluster().Status().Cluster.ID, b.Cluster().Status().Cluster.ID; x != y || x == "" {
-		t.Errorf("clusters %q and %q", x, y)
+		t.Errorf("cluster IDs are %q and %q, want the same", x, y)
 	}
 	if s := b.Cluster().CA.Security(t.Context()); !s.Own || s.Certificate == nil {
-		t.Errorf("security %+v", s)
+		t.Errorf("Security() = %+v, want the operator's own certificate", s)
 	}
 	// A client without a certificate is refused, and that is logged, because certificates expire
 	// unnoticed.
@@ -141,19 +143,19 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 			t.Error("a client without a certificate got a response")
 		}
 	}
-	for end := time.Now().Add(realTimeout); !strings.Contains(log.String(), "provide a certificate"); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
+	for deadline := time.Now().Add(realTimeout); !strings.Contains(log.String(), "provide a certificate"); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
 			t.Fatalf("the refusal was not logged:\n%s", log.String())
 		}
 	}
 	// A node with certificates from Tocsin's own CA cannot join.
-	c, err := onLoopback(t, func(s *app.Settings) { s.Cluster.Peers = []string{a.GossipAddress()} })
+	c, err := openOnLoopback(t, func(s *app.Settings) { s.Cluster.Peers = []string{a.GossipAddress()} })
 	if err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(realTimeout); !strings.Contains(c.Cluster().Status().Node.Waiting, "tls"); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("the node without them is %+v", c.Cluster().Status())
+	for deadline := time.Now().Add(realTimeout); !strings.Contains(c.Cluster().Status().Node.Waiting, "tls"); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("status of a node without the operator's certificates = %+v, want it to be waiting because of TLS", c.Cluster().Status())
 		}
 	}
 	if len(a.Cluster().Status().Peers) > 3 || a.Cluster().Peers.Quorum().Voters > 2 {
@@ -170,14 +172,14 @@ func TestBadSecurityFlags(t *testing.T) {
 		}
 		return path
 	}
-	good := writeOwnPKI(t)
-	b, err := os.ReadFile(good)
+	validConfig := writeOwnPKI(t)
+	b, err := os.ReadFile(validConfig)
 	if err != nil {
 		t.Fatal(err)
 	}
-	from := func(name, old, new string) string {
-		path := filepath.Join(filepath.Dir(good), name)
-		if err := os.WriteFile(path, []byte(strings.Replace(string(b), old, new, 1)), 0o600); err != nil {
+	writeEdited := func(name, oldText, newText string) string {
+		path := filepath.Join(filepath.Dir(validConfig), name)
+		if err := os.WriteFile(path, []byte(strings.Replace(string(b), oldText, newText, 1)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return path
@@ -186,15 +188,15 @@ func TestBadSecurityFlags(t *testing.T) {
 		"no such file":                 {token: filepath.Join(dir, "none")},
 		"a token begins with":          {token: write("noise", "hello")},
 		"mistyped":                     {token: write("typo", "tocsin-join-1-aaaa")},
-		"mutually exclusive":           {token: write("both", "x"), tls: good},
+		"mutually exclusive":           {token: write("both", "x"), tls: validConfig},
 		"no tls_server_config":         {tls: write("empty", "{}")},
-		"client_ca_file":               {tls: from("noca.yml", "  client_ca_file: ca.pem\n  client_auth_type: VerifyClientCertIfGiven\n", "")},
-		"name this node's certificate": {tls: from("noclient.yml", "tls_client_config:\n  cert_file: node.pem\n  key_file: node.key\n", "tls_client_config:\n")},
-		"field nonsense not found":     {tls: from("strict.yml", "tls_server_config:", "nonsense: 1\ntls_server_config:")},
+		"client_ca_file":               {tls: writeEdited("noca.yml", "  client_ca_file: ca.pem\n  client_auth_type: VerifyClientCertIfGiven\n", "")},
+		"name this node's certificate": {tls: writeEdited("noclient.yml", "tls_client_config:\n  cert_file: node.pem\n  key_file: node.key\n", "tls_client_config:\n")},
+		"field nonsense not found":     {tls: writeEdited("strict.yml", "tls_server_config:", "nonsense: 1\ntls_server_config:")},
 	} {
-		_, err := onLoopback(t, func(s *app.Settings) { s.Cluster.JoinTokenFile, s.Cluster.TLSConfigFile = c.token, c.tls })
+		_, err := openOnLoopback(t, func(s *app.Settings) { s.Cluster.JoinTokenFile, s.Cluster.TLSConfigFile = c.token, c.tls })
 		if err == nil || !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%v, want %q in it", err, want)
+			t.Errorf("Open = %v, want an error that contains %q", err, want)
 		}
 	}
 }
@@ -202,32 +204,32 @@ func TestBadSecurityFlags(t *testing.T) {
 // A member starts without its certificates, reports that, and recovers when they are restored. A
 // new node does not start.
 func TestMissingOwnCertificates(t *testing.T) {
-	own := writeOwnPKI(t)
-	text, err := os.ReadFile(own)
+	tlsConfig := writeOwnPKI(t)
+	text, err := os.ReadFile(tlsConfig)
 	if err != nil {
 		t.Fatal(err)
 	}
-	path, dir := strings.Replace(own, "tls.yml", "tls-b.yml", 1), t.TempDir()
-	put := func() {
+	path, dir := strings.Replace(tlsConfig, "tls.yml", "tls-b.yml", 1), t.TempDir()
+	writeTLSConfig := func() {
 		if err := os.WriteFile(path, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	a, err := onLoopback(t, func(s *app.Settings) { s.Cluster.TLSConfigFile = own })
+	a, err := openOnLoopback(t, func(s *app.Settings) { s.Cluster.TLSConfigFile = tlsConfig })
 	if err != nil {
 		t.Fatal(err)
 	}
 	<-a.Ready()
 	var log logBuffer
 	start := func() (*app.Node, error) {
-		return onLoopbackWith(t, slog.New(slog.NewTextHandler(&log, nil)), func(s *app.Settings) {
+		return openOnLoopbackWithLogger(t, slog.New(slog.NewTextHandler(&log, nil)), func(s *app.Settings) {
 			s.DataDir, s.Cluster.TLSConfigFile, s.Cluster.Peers = dir, path, []string{a.GossipAddress()}
 		})
 	}
 	if _, err := start(); err == nil || !strings.Contains(err.Error(), "no such file") || !strings.Contains(err.Error(), "tls-b.yml") || !strings.Contains(err.Error(), "put the file in place") {
-		t.Fatalf("a new node without the file: %v", err)
+		t.Fatalf("starting a new node without the file = %v, want an error that names the file and the fix", err)
 	}
-	put()
+	writeTLSConfig()
 	b, err := start()
 	if err != nil {
 		t.Fatal(err)
@@ -244,39 +246,39 @@ func TestMissingOwnCertificates(t *testing.T) {
 	}
 	responses := b.Examine(t.Context())
 	if len(responses) == 0 || responses[0].Facts == nil || !strings.Contains(responses[0].Facts.TLSProblem, "tls-b.yml") || responses[0].Facts.Cluster.Quorum.Held {
-		t.Errorf("Examine() = %+v", responses)
+		t.Errorf("Examine() = %+v, want a TLS problem that names tls-b.yml, and no quorum", responses)
 	}
 	if !strings.Contains(log.String(), "Failed to load --cluster.tls-config") {
-		t.Errorf("nothing in the log:\n%s", log.String())
+		t.Errorf("the log does not report the missing file:\n%s", log.String())
 	}
 	if status := statusOf(t, b); !strings.Contains(status, "tls-b.yml") {
-		t.Errorf("its status is %s", status)
+		t.Errorf("status = %s, want it to name tls-b.yml", status)
 	}
-	put()
-	for end := time.Now().Add(realTimeout); !b.Cluster().Status().Cluster.Quorum.Held; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("the file is back, and the node is %+v", b.Cluster().Status())
+	writeTLSConfig()
+	for deadline := time.Now().Add(realTimeout); !b.Cluster().Status().Cluster.Quorum.Held; time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("no quorum after the file was restored; status: %+v", b.Cluster().Status())
 		}
 	}
 }
 
-// TestStatusNeedsNoDisk checks I15. Opening a pipe without a writer blocks like a file on a hung
-// disk.
+// TestStatusNeedsNoDisk checks that the status responds while the disk hangs (I15). Opening a pipe
+// without a writer blocks like a file on a hung disk.
 func TestStatusNeedsNoDisk(t *testing.T) {
-	own := writeOwnPKI(t)
-	n, err := onLoopback(t, func(s *app.Settings) { s.Cluster.TLSConfigFile = own })
+	tlsConfig := writeOwnPKI(t)
+	n, err := openOnLoopback(t, func(s *app.Settings) { s.Cluster.TLSConfigFile = tlsConfig })
 	if err != nil {
 		t.Fatal(err)
 	}
 	<-n.Ready()
-	if err := os.Remove(own); err != nil {
+	if err := os.Remove(tlsConfig); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Mkfifo(own, 0o600); err != nil {
+	if err := syscall.Mkfifo(tlsConfig, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { // unblock the reader
-		if f, err := os.OpenFile(own, os.O_RDWR, 0); err == nil {
+		if f, err := os.OpenFile(tlsConfig, os.O_RDWR, 0); err == nil {
 			_ = f.Close()
 		}
 	})
@@ -285,10 +287,10 @@ func TestStatusNeedsNoDisk(t *testing.T) {
 	select {
 	case status := <-statuses:
 		if !strings.Contains(status, `"held":true`) || strings.Contains(status, "warnings") {
-			t.Errorf("the status is %s", status)
+			t.Errorf("status = %s, want a quorum and no warnings", status)
 		}
 	case <-time.After(realTimeout):
-		t.Error("the status waits for the disk")
+		t.Error("the status request is blocked by the disk")
 	}
 }
 
@@ -299,17 +301,18 @@ func statusOf(t *testing.T, n *app.Node) string {
 	return w.Body.String()
 }
 
-// A node that waits for its peers has no quorum. Admitting a peer bootstraps the cluster there.
+// A node that is still waiting for its peers has no quorum with which to record an admission.
+// Admitting a peer therefore makes that node bootstrap the cluster.
 func TestAdmitOnNodeWithoutCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 0)
-		n := l.newNode(0, 3, filepath.Join(t.TempDir(), "alertmanager.yml"))
-		n.writeConfig(t, labConfig)
+		tc := newTestCluster(t, 0)
+		n := tc.newNode(0, 3, filepath.Join(t.TempDir(), "alertmanager.yml"))
+		n.writeConfig(t, testConfig)
 		withTLS(n)
-		l.nodes = append(l.nodes, n)
-		l.start(n)
+		tc.nodes = append(tc.nodes, n)
+		tc.start(n)
 		time.Sleep(5 * time.Second)
 		n.mustDo(t, http.MethodPost, "/api/tocsin/v1/raft/admit", `{"address":"10.0.0.2:9094"}`)
-		l.awaitOneCluster(n)
+		tc.awaitOneCluster(n)
 	})
 }

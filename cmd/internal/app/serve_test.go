@@ -28,7 +28,7 @@ func TestStopWhileStarting(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := serve(ctx, &logBuffer{}); err != nil {
-		t.Errorf("stopped before the start: %v", err)
+		t.Errorf("Serve with a canceled context = %v, want nil", err)
 	}
 
 	ctx, cancel = context.WithCancel(t.Context())
@@ -39,13 +39,13 @@ func TestStopWhileStarting(t *testing.T) {
 	go func() { stopped <- serve(ctx, &log) }()
 	for !strings.Contains(log.String(), "level=") {
 		if time.Since(began) > realTimeout {
-			t.Fatal("it does not start")
+			t.Fatal("the node logged nothing, so it has not started")
 		}
 		time.Sleep(time.Millisecond)
 	}
 	cancel()
 	if err := <-stopped; err != nil || strings.Contains(log.String(), "level=ERROR") {
-		t.Errorf("stopped while waiting: %v\n%s", err, log.String())
+		t.Errorf("Serve canceled while waiting for its cluster = %v, want nil and no logged errors:\n%s", err, log.String())
 	}
 
 	// Other startup errors are still returned.
@@ -55,15 +55,15 @@ func TestStopWhileStarting(t *testing.T) {
 	}
 }
 
-// An empty --cluster.peer is ignored next to others, and never makes a new node bootstrap a
-// cluster.
+// An empty --cluster.peer never makes a new node bootstrap a cluster. A member ignores it with a
+// warning.
 func TestEmptyPeers(t *testing.T) {
 	dir := t.TempDir()
 	start := func(log *logBuffer, peers ...string) (*app.Node, error) {
-		return onLoopbackWith(t, slog.New(slog.NewTextHandler(log, nil)), func(s *app.Settings) { s.DataDir, s.Cluster.Peers = dir, peers })
+		return openOnLoopbackWithLogger(t, slog.New(slog.NewTextHandler(log, nil)), func(s *app.Settings) { s.DataDir, s.Cluster.Peers = dir, peers })
 	}
 	if _, err := start(&logBuffer{}, "", ""); err == nil || !strings.Contains(err.Error(), "--cluster.peer is empty: set it to the HOST:PORT") {
-		t.Fatalf("a new node with an empty peer: %v", err)
+		t.Fatalf("starting a new node with only empty peers = %v, want an error about --cluster.peer", err)
 	}
 	n, err := start(&logBuffer{})
 	if err != nil {
@@ -75,11 +75,11 @@ func TestEmptyPeers(t *testing.T) {
 	}
 	var log logBuffer
 	if n, err = start(&log, ""); err != nil {
-		t.Fatalf("a member with an empty peer: %v", err)
+		t.Fatalf("starting a member with an empty peer = %v, want nil", err)
 	}
 	<-n.Ready()
 	if !strings.Contains(log.String(), "Ignoring empty --cluster.peer") || strings.Contains(log.String(), "Ignoring invalid peer address") {
-		t.Errorf("log:\n%s", log.String())
+		t.Errorf("want only the warning about an empty peer in the log:\n%s", log.String())
 	}
 }
 
@@ -90,12 +90,12 @@ func TestFirstConfigurationNeedsItsFiles(t *testing.T) {
 	hook, file := filepath.Join(dir, "hook"), filepath.Join(dir, "c.yml")
 	writeFile(t, file, "route: {receiver: x}\nreceivers:\n  - name: x\n    webhook_configs:\n      - url_file: "+hook+"\n")
 	start := func() (*app.Node, error) {
-		return onLoopback(t, func(s *app.Settings) { s.DataDir, s.ConfigFile = filepath.Join(dir, "data"), file })
+		return openOnLoopback(t, func(s *app.Settings) { s.DataDir, s.ConfigFile = filepath.Join(dir, "data"), file })
 	}
 	_, err := start()
 	if err == nil || !strings.Contains(err.Error(), "cannot be the first configuration") ||
 		!strings.Contains(err.Error(), file+":5:19: read file: open "+hook) || !strings.Contains(err.Error(), "create the file on every node") {
-		t.Fatalf("the node bootstraps a cluster without a file that it needs: %v", err)
+		t.Fatalf("starting without a file that the configuration needs = %v, want an error that names the file and the fix", err)
 	}
 	writeFile(t, hook, "http://127.0.0.1:1/")
 	n, err := start()
@@ -110,24 +110,24 @@ func TestFirstConfigurationNeedsItsFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := start(); err != nil {
-		t.Errorf("a node that has a version does not start without a file: %v", err)
+		t.Errorf("restarting a member without the file = %v, want nil", err)
 	}
 }
 
-// A node that waits for its cluster notifies by its own file, so it never starts with an invalid
-// one.
-func TestBadFileEndsTheStartWithPeers(t *testing.T) {
+// A node that waits for its cluster notifies using its own configuration file, so it refuses to
+// start if that file is invalid.
+func TestInvalidFileFailsStartupWithPeers(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "c.yml")
 	start := func(yaml string) (*app.Node, error) {
 		writeFile(t, file, yaml)
-		return onLoopback(t, func(s *app.Settings) {
+		return openOnLoopback(t, func(s *app.Settings) {
 			s.DataDir, s.ConfigFile, s.Cluster.Peers = filepath.Join(dir, "data"), file, []string{"127.0.0.1:1"}
 		})
 	}
 	for range 2 {
 		if _, err := start("route: {receiver: x}\n"); err == nil || !strings.Contains(err.Error(), file+":1:") {
-			t.Fatalf("a bad file: %v", err)
+			t.Fatalf("starting with an invalid file = %v, want an error with its position", err)
 		}
 		n, err := start("route: {receiver: x}\nreceivers: [{name: x}]\n")
 		if err != nil {

@@ -100,8 +100,8 @@ type RaftSettings struct {
 	// ListenAddress is an optional second host:port, for all traffic except gossip.
 	ListenAddress    string
 	AdvertiseAddress string
-	// BootstrapExpect is the number of nodes that bootstrap a new cluster. 0 means this node and all that
-	// ClusterSettings.Peers names.
+	// BootstrapExpect is the number of nodes that bootstrap a new cluster. 0 means this node plus
+	// all nodes in ClusterSettings.Peers.
 	BootstrapExpect int
 }
 
@@ -144,8 +144,8 @@ func DefaultSettings() Settings {
 	}
 }
 
-// AdminSocket returns the path of the admin socket, or "" if it is disabled.
-func (s *Settings) AdminSocket() string {
+// adminSocketPath returns the path of the admin socket, or "" if it is disabled.
+func (s *Settings) adminSocketPath() string {
 	path := s.Web.AdminSocket
 	if path == "" || filepath.IsAbs(path) {
 		return path

@@ -44,13 +44,15 @@ type deadlineListener interface {
 	SetDeadline(time.Time) error
 }
 
-// borrowedListener is a listener whose Close only interrupts Accept. One goroutine calls Accept.
+// borrowedListener is a listener whose Close only interrupts Accept, and leaves the socket open.
+// Only one goroutine may call Accept.
 type borrowedListener struct {
 	deadlineListener
 	paused atomic.Bool
-	// parked is closed when Accept has seen paused. closed is closed by Close.
-	parked, closed  chan struct{}
-	park, closeOnce sync.Once
+	// parked is closed once Accept has noticed the pause and stopped accepting. closed is closed by
+	// Close.
+	parked, closed      chan struct{}
+	parkOnce, closeOnce sync.Once
 }
 
 // Accept implements net.Listener.
@@ -60,7 +62,7 @@ func (l *borrowedListener) Accept() (net.Conn, error) {
 			return c, err
 		}
 	}
-	l.park.Do(func() { close(l.parked) })
+	l.parkOnce.Do(func() { close(l.parked) })
 	<-l.closed
 	return nil, net.ErrClosed
 }

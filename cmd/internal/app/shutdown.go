@@ -17,8 +17,8 @@ type closers struct {
 
 type closer struct {
 	name string
-	// timeout is the deadline of the context of close. If close has not returned closeGraceTimeout
-	// later, it is abandoned.
+	// timeout limits the context that is passed to the close function. If the function has not
+	// returned closeGraceTimeout after that, it is abandoned.
 	timeout time.Duration
 	close   func(context.Context) error
 }

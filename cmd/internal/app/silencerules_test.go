@@ -11,54 +11,55 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ruledSilence returns the JSON of a silence that starts now and has one annotation.
-func ruledSilence(alertname, name, value string, length time.Duration) string {
+// silenceWithRule returns the JSON of a silence that starts now and has one annotation.
+func silenceWithRule(alertname, name, value string, length time.Duration) string {
 	return fmt.Sprintf(`{"matchers":[{"name":"alertname","value":%q,"isRegex":false}],"createdBy":"ann","comment":"x","startsAt":%q,"endsAt":%q,"annotations":{%q:%q}}`,
 		alertname, time.Now().Format(time.RFC3339), time.Now().Add(length).Format(time.RFC3339), name, value)
 }
 
-func (n *labNode) addRuled(t *testing.T, body string) string {
+func (n *testNode) postSilence(t *testing.T, body string) string {
 	t.Helper()
-	var made struct{ SilenceID string }
-	if err := json.Unmarshal([]byte(n.mustDo(t, "POST", "/api/v2/silences", body)), &made); err != nil {
+	var created struct{ SilenceID string }
+	if err := json.Unmarshal([]byte(n.mustDo(t, "POST", "/api/v2/silences", body)), &created); err != nil {
 		t.Fatal(err)
 	}
-	return made.SilenceID
+	return created.SilenceID
 }
 
-func (l *lab) wantState(t *testing.T, id string, want model.SilenceState, when string) {
+func (tc *testCluster) wantState(t *testing.T, id string, want model.SilenceState, when string) {
 	t.Helper()
-	for _, n := range l.nodes {
+	for _, n := range tc.nodes {
 		if s, ok := n.Machine().View().Silence(id); !ok || s.State(model.Millis(time.Now().UnixMilli())) != want {
 			t.Fatalf("%s: %s has %+v, want it %v", when, n.ip, s, want)
 		}
 	}
 }
 
-// A window begins and ends without a quorum, and the next is written at the heal.
+// A recurring silence's window begins and ends without a quorum. Its next window is written after
+// the partition heals.
 func TestWindowWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabWith(t, 3, func(*labNode) {})
+		tc := newTestClusterWith(t, 3, func(*testNode) {})
 		start := time.Now().UTC().Add(2 * time.Minute).Truncate(time.Minute)
-		body := ruledSilence("Disk", model.SilenceRepeat, start.Format("day 15:04"), time.Minute)
-		id := l.nodes[1].addRuled(t, body)
+		body := silenceWithRule("Disk", model.SilenceRepeat, start.Format("day 15:04"), time.Minute)
+		id := tc.nodes[1].postSilence(t, body)
 		time.Sleep(time.Second)
-		l.net.Split([]string{l.nodes[0].ip}, []string{l.nodes[1].ip, l.nodes[2].ip})
-		l.net.Split([]string{l.nodes[1].ip}, []string{l.nodes[2].ip})
+		tc.net.Split([]string{tc.nodes[0].ip}, []string{tc.nodes[1].ip, tc.nodes[2].ip})
+		tc.net.Split([]string{tc.nodes[1].ip}, []string{tc.nodes[2].ip})
 		time.Sleep(time.Until(start))
-		l.post(`{"alertname":"Disk"}`, start.Add(time.Hour))
+		tc.post(`{"alertname":"Disk"}`, start.Add(time.Hour))
 		time.Sleep(time.Minute)
-		if len(l.inbox.notifications()) > 0 {
-			t.Error("somebody was notified in the window")
+		if len(tc.receiver.notifications()) > 0 {
+			t.Error("an alert was notified during the silence's window")
 		}
-		waitFor(t, 30*time.Second, "a notification after the window", func() bool { return len(l.inbox.notifications()) > 0 })
-		if w := l.nodes[0].do("POST", "/api/v2/silences", ruledSilence("A", model.SilenceRepeat, "FREQ=DAILY", time.Hour)); w.Code != http.StatusServiceUnavailable {
-			t.Errorf("a new rule without a quorum: %d %s", w.Code, w.Body)
+		waitFor(t, 30*time.Second, "a notification after the window", func() bool { return len(tc.receiver.notifications()) > 0 })
+		if w := tc.nodes[0].do("POST", "/api/v2/silences", silenceWithRule("A", model.SilenceRepeat, "FREQ=DAILY", time.Hour)); w.Code != http.StatusServiceUnavailable {
+			t.Errorf("creating a recurring silence without a quorum = %d %s, want 503", w.Code, w.Body)
 		}
-		l.net.Heal()
+		tc.net.Heal()
 		time.Sleep(time.Minute)
-		l.wantState(t, id, model.SilencePending, "after the heal")
+		tc.wantState(t, id, model.SilencePending, "after the heal")
 	})
 }
 
@@ -67,35 +68,35 @@ func TestWindowWithoutQuorum(t *testing.T) {
 func TestWindowExpiredDuringPartition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabWith(t, 3, func(*labNode) {})
-		leader, others := l.leader()
-		id := others[0].addRuled(t, ruledSilence("Disk", model.SilenceRepeat, "FREQ=DAILY", 2*time.Minute))
-		l.net.Split([]string{others[0].ip}, []string{leader.ip, others[1].ip})
+		tc := newTestClusterWith(t, 3, func(*testNode) {})
+		leader, followers := tc.leader()
+		id := followers[0].postSilence(t, silenceWithRule("Disk", model.SilenceRepeat, "FREQ=DAILY", 2*time.Minute))
+		tc.net.Split([]string{followers[0].ip}, []string{leader.ip, followers[1].ip})
 		time.Sleep(30 * time.Second)
-		others[0].mustDo(t, "DELETE", "/api/v2/silence/"+id, "")
+		followers[0].mustDo(t, "DELETE", "/api/v2/silence/"+id, "")
 		time.Sleep(2 * time.Minute)
-		l.net.Heal()
+		tc.net.Heal()
 		time.Sleep(time.Minute)
-		l.wantState(t, id, model.SilenceExpired, "after the heal")
+		tc.wantState(t, id, model.SilenceExpired, "after the heal")
 	})
 }
 
 func TestSilenceUntilResolved(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabWith(t, 1, func(*labNode) {})
-		id := l.nodes[0].addRuled(t, ruledSilence("Disk", model.SilenceUntil, model.UntilResolved, 24*time.Hour))
-		l.post(`{"alertname":"Other"}`, time.Now().Add(time.Hour))
-		l.post(`{"alertname":"Disk"}`, time.Now().Add(11*time.Minute))
+		tc := newTestClusterWith(t, 1, func(*testNode) {})
+		id := tc.nodes[0].postSilence(t, silenceWithRule("Disk", model.SilenceUntil, model.UntilResolved, 24*time.Hour))
+		tc.post(`{"alertname":"Other"}`, time.Now().Add(time.Hour))
+		tc.post(`{"alertname":"Disk"}`, time.Now().Add(11*time.Minute))
 		time.Sleep(15*time.Minute + 10*time.Second)
-		l.post(`{"alertname":"Disk"}`, time.Now().Add(5*time.Second))
+		tc.post(`{"alertname":"Disk"}`, time.Now().Add(5*time.Second))
 		time.Sleep(10 * time.Minute)
-		l.wantState(t, id, model.SilenceActive, "less than 10 min after it flapped")
+		tc.wantState(t, id, model.SilenceActive, "less than 10 min after the alert last resolved")
 		time.Sleep(40 * time.Second)
-		l.wantState(t, id, model.SilenceExpired, "more than 10 min after it flapped")
-		l.post(`{"alertname":"Disk"}`, time.Now().Add(time.Hour))
+		tc.wantState(t, id, model.SilenceExpired, "more than 10 min after the alert last resolved")
+		tc.post(`{"alertname":"Disk"}`, time.Now().Add(time.Hour))
 		time.Sleep(time.Minute)
-		if got := len(l.inbox.about("Disk", "firing")); got != 1 {
+		if got := len(tc.receiver.notificationsFor("Disk", "firing")); got != 1 {
 			t.Errorf("%d notifications, want 1", got)
 		}
 	})

@@ -16,13 +16,13 @@ func silenceBy(author string) string {
 }
 
 // wantSilencesBy checks which of the authors have a silence on each node.
-func (l *lab) wantSilencesBy(authors map[string]bool) {
-	l.t.Helper()
-	for _, n := range l.nodes {
+func (tc *testCluster) wantSilencesBy(authors map[string]bool) {
+	tc.t.Helper()
+	for _, n := range tc.nodes {
 		all := n.do(http.MethodGet, "/api/v2/silences", "").Body.String()
 		for author, want := range authors {
 			if got := strings.Contains(all, `"`+author+`"`); got != want {
-				l.t.Errorf("%s has a silence by %s: %v, want %v", n.ip, author, got, want)
+				tc.t.Errorf("%s has a silence by %s: %v, want %v", n.ip, author, got, want)
 			}
 		}
 	}
@@ -31,15 +31,15 @@ func (l *lab) wantSilencesBy(authors map[string]bool) {
 func TestRevokedTokenCannotSilenceOnANodeThatIsBehind(t *testing.T) {
 	for stall, want := range map[time.Duration]int{time.Second / 2: 401, 2 * time.Second: 401, time.Minute: 503} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newScenario(newLab(t, 3))
+			s := newScenario(newTestCluster(t, 3))
 			leader, followers := s.leader()
 			behind := followers[0]
-			leaked := s.token(behind, "leaked", "operator", 0)
-			s.token(behind, "other", "operator", 0)
+			leaked := s.issueToken(behind, "leaked", "operator", 0)
+			s.issueToken(behind, "other", "operator", 0)
 			resume := stallState(s, behind)
 			leader.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/leaked", "")
 			time.AfterFunc(stall, resume)
-			if got := behind.remote(http.MethodPost, "/api/v2/silences", silenceBy("thief"), leaked); got != want {
+			if got := behind.remoteStatus(http.MethodPost, "/api/v2/silences", silenceBy("thief"), leaked); got != want {
 				t.Errorf("stalled for %v: status %d, want %d", stall, got, want)
 			}
 			time.Sleep(stall + 10*time.Second)
@@ -48,21 +48,21 @@ func TestRevokedTokenCannotSilenceOnANodeThatIsBehind(t *testing.T) {
 	}
 }
 
-func TestChangesWithoutQuorumMeetTheCurrentPolicy(t *testing.T) {
+func TestChangesWithoutQuorumAreCheckedAgainstTheCurrentPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newLab(t, 3))
+		s := newScenario(newTestCluster(t, 3))
 		leader, followers := s.leader()
 		isolated := followers[0]
 		tokens := map[string]string{
-			"stranger": "", "thief": s.token(isolated, "thief", "operator", 0), "ann": s.token(isolated, "ann", "operator", time.Minute),
+			"stranger": "", "thief": s.issueToken(isolated, "thief", "operator", 0), "ann": s.issueToken(isolated, "ann", "operator", time.Minute),
 		}
 		s.partition(isolated, s.nodes)
 		leader.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/thief", "")
 		leader.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"viewer"}`)
 		time.Sleep(30 * time.Second)
 		for author, token := range tokens {
-			if got := isolated.remote(http.MethodPost, "/api/v2/silences", silenceBy(author), token); got != http.StatusOK {
-				t.Fatalf("%s: status %d", author, got)
+			if got := isolated.remoteStatus(http.MethodPost, "/api/v2/silences", silenceBy(author), token); got != http.StatusOK {
+				t.Fatalf("creating a silence as %s on the isolated node = %d, want 200", author, got)
 			}
 		}
 		time.Sleep(time.Minute) // ann's token expires, but it was valid when she used it
@@ -72,40 +72,40 @@ func TestChangesWithoutQuorumMeetTheCurrentPolicy(t *testing.T) {
 	})
 }
 
-// A new node must not apply the default policy to the cluster's data, and must not bring along
-// what the default policy allowed while it waited.
+// A new node must not apply the default access policy to the cluster's data. Nor may it add changes
+// to the cluster that only the default policy allowed while the node was waiting to join.
 func TestNewNodeAndTheAccessPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
-		first := l.nodes[0]
+		tc := newTestCluster(t, 3)
+		first := tc.nodes[0]
 		for range 150 { // so that the policy is not in the first batch that the new node applies
-			l.silenceFor(first, "Private", time.Hour)
+			tc.silenceFor(first, "Private", time.Hour)
 		}
 		first.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"none"}`)
-		late := l.newNode(3, 3, first.opts.Settings.ConfigFile)
+		late := tc.newNode(3, 3, first.opts.Settings.ConfigFile)
 		late.opts.Settings.Raft.BootstrapExpect = 0
-		l.nodes = append(l.nodes, late)
-		l.partition(late, l.nodes)
-		l.start(late)
+		tc.nodes = append(tc.nodes, late)
+		tc.partition(late, tc.nodes)
+		tc.start(late)
 		time.Sleep(30 * time.Second)
-		if got := late.remote(http.MethodPost, "/api/v2/silences", silenceBy("stranger"), ""); got != http.StatusOK {
-			t.Fatalf("a node without a cluster: status %d", got)
+		if got := late.remoteStatus(http.MethodPost, "/api/v2/silences", silenceBy("stranger"), ""); got != http.StatusOK {
+			t.Fatalf("anonymous silence on a node without a cluster = %d, want 200", got)
 		}
-		l.silenceFor(late, "Local", time.Hour)
+		tc.silenceFor(late, "Local", time.Hour)
 
 		resumed := make(chan struct{})
 		stop := late.Machine().Observe(func(fsm.Change) { <-resumed })
-		l.net.Heal()
+		tc.net.Heal()
 		waitFor(t, time.Minute, "the node is a member", late.Cluster().Raft.IsMember)
-		if got := late.remote(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusServiceUnavailable {
+		if got := late.remoteStatus(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusServiceUnavailable {
 			t.Errorf("a read during the replay: status %d, want 503", got)
 		}
 		close(resumed)
 		stop()
 		time.Sleep(time.Minute)
-		if got := late.remote(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusForbidden {
+		if got := late.remoteStatus(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusForbidden {
 			t.Errorf("a read after the replay: status %d, want 403", got)
 		}
-		l.wantSilencesBy(map[string]bool{"stranger": false, "Local": true})
+		tc.wantSilencesBy(map[string]bool{"stranger": false, "Local": true})
 	})
 }

@@ -12,19 +12,20 @@ import (
 	"tocsin/fsm"
 )
 
-// write is a request and the status that a node with current state responds with.
-type write struct {
+// writeRequest is a request, and the status that an up-to-date node returns for it.
+type writeRequest struct {
 	name, method, path, body string
 	want                     int
 }
 
-// fallBehind calls detach on a follower and changes every kind of replicated state without it. It
-// returns writes that the follower's own state would answer wrongly.
-func fallBehind(s *scenario, detach func(*labNode)) (behind *labNode, writes []write) {
+// fallBehind calls detach on a follower, and then changes every kind of replicated state on the
+// other nodes. It returns that follower, and requests that would get a wrong response if it used
+// its stale state.
+func fallBehind(s *scenario, detach func(*testNode)) (behind *testNode, writes []writeRequest) {
 	const api = "/api/tocsin/v1"
 	leader, followers := s.leader()
 	behind = followers[0]
-	must := func(method, path, body string) (id string) {
+	mustDoOnLeader := func(method, path, body string) (id string) {
 		s.t.Helper()
 		w := leader.do(method, path, body)
 		if w.Code >= 400 {
@@ -40,11 +41,11 @@ func fallBehind(s *scenario, detach func(*labNode)) (behind *labNode, writes []w
 	time.Sleep(5 * time.Second)
 	detach(behind)
 
-	must(http.MethodPost, "/silence-extend?by=2h&id="+extended, "")
-	must(http.MethodPost, api+"/config", proposal(labConfig+"  - name: bad\n", 0))
-	must(http.MethodPost, api+"/tokens", `{"name":"leaked","role":"viewer"}`)
-	note := must(http.MethodPost, api+"/notes", `{"matchers":["alertname=Disk"],"by":"ann","text":"x"}`)
-	uiNote := must(http.MethodPost, api+"/notes", `{"matchers":["alertname=Disk"],"by":"ann","text":"y"}`)
+	mustDoOnLeader(http.MethodPost, "/silence-extend?by=2h&id="+extended, "")
+	mustDoOnLeader(http.MethodPost, api+"/config", proposal(testConfig+"  - name: bad\n", 0))
+	mustDoOnLeader(http.MethodPost, api+"/tokens", `{"name":"leaked","role":"viewer"}`)
+	note := mustDoOnLeader(http.MethodPost, api+"/notes", `{"matchers":["alertname=Disk"],"by":"ann","text":"x"}`)
+	uiNote := mustDoOnLeader(http.MethodPost, api+"/notes", `{"matchers":["alertname=Disk"],"by":"ann","text":"y"}`)
 	ack := s.ack(leader, "Disk")
 	silences := make([]string, 4)
 	for i := range silences {
@@ -52,11 +53,11 @@ func fallBehind(s *scenario, detach func(*labNode)) (behind *labNode, writes []w
 	}
 	update := strings.Replace(silenceJSON(), "{", fmt.Sprintf(`{"id":%q,`, silences[1]), 1)
 	time.Sleep(2 * time.Second) // the follower sees the extended silence end
-	return behind, []write{
-		{"apply on the newer version", http.MethodPost, api + "/config", proposal(labConfig+"  - name: worse\n", 2), 200},
-		{"roll back", http.MethodPost, api + "/config", proposal(labConfig, 0), 200},
+	return behind, []writeRequest{
+		{"apply on the newer version", http.MethodPost, api + "/config", proposal(testConfig+"  - name: worse\n", 2), 200},
+		{"roll back", http.MethodPost, api + "/config", proposal(testConfig, 0), 200},
 		{"roll back to an unseen version", http.MethodPost, "/config-rollback?version=2", "", 303},
-		{"plan a rollback", http.MethodPost, api + "/config/plan", proposal(labConfig, 0), 200},
+		{"plan a rollback", http.MethodPost, api + "/config/plan", proposal(testConfig, 0), 200},
 		{"revoke a token", http.MethodDelete, api + "/tokens/leaked", "", 200},
 		{"remove a note", http.MethodDelete, api + "/notes/" + note, "", 204},
 		{"remove a note in the web UI", http.MethodPost, "/note-remove?note=" + uiNote, "", 303},
@@ -67,12 +68,12 @@ func fallBehind(s *scenario, detach func(*labNode)) (behind *labNode, writes []w
 		{"expire in the web UI", http.MethodPost, "/silence-expire?id=" + silences[2], "", 303},
 		{"extend in the web UI", http.MethodPost, "/silence-extend?by=1h&id=" + silences[3], "", 303},
 		{"consistent read", http.MethodGet, "/api/v2/silence/" + silences[3] + "?consistent=true", "", 200},
-		{"reload an overruled file", http.MethodPost, "/-/reload", "", 409},
+		{"reload an outdated file", http.MethodPost, "/-/reload", "", 409},
 	}
 }
 
 // stallState keeps a follower in Raft, but stops it from applying entries until resume is called.
-func stallState(s *scenario, n *labNode) (resume func()) {
+func stallState(s *scenario, n *testNode) (resume func()) {
 	resumed := make(chan struct{})
 	stop := n.Machine().Observe(func(fsm.Change) { <-resumed })
 	leader, _ := s.leader()
@@ -84,8 +85,8 @@ func stallState(s *scenario, n *labNode) (resume func()) {
 // TestWritesOnANodeThatIsBehind checks I14: without a quorum, no write is answered from stale state.
 func TestWritesOnANodeThatIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newLab(t, 3))
-		behind, writes := fallBehind(s, func(n *labNode) { s.partition(n, s.nodes) })
+		s := newScenario(newTestCluster(t, 3))
+		behind, writes := fallBehind(s, func(n *testNode) { s.partition(n, s.nodes) })
 		time.Sleep(30 * time.Second)
 		for _, w := range writes {
 			if got := behind.do(w.method, w.path, w.body); got.Code != http.StatusServiceUnavailable {
@@ -99,9 +100,9 @@ func TestWritesOnANodeThatIsBehind(t *testing.T) {
 func TestWritesWaitForTheNodeToCatchUp(t *testing.T) {
 	for i, n := 0, 1; i < n; i++ {
 		synctest.Test(t, func(t *testing.T) {
-			s := newScenario(newLab(t, 3))
+			s := newScenario(newTestCluster(t, 3))
 			var resume func()
-			behind, writes := fallBehind(s, func(n *labNode) { resume = stallState(s, n) })
+			behind, writes := fallBehind(s, func(n *testNode) { resume = stallState(s, n) })
 			w := writes[i]
 			n = len(writes)
 			time.AfterFunc(time.Second, resume)
@@ -117,24 +118,24 @@ func TestWritesWaitForTheNodeToCatchUp(t *testing.T) {
 // and that the same reload succeeds once the quorum is back.
 func TestReloadWithoutQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newLab(t, 3))
+		s := newScenario(newTestCluster(t, 3))
 		n := s.nodes[0]
 		s.partition(n, s.nodes[1:])
 		time.Sleep(30 * time.Second)
 		if err := n.Reload(t.Context()); err == nil || !strings.Contains(err.Error(), "no quorum") {
-			t.Errorf("reload without a quorum: %v", err)
+			t.Errorf("Reload without a quorum = %v, want a \"no quorum\" error", err)
 		}
 		s.net.Heal()
 		time.Sleep(30 * time.Second)
 		if err := n.Reload(t.Context()); err != nil {
-			t.Errorf("reload with a quorum: %v", err)
+			t.Errorf("Reload with a quorum = %v, want nil", err)
 		}
 	})
 }
 
 func TestRevokedTokenOnANodeThatIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newLabWith(t, 3, withTLS))
+		s := newScenario(newTestClusterWith(t, 3, withTLS))
 		leader, followers := s.leader()
 		behind := followers[0]
 		leaked := behind.createToken(t, "tokens", `{"name":"leaked","role":"admin"}`)
@@ -142,8 +143,8 @@ func TestRevokedTokenOnANodeThatIsBehind(t *testing.T) {
 		resume := stallState(s, behind)
 		leader.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/leaked", "")
 		time.AfterFunc(time.Second, resume)
-		if got := behind.remote(http.MethodPost, "/api/tocsin/v1/raft/tokens", `{"ttl_seconds":600,"uses":1}`, leaked); got != http.StatusUnauthorized {
-			t.Errorf("status %d, want 401", got)
+		if got := behind.remoteStatus(http.MethodPost, "/api/tocsin/v1/raft/tokens", `{"ttl_seconds":600,"uses":1}`, leaked); got != http.StatusUnauthorized {
+			t.Errorf("request with a revoked token = %d, want 401", got)
 		}
 	})
 }

@@ -12,17 +12,17 @@ import (
 // The status names a mistyped peer even if the node found its cluster through the other peers.
 func TestStatusNamesAMistypedPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabWith(t, 3, func(n *labNode) {
+		tc := newTestClusterWith(t, 3, func(n *testNode) {
 			if n.ip == "10.0.0.1" {
 				n.opts.Settings.Cluster.Peers = append(n.opts.Settings.Cluster.Peers, "nod2:9094")
 			}
 		})
-		status := func(n *labNode) string { return n.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String() }
+		status := func(n *testNode) string { return n.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String() }
 		waitFor(t, 30*time.Second, "the status names the peer", func() bool {
-			return strings.Contains(status(l.nodes[0]), "--cluster.peer: nod2:9094 does not resolve")
+			return strings.Contains(status(tc.nodes[0]), "--cluster.peer: nod2:9094 does not resolve")
 		})
-		if other := status(l.nodes[1]); strings.Contains(other, "warnings") {
-			t.Errorf("a node whose peers are right is warned: %s", other)
+		if other := status(tc.nodes[1]); strings.Contains(other, "warnings") {
+			t.Errorf("status of a node with correct peers = %s, want no warnings", other)
 		}
 	})
 }
@@ -31,10 +31,10 @@ func TestStatusNamesAMistypedPeer(t *testing.T) {
 // corrected.
 func TestWarningEndsWithRemovedReceiver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1)
-		n := l.nodes[0]
-		config := func(hook string) {
-			text := strings.Replace(labConfig, "10.0.0.100:80", hook, 1)
+		tc := newTestCluster(t, 1)
+		n := tc.nodes[0]
+		reloadWithHook := func(hook string) {
+			text := strings.Replace(testConfig, "10.0.0.100:80", hook, 1)
 			if err := os.WriteFile(n.opts.Settings.ConfigFile, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -45,10 +45,10 @@ func TestWarningEndsWithRemovedReceiver(t *testing.T) {
 		warned := func() bool {
 			return strings.Contains(n.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String(), "notifications have been failing for team/")
 		}
-		config("10.0.0.99:80")
-		l.post(`{"alertname":"a"}`, time.Now().Add(time.Hour))
+		reloadWithHook("10.0.0.99:80")
+		tc.post(`{"alertname":"a"}`, time.Now().Add(time.Hour))
 		waitFor(t, 5*time.Minute, "the status warns about the receiver", warned)
-		config("10.0.0.100:80")
+		reloadWithHook("10.0.0.100:80")
 		waitFor(t, 11*time.Second, "the status is silent about an address that is no longer used", func() bool { return !warned() })
 	})
 }

@@ -58,11 +58,11 @@ func (s *systemdNotifier) ready(n *Node) {
 	}
 }
 
-// reload calls do, and reports the reload and its result.
-func (s *systemdNotifier) reload(do func() error) {
+// reload calls apply, and reports the start and the result of the reload to systemd.
+func (s *systemdNotifier) reload(apply func() error) {
 	s.notify(daemon.SdNotifyReloading + "\nSTATUS=reloading configuration")
 	status := ""
-	if do() != nil {
+	if apply() != nil {
 		status = "\nSTATUS=the configuration file was not applied, see the log"
 	}
 	s.notify(daemon.SdNotifyReady + status)

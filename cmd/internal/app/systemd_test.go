@@ -12,20 +12,20 @@ import (
 	"tocsin/cmd/internal/app"
 )
 
-// systemd is a fake systemd that records sd_notify messages.
-type systemd struct {
+// fakeSystemd records sd_notify messages.
+type fakeSystemd struct {
 	t        *testing.T
 	messages chan string
 }
 
-func newSystemd(t *testing.T) *systemd {
+func newFakeSystemd(t *testing.T) *fakeSystemd {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &systemd{t: t, messages: make(chan string, 1000)}
+	s := &fakeSystemd{t: t, messages: make(chan string, 1000)}
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -44,7 +44,7 @@ func newSystemd(t *testing.T) *systemd {
 }
 
 // await waits for a message that contains all words, and returns the messages up to it.
-func (s *systemd) await(words ...string) (messages []string) {
+func (s *fakeSystemd) await(words ...string) (messages []string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), realTimeout)
 	defer cancel()
@@ -79,14 +79,14 @@ func serve(t *testing.T, o app.Options) (reload chan<- os.Signal, stop func()) {
 	stop = func() {
 		cancel()
 		if err := <-done; err != nil {
-			t.Errorf("the node ended with: %v", err)
+			t.Errorf("Serve = %v, want nil", err)
 		}
 	}
 	return signals, stop
 }
 
 func TestSystemdNotifications(t *testing.T) {
-	sd := newSystemd(t)
+	sd := newFakeSystemd(t)
 	t.Setenv("WATCHDOG_PID", strconv.Itoa(os.Getpid()))
 	t.Setenv("WATCHDOG_USEC", "300000")
 	url, _ := newWebhook(t)
@@ -110,7 +110,7 @@ func TestSystemdNotifications(t *testing.T) {
 }
 
 func TestSystemdStatusWhileWaiting(t *testing.T) {
-	sd := newSystemd(t)
+	sd := newFakeSystemd(t)
 	url, _ := newWebhook(t)
 	o := singleNodeOptions(t, hookConfig(url))
 	o.Settings.Cluster.ListenAddress = "127.0.0.1:0"
@@ -121,7 +121,7 @@ func TestSystemdStatusWhileWaiting(t *testing.T) {
 }
 
 func TestSystemdStatusAfterFailedReload(t *testing.T) {
-	sd := newSystemd(t)
+	sd := newFakeSystemd(t)
 	url, _ := newWebhook(t)
 	o := singleNodeOptions(t, hookConfig(url))
 	reload, stop := serve(t, o)

@@ -14,28 +14,29 @@ import (
 	"tocsin/fsm/model"
 )
 
-// An older release accepted a team's file that this one rejects. The team's alerts are still
-// notified, the status explains why they go elsewhere, and other teams can still apply.
+// An older release accepted a team's file that this release rejects. The team's alerts are still
+// notified, through the main file's routes. The status explains why, and other teams can still
+// apply their files.
 func TestTeamFileThatStoppedLoading(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLabWith(t, 1, func(n *labNode) {
+		tc := newTestClusterWith(t, 1, func(n *testNode) {
 			r := prometheus.NewRegistry()
 			n.opts.Registerer, n.opts.Gatherer = r, r
 		})
-		n := l.nodes[0]
+		n := tc.nodes[0]
 		responseContains := func(path, text string) bool {
 			return strings.Contains(n.do(http.MethodGet, path, "").Body.String(), text)
 		}
 		err := n.PutUnchecked(t.Context(), &model.ConfigVersion{
-			YAML: []byte(labConfig), Tocsin: []byte("teams: {db: {matchers: [team=db]}, web: {matchers: [team=web]}}"),
+			YAML: []byte(testConfig), Tocsin: []byte("teams: {db: {matchers: [team=db]}, web: {matchers: [team=web]}}"),
 			Teams: []model.ConfigFile{{Name: "db", Text: []byte("route: {receiver: r}\nreceivers: [{name: r, hipchat_configs: []}]")}},
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.post(`{"alertname":"Down","team":"db"}`, time.Now().Add(time.Hour))
-		waitFor(t, time.Minute, "the main file's receiver is notified", func() bool { return len(l.inbox.about("Down", "firing")) == 1 })
+		tc.post(`{"alertname":"Down","team":"db"}`, time.Now().Add(time.Hour))
+		waitFor(t, time.Minute, "the main file's receiver is notified", func() bool { return len(tc.receiver.notificationsFor("Down", "firing")) == 1 })
 		for _, team := range []string{"web", "db"} {
 			if w := n.do(http.MethodPost, "/api/tocsin/v1/config", `{"team":"`+team+`","yaml":"route: {receiver: r}\nreceivers: [{name: r}]"}`); w.Code != http.StatusOK {
 				t.Fatalf("%s cannot apply: %s", team, w.Body)
@@ -44,11 +45,11 @@ func TestTeamFileThatStoppedLoading(t *testing.T) {
 			leftOut := team == "web"
 			for _, path := range []string{"status", "doctor", "why?filter=team%3Ddb"} {
 				if responseContains("/api/tocsin/v1/"+path, "teams/db.yml:2:23: unknown key hipchat_configs") != leftOut {
-					t.Errorf("after the apply of %s, %s is wrong", team, path)
+					t.Errorf("after team %s applied its file, want %s to report db's invalid file: %v", team, path, leftOut)
 				}
 			}
 			if responseContains("/metrics", `tocsin_team_config_ok{team="db"} 0`) != leftOut || !responseContains("/metrics", `tocsin_team_config_ok{team="web"} 1`) {
-				t.Errorf("after the apply of %s, the metric is wrong", team)
+				t.Errorf("after team %s applied its file, want tocsin_team_config_ok to be 1 for web, and 0 for db only while its file is invalid", team)
 			}
 		}
 	})
@@ -57,8 +58,8 @@ func TestTeamFileThatStoppedLoading(t *testing.T) {
 func TestTeamFileThatCrashedTheNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1)
-		n := l.nodes[0]
+		tc := newTestCluster(t, 1)
+		n := tc.nodes[0]
 		const file = "route: {receiver: r}\nreceivers: [{name: r}]"
 		apply := func(body string) {
 			t.Helper()
@@ -70,13 +71,13 @@ func TestTeamFileThatCrashedTheNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		app.CrashWhileLoading(n.opts.Settings.DataDir, &model.ConfigVersion{Rev: 3, Teams: []model.ConfigFile{{Name: "db", Text: []byte(file)}}})
-		l.start(n)
-		l.post(`{"alertname":"Down","team":"db"}`, time.Now().Add(time.Hour))
-		waitFor(t, time.Minute, "the main file's receiver is notified", func() bool { return len(l.inbox.about("Down", "firing")) == 1 })
+		tc.start(n)
+		tc.post(`{"alertname":"Down","team":"db"}`, time.Now().Add(time.Hour))
+		waitFor(t, time.Minute, "the main file's receiver is notified", func() bool { return len(tc.receiver.notificationsFor("Down", "firing")) == 1 })
 		for _, leftOut := range []bool{true, false} {
 			for _, path := range []string{"status", "doctor"} {
 				if body := n.do(http.MethodGet, "/api/tocsin/v1/"+path, "").Body.String(); strings.Contains(body, "crashed while loading") != leftOut {
-					t.Errorf("left out: %v, but %s is %s", leftOut, path, body)
+					t.Errorf("want a report of the crash = %v, but %s returned %s", leftOut, path, body)
 				}
 			}
 			apply(`{"team":"db","from_rev":2}`)
@@ -85,26 +86,26 @@ func TestTeamFileThatCrashedTheNode(t *testing.T) {
 	})
 }
 
-// Each version forms all groups again. A team that applies more often than group_wait and
-// group_interval must not keep the others' notifications from ever being due.
+// Each new configuration version rebuilds all groups. A team that applies its file more often than
+// group_wait and group_interval must not postpone other teams' notifications forever.
 func TestTeamThatAppliesAllTheTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1)
-		waitFor(t, time.Minute, "the team is named", func() bool {
-			return l.nodes[0].do(http.MethodPost, "/api/tocsin/v1/config", `{"tocsin":"teams: {db: {matchers: [team=db]}}"}`).Code == http.StatusOK
+		tc := newTestCluster(t, 1)
+		waitFor(t, time.Minute, "the team is defined", func() bool {
+			return tc.nodes[0].do(http.MethodPost, "/api/tocsin/v1/config", `{"tocsin":"teams: {db: {matchers: [team=db]}}"}`).Code == http.StatusOK
 		})
 		for i := range 25 {
 			if i == 0 || i == 5 {
-				l.post(fmt.Sprintf(`{"alertname":"Down","instance":"%d"}`, i), time.Now().Add(time.Hour))
+				tc.post(fmt.Sprintf(`{"alertname":"Down","instance":"%d"}`, i), time.Now().Add(time.Hour))
 			}
 			body := fmt.Sprintf(`{"team":"db","yaml":"route: {receiver: r}\nreceivers: [{name: r}] # %d"}`, i)
-			if w := l.nodes[0].do(http.MethodPost, "/api/tocsin/v1/config", body); w.Code != http.StatusOK {
+			if w := tc.nodes[0].do(http.MethodPost, "/api/tocsin/v1/config", body); w.Code != http.StatusOK {
 				t.Fatal(w.Body)
 			}
 			time.Sleep(1500 * time.Millisecond)
 		}
-		if got := l.inbox.notifications(); len(got) != 2 {
+		if got := tc.receiver.notifications(); len(got) != 2 {
 			t.Errorf("want a notification for each of the two alerts, got %v", got)
 		}
 	})

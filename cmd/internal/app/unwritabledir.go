@@ -18,20 +18,21 @@ import (
 const (
 	// probeInterval is how often the data directory is tested.
 	probeInterval = 10 * time.Second
-	// probeBackoff delays the first test after a restart that has failed although the test had passed.
-	// Notifications without a quorum wait after each start, so quick restarts would prevent them.
+	// probeBackoff delays the first test if a test passed but the restart on the directory failed
+	// anyway. A node without a quorum holds back notifications for a while after each start, so
+	// frequent restarts would keep it from ever sending.
 	probeBackoff = 10 * time.Minute
 )
 
 // openOrCopy opens a node on its data directory, or on a temporary copy if the directory cannot be
-// written. It waits for firstProbe before it tests the directory again.
+// written. In that case, it first tests the directory again after the delay firstProbe.
 func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node, error) {
 	parents := []string{os.TempDir(), "/dev/shm"}
 	n, cause := Open(ctx, o.withOwnRegistry())
 	if cause == nil {
 		datadir.RemoveTempCopies(o.Settings.DataDir, parents...)
 	}
-	if !errors.As(cause, new(dataError)) {
+	if !errors.As(cause, new(unwritableError)) {
 		return n, cause
 	}
 	temp, err := datadir.NewTempCopy(o.Settings.DataDir, cause, parents...)
@@ -57,8 +58,9 @@ func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node
 	return n, nil
 }
 
-// deferTempCopyClose arranges for the alerts, and for the notifications and silences that were recorded
-// without a quorum, to be copied back when the node has closed its files.
+// deferTempCopyClose registers a closer that copies data from the temporary copy back to the data
+// directory, after the node has closed its files. That data consists of the alerts, and the
+// notifications and silences that were recorded without a quorum.
 func (n *Node) deferTempCopyClose() error {
 	if temp := n.opts.temp; temp != nil {
 		n.closers.push("temporary copy of the data directory", closeTimeout, func(context.Context) error {
@@ -79,16 +81,16 @@ func (o *Options) storagePath() string {
 	return o.Settings.DataDir
 }
 
-// dataError marks an error of a step of Open that writes to the data directory. Other steps fail with
-// the same system errors, for instance on a privileged port.
-type dataError struct{ error }
+// unwritableError marks an error that means that the data directory cannot be written. The system
+// error alone does not show that: binding a privileged port, for instance, also fails with EACCES.
+type unwritableError struct{ error }
 
-func (e dataError) Unwrap() error { return e.error }
+func (e unwritableError) Unwrap() error { return e.error }
 
-// asDataError wraps err in a dataError if it means that a file cannot be written.
-func asDataError(err error) error {
+// markUnwritable wraps err in an unwritableError if it means that a file cannot be written.
+func markUnwritable(err error) error {
 	if datadir.IsUnwritable(err) {
-		return dataError{err}
+		return unwritableError{err}
 	}
 	return err
 }

@@ -26,11 +26,11 @@ func TestStartOnAFullDisk(t *testing.T) {
 		return found
 	}
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3)
-		n := l.nodes[2]
+		tc := newTestCluster(t, 3)
+		n := tc.nodes[2]
 		id, local := n.Cluster().ID(), filepath.Join(n.opts.Settings.DataDir, "local.db")
 		waitFor(t, time.Minute, "the node has the configuration", func() bool { return n.Machine().View().Config() != nil })
-		closeAll := func(nodes ...*labNode) {
+		closeAll := func(nodes ...*testNode) {
 			for _, n := range nodes {
 				if err := n.Close(context.Background()); err != nil {
 					t.Fatal(err)
@@ -44,20 +44,20 @@ func TestStartOnAFullDisk(t *testing.T) {
 		if err := os.Symlink("/dev/full", local); err != nil {
 			t.Fatal(err)
 		}
-		l.start(n)
+		tc.start(n)
 		time.Sleep(30 * time.Second)
 		if s := n.Cluster().Status(); s.Node.ID != id || s.Node.State != model.StateStorage || !strings.Contains(s.Node.Storage, "no space left") || s.Cluster.Quorum.Held {
 			t.Errorf("status is %+v, want the same node with a failed disk and no quorum", s.Node)
 		}
 		if len(copies()) != 1 {
-			t.Errorf("temporary copies: %v", copies())
+			t.Errorf("temporary copies = %v, want one", copies())
 		}
 
-		closeAll(l.nodes[:2]...)
+		closeAll(tc.nodes[:2]...)
 		if w := n.do(http.MethodPost, "/api/v2/alerts", `[{"labels":{"alertname":"A"},"endsAt":"2100-01-01T00:00:00Z"}]`); w.Code != http.StatusOK {
 			t.Fatal(w.Body)
 		}
-		waitFor(t, time.Minute, "the node notifies", func() bool { return len(l.inbox.about("A", "firing")) == 1 })
+		waitFor(t, time.Minute, "the node notifies", func() bool { return len(tc.receiver.notificationsFor("A", "firing")) == 1 })
 		if isClosed(n.Restart()) {
 			t.Fatal("the node restarts although the disk is still full")
 		}
@@ -70,12 +70,12 @@ func TestStartOnAFullDisk(t *testing.T) {
 		if len(copies()) != 0 {
 			t.Errorf("temporary copies are left: %v", copies())
 		}
-		for _, n := range l.nodes {
-			l.start(n)
+		for _, n := range tc.nodes {
+			tc.start(n)
 		}
 		waitFor(t, time.Minute, "the node is in Raft", func() bool { return n.Cluster().Peers.Quorum().Held })
 		time.Sleep(2 * time.Minute)
-		if got := len(l.inbox.about("A", "firing")); got != 1 || n.Cluster().ID() != id {
+		if got := len(tc.receiver.notificationsFor("A", "firing")); got != 1 || n.Cluster().ID() != id {
 			t.Errorf("%d notifications and node ID %s, want 1 and %s", got, n.Cluster().ID(), id)
 		}
 	})

@@ -136,9 +136,9 @@ func (c *flagErrors) checkBrowserNames(w *WebSettings) {
 // produces. It fails if that leaves a new node without peers, because the node would bootstrap its
 // own cluster.
 func (o *Options) dropEmptyPeers() error {
-	given := o.Settings.Cluster.Peers
-	peers := slices.DeleteFunc(slices.Clone(given), func(p string) bool { return p == "" })
-	if len(peers) == len(given) {
+	flagValues := o.Settings.Cluster.Peers
+	peers := slices.DeleteFunc(slices.Clone(flagValues), func(p string) bool { return p == "" })
+	if len(peers) == len(flagValues) {
 		return nil
 	}
 	if len(peers) == 0 && !hasRaftLog(o.Settings.DataDir) {

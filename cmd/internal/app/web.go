@@ -112,8 +112,8 @@ func maxConnections() int {
 // requests.
 const firstConfigTimeout = 3 * time.Second
 
-// awaitConfig waits briefly for the configuration, so that the first response is as complete as any
-// later one. A node that finds no cluster runs its own file by then.
+// awaitConfig waits briefly for the configuration, so that the first API response is as complete as
+// any later one. The timeout is long enough for a node that finds no cluster to load its own file.
 func (n *Node) awaitConfig(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstConfigTimeout)
 	defer cancel()
