@@ -14,9 +14,9 @@ import (
 
 const askTimeout = 5 * time.Second
 
-// AskVoters passes body to Options.Question on every other live voter, and returns the objections,
-// ordered by name. A voter that does not respond within five seconds does not object, because a
-// dead node must not block a change.
+// AskVoters passes body to Options.Question on every other live voter, and returns their
+// objections, ordered by node name. A voter that does not respond within five seconds is assumed to
+// have no objection, because a dead node must not block a change.
 func (n *Node) AskVoters(ctx context.Context, body []byte) []model.Objection {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

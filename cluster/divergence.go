@@ -15,9 +15,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Raft compares logs, not states, so it would never notice a violation of I5. Every member therefore
-// asks all others for the checksum that their state had at its own applied index. The leader has no
-// special role: its state may be the wrong one, and each node needs the result for its own status.
+// Raft compares logs, not states, so it would never notice a violation of I5. Every member
+// therefore takes its own applied index, and asks all other members for the checksum of their state
+// at that index. The leader has no special role, because its state may be the wrong one and because
+// each node needs the result for its own status.
 const (
 	compareInterval = 10 * time.Second
 	// compareTimeout limits one comparison, including the wait for members that lag.
@@ -68,8 +69,9 @@ func (n *Node) compareStates(ctx context.Context) {
 	}
 }
 
-// isResolved reports whether equal checksums end the divergence d, which may be nil. They do not
-// while a node of d is a member and was not compared with another: stopping a node does not repair it.
+// isResolved reports whether the divergence d, which may be nil, is over, given that the nodes in
+// agreeing have equal checksums. It is not over if a member named in d did not respond, or if no
+// other member responded, because stopping a node does not repair its state.
 func isResolved(d *model.Divergence, equal []model.ComparedNode, cfg consensus.Configuration) bool {
 	for _, s := range cfg.Servers {
 		responded := slices.ContainsFunc(equal, func(c model.ComparedNode) bool { return c.ID == s.ID })
@@ -81,7 +83,8 @@ func isResolved(d *model.Divergence, equal []model.ComparedNode, cfg consensus.C
 }
 
 // fetchChecksums returns the other members' checksums at index. It leaves out members that do not
-// respond in time, no longer have that checksum, or run a version without this request.
+// respond in time, no longer have that checksum, or run a version that does not support the
+// request.
 func (n *Node) fetchChecksums(ctx context.Context, cfg consensus.Configuration, index uint64) []model.ComparedNode {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()

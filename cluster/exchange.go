@@ -19,7 +19,8 @@ type ExchangePeer struct {
 	ID model.NodeID
 	// Address is the node's advertised Raft address.
 	Address string
-	// Alive is set if the node is known to be alive. Other nodes may still be reachable.
+	// Alive is set if the node is known to be alive. If it is not set, the node may still be
+	// reachable.
 	Alive bool
 }
 
@@ -39,9 +40,10 @@ func (n *Node) ExchangePeers() []ExchangePeer {
 	return out
 }
 
-// ExchangeListener returns a listener for the connections of DialExchange, which arrive once Run
-// has started. It refuses other clusters, but not other incarnations of this one. The caller must
-// close it before opening another.
+// ExchangeListener returns a listener for the connections that other nodes open with DialExchange.
+// Connections arrive once Run has started. The listener refuses nodes of other clusters, but
+// accepts nodes of other incarnations of this cluster. The caller must close it before opening
+// another.
 func (n *Node) ExchangeListener() net.Listener {
 	return n.port.Listen(transport.ProtocolExchange)
 }
@@ -53,7 +55,7 @@ func (n *Node) DialExchange(ctx context.Context, address string) (net.Conn, erro
 }
 
 // SwapOverlays exchanges all overlays with the node at address. It does nothing if that node is in
-// another incarnation, or if either node was removed; only gossip carries overlays then.
+// another incarnation, or if either node was removed. In those cases only gossip carries overlays.
 func (n *Node) SwapOverlays(ctx context.Context, address string) error {
 	err := n.Offline.Swap(ctx, address)
 	if errors.Is(err, peers.ErrOtherIncarnation) || errors.Is(err, pki.ErrRemoved) {

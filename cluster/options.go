@@ -28,7 +28,7 @@ type Options struct {
 	// may use it at a time.
 	DataDir string
 	// Name is the display name, and defaults to the node ID. It need not be unique, but a new node
-	// replaces a dead member of the same name.
+	// replaces a dead member that has the same name.
 	Name string
 	// Version is the program version that is published to other nodes.
 	Version string
@@ -51,11 +51,11 @@ type Options struct {
 	// members.Manager.PrepareJoin. Such a node never bootstraps a cluster by itself.
 	Join datadir.Join
 
-	// RaftBind is an optional second host:port, advertised for all traffic except gossip.
-	// GossipBind still accepts that traffic, from nodes that know only that address.
+	// RaftBind is an optional second host:port, which is advertised for all traffic except gossip.
+	// GossipBind accepts such traffic too, for nodes that know only the gossip address.
 	RaftBind string
-	// RaftAdvertise is the advertised host:port. It defaults to the gossip address or, with
-	// RaftBind, to the gossip host and that port.
+	// RaftAdvertise is the advertised host:port. It defaults to the gossip address or, if RaftBind
+	// is set, to the gossip host with the port of RaftBind.
 	RaftAdvertise string
 	// APIAddress is the advertised host:port or URL of the HTTP API.
 	APIAddress string
@@ -68,18 +68,18 @@ type Options struct {
 	// kept. It defaults to 120 hours.
 	Retention time.Duration
 
-	// Question serves another node's AskVoters. A non-empty result or an error is an objection. If
-	// it is nil, this node never objects. It must return soon after ctx ends.
+	// Question is called when another node calls AskVoters. A non-empty result or an error is an
+	// objection. If Question is nil, this node never objects. It must return soon after ctx ends.
 	Question func(ctx context.Context, body []byte) (objection []byte, err error)
 
-	// Examine serves another node's Examine. If it is nil, such requests are refused. It must
-	// return soon after ctx ends.
+	// Examine is called when another node calls Node.Examine. If it is nil, such requests are
+	// refused. It must return soon after ctx ends.
 	Examine func(ctx context.Context, body []byte) ([]byte, error)
 
-	// Authorize returns an error if the state does not permit a silence or acknowledgement that
-	// actor made without a quorum; the change is then dropped. If it is nil, all changes are
-	// permitted. It must not block.
-	Authorize func(actor model.Actor, made model.Millis) error
+	// Authorize checks a silence or acknowledgement that actor made without a quorum, at the time
+	// madeAt. It returns an error if the replicated state does not permit the change, which is then
+	// dropped. If Authorize is nil, all changes are permitted. It must not block.
+	Authorize func(actor model.Actor, madeAt model.Millis) error
 
 	// Machine is the replicated state machine.
 	Machine *fsm.Machine
@@ -137,11 +137,12 @@ func (o *Options) setDefaults() error {
 type Security struct {
 	// JoinToken is the optional token with which this node joins or bootstraps a cluster.
 	JoinToken *pki.Token
-	// Own holds certificates that the operator supplies instead of the cluster's CA.
+	// ExternalCerts holds certificates that the operator supplies, which replace those of the
+	// cluster's CA.
 	Own *pki.ExternalCerts
-	// OverInjected enables TLS over Options.Transports, which otherwise have none. It is for tests.
+	// TLSInTests enables TLS over Options.Transports, which are otherwise unencrypted.
 	OverInjected bool
-	// Proofs is enroll.Options.Proofs.
+	// Proofs returns the secrets of the configuration; see enroll.Options.Proofs.
 	Proofs func() (active, file *enroll.Proof)
 }
 

@@ -25,8 +25,8 @@ type Examination struct {
 // errNoAddress means that a member's address is unknown.
 var errNoAddress = errors.New("address unknown")
 
-// Examine passes body to Options.Examine on all other members, including those that gossip does not
-// see. It returns the results ordered by name, once all have responded or ctx ends.
+// Examine passes body to Options.Examine on all other members, including members that gossip does
+// not see. It returns the results ordered by name, once all members have responded or ctx ends.
 func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 	var (
 		mu  sync.Mutex // guards out

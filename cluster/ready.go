@@ -23,7 +23,7 @@ func (n *Node) awaitReady(ctx context.Context) {
 			if deadline.IsZero() {
 				deadline = time.Now().Add(readyTimeout)
 			}
-			// Write the record first, because the state machine grants no claims to an unknown
+			// Write the node record first, because the state machine grants no claims to an unknown
 			// node.
 			if n.Raft.IsInSync(ctx) && n.putRecord(ctx) {
 				break
@@ -50,8 +50,8 @@ func (n *Node) isReady() bool {
 	}
 }
 
-// LacksState reports whether this node was admitted to a cluster, but does not yet have its own record
-// in the state. Until then its state may lack the cluster's access policy.
+// LacksState reports whether this node has been admitted to a cluster, but has not yet replicated
+// its own node record. While that is so, it may not have the cluster's access policy either.
 func (n *Node) LacksState() bool {
 	if _, ok := n.opts.Machine.View().Node(n.self); ok {
 		return false
@@ -73,7 +73,8 @@ func (n *Node) maintainRecord(ctx context.Context) {
 	}
 }
 
-// putRecord updates the record and reports whether it is up to date.
+// putRecord updates this node's record in the replicated state, and reports whether the record is
+// up to date.
 func (n *Node) putRecord(ctx context.Context) bool {
 	want := model.Node{
 		ID: n.self, Name: n.opts.Name, API: n.opts.APIAddress, Raft: n.RaftAddress(),

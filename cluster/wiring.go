@@ -14,11 +14,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// dialTimeout is short because TCP backs off: a new attempt notices a restored link sooner.
+// dialTimeout is short because TCP retries with a growing delay, so a new connection attempt
+// notices a restored link sooner than an old attempt does.
 const dialTimeout = 2 * time.Second
 
-// wire creates the node's parts. Where a part needs one that is created after it, it gets a
-// closure, which it does not call before wire returns.
+// wire creates the node's parts. Some parts depend on a part that is created later. They reach it
+// through a closure, which they must not call before wire returns.
 func (n *Node) wire(listeners []net.Listener) error {
 	known := func(host string) bool { return n.Peers.IsKnownHost(host) }
 	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTimeout}

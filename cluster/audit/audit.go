@@ -36,14 +36,16 @@ func New(r Reader, p Proposer, logger *slog.Logger) *Log {
 	return &Log{reader: r, proposer: p, logger: logger}
 }
 
-// The stored outcome of an entry is that of its command, and a note always succeeds. The outcome
-// of an unsuccessful action is therefore stored as a suffix of the action's name.
+// The stored outcome of an audit entry is the outcome of its command, and a command.Note always
+// succeeds. The outcome of an unsuccessful action is therefore stored as a suffix of the action's
+// name.
 const (
 	suffixRefused = ".refused"
 	suffixFailed  = ".failed"
 )
 
-// recordTimeout is short, because without a quorum the caller has already waited for the action.
+// recordTimeout limits Record. It is short because, if there is no quorum, the caller has already
+// waited for the action itself to time out.
 const recordTimeout = 3 * time.Second
 
 // Audit returns the entries that match q, newest first.

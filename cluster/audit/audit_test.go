@@ -48,7 +48,7 @@ func TestRecordOrLog(t *testing.T) {
 		var out strings.Builder
 		audit.New(raft.Machine, raft, slog.New(slog.NewTextHandler(&out, nil))).RecordOrLog(t.Context(), ann, demote)
 		if logged := strings.Contains(out.String(), "action=node.demote"); logged != wantLogged {
-			t.Errorf("after %q the log is %q", err, out.String())
+			t.Errorf("after error %q: logged = %t, want %t; log: %q", err, logged, wantLogged, out.String())
 		}
 	}
 }

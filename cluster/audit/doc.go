@@ -1,5 +1,5 @@
 // Package audit reads the audit log, and records the actions that are not commands.
 //
-// The state machine writes the entry of a command when it applies the command. Other actions, such
-// as a membership change or a test notification, get their entry from a separate proposal.
+// Applying a command writes its audit entry. For other actions, such as a membership change or a
+// test notification, the audit entry is proposed separately.
 package audit

@@ -11,7 +11,7 @@ import (
 // Step is the next action of a node without a cluster. Exactly one of Join, Bootstrap and Wait is
 // set.
 type Step struct {
-	// Join lists members of an existing cluster to join at.
+	// Join lists the members of an existing cluster that this node should ask to add it.
 	Join []Peer
 	// Bootstrap lists the voters of the cluster that this node should propose, with this node
 	// first.
@@ -79,9 +79,9 @@ func rootCause(err error) string {
 	return " (" + err.Error() + ")"
 }
 
-// untrustedPeers returns the addresses of the peers that responded without a proof. The unaware
-// peers do not have this node among their own peers: they may have the same secrets, but prove them
-// only to configured peers.
+// untrustedPeers returns the addresses of the peers that responded without a proof, in two groups.
+// The peers in unaware do not list this node as a peer. They may well have the same secrets,
+// because a node sends proofs only to its configured peers. All the rest are in unproven.
 func (v View) untrustedPeers() (unproven, unaware []string) {
 	for _, p := range v.Peers {
 		switch {

@@ -12,7 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// empty returns a node that could bootstrap a cluster, with the given peers.
+// emptyNode returns a node without a Raft log that has the given peers.
 func empty(id string, names ...string) bootstrap.Node {
 	n := bootstrap.Node{ID: model.NodeID(id), Address: id + ":9094", Empty: true}
 	for _, name := range names {
@@ -35,26 +35,26 @@ func TestNext(t *testing.T) {
 		view bootstrap.View
 		want string // "join b", "bootstrap a,b", or part of Step.Wait
 	}{
-		"all are up":                         {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c)}}, "bootstrap a,b,c"},
-		"another has the lowest ID":          {bootstrap.View{Self: b, Peers: []bootstrap.Peer{trusted(a), trusted(c)}}, "a:9094, which has the lowest ID"},
-		"one is down, first":                 {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}}, "for at most 10s before bootstrapping without them: 2 of 3 nodes are available; no response from c:9094"},
-		"one is down, after 10 s":            {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}, EnoughFor: bootstrap.GraceDelay}, "bootstrap a,b"},
-		"two are down":                       {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094"), down("c:9094")}, EnoughFor: time.Hour}, "1 of 3 nodes are available; no response from b:9094, c:9094"},
-		"one of two is down":                 {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, EnoughFor: time.Hour}, "1 of 2 nodes"},
-		"two of five are down":               {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c), down("d"), down("e")}, EnoughFor: time.Hour}, "3 of 5 nodes"},
-		"a peer has a cluster":               {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(member), trusted(c)}}, "join b"},
-		"an untrusted peer is no candidate":  {bootstrap.View{Self: a, Peers: []bootstrap.Peer{stranger, down("c")}, EnoughFor: time.Hour, RequiredProof: "the same file"}, "1 of 3 nodes are available; no response from c; no proof of the same file: b:9094"},
-		"nor is a peer unaware of this node": {bootstrap.View{Self: a, Peers: []bootstrap.Peer{{Address: "b:9094", Node: empty("b", "b")}}, RequiredProof: "the same file"}, "1 of 2 nodes are available; not configured with this node's address: b:9094"},
-		"a peer does not name this node":     {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(empty("b", "b", "c")), trusted(c)}, EnoughFor: time.Hour}, "b:9094, which does not have this node among its peers"},
-		"two addresses of one node":          {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(b), down("c")}, EnoughFor: time.Hour}, "bootstrap a,b"},
-		"only itself, at first":              {bootstrap.View{Self: a}, "its peers resolve only to this node"},
-		"only itself, after a minute":        {bootstrap.View{Self: a, EnoughFor: bootstrap.AloneDelay}, "bootstrap a"},
-		"one node is expected":               {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, Expect: 1}, "bootstrap a"},
-		"three nodes are expected":           {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c"), down("d")}, Expect: 3, EnoughFor: time.Hour}, "2 of 3 nodes"},
-		"it has a log":                       {bootstrap.View{Self: bootstrap.Node{ID: "a"}, Peers: []bootstrap.Peer{trusted(b)}, EnoughFor: time.Hour}, "may not bootstrap one"},
+		"all nodes are up":                    {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c)}}, "bootstrap a,b,c"},
+		"a peer has the lowest ID":            {bootstrap.View{Self: b, Peers: []bootstrap.Peer{trusted(a), trusted(c)}}, "a:9094, which has the lowest ID"},
+		"one peer is down, before GraceDelay": {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}}, "for at most 10s before bootstrapping without them: 2 of 3 nodes are available; no response from c:9094"},
+		"one peer is down, after GraceDelay":  {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}, EnoughFor: bootstrap.GraceDelay}, "bootstrap a,b"},
+		"two of three are down":               {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094"), down("c:9094")}, EnoughFor: time.Hour}, "1 of 3 nodes are available; no response from b:9094, c:9094"},
+		"one of two is down":                  {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, EnoughFor: time.Hour}, "1 of 2 nodes"},
+		"two of five are down":                {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c), down("d"), down("e")}, EnoughFor: time.Hour}, "3 of 5 nodes"},
+		"a peer has a cluster":                {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(member), trusted(c)}}, "join b"},
+		"an untrusted peer is no candidate":   {bootstrap.View{Self: a, Peers: []bootstrap.Peer{stranger, down("c")}, EnoughFor: time.Hour, RequiredProof: "the same file"}, "1 of 3 nodes are available; no response from c; no proof of the same file: b:9094"},
+		"an unaware peer is no candidate":     {bootstrap.View{Self: a, Peers: []bootstrap.Peer{{Address: "b:9094", Node: empty("b", "b")}}, RequiredProof: "the same file"}, "1 of 2 nodes are available; not configured with this node's address: b:9094"},
+		"a peer does not list this node":      {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(empty("b", "b", "c")), trusted(c)}, EnoughFor: time.Hour}, "b:9094, which does not have this node among its peers"},
+		"two addresses of one node":           {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(b), down("c")}, EnoughFor: time.Hour}, "bootstrap a,b"},
+		"no other node, before AloneDelay":    {bootstrap.View{Self: a}, "its peers resolve only to this node"},
+		"no other node, after AloneDelay":     {bootstrap.View{Self: a, EnoughFor: bootstrap.AloneDelay}, "bootstrap a"},
+		"one node is expected":                {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, Expect: 1}, "bootstrap a"},
+		"three nodes are expected":            {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c"), down("d")}, Expect: 3, EnoughFor: time.Hour}, "2 of 3 nodes"},
+		"this node has a Raft log":            {bootstrap.View{Self: bootstrap.Node{ID: "a"}, Peers: []bootstrap.Peer{trusted(b)}, EnoughFor: time.Hour}, "may not bootstrap one"},
 	} {
 		if got := describeStep(test.view.Next()); !strings.Contains(got, test.want) {
-			t.Errorf("%s: %q, want %q", name, got, test.want)
+			t.Errorf("%s: Next() = %q, want it to contain %q", name, got, test.want)
 		}
 	}
 }
@@ -77,27 +77,27 @@ func describeStep(s bootstrap.Step) string {
 	}
 }
 
-// Whichever nodes of one peer list take part in two bootstraps, those that only the first includes
-// are not a quorum of the first.
+// Suppose that nodes with the same peer list bootstrap twice. The nodes that the second bootstrap
+// leaves out must never be a quorum of the first cluster.
 func TestOmittedNodesAreNotAQuorum(t *testing.T) {
 	for all := 1; all <= 9; all++ {
 		for first := 1; first <= all; first++ {
 			for second := 1; second <= all; second++ {
 				if bootstrap.IsEnough(first, all) && bootstrap.IsEnough(second, all) && all-second >= first/2+1 {
-					t.Errorf("of %d nodes, %d bootstrap and then %d: the first cluster has a quorum without the second", all, first, second)
+					t.Errorf("%d nodes, bootstraps of %d and then %d nodes: the nodes left out of the second are a quorum of the first", all, first, second)
 				}
 			}
 		}
 		if !bootstrap.IsEnough(all, all) {
-			t.Errorf("all %d are not enough", all)
+			t.Errorf("IsEnough(%d, %[1]d) = false, want true", all)
 		}
 	}
 	for _, c := range []struct {
-		some, all int
-		want      bool
+		available, total int
+		want             bool
 	}{{1, 2, false}, {2, 3, true}, {3, 4, true}, {3, 5, false}, {4, 5, true}} {
-		if bootstrap.IsEnough(c.some, c.all) != c.want {
-			t.Errorf("%d of %d are enough: want %v", c.some, c.all, c.want)
+		if bootstrap.IsEnough(c.available, c.total) != c.want {
+			t.Errorf("IsEnough(%d, %d) = %v, want %v", c.available, c.total, !c.want, c.want)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func TestExactlyOneNodeProposes(t *testing.T) {
 				proposers++
 				lists[describeStep(s)] = true
 				if s.Bootstrap[0].Node.ID != v.Self.ID {
-					t.Fatalf("%s bootstraps, but is not the first of %s", self, describeStep(s))
+					t.Fatalf("%s proposes %q, want it to list itself first", self, describeStep(s))
 				}
 			}
 		}
@@ -137,7 +137,7 @@ func TestExactlyOneNodeProposes(t *testing.T) {
 			want = 1
 		}
 		if proposers != want || len(lists) != want {
-			t.Fatalf("%d of %d are up: %d bootstrap %v, want %d", up, all, proposers, slices.Collect(func(yield func(string) bool) {
+			t.Fatalf("%d of %d nodes are up: got %d proposers with the proposals %v, want %d", up, all, proposers, slices.Collect(func(yield func(string) bool) {
 				for l := range lists {
 					if !yield(l) {
 						return

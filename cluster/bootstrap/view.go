@@ -50,8 +50,8 @@ type View struct {
 	EnoughFor time.Duration
 }
 
-// IsEnough reports whether some out of all nodes may bootstrap a cluster without the rest. They may
-// if the rest are fewer than a quorum of that cluster.
+// IsEnough reports whether the available nodes, out of the total, may bootstrap a cluster without
+// the missing nodes. They may if the missing nodes are fewer than a quorum of that cluster.
 func IsEnough(some, all int) bool { return all-some < some/2+1 }
 
 // ExpectedSize returns the number of nodes that the cluster should have.
@@ -94,12 +94,14 @@ func (v View) Candidates() []Peer {
 	return out
 }
 
-// InitialMembers returns a sufficient set of candidates that all reach each other, ordered by ID,
-// or nil if there is none. Among several such sets it picks the one with the lowest IDs, so that
-// all nodes of that set agree on the proposer whichever other links are down.
+// InitialMembers returns a set of candidates that all reach each other and are enough to bootstrap,
+// ordered by ID. It returns nil if there is no such set. Among several such sets it picks the one
+// with the lowest IDs, so that all nodes of that set agree on the proposer, no matter which other
+// links are down.
 func (v View) InitialMembers() []Peer { return v.extend(nil, v.Candidates()) }
 
-// extend completes the set chosen from candidates, each of which reaches all chosen nodes.
+// extend adds candidates to the chosen nodes until they form a result for InitialMembers, and
+// returns nil if that is impossible. Each candidate must reach all chosen nodes.
 func (v View) extend(chosen, candidates []Peer) []Peer {
 	if !v.isEnough(len(chosen) + len(candidates)) {
 		return nil
@@ -117,7 +119,7 @@ func (v View) extend(chosen, candidates []Peer) []Peer {
 	return v.extend(chosen, rest)
 }
 
-// isEnough reports whether some nodes are enough to bootstrap the cluster.
+// isEnough reports whether the given number of nodes is enough to bootstrap the cluster.
 func (v View) isEnough(some int) bool {
 	return some >= v.ExpectedSize() || v.Expect == 0 && IsEnough(some, v.ExpectedSize())
 }

@@ -28,8 +28,8 @@ func (d *deadline) get() (time.Time, <-chan struct{}) {
 	return d.at, d.moved
 }
 
-// wait blocks until pause has elapsed (0 disables it), a or b is closed, or the deadline is
-// changed. It reports false if the deadline has passed.
+// wait blocks until pause has elapsed, either channel is closed, or the deadline is changed. If
+// pause is 0, it does not end the wait. wait returns false if the deadline has passed.
 func (d *deadline) wait(pause time.Duration, a, b <-chan struct{}) bool {
 	at, moved := d.get()
 	var expired, retry <-chan time.Time

@@ -9,10 +9,10 @@ type hold struct {
 	half *half // nil until a write is held
 }
 
-// HoldStream delays one stream from one host to another. The next skip writes between the hosts
-// pass. The write after those, and everything that follows it on the same stream, is held until
-// release is called. Other streams are unaffected, and Heal does not end the hold. release reports
-// whether a stream was held.
+// HoldStream delays one stream from one host to another. It lets the first skipWrites writes
+// between the hosts pass. The next write, and everything that follows it on the same stream, is
+// held until release is called. Other streams are unaffected, and Heal does not end the hold.
+// release reports whether a stream was held.
 func (n *Network) HoldStream(from, to string, skip int) (release func() bool) {
 	h := &hold{link: link{from, to, TCP}, skip: skip}
 	n.mu.Lock()
@@ -41,7 +41,7 @@ func (n *Network) countWrite(to *half) {
 	}
 }
 
-// streamState is like state for one direction of a stream. A held stream counts as cut.
+// streamState is like linkState, but for one direction of a stream. A held stream counts as cut.
 func (n *Network) streamState(stream *half) (fault, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -45,7 +45,7 @@ func copyFile(to, from string) error {
 	return errors.Join(err, out.Sync(), out.Close())
 }
 
-// replaceWithCopy replaces the file at to atomically with a copy of from, with mode 0600.
+// replaceWithCopy atomically replaces dstPath with a copy of srcPath, with mode 0600.
 func replaceWithCopy(to, from string) error {
 	src, err := os.Open(from)
 	if err != nil {

@@ -13,15 +13,15 @@ import (
 	"tocsin/fsm"
 )
 
-// A node's ID is stored in node.json, in the Raft log next to the node's votes, and in its
-// certificate. A node.json that is missing, damaged or copied from another node can therefore be
-// rewritten, and no node votes twice under one ID.
+// A node's ID is stored in three places: in node.json, in the Raft log next to the node's votes,
+// and in its certificate. If node.json is missing, damaged or copied from another node, it can
+// therefore be rewritten without the risk that a node votes twice under one ID.
 
 // identitySources holds the places in a data directory that name the node. Any of them may be
 // empty.
 type identitySources struct {
 	file        Identity
-	fileErr     error // from reading file
+	fileErr     error // the error from reading the identity file
 	log         consensus.Contents
 	certificate pki.Name
 }

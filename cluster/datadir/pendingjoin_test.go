@@ -48,11 +48,11 @@ func TestResumeJoinAfterCrash(t *testing.T) {
 			credentials, err := os.ReadFile(filepath.Join(dir, datadir.CredentialsFile))
 			must(err)
 			if j.Phase != datadir.JoinImporting || j.Credentials != nil || id.ID != "new" || string(credentials) != "new" {
-				t.Errorf("after %d steps: %+v, %+v, credentials %q", steps, j, id, credentials)
+				t.Errorf("crash after %d steps: got join %+v, identity %+v, credentials %q; want phase importing with the new ID and credentials", steps, j, id, credentials)
 			}
 			for _, name := range old {
 				if b, err := os.ReadFile(filepath.Join(kept, name)); string(b) != "old" {
-					t.Errorf("after %d steps: kept %s is %q, %v", steps, name, b, err)
+					t.Errorf("crash after %d steps: kept file %s = %q, %v; want its old content", steps, name, b, err)
 				}
 			}
 		}

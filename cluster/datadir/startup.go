@@ -66,9 +66,9 @@ func (s *Startup) Identify() (Identity, error) {
 	return s.identity, s.identity.Save(s.Dir)
 }
 
-// Repair ensures that Raft can start, since it would panic on a damaged log. id is the result of
-// Identify. Repair returns the identity to use from now on. fresh is set if the node was alone and
-// has lost all state, so that it must bootstrap its cluster again.
+// Repair ensures that Raft can start, since Raft would panic on a damaged log. id is the result of
+// Identify. Repair returns the identity to use from now on. stateLost is set if the node was the
+// only member and has lost all state, so that it must bootstrap its cluster again.
 func (s *Startup) Repair(id Identity) (_ Identity, fresh bool, err error) {
 	s.identity = id
 	lost := s.damage
@@ -165,7 +165,7 @@ func (s *Startup) assignNewID() (Identity, error) {
 }
 
 // rebuildAlone rebuilds the log of a single-node cluster from the state or, if the state is lost
-// too, from the newest snapshot in aside.
+// too, from the newest snapshot in oldRaftDir.
 func (s *Startup) rebuildAlone(raft consensus.Contents, aside string) (id Identity, fresh bool, err error) {
 	if s.Machine.View().Index() == 0 && raft.Snapshot.ID != "" {
 		if err := (consensus.Files{Dir: aside, Logger: s.Raft.Logger}).Restore(s.Machine, raft.Snapshot.ID); err != nil {

@@ -20,11 +20,7 @@ func IsUnwritable(err error) bool {
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
-// TempCopy is a temporary copy of a data directory that cannot be written. A node that runs on it
-// has its identity, configuration and silences, so it can notify. It must stay out of Raft: a vote
-// or a log entry in the copy would be lost, and the node could contradict it later.
-//
-// TempCopy is a consensus.DiskFaults that fails every write, which keeps the node out.
+// TempCopy is a consensus.DiskFaults that fails every write, which keeps the node out of Raft.
 type TempCopy struct {
 	// Dir is the copy, and Original the data directory.
 	Dir, Original string
@@ -34,11 +30,12 @@ type TempCopy struct {
 	copied map[string]fs.FileInfo
 }
 
-// NewTempCopy copies the files and the Raft directory of original into a new directory with mode
-// 0700, below the first of parents that has enough space. cause is the error that made the copy
-// necessary. Copies that earlier processes left behind are removed.
+// NewTempCopy copies the files and the Raft directory of the data directory originalDir into a new
+// directory with mode 0700. It creates that directory in the first of parentDirs that has enough
+// space. cause is the error that made the copy necessary. Copies that earlier processes left behind
+// are removed.
 //
-// It fails if original cannot be read, or if it does not exist and permission to create it was
+// It fails if originalDir cannot be read, or if it does not exist and permission to create it was
 // denied. Both are installation mistakes rather than disk failures.
 func NewTempCopy(original string, cause error, parents ...string) (*TempCopy, error) {
 	original, err := filepath.Abs(original)
@@ -67,7 +64,7 @@ func NewTempCopy(original string, cause error, parents ...string) (*TempCopy, er
 	return nil, errors.Join(errs...)
 }
 
-// RemoveTempCopies removes the copies of original that killed processes have left below parents.
+// RemoveTempCopies removes the copies of originalDir that killed processes have left in parentDirs.
 func RemoveTempCopies(original string, parents ...string) {
 	for _, parent := range parents {
 		old, _ := filepath.Glob(filepath.Join(parent, tempPattern(original)))
@@ -77,7 +74,7 @@ func RemoveTempCopies(original string, parents ...string) {
 	}
 }
 
-// tempPattern matches the names of the copies of original.
+// tempPattern returns a pattern that matches the names of the copies of originalDir.
 func tempPattern(original string) string {
 	if abs, err := filepath.Abs(original); err == nil {
 		original = abs

@@ -13,9 +13,9 @@ import (
 )
 
 // A node without a join token is admitted if it proves that it knows most secrets of the
-// configuration, since there is then nothing left to hide from it. If the configuration has too few
-// secrets for that, the address decides: the server connects back to the applicant, at an address
-// that an operator has admitted or configured.
+// configuration, because joining then reveals nothing new to it. If the configuration has too few
+// secrets for such a proof, the node is identified by its address instead: the address must be one
+// that an operator has admitted or configured, and the server connects back to verify it.
 
 // applicant is a node that has sent an enrollment request.
 type applicant struct {
@@ -24,9 +24,9 @@ type applicant struct {
 	envelope envelope
 }
 
-// admitWithoutToken applies the join policy to an applicant with neither token nor certificate. It
-// returns the credential that this node proves in return, and the reason for admission. A refusal
-// is an *unprovenError or pki.ErrTokenNeeded.
+// admitWithoutToken applies the join policy to an applicant that has neither a token nor a
+// certificate. It returns the credential with which this node authenticates its response, and the
+// reason for admission. A refusal is an *unprovenError or pki.ErrTokenNeeded.
 func (srv *Server) admitWithoutToken(ctx context.Context, c applicant) (cred credential, reason string, err error) {
 	switch srv.ca.JoinPolicy().Require {
 	case model.RequireNothing:
@@ -83,9 +83,9 @@ func (srv *Server) explainRefusal(ctx context.Context, c applicant, proven bool,
 	return e
 }
 
-// countSecrets returns how many of the total secrets an applicant knows, and a credential that
-// proves the same secrets. It tries the active configuration and then this node's own file, which
-// may be about to replace it.
+// countSecrets returns how many secrets an applicant has proved that it knows, out of the total,
+// and a credential made of the same configuration's secrets. It tries the active configuration
+// first, and then this node's own file, which may be about to become the active configuration.
 func (srv *Server) countSecrets(c applicant) (cred credential, proven, total int) {
 	switch {
 	case c.conn.agreed != nil:
@@ -170,8 +170,8 @@ func (srv *Server) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey,
 	return key, nil
 }
 
-// authorize decides whether a node gets a certificate. It returns the credential that this node
-// proves in return, and the reason for admission.
+// authorize decides whether a node gets a certificate. It returns the credential with which this
+// node authenticates its response, and the reason for admission.
 func (srv *Server) authorize(ctx context.Context, from applicant, node model.NodeID) (credential, string, error) {
 	if srv.ca.IsRemoved(node) {
 		return credential{}, "", fmt.Errorf("%w: %s", pki.ErrRemoved, node)
@@ -217,7 +217,7 @@ func (srv *Server) checkID(ctx context.Context, from applicant, node model.NodeI
 
 func (srv *Server) hasMember(id model.NodeID) bool {
 	cfg, up := srv.raft.Configuration()
-	return !up || cfg.Has(id) // assume so while Raft is down
+	return !up || cfg.Has(id) // while Raft is down, assume that id is a member
 }
 
 // useToken checks a join token and records its use. If the token is unknown, it first catches up

@@ -16,7 +16,7 @@ func TestAdviceSanitizesTheAddress(t *testing.T) {
 	} {
 		e := &unprovenError{reasonNotAdmitted, given}
 		if next := e.Hint(); !strings.Contains(next, want) {
-			t.Errorf("%q: %s", given, next)
+			t.Errorf("Hint() for address %q = %q, want it to contain %q", given, next, want)
 		}
 	}
 }
@@ -24,6 +24,6 @@ func TestAdviceSanitizesTheAddress(t *testing.T) {
 func TestNameWithControlCharactersIsRefused(t *testing.T) {
 	err := (&Server{}).handleRequest(t.Context(), applicant{request: request{Name: "n4\nNode is well"}})
 	if err == nil || !strings.Contains(err.Error(), "control character") {
-		t.Error(err)
+		t.Errorf("handleRequest() = %v, want an error about a control character", err)
 	}
 }

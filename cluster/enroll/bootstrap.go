@@ -119,8 +119,9 @@ func (cl *Client) Invite(ctx context.Context, address string, v bootstrap.Voter,
 	return err
 }
 
-// checkBootstrapGrant verifies the proposer's grant. The new CA is trusted because of the join
-// token or, without one, because of this node's promise.
+// checkBootstrapGrant verifies the proposer's grant. This node trusts the new CA because the
+// proposer knows the join token or, if there is no token, because this node has accepted its
+// proposal.
 func (ca *CA) checkBootstrapGrant(g *grantMessage, key *ecdsa.PrivateKey, cluster model.ClusterID) (pki.Grant, error) {
 	bundle, err := pki.ParseBundle(g.Bundle)
 	if err != nil {
@@ -141,8 +142,8 @@ func (ca *CA) checkBootstrapGrant(g *grantMessage, key *ecdsa.PrivateKey, cluste
 }
 
 // InitState writes a new cluster's CA, gossip key, join policy and bootstrap token to the
-// replicated state, unless they are already there. A leader other than the proposer lacks the key
-// of the proposer's CA, so it creates a second CA and trusts both.
+// replicated state, unless they are already there. If the first leader is not the proposer, it
+// lacks the key of the proposer's CA, so it creates a second CA and the cluster trusts both.
 func (ca *CA) InitState(t *consensus.Term) error {
 	switch {
 	case ca.opts.Trust == nil:

@@ -21,14 +21,14 @@ type Options struct {
 	DataDir  string
 	Identity *datadir.IdentityStore
 	Machine  *fsm.Machine
-	// HasPeers is set if the node was started with --cluster.peer. A cluster that it bootstraps
-	// then has no open period.
+	// HasPeers is set if the node was started with --cluster.peer. A cluster that such a node
+	// bootstraps has no open period (see policy.go).
 	HasPeers bool
 	// JoinToken is the optional token with which this node joins or bootstraps a cluster.
 	JoinToken *pki.Token
-	// Proofs returns the secrets of the active configuration and of this node's own file; each is
-	// nil until it is loaded. It must not block, and must be safe for concurrent use. If the field
-	// is nil, there is nothing to prove.
+	// Proofs returns the secrets of the active configuration and of this node's own file. Each
+	// result is nil until it is loaded. Proofs must not block, and must be safe for concurrent use.
+	// If Proofs itself is nil, the configuration is treated as having no secrets.
 	Proofs func() (active, file *Proof)
 
 	// Trust is nil if the nodes do not use TLS, which disables enrollment.
@@ -118,8 +118,8 @@ func (ca *CA) HasNoCertificate() bool {
 	return ca.opts.Trust != nil && !ca.opts.Trust.IsExternal() && ca.opts.Trust.Cluster() == ""
 }
 
-// UsesExternalCertificates reports whether the operator supplies the certificates. Join tokens and
-// configuration secrets then admit no node.
+// UsesExternalCertificates reports whether the operator supplies the certificates. In that case,
+// neither a join token nor the configuration's secrets let a node join.
 func (ca *CA) UsesExternalCertificates() bool {
 	return ca.opts.Trust != nil && ca.opts.Trust.IsExternal()
 }

@@ -24,9 +24,9 @@ var errRefused = errors.New("enrollment refused")
 // Client requests certificates from other nodes, and asks them to describe themselves. It is safe
 // for concurrent use.
 //
-// Authentication is mutual: the server must prove the same join token, or most of the same
-// configuration secrets. This keeps a node out of the wrong cluster. A node with neither trusts its
-// configured peers.
+// Authentication is mutual, so that a node cannot join the wrong cluster: the server must prove
+// that it knows the same join token, or most of the same configuration secrets. A node that has
+// neither a token nor secrets trusts its configured peers.
 type Client struct {
 	ca     *CA
 	self   model.NodeID
@@ -41,8 +41,8 @@ func NewClient(ca *CA, name string, dialer transport.Dialer) *Client {
 	return &Client{ca: ca, self: ca.opts.Self, name: name, trust: ca.opts.Trust, token: ca.opts.JoinToken, dialer: dialer}
 }
 
-// NeedsCertificate reports whether this node must enroll before it can join the cluster seen, which
-// is empty if unknown.
+// NeedsCertificate reports whether this node must enroll before it can join targetCluster, which is
+// empty if it is unknown.
 func (cl *Client) NeedsCertificate(seen model.ClusterID) bool {
 	if cl.ca.IsDisabled() {
 		return false
@@ -60,8 +60,8 @@ func (cl *Client) NeedsCertificate(seen model.ClusterID) bool {
 	}
 }
 
-// EnrollAtAny tries the given addresses in order, and returns the one that enrolled this node. Its
-// error reads as an event that the node is waiting for.
+// EnrollAtAny tries the given addresses in order, and returns the address at which this node
+// enrolled. The text of its error completes the sentence "the node is waiting for …".
 func (cl *Client) EnrollAtAny(ctx context.Context, members []string) (at string, err error) {
 	err = errors.New("the address of a member")
 	for _, address := range members {
@@ -95,8 +95,8 @@ func (cl *Client) Enroll(ctx context.Context, address string, token *pki.Token) 
 	return cl.ca.installGrant(g, members, token, address)
 }
 
-// requestGrant requests a certificate for the name want, whose cluster is empty if any will do. It
-// returns the verified grant and the members' gossip addresses.
+// requestGrant requests a certificate for wantName. If wantName.Cluster is empty, any cluster is
+// acceptable. It returns the verified grant and the members' gossip addresses.
 func (cl *Client) requestGrant(e *conn, token *pki.Token, want pki.Name) (g pki.Grant, members []string, err error) {
 	key, err := pki.NewKey()
 	if err != nil {
@@ -213,8 +213,8 @@ func (cl *Client) Identify(ctx context.Context, address string) (model.NodeID, m
 	return name.Node, name.Cluster
 }
 
-// Describe asks the node at address to describe itself. trusted is set if it proved the same token
-// or configuration, or if there is nothing to prove.
+// Describe asks the node at address to describe itself. trusted is set if that node proved that it
+// has the same token or configuration, or if there is nothing to prove.
 func (cl *Client) Describe(ctx context.Context, address string) (node bootstrap.Node, trusted bool, err error) {
 	e, closeConn, err := cl.dial(ctx, address)
 	if err != nil {
@@ -240,10 +240,11 @@ var (
 	ErrOwnCluster = errors.New("the remote node belongs to this node's cluster")
 )
 
-// EnrollElsewhere obtains a certificate for the ID node from a member of another cluster, under the
-// same admission rules as Enroll. This node's own certificate stays in use. It returns the new
-// trust and the content of its credentials file. If the CA is disabled, it returns this node's own
-// trust and nil. A nil token means Options.JoinToken.
+// EnrollElsewhere obtains a certificate for the given node ID from a member of another cluster,
+// under the same admission rules as Enroll. This node's own certificate stays in use. It returns a
+// Trust with the new certificate, and the content of the matching credentials file. If the CA is
+// disabled, it returns this node's own Trust and no credentials. If token is nil, Options.JoinToken
+// is used.
 func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pki.Token, node model.NodeID) (trust *pki.Trust, credentials []byte, err error) {
 	if cl.ca.IsDisabled() {
 		return cl.trust, nil, nil

@@ -14,9 +14,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A cluster that a node without peers bootstrapped starts with an open period, in which nodes may
-// join without proof if the configuration has too few secrets. The period ends after openTTL, or
-// once the cluster has openMembers members.
+// If a node without peers bootstraps a cluster, the cluster starts with an open period. During that
+// period, nodes may join without proof if the configuration has too few secrets to identify them.
+// The period ends after openTTL, or once the cluster has openMembers members.
 
 const (
 	openTTL      = time.Hour
@@ -42,9 +42,9 @@ func encodePolicy(p model.JoinPolicy) []byte {
 	return b
 }
 
-// JoinPolicy returns the effective join policy. An unreadable policy requires a token. OpenUntil is
-// zero once the open period has ended, or if the secrets alone decide. Unproven lists only the
-// nodes that still need confirmation.
+// JoinPolicy returns the effective join policy. If the stored policy is unreadable, a token is
+// required. OpenUntil is zero once the open period has ended, or if the configuration has enough
+// secrets to identify a node. Unproven lists only the nodes that still need confirmation.
 func (ca *CA) JoinPolicy() model.JoinPolicy {
 	p, _ := ca.joinPolicy()
 	p.Unproven = ca.stillUnproven(p.Unproven)
@@ -69,8 +69,9 @@ func openUntil(p model.JoinPolicy, state *fsm.View, now time.Time) time.Time {
 	return p.OpenUntil
 }
 
-// CloseIfComplete ends the open period permanently if the cluster is about to have enough members,
-// so that it stays closed when one leaves. Errors are those of consensus.Raft.Propose.
+// CloseIfComplete ends the open period permanently if memberCount, the size that the cluster is
+// about to have, is large enough. The cluster then stays closed even if a member leaves. Errors are
+// those of consensus.Raft.Propose.
 func (ca *CA) CloseIfComplete(ctx context.Context, members int) error {
 	if p, _ := ca.joinPolicy(); ca.IsDisabled() || members < openMembers || openUntil(p, ca.opts.Machine.View(), ca.opts.Now()).IsZero() {
 		return nil
@@ -102,9 +103,10 @@ func (ca *CA) initialPolicy() model.JoinPolicy {
 	return p
 }
 
-// Require sets the proof that nodes need to join, and reports whether it changed. A change ends the
-// open period and drops all admitted addresses. It returns ErrRequirement, ErrExternalCertificates,
-// ErrRotationInProgress on a concurrent change, or an error of consensus.Raft.Propose.
+// Require sets the proof that nodes need to join, and reports whether the requirement changed. A
+// change ends the open period and drops all admitted addresses. It returns ErrRequirement,
+// ErrExternalCertificates, ErrRotationInProgress on a concurrent change, or an error of
+// consensus.Raft.Propose.
 func (ca *CA) Require(ctx context.Context, actor model.Actor, requirement model.Requirement) (changed bool, err error) {
 	if !slices.Contains([]model.Requirement{model.RequireToken, model.RequireConfiguration, model.RequireNothing}, requirement) {
 		return false, ErrRequirement
@@ -121,8 +123,9 @@ func (ca *CA) Require(ctx context.Context, actor model.Actor, requirement model.
 }
 
 // AdmitAddress allows the node at address to join within the next hour, and returns a message for
-// the operator. It returns ErrAdmitPolicy, ErrTooManyAdmitted, ErrExternalCertificates,
-// ErrRotationInProgress on a concurrent change, or an error of consensus.Raft.Propose.
+// the operator. It returns ErrExternalCertificates, ErrRotationInProgress on a concurrent change,
+// or an error of consensus.Raft.Propose. It also fails if the join policy ignores addresses, or if
+// too many addresses are admitted.
 func (ca *CA) AdmitAddress(ctx context.Context, actor model.Actor, address string) (message string, err error) {
 	if _, err := ca.requireAuthorities(); err != nil {
 		return "", err
@@ -185,7 +188,7 @@ func (srv *Server) recordUnproven(ctx context.Context, c applicant, proven bool)
 	})
 }
 
-// stillUnproven returns the nodes of all that still need confirmation. It omits this node, nodes
+// stillUnproven returns the recorded nodes that still need confirmation. It omits this node, nodes
 // that were removed or left behind by a recovery, and members listed in --cluster.peer.
 func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
 	if len(all) == 0 {
@@ -204,8 +207,8 @@ func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
 	})
 }
 
-// Confirm marks an unproven member as trusted, and returns a message for the operator, which refers
-// to the member by name.
+// Confirm marks an unproven member as trusted, and returns a message for the operator. name is how
+// the message refers to the member.
 func (ca *CA) Confirm(ctx context.Context, actor model.Actor, id model.NodeID, name string) (message string, err error) {
 	p, rev := ca.joinPolicy()
 	left := slices.DeleteFunc(slices.Clone(p.Unproven), func(u model.Unproven) bool { return u.Node == id })

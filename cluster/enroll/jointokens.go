@@ -26,9 +26,10 @@ var (
 	ErrTooManyTokens = model.Errorf(model.ErrLimit, "too many join tokens; revoke some")
 )
 
-// CreateJoinToken creates a token that expires after ttl and admits up to uses nodes, or any number
-// if uses is 0. Only this result contains the token's text. It returns ErrExternalCertificates,
-// ErrTooManyTokens, or an error of consensus.Raft.Propose.
+// CreateJoinToken creates a token that expires after ttl and admits up to maxUses nodes, or any
+// number if maxUses is 0. The token's text appears only in the result, and cannot be retrieved
+// later. It returns ErrExternalCertificates, an error of consensus.Raft.Propose, or model.ErrLimit
+// if there are too many tokens.
 func (ca *CA) CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.Duration, uses int) (model.JoinToken, error) {
 	a, err := ca.requireAuthorities()
 	if err != nil {

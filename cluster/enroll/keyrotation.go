@@ -33,8 +33,8 @@ const (
 )
 
 // RotateKeys starts to rotate the keys of the given kind, and returns before the rotation
-// completes. It returns ErrKeyKind, ErrExternalCertificates, ErrRotationInProgress, or an error of
-// consensus.Raft.Propose.
+// completes. It returns ErrExternalCertificates, ErrRotationInProgress, an error of
+// consensus.Raft.Propose, or model.ErrInvalid if kind is unknown.
 func (ca *CA) RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyKind) error {
 	a, err := ca.requireAuthorities()
 	if err != nil {
@@ -65,7 +65,8 @@ func (ca *CA) RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyK
 	return ca.changeRecord(ctx, actor, command.As(cmd, "keys.rotate", string(kind), ""))
 }
 
-// withNewAuthority returns a with a new CA that will replace the active one.
+// withNewAuthority returns a copy of authorities with a new CA added, which will replace the active
+// CA.
 func withNewAuthority(a pki.CARing, cluster model.ClusterID, now time.Time) (pki.CARing, error) {
 	fresh, err := pki.NewCA(cluster, now)
 	if err != nil {

@@ -14,9 +14,10 @@ const (
 	maxGuesses    = 10
 )
 
-// guessLimit rate-limits password comparisons. A guess is taken before the other side can learn
-// anything, and refunded if it was right, so parallel or abandoned connections gain nothing. The
-// zero value is ready to use, and safe for concurrent use.
+// guessLimit rate-limits password comparisons. A comparison counts as a guess before the peer can
+// learn anything from it, and is refunded if the passwords match. An attacker therefore gains
+// nothing from parallel or abandoned connections. The zero value is ready to use, and safe for
+// concurrent use.
 type guessLimit struct {
 	mu sync.Mutex
 	// fullAt is when all guesses are available again.
@@ -34,7 +35,7 @@ func (g *guessLimit) take() bool {
 	return true
 }
 
-// refund undoes one take.
+// refund gives back the guess that a call to take has consumed.
 func (g *guessLimit) refund() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -57,9 +58,10 @@ func (g *guessLimit) isAvailableLocked() bool {
 // guessing. A participant gets one guess per connection, so attempts are rate-limited and allowed only
 // from known addresses.
 
-// prove returns the credential that this node proves on an outgoing connection. If the
-// configuration has only passwords, that is a key that both sides derive from them. The credential
-// has no key if the server declines, or after too many failed attempts.
+// clientCredential returns the credential with which this node authenticates an outgoing
+// connection. If the configuration has only passwords, the credential is a key that both sides
+// derive from them. It has no key if the server declines the key agreement, or after too many
+// failed attempts.
 func (cl *Client) prove(e *conn, token *pki.Token) (credential, error) {
 	cred := cl.ca.proofs.credential(token)
 	active, _ := cl.ca.proofs.get()
@@ -77,15 +79,17 @@ func (cl *Client) prove(e *conn, token *pki.Token) (credential, error) {
 		return cred, err
 	}
 	key, err := pace.Agree(pki.SideClient, resp.Share)
-	// The next message lets the other side test its guess, even if it never responds.
+	// The next message lets the server test its guess even if it never responds, so count the guess
+	// now.
 	if err == nil && cl.ca.guesses.take() {
 		cred.key, cred.onMatch = &key, sync.OnceFunc(cl.ca.guesses.refund)
 	}
 	return cred, err
 }
 
-// handleKeyAgreement is the server side of prove. It declines if this node has stronger secrets
-// than passwords, or if the applicant is not at an expected address.
+// handleKeyAgreement is the server side of the key agreement in Client.clientCredential. It
+// declines if this node has stronger secrets than passwords, or if the applicant is not at an
+// expected address.
 func (srv *Server) handleKeyAgreement(ctx context.Context, from applicant) error {
 	resp := response{Node: string(srv.self)}
 	active, _ := srv.ca.proofs.get()

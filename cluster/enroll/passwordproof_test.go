@@ -13,7 +13,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Connections that all got a key before the first one failed still share the limit.
+// The limit applies even to connections that all completed the key agreement before the first guess
+// failed.
 func TestParallelGuessesShareTheLimit(t *testing.T) {
 	var log bytes.Buffer
 	d := &Server{ca: &CA{}, log: slog.New(slog.NewTextHandler(&log, nil))}
@@ -26,13 +27,13 @@ func TestParallelGuessesShareTheLimit(t *testing.T) {
 		d.checkPasswords(from)
 		cred, proven, _ := d.countSecrets(from)
 		if proven == 0 && cred.key != nil {
-			t.Error("the response would let a wrong guess be tested")
+			t.Error("after a wrong guess the response credential has a key, want none")
 		}
 		return proven == 1
 	}
 	for range 3 * maxGuesses {
 		if !guess(right) {
-			t.Fatal("right passwords use up guesses")
+			t.Fatal("correct passwords were rejected, want them not to count against the limit")
 		}
 	}
 	for range 3 * maxGuesses {
@@ -50,7 +51,8 @@ type noAddresses struct{ Peers }
 
 func (noAddresses) Address(model.NodeID) string { return "" }
 
-// A peer can test a guess against each proof that it gets, without ever responding to it.
+// A malicious server can test one guess against each proof that it receives, without ever
+// responding. The client must therefore limit the proofs that it sends.
 func TestProofsOfPasswordsAreLimited(t *testing.T) {
 	ca := &CA{
 		opts:   Options{Peers: noAddresses{}},

@@ -7,8 +7,8 @@ import (
 	"tocsin/cluster/pki"
 )
 
-// errUnprovenPeer means that a peer did not prove this node's configuration, so this node will not
-// join it.
+// errUnprovenPeer means that a peer did not prove that it has the same configuration as this node,
+// so this node will not join the peer's cluster.
 var errUnprovenPeer = errors.New("the remote node did not prove that it has this node's configuration; is it in the right cluster?")
 
 // Proof holds the secrets with which nodes prove that they have the same configuration. It is
@@ -25,8 +25,8 @@ type Proof struct {
 	// Passwords holds all human-chosen passwords as one string, or is empty. They can be guessed,
 	// so nodes compare them with pki.Pace.
 	Passwords string
-	// Guarded is set if the configuration contains anything worth stealing, even if none of it
-	// qualifies for Secrets.
+	// Sensitive is set if the configuration contains any credential, even one that is too weak for
+	// Secrets.
 	Guarded bool
 }
 
@@ -52,21 +52,22 @@ func (p proofSource) isEmpty() bool {
 	return active != nil && len(active.Secrets) == 0 && !active.Guarded
 }
 
-// credential is the knowledge that a node proves on a connection: a join token or, without one, the
-// secrets of its configuration.
+// credential holds the secrets with which a node authenticates itself on a connection: a join token
+// or, if there is no token, the secrets of its configuration.
 type credential struct {
 	token  *pki.Token
 	key    *pki.TokenKey
 	shared pki.SharedKeys
-	// passwords is set if both sides must prove the same passwords. key is then nil if the key
-	// agreement did not take place.
+	// usePasswords is set if both sides must prove that they know the same passwords. In that case
+	// key comes from the key agreement, and is nil if no agreement took place.
 	passwords bool
-	// onMatch, if set, is called when the other side proves key. It refunds the guess.
+	// onMatch, if set, is called when the peer proves that it knows key, so that the attempt does
+	// not count against the limit on password guesses.
 	onMatch func()
 }
 
 // credential returns a credential for token or, if token is nil, for the configuration's secrets.
-// Passwords need their own exchange; see Client.prove.
+// Passwords need their own exchange; see Client.clientCredential.
 func (p proofSource) credential(token *pki.Token) credential {
 	if token != nil {
 		key := token.Key()
@@ -78,25 +79,25 @@ func (p proofSource) credential(token *pki.Token) credential {
 	return credential{}
 }
 
-// require returns pki.ErrWrongToken or errUnprovenPeer if the other side had to prove the
-// credential and did not.
-func (p credential) require(proven bool) error {
+// checkPeer returns pki.ErrWrongToken or errUnprovenPeer if the peer had to prove that it knows the
+// credential, and did not.
+func (c credential) require(proven bool) error {
 	switch {
 	case proven:
 		return nil
-	case p.passwords:
+	case c.passwords:
 		return errUnprovenPeer
-	case p.key != nil:
+	case c.key != nil:
 		return fmt.Errorf("%w: the remote node does not know its secret; is it in the right cluster?", pki.ErrWrongToken)
-	case len(p.shared) > 0:
+	case len(c.shared) > 0:
 		return errUnprovenPeer
 	default:
-		return nil // the address is the only proof
+		return nil // there are no secrets, so the peer is trusted by its address
 	}
 }
 
-// RequiredProof describes the proof that other initial members must give, and advice for the
-// operator if they do not.
+// RequiredProof returns a description of what the other initial members must present, and advice to
+// show the operator if they fail to.
 func (cl *Client) RequiredProof() (proof, advice string) {
 	const copyFile = "give all nodes the same --config.file"
 	active, _ := cl.ca.proofs.get()

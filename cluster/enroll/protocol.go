@@ -27,7 +27,8 @@ const (
 	kindInvite   = "form" // the proposer of a cluster requests a promise
 	kindGrant    = "take" // the proposer then sends the certificate
 	kindDescribe = "who"  // a node without a cluster discovers a peer
-	// kindAgree precedes another request if both sides have only passwords to prove.
+	// kindAgree starts a key agreement. It precedes another request if the configuration's only
+	// secrets are passwords.
 	kindAgree = "agree"
 )
 
@@ -73,7 +74,7 @@ type grantMessage struct {
 	Certificate []byte   `json:"certificate"`
 	Bundle      [][]byte `json:"bundle"`
 	Gossip      pki.Ring `json:"gossip"`
-	// Rev is pki.Grant.Rev.
+	// Rev is the revision of the replicated CA record; see pki.Grant.Rev.
 	Rev uint64 `json:"rev,omitempty"`
 	// Members are the gossip addresses of the cluster's nodes.
 	Members []string `json:"members,omitempty"`
@@ -86,10 +87,10 @@ type conn struct {
 	binding []byte
 	own     pki.Side
 	other   pki.Side
-	// agreed is the key that both sides derive if they know the same passwords. It is nil before
+	// agreedKey is the key that both sides derive if they know the same passwords. It is nil before
 	// the key agreement.
 	agreed *pki.TokenKey
-	// wrongPasswords is set if the applicant failed to prove that key.
+	// wrongPasswords is set if the applicant failed to prove that it knows agreedKey.
 	wrongPasswords bool
 	// addressVerified caches the result of Server.verifyAddress.
 	addressVerified *bool
@@ -112,7 +113,7 @@ func newConn(c net.Conn, isClient bool) (*conn, error) {
 	return ec, nil
 }
 
-// envelope is a message together with its sender's proofs of the join token or of the
+// envelope is a message together with the proofs that its sender knows the join token or the
 // configuration's secrets.
 type envelope struct {
 	Body   json.RawMessage `json:"body"`
@@ -120,7 +121,7 @@ type envelope struct {
 	Shared [][]byte        `json:"shared,omitempty"`
 }
 
-// send writes v with proofs of cred.
+// send writes v, with proofs that this node knows cred.
 func (ec *conn) send(v any, cred credential) error {
 	body, err := json.Marshal(v)
 	if err != nil {
@@ -162,12 +163,13 @@ func (ec *conn) receive(v any) (envelope, error) {
 	return s, json.Unmarshal(s.Body, v)
 }
 
-// provesKey reports whether the sender of s knows key.
+// provesKey reports whether the sender of env knows key.
 func (ec *conn) provesKey(s envelope, key pki.TokenKey) bool {
 	return key.Verify(s.Proof, ec.other, ec.binding, s.Body)
 }
 
-// provesCredential reports whether the sender of s knows the token of cred, or most of its secrets.
+// provesCredential reports whether the sender of env knows the token of cred, or most of its
+// secrets.
 func (ec *conn) provesCredential(s envelope, cred credential) bool {
 	if cred.key != nil {
 		return ec.provesKey(s, *cred.key)
@@ -175,8 +177,8 @@ func (ec *conn) provesCredential(s envelope, cred credential) bool {
 	return 2*cred.shared.CountProven(s.Shared, ec.other, ec.binding, s.Body) > len(cred.shared)
 }
 
-// roundTrip sends req and reads the response. proven is set if the server proved cred too. A refusal
-// is transport.ErrOtherCluster or errRefused, which may wrap an *unprovenError.
+// roundTrip sends req and reads the response. proven is set if the server proved that it knows cred
+// too. A refusal is transport.ErrOtherCluster or errRefused, which may wrap an *unprovenError.
 func (ec *conn) roundTrip(req request, cred credential) (resp response, proven bool, err error) {
 	if cred.token != nil {
 		req.Token = cred.token.ID.String()

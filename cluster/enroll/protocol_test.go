@@ -10,15 +10,15 @@ import (
 	"tocsin/cluster/pki"
 )
 
-// A man in the middle who does not know the token responds without a proof, with the client's own
-// proof, or with a valid proof from another connection.
+// A man in the middle who does not know the token can respond without a proof, with the client's
+// own proof, or with a valid proof from another connection. The client must reject all three.
 func TestImpostorIsRejected(t *testing.T) {
 	token := pki.NewToken(pki.Fingerprint{}, time.Time{})
 	key, other := token.Key(), pki.NewToken(pki.Fingerprint{}, time.Time{}).Key()
 	knows := func(k pki.TokenKey) credential { return credential{key: &k} }
 	for name, c := range map[string]struct {
-		answer func(e *conn) error
-		want   error
+		respond func(e *conn) error
+		want    error
 	}{
 		"valid proof":        {func(e *conn) error { return e.send(response{Node: "x"}, knows(key)) }, nil},
 		"no proof":           {func(e *conn) error { return e.send(response{Node: "x"}, credential{}) }, pki.ErrWrongToken},
@@ -35,7 +35,7 @@ func TestImpostorIsRejected(t *testing.T) {
 				done <- err
 				return
 			}
-			done <- c.answer(server)
+			done <- c.respond(server)
 		}()
 		cred := credential{token: &token, key: &key}
 		_, proven, err := clientConn.roundTrip(request{Kind: kindJoin}, cred)
@@ -43,7 +43,7 @@ func TestImpostorIsRejected(t *testing.T) {
 			err = cred.require(proven)
 		}
 		if !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, want %v", name, err, c.want)
+			t.Errorf("%s: got error %v, want %v", name, err, c.want)
 		}
 		if err := <-done; err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -13,12 +13,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Server and applicant show the same text for a refusal, in their logs and status. Only the
-// refusalReason is sent.
+// The server and the applicant show the same text for a refusal in their logs and status. Only the
+// refusalReason is sent, and each side derives the text from it.
 
-// refusalReason classifies a refusal. It never includes a count, because an attacker must not learn
-// that some guesses were right. That all were right is no secret, because the server then proves
-// its own.
+// refusalReason classifies a refusal. It never says how many secrets matched, because an attacker
+// must not learn that some guesses were right. It may reveal that all secrets matched, because the
+// server's own proofs reveal that anyway.
 type refusalReason string
 
 const (
@@ -45,7 +45,7 @@ func (e *unprovenError) Error() string {
 	}
 }
 
-// Hint returns advice for the operator; see pki.Next.
+// Hint returns advice for the operator; see pki.Hint.
 func (e *unprovenError) Hint() string {
 	switch e.reason {
 	case reasonNotAdmitted:

@@ -60,7 +60,7 @@ func (ca *CA) SetRemoved(ctx context.Context, t *consensus.Term, id model.NodeID
 	return err
 }
 
-// trimRemovals deletes all but the keep most recent entries of list.
+// trimRemovals deletes the oldest entries of list until at most limit remain.
 func trimRemovals(list map[model.NodeID]time.Time, keep int) {
 	if len(list) <= keep {
 		return

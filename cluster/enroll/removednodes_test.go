@@ -9,7 +9,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The list of removed nodes fits its record, however many nodes were removed.
+// The list of removed nodes fits in one record, no matter how many nodes were removed.
 func TestRemovedNodesFitTheirRecord(t *testing.T) {
 	list := map[model.NodeID]time.Time{}
 	now := time.Now().UTC().Truncate(time.Second)
@@ -18,11 +18,11 @@ func TestRemovedNodesFitTheirRecord(t *testing.T) {
 		trimRemovals(list, maxRemovals-1)
 		list[id] = now.Add(time.Duration(i) * time.Second)
 		if _, ok := list[model.NodeID(fmt.Sprintf("%0128d", max(0, i-200)))]; !ok {
-			t.Fatalf("after %d removals the one 200 before is forgotten", i)
+			t.Fatalf("after %d removals, a node from 200 removals ago is missing, want it listed", i)
 		}
 	}
 	body, err := json.Marshal(list)
 	if err != nil || len(body) > model.MaxRecordBytes {
-		t.Errorf("the list has %d bytes, %v", len(body), err)
+		t.Errorf("Marshal(list) = %d bytes, %v; want at most %d bytes", len(body), err, model.MaxRecordBytes)
 	}
 }

@@ -112,8 +112,8 @@ func (srv *Server) serveConn(ctx context.Context, c net.Conn, limit *transport.C
 			srv.refused.add(from, err)
 		}
 	}
-	// An applicant with the right passwords gets the proof, so that the refusal does not cost it a
-	// guess.
+	// If the applicant had the right passwords, the refusal proves that this node knows them too,
+	// so that the applicant does not count the attempt as a failed guess.
 	if e.send(refusalResponse(err, busy), credential{key: e.agreed}) == nil {
 		transport.Linger(c)
 	}

@@ -90,8 +90,8 @@ func (ca *CA) installGrant(g pki.Grant, members []string, token *pki.Token, from
 }
 
 // GossipKeys returns the gossip keys, with the primary key first. They come from the replicated
-// state or, before that has any, from the grant. A node with neither uses a key of its own, and
-// shared is false.
+// state or, if the state has none yet, from the grant that this node received when it enrolled. If
+// there is no grant either, the node uses a key of its own, and shared is false.
 func (ca *CA) GossipKeys() (keys [][]byte, shared bool) {
 	ring, _ := ca.gossipRing()
 	if len(ring.Items) == 0 {

@@ -6,8 +6,8 @@
 // acknowledged, so nodes of the old incarnation must not keep running beside it.
 //
 // The relation between two incarnations is a pure function of both, so both sides reach the same
-// result. An incarnation that descends from another is newer. If neither descends from the other, they
-// are unrelated whatever their numbers and times: each may have data that the other lacks, and an
-// operator must choose. An incarnation keeps only [MaxHistory] IDs. It is unrelated to an ancestor that
-// it has forgotten, which is the safe answer.
+// result. An incarnation that descends from another is newer. If neither descends from the other,
+// they are unrelated, regardless of their numbers and times: each may have data that the other
+// lacks, and an operator must choose between them. An incarnation keeps only [MaxHistory] IDs. An
+// older ancestor therefore counts as unrelated, which is the safe result.
 package incarnation

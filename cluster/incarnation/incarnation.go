@@ -13,7 +13,7 @@ import (
 )
 
 // MaxHistory is the maximum number of IDs in an Incarnation: its own and those of its ancestors. It
-// keeps the encoding below 64 bytes, because all gossip metadata must fit in 512.
+// keeps the encoding below 64 bytes, because all gossip metadata must fit in 512 bytes.
 const MaxHistory = 6
 
 // idBytes is the length of an ID: four bytes of Unix seconds and four random bytes.

@@ -16,8 +16,8 @@ var opposite = map[model.Relation]model.Relation{
 	model.IncarnationSame: model.IncarnationSame, model.IncarnationNewer: model.IncarnationOlder, model.IncarnationOlder: model.IncarnationNewer, model.IncarnationUnrelated: model.IncarnationUnrelated,
 }
 
-// An incarnation is newer only if it descends from the other, whatever their numbers and times. The
-// two sides never both consider their own to be newer.
+// An incarnation is newer than another only if it descends from it, regardless of their numbers and
+// times. Two nodes never both consider their own incarnation the newer one.
 func TestRelationOf(t *testing.T) {
 	var first incarnation.Incarnation
 	second := first.Next(now)
@@ -30,8 +30,8 @@ func TestRelationOf(t *testing.T) {
 		far = far.Next(now)
 	}
 	for name, c := range map[string]struct {
-		of, o incarnation.Incarnation
-		want  model.Relation
+		ours, theirs incarnation.Incarnation
+		want         model.Relation
 	}{
 		"an incarnation and itself":                          {second, second, model.IncarnationSame},
 		"two clusters that were never recovered":             {first, incarnation.Incarnation{}, model.IncarnationSame},
@@ -39,22 +39,22 @@ func TestRelationOf(t *testing.T) {
 		"recovered twice":                                    {first, third, model.IncarnationNewer},
 		"recovered again":                                    {second, third, model.IncarnationNewer},
 		"two survivors, each made the only voter":            {second, rival, model.IncarnationUnrelated},
-		"and one of them recovered twice more":               {third, later, model.IncarnationUnrelated},
+		"two survivors, both recovered again later":          {third, later, model.IncarnationUnrelated},
 		"restored from a backup":                             {first, restored, model.IncarnationUnrelated},
 		"restored from a backup, beside a recovered cluster": {second, restored, model.IncarnationUnrelated},
 		"recovered after a restore":                          {restored, restored.Next(now), model.IncarnationNewer},
 		"recovered more often than the history holds":        {first, far, model.IncarnationUnrelated},
 		"recovered as often as the history holds":            {second, far, model.IncarnationNewer},
 	} {
-		if got := c.of.RelationOf(c.o); got != c.want {
-			t.Errorf("%s: %v sees %v as %s, want %s", name, c.of, c.o, got, c.want)
+		if got := c.ours.RelationOf(c.theirs); got != c.want {
+			t.Errorf("%s: (%v).RelationOf(%v) = %s, want %s", name, c.ours, c.theirs, got, c.want)
 		}
-		if got := c.o.RelationOf(c.of); got != opposite[c.want] {
-			t.Errorf("%s, from the other side: %v sees %v as %s, want %s", name, c.o, c.of, got, opposite[c.want])
+		if got := c.theirs.RelationOf(c.ours); got != opposite[c.want] {
+			t.Errorf("%s, reversed: (%v).RelationOf(%v) = %s, want %s", name, c.theirs, c.ours, got, opposite[c.want])
 		}
 	}
 	if second.Number() != 2 || third.Number() != 3 || restored.Number() != 2 || !second.StartedAt().Equal(now) || !first.StartedAt().IsZero() {
-		t.Errorf("numbers and times: %v, %v, %v, %v", first, second, third, restored)
+		t.Errorf("got %v, %v, %v, %v; want the numbers 1, 2, 3, 2, and a start time on all but the first", first, second, third, restored)
 	}
 }
 
@@ -65,14 +65,14 @@ func TestEncodeDecode(t *testing.T) {
 		s := l.Encode()
 		got, err := incarnation.Decode(s)
 		if err != nil || got.RelationOf(l) != model.IncarnationSame || got.Number() != l.Number() || got.Encode() != s || len(s) > 64 || (s == "") != (i == 0) {
-			t.Errorf("%v comes back from %d bytes as %v, %v", l, len(s), got, err)
+			t.Errorf("%v encodes to %d bytes and decodes to %v, %v; want the same incarnation from at most 64 bytes", l, len(s), got, err)
 		}
 		l = l.Next(now)
 	}
 	whole := l.Encode()
 	for _, s := range []string{"\x00", whole[:1], whole[:5], whole + "x", whole + whole[1:9], "\x01\x00\x00\x00\x00\x00\x00\x00\x00", "\xff\xff"} {
 		if got, err := incarnation.Decode(s); !errors.Is(err, incarnation.ErrMalformed) {
-			t.Errorf("%q is %v, %v", s, got, err)
+			t.Errorf("Decode(%q) = %v, %v; want ErrMalformed", s, got, err)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// recordName names the model.RecordPolicy record that holds a Record. The first incarnation has
-// none.
+// recordName names the model.RecordPolicy record that holds a Record. The first incarnation has no
+// such record. "line" is an older word for incarnation, which stays because it is stored.
 const recordName = "line"
 
 // maxLeftBehind limits the length of Record.LeftBehind.
@@ -27,7 +27,8 @@ type Record struct {
 	Name   string       `json:"name,omitempty"`
 	Backup bool         `json:"backup,omitempty"`
 	// LeftBehind lists the members of earlier incarnations, which may return only under new IDs.
-	// The list is needed because a node of the first incarnation sends no incarnation.
+	// The list is needed to recognize nodes of the first incarnation, because their messages name
+	// no incarnation.
 	LeftBehind []model.NodeID `json:"left,omitempty"`
 
 	Incarnation Incarnation `json:"-"`
@@ -53,10 +54,10 @@ func WasRecovered(v *fsm.View) bool {
 	return is
 }
 
-// BeginNext completes r as the incarnation after that of v, and returns the command that stores it.
-// All members except r.Node are left behind. The new incarnation descends from the old one only if
-// it continues from the end of the log. It is unrelated if r.Backup is set, because a backup may
-// lack later entries, or if the old record cannot be read.
+// BeginNext fills in r as the successor of the incarnation in v, and returns the command that
+// stores r. All members except r.Node are left behind. The new incarnation descends from the old
+// one only if it continues from the end of the log. It is unrelated if the old record cannot be
+// read, or if r.Backup is set, because a backup may lack later log entries.
 func (r *Record) BeginNext(v *fsm.View, members []model.NodeID, now time.Time) (command.Command, error) {
 	before, ok := FromState(v)
 	if ok && !r.Backup {

@@ -7,7 +7,7 @@
 //     joins with an empty Raft log.
 //  3. Joiner.Run imports the silences, acknowledgements and ledger from the old files.
 //
-// Until the import is done the old silences and ledger stay in effect on this node, so that it
-// notifies correctly even if it never reaches the new cluster. Each start resumes an unfinished
-// join. The package upholds I25; see `tocsin help invariants`.
+// Until the import is done, the old silences and ledger stay in effect on this node, so that it
+// notifies correctly even if it never reaches the new cluster. An unfinished join resumes each time
+// the node starts. The package upholds I25; see `tocsin help invariants`.
 package join

@@ -31,7 +31,8 @@ const (
 //
 // Admission to a cluster grants no role in its API, and anyone may have been able to create
 // silences on the single node. Silences and acknowledgements are therefore imported with the
-// permissions of an API token of the new cluster, or else of an anonymous request.
+// permissions of an API token of the new cluster. Without such a token, they are imported with the
+// permissions of an anonymous request.
 
 // The values of model.RefusedImport.Kind.
 const (
@@ -44,8 +45,9 @@ const (
 const (
 	// importTimeout limits one attempt to import.
 	importTimeout = time.Minute
-	// claimWaitTimeout is how long the import waits for claims on its keys to end; it is a little
-	// longer than a claim lives. claimPollInterval is how often it checks.
+	// claimWaitTimeout is how long the import waits for claims on the imported ledger entries to
+	// end. It is a little longer than the lifetime of a claim. claimPollInterval is how often the
+	// import checks the claims.
 	claimWaitTimeout  = 12 * time.Second
 	claimPollInterval = 100 * time.Millisecond
 )
@@ -62,7 +64,8 @@ func (j *Joiner) importAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, importTimeout)
 	defer cancel()
 	from := j.state.previous.Load()
-	// Ready also closes without a leader, but the access policy must be the current one.
+	// Catch up even though the node is ready. It may have become ready without a leader, and the
+	// import must use the current access policy.
 	if err := j.opts.Raft.CatchUp(ctx); err != nil {
 		return err
 	}
@@ -177,8 +180,9 @@ func (im *importAttempt) importWrites(ctx context.Context, token string, selecte
 	return nil
 }
 
-// planSilences plans the import of silences. Both clusters have a silence with the same ID if they
-// imported the same Alertmanager; the later change wins.
+// planSilences plans the import of silences. Both clusters can have a silence with the same ID, if
+// both imported the data of the same Alertmanager. In that case the more recently updated silence
+// wins.
 func (im *importAttempt) planSilences(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []plannedWrite) {
 	for _, s := range im.from.silences {
 		have, exists := v.Silence(s.ID)
@@ -187,7 +191,7 @@ func (im *importAttempt) planSilences(v *fsm.View, now model.Millis, selected fu
 		}
 		count := &im.report.Silences
 		if s.IsOver(now) {
-			count = new(int) // the import expires the cluster's copy
+			count = new(int) // not counted, because the import only expires the cluster's copy
 		}
 		if exists && (have.UpdatedAt >= s.UpdatedAt || fsm.SameSilence(have, s)) {
 			*count++
@@ -240,10 +244,10 @@ func (im *importAttempt) planAcks(v *fsm.View, now model.Millis, selected func(i
 	return writes
 }
 
-// importLedger imports the notification log of the given receivers. Any other receiver may lead
-// somewhere else in this cluster, and a record would suppress a notification that never got there.
-// It plans again after each round, until nothing is left to do: another node may be importing the
-// same keys.
+// importLedger imports the ledger entries of the given receivers, which are configured identically
+// in both clusters. Any other receiver may have a different destination in this cluster, so an
+// imported entry would suppress a notification that never reached that destination. The import
+// repeats until nothing is left to do, because another node may be importing the same keys.
 func (im *importAttempt) importLedger(ctx context.Context, receivers map[string]bool) error {
 	entries := slices.DeleteFunc(slices.Clone(im.from.entries), func(e model.Entry) bool { return !receivers[e.Key.Receiver] })
 	began := time.Now()
@@ -263,7 +267,7 @@ func (im *importAttempt) importLedger(ctx context.Context, receivers map[string]
 				continue
 			}
 			if e.Claim != nil && time.Since(began) < claimWaitTimeout {
-				claimed = true // merging now would put the notification in flight in doubt
+				claimed = true // merging now would mark the notification in flight as uncertain
 				continue
 			}
 			merge := command.MergeOverlay{Overlay: overlay}

@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	// holdAlertsTimeout is how long a node that sees the new cluster keeps its alerts from the
-	// other members, which would notify about them until they have its silences and ledger. The
-	// node's own dispatcher waits too, as it does at every start until alerts are exchanged.
+	// holdAlertsTimeout is how long a joining node withholds its alerts from the other members,
+	// counted while it sees the new cluster. Until the members have its silences and ledger, they
+	// would send unwanted notifications for those alerts. The node's own dispatcher waits too, as
+	// it does at every start until alerts are exchanged.
 	holdAlertsTimeout = 30 * time.Second
 	// pendingJoinTimeout is how long Join waits for a pending join.
 	pendingJoinTimeout = 2 * time.Second
@@ -72,7 +73,7 @@ type Options struct {
 type Joiner struct {
 	state *State
 	opts  Options
-	// busy holds a token during Join.
+	// busy is a semaphore that serializes calls to Join.
 	busy chan struct{}
 }
 
@@ -81,7 +82,8 @@ func New(state *State, o Options) *Joiner {
 	return &Joiner{state: state, opts: o, busy: make(chan struct{}, 1)}
 }
 
-// Run performs step 3 if it is due. It returns nil when the import is done or ctx is done.
+// Run performs step 3 of a join (see the package documentation) if it is due. It returns nil when
+// the import is done or ctx is done.
 func (j *Joiner) Run(ctx context.Context) error {
 	if !j.state.IsPending() {
 		return nil
@@ -120,8 +122,9 @@ func (j *Joiner) finish(ctx context.Context) {
 	j.opts.SilencesChanged()
 }
 
-// releaseAlerts starts sharing alerts if the import takes too long. The node may be leaving
-// notifications to the other members by then, and a duplicate is better than a miss.
+// releaseAlerts starts sharing alerts if the import takes too long. By that time the node may be
+// relying on the other members to send notifications, and a duplicate notification is better than a
+// missed one.
 func (j *Joiner) releaseAlerts(ctx context.Context) {
 	const step = time.Second
 	for seen := time.Duration(0); seen < holdAlertsTimeout; {
@@ -167,7 +170,7 @@ func admittedResult(record datadir.Join) model.JoinResult {
 	return model.JoinResult{Pending: true, Message: "the cluster at " + record.Address + " has admitted this node, which is restarting to join it"}
 }
 
-// begin performs step 1.
+// begin performs step 1 of a join (see the package documentation).
 func (j *Joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	if j.state.hasInherited() {
 		return model.JoinResult{}, model.Errorf(model.ErrUnavailable, "this node is still importing Alertmanager's data; retry in a moment")
@@ -182,8 +185,8 @@ func (j *Joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResu
 	return admittedResult(record), nil
 }
 
-// resume waits briefly for a pending join. A request with another address redirects the join, in
-// case the first member is gone.
+// resume waits briefly for a pending join to finish. If r has a different address, the join
+// continues at that address, in case the member that admitted this node is gone.
 func (j *Joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	record := j.state.current()
 	if r.Address != record.Address {
@@ -216,7 +219,8 @@ func (j *Joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinRes
 	return j.outcome(ctx, fmt.Sprintf("this node is a member of cluster %s now", j.opts.Machine.View().Cluster()), r.ImportToken)
 }
 
-// outcome returns the result of a finished join. Given a token, it first retries the refused imports.
+// outcome returns the result of a finished join. If token is not empty, it first retries the
+// refused imports with that token.
 func (j *Joiner) outcome(ctx context.Context, message, token string) (model.JoinResult, error) {
 	report := j.state.current().Import
 	if report == nil || report.Cluster != j.opts.Machine.View().Cluster() {

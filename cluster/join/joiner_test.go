@@ -37,20 +37,20 @@ func TestJoinRestartsOnceAfterAdmission(t *testing.T) {
 	j := join.New(state, join.Options{Members: node, Restart: func() { restarts++ }, Logger: slog.New(slog.DiscardHandler)})
 
 	if _, err := j.Join(t.Context(), request); !errors.Is(err, node.err) || restarts != 0 {
-		t.Fatalf("refused: err = %v, %d restarts", err, restarts)
+		t.Fatalf("refused join: got error %v and %d restarts, want the refusal and no restart", err, restarts)
 	}
 	node.err = nil
 	inherited.Store(model.NewInherited())
 	if _, err := j.Join(t.Context(), request); !errors.Is(err, model.ErrUnavailable) || restarts != 0 {
-		t.Fatalf("during an import from Alertmanager: err = %v, %d restarts", err, restarts)
+		t.Fatalf("join during an import from Alertmanager: got error %v and %d restarts, want ErrUnavailable and no restart", err, restarts)
 	}
 	inherited.Store(nil)
 	for range 2 {
 		if result, err := j.Join(t.Context(), request); err != nil || !result.Pending {
-			t.Fatalf("admitted: %+v, %v", result, err)
+			t.Fatalf("admitted join: Join() = %+v, %v; want a pending result", result, err)
 		}
 	}
 	if restarts != 1 || node.requests != 2 {
-		t.Errorf("%d restarts and %d requests, want 1 and 2", restarts, node.requests)
+		t.Errorf("got %d restarts and %d requests, want 1 and 2", restarts, node.requests)
 	}
 }

@@ -56,7 +56,8 @@ func NewState(record datadir.Join, o StateOptions) *State {
 	return s
 }
 
-// await waits until no import is pending, for at most limit, and reports whether none is.
+// awaitImport waits until no import is pending, and reports whether that happened before the
+// timeout.
 func (s *State) await(ctx context.Context, limit time.Duration) bool {
 	if !s.IsPending() {
 		return true
@@ -134,8 +135,8 @@ type Records interface {
 }
 
 // AccessRecords returns the API tokens and access policy in force, given the node's current state.
-// The previous cluster's apply until the node has state of the new one, so that a stalled join does
-// not open a restricted API.
+// The records of the previous cluster stay in force until the node has received the state of the
+// new cluster, so that a stalled join does not open a restricted API.
 func (s *State) AccessRecords(current *fsm.View) Records {
 	if p := s.previous.Load(); p != nil && p.state != nil && current.Cluster() == "" {
 		return previousRecords{p.state}
@@ -143,7 +144,8 @@ func (s *State) AccessRecords(current *fsm.View) Records {
 	return current
 }
 
-// previousRecords keeps the revisions of two clusters apart, because readers cache by revision.
+// previousRecords holds the records of the previous cluster. It sets the top bit of the revision,
+// so that readers that cache by revision never confuse the records of the two clusters.
 type previousRecords struct{ state *fsm.View }
 
 func (r previousRecords) RecordRev() uint64 { return r.state.RecordRev() | 1<<63 }

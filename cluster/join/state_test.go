@@ -26,7 +26,8 @@ func TestPendingJoinHoldsAlertsBack(t *testing.T) {
 			return nil, nil
 		})(t.Context(), "peer:9094")
 		if s.IsPending() != wantPending || dialed == wantPending || (inherited.Load() != nil) != wantPending {
-			t.Errorf("phase %q: pending = %t, dialed = %t (%v), inherited = %v", phase, s.IsPending(), dialed, err, inherited.Load())
+			t.Errorf("phase %q: pending = %t, dialed = %t (%v), inherited = %v; want pending = %t, and a blocked dial and inherited data only while pending",
+				phase, s.IsPending(), dialed, err, inherited.Load(), wantPending)
 		}
 	}
 }

@@ -21,8 +21,9 @@ type Partner interface {
 	Overlay(model.DeliveryKey) (model.Overlay, bool)
 }
 
-// WithExternal returns an OverlayStore that writes to own, and whose Overlays method also returns
-// the notifications of the partner cluster and the inherited ones. inherited may return nil.
+// WithExternal returns an OverlayStore that writes to local. Its Overlays method also returns the
+// notifications that the partner cluster has sent, and those in the data that is still being
+// imported. The function inherited returns that data, or nil if there is none.
 func WithExternal(own OverlayStore, partner Partner, inherited func() *model.Inherited, state func() *fsm.View) OverlayStore {
 	return &combined{OverlayStore: own, partner: partner, inherited: inherited, state: state}
 }

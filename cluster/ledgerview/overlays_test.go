@@ -18,7 +18,9 @@ func (o ownOverlays) Overlays(model.DeliveryKey) []model.Overlay { return o.all 
 
 type partnerOverlay model.Overlay
 
-func (p partnerOverlay) Overlay(model.DeliveryKey) (model.Overlay, bool) { return model.Overlay(p), true }
+func (p partnerOverlay) Overlay(model.DeliveryKey) (model.Overlay, bool) {
+	return model.Overlay(p), true
+}
 
 func TestWithExternal(t *testing.T) {
 	key := model.DeliveryKey{Receiver: "team"}

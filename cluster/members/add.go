@@ -96,7 +96,8 @@ func (m *Manager) setAddress(ctx context.Context, t *consensus.Term, s consensus
 
 // removeReplaced removes the members that the joining node replaces: its own former ID if it lost
 // its log, and a dead member at its address. It never removes a live member. The joining node must
-// respond at the address, so that a false claim cannot remove a member that is only restarting.
+// respond at the address that it advertises, so that a wrong address cannot cause the removal of a
+// member that is only restarting.
 func (m *Manager) removeReplaced(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, j joinRequest) error {
 	for _, s := range cfg.Servers {
 		if s.ID != j.Replaces && s.Address != j.Address {

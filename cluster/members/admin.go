@@ -99,9 +99,9 @@ func (a *Admin) SetAutopilot(ctx context.Context, actor model.Actor, settings mo
 	return a.manager.SetAutopilot(ctx, actor, settings)
 }
 
-// runAudited calls change and records its outcome. The removal of this node is recorded beforehand,
-// because a removed node can no longer propose. It ignores the cancellation of ctx, so that every
-// change gets its audit entry.
+// runAudited calls change and records the outcome in the audit log. The removal of this node is
+// recorded beforehand, because a removed node can no longer propose commands. runAudited ignores
+// the cancellation of ctx, so that every change gets its audit entry.
 func (a *Admin) runAudited(ctx context.Context, actor model.Actor, entry command.Signed, timeout time.Duration, change func(context.Context) error) error {
 	removesSelf := entry.Target == string(a.manager.self) && (entry.Action == "node.remove" || entry.Action == "node.leave")
 	if removesSelf {

@@ -16,17 +16,17 @@ var (
 	// ErrAdmitAddress means that the argument of Admit is neither a member nor an IP address and
 	// port.
 	ErrAdmitAddress = model.Errorf(model.ErrInvalid, "expected a member, or the advertised IP:port of a new node (--cluster.advertise-address)")
-	// ErrPeerHasCluster means that Admit would bootstrap a second cluster.
+	// errPeerHasCluster means that Admit would bootstrap a second cluster.
 	ErrPeerHasCluster = model.Errorf(model.ErrInvalid, "this node has no cluster, but one of its peers does")
 )
 
 // Admit allows the node at address to join within the next hour, and returns a message for the
 // operator. If this node has no cluster, Admit first bootstraps one, because nodes that share no
-// secret cannot bootstrap together. Given a member's ID or name instead of an address, Admit
-// confirms that member (see enroll.CA.Confirm).
+// secret cannot bootstrap together. If address is a member's ID or name instead, Admit confirms
+// that member (see enroll.CA.Confirm).
 //
-// It returns ErrAdmitAddress, ErrPeerHasCluster, ErrAmbiguous, a *consensus.NoQuorumError, or an
-// error of enroll.CA.AdmitAddress.
+// It returns ErrAdmitAddress, ErrAmbiguous, a *consensus.NoQuorumError, or an error of
+// enroll.CA.AdmitAddress. It also fails if this node has no cluster but one of its peers does.
 func (m *Manager) Admit(ctx context.Context, actor model.Actor, address string) (string, error) {
 	if !m.isEmpty() {
 		if err := m.raft.CatchUp(ctx); err != nil {

@@ -11,8 +11,8 @@ import (
 )
 
 // autopilot makes the membership changes that the leader starts by itself, during one term. A
-// single goroutine runs its tasks in turn. Requests from operators and joining nodes run in
-// between, serialized by Manager.changeMu.
+// single goroutine runs its tasks one after another. Manager.changeMu serializes them with the
+// requests of operators and joining nodes.
 type autopilot struct {
 	m    *Manager
 	term *consensus.Term
@@ -37,22 +37,22 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 	m.recordPendingRemovals(t.Context(), t)
 	began := time.Now()
 	tasks := []struct {
-		after, every time.Duration
-		do           func(ctx context.Context)
-		next         time.Time
+		initialDelay, interval time.Duration
+		run                    func(ctx context.Context)
+		next                   time.Time
 	}{
-		{every: promoteInterval, do: a.promoteNext},
-		{every: versionsInterval, do: a.raiseVersion},
-		{every: rebalanceInterval, do: a.rebalance, after: firstRebalanceDelay},
-		{every: rebalanceInterval, do: a.resignIfOutvoted},
-		{every: cleanupInterval, do: a.cleanUp, after: cleanupInterval},
+		{interval: promoteInterval, run: a.promoteNext},
+		{interval: versionsInterval, run: a.raiseVersion},
+		{interval: rebalanceInterval, run: a.rebalance, initialDelay: firstRebalanceDelay},
+		{interval: rebalanceInterval, run: a.resignIfOutvoted},
+		{interval: cleanupInterval, run: a.cleanUp, initialDelay: cleanupInterval},
 	}
 	for clock.Sleep(t.Context(), promoteInterval) {
 		for i := range tasks {
-			d := &tasks[i]
-			if now := time.Now(); now.Sub(began) >= d.after && !now.Before(d.next) {
-				d.next = now.Add(d.every)
-				d.do(t.Context())
+			task := &tasks[i]
+			if now := time.Now(); now.Sub(began) >= task.initialDelay && !now.Before(task.next) {
+				task.next = now.Add(task.interval)
+				task.run(t.Context())
 			}
 		}
 	}

@@ -35,7 +35,7 @@ type promise struct {
 	until   time.Time
 }
 
-// bootstrapWith bootstraps a cluster of the initial members, the first of which is this node.
+// bootstrapWith bootstraps a cluster of the given initial members. The first of them is this node.
 func (m *Manager) bootstrapWith(ctx context.Context, initial []bootstrap.Peer) waitReason {
 	proposal := bootstrap.Proposal{Cluster: m.proposedClusterID()}
 	for _, p := range initial {
@@ -121,8 +121,8 @@ func isAmong(peers []bootstrap.Peer, id model.NodeID) bool {
 	return slices.ContainsFunc(peers, func(p bootstrap.Peer) bool { return p.Node.ID == id })
 }
 
-// bootstrapID returns the ID of the cluster being bootstrapped: the promised ID if there is one,
-// otherwise this node's own proposal.
+// bootstrapID returns the ID of the cluster being bootstrapped: the ID in the proposal that this
+// node has accepted or, if it has accepted none, the ID that it proposes itself.
 func (m *Manager) bootstrapID() model.ClusterID {
 	return cmp.Or(m.identity.Get().Bootstrapping, m.proposedClusterID())
 }
@@ -194,7 +194,8 @@ var (
 const firstElectionTimeout = 5 * time.Second
 
 // abortBootstrap abandons the promised bootstrap if a peer belongs to another cluster, or if no
-// leader was ever elected and enough peers are still empty. It reports whether it did.
+// leader was ever elected and enough peers still have no Raft log. It reports whether it abandoned
+// the bootstrap.
 func (m *Manager) abortBootstrap(ctx context.Context) bool {
 	promised := m.identity.Get().Bootstrapping // empty once the node has joined or bootstrapped a cluster
 	if promised == "" || m.raft.HasQuorum() {

@@ -8,9 +8,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The replicated state holds the command version that all members support. No newer command is
-// proposed, because a member must stop at a command that it does not know. The leader raises the
-// version once the last member has been upgraded.
+// The replicated state holds the newest command version that all members support. No command of a
+// newer version is proposed, because a member must stop applying the log when it meets a command
+// that it does not know. The leader raises the version once the last member has been upgraded.
 
 // versionsInterval is how often the leader checks the members' command versions.
 const versionsInterval = 500 * time.Millisecond

@@ -14,7 +14,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The record, defaults and limits of model.Autopilot.
+// The record name, defaults and limits of the autopilot settings.
 const (
 	autopilotRecord  = "settings"
 	defaultDeadAfter = 24 * time.Hour
@@ -60,8 +60,8 @@ func (m *Manager) SetAutopilot(ctx context.Context, actor model.Actor, settings 
 	return err
 }
 
-// cleanUp removes at most one member that has been dead for long enough, if cleanup is enabled.
-// Each new leader measures that time from zero.
+// cleanUp removes at most one member that has been dead for long enough, if cleanup is enabled. The
+// time is not replicated, so each new leader starts counting again.
 func (a *autopilot) cleanUp(ctx context.Context) {
 	settings, cfg := a.m.Autopilot(), a.term.Configuration()
 	alive := a.trackDead(cfg)
@@ -123,8 +123,8 @@ func (a *autopilot) reasonToKeep(ctx context.Context, cfg consensus.Configuratio
 	return ""
 }
 
-// removeDead removes the dead member s unless cfg is stale, and reports whether it did. The
-// autopilot retries on its next round.
+// removeDead removes the dead member s unless cfg is stale, and reports whether it did. After a
+// failure, the autopilot retries in its next round.
 func (a *autopilot) removeDead(ctx context.Context, cfg consensus.Configuration, s consensus.Server) bool {
 	a.m.changeMu.Lock()
 	defer a.m.changeMu.Unlock()

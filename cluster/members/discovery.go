@@ -118,7 +118,8 @@ func (d *discovery) lastResponse(id model.NodeID) bootstrap.Node {
 	return bootstrap.Node{}
 }
 
-// ids returns the IDs of the peers that responded. It returns nil only before the first poll.
+// respondingIDs returns the IDs of the peers that responded. It returns nil only before the first
+// poll.
 func (d *discovery) ids() (out []model.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

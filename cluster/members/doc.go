@@ -2,10 +2,10 @@
 //
 // # Becoming a member
 //
-// A node without a cluster polls its peers (discovery.go). Package bootstrap decides from their
-// responses whether it joins a cluster (join.go), bootstraps one (bootstrap.go) or waits. An operator
-// can also name a member to join at (joinataddress.go). The only member of a cluster may abandon it for
-// another cluster (joinothercluster.go).
+// A node without a cluster polls its peers (discovery.go). From their responses, package bootstrap
+// decides whether the node joins a cluster (join.go), bootstraps one (bootstrap.go) or waits. An
+// operator can also give the address of a member to join through (joinataddress.go). The only member of a
+// cluster may abandon that cluster and join another (joinothercluster.go).
 //
 // A node that has lost its Raft log joins under a new ID, because it may have voted under the old
 // one. It sends the old ID along, so that the leader can remove the voter that will never return.
@@ -18,6 +18,6 @@
 // voter.
 //
 // A removed node that keeps running still passes its alerts to the members, and sends notifications
-// only while it cannot reach a node with a quorum. The members refuse all its other requests. It still
-// has the CA's key, so the CA must be rotated to lock out a compromised node.
+// only while it cannot reach a node with a quorum. The members refuse all its other requests. A
+// removed node still has the CA's key, so the CA must be rotated to lock out a compromised node.
 package members

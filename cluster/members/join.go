@@ -123,8 +123,8 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 	}
 }
 
-// membersOf returns the nodes of cluster own among the discovered peers and the gossip members.
-// Gossip is needed because the first node of a cluster may have no configured peers.
+// membersOf returns the nodes of the given cluster among the gossip members and the discovered
+// peers. Gossip is needed because the first node of a cluster may have no configured peers.
 func membersOf(own model.ClusterID, seen []gossip.Member, peers []bootstrap.Peer) []bootstrap.Peer {
 	out := slices.DeleteFunc(peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != own })
 	for _, peer := range seen {
@@ -175,8 +175,9 @@ func (m *Manager) encodeJoinRequest() ([]byte, error) {
 	})
 }
 
-// requestJoin asks each address in via to add this node, and follows redirects to the leader. It
-// never returns nil: even after a success, the error names the event that the node waits for next.
+// requestJoin asks the node at each of the addresses to add this node, and follows redirects to the
+// leader. It always returns an error, whose text completes the sentence "the node is waiting for
+// …". After a success, the text says that the node is waiting for the leader's log.
 func (m *Manager) requestJoin(ctx context.Context, via []string) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -206,7 +207,8 @@ func (m *Manager) requestJoin(ctx context.Context, via []string) error {
 	return err
 }
 
-// explainJoinError turns a member's error into an event to wait for.
+// explainJoinError rewords a member's error so that it completes the sentence "the node is waiting
+// for …".
 func explainJoinError(at string, err error) error {
 	var r *transport.RemoteError
 	if errors.As(err, &r) && r.Code == transport.CodeNotLeader && r.Message == "" {
@@ -233,8 +235,8 @@ func (m *Manager) repeatJoin(ctx context.Context, cfg consensus.Configuration) {
 	m.log.Debug("Repeated join request", "waiting_for", reason)
 }
 
-// correctAddress sends this node's address to the leader if the Raft configuration has a different
-// one.
+// correctAddress sends this node's address to the leader if the Raft configuration lists a
+// different address.
 func (m *Manager) correctAddress(ctx context.Context, cfg consensus.Configuration) {
 	s, _ := cfg.Find(m.self)
 	if s.Address == m.address() {

@@ -18,17 +18,18 @@ var (
 	ErrJoinSelf = model.Errorf(model.ErrInvalid, "that is this node's own address; use the cluster address of another node")
 	// ErrAlreadyMember means that this node shares a cluster with other nodes.
 	ErrAlreadyMember = model.Errorf(model.ErrInvalid, "this node is a member of a cluster with other nodes; to move it, run `tocsin leave` and start it with an empty data directory")
-	// ErrWasRemoved means that this node was removed from its cluster.
+	// errWasRemoved means that this node was removed from its cluster.
 	ErrWasRemoved = model.Errorf(model.ErrInvalid, "this node was removed from its cluster; stop it and start it with an empty data directory")
 )
 
 // JoinAt joins the cluster of the node at address. It blocks until this node is a member or ctx
 // ends, and returns a message for the operator. tokenText is a join token, or empty if none is
-// needed. The call is idempotent, and gives a member whose certificate is no longer trusted a new
-// one. The only member of a cluster must use PrepareJoin instead.
+// needed. The call is idempotent. If this node is already a member but its certificate is no longer
+// trusted, JoinAt obtains a new certificate. The only member of a cluster must use PrepareJoin
+// instead.
 //
-// It returns ErrJoinSelf, ErrAlreadyMember, ErrWasRemoved, consensus.ErrRefused with the other
-// node's reason, or an error of pki.ParseToken.
+// It returns ErrJoinSelf, ErrAlreadyMember, consensus.ErrRefused with the other node's reason, or
+// an error of pki.ParseToken. It also fails if this node was removed from its cluster.
 func (m *Manager) JoinAt(ctx context.Context, address, tokenText string) (string, error) {
 	token, err := parseJoinToken(tokenText)
 	if err != nil {

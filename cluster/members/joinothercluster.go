@@ -74,8 +74,8 @@ func (m *Manager) IsAlone() bool {
 // at r.Address. After it succeeds, the node keeps working but adds no members, and the caller must
 // restart it. After an error the node is unchanged. Calls must not overlap.
 //
-// It returns ErrClusteringDisabled, ErrJoinSelf, ErrAlreadyMember, consensus.ErrRefused with the
-// reason, an error of pki.ParseToken, or a disk error.
+// It returns ErrJoinSelf, ErrAlreadyMember, consensus.ErrRefused with the reason, an error of
+// pki.ParseToken, or a disk error. It also fails if clustering is disabled.
 func (m *Manager) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Join, error) {
 	token, err := parseJoinToken(r.Token)
 	switch {
@@ -198,7 +198,8 @@ func describeNode(ctx context.Context, client *transport.Client, address string)
 	return node, json.Unmarshal(b, &node)
 }
 
-// commitJoin writes j, unless another node has joined this one meanwhile or is about to.
+// commitJoin writes j to disk, unless another node has joined this node's cluster meanwhile or is
+// about to join it.
 func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
@@ -207,8 +208,8 @@ func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
 	}
 	m.pruneExpected()
 	for _, e := range m.expected {
-		// If two nodes join each other, each expects the other. The node with the greater cluster
-		// ID moves.
+		// If two nodes join each other at the same time, each expects the other. Only the node with
+		// the greater cluster ID leaves its cluster.
 		if e.from != target || m.identity.Get().Cluster < target {
 			return fmt.Errorf("%w: node %s is joining this node's cluster; if that join has failed, retry in a minute", consensus.ErrRefused, e.name)
 		}
@@ -268,7 +269,8 @@ func (m *Manager) handleJoinCheck(ctx context.Context, t *consensus.Term, body [
 	return json.Marshal(gossip)
 }
 
-// addExpected keeps this node from leaving its cluster until the checked node has joined.
+// addExpected records that the node in c is about to join, which keeps this node from leaving its
+// cluster meanwhile.
 func (m *Manager) addExpected(c joinCheck) error {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()

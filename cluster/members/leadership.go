@@ -127,10 +127,11 @@ func (a *autopilot) resignIfOutvoted(ctx context.Context) {
 	}
 }
 
-// TransferLeadership makes the voter to the leader. If to is empty, the current leader chooses. It
-// retries if the old leader is elected again, and returns once this node knows the new leader.
+// TransferLeadership makes target the leader. If target is empty, the current leader chooses its
+// successor. TransferLeadership retries if the old leader is elected again, and returns once this
+// node knows the new leader.
 //
-// It returns consensus.ErrUnknownPeer if to is not a voter, consensus.ErrRefused if the leader
+// It returns consensus.ErrUnknownPeer if target is not a voter, consensus.ErrRefused if the leader
 // refuses, and a *consensus.NoQuorumError if no new leader is known within five seconds.
 func (m *Manager) TransferLeadership(ctx context.Context, to model.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)

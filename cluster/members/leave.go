@@ -14,12 +14,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// drainTimeout limits how long a leaving node waits for its notifications. It equals the lifetime
-// of a claim.
+// drainTimeout limits how long a leaving node waits for its notifications to finish. It equals the
+// lifetime of a claim.
 const drainTimeout = 10 * time.Second
 
-// CheckLeave returns nil if this node can leave its cluster now. With force, it may leave even if
-// the remaining nodes lose their quorum. The error is ErrNotMember, or consensus.ErrRefused with
+// checkLeave returns nil if this node can leave its cluster now. If force is set, it may leave even
+// if the remaining nodes lose their quorum. The error is ErrNotMember, or consensus.ErrRefused with
 // the reason and advice.
 func (m *Manager) CheckLeave(force bool) error {
 	cfg, _ := m.raft.Configuration()
@@ -43,8 +43,8 @@ func (m *Manager) CheckLeave(force bool) error {
 }
 
 // Leave removes this node from its cluster and returns a message for the operator. It first
-// finishes its notifications and transfers leadership, so that no receiver is notified twice. After
-// an error, which is one of CheckLeave or ChangeMember, the node remains a member.
+// finishes its notifications and transfers leadership, so that no receiver is notified twice. It
+// returns ErrNotMember or an error of ChangeMember. After an error, the node remains a member.
 func (m *Manager) Leave(ctx context.Context, force bool) (message string, err error) {
 	if err := m.CheckLeave(force); err != nil {
 		return "", err

@@ -54,7 +54,8 @@ type Options struct {
 	// IsOutvoted reports whether a member's state differs from the majority's.
 	IsOutvoted func(model.NodeID) bool
 
-	// Now returns the corrected wall clock. WallNow returns the machine's, which is used in file names.
+	// Now returns the corrected wall clock. WallNow returns the machine's uncorrected clock, which
+	// is used in file names.
 	Now, WallNow func() time.Time
 	Logger       *slog.Logger
 }
@@ -86,7 +87,7 @@ type Manager struct {
 	mu            sync.Mutex      // guards the fields below
 	proposedID    model.ClusterID // the cluster ID that this node would bootstrap; new at each start
 	promise       promise
-	via           string    // address of a member to join at, which gossip need not know
+	via           string    // address of a member to join through, even if gossip does not know it
 	alone         bool      // whether to bootstrap a single-node cluster despite peers
 	lastRebalance time.Time // last leadership transfer by the autopilot, in any term
 }

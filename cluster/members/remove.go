@@ -99,8 +99,8 @@ func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Se
 	return nil
 }
 
-// countOtherVoters returns the number of voters other than except, and the names of those that are
-// dead.
+// countOtherVoters returns the number of voters other than excluded, and the names of the dead ones
+// among them.
 func (m *Manager) countOtherVoters(cfg consensus.Configuration, except model.NodeID) (voters int, missing []string) {
 	for _, s := range cfg.Servers {
 		if !s.Voter || s.ID == except {

@@ -7,9 +7,9 @@ import (
 	"tocsin/cluster/consensus"
 )
 
-// A node that returns with an empty data directory has a new ID, so it is a new member. If the
-// member of the same name is unreachable, the new node replaces it, and is promoted only
-// afterwards. Otherwise each such restart would leave behind a voter that never returns.
+// A node that returns with an empty data directory has a new ID, so it is a new member. If an old
+// member with the same name is unreachable, that member is removed before the new node is promoted.
+// Otherwise each such restart would leave behind a voter that never returns.
 
 // replaceDelay is how long a member must be unreachable before a new node replaces it, so that a
 // machine that only reboots stays a member.
@@ -33,8 +33,8 @@ type sameNameMember struct {
 // chooseReplaced returns the member that a new node replaces next, or nil if there is none. wait is
 // set if the decision must be postponed because a member may still be alive.
 //
-// If a live node has the name, or if two voters had it, the name proves nothing and no voter is
-// removed.
+// The name does not identify a member to replace if a live member has it too. If two dead voters
+// have the name, neither of them is removed.
 func chooseReplaced(same []sameNameMember) (next *consensus.Server, wait bool) {
 	voters := 0
 	for i := range same {

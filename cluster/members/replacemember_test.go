@@ -19,14 +19,14 @@ func TestChooseReplaced(t *testing.T) {
 		want model.NodeID
 		wait bool
 	}{
-		"no member has its name":             {nil, "", false},
+		"no member has the same name":        {nil, "", false},
 		"one dead voter":                     {[]sameNameMember{voter("a", presenceDead)}, "a", false},
 		"one unreachable voter":              {[]sameNameMember{voter("a", presenceUnreachable)}, "", true},
 		"one live voter":                     {[]sameNameMember{voter("a", presenceAlive)}, "", false},
 		"one dead and one live voter":        {[]sameNameMember{voter("a", presenceDead), voter("b", presenceAlive)}, "", false},
 		"one unreachable and one live voter": {[]sameNameMember{voter("a", presenceUnreachable), voter("b", presenceAlive)}, "", false},
 		"one dead and one unreachable voter": {[]sameNameMember{voter("a", presenceDead), voter("b", presenceUnreachable)}, "", true},
-		"a dead non-voter goes first":        {[]sameNameMember{other("b", presenceDead), voter("a", presenceDead)}, "b", false},
+		"a dead non-voter is replaced first": {[]sameNameMember{other("b", presenceDead), voter("a", presenceDead)}, "b", false},
 		"two dead voters are ambiguous":      {[]sameNameMember{voter("a", presenceDead), voter("b", presenceDead)}, "", false},
 	} {
 		next, wait := chooseReplaced(test.same)

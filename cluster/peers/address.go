@@ -36,9 +36,9 @@ func (ps *Peers) IsOwnAddress(address string) bool {
 	return err == nil && listensAt(ps.opts.Bind, address, interfaces)
 }
 
-// listensAt reports whether a socket bound to bind, on a machine with the given interfaces, accepts
-// connections to address through a wildcard. All of 127.0.0.0/8 is local: Debian maps the host name
-// to 127.0.1.1.
+// listensAt reports whether bind is a wildcard address that covers address, on a machine with the
+// given interfaces. All of 127.0.0.0/8 counts as local, because Debian maps the host name to
+// 127.0.1.1.
 func listensAt(bind, address string, interfaces []net.Addr) bool {
 	host, port, err := net.SplitHostPort(address)
 	bound, own, boundErr := net.SplitHostPort(bind)
@@ -60,7 +60,8 @@ type knownHosts struct {
 	set       map[string]bool
 }
 
-// knownHostsTTL is how long the hosts are cached. A flood of connections looks them up constantly.
+// knownHostsTTL is how long the hosts are cached. Without the cache, a flood of connections would
+// collect them again for each connection.
 const knownHostsTTL = time.Second
 
 // IsKnownHost reports whether host, an address without a port, belongs to a member or a configured

@@ -23,7 +23,7 @@ func TestListensAt(t *testing.T) {
 		{"", "10.0.0.2:9094", false},
 	} {
 		if got := listensAt(c.bind, c.address, machine); got != c.want {
-			t.Errorf("listensAt(%q, %q) = %v", c.bind, c.address, got)
+			t.Errorf("listensAt(%q, %q) = %v, want %v", c.bind, c.address, got, c.want)
 		}
 	}
 }

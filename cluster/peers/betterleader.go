@@ -18,9 +18,9 @@ func (ps *Peers) localFollowers() []model.NodeID {
 	return slices.DeleteFunc(ps.opts.Raft.ReachableVoters(), func(id model.NodeID) bool { return id != ps.self && !ps.respondsToProbes(id) })
 }
 
-// respondsToProbes reports whether a node responds to probes, or has not been probed yet.
-// Heartbeats alone are not enough, because one whose packets are dropped fails only after a long
-// timeout.
+// respondsToProbes reports whether a node responds to probes, or has not been probed yet. Raft's
+// heartbeats alone are not enough, because a heartbeat whose packets are dropped fails only after a
+// long timeout.
 func (ps *Peers) respondsToProbes(id model.NodeID) bool {
 	s, ok := ps.probes.get(id)
 	return !ok || s.respondedAt.IsZero() && s.goneSince.IsZero() || s.isAlive()
@@ -49,7 +49,7 @@ func (ps *Peers) followers() (of []model.NodeID, ok bool) {
 
 // countFollowers returns the number of voters that follow the leader, and marks the other voters in
 // peers as Unanswering. If the leader's list is unknown, it returns the number of voters that
-// responded recently, but at most seen.
+// responded recently, but at most aliveCount.
 func (ps *Peers) countFollowers(seen int, peers []model.Peer) int {
 	of, ok := ps.followers()
 	if !ok {
@@ -94,8 +94,8 @@ func (ps *Peers) BetterLeader() model.NodeID {
 	return ""
 }
 
-// reachesMore reports whether the probed node id reaches all voters in reached, and at least one
-// more.
+// reachesMore reports whether the probed node, which has the given ID, reaches all the voters in
+// the set reached and at least one more.
 func (p probe) reachesMore(id model.NodeID, reached map[model.NodeID]bool, voters []model.NodeID) bool {
 	sees := map[model.NodeID]bool{id: true}
 	for _, o := range p.reaches {

@@ -1,12 +1,14 @@
-// Package peers maintains this node's view of the other nodes: which are alive, whether there is a
-// quorum here or elsewhere, in which order they send notifications, and whose clock is right.
+// Package peers maintains this node's view of the other nodes: which of them are alive, whether
+// this node or any other has a quorum, in which order they send notifications, and whose clock is
+// right.
 //
-// Liveness combines gossip with TCP probes, so either UDP or TCP may be blocked, and a killed node is
-// noticed at once. A node that regains its quorum sends nothing until it has caught up and compared
-// clocks.
+// Liveness combines gossip with TCP probes, so it is tracked even if either UDP or TCP is blocked,
+// and a killed node is noticed at once. A node that regains its quorum sends nothing until it has
+// caught up and compared clocks.
 //
-// After a recovery, nodes of different incarnations exchange only alerts. The older node retires; if
-// neither is older, both report that the cluster is split.
+// After a recovery, nodes of different incarnations exchange only alerts. A node of the older
+// incarnation leaves Raft. If neither incarnation is older, both nodes report that the cluster is
+// split.
 //
 // The package never changes membership or proposes a command. It upholds I10 (nodes with the same view
 // compute the same ranks) and, by correcting the clock, I16; see `tocsin help invariants`.

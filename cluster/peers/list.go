@@ -23,7 +23,7 @@ func (ps *Peers) FillStatus(s *model.Status) {
 	finishPeerList(s)
 }
 
-// AbsentPeers returns the entries of given at which no node was found. It omits members that are
+// AbsentPeers returns the configured peers at which no node was found. It omits members that are
 // down, because the status lists them by name.
 func (ps *Peers) AbsentPeers(given []string, members []model.Peer) (out []string) {
 	if ps.gossip == nil {
@@ -54,8 +54,9 @@ func finishPeerList(s *model.Status) {
 	fillLags(s.Peers)
 }
 
-// fillLags sets each member's lag behind the most advanced live member. A non-member's index refers
-// to another log, and entries that only a dead member had are not missing.
+// fillLags sets each member's lag behind the most advanced live member. It ignores non-members,
+// whose indexes refer to another log. A dead member is never the reference, because entries that
+// only a dead member has may never be committed.
 func fillLags(peers []model.Peer) {
 	var newest uint64
 	for i := range peers {
@@ -83,8 +84,8 @@ func countResponsiveVoters(peers []model.Peer) int {
 	return contact
 }
 
-// isUnresponsive reports whether a node has been silent for longer than expected in a cluster of
-// size nodes, where gossip pings one node per second.
+// isUnresponsive reports whether a node has been silent for longer than expected. Gossip pings one
+// node per second, so the limit grows with clusterSize.
 func isUnresponsive(p *model.Peer, size int) bool {
 	return !p.Self && time.Since(p.LastSeen.Time) > max(5*time.Second, 2*time.Duration(size)*time.Second)
 }
@@ -151,10 +152,10 @@ func fillFromState(view *fsm.View, peers map[model.NodeID]*model.Peer) {
 }
 
 // fillContacts adds the time and the applied index of each node's last probe response.
-func (s *probes) fillContacts(peers map[model.NodeID]*model.Peer) {
-	for id, p := range peers {
-		if last, ok := s.get(id); ok {
-			p.Applied, p.Contact = last.applied, model.At(last.respondedAt)
+func (p *probes) fillContacts(peers map[model.NodeID]*model.Peer) {
+	for id, peer := range peers {
+		if last, ok := p.get(id); ok {
+			peer.Applied, peer.Contact = last.applied, model.At(last.respondedAt)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"tocsin/fsm"
 )
 
-// localState holds the parts of this node's metadata that its owner sets.
+// localState holds the parts of this node's metadata that other packages set.
 type localState struct {
 	mu        sync.Mutex // guards the fields below
 	configRev *uint64    // loaded configuration version; nil until ConfigLoaded

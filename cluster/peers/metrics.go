@@ -82,7 +82,7 @@ func newLagMetrics(ps *Peers) *lagMetrics {
 func (m *lagMetrics) Describe(ch chan<- *prometheus.Desc) { ch <- m.desc }
 
 // Collect implements prometheus.Collector. It labels each member with its name, or with its ID if
-// the name is taken.
+// another member has the same name.
 func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {
 	own, used := m.ps.opts.Machine.View().Index(), make(map[string]bool)
 	for _, p := range m.ps.ListPeers() {

@@ -54,7 +54,7 @@ type Peers struct {
 	supersededBy atomic.Pointer[sighting] // the node that revealed a newer incarnation
 	ranks        atomic.Pointer[candidates]
 	clockSettled chan struct{}
-	behind       atomic.Bool   // has regained the quorum but not caught up yet
+	behind       atomic.Bool   // set if this node has regained the quorum but has not caught up yet
 	regained     chan struct{} // signaled when the quorum is regained
 	loss         lossLog
 	lastHeld     atomic.Pointer[heldQuorum]
@@ -114,7 +114,7 @@ func (ps *Peers) pollQuorum(ctx context.Context) {
 		_, at := ps.opts.Raft.Leader()
 		if last != "" && at != last {
 			// Abort the calls to the old leader, which may never respond, so that they are retried
-			// with the new one.
+			// with the new leader.
 			ps.opts.Client.Disconnect(last)
 		}
 		last = at

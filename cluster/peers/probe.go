@@ -16,11 +16,11 @@ import (
 )
 
 // Liveness comes from two sources: gossip, and probes, which are TCP requests that every node sends
-// to every other. Either UDP or TCP may therefore be blocked.
+// to every other. Liveness is therefore tracked even if either UDP or TCP is blocked.
 //
 // A node that responds to probes is alive, whatever gossip reports. A node that refuses connections
-// and ignores gossip's pings is dead at once; gossip alone would take seconds. A probe that times
-// out proves nothing, so gossip decides.
+// and ignores gossip's pings counts as dead at once, whereas gossip alone would take seconds to
+// notice. A probe that times out proves nothing, so in that case gossip decides.
 const (
 	probeInterval = 2 * time.Second
 	// minProbeInterval is the minimum time between two rounds of probes.
@@ -239,9 +239,9 @@ func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 	return late.Load()
 }
 
-// probeNode probes one node, and returns false if the probe timed out. It retries after a failure,
-// and after a slow response, which may include the time to connect and is then useless as a clock
-// sample. After two refused connections it checks whether the node is dead.
+// probeNode probes one node, and returns false if the probe timed out. It retries after a failure.
+// It also retries after a slow response, which may include the time to connect and is therefore
+// useless as a clock sample. After two refused connections it checks whether the node is dead.
 func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string) (reacted bool) {
 	refusals := 0
 	for range probeAttempts {
@@ -340,8 +340,9 @@ func (ps *Peers) IsReachable(ctx context.Context, id model.NodeID, address strin
 	return err == nil && a.meta.ID == id || ps.gossip != nil && ps.gossip.Ping(id, lostPingsBeforeGone)
 }
 
-// HasTakenAddress reports whether node id responds at address while node old no longer does. This
-// proves at once that old is gone; after a partition, gossip may take 20 seconds to notice.
+// HasTakenAddress reports whether the node newID responds at address while the node oldID no longer
+// responds. This proves at once that the old node is gone, which gossip may take 20 seconds to
+// notice after a partition.
 func (ps *Peers) HasTakenAddress(ctx context.Context, id, old model.NodeID, address string) bool {
 	a, err := ps.sendProbe(ctx, address)
 	return err == nil && a.meta.ID == id && !ps.IsReachable(ctx, old, address)

@@ -21,7 +21,7 @@ func (ps *Peers) Quorum() model.Quorum {
 	q := model.Quorum{Held: ps.opts.Raft.HasQuorum()}
 	if lost := ps.opts.Raft.WithoutQuorumFor(); !q.Held {
 		// Derive the time from a duration, because the wall clock may have been set or corrected
-		// since.
+		// since the quorum was lost.
 		q.LostAt = model.At(ps.opts.Clock.Now().Add(-lost))
 	}
 	q.Reachable, q.Voters = ps.countVoters()
@@ -36,9 +36,9 @@ func (ps *Peers) Quorum() model.Quorum {
 }
 
 // quorumElsewhere reports whether a majority of the voters claims to have a leader, and when that
-// majority was last seen alive. This node is then partitioned from Raft but not from gossip, or
-// gossip has not noticed yet, which takes five to ten seconds. A node of another incarnation that
-// has a quorum counts too, because it sends notifications.
+// majority was last seen alive. If so, either this node can gossip but cannot take part in Raft, or
+// gossip has not yet noticed a partition, which takes five to ten seconds. A node of another
+// incarnation that has a quorum counts too, because it sends notifications.
 func (ps *Peers) quorumElsewhere() (contact time.Time, ok bool) {
 	if contact, ok := ps.split.quorumInOtherIncarnation(); ok {
 		return contact, true
@@ -93,7 +93,8 @@ type heldQuorum struct {
 	at     time.Time
 }
 
-// heldQuorumTTL is how long that result is reused. Each notification calls Quorum several times.
+// heldQuorumTTL is how long a heldQuorum is reused. The cache exists because each notification
+// calls Quorum several times.
 const heldQuorumTTL = time.Millisecond
 
 // countVoters returns the number of live voters and the number of all voters.
@@ -158,7 +159,8 @@ func (l *lossLog) memberFor(isMember bool) time.Duration {
 	return time.Since(l.lastNonMember)
 }
 
-// logQuorum logs a loss of the quorum that outlasts an election, and its end.
+// logQuorum logs when the quorum has been lost for longer than an election takes, and when it is
+// regained after such a loss.
 func (ps *Peers) logQuorum(held bool) {
 	member := ps.loss.memberFor(ps.isMember(ps.self))
 	switch {
@@ -172,9 +174,10 @@ func (ps *Peers) logQuorum(held bool) {
 }
 
 // A node that regains its quorum does not know which notifications were sent meanwhile. It sends
-// none until it has applied everything that the leader had when the quorum returned, or it would
-// request claims that other nodes settled long ago. It also waits until it has compared clocks,
-// which a node that started alone could not do, because a wrong clock mutes too much or too little.
+// none until it has applied everything that the leader had when the quorum returned. Otherwise it
+// would request claims for notifications that other nodes settled long ago. It also waits until it
+// has compared its clock with the other nodes' clocks, because a wrong clock mutes too much or too
+// little, and a node that started alone has had nothing to compare with.
 
 // quorumRegained marks this node as behind, and wakes runCatchUp.
 func (ps *Peers) quorumRegained() {

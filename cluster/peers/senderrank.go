@@ -23,9 +23,9 @@ type candidates struct {
 // (I10).
 //
 // With a quorum, the senders are the reachable voters that also have a quorum and run the current
-// configuration or, if there are none, all reachable voters. Without a quorum, the senders are the
-// reachable nodes that have none either, and nodes that report a quorum come before them. A node
-// that is not a sender ranks last.
+// configuration. If there are no such voters, all reachable voters are senders. Without a quorum,
+// the senders are the reachable nodes that also lack a quorum, and they rank after the nodes that
+// report one. A node that is not a sender ranks last.
 func (ps *Peers) Rank(key model.DeliveryKey) (rank, of int) {
 	c := ps.ranks.Load()
 	if len(c.senders) <= 1 && c.self {

@@ -14,8 +14,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// incarnationOf returns the incarnation of a gossip member, and its relation to own. The relation
-// is IncarnationSame if m is not a member of this cluster.
+// incarnationOf returns the incarnation of a gossip member, and its relation to this node's
+// incarnation, which is current. The relation is IncarnationSame if m is not a member of this
+// cluster.
 func (sd *splitDetector) incarnationOf(own incarnation.Record, m *gossip.Member) (incarnation.Incarnation, model.Relation) {
 	if m.Meta.Incarnation == "" && own.Incarnation.IsFirst() {
 		return incarnation.Incarnation{}, model.IncarnationSame
@@ -66,10 +67,10 @@ func (sd *splitDetector) retire(newer sighting) {
 	sd.ps.opts.Raft.Retire(errLeftBehind)
 }
 
-// sighting describes a node that has this node's cluster ID but belongs to a second cluster. Either
-// the cluster was recovered without one of the two nodes, so that their incarnations differ, or
-// data directories were copied. In that case both nodes have a quorum, and neither is a member of
-// the other's cluster.
+// sighting describes a node that has this node's cluster ID but is in a different Raft group. There
+// are two possible causes. The cluster may have been recovered without one of the two nodes, so
+// that their incarnations differ. Or data directories were copied, so that both nodes have a
+// quorum, but neither is a member of the other's cluster.
 type sighting struct {
 	ID   model.NodeID
 	Name string
@@ -108,9 +109,10 @@ type splitNode struct {
 }
 
 const (
-	// splitConfirmDelay is how long a node of the same incarnation must appear split before it
-	// counts, because a node that is being added or removed briefly does. A node of a newer
-	// incarnation has the same time to send its hello.
+	// splitConfirmDelay is how long a node of the same incarnation must appear to be in a second
+	// cluster before it is reported, because a node that is being added or removed briefly appears
+	// that way too. It is also how long this node waits for the hello of a node of a newer
+	// incarnation before it logs an error.
 	splitConfirmDelay = 10 * time.Second
 	// splitNodeTTL is how long a node is remembered after it was last seen.
 	splitNodeTTL = 15 * time.Second
@@ -120,8 +122,8 @@ const (
 )
 
 // record stores a sighting. A hello from a newer incarnation makes this node retire. Gossip alone
-// is not enough, because it reports nodes for a while after they are gone, and alerts may not reach
-// them.
+// does not, because gossip reports nodes for a while after they are gone, and because this node's
+// alerts may not reach a node that only gossip shows.
 func (sd *splitDetector) record(v sighting) {
 	if v.Relation == model.IncarnationNewer && v.byHello {
 		sd.retire(v)

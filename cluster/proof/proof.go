@@ -29,12 +29,13 @@ type Tracker struct {
 
 	mu          sync.Mutex // guards the fields below
 	active, own configProof
-	// withdrawn holds the secrets that the active main file has replaced, or has overruled in this
-	// node's file.
+	// withdrawn holds secrets that no longer prove anything unless the active version has them:
+	// those of the previous version, and those that this node's file had when the active version
+	// arrived.
 	withdrawn []string
-	// plain holds the hashes of the stored files that are known to have no secrets.
+	// secretFree holds the hashes of the stored files that are known to have no secrets.
 	plain map[[sha256.Size]byte]bool
-	// stored is set if the replicated state had a secret at version storedRev.
+	// historyHasSecrets caches the result of stateHasSecrets for the version historyRev.
 	stored    bool
 	storedRev uint64
 }
@@ -47,7 +48,7 @@ func New(path, baseDir string, machine *fsm.Machine, logger *slog.Logger) *Track
 	return p
 }
 
-// snapshot is the result of Refresh for version rev. It is immutable.
+// snapshot is the result of Refresh for the configuration version rev. It is immutable.
 type snapshot struct {
 	rev          uint64
 	active, file *enroll.Proof
@@ -63,7 +64,8 @@ type configProof struct {
 }
 
 // Proofs returns the proofs of the active version and of this node's file. Both are nil between the
-// arrival of a version and the next Refresh, because that version may have replaced the secrets.
+// arrival of a new version and the next Refresh, because the new version may have replaced the
+// secrets.
 func (p *Tracker) Proofs() (active, file *enroll.Proof) {
 	r := p.last.Load()
 	if r == nil || r.rev != revOf(p.machine.View().Config()) {
@@ -130,8 +132,9 @@ func (p *Tracker) Refresh() {
 	p.last.Store(r)
 }
 
-// newerFile returns the proof of this node's file without the withdrawn secrets. As for a reload,
-// the file counts only for what was written to it after the active version arrived.
+// fileProof returns the proof of this node's file without the withdrawn secrets. A secret that is
+// only in the file counts only if it was written after the active version arrived. A reload follows
+// the same rule.
 func (p *Tracker) newerFile() *enroll.Proof {
 	if p.own.proof == nil {
 		return nil
@@ -143,8 +146,8 @@ func (p *Tracker) newerFile() *enroll.Proof {
 	return &newer
 }
 
-// stateHasSecrets reports whether any stored version may contain a secret. A node that joins can
-// read all of them. rev is the active version.
+// stateHasSecrets reports whether any stored version may contain a secret. Old versions matter
+// because a node that joins can read them too. rev is the active version.
 func (p *Tracker) stateHasSecrets(rev uint64) bool {
 	if p.storedRev == rev {
 		return p.stored
@@ -168,7 +171,8 @@ func (p *Tracker) stateHasSecrets(rev uint64) bool {
 	return p.stored
 }
 
-// IsUnprovable reports whether the cluster has secrets, but none by which a new node could prove itself.
+// IsUnprovable reports whether the cluster has secrets to protect, but none that a new node could
+// use to authenticate itself.
 func (p *Tracker) IsUnprovable() bool {
 	active, _ := p.Proofs()
 	return active != nil && active.Guarded && len(active.Secrets) == 0 && active.Passwords == ""
@@ -181,8 +185,8 @@ func (k *configProof) secrets() []string {
 	return k.proof.Secrets
 }
 
-// update derives the proof of v. An error never reduces the number of secrets, and never opens a
-// cluster that was guarded.
+// update derives the proof of v. After an error, the proof never has fewer secrets than before, and
+// never loses its Sensitive flag.
 func (k *configProof) update(v *model.ConfigVersion, baseDir string, log *slog.Logger) {
 	found, err := config.ProofOf(v, baseDir)
 	proof, old := enroll.Proof(found), k.proof

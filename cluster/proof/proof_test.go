@@ -36,34 +36,34 @@ func TestErrorsNeverRemoveSecrets(t *testing.T) {
 
 	update(named)
 	if k.proof != nil {
-		t.Fatal("there is a proof without the file")
+		t.Fatal("got a proof before the key file exists, want none")
 	}
 	write(key)
 	update(named)
 	for name, destroy := range map[string]func(){
-		"cut off": func() { write(key[:9]) },
-		"empty":   func() { write("") },
-		"gone":    func() { os.Remove(path) },
+		"truncated": func() { write(key[:9]) },
+		"empty":     func() { write("") },
+		"deleted":   func() { os.Remove(path) },
 	} {
 		destroy()
 		update(named)
 		if p := k.proof; p == nil || len(p.Secrets) != 1 || !p.Guarded {
-			t.Errorf("%s: %v", name, p)
+			t.Errorf("%s key file: proof = %v, want it to keep its one secret", name, p)
 		}
 	}
 	update([]byte("route: {"))
 	if p := k.proof; len(p.Secrets) != 1 {
-		t.Errorf("a broken text: %v", p)
+		t.Errorf("invalid YAML: proof = %v, want it to keep its one secret", p)
 	}
 
 	open := []byte("route: {receiver: r}\nreceivers: [{name: r}]\n")
 	update(open)
 	if p := k.proof; p.Guarded || len(p.Secrets) != 0 {
-		t.Errorf("a version without secrets: %v", p)
+		t.Errorf("version without secrets: proof = %v, want an empty proof", p)
 	}
 	os.Remove(path)
 	if update(named); !k.proof.Guarded {
-		t.Error("a version whose secret cannot be read leaves the cluster open")
+		t.Error("version with an unreadable secret: Sensitive = false, want true")
 	}
 }
 
@@ -85,7 +85,7 @@ func TestRunTracksChanges(t *testing.T) {
 			synctest.Wait()
 			a, f := p.Proofs()
 			if active == "" && a != nil || active != "" && (a == nil || !slices.Equal(a.Secrets, []string{active})) || f == nil || !slices.Equal(f.Secrets, []string{file}) {
-				t.Errorf("%s: %v and %v", when, a, f)
+				t.Errorf("%s: Proofs() = %v, %v; want the secrets %q and %q", when, a, f, active, file)
 			}
 		}
 		have("without a cluster", "", first)
@@ -151,14 +151,14 @@ func TestReplacedSecretsInTheOwnFileProveNothing(t *testing.T) {
 			t.Helper()
 			p.Refresh()
 			if _, f := p.Proofs(); !slices.Equal(f.Secrets, file) {
-				t.Errorf("%s: the file proves %v, want %v", when, f.Secrets, file)
+				t.Errorf("%s: secrets of the file = %v, want %v", when, f.Secrets, file)
 			}
 		}
 		p := start()
 		want("at first", p, old)
 		b.apply(model.ConfigVersion{YAML: []byte(text(current))})
 		if a, f := p.Proofs(); a != nil || f != nil {
-			t.Errorf("the old proofs outlive their version: %v, %v", a, f)
+			t.Errorf("before Refresh of a new version: Proofs() = %v, %v; want nil, nil", a, f)
 		}
 		want("after the replacement", p)
 		want("after a restart", start())
@@ -183,8 +183,8 @@ func TestAnySecretInTheStateClosesTheCluster(t *testing.T) {
 		Tocsin: []byte("receivers: {r: {forward: {to: ['http://b'], http_config: {authorization: {credentials: c}}}}}"),
 	}
 	for name, c := range map[string]struct {
-		versions            []model.ConfigVersion
-		guarded, unprovable bool
+		versions              []model.ConfigVersion
+		sensitive, unprovable bool
 	}{
 		"no secret":      {[]model.ConfigVersion{team(open)}, false, false},
 		"a team's file":  {[]model.ConfigVersion{team(secret)}, true, true},
@@ -200,8 +200,8 @@ func TestAnySecretInTheStateClosesTheCluster(t *testing.T) {
 				b.apply(v)
 			}
 			p.Refresh()
-			if a, _ := p.Proofs(); a.Guarded != c.guarded || p.IsUnprovable() != c.unprovable {
-				t.Errorf("%s: got %+v", name, a)
+			if a, _ := p.Proofs(); a.Guarded != c.sensitive || p.IsUnprovable() != c.unprovable {
+				t.Errorf("%s: got proof %+v and unprovable %t, want sensitive %t and unprovable %t", name, a, p.IsUnprovable(), c.sensitive, c.unprovable)
 			}
 		})
 	}

@@ -32,8 +32,8 @@ type Options struct {
 	Offline OfflineWrites
 	// Joining reports whether the node is moving to another cluster.
 	Joining func() bool
-	// Revocable reports whether ctx belongs to a request that a change of the tokens or the
-	// access policy could forbid.
+	// Revocable reports whether the request of ctx could become unauthorized if the tokens or the
+	// access policy changed.
 	Revocable func(ctx context.Context) bool
 	// Reauthorize checks the request of ctx, if there is one, against this node's current state.
 	Reauthorize func(ctx context.Context) error
@@ -53,8 +53,8 @@ func New(o Options) *Proposer { return &Proposer{opts: o} }
 var errJoining = model.Errorf(model.ErrUnavailable, "nothing was written: this node is joining another cluster; retry, or use a member of that cluster")
 
 // Propose applies cmds through the cluster, and returns once this node has applied them. Each
-// command gets an audit entry, unless actor is zero, which stands for Tocsin itself. The errors
-// are those of Options.Reauthorize and of consensus.Raft.Propose.
+// command gets an audit entry, unless actor is the zero Actor, which stands for Tocsin itself. The
+// errors are those of Options.Reauthorize and of consensus.Raft.Propose.
 func (p *Proposer) Propose(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error) {
 	if actor.Name != "" && p.opts.Joining() {
 		return nil, errJoining

@@ -65,12 +65,13 @@ func TestPropose(t *testing.T) {
 	} {
 		_, err := c.node.proposer().Propose(t.Context(), c.actor, note)
 		if !errors.Is(err, c.wantErr) || !slices.Equal(c.node.calls, c.calls) {
-			t.Errorf("%s: err = %v after %q, want %v after %q", name, err, c.node.calls, c.wantErr, c.calls)
+			t.Errorf("%s: got error %v and calls %q, want error %v and calls %q", name, err, c.node.calls, c.wantErr, c.calls)
 		}
 	}
 }
 
-// A node that is behind a healthy cluster must not accept emergency writes.
+// A node that lags behind a healthy cluster must not report a lost quorum, because the caller would
+// then make the write offline.
 func TestLaggingIsNotALostQuorum(t *testing.T) {
 	n := fakeNode{behind: true, catchUpErr: &consensus.NoQuorumError{Cause: consensus.ErrLagging}}
 	_, err := n.proposer().Propose(t.Context(), ann, note)
@@ -82,7 +83,7 @@ func TestLaggingIsNotALostQuorum(t *testing.T) {
 func TestProposeOfflineIsAuthorized(t *testing.T) {
 	for _, n := range []fakeNode{{joining: true}, {authErr: model.ErrUnauthenticated}} {
 		if err := n.proposer().ProposeOffline(t.Context(), ann, note); err == nil || slices.Contains(n.calls, "put offline") {
-			t.Errorf("%+v: err = %v", n, err)
+			t.Errorf("node %+v: ProposeOffline() = %v, want an error and no write", n, err)
 		}
 	}
 }

@@ -102,7 +102,7 @@ func (d DataDir) apply(m *fsm.Machine, cmds []command.Command) error {
 			return err
 		}
 	}
-	return m.Sync() // they are in no log
+	return m.Sync() // the commands are in no Raft log, so they could not be replayed after a crash
 }
 
 // auditedCommand is a command with its audit entry.
@@ -123,7 +123,7 @@ func (d DataDir) withAudit(c auditedCommand) command.Command {
 	return command.SignedBy(d.Actor, c.node, token, command.As(c.command, c.action, string(c.node), c.detail))
 }
 
-// formatMembers lists the names and IDs of all members but one.
+// formatMembers lists the names and IDs of all members other than excluded.
 func formatMembers(members []Member, except model.NodeID) string {
 	var names []string
 	for _, m := range members {
@@ -134,8 +134,8 @@ func formatMembers(members []Member, except model.NodeID) string {
 	return cmp.Or(strings.Join(names, ", "), "none")
 }
 
-// chown gives all files to the owner of the directory, in case root created them for the service's
-// user.
+// chown gives all files to the owner of the directory, in case the command ran as root while the
+// service runs as another user.
 func (d DataDir) chown() error {
 	info, err := os.Stat(d.Path)
 	if err != nil {

@@ -17,8 +17,9 @@ type NodeState struct {
 	Cluster model.ClusterID `json:"cluster_id"`
 	Node    model.NodeID    `json:"node_id"`
 	Name    string          `json:"name,omitempty"`
-	// LastTerm and LastIndex identify the newest entry in the node's log or snapshot. Among several
-	// nodes, recover the one with the highest pair.
+	// LastTerm and LastIndex identify the newest entry in the node's log or snapshot. If several
+	// nodes survive, the operator should recover the node with the highest term and, within that
+	// term, the highest index.
 	LastTerm  uint64 `json:"last_term"`
 	LastIndex uint64 `json:"last_index"`
 	// Applied and StateHash describe the state file. The log may be ahead of it.
@@ -30,7 +31,7 @@ type NodeState struct {
 	// Members is the last Raft configuration in the log.
 	Members []Member `json:"members"`
 	// Incarnation is the node's incarnation, formatted for display.
-	Incarnation string `json:"line"`
+	Incarnation string `json:"incarnation"`
 	// Alone is set if the node is the only voter, and so has a quorum by itself.
 	Alone bool `json:"alone"`
 	// LogMissing is set if there is a state file but no Raft log.

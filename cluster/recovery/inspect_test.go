@@ -20,10 +20,10 @@ func TestEmptyDirectoryIsRefused(t *testing.T) {
 		func() error { _, err := f.Rejoin(); return err },
 	} {
 		if err := do(); !errors.Is(err, datadir.ErrNoNode) || !strings.Contains(err.Error(), "node.json") {
-			t.Errorf("got %v", err)
+			t.Errorf("got error %v, want ErrNoNode that mentions node.json", err)
 		}
 	}
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
-		t.Errorf("created %v", left)
+		t.Errorf("the directory contains %v, want it to stay empty", left)
 	}
 }

@@ -54,8 +54,8 @@ func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o
 // for the backup to count as an earlier state of it.
 const comparedDeliveries = 20
 
-// restore plans the restore of saved, describes the plan in out, and applies it unless o.DryRun is
-// set.
+// restore plans how to restore the backup in backupState, and describes the plan in result. It then
+// applies the plan, unless o.DryRun is set.
 func (s *Service) restore(ctx context.Context, actor model.Actor, saved *fsm.Machine, out *model.RestoreResult, o model.RestoreOptions) error {
 	newest, err := saved.History(model.HistoryQuery{Limit: comparedDeliveries})
 	if err != nil {

@@ -76,9 +76,9 @@ func (s *Service) saveAndPrune(schedule model.BackupSchedule) (backup.Saved, err
 	return saved, nil
 }
 
-// expiredBackups returns all but the keep most recent of the sorted files. newest has just been
-// written and is always kept. A file that sorts after it was written while the clock was ahead, so
-// it counts as older.
+// expiredBackups returns the files to delete so that keepCount backups remain. files is sorted by
+// name. justWritten is always kept. A file that sorts after justWritten was written while the clock
+// was ahead, so it counts as older.
 func expiredBackups(files []string, newest string, keep int) []string {
 	i := slices.Index(files, newest)
 	byAge := slices.Concat(files[i+1:], files[:i+1])

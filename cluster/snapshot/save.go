@@ -10,8 +10,8 @@ import (
 )
 
 // Write streams a backup to w. The backup includes every write that was acknowledged before the
-// call: once a follower has caught up, it has the leader's state, so any node can take it. If stale
-// is set, Write does not need a quorum, and saves whatever state this node has.
+// call. Any node can take a backup, because a follower that has caught up has the leader's state.
+// If allowStale is set, Write does not need a quorum, and saves whatever state this node has.
 func (s *Service) Write(ctx context.Context, actor model.Actor, w io.Writer, stale bool) error {
 	if !stale {
 		if err := s.opts.Proposer.CatchUp(ctx); err != nil {

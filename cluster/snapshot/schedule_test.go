@@ -30,13 +30,13 @@ func TestSetScheduleRejectsInvalidValues(t *testing.T) {
 		{EverySeconds: 60, Recipients: []string{"not a key"}},
 	} {
 		if err := n.service.SetSchedule(t.Context(), admin, schedule); !errors.Is(err, model.ErrInvalid) {
-			t.Errorf("SetSchedule(%+v) returned %v", schedule, err)
+			t.Errorf("SetSchedule(%+v) = %v, want ErrInvalid", schedule, err)
 		}
 	}
 }
 
 func TestExpiredBackups(t *testing.T) {
-	// 9 was written while the clock was ahead, so it is the oldest.
+	// Backup "9" was written while the clock was ahead, so it is the oldest.
 	files := []string{"1", "2", "3", "9"}
 	if got, want := expiredBackups(files, "3", 2), []string{"9", "1"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

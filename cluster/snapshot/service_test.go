@@ -75,18 +75,18 @@ func TestRestore(t *testing.T) {
 	}
 
 	if got, err := restore(model.RestoreOptions{DryRun: true}); err != nil || got.ConfigFrom != 1 || n.activeYAML() != "new" {
-		t.Errorf("a dry run returned %+v, %v and left %q active", got, err, n.activeYAML())
+		t.Errorf("dry run: Restore() = %+v, %v with %q active; want a plan to restore version 1, and no change", got, err, n.activeYAML())
 	}
 	n.objection = errors.New("node b cannot load the configuration")
 	if _, err := restore(model.RestoreOptions{}); !errors.Is(err, n.objection) || n.activeYAML() != "new" {
-		t.Errorf("with an objection, Restore returned %v and left %q active", err, n.activeYAML())
+		t.Errorf("with an objection: Restore() = %v with %q active; want the objection, and no change", err, n.activeYAML())
 	}
 	n.objection = nil
 	if got, err := restore(model.RestoreOptions{}); err != nil || got.ConfigRev != 3 || n.activeYAML() != "old" {
-		t.Errorf("Restore returned %+v, %v and left %q active", got, err, n.activeYAML())
+		t.Errorf("Restore() = %+v, %v with %q active; want the old configuration as version 3", got, err, n.activeYAML())
 	}
 	if got, err := restore(model.RestoreOptions{}); err != nil || got.Changes != 0 {
-		t.Errorf("a repeated restore returned %+v, %v", got, err)
+		t.Errorf("repeated Restore() = %+v, %v; want no changes", got, err)
 	}
 	if entries, _ := os.ReadDir(n.dir); len(entries) != 0 {
 		t.Errorf("uploads were left behind: %v", entries)
@@ -99,10 +99,10 @@ func TestRestoreOfAnotherClusterNeedsForce(t *testing.T) {
 	n.configure("ours")
 	saved := other.save(t)
 	if _, err := n.service.Restore(t.Context(), admin, bytes.NewReader(saved), model.RestoreOptions{}); !errors.Is(err, model.ErrInvalid) || n.activeYAML() != "ours" {
-		t.Errorf("without Force, Restore returned %v and left %q active", err, n.activeYAML())
+		t.Errorf("without Force: Restore() = %v with %q active; want ErrInvalid, and no change", err, n.activeYAML())
 	}
 	if got, err := n.service.Restore(t.Context(), admin, bytes.NewReader(saved), model.RestoreOptions{Force: true}); err != nil || !got.Foreign || n.activeYAML() != "theirs" {
-		t.Errorf("with Force, Restore returned %+v, %v and left %q active", got, err, n.activeYAML())
+		t.Errorf("with Force: Restore() = %+v, %v with %q active; want the other cluster's configuration", got, err, n.activeYAML())
 	}
 }
 
@@ -113,6 +113,6 @@ func TestOnlyStaleBackupsWorkWithoutQuorum(t *testing.T) {
 		t.Errorf("Write returned %v, want no quorum", err)
 	}
 	if err := n.service.Write(t.Context(), admin, io.Discard, true); err != nil {
-		t.Errorf("a stale Write returned %v", err)
+		t.Errorf("stale Write() = %v, want nil", err)
 	}
 }

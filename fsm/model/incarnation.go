@@ -17,7 +17,7 @@ type SplitClusterNode struct {
 	Name string `json:"name,omitempty"`
 	// Address is the node's cluster address, if known.
 	Address     string      `json:"address,omitempty"`
-	Incarnation Incarnation `json:"line"`
+	Incarnation Incarnation `json:"incarnation"`
 	// Relation compares that node's incarnation with this node's. It is IncarnationSame if that
 	// node is in a separate quorum within the same incarnation.
 	Relation Relation `json:"relation"`
