@@ -16,21 +16,21 @@ import (
 
 // withSecrets configures a TLS node whose configuration has the given secrets.
 func withSecrets(secrets ...string) option {
-	return withProof(enroll.Proof{Secrets: secrets, Guarded: len(secrets) > 0})
+	return withProof(enroll.Proof{Secrets: secrets, Sensitive: len(secrets) > 0})
 }
 
 func withProof(p enroll.Proof) option {
 	return func(o *cluster.Options) {
-		o.Security.OverInjected = true
+		o.Security.TLSInTests = true
 		o.Security.Proofs = func() (active, file *enroll.Proof) { return nil, &p }
 	}
 }
 
 // guarded configures a node whose configuration is worth stealing but has no usable secret.
-var guarded = withProof(enroll.Proof{Guarded: true})
+var guarded = withProof(enroll.Proof{Sensitive: true})
 
 func withPasswords(text string) option {
-	return withProof(enroll.Proof{Passwords: text, Guarded: true})
+	return withProof(enroll.Proof{Passwords: text, Sensitive: true})
 }
 
 // assertExcluded checks that n received nothing from the cluster: no certificate, no state and no

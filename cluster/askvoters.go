@@ -22,9 +22,9 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []model.Objection {
 	defer cancel()
 	voters := n.Raft.Voters()
 	var (
-		mu  sync.Mutex // guards out
-		out []model.Objection
-		wg  sync.WaitGroup
+		mu         sync.Mutex // guards out
+		objections []model.Objection
+		wg         sync.WaitGroup
 	)
 	for _, m := range n.Peers.Members() {
 		if !m.Alive || m.Self || m.Meta.Raft == "" || !slices.Contains(voters, m.Meta.ID) {
@@ -45,12 +45,12 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []model.Objection {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			out = append(out, objection)
+			objections = append(objections, objection)
 		})
 	}
 	wg.Wait()
-	slices.SortFunc(out, func(a, b model.Objection) int { return cmp.Compare(a.Node, b.Node) })
-	return out
+	slices.SortFunc(objections, func(a, b model.Objection) int { return cmp.Compare(a.Node, b.Node) })
+	return objections
 }
 
 // handleQuestion serves another node's AskVoters.

@@ -56,15 +56,15 @@ func (n *Node) compareStates(ctx context.Context) {
 	view := n.opts.Machine.View()
 	compared := append(n.fetchChecksums(ctx, cfg, view.Index()), n.comparedNode(view.Checksum()))
 	slices.SortFunc(compared, func(a, b model.ComparedNode) int { return cmp.Compare(a.ID, b.ID) })
-	last, found := n.divergence.Load(), model.FindDivergence(view.Index(), compared, len(cfg.Servers))
-	if found == nil && !isResolved(last, compared, cfg) {
+	previous, current := n.divergence.Load(), model.FindDivergence(view.Index(), compared, len(cfg.Servers))
+	if current == nil && !isResolved(previous, compared, cfg) {
 		return
 	}
-	n.divergence.Store(found)
+	n.divergence.Store(current)
 	switch {
-	case found != nil && (last == nil || last.Problem != found.Problem):
-		n.log.Error("Node states differ", "index", found.Index, "problem", found.Problem, "repair", found.Repair)
-	case found == nil && last != nil:
+	case current != nil && (previous == nil || previous.Problem != current.Problem):
+		n.log.Error("Node states differ", "index", current.Index, "problem", current.Problem, "repair", current.Repair)
+	case current == nil && previous != nil:
 		n.log.Info("Node states are equal again", "index", view.Index())
 	}
 }
@@ -72,10 +72,10 @@ func (n *Node) compareStates(ctx context.Context) {
 // isResolved reports whether the divergence d, which may be nil, is over, given that the nodes in
 // agreeing have equal checksums. It is not over if a member named in d did not respond, or if no
 // other member responded, because stopping a node does not repair its state.
-func isResolved(d *model.Divergence, equal []model.ComparedNode, cfg consensus.Configuration) bool {
+func isResolved(d *model.Divergence, agreeing []model.ComparedNode, cfg consensus.Configuration) bool {
 	for _, s := range cfg.Servers {
-		responded := slices.ContainsFunc(equal, func(c model.ComparedNode) bool { return c.ID == s.ID })
-		if !responded && (d.Includes(s.ID) || len(equal) == 1) {
+		responded := slices.ContainsFunc(agreeing, func(c model.ComparedNode) bool { return c.ID == s.ID })
+		if !responded && (d.Includes(s.ID) || len(agreeing) == 1) {
 			return false
 		}
 	}

@@ -110,17 +110,17 @@ type Transports struct {
 	Resolve gossip.ResolveFunc
 }
 
-// ErrBadOptions means that the options are incomplete or contradict each other.
-var ErrBadOptions = errors.New("invalid cluster options")
+// errBadOptions means that the options are incomplete or contradict each other.
+var errBadOptions = errors.New("invalid cluster options")
 
 func (o *Options) setDefaults() error {
 	switch {
 	case o.DataDir == "":
-		return fmt.Errorf("%w: no data directory", ErrBadOptions)
+		return fmt.Errorf("%w: no data directory", errBadOptions)
 	case o.Machine == nil:
-		return fmt.Errorf("%w: no state machine", ErrBadOptions)
+		return fmt.Errorf("%w: no state machine", errBadOptions)
 	case o.GossipBind == "" && len(o.Peers) > 0:
-		return fmt.Errorf("%w: peers are given but clustering is disabled", ErrBadOptions)
+		return fmt.Errorf("%w: peers are given but clustering is disabled", errBadOptions)
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -139,14 +139,14 @@ type Security struct {
 	JoinToken *pki.Token
 	// ExternalCerts holds certificates that the operator supplies, which replace those of the
 	// cluster's CA.
-	Own *pki.ExternalCerts
+	ExternalCerts *pki.ExternalCerts
 	// TLSInTests enables TLS over Options.Transports, which are otherwise unencrypted.
-	OverInjected bool
+	TLSInTests bool
 	// Proofs returns the secrets of the configuration; see enroll.Options.Proofs.
 	Proofs func() (active, file *enroll.Proof)
 }
 
 // wantsTLS reports whether the nodes use TLS.
 func (o *Options) wantsTLS() bool {
-	return o.Transports.Stream == nil || o.Security.OverInjected
+	return o.Transports.Stream == nil || o.Security.TLSInTests
 }

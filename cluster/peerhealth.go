@@ -29,27 +29,27 @@ var errNoAddress = errors.New("address unknown")
 // not see. It returns the results ordered by name, once all members have responded or ctx ends.
 func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 	var (
-		mu  sync.Mutex // guards out
-		out []Examination
-		wg  sync.WaitGroup
+		mu      sync.Mutex // guards out
+		results []Examination
+		wg      sync.WaitGroup
 	)
 	for _, p := range n.Peers.ListPeers() {
 		if p.Self || !p.IsMember() && !p.Alive || n.Peers.IsOtherIncarnation(p.ID) {
 			continue // a node of another incarnation would refuse; Status reports it
 		}
 		wg.Go(func() {
-			x := Examination{ID: p.ID, Name: p.Name, Removed: !p.IsMember() && n.CA.IsRemoved(p.ID), Err: errNoAddress}
+			result := Examination{ID: p.ID, Name: p.Name, Removed: !p.IsMember() && n.CA.IsRemoved(p.ID), Err: errNoAddress}
 			if p.Raft != "" {
-				x.Body, x.Err = n.client.Call(ctx, p.Raft, transport.KindExamine, body)
+				result.Body, result.Err = n.client.Call(ctx, p.Raft, transport.KindExamine, body)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			out = append(out, x)
+			results = append(results, result)
 		})
 	}
 	wg.Wait()
-	slices.SortFunc(out, func(a, b Examination) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	return out
+	slices.SortFunc(results, func(a, b Examination) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	return results
 }
 
 // handleExamine serves another node's Examine.

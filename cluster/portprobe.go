@@ -30,15 +30,15 @@ var errNoPong = errors.New("no response to ping")
 func (n *Node) ProbePeers(ctx context.Context) []ProbeResult {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	var out []ProbeResult
+	var results []ProbeResult
 	for _, p := range n.Peers.ListPeers() {
 		if !p.Self && (p.IsMember() || p.Alive) && !n.Peers.IsOtherIncarnation(p.ID) {
-			out = append(out, ProbeResult{Peer: p})
+			results = append(results, ProbeResult{Peer: p})
 		}
 	}
 	var wg sync.WaitGroup
-	for i := range out {
-		r := &out[i]
+	for i := range results {
+		r := &results[i]
 		wg.Go(func() { r.RaftTCP = probeTCP(ctx, r.Peer.Raft) })
 		if n.Peers.Gossip() == nil {
 			continue
@@ -53,7 +53,7 @@ func (n *Node) ProbePeers(ctx context.Context) []ProbeResult {
 		})
 	}
 	wg.Wait()
-	return out
+	return results
 }
 
 // probeTCP opens and closes a TCP connection.

@@ -80,7 +80,7 @@ func (n *Node) putRecord(ctx context.Context) bool {
 		ID: n.self, Name: n.opts.Name, API: n.opts.APIAddress, Raft: n.RaftAddress(),
 		Gossip: n.Peers.GossipAddress(), Version: n.opts.Version, Commands: n.opts.Machine.MaxVersion(),
 	}
-	if have, ok := n.opts.Machine.View().Node(n.self); ok && have == want {
+	if stored, ok := n.opts.Machine.View().Node(n.self); ok && stored == want {
 		return true
 	}
 	if _, err := n.Raft.Propose(ctx, command.PutNode{Node: want}); err != nil {

@@ -12,11 +12,11 @@ import (
 )
 
 // secure enables TLS over the in-memory network.
-func secure(o *cluster.Options) { o.Security.OverInjected = true }
+func secure(o *cluster.Options) { o.Security.TLSInTests = true }
 
 // withToken enables TLS and sets a join token.
 func withToken(t pki.Token) option {
-	return func(o *cluster.Options) { o.Security.OverInjected, o.Security.JoinToken = true, &t }
+	return func(o *cluster.Options) { o.Security.TLSInTests, o.Security.JoinToken = true, &t }
 }
 
 // offlineToken returns a token that is not tied to a CA.

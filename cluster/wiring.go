@@ -21,9 +21,9 @@ const dialTimeout = 2 * time.Second
 // wire creates the node's parts. Some parts depend on a part that is created later. They reach it
 // through a closure, which they must not call before wire returns.
 func (n *Node) wire(listeners []net.Listener) error {
-	known := func(host string) bool { return n.Peers.IsKnownHost(host) }
+	isKnownHost := func(host string) bool { return n.Peers.IsKnownHost(host) }
 	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTimeout}
-	options := transport.MuxOptions{Listeners: listeners, IsKnownHost: known, Logger: n.log}
+	options := transport.MuxOptions{Listeners: listeners, IsKnownHost: isKnownHost, Logger: n.log}
 	if n.trust != nil {
 		dialer.TLS, options.TLS = n.trust.ClientConfig, n.trust.ServerConfig
 		options.OnHandshakeError = func(from net.Addr, err error) { n.port.HandshakeFailed(from, err) }
@@ -37,7 +37,7 @@ func (n *Node) wire(listeners []net.Listener) error {
 			return n.Peers.CheckHello(h, from, alertsOnly)
 		},
 		Removed:     func() map[model.NodeID]time.Time { return n.CA.Removed() },
-		IsKnownHost: known, Now: n.Now, Logger: n.log,
+		IsKnownHost: isKnownHost, Now: n.Now, Logger: n.log,
 	})
 	n.client = &transport.Client{Dial: n.port.DialRPC, OnDisconnect: func(string) { n.Peers.ConnectionLost() }}
 	n.Raft = consensus.New(consensus.Options{

@@ -34,22 +34,22 @@ func (v View) Next() Step {
 	if p, ok := v.findOneSidedPeer(); ok {
 		return Step{Wait: p.Address + ", which does not have this node among its peers", Advice: v.adviseAddPeer(p.Address)}
 	}
-	candidates, initial, all := v.Candidates(), v.InitialMembers(), v.ExpectedSize()
+	candidates, initial, expected := v.Candidates(), v.InitialMembers(), v.ExpectedSize()
 	step := Step{Enough: initial != nil}
 	switch {
 	case !step.Enough && v.isEnough(len(candidates)):
-		step.Wait = fmt.Sprintf("its peers to reach each other: %d of %d nodes are available%s", len(candidates), all, v.describeMissing())
+		step.Wait = fmt.Sprintf("its peers to reach each other: %d of %d nodes are available%s", len(candidates), expected, v.describeMissing())
 		step.Advice = "list all nodes with --cluster.peer on each node, and open the cluster port between them"
 	case !step.Enough:
-		step.Wait, step.Advice = fmt.Sprintf("more nodes: %d of %d nodes are available%s", len(candidates), all, v.describeMissing()), v.adviseOnUntrusted()
-	case all == 1 && v.Expect == 0 && v.EnoughFor < AloneDelay:
+		step.Wait, step.Advice = fmt.Sprintf("more nodes: %d of %d nodes are available%s", len(candidates), expected, v.describeMissing()), v.adviseOnUntrusted()
+	case expected == 1 && v.Expect == 0 && v.EnoughFor < AloneDelay:
 		step.Wait = "other nodes: its peers resolve only to this node"
-	case len(initial) < all && v.EnoughFor < GraceDelay:
-		step.Wait = fmt.Sprintf("the missing nodes, for at most %v before bootstrapping without them: %d of %d nodes are available%s", GraceDelay, len(initial), all, v.describeMissing())
+	case len(initial) < expected && v.EnoughFor < GraceDelay:
+		step.Wait = fmt.Sprintf("the missing nodes, for at most %v before bootstrapping without them: %d of %d nodes are available%s", GraceDelay, len(initial), expected, v.describeMissing())
 	case initial[0].Node.ID != v.Self.ID:
 		step.Wait = fmt.Sprintf("%s, which has the lowest ID, to bootstrap the cluster", initial[0].Address)
 	default:
-		step.Bootstrap = initial[:min(len(initial), all)]
+		step.Bootstrap = initial[:min(len(initial), expected)]
 	}
 	return step
 }
@@ -133,8 +133,8 @@ func (v View) adviseOnUntrusted() string {
 }
 
 // adviseAddPeer returns advice on how to make other nodes aware of this node.
-func (v View) adviseAddPeer(others string) string {
-	return fmt.Sprintf("add --cluster.peer=%s on %s, or open the cluster port between them", v.Self.Address, others)
+func (v View) adviseAddPeer(addresses string) string {
+	return fmt.Sprintf("add --cluster.peer=%s on %s, or open the cluster port between them", v.Self.Address, addresses)
 }
 
 const (

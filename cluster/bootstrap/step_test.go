@@ -13,7 +13,7 @@ import (
 )
 
 // emptyNode returns a node without a Raft log that has the given peers.
-func empty(id string, names ...string) bootstrap.Node {
+func emptyNode(id string, names ...string) bootstrap.Node {
 	n := bootstrap.Node{ID: model.NodeID(id), Address: id + ":9094", Empty: true}
 	for _, name := range names {
 		n.Peers = append(n.Peers, model.NodeID(name))
@@ -25,10 +25,10 @@ func trusted(n bootstrap.Node) bootstrap.Peer {
 	return bootstrap.Peer{Address: n.Address, Node: n, Trusted: true}
 }
 
-func down(at string) bootstrap.Peer { return bootstrap.Peer{Address: at} }
+func down(address string) bootstrap.Peer { return bootstrap.Peer{Address: address} }
 
 func TestNext(t *testing.T) {
-	a, b, c := empty("a", "a", "b", "c"), empty("b", "a", "b", "c"), empty("c", "a", "b", "c")
+	a, b, c := emptyNode("a", "a", "b", "c"), emptyNode("b", "a", "b", "c"), emptyNode("c", "a", "b", "c")
 	member := bootstrap.Node{ID: "b", Address: "b:9094", Cluster: "x"}
 	stranger := bootstrap.Peer{Address: "b:9094", Node: b}
 	for name, test := range map[string]struct {
@@ -44,8 +44,8 @@ func TestNext(t *testing.T) {
 		"two of five are down":                {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c), down("d"), down("e")}, EnoughFor: time.Hour}, "3 of 5 nodes"},
 		"a peer has a cluster":                {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(member), trusted(c)}}, "join b"},
 		"an untrusted peer is no candidate":   {bootstrap.View{Self: a, Peers: []bootstrap.Peer{stranger, down("c")}, EnoughFor: time.Hour, RequiredProof: "the same file"}, "1 of 3 nodes are available; no response from c; no proof of the same file: b:9094"},
-		"an unaware peer is no candidate":     {bootstrap.View{Self: a, Peers: []bootstrap.Peer{{Address: "b:9094", Node: empty("b", "b")}}, RequiredProof: "the same file"}, "1 of 2 nodes are available; not configured with this node's address: b:9094"},
-		"a peer does not list this node":      {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(empty("b", "b", "c")), trusted(c)}, EnoughFor: time.Hour}, "b:9094, which does not have this node among its peers"},
+		"an unaware peer is no candidate":     {bootstrap.View{Self: a, Peers: []bootstrap.Peer{{Address: "b:9094", Node: emptyNode("b", "b")}}, RequiredProof: "the same file"}, "1 of 2 nodes are available; not configured with this node's address: b:9094"},
+		"a peer does not list this node":      {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(emptyNode("b", "b", "c")), trusted(c)}, EnoughFor: time.Hour}, "b:9094, which does not have this node among its peers"},
 		"two addresses of one node":           {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(b), down("c")}, EnoughFor: time.Hour}, "bootstrap a,b"},
 		"no other node, before AloneDelay":    {bootstrap.View{Self: a}, "its peers resolve only to this node"},
 		"no other node, after AloneDelay":     {bootstrap.View{Self: a, EnoughFor: bootstrap.AloneDelay}, "bootstrap a"},
@@ -60,9 +60,9 @@ func TestNext(t *testing.T) {
 }
 
 func describeStep(s bootstrap.Step) string {
-	names := func(of []bootstrap.Peer) string {
+	names := func(peers []bootstrap.Peer) string {
 		var out []string
-		for _, p := range of {
+		for _, p := range peers {
 			out = append(out, string(p.Node.ID))
 		}
 		return strings.Join(out, ",")
@@ -80,16 +80,16 @@ func describeStep(s bootstrap.Step) string {
 // Suppose that nodes with the same peer list bootstrap twice. The nodes that the second bootstrap
 // leaves out must never be a quorum of the first cluster.
 func TestOmittedNodesAreNotAQuorum(t *testing.T) {
-	for all := 1; all <= 9; all++ {
-		for first := 1; first <= all; first++ {
-			for second := 1; second <= all; second++ {
-				if bootstrap.IsEnough(first, all) && bootstrap.IsEnough(second, all) && all-second >= first/2+1 {
-					t.Errorf("%d nodes, bootstraps of %d and then %d nodes: the nodes left out of the second are a quorum of the first", all, first, second)
+	for total := 1; total <= 9; total++ {
+		for first := 1; first <= total; first++ {
+			for second := 1; second <= total; second++ {
+				if bootstrap.IsEnough(first, total) && bootstrap.IsEnough(second, total) && total-second >= first/2+1 {
+					t.Errorf("%d nodes, bootstraps of %d and then %d nodes: the nodes left out of the second are a quorum of the first", total, first, second)
 				}
 			}
 		}
-		if !bootstrap.IsEnough(all, all) {
-			t.Errorf("IsEnough(%d, %[1]d) = false, want true", all)
+		if !bootstrap.IsEnough(total, total) {
+			t.Errorf("IsEnough(%d, %[1]d) = false, want true", total)
 		}
 	}
 	for _, c := range []struct {
@@ -106,20 +106,20 @@ func TestOmittedNodesAreNotAQuorum(t *testing.T) {
 func TestExactlyOneNodeProposes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 500 {
-		all := 2 + r.IntN(6)
+		total := 2 + r.IntN(6)
 		var ids []string
-		for i := range all {
+		for i := range total {
 			ids = append(ids, fmt.Sprintf("n%d", i))
 		}
-		up := max(all-r.IntN(3), 1)
+		upCount := max(total-r.IntN(3), 1)
 		proposers, lists := 0, map[string]bool{}
-		for _, self := range ids[:up] {
-			v := bootstrap.View{Self: empty(self, ids[:up]...), EnoughFor: time.Hour}
+		for _, self := range ids[:upCount] {
+			v := bootstrap.View{Self: emptyNode(self, ids[:upCount]...), EnoughFor: time.Hour}
 			for i, other := range ids {
 				switch {
 				case other == self:
-				case i < up:
-					v.Peers = append(v.Peers, trusted(empty(other, ids[:up]...)))
+				case i < upCount:
+					v.Peers = append(v.Peers, trusted(emptyNode(other, ids[:upCount]...)))
 				default:
 					v.Peers = append(v.Peers, down(other))
 				}
@@ -133,11 +133,11 @@ func TestExactlyOneNodeProposes(t *testing.T) {
 			}
 		}
 		want := 0
-		if bootstrap.IsEnough(up, all) {
+		if bootstrap.IsEnough(upCount, total) {
 			want = 1
 		}
 		if proposers != want || len(lists) != want {
-			t.Fatalf("%d of %d nodes are up: got %d proposers with the proposals %v, want %d", up, all, proposers, slices.Collect(func(yield func(string) bool) {
+			t.Fatalf("%d of %d nodes are up: got %d proposers with the proposals %v, want %d", upCount, total, proposers, slices.Collect(func(yield func(string) bool) {
 				for l := range lists {
 					if !yield(l) {
 						return

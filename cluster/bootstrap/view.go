@@ -52,7 +52,7 @@ type View struct {
 
 // IsEnough reports whether the available nodes, out of the total, may bootstrap a cluster without
 // the missing nodes. They may if the missing nodes are fewer than a quorum of that cluster.
-func IsEnough(some, all int) bool { return all-some < some/2+1 }
+func IsEnough(available, total int) bool { return total-available < available/2+1 }
 
 // ExpectedSize returns the number of nodes that the cluster should have.
 func (v View) ExpectedSize() int {
@@ -120,6 +120,6 @@ func (v View) extend(chosen, candidates []Peer) []Peer {
 }
 
 // isEnough reports whether the given number of nodes is enough to bootstrap the cluster.
-func (v View) isEnough(some int) bool {
-	return some >= v.ExpectedSize() || v.Expect == 0 && IsEnough(some, v.ExpectedSize())
+func (v View) isEnough(available int) bool {
+	return available >= v.ExpectedSize() || v.Expect == 0 && IsEnough(available, v.ExpectedSize())
 }

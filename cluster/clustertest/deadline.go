@@ -7,38 +7,38 @@ import (
 
 // deadline is a point in time that can be changed while a goroutine waits for it.
 type deadline struct {
-	mu    sync.Mutex
-	at    time.Time
-	moved chan struct{}
+	mu      sync.Mutex
+	at      time.Time
+	changed chan struct{}
 }
 
-func newDeadline() *deadline { return &deadline{moved: make(chan struct{})} }
+func newDeadline() *deadline { return &deadline{changed: make(chan struct{})} }
 
 func (d *deadline) set(t time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.at = t
-	close(d.moved)
-	d.moved = make(chan struct{})
+	close(d.changed)
+	d.changed = make(chan struct{})
 }
 
 func (d *deadline) get() (time.Time, <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.at, d.moved
+	return d.at, d.changed
 }
 
 // wait blocks until pause has elapsed, either channel is closed, or the deadline is changed. If
 // pause is 0, it does not end the wait. wait returns false if the deadline has passed.
 func (d *deadline) wait(pause time.Duration, a, b <-chan struct{}) bool {
-	at, moved := d.get()
+	at, changed := d.get()
 	var expired, retry <-chan time.Time
 	if !at.IsZero() {
-		left := time.Until(at)
-		if left <= 0 {
+		remaining := time.Until(at)
+		if remaining <= 0 {
 			return false
 		}
-		t := time.NewTimer(left)
+		t := time.NewTimer(remaining)
 		defer t.Stop()
 		expired = t.C
 	}
@@ -53,7 +53,7 @@ func (d *deadline) wait(pause time.Duration, a, b <-chan struct{}) bool {
 	case <-retry:
 	case <-a:
 	case <-b:
-	case <-moved:
+	case <-changed:
 	}
 	return true
 }

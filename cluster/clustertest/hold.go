@@ -4,17 +4,17 @@ import "slices"
 
 // hold stops one direction of one stream. See Network.HoldStream.
 type hold struct {
-	link link
-	skip int   // writes to let through first
-	half *half // nil until a write is held
+	link       link
+	skipWrites int        // writes to let through first
+	stream     *direction // nil until a write is held
 }
 
 // HoldStream delays one stream from one host to another. It lets the first skipWrites writes
 // between the hosts pass. The next write, and everything that follows it on the same stream, is
 // held until release is called. Other streams are unaffected, and Heal does not end the hold.
 // release reports whether a stream was held.
-func (n *Network) HoldStream(from, to string, skip int) (release func() bool) {
-	h := &hold{link: link{from, to, TCP}, skip: skip}
+func (n *Network) HoldStream(from, to string, skipWrites int) (release func() bool) {
+	h := &hold{link: link{from, to, TCP}, skipWrites: skipWrites}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.holds = append(n.holds, h)
@@ -23,29 +23,29 @@ func (n *Network) HoldStream(from, to string, skip int) (release func() bool) {
 		defer n.mu.Unlock()
 		n.holds = slices.DeleteFunc(n.holds, func(o *hold) bool { return o == h })
 		n.wake()
-		return h.half != nil
+		return h.stream != nil
 	}
 }
 
 // countWrite counts a write toward the holds on the stream's link.
-func (n *Network) countWrite(to *half) {
+func (n *Network) countWrite(to *direction) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, h := range n.holds {
-		if h.half != nil || h.link != to.link {
+		if h.stream != nil || h.link != to.link {
 			continue
 		}
-		if h.skip--; h.skip < 0 {
-			h.half = to
+		if h.skipWrites--; h.skipWrites < 0 {
+			h.stream = to
 		}
 	}
 }
 
 // streamState is like linkState, but for one direction of a stream. A held stream counts as cut.
-func (n *Network) streamState(stream *half) (fault, <-chan struct{}) {
+func (n *Network) streamState(stream *direction) (fault, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	f := n.fault(stream.link)
-	f.cut = f.cut || slices.ContainsFunc(n.holds, func(h *hold) bool { return h.half == stream })
+	f.cut = f.cut || slices.ContainsFunc(n.holds, func(h *hold) bool { return h.stream == stream })
 	return f, n.changed
 }

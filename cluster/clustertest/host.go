@@ -10,9 +10,9 @@ import (
 
 // Host is a machine on a Network. Only IPv4 is supported.
 type Host struct {
-	net  *Network
-	ip   string
-	life int
+	net        *Network
+	ip         string
+	generation int
 }
 
 // Address returns the host's address with the given port.

@@ -17,20 +17,20 @@ import (
 // Network connects hosts. Faults apply to links, and a link is one direction between two hosts. On
 // a cut link, stream data is delayed until the link heals, and packets are lost.
 type Network struct {
-	mu        sync.Mutex // guards the fields below
-	rng       *rand.Rand
-	links     map[link]fault
-	listeners map[string]*listener
-	packets   map[string]*packetConn
-	conns     map[*conn]uint64 // values are the order of opening
-	opened    uint64
-	names     map[string][]string
-	lives     map[string]int // number of times each host was killed
-	resets    map[string]bool
-	frozen    map[string]bool
-	holds     []*hold
-	changed   chan struct{} // closed when a link changes
-	lost      int
+	mu          sync.Mutex // guards the fields below
+	rng         *rand.Rand
+	links       map[link]fault
+	listeners   map[string]*listener
+	packets     map[string]*packetConn
+	conns       map[*conn]uint64 // values are the order of opening
+	opened      uint64
+	names       map[string][]string
+	generations map[string]int // number of times each host was killed
+	resets      map[string]bool
+	frozen      map[string]bool
+	holds       []*hold
+	changed     chan struct{} // closed when a link changes
+	lost        int
 }
 
 // Protocol selects streams or packets.
@@ -38,7 +38,7 @@ type Protocol int
 
 // The protocols. TCP selects streams, and UDP selects packets.
 const (
-	all Protocol = iota
+	allProtocols Protocol = iota
 	TCP
 	UDP
 )
@@ -58,16 +58,16 @@ type fault struct {
 // New returns a network without faults. seed determines which packets are lost.
 func New(seed uint64) *Network {
 	return &Network{
-		rng:       rand.New(rand.NewPCG(seed, seed)),
-		links:     make(map[link]fault),
-		listeners: make(map[string]*listener),
-		packets:   make(map[string]*packetConn),
-		conns:     make(map[*conn]uint64),
-		names:     make(map[string][]string),
-		lives:     make(map[string]int),
-		resets:    make(map[string]bool),
-		frozen:    make(map[string]bool),
-		changed:   make(chan struct{}),
+		rng:         rand.New(rand.NewPCG(seed, seed)),
+		links:       make(map[link]fault),
+		listeners:   make(map[string]*listener),
+		packets:     make(map[string]*packetConn),
+		conns:       make(map[*conn]uint64),
+		names:       make(map[string][]string),
+		generations: make(map[string]int),
+		resets:      make(map[string]bool),
+		frozen:      make(map[string]bool),
+		changed:     make(chan struct{}),
 	}
 }
 
@@ -78,7 +78,7 @@ func (n *Network) Host(ip string) *Host {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return &Host{net: n, ip: ip, life: n.lives[ip]}
+	return &Host{net: n, ip: ip, generation: n.generations[ip]}
 }
 
 // Name makes a host name resolve to ips, for all hosts.
@@ -90,12 +90,12 @@ func (n *Network) Name(host string, ips ...string) {
 
 // Cut blocks all traffic from one host to another, in that direction only.
 func (n *Network) Cut(from, to string) {
-	n.change(func(f *fault) { f.cut = true }, link{from, to, all})
+	n.change(func(f *fault) { f.cut = true }, link{from, to, allProtocols})
 }
 
 // Mend undoes Cut.
 func (n *Network) Mend(from, to string) {
-	n.change(func(f *fault) { f.cut = false }, link{from, to, all})
+	n.change(func(f *fault) { f.cut = false }, link{from, to, allProtocols})
 }
 
 // Block blocks a protocol between two hosts, in both directions.
@@ -112,7 +112,7 @@ func (n *Network) Unblock(a, b string, p Protocol) {
 func (n *Network) Split(a, b []string) {
 	for _, x := range a {
 		for _, y := range b {
-			n.change(func(f *fault) { f.cut = true }, link{x, y, all}, link{y, x, all})
+			n.change(func(f *fault) { f.cut = true }, link{x, y, allProtocols}, link{y, x, allProtocols})
 		}
 	}
 }
@@ -120,12 +120,12 @@ func (n *Network) Split(a, b []string) {
 // Loss drops the given fraction, from 0 to 1, of the packets between two hosts, in both directions.
 // On streams, that fraction of the writes is delayed by retransmission.
 func (n *Network) Loss(a, b string, fraction float64) {
-	n.change(func(f *fault) { f.loss = fraction }, link{a, b, all}, link{b, a, all})
+	n.change(func(f *fault) { f.loss = fraction }, link{a, b, allProtocols}, link{b, a, allProtocols})
 }
 
 // Delay sets the one-way latency between two hosts, in both directions.
 func (n *Network) Delay(a, b string, d time.Duration) {
-	n.change(func(f *fault) { f.delay = d }, link{a, b, all}, link{b, a, all})
+	n.change(func(f *fault) { f.delay = d }, link{a, b, allProtocols}, link{b, a, allProtocols})
 }
 
 // Heal removes all link faults.
@@ -166,7 +166,7 @@ func (n *Network) Crash(ip string) {
 // it.
 func (n *Network) Kill(ip string) {
 	n.mu.Lock()
-	n.lives[ip]++
+	n.generations[ip]++
 	n.wake()
 	n.mu.Unlock()
 	n.Crash(ip)
@@ -217,8 +217,8 @@ func (n *Network) wake() {
 	n.changed = make(chan struct{})
 }
 
-// state returns the link's fault, and a channel that is closed when any link changes.
-func (n *Network) state(l link) (fault, <-chan struct{}) {
+// linkState returns the link's fault, and a channel that is closed when any link changes.
+func (n *Network) linkState(l link) (fault, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.fault(l), n.changed
@@ -226,7 +226,7 @@ func (n *Network) state(l link) (fault, <-chan struct{}) {
 
 // fault returns the combined fault of a link. The caller must hold n.mu.
 func (n *Network) fault(l link) fault {
-	f := n.links[link{l.from, l.to, all}]
+	f := n.links[link{l.from, l.to, allProtocols}]
 	f.cut = f.cut || n.frozen[l.from] || n.frozen[l.to] || n.links[l].cut
 	return f
 }
@@ -235,7 +235,7 @@ func (n *Network) fault(l link) fault {
 func (h *Host) checkAlive() error {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
-	if h.net.lives[h.ip] != h.life {
+	if h.net.generations[h.ip] != h.generation {
 		return fmt.Errorf("host %s: %w", h.ip, net.ErrClosed)
 	}
 	return nil
@@ -246,8 +246,8 @@ func (h *Host) checkAlive() error {
 func (n *Network) dial(ctx context.Context, h *Host, address string) (net.Conn, error) {
 	from, to := h.ip, hostOf(address)
 	for {
-		out, changed := n.state(link{from, to, TCP})
-		back, _ := n.state(link{to, from, TCP})
+		out, changed := n.linkState(link{from, to, TCP})
+		back, _ := n.linkState(link{to, from, TCP})
 		if err := h.checkAlive(); err != nil {
 			return nil, err
 		}

@@ -14,28 +14,28 @@ const maxBuffered = 64 << 10
 
 // conn is one end of a stream.
 type conn struct {
-	net           *Network
-	local, remote string // IP addresses
-	in, out       *half
-	once          sync.Once
-	rd, wr        *deadline
+	net                         *Network
+	local, remote               string // IP addresses
+	in, out                     *direction
+	once                        sync.Once
+	readDeadline, writeDeadline *deadline
 }
 
 // newPipe returns both ends of a stream from a host to an address. The caller must hold n.mu.
 func newPipe(n *Network, from, address string) (*conn, *conn) {
 	to := hostOf(address)
-	there, back := newHalf(n, link{from, to, TCP}), newHalf(n, link{to, from, TCP})
-	there.resets = n.resets[to]
-	a := &conn{net: n, local: from, remote: to, in: back, out: there, rd: newDeadline(), wr: newDeadline()}
-	b := &conn{net: n, local: to, remote: from, in: there, out: back, rd: newDeadline(), wr: newDeadline()}
+	forward, backward := newDirection(n, link{from, to, TCP}), newDirection(n, link{to, from, TCP})
+	forward.resetOnClose = n.resets[to]
+	a := &conn{net: n, local: from, remote: to, in: backward, out: forward, readDeadline: newDeadline(), writeDeadline: newDeadline()}
+	b := &conn{net: n, local: to, remote: from, in: forward, out: backward, readDeadline: newDeadline(), writeDeadline: newDeadline()}
 	return a, b
 }
 
 // Read implements net.Conn.
-func (c *conn) Read(p []byte) (int, error) { return c.in.read(p, c.rd) }
+func (c *conn) Read(p []byte) (int, error) { return c.in.read(p, c.readDeadline) }
 
 // Write implements net.Conn.
-func (c *conn) Write(p []byte) (int, error) { return c.out.write(p, c.wr) }
+func (c *conn) Write(p []byte) (int, error) { return c.out.write(p, c.writeDeadline) }
 
 // Close closes both directions. The peer can still read the data already sent.
 func (c *conn) Close() error {
@@ -57,23 +57,23 @@ func (c *conn) RemoteAddr() net.Addr { return addr(c.remote + ":1") }
 
 // SetDeadline implements net.Conn.
 func (c *conn) SetDeadline(t time.Time) error {
-	c.rd.set(t)
-	c.wr.set(t)
+	c.readDeadline.set(t)
+	c.writeDeadline.set(t)
 	return nil
 }
 
 // SetReadDeadline implements net.Conn.
-func (c *conn) SetReadDeadline(t time.Time) error { c.rd.set(t); return nil }
+func (c *conn) SetReadDeadline(t time.Time) error { c.readDeadline.set(t); return nil }
 
 // SetWriteDeadline implements net.Conn.
-func (c *conn) SetWriteDeadline(t time.Time) error { c.wr.set(t); return nil }
+func (c *conn) SetWriteDeadline(t time.Time) error { c.writeDeadline.set(t); return nil }
 
-// half is one direction of a stream.
-type half struct {
+// direction is one direction of a stream.
+type direction struct {
 	net  *Network
 	link link
-	// resets is set if undelivered data is discarded when the writer closes.
-	resets bool
+	// resetOnClose is set if undelivered data is discarded when the writer closes.
+	resetOnClose bool
 
 	mu        sync.Mutex // guards the fields below
 	chunks    []chunk
@@ -88,28 +88,28 @@ type chunk struct {
 	ready time.Time
 }
 
-func newHalf(n *Network, l link) *half {
-	return &half{net: n, link: l, changed: make(chan struct{})}
+func newDirection(n *Network, l link) *direction {
+	return &direction{net: n, link: l, changed: make(chan struct{})}
 }
 
 // wakeLocked wakes all blocked readers and writers. The caller must hold h.mu.
-func (h *half) wakeLocked() {
+func (h *direction) wakeLocked() {
 	close(h.changed)
 	h.changed = make(chan struct{})
 }
 
-func (h *half) finish() {
+func (h *direction) finish() {
 	f, _ := h.net.streamState(h)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.finished = true
-	if h.resets {
+	if h.resetOnClose {
 		h.chunks = slices.DeleteFunc(h.chunks, func(c chunk) bool { return f.cut || c.ready.After(time.Now()) })
 	}
 	h.wakeLocked()
 }
 
-func (h *half) abandon() {
+func (h *direction) abandon() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.abandoned = true
@@ -117,7 +117,7 @@ func (h *half) abandon() {
 	h.wakeLocked()
 }
 
-func (h *half) read(p []byte, d *deadline) (int, error) {
+func (h *direction) read(p []byte, d *deadline) (int, error) {
 	for {
 		f, linkChanged := h.net.streamState(h)
 		n, wait, changed, err := h.take(p, f.cut)
@@ -132,7 +132,7 @@ func (h *half) read(p []byte, d *deadline) (int, error) {
 
 // take reads the data that has arrived. If there is none, it returns the time until the next chunk
 // arrives (0 if none is in transit), and a channel that is closed on any change.
-func (h *half) take(p []byte, cut bool) (n int, wait time.Duration, changed <-chan struct{}, err error) {
+func (h *direction) take(p []byte, cut bool) (n int, wait time.Duration, changed <-chan struct{}, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
@@ -159,7 +159,7 @@ func (h *half) take(p []byte, cut bool) (n int, wait time.Duration, changed <-ch
 	return n, 0, nil, nil
 }
 
-func (h *half) write(p []byte, d *deadline) (int, error) {
+func (h *direction) write(p []byte, d *deadline) (int, error) {
 	h.net.countWrite(h)
 	written := 0
 	for {
@@ -175,7 +175,7 @@ func (h *half) write(p []byte, d *deadline) (int, error) {
 	}
 }
 
-func (h *half) put(p []byte, f fault) (int, <-chan struct{}, error) {
+func (h *direction) put(p []byte, f fault) (int, <-chan struct{}, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {

@@ -11,16 +11,16 @@ import (
 )
 
 // CopyTree copies a file or a directory tree, and syncs each file. It does not overwrite files.
-func CopyTree(to, from string) error {
-	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
+func CopyTree(dstPath, srcPath string) error {
+	return filepath.WalkDir(srcPath, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		rel, err := filepath.Rel(from, path)
+		rel, err := filepath.Rel(srcPath, path)
 		if err != nil {
 			return err
 		}
-		switch dst := filepath.Join(to, rel); {
+		switch dst := filepath.Join(dstPath, rel); {
 		case d.IsDir():
 			return os.MkdirAll(dst, 0o700)
 		case d.Type().IsRegular():
@@ -31,13 +31,13 @@ func CopyTree(to, from string) error {
 	})
 }
 
-func copyFile(to, from string) error {
-	in, err := os.Open(from)
+func copyFile(dstPath, srcPath string) error {
+	in, err := os.Open(srcPath)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	out, err := os.OpenFile(dstPath, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
@@ -46,11 +46,11 @@ func copyFile(to, from string) error {
 }
 
 // replaceWithCopy atomically replaces dstPath with a copy of srcPath, with mode 0600.
-func replaceWithCopy(to, from string) error {
-	src, err := os.Open(from)
+func replaceWithCopy(dstPath, srcPath string) error {
+	src, err := os.Open(srcPath)
 	if err != nil {
 		return err
 	}
 	defer src.Close()
-	return atomicfile.Copy(to, src)
+	return atomicfile.Copy(dstPath, src)
 }

@@ -31,7 +31,7 @@ type identitySources struct {
 func readIdentitySources(dir string, log consensus.Contents) (identitySources, error) {
 	src := identitySources{log: log}
 	src.file, src.fileErr = LoadIdentity(dir)
-	if src.fileErr != nil && !errors.Is(src.fileErr, ErrDamaged) && !errors.Is(src.fileErr, fs.ErrNotExist) {
+	if src.fileErr != nil && !errors.Is(src.fileErr, errDamaged) && !errors.Is(src.fileErr, fs.ErrNotExist) {
 		return src, src.fileErr
 	}
 	b, err := os.ReadFile(filepath.Join(dir, CredentialsFile))
@@ -45,24 +45,24 @@ func readIdentitySources(dir string, log consensus.Contents) (identitySources, e
 // each other.
 func (src identitySources) resolve(m *fsm.Machine) Identity {
 	v := m.View()
-	file, log, certified := src.file.ID, src.log.Node, src.certificate.Node
+	file, log, certificateID := src.file.ID, src.log.Node, src.certificate.Node
 	switch {
 	case file != "" && (log == file || log == ""):
 		return src.file
 	case log != "" && src.log.Last == 0 && src.log.Snapshot.Index == 0:
 		// The node may have forgotten a promise to bootstrap a cluster.
 		return Identity{Cluster: v.Cluster()}
-	case log != "" && (certified == log || certified == "" && file == ""):
+	case log != "" && (certificateID == log || certificateID == "" && file == ""):
 		return Identity{
 			ID: log, Cluster: v.Cluster(),
 			Member:    slices.ContainsFunc(src.log.Servers, func(s consensus.Server) bool { return s.ID == log }),
 			HasOthers: slices.ContainsFunc(src.log.Servers, func(s consensus.Server) bool { return s.ID != log }),
 		}
-	case file != "" && certified == file:
+	case file != "" && certificateID == file:
 		return src.file // the Raft directory was copied from another node
 	}
-	if _, known := v.Node(certified); log == "" && known {
-		return Identity{ID: certified, Cluster: v.Cluster(), Member: true}
+	if _, known := v.Node(certificateID); log == "" && known {
+		return Identity{ID: certificateID, Cluster: v.Cluster(), Member: true}
 	}
 	return Identity{Cluster: v.Cluster()}
 }

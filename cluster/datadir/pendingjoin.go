@@ -57,9 +57,9 @@ type Join struct {
 // IsPending reports whether the join has begun and is not done.
 func (j Join) IsPending() bool { return j.Phase != "" && j.Phase != JoinDone }
 
-// LoadJoin reads JoinFile in dir. It returns the zero Join if there is none, and store.ErrDamaged
+// loadJoin reads JoinFile in dir. It returns the zero Join if there is none, and store.ErrDamaged
 // if the file is malformed.
-func LoadJoin(dir string) (Join, error) {
+func loadJoin(dir string) (Join, error) {
 	path := filepath.Join(dir, JoinFile)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -88,7 +88,7 @@ func (j Join) Save(dir string) error {
 // cluster aside and gives the node its new identity. It returns the join, which is the zero Join if
 // there never was one. It fails with store.ErrLocked if the node is running.
 func ResumeJoin(dir string) (Join, error) {
-	j, err := LoadJoin(dir)
+	j, err := loadJoin(dir)
 	if err == nil && j.Phase == JoinAdmitted {
 		if err = moveAside(dir, j.KeptIn); err == nil {
 			j.Phase = JoinMoved
@@ -119,16 +119,16 @@ func moveAside(dir, name string) error {
 			}
 		}
 	}
-	kept := filepath.Join(dir, name)
-	if err := os.MkdirAll(kept, 0o700); err != nil {
+	keptDir := filepath.Join(dir, name)
+	if err := os.MkdirAll(keptDir, 0o700); err != nil {
 		return err
 	}
 	for _, file := range []string{StateFile, LocalFile, RaftDir, CredentialsFile, IdentityFile} {
-		if err := os.Rename(filepath.Join(dir, file), filepath.Join(kept, file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Rename(filepath.Join(dir, file), filepath.Join(keptDir, file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return errors.Join(atomicfile.SyncDir(kept), atomicfile.SyncDir(dir))
+	return errors.Join(atomicfile.SyncDir(keptDir), atomicfile.SyncDir(dir))
 }
 
 func installIdentity(dir string, j Join) error {

@@ -10,32 +10,32 @@ import (
 
 // TestResumeJoinAfterCrash starts from the files that a crash leaves after each step (I25).
 func TestResumeJoinAfterCrash(t *testing.T) {
-	old := []string{datadir.StateFile, datadir.LocalFile, datadir.RaftDir, datadir.CredentialsFile, datadir.IdentityFile}
+	oldFiles := []string{datadir.StateFile, datadir.LocalFile, datadir.RaftDir, datadir.CredentialsFile, datadir.IdentityFile}
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	for steps := range len(old) + 4 {
+	for steps := range len(oldFiles) + 4 {
 		dir := t.TempDir()
-		kept := filepath.Join(dir, "kept")
-		must(os.Mkdir(kept, 0o700))
-		for i, name := range old {
-			in := dir
+		keptDir := filepath.Join(dir, "kept")
+		must(os.Mkdir(keptDir, 0o700))
+		for i, name := range oldFiles {
+			parent := dir
 			if i < steps {
-				in = kept
+				parent = keptDir
 			}
-			must(os.WriteFile(filepath.Join(in, name), []byte("old"), 0o600))
+			must(os.WriteFile(filepath.Join(parent, name), []byte("old"), 0o600))
 		}
 		j := datadir.Join{Phase: datadir.JoinAdmitted, Node: "new", KeptIn: "kept", Credentials: []byte("new")}
-		if steps > len(old) {
+		if steps > len(oldFiles) {
 			j.Phase = datadir.JoinMoved
 		}
-		if steps > len(old)+1 {
+		if steps > len(oldFiles)+1 {
 			must(os.WriteFile(filepath.Join(dir, datadir.CredentialsFile), j.Credentials, 0o600))
 		}
-		if steps > len(old)+2 {
+		if steps > len(oldFiles)+2 {
 			must(datadir.Identity{ID: j.Node}.Save(dir))
 		}
 		must(j.Save(dir))
@@ -50,8 +50,8 @@ func TestResumeJoinAfterCrash(t *testing.T) {
 			if j.Phase != datadir.JoinImporting || j.Credentials != nil || id.ID != "new" || string(credentials) != "new" {
 				t.Errorf("crash after %d steps: got join %+v, identity %+v, credentials %q; want phase importing with the new ID and credentials", steps, j, id, credentials)
 			}
-			for _, name := range old {
-				if b, err := os.ReadFile(filepath.Join(kept, name)); string(b) != "old" {
+			for _, name := range oldFiles {
+				if b, err := os.ReadFile(filepath.Join(keptDir, name)); string(b) != "old" {
 					t.Errorf("crash after %d steps: kept file %s = %q, %v; want its old content", steps, name, b, err)
 				}
 			}

@@ -31,7 +31,7 @@ type Startup struct {
 	identity Identity
 	isNewID  bool // Identify has just generated the ID
 	raft     consensus.Contents
-	damage   error // from reading the Raft directory
+	raftErr  error // from reading the Raft directory
 }
 
 // Identify determines the node's identity, and rewrites the identity file if it is missing or
@@ -40,8 +40,8 @@ func (s *Startup) Identify() (Identity, error) {
 	if err := s.Raft.CreateDir(); err != nil {
 		return Identity{}, err
 	}
-	if s.raft, s.damage = s.Raft.Read(); s.damage != nil && !errors.Is(s.damage, store.ErrDamaged) {
-		return Identity{}, s.damage
+	if s.raft, s.raftErr = s.Raft.Read(); s.raftErr != nil && !errors.Is(s.raftErr, store.ErrDamaged) {
+		return Identity{}, s.raftErr
 	}
 	src, err := readIdentitySources(s.Dir, s.raft)
 	if err != nil {
@@ -58,39 +58,39 @@ func (s *Startup) Identify() (Identity, error) {
 	if errors.Is(problem, fs.ErrNotExist) && !s.raft.HasLog {
 		return s.identity, s.identity.Save(s.Dir) // a new node
 	}
-	aside, err := store.SetAside(filepath.Join(s.Dir, IdentityFile), s.Now())
+	asidePath, err := store.SetAside(filepath.Join(s.Dir, IdentityFile), s.Now())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s.identity, err
 	}
-	s.Logger.Error("Identity file is missing or damaged; rewriting it", "cause", problem, "set_aside", aside, "id", s.identity.ID)
+	s.Logger.Error("Identity file is missing or damaged; rewriting it", "cause", problem, "set_aside", asidePath, "id", s.identity.ID)
 	return s.identity, s.identity.Save(s.Dir)
 }
 
 // Repair ensures that Raft can start, since Raft would panic on a damaged log. id is the result of
 // Identify. Repair returns the identity to use from now on. stateLost is set if the node was the
 // only member and has lost all state, so that it must bootstrap its cluster again.
-func (s *Startup) Repair(id Identity) (_ Identity, fresh bool, err error) {
+func (s *Startup) Repair(id Identity) (_ Identity, stateLost bool, err error) {
 	s.identity = id
-	lost := s.damage
-	if lost == nil {
-		lost = s.checkComplete(s.raft)
+	logErr := s.raftErr
+	if logErr == nil {
+		logErr = s.checkComplete(s.raft)
 	}
-	if lost == nil {
-		lost = s.replay()
+	if logErr == nil {
+		logErr = s.replay()
 	}
-	if lost == nil {
+	if logErr == nil {
 		return s.identity, false, nil
 	}
-	aside, err := store.SetAside(s.Raft.Dir, s.Now())
+	asidePath, err := store.SetAside(s.Raft.Dir, s.Now())
 	if err != nil {
 		return s.identity, false, fmt.Errorf("move the Raft directory aside: %w", err)
 	}
 	if err := s.Raft.CreateDir(); err != nil {
 		return s.identity, false, err
 	}
-	s.Logger.Error("Raft log is lost and was set aside", "cause", lost, "set_aside", aside)
+	s.Logger.Error("Raft log is lost and was set aside", "cause", logErr, "set_aside", asidePath)
 	if s.wasAlone(s.raft) {
-		return s.rebuildAlone(s.raft, aside)
+		return s.rebuildAlone(s.raft, asidePath)
 	}
 	id, err = s.assignNewID()
 	return id, false, err
@@ -166,9 +166,9 @@ func (s *Startup) assignNewID() (Identity, error) {
 
 // rebuildAlone rebuilds the log of a single-node cluster from the state or, if the state is lost
 // too, from the newest snapshot in oldRaftDir.
-func (s *Startup) rebuildAlone(raft consensus.Contents, aside string) (id Identity, fresh bool, err error) {
+func (s *Startup) rebuildAlone(raft consensus.Contents, oldRaftDir string) (id Identity, stateLost bool, err error) {
 	if s.Machine.View().Index() == 0 && raft.Snapshot.ID != "" {
-		if err := (consensus.Files{Dir: aside, Logger: s.Raft.Logger}).Restore(s.Machine, raft.Snapshot.ID); err != nil {
+		if err := (consensus.Files{Dir: oldRaftDir, Logger: s.Raft.Logger}).Restore(s.Machine, raft.Snapshot.ID); err != nil {
 			s.Logger.Error("Failed to restore the newest snapshot", "err", err)
 		}
 	}

@@ -37,23 +37,23 @@ type TempCopy struct {
 //
 // It fails if originalDir cannot be read, or if it does not exist and permission to create it was
 // denied. Both are installation mistakes rather than disk failures.
-func NewTempCopy(original string, cause error, parents ...string) (*TempCopy, error) {
-	original, err := filepath.Abs(original)
+func NewTempCopy(originalDir string, cause error, parentDirs ...string) (*TempCopy, error) {
+	originalDir, err := filepath.Abs(originalDir)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := os.Stat(original); err != nil && errors.Is(cause, fs.ErrPermission) {
+	if _, err := os.Stat(originalDir); err != nil && errors.Is(cause, fs.ErrPermission) {
 		return nil, err
 	}
 	if errno, ok := errors.AsType[syscall.Errno](cause); ok {
 		cause = errno // without the path, which each layer has repeated
 	}
-	cause = fmt.Errorf("cannot write to %s: %w", original, cause)
-	RemoveTempCopies(original, parents...)
+	cause = fmt.Errorf("cannot write to %s: %w", originalDir, cause)
+	RemoveTempCopies(originalDir, parentDirs...)
 	var errs []error
-	for _, parent := range parents {
-		c := &TempCopy{Original: original, cause: cause, copied: make(map[string]fs.FileInfo)}
-		if c.Dir, err = os.MkdirTemp(parent, tempPattern(original)); err == nil {
+	for _, parent := range parentDirs {
+		c := &TempCopy{Original: originalDir, cause: cause, copied: make(map[string]fs.FileInfo)}
+		if c.Dir, err = os.MkdirTemp(parent, tempPattern(originalDir)); err == nil {
 			if err = c.copyDir("."); err == nil {
 				return c, nil
 			}
@@ -65,9 +65,9 @@ func NewTempCopy(original string, cause error, parents ...string) (*TempCopy, er
 }
 
 // RemoveTempCopies removes the copies of originalDir that killed processes have left in parentDirs.
-func RemoveTempCopies(original string, parents ...string) {
-	for _, parent := range parents {
-		old, _ := filepath.Glob(filepath.Join(parent, tempPattern(original)))
+func RemoveTempCopies(originalDir string, parentDirs ...string) {
+	for _, parent := range parentDirs {
+		old, _ := filepath.Glob(filepath.Join(parent, tempPattern(originalDir)))
 		for _, dir := range old {
 			_ = os.RemoveAll(dir) // It may belong to another user.
 		}
@@ -75,11 +75,11 @@ func RemoveTempCopies(original string, parents ...string) {
 }
 
 // tempPattern returns a pattern that matches the names of the copies of originalDir.
-func tempPattern(original string) string {
-	if abs, err := filepath.Abs(original); err == nil {
-		original = abs
+func tempPattern(originalDir string) string {
+	if abs, err := filepath.Abs(originalDir); err == nil {
+		originalDir = abs
 	}
-	sum := sha256.Sum256([]byte(original))
+	sum := sha256.Sum256([]byte(originalDir))
 	return fmt.Sprintf("tocsin-%x-*", sum[:6])
 }
 
@@ -149,8 +149,8 @@ func (c *TempCopy) Close(names ...string) error {
 	var errs []error
 	for _, name := range names {
 		path := filepath.Join(c.Original, name)
-		was := c.copied[name]
-		if is, err := os.Stat(path); err == nil && (was == nil || !is.ModTime().Equal(was.ModTime())) {
+		atCopy := c.copied[name]
+		if current, err := os.Stat(path); err == nil && (atCopy == nil || !current.ModTime().Equal(atCopy.ModTime())) {
 			errs = append(errs, fmt.Errorf("%s was changed by another process", path))
 			continue
 		}

@@ -51,11 +51,11 @@ func (srv *Server) authenticate(ctx context.Context, c applicant) (cred credenti
 	switch {
 	case proven && total > 1:
 		return cred, "configuration secrets", nil
-	case srv.isAdmitted(c.request) && srv.verifyAddress(ctx, c):
+	case srv.isAdmittedAddress(c.request) && srv.verifyAddress(ctx, c):
 		return cred, "admitted address", srv.bindAdmittedAddress(ctx, c.request)
 	case total > 0 && !proven:
 		return cred, "", fmt.Errorf("%w (it knows %d of %d)", srv.explainRefusal(ctx, c, proven, total), count, total)
-	case total == 0 && active.Guarded:
+	case total == 0 && active.Sensitive:
 		return cred, "", srv.explainRefusal(ctx, c, proven, total)
 	case srv.isExpected(ctx, c):
 		return cred, "known address", nil
@@ -70,7 +70,7 @@ func (srv *Server) explainRefusal(ctx context.Context, c applicant, proven bool,
 	e := &unprovenError{reason: reasonSecrets, address: c.request.Address}
 	active, _ := srv.ca.proofs.get()
 	switch {
-	case srv.isAdmitted(c.request):
+	case srv.isAdmittedAddress(c.request):
 		e.reason = reasonUnreachable
 	case total > 0 && !proven:
 	case !srv.isKnownAddress(ctx, e.address):
@@ -88,10 +88,10 @@ func (srv *Server) explainRefusal(ctx context.Context, c applicant, proven bool,
 // first, and then this node's own file, which may be about to become the active configuration.
 func (srv *Server) countSecrets(c applicant) (cred credential, proven, total int) {
 	switch {
-	case c.conn.agreed != nil:
-		return credential{key: c.conn.agreed, passwords: true}, 1, 1
+	case c.conn.agreedKey != nil:
+		return credential{key: c.conn.agreedKey, usePasswords: true}, 1, 1
 	case c.conn.wrongPasswords:
-		return credential{passwords: true}, 0, 1
+		return credential{usePasswords: true}, 0, 1
 	}
 	active, file := srv.ca.proofs.get()
 	for _, p := range []*Proof{active, file} {
@@ -99,7 +99,7 @@ func (srv *Server) countSecrets(c applicant) (cred credential, proven, total int
 			continue
 		}
 		keys := pki.NewSharedKeys(p.Secrets)
-		count := keys.CountProven(c.envelope.Shared, c.conn.other, c.conn.binding, c.envelope.Body)
+		count := keys.CountProven(c.envelope.Shared, c.conn.remoteSide, c.conn.binding, c.envelope.Body)
 		if cred.shared == nil || 2*count > len(keys) {
 			cred, proven, total = credential{shared: keys}, count, len(keys)
 		}
@@ -115,30 +115,30 @@ func (srv *Server) isKnownAddress(ctx context.Context, address string) bool {
 	if srv.peers.Gossip() != nil && srv.isPeerAddress(ctx, address) {
 		return !srv.peers.IsOwnAddress(address)
 	}
-	cfg, up := srv.raft.Configuration()
-	return up && slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return s.Address == address && s.ID != srv.self })
+	cfg, raftRunning := srv.raft.Configuration()
+	return raftRunning && slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return s.Address == address && s.ID != srv.self })
 }
 
 // isPeerAddress reports whether a configured peer resolves to address. If none does, it resolves
 // the names again, because a replaced machine often has a new address.
 func (srv *Server) isPeerAddress(ctx context.Context, address string) bool {
-	named, _, _ := srv.peers.Gossip().PeerAddresses()
-	if !slices.Contains(named, address) && srv.lookups.Allow() {
+	peerAddresses, _, _ := srv.peers.Gossip().PeerAddresses()
+	if !slices.Contains(peerAddresses, address) && srv.lookups.Allow() {
 		srv.peers.Gossip().RefreshPeers(ctx)
-		named, _, _ = srv.peers.Gossip().PeerAddresses()
+		peerAddresses, _, _ = srv.peers.Gossip().PeerAddresses()
 	}
-	return slices.Contains(named, address)
+	return slices.Contains(peerAddresses, address)
 }
 
-func (srv *Server) isAdmitted(req request) bool {
-	return slices.ContainsFunc(srv.ca.JoinPolicy().Admitted, func(a model.Admitted) bool {
-		return a.Address == req.Address && srv.ca.opts.Now().Before(a.Until) && (a.Node == "" || a.Node == req.Node)
+func (srv *Server) isAdmittedAddress(req request) bool {
+	return slices.ContainsFunc(srv.ca.JoinPolicy().Admitted, func(admission model.Admitted) bool {
+		return admission.Address == req.Address && srv.ca.opts.Now().Before(admission.Until) && (admission.Node == "" || admission.Node == req.Node)
 	})
 }
 
 // isExpected reports whether an applicant has a known or admitted address, and listens there.
 func (srv *Server) isExpected(ctx context.Context, c applicant) bool {
-	return (srv.isKnownAddress(ctx, c.request.Address) || srv.isAdmitted(c.request)) && srv.verifyAddress(ctx, c)
+	return (srv.isKnownAddress(ctx, c.request.Address) || srv.isAdmittedAddress(c.request)) && srv.verifyAddress(ctx, c)
 }
 
 // verifyAddress reports whether the applicant listens at the address that it advertises. It
@@ -172,20 +172,20 @@ func (srv *Server) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey,
 
 // authorize decides whether a node gets a certificate. It returns the credential with which this
 // node authenticates its response, and the reason for admission.
-func (srv *Server) authorize(ctx context.Context, from applicant, node model.NodeID) (credential, string, error) {
+func (srv *Server) authorize(ctx context.Context, app applicant, node model.NodeID) (credential, string, error) {
 	if srv.ca.IsRemoved(node) {
 		return credential{}, "", fmt.Errorf("%w: %s", pki.ErrRemoved, node)
 	}
-	if token := from.request.Token; token != "" {
-		key, err := srv.useToken(ctx, from, node)
+	if token := app.request.Token; token != "" {
+		key, err := srv.useToken(ctx, app, node)
 		return credential{key: key}, "join token " + token, err
 	}
-	if presented := from.conn.tls; len(presented.PeerCertificates) > 0 {
+	if presented := app.conn.tls; len(presented.PeerCertificates) > 0 {
 		if name, err := srv.ca.opts.Trust.Verify(presented); err == nil {
 			if name.Node != node && srv.hasMember(node) {
 				return credential{}, "", errIsMember
 			}
-			cred, _, _ := srv.countSecrets(from)
+			cred, _, _ := srv.countSecrets(app)
 			return cred, "certificate of node " + string(name.Node), nil
 		}
 	}
@@ -195,35 +195,35 @@ func (srv *Server) authorize(ctx context.Context, from applicant, node model.Nod
 	if !srv.raft.IsInSync(ctx) && (srv.raft.HasQuorum() || !srv.hasMember(node)) {
 		return credential{}, "", errBehind
 	}
-	cred, reason, err := srv.admitWithoutToken(ctx, from)
+	cred, reason, err := srv.admitWithoutToken(ctx, app)
 	if err == nil {
-		err = srv.checkID(ctx, from, node)
+		err = srv.checkID(ctx, app, node)
 	}
 	return cred, reason, err
 }
 
 // checkID refuses an applicant that uses a member's ID, unless it is that member or that member is
 // unreachable.
-func (srv *Server) checkID(ctx context.Context, from applicant, node model.NodeID) error {
+func (srv *Server) checkID(ctx context.Context, app applicant, node model.NodeID) error {
 	if !srv.hasMember(node) {
 		return nil
 	}
 	key, err := srv.keyAt(ctx, srv.raft.Address(node))
-	if err != nil || len(from.conn.tls.PeerCertificates) > 0 && key.Equal(from.conn.tls.PeerCertificates[0].PublicKey) {
+	if err != nil || len(app.conn.tls.PeerCertificates) > 0 && key.Equal(app.conn.tls.PeerCertificates[0].PublicKey) {
 		return nil
 	}
 	return fmt.Errorf("%w: %s", errIsMember, node)
 }
 
 func (srv *Server) hasMember(id model.NodeID) bool {
-	cfg, up := srv.raft.Configuration()
-	return !up || cfg.Has(id) // while Raft is down, assume that id is a member
+	cfg, raftRunning := srv.raft.Configuration()
+	return !raftRunning || cfg.Has(id) // while Raft is down, assume that id is a member
 }
 
 // useToken checks a join token and records its use. If the token is unknown, it first catches up
 // with the leader, because another node may just have created it.
-func (srv *Server) useToken(ctx context.Context, from applicant, node model.NodeID) (*pki.TokenKey, error) {
-	req := from.request
+func (srv *Server) useToken(ctx context.Context, app applicant, node model.NodeID) (*pki.TokenKey, error) {
+	req := app.request
 	if _, ok := srv.tokenRecord(req.Token); !ok {
 		srv.raft.IsInSync(ctx)
 	}
@@ -232,26 +232,26 @@ func (srv *Server) useToken(ctx context.Context, from applicant, node model.Node
 		if !ok {
 			return nil, fmt.Errorf("%w: the cluster has no token %.12q; it was revoked or belongs to another cluster", pki.ErrWrongToken, req.Token)
 		}
-		a, err := pki.ParseAdmission(r.Body)
+		admission, err := pki.ParseAdmission(r.Body)
 		if err != nil {
 			return nil, err
 		}
-		key, err := a.TokenKey()
+		key, err := admission.TokenKey()
 		if err != nil {
 			return nil, err
 		}
-		next, err := a.Admit(node, from.conn.provesKey(from.envelope, key), srv.ca.opts.Now())
+		next, err := admission.Admit(node, app.conn.provesKey(app.envelope, key), srv.ca.opts.Now())
 		if err != nil {
 			return nil, err
 		}
-		if own, _, _ := srv.ca.authorities(); a.IsVoid(own) {
+		if authorities, _, _ := srv.ca.authorities(); admission.IsVoid(authorities) {
 			return nil, pki.ErrTokenVoid // the applicant would not trust the current CA
 		}
-		if len(next.Used) == len(a.Used) && next.Used[len(next.Used)-1] == a.Used[len(a.Used)-1] {
+		if len(next.Used) == len(admission.Used) && next.Used[len(next.Used)-1] == admission.Used[len(admission.Used)-1] {
 			return &key, nil // a retry by the same node
 		}
-		done, err := srv.ca.putRecord(ctx, model.RecordJoinToken, req.Token, r.Rev, next.Encode())
-		if err != nil || done {
+		stored, err := srv.ca.putRecord(ctx, model.RecordJoinToken, req.Token, r.Rev, next.Encode())
+		if err != nil || stored {
 			return &key, err
 		}
 		// Another node used the token meanwhile. Try again.

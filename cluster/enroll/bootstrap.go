@@ -81,28 +81,28 @@ func (ca *CA) initialGossipRing() pki.Ring {
 
 // Invite obtains the promise of initial member v, which listens at address, and issues its
 // certificate.
-func (cl *Client) Invite(ctx context.Context, address string, v bootstrap.Voter, f bootstrap.Proposal) error {
-	a, err := cl.ca.bootstrapAuthority(f.Cluster)
+func (cl *Client) Invite(ctx context.Context, address string, v bootstrap.Voter, proposal bootstrap.Proposal) error {
+	a, err := cl.ca.bootstrapAuthority(proposal.Cluster)
 	if err != nil {
 		return err
 	}
-	e, closeConn, err := cl.dial(ctx, address)
+	ec, closeConn, err := cl.dial(ctx, address)
 	if err != nil {
 		return err
 	}
 	defer closeConn()
-	cred, err := cl.prove(e, cl.token)
+	cred, err := cl.clientCredential(ec, cl.token)
 	if err != nil {
 		return err
 	}
-	promised, proven, err := e.roundTrip(request{Kind: kindInvite, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Proposal: &f}, cred)
+	resp, proven, err := ec.roundTrip(request{Kind: kindInvite, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Proposal: &proposal}, cred)
 	if err == nil {
-		err = cred.require(proven)
+		err = cred.checkPeer(proven)
 	}
 	if err != nil {
 		return err
 	}
-	r, err := pki.ParseRequest(promised.CSR)
+	r, err := pki.ParseRequest(resp.CSR)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (cl *Client) Invite(ctx context.Context, address string, v bootstrap.Voter,
 	if err != nil {
 		return err
 	}
-	_, _, err = e.roundTrip(request{Kind: kindGrant, Node: cl.self, Grant: &grantMessage{
+	_, _, err = ec.roundTrip(request{Kind: kindGrant, Node: cl.self, Grant: &grantMessage{
 		Certificate: c.Raw, Bundle: pki.Bundle{a.Certificate}.Raw(), Gossip: cl.ca.initialGossipRing(),
 	}}, cred)
 	return err
@@ -207,12 +207,12 @@ func (ca *CA) initialAuthorities() (pki.CARing, error) {
 	if err != nil {
 		return a, err
 	}
-	it, err := signer.Item(ca.opts.Now())
+	item, err := signer.Item(ca.opts.Now())
 	if err != nil {
 		return a, err
 	}
-	a.Items = slices.DeleteFunc(a.Items, func(o pki.Item) bool { return o.ID == it.ID })
-	a.Items, a.Using = append(a.Items, it), it.ID
+	a.Items = slices.DeleteFunc(a.Items, func(o pki.Item) bool { return o.ID == item.ID })
+	a.Items, a.Using = append(a.Items, item), item.ID
 	return a, nil
 }
 
@@ -230,9 +230,9 @@ func (ca *CA) DeleteCertificate() error {
 }
 
 // handleInvite gives the proposer this node's promise, and accepts a certificate from it.
-func (srv *Server) handleInvite(ctx context.Context, from applicant) error {
-	e, req := from.conn, from.request
-	cred, err := srv.authenticateProposer(ctx, from)
+func (srv *Server) handleInvite(ctx context.Context, app applicant) error {
+	ec, req := app.conn, app.request
+	cred, err := srv.authenticateProposer(ctx, app)
 	if err != nil {
 		return err
 	}
@@ -242,36 +242,36 @@ func (srv *Server) handleInvite(ctx context.Context, from applicant) error {
 	if err := srv.bootstrapper.Promise(*req.Proposal); err != nil {
 		return err
 	}
-	own, err := pki.NewKey()
+	key, err := pki.NewKey()
 	if err != nil {
 		return err
 	}
-	csr, err := pki.NewRequest(srv.self, own)
+	csr, err := pki.NewRequest(srv.self, key)
 	if err != nil {
 		return err
 	}
-	if err := e.send(response{Node: string(srv.self), CSR: csr}, cred); err != nil {
+	if err := ec.send(response{Node: string(srv.self), CSR: csr}, cred); err != nil {
 		return nil // the proposer disconnected
 	}
 	var next request
-	s, err := e.receive(&next)
+	env, err := ec.receive(&next)
 	if err != nil {
 		return nil
 	}
-	if err := cred.require(e.provesCredential(s, cred)); err != nil {
+	if err := cred.checkPeer(ec.provesCredential(env, cred)); err != nil {
 		return err
 	}
 	if next.Kind != kindGrant || next.Grant == nil {
 		return fmt.Errorf("%w: the proposer sent no certificate", pki.ErrBadRequest)
 	}
-	g, err := srv.ca.checkBootstrapGrant(next.Grant, own, req.Proposal.Cluster)
+	g, err := srv.ca.checkBootstrapGrant(next.Grant, key, req.Proposal.Cluster)
 	if err != nil {
 		return err
 	}
-	if err := srv.installBootstrapGrant(g, req.Proposal.Cluster, e.RemoteAddr().String()); err != nil {
+	if err := srv.installBootstrapGrant(g, req.Proposal.Cluster, ec.RemoteAddr().String()); err != nil {
 		return err
 	}
-	return e.send(response{Node: string(srv.self)}, cred)
+	return ec.send(response{Node: string(srv.self)}, cred)
 }
 
 // installBootstrapGrant installs the certificate of a new cluster, unless another proposer was
@@ -285,20 +285,20 @@ func (srv *Server) installBootstrapGrant(g pki.Grant, cluster model.ClusterID, f
 
 // authenticateProposer checks that the proposer has the same join token as this node or, without
 // tokens, the same configuration.
-func (srv *Server) authenticateProposer(ctx context.Context, from applicant) (credential, error) {
-	t, presented := srv.ca.opts.JoinToken, from.request.Token
+func (srv *Server) authenticateProposer(ctx context.Context, app applicant) (credential, error) {
+	t, presented := srv.ca.opts.JoinToken, app.request.Token
 	switch {
 	case t == nil && presented == "":
-		cred, _, err := srv.authenticate(ctx, from)
+		cred, _, err := srv.authenticate(ctx, app)
 		return cred, err
 	case t == nil:
 		return credential{}, fmt.Errorf("%w: node %s has join token %.12s, but this node has none; give all initial members the same --cluster.join-token-file",
-			pki.ErrTokenNeeded, from.request.Node, presented)
+			pki.ErrTokenNeeded, app.request.Node, presented)
 	case presented == "":
 		return credential{}, pki.ErrTokenNeeded
 	}
 	cred := srv.ca.proofs.credential(t)
-	if presented != t.ID.String() || !from.conn.provesCredential(from.envelope, cred) {
+	if presented != t.ID.String() || !app.conn.provesCredential(app.envelope, cred) {
 		return credential{}, fmt.Errorf("%w: the initial members have different tokens", pki.ErrWrongToken)
 	}
 	return cred, nil

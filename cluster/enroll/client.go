@@ -43,26 +43,26 @@ func NewClient(ca *CA, name string, dialer transport.Dialer) *Client {
 
 // NeedsCertificate reports whether this node must enroll before it can join targetCluster, which is
 // empty if it is unknown.
-func (cl *Client) NeedsCertificate(seen model.ClusterID) bool {
+func (cl *Client) NeedsCertificate(targetCluster model.ClusterID) bool {
 	if cl.ca.IsDisabled() {
 		return false
 	}
-	has := cl.trust.Cluster()
-	own := cl.ca.cluster()
+	certCluster := cl.trust.Cluster()
+	ownCluster := cl.ca.cluster()
 	switch {
-	case has == "":
+	case certCluster == "":
 		return true
-	case own != "":
-		return has != own
+	case ownCluster != "":
+		return certCluster != ownCluster
 	default:
 		// The certificate may come from a cluster that the node never joined.
-		return seen != "" && has != seen && !cl.ca.opts.Identity.Get().Member
+		return targetCluster != "" && certCluster != targetCluster && !cl.ca.opts.Identity.Get().Member
 	}
 }
 
 // EnrollAtAny tries the given addresses in order, and returns the address at which this node
 // enrolled. The text of its error completes the sentence "the node is waiting for …".
-func (cl *Client) EnrollAtAny(ctx context.Context, members []string) (at string, err error) {
+func (cl *Client) EnrollAtAny(ctx context.Context, members []string) (enrolledAt string, err error) {
 	err = errors.New("the address of a member")
 	for _, address := range members {
 		if address == cl.ca.address() {
@@ -83,12 +83,12 @@ func (cl *Client) EnrollAtAny(ctx context.Context, members []string) (at string,
 func (cl *Client) Enroll(ctx context.Context, address string, token *pki.Token) error {
 	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
 	defer cancel()
-	e, closeConn, err := cl.dial(ctx, address)
+	ec, closeConn, err := cl.dial(ctx, address)
 	if err != nil {
 		return err
 	}
 	defer closeConn()
-	g, members, err := cl.requestGrant(e, token, pki.Name{Cluster: cl.ca.cluster(), Node: cl.self})
+	g, members, err := cl.requestGrant(ec, token, pki.Name{Cluster: cl.ca.cluster(), Node: cl.self})
 	if err != nil {
 		return err
 	}
@@ -97,23 +97,23 @@ func (cl *Client) Enroll(ctx context.Context, address string, token *pki.Token) 
 
 // requestGrant requests a certificate for wantName. If wantName.Cluster is empty, any cluster is
 // acceptable. It returns the verified grant and the members' gossip addresses.
-func (cl *Client) requestGrant(e *conn, token *pki.Token, want pki.Name) (g pki.Grant, members []string, err error) {
+func (cl *Client) requestGrant(ec *conn, token *pki.Token, wantName pki.Name) (g pki.Grant, members []string, err error) {
 	key, err := pki.NewKey()
 	if err != nil {
 		return g, nil, err
 	}
-	csr, err := pki.NewRequest(want.Node, key)
+	csr, err := pki.NewRequest(wantName.Node, key)
 	if err != nil {
 		return g, nil, err
 	}
-	cred, err := cl.prove(e, token)
+	cred, err := cl.clientCredential(ec, token)
 	if err != nil {
 		return g, nil, err
 	}
-	req := request{Kind: kindJoin, Node: want.Node, Name: cl.name, Address: cl.ca.address(), Cluster: want.Cluster, CSR: csr}
-	resp, proven, err := e.roundTrip(req, cred)
+	req := request{Kind: kindJoin, Node: wantName.Node, Name: cl.name, Address: cl.ca.address(), Cluster: wantName.Cluster, CSR: csr}
+	resp, proven, err := ec.roundTrip(req, cred)
 	if err == nil {
-		err = cred.require(proven)
+		err = cred.checkPeer(proven)
 	}
 	if err != nil {
 		return g, nil, err
@@ -121,7 +121,7 @@ func (cl *Client) requestGrant(e *conn, token *pki.Token, want pki.Name) (g pki.
 	if resp.Grant == nil {
 		return g, nil, fmt.Errorf("%w: the response has no certificate", errRefused)
 	}
-	g, err = cl.checkGrant(e, resp.Grant, key, token, want)
+	g, err = cl.checkGrant(ec, resp.Grant, key, token, wantName)
 	return g, resp.Grant.Members, err
 }
 
@@ -133,40 +133,40 @@ func (cl *Client) dial(ctx context.Context, address string) (*conn, func(), erro
 	}
 	deadline, _ := ctx.Deadline()
 	err = c.SetDeadline(deadline)
-	var e *conn
+	var ec *conn
 	if err == nil {
-		e, err = newConn(c, true)
+		ec, err = newConn(c, true)
 	}
 	if err != nil {
 		_ = c.Close()
 		return nil, nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-	return e, func() { stop(); _ = c.Close() }, nil
+	return ec, func() { stop(); _ = c.Close() }, nil
 }
 
 // checkGrant verifies a grant before this node uses any of it.
-func (cl *Client) checkGrant(e *conn, g *grantMessage, key *ecdsa.PrivateKey, token *pki.Token, want pki.Name) (pki.Grant, error) {
+func (cl *Client) checkGrant(ec *conn, g *grantMessage, key *ecdsa.PrivateKey, token *pki.Token, wantName pki.Name) (pki.Grant, error) {
 	bundle, err := pki.ParseBundle(g.Bundle)
 	if err != nil {
 		return pki.Grant{}, err
 	}
 	cluster := bundle.Cluster()
 	pinned := cl.trust.Bundle()
-	vetting := pki.VerifyOptions{Cluster: cluster, Now: cl.ca.opts.Now()}
+	verifyOpts := pki.VerifyOptions{Cluster: cluster, Now: cl.ca.opts.Now()}
 	if token != nil && !token.CA.IsZero() && !bundle.Has(token.CA) {
 		return pki.Grant{}, fmt.Errorf("%w: it does not match the remote CA; the token belongs to another cluster, or the CA has been rotated",
 			pki.ErrWrongToken)
 	}
-	if own := want.Cluster; own != "" && own != cluster {
-		return pki.Grant{}, fmt.Errorf("%w: this node belongs to cluster %s, the remote node to cluster %s", transport.ErrOtherCluster, own, cluster)
+	if ownCluster := wantName.Cluster; ownCluster != "" && ownCluster != cluster {
+		return pki.Grant{}, fmt.Errorf("%w: this node belongs to cluster %s, the remote node to cluster %s", transport.ErrOtherCluster, ownCluster, cluster)
 	}
-	if _, err := bundle.Verify(e.tls.PeerCertificates, vetting); err != nil {
+	if _, err := bundle.Verify(ec.tls.PeerCertificates, verifyOpts); err != nil {
 		return pki.Grant{}, err
 	}
 	// A node that knows its cluster accepts a different CA only with a token.
-	if token == nil && want.Cluster != "" && pinned.Cluster() == cluster {
-		if _, err := pinned.Verify(e.tls.PeerCertificates, vetting); err != nil {
+	if token == nil && wantName.Cluster != "" && pinned.Cluster() == cluster {
+		if _, err := pinned.Verify(ec.tls.PeerCertificates, verifyOpts); err != nil {
 			return pki.Grant{}, err
 		}
 	}
@@ -174,11 +174,11 @@ func (cl *Client) checkGrant(e *conn, g *grantMessage, key *ecdsa.PrivateKey, to
 	if err != nil {
 		return pki.Grant{}, fmt.Errorf("parse certificate: %w", err)
 	}
-	name, err := bundle.Verify([]*x509.Certificate{c}, vetting)
+	name, err := bundle.Verify([]*x509.Certificate{c}, verifyOpts)
 	if err != nil {
 		return pki.Grant{}, fmt.Errorf("verify the issued certificate: %w", err)
 	}
-	if name.Node != want.Node || !key.PublicKey.Equal(c.PublicKey) {
+	if name.Node != wantName.Node || !key.PublicKey.Equal(c.PublicKey) {
 		return pki.Grant{}, fmt.Errorf("%w: the certificate was issued for another node", errRefused)
 	}
 	return pki.Grant{Certificate: c, Key: key, Bundle: bundle, Gossip: g.Gossip, Rev: g.Rev}, nil
@@ -216,20 +216,20 @@ func (cl *Client) Identify(ctx context.Context, address string) (model.NodeID, m
 // Describe asks the node at address to describe itself. trusted is set if that node proved that it
 // has the same token or configuration, or if there is nothing to prove.
 func (cl *Client) Describe(ctx context.Context, address string) (node bootstrap.Node, trusted bool, err error) {
-	e, closeConn, err := cl.dial(ctx, address)
+	ec, closeConn, err := cl.dial(ctx, address)
 	if err != nil {
 		return node, false, err
 	}
 	defer closeConn()
-	cred, err := cl.prove(e, cl.token)
+	cred, err := cl.clientCredential(ec, cl.token)
 	if err != nil {
 		return node, false, err
 	}
-	resp, proven, err := e.roundTrip(request{Kind: kindDescribe, Node: cl.self, Address: cl.ca.address()}, cred)
+	resp, proven, err := ec.roundTrip(request{Kind: kindDescribe, Node: cl.self, Address: cl.ca.address()}, cred)
 	if err != nil || resp.Description == nil {
 		return node, false, err
 	}
-	return *resp.Description, cred.require(proven) == nil && (proven || cl.ca.proofs.isEmpty()), nil
+	return *resp.Description, cred.checkPeer(proven) == nil && (proven || cl.ca.proofs.isEmpty()), nil
 }
 
 // Errors of EnrollElsewhere.
@@ -251,18 +251,18 @@ func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pk
 	}
 	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
 	defer cancel()
-	e, closeConn, err := cl.dial(ctx, address)
+	ec, closeConn, err := cl.dial(ctx, address)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer closeConn()
-	switch name, err := cl.trust.Verify(e.tls); {
+	switch name, err := cl.trust.Verify(ec.tls); {
 	case err == nil && name.Node == cl.self:
 		return nil, nil, ErrSelf
 	case err == nil:
 		return nil, nil, ErrOwnCluster
 	}
-	grant, _, err := cl.requestGrant(e, cmp.Or(token, cl.token), pki.Name{Node: node})
+	grant, _, err := cl.requestGrant(ec, cmp.Or(token, cl.token), pki.Name{Node: node})
 	if errors.Is(err, errUnprovenPeer) {
 		err = pki.WithHint(err, "if it is, run `tocsin raft token create` on a member and pass the token with --join-token-file")
 	}

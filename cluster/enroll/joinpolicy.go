@@ -28,10 +28,10 @@ const (
 var (
 	// ErrRequirement means that a join requirement is unknown.
 	ErrRequirement = model.Errorf(model.ErrInvalid, "the join requirement must be a token, the configuration or nothing")
-	// ErrAdmitPolicy means that admitting an address has no effect under the current policy.
-	ErrAdmitPolicy = model.Errorf(model.ErrInvalid, "addresses can be admitted only while nodes join by their configuration; see `tocsin raft token require`")
-	// ErrTooManyAdmitted means that the limit of 64 admitted addresses is reached.
-	ErrTooManyAdmitted = model.Errorf(model.ErrLimit, "too many addresses are admitted; they expire after an hour")
+	// errAdmitPolicy means that admitting an address has no effect under the current policy.
+	errAdmitPolicy = model.Errorf(model.ErrInvalid, "addresses can be admitted only while nodes join by their configuration; see `tocsin raft token require`")
+	// errTooManyAdmitted means that the limit of 64 admitted addresses is reached.
+	errTooManyAdmitted = model.Errorf(model.ErrLimit, "too many addresses are admitted; they expire after an hour")
 )
 
 func encodePolicy(p model.JoinPolicy) []byte {
@@ -49,9 +49,9 @@ func (ca *CA) JoinPolicy() model.JoinPolicy {
 	p, _ := ca.joinPolicy()
 	p.Unproven = ca.stillUnproven(p.Unproven)
 	p.OpenUntil, p.ClosedIn = openUntil(p, ca.opts.Machine.View(), ca.opts.Now()), 0
-	cfg, up := ca.opts.Raft.Configuration()
+	cfg, raftRunning := ca.opts.Raft.Configuration()
 	active, _ := ca.proofs.get()
-	if !up || len(cfg.Servers) >= openMembers || active != nil && len(active.Secrets) > 1 {
+	if !raftRunning || len(cfg.Servers) >= openMembers || active != nil && len(active.Secrets) > 1 {
 		p.OpenUntil = time.Time{}
 	}
 	return p
@@ -72,8 +72,8 @@ func openUntil(p model.JoinPolicy, state *fsm.View, now time.Time) time.Time {
 // CloseIfComplete ends the open period permanently if memberCount, the size that the cluster is
 // about to have, is large enough. The cluster then stays closed even if a member leaves. Errors are
 // those of consensus.Raft.Propose.
-func (ca *CA) CloseIfComplete(ctx context.Context, members int) error {
-	if p, _ := ca.joinPolicy(); ca.IsDisabled() || members < openMembers || openUntil(p, ca.opts.Machine.View(), ca.opts.Now()).IsZero() {
+func (ca *CA) CloseIfComplete(ctx context.Context, memberCount int) error {
+	if p, _ := ca.joinPolicy(); ca.IsDisabled() || memberCount < openMembers || openUntil(p, ca.opts.Machine.View(), ca.opts.Now()).IsZero() {
 		return nil
 	}
 	r, _ := incarnation.FromState(ca.opts.Machine.View())
@@ -132,12 +132,12 @@ func (ca *CA) AdmitAddress(ctx context.Context, actor model.Actor, address strin
 	}
 	p, rev := ca.joinPolicy()
 	if p.Require != model.RequireConfiguration {
-		return "", ErrAdmitPolicy
+		return "", errAdmitPolicy
 	}
 	now := ca.opts.Now().UTC().Truncate(time.Second)
 	p.Admitted = slices.DeleteFunc(p.Admitted, func(a model.Admitted) bool { return a.Address == address || !now.Before(a.Until) })
 	if len(p.Admitted) >= maxAdmitted {
-		return "", ErrTooManyAdmitted
+		return "", errTooManyAdmitted
 	}
 	p.Admitted = append(p.Admitted, model.Admitted{Address: address, Until: now.Add(admissionTTL), By: actor.Name})
 	return fmt.Sprintf("the node at %s may join until %s", address, now.Add(admissionTTL).Format("15:04 MST")),
@@ -177,8 +177,8 @@ func (srv *Server) bindAdmittedAddress(ctx context.Context, req request) error {
 // recordUnproven records an unproven node, unless it listens on this machine's loopback interface:
 // a local user has full access anyway.
 func (srv *Server) recordUnproven(ctx context.Context, c applicant, proven bool) error {
-	at, err := netip.ParseAddrPort(c.request.Address)
-	if proven || err == nil && at.Addr().IsLoopback() && srv.verifyAddress(ctx, c) {
+	addrPort, err := netip.ParseAddrPort(c.request.Address)
+	if proven || err == nil && addrPort.Addr().IsLoopback() && srv.verifyAddress(ctx, c) {
 		return nil
 	}
 	return srv.ca.updatePolicy(ctx, func(p *model.JoinPolicy) {
@@ -190,20 +190,20 @@ func (srv *Server) recordUnproven(ctx context.Context, c applicant, proven bool)
 
 // stillUnproven returns the recorded nodes that still need confirmation. It omits this node, nodes
 // that were removed or left behind by a recovery, and members listed in --cluster.peer.
-func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
-	if len(all) == 0 {
+func (ca *CA) stillUnproven(recorded []model.Unproven) []model.Unproven {
+	if len(recorded) == 0 {
 		return nil
 	}
-	var given []string
+	var peerAddresses []string
 	if g := ca.opts.Peers.Gossip(); g != nil {
-		given, _, _ = g.PeerAddresses()
+		peerAddresses, _, _ = g.PeerAddresses()
 	}
 	cfg, _ := ca.opts.Raft.Configuration()
 	current, _ := incarnation.FromState(ca.opts.Machine.View())
-	return slices.DeleteFunc(slices.Clone(all), func(u model.Unproven) bool {
+	return slices.DeleteFunc(slices.Clone(recorded), func(u model.Unproven) bool {
 		s, member := cfg.Find(u.Node)
 		gone := ca.IsRemoved(u.Node) || !member && slices.Contains(current.LeftBehind, u.Node)
-		return u.Node == ca.opts.Self || gone || member && slices.Contains(given, s.Address)
+		return u.Node == ca.opts.Self || gone || member && slices.Contains(peerAddresses, s.Address)
 	})
 }
 
@@ -211,10 +211,10 @@ func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
 // the message refers to the member.
 func (ca *CA) Confirm(ctx context.Context, actor model.Actor, id model.NodeID, name string) (message string, err error) {
 	p, rev := ca.joinPolicy()
-	left := slices.DeleteFunc(slices.Clone(p.Unproven), func(u model.Unproven) bool { return u.Node == id })
-	if len(left) == len(p.Unproven) {
+	remaining := slices.DeleteFunc(slices.Clone(p.Unproven), func(u model.Unproven) bool { return u.Node == id })
+	if len(remaining) == len(p.Unproven) {
 		return "nothing to do: node " + name + " is a member and needs no confirmation", nil
 	}
-	p.Unproven = left
+	p.Unproven = remaining
 	return "node " + name + " is confirmed", ca.changeRecord(ctx, actor, command.As(policyCommand(p, rev), "cluster.admit", name, ""))
 }

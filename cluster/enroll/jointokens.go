@@ -22,21 +22,21 @@ var (
 	// ErrRotationInProgress means that a key rotation is in progress, or that another change to the
 	// same record came first.
 	ErrRotationInProgress = model.Errorf(model.ErrConflict, "a key rotation is in progress; see `tocsin raft keys show`")
-	// ErrTooManyTokens means that the cluster already has maxJoinTokens tokens.
-	ErrTooManyTokens = model.Errorf(model.ErrLimit, "too many join tokens; revoke some")
+	// errTooManyTokens means that the cluster already has maxJoinTokens tokens.
+	errTooManyTokens = model.Errorf(model.ErrLimit, "too many join tokens; revoke some")
 )
 
 // CreateJoinToken creates a token that expires after ttl and admits up to maxUses nodes, or any
 // number if maxUses is 0. The token's text appears only in the result, and cannot be retrieved
 // later. It returns ErrExternalCertificates, an error of consensus.Raft.Propose, or model.ErrLimit
 // if there are too many tokens.
-func (ca *CA) CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.Duration, uses int) (model.JoinToken, error) {
+func (ca *CA) CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.Duration, maxUses int) (model.JoinToken, error) {
 	a, err := ca.requireAuthorities()
 	if err != nil {
 		return model.JoinToken{}, err
 	}
 	if ca.opts.Machine.View().RecordCount(model.RecordJoinToken) >= maxJoinTokens {
-		return model.JoinToken{}, ErrTooManyTokens
+		return model.JoinToken{}, errTooManyTokens
 	}
 	_, signer, err := a.Open()
 	if err != nil {
@@ -47,11 +47,11 @@ func (ca *CA) CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.D
 	}
 	now := ca.opts.Now()
 	t := pki.NewToken(signer.Fingerprint(), now.Add(ttl))
-	kept := pki.NewAdmission(t, uses, actor.Name, now)
-	out := describeToken(t.ID.String(), kept)
+	admission := pki.NewAdmission(t, maxUses, actor.Name, now)
+	out := describeToken(t.ID.String(), admission)
 	out.Text = t.Text()
-	cmd := command.PutRecord{Record: model.RecordJoinToken, Name: out.ID, Body: kept.Encode()}
-	detail := fmt.Sprintf("for %d nodes, until %s", uses, t.Expires.UTC().Format(time.RFC3339))
+	cmd := command.PutRecord{Record: model.RecordJoinToken, Name: out.ID, Body: admission.Encode()}
+	detail := fmt.Sprintf("for %d nodes, until %s", maxUses, t.Expires.UTC().Format(time.RFC3339))
 	return out, ca.changeRecord(ctx, actor, command.As(cmd, "join_token.create", out.ID, detail))
 }
 
@@ -67,7 +67,7 @@ func describeToken(id string, a pki.Admission) model.JoinToken {
 // JoinTokens returns the cluster's tokens, newest first and without their secrets.
 func (ca *CA) JoinTokens() []model.JoinToken {
 	out := []model.JoinToken{}
-	own, _, _ := ca.authorities()
+	authorities, _, _ := ca.authorities()
 	for r := range ca.opts.Machine.View().Records(model.RecordJoinToken) {
 		a, err := pki.ParseAdmission(r.Body)
 		if err != nil {
@@ -75,7 +75,7 @@ func (ca *CA) JoinTokens() []model.JoinToken {
 			continue
 		}
 		t := describeToken(r.Name, a)
-		t.Expired, t.Void = a.IsExpired(ca.opts.Now()), a.IsVoid(own)
+		t.Expired, t.Void = a.IsExpired(ca.opts.Now()), a.IsVoid(authorities)
 		out = append(out, t)
 	}
 	slices.SortFunc(out, func(a, b model.JoinToken) int {

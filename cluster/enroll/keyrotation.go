@@ -21,8 +21,8 @@ import (
 // have reported the previous step. An unreachable member blocks the rotation until it returns or is
 // removed.
 
-// ErrKeyKind means that a model.KeyKind is unknown.
-var ErrKeyKind = model.Errorf(model.ErrInvalid, "unknown kind of key")
+// errKeyKind means that a model.KeyKind is unknown.
+var errKeyKind = model.Errorf(model.ErrInvalid, "unknown kind of key")
 
 // rotationInterval is how often the leader tries to advance a rotation. After errors it backs off
 // to maxRotationInterval.
@@ -60,27 +60,27 @@ func (ca *CA) RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyK
 		a.RenewBefore = ca.opts.Now().UTC().Truncate(time.Second)
 		cmd = command.PutRecord{Record: model.RecordPKI, Name: recordAuthorities, BaseRev: rev, Body: a.Encode()}
 	default:
-		return fmt.Errorf("%w: %q", ErrKeyKind, kind)
+		return fmt.Errorf("%w: %q", errKeyKind, kind)
 	}
 	return ca.changeRecord(ctx, actor, command.As(cmd, "keys.rotate", string(kind), ""))
 }
 
 // withNewAuthority returns a copy of authorities with a new CA added, which will replace the active
 // CA.
-func withNewAuthority(a pki.CARing, cluster model.ClusterID, now time.Time) (pki.CARing, error) {
-	fresh, err := pki.NewCA(cluster, now)
+func withNewAuthority(authorities pki.CARing, cluster model.ClusterID, now time.Time) (pki.CARing, error) {
+	newCA, err := pki.NewCA(cluster, now)
 	if err != nil {
-		return a, err
+		return authorities, err
 	}
-	it, err := fresh.Item(now)
+	item, err := newCA.Item(now)
 	if err != nil {
-		return a, err
+		return authorities, err
 	}
-	ring, ok := a.Add(it)
+	ring, ok := authorities.Add(item)
 	if !ok {
-		return a, ErrRotationInProgress
+		return authorities, ErrRotationInProgress
 	}
-	return pki.CARing{Ring: ring, RenewBefore: a.RenewBefore}, nil
+	return pki.CARing{Ring: ring, RenewBefore: authorities.RenewBefore}, nil
 }
 
 // Security returns the status of the certificates, keys and join policy. During a rotation it
@@ -106,25 +106,25 @@ func (ca *CA) Security(ctx context.Context) model.Security {
 		s.CAEnds = model.At(signer.Certificate.NotAfter)
 	}
 	gossip, _ := ca.gossipRing()
-	var all []memberKeys
+	var members []memberKeys
 	if a.IsRotating() || gossip.IsRotating() {
-		all = ca.fetchMemberKeys(ctx)
+		members = ca.fetchMemberKeys(ctx)
 	}
 	s.Keys = append(s.Keys,
-		ringStatus(model.KeyCA, a.Ring, all, func(m memberKeys) pki.Report { return m.keys.Authorities }),
-		ringStatus(model.KeyGossip, gossip, all, func(m memberKeys) pki.Report { return m.keys.Gossip }))
+		ringStatus(model.KeyCA, a.Ring, members, func(m memberKeys) pki.Report { return m.keys.Authorities }),
+		ringStatus(model.KeyGossip, gossip, members, func(m memberKeys) pki.Report { return m.keys.Gossip }))
 	return s
 }
 
 // ringStatus returns the status of one ring.
-func ringStatus(kind model.KeyKind, r pki.Ring, all []memberKeys, report func(memberKeys) pki.Report) model.KeyStatus {
+func ringStatus(kind model.KeyKind, r pki.Ring, members []memberKeys, report func(memberKeys) pki.Report) model.KeyStatus {
 	s := model.KeyStatus{Kind: kind, Using: r.Using, Changing: r.IsRotating()}
 	if !s.Changing {
 		return s
 	}
-	_, _, step := r.Advance(reportsOf(all, report))
+	_, _, step := r.Advance(reportsOf(members, report))
 	s.Step = step.String()
-	for _, m := range all {
+	for _, m := range members {
 		if _, changed, _ := r.Advance([]pki.Report{report(m)}); !changed {
 			s.Waits = append(s.Waits, m.name)
 		}
@@ -158,8 +158,8 @@ type memberKeys struct {
 
 // fetchMemberKeys queries all members in parallel, for at most keyReportTimeout.
 func (ca *CA) fetchMemberKeys(ctx context.Context) []memberKeys {
-	cfg, up := ca.opts.Raft.Configuration()
-	if !up {
+	cfg, raftRunning := ca.opts.Raft.Configuration()
+	if !raftRunning {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, keyReportTimeout)
@@ -191,9 +191,9 @@ func (ca *CA) fetchKeys(ctx context.Context, id model.NodeID) memberKeys {
 	return m
 }
 
-func reportsOf(all []memberKeys, report func(memberKeys) pki.Report) []pki.Report {
-	out := make([]pki.Report, len(all))
-	for i, m := range all {
+func reportsOf(members []memberKeys, report func(memberKeys) pki.Report) []pki.Report {
+	out := make([]pki.Report, len(members))
+	for i, m := range members {
 		out[i] = report(m)
 	}
 	return out
@@ -235,13 +235,13 @@ func (ca *CA) advanceKeys(t *consensus.Term) error {
 	if !a.IsRotating() && !gossip.IsRotating() {
 		return ca.renewAuthority(t, a, rev)
 	}
-	all := ca.fetchMemberKeys(t.Context())
-	if next, changed, _ := gossip.Advance(reportsOf(all, func(m memberKeys) pki.Report { return m.keys.Gossip })); changed {
+	members := ca.fetchMemberKeys(t.Context())
+	if next, changed, _ := gossip.Advance(reportsOf(members, func(m memberKeys) pki.Report { return m.keys.Gossip })); changed {
 		if err := ca.putKeys(t, model.KeyGossip, recordGossip, gossipRev, next, next.Encode()); err != nil {
 			return err
 		}
 	}
-	next, changed, _ := a.Advance(reportsOf(all, func(m memberKeys) pki.Report { return m.keys.Authorities }))
+	next, changed, _ := a.Advance(reportsOf(members, func(m memberKeys) pki.Report { return m.keys.Authorities }))
 	if !changed {
 		return nil
 	}

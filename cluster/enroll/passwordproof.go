@@ -62,19 +62,19 @@ func (g *guessLimit) isAvailableLocked() bool {
 // connection. If the configuration has only passwords, the credential is a key that both sides
 // derive from them. It has no key if the server declines the key agreement, or after too many
 // failed attempts.
-func (cl *Client) prove(e *conn, token *pki.Token) (credential, error) {
+func (cl *Client) clientCredential(ec *conn, token *pki.Token) (credential, error) {
 	cred := cl.ca.proofs.credential(token)
 	active, _ := cl.ca.proofs.get()
 	if cred.key != nil || len(cred.shared) > 0 || active == nil || active.Passwords == "" {
 		return cred, nil
 	}
-	cred.passwords = true
+	cred.usePasswords = true
 	if !cl.ca.guesses.isAvailable() {
 		return cred, nil
 	}
-	pace := pki.NewPace(active.Passwords, e.binding)
+	pace := pki.NewPace(active.Passwords, ec.binding)
 	req := request{Kind: kindAgree, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Share: pace.Share()}
-	resp, _, err := e.roundTrip(req, credential{})
+	resp, _, err := ec.roundTrip(req, credential{})
 	if err != nil || len(resp.Share) == 0 {
 		return cred, err
 	}
@@ -90,34 +90,34 @@ func (cl *Client) prove(e *conn, token *pki.Token) (credential, error) {
 // handleKeyAgreement is the server side of the key agreement in Client.clientCredential. It
 // declines if this node has stronger secrets than passwords, or if the applicant is not at an
 // expected address.
-func (srv *Server) handleKeyAgreement(ctx context.Context, from applicant) error {
+func (srv *Server) handleKeyAgreement(ctx context.Context, app applicant) error {
 	resp := response{Node: string(srv.self)}
 	active, _ := srv.ca.proofs.get()
 	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && srv.ca.guesses.isAvailable() &&
-		(!srv.ca.JoinPolicy().OpenUntil.IsZero() || srv.isExpected(ctx, from)) {
-		pace := pki.NewPace(active.Passwords, from.conn.binding)
-		key, err := pace.Agree(pki.SideServer, from.request.Share)
+		(!srv.ca.JoinPolicy().OpenUntil.IsZero() || srv.isExpected(ctx, app)) {
+		pace := pki.NewPace(active.Passwords, app.conn.binding)
+		key, err := pace.Agree(pki.SideServer, app.request.Share)
 		if err != nil {
 			return err
 		}
-		from.conn.agreed, resp.Share = &key, pace.Share()
+		app.conn.agreedKey, resp.Share = &key, pace.Share()
 	}
-	return from.conn.send(resp, credential{})
+	return app.conn.send(resp, credential{})
 }
 
 // checkPasswords verifies the proof that follows the key agreement. If the proof is wrong, it
 // discards the key, so that no response reveals anything about the guess.
-func (srv *Server) checkPasswords(from applicant) {
-	c := from.conn
-	if c.agreed == nil {
+func (srv *Server) checkPasswords(app applicant) {
+	c := app.conn
+	if c.agreedKey == nil {
 		return
 	}
 	if srv.ca.guesses.take() {
-		if c.provesKey(from.envelope, *c.agreed) {
+		if c.provesKey(app.envelope, *c.agreedKey) {
 			srv.ca.guesses.refund()
 			return
 		}
 		srv.log.Info("Passwords of joining node do not match", "address", c.RemoteAddr())
 	}
-	c.agreed, c.wrongPasswords = nil, true
+	c.agreedKey, c.wrongPasswords = nil, true
 }

@@ -17,22 +17,22 @@ import (
 // failed.
 func TestParallelGuessesShareTheLimit(t *testing.T) {
 	var log bytes.Buffer
-	d := &Server{ca: &CA{}, log: slog.New(slog.NewTextHandler(&log, nil))}
+	srv := &Server{ca: &CA{}, log: slog.New(slog.NewTextHandler(&log, nil))}
 	client, server := connPair(t)
-	right := pki.TokenKey{1}
+	correctKey := pki.TokenKey{1}
 	guess := func(key pki.TokenKey) bool {
 		conn := *server
-		conn.agreed = &right
-		from := applicant{conn: &conn, envelope: envelope{Proof: key.Proof(client.own, client.binding, nil)}}
-		d.checkPasswords(from)
-		cred, proven, _ := d.countSecrets(from)
+		conn.agreedKey = &correctKey
+		app := applicant{conn: &conn, envelope: envelope{Proof: key.Proof(client.localSide, client.binding, nil)}}
+		srv.checkPasswords(app)
+		cred, proven, _ := srv.countSecrets(app)
 		if proven == 0 && cred.key != nil {
 			t.Error("after a wrong guess the response credential has a key, want none")
 		}
 		return proven == 1
 	}
 	for range 3 * maxGuesses {
-		if !guess(right) {
+		if !guess(correctKey) {
 			t.Fatal("correct passwords were rejected, want them not to count against the limit")
 		}
 	}
@@ -42,7 +42,7 @@ func TestParallelGuessesShareTheLimit(t *testing.T) {
 	if n := strings.Count(log.String(), "do not match"); n != maxGuesses {
 		t.Errorf("%d guesses were compared, want %d", n, maxGuesses)
 	}
-	if guess(right) {
+	if guess(correctKey) {
 		t.Error("a guess beyond the limit was compared")
 	}
 }
@@ -67,7 +67,7 @@ func TestProofsOfPasswordsAreLimited(t *testing.T) {
 				_ = server.send(response{Share: pki.NewPace("winter", server.binding).Share()}, credential{})
 			}
 		})
-		cred, err := NewClient(ca, "", transport.Dialer{}).prove(client, nil)
+		cred, err := NewClient(ca, "", transport.Dialer{}).clientCredential(client, nil)
 		_ = server.SetDeadline(time.Unix(1, 0)) // beyond the limit, the peer is not asked
 		if peer.Wait(); err != nil {
 			t.Fatal(err)

@@ -27,7 +27,7 @@ type Proof struct {
 	Passwords string
 	// Sensitive is set if the configuration contains any credential, even one that is too weak for
 	// Secrets.
-	Guarded bool
+	Sensitive bool
 }
 
 // proofSource is the type of Options.Proofs.
@@ -49,7 +49,7 @@ func (p proofSource) get() (active, file *Proof) {
 // isEmpty reports whether there is nothing to prove, so that peers are trusted by their address.
 func (p proofSource) isEmpty() bool {
 	active, _ := p.get()
-	return active != nil && len(active.Secrets) == 0 && !active.Guarded
+	return active != nil && len(active.Secrets) == 0 && !active.Sensitive
 }
 
 // credential holds the secrets with which a node authenticates itself on a connection: a join token
@@ -60,7 +60,7 @@ type credential struct {
 	shared pki.SharedKeys
 	// usePasswords is set if both sides must prove that they know the same passwords. In that case
 	// key comes from the key agreement, and is nil if no agreement took place.
-	passwords bool
+	usePasswords bool
 	// onMatch, if set, is called when the peer proves that it knows key, so that the attempt does
 	// not count against the limit on password guesses.
 	onMatch func()
@@ -81,11 +81,11 @@ func (p proofSource) credential(token *pki.Token) credential {
 
 // checkPeer returns pki.ErrWrongToken or errUnprovenPeer if the peer had to prove that it knows the
 // credential, and did not.
-func (c credential) require(proven bool) error {
+func (c credential) checkPeer(proven bool) error {
 	switch {
 	case proven:
 		return nil
-	case c.passwords:
+	case c.usePasswords:
 		return errUnprovenPeer
 	case c.key != nil:
 		return fmt.Errorf("%w: the remote node does not know its secret; is it in the right cluster?", pki.ErrWrongToken)

@@ -83,13 +83,13 @@ type grantMessage struct {
 // conn is an enrollment connection.
 type conn struct {
 	net.Conn
-	tls     tls.ConnectionState
-	binding []byte
-	own     pki.Side
-	other   pki.Side
+	tls        tls.ConnectionState
+	binding    []byte
+	localSide  pki.Side
+	remoteSide pki.Side
 	// agreedKey is the key that both sides derive if they know the same passwords. It is nil before
 	// the key agreement.
-	agreed *pki.TokenKey
+	agreedKey *pki.TokenKey
 	// wrongPasswords is set if the applicant failed to prove that it knows agreedKey.
 	wrongPasswords bool
 	// addressVerified caches the result of Server.verifyAddress.
@@ -98,17 +98,17 @@ type conn struct {
 
 // newConn wraps a connection whose TLS handshake is complete.
 func newConn(c net.Conn, isClient bool) (*conn, error) {
-	s, ok := transport.TLSState(c)
+	state, ok := transport.TLSState(c)
 	if !ok {
 		return nil, pki.ErrNoTLS
 	}
-	binding, err := pki.Binding(s)
+	binding, err := pki.Binding(state)
 	if err != nil {
 		return nil, fmt.Errorf("compute TLS channel binding: %w", err)
 	}
-	ec := &conn{Conn: c, tls: s, binding: binding, own: pki.SideServer, other: pki.SideClient}
+	ec := &conn{Conn: c, tls: state, binding: binding, localSide: pki.SideServer, remoteSide: pki.SideClient}
 	if isClient {
-		ec.own, ec.other = ec.other, ec.own
+		ec.localSide, ec.remoteSide = ec.remoteSide, ec.localSide
 	}
 	return ec, nil
 }
@@ -127,11 +127,11 @@ func (ec *conn) send(v any, cred credential) error {
 	if err != nil {
 		return err
 	}
-	s := envelope{Body: body, Shared: cred.shared.Proofs(ec.own, ec.binding, body)}
+	env := envelope{Body: body, Shared: cred.shared.Proofs(ec.localSide, ec.binding, body)}
 	if cred.key != nil {
-		s.Proof = cred.key.Proof(ec.own, ec.binding, body)
+		env.Proof = cred.key.Proof(ec.localSide, ec.binding, body)
 	}
-	b, err := json.Marshal(s)
+	b, err := json.Marshal(env)
 	if err != nil {
 		return err
 	}
@@ -156,25 +156,25 @@ func (ec *conn) receive(v any) (envelope, error) {
 	if _, err := io.ReadFull(ec, b); err != nil {
 		return envelope{}, err
 	}
-	var s envelope
-	if err := json.Unmarshal(b, &s); err != nil {
+	var env envelope
+	if err := json.Unmarshal(b, &env); err != nil {
 		return envelope{}, err
 	}
-	return s, json.Unmarshal(s.Body, v)
+	return env, json.Unmarshal(env.Body, v)
 }
 
 // provesKey reports whether the sender of env knows key.
-func (ec *conn) provesKey(s envelope, key pki.TokenKey) bool {
-	return key.Verify(s.Proof, ec.other, ec.binding, s.Body)
+func (ec *conn) provesKey(env envelope, key pki.TokenKey) bool {
+	return key.Verify(env.Proof, ec.remoteSide, ec.binding, env.Body)
 }
 
 // provesCredential reports whether the sender of env knows the token of cred, or most of its
 // secrets.
-func (ec *conn) provesCredential(s envelope, cred credential) bool {
+func (ec *conn) provesCredential(env envelope, cred credential) bool {
 	if cred.key != nil {
-		return ec.provesKey(s, *cred.key)
+		return ec.provesKey(env, *cred.key)
 	}
-	return 2*cred.shared.CountProven(s.Shared, ec.other, ec.binding, s.Body) > len(cred.shared)
+	return 2*cred.shared.CountProven(env.Shared, ec.remoteSide, ec.binding, env.Body) > len(cred.shared)
 }
 
 // roundTrip sends req and reads the response. proven is set if the server proved that it knows cred
@@ -186,8 +186,8 @@ func (ec *conn) roundTrip(req request, cred credential) (resp response, proven b
 	if err := ec.send(req, cred); err != nil {
 		return resp, false, fmt.Errorf("send enrollment request: %w", err)
 	}
-	s, err := ec.receive(&resp)
-	if proven = err == nil && ec.provesCredential(s, cred); proven && cred.onMatch != nil {
+	env, err := ec.receive(&resp)
+	if proven = err == nil && ec.provesCredential(env, cred); proven && cred.onMatch != nil {
 		cred.onMatch()
 	}
 	switch {

@@ -14,18 +14,21 @@ import (
 // own proof, or with a valid proof from another connection. The client must reject all three.
 func TestImpostorIsRejected(t *testing.T) {
 	token := pki.NewToken(pki.Fingerprint{}, time.Time{})
-	key, other := token.Key(), pki.NewToken(pki.Fingerprint{}, time.Time{}).Key()
-	knows := func(k pki.TokenKey) credential { return credential{key: &k} }
+	key, otherKey := token.Key(), pki.NewToken(pki.Fingerprint{}, time.Time{}).Key()
+	credentialFor := func(k pki.TokenKey) credential { return credential{key: &k} }
 	for name, c := range map[string]struct {
 		respond func(e *conn) error
 		want    error
 	}{
-		"valid proof":        {func(e *conn) error { return e.send(response{Node: "x"}, knows(key)) }, nil},
-		"no proof":           {func(e *conn) error { return e.send(response{Node: "x"}, credential{}) }, pki.ErrWrongToken},
-		"another token":      {func(e *conn) error { return e.send(response{Node: "x"}, knows(other)) }, pki.ErrWrongToken},
-		"the client's proof": {func(e *conn) error { e.own = e.other; return e.send(response{Node: "x"}, knows(key)) }, pki.ErrWrongToken},
-		"other connection":   {func(e *conn) error { e.binding = []byte("x"); return e.send(response{Node: "x"}, knows(key)) }, pki.ErrWrongToken},
-		"refusal":            {func(e *conn) error { return e.send(response{Refused: "no"}, credential{}) }, errRefused},
+		"valid proof":   {func(e *conn) error { return e.send(response{Node: "x"}, credentialFor(key)) }, nil},
+		"no proof":      {func(e *conn) error { return e.send(response{Node: "x"}, credential{}) }, pki.ErrWrongToken},
+		"another token": {func(e *conn) error { return e.send(response{Node: "x"}, credentialFor(otherKey)) }, pki.ErrWrongToken},
+		"the client's proof": {func(e *conn) error {
+			e.localSide = e.remoteSide
+			return e.send(response{Node: "x"}, credentialFor(key))
+		}, pki.ErrWrongToken},
+		"other connection": {func(e *conn) error { e.binding = []byte("x"); return e.send(response{Node: "x"}, credentialFor(key)) }, pki.ErrWrongToken},
+		"refusal":          {func(e *conn) error { return e.send(response{Refused: "no"}, credential{}) }, errRefused},
 	} {
 		clientConn, server := connPair(t)
 		done := make(chan error, 1)
@@ -40,7 +43,7 @@ func TestImpostorIsRejected(t *testing.T) {
 		cred := credential{token: &token, key: &key}
 		_, proven, err := clientConn.roundTrip(request{Kind: kindJoin}, cred)
 		if err == nil {
-			err = cred.require(proven)
+			err = cred.checkPeer(proven)
 		}
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: got error %v, want %v", name, err, c.want)
@@ -62,10 +65,10 @@ func connPair(t *testing.T) (clientConn, serverConn *conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	near, far := net.Pipe()
-	t.Cleanup(func() { near.Close(); far.Close() })
-	server := tls.Server(far, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{c.Raw}, PrivateKey: key}}, SessionTicketsDisabled: true})
-	client := tls.Client(near, &tls.Config{InsecureSkipVerify: true})
+	clientEnd, serverEnd := net.Pipe()
+	t.Cleanup(func() { clientEnd.Close(); serverEnd.Close() })
+	server := tls.Server(serverEnd, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{c.Raw}, PrivateKey: key}}, SessionTicketsDisabled: true})
+	client := tls.Client(clientEnd, &tls.Config{InsecureSkipVerify: true})
 	done := make(chan error, 1)
 	go func() { done <- server.HandshakeContext(t.Context()) }()
 	if err := errors.Join(client.HandshakeContext(t.Context()), <-done); err != nil {

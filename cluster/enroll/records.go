@@ -51,8 +51,8 @@ func (ca *CA) gossipRing() (pki.Ring, uint64) {
 
 // putRecord writes a record if its current revision is baseRev, which is 0 for a new record. It
 // returns false on a conflict.
-func (ca *CA) putRecord(ctx context.Context, kind model.RecordKind, name string, base uint64, body []byte) (done bool, err error) {
-	results, err := ca.opts.Raft.Propose(ctx, command.PutRecord{Record: kind, Name: name, BaseRev: base, Body: body})
+func (ca *CA) putRecord(ctx context.Context, kind model.RecordKind, name string, baseRev uint64, body []byte) (done bool, err error) {
+	results, err := ca.opts.Raft.Propose(ctx, command.PutRecord{Record: kind, Name: name, BaseRev: baseRev, Body: body})
 	if err != nil {
 		return false, err
 	}

@@ -61,14 +61,14 @@ func (ca *CA) SetRemoved(ctx context.Context, t *consensus.Term, id model.NodeID
 }
 
 // trimRemovals deletes the oldest entries of list until at most limit remain.
-func trimRemovals(list map[model.NodeID]time.Time, keep int) {
-	if len(list) <= keep {
+func trimRemovals(list map[model.NodeID]time.Time, limit int) {
+	if len(list) <= limit {
 		return
 	}
 	oldest := slices.SortedFunc(maps.Keys(list), func(a, b model.NodeID) int {
 		return cmp.Or(list[a].Compare(list[b]), cmp.Compare(a, b))
 	})
-	for _, id := range oldest[:len(list)-keep] {
+	for _, id := range oldest[:len(list)-limit] {
 		delete(list, id)
 	}
 }

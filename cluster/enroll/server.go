@@ -91,70 +91,70 @@ func (srv *Server) serveConn(ctx context.Context, c net.Conn, limit *transport.C
 	if err := c.SetDeadline(time.Now().Add(enrollTimeout)); err != nil {
 		return
 	}
-	e, err := newConn(c, false)
+	ec, err := newConn(c, false)
 	if err != nil {
 		return
 	}
-	from, err := srv.readRequest(ctx, e)
+	app, err := srv.readRequest(ctx, ec)
 	if err != nil {
 		return // the client disconnected
 	}
 	limit.Pin(c, true)
-	err = srv.handleRequest(ctx, from)
+	err = srv.handleRequest(ctx, app)
 	limit.Pin(c, false)
 	if err == nil {
 		return
 	}
 	busy := errors.Is(err, errNoCA) || errors.Is(err, errBehind) || errors.Is(err, errNoConfiguration) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, bootstrap.ErrNotReady)
 	if !busy {
-		srv.ca.opts.Refusals.Log("Refused a joining node", c.RemoteAddr(), err, "node", truncate(string(from.request.Node)), "name", truncate(from.request.Name))
-		if from.request.Kind == kindJoin {
-			srv.refused.add(from, err)
+		srv.ca.opts.Refusals.Log("Refused a joining node", c.RemoteAddr(), err, "node", truncate(string(app.request.Node)), "name", truncate(app.request.Name))
+		if app.request.Kind == kindJoin {
+			srv.refused.add(app, err)
 		}
 	}
 	// If the applicant had the right passwords, the refusal proves that this node knows them too,
 	// so that the applicant does not count the attempt as a failed guess.
-	if e.send(refusalResponse(err, busy), credential{key: e.agreed}) == nil {
+	if ec.send(refusalResponse(err, busy), credential{key: ec.agreedKey}) == nil {
 		transport.Linger(c)
 	}
 }
 
 // readRequest reads an applicant's request, after the key agreement if there is one.
-func (srv *Server) readRequest(ctx context.Context, e *conn) (from applicant, err error) {
-	from.conn = e
-	if from.envelope, err = e.receive(&from.request); err != nil || from.request.Kind != kindAgree {
-		return from, err
+func (srv *Server) readRequest(ctx context.Context, ec *conn) (app applicant, err error) {
+	app.conn = ec
+	if app.envelope, err = ec.receive(&app.request); err != nil || app.request.Kind != kindAgree {
+		return app, err
 	}
-	if err := srv.handleKeyAgreement(ctx, from); err != nil {
-		return from, err
+	if err := srv.handleKeyAgreement(ctx, app); err != nil {
+		return app, err
 	}
-	from.request = request{}
-	if from.envelope, err = e.receive(&from.request); err == nil {
-		srv.checkPasswords(from)
+	app.request = request{}
+	if app.envelope, err = ec.receive(&app.request); err == nil {
+		srv.checkPasswords(app)
 	}
-	return from, err
+	return app, err
 }
 
-func (srv *Server) handleRequest(ctx context.Context, from applicant) error {
-	if strings.ContainsFunc(from.request.Name, unicode.IsControl) {
+func (srv *Server) handleRequest(ctx context.Context, app applicant) error {
+	if strings.ContainsFunc(app.request.Name, unicode.IsControl) {
 		return errors.New("the node's name contains a control character; set another with --cluster.peer-name")
 	}
-	switch from.request.Kind {
+	switch app.request.Kind {
 	case kindDescribe:
-		return srv.handleDescribe(from)
+		return srv.handleDescribe(app)
 	case kindJoin:
-		return srv.handleJoin(ctx, from)
+		return srv.handleJoin(ctx, app)
 	case kindInvite:
-		return srv.handleInvite(ctx, from)
+		return srv.handleInvite(ctx, app)
 	default:
-		return fmt.Errorf("unknown request %q; this node may be running an older version", from.request.Kind)
+		return fmt.Errorf("unknown request %q; this node may be running an older version", app.request.Kind)
 	}
 }
 
 // refusalResponse converts err to a response.
 func refusalResponse(err error, busy bool) response {
-	if e, ok := errors.AsType[*unprovenError](err); ok {
-		return response{Reason: e.reason}
+	if ec, ok := errors.AsType[*unprovenError](err); ok {
+		return response{Reason: ec.reason}
 	}
 	return response{Refused: err.Error(), Advice: pki.Hint(err), Busy: busy, OtherCluster: errors.Is(err, pki.ErrOtherCluster)}
 }
@@ -171,21 +171,21 @@ func truncate(s string) string {
 
 // handleDescribe serves kindDescribe. Any node gets the description, since the certificate reveals
 // this node's identity anyway. Only a node that sent valid proofs gets proofs in return.
-func (srv *Server) handleDescribe(from applicant) error {
-	cred, _, _ := srv.countSecrets(from)
-	if from.request.Token != "" {
-		cred = srv.proofOfToken(from.request.Token)
+func (srv *Server) handleDescribe(app applicant) error {
+	cred, _, _ := srv.countSecrets(app)
+	if app.request.Token != "" {
+		cred = srv.tokenCredential(app.request.Token)
 	}
-	if !from.conn.provesCredential(from.envelope, cred) {
+	if !app.conn.provesCredential(app.envelope, cred) {
 		cred = credential{}
 	}
 	node := srv.bootstrapper.Describe()
-	return from.conn.send(response{Node: string(srv.self), Description: &node}, cred)
+	return app.conn.send(response{Node: string(srv.self), Description: &node}, cred)
 }
 
-// proofOfToken returns a credential for the token with the given ID. It is empty if this node does
+// tokenCredential returns a credential for the token with the given ID. It is empty if this node does
 // not know the token.
-func (srv *Server) proofOfToken(id string) credential {
+func (srv *Server) tokenCredential(id string) credential {
 	if t := srv.ca.opts.JoinToken; t != nil && t.ID.String() == id {
 		key := t.Key()
 		return credential{key: &key}
@@ -201,8 +201,8 @@ func (srv *Server) proofOfToken(id string) credential {
 }
 
 // handleJoin issues a certificate to an applicant that is allowed to join.
-func (srv *Server) handleJoin(ctx context.Context, from applicant) error {
-	req := from.request
+func (srv *Server) handleJoin(ctx context.Context, app applicant) error {
+	req := app.request
 	r, err := pki.ParseRequest(req.CSR)
 	if err != nil {
 		return err
@@ -211,8 +211,8 @@ func (srv *Server) handleJoin(ctx context.Context, from applicant) error {
 	if !ok || !srv.raft.IsMember() {
 		return errNoCA
 	}
-	if own := srv.ca.cluster(); req.Cluster != "" && req.Cluster != own {
-		return fmt.Errorf("%w: node %s belongs to cluster %s, but this is cluster %s", pki.ErrOtherCluster, r.Node, req.Cluster, own)
+	if ownCluster := srv.ca.cluster(); req.Cluster != "" && req.Cluster != ownCluster {
+		return fmt.Errorf("%w: node %s belongs to cluster %s, but this is cluster %s", pki.ErrOtherCluster, r.Node, req.Cluster, ownCluster)
 	}
 	bundle, signer, err := a.Open()
 	if err != nil {
@@ -221,7 +221,7 @@ func (srv *Server) handleJoin(ctx context.Context, from applicant) error {
 	if signer == nil {
 		return errNoCA
 	}
-	cred, reason, err := srv.authorize(ctx, from, r.Node)
+	cred, reason, err := srv.authorize(ctx, app, r.Node)
 	if err != nil {
 		return err
 	}
@@ -230,8 +230,8 @@ func (srv *Server) handleJoin(ctx context.Context, from applicant) error {
 		return err
 	}
 	grant := srv.newGrant(c, bundle, rev)
-	srv.log.Info("Issued a certificate", "node", r.Node, "name", truncate(req.Name), "address", from.conn.RemoteAddr(), "admitted_by", reason)
-	return from.conn.send(response{Node: string(srv.self), Grant: grant}, cred)
+	srv.log.Info("Issued a certificate", "node", r.Node, "name", truncate(req.Name), "address", app.conn.RemoteAddr(), "admitted_by", reason)
+	return app.conn.send(response{Node: string(srv.self), Grant: grant}, cred)
 }
 
 // newGrant combines a certificate with the CAs, gossip keys and member addresses.

@@ -61,8 +61,8 @@ func (ca *CA) runSync(ctx context.Context) {
 		t.Stop()
 		ca.Sync()
 		wait = renewalCheckInterval
-		if again := ca.opts.Port.CloseRefused(); again > 0 {
-			wait = again
+		if recheckDelay := ca.opts.Port.CloseRefused(); recheckDelay > 0 {
+			wait = recheckDelay
 		}
 	}
 }
@@ -97,13 +97,13 @@ func (ca *CA) GossipKeys() (keys [][]byte, shared bool) {
 	if len(ring.Items) == 0 {
 		ring = ca.opts.Trust.GossipKeys()
 	}
-	for _, it := range ring.Items {
+	for _, item := range ring.Items {
 		switch {
-		case len(it.Secret) == 0:
-		case it.ID == ring.Using:
-			keys = append([][]byte{it.Secret}, keys...)
+		case len(item.Secret) == 0:
+		case item.ID == ring.Using:
+			keys = append([][]byte{item.Secret}, keys...)
 		default:
-			keys = append(keys, it.Secret)
+			keys = append(keys, item.Secret)
 		}
 	}
 	if len(keys) == 0 {

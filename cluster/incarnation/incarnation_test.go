@@ -25,9 +25,9 @@ func TestRelationOf(t *testing.T) {
 	rival := first.Next(now) // the same number in the same second
 	later := rival.Next(now.Add(2 * time.Hour)).Next(now.Add(3 * time.Hour))
 	restored := first.NextUnrelated(now.Add(4 * time.Hour))
-	far := second
+	distant := second
 	for range incarnation.MaxHistory - 1 {
-		far = far.Next(now)
+		distant = distant.Next(now)
 	}
 	for name, c := range map[string]struct {
 		ours, theirs incarnation.Incarnation
@@ -43,8 +43,8 @@ func TestRelationOf(t *testing.T) {
 		"restored from a backup":                             {first, restored, model.IncarnationUnrelated},
 		"restored from a backup, beside a recovered cluster": {second, restored, model.IncarnationUnrelated},
 		"recovered after a restore":                          {restored, restored.Next(now), model.IncarnationNewer},
-		"recovered more often than the history holds":        {first, far, model.IncarnationUnrelated},
-		"recovered as often as the history holds":            {second, far, model.IncarnationNewer},
+		"recovered more often than the history holds":        {first, distant, model.IncarnationUnrelated},
+		"recovered as often as the history holds":            {second, distant, model.IncarnationNewer},
 	} {
 		if got := c.ours.RelationOf(c.theirs); got != c.want {
 			t.Errorf("%s: (%v).RelationOf(%v) = %s, want %s", name, c.ours, c.theirs, got, c.want)
@@ -60,17 +60,17 @@ func TestRelationOf(t *testing.T) {
 
 // Encoding round-trips, the first incarnation encodes as empty, and malformed input is rejected.
 func TestEncodeDecode(t *testing.T) {
-	l := incarnation.Incarnation{}
+	inc := incarnation.Incarnation{}
 	for i := range 2 * incarnation.MaxHistory {
-		s := l.Encode()
+		s := inc.Encode()
 		got, err := incarnation.Decode(s)
-		if err != nil || got.RelationOf(l) != model.IncarnationSame || got.Number() != l.Number() || got.Encode() != s || len(s) > 64 || (s == "") != (i == 0) {
-			t.Errorf("%v encodes to %d bytes and decodes to %v, %v; want the same incarnation from at most 64 bytes", l, len(s), got, err)
+		if err != nil || got.RelationOf(inc) != model.IncarnationSame || got.Number() != inc.Number() || got.Encode() != s || len(s) > 64 || (s == "") != (i == 0) {
+			t.Errorf("%v encodes to %d bytes and decodes to %v, %v; want the same incarnation from at most 64 bytes", inc, len(s), got, err)
 		}
-		l = l.Next(now)
+		inc = inc.Next(now)
 	}
-	whole := l.Encode()
-	for _, s := range []string{"\x00", whole[:1], whole[:5], whole + "x", whole + whole[1:9], "\x01\x00\x00\x00\x00\x00\x00\x00\x00", "\xff\xff"} {
+	encoded := inc.Encode()
+	for _, s := range []string{"\x00", encoded[:1], encoded[:5], encoded + "x", encoded + encoded[1:9], "\x01\x00\x00\x00\x00\x00\x00\x00\x00", "\xff\xff"} {
 		if got, err := incarnation.Decode(s); !errors.Is(err, incarnation.ErrMalformed) {
 			t.Errorf("Decode(%q) = %v, %v; want ErrMalformed", s, got, err)
 		}

@@ -50,8 +50,8 @@ func FromState(v *fsm.View) (r Record, ok bool) {
 
 // WasRecovered reports whether v belongs to an incarnation other than the first.
 func WasRecovered(v *fsm.View) bool {
-	_, is := v.Record(model.RecordPolicy, recordName)
-	return is
+	_, found := v.Record(model.RecordPolicy, recordName)
+	return found
 }
 
 // BeginNext fills in r as the successor of the incarnation in v, and returns the command that
@@ -59,14 +59,14 @@ func WasRecovered(v *fsm.View) bool {
 // one only if it continues from the end of the log. It is unrelated if the old record cannot be
 // read, or if r.Backup is set, because a backup may lack later log entries.
 func (r *Record) BeginNext(v *fsm.View, members []model.NodeID, now time.Time) (command.Command, error) {
-	before, ok := FromState(v)
+	previous, ok := FromState(v)
 	if ok && !r.Backup {
-		r.Incarnation = before.Incarnation.Next(now)
+		r.Incarnation = previous.Incarnation.Next(now)
 	} else {
-		r.Incarnation = before.Incarnation.NextUnrelated(now)
+		r.Incarnation = previous.Incarnation.NextUnrelated(now)
 	}
 	r.Text = r.Incarnation.encodeHex()
-	r.LeftBehind = slices.Concat(members, before.LeftBehind)
+	r.LeftBehind = slices.Concat(members, previous.LeftBehind)
 	r.LeftBehind = slices.DeleteFunc(r.LeftBehind, func(id model.NodeID) bool { return id == r.Node })
 	r.LeftBehind = r.LeftBehind[:min(len(r.LeftBehind), maxLeftBehind)]
 	body, err := json.Marshal(r)

@@ -54,16 +54,16 @@ const (
 
 // importAttempt is one attempt to import the data of a previous cluster. Attempts are idempotent.
 type importAttempt struct {
-	opts   *Options
-	from   *previousCluster
-	report model.JoinImport
+	opts     *Options
+	previous *previousCluster
+	report   model.JoinImport
 }
 
 // importAll imports the previous cluster's data and records the join as done.
 func (j *Joiner) importAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, importTimeout)
 	defer cancel()
-	from := j.state.previous.Load()
+	previous := j.state.previous.Load()
 	// Catch up even though the node is ready. It may have become ready without a leader, and the
 	// import must use the current access policy.
 	if err := j.opts.Raft.CatchUp(ctx); err != nil {
@@ -74,12 +74,12 @@ func (j *Joiner) importAll(ctx context.Context) error {
 		return err
 	}
 	active, old := j.opts.Machine.View().Config(), j.state.PreviousConfig()
-	im := importAttempt{opts: &j.opts, from: from, report: model.JoinImport{
-		Cluster: v.Cluster(), KeptIn: from.dir,
+	im := importAttempt{opts: &j.opts, previous: previous, report: model.JoinImport{
+		Cluster: v.Cluster(), KeptIn: previous.dir,
 		ConfigVersion: revOf(active), ConfigChanged: old != nil && active != nil && old.Sum() != active.Sum(),
 	}}
-	if from.err != nil {
-		im.refuse(model.RefusedImport{Kind: kindData, ID: from.dir}, from.err)
+	if previous.err != nil {
+		im.refuse(model.RefusedImport{Kind: kindData, ID: previous.dir}, previous.err)
 	}
 	if err := im.importWrites(ctx, j.state.current().ImportToken, func(string) bool { return true }); err != nil {
 		return err
@@ -100,9 +100,9 @@ func (j *Joiner) importAll(ctx context.Context) error {
 func (j *Joiner) importRefused(ctx context.Context, last model.JoinImport, token string) error {
 	ctx, cancel := context.WithTimeout(ctx, importTimeout)
 	defer cancel()
-	im := importAttempt{opts: &j.opts, from: j.state.readPrevious(), report: last}
-	if im.from.err != nil {
-		return im.from.err
+	im := importAttempt{opts: &j.opts, previous: j.state.readPrevious(), report: last}
+	if im.previous.err != nil {
+		return im.previous.err
 	}
 	if err := j.opts.CatchUp(ctx); err != nil {
 		return err
@@ -142,11 +142,11 @@ type plannedWrite struct {
 
 // importWrites imports the selected silences and acknowledgements with the permissions of token.
 func (im *importAttempt) importWrites(ctx context.Context, token string, selected func(id string) bool) error {
-	caller, denied := im.opts.Authorize(ctx, token)
+	caller, authErr := im.opts.Authorize(ctx, token)
 	v, now := im.opts.Machine.View(), model.MillisOf(im.opts.Cluster.Now())
 	var allowed []plannedWrite
 	for _, w := range slices.Concat(im.planSilences(v, now, selected), im.planAcks(v, now, selected)) {
-		err := denied
+		err := authErr
 		if err == nil {
 			err = errors.Join(w.check(caller), command.Validate(w.command.Command))
 		}
@@ -184,23 +184,23 @@ func (im *importAttempt) importWrites(ctx context.Context, token string, selecte
 // both imported the data of the same Alertmanager. In that case the more recently updated silence
 // wins.
 func (im *importAttempt) planSilences(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []plannedWrite) {
-	for _, s := range im.from.silences {
-		have, exists := v.Silence(s.ID)
-		if !selected(s.ID) || s.IsOver(now) && (!exists || have.IsOver(now)) {
+	for _, s := range im.previous.silences {
+		existing, exists := v.Silence(s.ID)
+		if !selected(s.ID) || s.IsOver(now) && (!exists || existing.IsOver(now)) {
 			continue
 		}
 		count := &im.report.Silences
 		if s.IsOver(now) {
 			count = new(int) // not counted, because the import only expires the cluster's copy
 		}
-		if exists && (have.UpdatedAt >= s.UpdatedAt || fsm.SameSilence(have, s)) {
+		if exists && (existing.UpdatedAt >= s.UpdatedAt || fsm.SameSilence(existing, s)) {
 			*count++
 			continue
 		}
 		put := command.PutSilence{Silence: *s, MaxSilences: im.opts.MaxSilences}
 		put.Silence.Rev = 0
 		if exists {
-			put.BaseRev = have.Rev
+			put.BaseRev = existing.Rev
 		}
 		writes = append(writes, plannedWrite{
 			item:    model.RefusedImport{Kind: kindSilence, ID: s.ID, Summary: s.MatcherText()},
@@ -210,7 +210,7 @@ func (im *importAttempt) planSilences(v *fsm.View, now model.Millis, selected fu
 				if err := caller.AuthorizeSilence(s); err != nil {
 					return err
 				}
-				return caller.AuthorizeSilence(have)
+				return caller.AuthorizeSilence(existing)
 			},
 		})
 	}
@@ -219,7 +219,7 @@ func (im *importAttempt) planSilences(v *fsm.View, now model.Millis, selected fu
 
 // planAcks plans the import of acknowledgements.
 func (im *importAttempt) planAcks(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []plannedWrite) {
-	for _, r := range im.from.acks {
+	for _, r := range im.previous.acks {
 		ack, err := model.AckOf(r)
 		if err != nil || !selected(r.Name) || ack.Until <= now {
 			continue
@@ -249,8 +249,8 @@ func (im *importAttempt) planAcks(v *fsm.View, now model.Millis, selected func(i
 // imported entry would suppress a notification that never reached that destination. The import
 // repeats until nothing is left to do, because another node may be importing the same keys.
 func (im *importAttempt) importLedger(ctx context.Context, receivers map[string]bool) error {
-	entries := slices.DeleteFunc(slices.Clone(im.from.entries), func(e model.Entry) bool { return !receivers[e.Key.Receiver] })
-	began := time.Now()
+	entries := slices.DeleteFunc(slices.Clone(im.previous.entries), func(e model.Entry) bool { return !receivers[e.Key.Receiver] })
+	startedAt := time.Now()
 	tooLarge := make(map[model.DeliveryKey]bool)
 	for {
 		var cmds []command.Command
@@ -258,15 +258,15 @@ func (im *importAttempt) importLedger(ctx context.Context, receivers map[string]
 		v, now := im.opts.Machine.View(), model.MillisOf(im.opts.Cluster.Now())
 		for _, old := range entries {
 			var e model.Entry
-			if have, ok := v.Entry(old.Key); ok {
-				e = *have
+			if existing, ok := v.Entry(old.Key); ok {
+				e = *existing
 			}
 			old.Stamp = min(old.Stamp, now) // a clock that ran ahead must not delay repeats
-			overlay, due := rules.Import(e, old, im.from.state.Cluster())
+			overlay, due := rules.Import(e, old, im.previous.state.Cluster())
 			if !due || tooLarge[old.Key] {
 				continue
 			}
-			if e.Claim != nil && time.Since(began) < claimWaitTimeout {
+			if e.Claim != nil && time.Since(startedAt) < claimWaitTimeout {
 				claimed = true // merging now would mark the notification in flight as uncertain
 				continue
 			}

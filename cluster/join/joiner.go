@@ -102,15 +102,15 @@ func (j *Joiner) finish(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	var warned time.Time
+	var warnedAt time.Time
 	for {
 		err := j.importAll(ctx)
 		if err == nil {
 			break
 		}
-		if ctx.Err() == nil && time.Since(warned) >= importLogInterval {
+		if ctx.Err() == nil && time.Since(warnedAt) >= importLogInterval {
 			j.opts.Logger.Warn("Failed to import data of the previous cluster; retrying", "err", err)
-			warned = time.Now()
+			warnedAt = time.Now()
 		}
 		select {
 		case <-time.After(importRetryInterval):
@@ -127,12 +127,12 @@ func (j *Joiner) finish(ctx context.Context) {
 // missed one.
 func (j *Joiner) releaseAlerts(ctx context.Context) {
 	const step = time.Second
-	for seen := time.Duration(0); seen < holdAlertsTimeout; {
-		if j.state.await(ctx, step) || ctx.Err() != nil {
+	for quorumSeenFor := time.Duration(0); quorumSeenFor < holdAlertsTimeout; {
+		if j.state.awaitImport(ctx, step) || ctx.Err() != nil {
 			return
 		}
 		if q := j.opts.Quorum(); q.Held || q.Elsewhere {
-			seen += step
+			quorumSeenFor += step
 		}
 	}
 	j.opts.Logger.Warn("Sharing alerts before the import is done; notifications may be repeated")
@@ -204,11 +204,11 @@ func (j *Joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinRes
 			return model.JoinResult{}, err
 		}
 	}
-	if !j.state.await(ctx, pendingJoinTimeout) && j.opts.Machine.View().Cluster() == "" {
+	if !j.state.awaitImport(ctx, pendingJoinTimeout) && j.opts.Machine.View().Cluster() == "" {
 		// The node at the address may have been reinstalled, and needs to admit this one again.
-		again, cancel := context.WithTimeout(ctx, pendingJoinTimeout)
+		retryCtx, cancel := context.WithTimeout(ctx, pendingJoinTimeout)
 		defer cancel()
-		if _, err := j.opts.Members.JoinAt(again, r.Address, r.Token); err != nil {
+		if _, err := j.opts.Members.JoinAt(retryCtx, r.Address, r.Token); err != nil {
 			j.opts.Logger.Warn("Failed to repeat the request to join", "address", r.Address, "err", err)
 		}
 	}

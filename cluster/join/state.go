@@ -58,14 +58,14 @@ func NewState(record datadir.Join, o StateOptions) *State {
 
 // awaitImport waits until no import is pending, and reports whether that happened before the
 // timeout.
-func (s *State) await(ctx context.Context, limit time.Duration) bool {
+func (s *State) awaitImport(ctx context.Context, timeout time.Duration) bool {
 	if !s.IsPending() {
 		return true
 	}
 	select {
 	case <-s.done:
 		return true
-	case <-time.After(limit):
+	case <-time.After(timeout):
 	case <-ctx.Done():
 	}
 	return false

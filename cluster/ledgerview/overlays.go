@@ -24,8 +24,8 @@ type Partner interface {
 // WithExternal returns an OverlayStore that writes to local. Its Overlays method also returns the
 // notifications that the partner cluster has sent, and those in the data that is still being
 // imported. The function inherited returns that data, or nil if there is none.
-func WithExternal(own OverlayStore, partner Partner, inherited func() *model.Inherited, state func() *fsm.View) OverlayStore {
-	return &combined{OverlayStore: own, partner: partner, inherited: inherited, state: state}
+func WithExternal(local OverlayStore, partner Partner, inherited func() *model.Inherited, state func() *fsm.View) OverlayStore {
+	return &combined{OverlayStore: local, partner: partner, inherited: inherited, state: state}
 }
 
 type combined struct {
@@ -37,26 +37,26 @@ type combined struct {
 
 // Overlays returns the overlays of key, sorted by origin.
 func (c *combined) Overlays(key model.DeliveryKey) []model.Overlay {
-	all := c.OverlayStore.Overlays(key)
+	overlays := c.OverlayStore.Overlays(key)
 	if sent, ok := c.partner.Overlay(key); ok {
-		all = insertSorted(all, sent)
+		overlays = insertSorted(overlays, sent)
 	}
 	inherited := c.inherited()
 	if inherited == nil {
-		return all
+		return overlays
 	}
-	old, ok := inherited.Sent[key]
-	if !ok || old.SupersededBy(all) {
-		return all
+	imported, ok := inherited.Sent[key]
+	if !ok || imported.SupersededBy(overlays) {
+		return overlays
 	}
-	if e, ok := c.state().Entry(key); ok && e.Stamp >= old.Stamp {
-		return all
+	if e, ok := c.state().Entry(key); ok && e.Stamp >= imported.Stamp {
+		return overlays
 	}
-	return insertSorted(all, old)
+	return insertSorted(overlays, imported)
 }
 
 // insertSorted returns a copy of all with o inserted by origin.
-func insertSorted(all []model.Overlay, o model.Overlay) []model.Overlay {
-	i, _ := slices.BinarySearchFunc(all, o.Origin, func(a model.Overlay, n model.NodeID) int { return cmp.Compare(a.Origin, n) })
-	return slices.Insert(slices.Clone(all), i, o)
+func insertSorted(overlays []model.Overlay, o model.Overlay) []model.Overlay {
+	i, _ := slices.BinarySearchFunc(overlays, o.Origin, func(a model.Overlay, n model.NodeID) int { return cmp.Compare(a.Origin, n) })
+	return slices.Insert(slices.Clone(overlays), i, o)
 }

@@ -34,32 +34,32 @@ func (m *Manager) commandVersionOf(id model.NodeID) uint32 {
 // handleJoin adds a node as a non-voter, or updates its address. It runs on the leader and is
 // idempotent.
 func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
-	var j joinRequest
-	if err := json.Unmarshal(body, &j); err != nil || j.ID == "" || j.Address == "" {
+	var req joinRequest
+	if err := json.Unmarshal(body, &req); err != nil || req.ID == "" || req.Address == "" {
 		return nil, transport.Refusef("malformed join request")
 	}
-	if own := m.identity.Get().Cluster; j.Cluster != "" && j.Cluster != own {
-		return nil, transport.Refusef("this is cluster %s, not %s", own, j.Cluster)
+	if ownCluster := m.identity.Get().Cluster; req.Cluster != "" && req.Cluster != ownCluster {
+		return nil, transport.Refusef("this is cluster %s, not %s", ownCluster, req.Cluster)
 	}
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
 	cfg := t.Configuration()
-	if s, ok := cfg.Find(j.ID); ok {
-		return nil, m.setAddress(ctx, t, s, j.Address)
+	if s, ok := cfg.Find(req.ID); ok {
+		return nil, m.setAddress(ctx, t, s, req.Address)
 	}
 	if m.departing {
 		return nil, errJoiningOther
 	}
-	if j.Member && m.ca.IsRemoved(j.ID) { // without TLS, the transport does not reject removed nodes
-		return nil, transport.Refusef("%v", ErrWasRemoved)
+	if req.Member && m.ca.IsRemoved(req.ID) { // without TLS, the transport does not reject removed nodes
+		return nil, transport.Refusef("%v", errWasRemoved)
 	}
-	if err := m.checkCommandVersion(j); err != nil {
+	if err := m.checkCommandVersion(req); err != nil {
 		return nil, err
 	}
-	if err := m.removeReplaced(ctx, t, cfg, j); err != nil {
+	if err := m.removeReplaced(ctx, t, cfg, req); err != nil {
 		return nil, err
 	}
-	if err := m.ca.SetRemoved(ctx, t, j.ID, false); err != nil {
+	if err := m.ca.SetRemoved(ctx, t, req.ID, false); err != nil {
 		return nil, err
 	}
 	m.identity.Update(func(to *datadir.Identity) { to.HasOthers = true })
@@ -69,18 +69,18 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 	if err := m.ca.CloseIfComplete(ctx, len(t.Configuration().Servers)+1); err != nil {
 		return nil, &transport.RemoteError{Code: transport.CodeBusy, Message: err.Error()}
 	}
-	err := t.Add(ctx, consensus.Server{ID: j.ID, Address: j.Address})
+	err := t.Add(ctx, consensus.Server{ID: req.ID, Address: req.Address})
 	if err == nil {
-		delete(m.expected, j.ID)
-		m.log.Info("Added node to the cluster", "node", j.ID, "name", j.Name, "address", j.Address, "replaces", j.Replaces)
+		delete(m.expected, req.ID)
+		m.log.Info("Added node to the cluster", "node", req.ID, "name", req.Name, "address", req.Address, "replaces", req.Replaces)
 	}
 	return nil, err
 }
 
 // checkCommandVersion refuses a node that is too old to apply the cluster's log.
-func (m *Manager) checkCommandVersion(j joinRequest) error {
-	if have := m.raft.CommandVersion(); j.Commands < have {
-		return transport.Refusef("node %s supports commands up to version %d, but this cluster uses version %d; upgrade it first", j.ID, j.Commands, have)
+func (m *Manager) checkCommandVersion(req joinRequest) error {
+	if required := m.raft.CommandVersion(); req.Commands < required {
+		return transport.Refusef("node %s supports commands up to version %d, but this cluster uses version %d; upgrade it first", req.ID, req.Commands, required)
 	}
 	return nil
 }
@@ -98,16 +98,16 @@ func (m *Manager) setAddress(ctx context.Context, t *consensus.Term, s consensus
 // its log, and a dead member at its address. It never removes a live member. The joining node must
 // respond at the address that it advertises, so that a wrong address cannot cause the removal of a
 // member that is only restarting.
-func (m *Manager) removeReplaced(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, j joinRequest) error {
+func (m *Manager) removeReplaced(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, req joinRequest) error {
 	for _, s := range cfg.Servers {
-		if s.ID != j.Replaces && s.Address != j.Address {
+		if s.ID != req.Replaces && s.Address != req.Address {
 			continue
 		}
 		peer, ok := m.peers.Member(s.ID)
-		if s.ID == m.self || ok && peer.Alive && peer.Meta.Raft == s.Address && !m.peers.HasTakenAddress(ctx, j.ID, s.ID, s.Address) {
+		if s.ID == m.self || ok && peer.Alive && peer.Meta.Raft == s.Address && !m.peers.HasTakenAddress(ctx, req.ID, s.ID, s.Address) {
 			return transport.Refusef("node %s is alive at %s", s.ID, s.Address)
 		}
-		if !m.peers.IsReachable(ctx, j.ID, j.Address) {
+		if !m.peers.IsReachable(ctx, req.ID, req.Address) {
 			return transport.Refusef("member %s has this address, and the joining node does not respond there", s.ID)
 		}
 		if t.Configuration().IsLastVoter(s.ID) {
@@ -116,7 +116,7 @@ func (m *Manager) removeReplaced(ctx context.Context, t *consensus.Term, cfg con
 		if err := m.remove(ctx, t, s.ID); err != nil {
 			return err
 		}
-		m.log.Warn("Removed member that a joining node replaces", "node", s.ID, "address", s.Address, "new_node", j.ID)
+		m.log.Warn("Removed member that a joining node replaces", "node", s.ID, "address", s.Address, "new_node", req.ID)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (a *Admin) TransferLeadership(ctx context.Context, actor model.Actor, to mo
 
 // Leave removes this node from the cluster, and then stops it.
 func (a *Admin) Leave(ctx context.Context, actor model.Actor, force bool) (message string, err error) {
-	if err := a.manager.CheckLeave(force); err != nil {
+	if err := a.manager.checkLeave(force); err != nil {
 		return "", err
 	}
 	self := a.manager.self

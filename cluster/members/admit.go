@@ -17,7 +17,7 @@ var (
 	// port.
 	ErrAdmitAddress = model.Errorf(model.ErrInvalid, "expected a member, or the advertised IP:port of a new node (--cluster.advertise-address)")
 	// errPeerHasCluster means that Admit would bootstrap a second cluster.
-	ErrPeerHasCluster = model.Errorf(model.ErrInvalid, "this node has no cluster, but one of its peers does")
+	errPeerHasCluster = model.Errorf(model.ErrInvalid, "this node has no cluster, but one of its peers does")
 )
 
 // Admit allows the node at address to join within the next hour, and returns a message for the
@@ -58,13 +58,13 @@ func (m *Manager) bootstrapAlone(ctx context.Context) (message string, err error
 		return "", nil
 	}
 	if step := m.bootstrapView().Next(); len(step.Join) > 0 {
-		return "", fmt.Errorf("%w: run the command on %s instead", ErrPeerHasCluster, step.Join[0].Address)
+		return "", fmt.Errorf("%w: run the command on %s instead", errPeerHasCluster, step.Join[0].Address)
 	}
 	m.mu.Lock()
-	m.alone = true
+	m.bootstrapsAlone = true
 	m.mu.Unlock()
-	own := m.proposedClusterID()
-	m.identity.Update(func(to *datadir.Identity) { to.Bootstrapping = own })
+	clusterID := m.proposedClusterID()
+	m.identity.Update(func(to *datadir.Identity) { to.Bootstrapping = clusterID })
 	for !m.ca.IsInitialized() {
 		if !clock.Sleep(ctx, consensus.QuorumInterval) {
 			return "", m.raft.NoQuorum(ctx.Err())

@@ -35,7 +35,7 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 		caughtUpCount: make(map[model.NodeID]int), unreachableSince: make(map[model.NodeID]time.Time), deadSince: make(map[model.NodeID]time.Time),
 	}
 	m.recordPendingRemovals(t.Context(), t)
-	began := time.Now()
+	startedAt := time.Now()
 	tasks := []struct {
 		initialDelay, interval time.Duration
 		run                    func(ctx context.Context)
@@ -50,7 +50,7 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 	for clock.Sleep(t.Context(), promoteInterval) {
 		for i := range tasks {
 			task := &tasks[i]
-			if now := time.Now(); now.Sub(began) >= task.initialDelay && !now.Before(task.next) {
+			if now := time.Now(); now.Sub(startedAt) >= task.initialDelay && !now.Before(task.next) {
 				task.next = now.Add(task.interval)
 				task.run(t.Context())
 			}

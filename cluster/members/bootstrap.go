@@ -31,8 +31,8 @@ const promiseTTL = 20 * time.Second
 
 // promise records the proposal that this node has accepted.
 type promise struct {
-	cluster model.ClusterID
-	until   time.Time
+	cluster   model.ClusterID
+	expiresAt time.Time
 }
 
 // bootstrapWith bootstraps a cluster of the given initial members. The first of them is this node.
@@ -109,7 +109,7 @@ func (m *Manager) recordPromise(proposal bootstrap.Proposal, v bootstrap.View) e
 		return bootstrap.ErrNotReady
 	case initial != nil && initial[0].Node.ID < proposal.Voters[0].ID:
 		return transport.Refusef("node %s has a lower ID and must bootstrap the cluster", initial[0].Node.ID)
-	case m.promise.cluster != "" && m.promise.cluster != proposal.Cluster && time.Now().Before(m.promise.until):
+	case m.promise.cluster != "" && m.promise.cluster != proposal.Cluster && time.Now().Before(m.promise.expiresAt):
 		return transport.Refusef("this node has already accepted another bootstrap proposal")
 	}
 	m.promise = promise{proposal.Cluster, time.Now().Add(promiseTTL)}
@@ -137,8 +137,8 @@ func (m *Manager) IsPromised(cluster model.ClusterID) bool {
 
 // isEmpty reports whether this node has no Raft configuration and has never belonged to a cluster.
 func (m *Manager) isEmpty() bool {
-	cfg, up := m.raft.Configuration()
-	return up && len(cfg.Servers) == 0 && m.identity.Get().Cluster == ""
+	cfg, raftRunning := m.raft.Configuration()
+	return raftRunning && len(cfg.Servers) == 0 && m.identity.Get().Cluster == ""
 }
 
 // InitCluster writes the cluster's ID and CA to the replicated state, unless an earlier leader has
@@ -146,8 +146,8 @@ func (m *Manager) isEmpty() bool {
 func (m *Manager) InitCluster(t *consensus.Term) error {
 	if m.opts.Machine.View().Cluster() == "" {
 		cmds := []command.Command{command.BootstrapCluster{ID: m.bootstrapID()}}
-		if common := m.commonVersion(); common > 0 {
-			cmds = append(cmds, command.SetMinVersion{Version: common})
+		if commonVersion := m.commonVersion(); commonVersion > 0 {
+			cmds = append(cmds, command.SetMinVersion{Version: commonVersion})
 		}
 		if _, err := t.Propose(t.Context(), cmds...); err != nil {
 			return fmt.Errorf("initialize cluster: %w", err)
@@ -163,7 +163,7 @@ func (m *Manager) Describe() bootstrap.Node {
 	if m.raft.IsMember() {
 		node.Cluster = m.identity.Get().Cluster
 	}
-	if ids := m.discovery.ids(); ids != nil {
+	if ids := m.discovery.respondingIDs(); ids != nil {
 		node.Peers = append([]model.NodeID{m.self}, ids...)
 	}
 	return node
@@ -222,13 +222,13 @@ func (m *Manager) resetRaft(cause error) {
 // setLogAside moves the Raft log of an aborted bootstrap out of the way. Unless this node is
 // already bootstrapping the next cluster, it also drops its certificate and its promise.
 func (m *Manager) setLogAside(cause error) {
-	leave := !errors.Is(cause, errVotedInAborted)
-	aside, err := store.SetAside(m.opts.Files.Dir, m.opts.WallNow())
+	dropPromise := !errors.Is(cause, errVotedInAborted)
+	asidePath, err := store.SetAside(m.opts.Files.Dir, m.opts.WallNow())
 	if err != nil {
 		m.log.Error("Failed to move the Raft log of an aborted bootstrap; will retry", "err", err)
 		return
 	}
-	if err = m.opts.Files.CreateDir(); leave {
+	if err = m.opts.Files.CreateDir(); dropPromise {
 		err = errors.Join(err, m.ca.DeleteCertificate())
 		// The node has forgotten its votes. A new cluster ID keeps it from voting in the aborted
 		// cluster again.
@@ -238,7 +238,7 @@ func (m *Manager) setLogAside(cause error) {
 	if err != nil {
 		m.log.Error("Failed to reset the data directory; repair the disk and restart with an empty data directory", "err", err)
 	}
-	m.log.Warn("Starting over with an empty Raft log", "cause", cause, "set_aside", aside)
+	m.log.Warn("Starting over with an empty Raft log", "cause", cause, "set_aside", asidePath)
 }
 
 // proposedClusterID returns the cluster ID that this node uses in its own proposals.
@@ -262,7 +262,7 @@ func (m *Manager) renewProposedClusterID() model.ClusterID {
 func (m *Manager) shouldBootstrapAlone() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.alone || m.identity.Get().Cluster == "" && !m.opts.HasPeers && m.opts.BootstrapExpect < 2 && m.opts.Join.Address == ""
+	return m.bootstrapsAlone || m.identity.Get().Cluster == "" && !m.opts.HasPeers && m.opts.BootstrapExpect < 2 && m.opts.Join.Address == ""
 }
 
 // bootstrapRaft issues this node's certificate and starts Raft with the given voters.

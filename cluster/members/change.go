@@ -86,24 +86,24 @@ func (m *Manager) handleChange(ctx context.Context, t *consensus.Term, body []by
 }
 
 func (m *Manager) changeMemberAddress(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c Change) (string, error) {
-	name, to := m.nameAndID(s.ID), c.Address
-	if to == "" {
+	name, newAddress := m.nameAndID(s.ID), c.Address
+	if newAddress == "" {
 		return "", transport.Refusef("address is missing")
 	}
-	for _, o := range cfg.Servers {
-		if o.Address == to && o.ID != s.ID {
-			return "", transport.Refusef("%s already has the address %s; change its address first", m.nameAndID(o.ID), to)
+	for _, other := range cfg.Servers {
+		if other.Address == newAddress && other.ID != s.ID {
+			return "", transport.Refusef("%s already has the address %s; change its address first", m.nameAndID(other.ID), newAddress)
 		}
 	}
-	if s.Address == to {
-		return fmt.Sprintf("%s already has the address %s: nothing to do", name, to), nil
+	if s.Address == newAddress {
+		return fmt.Sprintf("%s already has the address %s: nothing to do", name, newAddress), nil
 	}
 	if peer, ok := m.peers.Member(s.ID); ok && peer.Alive && peer.Meta.Raft != "" && peer.Meta.Raft != c.Address && !c.Force {
-		return "", transport.Refusef("%s is running and advertises %s; restart it with --raft.advertise-address=%s, and the cluster updates the address automatically", name, peer.Meta.Raft, to)
+		return "", transport.Refusef("%s is running and advertises %s; restart it with --raft.advertise-address=%s, and the cluster updates the address automatically", name, peer.Meta.Raft, newAddress)
 	}
-	old := s.Address
-	if err := m.setAddress(ctx, t, s, to); err != nil {
+	oldAddress := s.Address
+	if err := m.setAddress(ctx, t, s, newAddress); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("changed the address of %s from %s to %s", name, old, to), nil
+	return fmt.Sprintf("changed the address of %s from %s to %s", name, oldAddress, newAddress), nil
 }

@@ -44,8 +44,8 @@ func (a *autopilot) raiseVersion(ctx context.Context) {
 	// No member may join between the check and the proposal.
 	a.m.changeMu.Lock()
 	defer a.m.changeMu.Unlock()
-	have, common := a.m.opts.Machine.View().MinVersion(), a.m.commonVersion()
-	if common <= have {
+	current, common := a.m.opts.Machine.View().MinVersion(), a.m.commonVersion()
+	if common <= current {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
@@ -56,7 +56,7 @@ func (a *autopilot) raiseVersion(ctx context.Context) {
 		}
 		return
 	}
-	if have > 0 {
-		a.m.log.Info("Raised the cluster's command version", "from", have, "to", common)
+	if current > 0 {
+		a.m.log.Info("Raised the cluster's command version", "from", current, "to", common)
 	}
 }

@@ -53,9 +53,9 @@ func (m *Manager) SetAutopilot(ctx context.Context, actor model.Actor, settings 
 		return err
 	}
 	put := command.PutRecord{Record: model.RecordAutopilot, Name: autopilotRecord, BaseRev: model.AnyRev, Body: body}
-	rs, err := m.raft.ProposeAs(ctx, actor, command.As(put, "autopilot.set", autopilotRecord, string(body)))
-	if err == nil && !rs[0].OK() {
-		err = consensus.RejectionError(rs[0])
+	results, err := m.raft.ProposeAs(ctx, actor, command.As(put, "autopilot.set", autopilotRecord, string(body)))
+	if err == nil && !results[0].OK() {
+		err = consensus.RejectionError(results[0])
 	}
 	return err
 }
@@ -101,17 +101,17 @@ func (a *autopilot) trackDead(cfg consensus.Configuration) (alive []consensus.Se
 // reasonToKeep returns the reason why the dead member s cannot be removed, or "" if it can.
 func (a *autopilot) reasonToKeep(ctx context.Context, cfg consensus.Configuration, s consensus.Server, settings model.Autopilot, alive []consensus.Server) string {
 	voters, reachable := 0, 0
-	for _, o := range cfg.Servers {
-		if o.Voter && o.ID != s.ID {
+	for _, other := range cfg.Servers {
+		if other.Voter && other.ID != s.ID {
 			voters++
 		}
 	}
-	for _, o := range alive {
-		if o.Voter {
+	for _, other := range alive {
+		if other.Voter {
 			reachable++
 		}
-		if o.ID != a.m.self && !a.term.IsCaughtUp(ctx, o) {
-			return fmt.Sprintf("node %s is catching up", o.ID)
+		if other.ID != a.m.self && !a.term.IsCaughtUp(ctx, other) {
+			return fmt.Sprintf("node %s is catching up", other.ID)
 		}
 	}
 	switch {

@@ -120,7 +120,7 @@ func (d *discovery) lastResponse(id model.NodeID) bootstrap.Node {
 
 // respondingIDs returns the IDs of the peers that responded. It returns nil only before the first
 // poll.
-func (d *discovery) ids() (out []model.NodeID) {
+func (d *discovery) respondingIDs() (out []model.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.polledAt.IsZero() {

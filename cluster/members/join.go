@@ -32,7 +32,7 @@ const (
 func (m *Manager) Run(ctx context.Context) {
 	for {
 		m.SaveClusterID()
-		if cfg, up := m.raft.Configuration(); up {
+		if cfg, raftRunning := m.raft.Configuration(); raftRunning {
 			m.reconcile(ctx, cfg)
 		}
 		if !clock.Sleep(ctx, max(reconcileInterval, m.enrollDelay)) {
@@ -85,15 +85,15 @@ func (m *Manager) MarkMember() {
 // joinOrBootstrap makes one attempt to join or bootstrap a cluster.
 func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 	m.mu.Lock()
-	via := m.via
+	joinAddress := m.joinAddress
 	m.mu.Unlock()
-	own := m.identity.Get().Cluster
+	ownCluster := m.identity.Get().Cluster
 	if m.shouldBootstrapAlone() {
 		return waitFor(m.bootstrapRaft(ctx, []consensus.Server{{ID: m.self, Address: m.address(), Voter: true}}))
 	}
-	if via != "" {
-		members := []bootstrap.Peer{{Address: via}}
-		if via == m.opts.Join.Address { // that member may have failed since it admitted this node
+	if joinAddress != "" {
+		members := []bootstrap.Peer{{Address: joinAddress}}
+		if joinAddress == m.opts.Join.Address { // that member may have failed since it admitted this node
 			for _, address := range m.opts.Join.Gossip {
 				members = append(members, bootstrap.Peer{Address: address})
 			}
@@ -105,15 +105,15 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 	m.discovery.poll(ctx)
 	step := m.bootstrapView().Next()
 	m.discovery.setEnough(step.Enough)
-	if own != "" {
-		step.Join = membersOf(own, m.peers.Members(), step.Join)
+	if ownCluster != "" {
+		step.Join = membersOf(ownCluster, m.peers.Members(), step.Join)
 	}
 	switch {
 	case len(step.Join) > 0:
 		return m.joinMembers(ctx, step.Join)
-	case own != "":
+	case ownCluster != "":
 		return waitReason{
-			fmt.Sprintf("a member of cluster %s, because this node has lost its Raft log", own),
+			fmt.Sprintf("a member of cluster %s, because this node has lost its Raft log", ownCluster),
 			"list the members with --cluster.peer; if none is left, stop this node and run `tocsin raft recover`",
 		}
 	case step.Bootstrap != nil:
@@ -125,11 +125,11 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 
 // membersOf returns the nodes of the given cluster among the gossip members and the discovered
 // peers. Gossip is needed because the first node of a cluster may have no configured peers.
-func membersOf(own model.ClusterID, seen []gossip.Member, peers []bootstrap.Peer) []bootstrap.Peer {
-	out := slices.DeleteFunc(peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != own })
-	for _, peer := range seen {
-		if peer.Alive && !peer.Self && peer.Meta.Cluster == own && peer.Meta.Raft != "" {
-			out = append(out, bootstrap.Peer{Address: peer.Meta.Raft, Node: bootstrap.Node{ID: peer.Meta.ID, Cluster: own}})
+func membersOf(ownCluster model.ClusterID, gossipMembers []gossip.Member, peers []bootstrap.Peer) []bootstrap.Peer {
+	out := slices.DeleteFunc(peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != ownCluster })
+	for _, peer := range gossipMembers {
+		if peer.Alive && !peer.Self && peer.Meta.Cluster == ownCluster && peer.Meta.Raft != "" {
+			out = append(out, bootstrap.Peer{Address: peer.Meta.Raft, Node: bootstrap.Node{ID: peer.Meta.ID, Cluster: ownCluster}})
 		}
 	}
 	return out
@@ -137,21 +137,21 @@ func membersOf(own model.ClusterID, seen []gossip.Member, peers []bootstrap.Peer
 
 // joinMembers enrolls if necessary, and then asks the given members to add this node.
 func (m *Manager) joinMembers(ctx context.Context, members []bootstrap.Peer) waitReason {
-	via := make([]string, len(members))
+	addresses := make([]string, len(members))
 	for i, peer := range members {
-		via[i] = peer.Address
+		addresses[i] = peer.Address
 	}
 	m.identity.Update(func(to *datadir.Identity) { to.Bootstrapping = "" })
 	if m.enroller.NeedsCertificate(members[0].Node.Cluster) {
-		at, err := m.enroller.EnrollAtAny(ctx, via)
+		address, err := m.enroller.EnrollAtAny(ctx, addresses)
 		if err != nil {
 			m.enrollDelay = min(m.enrollDelay+reconcileInterval/2, maxEnrollDelay)
 			return waitFor(err)
 		}
-		m.setJoinAddress(at)
+		m.setJoinAddress(address)
 	}
 	m.enrollDelay = 0
-	return waitFor(m.requestJoin(ctx, via))
+	return waitFor(m.requestJoin(ctx, addresses))
 }
 
 // joinRequest is the body of transport.KindJoin.
@@ -168,17 +168,17 @@ type joinRequest struct {
 }
 
 func (m *Manager) encodeJoinRequest() ([]byte, error) {
-	own := m.identity.Get()
+	identity := m.identity.Get()
 	return json.Marshal(joinRequest{
 		ID: m.self, Name: m.opts.Name, Address: m.address(),
-		Cluster: own.Cluster, Replaces: own.Replaces, Member: own.Member, Commands: m.opts.Machine.MaxVersion(),
+		Cluster: identity.Cluster, Replaces: identity.Replaces, Member: identity.Member, Commands: m.opts.Machine.MaxVersion(),
 	})
 }
 
 // requestJoin asks the node at each of the addresses to add this node, and follows redirects to the
 // leader. It always returns an error, whose text completes the sentence "the node is waiting for
 // …". After a success, the text says that the node is waiting for the leader's log.
-func (m *Manager) requestJoin(ctx context.Context, via []string) error {
+func (m *Manager) requestJoin(ctx context.Context, addresses []string) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	body, err := m.encodeJoinRequest()
@@ -186,22 +186,22 @@ func (m *Manager) requestJoin(ctx context.Context, via []string) error {
 		return err
 	}
 	asked, refused := make(map[string]bool), false
-	for i := 0; i < len(via); i++ {
-		if asked[via[i]] {
+	for i := 0; i < len(addresses); i++ {
+		if asked[addresses[i]] {
 			continue
 		}
-		asked[via[i]] = true
-		_, callErr := m.client.Call(ctx, via[i], transport.KindJoin, body)
+		asked[addresses[i]] = true
+		_, callErr := m.client.Call(ctx, addresses[i], transport.KindJoin, body)
 		if callErr == nil {
 			return errors.New("the leader, which has added this node, to replicate its log")
 		}
 		var refusal *transport.RemoteError
-		final := errors.As(callErr, &refusal) && refusal.Code == transport.CodeRefused
-		if !refused || final { // a refusal explains more than a network error
-			err, refused = explainJoinError(via[i], callErr), final
+		isRefusal := errors.As(callErr, &refusal) && refusal.Code == transport.CodeRefused
+		if !refused || isRefusal { // a refusal explains more than a network error
+			err, refused = explainJoinError(addresses[i], callErr), isRefusal
 		}
 		if refusal != nil && refusal.Code == transport.CodeNotLeader && refusal.Message != "" {
-			via = append(via, refusal.Message)
+			addresses = append(addresses, refusal.Message)
 		}
 	}
 	return err
@@ -209,14 +209,14 @@ func (m *Manager) requestJoin(ctx context.Context, via []string) error {
 
 // explainJoinError rewords a member's error so that it completes the sentence "the node is waiting
 // for …".
-func explainJoinError(at string, err error) error {
+func explainJoinError(address string, err error) error {
 	var r *transport.RemoteError
 	if errors.As(err, &r) && r.Code == transport.CodeNotLeader && r.Message == "" {
 		return pki.WithHint(
-			fmt.Errorf("a quorum, which the cluster needs to add a node: %s knows no leader", at),
+			fmt.Errorf("a quorum, which the cluster needs to add a node: %s knows no leader", address),
 			"start the missing members; if most of them are permanently lost, see `tocsin help recover`")
 	}
-	return fmt.Errorf("a leader to add this node; %s: %w", at, err)
+	return fmt.Errorf("a leader to add this node; %s: %w", address, err)
 }
 
 // repeatJoin sends the join request again if a new member has lost its leader. The entry that added
@@ -225,13 +225,13 @@ func (m *Manager) repeatJoin(ctx context.Context, cfg consensus.Configuration) {
 	if _, recorded := m.opts.Machine.View().Node(m.self); recorded || cfg.IsVoter(m.self) || m.raft.HasQuorum() {
 		return
 	}
-	var via []string
+	var addresses []string
 	for _, id := range cfg.Voters() {
-		via = append(via, m.raft.Address(id))
+		addresses = append(addresses, m.raft.Address(id))
 	}
 	// Shuffle, because one unreachable voter can use up the whole timeout.
-	rand.Shuffle(len(via), func(i, j int) { via[i], via[j] = via[j], via[i] })
-	reason := m.requestJoin(ctx, via)
+	rand.Shuffle(len(addresses), func(i, j int) { addresses[i], addresses[j] = addresses[j], addresses[i] })
+	reason := m.requestJoin(ctx, addresses)
 	m.log.Debug("Repeated join request", "waiting_for", reason)
 }
 
@@ -259,5 +259,5 @@ func (m *Manager) correctAddress(ctx context.Context, cfg consensus.Configuratio
 func (m *Manager) setJoinAddress(address string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.via = address
+	m.joinAddress = address
 }

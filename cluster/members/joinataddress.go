@@ -19,7 +19,7 @@ var (
 	// ErrAlreadyMember means that this node shares a cluster with other nodes.
 	ErrAlreadyMember = model.Errorf(model.ErrInvalid, "this node is a member of a cluster with other nodes; to move it, run `tocsin leave` and start it with an empty data directory")
 	// errWasRemoved means that this node was removed from its cluster.
-	ErrWasRemoved = model.Errorf(model.ErrInvalid, "this node was removed from its cluster; stop it and start it with an empty data directory")
+	errWasRemoved = model.Errorf(model.ErrInvalid, "this node was removed from its cluster; stop it and start it with an empty data directory")
 )
 
 // JoinAt joins the cluster of the node at address. It blocks until this node is a member or ctx
@@ -70,11 +70,11 @@ func parseJoinToken(tokenText string) (*pki.Token, error) {
 
 // renewAt implements JoinAt for a node that is or was a member.
 func (m *Manager) renewAt(ctx context.Context, address string, token *pki.Token) (string, error) {
-	known := false
+	isMemberAddress := false
 	for _, p := range m.peers.ListPeers() {
-		known = known || p.Raft == address
+		isMemberAddress = isMemberAddress || p.Raft == address
 	}
-	if !known { // address may be a host name; only nodes of this cluster respond
+	if !isMemberAddress { // address may be a host name; only nodes of this cluster respond
 		callCtx, cancel := context.WithTimeout(ctx, joinTimeout)
 		node, err := describeNode(callCtx, m.client, address)
 		cancel()
@@ -82,12 +82,12 @@ func (m *Manager) renewAt(ctx context.Context, address string, token *pki.Token)
 			return "", ErrJoinSelf
 		}
 		cfg, _ := m.raft.Configuration()
-		known = err == nil && cfg.Has(node.ID)
+		isMemberAddress = err == nil && cfg.Has(node.ID)
 	}
 	switch {
 	case !m.raft.IsMember():
-		return "", ErrWasRemoved
-	case known && m.raft.HasQuorum():
+		return "", errWasRemoved
+	case isMemberAddress && m.raft.HasQuorum():
 		return fmt.Sprintf("nothing to do: this node is already a member of cluster %s", m.identity.Get().Cluster), nil
 	case m.ca.IsDisabled() || token == nil:
 		return "", fmt.Errorf("%w (%s)", ErrAlreadyMember, m.identity.Get().Cluster)

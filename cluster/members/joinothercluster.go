@@ -38,8 +38,8 @@ const (
 )
 
 var (
-	// ErrClusteringDisabled means that this node has no cluster port.
-	ErrClusteringDisabled = model.Errorf(model.ErrInvalid, "clustering is disabled on this node; restart it without the empty --cluster.listen-address")
+	// errClusteringDisabled means that this node has no cluster port.
+	errClusteringDisabled = model.Errorf(model.ErrInvalid, "clustering is disabled on this node; restart it without the empty --cluster.listen-address")
 
 	errJoiningOther = transport.Refusef("that node is joining another cluster itself; join a member of that cluster instead")
 )
@@ -55,9 +55,9 @@ type joinCheck struct {
 
 // expectedNode is a node that passed the check and is about to join.
 type expectedNode struct {
-	name  string
-	from  model.ClusterID
-	until time.Time
+	name        string
+	fromCluster model.ClusterID
+	expiresAt   time.Time
 }
 
 // IsAlone reports whether this node is the only member of its cluster, or is about to bootstrap
@@ -82,7 +82,7 @@ func (m *Manager) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir
 	case err != nil:
 		return datadir.Join{}, err
 	case m.peers.Gossip() == nil:
-		return datadir.Join{}, ErrClusteringDisabled
+		return datadir.Join{}, errClusteringDisabled
 	case m.peers.IsOwnAddress(r.Address):
 		return datadir.Join{}, ErrJoinSelf
 	case !m.IsAlone():
@@ -136,33 +136,33 @@ func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *
 	client := m.guestClient(j.Node, trust)
 	defer client.Close()
 	node, err := describeNode(ctx, client, j.Address)
-	own := m.identity.Get().Cluster
+	ownCluster := m.identity.Get().Cluster
 	switch {
 	case err != nil:
 		return "", err
 	case node.ID == m.self:
 		return "", enroll.ErrSelf
-	case node.Cluster == own:
+	case node.Cluster == ownCluster:
 		return "", enroll.ErrOwnCluster
 	case node.Cluster == "":
 		return "", errors.New("the remote node is not a member of a cluster")
 	}
 	body, err := json.Marshal(joinCheck{
 		joinRequest: joinRequest{ID: j.Node, Name: m.opts.Name, Address: m.address(), Commands: m.opts.Machine.MaxVersion()},
-		From:        own, Label: m.opts.ClusterLabel,
+		From:        ownCluster, Label: m.opts.ClusterLabel,
 	})
 	if err != nil {
 		return "", err
 	}
 	if node.Address == m.address() {
-		return "", pki.WithHint(fmt.Errorf("both nodes advertise the address %s", node.Address), adviseAddress)
+		return "", pki.WithHint(fmt.Errorf("both nodes advertise the address %s", node.Address), addressAdvice)
 	}
 	// Use the advertised address, as this node will once it is a member.
 	response, err := client.Call(ctx, node.Address, transport.KindCheckJoin, body)
 	refusal, refused := errors.AsType[*transport.RemoteError](err)
 	switch {
 	case err != nil && !refused:
-		return "", pki.WithHint(fmt.Errorf("the remote node advertises %s: %w", node.Address, err), adviseAddress)
+		return "", pki.WithHint(fmt.Errorf("the remote node advertises %s: %w", node.Address, err), addressAdvice)
 	case refused && refusal.Code == transport.CodeNotLeader && refusal.Message == "":
 		return "", errors.New("the cluster has no leader; start its missing members")
 	case refused && refusal.Code == transport.CodeNotLeader:
@@ -174,7 +174,7 @@ func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *
 	return node.Cluster, json.Unmarshal(response, &j.Gossip)
 }
 
-const adviseAddress = "open the cluster port in the firewall, or restart the node with --cluster.advertise-address=IP:PORT"
+const addressAdvice = "open the cluster port in the firewall, or restart the node with --cluster.advertise-address=IP:PORT"
 
 // guestClient returns an RPC client that introduces itself as node id, without a cluster.
 func (m *Manager) guestClient(id model.NodeID, trust *pki.Trust) *transport.Client {
@@ -210,7 +210,7 @@ func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
 	for _, e := range m.expected {
 		// If two nodes join each other at the same time, each expects the other. Only the node with
 		// the greater cluster ID leaves its cluster.
-		if e.from != target || m.identity.Get().Cluster < target {
+		if e.fromCluster != target || m.identity.Get().Cluster < target {
 			return fmt.Errorf("%w: node %s is joining this node's cluster; if that join has failed, retry in a minute", consensus.ErrRefused, e.name)
 		}
 	}
@@ -227,7 +227,7 @@ func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
 // pruneExpected drops the nodes that did not join in time. The caller must hold m.changeMu.
 func (m *Manager) pruneExpected() {
 	for id, e := range m.expected {
-		if time.Now().After(e.until) {
+		if time.Now().After(e.expiresAt) {
 			delete(m.expected, id)
 		}
 	}
@@ -247,7 +247,7 @@ func (m *Manager) handleJoinCheck(ctx context.Context, t *consensus.Term, body [
 		return nil, err
 	}
 	if err := m.enroller.CheckReachable(ctx, c.Address); err != nil {
-		return nil, transport.Refusef("the leader cannot reach the joining node at %s: %v; %s", c.Address, err, adviseAddress)
+		return nil, transport.Refusef("the leader cannot reach the joining node at %s: %v; %s", c.Address, err, addressAdvice)
 	}
 	for _, s := range t.Configuration().Servers {
 		switch {
@@ -281,6 +281,6 @@ func (m *Manager) addExpected(c joinCheck) error {
 	case len(m.expected) >= maxExpected:
 		return transport.Refusef("too many nodes are joining; retry in a minute")
 	}
-	m.expected[c.ID] = expectedNode{name: c.Name, from: c.From, until: time.Now().Add(expectedTTL)}
+	m.expected[c.ID] = expectedNode{name: c.Name, fromCluster: c.From, expiresAt: time.Now().Add(expectedTTL)}
 	return nil
 }

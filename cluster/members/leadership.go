@@ -82,8 +82,8 @@ const (
 
 // rebalance transfers leadership to a voter that reaches more voters than this node, if there is one.
 func (a *autopilot) rebalance(ctx context.Context) {
-	better := a.m.peers.BetterLeader()
-	if better == "" || a.m.opts.IsOutvoted(better) {
+	betterLeader := a.m.peers.BetterLeader()
+	if betterLeader == "" || a.m.opts.IsOutvoted(betterLeader) {
 		a.betterLeaderSince = time.Time{}
 		return
 	}
@@ -93,11 +93,11 @@ func (a *autopilot) rebalance(ctx context.Context) {
 	if time.Since(a.betterLeaderSince) < rebalanceDelay || !a.allowTransfer() {
 		return
 	}
-	a.m.log.Warn("Transferring leadership to a node that reaches more voters", "node", better)
+	a.m.log.Warn("Transferring leadership to a node that reaches more voters", "node", betterLeader)
 	ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout)
 	defer cancel()
-	if err := a.term.Transfer(ctx, better); err != nil && a.term.Context().Err() == nil {
-		a.m.log.Warn("Failed to transfer leadership", "node", better, "err", err)
+	if err := a.term.Transfer(ctx, betterLeader); err != nil && a.term.Context().Err() == nil {
+		a.m.log.Warn("Failed to transfer leadership", "node", betterLeader, "err", err)
 	}
 }
 
@@ -133,20 +133,20 @@ func (a *autopilot) resignIfOutvoted(ctx context.Context) {
 //
 // It returns consensus.ErrUnknownPeer if target is not a voter, consensus.ErrRefused if the leader
 // refuses, and a *consensus.NoQuorumError if no new leader is known within five seconds.
-func (m *Manager) TransferLeadership(ctx context.Context, to model.NodeID) error {
+func (m *Manager) TransferLeadership(ctx context.Context, target model.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
-	old, _ := m.raft.Leader()
+	oldLeader, _ := m.raft.Leader()
 	for {
-		if cfg, up := m.raft.Configuration(); up && to != "" && !cfg.IsVoter(to) {
-			return fmt.Errorf("transfer leadership to %s: %w", to, consensus.ErrUnknownPeer)
+		if cfg, raftRunning := m.raft.Configuration(); raftRunning && target != "" && !cfg.IsVoter(target) {
+			return fmt.Errorf("transfer leadership to %s: %w", target, consensus.ErrUnknownPeer)
 		}
-		if _, err := m.raft.CallLeader(ctx, transport.KindTransfer, []byte(to), m.handleTransfer); err != nil {
+		if _, err := m.raft.CallLeader(ctx, transport.KindTransfer, []byte(target), m.handleTransfer); err != nil {
 			return err
 		}
 		for end := time.Now().Add(2 * m.opts.ElectionTimeout); time.Now().Before(end); {
 			leader, _ := m.raft.Leader()
-			if leader != "" && (to == "" && leader != old || leader == to) && m.peers.Quorum().Held {
+			if leader != "" && (target == "" && leader != oldLeader || leader == target) && m.peers.Quorum().Held {
 				return nil
 			}
 			if !clock.Sleep(ctx, transferPollInterval) {
@@ -162,8 +162,8 @@ const (
 )
 
 func (m *Manager) handleTransfer(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
-	if to := model.NodeID(body); to != m.self {
-		return nil, t.Transfer(ctx, to)
+	if target := model.NodeID(body); target != m.self {
+		return nil, t.Transfer(ctx, target)
 	}
 	return nil, nil // this node is already the leader
 }

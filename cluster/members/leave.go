@@ -21,7 +21,7 @@ const drainTimeout = 10 * time.Second
 // checkLeave returns nil if this node can leave its cluster now. If force is set, it may leave even
 // if the remaining nodes lose their quorum. The error is ErrNotMember, or consensus.ErrRefused with
 // the reason and advice.
-func (m *Manager) CheckLeave(force bool) error {
+func (m *Manager) checkLeave(force bool) error {
 	cfg, _ := m.raft.Configuration()
 	self, _ := cfg.Find(m.self)
 	switch {
@@ -46,7 +46,7 @@ func (m *Manager) CheckLeave(force bool) error {
 // finishes its notifications and transfers leadership, so that no receiver is notified twice. It
 // returns ErrNotMember or an error of ChangeMember. After an error, the node remains a member.
 func (m *Manager) Leave(ctx context.Context, force bool) (message string, err error) {
-	if err := m.CheckLeave(force); err != nil {
+	if err := m.checkLeave(force); err != nil {
 		return "", err
 	}
 	m.peers.SetDraining(true)

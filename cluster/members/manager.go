@@ -84,12 +84,12 @@ type Manager struct {
 	expected  map[model.NodeID]expectedNode
 	departing bool
 
-	mu            sync.Mutex      // guards the fields below
-	proposedID    model.ClusterID // the cluster ID that this node would bootstrap; new at each start
-	promise       promise
-	via           string    // address of a member to join through, even if gossip does not know it
-	alone         bool      // whether to bootstrap a single-node cluster despite peers
-	lastRebalance time.Time // last leadership transfer by the autopilot, in any term
+	mu              sync.Mutex      // guards the fields below
+	proposedID      model.ClusterID // the cluster ID that this node would bootstrap; new at each start
+	promise         promise
+	joinAddress     string    // address of a member to join through, even if gossip does not know it
+	bootstrapsAlone bool      // whether to bootstrap a single-node cluster despite peers
+	lastRebalance   time.Time // last leadership transfer by the autopilot, in any term
 }
 
 // New returns a Manager. Nothing runs before Run.
@@ -99,7 +99,7 @@ func New(opts Options) *Manager {
 		raft: opts.Raft, peers: opts.Peers, ca: opts.CA, enroller: opts.Enroller,
 		discovery: discovery{peers: opts.Peers, ca: opts.CA, enroller: opts.Enroller, client: opts.Client},
 		changeMu:  consensus.NewChanMutex(), expected: make(map[model.NodeID]expectedNode),
-		proposedID: model.ClusterID(uuid.NewString()), via: opts.Join.Address, alone: opts.BootstrapAlone,
+		proposedID: model.ClusterID(uuid.NewString()), joinAddress: opts.Join.Address, bootstrapsAlone: opts.BootstrapAlone,
 	}
 }
 
@@ -137,11 +137,11 @@ func (m *Manager) Handle(ctx context.Context, kind uint8, body []byte) (response
 	}[kind]
 	switch t := m.raft.Term(); {
 	case kind == transport.KindBootstrap: // sent instead of an invitation if the CA is disabled
-		var f bootstrap.Proposal
-		if json.Unmarshal(body, &f) != nil {
+		var proposal bootstrap.Proposal
+		if json.Unmarshal(body, &proposal) != nil {
 			return nil, true, transport.Refusef("malformed bootstrap proposal")
 		}
-		return nil, true, m.Promise(f)
+		return nil, true, m.Promise(proposal)
 	case kind == transport.KindIdentify:
 		response, err = json.Marshal(m.Describe())
 		return response, true, err

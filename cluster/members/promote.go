@@ -36,12 +36,12 @@ func (a *autopilot) promoteNext(ctx context.Context) {
 		if a.caughtUpCount[s.ID]++; a.caughtUpCount[s.ID] < promoteChecks {
 			continue
 		}
-		old, wait := chooseReplaced(a.sameNameMembers(ctx, cfg, s))
+		replaced, wait := chooseReplaced(a.sameNameMembers(ctx, cfg, s))
 		if wait {
 			continue
 		}
-		if old != nil {
-			a.replace(ctx, cfg, *old, s)
+		if replaced != nil {
+			a.replace(ctx, cfg, *replaced, s)
 		} else {
 			a.promote(ctx, cfg, s)
 		}
@@ -148,15 +148,15 @@ func (m *Manager) demotedNodes() map[model.NodeID]bool {
 func (m *Manager) IsDemoted(id model.NodeID) bool { return m.demotedNodes()[id] }
 
 // setDemoted adds a node to the list of demoted nodes, or removes it from the list.
-func (m *Manager) setDemoted(ctx context.Context, t *consensus.Term, id model.NodeID, on bool) error {
+func (m *Manager) setDemoted(ctx context.Context, t *consensus.Term, id model.NodeID, demoted bool) error {
 	listed := m.demotedNodes()
-	if listed[id] == on {
+	if listed[id] == demoted {
 		return nil
 	}
-	listed[id] = on
+	listed[id] = demoted
 	ids := []model.NodeID{}
-	for id, on := range listed {
-		if on {
+	for id, demoted := range listed {
+		if demoted {
 			ids = append(ids, id)
 		}
 	}
@@ -165,9 +165,9 @@ func (m *Manager) setDemoted(ctx context.Context, t *consensus.Term, id model.No
 	if err != nil {
 		return err
 	}
-	rs, err := t.Propose(ctx, command.PutRecord{Record: model.RecordAutopilot, Name: demotedRecord, BaseRev: model.AnyRev, Body: body})
-	if err == nil && !rs[0].OK() {
-		err = consensus.RejectionError(rs[0])
+	results, err := t.Propose(ctx, command.PutRecord{Record: model.RecordAutopilot, Name: demotedRecord, BaseRev: model.AnyRev, Body: body})
+	if err == nil && !results[0].OK() {
+		err = consensus.RejectionError(results[0])
 	}
 	if err != nil {
 		return &transport.RemoteError{Code: transport.CodeBusy, Message: err.Error()}

@@ -101,9 +101,9 @@ func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Se
 
 // countOtherVoters returns the number of voters other than excluded, and the names of the dead ones
 // among them.
-func (m *Manager) countOtherVoters(cfg consensus.Configuration, except model.NodeID) (voters int, missing []string) {
+func (m *Manager) countOtherVoters(cfg consensus.Configuration, excluded model.NodeID) (voters int, missing []string) {
 	for _, s := range cfg.Servers {
-		if !s.Voter || s.ID == except {
+		if !s.Voter || s.ID == excluded {
 			continue
 		}
 		voters++

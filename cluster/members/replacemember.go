@@ -35,10 +35,10 @@ type sameNameMember struct {
 //
 // The name does not identify a member to replace if a live member has it too. If two dead voters
 // have the name, neither of them is removed.
-func chooseReplaced(same []sameNameMember) (next *consensus.Server, wait bool) {
+func chooseReplaced(sameName []sameNameMember) (next *consensus.Server, wait bool) {
 	voters := 0
-	for i := range same {
-		switch s := &same[i]; {
+	for i := range sameName {
+		switch s := &sameName[i]; {
 		case s.presence == presenceAlive:
 			return nil, false
 		case s.presence == presenceUnreachable:
@@ -47,8 +47,8 @@ func chooseReplaced(same []sameNameMember) (next *consensus.Server, wait bool) {
 			voters++
 		}
 	}
-	for i := range same {
-		if s := &same[i]; !wait && (!s.server.Voter || voters == 1) {
+	for i := range sameName {
+		if s := &sameName[i]; !wait && (!s.server.Voter || voters == 1) {
 			return &s.server, false
 		}
 	}
@@ -56,14 +56,14 @@ func chooseReplaced(same []sameNameMember) (next *consensus.Server, wait bool) {
 }
 
 // sameNameMembers returns the other members that have the same name as s.
-func (a *autopilot) sameNameMembers(ctx context.Context, cfg consensus.Configuration, s consensus.Server) (same []sameNameMember) {
+func (a *autopilot) sameNameMembers(ctx context.Context, cfg consensus.Configuration, s consensus.Server) (sameName []sameNameMember) {
 	name := a.m.peers.NameOf(s.ID)
-	for _, o := range cfg.Servers {
-		if o.ID != s.ID && name != "" && a.m.peers.NameOf(o.ID) == name {
-			same = append(same, sameNameMember{o, a.presenceOf(ctx, o)})
+	for _, other := range cfg.Servers {
+		if other.ID != s.ID && name != "" && a.m.peers.NameOf(other.ID) == name {
+			sameName = append(sameName, sameNameMember{other, a.presenceOf(ctx, other)})
 		}
 	}
-	return same
+	return sameName
 }
 
 // presenceOf probes a member directly, because gossip takes seconds to notice a dead node.

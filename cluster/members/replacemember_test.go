@@ -8,11 +8,11 @@ import (
 )
 
 func TestChooseReplaced(t *testing.T) {
-	voter := func(id model.NodeID, is presence) sameNameMember {
-		return sameNameMember{consensus.Server{ID: id, Voter: true}, is}
+	voter := func(id model.NodeID, p presence) sameNameMember {
+		return sameNameMember{consensus.Server{ID: id, Voter: true}, p}
 	}
-	other := func(id model.NodeID, is presence) sameNameMember {
-		return sameNameMember{consensus.Server{ID: id}, is}
+	nonVoter := func(id model.NodeID, p presence) sameNameMember {
+		return sameNameMember{consensus.Server{ID: id}, p}
 	}
 	for name, test := range map[string]struct {
 		same []sameNameMember
@@ -26,7 +26,7 @@ func TestChooseReplaced(t *testing.T) {
 		"one dead and one live voter":        {[]sameNameMember{voter("a", presenceDead), voter("b", presenceAlive)}, "", false},
 		"one unreachable and one live voter": {[]sameNameMember{voter("a", presenceUnreachable), voter("b", presenceAlive)}, "", false},
 		"one dead and one unreachable voter": {[]sameNameMember{voter("a", presenceDead), voter("b", presenceUnreachable)}, "", true},
-		"a dead non-voter is replaced first": {[]sameNameMember{other("b", presenceDead), voter("a", presenceDead)}, "b", false},
+		"a dead non-voter is replaced first": {[]sameNameMember{nonVoter("b", presenceDead), voter("a", presenceDead)}, "b", false},
 		"two dead voters are ambiguous":      {[]sameNameMember{voter("a", presenceDead), voter("b", presenceDead)}, "", false},
 	} {
 		next, wait := chooseReplaced(test.same)

@@ -51,7 +51,7 @@ func (m *Manager) WaitingFor() (event, advice string) {
 
 // SeesCluster reports whether a peer has a cluster, or a node of this node's former cluster is alive.
 func (m *Manager) SeesCluster() bool {
-	own := m.identity.Get().Cluster
+	ownCluster := m.identity.Get().Cluster
 	return slices.ContainsFunc(m.bootstrapView().Peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" }) ||
-		own != "" && slices.ContainsFunc(m.peers.Members(), func(p gossip.Member) bool { return p.Alive && !p.Self && p.Meta.Cluster == own })
+		ownCluster != "" && slices.ContainsFunc(m.peers.Members(), func(p gossip.Member) bool { return p.Alive && !p.Self && p.Meta.Cluster == ownCluster })
 }

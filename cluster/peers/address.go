@@ -41,14 +41,14 @@ func (ps *Peers) IsOwnAddress(address string) bool {
 // 127.0.1.1.
 func listensAt(bind, address string, interfaces []net.Addr) bool {
 	host, port, err := net.SplitHostPort(address)
-	bound, own, boundErr := net.SplitHostPort(bind)
-	if err != nil || boundErr != nil || port != own || bound != "" && !net.ParseIP(bound).IsUnspecified() {
+	bindHost, bindPort, boundErr := net.SplitHostPort(bind)
+	if err != nil || boundErr != nil || port != bindPort || bindHost != "" && !net.ParseIP(bindHost).IsUnspecified() {
 		return false // not a wildcard on that port
 	}
-	at := net.ParseIP(host)
-	return at.IsLoopback() || slices.ContainsFunc(interfaces, func(a net.Addr) bool {
+	hostIP := net.ParseIP(host)
+	return hostIP.IsLoopback() || slices.ContainsFunc(interfaces, func(a net.Addr) bool {
 		ip, ok := a.(*net.IPNet)
-		return ok && ip.IP.Equal(at)
+		return ok && ip.IP.Equal(hostIP)
 	})
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 func TestListensAt(t *testing.T) {
-	machine := []net.Addr{
+	interfaces := []net.Addr{
 		&net.IPNet{IP: net.IPv4(127, 0, 0, 1), Mask: net.CIDRMask(8, 32)},
 		&net.IPNet{IP: net.IPv4(10, 0, 0, 2), Mask: net.CIDRMask(24, 32)},
 	}
@@ -22,7 +22,7 @@ func TestListensAt(t *testing.T) {
 		{"10.0.0.2:9094", "10.0.0.2:9095", false},
 		{"", "10.0.0.2:9094", false},
 	} {
-		if got := listensAt(c.bind, c.address, machine); got != c.want {
+		if got := listensAt(c.bind, c.address, interfaces); got != c.want {
 			t.Errorf("listensAt(%q, %q) = %v, want %v", c.bind, c.address, got, c.want)
 		}
 	}

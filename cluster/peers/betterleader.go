@@ -27,40 +27,40 @@ func (ps *Peers) respondsToProbes(id model.NodeID) bool {
 }
 
 // followers returns the voters that follow the leader, and whether they are known.
-func (ps *Peers) followers() (of []model.NodeID, ok bool) {
+func (ps *Peers) followers() (followerIDs []model.NodeID, ok bool) {
 	leader, _ := ps.opts.Raft.Leader()
 	switch {
 	case leader == "" || !ps.opts.Raft.HasQuorum():
 		return nil, false
 	case leader == ps.self:
-		of = ps.localFollowers()
+		followerIDs = ps.localFollowers()
 	default:
 		s, known := ps.probes.get(leader)
 		if !known || time.Since(s.respondedAt) > ProbeTTL || len(s.followers) == 0 {
 			return nil, false // no response yet, or an older version
 		}
-		of = slices.Clone(s.followers)
-		if !slices.Contains(of, ps.self) {
-			of = append(of, ps.self) // this node follows the leader now
+		followerIDs = slices.Clone(s.followers)
+		if !slices.Contains(followerIDs, ps.self) {
+			followerIDs = append(followerIDs, ps.self) // this node follows the leader now
 		}
 	}
-	return of, len(of) > 0
+	return followerIDs, len(followerIDs) > 0
 }
 
 // countFollowers returns the number of voters that follow the leader, and marks the other voters in
 // peers as Unanswering. If the leader's list is unknown, it returns the number of voters that
 // responded recently, but at most aliveCount.
-func (ps *Peers) countFollowers(seen int, peers []model.Peer) int {
-	of, ok := ps.followers()
+func (ps *Peers) countFollowers(aliveCount int, peers []model.Peer) int {
+	followerIDs, ok := ps.followers()
 	if !ok {
-		return min(seen, countResponsiveVoters(peers))
+		return min(aliveCount, countResponsiveVoters(peers))
 	}
 	n := 0
 	for i := range peers {
 		p := &peers[i]
 		switch {
 		case !p.Voter:
-		case slices.Contains(of, p.ID):
+		case slices.Contains(followerIDs, p.ID):
 			n++
 		default:
 			p.Unanswering = true
@@ -97,16 +97,16 @@ func (ps *Peers) BetterLeader() model.NodeID {
 // reachesMore reports whether the probed node, which has the given ID, reaches all the voters in
 // the set reached and at least one more.
 func (p probe) reachesMore(id model.NodeID, reached map[model.NodeID]bool, voters []model.NodeID) bool {
-	sees := map[model.NodeID]bool{id: true}
-	for _, o := range p.reaches {
-		sees[o] = true
+	reachedByNode := map[model.NodeID]bool{id: true}
+	for _, otherID := range p.reaches {
+		reachedByNode[otherID] = true
 	}
-	more := false
+	reachesAnother := false
 	for _, v := range voters {
-		if reached[v] && !sees[v] {
+		if reached[v] && !reachedByNode[v] {
 			return false
 		}
-		more = more || sees[v] && !reached[v]
+		reachesAnother = reachesAnother || reachedByNode[v] && !reached[v]
 	}
-	return more
+	return reachesAnother
 }

@@ -35,34 +35,34 @@ func (ps *Peers) compareClocks() clock.Verdict {
 type skewLog struct {
 	warned    bool
 	corrected bool
-	at        time.Time
+	loggedAt  time.Time
 }
 
 func (l *skewLog) observe(ps *Peers, v clock.Verdict) {
 	s := ps.opts.Clock.Status()
 	if v.Belief.Corrected != l.corrected {
-		l.corrected, l.at = v.Belief.Corrected, time.Time{}
+		l.corrected, l.loggedAt = v.Belief.Corrected, time.Time{}
 		if !v.Belief.Corrected {
 			ps.log.Info("Local clock agrees with the other nodes; using it again")
 		}
 	}
-	off, clocks := s.Skew.Abs() > minLoggedSkew, s.Clocks
+	isSkewed, clocks := s.Skew.Abs() > minLoggedSkew, s.Clocks
 	if clocks == 2 && !v.Belief.Corrected {
 		for _, p := range s.Peers {
-			off = off || p.Offset.Abs() > minLoggedSkew
+			isSkewed = isSkewed || p.Offset.Abs() > minLoggedSkew
 		}
 	}
-	if !off {
+	if !isSkewed {
 		if l.warned {
 			ps.log.Info("Local clock is correct again")
 		}
-		l.warned, l.at = false, time.Time{}
+		l.warned, l.loggedAt = false, time.Time{}
 		return
 	}
-	if !l.at.IsZero() && time.Since(l.at) < skewLogInterval {
+	if !l.loggedAt.IsZero() && time.Since(l.loggedAt) < skewLogInterval {
 		return
 	}
-	l.warned, l.at = true, time.Now()
+	l.warned, l.loggedAt = true, time.Now()
 	l.warn(ps, v, s)
 }
 

@@ -62,16 +62,16 @@ func (ps *Peers) Hello() transport.Hello {
 // the connection is for alerts only. reason is the explanation to send back, worded from the
 // sender's point of view. If the sender's incarnation is newer, this node retires.
 func (ps *Peers) CheckHello(h transport.Hello, address string, alertsOnly bool) (reason string, err error) {
-	own, ok := ps.currentIncarnation()
+	current, ok := ps.currentIncarnation()
 	if !ok || h.Cluster == "" || h.Cluster != ps.opts.Identity.Get().Cluster {
 		return "", nil
 	}
 	theirs, err := incarnation.DecodeHex(h.Incarnation)
-	relation := own.Incarnation.RelationOf(theirs)
+	relation := current.Incarnation.RelationOf(theirs)
 	switch {
 	case err != nil:
 		relation = model.IncarnationUnrelated
-	case h.Incarnation == "" && !own.Incarnation.IsFirst() && !h.OtherIncarnation && !slices.Contains(own.LeftBehind, h.Node):
+	case h.Incarnation == "" && !current.Incarnation.IsFirst() && !h.OtherIncarnation && !slices.Contains(current.LeftBehind, h.Node):
 		// The sender is not a member yet, or is in the first incarnation and will refuse this node
 		// itself.
 		return "", nil
@@ -83,8 +83,8 @@ func (ps *Peers) CheckHello(h transport.Hello, address string, alertsOnly bool) 
 	if alertsOnly {
 		return "", nil
 	}
-	reason = fmt.Sprintf("it belongs to incarnation %v of this cluster, and this node to another; see `tocsin doctor` and `tocsin help recover`", own.Incarnation)
-	return reason, fmt.Errorf("node %s (%s) %w: it is in incarnation %v, this node in %v", h.Node, h.Name, ErrOtherIncarnation, theirs, own.Incarnation)
+	reason = fmt.Sprintf("it belongs to incarnation %v of this cluster, and this node to another; see `tocsin doctor` and `tocsin help recover`", current.Incarnation)
+	return reason, fmt.Errorf("node %s (%s) %w: it is in incarnation %v, this node in %v", h.Node, h.Name, ErrOtherIncarnation, theirs, current.Incarnation)
 }
 
 // IsLeftBehind reports whether the cluster was recovered without this node.

@@ -25,12 +25,12 @@ func (ps *Peers) FillStatus(s *model.Status) {
 
 // AbsentPeers returns the configured peers at which no node was found. It omits members that are
 // down, because the status lists them by name.
-func (ps *Peers) AbsentPeers(given []string, members []model.Peer) (out []string) {
+func (ps *Peers) AbsentPeers(configured []string, members []model.Peer) (out []string) {
 	if ps.gossip == nil {
 		return nil
 	}
 	for _, p := range ps.gossip.AbsentPeers() {
-		if slices.Contains(given, p.Peer) && !slices.ContainsFunc(p.Addresses, ps.IsOwnAddress) &&
+		if slices.Contains(configured, p.Peer) && !slices.ContainsFunc(p.Addresses, ps.IsOwnAddress) &&
 			!slices.ContainsFunc(members, func(m model.Peer) bool { return slices.Contains(p.Addresses, m.Gossip) }) {
 			out = append(out, p.String())
 		}
@@ -75,19 +75,19 @@ func fillLags(peers []model.Peer) {
 // countResponsiveVoters counts the voters that were seen recently. Gossip takes up to ten seconds
 // to notice an unresponsive node, such as a suspended process.
 func countResponsiveVoters(peers []model.Peer) int {
-	contact := 0
+	count := 0
 	for i := range peers {
 		if p := &peers[i]; p.Voter && (p.Self || p.Alive && !isUnresponsive(p, len(peers))) {
-			contact++
+			count++
 		}
 	}
-	return contact
+	return count
 }
 
 // isUnresponsive reports whether a node has been silent for longer than expected. Gossip pings one
 // node per second, so the limit grows with clusterSize.
-func isUnresponsive(p *model.Peer, size int) bool {
-	return !p.Self && time.Since(p.LastSeen.Time) > max(5*time.Second, 2*time.Duration(size)*time.Second)
+func isUnresponsive(p *model.Peer, clusterSize int) bool {
+	return !p.Self && time.Since(p.LastSeen.Time) > max(5*time.Second, 2*time.Duration(clusterSize)*time.Second)
 }
 
 // roleOf returns a member's role.
@@ -106,7 +106,7 @@ func roleOf(p *model.Peer, leader model.NodeID) model.Role {
 // without a leader.
 func (ps *Peers) ListPeers() []model.Peer {
 	peers := make(map[model.NodeID]*model.Peer)
-	at := func(id model.NodeID) *model.Peer {
+	peerFor := func(id model.NodeID) *model.Peer {
 		if peers[id] == nil {
 			peers[id] = &model.Peer{ID: id, Name: string(id), Role: model.RoleOutside, Self: id == ps.self}
 		}
@@ -115,19 +115,19 @@ func (ps *Peers) ListPeers() []model.Peer {
 	leader, _ := ps.opts.Raft.Leader()
 	cfg, _ := ps.opts.Raft.Configuration()
 	for _, s := range cfg.Servers {
-		p := at(s.ID)
+		p := peerFor(s.ID)
 		p.Raft, p.Voter = s.Address, s.Voter
 		p.Role = roleOf(p, leader)
 	}
 	fillFromState(ps.opts.Machine.View(), peers)
 	for _, m := range ps.Members() {
-		p := at(m.Meta.ID)
+		p := peerFor(m.Meta.ID)
 		p.Gossip, p.Alive, p.LastSeen = m.Address, m.Alive, model.At(ps.lastContact(m))
 		fillFromMeta(p, m.Meta)
 	}
 	fillClocks(ps.opts.Clock.Status(), ps.self, peers)
 	ps.probes.fillContacts(peers)
-	self := at(ps.self)
+	self := peerFor(ps.self)
 	self.Applied, self.Contact = ps.opts.Machine.View().Index(), model.At(time.Now())
 	self.Alive, self.Gossip = true, ps.GossipAddress()
 	fillFromMeta(self, ps.Meta())

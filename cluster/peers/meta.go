@@ -52,7 +52,7 @@ func currentRev(m *fsm.Machine) uint64 {
 
 // Meta returns this node's current metadata.
 func (ps *Peers) Meta() gossip.Meta {
-	m, id, held := ps.opts.Self, ps.opts.Identity.Get(), ps.opts.Raft.HasQuorum()
+	m, id, hasQuorum := ps.opts.Self, ps.opts.Identity.Get(), ps.opts.Raft.HasQuorum()
 	m.Raft, m.Cluster, m.ConfigRev = ps.address, id.Cluster, currentRev(ps.opts.Machine)
 	if r, ok := ps.currentIncarnation(); ok {
 		m.Incarnation = r.Incarnation.Encode()
@@ -64,8 +64,8 @@ func (ps *Peers) Meta() gossip.Meta {
 		m.ConfigRev = *ps.local.configRev
 	}
 	for flag, set := range map[gossip.Flags]bool{
-		gossip.FlagDegraded:      !held && id.Member,
-		gossip.FlagQuorum:        held && id.Member,
+		gossip.FlagDegraded:      !hasQuorum && id.Member,
+		gossip.FlagQuorum:        hasQuorum && id.Member,
 		gossip.FlagDraining:      ps.local.draining,
 		gossip.FlagStorageFailed: storageErr != nil,
 		gossip.FlagSilent:        !ps.local.sending || ps.behind.Load(),

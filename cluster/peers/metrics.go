@@ -84,7 +84,7 @@ func (m *lagMetrics) Describe(ch chan<- *prometheus.Desc) { ch <- m.desc }
 // Collect implements prometheus.Collector. It labels each member with its name, or with its ID if
 // another member has the same name.
 func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {
-	own, used := m.ps.opts.Machine.View().Index(), make(map[string]bool)
+	localIndex, used := m.ps.opts.Machine.View().Index(), make(map[string]bool)
 	for _, p := range m.ps.ListPeers() {
 		if p.Self || !p.IsMember() || p.Applied == 0 {
 			continue
@@ -94,6 +94,6 @@ func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {
 			name = string(p.ID)
 		}
 		used[name] = true
-		ch <- prometheus.MustNewConstMetric(m.desc, prometheus.GaugeValue, float64(own-min(own, p.Applied)), name)
+		ch <- prometheus.MustNewConstMetric(m.desc, prometheus.GaugeValue, float64(localIndex-min(localIndex, p.Applied)), name)
 	}
 }

@@ -107,17 +107,17 @@ func (ps *Peers) watchGossip(ctx context.Context) {
 
 // pollQuorum refreshes the quorum, ranks and metadata periodically.
 func (ps *Peers) pollQuorum(ctx context.Context) {
-	last := ""
+	lastLeaderAddress := ""
 	for clock.Sleep(ctx, consensus.QuorumInterval) {
 		ps.Refresh()
 		ps.PublishMeta()
-		_, at := ps.opts.Raft.Leader()
-		if last != "" && at != last {
+		_, leaderAddress := ps.opts.Raft.Leader()
+		if lastLeaderAddress != "" && leaderAddress != lastLeaderAddress {
 			// Abort the calls to the old leader, which may never respond, so that they are retried
 			// with the new leader.
-			ps.opts.Client.Disconnect(last)
+			ps.opts.Client.Disconnect(lastLeaderAddress)
 		}
-		last = at
+		lastLeaderAddress = leaderAddress
 	}
 }
 

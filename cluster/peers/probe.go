@@ -73,12 +73,12 @@ func (ps *Peers) ConnectionLost() {
 }
 
 // recordResponse stores a response and reports whether the node's metadata or liveness changed.
-func (p *probes) recordResponse(id model.NodeID, a probeResponse) (changed bool) {
+func (p *probes) recordResponse(id model.NodeID, resp probeResponse) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old, now := p.byID[id], time.Now()
-	p.byID[id] = probe{meta: a.meta, reaches: a.Reaches, respondedAt: now, applied: a.Applied, followers: a.Followers}
-	return old.meta != a.meta || !old.goneSince.IsZero() || now.Sub(old.respondedAt) > ProbeTTL
+	p.byID[id] = probe{meta: resp.meta, reaches: resp.Reaches, respondedAt: now, applied: resp.Applied, followers: resp.Followers}
+	return old.meta != resp.meta || !old.goneSince.IsZero() || now.Sub(old.respondedAt) > ProbeTTL
 }
 
 // recordGone marks a node as dead.
@@ -225,9 +225,9 @@ func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 			continue
 		}
 		wg.Go(func() {
-			reacted := ps.probeNode(ctx, p.ID, p.Raft)
+			finished := ps.probeNode(ctx, p.ID, p.Raft)
 			ps.compareClocks() // without waiting for slower nodes
-			if reacted {
+			if finished {
 				return
 			}
 			if s, _ := ps.probes.get(p.ID); s.isAlive() {
@@ -242,7 +242,7 @@ func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 // probeNode probes one node, and returns false if the probe timed out. It retries after a failure.
 // It also retries after a slow response, which may include the time to connect and is therefore
 // useless as a clock sample. After two refused connections it checks whether the node is dead.
-func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string) (reacted bool) {
+func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string) (finished bool) {
 	refusals := 0
 	for range probeAttempts {
 		sent := ps.opts.Clock.Elapsed()
@@ -336,14 +336,14 @@ func (ps *Peers) HandleProbe() ([]byte, error) {
 // IsReachable reports whether a node responds to a probe at address or, failing that, to a gossip
 // ping.
 func (ps *Peers) IsReachable(ctx context.Context, id model.NodeID, address string) bool {
-	a, err := ps.sendProbe(ctx, address)
-	return err == nil && a.meta.ID == id || ps.gossip != nil && ps.gossip.Ping(id, lostPingsBeforeGone)
+	resp, err := ps.sendProbe(ctx, address)
+	return err == nil && resp.meta.ID == id || ps.gossip != nil && ps.gossip.Ping(id, lostPingsBeforeGone)
 }
 
 // HasTakenAddress reports whether the node newID responds at address while the node oldID no longer
 // responds. This proves at once that the old node is gone, which gossip may take 20 seconds to
 // notice after a partition.
-func (ps *Peers) HasTakenAddress(ctx context.Context, id, old model.NodeID, address string) bool {
-	a, err := ps.sendProbe(ctx, address)
-	return err == nil && a.meta.ID == id && !ps.IsReachable(ctx, old, address)
+func (ps *Peers) HasTakenAddress(ctx context.Context, newID, oldID model.NodeID, address string) bool {
+	resp, err := ps.sendProbe(ctx, address)
+	return err == nil && resp.meta.ID == newID && !ps.IsReachable(ctx, oldID, address)
 }

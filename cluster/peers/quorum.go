@@ -19,10 +19,10 @@ func (ps *Peers) Quorum() model.Quorum {
 	}
 	ps.refreshQuorum()
 	q := model.Quorum{Held: ps.opts.Raft.HasQuorum()}
-	if lost := ps.opts.Raft.WithoutQuorumFor(); !q.Held {
+	if lostFor := ps.opts.Raft.WithoutQuorumFor(); !q.Held {
 		// Derive the time from a duration, because the wall clock may have been set or corrected
 		// since the quorum was lost.
-		q.LostAt = model.At(ps.opts.Clock.Now().Add(-lost))
+		q.LostAt = model.At(ps.opts.Clock.Now().Add(-lostFor))
 	}
 	q.Reachable, q.Voters = ps.countVoters()
 	if q.Held {
@@ -47,17 +47,17 @@ func (ps *Peers) quorumElsewhere() (contact time.Time, ok bool) {
 	if len(voters) == 0 || ps.opts.WasRemoved() {
 		return ps.quorumOfMembers()
 	}
-	var with []time.Time
+	var contacts []time.Time
 	for _, id := range voters {
 		if m, ok := ps.Member(id); ok && id != ps.self && m.Alive && m.Meta.Flags&(gossip.FlagDegraded|gossip.FlagStorageFailed) == 0 {
-			with = append(with, ps.lastContact(m))
+			contacts = append(contacts, ps.lastContact(m))
 		}
 	}
-	if len(with) <= len(voters)/2 {
+	if len(contacts) <= len(voters)/2 {
 		return time.Time{}, false
 	}
-	slices.SortFunc(with, func(a, b time.Time) int { return b.Compare(a) })
-	return with[len(voters)/2], true
+	slices.SortFunc(contacts, func(a, b time.Time) int { return b.Compare(a) })
+	return contacts[len(voters)/2], true
 }
 
 // quorumReportTTL is how long a non-member trusts a member's report of a quorum. A non-member has
@@ -162,11 +162,11 @@ func (l *lossLog) memberFor(isMember bool) time.Duration {
 // logQuorum logs when the quorum has been lost for longer than an election takes, and when it is
 // regained after such a loss.
 func (ps *Peers) logQuorum(held bool) {
-	member := ps.loss.memberFor(ps.isMember(ps.self))
+	memberFor := ps.loss.memberFor(ps.isMember(ps.self))
 	switch {
 	case held && ps.loss.set(false):
 		ps.log.Info("Quorum regained")
-	case !held && min(ps.opts.Raft.WithoutQuorumFor(), member) > lossLogDelay && !ps.isDraining() && !ps.loss.set(true):
+	case !held && min(ps.opts.Raft.WithoutQuorumFor(), memberFor) > lossLogDelay && !ps.isDraining() && !ps.loss.set(true):
 		alive, voters := ps.countVoters()
 		// The dispatcher logs when it starts to send notifications without a quorum.
 		ps.log.Info("Quorum lost; new silences last at most one hour and the configuration cannot be changed", "voters", voters, "reachable", alive)

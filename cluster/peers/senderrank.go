@@ -12,10 +12,10 @@ import (
 // candidates holds the nodes that may send notifications. It is recomputed on every change, so that
 // Rank only has to hash.
 type candidates struct {
-	senders []model.NodeID
-	self    bool           // whether this node is one of senders
-	ahead   int            // number of nodes that rank before all senders
-	voters  []model.NodeID // from the Raft configuration
+	senders      []model.NodeID
+	includesSelf bool           // whether this node is one of senders
+	rankOffset   int            // number of nodes that rank before all senders
+	voters       []model.NodeID // from the Raft configuration
 }
 
 // Rank returns this node's zero-based position in the order in which nodes send for key, and the
@@ -26,25 +26,25 @@ type candidates struct {
 // configuration. If there are no such voters, all reachable voters are senders. Without a quorum,
 // the senders are the reachable nodes that also lack a quorum, and they rank after the nodes that
 // report one. A node that is not a sender ranks last.
-func (ps *Peers) Rank(key model.DeliveryKey) (rank, of int) {
+func (ps *Peers) Rank(key model.DeliveryKey) (rank, total int) {
 	c := ps.ranks.Load()
-	if len(c.senders) <= 1 && c.self {
-		return c.ahead, c.ahead + 1
+	if len(c.senders) <= 1 && c.includesSelf {
+		return c.rankOffset, c.rankOffset + 1
 	}
-	own := weight(ps.self, key)
+	ownWeight := weight(ps.self, key)
 	for _, id := range c.senders {
 		if id == ps.self {
 			continue
 		}
-		if w := weight(id, key); !c.self || w > own || w == own && id < ps.self {
+		if w := weight(id, key); !c.includesSelf || w > ownWeight || w == ownWeight && id < ps.self {
 			rank++
 		}
 	}
-	of = len(c.senders)
-	if !c.self {
-		of++
+	total = len(c.senders)
+	if !c.includesSelf {
+		total++
 	}
-	return c.ahead + rank, c.ahead + of
+	return c.rankOffset + rank, c.rankOffset + total
 }
 
 // weight returns the rendezvous hash of a node and a key. The node with the highest weight sends
@@ -75,26 +75,26 @@ func (ps *Peers) refreshRanks() {
 		}
 	} else {
 		if _, elsewhere := ps.quorumElsewhere(); elsewhere {
-			without := slices.DeleteFunc(slices.Clone(alive), func(m gossip.Meta) bool { return !m.Has(gossip.FlagDegraded) })
-			next.ahead = len(alive) - len(without)
-			alive = without
+			degraded := slices.DeleteFunc(slices.Clone(alive), func(m gossip.Meta) bool { return !m.Has(gossip.FlagDegraded) })
+			next.rankOffset = len(alive) - len(degraded)
+			alive = degraded
 		}
 		next.senders = ids(alive)
 	}
 	if len(next.senders) == 0 {
 		next.senders = []model.NodeID{ps.self}
 	}
-	next.self = slices.Contains(next.senders, ps.self)
+	next.includesSelf = slices.Contains(next.senders, ps.self)
 	ps.ranks.Store(next)
 }
 
 // aliveSenders returns the metadata of the live nodes, except those that are starting, stopping or
 // not in a cluster yet.
 func (ps *Peers) aliveSenders() []gossip.Meta {
-	own := ps.Meta()
+	ownMeta := ps.Meta()
 	var out []gossip.Meta
-	if maySend(own) {
-		out = append(out, own)
+	if maySend(ownMeta) {
+		out = append(out, ownMeta)
 	}
 	for _, m := range ps.Members() {
 		if m.Alive && !m.Self && maySend(m.Meta) && m.Meta.Cluster != "" {
@@ -106,9 +106,9 @@ func (ps *Peers) aliveSenders() []gossip.Meta {
 
 func maySend(m gossip.Meta) bool { return m.Flags&(gossip.FlagDraining|gossip.FlagSilent) == 0 }
 
-func ids(of []gossip.Meta) []model.NodeID {
-	out := make([]model.NodeID, len(of))
-	for i, m := range of {
+func ids(metas []gossip.Meta) []model.NodeID {
+	out := make([]model.NodeID, len(metas))
+	for i, m := range metas {
 		out[i] = m.ID
 	}
 	return out

@@ -14,11 +14,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// incarnationOf returns the incarnation of a gossip member, and its relation to this node's
-// incarnation, which is current. The relation is IncarnationSame if m is not a member of this
-// cluster.
-func (sd *splitDetector) incarnationOf(own incarnation.Record, m *gossip.Member) (incarnation.Incarnation, model.Relation) {
-	if m.Meta.Incarnation == "" && own.Incarnation.IsFirst() {
+// incarnationOf returns the incarnation of a gossip member, and how it relates to this node's
+// current incarnation. The relation is IncarnationSame if m is not a member of this cluster.
+func (sd *splitDetector) incarnationOf(current incarnation.Record, m *gossip.Member) (incarnation.Incarnation, model.Relation) {
+	if m.Meta.Incarnation == "" && current.Incarnation.IsFirst() {
 		return incarnation.Incarnation{}, model.IncarnationSame
 	}
 	member := m.Meta.Flags&(gossip.FlagQuorum|gossip.FlagDegraded) != 0
@@ -29,22 +28,22 @@ func (sd *splitDetector) incarnationOf(own incarnation.Record, m *gossip.Member)
 	switch {
 	case err != nil:
 		return theirs, model.IncarnationUnrelated
-	case m.Meta.Incarnation == "" && (sd.ps.isMember(m.Meta.ID) || !m.Meta.Has(gossip.FlagQuorum) && !slices.Contains(own.LeftBehind, m.Meta.ID)):
-		return own.Incarnation, model.IncarnationSame // a member that has not applied the record yet, or a removed node
+	case m.Meta.Incarnation == "" && (sd.ps.isMember(m.Meta.ID) || !m.Meta.Has(gossip.FlagQuorum) && !slices.Contains(current.LeftBehind, m.Meta.ID)):
+		return current.Incarnation, model.IncarnationSame // a member that has not applied the record yet, or a removed node
 	}
-	return theirs, own.Incarnation.RelationOf(theirs)
+	return theirs, current.Incarnation.RelationOf(theirs)
 }
 
 // quorumInOtherIncarnation reports whether a node of another incarnation has a quorum, and when it
 // was last seen alive. That node sends notifications only if it receives this node's alerts, so a
 // node that is reachable only by gossip does not count.
 func (sd *splitDetector) quorumInOtherIncarnation() (contact time.Time, ok bool) {
-	own, known := sd.ps.currentIncarnation()
+	current, known := sd.ps.currentIncarnation()
 	if !known {
 		return time.Time{}, false
 	}
 	for _, m := range sd.ps.Members() {
-		if _, relation := sd.incarnationOf(own, &m); relation == model.IncarnationSame || !m.Alive || !m.Meta.Has(gossip.FlagQuorum) || !sd.hasRecentHello(m.Meta.ID) {
+		if _, relation := sd.incarnationOf(current, &m); relation == model.IncarnationSame || !m.Alive || !m.Meta.Has(gossip.FlagQuorum) || !sd.hasRecentHello(m.Meta.ID) {
 			continue
 		}
 		if at := sd.ps.lastContact(m); at.After(contact) {
@@ -59,9 +58,9 @@ func (sd *splitDetector) retire(newer sighting) {
 	if !sd.ps.supersededBy.CompareAndSwap(nil, &newer) {
 		return
 	}
-	own, _ := sd.ps.currentIncarnation()
+	current, _ := sd.ps.currentIncarnation()
 	sd.ps.log.Error("Cluster was recovered without this node; leaving Raft and notifying only while no other node is reachable",
-		"incarnation", own.Incarnation.String(), "newer_incarnation", newer.Incarnation.String(),
+		"incarnation", current.Incarnation.String(), "newer_incarnation", newer.Incarnation.String(),
 		"node", newer.ID, "address", cmp.Or(sd.ps.Address(newer.ID), newer.Address),
 		"hint", "stop this node, run `tocsin raft recover --rejoin`, and start it with --cluster.peer set to a node of the newer incarnation")
 	sd.ps.opts.Raft.Retire(errLeftBehind)
@@ -104,8 +103,8 @@ type splitDetector struct {
 // splitNode is the latest sighting of a node, with the times at which it was first seen, last seen
 // and last logged. helloAt is the time of its last hello, or zero if only gossip shows it.
 type splitNode struct {
-	seen                           sighting
-	first, last, loggedAt, helloAt time.Time
+	latest                                     sighting
+	firstSeenAt, lastSeenAt, loggedAt, helloAt time.Time
 }
 
 const (
@@ -135,18 +134,18 @@ func (sd *splitDetector) record(v sighting) {
 	case m == nil && len(sd.byID) >= maxSplitNodes:
 		return
 	case m == nil:
-		m = &splitNode{first: now}
+		m = &splitNode{firstSeenAt: now}
 		if sd.byID == nil {
 			sd.byID = make(map[model.NodeID]*splitNode)
 		}
 		sd.byID[v.ID] = m
-	case m.seen.Relation != v.Relation:
-		m.first, m.loggedAt = now, time.Time{}
+	case m.latest.Relation != v.Relation:
+		m.firstSeenAt, m.loggedAt = now, time.Time{}
 	}
-	if !v.byHello || m.seen.byHello || m.seen.ID == "" || m.seen.Relation != v.Relation {
-		m.seen = v
+	if !v.byHello || m.latest.byHello || m.latest.ID == "" || m.latest.Relation != v.Relation {
+		m.latest = v
 	}
-	m.last = now
+	m.lastSeenAt = now
 	if v.byHello {
 		m.helloAt = now
 	}
@@ -162,7 +161,7 @@ func (sd *splitDetector) refresh() {
 	now := time.Now()
 	for id, m := range sd.byID {
 		switch {
-		case now.Sub(m.last) > splitNodeTTL || m.seen.Relation == model.IncarnationSame && now.Sub(m.last) > 2*splitInterval:
+		case now.Sub(m.lastSeenAt) > splitNodeTTL || m.latest.Relation == model.IncarnationSame && now.Sub(m.lastSeenAt) > 2*splitInterval:
 			delete(sd.byID, id)
 		case m.shouldLog(now, sd.ps.IsLeftBehind()) && (m.loggedAt.IsZero() || now.Sub(m.loggedAt) >= splitLogInterval):
 			m.loggedAt = now
@@ -173,21 +172,21 @@ func (sd *splitDetector) refresh() {
 
 // isConfirmed reports whether the node has been seen for long enough to be reported.
 func (m *splitNode) isConfirmed(now time.Time) bool {
-	return m.seen.Relation != model.IncarnationSame || now.Sub(m.first) >= splitConfirmDelay
+	return m.latest.Relation != model.IncarnationSame || now.Sub(m.firstSeenAt) >= splitConfirmDelay
 }
 
 // shouldLog reports whether to log the node. retired is set if this node has retired, and so has
 // already logged the newer incarnation.
 func (m *splitNode) shouldLog(now time.Time, retired bool) bool {
-	if m.seen.Relation == model.IncarnationNewer {
-		return !retired && now.Sub(m.first) >= splitConfirmDelay
+	if m.latest.Relation == model.IncarnationNewer {
+		return !retired && now.Sub(m.firstSeenAt) >= splitConfirmDelay
 	}
 	return m.isConfirmed(now)
 }
 
 func (m *splitNode) log(logger *slog.Logger) {
-	args := []any{"node", m.seen.ID, "address", m.seen.Address, "incarnation", m.seen.Incarnation.String()}
-	switch m.seen.Relation {
+	args := []any{"node", m.latest.ID, "address", m.latest.Address, "incarnation", m.latest.Incarnation.String()}
+	switch m.latest.Relation {
 	case model.IncarnationNewer:
 		logger.Error("Gossip shows a newer incarnation of this cluster, but its cluster port is unreachable; notifications may be duplicated",
 			append(args, "hint", "open the cluster port between the two nodes, so that this node retires; see `tocsin help recover`")...)
@@ -207,7 +206,7 @@ func (sd *splitDetector) list() []model.SplitClusterNode {
 	var out []model.SplitClusterNode
 	for _, m := range sd.byID {
 		if m.isConfirmed(time.Now()) {
-			out = append(out, m.seen.status())
+			out = append(out, m.latest.status())
 		}
 	}
 	slices.SortFunc(out, func(a, b model.SplitClusterNode) int {
@@ -221,7 +220,7 @@ func (sd *splitDetector) isOtherIncarnation(id model.NodeID) bool {
 	sd.mu.Lock()
 	defer sd.mu.Unlock()
 	m := sd.byID[id]
-	return m != nil && m.seen.Relation != model.IncarnationSame
+	return m != nil && m.latest.Relation != model.IncarnationSame
 }
 
 // hasRecentHello reports whether a node has sent a hello recently, which shows that alerts can
@@ -235,7 +234,7 @@ func (sd *splitDetector) hasRecentHello(id model.NodeID) bool {
 
 // findInGossip returns the nodes of a second cluster that gossip shows.
 func (sd *splitDetector) findInGossip() (out []sighting) {
-	own, known := sd.ps.currentIncarnation()
+	current, known := sd.ps.currentIncarnation()
 	if !known {
 		return nil
 	}
@@ -244,10 +243,10 @@ func (sd *splitDetector) findInGossip() (out []sighting) {
 			continue
 		}
 		v := sighting{ID: m.Meta.ID, Name: m.Meta.Name, Address: m.Meta.Raft, Quorum: m.Meta.Has(gossip.FlagQuorum)}
-		if v.Incarnation, v.Relation = sd.incarnationOf(own, &m); v.Relation != model.IncarnationSame {
+		if v.Incarnation, v.Relation = sd.incarnationOf(current, &m); v.Relation != model.IncarnationSame {
 			out = append(out, v)
 		} else if sd.ps.opts.Raft.HasQuorum() && v.Quorum && m.Meta.Cluster != "" && m.Meta.Cluster == sd.ps.opts.Identity.Get().Cluster && !sd.ps.isMember(m.Meta.ID) {
-			v.Incarnation = own.Incarnation
+			v.Incarnation = current.Incarnation
 			out = append(out, v)
 		}
 	}

@@ -27,17 +27,17 @@ type Tracker struct {
 
 	last atomic.Pointer[snapshot]
 
-	mu          sync.Mutex // guards the fields below
-	active, own configProof
+	mu              sync.Mutex // guards the fields below
+	active, ownFile configProof
 	// withdrawn holds secrets that no longer prove anything unless the active version has them:
 	// those of the previous version, and those that this node's file had when the active version
 	// arrived.
 	withdrawn []string
 	// secretFree holds the hashes of the stored files that are known to have no secrets.
-	plain map[[sha256.Size]byte]bool
+	secretFree map[[sha256.Size]byte]bool
 	// historyHasSecrets caches the result of stateHasSecrets for the version historyRev.
-	stored    bool
-	storedRev uint64
+	historyHasSecrets bool
+	historyRev        uint64
 }
 
 // New returns a Tracker for the configuration file at path and the versions in machine. Relative
@@ -112,22 +112,22 @@ func (p *Tracker) Refresh() {
 		p.active.update(&model.ConfigVersion{YAML: v.YAML, Tocsin: v.Tocsin}, p.baseDir, p.log)
 	}
 	if text, err := os.ReadFile(p.file); err == nil { // otherwise keep the previous proof
-		second, _ := os.ReadFile(config.ExtensionsPath(p.file)) // it is optional
-		if own := (&model.ConfigVersion{YAML: text, Tocsin: second}); own.Sum() == p.active.sum {
-			p.own = p.active
+		extensions, _ := os.ReadFile(config.ExtensionsPath(p.file)) // it is optional
+		if fileVersion := (&model.ConfigVersion{YAML: text, Tocsin: extensions}); fileVersion.Sum() == p.active.sum {
+			p.ownFile = p.active
 		} else {
-			p.own.update(own, p.baseDir, p.log)
+			p.ownFile.update(fileVersion, p.baseDir, p.log)
 		}
 	}
 	if p.active.sum != before.sum {
-		p.withdrawn = slices.Concat(before.secrets(), p.own.secrets())
+		p.withdrawn = slices.Concat(before.secrets(), p.ownFile.secrets())
 	}
-	r := &snapshot{rev: revOf(v), active: p.active.proof, file: p.newerFile()}
+	r := &snapshot{rev: revOf(v), active: p.active.proof, file: p.fileProof()}
 	if v != nil && r.active == nil {
 		r.active = r.file // the version's secrets cannot be read here
 	}
-	if v != nil && r.active != nil && !r.active.Guarded && p.stateHasSecrets(v.Rev) {
-		r.active = &enroll.Proof{Guarded: true}
+	if v != nil && r.active != nil && !r.active.Sensitive && p.stateHasSecrets(v.Rev) {
+		r.active = &enroll.Proof{Sensitive: true}
 	}
 	p.last.Store(r)
 }
@@ -135,11 +135,11 @@ func (p *Tracker) Refresh() {
 // fileProof returns the proof of this node's file without the withdrawn secrets. A secret that is
 // only in the file counts only if it was written after the active version arrived. A reload follows
 // the same rule.
-func (p *Tracker) newerFile() *enroll.Proof {
-	if p.own.proof == nil {
+func (p *Tracker) fileProof() *enroll.Proof {
+	if p.ownFile.proof == nil {
 		return nil
 	}
-	newer := *p.own.proof
+	newer := *p.ownFile.proof
 	newer.Secrets = slices.DeleteFunc(slices.Clone(newer.Secrets), func(s string) bool {
 		return slices.Contains(p.withdrawn, s) && !slices.Contains(p.active.secrets(), s)
 	})
@@ -149,61 +149,61 @@ func (p *Tracker) newerFile() *enroll.Proof {
 // stateHasSecrets reports whether any stored version may contain a secret. Old versions matter
 // because a node that joins can read them too. rev is the active version.
 func (p *Tracker) stateHasSecrets(rev uint64) bool {
-	if p.storedRev == rev {
-		return p.stored
+	if p.historyRev == rev {
+		return p.historyHasSecrets
 	}
-	all, err := p.machine.ConfigHistory(0)
+	versions, err := p.machine.ConfigHistory(0)
 	if err != nil {
 		p.log.Warn("Failed to read the configuration history; new nodes need a proof", "err", err)
 		return true
 	}
-	plain := make(map[[sha256.Size]byte]bool)
-	has := func(name string, text []byte) bool {
+	secretFree := make(map[[sha256.Size]byte]bool)
+	hasSecrets := func(name string, text []byte) bool {
 		sum := sha256.Sum256(text)
-		plain[sum] = plain[sum] || p.plain[sum] || !config.HasSecrets(name, text)
-		return !plain[sum]
+		secretFree[sum] = secretFree[sum] || p.secretFree[sum] || !config.HasSecrets(name, text)
+		return !secretFree[sum]
 	}
-	p.stored = slices.ContainsFunc(all, func(v *model.ConfigVersion) bool {
-		return has(config.MainFile, v.YAML) || has(config.ExtensionsFile, v.Tocsin) ||
-			slices.ContainsFunc(v.Teams, func(f model.ConfigFile) bool { return has(config.TeamFile(f.Name), f.Text) })
+	p.historyHasSecrets = slices.ContainsFunc(versions, func(v *model.ConfigVersion) bool {
+		return hasSecrets(config.MainFile, v.YAML) || hasSecrets(config.ExtensionsFile, v.Tocsin) ||
+			slices.ContainsFunc(v.Teams, func(f model.ConfigFile) bool { return hasSecrets(config.TeamFile(f.Name), f.Text) })
 	})
-	p.plain, p.storedRev = plain, rev
-	return p.stored
+	p.secretFree, p.historyRev = secretFree, rev
+	return p.historyHasSecrets
 }
 
 // IsUnprovable reports whether the cluster has secrets to protect, but none that a new node could
 // use to authenticate itself.
 func (p *Tracker) IsUnprovable() bool {
 	active, _ := p.Proofs()
-	return active != nil && active.Guarded && len(active.Secrets) == 0 && active.Passwords == ""
+	return active != nil && active.Sensitive && len(active.Secrets) == 0 && active.Passwords == ""
 }
 
-func (k *configProof) secrets() []string {
-	if k.proof == nil {
+func (cp *configProof) secrets() []string {
+	if cp.proof == nil {
 		return nil
 	}
-	return k.proof.Secrets
+	return cp.proof.Secrets
 }
 
 // update derives the proof of v. After an error, the proof never has fewer secrets than before, and
 // never loses its Sensitive flag.
-func (k *configProof) update(v *model.ConfigVersion, baseDir string, log *slog.Logger) {
+func (cp *configProof) update(v *model.ConfigVersion, baseDir string, log *slog.Logger) {
 	found, err := config.ProofOf(v, baseDir)
-	proof, old := enroll.Proof(found), k.proof
+	proof, old := enroll.Proof(found), cp.proof
 	if err == nil {
-		k.problem = ""
-		if old != nil && k.sum == v.Sum() && len(proof.Secrets) < len(old.Secrets) {
+		cp.problem = ""
+		if old != nil && cp.sum == v.Sum() && len(proof.Secrets) < len(old.Secrets) {
 			return // a file with a secret is being rewritten
 		}
-		k.sum, k.proof = v.Sum(), &proof
+		cp.sum, cp.proof = v.Sum(), &proof
 		return
 	}
-	if k.problem != err.Error() {
-		k.problem = err.Error()
+	if cp.problem != err.Error() {
+		cp.problem = err.Error()
 		log.Warn("Failed to read secrets of the configuration; authenticating nodes with the previous ones", "err", err)
 	}
-	if old != nil && proof.Guarded && !old.Guarded {
-		k.proof = &enroll.Proof{Secrets: old.Secrets, Guarded: true}
+	if old != nil && proof.Sensitive && !old.Sensitive {
+		cp.proof = &enroll.Proof{Secrets: old.Secrets, Sensitive: true}
 	}
 }
 

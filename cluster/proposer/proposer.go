@@ -20,7 +20,7 @@ type Raft interface {
 
 // OfflineWrites holds the writes that wait for a quorum. *offline.Writes implements it.
 type OfflineWrites interface {
-	Put(ctx context.Context, c command.Signed, made model.Millis) error
+	Put(ctx context.Context, c command.Signed, madeAt model.Millis) error
 	Flush(ctx context.Context, target string)
 }
 

@@ -52,17 +52,17 @@ func (d DataDir) bootstrap(state io.Reader) (out BootstrapResult, err error) {
 			return out, errors.Join(fmt.Errorf("%w: %s exists", ErrDirInUse, name), err)
 		}
 	}
-	work := filepath.Join(d.Path, ".founding")
-	if err := os.RemoveAll(work); err != nil {
+	scratchDir := filepath.Join(d.Path, ".founding")
+	if err := os.RemoveAll(scratchDir); err != nil {
 		return out, err
 	}
-	defer os.RemoveAll(work)
-	if out, err = d.bootstrapIn(work, state); err != nil {
+	defer os.RemoveAll(scratchDir)
+	if out, err = d.bootstrapIn(scratchDir, state); err != nil {
 		return out, err
 	}
 	// Move the identity last, because a directory without one belongs to no node.
 	for _, name := range []string{datadir.RaftDir, datadir.StateFile, datadir.IdentityFile} {
-		if err := os.Rename(filepath.Join(work, name), filepath.Join(d.Path, name)); err != nil {
+		if err := os.Rename(filepath.Join(scratchDir, name), filepath.Join(d.Path, name)); err != nil {
 			return out, err
 		}
 	}
@@ -105,11 +105,11 @@ func (d DataDir) bootstrapIn(dir string, state io.Reader) (out BootstrapResult, 
 	out.Node = n.identity.ID
 	cmds, doubted := backup.ForNewCluster(v)
 	next := incarnation.Record{Node: out.Node, Backup: true}
-	begin, err := next.BeginNext(v, idsOf(members), d.now())
+	beginCmd, err := next.BeginNext(v, idsOf(members), d.now())
 	if err != nil {
 		return out, err
 	}
-	note := auditedCommand{command: begin, action: "cluster.found", node: out.Node, detail: "from a backup; dropped members: " + formatMembers(members, out.Node)}
+	note := auditedCommand{command: beginCmd, action: "cluster.found", node: out.Node, detail: "from a backup; dropped members: " + formatMembers(members, out.Node)}
 	if err := d.apply(m, append(cmds, d.withAudit(note))); err != nil {
 		return out, err
 	}

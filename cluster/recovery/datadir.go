@@ -124,10 +124,10 @@ func (d DataDir) withAudit(c auditedCommand) command.Command {
 }
 
 // formatMembers lists the names and IDs of all members other than excluded.
-func formatMembers(members []Member, except model.NodeID) string {
+func formatMembers(members []Member, excluded model.NodeID) string {
 	var names []string
 	for _, m := range members {
-		if m.ID != except {
+		if m.ID != excluded {
 			names = append(names, strings.TrimSpace(m.Name+" "+string(m.ID)))
 		}
 	}

@@ -61,13 +61,13 @@ func (d DataDir) makeOnlyVoter() (out Result, err error) {
 	}
 	cmds, doubted := backup.ForNewCluster(n.machine.View())
 	next := incarnation.Record{Node: s.Node, Name: s.Name}
-	begin, err := next.BeginNext(n.machine.View(), idsOf(s.Members), d.now())
+	beginCmd, err := next.BeginNext(n.machine.View(), idsOf(s.Members), d.now())
 	if err != nil {
 		return out, err
 	}
 	out.Incarnation = next.Incarnation.String()
 	cmds = append(cmds, d.withAudit(auditedCommand{
-		command: begin, action: "cluster.recover", node: s.Node,
+		command: beginCmd, action: "cluster.recover", node: s.Node,
 		detail: "the only voter, in incarnation " + out.Incarnation + "; left behind: " + formatMembers(s.Members, s.Node),
 	}))
 	if err := d.apply(n.machine, cmds); err != nil {

@@ -30,24 +30,24 @@ func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o
 	if err != nil {
 		return model.RestoreResult{}, explainBackupError(err)
 	}
-	out := model.RestoreResult{DryRun: o.DryRun, Cluster: m.Cluster, Index: m.Index, Created: m.Created}
+	result := model.RestoreResult{DryRun: o.DryRun, Cluster: m.Cluster, Index: m.Index, Created: m.Created}
 	if err := s.opts.Proposer.CatchUp(ctx); err != nil { // the upload may have taken a long time
-		return out, err
+		return result, err
 	}
-	own := s.opts.Machine.View().Cluster()
-	out.Foreign = m.Cluster != own
-	if out.Foreign && !o.Force {
-		return out, model.Errorf(model.ErrInvalid,
+	ownCluster := s.opts.Machine.View().Cluster()
+	result.Foreign = m.Cluster != ownCluster
+	if result.Foreign && !o.Force {
+		return result, model.Errorf(model.ErrInvalid,
 			"the backup belongs to cluster %[1]s, but this is cluster %[2]s: pass --force to restore its configuration and silences here anyway; "+
-				"to continue as cluster %[1]s on new machines, restore it into an empty directory with --storage.path", m.Cluster, own)
+				"to continue as cluster %[1]s on new machines, restore it into an empty directory with --storage.path", m.Cluster, ownCluster)
 	}
-	saved, closeSaved, err := openBackup(dir)
+	backupState, closeBackup, err := openBackup(dir)
 	if err != nil {
-		return out, explainBackupError(err)
+		return result, explainBackupError(err)
 	}
-	defer closeSaved()
-	err = s.restore(ctx, actor, saved, &out, o)
-	return out, err
+	defer closeBackup()
+	err = s.restore(ctx, actor, backupState, &result, o)
+	return result, err
 }
 
 // comparedDeliveries is how many of the backup's newest history entries must exist in the cluster
@@ -56,23 +56,23 @@ const comparedDeliveries = 20
 
 // restore plans how to restore the backup in backupState, and describes the plan in result. It then
 // applies the plan, unless o.DryRun is set.
-func (s *Service) restore(ctx context.Context, actor model.Actor, saved *fsm.Machine, out *model.RestoreResult, o model.RestoreOptions) error {
-	newest, err := saved.History(model.HistoryQuery{Limit: comparedDeliveries})
+func (s *Service) restore(ctx context.Context, actor model.Actor, backupState *fsm.Machine, result *model.RestoreResult, o model.RestoreOptions) error {
+	newest, err := backupState.History(model.HistoryQuery{Limit: comparedDeliveries})
 	if err != nil {
 		return err
 	}
 	live := s.opts.Machine.View()
-	same := backup.IsAncestor(live, saved.View(), newest, s.findDelivery)
-	plan := backup.PlanRestore(live, saved.View(), backup.RestoreOptions{
-		Now: s.opts.Node.Now(), IsAncestor: same, Tokens: o.Tokens,
-		Name: out.Created.UTC().Format("2006-01-02 15:04:05 MST"), Author: actor.Name,
+	isAncestor := backup.IsAncestor(live, backupState.View(), newest, s.findDelivery)
+	plan := backup.PlanRestore(live, backupState.View(), backup.RestoreOptions{
+		Now: s.opts.Node.Now(), IsAncestor: isAncestor, Tokens: o.Tokens,
+		Name: result.Created.UTC().Format("2006-01-02 15:04:05 MST"), Author: actor.Name,
 	})
-	out.OtherIncarnation, out.ConfigFrom = !same && !out.Foreign, plan.ConfigFrom
-	out.SilencesCreated, out.SilencesChanged, out.SilencesExpired = plan.Created, plan.Changed, plan.Expired
-	out.Doubted, out.Settings, out.Tokens = plan.Doubted, plan.Settings, plan.Tokens
-	out.Changes = len(plan.Commands)
+	result.OtherIncarnation, result.ConfigFrom = !isAncestor && !result.Foreign, plan.ConfigFrom
+	result.SilencesCreated, result.SilencesChanged, result.SilencesExpired = plan.Created, plan.Changed, plan.Expired
+	result.Doubted, result.Settings, result.Tokens = plan.Doubted, plan.Settings, plan.Tokens
+	result.Changes = len(plan.Commands)
 	if plan.Config != nil {
-		out.Changes++
+		result.Changes++
 		if err := s.opts.Configs.CheckOnAllVoters(ctx, &plan.Config.Version); err != nil {
 			return err
 		}
@@ -80,19 +80,19 @@ func (s *Service) restore(ctx context.Context, actor model.Actor, saved *fsm.Mac
 	if o.DryRun || plan.Empty() {
 		return nil
 	}
-	return s.applyPlan(ctx, actor, plan, out)
+	return s.applyPlan(ctx, actor, plan, result)
 }
 
 // applyPlan proposes the commands of plan. If they fit in one log entry, the restore is atomic.
-func (s *Service) applyPlan(ctx context.Context, actor model.Actor, plan backup.Plan, out *model.RestoreResult) error {
+func (s *Service) applyPlan(ctx context.Context, actor model.Actor, plan backup.Plan, result *model.RestoreResult) error {
 	cmds := plan.Commands
 	if plan.Config != nil {
 		cmds = append(cmds, *plan.Config)
 	}
 	var token model.Token
 	rand.Read(token[:]) // never fails
-	note := command.SignedBy(actor, s.opts.Node.ID(), token, command.Note("snapshot.restore", string(out.Cluster),
-		fmt.Sprintf("backup of %s at index %d, %d changes", out.Created.UTC().Format(time.RFC3339), out.Index, len(cmds))))
+	note := command.SignedBy(actor, s.opts.Node.ID(), token, command.Note("snapshot.restore", string(result.Cluster),
+		fmt.Sprintf("backup of %s at index %d, %d changes", result.Created.UTC().Format(time.RFC3339), result.Index, len(cmds))))
 	batches := backup.Batches(append([]command.Command{note}, cmds...))
 	for i, batch := range batches {
 		results, err := s.opts.Log.Propose(ctx, batch...)
@@ -106,20 +106,20 @@ func (s *Service) applyPlan(ctx context.Context, actor model.Actor, plan backup.
 			return err
 		}
 		if plan.Config != nil && i == len(batches)-1 {
-			out.ConfigRev = results[len(results)-1].Rev
+			result.ConfigRev = results[len(results)-1].Rev
 		}
 	}
-	if out.ConfigRev == 0 {
+	if result.ConfigRev == 0 {
 		return nil
 	}
-	return s.opts.Configs.WaitLoaded(ctx, out.ConfigRev)
+	return s.opts.Configs.WaitLoaded(ctx, result.ConfigRev)
 }
 
 // findDelivery returns the entry of the cluster's delivery history with sequence number seq.
 func (s *Service) findDelivery(seq uint64) (model.Delivery, bool) {
-	rows, err := s.opts.Machine.History(model.HistoryQuery{Before: seq + 1, Limit: 1})
-	if err != nil || len(rows) == 0 || rows[0].Seq != seq {
+	deliveries, err := s.opts.Machine.History(model.HistoryQuery{Before: seq + 1, Limit: 1})
+	if err != nil || len(deliveries) == 0 || deliveries[0].Seq != seq {
 		return model.Delivery{}, false
 	}
-	return rows[0], true
+	return deliveries[0], true
 }

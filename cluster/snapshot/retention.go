@@ -47,8 +47,8 @@ func (s *Service) listBackups(dir string) []string {
 	}
 	var out []string
 	for _, e := range entries {
-		stamp, mine := strings.CutPrefix(strings.TrimSuffix(e.Name(), fileSuffix), s.filePrefix())
-		if _, err := time.Parse(fileTimeLayout, stamp); mine && err == nil && strings.HasSuffix(e.Name(), fileSuffix) {
+		stamp, hasPrefix := strings.CutPrefix(strings.TrimSuffix(e.Name(), fileSuffix), s.filePrefix())
+		if _, err := time.Parse(fileTimeLayout, stamp); hasPrefix && err == nil && strings.HasSuffix(e.Name(), fileSuffix) {
 			out = append(out, filepath.Join(dir, e.Name()))
 		}
 	}
@@ -79,10 +79,10 @@ func (s *Service) saveAndPrune(schedule model.BackupSchedule) (backup.Saved, err
 // expiredBackups returns the files to delete so that keepCount backups remain. files is sorted by
 // name. justWritten is always kept. A file that sorts after justWritten was written while the clock
 // was ahead, so it counts as older.
-func expiredBackups(files []string, newest string, keep int) []string {
-	i := slices.Index(files, newest)
+func expiredBackups(files []string, justWritten string, keepCount int) []string {
+	i := slices.Index(files, justWritten)
 	byAge := slices.Concat(files[i+1:], files[:i+1])
-	return byAge[:max(0, len(byAge)-max(1, keep))]
+	return byAge[:max(0, len(byAge)-max(1, keepCount))]
 }
 
 // tempFileTTL is the age at which a partial backup is assumed to be left over from a crash.

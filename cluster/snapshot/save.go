@@ -12,14 +12,14 @@ import (
 // Write streams a backup to w. The backup includes every write that was acknowledged before the
 // call. Any node can take a backup, because a follower that has caught up has the leader's state.
 // If allowStale is set, Write does not need a quorum, and saves whatever state this node has.
-func (s *Service) Write(ctx context.Context, actor model.Actor, w io.Writer, stale bool) error {
-	if !stale {
+func (s *Service) Write(ctx context.Context, actor model.Actor, w io.Writer, allowStale bool) error {
+	if !allowStale {
 		if err := s.opts.Proposer.CatchUp(ctx); err != nil {
 			return err
 		}
 	}
 	// A backup contains every secret, so the audit log records it if there is a quorum.
-	if _, err := s.opts.Proposer.Propose(ctx, actor, command.Note("snapshot.save", "", "")); err != nil && !stale {
+	if _, err := s.opts.Proposer.Propose(ctx, actor, command.Note("snapshot.save", "", "")); err != nil && !allowStale {
 		return err
 	}
 	return s.writeState(w)

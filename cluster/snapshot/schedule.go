@@ -87,8 +87,8 @@ func (s *Service) untilNextBackup() time.Duration {
 	}
 	s.setLastSuccess(newest.ModTime().Unix())
 	s.metrics.lastSize.Set(float64(newest.Size()))
-	every := time.Duration(schedule.EverySeconds) * time.Second
-	return s.atLeastMinDelay(min(every, every-time.Since(newest.ModTime())))
+	interval := time.Duration(schedule.EverySeconds) * time.Second
+	return s.atLeastMinDelay(min(interval, interval-time.Since(newest.ModTime())))
 }
 
 // atLeastMinDelay returns d, but at least one second, and at least retryDelay after a failure.
@@ -163,12 +163,12 @@ func (s *Service) SetSchedule(ctx context.Context, actor model.Actor, schedule m
 }
 
 func validateSchedule(schedule model.BackupSchedule) error {
-	switch every := time.Duration(schedule.EverySeconds) * time.Second; {
+	switch interval := time.Duration(schedule.EverySeconds) * time.Second; {
 	case schedule.EverySeconds == 0:
 		return nil
 	case schedule.EverySeconds < 0 || schedule.EverySeconds > 366*24*3600:
 		return errors.New("the backup interval must be between a minute and a year, or 0 to disable backups")
-	case every < minInterval:
+	case interval < minInterval:
 		return errors.New("the backup interval must be at least a minute, or 0 to disable backups")
 	case schedule.Keep < 1 || schedule.Keep > maxKeep:
 		return fmt.Errorf("the number of backups to keep must be between 1 and %d", maxKeep)

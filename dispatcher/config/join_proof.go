@@ -30,10 +30,10 @@ type Proof struct {
 	// there are no such values, or if one of them cannot be read. They may have been chosen by
 	// people, so they must not be exposed to offline guessing.
 	Passwords string
-	// Guarded is set if the configuration contains any credential, even one that is too weak for
+	// Sensitive is set if the configuration contains any credential, even one that is too weak for
 	// Secrets. Every masked value counts as a credential, except the URL of an internal webhook
 	// without a user or query.
-	Guarded bool
+	Sensitive bool
 }
 
 // maxProofSecrets limits the number of secrets that two nodes compare.
@@ -64,7 +64,7 @@ func ProofOf(v *model.ConfigVersion, baseDir string) (Proof, error) {
 		embedded = append(embedded, sensitiveValues(extensions, extensionsType)...)
 	}
 	if len(embedded) > 0 {
-		proof.Guarded = true
+		proof.Sensitive = true
 		if err == nil && len(proof.Secrets) == 0 && proof.Passwords == "" {
 			slices.Sort(embedded)
 			proof.Passwords = strings.Join(slices.Compact(embedded), "\x00")
@@ -73,7 +73,7 @@ func ProofOf(v *model.ConfigVersion, baseDir string) (Proof, error) {
 	return proof, err
 }
 
-// HasSecrets reports whether a file contains any credential, as defined by Proof.Guarded. name is
+// HasSecrets reports whether a file contains any credential, as defined by Proof.Sensitive. name is
 // MainFile, ExtensionsFile or the name of a team's file. It returns true for a file that cannot be
 // parsed, and reads no other files.
 func HasSecrets(name string, text []byte) bool {
@@ -114,7 +114,7 @@ func proofIn(c *amconfig.Config) (Proof, error) {
 	}
 	slices.Sort(p.secrets)
 	secrets := slices.Compact(p.secrets)
-	out := Proof{Secrets: secrets[:min(len(secrets), maxProofSecrets)], Guarded: p.guarded}
+	out := Proof{Secrets: secrets[:min(len(secrets), maxProofSecrets)], Sensitive: p.guarded}
 	if p.err == nil {
 		slices.Sort(p.passwords)
 		out.Passwords = strings.Join(slices.Compact(p.passwords), "\x00")

@@ -54,7 +54,7 @@ func TestProofOfSecrets(t *testing.T) {
 		"Gmail's password format at another mail server": {"smtp_smarthost: 'mail.example.com:587', smtp_from: a@b.c, smtp_auth_password: 'xkzyqplmnbvtgrwa'", "email_configs: [{to: b@b.c}]", nil, true},
 	} {
 		got, err := proofOf(t, c.global, c.receiver)
-		if err != nil || !slices.Equal(got.Secrets, c.want) || got.Guarded != c.guarded {
+		if err != nil || !slices.Equal(got.Secrets, c.want) || got.Sensitive != c.guarded {
 			t.Errorf("%s: ProofOf() = %v, %v; want secrets %v, guarded %v", name, got, err, c.want, c.guarded)
 		}
 	}
@@ -77,7 +77,7 @@ func TestProofOfFiles(t *testing.T) {
 	const key = "7b1c92f04ad84e6fb3350d9ea8c6f217"
 	path := filepath.Join(t.TempDir(), "key")
 	receiver := "pagerduty_configs: [{routing_key_file: " + path + "}]"
-	if got, err := proofOf(t, "", receiver); !errors.Is(err, fs.ErrNotExist) || !got.Guarded {
+	if got, err := proofOf(t, "", receiver); !errors.Is(err, fs.ErrNotExist) || !got.Sensitive {
 		t.Errorf("missing file: ProofOf() = %v, %v; want Guarded and fs.ErrNotExist", got, err)
 	}
 	for text, want := range map[string]int{key + "\n": 1, "\n": -1} {
@@ -85,7 +85,7 @@ func TestProofOfFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := proofOf(t, "", receiver)
-		if !got.Guarded || (err != nil) != (want < 0) || len(got.Secrets) != max(want, 0) {
+		if !got.Sensitive || (err != nil) != (want < 0) || len(got.Secrets) != max(want, 0) {
 			t.Errorf("file with %q: ProofOf() = %v, %v; want Guarded, with one secret or an error for an empty file", text, got, err)
 		}
 	}
@@ -94,7 +94,7 @@ func TestProofOfFiles(t *testing.T) {
 // The sample has every integration type, all with user-chosen secrets.
 func TestProofOfAllReceivers(t *testing.T) {
 	got, err := config.ProofOf(&model.ConfigVersion{YAML: readSample(t, "all.yml")}, sampleDir)
-	if !got.Guarded {
+	if !got.Sensitive {
 		t.Errorf("ProofOf() = %v, %v; want Guarded", got, err)
 	}
 }
@@ -108,7 +108,7 @@ func FuzzProofOf(f *testing.F) {
 	f.Add([]byte("route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url_file: /dev/zero}, {url: 'http://[::1%25a]/?{{'}]}]"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		got, err := config.ProofOf(&model.ConfigVersion{YAML: text}, sampleDir)
-		if len(got.Secrets) > 32 || len(got.Secrets) > 0 && !got.Guarded || err != nil && strings.Contains(err.Error(), "\x00") {
+		if len(got.Secrets) > 32 || len(got.Secrets) > 0 && !got.Sensitive || err != nil && strings.Contains(err.Error(), "\x00") {
 			t.Errorf("ProofOf() = %v, %v; want at most 32 secrets, Guarded if there are any, and no passwords in the error", got, err)
 		}
 	})

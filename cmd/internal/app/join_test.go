@@ -171,7 +171,7 @@ func TestThreeLoneNodesBecomeOneCluster(t *testing.T) {
 	for _, tls := range []bool{true, false} {
 		t.Run(fmt.Sprint("tls=", tls), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				tc := newLoneNodes(t, 3, func(n *testNode) { n.opts.Overrides.Security.OverInjected = tls })
+				tc := newLoneNodes(t, 3, func(n *testNode) { n.opts.Overrides.Security.TLSInTests = tls })
 				first := tc.nodes[0]
 				for _, n := range tc.nodes {
 					n.addSilence(t, "alertname", "Muted"+n.ip)

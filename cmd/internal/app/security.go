@@ -24,12 +24,12 @@ func (n *Node) clusterSecurity() (cluster.Security, error) {
 		if err != nil {
 			return s, err
 		}
-		s.Own = certs
+		s.ExternalCerts = certs
 	}
 	if c.JoinTokenFile == "" {
 		return s, nil
 	}
-	if s.Own != nil {
+	if s.ExternalCerts != nil {
 		return s, errors.New("--cluster.join-token-file and --cluster.tls-config are mutually exclusive: nodes with your own certificates need no token")
 	}
 	t, err := pki.ReadTokenFile(c.JoinTokenFile)

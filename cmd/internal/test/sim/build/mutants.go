@@ -43,7 +43,7 @@ var mutants = []mutant{
 		{"cluster/consensus/claimexpiry.go", "		if remaining := x.deadline.Sub(now); remaining > 0 {\n", "		if remaining := x.deadline.Sub(now) + time.Hour; remaining > 0 {\n"},
 	}},
 	{"every-node-ranks-first", "split", 4, []patch{
-		{"cluster/peers/senderrank.go", "	own := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	own := weight(ps.self, key)\n"},
+		{"cluster/peers/senderrank.go", "	ownWeight := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	ownWeight := weight(ps.self, key)\n"},
 	}},
 	{"no-grace-period", "all-alone,cut,split", 3, []patch{
 		{"dispatcher/quorum_grace_period.go", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n	if q.Voters > 0 {\n		return 0\n	}\n"},
