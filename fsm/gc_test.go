@@ -88,7 +88,7 @@ func TestSilenceBetweenWindows(t *testing.T) {
 		r.mustApply(100, command.ExpireSilence{ID: "s", At: at})
 		r.mustApply(100, command.GC{SilencesBefore: 100})
 		if s, ok := r.View().Silence("s"); ok {
-			t.Errorf("silence expired at %d was not collected: %+v", at, s)
+			t.Errorf("after ExpireSilence at %d, GC kept %+v, want it deleted", at, s)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func (r *replica) apply(batch ...fsm.LogEntry) [][]command.Result {
 		r.t.Fatal(err)
 	}
 	if len(results) != len(batch) {
-		r.t.Fatalf("%d results for %d entries", len(results), len(batch))
+		r.t.Fatalf("ApplyBatch returned %d results, want %d", len(results), len(batch))
 	}
 	r.log = append(r.log, batch...)
 	return results

@@ -24,7 +24,7 @@ func TestStateSurvivesClosing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {
-		t.Errorf("closing twice: %v", err)
+		t.Errorf("second Close = %v, want nil", err)
 	}
 	s = openState(t, path, noSync)
 	if after := dump(t, s); string(after) != string(before) {

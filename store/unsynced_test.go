@@ -31,7 +31,7 @@ type historyModel struct {
 func (m *historyModel) Update(t *rapid.T) {
 	deliveries, fail := maps.Clone(m.deliveries), rapid.SampledFrom([]error{nil, nil, io.EOF}).Draw(t, "error")
 	err := m.state.Update(func(tx *store.Tx) error {
-		for _, seq := range rapid.SliceOfN(rapid.Uint64Range(1, 12), 1, 5).Draw(t, "rows") {
+		for _, seq := range rapid.SliceOfN(rapid.Uint64Range(1, 12), 1, 5).Draw(t, "seqs") {
 			// The adjacent buckets must not appear in the history.
 			noError(t, errors.Join(tx.PutNode(model.Node{ID: "n"}), tx.PutAudit(&model.AuditEntry{Seq: seq})))
 			if deliveries[seq] = rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "id"); deliveries[seq] == "" {

@@ -26,7 +26,7 @@ func (n *testNode) firingAlerts(t *testing.T) []string {
 	w := n.do(http.MethodGet, "/api/v2/alerts", "")
 	var list []struct{ Labels map[string]string }
 	if err := json.Unmarshal(w.Body.Bytes(), &list); err != nil {
-		t.Fatalf("%v: %s", err, w.Body)
+		t.Fatalf("decode the alerts: %v: %s", err, w.Body)
 	}
 	var out []string
 	for _, a := range list {

@@ -215,7 +215,7 @@ func TestRemovedNodeSilencesNobody(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		for _, n := range []*testNode{leader, followers[1]} {
 			if got := n.do(http.MethodGet, "/api/v2/silences", "").Body.String(); strings.Contains(got, "eve") {
-				t.Errorf("%s has the silence: %s", n.ip, got)
+				t.Errorf("%s has the silence from the removed node: %s", n.ip, got)
 			}
 		}
 	})

@@ -190,11 +190,11 @@ func (n *testNode) do(method, path, body string) *httptest.ResponseRecorder {
 }
 
 // waitFor polls cond every 100 ms of virtual time, and fails the test after timeout.
-func waitFor(t *testing.T, limit time.Duration, desc string, cond func() bool) {
+func waitFor(t *testing.T, timeout time.Duration, desc string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(limit); !cond(); time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); !cond(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("timed out after %s waiting until %s", limit, desc)
+			t.Fatalf("timed out after %s waiting until %s", timeout, desc)
 		}
 	}
 }
@@ -332,7 +332,7 @@ func (s *scenario) wantNotified(name, status string, minCount, maxCount int) tim
 	var first time.Duration
 	for i, p := range got {
 		if p.ID == "" || p.ID != got[0].ID {
-			s.t.Errorf("%s %s: delivery IDs %q and %q (I3)", name, status, got[0].ID, p.ID)
+			s.t.Errorf("%s %s: delivery IDs are %q and %q, want them equal (I3)", name, status, got[0].ID, p.ID)
 		}
 		if d := p.At.Sub(s.postedAt[name+"/"+status]); i == 0 || d < first {
 			first = d

@@ -127,7 +127,7 @@ func (n *testNode) addSilence(t *testing.T, label, value string) (id string) {
 func (n *testNode) ack(t *testing.T, name string) {
 	t.Helper()
 	if w := n.do(http.MethodPost, "/api/tocsin/v1/acks", `{"by":"ann","matchers":["alertname=`+name+`"]}`); w.Code != http.StatusCreated {
-		t.Fatalf("ack: %d %s", w.Code, w.Body)
+		t.Fatalf("POST acks = %d %s, want 201", w.Code, w.Body)
 	}
 }
 
@@ -142,7 +142,7 @@ func (n *testNode) createToken(t *testing.T, route, body string) string {
 			return text
 		}
 	}
-	t.Fatalf("no token: %d %s", w.Code, w.Body)
+	t.Fatalf("the response contains no token: %d %s", w.Code, w.Body)
 	return ""
 }
 

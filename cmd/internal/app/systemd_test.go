@@ -94,7 +94,7 @@ func TestSystemdNotifications(t *testing.T) {
 
 	// On a busy machine, this status may come after READY.
 	if messages := sd.await("STATUS=serving as a single node"); !strings.Contains(strings.Join(messages, "\n"), "READY=1") {
-		t.Errorf("got %q before READY", messages)
+		t.Errorf("messages = %q, want READY=1 among them", messages)
 	}
 	sd.await("WATCHDOG=1")
 	sd.await("WATCHDOG=1")
@@ -104,7 +104,7 @@ func TestSystemdNotifications(t *testing.T) {
 	stop()
 	for _, m := range sd.await("STOPPING=1") {
 		if strings.Contains(m, "READY") {
-			t.Errorf("got %q after the reload", m)
+			t.Errorf("got %q while stopping, want no further READY", m)
 		}
 	}
 }
