@@ -36,13 +36,8 @@ type handle struct {
 	refs int // guarded by database.mu; the database holds one reference
 }
 
-const (
-	// copyBatchBytes is the amount of data in each transaction of a copy.
-	copyBatchBytes = 8 << 20
-	// A file is compacted if at least minFreeBytes and three quarters of it are free.
-	minFreeBytes     = 4 << 20
-	shrinkRetryDelay = 10 * time.Minute
-)
+// copyBatchBytes is the amount of data in each transaction of a copy.
+const copyBatchBytes = 8 << 20
 
 // openDatabase opens or creates a file. It removes any draft, an unfinished replacement of the
 // file, that a crash has left behind.
@@ -107,24 +102,6 @@ func (d *database) size() (bytes, free int64, err error) {
 		return nil
 	})
 	return bytes, free, err
-}
-
-// shrink replaces a mostly free file with a compacted copy, because bbolt never returns space
-// itself. A failure only wastes space, so it is merely logged.
-func (d *database) shrink() {
-	d.writeMu.Lock()
-	defer d.writeMu.Unlock()
-	size, free, err := d.size()
-	if err != nil || free < max(minFreeBytes, size/4*3) || time.Now().Before(d.noShrinkBefore) {
-		return
-	}
-	err = d.replace(func(to *bbolt.DB) error {
-		return d.use(func(from *bbolt.DB) error { return bbolt.Compact(to, from, copyBatchBytes) })
-	})
-	if err != nil {
-		d.noShrinkBefore = time.Now().Add(shrinkRetryDelay)
-		d.o.logger().Warn("Failed to compact file", "file", d.path, "err", err, "retry_in", shrinkRetryDelay)
-	}
 }
 
 // replace calls fill to write a new file, and renames it into place. On error, the old file remains

@@ -9,12 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"strconv"
 	"time"
 
 	"go.etcd.io/bbolt"
-
-	"tocsin/store/atomicfile"
 )
 
 const (
@@ -184,24 +181,4 @@ func (l layout) create(tx *bbolt.Tx) error {
 		return err
 	}
 	return meta.Put(keySchema, binary.BigEndian.AppendUint32(nil, l.schema))
-}
-
-// SetAside renames a corrupt file so that it can be examined later. The new name includes the time,
-// and a number if that is needed to avoid overwriting a file.
-func SetAside(path string, now time.Time) (newPath string, err error) {
-	base := path + ".damaged-" + now.UTC().Format("20060102T150405Z")
-	newPath = base
-	for n := 2; ; n++ {
-		if _, err := os.Lstat(newPath); errors.Is(err, fs.ErrNotExist) {
-			break
-		}
-		newPath = base + "-" + strconv.Itoa(n)
-	}
-	if err := os.Rename(path, newPath); err != nil {
-		return "", fmt.Errorf("set %s aside: %w", path, err)
-	}
-	if err := atomicfile.SyncDir(filepath.Dir(path)); err != nil {
-		return newPath, fmt.Errorf("set %s aside: %w", path, err)
-	}
-	return newPath, nil
 }

@@ -159,9 +159,6 @@ func (s *State) commit(changes *btree.BTreeG[*change]) error {
 	}))
 }
 
-// Shrink compacts the file if three quarters of it are free. It blocks Sync, and logs any failure.
-func (s *State) Shrink() { s.db.shrink() }
-
 // Size returns the allocated size of the file and the free part of it, in bytes.
 func (s *State) Size() (bytes, free int64, err error) { return s.db.size() }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"tocsin/cluster/audit"
+	"tocsin/cluster/auditlog"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -22,13 +22,13 @@ const (
 // Methods that return a string return a message for the operator. It is safe for concurrent use.
 type Admin struct {
 	manager *Manager
-	audit   *audit.Log
+	audit   *auditlog.Log
 	stop    func()
 }
 
 // NewAdmin returns an Admin. It calls stop, which must not block, after this node has left the
 // cluster.
-func NewAdmin(m *Manager, log *audit.Log, stop func()) *Admin {
+func NewAdmin(m *Manager, log *auditlog.Log, stop func()) *Admin {
 	return &Admin{manager: m, audit: log, stop: stop}
 }
 

@@ -9,7 +9,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// AuditLog records actions that are not commands. *audit.Log implements it.
+// AuditLog records actions that are not commands. *auditlog.Log implements it.
 type AuditLog interface {
 	// RecordOrLog records entry, or logs it if the cluster has no quorum.
 	RecordOrLog(ctx context.Context, actor model.Actor, entry command.Signed)

@@ -14,11 +14,6 @@ import (
 )
 
 const (
-	// MaxUntilResolved is the maximum duration of a silence that lasts until its alerts resolve.
-	MaxUntilResolved = 7 * 24 * time.Hour
-	// ResolveDelay is how long all alerts of such a silence must be resolved before it expires.
-	ResolveDelay = 10 * time.Minute
-
 	// maxWindow is the maximum length of a window.
 	maxWindow = 365 * 24 * time.Hour
 	// checkedWindows is how many windows of a new rule are checked for overlaps.
@@ -34,11 +29,6 @@ type Window struct{ Start, End time.Time }
 // applyTo sets the times of s to the part of the window that is not before now.
 func (w Window) applyTo(s *model.Silence, now time.Time) {
 	s.StartsAt, s.EndsAt = model.Millis(max(w.Start.UnixMilli(), now.UnixMilli())), model.Millis(w.End.UnixMilli())
-}
-
-// IsUntilResolved reports whether s expires when its alerts resolve.
-func IsUntilResolved(s *model.Silence) bool {
-	return s.Annotation(model.SilenceUntil) == model.UntilResolved
 }
 
 // RuleText describes the rule of s, for example "every tue 22:00 for 2h, Europe/Berlin". It returns
@@ -141,18 +131,6 @@ func applyRule(existing, requested *model.Silence, now time.Time) error {
 		_, err := FirstWindows(requested, now)
 		return err
 	}
-}
-
-func validateUntil(s *model.Silence, now time.Time) error {
-	switch {
-	case !IsUntilResolved(s):
-		return fmt.Errorf("annotation %s can only be %q", model.SilenceUntil, model.UntilResolved)
-	case s.Annotation(model.SilenceRepeat) != "":
-		return errors.New("it can repeat or last until resolved, not both")
-	case int64(s.EndsAt)-max(int64(s.StartsAt), now.UnixMilli()) > MaxUntilResolved.Milliseconds():
-		return errors.New("until resolved lasts 7 days at most")
-	}
-	return nil
 }
 
 // FirstWindows completes the new rule of s from the silence's times, and sets s to its first

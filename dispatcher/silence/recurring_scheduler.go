@@ -11,11 +11,6 @@ import (
 	"tocsin/fsm/model"
 )
 
-// scanInterval is how often the alerts of until-resolved silences are checked. Resolved alerts stay
-// in the store until its next garbage collection, so an alert that fires between two scans is
-// usually seen.
-const scanInterval = 30 * time.Second
-
 // Scheduler computes the changes that the rules of silences call for. The leader runs it. A change
 // of leader hands nothing over: windows follow from the replicated state, and a new Scheduler waits
 // for ResolveDelay again. It is not safe for concurrent use.
@@ -88,46 +83,4 @@ func (sch *Scheduler) advance(s *model.Silence, now time.Time) model.Silence {
 	// silence on a partitioned node must win over this change.
 	next.UpdatedAt++
 	return next
-}
-
-// expireResolved returns expired versions of the silences whose alerts have not fired for
-// ResolveDelay.
-func (sch *Scheduler) expireResolved(now time.Time) (due []model.Silence) {
-	at, before := model.Millis(now.UnixMilli()), sch.lastFiring
-	sch.lastScan, sch.lastFiring = now, make(map[string]time.Time)
-	for _, s := range sch.withRule {
-		if !IsUntilResolved(s) || s.State(at) != model.SilenceActive {
-			continue
-		}
-		sch.lastFiring[s.ID] = now
-		if last, known := before[s.ID]; known {
-			sch.lastFiring[s.ID] = sch.lastFired(s, last, now)
-		}
-		if now.Sub(sch.lastFiring[s.ID]) >= ResolveDelay {
-			ended := *s
-			ended.EndsAt, ended.UpdatedAt = at, at
-			due = append(due, ended)
-		}
-	}
-	return due
-}
-
-// lastFired returns when an alert that s matches last fired, or previous if that is later.
-func (sch *Scheduler) lastFired(s *model.Silence, previous, now time.Time) time.Time {
-	matches, err := Matcher(s)
-	if err != nil {
-		return previous // it mutes nothing, and the Silencer has logged that
-	}
-	for a := range sch.alerts {
-		if !matches(a.Labels) {
-			continue
-		}
-		if !a.Resolved(now) {
-			return now
-		}
-		if end, _ := a.ExpiresAt(); end.After(previous) {
-			previous = end
-		}
-	}
-	return previous
 }

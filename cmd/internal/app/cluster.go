@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
-	"tocsin/cluster/audit"
+	"tocsin/cluster/auditlog"
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/proposer"
 	"tocsin/httpapi/access"
@@ -44,7 +44,7 @@ func (n *Node) startCluster() error {
 	n.startTask("cluster", leaveTimeout, node.Run)
 	// The following steps depend on the corrected clock.
 	<-node.Peers.ClockSettled()
-	n.audit = audit.New(n.machine, node.Raft, n.opts.Logger)
+	n.audit = auditlog.New(n.machine, node.Raft, n.opts.Logger)
 	n.proposer = proposer.New(proposer.Options{
 		Node: node.ID(), Raft: node.Raft, Offline: node.Offline.Writes, Joining: n.joinState.IsPending,
 		Revocable: access.Revocable, Reauthorize: access.Reauthorize, Now: node.Now,

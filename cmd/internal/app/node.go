@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
-	"tocsin/cluster/audit"
+	"tocsin/cluster/auditlog"
 	"tocsin/cluster/exchange"
 	"tocsin/cluster/join"
 	"tocsin/cluster/partner"
@@ -59,7 +59,7 @@ type Node struct {
 	// Cluster.
 	cluster   *cluster.Node
 	proposer  *proposer.Proposer
-	audit     *audit.Log
+	audit     *auditlog.Log
 	proofs    *proof.Tracker
 	tlsFile   *tlsfile.File // nil without --cluster.tls-config
 	joinState *join.State

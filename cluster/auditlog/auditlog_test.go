@@ -1,4 +1,4 @@
-package audit_test
+package auditlog_test
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"tocsin/cluster/audit"
+	"tocsin/cluster/auditlog"
 	"tocsin/cluster/consensus"
 	"tocsin/fsm/command"
 	"tocsin/fsm/fsmtest"
@@ -23,7 +23,7 @@ var (
 func TestUnsuccessfulActionsAreListedUnderTheirAction(t *testing.T) {
 	raft := fsmtest.NewLog(t)
 	raft.Bootstrap("test")
-	log := audit.New(raft.Machine, raft, slog.New(slog.DiscardHandler))
+	log := auditlog.New(raft.Machine, raft, slog.New(slog.DiscardHandler))
 	log.RecordOrLog(t.Context(), ann, demote)
 	log.RecordFailure(t.Context(), ann, demote, consensus.ErrRefused)
 	log.RecordFailure(t.Context(), ann, demote, context.DeadlineExceeded)
@@ -46,7 +46,7 @@ func TestRecordOrLog(t *testing.T) {
 		raft := fsmtest.NewLog(t)
 		raft.Fail(err)
 		var out strings.Builder
-		audit.New(raft.Machine, raft, slog.New(slog.NewTextHandler(&out, nil))).RecordOrLog(t.Context(), ann, demote)
+		auditlog.New(raft.Machine, raft, slog.New(slog.NewTextHandler(&out, nil))).RecordOrLog(t.Context(), ann, demote)
 		if logged := strings.Contains(out.String(), "action=node.demote"); logged != wantLogged {
 			t.Errorf("after error %q: logged = %t, want %t; log: %q", err, logged, wantLogged, out.String())
 		}

@@ -1,0 +1,46 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"tocsin/cluster/datadir"
+	"tocsin/store/atomicfile"
+)
+
+// Rejoin resets the node, so that it joins the recovered cluster under a new ID. It backs up the
+// old files, and keeps the node's overlays, which are merged later.
+func (d DataDir) Rejoin() (Result, error) {
+	out, err := d.rejoin()
+	if err != nil {
+		return out, fmt.Errorf("recover %s: %w", d.Path, err)
+	}
+	return out, nil
+}
+
+func (d DataDir) rejoin() (out Result, err error) {
+	if id, err := datadir.LoadIdentity(d.Path); err == nil && id.Replaces != "" && !d.exists(datadir.StateFile) && !d.exists(datadir.RaftDir) {
+		out.NothingToDo, out.NewID = true, id.ID
+		return out, nil
+	}
+	n, s, _, err := d.openAndInspect()
+	if err != nil {
+		return out, err
+	}
+	id := n.identity
+	if err := n.close(); err != nil {
+		return out, err
+	}
+	out.NodeState = s
+	if out.Backup, err = d.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
+		return out, err
+	}
+	next := datadir.Identity{ID: datadir.NewNodeID(), Cluster: id.Cluster, Replaces: id.ID, HasOthers: true}
+	out.NewID = next.ID
+	if err := next.Save(d.Path); err != nil {
+		return out, err
+	}
+	return out, errors.Join(os.RemoveAll(filepath.Join(d.Path, datadir.RaftDir)), os.Remove(filepath.Join(d.Path, datadir.StateFile)), atomicfile.SyncDir(d.Path), d.chown())
+}

@@ -1,0 +1,50 @@
+package dispatcher
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	prommodel "github.com/prometheus/common/model"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/route"
+)
+
+// The storm alert times out if no node raises it for limit.Per, clamped to this range. No node
+// resolves it explicitly, because a node that has just started has an empty queue.
+const (
+	minStormTimeout = 6 * time.Second
+	maxStormTimeout = time.Minute
+)
+
+// stormExamples is the number of groups that the storm alert names.
+const stormExamples = 3
+
+// raiseStormAlert raises the alert that informs the receiver of the held groups. The caller must
+// hold l.mu.
+func (l *rateLimiter) raiseStormAlert(held []*delivery, now time.Time) {
+	timeout := min(max(l.limit.Per, minStormTimeout), maxStormTimeout)
+	if len(held) == 0 || now.Sub(l.stormRaised) < timeout/6 {
+		return
+	}
+	l.stormRaised = now
+	slices.SortStableFunc(held, func(x, y *delivery) int { return cmp.Compare(l.queue[y].alerts, l.queue[x].alerts) })
+	var largest []string
+	for _, d := range held[:min(len(held), stormExamples)] {
+		largest = append(largest, fmt.Sprintf("%s (%d)", truncate(d.group.labels.String()), l.queue[d].alerts))
+	}
+	a, wall := alert.FromLabels(route.StormLabels(l.key.Receiver)), l.run.opts.Now()
+	a.StartsAt, a.UpdatedAt, a.EndsAt = alert.Nanos(wall), alert.Nanos(wall), alert.Nanos(wall.Add(timeout))
+	a.Annotations = alert.NewAnnotations(map[string]string{
+		"summary": fmt.Sprintf("Alert storm: %s is at its limit of %d messages in %s. Groups that wait: %d",
+			l.key.Receiver, l.limit.Messages, prommodel.Duration(l.limit.Per), len(held)),
+		"description": "They are sent later, the oldest first. Those with the most alerts: " + strings.Join(largest, ", "),
+	})
+	if t := l.run.setup.Template; t != nil {
+		a.GeneratorURL = t.ExternalURL.String()
+	}
+	l.run.dispatcher.raise(a)
+}
