@@ -158,15 +158,16 @@ func (d *Deliveries) rebase(o model.Overlay) model.Overlay {
 func (d *Deliveries) handleResult(p pendingOverlay, r command.Result) bool {
 	switch r.Code {
 	case command.CodeOK:
+		d.merged.Inc()
 		d.opts.Logger.Info("Merged notification sent without a quorum into the ledger",
 			"group_key", p.overlay.Key.Group, "receiver", p.overlay.Key.Receiver, "origin", p.overlay.Origin)
 	case command.CodeInvalid:
+		d.dropped.Inc()
 		d.opts.Logger.Error("Dropped invalid overlay",
 			"group_key", p.overlay.Key.Group, "receiver", p.overlay.Key.Receiver, "origin", p.overlay.Origin, "err", r.Detail)
 	default:
 		return false
 	}
-	d.merged.Inc()
 	d.drop(p.overlay.Key, markOf(p.overlay))
 	return true
 }
