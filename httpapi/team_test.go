@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"regexp"
-	"strings"
 	"testing"
 
 	"tocsin/dispatcher/config"
@@ -28,12 +27,11 @@ func TestTeamTokenAtEveryRoute(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, route := range access.Routes() {
-			method, path, _ := strings.Cut(route, " ")
-			need, _ := access.RequiredRole(method, path)
+		for route := range access.Routes() {
+			method, path, need := route.Method, route.Path, route.Role
 			want := need == roleNone || need == roleViewer || team == "db" && teamRoutes.MatchString(path)
 			if code := n.statusOf(method, path, bearer(secret)); (code != http.StatusForbidden) != want {
-				t.Errorf("%s as team %s = %d, want allowed: %t", route, team, code, want)
+				t.Errorf("%s %s as team %s = %d, want allowed: %t", method, path, team, code, want)
 			}
 		}
 	}

@@ -9,17 +9,17 @@ import (
 
 func TestFormsRequireSameRoleAsAPI(t *testing.T) {
 	for _, r := range routeTable {
-		form := requirementOf(r.method, r.path)
-		if !form.webUI || r.method == "GET" || r.role == None {
+		form := requirementOf(r.Method, r.Path)
+		if !form.webUI || r.Method == "GET" || r.Role == None {
 			continue
 		}
-		method, path, ok := strings.Cut(formRoutes[r.method+" "+r.path], " ")
+		method, path, ok := strings.Cut(formRoutes[r.Method+" "+r.Path], " ")
 		if !ok {
-			t.Errorf("%s %s is missing in formRoutes", r.method, r.path)
+			t.Errorf("%s %s is missing in formRoutes", r.Method, r.Path)
 			continue
 		}
 		if api := requirementOf(method, path); form.role != api.role || form.adminAPI != api.adminAPI || form.openToTeams && !api.openToTeams {
-			t.Errorf("%s %s needs %+v, but %s %s needs %+v", r.method, r.path, form, method, path, api)
+			t.Errorf("%s %s needs %+v, but %s %s needs %+v", r.Method, r.Path, form, method, path, api)
 		}
 	}
 }

@@ -1,12 +1,17 @@
 package access
 
-import "strings"
+import (
+	"iter"
+	"slices"
+	"strings"
+)
 
-// route is an entry of routeTable. path is the router's pattern, without the route prefix and
-// without a trailing slash.
-type route struct {
-	method, path string
-	role         Role
+// Route is an HTTP route with the role that it requires.
+type Route struct {
+	Method string
+	// Path is the router's pattern, without the route prefix and without a trailing slash.
+	Path string
+	Role Role
 }
 
 // adminPath is the base path of Tocsin's own API.
@@ -19,7 +24,7 @@ const (
 
 // routeTable lists the role that each route requires. A route that is missing requires Admin, and fails
 // a test.
-var routeTable = [...]route{
+var routeTable = [...]Route{
 	// Health checks and static files.
 	{"GET", "/-/healthy", None},
 	{"HEAD", "/-/healthy", None},
@@ -163,19 +168,13 @@ func RequiredRole(method, path string) (Role, bool) {
 	if path == "" {
 		path = "/"
 	}
-	for _, r := range routeTable {
-		if r.method == method && r.path == path {
-			return r.role, true
+	for r := range Routes() {
+		if r.Method == method && r.Path == path {
+			return r.Role, true
 		}
 	}
 	return Admin, false
 }
 
-// Routes returns every listed route as "METHOD path", for tests that try them all.
-func Routes() []string {
-	all := make([]string, 0, len(routeTable))
-	for _, r := range routeTable {
-		all = append(all, r.method+" "+r.path)
-	}
-	return all
-}
+// Routes returns the listed routes.
+func Routes() iter.Seq[Route] { return slices.Values(routeTable[:]) }

@@ -161,8 +161,8 @@ func TestSecretsAreNeverRevealed(t *testing.T) {
 		}
 		responses := map[string]string{"POST config/check": a.do("POST", "/api/tocsin/v1/config/check", string(body)).Body.String()}
 
-		for _, route := range access.Routes() {
-			method, path, _ := strings.Cut(route, " ")
+		for r := range access.Routes() {
+			method, path, route := r.Method, r.Path, r.Method+" "+r.Path
 			switch {
 			case method != http.MethodGet, strings.HasPrefix(path, "/debug/"):
 				continue
