@@ -22,27 +22,27 @@ func TestAbusiveClientsDoNotDelayNotifications(t *testing.T) {
 		Config: config(hook, routing{wait: "1s"}),
 		Wrap:   []string{"sh", "-c", `ulimit -n 400; exec "$0" "$@"`},
 	})
-	long := strings.Repeat("a", 64)
-	silence := func(names int) testkit.APISilence {
+	longName := strings.Repeat("a", 64)
+	silence := func(alternatives int) testkit.APISilence {
 		return testkit.APISilence{
-			Matchers: []testkit.APIMatcher{{Name: "alertname", Value: strings.Repeat(".*z|", names) + "z", IsRegex: true}},
+			Matchers: []testkit.APIMatcher{{Name: "alertname", Value: strings.Repeat(".*z|", alternatives) + "z", IsRegex: true}},
 			StartsAt: time.Now(), EndsAt: time.Now().Add(time.Hour), CreatedBy: "me", Comment: "costly",
 		}
 	}
-	most := 0 // the silences accepted during the search also stay active
+	maxAlternatives := 0 // Find the largest accepted silence by binary search. All accepted silences stay active.
 	for step := 4096; step > 0; step /= 2 {
-		if _, r := n.PutSilence(silence(most + step)); r.Code == http.StatusOK {
-			most += step
+		if _, r := n.PutSilence(silence(maxAlternatives + step)); r.Code == http.StatusOK {
+			maxAlternatives += step
 		} else if !strings.Contains(r.Body, "too costly") {
-			t.Fatalf("a silence of %d alternatives: %v", most+step, r)
+			t.Fatalf("a silence of %d alternatives: %v", maxAlternatives+step, r)
 		}
 	}
-	t.Logf("the costliest silence has %d alternatives", most)
-	var known []testkit.APIAlert // short names keep these cheap to match
+	t.Logf("the costliest silence has %d alternatives", maxAlternatives)
+	var bulkyAlerts []testkit.APIAlert // short names keep these cheap to match
 	for i := range 100 {
-		known = append(known, testkit.A("alertname", "known", "i", fmt.Sprint(i)).Annotate("text", strings.Repeat("x", 50000)).API(time.Now()))
+		bulkyAlerts = append(bulkyAlerts, testkit.A("alertname", "known", "i", fmt.Sprint(i)).Annotate("text", strings.Repeat("x", 50000)).API(time.Now()))
 	}
-	if r := n.PostAlerts(known...); r.Code != http.StatusOK {
+	if r := n.PostAlerts(bulkyAlerts...); r.Code != http.StatusOK {
 		t.Fatal(r)
 	}
 	if !hook.Await(1, 20*time.Second) {
@@ -62,7 +62,7 @@ func TestAbusiveClientsDoNotDelayNotifications(t *testing.T) {
 	}
 	for i := range 3 {
 		posted, before := time.Now(), len(hook.Accepted())
-		if r := n.PostAlerts(testkit.A("alertname", fmt.Sprint(long, i)).API(posted)); r.Code != http.StatusOK {
+		if r := n.PostAlerts(testkit.A("alertname", fmt.Sprint(longName, i)).API(posted)); r.Code != http.StatusOK {
 			t.Fatal(r)
 		}
 		if !hook.Await(before+1, 20*time.Second) {

@@ -35,16 +35,16 @@ func TestAddAlerts(t *testing.T) {
 		t.Errorf("the alert reads back as %+v, want %+v", a, want)
 	}
 	if !a.StartsAt.Equal(start) || !a.EndsAt.Equal(end) || a.Fingerprint != testkit.Fingerprint(want.Labels) {
-		t.Errorf("the alert has start %v, end %v, fingerprint %s", a.StartsAt, a.EndsAt, a.Fingerprint)
+		t.Errorf("the alert has start %v, end %v, fingerprint %s; want those of the posted alert", a.StartsAt, a.EndsAt, a.Fingerprint)
 	}
 	if len(a.Receivers) != 1 || a.Receivers[0].Name != "hook" {
-		t.Errorf("its receivers are %v, want hook", a.Receivers)
+		t.Errorf("receivers = %v, want hook", a.Receivers)
 	}
 }
 
 func TestAlertGetReturnsCurrentAlertStatus(t *testing.T) {
 	t.Parallel()
-	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{wait: "1ms", more: inhibition})})
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{wait: "1ms", extraSections: inhibition})})
 	target := testkit.A("alertname", "slow", "severity", "warning", "service", "a").API(time.Now())
 	source := testkit.A("alertname", "down", "severity", "critical", "service", "a").API(time.Now())
 	post := func(a testkit.APIAlert) {
@@ -52,7 +52,7 @@ func TestAlertGetReturnsCurrentAlertStatus(t *testing.T) {
 			t.Fatalf("POST alerts: %v", r)
 		}
 	}
-	status := func(what, state string, silencedBy, inhibitedBy []string) {
+	checkStatus := func(what, state string, silencedBy, inhibitedBy []string) {
 		t.Helper()
 		checkNow(t, what, func() (bool, string) {
 			list, err := n.Alerts(`filter=alertname="slow"`)
@@ -65,26 +65,26 @@ func TestAlertGetReturnsCurrentAlertStatus(t *testing.T) {
 		})
 	}
 	post(target)
-	status("new alert", "active", nil, nil)
+	checkStatus("new alert", "active", nil, nil)
 	id := n.MustSilence(t, testkit.NewSilence("alertname", "slow", time.Minute))
-	status("silenced", "suppressed", []string{id}, nil)
+	checkStatus("silenced", "suppressed", []string{id}, nil)
 	post(source)
-	status("silenced and inhibited", "suppressed", []string{id}, []string{testkit.Fingerprint(source.Labels)})
+	checkStatus("silenced and inhibited", "suppressed", []string{id}, []string{testkit.Fingerprint(source.Labels)})
 	n.DeleteSilence(id)
-	status("inhibited", "suppressed", nil, []string{testkit.Fingerprint(source.Labels)})
+	checkStatus("inhibited", "suppressed", nil, []string{testkit.Fingerprint(source.Labels)})
 	end := time.Now()
 	source.EndsAt, source.StartsAt = &end, target.StartsAt
 	post(source)
-	status("free again", "active", nil, nil)
+	checkStatus("source resolved", "active", nil, nil)
 }
 
 func TestFilterAlertRequest(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{
-		wait:  "1ms",
-		route: "routes:\n- matchers: ['team=\"db\"']\n  receiver: db\n",
-		more:  "- name: db\n- name: unused\n" + inhibition,
+		wait:          "1ms",
+		route:         "routes:\n- matchers: ['team=\"db\"']\n  receiver: db\n",
+		extraSections: "- name: db\n- name: unused\n" + inhibition,
 	})})
 	for _, labels := range [][]string{
 		{"n", "1", "alertname", "x", "severity", "warning", "service", "a"},
@@ -199,7 +199,7 @@ func TestMergeAlertsWithEndsAt(t *testing.T) {
 		if err != nil || len(list) != 1 {
 			t.Fatalf("alerts: %v %v, want one", list, err)
 		}
-		start, end := list[0].StartsAt.Sub(s.Zero()), list[0].EndsAt.Sub(s.Zero())
+		start, end := list[0].StartsAt.Sub(s.T0()), list[0].EndsAt.Sub(s.T0())
 		if start != testkit.Seconds(1) || end != testkit.Seconds(4.5) {
 			t.Errorf("the merged alert is from %v to %v, want from 1s to 4.5s", start, end)
 		}

@@ -120,7 +120,7 @@ func TestAmtoolAlerts(t *testing.T) {
 	} {
 		args = append([]string{"alert", "add", "--end=2056-01-02T03:04:05Z"}, args...)
 		if out := a.mustRun(args...); out != "" {
-			t.Errorf("alert add printed %q", out)
+			t.Errorf("alert add printed %q, want nothing", out)
 		}
 	}
 	a.mustFail("at least one label pair required", "alert", "add")
@@ -147,27 +147,27 @@ x          2026-01-02 03:04:05 UTC  it is down  active
 `)
 	var list []testkit.APIAlert
 	if err := json.Unmarshal([]byte(a.mustRun("alert", "query", "-o", "json", "y")), &list); err != nil || len(list) != 1 || list[0].Labels["team"] != "db" {
-		t.Errorf("alert query -o json gives %+v (%v), want the one of team db", list, err)
+		t.Errorf("alert query -o json gives %+v (%v), want only the alert of team db", list, err)
 	}
 }
 
 func TestAmtoolSilences(t *testing.T) {
 	t.Parallel()
 	a := newAmtool(t, amtoolConfig)
-	head := "ID                                    Matchers                   Ends At                  Created By  Comment\n"
+	header := "ID                                    Matchers                   Ends At                  Created By  Comment\n"
 	id := a.mustRun("silence", "add", "alertname=x", "host=~a.*", "-c", "why not", "-a", "me", "--end=2056-01-02T03:04:05Z")
 	if !regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`).MatchString(id) {
 		t.Fatalf("silence add printed %q, want a UUID", id)
 	}
 	a.mustFail("comment required", "silence", "add", "alertname=x")
 	a.mustFail("no matchers specified", "silence", "add", "-c", "x")
-	a.checkOutput("silence query", a.mustRun("silence", "query"), head+id+`  alertname="x" host=~"a.*"  2056-01-02 03:04:05 UTC  me          why not`)
+	a.checkOutput("silence query", a.mustRun("silence", "query"), header+id+`  alertname="x" host=~"a.*"  2056-01-02 03:04:05 UTC  me          why not`)
 	a.checkOutput("silence query -q", a.mustRun("silence", "query", "-q"), id)
 	a.checkOutput("silence query alertname=x", a.mustRun("silence", "query", "-q", "alertname=x"), id)
 	a.checkOutput("silence query alertname=y", a.mustRun("silence", "query", "-q", "alertname=y"), "")
 
 	a.checkOutput("silence update", a.mustRun("silence", "update", "--end=2056-02-02T03:04:05Z", "-c", "longer", id),
-		head+id+`  alertname="x" host=~"a.*"  2056-02-02 03:04:05 UTC  me          longer`)
+		header+id+`  alertname="x" host=~"a.*"  2056-02-02 03:04:05 UTC  me          longer`)
 	a.checkOutput("silence query -q after the update", a.mustRun("silence", "query", "-q"), id)
 
 	a.checkOutput("silence expire", a.mustRun("silence", "expire", id), "")
@@ -194,8 +194,8 @@ func TestAmtoolSilenceImport(t *testing.T) {
 		}
 		return string(text)
 	}
-	far, past := time.Now().Add(time.Hour), time.Now().Add(-time.Hour)
-	importing := func(text string) output {
+	future, past := time.Now().Add(time.Hour), time.Now().Add(-time.Hour)
+	runImport := func(text string) output {
 		file := filepath.Join(t.TempDir(), "silences.json")
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -214,24 +214,25 @@ func TestAmtoolSilenceImport(t *testing.T) {
 		return b.String()
 	}
 	// Unknown IDs are imported as new silences.
-	if o := importing("[" + silence("1", far) + "]"); o.code != 0 || o.stderr != "" {
-		t.Errorf("import of a valid silence: %+v", o)
+	if o := runImport("[" + silence("1", future) + "]"); o.code != 0 || o.stderr != "" {
+		t.Errorf("import of a valid silence: %+v, want success", o)
 	}
 	if got := names(); got != "alertname=1 " {
-		t.Errorf("silences after the import: %s", got)
+		t.Errorf("silences after the import: %s, want alertname=1", got)
 	}
-	// Invalid JSON and silences change nothing; amtool 0.25 exits with 0.
-	importing("[{")
-	if o := importing(`[` + silence("2", past) + `]`); !strings.Contains(o.stderr, "end time can't be in the past") {
-		t.Errorf("import of an ended silence: %+v", o)
+	// Importing invalid JSON or an invalid silence changes nothing. The exit code is not checked,
+	// because amtool 0.25 exits with 0.
+	runImport("[{")
+	if o := runImport(`[` + silence("2", past) + `]`); !strings.Contains(o.stderr, "end time can't be in the past") {
+		t.Errorf("import of an expired silence: %+v, want an error about its end time", o)
 	}
 	if got := names(); got != "alertname=1 " {
-		t.Errorf("silences after two bad imports: %s", got)
+		t.Errorf("silences after two bad imports: %s, want alertname=1", got)
 	}
 	// Valid silences are imported even if others in the file are invalid.
-	o := importing("[" + strings.Join([]string{silence("3", past), silence("4", far), `{"matchers":[]}`, silence("5", far)}, ",") + "]")
+	o := runImport("[" + strings.Join([]string{silence("3", past), silence("4", future), `{"matchers":[]}`, silence("5", future)}, ",") + "]")
 	if n := strings.Count(o.stderr, "Error adding silence"); n != 2 {
-		t.Errorf("import with two bad ones of four: %+v", o)
+		t.Errorf("import of four silences, two of them invalid: %+v, want two errors", o)
 	}
 	if got := names(); len(strings.Fields(got)) != 3 || !strings.Contains(got, "=4 ") || !strings.Contains(got, "=5 ") {
 		t.Errorf("silences after the partial import: %s, want 1, 4 and 5", got)
@@ -270,14 +271,14 @@ func TestAmtoolRoutes(t *testing.T) {
 		file := "--config.file=" + filepath.Join(a.node.Dir, "config.yml")
 		routes = func(args ...string) []string { return append([]string{"config", "routes"}, append(args, file)...) }
 	}
-	ok := func(args ...string) string {
+	mustRunRoutes := func(args ...string) string {
 		o := a.run(routes(args...)...)
 		if o.code != 0 {
 			t.Errorf("amtool %q: %+v", routes(args...), o)
 		}
 		return o.stdout
 	}
-	a.checkOutput("config routes show", ok("show"), `
+	a.checkOutput("config routes show", mustRunRoutes("show"), `
 Routing tree:
 .
 └── default-route  receiver: default
@@ -294,11 +295,11 @@ Routing tree:
 		{[]string{"team=web", "host=abc"}, "web"},
 		{nil, "default"},
 	} {
-		a.checkOutput(fmt.Sprint("config routes test ", c.labels), ok(append([]string{"test"}, c.labels...)...), c.want)
+		a.checkOutput(fmt.Sprint("config routes test ", c.labels), mustRunRoutes(append([]string{"test"}, c.labels...)...), c.want)
 	}
 	o := a.run(routes("test", "--verify.receivers=web", "host=a")...)
 	if o.code != 1 || !strings.Contains(o.stdout, "WARNING: Expected receivers did not match resolved receivers.") {
-		t.Errorf("a test for the wrong receiver: %+v", o)
+		t.Errorf("routes test with the wrong receiver: %+v, want exit code 1 and a warning", o)
 	}
 	for file, want := range map[string]int{"config.yml": 0, "none.yml": 1} {
 		if o := a.run("check-config", filepath.Join(a.node.Dir, file)); o.code != want {
@@ -317,17 +318,17 @@ func TestAmtoolVersionCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	if want := backend.AlertmanagerVersion; !testkit.UnderTest(t).Oracle && st.VersionInfo.Version != want {
-		t.Errorf("the version is %q, want that of the Alertmanager whose API it is, %s", st.VersionInfo.Version, want)
+		t.Errorf("version = %q, want %s, the Alertmanager version whose API Tocsin implements", st.VersionInfo.Version, want)
 	}
 	if _, ok := a.node.Metric("tocsin_build_info"); !ok && !testkit.UnderTest(t).Oracle {
-		t.Error("no metric has Tocsin's own version")
+		t.Error("the metric tocsin_build_info is missing")
 	}
 	o := a.exec("silence", "query", "-q")
 	if o.code != 0 {
-		t.Errorf("a command with the check of versions: %+v", o)
+		t.Errorf("silence query with the version check: %+v, want exit code 0", o)
 	}
 	if st.Uptime.IsZero() || time.Since(st.Uptime) > time.Minute {
-		t.Errorf("it is up since %v", st.Uptime)
+		t.Errorf("uptime = %v, want a time within the last minute", st.Uptime)
 	}
 	if r := a.node.Get("/-/healthy"); r.Code != http.StatusOK || !strings.HasPrefix(r.Body, "OK") {
 		t.Errorf("GET /-/healthy: %v", r)

@@ -66,11 +66,11 @@ type writers struct {
 }
 
 func startWriters(nodes []*testkit.Node) *writers {
-	const many, each = 50, 50 * time.Millisecond // 1,000 a second
+	const numWriters, interval = 50, 50 * time.Millisecond // 1,000 a second
 	w := &writers{stop: make(chan struct{})}
-	for i := range many {
+	for i := range numWriters {
 		w.wg.Go(func() {
-			tick := time.NewTicker(each)
+			tick := time.NewTicker(interval)
 			defer tick.Stop()
 			for k := 0; ; k++ {
 				select {
@@ -104,7 +104,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	w := startWriters(old.Nodes)
 	began := time.Now()
 	time.Sleep(3 * time.Second)
-	var files []saveResult
+	var backups []saveResult
 	for i := range 3 {
 		before := w.acked.Load()
 		file := filepath.Join(dir, fmt.Sprint("backup", i))
@@ -116,7 +116,7 @@ func TestBackupUnderLoad(t *testing.T) {
 		if s.Manifest.Counts["silences"] < uint64(before) {
 			t.Errorf("backup %d has %d silences, but %d were acknowledged before it", i, s.Manifest.Counts["silences"], before)
 		}
-		files = append(files, s)
+		backups = append(backups, s)
 	}
 	w.shutdown()
 	t.Logf("%.0f writes a second", float64(w.acked.Load())/time.Since(began).Seconds())
@@ -125,22 +125,22 @@ func TestBackupUnderLoad(t *testing.T) {
 	// Without writes, the backup equals the state of every node. The backup's own audit entry is
 	// written first, so the backup includes it.
 	last := snapshot(t, "save", filepath.Join(dir, "backup3"), "--address", old.Nodes[1].Base)
-	var at nodeState
+	var state nodeState
 	ok := testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool {
-		at = stateOf(t, old.Nodes[0])
-		return at.Node.Applied >= last.Manifest.Index && stateOf(t, old.Nodes[1]) == at && stateOf(t, old.Nodes[2]) == at
+		state = stateOf(t, old.Nodes[0])
+		return state.Node.Applied >= last.Manifest.Index && stateOf(t, old.Nodes[1]) == state && stateOf(t, old.Nodes[2]) == state
 	})
-	if m := last.Manifest; !ok || m.Index != at.Node.Applied || m.StateHash != at.Node.StateHash || m.Cluster != at.Cluster.ID {
-		t.Errorf("the backup at rest is %+v, the nodes are %+v", m, at)
+	if m := last.Manifest; !ok || m.Index != state.Node.Applied || m.StateHash != state.Node.StateHash || m.Cluster != state.Cluster.ID {
+		t.Errorf("the backup of the idle cluster is %+v, want it to match the nodes' state %+v", m, state)
 	}
-	early := testkit.UnderTest(t).Tool("snapshot", "restore", filepath.Join(dir, "backup3"), "--storage.path", filepath.Join(dir, "early"))
-	if out, err := exec.CommandContext(t.Context(), early[0], early[1:]...).CombinedOutput(); err == nil || !strings.Contains(string(out), "the cluster has a quorum") {
-		t.Errorf("restore while the old cluster is running: %v\n%s", err, out)
+	prematureRestore := testkit.UnderTest(t).Tool("snapshot", "restore", filepath.Join(dir, "backup3"), "--storage.path", filepath.Join(dir, "early"))
+	if out, err := exec.CommandContext(t.Context(), prematureRestore[0], prematureRestore[1:]...).CombinedOutput(); err == nil || !strings.Contains(string(out), "the cluster has a quorum") {
+		t.Errorf("restore while the old cluster is running: %v, want an error that mentions its quorum\n%s", err, out)
 	}
 	old.Terminate(t)
-	for i, s := range append(files, last) {
-		found := filepath.Join(dir, fmt.Sprint("found", i))
-		argv := testkit.UnderTest(t).Tool("snapshot", "restore", filepath.Join(dir, fmt.Sprint("backup", i)), "--storage.path", found)
+	for i, s := range append(backups, last) {
+		restoreDir := filepath.Join(dir, fmt.Sprint("found", i))
+		argv := testkit.UnderTest(t).Tool("snapshot", "restore", filepath.Join(dir, fmt.Sprint("backup", i)), "--storage.path", restoreDir)
 		out, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).CombinedOutput()
 		want := fmt.Sprintf("index %d and hash %s", s.Manifest.Index, s.Manifest.StateHash)
 		if err != nil || !strings.Contains(string(out), want) {
@@ -160,13 +160,13 @@ func checkRestoredCluster(t *testing.T, dir string, hook *testkit.Sink, s saveRe
 	for i := range 2 {
 		nodes = append(nodes, testkit.StartNode(t, testkit.NodeOptions{Name: fmt.Sprint("joined", i), Config: cfg, Flags: []string{"--cluster.peer=" + first.Peer}}))
 	}
-	var at nodeState
+	var state nodeState
 	ok := testkit.Eventually(30*time.Second, 100*time.Millisecond, func() bool {
-		at = stateOf(t, nodes[0])
-		return stateOf(t, nodes[1]) == at && stateOf(t, nodes[2]) == at
+		state = stateOf(t, nodes[0])
+		return stateOf(t, nodes[1]) == state && stateOf(t, nodes[2]) == state
 	})
-	if !ok || at.Cluster.ID != s.Manifest.Cluster || at.Node.Applied <= s.Manifest.Index {
-		t.Errorf("the nodes of the new cluster differ, or have the wrong cluster ID: %+v", at)
+	if !ok || state.Cluster.ID != s.Manifest.Cluster || state.Node.Applied <= s.Manifest.Index {
+		t.Errorf("the nodes of the new cluster differ, or have the wrong cluster ID: %+v", state)
 	}
 	got := snapshot(t, "save", filepath.Join(t.TempDir(), "again"), "--address", nodes[2].Base).Manifest.Counts
 	if got["silences"] != s.Manifest.Counts["silences"] || got["silences"] < uint64(silences) || got["history"] != s.Manifest.Counts["history"] || got["entries"] != s.Manifest.Counts["entries"] {

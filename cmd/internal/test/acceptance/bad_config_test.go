@@ -22,15 +22,16 @@ type badConfig struct {
 	line int
 	// template is the content of x.tmpl, next to the configuration file.
 	template string
-	// crashes is the first minor version of Alertmanager that does not crash on this configuration.
-	crashes int
+	// crashesBefore is the first minor version of Alertmanager that does not crash on this
+	// configuration. It is 0 if no version crashes, and 99 if all do.
+	crashesBefore int
 }
 
 var badConfigs = []badConfig{
 	{name: "broken YAML", text: "route:\n  receiver: hook\n  group_by: [a\nreceivers: []\n", wantText: "yaml"},
 	{name: "tabs", text: "route:\n\treceiver: hook\n", wantText: "", line: 2},
 	{name: "unknown key", text: "route:\n  receiver: hook\n  group_wiat: 1s\nreceivers:\n- name: hook\n", wantText: "group_wiat", line: 3},
-	{name: "unknown section", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\nrecievers: []\n", wantText: "recievers", line: 3},
+	{name: "unknown section", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\nrecievers: []\n", wantText: "recievers", line: 3}, //nolint:misspell // the typo is the test input
 	{name: "unknown receiver", text: "route:\n  receiver: hook\n  routes:\n  - receiver: hool\nreceivers:\n- name: hook\n", wantText: "hool"},
 	{name: "receiver twice", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n- name: hook\n", wantText: "hook"},
 	{name: "no route", text: "receivers:\n- name: hook\n", wantText: "route"},
@@ -38,7 +39,7 @@ var badConfigs = []badConfig{
 	{name: "empty file", text: "", wantText: "route"},
 	{name: "a list", text: "- route\n", wantText: ""},
 	{name: "bad regex", text: "route:\n  receiver: hook\n  routes:\n  - matchers: ['a=~\"(\"']\nreceivers: [{name: hook}]\n", wantText: "missing closing )"},
-	{name: "bad old regex", text: "route:\n  receiver: hook\n  routes:\n  - match_re: {a: '['}\nreceivers: [{name: hook}]\n", wantText: "missing closing ]"},
+	{name: "bad regex in match_re", text: "route:\n  receiver: hook\n  routes:\n  - match_re: {a: '['}\nreceivers: [{name: hook}]\n", wantText: "missing closing ]"},
 	{name: "bad matcher", text: "route:\n  receiver: hook\n  routes:\n  - matchers: ['a']\nreceivers: [{name: hook}]\n", wantText: "a"},
 	{name: "bad duration", text: "route: {receiver: hook, group_wait: soon}\nreceivers: [{name: hook}]\n", wantText: "soon"},
 	{name: "interval of zero", text: "route: {receiver: hook, group_interval: 0s}\nreceivers: [{name: hook}]\n", wantText: "group_interval"},
@@ -47,11 +48,11 @@ var badConfigs = []badConfig{
 	{name: "bad webhook URL", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  webhook_configs:\n  - url: 'ftp://x'\n", wantText: "ftp"},
 	{name: "template that does not parse", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\ntemplates: ['*.tmpl']\n", wantText: "nosuchfunction", template: `{{ define "x" }}{{ nosuchfunction }}{{ end }}`},
 	{name: "template not closed", text: "route: {receiver: hook}\nreceivers: [{name: hook}]\ntemplates: ['*.tmpl']\n", wantText: "x.tmpl", template: `{{ define "x" }}{{ if true }}`},
-	{name: "null integration", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  slack_configs: [null]\n", wantText: "slack", crashes: 99},
-	{name: "null webhook", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  webhook_configs: [null]\n", wantText: "webhook", crashes: 99},
-	{name: "null opsgenie", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  opsgenie_configs: [null]\n", wantText: "opsgenie", crashes: 99},
-	{name: "null receiver", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n-\n", wantText: "receiver", crashes: 99},
-	{name: "null route", text: "route:\n  receiver: hook\n  routes:\n  -\nreceivers: [{name: hook}]\n", wantText: "route", crashes: 99},
+	{name: "null integration", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  slack_configs: [null]\n", wantText: "slack", crashesBefore: 99},
+	{name: "null webhook", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  webhook_configs: [null]\n", wantText: "webhook", crashesBefore: 99},
+	{name: "null opsgenie", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n  opsgenie_configs: [null]\n", wantText: "opsgenie", crashesBefore: 99},
+	{name: "null receiver", text: "route: {receiver: hook}\nreceivers:\n- name: hook\n-\n", wantText: "receiver", crashesBefore: 99},
+	{name: "null route", text: "route:\n  receiver: hook\n  routes:\n  -\nreceivers: [{name: hook}]\n", wantText: "route", crashesBefore: 99},
 	{name: "not UTF-8", text: "route: {receiver: hook}\nreceivers: [{name: \"ho\xff\xfeok\"}]\n", wantText: ""},
 }
 
@@ -95,7 +96,7 @@ func TestBadConfigOnReload(t *testing.T) {
 	}
 	hash, _ := n.Metric("alertmanager_config_hash")
 	for i, b := range badConfigs {
-		if b.crashes > 0 && testkit.UnderTest(t).Oracle {
+		if b.crashesBefore > 0 && testkit.UnderTest(t).Oracle {
 			continue
 		}
 		t.Run(b.name, func(t *testing.T) {
@@ -115,13 +116,13 @@ func TestBadConfigOnReload(t *testing.T) {
 			}
 		})
 		if !n.Running() {
-			t.Fatalf("the server ended on %q", b.name)
+			t.Fatalf("the server exited on the case %q", b.name)
 		}
 	}
 	checkOtherReloadFailures(t, n, before, hash)
 	n.WriteConfig(t, good)
 	if r := n.HTTPReload(); r.Code != http.StatusOK {
-		t.Errorf("reload of the good configuration after all that: %v", r)
+		t.Errorf("reload of the good configuration after the bad ones: %v, want 200", r)
 	}
 	if v, _ := n.Metric("alertmanager_config_last_reload_successful"); v != 1 {
 		t.Errorf("config_last_reload_successful is %v after a good reload, want 1", v)
@@ -133,7 +134,7 @@ func checkOtherReloadFailures(t *testing.T, n *testkit.Node, before testkit.Stat
 	t.Helper()
 	n.WriteConfig(t, badConfigs[2].text)
 	if n.Reload(t) {
-		t.Error("SIGHUP with a bad configuration seems to have loaded it")
+		t.Error("SIGHUP loaded a bad configuration")
 	}
 	checkConfigUnchanged(t, n, before, hash)
 	if err := os.Remove(filepath.Join(n.Dir, "config.yml")); err != nil {
@@ -166,8 +167,8 @@ func TestBadConfigOnStart(t *testing.T) {
 	t.Parallel()
 	for _, b := range append([]badConfig{{name: "no file", wantText: "config.yml"}}, badConfigs...) {
 		t.Run(b.name, func(t *testing.T) {
-			if b.crashes > 0 {
-				testkit.SkipOracle(t, b.crashes, "surviving it")
+			if b.crashesBefore > 0 {
+				testkit.SkipOracle(t, b.crashesBefore, "rejecting this configuration without a crash")
 			}
 			dir := t.TempDir()
 			if b.text != "" || b.name == "empty file" {
@@ -192,8 +193,8 @@ func TestTimeZoneDataIsEmbedded(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Hide every directory in which Go looks for time zone files.
-	without := `mount -t tmpfs tmpfs /usr/share; GOROOT=/none exec "$@"`
-	argv := append([]string{"--mount", "sh", "-ec", without, "sh"}, testkit.UnderTest(t).Tool("config", "check", file)...)
+	hideZoneFiles := `mount -t tmpfs tmpfs /usr/share; GOROOT=/none exec "$@"`
+	argv := append([]string{"--mount", "sh", "-ec", hideZoneFiles, "sh"}, testkit.UnderTest(t).Tool("config", "check", file)...)
 	if out, err := exec.CommandContext(t.Context(), testkit.NeedTool(t, "unshare"), argv...).CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}

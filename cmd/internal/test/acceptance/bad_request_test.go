@@ -28,8 +28,8 @@ const (
 var badRequests = []badRequest{
 	{name: "malformed JSON", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"}`, code: 400, wantText: "parsing alerts body"},
 	{name: "not JSON", method: "POST", path: alertsPath, body: "hello", code: 400, wantText: "parsing alerts body"},
-	{name: "an object", method: "POST", path: alertsPath, body: `{"labels":{"alertname":"x"}}`, code: 400, wantText: "parsing alerts body"},
-	{name: "a number for a label", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":1}}]`, code: 400, wantText: "parsing alerts body"},
+	{name: "object instead of a list", method: "POST", path: alertsPath, body: `{"labels":{"alertname":"x"}}`, code: 400, wantText: "parsing alerts body"},
+	{name: "number as a label value", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":1}}]`, code: 400, wantText: "parsing alerts body"},
 	{name: "deep nesting", method: "POST", path: alertsPath, body: strings.Repeat("[", 20000), code: 400},
 	{name: "null alert", method: "POST", path: alertsPath, body: `[null]`, code: 400, tocsinOnly: true},
 	{name: "no labels", method: "POST", path: alertsPath, body: `[{}]`, code: 422, wantText: "labels"},
@@ -37,26 +37,26 @@ var badRequests = []badRequest{
 	{name: "empty labels", method: "POST", path: alertsPath, body: `[{"labels":{}}]`, code: 400, wantText: "at least one label pair required"},
 	{name: "only an empty label", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":""}}]`, code: 400, wantText: "at least one label pair required"},
 	{name: "start after end", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"},"startsAt":"2026-01-02T00:00:00Z","endsAt":"2026-01-01T00:00:00Z"}]`, code: 400, wantText: "start time must be before end time"},
-	{name: "no time", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"},"startsAt":"yesterday"}]`, code: 400},
-	{name: "name without letters", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x","":"y"}}]`, code: 400, wantText: "invalid label set"},
-	{name: "classic name in classic mode", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x","a-b":"y"}}]`, code: 400, wantText: "invalid label set"},
+	{name: "invalid start time", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"},"startsAt":"yesterday"}]`, code: 400},
+	{name: "empty label name", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x","":"y"}}]`, code: 400, wantText: "invalid label set"},
+	{name: "UTF-8 label name in classic mode", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x","a-b":"y"}}]`, code: 400, wantText: "invalid label set"},
 	{name: "empty body", method: "POST", path: alertsPath, header: http.Header{"Content-Type": {"application/json"}}, code: 422, wantText: "alerts in body is required"},
 	{name: "wrong content type", method: "POST", path: alertsPath, body: "[]", header: http.Header{"Content-Type": {"text/plain"}}, code: 415, wantText: "unsupported media type"},
 	{name: "wrong method", method: "PUT", path: alertsPath, body: "[]", code: 405, wantText: "method PUT is not allowed"},
 	{name: "unknown path", method: "GET", path: "/api/v2/nothing", code: 404, wantText: "was not found"},
-	{name: "unknown path outside", method: "GET", path: "/api/v9/alerts", code: 404},
+	{name: "unknown API version", method: "GET", path: "/api/v9/alerts", code: 404},
 	{name: "unknown silence", method: "GET", path: "/api/v2/silence/" + unknownID, code: 404},
-	{name: "no silence ID", method: "GET", path: "/api/v2/silence/x", code: 422, wantText: "uuid"},
-	{name: "end of an unknown silence", method: "DELETE", path: "/api/v2/silence/" + unknownID, code: 404, tocsinOnly: true},
-	{name: "change of an unknown silence", method: "POST", path: silencesPath, body: silenceBody(unknownID, `{"name":"a","value":"b","isRegex":false}`, "2056-01-01"), code: 404, wantText: "silence not found", tocsinOnly: true},
+	{name: "malformed silence ID", method: "GET", path: "/api/v2/silence/x", code: 422, wantText: "uuid"},
+	{name: "expire an unknown silence", method: "DELETE", path: "/api/v2/silence/" + unknownID, code: 404, tocsinOnly: true},
+	{name: "update an unknown silence", method: "POST", path: silencesPath, body: silenceBody(unknownID, `{"name":"a","value":"b","isRegex":false}`, "2056-01-01"), code: 404, wantText: "silence not found", tocsinOnly: true},
 	{name: "silence without matchers", method: "POST", path: silencesPath, body: silenceBody("", "", "2056-01-01"), code: 422, wantText: "matchers"},
 	{name: "silence with a null matcher", method: "POST", path: silencesPath, body: silenceBody("", "null", "2056-01-01"), code: 422, wantText: "matchers", tocsinOnly: true},
 	{name: "silence that matches everything", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":".*","isRegex":true}`, "2056-01-01"), code: 400, wantText: "at least one matcher must not match the empty string"},
 	{name: "silence with a bad regex", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":"(","isRegex":true}`, "2056-01-01"), code: 400, wantText: "invalid"},
 	{name: "silence that has ended", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":"b","isRegex":false}`, "2025-12-31"), code: 400, wantText: "end time can't be in the past"},
 	{name: "silence that ends before it starts", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a","value":"b","isRegex":false}`, "2020-01-01"), code: 400, wantText: "start time must be before end time"},
-	{name: "silence in pieces", method: "POST", path: silencesPath, body: `{"matchers":[{"name":"a"`, code: 400, wantText: "parsing silence body"},
-	{name: "silence with a classic name in classic mode", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a b","value":"b","isRegex":false}`, "2056-01-01"), code: 400, wantText: "invalid"},
+	{name: "truncated silence", method: "POST", path: silencesPath, body: `{"matchers":[{"name":"a"`, code: 400, wantText: "parsing silence body"},
+	{name: "silence with a UTF-8 label name in classic mode", method: "POST", path: silencesPath, body: silenceBody("", `{"name":"a b","value":"b","isRegex":false}`, "2056-01-01"), code: 400, wantText: "invalid"},
 	{name: "bad filter", method: "GET", path: alertsPath + "?filter=a", code: 400, wantText: "bad matcher format"},
 	{name: "bad receiver", method: "GET", path: alertsPath + "?receiver=(", code: 400, wantText: "failed to parse receiver param"},
 	{name: "bad filter of groups", method: "GET", path: alertsPath + "/groups?filter=a", code: 400},
@@ -74,7 +74,7 @@ func TestBadRequests(t *testing.T) {
 	for _, b := range badRequests {
 		t.Run(b.name, func(t *testing.T) {
 			if b.tocsinOnly {
-				testkit.SkipOracle(t, 0, "rejecting it properly")
+				testkit.SkipOracle(t, 0, "rejecting this request properly")
 			}
 			r := n.Do(b.method, b.path, b.body, b.header)
 			if r.Code != b.code || !strings.Contains(strings.ToLower(r.Body), strings.ToLower(b.wantText)) {
@@ -90,7 +90,7 @@ func TestBadRequests(t *testing.T) {
 		t.Errorf("silences: %v %v, want none", list, err)
 	}
 	if !n.Running() {
-		t.Error("the server ended")
+		t.Error("the server exited")
 	}
 }
 
@@ -116,16 +116,16 @@ func TestPartialSuccess(t *testing.T) {
 
 func TestInvalidAlertDoesNotRejectBatch(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "judging each alert alone")
+	testkit.SkipOracle(t, 0, "validating each alert separately")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 	r := n.Do("POST", alertsPath, `[{},{"labels":{"a":"b"},"generatorURL":"not a URL"},{"labels":{"alertname":"good"}}]`, nil)
 	if list, err := n.Alerts(); r.Code != 422 || err != nil || len(list) != 2 {
-		t.Errorf("got %v, and the alerts are %v, %v", r, list, err)
+		t.Errorf("POST alerts: %v, then GET alerts: %v, %v; want 422 and two stored alerts", r, list, err)
 	}
-	facts := n.Get("/api/tocsin/v1/doctor").Body
+	report := n.Get("/api/tocsin/v1/doctor").Body
 	for _, want := range []string{"0.labels in body is required", "generatorURL is not an absolute URL"} {
-		if !strings.Contains(facts, want) {
-			t.Errorf("doctor does not report %q: %s", want, facts)
+		if !strings.Contains(report, want) {
+			t.Errorf("doctor does not report %q: %s", want, report)
 		}
 	}
 }

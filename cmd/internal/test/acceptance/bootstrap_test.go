@@ -86,8 +86,8 @@ func TestWaitsForPeer(t *testing.T) {
 	if r := n.PostAlerts(testkit.A("alertname", "early").API(time.Now())); r.Code != http.StatusOK {
 		t.Errorf("POST alerts to a waiting node: %v", r)
 	}
-	if agreed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour)); agreed || r.Code != http.StatusOK {
-		t.Errorf("POST silence to a waiting node: %v (agreed on: %v), want an emergency silence", r, agreed)
+	if committed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour)); committed || r.Code != http.StatusOK {
+		t.Errorf("POST silence to a waiting node: %v (committed: %v), want an emergency silence", r, committed)
 	}
 	if _, logged := n.Log.Wait(15*time.Second, testkit.Containing("This node has no cluster", "no response from "+host+":9094")); !logged {
 		t.Error("the output does not name the missing peers")
@@ -100,10 +100,10 @@ func TestWaitsForPeer(t *testing.T) {
 	c.AwaitMembers(t, 2, 15*time.Second)
 	id := ""
 	if !testkit.Eventually(10*time.Second, 100*time.Millisecond, func() bool { id, _ = n.PutSilence(testkit.NewSilence("a", "b", time.Hour)); return id != "" }) {
-		t.Fatal("the node that waited takes no writes 10 s after its peer came")
+		t.Fatal("the waiting node still rejects writes 10 s after its peer started")
 	}
 	if !testkit.Eventually(2*time.Second, 20*time.Millisecond, func() bool { state, _ := silenceState(first, id); return state == "active" }) {
-		t.Error("its silence is not on the first node")
+		t.Error("the silence created on the waiting node did not reach the first node")
 	}
 }
 
@@ -124,7 +124,7 @@ func TestReloadReachesAllNodes(t *testing.T) {
 			t.Error("the reload failed")
 		}
 	})
-	s.At(4.8, "check everywhere", func() {
+	s.At(4.8, "check all nodes", func() {
 		for _, n := range c.Nodes {
 			if st, err := n.Status(); err != nil || !strings.Contains(st.Config.Original, "repeat_interval: 2h") {
 				t.Errorf("%s does not show the new configuration (%v)", n.Name, err)
@@ -147,13 +147,13 @@ func TestReadYourWrites(t *testing.T) {
 		for _, n := range c.Nodes {
 			id := n.MustSilence(t, testkit.NewSilence("round", fmt.Sprint(round), time.Hour))
 			if state, err := silenceState(n, id); state != "active" {
-				t.Fatalf("%s shows its own silence as %q (%v) at once, want active", n.Name, state, err)
+				t.Fatalf("%s shows the silence that it just created as %q (%v), want active", n.Name, state, err)
 			}
 			if r := n.DeleteSilence(id); r.Code != http.StatusOK {
 				t.Fatalf("DELETE on %s: %v", n.Name, r)
 			}
 			if state, err := silenceState(n, id); state != "expired" {
-				t.Fatalf("%s shows its own silence as %q (%v) after its end, want expired", n.Name, state, err)
+				t.Fatalf("%s shows the silence that it just expired as %q (%v), want expired", n.Name, state, err)
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func startPopulatedNode(t *testing.T) *testkit.Node {
 		groups, err := n.Groups()
 		return err == nil && len(groups) == 1 && len(groups[0].Alerts) == 2
 	}) {
-		t.Fatal("the alerts are in no group")
+		t.Fatal("the two alerts did not form one group")
 	}
 	return n
 }
@@ -46,7 +46,7 @@ func TestKarma(t *testing.T) {
 	t.Parallel()
 	n := startPopulatedNode(t)
 	if v := karmaVersion(t, n); v < "0.22" {
-		t.Errorf("Karma takes it for Alertmanager %q, and wants 0.22.0 or newer", v)
+		t.Errorf("version in alertmanager_build_info = %q, but Karma requires 0.22.0 or newer", v)
 	}
 	var silences []struct {
 		ID, Comment, CreatedBy string
@@ -59,7 +59,7 @@ func TestKarma(t *testing.T) {
 	}
 	karmaGet(t, n, "/api/v2/silences", &silences)
 	if len(silences) != 1 || len(silences[0].Matchers) != 1 || silences[0].ID == "" {
-		t.Fatalf("silences: %+v", silences)
+		t.Fatalf("silences = %+v, want one with an ID and one matcher", silences)
 	}
 	var groups []struct {
 		Labels   map[string]string
@@ -77,7 +77,7 @@ func TestKarma(t *testing.T) {
 	karmaGet(t, n, "/api/v2/alerts/groups", &groups)
 	b := groups[0].Alerts[1]
 	if groups[0].Receiver.Name != "hook" || b.Annotations == nil || b.Status.State != "suppressed" || len(b.Status.SilencedBy) != 1 || b.Status.SilencedBy[0] != silences[0].ID {
-		t.Errorf("groups: %+v", groups)
+		t.Errorf("groups = %+v, want receiver hook and the second alert silenced", groups)
 	}
 
 	// Mimic a browser behind Karma's proxy: the origin differs from the node's, and the start time
@@ -87,15 +87,15 @@ func TestKarma(t *testing.T) {
 		"Sec-Fetch-Mode": {"cors"}, "Accept": {"*/*"}, "Cookie": {"theme=dark"}, "X-Forwarded-For": {"192.0.2.7"},
 	}
 	start := time.Now().UTC().Truncate(time.Minute)
-	const form = "2006-01-02T15:04:05.000Z"
+	const layout = "2006-01-02T15:04:05.000Z"
 	body := fmt.Sprintf(`{"matchers":[{"name":"host","value":"(a|c)","isRegex":true,"isEqual":true}],"startsAt":%q,"endsAt":%q,"createdBy":"me","comment":"ACK! "}`,
-		start.Format(form), start.Add(time.Hour).Format(form))
+		start.Format(layout), start.Add(time.Hour).Format(layout))
 	r := n.Do(http.MethodPost, "/api/v2/silences", body, browser)
-	var made struct{ SilenceID string }
-	if err := json.Unmarshal([]byte(r.Body), &made); err != nil || r.Code != http.StatusOK || !strings.Contains(r.Header.Get("Content-Type"), "application/json") {
+	var created struct{ SilenceID string }
+	if err := json.Unmarshal([]byte(r.Body), &created); err != nil || r.Code != http.StatusOK || !strings.Contains(r.Header.Get("Content-Type"), "application/json") {
 		t.Fatalf("POST of a silence: %v %v", r, r.Header)
 	}
-	if r := n.Do(http.MethodDelete, "/api/v2/silence/"+made.SilenceID, "", browser); r.Code != http.StatusOK {
+	if r := n.Do(http.MethodDelete, "/api/v2/silence/"+created.SilenceID, "", browser); r.Code != http.StatusOK {
 		t.Errorf("DELETE of a silence: %v", r)
 	}
 }
@@ -153,7 +153,7 @@ func TestGrafana(t *testing.T) {
 	grafanaRequest(t, n, http.MethodGet, "/api/v2/status", "", &status)
 	var c amconfig.Config // Grafana parses the configuration in the status
 	if err := yaml.Unmarshal([]byte(*status.Config.Original), &c); err != nil || len(c.Receivers) != 1 {
-		t.Errorf("the configuration is not read: %v\n%s", err, *status.Config.Original)
+		t.Errorf("cannot parse the configuration in the status: %v\n%s", err, *status.Config.Original)
 	}
 
 	var groups models.AlertGroups
@@ -161,12 +161,12 @@ func TestGrafana(t *testing.T) {
 		"": 2, "?filter=host%3D%22a%22&receiver=hook&active&silenced&inhibited": 1, "?silenced=false": 1, "?active=false": 1,
 	} {
 		if grafanaRequest(t, n, http.MethodGet, "/api/v2/alerts/groups"+query, "", &groups); len(groups) != 1 || len(groups[0].Alerts) != want {
-			t.Errorf("groups%s: %+v, want one of %d alerts", query, groups, want)
+			t.Errorf("groups%s: %+v, want one group with %d alerts", query, groups, want)
 		}
 	}
 	var alerts models.GettableAlerts
 	if grafanaRequest(t, n, http.MethodGet, "/api/v2/alerts?filter=alertname%3D~%22x%7Cy%22&silenced=false&unprocessed=true", "", &alerts); len(alerts) != 1 {
-		t.Errorf("alerts: %+v", alerts)
+		t.Errorf("alerts = %+v, want one", alerts)
 	}
 
 	now := time.Now().UTC()
@@ -178,16 +178,16 @@ func TestGrafana(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var made struct{ SilenceID string }
-	grafanaRequest(t, n, http.MethodPost, "/api/v2/silences", string(posted), &made)
-	var one models.GettableSilence
-	grafanaRequest(t, n, http.MethodGet, "/api/v2/silence/"+made.SilenceID, "", &one)
-	if r := n.Do(http.MethodDelete, "/api/v2/silence/"+made.SilenceID, "", nil); r.Code != http.StatusOK {
+	var created struct{ SilenceID string }
+	grafanaRequest(t, n, http.MethodPost, "/api/v2/silences", string(posted), &created)
+	var createdSilence models.GettableSilence
+	grafanaRequest(t, n, http.MethodGet, "/api/v2/silence/"+created.SilenceID, "", &createdSilence)
+	if r := n.Do(http.MethodDelete, "/api/v2/silence/"+created.SilenceID, "", nil); r.Code != http.StatusOK {
 		t.Errorf("DELETE of a silence: %v", r)
 	}
 	var silences models.GettableSilences
-	if grafanaRequest(t, n, http.MethodGet, "/api/v2/silences", "", &silences); len(silences) != 2 || *one.ID != made.SilenceID {
-		t.Errorf("silences: %+v, and one %+v", silences, one)
+	if grafanaRequest(t, n, http.MethodGet, "/api/v2/silences", "", &silences); len(silences) != 2 || *createdSilence.ID != created.SilenceID {
+		t.Errorf("silences = %+v and the new silence = %+v, want two silences and the returned ID", silences, createdSilence)
 	}
 }
 

@@ -8,14 +8,14 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// shortTimeout makes Alertmanager's duplicates, which arrive one and two peer timeouts after the
-// first notification, fall within the test.
-const shortTimeout = "--cluster.peer-timeout=2s"
+// shortPeerTimeout shortens the peer timeout, so that a test runs long enough to see Alertmanager's
+// duplicates. They arrive one and two peer timeouts after the first notification.
+const shortPeerTimeout = "--cluster.peer-timeout=2s"
 
 func TestClusterDeduplication(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{interval: "5s"}), Flags: []string{shortTimeout}}))
+	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{interval: "5s"}), Flags: []string{shortPeerTimeout}}))
 	a := testkit.A("alertname", "once").From(1)
 	g := group("alertname", "once")
 	s.Post(1, a)
@@ -31,7 +31,7 @@ func TestClusterWithShortIntervals(t *testing.T) {
 	// notification after the resolved one.
 	testkit.SkipOracle(t, 0, "notifying once when the group interval is shorter than the peer timeout")
 	hook := testkit.NewSink(t, "hook")
-	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortTimeout}}))
+	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortPeerTimeout}}))
 	a, b := testkit.A("alertname", "once", "n", "a").From(1), testkit.A("alertname", "once", "n", "b").From(3)
 	g := group("alertname", "once")
 	s.Post(1, a)
@@ -50,7 +50,7 @@ func TestClusterVSInstance(t *testing.T) {
 	single, triple := testkit.NewSink(t, "single"), testkit.NewSink(t, "triple")
 	cfg := routing{repeat: "1h", groupBy: "[push]"}
 	node := testkit.StartCluster(t, 1, testkit.NodeOptions{Config: config(single, cfg)})
-	cluster := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(triple, cfg), Flags: []string{shortTimeout}})
+	cluster := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(triple, cfg), Flags: []string{shortPeerTimeout}})
 	s := testkit.NewScenario(t, cluster)
 	for push := 1; push <= 5; push++ {
 		at := float64(push) * 1.2
@@ -61,7 +61,7 @@ func TestClusterVSInstance(t *testing.T) {
 		s.Post(at, alerts...)
 		s.At(at, "post to the single node", func() {
 			for _, a := range alerts {
-				node.Post(t, a.API(s.Zero()))
+				node.Post(t, a.API(s.T0()))
 			}
 		})
 		notified := testkit.Notification{Firing: alerts, Group: group("push", fmt.Sprint(push)), Reason: reason(t, "first notification")}
@@ -100,7 +100,7 @@ func TestClusterGrowsAndAgrees(t *testing.T) {
 	}
 	// A silence created on one node appears on all nodes, and expires on all of them.
 	id := c.Nodes[0].MustSilence(t, testkit.NewSilence("alertname", "x", time.Hour))
-	state := func(want string) {
+	awaitState := func(want string) {
 		t.Helper()
 		for _, n := range c.Nodes {
 			ok := testkit.Eventually(2*time.Second, 20*time.Millisecond, func() bool {
@@ -112,9 +112,9 @@ func TestClusterGrowsAndAgrees(t *testing.T) {
 			}
 		}
 	}
-	state("active")
+	awaitState("active")
 	if r := c.Nodes[2].DeleteSilence(id); r.Code != 200 {
 		t.Errorf("DELETE on another node: %v", r)
 	}
-	state("expired")
+	awaitState("expired")
 }

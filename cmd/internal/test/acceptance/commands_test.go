@@ -16,25 +16,25 @@ func TestReceiverTest(t *testing.T) {
 	hook := testkit.NewSink(t, "hook")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{})})
 	if out := mustRunTocsin(t, "receiver", "test", "hook", "--address", n.Base); !strings.Contains(out, "ok") || !strings.Contains(out, "HTTP 200") {
-		t.Errorf("output: %s", out)
+		t.Errorf("receiver test printed %q, want ok and HTTP 200", out)
 	}
 	got := hook.Accepted()
 	if len(got) != 1 || got[0].Message.Status != "firing" || !strings.Contains(got[0].Message.CommonAnnotations["summary"], "TEST of receiver hook") {
-		t.Errorf("the receiver got %+v", got)
+		t.Errorf("the receiver got %+v, want one firing test notification", got)
 	}
 	mustRunTocsin(t, "receiver", "test", "hook", "--resolved", "--address", n.Base)
 	if got := hook.Accepted(); len(got) != 2 || got[1].Message.Status != "resolved" || got[1].Message.GroupKey != got[0].Message.GroupKey {
-		t.Errorf("the receiver got %+v", got)
+		t.Errorf("the receiver got %+v, want a second, resolved notification for the same group", got)
 	}
 	hook.RespondWith(403)
 	if out, err := runTocsin(t, "receiver", "test", "hook", "--address", n.Base); err == nil || !strings.Contains(out, "FAILED") || !strings.Contains(out, "403") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("receiver test with a 403 response: %v: %s, want a failure that names the status", err, out)
 	}
 	if out := mustRunTocsin(t, "audit", "list", "--action", "receiver.test", "--address", n.Base); strings.Count(out, "receiver.test") != 3 || !strings.Contains(out, "failed") {
-		t.Errorf("the audit has %s", out)
+		t.Errorf("audit log = %s, want three tests, including a failed one", out)
 	}
 	if out := mustRunTocsin(t, "deliveries", "--address", n.Base); strings.Contains(out, "hook") {
-		t.Errorf("the history has %s", out)
+		t.Errorf("deliveries = %s, want no test notifications", out)
 	}
 }
 
@@ -50,9 +50,9 @@ func TestAddressFailover(t *testing.T) {
 	mustRunTocsin(t, "silence", "expire", "alertname=x", "--address", addresses)
 	s, err := n.Silence(id)
 	if err != nil || time.Until(s.EndsAt) < 90*time.Minute {
-		t.Errorf("the silence is %+v, %v", s, err)
+		t.Errorf("extended silence = %+v, %v; want it to end in two hours", s, err)
 	}
 	if out := mustRunTocsin(t, "report", "--address", addresses); !strings.Contains(out, `alertname="y"`) || !strings.Contains(out, "silence.expire") {
-		t.Errorf("the report is\n%s", out)
+		t.Errorf("the report lacks the active silence or the expiry:\n%s", out)
 	}
 }

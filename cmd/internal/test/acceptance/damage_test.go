@@ -13,8 +13,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// noDamage is the reason for skipping these tests on Alertmanager.
-const noDamage = "recovering from damaged files by itself"
+// damageRecovery names the feature whose absence makes these tests skip on Alertmanager.
+const damageRecovery = "recovering from damaged files by itself"
 
 // damage is a way to corrupt a file.
 type damage struct {
@@ -44,18 +44,18 @@ var dataFiles = map[string]string{
 // path.
 func corruptFile(t *testing.T, n *testkit.Node, pattern string, d damage) string {
 	t.Helper()
-	found, err := filepath.Glob(filepath.Join(n.Dir, pattern))
-	if err != nil || len(found) != 1 {
-		t.Fatalf("files %s in the data directory: %q %v, want one", pattern, found, err)
+	paths, err := filepath.Glob(filepath.Join(n.Dir, pattern))
+	if err != nil || len(paths) != 1 {
+		t.Fatalf("files %s in the data directory: %q %v, want one", pattern, paths, err)
 	}
-	data, err := os.ReadFile(found[0])
+	data, err := os.ReadFile(paths[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(found[0], d.corrupt(data), 0o600); err != nil {
+	if err := os.WriteFile(paths[0], d.corrupt(data), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return found[0]
+	return paths[0]
 }
 
 var asideName = regexp.MustCompile(`\bset_aside\w*="?([^\s"]+)`)
@@ -66,12 +66,12 @@ func checkSetAside(t *testing.T, n *testkit.Node, path string) {
 	line, logged := n.Log.Wait(0, testkit.Containing("damaged", "aside"))
 	m := asideName.FindStringSubmatch(line)
 	if !logged || m == nil {
-		t.Errorf("the log does not say that the damaged %s was set aside, and where", filepath.Base(path))
+		t.Errorf("the log does not say where the damaged %s was set aside", filepath.Base(path))
 		return
 	}
 	kept := m[1]
 	if info, err := os.Stat(kept); err != nil {
-		t.Errorf("what was set aside is not there: %v", err)
+		t.Errorf("the set-aside path in the log does not exist: %v", err)
 	} else if info.IsDir() {
 		kept = filepath.Join(kept, filepath.Base(path))
 	}
@@ -84,10 +84,10 @@ func checkSetAside(t *testing.T, n *testkit.Node, path string) {
 // files and keep notifying.
 func TestDamageOnSingleNode(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, noDamage)
-	for what, pattern := range dataFiles {
+	testkit.SkipOracle(t, 0, damageRecovery)
+	for fileName, pattern := range dataFiles {
 		for _, d := range damages {
-			t.Run(what+" "+d.name, func(t *testing.T) {
+			t.Run(fileName+" "+d.name, func(t *testing.T) {
 				t.Parallel()
 				testDamageOnSingleNode(t, pattern, d)
 			})
@@ -115,11 +115,11 @@ func testDamageOnSingleNode(t *testing.T, pattern string, d damage) {
 	// each be rebuilt from the other, and local.db holds neither.
 	var state string
 	var err error
-	back := testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool {
+	restored := testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool {
 		state, err = silenceState(n, id)
 		return state == "active"
 	})
-	if !back {
+	if !restored {
 		t.Errorf("the silence afterwards is %q (%v), want it active", state, err)
 	}
 	n.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
@@ -141,9 +141,9 @@ func testDamageOnSingleNode(t *testing.T, pattern string, d damage) {
 // and become a voter again.
 func TestDamageInCluster(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, noDamage)
-	for what, pattern := range dataFiles {
-		t.Run(what, func(t *testing.T) {
+	testkit.SkipOracle(t, 0, damageRecovery)
+	for fileName, pattern := range dataFiles {
+		t.Run(fileName, func(t *testing.T) {
 			t.Parallel()
 			testDamageInCluster(t, pattern)
 		})
@@ -164,12 +164,12 @@ func testDamageInCluster(t *testing.T, pattern string) {
 	victim.Terminate(t, 10*time.Second)
 	path := corruptFile(t, victim, pattern, damages[0])
 	// The other nodes accept writes meanwhile.
-	late := c.Nodes[1].MustSilence(t, testkit.NewSilence("alertname", "late", time.Hour))
+	lateID := c.Nodes[1].MustSilence(t, testkit.NewSilence("alertname", "late", time.Hour))
 	victim.Restart(t)
 	checkSetAside(t, victim, path)
 	c.AwaitMembers(t, 3, 15*time.Second)
 
-	for _, want := range []string{id, late} {
+	for _, want := range []string{id, lateID} {
 		ok := testkit.Eventually(10*time.Second, 100*time.Millisecond, func() bool {
 			state, _ := silenceState(victim, want)
 			return state == "active"
@@ -182,7 +182,7 @@ func testDamageInCluster(t *testing.T, pattern string) {
 		t.Errorf("POST alerts to the damaged node: %v", r)
 	}
 	if !hook.Await(2, 5*time.Second) {
-		t.Error("no notification of what was posted to the damaged node")
+		t.Error("the alert posted to the damaged node was not notified")
 	}
 	c.AwaitAgreement(t, 5*time.Second)
 	checkVotesAgain(t, c, victim)
@@ -196,22 +196,22 @@ func testDamageInCluster(t *testing.T, pattern string) {
 // cluster.
 func TestFirstNodeLosesItsState(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, noDamage)
+	testkit.SkipOracle(t, 0, damageRecovery)
 	hook := testkit.NewSink(t, "hook")
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
 	id := c.Nodes[1].MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
 	first := c.Nodes[0]
 	first.Terminate(t, 10*time.Second)
-	for _, what := range []string{"state.db", "raft log"} {
-		corruptFile(t, first, dataFiles[what], damages[2])
+	for _, fileName := range []string{"state.db", "raft log"} {
+		corruptFile(t, first, dataFiles[fileName], damages[2])
 	}
 	first.Relaunch(t)
 	first.AwaitServing(t)
-	back := testkit.Eventually(30*time.Second, 200*time.Millisecond, func() bool {
+	restored := testkit.Eventually(30*time.Second, 200*time.Millisecond, func() bool {
 		state, _ := silenceState(first, id)
 		return state == "active"
 	})
-	if !back {
+	if !restored {
 		t.Error("the first node does not show the cluster's silence after 30 s")
 	}
 	if strings.Contains(first.Log.Text(), "Bootstrapped a new cluster") || strings.Contains(first.Log.Text(), "Bootstrapping a new cluster") {
@@ -219,9 +219,9 @@ func TestFirstNodeLosesItsState(t *testing.T) {
 	}
 	c.AwaitMembers(t, 3, 15*time.Second)
 	c.AwaitAgreement(t, 5*time.Second)
-	own := first.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
-	if !testkit.Eventually(3*time.Second, 50*time.Millisecond, func() bool { state, _ := silenceState(c.Nodes[2], own); return state == "active" }) {
-		t.Error("what is written on the first node is not on the others: there are two clusters")
+	newID := first.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
+	if !testkit.Eventually(3*time.Second, 50*time.Millisecond, func() bool { state, _ := silenceState(c.Nodes[2], newID); return state == "active" }) {
+		t.Error("a silence created on the first node did not reach the third node, so there are two clusters")
 	}
 	c.Post(t, testkit.A("alertname", "new").API(time.Now()))
 	time.Sleep(4 * time.Second)
@@ -237,11 +237,11 @@ func checkVotesAgain(t *testing.T, c *testkit.Cluster, recovered *testkit.Node) 
 	c.AwaitVoters(t, 3, 5*time.Second)
 	c.Nodes[1].Kill()
 	ok := testkit.Eventually(15*time.Second, 200*time.Millisecond, func() bool {
-		agreed, _ := recovered.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour))
-		return agreed
+		committed, _ := recovered.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour))
+		return committed
 	})
 	if !ok {
-		t.Error("with another node killed, the recovered one takes no writes for 15 s: it does not count as a voter")
+		t.Error("no write was committed within 15 s of killing another node, so the recovered node is not voting")
 	}
 }
 
@@ -249,12 +249,12 @@ func checkVotesAgain(t *testing.T, c *testkit.Cluster, recovered *testkit.Node) 
 // mismatch, and no state may cross over.
 func TestForeignDataDir(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "knowing its cluster")
+	testkit.SkipOracle(t, 0, "cluster IDs")
 	cfg := config(testkit.NewSink(t, "hook"), routing{})
 	home := testkit.StartNode(t, testkit.NodeOptions{Name: "home", Config: cfg})
 	outsider := testkit.StartNode(t, testkit.NodeOptions{Name: "outsider", Config: cfg})
-	mine := home.MustSilence(t, testkit.NewSilence("a", "home", time.Hour))
-	theirs := outsider.MustSilence(t, testkit.NewSilence("a", "outsider", time.Hour))
+	homeSilence := home.MustSilence(t, testkit.NewSilence("a", "home", time.Hour))
+	outsiderSilence := outsider.MustSilence(t, testkit.NewSilence("a", "outsider", time.Hour))
 	outsider.Terminate(t, 10*time.Second)
 	outsider.Relaunch(t, "--cluster.peer="+home.Peer)
 
@@ -262,19 +262,19 @@ func TestForeignDataDir(t *testing.T) {
 		t.Error("the outsider does not say that the peer belongs to another cluster")
 	}
 	if code, ended := outsider.Wait(2 * time.Second); ended && code != 1 {
-		t.Errorf("the outsider ended with exit code %d", code)
+		t.Errorf("the outsider exited with code %d, want 1", code)
 	}
 	st, err := home.Status()
 	if err != nil || len(st.Cluster.Peers) != 1 {
 		t.Errorf("the cluster lists %v (%v), want itself only", st.Cluster.Peers, err)
 	}
-	if _, err := home.Silence(theirs); err == nil {
-		t.Error("a silence of the outsider came into the cluster")
+	if _, err := home.Silence(outsiderSilence); err == nil {
+		t.Error("the outsider's silence leaked into the cluster")
 	}
 	if outsider.Running() {
 		outsider.AwaitServing(t)
-		if _, err := outsider.Silence(mine); err == nil {
-			t.Error("a silence of the cluster came to the outsider")
+		if _, err := outsider.Silence(homeSilence); err == nil {
+			t.Error("the cluster's silence leaked to the outsider")
 		}
 	}
 	home.MustSilence(t, testkit.NewSilence("a", "still", time.Hour))
@@ -284,22 +284,22 @@ func TestForeignDataDir(t *testing.T) {
 // version and leave the file unchanged.
 func TestDataOfNewerVersion(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "versions of its files")
+	testkit.SkipOracle(t, 0, "schema versions")
 	for _, name := range []string{"state.db", "local.db"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 			n.Terminate(t, 10*time.Second)
 			// The version is stored as four bytes after its key.
-			written := []byte("schema\x00\x00\x00")
+			versionPrefix := []byte("schema\x00\x00\x00")
 			var newer []byte
 			path := corruptFile(t, n, name, damage{"newer", func(data []byte) []byte {
-				if !bytes.Contains(data, written) {
-					t.Fatalf("%s does not hold the version of its layout where it did", name)
+				if !bytes.Contains(data, versionPrefix) {
+					t.Fatalf("%s has no schema version in the expected format: update this test", name)
 				}
-				for at := bytes.Index(data, written); at >= 0; {
-					data[at+len(written)] = 99
-					next := bytes.Index(data[at+1:], written)
+				for at := bytes.Index(data, versionPrefix); at >= 0; {
+					data[at+len(versionPrefix)] = 99
+					next := bytes.Index(data[at+1:], versionPrefix)
 					if next < 0 {
 						break
 					}
@@ -311,7 +311,7 @@ func TestDataOfNewerVersion(t *testing.T) {
 			n.Relaunch(t)
 			checkExitsWithError(t, n.Process)
 			if !testkit.Containing(name, "newer version")(n.Log.Text()) {
-				t.Errorf("the output does not say that %s is of a newer version", name)
+				t.Errorf("the output does not say that %s was written by a newer version", name)
 			}
 			if after, err := os.ReadFile(path); err != nil || !bytes.Equal(after, newer) {
 				t.Errorf("%s was changed (%v)", name, err)

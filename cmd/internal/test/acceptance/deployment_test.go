@@ -13,10 +13,10 @@ import (
 	"tocsin/cmd/tocsin/docs"
 )
 
-// deployment runs the examples of a help topic. An example begins with "# FILE in CLUSTER" or "# on
-// MACHINE". Examples are used verbatim, except that machines become loopback addresses, receivers
-// become sinks, group timers become one second, and `tocsin install` starts processes without
-// systemd.
+// deployment runs the examples of a help topic. Each example begins with a comment line, either "#
+// FILE in CLUSTER" or "# on MACHINE". Examples are used verbatim, except that machines become
+// loopback addresses, receivers become sinks, group timers become one second, and `tocsin install`
+// starts processes without systemd.
 type deployment struct {
 	t        *testing.T
 	dir      string
@@ -48,11 +48,11 @@ func newDeployment(t *testing.T) *deployment {
 func followTopic(t *testing.T, topic string, changes ...string) *deployment {
 	t.Helper()
 	d := newDeployment(t)
-	page, err := docs.Find(topic)
+	helpTopic, err := docs.Find(topic)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range example.FindAllStringSubmatch(strings.NewReplacer(changes...).Replace(page.Text), -1) {
+	for _, m := range example.FindAllStringSubmatch(strings.NewReplacer(changes...).Replace(helpTopic.Text), -1) {
 		file, where, text := m[1], m[2], strings.ReplaceAll("\n"+m[3], "\n    ", "\n")[1:]
 		for place := range strings.SplitSeq(where, " and ") {
 			if file != "" {
@@ -179,10 +179,10 @@ func (d *deployment) install(machines []string) {
 	d.clusters[clusterOf(machines[0])] = c
 }
 
-func (d *deployment) await(what string, holds func() bool) {
+func (d *deployment) await(what string, condition func() bool) {
 	d.t.Helper()
-	if !testkit.Eventually(waitTimeout, 50*time.Millisecond, holds) {
-		d.t.Fatalf("not within %v: %s", waitTimeout, what)
+	if !testkit.Eventually(waitTimeout, 50*time.Millisecond, condition) {
+		d.t.Fatalf("timed out after %v waiting until %s", waitTimeout, what)
 	}
 }
 
@@ -196,7 +196,8 @@ func (d *deployment) messages(receiver, name, status string) (all []*testkit.Mes
 	return all
 }
 
-// awaitNotification waits for the first such notification and returns it.
+// awaitNotification waits until receiver has accepted a notification with the given alertname and
+// status, and returns the first one.
 func (d *deployment) awaitNotification(receiver, name, status string) *testkit.Message {
 	d.t.Helper()
 	d.await(receiver+" is notified that "+name+" is "+status, func() bool { return len(d.messages(receiver, name, status)) > 0 })
@@ -216,5 +217,5 @@ func resolvedAlert(name string, labels ...string) testkit.APIAlert {
 
 func (d *deployment) awaitView(machine, path, text string) {
 	d.t.Helper()
-	d.await("the page "+path+" has "+text, func() bool { return strings.Contains(d.nodes[machine].Get(path).Body, text) })
+	d.await("the page "+path+" contains "+text, func() bool { return strings.Contains(d.nodes[machine].Get(path).Body, text) })
 }

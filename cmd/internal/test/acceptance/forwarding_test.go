@@ -13,10 +13,10 @@ func TestHelpForwarding(t *testing.T) {
 	t.Parallel()
 	d := followTopic(t, "forwarding")
 	d.awaitNotification("oncall", "DiskFilling", "firing")
-	here, there := d.awaitNotification("oncall", "DatabaseDown", "firing").Alerts[0], d.awaitNotification("noc", "DatabaseDown", "firing").Alerts[0]
-	here.Labels["region"] = "eu"
-	if !maps.Equal(here.Labels, there.Labels) || len(there.Annotations) > 0 {
-		t.Errorf("%+v arrived as %+v", here, there)
+	original, forwarded := d.awaitNotification("oncall", "DatabaseDown", "firing").Alerts[0], d.awaitNotification("noc", "DatabaseDown", "firing").Alerts[0]
+	original.Labels["region"] = "eu"
+	if !maps.Equal(original.Labels, forwarded.Labels) || len(forwarded.Annotations) > 0 {
+		t.Errorf("forwarded %+v, but the target has %+v; want the same labels and no annotations", original, forwarded)
 	}
 	d.awaitOutput("eu2", "tocsin why DatabaseDown", "Forwarded to global again")
 	d.awaitOutput("eu2", "tocsin doctor --all", "all forwarding targets accept alerts")
@@ -36,7 +36,7 @@ func TestHelpFederation(t *testing.T) {
 	d := followTopic(t, "federation")
 	d.awaitNotification("oncall", "CheckoutDown", "firing")
 	d.awaitNotification("support", "CheckoutDown", "firing")
-	d.await("the metric shows the post", func() bool {
+	d.await("the metric shows a successful forward", func() bool {
 		at, _ := d.nodes["shop1"].Metric(`tocsin_forward_last_success_timestamp_seconds{receiver="central"}`)
 		return at > 0
 	})
@@ -61,7 +61,8 @@ func (d *deployment) awaitAlerts(machine string, want int) (alerts []testkit.API
 	return alerts
 }
 
-// The target is down at first, and the alerts do not fit into one request.
+// TestForwardToAlertmanager forwards to an Alertmanager that is down at first. There are more
+// alerts than fit into one request.
 func TestForwardToAlertmanager(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
@@ -80,9 +81,9 @@ func TestForwardToAlertmanager(t *testing.T) {
 	o := d.options("am1")
 	o.Program = testkit.NeedTool(t, "prometheus-alertmanager")
 	d.nodes["am1"] = testkit.StartNode(t, o)
-	here, there := d.awaitAlerts("eu1", 300)[0], d.awaitAlerts("am1", 300)[0]
-	if !there.StartsAt.Equal(*here.StartsAt) || there.GeneratorURL != here.GeneratorURL || there.Annotations["summary"] != "it is down" {
-		t.Errorf("%+v arrived as %+v", here, there)
+	original, forwarded := d.awaitAlerts("eu1", 300)[0], d.awaitAlerts("am1", 300)[0]
+	if !forwarded.StartsAt.Equal(*original.StartsAt) || forwarded.GeneratorURL != original.GeneratorURL || forwarded.Annotations["summary"] != "it is down" {
+		t.Errorf("forwarded %+v, but the target has %+v; want the same start, URL and summary", original, forwarded)
 	}
 	d.awaitOutput("eu1", "tocsin doctor --all", "all forwarding targets accept alerts")
 	for i := range 299 {
@@ -103,7 +104,7 @@ func TestForwardingLoop(t *testing.T) {
 	d.awaitAlerts("c1", 1)
 	d.awaitOutput("a1", "tocsin doctor", "forwarded alerts came back")
 	if a := d.awaitAlerts("a1", 1)[0]; len(a.Annotations) > 0 {
-		t.Errorf("the alert was replaced by its copy: %+v", a)
+		t.Errorf("the alert was replaced by its forwarded copy: %+v", a)
 	}
 	d.write("a", "tocsin.yml", "receivers: {next: {forward: {to: ['http://b1:9093'], labels: {site: a}}}}")
 	d.awaitOutput("a1", "tocsin config plan /etc/tocsin/alertmanager.yml", "1 alert would be forwarded to next")

@@ -58,10 +58,10 @@ func fillDisk(t *testing.T, dir string) string {
 // degraded, reject replicated writes, and recover once there is space again.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "saying that the disk is full")
+	testkit.SkipOracle(t, 0, "reporting a full disk")
 	hook := testkit.NewSink(t, "hook")
 	n, disk := startOnSmallDisk(t, config(hook, routing{wait: "100ms"}))
-	before := n.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
+	silenceID := n.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
 	notify := func(name string, limit time.Duration) {
 		t.Helper()
 		notified := len(hook.Accepted())
@@ -79,9 +79,9 @@ func TestFullDisk(t *testing.T) {
 
 	var last testkit.Response
 	full := testkit.Eventually(20*time.Second, 5*time.Millisecond, func() bool {
-		agreed := false
-		agreed, last = n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour))
-		return !agreed
+		committed := false
+		committed, last = n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour))
+		return !committed
 	})
 	if !full || last.Code != 200 && last.Code != 503 {
 		t.Errorf("a write while the disk is full: %v, want 503 or an emergency silence", last)
@@ -94,19 +94,19 @@ func TestFullDisk(t *testing.T) {
 	}
 	notify("while full", 15*time.Second)
 	notify("still full", 15*time.Second)
-	if state, err := silenceState(n, before); state != "active" {
-		t.Errorf("the silence from before is %q (%v), want it readable and active", state, err)
+	if state, err := silenceState(n, silenceID); state != "active" {
+		t.Errorf("the silence created before the disk filled up is %q (%v), want it readable and active", state, err)
 	}
 
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
 	healed := testkit.Eventually(60*time.Second, 200*time.Millisecond, func() bool {
-		agreed, _ := n.PutReplicatedSilence(testkit.NewSilence("a", "c", time.Hour))
-		return agreed
+		committed, _ := n.PutReplicatedSilence(testkit.NewSilence("a", "c", time.Hour))
+		return committed
 	})
 	if !healed || !n.Running() {
-		t.Fatalf("60 s after there is space again writes are still rejected (running: %v)", n.Running())
+		t.Fatalf("writes are still rejected 60 s after space was freed (running: %v)", n.Running())
 	}
 	notify("after", 5*time.Second)
 	if v, ok := n.Metric("tocsin_degraded"); !ok || v != 0 {

@@ -64,8 +64,8 @@ func TestRepeat(t *testing.T) {
 
 	s.Post(1, a)
 	notified := testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "again"), Key: `{}:{alertname="again"}`}
-	for i, why := range []string{"first notification", "repeat interval elapsed", "repeat interval elapsed"} {
-		notified.Reason = reason(t, why)
+	for i, wantReason := range []string{"first notification", "repeat interval elapsed", "repeat interval elapsed"} {
+		notified.Reason = reason(t, wantReason)
 		s.Want(hook, float64(2+2*i), float64(2+2*i)+slack, notified)
 	}
 	s.Post(6.3, a.To(6.3))
@@ -93,7 +93,7 @@ func TestRetry(t *testing.T) {
 	if len(tries) < 3 {
 		t.Errorf("the failing receiver was called %d times in all, want at least 3", len(tries))
 	}
-	if first := tries[0].At.Sub(s.Zero()).Seconds(); first < 2 || first > 2+slack {
+	if first := tries[0].At.Sub(s.T0()).Seconds(); first < 2 || first > 2+slack {
 		t.Errorf("the failing receiver was first called at %.3f s, want 2 to %v", first, 2+slack)
 	}
 	if testkit.UnderTest(t).Oracle {
@@ -141,7 +141,7 @@ func TestWebhookTimeout(t *testing.T) {
 	s.Want(hook, 3, 5, testkit.Notification{Firing: []testkit.Alert{a}, Group: group("alertname", "slow")})
 	s.Run(7)
 	if n := len(hook.Arrivals()); n != 2 {
-		t.Errorf("the receiver was called %d times, want 2: one that timed out, one that arrived", n)
+		t.Errorf("the receiver was called %d times, want 2 (a timeout and a retry)", n)
 	}
 }
 

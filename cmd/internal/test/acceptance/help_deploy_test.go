@@ -14,7 +14,8 @@ func TestHelpDeploy(t *testing.T) {
 	d.awaitNotification("oncall", "DatabaseDown", "firing")
 }
 
-// The simulation covers the latency between sites.
+// TestHelpThreeSites checks that the cluster keeps notifying after losing two of five nodes. It
+// adds no latency between the sites, because the simulation covers that.
 func TestHelpThreeSites(t *testing.T) {
 	t.Parallel()
 	d := followTopic(t, "three-sites")
@@ -30,17 +31,17 @@ func TestHelpThreeSites(t *testing.T) {
 func TestHelpTwoSites(t *testing.T) {
 	t.Parallel()
 	d := followTopic(t, "two-sites", "after: 1m", "after: 10s")
-	from := func(cluster, status string, a testkit.APIAlert) {
+	checkSentBy := func(cluster, status string, a testkit.APIAlert) {
 		t.Helper()
 		d.clusters["eu"].Post(t, a)
 		d.clusters["us"].Post(t, a)
 		if m := d.awaitNotification("oncall", a.Labels["alertname"], status); !strings.HasPrefix(m.ExternalURL, "http://"+cluster) {
-			t.Errorf("%v came from %s, want %s", m, m.ExternalURL, cluster)
+			t.Errorf("%v was sent by %s, want %s", m, m.ExternalURL, cluster)
 		}
 	}
 	d.awaitOutput("us1", "tocsin doctor --all", "eu is connected, and has the same routes and receivers")
-	from("eu", "firing", firingAlert("Before", "region", "eu"))
-	from("us", "firing", firingAlert("West", "region", "us"))
+	checkSentBy("eu", "firing", firingAlert("Before", "region", "eu"))
+	checkSentBy("us", "firing", firingAlert("West", "region", "us"))
 	d.awaitOutput("us2", "tocsin why Before", "Webhook notified by partner eu")
 	d.awaitOutput("us2", "tocsin status", "Partner eu is connected; groups left to it: 1")
 	d.mustRun("eu1", "tocsin silence add Quiet -d 1h -c maintenance")
@@ -50,12 +51,12 @@ func TestHelpTwoSites(t *testing.T) {
 		n.Kill()
 	}
 	d.clusters["us"].Post(t, firingAlert("Quiet", "region", "eu"))
-	from("us", "firing", firingAlert("During", "region", "eu"))
+	checkSentBy("us", "firing", firingAlert("During", "region", "eu"))
 	d.await("the Cluster page shows the takeover", func() bool {
 		return strings.Contains(d.nodes["us3"].Get("/cluster").Body, "groups taken over from it: 3")
 	})
 	if taken, _ := d.nodes["us3"].Metric("tocsin_partner_taken_over"); taken != 1 {
-		t.Errorf("tocsin_partner_taken_over is %v", taken)
+		t.Errorf("tocsin_partner_taken_over = %v, want 1", taken)
 	}
 
 	for _, n := range d.clusters["eu"].Nodes {
@@ -68,8 +69,8 @@ func TestHelpTwoSites(t *testing.T) {
 	for _, n := range d.clusters["us"].Nodes {
 		d.awaitOutput(n.Name, "tocsin status", "eu is connected")
 	}
-	from("eu", "resolved", resolvedAlert("During", "region", "eu"))
+	checkSentBy("eu", "resolved", resolvedAlert("During", "region", "eu"))
 	if got := d.sinks["oncall"].Accepted(); len(got) != 4 {
-		t.Errorf("%d messages, want 4: %v", len(got), got)
+		t.Errorf("%d notifications, want 4: %v", len(got), got)
 	}
 }

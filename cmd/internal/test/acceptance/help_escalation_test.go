@@ -21,9 +21,9 @@ func TestHelpEscalation(t *testing.T) {
 	d.write("node", "tocsin.yml", "receivers: {oncall: {escalate: [{after: 1s, to: leads}], fallback: {after: 2s, to: sms}}}")
 	d.awaitOutput("node2", "tocsin config plan /etc/tocsin/alertmanager.yml", "leads would be notified at once of groups that nobody has acknowledged: 1")
 	d.nodes["node1"].Kill()
-	d.await("the two others take the configuration", func() bool { return d.nodes["node2"].HTTPReload().Code == http.StatusOK })
+	d.await("the two remaining nodes accept the configuration", func() bool { return d.nodes["node2"].HTTPReload().Code == http.StatusOK })
 	if m := d.awaitNotification("leads", "Ignored", "firing"); m.CommonAnnotations["escalation"] == "" {
-		t.Errorf("the message does not say why: %+v", m)
+		t.Errorf("the notification has no escalation annotation: %+v", m)
 	}
 	d.awaitOutput("node3", "tocsin why Ignored", "Webhook of receiver leads notified")
 
@@ -33,11 +33,12 @@ func TestHelpEscalation(t *testing.T) {
 	d.awaitNotification("sms", "Refused", "firing")
 	d.awaitNotification("leads", "Ignored", "resolved")
 	if acked, ignored := d.messages("leads", "DiskFull", "firing"), d.messages("leads", "Ignored", "firing"); len(acked) > 0 || len(ignored) > 1 {
-		t.Errorf("leads got %v of what was acknowledged, and %v of what was not", acked, ignored)
+		t.Errorf("leads got %v for the acknowledged alert and %v for the ignored alert, want none and one", acked, ignored)
 	}
 }
 
-// The rate limit applies to the whole cluster, even if a node dies during the storm.
+// TestHelpLimit checks that the rate limit applies to the whole cluster, even if a node dies during
+// an alert storm.
 func TestHelpLimit(t *testing.T) {
 	t.Parallel()
 	d := followTopic(t, "escalation")
@@ -54,7 +55,7 @@ func TestHelpLimit(t *testing.T) {
 	d.nodes["node1"].Kill()
 	c.Post(t, firingAlert("Down", "severity", "critical"))
 	d.awaitNotification("oncall", "Down", "firing")
-	d.await("71 groups wait: DiskFull and 29 others were sent", func() bool {
+	d.await("the limit holds back 71 groups (30 were sent, including DiskFull)", func() bool {
 		held, _ := d.nodes["node3"].Metric("tocsin_held_by_limit")
 		return held == 71
 	})

@@ -26,16 +26,16 @@ alerting: {alertmanagers: [{static_configs: [{targets: ["node1:9093", "node2:909
 	d.nodes["node1"].Kill()
 	source.Kill()
 	if m := d.awaitNotification("oncall", "HeartbeatLost", "firing"); m.CommonLabels["cluster"] != "eu" || !strings.Contains(m.CommonAnnotations["description"], " from http://") {
-		t.Errorf("the notification is %+v", m)
+		t.Errorf("notification = %+v, want cluster=eu and the source's URL in the description", m)
 	}
 	d.awaitOutput("node2", "tocsin status", "no pings are sent to snitch")
 	d.awaitView("node3", "/cluster", `class="bad">lost`)
 	pings := len(d.sinks["snitch"].Accepted())
 	d.mustRun("node3", "tocsin heartbeat forget prometheus cluster=eu")
 	d.awaitNotification("oncall", "HeartbeatLost", "resolved")
-	d.await("pings go on", func() bool { return len(d.sinks["snitch"].Accepted()) > pings })
+	d.await("pings resume", func() bool { return len(d.sinks["snitch"].Accepted()) > pings })
 	d.awaitOutput("node2", "tocsin audit list", "heartbeat.forget")
 	if out, _ := d.run("node2", "tocsin deliveries; tocsin alert query -A"); strings.Contains(out, "TocsinPing") || strings.Contains(out, "__heartbeat__") {
-		t.Errorf("pings or beats are listed:\n%s", out)
+		t.Errorf("pings or heartbeats appear among the deliveries or alerts:\n%s", out)
 	}
 }

@@ -59,12 +59,12 @@ func putFile(t *testing.T, dir, name, text string) string {
 	return path
 }
 
-// checkCommand runs a command against n, checks whether it succeeds and that its output contains
-// each of want, and returns the output.
-func checkCommand(t *testing.T, n *testkit.Node, succeeds bool, command string, want ...string) string {
+// checkCommand runs a command against n and returns its output. The command must succeed if
+// wantSuccess is true and fail otherwise, and its output must contain each string in want.
+func checkCommand(t *testing.T, n *testkit.Node, wantSuccess bool, command string, want ...string) string {
 	t.Helper()
 	out, err := runTocsin(t, append(strings.Fields(command), "--address", n.Base)...)
-	if (err == nil) != succeeds || !testkit.Containing(want...)(out) {
+	if (err == nil) != wantSuccess || !testkit.Containing(want...)(out) {
 		t.Fatalf("%s at %s: %v, want %q in:\n%s", command, n.Name, err, want, out)
 	}
 	return out
@@ -74,9 +74,9 @@ func checkCommand(t *testing.T, n *testkit.Node, succeeds bool, command string, 
 func awaitRev(t *testing.T, c *testkit.Cluster, rev float64) {
 	t.Helper()
 	for _, n := range c.Running() {
-		var runs float64
-		if !testkit.Eventually(30*time.Second, 20*time.Millisecond, func() bool { runs, _ = n.Metric("tocsin_config_rev"); return runs == rev }) {
-			t.Fatalf("%s runs version %v, want %v", n.Name, runs, rev)
+		var gotRev float64
+		if !testkit.Eventually(30*time.Second, 20*time.Millisecond, func() bool { gotRev, _ = n.Metric("tocsin_config_rev"); return gotRev == rev }) {
+			t.Fatalf("%s runs version %v, want %v", n.Name, gotRev, rev)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func leaderOf(t *testing.T, c *testkit.Cluster) *testkit.Node {
 	}
 	var i int
 	if !testkit.Eventually(time.Minute, 20*time.Millisecond, func() bool { i = slices.IndexFunc(c.Nodes, leads); return i >= 0 }) {
-		t.Fatal("no node leads")
+		t.Fatal("no node is the leader")
 	}
 	return c.Nodes[i]
 }
@@ -137,9 +137,9 @@ func checkExitsWithError(t *testing.T, p *testkit.Process) {
 	code, ok := p.Wait(10 * time.Second)
 	switch {
 	case !ok:
-		t.Errorf("%s still runs after 10 s, want an end with exit code 1", p.Name)
+		t.Errorf("%s still runs after 10 s, want it to exit with code 1", p.Name)
 	case code != 1:
-		t.Errorf("%s ended with exit code %d, want 1", p.Name, code)
+		t.Errorf("%s exited with code %d, want 1", p.Name, code)
 	}
 	if text := p.Log.Text(); strings.Contains(text, "panic:") || strings.Contains(text, "goroutine 1 [") {
 		t.Errorf("%s crashed: %s", p.Name, text)

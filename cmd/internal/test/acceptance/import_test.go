@@ -17,15 +17,15 @@ func TestImportContinuesNotifications(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "importing")
 	const repeat = 10 * time.Second
-	old := testkit.NeedTool(t, "prometheus-alertmanager")
+	alertmanagerPath := testkit.NeedTool(t, "prometheus-alertmanager")
 	hook := testkit.NewSink(t, "hook")
 	o := testkit.NodeOptions{
-		Name: "alertmanager", Dir: t.TempDir(), Program: old,
+		Name: "alertmanager", Dir: t.TempDir(), Program: alertmanagerPath,
 		Config: config(hook, routing{wait: "100ms", repeat: repeat.String()}),
 	}
 	am := testkit.StartNode(t, o)
-	still, over := testkit.A("alertname", "still").API(time.Now()), testkit.A("alertname", "over").API(time.Now())
-	am.PostAlerts(still, over)
+	stillFiring, resolving := testkit.A("alertname", "still").API(time.Now()), testkit.A("alertname", "over").API(time.Now())
+	am.PostAlerts(stillFiring, resolving)
 	if !hook.Await(2, 5*time.Second) {
 		t.Fatal("the Alertmanager did not notify")
 	}
@@ -36,28 +36,28 @@ func TestImportContinuesNotifications(t *testing.T) {
 	o.Name, o.Program = "node", ""
 	n := testkit.StartNode(t, o)
 	ended := time.Now()
-	over.EndsAt = &ended
-	n.PostAlerts(still, over)
+	resolving.EndsAt = &ended
+	n.PostAlerts(stillFiring, resolving)
 	if !hook.Await(3, 5*time.Second) {
-		t.Fatal("what ended meanwhile was not notified")
+		t.Fatal("the alert that resolved during the switch was not notified")
 	}
 	if m := hook.Accepted()[2].Message; m.GroupLabels["alertname"] != "over" || m.Status != "resolved" {
-		t.Errorf("the first message after the change was %s of %v, want the end of the one that ended", m.Status, m.GroupLabels)
+		t.Errorf("first notification after the switch: %s for %v, want resolved for alertname=over", m.Status, m.GroupLabels)
 	}
 	if !hook.Await(4, repeat+5*time.Second) {
-		t.Fatal("what still fires was not repeated")
+		t.Fatal("the notification of the firing alert was not repeated")
 	}
 	all := hook.Accepted()
 	if m := all[3].Message; m.GroupLabels["alertname"] != "still" || m.Status != "firing" {
-		t.Errorf("then came %s of %v, want the repetition of what still fires", m.Status, m.GroupLabels)
+		t.Errorf("second notification after the switch: %s for %v, want firing for alertname=still", m.Status, m.GroupLabels)
 	}
 	if after := all[3].At.Sub(notified); after < repeat-time.Second || after > repeat+4*time.Second {
-		t.Errorf("it was repeated %v after the Alertmanager had sent it, want about %v", after, repeat)
+		t.Errorf("the notification was repeated %v after Alertmanager sent it, want about %v", after, repeat)
 	}
 	// A restart does not import again.
 	n.Terminate(t, 10*time.Second)
-	again := testkit.StartNode(t, o)
-	again.PostAlerts(still)
+	restarted := testkit.StartNode(t, o)
+	restarted.PostAlerts(stillFiring)
 	time.Sleep(3 * time.Second)
 	if got := len(hook.Accepted()); got != 4 {
 		t.Errorf("after a restart the receiver has %d messages, want 4", got)
@@ -65,7 +65,7 @@ func TestImportContinuesNotifications(t *testing.T) {
 }
 
 // awaitLogged waits until Alertmanager's notification log has the first notification of each named
-// alert. A group's second flush implies that.
+// alert. It waits for the group's second flush, which starts only after the first is logged.
 func awaitLogged(t *testing.T, am *testkit.Node, names ...string) {
 	t.Helper()
 	for _, name := range names {
@@ -79,7 +79,7 @@ func awaitLogged(t *testing.T, am *testkit.Node, names ...string) {
 // TestMigrateCheck inspects a running Alertmanager, given only its address and configuration file.
 func TestMigrateCheck(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "looking at Alertmanagers")
+	testkit.SkipOracle(t, 0, "tocsin migrate check")
 	hook := testkit.NewSink(t, "hook")
 	am := testkit.StartNode(t, testkit.NodeOptions{
 		Name: "alertmanager", Dir: t.TempDir(), Config: config(hook, routing{}), Program: testkit.NeedTool(t, "prometheus-alertmanager"),
@@ -89,7 +89,7 @@ func TestMigrateCheck(t *testing.T) {
 	argv := testkit.UnderTest(t).Tool("migrate", "check", "--url", am.Base, "--config", filepath.Join(am.Dir, "config.yml"))
 	out, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).CombinedOutput()
 	if err != nil {
-		t.Errorf("it ended with %v, but there is nothing to do\n%s", err, out)
+		t.Errorf("migrate check: %v, want success\n%s", err, out)
 	}
 	for _, want := range []string{"found Alertmanager 0.", "from its /debug/pprof/cmdline", "active or pending silences: 1", "--cluster.peer (this one has 1)", "the configuration is valid"} {
 		if !strings.Contains(string(out), want) {
@@ -103,9 +103,9 @@ func TestMigrateCheck(t *testing.T) {
 func TestImportsAlertmanagerData(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "importing")
-	old := testkit.NeedTool(t, "prometheus-alertmanager")
+	alertmanagerPath := testkit.NeedTool(t, "prometheus-alertmanager")
 	hook := testkit.NewSink(t, "hook")
-	o := testkit.NodeOptions{Name: "alertmanager", Dir: t.TempDir(), Config: config(hook, routing{wait: "100ms"}), Program: old}
+	o := testkit.NodeOptions{Name: "alertmanager", Dir: t.TempDir(), Config: config(hook, routing{wait: "100ms"}), Program: alertmanagerPath}
 	am := testkit.StartNode(t, o)
 	id := am.MustSilence(t, testkit.NewSilence("alertname", "muted", time.Hour))
 	notified, muted := testkit.A("alertname", "old").API(time.Now()), testkit.A("alertname", "muted").API(time.Now())
@@ -119,7 +119,7 @@ func TestImportsAlertmanagerData(t *testing.T) {
 	o.Name, o.Program = "node", ""
 	n := testkit.StartNode(t, o)
 	if state, err := silenceState(n, id); state != "active" {
-		t.Errorf("the Alertmanager's silence is %q (%v), want it active under its ID", state, err)
+		t.Errorf("the Alertmanager's silence is %q (%v), want it active with the same ID", state, err)
 	}
 	n.PostAlerts(notified, muted, testkit.A("alertname", "new").API(time.Now()))
 	time.Sleep(3 * time.Second)

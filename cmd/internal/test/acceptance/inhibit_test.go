@@ -16,7 +16,7 @@ const inhibition = `inhibit_rules:
 func TestInhibiting(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	s := singleNode(t, config(hook, routing{groupBy: "[]", more: inhibition}))
+	s := singleNode(t, config(hook, routing{groupBy: "[]", extraSections: inhibition}))
 	target := testkit.A("alertname", "slow", "severity", "warning", "service", "a").From(1)
 	other := testkit.A("alertname", "slow", "severity", "warning", "service", "b").From(1)
 	source := testkit.A("alertname", "down", "severity", "critical", "service", "a").From(2.3)
@@ -38,7 +38,7 @@ func TestInhibiting(t *testing.T) {
 func TestAlwaysInhibiting(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	s := singleNode(t, config(hook, routing{groupBy: "[]", more: inhibition}))
+	s := singleNode(t, config(hook, routing{groupBy: "[]", extraSections: inhibition}))
 	target := testkit.A("alertname", "slow", "severity", "warning", "service", "a").From(1)
 	source := testkit.A("alertname", "down", "severity", "critical", "service", "a").From(1)
 
@@ -58,10 +58,10 @@ func TestEmptyInhibitionRule(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 28, "surviving an empty inhibition rule")
 	hook := testkit.NewSink(t, "hook")
-	s := singleNode(t, config(hook, routing{groupBy: "[]", more: "inhibit_rules:\n-\n- {}\n"}))
+	s := singleNode(t, config(hook, routing{groupBy: "[]", extraSections: "inhibit_rules:\n-\n- {}\n"}))
 	a, b := testkit.A("alertname", "a").From(1), testkit.A("alertname", "b").From(1)
-	// A rule that matches everything has every alert on both sides, and such alerts do not inhibit
-	// one another.
+	// With a rule that matches everything, every alert is both a source and a target. Such alerts
+	// do not inhibit one another.
 	s.Post(1, a, b)
 	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a, b}})
 	s.Run(4)
@@ -70,18 +70,18 @@ func TestEmptyInhibitionRule(t *testing.T) {
 func TestSelfInhibition(t *testing.T) {
 	t.Parallel()
 	hook := testkit.NewSink(t, "hook")
-	// Alerts that match both sides do not mute one another. An alert that matches only the source
-	// side mutes them all.
-	s := singleNode(t, config(hook, routing{groupBy: "[]", more: `inhibit_rules:
+	// Alerts that match both the source and the target matchers do not mute one another. An alert
+	// that matches only the source matchers mutes them all.
+	s := singleNode(t, config(hook, routing{groupBy: "[]", extraSections: `inhibit_rules:
 - source_matchers: ['mute=~".+"']
   target_matchers: ['kind="t"']
 `}))
 	a := testkit.A("alertname", "a", "kind", "t", "mute", "1").From(1)
 	b := testkit.A("alertname", "b", "kind", "t", "mute", "1").From(1)
-	strong := testkit.A("alertname", "c", "kind", "s", "mute", "1").From(2.3)
+	sourceOnly := testkit.A("alertname", "c", "kind", "s", "mute", "1").From(2.3)
 	s.Post(1, a, b)
 	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a, b}})
-	s.Post(2.5, strong)
-	s.Want(hook, 3, 3+slack, testkit.Notification{Firing: []testkit.Alert{strong}})
+	s.Post(2.5, sourceOnly)
+	s.Want(hook, 3, 3+slack, testkit.Notification{Firing: []testkit.Alert{sourceOnly}})
 	s.Run(5)
 }

@@ -16,7 +16,7 @@ var linearFor = flag.Duration("linear.for", 20*time.Second, "how long TestLinear
 // TestLinearizable checks linearizability while nodes are killed and frozen (I14).
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "Alertmanager's nodes do not agree")
+	testkit.SkipOracle(t, 0, "linearizable writes")
 	text := config(testkit.NewSink(t, "hook"), routing{})
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: text})
 	testkit.CheckLinearizable(t, c, text, *linearFor, func() { breakNodes(t, c) })

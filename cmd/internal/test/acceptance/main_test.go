@@ -23,7 +23,7 @@ type routing struct {
 	route                  string // extra lines of the root route
 	global                 string // the global section
 	receiver               string // replaces the receiver's default webhook
-	more                   string // extra top-level sections
+	extraSections          string // extra top-level sections
 }
 
 // config returns a configuration whose receiver "hook" notifies sink.
@@ -41,7 +41,7 @@ func config(sink *testkit.Sink, r routing) string {
 	} else {
 		fmt.Fprintf(&b, "  webhook_configs:\n  - url: %s\n", sink.URL)
 	}
-	b.WriteString(indent(r.more, 0))
+	b.WriteString(indent(r.extraSections, 0))
 	return b.String()
 }
 

@@ -44,7 +44,7 @@ func TestReloadWhileSending(t *testing.T) {
 			t.Error("the reload failed")
 		}
 		if took := time.Since(began); took > 1500*time.Millisecond {
-			t.Errorf("the reload took %v", took)
+			t.Errorf("the reload took %v, want at most 1.5 s", took)
 		}
 	})
 	s.Run(8)
@@ -55,7 +55,7 @@ func TestReloadWhileSending(t *testing.T) {
 
 func TestStopWhileSending(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "finishing a notification before it ends")
+	testkit.SkipOracle(t, 0, "finishing a notification before exiting")
 	hook := testkit.NewSink(t, "hook")
 	hook.Respond(func(int, *testkit.Message) testkit.SinkResponse { return testkit.SinkResponse{Delay: time.Second} })
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
@@ -69,7 +69,7 @@ func TestStopWhileSending(t *testing.T) {
 	n.PostAlerts(a)
 	time.Sleep(3 * time.Second)
 	if all, ok := len(hook.Arrivals()), len(hook.Accepted()); all != 1 || ok != 1 {
-		t.Errorf("the receiver was called %d times and took %d, want one each", all, ok)
+		t.Errorf("the receiver was called %d times and accepted %d requests, want one of each", all, ok)
 	}
 }
 
@@ -78,13 +78,13 @@ func TestBehindLoadBalancer(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "sharing alerts between nodes")
 	hook := testkit.NewSink(t, "hook")
-	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortTimeout}}))
+	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortPeerTimeout}}))
 	a, b := testkit.A("alertname", "lb", "n", "a").From(1), testkit.A("alertname", "lb", "n", "b").From(1)
 	g := group("alertname", "lb")
 	s.PostTo(0, 1, a)
 	s.PostTo(1, 1.1, b)
 	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g})
-	s.At(2.5, "check everywhere", func() {
+	s.At(2.5, "check all nodes", func() {
 		for _, n := range s.Cluster.Nodes {
 			if list, err := n.Alerts(); err != nil || len(list) != 2 {
 				t.Errorf("%s lists %d alerts (%v), want 2", n.Name, len(list), err)
@@ -137,9 +137,9 @@ func TestKillAllAndRestart(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "keeping the notification log through kill -9")
 	hook := testkit.NewSink(t, "hook")
-	s, stays, ends := killAll(t, hook)
-	s.Post(14, stays, ends)
-	s.Want(hook, 14, 17, testkit.Notification{Resolved: []testkit.Alert{ends}, Group: ends.Labels})
+	s, keepsFiring, expiring := killAll(t, hook)
+	s.Post(14, keepsFiring, expiring)
+	s.Want(hook, 14, 17, testkit.Notification{Resolved: []testkit.Alert{expiring}, Group: expiring.Labels})
 	s.Run(22)
 	s.Cluster.AwaitAgreement(t, 5*time.Second)
 }
@@ -150,8 +150,8 @@ func TestResolvedWhileDown(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "keeping alerts")
 	hook := testkit.NewSink(t, "hook")
-	s, _, ends := killAll(t, hook)
-	s.Want(hook, 8, 20, testkit.Notification{Resolved: []testkit.Alert{ends}, Group: ends.Labels})
+	s, _, expiring := killAll(t, hook)
+	s.Want(hook, 8, 20, testkit.Notification{Resolved: []testkit.Alert{expiring}, Group: expiring.Labels})
 	s.Run(25)
 }
 
@@ -161,13 +161,13 @@ func TestKillAllWithThirtyGroups(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "keeping alerts")
 	hook := testkit.NewSink(t, "hook")
-	s := testkit.NewScenario(t, testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{interval: "2s"}), Flags: []string{shortTimeout}}))
-	var all, logged []testkit.Alert
+	s := testkit.NewScenario(t, testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{interval: "2s"}), Flags: []string{shortPeerTimeout}}))
+	var all, resolvedByPost []testkit.Alert
 	for i := range 30 {
 		a := testkit.A("alertname", fmt.Sprintf("g%02d", i)).From(1)
 		switch {
 		case i < 5:
-			logged = append(logged, a.To(4.8))
+			resolvedByPost = append(resolvedByPost, a.To(4.8))
 			a = a.To(3600)
 		case i < 10:
 			a = a.To(7)
@@ -179,16 +179,16 @@ func TestKillAllWithThirtyGroups(t *testing.T) {
 	}
 	s.Post(1, all...)
 	// The groups flush at 4 s and at 6 s.
-	s.Post(4.8, logged...)
+	s.Post(4.8, resolvedByPost...)
 	s.At(5.4, "kill all", func() {
 		for _, n := range s.Cluster.Nodes {
 			n.Kill()
 		}
 	})
-	s.At(8, "start them again", func() { relaunch(t, s.Cluster.Nodes) })
+	s.At(8, "restart all nodes", func() { relaunch(t, s.Cluster.Nodes) })
 	for i, a := range all[:10] {
 		if i < 5 {
-			a = logged[i]
+			a = resolvedByPost[i]
 		}
 		s.Want(hook, 5, 22, testkit.Notification{Resolved: []testkit.Alert{a}, Group: a.Labels})
 	}
@@ -205,14 +205,14 @@ func relaunch(t *testing.T, nodes []*testkit.Node) {
 	}
 }
 
-// killAll returns a scenario in which two alerts are notified by 3 s, and all nodes are killed at 5
-// s and restarted at 8 s. The second alert ends at 7 s.
-func killAll(t *testing.T, hook *testkit.Sink) (s *testkit.Scenario, stays, ends testkit.Alert) {
+// killAll returns a scenario in which two alerts are notified during the first 3 s. All nodes are
+// killed at 5 s and restarted at 8 s. One alert keeps firing, and the other expires at 7 s.
+func killAll(t *testing.T, hook *testkit.Sink) (s *testkit.Scenario, keepsFiring, expiring testkit.Alert) {
 	t.Helper()
-	s = testkit.NewScenario(t, testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortTimeout}}))
-	stays, ends = testkit.A("alertname", "stays").From(1).To(3600), testkit.A("alertname", "ends").From(1).To(7)
-	s.Post(1, stays, ends)
-	for _, a := range []testkit.Alert{stays, ends} {
+	s = testkit.NewScenario(t, testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortPeerTimeout}}))
+	keepsFiring, expiring = testkit.A("alertname", "stays").From(1).To(3600), testkit.A("alertname", "ends").From(1).To(7)
+	s.Post(1, keepsFiring, expiring)
+	for _, a := range []testkit.Alert{keepsFiring, expiring} {
 		s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
 	}
 	s.At(5, "kill all", func() {
@@ -220,8 +220,8 @@ func killAll(t *testing.T, hook *testkit.Sink) (s *testkit.Scenario, stays, ends
 			n.Kill()
 		}
 	})
-	s.At(8, "start them again", func() { relaunch(t, s.Cluster.Nodes) })
-	return s, stays, ends
+	s.At(8, "restart all nodes", func() { relaunch(t, s.Cluster.Nodes) })
+	return s, keepsFiring, expiring
 }
 
 // TestFailover kills the leader while notifications are due. The other nodes must send all of them,
@@ -239,14 +239,14 @@ func TestFailover(t *testing.T) {
 	}
 	s.Post(1, alerts...)
 	var elected time.Time
-	s.At(1.5, "kill the first node, which leads", func() {
+	s.At(1.5, "kill the leader, which is the first node", func() {
 		s.Cluster.Nodes[0].Kill()
 		elected = awaitLeader(t, s.Cluster.Nodes[1:])
 	})
 	s.Run(14)
 	for _, a := range hook.Accepted() {
 		if took := a.At.Sub(elected); took > 1500*time.Millisecond+testkit.Seconds(slack) {
-			t.Errorf("notified %v after there was a leader again, want 1.5 s at most: %s", took, a.Message)
+			t.Errorf("notified %v after the election, want 1.5 s at most: %s", took, a.Message)
 		}
 	}
 }
@@ -274,10 +274,10 @@ func TestKilledWhileSending(t *testing.T) {
 		if sender == nil {
 			t.Fatalf("no node has the external URL %q", m.ExternalURL)
 		}
-		led := isLeader(sender)
+		wasLeader := isLeader(sender)
 		sender.Kill()
 		killed = time.Now()
-		if led {
+		if wasLeader {
 			limit += awaitLeader(t, c.Running()).Sub(killed)
 		}
 	case <-time.After(5 * time.Second):

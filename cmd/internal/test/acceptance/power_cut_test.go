@@ -20,7 +20,7 @@ import (
 // snapshot, and also destroys every state.db.
 func TestPowerCut(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, noDamage)
+	testkit.SkipOracle(t, 0, damageRecovery)
 	testkit.NeedRoot(t)
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
@@ -67,14 +67,14 @@ func testPowerCuts(t *testing.T, nodes int) {
 				t.Fatalf("cut %d: %s has lost %d of %d silences", cut, n.Name, lostSilences(n, acknowledged), len(acknowledged))
 			}
 			if cut != 1 && strings.Contains(n.Log.Text(), "set aside") {
-				t.Errorf("cut %d has damaged a file of %s", cut, n.Name)
+				t.Errorf("power cut %d damaged a file of %s", cut, n.Name)
 			}
 		}
 	}
 	notify()
 	c.AwaitAgreement(t, 10*time.Second)
 	if got := len(hook.Accepted()); got != len(alerts) {
-		t.Errorf("%d notifications of %d alerts", got, len(alerts))
+		t.Errorf("got %d notifications, want %d (one per alert)", got, len(alerts))
 	}
 	if !testkit.Eventually(20*time.Second, 50*time.Millisecond, func() bool {
 		found, _ := filepath.Glob(filepath.Join(c.Nodes[0].Dir, "raft", "snapshots", "*", "state.bin"))
@@ -88,7 +88,7 @@ func testPowerCuts(t *testing.T, nodes int) {
 // with no leader to provide the commit index.
 func TestKilledNodeReplaysWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, noDamage)
+	testkit.SkipOracle(t, 0, damageRecovery)
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{wait: "100ms"})})
 	acknowledged := silenceUntil(t, c, func() error { return nil })
 	n := c.Nodes[0]
@@ -99,30 +99,30 @@ func TestKilledNodeReplaysWithoutQuorum(t *testing.T) {
 	}
 }
 
-// silenceUntil creates silences on the first node. At a random moment it calls cut and kills all
-// nodes. It returns the comments of the acknowledged silences.
-func silenceUntil(t *testing.T, c *testkit.Cluster, cut func() error) []string {
+// silenceUntil creates silences on the first node until a random moment, at which it calls cutPower
+// and kills all nodes. It returns the comments of the acknowledged silences.
+func silenceUntil(t *testing.T, c *testkit.Cluster, cutPower func() error) []string {
 	t.Helper()
 	comment := func(n int) string { return fmt.Sprint(c.Nodes[0].PID(), "-", n) }
-	agreed := func(n int) bool {
+	committed := func(n int) bool {
 		s := testkit.NewSilence("a", "b", time.Hour)
 		s.Comment = comment(n)
 		ok, _ := c.Nodes[0].PutReplicatedSilence(s)
 		return ok
 	}
-	if !testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool { return agreed(0) }) {
-		t.Fatal("the cluster takes no silence")
+	if !testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool { return committed(0) }) {
+		t.Fatal("the cluster did not commit a silence within 20 s")
 	}
 	comments := []string{comment(0)}
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for n := 1; n < 1000 && agreed(n); n++ {
+		for n := 1; n < 1000 && committed(n); n++ {
 			comments = append(comments, comment(n))
 			time.Sleep(time.Millisecond)
 		}
 	})
 	time.Sleep(rand.N(1200 * time.Millisecond)) // before, during or after a sync of state.db
-	if err := cut(); err != nil {
+	if err := cutPower(); err != nil {
 		t.Error(err)
 	}
 	for _, n := range c.Nodes {
@@ -162,6 +162,6 @@ func awaitSettled(t *testing.T, n *testkit.Node, hook *testkit.Sink, groups int)
 		return ok && claims == 0 && int(entries) == groups
 	})
 	if !settled {
-		t.Fatalf("%d notifications are not settled", groups)
+		t.Fatalf("timed out waiting for %d notifications to be sent and recorded", groups)
 	}
 }

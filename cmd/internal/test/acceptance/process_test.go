@@ -17,21 +17,21 @@ func TestWorksFromFirstRequest(t *testing.T) {
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{wait: "1ms"}), NoWait: true})
 	id, r := n.PutSilence(testkit.NewSilence("alertname", "muted", time.Hour))
 	if id == "" {
-		t.Errorf("POST silence at once: %v", r)
+		t.Errorf("POST silence right after startup: %v", r)
 	}
 	if r := n.PostAlerts(testkit.A("alertname", "a").API(time.Now()), testkit.A("alertname", "muted").API(time.Now())); r.Code != http.StatusOK {
-		t.Errorf("POST alerts at once: %v", r)
+		t.Errorf("POST alerts right after startup: %v", r)
 	}
 	list, err := n.Alerts("active=true", "silenced=false")
 	if err != nil || len(list) != 1 || len(list[0].Receivers) != 1 {
-		t.Errorf("alerts at once: %+v (%v), want one with its receiver", list, err)
+		t.Errorf("alerts right after startup: %+v (%v), want one with its receiver", list, err)
 	}
-	checkNow(t, "groups at once", func() (bool, string) {
+	checkNow(t, "groups right after startup", func() (bool, string) {
 		groups, err := n.Groups("silenced=false")
-		return err == nil && len(groups) == 1, "not one group"
+		return err == nil && len(groups) == 1, "want exactly one group"
 	})
 	if st, err := n.Status(); err != nil || !strings.Contains(st.Config.Original, "receiver: hook") {
-		t.Errorf("the status at once shows the configuration %q (%v)", st.Config.Original, err)
+		t.Errorf("configuration in the status right after startup = %q (%v), want the loaded file", st.Config.Original, err)
 	}
 	if !hook.Await(1, 2*time.Second) {
 		t.Error("no notification within 2 s")
@@ -72,7 +72,7 @@ func TestReloadOverHTTP(t *testing.T) {
 			t.Errorf("POST /-/reload: %v, want 200 and no body", r)
 		}
 		if v, _ := n.Metric("alertmanager_config_last_reload_successful"); v != 1 {
-			t.Errorf("config_last_reload_successful is %v after a good reload", v)
+			t.Errorf("config_last_reload_successful is %v after a good reload, want 1", v)
 		}
 		if r := n.Get("/-/reload"); r.Code != http.StatusMethodNotAllowed {
 			t.Errorf("GET /-/reload: %v, want 405", r)
@@ -125,8 +125,8 @@ receivers:
 	// With the secrets filled in, the text is a valid configuration.
 	filled := strings.ReplaceAll(st.Config.Original, "<secret>", "http://127.0.0.1:1/")
 	again := testkit.StartNode(t, testkit.NodeOptions{Name: "again", Config: filled})
-	if twice, err := again.Status(); err != nil || twice.Config.Original != st.Config.Original {
-		t.Errorf("loaded again it is shown as (%v)\n%s\nbefore it was\n%s", err, twice.Config.Original, st.Config.Original)
+	if reloadedStatus, err := again.Status(); err != nil || reloadedStatus.Config.Original != st.Config.Original {
+		t.Errorf("after loading the shown configuration, the status shows (%v)\n%s\nwant\n%s", err, reloadedStatus.Config.Original, st.Config.Original)
 	}
 }
 
@@ -141,10 +141,10 @@ func TestColdStart(t *testing.T) {
 			Config: config(hook, routing{groupBy: "[]", interval: "3s"}),
 			Flags:  []string{"--dispatch.start-delay=5s"},
 		})
-		// The delay started at some point between zero and now.
-		up := time.Since(s.Zero()).Seconds()
-		s.Want(hook, 5, 5+up+slack, testkit.Notification{Firing: []testkit.Alert{a}})
-		s.Want(hook, 8, 8+up+slack, testkit.Notification{Firing: []testkit.Alert{a, b}})
+		// The start delay began at some point between the start of the scenario and now.
+		startupSeconds := time.Since(s.T0()).Seconds()
+		s.Want(hook, 5, 5+startupSeconds+slack, testkit.Notification{Firing: []testkit.Alert{a}})
+		s.Want(hook, 8, 8+startupSeconds+slack, testkit.Notification{Firing: []testkit.Alert{a, b}})
 	})
 	s.Post(2, a)
 	s.At(2.5, "reload", func() { // must not wait for the start delay
@@ -153,7 +153,7 @@ func TestColdStart(t *testing.T) {
 			t.Error("the reload failed")
 		}
 		if took := time.Since(began); took > time.Second {
-			t.Errorf("the reload took %v", took)
+			t.Errorf("the reload took %v, want at most 1 s", took)
 		}
 	})
 	s.Post(7, b)
@@ -162,7 +162,7 @@ func TestColdStart(t *testing.T) {
 
 func TestStopDuringStartDelay(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "ending at once while it waits for its start delay")
+	testkit.SkipOracle(t, 0, "exiting promptly during the start delay")
 	hook := testkit.NewSink(t, "hook")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{"--dispatch.start-delay=60s"}})
 	if r := n.PostAlerts(testkit.A("alertname", "a").API(time.Now())); r.Code != http.StatusOK {
@@ -170,7 +170,7 @@ func TestStopDuringStartDelay(t *testing.T) {
 	}
 	n.Terminate(t, 5*time.Second)
 	if got := hook.Arrivals(); len(got) > 0 {
-		t.Errorf("%d notifications during the start delay", len(got))
+		t.Errorf("%d notifications during the start delay, want none", len(got))
 	}
 }
 

@@ -37,10 +37,10 @@ func TestLeaderDiesAtEndOfWindow(t *testing.T) {
 			s, _ = n.Silence(id)
 			return s.StartsAt.Equal(start.Add(24*time.Hour)) && s.EndsAt.Equal(start.Add(25*time.Hour))
 		}) {
-			t.Errorf("%s has %+v", n.Name, s)
+			t.Errorf("silence on %s = %+v, want the next day's window", n.Name, s)
 		}
 		if a.node = n; !strings.Contains(a.mustRun("silence", "query"), id) {
-			t.Errorf("amtool does not list it at %s", n.Name)
+			t.Errorf("amtool does not list the silence on %s", n.Name)
 		}
 	}
 }
@@ -49,12 +49,12 @@ func TestLeaderDiesAtEndOfWindow(t *testing.T) {
 func TestHelpMaintenance(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "recurring silences")
-	page, err := docs.Find("maintenance")
+	topic, err := docs.Find("maintenance")
 	if err != nil {
 		t.Fatal(err)
 	}
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
-	for _, line := range regexp.MustCompile(`(?m)^    tocsin ([^#\n]+)`).FindAllStringSubmatch(page.Text, -1) {
+	for _, line := range regexp.MustCompile(`(?m)^    tocsin ([^#\n]+)`).FindAllStringSubmatch(topic.Text, -1) {
 		var args []string
 		for _, word := range regexp.MustCompile(`"[^"]*"|\S+`).FindAllString(line[1], -1) {
 			args = append(args, strings.Trim(word, `"`))
@@ -65,6 +65,6 @@ func TestHelpMaintenance(t *testing.T) {
 		t.Errorf("want three monthly windows, got\n%s", out)
 	}
 	if out := tocsinAt(t, n, "silence", "query"); !strings.Contains(out, "(until resolved)") {
-		t.Error(out)
+		t.Errorf("silence query shows no silence that lasts until resolved:\n%s", out)
 	}
 }

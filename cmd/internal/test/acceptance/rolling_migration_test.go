@@ -13,11 +13,11 @@ import (
 // rollingCluster is three instances that are replaced one at a time while a simulated Prometheus
 // posts to all of them.
 type rollingCluster struct {
-	t     *testing.T
-	hook  *testkit.Sink
-	hosts [3]string
-	dirs  [3]string
-	old   string
+	t                *testing.T
+	hook             *testkit.Sink
+	hosts            [3]string
+	dirs             [3]string
+	alertmanagerPath string
 
 	mu     sync.Mutex
 	nodes  [3]*testkit.Node            // guarded by mu
@@ -116,14 +116,14 @@ func (r *rollingCluster) notifications() []string {
 // notifying.
 func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "replacing")
-	r := &rollingCluster{t: t, hook: testkit.NewSink(t, "hook"), old: testkit.NeedTool(t, "prometheus-alertmanager"), alerts: make(map[string]testkit.APIAlert)}
+	testkit.SkipOracle(t, 0, "migrating from Alertmanager")
+	r := &rollingCluster{t: t, hook: testkit.NewSink(t, "hook"), alertmanagerPath: testkit.NeedTool(t, "prometheus-alertmanager"), alerts: make(map[string]testkit.APIAlert)}
 	for i := range r.hosts {
 		r.hosts[i], r.dirs[i] = testkit.Loopback(), t.TempDir()
 	}
 	for i := range r.hosts {
 		others := slices.DeleteFunc([]int{0, 1, 2}, func(j int) bool { return j == i })
-		r.start(i, testkit.NodeOptions{Program: r.old, Flags: append(r.flags(i, others), "--cluster.peer-timeout=3s"), NoWait: true})
+		r.start(i, testkit.NodeOptions{Program: r.alertmanagerPath, Flags: append(r.flags(i, others), "--cluster.peer-timeout=3s"), NoWait: true})
 	}
 	stop := make(chan struct{})
 	var posting sync.WaitGroup
@@ -157,7 +157,7 @@ func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 	r.awaitNotification("firing", "in the gap")
 	r.awaitNotification("resolved", "ends in the gap")
 	if state, err := silenceState(r.nodes[0], id); state != "active" {
-		t.Errorf("the silence made meanwhile is %q (%v) on the first node", state, err)
+		t.Errorf("the silence created during the migration is %q (%v) on the first node, want active", state, err)
 	}
 
 	for i := range 2 {

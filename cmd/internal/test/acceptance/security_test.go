@@ -23,15 +23,15 @@ func TestClosedCluster(t *testing.T) {
 	bootstrapToken := filepath.Join(dir, "bootstrap-token")
 	mustRunTocsin(t, "raft", "token", "create", "--offline", "--out", bootstrapToken)
 	if info, err := os.Stat(bootstrapToken); err != nil || info.Mode().Perm() != 0o600 {
-		t.Fatalf("the token's file: %v, %v", info, err)
+		t.Fatalf("token file: %v, %v; want mode 0600", info, err)
 	}
 	hook := testkit.NewSink(t, "hook")
 	c, hosts := &testkit.Cluster{}, []string{testkit.Loopback(), testkit.Loopback(), testkit.Loopback()}
-	flagsOf := func(host string, more ...string) []string {
+	flagsOf := func(host string, extraFlags ...string) []string {
 		return append([]string{
 			"--web.listen-address=" + host + ":9093", "--cluster.listen-address=" + host + ":9094",
 			"--cluster.peer=" + hosts[0] + ":9094", "--cluster.peer=" + hosts[1] + ":9094", "--cluster.peer=" + hosts[2] + ":9094",
-		}, more...)
+		}, extraFlags...)
 	}
 	for i, host := range hosts {
 		c.Nodes = append(c.Nodes, testkit.Launch(t, testkit.NodeOptions{
@@ -52,18 +52,18 @@ func TestClosedCluster(t *testing.T) {
 	}) {
 		t.Errorf("the outsider does not log why it was rejected:\n%s", outsider.Log.Text())
 	}
-	once := filepath.Join(dir, "once")
-	mustRunTocsin(t, "raft", "token", "create", "--out", once, "--address", api)
+	singleUseToken := filepath.Join(dir, "once")
+	mustRunTocsin(t, "raft", "token", "create", "--out", singleUseToken, "--address", api)
 	for _, want := range []string{"is a member of cluster", "is already a member of cluster"} {
-		if out := mustRunTocsin(t, "raft", "join", hosts[1], "--join-token-file", once, "--address", "http://"+host+":9093"); !strings.Contains(out, want) {
-			t.Errorf("join: %s", out)
+		if out := mustRunTocsin(t, "raft", "join", hosts[1], "--join-token-file", singleUseToken, "--address", "http://"+host+":9093"); !strings.Contains(out, want) {
+			t.Errorf("raft join printed %q, want %q", out, want)
 		}
 	}
 	outsider.AwaitServing(t)
 	c.Nodes = append(c.Nodes, outsider)
 	c.AwaitMembers(t, 4, 10*time.Second)
 	list := mustRunTocsin(t, "raft", "token", "list", "--address", api, "-o", "json")
-	for _, file := range []string{bootstrapToken, once} {
+	for _, file := range []string{bootstrapToken, singleUseToken} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -71,7 +71,7 @@ func TestClosedCluster(t *testing.T) {
 		secret := strings.TrimSpace(string(text))[60:]
 		for _, n := range c.Nodes {
 			if strings.Contains(list, secret) || strings.Contains(n.Log.Text(), secret) {
-				t.Errorf("a token is shown by %s or its list", n.Name)
+				t.Errorf("a token's secret appears in the log of %s or in the token list", n.Name)
 			}
 		}
 	}
@@ -96,13 +96,13 @@ func TestClosedCluster(t *testing.T) {
 	}
 	c.AwaitMembers(t, 4, 15*time.Second)
 	c.Nodes[3].MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
-	if got := secureStatus(t, api); got.Join.Require != "token" || got.Keys[0].Changing || got.Keys[1].Changing {
-		t.Errorf("security %+v", got)
+	if got := showKeys(t, api); got.Join.Require != "token" || got.Keys[0].Changing || got.Keys[1].Changing {
+		t.Errorf("raft keys show = %+v, want a token required and no rotation in progress", got)
 	}
 	c.Terminate(t)
 }
 
-type security struct {
+type keyStatus struct {
 	Join struct{ Require string }
 	Keys []struct {
 		Kind     string
@@ -110,10 +110,10 @@ type security struct {
 	} `json:"keys"`
 }
 
-func secureStatus(t *testing.T, api string) (s security) {
+func showKeys(t *testing.T, api string) (s keyStatus) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(mustRunTocsin(t, "raft", "keys", "show", "--address", api, "-o", "json")), &s); err != nil || len(s.Keys) != 2 {
-		t.Fatalf("security %+v: %v", s, err)
+		t.Fatalf("raft keys show = %+v, %v; want two keys", s, err)
 	}
 	return s
 }

@@ -25,24 +25,24 @@ func TestAddSilence(t *testing.T) {
 	case got.ID != id, got.Comment != want.Comment, got.CreatedBy != want.CreatedBy:
 		t.Errorf("the silence reads back as %+v, want %+v", got, want)
 	case got.Status == nil || got.Status.State != "active":
-		t.Errorf("its status is %+v, want active", got.Status)
+		t.Errorf("status = %+v, want active", got.Status)
 	case got.EndsAt.Sub(want.EndsAt).Abs() > time.Millisecond:
-		t.Errorf("it ends at %v, want %v", got.EndsAt, want.EndsAt)
+		t.Errorf("endsAt = %v, want %v", got.EndsAt, want.EndsAt)
 	case got.StartsAt.Before(before) || got.StartsAt.After(time.Now()):
-		t.Errorf("it starts at %v, want when it was made", got.StartsAt)
+		t.Errorf("startsAt = %v, want the time of creation", got.StartsAt)
 	case len(got.Matchers) != 2 || !got.Matchers[1].IsRegex && !got.Matchers[0].IsRegex:
-		t.Errorf("its matchers are %+v", got.Matchers)
+		t.Errorf("matchers = %+v, want two, including a regular expression", got.Matchers)
 	}
 	// Changing the end or the comment keeps the ID. Changing the matchers expires the silence and
 	// creates a new one.
 	got.EndsAt, got.Comment = got.EndsAt.Add(time.Hour), "longer"
-	if again := n.MustSilence(t, got); again != id {
-		t.Errorf("a change of end and comment gives the ID %s, want the same, %s", again, id)
+	if updatedID := n.MustSilence(t, got); updatedID != id {
+		t.Errorf("ID after changing the end and comment = %s, want %s", updatedID, id)
 	}
 	got.Matchers = got.Matchers[:1]
-	other := n.MustSilence(t, got)
-	if other == id {
-		t.Error("a change of matchers gives the same ID, want another")
+	newID := n.MustSilence(t, got)
+	if newID == id {
+		t.Error("changing the matchers kept the ID, want a new ID")
 	}
 	states := map[string]string{}
 	list, err := n.Silences()
@@ -52,13 +52,13 @@ func TestAddSilence(t *testing.T) {
 	for _, s := range list {
 		states[s.ID] = s.Status.State
 	}
-	if len(states) != 2 || states[id] != "expired" || states[other] != "active" {
-		t.Errorf("the silences are %v, want %s expired and %s active", states, id, other)
+	if len(states) != 2 || states[id] != "expired" || states[newID] != "active" {
+		t.Errorf("the silences are %v, want %s expired and %s active", states, id, newID)
 	}
-	if r := n.DeleteSilence(other); r.Code != http.StatusOK {
+	if r := n.DeleteSilence(newID); r.Code != http.StatusOK {
 		t.Errorf("DELETE: %v", r)
 	}
-	if r := n.DeleteSilence(other); r.Code != http.StatusOK {
+	if r := n.DeleteSilence(newID); r.Code != http.StatusOK {
 		t.Errorf("DELETE of an expired silence: %v, want 200", r)
 	}
 }
@@ -73,7 +73,7 @@ func TestSilencing(t *testing.T) {
 	s.Post(1, a, b)
 	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g})
 	s.At(2.9, "silence host a until 5.3 s", func() {
-		s.Cluster.Nodes[0].MustSilence(t, testkit.NewSilence("host", "a", time.Until(s.Zero().Add(testkit.Seconds(5.3)))))
+		s.Cluster.Nodes[0].MustSilence(t, testkit.NewSilence("host", "a", time.Until(s.T0().Add(testkit.Seconds(5.3)))))
 	})
 	s.Want(hook, 4, 4+slack, testkit.Notification{Firing: []testkit.Alert{b}, Group: g, Reason: reason(t, "repeat interval elapsed")})
 	s.Want(hook, 6, 6+slack, testkit.Notification{Firing: []testkit.Alert{a, b}, Group: g, Reason: reason(t, "new alerts added")})
@@ -86,7 +86,7 @@ func TestSilenceDelete(t *testing.T) {
 	s := singleNode(t, config(hook, routing{}))
 	a := testkit.A("alertname", "x").From(1)
 	var id string
-	s.At(0.5, "silence everything of x", func() { id = s.Cluster.Nodes[0].MustSilence(t, testkit.NewSilence("alertname", "x", time.Hour)) })
+	s.At(0.5, "silence alertname=x", func() { id = s.Cluster.Nodes[0].MustSilence(t, testkit.NewSilence("alertname", "x", time.Hour)) })
 	s.Post(1, a)
 	s.At(3.4, "end the silence", func() {
 		if r := s.Cluster.Nodes[0].DeleteSilence(id); r.Code != http.StatusOK {
@@ -106,7 +106,7 @@ func TestPendingSilence(t *testing.T) {
 	// A pending silence becomes active at its start time.
 	s.At(0, "silence from 1.5 s to 2.5 s", func() {
 		mute := testkit.NewSilence("alertname", "x", 0)
-		mute.StartsAt, mute.EndsAt = s.Zero().Add(testkit.Seconds(1.5)), s.Zero().Add(testkit.Seconds(2.5))
+		mute.StartsAt, mute.EndsAt = s.T0().Add(testkit.Seconds(1.5)), s.T0().Add(testkit.Seconds(2.5))
 		id := n.MustSilence(t, mute)
 		if state, err := silenceState(n, id); state != "pending" {
 			t.Errorf("the silence is %q (%v), want pending", state, err)

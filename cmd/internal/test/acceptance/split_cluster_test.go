@@ -10,8 +10,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// splitState returns n's state, followed by the relation of each node that n reports in a split
-// cluster.
+// splitState returns n's state, such as "leader", followed by a word for each node that n sees on
+// the other side of a split: "older" or "newer", depending on that node's incarnation.
 func splitState(n *testkit.Node) string {
 	var s struct {
 		Node    struct{ State string }
@@ -41,20 +41,20 @@ func TestLostNodesReturnAfterRecovery(t *testing.T) {
 		n.Kill()
 	}
 	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return splitState(first) == "candidate" }) {
-		t.Errorf("the last of three is %q", splitState(first))
+		t.Errorf("state of the only running node = %q, want candidate", splitState(first))
 	}
-	lead := []string{"raft", "recover", "--lead", "--storage.path", survivor.Dir, "--confirm", id}
-	if out, err := runTocsin(t, lead...); err == nil || !strings.Contains(out, "node n1 at") || !strings.Contains(out, "stop it") {
-		t.Errorf("recovered beside a node that runs: %v\n%s", err, out)
+	recoverArgs := []string{"raft", "recover", "--lead", "--storage.path", survivor.Dir, "--confirm", id}
+	if out, err := runTocsin(t, recoverArgs...); err == nil || !strings.Contains(out, "node n1 at") || !strings.Contains(out, "stop it") {
+		t.Errorf("recover while n1 is running: %v, want an error that names n1\n%s", err, out)
 	}
 	first.Kill()
-	if out, err := runTocsin(t, lead...); err != nil || !strings.Contains(out, "only voter") || !strings.Contains(out, "no response from n1, n3") {
+	if out, err := runTocsin(t, recoverArgs...); err != nil || !strings.Contains(out, "only voter") || !strings.Contains(out, "no response from n1, n3") {
 		t.Fatalf("recover: %v\n%s", err, out)
 	}
 	survivor.Restart(t)
-	lead[4] = first.Dir
-	if out, err := runTocsin(t, lead...); err == nil || !strings.Contains(out, "no longer a member") || !strings.Contains(out, "--rejoin") {
-		t.Errorf("recovered a second time, elsewhere: %v\n%s", err, out)
+	recoverArgs[4] = first.Dir
+	if out, err := runTocsin(t, recoverArgs...); err == nil || !strings.Contains(out, "no longer a member") || !strings.Contains(out, "--rejoin") {
+		t.Errorf("second recovery on another node: %v, want an error that suggests --rejoin\n%s", err, out)
 	}
 	for _, n := range []*testkit.Node{first, third} {
 		n.Relaunch(t)
@@ -62,11 +62,11 @@ func TestLostNodesReturnAfterRecovery(t *testing.T) {
 	}
 	for _, n := range []*testkit.Node{first, third} {
 		if !testkit.Eventually(15*time.Second, 50*time.Millisecond, func() bool { return splitState(n) == "left-behind newer" }) {
-			t.Errorf("%s is %q, and should have been left behind", n.Name, splitState(n))
+			t.Errorf("state of %s = %q, want left-behind newer", n.Name, splitState(n))
 		}
 	}
 	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { return splitState(survivor) == "leader older older" }) {
-		t.Errorf("the recovered node is %q", splitState(survivor))
+		t.Errorf("state of the recovered node = %q, want leader older older", splitState(survivor))
 	}
 	notified := func() (times int) {
 		for _, a := range hook.Accepted() {
@@ -94,7 +94,7 @@ func TestLostNodesReturnAfterRecovery(t *testing.T) {
 	}
 	first.Restart(t, "--cluster.peer="+survivor.Peer)
 	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return splitState(first) == "follower older" }) {
-		t.Errorf("after it has joined again the first is %q", splitState(first))
+		t.Errorf("state of the first node after rejoining = %q, want follower older", splitState(first))
 	}
 	if n := notified(); n != 1 {
 		t.Errorf("notified %d times, want once", n)

@@ -19,7 +19,7 @@ func TestCommandsOnStaleNode(t *testing.T) {
 	testkit.SkipOracle(t, 0, "a replicated configuration")
 	text := config(testkit.NewSink(t, "hook"), routing{wait: "100ms"})
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: text})
-	rest, behind := c.Nodes[:2], c.Nodes[2]
+	peers, staleNode := c.Nodes[:2], c.Nodes[2]
 	run := func(n *testkit.Node, args ...string) (string, error) {
 		return runTocsin(t, append(args, "--address", n.Base)...)
 	}
@@ -29,35 +29,35 @@ func TestCommandsOnStaleNode(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if out, err := run(behind, "config", "apply", good); err != nil || !strings.Contains(out, "nothing to change") {
+	if out, err := run(staleNode, "config", "apply", good); err != nil || !strings.Contains(out, "nothing to change") {
 		t.Fatalf("apply the active version: %v\n%s", err, out)
 	}
-	behind.Terminate(t, 30*time.Second)
-	if out, err := run(rest[0], "config", "apply", bad); err != nil {
+	staleNode.Terminate(t, 30*time.Second)
+	if out, err := run(peers[0], "config", "apply", bad); err != nil {
 		t.Fatalf("apply: %v\n%s", err, out)
 	}
-	id := rest[0].MustSilence(t, testkit.NewSilence("alertname", "loud", time.Hour))
-	for _, n := range rest {
+	id := peers[0].MustSilence(t, testkit.NewSilence("alertname", "loud", time.Hour))
+	for _, n := range peers {
 		n.Signal(t, syscall.SIGSTOP)
 	}
-	behind.Relaunch(t)
-	behind.AwaitListening(t)
+	staleNode.Relaunch(t)
+	staleNode.AwaitListening(t)
 
 	commands := [][]string{{"config", "apply", good}, {"silence", "expire", id[:8]}}
 	for _, args := range commands {
-		if out, err := run(behind, args...); err == nil || !strings.Contains(out, "no quorum") {
-			t.Errorf("%v without a quorum: %v\n%s", args, err, out)
+		if out, err := run(staleNode, args...); err == nil || !strings.Contains(out, "no quorum") {
+			t.Errorf("%v without a quorum: %v, want a no-quorum error\n%s", args, err, out)
 		}
 	}
-	for _, n := range rest {
+	for _, n := range peers {
 		n.Signal(t, syscall.SIGCONT)
 	}
-	if !testkit.Eventually(30*time.Second, 50*time.Millisecond, func() bool { return behind.Do(http.MethodGet, "/-/quorum", "", nil).Code == http.StatusOK }) {
-		t.Fatal("the quorum does not return")
+	if !testkit.Eventually(30*time.Second, 50*time.Millisecond, func() bool { return staleNode.Do(http.MethodGet, "/-/quorum", "", nil).Code == http.StatusOK }) {
+		t.Fatal("no quorum 30 s after the peers resumed")
 	}
 	for _, args := range commands {
-		if out, err := run(behind, args...); err != nil || strings.Contains(out, "nothing to change") {
-			t.Errorf("%v with a quorum: %v\n%s", args, err, out)
+		if out, err := run(staleNode, args...); err != nil || strings.Contains(out, "nothing to change") {
+			t.Errorf("%v with a quorum: %v, want the change to be applied\n%s", args, err, out)
 		}
 	}
 }

@@ -44,27 +44,27 @@ func TestBadFlags(t *testing.T) {
 		flag, wantText string
 		tocsinOnly     bool
 	}{
-		"unknown flag":         {"--no.such.flag=1", "no.such.flag", false},
-		"unknown feature":      {"--enable-feature=nosuch", "nosuch", true},
-		"no duration":          {"--data.retention=long", "long", false},
-		"retention of zero":    {"--data.retention=0s", "retention", true},
-		"unknown level":        {"--log.level=loud", "loud", false},
-		"unknown format":       {"--log.format=xml", "xml", false},
-		"bad address":          {"--web.listen-address=nowhere", "nowhere", false},
-		"bad web config":       {"--web.config.file=" + file + ".none", "none", true},
-		"data under a file":    {"--storage.path=" + file + "/data", "", false},
-		"data in a file":       {"--storage.path=" + file, "", true},
-		"advertise without IP": {"--cluster.advertise-address=nohost:9094", "nohost", false},
-		"no number of nodes":   {"--raft.bootstrap-expect=many", "many", true},
+		"unknown flag":            {"--no.such.flag=1", "no.such.flag", false},
+		"unknown feature":         {"--enable-feature=nosuch", "nosuch", true},
+		"invalid duration":        {"--data.retention=long", "long", false},
+		"retention of zero":       {"--data.retention=0s", "retention", true},
+		"unknown level":           {"--log.level=loud", "loud", false},
+		"unknown format":          {"--log.format=xml", "xml", false},
+		"bad address":             {"--web.listen-address=nowhere", "nowhere", false},
+		"bad web config":          {"--web.config.file=" + file + ".none", "none", true},
+		"data under a file":       {"--storage.path=" + file + "/data", "", false},
+		"data in a file":          {"--storage.path=" + file, "", true},
+		"advertise without IP":    {"--cluster.advertise-address=nohost:9094", "nohost", false},
+		"invalid number of nodes": {"--raft.bootstrap-expect=many", "many", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.tocsinOnly {
-				testkit.SkipOracle(t, 0, "rejecting it")
+				testkit.SkipOracle(t, 0, "rejecting this flag")
 			}
 			n := testkit.Launch(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{}), Flags: []string{c.flag}})
 			checkExitsWithError(t, n.Process)
 			if !testkit.Containing(c.wantText)(n.Log.Text()) {
-				t.Errorf("it does not mention %q", c.wantText)
+				t.Errorf("the log does not mention %q", c.wantText)
 			}
 		})
 	}
@@ -77,7 +77,7 @@ func TestExitsOnSignals(t *testing.T) {
 			n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 			n.Signal(t, sig)
 			if code, ok := n.Wait(5 * time.Second); !ok || code != 0 {
-				t.Errorf("after %s: ended %v with exit code %d, want 0 within 5 s", name, ok, code)
+				t.Errorf("after %s: exited = %v, code = %d; want an exit with code 0 within 5 s", name, ok, code)
 			}
 		})
 	}
@@ -87,16 +87,16 @@ func TestExitsOnSignals(t *testing.T) {
 // without disturbing the first.
 func TestDataDirInUse(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "locking its data directory")
+	testkit.SkipOracle(t, 0, "locking the data directory")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
 	id := n.MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
 	second := testkit.Launch(t, testkit.NodeOptions{Name: "second", Dir: n.Dir})
 	checkExitsWithError(t, second.Process)
 	if !testkit.Containing(n.Dir)(second.Log.Text()) || !testkit.Containing("another")(second.Log.Text()) {
-		t.Error("the second does not say that another process uses the data directory")
+		t.Error("the second server does not log that another process uses the data directory")
 	}
 	if state, err := silenceState(n, id); state != "active" {
-		t.Errorf("the first server's silence afterwards is %q (%v)", state, err)
+		t.Errorf("the first server's silence afterwards is %q (%v), want active", state, err)
 	}
 	n.MustSilence(t, testkit.NewSilence("a", "c", time.Hour))
 }

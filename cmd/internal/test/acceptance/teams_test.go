@@ -16,8 +16,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// teamCluster is a cluster on which the commands of `tocsin help teams` have run, in dir and
-// against n.
+// teamCluster is a cluster that was set up with the commands of `tocsin help teams`. The commands
+// ran in the directory dir, against the node n.
 type teamCluster struct {
 	*testing.T
 	c   *testkit.Cluster
@@ -40,11 +40,11 @@ func TestTeams(t *testing.T) {
 		d.requestAs("prometheus", 400, "POST "+path, `[{"labels":{"alertname":"Down","team":"db"}},{"labels":{"alertname":"Forged","team":"web"}}]`)
 	}
 	c.Post(t, testkit.A("alertname", "Down", "team", "web").API(time.Now()))
-	if !dba.Await(2, 30*time.Second) || !rest.Await(1, 30*time.Second) { // the first was the test message
-		t.Fatal("not both teams were notified")
+	if !dba.Await(2, 30*time.Second) || !rest.Await(1, 30*time.Second) { // dba's first notification is the receiver test
+		t.Fatal("at least one of the two teams was not notified")
 	}
 	if m := dba.Accepted()[1].Message; m.Receiver != "db/dba" || m.CommonLabels["team"] != "db" || strings.Contains(d.n.Get("/api/v2/alerts").Body, "Forged") {
-		t.Errorf("the team got %v, or has posted another's alert", m)
+		t.Errorf("team db got %v; want its own alert at db/dba, and its forged alert for team web rejected", m)
 	}
 	d.checkAcksAndNotes()
 	d.checkSilences()
@@ -54,7 +54,8 @@ func TestTeams(t *testing.T) {
 	d.checkForgedAlerts()
 }
 
-// checkForgedAlerts posts Tocsin's own alerts with the token of a team whose matchers match them.
+// checkForgedAlerts checks that a team's token cannot forge the alerts that Tocsin itself
+// generates, even if the team's matchers match those alerts.
 func (d teamCluster) checkForgedAlerts() {
 	const post = "POST /api/v2/alerts"
 	d.requestAs("", 400, "POST /api/tocsin/v1/tokens", `{"name":"us","role":"partner","team":"db"}`)
@@ -63,17 +64,17 @@ func (d teamCluster) checkForgedAlerts() {
 	d.requestAs("prometheus", 200, post, `[{"labels":{"alertname":"HeartbeatLost","severity":"warning"},"annotations":{"tocsin_last_beat":"never","tocsin_path":"x"}}]`)
 	d.requestAs("prometheus", 400, post, `[{"labels":{"alertname":"AlertStorm","receiver":"web/r","severity":"warning"}}]`)
 	if all := d.n.Get("/api/v2/alerts").Body; !strings.Contains(all, "HeartbeatLost") || strings.Contains(all, "tocsin_last_beat") || strings.Contains(all, "AlertStorm") {
-		d.Errorf("want HeartbeatLost without its last beat, and no storm: %s", all)
+		d.Errorf("want HeartbeatLost without tocsin_last_beat, and no AlertStorm: %s", all)
 	}
 }
 
 // followHelp writes the files of the help topic and runs its commands.
-func (d teamCluster) followHelp(here *strings.Replacer) {
-	page := here.Replace(mustRunTocsin(d.T, "help", "teams"))
-	for _, m := range regexp.MustCompile("(?s)```yaml\n# (\\S+)\n(.*?)```").FindAllStringSubmatch(page, -1) {
+func (d teamCluster) followHelp(localize *strings.Replacer) {
+	topic := localize.Replace(mustRunTocsin(d.T, "help", "teams"))
+	for _, m := range regexp.MustCompile("(?s)```yaml\n# (\\S+)\n(.*?)```").FindAllStringSubmatch(topic, -1) {
 		putFile(d.T, d.dir, m[1], m[2])
 	}
-	for _, line := range regexp.MustCompile(`(?m)^    (tocsin|amtool) .*`).FindAllString(page, -1) {
+	for _, line := range regexp.MustCompile(`(?m)^    (tocsin|amtool) .*`).FindAllString(topic, -1) {
 		cmd := exec.CommandContext(d.Context(), "sh", "-c", strings.Replace(line, "    tocsin", `"$0"`, 1), testkit.UnderTest(d).Tool()[0])
 		cmd.Dir, cmd.Env = d.dir, append(os.Environ(), "TOCSIN_ADDRESS="+d.n.Base, "TOCSIN_TOKEN_FILE=")
 		out, err := cmd.CombinedOutput()
@@ -92,7 +93,7 @@ type record struct {
 
 // requestAs sends JSON or a form with the named token, or as admin if token is empty, and checks
 // the response status.
-func (d teamCluster) requestAs(token string, status int, route, body string) (made record) {
+func (d teamCluster) requestAs(token string, status int, route, body string) (created record) {
 	d.Helper()
 	header := http.Header{}
 	if token != "" {
@@ -110,8 +111,8 @@ func (d teamCluster) requestAs(token string, status int, route, body string) (ma
 	if r.Code != status || status == 403 && !strings.Contains(r.Body, "for the team db") {
 		d.Errorf("%s %s: got %d, want %d: %.300s", route, body, r.Code, status, r.Body)
 	}
-	_ = json.Unmarshal([]byte(r.Body), &made) // most responses have neither field
-	return made
+	_ = json.Unmarshal([]byte(r.Body), &created) // most responses have neither field
+	return created
 }
 
 func (d teamCluster) checkAcksAndNotes() {
@@ -120,37 +121,37 @@ func (d teamCluster) checkAcksAndNotes() {
 	d.requestAs("ann", 403, "POST /ack", "q=team%3Dweb")
 	own := d.requestAs("ann", 201, "POST"+acks, `{"matchers":["alertname=Down"]}`)
 	if own.Firing != 1 {
-		d.Errorf("the team has acknowledged %d alerts", own.Firing)
+		d.Errorf("the acknowledgement covers %d alerts, want only the team's own alert", own.Firing)
 	}
 	d.requestAs("ann", 200, "DELETE"+acks+"/"+own.ID, "")
-	other := d.requestAs("", 201, "POST"+acks, `{"matchers":["team=web"],"by":"bob"}`)
-	d.requestAs("ann", 403, "DELETE"+acks+"/"+other.ID, "")
-	d.requestAs("ann", 403, "POST /ack-end?ack="+other.ID, "")
+	foreign := d.requestAs("", 201, "POST"+acks, `{"matchers":["team=web"],"by":"bob"}`)
+	d.requestAs("ann", 403, "DELETE"+acks+"/"+foreign.ID, "")
+	d.requestAs("ann", 403, "POST /ack-end?ack="+foreign.ID, "")
 
 	d.requestAs("ann", 403, "POST"+notes, `{"matchers":["team=web"],"text":"x"}`)
 	d.requestAs("ann", 204, "DELETE"+notes+"/"+d.requestAs("ann", 201, "POST"+notes, `{"matchers":["team=db"],"text":"x"}`).ID, "")
-	other = d.requestAs("", 201, "POST"+notes, `{"matchers":["team=web"],"text":"x","by":"bob"}`)
-	d.requestAs("ann", 403, "DELETE"+notes+"/"+other.ID, "")
-	d.requestAs("ann", 403, "POST /note-remove?note="+other.ID, "")
+	foreign = d.requestAs("", 201, "POST"+notes, `{"matchers":["team=web"],"text":"x","by":"bob"}`)
+	d.requestAs("ann", 403, "DELETE"+notes+"/"+foreign.ID, "")
+	d.requestAs("ann", 403, "POST /note-remove?note="+foreign.ID, "")
 }
 
 func (d teamCluster) checkSilences() {
 	ann := " --token-file " + filepath.Join(d.dir, "ann.token")
 	checkCommand(d.T, d.n, false, "silence add team=web -c x"+ann, "for the team db")
 	checkCommand(d.T, d.n, true, "silence add Down team=~.+ -c x"+ann)
-	if loud, err := d.n.Alerts("silenced=false"); err != nil || len(loud) != 1 || loud[0].Labels["team"] != "web" {
-		d.Errorf("not silenced: %v, %v", loud, err)
+	if unsilenced, err := d.n.Alerts("silenced=false"); err != nil || len(unsilenced) != 1 || unsilenced[0].Labels["team"] != "web" {
+		d.Errorf("unsilenced alerts = %v, %v; want only the alert of team web", unsilenced, err)
 	}
 	own, err := d.n.Silences(`filter=team="db"`)
 	if err != nil || len(own) != 2 {
-		d.Fatalf("the team's silences: %v, %v", own, err)
+		d.Fatalf("the team's silences = %v, %v; want two", own, err)
 	}
 	d.requestAs("ann", 303, "POST /silence-extend?by=1h&id="+own[0].ID, "")
 	d.requestAs("ann", 200, "DELETE /api/v2/silence/"+own[0].ID, "")
-	other := d.n.MustSilence(d, testkit.NewSilence("alertname", "Other", time.Hour))
-	checkCommand(d.T, d.n, false, "silence update "+other+" -c mine"+ann, "for the team db")
+	foreign := d.n.MustSilence(d, testkit.NewSilence("alertname", "Other", time.Hour))
+	checkCommand(d.T, d.n, false, "silence update "+foreign+" -c mine"+ann, "for the team db")
 	for _, route := range []string{"DELETE /api/v2/silence/", "POST /silence-expire?id=", "POST /silence-extend?by=1h&id="} {
-		d.requestAs("ann", 403, route+other, "")
+		d.requestAs("ann", 403, route+foreign, "")
 	}
 	const weekly = " --rrule FREQ=WEEKLY;BYDAY=TU;BYHOUR=22;BYMINUTE=0 --for 1h --zone UTC -c x"
 	id := regexp.MustCompile(`[0-9a-f-]{36}`).FindString
@@ -165,17 +166,17 @@ func (d teamCluster) checkFiles() {
 	}
 	d.requestAs("pipeline", 400, apply, `{"team":"db","tocsin":""}`)
 
-	// Two teams apply at once on different nodes. Their receivers try to create a token through the
-	// loopback interface.
+	// Two teams apply their files concurrently on different nodes. Each file has a malicious
+	// webhook that tries to create an admin token through the loopback interface.
 	file := fmt.Sprintf("route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: '%s/api/tocsin/v1/tokens', payload: {name: x, role: admin}}]}]", d.n.Base)
-	var both sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, team := range []string{"db", "web"} {
-		both.Go(func() {
-			at := teamCluster{T: d.T, n: d.c.Nodes[i]}
-			at.requestAs("", 200, apply, fmt.Sprintf(`{"team":%q,"yaml":%q}`, team, file))
+		wg.Go(func() {
+			onNode := teamCluster{T: d.T, n: d.c.Nodes[i]}
+			onNode.requestAs("", 200, apply, fmt.Sprintf(`{"team":%q,"yaml":%q}`, team, file))
 		})
 	}
-	both.Wait()
+	wg.Wait()
 	awaitRev(d.T, d.c, 5)
 	checkCommand(d.T, d.n, true, "receiver list", "db/r", "web/r")
 	checkCommand(d.T, d.n, false, "receiver test web/r", "own machine")

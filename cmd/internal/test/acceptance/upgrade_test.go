@@ -18,8 +18,9 @@ import (
 	"tocsin/fsm/command"
 )
 
-// buildNewer builds a simulated next release, and returns its path. That binary supports one more
-// command version, which DropRecord requires. A go build overlay keeps the sources unchanged.
+// buildNewer builds a simulated next release, and returns its path. In that release,
+// command.Version is one higher, and the DropRecord command requires the new version. The changes
+// are made with a go build overlay, so the sources stay unchanged.
 func buildNewer(t *testing.T) string {
 	t.Helper()
 	mod, err := exec.CommandContext(t.Context(), "go", "env", "GOMOD").Output()
@@ -133,12 +134,12 @@ func (r *rollingCluster) checkMixedVersions(i int) {
 	for _, n := range r.nodes {
 		id := n.MustSilence(r.t, testkit.NewSilence("alertname", "nobody", time.Hour))
 		if got := n.DeleteSilence(id); got.Code != http.StatusOK {
-			r.t.Errorf("%s: end a silence: %v", n.Name, got)
+			r.t.Errorf("%s: expire a silence: %v", n.Name, got)
 		}
 	}
 	got := r.nodes[i].Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil)
 	if got.Code/100 != 4 || !strings.Contains(got.Body, "not supported by all nodes yet") || !strings.Contains(got.Body, "upgrade it") {
-		r.t.Errorf("a command that only the new one knows: %v", got)
+		r.t.Errorf("a command that only the newer version supports: %v, want a 4xx that asks for an upgrade", got)
 	}
 	if r.tokenDeleted(i, "ci") {
 		r.t.Error("the rejected command was applied")

@@ -10,7 +10,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// utf8Names is the reason for skipping these tests on older Alertmanagers.
+// utf8Names names the feature whose absence makes these tests skip on older Alertmanagers.
 const utf8Names = "UTF-8 label names"
 
 func TestAddUTF8Alerts(t *testing.T) {
@@ -37,13 +37,13 @@ func TestAddUTF8Alerts(t *testing.T) {
 		}
 		if want == 1 && strings.Contains(query, "XL") {
 			if list[0].Labels["😀"] != "yes" || list[0].Annotations["übersicht"] != "läuft" || list[0].Fingerprint != testkit.Fingerprint(a.Labels) {
-				t.Errorf("the alert reads back as %+v", list[0])
+				t.Errorf("the alert reads back as %+v, want its UTF-8 names unchanged", list[0])
 			}
 		}
 	}
 	checkNow(t, "groups", func() (bool, string) {
 		groups, err := n.Groups(`filter="a b.c"="1"`)
-		return err == nil && len(groups) == 1 && len(groups[0].Alerts) == 1, "not one group with one alert"
+		return err == nil && len(groups) == 1 && len(groups[0].Alerts) == 1, "want one group with one alert"
 	})
 }
 
@@ -78,7 +78,7 @@ func TestAddUTF8Silences(t *testing.T) {
 	mute.Matchers[0].IsRegex = true
 	id := n.MustSilence(t, mute)
 	if s, err := n.Silence(id); err != nil || s.Matchers[0].Name != "größe 😀" || s.Matchers[0].Value != "X|L" {
-		t.Errorf("the silence reads back as %+v (%v)", s, err)
+		t.Errorf("the silence reads back as %+v (%v), want its matcher unchanged", s, err)
 	}
 	if list, err := n.Silences(`filter="größe 😀"=~"X|L"`); err != nil || len(list) != 1 {
 		t.Errorf("silences with that matcher: %v %v, want one", list, err)
@@ -113,9 +113,9 @@ func TestSendAlertsToUTF8Route(t *testing.T) {
 	testkit.SkipOracle(t, 27, utf8Names)
 	hook, far := testkit.NewSink(t, "hook"), testkit.NewSink(t, "far")
 	s := singleNode(t, config(hook, routing{
-		groupBy: "['größe', '😀']",
-		route:   "routes:\n- matchers: ['\"größe\"=~\"X.*\"']\n  receiver: far ☎\n",
-		more:    "- name: far ☎\n  webhook_configs:\n  - url: " + far.URL + "\n",
+		groupBy:       "['größe', '😀']",
+		route:         "routes:\n- matchers: ['\"größe\"=~\"X.*\"']\n  receiver: far ☎\n",
+		extraSections: "- name: far ☎\n  webhook_configs:\n  - url: " + far.URL + "\n",
 	}))
 	a := testkit.A("größe", "XL", "😀", "yes", "alertname", "x").From(1)
 	b := testkit.A("größe", "S", "alertname", "x").From(1)

@@ -15,7 +15,7 @@ import (
 // web UI.
 func TestWhy(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "saying why")
+	testkit.SkipOracle(t, 0, "tocsin why")
 	hook := testkit.NewSink(t, "hook")
 	c := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{})})
 	s := testkit.NewScenario(t, c)
@@ -44,7 +44,7 @@ func checkWhy(t *testing.T, n *testkit.Node) {
 		return
 	}
 	if len(response.Stories) != 1 {
-		t.Errorf("%s reports %d stories", n.Name, len(response.Stories))
+		t.Errorf("%s reports %d stories, want 1", n.Name, len(response.Stories))
 		return
 	}
 	page := html.UnescapeString(n.Get("/" + groupPage.FindString(n.Get("/").Body)).Body)

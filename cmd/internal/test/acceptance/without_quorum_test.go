@@ -27,18 +27,18 @@ func TestWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "quorum")
 	hook := testkit.NewSink(t, "hook")
-	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortTimeout}})
+	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortPeerTimeout}})
 	s := testkit.NewScenario(t, c)
 	before, after := testkit.A("alertname", "before").From(1), testkit.A("alertname", "after").From(4)
 	s.Post(1, before)
 	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{before}, Group: before.Labels})
 	s.At(3.5, "kill two nodes", func() { c.Nodes[0].Kill(); c.Nodes[1].Kill() })
 	s.Post(4, after)
-	// Allow for the claim timeout (3 s), the hold (2 s), and 2 s per rank for peers still
-	// considered alive.
+	// Allow 3 s for the claim to time out, 2 s before the node sends without a quorum, and 2 s for
+	// each peer that ranks ahead of it and is still considered alive.
 	s.Want(hook, 5, 16, testkit.Notification{Firing: []testkit.Alert{after}, Group: after.Labels})
 	s.At(9, "try to write", func() { checkDegraded(t, c.Nodes[2]) })
-	s.At(18, "start them again", func() {
+	s.At(18, "restart the two nodes", func() {
 		c.Nodes[0].Relaunch(t)
 		c.Nodes[1].Relaunch(t)
 		c.Nodes[0].AwaitServing(t)
@@ -67,10 +67,10 @@ func checkDegraded(t *testing.T, n *testkit.Node) {
 	began := time.Now()
 	r := n.Do(http.MethodPost, adminAPI+"/tokens", `{"name":"ci","role":"viewer"}`, jsonBody)
 	if r.Code != http.StatusServiceUnavailable || r.Header.Get("Retry-After") == "" {
-		t.Errorf("a new token without a quorum: %v with Retry-After %q, want 503 with one", r, r.Header.Get("Retry-After"))
+		t.Errorf("a new token without a quorum: %v with Retry-After %q, want 503 with that header", r, r.Header.Get("Retry-After"))
 	}
-	if agreed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour)); agreed || r.Code != http.StatusOK {
-		t.Errorf("POST silence without a quorum: %v (agreed on: %v), want an emergency silence", r, agreed)
+	if committed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour)); committed || r.Code != http.StatusOK {
+		t.Errorf("POST silence without a quorum: %v (committed: %v), want an emergency silence", r, committed)
 	}
 	if took := time.Since(began); took > 2*time.Second {
 		t.Errorf("the two writes took %v, want at most 2 s", took)

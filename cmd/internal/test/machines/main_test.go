@@ -28,7 +28,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	os.Exit(testkit.Namespaces{Prepare: prepare, Processes: true}.Run(m.Run))
+	os.Exit(testkit.Namespaces{Prepare: prepare, PIDNamespace: true}.Run(m.Run))
 }
 
 // prepare builds the packages, unless they already exist or the tests cannot run on this host.

@@ -41,12 +41,12 @@ func pairMap(pairs []string) map[string]string {
 
 // Annotate adds the given annotation names and values, which alternate.
 func (a Alert) Annotate(pairs ...string) Alert {
-	notes := maps.Clone(a.Annotations)
-	if notes == nil {
-		notes = map[string]string{}
+	annotations := maps.Clone(a.Annotations)
+	if annotations == nil {
+		annotations = map[string]string{}
 	}
-	maps.Copy(notes, pairMap(pairs))
-	a.Annotations = notes
+	maps.Copy(annotations, pairMap(pairs))
+	a.Annotations = annotations
 	return a
 }
 
@@ -80,23 +80,23 @@ func (a Alert) Link(url string) Alert {
 	return a
 }
 
-// API converts the alert for posting, on a timeline that starts at zero.
-func (a Alert) API(zero time.Time) APIAlert {
+// API converts the alert for posting. t0 is the start of the timeline.
+func (a Alert) API(t0 time.Time) APIAlert {
 	out := APIAlert{Labels: a.Labels, Annotations: a.Annotations, GeneratorURL: a.URL}
 	if a.start.set {
-		t := timeAt(zero, a.start.lo)
+		t := timeAt(t0, a.start.lo)
 		out.StartsAt = &t
 	}
 	if a.end.set {
-		t := timeAt(zero, a.end.lo)
+		t := timeAt(t0, a.end.lo)
 		out.EndsAt = &t
 	}
 	return out
 }
 
 // timeAt converts a point on the timeline to a time, with the API's millisecond precision.
-func timeAt(zero time.Time, at float64) time.Time {
-	return zero.Add(Seconds(at)).Round(time.Millisecond).UTC()
+func timeAt(t0 time.Time, at float64) time.Time {
+	return t0.Add(Seconds(at)).Round(time.Millisecond).UTC()
 }
 
 // String returns the alert's labels.

@@ -14,7 +14,7 @@ type APIAlert struct {
 	GeneratorURL string            `json:"generatorURL,omitempty"`
 	Fingerprint  string            `json:"fingerprint,omitempty"`
 	Status       *AlertStatus      `json:"status,omitempty"`
-	Receivers    []Named           `json:"receivers,omitempty"`
+	Receivers    []ReceiverRef     `json:"receivers,omitempty"`
 }
 
 // AlertStatus is the state of an alert and the reasons that it is muted.
@@ -25,15 +25,15 @@ type AlertStatus struct {
 	MutedBy     []string `json:"mutedBy"`
 }
 
-// Named is a reference to a receiver.
-type Named struct {
+// ReceiverRef is a reference to a receiver.
+type ReceiverRef struct {
 	Name string `json:"name"`
 }
 
 // APIGroup is a group of alerts.
 type APIGroup struct {
 	Labels   map[string]string `json:"labels"`
-	Receiver Named             `json:"receiver"`
+	Receiver ReceiverRef       `json:"receiver"`
 	Alerts   []APIAlert        `json:"alerts"`
 }
 

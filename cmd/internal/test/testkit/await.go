@@ -69,8 +69,8 @@ func (c *Cluster) AwaitReachable(t testing.TB, want int, timeout time.Duration) 
 	}
 }
 
-// AwaitSettled waits until all earlier notifications are in every running node's ledger: no claim
-// is live, and all nodes have applied the same entries.
+// AwaitSettled waits until all earlier notifications are in every running node's ledger, which is
+// the case once no claim is live and all nodes have applied the same entries.
 func (c *Cluster) AwaitSettled(t testing.TB, timeout time.Duration) {
 	t.Helper()
 	if !Eventually(timeout, 50*time.Millisecond, func() bool { return !slices.ContainsFunc(c.Running(), (*Node).hasLiveClaims) }) {
@@ -79,8 +79,8 @@ func (c *Cluster) AwaitSettled(t testing.TB, timeout time.Duration) {
 	c.AwaitAgreement(t, timeout)
 }
 
-// hasLiveClaims reports whether the node knows of a notification in progress. The sender knows of
-// its claim from before it sends until it has recorded the result.
+// hasLiveClaims reports whether the node knows of a notification in progress. A sending node counts
+// its claim from before the send until it has recorded the result.
 func (n *Node) hasLiveClaims() bool {
 	live, ok := n.Metric("tocsin_claims_live")
 	return !ok || live > 0
@@ -90,31 +90,31 @@ func (n *Node) hasLiveClaims() bool {
 // states are equal.
 func (c *Cluster) AwaitAgreement(t testing.TB, timeout time.Duration) {
 	t.Helper()
-	var seen string
+	var summary string
 	ok := Eventually(timeout, 50*time.Millisecond, func() bool {
-		seen = ""
+		summary = ""
 		byIndex, nodes := map[uint64]string{}, c.Running()
 		for _, n := range nodes {
 			st, err := n.state()
 			if err != nil {
-				seen += fmt.Sprintf(" %s: %v;", n.Name, err)
+				summary += fmt.Sprintf(" %s: %v;", n.Name, err)
 				return false
 			}
-			seen += fmt.Sprintf(" %s: %s at %d;", n.Name, st.Node.Hash, st.Node.Applied)
-			if other, had := byIndex[st.Node.Applied]; had && other != st.Node.Hash {
-				t.Fatalf("the nodes have applied the same entries and differ:%s", seen)
+			summary += fmt.Sprintf(" %s: %s at %d;", n.Name, st.Node.Hash, st.Node.Applied)
+			if otherHash, had := byIndex[st.Node.Applied]; had && otherHash != st.Node.Hash {
+				t.Fatalf("the nodes have applied the same entries, but their states differ:%s", summary)
 			}
 			byIndex[st.Node.Applied] = st.Node.Hash
 		}
 		return len(byIndex) == 1
 	})
 	if !ok {
-		t.Errorf("the nodes did not converge within %v:%s", timeout, seen)
+		t.Errorf("the nodes did not converge within %v:%s", timeout, summary)
 	}
 }
 
 // Eventually polls check and reports whether it returned true before the timeout.
-func Eventually(timeout, every time.Duration, check func() bool) bool {
+func Eventually(timeout, interval time.Duration, check func() bool) bool {
 	deadline := time.Now().Add(timeout)
 	for {
 		if check() {
@@ -123,6 +123,6 @@ func Eventually(timeout, every time.Duration, check func() bool) bool {
 		if time.Now().After(deadline) {
 			return false
 		}
-		time.Sleep(every)
+		time.Sleep(interval)
 	}
 }

@@ -135,15 +135,16 @@ func (c *Client) PutSilence(s APISilence) (id string, r Response) {
 	return got.SilenceID, r
 }
 
-// PutReplicatedSilence is like PutSilence, but reports whether the silence was committed. Without a
-// quorum, a node creates a local emergency silence instead.
-func (c *Client) PutReplicatedSilence(s APISilence) (agreed bool, r Response) {
+// PutReplicatedSilence is like PutSilence, but reports whether the silence was committed through
+// Raft. It is not if the node has no quorum, because the node then creates a local emergency
+// silence.
+func (c *Client) PutReplicatedSilence(s APISilence) (committed bool, r Response) {
 	id, r := c.PutSilence(s)
 	if r.Err != nil || r.Code != http.StatusOK || id == "" {
 		return false, r
 	}
-	made := c.Get("/api/v2/silence/" + id)
-	return made.Code == http.StatusOK && !strings.Contains(made.Body, "(emergency silence"), r
+	stored := c.Get("/api/v2/silence/" + id)
+	return stored.Code == http.StatusOK && !strings.Contains(stored.Body, "(emergency silence"), r
 }
 
 // MustSilence is like PutSilence, but fails the test on error.
@@ -196,8 +197,8 @@ func (c *Client) Status() (Status, error) {
 	return out, err
 }
 
-// Metric returns the sum of a metric's series, and whether it has any. The name may end with
-// required labels, as in name{a="b"}.
+// Metric returns the sum of all series of a metric, and reports whether any series exists. To
+// select series, append labels to the name, as in name{a="b"}.
 func (c *Client) Metric(name string) (sum float64, ok bool) {
 	r := c.Get("/metrics")
 	if r.Code != http.StatusOK {

@@ -15,27 +15,27 @@ import (
 // Cluster is one or more nodes with the same configuration.
 type Cluster struct{ Nodes []*Node }
 
-// StartCluster starts n nodes one by one, each joining through the first. All nodes must list each
-// other within 2 s per member.
+// StartCluster starts n nodes one by one, each joining through the first node. After each start, it
+// allows 2 s per member for all nodes to list each other.
 func StartCluster(t testing.TB, n int, o NodeOptions) *Cluster {
 	t.Helper()
 	c := &Cluster{}
 	for i := range n {
-		own := o
-		own.Name = fmt.Sprintf("n%d", i+1)
-		own.Flags = slices.Clone(o.Flags)
+		nodeOpts := o
+		nodeOpts.Name = fmt.Sprintf("n%d", i+1)
+		nodeOpts.Flags = slices.Clone(o.Flags)
 		if i > 0 {
-			own.Flags = append(own.Flags, "--cluster.peer="+c.Nodes[0].Peer)
+			nodeOpts.Flags = append(nodeOpts.Flags, "--cluster.peer="+c.Nodes[0].Peer)
 		}
-		c.Nodes = append(c.Nodes, StartNode(t, own))
+		c.Nodes = append(c.Nodes, StartNode(t, nodeOpts))
 		c.AwaitMembers(t, i+1, time.Duration(i+1)*2*time.Second)
 	}
 	return c
 }
 
-// StartFixed is like StartCluster, for nodes that the test will restart. Each node keeps its own
-// loopback address and uses its name as the host of its external URL. If o.Dir is set, each node
-// gets a subdirectory of it.
+// StartFixed is like StartCluster, but gives each node a fixed loopback address, so that the test
+// can restart it. Each node uses its name as the host of its external URL. If o.Dir is set, each
+// node gets a subdirectory of it.
 func StartFixed(t testing.TB, n int, o NodeOptions) *Cluster {
 	t.Helper()
 	hosts := make([]string, n)
@@ -44,24 +44,24 @@ func StartFixed(t testing.TB, n int, o NodeOptions) *Cluster {
 	}
 	c := &Cluster{}
 	for i := range n {
-		own := o
-		own.Name = fmt.Sprintf("n%d", i+1)
+		nodeOpts := o
+		nodeOpts.Name = fmt.Sprintf("n%d", i+1)
 		if o.Dir != "" {
-			own.Dir = filepath.Join(o.Dir, own.Name)
-			if err := os.Mkdir(own.Dir, 0o700); err != nil {
+			nodeOpts.Dir = filepath.Join(o.Dir, nodeOpts.Name)
+			if err := os.Mkdir(nodeOpts.Dir, 0o700); err != nil {
 				t.Fatal(err)
 			}
 		}
-		own.Flags = append(slices.Clone(o.Flags),
+		nodeOpts.Flags = append(slices.Clone(o.Flags),
 			"--web.listen-address="+hosts[i]+":9093", "--cluster.listen-address="+hosts[i]+":9094",
-			"--web.external-url=http://"+own.Name+".test/", "--cluster.peer-name="+own.Name)
+			"--web.external-url=http://"+nodeOpts.Name+".test/", "--cluster.peer-name="+nodeOpts.Name)
 		for j := range n {
 			// The first node gets no peers, so that it bootstraps the cluster.
 			if j != i && i != 0 {
-				own.Flags = append(own.Flags, "--cluster.peer="+hosts[j]+":9094")
+				nodeOpts.Flags = append(nodeOpts.Flags, "--cluster.peer="+hosts[j]+":9094")
 			}
 		}
-		c.Nodes = append(c.Nodes, StartNode(t, own))
+		c.Nodes = append(c.Nodes, StartNode(t, nodeOpts))
 		c.AwaitMembers(t, i+1, time.Duration(i+1)*2*time.Second)
 	}
 	c.AwaitVoters(t, n, 4*time.Second)
@@ -88,20 +88,20 @@ func (c *Cluster) Sender(m *Message) *Node {
 // AwaitMembers waits until every running node lists exactly want peers.
 func (c *Cluster) AwaitMembers(t testing.TB, want int, timeout time.Duration) {
 	t.Helper()
-	var seen []int
+	var peerCounts []int
 	ok := Eventually(timeout, 50*time.Millisecond, func() bool {
-		seen = seen[:0]
+		peerCounts = peerCounts[:0]
 		for _, n := range c.Running() {
 			st, err := n.Status()
 			if err != nil {
 				return false
 			}
-			seen = append(seen, len(st.Cluster.Peers))
+			peerCounts = append(peerCounts, len(st.Cluster.Peers))
 		}
-		return len(seen) > 0 && !slices.ContainsFunc(seen, func(k int) bool { return k != want })
+		return len(peerCounts) > 0 && !slices.ContainsFunc(peerCounts, func(k int) bool { return k != want })
 	})
 	if !ok {
-		t.Fatalf("the nodes list %v peers, want %d each within %v", seen, want, timeout)
+		t.Fatalf("the nodes list %v peers, want %d each within %v", peerCounts, want, timeout)
 	}
 }
 

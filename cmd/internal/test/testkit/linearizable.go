@@ -19,13 +19,14 @@ import (
 )
 
 // CheckLinearizable updates the configuration and silences through all nodes of c, and fails the
-// test unless the history is linearizable. It calls fault repeatedly for the given duration; fault
-// must undo its damage before it returns. The nodes must keep their addresses and run config as
-// version 1. config must have no global section.
+// test unless the history is linearizable. It calls injectFault repeatedly for the given duration;
+// injectFault must undo its damage before it returns. The nodes must have fixed addresses, and
+// their configuration version 1 must be config, which must have no global section.
 //
 // A node serves reads from its local state, which may be stale. But once it has acknowledged a
-// write, it has applied all earlier ones (I14). A read is therefore a write followed by a GET.
-func CheckLinearizable(t testing.TB, c *Cluster, config string, length time.Duration, fault func()) {
+// write, it has applied all earlier writes (I14). The check therefore models a read as a write
+// followed by a GET.
+func CheckLinearizable(t testing.TB, c *Cluster, config string, duration time.Duration, injectFault func()) {
 	t.Helper()
 	h := &history{begin: time.Now(), config: config}
 	for _, n := range c.Nodes {
@@ -41,10 +42,10 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, length time.Dura
 		})
 	}
 	stop := func() { done.Store(true); wg.Wait() }
-	defer stop() // in case fault ends the test
+	defer stop() // in case injectFault ends the test
 	var ids []string
-	// Clients that pick a random node soon all block on a frozen one, so add one fixed client per
-	// node.
+	// Clients that pick a random node all end up blocked on a suspended node, so also add one
+	// client per node that uses only that node.
 	clients := []func() *Client{h.anyNode, h.anyNode}
 	for _, n := range h.nodes {
 		clients = append(clients, func() *Client { return n })
@@ -61,8 +62,8 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, length time.Dura
 		repeat(300*time.Millisecond, func() { h.applyConfig(n) })
 	}
 	faults := 0
-	for end := time.Now().Add(length); time.Now().Before(end); faults++ {
-		fault()
+	for end := time.Now().Add(duration); time.Now().Before(end); faults++ {
+		injectFault()
 		time.Sleep(time.Second + rand.N(2*time.Second))
 	}
 	stop()
@@ -81,7 +82,8 @@ func futureSilence() APISilence {
 	return s
 }
 
-// register models a silence or the configuration. Only the configuration has a rev.
+// register is the state of a silence or of the configuration in the model. Only the configuration
+// uses rev, its version number.
 type register struct{ value, rev int }
 
 // operation is a request and its response.
@@ -92,19 +94,20 @@ type operation struct {
 	register
 }
 
-// step is the sequential specification that the history is checked against.
+// step reports whether the operation is possible in state r, and returns the state after it. It is
+// the sequential specification that the history is checked against.
 func (a operation) step(r register) (possible bool, next register) {
-	fits := a.base == 0 || a.base == r.rev
+	baseMatches := a.base == 0 || a.base == r.rev
 	switch {
 	case a.kind == "read", a.kind == "unchanged":
-		return fits && a.register == r, r
+		return baseMatches && a.register == r, r
 	case a.kind == "conflict":
-		return !fits, r
+		return !baseMatches, r
 	case a.key != "":
 		return true, a.register
 	case a.kind == "write":
-		return fits && a.rev == r.rev+1, a.register
-	case fits && a.value != r.value:
+		return baseMatches && a.rev == r.rev+1, a.register
+	case baseMatches && a.value != r.value:
 		return true, register{a.value, r.rev + 1}
 	default:
 		return true, r
@@ -125,8 +128,8 @@ func (h *history) anyNode() *Client { return h.nodes[rand.N(len(h.nodes))] }
 
 func (h *history) now() int64 { return int64(time.Since(h.begin)) }
 
-func (h *history) add(call int64, a operation) {
-	op := porcupine.Operation{Input: a, Call: call, Return: h.now()}
+func (h *history) add(callTime int64, a operation) {
+	op := porcupine.Operation{Input: a, Call: callTime, Return: h.now()}
 	if a.kind == "unknown" {
 		op.Return = math.MaxInt32 * int64(time.Second)
 	}
@@ -148,13 +151,13 @@ func (h *history) changeSilence(n *Client, s *APISilence) {
 	a := operation{key: s.ID, kind: "write", register: register{value: leadingNumber(s.Comment) + 1}}
 	s.Comment = fmt.Sprint(a.value, " ", strings.Repeat("x", 8<<10)) // large enough to trigger snapshots
 	s.EndsAt = s.EndsAt.Add(time.Second)
-	call := h.now()
+	callTime := h.now()
 	id, r := n.PutSilence(*s)
 	if id != s.ID {
 		a.kind = "unknown"
 	}
 	if !notWritten(r) {
-		h.add(call, a)
+		h.add(callTime, a)
 	}
 }
 
@@ -183,7 +186,7 @@ func (h *history) applyConfig(n *Client) {
 		a.base = v.Rev
 	}
 	body, _ := json.Marshal(map[string]any{"yaml": fmt.Sprintf("global: {resolve_timeout: %dh}\n%s", a.value, h.config), "base_rev": a.base})
-	call := h.now()
+	callTime := h.now()
 	r := n.Do(http.MethodPost, configPath, string(body), nil)
 	switch v = (version{}); {
 	case notWritten(r):
@@ -193,17 +196,17 @@ func (h *history) applyConfig(n *Client) {
 	case r.Code == http.StatusOK && json.Unmarshal([]byte(r.Body), &v) == nil:
 		a.kind, a.rev = map[bool]string{false: "write", true: "unchanged"}[v.Unchanged], v.Rev
 	}
-	h.add(call, a)
+	h.add(callTime, a)
 }
 
 func (h *history) read(n *Client, ids []string) {
-	call := h.now()
+	callTime := h.now()
 	if id, _ := n.PutSilence(futureSilence()); id == "" {
 		return
 	}
 	for _, id := range ids {
 		if s, err := n.Silence(id); err == nil {
-			h.add(call, operation{key: id, kind: "read", register: register{value: leadingNumber(s.Comment)}})
+			h.add(callTime, operation{key: id, kind: "read", register: register{value: leadingNumber(s.Comment)}})
 		}
 	}
 	var v version
@@ -212,21 +215,21 @@ func (h *history) read(n *Client, ids []string) {
 		if m := resolveTimeoutHours.FindStringSubmatch(v.YAML); m != nil {
 			a.value = leadingNumber(m[1])
 		}
-		h.add(call, a)
+		h.add(callTime, a)
 	}
 }
 
 func (h *history) check(t testing.TB, faults int) {
 	for key, ops := range h.ops {
-		name, first, kinds := "silence "+key, register{}, make(map[string]int)
+		name, initial, kinds := "silence "+key, register{}, make(map[string]int)
 		if key == "" {
-			name, first = "configuration", register{rev: 1}
+			name, initial = "configuration", register{rev: 1}
 		}
 		for _, op := range ops {
 			kinds[op.Input.(operation).kind]++
 		}
 		model := porcupine.Model{
-			Init:              func() any { return first },
+			Init:              func() any { return initial },
 			Step:              func(state, in, _ any) (bool, any) { return in.(operation).step(state.(register)) },
 			DescribeOperation: func(in, _ any) string { return fmt.Sprintf("%+v", in) },
 		}

@@ -13,14 +13,14 @@ const maxLines = 20000
 
 // Log collects the output of a process. It is safe for concurrent use.
 type Log struct {
-	mu      sync.Mutex
-	lines   []string
-	dropped int
-	more    chan struct{} // closed and replaced at each line
-	closed  bool
+	mu       sync.Mutex
+	lines    []string
+	dropped  int
+	appended chan struct{} // closed and replaced at each line
+	closed   bool
 }
 
-func newLog() *Log { return &Log{more: make(chan struct{})} }
+func newLog() *Log { return &Log{appended: make(chan struct{})} }
 
 // consume reads lines from r until EOF, and copies them to tee unless it is nil.
 func (l *Log) consume(r io.Reader, tee io.Writer) {
@@ -36,7 +36,7 @@ func (l *Log) consume(r io.Reader, tee io.Writer) {
 		if err != nil {
 			l.mu.Lock()
 			l.closed = true
-			close(l.more)
+			close(l.appended)
 			l.mu.Unlock()
 			return
 		}
@@ -51,8 +51,8 @@ func (l *Log) add(line string) {
 		l.dropped += maxLines / 2
 	}
 	l.lines = append(l.lines, line)
-	close(l.more)
-	l.more = make(chan struct{})
+	close(l.appended)
+	l.appended = make(chan struct{})
 }
 
 // Lines returns the lines collected so far.
@@ -91,9 +91,9 @@ func (l *Log) WaitAfter(mark int, timeout time.Duration, match func(string) bool
 	for {
 		l.mu.Lock()
 		mark = max(mark, l.dropped)
-		fresh := l.lines[min(len(l.lines), mark-l.dropped):]
-		more, closed := l.more, l.closed
-		for _, line := range fresh {
+		unread := l.lines[min(len(l.lines), mark-l.dropped):]
+		appended, closed := l.appended, l.closed
+		for _, line := range unread {
 			mark++
 			if match(line) {
 				l.mu.Unlock()
@@ -105,7 +105,7 @@ func (l *Log) WaitAfter(mark int, timeout time.Duration, match func(string) bool
 			return "", false
 		}
 		select {
-		case <-more:
+		case <-appended:
 		case <-deadline.C:
 			return "", false
 		}

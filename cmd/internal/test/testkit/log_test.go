@@ -15,10 +15,10 @@ func TestLogWaits(t *testing.T) {
 	}()
 	l.consume(strings.NewReader("first line\nthe Second line\n"), nil)
 	if !<-done {
-		t.Error("the line was not found")
+		t.Error("Wait did not find the matching line")
 	}
 	mark := l.Mark()
 	if _, ok := l.WaitAfter(mark, 5*time.Second, Containing("line")); ok {
-		t.Error("a line before the mark was found")
+		t.Error("WaitAfter matched a line before the mark")
 	}
 }

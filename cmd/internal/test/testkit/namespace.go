@@ -15,19 +15,20 @@ const envInside = "TOCSIN_TEST_INSIDE"
 // cannot leak or reach the outside.
 type Namespaces struct {
 	// Prepare does the setup that needs the host's network, such as building the binary, and
-	// records the result in the environment. It is called again inside the namespaces, where it
-	// must find that record and do nothing. cleanup runs after the suite.
+	// records the result in an environment variable. It is called again inside the namespaces, and
+	// must do nothing if that variable is set. cleanup runs after the suite.
 	Prepare func() (cleanup func(), err error)
-	// Processes adds a PID namespace, so that all child processes exit with the suite.
-	Processes bool
+	// If PIDNamespace is set, the suite also gets a PID namespace, so that all child processes exit
+	// with the suite.
+	PIDNamespace bool
 }
 
 // RunIsolated prepares the server under test and runs a suite in new network and mount namespaces.
 // It returns the exit code.
 func RunIsolated(suite func() int) int { return Namespaces{Prepare: Prepare}.Run(suite) }
 
-// Run re-executes the test binary in the namespaces and returns the exit code. Without root it runs
-// the suite directly, and tests that need root report that themselves.
+// Run re-executes the test binary in the namespaces and returns the exit code. Without root
+// privileges it runs the suite directly; each test that needs root then skips or fails by itself.
 func (n Namespaces) Run(suite func() int) int {
 	cleanup, err := n.Prepare()
 	if err != nil {
@@ -65,7 +66,7 @@ func checkIsolated() error {
 func (n Namespaces) reexec() int {
 	args := []string{"--net", "--mount"}
 	run := `exec "$0" "$@"`
-	if n.Processes {
+	if n.PIDNamespace {
 		// Keep the shell as PID 1. It reaps orphans, and its exit kills all other processes.
 		args = append(args, "--pid", "--fork", "--kill-child", "--mount-proc")
 		run = `"$0" "$@"`

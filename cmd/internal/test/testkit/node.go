@@ -36,8 +36,8 @@ type NodeOptions struct {
 	Config string
 	// Dir is the data directory. The default is a new temporary directory.
 	Dir string
-	// Flags are extra flags of the form --name=value. They override default flags of the same name,
-	// and a bare "--name" removes the default.
+	// Flags are extra flags of the form --name=value. They override default flags of the same name.
+	// A flag without a value, "--name", removes the default flag of that name.
 	Flags []string
 	// Wrap is a command prefix, such as "ip netns exec NS".
 	Wrap []string
@@ -50,7 +50,8 @@ type NodeOptions struct {
 	// Program is the path of an Alertmanager to start in place of the server
 	// under test.
 	Program string
-	// Host replaces the host of the logged listen address, if that cannot be dialed.
+	// Host replaces the host in the listen address that the node logs. Set it if that address
+	// cannot be dialed.
 	Host string
 }
 
@@ -106,7 +107,7 @@ func (n *Node) AwaitServing(t testing.TB) {
 		return err == nil && st.Config.Original != "" && n.Get("/-/ready").Code == 200
 	})
 	if !configured {
-		t.Fatalf("%s is not ready with a configuration within %v", n.Name, startTimeout)
+		t.Fatalf("%s did not load a configuration and become ready within %v", n.Name, startTimeout)
 	}
 }
 
@@ -153,10 +154,10 @@ func (n *Node) awaitPeers(t testing.TB) {
 	}
 }
 
-// nodeFlags returns the default flags followed by o.Flags. The defaults are those of Alertmanager's
-// acceptance tests, in the same form.
+// nodeFlags returns the default flags followed by o.Flags. The defaults are the flags that
+// Alertmanager's acceptance tests use, passed in the same form: name and value as two arguments.
 func nodeFlags(p Program, o NodeOptions) []string {
-	own := [][2]string{
+	defaults := [][2]string{
 		{"--config.file", filepath.Join(o.Dir, "config.yml")},
 		{"--log.level", "debug"},
 		{"--web.listen-address", "127.0.0.1:0"},
@@ -165,14 +166,14 @@ func nodeFlags(p Program, o NodeOptions) []string {
 		{"--cluster.settle-timeout", "0s"},
 	}
 	var argv []string
-	for _, f := range own {
+	for _, f := range defaults {
 		if !slices.ContainsFunc(o.Flags, func(s string) bool { return s == f[0] || strings.HasPrefix(s, f[0]+"=") }) {
 			argv = append(argv, f[0], f[1])
 		}
 	}
 	for _, f := range o.Flags {
 		switch {
-		case !strings.Contains(f, "=") && slices.ContainsFunc(own, func(d [2]string) bool { return d[0] == f }):
+		case !strings.Contains(f, "=") && slices.ContainsFunc(defaults, func(d [2]string) bool { return d[0] == f }):
 		case p.OlderThan(27) && f == ClassicMode: // older versions have no other mode
 		default:
 			argv = append(argv, f)
@@ -195,22 +196,22 @@ func (n *Node) WriteConfig(t testing.TB, text string) {
 // Reload sends SIGHUP, waits for the reload, and reports whether it succeeded.
 func (n *Node) Reload(t testing.TB) (loaded bool) {
 	t.Helper()
-	const stamp = "alertmanager_config_last_reload_success_timestamp_seconds"
+	const timestampMetric = "alertmanager_config_last_reload_success_timestamp_seconds"
 	mark := n.Log.Mark()
-	before, _ := n.Metric(stamp)
+	before, _ := n.Metric(timestampMetric)
 	n.Signal(t, syscall.SIGHUP)
 	done := Eventually(10*time.Second, 20*time.Millisecond, func() bool {
-		good, ok := n.Metric("alertmanager_config_last_reload_successful")
-		if ok && good == 0 {
+		succeeded, ok := n.Metric("alertmanager_config_last_reload_successful")
+		if ok && succeeded == 0 {
 			return true
 		}
-		after, _ := n.Metric(stamp)
+		after, _ := n.Metric(timestampMetric)
 		_, logged := n.Log.WaitAfter(mark, 0, Containing("Completed loading of configuration file"))
 		loaded = after != before || logged
 		return loaded
 	})
 	if !done {
-		t.Errorf("%s shows no sign of a reload 10 s after SIGHUP", n.Name)
+		t.Errorf("%s did not attempt a reload within 10 s of SIGHUP", n.Name)
 	}
 	return loaded
 }
@@ -218,23 +219,23 @@ func (n *Node) Reload(t testing.TB) (loaded bool) {
 // HTTPReload requests a reload through the API.
 func (n *Node) HTTPReload() Response { return n.Do(http.MethodPost, "/-/reload", "", nil) }
 
-// Restart starts a stopped node with the same data directory and flags, plus more.
-func (n *Node) Restart(t testing.TB, more ...string) {
+// Restart starts a stopped node with the same data directory and flags, followed by extraFlags.
+func (n *Node) Restart(t testing.TB, extraFlags ...string) {
 	t.Helper()
-	n.Relaunch(t, more...)
+	n.Relaunch(t, extraFlags...)
 	n.AwaitServing(t)
 }
 
 // Relaunch is like Restart, but does not wait until the node serves.
-func (n *Node) Relaunch(t testing.TB, more ...string) {
+func (n *Node) Relaunch(t testing.TB, extraFlags ...string) {
 	t.Helper()
 	if n.Running() {
 		t.Fatalf("restart %s: still running", n.Name)
 	}
 	o := n.opts
 	o.Config = ""
-	o.Flags = slices.Concat(o.Flags, more)
+	o.Flags = slices.Concat(o.Flags, extraFlags)
 	o.Name = fmt.Sprintf("%s+", o.Name)
-	again := Launch(t, o)
-	n.Process, n.opts = again.Process, again.opts
+	relaunched := Launch(t, o)
+	n.Process, n.opts = relaunched.Process, relaunched.opts
 }

@@ -26,8 +26,8 @@ type Notification struct {
 }
 
 // differences lists how m differs from w.
-func (w Notification) differences(m *Message, zero time.Time) []string {
-	d := &diffs{zero: zero}
+func (w Notification) differences(m *Message, t0 time.Time) []string {
+	d := &diffs{t0: t0}
 	d.text("version", m.Version, "4")
 	d.text("receiver", m.Receiver, orElse(w.Receiver, "hook"))
 	d.pairs("groupLabels", m.GroupLabels, w.Group)
@@ -59,7 +59,7 @@ func (w Notification) compareAlerts(d *diffs, m *Message) {
 	for _, a := range m.Alerts {
 		id := labelString(a.Labels)
 		if _, twice := got[id]; twice {
-			d.add("alert %s is in it twice", id)
+			d.add("alert %s appears twice", id)
 		}
 		got[id] = a
 	}
@@ -97,7 +97,7 @@ func (w Notification) String() string {
 
 // diffs collects differences.
 type diffs struct {
-	zero time.Time
+	t0   time.Time
 	list []string
 }
 
@@ -105,15 +105,15 @@ func (d *diffs) add(format string, args ...any) {
 	d.list = append(d.list, fmt.Sprintf(format, args...))
 }
 
-func (d *diffs) text(what, got, want string) {
+func (d *diffs) text(field, got, want string) {
 	if got != want {
-		d.add("%s is %q, want %q", what, got, want)
+		d.add("%s is %q, want %q", field, got, want)
 	}
 }
 
-func (d *diffs) pairs(what string, got, want map[string]string) {
+func (d *diffs) pairs(field string, got, want map[string]string) {
 	if !maps.Equal(got, want) {
-		d.add("%s is %s, want %s", what, labelString(got), labelString(want))
+		d.add("%s is %s, want %s", field, labelString(got), labelString(want))
 	}
 }
 
@@ -137,7 +137,7 @@ func (d *diffs) alert(got map[string]MessageAlert, want Alert, status string) {
 	switch {
 	case status == "firing":
 		if !a.EndsAt.IsZero() {
-			d.add("%s endsAt is %v, want none: it fires", id, a.EndsAt)
+			d.add("%s endsAt is %v, want none for a firing alert", id, a.EndsAt)
 		}
 	case !want.end.set:
 		panic("BUG: the wanted resolved alert " + id + " has no end")
@@ -157,10 +157,10 @@ func (d *diffs) checkOrder(alerts []MessageAlert) {
 }
 
 // time checks that got lies within want, to the millisecond.
-func (d *diffs) time(what string, got time.Time, want span) {
-	lo, hi := timeAt(d.zero, want.lo), timeAt(d.zero, want.hi)
+func (d *diffs) time(field string, got time.Time, want span) {
+	lo, hi := timeAt(d.t0, want.lo), timeAt(d.t0, want.hi)
 	if got.Before(lo) || got.After(hi) {
-		d.add("%s is at %.3f s, want %s", what, got.Sub(d.zero).Seconds(), want)
+		d.add("%s is at %.3f s, want %s", field, got.Sub(d.t0).Seconds(), want)
 	}
 }
 

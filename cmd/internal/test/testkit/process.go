@@ -21,7 +21,7 @@ const EnvLogs = "TOCSIN_TEST_LOGS"
 // Process is a child process of a test. It is killed when the test binary exits.
 type Process struct {
 	Name string
-	// Log is its standard error, Out its standard output.
+	// Log collects the standard error, and Out the standard output.
 	Log, Out *Log
 	Started  time.Time
 
@@ -67,10 +67,15 @@ func Run(spec Spec) (*Process, error) {
 	p.cmd = exec.Command(spec.Argv[0], spec.Argv[1:]...)
 	p.cmd.Dir = spec.Dir
 	p.cmd.Env = append(os.Environ(), spec.Env...)
-	// The runtime keeps its threads, so the death signal comes only when this process exits. In its
-	// own process group with a live parent, a stopped child is not resumed by the kernel. The child
-	// stays in the test's session: the kernel shares CPU time between sessions, so in a new one it
-	// would compete with concurrent compilers regardless of their priority.
+	// The death signal is tied to the parent thread, but the Go runtime keeps its threads, so the
+	// signal is sent only when this process exits.
+	//
+	// The child gets its own process group, which is never orphaned, so that the kernel does not
+	// resume it when a test suspends it.
+	//
+	// The child stays in the test's session, because the kernel divides CPU time between sessions.
+	// In a session of its own, it would compete with running compilers regardless of their
+	// priority.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	read := p.wait
 	if spec.Output != nil {

@@ -32,9 +32,9 @@ const (
 type Program struct {
 	// Argv is the command line before the flags.
 	Argv []string
-	// Oracle is set if the program is an Alertmanager.
+	// Oracle is set if the program is an Alertmanager, which serves as the reference for the tests.
 	Oracle bool
-	// Minor is the x of an Alertmanager of version 0.x.
+	// Minor is Alertmanager's minor version, such as 25 for 0.25. It is 0 for Tocsin.
 	Minor int
 }
 
@@ -47,8 +47,8 @@ func (p Program) Tool(args ...string) []string {
 }
 
 // Main implements TestMain. It builds the server unless the environment names one, runs the tests
-// and returns the exit code. By default six tests run in parallel: they mostly wait, but three
-// nodes use a tenth of a CPU, and a browser uses more.
+// and returns the exit code. By default, six tests run in parallel. Tests mostly wait, but the
+// number is limited because three nodes use a tenth of a CPU, and a browser uses more.
 func Main(m *testing.M) int {
 	flag.Parse()
 	if f := flag.Lookup("test.parallel"); f != nil && f.Value.String() == f.DefValue {
@@ -83,14 +83,14 @@ func Prepare() (func(), error) {
 }
 
 // build compiles cmd/tocsin without cgo, like a release.
-func build(to string) error {
+func build(outPath string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	mod, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
 	if err != nil {
 		return fmt.Errorf("find the module: %w", err)
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", to, "./cmd/tocsin")
+	cmd := exec.CommandContext(ctx, "go", "build", "-o", outPath, "./cmd/tocsin")
 	cmd.Dir = filepath.Dir(strings.TrimSpace(string(mod)))
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -18,8 +18,8 @@ var stringLiteral = regexp.MustCompile("\"(?:[^\"\\\\]|\\\\.)*\"|`[^`]*`")
 func MetricsIn(expr string) []string {
 	var out []string
 	for _, name := range metricName.FindAllString(stringLiteral.ReplaceAllString(expr, ""), -1) {
-		for _, ending := range []string{"_bucket", "_sum", "_count"} {
-			name = strings.TrimSuffix(name, ending)
+		for _, suffix := range []string{"_bucket", "_sum", "_count"} {
+			name = strings.TrimSuffix(name, suffix)
 		}
 		out = append(out, name)
 	}

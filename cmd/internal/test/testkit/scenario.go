@@ -12,12 +12,12 @@ import (
 type Scenario struct {
 	Cluster *Cluster
 
-	t       testing.TB
-	zero    time.Time
-	actions []action
-	wants   []want
-	sinks   []*Sink
-	late    time.Duration
+	t           testing.TB
+	t0          time.Time
+	actions     []action
+	wants       []want
+	sinks       []*Sink
+	maxLateness time.Duration
 }
 
 type action struct {
@@ -33,7 +33,8 @@ type want struct {
 	notification Notification
 }
 
-// latenessThreshold is the delay of an action above which a failure mentions machine load.
+// latenessThreshold is how late an action may start before a failing scenario adds a note that the
+// machine is busy.
 const latenessThreshold = 150 * time.Millisecond
 
 // NewScenario returns an empty scenario. c may be nil if an action sets Cluster.
@@ -41,15 +42,15 @@ func NewScenario(t testing.TB, c *Cluster) *Scenario {
 	return &Scenario{t: t, Cluster: c}
 }
 
-// Zero returns the start of the timeline. It is valid once Run has been called.
-func (s *Scenario) Zero() time.Time { return s.zero }
+// T0 returns the start of the timeline. It is valid once Run has been called.
+func (s *Scenario) T0() time.Time { return s.t0 }
 
 // Watch adds sinks to the scenario. Any unexpected notification to them is a failure.
 func (s *Scenario) Watch(sinks ...*Sink) { s.sinks = append(s.sinks, sinks...) }
 
 // At schedules an action.
-func (s *Scenario) At(at float64, what string, do func()) {
-	s.actions = append(s.actions, action{at, what, do})
+func (s *Scenario) At(at float64, name string, do func()) {
+	s.actions = append(s.actions, action{at, name, do})
 }
 
 // Post schedules posting alerts to every node.
@@ -69,7 +70,7 @@ func (s *Scenario) PostTo(node int, at float64, alerts ...Alert) {
 func (s *Scenario) api(alerts []Alert) []APIAlert {
 	out := make([]APIAlert, len(alerts))
 	for i, a := range alerts {
-		out[i] = a.API(s.zero)
+		out[i] = a.API(s.t0)
 	}
 	return out
 }
@@ -86,13 +87,13 @@ func (s *Scenario) Want(sink *Sink, lo, hi float64, n Notification) {
 // compares the received notifications with the expected ones.
 func (s *Scenario) Run(end float64) {
 	s.t.Helper()
-	s.zero = time.Now().Round(time.Millisecond)
+	s.t0 = time.Now().Round(time.Millisecond)
 	slices.SortStableFunc(s.actions, func(a, b action) int {
 		return int((a.at - b.at) * 1e6)
 	})
 	for _, a := range s.actions {
 		s.sleepUntil(a.at)
-		s.late = max(s.late, time.Since(s.zero)-Seconds(a.at))
+		s.maxLateness = max(s.maxLateness, time.Since(s.t0)-Seconds(a.at))
 		a.do()
 		if s.t.Failed() {
 			s.t.Logf("failed in the action %q at %v s", a.name, a.at)
@@ -102,7 +103,7 @@ func (s *Scenario) Run(end float64) {
 	s.check(end)
 }
 
-func (s *Scenario) sleepUntil(at float64) { time.Sleep(time.Until(s.zero.Add(Seconds(at)))) }
+func (s *Scenario) sleepUntil(at float64) { time.Sleep(time.Until(s.t0.Add(Seconds(at)))) }
 
 func (s *Scenario) check(end float64) {
 	s.t.Helper()
@@ -117,7 +118,7 @@ func (s *Scenario) check(end float64) {
 				wants = append(wants, w)
 			}
 		}
-		for _, problem := range checkArrivals(s.zero, wants, sink.Arrivals()) {
+		for _, problem := range checkArrivals(s.t0, wants, sink.Arrivals()) {
 			ok = false
 			s.t.Errorf("%s: %s", sink.Name, problem)
 		}
@@ -127,51 +128,51 @@ func (s *Scenario) check(end float64) {
 			}
 		}
 	}
-	if !ok && s.late > latenessThreshold {
-		s.t.Logf("note: this machine is busy; an action began %v late", s.late)
+	if !ok && s.maxLateness > latenessThreshold {
+		s.t.Logf("note: this machine is busy; an action began %v late", s.maxLateness)
 	}
 }
 
 // checkArrivals compares a sink's accepted requests with the expected notifications and returns the
 // problems. Each arrival is matched to the first expectation that it satisfies.
-func checkArrivals(zero time.Time, wants []want, arrivals []Arrival) []string {
+func checkArrivals(t0 time.Time, wants []want, arrivals []Arrival) []string {
 	var problems []string
-	open := slices.Clone(wants)
+	unmet := slices.Clone(wants)
 	var unexpected []Arrival
 	for _, a := range arrivals {
 		if a.Problem != "" {
-			problems = append(problems, fmt.Sprintf("a request at %s is not a notification: %s", formatOffset(zero, a.At), a.Problem))
+			problems = append(problems, fmt.Sprintf("a request at %s is not a notification: %s", formatOffset(t0, a.At), a.Problem))
 			continue
 		}
 		if !a.Accepted() {
 			continue
 		}
-		i := slices.IndexFunc(open, func(w want) bool {
-			return w.covers(zero, a.At) && len(w.notification.differences(a.Message, zero)) == 0
+		i := slices.IndexFunc(unmet, func(w want) bool {
+			return w.covers(t0, a.At) && len(w.notification.differences(a.Message, t0)) == 0
 		})
 		if i < 0 {
 			unexpected = append(unexpected, a)
 			continue
 		}
-		open = slices.Delete(open, i, i+1)
+		unmet = slices.Delete(unmet, i, i+1)
 	}
 	for _, a := range unexpected {
-		problems = append(problems, describeUnexpected(zero, open, a))
+		problems = append(problems, describeUnexpected(t0, unmet, a))
 	}
-	for _, w := range open {
+	for _, w := range unmet {
 		problems = append(problems, fmt.Sprintf("missing notification between %.2f and %.2f s: %v", w.lo, w.hi, w.notification))
 	}
 	return problems
 }
 
 // describeUnexpected describes how an arrival differs from the closest unmet expectation.
-func describeUnexpected(zero time.Time, open []want, a Arrival) string {
-	text := fmt.Sprintf("unwanted notification at %s: %s", formatOffset(zero, a.At), a.Message)
+func describeUnexpected(t0 time.Time, unmet []want, a Arrival) string {
+	text := fmt.Sprintf("unwanted notification at %s: %s", formatOffset(t0, a.At), a.Message)
 	var nearest []string
-	for _, w := range open {
-		d := w.notification.differences(a.Message, zero)
-		if !w.covers(zero, a.At) {
-			d = append(d, fmt.Sprintf("it came at %s, want between %.2f and %.2f s", formatOffset(zero, a.At), w.lo, w.hi))
+	for _, w := range unmet {
+		d := w.notification.differences(a.Message, t0)
+		if !w.covers(t0, a.At) {
+			d = append(d, fmt.Sprintf("it came at %s, want between %.2f and %.2f s", formatOffset(t0, a.At), w.lo, w.hi))
 		}
 		if nearest == nil || len(d) < len(nearest) {
 			nearest = d
@@ -183,12 +184,12 @@ func describeUnexpected(zero time.Time, open []want, a Arrival) string {
 	return text
 }
 
-func (w want) covers(zero, at time.Time) bool {
-	s := at.Sub(zero).Seconds()
+func (w want) covers(t0, at time.Time) bool {
+	s := at.Sub(t0).Seconds()
 	return s >= w.lo && s <= w.hi
 }
 
-func formatOffset(zero, at time.Time) string { return fmt.Sprintf("%.3f s", at.Sub(zero).Seconds()) }
+func formatOffset(t0, at time.Time) string { return fmt.Sprintf("%.3f s", at.Sub(t0).Seconds()) }
 
 // checkIDs checks that every request has a delivery ID and that no ID is accepted twice.
 func checkIDs(arrivals []Arrival) []string {

@@ -22,7 +22,7 @@ type Sink struct {
 
 	mu       sync.Mutex
 	arrivals []Arrival
-	respond  func(try int, m *Message) SinkResponse
+	respond  func(attempt int, m *Message) SinkResponse
 	closed   chan struct{} // closed by Close
 	srv      *httptest.Server
 }
@@ -112,9 +112,9 @@ func (s *Sink) Close() {
 // DisableKeepAlives forces a new connection for every request.
 func (s *Sink) DisableKeepAlives() { s.srv.Config.SetKeepAlivesEnabled(false) }
 
-// Respond sets the function that chooses the response to later requests. try is the number of the
-// request, counting all of the sink's requests from 1.
-func (s *Sink) Respond(f func(try int, m *Message) SinkResponse) {
+// Respond sets the function that chooses the response to later requests. The function's first
+// argument is the number of the request, counting all of the sink's requests from 1.
+func (s *Sink) Respond(f func(attempt int, m *Message) SinkResponse) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.respond = f

@@ -7,16 +7,16 @@ import (
 	"testing"
 )
 
-// Need skips the test with the reason why unless have is true. With CI=true or EnvRequireAll it
-// fails the test instead, since a skip would go unnoticed.
-func Need(t testing.TB, have bool, why string) {
+// Need skips the test with the given reason unless available is true. With CI=true or EnvRequireAll
+// it fails the test instead, since a skip would go unnoticed.
+func Need(t testing.TB, available bool, reason string) {
 	t.Helper()
 	switch {
-	case have:
+	case available:
 	case requireAll():
-		t.Fatalf("cannot run here, and skipping is not allowed: %s", why)
+		t.Fatalf("cannot run here, and skipping is not allowed: %s", reason)
 	default:
-		t.Skipf("cannot run here: %s", why)
+		t.Skipf("cannot run here: %s", reason)
 	}
 }
 
@@ -44,16 +44,17 @@ func NeedRoot(t testing.TB) {
 	Need(t, os.Geteuid() == 0, "this needs root (namespaces, mounts)")
 }
 
-// SkipOracle skips the test on an Alertmanager older than 0.minor, or on any Alertmanager if minor
-// is 0. It never skips on Tocsin.
-func SkipOracle(t testing.TB, minor int, what string) {
+// SkipOracle skips the test if the server under test is an Alertmanager that lacks feature. The
+// feature exists since Alertmanager 0.minor, or in no version if minor is 0. SkipOracle never skips
+// a test of Tocsin.
+func SkipOracle(t testing.TB, minor int, feature string) {
 	t.Helper()
 	p := UnderTest(t)
 	switch {
 	case !p.Oracle:
 	case minor == 0:
-		t.Skipf("no Alertmanager does this: %s", what)
+		t.Skipf("not supported by Alertmanager: %s", feature)
 	case p.Minor < minor:
-		t.Skipf("newer than this Alertmanager 0.%d: %s (0.%d)", p.Minor, what, minor)
+		t.Skipf("not supported by Alertmanager 0.%d: %s (needs 0.%d)", p.Minor, feature, minor)
 	}
 }
