@@ -12,34 +12,34 @@ import (
 func TestAcknowledge(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	p := open(t, site(t, c.Nodes[0])+"/")
+	p := openTab(t, siteURL(t, c.Nodes[0])+"/")
 	for _, name := range []string{"DiskFull", "Slow", "Down"} {
 		c.Post(t, testkit.A("alertname", name, "severity", "critical").Annotate("summary", name+" it is").API(time.Now()))
 		p.awaitText("#sec-crit", name+" it is")
 	}
 	p.press("ja")
-	p.write("dialog [name=name]", "ann") // only the first acknowledgment asks for a name
+	p.write("dialog [name=name]", "ann") // only the first acknowledgement asks for a name
 	p.write("dialog [name=comment]", "calling the bank\r")
 	p.awaitText("#toast", "You are on 1 alert.")
-	p.await("a calm row", `document.querySelectorAll(".row.calm").length === 1`)
+	p.await("one row is acknowledged", `document.querySelectorAll(".row.calm").length === 1`)
 
 	p.press("jxjx")
 	p.awaitText("#picked", "Acknowledge")
 	p.click(`#picked [formaction="ack"]`)
 	p.awaitText("#toast", "You are on 2 alerts.")
-	p.await("three calm rows", `document.querySelectorAll(".row.calm").length === 3`)
-	p.await("nothing is chosen any more", `document.querySelectorAll(".pick :checked").length === 0`)
+	p.await("three rows are acknowledged", `document.querySelectorAll(".row.calm").length === 3`)
+	p.await("no row is selected", `document.querySelectorAll(".pick :checked").length === 0`)
 
 	p.click("#toast button")
-	p.await("one calm row", `document.querySelectorAll(".row.calm").length === 1`)
-	other := open(t, site(t, c.Nodes[2])+"/")
-	other.awaitText("#sec-crit .calm", "ann is on it")
-	other.awaitText("#sec-crit .calm", "calling the bank")
+	p.await("only one row is acknowledged", `document.querySelectorAll(".row.calm").length === 1`)
+	otherTab := openTab(t, siteURL(t, c.Nodes[2])+"/")
+	otherTab.awaitText("#sec-crit .calm", "ann is on it")
+	otherTab.awaitText("#sec-crit .calm", "calling the bank")
 
 	p.click("#sec-crit .calm .what")
 	p.click("#pane [data-key=n]")
 	p.awaitText("dialog[open]", "New note")
 	p.write("dialog [name=comment]", "it was DNS\r")
 	p.awaitText("#pane .noted", "it was DNS")
-	other.awaitText("#sec-crit .calm", "1 note")
+	otherTab.awaitText("#sec-crit .calm", "1 note")
 }

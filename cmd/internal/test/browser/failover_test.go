@@ -15,23 +15,23 @@ func TestNodeDies(t *testing.T) {
 	c := startCluster(t)
 	advertiseSites(t, c)
 	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical", "cluster", "eu-1").Annotate("summary", "The disk of db1 is full").API(time.Now()))
-	p := open(t, site(t, c.Nodes[0])+"/?q=disk")
+	p := openTab(t, siteURL(t, c.Nodes[0])+"/?q=disk")
 	p.awaitText("#sec-crit", "The disk of db1 is full")
 	p.click("#sec-crit .what")
 	p.awaitText("#pane", "Who was notified")
 
 	c.Nodes[0].Kill()
-	p.await("the page moves to another node", `!location.href.startsWith("`+site(t, c.Nodes[0])+`") && location.search == "?q=disk"`)
+	p.await("the page moves to another node", `!location.href.startsWith("`+siteURL(t, c.Nodes[0])+`") && location.search == "?q=disk"`)
 	p.awaitText("#sec-crit", "The disk of db1 is full")
 	p.awaitText("#pane", "Who was notified")
 	p.awaitText("#banner", "Down: n1")
 
-	shown, other := c.Nodes[1], c.Nodes[2]
-	if p.eval("location.origin") != site(t, shown) {
-		shown, other = other, shown
+	serving, other := c.Nodes[1], c.Nodes[2]
+	if p.eval("location.origin") != siteURL(t, serving) {
+		serving, other = other, serving
 	}
 	other.Kill()
-	p.awaitText("#banner", "Only 1 of 3") // the next text also appears during the preceding election
+	p.awaitText("#banner", "Only 1 of 3") // wait for this first, because the text below also appears during the election
 	p.awaitText("#banner", "an hour at most")
 	p.click("#pane [data-key=s]")
 	p.write("dialog [name=name]", "ann")
@@ -40,9 +40,9 @@ func TestNodeDies(t *testing.T) {
 	p.awaitText("#pane", "emergency silence")
 	p.click("#sec-held summary")
 
-	shown.Kill()
+	serving.Kill()
 	p.await("the page is marked stale", `document.querySelector("html.stale #live")`)
 	if text := p.innerText("#live"); !strings.Contains(text, "has been unreachable since") || !strings.Contains(p.innerText("#groups"), "The disk of db1") {
-		t.Errorf("status = %q, alerts = %q", text, p.innerText("#groups"))
+		t.Errorf("status = %q, alerts = %q; want an unreachable notice and the last known alerts", text, p.innerText("#groups"))
 	}
 }

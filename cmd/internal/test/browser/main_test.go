@@ -13,20 +13,20 @@ import (
 
 func TestMain(m *testing.M) {
 	code := testkit.Main(m)
-	if quit != nil {
-		quit()
+	if stopBrowser != nil {
+		stopBrowser()
 	}
 	os.Exit(code)
 }
 
-// quit stops the shared browser. It is nil if no test started one.
-var quit func()
+// stopBrowser stops the shared browser. It is nil if no test started one.
+var stopBrowser func()
 
 // browser returns the context of the shared browser, starting it if necessary.
 func browser(t *testing.T) context.Context {
 	t.Helper()
 	program := testkit.NeedTool(t, "chromium")
-	ctx, err := start(program)
+	ctx, err := startBrowser(program)
 	if err != nil {
 		t.Fatalf("start chromium: %v", err)
 	}
@@ -34,15 +34,15 @@ func browser(t *testing.T) context.Context {
 }
 
 var (
-	starting sync.Mutex
-	running  context.Context // guarded by starting
+	browserMu  sync.Mutex
+	browserCtx context.Context // guarded by starting
 )
 
-func start(program string) (context.Context, error) {
-	starting.Lock()
-	defer starting.Unlock()
-	if running != nil {
-		return running, nil
+func startBrowser(program string) (context.Context, error) {
+	browserMu.Lock()
+	defer browserMu.Unlock()
+	if browserCtx != nil {
+		return browserCtx, nil
 	}
 	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(program), chromedp.DisableGPU,
 		chromedp.Flag("host-resolver-rules", "MAP *."+domain+" 127.0.0.1"), chromedp.Flag("no-proxy-server", true),
@@ -50,12 +50,12 @@ func start(program string) (context.Context, error) {
 	if os.Geteuid() == 0 {
 		opts = append(opts, chromedp.NoSandbox) // required when running as root
 	}
-	ctx, end := chromedp.NewExecAllocator(context.Background(), opts...)
+	ctx, cancelAllocator := chromedp.NewExecAllocator(context.Background(), opts...)
 	ctx, cancel := chromedp.NewContext(ctx)
-	quit = func() { cancel(); end() }
+	stopBrowser = func() { cancel(); cancelAllocator() }
 	if err := chromedp.Do(ctx); err != nil {
 		return nil, err
 	}
-	running = ctx
+	browserCtx = ctx
 	return ctx, nil
 }

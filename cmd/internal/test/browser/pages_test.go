@@ -15,38 +15,38 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// axe is where testdata/setup.sh puts the accessibility checker.
-const axe = "/var/cache/tocsin-test/axe-core/axe.min.js"
+// axePath is where testdata/setup.sh puts the accessibility checker.
+const axePath = "/var/cache/tocsin-test/axe-core/axe.min.js"
 
-// hostile is a label value that attempts script injection and text direction spoofing.
-const hostile = `<img src=x onerror="throw 1">` + "\u202egnp.exe"
+// hostileLabel is a label value that attempts script injection and text direction spoofing.
+const hostileLabel = `<img src=x onerror="throw 1">` + "\u202egnp.exe"
 
 // TestPages opens every page on a wide light screen and a narrow dark one. No page may have a
 // serious accessibility violation or scroll horizontally.
 func TestPages(t *testing.T) {
 	t.Parallel()
-	checker, err := os.ReadFile(axe)
-	testkit.Need(t, err == nil, "axe-core is not there: testdata/setup.sh fetches it")
+	checker, err := os.ReadFile(axePath)
+	testkit.Need(t, err == nil, "axe-core is not installed: testdata/setup.sh fetches it")
 	c := startCluster(t)
 	n := c.Nodes[0]
-	c.Post(t, incident()...)
+	c.Post(t, sampleAlerts()...)
 	n.MustSilence(t, testkit.NewSilence("alertname", "Muted", time.Hour))
 
-	p := open(t, site(t, n)+"/")
+	p := openTab(t, siteURL(t, n)+"/")
 	p.signInAsAdmin(n)
-	p.awaitText("#groups", hostile[:20])
+	p.awaitText("#groups", hostileLabel[:20])
 	group := p.eval(`document.querySelector(".row .what").getAttribute("href")`)
 	for _, page := range []string{
 		"", group, "?by=cluster", "?q=disk", "silences", "silence-new?for=1h&matcher=alertname%3DDiskFull&every=tue+22:00", "notifications", "routing?labels=a%3Db",
 		"config", "cluster", "wall", "report", "sign-in", "ack?q=disk",
 	} {
-		p.do(chromedp.Navigate(site(t, n) + "/" + page))
+		p.do(chromedp.Navigate(siteURL(t, n) + "/" + page))
 		p.eval(string(checker) + "; ''")
 		for _, s := range []struct {
 			width, height int64
 			scheme, rules string
 		}{{1440, 900, "light", ""}, {390, 800, "dark", `, runOnly: ["color-contrast", "scrollable-region-focusable"]`}} {
-			p.size(s.width, s.height)
+			p.resize(s.width, s.height)
 			p.do(call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: s.scheme}}}))
 			p.checkAccessibility(s.rules, fmt.Sprintf("%q at %d px, %s", page, s.width, s.scheme))
 			p.screenshot(fmt.Sprintf("%s-%d-%s", strings.NewReplacer("?", "-", "=", "-", "%", "").Replace("page-"+page), s.width, s.scheme))
@@ -54,8 +54,8 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// incident returns a varied set of alerts.
-func incident() []testkit.APIAlert {
+// sampleAlerts returns a varied set of alerts.
+func sampleAlerts() []testkit.APIAlert {
 	now := time.Now()
 	var out []testkit.APIAlert
 	add := func(summary string, ago time.Duration, labels ...string) {
@@ -63,7 +63,7 @@ func incident() []testkit.APIAlert {
 	}
 	add("The disk of db1 is full", 4*time.Minute, "alertname", "DiskFull", "severity", "critical", "cluster", "eu-west-1", "instance", "db1")
 	add("Nobody can pay: the card provider answers 0 of 212 requests", time.Minute, "alertname", "PaymentProviderDown", "severity", "critical", "cluster", "eu-west-1")
-	add(hostile, time.Hour, "alertname", hostile, "severity", "warning", "cluster", strings.Repeat("x", 60<<10))
+	add(hostileLabel, time.Hour, "alertname", hostileLabel, "severity", "warning", "cluster", strings.Repeat("x", 60<<10))
 	add("Nobody hears of this", time.Hour, "alertname", "Muted", "severity", "warning", "cluster", "us-east-1")
 	for i := range 5 {
 		add(fmt.Sprintf("Pod worker-%d is crash looping", i), time.Duration(i)*time.Hour, "alertname", "KubePodCrashLooping", "severity", "warning", "cluster", fmt.Sprintf("c%d", i))
@@ -71,19 +71,19 @@ func incident() []testkit.APIAlert {
 	return out
 }
 
-// checkAccessibility reports horizontal overflow and serious violations. rules holds extra options
-// for axe.run.
-func (p *tab) checkAccessibility(rules, what string) {
+// checkAccessibility reports horizontal overflow and serious violations. axeOptions holds extra
+// options for axe.run, and pageName identifies the page in messages.
+func (p *tab) checkAccessibility(axeOptions, pageName string) {
 	p.t.Helper()
 	if p.isTrue("document.scrollingElement.scrollWidth > innerWidth") {
-		p.t.Errorf("%s scrolls sideways", what)
+		p.t.Errorf("%s scrolls sideways", pageName)
 	}
-	found := p.eval(`axe.run({resultTypes: ["violations"], preload: false` + rules + `}).then(r => JSON.stringify(
+	found := p.eval(`axe.run({resultTypes: ["violations"], preload: false` + axeOptions + `}).then(r => JSON.stringify(
 		r.violations.filter(v => ["serious", "critical"].includes(v.impact)).map(v => v.id + ": " + v.help + ": " +
 			v.nodes.slice(0, 3).map(n => n.html.slice(0, 200) + " " + n.any.map(a => a.message))), null, " "))`)
 	var all []string
 	if err := json.Unmarshal([]byte(found), &all); err != nil || len(all) > 0 {
-		p.t.Errorf("%s: %v", what, found)
+		p.t.Errorf("%s has accessibility violations: %v", pageName, found)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestOtherActions(t *testing.T) {
 	if n.WriteConfig(t, strings.Replace(first, "100ms", "200ms", 1)); !n.Reload(t) {
 		t.Fatal("the second version was not loaded")
 	}
-	p := open(t, site(t, n)+"/")
+	p := openTab(t, siteURL(t, n)+"/")
 	p.signInAsAdmin(n)
 	p.eval(`location.hash = "#/silences/new?filter=%7Bjob%3D%22db%22%7D"`)
 	p.awaitText("#silence .chips", `job="db"`)
@@ -120,7 +120,7 @@ func TestOtherActions(t *testing.T) {
 	p.click(`[formaction^="receiver-test"]`)
 	p.awaitText("#toast", "Webhook accepted the test notification")
 
-	p.do(chromedp.Navigate(site(t, n) + "/config?version=1"))
+	p.do(chromedp.Navigate(siteURL(t, n) + "/config?version=1"))
 	p.click(`[action^="config-rollback"] button`)
 	p.awaitText("#toast", "Version 1 is in use again")
 }

@@ -18,49 +18,49 @@ func TestSignIn(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical").Annotate("summary", "The disk of db1 is full").API(time.Now()))
-	node, other := c.Nodes[0], c.Nodes[1]
-	var made struct{ Secret string }
-	ask := func(method, path string, in, out any) {
+	node, otherNode := c.Nodes[0], c.Nodes[1]
+	var created struct{ Secret string }
+	callAPI := func(method, path string, in, out any) {
 		t.Helper()
 		if err := node.DoJSON(t.Context(), method, "/api/tocsin/v1/"+path, in, out); err != nil {
 			t.Fatal(err)
 		}
 	}
-	ask("POST", "tokens", map[string]string{"name": "ann", "role": "admin"}, &made)
-	ask("PUT", "access", map[string]any{"anonymous": "none", "loopback": false}, nil)
+	callAPI("POST", "tokens", map[string]string{"name": "ann", "role": "admin"}, &created)
+	callAPI("PUT", "access", map[string]any{"anonymous": "none", "loopback": false}, nil)
 
-	p := open(t, site(t, node)+"/silences?by=ann")
+	p := openTab(t, siteURL(t, node)+"/silences?by=ann")
 	p.awaitText("h1", "Sign in")
 	if p.isTrue("isSecureContext") {
 		t.Fatal("the browser trusts this origin, so the tests miss what happens over plain HTTP")
 	}
 	p.write("[name=token]", "tocsin_wrong\r")
 	p.awaitText("[role=alert]", "Not signed in")
-	p.write("[name=token]", made.Secret+"\r")
-	p.await("the page that was asked for", `location.pathname == "/silences" && location.search == "?by=ann"`)
+	p.write("[name=token]", created.Secret+"\r")
+	p.await("the originally requested page is shown", `location.pathname == "/silences" && location.search == "?by=ann"`)
 	p.awaitText("footer", "signed in as ann")
 
-	p.do(chromedp.Navigate(site(t, node) + "/"))
+	p.do(chromedp.Navigate(siteURL(t, node) + "/"))
 	p.press("j")
 	p.press("s")
 	p.awaitText("dialog", "1 critical alert would be silenced now")
 	p.write("dialog [name=comment]", "being replaced\r")
 	p.awaitText("#toast", "Silenced for 4 h")
-	if all, err := other.Silences(); err == nil {
+	if all, err := otherNode.Silences(); err == nil {
 		t.Errorf("an anonymous request got %v", all)
 	}
 
 	cookie := p.cookie()
-	if r := other.Do(http.MethodGet, "/silences", "", http.Header{"Cookie": {cookie}}); r.Code != http.StatusOK {
-		t.Errorf("another node does not take the cookie: %v", r)
+	if r := otherNode.Do(http.MethodGet, "/silences", "", http.Header{"Cookie": {cookie}}); r.Code != http.StatusOK {
+		t.Errorf("another node does not accept the cookie: %v", r)
 	}
-	if r := other.Do(http.MethodGet, "/api/v2/silences", "", http.Header{"Cookie": {cookie}}); r.Code != http.StatusUnauthorized {
+	if r := otherNode.Do(http.MethodGet, "/api/v2/silences", "", http.Header{"Cookie": {cookie}}); r.Code != http.StatusUnauthorized {
 		t.Errorf("the API accepts the cookie: %v", r)
 	}
 	p.click("footer button")
 	p.awaitText("h1", "Sign in")
 	if p.cookie() != "" {
-		t.Error("the cookie is still there")
+		t.Error("the cookie still exists after signing out")
 	}
 }
 
@@ -69,24 +69,24 @@ func TestSignIn(t *testing.T) {
 func TestSignInSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	var made struct{ Secret string }
-	if err := c.Nodes[0].DoJSON(t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "ann", "role": "operator"}, &made); err != nil {
+	var created struct{ Secret string }
+	if err := c.Nodes[0].DoJSON(t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "ann", "role": "operator"}, &created); err != nil {
 		t.Fatal(err)
 	}
 	advertiseSites(t, c, "--web.cookie-domain="+domain)
 	c.Nodes[2].Kill()
 
-	p := open(t, site(t, c.Nodes[0])+"/sign-in")
-	p.write("[name=token]", made.Secret+"\r")
+	p := openTab(t, siteURL(t, c.Nodes[0])+"/sign-in")
+	p.write("[name=token]", created.Secret+"\r")
 	p.awaitText("footer", "n1, signed in as ann")
 	p.awaitElement("footer")
 	c.Nodes[0].Kill()
 	p.awaitText("footer", "n2, signed in as ann")
 	p.click("footer button")
-	p.await("signed out", `document.querySelector("footer a[href=sign-in]")`)
+	p.await("the user is signed out", `document.querySelector("footer a[href=sign-in]")`)
 
 	p.do(chromedp.Navigate(c.Nodes[1].Base + "/sign-in")) // an IP address is outside the cookie domain
-	p.write("[name=token]", made.Secret+"\r")
+	p.write("[name=token]", created.Secret+"\r")
 	p.awaitText("footer", "signed in as ann")
 }
 
@@ -104,7 +104,7 @@ func (p *tab) cookie() string {
 		return ""
 	}
 	if !all[0].HTTPOnly || all[0].SameSite != network.CookieSameSiteLax {
-		p.t.Errorf("the cookie is %+v", all[0])
+		p.t.Errorf("cookie = %+v, want HttpOnly and SameSite=Lax", all[0])
 	}
 	return all[0].Name + "=" + all[0].Value
 }

@@ -27,7 +27,7 @@ func startCluster(t *testing.T) *testkit.Cluster {
 func TestSilence(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	p := open(t, site(t, c.Nodes[1])+"/")
+	p := openTab(t, siteURL(t, c.Nodes[1])+"/")
 	p.awaitText("#groups", "Nothing is firing")
 
 	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical", "cluster", "eu-1").Annotate("summary", "The disk of db1 is full").API(time.Now()))
@@ -67,10 +67,10 @@ func TestSilence(t *testing.T) {
 func TestSilenceSeveralByKeyboard(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(config, testkit.NewSink(t, "team").URL)})
-	for _, at := range []string{"db1", "db2", "db3"} {
-		n.PostAlerts(testkit.A("alertname", "Down"+at, "severity", "warning", "cluster", "eu-1").Annotate("summary", at+" is down").API(time.Now()))
+	for _, host := range []string{"db1", "db2", "db3"} {
+		n.PostAlerts(testkit.A("alertname", "Down"+host, "severity", "warning", "cluster", "eu-1").Annotate("summary", host+" is down").API(time.Now()))
 	}
-	p := open(t, site(t, n)+"/")
+	p := openTab(t, siteURL(t, n)+"/")
 	p.awaitText("#groups", "db1 is down")
 	p.awaitText("#groups", "db2 is down")
 	p.awaitText("#groups", "db3 is down")
@@ -86,7 +86,7 @@ func TestSilenceSeveralByKeyboard(t *testing.T) {
 	p.awaitText("dialog .chips", "alertname=~")
 	p.screenshot("picked-sheet")
 	p.press(kb.Escape)
-	p.await("the sheet is closed", `!document.querySelector("dialog[open]")`)
+	p.await("the dialog is closed", `!document.querySelector("dialog[open]")`)
 	p.press("k")
 	p.press("\r")
 	p.awaitText("#pane", "Who was notified")
@@ -95,5 +95,5 @@ func TestSilenceSeveralByKeyboard(t *testing.T) {
 	p.press("/")
 	p.await("the search has the focus", `document.activeElement.type == "search" && document.activeElement.value == ""`)
 	p.write("[type=search]", "db3")
-	p.await("only what is searched for", `document.querySelectorAll("#groups .row").length == 1`)
+	p.await("only the matching row is shown", `document.querySelectorAll("#groups .row").length == 1`)
 }

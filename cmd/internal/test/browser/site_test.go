@@ -13,19 +13,19 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// domain holds the nodes' host names, which the browser resolves to 127.0.0.1. Browsers trust
-// loopback addresses and localhost as if they had TLS, but not these names. So the tests see what
-// users see over plain HTTP.
+// domain is the parent domain of the nodes' host names, which the browser resolves to 127.0.0.1.
+// Browsers treat loopback addresses and localhost as secure even without TLS, but not these names.
+// With them, the tests see what users see over plain HTTP.
 const domain = "tocsin.test"
 
-// sites maps a *testkit.Node to the result of site.
-var sites sync.Map
+// siteURLs caches the result of siteURL for each *testkit.Node.
+var siteURLs sync.Map
 
-// site returns the URL at which the browser reaches a node, without a trailing slash. Requests keep
-// their headers, and the connection breaks if the node is down.
-func site(t *testing.T, n *testkit.Node) string {
+// siteURL returns the URL at which the browser reaches a node, without a trailing slash. The URL
+// leads to a proxy, which passes on all headers and aborts the connection if the node is down.
+func siteURL(t *testing.T, n *testkit.Node) string {
 	t.Helper()
-	if known, ok := sites.Load(n); ok {
+	if known, ok := siteURLs.Load(n); ok {
 		return known.(string)
 	}
 	node := &url.URL{Scheme: "http", Host: strings.TrimPrefix(n.Base, "http://")}
@@ -35,15 +35,16 @@ func site(t *testing.T, n *testkit.Node) string {
 	})
 	t.Cleanup(proxy.Close)
 	address := strings.Replace(proxy.URL, "127.0.0.1", n.Name+"."+domain, 1)
-	sites.Store(n, address)
+	siteURLs.Store(n, address)
 	return address
 }
 
-// advertiseSites restarts all nodes with flags, and with their sites as advertised web addresses.
+// advertiseSites restarts all nodes with the given flags, and makes each node advertise its siteURL
+// as its web address.
 func advertiseSites(t *testing.T, c *testkit.Cluster, flags ...string) {
 	t.Helper()
 	for _, n := range c.Nodes {
-		advertise := "--web.advertise-address=" + strings.TrimPrefix(site(t, n), "http://")
+		advertise := "--web.advertise-address=" + strings.TrimPrefix(siteURL(t, n), "http://")
 		n.Terminate(t, waitTimeout)
 		n.Restart(t, append([]string{advertise}, flags...)...)
 	}
@@ -58,12 +59,12 @@ func advertiseSites(t *testing.T, c *testkit.Cluster, flags ...string) {
 // signInAsAdmin signs a tab in with a new admin token.
 func (p *tab) signInAsAdmin(n *testkit.Node) {
 	p.t.Helper()
-	var made struct{ Secret string }
-	if err := n.DoJSON(p.t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "root", "role": "admin"}, &made); err != nil {
+	var created struct{ Secret string }
+	if err := n.DoJSON(p.t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "root", "role": "admin"}, &created); err != nil {
 		p.t.Fatal(err)
 	}
 	p.click("footer a[href=sign-in]")
-	p.write("[name=token]", made.Secret+"\r")
+	p.write("[name=token]", created.Secret+"\r")
 	p.awaitText("footer", "signed in as root")
 	p.awaitElement("footer")
 }

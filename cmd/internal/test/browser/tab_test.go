@@ -24,11 +24,11 @@ type tab struct {
 	ctx context.Context
 }
 
-// open opens address in a new tab. A script exception or a security policy violation fails the
+// openTab opens address in a new tab. A script exception or a security policy violation fails the
 // test.
-func open(t *testing.T, address string) *tab {
+func openTab(t *testing.T, address string) *tab {
 	t.Helper()
-	ctx, end := chromedp.NewContext(browser(t), chromedp.WithNewBrowserContext())
+	ctx, closeTab := chromedp.NewContext(browser(t), chromedp.WithNewBrowserContext())
 	p := &tab{t, ctx}
 	var console []chromedp.ConsoleMessage
 	done := make(chan struct{})
@@ -43,15 +43,15 @@ func open(t *testing.T, address string) *tab {
 		}
 	}()
 	t.Cleanup(func() {
-		end()
+		closeTab()
 		<-done
 		for _, m := range console {
 			if m.IsException() || m.Source == "security" {
-				t.Errorf("the page complains: %v", m)
+				t.Errorf("error in the browser console: %v", m)
 			}
 		}
 	})
-	p.size(1440, 900)
+	p.resize(1440, 900)
 	p.do(call(emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}), chromedp.Navigate(address))
 	return p
 }
@@ -73,7 +73,10 @@ func (p *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-func (p *tab) size(width, height int64) { p.t.Helper(); p.do(chromedp.EmulateViewport(width, height)) }
+func (p *tab) resize(width, height int64) {
+	p.t.Helper()
+	p.do(chromedp.EmulateViewport(width, height))
+}
 
 // eval returns the string value of a JavaScript expression, or the error text.
 func (p *tab) eval(expression string) string {
@@ -90,10 +93,10 @@ func (p *tab) innerText(selector string) string {
 }
 
 // await waits until a JavaScript expression is true.
-func (p *tab) await(what, expression string) {
+func (p *tab) await(description, expression string) {
 	p.t.Helper()
 	if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool { return p.isTrue(expression) }) {
-		p.t.Fatalf("after %v still not: %s; page text:\n%s", waitTimeout, what, p.innerText("body"))
+		p.t.Fatalf("timed out after %v waiting until %s; page text:\n%s", waitTimeout, description, p.innerText("body"))
 	}
 }
 
@@ -105,8 +108,8 @@ func (p *tab) awaitText(selector, text string) {
 
 // isTrue reports whether a JavaScript expression is true. It returns false while the page loads.
 func (p *tab) isTrue(expression string) bool {
-	yes, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool]("!!("+expression+")"))
-	return err == nil && yes
+	result, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool]("!!("+expression+")"))
+	return err == nil && result
 }
 
 // click clicks the center of an element with the mouse.
@@ -134,16 +137,16 @@ func (p *tab) focus(selector string) {
 // awaitElement waits until the page has loaded and has an element.
 func (p *tab) awaitElement(selector string) {
 	p.t.Helper()
-	p.await("there is "+selector, fmt.Sprintf(`document.readyState == "complete" && document.querySelector(%q)`, selector))
+	p.await("the page has "+selector, fmt.Sprintf(`document.readyState == "complete" && document.querySelector(%q)`, selector))
 }
 
 // write pastes text into a field. A trailing "\r" presses Enter.
 func (p *tab) write(selector, text string) {
 	p.t.Helper()
-	line, send := strings.CutSuffix(text, "\r")
+	line, pressEnter := strings.CutSuffix(text, "\r")
 	p.focus(selector)
 	p.do(call(input.InsertText, input.InsertTextParams{Text: line}))
-	if send {
+	if pressEnter {
 		p.press("\r")
 	}
 }

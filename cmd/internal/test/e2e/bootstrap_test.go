@@ -35,7 +35,7 @@ func TestPeersNeverStart(t *testing.T) {
 	s := newEmptyFixture(t, "w", "10.51.107")
 	n := s.launch(1, trioConfig(s.hook.URL), 1, 2, 3)
 	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return n.Get("/-/healthy").Code == http.StatusOK }) {
-		t.Fatal("it does not serve")
+		t.Fatal("the node is not healthy within 10 s")
 	}
 	s.post("alone", n)
 	s.awaitNotified("alone", 30*time.Second, 1, 1)
@@ -46,7 +46,7 @@ func TestPeersNeverStart(t *testing.T) {
 		t.Errorf("GET /-/ready: %v", r)
 	}
 	for _, args := range [][]string{{"status"}, {"doctor"}} {
-		out, _ := runTocsin(t, admin(n, args...)...) // doctor exits with an error here
+		out, _ := runTocsin(t, viaAdminSocket(n, args...)...) // doctor exits with an error here
 		for _, want := range []string{"no cluster", s.lan.addr(12) + ":9094", s.lan.addr(13) + ":9094"} {
 			if !strings.Contains(out, want) {
 				t.Errorf("tocsin %s does not contain %q:\n%s", args[0], want, out)
@@ -68,7 +68,7 @@ func TestWithoutUDP(t *testing.T) {
 		s.launch(i, config, 1, 2, 3)
 	}
 	if took := s.awaitCluster(15*time.Second, 3); took > 8*time.Second {
-		t.Errorf("three of three bootstrapped a cluster after %v, want it at once", took)
+		t.Errorf("the three nodes took %v to bootstrap a cluster, want at most 8 s", took)
 	}
 	s.postAndAwait("before", 5*time.Second)
 	s.cluster.AwaitSettled(t, 5*time.Second)

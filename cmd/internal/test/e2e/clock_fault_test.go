@@ -25,8 +25,8 @@ func TestClockSteps(t *testing.T) {
 		leader bool
 		offset time.Duration
 	}{{false, time.Hour}, {true, -time.Hour}, {true, time.Hour}, {false, -time.Hour}} {
-		victim := s.pick(step.leader)
-		t.Logf("the clock of %s (leader: %v) by %v", victim.Name, step.leader, step.offset)
+		victim := s.pickNode(step.leader)
+		t.Logf("stepping the clock of %s (leader: %v) by %v", victim.Name, step.leader, step.offset)
 		clock, err := fault.OpenClock(victim.PID())
 		needFault(t, err)
 		needFault(t, clock.Step(step.offset))
@@ -49,8 +49,8 @@ func (s *fixture) fireAndResolve(name string, victim *testkit.Node) string {
 	s.t.Helper()
 	s.resend("steady", "muted")
 	began := time.Now()
-	now := time.Since(s.zero).Seconds()
-	if r := victim.PostAlerts(testkit.A("alertname", name).From(now).API(s.zero)); r.Code != http.StatusOK {
+	now := time.Since(s.t0).Seconds()
+	if r := victim.PostAlerts(testkit.A("alertname", name).From(now).API(s.t0)); r.Code != http.StatusOK {
 		s.t.Errorf("POST %s: %v", name, r)
 	}
 	// Allow for group_wait and at most one group_interval.

@@ -15,11 +15,11 @@ import (
 // diskFault is a fault of one node's disk.
 type diskFault struct {
 	name string
-	// disks is set if every node needs its own file system.
-	disks bool
-	// leader has one element per round: true breaks the leader's disk, false a follower's.
-	leader []bool
-	begin  func(t *testing.T, n *testkit.Node, d *fault.Disk) (end func())
+	// ownDisks is set if every node needs its own file system.
+	ownDisks bool
+	// breakLeader has one element per round: true breaks the leader's disk, false a follower's.
+	breakLeader []bool
+	inject      func(t *testing.T, n *testkit.Node, d *fault.Disk) (end func())
 }
 
 func diskFaults() []diskFault {
@@ -60,7 +60,7 @@ func testDiskFault(t *testing.T, f diskFault) {
 	testkit.NeedRoot(t)
 	var dirs []string
 	disks := map[string]*fault.Disk{}
-	if f.disks {
+	if f.ownDisks {
 		for i := range 3 {
 			d, err := fault.MakeDisk(filepath.Join(t.TempDir(), fmt.Sprint("disk", i)), 48<<20)
 			needFault(t, err)
@@ -70,46 +70,46 @@ func testDiskFault(t *testing.T, f diskFault) {
 		}
 	}
 	s := newLoopbackFixture(t, "", dirs...)
-	for _, leader := range f.leader {
+	for _, leader := range f.breakLeader {
 		role := map[bool]string{true: "leader", false: "follower"}[leader]
-		victim := s.pick(leader)
-		t.Logf("the disk of the %s, %s", role, victim.Name)
-		s.runDiskFault(role, victim, func() func() { return f.begin(t, victim, disks[victim.Dir]) })
+		victim := s.pickNode(leader)
+		t.Logf("breaking the disk of the %s, %s", role, victim.Name)
+		s.runDiskFault(role, victim, func() func() { return f.inject(t, victim, disks[victim.Dir]) })
 	}
 	s.cluster.AwaitAgreement(t, 10*time.Second)
 }
 
 // runDiskFault injects one fault, ends it, and checks the recovery.
-func (s *fixture) runDiskFault(role string, victim *testkit.Node, begin func() (end func())) {
+func (s *fixture) runDiskFault(role string, victim *testkit.Node, inject func() (end func())) {
 	s.t.Helper()
-	before, heard, others, alone := "before "+role, "heard by "+role, "without "+role, "alone "+role
-	s.post(before, s.cluster.Nodes...)
-	s.awaitNotified(before, 5*time.Second, 1, 1)
-	s.cluster.AwaitSettled(s.t, 5*time.Second) // otherwise the notification is in doubt and is sent again
+	postedBefore, postedToVictim, postedToPeers, postedAlone := "before "+role, "heard by "+role, "without "+role, "alone "+role
+	s.post(postedBefore, s.cluster.Nodes...)
+	s.awaitNotified(postedBefore, 5*time.Second, 1, 1)
+	s.cluster.AwaitSettled(s.t, 5*time.Second) // otherwise the outcome of the send is unknown, and it is sent again
 
-	end := begin()
-	s.post(heard, victim)
+	end := inject()
+	s.post(postedToVictim, victim)
 	s.awaitLeavesRaft(victim)
-	rest := s.others(victim)
-	s.within(10*time.Second, "the others have a leader and take writes", func() bool {
-		l := s.leaderSeenBy(rest[0])
-		agreed, _ := rest[0].PutReplicatedSilence(testkit.NewSilence("alertname", "nothing", time.Hour))
-		return l != nil && l != victim && s.leaderSeenBy(rest[1]) == l && agreed
+	peers := s.peersOf(victim)
+	s.await(10*time.Second, "the other nodes have a leader and accept writes", func() bool {
+		l := s.leaderSeenBy(peers[0])
+		committed, _ := peers[0].PutReplicatedSilence(testkit.NewSilence("alertname", "nothing", time.Hour))
+		return l != nil && l != victim && s.leaderSeenBy(peers[1]) == l && committed
 	})
-	s.within(5*time.Second, "the victim sees healthy peers", func() bool {
+	s.await(5*time.Second, "the victim sees healthy peers", func() bool {
 		st, ok := s.state(victim)
 		return ok && st.peersHealthy()
 	})
-	s.post(others, rest...)
-	s.awaitNotified(heard, 15*time.Second, 1, 1)
-	s.awaitNotified(others, 5*time.Second, 1, 1)
+	s.post(postedToPeers, peers...)
+	s.awaitNotified(postedToVictim, 15*time.Second, 1, 1)
+	s.awaitNotified(postedToPeers, 5*time.Second, 1, 1)
 	time.Sleep(6 * time.Second) // long enough for a node without a quorum to take its turn
-	s.checkOnce("firing", before, heard, others)
+	s.checkOnce("firing", postedBefore, postedToVictim, postedToPeers)
 
-	s.checkLastNodeNotifies(alone, victim, rest)
+	s.checkLastNodeNotifies(postedAlone, victim, peers)
 	end()
 	s.awaitHealthy(30 * time.Second)
-	s.resendAndResolve(before, heard, others, alone)
+	s.resendAndResolve(postedBefore, postedToVictim, postedToPeers, postedAlone)
 }
 
 // awaitLeavesRaft waits until victim reports a storage error.
@@ -117,7 +117,7 @@ func (s *fixture) awaitLeavesRaft(victim *testkit.Node) {
 	s.t.Helper()
 	stop := startWrites(victim) // only a write detects a full disk
 	defer stop()
-	s.within(11*time.Second, "it leaves Raft", func() bool { // 10 s, plus time to write and to poll
+	s.await(11*time.Second, "the victim leaves Raft", func() bool { // 10 s, plus time to write and to poll
 		st, ok := s.state(victim)
 		return ok && st.Node.Storage != ""
 	})
@@ -134,7 +134,7 @@ func (s *fixture) resendAndResolve(names ...string) {
 	for _, name := range names {
 		s.resolve(name)
 	}
-	s.within(20*time.Second, "all groups are notified as resolved", func() bool {
+	s.await(20*time.Second, "all groups are notified as resolved", func() bool {
 		return !slices.ContainsFunc(names, func(name string) bool {
 			sent := s.notifications(name)
 			return len(sent) == 0 || sent[len(sent)-1].Message.Status != "resolved"
@@ -146,20 +146,20 @@ func (s *fixture) resendAndResolve(names ...string) {
 
 // startWrites writes to a node until stop is called. It uses a goroutine because a write to a hung
 // disk blocks for seconds.
-func startWrites(to *testkit.Node) (stop func()) {
-	over, ended := make(chan struct{}), make(chan struct{})
+func startWrites(n *testkit.Node) (stop func()) {
+	stopping, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(stopped)
 		for {
 			select {
-			case <-over:
+			case <-stopping:
 				return
 			case <-time.After(50 * time.Millisecond):
-				to.PutSilence(testkit.NewSilence("alertname", "nothing", time.Hour)) // expected to fail eventually
+				n.PutSilence(testkit.NewSilence("alertname", "nothing", time.Hour)) // expected to fail eventually
 			}
 		}
 	}()
-	return func() { close(over); <-ended }
+	return func() { close(stopping); <-stopped }
 }
 
 // checkResolved checks that each group was notified as firing and then once as resolved. The firing
@@ -168,13 +168,13 @@ func startWrites(to *testkit.Node) (stop func()) {
 func (s *fixture) checkResolved(names ...string) {
 	s.t.Helper()
 	for _, name := range names {
-		var seen []string
+		var statuses []string
 		for _, a := range s.notifications(name) {
-			seen = append(seen, a.Message.Status)
+			statuses = append(statuses, a.Message.Status)
 		}
-		want := append(slices.Repeat([]string{"firing"}, min(2, max(1, len(seen)-1))), "resolved")
-		if !slices.Equal(seen, want) {
-			s.t.Errorf("%s was notified as %v, want firing once or twice, and then resolved once", name, seen)
+		want := append(slices.Repeat([]string{"firing"}, min(2, max(1, len(statuses)-1))), "resolved")
+		if !slices.Equal(statuses, want) {
+			s.t.Errorf("%s was notified as %v, want firing once or twice, and then resolved once", name, statuses)
 		}
 		s.checkSameIDs(name)
 	}
@@ -182,11 +182,11 @@ func (s *fixture) checkResolved(names ...string) {
 
 // checkLastNodeNotifies suspends all nodes except the one with the broken disk, which must then
 // notify.
-func (s *fixture) checkLastNodeNotifies(name string, last *testkit.Node, rest []*testkit.Node) {
+func (s *fixture) checkLastNodeNotifies(name string, victim *testkit.Node, peers []*testkit.Node) {
 	s.t.Helper()
-	resume := s.pause(rest...)
+	resume := s.pause(peers...)
 	defer resume()
-	s.post(name, last)
+	s.post(name, victim)
 	// The node must detect the loss, hold for a peer timeout, and wait for its turn.
 	s.awaitNotified(name, 20*time.Second, 1, 1)
 }

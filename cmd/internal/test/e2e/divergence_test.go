@@ -14,11 +14,12 @@ import (
 	"tocsin/cmd/tocsin/docs"
 )
 
-// TestDivergence alters a silence in the state file of one node (I5). All nodes must name that node,
-// the shipped rule must fire in a real Prometheus, and `tocsin help divergence` must repair it.
+// TestDivergence alters a silence in the state file of one node (I5). All nodes must report that
+// node as diverged, the shipped alerting rule must fire in a real Prometheus, and the steps in
+// `tocsin help divergence` must repair the node.
 func TestDivergence(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "Alertmanager's nodes do not compare their states")
+	testkit.SkipOracle(t, 0, "comparing the states of nodes")
 	hook := testkit.NewSink(t, "hook")
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: "route: { receiver: hook, group_by: [alertname], group_wait: 0s }\n" +
 		"receivers: [{ name: hook, webhook_configs: [{ url: '" + hook.URL + "' }] }]\n"})
@@ -57,7 +58,7 @@ func TestDivergence(t *testing.T) {
 	outputs["status -o json"], _ = runTocsin(t, "status", "-o", "json", "--address", healthy.Base)
 	for name, out := range outputs {
 		if !strings.Contains(out, problem) || !strings.Contains(out, repair) {
-			t.Errorf("%s lacks the node or the repair:\n%s", name, out)
+			t.Errorf("%s does not name the diverged node or the repair command:\n%s", name, out)
 		}
 	}
 	var firing map[string]time.Time
@@ -80,7 +81,7 @@ func TestDivergence(t *testing.T) {
 		senders[c.Sender(a.Message)]++
 	}
 	if got := len(hook.Accepted()); got != len(alerts) || senders[victim] == 0 {
-		t.Errorf("%d notifications for %d groups, %d of them from the altered node", got, len(alerts), senders[victim])
+		t.Errorf("%d notifications for %d groups, %d of them from the altered node; want one per group, and some from that node", got, len(alerts), senders[victim])
 	}
 
 	var status struct{ Cluster struct{ ID string } }
@@ -95,10 +96,10 @@ func TestDivergence(t *testing.T) {
 	c.AwaitVoters(t, 3, 30*time.Second)
 	awaitStatus(false)
 	if s, err := victim.Silence(silence); err != nil || s.Matchers[0].Value != "original" {
-		t.Errorf("the silence after the repair: %+v, %v", s, err)
+		t.Errorf("the silence after the repair: %+v, %v; want the original matcher", s, err)
 	}
 	if v, ok := victim.Metric("tocsin_state_differs"); !ok || v != 0 {
-		t.Errorf("tocsin_state_differs after the repair: %v, %v", v, ok)
+		t.Errorf("tocsin_state_differs after the repair: %v, %v; want 0", v, ok)
 	}
 }
 

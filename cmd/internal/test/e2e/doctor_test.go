@@ -19,11 +19,11 @@ import (
 
 // doctorFixture is a set of nodes on separate hosts, on which the tests run `tocsin doctor`.
 type doctorFixture struct {
-	lan   *lan
-	t     testing.TB
-	hook  *testkit.Sink
-	nodes []*testkit.Node
-	ns    map[string][]string
+	lan          *lan
+	t            testing.TB
+	hook         *testkit.Sink
+	nodes        []*testkit.Node
+	hostPrefixes map[string][]string // command prefix of each host, by name
 	// noWait is set if start must not wait for the node to become a member.
 	noWait bool
 }
@@ -33,7 +33,7 @@ const localAPI = "http://127.0.0.1:9093"
 
 func newDoctorFixture(t testing.TB, name, prefix string) *doctorFixture {
 	t.Helper()
-	c := &doctorFixture{lan: newLAN(t, name, prefix), t: t, ns: map[string][]string{}}
+	c := &doctorFixture{lan: newLAN(t, name, prefix), t: t, hostPrefixes: map[string][]string{}}
 	c.hook = testkit.NewSinkAt(t, "hook", c.lan.addr(1)+":0")
 	for i, wrap := range [][]string{nil, {"sh", "-c", `ulimit -n 1000; exec "$0" "$@"`}, nil} {
 		c.start(fmt.Sprintf("n%d", i+1), 11+i, wrap)
@@ -44,14 +44,14 @@ func newDoctorFixture(t testing.TB, name, prefix string) *doctorFixture {
 	return c
 }
 
-func (c *doctorFixture) start(name string, last int, wrap []string, flags ...string) *testkit.Node {
+func (c *doctorFixture) start(name string, lastOctet int, wrap []string, flags ...string) *testkit.Node {
 	c.t.Helper()
-	c.ns[name] = c.lan.host(name, last)
+	c.hostPrefixes[name] = c.lan.host(name, lastOctet)
 	o := testkit.NodeOptions{
-		NoWait: c.noWait, Name: name, Wrap: append(slices.Clone(c.ns[name]), wrap...), Dir: c.dataDir(name), Host: c.lan.addr(last),
+		NoWait: c.noWait, Name: name, Wrap: append(slices.Clone(c.hostPrefixes[name]), wrap...), Dir: c.dataDir(name), Host: c.lan.addr(lastOctet),
 		Config: "route: { receiver: hook, group_wait: 0s }\nreceivers: [{ name: hook, webhook_configs: [{ url: '" + c.hook.URL + "' }] }]\n",
 		Flags: append([]string{
-			"--web.listen-address=" + "0.0.0.0:9093", "--cluster.listen-address=" + c.lan.addr(last) + ":9094", "--cluster.peer-name=" + name,
+			"--web.listen-address=" + "0.0.0.0:9093", "--cluster.listen-address=" + c.lan.addr(lastOctet) + ":9094", "--cluster.peer-name=" + name,
 		}, flags...),
 	}
 	if len(c.nodes) > 0 {
@@ -76,9 +76,9 @@ func (c *doctorFixture) dataDir(name string) string {
 }
 
 // runDoctor runs doctor on a host. It returns the checks that warned or failed, and the exit code.
-func (c *doctorFixture) runDoctor(on string, args ...string) (found []doctor.Check, code int) {
+func (c *doctorFixture) runDoctor(host string, args ...string) (findings []doctor.Check, code int) {
 	c.t.Helper()
-	argv := append(slices.Clone(c.ns[on]), testkit.UnderTest(c.t).Argv[0], "doctor", "-o", "json", "--address", localAPI)
+	argv := append(slices.Clone(c.hostPrefixes[host]), testkit.UnderTest(c.t).Argv[0], "doctor", "-o", "json", "--address", localAPI)
 	cmd := exec.Command(argv[0], append(argv[1:], args...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -88,21 +88,21 @@ func (c *doctorFixture) runDoctor(on string, args ...string) (found []doctor.Che
 		code, err = exit.ExitCode(), nil
 	}
 	if err == nil {
-		err = json.Unmarshal(out, &found)
+		err = json.Unmarshal(out, &findings)
 	}
 	if err != nil {
-		c.t.Fatalf("doctor on %s: %v\n%s%s", on, err, out, stderr.Bytes())
+		c.t.Fatalf("doctor on %s: %v\n%s%s", host, err, out, stderr.Bytes())
 	}
-	return slices.DeleteFunc(found, func(d doctor.Check) bool { return d.Result == doctor.OK || d.Result == doctor.Unknown }), code
+	return slices.DeleteFunc(findings, func(d doctor.Check) bool { return d.Result == doctor.OK || d.Result == doctor.Unknown }), code
 }
 
 // checkFinding checks that found contains the given finding, with a fix.
-func (c *doctorFixture) checkFinding(found []doctor.Check, name, node string, result doctor.Result, finding string) {
+func (c *doctorFixture) checkFinding(findings []doctor.Check, name, node string, result doctor.Result, wantText string) {
 	c.t.Helper()
-	if !slices.ContainsFunc(found, func(d doctor.Check) bool {
-		return d.Name == name && d.Node == node && d.Result == result && strings.Contains(d.Finding, finding) && d.Fix != ""
+	if !slices.ContainsFunc(findings, func(d doctor.Check) bool {
+		return d.Name == name && d.Node == node && d.Result == result && strings.Contains(d.Finding, wantText) && d.Fix != ""
 	}) {
-		c.t.Errorf("no %s of %s at %q with %q among %+v", result, name, node, finding, found)
+		c.t.Errorf("doctor has no result %s for check %s on node %q that mentions %q and has a fix; got %+v", result, name, node, wantText, findings)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestDoctor(t *testing.T) {
 
 	healthy, code := c.runDoctor("n1")
 	if len(healthy) != 1 || code != 1 {
-		t.Errorf("on healthy nodes doctor reports %+v (exit code %d), want only that n2 may open 1000 files", healthy, code)
+		t.Errorf("on healthy nodes doctor reports %+v (exit code %d), want only a warning about n2's limit of 1000 open files", healthy, code)
 	}
 	c.checkFinding(healthy, doctor.CheckOpenFiles, "n2", doctor.Warn, "1000 files")
 
@@ -137,11 +137,11 @@ func TestDoctor(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(c.nodes[1].Dir, "ballast"), make([]byte, 200<<20), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(4 * time.Second) // facts are cached for 3 s
-		found, code := c.runDoctor("n3")
-		c.checkFinding(found, doctor.CheckModes, "n1", doctor.Warn, state+" (0644)")
-		c.checkFinding(found, doctor.CheckConfigFile, "n3", doctor.Warn, "differs from the cluster's configuration")
-		c.checkFinding(found, doctor.CheckDisk, "n2", doctor.Fail, "are free")
+		time.Sleep(4 * time.Second) // nodes cache their doctor results for 3 s
+		findings, code := c.runDoctor("n3")
+		c.checkFinding(findings, doctor.CheckModes, "n1", doctor.Warn, state+" (0644)")
+		c.checkFinding(findings, doctor.CheckConfigFile, "n3", doctor.Warn, "differs from the cluster's configuration")
+		c.checkFinding(findings, doctor.CheckDisk, "n2", doctor.Fail, "are free")
 		if code != 2 {
 			t.Errorf("exit code %d, want 2", code)
 		}
@@ -160,12 +160,12 @@ func TestDoctor(t *testing.T) {
 		c.drop("n1", c.lan.addr(13), "tcp", "9094")
 		c.drop("n1", c.lan.addr(13), "udp", "9094")
 		time.Sleep(4 * time.Second)
-		found, _ := c.runDoctor("n1")
-		c.checkFinding(found, doctor.CheckPorts, "n1", doctor.Fail, "n3 at "+c.lan.addr(13)+":9094/tcp (timed out), "+c.lan.addr(13)+":9094/udp")
-		c.checkFinding(found, doctor.CheckReceivers, "n2", doctor.Fail, "cannot reach "+c.lan.addr(1)+":"+port+" (hook/webhook[0])")
-		c.checkFinding(found, doctor.CheckReplicas, "", doctor.Warn, "prometheus_replica differs (p1, p2), such as Twice")
-		if slices.ContainsFunc(found, func(d doctor.Check) bool { return d.Name == doctor.CheckReceivers && d.Node != "n2" }) {
-			t.Errorf("want only n2 unable to reach the receiver: %+v", found)
+		findings, _ := c.runDoctor("n1")
+		c.checkFinding(findings, doctor.CheckPorts, "n1", doctor.Fail, "n3 at "+c.lan.addr(13)+":9094/tcp (timed out), "+c.lan.addr(13)+":9094/udp")
+		c.checkFinding(findings, doctor.CheckReceivers, "n2", doctor.Fail, "cannot reach "+c.lan.addr(1)+":"+port+" (hook/webhook[0])")
+		c.checkFinding(findings, doctor.CheckReplicas, "", doctor.Warn, "prometheus_replica differs (p1, p2), such as Twice")
+		if slices.ContainsFunc(findings, func(d doctor.Check) bool { return d.Name == doctor.CheckReceivers && d.Node != "n2" }) {
+			t.Errorf("want only n2 unable to reach the receiver: %+v", findings)
 		}
 		c.lan.heal()
 	})
@@ -173,9 +173,9 @@ func TestDoctor(t *testing.T) {
 	t.Run("a node that is down", func(t *testing.T) {
 		c.nodes[2].Kill()
 		time.Sleep(4 * time.Second)
-		found, code := c.runDoctor("n1")
-		c.checkFinding(found, doctor.CheckNode, "n3", doctor.Fail, "the node is down")
-		c.checkFinding(found, doctor.CheckPorts, "n1", doctor.Fail, "connection refused")
+		findings, code := c.runDoctor("n1")
+		c.checkFinding(findings, doctor.CheckNode, "n3", doctor.Fail, "the node is down")
+		c.checkFinding(findings, doctor.CheckPorts, "n1", doctor.Fail, "connection refused")
 		if code != 2 {
 			t.Errorf("exit code %d, want 2", code)
 		}
@@ -184,10 +184,10 @@ func TestDoctor(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.nodes[2].WriteConfig(t, "route: { receiver: nobody }\n")
-		found, _ = c.runDoctor("n3", "--storage.path="+dir, "--config.file="+filepath.Join(dir, "config.yml"))
-		c.checkFinding(found, doctor.CheckNode, localAPI, doctor.Fail, "connection refused")
-		c.checkFinding(found, doctor.CheckModes, "this machine", doctor.Warn, "local.db (0666)")
-		c.checkFinding(found, doctor.CheckConfigFile, "this machine", doctor.Fail, "nobody")
+		findings, _ = c.runDoctor("n3", "--storage.path="+dir, "--config.file="+filepath.Join(dir, "config.yml"))
+		c.checkFinding(findings, doctor.CheckNode, localAPI, doctor.Fail, "connection refused")
+		c.checkFinding(findings, doctor.CheckModes, "this machine", doctor.Warn, "local.db (0666)")
+		c.checkFinding(findings, doctor.CheckConfigFile, "this machine", doctor.Fail, "nobody")
 	})
 }
 
@@ -195,15 +195,15 @@ func TestDoctor(t *testing.T) {
 func TestDoctorAddress(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "doctor")
-	c := &doctorFixture{lan: newLAN(t, "da", "198.51.105"), t: t, ns: map[string][]string{}}
+	c := &doctorFixture{lan: newLAN(t, "da", "198.51.105"), t: t, hostPrefixes: map[string][]string{}}
 	c.hook = testkit.NewSinkAt(t, "hook", c.lan.addr(1)+":0")
 	c.start("n1", 11, nil, "--raft.advertise-address=127.0.0.1:9094")
 	c.noWait = true
 	c.start("n2", 12, nil)
-	var found []doctor.Check
+	var findings []doctor.Check
 	testkit.Eventually(20*time.Second, time.Second, func() bool {
-		found, _ = c.runDoctor("n1")
-		return slices.ContainsFunc(found, func(d doctor.Check) bool { return d.Name == doctor.CheckAddress })
+		findings, _ = c.runDoctor("n1")
+		return slices.ContainsFunc(findings, func(d doctor.Check) bool { return d.Name == doctor.CheckAddress })
 	})
-	c.checkFinding(found, doctor.CheckAddress, "n1", doctor.Fail, "127.0.0.1:9094, which is a loopback address")
+	c.checkFinding(findings, doctor.CheckAddress, "n1", doctor.Fail, "127.0.0.1:9094, which is a loopback address")
 }

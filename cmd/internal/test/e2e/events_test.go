@@ -31,7 +31,7 @@ func readEvents(t testing.TB, file string) map[string][]map[string]any {
 			break // still being written
 		}
 		if err := json.Unmarshal([]byte(line), &e); err != nil || e.Timestamp.IsZero() || e.Instance == "" {
-			t.Fatalf("the event %q: %v", line, err)
+			t.Fatalf("invalid event %q: %v", line, err)
 		}
 		for kind, data := range e.Data {
 			out[kind] = append(out[kind], data)
@@ -75,17 +75,17 @@ func TestEvents(t *testing.T) {
 		t.Fatalf("the events are %v, want %v", kinds, wanted)
 	}
 	if len(got["alertCreated"]) != 3 || len(got["alertGrouped"]) != 3 || len(got["silenceCreated"]) != 1 || len(got["alertmanagerStartupEvent"]) != 1 {
-		t.Errorf("events: %d created, %d grouped, %d silences, %d starts", len(got["alertCreated"]), len(got["alertGrouped"]), len(got["silenceCreated"]), len(got["alertmanagerStartupEvent"]))
+		t.Errorf("events: %d created, %d grouped, %d silences, %d starts; want 3, 3, 1, 1", len(got["alertCreated"]), len(got["alertGrouped"]), len(got["silenceCreated"]), len(got["alertmanagerStartupEvent"]))
 	}
 	sent, err := json.Marshal(got["notification"][0])
 	if err != nil || !strings.Contains(string(sent), `"groupKey":"{}:{alertname=\"loud\"}"`) || !strings.Contains(string(sent), `"name":"webhook"`) {
-		t.Errorf("the notification is %s (%v)", sent, err)
+		t.Errorf("notification event = %s (%v), want its group key and integration", sent, err)
 	}
 	if muted, _ := json.Marshal(got["silenceMutedAlert"][0]); !strings.Contains(string(muted), `alertname=\"quiet\"`) {
-		t.Errorf("the muted alert is %s", muted)
+		t.Errorf("silenceMutedAlert event = %s, want alertname=quiet", muted)
 	}
 	if v, ok := n.Metric("alertmanager_events_recorded_total"); !ok || v < 8 {
-		t.Errorf("alertmanager_events_recorded_total is %v (%v)", v, ok)
+		t.Errorf("alertmanager_events_recorded_total = %v (%v), want at least 8", v, ok)
 	}
 	n.Terminate(t, 15*time.Second)
 	if len(readEvents(t, file)["alertmanagerShutdownEvent"]) != 1 {
@@ -97,12 +97,12 @@ func TestEvents(t *testing.T) {
 // Alertmanager, and that Tocsin warns about it.
 func TestEventsNeedFeature(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "the warning")
+	testkit.SkipOracle(t, 0, "the warning about an ignored event_recorder")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: "route: { receiver: hook }\nreceivers: [{ name: hook }]\nevent_recorder: { file_outputs: [{ path: events.jsonl }] }\n"})
 	if _, logged := n.Log.Wait(5*time.Second, testkit.Containing("--enable-feature=event-recorder")); !logged {
-		t.Error("the log does not warn that the key has no effect")
+		t.Error("the log does not warn that event_recorder has no effect")
 	}
 	if _, err := os.Stat(filepath.Join(n.Dir, "events.jsonl")); !os.IsNotExist(err) {
-		t.Errorf("the file is there (%v)", err)
+		t.Errorf("stat events.jsonl: %v, want it not to exist", err)
 	}
 }

@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"mime"
@@ -100,19 +101,20 @@ func startExim(t testing.TB, o eximOptions) *exim {
 	return e
 }
 
-// freeFile returns the path of the file that must exist before Exim accepts mail for busy@.
-func freeFile(dir string) string { return filepath.Join(dir, "free") }
+// acceptBusyFile returns the path of a marker file. Exim defers mail for busy@ until that file
+// exists.
+func acceptBusyFile(dir string) string { return filepath.Join(dir, "free") }
 
 // eximConfig returns a configuration that checks messages as strictly as Debian's default.
 func eximConfig(dir, cert, key string, o eximOptions) string {
-	allowed := fmt.Sprintf(`deny local_parts = gone
+	rcptACL := fmt.Sprintf(`deny local_parts = gone
        message = no such mailbox
   defer local_parts = busy
        condition = ${if exists{%s}{0}{1}}
        message = greylisted, try again later
-  accept`, freeFile(dir))
+  accept`, acceptBusyFile(dir))
 	if o.User != "" {
-		allowed = "accept authenticated = *\n  deny message = authentication required"
+		rcptACL = "accept authenticated = *\n  deny message = authentication required"
 	}
 	return fmt.Sprintf(`primary_hostname = mail.test
 daemon_smtp_ports = %d
@@ -160,7 +162,7 @@ plain:
   server_prompts = :
   server_condition = ${if and{{eq{$auth2}{%[7]s}}{eq{$auth3}{%[8]s}}}}
   server_set_id = $auth2
-`, o.Port, o.Addr, cert, key, dir, allowed, o.User, o.Password)
+`, o.Port, o.Addr, cert, key, dir, rcptACL, o.User, o.Password)
 }
 
 // email is a delivered message.
@@ -185,12 +187,12 @@ func (e *exim) emails() []email {
 	e.t.Helper()
 	var out []email
 	for _, f := range e.files() {
-		l, err := readEmail(f)
+		msg, err := readEmail(f)
 		if err != nil {
 			e.t.Errorf("read mail %s: %v", f, err)
 			continue
 		}
-		out = append(out, l)
+		out = append(out, msg)
 	}
 	return out
 }
@@ -224,7 +226,7 @@ func bodyText(r io.Reader, contentType, encoding string) (string, error) {
 		parts := multipart.NewReader(r, params["boundary"])
 		for {
 			p, err := parts.NextRawPart()
-			if err == io.EOF {
+			if errors.Is(err, io.EOF) {
 				return all.String(), nil
 			}
 			if err != nil {

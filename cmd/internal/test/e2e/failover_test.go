@@ -11,8 +11,8 @@ import (
 )
 
 // TestLeaderKilledUnderPrometheus feeds three nodes from a real Prometheus, and kills the leader
-// while half of the groups are notified and the other half wait. Every group must be notified
-// once as firing and once as resolved (I1, I2).
+// when half of the groups have been notified and the other half are still in group_wait. Every
+// group must be notified once as firing and once as resolved (I1, I2).
 func TestLeaderKilledUnderPrometheus(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "a Raft leader")
@@ -50,11 +50,11 @@ receivers: [{name: hook, webhook_configs: [{url: %q}]}]
 		return len(hook.Accepted()) >= groups/2 && metricIs(c.Nodes[leader], "tocsin_claims_live", 0)
 	})
 	setUp(groups/2, groups, 0)
-	await("the other groups", func() bool { return metricIs(c.Nodes[leader], "alertmanager_dispatcher_aggregation_groups", groups) })
+	await("the second half of the groups", func() bool { return metricIs(c.Nodes[leader], "alertmanager_dispatcher_aggregation_groups", groups) })
 	c.Nodes[leader].Kill()
-	await("their notifications", func() bool { return len(hook.Accepted()) >= groups })
+	await("the notifications of the second half", func() bool { return len(hook.Accepted()) >= groups })
 	setUp(0, groups, 1)
-	await("all groups to end", func() bool {
+	await("all groups to resolve", func() bool {
 		return !slices.ContainsFunc(c.Running(), func(n *testkit.Node) bool { return !metricIs(n, "alertmanager_dispatcher_aggregation_groups", 0) })
 	})
 

@@ -39,7 +39,7 @@ func newLoopbackFixture(t *testing.T, url string, dirs ...string) *fixture {
 		c.AwaitMembers(t, i+1, 10*time.Second)
 	}
 	c.AwaitVoters(t, len(hosts), 10*time.Second)
-	return &fixture{t: t, hook: hook, cluster: c, zero: time.Now()}
+	return &fixture{t: t, hook: hook, cluster: c, t0: time.Now()}
 }
 
 // nodeState holds the status fields that the fault tests read.
@@ -76,8 +76,8 @@ func (s *fixture) state(n *testkit.Node) (out nodeState, ok bool) {
 }
 
 // leaderSeenBy returns the leader according to the given node, or nil.
-func (s *fixture) leaderSeenBy(asked *testkit.Node) *testkit.Node {
-	st, ok := s.state(asked)
+func (s *fixture) leaderSeenBy(observer *testkit.Node) *testkit.Node {
+	st, ok := s.state(observer)
 	if !ok || st.Cluster.Leader == nil {
 		return nil
 	}
@@ -88,34 +88,35 @@ func (s *fixture) leaderSeenBy(asked *testkit.Node) *testkit.Node {
 	return s.cluster.Nodes[i]
 }
 
-// pick returns the leader if leader is true, and a follower otherwise.
-func (s *fixture) pick(leader bool) *testkit.Node {
+// pickNode returns the leader if leader is true, and a follower otherwise.
+func (s *fixture) pickNode(leader bool) *testkit.Node {
 	s.t.Helper()
 	var found *testkit.Node
-	s.within(10*time.Second, "a leader", func() bool { found = s.leaderSeenBy(s.cluster.Nodes[0]); return found != nil })
+	s.await(10*time.Second, "there is a leader", func() bool { found = s.leaderSeenBy(s.cluster.Nodes[0]); return found != nil })
 	if found == nil {
 		s.t.FailNow()
 	}
 	if leader {
 		return found
 	}
-	return s.others(found)[0]
+	return s.peersOf(found)[0]
 }
 
-// others returns all nodes except n.
-func (s *fixture) others(n *testkit.Node) []*testkit.Node {
+// peersOf returns all nodes except n.
+func (s *fixture) peersOf(n *testkit.Node) []*testkit.Node {
 	return slices.DeleteFunc(slices.Clone(s.cluster.Nodes), func(m *testkit.Node) bool { return m == n })
 }
 
-// within fails the test unless check succeeds within limit.
-func (s *fixture) within(limit time.Duration, what string, check func() bool) {
+// await waits until check returns true, and fails the test if the timeout expires first.
+// description names the condition in messages.
+func (s *fixture) await(timeout time.Duration, description string, check func() bool) {
 	s.t.Helper()
 	began := time.Now()
-	if !testkit.Eventually(limit, 50*time.Millisecond, check) {
-		s.t.Errorf("%s: not within %v", what, limit)
+	if !testkit.Eventually(timeout, 50*time.Millisecond, check) {
+		s.t.Errorf("timed out after %v waiting until %s", timeout, description)
 		return
 	}
-	s.t.Logf("%s: after %.1f s", what, time.Since(began).Seconds())
+	s.t.Logf("%s: after %.1f s", description, time.Since(began).Seconds())
 }
 
 // pause suspends nodes until resume is called.
@@ -138,9 +139,9 @@ func (s *fixture) pause(nodes ...*testkit.Node) (resume func()) {
 }
 
 // awaitHealthy waits until every node has a leader and working storage, and is not degraded.
-func (s *fixture) awaitHealthy(limit time.Duration) {
+func (s *fixture) awaitHealthy(timeout time.Duration) {
 	s.t.Helper()
-	s.within(limit, "all nodes are healthy again", func() bool {
+	s.await(timeout, "all nodes are healthy again", func() bool {
 		return !slices.ContainsFunc(s.cluster.Nodes, func(n *testkit.Node) bool {
 			st, ok := s.state(n)
 			v, known := n.Metric("tocsin_degraded")
@@ -154,16 +155,16 @@ func (s *fixture) awaitHealthy(limit time.Duration) {
 func (s *fixture) checkOnce(status string, names ...string) {
 	s.t.Helper()
 	for _, name := range names {
-		var seen []string
+		var statuses []string
 		for _, a := range s.notifications(name) {
-			seen = append(seen, a.Message.Status)
+			statuses = append(statuses, a.Message.Status)
 		}
 		want := []string{"firing"}
 		if status == "resolved" {
 			want = append(want, "resolved")
 		}
-		if !slices.Equal(seen, want) {
-			s.t.Errorf("%s was notified as %v, want %v", name, seen, want)
+		if !slices.Equal(statuses, want) {
+			s.t.Errorf("%s was notified as %v, want %v", name, statuses, want)
 		}
 	}
 }

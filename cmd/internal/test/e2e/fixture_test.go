@@ -20,19 +20,19 @@ type fixture struct {
 	lan     *lan
 	hook    *testkit.Sink
 	cluster *testkit.Cluster
-	zero    time.Time
+	t0      time.Time
 }
 
 // newLANFixture starts three nodes on a private network.
 func newLANFixture(t *testing.T, name, prefix string) *fixture {
 	t.Helper()
-	testkit.SkipOracle(t, 0, "knowing that it is cut off")
+	testkit.SkipOracle(t, 0, "detecting a partition")
 	l := newLAN(t, name, prefix)
 	hook := testkit.NewSinkAt(t, "hook", l.addr(1)+":0")
 	c := startTrio(t, l, fmt.Sprintf(`route: {receiver: hook, group_by: [alertname], group_wait: 1s, group_interval: 2s, repeat_interval: 1h}
 receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 `, hook.URL), "--cluster.peer-timeout=3s")
-	return &fixture{t: t, lan: l, hook: hook, cluster: c, zero: time.Now()}
+	return &fixture{t: t, lan: l, hook: hook, cluster: c, t0: time.Now()}
 }
 
 func (s *fixture) alert(name string) testkit.Alert {
@@ -42,7 +42,7 @@ func (s *fixture) alert(name string) testkit.Alert {
 func (s *fixture) post(name string, to ...*testkit.Node) {
 	s.t.Helper()
 	for _, n := range to {
-		if r := n.PostAlerts(s.alert(name).API(s.zero)); r.Code != http.StatusOK {
+		if r := n.PostAlerts(s.alert(name).API(s.t0)); r.Code != http.StatusOK {
 			s.t.Errorf("POST %s to %s: %v", name, n.Name, r)
 		}
 	}
@@ -50,9 +50,9 @@ func (s *fixture) post(name string, to ...*testkit.Node) {
 
 func (s *fixture) resolve(name string) {
 	s.t.Helper()
-	end := time.Since(s.zero).Seconds()
+	end := time.Since(s.t0).Seconds()
 	for _, n := range s.cluster.Nodes {
-		if r := n.PostAlerts(s.alert(name).To(end).API(s.zero)); r.Code != http.StatusOK {
+		if r := n.PostAlerts(s.alert(name).To(end).API(s.t0)); r.Code != http.StatusOK {
 			s.t.Errorf("POST end of %s to %s: %v", name, n.Name, r)
 		}
 	}
@@ -69,13 +69,13 @@ func (s *fixture) notifications(name string) []testkit.Arrival {
 	return out
 }
 
-// awaitNotified waits until a group has between least and most notifications, and fails if it has
-// more.
-func (s *fixture) awaitNotified(name string, limit time.Duration, least, most int) {
+// awaitNotified waits until a group has at least minCount notifications. It fails the test if the
+// timeout expires first, or if the group has more than maxCount.
+func (s *fixture) awaitNotified(name string, timeout time.Duration, minCount, maxCount int) {
 	s.t.Helper()
-	testkit.Eventually(limit, 20*time.Millisecond, func() bool { return len(s.notifications(name)) >= least })
-	if n := len(s.notifications(name)); n < least || n > most {
-		s.t.Errorf("%s was notified %d times by now, want %d to %d", name, n, least, most)
+	testkit.Eventually(timeout, 20*time.Millisecond, func() bool { return len(s.notifications(name)) >= minCount })
+	if n := len(s.notifications(name)); n < minCount || n > maxCount {
+		s.t.Errorf("%s was notified %d times by now, want %d to %d", name, n, minCount, maxCount)
 	}
 }
 
@@ -86,7 +86,7 @@ func (s *fixture) checkSameIDs(name string) {
 	for _, a := range s.notifications(name) {
 		id := a.Header.Get("Idempotency-Key")
 		if first, ok := ids[a.Message.Status]; ok && first != id {
-			s.t.Errorf("%s was notified as %s under the IDs %q and %q, want one", name, a.Message.Status, first, id)
+			s.t.Errorf("%s was notified as %s under the IDs %q and %q, want the same ID", name, a.Message.Status, first, id)
 		}
 		ids[a.Message.Status] = id
 	}
@@ -97,7 +97,7 @@ func newEmptyFixture(t *testing.T, name, prefix string) *fixture {
 	t.Helper()
 	testkit.SkipOracle(t, 0, "bootstrapping a cluster")
 	l := newLAN(t, name, prefix)
-	return &fixture{t: t, lan: l, hook: testkit.NewSinkAt(t, "hook", l.addr(1)+":0"), cluster: &testkit.Cluster{}, zero: time.Now()}
+	return &fixture{t: t, lan: l, hook: testkit.NewSinkAt(t, "hook", l.addr(1)+":0"), cluster: &testkit.Cluster{}, t0: time.Now()}
 }
 
 // launch starts node i on a new host at address 10+i, with default flags and the given nodes as
@@ -110,10 +110,10 @@ func (s *fixture) launch(i int, config string, peers ...int) *testkit.Node {
 	return n
 }
 
-// launchAt starts a node on an existing host.
-func (s *fixture) launchAt(host []string, last int, o testkit.NodeOptions, peers ...int) *testkit.Node {
+// launchAt starts a node on an existing host. host is the command prefix of that host.
+func (s *fixture) launchAt(host []string, lastOctet int, o testkit.NodeOptions, peers ...int) *testkit.Node {
 	s.t.Helper()
-	o.Wrap, o.Host = host, s.lan.addr(last)
+	o.Wrap, o.Host = host, s.lan.addr(lastOctet)
 	o.Flags = append(o.Flags, "--web.listen-address", "--cluster.listen-address", "--cluster.settle-timeout")
 	for _, p := range peers {
 		o.Flags = append(o.Flags, "--cluster.peer="+s.lan.addr(10+p)+":9094")
@@ -130,11 +130,11 @@ func (s *fixture) launchAt(host []string, last int, o testkit.NodeOptions, peers
 
 // awaitCluster waits until the running nodes form one cluster with the given number of voters. It
 // returns the time since the last node started.
-func (s *fixture) awaitCluster(limit time.Duration, voters int) time.Duration {
+func (s *fixture) awaitCluster(timeout time.Duration, voters int) time.Duration {
 	s.t.Helper()
 	began := s.cluster.Nodes[len(s.cluster.Nodes)-1].Started
 	var last string
-	if !testkit.Eventually(limit, 50*time.Millisecond, func() bool {
+	if !testkit.Eventually(timeout, 50*time.Millisecond, func() bool {
 		ids := make(map[string]bool)
 		for _, n := range s.cluster.Running() {
 			st := s.status(n)
@@ -146,7 +146,7 @@ func (s *fixture) awaitCluster(limit time.Duration, voters int) time.Duration {
 		}
 		return len(ids) == 1
 	}) {
-		s.t.Fatalf("no cluster of %d voters within %v; last: %s", voters, limit, last)
+		s.t.Fatalf("no cluster of %d voters within %v; last: %s", voters, timeout, last)
 	}
 	return time.Since(began)
 }
@@ -183,16 +183,16 @@ func (s *fixture) status(n *testkit.Node) (st clusterStatus) {
 	return st
 }
 
-// admin returns args with the address of n's admin socket.
-func admin(n *testkit.Node, args ...string) []string {
+// viaAdminSocket returns args followed by the flag that selects n's admin socket.
+func viaAdminSocket(n *testkit.Node, args ...string) []string {
 	return append(args, "--address", "unix://"+filepath.Join(n.Dir, "admin.sock"))
 }
 
 // postAndAwait posts an alert to all running nodes and waits for exactly one notification.
-func (s *fixture) postAndAwait(name string, limit time.Duration) {
+func (s *fixture) postAndAwait(name string, timeout time.Duration) {
 	s.t.Helper()
 	s.post(name, s.cluster.Running()...)
-	s.awaitNotified(name, limit, 1, 1)
+	s.awaitNotified(name, timeout, 1, 1)
 }
 
 // leader returns the current leader.
@@ -224,21 +224,21 @@ func startTrio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Clust
 	c := &testkit.Cluster{}
 	for i := 1; i <= 3; i++ {
 		name, addr := fmt.Sprintf("n%d", i), l.addr(10+i)
-		own := append([]string{
+		nodeFlags := append([]string{
 			"--web.listen-address=" + addr + ":9093", "--cluster.listen-address=" + addr + ":9094",
 			"--web.external-url=http://" + name + ".test/",
 		}, flags...)
 		if testkit.UnderTest(t).Oracle {
 			// Every Alertmanager peer's turn must pass before the next flush, or it sends
 			// duplicates.
-			own = append(own, "--cluster.peer-timeout=500ms")
+			nodeFlags = append(nodeFlags, "--cluster.peer-timeout=500ms")
 		} else {
-			own = append(own, "--cluster.peer-name="+name)
+			nodeFlags = append(nodeFlags, "--cluster.peer-name="+name)
 		}
 		if i > 1 {
-			own = append(own, "--cluster.peer="+l.addr(11)+":9094")
+			nodeFlags = append(nodeFlags, "--cluster.peer="+l.addr(11)+":9094")
 		}
-		c.Nodes = append(c.Nodes, testkit.StartNode(t, testkit.NodeOptions{Name: name, Config: cfg, Flags: own, Wrap: l.host(name, 10+i)}))
+		c.Nodes = append(c.Nodes, testkit.StartNode(t, testkit.NodeOptions{Name: name, Config: cfg, Flags: nodeFlags, Wrap: l.host(name, 10+i)}))
 		c.AwaitMembers(t, i, time.Duration(2*i)*time.Second)
 	}
 	return c

@@ -29,7 +29,7 @@ type guideNode struct {
 // notification anyway.
 func TestGuide(t *testing.T) {
 	t.Parallel()
-	testkit.SkipOracle(t, 0, "the guide's shorthand for mail")
+	testkit.SkipOracle(t, 0, "the mail settings that the guide uses")
 	l := newLAN(t, "g", "203.0.113")
 	var nodes []*guideNode
 	for i := 1; i <= 3; i++ {
@@ -219,7 +219,7 @@ func checkGuideMail(t *testing.T, nodes []*guideNode, posted time.Time) {
 	}
 	m := emails(nodes)[0]
 	if m.Subject != "WARNING: TestAlert" || m.To != "warnings@example.com" || m.From != "alertmanager@example.com" || m.ID == "" {
-		t.Errorf("the mail is %q from %q to %q with the ID %q", m.Subject, m.From, m.To, m.ID)
+		t.Errorf("the mail is %q from %q to %q with the ID %q; want the guide's subject and addresses, and an ID", m.Subject, m.From, m.To, m.ID)
 	}
 	for _, want := range []string{
 		"Alert: Test alert for cluster verification", "Severity: warning", "Instance: test-server",
@@ -231,9 +231,9 @@ func checkGuideMail(t *testing.T, nodes []*guideNode, posted time.Time) {
 	}
 }
 
-// checkGuideFailover kills the first node and posts another alert, which must be mailed once. By
-// then the other nodes' turns for the first alert have passed, so it also checks that they did not
-// repeat it.
+// checkGuideFailover kills the first node and posts another alert, which must be mailed once. It
+// also checks that the other nodes did not repeat the first alert's mail, since their turn to send
+// it has passed by then.
 func checkGuideFailover(t *testing.T, nodes []*guideNode, post func() testkit.Response) {
 	t.Helper()
 	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { live, ok := nodes[0].client.Metric("tocsin_claims_live"); return ok && live == 0 }) {

@@ -13,37 +13,37 @@ import (
 func TestIdleConnections(t *testing.T) {
 	t.Parallel()
 	s := newEmptyFixture(t, "i", "10.51.109")
-	var from []net.IP
+	var sources []net.IP
 	for i := range 20 {
 		s.lan.ip("addr", "add", s.lan.addr(100+i)+"/24", "dev", s.lan.bridge())
-		from = append(from, net.ParseIP(s.lan.addr(100+i)))
+		sources = append(sources, net.ParseIP(s.lan.addr(100+i)))
 	}
 	for i := 1; i <= 3; i++ {
-		holdConnections(t, from, 16, s.lan.addr(10+i)+":9094")
+		holdConnections(t, sources, 16, s.lan.addr(10+i)+":9094")
 	}
 	config := configWithSecrets(s.hook.URL, secrets) // the third node joins from an address that is in no peer list
 	s.launch(1, config, 1, 2)
 	s.launch(2, config, 1, 2)
 	if took := s.awaitCluster(20*time.Second, 2); took > 10*time.Second {
-		t.Errorf("bootstrapping took %v", took)
+		t.Errorf("bootstrapping took %v, want at most 10 s", took)
 	}
 	s.launch(3, config, 1, 2)
 	if took := s.awaitCluster(20*time.Second, 3); took > 10*time.Second {
-		t.Errorf("joining took %v", took)
+		t.Errorf("joining took %v, want at most 10 s", took)
 	}
 	s.postAndAwait("page", 5*time.Second)
 }
 
-// holdConnections keeps each idle connections open from every address in from until the test ends.
-// It replaces connections that are closed.
-func holdConnections(t *testing.T, from []net.IP, each int, to string) {
-	var all sync.WaitGroup
-	t.Cleanup(all.Wait) // t.Context() has ended by then
-	for _, ip := range from {
-		for range each {
-			all.Go(func() {
+// holdConnections keeps perSource idle connections to target open from every source address, until
+// the test ends. It replaces connections that are closed.
+func holdConnections(t *testing.T, sources []net.IP, perSource int, target string) {
+	var wg sync.WaitGroup
+	t.Cleanup(wg.Wait) // t.Context() has ended by then
+	for _, ip := range sources {
+		for range perSource {
+			wg.Go(func() {
 				for t.Context().Err() == nil {
-					holdConnection(t.Context(), ip, to)
+					holdConnection(t.Context(), ip, target)
 					time.Sleep(50 * time.Millisecond)
 				}
 			})
@@ -52,9 +52,9 @@ func holdConnections(t *testing.T, from []net.IP, each int, to string) {
 }
 
 // holdConnection keeps one connection idle until it is closed or ctx ends.
-func holdConnection(ctx context.Context, from net.IP, to string) {
+func holdConnection(ctx context.Context, from net.IP, target string) {
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: from}, Timeout: time.Second}
-	c, err := d.DialContext(ctx, "tcp", to)
+	c, err := d.DialContext(ctx, "tcp", target)
 	if err != nil {
 		return
 	}

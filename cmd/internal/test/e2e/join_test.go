@@ -37,8 +37,9 @@ func (h *namedHost) startServer() {
 	}
 }
 
-// run runs a command line, and requires the output to contain each of want.
-func (h *namedHost) run(line string, succeeds bool, want ...string) string {
+// run runs a command line and returns its output. The command must succeed if wantSuccess is true
+// and fail otherwise, and its output must contain each string in want.
+func (h *namedHost) run(line string, wantSuccess bool, want ...string) string {
 	h.t.Helper()
 	argv := h.command(line)
 	cmd := exec.CommandContext(h.t.Context(), argv[0], argv[1:]...)
@@ -46,7 +47,7 @@ func (h *namedHost) run(line string, succeeds bool, want ...string) string {
 	b, err := cmd.CombinedOutput()
 	out := string(b)
 	h.t.Logf("%s$ %s\n%s", h.name, line, out)
-	if (err == nil) != succeeds || slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(out, w) }) {
+	if (err == nil) != wantSuccess || slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(out, w) }) {
 		h.t.Fatalf("%s: %v, want output with %q", line, err, want)
 	}
 	return out
@@ -82,8 +83,8 @@ receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 	s.awaitNotified("Before", 30*time.Second, 1, 1)
 	node2.run("tocsin raft join node2", false, "own address")
 
-	// The API must accept alerts throughout the join. Each request has its own connection, so none
-	// races with the closing of an idle one.
+	// The API must accept alerts throughout the join. Each request uses a new connection, so that
+	// no request races with the server closing an idle connection.
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -106,12 +107,12 @@ receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 	node3.run("tocsin raft list-peers", true, "node1", "node2", "node3")
 	node1.run("tocsin status", true)
 
-	var again struct {
+	var repeatedJoin struct {
 		Message string
 		Import  struct{ Silences int }
 	}
-	if err := json.Unmarshal([]byte(node2.run("tocsin raft join node1 -o json", true, "nothing to do")), &again); err != nil || again.Import.Silences != 1 {
-		t.Errorf("repeated join: %+v, %v", again, err)
+	if err := json.Unmarshal([]byte(node2.run("tocsin raft join node1 -o json", true, "nothing to do")), &repeatedJoin); err != nil || repeatedJoin.Import.Silences != 1 {
+		t.Errorf("repeated join: %+v, %v; want a report of one imported silence", repeatedJoin, err)
 	}
 	if v, ok := node2.node.Metric("alertmanager_silences"); !ok || v != 1 {
 		t.Errorf("alertmanager_silences of node2 is %v (%v), want 1", v, ok)

@@ -17,7 +17,7 @@ import (
 // The test is not parallel. Rendering 1,000 alerts counts toward the 10 s send timeout, and would
 // exceed it while other tests start their nodes.
 func TestMailArrives(t *testing.T) {
-	testkit.SkipOracle(t, 0, "mail that arrives in spite of a dead mailbox")
+	testkit.SkipOracle(t, 0, "delivering mail although one recipient is rejected")
 	const port = 2525
 	server := startExim(t, eximOptions{Addr: "127.0.0.1", Host: "localhost", Port: port})
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(`
@@ -31,37 +31,37 @@ receivers: [{name: mail, email_configs: [{to: 'oncall@example.org, gone@example.
 			t.Fatal(r)
 		}
 	}
-	to := func(recipient string) int {
-		found := 0
+	countMailsTo := func(recipient string) int {
+		count := 0
 		for _, path := range server.files() {
 			text, _ := os.ReadFile(path)
 			if strings.Contains(string(text), "Envelope-to: "+recipient+"@example.org") {
-				found++
+				count++
 			}
 		}
-		return found
+		return count
 	}
-	if !testkit.Eventually(30*time.Second, 100*time.Millisecond, func() bool { return to("oncall") == len(sizes) }) {
+	if !testkit.Eventually(30*time.Second, 100*time.Millisecond, func() bool { return countMailsTo("oncall") == len(sizes) }) {
 		log, _ := os.ReadFile(filepath.Join(server.dir, "log", "main"))
 		rejected, _ := os.ReadFile(filepath.Join(server.dir, "log", "reject"))
-		t.Fatalf("%d mails, want %d\n%s\n%s\n%s", to("oncall"), len(sizes), n.Log.Tail(20), log, rejected)
+		t.Fatalf("%d mails, want %d\n%s\n%s\n%s", countMailsTo("oncall"), len(sizes), n.Log.Tail(20), log, rejected)
 	}
-	for _, l := range server.emails() {
-		if !strings.Contains(l.Text, "KubeNodeNotReady") || !strings.HasSuffix(l.From, "<alerts@example.org>") {
-			t.Errorf("from %s: %q does not name the critical alert", l.From, l.Subject)
+	for _, msg := range server.emails() {
+		if !strings.Contains(msg.Text, "KubeNodeNotReady") || !strings.HasSuffix(msg.From, "<alerts@example.org>") {
+			t.Errorf("the mail from %s with subject %q has the wrong sender or omits the critical alert", msg.From, msg.Subject)
 		}
 	}
 	if r := n.Get("/api/tocsin/v1/deliveries"); !strings.Contains(r.Body, "gone@example.org: 550") || !strings.Contains(r.Body, "busy@example.org: 451") {
 		t.Errorf("the deliveries do not name the failed recipients: %v", r)
 	}
-	if err := os.WriteFile(freeFile(server.dir), nil, 0o644); err != nil {
+	if err := os.WriteFile(acceptBusyFile(server.dir), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if !testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool { return to("busy") == len(sizes) }) {
-		t.Errorf("%d mails to the busy mailbox, want %d", to("busy"), len(sizes))
+	if !testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool { return countMailsTo("busy") == len(sizes) }) {
+		t.Errorf("%d mails to the busy mailbox, want %d", countMailsTo("busy"), len(sizes))
 	}
-	if got := to("oncall"); got != len(sizes) {
-		t.Errorf("%d mails to the recipient that already had them, want no more than %d", got, len(sizes))
+	if got := countMailsTo("oncall"); got != len(sizes) {
+		t.Errorf("%d mails to oncall@ after the retries for busy@, want %d", got, len(sizes))
 	}
 }
 

@@ -25,7 +25,7 @@ func scrape(t testing.TB, n *testkit.Node) map[string]*dto.MetricFamily {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(strings.NewReader(r.Body))
 	if err != nil || len(families) < 50 {
-		t.Fatalf("the metrics of %s are %d: %v", n.Name, len(families), err)
+		t.Fatalf("%s exports %d metric families (%v), want at least 50", n.Name, len(families), err)
 	}
 	return families
 }
@@ -49,7 +49,7 @@ func startActiveCluster(t testing.TB) *testkit.Cluster {
 		return pings && clocks && lag
 	})
 	if !seen {
-		t.Fatal("no ping, no clock and no lag was measured")
+		t.Fatal("the metrics for pings, clock skew and replication lag did not all appear")
 	}
 	return c
 }
@@ -60,16 +60,16 @@ func TestMetrics(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "these metrics")
 	families := scrape(t, startActiveCluster(t).Nodes[0])
-	t.Run("Alertmanager's", func(t *testing.T) { checkUpstreamMetrics(t, families) })
+	t.Run("same as Alertmanager", func(t *testing.T) { checkUpstreamMetrics(t, families) })
 	t.Run("read by rules and dashboard", func(t *testing.T) { checkQueriedMetrics(t, families) })
-	t.Run("bounded", func(t *testing.T) {
+	t.Run("number of series", func(t *testing.T) {
 		for name, f := range families {
 			limit := 150
 			if name == "alertmanager_notifications_failed_total" {
 				limit = 18 * 13 // as in Alertmanager 0.35: every integration with every reason
 			}
 			if n := len(f.GetMetric()); n > limit {
-				t.Errorf("%s has %d series on a node that has done next to nothing", name, n)
+				t.Errorf("%s has %d series on an almost idle node, want at most %d", name, n, limit)
 			}
 		}
 	})
@@ -83,31 +83,31 @@ func checkUpstreamMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 		t.Fatal(err)
 	}
 	defer list.Close()
-	without, used, count := unsupportedMetrics(), map[string]bool{}, 0
+	unsupported, used, count := unsupportedMetrics(), map[string]bool{}, 0
 	for lines := bufio.NewScanner(list); lines.Scan(); {
 		if strings.HasPrefix(lines.Text(), "#") {
 			continue
 		}
 		count++
 		words := strings.Fields(lines.Text())
-		reason := ""
-		for prefix := range without {
+		matchedPrefix := ""
+		for prefix := range unsupported {
 			if words[0] == prefix || strings.HasPrefix(words[0], prefix) {
-				reason, used[prefix] = prefix, true
+				matchedPrefix, used[prefix] = prefix, true
 			}
 		}
 		f := families[words[0]]
 		switch {
-		case f == nil && reason == "":
+		case f == nil && matchedPrefix == "":
 			t.Errorf("%s is neither exported nor listed as unsupported", words[0])
-		case f != nil && reason != "":
+		case f != nil && matchedPrefix != "":
 			t.Errorf("%s is exported but listed as unsupported", words[0])
 		case f != nil:
 			checkSameLabels(t, f, words[1:])
 		}
 	}
-	if count < 90 || len(used) != len(without) {
-		t.Errorf("of %d metrics these were not met: %v", count, slices.DeleteFunc(slices.Sorted(maps.Keys(without)), func(p string) bool { return used[p] }))
+	if count < 90 || len(used) != len(unsupported) {
+		t.Errorf("Alertmanager's list has %d metrics, want at least 90; entries of unsupportedMetrics that match none: %v", count, slices.DeleteFunc(slices.Sorted(maps.Keys(unsupported)), func(p string) bool { return used[p] }))
 	}
 }
 
@@ -131,10 +131,10 @@ var absentMetrics = map[string]string{"up": "made by the scraping Prometheus", "
 
 // checkQueriedMetrics checks that every metric used by a rule or a panel exists.
 func checkQueriedMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
-	read := map[string]string{}
+	queriedBy := map[string]string{}
 	for _, expr := range ruleExpressions(t) {
 		for _, metric := range testkit.MetricsIn(expr) {
-			read[metric] = "a rule"
+			queriedBy[metric] = "a rule"
 		}
 	}
 	panels, err := testkit.Panels(docs.Dashboard())
@@ -143,18 +143,18 @@ func checkQueriedMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 	}
 	for _, p := range panels {
 		for _, metric := range testkit.MetricsIn(p.Expr) {
-			read[metric] = "the panel " + p.Title
+			queriedBy[metric] = "the panel " + p.Title
 		}
 	}
-	if len(read) < 35 {
-		t.Errorf("only %d metrics are read: %v", len(read), read)
+	if len(queriedBy) < 35 {
+		t.Errorf("only %d metrics are read: %v", len(queriedBy), queriedBy)
 	}
-	for metric, by := range read {
-		switch _, elsewhere := absentMetrics[metric]; {
-		case families[metric] == nil && !elsewhere:
-			t.Errorf("%s reads %s, which does not exist", by, metric)
-		case families[metric] != nil && elsewhere:
-			t.Errorf("%s is there although it should not be: %s", metric, absentMetrics[metric])
+	for metric, source := range queriedBy {
+		switch _, wantAbsent := absentMetrics[metric]; {
+		case families[metric] == nil && !wantAbsent:
+			t.Errorf("%s reads %s, which does not exist", source, metric)
+		case families[metric] != nil && wantAbsent:
+			t.Errorf("%s is exported, but listed in absentMetrics: %s", metric, absentMetrics[metric])
 		}
 	}
 }
@@ -188,13 +188,13 @@ func unsupportedMetrics() map[string]string {
 		"alertmanager_events_":                      "only with --enable-feature=event-recorder, as in Alertmanager",
 		"alertmanager_nflog_gc_duration_seconds":    "the log is part of the replicated state: tocsin_fsm_apply_duration_seconds",
 		"alertmanager_nflog_gossip_":                "the log is not gossiped: tocsin_fsm_applied_index shows a node's progress",
-		"alertmanager_nflog_maintenance_":           "the log is not written out from time to time but with every change: tocsin_raft_storage_failed",
+		"alertmanager_nflog_maintenance_":           "the log is written with every change, not periodically: tocsin_raft_storage_failed",
 		"alertmanager_nflog_query_duration_seconds": "a query is a memory lookup",
 		"alertmanager_nflog_snapshot_":              "the log is in the state file: tocsin_store_state_bytes",
 		"alertmanager_oversize":                     "nothing that is gossiped can be too large: tocsin_overlays_dropped_total counts dropped overlays",
 		"alertmanager_silences_gc_":                 "silences are part of the replicated state: tocsin_fsm_commands_total and tocsin_fsm_apply_duration_seconds",
 		"alertmanager_silences_gossip_":             "silences are not gossiped: tocsin_fsm_applied_index shows a node's progress",
-		"alertmanager_silences_maintenance_":        "silences are not written out from time to time but with every change: tocsin_raft_storage_failed",
+		"alertmanager_silences_maintenance_":        "silences are written with every change, not periodically: tocsin_raft_storage_failed",
 		"alertmanager_silences_snapshot_":           "silences are in the state file: tocsin_store_state_bytes",
 		"alertmanager_silences_version_index_size":  "the index has no versions: alertmanager_silences_matcher_index_size",
 		"alertmanager_tls_transport_":               "gossip has a keyring, not a transport of its own; other traffic between nodes always uses TLS",

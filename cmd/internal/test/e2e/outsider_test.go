@@ -34,20 +34,20 @@ func configWithSecrets(url string, secrets []string) string {
 }
 
 // launchOutsider starts a node that tries to join from a new host, with its own configuration.
-func (s *fixture) launchOutsider(name string, last int, flags ...string) *testkit.Node {
+func (s *fixture) launchOutsider(name string, lastOctet int, flags ...string) *testkit.Node {
 	s.t.Helper()
-	o := testkit.NodeOptions{Name: name, Config: trioConfig("http://" + s.lan.addr(last) + ":1/outsider"), Flags: flags}
-	return s.launchAt(s.lan.host(name, last), last, o, 1, 2, 3)
+	o := testkit.NodeOptions{Name: name, Config: trioConfig("http://" + s.lan.addr(lastOctet) + ":1/outsider"), Flags: flags}
+	return s.launchAt(s.lan.host(name, lastOctet), lastOctet, o, 1, 2, 3)
 }
 
 // checkExcluded checks that n is not a member and has none of the secrets.
 func (s *fixture) checkExcluded(n *testkit.Node, voters int, secrets ...string) {
 	s.t.Helper()
-	own := s.status(n)
-	if own.Node.State != "waiting" || own.Cluster.ID != "" {
-		s.t.Errorf("%s is %s in cluster %q", n.Name, own.Node.State, own.Cluster.ID)
+	status := s.status(n)
+	if status.Node.State != "waiting" || status.Cluster.ID != "" {
+		s.t.Errorf("%s is %s in cluster %q, want it waiting without a cluster", n.Name, status.Node.State, status.Cluster.ID)
 	}
-	s.checkNotMember(own.Node.ID, voters)
+	s.checkNotMember(status.Node.ID, voters)
 	if found := findInNode(s.t, n, secrets...); len(found) > 0 {
 		s.t.Errorf("%s has the secrets %q", n.Name, found)
 	}
@@ -77,27 +77,27 @@ func TestOutsiderGetsNothing(t *testing.T) {
 	s := newEmptyFixture(t, "s", "10.51.110")
 	config := configWithSecrets(s.hook.URL, secrets)
 	// Two outsiders start before the initial members, one of them at the third member's address.
-	early, inPlace := s.launchOutsider("early", 20), s.launchOutsider("n3", 13)
-	forger := s.forgeGossip("forger", "")
+	early, impostor := s.launchOutsider("early", 20), s.launchOutsider("n3", 13)
+	stopForger := s.forgeGossip("forger", "")
 	s.launch(1, config, 1, 2, 3)
 	s.launch(2, config, 1, 2, 3)
 	s.awaitCluster(20*time.Second, 2)
-	forger()
-	forger = s.forgeGossip("forger", s.status(s.cluster.Nodes[0]).Cluster.ID)
-	defer forger()
+	stopForger()
+	stopForger = s.forgeGossip("forger", s.status(s.cluster.Nodes[0]).Cluster.ID)
+	defer stopForger()
 	if found := findInNode(t, s.cluster.Nodes[0], secrets...); len(found) != len(secrets) {
-		t.Fatalf("a member has only the secrets %q: this test looks in the wrong place", found)
+		t.Fatalf("a member has only the secrets %q: findInNode would not detect a leak", found)
 	}
 	late, stale := s.launchOutsider("late", 21), s.launchOutsider("stale", 22, "--cluster.join-token-file="+s.revokedToken())
-	for _, n := range []*testkit.Node{early, inPlace, late, stale} {
+	for _, n := range []*testkit.Node{early, impostor, late, stale} {
 		if !testkit.Eventually(20*time.Second, 50*time.Millisecond, func() bool { return n.Get("/-/healthy").Code == http.StatusOK }) {
 			t.Fatalf("%s does not respond", n.Name)
 		}
 	}
-	s.post("decoy", early, inPlace, late, stale)
+	s.post("decoy", early, impostor, late, stale)
 	s.postAndAwait("real", 5*time.Second)
 	time.Sleep(5 * time.Second)
-	for _, n := range []*testkit.Node{early, inPlace, late, stale} {
+	for _, n := range []*testkit.Node{early, impostor, late, stale} {
 		s.checkExcluded(n, 2, secrets...)
 	}
 	s.checkNotMember("forger", 2)
@@ -108,17 +108,17 @@ func TestOutsiderGetsNothing(t *testing.T) {
 func (s *fixture) revokedToken() string {
 	s.t.Helper()
 	path := filepath.Join(s.t.TempDir(), "token")
-	s.mustRun(admin(s.cluster.Nodes[0], "raft", "token", "create", "--out", path)...)
+	s.mustRun(viaAdminSocket(s.cluster.Nodes[0], "raft", "token", "create", "--out", path)...)
 	var list struct {
 		Tokens []struct {
 			ID string `json:"id"`
 		} `json:"tokens"`
 	}
-	out := s.mustRun(admin(s.cluster.Nodes[0], "raft", "token", "list", "-o", "json")...)
+	out := s.mustRun(viaAdminSocket(s.cluster.Nodes[0], "raft", "token", "list", "-o", "json")...)
 	if err := json.Unmarshal([]byte(out), &list); err != nil || len(list.Tokens) != 1 {
-		s.t.Fatalf("the join tokens: %v: %s", err, out)
+		s.t.Fatalf("raft token list: %v: %s, want one token", err, out)
 	}
-	s.mustRun(admin(s.cluster.Nodes[0], "raft", "token", "revoke", list.Tokens[0].ID)...)
+	s.mustRun(viaAdminSocket(s.cluster.Nodes[0], "raft", "token", "revoke", list.Tokens[0].ID)...)
 	return path
 }
 
@@ -149,11 +149,11 @@ func (s *fixture) forgeGossip(id model.NodeID, cluster string) (stop func()) {
 		s.t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(s.t.Context())
-	var runs sync.WaitGroup
-	runs.Go(func() { g.Run(ctx) })
+	var wg sync.WaitGroup
+	wg.Go(func() { g.Run(ctx) })
 	return func() {
 		cancel()
-		runs.Wait()
+		wg.Wait()
 		if seen := len(g.Members()); seen > 1 {
 			s.t.Errorf("a node without the gossip key sees %d nodes", seen-1)
 		}
@@ -170,14 +170,14 @@ func TestReplayedJoin(t *testing.T) {
 	config := configWithSecrets(s.hook.URL, secrets)
 	first := s.launch(1, config)
 	s.awaitCluster(10*time.Second, 1)
-	between := record(t, s.lan.addr(1)+":9094", s.lan.addr(11)+":9094")
-	o := testkit.NodeOptions{Name: "n2", Config: config, Flags: []string{"--cluster.peer=" + between.address}}
+	proxy := startRecorder(t, s.lan.addr(1)+":9094", s.lan.addr(11)+":9094")
+	o := testkit.NodeOptions{Name: "n2", Config: config, Flags: []string{"--cluster.peer=" + proxy.address}}
 	s.cluster.Nodes = append(s.cluster.Nodes, s.launchAt(s.lan.host("n2", 12), 12, o))
 	s.awaitCluster(10*time.Second, 2)
 	mark := first.Log.Mark()
-	responses := between.replay()
+	responses := proxy.replay()
 	if len(responses) < 2 {
-		t.Fatalf("%d connections were recorded, want those of a join", len(responses))
+		t.Fatalf("%d connections were recorded, want at least 2 for a join", len(responses))
 	}
 	for _, secret := range secrets {
 		if bytes.Contains(bytes.Join(responses, nil), []byte(secret)) {
@@ -199,34 +199,34 @@ func TestStolenDataDir(t *testing.T) {
 	config := configWithSecrets(s.hook.URL, secrets)
 	first := s.launch(1, config, 1, 2, 3)
 	s.launch(2, config, 1, 2, 3)
-	gone := s.launch(3, config, 1, 2, 3)
+	removed := s.launch(3, config, 1, 2, 3)
 	s.awaitCluster(15*time.Second, 3)
-	id := s.status(gone).Node.ID
-	gone.Terminate(t, 10*time.Second)
+	id := s.status(removed).Node.ID
+	removed.Terminate(t, 10*time.Second)
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(gone.Dir)); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(removed.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	s.mustRun(admin(first, "raft", "remove-peer", id)...)
-	fresh := []string{"Zt8yWq3RkX5vPn7LmC2sJd9HbF4gTe6U", "Kd7hRw2VxM9qTz5YpN3cLb8J", "3b9ac9ff-7c1e-4d52-9e0f-6a84d1c7b2e5"}
+	s.mustRun(viaAdminSocket(first, "raft", "remove-peer", id)...)
+	newSecrets := []string{"Zt8yWq3RkX5vPn7LmC2sJd9HbF4gTe6U", "Kd7hRw2VxM9qTz5YpN3cLb8J", "3b9ac9ff-7c1e-4d52-9e0f-6a84d1c7b2e5"}
 	for _, m := range s.cluster.Running() {
-		m.WriteConfig(t, configWithSecrets(s.hook.URL, fresh))
+		m.WriteConfig(t, configWithSecrets(s.hook.URL, newSecrets))
 		if !m.Reload(t) {
 			t.Errorf("%s does not load the new secrets", m.Name)
 		}
 	}
 	thief := s.launchAt(s.lan.host("thief", 23), 23, testkit.NodeOptions{Name: "thief", Dir: dir}, 1, 2, 3)
-	again := s.launchAt(s.lan.host("again", 24), 24, testkit.NodeOptions{Name: "again", Config: config}, 1, 2, 3)
+	emptyDirThief := s.launchAt(s.lan.host("again", 24), 24, testkit.NodeOptions{Name: "again", Config: config}, 1, 2, 3)
 	time.Sleep(15 * time.Second)
-	s.checkExcluded(again, 2, fresh...)
+	s.checkExcluded(emptyDirThief, 2, newSecrets...)
 	if st := s.status(thief); st.Node.State != "removed" {
-		t.Errorf("the thief's node is %s: %s", st.Node.State, st.Node.Waiting)
+		t.Errorf("the thief's node is %s (%s), want removed", st.Node.State, st.Node.Waiting)
 	}
-	if found := findInNode(t, thief, fresh...); len(found) > 0 {
+	if found := findInNode(t, thief, newSecrets...); len(found) > 0 {
 		t.Errorf("the thief has the new secrets %q", found)
 	}
-	s.mustRun(admin(first, "raft", "keys", "rotate", "gossip")...)
-	s.mustRun(admin(first, "raft", "keys", "rotate", "ca")...)
+	s.mustRun(viaAdminSocket(first, "raft", "keys", "rotate", "gossip")...)
+	s.mustRun(viaAdminSocket(first, "raft", "keys", "rotate", "ca")...)
 	time.Sleep(time.Second) // each node closes the attacker's connections on its own
 	s.post("decoy", thief)
 	time.Sleep(5 * time.Second)
@@ -240,8 +240,9 @@ func TestStolenDataDir(t *testing.T) {
 	}
 }
 
-// TestOpenPeriod checks that a cluster bootstrapped without peers or secrets admits nodes without a
-// proof, and reports them, until it has three members.
+// TestOpenPeriod checks that a cluster bootstrapped without peers or secrets admits nodes that
+// present no credentials, until it has three members. The cluster must report each node that joined
+// this way.
 func TestOpenPeriod(t *testing.T) {
 	t.Parallel()
 	s := newEmptyFixture(t, "o", "10.51.113")
@@ -253,13 +254,13 @@ func TestOpenPeriod(t *testing.T) {
 		s.cluster.Nodes = append(s.cluster.Nodes, n)
 		s.awaitCluster(10*time.Second, 2+i)
 		for _, args := range [][]string{{"status"}, {"raft", "token", "list"}} {
-			if out := s.mustRun(admin(first, args...)...); !strings.Contains(out, name) || !strings.Contains(out, "without a proof") {
+			if out := s.mustRun(viaAdminSocket(first, args...)...); !strings.Contains(out, name) || !strings.Contains(out, "without a proof") {
 				t.Errorf("tocsin %s does not say that %s joined without a proof:\n%s", strings.Join(args, " "), name, out)
 			}
 		}
 	}
 	if _, logged := first.Log.Wait(0, testkit.Containing("Issued a certificate", "second", "open period")); !logged {
-		t.Error("the log does not say how the second joined")
+		t.Error("the log does not say that the second node joined during the open period")
 	}
 	fourth := s.launchOutsider("fourth", 22)
 	time.Sleep(5 * time.Second)

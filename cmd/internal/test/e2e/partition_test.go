@@ -93,8 +93,8 @@ func (s *fixture) checkIsolated(n *testkit.Node) {
 	if v, ok := n.Metric("tocsin_degraded"); !ok || v != 1 {
 		s.t.Errorf("tocsin_degraded of %s is %v (%v) while it is cut off, want 1", n.Name, v, ok)
 	}
-	if agreed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", 2*time.Hour)); agreed || r.Code != http.StatusOK {
-		s.t.Errorf("POST silence to the cut-off node: %v (agreed on: %v), want an emergency silence", r, agreed)
+	if committed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", 2*time.Hour)); committed || r.Code != http.StatusOK {
+		s.t.Errorf("POST silence to the cut-off node: %v (committed: %v), want an emergency silence", r, committed)
 	}
 	for _, other := range s.cluster.Nodes[:2] {
 		if v, ok := other.Metric("tocsin_degraded"); !ok || v != 0 {

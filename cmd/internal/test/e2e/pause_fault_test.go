@@ -34,7 +34,7 @@ func TestPausedBeforeSend(t *testing.T) {
 		pids = append(pids, n.PID())
 	}
 	sender := 0
-	s.within(10*time.Second, "a node connects", func() bool {
+	s.await(10*time.Second, "a node connects", func() bool {
 		sender, err = gate.Dialing(pids...)
 		return sender != 0 || err != nil
 	})
@@ -79,40 +79,41 @@ func (s *fixture) pauseFirstSender(trap *fault.Trap, delay time.Duration) {
 }
 
 // checkTakeover checks that other nodes notify while the sender is suspended. The firing
-// notification may arrive up to most times, always with the same ID.
-func (s *fixture) checkTakeover(trap *fault.Trap, most int) {
+// notification may arrive up to maxFiring times, always with the same ID.
+func (s *fixture) checkTakeover(trap *fault.Trap, maxFiring int) {
 	s.t.Helper()
 	s.t.Cleanup(func() {
 		if pid := trap.PausedPID(); pid != 0 {
 			_ = fault.Resume(pid) // a suspended process cannot shut down
 		}
 	})
-	s.within(10*time.Second, "the sender is stopped", func() bool { return trap.PausedPID() != 0 })
-	// Allow for the lease and the doubt period, or for an election if the sender was the leader.
-	s.within(18*time.Second, "another node sends the firing notification", func() bool { return s.sentByAnother("firing", trap.PausedPID()) })
+	s.await(10*time.Second, "the sender is suspended", func() bool { return trap.PausedPID() != 0 })
+	// Allow for the sender's lease to expire and for the delay before an unconfirmed send is
+	// repeated, or for an election if the sender was the leader.
+	s.await(18*time.Second, "another node sends the firing notification", func() bool { return s.sentByAnother("firing", trap.PausedPID()) })
 	s.resolveWithout(trap.PausedPID())
-	s.within(8*time.Second, "another node sends the resolved notification", func() bool { return s.sentByAnother("resolved", trap.PausedPID()) })
+	s.await(8*time.Second, "another node sends the resolved notification", func() bool { return s.sentByAnother("resolved", trap.PausedPID()) })
 	<-trap.Done()
 	noError(s.t, trap.Err())
 	time.Sleep(8 * time.Second) // two group intervals, plus any send that the sender had pending
 	s.awaitHealthy(20 * time.Second)
 
-	s.checkOrder(most)
+	s.checkOrder(maxFiring)
 	s.cluster.AwaitAgreement(s.t, 10*time.Second)
 }
 
 // sentByAnother reports whether a node other than the suspended one has sent a notification with
 // the given status.
-func (s *fixture) sentByAnother(status string, paused int) bool {
+func (s *fixture) sentByAnother(status string, pausedPID int) bool {
 	return slices.ContainsFunc(s.arrivals(), func(a testkit.Arrival) bool {
 		n := s.cluster.Sender(a.Message)
-		return a.Message.Status == status && n != nil && n.PID() != paused
+		return a.Message.Status == status && n != nil && n.PID() != pausedPID
 	})
 }
 
-// checkOrder checks that the receiver got up to most firing notifications with one ID, and then one
-// resolved notification. Firing must never follow resolved (I17).
-func (s *fixture) checkOrder(most int) {
+// checkOrder checks that the receiver got up to maxFiring firing notifications with one ID, and
+// then one resolved notification. Firing must never follow resolved (I17).
+func (s *fixture) checkOrder(maxFiring int) {
 	s.t.Helper()
 	var statuses, ids []string
 	for _, a := range s.arrivals() {
@@ -122,24 +123,24 @@ func (s *fixture) checkOrder(most int) {
 		}
 	}
 	want := append(slices.Repeat([]string{"firing"}, len(ids)), "resolved")
-	if len(ids) < 1 || len(ids) > most || !slices.Equal(statuses, want) {
-		s.t.Errorf("the receiver got %v, want firing up to %d times, and then resolved once", statuses, most)
+	if len(ids) < 1 || len(ids) > maxFiring || !slices.Equal(statuses, want) {
+		s.t.Errorf("the receiver got %v, want firing up to %d times, and then resolved once", statuses, maxFiring)
 	}
 	if slices.ContainsFunc(ids, func(id string) bool { return id != ids[0] }) {
-		s.t.Errorf("the same message came under the IDs %q", ids)
+		s.t.Errorf("the firing notifications have the IDs %q, want the same ID", ids)
 	}
 }
 
 // resolveWithout resolves the alert on all nodes except the suspended one.
-func (s *fixture) resolveWithout(paused int) {
+func (s *fixture) resolveWithout(pausedPID int) {
 	s.t.Helper()
-	end := time.Since(s.zero).Seconds()
+	end := time.Since(s.t0).Seconds()
 	for _, n := range s.cluster.Nodes {
-		if n.PID() == paused {
+		if n.PID() == pausedPID {
 			continue
 		}
-		if r := n.PostAlerts(s.alert("a").To(end).API(s.zero)); r.Code != 200 {
-			s.t.Errorf("POST the end to %s: %v", n.Name, r)
+		if r := n.PostAlerts(s.alert("a").To(end).API(s.t0)); r.Code != 200 {
+			s.t.Errorf("POST resolved alert to %s: %v", n.Name, r)
 		}
 	}
 }

@@ -70,24 +70,24 @@ receivers:
 
 	exp.set(map[string]float64{`e2e_up{node="a"}`: 0, `e2e_up{node="b"}`: 0, "e2e_disk": 95})
 	awaitBoth(t, hook, mail, 2, 20*time.Second)
-	began := prom.firing(t)
+	startTimes := prom.firing(t)
 	time.Sleep(8 * time.Second) // more flushes, which must send nothing
 	exp.set(healthy)
 	awaitBoth(t, hook, mail, 4, 20*time.Second)
 	time.Sleep(18 * time.Second) // longer than the peer timeout
-	checkWebhooks(t, hook, began)
+	checkWebhooks(t, hook, startTimes)
 	checkEmails(t, mail.emails())
 	for _, n := range c.Nodes {
 		if list, err := n.Alerts(); err != nil || len(list) != 0 {
-			t.Errorf("%s lists %v (%v) after the end, want none", n.Name, list, err)
+			t.Errorf("%s lists %v (%v) after the alerts resolved, want none", n.Name, list, err)
 		}
 	}
 }
 
 // awaitBoth waits for exactly n webhooks and n emails.
-func awaitBoth(t *testing.T, hook *testkit.Sink, mail *exim, n int, limit time.Duration) {
+func awaitBoth(t *testing.T, hook *testkit.Sink, mail *exim, n int, timeout time.Duration) {
 	t.Helper()
-	ok := testkit.Eventually(limit, 100*time.Millisecond, func() bool {
+	ok := testkit.Eventually(timeout, 100*time.Millisecond, func() bool {
 		return len(hook.Accepted()) >= n && len(mail.emails()) >= n
 	})
 	if a, b := len(hook.Accepted()), len(mail.emails()); !ok || a != n || b != n {
@@ -97,7 +97,7 @@ func awaitBoth(t *testing.T, hook *testkit.Sink, mail *exim, n int, limit time.D
 
 // checkWebhooks checks that both groups were notified as firing and as resolved, with the start
 // times from Prometheus.
-func checkWebhooks(t *testing.T, hook *testkit.Sink, began map[string]time.Time) {
+func checkWebhooks(t *testing.T, hook *testkit.Sink, startTimes map[string]time.Time) {
 	t.Helper()
 	var got []string
 	ids := map[string]bool{}
@@ -107,20 +107,20 @@ func checkWebhooks(t *testing.T, hook *testkit.Sink, began map[string]time.Time)
 			t.Fatalf("a request is not a notification: %s", a.Problem)
 		}
 		var alerts []string
-		for _, one := range m.Alerts {
-			id := one.Labels["alertname"] + "/" + one.Labels["node"]
+		for _, alert := range m.Alerts {
+			id := alert.Labels["alertname"] + "/" + alert.Labels["node"]
 			alerts = append(alerts, id)
-			if one.Status != m.Status {
-				t.Errorf("%s is %s in a message that is %s", id, one.Status, m.Status)
+			if alert.Status != m.Status {
+				t.Errorf("%s is %s in a message that is %s", id, alert.Status, m.Status)
 			}
-			if want := began[id]; one.StartsAt.Sub(want).Abs() > time.Millisecond {
-				t.Errorf("%s began at %v, Prometheus says %v", id, one.StartsAt, want)
+			if want := startTimes[id]; alert.StartsAt.Sub(want).Abs() > time.Millisecond {
+				t.Errorf("%s has startsAt %v, want %v as in Prometheus", id, alert.StartsAt, want)
 			}
-			if one.Labels["site"] != "e2e" || one.Annotations["summary"] == "" || !strings.Contains(one.GeneratorURL, "/graph?g0.expr=") {
-				t.Errorf("%s came as %+v", id, one)
+			if alert.Labels["site"] != "e2e" || alert.Annotations["summary"] == "" || !strings.Contains(alert.GeneratorURL, "/graph?g0.expr=") {
+				t.Errorf("%s = %+v, want the external label, the summary and the generator URL", id, alert)
 			}
-			if one.EndsAt.IsZero() != (m.Status == "firing") || m.Status == "resolved" && !one.EndsAt.After(one.StartsAt) {
-				t.Errorf("%s is %s and ends at %v", id, m.Status, one.EndsAt)
+			if alert.EndsAt.IsZero() != (m.Status == "firing") || m.Status == "resolved" && !alert.EndsAt.After(alert.StartsAt) {
+				t.Errorf("%s is %s, but has endsAt %v", id, m.Status, alert.EndsAt)
 			}
 		}
 		slices.Sort(alerts)
@@ -140,7 +140,7 @@ func checkWebhooks(t *testing.T, hook *testkit.Sink, began map[string]time.Time)
 	}
 }
 
-// checkEmails checks the four emails.
+// checkEmails checks that both groups were mailed once as firing and once as resolved.
 func checkEmails(t *testing.T, emails []email) {
 	t.Helper()
 	subjects := map[string]int{}
@@ -149,7 +149,7 @@ func checkEmails(t *testing.T, emails []email) {
 		subjects[strings.Fields(l.Subject)[0]+" "+strings.Fields(l.Subject)[1]]++
 		ids[l.ID] = true
 		if l.To != "oncall@mail.test" || l.From != "tocsin@mail.test" {
-			t.Errorf("a mail from %q to %q", l.From, l.To)
+			t.Errorf("mail from %q to %q, want from tocsin@mail.test to oncall@mail.test", l.From, l.To)
 		}
 		if strings.Contains(l.Subject, "NodeDown") && (!strings.Contains(l.Text, "a is down") || !strings.Contains(l.Text, "b is down")) {
 			t.Errorf("the mail %q does not name both nodes", l.Subject)

@@ -16,7 +16,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// exporter serves gauges that the test sets. Safe for concurrent use.
+// exporter serves gauges that the test sets. It is safe for concurrent use.
 type exporter struct {
 	addr string
 
@@ -93,12 +93,13 @@ scrape_configs:
 		return r.Code == 200 && json.Unmarshal([]byte(r.Body), &got) == nil && len(got.Data.ActiveAlertmanagers) == len(targets)
 	})
 	if !ok {
-		t.Fatal("prometheus does not know its alertmanagers after 40 s")
+		t.Fatal("Prometheus did not discover its Alertmanagers within 40 s")
 	}
 	return p
 }
 
-// launchPrometheus starts a Prometheus with a configuration and its rules.yml. It does not wait for it.
+// launchPrometheus starts a Prometheus with the given configuration and rules, without waiting
+// until it is ready.
 func launchPrometheus(t testing.TB, listen, cfg, rules string) *prometheus {
 	t.Helper()
 	prog := testkit.NeedTool(t, "prometheus")

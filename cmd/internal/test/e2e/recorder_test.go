@@ -12,42 +12,42 @@ import (
 // recorder proxies connections to a node and records the bytes that each client sends.
 type recorder struct {
 	address string
-	to      string
-	open    sync.WaitGroup
+	target  string
+	wg      sync.WaitGroup
 
-	mu    sync.Mutex
-	tapes []*tape
+	mu         sync.Mutex
+	recordings []*recording
 }
 
-// tape holds the bytes that one client sent. It is safe for concurrent use.
-type tape struct {
+// recording holds the bytes that one client sent. It is safe for concurrent use.
+type recording struct {
 	mu   sync.Mutex
 	data []byte
 }
 
-func (t *tape) Write(b []byte) (int, error) {
+func (t *recording) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.data = append(t.data, b...)
 	return len(b), nil
 }
 
-// record proxies from address to the target until the test ends.
-func record(t *testing.T, address, to string) *recorder {
+// startRecorder proxies connections from address to target until the test ends.
+func startRecorder(t *testing.T, address, target string) *recorder {
 	t.Helper()
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &recorder{address: address, to: to}
-	t.Cleanup(func() { _ = l.Close(); r.open.Wait() })
-	r.open.Go(func() {
+	r := &recorder{address: address, target: target}
+	t.Cleanup(func() { _ = l.Close(); r.wg.Wait() })
+	r.wg.Go(func() {
 		for {
 			c, err := l.Accept()
 			if err != nil {
 				return
 			}
-			r.open.Go(func() { r.forward(c) })
+			r.wg.Go(func() { r.forward(c) })
 		}
 	})
 	return r
@@ -55,37 +55,37 @@ func record(t *testing.T, address, to string) *recorder {
 
 func (r *recorder) forward(from net.Conn) {
 	defer from.Close()
-	to, err := net.Dial("tcp", r.to)
+	to, err := net.Dial("tcp", r.target)
 	if err != nil {
 		return
 	}
 	defer to.Close()
-	logged := &tape{}
+	sent := &recording{}
 	r.mu.Lock()
-	r.tapes = append(r.tapes, logged)
+	r.recordings = append(r.recordings, sent)
 	r.mu.Unlock()
-	var back sync.WaitGroup
-	back.Go(func() { _, _ = io.Copy(from, to); _ = from.Close() })
-	_, _ = io.Copy(io.MultiWriter(to, logged), from)
+	var wg sync.WaitGroup
+	wg.Go(func() { _, _ = io.Copy(from, to); _ = from.Close() })
+	_, _ = io.Copy(io.MultiWriter(to, sent), from)
 	_ = to.Close()
-	back.Wait()
+	wg.Wait()
 }
 
 // replay resends each recorded connection, and returns the responses.
 func (r *recorder) replay() (responses [][]byte) {
 	r.mu.Lock()
-	tapes := slices.Clone(r.tapes)
+	recordings := slices.Clone(r.recordings)
 	r.mu.Unlock()
-	for _, tape := range tapes {
-		tape.mu.Lock()
-		logged := slices.Clone(tape.data)
-		tape.mu.Unlock()
-		c, err := net.Dial("tcp", r.to)
+	for _, rec := range recordings {
+		rec.mu.Lock()
+		sent := slices.Clone(rec.data)
+		rec.mu.Unlock()
+		c, err := net.Dial("tcp", r.target)
 		if err != nil {
 			continue
 		}
 		_ = c.SetDeadline(time.Now().Add(time.Second))
-		_, _ = c.Write(logged)
+		_, _ = c.Write(sent)
 		response, _ := io.ReadAll(c)
 		responses = append(responses, response)
 		_ = c.Close()

@@ -59,17 +59,17 @@ func readMemory(pid int, visit func([]byte)) error {
 	}
 	defer memory.Close()
 	const overlap = 1 << 10 // longer than any search text
-	piece := make([]byte, 4<<20)
+	chunk := make([]byte, 4<<20)
 	lines := bufio.NewScanner(maps)
 	for lines.Scan() {
 		var from, to int64
-		var rights string
-		if _, err := fmt.Sscanf(lines.Text(), "%x-%x %s", &from, &to, &rights); err != nil || !strings.HasPrefix(rights, "rw") {
+		var perms string
+		if _, err := fmt.Sscanf(lines.Text(), "%x-%x %s", &from, &to, &perms); err != nil || !strings.HasPrefix(perms, "rw") {
 			continue
 		}
-		for at := from; at < to; at += int64(len(piece) - overlap) {
-			n, _ := memory.ReadAt(piece[:min(int64(len(piece)), to-at)], at) // the region may be unmapped by now
-			visit(piece[:n])
+		for at := from; at < to; at += int64(len(chunk) - overlap) {
+			n, _ := memory.ReadAt(chunk[:min(int64(len(chunk)), to-at)], at) // the region may be unmapped by now
+			visit(chunk[:n])
 		}
 	}
 	return lines.Err()

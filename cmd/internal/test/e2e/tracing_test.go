@@ -68,7 +68,7 @@ func (s *spanCollector) byID(id []byte) *otlp.Span {
 	return nil
 }
 
-// isWithin reports whether the span id is ancestor or one of its descendants.
+// isWithin reports whether the span with the given id is the span ancestor or a descendant of it.
 func (s *spanCollector) isWithin(id, ancestor []byte) bool {
 	for len(id) > 0 && string(id) != string(ancestor) {
 		id = s.byID(id).GetParentSpanId()
@@ -94,8 +94,8 @@ func attributes(span *otlp.Span) map[string]string {
 func TestTracing(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "these spans")
-	got := &spanCollector{}
-	srv := httptest.NewServer(got)
+	spans := &spanCollector{}
+	srv := httptest.NewServer(spans)
 	t.Cleanup(srv.Close)
 	hook := testkit.NewSink(t, "hook")
 	plain := "route: { receiver: hook, group_by: [alertname], group_wait: 0s }\nreceivers: [{ name: hook, webhook_configs: [{ url: '" + hook.URL + "' }] }]\n"
@@ -127,32 +127,32 @@ func TestTracing(t *testing.T) {
 	// A span is exported when it ends, and the send's ancestors end after it.
 	var post, send, deliver, flush *otlp.Span
 	if !testkit.Eventually(15*time.Second, 100*time.Millisecond, func() bool {
-		post, send = got.find("post alerts", "", ""), got.find("send", "tocsin.delivery_id", id)
-		deliver = got.byID(send.GetParentSpanId())
-		flush = got.byID(deliver.GetParentSpanId())
+		post, send = spans.find("post alerts", "", ""), spans.find("send", "tocsin.delivery_id", id)
+		deliver = spans.byID(send.GetParentSpanId())
+		flush = spans.byID(deliver.GetParentSpanId())
 		return post != nil && flush != nil
 	}) {
-		t.Fatalf("not all spans of the post and of the send %s came: %v, %v, %v, %v", id, post, send, deliver, flush)
+		t.Fatalf("missing spans for delivery %s: post = %v, send = %v, deliver = %v, flush = %v", id, post, send, deliver, flush)
 	}
 
 	if hex.EncodeToString(post.GetTraceId()) != trace || hex.EncodeToString(post.GetParentSpanId()) != parent || attributes(post)["tocsin.alerts"] != "1 false" {
-		t.Errorf("the post's span is %v", post)
+		t.Errorf("span of the POST = %v, want the client's trace and parent, and one alert", post)
 	}
 	if deliver.GetName() != "deliver" || flush.GetName() != "flush group" || attributes(flush)["tocsin.group_key"] != `{}:{alertname="after"}` {
-		t.Errorf("the send is below %v, that below %v", deliver, flush)
+		t.Errorf("parent of the send span = %v and grandparent = %v, want deliver and flush group", deliver, flush)
 	}
-	if claim := got.find("claim", "tocsin.granted", "0 true"); claim == nil {
+	if claim := spans.find("claim", "tocsin.granted", "0 true"); claim == nil {
 		t.Error("there is no span of a granted claim")
 	}
-	request := strings.Split(sent.Header.Get("Traceparent"), "-")
-	if len(request) != 4 || request[1] != hex.EncodeToString(send.GetTraceId()) {
-		t.Fatalf("the receiver got the trace %q, that of the send is %x", request, send.GetTraceId())
+	traceparent := strings.Split(sent.Header.Get("Traceparent"), "-")
+	if len(traceparent) != 4 || traceparent[1] != hex.EncodeToString(send.GetTraceId()) {
+		t.Fatalf("the receiver got the trace %q, want the send span's trace %x", traceparent, send.GetTraceId())
 	}
-	spanID, err := hex.DecodeString(request[2])
-	if err != nil || !testkit.Eventually(7*time.Second, 100*time.Millisecond, func() bool { return got.isWithin(spanID, send.GetSpanId()) }) {
-		t.Errorf("the receiver got the span %q, which is not below that of the send", request[2])
+	spanID, err := hex.DecodeString(traceparent[2])
+	if err != nil || !testkit.Eventually(7*time.Second, 100*time.Millisecond, func() bool { return spans.isWithin(spanID, send.GetSpanId()) }) {
+		t.Errorf("the receiver got the span %q, want the send span or a descendant", traceparent[2])
 	}
-	if got.find("flush group", "tocsin.group_key", `{}:{alertname="before"}`) != nil && len(hook.Arrivals()) < 2 {
+	if spans.find("flush group", "tocsin.group_key", `{}:{alertname="before"}`) != nil && len(hook.Arrivals()) < 2 {
 		t.Error("a flush was traced before tracing was enabled")
 	}
 
@@ -160,17 +160,17 @@ func TestTracing(t *testing.T) {
 	if !n.Reload(t) {
 		t.Fatal("the configuration without tracing is not loaded")
 	}
-	got.mu.Lock()
-	count := len(got.list)
-	got.mu.Unlock()
+	spans.mu.Lock()
+	count := len(spans.list)
+	spans.mu.Unlock()
 	n.PostAlerts(testkit.APIAlert{Labels: map[string]string{"alertname": "off"}})
 	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return len(hook.Arrivals()) >= 3 }) {
 		t.Fatal("no notification was sent without tracing")
 	}
 	time.Sleep(6 * time.Second) // spans are exported every 5 s
-	got.mu.Lock()
-	defer got.mu.Unlock()
-	if len(got.list) > count {
-		t.Errorf("%d spans came after tracing was switched off", len(got.list)-count)
+	spans.mu.Lock()
+	defer spans.mu.Unlock()
+	if len(spans.list) > count {
+		t.Errorf("%d spans came after tracing was switched off", len(spans.list)-count)
 	}
 }

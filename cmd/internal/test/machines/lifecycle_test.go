@@ -22,30 +22,30 @@ func debOf(version string) string { return "tocsin_" + version + "_" + runtime.G
 // notified once as firing and once as resolved.
 func TestThreeMachines(t *testing.T) {
 	needMachines(t)
-	w := newWorld(t)
+	s := newFixture(t)
 	for _, step := range []struct {
 		name string
 		do   func()
 	}{
-		{"boot", w.boot},
-		{"a failed install rolls back", w.failToInstall},
-		{"install", w.install},
-		{"install again", w.installAgain},
-		{"doctor", w.doctor},
-		{"sandbox and permissions", w.checkSandbox},
-		{"stop and start the leader", w.stopLeader},
-		{"restart", w.restart},
-		{"reload", w.reload},
-		{"rolling upgrade", w.upgrade},
-		{"restore after a mistake", w.restoreMistake},
-		{"kill", w.kill},
-		{"hang", w.hang},
-		{"all without power at once", w.powerCut},
-		{"resolve all alerts", w.resolveAndCheck},
-		{"all data is lost", w.disaster},
-		{"uninstall", w.uninstall},
-		{"the package for RHEL", w.rpmLifecycle},
-		{"a cluster with a join token", w.closedCluster},
+		{"boot", s.boot},
+		{"a failed install rolls back", s.failToInstall},
+		{"install", s.install},
+		{"install again", s.installAgain},
+		{"doctor", s.doctor},
+		{"sandbox and permissions", s.checkSandbox},
+		{"stop and start the leader", s.stopLeader},
+		{"restart", s.restart},
+		{"reload", s.reload},
+		{"rolling upgrade", s.upgrade},
+		{"restore after a mistake", s.restoreMistake},
+		{"kill", s.kill},
+		{"hang", s.hang},
+		{"power cut on all machines", s.powerCut},
+		{"resolve all alerts", s.resolveAndCheck},
+		{"restore after losing all data", s.disaster},
+		{"uninstall", s.uninstall},
+		{"the package for RHEL", s.rpmLifecycle},
+		{"a cluster with a join token", s.closedCluster},
 	} {
 		began := time.Now()
 		step.do()
@@ -56,16 +56,16 @@ func TestThreeMachines(t *testing.T) {
 	}
 }
 
-func (w *world) boot() {
-	for _, m := range w.machines {
-		m.switchOn()
+func (s *fixture) boot() {
+	for _, m := range s.machines {
+		m.powerOn()
 	}
-	for _, m := range w.machines {
+	for _, m := range s.machines {
 		m.awaitBoot()
 	}
-	w.machines[0].mustRun("ufw --force enable")
-	w.machines[1].mustRun("systemctl enable -q --now firewalld && firewall-cmd --state")
-	for _, m := range w.machines {
+	s.machines[0].mustRun("ufw --force enable")
+	s.machines[1].mustRun("systemctl enable -q --now firewalld && firewall-cmd --state")
+	for _, m := range s.machines {
 		m.copyIn(debOf(oldVersion))
 		m.copyIn(debOf(newVersion))
 	}
@@ -73,77 +73,77 @@ func (w *world) boot() {
 
 // failToInstall installs with an invalid configuration, and then with the port in use. Neither
 // attempt may leave anything behind.
-func (w *world) failToInstall() {
-	m := w.machines[2]
+func (s *fixture) failToInstall() {
+	m := s.machines[2]
 	program := m.copyIn("tocsin-" + oldVersion)
 	m.mustRun("mkdir /etc/tocsin && echo 'route: {receiver: nobody}' >/etc/tocsin/alertmanager.yml && chmod 755 /etc/tocsin")
-	traces := func(after string) {
-		w.t.Helper()
+	checkNoLeftovers := func(after string) {
+		s.t.Helper()
 		found, _ := m.run("find /etc /usr/local /var -type f -not -path /etc/tocsin/alertmanager.yml -not -path /etc/tocsin-image | grep -i tocsin;" +
 			" ls -d /var/lib/tocsin 2>/dev/null; getent passwd tocsin; systemctl --all --no-legend list-units tocsin.service")
 		if strings.TrimSpace(found) != "" {
-			w.t.Errorf("%s left behind:\n%s", after, found)
+			s.t.Errorf("%s left behind:\n%s", after, found)
 		}
 		if mode := m.mustRun("stat -c '%a %G' /etc/tocsin"); mode != "755 root" {
-			w.t.Errorf("after %s the directory that was there is %s", after, mode)
+			s.t.Errorf("after %s the existing /etc/tocsin has mode and group %s, want 755 root", after, mode)
 		}
 	}
 	if out, err := m.run(program + " install"); err == nil || !strings.Contains(out, "alertmanager.yml:1:") {
-		w.t.Errorf("an install with a configuration that is not valid: %v\n%s", err, out)
+		s.t.Errorf("install with an invalid configuration: %v, want an error with the line number\n%s", err, out)
 	}
-	traces("a bad configuration")
+	checkNoLeftovers("a bad configuration")
 
 	m.mustRun("rm /etc/tocsin/alertmanager.yml")
 	m.mustRun("systemd-run -q --unit=squatter python3 -m http.server 9093")
 	m.mustRun("until curl -s -o /dev/null localhost:9093; do sleep 0.1; done")
 	if out, err := m.run(program + " install"); err == nil || !strings.Contains(out, "rolled back") || !strings.Contains(out, "--web.listen-address") {
-		w.t.Errorf("an install with the port taken: %v\n%s", err, out)
+		s.t.Errorf("install with the port in use: %v, want a rollback that names the flag\n%s", err, out)
 	}
-	traces("a taken port")
+	checkNoLeftovers("a taken port")
 	m.mustRun("systemctl stop squatter; rmdir /etc/tocsin")
 }
 
 // install follows the README: install the package, write the configuration, and run one command.
-func (w *world) install() {
-	for i, m := range w.machines {
+func (s *fixture) install() {
+	for i, m := range s.machines {
 		m.mustRun("apt-get install -q -y /root/" + debOf(oldVersion))
 		if state := m.property("ActiveState"); state != "inactive" {
-			w.t.Fatalf("the package alone started a node: it is %s", state)
+			s.t.Fatalf("the service is %s after installing only the package, want inactive", state)
 		}
-		m.write("/etc/tocsin/alertmanager.yml", w.config())
+		m.write("/etc/tocsin/alertmanager.yml", s.config())
 		out := m.mustRun(installLine)
 		if i < 2 && !strings.Contains(out, "waiting for") {
-			w.t.Errorf("%s does not name the missing peers:\n%s", m.name, out)
+			s.t.Errorf("%s does not name the missing peers:\n%s", m.name, out)
 		}
 	}
-	w.awaitQuorum(w.machines...)
-	w.fire("Installed")
-	w.awaitNotified("firing", "Installed")
-	if rules := w.machines[0].mustRun("ufw status"); len(linesContaining(rules, w.machines[1].ip)) != 2 || strings.Contains(rules, w.machines[0].ip) {
-		w.t.Errorf("ufw's rules:\n%s", rules)
+	s.awaitQuorum(s.machines...)
+	s.fire("Installed")
+	s.awaitNotified("firing", "Installed")
+	if rules := s.machines[0].mustRun("ufw status"); len(linesContaining(rules, s.machines[1].ip)) != 2 || strings.Contains(rules, s.machines[0].ip) {
+		s.t.Errorf("ufw should have two rules for node2 and none for node1 itself:\n%s", rules)
 	}
 	for _, where := range []string{"--permanent", ""} {
-		if rules := w.machines[1].mustRun("firewall-cmd --list-rich-rules " + where); len(linesContaining(rules, "accept")) != 5 {
-			w.t.Errorf("firewalld's rules %s:\n%s", where, rules)
+		if rules := s.machines[1].mustRun("firewall-cmd --list-rich-rules " + where); len(linesContaining(rules, "accept")) != 5 {
+			s.t.Errorf("firewalld should have five accept rules %s:\n%s", where, rules)
 		}
 	}
 }
 
 // config returns the cluster's first configuration.
-func (w *world) config() string {
+func (s *fixture) config() string {
 	return fmt.Sprintf("route: {receiver: team, group_by: [alertname], group_wait: 1s, group_interval: 5s, repeat_interval: 4h}\n"+
-		"receivers: [{name: team, webhook_configs: [{url: %q}]}]\n", w.sink.URL)
+		"receivers: [{name: team, webhook_configs: [{url: %q}]}]\n", s.sink.URL)
 }
 
-func (w *world) installAgain() {
-	for _, m := range w.machines {
+func (s *fixture) installAgain() {
+	for _, m := range s.machines {
 		pid := m.property("MainPID")
 		out := m.mustRun(installLine)
 		if strings.Contains(out, "done ") || len(linesContaining(out, "unchanged")) < 6 {
-			w.t.Errorf("the second install did something:\n%s", out)
+			s.t.Errorf("the second install made changes:\n%s", out)
 		}
-		if now := m.property("MainPID"); now != pid {
-			w.t.Errorf("the second install restarted %s", m.name)
+		if newPID := m.property("MainPID"); newPID != pid {
+			s.t.Errorf("the second install restarted %s", m.name)
 		}
 		m.mustRun("rm -f /tmp/before; ls -lR /etc/tocsin >/tmp/before; tocsin uninstall --dry-run; ls -lR /etc/tocsin | cmp - /tmp/before")
 	}
@@ -151,25 +151,25 @@ func (w *world) installAgain() {
 
 // doctor checks that a new cluster has no findings. It ignores slow syncs, because the three
 // machines share one disk.
-func (w *world) doctor() {
-	for _, m := range w.machines {
+func (s *fixture) doctor() {
+	for _, m := range s.machines {
 		out, _ := m.run("tocsin doctor -o json") // the exit code only summarizes the findings
 		var found []doctor.Check
 		if err := json.Unmarshal([]byte(out), &found); err != nil || len(found) == 0 {
-			w.t.Errorf("doctor on %s: %v\n%s", m.name, err, out)
+			s.t.Errorf("doctor on %s: %v\n%s", m.name, err, out)
 		}
 		found = slices.DeleteFunc(found, func(c doctor.Check) bool { return c.Name == doctor.CheckSync && c.Result == doctor.Warn })
 		if doctor.ExitCode(found) != 0 {
-			w.t.Errorf("doctor on %s:\n%s", m.name, out)
+			s.t.Errorf("doctor on %s:\n%s", m.name, out)
 		}
 	}
 }
 
 // checkSandbox checks the unit with systemd-analyze, and the file permissions.
-func (w *world) checkSandbox() {
-	m := w.machines[0]
+func (s *fixture) checkSandbox() {
+	m := s.machines[0]
 	if out := m.mustRun("systemd-analyze verify --man=no tocsin.service 2>&1"); out != "" {
-		w.t.Errorf("systemd-analyze verify:\n%s", out)
+		s.t.Errorf("systemd-analyze verify:\n%s", out)
 	}
 	m.mustRun("systemd-analyze security --no-pager --threshold=20 tocsin.service")
 	for path, want := range map[string]string{
@@ -177,7 +177,7 @@ func (w *world) checkSandbox() {
 		"/var/lib/tocsin": "700 tocsin:tocsin", "/var/lib/tocsin/state.db": "600 tocsin:tocsin",
 	} {
 		if got := m.mustRun("stat -c '%a %U:%G' " + path); got != want {
-			w.t.Errorf("%s is %s, want %s", path, got, want)
+			s.t.Errorf("%s is %s, want %s", path, got, want)
 		}
 	}
 	m.mustRun("test -e /usr/share/man/man1/tocsin-install.1 -a -e /usr/share/bash-completion/completions/tocsin")
@@ -185,217 +185,218 @@ func (w *world) checkSandbox() {
 
 // stopLeader checks that the leader transfers leadership on stop, and that the other nodes keep
 // notifying.
-func (w *world) stopLeader() {
-	m := w.leader()
-	w.fire("WhileStopping")
+func (s *fixture) stopLeader() {
+	m := s.leader()
+	s.fire("WhileStopping")
 	began := time.Now()
 	m.mustRun("systemctl stop tocsin")
 	if took := time.Since(began); took > 30*time.Second {
-		w.t.Errorf("the stop took %v", took)
+		s.t.Errorf("systemctl stop took %v, want at most 30 s", took)
 	}
 	if result := m.property("Result"); result != "success" {
-		w.t.Errorf("the service ended with %s", result)
+		s.t.Errorf("the service's result is %s, want success", result)
 	}
 	if out := m.mustRun("journalctl --no-pager -q -u tocsin"); len(linesContaining(out, "Transferred leadership")) == 0 {
-		w.t.Error("the leader did not hand over")
+		s.t.Error("the leader did not transfer leadership")
 	}
-	w.fire("WithoutOne")
-	w.awaitNotified("firing", "WhileStopping", "WithoutOne")
+	s.fire("WithoutOne")
+	s.awaitNotified("firing", "WhileStopping", "WithoutOne")
 	m.mustRun("systemctl start tocsin")
-	w.awaitQuorum(w.machines...)
+	s.awaitQuorum(s.machines...)
 }
 
-func (w *world) restart() {
-	for _, m := range w.machines {
-		w.fire("RestartOf" + m.name)
+func (s *fixture) restart() {
+	for _, m := range s.machines {
+		s.fire("RestartOf" + m.name)
 		m.mustRun("systemctl restart tocsin")
-		w.awaitQuorum(w.machines...)
-		w.awaitNotified("firing", "RestartOf"+m.name)
+		s.awaitQuorum(s.machines...)
+		s.awaitNotified("firing", "RestartOf"+m.name)
 	}
 }
 
 // reload changes the configuration on one machine and checks that all nodes run it.
-func (w *world) reload() {
-	w.machines[1].mustRun("sed -i 's/repeat_interval: 4h/repeat_interval: 5h/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
-	for _, m := range w.machines {
-		w.awaitOutput(m, "tocsin config show", "repeat_interval: 5h")
+func (s *fixture) reload() {
+	s.machines[1].mustRun("sed -i 's/repeat_interval: 4h/repeat_interval: 5h/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
+	for _, m := range s.machines {
+		s.awaitOutput(m, "tocsin config show", "repeat_interval: 5h")
 	}
-	w.checkReloadFails(w.machines[0], "true", "after the file was last changed")
-	w.checkReloadFails(w.machines[1], "sed -i 's/receiver: team/receiver: nobody/' /etc/tocsin/alertmanager.yml", "alertmanager.yml:1:")
-	w.machines[1].mustRun("sed -i 's/receiver: nobody/receiver: team/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
+	s.checkReloadFails(s.machines[0], "true", "after the file was last changed")
+	s.checkReloadFails(s.machines[1], "sed -i 's/receiver: team/receiver: nobody/' /etc/tocsin/alertmanager.yml", "alertmanager.yml:1:")
+	s.machines[1].mustRun("sed -i 's/receiver: nobody/receiver: team/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
 }
 
-// checkReloadFails runs edit, and checks that systemctl reload then fails with why in the journal.
-func (w *world) checkReloadFails(m *machine, edit, why string) {
-	w.t.Helper()
+// checkReloadFails runs the shell command edit, and checks that systemctl reload then fails and
+// logs wantReason in the journal.
+func (s *fixture) checkReloadFails(m *machine, edit, wantReason string) {
+	s.t.Helper()
 	if out, err := m.run(edit + " && systemctl reload tocsin"); err == nil {
-		w.t.Errorf("%s reported a rejected reload as successful: %s", m.name, out)
+		s.t.Errorf("%s reported a rejected reload as successful: %s", m.name, out)
 	}
-	w.awaitOutput(m, "journalctl -u tocsin -n 20 -o cat", why)
-	w.awaitOutput(m, "tocsin config show", "repeat_interval: 5h")
+	s.awaitOutput(m, "journalctl -u tocsin -n 20 -o cat", wantReason)
+	s.awaitOutput(m, "tocsin config show", "repeat_interval: 5h")
 }
 
 // upgrade upgrades the machines one at a time.
-func (w *world) upgrade() {
-	for _, m := range w.machines {
-		w.fire("UpgradeOf" + m.name)
+func (s *fixture) upgrade() {
+	for _, m := range s.machines {
+		s.fire("UpgradeOf" + m.name)
 		m.mustRun("apt-get install -q -y /root/" + debOf(newVersion))
-		w.awaitQuorum(w.machines...)
+		s.awaitQuorum(s.machines...)
 		st, err := m.status()
 		if err != nil || st.Build.Version != newVersion {
-			w.t.Fatalf("%s runs %q after the upgrade to %s: %v", m.name, st.Build.Version, newVersion, err)
+			s.t.Fatalf("%s runs %q after the upgrade to %s: %v", m.name, st.Build.Version, newVersion, err)
 		}
 		if out := m.mustRun("grep -c repeat_interval /etc/tocsin/alertmanager.yml; grep cluster.peer= /etc/tocsin/tocsin.env"); out == "" {
-			w.t.Errorf("%s has lost its configuration", m.name)
+			s.t.Errorf("%s has lost its configuration", m.name)
 		}
 	}
-	for _, m := range w.machines {
-		w.awaitNotified("firing", "UpgradeOf"+m.name)
+	for _, m := range s.machines {
+		s.awaitNotified("firing", "UpgradeOf"+m.name)
 	}
 }
 
 // restoreMistake takes a backup, makes changes, and restores the backup.
-func (w *world) restoreMistake() {
-	m := w.machines[0]
+func (s *fixture) restoreMistake() {
+	m := s.machines[0]
 	m.mustRun("tocsin snapshot save /root/backup && tocsin snapshot inspect /root/backup")
-	w.machines[1].mustRun("tocsin silence add Mistake -d 1h -c 'a mistake'")
-	w.machines[2].mustRun("sed -i 's/repeat_interval: 4h/repeat_interval: 6h/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
-	w.awaitOutput(w.machines[0], "tocsin config show", "repeat_interval: 6h")
+	s.machines[1].mustRun("tocsin silence add Mistake -d 1h -c 'a mistake'")
+	s.machines[2].mustRun("sed -i 's/repeat_interval: 4h/repeat_interval: 6h/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
+	s.awaitOutput(s.machines[0], "tocsin config show", "repeat_interval: 6h")
 	m.mustRun("tocsin snapshot restore /root/backup --yes")
-	for _, m := range w.machines {
-		w.awaitOutput(m, "tocsin config show", "repeat_interval: 5h")
+	for _, m := range s.machines {
+		s.awaitOutput(m, "tocsin config show", "repeat_interval: 5h")
 		if out := m.mustRun("tocsin silence query"); strings.Contains(out, "Mistake") {
-			w.t.Errorf("the silence is still there on %s:\n%s", m.name, out)
+			s.t.Errorf("the silence is still there on %s:\n%s", m.name, out)
 		}
 	}
 }
 
-// awaitOutput repeats a command until its output contains word.
-func (w *world) awaitOutput(m *machine, line, word string) {
-	w.t.Helper()
+// awaitOutput repeats a command until its output contains wantText.
+func (s *fixture) awaitOutput(m *machine, line, wantText string) {
+	s.t.Helper()
 	var out string
 	if !testkit.Eventually(waitTimeout, 100*time.Millisecond, func() bool {
 		out, _ = m.run(line)
-		return strings.Contains(out, word)
+		return strings.Contains(out, wantText)
 	}) {
-		w.t.Fatalf("%s# %s does not contain %q:\n%s", m.name, line, word, out)
+		s.t.Fatalf("%s# %s does not contain %q:\n%s", m.name, line, wantText, out)
 	}
 }
 
 // disaster deletes all data directories and restores the cluster from a backup.
-func (w *world) disaster() {
-	first := w.machines[0]
+func (s *fixture) disaster() {
+	first := s.machines[0]
 	first.mustRun("tocsin silence add Planned -d 1h -c 'kept by the backup' && tocsin snapshot save /root/last")
-	for _, m := range w.machines {
+	for _, m := range s.machines {
 		m.mustRun("systemctl stop tocsin; rm -rf /var/lib/tocsin/*")
 	}
 	first.mustRun("tocsin snapshot restore /root/last --storage.path=/var/lib/tocsin")
-	for _, m := range w.machines {
+	for _, m := range s.machines {
 		m.mustRun("systemctl start tocsin")
 	}
-	w.awaitQuorum(w.machines...)
-	for _, m := range w.machines {
-		w.awaitOutput(m, "tocsin silence query", "Planned")
+	s.awaitQuorum(s.machines...)
+	for _, m := range s.machines {
+		s.awaitOutput(m, "tocsin silence query", "Planned")
 	}
-	w.fire("AfterTheDisaster")
-	w.awaitNotified("firing", "AfterTheDisaster")
-	w.resolveAll()
-	w.awaitNotified("resolved", "AfterTheDisaster")
-	w.checkNotifiedOnce()
+	s.fire("AfterTheDisaster")
+	s.awaitNotified("firing", "AfterTheDisaster")
+	s.resolveAll()
+	s.awaitNotified("resolved", "AfterTheDisaster")
+	s.checkNotifiedOnce()
 }
 
 // kill checks that systemd restarts a killed node.
-func (w *world) kill() {
-	m := w.leader()
+func (s *fixture) kill() {
+	m := s.leader()
 	pid := m.property("MainPID")
 	m.mustRun("kill -KILL " + pid)
-	w.fire("WhileKilled")
-	w.awaitRestart(m, pid)
-	w.awaitQuorum(w.machines...)
-	w.awaitNotified("firing", "WhileKilled")
+	s.fire("WhileKilled")
+	s.awaitRestart(m, pid)
+	s.awaitQuorum(s.machines...)
+	s.awaitNotified("firing", "WhileKilled")
 }
 
 // hang checks that the systemd watchdog restarts a suspended node.
-func (w *world) hang() {
-	w.awaitSettled()
-	m := w.leader()
+func (s *fixture) hang() {
+	s.awaitSettled()
+	m := s.leader()
 	pid := m.property("MainPID")
 	m.mustRun("kill -STOP " + pid)
-	w.fire("WhileHung")
-	w.awaitRestart(m, pid)
+	s.fire("WhileHung")
+	s.awaitRestart(m, pid)
 	if out := m.mustRun("journalctl --no-pager -q -u tocsin"); len(linesContaining(out, "Watchdog timeout")) == 0 {
-		w.t.Error("it was not the watchdog that found out")
+		s.t.Error("the journal shows no watchdog timeout")
 	}
-	w.awaitQuorum(w.machines...)
-	w.awaitNotified("firing", "WhileHung")
+	s.awaitQuorum(s.machines...)
+	s.awaitNotified("firing", "WhileHung")
 }
 
-func (w *world) awaitRestart(m *machine, pid string) {
-	w.t.Helper()
+func (s *fixture) awaitRestart(m *machine, pid string) {
+	s.t.Helper()
 	if !testkit.Eventually(waitTimeout, 200*time.Millisecond, func() bool {
-		now := m.property("MainPID")
-		return now != pid && now != "0" && m.property("ActiveState") == "active"
+		newPID := m.property("MainPID")
+		return newPID != pid && newPID != "0" && m.property("ActiveState") == "active"
 	}) {
-		w.t.Fatalf("systemd has not started %s again", m.name)
+		s.t.Fatalf("systemd has not started %s again", m.name)
 	}
 }
 
 // powerCut cuts the power of all machines at once and boots them again.
-func (w *world) powerCut() {
-	w.awaitSettled()
-	for _, m := range w.machines {
+func (s *fixture) powerCut() {
+	s.awaitSettled()
+	for _, m := range s.machines {
 		m.cutPower()
 	}
-	for _, m := range w.machines {
-		m.switchOn()
+	for _, m := range s.machines {
+		m.powerOn()
 	}
-	for _, m := range w.machines {
+	for _, m := range s.machines {
 		m.awaitBoot()
 	}
-	w.awaitQuorum(w.machines...)
-	w.fire("AfterThePowerCut")
-	w.awaitNotified("firing", "AfterThePowerCut")
+	s.awaitQuorum(s.machines...)
+	s.fire("AfterThePowerCut")
+	s.awaitNotified("firing", "AfterThePowerCut")
 }
 
 // resolveAndCheck resolves all alerts and checks the notification counts.
-func (w *world) resolveAndCheck() {
-	w.resolveAll()
-	w.awaitNotified("resolved", w.names...)
-	w.checkNotifiedOnce()
+func (s *fixture) resolveAndCheck() {
+	s.resolveAll()
+	s.awaitNotified("resolved", s.names...)
+	s.checkNotifiedOnce()
 }
 
 // checkNotifiedOnce checks that every alert was notified once as firing and once as resolved.
-func (w *world) checkNotifiedOnce() {
-	w.t.Helper()
-	for _, name := range w.names {
+func (s *fixture) checkNotifiedOnce() {
+	s.t.Helper()
+	for _, name := range s.names {
 		for _, status := range []string{"firing", "resolved"} {
-			if n := w.notificationCount(name, status); n != 1 {
-				w.t.Errorf("notified %d times that %s is %s, want once", n, name, status)
+			if n := s.notificationCount(name, status); n != 1 {
+				s.t.Errorf("notified %d times that %s is %s, want once", n, name, status)
 			}
 		}
 	}
 }
 
 // uninstall removes one machine from the cluster. Its data must remain until it is purged.
-func (w *world) uninstall() {
-	m := w.machines[2]
+func (s *fixture) uninstall() {
+	m := s.machines[2]
 	m.mustRun("tocsin uninstall && tocsin uninstall | grep -c '^unchanged'")
 	m.mustRun("apt-get remove -q -y tocsin; test ! -e /usr/bin/tocsin && test -s /var/lib/tocsin/state.db && test -e /etc/tocsin/tocsin.env")
-	if st, err := w.machines[0].status(); err != nil || st.Cluster.Quorum.Voters != 2 || !st.Cluster.Quorum.Held {
-		w.t.Errorf("after the uninstall: %+v, %v", st.Cluster, err)
+	if st, err := s.machines[0].status(); err != nil || st.Cluster.Quorum.Voters != 2 || !st.Cluster.Quorum.Held {
+		s.t.Errorf("after the uninstall: %+v, %v; want a quorum of two voters", st.Cluster, err)
 	}
 
 	// Install and upgrade without a package.
 	m.mustRun("rm -rf /var/lib/tocsin")
 	for _, version := range []string{oldVersion, newVersion} {
 		m.mustRun(strings.Replace(installLine, "tocsin", m.copyIn("tocsin-"+version), 1))
-		w.awaitQuorum(w.machines...)
+		s.awaitQuorum(s.machines...)
 		if st, err := m.status(); err != nil || st.Build.Version != version {
-			w.t.Errorf("version %s was installed, %q runs: %v", version, st.Build.Version, err)
+			s.t.Errorf("installed version %s, but the node runs %q (%v)", version, st.Build.Version, err)
 		}
 	}
 	m.mustRun("tocsin uninstall --purge --confirm node3")
 	if out := m.mustRun("find / -xdev -iname '*tocsin*' -not -path '/root/*' -not -path '/proc/*' -not -path '/etc/tocsin-image' -not -path '*/dpkg/*'; getent passwd tocsin || true"); out != "" {
-		w.t.Errorf("the purge left behind:\n%s", out)
+		s.t.Errorf("the purge left behind:\n%s", out)
 	}
 }

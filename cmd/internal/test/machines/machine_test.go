@@ -82,8 +82,8 @@ func (m *machine) copyIn(name string) string {
 	return to
 }
 
-// switchOn boots the machine; see awaitBoot.
-func (m *machine) switchOn() {
+// powerOn starts booting the machine. Call awaitBoot to wait until it is up.
+func (m *machine) powerOn() {
 	m.t.Helper()
 	groups := m.controlGroups()
 	script := `for g in $GROUPS_OF_MACHINE; do echo $$ >$g/cgroup.procs; done; exec "$@"`
@@ -176,7 +176,6 @@ func (m *machine) shutdown() {
 		<-off
 	}
 	for _, g := range m.controlGroups() {
-		_ = filepath.WalkDir(g, func(string, os.DirEntry, error) error { return nil })
 		removeGroups(g)
 	}
 }

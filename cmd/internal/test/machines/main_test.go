@@ -84,5 +84,5 @@ func needMachines(t *testing.T) {
 		testkit.NeedTool(t, tool)
 	}
 	_, err := os.Stat(image())
-	testkit.Need(t, err == nil, "there is no "+image()+": testdata/setup.sh makes it")
+	testkit.Need(t, err == nil, "there is no "+image()+": testdata/setup.sh creates it")
 }

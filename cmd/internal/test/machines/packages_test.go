@@ -18,7 +18,7 @@ import (
 
 func rpmOf(version string) string {
 	arch := runtime.GOARCH
-	if name, other := map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[arch]; other {
+	if name, ok := map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[arch]; ok {
 		arch = name
 	}
 	return "tocsin-" + version + "-1." + arch + ".rpm"
@@ -52,8 +52,8 @@ func TestPackagesMatchInstall(t *testing.T) {
 		}
 		for path, mode := range got {
 			_, known := want[path]
-			if between := strings.HasPrefix(mode, "drwxr-xr-x root/root"); !known && !between {
-				t.Errorf("%s: %s (%s) is not one of ours", name, path, mode)
+			if isParentDir := strings.HasPrefix(mode, "drwxr-xr-x root/root"); !known && !isParentDir {
+				t.Errorf("%s: %s (%s) is not among the files of tocsin install", name, path, mode)
 			}
 		}
 	}
@@ -82,8 +82,8 @@ func parseListing(text string) map[string]string {
 }
 
 // rpmLifecycle installs, upgrades and removes the RPM package on a clean machine.
-func (w *world) rpmLifecycle() {
-	m := w.machines[2]
+func (s *fixture) rpmLifecycle() {
+	m := s.machines[2]
 	for _, version := range []string{oldVersion, newVersion} {
 		m.copyIn(rpmOf(version))
 	}
@@ -92,16 +92,16 @@ func (w *world) rpmLifecycle() {
 	m.mustRun("tocsin install")
 	pid := m.property("MainPID")
 	m.mustRun("rpm -U --nodeps /root/" + rpmOf(newVersion))
-	if now := m.property("MainPID"); now == pid || m.property("ActiveState") != "active" {
-		w.t.Errorf("the upgrade by rpm did not restart the node: process %s, %s", now, m.property("ActiveState"))
+	if newPID := m.property("MainPID"); newPID == pid || m.property("ActiveState") != "active" {
+		s.t.Errorf("the upgrade by rpm did not restart the node: process %s, %s", newPID, m.property("ActiveState"))
 	}
 	if st, err := m.status(); err != nil || st.Build.Version != newVersion {
-		w.t.Errorf("after the upgrade by rpm it is %q: %v", st.Build.Version, err)
+		s.t.Errorf("version after rpm -U = %q (%v), want %s", st.Build.Version, err, newVersion)
 	}
 	m.mustRun("rpm -e --nodeps tocsin")
 	m.mustRun("test ! -e /usr/bin/tocsin && test -s /var/lib/tocsin/state.db")
 	if out, _ := m.run("systemctl is-active tocsin"); strings.TrimSpace(out) == "active" {
-		w.t.Error("the node runs on after rpm -e")
+		s.t.Error("the node is still running after rpm -e")
 	}
 }
 

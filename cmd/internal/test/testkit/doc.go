@@ -3,7 +3,7 @@
 //
 // It uses only the server's command line, standard error, HTTP API and outgoing requests, and
 // imports none of Tocsin's packages. The tests can therefore be validated against an Alertmanager
-// (see EnvArgv).
+// (set TOCSIN_TEST_ARGV).
 //
 // Scenarios are strict. Every expected notification must arrive in its time window, with exactly
 // the expected alerts, statuses, times, labels and annotations. Any other notification is a

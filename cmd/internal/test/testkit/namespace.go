@@ -25,7 +25,7 @@ type Namespaces struct {
 
 // RunIsolated prepares the server under test and runs a suite in new network and mount namespaces.
 // It returns the exit code.
-func RunIsolated(suite func() int) int { return Namespaces{Prepare: Prepare}.Run(suite) }
+func RunIsolated(suite func() int) int { return Namespaces{Prepare: prepareServer}.Run(suite) }
 
 // Run re-executes the test binary in the namespaces and returns the exit code. Without root
 // privileges it runs the suite directly; each test that needs root then skips or fails by itself.

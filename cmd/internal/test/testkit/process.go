@@ -14,9 +14,9 @@ import (
 	"time"
 )
 
-// EnvLogs names a directory that receives the full standard error of every process. By default only
+// envLogs names a directory that receives the full standard error of every process. By default only
 // failed tests show output, and only its last lines.
-const EnvLogs = "TOCSIN_TEST_LOGS"
+const envLogs = "TOCSIN_TEST_LOGS"
 
 // Process is a child process of a test. It is killed when the test binary exits.
 type Process struct {
@@ -118,9 +118,9 @@ func (p *Process) wait() {
 	_ = p.cmd.Wait() // the exit code is read from the process's state
 }
 
-// teeFile opens the process's log file in EnvLogs, or returns nil if that is unset.
+// teeFile opens the process's log file in envLogs, or returns nil if that is unset.
 func teeFile(t testing.TB, name string) io.WriteCloser {
-	dir := os.Getenv(EnvLogs)
+	dir := os.Getenv(envLogs)
 	if dir == "" {
 		return nil
 	}

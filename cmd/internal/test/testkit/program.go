@@ -16,16 +16,16 @@ import (
 	"time"
 )
 
-// These environment variables control the tests. Unless EnvBinary or EnvArgv is set, the server is
+// These environment variables control the tests. Unless EnvBinary or envArgv is set, the server is
 // built from this module.
 const (
 	// EnvBinary is the path of a prebuilt tocsin binary.
 	EnvBinary = "TOCSIN_BINARY"
-	// EnvArgv is a space-separated command that accepts Alertmanager's flags, such as
+	// envArgv is a space-separated command that accepts Alertmanager's flags, such as
 	// "prometheus-alertmanager" or "bin/tocsin server".
-	EnvArgv = "TOCSIN_TEST_ARGV"
-	// EnvRequireAll turns skipped tests into failures, as CI=true does.
-	EnvRequireAll = "TOCSIN_REQUIRE_ALL"
+	envArgv = "TOCSIN_TEST_ARGV"
+	// envRequireAll turns skipped tests into failures, as CI=true does.
+	envRequireAll = "TOCSIN_REQUIRE_ALL"
 )
 
 // Program is the server under test.
@@ -54,7 +54,7 @@ func Main(m *testing.M) int {
 	if f := flag.Lookup("test.parallel"); f != nil && f.Value.String() == f.DefValue {
 		_ = f.Value.Set("6")
 	}
-	cleanup, err := Prepare()
+	cleanup, err := prepareServer()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "prepare the server under test:", err)
 		return 1
@@ -63,10 +63,10 @@ func Main(m *testing.M) int {
 	return m.Run()
 }
 
-// Prepare builds the server into a temporary directory and sets EnvBinary, unless the environment
+// prepareServer builds the server into a temporary directory and sets EnvBinary, unless the environment
 // already names a server. The returned function removes the directory.
-func Prepare() (func(), error) {
-	if os.Getenv(EnvBinary) != "" || os.Getenv(EnvArgv) != "" {
+func prepareServer() (func(), error) {
+	if os.Getenv(EnvBinary) != "" || os.Getenv(envArgv) != "" {
 		return func() {}, nil
 	}
 	dir, err := os.MkdirTemp("", "tocsin-test-")
@@ -110,14 +110,14 @@ func UnderTest(t testing.TB) Program {
 }
 
 var underTest = sync.OnceValues(func() (Program, error) {
-	if argv := strings.Fields(os.Getenv(EnvArgv)); len(argv) > 0 {
+	if argv := strings.Fields(os.Getenv(envArgv)); len(argv) > 0 {
 		return identify(argv)
 	}
 	if bin := os.Getenv(EnvBinary); bin != "" {
 		abs, err := filepath.Abs(bin)
 		return Program{Argv: []string{abs, "server"}}, err
 	}
-	return Program{}, errors.New("neither " + EnvBinary + " nor " + EnvArgv + " is set; TestMain must call Main or Prepare")
+	return Program{}, errors.New("neither " + EnvBinary + " nor " + envArgv + " is set; TestMain must call Main")
 })
 
 var versionLine = regexp.MustCompile(`^alertmanager, version 0\.(\d+)`)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Need skips the test with the given reason unless available is true. With CI=true or EnvRequireAll
-// it fails the test instead, since a skip would go unnoticed.
+// Need skips the test with the given reason unless available is true. With CI=true or
+// TOCSIN_REQUIRE_ALL=1 it fails the test instead, since a skip would go unnoticed.
 func Need(t testing.TB, available bool, reason string) {
 	t.Helper()
 	switch {
@@ -22,7 +22,7 @@ func Need(t testing.TB, available bool, reason string) {
 
 // requireAll reports whether skipping a test is a failure.
 func requireAll() bool {
-	return os.Getenv("CI") == "true" || os.Getenv(EnvRequireAll) == "1"
+	return os.Getenv("CI") == "true" || os.Getenv(envRequireAll) == "1"
 }
 
 // NeedTool returns the path of a required program. See Need.

@@ -15,86 +15,86 @@ import (
 // waitTimeout allows for a busy host. The awaited events normally take seconds.
 const waitTimeout = 90 * time.Second
 
-// world is three machines, a receiver, and a simulated Prometheus that posts all alerts to every
-// machine each second.
-type world struct {
+// fixture holds three machines, a receiver, and a simulated Prometheus that posts all alerts to
+// every machine each second.
+type fixture struct {
 	t        *testing.T
 	machines []*machine
 	sink     *testkit.Sink
 
 	mu     sync.Mutex
 	firing map[string]time.Time // start time by alertname
-	ended  map[string]time.Time
+	ended  map[string]time.Time // end time by alertname
 	names  []string
 }
 
-func newWorld(t *testing.T) *world {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	createBridge(t)
-	w := &world{t: t, firing: map[string]time.Time{}, ended: map[string]time.Time{}}
-	w.sink = testkit.NewSinkAt(t, "team", address(1)+":0")
+	s := &fixture{t: t, firing: map[string]time.Time{}, ended: map[string]time.Time{}}
+	s.sink = testkit.NewSinkAt(t, "team", address(1)+":0")
 	for i := 1; i <= 3; i++ {
-		w.machines = append(w.machines, newMachine(t, i))
+		s.machines = append(s.machines, newMachine(t, i))
 	}
-	over, stopped := make(chan struct{}), make(chan struct{})
+	stopping, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
 		for {
 			select {
-			case <-over:
+			case <-stopping:
 				return
 			case <-time.After(time.Second):
-				w.post()
+				s.post()
 			}
 		}
 	}()
-	t.Cleanup(func() { close(over); <-stopped })
-	return w
+	t.Cleanup(func() { close(stopping); <-stopped })
+	return s
 }
 
 // post sends all firing and resolved alerts to every machine.
-func (w *world) post() {
-	w.mu.Lock()
+func (s *fixture) post() {
+	s.mu.Lock()
 	var alerts []testkit.APIAlert
 	later := time.Now().Add(2 * time.Minute)
-	for name, since := range w.firing {
+	for name, since := range s.firing {
 		a := testkit.APIAlert{Labels: map[string]string{"alertname": name}, StartsAt: &since, EndsAt: &later}
-		if end, over := w.ended[name]; over {
+		if end, resolved := s.ended[name]; resolved {
 			a.EndsAt = &end
 		}
 		alerts = append(alerts, a)
 	}
-	w.mu.Unlock()
-	var all sync.WaitGroup
-	for _, m := range w.machines {
-		all.Go(func() { testkit.NewClient("http://" + m.ip + ":9093").PostAlerts(alerts...) }) // some are down
+	s.mu.Unlock()
+	var wg sync.WaitGroup
+	for _, m := range s.machines {
+		wg.Go(func() { testkit.NewClient("http://" + m.ip + ":9093").PostAlerts(alerts...) }) // errors are ignored, because a machine may be down
 	}
-	all.Wait()
+	wg.Wait()
 }
 
 // fire starts an alert.
-func (w *world) fire(name string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.firing[name] = time.Now()
-	w.names = append(w.names, name)
+func (s *fixture) fire(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.firing[name] = time.Now()
+	s.names = append(s.names, name)
 }
 
 // resolveAll resolves all alerts.
-func (w *world) resolveAll() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for name := range w.firing {
-		if _, over := w.ended[name]; !over {
-			w.ended[name] = time.Now()
+func (s *fixture) resolveAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name := range s.firing {
+		if _, resolved := s.ended[name]; !resolved {
+			s.ended[name] = time.Now()
 		}
 	}
 }
 
 // notificationCount returns the number of notifications in which the alert has the given status.
-func (w *world) notificationCount(name, status string) int {
+func (s *fixture) notificationCount(name, status string) int {
 	n := 0
-	for _, a := range w.sink.Accepted() {
+	for _, a := range s.sink.Accepted() {
 		for _, alert := range a.Message.Alerts {
 			if alert.Labels["alertname"] == name && alert.Status == status {
 				n++
@@ -105,58 +105,58 @@ func (w *world) notificationCount(name, status string) int {
 }
 
 // awaitNotified waits until each alert has been notified with the given status.
-func (w *world) awaitNotified(status string, names ...string) {
-	w.t.Helper()
+func (s *fixture) awaitNotified(status string, names ...string) {
+	s.t.Helper()
 	for _, name := range names {
-		if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool { return w.notificationCount(name, status) > 0 }) {
-			w.t.Fatalf("no notification that %s is %s", name, status)
+		if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool { return s.notificationCount(name, status) > 0 }) {
+			s.t.Fatalf("no notification that %s is %s", name, status)
 		}
 	}
 }
 
 // awaitQuorum waits until the machines reach each other and have a leader, as an operator would
 // before moving to the next machine.
-func (w *world) awaitQuorum(machines ...*machine) {
-	w.t.Helper()
+func (s *fixture) awaitQuorum(machines ...*machine) {
+	s.t.Helper()
 	for _, m := range machines {
 		var last string
 		ok := testkit.Eventually(waitTimeout, 200*time.Millisecond, func() bool {
 			st, err := m.status()
 			last = fmt.Sprintf("%+v %v", st, err)
 			q := st.Cluster.Quorum
-			return err == nil && q.Held && q.Voters == len(w.machines) && q.Reachable == len(machines) && st.Cluster.Leader != nil
+			return err == nil && q.Held && q.Voters == len(s.machines) && q.Reachable == len(machines) && st.Cluster.Leader != nil
 		})
 		if !ok {
-			w.t.Fatalf("%s does not see a quorum of %d: %s", m.name, len(machines), last)
+			s.t.Fatalf("%s does not see a quorum of %d: %s", m.name, len(machines), last)
 		}
 	}
 }
 
-// awaitSettled waits until all notifications are recorded. If a node stops before that, its
-// notifications are in doubt and are sent again.
-func (w *world) awaitSettled() {
-	w.t.Helper()
-	for _, m := range w.machines {
+// awaitSettled waits until all notifications are recorded. If a node stopped before that, the
+// cluster would not know whether its notifications arrived, and would send them again.
+func (s *fixture) awaitSettled() {
+	s.t.Helper()
+	for _, m := range s.machines {
 		api := testkit.NewClient("http://" + m.ip + ":9093")
 		if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool { live, ok := api.Metric("tocsin_claims_live"); return ok && live == 0 }) {
-			w.t.Fatalf("%s still has live claims", m.name)
+			s.t.Fatalf("%s still has live claims", m.name)
 		}
 	}
 }
 
 // leader returns the leader's machine.
-func (w *world) leader() *machine {
-	w.t.Helper()
-	st, err := w.machines[0].status()
+func (s *fixture) leader() *machine {
+	s.t.Helper()
+	st, err := s.machines[0].status()
 	if err != nil || st.Cluster.Leader == nil {
-		w.t.Fatalf("no leader: %+v %v", st, err)
+		s.t.Fatalf("no leader: %+v %v", st, err)
 	}
-	for _, m := range w.machines {
+	for _, m := range s.machines {
 		if m.name == st.Cluster.Leader.Name {
 			return m
 		}
 	}
-	w.t.Fatalf("%q leads, which is no machine", st.Cluster.Leader.Name)
+	s.t.Fatalf("the leader %q is not one of the machines", st.Cluster.Leader.Name)
 	return nil
 }
 
