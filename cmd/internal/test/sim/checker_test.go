@@ -19,9 +19,11 @@ import (
 // checker tracks the faults, ledger changes and notifications of a run. The checks that use this
 // state are in invariants_test.go, ledger_test.go and duplicates_test.go.
 type checker struct {
-	w        *simulation
-	versions atomic.Int64
-	wiped    bool
+	sim *simulation
+	// lastConfigNumber is the number of the newest configuration that a step has created.
+	lastConfigNumber atomic.Int64
+	// wiped is set once a step has wiped a disk.
+	wiped bool
 	// wipedMember lost its disk at wipedAt.
 	wipedMember *member
 	wipedAt     time.Time
@@ -64,12 +66,13 @@ type checker struct {
 	lastQuorum, lastNoQuorum time.Time
 	endedTokens              map[model.Token]bool
 	events                   map[string][]event
-	// doubts holds, for each key, the alerts that an event has put in doubt and that still are.
+	// doubts holds, for each key, the alerts that an event has put in doubt and that are still in
+	// doubt.
 	doubts map[string]model.AlertSet
 	// configs lists the configurations in commit order.
 	configs  []configRecord
 	silences map[string]*silenceRecord
-	// acks are the confirmed acknowledgments that no step has tried to end.
+	// acks are the confirmed acknowledgements that no step has tried to end.
 	acks []ackRecord
 	// excused holds the alerts whose resolution need not be notified: they ended while silenced, or
 	// the record of their notification was lost with a disk.
@@ -77,46 +80,48 @@ type checker struct {
 	// lostResolutions holds the alerts whose resolved notification was recorded only on a lost
 	// disk.
 	lostResolutions map[string]bool
-	// echoes holds the keys and nodes for which checkEcho has allowed one repeat.
-	echoes map[string]bool
+	// allowedRepeats holds the pairs of key and node for which checkSelfRepeat has allowed one
+	// repeat.
+	allowedRepeats map[string]bool
 	// exitOverlays is set for members that had pending overlays when their process exited.
 	// exitVoters is the number of voters that each member saw then.
 	exitOverlays map[*member]bool
 	exitVoters   map[*member]int
 	// overlaysLost is set if overlays were lost with a disk.
 	overlaysLost bool
-	// uncheckedSteps are the ledger changes that checkI8Steps has not seen yet. unclaimed holds the
-	// keys of notifications that were accepted outside their claim, for which the receiver may
-	// differ from the ledger.
+	// uncheckedSteps are the ledger changes that checkI8Steps has not seen yet.
 	uncheckedSteps []ledgerStep
-	unclaimed      map[string]bool
+	// unclaimed holds the keys for which a receiver accepted a notification while its claim was not
+	// live. For these keys the receiver's state may differ from the ledger.
+	unclaimed map[string]bool
 	// cutOffAt is when each member was cut off from all others.
 	cutOffAt map[*member]time.Time
 	// faultEnds is the end time of each fault added by addTimedFault.
 	faultEnds map[memberFault]time.Time
 	// appliedRev is the newest revision of the configuration that the API has acknowledged.
 	appliedRev uint64
-	// restores counts the restore requests in progress. restored is when one last began or ended.
-	restores int
-	restored time.Time
+	// restores counts the restore requests in progress. lastRestoreAt is when a restore last began
+	// or ended.
+	restores      int
+	lastRestoreAt time.Time
 	// outage is the last time that all nodes were killed.
 	outage *outage
 }
 
 // memberFault is one kind of fault on one member.
 type memberFault struct {
-	m    *member
-	kind faultKind
+	member *member
+	kind   faultKind
 }
 
-// event is a ledger change that puts a receiver's knowledge in doubt.
+// event is a ledger change after which it is uncertain which notifications the receiver has.
 type event struct {
 	at   time.Time
 	kind string
 }
 
 // configRecord is a committed configuration: its revision, the number that receivers see, and the
-// first index that had it.
+// first Raft index at which it was active.
 type configRecord struct {
 	rev    uint64
 	number int
@@ -125,8 +130,8 @@ type configRecord struct {
 
 // silenceRecord is a silence that was acknowledged.
 type silenceRecord struct {
-	id, alert string
-	asked, at time.Time
+	id, alert                string
+	requestedAt, confirmedAt time.Time
 	// unmergedAtWipe is set by excuseUnmergedSilences.
 	unmergedAtWipe bool
 	index          uint64
@@ -136,9 +141,9 @@ type silenceRecord struct {
 	ending bool
 }
 
-func (c *checker) init(w *simulation) {
-	c.w = w
-	c.versions.Store(1)
+func (c *checker) init(sim *simulation) {
+	c.sim = sim
+	c.lastConfigNumber.Store(1)
 	c.faults = make(map[*member]map[faultKind]bool)
 	c.recoveredAt = make(map[*member]time.Time)
 	c.partitioned = make(map[[2]*member]bool)
@@ -152,7 +157,7 @@ func (c *checker) init(w *simulation) {
 	c.exitVoters = make(map[*member]int)
 	c.excused = make(map[string]bool)
 	c.lostResolutions = make(map[string]bool)
-	c.echoes = make(map[string]bool)
+	c.allowedRepeats = make(map[string]bool)
 	c.unclaimed = make(map[string]bool)
 	c.faultEnds = make(map[memberFault]time.Time)
 	c.cutOffAt = make(map[*member]time.Time)
@@ -194,13 +199,14 @@ func (c *checker) clearFault(kind faultKind, members ...*member) {
 	}
 }
 
-// markPartitioned records a network fault between two members. markHealed clears all of them.
+// markPartitioned records a network fault between two members.
 func (c *checker) markPartitioned(a, b *member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.partitioned[pairOf(a, b)] = true
 }
 
+// markHealed records that all network faults have ended.
 func (c *checker) markHealed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -212,7 +218,7 @@ func (c *checker) markHealed() {
 }
 
 func pairOf(a, b *member) [2]*member {
-	if a.i > b.i {
+	if a.index > b.index {
 		a, b = b, a
 	}
 	return [2]*member{a, b}
@@ -297,10 +303,11 @@ func (c *checker) recordExit(m *member, node *app.Node) {
 	c.addFault(faultDown, m)
 	status := node.Cluster().Status()
 	pending := status.Node.PendingOverlays > 0
-	// A notification waits for its overlay for a second at most (I15), so the overlay may be in memory only.
+	// A notification waits at most a second for its overlay to be saved (I15), so with a broken
+	// disk the overlay may exist only in memory.
 	unsaved := pending && c.hasFault(m, faultDisk, faultStall)
 	if unsaved {
-		defer c.w.excuseLost(m)
+		defer c.sim.excuseLostOverlays(m)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -315,7 +322,7 @@ func (c *checker) recordExit(m *member, node *app.Node) {
 // hasTwoVoters reports whether any node sees a cluster of two voters, bootstrapped or not. Losing
 // one of their disks would lose the quorum.
 func (c *checker) hasTwoVoters() bool {
-	for _, m := range c.w.members {
+	for _, m := range c.sim.members {
 		if node, _ := m.runningNode(); node != nil && node.Cluster().Status().Cluster.Quorum.Voters == 2 {
 			return true
 		}
@@ -342,7 +349,7 @@ func (c *checker) watch(m *member, node *app.Node) {
 	c.names.Store(node.Cluster().ID(), m.name)
 	node.Machine().Observe(func(change fsm.Change) {
 		if change.Restored {
-			c.w.countFault("snapshot install", "%s has installed a snapshot of index %d", m.name, change.Index)
+			c.sim.countFault("snapshot install", "%s has installed a snapshot of index %d", m.name, change.Index)
 		}
 		c.observe(m, node.Machine().View())
 	})
@@ -368,7 +375,7 @@ func (c *checker) observe(m *member, v *fsm.View) {
 	if c.latest != nil && v.Index() <= c.latest.Index() {
 		return
 	}
-	before := c.latest
+	previousView := c.latest
 	c.latest = v
 	if cfg := v.Config(); cfg != nil && (len(c.configs) == 0 || c.configs[len(c.configs)-1].rev != cfg.Rev) {
 		c.configs = append(c.configs, configRecord{rev: cfg.Rev, number: configNumber(cfg), index: v.Index()})
@@ -379,59 +386,59 @@ func (c *checker) observe(m *member, v *fsm.View) {
 		}
 	}
 	for e := range v.Entries() {
-		was := &model.Entry{Key: e.Key}
-		if before != nil {
-			if b, ok := before.Entry(e.Key); ok {
-				was = b
+		previous := &model.Entry{Key: e.Key}
+		if previousView != nil {
+			if b, ok := previousView.Entry(e.Key); ok {
+				previous = b
 			}
 		}
-		if was.Rev != e.Rev {
-			c.entryChanged(was, e)
+		if previous.Rev != e.Rev {
+			c.entryChanged(previous, e)
 		}
 	}
 }
 
 // entryChanged checks a change of a ledger entry and records its events. The caller must hold c.mu.
-func (c *checker) entryChanged(was, is *model.Entry) {
-	c.w.logf("ledger %s %s: %s", is.Key.Receiver, is.Key.Group, c.w.entryText(is))
-	c.checkI4(was, is)
-	c.uncheckedSteps = append(c.uncheckedSteps, ledgerStep{is, c.w.beliefs.snapshot()})
+func (c *checker) entryChanged(previous, current *model.Entry) {
+	c.sim.logf("ledger %s %s: %s", current.Key.Receiver, current.Key.Group, c.sim.entryText(current))
+	c.checkI4(previous, current)
+	c.uncheckedSteps = append(c.uncheckedSteps, ledgerStep{current, c.sim.beliefs.snapshot()})
 	select {
 	case c.ledgerChanged <- struct{}{}:
 	default:
 	}
-	for _, l := range is.ExpiredClaims {
-		if !slices.ContainsFunc(was.ExpiredClaims, func(o model.Claim) bool { return o.Token == l.Token }) {
-			c.recordEvent(is.Key, "expired")
+	for _, l := range current.ExpiredClaims {
+		if !slices.ContainsFunc(previous.ExpiredClaims, func(o model.Claim) bool { return o.Token == l.Token }) {
+			c.recordEvent(current.Key, "expired")
 		}
 	}
-	if is.Attempt > was.Attempt {
-		c.recordEvent(is.Key, "failed")
+	if current.Attempt > previous.Attempt {
+		c.recordEvent(current.Key, "failed")
 	}
-	if !slices.Equal(is.Merged, was.Merged) {
-		c.recordEvent(is.Key, "merged")
+	if !slices.Equal(current.Merged, previous.Merged) {
+		c.recordEvent(current.Key, "merged")
 	}
-	if len(is.ExpiredClaims) < len(was.ExpiredClaims) {
-		c.recordEvent(is.Key, "late settlement")
+	if len(current.ExpiredClaims) < len(previous.ExpiredClaims) {
+		c.recordEvent(current.Key, "late settlement")
 	}
-	c.updateDoubts(was, is)
+	c.updateDoubts(previous, current)
 }
 
 // updateDoubts tracks the alerts that events have put in doubt. An alert that a notification omits
-// also enters Maybe, but is not in doubt: that notification starts the entry's next generation. The
-// caller must hold c.mu.
-func (c *checker) updateDoubts(was, is *model.Entry) {
-	key := keyName(is.Key)
-	doubts := c.doubts[key].Intersect(is.Maybe)
-	all := c.events[key]
-	if len(all) > 0 && time.Since(all[len(all)-1].at) < time.Second && (is.Gen == was.Gen || !all[len(all)-1].at.Before(time.Now())) {
-		doubts = doubts.Union(is.Maybe.Minus(was.Maybe))
+// also enters Maybe, but does not count as in doubt. The two cases are told apart by the entry's
+// generation, which such a notification increments. The caller must hold c.mu.
+func (c *checker) updateDoubts(previous, current *model.Entry) {
+	key := keyName(current.Key)
+	doubts := c.doubts[key].Intersect(current.Maybe)
+	events := c.events[key]
+	if len(events) > 0 && time.Since(events[len(events)-1].at) < time.Second && (current.Gen == previous.Gen || !events[len(events)-1].at.Before(time.Now())) {
+		doubts = doubts.Union(current.Maybe.Minus(previous.Maybe))
 	}
 	c.doubts[key] = doubts
 }
 
 func (c *checker) recordEvent(key model.DeliveryKey, kind string) {
-	c.w.logf("%s %s: %s", key.Receiver, key.Group, kind)
+	c.sim.logf("%s %s: %s", key.Receiver, key.Group, kind)
 	c.events[keyName(key)] = append(c.events[keyName(key)], event{time.Now(), kind})
 	c.checkEventHasFault(key, kind)
 }
@@ -441,17 +448,17 @@ func (c *checker) recordEvent(key model.DeliveryKey, kind string) {
 func keyName(k model.DeliveryKey) string { return k.Receiver + " " + k.Group }
 
 // entryText summarizes an entry for the transcript.
-func (w *simulation) entryText(e *model.Entry) string {
-	text := fmt.Sprintf("rev %d gen %d must %s maybe %s resolved %s", e.Rev, e.Gen, w.namesOf(e.Must), w.namesOf(e.Maybe), w.namesOf(e.Resolved))
+func (sim *simulation) entryText(e *model.Entry) string {
+	text := fmt.Sprintf("rev %d gen %d must %s maybe %s resolved %s", e.Rev, e.Gen, sim.namesOf(e.Must), sim.namesOf(e.Maybe), sim.namesOf(e.Resolved))
 	if e.Claim != nil {
-		text += fmt.Sprintf(" claim %s of %s for %s %s", e.Claim.Token.String()[:6], w.nameOf(e.Claim.Node), w.namesOf(e.Claim.Firing), w.namesOf(e.Claim.Resolved))
+		text += fmt.Sprintf(" claim %s of %s for %s %s", e.Claim.Token.String()[:6], sim.nameOf(e.Claim.Node), sim.namesOf(e.Claim.Firing), sim.namesOf(e.Claim.Resolved))
 	}
 	return text
 }
 
-func (w *simulation) namesOf(set model.AlertSet) string {
+func (sim *simulation) namesOf(set model.AlertSet) string {
 	text := "{"
-	for _, s := range w.alerts {
+	for _, s := range sim.alerts {
 		if set.Has(s.hash) {
 			text += s.name
 		}
@@ -460,34 +467,34 @@ func (w *simulation) namesOf(set model.AlertSet) string {
 }
 
 // nameOf returns the name of the node that has or had an ID.
-func (w *simulation) nameOf(id model.NodeID) string {
-	if name, ok := w.checker.names.Load(id); ok {
+func (sim *simulation) nameOf(id model.NodeID) string {
+	if name, ok := sim.checker.names.Load(id); ok {
 		return name.(string)
 	}
 	return string(id)
 }
 
 // recordSilence records the response to a request for a silence.
-func (c *checker) recordSilence(m *member, node *app.Node, alert string, asked time.Time, code int, body []byte) {
+func (c *checker) recordSilence(m *member, node *app.Node, alert string, requestedAt time.Time, code int, body []byte) {
 	var resp struct {
 		SilenceID string `json:"silenceID"`
 	}
 	_ = json.Unmarshal(body, &resp)
-	c.w.logf("%s silences %s: %d %s", m.name, alert, code, resp.SilenceID)
+	c.sim.logf("%s silences %s: %d %s", m.name, alert, code, resp.SilenceID)
 	if code != http.StatusOK {
 		return
 	}
 	c.checkI14(m, node, resp.SilenceID)
 	v := node.Machine().View()
-	_, agreed := v.Silence(resp.SilenceID)
-	if !agreed {
-		c.w.logf("the silence %s was created without a quorum", resp.SilenceID)
+	_, committed := v.Silence(resp.SilenceID)
+	if !committed {
+		c.sim.logf("the silence %s was created without a quorum", resp.SilenceID)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.silences[resp.SilenceID] = &silenceRecord{id: resp.SilenceID, alert: alert, asked: asked, at: time.Now(), index: v.Index(), emergency: !agreed}
+	c.silences[resp.SilenceID] = &silenceRecord{id: resp.SilenceID, alert: alert, requestedAt: requestedAt, confirmedAt: time.Now(), index: v.Index(), emergency: !committed}
 	// The response may have been on its way when the disk was wiped.
-	c.silences[resp.SilenceID].unmergedAtWipe = !agreed && m == c.wipedMember && !asked.After(c.wipedAt)
+	c.silences[resp.SilenceID].unmergedAtWipe = !committed && m == c.wipedMember && !requestedAt.After(c.wipedAt)
 }
 
 // takeSilences returns the IDs of an alert's acknowledged silences, and marks them as ending.
@@ -506,7 +513,7 @@ func (c *checker) takeSilences(alert string) []string {
 }
 
 // wasSilenced reports whether an alert has been silenced in this run. Notifications omit a silenced
-// alert, so its return is not a duplicate.
+// alert, so a later notification that includes it again is not a duplicate.
 func (c *checker) wasSilenced(alert string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -524,7 +531,7 @@ func (c *checker) isMuted(alert string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.silences {
-		if s.alert == alert && s.emergency && !s.ending && time.Since(s.at) <= time.Hour {
+		if s.alert == alert && s.emergency && !s.ending && time.Since(s.confirmedAt) <= time.Hour {
 			return true
 		}
 	}
@@ -547,45 +554,45 @@ func (c *checker) checkReceipt(r *receiver, rec receipt) {
 	c.checkI7(rec)
 	c.checkI11(r, rec)
 	c.checkI13(rec)
-	if !c.underClaim(rec) {
+	if !c.isCoveredByLedger(rec) {
 		c.unclaimed[keyName(rec.key)] = true
 	}
 	if rec.degraded {
 		if !rec.late {
 			c.degradedSent = append(c.degradedSent, rec)
 		}
-		c.checkEcho(r, rec)
+		c.checkSelfRepeat(r, rec)
 		c.checkIsolated(rec)
 		c.checkDegraded(rec)
 		c.checkHold(rec)
-		c.checkIsland(r, rec)
+		c.checkSentOncePerPartition(r, rec)
 	}
 }
 
 // watchdog runs the periodic checks every second, and the ledger checks after each change.
-func (w *simulation) watchdog() {
+func (sim *simulation) watchdog() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
 	for {
 		select {
-		case <-w.quit:
+		case <-sim.quit:
 			return
-		case <-w.checker.ledgerChanged:
-			w.checkI8()
+		case <-sim.checker.ledgerChanged:
+			sim.checkI8()
 			// A node drops its overlay shortly after the merge.
 			time.Sleep(time.Millisecond)
-			w.checkI8()
-			w.checkI8Steps()
+			sim.checkI8()
+			sim.checkI8Steps()
 		case <-t.C:
-			for _, s := range w.alerts {
-				w.excuseSilenced(s)
-				w.checkI1Now(s)
+			for _, s := range sim.alerts {
+				sim.excuseSilenced(s)
+				sim.checkI1Now(s)
 			}
-			for _, m := range w.members {
-				w.checkI15(m)
+			for _, m := range sim.members {
+				sim.checkI15(m)
 			}
-			w.checkI20()
-			w.checkI8()
+			sim.checkI20()
+			sim.checkI8()
 		}
 	}
 }

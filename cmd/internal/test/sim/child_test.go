@@ -33,7 +33,7 @@ const resultMark = "\x01account "
 // runInChild runs a schedule in its own process, with the same arguments, environment and directory
 // each time.
 func runInChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
-	broken := func(err error, out []byte) outcome {
+	failed := func(err error, out []byte) outcome {
 		return outcome{[]violation{{Rule: "child", Text: err.Error()}}, string(out), nil}
 	}
 	dir, err := filepath.Abs(fmt.Sprintf("w%03d", worker))
@@ -43,14 +43,14 @@ func runInChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	input, jerr := json.Marshal(s)
 	if err != nil || jerr != nil {
 		t.Errorf("prepare a run: %v %v", err, jerr)
-		return broken(err, nil)
+		return failed(err, nil)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), childTimeout)
 	defer cancel()
-	self := "/proc/self/exe" // the same name wherever the binary is
+	self := "/proc/self/exe" // this path does not depend on where the binary is
 	if !exact {
 		if self, err = os.Executable(); err != nil {
-			return broken(err, nil)
+			return failed(err, nil)
 		}
 	}
 	cmd := exec.CommandContext(ctx, self, append([]string{"-test.run=^TestSimulation$", "-sim.child"}, flags...)...)
@@ -59,11 +59,11 @@ func runInChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	out, err := cmd.CombinedOutput()
 	text, rest, ok := bytes.Cut(out, []byte(resultMark))
 	if !ok {
-		return broken(fmt.Errorf("the run crashed: %w", err), out)
+		return failed(fmt.Errorf("the run crashed: %w", err), out)
 	}
 	var a childResult
 	if err := json.NewDecoder(bytes.NewReader(rest)).Decode(&a); err != nil {
-		return broken(fmt.Errorf("read the result of a run: %w", err), out)
+		return failed(fmt.Errorf("read the result of a run: %w", err), out)
 	}
 	return outcome{a.Violations, string(text), a.Counts}
 }

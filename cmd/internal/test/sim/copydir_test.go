@@ -28,7 +28,8 @@ func copyDir(from, to string) {
 	}
 }
 
-// copyFile skips the hole at the end of a file, since bbolt grows its files by 16 MiB.
+// copyFile copies a file without reading the hole at its end, which is large because bbolt grows
+// its files by 16 MiB.
 func copyFile(from, to string, size int64) error {
 	in, err := os.Open(from)
 	if err != nil {

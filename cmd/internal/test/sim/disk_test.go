@@ -27,11 +27,12 @@ type diskFault struct {
 // storage is the disk of a process.
 type storage struct {
 	fault diskFault
-	// changed is closed when the fault changes. struck is set once the fault has affected a call.
-	changed chan struct{}
-	struck  bool
-	// broken is when the fault first hung or failed a write to the Raft log or the state file.
-	broken time.Time
+	// changed is closed when the fault changes. tookEffect is set once the fault has affected a
+	// call.
+	changed    chan struct{}
+	tookEffect bool
+	// brokenAt is when the fault first hung or failed a write to the Raft log or the state file.
+	brokenAt time.Time
 	// unsynced holds the writes that a power cut may lose, by inode. It is nil if the schedule has
 	// no power cut.
 	unsynced map[uint64][]overwrite
@@ -51,8 +52,8 @@ func (s *storage) init(powerCuts bool) {
 }
 
 // doDisk breaks the disk of A.
-func (w *simulation) doDisk(x step, a, _ *member, _ *source) {
-	if p := a.faultyProcess(); p != nil {
+func (sim *simulation) doDisk(x step, a, _ *member, _ *source) {
+	if p := a.processForFaults(); p != nil {
 		p.setDisk(map[op]diskFault{
 			opDiskSlow: {syncTime: syncTimes[x.N]},
 			opDiskHang: {hangs: true},
@@ -62,9 +63,9 @@ func (w *simulation) doDisk(x step, a, _ *member, _ *source) {
 }
 
 // doRepairDisks repairs all disks.
-func (w *simulation) doRepairDisks(step, *member, *member, *source) {
-	for _, m := range w.members {
-		if p := m.current(); p != nil {
+func (sim *simulation) doRepairDisks(step, *member, *member, *source) {
+	for _, m := range sim.members {
+		if p := m.currentProcess(); p != nil {
 			p.setDisk(diskFault{})
 		}
 	}
@@ -72,9 +73,9 @@ func (w *simulation) doRepairDisks(step, *member, *member, *source) {
 
 func (p *process) setDisk(f diskFault) {
 	if f == (diskFault{}) {
-		p.m.w.checker.clearFault(faultDisk, p.m)
+		p.member.sim.checker.clearFault(faultDisk, p.member)
 	} else {
-		p.m.w.checker.addFault(faultDisk, p.m)
+		p.member.sim.checker.addFault(faultDisk, p.member)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,7 +83,7 @@ func (p *process) setDisk(f diskFault) {
 	p.storage = storage{fault: f, changed: make(chan struct{}), unsynced: p.storage.unsynced}
 }
 
-// beforeDisk implements hooks.disk.
+// beforeDisk implements hooks.beforeDisk.
 func (p *process) beforeDisk(fd int, offset int64, size int) error {
 	isSync := size < 0
 	f, changed := p.hitFault(fd, isSync)
@@ -115,12 +116,12 @@ func (p *process) hitFault(fd int, isSync bool) (diskFault, <-chan struct{}) {
 	}
 	name, _ := os.Readlink(fdPath(fd))
 	name = filepath.Base(name)
-	if !s.struck {
-		s.struck = true
-		p.m.w.countFault(kind, "%s hits its %s", p.m.name, kind)
+	if !s.tookEffect {
+		s.tookEffect = true
+		p.member.sim.countFault(kind, "%s hits its %s", p.member.name, kind)
 	}
-	if s.fault.syncTime == 0 && s.broken.IsZero() && (name == "raft.db" || name == "state.db") {
-		s.broken = time.Now()
+	if s.fault.syncTime == 0 && s.brokenAt.IsZero() && (name == "raft.db" || name == "state.db") {
+		s.brokenAt = time.Now()
 	}
 	return s.fault, s.changed
 }
@@ -129,17 +130,17 @@ func fdPath(fd int) string { return fmt.Sprintf("/proc/self/fd/%d", fd) }
 
 // checkI15 checks that a node whose disk fails or hangs leaves Raft within 10 s (I15). checkI1Now
 // checks that it still notifies.
-func (w *simulation) checkI15(m *member) {
-	node, up := m.up()
-	if !up || w.checker.stalledWithin(m, leaveRaftTime) {
+func (sim *simulation) checkI15(m *member) {
+	node, up := m.upNode()
+	if !up || sim.checker.stalledWithin(m, leaveRaftTime) {
 		return
 	}
-	p := m.current()
+	p := m.currentProcess()
 	p.mu.Lock()
-	broken := p.storage.broken
+	broken := p.storage.brokenAt
 	p.mu.Unlock()
 	if !broken.IsZero() && time.Since(broken) > leaveRaftTime && node.Cluster().Peers.Quorum().Held {
-		w.violateOnce("I15", "%s takes part in Raft, and its disk has been broken since %v", m.name, broken.Sub(w.zero))
+		sim.violateOnce("I15", "%s still takes part in Raft, although its disk has been broken since %v", m.name, broken.Sub(sim.startTime))
 	}
 }
 
@@ -171,25 +172,26 @@ func (p *process) trackUnsynced(fd int, offset int64, size int) {
 
 // doPowerCut kills A, or all nodes if N is 3. Each file loses a random suffix of its unsynced
 // writes.
-func (w *simulation) doPowerCut(x step, a, _ *member, _ *source) {
+func (sim *simulation) doPowerCut(x step, a, _ *member, _ *source) {
 	victims := []*member{a}
 	if x.N == 3 {
-		w.recordOutage()
-		victims = w.members
+		sim.recordOutage()
+		victims = sim.members
 	}
 	for _, m := range victims {
-		p, from := m.current(), m.dataDir()
-		if m.kill(); m.dataDir() != from {
-			p.loseUnsynced(from, m.dataDir())
+		p, from := m.currentProcess(), m.host.dataDir()
+		if m.kill(); m.host.dataDir() != from {
+			p.loseUnsynced(from, m.host.dataDir())
 		}
 	}
 }
 
-// loseUnsynced reverts unsynced writes in the copy of the process's directory.
-func (p *process) loseUnsynced(from, to string) {
+// loseUnsynced reverts a random suffix of each file's unsynced writes. It changes newDir, which is
+// a copy of the process's directory oldDir.
+func (p *process) loseUnsynced(oldDir, newDir string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	err := filepath.Walk(from, func(path string, info fs.FileInfo, err error) error {
+	err := filepath.Walk(oldDir, func(path string, info fs.FileInfo, err error) error {
 		if err != nil {
 			return err
 		}
@@ -197,9 +199,9 @@ func (p *process) loseUnsynced(from, to string) {
 		if len(writes) == 0 {
 			return nil
 		}
-		lost, name := writes[p.m.w.draw(len(writes)):], path[len(from):]
-		p.m.w.countFault("lost writes", "%s loses %d of %d unsynced writes to %s", p.m.name, len(lost), len(writes), name)
-		return undoWrites(to+name, lost)
+		lost, name := writes[p.member.sim.draw(len(writes)):], path[len(oldDir):]
+		p.member.sim.countFault("lost writes", "%s loses %d of %d unsynced writes to %s", p.member.name, len(lost), len(writes), name)
+		return undoWrites(newDir+name, lost)
 	})
 	if err != nil {
 		panic(err)

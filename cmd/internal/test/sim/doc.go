@@ -25,15 +25,16 @@
 //   - Receivers are unreachable, reject or throttle requests, or respond late or never.
 //   - Nodes are paused, killed or stopped, lose their disk, or have a wrong clock.
 //
-// Each schedule uses only a few kinds of faults, because that reaches states that all kinds
-// together rarely do. At the end all faults are removed, and the receivers must converge on the
-// true state of the alerts.
+// Each schedule uses only a few kinds of faults, because such a schedule reaches states that a mix
+// of all kinds rarely reaches. At the end all faults are removed, and the receivers must converge
+// on the true state of the alerts.
 //
 // In three runs out of four the Raft log is compacted after a few entries, so a node that was away
 // needs a snapshot (logLimits). The step "absent" keeps a node away for long enough.
 //
-// A step may find nothing to break, so the faults of the following sections are counted when they
-// take effect. TestSimulation prints the totals.
+// A step may have no effect, for example if it breaks a disk that is never written to. The faults
+// of the following sections are therefore counted when they take effect, and TestSimulation prints
+// the totals.
 //
 // A killed node restarts with its files as they were at a moment when none of its goroutines ran. A
 // request that its sender has abandoned does not arrive later (clustertest.Network.ResetOnClose).
@@ -48,7 +49,7 @@
 // because the nodes of a run share some mutexes. "pause" only takes a node off the network; its
 // timers keep running.
 //
-// "late-conn" delays one connection between two nodes while the others overtake it.
+// "late-conn" delays one connection between two nodes, so that their other connections overtake it.
 //
 // # Disks
 //
@@ -72,7 +73,7 @@
 // no harm (I4, I5, I8).
 //
 // A node need not notify while one of its goroutines is stalled. It must notify while its disk is
-// broken, but the record of those notifications may be lost with the process.
+// broken, but its record of these notifications may be lost when the process exits.
 //
 // A run ends when all faults are over and the nodes have been idle for a while. One run in sixteen
 // continues for the worst-case time instead.
@@ -111,7 +112,8 @@
 // # Mutants
 //
 // TestMutants injects one bug at a time into a copy of the source (build/mutants.go). The checks
-// must catch each within a few hundred seeds, some by a given invariant (-sim.rule). There is no
-// mutant that grants a claim made under an older configuration: a hundred seeds did not catch it,
-// because the groups of that configuration stop before they send.
+// must catch each bug within a few hundred seeds, and for some bugs a specific invariant must be
+// the one that fails (-sim.rule). There is no mutant that grants a claim made under an older
+// configuration: a hundred seeds did not catch it, because the groups of that configuration stop
+// before they send.
 package sim

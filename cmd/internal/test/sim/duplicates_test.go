@@ -15,14 +15,14 @@ func (c *checker) checkI3(r *receiver, rec receipt) {
 		delete(c.excused, s.alert)
 		delete(c.lostResolutions, s.alert)
 	}
-	again := slices.ContainsFunc(r.receipts, func(prev receipt) bool { return prev.id == rec.id })
-	if healthy := c.healthyForLocked(); (again || !rec.novel) && healthy > recovery {
-		c.w.violate("I2", "%s got a duplicate after no fault for %v: %s", r.name, healthy, rec)
+	sameID := slices.ContainsFunc(r.receipts, func(prev receipt) bool { return prev.id == rec.id })
+	if healthy := c.healthyForLocked(); (sameID || !rec.novel) && healthy > recoveryTime {
+		c.sim.violate("I2", "%s got a duplicate after no fault for %v: %s", r.name, healthy, rec)
 	}
-	if again || !rec.novel {
+	if sameID || !rec.novel {
 		c.recordDuplicate(r, rec)
 	}
-	if rec.novel || again || rec.degraded || c.overlaysLost {
+	if rec.novel || sameID || rec.degraded || c.overlaysLost {
 		return
 	}
 	if c.isInDoubt(rec) {
@@ -52,14 +52,14 @@ func (c *checker) checkI3(r *receiver, rec receipt) {
 		c.duplicates = append(c.duplicates, rec) // checkHistory verifies that the cause is recorded
 		return
 	}
-	c.w.violate("I3", "%s sent %s a duplicate with no recorded cause: %s", rec.from.name, r.name, rec)
+	c.sim.violate("I3", "%s sent %s a duplicate with no recorded cause: %s", rec.from.name, r.name, rec)
 }
 
 // isInDoubt reports whether rec includes an alert that an event has put in doubt, and that has not
 // been notified since. The caller must hold c.mu.
 func (c *checker) isInDoubt(rec receipt) bool {
 	doubts := c.doubts[keyName(rec.key)]
-	return slices.ContainsFunc(c.w.alerts, func(s *source) bool {
+	return slices.ContainsFunc(c.sim.alerts, func(s *source) bool {
 		return doubts.Has(s.hash) && slices.ContainsFunc(rec.states, func(t alertState) bool { return t.alert == s.name })
 	})
 }
@@ -70,8 +70,8 @@ func (c *checker) recordDuplicate(r *receiver, rec receipt) {
 	if rec.claim == nil || rec.degraded {
 		return
 	}
-	tried := slices.ContainsFunc(r.receipts, func(prev receipt) bool { return prev.claim != nil && prev.claim.Token == rec.claim.Token })
-	if tried || c.repeatsDoubtedAlert(r, rec) {
+	sameClaim := slices.ContainsFunc(r.receipts, func(prev receipt) bool { return prev.claim != nil && prev.claim.Token == rec.claim.Token })
+	if sameClaim || c.repeatsDoubtedAlert(r, rec) {
 		c.duplicates = append(c.duplicates, rec)
 	}
 }
@@ -81,46 +81,46 @@ func (c *checker) recordDuplicate(r *receiver, rec receipt) {
 func (c *checker) repeatsDoubtedAlert(r *receiver, rec receipt) bool {
 	doubts := c.doubts[keyName(rec.key)]
 	return slices.ContainsFunc(rec.states, func(t alertState) bool {
-		took := slices.ContainsFunc(r.receipts, func(prev receipt) bool { return slices.Contains(prev.states, t) })
-		return took && slices.ContainsFunc(c.w.alerts, func(s *source) bool { return s.name == t.alert && doubts.Has(s.hash) })
+		acceptedBefore := slices.ContainsFunc(r.receipts, func(prev receipt) bool { return slices.Contains(prev.states, t) })
+		return acceptedBefore && slices.ContainsFunc(c.sim.alerts, func(s *source) bool { return s.name == t.alert && doubts.Has(s.hash) })
 	})
 }
 
-// checkEcho checks that a node does not repeat its own confirmed degraded notification, whatever
-// its ledger lacks (I10). One repeat is allowed if another node held a claim and may have sent in
-// the meantime, sent the same degraded notification and was killed before the response, or has
-// returned with a doubt. The caller must hold c.mu.
-func (c *checker) checkEcho(r *receiver, rec receipt) {
+// checkSelfRepeat checks that a node does not repeat its own confirmed degraded notification, even
+// if its ledger is out of date (I10). One repeat is allowed if another node may have notified in
+// the meantime: see claimedByOtherNode, otherNodeDiedUnconfirmed and returnedWithDoubt. The caller
+// must hold c.mu.
+func (c *checker) checkSelfRepeat(r *receiver, rec receipt) {
 	for i := len(r.receipts) - 1; i >= 0; i-- {
 		prev := r.receipts[i]
 		if prev.key.Group != rec.key.Group {
 			continue
 		}
-		lately := time.Since(prev.at) < time.Minute && !c.hasLocalFaultLocked(rec.from) && c.recoveredAt[rec.from].Before(prev.at)
-		if prev.from != rec.from || !prev.degraded || prev.late || !lately || !slices.Equal(prev.states, rec.states) {
+		recent := time.Since(prev.at) < time.Minute && !c.hasLocalFaultLocked(rec.from) && c.recoveredAt[rec.from].Before(prev.at)
+		if prev.from != rec.from || !prev.degraded || prev.late || !recent || !slices.Equal(prev.states, rec.states) {
 			return
 		}
-		if key := keyName(rec.key) + rec.from.name; (c.claimedByOther(rec, prev.at) || c.otherDiedUnconfirmed(r, rec) || c.returnedWithDoubt(r, rec, prev.at)) && !c.echoes[key] {
-			c.echoes[key] = true
+		if key := keyName(rec.key) + rec.from.name; (c.claimedByOtherNode(rec, prev.at) || c.otherNodeDiedUnconfirmed(r, rec) || c.returnedWithDoubt(r, rec, prev.at)) && !c.allowedRepeats[key] {
+			c.allowedRepeats[key] = true
 			return
 		}
-		c.w.violate("I10", "%s repeated its own notification: %s", rec.from.name, rec)
+		c.sim.violate("I10", "%s repeated its own notification: %s", rec.from.name, rec)
 		return
 	}
 }
 
-// otherDiedUnconfirmed reports whether another node sent the same degraded notification and was
+// otherNodeDiedUnconfirmed reports whether another node sent the same degraded notification and was
 // killed before the response. After its restart that node reports the outcome as unknown, so no
 // node knows which notification arrived last. The caller must hold c.mu.
-func (c *checker) otherDiedUnconfirmed(r *receiver, rec receipt) bool {
+func (c *checker) otherNodeDiedUnconfirmed(r *receiver, rec receipt) bool {
 	return slices.ContainsFunc(r.receipts, func(prev receipt) bool {
 		return prev.key.Group == rec.key.Group && prev.degraded && prev.unconfirmed && prev.from != rec.from && slices.Equal(prev.states, rec.states)
 	})
 }
 
-// returnedWithDoubt reports whether another node has returned after since, and its last degraded
-// notification either differed or was never recorded as confirmed. The nodes cannot know which
-// notification arrived last. The caller must hold c.mu.
+// returnedWithDoubt reports whether another node has recovered or reconnected after the time since,
+// and its last degraded notification either differed from rec or was never recorded as confirmed.
+// The nodes then cannot know which notification arrived last. The caller must hold c.mu.
 func (c *checker) returnedWithDoubt(r *receiver, rec receipt, since time.Time) bool {
 	seen := map[*member]bool{rec.from: true}
 	for _, prev := range slices.Backward(r.receipts) {
@@ -128,18 +128,18 @@ func (c *checker) returnedWithDoubt(r *receiver, rec receipt, since time.Time) b
 			continue
 		}
 		seen[prev.from] = true
-		back := c.recoveredAt[prev.from].After(since) || c.reconnectedAt[pairOf(prev.from, rec.from)].After(since)
+		returned := c.recoveredAt[prev.from].After(since) || c.reconnectedAt[pairOf(prev.from, rec.from)].After(since)
 		recorded := slices.ContainsFunc(c.degradedSent, func(a receipt) bool { return a.from == prev.from && a.at.Equal(prev.at) })
-		if prev.degraded && back && (!recorded || !slices.Equal(prev.states, rec.states)) {
+		if prev.degraded && returned && (!recorded || !slices.Equal(prev.states, rec.states)) {
 			return true
 		}
 	}
 	return false
 }
 
-// claimedByOther reports whether the ledger has another node's claim, or had a claim that expired,
-// failed or settled late after since. The caller must hold c.mu.
-func (c *checker) claimedByOther(rec receipt, since time.Time) bool {
+// claimedByOtherNode reports whether the ledger has another node's claim, or had a claim that
+// expired, failed or settled late after the time since. The caller must hold c.mu.
+func (c *checker) claimedByOtherNode(rec receipt, since time.Time) bool {
 	if slices.ContainsFunc(c.events[keyName(rec.key)], func(e event) bool { return e.at.After(since) && e.kind != "merged" }) {
 		return true
 	}
@@ -147,33 +147,33 @@ func (c *checker) claimedByOther(rec receipt, since time.Time) bool {
 		return false
 	}
 	e, ok := c.latest.Entry(rec.key)
-	return ok && e.Claim != nil && c.w.nameOf(e.Claim.Node) != rec.from.name
+	return ok && e.Claim != nil && c.sim.nameOf(e.Claim.Node) != rec.from.name
 }
 
 // checkHistory checks that the delivery history has every degraded notification, and marks every
-// duplicate as a possible one (I3).
-func (w *simulation) checkHistory(m *fsm.Machine) {
+// duplicate as a possible duplicate (I3).
+func (sim *simulation) checkHistory(m *fsm.Machine) {
 	all, err := m.History(model.HistoryQuery{Outcome: model.OutcomeSent, Limit: fsm.MaxHistoryLimit})
 	if err != nil {
-		w.violate("I3", "the history cannot be read: %v", err)
+		sim.violate("I3", "the history cannot be read: %v", err)
 		return
 	}
 	entries := make(map[string][]model.Delivery)
 	for _, d := range all {
 		entries[d.ID] = append(entries[d.ID], d)
 	}
-	w.checker.mu.Lock()
-	defer w.checker.mu.Unlock()
-	for _, rec := range w.checker.duplicates {
-		of := entries[rec.id]
-		if len(of) > 0 && !slices.ContainsFunc(of, func(d model.Delivery) bool { return d.Reason == model.ReasonDoubt || d.Degraded }) {
-			w.violate("I3", "the history gives a duplicate the reason %q: %s", of[0].Reason, rec)
+	sim.checker.mu.Lock()
+	defer sim.checker.mu.Unlock()
+	for _, rec := range sim.checker.duplicates {
+		deliveries := entries[rec.id]
+		if len(deliveries) > 0 && !slices.ContainsFunc(deliveries, func(d model.Delivery) bool { return d.Reason == model.ReasonDoubt || d.Degraded }) {
+			sim.violate("I3", "the history gives a duplicate the reason %q: %s", deliveries[0].Reason, rec)
 			return
 		}
 	}
-	for _, rec := range w.checker.degradedSent {
-		if len(entries[rec.id]) == 0 && !w.checker.overlaysLost {
-			w.violate("I3", "the history does not have %s", rec)
+	for _, rec := range sim.checker.degradedSent {
+		if len(entries[rec.id]) == 0 && !sim.checker.overlaysLost {
+			sim.violate("I3", "the history does not have %s", rec)
 			return
 		}
 	}

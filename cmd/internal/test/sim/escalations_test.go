@@ -6,33 +6,33 @@ import (
 	"time"
 )
 
-// TestEscalations checks I22. One alert is acknowledged before the fault, and one is not.
+// TestEscalations checks I22 with two alerts, of which only one is acknowledged before the fault.
 func TestEscalations(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, func(g *multiSite) {
-		s := newHomeSite(g, fmt.Sprintf("receivers: {team: {escalate: [{after: %s, to: other}]}}", gateTime))
+	forEachSeed(t, func(sim *multiSite) {
+		s := newHomeSite(sim, fmt.Sprintf("receivers: {team: {escalate: [{after: %s, to: other}]}}", gateTime))
 		s.startAll()
-		g.rules = []*rule{{name: "acked", region: "x"}, {name: "ignored", region: "x"}}
-		g.flip(g.rules[0])
-		g.flip(g.rules[1])
+		sim.rules = []*alertRule{{name: "acked", region: "x"}, {name: "ignored", region: "x"}}
+		sim.toggle(sim.rules[0])
+		sim.toggle(sim.rules[1])
 		due := time.Now().Add(gateTime)
-		g.advance(2*groupWait + g.upTo(gateTime/2))
-		oneOf(g, s.machines).call("POST", "/api/tocsin/v1/acks", map[string]any{"by": "ann", "matchers": []string{"alertname=acked"}}, nil)
-		g.advance(time.Second + g.upTo(time.Until(due)-time.Second))
+		sim.advance(2*groupWait + sim.randomDuration(gateTime/2))
+		oneOf(sim, s.machines).call("POST", "/api/tocsin/v1/acks", map[string]any{"by": "ann", "matchers": []string{"alertname=acked"}}, nil)
+		sim.advance(time.Second + sim.randomDuration(time.Until(due)-time.Second))
 		quorum := s.injectFault()
-		if g.advance(time.Until(due)); len(g.received("other", "ignored", "firing")) > 0 {
-			g.violate("I22: escalated before its time")
+		if sim.advance(time.Until(due)); len(sim.received("other", "ignored", "firing")) > 0 {
+			sim.violate("I22: the alert was escalated before the escalation was due")
 		}
 		if len(s.running()) == 0 {
 			s.startAll()
 		}
-		g.awaitNotification("I22", gateTime-groupInterval, "other", "ignored", "firing") // too short for a restarted timer
-		g.advance(g.upTo(gateTime))
+		sim.awaitNotification("I22", gateTime-groupInterval, "other", "ignored", "firing") // shorter than gateTime, so that a timer that restarted would miss it
+		sim.advance(sim.randomDuration(gateTime))
 		s.heal()
-		if n := len(g.received("other", "ignored", "firing")); quorum && n > 1 || len(g.received("other", "acked", "firing")) > 0 {
-			g.violate("I22: escalated %d times, or after an acknowledgement", n)
+		if n := len(sim.received("other", "ignored", "firing")); quorum && n > 1 || len(sim.received("other", "acked", "firing")) > 0 {
+			sim.violate("I22: the ignored alert was escalated %d times; want once with a quorum, and no escalation of the acknowledged alert", n)
 		}
-		g.flip(g.rules[1])
-		g.awaitNotification("I22", forwardTime, "other", "ignored", "resolved")
+		sim.toggle(sim.rules[1])
+		sim.awaitNotification("I22", forwardTime, "other", "ignored", "resolved")
 	})
 }

@@ -11,8 +11,8 @@ const exact = true
 //go:linkname seedRuntime runtime.simSeed
 func seedRuntime(seed uint64)
 
-// enter assigns the calling goroutine to the process with the given hooks, or to none if they are
-// nil. It returns the previous hooks.
+// enter assigns the calling goroutine to the process with the given hooks, or to no process if the
+// argument is nil. It returns the previous hooks.
 //
 //go:linkname enter runtime.simEnter
 func enter(*hooks) *hooks

@@ -10,6 +10,7 @@ import (
 )
 
 const (
+	// forwardValid is how long a forwarded alert stays valid at the target without a refresh.
 	forwardValid = 2 * time.Minute
 	// forwardTime is the I1 deadline in these runs. It covers a group interval, a claim's expiry,
 	// the wait for a quorum, and the turns of degraded senders.
@@ -18,127 +19,128 @@ const (
 
 // ring is two clusters that forward all alerts to each other. Prometheus posts to home.
 type ring struct {
-	*multiSite
+	sim          *multiSite
 	home, target *site
 	// outageEnds is when the last partition between the two ends.
 	outageEnds time.Time
 }
 
-func newRing(g *multiSite) *ring {
-	r := &ring{multiSite: g, home: g.newSite("home", 3), target: g.newSite("target", 1)}
+func newRing(sim *multiSite) *ring {
+	r := &ring{sim: sim, home: sim.newSite("home", 3), target: sim.newSite("target", 1)}
 	r.target.noAlerts = true
-	g.net.ResetOnClose(r.target.ips()[0])
-	for i, s := range g.sites {
-		// The intervals are Alertmanager's defaults, far longer than valid.
-		s.write("alertmanager.yml", "route: {receiver: next, group_by: [region], group_wait: 1s}\nreceivers: [{name: next}]\n")
-		s.write("tocsin.yml", fmt.Sprintf("receivers: {next: {forward: {to: %s, valid: %s}}}\n", g.sites[1-i].urls(), forwardValid))
+	sim.net.ResetOnClose(r.target.ips()[0])
+	for i, s := range sim.sites {
+		// The intervals are Alertmanager's defaults, which are far longer than forwardValid.
+		s.writeFile("alertmanager.yml", "route: {receiver: next, group_by: [region], group_wait: 1s}\nreceivers: [{name: next}]\n")
+		s.writeFile("tocsin.yml", fmt.Sprintf("receivers: {next: {forward: {to: %s, valid: %s}}}\n", sim.sites[1-i].urls(), forwardValid))
 		s.startAll()
 	}
-	g.rules = []*rule{{name: "steady", region: "x"}, {name: "a", region: "y"}, {name: "b", region: "y"}, {name: "c", region: "z"}}
+	sim.rules = []*alertRule{{name: "steady", region: "x"}, {name: "a", region: "y"}, {name: "b", region: "y"}, {name: "c", region: "z"}}
 	return r
 }
 
 // fires reports whether an alert is firing on the site's first node.
-func (s *site) fires(r *rule) bool {
+func (s *site) fires(r *alertRule) bool {
 	var alerts []testkit.APIAlert
 	s.machines[0].call("GET", "/api/v2/alerts", nil, &alerts)
 	return slices.ContainsFunc(alerts, func(a testkit.APIAlert) bool { return a.Labels["alertname"] == r.name })
 }
 
-// check checks I23.
-func (r *ring) check() {
-	for _, a := range r.rules {
-		there, age := r.target.fires(a), time.Since(a.changed)
-		reached := time.Since(r.outageEnds) > forwardTime
-		if there != a.fires && age > forwardTime && reached || there && !a.fires && age > forwardTime+forwardValid {
-			r.violate("I23: %s fires at home: %v for %v, and at the target: %v", a.name, a.fires, age, there)
+// checkTarget checks that the target has the true state of each alert in time (I23).
+func (r *ring) checkTarget() {
+	for _, a := range r.sim.rules {
+		firesAtTarget, age := r.target.fires(a), time.Since(a.changed)
+		reachable := time.Since(r.outageEnds) > forwardTime
+		if firesAtTarget != a.fires && age > forwardTime && reachable || firesAtTarget && !a.fires && age > forwardTime+forwardValid {
+			r.sim.violate("I23: %s has had firing=%v at home for %v, but firing=%v at the target", a.name, a.fires, age, firesAtTarget)
 		}
 	}
 }
 
-// fault injects a random fault that will last for the given time.
-func (r *ring) fault(lasts time.Duration) {
-	m := oneOf(r.multiSite, r.home.machines)
-	switch r.rng.IntN(6) {
+// injectFault injects a random fault, which the caller heals after the given duration.
+func (r *ring) injectFault(duration time.Duration) {
+	m := oneOf(r.sim, r.home.machines)
+	switch r.sim.rng.IntN(6) {
 	case 0:
-		r.logf("kill %s", m.ip)
+		r.sim.logf("kill %s", m.host.ip)
 		m.kill()
 	case 1:
-		r.logf("restart all nodes")
+		r.sim.logf("restart all nodes")
 		r.home.killAll()
 		r.home.startAll()
 	case 2:
-		r.logf("isolate every node")
-		r.home.cutTo(r.home.ips()...)
+		r.sim.logf("isolate every node")
+		r.home.dropPacketsTo(r.home.ips()...)
 	case 3:
-		r.logf("%s does not reach the target", m.ip)
-		r.net.Split([]string{m.ip}, r.target.ips())
+		r.sim.logf("%s does not reach the target", m.host.ip)
+		r.sim.net.Split([]string{m.host.ip}, r.target.ips())
 	case 4:
-		r.logf("nothing gets to the target")
-		r.home.cutTo(r.target.ips()...)
-		r.outageEnds = time.Now().Add(lasts)
+		r.sim.logf("drop all packets to the target")
+		r.home.dropPacketsTo(r.target.ips()...)
+		r.outageEnds = time.Now().Add(duration)
 	case 5:
-		r.logf("nothing comes from the target")
-		r.target.cutTo(r.home.ips()...)
-		r.outageEnds = time.Now().Add(lasts)
+		r.sim.logf("drop all packets from the target")
+		r.target.dropPacketsTo(r.home.ips()...)
+		r.outageEnds = time.Now().Add(duration)
 	}
 }
 
-// TestForwarding checks I23. No outage exceeds half of valid, so the alert that always fires must
-// have no gap.
+// TestForwarding checks I23. No outage lasts longer than half of forwardValid, so the alert that
+// always fires at home must always fire at the target, too.
 func TestForwarding(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, func(g *multiSite) {
-		r := newRing(g)
-		g.flip(g.rules[0])
-		g.advance(groupInterval)
-		g.everySecond = func() {
-			if r.check(); !r.target.fires(g.rules[0]) {
-				g.violate("I23: a gap at the target")
+	forEachSeed(t, func(sim *multiSite) {
+		r := newRing(sim)
+		sim.toggle(sim.rules[0])
+		sim.advance(groupInterval)
+		sim.everySecond = func() {
+			if r.checkTarget(); !r.target.fires(sim.rules[0]) {
+				sim.violate("I23: the steady alert stopped firing at the target")
 			}
 		}
 		for range 5 {
-			g.flip(oneOf(g, g.rules[1:]))
-			g.advance(g.upTo(2 * groupWait))
-			lasts := g.upTo(forwardValid / 2)
-			r.fault(lasts)
-			g.flip(oneOf(g, g.rules[1:]))
-			g.advance(lasts)
-			g.logf("heal")
-			g.net.Heal()
+			sim.toggle(oneOf(sim, sim.rules[1:]))
+			sim.advance(sim.randomDuration(2 * groupWait))
+			duration := sim.randomDuration(forwardValid / 2)
+			r.injectFault(duration)
+			sim.toggle(oneOf(sim, sim.rules[1:]))
+			sim.advance(duration)
+			sim.logf("heal")
+			sim.net.Heal()
 			r.home.startAll()
-			g.advance(forwardTime + g.upTo(groupInterval))
+			sim.advance(forwardTime + sim.randomDuration(groupInterval))
 		}
 	})
 }
 
-// Silences and acknowledgments resolve nothing at the target, and a ring keeps no alert alive.
+// Silencing or acknowledging an alert does not resolve it at the target, and two clusters that
+// forward to each other do not keep an alert firing after Prometheus stops posting it.
 func TestForwardingMutedAlerts(t *testing.T) {
-	runMultiSite(t, 1, func(g *multiSite) {
-		r := newRing(g)
-		acked, silenced, late := g.rules[0], g.rules[1], g.rules[2]
-		want := func(when string, fires ...bool) {
-			for i, a := range g.rules[:3] {
+	runMultiSite(t, 1, func(sim *multiSite) {
+		r := newRing(sim)
+		acked, silenced, late := sim.rules[0], sim.rules[1], sim.rules[2]
+		wantFiring := func(when string, fires ...bool) {
+			for i, a := range sim.rules[:3] {
 				if r.target.fires(a) != fires[i] {
-					g.violate("%s: %s fires at the target: %v", when, a.name, !fires[i])
+					sim.violate("%s: %s has firing=%v at the target, want %v", when, a.name, !fires[i], fires[i])
 				}
 			}
 		}
-		g.flip(acked)
-		g.flip(silenced)
-		g.advance(groupInterval)
+		sim.toggle(acked)
+		sim.toggle(silenced)
+		sim.advance(groupInterval)
 		m := r.home.machines[0]
 		m.call("POST", "/api/tocsin/v1/acks", map[string]any{"by": "ann", "matchers": []string{"alertname=steady"}}, nil)
 		m.silence(silenced.name)
 		m.silence(late.name)
-		g.flip(late)
-		g.advance(forwardValid + groupInterval)
-		want("while muted", true, true, false)
-		g.flip(silenced)
-		g.advance(forwardValid/12 + time.Second)
-		want("resolved while silenced", true, false, false)
+		sim.toggle(late)
+		sim.advance(forwardValid + groupInterval)
+		wantFiring("while muted", true, true, false)
+		sim.toggle(silenced)
+		sim.advance(forwardValid/12 + time.Second)
+		wantFiring("resolved while silenced", true, false, false)
 		r.home.noAlerts = true
-		g.advance(4*time.Minute + forwardTime)
-		want("without Prometheus", false, false, false)
+		sim.advance(4*time.Minute + forwardTime)
+		wantFiring("without Prometheus", false, false, false)
 	})
 }

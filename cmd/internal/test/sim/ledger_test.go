@@ -46,19 +46,20 @@ type outage struct {
 
 // hasPendingOverlays reports whether any node has degraded notifications that are not in the ledger
 // yet, in memory or possibly on disk.
-func (w *simulation) hasPendingOverlays() bool {
-	for _, m := range w.members {
+func (sim *simulation) hasPendingOverlays() bool {
+	for _, m := range sim.members {
 		// A stopped node has overlays only if it had some when it exited.
-		if node, _ := m.runningNode(); node != nil && node.Cluster().Status().Node.PendingOverlays > 0 || node == nil && w.checker.exitedWithOverlays(m) {
+		if node, _ := m.runningNode(); node != nil && node.Cluster().Status().Node.PendingOverlays > 0 || node == nil && sim.checker.exitedWithOverlays(m) {
 			return true
 		}
 	}
 	return false
 }
 
-// underClaim reports whether a notification was accepted while its sender's claim was live, or was
-// degraded and so has an overlay. The caller must hold c.mu.
-func (c *checker) underClaim(rec receipt) bool {
+// isCoveredByLedger reports whether the ledger will account for a notification: it was accepted
+// while its sender's claim was live, or it was degraded and so has an overlay. The caller must hold
+// c.mu.
+func (c *checker) isCoveredByLedger(rec receipt) bool {
 	if rec.degraded {
 		return true
 	}
@@ -71,36 +72,36 @@ func (c *checker) underClaim(rec receipt) bool {
 
 // checkI8Steps checks must ⊆ notified ⊆ must ∪ maybe at every step of the ledger (I8). The alerts
 // of a live claim count as maybe.
-func (w *simulation) checkI8Steps() {
-	pending := w.hasPendingOverlays()
-	w.checker.mu.Lock()
-	steps, v, lost := w.checker.uncheckedSteps, w.checker.latest, w.checker.overlaysLost
-	stray := maps.Clone(w.checker.unclaimed)
-	w.checker.uncheckedSteps = nil
-	w.checker.mu.Unlock()
+func (sim *simulation) checkI8Steps() {
+	pending := sim.hasPendingOverlays()
+	sim.checker.mu.Lock()
+	steps, v, lost := sim.checker.uncheckedSteps, sim.checker.latest, sim.checker.overlaysLost
+	unclaimed := maps.Clone(sim.checker.unclaimed)
+	sim.checker.uncheckedSteps = nil
+	sim.checker.mu.Unlock()
 	if pending || lost {
 		return
 	}
 	for _, x := range steps {
-		// Skip a state that preceded a merge, since it was incomplete.
-		is, ok := v.Entry(x.entry.Key)
-		if !ok || !slices.Equal(is.Merged, x.entry.Merged) || stray[keyName(x.entry.Key)] {
+		// Skip a state from before a merge, because it lacks the merged notifications.
+		current, ok := v.Entry(x.entry.Key)
+		if !ok || !slices.Equal(current.Merged, x.entry.Merged) || unclaimed[keyName(x.entry.Key)] {
 			continue
 		}
-		for _, s := range w.alerts {
-			if w.isKeyOf(s, x.entry.Key) {
-				w.compareStep(s, x)
+		for _, s := range sim.alerts {
+			if sim.isKeyOf(s, x.entry.Key) {
+				sim.compareStep(s, x)
 			}
 		}
 	}
 }
 
 // isKeyOf reports whether k is the key of an alert's group.
-func (w *simulation) isKeyOf(s *source, k model.DeliveryKey) bool {
+func (sim *simulation) isKeyOf(s *source, k model.DeliveryKey) bool {
 	return k.Receiver == s.receiver() && strings.Contains(k.Group, `g="`+groupOf[s.name]+`"`)
 }
 
-func (w *simulation) compareStep(s *source, x ledgerStep) {
+func (sim *simulation) compareStep(s *source, x ledgerStep) {
 	e := x.entry
 	b, known := x.beliefs[s.name]
 	must, maybe, resolved := e.Must.Has(s.hash), e.Maybe.Has(s.hash), e.Resolved.Has(s.hash)
@@ -110,37 +111,37 @@ func (w *simulation) compareStep(s *source, x ledgerStep) {
 	}
 	switch {
 	case must && !b.firing:
-		w.violateOnce("I8", "at rev %d %s is in must, but was not notified as firing (#%d, known: %v)", e.Rev, s.name, b.seq, known)
+		sim.violateOnce("I8", "at rev %d %s is in must, but was not notified as firing (#%d, known: %v)", e.Rev, s.name, b.seq, known)
 	case b.firing && !must && !maybe && !e.Must.Has(s.hash):
-		w.violateOnce("I8", "at rev %d %s was notified as firing, but is in neither must nor maybe", e.Rev, s.name)
+		sim.violateOnce("I8", "at rev %d %s was notified as firing, but is in neither must nor maybe", e.Rev, s.name)
 	case resolved && (b.firing || !known):
-		w.violateOnce("I8", "at rev %d %s is resolved in the ledger, but was not notified as resolved", e.Rev, s.name)
+		sim.violateOnce("I8", "at rev %d %s is resolved in the ledger, but was not notified as resolved", e.Rev, s.name)
 	}
 }
 
 // checkI8 checks that a receiver's firing alerts lie between must and must ∪ maybe (I8). It applies
 // only while no notification is in flight.
-func (w *simulation) checkI8() {
-	if w.hasPendingOverlays() {
+func (sim *simulation) checkI8() {
+	if sim.hasPendingOverlays() {
 		return
 	}
-	w.checker.mu.Lock()
-	v, lost := w.checker.latest, w.checker.overlaysLost
-	w.checker.mu.Unlock()
+	sim.checker.mu.Lock()
+	v, lost := sim.checker.latest, sim.checker.overlaysLost
+	sim.checker.mu.Unlock()
 	if v == nil || lost {
 		return
 	}
-	for _, s := range w.alerts {
+	for _, s := range sim.alerts {
 		for e := range v.Entries() {
 			if e.Key.Receiver == s.receiver() && strings.Contains(e.Key.Group, `g="`+groupOf[s.name]+`"`) && e.Claim == nil {
-				w.compareI8(s, e)
+				sim.compareI8(s, e)
 			}
 		}
 	}
 }
 
-func (w *simulation) compareI8(s *source, e *model.Entry) {
-	r := w.receiverOf(s)
+func (sim *simulation) compareI8(s *source, e *model.Entry) {
+	r := sim.receiverOf(s)
 	r.mu.Lock()
 	b, known := r.beliefs[s.name]
 	busy := len(r.inFlight) > 0
@@ -151,31 +152,31 @@ func (w *simulation) compareI8(s *source, e *model.Entry) {
 	must, maybe, resolved := e.Must.Has(s.hash), e.Maybe.Has(s.hash), e.Resolved.Has(s.hash)
 	switch {
 	case must && !b.firing:
-		w.violateOnce("I8", "%s: %s is in must, but was not notified as firing", r.name, s.name)
+		sim.violateOnce("I8", "%s: %s is in must, but was not notified as firing", r.name, s.name)
 	case b.firing && !must && !maybe:
-		w.violateOnce("I8", "%s: %s was notified as firing, but is in neither must nor maybe", r.name, s.name)
+		sim.violateOnce("I8", "%s: %s was notified as firing, but is in neither must nor maybe", r.name, s.name)
 	case resolved && (b.firing || !known):
-		w.violateOnce("I8", "%s: %s is resolved in the ledger, but was not notified as resolved", r.name, s.name)
+		sim.violateOnce("I8", "%s: %s is resolved in the ledger, but was not notified as resolved", r.name, s.name)
 	}
 }
 
 // recordOutage records which keys are settled when all nodes are killed.
-func (w *simulation) recordOutage() {
-	pending := w.hasPendingOverlays()
+func (sim *simulation) recordOutage() {
+	pending := sim.hasPendingOverlays()
 	busy := false
-	for _, r := range w.receivers {
+	for _, r := range sim.receivers {
 		r.mu.Lock()
 		busy = busy || len(r.inFlight) > 0
 		r.mu.Unlock()
 	}
-	w.checker.mu.Lock()
-	defer w.checker.mu.Unlock()
-	w.checker.outage = &outage{at: time.Now(), settled: make(map[string]bool)}
-	if pending || busy || w.checker.overlaysLost || w.checker.latest == nil {
+	sim.checker.mu.Lock()
+	defer sim.checker.mu.Unlock()
+	sim.checker.outage = &outage{at: time.Now(), settled: make(map[string]bool)}
+	if pending || busy || sim.checker.overlaysLost || sim.checker.latest == nil {
 		return
 	}
-	for e := range w.checker.latest.Entries() {
-		w.checker.outage.settled[keyName(e.Key)] = e.Claim == nil && len(e.Maybe) == 0 && !w.checker.unclaimed[keyName(e.Key)]
+	for e := range sim.checker.latest.Entries() {
+		sim.checker.outage.settled[keyName(e.Key)] = e.Claim == nil && len(e.Maybe) == 0 && !sim.checker.unclaimed[keyName(e.Key)]
 	}
 }
 
@@ -198,5 +199,5 @@ func (c *checker) checkI11(r *receiver, rec receipt) {
 	if rec.degraded {
 		return
 	}
-	c.w.violate("I11", "%s got a duplicate of a notification that was settled before all nodes were killed: %s", r.name, rec)
+	c.sim.violate("I11", "%s got a duplicate of a notification that was settled before all nodes were killed: %s", r.name, rec)
 }

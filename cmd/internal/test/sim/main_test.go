@@ -65,8 +65,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// tmpfsDir returns an in-memory directory, or "" for the default temporary directory. The nodes
-// wait for their disks in real time.
+// tmpfsDir returns an in-memory directory, or "" for the default temporary directory. Memory is
+// preferred because the nodes' disk writes take real time.
 func tmpfsDir() string {
 	const dir = "/dev/shm"
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() || os.Getenv("TMPDIR") != "" {
@@ -108,18 +108,18 @@ func TestSimulation(t *testing.T) {
 // runSeeds runs consecutive seeds and prints a summary.
 func runSeeds(t *testing.T) {
 	if !exact {
-		fmt.Fprintln(os.Stdout, "simulation: this binary has Go's own runtime, so the seeds run without exact replay, stalls and disk faults")
+		fmt.Fprintln(os.Stdout, "simulation: this binary has an unpatched Go runtime, so the seeds run without exact replay, stalls and disk faults")
 		defer debug.SetGCPercent(debug.SetGCPercent(400))
 	}
 	began, lastReport := time.Now(), time.Now()
 	seeds := make(chan uint64)
 	var failed, done atomic.Int64
 	var workers sync.WaitGroup
-	var struck tally
+	var effective faultCounts
 	for worker := range *simProcs {
 		workers.Go(func() {
 			for seed := range seeds {
-				if !runSeed(t, worker, seed, &struck) {
+				if !runSeed(t, worker, seed, &effective) {
 					failed.Add(1)
 				}
 				done.Add(1)
@@ -143,54 +143,54 @@ func runSeeds(t *testing.T) {
 	took := time.Since(began)
 	fmt.Fprintf(os.Stdout, "simulation: seeds %d to %d, %d runs in %v (%v each), %d failed\n", *simFirst, *simFirst+uint64(max(ran, 1))-1, ran,
 		took.Round(time.Millisecond), (took / time.Duration(max(1, ran))).Round(time.Microsecond), failed.Load())
-	fmt.Fprintf(os.Stdout, "simulation: faults that took effect: %s\n", &struck)
+	fmt.Fprintf(os.Stdout, "simulation: faults that took effect: %s\n", &effective)
 	if failed.Load() > 0 {
 		t.Fail()
 	}
 }
 
-// tally counts the faults that took effect. It is safe for concurrent use.
-type tally struct {
+// faultCounts counts the faults that took effect. It is safe for concurrent use.
+type faultCounts struct {
 	mu     sync.Mutex
 	counts map[string]int // guarded by mu
 }
 
-func (t *tally) add(counts map[string]int) {
+func (t *faultCounts) add(counts map[string]int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.counts == nil {
 		t.counts = make(map[string]int)
 	}
-	for what, n := range counts {
-		t.counts[what] += n
+	for fault, n := range counts {
+		t.counts[fault] += n
 	}
 }
 
-func (t *tally) String() string {
+func (t *faultCounts) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var parts []string
-	for _, what := range slices.Sorted(maps.Keys(t.counts)) {
-		parts = append(parts, fmt.Sprintf("%s %d", what, t.counts[what]))
+	for _, fault := range slices.Sorted(maps.Keys(t.counts)) {
+		parts = append(parts, fmt.Sprintf("%s %d", fault, t.counts[fault]))
 	}
 	return strings.Join(parts, ", ")
 }
 
 // runSeed runs a seed and reports whether it passed. On failure it prints the schedule and
 // transcript.
-func runSeed(t *testing.T, worker int, seed uint64, struck *tally) bool {
+func runSeed(t *testing.T, worker int, seed uint64, effective *faultCounts) bool {
 	s := scheduleOf(seed)
 	out := runSchedule(t, worker, s)
-	struck.add(out.counts)
+	effective.add(out.counts)
 	out.violations = slices.DeleteFunc(out.violations, func(v violation) bool { return *simRule != "" && v.Rule != *simRule })
 	if len(out.violations) == 0 {
 		return true
 	}
-	how := fmt.Sprintf("go run ./cmd/internal/test/sim/build && bin/sim.test -test.run TestSimulation -sim.seed=%d%s -sim.log", seed, scheduleFlags(seed))
+	replayCommand := fmt.Sprintf("go run ./cmd/internal/test/sim/build && bin/sim.test -test.run TestSimulation -sim.seed=%d%s -sim.log", seed, scheduleFlags(seed))
 	if !exact {
-		how += " (same schedule, different interleaving)"
+		replayCommand += " (same schedule, different interleaving)"
 	}
-	fmt.Fprintf(os.Stdout, "FAIL: seed %d: %v\nits schedule: %v\nits transcript:\n%s\nto run it again: %s\n", seed, out.violations, s, out.transcript, how)
+	fmt.Fprintf(os.Stdout, "FAIL: seed %d: %v\nits schedule: %v\nits transcript:\n%s\nto run it again: %s\n", seed, out.violations, s, out.transcript, replayCommand)
 	return false
 }
 
@@ -206,9 +206,9 @@ func scheduleFlags(seed uint64) string {
 	return flags
 }
 
-// runSchedule runs a schedule. The exact binary uses one process per run, so that no run inherits
-// memory from another and a crash ends only one run. Concurrent runs need that in any binary, since
-// they would share their directory and random numbers.
+// runSchedule runs a schedule. The deterministic binary uses one process per run, so that no run
+// inherits memory from another and a crash ends only one run. Concurrent runs need separate
+// processes in any binary, because they would otherwise share their directory and random numbers.
 func runSchedule(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	if exact || *simProcs > 1 {
 		return runInChild(t, worker, s, flags...)

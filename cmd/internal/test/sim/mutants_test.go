@@ -34,11 +34,11 @@ func TestMutants(t *testing.T) {
 			cmd.Dir = sourceDir
 			out, err := cmd.CombinedOutput()
 			if err == nil {
-				t.Fatalf("not caught in %d seeds with %s", *mutantRuns, menu)
+				t.Fatalf("the mutant was not caught in %d seeds with the faults %s", *mutantRuns, menu)
 			}
 			at := strings.Index(string(out), "FAIL: seed")
 			if at < 0 || !strings.Contains(string(out), "VIOLATION") {
-				t.Fatalf("it failed without a violation:\n%s", out)
+				t.Fatalf("the simulation failed without a violation:\n%s", out)
 			}
 			first, _, _ := strings.Cut(string(out[at:]), "\n")
 			t.Log(first)

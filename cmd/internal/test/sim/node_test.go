@@ -41,16 +41,16 @@ func (h *host) now() time.Time { return time.Now().Add(time.Duration(h.clockOffs
 
 // open opens a node on the host's network and disk.
 func (h *host) open(o app.Options) (*app.Node, error) {
-	on := h.network.Host(h.ip)
-	stream, packets, err := on.Bind(clusterPort)
+	endpoint := h.network.Host(h.ip)
+	stream, packets, err := endpoint.Bind(clusterPort)
 	if err != nil {
 		return nil, err
 	}
-	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.dataDir(), on.Address(clusterPort), peerTimeout
-	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return on.Dial(ctx, address) }
+	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.dataDir(), endpoint.Address(clusterPort), peerTimeout
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return endpoint.Dial(ctx, address) }
 	o.Overrides = app.Overrides{
 		NoWeb: true, LogLimit: o.Overrides.LogLimit, ReceiverDial: dial,
-		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: on.Dial, Resolve: on.Resolve},
+		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: endpoint.Dial, Resolve: endpoint.Resolve},
 	}
 	node, err := app.Open(context.Background(), o)
 	if err != nil {
@@ -61,7 +61,8 @@ func (h *host) open(o app.Options) (*app.Node, error) {
 }
 
 // crash kills a node. The caller must have called synctest.Wait. The next boot gets a copy of the
-// files, which the dying process cannot reach, so anything not yet written is lost.
+// files, so that the killed process can no longer change them, and data that it has not written yet
+// is lost.
 func (h *host) crash(dead *app.Node, dying *sync.WaitGroup) {
 	from := h.dataDir()
 	h.boot++
@@ -75,10 +76,10 @@ func (h *host) crash(dead *app.Node, dying *sync.WaitGroup) {
 
 // member is one machine of the cluster, across restarts.
 type member struct {
-	host
-	w    *simulation
-	i    int
-	name string
+	host  host
+	sim   *simulation
+	index int
+	name  string
 	// id is the node ID on the disk, or "" if the disk is empty. Only steps change it.
 	id model.NodeID
 
@@ -95,51 +96,51 @@ type member struct {
 	startedAt   time.Time
 }
 
-func (w *simulation) newMember(i int) *member {
+func (sim *simulation) newMember(i int) *member {
 	name := fmt.Sprintf("n%d", i+1)
-	return &member{host: host{network: w.net, ip: nodeIP(i), root: filepath.Join(w.dir, name)}, w: w, i: i, name: name}
+	return &member{host: host{network: sim.net, ip: nodeIP(i), root: filepath.Join(sim.dir, name)}, sim: sim, index: i, name: name}
 }
 
 func nodeIP(i int) string { return fmt.Sprintf("10.0.0.%d", i+1) }
 
-func (m *member) configFile() string { return filepath.Join(m.root, "alertmanager.yml") }
+func (m *member) configFile() string { return filepath.Join(m.host.root, "alertmanager.yml") }
 
-// logLimits are the Raft log size limits, of which each run uses one. Compaction leaves few or no
-// entries. 0 selects the default limit, which is never reached.
+// logLimits are the Raft log size limits; each run uses one of them. With the small limits,
+// compaction leaves few or no entries. 0 selects the default limit, which is never reached.
 var logLimits = []int64{1, 1, 1 << 10, 0}
 
 // start opens the node on its current data directory.
 func (m *member) start() {
 	s := app.DefaultSettings()
 	s.ConfigFile, s.Cluster.PeerName = m.configFile(), m.name
-	for _, peer := range m.w.members[:max(m.i+1, m.w.schedule.initialMembers())] {
+	for _, peer := range m.sim.members[:max(m.index+1, m.sim.schedule.initialMembers())] {
 		s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprintf("%s:%d", peer.name, clusterPort))
 	}
-	limit := logLimits[m.w.schedule.Seed%uint64(len(logLimits))]
+	limit := logLimits[m.sim.schedule.Seed%uint64(len(logLimits))]
 	var node *app.Node
 	var err error
 	p := m.newProcess()
 	p.run(func() {
-		node, err = m.open(app.Options{Settings: s, Now: m.now, Logger: m.logger(), Overrides: app.Overrides{LogLimit: limit}})
+		node, err = m.host.open(app.Options{Settings: s, Now: m.host.now, Logger: m.logger(), Overrides: app.Overrides{LogLimit: limit}})
 	})
 	if err != nil {
-		m.w.violate("start", "%s did not start: %v", m.name, err)
+		m.sim.violate("start", "%s did not start: %v", m.name, err)
 		return
 	}
 	m.mu.Lock()
 	m.node, m.proc, m.startedAt = node, p, time.Now()
 	m.mu.Unlock()
 	m.id = node.Cluster().ID()
-	m.w.checker.watch(m, node)
+	m.sim.checker.watch(m, node)
 }
 
 func (m *member) logger() *slog.Logger {
-	if !m.w.verbose {
+	if !m.sim.verbose {
 		return nil
 	}
-	return slog.New(slog.NewTextHandler(&m.w.log, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+	return slog.New(slog.NewTextHandler(&m.sim.log, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
-			return slog.Duration("t", time.Since(m.w.zero))
+			return slog.Duration("t", time.Since(m.sim.startTime))
 		}
 		return a
 	}})).With("node", m.name)
@@ -152,15 +153,15 @@ func (m *member) runningNode() (node *app.Node, started time.Time) {
 	return m.node, m.startedAt
 }
 
-// current returns the newest process, or nil if there has been none.
-func (m *member) current() *process {
+// currentProcess returns the newest process, or nil if the member has never started.
+func (m *member) currentProcess() *process {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.proc
 }
 
-// up returns the node, and reports whether it is running and not paused.
-func (m *member) up() (*app.Node, bool) {
+// upNode returns the node, and reports whether it is up, that is, running and not paused.
+func (m *member) upNode() (*app.Node, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.node, m.node != nil && !time.Now().Before(m.pausedUntil)
@@ -179,44 +180,44 @@ func (m *member) detachNode() *app.Node {
 func (m *member) kill() {
 	synctest.Wait()
 	if dead := m.detachNode(); dead != nil {
-		m.w.checker.recordExit(m, dead)
-		m.crash(dead, &m.w.dying)
-		m.current().end()
+		m.sim.checker.recordExit(m, dead)
+		m.host.crash(dead, &m.sim.dying)
+		m.currentProcess().end()
 	}
 }
 
 // discardDisk empties the data directory of a stopped member.
 func (m *member) discardDisk() {
-	m.boot++
+	m.host.boot++
 	m.id = ""
-	m.w.excuseLost(m)
+	m.sim.excuseLostOverlays(m)
 }
 
 // stop shuts the process down gracefully and waits for it to exit.
 func (m *member) stop() {
-	old, p := m.detachNode(), m.current()
+	old, p := m.detachNode(), m.currentProcess()
 	if old == nil {
 		return
 	}
 	m.setStopping(true)
 	defer m.setStopping(false)
-	m.w.checker.recordExit(m, old)
+	m.sim.checker.recordExit(m, old)
 	began := time.Now()
 	var err error
 	p.run(func() { err = old.Close(context.Background()) })
-	m.w.logf("%s stopped in %v: %v", m.name, time.Since(began), err)
-	if err != nil || m.w.checker.hasFault(m, faultDisk, faultStall) {
-		m.crash(old, &m.w.dying) // exiting ends any leftover goroutines
+	m.sim.logf("%s stopped in %v: %v", m.name, time.Since(began), err)
+	if err != nil || m.sim.checker.hasFault(m, faultDisk, faultStall) {
+		m.host.crash(old, &m.sim.dying) // as on a real exit, end any leftover goroutines
 	} else {
-		m.w.net.Kill(m.ip)
+		m.sim.net.Kill(m.host.ip)
 	}
 	p.end()
 }
 
-func (m *member) setStopping(is bool) {
+func (m *member) setStopping(stopping bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.stopping = is
+	m.stopping = stopping
 }
 
 func (m *member) isStopping() bool {
@@ -226,9 +227,9 @@ func (m *member) isStopping() bool {
 }
 
 // request is like callAPI, for requests that may block. The status is 0 if the process has exited
-// in the meantime, because no client would get that response.
+// in the meantime, because a real client would not get the response.
 func (m *member) request(node *app.Node, method, path, body string) *httptest.ResponseRecorder {
-	p := m.current()
+	p := m.currentProcess()
 	resp := callAPI(node, method, path, body)
 	if p.hasEnded() {
 		resp.Code = 0

@@ -8,18 +8,18 @@ import (
 // hooks are called by the patched runtime on the goroutines of a process (see build/hooks.go). A
 // plain test binary never calls them.
 type hooks struct {
-	// point is called before a goroutine that holds no mutex takes a lock, uses a channel or reads
-	// the clock. It is nil while no stall is pending.
-	point func()
-	// disk is called before a write, and with size -1 before a sync. An offset of -1 means the
-	// current file offset. An error fails the call.
-	disk func(fd int, offset int64, size int) error
+	// maybeStall is called before a goroutine that holds no mutex takes a lock, uses a channel or
+	// reads the clock. It is nil while no stall is pending.
+	maybeStall func()
+	// beforeDisk is called before a write, and with size -1 before a sync. An offset of -1 means
+	// the current file offset. If it returns an error, the write or sync fails with that error.
+	beforeDisk func(fd int, offset int64, size int) error
 }
 
 // process is one run of a member's node, as the operating system would see it.
 type process struct {
-	hooks hooks
-	m     *member
+	hooks  hooks
+	member *member
 	// ended is closed when the process has exited. Its goroutines then finish without faults.
 	ended chan struct{}
 
@@ -29,15 +29,16 @@ type process struct {
 }
 
 func (m *member) newProcess() *process {
-	p := &process{m: m, ended: make(chan struct{})}
-	p.storage.init(m.w.schedule.has(opPowerCut))
-	p.hooks.disk = p.beforeDisk
+	p := &process{member: m, ended: make(chan struct{})}
+	p.storage.init(m.sim.schedule.has(opPowerCut))
+	p.hooks.beforeDisk = p.beforeDisk
 	return p
 }
 
 // run calls f as part of the process. Goroutines and timers that f starts belong to it too.
 func (p *process) run(f func()) {
-	defer enter(enter(&p.hooks))
+	previous := enter(&p.hooks)
+	defer enter(previous)
 	f()
 }
 
@@ -66,11 +67,11 @@ func (p *process) hasEnded() bool {
 	}
 }
 
-// faultyProcess returns m's process if it is running and this binary supports stalls and disk
-// faults. Otherwise it returns nil.
-func (m *member) faultyProcess() *process {
-	if _, up := m.up(); !up || !exact {
+// processForFaults returns m's process if it is up and this binary supports stalls and disk faults.
+// Otherwise it returns nil.
+func (m *member) processForFaults() *process {
+	if _, up := m.upNode(); !up || !exact {
 		return nil
 	}
-	return m.current()
+	return m.currentProcess()
 }

@@ -17,7 +17,7 @@ import (
 // receiver is a webhook server on the simulated network. It records notifications and responds
 // according to its mode.
 type receiver struct {
-	w      *simulation
+	sim    *simulation
 	name   string
 	ip     string
 	server *http.Server
@@ -27,7 +27,8 @@ type receiver struct {
 	receipts []receipt
 	// beliefs holds the last notified state of each alert.
 	beliefs map[string]belief
-	// trap, if set, gets the sender of the next accepted notification, which gets no response.
+	// trap, if set, is sent the node that delivers the next accepted notification. The receiver
+	// does not respond to that notification.
 	trap chan *member
 	// inFlight holds the requests that are being handled.
 	inFlight map[*request]struct{}
@@ -37,12 +38,12 @@ type receiver struct {
 
 // responseMode determines how a receiver responds.
 type responseMode struct {
-	status     int // if not 0, reject with this status
-	retryAfter int // seconds
-	drop       bool
-	// before is the delay until a notification is accepted, and after is the further delay until
-	// the response.
-	before, after time.Duration
+	status     int  // if not 0, reject with this status
+	retryAfter int  // seconds
+	drop       bool // accept, but close the connection without a response
+	// acceptDelay is the delay until a notification is accepted, and responseDelay is the further
+	// delay until the response.
+	acceptDelay, responseDelay time.Duration
 }
 
 // belief is the last state of an alert that a receiver was notified of.
@@ -76,8 +77,8 @@ type receipt struct {
 	retry bool
 	// unconfirmed is set if the sender was killed before the response.
 	unconfirmed bool
-	// unmerged is set if the sender had an unmerged overlay for the key, or a merge had put in
-	// doubt whether the receiver knows that one of the alerts is resolved.
+	// unmerged is set if the sender had an unmerged overlay for the key, or if a merge left it
+	// uncertain whether the receiver has been notified that one of the alerts is resolved.
 	unmerged bool
 	// claim is the sender's claim according to its own ledger, or nil.
 	claim *model.Claim
@@ -99,21 +100,21 @@ type request struct {
 	token model.Token
 }
 
-func (w *simulation) newReceiver(name, ip string) *receiver {
-	r := &receiver{w: w, name: name, ip: ip, beliefs: make(map[string]belief), inFlight: make(map[*request]struct{}), refused: make(map[string]bool)}
-	listener, err := w.net.Host(ip).Listen(80)
+func (sim *simulation) newReceiver(name, ip string) *receiver {
+	r := &receiver{sim: sim, name: name, ip: ip, beliefs: make(map[string]belief), inFlight: make(map[*request]struct{}), refused: make(map[string]bool)}
+	listener, err := sim.net.Host(ip).Listen(80)
 	if err != nil {
 		panic(err)
 	}
-	w.net.ResetOnClose(ip)
+	sim.net.ResetOnClose(ip)
 	r.server = &http.Server{Handler: r}
-	go r.server.Serve(listener) // ends with close
+	go func() { _ = r.server.Serve(listener) }() // returns when the receiver is closed
 	return r
 }
 
 func (r *receiver) close() { r.server.Close() }
 
-func (r *receiver) set(m responseMode) {
+func (r *receiver) setMode(m responseMode) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mode = m
@@ -133,43 +134,43 @@ type message struct {
 }
 
 // ServeHTTP handles a notification.
-func (r *receiver) ServeHTTP(resp http.ResponseWriter, q *http.Request) {
-	rec, ok := r.read(q)
+func (r *receiver) ServeHTTP(resp http.ResponseWriter, req *http.Request) {
+	rec, ok := r.read(req)
 	if !ok {
 		return
 	}
 	r.mu.Lock()
 	m := r.mode
-	x := &request{from: rec.from, key: rec.key, id: rec.id, began: time.Now()}
+	inFlight := &request{from: rec.from, key: rec.key, id: rec.id, began: time.Now()}
 	if rec.claim != nil && !rec.degraded {
 		// A degraded notification is never sent under a claim, even if the sender's stale ledger
 		// still shows one.
-		x.token = rec.claim.Token
+		inFlight.token = rec.claim.Token
 	}
-	r.w.checkI9(r, x)
+	r.sim.checkI9(r, inFlight)
 	attempt := rec.from.name + " " + rec.id
 	rec.retry = r.refused[attempt]
 	r.refused[attempt] = rec.retry || m.status != 0
-	r.inFlight[x] = struct{}{}
+	r.inFlight[inFlight] = struct{}{}
 	r.mu.Unlock()
 	defer func() {
 		r.mu.Lock()
-		delete(r.inFlight, x)
+		delete(r.inFlight, inFlight)
 		r.mu.Unlock()
 	}()
 	if m.status != 0 {
-		r.w.logf("%s refuses %s of %s with %d", r.name, rec.id, rec.from.name, m.status)
+		r.sim.logf("%s refuses %s of %s with %d", r.name, rec.id, rec.from.name, m.status)
 		if m.retryAfter > 0 {
 			resp.Header().Set("Retry-After", strconv.Itoa(m.retryAfter))
 		}
 		resp.WriteHeader(m.status)
 		return
 	}
-	if !sleepUnlessCanceled(q, m.before) {
-		r.w.logf("%s: %s of %s was abandoned", r.name, rec.id, rec.from.name)
+	if !sleepUnlessCanceled(req, m.acceptDelay) {
+		r.sim.logf("%s: %s of %s was abandoned", r.name, rec.id, rec.from.name)
 		return
 	}
-	rec.late = m.drop || m.before+m.after > peerTimeout-time.Second
+	rec.late = m.drop || m.acceptDelay+m.responseDelay > peerTimeout-time.Second
 	r.mu.Lock()
 	trap := r.trap
 	r.trap = nil
@@ -178,17 +179,17 @@ func (r *receiver) ServeHTTP(resp http.ResponseWriter, q *http.Request) {
 	r.accept(rec)
 	if trap != nil {
 		trap <- rec.from
-		sleepUnlessCanceled(q, time.Minute)
+		sleepUnlessCanceled(req, time.Minute)
 		return
 	}
 	if m.drop {
 		panic(http.ErrAbortHandler)
 	}
-	sleepUnlessCanceled(q, m.after)
+	sleepUnlessCanceled(req, m.responseDelay)
 }
 
 // sleepUnlessCanceled waits for d. It returns false if the client disconnects first.
-func sleepUnlessCanceled(q *http.Request, d time.Duration) bool {
+func sleepUnlessCanceled(req *http.Request, d time.Duration) bool {
 	if d <= 0 {
 		return true
 	}
@@ -197,26 +198,26 @@ func sleepUnlessCanceled(q *http.Request, d time.Duration) bool {
 	select {
 	case <-t.C:
 		return true
-	case <-q.Context().Done():
+	case <-req.Context().Done():
 		return false
 	}
 }
 
-func (r *receiver) read(q *http.Request) (receipt, bool) {
-	body, err := io.ReadAll(q.Body)
+func (r *receiver) read(req *http.Request) (receipt, bool) {
+	body, err := io.ReadAll(req.Body)
 	if err != nil {
 		return receipt{}, false
 	}
 	var msg message
 	if err := json.Unmarshal(body, &msg); err != nil {
-		r.w.violate("message", "%s: %v in %q", r.name, err, body)
+		r.sim.violate("message", "%s: %v in %q", r.name, err, body)
 		return receipt{}, false
 	}
-	rec := receipt{to: r.name, id: q.Header.Get("Idempotency-Key"), degraded: msg.Degraded, reason: msg.Reason}
-	rec.version, _ = strconv.Atoi(q.Header.Get("X-Version"))
-	host, _, _ := net.SplitHostPort(q.RemoteAddr)
-	for _, m := range r.w.members {
-		if m.ip == host {
+	rec := receipt{to: r.name, id: req.Header.Get("Idempotency-Key"), degraded: msg.Degraded, reason: msg.Reason}
+	rec.version, _ = strconv.Atoi(req.Header.Get("X-Version"))
+	host, _, _ := net.SplitHostPort(req.RemoteAddr)
+	for _, m := range r.sim.members {
+		if m.host.ip == host {
 			rec.from = m
 		}
 	}
@@ -248,22 +249,22 @@ func (r *receiver) accept(rec receipt) {
 	rec.at = time.Now()
 	for _, s := range rec.states {
 		b, known := r.beliefs[s.alert]
-		silenced, again := r.w.checker.wasSilenced(s.alert), b.seq != s.seq
-		if !known || b.firing != s.firing || silenced && again || !r.lastIncludes(rec, s.alert) && (again || silenced) || s.firing && r.omittedWhileDegraded(rec, s.alert) {
+		silenced, seqChanged := r.sim.checker.wasSilenced(s.alert), b.seq != s.seq
+		if !known || b.firing != s.firing || silenced && seqChanged || !r.lastIncludes(rec, s.alert) && (seqChanged || silenced) || s.firing && r.omittedWhileDegraded(rec, s.alert) {
 			rec.novel = true
 		}
-		// A silence hides the end of an alert, also if that end is a timeout.
-		if silenced && s.firing && r.w.refiredSince(s.alert, b.at) {
+		// A silence also hides that an alert timed out, so its next firing notification is new.
+		if silenced && s.firing && r.sim.refiredSince(s.alert, b.at) {
 			rec.novel = true
 		}
-		r.w.checkOrder(r, rec, s, b)
+		r.sim.checkOrder(r, rec, s, b)
 	}
 	for _, s := range rec.states {
 		r.beliefs[s.alert] = belief{s.firing, s.seq, rec.at, rec.from, rec.degraded}
-		r.w.beliefs.set(s.alert, r.beliefs[s.alert])
+		r.sim.beliefs.set(s.alert, r.beliefs[s.alert])
 	}
-	r.w.logf("%s received %s", r.name, rec)
-	r.w.checker.checkReceipt(r, rec)
+	r.sim.logf("%s received %s", r.name, rec)
+	r.sim.checker.checkReceipt(r, rec)
 	r.receipts = append(r.receipts, rec)
 }
 
@@ -279,11 +280,14 @@ func (r *receiver) lastIncludes(rec receipt, alert string) bool {
 }
 
 // omittedWhileDegraded reports whether a degraded notification omitted an alert, and no
-// notification has included it since. A node that is cut off omits alerts that it never got or that
-// timed out there (I17). The receiver then shows the group without the alert, so the next
-// notification with it is not a duplicate. The same holds for the other side of the partition: the
-// alert was last notified without a quorum, and the next notification, from another node, omitted
-// it. The caller must hold r.mu.
+// notification has included it since. A node that is cut off omits alerts that it never received or
+// that timed out on it (I17). The receiver then shows the group without the alert, so the next
+// notification that includes the alert is not a duplicate.
+//
+// It also reports true in the opposite case: the alert was last included in a degraded
+// notification, and the next notification, from another node, omitted it.
+//
+// The caller must hold r.mu.
 func (r *receiver) omittedWhileDegraded(rec receipt, alert string) bool {
 	var leftOutBy *member
 	for _, prev := range slices.Backward(r.receipts) {

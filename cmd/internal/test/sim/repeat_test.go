@@ -25,7 +25,7 @@ func TestRepeats(t *testing.T) {
 			}
 			if a, b, at := firstDifference(first, again); at > 0 {
 				differ++
-				t.Errorf("seed %d with %v: line %d is\n%s\nand was\n%s", seed, flags, at, b, a)
+				t.Errorf("seed %d with %v: line %d of the transcript is\n%s\nwant, as in the first run,\n%s", seed, flags, at, b, a)
 				break
 			}
 		}
@@ -33,8 +33,8 @@ func TestRepeats(t *testing.T) {
 	t.Logf("%d of %d seeds repeat exactly", *simRepeats-differ, *simRepeats)
 }
 
-// firstDifference returns the first line in which two texts differ and its number, which is 0 if
-// they are equal.
+// firstDifference returns the first line in which two texts differ, and its line number. The number
+// is 0 if the texts are equal.
 func firstDifference(a, b string) (lineOfA, lineOfB string, number int) {
 	if a == b {
 		return "", "", 0

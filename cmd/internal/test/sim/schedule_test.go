@@ -17,8 +17,9 @@ type schedule struct {
 	Seed uint64
 	// Nodes is how many nodes the cluster has, 3 to 5.
 	Nodes int
-	// New is set if the machines are initially stopped and have empty disks. Steps start them.
-	New bool
+	// Bootstrap is set if the machines are initially stopped and have empty disks. Steps start
+	// them.
+	Bootstrap bool
 	// Spare is set if the last machine is initially stopped and no other node lists it as a peer.
 	Spare bool
 	Steps []step
@@ -33,8 +34,8 @@ func (s schedule) initialMembers() int {
 }
 
 // has reports whether any step has the given op.
-func (s schedule) has(what op) bool {
-	return slices.ContainsFunc(s.Steps, func(x step) bool { return x.Op == what })
+func (s schedule) has(kind op) bool {
+	return slices.ContainsFunc(s.Steps, func(x step) bool { return x.Op == kind })
 }
 
 // step is one action of a schedule. Its op defines the meaning of the other fields.
@@ -54,7 +55,7 @@ type op string
 const (
 	opFire         op = "fire"          // Alert fires
 	opResolve      op = "resolve"       // Alert resolves
-	opFlap         op = "flap"          // Alert changes twice within N+1 times 300 ms
+	opFlap         op = "flap"          // Alert changes, and changes back after (N+1)*300 ms
 	opSourceOff    op = "source-off"    // the source of Alert stops posting
 	opSourceOn     op = "source-on"     // the source of Alert posts to all nodes again
 	opReach        op = "reach"         // the source of Alert reaches only A (N odd: A and B)
@@ -65,9 +66,9 @@ const (
 	opKillSender   op = "kill-sender"   // Alert changes, and its sender is killed before the response
 	opSplitBrain   op = "split-brain"   // all nodes are isolated; one alert of a group fires only on A, another only on B
 	opIsolate      op = "isolate"       // A is cut off from all other nodes and from all sources, for half a minute
-	opEmergency    op = "emergency"     // A is cut off from all other nodes, and N+1 times 5 s later asked to silence Alert
+	opEmergency    op = "emergency"     // A is cut off from all other nodes, and is asked to silence Alert (N+1)*5 s later
 	opAck          op = "ack"           // Alert fires, and A is asked to acknowledge it after N/2 group_waits
-	opUnack        op = "unack"         // node A is asked to end all acknowledgments
+	opUnack        op = "unack"         // node A is asked to end all acknowledgements
 	opConfig       op = "config"        // node A is given a new configuration
 	opReload       op = "reload"        // node A reloads its unchanged configuration
 	opTransfer     op = "transfer"      // node A is asked to transfer leadership
@@ -77,8 +78,8 @@ const (
 	opPart         op = "part"          // A and B do not reach each other
 	opOneWay       op = "one-way"       // packets from A to B are dropped
 	opAlone        op = "all-alone"     // every node is cut off from every other
-	opFlapLink     op = "flap-link"     // A is cut off and back N+2 times, every 700 ms
-	opBlock        op = "block"         // N even: gossip between A and B is blocked; N odd: everything else is
+	opFlapLink     op = "flap-link"     // A is cut off for 700 ms and reconnected for 700 ms, N+2 times
+	opBlock        op = "block"         // N even: gossip (UDP) between A and B is blocked; N odd: TCP is blocked
 	opLoss         op = "loss"          // (N+1)*15% of the packets between A and B are lost
 	opDelay        op = "delay"         // traffic between A and B is delayed by (N+1)*60 ms each way
 	opUnreach      op = "unreach"       // A does not reach the receivers
@@ -97,26 +98,26 @@ const (
 	opRemove       op = "remove"        // B is asked to remove A from the cluster
 	opAbsent       op = "absent"        // A is cut off (N odd: killed), and misses so much that it needs a snapshot
 	opApply        op = "apply"         // A is asked to apply a new configuration (N odd: an earlier one)
-	opRestore      op = "restore"       // A saves a backup, and B restores it N+1 times 2 s later
+	opRestore      op = "restore"       // A saves a backup, and B restores it (N+1)*2 s later
 	opCrash        op = "crash"         // A is killed
 	opKillAll      op = "kill-all"      // every node is killed
 	opStart        op = "start"         // A is started, if it was killed
 	opStop         op = "stop"          // A is shut down gracefully
 	opWipe         op = "wipe"          // A is killed and loses its data directory, at most once per run
-	opClock        op = "clock"         // A's clock is set: N=0 right, 1 an hour ahead, 2 an hour behind, 3 two minutes ahead
+	opClock        op = "clock"         // A's clock is set: N=0 correct, 1 an hour ahead, 2 an hour behind, 3 two minutes ahead
 	opRefuse       op = "answer-500"    // the receivers respond with 500
 	opBusy         op = "answer-429"    // the receivers respond with 429 and a Retry-After of N+1 seconds
 	opNoResponse   op = "no-answer"     // the receivers accept notifications and close the connection without a response
 	opSlow         op = "slow"          // the receivers wait N+1 seconds before they accept a notification
 	opLate         op = "late"          // the receivers accept at once and respond after (N+1)*3 seconds
 	opReceiversOK  op = "answer-ok"     // all receiver faults end
-	opBootstrap    op = "bootstrap"     // not a step: selects a New schedule
+	opBootstrap    op = "bootstrap"     // not a step: selects a schedule with Bootstrap set
 	opBootstrapCut op = "bootstrap-cut" // like opBootstrap, with the faults of drawCutBootstrap
 	opPromised     op = "promised"      // wait up to 15 s until a node has promised to join a bootstrap
 )
 
-// faults are the ops from which a schedule picks a few. Runs with few kinds of faults reach states
-// that runs with all kinds rarely do.
+// faults are the ops from which a schedule picks a few. A run with few kinds of faults reaches
+// states that a mix of all kinds rarely reaches.
 var faults = []op{
 	opFlap, opSourceOff, opReach, opSilence, opSilenceRace, opConfigRace, opConfig, opReload, opTransfer, opCut, opCutLeader, opSplit, opPart, opOneWay, opAlone, opFlapLink,
 	opBootstrap, opBlock, opLoss, opDelay, opUnreach, opPause, opCrash, opKillAll, opStop, opWipe, opClock, opRefuse, opBusy, opNoResponse, opSlow, opLate,
@@ -124,8 +125,8 @@ var faults = []op{
 	opKillSender, opSplitBrain, opIsolate, opEmergency, opAck, opBootstrapCut,
 }
 
-// undo maps a fault to the op that ends it. A schedule that picks the fault also gets that op.
-var undo = map[op]op{
+// repairs maps a fault to the op that ends it. A schedule that picks the fault also gets that op.
+var repairs = map[op]op{
 	opSourceOff: opSourceOn, opReach: opSourceOn, opSilence: opUnsilence, opSilenceRace: opUnsilence, opCut: opHeal, opCutLeader: opHeal, opSplit: opHeal, opPart: opHeal, opOneWay: opHeal,
 	opAlone: opHeal, opBlock: opHeal, opLoss: opHeal, opDelay: opHeal, opUnreach: opHeal, opCrash: opStart, opKillSender: opStart, opSplitBrain: opHeal, opIsolate: opHeal, opEmergency: opHeal, opAck: opUnack,
 	opKillAll: opStart, opStop: opStart, opWipe: opStart, opRefuse: opReceiversOK, opBusy: opReceiversOK, opNoResponse: opReceiversOK, opSlow: opReceiversOK, opLate: opReceiversOK,
@@ -146,14 +147,14 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 			first = drawCutBootstrap
 		}
 		if f == opBootstrap || f == opBootstrapCut {
-			s.New, f = true, opCrash
+			s.Bootstrap, f = true, opCrash
 		}
 		menu = append(menu, f, f)
-		if u, ok := undo[f]; ok {
+		if u, ok := repairs[f]; ok {
 			menu = append(menu, u)
 		}
 	}
-	if s.New {
+	if s.Bootstrap {
 		s.Steps = first(t, s.Nodes)
 	} else if slices.Contains(menu, opJoin) {
 		s.Nodes, s.Spare = min(s.Nodes+1, 5), true
@@ -171,7 +172,9 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 // drawBootstrap draws the first steps for machines with empty disks. An alert fires from the first
 // second, some machines start late, and some are killed during the bootstrap.
 func drawBootstrap(t *rapid.T, nodes int) []step {
-	after := func(of []int) time.Duration { return time.Duration(of[draw(t, len(of))]) * time.Millisecond }
+	after := func(choices []int) time.Duration {
+		return time.Duration(choices[draw(t, len(choices))]) * time.Millisecond
+	}
 	steps := []step{{Op: opFire, Alert: draw(t, len(alertNames))}}
 	first, late := draw(t, nodes), draw(t, 3) // late is the number of nodes that start late
 	for i := range nodes - late {
@@ -209,16 +212,17 @@ func drawCutBootstrap(t *rapid.T, nodes int) []step {
 		step{After: bootstrapTime + joinTime, Op: opResolve})
 }
 
-// killDelays are the milliseconds from the first promise until a node is killed. They cover a
-// bootstrap message by message (see bootstrapLatency).
+// killDelays are the possible milliseconds from the first promise until a node is killed. They are
+// spaced so that the kill can fall between any two messages of a bootstrap (see bootstrapLatency).
 var killDelays = []int{0, 0, 20, 40, 60, 80, 100, 120, 140, 160, 180, 200, 250, 300, 400, 500, 700, 1000}
 
 // downtimes are the milliseconds for which an initial member is down. Its peers wait up to ten
 // seconds for it, and keep a promise for twenty.
 var downtimes = []int{0, 60, 1000, 3000, 7000, 12000, 25000, 60000}
 
-// draw returns a roughly uniform number in [0, n). Rapid's own integers favor small values, but the
-// first element of these lists is no simpler than the others.
+// draw returns a roughly uniform number in [0, n). It avoids the integer generators of package
+// rapid, which favor small values, because the numbers index lists in which no element is
+// preferred.
 func draw(t *rapid.T, n int) int {
 	v := 0
 	for limit := 1; limit < 4*n; limit *= 2 {
@@ -235,7 +239,7 @@ var stepDelays = []int{0, 10, 60, 300, 700, 1000, 1500, 2100, 3000, 4200, 5000, 
 
 func (s schedule) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d nodes, seed %#x, new: %v, spare: %v\n", s.Nodes, s.Seed, s.New, s.Spare)
+	fmt.Fprintf(&b, "%d nodes, seed %#x, new: %v, spare: %v\n", s.Nodes, s.Seed, s.Bootstrap, s.Spare)
 	at := time.Duration(0)
 	for _, x := range s.Steps {
 		at += x.After
@@ -251,7 +255,7 @@ func (x step) String() string {
 // GoString formats the schedule as a Go literal.
 func (s schedule) GoString() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "schedule{Seed: %#x, Nodes: %d, New: %v, Spare: %v, Steps: []step{\n", s.Seed, s.Nodes, s.New, s.Spare)
+	fmt.Fprintf(&b, "schedule{Seed: %#x, Nodes: %d, New: %v, Spare: %v, Steps: []step{\n", s.Seed, s.Nodes, s.Bootstrap, s.Spare)
 	for _, x := range s.Steps {
 		fmt.Fprintf(&b, "\t{%d * time.Millisecond, %q, %d, %d, %d, %d},\n", x.After.Milliseconds(), x.Op, x.A, x.B, x.Alert, x.N)
 	}
@@ -298,9 +302,9 @@ func TestEveryFaultIsDrawn(t *testing.T) {
 			drawn[x.Op] = true
 		}
 	}
-	for what := range new(simulation).actions() {
-		if !drawn[what] {
-			t.Errorf("no schedule has %q", what)
+	for kind := range new(simulation).actions() {
+		if !drawn[kind] {
+			t.Errorf("no schedule has %q", kind)
 		}
 	}
 }

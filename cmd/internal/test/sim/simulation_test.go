@@ -40,13 +40,14 @@ type simulation struct {
 	verbose  bool
 	log      transcript
 
-	zero      time.Time
+	startTime time.Time
 	net       *clustertest.Network
 	members   []*member
 	receivers []*receiver
 	alerts    []*source
-	// dying tracks killed processes, and tasks tracks goroutines started by steps. timers tracks
-	// goroutines that end timed faults; unlike tasks, a node's goroutine may start one.
+	// dying tracks the processes that were killed and are still shutting down. tasks tracks the
+	// goroutines that steps start. timers tracks the goroutines that end timed faults; it is
+	// separate from tasks because a node's own goroutine may add to it.
 	dying, tasks, timers sync.WaitGroup
 	quit                 chan struct{}
 	beliefs              beliefs
@@ -61,23 +62,24 @@ type simulation struct {
 }
 
 // draw returns a number in [0, n), determined by the seed.
-func (w *simulation) draw(n int) int {
-	w.drawMu.Lock()
-	defer w.drawMu.Unlock()
-	return w.rng.IntN(n)
+func (sim *simulation) draw(n int) int {
+	sim.drawMu.Lock()
+	defer sim.drawMu.Unlock()
+	return sim.rng.IntN(n)
 }
 
-// countFault logs and counts a fault that took effect, which its step alone does not guarantee.
-func (w *simulation) countFault(what, format string, args ...any) {
-	w.logf(format, args...)
-	w.drawMu.Lock()
-	defer w.drawMu.Unlock()
-	w.counts[what]++
+// countFault logs and counts a fault that took effect. Performing a step does not guarantee that
+// its fault has any effect.
+func (sim *simulation) countFault(kind, format string, args ...any) {
+	sim.logf(format, args...)
+	sim.drawMu.Lock()
+	defer sim.drawMu.Unlock()
+	sim.counts[kind]++
 }
 
 // violation is a failed check.
 type violation struct {
-	// Rule is the number of an invariant, or a keyword.
+	// Rule is the number of an invariant, such as "I5", or a keyword for other checks.
 	Rule string
 	At   time.Duration
 	Text string
@@ -85,16 +87,16 @@ type violation struct {
 
 func (v violation) String() string { return fmt.Sprintf("%s at %v: %s", v.Rule, v.At, v.Text) }
 
-func (w *simulation) logf(format string, args ...any) {
-	fmt.Fprintf(&w.log, "%9.3f  %s\n", time.Since(w.zero).Seconds(), fmt.Sprintf(format, args...))
+func (sim *simulation) logf(format string, args ...any) {
+	fmt.Fprintf(&sim.log, "%9.3f  %s\n", time.Since(sim.startTime).Seconds(), fmt.Sprintf(format, args...))
 }
 
-func (w *simulation) violate(rule, format string, args ...any) {
-	v := violation{rule, time.Since(w.zero), fmt.Sprintf(format, args...)}
-	w.logf("VIOLATION %s: %s", v.Rule, v.Text)
-	w.checker.violationsMu.Lock()
-	defer w.checker.violationsMu.Unlock()
-	w.checker.violations = append(w.checker.violations, v)
+func (sim *simulation) violate(rule, format string, args ...any) {
+	v := violation{rule, time.Since(sim.startTime), fmt.Sprintf(format, args...)}
+	sim.logf("VIOLATION %s: %s", v.Rule, v.Text)
+	sim.checker.violationsMu.Lock()
+	defer sim.checker.violationsMu.Unlock()
+	sim.checker.violations = append(sim.checker.violations, v)
 }
 
 // disksDir is the directory that holds the machines' disks.
@@ -113,85 +115,85 @@ func run(t *testing.T, s schedule, verbose bool) (out outcome) {
 	if err := os.RemoveAll(disksDir); err != nil {
 		t.Fatal(err)
 	}
-	w := &simulation{schedule: s, dir: disksDir, verbose: verbose, bootstraps: make(map[model.ClusterID]bool)}
-	w.rng, w.counts = rand.New(rand.NewPCG(s.Seed, 0)), make(map[string]int)
+	sim := &simulation{schedule: s, dir: disksDir, verbose: verbose, bootstraps: make(map[model.ClusterID]bool)}
+	sim.rng, sim.counts = rand.New(rand.NewPCG(s.Seed, 0)), make(map[string]int)
 	cryptotest.SetGlobalRandom(t, s.Seed)
 	seedRuntime(s.Seed | 1)
 	defer seedRuntime(0)
 	func() {
-		defer w.reportLeaks()
+		defer sim.reportLeaks()
 		synctest.Test(t, func(t *testing.T) {
-			w.t = t
-			w.play()
+			sim.t = t
+			sim.play()
 		})
 	}()
-	return outcome{w.checker.violations, w.log.String(), w.counts}
+	return outcome{sim.checker.violations, sim.log.String(), sim.counts}
 }
 
 // reportLeaks turns synctest's panic about leaked goroutines into a violation (I18).
-func (w *simulation) reportLeaks() {
-	what := recover()
-	if what == nil {
+func (sim *simulation) reportLeaks() {
+	panicValue := recover()
+	if panicValue == nil {
 		return
 	}
 	text := stacks()
 	for _, g := range strings.Split(text, "\n\n") {
 		if strings.Contains(g, "synctest bubble") {
-			v := violation{"I18", time.Since(w.zero), fmt.Sprintf("%v: %s", what, g)}
-			w.checker.violations = append(w.checker.violations, v)
-			fmt.Fprintf(&w.log, "VIOLATION %s\n", v)
+			v := violation{"I18", time.Since(sim.startTime), fmt.Sprintf("%v: %s", panicValue, g)}
+			sim.checker.violations = append(sim.checker.violations, v)
+			fmt.Fprintf(&sim.log, "VIOLATION %s\n", v)
 			return
 		}
 	}
 }
 
-func (w *simulation) play() {
-	w.zero = time.Now()
-	w.net = clustertest.New(w.schedule.Seed)
-	w.quit = make(chan struct{})
-	w.checker.init(w)
-	w.receivers = []*receiver{w.newReceiver("team", "10.0.0.100"), w.newReceiver("other", "10.0.0.101")}
-	for i := range w.schedule.Nodes {
-		m := w.newMember(i)
-		w.members = append(w.members, m)
+func (sim *simulation) play() {
+	sim.startTime = time.Now()
+	sim.net = clustertest.New(sim.schedule.Seed)
+	sim.quit = make(chan struct{})
+	sim.checker.init(sim)
+	sim.receivers = []*receiver{sim.newReceiver("team", "10.0.0.100"), sim.newReceiver("other", "10.0.0.101")}
+	for i := range sim.schedule.Nodes {
+		m := sim.newMember(i)
+		sim.members = append(sim.members, m)
 		m.writeConfig(1)
 	}
-	if w.schedule.New {
-		w.checker.addFault(faultDown, w.members...)
-		w.addLatency()
+	if sim.schedule.Bootstrap {
+		sim.checker.addFault(faultDown, sim.members...)
+		sim.addLatency()
 	} else {
-		w.formCluster()
+		sim.formCluster()
 	}
 	for i, name := range alertNames {
-		w.alerts = append(w.alerts, w.newSource(i, name))
+		sim.alerts = append(sim.alerts, sim.newSource(i, name))
 	}
 	var background sync.WaitGroup
-	for _, a := range w.alerts {
+	for _, a := range sim.alerts {
 		background.Go(a.run)
 	}
-	background.Go(w.watchdog)
-	for _, x := range w.schedule.Steps {
+	background.Go(sim.watchdog)
+	for _, x := range sim.schedule.Steps {
 		time.Sleep(x.After)
-		w.perform(x)
+		sim.perform(x)
 	}
-	w.endFaults()
-	close(w.quit)
+	sim.endFaults()
+	close(sim.quit)
 	background.Wait()
-	w.checkEnd()
-	w.shutdown()
+	sim.checkEnd()
+	sim.shutdown()
 }
 
 // formCluster starts the initial members and waits until they form a cluster.
-func (w *simulation) formCluster() {
-	w.checker.addFault(faultDown, w.members[w.schedule.initialMembers():]...)
-	for _, m := range w.members[:w.schedule.initialMembers()] {
-		w.net.Name(m.name, m.ip)
+func (sim *simulation) formCluster() {
+	sim.checker.addFault(faultDown, sim.members[sim.schedule.initialMembers():]...)
+	for _, m := range sim.members[:sim.schedule.initialMembers()] {
+		sim.net.Name(m.name, m.host.ip)
 		m.start()
 	}
-	if !w.await(time.Minute, w.ready) {
-		w.violate("form", "the nodes did not form a cluster within a minute")
+	if !sim.await(time.Minute, sim.ready) {
+		sim.violate("form", "the nodes did not form a cluster within a minute")
 	}
-	w.logf("the cluster is formed")
+	sim.logf("the cluster is formed")
 }
 
 // bootstrapLatency is the network delay during a bootstrap, so that a node can be killed between
@@ -199,16 +201,16 @@ func (w *simulation) formCluster() {
 const bootstrapLatency = 20 * time.Millisecond
 
 // addLatency delays all messages between nodes until the network is healed.
-func (w *simulation) addLatency() {
-	for i, a := range w.members {
-		for _, b := range w.members[:i] {
-			w.net.Delay(a.ip, b.ip, bootstrapLatency)
+func (sim *simulation) addLatency() {
+	for i, a := range sim.members {
+		for _, b := range sim.members[:i] {
+			sim.net.Delay(a.host.ip, b.host.ip, bootstrapLatency)
 		}
 	}
 }
 
-func (w *simulation) ready() bool {
-	for _, m := range w.members[:w.schedule.initialMembers()] {
+func (sim *simulation) ready() bool {
+	for _, m := range sim.members[:sim.schedule.initialMembers()] {
 		node, _ := m.runningNode()
 		if node == nil {
 			return false
@@ -225,9 +227,9 @@ func (w *simulation) ready() bool {
 	return true
 }
 
-// await polls holds every 100 ms, and reports whether it became true within limit.
-func (w *simulation) await(limit time.Duration, holds func() bool) bool {
-	for end := time.Now().Add(limit); !holds(); time.Sleep(100 * time.Millisecond) {
+// await polls condition every 100 ms, and reports whether it became true within limit.
+func (sim *simulation) await(limit time.Duration, condition func() bool) bool {
+	for end := time.Now().Add(limit); !condition(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
 			return false
 		}
@@ -236,44 +238,44 @@ func (w *simulation) await(limit time.Duration, holds func() bool) bool {
 }
 
 // endFaults ends all faults and gives the nodes time to finish their work.
-func (w *simulation) endFaults() {
-	for _, m := range w.members {
-		if p := m.current(); p != nil {
+func (sim *simulation) endFaults() {
+	for _, m := range sim.members {
+		if p := m.currentProcess(); p != nil {
 			p.cancelStall()
 		}
 	}
-	w.perform(step{Op: opDiskOK}) // first, because a task may wait for a disk
-	w.tasks.Wait()
-	w.timers.Wait()
-	w.perform(step{Op: opHeal})
-	w.perform(step{Op: opReceiversOK})
-	for i := range w.members {
-		w.perform(step{Op: opStart, A: i})
+	sim.perform(step{Op: opDiskOK}) // first, because a task may wait for a disk
+	sim.tasks.Wait()
+	sim.timers.Wait()
+	sim.perform(step{Op: opHeal})
+	sim.perform(step{Op: opReceiversOK})
+	for i := range sim.members {
+		sim.perform(step{Op: opStart, A: i})
 	}
-	for i := range w.alerts {
-		w.alerts[i].reachAll()
-		w.alerts[i].setOn(true)
+	for i := range sim.alerts {
+		sim.alerts[i].reachAll()
+		sim.alerts[i].setPosting(true)
 	}
-	for _, m := range w.members {
-		w.finishRemoval(m)
+	for _, m := range sim.members {
+		sim.finishRemoval(m)
 	}
-	w.logf("calm")
-	w.checker.markDisturbed()
-	w.drain()
+	sim.logf("all faults have ended")
+	sim.checker.markDisturbed()
+	sim.drain()
 }
 
 // drain waits for drainTimeout, or until the nodes have been idle for a while. One run in sixteen
 // always waits for the full time, to catch late activity.
-func (w *simulation) drain() {
+func (sim *simulation) drain() {
 	const pollInterval = 500 * time.Millisecond
 	idle := time.Duration(0)
 	for waited := time.Duration(0); waited < drainTimeout; waited += pollInterval {
 		time.Sleep(pollInterval)
 		idle += pollInterval
-		if !w.receiversUpToDate() || w.unconverged() != "" {
+		if !sim.receiversUpToDate() || sim.convergenceProblem() != "" {
 			idle = 0
 		}
-		if idle >= idleTime && w.schedule.Seed%16 != 0 {
+		if idle >= idleTime && sim.schedule.Seed%16 != 0 {
 			return
 		}
 	}
@@ -281,22 +283,22 @@ func (w *simulation) drain() {
 
 // shutdown stops everything. The bubble ends only when no goroutine is left, which reveals leaks
 // (I18).
-func (w *simulation) shutdown() {
-	var all sync.WaitGroup
-	for _, m := range w.members {
+func (sim *simulation) shutdown() {
+	var shutdowns sync.WaitGroup
+	for _, m := range sim.members {
 		node := m.detachNode()
 		if node == nil {
 			continue
 		}
-		all.Go(func() {
+		shutdowns.Go(func() {
 			if err := node.Close(context.Background()); err != nil {
-				w.violate("I18", "%s failed to shut down: %v", m.name, err)
+				sim.violate("I18", "%s failed to shut down: %v", m.name, err)
 			}
 		})
 	}
-	all.Wait()
-	w.dying.Wait()
-	for _, r := range w.receivers {
+	shutdowns.Wait()
+	sim.dying.Wait()
+	for _, r := range sim.receivers {
 		r.close()
 	}
 	clustertest.Drain()
@@ -328,9 +330,9 @@ func (m *member) writeConfig(v int) {
 }
 
 // leader returns the leader, or nil if there is none.
-func (w *simulation) leader() *member {
-	for _, m := range w.members {
-		if node, up := m.up(); up && node.Cluster().Status().Node.State == model.StateLeader {
+func (sim *simulation) leader() *member {
+	for _, m := range sim.members {
+		if node, up := m.upNode(); up && node.Cluster().Status().Node.State == model.StateLeader {
 			return m
 		}
 	}

@@ -25,42 +25,43 @@ import (
 // multiSite is a run with several clusters, one Prometheus and one receiver. A single goroutine
 // drives it.
 type multiSite struct {
-	t      *testing.T
-	seed   uint64
-	rng    *rand.Rand
-	zero   time.Time
-	net    *clustertest.Network
-	sink   *testkit.Sink
-	sites  []*site
-	rules  []*rule
-	posted time.Time
-	dying  sync.WaitGroup
+	t          *testing.T
+	seed       uint64
+	rng        *rand.Rand
+	startTime  time.Time
+	net        *clustertest.Network
+	sink       *testkit.Sink
+	sites      []*site
+	rules      []*alertRule
+	lastPostAt time.Time
+	dying      sync.WaitGroup
 	// everySecond, if set, is called once per simulated second.
 	everySecond func()
 }
 
 // site is a cluster.
 type site struct {
-	*multiSite
+	sim       *multiSite
 	name, dir string
 	machines  []*machine
 	// noAlerts is set if Prometheus does not post to the site.
 	noAlerts bool
 	// apiBlocked is set if the site's API drops requests from other clusters.
 	apiBlocked atomic.Bool
-	// skew is how far its clocks are ahead.
+	// skew is how far the site's clocks are ahead.
 	skew time.Duration
 }
 
+// machine is one machine of a site, across restarts.
 type machine struct {
-	*site
-	host
+	site *site
+	host host
 	node *app.Node // nil while it is down
 	web  *http.Server
 }
 
-// rule is the state of an alert in Prometheus.
-type rule struct {
+// alertRule is an alerting rule in Prometheus, with the state of its one alert.
+type alertRule struct {
 	name, region   string
 	fires          bool
 	began, changed time.Time
@@ -76,8 +77,8 @@ receivers:
   - {name: snitch, webhook_configs: *hook}
 `, groupWait, groupInterval, sinkIP)
 
-// eachSeed runs a tenth of -sim.runs seeds, because these runs are long.
-func eachSeed(t *testing.T, play func(*multiSite)) {
+// forEachSeed calls play for a tenth of the -sim.runs seeds, because these runs are long.
+func forEachSeed(t *testing.T, play func(*multiSite)) {
 	first, runs := *simFirst, uint64(max(1, *simRuns/10))
 	if *simSeed != 0 {
 		first, runs = *simSeed, 1
@@ -90,82 +91,84 @@ func eachSeed(t *testing.T, play func(*multiSite)) {
 func runMultiSite(t *testing.T, seed uint64, play func(*multiSite)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := &multiSite{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), zero: time.Now(), net: clustertest.New(seed)}
-		l, err := g.net.Host(sinkIP).Listen(80)
-		g.must(err)
-		g.net.ResetOnClose(sinkIP)
-		g.sink = testkit.NewSinkOn("team", l)
-		defer g.close()
-		play(g)
+		sim := &multiSite{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), startTime: time.Now(), net: clustertest.New(seed)}
+		l, err := sim.net.Host(sinkIP).Listen(80)
+		sim.must(err)
+		sim.net.ResetOnClose(sinkIP)
+		sim.sink = testkit.NewSinkOn("team", l)
+		defer sim.close()
+		play(sim)
 	})
 }
 
-func (g *multiSite) close() {
-	for _, s := range g.sites {
+func (sim *multiSite) close() {
+	for _, s := range sim.sites {
 		s.killAll()
 	}
-	g.dying.Wait()
-	g.sink.Close()
+	sim.dying.Wait()
+	sim.sink.Close()
 	clustertest.Drain()
-	for _, s := range g.sites {
-		g.must(os.RemoveAll(s.dir))
+	for _, s := range sim.sites {
+		sim.must(os.RemoveAll(s.dir))
 	}
 }
 
-func (g *multiSite) must(err error) {
-	g.t.Helper()
+func (sim *multiSite) must(err error) {
+	sim.t.Helper()
 	if err != nil {
-		g.t.Fatal(err)
+		sim.t.Fatal(err)
 	}
 }
 
-func (g *multiSite) logf(format string, args ...any) {
-	g.t.Helper()
-	g.t.Logf("%8.3f  %s", time.Since(g.zero).Seconds(), fmt.Sprintf(format, args...))
+func (sim *multiSite) logf(format string, args ...any) {
+	sim.t.Helper()
+	sim.t.Logf("%8.3f  %s", time.Since(sim.startTime).Seconds(), fmt.Sprintf(format, args...))
 }
 
-func (g *multiSite) violate(format string, args ...any) {
-	g.t.Helper()
-	g.logf("VIOLATION "+format, args...)
-	for _, a := range g.sink.Accepted() {
-		g.t.Logf("%8.3f  %s sent %v", a.At.Sub(g.zero).Seconds(), a.Message.ExternalURL, a.Message)
+func (sim *multiSite) violate(format string, args ...any) {
+	sim.t.Helper()
+	sim.logf("VIOLATION "+format, args...)
+	for _, a := range sim.sink.Accepted() {
+		sim.t.Logf("%8.3f  %s sent %v", a.At.Sub(sim.startTime).Seconds(), a.Message.ExternalURL, a.Message)
 	}
-	g.t.FailNow()
+	sim.t.FailNow()
 }
 
 // advance lets time pass while Prometheus resends its alerts.
-func (g *multiSite) advance(d time.Duration) {
+func (sim *multiSite) advance(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		time.Sleep(min(d, time.Second))
-		if time.Since(g.posted) >= resendInterval {
-			g.post()
+		if time.Since(sim.lastPostAt) >= resendInterval {
+			sim.post()
 		}
-		if g.everySecond != nil {
-			g.everySecond()
+		if sim.everySecond != nil {
+			sim.everySecond()
 		}
 	}
 }
 
-// upTo returns a random duration below d.
-func (g *multiSite) upTo(d time.Duration) time.Duration { return time.Duration(g.rng.Int64N(int64(d))) }
+// randomDuration returns a random duration below d.
+func (sim *multiSite) randomDuration(d time.Duration) time.Duration {
+	return time.Duration(sim.rng.Int64N(int64(d)))
+}
 
-func oneOf[T any](g *multiSite, of []T) T { return of[g.rng.IntN(len(of))] }
+func oneOf[T any](sim *multiSite, choices []T) T { return choices[sim.rng.IntN(len(choices))] }
 
-// flip toggles an alert between firing and resolved.
-func (g *multiSite) flip(r *rule) {
+// toggle toggles an alert between firing and resolved.
+func (sim *multiSite) toggle(r *alertRule) {
 	time.Sleep(time.Millisecond) // give each change a distinct time
 	if r.fires, r.changed = !r.fires, time.Now(); r.fires {
 		r.began = r.changed
 	}
-	g.logf("%s fires: %v", r.name, r.fires)
-	g.post()
+	sim.logf("%s fires: %v", r.name, r.fires)
+	sim.post()
 }
 
-func (g *multiSite) post() {
-	g.posted = time.Now()
-	for _, s := range g.sites {
+func (sim *multiSite) post() {
+	sim.lastPostAt = time.Now()
+	for _, s := range sim.sites {
 		alerts := []testkit.APIAlert{}
-		for _, r := range g.rules {
+		for _, r := range sim.rules {
 			ends := r.changed
 			if r.fires {
 				ends = time.Now().Add(4 * time.Minute)
@@ -182,25 +185,25 @@ func (g *multiSite) post() {
 	}
 }
 
-func (g *multiSite) newSite(name string, size int) *site {
+func (sim *multiSite) newSite(name string, size int) *site {
 	dir, err := os.MkdirTemp(tmpfsDir(), "site")
-	g.must(err)
-	s := &site{multiSite: g, name: name, dir: dir}
-	g.sites = append(g.sites, s)
+	sim.must(err)
+	s := &site{sim: sim, name: name, dir: dir}
+	sim.sites = append(sim.sites, s)
 	for i := range size {
-		ip := fmt.Sprintf("10.%d.0.%d", len(g.sites), i+1)
-		s.machines = append(s.machines, &machine{site: s, host: host{network: g.net, ip: ip, root: filepath.Join(dir, ip)}})
+		ip := fmt.Sprintf("10.%d.0.%d", len(sim.sites), i+1)
+		s.machines = append(s.machines, &machine{site: s, host: host{network: sim.net, ip: ip, root: filepath.Join(dir, ip)}})
 	}
 	return s
 }
 
-func (s *site) write(file, text string) {
-	s.must(os.WriteFile(filepath.Join(s.dir, file), []byte(text), 0o600))
+func (s *site) writeFile(file, text string) {
+	s.sim.must(os.WriteFile(filepath.Join(s.dir, file), []byte(text), 0o600))
 }
 
 func (s *site) ips() (all []string) {
 	for _, m := range s.machines {
-		all = append(all, m.ip)
+		all = append(all, m.host.ip)
 	}
 	return all
 }
@@ -225,9 +228,9 @@ func (s *site) startAll() {
 		q := m.node.Cluster().Peers.Quorum()
 		return !q.Held || q.Voters < len(s.machines) || m.node.Machine().View().Config() == nil
 	}
-	for began := time.Now(); slices.ContainsFunc(s.machines, unready); s.advance(time.Second) {
+	for began := time.Now(); slices.ContainsFunc(s.machines, unready); s.sim.advance(time.Second) {
 		if time.Since(began) > time.Minute {
-			s.violate("%s has no quorum after a minute", s.name)
+			s.sim.violate("%s has no quorum after a minute", s.name)
 		}
 	}
 }
@@ -238,69 +241,69 @@ func (s *site) killAll() {
 	}
 }
 
-// cutTo drops all packets from the site to the given addresses.
-func (s *site) cutTo(ips ...string) {
+// dropPacketsTo drops all packets from the site to the given addresses.
+func (s *site) dropPacketsTo(ips ...string) {
 	for _, from := range s.ips() {
 		for _, to := range ips {
-			s.net.Cut(from, to)
+			s.sim.net.Cut(from, to)
 		}
 	}
 }
 
-// silence silences an alertname for a day, and returns the ID.
+// silence silences the alerts with the given name for a day, and returns the silence's ID.
 func (m *machine) silence(name string) string {
-	var made struct{ SilenceID string }
-	m.call("POST", "/api/v2/silences", testkit.NewSilence("alertname", name, 24*time.Hour), &made)
-	return made.SilenceID
+	var created struct{ SilenceID string }
+	m.call("POST", "/api/v2/silences", testkit.NewSilence("alertname", name, 24*time.Hour), &created)
+	return created.SilenceID
 }
 
 func (m *machine) start() {
 	s := app.DefaultSettings()
-	s.ConfigFile, s.Web.ExternalURL, s.Cluster.PeerName = filepath.Join(m.dir, "alertmanager.yml"), "http://"+m.name, m.ip
-	for _, ip := range m.ips() {
-		if len(m.machines) > 1 {
+	s.ConfigFile, s.Web.ExternalURL, s.Cluster.PeerName = filepath.Join(m.site.dir, "alertmanager.yml"), "http://"+m.site.name, m.host.ip
+	for _, ip := range m.site.ips() {
+		if len(m.site.machines) > 1 {
 			s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprint(ip, ":", clusterPort))
 		}
 	}
-	o := app.Options{Settings: s, Now: func() time.Time { return m.now().Add(m.skew) }}
+	o := app.Options{Settings: s, Now: func() time.Time { return m.host.now().Add(m.site.skew) }}
 	if *simLog {
-		o.Logger = slog.New(slog.NewTextHandler(m.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", m.ip)
+		o.Logger = slog.New(slog.NewTextHandler(m.site.sim.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", m.host.ip)
 	}
-	node, err := m.open(o)
-	m.must(err)
-	l, err := m.net.Host(m.ip).Listen(9093)
-	m.must(err)
+	node, err := m.host.open(o)
+	m.site.sim.must(err)
+	l, err := m.site.sim.net.Host(m.host.ip).Listen(9093)
+	m.site.sim.must(err)
 	web := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if m.apiBlocked.Load() {
+		if m.site.apiBlocked.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		node.Handler().ServeHTTP(w, r)
 	})}
 	m.node, m.web = node, web
-	m.dying.Go(func() { _ = web.Serve(l) }) // until it is killed
+	m.site.sim.dying.Go(func() { _ = web.Serve(l) }) // returns when the machine is killed
 }
 
 func (m *machine) kill() {
 	synctest.Wait()
-	m.crash(m.node, &m.dying)
+	m.host.crash(m.node, &m.site.sim.dying)
 	_ = m.web.Close()
 	m.node = nil
 }
 
 // call sends a request from localhost, which must succeed. out may be nil.
 func (m *machine) call(method, path string, in, out any) {
-	m.t.Helper()
+	m.site.sim.t.Helper()
 	body, err := json.Marshal(in)
-	m.must(err)
+	m.site.sim.must(err)
 	r := httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(string(body)))
 	r.RemoteAddr = "127.0.0.1:1"
 	r.Header.Set("Content-Type", "application/json")
 	w := httptest.NewRecorder()
 	if m.node.Handler().ServeHTTP(w, r); w.Code/100 != 2 {
-		m.violate("%s %s at %s: %d %s", method, path, m.ip, w.Code, w.Body)
+		m.site.sim.violate("%s %s at %s: %d %s", method, path, m.host.ip, w.Code, w.Body)
 	}
 	if out != nil {
-		m.must(json.Unmarshal(w.Body.Bytes(), out))
+		m.site.sim.must(json.Unmarshal(w.Body.Bytes(), out))
 	}
 }
 
@@ -308,59 +311,59 @@ func (m *machine) call(method, path string, in, out any) {
 const gateTime = 30 * time.Second
 
 // newHomeSite configures a three-node cluster whose receivers all notify the sink.
-func newHomeSite(g *multiSite, tocsin string) *site {
-	s := g.newSite("home", 3)
-	s.write("alertmanager.yml", fmt.Sprintf(`route: {receiver: team, group_by: [alertname, heartbeat], group_wait: %s, group_interval: %s, repeat_interval: 12h}
+func newHomeSite(sim *multiSite, tocsinYAML string) *site {
+	s := sim.newSite("home", 3)
+	s.writeFile("alertmanager.yml", fmt.Sprintf(`route: {receiver: team, group_by: [alertname, heartbeat], group_wait: %s, group_interval: %s, repeat_interval: 12h}
 receivers: [{name: team, webhook_configs: &sink [{url: "http://%s:80/"}]}, {name: other, webhook_configs: *sink}]
 `, groupWait, groupInterval, sinkIP))
-	s.write("tocsin.yml", tocsin)
+	s.writeFile("tocsin.yml", tocsinYAML)
 	return s
 }
 
 // injectFault injects a random fault into the cluster, and reports whether all running nodes still
 // have a quorum.
 func (s *site) injectFault() (quorum bool) {
-	i := s.rng.IntN(len(s.machines))
+	i := s.sim.rng.IntN(len(s.machines))
 	m, others := s.machines[i], []*machine{s.machines[(i+1)%3], s.machines[(i+2)%3]}
-	switch s.rng.IntN(6) {
+	switch s.sim.rng.IntN(6) {
 	case 0:
-		s.logf("kill %s", m.ip)
+		s.sim.logf("kill %s", m.host.ip)
 		m.kill()
 		return true
 	case 1:
-		s.logf("the clock of %s is an hour wrong", m.ip)
-		m.clockOffset.Store(int64(oneOf(s.multiSite, []time.Duration{-time.Hour, time.Hour})))
+		s.sim.logf("the clock of %s is off by an hour", m.host.ip)
+		m.host.clockOffset.Store(int64(oneOf(s.sim, []time.Duration{-time.Hour, time.Hour})))
 		return true
 	case 2:
-		s.logf("kill all but %s", m.ip)
+		s.sim.logf("kill all but %s", m.host.ip)
 		others[0].kill()
 		others[1].kill()
 	case 3:
-		s.logf("kill all")
+		s.sim.logf("kill all")
 		s.killAll()
 	case 4:
-		s.logf("isolate every node")
-		s.cutTo(s.ips()...)
+		s.sim.logf("isolate every node")
+		s.dropPacketsTo(s.ips()...)
 	case 5:
-		s.logf("%s is cut off", m.ip)
-		s.net.Split([]string{m.ip}, []string{others[0].ip, others[1].ip})
+		s.sim.logf("%s is cut off", m.host.ip)
+		s.sim.net.Split([]string{m.host.ip}, []string{others[0].host.ip, others[1].host.ip})
 	}
 	return false
 }
 
 func (s *site) heal() {
-	s.logf("heal")
-	s.net.Heal()
+	s.sim.logf("heal")
+	s.sim.net.Heal()
 	for _, m := range s.machines {
-		m.clockOffset.Store(0)
+		m.host.clockOffset.Store(0)
 	}
 	s.startAll()
-	s.advance(2 * groupInterval)
+	s.sim.advance(2 * groupInterval)
 }
 
 // received returns a receiver's notifications with the given alertname and status.
-func (g *multiSite) received(receiver, name, status string) (all []testkit.Arrival) {
-	for _, a := range g.sink.Accepted() {
+func (sim *multiSite) received(receiver, name, status string) (all []testkit.Arrival) {
+	for _, a := range sim.sink.Accepted() {
 		if m := a.Message; m.Receiver == receiver && m.Status == status && m.GroupLabels["alertname"] == name {
 			all = append(all, a)
 		}
@@ -369,10 +372,10 @@ func (g *multiSite) received(receiver, name, status string) (all []testkit.Arriv
 }
 
 // awaitNotification advances time until a receiver has a matching notification.
-func (g *multiSite) awaitNotification(rule string, limit time.Duration, receiver, name, status string) {
-	for began := time.Now(); len(g.received(receiver, name, status)) == 0; g.advance(time.Second) {
+func (sim *multiSite) awaitNotification(rule string, limit time.Duration, receiver, name, status string) {
+	for began := time.Now(); len(sim.received(receiver, name, status)) == 0; sim.advance(time.Second) {
 		if time.Since(began) > limit {
-			g.violate("%s: %s was not notified within %v that %s is %s", rule, receiver, limit, name, status)
+			sim.violate("%s: %s was not notified within %v that %s is %s", rule, receiver, limit, name, status)
 		}
 	}
 }

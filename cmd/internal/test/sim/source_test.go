@@ -20,31 +20,34 @@ var groupOf = map[string]string{"a": "1", "b": "1", "c": "2", "d": "3"}
 
 // source holds the true state of an alert and resends it to the nodes, as Prometheus does.
 type source struct {
-	w    *simulation
-	i    int
-	name string
-	hash model.AlertHash
-	kick chan struct{}
+	sim     *simulation
+	index   int
+	name    string
+	hash    model.AlertHash
+	postNow chan struct{}
 
 	mu     sync.Mutex // guards the rest
 	firing bool
 	// seq numbers the states of the alert.
-	seq           int
-	starts, ended time.Time
-	// changed is when the state last changed.
-	changed time.Time
-	on      bool
-	reach   map[int]bool
-	// since holds the start of uninterrupted posting to each node.
-	since map[int]time.Time
-	// until is when the last posted firing state expires.
-	until time.Time
-	// lapsed is when the alert last timed out on all nodes before it was posted as firing again.
-	lapsed time.Time
+	seq               int
+	startsAt, endedAt time.Time
+	// changedAt is when the state last changed.
+	changedAt time.Time
+	// posting is false while the source is switched off.
+	posting bool
+	// reachable holds the indexes of the nodes that the source can reach. Nil means all nodes.
+	reachable map[int]bool
+	// postingSince holds the start of uninterrupted posting to each node.
+	postingSince map[int]time.Time
+	// expiresAt is when the last posted firing state expires.
+	expiresAt time.Time
+	// timedOutAt is when the alert last timed out on all nodes before it was posted as firing
+	// again.
+	timedOutAt time.Time
 }
 
-func (w *simulation) newSource(i int, name string) *source {
-	s := &source{w: w, i: i, name: name, kick: make(chan struct{}, 1), on: true, since: make(map[int]time.Time)}
+func (sim *simulation) newSource(i int, name string) *source {
+	s := &source{sim: sim, index: i, name: name, postNow: make(chan struct{}, 1), posting: true, postingSince: make(map[int]time.Time)}
 	s.hash = alert.NewLabels(map[string]string{"alertname": name, "g": groupOf[name]}).Hash()
 	s.reachAll()
 	return s
@@ -55,65 +58,65 @@ func (s *source) run() {
 	defer t.Stop()
 	for {
 		select {
-		case <-s.w.quit:
+		case <-s.sim.quit:
 			return
 		case <-t.C:
-		case <-s.kick:
+		case <-s.postNow:
 		}
 		s.postAll()
 	}
 }
 
-func (s *source) poke() {
+func (s *source) requestPost() {
 	select {
-	case s.kick <- struct{}{}:
+	case s.postNow <- struct{}{}:
 	default:
 	}
 }
 
-// set changes the alert's true state.
-func (s *source) set(firing bool) {
+// setFiring changes the alert's true state.
+func (s *source) setFiring(firing bool) {
 	s.mu.Lock()
 	if s.firing != firing {
-		s.firing, s.changed = firing, time.Now()
+		s.firing, s.changedAt = firing, time.Now()
 		s.seq++
 		if firing {
-			s.starts = s.changed
+			s.startsAt = s.changedAt
 		} else {
-			s.ended = s.changed
+			s.endedAt = s.changedAt
 		}
 	}
 	s.mu.Unlock()
-	s.w.logf("%s fires: %v #%d", s.name, firing, s.seq)
-	s.poke()
+	s.sim.logf("%s fires: %v #%d", s.name, firing, s.seq)
+	s.requestPost()
 }
 
-func (s *source) setOn(on bool) {
+func (s *source) setPosting(on bool) {
 	s.mu.Lock()
-	s.on = on
+	s.posting = on
 	s.mu.Unlock()
-	s.poke()
+	s.requestPost()
 }
 
 func (s *source) reachAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.reach = nil
+	s.reachable = nil
 }
 
 func (s *source) reachOnly(nodes ...int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.reach = make(map[int]bool)
+	s.reachable = make(map[int]bool)
 	for _, n := range nodes {
-		s.reach[n] = true
+		s.reachable[n] = true
 	}
 }
 
 // postAll posts the alert to all reachable nodes.
 func (s *source) postAll() {
 	s.mu.Lock()
-	seq, on, firing, starts, ended := s.seq, s.on, s.firing, s.starts, s.ended
+	seq, on, firing, starts, ended := s.seq, s.posting, s.firing, s.startsAt, s.endedAt
 	s.mu.Unlock()
 	now := time.Now()
 	if seq == 0 {
@@ -125,25 +128,25 @@ func (s *source) postAll() {
 	}
 	body := fmt.Sprintf(`[{"labels":{"alertname":%q,"g":%q},"annotations":{"seq":"%d"},"startsAt":%q,"endsAt":%q}]`,
 		s.name, groupOf[s.name], seq, starts.Format(time.RFC3339Nano), ends.Format(time.RFC3339Nano))
-	for _, m := range s.w.members {
-		node, up := m.up()
+	for _, m := range s.sim.members {
+		node, up := m.upNode()
 		_, started := m.runningNode()
-		reached := on && up && s.reaches(m.i)
+		reached := on && up && s.reaches(m.index)
 		s.mu.Lock()
 		if !reached {
-			delete(s.since, m.i)
-		} else if s.since[m.i].Before(started) {
-			s.since[m.i] = now
+			delete(s.postingSince, m.index)
+		} else if s.postingSince[m.index].Before(started) {
+			s.postingSince[m.index] = now
 		}
 		if reached && firing {
-			if now.After(s.until) {
-				s.lapsed = s.until
+			if now.After(s.expiresAt) {
+				s.timedOutAt = s.expiresAt
 			}
-			s.until = ends
+			s.expiresAt = ends
 		}
 		s.mu.Unlock()
 		if reached {
-			m.current().run(func() { s.post(m, node, body) })
+			m.currentProcess().run(func() { s.post(m, node, body) })
 		}
 	}
 }
@@ -151,7 +154,7 @@ func (s *source) postAll() {
 func (s *source) reaches(i int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.reach == nil || s.reach[i]
+	return s.reachable == nil || s.reachable[i]
 }
 
 // post posts the alert to a node. Ingestion must never block.
@@ -159,35 +162,36 @@ func (s *source) post(m *member, node *app.Node, body string) {
 	began := time.Now()
 	resp := callAPI(node, http.MethodPost, "/api/v2/alerts", body)
 	if resp.Code != http.StatusOK {
-		s.w.violate("post", "%s responded with %d to alerts: %s", m.name, resp.Code, resp.Body)
+		s.sim.violate("post", "%s responded with %d to alerts: %s", m.name, resp.Code, resp.Body)
 	}
 	if took := time.Since(began); took > 50*time.Millisecond {
-		s.w.violate("post", "%s took %v for alerts", m.name, took)
+		s.sim.violate("post", "%s took %v for alerts", m.name, took)
 	}
 }
 
-// truth is a snapshot of a source's state.
-type truth struct {
-	firing  bool
-	seq     int
-	changed time.Time
-	on      bool
-	until   time.Time
+// sourceState is a snapshot of the true state of an alert.
+type sourceState struct {
+	firing    bool
+	seq       int
+	changedAt time.Time
+	posting   bool
+	expiresAt time.Time
 }
 
-func (s *source) truth() truth {
+func (s *source) state() sourceState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return truth{s.firing, s.seq, s.changed, s.on, s.until}
+	return sourceState{s.firing, s.seq, s.changedAt, s.posting, s.expiresAt}
 }
 
-// refiredSince reports whether an alert timed out on all nodes after since, and was then posted as
-// firing again. The nodes see a new occurrence, although the source's sequence number is unchanged.
-func (w *simulation) refiredSince(alert string, since time.Time) bool {
-	return slices.ContainsFunc(w.alerts, func(s *source) bool {
+// refiredSince reports whether an alert timed out on all nodes after the time since, and was then
+// posted as firing again. The nodes see a new occurrence, although the source's sequence number is
+// unchanged.
+func (sim *simulation) refiredSince(alert string, since time.Time) bool {
+	return slices.ContainsFunc(sim.alerts, func(s *source) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.name == alert && s.lapsed.After(since)
+		return s.name == alert && s.timedOutAt.After(since)
 	})
 }
 
@@ -196,13 +200,13 @@ func (w *simulation) refiredSince(alert string, since time.Time) bool {
 func (s *source) postedSince(m *member) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.since[m.i]
+	return s.postingSince[m.index]
 }
 
 // fires reports whether the alert is firing as far as the nodes can know. If the source is off, the
 // alert fires until its last post expires.
-func (t truth) fires() bool {
-	return t.firing && (t.on || time.Now().Before(t.until))
+func (t sourceState) fires() bool {
+	return t.firing && (t.posting || time.Now().Before(t.expiresAt))
 }
 
 func (s *source) receiver() string {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// stallTimes are how long a stall lasts: less than an election timeout, about one, several, and more
-// than the lease of a claim or the timeout of the disk watchdog.
+// stallTimes are the possible lengths of a stall: less than an election timeout, about one election
+// timeout, several of them, and longer than a claim's lease or the disk watchdog's timeout.
 var stallTimes = []time.Duration{300 * time.Millisecond, 1500 * time.Millisecond, 5 * time.Second, 12 * time.Second}
 
 // wakeTime is the longest that a goroutine waits for a processor after its process was suspended.
@@ -22,47 +22,47 @@ const wakeTime = 300 * time.Millisecond
 // Each line gets one chance, so a line that runs once per proposal is as likely as one in a busy
 // loop.
 type stall struct {
-	// length is the duration of the pending stall, or 0 if there is none. Until the deadline, it
-	// hits each line with probability 1/odds. If whole is set, it suspends the process instead of
-	// one goroutine.
-	length   time.Duration
-	whole    bool
-	odds     int
-	deadline time.Time
-	// stacks and lines record the places that have had their chance.
+	// length is the duration of the pending stall, or 0 if there is none. Until the deadline, the
+	// stall hits each line with probability 1/odds. If wholeProcess is set, it suspends the process
+	// instead of one goroutine.
+	length       time.Duration
+	wholeProcess bool
+	odds         int
+	deadline     time.Time
+	// stacks and lines record the call stacks and source lines that have had their chance.
 	stacks map[callers]bool
 	lines  map[string]bool
-	// suspended is when the process resumes.
-	suspended time.Time
+	// suspendedUntil is when a suspended process resumes.
+	suspendedUntil time.Time
 }
 
 type callers [48]uintptr
 
 // doStall arms a stall on A or the leader, and gives the cluster some work.
-func (w *simulation) doStall(x step, a, b *member, s *source) {
-	if l := w.leader(); l != nil && w.draw(2) == 0 {
+func (sim *simulation) doStall(x step, a, b *member, s *source) {
+	if l := sim.leader(); l != nil && sim.draw(2) == 0 {
 		a = l
 	}
-	p := a.faultyProcess()
+	p := a.processForFaults()
 	if p == nil {
 		return
 	}
 	p.mu.Lock()
 	p.stall = stall{
-		length: stallTimes[x.N], whole: x.Op == opSuspend, odds: 32 << w.draw(3), deadline: time.Now().Add(groupInterval + groupWait),
-		stacks: make(map[callers]bool), lines: make(map[string]bool), suspended: p.stall.suspended,
+		length: stallTimes[x.N], wholeProcess: x.Op == opSuspend, odds: 32 << sim.draw(3), deadline: time.Now().Add(groupInterval + groupWait),
+		stacks: make(map[callers]bool), lines: make(map[string]bool), suspendedUntil: p.stall.suspendedUntil,
 	}
-	p.hooks.point = p.atPoint
+	p.hooks.maybeStall = p.maybeStall
 	p.mu.Unlock()
-	switch w.draw(8) {
+	switch sim.draw(8) {
 	case 0, 1, 2:
-		w.writeEntries(a, 1)
+		sim.writeEntries(a, 1)
 	case 3:
-		w.writeEntries(b, 1)
+		sim.writeEntries(b, 1)
 	case 4:
-		w.doTransfer(x, b, nil, nil)
+		sim.doTransfer(x, b, nil, nil)
 	default:
-		s.set(!s.truth().firing)
+		s.setFiring(!s.state().firing)
 	}
 }
 
@@ -73,8 +73,8 @@ func (p *process) cancelStall() {
 	p.stall.length = 0
 }
 
-// atPoint implements hooks.point.
-func (p *process) atPoint() {
+// maybeStall implements hooks.maybeStall.
+func (p *process) maybeStall() {
 	var stack callers
 	runtime.Callers(2, stack[:])
 	if d := p.stallAt(stack); d > 0 {
@@ -82,22 +82,22 @@ func (p *process) atPoint() {
 	}
 }
 
-// stallAt returns how long the goroutine with that stack stalls.
+// stallAt returns how long the goroutine with the given stack must stall, or 0 if it continues.
 func (p *process) stallAt(stack callers) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s, w, now := &p.stall, p.m.w, time.Now()
-	untilAwake := func() time.Duration { return s.suspended.Sub(now) + time.Duration(w.draw(int(wakeTime))) }
+	s, sim, now := &p.stall, p.member.sim, time.Now()
+	untilAwake := func() time.Duration { return s.suspendedUntil.Sub(now) + time.Duration(sim.draw(int(wakeTime))) }
 	switch {
 	case p.hasEnded():
 		return 0
-	case now.Before(s.suspended):
+	case now.Before(s.suspendedUntil):
 		if lineOf(stack) == "" {
 			return 0
 		}
 		return untilAwake()
 	case s.length == 0 || now.After(s.deadline):
-		p.hooks.point = nil
+		p.hooks.maybeStall = nil
 		return 0
 	case s.stacks[stack]:
 		return 0
@@ -108,49 +108,50 @@ func (p *process) stallAt(stack callers) time.Duration {
 		return 0
 	}
 	s.lines[line] = true
-	if w.draw(s.odds) != 0 {
+	if sim.draw(s.odds) != 0 {
 		return 0
 	}
 	d := s.length
 	s.length = 0
-	w.checker.markDisturbed()
-	if !s.whole {
-		w.countFault("stall", "%s stalls for %v in %s", p.m.name, d, line)
-		w.addTimedFault(faultStall, d, p.m)
+	sim.checker.markDisturbed()
+	if !s.wholeProcess {
+		sim.countFault("stall", "%s stalls for %v in %s", p.member.name, d, line)
+		sim.addTimedFault(faultStall, d, p.member)
 		return d
 	}
-	w.countFault("suspend", "%s is suspended for %v in %s", p.m.name, d, line)
-	s.suspended = now.Add(d)
-	w.pause(p.m, d)
-	w.addTimedFault(faultStall, d+wakeTime, p.m)
+	sim.countFault("suspend", "%s is suspended for %v in %s", p.member.name, d, line)
+	s.suspendedUntil = now.Add(d)
+	sim.pause(p.member, d)
+	sim.addTimedFault(faultStall, d+wakeTime, p.member)
 	return untilAwake()
 }
 
 // Prefixes of function names.
 var (
-	// Goroutines stall in stallable code, including while it calls primitives.
+	// A goroutine can stall in stallable code, and in the primitives that such code calls.
 	stallable  = []string{"tocsin/", "github.com/hashicorp/raft", "github.com/hashicorp/memberlist"}
 	primitives = []string{"runtime.", "internal/sync.", "sync.", "time.", "context.", "tocsin/cluster/clustertest."}
-	// Nothing stalls below these callers. The checker and the sources are not part of a node, and
-	// logging must not change a run.
-	bystanders = []string{"log/slog.", harness + "(*checker).", harness + "(*source)."}
+	// A goroutine never stalls with one of these functions on its stack, because the checker and
+	// the sources are not part of a node, and logging must not change a run.
+	neverStalled = []string{"log/slog.", simPackage + "(*checker).", simPackage + "(*source)."}
 )
 
-const harness = "tocsin/cmd/internal/test/sim_test."
+const simPackage = "tocsin/cmd/internal/test/sim_test."
 
-// lineOf returns the line at which a goroutine with that stack would stall, or "" if it must not.
+// lineOf returns the source line at which a goroutine with the given stack would stall, or "" if it
+// must not stall.
 func lineOf(stack callers) (line string) {
-	in := func(f runtime.Frame, prefixes ...string) bool {
+	matches := func(f runtime.Frame, prefixes ...string) bool {
 		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(f.Function, p) })
 	}
 	frames := runtime.CallersFrames(slices.DeleteFunc(stack[:], func(pc uintptr) bool { return pc == 0 }))
 	for more := true; more; {
 		var f runtime.Frame
 		switch f, more = frames.Next(); {
-		case in(f, bystanders...):
+		case matches(f, neverStalled...):
 			return ""
-		case line != "" || in(f, primitives...):
-		case in(f, stallable...) && !in(f, harness):
+		case line != "" || matches(f, primitives...):
+		case matches(f, stallable...) && !matches(f, simPackage):
 			line = fmt.Sprintf("%s:%d", path.Base(f.Function), f.Line)
 		default:
 			return ""
@@ -159,28 +160,28 @@ func lineOf(stack callers) (line string) {
 	return line
 }
 
-// lateTimes are how long a late connection delivers nothing.
+// lateTimes are the possible durations for which a late connection delivers nothing.
 var lateTimes = []time.Duration{700 * time.Millisecond, 2 * time.Second, 5 * time.Second, 12 * time.Second}
 
 // doLateConn delays one connection from A to B, starting at one of their next writes. All other
 // connections between them overtake it.
-func (w *simulation) doLateConn(x step, a, b *member, _ *source) {
+func (sim *simulation) doLateConn(x step, a, b *member, _ *source) {
 	if a == b {
-		b = w.members[(a.i+1)%len(w.members)]
+		b = sim.members[(a.index+1)%len(sim.members)]
 	}
 	d := lateTimes[x.N]
-	release := w.net.HoldStream(a.ip, b.ip, w.draw(8))
-	w.addTimedFault(faultLateConn, d, a, b)
-	w.tasks.Go(func() {
+	release := sim.net.HoldStream(a.host.ip, b.host.ip, sim.draw(8))
+	sim.addTimedFault(faultLateConn, d, a, b)
+	sim.tasks.Go(func() {
 		time.Sleep(d)
 		if release() {
-			w.countFault("late connection", "a connection from %s to %s was late", a.name, b.name)
+			sim.countFault("late connection", "a connection from %s to %s was late", a.name, b.name)
 		}
 	})
-	switch w.draw(4) {
+	switch sim.draw(4) {
 	case 0:
-		w.writeEntries(a, 1)
+		sim.writeEntries(a, 1)
 	case 1:
-		w.doTransfer(x, b, nil, nil)
+		sim.doTransfer(x, b, nil, nil)
 	}
 }

@@ -14,7 +14,8 @@ var exact = []patch{
 	{"go/runtime/rand.go", "var readRandomFailed bool\n", simSource + "var readRandomFailed bool\n"},
 	// Start the timers of a select in poll order rather than address order.
 	{"go/runtime/select.go", "\n		if c.timer != nil {\n			blockTimerChan(c)\n		}\n	}\n", "	}\n	for _, casei := range pollorder {\n		if c := scases[casei].c; c.timer != nil {\n			blockTimerChan(c)\n		}\n	}\n"},
-	// A mutex enters starvation mode after a millisecond of real time.
+	// Freeze the clock of mutexes, which would otherwise enter starvation mode after a millisecond
+	// of real time.
 	{"go/runtime/sema.go", "func internal_sync_nanotime() int64 {\n	return nanotime()\n", "func internal_sync_nanotime() int64 {\n	return 1\n"},
 	{"go/runtime/proc.go", "const haveSysmon = GOARCH != \"wasm\"", "const haveSysmon = false"},
 	// Cancel child contexts in creation order, rather than in the order of a map keyed by address.

@@ -19,13 +19,13 @@ func main() {
 	flag.Parse()
 	if *list {
 		for _, m := range mutants {
-			fmt.Println(m.name, m.menu, m.nodes, mustViolate[m.name])
+			fmt.Println(m.name, m.faults, m.nodes, mustViolate[m.name])
 		}
 		return
 	}
-	o := options{out: *out, runtime: slices.Concat(exact, hooks), tags: "exact", race: *race}
+	o := options{out: *out, runtimePatches: slices.Concat(exact, hooks), tags: "exact", race: *race}
 	if *trace {
-		o.runtime, o.tags = append(o.runtime, steps...), "exact,steps"
+		o.runtimePatches, o.tags = append(o.runtimePatches, steps...), "exact,steps"
 	}
 	if *name != "" {
 		m, ok := findMutant(*name)
@@ -33,7 +33,7 @@ func main() {
 			fmt.Fprintf(os.Stderr, "there is no mutant %q; -list prints their names\n", *name)
 			os.Exit(1)
 		}
-		o.product = m.patches
+		o.productPatches = m.patches
 	}
 	if err := build(o, os.Stderr); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -44,12 +44,12 @@ func main() {
 // options describes the binary to build.
 type options struct {
 	out string
-	// runtime holds the patches to Go's source, and tags the build tags that rely on them.
-	runtime []patch
-	tags    string
-	// product holds the patches to Tocsin's source.
-	product []patch
-	race    bool
+	// runtimePatches change Go's source, and tags are the build tags that rely on these patches.
+	runtimePatches []patch
+	tags           string
+	// productPatches change Tocsin's source.
+	productPatches []patch
+	race           bool
 }
 
 // build writes the test binary. If the patches to Go's source do not apply, it prints a warning to
@@ -64,9 +64,9 @@ func build(o options, stderr io.Writer) error {
 		fmt.Fprintf(stderr, "warning: the simulation's patches do not fit %s: %v\n"+
 			"Seeds will run without exact replay, stalls, disk faults and mutants. To get these back, update exact.go and hooks.go in cmd/internal/test/sim/build.\n",
 			runtime.Version(), err)
-		o.runtime, o.tags = nil, ""
+		o.runtimePatches, o.tags = nil, ""
 	}
-	overlay, err := writeOverlay(dir, slices.Concat(o.runtime, o.product))
+	overlay, err := writeOverlay(dir, slices.Concat(o.runtimePatches, o.productPatches))
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func build(o options, stderr io.Writer) error {
 
 // checkRuntime returns an error unless the patches to Go's source apply and compile.
 func (o options) checkRuntime(dir string) error {
-	overlay, err := writeOverlay(dir, o.runtime)
+	overlay, err := writeOverlay(dir, o.runtimePatches)
 	if err != nil {
 		return err
 	}

@@ -2,11 +2,11 @@ package main
 
 // mutant is a deliberate bug that the simulation must catch.
 //
-// menu lists the faults that expose it, which takes far fewer seeds than drawing from all faults.
-// nodes is the cluster size that it needs.
+// faults lists the faults that expose the bug. Injecting only these finds it in far fewer seeds
+// than drawing from all faults. nodes is the cluster size that the bug needs.
 type mutant struct {
 	name    string
-	menu    string
+	faults  string
 	nodes   int
 	patches []patch
 }

@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// patch replaces old with new. old must occur exactly once in the file.
+// patch replaces oldText with newText. oldText must occur exactly once in the file.
 type patch struct {
 	// file is relative to the module root, or to GOROOT/src if it starts with "go/".
-	file     string
-	old, new string
+	file             string
+	oldText, newText string
 }
 
 // writeOverlay writes patched copies of the files to dir, and returns the path of the overlay file
@@ -36,10 +36,10 @@ func writeOverlay(dir string, patches []patch) (string, error) {
 			}
 			texts[path] = string(b)
 		}
-		if n := strings.Count(texts[path], c.old); n != 1 {
-			return "", fmt.Errorf("%s has %d occurrences of %q, want 1: update the patch", path, n, c.old)
+		if n := strings.Count(texts[path], c.oldText); n != 1 {
+			return "", fmt.Errorf("%s has %d occurrences of %q, want 1: update the patch", path, n, c.oldText)
 		}
-		texts[path] = strings.Replace(texts[path], c.old, c.new, 1)
+		texts[path] = strings.Replace(texts[path], c.oldText, c.newText, 1)
 	}
 	replace := make(map[string]string)
 	for path, text := range texts {
