@@ -12,10 +12,10 @@ import (
 	"tocsin/cluster"
 )
 
-// hashicorp/raft 1.7.3 reads a follower's ID without its lock at the end of a request
-// (updateLastAppended), and rewrites the same ID when only the address changes
-// (startStopReplication). A request is usually in flight when a node moves. The race is harmless
-// but fails the test, so make test runs this file without the race detector.
+// hashicorp/raft 1.7.3 has a data race when a follower's address changes: updateLastAppended reads
+// the follower's ID without a lock at the end of a request, while startStopReplication writes the
+// same ID again. A request is usually in flight when a node moves. The race is harmless but would
+// fail these tests, so `make test` runs this file without the race detector.
 
 // moveFollower restarts a follower on another machine with the same data directory, and waits until
 // the cluster has its new address.
@@ -30,7 +30,7 @@ func (h *harness) moveFollower(nodes []*node, more ...option) {
 	again := h.start(7, append(more, peers(1, 2, 3))...)
 	<-again.Ready()
 	if again.ID() != id {
-		h.Fatalf("the node that moved is %s, want %s", again.ID(), id)
+		h.Fatalf("ID after the move = %s, want %s", again.ID(), id)
 	}
 	watcher := except(nodes, moved)[0]
 	h.until(5*time.Second, "the new address in the configuration", func() bool {

@@ -26,7 +26,8 @@ func withProof(p enroll.Proof) option {
 	}
 }
 
-// guarded configures a node whose configuration is worth stealing but has no usable secret.
+// withUnusableSecret configures a node whose configuration has a credential, but none that can
+// identify a node.
 var guarded = withProof(enroll.Proof{Sensitive: true})
 
 func withPasswords(text string) option {
@@ -38,64 +39,65 @@ func withPasswords(text string) option {
 func (h *harness) assertExcluded(n *node, members ...*node) {
 	h.Helper()
 	if s := n.Status(); s.Node.State != model.StateWaiting || s.Cluster.ID != "" || n.machine.View().Index() != 0 {
-		h.Errorf("node %d is %s in cluster %q, with state %d: %s", n.i, s.Node.State, s.Cluster.ID, n.machine.View().Index(), s.Node.Waiting)
+		h.Errorf("node %d is %s in cluster %q at index %d (waiting for %q); want it waiting, without a cluster or a state", n.i, s.Node.State, s.Cluster.ID, n.machine.View().Index(), s.Node.Waiting)
 	}
 	for _, m := range members {
 		for _, p := range m.Peers.ListPeers() {
 			if p.ID == n.ID() {
-				h.Errorf("node %d has node %d among its peers: %+v", m.i, n.i, p)
+				h.Errorf("node %d has node %d among its peers (%+v), want it absent", m.i, n.i, p)
 			}
 		}
 	}
 }
 
-// Expected outcomes, as shown in the status of a refused node.
+// The expected outcomes of a join. Each refusal is a part of the reason in the refused node's
+// status.
 const (
 	joins   = ""
 	secrets = "too few of the secrets"
 	admit   = "has not been admitted"
-	// unsure means that the node is admitted but does not trust the cluster.
+	// distrustsCluster means that the node is admitted but does not trust the cluster.
 	unsure = "is it in the right cluster?"
 )
 
-// This covers the table in enroll.Proof, for a cluster whose nodes list each other as peers. Both
-// the refused node and the member report the reason.
+// This test covers the table in enroll.Proof, for a cluster whose nodes list each other as peers.
+// Both the refused node and the member must report the reason for a refusal.
 func TestAdmissionByConfiguration(t *testing.T) {
 	for name, c := range map[string]struct {
 		cluster, newcomer option
-		at                int // node 1 lists machine 3 as a peer, but not machine 4
-		why               string
+		machine           int // node 1 lists machine 3 as a peer, but not machine 4
+		outcome           string
 	}{
 		"two secrets, both known":             {withSecrets("a", "b"), withSecrets("a", "b"), 4, joins},
 		"three secrets, two known":            {withSecrets("a", "b", "c"), withSecrets("a", "b", "x"), 4, joins},
 		"three secrets, one known":            {withSecrets("a", "b", "c"), withSecrets("a", "x", "y"), 4, secrets},
 		"two secrets, one known":              {withSecrets("a", "b"), withSecrets("a", "x"), 4, secrets},
-		"a few more than the cluster has":     {withSecrets("a", "b"), withSecrets("a", "b", "c"), 4, joins},
-		"many guesses":                        {withSecrets("a", "b"), withSecrets("a", "1", "2", "3", "4", "5", "6", "7"), 4, secrets},
-		"no secret at all":                    {withSecrets("a", "b"), secure, 4, secrets},
-		"the only secret, from elsewhere":     {withSecrets("a"), withSecrets("a"), 4, admit},
-		"the only secret, at a known address": {withSecrets("a"), withSecrets("a"), 3, joins},
-		"a known address without the secret":  {withSecrets("a"), withSecrets("x"), 3, secrets},
-		"the same passwords":                  {withPasswords("summer"), withPasswords("summer"), 3, joins},
-		"the same passwords, elsewhere":       {withPasswords("summer"), withPasswords("summer"), 4, admit},
-		"other passwords":                     {withPasswords("summer"), withPasswords("winter"), 3, secrets},
-		"passwords, and none":                 {withPasswords("summer"), secure, 3, secrets},
-		"none, and passwords":                 {secure, withPasswords("summer"), 3, unsure},
-		"something to steal, no proof":        {guarded, guarded, 3, admit},
-		"nothing to steal, from elsewhere":    {secure, secure, 4, admit},
-		"nothing to steal, a known address":   {secure, secure, 3, joins},
+		"two secrets, both known, one extra":  {withSecrets("a", "b"), withSecrets("a", "b", "c"), 4, joins},
+		"two secrets, one known, many extra":  {withSecrets("a", "b"), withSecrets("a", "1", "2", "3", "4", "5", "6", "7"), 4, secrets},
+		"two secrets, none known":             {withSecrets("a", "b"), secure, 4, secrets},
+		"one secret, known, unlisted address": {withSecrets("a"), withSecrets("a"), 4, admit},
+		"one secret, known, listed address":   {withSecrets("a"), withSecrets("a"), 3, joins},
+		"one secret, unknown, listed address": {withSecrets("a"), withSecrets("x"), 3, secrets},
+		"same passwords, listed address":      {withPasswords("summer"), withPasswords("summer"), 3, joins},
+		"same passwords, unlisted address":    {withPasswords("summer"), withPasswords("summer"), 4, admit},
+		"different passwords":                 {withPasswords("summer"), withPasswords("winter"), 3, secrets},
+		"only the cluster has passwords":      {withPasswords("summer"), secure, 3, secrets},
+		"only the newcomer has passwords":     {secure, withPasswords("summer"), 3, unsure},
+		"only an unusable secret":             {guarded, guarded, 3, admit},
+		"no secrets, unlisted address":        {secure, secure, 4, admit},
+		"no secrets, listed address":          {secure, secure, 3, joins},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(h *harness) {
 				nodes := []*node{h.start(1, c.cluster, peers(1, 2, 3), expect(1))}
 				<-nodes[0].Ready()
-				n := h.start(c.at, c.newcomer, peers(1, 2, 3))
-				if c.why == joins {
-					h.until(10*time.Second, "it joins", func() bool { return n.isReady() })
+				n := h.start(c.machine, c.newcomer, peers(1, 2, 3))
+				if c.outcome == joins {
+					h.until(10*time.Second, "the node joins", func() bool { return n.isReady() })
 				} else {
 					time.Sleep(20 * time.Second)
 					h.assertExcluded(n, nodes...)
-					h.assertRefusalReported(n, nodes[0], c.why)
+					h.assertRefusalReported(n, nodes[0], c.outcome)
 				}
 				stopAll(append(nodes, n)...)
 			})
@@ -108,14 +110,14 @@ func (h *harness) assertRefusalReported(n, member *node, why string) {
 	h.Helper()
 	s := n.Status()
 	if !strings.Contains(s.Node.Waiting, why) {
-		h.Errorf("it waits for %q, want %q", s.Node.Waiting, why)
+		h.Errorf("Waiting = %q, want it to contain %q", s.Node.Waiting, why)
 	}
 	if why == unsure {
 		return
 	}
 	refused := member.Status().RefusedNodes
 	if len(refused) != 1 || refused[0].Address != n.RaftAddress() || !strings.Contains(refused[0].Reason, why) || refused[0].Next != s.Node.Next || s.Node.Next == "" {
-		h.Errorf("the member reports %+v, and the node itself %q", refused, s.Node.Next)
+		h.Errorf("the member reports the refusals %+v, want one with the reason %q and the node's own advice %q", refused, why, s.Node.Next)
 	}
 }
 
@@ -129,11 +131,11 @@ func TestOpenPeriod(t *testing.T) {
 			h.Error("a cluster bootstrapped without peers has no open period")
 		}
 		b, c := h.start(2, secure, peers(1)), h.start(3, secure, peers(1, 2))
-		h.until(10*time.Second, "all are ready", func() bool { return b.isReady() && c.isReady() })
+		h.until(10*time.Second, "all nodes are ready", func() bool { return b.isReady() && c.isReady() })
 		if p := a.CA.JoinPolicy(); len(p.Unproven) != 2 || !a.CA.JoinPolicy().OpenUntil.IsZero() {
-			h.Errorf("with three members: %+v, open until %v", p, a.CA.JoinPolicy().OpenUntil)
+			h.Errorf("with three members: policy = %+v, open until %v; want two unproven nodes and no open period", p, a.CA.JoinPolicy().OpenUntil)
 		}
-		if err := a.remove(c.ID()); err != nil { // it stays closed with two
+		if err := a.remove(c.ID()); err != nil { // the open period must not resume with two members
 			h.Fatal(err)
 		}
 		d := h.start(4, secure, peers(1, 2))
@@ -142,14 +144,14 @@ func TestOpenPeriod(t *testing.T) {
 		if _, err := a.Members.Admit(context.Background(), operator, d.RaftAddress()); err != nil {
 			h.Fatal(err)
 		}
-		h.until(5*time.Second, "it joins when it is admitted", d.isReady)
+		h.until(5*time.Second, "the admitted node joins", d.isReady)
 		stopAll(a, b, c, d)
 	})
 	bubble(t, func(h *harness) {
 		a := h.start(1, secure)
 		<-a.Ready()
 		b, c := h.start(2, secure, peers(1)), h.start(3, secure, peers(1))
-		h.until(10*time.Second, "all are ready", func() bool { return b.isReady() && c.isReady() })
+		h.until(10*time.Second, "all nodes are ready", func() bool { return b.isReady() && c.isReady() })
 		inDoubt := func(want ...*node) {
 			h.Helper()
 			var ids []model.NodeID
@@ -162,7 +164,7 @@ func TestOpenPeriod(t *testing.T) {
 				}
 			}
 			if len(want) == 0 && len(ids) > 0 {
-				h.Errorf("unproven nodes are %v", ids)
+				h.Errorf("unproven nodes are %v, want none", ids)
 			}
 		}
 		inDoubt(b, c)
@@ -171,12 +173,12 @@ func TestOpenPeriod(t *testing.T) {
 		}
 		inDoubt(c)
 		if _, err := a.Members.Admit(context.Background(), operator, "nobody"); !errors.Is(err, members.ErrAdmitAddress) {
-			h.Errorf("admit nobody: %v", err)
+			h.Errorf("Admit() of an unknown name = %v, want ErrAdmitAddress", err)
 		}
 		a.stop()
 		a = h.start(1, secure, peers(1, 2, 3))
-		h.until(10*time.Second, "it is back", a.isReady)
-		h.until(10*time.Second, "it has resolved its peers", func() bool { return len(a.CA.JoinPolicy().Unproven) == 0 })
+		h.until(10*time.Second, "the node is back", a.isReady)
+		h.until(10*time.Second, "nodes listed as peers no longer count as unproven", func() bool { return len(a.CA.JoinPolicy().Unproven) == 0 })
 		stopAll(a, b, c)
 	})
 	bubble(t, func(h *harness) {
@@ -191,7 +193,7 @@ func TestOpenPeriod(t *testing.T) {
 		a := h.start(1, withSecrets("a", "b"))
 		<-a.Ready()
 		if until := a.CA.JoinPolicy().OpenUntil; !until.IsZero() {
-			h.Errorf("open until %v, although the secrets alone decide", until)
+			h.Errorf("OpenUntil = %v, want zero because the configuration has enough secrets", until)
 		}
 		a.stop()
 	})
@@ -205,13 +207,13 @@ func TestAdmit(t *testing.T) {
 		h.assertExcluded(a)
 		h.assertExcluded(b)
 		if s := a.Status().Node.Next; !strings.Contains(s, "tocsin raft admit") {
-			h.Errorf("it waits for %q", s)
+			h.Errorf("advice = %q, want it to mention `tocsin raft admit`", s)
 		}
 		result, err := a.Members.Admit(context.Background(), operator, b.RaftAddress())
 		if err != nil || !strings.Contains(result, "bootstrapped a new cluster") {
-			h.Fatalf("admit: %q, %v", result, err)
+			h.Fatalf("Admit() = %q, %v; want it to bootstrap a cluster", result, err)
 		}
-		h.until(10*time.Second, "both are ready", func() bool { return a.isReady() && b.isReady() })
+		h.until(10*time.Second, "both nodes are ready", func() bool { return a.isReady() && b.isReady() })
 		// An admitted address is valid for one node only.
 		c := h.start(3, guarded, peers(1, 2))
 		time.Sleep(10 * time.Second)
@@ -246,25 +248,26 @@ func TestPasswordGuessesAreLimited(t *testing.T) {
 		b := h.start(2, withPasswords("winter"), peers(1, 2))
 		time.Sleep(3 * time.Minute)
 		if n := strings.Count(h.log(1), "Passwords of joining node do not match"); n < 5 || n > 14 {
-			h.Errorf("%d wrong passwords in three minutes, want ten and one a minute at most", n)
+			h.Errorf("%d password guesses in three minutes, want at most a burst of ten plus one per minute", n)
 		}
 		h.assertExcluded(b, a)
 		b.stop()
 		// Once its configuration is right, the node joins soon.
 		b = h.start(2, withPasswords("summer"), peers(1, 2))
-		h.until(2*time.Minute, "it joins", b.isReady)
+		h.until(2*time.Minute, "the node joins", b.isReady)
 		stopAll(a, b)
 	})
 }
 
-// A member that missed the replacement of the secrets must not admit a node that has the old ones.
+// A member without a quorum may have missed a replacement of the secrets, so it must not admit a
+// node that has the old secrets.
 func TestNoAdmissionByAMemberThatIsCutOff(t *testing.T) {
 	bubble(t, func(h *harness) {
 		var all []*node
 		for i := 1; i <= 3; i++ {
 			all = append(all, h.start(i, withSecrets("a", "b"), peers(1, 2, 3)))
 		}
-		h.until(15*time.Second, "all are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
+		h.until(15*time.Second, "all nodes are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
 		stopAll(all[1:]...)
 		time.Sleep(10 * time.Second)
 		n := h.start(4, withSecrets("a", "b"), peers(1))

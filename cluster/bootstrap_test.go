@@ -16,7 +16,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// firstApply is a consensus.DiskFaults that calls itself before entries are applied.
+// onApply is a consensus.DiskFaults that runs the function before entries are applied.
 type firstApply func()
 
 func (f firstApply) BeforeWrite() error { return nil }
@@ -38,9 +38,9 @@ func TestJoiningNodeKeepsItsLog(t *testing.T) {
 			h.net.Heal()
 		})
 		c := h.start(3, peers(1, 2), func(o *cluster.Options) { o.Disk = firstApply(cutOff) })
-		h.until(20*time.Second, "it joins", c.isReady)
+		h.until(20*time.Second, "the node joins", c.isReady)
 		if logged := h.log(3); strings.Contains(logged, "empty Raft log") {
-			t.Errorf("it has set its log aside:\n%s", logged)
+			t.Errorf("the joining node discarded its Raft log, want it kept:\n%s", logged)
 		}
 		stopAll(a, b, c)
 	})
@@ -67,8 +67,8 @@ func TestBootstrapWithBrokenLinks(t *testing.T) {
 		peers []int
 		cut   [][2]int // one-way partitions, as indexes in ID order
 	}{
-		"the lowest ID reaches both others": {[]int{1, 2, 3}, [][2]int{{1, 2}}},
-		"the lowest ID reaches too few":     {[]int{1, 2, 3, 4}, [][2]int{{0, 2}, {0, 3}}},
+		"node with the lowest ID reaches both peers":    {[]int{1, 2, 3}, [][2]int{{1, 2}}},
+		"node with the lowest ID reaches too few peers": {[]int{1, 2, 3, 4}, [][2]int{{0, 2}, {0, 3}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(h *harness) {
@@ -80,10 +80,10 @@ func TestBootstrapWithBrokenLinks(t *testing.T) {
 					n.run()
 				}
 				defer stopAll(nodes...)
-				h.until(40*time.Second, "a cluster", nodes[1].isReady)
+				h.until(40*time.Second, "the cluster is bootstrapped", nodes[1].isReady)
 				h.net.Heal()
 				for _, n := range nodes {
-					h.until(10*time.Second, "the rest joins", n.isReady)
+					h.until(10*time.Second, "the remaining nodes join", n.isReady)
 				}
 				h.sameState(nodes...)
 			})
@@ -92,7 +92,7 @@ func TestBootstrapWithBrokenLinks(t *testing.T) {
 }
 
 // One of two initial members loses its disk between its promise and the first election. The other
-// has a voter list that can never elect a leader, and abandons it (I19).
+// member is left with a voter list that can never elect a leader, and must abandon that list (I19).
 func TestInitialMemberLosesItsDisk(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.openByID(2, secure, peers(1, 2, 3))
@@ -108,7 +108,7 @@ func TestInitialMemberLosesItsDisk(t *testing.T) {
 		h.net.Heal()
 		nodes[1] = h.start(nodes[1].i, secure, peers(1, 2, 3))
 		defer stopAll(nodes...)
-		h.until(40*time.Second, "a cluster", func() bool { return nodes[0].isReady() && nodes[1].isReady() })
+		h.until(40*time.Second, "the cluster is bootstrapped", func() bool { return nodes[0].isReady() && nodes[1].isReady() })
 		nodes[1].put("one")
 		h.sameState(nodes...)
 	})
@@ -129,26 +129,26 @@ func TestInitialMemberKeepsALeadersEntries(t *testing.T) {
 		defer stopAll(nodes...)
 		time.Sleep(time.Minute)
 		if id := nodes[0].Status().Cluster.ID; id != "" || !nodes[1].Raft.IsMember() {
-			h.Errorf("the follower has given up its log; the new node is in cluster %q", id)
+			h.Errorf("the new node is in cluster %q; want it to have no cluster, and the follower to keep its log", id)
 		}
 	})
 }
 
-// Three nodes bootstrap at once. Two bootstrap after ten seconds, and the third joins when it
-// starts.
+// If all three nodes start together, they bootstrap at once. If only two start, they bootstrap
+// after ten seconds, and the third node joins when it starts.
 func TestBootstrapWithPeers(t *testing.T) {
 	for name, how := range map[string]option{"same secrets": withSecrets("a", "b", "c"), "nothing to prove": secure, "passwords": withPasswords("summer"), "no TLS": func(*cluster.Options) {}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(h *harness) {
 				begin := time.Now()
 				a, b := h.start(1, how, peers(1, 2, 3)), h.start(2, how, peers(1, 2, 3))
-				h.until(15*time.Second, "two are ready", func() bool { return a.isReady() && b.isReady() })
+				h.until(15*time.Second, "two nodes are ready", func() bool { return a.isReady() && b.isReady() })
 				if took := time.Since(begin); took < 10*time.Second {
 					h.Errorf("two nodes bootstrapped after %v, without waiting for the third", took)
 				}
 				c := h.start(3, how, peers(1, 2, 3))
-				h.until(5*time.Second, "the third is ready", c.isReady)
-				h.until(5*time.Second, "the vote", func() bool { return isVoter(a, c.ID()) })
+				h.until(5*time.Second, "the third node is ready", c.isReady)
+				h.until(5*time.Second, "the node is a voter", func() bool { return isVoter(a, c.ID()) })
 				stopAll(a, b, c)
 			})
 			bubble(t, func(h *harness) {
@@ -156,7 +156,7 @@ func TestBootstrapWithPeers(t *testing.T) {
 				for i := 1; i <= 3; i++ {
 					all = append(all, h.start(i, how, peers(1, 2, 3)))
 				}
-				h.until(5*time.Second, "three are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
+				h.until(5*time.Second, "three nodes are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
 				h.sameState(all...)
 				stopAll(all...)
 			})
@@ -172,11 +172,11 @@ func TestUntrustedPeerDoesNotBlockBootstrap(t *testing.T) {
 			stranger := h.start(at, withSecrets("x", "y", "z"), peers(1, 2, 3))
 			time.Sleep(5 * time.Second)
 			a, b := h.start(1, withSecrets("a", "b"), peers(1, 2, 3)), h.start(2, withSecrets("a", "b"), peers(1, 2, 3))
-			h.until(15*time.Second, "two are ready", func() bool { return a.isReady() && b.isReady() })
+			h.until(15*time.Second, "two nodes are ready", func() bool { return a.isReady() && b.isReady() })
 			time.Sleep(20 * time.Second)
 			h.assertExcluded(stranger, a, b)
 			if s := stranger.Status().Node.Waiting; !strings.Contains(s, "enrollment refused") {
-				h.Errorf("the stranger waits for %q", s)
+				h.Errorf("the untrusted node waits for %q, want a refused enrollment", s)
 			}
 			stopAll(a, b, stranger)
 		})
@@ -200,14 +200,14 @@ func TestProposerCrashesAfterWritingVoters(t *testing.T) {
 				})
 				proposer.kill()
 				rest := except(all, proposer)
-				h.until(time.Minute, "the others bootstrap without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
+				h.until(time.Minute, "the other nodes bootstrap without the proposer", func() bool { return rest[0].isReady() && rest[1].isReady() })
 				h.net.Heal()
 				back := h.start(proposer.i, how, peers(1, 2, 3))
-				h.until(time.Minute, "it joins them", back.isReady)
+				h.until(time.Minute, "the restarted proposer joins", back.isReady)
 				if a, b := back.Status().Cluster.ID, rest[0].Status().Cluster.ID; a != b {
 					h.Errorf("there are two clusters: %s and %s", a, b)
 				}
-				h.until(10*time.Second, "the vote", func() bool { return isVoter(rest[0], back.ID()) })
+				h.until(10*time.Second, "the node is a voter", func() bool { return isVoter(rest[0], back.ID()) })
 				h.sameState(append(rest, back)...)
 				stopAll(append(rest, back)...)
 			})
@@ -224,7 +224,7 @@ func TestProposerCrashesAfterElection(t *testing.T) {
 			all = append(all, h.start(i, peers(1, 2, 3)))
 		}
 		var proposer *node
-		h.until(10*time.Second, "one leads", func() bool { proposer = leaderOf(all...); return proposer != nil })
+		h.until(10*time.Second, "a node leads", func() bool { proposer = leaderOf(all...); return proposer != nil })
 		proposer.kill()
 		rest := except(all, proposer)
 		for _, n := range rest {
@@ -232,7 +232,7 @@ func TestProposerCrashesAfterElection(t *testing.T) {
 				h.Fatalf("node %d is in term %d with %d entries, want its vote only", n.i, s.Node.Term, s.Node.LastIndex)
 			}
 		}
-		h.until(time.Minute, "the others bootstrap without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
+		h.until(time.Minute, "the other nodes bootstrap without the proposer", func() bool { return rest[0].isReady() && rest[1].isReady() })
 		stopAll(rest...)
 	})
 }
@@ -243,7 +243,7 @@ func TestMistypedPeerDoesNotBlockBootstrap(t *testing.T) {
 		all := []*node{
 			h.start(1, withSecrets("a", "b"), peers(1, 2, 3, 77)), h.start(2, withSecrets("a", "b"), peers(1, 2, 3)), h.start(3, withSecrets("a", "b"), peers(1, 2, 3)),
 		}
-		h.until(15*time.Second, "all are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
+		h.until(15*time.Second, "all nodes are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
 		stopAll(all...)
 	})
 }
@@ -264,7 +264,7 @@ func TestNodeWithPeersNeverFormsAClusterAlone(t *testing.T) {
 		_, err := n.Raft.Propose(ctx, silence("x"))
 		var noQuorum *consensus.NoQuorumError
 		if !errors.As(err, &noQuorum) || noQuorum.RetryAfter < time.Second || !noQuorum.NotMember {
-			h.Errorf("propose: %+v, want a consensus.NoQuorumError of a node outside", err)
+			h.Errorf("Propose() = %+v, want a NoQuorumError with NotMember set", err)
 		}
 		n.stop()
 	})
@@ -279,7 +279,7 @@ func TestThreeEmptyNodesFormOneClusterOnce(t *testing.T) {
 		for _, n := range nodes {
 			s := n.Status()
 			if s.Cluster.ID != id || s.Cluster.Quorum.Voters != 3 || s.Cluster.Quorum.Reachable != 3 {
-				h.Errorf("node %d: cluster %s, quorum %+v", n.i, s.Cluster.ID, s.Cluster.Quorum)
+				h.Errorf("node %d: cluster %s, quorum %+v; want cluster %s with three reachable voters", n.i, s.Cluster.ID, s.Cluster.Quorum, id)
 			}
 			n.put("s" + string(n.ID()))
 		}
@@ -288,7 +288,7 @@ func TestThreeEmptyNodesFormOneClusterOnce(t *testing.T) {
 		d := h.start(4, peers(1, 2, 3), expect(3))
 		<-d.Ready()
 		if got := d.Status().Cluster.ID; got != id {
-			h.Errorf("the fourth is in cluster %s, want %s", got, id)
+			h.Errorf("the fourth node is in cluster %s, want %s", got, id)
 		}
 		stopAll(append(nodes, d)...)
 	})
@@ -303,7 +303,7 @@ func TestBootstrapWaitsForANameToResolve(t *testing.T) {
 		nodes := []*node{h.start(1, named), h.start(2, named), h.start(3, named)}
 		time.Sleep(3 * time.Second)
 		h.net.Name("three", ip(3))
-		h.until(3*time.Second, "a cluster", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
+		h.until(3*time.Second, "the cluster is bootstrapped", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
 		stopAll(nodes...)
 	})
 }
@@ -315,11 +315,11 @@ func TestTwoOfThreeExpectedWait(t *testing.T) {
 		time.Sleep(time.Minute)
 		for _, n := range []*node{a, b} {
 			if s := n.Status(); s.Node.State != model.StateWaiting || !strings.Contains(s.Node.Waiting, "2 of 3 nodes") {
-				h.Errorf("node %d is %s and waits for %q", n.i, s.Node.State, s.Node.Waiting)
+				h.Errorf("node %d is %s and waits for %q, want it waiting with 2 of 3 nodes", n.i, s.Node.State, s.Node.Waiting)
 			}
 		}
 		c := h.start(3, peers(1, 2, 3), expect(3))
-		h.until(10*time.Second, "ready", func() bool { return a.isReady() && b.isReady() && c.isReady() })
+		h.until(10*time.Second, "the nodes are ready", func() bool { return a.isReady() && b.isReady() && c.isReady() })
 		if log := h.log(1) + h.log(2); strings.Contains(log, "Quorum lost") {
 			h.Error("logged the loss of a quorum that never existed")
 		}
@@ -337,7 +337,7 @@ func TestBootstrapWithDifferentTokensFails(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		for _, n := range []*node{a, b, c} {
 			if s := n.Status(); s.Node.State != model.StateWaiting || !strings.Contains(s.Node.Waiting, "the same --cluster.join-token-file") {
-				h.Errorf("node %d is %s and waits for %q", n.i, s.Node.State, s.Node.Waiting)
+				h.Errorf("node %d is %s and waits for %q, want it waiting for the same join token", n.i, s.Node.State, s.Node.Waiting)
 			}
 		}
 		stopAll(a, b, c)

@@ -13,6 +13,7 @@ import (
 	"tocsin/fsm/model"
 )
 
+// claimToken returns the token of the live claim on k, or the zero token.
 func (n *node) holder(k model.DeliveryKey) model.Token {
 	e, ok := n.Ledger.Entry(k)
 	if !ok || e.Claim == nil {
@@ -66,7 +67,7 @@ func TestClaimLifeCycle(t *testing.T) {
 			}
 		})()
 		if g, err := n.claim(k, token(1)); err != nil || g.Denied != model.Granted {
-			h.Fatalf("claim: %+v, %v", g, err)
+			h.Fatalf("claim() = %+v, %v; want it granted", g, err)
 		}
 		<-changed
 		err := n.Ledger.Settle(ctx, model.Settlement{
@@ -77,10 +78,10 @@ func TestClaimLifeCycle(t *testing.T) {
 			h.Fatalf("settle: %v", err)
 		}
 		if e, _ := n.Ledger.Entry(k); e.Claim != nil || !e.Must.Equal(model.NewAlertSet(1, 2)) {
-			h.Errorf("entry after settling: %+v", e)
+			h.Errorf("entry after Settle = %+v, want no claim and both alerts in Must", e)
 		}
 		if g, err := n.claim(k, token(2)); err != nil || g.Denied != model.Granted {
-			h.Fatalf("second claim: %+v, %v", g, err)
+			h.Fatalf("second claim() = %+v, %v; want it granted", g, err)
 		}
 		if err := n.Ledger.Release(ctx, model.Release{Key: k, Token: token(2), Node: n.ID()}); err != nil {
 			h.Errorf("release: %v", err)
@@ -109,7 +110,7 @@ func TestAbandonedClaimExpiresAfterTwoTTLs(t *testing.T) {
 		}
 		e, _ := rest[0].Ledger.Entry(k)
 		if len(e.ExpiredClaims) != 1 || e.ExpiredClaims[0].Token != token(1) || !e.Maybe.Equal(model.NewAlertSet(1, 2)) {
-			h.Errorf("entry after the expiry: %+v", e)
+			h.Errorf("entry after the expiry = %+v, want one expired claim and both alerts in Maybe", e)
 		}
 		stopAll(rest...)
 	})
@@ -133,17 +134,18 @@ func TestRenewedClaimLives(t *testing.T) {
 		if holder.holder(k) != token(1) {
 			h.Error("a renewed claim ended")
 		}
-		// One GC a minute is in the log; renewals must not be.
+		// Garbage collection adds one log entry per minute. Renewals must add none.
 		if grew := leaderOf(nodes...).Status().Node.LastIndex - before; grew > 3 {
 			h.Errorf("forty renewals added %d log entries, want them kept in memory", grew)
 		}
-		h.until(15*time.Second, "it ends once it is not renewed", func() bool { return holder.holder(k).IsZero() })
+		h.until(15*time.Second, "the claim ends without renewals", func() bool { return holder.holder(k).IsZero() })
 		stopAll(nodes...)
 	})
 }
 
-// A new leader extends live claims long enough for every holder that the old leader renewed to stop
-// sending, but no longer than I12 allows after the old leader's death.
+// A new leader extends the live claims, so that each holder has time to stop sending even if the
+// old leader had just renewed its claim. The claims must still end as soon after the old leader's
+// death as I12 requires.
 func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
@@ -154,7 +156,7 @@ func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
 				h.Fatal(err)
 			}
 		}
-		time.Sleep(8 * time.Second) // two seconds before they would end
+		time.Sleep(8 * time.Second) // the claims would end in two seconds
 		killed := time.Now()
 		leader.kill()
 		h.until(3*time.Second, "a new leader", func() bool { return leaderOf(rest...) != nil })
@@ -170,7 +172,7 @@ func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
 		if left() != 20 {
 			h.Errorf("%d of 20 claims are live 7.9 s after the election, want all: an election shortens them by at most 2 s", left())
 		}
-		h.until(3*time.Second, "all end", func() bool { return left() == 0 })
+		h.until(3*time.Second, "all claims end", func() bool { return left() == 0 })
 		if took := time.Since(killed); took > 11500*time.Millisecond {
 			h.Errorf("claims ended %v after the old leader's death, want 10 to 11 s (I12)", took)
 		}
@@ -194,7 +196,7 @@ func TestHundredsOfClaimsExpireTogether(t *testing.T) {
 				var tok model.Token
 				tok[0], tok[1], tok[2] = 1, byte(i), byte(i>>8)
 				if g, err := n.claim(key(fmt.Sprint(i)), tok); err != nil || g.Denied != model.Granted {
-					h.Errorf("claim %d: %+v %v", i, g, err)
+					h.Errorf("claim %d = %+v, %v; want it granted", i, g, err)
 				}
 			})
 		}
@@ -204,7 +206,7 @@ func TestHundredsOfClaimsExpireTogether(t *testing.T) {
 		}
 		time.Sleep(11 * time.Second)
 		if live := n.machine.View().ClaimCount(); live != 0 {
-			h.Errorf("%d claims live after their time (I18)", live)
+			h.Errorf("%d claims live after their lifetime, want 0 (I18)", live)
 		}
 		n.stop()
 	})

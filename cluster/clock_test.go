@@ -20,8 +20,8 @@ func (w *wallClock) option(o *cluster.Options) {
 
 func (n *node) clockOffset() time.Duration { return time.Until(n.Now()).Round(time.Millisecond) }
 
-// A node whose clock is stepped probes the others at once and uses their time, and all nodes report
-// that (I16).
+// A node whose clock is stepped probes the other nodes at once and uses their time. All nodes
+// report the skew and the correction (I16).
 func TestClocksAreCompared(t *testing.T) {
 	bubble(t, func(h *harness) {
 		var wall wallClock
@@ -35,37 +35,38 @@ func TestClocksAreCompared(t *testing.T) {
 			wall.set(step)
 			for range 100 {
 				if off := a.clockOffset().Abs(); off > time.Second {
-					t.Fatalf("stepped by %v: the node's time is off by %v", step, off)
+					t.Fatalf("stepped by %v: the node's time is off by %v, want at most 1s", step, off)
 				}
 				time.Sleep(50 * time.Millisecond)
 			}
 			for _, n := range []*node{a, b, c} {
 				p := peerOf(n, a.ID())
 				if p.ClockSkew == nil || !p.ClockCorrected || math.Abs(*p.ClockSkew-step.Seconds()) > 1 {
-					t.Errorf("stepped by %v: node %d shows %+v", step, n.i, p)
+					t.Errorf("stepped by %v: node %d shows %+v, want that skew and a corrected clock", step, n.i, p)
 				}
 				if p := peerOf(n, b.ID()); p.ClockSkew == nil || p.ClockCorrected || math.Abs(*p.ClockSkew) > 1 {
-					t.Errorf("stepped by %v: node %d shows a correct clock as %+v", step, n.i, p)
+					t.Errorf("stepped by %v: node %d shows a correct clock as %+v, want no skew", step, n.i, p)
 				}
 			}
 			m := gather(t, reg)
 			if got := m["tocsin_clock_own_skew_seconds"]; got < step.Seconds()-1 || got > step.Seconds()+1 || m["tocsin_clock_corrected"] != 1 {
-				t.Errorf("stepped by %v: metrics report a skew of %v, corrected %v", step, got, m["tocsin_clock_corrected"])
+				t.Errorf("stepped by %v: metrics report a skew of %v, corrected %v; want that skew, corrected", step, got, m["tocsin_clock_corrected"])
 			}
 			if got := -m["tocsin_clock_skew_seconds"]; got < step.Seconds()-1 || got > step.Seconds()+1 {
-				t.Errorf("stepped by %v: another clock is reported as %v ahead", step, -got)
+				t.Errorf("stepped by %v: a peer's clock is reported as %v s ahead, want the opposite of the step", step, -got)
 			}
 			wall.set(0)
 			time.Sleep(5 * time.Second)
 		}
 		if p := peerOf(b, a.ID()); p.ClockCorrected || a.clockOffset() != 0 {
-			t.Errorf("set back: %+v", p)
+			t.Errorf("after the clock was set right: peer = %+v, want no correction", p)
 		}
 	})
 }
 
-// A node that starts with a wrong clock has corrected it when ClockSettled is closed. That happens
-// at once if the other nodes are up, and soon if they are not.
+// A node that starts with a wrong clock must have corrected it by the time ClockSettled is closed.
+// The channel is closed at once if the other nodes are up, and after a short timeout if they are
+// not.
 func TestClockIsCorrectedWhenSettled(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
@@ -76,10 +77,10 @@ func TestClockIsCorrectedWhenSettled(t *testing.T) {
 		begun := time.Now()
 		<-again.Peers.ClockSettled()
 		if off := again.clockOffset().Abs(); off > time.Second {
-			t.Errorf("settled with a clock that is off by %v", off)
+			t.Errorf("the node's time is off by %v after ClockSettled, want at most 1s", off)
 		}
 		if took := time.Since(begun); took > time.Second {
-			t.Errorf("settled after %v, although the other nodes are up", took)
+			t.Errorf("ClockSettled took %v with the other nodes up, want at most 1s", took)
 		}
 		q := again.Peers.Quorum()
 		if !q.Held && again.Now().Sub(q.LostAt.Time) > time.Minute {
@@ -91,15 +92,16 @@ func TestClockIsCorrectedWhenSettled(t *testing.T) {
 		begun = time.Now()
 		<-again.Peers.ClockSettled()
 		if took := time.Since(begun); took > 3*time.Second {
-			t.Errorf("cut off, settled after %v", took)
+			t.Errorf("ClockSettled took %v during a partition, want at most 3s", took)
 		}
 		h.net.Heal()
 		stopAll(nodes[0], nodes[1], again)
 	})
 }
 
-// All machines were off, and the first to start has a wrong clock and no node to compare it with.
-// By that clock a silence may not have begun yet (I7).
+// All machines were off, and the first node to start has a wrong clock and no node to compare it
+// with. By that clock a silence may not have begun yet, so the node must compare clocks before it
+// sends (I7).
 func TestNodeThatWasAloneComparesClocksBeforeItSends(t *testing.T) {
 	bubble(t, func(h *harness) {
 		stopAll(h.trio()...)
@@ -109,11 +111,11 @@ func TestNodeThatWasAloneComparesClocksBeforeItSends(t *testing.T) {
 		<-first.Peers.ClockSettled()
 		second, third := h.start(2, peers(1, 2, 3)), h.start(3, peers(1, 2, 3))
 		defer stopAll(first, second, third)
-		h.until(10*time.Second, "it has a quorum and has caught up", func() bool {
+		h.until(10*time.Second, "the node has a quorum and has caught up", func() bool {
 			return first.Peers.Quorum().Held && !first.Peers.IsBehind()
 		})
 		if off := first.clockOffset().Abs(); off > time.Second {
-			t.Errorf("it sends by a clock that is off by %v", off)
+			t.Errorf("the node may send while its time is off by %v, want at most 1s", off)
 		}
 	})
 }

@@ -15,7 +15,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// disk is a consensus.DiskFaults that can be full or hang.
+// faultyDisk is a consensus.DiskFaults that can be full or hang, separately for writes to the Raft
+// log and for applying entries to the state file.
 type disk struct {
 	mu         sync.Mutex
 	log, apply error
@@ -79,7 +80,7 @@ func TestLeaderWithAHungLogStepsDown(t *testing.T) {
 		h.Logf("another node leads %v after the disk hung", time.Since(begin))
 		rest[0].put("meanwhile")
 		if s := leader.Status(); s.Node.State != model.StateStorage || !strings.Contains(s.Node.Storage, consensus.ErrStorage.Error()) || s.Cluster.Quorum.Held {
-			h.Errorf("the node with the hung disk reports %s, %v, quorum %v", s.Node.State, s.Node.Storage, s.Cluster.Quorum.Held)
+			h.Errorf("the node with the hung disk reports %s, %v, quorum %v; want a storage failure and no quorum", s.Node.State, s.Node.Storage, s.Cluster.Quorum.Held)
 		}
 		for _, p := range rest[0].Peers.ListPeers() {
 			if p.ID == leader.ID() && !p.StorageFailed {
@@ -89,7 +90,7 @@ func TestLeaderWithAHungLogStepsDown(t *testing.T) {
 		time.Sleep(time.Minute)
 		disks[leader].set(func() { disks[leader].hang = nil })
 		close(hang)
-		h.until(20*time.Second, "it comes back by itself", func() bool {
+		h.until(20*time.Second, "the node recovers without a restart", func() bool {
 			return leader.has("meanwhile") && leader.Status().Node.Storage == "" && leader.Peers.Quorum().Held
 		})
 		leader.put("again")
@@ -98,12 +99,12 @@ func TestLeaderWithAHungLogStepsDown(t *testing.T) {
 	})
 }
 
-// I18. Raft drops the proposals that are still queued when it shuts down. The bubble fails if a
-// goroutine is left waiting for one.
+// Raft drops the proposals that are still queued when it shuts down. The synctest bubble fails if a
+// goroutine is left waiting for such a proposal (I18).
 func TestProposalsQueuedBehindAHungWriteReturn(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes, disks := h.trioWithDisks()
-		for range 8 { // Raft picks the queue or the shutdown at random
+		for range 8 { // repeated, because Raft picks the queue or the shutdown at random
 			leader := leaderOf(nodes...)
 			d, hang := disks[leader], make(chan struct{})
 			d.set(func() { d.hang = hang })
@@ -114,7 +115,7 @@ func TestProposalsQueuedBehindAHungWriteReturn(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			d.set(func() { d.hang = nil })
 			close(hang)
-			h.until(20*time.Second, "it comes back by itself", func() bool { return leader.Peers.Quorum().Held })
+			h.until(20*time.Second, "the node recovers without a restart", func() bool { return leader.Peers.Quorum().Held })
 		}
 		stopAll(nodes...)
 	})
@@ -131,16 +132,16 @@ func TestLeaderWithAHungStateFileStepsDown(t *testing.T) {
 		go func() { _, _ = leader.Raft.Propose(h.Context(), silence("stuck")) }()
 		h.until(15*time.Second, "another leader (I15)", func() bool { return leaderOf(rest...) != nil })
 		rest[1].put("meanwhile")
-		h.until(5*time.Second, "it reports the failure", func() bool {
+		h.until(5*time.Second, "the node reports the failure", func() bool {
 			s := leader.Status()
 			return s.Node.State == model.StateStorage && strings.Contains(s.Node.Storage, consensus.ErrStorage.Error()) && !s.Cluster.Quorum.Held
 		})
 		if s := leader.Status(); s.Node.State != model.StateStorage || s.Cluster.Quorum.Held {
-			h.Errorf("the node whose state file hangs reports %s, quorum %v", s.Node.State, s.Cluster.Quorum.Held)
+			h.Errorf("the node whose state file hangs reports %s, quorum %v; want a storage failure and no quorum", s.Node.State, s.Cluster.Quorum.Held)
 		}
 		d.set(func() { d.hangApply = nil })
 		close(hang)
-		h.until(20*time.Second, "it comes back by itself", func() bool { return leader.has("meanwhile") && leader.Peers.Quorum().Held })
+		h.until(20*time.Second, "the node recovers without a restart", func() bool { return leader.has("meanwhile") && leader.Peers.Quorum().Held })
 		h.sameState(nodes...)
 		stopAll(nodes...)
 	})
@@ -152,7 +153,7 @@ func TestFullDiskOfTheStateHeals(t *testing.T) {
 	fullDisk(t, func(d *disk, err error) { d.apply = err })
 }
 
-// fullDisk fills the disk of each node in turn, starting with the leader.
+// testFullDisk fills the disk of each node in turn, starting with the leader.
 func fullDisk(t *testing.T, fill func(*disk, error)) {
 	bubble(t, func(h *harness) {
 		nodes, disks := h.trioWithDisks()
@@ -169,7 +170,7 @@ func fullDisk(t *testing.T, fill func(*disk, error)) {
 			time.Sleep(30 * time.Second)
 			rest[1].put("still" + string(rune('a'+i)))
 			d.set(func() { fill(d, nil) })
-			h.until(15*time.Second, "it is back without a restart", func() bool {
+			h.until(15*time.Second, "the node is back without a restart", func() bool {
 				return n.Status().Node.Storage == "" && n.has("still"+string(rune('a'+i))) && n.Peers.Quorum().Held
 			})
 			n.put("after" + string(rune('a'+i)))
@@ -193,14 +194,15 @@ func TestLoneNodeWithAFullDiskHeals(t *testing.T) {
 			h.Error("a node with a full disk reports a quorum")
 		}
 		d.set(func() { d.log = nil })
-		h.until(10*time.Second, "healed", func() bool { return n.Peers.Quorum().Held })
+		h.until(10*time.Second, "the node has a quorum again", func() bool { return n.Peers.Quorum().Held })
 		n.put("after")
 		n.stop()
 	})
 }
 
-// A caller that waits for a committed but unapplied entry gets a result when the node stops. Raft
-// forgets such entries, so without our guard a goroutine would leak and fail the bubble.
+// A caller that waits for a committed but unapplied entry must get a result when the node stops.
+// hashicorp/raft never responds for such entries, so the caller's goroutine would otherwise leak
+// and fail the synctest bubble.
 func TestStopWhileTheStateIsBehind(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()

@@ -14,10 +14,10 @@ import (
 	"tocsin/cluster"
 )
 
-// comparedWithin is the time in which every node must have completed a comparison.
+// comparisonTimeout is the time in which every node must have completed a comparison.
 const comparedWithin = 21 * time.Second
 
-// original is the comment of the silence that alterState changes.
+// originalComment is the comment of the silence that alterState changes.
 const original = "original"
 
 // alterState stops a node, replaces the comment of a silence in its state file, and starts it again.
@@ -72,8 +72,8 @@ func (h *harness) rejoin(i int, more ...option) *node {
 	return n
 }
 
-// writeConstantly proposes through n from several goroutines, until stop is called. The nodes then
-// apply batches that end at different indexes.
+// writeConstantly proposes through n from several goroutines, until stop is called. This makes the
+// nodes apply batches that end at different indexes.
 func writeConstantly(n *node) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -88,8 +88,8 @@ func writeConstantly(n *node) (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-// I5: a state file that was altered while its node was stopped is reported by every node, until it
-// is repaired.
+// If a state file was altered while its node was stopped, every node reports the divergence until
+// that node is repaired (I5).
 func TestAlteredStateIsReportedUntilRepaired(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(h *harness) {
@@ -104,7 +104,7 @@ func TestAlteredStateIsReportedUntilRepaired(t *testing.T) {
 		}
 		h.awaitDivergence(nodes, true, nodes[2])
 		if a, b := gather(h.T, healthy)["tocsin_state_differs"], gather(h.T, altered)["tocsin_state_differs"]; a != 0 || b != 1 {
-			h.Errorf("tocsin_state_differs is %v on a healthy node and %v on the altered one", a, b)
+			h.Errorf("tocsin_state_differs is %v on a healthy node and %v on the altered node, want 0 and 1", a, b)
 		}
 		nodes[2].settled(key("still notifies"), token(1))
 
@@ -112,7 +112,7 @@ func TestAlteredStateIsReportedUntilRepaired(t *testing.T) {
 		time.Sleep(time.Minute)
 		h.awaitDivergence(nodes[:2], true, nodes[2])
 		if got := strings.Count(h.log(1), "Node states differ"); got != 1 {
-			h.Errorf("the divergence was logged %d times", got)
+			h.Errorf("the divergence was logged %d times, want once", got)
 		}
 
 		nodes[2] = h.rejoin(3)
@@ -122,7 +122,7 @@ func TestAlteredStateIsReportedUntilRepaired(t *testing.T) {
 	})
 }
 
-// The altered node is never at the index of the others, because it receives the log late.
+// The altered node receives the log late, so it is never at the same index as the other nodes.
 func TestDivergenceIsFoundUnderConstantWrites(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(h *harness) {
@@ -151,7 +151,7 @@ func TestLeaderWithAnAlteredStateResigns(t *testing.T) {
 		h.awaitDivergence(nodes, true, nodes[0])
 		h.until(5*time.Second, "another node leads", func() bool { return leaderOf(nodes[1:]...) != nil })
 
-		// A leader that stops does not hand over to the altered node either.
+		// A leader that stops must not transfer leadership to the altered node either.
 		old := leaderOf(nodes...)
 		next := except(nodes[1:], old)[0]
 		old.stop()
@@ -195,7 +195,8 @@ func TestDivergenceWithoutAMajority(t *testing.T) {
 	})
 }
 
-// Each step lasts for at least one comparison, under constant writes.
+// Restarts, partitions, leadership transfers and a recovery must not look like a divergence. Each
+// of them lasts for at least one comparison.
 func TestNoDivergenceIsReportedInAHealthyCluster(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(h *harness) {
@@ -206,7 +207,7 @@ func TestNoDivergenceIsReportedInAHealthyCluster(t *testing.T) {
 		nodes[1].kill()
 		h.net.Heal()
 		time.Sleep(step)
-		nodes[1] = h.start(2, peers(1, 2, 3), short) // it needs a snapshot
+		nodes[1] = h.start(2, peers(1, 2, 3), short) // it catches up from a snapshot
 		time.Sleep(step)
 		h.net.Split([]string{ip(3)}, []string{ip(1), ip(2)})
 		time.Sleep(step)
@@ -217,7 +218,8 @@ func TestNoDivergenceIsReportedInAHealthyCluster(t *testing.T) {
 		}
 		stopWriting()
 
-		// A recovery leaves two running nodes behind, with another history at the same indexes.
+		// A recovery leaves two running nodes behind, whose logs have different entries at the same
+		// indexes.
 		nodes[0].stop()
 		_, err := h.dataDir(1).MakeOnlyVoter()
 		h.noError(err)

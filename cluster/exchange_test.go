@@ -34,7 +34,7 @@ func TestExchangePeers(t *testing.T) {
 		_, _ = c.Write([]byte("alerts"))
 		_ = c.Close()
 		if got := <-heard; got != "alerts" {
-			t.Errorf("received %q", got)
+			t.Errorf("received %q, want \"alerts\"", got)
 		}
 		if err := l.Close(); err != nil {
 			t.Error(err)

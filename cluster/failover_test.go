@@ -30,7 +30,7 @@ func TestLeaderDiesAndAnotherLeadsWithinThreeSeconds(t *testing.T) {
 			again := h.start(leader.i, peers(1, 2, 3))
 			<-again.Ready()
 			nodes = append(rest, again)
-			h.until(30*time.Second, "all alive again", func() bool {
+			h.until(30*time.Second, "all nodes are alive again", func() bool {
 				return nodes[0].Peers.Quorum().Reachable == 3 && nodes[1].Peers.Quorum().Reachable == 3 && nodes[2].Peers.Quorum().Reachable == 3
 			})
 		}
@@ -53,10 +53,10 @@ func TestCutOffLeaderStepsDownAndComesBack(t *testing.T) {
 		rest[0].put("majority")
 		rest[1].put("majority2")
 		if q := old.Peers.Quorum(); q.Held || q.LostAt.IsZero() || q.Voters != 3 {
-			h.Errorf("the cut off node sees %+v", q)
+			h.Errorf("partitioned node: Quorum() = %+v, want a lost quorum of three voters", q)
 		}
-		h.until(30*time.Second, "gossip notices", func() bool { q := old.Peers.Quorum(); return q.Reachable == 1 && mayHaveQuorumElsewhere(q) })
-		h.until(consensus.QuorumInterval, "the lonely node is first of one", func() bool { rank, of := old.Peers.Rank(key("x")); return rank == 0 && of == 1 })
+		h.until(30*time.Second, "gossip notices the missing nodes", func() bool { q := old.Peers.Quorum(); return q.Reachable == 1 && mayHaveQuorumElsewhere(q) })
+		h.until(consensus.QuorumInterval, "the partitioned node ranks first of one", func() bool { rank, of := old.Peers.Rank(key("x")); return rank == 0 && of == 1 })
 		// A write on that node is refused at once, with the details that a client needs.
 		started := time.Now()
 		_, err := old.Raft.Propose(context.Background(), silence("minority"))
@@ -86,7 +86,7 @@ func TestReturningNodeDoesNotDisturbTheLeader(t *testing.T) {
 		h.until(30*time.Second, "the node is back", func() bool { return cut.Peers.Quorum().Held })
 		time.Sleep(5 * time.Second)
 		if s := leader.Status(); s.Node.State != model.StateLeader || s.Node.Term != term {
-			h.Errorf("the leader is %s in term %d, was leader in %d; is pre-vote on?", s.Node.State, s.Node.Term, term)
+			h.Errorf("the leader is %s in term %d, want it still the leader in term %d; is pre-vote on?", s.Node.State, s.Node.Term, term)
 		}
 		stopAll(nodes...)
 	})
@@ -117,12 +117,12 @@ func TestAsymmetricPartitionOfTheLeaderHeals(t *testing.T) {
 		nodes := h.trio()
 		leader := leaderOf(nodes...)
 		for _, n := range except(nodes, leader) {
-			h.net.Cut(ip(n.i), ip(leader.i)) // it can send but not receive
+			h.net.Cut(ip(n.i), ip(leader.i)) // the leader can send but not receive
 		}
 		h.until(20*time.Second, "another leader", func() bool { return leaderOf(except(nodes, leader)...) != nil })
 		except(nodes, leader)[0].put("x")
 		h.net.Heal()
-		h.until(30*time.Second, "it catches up", func() bool { return leader.has("x") })
+		h.until(30*time.Second, "the old leader catches up", func() bool { return leader.has("x") })
 		h.sameState(nodes...)
 		stopAll(nodes...)
 	})
@@ -163,7 +163,7 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 						case errors.Is(err, consensus.ErrNoQuorum):
 							refused++
 						default:
-							h.Errorf("%s: %v %v", id, rs, err)
+							h.Errorf("Propose(%s) = %v, %v; want success, an unknown outcome or no quorum", id, rs, err)
 						}
 						mu.Unlock()
 						time.Sleep(100 * time.Millisecond)
@@ -193,7 +193,7 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 		}
 		h.Logf("%d acknowledged, %d unknown, %d refused", len(acked), unknown, refused)
 		if len(acked) < 200 {
-			h.Errorf("only %d writes got through", len(acked))
+			h.Errorf("%d writes were acknowledged, want at least 200", len(acked))
 		}
 		stopAll(nodes...)
 	})

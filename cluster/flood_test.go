@@ -12,10 +12,10 @@ import (
 	"tocsin/cluster/transport"
 )
 
-// flood keeps 16 idle connections from each of 20 machines open to node to. Four send nothing, four
-// send one byte of gossip, and four each complete a handshake for enrollment and for RPC. Closed
-// connections are reopened until stop is called.
-func (h *harness) flood(to int) (stop func()) {
+// flood keeps 16 idle connections from each of 20 machines open to the target node. Of the 16, four
+// send nothing, four send one byte of gossip, four complete a handshake for enrollment, and four
+// complete a handshake for RPC. Closed connections are reopened until stop is called.
+func (h *harness) flood(target int) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	for i := range 20 {
@@ -25,7 +25,7 @@ func (h *harness) flood(to int) (stop func()) {
 		for j := range 16 {
 			wg.Go(func() {
 				for ctx.Err() == nil {
-					idle(ctx, d, ip(to)+":9094", j%4)
+					idle(ctx, d, ip(target)+":9094", j%4)
 					select {
 					case <-ctx.Done():
 					case <-time.After(time.Second):
@@ -37,19 +37,20 @@ func (h *harness) flood(to int) (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-// idle opens a connection and waits until it is closed.
-func idle(ctx context.Context, d transport.Dialer, to string, how int) {
+// holdIdleConn opens a connection and waits until it is closed. kind, from 0 to 3, selects one of
+// the four behaviors listed at flood.
+func idle(ctx context.Context, d transport.Dialer, address string, kind int) {
 	var c net.Conn
 	var err error
-	switch how {
+	switch kind {
 	case 0, 1:
-		if c, err = d.Dial(ctx, to); err == nil && how == 1 {
+		if c, err = d.Dial(ctx, address); err == nil && kind == 1 {
 			_, _ = c.Write([]byte{10})
 		}
 	case 2:
-		c, err = d.Connect(ctx, to, transport.ProtocolEnroll)
+		c, err = d.Connect(ctx, address, transport.ProtocolEnroll)
 	default:
-		c, err = d.Connect(ctx, to, transport.ProtocolRPC)
+		c, err = d.Connect(ctx, address, transport.ProtocolRPC)
 	}
 	if err != nil {
 		return

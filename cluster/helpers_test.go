@@ -39,7 +39,7 @@ type harness struct {
 // node is a running node with its files.
 type node struct {
 	*cluster.Node
-	i       int
+	i       int // the machine's number, which determines its address and data directory
 	h       *harness
 	state   *store.State
 	machine *fsm.Machine
@@ -48,7 +48,7 @@ type node struct {
 	done    chan error
 }
 
-// bubble runs f in a synctest bubble, which fails if a goroutine outlives it.
+// inBubble runs f with a new harness in a synctest bubble, which fails if a goroutine outlives it.
 func bubble(t *testing.T, f func(h *harness)) {
 	t.Helper()
 	root := t.TempDir()
@@ -211,13 +211,14 @@ func (n *node) closeFiles() {
 	}
 }
 
-// until waits for ok in the bubble's time, and returns how long that took.
+// waitFor waits until ok returns true, and returns how long that took on the fake clock. It fails
+// the test after timeout, and then prints the description of the condition.
 func (h *harness) until(limit time.Duration, what string, ok func() bool) time.Duration {
 	h.Helper()
 	begin := time.Now()
 	for !ok() {
 		if time.Since(begin) > limit {
-			h.Fatalf("%s: not within %v", what, limit)
+			h.Fatalf("timed out after %v waiting for: %s", limit, what)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -239,7 +240,8 @@ func (n *node) isReady() bool {
 	}
 }
 
-// trio starts three nodes, and waits until they have bootstrapped a cluster and all take turns.
+// startThreeNodes starts three nodes, and waits until they have bootstrapped a cluster and all
+// three are senders.
 func (h *harness) trio(more ...option) []*node {
 	h.Helper()
 	var out []*node
@@ -266,6 +268,7 @@ func leaderOf(nodes ...*node) *node {
 	return nil
 }
 
+// except returns nodes without the excluded node.
 func except(all []*node, not *node) []*node {
 	var out []*node
 	for _, n := range all {
@@ -336,7 +339,7 @@ func (n *node) claim(k model.DeliveryKey, t model.Token) (model.Grant, error) {
 // sameIndex waits until all nodes have applied the same entries.
 func (h *harness) sameIndex(nodes ...*node) {
 	h.Helper()
-	h.until(10*time.Second, "equal index", func() bool {
+	h.until(10*time.Second, "all nodes have the same applied index", func() bool {
 		for _, n := range nodes[1:] {
 			if n.machine.View().Index() != nodes[0].machine.View().Index() {
 				return false

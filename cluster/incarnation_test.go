@@ -14,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// recoveredTrio returns three running nodes. b was made the only voter while the others were down,
-// and is still partitioned from them.
+// startSplitByRecovery returns three running nodes. b was made the only voter while a and c were
+// down, and is still partitioned from them.
 func (h *harness) recoveredTrio() (a, b, c *node) {
 	h.Helper()
 	nodes := h.trio()
@@ -40,7 +40,7 @@ func (h *harness) recoveredTrio() (a, b, c *node) {
 func (h *harness) awaitLeftBehind(nodes ...*node) {
 	h.Helper()
 	for _, n := range nodes {
-		h.until(time.Minute, "it retires", func() bool { return n.Status().Node.State == model.StateLeftBehind })
+		h.until(time.Minute, "the node retires", func() bool { return n.Status().Node.State == model.StateLeftBehind })
 	}
 }
 
@@ -72,8 +72,8 @@ func (h *harness) startFakeGossip(meta gossip.Meta) (stop func()) {
 	}
 }
 
-// Anyone who knows the cluster ID can gossip a newer incarnation. Nodes report and log that, but do
-// not retire.
+// Anyone who knows the cluster ID can claim a newer incarnation in gossip. Nodes report and log
+// such a claim, but do not retire because of it.
 func TestGossipAloneRetiresNoNode(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
@@ -83,7 +83,7 @@ func TestGossipAloneRetiresNoNode(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		for _, n := range nodes {
 			if !n.Peers.Quorum().Held || n.Status().Node.State == model.StateLeftBehind || n.splitRelations()["stranger"] != model.IncarnationNewer {
-				h.Errorf("node %d is %s and sees %v", n.i, n.Status().Node.State, n.splitRelations())
+				h.Errorf("node %d is %s and reports %v, want it to keep its quorum and report a newer incarnation", n.i, n.Status().Node.State, n.splitRelations())
 			}
 			if got := strings.Count(h.log(n.i), "Gossip shows a newer incarnation"); got != 1 {
 				h.Errorf("node %d logged the unreachable newer incarnation %d times, want once", n.i, got)
@@ -95,9 +95,9 @@ func TestGossipAloneRetiresNoNode(t *testing.T) {
 	})
 }
 
-// To abandon a recovered incarnation, the operator stops its nodes and restarts those that were
-// left behind. The node restarted first learns of the stopped nodes from one that is still running,
-// and must not retire again.
+// To abandon a recovered incarnation, the operator stops its nodes and restarts the nodes that were
+// left behind. The first node to restart learns of the stopped nodes through gossip from a node
+// that is still running. It must not retire again.
 func TestRecoveredIncarnationIsAbandoned(t *testing.T) {
 	bubble(t, func(h *harness) {
 		a, b, c := h.recoveredTrio()
@@ -106,11 +106,11 @@ func TestRecoveredIncarnationIsAbandoned(t *testing.T) {
 		b.kill()
 		a.stop()
 		a = h.start(1, peers(2, 3))
-		h.until(10*time.Second, "it learns of the stopped node", func() bool { return a.splitRelations()[b.ID()] == model.IncarnationNewer })
+		h.until(10*time.Second, "the node learns of the stopped node", func() bool { return a.splitRelations()[b.ID()] == model.IncarnationNewer })
 		time.Sleep(30 * time.Second)
 		c.stop()
 		c = h.start(3, peers(1, 2))
-		h.until(30*time.Second, "both have a quorum", func() bool { return a.Peers.Quorum().Held && c.Peers.Quorum().Held })
+		h.until(30*time.Second, "both nodes have a quorum", func() bool { return a.Peers.Quorum().Held && c.Peers.Quorum().Held })
 		c.put("again")
 		if !c.has("before") {
 			h.Error("an earlier write is lost")
@@ -119,8 +119,8 @@ func TestRecoveredIncarnationIsAbandoned(t *testing.T) {
 	})
 }
 
-// A node of the newer incarnation that gossip reaches but alerts do not cannot notify about them,
-// so the older nodes keep notifying.
+// If only gossip reaches a node of the newer incarnation, that node gets no alerts and cannot send
+// notifications for them. The older nodes must therefore keep notifying.
 func TestNewerIncarnationBehindAClosedPort(t *testing.T) {
 	bubble(t, func(h *harness) {
 		a, b, c := h.recoveredTrio()
@@ -135,7 +135,7 @@ func TestNewerIncarnationBehindAClosedPort(t *testing.T) {
 			}
 			for _, n := range []*node{a, c} {
 				if q := n.Peers.Quorum(); q.Held || q.Elsewhere != open {
-					h.Errorf("port open %v: node %d has %+v", open, n.i, q)
+					h.Errorf("port open = %v: node %d has the quorum %+v, want none of its own, and one elsewhere only while the port is open", open, n.i, q)
 				}
 			}
 		}
@@ -155,7 +155,7 @@ func TestNewerIncarnationAmongMany(t *testing.T) {
 			synctest.Wait() // concurrent handshakes are limited
 		}
 		if got := len(n.Status().Cluster.SplitClusterNodes); got != 64 || n.Status().Node.State != model.StateLeader {
-			h.Errorf("it is %s and sees %d", n.Status().Node.State, got)
+			h.Errorf("the node is %s and lists %d nodes of other incarnations, want a leader that lists 64", n.Status().Node.State, got)
 		}
 		h.sendHello(1, "tocsin-rpc/1", "newer", of, incarnation.Incarnation{}.Next(time.Now()))
 		h.awaitLeftBehind(n)
@@ -181,7 +181,7 @@ func TestRemovedNodeIsNotAnOlderIncarnation(t *testing.T) {
 			stop := h.startFakeGossip(gossip.Meta{ID: id, Cluster: n.Status().Cluster.ID, Flags: gossip.FlagDegraded})
 			time.Sleep(10 * time.Second)
 			if seen := n.splitRelations(); len(seen) != want {
-				h.Errorf("with %s it sees %v", id, seen)
+				h.Errorf("with node %s in gossip: split nodes = %v, want %d", id, seen, want)
 			}
 			stop()
 			time.Sleep(time.Minute)
@@ -190,8 +190,8 @@ func TestRemovedNodeIsNotAnOlderIncarnation(t *testing.T) {
 	})
 }
 
-// An overlay based on the old incarnation's ledger is not based on the recovered ledger, even if
-// the revisions match.
+// An overlay that is based on the old incarnation's ledger must not count as based on the recovered
+// ledger, even if the revisions match.
 func TestOverlayOfAnotherIncarnation(t *testing.T) {
 	bubble(t, func(h *harness) {
 		a, b, c := h.recoveredTrio()
@@ -214,7 +214,7 @@ func TestOverlayOfAnotherIncarnation(t *testing.T) {
 		if _, err := h.dataDir(3).Rejoin(); err != nil {
 			h.Fatal(err)
 		}
-		h.net.Delay(ip(2), ip(3), 150*time.Millisecond) // it reaches the leader before it has a state
+		h.net.Delay(ip(2), ip(3), 150*time.Millisecond) // so that node 3 reaches the leader before it has a state
 		c = h.start(3, peers(2))
 		for _, k := range []model.DeliveryKey{heard, kept} {
 			h.until(time.Minute, "the ledger has it", func() bool { e, _ := b.Ledger.Entry(k); return len(e.Merged) > 0 })

@@ -42,7 +42,7 @@ func TestJoinTokens(t *testing.T) {
 		<-a.Ready()
 		once, short, revoked := a.token(time.Hour, 1), a.token(time.Minute, 0), a.token(time.Hour, 0)
 		if found, err := a.CA.RevokeJoinToken(context.Background(), operator, revoked.ID.String()); !found || err != nil {
-			h.Fatalf("revoke: %v, %v", found, err)
+			h.Fatalf("RevokeJoinToken() = %v, %v; want true, nil", found, err)
 		}
 		b := h.start(2, withToken(once), peers(1))
 		<-b.Ready()
@@ -60,7 +60,7 @@ func TestJoinTokens(t *testing.T) {
 			n := h.start(i, withToken(c.token), peers(1))
 			h.until(10*time.Second, "the refusal is reported", func() bool { return strings.Contains(n.Status().Node.Waiting, c.want) })
 			if s := n.Status(); s.Node.State != model.StateWaiting || !strings.Contains(s.Node.Next, "tocsin raft token create") {
-				h.Errorf("node %d is %s and waits for %q", i, s.Node.State, s.Node.Waiting)
+				h.Errorf("node %d is %s with the advice %q, want it waiting and advised to create a token", i, s.Node.State, s.Node.Next)
 			}
 			if lines := linesOf(h.log(1), "Refused a joining node", ip(i)); len(lines) != 1 || !strings.Contains(strings.ReplaceAll(lines[0], `\"`, `"`), c.want) {
 				h.Errorf("the log of the member has %q, want %q", lines, c.want)
@@ -78,7 +78,7 @@ func TestJoinTokens(t *testing.T) {
 		presented := fmt.Sprintf("%+v", a.CA.JoinTokens())
 		if key := once.Key(); strings.Contains(presented, fmt.Sprintf("%x", key[:6])) || strings.Contains(presented, fmt.Sprint(key[:6])) ||
 			len(a.CA.JoinTokens()) != 3 {
-			h.Errorf("the list shows %s", presented)
+			h.Errorf("JoinTokens() = %s, want three tokens without their secrets", presented)
 		}
 		for i := 1; i < 8; i++ {
 			for _, tok := range []pki.Token{once, short, revoked, forged} {
@@ -113,7 +113,7 @@ func TestTokenIsVoidAfterCARotation(t *testing.T) {
 		if err := a.CA.RotateKeys(context.Background(), operator, "ca"); err != nil {
 			h.Fatal(err)
 		}
-		h.until(time.Hour, "it is void", func() bool { _, is := void(old.ID); return is })
+		h.until(time.Hour, "the old token is void", func() bool { _, is := void(old.ID); return is })
 		fresh := a.token(time.Hour, 1)
 		if t, is := void(fresh.ID); is {
 			h.Errorf("a token of the new CA is void: %+v", t)
@@ -121,7 +121,7 @@ func TestTokenIsVoidAfterCARotation(t *testing.T) {
 		b := h.start(2, withToken(old), peers(1))
 		h.until(20*time.Second, "the refusal is reported", func() bool { return strings.Contains(b.Status().Node.Waiting, "the join token is void") })
 		if s := b.Status(); !strings.Contains(s.Node.Next, "tocsin raft token create") {
-			h.Errorf("it waits for %q", s.Node.Waiting)
+			h.Errorf("advice = %q, want it to mention `tocsin raft token create`", s.Node.Next)
 		}
 		if t, _ := void(old.ID); len(t.Used) != 0 {
 			h.Errorf("a refused token counts as used: %+v", t)
@@ -147,36 +147,36 @@ func TestJoinAt(t *testing.T) {
 		token := a.token(time.Hour, 1)
 		wrong := other.token(time.Hour, 1)
 		for name, c := range map[string]struct {
-			node    *node
-			address string
-			token   string
-			want    error
-			says    string
+			node     *node
+			address  string
+			token    string
+			want     error
+			wantText string
 		}{
-			"without a token":      {lost, a.RaftAddress(), "", consensus.ErrRefused, "the cluster is closed"},
-			"another cluster's":    {lost, a.RaftAddress(), wrong.Text(), consensus.ErrRefused, "the join token is wrong"},
-			"at itself":            {lost, lost.RaftAddress(), token.Text(), members.ErrJoinSelf, ""},
-			"at an unused address": {lost, ip(88) + ":9094", token.Text(), consensus.ErrRefused, ip(88)},
-			"a member of another":  {other, a.RaftAddress(), token.Text(), members.ErrAlreadyMember, "empty data directory"},
+			"without a token":           {lost, a.RaftAddress(), "", consensus.ErrRefused, "the cluster is closed"},
+			"another cluster's token":   {lost, a.RaftAddress(), wrong.Text(), consensus.ErrRefused, "the join token is wrong"},
+			"at its own address":        {lost, lost.RaftAddress(), token.Text(), members.ErrJoinSelf, ""},
+			"at an unused address":      {lost, ip(88) + ":9094", token.Text(), consensus.ErrRefused, ip(88)},
+			"member of another cluster": {other, a.RaftAddress(), token.Text(), members.ErrAlreadyMember, "empty data directory"},
 		} {
-			if result, err := c.node.Members.JoinAt(ctx, c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
-				h.Errorf("%s: %q, %v", name, result, err)
+			if result, err := c.node.Members.JoinAt(ctx, c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.wantText) {
+				h.Errorf("%s: JoinAt() = %q, %v; want %v containing %q", name, result, err, c.want, c.wantText)
 			}
 		}
 		result, err := lost.Members.JoinAt(ctx, a.RaftAddress(), token.Text())
 		if err != nil || !strings.Contains(result, "is a member of cluster "+string(a.Status().Cluster.ID)+" now") {
-			h.Fatalf("join: %q, %v", result, err)
+			h.Fatalf("JoinAt() = %q, %v; want success", result, err)
 		}
 		<-lost.Ready()
-		h.until(5*time.Second, "the vote", func() bool { return isVoter(a, lost.ID()) })
+		h.until(5*time.Second, "the node is a voter", func() bool { return isVoter(a, lost.ID()) })
 		lost.put("after")
-		h.until(5*time.Second, "gossip has met", func() bool {
+		h.until(5*time.Second, "both nodes are in gossip", func() bool {
 			p := a.Peers.ListPeers()
 			return p[0].Gossip != "" && p[1].Gossip != ""
 		})
 		result, err = lost.Members.JoinAt(ctx, a.RaftAddress(), token.Text())
 		if err != nil || !strings.Contains(result, "nothing to do") {
-			h.Errorf("join again: %q, %v", result, err)
+			h.Errorf("second JoinAt() = %q, %v; want nothing to do", result, err)
 		}
 		h.sameState(a, lost)
 		stopAll(lost, other, a)
@@ -189,14 +189,14 @@ func TestJoinRequirement(t *testing.T) {
 		ctx, cancel := joinContext()
 		defer cancel()
 		if changed, err := nodes[0].CA.Require(ctx, operator, model.RequireToken); !changed || err != nil {
-			h.Fatalf("close: %v, %v", changed, err)
+			h.Fatalf("Require(token) = %v, %v; want true, nil", changed, err)
 		}
-		h.until(5*time.Second, "closed everywhere", func() bool { return nodes[1].CA.JoinPolicy().Require == model.RequireToken })
+		h.until(5*time.Second, "another node requires a token", func() bool { return nodes[1].CA.JoinPolicy().Require == model.RequireToken })
 		if changed, err := nodes[1].CA.Require(ctx, operator, model.RequireToken); changed || err != nil {
-			h.Errorf("close again: %v, %v", changed, err)
+			h.Errorf("second Require(token) = %v, %v; want false, nil", changed, err)
 		}
 		if _, err := nodes[1].CA.Require(ctx, operator, "nonsense"); !errors.Is(err, enroll.ErrRequirement) {
-			h.Errorf("require nonsense: %v", err)
+			h.Errorf("Require(nonsense) = %v, want ErrRequirement", err)
 		}
 		stranger := h.start(4, secure, peers(1, 2, 3))
 		h.until(10*time.Second, "the refusal is reported", func() bool {
@@ -209,9 +209,9 @@ func TestJoinRequirement(t *testing.T) {
 		<-stranger.Ready()
 		stranger.put("in")
 		nodes = append(nodes, stranger)
-		h.until(5*time.Second, "the vote", func() bool { return isVoter(nodes[0], stranger.ID()) })
+		h.until(5*time.Second, "the node is a voter", func() bool { return isVoter(nodes[0], stranger.ID()) })
 		if changed, err := nodes[0].CA.Require(ctx, operator, model.RequireNothing); !changed || err != nil {
-			h.Fatalf("open: %v, %v", changed, err)
+			h.Fatalf("Require(nothing) = %v, %v; want true, nil", changed, err)
 		}
 		free := h.start(5, secure, peers(1))
 		<-free.Ready()

@@ -26,7 +26,7 @@ func TestFirstNodeStopsRightAfterTheOthersJoined(t *testing.T) {
 			t.Fatal("the nodes are already voters, so the test proves nothing")
 		}
 		a.stop()
-		h.until(5*time.Second, "the others elect a leader", func() bool { return leaderOf(b, c) != nil && b.Peers.Quorum().Held && c.Peers.Quorum().Held })
+		h.until(5*time.Second, "the other nodes elect a leader", func() bool { return leaderOf(b, c) != nil && b.Peers.Quorum().Held && c.Peers.Quorum().Held })
 		b.put("without the first node")
 		if strings.Contains(h.log(1), "Remaining nodes have no quorum") {
 			t.Errorf("the first node warns that it leaves no quorum:\n%s", h.log(1))
@@ -35,9 +35,9 @@ func TestFirstNodeStopsRightAfterTheOthersJoined(t *testing.T) {
 		leader := leaderOf(b, c)
 		leader.stop()
 		if !strings.Contains(h.log(leader.i), "Remaining nodes have no quorum") {
-			t.Error("no warning from a node that leaves one of three without a quorum")
+			t.Error("the second node to stop did not warn that the last node has no quorum")
 		}
-		time.Sleep(10 * time.Second) // by now it has noticed that the other node is gone
+		time.Sleep(10 * time.Second) // so that the last node notices that the leader is gone
 		last.stop()
 		if strings.Contains(h.log(last.i), "Remaining nodes have no quorum") {
 			t.Error("the last node warns about remaining nodes")
@@ -71,18 +71,18 @@ func TestTransferWaitsForTheNewLeader(t *testing.T) {
 			}
 			s := asked.Status()
 			if l := s.Cluster.Leader; l == nil || l.ID == old.ID() || to != "" && l.ID != to || !s.Cluster.Quorum.Held {
-				t.Errorf("transferred from %s to %q, and %s leads as node %d sees it", old.ID(), to, s.Cluster.LeaderName(), asked.i)
+				t.Errorf("after a transfer from %s to %q, the leader is %s according to node %d; want the new leader, with a quorum", old.ID(), to, s.Cluster.LeaderName(), asked.i)
 			}
 			time.Sleep(3 * time.Second)
 		}
 		if _, err := nodes[0].Members.FindPeer("nobody"); !errors.Is(err, consensus.ErrUnknownPeer) {
-			t.Errorf("a node that is not there: %v", err)
+			t.Errorf("FindPeer() of an unknown name = %v, want ErrUnknownPeer", err)
 		}
 	})
 }
 
-// A transfer to an unreachable node is refused before Raft starts it, because Raft may get stuck in
-// it.
+// A transfer to an unreachable node is refused before Raft starts it, because such a transfer can
+// get stuck.
 func TestTransferToAnUnreachableNode(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio(withDebugLog(h))
@@ -93,7 +93,7 @@ func TestTransferToAnUnreachableNode(t *testing.T) {
 		rest := except(nodes, leader)
 		h.net.Split([]string{ip(rest[0].i)}, []string{ip(leader.i), ip(rest[1].i)})
 		if err := leader.Members.TransferLeadership(context.Background(), rest[0].ID()); err == nil {
-			t.Fatal("a node out of reach leads")
+			t.Fatal("the transfer to an unreachable node succeeded, want an error")
 		}
 		if strings.Contains(h.log(leader.i), begins) {
 			t.Error("Raft started a transfer to an unreachable node")
@@ -124,18 +124,19 @@ func TestTwoNodesWithTheSameName(t *testing.T) {
 		defer stopAll(nodes...)
 		time.Sleep(2 * time.Second)
 		if _, err := nodes[0].Members.FindPeer("twin"); !errors.Is(err, members.ErrAmbiguous) {
-			t.Errorf("got %v", err)
+			t.Errorf("FindPeer() by name = %v, want ErrAmbiguous", err)
 		}
 		if id, err := nodes[0].Members.FindPeer(string(nodes[1].ID())); err != nil || id != nodes[1].ID() {
-			t.Errorf("by its ID: %s, %v", id, err)
+			t.Errorf("FindPeer() by ID = %s, %v; want that ID", id, err)
 		}
 	})
 }
 
-// A transfer that fails must not keep the leader from taking writes: it has a majority without that node.
+// A failed transfer must not keep the leader from accepting writes, because the leader has a quorum
+// without the target.
 func TestTransferToANodeWhoseDiskHangs(t *testing.T) {
 	t.Parallel()
-	for range 8 { // Raft picks the target at random
+	for range 8 { // repeated, because Raft picks the target at random
 		bubble(t, func(h *harness) {
 			nodes, disks := h.trioWithDisks()
 			time.Sleep(2 * time.Second)
@@ -155,7 +156,7 @@ func TestTransferToANodeWhoseDiskHangs(t *testing.T) {
 			ctx, cancel := context.WithTimeout(h.Context(), 5*time.Minute)
 			defer cancel()
 			if _, err := other.Raft.Propose(ctx, silence("afterwards")); err != nil || time.Since(begin) > 2*time.Second {
-				h.Errorf("a write took %v: %v; quorum %v", time.Since(begin), err, other.Peers.Quorum().Held)
+				h.Errorf("a write took %v and returned %v (quorum %v), want success within 2s", time.Since(begin), err, other.Peers.Quorum().Held)
 			}
 		})
 	}
@@ -196,15 +197,15 @@ func TestStuckTransferDoesNotBlockWrites(t *testing.T) {
 		ctx, cancel := context.WithTimeout(h.Context(), 2*time.Second)
 		defer cancel()
 		if err := leader.Members.TransferLeadership(ctx, to.ID()); err == nil {
-			h.Fatal("the transfer succeeded")
+			h.Fatal("the transfer to a partitioned node succeeded, want an error")
 		}
 		ctx, cancel = context.WithTimeout(h.Context(), time.Minute)
 		defer cancel()
 		if _, err := other.Raft.Propose(ctx, silence("afterwards")); err != nil || time.Since(start) > 9*time.Second {
-			h.Errorf("writes resumed after %v: %v", time.Since(start), err)
+			h.Errorf("a write returned after %v with %v, want success within 9s", time.Since(start), err)
 		}
 		if !strings.Contains(h.log(leader.i), "Leadership transfer is stuck") {
-			h.Error("the transfer was not stuck")
+			h.Error("the log does not report a stuck transfer")
 		}
 	})
 }

@@ -28,44 +28,45 @@ func TestLeave(t *testing.T) {
 			leader := leaderOf(nodes...)
 			result, err := leader.leave(false)
 			if err != nil || !strings.Contains(result, "removed") {
-				h.Fatalf("with %d others: %q, %v", left, result, err)
+				h.Fatalf("with %d other nodes: Leave() = %q, %v; want success", left, result, err)
 			}
 			nodes = except(nodes, leader)
 			nodes[0].put("with " + string(leader.ID()) + " gone")
 			if q := nodes[0].Peers.Quorum(); q.Voters != left || !q.Held {
 				h.Errorf("quorum %+v, want %d voters", q, left)
 			}
-			h.until(10*time.Second, "it knows that it was removed", func() bool { return leader.Status().Node.State == model.StateRemoved })
+			h.until(10*time.Second, "the node knows that it was removed", func() bool { return leader.Status().Node.State == model.StateRemoved })
 			if _, err := leader.leave(false); !errors.Is(err, members.ErrNotMember) {
-				h.Errorf("once more: %v", err)
+				h.Errorf("second Leave() = %v, want ErrNotMember", err)
 			}
 		}
 		if _, err := nodes[0].leave(true); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "would destroy the cluster") {
-			h.Errorf("the last one: %v", err)
+			h.Errorf("Leave() of the last node = %v, want ErrRefused", err)
 		}
 		stopAll(all...)
 	})
 }
 
-// The error names the missing node, and the node that wanted to leave continues as before.
+// A node may not leave if that would cost the quorum. The error names the node that is down, and
+// the node that wanted to leave continues as before.
 func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio(secure)
 		leader := leaderOf(nodes...)
 		dead, n := except(nodes, leader)[0], except(nodes, leader)[1]
 		dead.kill()
-		h.until(30*time.Second, "it is noticed as down", func() bool { return n.Peers.Quorum().Reachable == 2 && leader.Peers.Quorum().Reachable == 2 })
+		h.until(30*time.Second, "the stopped node counts as dead", func() bool { return n.Peers.Quorum().Reachable == 2 && leader.Peers.Quorum().Reachable == 2 })
 		for _, n := range []*node{leader, n} {
 			if _, err := n.leave(false); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "bring back or remove node am") {
-				h.Errorf("node %d: %v", n.i, err)
+				h.Errorf("node %d: Leave() = %v, want a refusal that names the dead node", n.i, err)
 			}
 			n.put("still " + string(n.ID()))
 		}
-		h.until(consensus.QuorumInterval, "it takes turns with the leader", func() bool { rank, of := n.Peers.Rank(key("x")); return rank < of && of == 2 })
+		h.until(consensus.QuorumInterval, "the node is one of two senders again", func() bool { rank, of := n.Peers.Rank(key("x")); return rank < of && of == 2 })
 		leader.kill()
 		h.until(30*time.Second, "no quorum", func() bool { return !n.Peers.Quorum().Held })
 		if _, err := n.leave(true); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "Bring back node am") {
-			h.Errorf("without a quorum: %v", err)
+			h.Errorf("Leave() without a quorum = %v, want a refusal that names a dead node", err)
 		}
 		n.stop()
 	})
@@ -77,7 +78,7 @@ func TestLeaveWaitsForNotifications(t *testing.T) {
 		nodes := h.trio(secure)
 		n := except(nodes, leaderOf(nodes...))[0]
 		if g, err := n.claim(key("a"), token(1)); err != nil || g.Denied != model.Granted {
-			h.Fatal(g, err)
+			h.Fatalf("claim() = %+v, %v; want it granted", g, err)
 		}
 		time.AfterFunc(3*time.Second, func() {
 			err := n.Ledger.Settle(context.Background(), model.Settlement{
@@ -91,7 +92,7 @@ func TestLeaveWaitsForNotifications(t *testing.T) {
 			h.Error(err)
 		}
 		if e, ok := except(nodes, n)[0].Ledger.Entry(key("a")); !ok || e.Claim != nil || len(e.Must) != 2 {
-			h.Errorf("the entry is %+v", e)
+			h.Errorf("entry = %+v, want no claim and both alerts in Must", e)
 		}
 		stopAll(nodes...)
 	})

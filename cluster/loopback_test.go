@@ -96,7 +96,7 @@ func TestThreeNodesOverLoopback(t *testing.T) {
 			t.Errorf("node %d: %v", i+1, err)
 		}
 		if one := n.RaftAddress() == n.Peers.GossipAddress(); one != (i == 1) {
-			t.Errorf("node %d: Raft at %s, gossip at %s", i+1, n.RaftAddress(), n.Peers.GossipAddress())
+			t.Errorf("node %d: Raft at %s, gossip at %s; want the same address on node 2 only", i+1, n.RaftAddress(), n.Peers.GossipAddress())
 		}
 	}
 }

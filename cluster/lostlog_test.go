@@ -53,16 +53,16 @@ func TestNodeThatLostItsLogRejoinsUnderANewID(t *testing.T) {
 				again := h.start(lost.i, peers(1, 2, 3), expect(3))
 				<-again.Ready()
 				if again.ID() == old {
-					h.Errorf("it came back under its old ID; it could vote twice")
+					h.Errorf("the node restarted under its old ID, so it could vote twice")
 				}
-				h.until(10*time.Second, "it votes and its old ID is removed", func() bool {
+				h.until(10*time.Second, "the node votes under its new ID, and its old ID is removed", func() bool {
 					return isVoter(rest[0], again.ID()) && !isVoter(rest[0], old) && rest[0].Peers.Quorum().Voters == 3
 				})
 				if again.Status().Cluster.ID != id || !again.has("kept") || !again.has("meanwhile") {
-					h.Errorf("it is in %s and misses writes", again.Status().Cluster.ID)
+					h.Errorf("the node is in cluster %s, want cluster %s with both silences", again.Status().Cluster.ID, id)
 				}
 				if aside, _ := filepath.Glob(filepath.Join(h.dir(lost.i), "raft.damaged-*")); len(aside) != 1 {
-					h.Errorf("set aside: %v", aside)
+					h.Errorf("Raft directories set aside = %v, want one", aside)
 				}
 				again.put("after")
 				h.sameState(append(rest, again)...)
@@ -83,7 +83,7 @@ func TestLoneNodeThatLostItsLogContinuesFromItsState(t *testing.T) {
 		n = h.start(1)
 		<-n.Ready()
 		if s := n.Status(); s.Cluster.ID != id || n.ID() != self || !n.has("kept") {
-			h.Errorf("came back as %s of %s, silence %v", n.ID(), s.Cluster.ID, n.has("kept"))
+			h.Errorf("restarted as node %s of cluster %s, has the silence: %v; want the same IDs and the silence", n.ID(), s.Cluster.ID, n.has("kept"))
 		}
 		if !strings.Contains(h.log(1), "Rebuilding the single-node cluster from its state") {
 			h.Error("the log does not warn about lost writes")
@@ -99,7 +99,7 @@ func TestLoneNodeThatLostItsLogContinuesFromItsState(t *testing.T) {
 		b := h.start(2, peers(1))
 		<-b.Ready()
 		if !b.has("kept") || !b.has("after") {
-			h.Error("the node that joined misses a write")
+			h.Error("the node that joined lacks a write")
 		}
 		h.sameState(n, b)
 		stopAll(b, n)
@@ -146,7 +146,7 @@ func TestLostStateFileIsReplayedFromTheLog(t *testing.T) {
 		for i, n := range nodes {
 			<-n.Ready()
 			if n.ID() != ids[i] || !n.has("kept") {
-				h.Errorf("node %d is %s, silence %v", n.i, n.ID(), n.has("kept"))
+				h.Errorf("node %d restarted as %s, has the silence: %v; want the same ID and the silence", n.i, n.ID(), n.has("kept"))
 			}
 		}
 		h.sameState(nodes...)
@@ -172,7 +172,7 @@ func TestFirstNodeFindsTheOthersWithoutFlags(t *testing.T) {
 		a = h.start(1)
 		<-a.Ready()
 		if !a.has("kept") {
-			h.Error("it misses a write")
+			h.Error("the restarted node lacks a write")
 		}
 		h.until(10*time.Second, "three voters", func() bool { return a.Peers.Quorum().Voters == 3 && b.Peers.Quorum().Voters == 3 })
 		stopAll(a, b, c)
@@ -199,7 +199,7 @@ func TestFirstNodeThatLostEverythingDoesNotBootstrapAgain(t *testing.T) {
 		a = h.start(1)
 		<-a.Ready()
 		if a.ID() == old || a.Status().Cluster.ID != id || !a.has("kept") {
-			h.Errorf("it came back as %s (was %s) of %s, silence %v", a.ID(), old, a.Status().Cluster.ID, a.has("kept"))
+			h.Errorf("restarted as node %s (was %s) of cluster %s, has the silence: %v; want a new ID, the same cluster and the silence", a.ID(), old, a.Status().Cluster.ID, a.has("kept"))
 		}
 		h.until(10*time.Second, "three voters", func() bool { return a.Peers.Quorum().Voters == 3 && b.Peers.Quorum().Voters == 3 })
 		h.sameState(a, b, c)
@@ -207,9 +207,10 @@ func TestFirstNodeThatLostEverythingDoesNotBootstrapAgain(t *testing.T) {
 	})
 }
 
-// A machine that lost its disk returns as a new node at the old address. Raft asks whichever node
-// listens there, and a node with an empty log would vote for any candidate. With that vote, a node
-// that missed the newest entries could become the leader, and they would be lost (I14).
+// A machine that lost its disk returns as a new node at the old address. Raft requests a vote from
+// whichever node listens there, and a node with an empty log would vote for any candidate. With
+// that vote, a node that missed the newest entries could become the leader, and those entries would
+// be lost (I14).
 func TestNewNodeDoesNotInheritTheOldNodesVote(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()

@@ -12,7 +12,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// wantChange asks n to change a member, and checks the result or the refusal.
+// checkChange asks n to change a member. If wantRefusal is empty, the change must succeed with a
+// message that contains wantMessage. Otherwise it must be refused with an error that contains
+// wantRefusal.
 func (n *node) wantChange(t members.Change, result, refused string) {
 	n.h.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
@@ -50,7 +52,7 @@ func TestChangeMember(t *testing.T) {
 		a.wantChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: b.RaftAddress()}, "nothing to do", "")
 
 		b.stop()
-		h.until(20*time.Second, "it is noticed as down", func() bool { return leader.Peers.Quorum().Reachable == 2 })
+		h.until(20*time.Second, "the stopped node counts as dead", func() bool { return leader.Peers.Quorum().Reachable == 2 })
 		leader.wantChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, " to "+ip(9), "")
 		leader.wantChange(members.Change{Op: members.OpRemove, Node: a.ID()}, "", "which is not a quorum; bring back or remove node am")
 		leader.wantChange(members.Change{Op: members.OpDemote, Node: a.ID()}, "", "which is not a quorum")
@@ -73,7 +75,7 @@ func TestPeersReportTheirProgress(t *testing.T) {
 			n.Peers.ProbeAll(context.Background())
 			for _, p := range n.Status().Peers {
 				if p.Applied != n.machine.View().Index() || time.Since(p.Contact.Time) > time.Second || p.Commands == 0 {
-					h.Errorf("node %d: peer %s at index %d, last contact %v ago, command version %d", n.i, p.Name, p.Applied, time.Since(p.Contact.Time), p.Commands)
+					h.Errorf("node %d: peer %s at index %d, last contact %v ago, command version %d; want the current index, a recent contact and a version", n.i, p.Name, p.Applied, time.Since(p.Contact.Time), p.Commands)
 				}
 			}
 		}
@@ -89,12 +91,12 @@ func TestAutopilotCleanup(t *testing.T) {
 		nodes = append(nodes, h.start(4, peers(1, 2, 3)))
 		h.until(10*time.Second, "four voters", func() bool { return nodes[0].Peers.Quorum().Voters == 4 })
 		if a := nodes[0].Members.Autopilot(); a.Cleanup || a.DeadAfterSeconds != 24*3600 || a.MinQuorum != 3 {
-			h.Errorf("by default: %+v", a)
+			h.Errorf("default settings = %+v, want no cleanup, 24 hours and three voters", a)
 		}
 		ctx, who := context.Background(), model.Actor{Name: "local"}
 		for _, bad := range []model.Autopilot{{Cleanup: true, MinQuorum: 3, DeadAfterSeconds: 10}, {MinQuorum: 0, DeadAfterSeconds: 3600}} {
 			if err := nodes[0].Members.SetAutopilot(ctx, who, bad); !errors.Is(err, members.ErrAutopilot) {
-				h.Errorf("%+v: %v", bad, err)
+				h.Errorf("SetAutopilot(%+v) = %v, want ErrAutopilot", bad, err)
 			}
 		}
 		dead := except(nodes, leaderOf(nodes...))
@@ -114,7 +116,7 @@ func TestAutopilotCleanup(t *testing.T) {
 		if err := rest[0].Members.SetAutopilot(ctx, who, model.Autopilot{Cleanup: true, DeadAfterSeconds: 600, MinQuorum: 3}); err != nil {
 			h.Fatal(err)
 		}
-		h.until(time.Minute, "the dead one is removed", func() bool { return leaderOf(rest...).Peers.Quorum().Voters == 3 })
+		h.until(time.Minute, "the dead member is removed", func() bool { return leaderOf(rest...).Peers.Quorum().Voters == 3 })
 		stopAll(rest...)
 	})
 }
@@ -128,19 +130,19 @@ func TestDemotionOvertakesPromotion(t *testing.T) {
 			h.net.Delay(ip(1), ip(2), 150*time.Millisecond)
 			b := h.start(2, peers(1))
 			defer stopAll(b, a)
-			h.until(20*time.Second, "it joins", b.Raft.IsMember)
+			h.until(20*time.Second, "the node joins", b.Raft.IsMember)
 			time.Sleep(after)
 			a.wantChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "is now a non-voter", "")
 			time.Sleep(2 * time.Second)
 			if isVoter(a, b.ID()) {
-				h.Errorf("demoted %v after it joined, it votes", after)
+				h.Errorf("a node that was demoted %v after it joined is a voter, want a non-voter", after)
 			}
 		})
 	}
 }
 
-// A leader adds a node and loses its quorum before that entry is committed. Only the node's own log
-// lists it as a member, so it asks the next leader again (I20).
+// A leader adds a node and loses its quorum before that entry is committed. Only the new node's own
+// log lists it as a member, so it must ask the next leader to add it again (I20).
 func TestLostJoinIsRepeated(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
@@ -149,15 +151,16 @@ func TestLostJoinIsRepeated(t *testing.T) {
 		h.net.Split([]string{ip(leader.i), ip(4)}, []string{ip(rest[0].i), ip(rest[1].i)})
 		d := h.start(4, peers(leader.i))
 		defer stopAll(append(nodes, d)...)
-		h.until(5*time.Second, "it has the entry that adds it", d.Raft.IsMember)
+		h.until(5*time.Second, "the new node has the entry that adds it", d.Raft.IsMember)
 		h.until(10*time.Second, "another leader", func() bool { return rest[0].Raft.IsLeader() || rest[1].Raft.IsLeader() })
 		h.net.Heal()
-		h.until(10*time.Second, "it votes", func() bool { return isVoter(rest[0], d.ID()) && d.Raft.HasQuorum() })
+		h.until(10*time.Second, "the node is a voter", func() bool { return isVoter(rest[0], d.ID()) && d.Raft.HasQuorum() })
 		d.put("one")
 	})
 }
 
-// A new member that misses its removal asks again, as after a lost join.
+// A new member that does not learn of its removal asks to be added again, as it would after a lost
+// join. The leader must refuse.
 func TestRemovedNewMemberStaysOut(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(h *harness) {
@@ -166,7 +169,7 @@ func TestRemovedNewMemberStaysOut(t *testing.T) {
 		h.net.Delay(ip(leader.i), ip(4), 50*time.Millisecond)
 		d := h.start(4, peers(leader.i))
 		defer stopAll(append(nodes, d)...)
-		h.until(5*time.Second, "it has the entry that adds it", d.Raft.IsMember)
+		h.until(5*time.Second, "the new node has the entry that adds it", d.Raft.IsMember)
 		h.net.Split([]string{ip(4)}, []string{ip(1), ip(2), ip(3)})
 		h.noError(leader.remove(d.ID()))
 		time.Sleep(30 * time.Second) // the leader's last request times out
@@ -189,11 +192,11 @@ func TestRemoveAndAddPeer(t *testing.T) {
 		}
 		h.until(5*time.Second, "two voters", func() bool { return stays.Peers.Quorum().Voters == 2 && leader.Peers.Quorum().Voters == 2 })
 		if _, ok := leader.machine.View().Node(gone.ID()); ok {
-			h.Error("the record of the removed node stays")
+			h.Error("the removed node still has a node record")
 		}
 		time.Sleep(time.Minute)
 		if s := gone.Status(); s.Node.State != model.StateRemoved && s.Node.State != model.StateCandidate || s.Cluster.Quorum.Held {
-			h.Errorf("the removed node is %s, quorum %v", s.Node.State, s.Cluster.Quorum.Held)
+			h.Errorf("the removed node is %s, quorum %v; want it removed or a candidate, without a quorum", s.Node.State, s.Cluster.Quorum.Held)
 		}
 		if leader.Peers.Quorum().Voters != 2 {
 			h.Error("the removed node came back by itself")

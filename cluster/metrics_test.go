@@ -19,12 +19,12 @@ func TestMetrics(t *testing.T) {
 			"tocsin_raft_storage_failed": 0, "tocsin_claims_live": 0, "tocsin_overlays_pending": 0,
 		} {
 			if v, ok := got[name]; !ok || v != want {
-				h.Errorf("%s is %v (there: %v), want %v", name, v, ok, want)
+				h.Errorf("%s = %v (exported: %v), want %v", name, v, ok, want)
 			}
 		}
 		n.stop()
 		if left := gather(t, reg); len(left) != 0 {
-			h.Errorf("metrics outlive the node: %v", left)
+			h.Errorf("metrics after the node stopped = %v, want none", left)
 		}
 	})
 }

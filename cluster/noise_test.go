@@ -86,7 +86,7 @@ func TestRandomInputIsHarmless(t *testing.T) {
 	})
 }
 
-// enrollNoise sends noise on the enrollment protocol, which needs no certificate.
+// sendEnrollNoise sends noise on the enrollment protocol, which needs no certificate.
 func enrollNoise(h *harness, noise *noise, times int) {
 	d := transport.Dialer{Dial: h.net.Host(ip(50)).Dial, TLS: func() (*tls.Config, error) {
 		return &tls.Config{InsecureSkipVerify: true}, nil

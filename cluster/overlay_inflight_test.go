@@ -49,7 +49,7 @@ func TestInFlightOverlayStaysLocal(t *testing.T) {
 			t.Fatal(err)
 		}
 		lost.Offline.Announce(told)
-		h.until(2*time.Second, "the ledger has it", func() bool {
+		h.until(2*time.Second, "the ledger has the overlay", func() bool {
 			e, ok := rest[0].Ledger.Entry(k)
 			return ok && e.Must.Equal(model.NewAlertSet(7)) && len(e.Maybe) == 0
 		})
@@ -74,7 +74,7 @@ func TestFailedSendIsMergedInDoubt(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.Offline.Announce(doubt)
-		h.until(2*time.Second, "the ledger has it as uncertain", func() bool {
+		h.until(2*time.Second, "the ledger has the overlay as uncertain", func() bool {
 			e, ok := nodes[1].Ledger.Entry(doubt.Key)
 			return ok && e.Maybe.Equal(model.NewAlertSet(7)) && len(e.Must) == 0
 		})
@@ -94,7 +94,7 @@ func TestInFlightOverlayAfterACrash(t *testing.T) {
 		lost.kill()
 		h.net.Heal()
 		again := h.start(lost.i, peers(1, 2, 3))
-		h.until(30*time.Second, "the ledger has it as uncertain", func() bool {
+		h.until(30*time.Second, "the ledger has the overlay as uncertain", func() bool {
 			e, ok := rest[0].Ledger.Entry(doubt.Key)
 			return ok && e.Maybe.Equal(model.NewAlertSet(7))
 		})
@@ -114,14 +114,14 @@ func TestWithdrawnOverlayIsForgotten(t *testing.T) {
 		}
 		n.Offline.Withdraw(doubt)
 		if got := n.Offline.Overlays(doubt.Key); len(got) > 0 || n.Status().Node.PendingOverlays > 0 {
-			t.Errorf("still known: %+v", got)
+			t.Errorf("Overlays() after Withdraw = %+v, want none", got)
 		}
 		time.Sleep(time.Minute)
 		if kept, err := n.local.Journal.Overlays(); err != nil || len(kept) > 0 {
-			t.Errorf("still in the file: %+v, %v", kept, err)
+			t.Errorf("overlays in the file = %+v, %v; want none", kept, err)
 		}
 		if _, ok := nodes[1].Ledger.Entry(doubt.Key); ok {
-			t.Error("it was merged")
+			t.Error("the withdrawn overlay was merged into the ledger")
 		}
 	})
 }
@@ -150,10 +150,10 @@ func TestOverlaysAreSwapped(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, n := range nodes[:2] {
-			// With two of three nodes connected, the ledger may already have them.
+			// With two of three nodes connected, the overlays may already be in the ledger.
 			e, ok := n.Ledger.Entry(key("x"))
 			if got := n.Offline.Overlays(key("x")); len(got) != 2 && (!ok || len(e.Merged) != 2) {
-				t.Errorf("node %d knows %+v, want what both have sent", n.i, got)
+				t.Errorf("node %d has the overlays %+v, want those of both nodes", n.i, got)
 			}
 			if got := n.Offline.Overlays(key("y")); len(got) != 1 {
 				t.Errorf("node %d has in-flight overlays %+v, want only its own", n.i, got)

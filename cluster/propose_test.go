@@ -28,11 +28,11 @@ func TestProposeAs(t *testing.T) {
 		ann := model.Actor{Name: "token:ann", Address: "10.0.0.9"}
 		got, err := n.Raft.ProposeAs(ctx, ann, put("a"), command.As(put("b"), "policy.invent", "b", "why not"), command.Note("node.remove", "n9", ""))
 		if err != nil || len(got) != 3 || got[0].Code != command.CodeOK || got[2].Code != command.CodeOK {
-			h.Fatalf("got %+v, %v", got, err)
+			h.Fatalf("ProposeAs() = %+v, %v; want three results with CodeOK", got, err)
 		}
 		got, err = n.Raft.ProposeAs(ctx, model.Actor{}, put("c"), command.Note("node.remove", "n9", ""), command.As(put("d"), "x", "", ""))
 		if err != nil || len(got) != 3 || got[0].Rev == 0 || got[2].Rev == 0 {
-			h.Fatalf("without an actor: got %+v, %v", got, err)
+			h.Fatalf("ProposeAs() without an actor = %+v, %v; want three results with revisions", got, err)
 		}
 		for _, name := range []string{"a", "b", "c", "d"} {
 			if _, ok := n.machine.View().Record(model.RecordPolicy, name); !ok {
@@ -41,15 +41,15 @@ func TestProposeAs(t *testing.T) {
 		}
 		rows, err := n.machine.Audit(model.AuditQuery{Who: "ann"})
 		if err != nil || len(rows) != 3 {
-			h.Fatalf("the audit is %+v, %v", rows, err)
+			h.Fatalf("Audit() of ann = %+v, %v; want three entries", rows, err)
 		}
 		for i, want := range []string{"node.remove", "policy.invent", "policy.create"} {
 			if a := rows[i]; a.Action != want || a.Who != ann || a.Node != n.ID() || a.Outcome != "ok" || a.Stamp == 0 {
-				h.Errorf("entry %d is %+v", i, a)
+				h.Errorf("audit entry %d = %+v, want a successful %s by ann on this node", i, a, want)
 			}
 		}
 		if rows, err := n.machine.Audit(model.AuditQuery{}); err != nil || len(rows) != 3 {
-			h.Errorf("all entries are %+v, %v", rows, err)
+			h.Errorf("Audit() = %+v, %v; want only ann's three entries", rows, err)
 		}
 		h.sameState(nodes...)
 		stopAll(nodes...)
@@ -80,7 +80,7 @@ func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
 		first := rev()
 		h.net.Heal()
 		if err := <-done; err != nil {
-			h.Errorf("proposed again: %v", err)
+			h.Errorf("Propose() = %v, want success after a retry", err)
 		}
 		if got := rev(); got != first {
 			h.Errorf("the silence was changed twice: revision %d, then %d", first, got)
@@ -107,7 +107,7 @@ func TestBatchesShareEntries(t *testing.T) {
 				defer cancel()
 				rs, err := n.Raft.Propose(ctx, silence(fmt.Sprintf("a%d", i)), silence(fmt.Sprintf("b%d", i)))
 				if err != nil || !rs[0].OK() || !rs[1].OK() || rs[0].Index != rs[1].Index {
-					h.Errorf("write %d: %v %v", i, rs, err)
+					h.Errorf("write %d: Propose() = %v, %v; want both commands applied in one entry", i, rs, err)
 				}
 			})
 		}

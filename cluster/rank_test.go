@@ -12,8 +12,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ranks checks that the nodes have distinct ranks for every key, and counts how often each is
-// first.
+// checkRanks checks that the nodes have distinct ranks for every key, and returns for how many keys
+// each node ranks first.
 func (h *harness) ranks(nodes ...*node) map[*node]int {
 	h.Helper()
 	first := make(map[*node]int)
@@ -23,7 +23,7 @@ func (h *harness) ranks(nodes ...*node) map[*node]int {
 		for _, n := range nodes {
 			rank, of := n.Peers.Rank(k)
 			if of != len(nodes) || rank < 0 || rank >= of || seen[rank] {
-				h.Fatalf("node %d has rank %d of %d for %v; ranks so far %v", n.i, rank, of, k, seen)
+				h.Fatalf("node %d has rank %d of %d for %v; want one rank per node, and the ranks %v are taken", n.i, rank, of, k, seen)
 			}
 			seen[rank] = true
 			if rank == 0 {
@@ -40,13 +40,13 @@ func TestRanksAgreeAndSpread(t *testing.T) {
 		time.Sleep(time.Second)
 		for n, times := range h.ranks(nodes...) {
 			if times < 60 || times > 140 {
-				h.Errorf("node %d is first for %d of 300 keys", n.i, times)
+				h.Errorf("node %d is first for %d of 300 keys, want 60 to 140", n.i, times)
 			}
 		}
 		dead := except(nodes, leaderOf(nodes...))[0]
 		rest := except(nodes, dead)
 		dead.kill()
-		h.until(30*time.Second, "gossip notices", func() bool { return rest[0].Peers.Quorum().Reachable == 2 && rest[1].Peers.Quorum().Reachable == 2 })
+		h.until(30*time.Second, "gossip notices the missing nodes", func() bool { return rest[0].Peers.Quorum().Reachable == 2 && rest[1].Peers.Quorum().Reachable == 2 })
 		time.Sleep(time.Second)
 		h.ranks(rest...)
 		stopAll(rest...)
@@ -60,7 +60,7 @@ func TestStaleConfigAndDrainingNodesRankLast(t *testing.T) {
 		v.SHA256 = v.Sum()
 		rs, err := nodes[0].Raft.Propose(context.Background(), command.PutConfig{Token: token(1), Version: v})
 		if err != nil || !rs[0].OK() {
-			h.Fatalf("put config: %v %v", rs, err)
+			h.Fatalf("PutConfig = %v, %v; want success", rs, err)
 		}
 		for _, n := range nodes[1:] {
 			n.Peers.ConfigLoaded(1)
@@ -92,8 +92,8 @@ func (slowApply) BeforeWrite() error { return nil }
 
 func (s slowApply) BeforeApply() error { s.wait(); return nil }
 
-// The node is in contact with its leader, but has not yet applied what was settled while it was
-// down.
+// The node is in contact with its leader, but has not yet applied the entries that were committed
+// while it was down. It must rank last until it has.
 func TestNodeThatIsBehindTakesNoTurns(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
@@ -110,20 +110,20 @@ func TestNodeThatIsBehindTakesNoTurns(t *testing.T) {
 				}
 			}}
 		})
-		h.until(3*time.Second, "it reaches its leader", func() bool { return again.Peers.Quorum().Held })
+		h.until(3*time.Second, "the node reaches its leader", func() bool { return again.Peers.Quorum().Held })
 		for !again.has("meanwhile") {
 			for i := range 10 {
 				if rank, of := again.Peers.Rank(key(string(rune('a' + i)))); rank != 2 || of != 3 {
-					t.Fatalf("it ranks %d of %d though it is behind", rank, of)
+					t.Fatalf("Rank() = %d of %d while the node is behind, want last of 3", rank, of)
 				}
 			}
 			if q := again.Peers.Quorum(); !q.Held {
-				t.Fatalf("%+v", q)
+				t.Fatalf("Quorum() = %+v, want it held", q)
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
 		quick.Store(true)
-		h.until(10*time.Second, "all three take turns", func() bool {
+		h.until(10*time.Second, "all three nodes are senders", func() bool {
 			for _, n := range append(rest, again) {
 				if _, of := n.Peers.Rank(key("x")); of != 3 {
 					return false
@@ -155,17 +155,17 @@ func TestNodeRanksLastUntilSendingIsEnabled(t *testing.T) {
 		for i := range 20 {
 			k := key(string(rune('a' + i)))
 			if _, of := nodes[0].Peers.Rank(k); of != 2 {
-				t.Fatalf("%d nodes take turns, want the two that do", of)
+				t.Fatalf("got %d senders, want 2", of)
 			}
 			if rank, of := fresh.Peers.Rank(k); rank != 2 || of != 3 {
-				t.Fatalf("the silent node ranks %d of %d, want behind both others", rank, of)
+				t.Fatalf("Rank() before EnableSending = %d of %d, want last of 3", rank, of)
 			}
 		}
 		if p := peerOf(nodes[0], fresh.ID()); !p.Silent || !p.Voter {
-			t.Errorf("the others see it as %+v, want a voter that is silent", p)
+			t.Errorf("a peer sees the node as %+v, want a voter with Silent set", p)
 		}
 		fresh.Peers.EnableSending()
-		h.until(3*time.Second, "all three take turns", func() bool {
+		h.until(3*time.Second, "all three nodes are senders", func() bool {
 			_, of := nodes[0].Peers.Rank(key("x"))
 			return of == 3
 		})

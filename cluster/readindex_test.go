@@ -40,10 +40,11 @@ func TestCatchUpWithADeposedLeader(t *testing.T) {
 		}
 		for _, n := range []*node{old, learner} {
 			if err := n.Raft.CatchUp(h.Context()); err == nil {
-				h.Errorf("node %d has caught up; has the write: %v", n.i, n.has("acknowledged"))
+				h.Errorf("node %d: CatchUp() succeeded (has the write: %v), want an error", n.i, n.has("acknowledged"))
 			}
 		}
-		// A leader cannot stop before it has stepped down, and this one's lease outlasts the timeout for that.
+		// A leader cannot stop before it has stepped down. This leader's lease is longer than the
+		// shutdown timeout, so let it learn of its successor first.
 		h.net.Heal()
 		h.until(time.Minute, "the old leader steps down", func() bool { return leaderOf(old) == nil })
 	})

@@ -68,8 +68,8 @@ func (h *harness) tryHello(from, to int, protocol string, presented []tls.Certif
 	return s
 }
 
-// dialHello connects from machine from to the cluster port of machine to, and sends a hello as the
-// given node.
+// dialHello connects from fromMachine to the cluster port of toMachine, and sends a hello with the
+// ID claimedID.
 func (h *harness) dialHello(from, to int, protocol string, presented []tls.Certificate, as model.NodeID) (net.Conn, helloResponse) {
 	h.Helper()
 	d := transport.Dialer{Dial: h.net.Host(ip(from)).Dial, TLS: func() (*tls.Config, error) {
@@ -77,17 +77,17 @@ func (h *harness) dialHello(from, to int, protocol string, presented []tls.Certi
 	}}
 	c, err := d.Connect(context.Background(), ip(to)+":9094", protocol)
 	if err != nil {
-		h.Fatalf("call: %v", err)
+		h.Fatalf("connect: %v", err)
 	}
 	hello, _ := json.Marshal(map[string]any{"node": as})
 	_, _ = c.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(hello))), hello...))
 	var head [2]byte
 	if _, err := io.ReadFull(c, head[:]); err != nil {
-		h.Fatalf("hear the answer: %v", err)
+		h.Fatalf("read the response: %v", err)
 	}
 	b := make([]byte, binary.BigEndian.Uint16(head[:]))
 	if _, err := io.ReadFull(c, b); err != nil {
-		h.Fatalf("hear the answer: %v", err)
+		h.Fatalf("read the response: %v", err)
 	}
 	var s helloResponse
 	if err := json.Unmarshal(b, &s); err != nil {
@@ -96,7 +96,7 @@ func (h *harness) dialHello(from, to int, protocol string, presented []tls.Certi
 	return c, s
 }
 
-// Every kind of bad certificate is tried on every protocol that requires a good one.
+// Every kind of bad certificate is tried on every protocol that requires a valid certificate.
 func TestBadCertificatesAreRefusedWithAReason(t *testing.T) {
 	bubble(t, func(h *harness) {
 		a, blue := h.start(1, secure), h.start(9, secure)
@@ -117,37 +117,37 @@ func TestBadCertificatesAreRefusedWithAReason(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, c := range []struct {
-			name  string
-			shown []tls.Certificate
-			as    model.NodeID
-			want  string
-			quiet bool
+			name      string
+			certs     []tls.Certificate
+			claimedID model.NodeID
+			want      string
+			notLogged bool
 		}{
 			{name: "none", want: "no certificate was presented; a node gets its certificate when it joins"},
-			{name: "expired", shown: []tls.Certificate{certificateOf(t, ours, "n7", time.Now().Add(-91*24*time.Hour))}, as: "n7", want: "node n7 was valid until "},
-			{name: "another cluster's", shown: []tls.Certificate{certificateOf(t, theirs, "n7", time.Now())}, as: "n7", want: "belongs to cluster " + string(theirs.Cluster()) + ", this is cluster " + string(ours.Cluster())},
-			{name: "an impostor's", shown: []tls.Certificate{certificateOf(t, impostor, "n7", time.Now())}, as: "n7", want: "no CA of the cluster has signed"},
-			{name: "for another node", shown: []tls.Certificate{certificateOf(t, ours, "n7", time.Now())}, as: "n8", want: "node n7 claims to be n8"},
-			{name: "the CA's own", shown: []tls.Certificate{pairOf(impostor.Certificate, key)}, as: "n7", want: "does not belong to a Tocsin node"},
-			{name: "a newcomer's", shown: []tls.Certificate{pairOf(provisional, key)}, as: "n7", want: "not a member of a cluster yet", quiet: true},
+			{name: "expired", certs: []tls.Certificate{certificateOf(t, ours, "n7", time.Now().Add(-91*24*time.Hour))}, claimedID: "n7", want: "node n7 was valid until "},
+			{name: "from another cluster", certs: []tls.Certificate{certificateOf(t, theirs, "n7", time.Now())}, claimedID: "n7", want: "belongs to cluster " + string(theirs.Cluster()) + ", this is cluster " + string(ours.Cluster())},
+			{name: "from an impostor CA", certs: []tls.Certificate{certificateOf(t, impostor, "n7", time.Now())}, claimedID: "n7", want: "no CA of the cluster has signed"},
+			{name: "for another node", certs: []tls.Certificate{certificateOf(t, ours, "n7", time.Now())}, claimedID: "n8", want: "node n7 claims to be n8"},
+			{name: "the CA's own", certs: []tls.Certificate{pairOf(impostor.Certificate, key)}, claimedID: "n7", want: "does not belong to a Tocsin node"},
+			{name: "provisional", certs: []tls.Certificate{pairOf(provisional, key)}, claimedID: "n7", want: "not a member of a cluster yet", notLogged: true},
 		} {
 			if c.name == "the CA's own" {
 				continue // TLS rejects it without its key
 			}
 			from := 20 + i // the log has one line per peer and minute
 			for _, protocol := range []string{transport.ProtocolRaft, transport.ProtocolRPC} {
-				got := h.tryHello(from, 1, protocol, c.shown, c.as)
+				got := h.tryHello(from, 1, protocol, c.certs, c.claimedID)
 				if !got.Refused || !strings.Contains(got.Why, c.want) {
 					h.Errorf("%s, %s: got %+v, want %q", c.name, protocol, got, c.want)
 				}
 			}
 			want := 1
-			if c.quiet {
+			if c.notLogged {
 				want = 0
 			}
 			if lines := linesOf(h.log(1), "Refused incoming cluster connection", ip(from)); len(lines) != want ||
 				want == 1 && !strings.Contains(strings.ReplaceAll(lines[0], `\"`, `"`), c.want[:20]) {
-				h.Errorf("%s: the log has %q", c.name, lines)
+				h.Errorf("%s: logged refusals = %q, want %d with the reason", c.name, lines, want)
 			}
 		}
 		stopAll(a, blue)
@@ -169,13 +169,13 @@ func TestPlainTCPGetsATLSHint(t *testing.T) {
 			b, _ := io.ReadAll(c)
 			_ = c.Close()
 			if !strings.Contains(string(b), "requires TLS") {
-				h.Errorf("the response to %q is %q", text, b)
+				h.Errorf("response to %q = %q, want it to say that TLS is required", text, b)
 			}
 			if strings.HasPrefix(text, "GET") != strings.HasPrefix(string(b), "HTTP/1.0 400 ") {
-				h.Errorf("the response to %q is %q", text, b)
+				h.Errorf("response to %q = %q, want an HTTP response only to an HTTP request", text, b)
 			}
 			if lines := linesOf(h.log(1), "does not use TLS", ip(20+i)); len(lines) != 1 {
-				h.Errorf("%q: the log has %q", text, lines)
+				h.Errorf("%q: log lines = %q, want one", text, lines)
 			}
 		}
 		a.stop()
@@ -193,7 +193,7 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 		}
 		presented := []tls.Certificate{certificateOf(t, authorityOf(t, leader), gone.ID(), time.Now())}
 		for _, n := range rest {
-			h.until(5*time.Second, "refusal", func() bool {
+			h.until(5*time.Second, "the removed node is refused", func() bool {
 				got := h.tryHello(gone.i, n.i, transport.ProtocolRPC, presented, gone.ID())
 				return got.Refused && strings.Contains(got.Why, "was removed from the cluster: "+string(gone.ID()))
 			})
@@ -208,12 +208,12 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 		gone = h.start(gone.i, secure, peers(1, 2, 3))
 		time.Sleep(20 * time.Second)
 		if s := gone.Status(); s.Node.State != model.StateRemoved {
-			h.Errorf("the removed node is %s", s.Node.State)
+			h.Errorf("the removed node is %s after a restart, want it still removed", s.Node.State)
 		}
 		if err := leader.Members.AddPeer(context.Background(), gone.ID(), gone.RaftAddress()); err != nil {
 			h.Fatal(err)
 		}
-		h.until(20*time.Second, "member again", func() bool { return isVoter(leader, gone.ID()) && gone.Peers.Quorum().Held })
+		h.until(20*time.Second, "the node is a member again", func() bool { return isVoter(leader, gone.ID()) && gone.Peers.Quorum().Held })
 		gone.put("again")
 		stopAll(append(rest, gone)...)
 	})
@@ -241,13 +241,13 @@ func TestRemovedNodesAreNotForgotten(t *testing.T) {
 		for i, n := range rest {
 			rest[i] = h.start(n.i, secure, peers(1, 2, 3))
 		}
-		h.until(20*time.Second, "ready", func() bool { return rest[0].isReady() && rest[1].isReady() })
+		h.until(20*time.Second, "the nodes are ready", func() bool { return rest[0].isReady() && rest[1].isReady() })
 		last := remove(rest)[0]
 		time.Sleep(5 * time.Second)
 		for _, id := range ids {
 			presented := []tls.Certificate{certificateOf(t, authorityOf(t, last), id, time.Now())}
 			if got := h.tryHello(9, last.i, transport.ProtocolRPC, presented, id); !got.Refused || !strings.Contains(got.Why, "was removed") {
-				h.Errorf("the response to removed node %s is %+v", id, got)
+				h.Errorf("the response to removed node %s is %+v, want a refusal", id, got)
 			}
 		}
 		stopAll(rest...)
@@ -267,7 +267,7 @@ func TestRemovedLeaderIsRefused(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for _, n := range rest {
 			if got := h.tryHello(gone.i, n.i, transport.ProtocolRPC, presented, gone.ID()); !got.Refused || !strings.Contains(got.Why, "was removed from the cluster") {
-				h.Errorf("node %d responds to the removed leader with %+v", n.i, got)
+				h.Errorf("node %d responds to the removed leader with %+v, want a refusal", n.i, got)
 			}
 			if _, ok := n.machine.View().Node(gone.ID()); ok {
 				h.Errorf("node %d keeps the record of the removed leader", n.i)
@@ -295,7 +295,7 @@ func TestUntrustedConnectionsDoNotBlockMembers(t *testing.T) {
 		}
 		presented := []tls.Certificate{certificateOf(t, authorityOf(t, a), "member", time.Now())}
 		if got := h.tryHello(9, 1, transport.ProtocolRPC, presented, "member"); got.Refused {
-			h.Errorf("the response to a member is %+v", got)
+			h.Errorf("the response to a member is %+v, want no refusal", got)
 		}
 		a.stop()
 	})

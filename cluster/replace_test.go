@@ -27,13 +27,13 @@ func TestKilledNodeIsReplaced(t *testing.T) {
 		nodes := h.trio(secure, peers(4))
 		nodes[0].kill()
 		again := h.start(4, secure, peers(2, 3, 4), withName(nodes[0].Name()))
-		h.until(5*time.Second, "it follows", func() bool { return again.Status().Node.State == model.StateFollower })
+		h.until(5*time.Second, "the node follows", func() bool { return again.Status().Node.State == model.StateFollower })
 		// A machine that only reboots must not be replaced.
 		time.Sleep(50 * time.Second)
 		if isVoter(again, again.ID()) {
-			t.Error("the old one was replaced at once")
+			t.Error("the old member was replaced at once")
 		}
-		h.until(30*time.Second, "it votes", func() bool { return isVoter(again, again.ID()) })
+		h.until(30*time.Second, "the node is a voter", func() bool { return isVoter(again, again.ID()) })
 		if got := again.voters(); len(got) != 3 {
 			t.Errorf("voters: %v, want three", got)
 		}
@@ -52,13 +52,13 @@ func TestLiveNodesAreNotReplaced(t *testing.T) {
 		rest := except(nodes, leader)
 		h.cutOff(rest[0], nodes)
 		fourth := h.start(4, peers(1, 2, 3), withName(rest[1].Name()))
-		h.until(20*time.Second, "it votes", func() bool { return isVoter(leader, fourth.ID()) })
+		h.until(20*time.Second, "the node is a voter", func() bool { return isVoter(leader, fourth.ID()) })
 		time.Sleep(time.Minute)
 		if got := leader.voters(); len(got) != 4 {
 			t.Errorf("voters: %v, want four", got)
 		}
 		h.net.Heal()
-		h.until(20*time.Second, "it is back", func() bool { return rest[0].Peers.Quorum().Held })
+		h.until(20*time.Second, "the node is back", func() bool { return rest[0].Peers.Quorum().Held })
 		stopAll(append(nodes, fourth)...)
 	})
 }

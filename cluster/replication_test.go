@@ -19,16 +19,16 @@ func TestReplicationResumesAtOnce(t *testing.T) {
 			time.Sleep(away)
 			leader.put("meanwhile" + away.String())
 			again := h.start(dead.i, peers(1, 2, 3))
-			took := h.until(time.Minute, "it has what was written meanwhile", func() bool { return again.has("meanwhile" + away.String()) })
+			took := h.until(time.Minute, "the node has the write that it missed", func() bool { return again.has("meanwhile" + away.String()) })
 			if took > time.Second {
-				t.Errorf("after %v it took %v until a node had what it had missed", away, took)
+				t.Errorf("after %v of downtime the node took %v to catch up, want at most 1s", away, took)
 			}
 			for i, n := range nodes {
 				if n == dead {
 					nodes[i] = again
 				}
 			}
-			h.until(10*time.Second, "it is ready", again.isReady)
+			h.until(10*time.Second, "the node is ready", again.isReady)
 		}
 		stopAll(nodes...)
 	})
@@ -48,7 +48,7 @@ func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
 			n.put(strconv.Itoa(i))
 			// Some proposals have to dial first.
 			if took := time.Since(began); took > 15*delay {
-				t.Errorf("a proposal of node %d took %v", n.i, took)
+				t.Errorf("a proposal of node %d took %v, want at most %v", n.i, took, 15*delay)
 			}
 		}
 		stopAll(nodes...)

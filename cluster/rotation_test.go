@@ -80,13 +80,13 @@ func TestKeyRotationUnderLoad(t *testing.T) {
 			}
 			if kind != model.KeyCertificates {
 				if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); !errors.Is(err, enroll.ErrRotationInProgress) {
-					h.Errorf("rotate %s again at once: %v", kind, err)
+					h.Errorf("second RotateKeys(%s) = %v, want ErrRotationInProgress", kind, err)
 				}
 			}
 			time.Sleep(3 * time.Second)
 			h.awaitRotations(nodes...)
 			if kind != model.KeyCertificates && activeKey(nodes[0], kind) == before {
-				h.Errorf("%s is unchanged", kind)
+				h.Errorf("the active %s key is unchanged after its rotation", kind)
 			}
 			if kind != model.KeyGossip && !nodes[1].CA.Security(ctx).Certificate.Issued.After(issued.Time) {
 				h.Errorf("after rotating %s a node has its old certificate", kind)
@@ -101,14 +101,14 @@ func TestKeyRotationUnderLoad(t *testing.T) {
 		nodes[i-1] = h.start(i, withToken(offlineToken()), peers(1, 2, 3))
 		<-nodes[i-1].Ready()
 		nodes[i-1].put("back")
-		h.until(5*time.Second, "all are reachable", func() bool { return nodes[i-1].Peers.Quorum().Reachable == 3 })
+		h.until(5*time.Second, "all nodes are reachable", func() bool { return nodes[i-1].Peers.Quorum().Reachable == 3 })
 		for i, n := range written {
 			if n < 100 {
-				h.Errorf("node %d wrote %d times", i+1, n)
+				h.Errorf("node %d wrote %d times, want at least 100", i+1, n)
 			}
 		}
 		if lost > 0 {
-			h.Errorf("gossip lost a node %d times", lost)
+			h.Errorf("a node counted as dead %d times, want never", lost)
 		}
 		token := nodes[0].token(time.Hour, 1)
 		d := h.start(4, withToken(token), peers(1))
@@ -164,7 +164,7 @@ func TestRotationWaitsForUnreachableMembers(t *testing.T) {
 		time.Sleep(time.Minute)
 		for _, k := range rest[1].CA.Security(context.Background()).Keys {
 			if !k.Changing || len(k.Waits) != 1 || k.Waits[0] != fmt.Sprintf("am%d", away.i) || !strings.Contains(k.Step, "accept") {
-				h.Errorf("%+v", k)
+				h.Errorf("key status = %+v, want a rotation that waits for the stopped node to accept the key", k)
 			}
 		}
 		away = h.start(away.i, withToken(offlineToken()), peers(1, 2, 3))
@@ -185,18 +185,19 @@ func TestCertificatesOfMachinesThatWereOff(t *testing.T) {
 		for i := range nodes {
 			nodes[i] = h.start(i+1, secure, peers(1, 2, 3))
 		}
-		h.until(20*time.Second, "ready", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
+		h.until(20*time.Second, "the nodes are ready", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
 		for _, n := range nodes {
 			n.put("again" + string(n.ID()))
 			if s := n.CA.Security(context.Background()); time.Until(s.Certificate.Ends.Time) < pki.NodeLifetime/2 {
-				h.Errorf("node %d has a certificate until %s", n.i, s.Certificate.Ends)
+				h.Errorf("node %d has a certificate until %s, want a renewed one", n.i, s.Certificate.Ends)
 			}
 		}
 		stopAll(nodes...)
 	})
 }
 
-// A node whose certificate is unreadable starts anyway, and issues itself another from its state.
+// A node whose certificate is unreadable starts anyway, and issues itself a new certificate with
+// the CA in its state.
 func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio(secure)
@@ -210,12 +211,12 @@ func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
 		}
 		back, err := h.open(i, secure, peers(1, 2, 3))
 		if err != nil {
-			h.Errorf("it does not start: %v", err)
+			h.Errorf("Open() = %v, want success", err)
 			stopAll(except(nodes, hurt)...)
 			return
 		}
 		back.run()
-		h.until(20*time.Second, "ready", func() bool { return back.isReady() && back.Peers.Quorum().Held })
+		h.until(20*time.Second, "the nodes are ready", func() bool { return back.isReady() && back.Peers.Quorum().Held })
 		back.put("again")
 		if len(linesOf(h.log(i), "Failed to read", "certificate")) == 0 {
 			h.Errorf("the log does not report the problem:\n%s", h.log(i))

@@ -34,7 +34,7 @@ func TestOpenClusterUsesTLSFromTheStart(t *testing.T) {
 		begin = time.Now()
 		b := h.start(2, secure, peers(1))
 		<-b.Ready()
-		h.until(2*time.Second, "the vote", func() bool { return isVoter(b, b.ID()) })
+		h.until(2*time.Second, "the node is a voter", func() bool { return isVoter(b, b.ID()) })
 		if took := time.Since(begin); took > 2*time.Second {
 			h.Errorf("joining took %v, want within 2 s", took)
 		}
@@ -45,7 +45,7 @@ func TestOpenClusterUsesTLSFromTheStart(t *testing.T) {
 		}
 		stopAll(b, a)
 		a, b = h.start(1, secure), h.start(2, secure, peers(1))
-		h.until(10*time.Second, "both again", func() bool { return a.isReady() && b.isReady() })
+		h.until(10*time.Second, "both nodes are ready again", func() bool { return a.isReady() && b.isReady() })
 		b.put("again")
 		stopAll(b, a)
 	})
@@ -78,22 +78,22 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		for _, n := range []*node{none, other} {
 			if s := n.Status(); s.Node.State != model.StateWaiting {
-				h.Errorf("node %d is %s", n.i, s.Node.State)
+				h.Errorf("node %d is %s, want waiting", n.i, s.Node.State)
 			}
 			h.Logf("node %d waits for: %s", n.i, n.Status().Node.Waiting)
 		}
 		if s := none.Status(); !strings.Contains(s.Node.Waiting, "the cluster is closed and no join token was presented") ||
 			!strings.Contains(s.Node.Next, "--cluster.join-token-file") {
-			h.Errorf("a node without a token waits for %q", s.Node.Waiting)
+			h.Errorf("a node without a token waits for %q, want it to ask for a join token", s.Node.Waiting)
 		}
 		if logged := strings.Count(h.log(1), "Refused a joining node"); logged < 1 || logged > 2 {
-			h.Errorf("the cluster logged %d refusals of two nodes:\n%s", logged, h.log(1))
+			h.Errorf("the cluster logged %d refusals of two nodes, want 1 or 2:\n%s", logged, h.log(1))
 		}
 		if strings.Contains(h.log(1), "Refused gossip") {
 			h.Error("a node without the key sent gossip")
 		}
 		if s := other.Status(); !strings.Contains(s.Node.Waiting, "join token is wrong") {
-			h.Errorf("a node with a wrong token waits for %q", s.Node.Waiting)
+			h.Errorf("a node with a wrong token waits for %q, want it to report the wrong token", s.Node.Waiting)
 		}
 		// Removing a node warns that it still has the keys.
 		nodes[0].wantChange(members.Change{Op: members.OpRemove, Node: d.ID()}, "`tocsin raft keys rotate ca` and `tocsin raft keys rotate gossip`", "")

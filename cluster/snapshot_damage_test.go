@@ -14,7 +14,7 @@ func (h *harness) damageSnapshot(n *node, file string) {
 	h.Helper()
 	names, _ := filepath.Glob(filepath.Join(h.raftFiles(n.i).Dir, "snapshots", "*", file))
 	if len(names) != 1 {
-		h.Fatalf("the snapshots are %v", names)
+		h.Fatalf("snapshot files = %v, want one", names)
 	}
 	h.noError(os.WriteFile(names[0], []byte("damage"), 0o600))
 }
@@ -36,7 +36,7 @@ func TestNodeWithoutStateAndSnapshotJoinsAgain(t *testing.T) {
 		h.loseStateAndSnapshot(nodes[2])
 		nodes[2] = h.start(3, peers(1, 2, 3))
 		defer stopAll(nodes...)
-		h.until(30*time.Second, "it has the state again", func() bool { return nodes[2].has("in the snapshot") })
+		h.until(30*time.Second, "the node has the state again", func() bool { return nodes[2].has("in the snapshot") })
 		h.sameState(nodes...)
 	})
 }
@@ -67,7 +67,8 @@ func TestLeaderReplacesItsDamagedSnapshot(t *testing.T) {
 	}
 }
 
-// The disk fails after an entry is stored and before it is committed. Raft would panic without its cache.
+// The disk fails after an entry is stored and before it is committed. The node must apply the entry
+// from the log cache, because hashicorp/raft panics if it cannot read an entry.
 func TestFollowerThatCannotReadItsLogKeepsRunning(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(h *harness) {
@@ -85,7 +86,7 @@ func TestFollowerThatCannotReadItsLogKeepsRunning(t *testing.T) {
 			return bytes.Contains(content, []byte("unreadable"))
 		})
 		h.overwrite(n, "unreadable", "damagedata")
-		h.until(5*time.Second, "it applies the entry", func() bool { return n.has("unreadable") })
+		h.until(5*time.Second, "the node applies the entry", func() bool { return n.has("unreadable") })
 		h.sameState(nodes...)
 	})
 }

@@ -36,8 +36,8 @@ func (n *node) splitRelations() map[model.NodeID]model.Relation {
 }
 
 // Nodes that were presumed lost return with their old data, and form a majority of the old members.
-// As soon as they contact the recovered cluster they retire and leave notifying to it, without
-// disturbing it. They then join it as new nodes.
+// As soon as they contact the recovered cluster they retire, and leave the notifications to that
+// cluster without disturbing it. After a rejoin, they enter it as new nodes.
 func TestOlderIncarnationRetires(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
@@ -60,7 +60,7 @@ func TestOlderIncarnationRetires(t *testing.T) {
 		term := b.Status().Node.Term
 		h.net.Heal()
 		for _, n := range []*node{a, c} {
-			h.until(time.Minute, "it retires", func() bool { return n.Status().Node.State == model.StateLeftBehind })
+			h.until(time.Minute, "the node retires", func() bool { return n.Status().Node.State == model.StateLeftBehind })
 			<-n.Ready()
 		}
 		time.Sleep(30 * time.Second)
@@ -74,17 +74,17 @@ func TestOlderIncarnationRetires(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			if _, err := n.Raft.Propose(ctx, silence("x")); !errors.Is(err, consensus.ErrNoQuorum) || !strings.Contains(err.Error(), "recovered without") {
-				h.Errorf("node %d: a write returned %v", n.i, err)
+				h.Errorf("node %d: Propose() = %v, want ErrNoQuorum that mentions the recovery", n.i, err)
 			}
 			cancel()
 			if got := b.splitRelations()[n.ID()]; got != model.IncarnationOlder {
-				h.Errorf("the recovered node sees node %d as %q", n.i, got)
+				h.Errorf("the recovered node sees node %d as %q, want an older incarnation", n.i, got)
 			}
 		}
 		s := b.Status()
 		began := s.Cluster.Incarnation
 		if s.Node.State != model.StateLeader || s.Node.Term != term || began == nil || began.Number != 2 || began.By != "am2" || !strings.HasPrefix(result.Incarnation, "2 (") {
-			h.Errorf("the recovered node is %s in term %d (was %d), in incarnation %+v; the recovery reported %s", s.Node.State, s.Node.Term, term, began, result.Incarnation)
+			h.Errorf("the recovered node is %s in term %d (was %d), in incarnation %+v; the recovery reported %s; want an undisturbed leader in incarnation 2, begun by am2", s.Node.State, s.Node.Term, term, began, result.Incarnation)
 		}
 		if !strings.Contains(h.log(2), "from an older incarnation") || b.has("x") {
 			h.Error("the recovered node does not log the older nodes, or has their write")
@@ -96,31 +96,31 @@ func TestOlderIncarnationRetires(t *testing.T) {
 		a = h.start(1, peers(2, 3))
 		<-a.Ready()
 		a.put("again")
-		h.until(time.Minute, "it joins the recovered cluster", func() bool {
+		h.until(time.Minute, "the node joins the recovered cluster", func() bool {
 			g := a.Status().Cluster.Incarnation
 			return isVoter(b, a.ID()) && g != nil && *g == *began
 		})
-		h.until(5*time.Second, "the one that is still left behind sees it as newer", func() bool { return c.splitRelations()[a.ID()] == model.IncarnationNewer })
+		h.until(5*time.Second, "the node that is still left behind sees the rejoined node as newer", func() bool { return c.splitRelations()[a.ID()] == model.IncarnationNewer })
 		// The node sends notifications only once it reaches no node of the newer incarnation.
 		a.kill()
 		b.kill()
-		h.until(time.Minute, "it reaches no node with a quorum", func() bool { return !c.Peers.Quorum().Elsewhere })
+		h.until(time.Minute, "the node reaches no node with a quorum", func() bool { return !c.Peers.Quorum().Elsewhere })
 		if q := c.Peers.Quorum(); q.Held || c.Status().Node.State != model.StateLeftBehind {
-			h.Errorf("left behind and alone: %+v, %s", q, c.Status().Node.State)
+			h.Errorf("quorum = %+v, state = %s; want the node still left behind, without a quorum", q, c.Status().Node.State)
 		}
 		// After a restart it continues with its own data, as one of three old members.
 		c.stop()
 		c = h.start(3, peers(1, 2))
 		<-c.Ready()
 		if s := c.Status(); s.Node.State != model.StateCandidate || s.Cluster.Quorum.Voters != 3 || !c.has("before") {
-			h.Errorf("after the newer incarnation is gone: %s, %+v", s.Node.State, s.Cluster.Quorum)
+			h.Errorf("after the newer incarnation is gone: state = %s, quorum = %+v; want a candidate among three voters, with its old data", s.Node.State, s.Cluster.Quorum)
 		}
 		stopAll(c)
 	})
 }
 
-// If two survivors were each made the only voter, neither may win by chance. They refuse each
-// other, and report that for as long as they see each other.
+// If two survivors were each made the only voter, chance must not decide which one retires. They
+// refuse each other, and report the split for as long as they see each other.
 func TestTwoSurvivorsThatLead(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
@@ -146,7 +146,7 @@ func TestTwoSurvivorsThatLead(t *testing.T) {
 				h.Errorf("node %d logged the split %d times in the first minute, want once", i+1, got)
 			}
 			if n.Status().Node.State != model.StateLeader || n.splitRelations()[other.ID()] != model.IncarnationUnrelated {
-				h.Errorf("node %d is %s and sees %v", i+1, n.Status().Node.State, n.splitRelations())
+				h.Errorf("node %d is %s and reports %v, want a leader that reports an unrelated incarnation", i+1, n.Status().Node.State, n.splitRelations())
 			}
 			for _, p := range n.Status().Peers {
 				if p.ID == other.ID() && (!p.Alive || !p.Contact.IsZero()) {
@@ -184,15 +184,15 @@ func TestRejoiningNodeIsNotASecondCluster(t *testing.T) {
 		}
 		for _, n := range []*node{c, nodes[1], nodes[0]} {
 			if s := n.Status(); s.Cluster.Incarnation != nil || len(s.Cluster.SplitClusterNodes) > 0 {
-				h.Errorf("node %d is on %v and sees %v", n.i, s.Cluster.Incarnation, s.Cluster.SplitClusterNodes)
+				h.Errorf("node %d reports the incarnation %v and the split nodes %v, want neither", n.i, s.Cluster.Incarnation, s.Cluster.SplitClusterNodes)
 			}
 		}
 		stopAll(c, nodes[1], nodes[0])
 	})
 }
 
-// sendHello connects as a node of the given incarnation, by default the first, and returns the
-// response.
+// sendHello connects to a machine as the node id, and returns the response. The hello names the
+// given incarnation or, if none is given, the first incarnation.
 func (h *harness) sendHello(to int, protocol string, id model.NodeID, of model.ClusterID, on ...incarnation.Incarnation) (resp struct {
 	Refused     bool
 	Why         string
@@ -258,7 +258,7 @@ func TestHelloWithoutIncarnation(t *testing.T) {
 		stop := nodes[0].acceptExchange()
 		for _, protocol := range []string{"tocsin-rpc/1", "tocsin-raft/1", "tocsin-exchange/1"} {
 			if got := h.sendHello(1, protocol, old, id); got.Refused || got.Incarnation != "" {
-				h.Errorf("%s, in the first incarnation: %+v", protocol, got)
+				h.Errorf("%s, in the first incarnation: response = %+v, want no refusal and no incarnation", protocol, got)
 			}
 		}
 		stop()
@@ -275,22 +275,22 @@ func TestHelloWithoutIncarnation(t *testing.T) {
 		for _, protocol := range []string{"tocsin-rpc/1", "tocsin-raft/1", "tocsin-exchange/1"} {
 			got, alerts := h.sendHello(1, protocol, old, id), protocol == "tocsin-exchange/1"
 			if got.Refused == alerts || got.Incarnation == "" || !alerts && !strings.Contains(got.Why, "incarnation 2") {
-				h.Errorf("%s, of a member that was left behind: %+v", protocol, got)
+				h.Errorf("%s, hello of a member that was left behind: response = %+v, want incarnation 2, and a refusal except for alerts", protocol, got)
 			}
 			if got := h.sendHello(1, protocol, "0123456789abcdef", id); got.Refused {
-				h.Errorf("%s, of a newcomer: %+v", protocol, got)
+				h.Errorf("%s, hello of a new node: response = %+v, want no refusal", protocol, got)
 			}
 		}
 		if got := a.Status().Cluster.SplitClusterNodes; len(got) != 1 || got[0].ID != old || got[0].Relation != model.IncarnationOlder {
-			h.Errorf("it sees %+v", got)
+			h.Errorf("split nodes = %+v, want only the old member, in an older incarnation", got)
 		}
 		stop()
 		stopAll(a)
 	})
 }
 
-// A cluster that was bootstrapped from a backup never makes the live cluster retire, because that
-// has data that the backup lacks.
+// A cluster that was bootstrapped from a backup never makes the live cluster retire, because the
+// live cluster has data that the backup lacks.
 func TestBackupRestoredBesideTheLiveCluster(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
@@ -313,14 +313,15 @@ func TestBackupRestoredBesideTheLiveCluster(t *testing.T) {
 		time.Sleep(time.Minute)
 		for _, n := range append(slices.Clone(nodes), d) {
 			if !n.Peers.Quorum().Held || n.Status().Node.State == model.StateLeftBehind {
-				h.Errorf("node %d is %s", n.i, n.Status().Node.State)
+				h.Errorf("node %d is %s, want it to keep its quorum", n.i, n.Status().Node.State)
 			}
 			if got := strings.Count(h.log(n.i), "Two separate clusters"); got < 1 || got > 3 {
-				h.Errorf("node %d logged the split %d times", n.i, got)
+				h.Errorf("node %d logged the split %d times, want 1 to 3", n.i, got)
 			}
 		}
 		nodes[0].put("still")
-		// Without a quorum of its own, it leaves notifying to the cluster that has one.
+		// Once the live cluster has lost its quorum, its last node leaves the notifications to the
+		// restored cluster.
 		stopAll(nodes[1:]...)
 		h.until(time.Minute, "the last live node defers to the other cluster", func() bool { q := nodes[0].Peers.Quorum(); return !q.Held && q.Elsewhere })
 		stopAll(nodes[0], d)

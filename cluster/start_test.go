@@ -25,7 +25,7 @@ func TestLoneNodeIsReadyWithinASecond(t *testing.T) {
 		n.put("s1")
 		s := n.Status()
 		if s.Node.State != model.StateLeader || s.Cluster.ID == "" || !s.Cluster.Quorum.Held || s.Cluster.Quorum.Voters != 1 || s.Cluster.Quorum.Reachable != 1 {
-			h.Errorf("status %+v", s)
+			h.Errorf("Status() = %+v, want the leader of a single-node cluster", s)
 		}
 		if rank, of := n.Peers.Rank(key("x")); rank != 0 || of != 1 {
 			h.Errorf("rank %d of %d, want 0 of 1", rank, of)
@@ -60,23 +60,23 @@ func TestJoinWithinTwoSeconds(t *testing.T) {
 		begin := time.Now()
 		b := h.start(2, peers(1))
 		<-b.Ready()
-		h.until(2*time.Second, "the vote", func() bool { return isVoter(b, b.ID()) })
+		h.until(2*time.Second, "the node is a voter", func() bool { return isVoter(b, b.ID()) })
 		if took := time.Since(begin); took > 2*time.Second {
 			h.Errorf("joining took %v, want within 2 s", took)
 		} else {
 			h.Logf("joined and voting after %v", took)
 		}
 		if !b.has("before") {
-			h.Error("the joined node misses what was written before")
+			h.Error("the joined node lacks a write from before it joined")
 		}
 		b.put("after") // forwarded
 		c := h.start(3, peers(1, 2))
 		<-c.Ready()
-		h.until(2*time.Second, "the vote", func() bool { return isVoter(a, c.ID()) })
+		h.until(2*time.Second, "the node is a voter", func() bool { return isVoter(a, c.ID()) })
 		h.sameState(a, b, c)
 		for _, n := range []*node{a, b, c} {
 			if s := n.Status(); s.Cluster.ID != a.Status().Cluster.ID || len(s.Peers) != 3 || s.Cluster.Quorum.Voters != 3 {
-				h.Errorf("node %d sees %+v", n.i, s)
+				h.Errorf("node %d has the status %+v, want three voters in the same cluster", n.i, s)
 			}
 		}
 		stopAll(c, b, a)
@@ -94,7 +94,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 		<-blue.Ready()
 		time.Sleep(time.Minute)
 		if a, b := red.Status(), blue.Status(); a.Cluster.ID == b.Cluster.ID || a.Cluster.Quorum.Voters != 1 || b.Cluster.Quorum.Voters != 1 {
-			h.Errorf("the clusters mixed: %+v, %+v", a, b)
+			h.Errorf("statuses = %+v and %+v, want two separate single-node clusters", a, b)
 		}
 		if got := strings.Count(h.log(1), "Refused node"); got != 1 {
 			h.Errorf("red logged %d refusals, want one:\n%s", got, h.log(1))
@@ -109,16 +109,16 @@ func TestOtherClusterIsRefused(t *testing.T) {
 		}
 		met := blue.Status().OtherClusterNodes
 		if len(met) != 1 || !met[0].Peer || met[0].ID != red.ID() || met[0].Cluster != red.Status().Cluster.ID || met[0].Address != ip(1)+":9094" {
-			h.Errorf("blue's status of red: %+v", met)
+			h.Errorf("blue: OtherClusterNodes = %+v, want only red, marked as a configured peer", met)
 		}
 		if met := red.Status().OtherClusterNodes; len(met) != 1 || met[0].Peer || met[0].ID != blue.ID() {
-			h.Errorf("red's status of blue: %+v", met)
+			h.Errorf("red: OtherClusterNodes = %+v, want only blue, not marked as a configured peer", met)
 		}
 		// An operator cannot add a node of the other cluster either.
 		err := red.Members.AddPeer(context.Background(), blue.ID(), blue.RaftAddress())
 		time.Sleep(10 * time.Second)
 		if s := blue.Status(); s.Cluster.Quorum.Voters != 1 {
-			h.Errorf("blue got into red's log (%v): %+v", err, s)
+			h.Errorf("after AddPeer() = %v, blue has the status %+v; want it still the only voter", err, s)
 		}
 		stopAll(red, blue)
 	})
@@ -142,7 +142,7 @@ func TestAnotherClusterIsNamed(t *testing.T) {
 		}
 		met := blue.Status().OtherClusterNodes
 		if len(met) != 1 || !met[0].Peer || met[0].ID != red.ID() || met[0].Cluster != red.Status().Cluster.ID {
-			h.Errorf("blue's status of red: %+v", met)
+			h.Errorf("blue: OtherClusterNodes = %+v, want only red, marked as a configured peer", met)
 		}
 		stopAll(red, blue)
 	})
@@ -183,12 +183,12 @@ func TestRestartKeepsIdentityAndState(t *testing.T) {
 		for i := range nodes {
 			nodes[i] = h.start(i+1, peers(1, 2, 3), expect(3))
 		}
-		h.until(10*time.Second, "ready", func() bool {
+		h.until(10*time.Second, "the nodes are ready", func() bool {
 			return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady()
 		})
 		for i, n := range nodes {
 			if n.ID() != ids[i] || n.Status().Cluster.ID != id || !n.has("kept") {
-				h.Errorf("node %d came back as %s of %s, silence %v", n.i, n.ID(), n.Status().Cluster.ID, n.has("kept"))
+				h.Errorf("node %d restarted as %s of cluster %s, has the silence: %v; want the same IDs and the silence", n.i, n.ID(), n.Status().Cluster.ID, n.has("kept"))
 			}
 			n.put("again" + string(n.ID()))
 		}

@@ -29,8 +29,8 @@ func TestNewClusterUsesTheNewestCommandsAtOnce(t *testing.T) {
 	})
 }
 
-// A cluster's first entry has the command version of all initial members, even if gossip believes
-// that one of them is dead.
+// A cluster's first entry sets the command version that all initial members support, even if gossip
+// believes that one of them is dead.
 func TestInitialCommandVersion(t *testing.T) {
 	bubble(t, func(h *harness) {
 		h.net.Name("one", ip(1))
@@ -46,10 +46,10 @@ func TestInitialCommandVersion(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		c.kill()
 		h.net.Heal()
-		h.until(3*time.Second, "it is noticed as down", func() bool { return !isAlive(a, c.ID()) && !isAlive(b, c.ID()) })
+		h.until(3*time.Second, "the stopped node counts as dead", func() bool { return !isAlive(a, c.ID()) && !isAlive(b, c.ID()) })
 		h.net.Name("three", ip(3))
 		c = h.start(3, named)
-		h.until(10*time.Second, "a cluster", func() bool { return a.isReady() && b.isReady() && c.isReady() })
+		h.until(10*time.Second, "the cluster is bootstrapped", func() bool { return a.isReady() && b.isReady() && c.isReady() })
 		if got := first.Load() - 1; got != command.Version {
 			h.Errorf("the new cluster begins with command version %d, want %d", got, command.Version)
 		}
@@ -87,22 +87,22 @@ func TestOldMemberHoldsNewCommandsBack(t *testing.T) {
 		for _, n := range nodes {
 			_, err := n.Raft.Propose(ctx, newerCommand{})
 			if !errors.Is(err, consensus.ErrTooNew) || !strings.Contains(err.Error(), "am3") || strings.Contains(err.Error(), "am1") {
-				t.Errorf("node %d: %v", n.i, err)
+				t.Errorf("node %d: Propose() = %v, want ErrTooNew that names only am3", n.i, err)
 			}
 			if rs, err := n.Raft.Propose(ctx, silence(fmt.Sprint("s", n.i))); err != nil || !rs[0].OK() {
-				t.Errorf("node %d: a command that all support: %v %v", n.i, rs, err)
+				t.Errorf("node %d: Propose() of a supported command = %v, %v; want success", n.i, rs, err)
 			}
 		}
 		old.stop()
 		if _, err := nodes[0].Raft.Propose(ctx, newerCommand{}); !errors.Is(err, consensus.ErrTooNew) || !strings.Contains(err.Error(), "am3") {
-			t.Errorf("while the old one is away: %v", err)
+			t.Errorf("Propose() while the old member is down = %v, want ErrTooNew that names am3", err)
 		}
 		nodes[2] = h.start(3, all...)
 		<-nodes[2].Ready()
 		agreed(command.Version + 1)
 		for _, n := range nodes {
 			if rs, err := n.Raft.Propose(ctx, newerCommand{}); err != nil || !rs[0].OK() {
-				t.Errorf("node %d, once all are new: %v %v", n.i, rs, err)
+				t.Errorf("node %d, after the upgrade: Propose() = %v, %v; want success", n.i, rs, err)
 			}
 		}
 		h.sameState(nodes...)
@@ -111,7 +111,7 @@ func TestOldMemberHoldsNewCommandsBack(t *testing.T) {
 		late := h.start(4, peers(1, 2, 3))
 		time.Sleep(10 * time.Second)
 		if late.isReady() || !strings.Contains(late.Status().Node.Waiting, "upgrade it first") {
-			t.Errorf("an old node waits for %q", late.Status().Node.Waiting)
+			t.Errorf("an old node waits for %q, want it told to upgrade", late.Status().Node.Waiting)
 		}
 		stopAll(append(nodes, late)...)
 	})

@@ -22,7 +22,7 @@ type Options struct {
 	Identity *datadir.IdentityStore
 	Machine  *fsm.Machine
 	// HasPeers is set if the node was started with --cluster.peer. A cluster that such a node
-	// bootstraps has no open period (see policy.go).
+	// bootstraps has no open period (see joinpolicy.go).
 	HasPeers bool
 	// JoinToken is the optional token with which this node joins or bootstraps a cluster.
 	JoinToken *pki.Token

@@ -29,14 +29,15 @@ func (h *harness) unblock(p clustertest.Protocol, of ...*node) {
 	}
 }
 
-// assertAllReachable fails if one of three nodes loses another within d.
+// assertAllReachable watches three nodes for the duration d, and fails if any of them counts
+// another as unreachable.
 func (h *harness) assertAllReachable(d time.Duration, nodes ...*node) {
 	h.Helper()
 	for range d / (100 * time.Millisecond) {
 		time.Sleep(100 * time.Millisecond)
 		for _, n := range nodes {
 			if q := n.Peers.Quorum(); q.Reachable != 3 {
-				h.Fatalf("node %d: %+v", n.i, q)
+				h.Fatalf("node %d: Quorum() = %+v, want three reachable voters", n.i, q)
 			}
 		}
 	}
@@ -49,11 +50,11 @@ func TestWaitingNodeLearnsOfTheQuorum(t *testing.T) {
 		nodes := h.trio()
 		h.net.Split([]string{ip(4)}, []string{ip(leaderOf(nodes...).i)})
 		d := h.start(4, peers(1, 2, 3))
-		h.until(10*time.Second, "it learns of a quorum", func() bool { return d.Peers.Quorum().Elsewhere })
+		h.until(10*time.Second, "the node learns of a quorum", func() bool { return d.Peers.Quorum().Elsewhere })
 		time.Sleep(20 * time.Second)
 		q := d.Peers.Quorum()
 		if q.Held || q.Voters != 0 || !q.Elsewhere || time.Since(q.ElsewhereAt) > 5*time.Second {
-			h.Errorf("it sees %+v", q)
+			h.Errorf("Quorum() = %+v, want no voters here and a recent quorum elsewhere", q)
 		}
 		for _, n := range nodes {
 			h.net.Split([]string{ip(4)}, []string{ip(n.i)})
@@ -63,7 +64,7 @@ func TestWaitingNodeLearnsOfTheQuorum(t *testing.T) {
 	})
 }
 
-// Gossip alone would take seconds to notice.
+// Probes notice a killed node at once, whereas gossip alone would take seconds.
 func TestKilledNodeIsNoticedAtOnce(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
@@ -71,7 +72,7 @@ func TestKilledNodeIsNoticedAtOnce(t *testing.T) {
 		dead := except(nodes, leaderOf(nodes...))[0]
 		rest := except(nodes, dead)
 		dead.crash()
-		h.until(1500*time.Millisecond, "the others notice", func() bool {
+		h.until(1500*time.Millisecond, "the other nodes notice the crash", func() bool {
 			for _, n := range rest {
 				_, of := n.Peers.Rank(key("x"))
 				if n.Peers.Quorum().Reachable != 2 || peerOf(n, dead.ID()).Alive || of != 2 {
@@ -81,7 +82,7 @@ func TestKilledNodeIsNoticedAtOnce(t *testing.T) {
 			return true
 		})
 		again := h.start(dead.i, peers(1, 2, 3))
-		h.until(5*time.Second, "the others see it again", func() bool {
+		h.until(5*time.Second, "the other nodes see the restarted node", func() bool {
 			return rest[0].Peers.Quorum().Reachable == 3 && rest[1].Peers.Quorum().Reachable == 3 && again.isReady()
 		})
 		stopAll(append(rest, again)...)
@@ -118,15 +119,15 @@ func TestPacketLossCausesNoFlapping(t *testing.T) {
 	})
 }
 
-// A port that is silent for two seconds out of three drops every second probe. A node that did not
-// retry early after a lost probe would lose them all.
+// A port that is silent for two seconds out of three loses many probes. If a node did not retry
+// early after a lost probe, it would lose enough in a row to count its peer as dead.
 func TestConsecutiveLostProbesCauseNoFlapping(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
 		defer stopAll(nodes...)
 		time.Sleep(5 * time.Second)
 		h.block(clustertest.UDP, nodes...)
-		time.Sleep(20 * time.Second) // gossip has lost them all
+		time.Sleep(20 * time.Second) // so that gossip counts all peers as dead
 		for range 20 {
 			h.block(clustertest.TCP, nodes...)
 			h.assertAllReachable(2*time.Second, nodes...)
@@ -138,8 +139,8 @@ func TestConsecutiveLostProbesCauseNoFlapping(t *testing.T) {
 	})
 }
 
-// With UDP blocked, a cluster still forms, and its nodes see each other and each other's metadata,
-// and notice a dead node. Without a quorum they take turns and exchange overlays.
+// With UDP blocked, a cluster still forms. Its nodes see each other and each other's metadata, and
+// notice a dead node. Without a quorum they still agree on ranks and exchange overlays.
 func TestWithoutUDP(t *testing.T) {
 	bubble(t, func(h *harness) {
 		for i := 1; i <= 4; i++ {
@@ -154,9 +155,9 @@ func TestWithoutUDP(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		h.ranks(nodes[0], nodes[2])
 		nodes[1].stop()
-		h.until(3*time.Second, "it is noticed as down", func() bool { return nodes[0].Peers.Quorum().Reachable == 2 })
+		h.until(3*time.Second, "the stopped node counts as dead", func() bool { return nodes[0].Peers.Quorum().Reachable == 2 })
 		nodes[1] = h.start(2, peers(1, 2, 3))
-		h.until(10*time.Second, "it is back", func() bool { return nodes[1].isReady() && nodes[0].Peers.Quorum().Reachable == 3 })
+		h.until(10*time.Second, "the node is back", func() bool { return nodes[1].isReady() && nodes[0].Peers.Quorum().Reachable == 3 })
 		nodes = append(nodes, h.start(4, peers(1, 2, 3)))
 		h.until(20*time.Second, "four voters", func() bool { return nodes[0].Peers.Quorum().Voters == 4 && nodes[3].isReady() })
 		nodes[2].crash()
@@ -171,14 +172,14 @@ func TestWithoutUDP(t *testing.T) {
 	})
 }
 
-// With TCP blocked, no node has a quorum but all see each other. No node therefore waits for an
-// unseen majority, and they agree on which node sends.
+// With TCP blocked, no node has a quorum, but all nodes see each other in gossip. They therefore
+// know that there is no quorum elsewhere, and they agree on which node sends.
 func TestWithoutTCP(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
 		time.Sleep(5 * time.Second)
 		h.block(clustertest.TCP, nodes...)
-		h.until(5*time.Second, "all are degraded, and not cut off", func() bool {
+		h.until(5*time.Second, "all nodes know that there is no quorum anywhere", func() bool {
 			for _, n := range nodes {
 				if q := n.Peers.Quorum(); q.Held || mayHaveQuorumElsewhere(q) {
 					return false
@@ -190,7 +191,7 @@ func TestWithoutTCP(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			for _, n := range nodes {
 				if q := n.Peers.Quorum(); q.Held || q.Reachable != 3 || mayHaveQuorumElsewhere(q) {
-					t.Fatalf("node %d: %+v", n.i, q)
+					t.Fatalf("node %d: Quorum() = %+v, want three reachable voters and no quorum anywhere", n.i, q)
 				}
 			}
 		}
@@ -203,8 +204,8 @@ func TestWithoutTCP(t *testing.T) {
 	})
 }
 
-// The node learns by gossip that the others have a quorum, so it counts as cut off and ranks behind
-// them. They do not wait for it.
+// TCP is blocked for one node. It learns by gossip that the other nodes have a quorum, so it ranks
+// behind them. They leave it out of their own ranking.
 func TestWithoutTCPOnOneNode(t *testing.T) {
 	bubble(t, func(h *harness) {
 		regs := make(map[string]*prometheus.Registry)
@@ -217,16 +218,16 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 		rest := except(nodes, lost)
 		h.block(clustertest.TCP, lost, rest[0])
 		h.block(clustertest.TCP, lost, rest[1])
-		h.until(5*time.Second, "it loses the quorum", func() bool { return !lost.Peers.Quorum().Held })
+		h.until(5*time.Second, "the node loses the quorum", func() bool { return !lost.Peers.Quorum().Held })
 		for range 300 {
 			if q := lost.Peers.Quorum(); q.Held || !mayHaveQuorumElsewhere(q) {
-				t.Fatalf("the node without Raft: %+v", q)
+				t.Fatalf("the node without TCP: Quorum() = %+v, want a quorum elsewhere only", q)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
 		for i := range 20 {
 			if rank, of := lost.Peers.Rank(key(string(rune('a' + i)))); rank != 2 || of != 3 {
-				t.Errorf("it ranks %d of %d, want behind both others", rank, of)
+				t.Errorf("Rank() = %d of %d, want last of 3", rank, of)
 			}
 		}
 		h.ranks(rest...)
@@ -235,20 +236,20 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 		for _, n := range rest {
 			s := n.Status()
 			if s.Cluster.Quorum.Reachable != 2 || !s.Cluster.Quorum.Held || n.Peers.Quorum().Reachable != 3 {
-				t.Errorf("node %d: %+v", n.i, s.Cluster.Quorum)
+				t.Errorf("node %d: quorum in the status = %+v, want it held with two reachable voters", n.i, s.Cluster.Quorum)
 			}
 			if got := gather(h.T, regs[n.Name()])["tocsin_raft_voters_reachable"]; got != 2 {
-				t.Errorf("node %d: the metric is %v", n.i, got)
+				t.Errorf("node %d: tocsin_raft_voters_reachable = %v, want 2", n.i, got)
 			}
 			for _, p := range s.Peers {
 				if p.Unanswering != (p.ID == lost.ID()) {
-					t.Errorf("node %d reports %s as unanswering: %t", n.i, p.ID, p.Unanswering)
+					t.Errorf("node %d reports %s as unanswering: %t, want true only for the node without TCP", n.i, p.ID, p.Unanswering)
 				}
 			}
 		}
 		h.net.Heal()
 		h.until(20*time.Second, "a quorum again", func() bool { return lost.Peers.Quorum().Held })
-		h.until(10*time.Second, "all count three again", func() bool {
+		h.until(10*time.Second, "all nodes count three reachable voters again", func() bool {
 			return rest[0].Status().Cluster.Quorum.Reachable == 3 && rest[1].Status().Cluster.Quorum.Reachable == 3 && lost.Status().Cluster.Quorum.Reachable == 3
 		})
 		stopAll(nodes...)
@@ -271,15 +272,15 @@ func TestFlappingFollowerCausesNoElection(t *testing.T) {
 			time.Sleep(time.Duration(1+i%3) * time.Second)
 		}
 		if s := leader.Status(); s.Node.State != model.StateLeader || s.Node.Term != term {
-			t.Errorf("after 40 partitions of a follower, the leader is %s in term %d; it led in term %d", s.Node.State, s.Node.Term, term)
+			t.Errorf("after 40 partitions of a follower, the leader is %s in term %d, want it still the leader in term %d", s.Node.State, s.Node.Term, term)
 		}
-		h.until(5*time.Second, "it follows again", func() bool { return flaps.Peers.Quorum().Held })
+		h.until(5*time.Second, "the node follows again", func() bool { return flaps.Peers.Quorum().Held })
 		stopAll(nodes...)
 	})
 }
 
-// The link between the leader and one follower is broken in one direction. The node that reaches
-// both becomes the leader, every node has a quorum, and that stays so.
+// The link between the leader and one follower is broken in one direction. The third node, which
+// reaches both, becomes the leader. From then on every node has a quorum.
 func TestLeadershipMovesToABetterConnectedVoter(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
@@ -301,7 +302,7 @@ func TestLeadershipMovesToABetterConnectedVoter(t *testing.T) {
 			}
 		}
 		if now := middle.Status().Node.Term; now > term+2 {
-			t.Errorf("%d elections", now-term)
+			t.Errorf("%d elections, want at most 2", now-term)
 		}
 		far.put("through the middle")
 		leader.put("too")
@@ -323,11 +324,11 @@ func TestUnresponsiveNodeIsNotCountedAsReachable(t *testing.T) {
 		rest := except(nodes, observer)
 		silent := rest[0]
 		if q := observer.Status().Cluster.Quorum; q.Reachable != 3 {
-			t.Fatalf("%+v", q)
+			t.Fatalf("quorum = %+v, want three reachable voters", q)
 		}
 		h.net.Split([]string{ip(silent.i)}, []string{ip(observer.i), ip(rest[1].i)})
 		began := time.Now()
-		h.until(7*time.Second, "it does not count any more", func() bool { return observer.Status().Cluster.Quorum.Reachable == 2 })
+		h.until(7*time.Second, "the partitioned node no longer counts as reachable", func() bool { return observer.Status().Cluster.Quorum.Reachable == 2 })
 		lastSeen := func() time.Time {
 			for _, p := range observer.Peers.ListPeers() {
 				if p.ID == silent.ID() {
@@ -338,19 +339,19 @@ func TestUnresponsiveNodeIsNotCountedAsReachable(t *testing.T) {
 		}
 		first := lastSeen()
 		if age := began.Sub(first); age < -time.Second || age > 5*time.Second {
-			t.Errorf("last seen %v before it fell silent", age)
+			t.Errorf("LastSeen is %v before the partition, want between -1s and 5s", age)
 		}
 		for range 30 {
 			time.Sleep(4 * time.Second)
 			if at := lastSeen(); !at.Equal(first) {
-				t.Fatalf("last seen moved by %v", at.Sub(first))
+				t.Fatalf("LastSeen moved by %v, want it fixed", at.Sub(first))
 			}
 		}
 	})
 }
 
-// The loss of a quorum is dated to when it was last certain, even while gossip still sees the other
-// nodes, and excludes time in which the process was suspended.
+// The loss of a quorum is dated to the last moment at which the quorum was certain, even while
+// gossip still sees the other nodes. The same holds for the time of a quorum elsewhere.
 func TestQuorumLossIsDatedToLastContact(t *testing.T) {
 	bubble(t, func(h *harness) {
 		nodes := h.trio()
@@ -366,20 +367,21 @@ func TestQuorumLossIsDatedToLastContact(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			for _, n := range nodes {
 				q := n.Peers.Quorum()
-				for what, at := range map[string]time.Time{"lost": q.LostAt.Time, "heard elsewhere": q.ElsewhereAt} {
+				for what, at := range map[string]time.Time{"LostAt": q.LostAt.Time, "ElsewhereAt": q.ElsewhereAt} {
 					if off := at.Sub(began); !at.IsZero() && (off > 500*time.Millisecond || off < -3*time.Second) {
-						t.Fatalf("after %v: %s %v after the partition", time.Since(began), what, off)
+						t.Fatalf("after %v: %s is %v after the partition began, want between -3s and 500ms", time.Since(began), what, off)
 					}
 				}
 				if time.Since(began) > 3*time.Second && q.Held {
-					t.Fatalf("a quorum alone: %+v", q)
+					t.Fatalf("an isolated node reports the quorum %+v, want none", q)
 				}
 			}
 		}
 	})
 }
 
-// mayHaveQuorumElsewhere reports whether the other voters have a quorum, or could form one unseen.
+// mayHaveQuorumElsewhere reports whether the other voters have a quorum, or whether enough of them
+// are unreachable that they could have one without this node knowing.
 func mayHaveQuorumElsewhere(q model.Quorum) bool {
 	return q.Elsewhere || q.Voters-q.Reachable > q.Voters/2
 }
