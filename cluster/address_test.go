@@ -19,52 +19,52 @@ import (
 
 // moveFollower restarts a follower on another machine with the same data directory, and waits until
 // the cluster has its new address.
-func (h *harness) moveFollower(nodes []*node, more ...option) {
+func (h *harness) moveFollower(nodes []*node, opts ...option) {
 	h.Helper()
 	moved := except(nodes, leaderOf(nodes...))[0]
 	id := moved.ID()
 	moved.stop()
-	if err := os.Rename(h.dir(moved.i), h.dir(7)); err != nil {
+	if err := os.Rename(h.dir(moved.num), h.dir(7)); err != nil {
 		h.Fatal(err)
 	}
-	again := h.start(7, append(more, peers(1, 2, 3))...)
-	<-again.Ready()
-	if again.ID() != id {
-		h.Fatalf("ID after the move = %s, want %s", again.ID(), id)
+	restarted := h.start(7, append(opts, withPeers(1, 2, 3))...)
+	<-restarted.Ready()
+	if restarted.ID() != id {
+		h.Fatalf("ID after the move = %s, want %s", restarted.ID(), id)
 	}
-	watcher := except(nodes, moved)[0]
-	h.until(5*time.Second, "the new address in the configuration", func() bool {
-		for _, p := range watcher.Peers.ListPeers() {
+	observer := except(nodes, moved)[0]
+	h.waitFor(5*time.Second, "the new address in the configuration", func() bool {
+		for _, p := range observer.Peers.ListPeers() {
 			if p.ID == id {
 				return p.Raft == ip(7)+":9094" && p.Voter
 			}
 		}
 		return false
 	})
-	again.put("x")
-	stopAll(append(except(nodes, moved), again)...)
+	restarted.putSilence("x")
+	stopAll(append(except(nodes, moved), restarted)...)
 }
 
 func TestAddressChangeIsAMembershipUpdate(t *testing.T) {
-	bubble(t, func(h *harness) { h.moveFollower(h.trio()) })
+	inBubble(t, func(h *harness) { h.moveFollower(h.startThreeNodes()) })
 }
 
 // A member with a certificate needs no token after it moves.
 func TestAddressChangeOfASecureNode(t *testing.T) {
-	bubble(t, func(h *harness) { h.moveFollower(h.trio(withToken(offlineToken())), secure) })
+	inBubble(t, func(h *harness) { h.moveFollower(h.startThreeNodes(withToken(offlineToken())), withTLS) })
 }
 
 // All three machines get new addresses, and their host names follow. The quorum returns without
 // intervention.
 func TestAddressChangeOfAllNodes(t *testing.T) {
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		byName := func(o *cluster.Options) { o.Peers = []string{"am1:9094", "am2:9094", "am3:9094"} }
 		for i := 1; i <= 3; i++ {
 			h.net.Name(fmt.Sprintf("am%d", i), ip(i))
 		}
-		nodes := h.trio(secure, byName)
-		nodes[0].put("kept")
-		h.sameState(nodes...)
+		nodes := h.startThreeNodes(withTLS, byName)
+		nodes[0].putSilence("kept")
+		h.assertSameState(nodes...)
 		stopAll(nodes...)
 		for i := 1; i <= 3; i++ {
 			if err := os.Rename(h.dir(i), h.dir(i+3)); err != nil {
@@ -73,16 +73,16 @@ func TestAddressChangeOfAllNodes(t *testing.T) {
 			h.net.Name(fmt.Sprintf("am%d", i), ip(i+3))
 		}
 		for i := range nodes {
-			nodes[i] = h.start(i+4, secure, byName)
+			nodes[i] = h.start(i+4, withTLS, byName)
 		}
 		defer stopAll(nodes...)
 		if !h.awaitHealthy(nodes) {
 			return
 		}
 		for _, n := range nodes {
-			n.put("on " + n.RaftAddress())
+			n.putSilence("on " + n.RaftAddress())
 		}
-		h.until(10*time.Second, "the new addresses in the configuration", func() bool {
+		h.waitFor(10*time.Second, "the new addresses in the configuration", func() bool {
 			for _, p := range nodes[0].Peers.ListPeers() {
 				if !strings.HasPrefix(p.Raft, "10.0.0.") || p.Raft < ip(4) {
 					return false

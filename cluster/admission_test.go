@@ -28,7 +28,7 @@ func withProof(p enroll.Proof) option {
 
 // withUnusableSecret configures a node whose configuration has a credential, but none that can
 // identify a node.
-var guarded = withProof(enroll.Proof{Sensitive: true})
+var withUnusableSecret = withProof(enroll.Proof{Sensitive: true})
 
 func withPasswords(text string) option {
 	return withProof(enroll.Proof{Passwords: text, Sensitive: true})
@@ -39,12 +39,12 @@ func withPasswords(text string) option {
 func (h *harness) assertExcluded(n *node, members ...*node) {
 	h.Helper()
 	if s := n.Status(); s.Node.State != model.StateWaiting || s.Cluster.ID != "" || n.machine.View().Index() != 0 {
-		h.Errorf("node %d is %s in cluster %q at index %d (waiting for %q); want it waiting, without a cluster or a state", n.i, s.Node.State, s.Cluster.ID, n.machine.View().Index(), s.Node.Waiting)
+		h.Errorf("node %d is %s in cluster %q at index %d (waiting for %q); want it waiting, without a cluster or a state", n.num, s.Node.State, s.Cluster.ID, n.machine.View().Index(), s.Node.Waiting)
 	}
 	for _, m := range members {
 		for _, p := range m.Peers.ListPeers() {
 			if p.ID == n.ID() {
-				h.Errorf("node %d has node %d among its peers (%+v), want it absent", m.i, n.i, p)
+				h.Errorf("node %d has node %d among its peers (%+v), want it absent", m.num, n.num, p)
 			}
 		}
 	}
@@ -53,11 +53,11 @@ func (h *harness) assertExcluded(n *node, members ...*node) {
 // The expected outcomes of a join. Each refusal is a part of the reason in the refused node's
 // status.
 const (
-	joins   = ""
-	secrets = "too few of the secrets"
-	admit   = "has not been admitted"
+	outcomeJoins  = ""
+	tooFewSecrets = "too few of the secrets"
+	notAdmitted   = "has not been admitted"
 	// distrustsCluster means that the node is admitted but does not trust the cluster.
-	unsure = "is it in the right cluster?"
+	distrustsCluster = "is it in the right cluster?"
 )
 
 // This test covers the table in enroll.Proof, for a cluster whose nodes list each other as peers.
@@ -68,32 +68,32 @@ func TestAdmissionByConfiguration(t *testing.T) {
 		machine           int // node 1 lists machine 3 as a peer, but not machine 4
 		outcome           string
 	}{
-		"two secrets, both known":             {withSecrets("a", "b"), withSecrets("a", "b"), 4, joins},
-		"three secrets, two known":            {withSecrets("a", "b", "c"), withSecrets("a", "b", "x"), 4, joins},
-		"three secrets, one known":            {withSecrets("a", "b", "c"), withSecrets("a", "x", "y"), 4, secrets},
-		"two secrets, one known":              {withSecrets("a", "b"), withSecrets("a", "x"), 4, secrets},
-		"two secrets, both known, one extra":  {withSecrets("a", "b"), withSecrets("a", "b", "c"), 4, joins},
-		"two secrets, one known, many extra":  {withSecrets("a", "b"), withSecrets("a", "1", "2", "3", "4", "5", "6", "7"), 4, secrets},
-		"two secrets, none known":             {withSecrets("a", "b"), secure, 4, secrets},
-		"one secret, known, unlisted address": {withSecrets("a"), withSecrets("a"), 4, admit},
-		"one secret, known, listed address":   {withSecrets("a"), withSecrets("a"), 3, joins},
-		"one secret, unknown, listed address": {withSecrets("a"), withSecrets("x"), 3, secrets},
-		"same passwords, listed address":      {withPasswords("summer"), withPasswords("summer"), 3, joins},
-		"same passwords, unlisted address":    {withPasswords("summer"), withPasswords("summer"), 4, admit},
-		"different passwords":                 {withPasswords("summer"), withPasswords("winter"), 3, secrets},
-		"only the cluster has passwords":      {withPasswords("summer"), secure, 3, secrets},
-		"only the newcomer has passwords":     {secure, withPasswords("summer"), 3, unsure},
-		"only an unusable secret":             {guarded, guarded, 3, admit},
-		"no secrets, unlisted address":        {secure, secure, 4, admit},
-		"no secrets, listed address":          {secure, secure, 3, joins},
+		"two secrets, both known":             {withSecrets("a", "b"), withSecrets("a", "b"), 4, outcomeJoins},
+		"three secrets, two known":            {withSecrets("a", "b", "c"), withSecrets("a", "b", "x"), 4, outcomeJoins},
+		"three secrets, one known":            {withSecrets("a", "b", "c"), withSecrets("a", "x", "y"), 4, tooFewSecrets},
+		"two secrets, one known":              {withSecrets("a", "b"), withSecrets("a", "x"), 4, tooFewSecrets},
+		"two secrets, both known, one extra":  {withSecrets("a", "b"), withSecrets("a", "b", "c"), 4, outcomeJoins},
+		"two secrets, one known, many extra":  {withSecrets("a", "b"), withSecrets("a", "1", "2", "3", "4", "5", "6", "7"), 4, tooFewSecrets},
+		"two secrets, none known":             {withSecrets("a", "b"), withTLS, 4, tooFewSecrets},
+		"one secret, known, unlisted address": {withSecrets("a"), withSecrets("a"), 4, notAdmitted},
+		"one secret, known, listed address":   {withSecrets("a"), withSecrets("a"), 3, outcomeJoins},
+		"one secret, unknown, listed address": {withSecrets("a"), withSecrets("x"), 3, tooFewSecrets},
+		"same passwords, listed address":      {withPasswords("summer"), withPasswords("summer"), 3, outcomeJoins},
+		"same passwords, unlisted address":    {withPasswords("summer"), withPasswords("summer"), 4, notAdmitted},
+		"different passwords":                 {withPasswords("summer"), withPasswords("winter"), 3, tooFewSecrets},
+		"only the cluster has passwords":      {withPasswords("summer"), withTLS, 3, tooFewSecrets},
+		"only the newcomer has passwords":     {withTLS, withPasswords("summer"), 3, distrustsCluster},
+		"only an unusable secret":             {withUnusableSecret, withUnusableSecret, 3, notAdmitted},
+		"no secrets, unlisted address":        {withTLS, withTLS, 4, notAdmitted},
+		"no secrets, listed address":          {withTLS, withTLS, 3, outcomeJoins},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(h *harness) {
-				nodes := []*node{h.start(1, c.cluster, peers(1, 2, 3), expect(1))}
+			inBubble(t, func(h *harness) {
+				nodes := []*node{h.start(1, c.cluster, withPeers(1, 2, 3), withExpect(1))}
 				<-nodes[0].Ready()
-				n := h.start(c.machine, c.newcomer, peers(1, 2, 3))
-				if c.outcome == joins {
-					h.until(10*time.Second, "the node joins", func() bool { return n.isReady() })
+				n := h.start(c.machine, c.newcomer, withPeers(1, 2, 3))
+				if c.outcome == outcomeJoins {
+					h.waitFor(10*time.Second, "the node joins", func() bool { return n.isReady() })
 				} else {
 					time.Sleep(20 * time.Second)
 					h.assertExcluded(n, nodes...)
@@ -106,53 +106,53 @@ func TestAdmissionByConfiguration(t *testing.T) {
 }
 
 // assertRefusalReported checks the reason that a refused node and a member report.
-func (h *harness) assertRefusalReported(n, member *node, why string) {
+func (h *harness) assertRefusalReported(n, member *node, wantReason string) {
 	h.Helper()
 	s := n.Status()
-	if !strings.Contains(s.Node.Waiting, why) {
-		h.Errorf("Waiting = %q, want it to contain %q", s.Node.Waiting, why)
+	if !strings.Contains(s.Node.Waiting, wantReason) {
+		h.Errorf("Waiting = %q, want it to contain %q", s.Node.Waiting, wantReason)
 	}
-	if why == unsure {
+	if wantReason == distrustsCluster {
 		return
 	}
 	refused := member.Status().RefusedNodes
-	if len(refused) != 1 || refused[0].Address != n.RaftAddress() || !strings.Contains(refused[0].Reason, why) || refused[0].Next != s.Node.Next || s.Node.Next == "" {
-		h.Errorf("the member reports the refusals %+v, want one with the reason %q and the node's own advice %q", refused, why, s.Node.Next)
+	if len(refused) != 1 || refused[0].Address != n.RaftAddress() || !strings.Contains(refused[0].Reason, wantReason) || refused[0].Next != s.Node.Next || s.Node.Next == "" {
+		h.Errorf("the member reports the refusals %+v, want one with the reason %q and the node's own advice %q", refused, wantReason, s.Node.Next)
 	}
 }
 
 // A node that bootstrapped without peers admits nodes from any address until it has three members.
 // Nodes that joined without proof are listed.
 func TestOpenPeriod(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a := h.start(1, secure)
+	inBubble(t, func(h *harness) {
+		a := h.start(1, withTLS)
 		<-a.Ready()
 		if a.CA.JoinPolicy().OpenUntil.IsZero() {
 			h.Error("a cluster bootstrapped without peers has no open period")
 		}
-		b, c := h.start(2, secure, peers(1)), h.start(3, secure, peers(1, 2))
-		h.until(10*time.Second, "all nodes are ready", func() bool { return b.isReady() && c.isReady() })
+		b, c := h.start(2, withTLS, withPeers(1)), h.start(3, withTLS, withPeers(1, 2))
+		h.waitFor(10*time.Second, "all nodes are ready", func() bool { return b.isReady() && c.isReady() })
 		if p := a.CA.JoinPolicy(); len(p.Unproven) != 2 || !a.CA.JoinPolicy().OpenUntil.IsZero() {
 			h.Errorf("with three members: policy = %+v, open until %v; want two unproven nodes and no open period", p, a.CA.JoinPolicy().OpenUntil)
 		}
 		if err := a.remove(c.ID()); err != nil { // the open period must not resume with two members
 			h.Fatal(err)
 		}
-		d := h.start(4, secure, peers(1, 2))
+		d := h.start(4, withTLS, withPeers(1, 2))
 		time.Sleep(20 * time.Second)
 		h.assertExcluded(d, a, b)
 		if _, err := a.Members.Admit(context.Background(), operator, d.RaftAddress()); err != nil {
 			h.Fatal(err)
 		}
-		h.until(5*time.Second, "the admitted node joins", d.isReady)
+		h.waitFor(5*time.Second, "the admitted node joins", d.isReady)
 		stopAll(a, b, c, d)
 	})
-	bubble(t, func(h *harness) {
-		a := h.start(1, secure)
+	inBubble(t, func(h *harness) {
+		a := h.start(1, withTLS)
 		<-a.Ready()
-		b, c := h.start(2, secure, peers(1)), h.start(3, secure, peers(1))
-		h.until(10*time.Second, "all nodes are ready", func() bool { return b.isReady() && c.isReady() })
-		inDoubt := func(want ...*node) {
+		b, c := h.start(2, withTLS, withPeers(1)), h.start(3, withTLS, withPeers(1))
+		h.waitFor(10*time.Second, "all nodes are ready", func() bool { return b.isReady() && c.isReady() })
+		expectUnproven := func(want ...*node) {
 			h.Helper()
 			var ids []model.NodeID
 			for _, u := range a.CA.JoinPolicy().Unproven {
@@ -167,29 +167,29 @@ func TestOpenPeriod(t *testing.T) {
 				h.Errorf("unproven nodes are %v, want none", ids)
 			}
 		}
-		inDoubt(b, c)
+		expectUnproven(b, c)
 		if _, err := a.Members.Admit(context.Background(), operator, string(b.ID())); err != nil {
 			h.Fatal(err)
 		}
-		inDoubt(c)
+		expectUnproven(c)
 		if _, err := a.Members.Admit(context.Background(), operator, "nobody"); !errors.Is(err, members.ErrAdmitAddress) {
 			h.Errorf("Admit() of an unknown name = %v, want ErrAdmitAddress", err)
 		}
 		a.stop()
-		a = h.start(1, secure, peers(1, 2, 3))
-		h.until(10*time.Second, "the node is back", a.isReady)
-		h.until(10*time.Second, "nodes listed as peers no longer count as unproven", func() bool { return len(a.CA.JoinPolicy().Unproven) == 0 })
+		a = h.start(1, withTLS, withPeers(1, 2, 3))
+		h.waitFor(10*time.Second, "the node is back", a.isReady)
+		h.waitFor(10*time.Second, "nodes listed as peers no longer count as unproven", func() bool { return len(a.CA.JoinPolicy().Unproven) == 0 })
 		stopAll(a, b, c)
 	})
-	bubble(t, func(h *harness) {
-		a := h.start(1, secure)
+	inBubble(t, func(h *harness) {
+		a := h.start(1, withTLS)
 		time.Sleep(time.Hour + time.Minute)
-		b := h.start(2, secure, peers(1))
+		b := h.start(2, withTLS, withPeers(1))
 		time.Sleep(20 * time.Second)
 		h.assertExcluded(b, a)
 		stopAll(a, b)
 	})
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		a := h.start(1, withSecrets("a", "b"))
 		<-a.Ready()
 		if until := a.CA.JoinPolicy().OpenUntil; !until.IsZero() {
@@ -201,8 +201,8 @@ func TestOpenPeriod(t *testing.T) {
 
 // Nodes without a usable secret form a cluster once an operator admits an address.
 func TestAdmit(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a, b := h.start(1, guarded, peers(1, 2)), h.start(2, guarded, peers(1, 2))
+	inBubble(t, func(h *harness) {
+		a, b := h.start(1, withUnusableSecret, withPeers(1, 2)), h.start(2, withUnusableSecret, withPeers(1, 2))
 		time.Sleep(20 * time.Second)
 		h.assertExcluded(a)
 		h.assertExcluded(b)
@@ -213,9 +213,9 @@ func TestAdmit(t *testing.T) {
 		if err != nil || !strings.Contains(result, "bootstrapped a new cluster") {
 			h.Fatalf("Admit() = %q, %v; want it to bootstrap a cluster", result, err)
 		}
-		h.until(10*time.Second, "both nodes are ready", func() bool { return a.isReady() && b.isReady() })
+		h.waitFor(10*time.Second, "both nodes are ready", func() bool { return a.isReady() && b.isReady() })
 		// An admitted address is valid for one node only.
-		c := h.start(3, guarded, peers(1, 2))
+		c := h.start(3, withUnusableSecret, withPeers(1, 2))
 		time.Sleep(10 * time.Second)
 		h.assertExcluded(c, a, b)
 		stopAll(a, b, c)
@@ -224,8 +224,8 @@ func TestAdmit(t *testing.T) {
 
 // If the policy requires a token, the configuration's secrets admit no node.
 func TestTokensOnly(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a := h.start(1, withSecrets("a", "b"), peers(1, 2, 3), expect(1))
+	inBubble(t, func(h *harness) {
+		a := h.start(1, withSecrets("a", "b"), withPeers(1, 2, 3), withExpect(1))
 		<-a.Ready()
 		if _, err := a.CA.Require(context.Background(), operator, model.RequireToken); err != nil {
 			h.Fatal(err)
@@ -233,7 +233,7 @@ func TestTokensOnly(t *testing.T) {
 		if _, err := a.Members.Admit(context.Background(), operator, ip(2)+":9094"); err == nil {
 			h.Error("an address was admitted although the policy ignores addresses")
 		}
-		b := h.start(2, withSecrets("a", "b"), peers(1, 2, 3))
+		b := h.start(2, withSecrets("a", "b"), withPeers(1, 2, 3))
 		time.Sleep(10 * time.Second)
 		h.assertExcluded(b, a)
 		stopAll(a, b)
@@ -242,10 +242,10 @@ func TestTokensOnly(t *testing.T) {
 
 // A node at a known address can test only a few passwords, whether it is the client or the server.
 func TestPasswordGuessesAreLimited(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a := h.start(1, withPasswords("summer"), peers(1, 2), expect(1))
+	inBubble(t, func(h *harness) {
+		a := h.start(1, withPasswords("summer"), withPeers(1, 2), withExpect(1))
 		<-a.Ready()
-		b := h.start(2, withPasswords("winter"), peers(1, 2))
+		b := h.start(2, withPasswords("winter"), withPeers(1, 2))
 		time.Sleep(3 * time.Minute)
 		if n := strings.Count(h.log(1), "Passwords of joining node do not match"); n < 5 || n > 14 {
 			h.Errorf("%d password guesses in three minutes, want at most a burst of ten plus one per minute", n)
@@ -253,8 +253,8 @@ func TestPasswordGuessesAreLimited(t *testing.T) {
 		h.assertExcluded(b, a)
 		b.stop()
 		// Once its configuration is right, the node joins soon.
-		b = h.start(2, withPasswords("summer"), peers(1, 2))
-		h.until(2*time.Minute, "the node joins", b.isReady)
+		b = h.start(2, withPasswords("summer"), withPeers(1, 2))
+		h.waitFor(2*time.Minute, "the node joins", b.isReady)
 		stopAll(a, b)
 	})
 }
@@ -262,19 +262,19 @@ func TestPasswordGuessesAreLimited(t *testing.T) {
 // A member without a quorum may have missed a replacement of the secrets, so it must not admit a
 // node that has the old secrets.
 func TestNoAdmissionByAMemberThatIsCutOff(t *testing.T) {
-	bubble(t, func(h *harness) {
-		var all []*node
+	inBubble(t, func(h *harness) {
+		var nodes []*node
 		for i := 1; i <= 3; i++ {
-			all = append(all, h.start(i, withSecrets("a", "b"), peers(1, 2, 3)))
+			nodes = append(nodes, h.start(i, withSecrets("a", "b"), withPeers(1, 2, 3)))
 		}
-		h.until(15*time.Second, "all nodes are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
-		stopAll(all[1:]...)
+		h.waitFor(15*time.Second, "all nodes are ready", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
+		stopAll(nodes[1:]...)
 		time.Sleep(10 * time.Second)
-		n := h.start(4, withSecrets("a", "b"), peers(1))
+		n := h.start(4, withSecrets("a", "b"), withPeers(1))
 		time.Sleep(20 * time.Second)
 		if !n.CA.HasNoCertificate() {
 			h.Errorf("a member without a quorum gave out a certificate")
 		}
-		stopAll(all[0], n)
+		stopAll(nodes[0], n)
 	})
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // claimToken returns the token of the live claim on k, or the zero token.
-func (n *node) holder(k model.DeliveryKey) model.Token {
+func (n *node) claimToken(k model.DeliveryKey) model.Token {
 	e, ok := n.Ledger.Entry(k)
 	if !ok || e.Claim == nil {
 		return model.Token{}
@@ -23,8 +23,8 @@ func (n *node) holder(k model.DeliveryKey) model.Token {
 }
 
 func TestOneNodeGetsTheClaim(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		k := key("x")
 		granted := 0
 		var mu sync.Mutex
@@ -33,14 +33,14 @@ func TestOneNodeGetsTheClaim(t *testing.T) {
 			wg.Go(func() {
 				g, err := n.claim(k, token(byte(i+1)))
 				if err != nil {
-					h.Errorf("node %d: %v", n.i, err)
+					h.Errorf("node %d: %v", n.num, err)
 				}
 				mu.Lock()
 				defer mu.Unlock()
 				if g.Denied == model.Granted {
 					granted++
-					if n.holder(k) != token(byte(i+1)) {
-						h.Errorf("node %d received a grant that its own state does not show", n.i)
+					if n.claimToken(k) != token(byte(i+1)) {
+						h.Errorf("node %d received a grant that its own state does not show", n.num)
 					}
 				}
 			})
@@ -49,14 +49,14 @@ func TestOneNodeGetsTheClaim(t *testing.T) {
 		if granted != 1 {
 			h.Errorf("%d grants, want 1 (I4)", granted)
 		}
-		h.sameState(nodes...)
+		h.assertSameState(nodes...)
 		stopAll(nodes...)
 	})
 }
 
 func TestClaimLifeCycle(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		n := except(nodes, leaderOf(nodes...))[0]
 		k, ctx := key("x"), context.Background()
 		changed := make(chan struct{})
@@ -94,18 +94,18 @@ func TestClaimLifeCycle(t *testing.T) {
 }
 
 func TestAbandonedClaimExpiresAfterTwoTTLs(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		holder := except(nodes, leaderOf(nodes...))[0]
 		k := key("x")
-		begin := time.Now()
+		startedAt := time.Now()
 		if _, err := holder.claim(k, token(1)); err != nil {
 			h.Fatal(err)
 		}
 		rest := except(nodes, holder)
 		holder.kill()
-		h.until(15*time.Second, "the claim ends", func() bool { return rest[0].holder(k).IsZero() })
-		if took := time.Since(begin); took < 10*time.Second || took > 11*time.Second {
+		h.waitFor(15*time.Second, "the claim ends", func() bool { return rest[0].claimToken(k).IsZero() })
+		if took := time.Since(startedAt); took < 10*time.Second || took > 11*time.Second {
 			h.Errorf("the claim ended after %v, want 10 s", took)
 		}
 		e, _ := rest[0].Ledger.Entry(k)
@@ -117,8 +117,8 @@ func TestAbandonedClaimExpiresAfterTwoTTLs(t *testing.T) {
 }
 
 func TestRenewedClaimLives(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		k := key("x")
 		holder := except(nodes, leaderOf(nodes...))[0]
 		if _, err := holder.claim(k, token(1)); err != nil {
@@ -131,14 +131,14 @@ func TestRenewedClaimLives(t *testing.T) {
 				h.Fatalf("renew: %v", err)
 			}
 		}
-		if holder.holder(k) != token(1) {
+		if holder.claimToken(k) != token(1) {
 			h.Error("a renewed claim ended")
 		}
 		// Garbage collection adds one log entry per minute. Renewals must add none.
 		if grew := leaderOf(nodes...).Status().Node.LastIndex - before; grew > 3 {
 			h.Errorf("forty renewals added %d log entries, want them kept in memory", grew)
 		}
-		h.until(15*time.Second, "the claim ends without renewals", func() bool { return holder.holder(k).IsZero() })
+		h.waitFor(15*time.Second, "the claim ends without renewals", func() bool { return holder.claimToken(k).IsZero() })
 		stopAll(nodes...)
 	})
 }
@@ -147,8 +147,8 @@ func TestRenewedClaimLives(t *testing.T) {
 // old leader had just renewed its claim. The claims must still end as soon after the old leader's
 // death as I12 requires.
 func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
 		for i := range 20 {
@@ -159,34 +159,34 @@ func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
 		time.Sleep(8 * time.Second) // the claims would end in two seconds
 		killed := time.Now()
 		leader.kill()
-		h.until(3*time.Second, "a new leader", func() bool { return leaderOf(rest...) != nil })
-		left := func() (n int) {
+		h.waitFor(3*time.Second, "a new leader", func() bool { return leaderOf(rest...) != nil })
+		countLive := func() (n int) {
 			for i := range 20 {
-				if !rest[1].holder(key(fmt.Sprint(i))).IsZero() {
+				if !rest[1].claimToken(key(fmt.Sprint(i))).IsZero() {
 					n++
 				}
 			}
 			return n
 		}
 		time.Sleep(7900 * time.Millisecond)
-		if left() != 20 {
-			h.Errorf("%d of 20 claims are live 7.9 s after the election, want all: an election shortens them by at most 2 s", left())
+		if countLive() != 20 {
+			h.Errorf("%d of 20 claims are live 7.9 s after the election, want all: an election shortens them by at most 2 s", countLive())
 		}
-		h.until(3*time.Second, "all claims end", func() bool { return left() == 0 })
+		h.waitFor(3*time.Second, "all claims end", func() bool { return countLive() == 0 })
 		if took := time.Since(killed); took > 11500*time.Millisecond {
 			h.Errorf("claims ended %v after the old leader's death, want 10 to 11 s (I12)", took)
 		}
 		// The old leader returns and learns of the expiry.
 		h.net.Heal()
-		again := h.start(leader.i, peers(1, 2, 3))
-		<-again.Ready()
-		h.sameState(append(rest, again)...)
-		stopAll(append(rest, again)...)
+		restarted := h.start(leader.num, withPeers(1, 2, 3))
+		<-restarted.Ready()
+		h.assertSameState(append(rest, restarted)...)
+		stopAll(append(rest, restarted)...)
 	})
 }
 
 func TestHundredsOfClaimsExpireTogether(t *testing.T) {
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		n := h.start(1)
 		<-n.Ready()
 		const count = 2000

@@ -15,23 +15,23 @@ import (
 )
 
 // comparisonTimeout is the time in which every node must have completed a comparison.
-const comparedWithin = 21 * time.Second
+const comparisonTimeout = 21 * time.Second
 
 // originalComment is the comment of the silence that alterState changes.
-const original = "original"
+const originalComment = "original"
 
 // alterState stops a node, replaces the comment of a silence in its state file, and starts it again.
 // The new comment must be as long as the original.
-func (h *harness) alterState(n *node, comment string, more ...option) *node {
+func (h *harness) alterState(n *node, comment string, opts ...option) *node {
 	h.Helper()
 	n.stop()
 	content, err := os.ReadFile(n.state.Path())
 	h.noError(err)
-	if !bytes.Contains(content, []byte(original)) {
-		h.Fatalf("node %d lacks the silence", n.i)
+	if !bytes.Contains(content, []byte(originalComment)) {
+		h.Fatalf("node %d lacks the silence", n.num)
 	}
-	h.noError(os.WriteFile(n.state.Path(), bytes.ReplaceAll(content, []byte(original), []byte(comment)), 0o600))
-	n = h.start(n.i, append(more, peers(1, 2, 3))...)
+	h.noError(os.WriteFile(n.state.Path(), bytes.ReplaceAll(content, []byte(originalComment), []byte(comment)), 0o600))
+	n = h.start(n.num, append(opts, withPeers(1, 2, 3))...)
 	<-n.Ready()
 	return n
 }
@@ -39,14 +39,14 @@ func (h *harness) alterState(n *node, comment string, more ...option) *node {
 // putOriginal writes the silence that alterState changes.
 func (h *harness) putOriginal(nodes ...*node) {
 	h.Helper()
-	nodes[0].put(original)
-	h.sameState(nodes...)
+	nodes[0].putSilence(originalComment)
+	h.assertSameState(nodes...)
 }
 
 // awaitDivergence waits until each of the nodes reports exactly the members of want.
 func (h *harness) awaitDivergence(nodes []*node, majority bool, want ...*node) {
 	h.Helper()
-	h.until(comparedWithin, "all nodes report the divergence", func() bool {
+	h.waitFor(comparisonTimeout, "all nodes report the divergence", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *node) bool {
 			d := n.Status().Cluster.Divergence
 			return d == nil || d.Majority != majority || len(d.Nodes) != len(want) ||
@@ -57,17 +57,17 @@ func (h *harness) awaitDivergence(nodes []*node, majority bool, want ...*node) {
 
 func (h *harness) awaitNoDivergence(nodes ...*node) {
 	h.Helper()
-	h.until(comparedWithin, "no node reports a divergence", func() bool {
+	h.waitFor(comparisonTimeout, "no node reports a divergence", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *node) bool { return n.Status().Cluster.Divergence != nil })
 	})
 }
 
 // rejoin discards the state of a stopped node, and starts it again.
-func (h *harness) rejoin(i int, more ...option) *node {
+func (h *harness) rejoin(i int, opts ...option) *node {
 	h.Helper()
 	_, err := h.dataDir(i).Rejoin()
 	h.noError(err)
-	n := h.start(i, append(more, peers(1, 2, 3))...)
+	n := h.start(i, append(opts, withPeers(1, 2, 3))...)
 	<-n.Ready()
 	return n
 }
@@ -80,7 +80,7 @@ func writeConstantly(n *node) (stop func()) {
 	for w := range 3 {
 		wg.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				_, _ = n.Raft.Propose(ctx, silence(fmt.Sprint(w, "/", i%10, "/", i))) // it may fail during an election
+				_, _ = n.Raft.Propose(ctx, silenceCommand(fmt.Sprint(w, "/", i%10, "/", i))) // it may fail during an election
 				time.Sleep(time.Duration(50+7*w) * time.Millisecond)
 			}
 		})
@@ -92,13 +92,13 @@ func writeConstantly(n *node) (stop func()) {
 // that node is repaired (I5).
 func TestAlteredStateIsReportedUntilRepaired(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(h *harness) {
-		nodes, healthy, altered := h.trio(), newRegistry(), newRegistry()
+	inBubble(t, func(h *harness) {
+		nodes, healthy, altered := h.startThreeNodes(), newRegistry(), newRegistry()
 		h.putOriginal(nodes...)
 		nodes[0].stop()
-		nodes[0] = h.start(1, peers(1, 2, 3), func(o *cluster.Options) { o.Registerer = healthy })
+		nodes[0] = h.start(1, withPeers(1, 2, 3), func(o *cluster.Options) { o.Registerer = healthy })
 		nodes[2] = h.alterState(nodes[2], "modified", func(o *cluster.Options) { o.Registerer = altered })
-		h.sameIndex(nodes...)
+		h.awaitSameIndex(nodes...)
 		if a, b := nodes[0].machine.View(), nodes[2].machine.View(); a.StateHash() != b.StateHash() {
 			h.Fatal("the stored hash differs, so the test does not show that the records are read")
 		}
@@ -106,7 +106,7 @@ func TestAlteredStateIsReportedUntilRepaired(t *testing.T) {
 		if a, b := gather(h.T, healthy)["tocsin_state_differs"], gather(h.T, altered)["tocsin_state_differs"]; a != 0 || b != 1 {
 			h.Errorf("tocsin_state_differs is %v on a healthy node and %v on the altered node, want 0 and 1", a, b)
 		}
-		nodes[2].settled(key("still notifies"), token(1))
+		nodes[2].recordNotification(key("still notifies"), token(1))
 
 		nodes[2].stop()
 		time.Sleep(time.Minute)
@@ -118,20 +118,20 @@ func TestAlteredStateIsReportedUntilRepaired(t *testing.T) {
 		nodes[2] = h.rejoin(3)
 		defer stopAll(nodes...)
 		h.awaitNoDivergence(nodes...)
-		h.sameState(nodes...)
+		h.assertSameState(nodes...)
 	})
 }
 
 // The altered node receives the log late, so it is never at the same index as the other nodes.
 func TestDivergenceIsFoundUnderConstantWrites(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		h.putOriginal(nodes...)
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
 		defer writeConstantly(leader)()
-		h.net.Delay(ip(leader.i), ip(rest[0].i), 150*time.Millisecond)
+		h.net.Delay(ip(leader.num), ip(rest[0].num), 150*time.Millisecond)
 		rest[0] = h.alterState(rest[0], "modified")
 		defer stopAll(leader, rest[0], rest[1])
 		h.awaitDivergence(append(rest, leader), true, rest[0])
@@ -140,31 +140,31 @@ func TestDivergenceIsFoundUnderConstantWrites(t *testing.T) {
 
 func TestLeaderWithAnAlteredStateResigns(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(h *harness) {
-		nodes := h.trio(compactAlways)
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(compactAlways)
 		h.putOriginal(nodes...)
 		nodes[0] = h.alterState(nodes[0], "modified", compactAlways)
-		h.until(5*time.Second, "the altered node leads", func() bool {
+		h.waitFor(5*time.Second, "the altered node leads", func() bool {
 			_ = nodes[1].Members.TransferLeadership(h.Context(), nodes[0].ID())
 			return leaderOf(nodes...) == nodes[0]
 		})
 		h.awaitDivergence(nodes, true, nodes[0])
-		h.until(5*time.Second, "another node leads", func() bool { return leaderOf(nodes[1:]...) != nil })
+		h.waitFor(5*time.Second, "another node leads", func() bool { return leaderOf(nodes[1:]...) != nil })
 
 		// A leader that stops must not transfer leadership to the altered node either.
-		old := leaderOf(nodes...)
-		next := except(nodes[1:], old)[0]
-		old.stop()
-		h.until(time.Second, "the other healthy node leads", func() bool { return leaderOf(nodes[0], next) == next })
-		old = h.start(old.i, peers(1, 2, 3), compactAlways)
-		h.compactLogs(old, next)
+		oldLeader := leaderOf(nodes...)
+		next := except(nodes[1:], oldLeader)[0]
+		oldLeader.stop()
+		h.waitFor(time.Second, "the other healthy node leads", func() bool { return leaderOf(nodes[0], next) == next })
+		oldLeader = h.start(oldLeader.num, withPeers(1, 2, 3), compactAlways)
+		h.compactLogs(oldLeader, next)
 
 		nodes[0].stop()
 		repaired := h.rejoin(1)
-		defer stopAll(repaired, old, next)
-		h.awaitNoDivergence(repaired, old, next)
-		h.sameState(repaired, old, next)
-		if !repaired.has(original) {
+		defer stopAll(repaired, oldLeader, next)
+		h.awaitNoDivergence(repaired, oldLeader, next)
+		h.assertSameState(repaired, oldLeader, next)
+		if !repaired.hasSilence(originalComment) {
 			h.Error("the repaired node lacks the original silence")
 		}
 	})
@@ -172,13 +172,13 @@ func TestLeaderWithAnAlteredStateResigns(t *testing.T) {
 
 func TestDivergenceWithoutAMajority(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		h.putOriginal(nodes...)
 		nodes[1] = h.alterState(nodes[1], "modified")
 		nodes[2].stop()
 		h.awaitDivergence(nodes[:2], false, nodes[:2]...)
-		nodes[2] = h.start(3, peers(1, 2, 3))
+		nodes[2] = h.start(3, withPeers(1, 2, 3))
 		h.awaitDivergence(nodes, true, nodes[1])
 		nodes[2] = h.alterState(nodes[2], "tampered")
 		h.awaitDivergence(nodes, false, nodes...)
@@ -189,9 +189,9 @@ func TestDivergenceWithoutAMajority(t *testing.T) {
 		nodes[0] = h.start(1)
 		nodes[1], nodes[2] = h.rejoin(2), h.rejoin(3)
 		defer stopAll(nodes...)
-		time.Sleep(comparedWithin)
+		time.Sleep(comparisonTimeout)
 		h.awaitNoDivergence(nodes...)
-		h.sameState(nodes...)
+		h.assertSameState(nodes...)
 	})
 }
 
@@ -199,15 +199,15 @@ func TestDivergenceWithoutAMajority(t *testing.T) {
 // of them lasts for at least one comparison.
 func TestNoDivergenceIsReportedInAHealthyCluster(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		const step = 11 * time.Second
-		short := func(o *cluster.Options) { o.LogLimit = 1 << 10 }
-		nodes := h.trio(short)
+		withShortLog := func(o *cluster.Options) { o.LogLimit = 1 << 10 }
+		nodes := h.startThreeNodes(withShortLog)
 		stopWriting := writeConstantly(nodes[0])
 		nodes[1].kill()
 		h.net.Heal()
 		time.Sleep(step)
-		nodes[1] = h.start(2, peers(1, 2, 3), short) // it catches up from a snapshot
+		nodes[1] = h.start(2, withPeers(1, 2, 3), withShortLog) // it catches up from a snapshot
 		time.Sleep(step)
 		h.net.Split([]string{ip(3)}, []string{ip(1), ip(2)})
 		time.Sleep(step)
@@ -223,7 +223,7 @@ func TestNoDivergenceIsReportedInAHealthyCluster(t *testing.T) {
 		nodes[0].stop()
 		_, err := h.dataDir(1).MakeOnlyVoter()
 		h.noError(err)
-		nodes[1].put("only in the old incarnation")
+		nodes[1].putSilence("only in the old incarnation")
 		nodes[0] = h.start(1)
 		time.Sleep(step)
 		for i := 1; i < 3; i++ {
@@ -231,11 +231,11 @@ func TestNoDivergenceIsReportedInAHealthyCluster(t *testing.T) {
 			nodes[i] = h.rejoin(i + 1)
 			time.Sleep(step)
 		}
-		h.sameState(nodes...)
+		h.assertSameState(nodes...)
 		stopAll(nodes...)
 		for _, n := range nodes {
-			if log := h.log(n.i); strings.Contains(log, "Node states differ") {
-				h.Errorf("node %d reported a divergence:\n%s", n.i, log)
+			if log := h.log(n.num); strings.Contains(log, "Node states differ") {
+				h.Errorf("node %d reported a divergence:\n%s", n.num, log)
 			}
 		}
 	})

@@ -8,24 +8,24 @@ import (
 
 // Exchange peers are known from Raft, and reachable, even if gossip is blocked.
 func TestExchangePeers(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		defer stopAll(nodes...)
 		for _, n := range nodes {
 			if got := n.ExchangePeers(); len(got) != 2 || !got[0].Alive || !got[1].Alive {
-				t.Fatalf("node %d exchanges alerts with %+v, want both others, alive", n.i, got)
+				t.Fatalf("node %d exchanges alerts with %+v, want both others, alive", n.num, got)
 			}
 		}
 		l := nodes[0].ExchangeListener()
-		heard := make(chan string, 1)
+		received := make(chan string, 1)
 		go func() {
 			c, err := l.Accept()
 			if err != nil {
-				heard <- err.Error()
+				received <- err.Error()
 				return
 			}
 			b, _ := io.ReadAll(c)
-			heard <- string(b)
+			received <- string(b)
 		}()
 		c, err := nodes[1].DialExchange(context.Background(), nodes[0].RaftAddress())
 		if err != nil {
@@ -33,7 +33,7 @@ func TestExchangePeers(t *testing.T) {
 		}
 		_, _ = c.Write([]byte("alerts"))
 		_ = c.Close()
-		if got := <-heard; got != "alerts" {
+		if got := <-received; got != "alerts" {
 			t.Errorf("received %q, want \"alerts\"", got)
 		}
 		if err := l.Close(); err != nil {

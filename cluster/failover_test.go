@@ -14,76 +14,76 @@ import (
 )
 
 func TestLeaderDiesAndAnotherLeadsWithinThreeSeconds(t *testing.T) {
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		var worst time.Duration
-		nodes := h.trio()
+		nodes := h.startThreeNodes()
 		for range 10 {
 			leader := leaderOf(nodes...)
-			leader.put("s" + time.Now().String())
-			h.sameState(nodes...)
+			leader.putSilence("s" + time.Now().String())
+			h.assertSameState(nodes...)
 			rest := except(nodes, leader)
 			leader.kill()
-			took := h.until(3*time.Second, "another leader (I12)", func() bool { return leaderOf(rest...) != nil })
+			took := h.waitFor(3*time.Second, "another leader (I12)", func() bool { return leaderOf(rest...) != nil })
 			worst = max(worst, took)
-			rest[0].put("t" + time.Now().String())
+			rest[0].putSilence("t" + time.Now().String())
 			h.net.Heal()
-			again := h.start(leader.i, peers(1, 2, 3))
-			<-again.Ready()
-			nodes = append(rest, again)
-			h.until(30*time.Second, "all nodes are alive again", func() bool {
+			restarted := h.start(leader.num, withPeers(1, 2, 3))
+			<-restarted.Ready()
+			nodes = append(rest, restarted)
+			h.waitFor(30*time.Second, "all nodes are alive again", func() bool {
 				return nodes[0].Peers.Quorum().Reachable == 3 && nodes[1].Peers.Quorum().Reachable == 3 && nodes[2].Peers.Quorum().Reachable == 3
 			})
 		}
 		h.Logf("longest of ten elections after the leader's death: %v", worst)
-		h.sameState(nodes...)
+		h.assertSameState(nodes...)
 		stopAll(nodes...)
 	})
 }
 
 func TestCutOffLeaderStepsDownAndComesBack(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
-		old := leaderOf(nodes...)
-		rest := except(nodes, old)
-		h.net.Split([]string{ip(old.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
-		begin := time.Now()
-		h.until(2*time.Second, "the old leader sees that it is cut off", func() bool { return !old.Peers.Quorum().Held })
-		h.Logf("the old leader noticed after %v", time.Since(begin))
-		h.until(3*time.Second, "a new leader", func() bool { return leaderOf(rest...) != nil })
-		rest[0].put("majority")
-		rest[1].put("majority2")
-		if q := old.Peers.Quorum(); q.Held || q.LostAt.IsZero() || q.Voters != 3 {
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
+		oldLeader := leaderOf(nodes...)
+		rest := except(nodes, oldLeader)
+		h.net.Split([]string{ip(oldLeader.num)}, []string{ip(rest[0].num), ip(rest[1].num)})
+		startedAt := time.Now()
+		h.waitFor(2*time.Second, "the old leader sees that it is cut off", func() bool { return !oldLeader.Peers.Quorum().Held })
+		h.Logf("the old leader noticed after %v", time.Since(startedAt))
+		h.waitFor(3*time.Second, "a new leader", func() bool { return leaderOf(rest...) != nil })
+		rest[0].putSilence("majority")
+		rest[1].putSilence("majority2")
+		if q := oldLeader.Peers.Quorum(); q.Held || q.LostAt.IsZero() || q.Voters != 3 {
 			h.Errorf("partitioned node: Quorum() = %+v, want a lost quorum of three voters", q)
 		}
-		h.until(30*time.Second, "gossip notices the missing nodes", func() bool { q := old.Peers.Quorum(); return q.Reachable == 1 && mayHaveQuorumElsewhere(q) })
-		h.until(consensus.QuorumInterval, "the partitioned node ranks first of one", func() bool { rank, of := old.Peers.Rank(key("x")); return rank == 0 && of == 1 })
+		h.waitFor(30*time.Second, "gossip notices the missing nodes", func() bool { q := oldLeader.Peers.Quorum(); return q.Reachable == 1 && mayHaveQuorumElsewhere(q) })
+		h.waitFor(consensus.QuorumInterval, "the partitioned node ranks first of one", func() bool { rank, total := oldLeader.Peers.Rank(key("x")); return rank == 0 && total == 1 })
 		// A write on that node is refused at once, with the details that a client needs.
 		started := time.Now()
-		_, err := old.Raft.Propose(context.Background(), silence("minority"))
+		_, err := oldLeader.Raft.Propose(context.Background(), silenceCommand("minority"))
 		if !errors.Is(err, consensus.ErrNoQuorum) || time.Since(started) > 100*time.Millisecond {
 			h.Errorf("a write without a quorum: %v after %v, want consensus.ErrNoQuorum at once", err, time.Since(started))
 		}
 		h.net.Heal()
-		h.until(20*time.Second, "the old leader catches up", func() bool { return old.has("majority2") && old.Peers.Quorum().Held })
-		if old.has("minority") {
+		h.waitFor(20*time.Second, "the old leader catches up", func() bool { return oldLeader.hasSilence("majority2") && oldLeader.Peers.Quorum().Held })
+		if oldLeader.hasSilence("minority") {
 			h.Error("a refused write was applied")
 		}
-		h.sameState(nodes...)
+		h.assertSameState(nodes...)
 		stopAll(nodes...)
 	})
 }
 
 func TestReturningNodeDoesNotDisturbTheLeader(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		leader := leaderOf(nodes...)
-		cut := except(nodes, leader)[0]
-		other := except(except(nodes, leader), cut)[0]
+		partitioned := except(nodes, leader)[0]
+		other := except(except(nodes, leader), partitioned)[0]
 		term := leader.Status().Node.Term
-		h.net.Split([]string{ip(cut.i)}, []string{ip(leader.i), ip(other.i)})
+		h.net.Split([]string{ip(partitioned.num)}, []string{ip(leader.num), ip(other.num)})
 		time.Sleep(time.Minute)
 		h.net.Heal()
-		h.until(30*time.Second, "the node is back", func() bool { return cut.Peers.Quorum().Held })
+		h.waitFor(30*time.Second, "the node is back", func() bool { return partitioned.Peers.Quorum().Held })
 		time.Sleep(5 * time.Second)
 		if s := leader.Status(); s.Node.State != model.StateLeader || s.Node.Term != term {
 			h.Errorf("the leader is %s in term %d, want it still the leader in term %d; is pre-vote on?", s.Node.State, s.Node.Term, term)
@@ -93,37 +93,37 @@ func TestReturningNodeDoesNotDisturbTheLeader(t *testing.T) {
 }
 
 func TestStopHandsLeadershipOver(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
-		begin := time.Now()
+		startedAt := time.Now()
 		leader.stop()
-		took := time.Since(begin)
+		took := time.Since(startedAt)
 		if leaderOf(rest...) == nil {
 			h.Error("no node leads right after the leader's graceful shutdown")
 		}
-		if !strings.Contains(h.log(leader.i), "Transferred leadership") {
+		if !strings.Contains(h.log(leader.num), "Transferred leadership") {
 			h.Error("leadership was not handed over")
 		}
 		h.Logf("stopping the leader took %v", took)
-		rest[0].put("x")
+		rest[0].putSilence("x")
 		stopAll(rest...)
 	})
 }
 
 func TestAsymmetricPartitionOfTheLeaderHeals(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		leader := leaderOf(nodes...)
 		for _, n := range except(nodes, leader) {
-			h.net.Cut(ip(n.i), ip(leader.i)) // the leader can send but not receive
+			h.net.Cut(ip(n.num), ip(leader.num)) // the leader can send but not receive
 		}
-		h.until(20*time.Second, "another leader", func() bool { return leaderOf(except(nodes, leader)...) != nil })
-		except(nodes, leader)[0].put("x")
+		h.waitFor(20*time.Second, "another leader", func() bool { return leaderOf(except(nodes, leader)...) != nil })
+		except(nodes, leader)[0].putSilence("x")
 		h.net.Heal()
-		h.until(30*time.Second, "the old leader catches up", func() bool { return leader.has("x") })
-		h.sameState(nodes...)
+		h.waitFor(30*time.Second, "the old leader catches up", func() bool { return leader.hasSilence("x") })
+		h.assertSameState(nodes...)
 		stopAll(nodes...)
 	})
 }
@@ -131,8 +131,8 @@ func TestAsymmetricPartitionOfTheLeaderHeals(t *testing.T) {
 // All nodes write while the leader is partitioned repeatedly. Every acknowledged write must be
 // applied exactly once.
 func TestForwardedWritesSurviveElections(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		stop := make(chan struct{})
 		var mu sync.Mutex
 		acked := make(map[string]bool)
@@ -147,23 +147,23 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 							return
 						default:
 						}
-						id := fmt.Sprintf("n%d-w%d-%d", n.i, w, i)
+						id := fmt.Sprintf("n%d-w%d-%d", n.num, w, i)
 						ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
-						rs, err := n.Raft.Propose(ctx, silence(id))
+						results, err := n.Raft.Propose(ctx, silenceCommand(id))
 						cancel()
 						mu.Lock()
 						switch {
-						case err == nil && rs[0].OK():
+						case err == nil && results[0].OK():
 							acked[id] = true
-							if !n.has(id) {
-								h.Errorf("node %d does not see %s (I14)", n.i, id)
+							if !n.hasSilence(id) {
+								h.Errorf("node %d does not see %s (I14)", n.num, id)
 							}
 						case errors.Is(err, consensus.ErrOutcomeUnknown), errors.Is(err, consensus.ErrBehind):
 							unknown++
 						case errors.Is(err, consensus.ErrNoQuorum):
 							refused++
 						default:
-							h.Errorf("Propose(%s) = %v, %v; want success, an unknown outcome or no quorum", id, rs, err)
+							h.Errorf("Propose(%s) = %v, %v; want success, an unknown outcome or no quorum", id, results, err)
 						}
 						mu.Unlock()
 						time.Sleep(100 * time.Millisecond)
@@ -175,7 +175,7 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 			time.Sleep(4 * time.Second)
 			if leader := leaderOf(nodes...); leader != nil {
 				rest := except(nodes, leader)
-				h.net.Split([]string{ip(leader.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
+				h.net.Split([]string{ip(leader.num)}, []string{ip(rest[0].num), ip(rest[1].num)})
 			}
 			time.Sleep(9 * time.Second)
 			h.net.Heal()
@@ -183,11 +183,11 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 		close(stop)
 		wg.Wait()
 		time.Sleep(20 * time.Second)
-		h.sameState(nodes...)
+		h.assertSameState(nodes...)
 		for id := range acked {
 			for _, n := range nodes {
-				if !n.has(id) {
-					h.Fatalf("acknowledged write %s is missing on node %d (I14)", id, n.i)
+				if !n.hasSilence(id) {
+					h.Fatalf("acknowledged write %s is missing on node %d (I14)", id, n.num)
 				}
 			}
 		}

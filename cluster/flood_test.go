@@ -25,7 +25,7 @@ func (h *harness) flood(target int) (stop func()) {
 		for j := range 16 {
 			wg.Go(func() {
 				for ctx.Err() == nil {
-					idle(ctx, d, ip(target)+":9094", j%4)
+					holdIdleConn(ctx, d, ip(target)+":9094", j%4)
 					select {
 					case <-ctx.Done():
 					case <-time.After(time.Second):
@@ -39,7 +39,7 @@ func (h *harness) flood(target int) (stop func()) {
 
 // holdIdleConn opens a connection and waits until it is closed. kind, from 0 to 3, selects one of
 // the four behaviors listed at flood.
-func idle(ctx context.Context, d transport.Dialer, address string, kind int) {
+func holdIdleConn(ctx context.Context, d transport.Dialer, address string, kind int) {
 	var c net.Conn
 	var err error
 	switch kind {
@@ -63,20 +63,20 @@ func idle(ctx context.Context, d transport.Dialer, address string, kind int) {
 // Idle connections from untrusted hosts do not keep nodes from bootstrapping, joining or
 // restarting.
 func TestConnectionFlood(t *testing.T) {
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		for i := 1; i <= 3; i++ {
 			defer h.flood(i)()
 		}
 		time.Sleep(time.Second)
-		how := withSecrets("a", "b", "c")
-		nodes := h.trio(how)
+		auth := withSecrets("a", "b", "c")
+		nodes := h.startThreeNodes(auth)
 		time.Sleep(2 * time.Second)
-		nodes = append(nodes, h.start(4, how, peers(1, 2, 3)))
-		h.until(10*time.Second, "a new node joins", nodes[3].isReady)
+		nodes = append(nodes, h.start(4, auth, withPeers(1, 2, 3)))
+		h.waitFor(10*time.Second, "a new node joins", nodes[3].isReady)
 		nodes[2].stop()
 		time.Sleep(2 * time.Second)
-		nodes[2] = h.start(3, how, peers(1, 2, 3))
-		h.until(10*time.Second, "a node comes back", nodes[2].isReady)
+		nodes[2] = h.start(3, auth, withPeers(1, 2, 3))
+		h.waitFor(10*time.Second, "a node comes back", nodes[2].isReady)
 		stopAll(nodes...)
 	})
 }

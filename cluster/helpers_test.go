@@ -39,7 +39,7 @@ type harness struct {
 // node is a running node with its files.
 type node struct {
 	*cluster.Node
-	i       int // the machine's number, which determines its address and data directory
+	num     int // the machine's number, which determines its address and data directory
 	h       *harness
 	state   *store.State
 	machine *fsm.Machine
@@ -49,7 +49,7 @@ type node struct {
 }
 
 // inBubble runs f with a new harness in a synctest bubble, which fails if a goroutine outlives it.
-func bubble(t *testing.T, f func(h *harness)) {
+func inBubble(t *testing.T, f func(h *harness)) {
 	t.Helper()
 	root := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -60,24 +60,24 @@ func bubble(t *testing.T, f func(h *harness)) {
 
 type option func(*cluster.Options)
 
-func peers(of ...int) option {
+func withPeers(machines ...int) option {
 	return func(o *cluster.Options) {
-		for _, i := range of {
+		for _, i := range machines {
 			o.Peers = append(o.Peers, ip(i)+":9094")
 		}
 	}
 }
 
-func expect(n int) option { return func(o *cluster.Options) { o.BootstrapExpect = n } }
+func withExpect(n int) option { return func(o *cluster.Options) { o.BootstrapExpect = n } }
 
 func ip(i int) string { return fmt.Sprintf("10.0.0.%d", i) }
 
 func (h *harness) dir(i int) string { return filepath.Join(h.root, fmt.Sprintf("node%d", i)) }
 
 // start starts a node on machine i, with that machine's data directory.
-func (h *harness) start(i int, more ...option) *node {
+func (h *harness) start(i int, opts ...option) *node {
 	h.Helper()
-	n, err := h.open(i, more...)
+	n, err := h.open(i, opts...)
 	if err != nil {
 		h.Fatalf("open node %d: %v", i, err)
 	}
@@ -93,13 +93,13 @@ func (n *node) run() {
 	go func() { n.done <- n.Run(ctx) }()
 }
 
-func (h *harness) open(i int, more ...option) (*node, error) {
+func (h *harness) open(i int, extra ...option) (*node, error) {
 	h.Helper()
 	host := h.net.Host(ip(i))
 	if err := os.MkdirAll(h.dir(i), 0o700); err != nil {
 		return nil, err
 	}
-	n := &node{i: i, h: h}
+	n := &node{num: i, h: h}
 	var err error
 	if n.state, err = store.OpenState(filepath.Join(h.dir(i), "state.db"), store.Options{NoSync: true}); err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (h *harness) open(i int, more ...option) (*node, error) {
 		Logger:     slog.New(slog.NewTextHandler(&logWriter{h, i}, &slog.HandlerOptions{Level: logLevel()})),
 		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: host.Dial, Resolve: host.Resolve},
 	}
-	for _, f := range more {
+	for _, f := range extra {
 		f(&opts)
 	}
 	n.Node, err = cluster.Open(opts)
@@ -147,20 +147,20 @@ func logLevel() slog.Level {
 
 // logWriter collects a node's log, and prints it if the test is verbose.
 type logWriter struct {
-	r *harness
-	i int
+	h   *harness
+	num int
 }
 
 func (w *logWriter) Write(b []byte) (int, error) {
-	w.r.mu.Lock()
-	defer w.r.mu.Unlock()
-	if w.r.logs[w.i] == nil {
-		w.r.logs[w.i] = &strings.Builder{}
+	w.h.mu.Lock()
+	defer w.h.mu.Unlock()
+	if w.h.logs[w.num] == nil {
+		w.h.logs[w.num] = &strings.Builder{}
 	}
 	if testing.Verbose() {
-		fmt.Printf("node%d %s", w.i, b)
+		fmt.Printf("node%d %s", w.num, b)
 	}
-	return w.r.logs[w.i].Write(b)
+	return w.h.logs[w.num].Write(b)
 }
 
 func (h *harness) log(i int) string {
@@ -177,7 +177,7 @@ func (n *node) stop() {
 	n.h.Helper()
 	n.cancel()
 	if err := <-n.done; err != nil {
-		n.h.Errorf("node %d ended with: %v", n.i, err)
+		n.h.Errorf("node %d ended with: %v", n.num, err)
 	}
 	n.closeFiles()
 }
@@ -187,13 +187,13 @@ func (n *node) stop() {
 func (n *node) kill() {
 	n.h.Helper()
 	for i := 1; i < 10; i++ {
-		if i != n.i {
-			n.h.net.Split([]string{ip(n.i)}, []string{ip(i)})
+		if i != n.num {
+			n.h.net.Split([]string{ip(n.num)}, []string{ip(i)})
 		}
 	}
-	n.h.net.Crash(ip(n.i))
+	n.h.net.Crash(ip(n.num))
 	if err := n.Node.Close(); err != nil {
-		n.h.Logf("node %d closed with: %v", n.i, err)
+		n.h.Logf("node %d closed with: %v", n.num, err)
 	}
 	<-n.done
 	n.closeFiles()
@@ -213,16 +213,16 @@ func (n *node) closeFiles() {
 
 // waitFor waits until ok returns true, and returns how long that took on the fake clock. It fails
 // the test after timeout, and then prints the description of the condition.
-func (h *harness) until(limit time.Duration, what string, ok func() bool) time.Duration {
+func (h *harness) waitFor(timeout time.Duration, condition string, ok func() bool) time.Duration {
 	h.Helper()
-	begin := time.Now()
+	startedAt := time.Now()
 	for !ok() {
-		if time.Since(begin) > limit {
-			h.Fatalf("timed out after %v waiting for: %s", limit, what)
+		if time.Since(startedAt) > timeout {
+			h.Fatalf("timed out after %v waiting for: %s", timeout, condition)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	return time.Since(begin)
+	return time.Since(startedAt)
 }
 
 // remove removes a member, even if that costs the quorum.
@@ -242,15 +242,15 @@ func (n *node) isReady() bool {
 
 // startThreeNodes starts three nodes, and waits until they have bootstrapped a cluster and all
 // three are senders.
-func (h *harness) trio(more ...option) []*node {
+func (h *harness) startThreeNodes(opts ...option) []*node {
 	h.Helper()
 	var out []*node
 	for i := 1; i <= 3; i++ {
-		out = append(out, h.start(i, append([]option{peers(1, 2, 3), expect(3)}, more...)...))
+		out = append(out, h.start(i, append([]option{withPeers(1, 2, 3), withExpect(3)}, opts...)...))
 	}
-	h.until(10*time.Second, "three nodes ready", func() bool {
+	h.waitFor(10*time.Second, "three nodes ready", func() bool {
 		for _, n := range out {
-			if _, of := n.Peers.Rank(key("x")); !n.isReady() || of != 3 {
+			if _, total := n.Peers.Rank(key("x")); !n.isReady() || total != 3 {
 				return false
 			}
 		}
@@ -269,10 +269,10 @@ func leaderOf(nodes ...*node) *node {
 }
 
 // except returns nodes without the excluded node.
-func except(all []*node, not *node) []*node {
+func except(nodes []*node, excluded *node) []*node {
 	var out []*node
-	for _, n := range all {
-		if n != not {
+	for _, n := range nodes {
+		if n != excluded {
 			out = append(out, n)
 		}
 	}
@@ -285,32 +285,32 @@ func stopAll(nodes ...*node) {
 	}
 }
 
-// silence returns a command that creates a silence whose ID and comment are id.
-func silence(id string) command.Command {
+// silenceCommand returns a command that creates a silence whose ID and comment are id.
+func silenceCommand(id string) command.Command {
 	return command.PutSilence{Silence: model.Silence{
 		ID: id, StartsAt: 1, EndsAt: model.Millis(time.Now().Add(1000 * time.Hour).UnixMilli()), Comment: id,
 		MatcherSets: [][]model.Matcher{{{Name: "a", Value: "b"}}},
 	}}
 }
 
-// put writes a silence through n, and fails the test on an error.
-func (n *node) put(id string) {
+// putSilence writes a silence through n, and fails the test on an error.
+func (n *node) putSilence(id string) {
 	n.h.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
-	rs, err := n.Raft.Propose(ctx, silence(id))
+	results, err := n.Raft.Propose(ctx, silenceCommand(id))
 	if err != nil {
-		n.h.Fatalf("put %s through node %d: %v", id, n.i, err)
+		n.h.Fatalf("put %s through node %d: %v", id, n.num, err)
 	}
-	if !rs[0].OK() {
-		n.h.Fatalf("put %s through node %d: %v %s", id, n.i, rs[0].Code, rs[0].Detail)
+	if !results[0].OK() {
+		n.h.Fatalf("put %s through node %d: %v %s", id, n.num, results[0].Code, results[0].Detail)
 	}
-	if !n.has(id) {
-		n.h.Errorf("node %d does not see the silence %s that it has just acknowledged (I14)", n.i, id)
+	if !n.hasSilence(id) {
+		n.h.Errorf("node %d does not see the silence %s that it has just acknowledged (I14)", n.num, id)
 	}
 }
 
-func (n *node) has(id string) bool {
+func (n *node) hasSilence(id string) bool {
 	_, ok := n.machine.View().Silence(id)
 	return ok
 }
@@ -336,10 +336,10 @@ func (n *node) claim(k model.DeliveryKey, t model.Token) (model.Grant, error) {
 	})
 }
 
-// sameIndex waits until all nodes have applied the same entries.
-func (h *harness) sameIndex(nodes ...*node) {
+// awaitSameIndex waits until all nodes have applied the same entries.
+func (h *harness) awaitSameIndex(nodes ...*node) {
 	h.Helper()
-	h.until(10*time.Second, "all nodes have the same applied index", func() bool {
+	h.waitFor(10*time.Second, "all nodes have the same applied index", func() bool {
 		for _, n := range nodes[1:] {
 			if n.machine.View().Index() != nodes[0].machine.View().Index() {
 				return false
@@ -349,13 +349,13 @@ func (h *harness) sameIndex(nodes ...*node) {
 	})
 }
 
-// sameState checks that all nodes reach the same state (I5).
-func (h *harness) sameState(nodes ...*node) {
+// assertSameState checks that all nodes reach the same state (I5).
+func (h *harness) assertSameState(nodes ...*node) {
 	h.Helper()
-	h.sameIndex(nodes...)
+	h.awaitSameIndex(nodes...)
 	for _, n := range nodes[1:] {
 		if a, b := nodes[0].machine.View(), n.machine.View(); a.Index() == b.Index() && a.Checksum() != b.Checksum() {
-			h.Errorf("nodes %d and %d differ at index %d (I5)", nodes[0].i, n.i, a.Index())
+			h.Errorf("nodes %d and %d differ at index %d (I5)", nodes[0].num, n.num, a.Index())
 		}
 	}
 }
@@ -409,16 +409,16 @@ func isAlive(n *node, id model.NodeID) bool {
 // crash stops a node as if its process were killed: its connections are reset.
 func (n *node) crash() {
 	n.h.Helper()
-	n.h.net.Crash(ip(n.i))
+	n.h.net.Crash(ip(n.num))
 	if err := n.Node.Close(); err != nil {
-		n.h.Logf("node %d closed with: %v", n.i, err)
+		n.h.Logf("node %d closed with: %v", n.num, err)
 	}
 	<-n.done
 	n.closeFiles()
 }
 
-// linesOf returns the lines of log that contain all of the words.
-func linesOf(log string, words ...string) []string {
+// linesContaining returns the lines of log that contain all of the words.
+func linesContaining(log string, words ...string) []string {
 	var out []string
 next:
 	for _, line := range strings.Split(log, "\n") {

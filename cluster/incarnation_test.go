@@ -16,11 +16,11 @@ import (
 
 // startSplitByRecovery returns three running nodes. b was made the only voter while a and c were
 // down, and is still partitioned from them.
-func (h *harness) recoveredTrio() (a, b, c *node) {
+func (h *harness) startSplitByRecovery() (a, b, c *node) {
 	h.Helper()
-	nodes := h.trio()
-	nodes[0].put("before")
-	h.sameState(nodes...)
+	nodes := h.startThreeNodes()
+	nodes[0].putSilence("before")
+	h.assertSameState(nodes...)
 	for _, n := range nodes {
 		n.kill()
 	}
@@ -29,10 +29,10 @@ func (h *harness) recoveredTrio() (a, b, c *node) {
 	}
 	h.net.Heal()
 	h.isolate(2)
-	a, c = h.start(1, peers(2, 3)), h.start(3, peers(1, 2))
-	b = h.start(2, peers(1, 3))
+	a, c = h.start(1, withPeers(2, 3)), h.start(3, withPeers(1, 2))
+	b = h.start(2, withPeers(1, 3))
 	<-b.Ready()
-	h.until(10*time.Second, "a majority of the old members leads", func() bool { return leaderOf(a, c) != nil && a.Peers.Quorum().Held && c.Peers.Quorum().Held })
+	h.waitFor(10*time.Second, "a majority of the old members leads", func() bool { return leaderOf(a, c) != nil && a.Peers.Quorum().Held && c.Peers.Quorum().Held })
 	return a, b, c
 }
 
@@ -40,7 +40,7 @@ func (h *harness) recoveredTrio() (a, b, c *node) {
 func (h *harness) awaitLeftBehind(nodes ...*node) {
 	h.Helper()
 	for _, n := range nodes {
-		h.until(time.Minute, "the node retires", func() bool { return n.Status().Node.State == model.StateLeftBehind })
+		h.waitFor(time.Minute, "the node retires", func() bool { return n.Status().Node.State == model.StateLeftBehind })
 	}
 }
 
@@ -75,21 +75,21 @@ func (h *harness) startFakeGossip(meta gossip.Meta) (stop func()) {
 // Anyone who knows the cluster ID can claim a newer incarnation in gossip. Nodes report and log
 // such a claim, but do not retire because of it.
 func TestGossipAloneRetiresNoNode(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		stop := h.startFakeGossip(gossip.Meta{
 			ID: "stranger", Cluster: nodes[0].Status().Cluster.ID, Flags: gossip.FlagQuorum, Incarnation: incarnation.Incarnation{}.Next(time.Now()).Encode(),
 		})
 		time.Sleep(30 * time.Second)
 		for _, n := range nodes {
 			if !n.Peers.Quorum().Held || n.Status().Node.State == model.StateLeftBehind || n.splitRelations()["stranger"] != model.IncarnationNewer {
-				h.Errorf("node %d is %s and reports %v, want it to keep its quorum and report a newer incarnation", n.i, n.Status().Node.State, n.splitRelations())
+				h.Errorf("node %d is %s and reports %v, want it to keep its quorum and report a newer incarnation", n.num, n.Status().Node.State, n.splitRelations())
 			}
-			if got := strings.Count(h.log(n.i), "Gossip shows a newer incarnation"); got != 1 {
-				h.Errorf("node %d logged the unreachable newer incarnation %d times, want once", n.i, got)
+			if got := strings.Count(h.log(n.num), "Gossip shows a newer incarnation"); got != 1 {
+				h.Errorf("node %d logged the unreachable newer incarnation %d times, want once", n.num, got)
 			}
 		}
-		nodes[0].put("still")
+		nodes[0].putSilence("still")
 		stop()
 		stopAll(nodes...)
 	})
@@ -99,20 +99,20 @@ func TestGossipAloneRetiresNoNode(t *testing.T) {
 // left behind. The first node to restart learns of the stopped nodes through gossip from a node
 // that is still running. It must not retire again.
 func TestRecoveredIncarnationIsAbandoned(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a, b, c := h.recoveredTrio()
+	inBubble(t, func(h *harness) {
+		a, b, c := h.startSplitByRecovery()
 		h.net.Heal()
 		h.awaitLeftBehind(a, c)
 		b.kill()
 		a.stop()
-		a = h.start(1, peers(2, 3))
-		h.until(10*time.Second, "the node learns of the stopped node", func() bool { return a.splitRelations()[b.ID()] == model.IncarnationNewer })
+		a = h.start(1, withPeers(2, 3))
+		h.waitFor(10*time.Second, "the node learns of the stopped node", func() bool { return a.splitRelations()[b.ID()] == model.IncarnationNewer })
 		time.Sleep(30 * time.Second)
 		c.stop()
-		c = h.start(3, peers(1, 2))
-		h.until(30*time.Second, "both nodes have a quorum", func() bool { return a.Peers.Quorum().Held && c.Peers.Quorum().Held })
-		c.put("again")
-		if !c.has("before") {
+		c = h.start(3, withPeers(1, 2))
+		h.waitFor(30*time.Second, "both nodes have a quorum", func() bool { return a.Peers.Quorum().Held && c.Peers.Quorum().Held })
+		c.putSilence("again")
+		if !c.hasSilence("before") {
 			h.Error("an earlier write is lost")
 		}
 		stopAll(a, c)
@@ -122,20 +122,20 @@ func TestRecoveredIncarnationIsAbandoned(t *testing.T) {
 // If only gossip reaches a node of the newer incarnation, that node gets no alerts and cannot send
 // notifications for them. The older nodes must therefore keep notifying.
 func TestNewerIncarnationBehindAClosedPort(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a, b, c := h.recoveredTrio()
+	inBubble(t, func(h *harness) {
+		a, b, c := h.startSplitByRecovery()
 		h.net.Heal()
 		h.awaitLeftBehind(a, c)
 		time.Sleep(10 * time.Second)
-		for _, open := range []bool{true, false} {
-			if !open {
+		for _, portOpen := range []bool{true, false} {
+			if !portOpen {
 				h.block(clustertest.TCP, a, b)
 				h.block(clustertest.TCP, c, b)
 				time.Sleep(10 * time.Second)
 			}
 			for _, n := range []*node{a, c} {
-				if q := n.Peers.Quorum(); q.Held || q.Elsewhere != open {
-					h.Errorf("port open = %v: node %d has the quorum %+v, want none of its own, and one elsewhere only while the port is open", open, n.i, q)
+				if q := n.Peers.Quorum(); q.Held || q.Elsewhere != portOpen {
+					h.Errorf("port open = %v: node %d has the quorum %+v, want none of its own, and one elsewhere only while the port is open", portOpen, n.num, q)
 				}
 			}
 		}
@@ -146,18 +146,18 @@ func TestNewerIncarnationBehindAClosedPort(t *testing.T) {
 
 // No number of unrelated incarnations can hide a newer one.
 func TestNewerIncarnationAmongMany(t *testing.T) {
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		n := h.start(1)
 		<-n.Ready()
-		of := n.Status().Cluster.ID
+		clusterID := n.Status().Cluster.ID
 		for i := range 100 {
-			h.sendHello(1, "tocsin-rpc/1", model.NodeID(fmt.Sprint("other", i)), of, incarnation.Incarnation{}.NextUnrelated(time.Now()))
+			h.sendHello(1, "tocsin-rpc/1", model.NodeID(fmt.Sprint("other", i)), clusterID, incarnation.Incarnation{}.NextUnrelated(time.Now()))
 			synctest.Wait() // concurrent handshakes are limited
 		}
 		if got := len(n.Status().Cluster.SplitClusterNodes); got != 64 || n.Status().Node.State != model.StateLeader {
 			h.Errorf("the node is %s and lists %d nodes of other incarnations, want a leader that lists 64", n.Status().Node.State, got)
 		}
-		h.sendHello(1, "tocsin-rpc/1", "newer", of, incarnation.Incarnation{}.Next(time.Now()))
+		h.sendHello(1, "tocsin-rpc/1", "newer", clusterID, incarnation.Incarnation{}.Next(time.Now()))
 		h.awaitLeftBehind(n)
 		n.stop()
 	})
@@ -165,9 +165,9 @@ func TestNewerIncarnationAmongMany(t *testing.T) {
 
 // A node that was removed before a recovery is not mistaken for one that the recovery left behind.
 func TestRemovedNodeIsNotAnOlderIncarnation(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
-		left := nodes[2].ID()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
+		leftBehindID := nodes[2].ID()
 		for _, n := range nodes {
 			n.kill()
 		}
@@ -177,7 +177,7 @@ func TestRemovedNodeIsNotAnOlderIncarnation(t *testing.T) {
 		h.net.Heal()
 		n := h.start(1)
 		<-n.Ready()
-		for id, want := range map[model.NodeID]int{"removed": 0, left: 1} {
+		for id, want := range map[model.NodeID]int{"removed": 0, leftBehindID: 1} {
 			stop := h.startFakeGossip(gossip.Meta{ID: id, Cluster: n.Status().Cluster.ID, Flags: gossip.FlagDegraded})
 			time.Sleep(10 * time.Second)
 			if seen := n.splitRelations(); len(seen) != want {
@@ -193,21 +193,21 @@ func TestRemovedNodeIsNotAnOlderIncarnation(t *testing.T) {
 // An overlay that is based on the old incarnation's ledger must not count as based on the recovered
 // ledger, even if the revisions match.
 func TestOverlayOfAnotherIncarnation(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a, b, c := h.recoveredTrio()
-		heard, kept := key("heard"), key("kept")
-		for i, k := range []model.DeliveryKey{heard, kept} {
-			b.settled(k, token(byte(i+1)))
+	inBubble(t, func(h *harness) {
+		a, b, c := h.startSplitByRecovery()
+		announcedKey, localKey := key("heard"), key("kept")
+		for i, k := range []model.DeliveryKey{announcedKey, localKey} {
+			b.recordNotification(k, token(byte(i+1)))
 			for j := range 3 {
-				a.settled(k, token(byte(10*i+j+1)))
+				a.recordNotification(k, token(byte(10*i+j+1)))
 			}
 		}
 		h.net.Heal()
 		h.awaitLeftBehind(a, c)
-		a.Offline.Announce(a.overlay(heard, 1, 7))
-		under := c.overlay(kept, 1, 7)
-		under.Delivery.Outcome = 0 // not announced
-		if err := c.Offline.Keep(under); err != nil {
+		a.Offline.Announce(a.overlay(announcedKey, 1, 7))
+		inFlight := c.overlay(localKey, 1, 7)
+		inFlight.Delivery.Outcome = 0 // not announced
+		if err := c.Offline.Keep(inFlight); err != nil {
 			h.Fatal(err)
 		}
 		c.stop()
@@ -215,9 +215,9 @@ func TestOverlayOfAnotherIncarnation(t *testing.T) {
 			h.Fatal(err)
 		}
 		h.net.Delay(ip(2), ip(3), 150*time.Millisecond) // so that node 3 reaches the leader before it has a state
-		c = h.start(3, peers(2))
-		for _, k := range []model.DeliveryKey{heard, kept} {
-			h.until(time.Minute, "the ledger has it", func() bool { e, _ := b.Ledger.Entry(k); return len(e.Merged) > 0 })
+		c = h.start(3, withPeers(2))
+		for _, k := range []model.DeliveryKey{announcedKey, localKey} {
+			h.waitFor(time.Minute, "the ledger has it", func() bool { e, _ := b.Ledger.Entry(k); return len(e.Merged) > 0 })
 			if e, _ := b.Ledger.Entry(k); len(e.Must) > 0 || !e.Maybe.Equal(model.NewAlertSet(1, 2, 7)) {
 				h.Errorf("%s: must %v, maybe %v; want all in doubt", k.Group, e.Must, e.Maybe)
 			}

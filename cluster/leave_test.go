@@ -21,21 +21,21 @@ func (n *node) leave(force bool) (string, error) {
 // Three nodes become two and then one, and the leader leaves first. The quorum holds throughout,
 // and the last node cannot leave.
 func TestLeave(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(secure)
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withTLS)
 		all := nodes
-		for left := 2; left > 0; left-- {
+		for remaining := 2; remaining > 0; remaining-- {
 			leader := leaderOf(nodes...)
 			result, err := leader.leave(false)
 			if err != nil || !strings.Contains(result, "removed") {
-				h.Fatalf("with %d other nodes: Leave() = %q, %v; want success", left, result, err)
+				h.Fatalf("with %d other nodes: Leave() = %q, %v; want success", remaining, result, err)
 			}
 			nodes = except(nodes, leader)
-			nodes[0].put("with " + string(leader.ID()) + " gone")
-			if q := nodes[0].Peers.Quorum(); q.Voters != left || !q.Held {
-				h.Errorf("quorum %+v, want %d voters", q, left)
+			nodes[0].putSilence("with " + string(leader.ID()) + " gone")
+			if q := nodes[0].Peers.Quorum(); q.Voters != remaining || !q.Held {
+				h.Errorf("quorum %+v, want %d voters", q, remaining)
 			}
-			h.until(10*time.Second, "the node knows that it was removed", func() bool { return leader.Status().Node.State == model.StateRemoved })
+			h.waitFor(10*time.Second, "the node knows that it was removed", func() bool { return leader.Status().Node.State == model.StateRemoved })
 			if _, err := leader.leave(false); !errors.Is(err, members.ErrNotMember) {
 				h.Errorf("second Leave() = %v, want ErrNotMember", err)
 			}
@@ -50,21 +50,21 @@ func TestLeave(t *testing.T) {
 // A node may not leave if that would cost the quorum. The error names the node that is down, and
 // the node that wanted to leave continues as before.
 func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(secure)
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withTLS)
 		leader := leaderOf(nodes...)
 		dead, n := except(nodes, leader)[0], except(nodes, leader)[1]
 		dead.kill()
-		h.until(30*time.Second, "the stopped node counts as dead", func() bool { return n.Peers.Quorum().Reachable == 2 && leader.Peers.Quorum().Reachable == 2 })
+		h.waitFor(30*time.Second, "the stopped node counts as dead", func() bool { return n.Peers.Quorum().Reachable == 2 && leader.Peers.Quorum().Reachable == 2 })
 		for _, n := range []*node{leader, n} {
 			if _, err := n.leave(false); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "bring back or remove node am") {
-				h.Errorf("node %d: Leave() = %v, want a refusal that names the dead node", n.i, err)
+				h.Errorf("node %d: Leave() = %v, want a refusal that names the dead node", n.num, err)
 			}
-			n.put("still " + string(n.ID()))
+			n.putSilence("still " + string(n.ID()))
 		}
-		h.until(consensus.QuorumInterval, "the node is one of two senders again", func() bool { rank, of := n.Peers.Rank(key("x")); return rank < of && of == 2 })
+		h.waitFor(consensus.QuorumInterval, "the node is one of two senders again", func() bool { rank, total := n.Peers.Rank(key("x")); return rank < total && total == 2 })
 		leader.kill()
-		h.until(30*time.Second, "no quorum", func() bool { return !n.Peers.Quorum().Held })
+		h.waitFor(30*time.Second, "no quorum", func() bool { return !n.Peers.Quorum().Held })
 		if _, err := n.leave(true); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "Bring back node am") {
 			h.Errorf("Leave() without a quorum = %v, want a refusal that names a dead node", err)
 		}
@@ -74,8 +74,8 @@ func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 
 // A notification in flight is settled before the node is removed, so no other node sends it again.
 func TestLeaveWaitsForNotifications(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(secure)
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withTLS)
 		n := except(nodes, leaderOf(nodes...))[0]
 		if g, err := n.claim(key("a"), token(1)); err != nil || g.Denied != model.Granted {
 			h.Fatalf("claim() = %+v, %v; want it granted", g, err)

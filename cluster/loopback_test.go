@@ -16,9 +16,9 @@ import (
 	"tocsin/store"
 )
 
-// onLoopback starts three nodes over real TCP and UDP, with synced files. The second has a single
+// startOnLoopback starts three nodes over real TCP and UDP, with synced files. The second has a single
 // port; the others have a separate Raft port.
-func onLoopback(tb testing.TB) []*cluster.Node {
+func startOnLoopback(tb testing.TB) []*cluster.Node {
 	tb.Helper()
 	var nodes []*cluster.Node
 	for i := range 3 {
@@ -56,10 +56,10 @@ func onLoopback(tb testing.TB) []*cluster.Node {
 			}
 			_, _, _ = machine.Close(), local.Close(), state.Close()
 		})
-		begun := time.Now()
+		startedAt := time.Now()
 		select {
 		case <-n.Ready():
-			tb.Logf("node %d is ready after %v", i+1, time.Since(begun))
+			tb.Logf("node %d is ready after %v", i+1, time.Since(startedAt))
 		case <-time.After(time.Minute):
 			tb.Fatalf("node %d is not ready: %+v", i+1, n.Status())
 		}
@@ -68,11 +68,11 @@ func onLoopback(tb testing.TB) []*cluster.Node {
 	return nodes
 }
 
-var tokens atomic.Uint64
+var tokenCounter atomic.Uint64
 
 func claimAndSettle(ctx context.Context, n *cluster.Node, k model.DeliveryKey) error {
 	var tok model.Token
-	binary.BigEndian.PutUint64(tok[:], tokens.Add(1))
+	binary.BigEndian.PutUint64(tok[:], tokenCounter.Add(1))
 	var rev uint64
 	if e, ok := n.Ledger.Entry(k); ok {
 		rev = e.Rev
@@ -88,14 +88,14 @@ func claimAndSettle(ctx context.Context, n *cluster.Node, k model.DeliveryKey) e
 }
 
 func TestThreeNodesOverLoopback(t *testing.T) {
-	nodes := onLoopback(t)
+	nodes := startOnLoopback(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for i, n := range nodes {
 		if err := claimAndSettle(ctx, n, key(fmt.Sprint(i))); err != nil {
 			t.Errorf("node %d: %v", i+1, err)
 		}
-		if one := n.RaftAddress() == n.Peers.GossipAddress(); one != (i == 1) {
+		if isSinglePort := n.RaftAddress() == n.Peers.GossipAddress(); isSinglePort != (i == 1) {
 			t.Errorf("node %d: Raft at %s, gossip at %s; want the same address on node 2 only", i+1, n.RaftAddress(), n.Peers.GossipAddress())
 		}
 	}
@@ -103,14 +103,14 @@ func TestThreeNodesOverLoopback(t *testing.T) {
 
 // BenchmarkClaims claims and settles on all three nodes, 64 at a time on each.
 func BenchmarkClaims(b *testing.B) {
-	for _, at := range []int{1, 64} {
-		b.Run(fmt.Sprintf("at-a-time=%d", at), func(b *testing.B) {
-			nodes := onLoopback(b)
+	for _, concurrency := range []int{1, 64} {
+		b.Run(fmt.Sprintf("at-a-time=%d", concurrency), func(b *testing.B) {
+			nodes := startOnLoopback(b)
 			b.ResetTimer()
 			var next atomic.Int64
 			var wg sync.WaitGroup
 			for i, n := range nodes {
-				for range at {
+				for range concurrency {
 					wg.Go(func() {
 						for {
 							c := next.Add(1)

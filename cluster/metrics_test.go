@@ -7,11 +7,11 @@ import (
 )
 
 func TestMetrics(t *testing.T) {
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		reg := newRegistry()
 		n := h.start(1, func(o *cluster.Options) { o.Registerer = reg })
 		<-n.Ready()
-		n.put("x")
+		n.putSilence("x")
 		got := gather(t, reg)
 		for name, want := range map[string]float64{
 			"alertmanager_cluster_enabled": 1, "alertmanager_cluster_members": 1, "alertmanager_cluster_failed_peers": 0,
@@ -23,8 +23,8 @@ func TestMetrics(t *testing.T) {
 			}
 		}
 		n.stop()
-		if left := gather(t, reg); len(left) != 0 {
-			h.Errorf("metrics after the node stopped = %v, want none", left)
+		if remaining := gather(t, reg); len(remaining) != 0 {
+			h.Errorf("metrics after the node stopped = %v, want none", remaining)
 		}
 	})
 }

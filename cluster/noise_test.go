@@ -49,8 +49,8 @@ func (n *noise) enrollRequest() []byte {
 
 // Random bytes on the cluster port neither disturb a member nor flood its log.
 func TestRandomInputIsHarmless(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(secure)
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withTLS)
 		noise := newNoise(42)
 		for i := range 400 {
 			c, err := h.net.Host(ip(50)).Dial(context.Background(), ip(1)+":9094")
@@ -61,7 +61,7 @@ func TestRandomInputIsHarmless(t *testing.T) {
 			_ = c.Close()
 		}
 		time.Sleep(6 * time.Second)
-		enrollNoise(h, noise, 200)
+		sendEnrollNoise(h, noise, 200)
 		streams, packets, err := h.net.Host(ip(51)).Bind(9094)
 		if err != nil {
 			h.Fatal(err)
@@ -71,15 +71,15 @@ func TestRandomInputIsHarmless(t *testing.T) {
 		}
 		_, _ = streams.Close(), packets.Close()
 		for _, n := range nodes {
-			n.put("after" + string(n.ID()))
+			n.putSilence("after" + string(n.ID()))
 			if s := n.Status(); s.Cluster.Quorum.Reachable != 3 {
-				h.Errorf("node %d sees %d of 3 voters", n.i, s.Cluster.Quorum.Reachable)
+				h.Errorf("node %d sees %d of 3 voters", n.num, s.Cluster.Quorum.Reachable)
 			}
 		}
-		if lines := linesOf(h.log(1), "level=WARN", ip(50)); len(lines) > 4 {
+		if lines := linesContaining(h.log(1), "level=WARN", ip(50)); len(lines) > 4 {
 			h.Errorf("the log was flooded with %d lines: %q ...", len(lines), lines[:4])
 		}
-		if lines := linesOf(h.log(1), "level=WARN", ip(51)); len(lines) > 4 {
+		if lines := linesContaining(h.log(1), "level=WARN", ip(51)); len(lines) > 4 {
 			h.Errorf("the log was flooded with %d lines: %q ...", len(lines), lines[:4])
 		}
 		stopAll(nodes...)
@@ -87,7 +87,7 @@ func TestRandomInputIsHarmless(t *testing.T) {
 }
 
 // sendEnrollNoise sends noise on the enrollment protocol, which needs no certificate.
-func enrollNoise(h *harness, noise *noise, times int) {
+func sendEnrollNoise(h *harness, noise *noise, times int) {
 	d := transport.Dialer{Dial: h.net.Host(ip(50)).Dial, TLS: func() (*tls.Config, error) {
 		return &tls.Config{InsecureSkipVerify: true}, nil
 	}}

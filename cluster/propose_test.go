@@ -18,8 +18,8 @@ import (
 // A change by a user leaves an audit entry on every node, whichever node proposed it. A change by
 // Tocsin itself leaves none.
 func TestProposeAs(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		n := except(nodes, leaderOf(nodes...))[0]
 		ctx := context.Background()
 		put := func(name string) command.Command {
@@ -39,42 +39,42 @@ func TestProposeAs(t *testing.T) {
 				h.Errorf("there is no record %s", name)
 			}
 		}
-		rows, err := n.machine.Audit(model.AuditQuery{Who: "ann"})
-		if err != nil || len(rows) != 3 {
-			h.Fatalf("Audit() of ann = %+v, %v; want three entries", rows, err)
+		entries, err := n.machine.Audit(model.AuditQuery{Who: "ann"})
+		if err != nil || len(entries) != 3 {
+			h.Fatalf("Audit() of ann = %+v, %v; want three entries", entries, err)
 		}
 		for i, want := range []string{"node.remove", "policy.invent", "policy.create"} {
-			if a := rows[i]; a.Action != want || a.Who != ann || a.Node != n.ID() || a.Outcome != "ok" || a.Stamp == 0 {
+			if a := entries[i]; a.Action != want || a.Who != ann || a.Node != n.ID() || a.Outcome != "ok" || a.Stamp == 0 {
 				h.Errorf("audit entry %d = %+v, want a successful %s by ann on this node", i, a, want)
 			}
 		}
-		if rows, err := n.machine.Audit(model.AuditQuery{}); err != nil || len(rows) != 3 {
-			h.Errorf("Audit() = %+v, %v; want only ann's three entries", rows, err)
+		if entries, err := n.machine.Audit(model.AuditQuery{}); err != nil || len(entries) != 3 {
+			h.Errorf("Audit() = %+v, %v; want only ann's three entries", entries, err)
 		}
-		h.sameState(nodes...)
+		h.assertSameState(nodes...)
 		stopAll(nodes...)
 	})
 }
 
 // The leader receives the proposal, but its response is lost.
 func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		leader := leaderOf(nodes...)
-		asker := except(nodes, leader)[0]
-		asker.put("warm") // open the connection
-		h.net.Cut(ip(leader.i), ip(asker.i))
+		follower := except(nodes, leader)[0]
+		follower.putSilence("warm") // open the connection
+		h.net.Cut(ip(leader.num), ip(follower.num))
 		done := make(chan error, 1)
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 			defer cancel()
-			rs, err := asker.Raft.Propose(ctx, silence("once"))
-			if err == nil && !rs[0].OK() {
-				err = fmt.Errorf("result %v %s", rs[0].Code, rs[0].Detail)
+			results, err := follower.Raft.Propose(ctx, silenceCommand("once"))
+			if err == nil && !results[0].OK() {
+				err = fmt.Errorf("result %v %s", results[0].Code, results[0].Detail)
 			}
 			done <- err
 		}()
-		h.until(5*time.Second, "the leader applies", func() bool { return leader.has("once") })
+		h.waitFor(5*time.Second, "the leader applies", func() bool { return leader.hasSilence("once") })
 		time.Sleep(15 * time.Second) // the attempt times out
 		rev := func() uint64 { s, _ := leader.machine.View().Silence("once"); return s.Rev }
 		first := rev()
@@ -90,14 +90,14 @@ func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
 }
 
 func TestBatchesShareEntries(t *testing.T) {
-	bubble(t, func(h *harness) {
-		d, slow := &disk{}, make(chan struct{})
+	inBubble(t, func(h *harness) {
+		d, slow := &faultyDisk{}, make(chan struct{})
 		n := h.start(1, func(o *cluster.Options) { o.Disk = d })
 		<-n.Ready()
-		n.put("first")
+		n.putSilence("first")
 		before := n.Status().Node.LastIndex
 		// The writes arrive while the disk is busy with the first of them.
-		d.set(func() { d.hang = slow })
+		d.set(func() { d.hangWrite = slow })
 		time.AfterFunc(time.Millisecond, func() { close(slow) })
 		var wg sync.WaitGroup
 		const writes = 500
@@ -105,9 +105,9 @@ func TestBatchesShareEntries(t *testing.T) {
 			wg.Go(func() {
 				ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 				defer cancel()
-				rs, err := n.Raft.Propose(ctx, silence(fmt.Sprintf("a%d", i)), silence(fmt.Sprintf("b%d", i)))
-				if err != nil || !rs[0].OK() || !rs[1].OK() || rs[0].Index != rs[1].Index {
-					h.Errorf("write %d: Propose() = %v, %v; want both commands applied in one entry", i, rs, err)
+				results, err := n.Raft.Propose(ctx, silenceCommand(fmt.Sprintf("a%d", i)), silenceCommand(fmt.Sprintf("b%d", i)))
+				if err != nil || !results[0].OK() || !results[1].OK() || results[0].Index != results[1].Index {
+					h.Errorf("write %d: Propose() = %v, %v; want both commands applied in one entry", i, results, err)
 				}
 			})
 		}
@@ -122,10 +122,10 @@ func TestBatchesShareEntries(t *testing.T) {
 }
 
 func TestOversizedProposalIsRefused(t *testing.T) {
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		n := h.start(1)
 		<-n.Ready()
-		s := silence("big").(command.PutSilence)
+		s := silenceCommand("big").(command.PutSilence)
 		s.Silence.Comment = strings.Repeat("x", command.MaxSilenceBytes+1)
 		if _, err := n.Raft.Propose(context.Background(), s); !errors.Is(err, consensus.ErrTooLarge) {
 			h.Errorf("got %v, want consensus.ErrTooLarge", err)

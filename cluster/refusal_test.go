@@ -46,10 +46,10 @@ func certificateOf(t *testing.T, a *pki.CA, id model.NodeID, at time.Time) tls.C
 	if err != nil {
 		t.Fatal(err)
 	}
-	return pairOf(c, key)
+	return keyPairOf(c, key)
 }
 
-func pairOf(c *x509.Certificate, key *ecdsa.PrivateKey) tls.Certificate {
+func keyPairOf(c *x509.Certificate, key *ecdsa.PrivateKey) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{c.Raw}, PrivateKey: key}
 }
 
@@ -61,25 +61,25 @@ type helloResponse struct {
 }
 
 // tryHello is dialHello followed by closing the connection.
-func (h *harness) tryHello(from, to int, protocol string, presented []tls.Certificate, as model.NodeID) helloResponse {
+func (h *harness) tryHello(fromMachine, toMachine int, protocol string, presented []tls.Certificate, claimedID model.NodeID) helloResponse {
 	h.Helper()
-	c, s := h.dialHello(from, to, protocol, presented, as)
+	c, s := h.dialHello(fromMachine, toMachine, protocol, presented, claimedID)
 	_ = c.Close()
 	return s
 }
 
 // dialHello connects from fromMachine to the cluster port of toMachine, and sends a hello with the
 // ID claimedID.
-func (h *harness) dialHello(from, to int, protocol string, presented []tls.Certificate, as model.NodeID) (net.Conn, helloResponse) {
+func (h *harness) dialHello(fromMachine, toMachine int, protocol string, presented []tls.Certificate, claimedID model.NodeID) (net.Conn, helloResponse) {
 	h.Helper()
-	d := transport.Dialer{Dial: h.net.Host(ip(from)).Dial, TLS: func() (*tls.Config, error) {
+	d := transport.Dialer{Dial: h.net.Host(ip(fromMachine)).Dial, TLS: func() (*tls.Config, error) {
 		return &tls.Config{InsecureSkipVerify: true, Certificates: presented}, nil
 	}}
-	c, err := d.Connect(context.Background(), ip(to)+":9094", protocol)
+	c, err := d.Connect(context.Background(), ip(toMachine)+":9094", protocol)
 	if err != nil {
 		h.Fatalf("connect: %v", err)
 	}
-	hello, _ := json.Marshal(map[string]any{"node": as})
+	hello, _ := json.Marshal(map[string]any{"node": claimedID})
 	_, _ = c.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(hello))), hello...))
 	var head [2]byte
 	if _, err := io.ReadFull(c, head[:]); err != nil {
@@ -98,15 +98,15 @@ func (h *harness) dialHello(from, to int, protocol string, presented []tls.Certi
 
 // Every kind of bad certificate is tried on every protocol that requires a valid certificate.
 func TestBadCertificatesAreRefusedWithAReason(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a, blue := h.start(1, secure), h.start(9, secure)
+	inBubble(t, func(h *harness) {
+		a, foreign := h.start(1, withTLS), h.start(9, withTLS)
 		<-a.Ready()
-		<-blue.Ready()
-		h.until(5*time.Second, "a good certificate is accepted", func() bool {
+		<-foreign.Ready()
+		h.waitFor(5*time.Second, "a good certificate is accepted", func() bool {
 			ours := certificateOf(t, authorityOf(t, a), "n7", time.Now())
 			return !h.tryHello(7, 1, transport.ProtocolRPC, []tls.Certificate{ours}, "n7").Refused
 		})
-		ours, theirs := authorityOf(t, a), authorityOf(t, blue)
+		ours, theirs := authorityOf(t, a), authorityOf(t, foreign)
 		impostor, err := pki.NewCA(ours.Cluster(), time.Now())
 		if err != nil {
 			t.Fatal(err)
@@ -128,15 +128,15 @@ func TestBadCertificatesAreRefusedWithAReason(t *testing.T) {
 			{name: "from another cluster", certs: []tls.Certificate{certificateOf(t, theirs, "n7", time.Now())}, claimedID: "n7", want: "belongs to cluster " + string(theirs.Cluster()) + ", this is cluster " + string(ours.Cluster())},
 			{name: "from an impostor CA", certs: []tls.Certificate{certificateOf(t, impostor, "n7", time.Now())}, claimedID: "n7", want: "no CA of the cluster has signed"},
 			{name: "for another node", certs: []tls.Certificate{certificateOf(t, ours, "n7", time.Now())}, claimedID: "n8", want: "node n7 claims to be n8"},
-			{name: "the CA's own", certs: []tls.Certificate{pairOf(impostor.Certificate, key)}, claimedID: "n7", want: "does not belong to a Tocsin node"},
-			{name: "provisional", certs: []tls.Certificate{pairOf(provisional, key)}, claimedID: "n7", want: "not a member of a cluster yet", notLogged: true},
+			{name: "the CA's own", certs: []tls.Certificate{keyPairOf(impostor.Certificate, key)}, claimedID: "n7", want: "does not belong to a Tocsin node"},
+			{name: "provisional", certs: []tls.Certificate{keyPairOf(provisional, key)}, claimedID: "n7", want: "not a member of a cluster yet", notLogged: true},
 		} {
 			if c.name == "the CA's own" {
 				continue // TLS rejects it without its key
 			}
-			from := 20 + i // the log has one line per peer and minute
+			fromMachine := 20 + i // the log has one line per peer and minute
 			for _, protocol := range []string{transport.ProtocolRaft, transport.ProtocolRPC} {
-				got := h.tryHello(from, 1, protocol, c.certs, c.claimedID)
+				got := h.tryHello(fromMachine, 1, protocol, c.certs, c.claimedID)
 				if !got.Refused || !strings.Contains(got.Why, c.want) {
 					h.Errorf("%s, %s: got %+v, want %q", c.name, protocol, got, c.want)
 				}
@@ -145,18 +145,18 @@ func TestBadCertificatesAreRefusedWithAReason(t *testing.T) {
 			if c.notLogged {
 				want = 0
 			}
-			if lines := linesOf(h.log(1), "Refused incoming cluster connection", ip(from)); len(lines) != want ||
+			if lines := linesContaining(h.log(1), "Refused incoming cluster connection", ip(fromMachine)); len(lines) != want ||
 				want == 1 && !strings.Contains(strings.ReplaceAll(lines[0], `\"`, `"`), c.want[:20]) {
 				h.Errorf("%s: logged refusals = %q, want %d with the reason", c.name, lines, want)
 			}
 		}
-		stopAll(a, blue)
+		stopAll(a, foreign)
 	})
 }
 
 func TestPlainTCPGetsATLSHint(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a := h.start(1, secure)
+	inBubble(t, func(h *harness) {
+		a := h.start(1, withTLS)
 		<-a.Ready()
 		for i, text := range []string{"tcs\x00\x0ctocsin-rpc/1", "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "hello hello hello\n"} {
 			c, err := h.net.Host(ip(20+i)).Dial(context.Background(), ip(1)+":9094")
@@ -174,7 +174,7 @@ func TestPlainTCPGetsATLSHint(t *testing.T) {
 			if strings.HasPrefix(text, "GET") != strings.HasPrefix(string(b), "HTTP/1.0 400 ") {
 				h.Errorf("response to %q = %q, want an HTTP response only to an HTTP request", text, b)
 			}
-			if lines := linesOf(h.log(1), "does not use TLS", ip(20+i)); len(lines) != 1 {
+			if lines := linesContaining(h.log(1), "does not use TLS", ip(20+i)); len(lines) != 1 {
 				h.Errorf("%q: log lines = %q, want one", text, lines)
 			}
 		}
@@ -183,70 +183,70 @@ func TestPlainTCPGetsATLSHint(t *testing.T) {
 }
 
 func TestRemovedNodeIsRefused(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(secure)
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withTLS)
 		leader := leaderOf(nodes...)
-		gone := except(nodes, leader)[0]
-		rest := except(nodes, gone)
-		if err := leader.remove(gone.ID()); err != nil {
+		removed := except(nodes, leader)[0]
+		rest := except(nodes, removed)
+		if err := leader.remove(removed.ID()); err != nil {
 			h.Fatal(err)
 		}
-		presented := []tls.Certificate{certificateOf(t, authorityOf(t, leader), gone.ID(), time.Now())}
+		presented := []tls.Certificate{certificateOf(t, authorityOf(t, leader), removed.ID(), time.Now())}
 		for _, n := range rest {
-			h.until(5*time.Second, "the removed node is refused", func() bool {
-				got := h.tryHello(gone.i, n.i, transport.ProtocolRPC, presented, gone.ID())
-				return got.Refused && strings.Contains(got.Why, "was removed from the cluster: "+string(gone.ID()))
+			h.waitFor(5*time.Second, "the removed node is refused", func() bool {
+				got := h.tryHello(removed.num, n.num, transport.ProtocolRPC, presented, removed.ID())
+				return got.Refused && strings.Contains(got.Why, "was removed from the cluster: "+string(removed.ID()))
 			})
 		}
-		h.until(time.Minute, "the removed node knows", func() bool { return gone.Status().Node.State == model.StateRemoved })
-		h.until(time.Minute, "the removed node logs the refusal", func() bool {
-			return len(linesOf(h.log(gone.i), "Peer refused this node", "was removed")) > 0
+		h.waitFor(time.Minute, "the removed node knows", func() bool { return removed.Status().Node.State == model.StateRemoved })
+		h.waitFor(time.Minute, "the removed node logs the refusal", func() bool {
+			return len(linesContaining(h.log(removed.num), "Peer refused this node", "was removed")) > 0
 		})
 		// The node does not rejoin by itself, with its data directory or with a token, but an
 		// operator can add it again.
-		gone.stop()
-		gone = h.start(gone.i, secure, peers(1, 2, 3))
+		removed.stop()
+		removed = h.start(removed.num, withTLS, withPeers(1, 2, 3))
 		time.Sleep(20 * time.Second)
-		if s := gone.Status(); s.Node.State != model.StateRemoved {
+		if s := removed.Status(); s.Node.State != model.StateRemoved {
 			h.Errorf("the removed node is %s after a restart, want it still removed", s.Node.State)
 		}
-		if err := leader.Members.AddPeer(context.Background(), gone.ID(), gone.RaftAddress()); err != nil {
+		if err := leader.Members.AddPeer(context.Background(), removed.ID(), removed.RaftAddress()); err != nil {
 			h.Fatal(err)
 		}
-		h.until(20*time.Second, "the node is a member again", func() bool { return isVoter(leader, gone.ID()) && gone.Peers.Quorum().Held })
-		gone.put("again")
-		stopAll(append(rest, gone)...)
+		h.waitFor(20*time.Second, "the node is a member again", func() bool { return isVoter(leader, removed.ID()) && removed.Peers.Quorum().Held })
+		removed.putSilence("again")
+		stopAll(append(rest, removed)...)
 	})
 }
 
 // A removed node has the CA's key and can renew its certificate, so it must be remembered for
 // longer than a certificate is valid.
 func TestRemovedNodesAreNotForgotten(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(secure)
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withTLS)
 		var ids []model.NodeID
-		remove := func(of []*node) []*node {
-			leader := leaderOf(of...)
-			gone := except(of, leader)[0]
-			if err := leader.remove(gone.ID()); err != nil {
+		remove := func(members []*node) []*node {
+			leader := leaderOf(members...)
+			removed := except(members, leader)[0]
+			if err := leader.remove(removed.ID()); err != nil {
 				h.Fatal(err)
 			}
-			ids = append(ids, gone.ID())
-			return except(of, gone)
+			ids = append(ids, removed.ID())
+			return except(members, removed)
 		}
 		rest := remove(nodes)
 		time.Sleep(5 * time.Second)
 		stopAll(nodes...)
 		time.Sleep(3 * pki.NodeLifetime)
 		for i, n := range rest {
-			rest[i] = h.start(n.i, secure, peers(1, 2, 3))
+			rest[i] = h.start(n.num, withTLS, withPeers(1, 2, 3))
 		}
-		h.until(20*time.Second, "the nodes are ready", func() bool { return rest[0].isReady() && rest[1].isReady() })
+		h.waitFor(20*time.Second, "the nodes are ready", func() bool { return rest[0].isReady() && rest[1].isReady() })
 		last := remove(rest)[0]
 		time.Sleep(5 * time.Second)
 		for _, id := range ids {
 			presented := []tls.Certificate{certificateOf(t, authorityOf(t, last), id, time.Now())}
-			if got := h.tryHello(9, last.i, transport.ProtocolRPC, presented, id); !got.Refused || !strings.Contains(got.Why, "was removed") {
+			if got := h.tryHello(9, last.num, transport.ProtocolRPC, presented, id); !got.Refused || !strings.Contains(got.Why, "was removed") {
 				h.Errorf("the response to removed node %s is %+v, want a refusal", id, got)
 			}
 		}
@@ -256,32 +256,32 @@ func TestRemovedNodesAreNotForgotten(t *testing.T) {
 
 // A removed leader cannot record its own removal, so the next leader does.
 func TestRemovedLeaderIsRefused(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(secure)
-		gone := leaderOf(nodes...)
-		rest := except(nodes, gone)
-		presented := []tls.Certificate{certificateOf(t, authorityOf(t, gone), gone.ID(), time.Now())}
-		if err := rest[0].remove(gone.ID()); err != nil {
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withTLS)
+		removed := leaderOf(nodes...)
+		rest := except(nodes, removed)
+		presented := []tls.Certificate{certificateOf(t, authorityOf(t, removed), removed.ID(), time.Now())}
+		if err := rest[0].remove(removed.ID()); err != nil {
 			h.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
 		for _, n := range rest {
-			if got := h.tryHello(gone.i, n.i, transport.ProtocolRPC, presented, gone.ID()); !got.Refused || !strings.Contains(got.Why, "was removed from the cluster") {
-				h.Errorf("node %d responds to the removed leader with %+v, want a refusal", n.i, got)
+			if got := h.tryHello(removed.num, n.num, transport.ProtocolRPC, presented, removed.ID()); !got.Refused || !strings.Contains(got.Why, "was removed from the cluster") {
+				h.Errorf("node %d responds to the removed leader with %+v, want a refusal", n.num, got)
 			}
-			if _, ok := n.machine.View().Node(gone.ID()); ok {
-				h.Errorf("node %d keeps the record of the removed leader", n.i)
+			if _, ok := n.machine.View().Node(removed.ID()); ok {
+				h.Errorf("node %d keeps the record of the removed leader", n.num)
 			}
 		}
-		rest[0].put("without")
-		stopAll(append(rest, gone)...)
+		rest[0].putSilence("without")
+		stopAll(append(rest, removed)...)
 	})
 }
 
 // Repeated connections without a certificate do not use up the slots that members need.
 func TestUntrustedConnectionsDoNotBlockMembers(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a := h.start(1, secure)
+	inBubble(t, func(h *harness) {
+		a := h.start(1, withTLS)
 		<-a.Ready()
 		d := transport.Dialer{Dial: h.net.Host(ip(50)).Dial, TLS: func() (*tls.Config, error) {
 			return &tls.Config{InsecureSkipVerify: true}, nil

@@ -23,42 +23,42 @@ func (n *node) voters() (out []string) {
 // A machine that returns with an empty data directory at another address replaces its former node,
 // even before that node has been noticed as dead.
 func TestKilledNodeIsReplaced(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(secure, peers(4))
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withTLS, withPeers(4))
 		nodes[0].kill()
-		again := h.start(4, secure, peers(2, 3, 4), withName(nodes[0].Name()))
-		h.until(5*time.Second, "the node follows", func() bool { return again.Status().Node.State == model.StateFollower })
+		restarted := h.start(4, withTLS, withPeers(2, 3, 4), withName(nodes[0].Name()))
+		h.waitFor(5*time.Second, "the node follows", func() bool { return restarted.Status().Node.State == model.StateFollower })
 		// A machine that only reboots must not be replaced.
 		time.Sleep(50 * time.Second)
-		if isVoter(again, again.ID()) {
+		if isVoter(restarted, restarted.ID()) {
 			t.Error("the old member was replaced at once")
 		}
-		h.until(30*time.Second, "the node is a voter", func() bool { return isVoter(again, again.ID()) })
-		if got := again.voters(); len(got) != 3 {
+		h.waitFor(30*time.Second, "the node is a voter", func() bool { return isVoter(restarted, restarted.ID()) })
+		if got := restarted.voters(); len(got) != 3 {
 			t.Errorf("voters: %v, want three", got)
 		}
-		h.until(time.Minute, "no node lists the old member", func() bool {
-			return len(nodes[1].Peers.ListPeers()) == 3 && len(nodes[2].Peers.ListPeers()) == 3 && len(again.Peers.ListPeers()) == 3
+		h.waitFor(time.Minute, "no node lists the old member", func() bool {
+			return len(nodes[1].Peers.ListPeers()) == 3 && len(nodes[2].Peers.ListPeers()) == 3 && len(restarted.Peers.ListPeers()) == 3
 		})
-		stopAll(nodes[1], nodes[2], again)
+		stopAll(nodes[1], nodes[2], restarted)
 	})
 }
 
 // A new node does not replace a live node of the same name, nor a partitioned node of another name.
 func TestLiveNodesAreNotReplaced(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
-		h.cutOff(rest[0], nodes)
-		fourth := h.start(4, peers(1, 2, 3), withName(rest[1].Name()))
-		h.until(20*time.Second, "the node is a voter", func() bool { return isVoter(leader, fourth.ID()) })
+		h.partition(rest[0], nodes)
+		fourth := h.start(4, withPeers(1, 2, 3), withName(rest[1].Name()))
+		h.waitFor(20*time.Second, "the node is a voter", func() bool { return isVoter(leader, fourth.ID()) })
 		time.Sleep(time.Minute)
 		if got := leader.voters(); len(got) != 4 {
 			t.Errorf("voters: %v, want four", got)
 		}
 		h.net.Heal()
-		h.until(20*time.Second, "the node is back", func() bool { return rest[0].Peers.Quorum().Held })
+		h.waitFor(20*time.Second, "the node is back", func() bool { return rest[0].Peers.Quorum().Held })
 		stopAll(append(nodes, fourth)...)
 	})
 }

@@ -24,7 +24,7 @@ import (
 // awaitRotations waits until no node reports a rotation in progress.
 func (h *harness) awaitRotations(nodes ...*node) {
 	h.Helper()
-	h.until(30*time.Second, "rotations complete", func() bool {
+	h.waitFor(30*time.Second, "rotations complete", func() bool {
 		for _, n := range nodes {
 			for _, k := range n.CA.Security(context.Background()).Keys {
 				if k.Changing {
@@ -47,15 +47,15 @@ func activeKey(n *node, kind model.KeyKind) string {
 
 // All keys are rotated while the nodes write, and gossip must see every node throughout.
 func TestKeyRotationUnderLoad(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(withToken(offlineToken()))
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withToken(offlineToken()))
 		ctx, cancel := context.WithCancel(context.Background())
 		var wg sync.WaitGroup
-		written, lost := make([]int, 3), 0
+		written, deadSightings := make([]int, 3), 0
 		for i, n := range nodes {
 			wg.Go(func() {
 				for ; ctx.Err() == nil; written[i]++ {
-					n.put(fmt.Sprintf("load-%d-%d", i, written[i]))
+					n.putSilence(fmt.Sprintf("load-%d-%d", i, written[i]))
 					time.Sleep(20 * time.Millisecond)
 				}
 			})
@@ -65,7 +65,7 @@ func TestKeyRotationUnderLoad(t *testing.T) {
 				for _, n := range nodes {
 					for _, p := range n.Peers.ListPeers() {
 						if !p.Alive {
-							lost++
+							deadSightings++
 						}
 					}
 				}
@@ -93,27 +93,27 @@ func TestKeyRotationUnderLoad(t *testing.T) {
 			}
 		}
 		// New connections and restarted nodes use the new keys too.
-		back := except(nodes, leaderOf(nodes...))[0]
+		restarted := except(nodes, leaderOf(nodes...))[0]
 		cancel()
 		wg.Wait()
-		back.stop()
-		i := back.i
-		nodes[i-1] = h.start(i, withToken(offlineToken()), peers(1, 2, 3))
+		restarted.stop()
+		i := restarted.num
+		nodes[i-1] = h.start(i, withToken(offlineToken()), withPeers(1, 2, 3))
 		<-nodes[i-1].Ready()
-		nodes[i-1].put("back")
-		h.until(5*time.Second, "all nodes are reachable", func() bool { return nodes[i-1].Peers.Quorum().Reachable == 3 })
+		nodes[i-1].putSilence("back")
+		h.waitFor(5*time.Second, "all nodes are reachable", func() bool { return nodes[i-1].Peers.Quorum().Reachable == 3 })
 		for i, n := range written {
 			if n < 100 {
 				h.Errorf("node %d wrote %d times, want at least 100", i+1, n)
 			}
 		}
-		if lost > 0 {
-			h.Errorf("a node counted as dead %d times, want never", lost)
+		if deadSightings > 0 {
+			h.Errorf("a node counted as dead %d times, want never", deadSightings)
 		}
-		token := nodes[0].token(time.Hour, 1)
-		d := h.start(4, withToken(token), peers(1))
+		token := nodes[0].createJoinToken(time.Hour, 1)
+		d := h.start(4, withToken(token), withPeers(1))
 		<-d.Ready()
-		h.sameState(append(nodes, d)...)
+		h.assertSameState(append(nodes, d)...)
 		stopAll(append(nodes, d)...)
 	})
 }
@@ -121,8 +121,8 @@ func TestKeyRotationUnderLoad(t *testing.T) {
 // An attacker with the CA's key can issue certificates. Rotating the CA closes the connections that
 // use them.
 func TestCARotationClosesConnections(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a := h.start(1, secure)
+	inBubble(t, func(h *harness) {
+		a := h.start(1, withTLS)
 		<-a.Ready()
 		alerts := a.ExchangeListener()
 		stolen := []tls.Certificate{certificateOf(t, authorityOf(t, a), "thief", time.Now())}
@@ -151,11 +151,11 @@ func TestCARotationClosesConnections(t *testing.T) {
 }
 
 func TestRotationWaitsForUnreachableMembers(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(withToken(offlineToken()))
-		away := except(nodes, leaderOf(nodes...))[0]
-		rest := except(nodes, away)
-		away.stop()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withToken(offlineToken()))
+		stopped := except(nodes, leaderOf(nodes...))[0]
+		rest := except(nodes, stopped)
+		stopped.stop()
 		for _, kind := range []model.KeyKind{model.KeyCA, model.KeyGossip} {
 			if err := rest[0].CA.RotateKeys(context.Background(), operator, kind); err != nil {
 				h.Fatal(err)
@@ -163,33 +163,33 @@ func TestRotationWaitsForUnreachableMembers(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for _, k := range rest[1].CA.Security(context.Background()).Keys {
-			if !k.Changing || len(k.Waits) != 1 || k.Waits[0] != fmt.Sprintf("am%d", away.i) || !strings.Contains(k.Step, "accept") {
+			if !k.Changing || len(k.Waits) != 1 || k.Waits[0] != fmt.Sprintf("am%d", stopped.num) || !strings.Contains(k.Step, "accept") {
 				h.Errorf("key status = %+v, want a rotation that waits for the stopped node to accept the key", k)
 			}
 		}
-		away = h.start(away.i, withToken(offlineToken()), peers(1, 2, 3))
-		<-away.Ready()
-		h.awaitRotations(append(rest, away)...)
-		away.put("back")
-		stopAll(append(rest, away)...)
+		stopped = h.start(stopped.num, withToken(offlineToken()), withPeers(1, 2, 3))
+		<-stopped.Ready()
+		h.awaitRotations(append(rest, stopped)...)
+		stopped.putSilence("back")
+		stopAll(append(rest, stopped)...)
 	})
 }
 
 // All machines were off for longer than their certificates are valid.
 func TestCertificatesOfMachinesThatWereOff(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(secure)
-		h.sameState(nodes...)
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withTLS)
+		h.assertSameState(nodes...)
 		stopAll(nodes...)
 		time.Sleep(2 * pki.NodeLifetime)
 		for i := range nodes {
-			nodes[i] = h.start(i+1, secure, peers(1, 2, 3))
+			nodes[i] = h.start(i+1, withTLS, withPeers(1, 2, 3))
 		}
-		h.until(20*time.Second, "the nodes are ready", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
+		h.waitFor(20*time.Second, "the nodes are ready", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
 		for _, n := range nodes {
-			n.put("again" + string(n.ID()))
+			n.putSilence("again" + string(n.ID()))
 			if s := n.CA.Security(context.Background()); time.Until(s.Certificate.Ends.Time) < pki.NodeLifetime/2 {
-				h.Errorf("node %d has a certificate until %s, want a renewed one", n.i, s.Certificate.Ends)
+				h.Errorf("node %d has a certificate until %s, want a renewed one", n.num, s.Certificate.Ends)
 			}
 		}
 		stopAll(nodes...)
@@ -199,39 +199,39 @@ func TestCertificatesOfMachinesThatWereOff(t *testing.T) {
 // A node whose certificate is unreadable starts anyway, and issues itself a new certificate with
 // the CA in its state.
 func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio(secure)
-		h.sameState(nodes...)
-		hurt := except(nodes, leaderOf(nodes...))[0]
-		i := hurt.i
-		hurt.stop()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withTLS)
+		h.assertSameState(nodes...)
+		damaged := except(nodes, leaderOf(nodes...))[0]
+		i := damaged.num
+		damaged.stop()
 		file := filepath.Join(h.dir(i), "credentials.json")
 		if err := errors.Join(os.Remove(file), os.Mkdir(file, 0o700)); err != nil {
 			h.Fatal(err)
 		}
-		back, err := h.open(i, secure, peers(1, 2, 3))
+		restarted, err := h.open(i, withTLS, withPeers(1, 2, 3))
 		if err != nil {
 			h.Errorf("Open() = %v, want success", err)
-			stopAll(except(nodes, hurt)...)
+			stopAll(except(nodes, damaged)...)
 			return
 		}
-		back.run()
-		h.until(20*time.Second, "the nodes are ready", func() bool { return back.isReady() && back.Peers.Quorum().Held })
-		back.put("again")
-		if len(linesOf(h.log(i), "Failed to read", "certificate")) == 0 {
+		restarted.run()
+		h.waitFor(20*time.Second, "the nodes are ready", func() bool { return restarted.isReady() && restarted.Peers.Quorum().Held })
+		restarted.putSilence("again")
+		if len(linesContaining(h.log(i), "Failed to read", "certificate")) == 0 {
 			h.Errorf("the log does not report the problem:\n%s", h.log(i))
 		}
-		stopAll(append(except(nodes, hurt), back)...)
+		stopAll(append(except(nodes, damaged), restarted)...)
 	})
 }
 
 // A leader that cannot advance a rotation logs that once, and resumes when it can.
 func TestUnreadableKeysAreLoggedOnce(t *testing.T) {
-	bubble(t, func(h *harness) {
-		a := h.start(1, secure)
+	inBubble(t, func(h *harness) {
+		a := h.start(1, withTLS)
 		<-a.Ready()
 		time.Sleep(time.Second)
-		whole, ok := a.machine.View().Record(model.RecordPKI, "authorities")
+		intact, ok := a.machine.View().Record(model.RecordPKI, "authorities")
 		if !ok {
 			h.Fatal("the cluster has no CA")
 		}
@@ -245,8 +245,8 @@ func TestUnreadableKeysAreLoggedOnce(t *testing.T) {
 		if logged := strings.Count(h.log(1), "Failed to advance key rotation"); logged != 1 {
 			h.Errorf("logged %d times in ten minutes, want once", logged)
 		}
-		put(whole.Body)
-		h.until(time.Minute, "the rotation resumes", func() bool { return strings.Contains(h.log(1), "Key rotation resumed") })
+		put(intact.Body)
+		h.waitFor(time.Minute, "the rotation resumes", func() bool { return strings.Contains(h.log(1), "Key rotation resumed") })
 		stopAll(a)
 	})
 }

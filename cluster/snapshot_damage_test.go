@@ -12,7 +12,7 @@ import (
 // damageSnapshot overwrites a file of a node's only snapshot.
 func (h *harness) damageSnapshot(n *node, file string) {
 	h.Helper()
-	names, _ := filepath.Glob(filepath.Join(h.raftFiles(n.i).Dir, "snapshots", "*", file))
+	names, _ := filepath.Glob(filepath.Join(h.raftFiles(n.num).Dir, "snapshots", "*", file))
 	if len(names) != 1 {
 		h.Fatalf("snapshot files = %v, want one", names)
 	}
@@ -21,9 +21,9 @@ func (h *harness) damageSnapshot(n *node, file string) {
 
 // loseStateAndSnapshot stops a node and leaves it only the tail of its log.
 func (h *harness) loseStateAndSnapshot(n *node) {
-	n.put("in the snapshot")
+	n.putSilence("in the snapshot")
 	h.compactLogs(n)
-	n.put("in the log")
+	n.putSilence("in the log")
 	n.stop()
 	h.damageSnapshot(n, "state.bin")
 	h.noError(os.Remove(n.state.Path()))
@@ -31,23 +31,23 @@ func (h *harness) loseStateAndSnapshot(n *node) {
 
 func TestNodeWithoutStateAndSnapshotJoinsAgain(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(h *harness) {
-		nodes := h.trio(compactAlways)
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(compactAlways)
 		h.loseStateAndSnapshot(nodes[2])
-		nodes[2] = h.start(3, peers(1, 2, 3))
+		nodes[2] = h.start(3, withPeers(1, 2, 3))
 		defer stopAll(nodes...)
-		h.until(30*time.Second, "the node has the state again", func() bool { return nodes[2].has("in the snapshot") })
-		h.sameState(nodes...)
+		h.waitFor(30*time.Second, "the node has the state again", func() bool { return nodes[2].hasSilence("in the snapshot") })
+		h.assertSameState(nodes...)
 	})
 }
 
 func TestLoneNodeWithoutStateAndSnapshotStartsOver(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		h.loseStateAndSnapshot(h.start(1, compactAlways))
 		n := h.start(1)
 		defer n.stop()
-		n.put("new")
+		n.putSilence("new")
 	})
 }
 
@@ -56,12 +56,12 @@ func TestLeaderReplacesItsDamagedSnapshot(t *testing.T) {
 	for _, file := range []string{"state.bin", "meta.json"} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
-			bubble(t, func(h *harness) {
-				old, rest := h.behindASnapshot()
+			inBubble(t, func(h *harness) {
+				lagging, rest := h.stopBehindSnapshot()
 				h.damageSnapshot(leaderOf(rest...), file)
-				n := h.start(old.i, peers(1, 2, 3))
+				n := h.start(lagging.num, withPeers(1, 2, 3))
 				defer stopAll(n, rest[0], rest[1])
-				h.sameState(n, rest[0], rest[1])
+				h.assertSameState(n, rest[0], rest[1])
 			})
 		})
 	}
@@ -71,22 +71,22 @@ func TestLeaderReplacesItsDamagedSnapshot(t *testing.T) {
 // from the log cache, because hashicorp/raft panics if it cannot read an entry.
 func TestFollowerThatCannotReadItsLogKeepsRunning(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
 		defer stopAll(nodes...)
 		leader := leaderOf(nodes...)
 		n := except(nodes, leader)[0]
-		h.sameState(nodes...)
-		h.net.Delay(ip(leader.i), ip(n.i), 50*time.Millisecond)
-		h.net.Delay(ip(leader.i), ip(except(nodes, leader)[1].i), 200*time.Millisecond)
-		go leader.Raft.Propose(h.Context(), silence("unreadable"))
-		h.until(time.Second, "the entry is stored", func() bool {
+		h.assertSameState(nodes...)
+		h.net.Delay(ip(leader.num), ip(n.num), 50*time.Millisecond)
+		h.net.Delay(ip(leader.num), ip(except(nodes, leader)[1].num), 200*time.Millisecond)
+		go leader.Raft.Propose(h.Context(), silenceCommand("unreadable"))
+		h.waitFor(time.Second, "the entry is stored", func() bool {
 			synctest.Wait()
-			content, _ := os.ReadFile(h.raftFiles(n.i).LogPath())
+			content, _ := os.ReadFile(h.raftFiles(n.num).LogPath())
 			return bytes.Contains(content, []byte("unreadable"))
 		})
-		h.overwrite(n, "unreadable", "damagedata")
-		h.until(5*time.Second, "the node applies the entry", func() bool { return n.has("unreadable") })
-		h.sameState(nodes...)
+		h.overwriteInLog(n, "unreadable", "damagedata")
+		h.waitFor(5*time.Second, "the node applies the entry", func() bool { return n.hasSilence("unreadable") })
+		h.assertSameState(nodes...)
 	})
 }

@@ -15,33 +15,33 @@ import (
 )
 
 func TestLoneNodeIsReadyWithinASecond(t *testing.T) {
-	bubble(t, func(h *harness) {
-		begin := time.Now()
+	inBubble(t, func(h *harness) {
+		startedAt := time.Now()
 		n := h.start(1)
 		<-n.Ready()
-		if took := time.Since(begin); took > time.Second {
+		if took := time.Since(startedAt); took > time.Second {
 			h.Errorf("ready after %v, want within a second", took)
 		}
-		n.put("s1")
+		n.putSilence("s1")
 		s := n.Status()
 		if s.Node.State != model.StateLeader || s.Cluster.ID == "" || !s.Cluster.Quorum.Held || s.Cluster.Quorum.Voters != 1 || s.Cluster.Quorum.Reachable != 1 {
 			h.Errorf("Status() = %+v, want the leader of a single-node cluster", s)
 		}
-		if rank, of := n.Peers.Rank(key("x")); rank != 0 || of != 1 {
-			h.Errorf("rank %d of %d, want 0 of 1", rank, of)
+		if rank, total := n.Peers.Rank(key("x")); rank != 0 || total != 1 {
+			h.Errorf("rank %d of %d, want 0 of 1", rank, total)
 		}
 		n.stop()
 	})
 }
 
 func TestClusteringDisabled(t *testing.T) {
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		n := h.start(1, func(o *cluster.Options) {
 			_ = o.Transports.Packets.Close()
 			o.GossipBind, o.Transports.Packets = "", nil
 		})
 		<-n.Ready()
-		n.put("s1")
+		n.putSilence("s1")
 		if n.Peers.GossipAddress() != "" {
 			h.Errorf("gossip at %s, want none", n.Peers.GossipAddress())
 		}
@@ -53,30 +53,30 @@ func TestClusteringDisabled(t *testing.T) {
 }
 
 func TestJoinWithinTwoSeconds(t *testing.T) {
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		a := h.start(1)
 		<-a.Ready()
-		a.put("before")
-		begin := time.Now()
-		b := h.start(2, peers(1))
+		a.putSilence("before")
+		startedAt := time.Now()
+		b := h.start(2, withPeers(1))
 		<-b.Ready()
-		h.until(2*time.Second, "the node is a voter", func() bool { return isVoter(b, b.ID()) })
-		if took := time.Since(begin); took > 2*time.Second {
+		h.waitFor(2*time.Second, "the node is a voter", func() bool { return isVoter(b, b.ID()) })
+		if took := time.Since(startedAt); took > 2*time.Second {
 			h.Errorf("joining took %v, want within 2 s", took)
 		} else {
 			h.Logf("joined and voting after %v", took)
 		}
-		if !b.has("before") {
+		if !b.hasSilence("before") {
 			h.Error("the joined node lacks a write from before it joined")
 		}
-		b.put("after") // forwarded
-		c := h.start(3, peers(1, 2))
+		b.putSilence("after") // forwarded
+		c := h.start(3, withPeers(1, 2))
 		<-c.Ready()
-		h.until(2*time.Second, "the node is a voter", func() bool { return isVoter(a, c.ID()) })
-		h.sameState(a, b, c)
+		h.waitFor(2*time.Second, "the node is a voter", func() bool { return isVoter(a, c.ID()) })
+		h.assertSameState(a, b, c)
 		for _, n := range []*node{a, b, c} {
 			if s := n.Status(); s.Cluster.ID != a.Status().Cluster.ID || len(s.Peers) != 3 || s.Cluster.Quorum.Voters != 3 {
-				h.Errorf("node %d has the status %+v, want three voters in the same cluster", n.i, s)
+				h.Errorf("node %d has the status %+v, want three voters in the same cluster", n.num, s)
 			}
 		}
 		stopAll(c, b, a)
@@ -84,13 +84,13 @@ func TestJoinWithinTwoSeconds(t *testing.T) {
 }
 
 func TestOtherClusterIsRefused(t *testing.T) {
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		red := h.start(1)
 		blue := h.start(2)
 		<-red.Ready()
 		<-blue.Ready()
 		blue.stop()
-		blue = h.start(2, peers(1)) // a member of blue that lists red as a peer
+		blue = h.start(2, withPeers(1)) // a member of blue that lists red as a peer
 		<-blue.Ready()
 		time.Sleep(time.Minute)
 		if a, b := red.Status(), blue.Status(); a.Cluster.ID == b.Cluster.ID || a.Cluster.Quorum.Voters != 1 || b.Cluster.Quorum.Voters != 1 {
@@ -107,12 +107,12 @@ func TestOtherClusterIsRefused(t *testing.T) {
 		if got := strings.Count(h.log(2), "Refused node of another cluster"); got != 1 || !strings.Contains(h.log(2), "empty data directory") {
 			h.Errorf("blue logged %d refusals, want one, with advice:\n%s", got, h.log(2))
 		}
-		met := blue.Status().OtherClusterNodes
-		if len(met) != 1 || !met[0].Peer || met[0].ID != red.ID() || met[0].Cluster != red.Status().Cluster.ID || met[0].Address != ip(1)+":9094" {
-			h.Errorf("blue: OtherClusterNodes = %+v, want only red, marked as a configured peer", met)
+		others := blue.Status().OtherClusterNodes
+		if len(others) != 1 || !others[0].Peer || others[0].ID != red.ID() || others[0].Cluster != red.Status().Cluster.ID || others[0].Address != ip(1)+":9094" {
+			h.Errorf("blue: OtherClusterNodes = %+v, want only red, marked as a configured peer", others)
 		}
-		if met := red.Status().OtherClusterNodes; len(met) != 1 || met[0].Peer || met[0].ID != blue.ID() {
-			h.Errorf("red: OtherClusterNodes = %+v, want only blue, not marked as a configured peer", met)
+		if others := red.Status().OtherClusterNodes; len(others) != 1 || others[0].Peer || others[0].ID != blue.ID() {
+			h.Errorf("red: OtherClusterNodes = %+v, want only blue, not marked as a configured peer", others)
 		}
 		// An operator cannot add a node of the other cluster either.
 		err := red.Members.AddPeer(context.Background(), blue.ID(), blue.RaftAddress())
@@ -126,30 +126,30 @@ func TestOtherClusterIsRefused(t *testing.T) {
 
 // The other cluster is identified even if the two have different gossip keys.
 func TestAnotherClusterIsNamed(t *testing.T) {
-	bubble(t, func(h *harness) {
-		red, blue := h.start(1, secure), h.start(2, secure)
+	inBubble(t, func(h *harness) {
+		red, blue := h.start(1, withTLS), h.start(2, withTLS)
 		<-red.Ready()
 		<-blue.Ready()
 		blue.stop()
-		blue = h.start(2, secure, peers(1))
+		blue = h.start(2, withTLS, withPeers(1))
 		<-blue.Ready()
 		time.Sleep(5 * time.Second)
-		if logged := linesOf(h.log(2), "Refused node of another cluster", "empty data directory", string(red.Status().Cluster.ID)); len(logged) != 1 {
+		if logged := linesContaining(h.log(2), "Refused node of another cluster", "empty data directory", string(red.Status().Cluster.ID)); len(logged) != 1 {
 			h.Errorf("blue logged %d times that its peer belongs to another cluster, want once:\n%s", len(logged), h.log(2))
 		}
-		if logged := linesOf(h.log(1), "Refused incoming cluster connection", "another cluster", string(blue.ID())); len(logged) != 1 {
+		if logged := linesContaining(h.log(1), "Refused incoming cluster connection", "another cluster", string(blue.ID())); len(logged) != 1 {
 			h.Errorf("red logged %d refusals, want one:\n%s", len(logged), h.log(1))
 		}
-		met := blue.Status().OtherClusterNodes
-		if len(met) != 1 || !met[0].Peer || met[0].ID != red.ID() || met[0].Cluster != red.Status().Cluster.ID {
-			h.Errorf("blue: OtherClusterNodes = %+v, want only red, marked as a configured peer", met)
+		others := blue.Status().OtherClusterNodes
+		if len(others) != 1 || !others[0].Peer || others[0].ID != red.ID() || others[0].Cluster != red.Status().Cluster.ID {
+			h.Errorf("blue: OtherClusterNodes = %+v, want only red, marked as a configured peer", others)
 		}
 		stopAll(red, blue)
 	})
 }
 
 func TestStateFileOfAnotherClusterIsRefused(t *testing.T) {
-	bubble(t, func(h *harness) {
+	inBubble(t, func(h *harness) {
 		a, b := h.start(1), h.start(2)
 		<-a.Ready()
 		<-b.Ready()
@@ -169,10 +169,10 @@ func TestStateFileOfAnotherClusterIsRefused(t *testing.T) {
 }
 
 func TestRestartKeepsIdentityAndState(t *testing.T) {
-	bubble(t, func(h *harness) {
-		nodes := h.trio()
-		leaderOf(nodes...).put("kept")
-		h.sameState(nodes...)
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
+		leaderOf(nodes...).putSilence("kept")
+		h.assertSameState(nodes...)
 		var ids []model.NodeID
 		id := nodes[0].Status().Cluster.ID
 		for _, n := range nodes {
@@ -181,18 +181,18 @@ func TestRestartKeepsIdentityAndState(t *testing.T) {
 		stopAll(nodes...)
 		time.Sleep(time.Minute)
 		for i := range nodes {
-			nodes[i] = h.start(i+1, peers(1, 2, 3), expect(3))
+			nodes[i] = h.start(i+1, withPeers(1, 2, 3), withExpect(3))
 		}
-		h.until(10*time.Second, "the nodes are ready", func() bool {
+		h.waitFor(10*time.Second, "the nodes are ready", func() bool {
 			return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady()
 		})
 		for i, n := range nodes {
-			if n.ID() != ids[i] || n.Status().Cluster.ID != id || !n.has("kept") {
-				h.Errorf("node %d restarted as %s of cluster %s, has the silence: %v; want the same IDs and the silence", n.i, n.ID(), n.Status().Cluster.ID, n.has("kept"))
+			if n.ID() != ids[i] || n.Status().Cluster.ID != id || !n.hasSilence("kept") {
+				h.Errorf("node %d restarted as %s of cluster %s, has the silence: %v; want the same IDs and the silence", n.num, n.ID(), n.Status().Cluster.ID, n.hasSilence("kept"))
 			}
-			n.put("again" + string(n.ID()))
+			n.putSilence("again" + string(n.ID()))
 		}
-		h.sameState(nodes...)
+		h.assertSameState(nodes...)
 		stopAll(nodes...)
 	})
 }

@@ -4,8 +4,8 @@
 //
 // A node without a cluster polls its peers (discovery.go). From their responses, package bootstrap
 // decides whether the node joins a cluster (join.go), bootstraps one (bootstrap.go) or waits. An
-// operator can also give the address of a member to join through (joinataddress.go). The only member of a
-// cluster may abandon that cluster and join another (joinothercluster.go).
+// operator can also give the address of a member to join through (joinataddress.go). The only
+// member of a cluster may abandon that cluster and join another (joinothercluster.go).
 //
 // A node that has lost its Raft log joins under a new ID, because it may have voted under the old
 // one. It sends the old ID along, so that the leader can remove the voter that will never return.
