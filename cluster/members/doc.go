@@ -3,7 +3,7 @@
 // # Becoming a member
 //
 // A node without a cluster polls its peers (discovery.go). From their responses, package bootstrap
-// decides whether the node joins a cluster (join.go), bootstraps one (bootstrap.go) or waits. An
+// decides whether the node joins a cluster (joinloop.go), bootstraps one (bootstrap.go) or waits. An
 // operator can also give the address of a member to join through (joinataddress.go). The only
 // member of a cluster may abandon that cluster and join another (joinothercluster.go).
 //

@@ -15,7 +15,7 @@
 //
 // # Long and rejected messages
 //
-// A text that exceeds the service's limit (length_limits.go) is shortened (shorten.go). Lists omit the
+// A text that exceeds the service's limit (length_limit_table.go) is shortened (shorten.go). Lists omit the
 // least urgent alerts and end with a count and a link; titles are truncated. Webhooks and
 // incident.io omit whole alerts, and count them in truncatedAlerts.
 //

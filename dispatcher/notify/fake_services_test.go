@@ -116,7 +116,7 @@ func byteLength(s string) int { return len(s) }
 
 var characters = utf8.RuneCountInString
 
-// services has all HTTP services. Their limits are copied from the sources cited in length_limits.go, not
+// services has all HTTP services. Their limits are copied from the sources cited in length_limit_table.go, not
 // from its table.
 var services = map[string]service{
 	"discord": {response{204, ""}, response{400, `{"message": "Invalid Form Body", "errors": %q}`}, func(p *serviceRequest) string {

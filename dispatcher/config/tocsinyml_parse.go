@@ -2,8 +2,6 @@ package config
 
 import (
 	"cmp"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -113,54 +111,6 @@ func (r *extensionsReader) policy(name string, n *yaml.Node) Policy {
 	return p
 }
 
-func (r *extensionsReader) escalation(from string, list []*yaml.Node) []Step {
-	var steps []Step
-	var targets []*yaml.Node
-	for i, n := range list {
-		s := r.step(from, n)
-		if i > 0 && s.After != 0 && s.After <= steps[i-1].After {
-			r.w.report(lookup(n, "after"), "every step counts from the first notification; make this one later than the %s before it", lookup(list[i-1], "after").Value)
-		}
-		steps, targets = append(steps, s), append(targets, r.optional(n, "to"))
-	}
-	r.checkUnique(targets)
-	return steps
-}
-
-func (r *extensionsReader) step(from string, n *yaml.Node) Step {
-	s := Step{After: r.duration(r.required(n, "after", "15m"), 0)}
-	if to := r.required(n, "to", "RECEIVER"); to != nil {
-		s.To, r.steps[from] = to.Value, append(r.steps[from], to)
-		if t := r.teams.byPrefix(from); t == nil || !t.Owns(s.To) { // a step within one team is checked with the team's file
-			r.target(to)
-		}
-	}
-	return s
-}
-
-// checkCycles reports each step that closes a cycle.
-func (r *extensionsReader) checkCycles() {
-	done := make(map[string]bool)
-	var follow func(path []string)
-	follow = func(path []string) {
-		from := path[len(path)-1]
-		if done[from] {
-			return
-		}
-		for _, to := range r.steps[from] {
-			if i := slices.Index(path, to.Value); i >= 0 {
-				r.w.report(to, "this creates a cycle, %s → %s; name another receiver", strings.Join(path[i:], " → "), to.Value)
-				continue
-			}
-			follow(append(path, to.Value))
-		}
-		done[from] = true
-	}
-	for name := range r.pairs(r.w.doc.root, "receivers", maxEntries) {
-		follow([]string{name.Value})
-	}
-}
-
 func (r *extensionsReader) limit(n *yaml.Node) *Limit {
 	l := &Limit{
 		Per:    r.duration(r.required(n, "per", "10m"), 0),
@@ -175,49 +125,6 @@ func (r *extensionsReader) limit(n *yaml.Node) *Limit {
 		l.Always = r.requiredMatchers(n, "always", `[severity="critical"]`)
 	}
 	return l
-}
-
-func (r *extensionsReader) heartbeat(n *yaml.Node) Heartbeat {
-	h := Heartbeat{
-		Name: r.name(r.required(n, "name", "prometheus")), Labels: r.labels(n),
-		After: r.duration(r.optional(n, "after"), defaultHeartbeatAfter),
-	}
-	if lookup(n, "matchers") != nil {
-		h.Matchers = r.requiredMatchers(n, "matchers", `[alertname="Watchdog"]`)
-	} else if key, _ := pair(n, "by"); key != nil {
-		r.w.report(key, "a heartbeat without matchers is sent over HTTP and has no labels; add matchers or remove by")
-	}
-	names := slices.Clone(r.items(n, "by", maxLabels))
-	for _, label := range names {
-		h.By = append(h.By, r.label(label))
-	}
-	for label := range r.pairs(n, "labels", maxLabels) {
-		names = append(names, label)
-	}
-	r.checkUnique(names)
-	for _, label := range names {
-		if label.Value == "alertname" || label.Value == HeartbeatLabel {
-			r.w.report(label, "the alert %s sets the label %s itself; remove it here", HeartbeatLost, label.Value)
-		}
-	}
-	return h
-}
-
-func (r *extensionsReader) ping(n *yaml.Node, heartbeats []string) Ping {
-	p := Ping{Receiver: r.target(r.required(n, "receiver", "RECEIVER")), Every: r.duration(r.optional(n, "every"), defaultPingEvery)}
-	for _, name := range r.items(n, "heard", maxEntries) {
-		if !slices.Contains(heartbeats, name.Value) {
-			r.w.report(name, "there is no heartbeat %q%s", name.Value, cmp.Or(didYouMean(name.Value, heartbeats), "; add it under heartbeats"))
-		}
-		p.Heard = append(p.Heard, name.Value)
-	}
-	for _, name := range r.items(n, "delivers", maxEntries) {
-		if name.Value == p.Receiver {
-			r.w.report(name, "after one outage of %s its pings would never start again; remove it from delivers", name.Value)
-		}
-		p.Delivers = append(p.Delivers, r.target(name))
-	}
-	return p
 }
 
 func (r *extensionsReader) partner(n *yaml.Node) *Partner {
