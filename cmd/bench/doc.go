@@ -3,6 +3,7 @@
 // costs scale.
 //
 // All servers run on loopback addresses and share the machine's CPUs with the load generator. CPU
-// times are those of the servers alone. The programs take turns, and the tables show medians. Most
-// goals are ratios to Alertmanager in the same run, and bench fails if one is missed.
+// times cover only the servers. The two programs are measured alternately, and the tables show
+// medians. Most goals are ratios to Alertmanager in the same run, and bench fails if a goal is
+// missed.
 package main

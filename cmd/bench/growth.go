@@ -9,11 +9,11 @@ import (
 	"tocsin/cmd/bench/load"
 )
 
-// size is one row of the growth table.
-type size struct{ alerts, silences, routes, rules int }
+// scale is the size of the load in one row of the growth table.
+type scale struct{ alerts, silences, routes, rules int }
 
-// sizes vary one dimension at a time.
-var sizes = []size{
+// scales vary one dimension at a time.
+var scales = []scale{
 	{1000, 1, 10, 1},
 	{10_000, 1, 10, 1},
 	{100_000, 1, 10, 1},
@@ -26,32 +26,32 @@ var sizes = []size{
 	{10_000, 1, 10, 1000},
 }
 
-// growth prints the CPU time per alert for each size. A constant time per alert means that the
-// total is linear. A listing evaluates routes, inhibition rules and silences for every alert.
-func growth(ctx context.Context, s setup, out io.Writer) error {
+// measureGrowth prints the CPU time per alert at each scale. A constant time per alert means that
+// the total is linear. A listing evaluates routes, inhibition rules and silences for every alert.
+func measureGrowth(ctx context.Context, s setup, out io.Writer) error {
 	t := newTable(out, "alerts", "silences", "routes", "inhibition rules", "first POST, CPU-µs per alert", "refresh", "GET", "GET after one more silence")
-	for _, z := range sizes {
-		s.routes, s.rules = z.routes, z.rules
-		if err := s.run(ctx, func(r *testbed) { t.line(z.measure(r)...) }); err != nil {
-			return fmt.Errorf("measure %+v: %w", z, err)
+	for _, sc := range scales {
+		s.routes, s.rules = sc.routes, sc.rules
+		if err := s.run(ctx, func(tb *testbed) { t.addRow(sc.measure(tb)...) }); err != nil {
+			return fmt.Errorf("measure %+v: %w", sc, err)
 		}
 	}
 	return t.Flush()
 }
 
-func (z size) measure(r *testbed) []any {
-	url := r.node().URL + silencesPath
-	r.check(r.client.PostAll(r.ctx, url, func(yield func([]byte) bool) {
-		for i := 0; i < z.silences && yield(load.Silence(i)); i++ {
+func (sc scale) measure(tb *testbed) []any {
+	url := tb.node().URL + silencesPath
+	tb.check(tb.client.PostAll(tb.ctx, url, func(yield func([]byte) bool) {
+		for i := 0; i < sc.silences && yield(load.Silence(i)); i++ {
 		}
 	}))
-	pods, rounds := load.Pods(0, z.alerts, time.Now()), max(1, 100_000/z.alerts)
+	pods, rounds := load.Pods(0, sc.alerts, time.Now()), max(1, 100_000/sc.alerts)
 	list := func(times int) float64 {
-		return r.cpu(func() { r.get(alertsPath, times, z.alerts) }) * 1e6 / float64(times*z.alerts)
+		return tb.cpu(func() { tb.timeListing(alertsPath, times, sc.alerts) }) * 1e6 / float64(times*sc.alerts)
 	}
-	first := r.cost(pods, 1) * 10
-	r.pause(time.Second)
-	refresh, listed := r.cost(pods, rounds)*10, list(rounds)
-	r.check(r.client.Post(r.ctx, url, load.Silence(z.silences)))
-	return []any{z.alerts, z.silences, z.routes, z.rules, first, refresh, listed, list(1)}
+	first := tb.postCost(pods, 1) * 10
+	tb.pause(time.Second)
+	refresh, listed := tb.postCost(pods, rounds)*10, list(rounds)
+	tb.check(tb.client.Post(tb.ctx, url, load.Silence(sc.silences)))
+	return []any{sc.alerts, sc.silences, sc.routes, sc.rules, first, refresh, listed, list(1)}
 }

@@ -21,13 +21,13 @@ import (
 // plan holds the measurements to run and the goals missed so far.
 type plan struct {
 	setup setup
-	// other is the program to compare with. Its Path is empty if there is none.
-	other   server.Program
-	rows    []string
-	repeats int
-	long    time.Duration
-	// goals is set if other is Alertmanager, to which the goals refer.
-	goals bool
+	// baseline is the program to compare with. Its Path is empty if there is none.
+	baseline     server.Program
+	rows         []string
+	repeats      int
+	soakDuration time.Duration
+	// checkGoals is set if baseline is Alertmanager, to which the goals refer.
+	checkGoals bool
 	// missed lists the rows that missed their goal.
 	missed []string
 }
@@ -51,17 +51,17 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(out, "%s, %s, %d cores\n", time.Now().Format(time.DateOnly), runtime.GOARCH, runtime.NumCPU())
-	if p.long > 0 {
-		return soak(ctx, p.setup, p.long, out)
+	if p.soakDuration > 0 {
+		return soak(ctx, p.setup, p.soakDuration, out)
 	}
-	t := newTable(out, "work", p.other.Name, p.setup.program.Name, "ratio", "goal", "reached")
+	t := newTable(out, "work", p.baseline.Name, p.setup.program.Name, "ratio", "goal", "reached")
 	for _, m := range measurements {
 		if err == nil && slices.Contains(p.rows, m.name) {
 			err = p.compare(ctx, m, t, log)
 		}
 	}
 	if err = errors.Join(err, t.Flush()); err == nil && slices.Contains(p.rows, "growth") {
-		err = growth(ctx, p.setup, out)
+		err = measureGrowth(ctx, p.setup, out)
 	}
 	if err == nil && len(p.missed) > 0 {
 		err = fmt.Errorf("goals missed: %s", strings.Join(p.missed, "; "))
@@ -69,10 +69,10 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 	return err
 }
 
-// compare measures the programs in turns, and adds the rows to t.
+// compare measures the two programs alternately, and adds the rows to t.
 func (p *plan) compare(ctx context.Context, m measurement, t table, log io.Writer) error {
-	programs := []server.Program{p.setup.program, p.other}
-	if m.tocsinOnly || p.other.Path == "" {
+	programs := []server.Program{p.setup.program, p.baseline}
+	if m.tocsinOnly || p.baseline.Path == "" {
 		programs = programs[:1]
 	}
 	values := make([][2][]float64, len(m.rows))
@@ -80,7 +80,7 @@ func (p *plan) compare(ctx context.Context, m measurement, t table, log io.Write
 		s, which := p.setup, turn%len(programs)
 		s.program, s.nodes = programs[which], m.nodes
 		var got []float64
-		if err := s.run(ctx, func(r *testbed) { got = m.measure(r) }); err != nil {
+		if err := s.run(ctx, func(tb *testbed) { got = m.measure(tb) }); err != nil {
 			return fmt.Errorf("measure %s of %s: %w", m.name, s.program.Name, err)
 		}
 		fmt.Fprintf(log, "%s, %s: %.2f\n", m.name, s.program.Name, got)
@@ -89,11 +89,11 @@ func (p *plan) compare(ctx context.Context, m measurement, t table, log io.Write
 		}
 	}
 	for i, r := range m.rows {
-		if !p.goals {
+		if !p.checkGoals {
 			r.goal = 0
 		}
 		cells, missed := r.cells(values[i][0], values[i][1])
-		t.line(cells...)
+		t.addRow(cells...)
 		if missed {
 			p.missed = append(p.missed, m.name+": "+r.title)
 		}
@@ -117,14 +117,14 @@ func parse(args []string, log io.Writer) (plan, error) {
 	rows := fs.String("rows", strings.Join(names, ","), "what to measure")
 	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure each row")
 	fs.BoolVar(&p.setup.notify, "notify", false, "also send notifications for the bulk alerts of post, get, million and growth")
-	fs.DurationVar(&p.long, "long", 0, "instead, run at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
+	fs.DurationVar(&p.soakDuration, "long", 0, "instead, run at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
 	if err := fs.Parse(args); err != nil {
 		return p, err
 	}
-	p.setup.program, p.other, p.rows = server.Tocsin(*bin), server.Alertmanager(*am), strings.Split(*rows, ",")
-	if p.goals = *base == ""; !p.goals {
-		p.other = server.Tocsin(*base)
-		p.other.Name = "base"
+	p.setup.program, p.baseline, p.rows = server.Tocsin(*bin), server.Alertmanager(*am), strings.Split(*rows, ",")
+	if p.checkGoals = *base == ""; !p.checkGoals {
+		p.baseline = server.Tocsin(*base)
+		p.baseline.Name = "base"
 	}
 	for _, name := range p.rows {
 		if !slices.Contains(names, name) {

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-func TestParseRefuses(t *testing.T) {
+func TestParseRejectsInvalidArguments(t *testing.T) {
 	for _, args := range [][]string{{"-rows", "post,x"}, {"-repeats", "0"}, {"argument"}, {"-unknown"}} {
 		if _, err := parse(args, io.Discard); err == nil {
-			t.Errorf("%q was accepted", args)
+			t.Errorf("parse(%q) succeeded, want an error", args)
 		}
 	}
 }

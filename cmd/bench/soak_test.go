@@ -8,11 +8,11 @@ import (
 )
 
 func TestSawtoothIsFlatAndGrowthIsNot(t *testing.T) {
-	saw, ramp := &gauge{name: "saw", level: slices.Max[[]float64]}, &gauge{name: "ramp", level: slices.Max[[]float64]}
+	saw, ramp := &gauge{name: "saw", summarize: slices.Max[[]float64]}, &gauge{name: "ramp", summarize: slices.Max[[]float64]}
 	for i := range 30 {
 		saw.samples, ramp.samples = append(saw.samples, float64(2+i%7)), append(ramp.samples, float64(i))
 	}
 	if err := checkFlat([]*gauge{saw, ramp}, io.Discard); fmt.Sprint(err) != "not flat: ramp" {
-		t.Errorf("verdict: %v", err)
+		t.Errorf("checkFlat() = %v, want an error that names only the ramp", err)
 	}
 }

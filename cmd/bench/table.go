@@ -10,15 +10,15 @@ import (
 // table is a Markdown table with aligned columns. Flush prints it.
 type table struct{ *tabwriter.Writer }
 
-func newTable(out io.Writer, heads ...any) table {
+func newTable(out io.Writer, headers ...any) table {
 	t := table{tabwriter.NewWriter(out, 0, 8, 1, ' ', 0)}
 	fmt.Fprintln(t)
-	t.line(heads...)
-	t.line(slices.Repeat([]any{"---"}, len(heads))...)
+	t.addRow(headers...)
+	t.addRow(slices.Repeat([]any{"---"}, len(headers))...)
 	return t
 }
 
-func (t table) line(cells ...any) {
+func (t table) addRow(cells ...any) {
 	for _, c := range cells {
 		format := "| %v\t"
 		if v, ok := c.(float64); ok && v < 100 {
@@ -31,15 +31,15 @@ func (t table) line(cells ...any) {
 	fmt.Fprintln(t, "|")
 }
 
-// cells returns the row's cells, and reports whether it misses its goal. ours holds Tocsin's values
-// and theirs the other program's, if any.
-func (r row) cells(ours, theirs []float64) (cells []any, missed bool) {
-	var other, ratio, goal, reached any = "–", "–", "", ""
-	value := median(ours)
-	if len(theirs) > 0 {
-		other = median(theirs)
+// cells returns the row's cells, and reports whether the row misses its goal. values holds Tocsin's
+// results, and baselineValues those of the program that it is compared with, if any.
+func (r row) cells(values, baselineValues []float64) (cells []any, missed bool) {
+	var baseline, ratio, goal, reached any = "–", "–", "", ""
+	value := median(values)
+	if len(baselineValues) > 0 {
+		baseline = median(baselineValues)
 	}
-	if base, ok := other.(float64); ok && base > 0 {
+	if base, ok := baseline.(float64); ok && base > 0 {
 		ratio = value / base
 		if r.goal > 0 {
 			goal, reached = fmt.Sprint("≤ ", r.goal), "yes"
@@ -54,5 +54,5 @@ func (r row) cells(ours, theirs []float64) (cells []any, missed bool) {
 			reached = "NO"
 		}
 	}
-	return []any{r.title, other, value, ratio, goal, reached}, missed
+	return []any{r.title, baseline, value, ratio, goal, reached}, missed
 }

@@ -27,15 +27,15 @@ const (
 type setup struct {
 	program              server.Program
 	nodes, routes, rules int
-	// notify is set if the groups of load.Pods are notified during the measurement. Those of
+	// notify is set if the groups of load.Pods are notified during the measurement. The groups of
 	// load.Probes are always notified at once.
 	notify bool
 	flags  []string
 }
 
-// config returns a configuration in which the matching routes come last, so that an alert is tested
-// against all others. Each inhibition rule has sources and targets, but no two alerts have the same
-// pod, so none is inhibited.
+// config returns a configuration in which the matching routes come last, so that an alert is first
+// tested against all other routes. Each inhibition rule has sources and targets, but no two alerts
+// have the same pod, so no alert is inhibited.
 func (s setup) config(sink string) string {
 	wait := "1h"
 	if s.notify {
@@ -77,94 +77,95 @@ type testbed struct {
 
 // run starts the servers, warms them up, calls measure, and stops them.
 func (s setup) run(ctx context.Context, measure func(*testbed)) (err error) {
-	r := &testbed{client: load.NewClient(connections), sink: load.NewSink()}
-	defer r.sink.Close()
-	if r.cluster, err = s.start(ctx, s.config(r.sink.URL)); err != nil {
+	tb := &testbed{client: load.NewClient(connections), sink: load.NewSink()}
+	defer tb.sink.Close()
+	if tb.cluster, err = s.start(ctx, s.config(tb.sink.URL)); err != nil {
 		return err
 	}
-	defer r.cluster.Stop()
-	defer r.client.Close()
-	r.ctx, r.fail = context.WithCancelCause(ctx)
-	defer r.fail(nil)
-	r.probe(1)
-	r.get(alertsPath, 1, 1)
-	r.get(groupsPath, 1, 1)
-	measure(r)
-	return context.Cause(r.ctx)
+	defer tb.cluster.Stop()
+	defer tb.client.Close()
+	tb.ctx, tb.fail = context.WithCancelCause(ctx)
+	defer tb.fail(nil)
+	tb.probe(1)
+	tb.timeListing(alertsPath, 1, 1)
+	tb.timeListing(groupsPath, 1, 1)
+	measure(tb)
+	return context.Cause(tb.ctx)
 }
 
 func (s setup) start(ctx context.Context, config string) (*server.Cluster, error) {
 	if s.nodes > 1 {
 		return server.StartCluster(ctx, s.program, config, s.nodes)
 	}
-	one, err := server.Start(ctx, s.program, config, append(s.flags, "--cluster.listen-address=")...)
-	return &server.Cluster{Nodes: []*server.Server{one}}, err
+	node, err := server.Start(ctx, s.program, config, append(s.flags, "--cluster.listen-address=")...)
+	return &server.Cluster{Nodes: []*server.Server{node}}, err
 }
 
-func (r *testbed) check(err error) {
+func (tb *testbed) check(err error) {
 	if err != nil {
-		r.fail(err)
+		tb.fail(err)
 	}
 }
 
-func (r *testbed) node() *server.Server { return r.cluster.Nodes[0] }
+func (tb *testbed) node() *server.Server { return tb.cluster.Nodes[0] }
 
-// post sends the alerts to all nodes concurrently, as Prometheus does. They end at now plus ends.
-func (r *testbed) post(a load.Alerts, ends time.Duration) {
+// post sends the alerts to all nodes concurrently, as Prometheus does. The alerts end after
+// lifetime.
+func (tb *testbed) post(a load.Alerts, lifetime time.Duration) {
 	var wg sync.WaitGroup
-	for _, n := range r.cluster.Nodes {
-		wg.Go(func() { r.check(r.client.PostAll(r.ctx, n.URL+alertsPath, a.Ending(ends))) })
+	for _, n := range tb.cluster.Nodes {
+		wg.Go(func() { tb.check(tb.client.PostAll(tb.ctx, n.URL+alertsPath, a.EndingIn(lifetime))) })
 	}
 	wg.Wait()
 }
 
 // probe posts n alerts with a group each, and returns the time until the last one is notified.
-func (r *testbed) probe(n int) time.Duration {
-	probes := load.Probes(r.probed, n)
-	r.probed += n
+func (tb *testbed) probe(n int) time.Duration {
+	probes := load.Probes(tb.probed, n)
+	tb.probed += n
 	began := time.Now()
-	r.post(probes, time.Minute) // let them resolve, or their groups would pile up in a long run
-	last, err := r.sink.Await(r.ctx, r.probed)
-	r.check(err)
+	tb.post(probes, time.Minute) // let them resolve, or their groups would pile up in a long run
+	last, err := tb.sink.Await(tb.ctx, tb.probed)
+	tb.check(err)
 	return last.Sub(began)
 }
 
-// get returns the median time of a listing, in milliseconds. The response must be large enough to
-// hold the given number of alerts.
-func (r *testbed) get(path string, times, alerts int) float64 {
-	const leastBytes = 300
+// timeListing lists path repeatedly, and returns the median time in milliseconds. The response must
+// be large enough to hold the given number of alerts.
+func (tb *testbed) timeListing(path string, times, alerts int) float64 {
+	const minAlertSize = 300
 	return medianMillis(times, func(int) time.Duration {
 		began := time.Now()
-		size, err := r.client.Get(r.ctx, r.node().URL+path)
-		if r.check(err); size < int64(alerts)*leastBytes {
-			r.fail(errors.New("alerts are missing in " + path))
+		size, err := tb.client.Get(tb.ctx, tb.node().URL+path)
+		if tb.check(err); size < int64(alerts)*minAlertSize {
+			tb.fail(errors.New("alerts are missing in " + path))
 		}
 		return time.Since(began)
 	})
 }
 
 // cpu returns the CPU seconds that all nodes use during work.
-func (r *testbed) cpu(work func()) float64 {
-	before, err := r.cluster.CPU()
-	r.check(err)
+func (tb *testbed) cpu(work func()) float64 {
+	before, err := tb.cluster.CPU()
+	tb.check(err)
 	work()
-	after, err := r.cluster.CPU()
-	r.check(err)
+	after, err := tb.cluster.CPU()
+	tb.check(err)
 	return (after - before).Seconds()
 }
 
 // resident returns the first node's resident memory, in bytes.
-func (r *testbed) resident() float64 {
-	n, err := r.node().Resident()
-	r.check(err)
+func (tb *testbed) resident() float64 {
+	n, err := tb.node().Resident()
+	tb.check(err)
 	return float64(n)
 }
 
 // pause sleeps for d. It returns false if the measurement has failed.
-func (r *testbed) pause(d time.Duration) bool {
+func (tb *testbed) pause(d time.Duration) bool {
 	select {
 	case <-time.After(d):
-	case <-r.ctx.Done():
+	case <-tb.ctx.Done():
 	}
-	return r.ctx.Err() == nil
+	return tb.ctx.Err() == nil
 }

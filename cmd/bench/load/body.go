@@ -13,8 +13,8 @@ const PerRequest = 256
 // Lifetime is how far in the future Prometheus sets the end of a firing alert.
 const Lifetime = 4 * time.Minute
 
-// layout is Prometheus's time format. In a body, it is also the placeholder for the end time.
-const layout = "2006-01-02T15:04:05.000Z"
+// timeLayout is Prometheus's time format. In a body, it is also the placeholder for the end time.
+const timeLayout = "2006-01-02T15:04:05.000Z"
 
 // Alerts holds request bodies that lack only their end times.
 type Alerts struct {
@@ -23,31 +23,31 @@ type Alerts struct {
 	bodies [][]byte
 }
 
-// Ending yields the bodies, each with end times d after the moment that it is yielded.
-func (a Alerts) Ending(d time.Duration) iter.Seq[[]byte] {
+// EndingIn yields the bodies. The alerts of each body end d after the moment that it is yielded.
+func (a Alerts) EndingIn(d time.Duration) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for _, b := range a.bodies {
-			if !yield(bytes.ReplaceAll(b, []byte(layout), []byte(stamp(time.Now().Add(d))))) {
+			if !yield(bytes.ReplaceAll(b, []byte(timeLayout), []byte(formatTime(time.Now().Add(d))))) {
 				return
 			}
 		}
 	}
 }
 
-// Pods returns n alerts, numbered from first, with 10 labels and 3 annotations. Each has its own
-// instance, pod and description. There are 50 namespaces and 40 alertnames. The alerts started in
-// the ten minutes before start.
-func Pods(first, n int, start time.Time) Alerts {
+// Pods returns n alerts about pods, whose numbers start at firstID, with 10 labels and 3
+// annotations. Each has its own instance, pod and description. There are 50 namespaces and 40
+// alertnames. The alerts started in the ten minutes before start.
+func Pods(firstID, n int, start time.Time) Alerts {
 	const format = `{"annotations":{"description":"Pod team-%02[1]d/%[2]s (app) is in waiting state (reason: CrashLoopBackOff).",` +
 		`"runbook_url":"https://runbooks.example.com/runbooks/kubernetes/kubepodcrashlooping","summary":"Pod is crash looping."},` +
-		`"endsAt":"` + layout + `","startsAt":"%[3]s","generatorURL":"http://prometheus.example.com/graph?g0.expr=max_over_time%%28` +
+		`"endsAt":"` + timeLayout + `","startsAt":"%[3]s","generatorURL":"http://prometheus.example.com/graph?g0.expr=max_over_time%%28` +
 		`kube_pod_container_status_waiting_reason%%7Breason%%3D%%22CrashLoopBackOff%%22%%7D%%5B5m%%5D%%29+%%3E%%3D+%[4]d\u0026g0.tab=1",` +
 		`"labels":{"alertname":"KubePodCrashLooping%02[4]d","cluster":"prod-eu-%[5]d","container":"app","instance":"%[6]s",` +
 		`"job":"kube-state-metrics","namespace":"team-%02[1]d","pod":"%[2]s","prometheus":"monitoring/k8s","service":"svc-%03[7]d","severity":"%[8]s"}}`
-	return split(n, func(b []byte, i int) []byte {
-		i += first
+	return batchAlerts(n, func(b []byte, i int) []byte {
+		i += firstID
 		instance := fmt.Sprintf("10.%d.%d.%d:8080", i>>16&255, i>>8&255, i&255)
-		return fmt.Appendf(b, format, i%50, podName(i), stamp(start.Add(-time.Duration(i%600)*time.Second)), i%40, i%5, instance, i%200, [...]string{"critical", "warning", "info"}[i%3])
+		return fmt.Appendf(b, format, i%50, podName(i), formatTime(start.Add(-time.Duration(i%600)*time.Second)), i%40, i%5, instance, i%200, [...]string{"critical", "warning", "info"}[i%3])
 	})
 }
 
@@ -55,29 +55,31 @@ func Pods(first, n int, start time.Time) Alerts {
 func podName(i int) string { return fmt.Sprintf("svc-%03d-7d9f8b6c5d-%06d", i%200, i) }
 
 // Probes returns n alerts that start now, for measuring notification latency. Their alertname is
-// Page, and their id label counts from first.
-func Probes(first, n int) Alerts {
-	return split(n, func(b []byte, i int) []byte {
+// "Page", and their id label counts up from firstID.
+func Probes(firstID, n int) Alerts {
+	return batchAlerts(n, func(b []byte, i int) []byte {
 		return fmt.Appendf(b, `{"annotations":{"summary":"One of many groups"},"endsAt":"%s","startsAt":"%s","labels":{"alertname":"Page","id":"%d","job":"bench"}}`,
-			layout, stamp(time.Now()), first+i)
+			timeLayout, formatTime(time.Now()), firstID+i)
 	})
 }
 
 // Silence returns the body of a silence for the pod of alert number i.
 func Silence(i int) []byte {
 	return fmt.Appendf(nil, `{"matchers":[{"name":"pod","value":%q,"isRegex":false}],"startsAt":"%s","endsAt":"%s","createdBy":"bench","comment":"load"}`,
-		podName(i), stamp(time.Now()), stamp(time.Now().Add(time.Hour)))
+		podName(i), formatTime(time.Now()), formatTime(time.Now().Add(time.Hour)))
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(layout) }
+func formatTime(t time.Time) string { return t.UTC().Format(timeLayout) }
 
-func split(n int, add func(b []byte, i int) []byte) Alerts {
+// batchAlerts returns n alerts in bodies of at most PerRequest. appendAlert appends the JSON of
+// alert i to b.
+func batchAlerts(n int, appendAlert func(b []byte, i int) []byte) Alerts {
 	out := Alerts{Len: n}
 	var b []byte
 	for i := 0; i < n; i += PerRequest {
 		b = append(b[:0], '[')
 		for j := i; j < min(n, i+PerRequest); j++ {
-			b = append(add(b, j), ',')
+			b = append(appendAlert(b, j), ',')
 		}
 		b[len(b)-1] = ']'
 		out.bodies = append(out.bodies, bytes.Clone(b))

@@ -20,13 +20,13 @@ var start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 func TestPodsCountAndSize(t *testing.T) {
 	seen := make(map[string]bool)
-	for i, b := range slices.Collect(load.Pods(0, 300, start).Ending(time.Hour)) {
+	for i, b := range slices.Collect(load.Pods(0, 300, start).EndingIn(time.Hour)) {
 		var alerts []struct{ Labels, Annotations map[string]string }
 		if err := json.Unmarshal(b, &alerts); err != nil {
 			t.Fatalf("body %d: %v", i, err)
 		}
 		if len(alerts) > load.PerRequest {
-			t.Errorf("body %d has %d alerts", i, len(alerts))
+			t.Errorf("body %d has %d alerts, want at most %d", i, len(alerts), load.PerRequest)
 		}
 		for _, a := range alerts {
 			size := 0
@@ -34,7 +34,7 @@ func TestPodsCountAndSize(t *testing.T) {
 				size += len(v)
 			}
 			if len(a.Labels) != 10 || size < 170 || size > 200 {
-				t.Fatalf("an alert has %d labels and %d bytes of annotations", len(a.Labels), size)
+				t.Fatalf("an alert has %d labels and %d bytes of annotations, want 10 labels and 170 to 200 bytes", len(a.Labels), size)
 			}
 			seen[fmt.Sprint(a.Labels)] = true
 		}
@@ -56,13 +56,13 @@ func TestPostAllPostsEachOnce(t *testing.T) {
 	defer srv.Close()
 	c := load.NewClient(3)
 	defer c.Close()
-	bodies := slices.Collect(load.Probes(0, 1000).Ending(time.Hour))
+	bodies := slices.Collect(load.Probes(0, 1000).EndingIn(time.Hour))
 	if err := c.PostAll(context.Background(), srv.URL+"/api/v2/alerts", slices.Values(bodies)); err != nil {
 		t.Fatalf("post: %v", err)
 	}
 	for _, b := range bodies {
 		if n := got["POST /api/v2/alerts "+string(b)]; n != 1 {
-			t.Errorf("a body was posted %d times", n)
+			t.Errorf("a body was posted %d times, want once", n)
 		}
 	}
 }
@@ -74,9 +74,9 @@ func TestPostAllStopsAtAnError(t *testing.T) {
 	defer srv.Close()
 	c := load.NewClient(2)
 	defer c.Close()
-	err := c.PostAll(context.Background(), srv.URL, load.Probes(0, 1000).Ending(0))
+	err := c.PostAll(context.Background(), srv.URL, load.Probes(0, 1000).EndingIn(0))
 	if err == nil || !strings.Contains(err.Error(), "no room") {
-		t.Errorf("error is %v", err)
+		t.Errorf("PostAll() = %v, want an error with the response's body", err)
 	}
 }
 
@@ -92,8 +92,8 @@ func TestSinkCountsDuplicatesSeparately(t *testing.T) {
 		}
 		resp.Body.Close()
 	}
-	if last, err := s.Await(t.Context(), 2); err != nil || last.Before(before) || s.Repeats() != 1 {
-		t.Errorf("the last came at %v, with %d repeats: %v", last, s.Repeats(), err)
+	if last, err := s.Await(t.Context(), 2); err != nil || last.Before(before) || s.Duplicates() != 1 {
+		t.Errorf("Await() = %v, %v with %d duplicates; want a time after the first post, and 1 duplicate", last, err, s.Duplicates())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

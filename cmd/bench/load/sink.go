@@ -11,17 +11,17 @@ import (
 )
 
 // Sink receives webhooks. It does as little as possible, because it shares the CPUs with the
-// servers. It counts the groups of Probes at ProbePath, and discards everything else. The caller
-// must call Close.
+// servers. It counts the notifications for Probes, which arrive at ProbePath, and discards all
+// others. The caller must call Close.
 type Sink struct {
 	*httptest.Server
 	arrived chan struct{}
 
-	mu      sync.Mutex // guards what follows
-	seen    map[string]bool
-	last    time.Time
-	repeats int
-	awaited int
+	mu         sync.Mutex // guards what follows
+	seen       map[string]bool
+	last       time.Time
+	duplicates int
+	awaited    int
 }
 
 // ProbePath is the path at which a Sink counts notifications.
@@ -53,7 +53,7 @@ func (s *Sink) receive(_ http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.seen[string(id)] {
-		s.repeats++
+		s.duplicates++
 		return
 	}
 	s.seen[string(id)], s.last = true, time.Now()
@@ -66,8 +66,8 @@ func (s *Sink) receive(_ http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Await waits until n groups have been notified, and returns the time of the last one. Only one
-// goroutine may wait at a time.
+// Await waits until n groups have been notified, and returns the time of the last notification.
+// Only one goroutine may wait at a time.
 func (s *Sink) Await(ctx context.Context, n int) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -89,9 +89,9 @@ func (s *Sink) Await(ctx context.Context, n int) (time.Time, error) {
 	}
 }
 
-// Repeats returns the number of duplicate notifications.
-func (s *Sink) Repeats() int {
+// Duplicates returns the number of duplicate notifications.
+func (s *Sink) Duplicates() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.repeats
+	return s.duplicates
 }

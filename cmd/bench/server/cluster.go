@@ -15,8 +15,8 @@ type Cluster struct{ Nodes []*Server }
 // clusterFlags select a free port and skip the settle time.
 var clusterFlags = []string{"--cluster.listen-address=127.0.0.1:0", "--cluster.settle-timeout=0s"}
 
-// StartCluster starts n servers one by one, each joining through the first, and waits until all see
-// each other. The caller must call Stop.
+// StartCluster starts n servers one by one, each joining through the first, and waits until they
+// all see each other. The caller must call Stop.
 func StartCluster(ctx context.Context, p Program, config string, n int) (*Cluster, error) {
 	c := &Cluster{}
 	flags := clusterFlags

@@ -47,7 +47,7 @@ const (
 const tailLines = 15
 
 // ErrNotListening means that a server exited or timed out before it listened.
-var ErrNotListening = errors.New("server does not listen")
+var ErrNotListening = errors.New("server did not start listening")
 
 // Start runs the program with the configuration and flags, and returns when it
 // listens. The caller must call Stop.
@@ -69,12 +69,12 @@ func (s *Server) run(ctx context.Context, p Program, config string, flags []stri
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		return fmt.Errorf("write the configuration: %w", err)
 	}
-	own := []string{"--config.file=" + file, "--storage.path=" + filepath.Join(s.Dir, "data"), "--web.listen-address=127.0.0.1:0"}
-	s.process, err = testkit.Run(testkit.Spec{Name: p.Name, Argv: slices.Concat([]string{p.Path}, p.Args, own, flags)})
+	baseFlags := []string{"--config.file=" + file, "--storage.path=" + filepath.Join(s.Dir, "data"), "--web.listen-address=127.0.0.1:0"}
+	s.process, err = testkit.Run(testkit.Spec{Name: p.Name, Argv: slices.Concat([]string{p.Path}, p.Args, baseFlags, flags)})
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, s.process.Kill)() // killing it closes its log, which ends the wait
+	defer context.AfterFunc(ctx, s.process.Kill)() // killing the process closes its log, which ends the wait
 	address, ok := s.process.Address(startTimeout)
 	if !ok {
 		return fmt.Errorf("%w; its log ends with:\n%s", ErrNotListening, s.process.Log.Tail(tailLines))

@@ -31,7 +31,7 @@ func (s *Server) Resident() (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("read memory: %w", err)
 	}
-	kib, err := field(status, "VmRSS:")
+	kib, err := numberAfter(status, "VmRSS:")
 	return kib << 10, err
 }
 
@@ -39,39 +39,39 @@ func (s *Server) Resident() (int64, error) {
 type Usage struct {
 	// Files counts open descriptors.
 	Goroutines, Files int64
-	// Disk holds the allocated bytes of each file, by base name. If names collide, the largest
-	// counts.
+	// Disk holds the allocated bytes of each file, by base name. If several files have the same
+	// name, it holds the largest size.
 	Disk map[string]int64
 }
 
 // Usage reads the server's metrics and scans its directory.
-func (s *Server) Usage(ctx context.Context) (h Usage, err error) {
+func (s *Server) Usage(ctx context.Context) (u Usage, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+"/metrics", nil)
 	if err != nil {
-		return h, err
+		return u, err
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return h, err
+		return u, err
 	}
 	defer resp.Body.Close()
 	metrics, err := io.ReadAll(resp.Body)
 	var errs [3]error
-	h.Goroutines, errs[0] = field(metrics, "go_goroutines ")
-	h.Files, errs[1] = field(metrics, "process_open_fds ")
-	h.Disk = make(map[string]int64)
+	u.Goroutines, errs[0] = numberAfter(metrics, "go_goroutines ")
+	u.Files, errs[1] = numberAfter(metrics, "process_open_fds ")
+	u.Disk = make(map[string]int64)
 	errs[2] = filepath.WalkDir(s.Dir, func(path string, _ fs.DirEntry, _ error) error {
 		var stat unix.Stat_t
-		if name := filepath.Base(path); unix.Stat(path, &stat) == nil { // files come and go
-			h.Disk[name] = max(h.Disk[name], stat.Blocks*512) // bbolt's files end with a hole
+		if name := filepath.Base(path); unix.Stat(path, &stat) == nil { // the file may have been removed meanwhile
+			u.Disk[name] = max(u.Disk[name], stat.Blocks*512) // not stat.Size, because bbolt's files are sparse
 		}
 		return nil
 	})
-	return h, errors.Join(append(errs[:], err)...)
+	return u, errors.Join(append(errs[:], err)...)
 }
 
-// field returns the number in the line that begins with name.
-func field(text []byte, name string) (n int64, err error) {
+// numberAfter returns the number in the line that begins with name.
+func numberAfter(text []byte, name string) (n int64, err error) {
 	_, rest, _ := strings.Cut(string(text), "\n"+name)
 	if _, err := fmt.Sscan(rest, &n); err != nil {
 		return 0, fmt.Errorf("find %q: %w", name, err)

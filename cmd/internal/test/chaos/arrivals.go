@@ -8,33 +8,34 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// Arrival is a request that the sink received.
-type Arrival struct {
-	Notification
+// arrival is a request that the sink received.
+type arrival struct {
+	Notification Notification
 	// Code is the status of the response, or 0 if the sender disconnected first.
 	Code int
 	// Problem is set if the request is not a valid notification.
 	Problem string
 }
 
-// arrivals returns all requests so far. Those before the start of the workload have negative times.
-func (w *Testbed) arrivals() []Arrival {
-	var out []Arrival
-	for _, a := range w.Sink.Arrivals() {
+// arrivals returns all requests that the sink has received so far. Requests from before the start
+// of the workload have negative times.
+func (tb *Testbed) arrivals() []arrival {
+	var out []arrival
+	for _, a := range tb.Sink.Arrivals() {
 		t, err := parseNotification(a.Message)
 		if a.Problem == "" && err != nil {
 			a.Problem = err.Error()
 		}
-		t.At, t.ID = a.At.Sub(w.zero).Seconds(), a.Header.Get("Idempotency-Key")
-		out = append(out, Arrival{Notification: t, Code: a.Code, Problem: a.Problem})
+		t.At, t.ID = a.At.Sub(tb.startTime).Seconds(), a.Header.Get("Idempotency-Key")
+		out = append(out, arrival{Notification: t, Code: a.Code, Problem: a.Problem})
 	}
 	return out
 }
 
 // accepted returns the notifications that got a 2xx response.
-func (w *Testbed) accepted() []Notification {
+func (tb *Testbed) accepted() []Notification {
 	var out []Notification
-	for _, a := range w.arrivals() {
+	for _, a := range tb.arrivals() {
 		if a.Code/100 == 2 && a.Problem == "" {
 			out = append(out, a.Notification)
 		}

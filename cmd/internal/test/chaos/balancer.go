@@ -17,17 +17,17 @@ type balancer struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 	nodes  []*Node
-	alive  [nodes]atomic.Bool
+	alive  [nodeCount]atomic.Bool
 	next   atomic.Uint64
 }
 
-func newBalancer(h *Host, list []*Node) (*balancer, error) {
+func newBalancer(h *Host, nodes []*Node) (*balancer, error) {
 	l, err := h.Listen(webPort)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	b := &balancer{cancel: cancel, done: make(chan struct{}), nodes: list}
+	b := &balancer{cancel: cancel, done: make(chan struct{}), nodes: nodes}
 	proxy := &httputil.ReverseProxy{
 		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(b.pick()) },
 		Transport: &http.Transport{DialContext: h.Dial, MaxIdleConnsPerHost: 4, ResponseHeaderTimeout: postTimeout},
@@ -48,13 +48,13 @@ func (b *balancer) close() {
 // pick returns the next live node, or simply the next node if none is live.
 func (b *balancer) pick() *url.URL {
 	n := b.next.Add(1)
-	for i := range uint64(nodes) {
-		if k := (n + i) % nodes; b.alive[k].Load() {
+	for i := range uint64(nodeCount) {
+		if k := (n + i) % nodeCount; b.alive[k].Load() {
 			n = k
 			break
 		}
 	}
-	return &url.URL{Scheme: "http", Host: hostPort(b.nodes[n%nodes])}
+	return &url.URL{Scheme: "http", Host: hostPort(b.nodes[n%nodeCount])}
 }
 
 func hostPort(n *Node) string { return n.URL()[len("http://"):] }
@@ -66,9 +66,9 @@ func (b *balancer) checkHealth(ctx context.Context, h *Host) {
 	defer tick.Stop()
 	for {
 		for i, n := range b.nodes {
-			one, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+			dialCtx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 			var c net.Conn
-			c, err := h.Dial(one, "tcp", hostPort(n))
+			c, err := h.Dial(dialCtx, "tcp", hostPort(n))
 			cancel()
 			if err == nil {
 				_ = c.Close()

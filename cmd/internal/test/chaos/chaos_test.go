@@ -38,7 +38,7 @@ func TestChaos(t *testing.T) {
 	}
 	var jobs []*job
 	slots := make(chan struct{}, *parallel)
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for {
 		slots <- struct{}{}
 		j := next()
@@ -47,24 +47,24 @@ func TestChaos(t *testing.T) {
 		}
 		i := len(jobs)
 		jobs = append(jobs, j)
-		all.Go(func() {
+		wg.Go(func() {
 			defer func() { <-slots }()
 			j.run(t, i, logs)
 		})
 	}
-	all.Wait()
-	var rows []chaos.Result
+	wg.Wait()
+	var results []chaos.Result
 	for _, j := range jobs {
-		rows = append(rows, j.row)
+		results = append(results, j.result)
 	}
 	if *rowsFlag != "" {
-		all, err := chaos.Record(*rowsFlag, rows)
+		recorded, err := chaos.Record(*rowsFlag, results)
 		if err != nil {
 			t.Fatal(err)
 		}
-		rows = all
+		results = recorded
 	}
-	publish(t, chaos.Table(rows))
+	publish(t, chaos.Table(results))
 }
 
 // logDir returns -chaos.logs, or a temporary directory that is removed if the test passes.
@@ -118,11 +118,11 @@ func randomJobs(t *testing.T) func() *job {
 	}
 }
 
-// job is one run.
+// job is one run of a scenario on a system.
 type job struct {
 	scenario chaos.Scenario
 	system   chaos.System
-	row      chaos.Result
+	result   chaos.Result
 }
 
 func (j *job) run(t *testing.T, i int, logs string) {
@@ -133,29 +133,29 @@ func (j *job) run(t *testing.T, i int, logs string) {
 	}
 	defer os.RemoveAll(dir)
 	name := regexp.MustCompile(`[^a-z0-9]+`).ReplaceAllString(strings.ToLower(j.scenario.Name), "-")
-	at := chaos.Workspace{Prefix: fmt.Sprintf("c%d", i), Dir: dir, Logs: filepath.Join(logs, j.system.Name+"-"+name)}
-	j.row = chaos.Run(t.Context(), j.scenario, j.system, at)
-	t.Log(j.row)
+	workspace := chaos.Workspace{Prefix: fmt.Sprintf("c%d", i), Dir: dir, Logs: filepath.Join(logs, j.system.Name+"-"+name)}
+	j.result = chaos.Run(t.Context(), j.scenario, j.system, workspace)
+	t.Log(j.result)
 	switch {
-	case j.row.Err != nil:
-		t.Errorf("%s on %s: %v (logs in %s)", j.scenario.Name, j.system.Name, j.row.Err, at.Logs)
-	case j.system.Name == chaos.Tocsin && len(j.row.Violations) > 0:
-		t.Errorf("%s: %s (logs in %s)", j.scenario.Name, strings.Join(j.row.Violations, "; "), at.Logs)
-		// In CI, the log files are gone before anyone can read them.
-		v := j.row.Verdict
+	case j.result.Err != nil:
+		t.Errorf("%s on %s: %v (logs in %s)", j.scenario.Name, j.system.Name, j.result.Err, workspace.Logs)
+	case j.system.Name == chaos.Tocsin && len(j.result.Violations) > 0:
+		t.Errorf("%s: %s (logs in %s)", j.scenario.Name, strings.Join(j.result.Violations, "; "), workspace.Logs)
+		// Print the anomalies too, because CI does not keep the log files.
+		v := j.result.Verdict
 		t.Logf("missed %+v\nduplicates %+v\nfalse resolves %+v\nunresolved %+v", v.Missed, v.Duplicates, v.FalseResolves, v.Unresolved)
 	}
 }
 
 // selected returns the scenarios that -chaos.run selects.
 func selected(t *testing.T) []chaos.Scenario {
-	want, err := regexp.Compile(*runFlag)
+	pattern, err := regexp.Compile(*runFlag)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out []chaos.Scenario
 	for _, sc := range chaos.All() {
-		if *runFlag == "" && sc.Short || *runFlag != "" && want.MatchString(sc.Name) {
+		if *runFlag == "" && sc.Short || *runFlag != "" && pattern.MatchString(sc.Name) {
 			out = append(out, sc)
 		}
 	}

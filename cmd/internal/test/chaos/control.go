@@ -11,9 +11,10 @@ import (
 // controlPort is the control server's port on the sink's host.
 const controlPort = 8081
 
-// control is a no-op server that provides a latency baseline. The sources post to it like to the
-// nodes, over the same switch and at the same time. Its response times measure the load of the
-// machine, whose CPUs are shared by the nodes, the switch, other runs and the race detector.
+// control is a no-op server that provides a latency baseline, like the control group of an
+// experiment. The sources post to it as they do to the nodes, over the same switch and at the same
+// time. Its response times measure the load of the machine, whose CPUs are shared by the nodes, the
+// switch, other runs and the race detector.
 type control struct{ srv *http.Server }
 
 func newControl(h *Host) (*control, error) {
@@ -21,9 +22,9 @@ func newControl(h *Host) (*control, error) {
 	if err != nil {
 		return nil, err
 	}
-	take := func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }
+	discard := func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }
 	c := &control{&http.Server{
-		Handler: http.HandlerFunc(take), ReadHeaderTimeout: postTimeout, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
+		Handler: http.HandlerFunc(discard), ReadHeaderTimeout: postTimeout, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
 	}}
 	go func() { _ = c.srv.Serve(l) }() // returns on close
 	return c, nil
@@ -31,25 +32,27 @@ func newControl(h *Host) (*control, error) {
 
 func (c *control) close() { _ = c.srv.Close() }
 
-// target returns the control's name and URL for newSource.
+// target returns the control server's name and URL for newSource.
 func (c *control) target() [2]string {
 	return [2]string{controlName, fmt.Sprintf("http://%s:%d", addr(sinkHost), controlPort)}
 }
 
-// controlName is the name of the control among the targets of a source.
+// controlName is the name of the control server among the targets of a source.
 const controlName = "control"
 
 // postAllowance returns the extra latency that machine load may add to a request to a node. It is
-// twice the control's, because the request passes through one more process.
-func postAllowance(posts []Post, in Span) time.Duration {
-	return seconds(2 * summarize(filterPosts(posts, true), in).P99)
+// twice the control server's p99 latency, because a request to a node passes through one more
+// process.
+func postAllowance(posts []Post, span Span) time.Duration {
+	return seconds(2 * summarize(filterPosts(posts, true), span).P99)
 }
 
-// filterPosts returns the requests to the control if control is set, and all others if not.
-func filterPosts(posts []Post, control bool) []Post {
+// filterPosts returns the requests to the control server if toControl is set, and all other
+// requests otherwise.
+func filterPosts(posts []Post, toControl bool) []Post {
 	var out []Post
 	for _, p := range posts {
-		if (p.Node == controlName) == control {
+		if (p.Node == controlName) == toControl {
 			out = append(out, p)
 		}
 	}

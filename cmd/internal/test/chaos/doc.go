@@ -14,8 +14,8 @@
 //   - false resolve: an alert is notified as resolved while it fires (I17)
 //   - unresolved: an alert was notified as firing, but its resolution never was
 //
-// The cluster's status is read only to aim a fault. Its logs are read only to allow extra time for
-// split votes.
+// The cluster's status is read only to choose the target of a fault, such as the leader. The nodes'
+// logs are read only to allow extra time for split votes.
 //
 // The suite runs in a network namespace with no route to the outside, and refuses to run anywhere
 // else. Its processes do not outlive the test.

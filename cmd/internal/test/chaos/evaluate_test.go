@@ -17,6 +17,7 @@ func oneGroup(alerts ...chaos.AlertTimeline) chaos.Workload {
 
 func fires(spans ...chaos.Span) chaos.AlertTimeline { return chaos.AlertTimeline{Firing: spans} }
 
+// notified returns a notification of group g. Each letter of firing and resolved names an alert.
 func notified(at float64, id, firing, resolved string) chaos.Notification {
 	split := func(s string) (out []string) {
 		for _, r := range s {
@@ -32,40 +33,40 @@ func TestEvaluate(t *testing.T) {
 	t.Parallel()
 	short := fires(chaos.Span{From: 0, To: 50})
 	long := fires(chaos.Span{From: 0, To: 1e9})
-	again := fires(chaos.Span{From: 0, To: 50}, chaos.Span{From: 100, To: 1e9})
-	type counts struct{ missed, dup, same, wrong, unresolved, perState int }
+	firesTwice := fires(chaos.Span{From: 0, To: 50}, chaos.Span{From: 100, To: 1e9})
+	type counts struct{ missed, dup, same, falseResolves, unresolved, perState int }
 	tests := []struct {
 		name          string
 		workload      chaos.Workload
 		notifications []chaos.Notification
 		want          counts
 	}{
-		{"all well", oneGroup(short), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a")}, counts{}},
-		{"in any order", oneGroup(short), []chaos.Notification{notified(72, "2", "", "a"), notified(2, "1", "a", "")}, counts{}},
-		{"silence", oneGroup(short), nil, counts{missed: 1}},
-		{"only the end", oneGroup(short), []chaos.Notification{notified(72, "1", "", "a")}, counts{}},
-		{"no end", oneGroup(short), []chaos.Notification{notified(2, "1", "a", "")}, counts{unresolved: 1}},
-		{"an end too late to be due", oneGroup(fires(chaos.Span{From: 0, To: 190})), []chaos.Notification{notified(2, "1", "a", "")}, counts{}},
-		{"a start too late to be due", oneGroup(fires(chaos.Span{From: 190, To: 1e9})), nil, counts{}},
-		{"too short to be due", oneGroup(fires(chaos.Span{From: 10, To: 20})), nil, counts{}},
-		{"short, and its end is not notified", oneGroup(fires(chaos.Span{From: 10, To: 20})), []chaos.Notification{notified(12, "1", "a", "")}, counts{unresolved: 1}},
-		{"twice", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(17, "2", "a", "")}, counts{dup: 1, perState: 1}},
-		{"twice with one ID", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(17, "1", "a", "")}, counts{dup: 1, same: 1, perState: 1}},
-		{"no ID is not the same ID", oneGroup(long), []chaos.Notification{notified(2, "", "a", ""), notified(17, "", "a", "")}, counts{dup: 1, perState: 1}},
-		{"three times", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(17, "1", "a", ""), notified(32, "1", "a", "")}, counts{dup: 2, same: 2, perState: 2}},
-		{"the end twice", oneGroup(short), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a"), notified(87, "2", "", "a")}, counts{dup: 1, same: 1, perState: 1}},
-		{"old news after newer", oneGroup(short), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a"), notified(80, "1", "a", "")}, counts{dup: 1, same: 1, perState: 1}},
-		{"resolved while it fires", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a")}, counts{wrong: 1}},
-		{"and put right after", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a"), notified(107, "3", "a", "")}, counts{wrong: 1, dup: 1, perState: 1}},
-		{"fires again", oneGroup(again), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a"), notified(102, "3", "a", "")}, counts{}},
-		{"fires again and is not notified", oneGroup(again), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a")}, counts{missed: 1}},
-		{"resolved just as it fires again", oneGroup(again), []chaos.Notification{notified(2, "1", "a", ""), notified(100.5, "2", "", "a"), notified(102, "3", "a", "")}, counts{}},
-		{"resolved after it fires again", oneGroup(again), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a"), notified(104, "2", "", "a"), notified(106, "3", "a", "")}, counts{wrong: 1}},
-		{"one more alert is news", oneGroup(long, fires(chaos.Span{From: 10, To: 1e9})), []chaos.Notification{notified(2, "1", "a", ""), notified(37, "2", "ab", "")}, counts{}},
-		{"one fewer alert is news", oneGroup(long, short), []chaos.Notification{notified(2, "1", "ab", ""), notified(72, "2", "a", "b")}, counts{}},
-		{"the rest again is not", oneGroup(long, short), []chaos.Notification{notified(2, "1", "ab", ""), notified(72, "2", "a", "b"), notified(107, "3", "a", "")}, counts{dup: 1, perState: 1}},
-		{"one of a group is missed", oneGroup(long, fires(chaos.Span{From: 10, To: 1e9})), []chaos.Notification{notified(2, "1", "a", "")}, counts{missed: 1}},
-		{"an unknown alert", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(3, "2", "z", "")}, counts{wrong: 1}},
+		{"firing and resolved are notified", oneGroup(short), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a")}, counts{}},
+		{"notifications out of order", oneGroup(short), []chaos.Notification{notified(72, "2", "", "a"), notified(2, "1", "a", "")}, counts{}},
+		{"no notifications", oneGroup(short), nil, counts{missed: 1}},
+		{"only the resolution is notified", oneGroup(short), []chaos.Notification{notified(72, "1", "", "a")}, counts{}},
+		{"the resolution is not notified", oneGroup(short), []chaos.Notification{notified(2, "1", "a", "")}, counts{unresolved: 1}},
+		{"resolves too close to the end of the run to be due", oneGroup(fires(chaos.Span{From: 0, To: 190})), []chaos.Notification{notified(2, "1", "a", "")}, counts{}},
+		{"fires too close to the end of the run to be due", oneGroup(fires(chaos.Span{From: 190, To: 1e9})), nil, counts{}},
+		{"fires too briefly to be due", oneGroup(fires(chaos.Span{From: 10, To: 20})), nil, counts{}},
+		{"brief alert notified as firing but not as resolved", oneGroup(fires(chaos.Span{From: 10, To: 20})), []chaos.Notification{notified(12, "1", "a", "")}, counts{unresolved: 1}},
+		{"duplicate with a new ID", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(17, "2", "a", "")}, counts{dup: 1, perState: 1}},
+		{"duplicate with the same ID", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(17, "1", "a", "")}, counts{dup: 1, same: 1, perState: 1}},
+		{"duplicate without an ID", oneGroup(long), []chaos.Notification{notified(2, "", "a", ""), notified(17, "", "a", "")}, counts{dup: 1, perState: 1}},
+		{"two duplicates", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(17, "1", "a", ""), notified(32, "1", "a", "")}, counts{dup: 2, same: 2, perState: 2}},
+		{"duplicate of the resolution", oneGroup(short), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a"), notified(87, "2", "", "a")}, counts{dup: 1, same: 1, perState: 1}},
+		{"firing is repeated after the resolution", oneGroup(short), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a"), notified(80, "1", "a", "")}, counts{dup: 1, same: 1, perState: 1}},
+		{"resolved while it fires", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a")}, counts{falseResolves: 1}},
+		{"false resolve followed by a new firing notification", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a"), notified(107, "3", "a", "")}, counts{falseResolves: 1, dup: 1, perState: 1}},
+		{"fires again", oneGroup(firesTwice), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a"), notified(102, "3", "a", "")}, counts{}},
+		{"fires again and is not notified", oneGroup(firesTwice), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a")}, counts{missed: 1}},
+		{"resolved just as it fires again", oneGroup(firesTwice), []chaos.Notification{notified(2, "1", "a", ""), notified(100.5, "2", "", "a"), notified(102, "3", "a", "")}, counts{}},
+		{"resolved after it fires again", oneGroup(firesTwice), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a"), notified(104, "2", "", "a"), notified(106, "3", "a", "")}, counts{falseResolves: 1}},
+		{"a new alert in the group is not a duplicate", oneGroup(long, fires(chaos.Span{From: 10, To: 1e9})), []chaos.Notification{notified(2, "1", "a", ""), notified(37, "2", "ab", "")}, counts{}},
+		{"a resolved alert in the group is not a duplicate", oneGroup(long, short), []chaos.Notification{notified(2, "1", "ab", ""), notified(72, "2", "a", "b")}, counts{}},
+		{"repeating the remaining alert is a duplicate", oneGroup(long, short), []chaos.Notification{notified(2, "1", "ab", ""), notified(72, "2", "a", "b"), notified(107, "3", "a", "")}, counts{dup: 1, perState: 1}},
+		{"one alert of a group is missed", oneGroup(long, fires(chaos.Span{From: 10, To: 1e9})), []chaos.Notification{notified(2, "1", "a", "")}, counts{missed: 1}},
+		{"an unknown alert", oneGroup(long), []chaos.Notification{notified(2, "1", "a", ""), notified(3, "2", "z", "")}, counts{falseResolves: 1}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -85,12 +86,12 @@ func TestEvaluateSeparatesReceivers(t *testing.T) {
 	a, b := notified(2, "1", "a", ""), notified(3, "2", "a", "")
 	b.Receiver = "second"
 	if v := chaos.Evaluate(oneGroup(fires(chaos.Span{From: 0, To: 1e9})), []chaos.Notification{a, b}); len(v.Duplicates) != 0 {
-		t.Errorf("sent to two receivers, got %+v", v)
+		t.Errorf("one notification to each of two receivers: got %+v, want no duplicates", v)
 	}
 	c := b
 	c.At = 9
 	if v := chaos.Evaluate(oneGroup(fires(chaos.Span{From: 0, To: 1e9})), []chaos.Notification{a, b, c}); len(v.Duplicates) != 1 {
-		t.Errorf("sent twice to one of two receivers, got %+v", v)
+		t.Errorf("two notifications to the second receiver: got %+v, want one duplicate", v)
 	}
 }
 
@@ -100,13 +101,13 @@ func TestEvaluateMeasuresFirstDelay(t *testing.T) {
 	s := oneGroup(fires(chaos.Span{From: 10, To: 1e9}), fires(chaos.Span{From: 20, To: 1e9}))
 	v := chaos.Evaluate(s, []chaos.Notification{notified(47, "2", "ab", ""), notified(12.5, "1", "a", "")})
 	if len(v.First) != 1 || v.First[0].From != 10 || v.First[0].Delay != 2.5 {
-		t.Errorf("first notifications %+v, want one of 2.5 s from 10", v.First)
+		t.Errorf("First = %+v, want one entry with From 10 and Delay 2.5", v.First)
 	}
-	if p50, most := v.Delays(chaos.Span{From: 0, To: 11}); p50 != 2.5 || most != 2.5 {
-		t.Errorf("delays %v and %v, want 2.5 both", p50, most)
+	if p50, longest := v.Delays(chaos.Span{From: 0, To: 11}); p50 != 2.5 || longest != 2.5 {
+		t.Errorf("Delays() = %v, %v; want 2.5, 2.5", p50, longest)
 	}
-	if _, most := v.Delays(chaos.Span{From: 11, To: 100}); most != 0 {
-		t.Errorf("delay of groups that began after 11 s: %v, want none", most)
+	if _, longest := v.Delays(chaos.Span{From: 11, To: 100}); longest != 0 {
+		t.Errorf("longest delay of the groups that began after 11 s = %v, want 0", longest)
 	}
 }
 
@@ -116,7 +117,7 @@ func TestStandardWorkload(t *testing.T) {
 	t.Parallel()
 	s := chaos.Plan{From: 24, To: 58}.Workload()
 	if n := s.Groups(); n != 30 {
-		t.Errorf("%d groups, want 30", n)
+		t.Errorf("Groups() = %d, want 30", n)
 	}
 	v := chaos.Evaluate(s, nil)
 	if len(v.Missed) < 29 {

@@ -16,7 +16,7 @@ import (
 // Host is a network namespace with one interface.
 type Host struct {
 	Name string
-	// Octet is the last byte of its IP and MAC addresses.
+	// Octet is the last byte of the host's IP and MAC addresses.
 	Octet byte
 
 	ns string // name for ip netns
@@ -28,11 +28,12 @@ const network = "10.231.0."
 // Addr returns the host's IP address.
 func (h *Host) Addr() string { return addr(h.Octet) }
 
-func addr(last byte) string { return fmt.Sprintf("%s%d", network, last) }
+func addr(octet byte) string { return fmt.Sprintf("%s%d", network, octet) }
 
-// newHost creates a host on the switch, with static ARP entries for others.
-func (w *Switch) newHost(ctx context.Context, prefix, name string, last byte, others []byte) (*Host, error) {
-	h := &Host{Name: name, Octet: last, ns: prefix + name}
+// newHost creates a host on the switch, whose addresses end in octet. It gets static ARP entries
+// for the hosts in peerOctets.
+func (sw *Switch) newHost(ctx context.Context, prefix, name string, octet byte, peerOctets []byte) (*Host, error) {
+	h := &Host{Name: name, Octet: octet, ns: prefix + name}
 	if err := ip(ctx, "", "netns", "add", h.ns); err != nil {
 		return nil, err
 	}
@@ -41,11 +42,11 @@ func (w *Switch) newHost(ctx context.Context, prefix, name string, last byte, ot
 		h.remove()
 		return nil, fmt.Errorf("make the interface of %s: %w", h.ns, err)
 	}
-	w.plug(last, tap)
+	sw.plug(octet, tap)
 	var script bytes.Buffer
 	fmt.Fprintf(&script, "link set lo up\nlink set eth0 address %s\n"+
-		"addr add %s/24 dev eth0\nlink set eth0 up\n", mac(last), h.Addr())
-	for _, o := range others {
+		"addr add %s/24 dev eth0\nlink set eth0 up\n", mac(octet), h.Addr())
+	for _, o := range peerOctets {
 		// Without ARP, a partition causes timeouts rather than "host unreachable" errors.
 		fmt.Fprintf(&script, "neigh replace %s lladdr %s dev eth0 nud permanent\n", addr(o), mac(o))
 	}
@@ -56,7 +57,7 @@ func (w *Switch) newHost(ctx context.Context, prefix, name string, last byte, ot
 	return h, nil
 }
 
-func mac(last byte) string { return fmt.Sprintf("02:00:00:00:00:%02x", last) }
+func mac(octet byte) string { return fmt.Sprintf("02:00:00:00:00:%02x", octet) }
 
 // remove deletes the namespace. It persists while a process is still in it.
 func (h *Host) remove() {
@@ -71,7 +72,7 @@ func (h *Host) command(argv ...string) []string {
 
 // Listen listens on a port of the host.
 func (h *Host) Listen(port int) (l net.Listener, err error) {
-	err = h.inside(func() (err error) {
+	err = h.inNamespace(func() (err error) {
 		l, err = net.Listen("tcp4", fmt.Sprintf("%s:%d", h.Addr(), port))
 		return err
 	})
@@ -80,36 +81,37 @@ func (h *Host) Listen(port int) (l net.Listener, err error) {
 
 // Dial connects from the host to a numeric address.
 func (h *Host) Dial(ctx context.Context, _, address string) (c net.Conn, err error) {
-	err = h.inside(func() (err error) {
+	err = h.inNamespace(func() (err error) {
 		c, err = (&net.Dialer{}).DialContext(ctx, "tcp4", address)
 		return err
 	})
 	return c, err
 }
 
-// inside runs f on a thread in the host's network namespace. Sockets that f creates stay in it.
-func (h *Host) inside(f func() error) error {
+// inNamespace runs f on a thread in the host's network namespace. Sockets that f creates stay in
+// that namespace.
+func (h *Host) inNamespace(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
-		back, err := os.Open("/proc/thread-self/ns/net")
+		originalNS, err := os.Open("/proc/thread-self/ns/net")
 		if err != nil {
 			done <- err
 			return
 		}
-		defer back.Close()
-		there, err := os.Open("/run/netns/" + h.ns)
+		defer originalNS.Close()
+		hostNS, err := os.Open("/run/netns/" + h.ns)
 		if err != nil {
 			done <- err
 			return
 		}
-		defer there.Close()
-		if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
+		defer hostNS.Close()
+		if err := unix.Setns(int(hostNS.Fd()), unix.CLONE_NEWNET); err != nil {
 			done <- fmt.Errorf("enter %s: %w", h.ns, err)
 			return
 		}
 		done <- f()
-		if unix.Setns(int(back.Fd()), unix.CLONE_NEWNET) == nil {
+		if unix.Setns(int(originalNS.Fd()), unix.CLONE_NEWNET) == nil {
 			runtime.UnlockOSThread() // otherwise the thread exits with this goroutine
 		}
 	}()
@@ -118,7 +120,7 @@ func (h *Host) inside(f func() error) error {
 
 // openTAP creates eth0 and returns its user-space end.
 func (h *Host) openTAP() (tap *os.File, err error) {
-	err = h.inside(func() error {
+	err = h.inNamespace(func() error {
 		fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 		if err != nil {
 			return err
@@ -130,9 +132,9 @@ func (h *Host) openTAP() (tap *os.File, err error) {
 		}
 		copy(req.name[:], "eth0")
 		req.flags = unix.IFF_TAP | unix.IFF_NO_PI
-		if _, _, no := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.TUNSETIFF, uintptr(unsafe.Pointer(&req))); no != 0 {
+		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.TUNSETIFF, uintptr(unsafe.Pointer(&req))); errno != 0 {
 			_ = unix.Close(fd)
-			return no
+			return errno
 		}
 		tap = os.NewFile(uintptr(fd), h.ns)
 		return nil

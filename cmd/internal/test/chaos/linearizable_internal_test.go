@@ -18,41 +18,41 @@ func TestLinearizableUnderPartitions(t *testing.T) {
 	testkit.NeedRoot(t)
 	testkit.NeedTool(t, "ip")
 	testkit.SkipOracle(t, 0, "Alertmanager's nodes do not agree")
-	w, err := newTestbed(t.Context(), System{Name: Tocsin, Argv: testkit.UnderTest(t).Argv}, "linear", t.TempDir(), t.ArtifactDir())
-	defer w.close()
+	tb, err := newTestbed(t.Context(), System{Name: Tocsin, Argv: testkit.UnderTest(t).Argv}, "linear", t.TempDir(), t.ArtifactDir())
+	defer tb.close()
 	if err == nil {
-		err = w.launch(t.Context())
+		err = tb.launch(t.Context())
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := &testkit.Cluster{}
-	for _, n := range w.Nodes {
+	for _, n := range tb.Nodes {
 		c.Nodes = append(c.Nodes, &testkit.Node{Process: n.process, Client: n.admin})
 	}
 	cutOff := Link{Cut: true}
 	partitions := []func(leader, follower *Node){
-		func(leader, _ *Node) { w.Isolate(leader, cutOff) },
-		func(_, follower *Node) { w.Isolate(follower, cutOff) },
-		func(leader, _ *Node) { // its entries arrive, but the responses are lost
-			for _, n := range w.Others(leader) {
-				w.Net.Set(n.Octet, leader.Octet, cutOff)
+		func(leader, _ *Node) { tb.Isolate(leader, cutOff) },
+		func(_, follower *Node) { tb.Isolate(follower, cutOff) },
+		func(leader, _ *Node) { // the leader's entries arrive, but the responses are lost
+			for _, n := range tb.OtherNodes(leader) {
+				tb.Net.Set(n.Host.Octet, leader.Host.Octet, cutOff)
 			}
 		},
-		func(leader, follower *Node) { w.Net.SetBoth(leader.Octet, follower.Octet, cutOff) },
-		func(_, _ *Node) { w.Mesh(cutOff) },
+		func(leader, follower *Node) { tb.Net.SetBoth(leader.Host.Octet, follower.Host.Octet, cutOff) },
+		func(_, _ *Node) { tb.SetNodeLinks(cutOff) },
 	}
 	next := 0
-	testkit.CheckLinearizable(t, c, w.configText(), *linearFor, func() {
-		leader, err := w.Leader(t.Context())
+	testkit.CheckLinearizable(t, c, tb.configText(), *linearFor, func() {
+		leader, err := tb.Leader(t.Context())
 		if err != nil { // an election is in progress
-			leader = w.Nodes[rand.N(nodes)]
+			leader = tb.Nodes[rand.N(nodeCount)]
 		}
-		partitions[next%len(partitions)](leader, w.Others(leader)[rand.N(nodes-1)])
+		partitions[next%len(partitions)](leader, tb.OtherNodes(leader)[rand.N(nodeCount-1)])
 		next++
 		time.Sleep(2*time.Second + rand.N(2*time.Second))
-		w.Net.Heal()
-		if err := w.awaitFormed(t.Context(), 30*time.Second); err != nil {
+		tb.Net.Heal()
+		if err := tb.awaitFormed(t.Context(), 30*time.Second); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -24,8 +24,8 @@ type Class uint8
 const (
 	// UDP is every datagram.
 	UDP Class = 1 << iota
-	// Nodes is TCP traffic on the cluster port.
-	Nodes
+	// ClusterTCP is TCP traffic on the cluster port.
+	ClusterTCP
 	// Web is the HTTP API of the nodes.
 	Web
 )
@@ -43,18 +43,18 @@ func classify(frame []byte) Class {
 		return 0
 	}
 	ip := frame[header:]
-	words := int(ip[0]&15) * 4
-	if len(ip) < words+4 {
+	ipHeaderLen := int(ip[0]&15) * 4
+	if len(ip) < ipHeaderLen+4 {
 		return 0
 	}
 	var c Class
-	from, to := binary.BigEndian.Uint16(ip[words:]), binary.BigEndian.Uint16(ip[words+2:])
+	from, to := binary.BigEndian.Uint16(ip[ipHeaderLen:]), binary.BigEndian.Uint16(ip[ipHeaderLen+2:])
 	switch ip[9] {
 	case 17:
 		c |= UDP
 	case 6:
 		if from == nodePort || to == nodePort {
-			c |= Nodes
+			c |= ClusterTCP
 		}
 		if from == webPort || to == webPort {
 			c |= Web

@@ -28,8 +28,8 @@ const (
 
 // Node is a host with a server process on it.
 type Node struct {
-	*Host
-	// Dir holds its configuration and its data.
+	Host *Host
+	// Dir holds the node's configuration and data.
 	Dir string
 
 	sys     System
@@ -39,8 +39,8 @@ type Node struct {
 	process *testkit.Process // the latest process, or nil before the first start
 }
 
-// newNode prepares a node. all holds the hosts of all nodes.
-func newNode(h *Host, sys System, dir string, all []*Host, logs string) (*Node, error) {
+// newNode prepares a node. allHosts holds the hosts of all nodes.
+func newNode(h *Host, sys System, dir string, allHosts []*Host, logs string) (*Node, error) {
 	n := &Node{Host: h, Dir: dir, sys: sys}
 	if err := os.MkdirAll(filepath.Join(dir, "data"), 0o700); err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func newNode(h *Host, sys System, dir string, all []*Host, logs string) (*Node, 
 		return nil, err
 	}
 	n.log = log
-	own := n.URL()
+	adminURL := n.URL()
 	n.flags = []string{
 		"--config.file=" + n.Config(),
 		"--storage.path=" + n.Data(),
@@ -59,18 +59,18 @@ func newNode(h *Host, sys System, dir string, all []*Host, logs string) (*Node, 
 		fmt.Sprintf("--cluster.listen-address=%s:%d", h.Addr(), nodePort),
 		"--log.level=debug",
 	}
-	for _, o := range all {
+	for _, o := range allHosts {
 		if o != h {
 			n.flags = append(n.flags, fmt.Sprintf("--cluster.peer=%s:%d", o.Addr(), nodePort))
 		}
 	}
 	if sys.Name == Tocsin {
 		// Cluster changes are accepted only from localhost.
-		own = fmt.Sprintf("http://127.0.0.1:%d", webPort)
-		n.flags = append(n.flags, "--cluster.peer-name="+h.Name, fmt.Sprintf("--raft.bootstrap-expect=%d", len(all)),
+		adminURL = fmt.Sprintf("http://127.0.0.1:%d", webPort)
+		n.flags = append(n.flags, "--cluster.peer-name="+h.Name, fmt.Sprintf("--raft.bootstrap-expect=%d", len(allHosts)),
 			fmt.Sprintf("--web.listen-address=127.0.0.1:%d", webPort))
 	}
-	n.admin = testkit.NewClientWithDialer(own, h.Dial)
+	n.admin = testkit.NewClientWithDialer(adminURL, h.Dial)
 	return n, nil
 }
 
@@ -81,14 +81,14 @@ func (n *Node) Config() string { return filepath.Join(n.Dir, "config.yml") }
 func (n *Node) Data() string { return filepath.Join(n.Dir, "data") }
 
 // URL returns the base URL of the API.
-func (n *Node) URL() string { return fmt.Sprintf("http://%s:%d", n.Addr(), webPort) }
+func (n *Node) URL() string { return fmt.Sprintf("http://%s:%d", n.Host.Addr(), webPort) }
 
 // Start starts the server process.
 func (n *Node) Start() error {
 	if n.Running() {
-		return fmt.Errorf("start %s: already running", n.Name)
+		return fmt.Errorf("start %s: already running", n.Host.Name)
 	}
-	p, err := testkit.Run(testkit.Spec{Name: n.Name, Argv: n.command(slices.Concat(n.sys.Argv, n.flags)...), Output: n.log})
+	p, err := testkit.Run(testkit.Spec{Name: n.Host.Name, Argv: n.Host.command(slices.Concat(n.sys.Argv, n.flags)...), Output: n.log})
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (n *Node) Terminate(limit time.Duration) error {
 
 func (n *Node) await(limit time.Duration) error {
 	if _, ended := n.process.Wait(limit); !ended {
-		return fmt.Errorf("%s still runs after %v", n.Name, limit)
+		return fmt.Errorf("%s is still running after %v", n.Host.Name, limit)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (n *Node) Do(ctx context.Context, method, path string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := n.admin.DoJSON(ctx, method, path, in, out); err != nil {
-		return fmt.Errorf("request to %s: %w", n.Name, err)
+		return fmt.Errorf("request to %s: %w", n.Host.Name, err)
 	}
 	return nil
 }

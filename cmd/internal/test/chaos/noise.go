@@ -15,53 +15,54 @@ import (
 
 // noise records delays that are unrelated to the fault under test.
 type noise struct {
-	// probes measure machine load, each from when it was due until it finished. A probe does what a
-	// notification needs at each hop: a request through the switch and a synced write.
+	// probes measure machine load. Each span lasts from when a probe was due until it finished. A
+	// probe does the work that a notification needs at each hop: a request through the switch and a
+	// synced write.
 	probes []Span
-	// splits are the times at which an election was restarted after a split vote. Raft's random
-	// timeouts cause that in about one election in a hundred.
-	splits []float64
+	// splitVotes are the times at which an election was restarted after a split vote. With Raft's
+	// random timeouts, about one election in a hundred has a split vote.
+	splitVotes []float64
 }
 
 const (
-	// electionRound is the maximum duration of another election, in seconds: twice the election
-	// timeout.
+	// electionRound is the maximum duration of an additional election, in seconds: twice the
+	// election timeout.
 	electionRound = 2
 	// probeInterval is the pause between probes, in seconds.
 	probeInterval = 0.1
-	// hops is the length of a notification's path: the alert to a node, the claim to the leader and
-	// on to another node, and the webhook to the receiver.
+	// hops is the number of network hops on a notification's path: the alert to a node, the claim
+	// to the leader and on to another node, and the webhook to the receiver.
 	hops = 4
 )
 
 // runProbes measures machine load until ctx is done.
-func (w *Testbed) runProbes(ctx context.Context) error {
-	f, err := os.Create(filepath.Join(w.Nodes[0].Dir, "beat"))
+func (tb *Testbed) runProbes(ctx context.Context) error {
+	f, err := os.Create(filepath.Join(tb.Nodes[0].Dir, "beat"))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	client := &http.Client{Timeout: postTimeout, Transport: &http.Transport{DialContext: w.hosts[sourceHost].Dial}}
+	client := &http.Client{Timeout: postTimeout, Transport: &http.Transport{DialContext: tb.hosts[sourceHost].Dial}}
 	defer client.CloseIdleConnections()
 	for {
-		due := w.Now() + probeInterval
-		if w.sleepUntil(ctx, due) != nil {
+		due := tb.Now() + probeInterval
+		if tb.sleepUntil(ctx, due) != nil {
 			return nil
 		}
-		err := w.probe(ctx, client, f)
+		err := tb.probe(ctx, client, f)
 		if ctx.Err() != nil {
 			return nil // the run is over
 		}
 		if err != nil {
 			return err
 		}
-		w.noise.probes = append(w.noise.probes, Span{due, w.Now()})
+		tb.noise.probes = append(tb.noise.probes, Span{due, tb.Now()})
 	}
 }
 
 // probe sends one request and syncs one write.
-func (w *Testbed) probe(ctx context.Context, client *http.Client, f *os.File) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, w.control.target()[1], nil)
+func (tb *Testbed) probe(ctx context.Context, client *http.Client, f *os.File) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, tb.control.target()[1], nil)
 	if err != nil {
 		return err
 	}
@@ -77,9 +78,9 @@ func (w *Testbed) probe(ctx context.Context, client *http.Client, f *os.File) er
 	return f.Sync()
 }
 
-// countSplits finds split votes in the logs of the nodes other than the victim.
-func (w *Testbed) countSplits() error {
-	for _, n := range w.Others(w.Victim) {
+// findSplitVotes records the split votes in the logs of all nodes but the victim.
+func (tb *Testbed) findSplitVotes() error {
+	for _, n := range tb.OtherNodes(tb.Victim) {
 		b, err := os.ReadFile(n.log.Name())
 		if err != nil {
 			return err
@@ -93,31 +94,31 @@ func (w *Testbed) countSplits() error {
 			if err != nil {
 				return fmt.Errorf("read %s: %w", n.log.Name(), err)
 			}
-			w.noise.splits = append(w.noise.splits, at.Sub(w.zero).Seconds())
+			tb.noise.splitVotes = append(tb.noise.splitVotes, at.Sub(tb.startTime).Seconds())
 		}
 	}
-	slices.Sort(w.noise.splits)
+	slices.Sort(tb.noise.splitVotes)
 	return nil
 }
 
 // allowance returns the delay, in seconds, that machine load and split votes may add to a
 // notification that is pending during a span.
-func (p *noise) allowance(in Span) float64 {
-	var most, votes float64
-	for _, one := range p.probes {
-		if one.To >= in.From && one.From <= in.To {
-			most = max(most, one.To-one.From)
+func (n *noise) allowance(span Span) float64 {
+	var slowestProbe, splitVoteDelay float64
+	for _, probe := range n.probes {
+		if probe.To >= span.From && probe.From <= span.To {
+			slowestProbe = max(slowestProbe, probe.To-probe.From)
 		}
 	}
 	last := math.Inf(-1)
-	for _, at := range p.splits {
-		if at < in.From || at > in.To {
+	for _, at := range n.splitVotes {
+		if at < span.From || at > span.To {
 			continue
 		}
 		if at-last > electionRound/2 { // both candidates log the same split
-			votes += electionRound
+			splitVoteDelay += electionRound
 		}
 		last = at
 	}
-	return hops*most + votes
+	return hops*slowestProbe + splitVoteDelay
 }

@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// Record merges rows into a file, replacing older results of the same scenario and system. It
-// returns all results in the order of All, so that a table can combine separate runs.
-func Record(path string, rows []Result) ([]Result, error) {
+// Record merges results into a file, replacing older results of the same scenario and system. It
+// returns the file's results in the order of All, so that a table can combine separate runs.
+func Record(path string, newResults []Result) ([]Result, error) {
 	var all []Result
 	old, err := os.ReadFile(path)
 	switch {
@@ -22,7 +22,7 @@ func Record(path string, rows []Result) ([]Result, error) {
 			return nil, err
 		}
 	}
-	for _, r := range rows {
+	for _, r := range newResults {
 		if r.Err != nil {
 			continue // the run has no result
 		}

@@ -26,153 +26,154 @@ type Result struct {
 type Workspace struct {
 	// Prefix makes the names of its namespaces unique.
 	Prefix string
-	// Dir is for data, and the caller removes it. Logs is kept.
+	// Dir is the directory for data, which the caller removes. Logs is the directory for logs,
+	// which is kept.
 	Dir, Logs string
 }
 
 // Run runs a scenario on a system.
 func Run(ctx context.Context, sc Scenario, sys System, at Workspace) Result {
-	row := Result{System: sys.Name, Scenario: sc.Name, Logs: at.Logs}
-	if row.Err = os.MkdirAll(at.Logs, 0o700); row.Err != nil {
-		return row
+	result := Result{System: sys.Name, Scenario: sc.Name, Logs: at.Logs}
+	if result.Err = os.MkdirAll(at.Logs, 0o700); result.Err != nil {
+		return result
 	}
-	w, err := newTestbed(ctx, sys, at.Prefix, at.Dir, at.Logs)
-	defer w.close()
+	tb, err := newTestbed(ctx, sys, at.Prefix, at.Dir, at.Logs)
+	defer tb.close()
 	if err == nil {
-		err = w.play(ctx, sc)
+		err = tb.play(ctx, sc)
 	}
 	if err != nil {
-		row.Err = err
-		w.Logf("error: %v", err)
+		result.Err = err
+		tb.Logf("error: %v", err)
 	}
-	if w.Sink == nil || w.zero.IsZero() {
-		w.report(row)
-		return row
+	if tb.Sink == nil || tb.startTime.IsZero() {
+		tb.report(result)
+		return result
 	}
 	var posts []Post
-	for _, s := range w.Sources {
+	for _, s := range tb.Sources {
 		posts = append(posts, s.posts()...)
 	}
-	row.Verdict = Evaluate(w.Workload, w.accepted())
-	row.Posts = summarize(filterPosts(posts, false), Span{0, forever})
+	result.Verdict = Evaluate(tb.Workload, tb.accepted())
+	result.Posts = summarize(filterPosts(posts, false), Span{0, forever})
 	if sc.Want.Posts != nil {
-		row.Posts = summarize(filterPosts(posts, false), sc.Want.Posts.Span)
-		w.Logf("requests to the control: p99 %v", postAllowance(posts, sc.Want.Posts.Span)/2)
+		result.Posts = summarize(filterPosts(posts, false), sc.Want.Posts.Span)
+		tb.Logf("requests to the control: p99 %v", postAllowance(posts, sc.Want.Posts.Span)/2)
 	}
-	if err := w.countSplits(); err != nil {
-		w.Logf("failed to count split votes: %v", err)
+	if err := tb.findSplitVotes(); err != nil {
+		tb.Logf("failed to count split votes: %v", err)
 	}
-	row.Violations = sc.Want.violations(row.Verdict, posts, &w.noise)
+	result.Violations = sc.Want.violations(result.Verdict, posts, &tb.noise)
 	if sc.Check != nil {
-		row.Violations = append(row.Violations, sc.Check(w)...)
+		result.Violations = append(result.Violations, sc.Check(tb)...)
 	}
-	w.report(row)
-	return row
+	tb.report(result)
+	return result
 }
 
 // play starts the cluster and the sources, and executes the scenario's steps.
-func (w *Testbed) play(ctx context.Context, sc Scenario) error {
-	w.Workload = sc.Plan.Workload()
+func (tb *Testbed) play(ctx context.Context, sc Scenario) error {
+	tb.Workload = sc.Plan.Workload()
 	if sc.Workload != nil {
-		w.Workload = sc.Workload(sc.Plan)
+		tb.Workload = sc.Workload(sc.Plan)
 	}
 	if sc.Interval != 0 {
-		w.timing.Interval = sc.Interval
+		tb.timing.Interval = sc.Interval
 	}
-	ctx, cancel := context.WithTimeout(ctx, seconds(w.Workload.Length)+3*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, seconds(tb.Workload.Length)+3*time.Minute)
 	defer cancel()
-	if err := w.setUp(ctx, sc); err != nil {
+	if err := tb.setUp(ctx, sc); err != nil {
 		return err
 	}
-	w.zero = time.Now()
-	w.Logf("workload starts")
-	stop := w.startSources(ctx, sc.Want.Posts != nil)
+	tb.startTime = time.Now()
+	tb.Logf("workload starts")
+	stop := tb.startSources(ctx, sc.Want.Posts != nil)
 	defer stop()
 	for _, step := range sc.Steps {
-		if err := w.sleepUntil(ctx, step.At); err != nil {
+		if err := tb.sleepUntil(ctx, step.At); err != nil {
 			return err
 		}
-		w.Logf("%s", step.What)
-		if err := step.Do(ctx, w); err != nil {
-			return fmt.Errorf("%s: %w", step.What, err)
+		tb.Logf("%s", step.Description)
+		if err := step.Do(ctx, tb); err != nil {
+			return fmt.Errorf("%s: %w", step.Description, err)
 		}
-		w.Logf("done: %s (about %s)", step.What, w.victimName())
+		tb.Logf("done: %s (victim: %s)", step.Description, tb.victimName())
 	}
-	return w.sleepUntil(ctx, w.Workload.Length)
+	return tb.sleepUntil(ctx, tb.Workload.Length)
 }
 
 // setUp starts the cluster and the auxiliary servers.
-func (w *Testbed) setUp(ctx context.Context, sc Scenario) error {
+func (tb *Testbed) setUp(ctx context.Context, sc Scenario) error {
 	if sc.Prepare != nil {
-		if err := sc.Prepare(ctx, w); err != nil {
+		if err := sc.Prepare(ctx, tb); err != nil {
 			return err
 		}
 	}
-	if err := w.launch(ctx); err != nil {
+	if err := tb.launch(ctx); err != nil {
 		return err
 	}
-	if sc.Settle != nil {
-		if err := sc.Settle(ctx, w); err != nil {
+	if sc.Arrange != nil {
+		if err := sc.Arrange(ctx, tb); err != nil {
 			return err
 		}
 	}
-	c, err := newControl(w.hosts[sinkHost])
+	c, err := newControl(tb.hosts[sinkHost])
 	if err != nil {
 		return err
 	}
-	w.control = c
-	return w.startBalancer(sc.Balanced)
+	tb.control = c
+	return tb.startBalancer(sc.Balanced)
 }
 
-func (w *Testbed) victimName() string {
-	if w.Victim == nil {
+func (tb *Testbed) victimName() string {
+	if tb.Victim == nil {
 		return "none"
 	}
-	return w.Victim.Name
+	return tb.Victim.Host.Name
 }
 
 // startBalancer starts the load balancer if wanted is set.
-func (w *Testbed) startBalancer(wanted bool) (err error) {
+func (tb *Testbed) startBalancer(wanted bool) (err error) {
 	if wanted {
-		w.balancer, err = newBalancer(w.hosts[balancerHost], w.Nodes)
+		tb.balancer, err = newBalancer(tb.hosts[balancerHost], tb.Nodes)
 	}
 	return err
 }
 
 // startSources starts the sources and the probes, and returns a function that stops them. If
-// measured is set, the sources also post to the control.
-func (w *Testbed) startSources(ctx context.Context, measured bool) (stop func()) {
+// withControl is set, the sources also post to the control server.
+func (tb *Testbed) startSources(ctx context.Context, withControl bool) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	var all sync.WaitGroup
-	for i := range sources {
+	var wg sync.WaitGroup
+	for i := range sourceCount {
 		var targets [][2]string
-		if w.balancer != nil {
+		if tb.balancer != nil {
 			targets = [][2]string{{"lb", fmt.Sprintf("http://%s:%d", addr(balancerHost), webPort)}}
 		} else {
-			for _, n := range w.Nodes {
-				targets = append(targets, [2]string{n.Name, n.URL()})
+			for _, n := range tb.Nodes {
+				targets = append(targets, [2]string{n.Host.Name, n.URL()})
 			}
 		}
-		if measured {
-			targets = append(targets, w.control.target())
+		if withControl {
+			targets = append(targets, tb.control.target())
 		}
-		alerts := slices.DeleteFunc(slices.Clone(w.Workload.Alerts), func(a AlertTimeline) bool { return a.Source != i })
-		s := newSource(w.hosts[sourceHost+byte(i)], alerts, w.zero, targets)
-		w.Sources = append(w.Sources, s)
-		all.Go(func() { s.run(ctx) })
+		alerts := slices.DeleteFunc(slices.Clone(tb.Workload.Alerts), func(a AlertTimeline) bool { return a.Source != i })
+		s := newSource(tb.hosts[sourceHost+byte(i)], alerts, tb.startTime, targets)
+		tb.Sources = append(tb.Sources, s)
+		wg.Go(func() { s.run(ctx) })
 	}
-	all.Go(func() {
-		if err := w.runProbes(ctx); err != nil {
-			w.Logf("load probe failed: %v", err)
+	wg.Go(func() {
+		if err := tb.runProbes(ctx); err != nil {
+			tb.Logf("load probe failed: %v", err)
 		}
 	})
-	return func() { cancel(); all.Wait() }
+	return func() { cancel(); wg.Wait() }
 }
 
 // sleepUntil waits until a time of the run.
-func (w *Testbed) sleepUntil(ctx context.Context, at float64) error {
+func (tb *Testbed) sleepUntil(ctx context.Context, at float64) error {
 	select {
-	case <-time.After(seconds(at - w.Now())):
+	case <-time.After(seconds(at - tb.Now())):
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

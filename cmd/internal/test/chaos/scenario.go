@@ -14,9 +14,9 @@ type Scenario struct {
 	Interval float64
 	// Balanced makes the sources post through a load balancer.
 	Balanced bool
-	// Prepare runs before the nodes start. Settle runs once they have formed a cluster, before the
+	// Prepare runs before the nodes start. Arrange runs once they have formed a cluster, before the
 	// workload starts.
-	Prepare, Settle func(context.Context, *Testbed) error
+	Prepare, Arrange func(context.Context, *Testbed) error
 	// Steps inject and remove faults. They must be sorted by time.
 	Steps []Step
 	// Want is the result expected of Tocsin.
@@ -27,9 +27,9 @@ type Scenario struct {
 	Short bool
 }
 
-// Step is an action at a time of the run.
+// Step is an action that happens At seconds after the start of the workload.
 type Step struct {
-	At   float64
-	What string
-	Do   func(context.Context, *Testbed) error
+	At          float64
+	Description string
+	Do          func(context.Context, *Testbed) error
 }

@@ -17,81 +17,83 @@ func All() []Scenario {
 	return slices.Concat(healthyScenarios(), crashScenarios(), partitionScenarios(), lossScenarios(), sourceScenarios(), receiverScenarios(), pauseScenarios(), changeScenarios(), hostScenarios())
 }
 
-// The start of a fault and the ends of a long and a brief one, in seconds. A brief fault ends
-// before an isolated node sends without a quorum.
+// The start of a fault, and the end of a long and of a brief fault, in seconds. A brief fault ends
+// before an isolated node starts to send without a quorum.
 const (
 	faultStart    = 24.0
 	faultEnd      = 58.0
 	briefFaultEnd = faultStart + 15
 )
 
-// The plans for a long fault and a brief one.
+// The plans for a long fault and for a brief fault.
 var (
-	long  = Plan{From: faultStart, To: faultEnd}
-	brief = Plan{From: faultStart, To: briefFaultEnd + 8, Length: 118}
+	longPlan  = Plan{From: faultStart, To: faultEnd}
+	briefPlan = Plan{From: faultStart, To: briefFaultEnd + 8, Length: 118}
 )
 
 // step returns a Step whose action cannot fail.
-func step(at float64, what string, do func(*Testbed)) Step {
-	return Step{at, what, func(_ context.Context, w *Testbed) error { do(w); return nil }}
+func step(at float64, description string, do func(*Testbed)) Step {
+	return Step{at, description, func(_ context.Context, tb *Testbed) error { do(tb); return nil }}
 }
 
 // heal returns a step that removes all network faults.
-func heal(at float64) Step { return step(at, "heal", func(w *Testbed) { w.Net.Heal() }) }
+func heal(at float64) Step { return step(at, "heal", func(tb *Testbed) { tb.Net.Heal() }) }
 
 // pickLeader makes the leader the victim.
-func pickLeader(ctx context.Context, w *Testbed) (err error) {
-	w.Victim, err = w.Leader(ctx)
+func pickLeader(ctx context.Context, tb *Testbed) (err error) {
+	tb.Victim, err = tb.Leader(ctx)
 	return err
 }
 
 // pickFollower makes a follower the victim.
-func pickFollower(ctx context.Context, w *Testbed) error {
-	leader, err := w.Leader(ctx)
+func pickFollower(ctx context.Context, tb *Testbed) error {
+	leader, err := tb.Leader(ctx)
 	if err == nil {
-		w.Victim = w.Others(leader)[nodes-2]
+		tb.Victim = tb.OtherNodes(leader)[nodeCount-2]
 	}
 	return err
 }
 
 // pickNode makes node i the victim.
 func pickNode(i int) func(context.Context, *Testbed) error {
-	return func(_ context.Context, w *Testbed) error { w.Victim = w.Nodes[i]; return nil }
+	return func(_ context.Context, tb *Testbed) error { tb.Victim = tb.Nodes[i]; return nil }
 }
 
-// clean allows no anomalies, and limits all first notification delays to first.
-func clean(first float64) Want { return Want{First: within(first)} }
+// noAnomalies allows no anomalies, and limits the delay of all first notifications to maxDelay
+// seconds.
+func noAnomalies(maxDelay float64) Want { return Want{First: firstWithin(maxDelay)} }
 
 func healthyScenarios() []Scenario {
 	return []Scenario{
-		{Name: "healthy", Plan: long, Want: clean(baseDelay), Short: true},
-		{Name: "healthy, group_interval 10 s", Plan: Plan{From: 15, To: 60}, Interval: 10, Want: clean(baseDelay)},
-		{Name: "slow network: 100 ms each way", Plan: long, Want: clean(baseDelay + 0.5), Steps: []Step{
-			step(5, "slow links", func(w *Testbed) { w.Mesh(Link{Delay: 100 * time.Millisecond}) }),
+		{Name: "healthy", Plan: longPlan, Want: noAnomalies(baseDelay), Short: true},
+		{Name: "healthy, group_interval 10 s", Plan: Plan{From: 15, To: 60}, Interval: 10, Want: noAnomalies(baseDelay)},
+		{Name: "slow network: 100 ms each way", Plan: longPlan, Want: noAnomalies(baseDelay + 0.5), Steps: []Step{
+			step(5, "slow links", func(tb *Testbed) { tb.SetNodeLinks(Link{Delay: 100 * time.Millisecond}) }),
 		}},
 	}
 }
 
 // kill returns a step that kills the victim.
 func kill(at float64) Step {
-	return Step{at, "kill", func(_ context.Context, w *Testbed) error { return w.Victim.Kill() }}
+	return Step{at, "kill", func(_ context.Context, tb *Testbed) error { return tb.Victim.Kill() }}
 }
 
 // restart returns a step that starts the victim again.
 func restart(at float64) Step {
-	return Step{at, "start again", func(_ context.Context, w *Testbed) error { return w.Victim.Start() }}
+	return Step{at, "start again", func(_ context.Context, tb *Testbed) error { return tb.Victim.Start() }}
 }
 
 func crashScenarios() []Scenario {
-	// Groups begin shortly before and after the kill.
-	killed := func(name string, pick func(context.Context, *Testbed) error, first float64) Scenario {
-		return Scenario{Name: name, Plan: Plan{From: faultStart, To: faultEnd, Shift: -1.5}, Settle: pick, Steps: []Step{kill(faultStart), restart(faultEnd)}, Want: clean(baseDelay + first)}
+	// The negative Shift makes some groups begin shortly before the kill, and others shortly after
+	// it.
+	killed := func(name string, pick func(context.Context, *Testbed) error, extraDelay float64) Scenario {
+		return Scenario{Name: name, Plan: Plan{From: faultStart, To: faultEnd, Shift: -1.5}, Arrange: pick, Steps: []Step{kill(faultStart), restart(faultEnd)}, Want: noAnomalies(baseDelay + extraDelay)}
 	}
 	all := Scenario{
-		Name: "all killed, alerts end meanwhile", Plan: long, Short: true,
+		Name: "all killed, alerts resolve meanwhile", Plan: longPlan, Short: true,
 		Steps: []Step{
-			{faultStart, "kill all", func(_ context.Context, w *Testbed) error { return Each(w.Nodes, (*Node).Kill) }},
-			{faultEnd - 4, "start all", func(_ context.Context, w *Testbed) error { return Each(w.Nodes, (*Node).Start) }},
+			{faultStart, "kill all", func(_ context.Context, tb *Testbed) error { return forEachNode(tb.Nodes, (*Node).Kill) }},
+			{faultEnd - 4, "start all", func(_ context.Context, tb *Testbed) error { return forEachNode(tb.Nodes, (*Node).Start) }},
 		},
 		Want: Want{First: []FirstWant{{Span{-1, faultStart - 3}, baseDelay}}},
 	}
@@ -99,39 +101,39 @@ func crashScenarios() []Scenario {
 	leader.Short = true
 	return []Scenario{
 		killed("node 1 killed", pickNode(0), 3), killed("node 2 killed", pickNode(1), 3), killed("node 3 killed", pickNode(2), 3),
-		killed("follower killed (a dead first rank)", pickFollower, 1.5),
-		leader, killedHolding(), all, rollingRestart(),
-		{Name: "all restarted at once", Plan: long, Steps: []Step{{faultStart, "restart all", restartAll}}, Want: clean(15)},
+		killed("follower killed (the first-ranked sender of some groups)", pickFollower, 1.5),
+		leader, killedWhileSending(), all, rollingRestart(),
+		{Name: "all restarted at once", Plan: longPlan, Steps: []Step{{faultStart, "restart all", restartAll}}, Want: noAnomalies(15)},
 	}
 }
 
-// killedHolding kills a node in the middle of a notification.
-func killedHolding() Scenario {
+// killedWhileSending returns a scenario that kills a node in the middle of a notification.
+func killedWhileSending() Scenario {
 	return Scenario{
-		Name: "node killed holding the claim", Plan: long,
+		Name: "node killed holding the claim", Plan: longPlan,
 		Steps: []Step{
-			step(faultStart, "the next sender is killed before the response", func(w *Testbed) { w.onNextSend((*Node).Kill, 5*time.Second) }),
+			step(faultStart, "the next sender is killed before the response", func(tb *Testbed) { tb.onNextSend((*Node).Kill, 5*time.Second) }),
 			restart(faultEnd),
 		},
-		Want: clean(baseDelay + 12),
+		Want: noAnomalies(baseDelay + 12),
 	}
 }
 
-// onNextSend makes the sender of the next notification the victim, calls do on it, and then delays
-// the response.
-func (w *Testbed) onNextSend(do func(*Node) error, delay time.Duration) {
-	struck := false
-	w.Sink.Respond(func(_ int, m *testkit.Message) testkit.SinkResponse {
+// onNextSend makes the sender of the next notification the victim, calls inject on that node, and
+// then delays the receiver's response.
+func (tb *Testbed) onNextSend(inject func(*Node) error, delay time.Duration) {
+	injected := false
+	tb.Sink.Respond(func(_ int, m *testkit.Message) testkit.SinkResponse {
 		a, err := parseNotification(m)
-		if struck || err != nil {
+		if injected || err != nil {
 			return testkit.SinkResponse{}
 		}
-		for _, n := range w.Nodes {
-			if n.Name == a.Node {
-				struck, w.Victim = true, n
-				w.Logf("%s sends %s", n.Name, a.Group)
-				if err := do(n); err != nil {
-					w.Logf("inject fault: %v", err)
+		for _, n := range tb.Nodes {
+			if n.Host.Name == a.Node {
+				injected, tb.Victim = true, n
+				tb.Logf("%s sends %s", n.Host.Name, a.Group)
+				if err := inject(n); err != nil {
+					tb.Logf("inject fault: %v", err)
 				}
 				return testkit.SinkResponse{Delay: delay}
 			}
@@ -140,35 +142,35 @@ func (w *Testbed) onNextSend(do func(*Node) error, delay time.Duration) {
 	})
 }
 
-// rollingRestart restarts the nodes one by one.
+// rollingRestart returns a scenario that restarts the nodes one by one.
 func rollingRestart() Scenario {
-	s := Scenario{Name: "rolling restart", Plan: long, Want: clean(baseDelay + 1.5)}
-	for i := range nodes {
-		s.Steps = append(s.Steps, Step{faultStart + 10*float64(i), "restart", func(_ context.Context, w *Testbed) error {
-			w.Victim = w.Nodes[i]
-			if err := w.Victim.Terminate(15 * time.Second); err != nil {
+	s := Scenario{Name: "rolling restart", Plan: longPlan, Want: noAnomalies(baseDelay + 1.5)}
+	for i := range nodeCount {
+		s.Steps = append(s.Steps, Step{faultStart + 10*float64(i), "restart", func(_ context.Context, tb *Testbed) error {
+			tb.Victim = tb.Nodes[i]
+			if err := tb.Victim.Terminate(15 * time.Second); err != nil {
 				return err
 			}
-			return w.Victim.Start()
+			return tb.Victim.Start()
 		}})
 	}
 	return s
 }
 
-// cut returns a step that sets the links between the victim and the other nodes to l.
-func cut(at float64, l Link) Step {
-	return step(at, "cut", func(w *Testbed) { w.Isolate(w.Victim, l) })
+// isolateVictim returns a step that sets the links between the victim and the other nodes to l.
+func isolateVictim(at float64, l Link) Step {
+	return step(at, "cut", func(tb *Testbed) { tb.Isolate(tb.Victim, l) })
 }
 
 // isolateAll returns a step that cuts all nodes off from one another.
 func isolateAll(at float64) Step {
-	return step(at, "every node alone", func(w *Testbed) { w.Mesh(Link{Cut: true}) })
+	return step(at, "every node alone", func(tb *Testbed) { tb.SetNodeLinks(Link{Cut: true}) })
 }
 
 func partitionScenarios() []Scenario {
 	// The majority notifies as usual, and the minority may repeat each state once.
-	island := func(first float64) Want {
-		return Want{PerState: 1, SameID: true, QuietFrom: faultEnd + 1, First: within(baseDelay + first)}
+	minorityRepeats := func(extraDelay float64) Want {
+		return Want{PerState: 1, SameID: true, QuietFrom: faultEnd + 1, First: firstWithin(baseDelay + extraDelay)}
 	}
 	alone := Want{
 		PerState: 2, SameID: true, QuietFrom: faultEnd + 1,
@@ -177,65 +179,65 @@ func partitionScenarios() []Scenario {
 	}
 	cutOff := Link{Cut: true}
 	return []Scenario{
-		{Name: "minority cut", Plan: long, Settle: pickFollower, Steps: []Step{cut(faultStart, cutOff), heal(faultEnd)}, Want: island(1.5)},
-		{Name: "leader cut", Plan: long, Settle: pickLeader, Steps: []Step{cut(faultStart, cutOff), heal(faultEnd)}, Want: island(3)},
-		{Name: "minority cut, heals in 15 s", Plan: brief, Settle: pickFollower, Steps: []Step{cut(faultStart, cutOff), heal(briefFaultEnd)}, Want: clean(baseDelay + 1.5)},
-		{Name: "leader cut, heals in 15 s", Plan: brief, Settle: pickLeader, Steps: []Step{cut(faultStart, cutOff), heal(briefFaultEnd)}, Want: clean(baseDelay + 3)},
-		{Name: "every node alone", Plan: long, Steps: []Step{isolateAll(faultStart), heal(faultEnd)}, Want: alone, Short: true},
-		{Name: "every node alone, heals in 15 s", Plan: brief, Steps: []Step{isolateAll(faultStart), heal(briefFaultEnd)}, Want: clean(20)},
+		{Name: "minority cut", Plan: longPlan, Arrange: pickFollower, Steps: []Step{isolateVictim(faultStart, cutOff), heal(faultEnd)}, Want: minorityRepeats(1.5)},
+		{Name: "leader cut", Plan: longPlan, Arrange: pickLeader, Steps: []Step{isolateVictim(faultStart, cutOff), heal(faultEnd)}, Want: minorityRepeats(3)},
+		{Name: "minority cut, heals in 15 s", Plan: briefPlan, Arrange: pickFollower, Steps: []Step{isolateVictim(faultStart, cutOff), heal(briefFaultEnd)}, Want: noAnomalies(baseDelay + 1.5)},
+		{Name: "leader cut, heals in 15 s", Plan: briefPlan, Arrange: pickLeader, Steps: []Step{isolateVictim(faultStart, cutOff), heal(briefFaultEnd)}, Want: noAnomalies(baseDelay + 3)},
+		{Name: "every node alone", Plan: longPlan, Steps: []Step{isolateAll(faultStart), heal(faultEnd)}, Want: alone, Short: true},
+		{Name: "every node alone, heals in 15 s", Plan: briefPlan, Steps: []Step{isolateAll(faultStart), heal(briefFaultEnd)}, Want: noAnomalies(20)},
 		flapping(),
 	}
 }
 
-// flapping repeatedly cuts the leader off and heals the partition.
+// flapping returns a scenario that repeatedly cuts the leader off and heals the partition.
 func flapping() Scenario {
-	s := Scenario{Name: "flapping: leader cut 6 s in every 10", Plan: Plan{From: faultStart, To: faultStart + 50}, Settle: pickLeader, Want: clean(20)}
+	s := Scenario{Name: "flapping: leader cut 6 s in every 10", Plan: Plan{From: faultStart, To: faultStart + 50}, Arrange: pickLeader, Want: noAnomalies(20)}
 	for at := faultStart; at < faultStart+50; at += 10 {
-		s.Steps = append(s.Steps, cut(at, Link{Cut: true}), heal(at+6))
+		s.Steps = append(s.Steps, isolateVictim(at, Link{Cut: true}), heal(at+6))
 	}
 	return s
 }
 
 func lossScenarios() []Scenario {
-	deaf := step(faultStart, "drop traffic to the victim", func(w *Testbed) {
-		for _, o := range w.Others(w.Victim) {
-			w.Net.Set(o.Octet, w.Victim.Octet, Link{Cut: true})
+	dropIncoming := step(faultStart, "drop traffic to the victim", func(tb *Testbed) {
+		for _, o := range tb.OtherNodes(tb.Victim) {
+			tb.Net.Set(o.Host.Octet, tb.Victim.Host.Octet, Link{Cut: true})
 		}
 	})
 	// A one-way loss breaks every protocol that needs responses.
-	oneWay := Want{PerState: 1, SameID: true, QuietFrom: faultEnd + 1, First: within(baseDelay + 3)}
+	oneWay := Want{PerState: 1, SameID: true, QuietFrom: faultEnd + 1, First: firstWithin(baseDelay + 3)}
 	mesh := func(name string, l Link, want Want) Scenario {
-		return Scenario{Name: name, Plan: long, Steps: []Step{step(faultStart, name, func(w *Testbed) { w.Mesh(l) }), heal(faultEnd)}, Want: want}
+		return Scenario{Name: name, Plan: longPlan, Steps: []Step{step(faultStart, name, func(tb *Testbed) { tb.SetNodeLinks(l) }), heal(faultEnd)}, Want: want}
 	}
 	return []Scenario{
-		{Name: "one-way loss: leader hears nobody", Plan: long, Settle: pickLeader, Steps: []Step{deaf, heal(faultEnd)}, Want: oneWay},
-		{Name: "one-way loss: follower hears nobody", Plan: long, Settle: pickFollower, Steps: []Step{deaf, heal(faultEnd)}, Want: oneWay},
-		mesh("30 % loss between nodes", Link{Loss: 0.3}, clean(15)),
-		mesh("no UDP", Link{Block: UDP}, clean(baseDelay)),
-		mesh("9094/tcp blocked, UDP open", Link{Block: Nodes}, Want{PerState: 2, SameID: true, QuietFrom: faultEnd + 1, First: within(20)}),
+		{Name: "one-way loss: leader receives nothing", Plan: longPlan, Arrange: pickLeader, Steps: []Step{dropIncoming, heal(faultEnd)}, Want: oneWay},
+		{Name: "one-way loss: follower receives nothing", Plan: longPlan, Arrange: pickFollower, Steps: []Step{dropIncoming, heal(faultEnd)}, Want: oneWay},
+		mesh("30 % loss between nodes", Link{Loss: 0.3}, noAnomalies(15)),
+		mesh("no UDP", Link{Block: UDP}, noAnomalies(baseDelay)),
+		mesh("9094/tcp blocked, UDP open", Link{Block: ClusterTCP}, Want{PerState: 2, SameID: true, QuietFrom: faultEnd + 1, First: firstWithin(20)}),
 	}
 }
 
 func sourceScenarios() []Scenario {
 	// Restrict the sources to one node before the workload starts.
-	only := func(pick func(context.Context, *Testbed) error) func(context.Context, *Testbed) error {
-		return func(ctx context.Context, w *Testbed) error {
-			if err := pick(ctx, w); err != nil {
+	reachOnly := func(pick func(context.Context, *Testbed) error) func(context.Context, *Testbed) error {
+		return func(ctx context.Context, tb *Testbed) error {
+			if err := pick(ctx, tb); err != nil {
 				return err
 			}
-			for _, o := range w.Others(w.Victim) {
-				w.SetSourceLinks(o, Link{Cut: true})
+			for _, o := range tb.OtherNodes(tb.Victim) {
+				tb.SetSourceLinks(o, Link{Cut: true})
 			}
 			return nil
 		}
 	}
 	return []Scenario{
-		{Name: "load balancer", Plan: long, Balanced: true, Want: clean(baseDelay)},
-		{Name: "sources reach one node only", Plan: long, Settle: only(pickFollower), Want: clean(baseDelay), Short: true},
-		{Name: "each source reaches another node only", Plan: long, Want: clean(baseDelay + 0.5), Settle: func(_ context.Context, w *Testbed) error {
-			for i := range byte(sources) {
-				for _, n := range w.Nodes {
-					w.Net.SetBoth(sourceHost+i, n.Octet, Link{Cut: n.Octet != 2+i})
+		{Name: "load balancer", Plan: longPlan, Balanced: true, Want: noAnomalies(baseDelay)},
+		{Name: "sources reach one node only", Plan: longPlan, Arrange: reachOnly(pickFollower), Want: noAnomalies(baseDelay), Short: true},
+		{Name: "each source reaches a different single node", Plan: longPlan, Want: noAnomalies(baseDelay + 0.5), Arrange: func(_ context.Context, tb *Testbed) error {
+			for i := range byte(sourceCount) {
+				for _, n := range tb.Nodes {
+					tb.Net.SetBoth(sourceHost+i, n.Host.Octet, Link{Cut: n.Host.Octet != 2+i})
 				}
 			}
 			return nil
@@ -243,36 +245,39 @@ func sourceScenarios() []Scenario {
 		// The sources retry every ten seconds, and TCP retransmits seven seconds later. So the
 		// first request to arrive after the heal is stale: it shows an alert as firing that has
 		// since resolved.
-		{Name: "sources cut from one node for a minute", Plan: Plan{From: faultStart, To: faultStart + 60}, Settle: pickLeader, Want: clean(baseDelay + 0.5), Steps: []Step{
-			step(faultStart, "sources cut", func(w *Testbed) { w.SetSourceLinks(w.Victim, Link{Cut: true}) }), heal(faultStart + 56),
+		{Name: "sources cut from one node for a minute", Plan: Plan{From: faultStart, To: faultStart + 60}, Arrange: pickLeader, Want: noAnomalies(baseDelay + 0.5), Steps: []Step{
+			step(faultStart, "sources cut", func(tb *Testbed) { tb.SetSourceLinks(tb.Victim, Link{Cut: true}) }), heal(faultStart + 56),
 		}},
 	}
 }
 
 func receiverScenarios() []Scenario {
-	// responds makes the receiver respond with ans for length seconds.
-	responds := func(name string, length, most float64, ans testkit.SinkResponse) Scenario {
-		return Scenario{Name: name, Plan: Plan{From: faultStart, To: faultStart + length, Length: most}, Steps: []Step{
-			step(faultStart, name, func(w *Testbed) { w.Sink.Respond(func(int, *testkit.Message) testkit.SinkResponse { return ans }) }),
-			step(faultStart+length, "the receiver recovers", func(w *Testbed) { w.Sink.Respond(nil) }),
+	// responds returns a scenario in which the receiver gives the same response for faultLength
+	// seconds. The run lasts runLength seconds, or the default if that is 0.
+	responds := func(name string, faultLength, runLength float64, response testkit.SinkResponse) Scenario {
+		return Scenario{Name: name, Plan: Plan{From: faultStart, To: faultStart + faultLength, Length: runLength}, Steps: []Step{
+			step(faultStart, name, func(tb *Testbed) {
+				tb.Sink.Respond(func(int, *testkit.Message) testkit.SinkResponse { return response })
+			}),
+			step(faultStart+faultLength, "the receiver recovers", func(tb *Testbed) { tb.Sink.Respond(nil) }),
 		}}
 	}
 	return []Scenario{
-		{Name: "receiver cut from one node", Plan: long, Settle: pickLeader, Want: clean(baseDelay + 12), Steps: []Step{
-			step(faultStart, "receiver cut", func(w *Testbed) { w.Net.SetBoth(w.Victim.Octet, sinkHost, Link{Cut: true}) }), heal(faultEnd),
+		{Name: "receiver cut from one node", Plan: longPlan, Arrange: pickLeader, Want: noAnomalies(baseDelay + 12), Steps: []Step{
+			step(faultStart, "receiver cut", func(tb *Testbed) { tb.Net.SetBoth(tb.Victim.Host.Octet, sinkHost, Link{Cut: true}) }), heal(faultEnd),
 		}},
 		responds("receiver down for 100 s", 100, 210, testkit.SinkResponse{Code: 503}),
-		responds("receiver answers 429 for 40 s", 40, 0, testkit.SinkResponse{Code: 429, Header: http.Header{"Retry-After": {"5"}}}),
-		responds("receiver takes 8 s to answer", 40, 0, testkit.SinkResponse{Delay: 8 * time.Second}),
+		responds("receiver responds with 429 for 40 s", 40, 0, testkit.SinkResponse{Code: 429, Header: http.Header{"Retry-After": {"5"}}}),
+		responds("receiver takes 8 s to respond", 40, 0, testkit.SinkResponse{Delay: 8 * time.Second}),
 	}
 }
 
 func pauseScenarios() []Scenario {
 	const pause = 40
 	stop := func(n *Node) error { return n.Signal(syscall.SIGSTOP) }
-	wake := Step{faultStart + pause, "wake", func(_ context.Context, w *Testbed) error { return w.Victim.Signal(syscall.SIGCONT) }}
+	wake := Step{faultStart + pause, "wake", func(_ context.Context, tb *Testbed) error { return tb.Victim.Signal(syscall.SIGCONT) }}
 	// The alerts that the frozen node was about to notify resolve before it resumes.
-	ends := func(p Plan) Workload {
+	resolveDuringPause := func(p Plan) Workload {
 		s := p.Workload()
 		for i := range s.Alerts {
 			if a := &s.Alerts[i]; a.Group == "g20" || a.Group == "g22" {
@@ -282,103 +287,104 @@ func pauseScenarios() []Scenario {
 		return s
 	}
 	frozen := func(name string, pick func(context.Context, *Testbed) error) Scenario {
-		return Scenario{Name: name, Plan: Plan{From: faultStart, To: faultStart + 40}, Workload: ends, Settle: pick, Want: clean(baseDelay + 12), Steps: []Step{
-			{faultStart, "freeze", func(_ context.Context, w *Testbed) error { return stop(w.Victim) }}, wake,
+		return Scenario{Name: name, Plan: Plan{From: faultStart, To: faultStart + 40}, Workload: resolveDuringPause, Arrange: pick, Want: noAnomalies(baseDelay + 12), Steps: []Step{
+			{faultStart, "freeze", func(_ context.Context, tb *Testbed) error { return stop(tb.Victim) }}, wake,
 		}}
 	}
 	// The receiver accepted the notification, but only the frozen sender can know that. The next
 	// sender repeats it with the same ID.
-	unconfirmed := Want{Duplicates: 1, SameID: true, First: within(baseDelay + 12)}
-	during := Scenario{Name: "sender frozen 40 s during a send", Plan: Plan{From: faultStart, To: faultStart + 46}, Workload: ends, Want: unconfirmed, Steps: []Step{
-		step(faultStart, "the next sender freezes before the response", func(w *Testbed) { w.onNextSend(stop, 5*time.Second) }),
-		{faultStart + 46, "wake", func(_ context.Context, w *Testbed) error { return w.Victim.Signal(syscall.SIGCONT) }},
+	unconfirmed := Want{Duplicates: 1, SameID: true, First: firstWithin(baseDelay + 12)}
+	during := Scenario{Name: "sender frozen 40 s during a send", Plan: Plan{From: faultStart, To: faultStart + 46}, Workload: resolveDuringPause, Want: unconfirmed, Steps: []Step{
+		step(faultStart, "the next sender freezes before the response", func(tb *Testbed) { tb.onNextSend(stop, 5*time.Second) }),
+		{faultStart + 46, "wake", func(_ context.Context, tb *Testbed) error { return tb.Victim.Signal(syscall.SIGCONT) }},
 	}}
-	after := Scenario{Name: "sender frozen 40 s after a send", Plan: Plan{From: faultStart, To: faultStart + 46}, Workload: ends, Want: unconfirmed, Steps: []Step{
-		step(faultStart, "the next sender freezes before it reads the response", func(w *Testbed) { w.onNextSend(stop, 0) }),
-		{faultStart + 46, "wake", func(_ context.Context, w *Testbed) error { return w.Victim.Signal(syscall.SIGCONT) }},
+	after := Scenario{Name: "sender frozen 40 s after a send", Plan: Plan{From: faultStart, To: faultStart + 46}, Workload: resolveDuringPause, Want: unconfirmed, Steps: []Step{
+		step(faultStart, "the next sender freezes before it reads the response", func(tb *Testbed) { tb.onNextSend(stop, 0) }),
+		{faultStart + 46, "wake", func(_ context.Context, tb *Testbed) error { return tb.Victim.Signal(syscall.SIGCONT) }},
 	}}
-	return []Scenario{frozen("follower frozen 40 s", pickFollower), frozen("leader frozen 40 s", pickLeader), frozenBefore(pause, ends), during, after}
+	return []Scenario{frozen("follower frozen 40 s", pickFollower), frozen("leader frozen 40 s", pickLeader), frozenBeforeSend(pause, resolveDuringPause), during, after}
 }
 
-// pickFirstAs makes the first node the victim, and makes it the leader or a follower. Alertmanager
-// has no leader, so lead is ignored for it.
-func pickFirstAs(lead bool) func(context.Context, *Testbed) error {
-	return func(ctx context.Context, w *Testbed) error {
-		w.Victim = w.Nodes[0]
-		if w.Sys.Name != Tocsin {
+// pickFirstNodeAs returns a function that makes the first node the victim, and makes it the leader
+// if asLeader is set, and otherwise a follower. Alertmanager has no leader, so asLeader is ignored
+// for it.
+func pickFirstNodeAs(asLeader bool) func(context.Context, *Testbed) error {
+	return func(ctx context.Context, tb *Testbed) error {
+		tb.Victim = tb.Nodes[0]
+		if tb.Sys.Name != Tocsin {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
 		for {
-			leader, err := w.Leader(ctx)
-			if err == nil && (leader == w.Victim) == lead {
+			leader, err := tb.Leader(ctx)
+			if err == nil && (leader == tb.Victim) == asLeader {
 				return nil
 			}
 			if err == nil {
-				next := w.Nodes[0]
-				if !lead {
-					next = w.Nodes[1]
+				next := tb.Nodes[0]
+				if !asLeader {
+					next = tb.Nodes[1]
 				}
-				err = w.transferLeadership(ctx, leader, next)
+				err = tb.transferLeadership(ctx, leader, next)
 			}
 			select {
 			case <-ctx.Done():
-				return fmt.Errorf("make n1 lead (%v): %w", lead, err)
+				return fmt.Errorf("set the role of n1 (leader: %v): %w", asLeader, err)
 			case <-time.After(200 * time.Millisecond):
 			}
 		}
 	}
 }
 
-func (w *Testbed) transferLeadership(ctx context.Context, from, to *Node) error {
-	v, err := to.view(ctx)
+func (tb *Testbed) transferLeadership(ctx context.Context, from, to *Node) error {
+	v, err := to.clusterView(ctx)
 	if err != nil {
 		return err
 	}
 	return from.Do(ctx, "POST", "/api/tocsin/v1/raft/transfer-leadership", map[string]string{"id": v.name}, nil)
 }
 
-// frozenBefore freezes the next sender after it has decided to send but before it has connected,
-// and resumes it later.
-func frozenBefore(pause float64, workload func(Plan) Workload) Scenario {
+// frozenBeforeSend returns a scenario that freezes the next sender after it has decided to send but
+// before it has connected, and resumes it later.
+func frozenBeforeSend(pause float64, workload func(Plan) Workload) Scenario {
 	return Scenario{
-		Name: "sender frozen 40 s before a send", Plan: Plan{From: faultStart, To: faultStart + pause + 6}, Workload: workload, Want: clean(baseDelay + 12),
+		Name: "sender frozen 40 s before a send", Plan: Plan{From: faultStart, To: faultStart + pause + 6}, Workload: workload, Want: noAnomalies(baseDelay + 12),
 		// Force a new connection for every notification.
-		Prepare: func(_ context.Context, w *Testbed) error { w.Sink.DisableKeepAlives(); return nil },
+		Prepare: func(_ context.Context, tb *Testbed) error { tb.Sink.DisableKeepAlives(); return nil },
 		Steps: []Step{
-			step(faultStart, "the next sender freezes when it connects", func(w *Testbed) {
-				w.Net.Watch(func(from, to byte, frame []byte) {
-					if to == sinkHost && from <= nodes && isSYN(frame) && !w.trapped.Swap(true) {
-						w.Victim = w.Nodes[from-1]
-						w.Logf("%s connects", w.Victim.Name)
-						w.Net.Set(from, to, Link{Cut: true})
-						if err := fault.Pause(w.Victim.PID()); err != nil {
-							w.Logf("pause: %v", err)
+			step(faultStart, "the next sender freezes when it connects", func(tb *Testbed) {
+				tb.Net.Watch(func(from, to byte, frame []byte) {
+					if to == sinkHost && from <= nodeCount && isSYN(frame) && !tb.trapped.Swap(true) {
+						tb.Victim = tb.Nodes[from-1]
+						tb.Logf("%s connects", tb.Victim.Host.Name)
+						tb.Net.Set(from, to, Link{Cut: true})
+						if err := fault.Pause(tb.Victim.PID()); err != nil {
+							tb.Logf("pause: %v", err)
 						}
 					}
 				})
 			}),
-			{faultStart + pause + 6, "wake", func(_ context.Context, w *Testbed) error {
-				if !w.trapped.Load() {
+			{faultStart + pause + 6, "wake", func(_ context.Context, tb *Testbed) error {
+				if !tb.trapped.Load() {
 					return fmt.Errorf("no node sent a notification")
 				}
-				w.Net.Heal()
-				return fault.Resume(w.Victim.PID())
+				tb.Net.Heal()
+				return fault.Resume(tb.Victim.PID())
 			}},
 		},
 	}
 }
 
-// hostScenarios inject disk and clock faults.
+// hostScenarios returns the scenarios with disk and clock faults.
 func hostScenarios() []Scenario {
 	return slices.Concat(diskScenarios(), slowDiskScenarios(), clockScenarios())
 }
 
 // restartAll shuts all nodes down gracefully and starts them again.
-func restartAll(_ context.Context, w *Testbed) error {
-	if err := Each(w.Nodes, func(n *Node) error { return n.Terminate(20 * time.Second) }); err != nil {
+func restartAll(_ context.Context, tb *Testbed) error {
+	if err := forEachNode(tb.Nodes, func(n *Node) error { return n.Terminate(20 * time.Second) }); err != nil {
 		return err
 	}
-	return Each(w.Nodes, (*Node).Start)
+	return forEachNode(tb.Nodes, (*Node).Start)
 }

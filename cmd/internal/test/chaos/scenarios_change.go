@@ -9,46 +9,47 @@ import (
 	"time"
 )
 
-// changeScenarios change the configuration or create a silence during a partition.
+// changeScenarios returns the scenarios that change the configuration or create a silence during a
+// partition.
 func changeScenarios() []Scenario {
 	cutOff := Link{Cut: true}
-	late := Plan{From: faultStart, To: faultEnd, Shift: 6}
+	shiftedPlan := Plan{From: faultStart, To: faultEnd, Shift: 6}
 	want := Want{PerState: 1, First: []FirstWant{{Span{-1, forever}, baseDelay + 1.5}}}
 	return []Scenario{
 		{
-			Name: "configuration applied during a cut", Plan: late, Settle: pickFollower, Want: want,
-			Steps: []Step{cut(faultStart, cutOff), {faultStart + 3, "apply a configuration", applySecond}, heal(faultEnd)},
-			Check: checkSecond,
+			Name: "configuration applied during a cut", Plan: shiftedPlan, Arrange: pickFollower, Want: want,
+			Steps: []Step{isolateVictim(faultStart, cutOff), {faultStart + 3, "apply a configuration", applySecondReceiver}, heal(faultEnd)},
+			Check: checkSecondReceiver,
 		},
 		{
-			Name: "silence created during a cut", Plan: late, Settle: pickFollower, Want: want, Workload: silencedWorkload,
-			Steps: []Step{cut(faultStart, cutOff), {faultStart + 3, "silence g25 to g29", silenceLast}, heal(faultEnd)},
+			Name: "silence created during a cut", Plan: shiftedPlan, Arrange: pickFollower, Want: want, Workload: silencedWorkload,
+			Steps: []Step{isolateVictim(faultStart, cutOff), {faultStart + 3, "silence g25 to g29", silenceLastGroups}, heal(faultEnd)},
 			Check: checkSilence,
 		},
 	}
 }
 
-// applySecond gives the majority a configuration that routes groups g20 to g29 to a second
+// applySecondReceiver gives the majority a configuration that routes groups g20 to g29 to a second
 // receiver. Alertmanager needs a reload on each node.
-func applySecond(ctx context.Context, w *Testbed) error {
-	text := strings.Replace(w.configText(), "receivers:\n", `  routes:
+func applySecondReceiver(ctx context.Context, tb *Testbed) error {
+	text := strings.Replace(tb.configText(), "receivers:\n", `  routes:
   - matchers: ['alertname=~"g2."']
     receiver: second
 receivers:
 - name: second
   webhook_configs:
   - url: http://`+fmt.Sprintf("%s:%d", addr(sinkHost), sinkPort)+"/second\n", 1)
-	for i, n := range w.Others(w.Victim) {
+	for i, n := range tb.OtherNodes(tb.Victim) {
 		if err := os.WriteFile(n.Config(), []byte(text), 0o600); err != nil {
 			return err
 		}
-		if w.Sys.Name != Tocsin {
+		if tb.Sys.Name != Tocsin {
 			if err := n.Signal(syscall.SIGHUP); err != nil {
 				return err
 			}
 			continue
 		}
-		if i == 0 { // the cluster replicates it
+		if i == 0 { // Tocsin replicates the configuration, so one reload is enough
 			if err := n.Do(ctx, "POST", "/-/reload", nil, nil); err != nil {
 				return err
 			}
@@ -57,17 +58,17 @@ receivers:
 	return nil
 }
 
-// checkSecond checks that the majority used the new configuration at once, and all nodes did after
-// the partition.
-func checkSecond(w *Testbed) []string {
+// checkSecondReceiver checks that the majority used the new configuration at once, and that all
+// nodes used it after the partition.
+func checkSecondReceiver(tb *Testbed) []string {
 	var out []string
-	for _, a := range w.arrivals() {
-		if a.Code/100 != 2 || !strings.HasPrefix(a.Group, "g2") {
+	for _, a := range tb.arrivals() {
+		if a.Code/100 != 2 || !strings.HasPrefix(a.Notification.Group, "g2") {
 			continue
 		}
-		island := a.Node == w.Victim.Name && a.At < faultEnd+5
-		if a.Receiver == "hook" && !island {
-			out = append(out, fmt.Sprintf("%s was notified by %s under the old configuration at %.1f s", a.Group, a.Node, a.At))
+		fromMinority := a.Notification.Node == tb.Victim.Host.Name && a.Notification.At < faultEnd+5
+		if a.Notification.Receiver == "hook" && !fromMinority {
+			out = append(out, fmt.Sprintf("%s was notified by %s under the old configuration at %.1f s", a.Notification.Group, a.Notification.Node, a.Notification.At))
 		}
 	}
 	return out
@@ -84,8 +85,8 @@ func silencedWorkload(p Plan) Workload {
 	return s
 }
 
-// silenceLast silences the groups g25 to g29 on a node that is not cut off.
-func silenceLast(ctx context.Context, w *Testbed) error {
+// silenceLastGroups silences the groups g25 to g29 on a node that is not cut off.
+func silenceLastGroups(ctx context.Context, tb *Testbed) error {
 	now := time.Now().UTC()
 	body := map[string]any{
 		"matchers":  []map[string]any{{"name": "alertname", "value": "g2[5-9]", "isRegex": true}},
@@ -93,16 +94,16 @@ func silenceLast(ctx context.Context, w *Testbed) error {
 		"endsAt":    now.Add(time.Hour),
 		"createdBy": "chaos", "comment": "during a cut",
 	}
-	return w.Others(w.Victim)[0].Do(ctx, "POST", "/api/v2/silences", body, nil)
+	return tb.OtherNodes(tb.Victim)[0].Do(ctx, "POST", "/api/v2/silences", body, nil)
 }
 
-// checkSilence checks that the majority honored the silence at once, and all nodes did after the
-// partition.
-func checkSilence(w *Testbed) []string {
+// checkSilence checks that the majority honored the silence at once, and that all nodes honored it
+// after the partition.
+func checkSilence(tb *Testbed) []string {
 	var out []string
-	for _, t := range w.accepted() {
-		island := t.Node == w.Victim.Name && t.At < faultEnd+1
-		if t.Group >= "g25" && !island {
+	for _, t := range tb.accepted() {
+		fromMinority := t.Node == tb.Victim.Host.Name && t.At < faultEnd+1
+		if t.Group >= "g25" && !fromMinority {
 			out = append(out, fmt.Sprintf("%s was notified by %s at %.1f s, though silenced", t.Group, t.Node, t.At))
 		}
 	}

@@ -19,12 +19,12 @@ type diskFault struct {
 }
 
 // mountDisk puts the first node's data on a dedicated disk.
-func mountDisk(_ context.Context, w *Testbed) error {
-	d, err := fault.MakeDisk(w.Nodes[0].Data(), diskSize)
+func mountDisk(_ context.Context, tb *Testbed) error {
+	d, err := fault.MakeDisk(tb.Nodes[0].Data(), diskSize)
 	if err != nil {
 		return err
 	}
-	w.disk = d
+	tb.disk = d
 	return nil
 }
 
@@ -32,41 +32,41 @@ func diskFaults() []diskFault {
 	return []diskFault{
 		{
 			"full disk",
-			func(_ context.Context, w *Testbed) error { return w.disk.Fill() },
-			func(_ context.Context, w *Testbed) error { return w.disk.Free() },
+			func(_ context.Context, tb *Testbed) error { return tb.disk.Fill() },
+			func(_ context.Context, tb *Testbed) error { return tb.disk.Free() },
 		},
 		{
 			"hung disk",
-			func(_ context.Context, w *Testbed) error { return w.disk.Freeze() },
-			func(_ context.Context, w *Testbed) error { return w.disk.Thaw() },
+			func(_ context.Context, tb *Testbed) error { return tb.disk.Freeze() },
+			func(_ context.Context, tb *Testbed) error { return tb.disk.Thaw() },
 		},
 		{
 			"failing fsync",
-			func(_ context.Context, w *Testbed) error {
-				return w.breakSyncs(fault.Sync{Errno: syscall.EIO}, w.Victim)
+			func(_ context.Context, tb *Testbed) error {
+				return tb.breakSyncs(fault.Sync{Errno: syscall.EIO}, tb.Victim)
 			},
-			func(_ context.Context, w *Testbed) error { return w.restoreSyncs() },
+			func(_ context.Context, tb *Testbed) error { return tb.restoreSyncs() },
 		},
 	}
 }
 
-// diskScenarios break the disk of one node.
+// diskScenarios returns the scenarios that break the disk of one node.
 func diskScenarios() []Scenario {
 	var out []Scenario
 	for _, f := range diskFaults() {
-		for _, lead := range []bool{false, true} {
+		for _, asLeader := range []bool{false, true} {
 			// A claim that the node holds when its disk breaks must expire first.
-			role, first := "follower", 12.0
-			if lead {
-				role, first = "leader", 15
+			role, extraDelay := "follower", 12.0
+			if asLeader {
+				role, extraDelay = "leader", 15
 			}
 			out = append(out, Scenario{
-				Name: f.name + " of the " + role, Plan: long, Prepare: mountDisk, Settle: pickFirstAs(lead), Want: clean(baseDelay + first),
+				Name: f.name + " of the " + role, Plan: longPlan, Prepare: mountDisk, Arrange: pickFirstNodeAs(asLeader), Want: noAnomalies(baseDelay + extraDelay),
 				Steps: []Step{
 					{faultStart, f.name, f.begin},
 					{faultEnd, "repair the disk", f.end},
 					// An operator restarts the node after repairing its disk.
-					{faultEnd + 2, "restart the node if it has exited", func(_ context.Context, w *Testbed) error { return w.Victim.ensureRunning() }},
+					{faultEnd + 2, "restart the node if it has exited", func(_ context.Context, tb *Testbed) error { return tb.Victim.ensureRunning() }},
 				},
 			})
 		}
@@ -75,45 +75,47 @@ func diskScenarios() []Scenario {
 }
 
 // breakSyncs makes the syncs of some nodes fail or stall until restoreSyncs.
-func (w *Testbed) breakSyncs(how fault.Sync, of ...*Node) error {
-	for _, n := range of {
-		f, err := fault.FailSync(n.PID(), how)
+func (tb *Testbed) breakSyncs(syncFault fault.Sync, targets ...*Node) error {
+	for _, n := range targets {
+		f, err := fault.FailSync(n.PID(), syncFault)
 		if err != nil {
 			return err
 		}
-		w.syncs = append(w.syncs, f)
+		tb.syncs = append(tb.syncs, f)
 	}
 	return nil
 }
 
 // restoreSyncs ends the faults of breakSyncs.
-func (w *Testbed) restoreSyncs() (err error) {
-	for _, f := range w.syncs {
+func (tb *Testbed) restoreSyncs() (err error) {
+	for _, f := range tb.syncs {
 		err = errors.Join(err, f.Stop())
 	}
-	w.syncs = nil
+	tb.syncs = nil
 	return err
 }
 
-// slowDiskScenarios delay syncs. A write to the Raft log takes two syncs, and a follower responds
-// to no heartbeat meanwhile. The leader's lease lasts a second, so the limit is half a second per
-// sync on both followers.
+// slowDiskScenarios returns the scenarios that delay syncs. A write to the Raft log takes two
+// syncs, during which a follower does not respond to heartbeats. The leader's lease lasts a second,
+// so the leader loses its quorum if a sync takes more than half a second on both followers.
 func slowDiskScenarios() []Scenario {
-	victim := func(w *Testbed) []*Node { return []*Node{w.Victim} }
-	all := func(w *Testbed) []*Node { return w.Nodes }
-	slow := func(name string, delay time.Duration, pick func(context.Context, *Testbed) error, of func(*Testbed) []*Node, want Want) Scenario {
-		return Scenario{Name: name, Plan: long, Settle: pick, Want: want, Steps: []Step{
-			{faultStart, "slow syncs", func(_ context.Context, w *Testbed) error { return w.breakSyncs(fault.Sync{Delay: delay}, of(w)...) }},
-			{faultEnd, "fast syncs", func(_ context.Context, w *Testbed) error { return w.restoreSyncs() }},
+	victim := func(tb *Testbed) []*Node { return []*Node{tb.Victim} }
+	all := func(tb *Testbed) []*Node { return tb.Nodes }
+	slow := func(name string, delay time.Duration, pick func(context.Context, *Testbed) error, targets func(*Testbed) []*Node, want Want) Scenario {
+		return Scenario{Name: name, Plan: longPlan, Arrange: pick, Want: want, Steps: []Step{
+			{faultStart, "slow syncs", func(_ context.Context, tb *Testbed) error {
+				return tb.breakSyncs(fault.Sync{Delay: delay}, targets(tb)...)
+			}},
+			{faultEnd, "fast syncs", func(_ context.Context, tb *Testbed) error { return tb.restoreSyncs() }},
 		}}
 	}
 	// If claims take longer than their timeout, nodes send without them after the grace period (I10),
 	// and a claim that was granted too late may have to expire first (I12).
-	degraded := Want{PerState: 2, First: within(baseDelay + 17.5 + 12)}
+	degraded := Want{PerState: 2, First: firstWithin(baseDelay + 17.5 + 12)}
 	return []Scenario{
-		slow("slow fsync (1 s) of the follower", time.Second, pickFollower, victim, clean(baseDelay+12)),
+		slow("slow fsync (1 s) of the follower", time.Second, pickFollower, victim, noAnomalies(baseDelay+12)),
 		slow("slow fsync (1 s) of the leader", time.Second, pickLeader, victim, degraded),
-		slow("slow fsync (0.1 s) of all nodes", 100*time.Millisecond, nil, all, clean(baseDelay+12)),
+		slow("slow fsync (0.1 s) of all nodes", 100*time.Millisecond, nil, all, noAnomalies(baseDelay+12)),
 		slow("slow fsync (0.45 s) of all nodes", 450*time.Millisecond, nil, all, degraded),
 		slow("slow fsync (1 s) of all nodes", time.Second, nil, all, degraded),
 	}

@@ -30,10 +30,10 @@ const (
 // Source sends alerts like Prometheus. It repeatedly posts firing and resolved alerts to every
 // target, and drops requests that fail.
 type Source struct {
-	alerts  []AlertTimeline
-	zero    time.Time
-	targets []*target
-	sent    []sentState
+	alerts    []AlertTimeline
+	startTime time.Time
+	targets   []*target
+	sent      []sentState
 }
 
 // sentState is the last posted state of an alert.
@@ -44,7 +44,7 @@ type sentState struct {
 
 // Post is one request of a source.
 type Post struct {
-	// At is when it was sent, in seconds from the start of the run.
+	// At is when the request was sent, in seconds from the start of the run.
 	At float64
 	// Node is the name of the target.
 	Node string
@@ -53,7 +53,7 @@ type Post struct {
 	Code int
 }
 
-// target is a node, load balancer or control that a source posts to.
+// target is a node, load balancer or control server that a source posts to.
 type target struct {
 	name, url string
 	client    *http.Client
@@ -65,8 +65,8 @@ type target struct {
 }
 
 // newSource returns a source on a host. Each target is a name and a URL.
-func newSource(h *Host, alerts []AlertTimeline, zero time.Time, targets [][2]string) *Source {
-	s := &Source{alerts: alerts, zero: zero, sent: make([]sentState, len(alerts))}
+func newSource(h *Host, alerts []AlertTimeline, startTime time.Time, targets [][2]string) *Source {
+	s := &Source{alerts: alerts, startTime: startTime, sent: make([]sentState, len(alerts))}
 	for _, t := range targets {
 		s.targets = append(s.targets, &target{
 			name:   t[0],
@@ -80,19 +80,19 @@ func newSource(h *Host, alerts []AlertTimeline, zero time.Time, targets [][2]str
 
 // run sends alerts until ctx is done.
 func (s *Source) run(ctx context.Context) {
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, t := range s.targets {
-		all.Go(func() { t.run(ctx, s.zero) })
+		wg.Go(func() { t.run(ctx, s.startTime) })
 	}
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			all.Wait()
+			wg.Wait()
 			return
 		case <-tick.C:
-			if alerts := s.due(time.Since(s.zero).Seconds()); alerts != nil {
+			if alerts := s.due(time.Since(s.startTime).Seconds()); alerts != nil {
 				for _, t := range s.targets {
 					t.push(alerts)
 				}
@@ -116,8 +116,8 @@ func (s *Source) due(now float64) []postable {
 	for i, a := range s.alerts {
 		begun, ended := a.transitions(now)
 		last := &s.sent[i]
-		fresh := begun != last.begun || ended != last.ended
-		if begun == 0 || !fresh && now < last.at+resendInterval {
+		changed := begun != last.begun || ended != last.ended
+		if begun == 0 || !changed && now < last.at+resendInterval {
 			continue
 		}
 		span := a.Firing[begun-1]
@@ -140,7 +140,7 @@ func (s *Source) due(now float64) []postable {
 }
 
 func (s *Source) timeAt(at float64) time.Time {
-	return s.zero.Add(seconds(at)).Round(time.Millisecond).UTC()
+	return s.startTime.Add(seconds(at)).Round(time.Millisecond).UTC()
 }
 
 // posts returns all requests so far, in order of time.
@@ -183,7 +183,7 @@ func (t *target) pop() []byte {
 	return body
 }
 
-func (t *target) run(ctx context.Context, zero time.Time) {
+func (t *target) run(ctx context.Context, startTime time.Time) {
 	defer t.client.CloseIdleConnections()
 	for {
 		select {
@@ -198,7 +198,7 @@ func (t *target) run(ctx context.Context, zero time.Time) {
 				return // the end of the run canceled the request
 			}
 			t.mu.Lock()
-			t.posts = append(t.posts, Post{At: at.Sub(zero).Seconds(), Node: t.name, Took: time.Since(at), Code: code})
+			t.posts = append(t.posts, Post{At: at.Sub(startTime).Seconds(), Node: t.name, Took: time.Since(at), Code: code})
 			t.mu.Unlock()
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// view is a node's view of its cluster.
-type view struct {
+// clusterView is a node's view of its cluster.
+type clusterView struct {
 	// name is the node's own name in the cluster. leader is the Raft leader or, for Alertmanager,
 	// the first peer by name.
 	name, leader string
@@ -18,27 +18,27 @@ type view struct {
 	formed bool
 }
 
-// view fetches the node's status.
-func (n *Node) view(ctx context.Context) (view, error) {
+// clusterView fetches the node's status.
+func (n *Node) clusterView(ctx context.Context) (clusterView, error) {
 	if n.sys.Name == Tocsin {
 		return n.tocsinView(ctx)
 	}
 	return n.alertmanagerView(ctx)
 }
 
-func (n *Node) tocsinView(ctx context.Context) (view, error) {
+func (n *Node) tocsinView(ctx context.Context) (clusterView, error) {
 	var st testkit.State
 	if err := n.Do(ctx, "GET", testkit.StatusPath, nil, &st); err != nil {
-		return view{}, err
+		return clusterView{}, err
 	}
-	v := view{name: st.Node.ID}
+	v := clusterView{name: st.Node.ID}
 	if st.Cluster.Leader != nil {
-		v.leader, v.formed = st.Cluster.Leader.ID, st.Cluster.Quorum.Voters == nodes
+		v.leader, v.formed = st.Cluster.Leader.ID, st.Cluster.Quorum.Voters == nodeCount
 	}
 	return v, nil
 }
 
-func (n *Node) alertmanagerView(ctx context.Context) (view, error) {
+func (n *Node) alertmanagerView(ctx context.Context) (clusterView, error) {
 	var st struct {
 		Cluster struct {
 			Name   string `json:"name"`
@@ -49,9 +49,9 @@ func (n *Node) alertmanagerView(ctx context.Context) (view, error) {
 		} `json:"cluster"`
 	}
 	if err := n.Do(ctx, "GET", "/api/v2/status", nil, &st); err != nil {
-		return view{}, err
+		return clusterView{}, err
 	}
-	v := view{name: st.Cluster.Name, formed: st.Cluster.Status == "ready" && len(st.Cluster.Peers) == nodes}
+	v := clusterView{name: st.Cluster.Name, formed: st.Cluster.Status == "ready" && len(st.Cluster.Peers) == nodeCount}
 	for _, p := range st.Cluster.Peers {
 		if v.leader == "" || p.Name < v.leader {
 			v.leader = p.Name
@@ -61,34 +61,34 @@ func (n *Node) alertmanagerView(ctx context.Context) (view, error) {
 }
 
 // awaitFormed waits until all nodes are members of one cluster.
-func (w *Testbed) awaitFormed(ctx context.Context, limit time.Duration) error {
+func (tb *Testbed) awaitFormed(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
-		whole := 0
-		for _, n := range w.Nodes {
-			if v, err := n.view(ctx); err == nil && v.formed && v.leader != "" {
-				whole++
+		formed := 0
+		for _, n := range tb.Nodes {
+			if v, err := n.clusterView(ctx); err == nil && v.formed && v.leader != "" {
+				formed++
 			}
 		}
-		if whole == nodes {
+		if formed == nodeCount {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("of %d nodes, %d see the full cluster after %v", nodes, whole, limit)
+			return fmt.Errorf("only %d of %d nodes see the full cluster after %v", formed, nodeCount, limit)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
 
 // Leader returns the leader according to a majority of the responding nodes.
-func (w *Testbed) Leader(ctx context.Context) (*Node, error) {
+func (tb *Testbed) Leader(ctx context.Context) (*Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	votes, names := map[string]int{}, map[string]*Node{}
-	for _, n := range w.Nodes {
-		if v, err := n.view(ctx); err == nil {
+	for _, n := range tb.Nodes {
+		if v, err := n.clusterView(ctx); err == nil {
 			names[v.name] = n
 			votes[v.leader]++
 		}
@@ -101,7 +101,7 @@ func (w *Testbed) Leader(ctx context.Context) (*Node, error) {
 	return nil, fmt.Errorf("no leader that most nodes agree on: %v", votes)
 }
 
-// Others returns all nodes except n.
-func (w *Testbed) Others(n *Node) []*Node {
-	return slices.DeleteFunc(slices.Clone(w.Nodes), func(o *Node) bool { return o == n })
+// OtherNodes returns all nodes except n.
+func (tb *Testbed) OtherNodes(n *Node) []*Node {
+	return slices.DeleteFunc(slices.Clone(tb.Nodes), func(o *Node) bool { return o == n })
 }

@@ -12,8 +12,8 @@ import (
 // the Switch holds. The kernel's TCP runs on both sides, so retransmissions and half-open
 // connections are real. A Switch is safe for concurrent use.
 //
-// Hosts are identified by the last byte of their MAC address, which is also that of their IP
-// address. There is no address learning and no broadcast.
+// Hosts are identified by the last byte of their MAC address, which is also the last byte of their
+// IP address. There is no address learning and no broadcast.
 type Switch struct {
 	mu    sync.RWMutex
 	ports map[byte]*os.File
@@ -34,51 +34,51 @@ func newSwitch() *Switch {
 }
 
 // plug connects a host. The switch takes ownership of tap.
-func (w *Switch) plug(host byte, tap *os.File) {
-	w.mu.Lock()
-	w.ports[host] = tap
-	w.mu.Unlock()
-	w.readers.Go(func() { w.read(host, tap) })
+func (sw *Switch) plug(host byte, tap *os.File) {
+	sw.mu.Lock()
+	sw.ports[host] = tap
+	sw.mu.Unlock()
+	sw.readers.Go(func() { sw.read(host, tap) })
 }
 
 // Set configures one direction of a link.
-func (w *Switch) Set(from, to byte, l Link) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.links[pair{from, to}] = l
+func (sw *Switch) Set(from, to byte, l Link) {
+	sw.mu.Lock()
+	defer sw.mu.Unlock()
+	sw.links[pair{from, to}] = l
 }
 
 // SetBoth configures both directions of a link.
-func (w *Switch) SetBoth(a, b byte, l Link) {
-	w.Set(a, b, l)
-	w.Set(b, a, l)
+func (sw *Switch) SetBoth(a, b byte, l Link) {
+	sw.Set(a, b, l)
+	sw.Set(b, a, l)
 }
 
 // Watch calls f for every frame before it is forwarded. f must be fast.
-func (w *Switch) Watch(f func(from, to byte, frame []byte)) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.watch = f
+func (sw *Switch) Watch(f func(from, to byte, frame []byte)) {
+	sw.mu.Lock()
+	defer sw.mu.Unlock()
+	sw.watch = f
 }
 
 // Heal removes all link faults.
-func (w *Switch) Heal() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	clear(w.links)
+func (sw *Switch) Heal() {
+	sw.mu.Lock()
+	defer sw.mu.Unlock()
+	clear(sw.links)
 }
 
 // close unplugs all hosts and waits for their readers.
-func (w *Switch) close() {
-	w.mu.Lock()
-	for _, tap := range w.ports {
+func (sw *Switch) close() {
+	sw.mu.Lock()
+	for _, tap := range sw.ports {
 		_ = tap.Close() // nothing is buffered
 	}
-	w.mu.Unlock()
-	w.readers.Wait()
+	sw.mu.Unlock()
+	sw.readers.Wait()
 }
 
-func (w *Switch) read(from byte, tap *os.File) {
+func (sw *Switch) read(from byte, tap *os.File) {
 	buf := make([]byte, 1<<16)
 	for {
 		n, err := tap.Read(buf)
@@ -89,32 +89,32 @@ func (w *Switch) read(from byte, tap *os.File) {
 		if n < header || buf[typeAt] != 8 || buf[typeAt+1] != 0 {
 			continue // not IPv4
 		}
-		w.forward(from, buf[5], buf[:n])
+		sw.forward(from, buf[5], buf[:n])
 	}
 }
 
 // forward delivers a frame, subject to the faults of its link.
-func (w *Switch) forward(from, to byte, frame []byte) {
-	w.mu.RLock()
-	watch := w.watch
-	w.mu.RUnlock()
+func (sw *Switch) forward(from, to byte, frame []byte) {
+	sw.mu.RLock()
+	watch := sw.watch
+	sw.mu.RUnlock()
 	if watch != nil {
 		watch(from, to, frame)
 	}
-	w.mu.RLock()
-	out, l := w.ports[to], w.links[pair{from, to}]
-	w.mu.RUnlock()
+	sw.mu.RLock()
+	out, l := sw.ports[to], sw.links[pair{from, to}]
+	sw.mu.RUnlock()
 	switch {
 	case out == nil || l.Cut || classify(frame)&l.Block != 0:
 	case l.Loss > 0 && rand.Float64() < l.Loss:
 	case l.Delay == 0:
 		_, _ = out.Write(frame) // a failed write is a lost packet
-	case w.delayed.Add(1) > maxDelayed:
-		w.delayed.Add(-1)
+	case sw.delayed.Add(1) > maxDelayed:
+		sw.delayed.Add(-1)
 	default:
 		kept := append([]byte(nil), frame...)
 		time.AfterFunc(l.Delay, func() {
-			w.delayed.Add(-1)
+			sw.delayed.Add(-1)
 			_, _ = out.Write(kept)
 		})
 	}

@@ -13,51 +13,51 @@ import (
 // TestSwitch checks each link fault on real connections. A fault with no effect would make every
 // scenario pass.
 func TestSwitch(t *testing.T) {
-	w, a, b := twoHosts(t)
+	sw, a, b := twoHosts(t)
 	cases := []struct {
 		name string
 		link Link
-		open [2]bool // web, nodes
+		open [2]bool // whether the web port and the cluster port accept connections
 		udp  bool
 	}{
-		{"a good cable", Link{}, [2]bool{true, true}, true},
+		{"no fault", Link{}, [2]bool{true, true}, true},
 		{"cut", Link{Cut: true}, [2]bool{}, false},
 		{"no UDP", Link{Block: UDP}, [2]bool{true, true}, false},
-		{"no TCP between nodes", Link{Block: Nodes}, [2]bool{true, false}, true},
-		{"all is lost", Link{Loss: 1}, [2]bool{}, false},
+		{"no TCP between nodes", Link{Block: ClusterTCP}, [2]bool{true, false}, true},
+		{"100% loss", Link{Loss: 1}, [2]bool{}, false},
 		{"slow", Link{Delay: 50 * time.Millisecond}, [2]bool{true, true}, true},
-		{"good again", Link{}, [2]bool{true, true}, true},
+		{"fault removed", Link{}, [2]bool{true, true}, true},
 	}
 	for _, c := range cases {
-		w.SetBoth(a.Octet, b.Octet, c.link)
+		sw.SetBoth(a.Octet, b.Octet, c.link)
 		for i, port := range []int{webPort, nodePort} {
 			if took, ok := connects(t, a, b, port, c.open[i]); ok != c.open[i] || ok && took < 2*c.link.Delay {
 				t.Errorf("%s: port %d: connected %v after %v, want %v", c.name, port, ok, took, c.open[i])
 			}
 		}
-		if ok := datagram(t, a, b, c.udp); ok != c.udp {
+		if ok := datagramArrives(t, a, b, c.udp); ok != c.udp {
 			t.Errorf("%s: a datagram arrived: %v, want %v", c.name, ok, c.udp)
 		}
 	}
-	w.Set(b.Octet, a.Octet, Link{Cut: true})
+	sw.Set(b.Octet, a.Octet, Link{Cut: true})
 	if _, ok := connects(t, a, b, webPort, false); ok {
-		t.Error("connected although nothing comes back")
+		t.Error("a TCP connection succeeded, although the return direction is cut")
 	}
-	if !datagram(t, a, b, true) {
-		t.Error("a datagram did not arrive although only the way back is cut")
+	if !datagramArrives(t, a, b, true) {
+		t.Error("a datagram did not arrive although only the return direction is cut")
 	}
 }
 
-// twoHosts creates two hosts. The second accepts connections.
+// twoHosts creates two hosts on a switch. The second host accepts connections.
 func twoHosts(t *testing.T) (*Switch, *Host, *Host) {
 	t.Helper()
 	testkit.NeedRoot(t)
 	testkit.NeedTool(t, "ip")
-	w := newSwitch()
-	t.Cleanup(w.close)
+	sw := newSwitch()
+	t.Cleanup(sw.close)
 	var hosts []*Host
 	for i := range 2 {
-		h, err := w.newHost(t.Context(), "w", fmt.Sprintf("h%d", i), byte(1+i), []byte{1, 2})
+		h, err := sw.newHost(t.Context(), "w", fmt.Sprintf("h%d", i), byte(1+i), []byte{1, 2})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,10 +80,11 @@ func twoHosts(t *testing.T) (*Switch, *Host, *Host) {
 			}
 		}()
 	}
-	return w, hosts[0], hosts[1]
+	return sw, hosts[0], hosts[1]
 }
 
-// waitTime returns how long to wait for traffic that is, or is not, expected.
+// waitTime returns how long to wait for traffic: long if it is expected to arrive, and briefly if
+// not.
 func waitTime(expected bool) time.Duration {
 	if expected {
 		return 10 * time.Second
@@ -105,12 +106,12 @@ func connects(t *testing.T, from, to *Host, port int, expected bool) (time.Durat
 	return time.Since(start), true
 }
 
-// datagram sends a datagram to the cluster port and reports whether it arrives.
-func datagram(t *testing.T, from, to *Host, expected bool) bool {
+// datagramArrives sends a datagram to the cluster port and reports whether it arrives.
+func datagramArrives(t *testing.T, from, to *Host, expected bool) bool {
 	t.Helper()
 	var in, out *net.UDPConn
 	open := func(h *Host, c **net.UDPConn, port int) {
-		err := h.inside(func() (err error) {
+		err := h.inNamespace(func() (err error) {
 			*c, err = net.ListenUDP("udp4", &net.UDPAddr{IP: net.ParseIP(h.Addr()), Port: port})
 			return err
 		})

@@ -7,41 +7,41 @@ import (
 
 // Table formats results as Markdown, with one line per scenario. Alertmanager's figures follow
 // Tocsin's in brackets.
-func Table(rows []Result) string {
+func Table(results []Result) string {
 	var b strings.Builder
 	b.WriteString("| scenario | groups | missed | duplicates | false resolves | missed resolves | first notification, median / longest, s | POST p99, ms |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
 	done := map[string]bool{}
-	for _, r := range rows {
+	for _, r := range results {
 		if done[r.Scenario] {
 			continue
 		}
 		done[r.Scenario] = true
-		var ours, theirs *Result
-		for i := range rows {
+		var tocsin, alertmanager *Result
+		for i := range results {
 			switch {
-			case rows[i].Scenario != r.Scenario:
-			case rows[i].System == Tocsin:
-				ours = &rows[i]
+			case results[i].Scenario != r.Scenario:
+			case results[i].System == Tocsin:
+				tocsin = &results[i]
 			default:
-				theirs = &rows[i]
+				alertmanager = &results[i]
 			}
 		}
-		writeLine(&b, r.Scenario, ours, theirs)
+		writeLine(&b, r.Scenario, tocsin, alertmanager)
 	}
 	return b.String()
 }
 
 // writeLine writes a line of the table. Either result may be nil.
-func writeLine(b *strings.Builder, name string, ours, theirs *Result) {
-	a, z := ours.cells(), theirs.cells()
+func writeLine(b *strings.Builder, name string, tocsin, alertmanager *Result) {
+	tocsinCells, alertmanagerCells := tocsin.cells(), alertmanager.cells()
 	fmt.Fprintf(b, "| %s |", name)
-	for i := range a {
+	for i := range tocsinCells {
 		switch {
-		case theirs == nil || i == 0 && ours != nil:
-			fmt.Fprintf(b, " %s |", a[i])
+		case alertmanager == nil || i == 0 && tocsin != nil:
+			fmt.Fprintf(b, " %s |", tocsinCells[i])
 		default:
-			fmt.Fprintf(b, " %s [%s] |", a[i], z[i])
+			fmt.Fprintf(b, " %s [%s] |", tocsinCells[i], alertmanagerCells[i])
 		}
 	}
 	b.WriteByte('\n')
@@ -56,14 +56,14 @@ func (r *Result) cells() [7]string {
 		return [7]string{"did not run", "", "", "", "", "", ""}
 	}
 	v := r.Verdict
-	p50, most := v.Delays(Span{-1, forever})
+	p50, longest := v.Delays(Span{-1, forever})
 	duplicates := fmt.Sprint(len(v.Duplicates))
 	if v.SameID > 0 {
 		duplicates += fmt.Sprintf(" (%d same ID)", v.SameID)
 	}
 	return [7]string{
 		fmt.Sprint(v.Groups), fmt.Sprint(len(v.Missed)), duplicates, fmt.Sprint(len(v.FalseResolves)), fmt.Sprint(len(v.Unresolved)),
-		fmt.Sprintf("%.1f / %.1f", p50, most), fmt.Sprintf("%.0f", r.Posts.P99*1000),
+		fmt.Sprintf("%.1f / %.1f", p50, longest), fmt.Sprintf("%.0f", r.Posts.P99*1000),
 	}
 }
 

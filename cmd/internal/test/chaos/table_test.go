@@ -7,7 +7,7 @@ import (
 	"tocsin/cmd/internal/test/chaos"
 )
 
-// Both systems share a line, with Tocsin first.
+// The results of both systems share a line of the table, with Tocsin's first.
 func TestTable(t *testing.T) {
 	t.Parallel()
 	one := chaos.Verdict{Groups: 30, SameID: 1, Duplicates: make([]chaos.Anomaly, 2)}
@@ -23,6 +23,6 @@ func TestTable(t *testing.T) {
 		"| y | 30 | 3 | 0 | 0 | 0 | 0.0 / 0.0 | 0 |",
 	}
 	if len(lines) != 4 || lines[2] != want[0] || lines[3] != want[1] {
-		t.Errorf("table\n%s\nwant these lines\n%s", got, strings.Join(want, "\n"))
+		t.Errorf("Table() =\n%s\nwant these lines\n%s", got, strings.Join(want, "\n"))
 	}
 }

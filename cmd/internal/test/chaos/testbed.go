@@ -14,10 +14,11 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// Host counts, and the last bytes of the hosts' addresses. The nodes are 1, 2 and 3.
+// The numbers of hosts, and the last bytes of their addresses. The nodes' addresses end in 1, 2 and
+// 3.
 const (
-	nodes        = 3
-	sources      = 2
+	nodeCount    = 3
+	sourceCount  = 2
 	sourceHost   = 11 // and 12
 	sinkHost     = 21
 	balancerHost = 31
@@ -36,16 +37,16 @@ type Testbed struct {
 	// Victim is the target of the scenario's faults, once it has been picked.
 	Victim *Node
 
-	hosts    map[byte]*Host
-	balancer *balancer
-	control  *control
-	noise    noise // read only after the run
-	zero     time.Time
-	timing   Timing
-	disk     *fault.Disk        // the first node's dedicated disk, or nil
-	syncs    []*fault.SyncFault // faults in effect
-	clocks   map[*Node]*fault.Clock
-	trapped  atomic.Bool
+	hosts     map[byte]*Host
+	balancer  *balancer
+	control   *control
+	noise     noise // read only after the run
+	startTime time.Time
+	timing    Timing
+	disk      *fault.Disk        // the first node's dedicated disk, or nil
+	syncs     []*fault.SyncFault // faults in effect
+	clocks    map[*Node]*fault.Clock
+	trapped   atomic.Bool
 
 	mu     sync.Mutex
 	events []string
@@ -57,81 +58,81 @@ type Timing struct{ Wait, Interval float64 }
 // newTestbed creates the hosts and prepares the nodes. prefix makes the namespace names unique. The
 // caller must call close, even after an error.
 func newTestbed(ctx context.Context, sys System, prefix, dir, logs string) (*Testbed, error) {
-	w := &Testbed{Sys: sys, Net: newSwitch(), hosts: map[byte]*Host{}, clocks: map[*Node]*fault.Clock{}, timing: Timing{Wait: 2, Interval: groupInterval}}
+	tb := &Testbed{Sys: sys, Net: newSwitch(), hosts: map[byte]*Host{}, clocks: map[*Node]*fault.Clock{}, timing: Timing{Wait: 2, Interval: groupInterval}}
 	names := map[byte]string{1: "n1", 2: "n2", 3: "n3", sourceHost: "s1", sourceHost + 1: "s2", sinkHost: "sink", balancerHost: "lb"}
 	var all []byte
-	for last := range names {
-		all = append(all, last)
+	for octet := range names {
+		all = append(all, octet)
 	}
-	for last, name := range names {
-		h, err := w.Net.newHost(ctx, prefix, name, last, all)
+	for octet, name := range names {
+		h, err := tb.Net.newHost(ctx, prefix, name, octet, all)
 		if err != nil {
-			return w, err
+			return tb, err
 		}
-		w.hosts[last] = h
+		tb.hosts[octet] = h
 	}
-	l, err := w.hosts[sinkHost].Listen(sinkPort)
+	l, err := tb.hosts[sinkHost].Listen(sinkPort)
 	if err != nil {
-		return w, err
+		return tb, err
 	}
-	w.Sink = testkit.NewSinkOn("hook", l)
-	members := []*Host{w.hosts[1], w.hosts[2], w.hosts[3]}
+	tb.Sink = testkit.NewSinkOn("hook", l)
+	members := []*Host{tb.hosts[1], tb.hosts[2], tb.hosts[3]}
 	for _, h := range members {
 		n, err := newNode(h, sys, filepath.Join(dir, h.Name), members, logs)
 		if err != nil {
-			return w, err
+			return tb, err
 		}
-		w.Nodes = append(w.Nodes, n)
+		tb.Nodes = append(tb.Nodes, n)
 	}
-	return w, nil
+	return tb, nil
 }
 
 // close kills all processes and removes the network.
-func (w *Testbed) close() {
-	if w.disk != nil {
-		_ = w.disk.Thaw() // processes on a frozen disk cannot exit; Close reports errors
+func (tb *Testbed) close() {
+	if tb.disk != nil {
+		_ = tb.disk.Thaw() // processes on a frozen disk cannot exit; Close reports errors
 	}
-	_ = w.restoreSyncs() // the faults end with the processes anyway
-	for _, n := range w.Nodes {
+	_ = tb.restoreSyncs() // the faults end with the processes anyway
+	for _, n := range tb.Nodes {
 		n.close()
 	}
-	if w.disk != nil {
-		if err := w.disk.Close(); err != nil {
-			w.Logf("close the disk: %v", err)
+	if tb.disk != nil {
+		if err := tb.disk.Close(); err != nil {
+			tb.Logf("close the disk: %v", err)
 		}
 	}
-	if w.balancer != nil {
-		w.balancer.close()
+	if tb.balancer != nil {
+		tb.balancer.close()
 	}
-	if w.control != nil {
-		w.control.close()
+	if tb.control != nil {
+		tb.control.close()
 	}
-	if w.Sink != nil {
-		w.Sink.Close()
+	if tb.Sink != nil {
+		tb.Sink.Close()
 	}
-	w.Net.close()
-	for _, h := range w.hosts {
+	tb.Net.close()
+	for _, h := range tb.hosts {
 		h.remove()
 	}
 }
 
-// Now returns the time of the run in seconds, or -1 before the workload starts.
-func (w *Testbed) Now() float64 {
-	if w.zero.IsZero() {
+// Now returns the seconds since the start of the workload, or -1 before the workload starts.
+func (tb *Testbed) Now() float64 {
+	if tb.startTime.IsZero() {
 		return -1
 	}
-	return time.Since(w.zero).Seconds()
+	return time.Since(tb.startTime).Seconds()
 }
 
 // Logf records an event for the report.
-func (w *Testbed) Logf(format string, args ...any) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.events = append(w.events, fmt.Sprintf("%s %7.2f ", time.Now().Format("15:04:05.000"), w.Now())+fmt.Sprintf(format, args...))
+func (tb *Testbed) Logf(format string, args ...any) {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	tb.events = append(tb.events, fmt.Sprintf("%s %7.2f ", time.Now().Format("15:04:05.000"), tb.Now())+fmt.Sprintf(format, args...))
 }
 
 // configText returns the nodes' configuration.
-func (w *Testbed) configText() string {
+func (tb *Testbed) configText() string {
 	return fmt.Sprintf(`route:
   receiver: hook
   group_by: [alertname]
@@ -142,50 +143,50 @@ receivers:
 - name: hook
   webhook_configs:
   - url: http://%s:%d/hook
-`, w.timing.Wait, w.timing.Interval, addr(sinkHost), sinkPort)
+`, tb.timing.Wait, tb.timing.Interval, addr(sinkHost), sinkPort)
 }
 
 // launch starts the nodes and waits until they form a cluster.
-func (w *Testbed) launch(ctx context.Context) error {
-	for _, n := range w.Nodes {
-		if err := os.WriteFile(n.Config(), []byte(w.configText()), 0o600); err != nil {
+func (tb *Testbed) launch(ctx context.Context) error {
+	for _, n := range tb.Nodes {
+		if err := os.WriteFile(n.Config(), []byte(tb.configText()), 0o600); err != nil {
 			return err
 		}
 		if err := n.Start(); err != nil {
 			return err
 		}
 	}
-	return w.awaitFormed(ctx, 90*time.Second)
+	return tb.awaitFormed(ctx, 90*time.Second)
 }
 
-// Each calls do concurrently for each node.
-func Each(list []*Node, do func(*Node) error) error {
-	errs := make([]error, len(list))
+// forEachNode calls f concurrently for each node.
+func forEachNode(nodes []*Node, f func(*Node) error) error {
+	errs := make([]error, len(nodes))
 	var all sync.WaitGroup
-	for i, n := range list {
-		all.Go(func() { errs[i] = do(n) })
+	for i, n := range nodes {
+		all.Go(func() { errs[i] = f(n) })
 	}
 	all.Wait()
 	return errors.Join(errs...)
 }
 
 // Isolate sets the links between n and all other nodes to l, in both directions.
-func (w *Testbed) Isolate(n *Node, l Link) {
-	for _, o := range w.Others(n) {
-		w.Net.SetBoth(n.Octet, o.Octet, l)
+func (tb *Testbed) Isolate(n *Node, l Link) {
+	for _, o := range tb.OtherNodes(n) {
+		tb.Net.SetBoth(n.Host.Octet, o.Host.Octet, l)
 	}
 }
 
-// Mesh sets all links between nodes to l.
-func (w *Testbed) Mesh(l Link) {
-	for _, n := range w.Nodes {
-		w.Isolate(n, l)
+// SetNodeLinks sets all links between nodes to l.
+func (tb *Testbed) SetNodeLinks(l Link) {
+	for _, n := range tb.Nodes {
+		tb.Isolate(n, l)
 	}
 }
 
 // SetSourceLinks sets the links between all sources and n to l.
-func (w *Testbed) SetSourceLinks(n *Node, l Link) {
-	for i := range byte(sources) {
-		w.Net.SetBoth(sourceHost+i, n.Octet, l)
+func (tb *Testbed) SetSourceLinks(n *Node, l Link) {
+	for i := range byte(sourceCount) {
+		tb.Net.SetBoth(sourceHost+i, n.Host.Octet, l)
 	}
 }

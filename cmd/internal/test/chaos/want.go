@@ -8,63 +8,65 @@ import (
 // Want limits the anomalies of a run. The zero value allows none.
 type Want struct {
 	Missed, Duplicates, FalseResolves, Unresolved int
-	// PerState limits the duplicates per state of a group. If it is not zero, Duplicates is
-	// ignored.
+	// PerState limits how often the notification for one state of a group may be duplicated. If it
+	// is not zero, Duplicates is ignored.
 	PerState int
 	// SameID requires every duplicate to have the ID of the original.
 	SameID bool
 	// QuietFrom, if not zero, is the time from which no duplicates are allowed.
 	QuietFrom float64
-	// First limits the delay of first notifications, by when their group began.
+	// First limits the delay of each group's first notification, depending on when the group began
+	// to fire.
 	First []FirstWant
 	// Posts, if set, limits the failures and latency of the sources' requests.
 	Posts *PostWant
 }
 
-// FirstWant limits the delay of first notifications, in seconds. The limit assumes an idle machine
-// and no split vote; see noise.
+// FirstWant limits the delay of the first notification of the groups that began to fire during
+// Span. MaxDelay is in seconds, and assumes an idle machine and no split vote; see type noise.
 type FirstWant struct {
-	Span
-	Most float64
+	Span     Span
+	MaxDelay float64
 }
 
 // PostWant requires the sources' requests in a span to succeed quickly.
 type PostWant struct {
-	Span
-	// P99 is in seconds, and assumes an idle machine; see control.
+	Span Span
+	// P99 limits the 99th percentile of the latency, in seconds. It assumes an idle machine; see
+	// type control.
 	P99 float64
 }
 
 // baseDelay limits the first notification delay without faults: group_wait plus half a second.
 const baseDelay = 2.5
 
-// within returns a limit for all first notifications.
-func within(most float64) []FirstWant { return []FirstWant{{Span{-1, forever}, most}} }
+// firstWithin returns a limit that applies to the first notifications of all groups.
+func firstWithin(maxDelay float64) []FirstWant { return []FirstWant{{Span{-1, forever}, maxDelay}} }
 
 // violations lists the expectations that the run did not meet.
-func (w Want) violations(v Verdict, posts []Post, p *noise) []string {
+func (w Want) violations(v Verdict, posts []Post, n *noise) []string {
 	var out []string
-	most := func(what string, got []Anomaly, want int) {
+	limit := func(kind string, got []Anomaly, want int) {
 		if len(got) > want {
-			out = append(out, fmt.Sprintf("%s: %d, at most %d wanted", what, len(got), want))
+			out = append(out, fmt.Sprintf("%s: got %d, want at most %d", kind, len(got), want))
 		}
 	}
-	most("missed", v.Missed, w.Missed)
-	most("false resolves", v.FalseResolves, w.FalseResolves)
-	most("missed resolves", v.Unresolved, w.Unresolved)
+	limit("missed", v.Missed, w.Missed)
+	limit("false resolves", v.FalseResolves, w.FalseResolves)
+	limit("missed resolves", v.Unresolved, w.Unresolved)
 	if w.PerState == 0 {
-		most("duplicates", v.Duplicates, w.Duplicates)
+		limit("duplicates", v.Duplicates, w.Duplicates)
 	} else if v.PerState > w.PerState {
-		out = append(out, fmt.Sprintf("one state of a group had %d duplicates, at most %d wanted", v.PerState, w.PerState))
+		out = append(out, fmt.Sprintf("one state of a group had %d duplicates, want at most %d", v.PerState, w.PerState))
 	}
 	if w.SameID && v.SameID < len(v.Duplicates) {
 		out = append(out, fmt.Sprintf("%d of %d duplicates have a new ID", len(v.Duplicates)-v.SameID, len(v.Duplicates)))
 	}
 	if late := slices.IndexFunc(v.Duplicates, func(m Anomaly) bool { return m.At >= w.QuietFrom }); w.QuietFrom > 0 && late >= 0 {
-		out = append(out, fmt.Sprintf("a duplicate at %.1f s, none wanted from %.1f s on", v.Duplicates[late].At, w.QuietFrom))
+		out = append(out, fmt.Sprintf("a duplicate at %.1f s, want none from %.1f s on", v.Duplicates[late].At, w.QuietFrom))
 	}
 	for _, f := range w.First {
-		out = append(out, f.violations(v, p)...)
+		out = append(out, f.violations(v, n)...)
 	}
 	if w.Posts != nil {
 		out = append(out, w.Posts.violations(posts)...)
@@ -73,12 +75,12 @@ func (w Want) violations(v Verdict, posts []Post, p *noise) []string {
 }
 
 // violations reports the first group that was notified too late, if any.
-func (w FirstWant) violations(v Verdict, p *noise) []string {
+func (w FirstWant) violations(v Verdict, n *noise) []string {
 	for _, f := range v.First {
-		allowance := p.allowance(Span{f.From, f.From + f.Delay})
-		if w.From <= f.From && f.From < w.To && f.Delay > w.Most+allowance {
-			return []string{fmt.Sprintf("%s, which began at %.1f s, was notified after %.2f s, at most %.2f s wanted, and %.2f s for a busy machine and split votes",
-				f.Group, f.From, f.Delay, w.Most, allowance)}
+		allowance := n.allowance(Span{f.From, f.From + f.Delay})
+		if w.Span.From <= f.From && f.From < w.Span.To && f.Delay > w.MaxDelay+allowance {
+			return []string{fmt.Sprintf("%s, which began at %.1f s, was notified after %.2f s, want at most %.2f s plus %.2f s for machine load and split votes",
+				f.Group, f.From, f.Delay, w.MaxDelay, allowance)}
 		}
 	}
 	return nil
@@ -88,26 +90,26 @@ func (w PostWant) violations(posts []Post) []string {
 	var out []string
 	s, allowance := summarize(filterPosts(posts, false), w.Span), postAllowance(posts, w.Span).Seconds()
 	if s.Failed > 0 || s.Count == 0 {
-		out = append(out, fmt.Sprintf("of %d requests %d did not get a 200 response", s.Count, s.Failed))
+		out = append(out, fmt.Sprintf("%d of %d requests did not get a 200 response", s.Failed, s.Count))
 	}
 	if s.P99 > w.P99+allowance {
-		out = append(out, fmt.Sprintf("requests: p99 %.3f s, at most %.3f s wanted, and %.3f s for a busy machine and split votes", s.P99, w.P99, allowance))
+		out = append(out, fmt.Sprintf("requests: p99 is %.3f s, want at most %.3f s plus %.3f s for machine load", s.P99, w.P99, allowance))
 	}
 	return out
 }
 
-// PostSummary summarizes the sources' requests. Failed counts those without a 200 response. The
-// latencies are in seconds.
+// PostSummary summarizes the sources' requests. Failed counts the requests without a 200 response.
+// The latencies are in seconds.
 type PostSummary struct {
 	Count, Failed int
 	P50, P99      float64
 }
 
-func summarize(posts []Post, in Span) PostSummary {
+func summarize(posts []Post, span Span) PostSummary {
 	var s PostSummary
-	var took []float64
+	var latencies []float64
 	for _, p := range posts {
-		if p.At < in.From || p.At >= in.To {
+		if p.At < span.From || p.At >= span.To {
 			continue
 		}
 		s.Count++
@@ -115,12 +117,12 @@ func summarize(posts []Post, in Span) PostSummary {
 			s.Failed++
 		}
 		if p.Code != 0 {
-			took = append(took, p.Took.Seconds())
+			latencies = append(latencies, p.Took.Seconds())
 		}
 	}
-	if len(took) > 0 {
-		slices.Sort(took)
-		s.P50, s.P99 = took[len(took)/2], took[len(took)*99/100]
+	if len(latencies) > 0 {
+		slices.Sort(latencies)
+		s.P50, s.P99 = latencies[len(latencies)/2], latencies[len(latencies)*99/100]
 	}
 	return s
 }

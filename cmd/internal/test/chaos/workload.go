@@ -26,7 +26,7 @@ type AlertTimeline struct {
 // Span is the half-open interval [From, To).
 type Span struct{ From, To float64 }
 
-// forever ends the span of an alert that fires until the end of the run.
+// forever is the end of the span of an alert that fires until the end of the run.
 var forever = math.Inf(1)
 
 // Plan sets the timing of a standard workload.
@@ -41,17 +41,17 @@ type Plan struct {
 
 // The numbers of groups in a standard workload.
 const (
-	steady    = 10 // fire from the start to the end
-	ending    = 10 // fire from the start, and resolve during the fault
-	beginning = 10 // begin during the fault
-	allGroups = steady + ending + beginning
+	steadyGroups    = 10 // fire from the start to the end
+	endingGroups    = 10 // fire from the start, and resolve during the fault
+	beginningGroups = 10 // begin during the fault
+	allGroups       = steadyGroups + endingGroups + beginningGroups
 )
 
 // groupInterval is the default group_interval, in seconds.
 const groupInterval = 35.0
 
-// Workload returns the standard workload of thirty groups. Every third group has two alerts, and a
-// steady one gains a third during the fault.
+// Workload returns the standard workload of thirty groups. Every third group has two alerts. If
+// such a group is steady, it gains a third alert during the fault.
 func (p Plan) Workload() Workload {
 	s := Workload{Length: p.Length}
 	if s.Length == 0 {
@@ -60,12 +60,12 @@ func (p Plan) Workload() Workload {
 	window := p.To - p.From
 	for i := range allGroups {
 		name := fmt.Sprintf("g%02d", i)
-		late, fires := forever, Span{0.2 * float64(i%(steady+ending)), forever}
+		thirdFrom, fires := forever, Span{0.2 * float64(i%(steadyGroups+endingGroups)), forever}
 		k := float64(i % 10)
 		switch {
-		case i < steady:
-			late = p.From + window*(0.05+0.09*k)
-		case i < steady+ending:
+		case i < steadyGroups:
+			thirdFrom = p.From + window*(0.05+0.09*k)
+		case i < steadyGroups+endingGroups:
 			fires.To = p.From + window*(0.05+0.09*k)
 		default:
 			fires.From = p.From + p.Shift + window*0.085*k
@@ -73,23 +73,24 @@ func (p Plan) Workload() Workload {
 				fires.To = p.To + 10
 			}
 		}
-		s.add(name, i%2, fires, i%3 == 0, late)
+		s.add(name, i%2, fires, i%3 == 0, thirdFrom)
 	}
 	return s
 }
 
-// add adds a group with one alert or, if three is set, two and a third that begins at late.
-func (s *Workload) add(group string, source int, fires Span, three bool, late float64) {
-	one := AlertTimeline{Group: group, Instance: "a", Source: source, Firing: []Span{fires}}
-	s.Alerts = append(s.Alerts, one)
-	if !three {
+// add adds a group with one alert. If multiple is set, the group has a second alert, and a third
+// that begins at thirdFrom unless the group has resolved by then.
+func (s *Workload) add(group string, source int, fires Span, multiple bool, thirdFrom float64) {
+	alert := AlertTimeline{Group: group, Instance: "a", Source: source, Firing: []Span{fires}}
+	s.Alerts = append(s.Alerts, alert)
+	if !multiple {
 		return
 	}
-	one.Instance = "b"
-	s.Alerts = append(s.Alerts, one)
-	if late < fires.To {
-		one.Instance, one.Firing = "c", []Span{{late, fires.To}}
-		s.Alerts = append(s.Alerts, one)
+	alert.Instance = "b"
+	s.Alerts = append(s.Alerts, alert)
+	if thirdFrom < fires.To {
+		alert.Instance, alert.Firing = "c", []Span{{thirdFrom, fires.To}}
+		s.Alerts = append(s.Alerts, alert)
 	}
 }
 

@@ -52,12 +52,12 @@ func serve() {
 				err = disk.Freeze()
 			}
 		}
-		fmt.Println("done:", reason(err))
+		fmt.Println("done:", errorText(err))
 	}
 }
 
-// reason formats an error for the parent.
-func reason(err error) string {
+// errorText formats an error for the parent.
+func errorText(err error) string {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {
 		return errno.Error()
@@ -83,7 +83,7 @@ type child struct {
 	responses chan string // closed when the child has exited
 }
 
-func start(t *testing.T) *child {
+func startChild(t *testing.T) *child {
 	t.Helper()
 	testkit.Need(t, os.Geteuid() == 0, "faults in processes need root")
 	c := &child{t: t, cmd: exec.Command(os.Args[0]), responses: make(chan string, 16)}
@@ -110,7 +110,7 @@ func start(t *testing.T) *child {
 			c.responses <- lines.Text()
 		}
 		close(c.responses)
-		_ = c.cmd.Wait() // killed
+		_ = c.cmd.Wait() // returns an error because the child is killed
 	}()
 	t.Cleanup(func() {
 		_ = c.in.Close()
@@ -153,8 +153,8 @@ func (c *child) call(format string, args ...any) string {
 	return line
 }
 
-// done returns the response to a command that ended with err.
-func done(err error) string { return "done: " + reason(err) }
+// responseFor returns the response to a command that ended with err.
+func responseFor(err error) string { return "done: " + errorText(err) }
 
 // requireSupported skips the test if this machine does not allow the fault. See testkit.Need.
 func requireSupported(t *testing.T, err error) {

@@ -44,7 +44,7 @@ func OpenClock(pid int) (*Clock, error) {
 		return nil, unsupported(fmt.Sprintf("find the clock of process %d", pid), err)
 	}
 	if need := len(machineCode(0)); size < need {
-		return nil, unsupported("move a clock", fmt.Errorf("the kernel's code has %d bytes, and %d are needed", size, need))
+		return nil, unsupported("move a clock", fmt.Errorf("clock_gettime in the vDSO has %d bytes, but the patch needs %d", size, need))
 	}
 	c.addr = lo + int64(offset)
 	c.original = image[offset : offset+size]
@@ -93,7 +93,7 @@ func (c *Clock) isOutsideCode(dir string) (bool, error) {
 	}
 	words := strings.Fields(string(data))
 	if len(words) < 3 {
-		return false, nil // "running"
+		return false, nil // the file contains just "running"
 	}
 	pc, err := strconv.ParseUint(strings.TrimPrefix(words[len(words)-1], "0x"), 16, 64)
 	if err != nil {
@@ -104,14 +104,14 @@ func (c *Clock) isOutsideCode(dir string) (bool, error) {
 
 // withMemory calls do with the process's memory file.
 func (c *Clock) withMemory(flag int, do func(*os.File) error) error {
-	what := fmt.Sprintf("write into process %d", c.pid)
+	operation := fmt.Sprintf("write into process %d", c.pid)
 	f, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", c.pid), flag, 0)
 	if err != nil {
-		return unsupported(what, err)
+		return unsupported(operation, err)
 	}
 	defer f.Close()
 	if err := do(f); err != nil {
-		return unsupported(what, err)
+		return unsupported(operation, err)
 	}
 	return nil
 }

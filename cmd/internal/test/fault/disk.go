@@ -29,9 +29,9 @@ type Disk struct {
 // fillerName is the file that Fill writes.
 const fillerName = ".filler"
 
-// cleanerScript waits for EOF on its input, which comes when the disk's owner closes it or exits
-// for any reason. It then thaws and unmounts the disk. Otherwise processes blocked on a frozen disk
-// could never be killed.
+// cleanerScript waits for EOF on its input, which comes when the process that made the disk closes
+// it or exits for any reason. The script then thaws and unmounts the disk. Without it, processes
+// blocked on a frozen disk could never be killed.
 const cleanerScript = `cat >/dev/null; "$1" --unfreeze "$0" 2>/dev/null; umount --lazy "$0" 2>/dev/null; rm -f "$2"; exit 0`
 
 // MakeDisk creates dir and mounts a new disk of size bytes (at least 16 MiB) on it. The image file
@@ -77,11 +77,11 @@ func (d *Disk) mount() error {
 }
 
 func (d *Disk) startCleaner() error {
-	thaw, err := lookTool("fsfreeze")
+	fsfreeze, err := lookTool("fsfreeze")
 	if err != nil {
 		return err
 	}
-	d.cleaner = exec.Command("sh", "-c", cleanerScript, d.Dir, thaw, d.image)
+	d.cleaner = exec.Command("sh", "-c", cleanerScript, d.Dir, fsfreeze, d.image)
 	// The cleaner must survive signals to the test's process group, and keep no directory busy.
 	d.cleaner.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	d.cleaner.Dir = "/"
@@ -191,7 +191,8 @@ func (d *Disk) PowerOn() error {
 	if err := d.unmount(); err != nil {
 		return err
 	}
-	// Another mount namespace may still hold the dead file system, so a copy is mounted.
+	// Another mount namespace may still hold the file system that was shut down, so mount a copy of
+	// the image.
 	if err := run("cp", "--sparse=always", d.image, d.image+".copy"); err != nil {
 		return err
 	}

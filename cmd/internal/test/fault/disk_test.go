@@ -34,19 +34,19 @@ func mounted(t *testing.T, dir string) bool {
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	d := newDisk(t)
-	c := start(t)
+	c := startChild(t)
 	file := filepath.Join(d.Dir, "file")
-	if got := c.call("write %s", file); got != done(nil) {
-		t.Fatalf("a write to the new disk: %s", got)
+	if got := c.call("write %s", file); got != responseFor(nil) {
+		t.Fatalf("a write to the new disk returned %q, want success", got)
 	}
 	for range 2 {
 		requireSupported(t, d.Fill())
-		if got := c.call("write %s", file); got != done(syscall.ENOSPC) {
-			t.Errorf("a write to the full disk: %s, want %s", got, done(syscall.ENOSPC))
+		if got := c.call("write %s", file); got != responseFor(syscall.ENOSPC) {
+			t.Errorf("a write to the full disk returned %q, want %q", got, responseFor(syscall.ENOSPC))
 		}
 		check(t, d.Free())
-		if got := c.call("write %s", file); got != done(nil) {
-			t.Errorf("a write after there is space: %s", got)
+		if got := c.call("write %s", file); got != responseFor(nil) {
+			t.Errorf("a write after Free returned %q, want success", got)
 		}
 	}
 	check(t, d.Free()) // Free is idempotent
@@ -64,29 +64,29 @@ func TestPowerCutLosesWhatWasNotSynced(t *testing.T) {
 	requireSupported(t, d.PowerOff())
 	check(t, d.PowerOn())
 	if b, err := os.ReadFile(f.Name()); string(b) != "synced" {
-		t.Errorf("the file has %q: %v", b, err)
+		t.Errorf("after the power cut, ReadFile() = %q, %v; want only the synced data", b, err)
 	}
 }
 
 func TestFrozenDisk(t *testing.T) {
 	t.Parallel()
 	d := newDisk(t)
-	c := start(t)
+	c := startChild(t)
 	file := filepath.Join(d.Dir, "file")
 	c.call("write %s", file)
 	requireSupported(t, d.Freeze())
 	c.send("write %s", file)
 	if got, ok := c.receive(500 * time.Millisecond); ok {
-		t.Fatalf("a write to the frozen disk: %s, want no response", got)
+		t.Fatalf("a write to the frozen disk returned %q, want it to block", got)
 	}
 	if _, err := os.ReadFile(file); err != nil {
 		t.Errorf("read from the frozen disk: %v", err)
 	}
 	check(t, d.Thaw())
-	if got, ok := c.receive(10 * time.Second); got != done(nil) {
-		t.Errorf("the write after the thaw: %q (%v)", got, ok)
+	if got, ok := c.receive(10 * time.Second); got != responseFor(nil) {
+		t.Errorf("after Thaw, the blocked write returned %q (responded: %v), want success", got, ok)
 	}
-	check(t, d.Thaw()) // it is not frozen
+	check(t, d.Thaw()) // Thaw is idempotent
 }
 
 // TestCloseFrozenDisk checks that Close thaws the disk first.
@@ -110,9 +110,9 @@ func TestCloseFrozenDisk(t *testing.T) {
 // TestDiskDiesWithItsOwner kills a process that has frozen a disk. The disk must be removed.
 func TestDiskDiesWithItsOwner(t *testing.T) {
 	t.Parallel()
-	c := start(t)
+	c := startChild(t)
 	dir := filepath.Join(t.TempDir(), "disk")
-	if got := c.call("freeze %s", dir); got != done(nil) {
+	if got := c.call("freeze %s", dir); got != responseFor(nil) {
 		testkit.Need(t, !strings.Contains(got, fault.ErrUnsupported.Error()), got)
 		t.Fatalf("make and freeze a disk: %s", got)
 	}
@@ -137,12 +137,12 @@ func TestMakeDiskFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d, err := fault.MakeDisk(dir, 16<<20); !errors.Is(err, os.ErrExist) {
-		t.Errorf("a disk on an image that exists: %v (%v), want %v", d, err, os.ErrExist)
+		t.Errorf("MakeDisk with an existing image = %v, %v; want %v", d, err, os.ErrExist)
 	}
 	if d, err := fault.MakeDisk(dir+"2", 1000); err == nil || mounted(t, dir+"2") {
-		t.Errorf("a disk of 1000 bytes: %v, want an error", d)
+		t.Errorf("MakeDisk of 1000 bytes = %v, want an error", d)
 	}
 	if _, err := os.Stat(dir + "2.img"); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the image of a disk that was not made is left: %v", err)
+		t.Errorf("Stat of the image after MakeDisk failed = %v, want it removed", err)
 	}
 }

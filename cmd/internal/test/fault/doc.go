@@ -14,7 +14,7 @@
 //  2. If the machine or the user's privileges do not allow a fault, the error wraps
 //     ErrUnsupported and nothing is changed.
 //  3. Disk and sync faults do not outlive the process that injected them, however it exits.
-//     Pauses and clock steps do, so start their targets with a parent death signal.
+//     Pauses and clock steps do outlive it, so start their targets with a parent death signal.
 //
 // Processes are identified only by PID. The caller must ensure that the PID belongs to one of its
 // own running processes.

@@ -15,14 +15,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Gate is a TCP listener that starts shut: connections are neither accepted nor refused, as if
+// Gate is a TCP listener that starts out shut: connections are neither accepted nor refused, as if
 // their SYN were lost. The client's kernel retransmits the SYN after 1 s, 3 s, 7 s and so on, so a
-// dial completes some time after Open, even if its process is stopped.
+// dial completes some time after Open, even if the dialing process is stopped.
 type Gate struct {
 	net.Listener
-	addr netip.AddrPort
-	fill []net.Conn // connections that fill the backlog
-	open chan struct{}
+	addr    netip.AddrPort
+	fillers []net.Conn // connections that fill the backlog
+	open    chan struct{}
 }
 
 // gateBacklog is the smallest listen backlog. The kernel admits one more connection than this.
@@ -30,11 +30,11 @@ const gateBacklog = 0
 
 // NewGate returns a shut gate on an IPv4 address. Accept blocks until Open.
 func NewGate(address string) (*Gate, error) {
-	want, err := netip.ParseAddrPort(address)
+	addr, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, fmt.Errorf("make a gate: %w", err)
 	}
-	l, err := listenWithMinBacklog(want)
+	l, err := listenWithMinBacklog(addr)
 	if err != nil {
 		return nil, fmt.Errorf("make a gate on %s: %w", address, err)
 	}
@@ -47,9 +47,9 @@ func NewGate(address string) (*Gate, error) {
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("shut a gate: %w", err), g.Close())
 		}
-		g.fill = append(g.fill, c)
+		g.fillers = append(g.fillers, c)
 	}
-	return nil, errors.Join(unsupported("shut a gate", errors.New("the kernel lets all connections in")), g.Close())
+	return nil, errors.Join(unsupported("shut a gate", errors.New("the kernel accepts connections beyond the backlog")), g.Close())
 }
 
 // listenWithMinBacklog listens with gateBacklog. Package net always uses the maximum.
@@ -78,7 +78,7 @@ func isTimeout(err error) bool {
 
 // Open admits connections. It must be called at most once.
 func (g *Gate) Open() {
-	for _, c := range g.fill {
+	for _, c := range g.fillers {
 		_ = c.Close() // Accept will see that they are closed
 	}
 	close(g.open)
@@ -103,8 +103,8 @@ func (g *Gate) Close() error {
 // Dialing returns the first of pids that is connecting to the gate, or 0 if none is.
 func (g *Gate) Dialing(pids ...int) (pid int, err error) {
 	for _, pid := range pids {
-		yes, err := isDialing(pid, g.addr)
-		if yes || err != nil {
+		dialing, err := isDialing(pid, g.addr)
+		if dialing || err != nil {
 			return pid, err
 		}
 	}

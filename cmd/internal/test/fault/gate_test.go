@@ -13,12 +13,12 @@ import (
 // after Open even if its process is paused.
 func TestGate(t *testing.T) {
 	t.Parallel()
-	c, other := start(t), start(t)
+	c, other := startChild(t), startChild(t)
 	g, err := fault.NewGate("127.0.0.1:0")
 	requireSupported(t, err)
 	t.Cleanup(func() { _ = g.Close() })
 	if pid, err := g.Dialing(other.pid(), c.pid()); pid != 0 || err != nil {
-		t.Errorf("Dialing returned %d before any dial (%v)", pid, err)
+		t.Errorf("Dialing() = %d, %v before any dial, want 0", pid, err)
 	}
 	c.send("dial %s", g.Addr())
 	var pid int
@@ -27,10 +27,10 @@ func TestGate(t *testing.T) {
 		return pid != 0 || err != nil
 	})
 	if pid != c.pid() || err != nil {
-		t.Fatalf("%d dials (%v), want %d", pid, err, c.pid())
+		t.Fatalf("Dialing() = %d, %v; want %d", pid, err, c.pid())
 	}
 	if got, ok := c.receive(1500 * time.Millisecond); ok {
-		t.Fatalf("a dial through a shut gate: %s", got)
+		t.Fatalf("a dial to a shut gate returned %q, want it to block", got)
 	}
 	requireSupported(t, fault.Pause(c.pid()))
 	g.Open()
@@ -46,8 +46,8 @@ func TestGate(t *testing.T) {
 			_ = conn.Close()
 		}
 	}()
-	// The first connections filled the backlog. The last is from the paused process, whose kernel
-	// keeps retransmitting.
+	// The first connections are those that filled the backlog. The last connection is from the
+	// paused process, because the kernel keeps retransmitting its SYN.
 	quiet := false
 	for n := 0; !quiet; {
 		select {
@@ -55,13 +55,13 @@ func TestGate(t *testing.T) {
 			n++
 		case <-time.After(5 * time.Second):
 			if quiet = true; n < 2 {
-				t.Errorf("%d connections came through, want those that held the gate and one of the paused process", n)
+				t.Errorf("accepted %d connections, want at least 2: those that filled the backlog, and one from the paused process", n)
 			}
 		}
 	}
 	check(t, fault.Resume(c.pid()))
-	if got, _ := c.receive(10 * time.Second); got != done(nil) {
-		t.Errorf("the dial after the gate was opened: %q", got)
+	if got, _ := c.receive(10 * time.Second); got != responseFor(nil) {
+		t.Errorf("after Open, the dial returned %q, want success", got)
 	}
 	check(t, g.Close())
 	for range arrived {

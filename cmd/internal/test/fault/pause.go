@@ -22,7 +22,7 @@ func Pause(pid int) error {
 	})
 }
 
-// Resume continues a stopped process. It has no effect on a running one.
+// Resume continues a stopped process. It has no effect on a running process.
 func Resume(pid int) error { return signal(pid, unix.SIGCONT) }
 
 // Kill kills a process and waits for it to exit. It fails if the process still exists after 10 s,
@@ -49,7 +49,7 @@ func Kill(pid int) error {
 		case err != nil && !errors.Is(err, unix.EINTR):
 			return fmt.Errorf("wait for the end of process %d: %w", pid, err)
 		case left == 0:
-			return fmt.Errorf("process %d is still there %v after SIGKILL", pid, waitTimeout)
+			return fmt.Errorf("process %d still exists %v after SIGKILL", pid, waitTimeout)
 		}
 	}
 }

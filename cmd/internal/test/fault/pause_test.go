@@ -11,7 +11,7 @@ import (
 
 func TestPause(t *testing.T) {
 	t.Parallel()
-	c := start(t)
+	c := startChild(t)
 	c.call("hello")
 	for range 3 {
 		requireSupported(t, fault.Pause(c.pid()))
@@ -22,16 +22,16 @@ func TestPause(t *testing.T) {
 		check(t, fault.Pause(c.pid())) // already paused
 		check(t, fault.Resume(c.pid()))
 		if _, ok := c.receive(10 * time.Second); !ok {
-			t.Error("a process did not respond after its pause")
+			t.Error("the process did not respond after Resume")
 		}
 	}
-	check(t, fault.Resume(c.pid())) // it is not paused
+	check(t, fault.Resume(c.pid())) // resuming a running process is not an error
 }
 
 func TestKill(t *testing.T) {
 	t.Parallel()
 	for _, paused := range []bool{false, true} {
-		c := start(t)
+		c := startChild(t)
 		c.call("hello")
 		if paused {
 			check(t, fault.Pause(c.pid()))
@@ -47,35 +47,35 @@ func TestKill(t *testing.T) {
 // TestTrap checks that concurrent calls of Trigger cause one pause.
 func TestTrap(t *testing.T) {
 	t.Parallel()
-	a, b := start(t), start(t)
+	a, b := startChild(t), startChild(t)
 	const length = 600 * time.Millisecond
 	trap := fault.NewTrap(length)
 	if pid := trap.PausedPID(); pid != 0 {
-		t.Errorf("a new trap has paused %d", pid)
+		t.Errorf("PausedPID() = %d before Trigger, want 0", pid)
 	}
 	began := time.Now()
-	var sprung atomic.Int32
+	var triggered atomic.Int32
 	var wg sync.WaitGroup
 	for i := range 8 {
 		wg.Go(func() {
 			if trap.Trigger([]*child{a, b}[i%2].pid()) {
-				sprung.Add(1)
+				triggered.Add(1)
 			}
 		})
 	}
 	wg.Wait()
-	if n := sprung.Load(); n != 1 {
-		t.Fatalf("the trap was triggered %d times", n)
+	if n := triggered.Load(); n != 1 {
+		t.Fatalf("Trigger returned true %d times, want once", n)
 	}
-	caught, free := a, b
+	paused, running := a, b
 	if trap.PausedPID() == b.pid() {
-		caught, free = b, a
+		paused, running = b, a
 	}
-	free.call("hello")
+	running.call("hello")
 	// The resumed process may respond before Done is closed.
-	got := caught.call("hello")
+	got := paused.call("hello")
 	if took := time.Since(began); took < length {
-		t.Errorf("after %v in the trap, which is for %v, a process responded %q", took, length, got)
+		t.Errorf("the paused process responded %q after %v, want at least %v", got, took, length)
 	}
 	<-trap.Done()
 	check(t, trap.Err())

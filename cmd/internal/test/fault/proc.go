@@ -34,14 +34,14 @@ func threads(pid int) ([]string, error) {
 
 // awaitAllThreads polls until check is true for every thread of a process. Threads that exit are
 // ignored.
-func awaitAllThreads(pid int, what string, check func(dir string) (bool, error)) error {
+func awaitAllThreads(pid int, state string, check func(dir string) (bool, error)) error {
 	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(pollInterval) {
 		all, err := allThreads(pid, check)
 		if err != nil || all {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("process %d: not every thread is %s after %v", pid, what, waitTimeout)
+			return fmt.Errorf("process %d: not every thread is %s after %v", pid, state, waitTimeout)
 		}
 	}
 }
@@ -52,12 +52,12 @@ func allThreads(pid int, check func(dir string) (bool, error)) (bool, error) {
 		return false, err
 	}
 	for _, dir := range dirs {
-		yes, err := check(dir)
+		ok, err := check(dir)
 		switch {
 		case isGone(err):
 		case err != nil:
 			return false, err
-		case !yes:
+		case !ok:
 			return false, nil
 		}
 	}

@@ -30,8 +30,8 @@ type SyncFault struct {
 
 // FailSync injects a fault into every fsync and fdatasync of a running process until Stop. It uses
 // strace, which slows all of the process's system calls by a few microseconds.
-func FailSync(pid int, how Sync) (*SyncFault, error) {
-	inject, err := how.straceArgs()
+func FailSync(pid int, fault Sync) (*SyncFault, error) {
+	inject, err := fault.straceArgs()
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (s Sync) straceArgs() (string, error) {
 	if s.Errno != 0 {
 		name := unix.ErrnoName(s.Errno)
 		if name == "" {
-			return "", fmt.Errorf("fail syncs with error number %d: it has no name", s.Errno)
+			return "", fmt.Errorf("fail syncs with error number %d: it has no name", uintptr(s.Errno))
 		}
 		b.WriteString(":error=" + name)
 	}
@@ -95,7 +95,7 @@ func (s Sync) straceArgs() (string, error) {
 		fmt.Fprintf(&b, ":delay_enter=%d", s.Delay.Microseconds())
 	}
 	if b.Len() == 0 {
-		return "", errors.New("tamper with syncs: neither an error nor a delay is given")
+		return "", errors.New("inject a sync fault: neither Errno nor Delay is set")
 	}
 	return b.String(), nil
 }
@@ -108,8 +108,8 @@ func (f *SyncFault) awaitAttached() error {
 			return false, unsupported(fmt.Sprintf("trace process %d", f.pid), f.straceError())
 		default:
 		}
-		by, err := tracer(dir)
-		return by == f.strace.Process.Pid, err
+		tracerPID, err := tracer(dir)
+		return tracerPID == f.strace.Process.Pid, err
 	})
 }
 
@@ -126,12 +126,12 @@ func (f *SyncFault) Stop() error {
 		<-f.done
 	}
 	err := awaitAllThreads(f.pid, "detached", func(dir string) (bool, error) {
-		by, err := tracer(dir)
+		tracerPID, err := tracer(dir)
 		if err != nil {
 			return false, err
 		}
 		s, err := threadState(dir)
-		return by != f.strace.Process.Pid && s != 't', err
+		return tracerPID != f.strace.Process.Pid && s != 't', err
 	})
 	if isGone(err) {
 		return nil // the process has exited

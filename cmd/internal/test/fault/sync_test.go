@@ -12,19 +12,19 @@ import (
 
 func TestFailSync(t *testing.T) {
 	t.Parallel()
-	c := start(t)
+	c := startChild(t)
 	file := filepath.Join(t.TempDir(), "file")
 	for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSPC} {
 		f, err := fault.FailSync(c.pid(), fault.Sync{Errno: errno})
 		requireSupported(t, err)
 		for range 3 {
-			if got := c.call("write %s", file); got != done(errno) {
-				t.Errorf("a sync that must fail: %s, want %s", got, done(errno))
+			if got := c.call("write %s", file); got != responseFor(errno) {
+				t.Errorf("a sync during the fault returned %q, want %q", got, responseFor(errno))
 			}
 		}
 		check(t, f.Stop())
-		if got := c.call("write %s", file); got != done(nil) {
-			t.Errorf("a sync after the fault: %s", got)
+		if got := c.call("write %s", file); got != responseFor(nil) {
+			t.Errorf("a sync after Stop returned %q, want success", got)
 		}
 		check(t, f.Stop())
 	}
@@ -32,14 +32,14 @@ func TestFailSync(t *testing.T) {
 
 func TestSlowSync(t *testing.T) {
 	t.Parallel()
-	c := start(t)
+	c := startChild(t)
 	file := filepath.Join(t.TempDir(), "file")
 	const delay = 700 * time.Millisecond
 	f, err := fault.FailSync(c.pid(), fault.Sync{Delay: delay})
 	requireSupported(t, err)
 	began := time.Now()
-	if got := c.call("write %s", file); got != done(nil) {
-		t.Errorf("a slow sync: %s", got)
+	if got := c.call("write %s", file); got != responseFor(nil) {
+		t.Errorf("a slow sync returned %q, want success", got)
 	}
 	if took := time.Since(began); took < delay {
 		t.Errorf("a slow sync took %v, want %v at least", took, delay)
@@ -47,40 +47,40 @@ func TestSlowSync(t *testing.T) {
 	check(t, f.Stop())
 }
 
-// TestStopInDelay ends a fault while a sync hangs in it.
-func TestStopInDelay(t *testing.T) {
+// TestStopReleasesDelayedSync stops a fault while it is delaying a sync.
+func TestStopReleasesDelayedSync(t *testing.T) {
 	t.Parallel()
-	c := start(t)
+	c := startChild(t)
 	f, err := fault.FailSync(c.pid(), fault.Sync{Delay: time.Hour})
 	requireSupported(t, err)
 	c.send("write %s", filepath.Join(t.TempDir(), "file"))
 	if got, ok := c.receive(300 * time.Millisecond); ok {
-		t.Errorf("a sync that must hang: %s", got)
+		t.Errorf("a delayed sync returned %q, want it to block", got)
 	}
 	check(t, f.Stop())
 	if got, ok := c.receive(10 * time.Second); !ok {
-		t.Errorf("a sync still hangs after the fault (%s)", got)
+		t.Errorf("the sync still blocks after Stop (response %q)", got)
 	}
 }
 
-func TestFailSyncRefuses(t *testing.T) {
+func TestFailSyncErrors(t *testing.T) {
 	t.Parallel()
-	c := start(t)
-	for _, how := range []fault.Sync{{}, {Delay: -time.Second}, {Delay: time.Nanosecond}, {Errno: 9999}} {
-		if _, err := fault.FailSync(c.pid(), how); err == nil {
-			t.Errorf("FailSync(%+v) succeeded", how)
+	c := startChild(t)
+	for _, invalid := range []fault.Sync{{}, {Delay: -time.Second}, {Delay: time.Nanosecond}, {Errno: 9999}} {
+		if _, err := fault.FailSync(c.pid(), invalid); err == nil {
+			t.Errorf("FailSync(%+v) succeeded", invalid)
 		}
 	}
 	f, err := fault.FailSync(c.pid(), fault.Sync{Errno: syscall.EIO})
 	requireSupported(t, err)
 	if _, err := fault.FailSync(c.pid(), fault.Sync{Errno: syscall.EIO}); !errors.Is(err, fault.ErrUnsupported) {
-		t.Errorf("a process traced twice: %v, want %v", err, fault.ErrUnsupported)
+		t.Errorf("a second FailSync of the same process = %v, want %v", err, fault.ErrUnsupported)
 	}
-	if got := c.call("write %s", filepath.Join(t.TempDir(), "file")); got != done(syscall.EIO) {
-		t.Errorf("after a refused second fault a sync returned %s", got)
+	if got := c.call("write %s", filepath.Join(t.TempDir(), "file")); got != responseFor(syscall.EIO) {
+		t.Errorf("after the second FailSync failed, a sync returned %q, want the first fault's EIO", got)
 	}
 	check(t, fault.Kill(c.pid()))
-	check(t, f.Stop()) // after the end of the process
+	check(t, f.Stop()) // Stop works after the process has exited
 	if _, err := fault.FailSync(c.pid(), fault.Sync{Errno: syscall.EIO}); err == nil {
 		t.Error("FailSync of a process that has exited succeeded")
 	}

@@ -15,7 +15,7 @@ import (
 //
 // A Trap is safe for concurrent use.
 type Trap struct {
-	length time.Duration
+	duration time.Duration
 
 	once sync.Once
 	done chan struct{}
@@ -26,27 +26,27 @@ type Trap struct {
 }
 
 // NewTrap returns a trap that pauses a process for the given duration.
-func NewTrap(length time.Duration) *Trap {
-	return &Trap{length: length, done: make(chan struct{})}
+func NewTrap(duration time.Duration) *Trap {
+	return &Trap{duration: duration, done: make(chan struct{})}
 }
 
 // Trigger pauses the process on the first call, and reports whether this was the first call. It
 // returns once the process is stopped.
-func (t *Trap) Trigger(pid int) (now bool) {
+func (t *Trap) Trigger(pid int) (first bool) {
 	t.once.Do(func() {
-		now = true
+		first = true
 		err := Pause(pid)
 		t.record(pid, err)
 		if err != nil {
 			close(t.done)
 			return
 		}
-		time.AfterFunc(t.length, func() {
+		time.AfterFunc(t.duration, func() {
 			t.record(pid, Resume(pid))
 			close(t.done)
 		})
 	})
-	return now
+	return first
 }
 
 func (t *Trap) record(pid int, err error) {

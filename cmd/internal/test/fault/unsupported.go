@@ -11,8 +11,8 @@ import (
 var ErrUnsupported = errors.New("this machine does not allow the fault")
 
 // unsupported wraps ErrUnsupported with the operation and its cause.
-func unsupported(what string, cause error) error {
-	return fmt.Errorf("%s: %w: %w", what, ErrUnsupported, cause)
+func unsupported(operation string, cause error) error {
+	return fmt.Errorf("%s: %w: %w", operation, ErrUnsupported, cause)
 }
 
 // lookTool returns the path of a program. It also searches the sbin directories, which may not be

@@ -11,9 +11,9 @@ import (
 func TestHeartbeats(t *testing.T) {
 	t.Parallel()
 	forEachSeed(t, func(sim *multiSite) {
-		const every = 10 * time.Second
+		const pingInterval = 10 * time.Second
 		s := newHomeSite(sim, fmt.Sprintf(`heartbeats: [{name: prom, matchers: [alertname=Watchdog], by: [region], after: %[1]s}, {name: job, after: %[1]s}]
-pings: [{receiver: other, every: %[2]s}]`, gateTime, every))
+pings: [{receiver: other, every: %[2]s}]`, gateTime, pingInterval))
 		sim.rules = []*alertRule{{name: "Watchdog", region: "x"}}
 		sim.toggle(sim.rules[0])
 		s.startAll()
@@ -25,11 +25,11 @@ pings: [{receiver: other, every: %[2]s}]`, gateTime, every))
 			} else if seconds%5 == 0 {
 				up[seconds/5%min(2, len(up))].call("POST", "/api/tocsin/v1/heartbeats/job", nil, nil)
 			}
-			if time.Since(lastAllDown) > 4*every && (len(pings) == 0 || time.Since(pings[len(pings)-1].At) > 4*every) {
+			if time.Since(lastAllDown) > 4*pingInterval && (len(pings) == 0 || time.Since(pings[len(pings)-1].At) > 4*pingInterval) {
 				sim.violate("no ping arrived for more than four intervals")
 			}
 		}
-		sim.advance(every + sim.randomDuration(every))
+		sim.advance(pingInterval + sim.randomDuration(pingInterval))
 		s.injectFault()
 		sim.advance(gateTime + sim.randomDuration(gateTime))
 		s.heal()
