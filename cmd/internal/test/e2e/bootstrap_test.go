@@ -47,7 +47,7 @@ func TestPeersNeverStart(t *testing.T) {
 	}
 	for _, args := range [][]string{{"status"}, {"doctor"}} {
 		out, _ := runTocsin(t, viaAdminSocket(n, args...)...) // doctor exits with an error here
-		for _, want := range []string{"no cluster", s.lan.addr(12) + ":9094", s.lan.addr(13) + ":9094"} {
+		for _, want := range []string{"no cluster", s.lan.Addr(12) + ":9094", s.lan.Addr(13) + ":9094"} {
 			if !strings.Contains(out, want) {
 				t.Errorf("tocsin %s does not contain %q:\n%s", args[0], want, out)
 			}
@@ -60,7 +60,7 @@ func TestPeersNeverStart(t *testing.T) {
 func TestWithoutUDP(t *testing.T) {
 	t.Parallel()
 	s := newEmptyFixture(t, "u", "10.51.108")
-	s.lan.nft("add table bridge u\n" +
+	s.lan.RunNFT("add table bridge u\n" +
 		"add chain bridge u between { type filter hook forward priority 0; }\n" +
 		"add rule bridge u between iifname \"u-p*\" ip protocol udp drop\n")
 	config := trioConfig(s.hook.URL)

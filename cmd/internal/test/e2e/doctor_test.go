@@ -19,7 +19,7 @@ import (
 
 // doctorFixture is a set of nodes on separate hosts, on which the tests run `tocsin doctor`.
 type doctorFixture struct {
-	lan          *lan
+	lan          *testkit.LAN
 	t            testing.TB
 	hook         *testkit.Sink
 	nodes        []*testkit.Node
@@ -33,8 +33,8 @@ const localAPI = "http://127.0.0.1:9093"
 
 func newDoctorFixture(t testing.TB, name, prefix string) *doctorFixture {
 	t.Helper()
-	c := &doctorFixture{lan: newLAN(t, name, prefix), t: t, hostPrefixes: map[string][]string{}}
-	c.hook = testkit.NewSinkAt(t, "hook", c.lan.addr(1)+":0")
+	c := &doctorFixture{lan: testkit.NewLAN(t, name, prefix), t: t, hostPrefixes: map[string][]string{}}
+	c.hook = testkit.NewSinkAt(t, "hook", c.lan.Addr(1)+":0")
 	for i, wrap := range [][]string{nil, {"sh", "-c", `ulimit -n 1000; exec "$0" "$@"`}, nil} {
 		c.start(fmt.Sprintf("n%d", i+1), 11+i, wrap)
 	}
@@ -46,16 +46,16 @@ func newDoctorFixture(t testing.TB, name, prefix string) *doctorFixture {
 
 func (c *doctorFixture) start(name string, lastOctet int, wrap []string, flags ...string) *testkit.Node {
 	c.t.Helper()
-	c.hostPrefixes[name] = c.lan.host(name, lastOctet)
+	c.hostPrefixes[name] = c.lan.AddHost(name, lastOctet)
 	o := testkit.NodeOptions{
-		NoWait: c.noWait, Name: name, Wrap: append(slices.Clone(c.hostPrefixes[name]), wrap...), Dir: c.dataDir(name), Host: c.lan.addr(lastOctet),
+		NoWait: c.noWait, Name: name, Wrap: append(slices.Clone(c.hostPrefixes[name]), wrap...), Dir: c.dataDir(name), Host: c.lan.Addr(lastOctet),
 		Config: "route: { receiver: hook, group_wait: 0s }\nreceivers: [{ name: hook, webhook_configs: [{ url: '" + c.hook.URL + "' }] }]\n",
 		Flags: append([]string{
-			"--web.listen-address=" + "0.0.0.0:9093", "--cluster.listen-address=" + c.lan.addr(lastOctet) + ":9094", "--cluster.peer-name=" + name,
+			"--web.listen-address=" + "0.0.0.0:9093", "--cluster.listen-address=" + c.lan.Addr(lastOctet) + ":9094", "--cluster.peer-name=" + name,
 		}, flags...),
 	}
 	if len(c.nodes) > 0 {
-		o.Flags = append(o.Flags, "--cluster.peer="+c.lan.addr(11)+":9094")
+		o.Flags = append(o.Flags, "--cluster.peer="+c.lan.Addr(11)+":9094")
 	}
 	n := testkit.StartNode(c.t, o)
 	c.nodes = append(c.nodes, n)
@@ -109,11 +109,11 @@ func (c *doctorFixture) checkFinding(findings []doctor.Check, name, node string,
 // drop makes the bridge drop a host's packets to an address and port.
 func (c *doctorFixture) drop(from, to, proto, port string) {
 	c.t.Helper()
-	c.lan.nft(fmt.Sprintf("add table bridge %[1]s\n"+
+	c.lan.RunNFT(fmt.Sprintf("add table bridge %[1]s\n"+
 		"add chain bridge %[1]s forward { type filter hook forward priority 0; }\n"+
 		"add chain bridge %[1]s input { type filter hook input priority 0; }\n"+
 		"add rule bridge %[1]s forward iifname %[2]s ip daddr %[3]s %[4]s dport %[5]s drop\n"+
-		"add rule bridge %[1]s input iifname %[2]s ip daddr %[3]s %[4]s dport %[5]s drop\n", c.lan.name, c.lan.ports[from], to, proto, port))
+		"add rule bridge %[1]s input iifname %[2]s ip daddr %[3]s %[4]s dport %[5]s drop\n", c.lan.Name(), c.lan.Port(from), to, proto, port))
 }
 
 // TestDoctor causes several kinds of problems and checks that doctor reports each.
@@ -156,18 +156,18 @@ func TestDoctor(t *testing.T) {
 		}
 		_, port, _ := strings.Cut(strings.TrimPrefix(c.hook.URL, "http://"), ":")
 		port, _, _ = strings.Cut(port, "/")
-		c.drop("n2", c.lan.addr(1), "tcp", port)
-		c.drop("n1", c.lan.addr(13), "tcp", "9094")
-		c.drop("n1", c.lan.addr(13), "udp", "9094")
+		c.drop("n2", c.lan.Addr(1), "tcp", port)
+		c.drop("n1", c.lan.Addr(13), "tcp", "9094")
+		c.drop("n1", c.lan.Addr(13), "udp", "9094")
 		time.Sleep(4 * time.Second)
 		findings, _ := c.runDoctor("n1")
-		c.checkFinding(findings, doctor.CheckPorts, "n1", doctor.Fail, "n3 at "+c.lan.addr(13)+":9094/tcp (timed out), "+c.lan.addr(13)+":9094/udp")
-		c.checkFinding(findings, doctor.CheckReceivers, "n2", doctor.Fail, "cannot reach "+c.lan.addr(1)+":"+port+" (hook/webhook[0])")
+		c.checkFinding(findings, doctor.CheckPorts, "n1", doctor.Fail, "n3 at "+c.lan.Addr(13)+":9094/tcp (timed out), "+c.lan.Addr(13)+":9094/udp")
+		c.checkFinding(findings, doctor.CheckReceivers, "n2", doctor.Fail, "cannot reach "+c.lan.Addr(1)+":"+port+" (hook/webhook[0])")
 		c.checkFinding(findings, doctor.CheckReplicas, "", doctor.Warn, "prometheus_replica differs (p1, p2), such as Twice")
 		if slices.ContainsFunc(findings, func(d doctor.Check) bool { return d.Name == doctor.CheckReceivers && d.Node != "n2" }) {
 			t.Errorf("want only n2 unable to reach the receiver: %+v", findings)
 		}
-		c.lan.heal()
+		c.lan.Heal()
 	})
 
 	t.Run("a node that is down", func(t *testing.T) {
@@ -195,8 +195,8 @@ func TestDoctor(t *testing.T) {
 func TestDoctorAddress(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "doctor")
-	c := &doctorFixture{lan: newLAN(t, "da", "198.51.105"), t: t, hostPrefixes: map[string][]string{}}
-	c.hook = testkit.NewSinkAt(t, "hook", c.lan.addr(1)+":0")
+	c := &doctorFixture{lan: testkit.NewLAN(t, "da", "198.51.105"), t: t, hostPrefixes: map[string][]string{}}
+	c.hook = testkit.NewSinkAt(t, "hook", c.lan.Addr(1)+":0")
 	c.start("n1", 11, nil, "--raft.advertise-address=127.0.0.1:9094")
 	c.noWait = true
 	c.start("n2", 12, nil)

@@ -17,13 +17,13 @@ func TestLeaderKilledUnderPrometheus(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "a Raft leader")
 	const groups = 20
-	l := newLAN(t, "k", "198.51.110")
-	hook := testkit.NewSinkAt(t, "hook", l.addr(1)+":0")
+	l := testkit.NewLAN(t, "k", "198.51.110")
+	hook := testkit.NewSinkAt(t, "hook", l.Addr(1)+":0")
 	c := startTrio(t, l, fmt.Sprintf(`route: {receiver: hook, group_by: [node], group_wait: 5s, group_interval: 3s, repeat_interval: 1h}
 receivers: [{name: hook, webhook_configs: [{url: %q}]}]
 `, hook.URL))
-	exp := newExporter(t, l.addr(1))
-	startPrometheus(t, l.addr(1)+":9090", exp, []string{l.addr(11) + ":9093", l.addr(12) + ":9093", l.addr(13) + ":9093"})
+	exp := newExporter(t, l.Addr(1))
+	startPrometheus(t, l.Addr(1)+":9090", exp, []string{l.Addr(11) + ":9093", l.Addr(12) + ":9093", l.Addr(13) + ":9093"})
 	setUp := func(from, to int, value float64) {
 		for i := from; i < to; i++ {
 			exp.set(map[string]float64{fmt.Sprintf(`e2e_up{node="n%d"}`, i): value})

@@ -17,7 +17,7 @@ import (
 // fixture is a cluster, its webhook receiver and, in tests that need one, its network.
 type fixture struct {
 	t       *testing.T
-	lan     *lan
+	lan     *testkit.LAN
 	hook    *testkit.Sink
 	cluster *testkit.Cluster
 	t0      time.Time
@@ -27,8 +27,8 @@ type fixture struct {
 func newLANFixture(t *testing.T, name, prefix string) *fixture {
 	t.Helper()
 	testkit.SkipOracle(t, 0, "detecting a partition")
-	l := newLAN(t, name, prefix)
-	hook := testkit.NewSinkAt(t, "hook", l.addr(1)+":0")
+	l := testkit.NewLAN(t, name, prefix)
+	hook := testkit.NewSinkAt(t, "hook", l.Addr(1)+":0")
 	c := startTrio(t, l, fmt.Sprintf(`route: {receiver: hook, group_by: [alertname], group_wait: 1s, group_interval: 2s, repeat_interval: 1h}
 receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 `, hook.URL), "--cluster.peer-timeout=3s")
@@ -96,8 +96,8 @@ func (s *fixture) checkSameIDs(name string) {
 func newEmptyFixture(t *testing.T, name, prefix string) *fixture {
 	t.Helper()
 	testkit.SkipOracle(t, 0, "bootstrapping a cluster")
-	l := newLAN(t, name, prefix)
-	return &fixture{t: t, lan: l, hook: testkit.NewSinkAt(t, "hook", l.addr(1)+":0"), cluster: &testkit.Cluster{}, t0: time.Now()}
+	l := testkit.NewLAN(t, name, prefix)
+	return &fixture{t: t, lan: l, hook: testkit.NewSinkAt(t, "hook", l.Addr(1)+":0"), cluster: &testkit.Cluster{}, t0: time.Now()}
 }
 
 // launch starts node i on a new host at address 10+i, with default flags and the given nodes as
@@ -105,7 +105,7 @@ func newEmptyFixture(t *testing.T, name, prefix string) *fixture {
 func (s *fixture) launch(i int, config string, peers ...int) *testkit.Node {
 	s.t.Helper()
 	name := fmt.Sprint("n", i)
-	n := s.launchAt(s.lan.host(name, 10+i), 10+i, testkit.NodeOptions{Name: name, Config: config}, peers...)
+	n := s.launchAt(s.lan.AddHost(name, 10+i), 10+i, testkit.NodeOptions{Name: name, Config: config}, peers...)
 	s.cluster.Nodes = append(s.cluster.Nodes, n)
 	return n
 }
@@ -113,10 +113,10 @@ func (s *fixture) launch(i int, config string, peers ...int) *testkit.Node {
 // launchAt starts a node on an existing host. host is the command prefix of that host.
 func (s *fixture) launchAt(host []string, lastOctet int, o testkit.NodeOptions, peers ...int) *testkit.Node {
 	s.t.Helper()
-	o.Wrap, o.Host = host, s.lan.addr(lastOctet)
+	o.Wrap, o.Host = host, s.lan.Addr(lastOctet)
 	o.Flags = append(o.Flags, "--web.listen-address", "--cluster.listen-address", "--cluster.settle-timeout")
 	for _, p := range peers {
-		o.Flags = append(o.Flags, "--cluster.peer="+s.lan.addr(10+p)+":9094")
+		o.Flags = append(o.Flags, "--cluster.peer="+s.lan.Addr(10+p)+":9094")
 	}
 	n := testkit.Launch(s.t, o)
 	n.Client = testkit.NewClient("http://" + o.Host + ":9093")
@@ -219,11 +219,11 @@ func runTocsin(t testing.TB, args ...string) (out string, err error) {
 }
 
 // startTrio starts three nodes on hosts .11 to .13 of l.
-func startTrio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Cluster {
+func startTrio(t *testing.T, l *testkit.LAN, cfg string, flags ...string) *testkit.Cluster {
 	t.Helper()
 	c := &testkit.Cluster{}
 	for i := 1; i <= 3; i++ {
-		name, addr := fmt.Sprintf("n%d", i), l.addr(10+i)
+		name, addr := fmt.Sprintf("n%d", i), l.Addr(10+i)
 		nodeFlags := append([]string{
 			"--web.listen-address=" + addr + ":9093", "--cluster.listen-address=" + addr + ":9094",
 			"--web.external-url=http://" + name + ".test/",
@@ -236,9 +236,9 @@ func startTrio(t *testing.T, l *lan, cfg string, flags ...string) *testkit.Clust
 			nodeFlags = append(nodeFlags, "--cluster.peer-name="+name)
 		}
 		if i > 1 {
-			nodeFlags = append(nodeFlags, "--cluster.peer="+l.addr(11)+":9094")
+			nodeFlags = append(nodeFlags, "--cluster.peer="+l.Addr(11)+":9094")
 		}
-		c.Nodes = append(c.Nodes, testkit.StartNode(t, testkit.NodeOptions{Name: name, Config: cfg, Flags: nodeFlags, Wrap: l.host(name, 10+i)}))
+		c.Nodes = append(c.Nodes, testkit.StartNode(t, testkit.NodeOptions{Name: name, Config: cfg, Flags: nodeFlags, Wrap: l.AddHost(name, 10+i)}))
 		c.AwaitMembers(t, i, time.Duration(2*i)*time.Second)
 	}
 	return c

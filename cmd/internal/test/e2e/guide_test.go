@@ -30,13 +30,13 @@ type guideNode struct {
 func TestGuide(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "the mail settings that the guide uses")
-	l := newLAN(t, "g", "203.0.113")
+	l := testkit.NewLAN(t, "g", "203.0.113")
 	var nodes []*guideNode
 	for i := 1; i <= 3; i++ {
 		nodes = append(nodes, startGuideNode(t, l, i))
 		awaitGuidePeers(t, nodes, i)
 	}
-	lb := startHAProxy(t, l.host("lb", 20), guideFile(t, "haproxy.cfg"), "http://"+l.addr(20)+":9093")
+	lb := startHAProxy(t, l.AddHost("lb", 20), guideFile(t, "haproxy.cfg"), "http://"+l.Addr(20)+":9093")
 	if r := lb.Do(http.MethodHead, "/-/healthy", "", nil); r.Code != http.StatusOK {
 		t.Errorf("HEAD /-/healthy through the load balancer: %v", r)
 	}
@@ -105,9 +105,9 @@ func guideFile(t *testing.T, name string) string {
 
 // startGuideNode starts node i with exactly the guide's flags. The node has its own mail server on
 // localhost:587, and private overlays of /etc and /var/lib.
-func startGuideNode(t *testing.T, l *lan, i int) *guideNode {
+func startGuideNode(t *testing.T, l *testkit.LAN, i int) *guideNode {
 	t.Helper()
-	host := l.host(fmt.Sprint("n", i), 9+i)
+	host := l.AddHost(fmt.Sprint("n", i), 9+i)
 	applyGuideFirewall(t, host)
 	n := &guideNode{mail: startExim(t, eximOptions{Addr: "127.0.0.1", Host: "localhost", Port: 587, Wrap: host})}
 	text, err := os.ReadFile(guideFile(t, fmt.Sprintf("node%d.flags", i)))
@@ -136,7 +136,7 @@ exec "$@"`
 		Argv: slices.Concat(wrap, testkit.UnderTest(t).Argv, flags),
 		Env:  []string{"SSL_CERT_FILE=" + n.mail.CA},
 	})
-	n.client = testkit.NewClient("http://" + l.addr(9+i) + ":9093")
+	n.client = testkit.NewClient("http://" + l.Addr(9+i) + ":9093")
 	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return n.client.Get("/-/ready").Code == 200 }) {
 		t.Fatalf("node %d is not ready within 10 s", i)
 	}
@@ -182,9 +182,9 @@ func awaitGuidePeers(t *testing.T, nodes []*guideNode, want int) {
 }
 
 // checkGuideStats checks that the load balancer sees all three servers as up.
-func checkGuideStats(t *testing.T, l *lan) {
+func checkGuideStats(t *testing.T, l *testkit.LAN) {
 	t.Helper()
-	r := testkit.NewClient("http://" + l.addr(20) + ":8404").Get("/stats;csv")
+	r := testkit.NewClient("http://" + l.Addr(20) + ":8404").Get("/stats;csv")
 	rows, err := csv.NewReader(strings.NewReader(strings.TrimPrefix(r.Body, "# "))).ReadAll()
 	if err != nil {
 		t.Fatalf("GET /stats: %v: %v", r, err)

@@ -15,11 +15,11 @@ func TestIdleConnections(t *testing.T) {
 	s := newEmptyFixture(t, "i", "10.51.109")
 	var sources []net.IP
 	for i := range 20 {
-		s.lan.ip("addr", "add", s.lan.addr(100+i)+"/24", "dev", s.lan.bridge())
-		sources = append(sources, net.ParseIP(s.lan.addr(100+i)))
+		s.lan.RunIP("addr", "add", s.lan.Addr(100+i)+"/24", "dev", s.lan.Bridge())
+		sources = append(sources, net.ParseIP(s.lan.Addr(100+i)))
 	}
 	for i := 1; i <= 3; i++ {
-		holdConnections(t, sources, 16, s.lan.addr(10+i)+":9094")
+		holdConnections(t, sources, 16, s.lan.Addr(10+i)+":9094")
 	}
 	config := configWithSecrets(s.hook.URL, secrets) // the third node joins from an address that is in no peer list
 	s.launch(1, config, 1, 2)

@@ -63,13 +63,13 @@ func TestRaftJoin(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write(hostsFile, fmt.Sprintf("127.0.0.1 localhost\n%s node1\n%s node2\n%s node3\n", s.lan.addr(11), s.lan.addr(12), s.lan.addr(13)))
+	write(hostsFile, fmt.Sprintf("127.0.0.1 localhost\n%s node1\n%s node2\n%s node3\n", s.lan.Addr(11), s.lan.Addr(12), s.lan.Addr(13)))
 	var hosts []*namedHost
 	for i := 1; i <= 3; i++ {
 		h := &namedHost{t: t, name: fmt.Sprint("node", i), dir: t.TempDir()}
-		h.wrap = append(s.lan.host(h.name, 10+i), "unshare", "--uts", "sh", "-ec",
+		h.wrap = append(s.lan.AddHost(h.name, 10+i), "unshare", "--uts", "sh", "-ec",
 			fmt.Sprintf(`mount --bind %s /etc/hosts; hostname %s; exec "$@"`, hostsFile, h.name), "sh")
-		h.node = &testkit.Node{Client: testkit.NewClient("http://" + s.lan.addr(10+i) + ":9093")}
+		h.node = &testkit.Node{Client: testkit.NewClient("http://" + s.lan.Addr(10+i) + ":9093")}
 		write(filepath.Join(h.dir, "alertmanager.yml"), fmt.Sprintf(`route: {receiver: hook, group_by: [alertname], group_wait: 1s, group_interval: 2s}
 receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 `, s.hook.URL))

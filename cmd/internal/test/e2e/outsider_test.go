@@ -36,8 +36,8 @@ func configWithSecrets(url string, secrets []string) string {
 // launchOutsider starts a node that tries to join from a new host, with its own configuration.
 func (s *fixture) launchOutsider(name string, lastOctet int, flags ...string) *testkit.Node {
 	s.t.Helper()
-	o := testkit.NodeOptions{Name: name, Config: trioConfig("http://" + s.lan.addr(lastOctet) + ":1/outsider"), Flags: flags}
-	return s.launchAt(s.lan.host(name, lastOctet), lastOctet, o, 1, 2, 3)
+	o := testkit.NodeOptions{Name: name, Config: trioConfig("http://" + s.lan.Addr(lastOctet) + ":1/outsider"), Flags: flags}
+	return s.launchAt(s.lan.AddHost(name, lastOctet), lastOctet, o, 1, 2, 3)
 }
 
 // checkExcluded checks that n is not a member and has none of the secrets.
@@ -136,14 +136,14 @@ func (s *fixture) mustRun(args ...string) string {
 // voter in a cluster with a quorum.
 func (s *fixture) forgeGossip(id model.NodeID, cluster string) (stop func()) {
 	s.t.Helper()
-	streams, packets, err := transport.Listen(s.lan.addr(1) + ":9094")
+	streams, packets, err := transport.Listen(s.lan.Addr(1) + ":9094")
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	g, err := gossip.Open(gossip.Options{
-		Meta:    gossip.Meta{ID: id, Cluster: model.ClusterID(cluster), Flags: gossip.FlagQuorum | gossip.FlagVoter, Raft: s.lan.addr(1) + ":9094"},
+		Meta:    gossip.Meta{ID: id, Cluster: model.ClusterID(cluster), Flags: gossip.FlagQuorum | gossip.FlagVoter, Raft: s.lan.Addr(1) + ":9094"},
 		Sockets: gossip.Sockets{Streams: streams, Packets: packets},
-		Peers:   []string{s.lan.addr(11) + ":9094", s.lan.addr(12) + ":9094"},
+		Peers:   []string{s.lan.Addr(11) + ":9094", s.lan.Addr(12) + ":9094"},
 	})
 	if err != nil {
 		s.t.Fatal(err)
@@ -170,9 +170,9 @@ func TestReplayedJoin(t *testing.T) {
 	config := configWithSecrets(s.hook.URL, secrets)
 	first := s.launch(1, config)
 	s.awaitCluster(10*time.Second, 1)
-	proxy := startRecorder(t, s.lan.addr(1)+":9094", s.lan.addr(11)+":9094")
+	proxy := startRecorder(t, s.lan.Addr(1)+":9094", s.lan.Addr(11)+":9094")
 	o := testkit.NodeOptions{Name: "n2", Config: config, Flags: []string{"--cluster.peer=" + proxy.address}}
-	s.cluster.Nodes = append(s.cluster.Nodes, s.launchAt(s.lan.host("n2", 12), 12, o))
+	s.cluster.Nodes = append(s.cluster.Nodes, s.launchAt(s.lan.AddHost("n2", 12), 12, o))
 	s.awaitCluster(10*time.Second, 2)
 	mark := first.Log.Mark()
 	responses := proxy.replay()
@@ -215,8 +215,8 @@ func TestStolenDataDir(t *testing.T) {
 			t.Errorf("%s does not load the new secrets", m.Name)
 		}
 	}
-	thief := s.launchAt(s.lan.host("thief", 23), 23, testkit.NodeOptions{Name: "thief", Dir: dir}, 1, 2, 3)
-	emptyDirThief := s.launchAt(s.lan.host("again", 24), 24, testkit.NodeOptions{Name: "again", Config: config}, 1, 2, 3)
+	thief := s.launchAt(s.lan.AddHost("thief", 23), 23, testkit.NodeOptions{Name: "thief", Dir: dir}, 1, 2, 3)
+	emptyDirThief := s.launchAt(s.lan.AddHost("again", 24), 24, testkit.NodeOptions{Name: "again", Config: config}, 1, 2, 3)
 	time.Sleep(15 * time.Second)
 	s.checkExcluded(emptyDirThief, 2, newSecrets...)
 	if st := s.status(thief); st.Node.State != "removed" {
@@ -250,7 +250,7 @@ func TestOpenPeriod(t *testing.T) {
 	first := s.launch(1, config)
 	s.awaitCluster(10*time.Second, 1)
 	for i, name := range []string{"second", "third"} {
-		n := s.launchAt(s.lan.host(name, 20+i), 20+i, testkit.NodeOptions{Name: name, Config: config, Flags: []string{"--cluster.peer-name=" + name}}, 1)
+		n := s.launchAt(s.lan.AddHost(name, 20+i), 20+i, testkit.NodeOptions{Name: name, Config: config, Flags: []string{"--cluster.peer-name=" + name}}, 1)
 		s.cluster.Nodes = append(s.cluster.Nodes, n)
 		s.awaitCluster(10*time.Second, 2+i)
 		for _, args := range [][]string{{"status"}, {"raft", "token", "list"}} {

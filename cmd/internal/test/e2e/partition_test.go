@@ -20,8 +20,8 @@ func TestPartition(t *testing.T) {
 	s.post("before", c.Nodes...)
 	s.awaitNotified("before", 3*time.Second, 1, 1)
 	c.AwaitSettled(t, 5*time.Second)
-	l.cut("n3", "n1")
-	l.cut("n3", "n2")
+	l.Partition("n3", "n1")
+	l.Partition("n3", "n2")
 	s.post("during", c.Nodes...)
 	s.post("lonely", c.Nodes[2])
 	s.awaitNotified("during", 5*time.Second, 1, 2)
@@ -30,7 +30,7 @@ func TestPartition(t *testing.T) {
 	s.checkIsolated(c.Nodes[2])
 	time.Sleep(5 * time.Second)
 
-	l.heal()
+	l.Heal()
 	s.awaitReconnected(c.Nodes[2])
 	// Prometheus resends firing alerts to every node.
 	s.post("lonely", c.Nodes...)
@@ -58,14 +58,14 @@ func TestPartitionAgainAfterRestart(t *testing.T) {
 	isolated := s.cluster.Nodes[2]
 	for round := 1; round <= 2; round++ {
 		both, alone := fmt.Sprint("both", round), fmt.Sprint("alone", round)
-		s.lan.cut("n3", "n1")
-		s.lan.cut("n3", "n2")
+		s.lan.Partition("n3", "n1")
+		s.lan.Partition("n3", "n2")
 		time.Sleep(10 * time.Second) // until the node is degraded and gossip considers its peers dead
 		s.post(both, s.cluster.Nodes...)
 		s.post(alone, isolated)
 		s.awaitNotified(both, 10*time.Second, 2, 2) // once by each side
 		s.awaitNotified(alone, 10*time.Second, 1, 1)
-		s.lan.heal()
+		s.lan.Heal()
 		s.awaitReconnected(isolated)
 		s.post(alone, s.cluster.Nodes...)
 		time.Sleep(5 * time.Second) // two group intervals

@@ -20,7 +20,7 @@ const (
 // notified once as firing and once as resolved, by both mail and webhook.
 func TestRuleToMailAndWebhook(t *testing.T) {
 	t.Parallel()
-	testRuleToMailAndWebhook(t, newLAN(t, "r", "198.51.100"), false)
+	testRuleToMailAndWebhook(t, testkit.NewLAN(t, "r", "198.51.100"), false)
 }
 
 // TestRuleThroughLoadBalancer adds a load balancer, so each request from Prometheus reaches only
@@ -28,12 +28,12 @@ func TestRuleToMailAndWebhook(t *testing.T) {
 func TestRuleThroughLoadBalancer(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "sharing alerts between nodes")
-	testRuleToMailAndWebhook(t, newLAN(t, "b", "198.51.102"), true)
+	testRuleToMailAndWebhook(t, testkit.NewLAN(t, "b", "198.51.102"), true)
 }
 
-func testRuleToMailAndWebhook(t *testing.T, l *lan, balanced bool) {
-	hook := testkit.NewSinkAt(t, "hook", l.addr(1)+":0")
-	mail := startExim(t, eximOptions{Addr: l.addr(1), Host: l.addr(1), Port: 2525, User: mailUser, Password: mailPassword})
+func testRuleToMailAndWebhook(t *testing.T, l *testkit.LAN, balanced bool) {
+	hook := testkit.NewSinkAt(t, "hook", l.Addr(1)+":0")
+	mail := startExim(t, eximOptions{Addr: l.Addr(1), Host: l.Addr(1), Port: 2525, User: mailUser, Password: mailPassword})
 	c := startTrio(t, l, fmt.Sprintf(`global:
   smtp_smarthost: %[1]s:2525
   smtp_from: tocsin@mail.test
@@ -53,17 +53,17 @@ receivers:
   - to: oncall@mail.test
     send_resolved: true
     tls_config: { ca_file: %[5]s }
-`, l.addr(1), mailUser, mailPassword, hook.URL, mail.CA))
-	exp := newExporter(t, l.addr(1))
+`, l.Addr(1), mailUser, mailPassword, hook.URL, mail.CA))
+	exp := newExporter(t, l.Addr(1))
 	healthy := map[string]float64{`e2e_up{node="a"}`: 1, `e2e_up{node="b"}`: 1, `e2e_up{node="c"}`: 1, "e2e_disk": 10}
 	exp.set(healthy)
-	targets := []string{l.addr(11) + ":9093", l.addr(12) + ":9093", l.addr(13) + ":9093"}
+	targets := []string{l.Addr(11) + ":9093", l.Addr(12) + ":9093", l.Addr(13) + ":9093"}
 	if balanced {
-		front := l.addr(1) + ":9093"
+		front := l.Addr(1) + ":9093"
 		startHAProxy(t, nil, writeHAProxyConfig(t, front, targets), "http://"+front)
 		targets = []string{front}
 	}
-	prom := startPrometheus(t, l.addr(1)+":9090", exp, targets)
+	prom := startPrometheus(t, l.Addr(1)+":9090", exp, targets)
 	if n := len(hook.Arrivals()) + len(mail.emails()); n > 0 {
 		t.Fatalf("%d notifications before anything fired", n)
 	}

@@ -30,11 +30,11 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	createBridge(t)
+	lan := testkit.NewLAN(t, "m", "10.77.0")
 	s := &fixture{t: t, firing: map[string]time.Time{}, ended: map[string]time.Time{}}
-	s.sink = testkit.NewSinkAt(t, "team", address(1)+":0")
+	s.sink = testkit.NewSinkAt(t, "team", lan.Addr(1)+":0")
 	for i := 1; i <= 3; i++ {
-		s.machines = append(s.machines, newMachine(t, i))
+		s.machines = append(s.machines, newMachine(t, lan, i))
 	}
 	stopping, stopped := make(chan struct{}), make(chan struct{})
 	go func() {

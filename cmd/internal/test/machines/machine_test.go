@@ -26,6 +26,7 @@ const powerOff = syscall.Signal(34 + 4)
 // machine is a container that runs systemd and is connected to the bridge.
 type machine struct {
 	t    *testing.T
+	lan  *testkit.LAN
 	name string
 	ip   string
 	dir  string
@@ -33,9 +34,9 @@ type machine struct {
 }
 
 // newMachine creates a machine's file system and network, but does not boot it.
-func newMachine(t *testing.T, number int) *machine {
+func newMachine(t *testing.T, lan *testkit.LAN, number int) *machine {
 	t.Helper()
-	m := &machine{t: t, name: fmt.Sprint("node", number), ip: address(10 + number), dir: t.TempDir()}
+	m := &machine{t: t, lan: lan, name: fmt.Sprint("node", number), ip: lan.Addr(10 + number), dir: t.TempDir()}
 	for _, sub := range []string{"upper", "work", "root"} {
 		m.must(os.Mkdir(filepath.Join(m.dir, sub), 0o755))
 	}
@@ -47,12 +48,12 @@ func newMachine(t *testing.T, number int) *machine {
 	m.write("/etc/machine-id", "")
 	hosts := "127.0.0.1 localhost\n"
 	for i := 1; i <= 3; i++ {
-		hosts += fmt.Sprintf("%s node%d\n", address(10+i), i)
+		hosts += fmt.Sprintf("%s node%d\n", lan.Addr(10+i), i)
 	}
 	m.write("/etc/hosts", hosts)
 	m.must(os.MkdirAll(m.path("/var/log/journal"), 0o755))
+	lan.AddHost(m.name, 10+number)
 	t.Cleanup(m.shutdown)
-	connectHost(t, m.name, m.ip)
 	return m
 }
 
@@ -91,7 +92,7 @@ func (m *machine) powerOn() {
 	m.must(err)
 	defer console.Close()
 	m.boot = exec.Command("sh", "-ec", script, "boot", "systemd-nspawn", "-q", "--register=no", "--keep-unit", "-M", m.name,
-		"--network-namespace-path=/run/netns/"+m.name, "--capability=CAP_NET_ADMIN", "-b", "-D", m.path("/"), "--console=read-only")
+		"--network-namespace-path=/run/netns/"+m.lan.Namespace(m.name), "--capability=CAP_NET_ADMIN", "-b", "-D", m.path("/"), "--console=read-only")
 	m.boot.Env = append(os.Environ(), "GROUPS_OF_MACHINE="+strings.Join(groups, " "))
 	m.boot.Stdout, m.boot.Stderr = console, console
 	m.boot.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
