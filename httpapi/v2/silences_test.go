@@ -216,8 +216,8 @@ func TestPostSilence(t *testing.T) {
 	if s.StartsAt != millis(0) || s.UpdatedAt != millis(0) || s.CreatedBy != "me" || s.Comment != "c" {
 		t.Errorf("stored %+v, want the posted silence, starting now", s)
 	}
-	if want := "[{z 1} {a 2}]"; fmt.Sprint(s.Annotations) == want {
-		t.Errorf("annotations are not ordered: %v", s.Annotations)
+	if want := "[{a 2} {z 1}]"; fmt.Sprint(s.Annotations) != want {
+		t.Errorf("annotations: got %v, want %s", s.Annotations, want)
 	}
 	if want := `[[a="b" c!~"d"]]`; fmt.Sprint(s.MatcherSets) != want {
 		t.Errorf("matchers: got %v, want %s", s.MatcherSets, want)

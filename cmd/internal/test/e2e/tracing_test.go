@@ -102,6 +102,9 @@ func TestTracing(t *testing.T) {
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: plain})
 
 	n.PostAlerts(testkit.APIAlert{Labels: map[string]string{"alertname": "before"}})
+	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return len(hook.Arrivals()) > 0 }) {
+		t.Fatal("no notification was sent before tracing was enabled")
+	}
 	n.WriteConfig(t, plain+"tracing: { client_type: http, endpoint: '"+strings.TrimPrefix(srv.URL, "http://")+"', insecure: true, sampling_fraction: 1.0 }\n")
 	if !n.Reload(t) {
 		t.Fatal("the configuration with tracing is not loaded")
@@ -152,8 +155,8 @@ func TestTracing(t *testing.T) {
 	if err != nil || !testkit.Eventually(7*time.Second, 100*time.Millisecond, func() bool { return spans.isWithin(spanID, send.GetSpanId()) }) {
 		t.Errorf("the receiver got the span %q, want the send span or a descendant", traceparent[2])
 	}
-	if spans.find("flush group", "tocsin.group_key", `{}:{alertname="before"}`) != nil && len(hook.Arrivals()) < 2 {
-		t.Error("a flush was traced before tracing was enabled")
+	if first := hook.Arrivals()[0].Header.Get("Idempotency-Key"); spans.find("send", "tocsin.delivery_id", first) != nil {
+		t.Error("a send was traced before tracing was enabled")
 	}
 
 	n.WriteConfig(t, plain)
