@@ -107,7 +107,8 @@ func (con *console) printAccess(a apitypes.AccessPolicy) error {
 	return nil
 }
 
-// printDenied lists the anonymous requests that a newly set policy denies.
+// printDenied lists the kinds of anonymous request that the policy denies. It is called after the
+// policy has been set.
 func (con *console) printDenied(a *apitypes.AccessPolicy) {
 	var denied []string
 	if rejectsAnonymousAlerts(a) {

@@ -52,7 +52,7 @@ func newAckCmd(s Streams) *cobra.Command {
 	return cmd
 }
 
-// addAck acknowledges alerts and prints the ID.
+// addAck acknowledges alerts and prints the acknowledgement's ID.
 func (r *remote) addAck(ctx context.Context, c *client.Client, req apitypes.CreateAckRequest) error {
 	a, err := c.AddAck(ctx, req)
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// markMuted sets the time intervals that mute each alert, which the API reports only for groups. An
-// alert becomes suppressed only if it is muted for all its receivers.
+// markMuted fills in Status.MutedBy, the time intervals that mute each alert. It has to fetch the
+// alert groups, because the API reports muting only there. If an alert is muted for all its
+// receivers, markMuted also sets its state to suppressed.
 func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
 	if len(alerts) == 0 {
 		return nil
@@ -50,7 +51,8 @@ func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alert
 // stateSuppressed is the API state of a silenced, inhibited or muted alert.
 const stateSuppressed = "suppressed"
 
-// alertState returns an alert's state or, if it is suppressed, the first reason.
+// alertState returns the state to display for an alert. For a suppressed alert, it returns the
+// first of "inhibited", "muted" and "silenced" that applies.
 func alertState(s *client.AlertStatus) string {
 	switch {
 	case s.State != stateSuppressed:
@@ -80,7 +82,7 @@ func (con *console) formatSuppressors(a *client.Alert, names *suppressors) strin
 	for _, kind := range []struct {
 		label string
 		names []string
-	}{{"silence", silences}, {"alert", inhibiting}, {"time interval", s.MutedBy}, {"ack", names.acked[a.Fingerprint]}} {
+	}{{"silence", silences}, {"alert", inhibiting}, {"time interval", s.MutedBy}, {"ack", names.ackAuthors[a.Fingerprint]}} {
 		if len(kind.names) > 0 {
 			parts = append(parts, kind.label+" "+strings.Join(kind.names, ", "))
 		}
@@ -88,12 +90,13 @@ func (con *console) formatSuppressors(a *client.Alert, names *suppressors) strin
 	return strings.Join(parts, "; ")
 }
 
-// suppressors holds display names, keyed by alert fingerprint.
+// suppressors holds the names that formatSuppressors displays. Both maps are keyed by alert
+// fingerprint.
 type suppressors struct {
 	// alertNames holds the name and labels of inhibiting alerts.
 	alertNames map[string]string
-	// acked holds the authors of each alert's acknowledgements.
-	acked map[string][]string
+	// ackAuthors holds the authors of each alert's acknowledgements.
+	ackAuthors map[string][]string
 }
 
 // ackAuthors returns the authors of acks by alert fingerprint.
@@ -108,7 +111,8 @@ func ackAuthors(acks []apitypes.Ack) map[string][]string {
 }
 
 // fetchAlertNames returns the name and labels of every alert by fingerprint, so that inhibiting
-// alerts can be shown by name. It returns nil if none of alerts is inhibited.
+// alerts can be shown by name. If no listed alert is inhibited, it skips the request and returns
+// nil.
 func fetchAlertNames(ctx context.Context, c *client.Client, alerts []client.Alert) (map[string]string, error) {
 	if !slices.ContainsFunc(alerts, func(a client.Alert) bool { return len(a.Status.InhibitedBy) > 0 }) {
 		return nil, nil
@@ -184,7 +188,7 @@ func (r *remote) queryAlerts(ctx context.Context, c *client.Client, q client.Ale
 	return r.printAlertTable(ctx, c, q, alerts)
 }
 
-// printAlertTable prints alerts, followed by the number of alerts that q hides.
+// printAlertTable prints the alerts, followed by the number of alerts that q excludes by state.
 func (r *remote) printAlertTable(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
 	alertNames, err := fetchAlertNames(ctx, c, alerts)
 	if err != nil {
@@ -198,8 +202,8 @@ func (r *remote) printAlertTable(ctx context.Context, c *client.Client, q client
 	if err := r.con.printTruncated(nil, func(t *table) { r.con.writeAlertRows(t, alerts, &suppressors{alertNames, ackAuthors(acks)}) }); err != nil {
 		return err
 	}
-	// Warn if notifications are paused, because an active alert suggests that someone was notified.
-	// Ignore errors: the caller may lack permission to read the status.
+	// Warn if notifications are paused, because the user would otherwise assume that the active
+	// alerts were notified. Ignore errors, because the user may lack permission to read the status.
 	if st, err := c.Status(ctx); err == nil && st.Node.Paused != "" {
 		fmt.Fprintln(r.con.stderr, st.Node.Paused)
 	}
@@ -254,8 +258,9 @@ func (r *remote) printHiddenCounts(ctx context.Context, c *client.Client, q clie
 	return nil
 }
 
-// formatHiddenCounts counts the alerts that q excludes, or returns "" if there are none. As in the
-// web UI, an alert that is both inhibited and silenced counts as inhibited.
+// formatHiddenCounts returns a line with the number of alerts in each state that q excludes, or ""
+// if there are none. As in the web UI, an alert that is both inhibited and silenced counts as
+// inhibited.
 func formatHiddenCounts(found []client.Alert, q client.AlertQuery) string {
 	var active, silenced, inhibited int
 	for i := range found {

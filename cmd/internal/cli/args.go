@@ -12,8 +12,8 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// flagError converts a flag parsing error to a usage error. If the subcommand is misspelled, it
-// reports that instead, because that is why the flag is unknown.
+// flagError converts a flag parsing error to a usage error. A misspelled subcommand makes that
+// subcommand's flags unknown too, so in that case flagError reports the misspelling instead.
 func flagError(cmd *cobra.Command, err error) error {
 	if cmd.HasSubCommands() {
 		if unknown := cmd.Args(cmd, cmd.Flags().Args()); unknown != nil {
@@ -23,8 +23,8 @@ func flagError(cmd *cobra.Command, err error) error {
 	return usageError{err}
 }
 
-// rejectUnknownCommand validates the arguments of a parent command. Any argument is an unknown
-// subcommand.
+// rejectUnknownCommand validates the arguments of a parent command. Cobra has already consumed the
+// names of known subcommands, so any remaining argument is an unknown one.
 func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -36,8 +36,9 @@ func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
 	return usageErrorf("unknown command %q for %q", args[0], cmd.CommandPath())
 }
 
-// argsBetween requires from minArgs to maxArgs arguments; a negative maxArgs means no limit.
-// description names the expected arguments in error messages.
+// argsBetween returns a validator that accepts between minArgs and maxArgs arguments, inclusive. A
+// negative maxArgs means no limit. The description, such as "a file name", appears in error
+// messages.
 func argsBetween(minArgs, maxArgs int, description string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -77,8 +78,8 @@ func parseTime(flag, text string) (time.Time, error) {
 	return t, nil
 }
 
-// parseTimeOrAge parses an RFC 3339 time or a duration before now. It returns the zero time if text
-// is empty.
+// parseTimeOrAge parses an RFC 3339 time, or an age such as "24h", which means 24 hours ago. It
+// returns the zero time if text is empty.
 func (con *console) parseTimeOrAge(flag, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil

@@ -72,7 +72,8 @@ func addApplyFlags(cmd *cobra.Command, p *apitypes.ConfigProposal) {
 	fs.StringVarP(&p.Comment, "message", "m", "", "Description of the change.")
 	fs.Uint64Var(&p.BaseRev, "if-version", 0, "Version that must be active for the change to apply.")
 	addTeamFlag(cmd, &p.Team)
-	// Hidden aliases, for consistency with --comment of other commands and with --from-rev.
+	// These hidden aliases match the names of related flags: other commands have --comment, and
+	// this one has --from-rev.
 	fs.StringVarP(&p.Comment, "comment", "c", "", "Alias for --message.")
 	fs.Uint64Var(&p.BaseRev, "if-rev", 0, "Alias for --if-version.")
 	for _, alias := range []string{"comment", "if-rev"} {
@@ -115,7 +116,8 @@ func (r *remote) applyConfig(cmd *cobra.Command, p apitypes.ConfigProposal, path
 // sourcePaths maps the file names within a configuration version to the paths that the user passed.
 type sourcePaths map[string]string
 
-// readProposal reads the files named by args into p. Exactly one of args and p.FromRev must be set.
+// readProposal reads the files named by args into p. The user must pass either files or --from-rev,
+// but not both.
 func readProposal(p *apitypes.ConfigProposal, args []string) (sourcePaths, error) {
 	if (len(args) > 0) == (p.FromRev != 0) {
 		return nil, usageErrorf("specify either a configuration file or --from-rev")
@@ -152,8 +154,9 @@ func readTeamProposal(p *apitypes.ConfigProposal, args []string) (sourcePaths, e
 	return sourcePaths{config.TeamFile(p.Team): args[0]}, nil
 }
 
-// readExtensionsFile returns the contents of file if it is a tocsin.yml. It does not open other
-// files, which may be pipes that can be read only once.
+// readExtensionsFile returns the file's contents and true if it is a tocsin.yml. A file of that
+// name with a route is a main file instead. Files with other names are not opened, because they may
+// be pipes, which can be read only once.
 func readExtensionsFile(file string) (string, bool) {
 	if filepath.Base(file) != config.ExtensionsFile {
 		return "", false
@@ -162,8 +165,8 @@ func readExtensionsFile(file string) (string, bool) {
 	return string(text), err == nil && !config.HasRoute(text)
 }
 
-// readMainFile reads the main file and its templates into p, and also the tocsin.yml next to it
-// unless p already has one.
+// readMainFile reads the main file and its templates into p. If p has no tocsin.yml yet, it also
+// adds the one in the main file's directory.
 func readMainFile(p *apitypes.ConfigProposal, paths sourcePaths) error {
 	file := paths[config.MainFile]
 	v, err := config.Bundle(file)
@@ -224,5 +227,6 @@ func (con *console) printFileWarnings(warnings config.Problems, paths sourcePath
 	con.printWarnings("warning: ", all)
 }
 
-// path returns the user's path for the file called name.
+// path returns the path that the user passed for a file of the configuration. If there is none, it
+// returns the name unchanged.
 func (s sourcePaths) path(name string) string { return cmp.Or(s[name], name) }

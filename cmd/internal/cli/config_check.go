@@ -66,7 +66,8 @@ func (r *remote) checkTeamFile(file string) error {
 	return r.con.printPartialCheck(file, "its matchers and templates")
 }
 
-// checkConfigFile validates file and prints a summary. The error lists all problems.
+// checkConfigFile validates a configuration file and prints a summary. If the file is invalid, the
+// returned error lists all problems.
 func (r *remote) checkConfigFile(file string) error {
 	if text, ok := readExtensionsFile(file); ok {
 		return r.checkExtensionsFile(file, text)
@@ -96,8 +97,8 @@ func (r *remote) checkConfigFile(file string) error {
 	})
 }
 
-// misnamedExtensions returns a warning if the directory of mainPath contains a tocsin.yaml, which
-// is ignored. It returns nil if mainPath is empty.
+// misnamedExtensions returns a warning if the directory of mainPath contains a tocsin.yaml, because
+// Tocsin reads only tocsin.yml. It returns nil if mainPath is empty.
 func misnamedExtensions(mainPath string) config.Problems {
 	file := filepath.Join(filepath.Dir(mainPath), "tocsin.yaml")
 	if text, err := os.ReadFile(file); mainPath == "" || err != nil || config.HasRoute(text) {
@@ -119,8 +120,8 @@ func (r *remote) checkExtensionsFile(file, text string) error {
 	return r.con.printPartialCheck(file, "the names of its receivers")
 }
 
-// printPartialCheck reports that file is valid, apart from the parts that only the cluster can
-// check.
+// printPartialCheck prints that the file passed the offline checks, and names the parts that only
+// the cluster can check.
 func (con *console) printPartialCheck(file, unchecked string) error {
 	return con.print(map[string]string{"file": file, "unchecked": unchecked}, func(t *table) {
 		t.row(fmt.Sprintf("%s: valid on its own; `tocsin config plan` also checks %s", file, unchecked))
@@ -155,8 +156,8 @@ func (con *console) printProblemsJSON(file string, err error) error {
 	return printJSON(con.stdout, out)
 }
 
-// missingFiles returns a problem for each file that a valid configuration references and that is
-// unreadable on this machine.
+// missingFiles returns a problem for each referenced file, such as a password_file, that cannot be
+// read on this machine. The configuration must otherwise be valid.
 func missingFiles(file string, v *model.ConfigVersion, o config.Options) config.Problems {
 	o.NeedFiles, o.Elsewhere = true, false
 	return config.CheckVersion(file, v, o)

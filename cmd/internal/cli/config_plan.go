@@ -65,8 +65,9 @@ func (r *remote) planConfig(cmd *cobra.Command, p apitypes.ConfigProposal, paths
 	return r.con.reportPlanProblems(&result, paths)
 }
 
-// reportPlanProblems prints the problems that would prevent applying a plan, and returns the error
-// that sets the exit code.
+// reportPlanProblems prints the problems that would prevent applying the configuration. The
+// returned error determines the exit code: 1 if there are problems, or 2 if the configuration is
+// valid and would change something.
 func (con *console) reportPlanProblems(result *apitypes.ConfigPlan, paths sourcePaths) error {
 	printProblems := func(problems config.Problems, node string) {
 		for _, p := range problems {

@@ -175,7 +175,8 @@ func loadRoutes(file string) (*route.Tree, error) {
 	return tree, err
 }
 
-// matchRoutes returns the routes of tree that match labels, given as name=value.
+// matchRoutes returns the routes that match an alert with these labels. Each label has the form
+// name=value.
 func matchRoutes(tree *route.Tree, labels []string) apitypes.RouteTestResult {
 	set := make(map[string]string)
 	for _, l := range labels {

@@ -20,7 +20,7 @@ type console struct {
 	stdin  io.Reader
 	stdout io.Writer
 	stderr io.Writer
-	// width is 0 if stdout is not a terminal.
+	// width is the terminal's width in columns, or 0 if stdout is not a terminal.
 	width  int
 	output string
 	// utc selects absolute timestamps instead of relative ones.
@@ -54,13 +54,14 @@ func (con *console) confirm() error {
 	return nil
 }
 
-// print writes v as JSON or calls rows to write a table, depending on the output format.
-func (con *console) print(v any, rows func(*table)) error {
+// print writes v as JSON if the output format is JSON. Otherwise, it calls writeRows to fill a
+// table.
+func (con *console) print(v any, writeRows func(*table)) error {
 	if con.output == formatJSON {
 		return printJSON(con.stdout, v)
 	}
 	t := newTable(con.stdout)
-	rows(t)
+	writeRows(t)
 	return t.flush()
 }
 
@@ -79,13 +80,13 @@ func printJSON(w io.Writer, v any) error {
 }
 
 // printTruncated is like print, but truncates table rows to the terminal's width.
-func (con *console) printTruncated(v any, rows func(*table)) error {
+func (con *console) printTruncated(v any, writeRows func(*table)) error {
 	if con.width == 0 || con.output != formatTable {
-		return con.print(v, rows)
+		return con.print(v, writeRows)
 	}
 	var b strings.Builder
 	t := newTable(&b)
-	rows(t)
+	writeRows(t)
 	if err := t.flush(); err != nil {
 		return err
 	}
@@ -128,8 +129,8 @@ func (con *console) checkOutput() error {
 
 const progressInterval = time.Second
 
-// startProgress prints message to stderr once a second until done is called. Operations that take
-// less than a second print nothing.
+// startProgress prints the message to stderr once a second until the returned function is called.
+// Operations that take less than a second print nothing.
 func (con *console) startProgress(message string) (done func()) {
 	stop := make(chan struct{})
 	var wg sync.WaitGroup

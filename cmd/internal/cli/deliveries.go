@@ -131,21 +131,28 @@ func formatDeliveryNotes(d *apitypes.Delivery) string {
 	return orDash(strings.Join(notes, ": "))
 }
 
-// deliveryFilter selects deliveries by alert matchers. The history records only groups, so a
-// delivery matches if its group's labels match or the group contains a matching alert now.
+// deliveryFilter selects deliveries by alert matchers. The history records groups rather than
+// alerts, so a delivery matches if its group's labels match, or if the group currently contains a
+// matching alert.
+//
+// For some deliveries, the filter cannot decide. For example, a group that has only an alertname
+// label may or may not have contained an alert with instance="db1". Such deliveries are skipped and
+// counted as undecided.
 type deliveryFilter struct {
 	matchers []*labels.Matcher
 	// currentGroups holds the IDs of the groups that contain a matching alert.
 	currentGroups map[string]bool
 	// undecided counts the deliveries that were skipped because their group lacks a matcher's label.
 	undecided int
-	// missingLabels holds the names of those labels.
+	// missingLabels holds the label names that the groups of undecided deliveries lack.
 	missingLabels map[string]bool
-	// suggestions holds arguments that select the skipped groups, newest first.
+	// suggestions holds command-line arguments that would list the undecided deliveries. It covers
+	// the two most recently notified groups.
 	suggestions []string
 }
 
-// deliveryPageSize is the page size for filtering on the client.
+// deliveryPageSize is the number of deliveries fetched per request when the client does the
+// filtering.
 const deliveryPageSize = apitypes.MaxLimit
 
 // newDeliveryFilter returns a filter for ms. It fetches the groups that contain matching alerts.
@@ -168,7 +175,8 @@ func newDeliveryFilter(ctx context.Context, c *client.Client, ms []*labels.Match
 	return s, nil
 }
 
-// groupID identifies a group by receiver and labels, because the v2 API does not return group keys.
+// groupID returns an identifier made of a group's receiver and labels. It stands in for the group
+// key, which the v2 API does not return.
 func groupID(receiver string, groupLabels map[string]string) string {
 	return receiver + "\n" + formatLabelArgs(groupLabels)
 }
@@ -200,8 +208,8 @@ func (s *deliveryFilter) fetch(ctx context.Context, c *client.Client, q client.D
 	}
 }
 
-// matches reports whether d matches the filter. If the group of d lacks a label that a matcher
-// needs, it reports false and counts d as undecided.
+// matches reports whether d matches the filter. If that cannot be decided, it counts d as undecided
+// and returns false.
 func (s *deliveryFilter) matches(d *apitypes.Delivery) bool {
 	groupLabels := route.ParseKeyLabels(d.Group)
 	var missing []string

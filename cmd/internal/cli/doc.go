@@ -7,7 +7,7 @@
 // All output passes through escapingWriter, so that untrusted text such as a
 // label value cannot control the terminal.
 //
-// Commands exit with 0 on success, 1 on failure and 2 on a usage error. The
-// server exits with 1 on a usage error, as Alertmanager does. So does config
-// plan, where 2 means that the configuration would change.
+// Commands exit with 0 on success, 1 on failure and 2 on a usage error. Two commands exit with 1 on
+// a usage error instead: "server", because Alertmanager does, and "config plan", because it uses 2
+// to report that the configuration would change.
 package cli

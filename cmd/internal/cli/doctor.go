@@ -22,7 +22,7 @@ import (
 // doctorFlags holds the flags of the doctor command. The paths are used only if no node responds.
 type doctorFlags struct {
 	dataDir, configFile string
-	all                 bool
+	showPassed          bool
 }
 
 func newDoctorCmd(s Streams) *cobra.Command {
@@ -44,7 +44,7 @@ Exit codes: 0 if all checks pass, 1 if there are warnings, 2 if a check fails.`,
 	var f doctorFlags
 	cmd.Flags().StringVar(&f.dataDir, "storage.path", defaults.DataDir, "Data directory of the local node, checked if the node does not respond.")
 	cmd.Flags().StringVar(&f.configFile, "config.file", defaults.ConfigFile, "Configuration file of the local node, checked if the node does not respond.")
-	cmd.Flags().BoolVar(&f.all, "all", false, "Also show the checks that passed.")
+	cmd.Flags().BoolVar(&f.showPassed, "all", false, "Also show the checks that passed.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			args = []string{r.address}
@@ -54,8 +54,8 @@ Exit codes: 0 if all checks pass, 1 if there are warnings, 2 if a check fails.`,
 	return cmd
 }
 
-// runDoctor queries the nodes at addresses, or checks this machine if none responds, and prints the
-// results.
+// runDoctor queries the nodes at the given addresses and prints the results. If no node responds,
+// it also checks this machine.
 func (r *remote) runDoctor(cmd *cobra.Command, addresses []string, f *doctorFlags) error {
 	responses, err := r.queryDoctor(cmd, addresses)
 	if err != nil {
@@ -66,7 +66,7 @@ func (r *remote) runDoctor(cmd *cobra.Command, addresses []string, f *doctorFlag
 		checks = append(checks, f.checkLocalNode(cmd.Context())...)
 	}
 	doctor.Sort(checks)
-	if err := r.con.printChecks(checks, f.all); err != nil {
+	if err := r.con.printChecks(checks, f.showPassed); err != nil {
 		return err
 	}
 	if code := doctor.ExitCode(checks); code != 0 {
@@ -80,7 +80,7 @@ type doctorResponses struct {
 	nodes []doctor.Response
 	// checks has a failed check for each node that returned an error.
 	checks []doctor.Check
-	// unreachable is set if no node responded, not even with an error.
+	// unreachable is set if no node responded. An API error counts as a response.
 	unreachable bool
 }
 
@@ -125,7 +125,8 @@ func fixForRequestError(err error) string {
 	}
 }
 
-// dedupeByNode keeps one response per node, preferring facts to errors.
+// dedupeByNode keeps one response per node. If there are several, it prefers a response with facts
+// to one with an error.
 func dedupeByNode(responses []doctor.Response) []doctor.Response {
 	id := func(a doctor.Response) string {
 		if a.Facts != nil {
@@ -179,9 +180,9 @@ func (f *doctorFlags) checkLocalConfig() doctor.Check {
 	return c
 }
 
-// printChecks prints a table of checks, followed by their fixes. Passed checks are only counted
-// unless all is set.
-func (con *console) printChecks(checks []doctor.Check, all bool) error {
+// printChecks prints a table of checks, followed by their fixes. Passed checks are listed if
+// showPassed is set, and counted otherwise.
+func (con *console) printChecks(checks []doctor.Check, showPassed bool) error {
 	if con.output == formatJSON {
 		return con.print(checks, nil)
 	}
@@ -190,7 +191,7 @@ func (con *console) printChecks(checks []doctor.Check, all bool) error {
 		t.row("RESULT", "CHECK", "NODE", "FINDING")
 		for i := range checks {
 			c := &checks[i]
-			if c.Result == doctor.OK && !all {
+			if c.Result == doctor.OK && !showPassed {
 				passed++
 				continue
 			}

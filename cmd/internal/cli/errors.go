@@ -19,7 +19,7 @@ const (
 // errUsage marks an invalid command line.
 var errUsage = errors.New("usage")
 
-// usageError matches errUsage without adding to the message.
+// usageError wraps an error so that errors.Is matches it with errUsage. The message is unchanged.
 type usageError struct{ error }
 
 func (usageError) Is(target error) bool { return target == errUsage }

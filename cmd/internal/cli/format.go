@@ -38,7 +38,7 @@ func (con *console) formatRelative(t instant) string {
 	return formatDuration(-remaining) + " ago"
 }
 
-// formatDuration rounds d to a single unit.
+// formatDuration formats d in a single unit, such as "45s" or "3h".
 func formatDuration(d time.Duration) string {
 	switch {
 	case d < 90*time.Second:

@@ -117,8 +117,8 @@ func (i *installer) install(ctx context.Context, o install.Options) error {
 	return nil
 }
 
-// checkInitialConfig returns an error if a cluster could not be bootstrapped with file. A missing
-// file is fine, because install creates a default one.
+// checkInitialConfig returns an error if the configuration file is invalid, since the node could
+// not bootstrap a cluster with it. A missing file is fine, because install creates a default one.
 func checkInitialConfig(file string) error {
 	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -18,7 +18,8 @@ import (
 const matcherHelp = `A matcher is name=value, name!=value, name=~regex or name!~regex. A first
 argument without any of these operators is an alertname.`
 
-// withAlertname returns args with a bare first argument converted to an alertname matcher.
+// withAlertname expands a bare first argument, such as DiskFull, to the matcher
+// alertname="DiskFull". It does not modify args.
 func withAlertname(args []string) []string {
 	if len(args) == 0 {
 		return nil
@@ -75,8 +76,8 @@ func formatMatchers(ms []client.Matcher) string {
 	return strings.Join(out, " ")
 }
 
-// formatLabelArgs formats labels, sorted by name, as shell arguments that can be passed as
-// matchers.
+// formatLabelArgs formats labels as matchers that can be pasted into a shell command. They are
+// sorted by name.
 func formatLabelArgs(set map[string]string) string {
 	words := make([]string, 0, len(set))
 	for _, name := range slices.Sorted(maps.Keys(set)) {
@@ -98,7 +99,8 @@ func shellQuote(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
-// parsePairs parses name=value arguments. kind names them in error messages.
+// parsePairs parses name=value arguments. kind, such as "annotation", is the term used for an
+// argument in error messages.
 func parsePairs(kind string, args []string) (map[string]string, error) {
 	if len(args) == 0 {
 		return nil, nil

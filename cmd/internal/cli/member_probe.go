@@ -13,17 +13,19 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// Timeouts for probing a member. They are separate because a member whose API hangs may still
-// accept connections on its cluster port.
+// Timeouts for probing a member. Each probe has its own timeout, so that a hanging API still leaves
+// time to try the cluster port.
 const (
 	probeStatusTimeout = 3 * time.Second
 	probeDialTimeout   = time.Second
 )
 
-// checkMembersStopped probes the other members of s and returns the names of those that do not
-// respond. If a member reports a quorum, it returns an error that ends with the given hint. Unless
-// force is set, it also fails if any member is running, because that member's changes could be
-// lost.
+// checkMembersStopped probes the other members listed in s and returns the names of those that do
+// not respond.
+//
+// It returns an error if any of them is running, because that member's changes could be lost. If
+// force is set, a running member only causes a warning. A member that reports a quorum is always an
+// error, and the given hint is appended to that error.
 func (r *remote) checkMembersStopped(ctx context.Context, s *recovery.NodeState, force bool, hint string) (unreachable []string, err error) {
 	for i := range s.Members {
 		m := &s.Members[i]

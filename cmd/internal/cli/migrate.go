@@ -67,9 +67,9 @@ func (r *remote) checkMigration(ctx context.Context, source migrate.Source) erro
 	if err != nil {
 		return err
 	}
-	found := migrate.Check(&facts)
-	err = r.con.print(found, func(t *table) {
-		for _, f := range found {
+	findings := migrate.Check(&facts)
+	err = r.con.print(findings, func(t *table) {
+		for _, f := range findings {
 			t.row(strings.ToUpper(f.Level.String()), f.Topic, f.Text)
 			if f.Fix != "" {
 				t.row("", "", "  → "+f.Fix)
@@ -79,7 +79,7 @@ func (r *remote) checkMigration(ctx context.Context, source migrate.Source) erro
 	if err != nil {
 		return err
 	}
-	switch migrate.MaxLevel(found) {
+	switch migrate.MaxLevel(findings) {
 	case migrate.Blocker:
 		return exitCodeError(exitFailed)
 	case migrate.Todo:

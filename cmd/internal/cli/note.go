@@ -66,8 +66,8 @@ func newNoteListCmd(r *remote) *cobra.Command {
 				}
 				return r.con.printTruncated(notes, func(t *table) {
 					t.row("ID", "TIME", "BY", "ALERT", "NOTE")
-					for _, req := range notes {
-						t.row(req.ID, r.con.formatTime(req.At), req.By, req.About, req.Text)
+					for _, note := range notes {
+						t.row(note.ID, r.con.formatTime(note.At), note.By, note.About, note.Text)
 					}
 				})
 			})

@@ -59,34 +59,34 @@ func newJoinCmd(r *remote) *cobra.Command {
 // joinPollInterval is the interval between requests for the outcome of a pending join.
 const joinPollInterval = 200 * time.Millisecond
 
-// awaitJoin repeats the request until the join is no longer pending. The node restarts meanwhile,
-// so connection errors are retried.
+// awaitJoin repeats the request until the join is no longer pending. It retries after connection
+// errors, because the node restarts during the join.
 func awaitJoin(ctx context.Context, c *client.Client, request model.JoinRequest) (model.JoinResult, error) {
-	last, err := c.Join(ctx, request)
+	latest, err := c.Join(ctx, request)
 	if err != nil {
-		return last, err
+		return latest, err
 	}
-	for last.Pending {
+	for latest.Pending {
 		select {
 		case <-time.After(joinPollInterval):
 		case <-ctx.Done():
-			return last, fmt.Errorf("the join has not finished: %s\nHint: the node keeps trying; repeat this command to see the outcome", last.Message)
+			return latest, fmt.Errorf("the join has not finished: %s\nHint: the node keeps trying; repeat this command to see the outcome", latest.Message)
 		}
 		result, err := c.Join(ctx, request)
 		apiErr, responded := errors.AsType[*client.Error](err)
 		switch {
 		case err == nil:
-			if last = result; result.Import != nil {
-				last.Message = fmt.Sprintf("this node is a member of cluster %s now", result.Import.Cluster)
+			if latest = result; result.Import != nil {
+				latest.Message = fmt.Sprintf("this node is a member of cluster %s now", result.Import.Cluster)
 			}
 		case responded && (apiErr.Status == http.StatusUnauthorized || apiErr.Status == http.StatusForbidden):
-			return last, errors.New("the node has joined, and the cluster's access policy denies this request\n" +
+			return latest, errors.New("the node has joined, and the cluster's access policy denies this request\n" +
 				"Hint: to see what was imported, repeat this command with --token-file and an admin token of the cluster")
 		case responded && apiErr.Status < http.StatusInternalServerError:
-			return last, err
+			return latest, err
 		}
 	}
-	return last, nil
+	return latest, nil
 }
 
 func (con *console) printJoin(result model.JoinResult) error {

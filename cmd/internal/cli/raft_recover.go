@@ -159,8 +159,8 @@ func writeNodeStateRows(t *table, s *recovery.NodeState) {
 	t.row("Next", "run this on every survivor; on the one with the highest term, then index: `tocsin raft recover --lead`")
 }
 
-// confirmClusterID requires the cluster's ID before a destructive action. It prompts if enteredID
-// is empty.
+// confirmClusterID makes the user confirm a destructive action by entering the cluster's ID. If
+// enteredID is empty, it prompts for the ID.
 func (r *remote) confirmClusterID(s *recovery.NodeState, enteredID, action string) error {
 	if enteredID == "" {
 		fmt.Fprintf(r.con.stderr, "This %s of cluster %s, index %d. Type the cluster's ID to continue: ", action, s.Cluster, s.LastIndex)

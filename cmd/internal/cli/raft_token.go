@@ -22,10 +22,10 @@ func newJoinTokenCmd(r *remote) *cobra.Command {
 
 // joinTokenFlags holds the flags of `raft token create`.
 type joinTokenFlags struct {
-	ttl     time.Duration
-	uses    int
-	offline bool
-	out     string
+	ttl        time.Duration
+	uses       int
+	offline    bool
+	secretPath string
 }
 
 func newJoinTokenCreateCmd(r *remote) *cobra.Command {
@@ -46,16 +46,16 @@ func newJoinTokenCreateCmd(r *remote) *cobra.Command {
 			if o.ttl < time.Second {
 				return usageErrorf("--ttl must be at least 1s, not %v", o.ttl)
 			}
-			out, err := createSecretFile("--out", o.out)
+			secretOut, err := createSecretFile("--out", o.secretPath)
 			if err != nil {
 				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				t, err := c.CreateJoinToken(ctx, apitypes.CreateJoinTokenRequest{TTL: int64(o.ttl.Seconds()), Uses: o.uses})
 				if err != nil {
-					return out.discard(err)
+					return secretOut.discard(err)
 				}
-				return r.con.printJoinToken(t, out)
+				return r.con.printJoinToken(t, secretOut)
 			})
 		},
 	}
@@ -63,7 +63,7 @@ func newJoinTokenCreateCmd(r *remote) *cobra.Command {
 	fs.DurationVar(&o.ttl, "ttl", time.Hour, "Lifetime of the token. With --offline, the token never expires by default.")
 	fs.IntVar(&o.uses, "uses", 1, "Number of nodes that may join with the token, or 0 for no limit. Not valid with --offline.")
 	fs.BoolVar(&o.offline, "offline", false, "Create a token for a cluster that does not exist yet. No node is contacted.")
-	fs.StringVar(&o.out, "out", "", "New file to write the token to, with mode 0600, instead of printing it.")
+	fs.StringVar(&o.secretPath, "out", "", "New file to write the token to, with mode 0600, instead of printing it.")
 	return cmd
 }
 
@@ -76,20 +76,20 @@ func (r *remote) createOfflineJoinToken(cmd *cobra.Command, o joinTokenFlags) er
 	if cmd.Flags().Changed("ttl") {
 		expires = r.con.now().Add(o.ttl)
 	}
-	out, err := createSecretFile("--out", o.out)
+	secretOut, err := createSecretFile("--out", o.secretPath)
 	if err != nil {
 		return err
 	}
 	t := pki.NewToken(pki.Fingerprint{}, expires)
-	return r.con.printJoinToken(model.JoinToken{ID: t.ID.String(), Expires: model.At(t.Expires), Text: t.Text(), Used: []model.JoinUse{}}, out)
+	return r.con.printJoinToken(model.JoinToken{ID: t.ID.String(), Expires: model.At(t.Expires), Text: t.Text(), Used: []model.JoinUse{}}, secretOut)
 }
 
-func (con *console) printJoinToken(t model.JoinToken, out *secretFile) error {
-	if out != nil {
-		if err := out.write(t.Text); err != nil {
+func (con *console) printJoinToken(t model.JoinToken, secretOut *secretFile) error {
+	if secretOut != nil {
+		if err := secretOut.write(t.Text); err != nil {
 			return fmt.Errorf("join token %s was created but not saved: %w\nHint: revoke it with `tocsin raft token revoke %s`", t.ID, err, t.ID)
 		}
-		fmt.Fprintf(con.stderr, "Join token %s is in %s.\n", t.ID, out.path)
+		fmt.Fprintf(con.stderr, "Join token %s is in %s.\n", t.ID, secretOut.path)
 		return nil
 	}
 	if con.output == formatJSON {

@@ -30,7 +30,8 @@ type remote struct {
 
 const defaultAddress = "http://127.0.0.1:9093"
 
-// withRemoteFlags adds the flags of a remote to cmd and its subcommands.
+// withRemoteFlags adds --address, --token-file and related flags to cmd and its subcommands. It
+// returns cmd and the remote that holds the flags' values.
 func withRemoteFlags(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
 	r := &remote{con: newConsole(s)}
 	address := os.Getenv("TOCSIN_ADDRESS")
@@ -73,8 +74,8 @@ func (r *remote) client(cmd *cobra.Command) (*client.Client, error) {
 	return c, nil
 }
 
-// resolveAddress returns the address set by flag or environment. If there is none, it prefers the
-// admin socket of a local node to the default address.
+// resolveAddress returns the address set by flag or environment variable. If neither is set, it
+// returns the admin socket of a local node if one is reachable, and the default address otherwise.
 func (r *remote) resolveAddress(cmd *cobra.Command) string {
 	explicit := os.Getenv("TOCSIN_ADDRESS") != "" || r.address != defaultAddress
 	if f := cmd.Flag("address"); f != nil {
@@ -102,8 +103,8 @@ func isSocketReachable(path string) bool {
 	return true
 }
 
-// addQuorumHint adds a hint to a no-quorum error that names the nodes to start. It returns other
-// errors unchanged.
+// addQuorumHint adds a hint to err if err reports a lost quorum. The hint names the nodes to start.
+// Other errors are returned unchanged.
 func addQuorumHint(ctx context.Context, c *client.Client, err error) error {
 	var apiErr *client.Error
 	if !client.IsNoQuorum(err) || !errors.As(err, &apiErr) {

@@ -39,14 +39,14 @@ func newReportCmd(s Streams) *cobra.Command {
 			return err
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			all, err := c.Report(ctx, from, to)
+			report, err := c.Report(ctx, from, to)
 			if err != nil {
 				return err
 			}
 			if r.con.output == formatJSON {
-				return printJSON(r.con.stdout, all)
+				return printJSON(r.con.stdout, report)
 			}
-			_, err = fmt.Fprint(r.con.stdout, formatReport(&all))
+			_, err = fmt.Fprint(r.con.stdout, formatReport(&report))
 			return err
 		})
 	}

@@ -61,9 +61,9 @@ func readJoinToken(path string, stdin io.Reader) (string, error) {
 	return strings.TrimSpace(string(b)), nil
 }
 
-// secretFile is the destination of a new secret. The file is created before the token is requested,
-// so that no token is issued that cannot be saved. A nil *secretFile means that the secret is
-// printed.
+// secretFile is the file to which a new token's secret is written. It is created before the token
+// is requested, so that an unwritable path fails before a token is issued. A nil *secretFile means
+// that the secret is printed instead.
 type secretFile struct {
 	path string
 	file *os.File
@@ -88,7 +88,8 @@ func (s *secretFile) write(secret string) error {
 	return err
 }
 
-// discard removes the empty file and returns err.
+// discard removes the file, which is still empty, after the token request has failed. It returns
+// err for the caller's convenience.
 func (s *secretFile) discard(err error) error {
 	if s != nil {
 		_ = s.file.Close()

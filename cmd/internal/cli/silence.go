@@ -32,8 +32,8 @@ func (times *silenceTimeFlags) register(cmd *cobra.Command, duration string) {
 	fs.StringVar(&times.end, "end", "", "End time of the silence, such as 2006-01-02T15:04:05Z. Overrides --duration.")
 }
 
-// apply sets the times of s that the flags specify. For a silence that has already started, a
-// duration counts from now, because users think of the time remaining.
+// apply sets the start and end of s from the flags. If the silence has already started, --duration
+// counts from the current time, because users mean the remaining time.
 func (times *silenceTimeFlags) apply(s *client.Silence, now time.Time) error {
 	start, err := parseTime("--start", times.start)
 	if err != nil {
@@ -66,9 +66,9 @@ func (times *silenceTimeFlags) apply(s *client.Silence, now time.Time) error {
 	return nil
 }
 
-// putSilence stores s and prints its ID. It updates s with the times that the node stored, which
-// can differ: a recurring silence gets its first window, and a silence created without a quorum
-// lasts at most an hour.
+// putSilence stores s and prints its ID. It then replaces s with the stored silence, whose times
+// can differ from the requested ones. For example, a recurring silence is moved to its first
+// window, and a silence created without a quorum lasts at most an hour.
 func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
 	id, err := c.PutSilence(ctx, *s)
 	if err != nil {
@@ -115,8 +115,8 @@ func (r *remote) withSilenceArgs(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// forEachSilence calls fn for each silence that matches selectors, which are IDs, ID prefixes or
-// matchers. It continues after a failure and returns all errors.
+// forEachSilence calls fn for each selected silence. A selector is an ID, an ID prefix or a
+// matcher. It continues after a failure and returns all errors.
 func (r *remote) forEachSilence(cmd *cobra.Command, selectors []string, fn func(context.Context, *client.Client, *client.Silence) error) error {
 	if _, err := parseMatchers(slices.DeleteFunc(slices.Clone(selectors), func(n string) bool { return !isMatcher(n) })); err != nil {
 		return err
@@ -133,8 +133,8 @@ func (r *remote) forEachSilence(cmd *cobra.Command, selectors []string, fn func(
 	})
 }
 
-// selectSilences returns the silences that match selectors, and an error for each selector that
-// matches none.
+// selectSilences returns the silences that the selectors identify. If some selectors match nothing,
+// it returns an error for them along with the silences that it found.
 func selectSilences(ctx context.Context, c *client.Client, selectors []string) ([]client.Silence, error) {
 	var matchers []string
 	var out []client.Silence

@@ -16,8 +16,8 @@ func newSilenceExpireCmd(r *remote) *cobra.Command {
 		Short:   "Expire silences",
 		Long:    "Expire silences now. A recurring silence does not recur again.\n\n" + silenceArgsHelp,
 		Example: "  tocsin silence expire 2080\n  tocsin silence expire cluster=eu-west-1",
-		RunE: func(cmd *cobra.Command, names []string) error {
-			return r.forEachSilence(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
+		RunE: func(cmd *cobra.Command, selectors []string) error {
+			return r.forEachSilence(cmd, selectors, func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				if err := c.ExpireSilence(ctx, s.ID); err != nil {
 					return err
 				}

@@ -12,7 +12,7 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// silenceQueryFlags holds the flags of `silence query`, which are applied on the client.
+// silenceQueryFlags holds the flags of `silence query`. The client does the filtering.
 type silenceQueryFlags struct {
 	expired, idsOnly bool
 	createdBy, id    string
@@ -60,7 +60,7 @@ func newSilenceQueryCmd(r *remote) *cobra.Command {
 	return cmd
 }
 
-// predicate returns a function that reports whether a silence passes the filters at now.
+// predicate returns a function that reports whether a silence passes the filters at the given time.
 func (q *silenceQueryFlags) predicate(now time.Time) (func(client.Silence) bool, error) {
 	var within time.Duration
 	if q.within != "" {

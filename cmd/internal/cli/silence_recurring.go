@@ -31,7 +31,8 @@ func (f *ruleFlags) register(fs *pflag.FlagSet, duration *string) {
 	fs.BoolVar(&f.untilResolved, "until-resolved", false, "Expire the silence once no matching alert has fired for 10m, and after 7d or --duration at the latest.")
 }
 
-// applyRule converts the rule flags to annotations and a duration.
+// applyRule translates the rule flags into the silence's annotations and duration, because the API
+// stores a rule as annotations.
 func (flags *silenceAddFlags) applyRule(fs *pflag.FlagSet) error {
 	f := &flags.rule
 	repeat := cmp.Or(f.every, f.rrule)
@@ -55,7 +56,8 @@ func (flags *silenceAddFlags) applyRule(fs *pflag.FlagSet) error {
 	return nil
 }
 
-// toModelSilence converts the fields of s that define its rule.
+// toModelSilence converts s for use with package silence. It copies only the times and annotations,
+// which define the rule.
 func toModelSilence(s *client.Silence) *model.Silence {
 	out := &model.Silence{StartsAt: model.MillisOf(s.StartsAt), EndsAt: model.MillisOf(s.EndsAt), UpdatedAt: model.MillisOf(s.UpdatedAt)}
 	for name, value := range s.Annotations {
@@ -145,8 +147,8 @@ func newSilenceSkipCmd(r *remote) *cobra.Command {
 		Use:   "skip ID...",
 		Short: "Skip one window of recurring silences",
 		Long:  "End the active window, or skip the next one. Later windows are not affected.\n\n" + silenceArgsHelp,
-		RunE: func(cmd *cobra.Command, names []string) error {
-			return r.forEachSilence(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
+		RunE: func(cmd *cobra.Command, selectors []string) error {
+			return r.forEachSilence(cmd, selectors, func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				next, err := silence.Skip(*toModelSilence(s), r.con.now())
 				if err != nil {
 					return err

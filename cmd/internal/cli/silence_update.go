@@ -19,8 +19,8 @@ func newSilenceUpdateCmd(r *remote) *cobra.Command {
 		Use:   "update ID...",
 		Short: "Update the start, end or comment of silences",
 		Long:  "Update the start, end or comment of silences.\n\n" + silenceArgsHelp,
-		RunE: func(cmd *cobra.Command, names []string) error {
-			return r.forEachSilence(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
+		RunE: func(cmd *cobra.Command, selectors []string) error {
+			return r.forEachSilence(cmd, selectors, func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				if comment != "" {
 					s.Comment = comment
 				}

@@ -15,7 +15,8 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// snapshotTimeout is the default --timeout of the snapshot commands. The state can be large.
+// snapshotTimeout is the default --timeout of the snapshot commands. It is long because the state
+// can be large.
 const snapshotTimeout = 10 * time.Minute
 
 func newSnapshotCmd(s Streams) *cobra.Command {
@@ -188,8 +189,8 @@ func writeManifestRows(t *table, m *backup.Manifest) {
 	}
 }
 
-// withBackupHint adds advice to an error from reading a backup. The order of the list matters: a
-// backup can appear damaged because of any of the earlier causes.
+// withBackupHint adds advice to an error from reading a backup. ErrDamaged is checked last, because
+// each of the other causes can also make a backup appear damaged.
 func withBackupHint(path string, err error) error {
 	for _, cause := range []struct {
 		reason error

@@ -67,8 +67,8 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 	return cmd
 }
 
-// confirmRestore shows what a restore would change and asks for confirmation. A restore expires
-// newer silences, which can trigger notifications.
+// confirmRestore shows what a restore would change and asks for confirmation. It asks because a
+// restore expires the silences created after the backup, which can trigger notifications.
 func (r *remote) confirmRestore(cmd *cobra.Command, path string, k backup.Key, o model.RestoreOptions) error {
 	o.DryRun = true
 	var preview model.RestoreResult
@@ -86,7 +86,7 @@ func (r *remote) confirmRestore(cmd *cobra.Command, path string, k backup.Key, o
 	return r.con.confirm()
 }
 
-// uploadBackup decrypts the backup at path and sends it to a node to restore.
+// uploadBackup decrypts the backup at path and sends it to a node, which restores it.
 func (r *remote) uploadBackup(ctx context.Context, c *client.Client, path string, k backup.Key, o model.RestoreOptions) (model.RestoreResult, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -39,11 +39,11 @@ func newSnapshotScheduleCmd(r *remote) *cobra.Command {
 			return usageErrorf("--every must be at least 1m")
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			get := c.Schedule
+			request := c.Schedule
 			if s.EverySeconds = int64(every / time.Second); off || every > 0 {
-				get = func(ctx context.Context) (apitypes.ScheduleStatus, error) { return c.SetSchedule(ctx, s) }
+				request = func(ctx context.Context) (apitypes.ScheduleStatus, error) { return c.SetSchedule(ctx, s) }
 			}
-			out, err := get(ctx)
+			out, err := request(ctx)
 			if err != nil {
 				return err
 			}

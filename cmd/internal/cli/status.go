@@ -94,7 +94,8 @@ func formatStatus(st *model.Status, verbose bool) string {
 	return b.String()
 }
 
-// formatPending counts the notifications that have not been sent or recorded yet.
+// formatPending describes how many notifications are waiting to be sent, or to be recorded in the
+// history.
 func formatPending(n *model.NodeStatus) string {
 	text := "no notifications"
 	if n.PendingDeliveries > 0 {
@@ -115,7 +116,8 @@ func formatIncarnation(incarnation *model.Incarnation) string {
 	return fmt.Sprintf("incarnation %d began at %s, "+format, incarnation.Number, formatTime(incarnation.Begun), cmp.Or(incarnation.By, "a node"))
 }
 
-// electionGracePeriod is how long a lost quorum is attributed to an election in progress.
+// electionGracePeriod is how long after losing the quorum the status assumes that an election is in
+// progress.
 const electionGracePeriod = 5 * time.Second
 
 func formatQuorum(st *model.Status) string {

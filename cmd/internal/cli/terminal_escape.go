@@ -14,8 +14,8 @@ import (
 func isControl(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
 
 // escapingWriter replaces control characters with \uXXXX escapes, so that untrusted text cannot
-// control the terminal. It preserves tabs and line endings. In JSON, the escaped string decodes to
-// the original.
+// control the terminal. It preserves tabs and line endings. JSON output keeps its meaning, because
+// JSON uses the same escapes.
 type escapingWriter struct{ io.Writer }
 
 // Write implements io.Writer.
@@ -39,8 +39,8 @@ func (v escapingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// unescaped returns the writer underneath an escapingWriter. The terminal UI must write escape
-// sequences, and sanitizes untrusted text itself.
+// unescaped returns the writer that an escapingWriter wraps. The terminal UI needs it to write its
+// own escape sequences, and so must sanitize untrusted text itself.
 func unescaped(w io.Writer) io.Writer {
 	if v, ok := w.(escapingWriter); ok {
 		return v.Writer

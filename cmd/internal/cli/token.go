@@ -24,7 +24,7 @@ do everything, and partner is for a partner cluster. See "tocsin help access".`
 
 // tokenFlags holds the flags of `token create`.
 type tokenFlags struct {
-	name, role, team, ttl, to string
+	name, role, team, ttl, secretPath string
 }
 
 func newTokenCreateCmd(r *remote) *cobra.Command {
@@ -48,7 +48,7 @@ func newTokenCreateCmd(r *remote) *cobra.Command {
 	fs.StringVar(&f.role, "role", "", "Role of the token: ingest, viewer, operator, admin or partner.")
 	fs.StringVar(&f.team, "team", "", "Team to restrict the token's changes to. See \"tocsin help teams\".")
 	fs.StringVar(&f.ttl, "ttl", "0", "Lifetime of the token, such as 90d. With 0, it never expires.")
-	fs.StringVar(&f.to, "to", "", "New file to write the secret to, with mode 0600, instead of printing it.")
+	fs.StringVar(&f.secretPath, "to", "", "New file to write the secret to, with mode 0600, instead of printing it.")
 	return cmd
 }
 
@@ -63,24 +63,24 @@ func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 	if err != nil {
 		return usageErrorf("--ttl: %v", err)
 	}
-	out, err := createSecretFile("--to", f.to)
+	secretOut, err := createSecretFile("--to", f.secretPath)
 	if err != nil {
 		return err
 	}
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		t, err := c.CreateToken(ctx, apitypes.CreateTokenRequest{Name: f.name, Role: f.role, Team: f.team, TTL: int64(time.Duration(ttl).Seconds())})
 		if err != nil {
-			return out.discard(err)
+			return secretOut.discard(err)
 		}
 		if t.Team != "" {
 			r.warnIfAnonymousCanWrite(ctx, c)
 		}
-		return r.con.printToken(t, out)
+		return r.con.printToken(t, secretOut)
 	})
 }
 
-// warnIfAnonymousCanWrite warns if a team could bypass its token's restrictions by sending no
-// token.
+// warnIfAnonymousCanWrite warns if anonymous requests may post alerts. A team could then bypass its
+// token's restrictions by omitting the token.
 func (r *remote) warnIfAnonymousCanWrite(ctx context.Context, c *client.Client) {
 	if a, err := c.Access(ctx); err == nil && !rejectsAnonymousAlerts(&a) {
 		fmt.Fprintf(r.con.stderr, "Warning: requests without a token have the role %s, for the alerts of all teams. `tocsin help access` shows how to restrict them.\n", a.Anonymous)
@@ -95,13 +95,13 @@ func formatRole(t apitypes.Token) string {
 	return t.Role + " (team " + t.Team + ")"
 }
 
-func (con *console) printToken(t apitypes.Token, out *secretFile) error {
-	if out != nil {
-		if err := out.write(t.Secret); err != nil {
+func (con *console) printToken(t apitypes.Token, secretOut *secretFile) error {
+	if secretOut != nil {
+		if err := secretOut.write(t.Secret); err != nil {
 			return fmt.Errorf("token %s was created but not saved: %w\nHint: revoke it with `tocsin token revoke %s`", t.Name, err, t.Name)
 		}
 		t.Secret = ""
-		con.printf("Created token %s with role %s. It %s. Its secret is in %s.\n", t.Name, formatRole(t), formatTokenExpiry(t), out.path)
+		con.printf("Created token %s with role %s. It %s. Its secret is in %s.\n", t.Name, formatRole(t), formatTokenExpiry(t), secretOut.path)
 	} else {
 		con.printf("Created token %s with role %s. It %s.\n"+
 			"Save its secret now; it cannot be shown again:\n\n%s\n", t.Name, formatRole(t), formatTokenExpiry(t), t.Secret)

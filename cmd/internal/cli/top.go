@@ -71,12 +71,12 @@ type topModel struct {
 
 	width, height int
 	rows          []topRow // all groups
-	shown         []topRow // the groups that match filter
-	selected      int      // index into shown
+	filteredRows  []topRow // the groups that match filter
+	selected      int      // index into filteredRows
 	filter        string
 	counts        string
-	// acked holds the authors of acknowledgements by alert fingerprint.
-	acked map[string][]string
+	// ackAuthors holds the authors of acknowledgements by alert fingerprint.
+	ackAuthors map[string][]string
 	// timeline, if not nil, is shown instead of the list.
 	timeline *timelineView
 	// prompt, if not nil, is the input line being edited.
@@ -159,7 +159,7 @@ func (t *topModel) applyRefresh(m refreshedMsg) {
 	selected := t.selectedID()
 	t.refreshedAt = t.r.con.now()
 	t.rows, t.counts = buildTopRows(m.groups)
-	t.acked = ackAuthors(m.acks)
+	t.ackAuthors = ackAuthors(m.acks)
 	t.filterAndSelect(selected)
 }
 
@@ -169,13 +169,13 @@ func (t *topModel) handleListKey(key string) tea.Cmd {
 	case "q", "ctrl+c":
 		return tea.Quit
 	case "j", "down":
-		t.selected = min(t.selected+1, max(0, len(t.shown)-1))
+		t.selected = min(t.selected+1, max(0, len(t.filteredRows)-1))
 	case "k", "up":
 		t.selected = max(0, t.selected-1)
 	case "g", "home":
 		t.selected = 0
 	case "G", "end":
-		t.selected = max(0, len(t.shown)-1)
+		t.selected = max(0, len(t.filteredRows)-1)
 	case "/":
 		t.prompt = &prompt{label: "Filter: ", text: t.filter, onChange: t.setFilter}
 	case "esc":
@@ -198,10 +198,10 @@ func (t *topModel) setFilter(text string) {
 
 // promptSilence asks for a duration and a reason, then silences the selected group.
 func (t *topModel) promptSilence() {
-	if t.selected >= len(t.shown) {
+	if t.selected >= len(t.filteredRows) {
 		return
 	}
-	set := t.shown[t.selected].silenceLabels()
+	set := t.filteredRows[t.selected].silenceLabels()
 	label := "Silence " + formatLabelArgs(set)
 	t.prompt = &prompt{label: label + " for: ", text: "2h", onSubmit: func(text string) tea.Cmd {
 		d, err := model.ParseDuration(text)
@@ -246,35 +246,36 @@ func equalityMatchers(set map[string]string) []*labels.Matcher {
 
 // selectedID returns the ID of the selected group, or "" if there is none.
 func (t *topModel) selectedID() string {
-	if t.selected < len(t.shown) {
-		return t.shown[t.selected].id()
+	if t.selected < len(t.filteredRows) {
+		return t.filteredRows[t.selected].id()
 	}
 	return ""
 }
 
-// filterAndSelect applies the filter and selects the group with id if it is still shown.
+// filterAndSelect applies the filter. If the group with the given ID is still shown, it selects
+// that group.
 func (t *topModel) filterAndSelect(id string) {
 	words := strings.Fields(strings.ToLower(t.filter))
-	t.shown = nil
+	t.filteredRows = nil
 	for _, row := range t.rows {
 		if row.matches(words) {
-			t.shown = append(t.shown, row)
+			t.filteredRows = append(t.filteredRows, row)
 		}
 	}
-	if i := slices.IndexFunc(t.shown, func(row topRow) bool { return row.id() == id }); i >= 0 {
+	if i := slices.IndexFunc(t.filteredRows, func(row topRow) bool { return row.id() == id }); i >= 0 {
 		t.selected = i
 	}
-	t.selected = max(0, min(t.selected, len(t.shown)-1))
+	t.selected = max(0, min(t.selected, len(t.filteredRows)-1))
 }
 
 // selectedMatchers returns matchers for the alerts of the selected group, or nil if no group is
 // selected.
 func (t *topModel) selectedMatchers() []string {
-	if t.selected >= len(t.shown) {
+	if t.selected >= len(t.filteredRows) {
 		return nil
 	}
 	var out []string
-	for _, m := range equalityMatchers(t.shown[t.selected].silenceLabels()) {
+	for _, m := range equalityMatchers(t.filteredRows[t.selected].silenceLabels()) {
 		out = append(out, m.String())
 	}
 	return out

@@ -69,8 +69,8 @@ func (row *topRow) matches(words []string) bool {
 	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(row.searchText, w) })
 }
 
-// silenceLabels returns the labels that a silence for the group should match: the group's labels
-// or, if it has none, those of its most urgent alert.
+// silenceLabels returns the labels that a silence for the group should match. These are the group's
+// labels. If the group has none, the labels of its most urgent alert are used.
 func (row *topRow) silenceLabels() map[string]string {
 	if len(row.group.Labels) > 0 {
 		return maps.Clone(row.group.Labels)

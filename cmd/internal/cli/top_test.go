@@ -155,7 +155,7 @@ func TestTopFilters(t *testing.T) {
 	s.expectLine(1, "Slow")
 	s.press("esc")
 	s.expectLine(1, "DiskFull")
-	if s.model.shown[s.model.selected].topAlert.Labels["alertname"] != "Slow" {
+	if s.model.filteredRows[s.model.selected].topAlert.Labels["alertname"] != "Slow" {
 		t.Error("filtering changed the selection")
 	}
 }

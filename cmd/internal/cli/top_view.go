@@ -35,9 +35,9 @@ func (t *topModel) renderLines() []string {
 	}
 	out := []string{t.renderLine(stylePlain, t.renderHeader())}
 	listHeight := max(1, t.height-2)
-	first := max(0, min(t.selected-listHeight/2, len(t.shown)-listHeight))
-	for i := first; i < min(first+listHeight, len(t.shown)); i++ {
-		out = append(out, t.renderRow(&t.shown[i], i == t.selected))
+	first := max(0, min(t.selected-listHeight/2, len(t.filteredRows)-listHeight))
+	for i := first; i < min(first+listHeight, len(t.filteredRows)); i++ {
+		out = append(out, t.renderRow(&t.filteredRows[i], i == t.selected))
 	}
 	for len(out) < listHeight+1 {
 		out = append(out, "")
@@ -56,7 +56,7 @@ func (t *topModel) renderHeader() string {
 	}
 	text := t.counts
 	if t.filter != "" {
-		text += fmt.Sprintf(" · %d of %d groups match %q", len(t.shown), len(t.rows), t.filter)
+		text += fmt.Sprintf(" · %d of %d groups match %q", len(t.filteredRows), len(t.rows), t.filter)
 	}
 	return text + " · " + t.client.Address()
 }
@@ -81,7 +81,7 @@ func (t *topModel) renderRow(row *topRow, selected bool) string {
 	if a.Status.State == stateSuppressed {
 		text += " [" + alertState(&a.Status) + "]"
 	}
-	if authors := t.acked[a.Fingerprint]; len(authors) > 0 {
+	if authors := t.ackAuthors[a.Fingerprint]; len(authors) > 0 {
 		text += " [acked by " + strings.Join(authors, ", ") + "]"
 	}
 	return t.renderLine(style, text+" → "+row.group.Receiver.Name+"  "+formatLabelArgs(row.group.Labels))

@@ -4,6 +4,6 @@ package cli
 
 import "syscall"
 
-// restrictUmask makes new files accessible to their owner only. The library that writes Raft
-// snapshots relies on the umask for this.
+// restrictUmask makes new files accessible to their owner only. This is needed because the Raft
+// library creates snapshot files with default permissions.
 func restrictUmask() { syscall.Umask(0o077) }

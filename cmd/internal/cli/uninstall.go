@@ -44,8 +44,8 @@ func newUninstallCmd(s Streams) *cobra.Command {
 	return cmd
 }
 
-// confirmPurge requires the host name of the machine whose data will be deleted. It prompts if
-// enteredName is empty.
+// confirmPurge makes the user confirm the purge by entering this machine's host name, or the --root
+// directory if one is set. If enteredName is empty, it prompts for the name.
 func (i *installer) confirmPurge(enteredName string) error {
 	want, err := os.Hostname()
 	if err != nil {
@@ -107,8 +107,8 @@ func (s leaveStep) Do(ctx context.Context, _ *install.Machine) (func(context.Con
 	return nil, err
 }
 
-// prependLeaveStep makes p start by leaving the cluster. If the node is not running, it adds a note
-// on how to remove the node manually.
+// prependLeaveStep inserts a first step into p that removes this node from its cluster. If the node
+// is not running, it instead adds a note on how to remove the node manually.
 func (i *installer) prependLeaveStep(ctx context.Context, p *install.Plan, force bool) error {
 	socket := filepath.Join(install.DataDir, app.DefaultAdminSocket)
 	if !isSocketReachable(socket) {
