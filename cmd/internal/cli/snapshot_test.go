@@ -117,7 +117,7 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 	}
 	assertJSON(t, n.requests[len(n.requests)-1].body, `{"every_seconds":3600,"keep":24,"dir":"backups"}`)
 	broken := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/snapshot": {body: string(backup[:len(backup)-9])}})
-	if got := broken.run("snapshot", "save", dir+"/b"); got.code != 1 || !strings.Contains(got.err, "cut off") {
+	if got := broken.run("snapshot", "save", dir+"/b"); got.code != 1 || !strings.Contains(got.err, "it is truncated") {
 		t.Errorf("got %+v, want an error about the truncated download", got)
 	}
 	noQuorum := newFakeNode(t, map[string]response{
