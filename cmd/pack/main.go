@@ -24,15 +24,15 @@ var scripts embed.FS
 func main() {
 	binary := flag.String("binary", "bin/tocsin", "Path of the tocsin binary.")
 	version := flag.String("version", "", "Version of the packages.")
-	out := flag.String("out", "bin", "Output directory.")
+	outDir := flag.String("out", "bin", "Output directory.")
 	flag.Parse()
-	if err := pack(*binary, *version, *out); err != nil {
+	if err := pack(*binary, *version, *outDir); err != nil {
 		fmt.Fprintln(os.Stderr, "pack:", err)
 		os.Exit(1)
 	}
 }
 
-func pack(binary, version, out string) error {
+func pack(binary, version, outDir string) error {
 	arch, err := binaryArch(binary)
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func pack(binary, version, out string) error {
 		return err
 	}
 	for _, kind := range []string{"deb", "rpm"} {
-		if err := runNfpm("package", "--config", config, "--packager", kind, "--target", out); err != nil {
+		if err := runNfpm("package", "--config", config, "--packager", kind, "--target", outDir); err != nil {
 			return err
 		}
 	}
@@ -169,8 +169,9 @@ func (d *nfpmConfig) addFiles(dir string, files []install.File) error {
 	return nil
 }
 
-// addScripts writes the maintainer scripts to dir and adds them to the package. It substitutes the
-// sysusers declaration, so that preinstall creates the same account as `tocsin install`.
+// addScripts writes the maintainer scripts to dir and adds them to the package. It replaces
+// @SYSUSERS@ with the account's sysusers.d declaration, so that the preinstall script creates the
+// same account as `tocsin install`.
 func (d *nfpmConfig) addScripts(dir string) error {
 	entries, err := scripts.ReadDir("scripts")
 	if err != nil {

@@ -49,8 +49,8 @@ type AccessPolicy struct {
 	Loopback bool `json:"loopback"`
 	// Tokens is the number of API tokens.
 	Tokens int `json:"tokens"`
-	// CutOff lists the senders that recently posted alerts to this node without a token, and
-	// that the policy now rejects.
+	// CutOff lists the senders that the policy now locks out: they recently posted alerts to this
+	// node without a token.
 	CutOff []AlertSender `json:"cut_off,omitempty"`
 	// Refused lists the senders whose alerts this node recently rejected.
 	Refused []AlertSender `json:"posts_refused,omitempty"`
@@ -63,14 +63,15 @@ type AlertSender struct {
 	Posts int `json:"posts"`
 	// Last is the time of the latest request.
 	Last time.Time `json:"last"`
-	// Reason is the metric label for why the latest request was rejected. It is empty if the
-	// request was accepted.
+	// Reason is the cause of the latest request's rejection, as it appears in metric labels. It is
+	// empty if the request was accepted.
 	Reason string `json:"reason,omitempty"`
 	// Local is set if the requests came from the node's own machine.
 	Local bool `json:"local,omitempty"`
 }
 
-// ReasonWrongRole is the [AlertSender.Reason] for a valid token or user that may not post alerts.
+// ReasonWrongRole is the [AlertSender.Reason] if the token or user is valid, but its role does not
+// permit posting alerts.
 const ReasonWrongRole = "role"
 
 // SetAccessRequest is the body of PUT /access. A nil field leaves that setting unchanged.

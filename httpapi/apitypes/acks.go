@@ -22,8 +22,8 @@ type AckedAlert struct {
 	Labels      map[string]string `json:"labels"`
 }
 
-// CreateAckRequest is the body of POST /acks. At least one of Matchers, Group and Fingerprints
-// is required, and an alert must satisfy all that are set.
+// CreateAckRequest is the body of POST /acks. At least one of Matchers, Group and Fingerprints is
+// required. If several are set, an alert must satisfy all of them.
 type CreateAckRequest struct {
 	Matchers []string `json:"matchers,omitempty"`
 	// Group is a group key, as in [DeliveryKey].

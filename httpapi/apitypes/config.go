@@ -12,17 +12,18 @@ type ConfigVersion struct {
 	At      model.Time `json:"at,omitzero"`
 	// Unchanged is set if a proposal equals the active version, so no version was created.
 	Unchanged bool `json:"unchanged,omitempty"`
-	// FileWarnings lists settings that are valid but cannot work. Only POST /config sets it.
+	// FileWarnings lists settings that are valid but cannot work, such as an undeliverable email
+	// address. Only POST /config sets it.
 	FileWarnings model.ConfigProblems `json:"file_warnings,omitempty"`
-	// DifferingFile is the path of the responding node's configuration file if that differs from
-	// the active version. Only GET /config sets it.
+	// DifferingFile is set if the responding node's configuration file differs from the active
+	// version. It holds the file's path. Only GET /config sets it.
 	DifferingFile string `json:"differing_file,omitempty"`
 	// YAML is the text of alertmanager.yml.
 	YAML      string `json:"yaml,omitempty"`
 	Templates []File `json:"templates,omitempty"`
 	// Tocsin is the text of tocsin.yml.
 	Tocsin string `json:"tocsin,omitempty"`
-	// Teams holds the team files. The name of each is the team's name.
+	// Teams holds the team files. Each file's Name is the name of its team.
 	Teams []File `json:"teams,omitempty"`
 }
 
@@ -42,8 +43,8 @@ type ConfigDiff struct {
 // ConfigProposal is the body of POST /config, /config/check and /config/plan. Omitted files keep
 // their current contents.
 type ConfigProposal struct {
-	// Team limits the change to that team's file. The file is replaced with YAML, or with the
-	// contents that it had in version FromRev. An empty YAML removes the file.
+	// Team, if set, limits the change to that team's file. The file's new contents come from the
+	// YAML field, or from version FromRev. If the new contents are empty, the file is removed.
 	Team      string `json:"team,omitempty"`
 	YAML      string `json:"yaml,omitempty"`
 	Templates []File `json:"templates,omitempty"`

@@ -21,7 +21,8 @@ type ConfigPlan struct {
 	MissedResolved []MissedResolved      `json:"missed_resolved"`
 	// Warnings describes the effects on heartbeats, escalations and limits.
 	Warnings []string `json:"warnings,omitempty"`
-	// FileWarnings lists settings that are valid but cannot work.
+	// FileWarnings lists settings that are valid but cannot work, such as an undeliverable email
+	// address.
 	FileWarnings model.ConfigProblems `json:"file_warnings,omitempty"`
 	// Truncated is set if a list was shortened to MaxLimit entries.
 	Truncated bool `json:"more,omitempty"`
@@ -40,8 +41,8 @@ type ReceiverChanges struct {
 	Changed []string `json:"changed,omitempty"`
 }
 
-// RoutingChange describes the firing alerts that would all move from the destinations in From to
-// the destinations in To.
+// RoutingChange describes a set of firing alerts whose routing would change in the same way. From
+// lists their current destinations, and To their new ones.
 type RoutingChange struct {
 	Alerts int `json:"alerts"`
 	// Example holds the labels of one of the alerts.
@@ -55,8 +56,8 @@ type Destination struct {
 	Receiver string `json:"receiver"`
 	// Group is Alertmanager's group key.
 	Group string `json:"group"`
-	// Muted is "inhibition", "mute_time_interval" or "active_time_interval" if the configuration
-	// mutes the alert there, and empty otherwise.
+	// Muted is the reason why the configuration mutes the alert at this destination: "inhibition",
+	// "mute_time_interval" or "active_time_interval". It is empty if the alert is not muted.
 	Muted string `json:"muted,omitempty"`
 }
 
@@ -68,8 +69,8 @@ type PlannedNotification struct {
 	Example map[string]string `json:"example"`
 }
 
-// MissedResolved is an integration that was notified of firing alerts and would never receive
-// their resolved notification.
+// MissedResolved describes a resolved notification that the change would prevent. The integration
+// was notified that the alerts are firing, but would never learn that they have resolved.
 type MissedResolved struct {
 	DeliveryKey
 	Alerts  int               `json:"alerts"`

@@ -31,7 +31,8 @@ type Report struct {
 type ReportGroup struct {
 	Group    string `json:"group"`
 	Receiver string `json:"receiver"`
-	// Times counts each notification once, however many integrations the receiver has.
+	// Times is the number of notifications. A notification that went to several integrations counts
+	// once.
 	Times int        `json:"times"`
 	Last  model.Time `json:"last"`
 }

@@ -13,8 +13,8 @@ type Route struct {
 	Routes         []Route  `json:"routes,omitempty"`
 }
 
-// RouteTestResult is the response of GET /config/routes/test. It shows where version Rev routes
-// a label set.
+// RouteTestResult is the response of GET /config/routes/test. It shows how an alert with the
+// requested labels is routed. Rev is the configuration version that was used.
 type RouteTestResult struct {
 	Rev       uint64         `json:"rev"`
 	Receivers []string       `json:"receivers"`

@@ -36,13 +36,14 @@ func (c *Client) Access(ctx context.Context) (apitypes.AccessPolicy, error) {
 	return call[apitypes.AccessPolicy](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "access"}})
 }
 
-// SetAccess changes the access policy and returns the result.
+// SetAccess changes the access policy and returns the new policy.
 func (c *Client) SetAccess(ctx context.Context, change apitypes.SetAccessRequest) (apitypes.AccessPolicy, error) {
 	return call[apitypes.AccessPolicy](ctx, c, request{method: http.MethodPut, path: []string{rootAdmin, "access"}, body: change})
 }
 
-// AuditQuery filters the audit log. Empty fields match everything. Before continues a listing below
-// that sequence number. Limit is required, and ranges from 1 to [apitypes.MaxLimit].
+// AuditQuery filters the audit log. Empty fields match everything. To fetch the next page, set
+// Before to the sequence number of the last entry received. Limit is required, and ranges from 1 to
+// [apitypes.MaxLimit].
 type AuditQuery struct {
 	Who, Action, Target string
 	Since, Until        time.Time

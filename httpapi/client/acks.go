@@ -19,7 +19,7 @@ func (c *Client) Acks(ctx context.Context) ([]apitypes.Ack, error) {
 	return out.Acks, err
 }
 
-// AddAck acknowledges the firing alerts that n selects.
+// AddAck acknowledges the firing alerts that req selects.
 func (c *Client) AddAck(ctx context.Context, req apitypes.CreateAckRequest) (apitypes.Ack, error) {
 	return call[apitypes.Ack](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "acks"}, body: req})
 }

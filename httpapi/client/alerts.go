@@ -30,8 +30,8 @@ type AlertStatus struct {
 	MutedBy     []string `json:"mutedBy"`
 }
 
-// PostableAlert is an alert to post. A zero StartsAt defaults to now, and a zero EndsAt to now plus
-// the configured resolve_timeout.
+// PostableAlert is an alert to post. If StartsAt is zero, the node uses the current time. If EndsAt
+// is zero, it uses the current time plus the configured resolve_timeout.
 type PostableAlert struct {
 	Labels       map[string]string `json:"labels"`
 	Annotations  map[string]string `json:"annotations,omitempty"`
@@ -77,9 +77,11 @@ type AlertGroup struct {
 	Alerts   []Alert           `json:"alerts"`
 }
 
-// Groups returns the alert groups, with the alerts that match all matchers in filter. receiver is
-// an anchored regular expression, or empty for all receivers. Only this method sets
-// AlertStatus.MutedBy, because time intervals belong to routes.
+// Groups returns the alert groups, with the alerts that match all matchers in filter. The receiver
+// argument is an anchored regular expression, or empty for all receivers.
+//
+// Unlike [Client.Alerts], Groups sets AlertStatus.MutedBy. Time intervals apply to routes, so an
+// alert can be muted in one group and active in another.
 func (c *Client) Groups(ctx context.Context, receiver string, filter []string) ([]AlertGroup, error) {
 	query := url.Values{"filter": filter}
 	if receiver != "" {

@@ -54,7 +54,8 @@ type request struct {
 	body   any // encoded as JSON unless nil
 	// stream is a raw body, used instead of body.
 	stream io.Reader
-	// singleNode is set if the call acts on the node itself, so failover would be wrong.
+	// singleNode is set if the call acts on the node that receives it, as a reload does. Such a
+	// call must not fail over to another node.
 	singleNode bool
 	// consistent makes the node catch up with the leader before it serves a GET.
 	consistent bool
@@ -67,8 +68,9 @@ func call[T any](ctx context.Context, c *Client, r request) (T, error) {
 	return out, err
 }
 
-// do sends r and decodes the response into out, unless out is nil.
-func (c *Client) do(ctx context.Context, r request, out any) error {
+// do sends r and decodes the response into result. If result is nil, the response body is
+// discarded.
+func (c *Client) do(ctx context.Context, r request, result any) error {
 	resp, err := c.failover.send(ctx, r)
 	if err != nil {
 		return err
@@ -81,14 +83,14 @@ func (c *Client) do(ctx context.Context, r request, out any) error {
 	if resp.StatusCode >= 300 {
 		return responseError(resp, body)
 	}
-	if out == nil {
+	if result == nil {
 		return nil
 	}
-	if err := json.Unmarshal(body, out); err != nil {
+	if err := json.Unmarshal(body, result); err != nil {
 		return fmt.Errorf("decode response from %s: %w\nHint: check that the address is a Tocsin node", c.Address(), err)
 	}
 	return nil
 }
 
-// Address returns the address of the node that responded last, with any password redacted.
+// Address returns the address of the node that responded most recently, with any password redacted.
 func (c *Client) Address() string { return c.failover.current().displayAddress }

@@ -20,7 +20,8 @@ func (c *Client) Config(ctx context.Context, rev uint64) (apitypes.ConfigVersion
 	return call[apitypes.ConfigVersion](ctx, c, request{method: http.MethodGet, path: path})
 }
 
-// ConfigHistory returns up to limit versions without their files, newest first.
+// ConfigHistory returns the most recent versions, newest first, up to the given limit. The
+// versions' files are omitted.
 func (c *Client) ConfigHistory(ctx context.Context, limit int) ([]apitypes.ConfigVersion, error) {
 	var out struct {
 		Versions []apitypes.ConfigVersion `json:"versions"`
@@ -74,8 +75,8 @@ func (c *Client) Routes(ctx context.Context, rev uint64) (apitypes.Route, error)
 	return out.Route, err
 }
 
-// TestRoutes returns the routes that match labels, given as name=value, in version rev, or in the
-// active version if rev is 0.
+// TestRoutes returns the routes that match an alert with the given labels. Each label has the form
+// name=value. It uses version rev of the configuration, or the active version if rev is 0.
 func (c *Client) TestRoutes(ctx context.Context, rev uint64, labels []string) (apitypes.RouteTestResult, error) {
 	query := revQuery(rev)
 	query["label"] = labels

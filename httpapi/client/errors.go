@@ -40,8 +40,8 @@ func IsNotFound(err error) bool {
 	return errors.As(err, &e) && e.Status == http.StatusNotFound
 }
 
-// noQuorumPrefix distinguishes a missing quorum from other 503 responses, such as those of a busy
-// or stopping node.
+// noQuorumPrefix starts the message of a 503 response that is caused by a lost quorum. A busy or
+// stopping node also responds with 503, but with a different message.
 const noQuorumPrefix = "no quorum"
 
 // IsNoQuorum reports whether the request failed because the cluster has no quorum.
@@ -87,8 +87,8 @@ func responseError(resp *http.Response, body []byte) error {
 	return e
 }
 
-// maxErrorTextBytes limits a plain-text error. It is generous because a failed reload lists every
-// problem in the file.
+// maxErrorTextBytes limits the length of a plain-text error message. It is generous because a
+// failed reload lists every problem in the file.
 const maxErrorTextBytes = 16 << 10
 
 // parseErrorBody parses the error formats of both APIs: a JSON string, a JSON object or plain text.

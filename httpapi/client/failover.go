@@ -13,14 +13,15 @@ import (
 // failover selects the node for each request.
 type failover struct {
 	nodes []*node
-	// index is the position in nodes of the node that responded last.
+	// index is the position of the current node, which is the one that responded most recently.
 	index atomic.Int32
 }
 
 // pingTimeout limits how long failover waits for one node before it tries the next.
 const pingTimeout = time.Second
 
-// errSingleAddress is returned by calls that act on one node if the client has several addresses.
+// errSingleAddress is returned if a call must go to one specific node, but the client has several
+// addresses.
 var errSingleAddress = errors.New("this command acts on one node, but several addresses were given\nHint: pass a single --address")
 
 func (f *failover) current() *node { return f.nodes[f.index.Load()] }
@@ -48,9 +49,10 @@ func (f *failover) send(ctx context.Context, r request) (*http.Response, error) 
 	return nil, f.noNodeError(nil)
 }
 
-// selectNode makes the first responding node current, starting with the current one. For a write,
-// it prefers a node that has a quorum.
-func (f *failover) selectNode(ctx context.Context, write bool) error {
+// selectNode pings the nodes in turn, starting with the current one, and switches to the first that
+// responds. If preferQuorum is set, it keeps looking for a node that has a quorum, and falls back
+// to the first that responded.
+func (f *failover) selectNode(ctx context.Context, preferQuorum bool) error {
 	first, found := int(f.index.Load()), -1
 	var errs []error
 	for i := range f.nodes {
@@ -63,7 +65,7 @@ func (f *failover) selectNode(ctx context.Context, write bool) error {
 		if found < 0 || quorum {
 			found = index
 		}
-		if quorum || !write {
+		if quorum || !preferQuorum {
 			break
 		}
 	}
@@ -90,7 +92,7 @@ func (n *node) ping(ctx context.Context) (quorum bool, err error) {
 	return resp.StatusCode == http.StatusOK, nil
 }
 
-// noNodeError returns the error for a request that no node responded to.
+// noNodeError returns the error to report when none of the nodes responded.
 func (f *failover) noNodeError(errs []error) error {
 	var tried []string
 	for _, err := range errs {

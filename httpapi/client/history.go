@@ -20,13 +20,15 @@ func (c *Client) Report(ctx context.Context, since, until time.Time) (apitypes.R
 	return call[apitypes.Report](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "report"}, query: query})
 }
 
-// Why explains why the alerts that match all matchers in filter were or were not notified.
+// Why explains why alerts were or were not notified. It covers the alerts that match all matchers
+// in filter.
 func (c *Client) Why(ctx context.Context, filter []string) (timeline.Answer, error) {
 	return call[timeline.Answer](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "why"}, query: url.Values{"filter": filter}})
 }
 
-// DeliveryQuery filters the delivery history. Empty fields match everything. Before continues a
-// listing below that sequence number. Limit is required, and ranges from 1 to [apitypes.MaxLimit].
+// DeliveryQuery filters the delivery history. Empty fields match everything. To fetch the next
+// page, set Before to the sequence number of the last entry received. Limit is required, and ranges
+// from 1 to [apitypes.MaxLimit].
 type DeliveryQuery struct {
 	Receiver, Group, Integration, Outcome string
 	Before                                uint64

@@ -39,8 +39,9 @@ func (c *Client) SetJoinRequirement(ctx context.Context, requirement model.Requi
 	return out.Changed, err
 }
 
-// Admit allows one node to join from address within the next hour. Given a member's ID or name
-// instead, it marks that member as trusted. It returns a description of the outcome.
+// Admit allows one node to join from the given address within the next hour. If the argument is a
+// member's ID or name instead, Admit marks that member as trusted. It returns a description of the
+// outcome.
 func (c *Client) Admit(ctx context.Context, address string) (message string, err error) {
 	var out struct {
 		Message string `json:"message"`

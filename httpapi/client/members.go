@@ -9,8 +9,8 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// RemovePeer removes the node with the given ID or name from the cluster. Unless force is set, it
-// fails if the remaining nodes would have no quorum.
+// RemovePeer removes the node with the given ID or name from the cluster. It fails if the remaining
+// nodes would have no quorum; force skips this check.
 func (c *Client) RemovePeer(ctx context.Context, node string, force bool) (apitypes.ChangeResult, error) {
 	return c.changePeer(ctx, request{method: http.MethodDelete, path: raftPath("peers", url.PathEscape(node))}, force)
 }
@@ -20,14 +20,14 @@ func (c *Client) PromotePeer(ctx context.Context, node string) (apitypes.ChangeR
 	return c.changePeer(ctx, request{method: http.MethodPost, path: raftPath("peers", url.PathEscape(node), "promote")}, false)
 }
 
-// DemotePeer makes the node with the given ID or name a non-voter. Unless force is set, it fails if
-// the remaining voters would have no quorum.
+// DemotePeer makes the node with the given ID or name a non-voter. It fails if the remaining voters
+// would have no quorum; force skips this check.
 func (c *Client) DemotePeer(ctx context.Context, node string, force bool) (apitypes.ChangeResult, error) {
 	return c.changePeer(ctx, request{method: http.MethodPost, path: raftPath("peers", url.PathEscape(node), "demote")}, force)
 }
 
-// SetPeerAddress sets the Raft address of the node with the given ID or name. Unless force is set,
-// it fails if the node advertises a different address.
+// SetPeerAddress sets the Raft address of the node with the given ID or name. It fails if the node
+// advertises a different address; force skips this check.
 func (c *Client) SetPeerAddress(ctx context.Context, node, address string, force bool) (apitypes.ChangeResult, error) {
 	body := map[string]string{"address": address}
 	return c.changePeer(ctx, request{method: http.MethodPut, path: raftPath("peers", url.PathEscape(node), "address"), body: body}, force)
@@ -47,8 +47,8 @@ func (c *Client) TransferLeadership(ctx context.Context, id string) (apitypes.Ch
 	return call[apitypes.ChangeResult](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "raft", "transfer-leadership"}, body: body})
 }
 
-// Leave removes the node from its cluster and stops it. Unless force is set, it fails if the
-// remaining nodes would have no quorum. The client must have a single address.
+// Leave removes the node from its cluster and stops it. It fails if the remaining nodes would have
+// no quorum; force skips this check. The client must have a single address.
 func (c *Client) Leave(ctx context.Context, force bool) (apitypes.ChangeResult, error) {
 	r := request{method: http.MethodPost, path: []string{rootAdmin, "raft", "leave"}, singleNode: true}
 	if force {

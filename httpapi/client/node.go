@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// node is the endpoint at one address.
+// node sends requests to one of the client's addresses.
 type node struct {
 	base  *url.URL
 	http  *http.Client
@@ -99,8 +99,9 @@ func (n *node) newRequest(ctx context.Context, r request) (*http.Request, error)
 	return req, nil
 }
 
-// authorize adds the API token. If the address has basic authentication, which occupies the
-// Authorization header, the token goes in X-Tocsin-Token.
+// authorize adds the API token to req. The token normally goes in the Authorization header. If the
+// address includes a user for basic authentication, that header is taken, so X-Tocsin-Token is used
+// instead.
 func (n *node) authorize(req *http.Request) {
 	switch {
 	case n.token == "":

@@ -17,7 +17,7 @@ func (c *Client) Notes(ctx context.Context) ([]apitypes.Note, error) {
 	return out.Notes, err
 }
 
-// AddNote adds a note to the groups that n selects.
+// AddNote adds a note to the groups that req selects.
 func (c *Client) AddNote(ctx context.Context, req apitypes.CreateNoteRequest) (apitypes.Note, error) {
 	return call[apitypes.Note](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "notes"}, body: req})
 }

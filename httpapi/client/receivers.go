@@ -28,7 +28,7 @@ func (c *Client) ReceiverList(ctx context.Context) ([]apitypes.Receiver, error) 
 }
 
 // TestReceiver sends a test notification to a receiver and returns the result for each integration.
-// A failed integration is not an error.
+// If an integration fails, the failure is reported in its result rather than as an error.
 func (c *Client) TestReceiver(ctx context.Context, name string, test apitypes.TestReceiverRequest) ([]apitypes.TestResult, error) {
 	var out struct {
 		Results []apitypes.TestResult `json:"results"`

@@ -51,8 +51,8 @@ func (c *Client) Silence(ctx context.Context, id string) (Silence, error) {
 	return call[Silence](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "silence", url.PathEscape(id)}})
 }
 
-// PutSilence creates a silence, or updates it if s.ID is set, and returns its ID. An update that
-// cannot be made in place returns a new ID.
+// PutSilence creates a silence, or updates it if s.ID is set, and returns its ID. Some updates,
+// such as a change of matchers, replace the silence with a new one, which has a new ID.
 func (c *Client) PutSilence(ctx context.Context, s Silence) (string, error) {
 	s.Status, s.UpdatedAt = nil, time.Time{}
 	var out struct {

@@ -140,8 +140,8 @@ func (d *demo) welcomeText(took time.Duration) string {
 	return b.String()
 }
 
-// addressFlag returns the --address flag for the examples, or "" if the first node has the default
-// port.
+// addressFlag returns the --address flag for the examples, or "" if the first node listens on the
+// default port.
 func (d *demo) addressFlag() string {
 	if first := d.nodes[0]; first.apiAddress != "127.0.0.1:9093" {
 		return " --address " + strings.TrimSuffix(first.url(), "/")

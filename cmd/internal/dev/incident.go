@@ -9,11 +9,12 @@ import (
 	"time"
 )
 
-// incidentAlert is an alert that fires between two offsets from the start of the incident.
+// incidentAlert is an alert of the simulated incident. Its times are offsets from the start of the
+// incident.
 type incidentAlert struct {
-	from, until time.Duration
-	labels      map[string]string
-	summary     string
+	start, end time.Duration
+	labels     map[string]string
+	summary    string
 }
 
 // incident simulates a full disk that takes down a shop. The critical alert for db1 inhibits its
@@ -64,19 +65,20 @@ type postableAlert struct {
 	EndsAt      time.Time         `json:"endsAt"`
 }
 
-// alertsAt returns the alerts that have started when the incident has run for elapsed, including
-// the resolved ones. stillFiring is false once all have resolved.
+// alertsAt returns the alerts to post at the given offset into the incident. These are all alerts
+// that have started, including the resolved ones. stillFiring is false once every alert of the
+// incident has resolved.
 func alertsAt(elapsed time.Duration, now time.Time) (alerts []postableAlert, stillFiring bool) {
 	for _, s := range incident {
-		stillFiring = stillFiring || elapsed < s.until
-		if elapsed < s.from {
+		stillFiring = stillFiring || elapsed < s.end
+		if elapsed < s.start {
 			continue
 		}
 		ends := now.Add(alertTTL)
-		if elapsed >= s.until {
+		if elapsed >= s.end {
 			ends = now
 		}
-		alerts = append(alerts, postableAlert{s.labels, map[string]string{"summary": s.summary}, now.Add(s.from - elapsed), ends})
+		alerts = append(alerts, postableAlert{s.labels, map[string]string{"summary": s.summary}, now.Add(s.start - elapsed), ends})
 	}
 	return alerts, stillFiring
 }

@@ -37,8 +37,8 @@ func (d *demo) interact(ctx context.Context) {
 	}
 }
 
-// readKeys sends each byte of in to keys. A terminal read cannot be interrupted, so the goroutine
-// may outlive ctx until the next key or the end of the process.
+// readKeys reads the keyboard input and sends each byte to the channel. A terminal read cannot be
+// interrupted, so after ctx is canceled, readKeys may block until the next key press.
 func readKeys(ctx context.Context, in io.Reader, keys chan<- byte) {
 	b := make([]byte, 1)
 	for {

@@ -14,7 +14,7 @@ import (
 // node is a demo node, which may or may not be running.
 type node struct {
 	name string
-	// apiAddress and cluster are the host:port of its API and its cluster port.
+	// apiAddress and clusterAddress have the form host:port.
 	apiAddress, clusterAddress string
 	dataDir                    string
 	peers                      []string
@@ -46,7 +46,8 @@ func newNodes(dir string) ([]*node, error) {
 	return nodes, nil
 }
 
-// freeAddress returns a loopback address with the given port, or with any free port if it is taken.
+// freeAddress returns a loopback address with the given port. If that port is taken, it picks a
+// free one.
 func freeAddress(port int) (string, error) {
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 	if err != nil {

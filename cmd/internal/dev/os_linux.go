@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// childAttr puts a node in its own process group, so that Ctrl-C reaches only the demo, and has the
-// kernel terminate the node if the demo is killed.
+// childAttr returns the process attributes of a node. The node gets its own process group, so that
+// Ctrl-C reaches only the demo. If the demo is killed, the kernel terminates the node.
 func childAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 }

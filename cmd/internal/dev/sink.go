@@ -16,7 +16,7 @@ type sink struct {
 	now    func() time.Time
 }
 
-// webhookMessage holds the printed fields of a webhook payload.
+// webhookMessage holds the fields of a webhook payload that the demo prints.
 type webhookMessage struct {
 	Status   string `json:"status"`
 	Receiver string `json:"receiver"`

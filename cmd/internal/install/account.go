@@ -25,7 +25,7 @@ func (s accountStep) Done(ctx context.Context, m *Machine) (bool, error) {
 	return err == nil, err
 }
 
-// Do implements Step. It falls back to groupadd and useradd without systemd-sysusers.
+// Do implements Step. If systemd-sysusers is not installed, it uses groupadd and useradd.
 func (s accountStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
 	if m.hasCommand(ctx, "systemd-sysusers") {
 		args := []string{path.Base(s.sysusersPath)} // systemd-sysusers searches its own directories
@@ -58,7 +58,8 @@ func (s accountStep) undo(m *Machine) func(context.Context) error {
 	}
 }
 
-// removeAccount removes the user, and the group unless userdel has already done so.
+// removeAccount removes the user and then the group. It skips either if it does not exist, because
+// userdel may remove the group too.
 func removeAccount(ctx context.Context, m *Machine) error {
 	var root []string
 	if m.Root != "" {

@@ -8,6 +8,6 @@
 //   - Steps are idempotent, so a plan can be run again.
 //   - If a step fails, the earlier steps are rolled back in reverse order, and the service is
 //     restarted if it was running.
-//   - Files in /etc/tocsin and /var/lib/tocsin are never overwritten or removed, except for the
-//     TOCSIN_CLUSTER line, the join token, and by a purge.
+//   - Only a purge removes existing files in /etc/tocsin and /var/lib/tocsin. Other steps change
+//     only two things in them: the TOCSIN_CLUSTER line and the join token.
 package install

@@ -11,7 +11,8 @@ const clusterVariable = "TOCSIN_CLUSTER"
 
 var clusterLine = regexp.MustCompile(`(?m)^` + clusterVariable + `=.*$`)
 
-// setClusterFlags returns env with clusterVariable set to flags. Other lines are unchanged.
+// setClusterFlags sets clusterVariable in env, the content of EnvFile, and returns the new content.
+// Other lines are unchanged.
 func setClusterFlags(env string, flags []string) string {
 	line := fmt.Sprintf("%s=%q", clusterVariable, strings.Join(flags, " "))
 	if !clusterLine.MatchString(env) {
@@ -30,7 +31,7 @@ func setClusterFlags(env string, flags []string) string {
 	})
 }
 
-// clusterFlags returns the flags in env's clusterVariable.
+// clusterFlags returns the flags that clusterVariable holds in env, the content of EnvFile.
 func clusterFlags(env string) []string {
 	line := clusterLine.FindString(env)
 	_, value, _ := strings.Cut(line, "=")

@@ -20,11 +20,12 @@ type Facts struct {
 	Layout Layout
 	// Env is the content of EnvFile, or the default content if the file does not exist.
 	Env string
-	// DefaultConfig is set if ConfigFile is missing or is the default, which notifies no one.
+	// DefaultConfig is set if ConfigFile is missing or still has the default content. The default
+	// configuration notifies no one.
 	DefaultConfig bool
 	// HasData is set if DataDir holds a node's data. Files left by Alertmanager do not count.
 	HasData bool
-	// HasSystemd is set if systemd is running, so the service can be started.
+	// HasSystemd is set if systemd is running, which is required to start the service.
 	HasSystemd bool
 	Firewall   Firewall
 	// Addresses holds the machine's own IP addresses.

@@ -97,7 +97,8 @@ func (s fileStep) write(m *Machine, path string, saved *savedFile) error {
 	return os.Chmod(path, s.file.Mode.Perm())
 }
 
-// makeDirs creates dir and its parents, and returns those that it created, innermost first.
+// makeDirs creates dir and any missing parents. It returns the directories that it created,
+// innermost first.
 func makeDirs(dir string) (created []string, err error) {
 	for missing := dir; ; missing = filepath.Dir(missing) {
 		if _, err := os.Stat(missing); err == nil {
@@ -177,7 +178,8 @@ func (r *savedFile) restore(path string) error {
 // removeStep removes a file or directory.
 type removeStep struct {
 	description, path string
-	// recursive removes a directory with its contents, which cannot be rolled back.
+	// recursive is set to remove a directory with its contents. Such a removal cannot be rolled
+	// back.
 	recursive bool
 }
 

@@ -13,8 +13,8 @@ import (
 type rule struct {
 	port     string
 	protocol string
-	// from is the allowed source. The zero value allows any source.
-	from netip.Addr
+	// source is the address from which traffic is allowed. The zero value allows any address.
+	source netip.Addr
 }
 
 // rulesFor returns rules that open the API port to everyone and the cluster port to peers.
@@ -57,8 +57,9 @@ func (s firewallStep) Do(ctx context.Context, m *Machine) (func(context.Context)
 	return func(ctx context.Context) error { return s.changeRules(ctx, m, missing, false) }, s.changeRules(ctx, m, missing, true)
 }
 
-// findRules returns the step's rules that are present or, if present is false, missing.
-func (s firewallStep) findRules(ctx context.Context, m *Machine, present bool) ([]rule, error) {
+// findRules returns those of the step's rules that the firewall already has. If wantPresent is
+// false, it returns the missing rules instead.
+func (s firewallStep) findRules(ctx context.Context, m *Machine, wantPresent bool) ([]rule, error) {
 	var existing []string
 	var format func(rule) string
 	switch s.firewall {
@@ -86,7 +87,7 @@ func (s firewallStep) findRules(ctx context.Context, m *Machine, present bool) (
 	}
 	var out []rule
 	for _, r := range rulesFor(s.peers) {
-		if slices.Contains(existing, format(r)) == present {
+		if slices.Contains(existing, format(r)) == wantPresent {
 			out = append(out, r)
 		}
 	}
@@ -123,23 +124,23 @@ func (s firewallStep) changeRules(ctx context.Context, m *Machine, rules []rule,
 
 // ufw returns the rule as ufw arguments, in the form that `ufw show added` prints.
 func (r rule) ufw() []string {
-	if !r.from.IsValid() {
+	if !r.source.IsValid() {
 		return []string{"allow", r.port + "/" + r.protocol}
 	}
-	return []string{"allow", "from", r.from.String(), "to", "any", "port", r.port, "proto", r.protocol}
+	return []string{"allow", "from", r.source.String(), "to", "any", "port", r.port, "proto", r.protocol}
 }
 
-// firewalld returns the rule as a rich rule, in the form that firewall-cmd lists. Plain ports use
-// rich rules too, because one firewall-cmd call cannot mix kinds of rules.
+// firewalld returns the rule as a rich rule, in the form that firewall-cmd lists. A rule without a
+// source could be a plain port rule, but one firewall-cmd call cannot mix the two kinds.
 func (r rule) firewalld() string {
-	if !r.from.IsValid() {
+	if !r.source.IsValid() {
 		return fmt.Sprintf("rule port port=%q protocol=%q accept", r.port, r.protocol)
 	}
 	family := "ipv6"
-	if r.from.Is4() {
+	if r.source.Is4() {
 		family = "ipv4"
 	}
-	return fmt.Sprintf("rule family=%q source address=%q port port=%q protocol=%q accept", family, r.from, r.port, r.protocol)
+	return fmt.Sprintf("rule family=%q source address=%q port port=%q protocol=%q accept", family, r.source, r.port, r.protocol)
 }
 
 // removeFirewallStep removes the rules of a firewallStep.

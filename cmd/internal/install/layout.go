@@ -39,7 +39,8 @@ type Layout struct {
 	unitDir     string
 	shareDir    string // prefix for man pages and shell completion
 	sysusersDir string
-	// Packaged is set if a package owns the files, so that install and uninstall skip them.
+	// Packaged is set if a Debian or RHEL package owns the files. Install and uninstall then leave
+	// those files alone.
 	Packaged bool
 }
 
@@ -110,16 +111,16 @@ type File struct {
 	Text         []byte
 	// isDoc is set for man pages and completion scripts.
 	isDoc bool
-	// Preserve is set if the file belongs to the operator or the node once it exists. It is never
-	// overwritten, and survives an uninstall.
+	// Preserve is set for files that the operator or the node maintains after they are created.
+	// Such a file is never overwritten, and survives an uninstall.
 	Preserve bool
 }
 
 // IsDir reports whether f is a directory.
 func (f File) IsDir() bool { return f.Mode.IsDir() }
 
-// Files returns all files and directories of an installation, each directory before its contents.
-// binary is the content of the executable.
+// Files returns all files and directories of an installation. Each directory precedes its contents.
+// The binary argument is the content of the executable.
 //
 // The list has no tocsin.yml, because an empty one would remove the cluster's tocsin.yml at the
 // next `config apply` on this machine.

@@ -18,7 +18,7 @@ import (
 type Machine struct {
 	// Root is the image's root directory, or empty for this machine.
 	Root string
-	// Exec, if not nil, replaces the execution of external commands. Tests use it.
+	// Exec, if not nil, is called instead of running an external command. Tests use it.
 	Exec func(ctx context.Context, name string, args ...string) (string, error)
 
 	// changed holds the paths that this run has written or, in a dry run, would write.
@@ -30,7 +30,8 @@ type Machine struct {
 // errNoAccount means that a user or group does not exist.
 var errNoAccount = errors.New("no such user or group")
 
-// hostPath converts a path on the machine to a path for this process.
+// hostPath converts a path on the target machine to one that this process can open, by prefixing it
+// with Root.
 func (m *Machine) hostPath(path string) string { return filepath.Join(m.Root, path) }
 
 // canChown reports whether this process may change the owner of files.
@@ -43,7 +44,8 @@ func (m *Machine) markChanged(path string) {
 	m.changed[path] = true
 }
 
-// run runs a command and returns its combined output, which an error also includes.
+// run runs a command and returns its combined output. If the command fails, the error includes the
+// output too.
 func (m *Machine) run(ctx context.Context, name string, args ...string) (string, error) {
 	if m.Exec != nil {
 		return m.Exec(ctx, name, args...)
@@ -73,7 +75,7 @@ func (m *Machine) lookupIDs(owner, group string) (uid, gid int, err error) {
 	return uid, gid, err
 }
 
-// lookupID returns the ID of name in file, which is /etc/passwd or /etc/group.
+// lookupID returns the numeric ID of the named user or group. file is /etc/passwd or /etc/group.
 func (m *Machine) lookupID(file, name string) (int, error) {
 	if name == "" {
 		return 0, nil

@@ -70,7 +70,7 @@ func (o *Options) normalizeAdvertise() error {
 }
 
 // parseHostPort returns text as host:port, adding the default port if needed. It rejects characters
-// that are special to systemd or a shell.
+// that are special to systemd or a shell, because the result is written to EnvFile.
 func parseHostPort(text string) (string, error) {
 	address := text
 	if ip, err := netip.ParseAddr(text); err == nil {

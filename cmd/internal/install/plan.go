@@ -50,8 +50,9 @@ func PlanInstall(o Options, f Facts, binary []byte, docs []Doc) Plan {
 	return p
 }
 
-// addFiles adds the steps that create files and the account. The account comes after its sysusers
-// file and before the files that it owns.
+// addFiles adds the steps that create the files and the account. The order matters: the sysusers
+// file declares the account, so it comes first, and the account must exist before it can own other
+// files.
 func (p *Plan) addFiles(files []File, f Facts, o Options) {
 	for _, file := range files {
 		if file.Path == f.Layout.sysusersPath() {
@@ -59,7 +60,7 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 		}
 	}
 	p.Steps = append(p.Steps, accountStep{sysusersPath: f.Layout.sysusersPath()})
-	docs := stepGroup{text: "create man pages and shell completion in " + f.Layout.shareDir}
+	docs := stepGroup{description: "create man pages and shell completion in " + f.Layout.shareDir}
 	for _, file := range files {
 		switch {
 		case file.isDoc:
@@ -79,7 +80,8 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 }
 
 // clusterFlagsFor returns the node's cluster flags, and notes for the operator. It sets the
-// advertise address only if one was given, so that by default the machine's address can change.
+// advertise address only if one was given. Otherwise, the node detects its address at each start,
+// so the address is free to change.
 func clusterFlagsFor(o Options, f Facts) (flags, notes []string) {
 	for _, p := range o.Peers {
 		flags = append(flags, "--cluster.peer="+p)
@@ -102,8 +104,8 @@ func clusterFlagsFor(o Options, f Facts) (flags, notes []string) {
 
 const tokenFlag = "--cluster.join-token-file=" + TokenFile
 
-// remotePeerIPs returns the addresses of the peers other than this machine, and the host names that
-// did not resolve.
+// remotePeerIPs returns the peers' IP addresses, leaving out this machine's own. It also returns
+// the host names that did not resolve.
 func remotePeerIPs(peers []string, f Facts) (ips []netip.Addr, unresolved []string) {
 	for _, host := range hostsOf(peers) {
 		found := f.Resolved[host]

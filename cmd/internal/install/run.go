@@ -12,8 +12,8 @@ type Step interface {
 	fmt.Stringer
 	// Done reports whether the machine is already in the desired state. It changes nothing.
 	Done(context.Context, *Machine) (bool, error)
-	// Do makes the change. undo reverts it, and may be nil. If Do fails midway, it may return both
-	// undo and an error.
+	// Do makes the change and returns a function that reverts it, or nil if there is none. If Do
+	// fails midway, it may return both that function and an error.
 	Do(context.Context, *Machine) (undo func(context.Context) error, err error)
 }
 
@@ -54,7 +54,8 @@ func DryRun(ctx context.Context, m *Machine, steps []Step, report ReportFunc) er
 	return nil
 }
 
-// Run runs the steps in order. If one fails, it rolls back the changes so far in reverse order.
+// Run runs the steps in order. If a step fails, Run rolls back the changes made so far, in reverse
+// order.
 func Run(ctx context.Context, m *Machine, steps []Step, report ReportFunc) error {
 	var applied []appliedStep
 	for _, s := range steps {
@@ -96,7 +97,8 @@ func applyStep(ctx context.Context, m *Machine, s Step, report ReportFunc) (func
 	return undo, err
 }
 
-// recordChange records the file that s changes, so that later steps can react to it.
+// recordChange records which file s changes, if any, so that startStep knows whether the service
+// needs a restart.
 func recordChange(m *Machine, s Step) {
 	if f, ok := s.(fileStep); ok {
 		m.markChanged(f.file.Path)
@@ -126,11 +128,11 @@ func rollBack(ctx context.Context, m *Machine, applied []appliedStep, report Rep
 
 // stepGroup runs several steps and reports them as one.
 type stepGroup struct {
-	text  string
-	steps []Step
+	description string
+	steps       []Step
 }
 
-func (g stepGroup) String() string { return g.text }
+func (g stepGroup) String() string { return g.description }
 
 // Done implements Step.
 func (g stepGroup) Done(ctx context.Context, m *Machine) (bool, error) {

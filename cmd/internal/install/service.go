@@ -34,7 +34,8 @@ func (enableStep) Do(ctx context.Context, m *Machine) (func(context.Context) err
 
 // startStep starts the service, or restarts it if its files have changed.
 type startStep struct {
-	// files lists the paths whose change requires a restart.
+	// files lists the files that the service reads at startup. If one changes, the service must be
+	// restarted.
 	files []string
 }
 
@@ -86,7 +87,7 @@ func serviceStartTime(ctx context.Context, m *Machine) (time.Time, bool) {
 	return time.Now().Add(time.Duration(us)*time.Microsecond - time.Duration(now.Nano())), true
 }
 
-// Do implements Step. systemctl returns once the node is ready.
+// Do implements Step. It blocks until the node is ready, because systemctl does.
 func (s startStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
 	_, wasRunning := serviceStartTime(ctx, m)
 	m.afterRollback = append(m.afterRollback, func(ctx context.Context) error { return restoreService(ctx, m, wasRunning) })
@@ -108,10 +109,12 @@ func (s startStep) journalTail(ctx context.Context, m *Machine) error {
 	return fmt.Errorf("last log lines (journalctl -u tocsin):\n%s", strings.TrimRight(out, "\n"))
 }
 
-// restoreService returns the service to its previous state once the old files are back.
+// restoreService restarts the service if it was running before the installation, and stops it
+// otherwise. It must be called after the old files have been restored.
 func restoreService(ctx context.Context, m *Machine, wasRunning bool) error {
 	if !wasRunning {
-		// Ignore errors: the unit may no longer exist. Stopping it cancels a pending restart.
+		// Stopping the unit cancels a pending restart. Ignore errors, because the unit may no
+		// longer exist.
 		_, _ = m.run(ctx, "systemctl", "stop", unitName)
 		_, _ = m.run(ctx, "systemctl", "reset-failed", unitName)
 	}

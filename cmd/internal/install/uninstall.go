@@ -41,7 +41,7 @@ func PlanUninstall(opts UninstallOptions, f Facts, docs []Doc) Plan {
 }
 
 func (p *Plan) removeFiles(l Layout, docs []Doc) {
-	docSteps := stepGroup{text: "remove man pages and shell completion from " + l.shareDir}
+	docSteps := stepGroup{description: "remove man pages and shell completion from " + l.shareDir}
 	for _, file := range Files(l, nil, docs) {
 		switch step := (removeStep{description: file.Description, path: file.Path}); {
 		case file.Preserve:

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// findProcessArgs returns the flags of the local Alertmanager process. It returns false unless
-// there is exactly one.
+// findProcessArgs returns the flags of the local Alertmanager process. It returns false if there is
+// no such process, or more than one.
 func findProcessArgs(proc string) ([]string, bool) {
 	files, err := filepath.Glob(filepath.Join(proc, "[0-9]*", "cmdline"))
 	if err != nil {

@@ -13,28 +13,28 @@ import (
 )
 
 // checkConfig loads the configuration as a node would.
-func (r *findings) checkConfig(f *Alertmanager) {
-	if len(f.Config) == 0 {
+func (r *findings) checkConfig(am *Alertmanager) {
+	if len(am.Config) == 0 {
 		return
 	}
-	if f.Masked {
+	if am.Masked {
 		r.add(Todo, "config", "pass the file with --config", "only the configuration shown by the API was checked, without secrets, templates or referenced files")
 	}
-	r.checkHash(f)
-	v := &model.ConfigVersion{YAML: f.Config}
-	problems := config.Check(config.MainFile, f.Config)
-	if f.ConfigFile != "" {
-		bundled, err := config.Bundle(f.ConfigFile)
+	r.checkHash(am)
+	v := &model.ConfigVersion{YAML: am.Config}
+	problems := config.Check(config.MainFile, am.Config)
+	if am.ConfigFile != "" {
+		bundled, err := config.Bundle(am.ConfigFile)
 		if err != nil {
 			r.add(Blocker, "config", "", "%v", err)
 			return
 		}
 		v = bundled
-		problems = config.CheckVersion(f.ConfigFile, v, config.Options{BaseDir: filepath.Dir(f.ConfigFile), Elsewhere: true})
+		problems = config.CheckVersion(am.ConfigFile, v, config.Options{BaseDir: filepath.Dir(am.ConfigFile), Elsewhere: true})
 	}
 	hasBlocker := false
 	for _, p := range problems {
-		if f.Masked && strings.Contains(p.Message, "<secret>") {
+		if am.Masked && strings.Contains(p.Message, "<secret>") {
 			continue // the API masks secrets
 		}
 		hasBlocker = true
@@ -44,31 +44,32 @@ func (r *findings) checkConfig(f *Alertmanager) {
 		return
 	}
 	r.add(Same, "config", "", "the configuration is valid")
-	r.checkTemplates(f, v)
-	r.checkDuplicateRoutes(v, f.Masked)
-	if f.ConfigFile != "" {
-		r.checkFiles(f, v)
+	r.checkTemplates(am, v)
+	r.checkDuplicateRoutes(v, am.Masked)
+	if am.ConfigFile != "" {
+		r.checkFiles(am, v)
 	}
 }
 
-// checkHash checks that the running Alertmanager has loaded the given file.
-func (r *findings) checkHash(f *Alertmanager) {
-	if f.ConfigFile == "" || f.Hash == 0 {
+// checkHash checks that the given file is the one that the running Alertmanager has loaded. It
+// computes the file's hash in the same way as the alertmanager_config_hash metric.
+func (r *findings) checkHash(am *Alertmanager) {
+	if am.ConfigFile == "" || am.Hash == 0 {
 		return
 	}
-	sum := md5.Sum(f.Config)
+	sum := md5.Sum(am.Config)
 	var b [8]byte
 	copy(b[:], sum[:6])
-	if float64(binary.LittleEndian.Uint64(b[:])) != f.Hash {
-		r.add(Todo, "config", "find out which file it uses, or reload it first", "%s is not the configuration that Alertmanager is running (their hashes differ)", f.ConfigFile)
+	if float64(binary.LittleEndian.Uint64(b[:])) != am.Hash {
+		r.add(Todo, "config", "find out which file it uses, or reload it first", "%s is not the configuration that Alertmanager is running (their hashes differ)", am.ConfigFile)
 	}
 }
 
-func (r *findings) checkTemplates(f *Alertmanager, v *model.ConfigVersion) {
-	if f.ConfigFile == "" {
+func (r *findings) checkTemplates(am *Alertmanager, v *model.ConfigVersion) {
+	if am.ConfigFile == "" {
 		return
 	}
-	globs, empty := config.TemplateGlobs(f.ConfigFile, v)
+	globs, empty := config.TemplateGlobs(am.ConfigFile, v)
 	for _, g := range empty {
 		r.add(Todo, "templates", "correct the path, or make sure that it exists where Tocsin runs", "the pattern %q matches no file", g)
 	}
@@ -78,7 +79,8 @@ func (r *findings) checkTemplates(f *Alertmanager, v *model.ConfigVersion) {
 	}
 }
 
-// checkDuplicateRoutes reports routes that share one notification log entry in Alertmanager.
+// checkDuplicateRoutes reports routes that are defined more than once. Alertmanager deduplicates
+// their notifications, because they share a notification log entry. Tocsin notifies for each route.
 func (r *findings) checkDuplicateRoutes(v *model.ConfigVersion, masked bool) {
 	tree, err := config.Routes(v)
 	if err != nil {
@@ -94,9 +96,10 @@ func (r *findings) checkDuplicateRoutes(v *model.ConfigVersion, masked bool) {
 	}
 }
 
-// checkFiles reports the referenced files, which each node reads from its own disk.
-func (r *findings) checkFiles(f *Alertmanager, v *model.ConfigVersion) {
-	loaded, err := config.Load(v, config.Options{BaseDir: filepath.Dir(f.ConfigFile), Elsewhere: true})
+// checkFiles reports the files that the configuration references, such as a password_file. They are
+// not replicated, so each node needs its own copy.
+func (r *findings) checkFiles(am *Alertmanager, v *model.ConfigVersion) {
+	loaded, err := config.Load(v, config.Options{BaseDir: filepath.Dir(am.ConfigFile), Elsewhere: true})
 	if err != nil {
 		r.add(Blocker, "config", "", "%v", err)
 		return

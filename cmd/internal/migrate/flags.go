@@ -14,21 +14,21 @@ import (
 )
 
 // checkFlags parses the command line as a node would.
-func (r *findings) checkFlags(f *Alertmanager) {
-	if f.ArgsFrom == "" {
+func (r *findings) checkFlags(am *Alertmanager) {
+	if am.ArgsFrom == "" {
 		return
 	}
 	set := pflag.NewFlagSet("server", pflag.ContinueOnError)
 	set.SetOutput(io.Discard)
 	server := app.RegisterFlags(set)
-	if err := set.Parse(withDoubleDashes(f.Args)); err != nil {
-		r.add(Blocker, "flags", "remove or correct it", "tocsin server does not accept this command line (from %s): %v", f.ArgsFrom, err)
+	if err := set.Parse(withDoubleDashes(am.Args)); err != nil {
+		r.add(Blocker, "flags", "remove or correct it", "tocsin server does not accept this command line (from %s): %v", am.ArgsFrom, err)
 		return
 	}
 	flagCount := 0
 	set.Visit(func(*pflag.Flag) { flagCount++ })
-	r.add(Same, "flags", "", "its flags (%d, from %s) have the same meaning, except as noted", flagCount, f.ArgsFrom)
-	if f.Debian {
+	r.add(Same, "flags", "", "its flags (%d, from %s) have the same meaning, except as noted", flagCount, am.ArgsFrom)
+	if am.Debian {
 		r.checkDebianDefaults(&server.Settings, set)
 	}
 	for _, w := range server.Warnings() {
@@ -45,8 +45,8 @@ func (r *findings) checkFlags(f *Alertmanager) {
 	r.checkDataDir(&server.Settings)
 }
 
-// checkDebianDefaults reports the paths that Debian's build uses without a flag, and sets them in
-// s.
+// checkDebianDefaults reports the flags that must be added because Debian's build has different
+// default paths. It also sets those paths in s, so that later checks use them.
 func (r *findings) checkDebianDefaults(s *app.Settings, set *pflag.FlagSet) {
 	var missingFlags []string
 	if !set.Changed("config.file") {

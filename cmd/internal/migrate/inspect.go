@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// Alertmanager holds the facts gathered about an Alertmanager. Check skips the checks for facts
-// that are missing.
+// Alertmanager holds the facts gathered about an Alertmanager. If a fact is missing, Check skips
+// the checks that need it.
 type Alertmanager struct {
 	// Version is empty if no running Alertmanager was queried.
 	Version string
@@ -28,7 +28,8 @@ type Alertmanager struct {
 	Args []string
 	// ArgsFrom describes where Args came from. It is empty if the flags are unknown.
 	ArgsFrom string
-	// Config is the content of ConfigFile or, without one, the configuration shown by the API.
+	// Config is the content of ConfigFile. If no file was given, it is the configuration shown by
+	// the API.
 	Config     []byte
 	ConfigFile string
 	// Masked is set if Config came from the API, which masks secrets.
@@ -64,7 +65,8 @@ const maxResponseBytes = 64 << 20
 var errNotAlertmanager = errors.New("not an Alertmanager")
 
 // Inspect gathers facts about an Alertmanager. It fails if the status endpoint or the configuration
-// file cannot be read, or if s.Flags is malformed. Other failures go into Missing.
+// file cannot be read, or if s.Flags is malformed. Other failures are recorded in
+// [Alertmanager.Missing].
 func Inspect(ctx context.Context, s Source) (Alertmanager, error) {
 	var am Alertmanager
 	if s.URL != nil {
@@ -118,7 +120,8 @@ func (am *Alertmanager) addMissing(subject string, err error) {
 	am.Missing = append(am.Missing, fmt.Sprintf("%s could not be read: %v", subject, err))
 }
 
-// readFlags takes the command line from s.Flags, the pprof endpoint or procfs, in that order.
+// readFlags takes the command line from the first source that has it: s.Flags, the pprof endpoint
+// or procfs.
 func (am *Alertmanager) readFlags(ctx context.Context, s Source) error {
 	if s.Flags != "" {
 		args, err := splitCommandLine(s.Flags)
