@@ -31,7 +31,7 @@ type Clock struct {
 	judgedAt time.Duration // Elapsed at the last call of Judge
 }
 
-// source is what Now reads until the next call of Judge.
+// source tells Now how to compute the time. Each call of Judge replaces it.
 type source struct {
 	base       Base
 	useMachine bool // use the machine's clock as long as it stays near base
@@ -54,7 +54,7 @@ func New(o Options) *Clock {
 	return c
 }
 
-// read returns the machine's wall time, its base, and the elapsed time.
+// read returns the machine's wall time, the same reading as a Base, and the elapsed time.
 func (c *Clock) read() (time.Time, Base, time.Duration) {
 	wall, elapsed := c.opts.Wall().Round(0), c.opts.Elapsed()
 	return wall, Base(wall.UnixNano() - int64(elapsed)), elapsed
@@ -84,7 +84,7 @@ func (c *Clock) Steps() <-chan struct{} { return c.steps }
 // Elapsed returns the reading of the monotonic clock, Options.Elapsed.
 func (c *Clock) Elapsed() time.Duration { return c.opts.Elapsed() }
 
-// Report is a clock reading for another node.
+// Report is a clock reading that one node sends to another.
 type Report struct {
 	// Wall is the machine's time and Believed is the time that the node uses, both in Unix
 	// nanoseconds. Confirmed is set if a majority once agreed with Believed. Corrected is set if
@@ -97,7 +97,7 @@ type Report struct {
 	Skew int64 `json:"skew,omitempty"`
 }
 
-// Report returns this clock's reading for another node.
+// Report returns the current reading, to be sent to another node.
 func (c *Clock) Report() Report {
 	wall, machineBase, elapsed := c.read()
 	src := c.source.Load()
@@ -113,8 +113,8 @@ func (c *Clock) Report() Report {
 	}
 }
 
-// Observe records another node's report. sent and received are the values of Elapsed when the
-// request was sent and the response arrived.
+// Observe records another node's report. The last two arguments are the values of Elapsed when the
+// request was sent and when the response arrived.
 func (c *Clock) Observe(from model.NodeID, report Report, sent, received time.Duration) {
 	s, ok := newSample(report, sent, received)
 	if !ok {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Base is a wall clock's reading in Unix nanoseconds, minus this node's monotonic time.
+// Base is a wall clock's reading in Unix nanoseconds, minus this node's monotonic time. It stays
+// constant while the clock runs normally, so readings taken at different moments can be compared.
 type Base int64
 
 // Sub returns how far b is ahead of o.
@@ -21,13 +22,14 @@ const (
 	// keeps the same correction as long as the corrected time is within maxJitter of the median.
 	returnTolerance = Tolerance / 2
 	maxJitter       = 500 * time.Millisecond
-	// holdTimeout is how long a node that reaches no peer ignores a jump.
+	// holdTimeout is how long a node ignores a jump of its machine's clock while no peer is
+	// reachable.
 	holdTimeout = 6 * time.Hour
 )
 
 // Vote is a measurement of another node's clock.
 type Vote struct {
-	// Wall is the node's machine clock, and Believed is the time that it uses.
+	// Wall is the time on the node's machine. Believed is the time that the node uses.
 	Wall, Believed Base
 	// Confirmed is set if a majority once agreed with Believed.
 	Confirmed bool
@@ -38,10 +40,10 @@ type Belief struct {
 	Base Base
 	// Confirmed is set if a majority once agreed with Base and it has not been contradicted since.
 	Confirmed bool
-	// Corrected is set if Base is not the machine's clock.
+	// Corrected is set if Base overrides the machine's clock.
 	Corrected bool
 	// Alone is how long the machine's clock has contradicted Base while no peer was reachable. It
-	// stays 0 if the peers had outvoted the machine's clock before they became unreachable.
+	// stays 0 if the peers outvoted the machine's clock while they were still reachable.
 	Alone time.Duration
 }
 
@@ -90,9 +92,9 @@ func Judge(e Evidence) Verdict {
 	return out
 }
 
-// lastConfirmed returns the time that a majority last confirmed, as remembered by this node or,
-// failing that, by a peer. It reports false if there is no such time, and always in a single-node
-// cluster.
+// lastConfirmed returns the time that a majority last confirmed. It prefers this node's memory of
+// that time to a peer's. It reports false if no node remembers one, or if the cluster has a single
+// node.
 func (e Evidence) lastConfirmed() (Base, bool) {
 	if e.Voters == 1 && len(e.Votes) == 0 {
 		return 0, false
@@ -108,7 +110,7 @@ func (e Evidence) lastConfirmed() (Base, bool) {
 	return 0, false
 }
 
-// beliefFromMedian returns the belief for a known median.
+// beliefFromMedian chooses the time to use, given the median of the clocks.
 func (e Evidence) beliefFromMedian(med Base) Belief {
 	tolerance := Tolerance
 	if e.Previous.Corrected {
@@ -125,7 +127,7 @@ func (e Evidence) beliefFromMedian(med Base) Belief {
 	return b
 }
 
-// beliefWithoutPeers returns the belief of a node that reaches no peer.
+// beliefWithoutPeers chooses the time to use while no peer is reachable.
 func (e Evidence) beliefWithoutPeers() Belief {
 	if near(e.Own, e.Previous.Base, Tolerance) {
 		return Belief{Base: e.Own, Confirmed: true}
@@ -152,8 +154,9 @@ func isConfirmed(clocks []Base, b Base, voters int) bool {
 	return n >= 2 && n > voters/2
 }
 
-// median returns the middle value. Of two middle values it picks the one closer to the previous
-// belief, because the average of two groups that disagree would be wrong for both.
+// median returns the middle value. If the number of clocks is even, it picks the middle value that
+// is closer to the previous belief. It does not average the two, because they may come from two
+// groups of clocks that disagree, and the average would be wrong for both.
 func median(clocks []Base, previous Belief) Base {
 	s := slices.Clone(clocks)
 	slices.Sort(s)

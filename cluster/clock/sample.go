@@ -16,13 +16,13 @@ const (
 type sample struct {
 	vote         Vote
 	roundTrip    time.Duration
-	at           time.Duration // value of Elapsed
+	at           time.Duration // value of Elapsed when the response arrived
 	corrected    bool
 	reportedSkew time.Duration
 }
 
-// newSample returns the sample for a report, which it assumes was made in the middle of the round
-// trip. It reports false if the round trip was too long.
+// newSample converts a report to a sample, assuming that the peer read its clock halfway through
+// the round trip. It reports false if the round trip was too long.
 func newSample(report Report, sent, received time.Duration) (sample, bool) {
 	trip := received - sent
 	if trip < 0 || trip > maxRoundTrip {
@@ -35,8 +35,9 @@ func newSample(report Report, sent, received time.Duration) (sample, bool) {
 	}, true
 }
 
-// replaces reports whether s should replace old: s is at least as precise, old is stale, the two
-// contradict each other, or the peer's state has changed.
+// replaces reports whether s should replace the older sample. It should if s is at least as
+// precise, if the older sample is stale, if the two contradict each other, or if the peer's state
+// has changed.
 func (s sample) replaces(old sample) bool {
 	return s.roundTrip <= old.roundTrip || s.at-old.at > bestSampleTTL ||
 		!near(s.vote.Wall, old.vote.Wall, (s.roundTrip+old.roundTrip)/2) ||

@@ -11,7 +11,7 @@ type Status struct {
 	// Skew is how far the machine's clock is ahead of the median. It is 0 if fewer than three
 	// clocks are compared and the time is not corrected.
 	Skew time.Duration
-	// Corrected is set if Now does not return the machine's time.
+	// Corrected is set if Now returns a corrected time instead of the machine's.
 	Corrected bool
 	// Clocks is the number of clocks compared, including this one.
 	Clocks int
@@ -25,8 +25,8 @@ type PeerClock struct {
 	Offset, Skew time.Duration
 	// Error is the maximum measurement error, half of the round-trip time.
 	Error time.Duration
-	// Corrected is set if the peer does not use its machine's time. Reported is the skew that the
-	// peer reports for itself.
+	// Corrected is set if the peer uses a corrected time instead of its machine's. Reported is the
+	// peer's own estimate of its skew.
 	Corrected bool
 	Reported  time.Duration
 }

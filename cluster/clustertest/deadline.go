@@ -28,8 +28,9 @@ func (d *deadline) get() (time.Time, <-chan struct{}) {
 	return d.at, d.changed
 }
 
-// wait blocks until pause has elapsed, either channel is closed, or the deadline is changed. If
-// pause is 0, it does not end the wait. wait returns false if the deadline has passed.
+// wait blocks until pause has elapsed, either channel is closed, or the deadline is changed. A
+// pause of 0 means no time limit other than the deadline. It returns false if the deadline has
+// passed.
 func (d *deadline) wait(pause time.Duration, a, b <-chan struct{}) bool {
 	at, changed := d.get()
 	var expired, retry <-chan time.Time

@@ -11,8 +11,8 @@ type hold struct {
 
 // HoldStream delays one stream from one host to another. It lets the first skipWrites writes
 // between the hosts pass. The next write, and everything that follows it on the same stream, is
-// held until release is called. Other streams are unaffected, and Heal does not end the hold.
-// release reports whether a stream was held.
+// held until the returned function is called. That function reports whether a stream was held.
+// Other streams are unaffected, and Heal does not end the hold.
 func (n *Network) HoldStream(from, to string, skipWrites int) (release func() bool) {
 	h := &hold{link: link{from, to, TCP}, skipWrites: skipWrites}
 	n.mu.Lock()

@@ -137,7 +137,7 @@ func (n *Network) Heal() {
 }
 
 // Crash resets a host's connections and closes its listeners, as if its process had died. Existing
-// Host values can still open new ones.
+// Host values can still dial and listen afterwards.
 func (n *Network) Crash(ip string) {
 	n.mu.Lock()
 	var closers []interface{ Close() error }
@@ -162,8 +162,8 @@ func (n *Network) Crash(ip string) {
 	}
 }
 
-// Kill is like Crash, but also disables the existing Host values for ip. Call Host again to restart
-// it.
+// Kill is like Crash, but also disables the existing Host values for ip. To restart the host, call
+// Host again.
 func (n *Network) Kill(ip string) {
 	n.mu.Lock()
 	n.generations[ip]++
@@ -172,16 +172,17 @@ func (n *Network) Kill(ip string) {
 	n.Crash(ip)
 }
 
-// ResetOnClose makes streams dialed to ip discard their undelivered data when the dialer closes
-// them, like SO_LINGER with a zero timeout. By default, that data arrives when the link heals.
+// ResetOnClose changes what happens when a client closes a stream that it dialed to ip: undelivered
+// data is discarded, as with SO_LINGER and a zero timeout. By default, that data arrives when the
+// link heals.
 func (n *Network) ResetOnClose(ip string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.resets[ip] = true
 }
 
-// Freeze cuts all links to and from a host until Thaw is called. The host's timers keep running,
-// and Heal has no effect on it.
+// Freeze cuts all links to and from a host until Thaw is called. The host's timers keep running.
+// Heal does not thaw the host.
 func (n *Network) Freeze(ip string) { n.freeze(ip, true) }
 
 // Thaw undoes Freeze.
@@ -224,7 +225,7 @@ func (n *Network) linkState(l link) (fault, <-chan struct{}) {
 	return n.fault(l), n.changed
 }
 
-// fault returns the combined fault of a link. The caller must hold n.mu.
+// fault returns the combined effect of all faults on a link. The caller must hold n.mu.
 func (n *Network) fault(l link) fault {
 	f := n.links[link{l.from, l.to, allProtocols}]
 	f.cut = f.cut || n.frozen[l.from] || n.frozen[l.to] || n.links[l].cut
@@ -241,8 +242,8 @@ func (h *Host) checkAlive() error {
 	return nil
 }
 
-// dial connects h to address. It is refused if nothing listens there. On a cut link, it waits until
-// the link heals or ctx is done.
+// dial connects h to address. The connection is refused if nothing listens there. On a cut link,
+// dial waits until the link heals or ctx is done.
 func (n *Network) dial(ctx context.Context, h *Host, address string) (net.Conn, error) {
 	from, to := h.ip, hostOf(address)
 	for {
@@ -310,6 +311,6 @@ func hostOf(address string) string {
 	return host
 }
 
-// Drain advances the fake clock until the timers of closed nodes have fired, because memberlist
-// does not cancel a probe in progress. Call it at the end of a bubble.
+// Drain advances the fake clock until the timers of closed nodes have fired. This is needed because
+// memberlist does not cancel a probe in progress. Call Drain at the end of a synctest bubble.
 func Drain() { time.Sleep(time.Minute) }

@@ -193,8 +193,8 @@ func (h *direction) put(p []byte, f fault) (int, <-chan struct{}, error) {
 	return n, h.changed, nil
 }
 
-// The first retransmission takes resendDelay, and each further one twice as long. They stop once
-// the total reaches maxResends * resendDelay.
+// The first retransmission adds a delay of resendDelay, and each further one adds twice as much as
+// the one before. Retransmissions stop once the total delay reaches maxResends * resendDelay.
 const (
 	resendDelay = 200 * time.Millisecond
 	maxResends  = 5

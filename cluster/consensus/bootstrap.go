@@ -28,9 +28,9 @@ func (r *Raft) Bootstrap(ctx context.Context, members []Server) error {
 	return err
 }
 
-// ResetIfNeverLed calls Reset if the cluster has never had a leader, that is, if the log has
-// nothing but the entry written by Bootstrap. It reports whether it called Reset. If a leader
-// appends an entry before the engine has stopped, onClosed is not called.
+// ResetIfNeverLed calls Reset if the cluster has never had a leader, that is, if the log holds at
+// most the entry written by Bootstrap. It reports whether it called Reset. If a leader appends an
+// entry before the engine has stopped, onClosed is skipped.
 func (r *Raft) ResetIfNeverLed(cause error, onClosed func()) bool {
 	e := r.engine.Load()
 	if e == nil || e.raft.LastIndex() > 1 {

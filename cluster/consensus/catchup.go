@@ -13,7 +13,7 @@ import (
 )
 
 // ErrLagging is the cause of a CatchUp error if the leader responded, but this node did not apply
-// its entries in time.
+// the leader's entries in time.
 var ErrLagging = errors.New("this node is behind the leader")
 
 // CatchUp waits until this node's state includes every write that any node
@@ -39,8 +39,8 @@ func (r *Raft) CatchUp(ctx context.Context) error {
 	}
 }
 
-// readIndex returns an index that covers all acknowledged writes. It gives up on an unresponsive
-// leader after the usual time to elect a successor.
+// readIndex returns a log index that covers all acknowledged writes. If the leader does not
+// respond, readIndex gives up after the time that it usually takes to elect a new one.
 func (r *Raft) readIndex(ctx context.Context) (uint64, error) {
 	if t := r.term.Load(); t != nil {
 		return t.readIndex(ctx)
@@ -67,8 +67,8 @@ func (e *engine) barrier(ctx context.Context) error {
 }
 
 // IsInSync reports whether this node has applied everything that the leader had applied a moment
-// ago. It writes nothing and takes at most a second, so it can be polled. A deposed leader may
-// respond, so use CatchUp before a decision that depends on the state.
+// ago. It writes nothing and takes at most a second, so it can be polled. The response may come
+// from a deposed leader, so use CatchUp instead before a decision that depends on the state.
 func (r *Raft) IsInSync(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

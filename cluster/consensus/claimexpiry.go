@@ -12,10 +12,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// lessor times live claims on the leader's monotonic clock, and passes expired ones to expire. A
-// claim ends only through a command in the log (I4), so expire must not return until that command
-// is committed or ctx is canceled. All claims have the same TTL, so they expire in the order in
-// which their timers started.
+// lessor keeps a timer for each live claim, on the leader's monotonic clock, and passes expired
+// claims to the expire callback. A claim ends only through a command in the log (I4), so the
+// callback must block until that command is committed or ctx is canceled. All claims have the same
+// TTL, so they expire in the order in which their timers started.
 type lessor struct {
 	machine *fsm.Machine
 	ttl     time.Duration
@@ -32,7 +32,7 @@ type lease struct {
 	deadline time.Time
 }
 
-// maxExpiries limits the claims that one log entry expires.
+// maxExpiries limits the number of claims that are expired in one log entry.
 const maxExpiries = 512
 
 func newLessor(machine *fsm.Machine, d time.Duration, expire func(context.Context, []model.Expiry)) *lessor {
@@ -85,11 +85,11 @@ func (l *lessor) renew(key model.DeliveryKey, token model.Token) error {
 	return nil
 }
 
-// arm calls start with the full TTL.
+// arm starts a claim's timer with the full TTL.
 func (l *lessor) arm(x model.Expiry, restart bool) { l.start(x, l.ttl, restart) }
 
-// start starts a claim's timer. A running timer is replaced only if restart is set. The new timer
-// must not expire before any existing one. The caller must hold l.mu.
+// start starts a claim's timer. A running timer is replaced only if restart is set. To keep l.order
+// sorted, the new timer must expire no earlier than the existing ones. The caller must hold l.mu.
 func (l *lessor) start(x model.Expiry, remaining time.Duration, restart bool) {
 	if el := l.leases[x.Key]; el != nil {
 		if el.Value.(lease).expiry.Token == x.Token && !restart {
@@ -99,7 +99,7 @@ func (l *lessor) start(x model.Expiry, remaining time.Duration, restart bool) {
 	}
 	l.leases[x.Key] = l.order.PushBack(lease{x, time.Now().Add(remaining)})
 	if l.order.Len() > 1 {
-		return // run is waiting for an earlier lease
+		return // the run loop is already waiting for an earlier lease
 	}
 	select {
 	case l.wakeup <- struct{}{}:
@@ -153,7 +153,8 @@ func (l *lessor) takeExpired() (expired []model.Expiry, wait time.Duration) {
 	return expired, time.Hour
 }
 
-// expire proposes the expiry of claims until it is committed or leadership ends.
+// expire proposes to expire the claims, and retries until the proposal is committed or leadership
+// ends.
 func (t *Term) expire(ctx context.Context, expired []model.Expiry) {
 	cmds := make([]command.Command, len(expired))
 	for i, x := range expired {

@@ -12,8 +12,8 @@ import (
 )
 
 // guardedLog times every write to the log, and takes the node out of Raft at the first failure
-// (I15). Left alone, Raft would remain a follower that acknowledges nothing, or panic when it
-// cannot store its term.
+// (I15). Otherwise the node would remain a follower that acknowledges nothing, or Raft would panic
+// when it cannot store its term.
 type guardedLog struct {
 	log      Log
 	watchdog *watchdog
@@ -77,9 +77,9 @@ func (g *guardedLog) Set(key, val []byte) error {
 	return g.write("store the raft vote", func() error { return g.log.Set(key, val) })
 }
 
-// SetUint64 implements raft.StableStore. Raft panics if it cannot store its term, so that error is
-// hidden. This is safe because fail has disconnected the engine, so no other node observes the
-// term.
+// SetUint64 implements raft.StableStore. Raft panics if it cannot store its term, so SetUint64
+// hides that error. This is safe because the failure has already disconnected the engine, so no
+// other node can see the unsaved term.
 func (g *guardedLog) SetUint64(key []byte, val uint64) error {
 	if err := g.write("store the raft term", func() error { return g.log.SetUint64(key, val) }); string(key) != keyTerm {
 		return err
@@ -100,7 +100,7 @@ func (g *guardedLog) Get(key []byte) ([]byte, error) { return g.log.Get(key) }
 func (g *guardedLog) GetUint64(key []byte) (uint64, error) { return g.log.GetUint64(key) }
 
 // watchdog reports writes that take too long. A leader with a hung disk would otherwise remain
-// leader, because other goroutines send its heartbeats (I15).
+// leader, because Raft sends heartbeats from goroutines that do not touch the disk (I15).
 type watchdog struct {
 	limit   time.Duration
 	onStall func(error) // called at most once, from a timer goroutine
@@ -113,22 +113,23 @@ type watchdog struct {
 func (w *watchdog) watch(op string) (done func()) {
 	t := time.AfterFunc(w.limit, func() {
 		w.mu.Lock()
-		first := !w.stalled
+		firstStall := !w.stalled
 		w.stalled = true
 		w.mu.Unlock()
-		if first {
+		if firstStall {
 			w.onStall(fmt.Errorf("%w: %s has not returned for %v", ErrStorage, op, w.limit))
 		}
 	})
 	return func() { t.Stop() }
 }
 
-// diskHealth tracks the current disk failure, across engines.
+// diskHealth tracks the current disk failure. It outlives the engine that failed.
 type diskHealth struct {
 	mu    sync.Mutex // guards the fields below
 	err   error
 	since time.Time
-	// awaitIndex is the index that must be applied before a failure to apply counts as resolved.
+	// awaitIndex is set if applying entries failed. The disk counts as healthy again once this
+	// index has been applied.
 	awaitIndex uint64
 }
 
@@ -176,7 +177,8 @@ func (r *Raft) reportDiskFailure(err error, awaitIndex uint64) {
 	r.opts.OnChange()
 }
 
-// awaitHealthy waits until the entries that failed have been applied, and then clears the failure.
+// awaitHealthy waits until any entries that could not be applied earlier have been applied, and
+// then marks the disk as healthy.
 func (r *Raft) awaitHealthy(ctx context.Context) {
 	if awaitIndex := r.disk.pendingIndex(); awaitIndex > 0 && r.opts.Machine.WaitApplied(ctx, awaitIndex) != nil {
 		return

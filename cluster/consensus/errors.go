@@ -46,7 +46,7 @@ type NoQuorumError struct {
 	// Leader is the last known leader and LeaderAPI is its API address. Either may be empty.
 	Leader    model.NodeID
 	LeaderAPI string
-	// NotMember is set if this node is in no cluster, so retries fail until it joins one.
+	// NotMember is set if this node has not joined a cluster. Retries fail until it does.
 	NotMember bool
 	// DiskFailed is set if this node left Raft because of its disk. The other nodes may have a
 	// quorum.
@@ -87,8 +87,8 @@ func (e *NoQuorumError) Unwrap() error {
 	return public
 }
 
-// TooNewError is the detailed form of ErrTooNew. A member must stop if the log contains a command
-// that it does not know, so no command is proposed before all members support it.
+// TooNewError is the detailed form of ErrTooNew. A member must stop if it finds an unknown command
+// in the log, so a command is proposed only once all members support it.
 type TooNewError struct {
 	// Need is the required command version, and Have is the version that all members support.
 	Need, Have uint32

@@ -14,7 +14,7 @@ const (
 	maxLag          = 100         // entries that a node may lack and still count as caught up
 )
 
-// IsCaughtUp asks a node whether it has all but the last few entries.
+// IsCaughtUp queries a node and reports whether its log is within maxLag entries of the leader's.
 func (t *Term) IsCaughtUp(ctx context.Context, s Server) bool {
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()

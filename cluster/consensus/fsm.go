@@ -25,10 +25,10 @@ type fsmAdapter struct {
 	// applied is signaled after each batch.
 	applied chan struct{}
 
-	mu     ChanMutex // serializes changes to machine and guards the fields below
+	mu     ChanMutex // serializes changes to the state machine and guards the fields below
 	failed error
-	// lastIndex is the last index that Raft has passed in. After a restart, machine may be ahead of
-	// it.
+	// lastIndex is the last index that Raft has passed in. After a restart, the state machine may
+	// be ahead of it.
 	lastIndex uint64
 
 	// stuck is the last index of a batch that has failed or is still being applied. It is atomic
@@ -79,8 +79,8 @@ func (a *fsmAdapter) apply(batch []fsm.LogEntry, marker []byte) ([][]command.Res
 	defer done()
 	last := batch[len(batch)-1].Index
 	a.stuck.Store(last)
-	// Write the marker first, so that after a crash the node replays everything that was visible.
-	// See Contents.Committed.
+	// Write the marker first, so that after a crash the node replays every entry that readers may
+	// already have seen. See Contents.Committed.
 	_, err := a.marker.WriteAt(marker, 0)
 	var results [][]command.Result
 	if err == nil && a.disk.faults != nil {
@@ -123,7 +123,7 @@ func (a *fsmAdapter) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, a.failed
 	}
 	if a.machine.View().Index() > a.lastIndex {
-		return nil, raft.ErrNothingNewToSnapshot // the snapshot would be ahead of its index
+		return nil, raft.ErrNothingNewToSnapshot // the snapshot would hold more than Raft's index for it says
 	}
 	s, err := a.machine.Snapshot()
 	if err != nil {

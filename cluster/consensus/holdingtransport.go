@@ -12,7 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// errUnreachable fails a held request that is no longer needed.
+// errUnreachable is returned for a held request that is no longer needed.
 var errUnreachable = errors.New("node is unreachable")
 
 // holdingTransport holds replication requests to an unreachable follower, and sends them as soon as
@@ -42,8 +42,8 @@ func newHoldingTransport(ctx context.Context, t *raft.NetworkTransport) *holding
 }
 
 // SetHeartbeatHandler does nothing, as raft.Transport allows, so heartbeats queue with all other
-// requests. The handler would change the term concurrently with Raft's main loop, which could then
-// lead in a term that it has not won (hashicorp/raft issue 695).
+// requests. Raft's handler would change the term concurrently with the main loop. The node could
+// then act as leader in a term that it has not won (hashicorp/raft issue 695).
 func (*holdingTransport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // holdCheckInterval is how often a held request checks whether it is still needed.

@@ -39,10 +39,10 @@ func (t *Term) Transfer(ctx context.Context, target model.NodeID) error {
 
 var errTransferStuck = errors.New("leadership transfer is stuck")
 
-// watchTransfers restarts the engine if it keeps rejecting entries after a failed leadership
-// transfer. Raft reports the failure after one election timeout, but stays in the transfer for as
-// long as the target does not respond, so two more timeouts are allowed. It returns when ctx is
-// canceled.
+// watchTransfers restarts the engine if Raft keeps rejecting entries after a failed leadership
+// transfer. Raft reports the failure after one election timeout, but stays in the transfer state
+// for as long as the target does not respond. So watchTransfers waits for two more election
+// timeouts before the restart. It returns when ctx is canceled.
 func (e *engine) watchTransfers(ctx context.Context, electionTimeout time.Duration, log *slog.Logger) {
 	for {
 		select {

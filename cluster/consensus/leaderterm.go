@@ -24,15 +24,17 @@ type Term struct {
 	wg            sync.WaitGroup
 }
 
-// barrierAttempts is how often a new leader tries to reach a quorum before it offers leadership to
-// another node.
+// barrierAttempts is how many times a new leader tries to reach a quorum before it offers
+// leadership to another node.
 const barrierAttempts = 3
 
-// maxLeaderlessTenths is a limit in tenths of ClaimTTL. To meet I12, a new leader shortens the
-// timers of live claims, which normally run for 2 ClaimTTL, by the time that the election took, up
-// to this limit. At least 1.6 ClaimTTL therefore remain. That is safe, because a deposed leader
-// renews claims for at most its lease (0.2 ClaimTTL), and a claim's holder sends for at most 1
-// ClaimTTL after its last renewal.
+// maxLeaderlessTenths limits how much a new leader shortens the timers of live claims, in tenths of
+// ClaimTTL.
+//
+// A claim's timer normally runs for 2 ClaimTTL. To meet I12, a new leader subtracts the time that
+// the election took, up to this limit, so at least 1.6 ClaimTTL remain. That is safe: a deposed
+// leader renews claims for at most its lease (0.2 ClaimTTL), and a claim's holder sends for at most
+// 1 ClaimTTL after its last renewal.
 const maxLeaderlessTenths = 4
 
 // runLeadership starts and stops a Term as Raft reports changes of leadership, until ctx is
@@ -78,7 +80,8 @@ func (t *Term) stop() {
 }
 
 func (t *Term) run() {
-	// Observe before the barrier, so that every claim granted meanwhile gets a timer.
+	// Register the observer before the barrier, so that every claim granted in the meantime gets a
+	// timer.
 	stop := t.r.opts.Machine.Observe(t.lessor.observe)
 	defer stop()
 	for err := t.establish(); err != nil; err = t.establish() {

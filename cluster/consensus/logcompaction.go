@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	// minLogLimit is the size in bytes that the log may reach, however small the state is.
+	// minLogLimit is the size in bytes that the log may always reach, even if the state is smaller.
 	minLogLimit = 8 << 20
 	// compactRetryDelay can be long because a failed compaction only costs space.
 	compactRetryDelay = time.Minute
 )
 
-// compactor triggers a snapshot, which truncates the log, when the entries since the last snapshot
-// take more bytes than both the state and minLogLimit. Raft itself considers only the number of
-// entries. The compactor also replaces a snapshot that is larger than that limit.
+// compactor triggers snapshots, which truncate the log. Raft itself considers only the number of
+// entries, so the compactor sets a limit in bytes: the size of the state, but at least minLogLimit.
+// A snapshot is due when the entries since the last snapshot exceed that limit, or when the last
+// snapshot itself does.
 type compactor struct {
 	e     *engine
 	files *snapshotStore
@@ -29,8 +30,8 @@ type compactor struct {
 	synced chan struct{}
 }
 
-// run compacts until ctx is canceled. It also replaces an unreadable snapshot, which Raft would
-// keep trying to send.
+// run compacts until ctx is canceled. It also replaces an unreadable snapshot, because Raft would
+// keep trying to send that snapshot to followers.
 func (c *compactor) run(ctx context.Context) {
 	for {
 		var err error

@@ -15,8 +15,8 @@ import (
 	"tocsin/store"
 )
 
-// Log is a raft-boltdb store that adds a checksum to each entry. bbolt has none, so a leader would
-// otherwise replicate a damaged entry.
+// Log is a raft-boltdb store that adds a checksum to each entry. bbolt does not checksum its data,
+// so a leader would otherwise replicate a damaged entry.
 type Log struct{ *raftboltdb.BoltStore }
 
 // OpenLog opens the log for writing, creating it if needed. It returns the errors of
@@ -108,18 +108,19 @@ func hasEntry(logs raft.LogStore, index, term uint64) bool {
 // index.
 //
 // A log that lacks the snapshot's last entry is discarded, because its entries may never have been
-// committed (Raft paper, figure 13). hashicorp/raft would keep them (issue 697). The library also
-// looks for the snapshot's last entry in the log when a leader repeats a request. In both cases the
-// follower would reject all entries and receive the snapshot again and again, so a no-op
-// placeholder is stored at the snapshot's index. The placeholder is never applied, and is never
-// sent because its predecessor is missing.
+// committed (Raft paper, figure 13). hashicorp/raft would keep them (issue 697). In addition, a
+// no-op placeholder is stored at the snapshot's index, because the library looks for that entry in
+// the log when a leader repeats a request. Without either step, the follower would reject all
+// entries and receive the snapshot again and again.
+//
+// The placeholder is never applied. It is never sent either, because its predecessor is missing.
 func alignWithSnapshot(logs raft.LogStore, index, term uint64) (last uint64, err error) {
 	first, last, err := indexRange(logs)
 	if err != nil || index <= 1 || first > index+1 {
 		return last, err
 	}
-	// Keep the log if the entry is unreadable: it may match, and acknowledged entries may follow
-	// it.
+	// Keep the log if the entry matches. Also keep it if the entry is unreadable, because it may
+	// match and acknowledged entries may follow it.
 	var stored raft.Log
 	if err := logs.GetLog(index, &stored); err == nil && stored.Term == term || err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		return last, err

@@ -50,7 +50,7 @@ type Port interface {
 	DialRaft(ctx context.Context, id model.NodeID, address string) (net.Conn, error)
 }
 
-// Peers provides information about nodes from outside Raft.
+// Peers provides information about nodes that Raft itself does not have.
 type Peers interface {
 	// Address returns the address that a node, possibly this one, currently advertises, or "" if it
 	// is unknown.
@@ -69,8 +69,8 @@ type Timing struct {
 	// way. It must be at least HeartbeatTimeout. The default is 1 s.
 	ElectionTimeout time.Duration
 	// LeaderLeaseTimeout is how long a leader may fail to reach a quorum before it steps down. The
-	// default and maximum is HeartbeatTimeout. A shorter lease makes the leader of a lossy network
-	// step down although no follower has timed out.
+	// default and maximum is HeartbeatTimeout. With a shorter lease, a leader on a lossy network
+	// would step down even though no follower has timed out.
 	LeaderLeaseTimeout time.Duration
 	// ClaimTTL is how long a claim is valid without renewal. The leader expires it after twice that
 	// time. The default is 5 s.
@@ -105,7 +105,7 @@ func (t *Timing) SetDefaults() error {
 
 // DiskFaults is consulted before every synced write and every applied batch. An error fails the
 // operation. Tests use it to simulate a slow, hung or full disk. A node that runs on a temporary
-// copy of its data also uses it, to stay out of Raft.
+// copy of its data simulates a failed disk in the same way, so that it stays out of Raft.
 type DiskFaults interface {
 	BeforeWrite() error
 	BeforeApply() error

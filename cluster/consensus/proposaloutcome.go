@@ -36,9 +36,9 @@ var errNoLeader = errors.New("no leader known")
 // errRetired means that nothing was proposed because Retire was called.
 var errRetired = errors.New("this node has left Raft")
 
-// notAppliedErrors are returned only if the proposal reached no log. Raft returns ErrEnqueueTimeout
-// only if its queue never accepted the proposal, and ErrNotLeader and
-// ErrLeadershipTransferInProgress only before appending it.
+// notAppliedErrors guarantee that the proposal was never appended to a log. Raft returns
+// ErrEnqueueTimeout if its queue never accepted the proposal. It returns ErrNotLeader and
+// ErrLeadershipTransferInProgress before it appends the proposal.
 var notAppliedErrors = []error{
 	raft.ErrNotLeader, raft.ErrLeadershipTransferInProgress, raft.ErrEnqueueTimeout, raft.ErrAbortedByRestore,
 	transport.ErrNotSent, errNotLeader, errNoLeader, errRetired,
@@ -47,9 +47,9 @@ var notAppliedErrors = []error{
 // notRetryableErrors are returned before anything is proposed, and are not retried.
 var notRetryableErrors = []error{ErrBusy, ErrTooLarge, ErrClosed}
 
-// outcomeOf classifies err, and is the only place that does. Any unlisted error is an unknown
-// outcome: lost leadership, Raft's shutdown (which also fails committed entries), a failed log
-// write (the sync may have succeeded), a broken connection, or a timeout.
+// outcomeOf classifies err. All classification happens here. Any unlisted error means an unknown
+// outcome, for example lost leadership, Raft's shutdown (which also fails committed entries), a
+// failed log write (the sync may have succeeded), a broken connection, or a timeout.
 func outcomeOf(err error) outcome {
 	if err == nil {
 		return applied

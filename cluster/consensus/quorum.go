@@ -15,7 +15,7 @@ type quorum struct {
 	mu   sync.Mutex // guards the fields below
 	held bool
 	// checkedAt is the time of the last check that found a quorum. confirmedAt is the latest time
-	// at which that quorum was certain.
+	// at which the quorum is known to have existed.
 	checkedAt, confirmedAt time.Time
 	lostAt                 time.Time // start of the current outage
 }
@@ -23,8 +23,8 @@ type quorum struct {
 // QuorumInterval is how often CheckQuorum must be called.
 const QuorumInterval = 100 * time.Millisecond
 
-// suspendedGap is the gap between two checks that indicates that the process was suspended. There
-// may have been a quorum meanwhile, so such a gap does not count toward an outage.
+// If two checks are suspendedGap or more apart, the process was probably suspended. There may have
+// been a quorum in the meantime, so such a gap does not count toward an outage.
 const suspendedGap = 10 * QuorumInterval
 
 // update records the result of a check and reports whether it differs from the previous result.
@@ -76,9 +76,9 @@ func (r *Raft) CheckQuorum() (held, changed bool) {
 // holdsQuorum reports whether this node is the leader or has had contact with the leader within an
 // election timeout. A node with a failed disk has no quorum.
 //
-// confirmed is the latest time at which the quorum was certain. For a follower, that is the time of
-// the leader's last message. For a leader it is LeaderLeaseTimeout ago, because a leader steps down
-// after that long without a quorum.
+// The second result is the latest time at which the quorum is known to have existed. For a
+// follower, that is the time of the leader's last message. For a leader it is LeaderLeaseTimeout
+// ago, because a leader steps down after that long without a quorum.
 func (r *Raft) holdsQuorum() (held bool, confirmed time.Time) {
 	e := r.engine.Load()
 	if e == nil || e.failure() != nil {

@@ -27,17 +27,18 @@ func (r *Raft) callRemoteLeader(ctx context.Context, kind uint8, body []byte) ([
 	return r.opts.Client.Call(ctx, address, kind, body)
 }
 
-// CallLeader sends a request to the leader, or calls local if this node is the leader. It retries
-// until the request succeeds or is refused, or until ctx is done (Timing.ProposeTimeout if ctx has
-// no deadline). The error is a *NoQuorumError or wraps ErrRefused.
-func (r *Raft) CallLeader(ctx context.Context, kind uint8, body []byte, local func(context.Context, *Term, []byte) ([]byte, error)) ([]byte, error) {
+// CallLeader sends a request to the leader. If this node is the leader, it calls handleLocally
+// instead. It retries until the request succeeds or is refused, or until ctx is done
+// (Timing.ProposeTimeout if ctx has no deadline). The error is a *NoQuorumError or wraps
+// ErrRefused.
+func (r *Raft) CallLeader(ctx context.Context, kind uint8, body []byte, handleLocally func(context.Context, *Term, []byte) ([]byte, error)) ([]byte, error) {
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	for try := 0; ; try++ {
 		var b []byte
 		var err error
 		if t := r.term.Load(); t != nil {
-			b, err = local(ctx, t, body)
+			b, err = handleLocally(ctx, t, body)
 		} else {
 			b, err = r.callRemoteLeader(ctx, kind, body)
 		}
@@ -56,8 +57,8 @@ func (r *Raft) CallLeader(ctx context.Context, kind uint8, body []byte, local fu
 	}
 }
 
-// Handle handles an RPC request from another node. ok is false if kind does not belong to this
-// package.
+// Handle handles an RPC request from another node. If this package does not handle that kind of
+// request, ok is false.
 func (r *Raft) Handle(ctx context.Context, kind uint8, body []byte) (response []byte, ok bool, err error) {
 	switch kind {
 	case transport.KindPropose:

@@ -18,7 +18,7 @@ import (
 type snapshotStore struct {
 	raft.SnapshotStore
 	dir string
-	// size is the size in bytes of the newest snapshot, as of the last call to newest.
+	// size is the size in bytes of the newest snapshot. The newest method updates it.
 	size atomic.Int64
 	// unreadable is signaled when the newest snapshot cannot be read.
 	unreadable chan struct{}
@@ -71,7 +71,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 // Open implements raft.SnapshotStore.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, r, err := s.SnapshotStore.Open(id)
-	if newest, _ := s.newest(); err != nil && newest.ID == id { // an older one may have been deleted
+	if newest, _ := s.newest(); err != nil && newest.ID == id { // an older snapshot may simply have been deleted
 		wake(s.unreadable)
 	}
 	return meta, r, err
@@ -105,8 +105,8 @@ type syncingSink struct {
 // Write implements io.Writer.
 func (s syncingSink) Write(p []byte) (int, error) { return s.w.Write(p) }
 
-// Cancel frees the space of the incomplete snapshot. On a full disk, the library neither closes nor
-// removes it.
+// Cancel frees the space of the incomplete snapshot. On a full disk, the library's Cancel fails and
+// leaves the file open and in place.
 func (s syncingSink) Cancel() error {
 	if s.SnapshotSink.Cancel() == nil {
 		return nil

@@ -19,8 +19,8 @@ const (
 func (t *Term) runGC() {
 	lastSeq := t.r.opts.Machine.View().HistorySeq()
 	for clock.Sleep(t.ctx, gcInterval) {
-		// One command deletes a limited number of entries, so propose enough to keep up with the
-		// additions.
+		// One command deletes a limited number of history entries, so propose enough commands to
+		// keep up with the entries added since the last round.
 		added := t.r.opts.Machine.View().HistorySeq() - lastSeq
 		lastSeq += added
 		cutoff := model.Millis(t.r.opts.Now().Add(-t.r.opts.Retention).UnixMilli())

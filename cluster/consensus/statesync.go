@@ -7,8 +7,8 @@ import (
 	"tocsin/cluster/clock"
 )
 
-// stateSyncDelay lets applied entries share one sync of the state file. Until then they are durable
-// in the log.
+// stateSyncDelay lets several applied entries share one sync of the state file. The delay is safe
+// because the entries are already durable in the log.
 const stateSyncDelay = time.Second
 
 // syncState syncs the state file after entries are applied, until ctx is canceled.

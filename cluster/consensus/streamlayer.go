@@ -17,8 +17,8 @@ import (
 
 var errDisconnected = errors.New("raft is disconnected on this node")
 
-// streamLayer provides the connections of one engine. After disconnect, no message gets in or out,
-// whatever the engine still does.
+// streamLayer provides the connections of one engine. Once it is disconnected, no message gets in
+// or out, even if the engine keeps running.
 type streamLayer struct {
 	port     Port
 	listener net.Listener
@@ -117,8 +117,8 @@ func (tcpAddr) Network() string { return "tcp" }
 // String implements net.Addr.
 func (a tcpAddr) String() string { return string(a) }
 
-// addressBook implements raft.ServerAddressProvider. A node's address may have changed since it was
-// added to the configuration.
+// addressBook implements raft.ServerAddressProvider. It is needed because a node's address may have
+// changed since the node was added to the configuration.
 type addressBook struct{ r *Raft }
 
 // ServerAddr returns a node's current address, qualified with its ID.
@@ -143,9 +143,9 @@ func (r *Raft) Address(id model.NodeID) string {
 }
 
 // qualifyAddress returns "id@address", which makes Dial verify the node's ID. Raft itself trusts
-// whichever node listens at an address. A machine that lost its disk and returned as a new node
-// would cast the old node's vote with an empty log, which could elect a leader that lacks committed
-// entries.
+// whichever node listens at an address. Suppose that a machine loses its disk and returns as a new
+// node at the same address. It would vote in place of the old node, but with an empty log, and
+// could help elect a leader that lacks committed entries.
 func qualifyAddress(id model.NodeID, address string) raft.ServerAddress {
 	return raft.ServerAddress(string(id) + "@" + address)
 }

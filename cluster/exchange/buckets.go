@@ -5,14 +5,14 @@ import (
 	"math/bits"
 )
 
-// buckets is the number of checksums in a comparison. With 50,000 alerts, a bucket holds about 50,
-// all of which are listed if one of them differs.
+// buckets is the number of checksums in a comparison. With 50,000 alerts, a bucket holds about 50.
+// If one alert differs, all alerts in its bucket are listed.
 const buckets = 1024
 
 // bucketOf uses the upper bits of the hash, because the store uses the lower ones.
 func bucketOf(hash uint64) int { return int(hash >> (64 - 10)) }
 
-// noHorizon includes all alerts in a comparison.
+// noHorizon is the horizon that includes all alerts in a comparison. See sumsOf.
 const noHorizon = math.MaxInt64
 
 // sums holds one order-independent checksum per bucket.

@@ -11,15 +11,16 @@ const (
 	// minBackoff and maxBackoff limit the delay between attempts to reach a peer.
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = time.Second
-	// settledAge is the minimum age of the updates in a periodic comparison. Newer ones may still
-	// be in transit.
+	// A periodic comparison covers only updates that are at least settledAge old, because newer
+	// ones may still be in transit.
 	settledAge = 30 * time.Second
 	// compareCostFactor limits the share of time spent on requested comparisons. Before the next
 	// comparison, the link waits for the duration of the last one times this factor, and at least a
 	// second.
 	compareCostFactor = 20
-	// maxPeerSilence is how long a responsive peer may send no requests before this node assumes
-	// that the peer cannot reach it, and fetches the peer's alerts.
+	// maxPeerSilence is how long a peer may respond to requests without sending any of its own.
+	// After that, this node assumes that the peer cannot connect to it, and fetches the peer's
+	// alerts.
 	maxPeerSilence = 5 * time.Second
 )
 
@@ -52,7 +53,7 @@ func (l *link) runComparer(ctx context.Context) {
 }
 
 // waitForCompare waits for at least minDelay, and then until a comparison is requested or maxDelay
-// has passed. It returns immediately if the peer goes down. ok is false if ctx is canceled.
+// has passed. It returns immediately if the peer goes down. If ctx is canceled, ok is false.
 func (l *link) waitForCompare(ctx context.Context, minDelay, maxDelay time.Duration) (requested, ok bool) {
 	end, earliest := time.NewTimer(maxDelay), time.NewTimer(minDelay)
 	defer end.Stop()
@@ -117,7 +118,7 @@ func (l *link) runOnConnect(ctx context.Context) error {
 }
 
 // beginCompare returns the current invalidation count. If the peer is down, it also moves the link
-// to the end of the feed, because the comparison will transfer the skipped changes.
+// to the end of the feed. The skipped changes are not lost, because the comparison transfers them.
 func (l *link) beginCompare() (invalidations uint64) {
 	f := l.x.feed
 	f.mu.Lock()
@@ -141,7 +142,8 @@ func (l *link) markUp() {
 	}
 }
 
-// markCompared records a completed comparison, unless the link was invalidated after beginCompare.
+// markCompared marks the peer as compared. If the link was invalidated after beginCompare, the
+// comparison may have missed changes and does not count.
 func (l *link) markCompared(invalidations uint64) {
 	l.mu.Lock()
 	wasCompared := l.compared
@@ -198,26 +200,26 @@ func (p *plan) addBucket(local, remote []Entry) {
 	for _, e := range local {
 		p.local[e.State.Hash] = e
 	}
-	for _, t := range remote {
-		o, known := p.local[t.State.Hash]
-		delete(p.local, t.State.Hash)
+	for _, remoteEntry := range remote {
+		localEntry, known := p.local[remoteEntry.State.Hash]
+		delete(p.local, remoteEntry.State.Hash)
 		switch {
 		case !known:
-			if t.Offer {
-				p.pull = append(p.pull, t.State.Hash)
+			if remoteEntry.Offer {
+				p.pull = append(p.pull, remoteEntry.State.Hash)
 			}
-		case o.State == t.State:
-		case chooseAction(o.State, true, t.State) == actionRefresh:
-			p.refreshLocal = append(p.refreshLocal, t.State)
-		case o.State.Sum == t.State.Sum:
-			p.refresh = append(p.refresh, t.State.Hash)
-		case o.State.Updated > t.State.Updated:
-			p.push = append(p.push, t.State.Hash)
-		case o.State.Updated < t.State.Updated:
-			p.pull = append(p.pull, t.State.Hash)
+		case localEntry.State == remoteEntry.State:
+		case chooseAction(localEntry.State, true, remoteEntry.State) == actionRefresh:
+			p.refreshLocal = append(p.refreshLocal, remoteEntry.State)
+		case localEntry.State.Sum == remoteEntry.State.Sum:
+			p.refresh = append(p.refresh, remoteEntry.State.Hash)
+		case localEntry.State.Updated > remoteEntry.State.Updated:
+			p.push = append(p.push, remoteEntry.State.Hash)
+		case localEntry.State.Updated < remoteEntry.State.Updated:
+			p.pull = append(p.pull, remoteEntry.State.Hash)
 		default:
 			// The update times are equal, so either side may lack something.
-			p.pull, p.push = append(p.pull, t.State.Hash), append(p.push, t.State.Hash)
+			p.pull, p.push = append(p.pull, remoteEntry.State.Hash), append(p.push, remoteEntry.State.Hash)
 		}
 	}
 	for h, e := range p.local {
@@ -249,20 +251,20 @@ func (l *link) pull(ctx context.Context, hashes []uint64) error {
 	return nil
 }
 
-// action is how to handle a state received from a peer.
+// action tells what to do with a state received from a peer.
 type action uint8
 
 const (
 	// actionKeep means that the local state is the same or newer.
 	actionKeep action = iota
-	// actionRefresh means that only the timestamps are newer.
+	// actionRefresh means that the peer's state is newer, but differs only in its timestamps.
 	actionRefresh
 	// actionMerge means that the whole alert must be merged.
 	actionMerge
 )
 
-// chooseAction compares a peer's state with the local one. known is false if there is no local
-// state.
+// chooseAction compares a peer's state of an alert with the local state. If this node lacks the
+// alert, known is false.
 func chooseAction(local State, known bool, remote State) action {
 	switch {
 	case !known || local.Sum != remote.Sum:

@@ -16,23 +16,23 @@
 //
 // # Comparisons
 //
-// A comparison repairs everything else. The nodes compare checksums of 1024 buckets, list the
-// buckets that differ, and transfer the missing alerts in both directions. It runs on first
-// contact, after a peer was unreachable, after either process was restarted or suspended, and after
-// a queue overflow. It also runs once a minute as a precaution, ignoring updates of the last 30 s,
-// which may still be in transit.
+// A comparison repairs whatever pushes and refreshes have missed. The nodes compare checksums of
+// 1024 buckets, list the buckets that differ, and transfer the missing alerts in both directions. A
+// comparison runs on first contact, after a peer was unreachable, after either process was
+// restarted or suspended, and after a queue overflow. It also runs once a minute as a precaution,
+// ignoring updates of the last 30 s, which may still be in transit.
 //
 // Alerts from peers are not forwarded. Instead, each request lists the peers that its sender cannot
-// reach. A node that can reach such a peer compares with it about once a second, so alerts cross a
-// partial partition through a third node. The same applies to a peer that responds but sends no
-// requests.
+// reach. For example, if A cannot reach C, it tells B. B then compares with C about once a second,
+// so alerts cross the partial partition through B. A node compares just as often with a peer that
+// responds but sends no requests.
 //
 // # Queues
 //
 // One bounded feed holds the hashes of changed alerts, and each peer has a position in it. A slow
-// or unreachable peer therefore uses no extra memory and delays no other. A peer that falls off the
-// end of the feed is compared instead. Transitions are sent before refreshes, and a message always
-// carries an alert's newest state.
+// or unreachable peer therefore uses no extra memory and does not delay other peers. If a peer
+// falls so far behind that its entries are overwritten, a comparison brings it up to date.
+// Transitions are sent before refreshes, and a message always carries an alert's newest state.
 //
 // # Merging
 //
@@ -40,9 +40,9 @@
 // a merge produces a state that neither node had, such as the newer state with an earlier start, it
 // is pushed to all peers. Nodes that reach each other thus converge on identical alerts.
 //
-// A resolved alert is sent as a transition, and to nodes that have an older state. It is offered to
-// a node that does not know it only while a resolved notification is pending (see Entry.Offer).
-// Otherwise a node would get back alerts that it has already deleted.
+// A resolved alert is pushed as a transition, and a comparison sends it to nodes that have an older
+// state. A node that lacks the alert altogether receives it only while a resolved notification is
+// pending (see Entry.Offer). Otherwise a node would get back alerts that it has already deleted.
 //
 // # Clocks
 //
@@ -55,9 +55,11 @@
 //
 // # Known limitations
 //
-// An alert that a peer rejects because of its per-name limit is offered again in every comparison.
-// A resolved alert can fire again until its old end time, if it was deleted here while a peer that
-// still has it firing was partitioned.
+// If a peer rejects an alert because of the limit on alerts per name, the alert is offered again in
+// every comparison.
+//
+// A resolved alert can fire again until its old end time. That happens if this node deletes the
+// alert during a partition, and a peer on the other side still has it as firing.
 //
 // # Invariants
 //

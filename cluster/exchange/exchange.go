@@ -48,13 +48,13 @@ const (
 	idleTimeout = 30 * time.Second
 	// pollInterval is how often Options.Peers is polled.
 	pollInterval = 200 * time.Millisecond
-	// suspendedGap is the gap between two polls that indicates that the process was suspended.
+	// If two polls are more than suspendedGap apart, the process was probably suspended.
 	suspendedGap = 3 * time.Second
 )
 
 // Changed queues the hashes of alerts that were posted to this node. Do not call it for alerts
-// received from peers. If urgent is set, the refreshes are sent immediately, because the alerts
-// would soon expire on a peer. Changed does not block or retain the slices.
+// received from peers. Set urgent if the alerts would soon expire on a peer; the refreshes are then
+// sent immediately. Changed does not block or retain the slices.
 func (x *Exchange) Changed(transitions, refreshes []uint64, urgent bool) {
 	if len(transitions)+len(refreshes) == 0 {
 		return
@@ -72,8 +72,8 @@ func (x *Exchange) Changed(transitions, refreshes []uint64, urgent bool) {
 	}
 }
 
-// Synced returns a channel that is closed once the first comparison has completed, there are no
-// peers to expect, or Options.SyncTimeout has passed.
+// Synced returns a channel that is closed when the first comparison has completed. It is also
+// closed if there are no peers to wait for, or when Options.SyncTimeout has passed.
 func (x *Exchange) Synced() <-chan struct{} { return x.synced }
 
 // IsInSync reports whether this node receives the same alerts as its peers. That is the case if it
@@ -160,7 +160,8 @@ func (x *Exchange) updateLinks(ctx context.Context, wg *sync.WaitGroup, peers []
 	}
 }
 
-// checkSyncTimeout closes Synced if there is no reason to wait for a first comparison any longer.
+// checkSyncTimeout closes the Synced channel if there are no peers to wait for, or if
+// Options.SyncTimeout has passed.
 func (x *Exchange) checkSyncTimeout() {
 	switch alone := !x.opts.ExpectPeers && len(x.allLinks()) == 0; {
 	case alone:
@@ -170,7 +171,7 @@ func (x *Exchange) checkSyncTimeout() {
 	}
 }
 
-// setSynced closes Synced and logs msg, the first time that it is called.
+// setSynced closes the Synced channel and logs msg. Later calls do nothing.
 func (x *Exchange) setSynced(msg string) {
 	x.syncedOnce.Do(func() {
 		x.opts.Logger.Info(msg, "after", time.Since(x.started)) //nolint:sloglint // every caller passes a constant

@@ -3,8 +3,8 @@ package exchange
 import "sync"
 
 // feed holds the hashes of changed alerts in two ring buffers, which each link reads at its own
-// pace. Storing only hashes means that a message always carries the newest state. A link that falls
-// too far behind loses entries, and is told how many.
+// pace. The alert is looked up only when it is sent, so a message always carries the newest state.
+// A link that falls too far behind loses entries, and is told how many.
 type feed struct {
 	mu          sync.Mutex // acquired before link.mu
 	transitions queue      // guarded by mu
@@ -41,8 +41,8 @@ func (q *queue) add(hashes []uint64) {
 	}
 }
 
-// read appends up to limit hashes to dst, starting at position from. It returns the next position
-// and the number of hashes that were overwritten before they could be read.
+// read appends up to limit hashes to dst, starting at the given position. It returns the next
+// position and the number of hashes that were overwritten before they could be read.
 func (q *queue) read(dst []uint64, from uint64, limit int) (_ []uint64, next, lost uint64) {
 	oldest := max(from, q.added-uint64(len(q.hashes)))
 	for next = oldest; next < min(q.added, oldest+uint64(limit)); next++ {

@@ -11,7 +11,8 @@ import (
 )
 
 // link is this node's side of the exchange with one peer. One goroutine sends changes and another
-// runs comparisons. Nothing is sent while the peer is down, because the next comparison covers it.
+// runs comparisons. No changes are sent while the peer is down, because the next comparison will
+// transfer them.
 type link struct {
 	x  *Exchange
 	id string
@@ -26,10 +27,10 @@ type link struct {
 	unsentSince time.Time
 	// urgent is set if refreshes must not wait for the next round.
 	urgent bool
-	// up is set while the peer responds. compared is set once a comparison has completed since the
-	// last invalidation.
+	// up is set while the peer responds. compared is set when a comparison completes, and is reset
+	// (invalidated) whenever the peer may have missed changes.
 	up, compared bool
-	// invalidations counts how often compared was reset.
+	// invalidations counts those resets.
 	invalidations uint64
 	// bootID identifies the peer's process. lastRequest is when the peer last sent a request.
 	bootID      uint64
@@ -43,7 +44,7 @@ func newLink(x *Exchange, p Peer) *link {
 	}
 }
 
-// start runs the link until stop is called or ctx is canceled.
+// start runs the link until l.stop is called or ctx is canceled.
 func (l *link) start(ctx context.Context, wg *sync.WaitGroup) {
 	ctx, l.stop = context.WithCancel(ctx)
 	wg.Go(func() { l.runSender(ctx) })
@@ -62,8 +63,8 @@ func (l *link) isInSync() bool {
 	return l.up && l.compared
 }
 
-// isBehind reports whether the peer is down, has not been compared, or has lacked a transition for
-// more than a second.
+// isBehind reports whether the peer is down, needs a comparison, or has been waiting for a
+// transition for more than a second.
 func (l *link) isBehind() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -96,8 +97,8 @@ func (l *link) requestCompare() {
 	signal(l.compareNow)
 }
 
-// resetAfterSuspend treats a suspension of this process as an outage, so the link starts over with
-// Options.OnConnect.
+// resetAfterSuspend marks the peer as down after this process was suspended, so that the link
+// starts over with Options.OnConnect and a comparison.
 func (l *link) resetAfterSuspend() {
 	l.mu.Lock()
 	l.up, l.compared = false, false

@@ -22,7 +22,8 @@ type Options struct {
 	Store Store
 	// Peers returns the currently known peers. It is called several times a second.
 	Peers func() []Peer
-	// ExpectPeers is set if there are other nodes, even if Peers does not return them yet.
+	// ExpectPeers is set if other nodes are known to exist, even though Peers may not return them
+	// yet.
 	ExpectPeers bool
 	// OnConnect, if set, is called whenever a peer becomes reachable, with Timeout as its deadline.
 	// The link transfers no alerts until it succeeds. Use it to send data that the peer needs
@@ -32,8 +33,8 @@ type Options struct {
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 	Listener net.Listener
 
-	// RefreshInterval is how often refreshes are sent, which also probes each peer. The default is
-	// 1 s.
+	// RefreshInterval is how often refreshes are sent. These messages also serve as heartbeats. The
+	// default is 1 s.
 	RefreshInterval time.Duration
 	// CompareInterval is the interval of periodic comparisons. The default is 1 min.
 	CompareInterval time.Duration

@@ -9,7 +9,8 @@ import (
 // flushTimeout is how long a stopping node keeps sending pending changes.
 const flushTimeout = time.Second
 
-// runSender sends transitions as they arrive, and refreshes once per round.
+// runSender sends transitions as they arrive, and refreshes in rounds, once per
+// Options.RefreshInterval.
 func (l *link) runSender(ctx context.Context) {
 	sendCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -45,7 +46,7 @@ func (l *link) checkPeerSilence() {
 	}
 }
 
-// Limits on the hashes read from the feed at a time.
+// Limits on the number of hashes read from the feed at a time.
 const (
 	maxTransitions = 2048
 	maxRefreshes   = 8192
@@ -67,8 +68,8 @@ func (l *link) send(ctx context.Context, refreshDue bool) error {
 	if !refreshDue {
 		return nil
 	}
-	hashes, more := l.nextRefreshes()
-	if err := l.refresh(ctx, hashes); err != nil || !more {
+	hashes, hasMore := l.nextRefreshes()
+	if err := l.refresh(ctx, hashes); err != nil || !hasMore {
 		return err
 	}
 	// More refreshes are pending, but any new transitions must be sent first.
@@ -97,20 +98,20 @@ func (l *link) nextTransitions() (hashes []uint64, since time.Time, urgent bool)
 	return unique(hashes), since, urgent
 }
 
-func (l *link) nextRefreshes() (hashes []uint64, more bool) {
+func (l *link) nextRefreshes() (hashes []uint64, hasMore bool) {
 	f := l.x.feed
 	f.mu.Lock()
 	l.mu.Lock()
 	var lost uint64
 	hashes, l.feedPos.refreshes, lost = f.refreshes.read(nil, l.feedPos.refreshes, maxRefreshes)
-	more = l.feedPos.refreshes < f.refreshes.end()
+	hasMore = l.feedPos.refreshes < f.refreshes.end()
 	l.mu.Unlock()
 	f.mu.Unlock()
 	if lost > 0 {
 		l.x.metrics.shed.Add(float64(lost))
 		l.requestCompare()
 	}
-	return unique(hashes), more
+	return unique(hashes), hasMore
 }
 
 func unique(hashes []uint64) []uint64 {

@@ -16,30 +16,31 @@ func (x *Exchange) serve(_ context.Context, kind uint8, body []byte) ([]byte, er
 	if h := r.header(); r.err == nil {
 		x.observeRequest(h)
 	}
-	out := binary.LittleEndian.AppendUint64(nil, x.bootID)
+	response := binary.LittleEndian.AppendUint64(nil, x.bootID)
 	switch kind {
 	case kindPush:
 		if records := r.records(); r.err == nil {
 			x.receive(records)
 		}
 	case kindRefresh:
-		out = x.serveRefresh(out, r)
+		response = x.serveRefresh(response, r)
 	case kindCompare:
-		out = x.serveCompare(out, r)
+		response = x.serveCompare(response, r)
 	case kindPull:
-		out = x.servePull(out, r)
+		response = x.servePull(response, r)
 	default:
 		return nil, &transport.RemoteError{Code: transport.CodeRefused, Message: "unknown request kind"}
 	}
 	if r.err != nil {
 		return nil, &transport.RemoteError{Code: transport.CodeRefused, Message: r.err.Error()}
 	}
-	x.metrics.sent(kind, out)
-	return out, nil
+	x.metrics.sent(kind, response)
+	return response, nil
 }
 
-// observeRequest records contact with the sender. It also requests a comparison with each peer that
-// the sender cannot reach but this node can, so that the sender gets that peer's alerts from here.
+// observeRequest records contact with the sender. The header lists the peers that the sender cannot
+// reach. If this node can reach one of them, it compares with that peer, so that the sender can get
+// the peer's alerts from here.
 func (x *Exchange) observeRequest(h header) {
 	if l := x.findLink(h.from); l != nil {
 		l.mu.Lock()
@@ -54,10 +55,10 @@ func (x *Exchange) observeRequest(h header) {
 	}
 }
 
-func (x *Exchange) serveRefresh(out []byte, r *reader) []byte {
+func (x *Exchange) serveRefresh(response []byte, r *reader) []byte {
 	states := r.states()
 	if r.err != nil {
-		return out
+		return response
 	}
 	var refreshes []State
 	for _, s := range states {
@@ -67,18 +68,18 @@ func (x *Exchange) serveRefresh(out []byte, r *reader) []byte {
 			refreshes = append(refreshes, s)
 		case actionMerge:
 			if !known || s.Updated >= local.Updated {
-				out = binary.LittleEndian.AppendUint64(out, s.Hash)
+				response = binary.LittleEndian.AppendUint64(response, s.Hash)
 			}
 		}
 	}
 	x.applyRefreshes(refreshes)
-	return out
+	return response
 }
 
-func (x *Exchange) serveCompare(out []byte, r *reader) []byte {
+func (x *Exchange) serveCompare(response []byte, r *reader) []byte {
 	q := r.compareRequest()
 	if r.err != nil {
-		return out
+		return response
 	}
 	local := sumsOf(x.opts.Store, q.horizon)
 	var c compareResponse
@@ -94,24 +95,24 @@ func (x *Exchange) serveCompare(out []byte, r *reader) []byte {
 		}
 		c.entries = append(c.entries, listing[c.nextBucket]...)
 	}
-	return c.append(out)
+	return c.append(response)
 }
 
-func (x *Exchange) servePull(out []byte, r *reader) []byte {
+func (x *Exchange) servePull(response []byte, r *reader) []byte {
 	hashes := r.hashes()
-	done, countOffset := 0, len(out)
-	out = slices.Grow(out, min(chunkBytes+chunkBytes/8, 512*len(hashes)))
-	out = binary.LittleEndian.AppendUint32(out, 0)
-	for done < len(hashes) && len(out) < chunkBytes {
-		out = appendRecord(out, x.opts.Store, hashes[done])
+	done, countOffset := 0, len(response)
+	response = slices.Grow(response, min(chunkBytes+chunkBytes/8, 512*len(hashes)))
+	response = binary.LittleEndian.AppendUint32(response, 0)
+	for done < len(hashes) && len(response) < chunkBytes {
+		response = appendRecord(response, x.opts.Store, hashes[done])
 		done++
 	}
-	binary.LittleEndian.PutUint32(out[countOffset:], uint32(done))
-	return out
+	binary.LittleEndian.PutUint32(response[countOffset:], uint32(done))
+	return response
 }
 
-// receive merges a peer's alerts. A merge result that neither node had before is queued for all
-// peers.
+// receive merges a peer's alerts. If a merge produces a state that neither node had before, that
+// state is queued for all peers.
 func (x *Exchange) receive(records []record) {
 	var bodies [][]byte
 	var refreshes, before, remote []State

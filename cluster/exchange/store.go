@@ -2,8 +2,8 @@ package exchange
 
 import "iter"
 
-// State summarizes one version of an alert. It suffices to compare two versions, and to update one
-// if only the timestamps differ.
+// State summarizes one version of an alert. It holds enough to compare two versions, and to update
+// the older version if only the timestamps differ.
 type State struct {
 	// Hash identifies the alert.
 	Hash uint64
@@ -34,6 +34,7 @@ type Store interface {
 	// Merge merges alerts encoded by AppendBody, and returns how many it could not decode. It must
 	// not retain bodies.
 	Merge(bodies [][]byte) (refused int)
-	// Refresh merges the timestamps of alerts that exist with the same Sum.
+	// Refresh merges the timestamps of the given states into the stored alerts. It skips alerts
+	// that are missing or have a different Sum.
 	Refresh(states []State)
 }

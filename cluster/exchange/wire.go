@@ -10,12 +10,12 @@ import (
 const (
 	// kindPush carries alerts with their bodies. The response is empty.
 	kindPush uint8 = iota + 1
-	// kindRefresh carries states, or nothing as a heartbeat. The response lists the hashes whose
-	// bodies the peer needs.
+	// kindRefresh carries states. An empty request serves as a heartbeat. The response lists the
+	// hashes whose bodies the peer needs.
 	kindRefresh
 	// kindCompare carries bucket checksums. The response lists the buckets that differ.
 	kindCompare
-	// kindPull carries hashes. The response has their bodies.
+	// kindPull carries hashes. The response has the bodies of those alerts.
 	kindPull
 )
 
@@ -38,7 +38,7 @@ var errMalformed = errors.New("malformed message")
 
 // header starts every request.
 type header struct {
-	// from is the sender's ID, and bootID identifies its process.
+	// from is the sender's node ID. bootID changes when the sender restarts.
 	from   string
 	bootID uint64
 	// unreachable lists the peers that the sender cannot reach, so that the receiver can relay

@@ -15,9 +15,9 @@ var errMessageTooLarge = errors.New("message does not fit a gossip packet")
 const maxQueued = 4096
 
 // A broadcast is sent retransmitsPerNode times for each live node, counting at most
-// maxRetransmitNodes nodes. memberlist sends its own messages less often, because their receivers
-// forward them. A broadcast is sent only by its origin, and each packet counts as a send even if it
-// goes to a node that already has the message.
+// maxRetransmitNodes nodes. That is more often than memberlist sends its own messages, because
+// their receivers forward them, whereas only the origin sends a broadcast. Also, a packet counts as
+// a send even if it goes to a node that already has the message.
 const (
 	retransmitsPerNode = 4
 	maxRetransmitNodes = 16
@@ -36,7 +36,8 @@ func (g *Gossip) Broadcast(name string, b []byte) error {
 	return nil
 }
 
-// queue holds pending broadcasts. memberlist's own queue loses messages; see minRepublishInterval.
+// queue holds pending broadcasts. It replaces memberlist's own queue, which can lose messages; see
+// minRepublishInterval.
 type queue struct {
 	nodes func() int
 

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// addressChangeDelay is how long gossip may take to give up on a node's old address. Until
-	// then, a node that restarted at another address conflicts with itself.
+	// addressChangeDelay is how long gossip may take to give up on a node's old address. During
+	// that time, a node that restarted at another address looks like a duplicate of itself.
 	addressChangeDelay = 30 * time.Second
 	// duplicateTTL is how long a duplicate is reported after it was last seen. Conflicts surface in
 	// push/pull exchanges, which happen once a minute with a random peer.

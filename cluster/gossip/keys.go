@@ -7,8 +7,8 @@ import (
 )
 
 // SetKeys replaces the encryption keys. The first key encrypts, and all keys decrypt. The shared
-// argument indicates that other nodes have the keys too. While it is false, this node joins no
-// peer. SetKeys does nothing if gossip was opened without keys.
+// argument indicates that other nodes have the keys too; this node starts joining peers only once
+// it is true. SetKeys does nothing if gossip was opened without keys.
 func (g *Gossip) SetKeys(keys [][]byte, shared bool) error {
 	if g.keyring != nil {
 		g.mu.Lock()
@@ -38,8 +38,9 @@ func (g *Gossip) SetKeys(keys [][]byte, shared bool) error {
 	if !slices.ContainsFunc(g.keyring.GetKeys(), func(k []byte) bool { return !wanted(k) }) {
 		return nil
 	}
-	// memberlist v0.6.0 can remove only the last key of its ring without racing with readers.
-	// UseKey moves a key to the front, so using every wanted key leaves the unwanted ones last.
+	// In memberlist v0.6.0, removing a key races with readers unless the key is the last one in the
+	// ring. UseKey moves a key to the front, so calling it for every wanted key leaves the unwanted
+	// ones at the end.
 	for _, k := range slices.Backward(keys) {
 		if err := g.keyring.UseKey(k); err != nil {
 			return fmt.Errorf("use a gossip key: %w", err)

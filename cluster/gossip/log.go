@@ -21,7 +21,7 @@ type logWriter struct {
 	logger   *slog.Logger
 	throttle throttle
 
-	mu           sync.Mutex           // guards since
+	mu           sync.Mutex           // guards firstFailure
 	firstFailure map[string]time.Time // when each sender's gossip first failed to decrypt
 }
 
@@ -36,8 +36,8 @@ var unreadablePatterns = []string{
 // undecryptablePatterns match memberlist's log lines about a wrong or missing key.
 var undecryptablePatterns = []string{"no installed keys could decrypt", "remote state is not encrypted", "Decrypt packet failed"}
 
-// tcpOnlyPattern matches the line that memberlist logs on every probe of a node that UDP does not
-// reach.
+// tcpOnlyPattern matches the line that memberlist logs whenever a probe fails over UDP but succeeds
+// over TCP.
 var tcpOnlyPattern = regexp.MustCompile(`Was able to connect to (\S+) over TCP but UDP probes failed`)
 
 var senderPattern = regexp.MustCompile(`from=(\S+?)(:\d+)?$`)
@@ -93,8 +93,8 @@ func (w *logWriter) logUnreadable(text string) {
 	w.logger.Warn("Refused malformed gossip", "address", from, "next", "check whether another program sends to this port, or a node has a different --cluster.label")
 }
 
-// isPersistent reports whether a sender's gossip has been undecryptable for longer than a node
-// needs to join. The first call for a sender starts the clock.
+// isPersistent reports whether a sender's gossip has been undecryptable for longer than a new node
+// needs to join and get the key. The first call for a sender starts the clock.
 func (w *logWriter) isPersistent(from string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -158,8 +158,8 @@ func (p *peerInfo) desc() *prometheus.Desc {
 // Describe implements prometheus.Collector.
 func (p *peerInfo) Describe(ch chan<- *prometheus.Desc) { ch <- p.desc() }
 
-// Collect emits one series per live node, labeled with its name, or with its ID if the name is
-// taken.
+// Collect emits one series per live node. The label is the node's name, or its ID if another node
+// has the same name.
 func (p *peerInfo) Collect(ch chan<- prometheus.Metric) {
 	used := make(map[string]bool)
 	for _, m := range p.g.Members() {
@@ -177,13 +177,14 @@ func (p *peerInfo) Collect(ch chan<- prometheus.Metric) {
 
 // Per-peer series exist only for the names of current members.
 //
-// A scrape holds a vector's lock while it waits for gauges that need g.mu, so vectors must not be
-// used with g.mu held. Instead, the code that creates or deletes a series looks up the name while
-// it holds g.seriesMu, which scrapes never take. A name is removed from g.members before its series
-// is deleted, so a concurrent creation either precedes the deletion or does not find the name.
+// A scrape holds a vector's lock while it waits for gauges that need g.mu. Using a vector with g.mu
+// held could therefore deadlock. Instead, series are created and deleted under g.seriesMu, which
+// scrapes never take, and the name is looked up under that lock too. A name is removed from
+// g.members before its series is deleted. So a concurrent creation either comes before the
+// deletion, or no longer finds the name.
 
-// countAlive counts an alive message from a known member. A new member's first message is counted
-// by markAlive, because a series for a node that never becomes a member would never be deleted.
+// countAlive counts an alive message if its sender is a known member. Other senders are skipped,
+// because their series would never be deleted. markAlive counts a new member's first message.
 func (g *Gossip) countAlive(id model.NodeID) {
 	g.withLabel(id, func(name string) { g.metrics.alive.WithLabelValues(name).Inc() })
 }

@@ -39,7 +39,7 @@ type Options struct {
 	// Peers lists the host:port of other nodes. It may include this node.
 	Peers  []string
 	Timing Timing
-	// Alone is set if no other node has Keys yet. See SetKeys.
+	// Alone is set if only this node has Keys so far. See SetKeys.
 	Alone bool
 	// Keys are AES keys of 16, 24 or 32 bytes. The first encrypts, and all of them decrypt.
 	// Without keys, gossip is not encrypted.
@@ -52,8 +52,9 @@ type Options struct {
 	State func() []byte
 	Merge func(b []byte)
 
-	// Identify, if set, returns the node and cluster at an address whose gossip cannot be
-	// decrypted, or empty values if they are unknown. It may block for seconds.
+	// Identify, if set, is called with the address of a node whose gossip cannot be decrypted. It
+	// returns that node's ID and cluster, or empty values if they are unknown. It may block for
+	// seconds.
 	Identify func(ctx context.Context, address string) (model.NodeID, model.ClusterID)
 
 	// Removed, if set, reports whether a node was removed from the cluster. Such a node is

@@ -19,7 +19,8 @@ type sighting struct {
 }
 
 // unreadableGracePeriod is how long a peer's gossip must be unreadable before the peer counts as a
-// node of another cluster. A new node has no key yet, but joins within seconds.
+// node of another cluster. A new node's gossip is unreadable too, but only for the few seconds
+// until it joins and gets the key.
 const unreadableGracePeriod = 30 * time.Second
 
 func newSighting(m Meta, address string) sighting {
@@ -28,12 +29,12 @@ func newSighting(m Meta, address string) sighting {
 
 // isConfirmed reports whether the node is known to be in another cluster, rather than still
 // joining.
-func (seen sighting) isConfirmed() bool {
-	return seen.node.ID != "" || seen.lastSeen.Sub(seen.firstSeen) >= unreadableGracePeriod
+func (contact sighting) isConfirmed() bool {
+	return contact.node.ID != "" || contact.lastSeen.Sub(contact.firstSeen) >= unreadableGracePeriod
 }
 
 const (
-	// sightingTTL is how long a node is reported after the last contact. If either node has the
+	// sightingTTL is how long a node is reported after the last contact. If either node lists the
 	// other as a peer, they make contact at least every ten seconds.
 	sightingTTL = time.Minute
 	// maxOtherClusterNodes limits the stored sightings. At the limit, expired ones are deleted.
@@ -44,24 +45,24 @@ const (
 type sightings map[string]sighting
 
 // record stores a sighting and reports whether it has just become confirmed.
-func (s sightings) record(seen sighting) (newlyConfirmed bool) {
-	key := string(seen.node.Cluster) + "/" + string(seen.node.ID)
-	if seen.node.ID == "" {
-		key = seen.node.Address
+func (s sightings) record(contact sighting) (newlyConfirmed bool) {
+	key := string(contact.node.Cluster) + "/" + string(contact.node.ID)
+	if contact.node.ID == "" {
+		key = contact.node.Address
 	}
 	old, known := s[key]
-	seen.firstSeen = seen.lastSeen
-	if known && seen.lastSeen.Sub(old.lastSeen) <= sightingTTL {
-		seen.firstSeen = old.firstSeen
+	contact.firstSeen = contact.lastSeen
+	if known && contact.lastSeen.Sub(old.lastSeen) <= sightingTTL {
+		contact.firstSeen = old.firstSeen
 	}
 	if !known && len(s) >= maxOtherClusterNodes {
-		maps.DeleteFunc(s, func(_ string, old sighting) bool { return seen.lastSeen.Sub(old.lastSeen) > sightingTTL })
+		maps.DeleteFunc(s, func(_ string, old sighting) bool { return contact.lastSeen.Sub(old.lastSeen) > sightingTTL })
 	}
 	if !known && len(s) >= maxOtherClusterNodes {
 		return false
 	}
-	s[key] = seen
-	return seen.isConfirmed() && (!known || !old.isConfirmed())
+	s[key] = contact
+	return contact.isConfirmed() && (!known || !old.isConfirmed())
 }
 
 // OtherClusterNodes returns the nodes of other clusters seen within the last minute, ordered by
@@ -81,17 +82,18 @@ func (g *Gossip) OtherClusterNodes() []model.OtherClusterNode {
 		}
 	}
 	var out []model.OtherClusterNode
-	for _, seen := range found {
-		if seen.node.Peer = slices.Contains(g.peerAddresses, seen.node.Address); now.Sub(seen.lastSeen) <= sightingTTL && seen.isConfirmed() && seen.node.Cluster != g.meta.Cluster {
-			out = append(out, seen.node)
+	for _, contact := range found {
+		if contact.node.Peer = slices.Contains(g.peerAddresses, contact.node.Address); now.Sub(contact.lastSeen) <= sightingTTL && contact.isConfirmed() && contact.node.Cluster != g.meta.Cluster {
+			out = append(out, contact.node)
 		}
 	}
-	// A configured peer in another cluster introduces all its members. List only the peer.
+	// Joining a configured peer in another cluster reveals all members of that cluster. List only
+	// the configured peer.
 	hasPeer := make(map[model.ClusterID]bool)
-	for _, seen := range out {
-		hasPeer[seen.Cluster] = hasPeer[seen.Cluster] || seen.Peer
+	for _, contact := range out {
+		hasPeer[contact.Cluster] = hasPeer[contact.Cluster] || contact.Peer
 	}
-	out = slices.DeleteFunc(out, func(seen model.OtherClusterNode) bool { return !seen.Peer && hasPeer[seen.Cluster] })
+	out = slices.DeleteFunc(out, func(contact model.OtherClusterNode) bool { return !contact.Peer && hasPeer[contact.Cluster] })
 	slices.SortFunc(out, func(a, b model.OtherClusterNode) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address))
 	})
@@ -115,48 +117,48 @@ func (g *Gossip) rejectIfOtherCluster(meta Meta, address string) bool {
 // recordSighting stores a node of another cluster, and appends it to toLog if it is new. The caller
 // must hold g.mu.
 func (g *Gossip) recordSighting(toLog []sighting, meta Meta, address string) []sighting {
-	seen := newSighting(meta, address)
-	if !g.otherClusters.record(seen) {
+	contact := newSighting(meta, address)
+	if !g.otherClusters.record(contact) {
 		return toLog
 	}
-	seen.node.Peer = slices.Contains(g.peerAddresses, address)
-	return append(toLog, seen)
+	contact.node.Peer = slices.Contains(g.peerAddresses, address)
+	return append(toLog, contact)
 }
 
 func (g *Gossip) logOtherClusterNodes(ourCluster model.ClusterID, nodes []sighting) {
-	for _, seen := range nodes {
+	for _, contact := range nodes {
 		hint := "give each cluster its own peers and --cluster.label; if the node should join this cluster, start it with an empty data directory"
-		if seen.node.Peer {
+		if contact.node.Peer {
 			hint = "it is a configured peer of this node; to join its cluster, start this node with an empty data directory"
 		}
-		g.opts.Logger.Error("Refused node of another cluster", slog.Any("node", seen.node.ID), slog.String("name", seen.node.Name), slog.String("address", seen.node.Address),
-			slog.Any("its_cluster", seen.node.Cluster), slog.Any("our_cluster", ourCluster), slog.String("next", hint))
+		g.opts.Logger.Error("Refused node of another cluster", slog.Any("node", contact.node.ID), slog.String("name", contact.node.Name), slog.String("address", contact.node.Address),
+			slog.Any("its_cluster", contact.node.Cluster), slog.Any("our_cluster", ourCluster), slog.String("next", hint))
 	}
 }
 
-// recordUnreadable records a peer whose gossip uses an unknown key. It does nothing until this node
-// has a cluster.
+// recordUnreadable records a peer whose gossip uses an unknown key. It does nothing while this node
+// has no cluster ID.
 func (g *Gossip) recordUnreadable(ctx context.Context, address string) {
 	ourCluster := g.Meta().Cluster
 	if ourCluster == "" {
 		return
 	}
-	seen := newSighting(Meta{}, address)
+	contact := newSighting(Meta{}, address)
 	if g.opts.Identify != nil {
-		seen.node.ID, seen.node.Cluster = g.opts.Identify(ctx, address)
+		contact.node.ID, contact.node.Cluster = g.opts.Identify(ctx, address)
 	}
-	if seen.node.Cluster == ourCluster || seen.node.Cluster == "" {
-		seen.node.ID, seen.node.Cluster = "", "" // not another cluster: one side may have missed a key rotation
+	if contact.node.Cluster == ourCluster || contact.node.Cluster == "" {
+		contact.node.ID, contact.node.Cluster = "", "" // possibly our own cluster, if one side missed a key rotation
 	}
-	seen.lastSeen = time.Now()
+	contact.lastSeen = time.Now()
 	g.mu.Lock()
-	newlyConfirmed := g.otherClusters.record(seen)
-	seen.node.Peer = slices.Contains(g.peerAddresses, address)
+	newlyConfirmed := g.otherClusters.record(contact)
+	contact.node.Peer = slices.Contains(g.peerAddresses, address)
 	g.mu.Unlock()
 	switch {
 	case !newlyConfirmed:
-	case seen.node.ID != "":
-		g.logOtherClusterNodes(ourCluster, []sighting{seen})
+	case contact.node.ID != "":
+		g.logOtherClusterNodes(ourCluster, []sighting{contact})
 	default:
 		g.opts.Logger.Error("Peer encrypts its gossip with an unknown key", "address", address, "our_cluster", ourCluster,
 			"next", "to join the peer's cluster, start this node with an empty data directory; otherwise see `tocsin help security-nodes`")

@@ -17,8 +17,8 @@ func (g *Gossip) markAcked(n *memberlist.Node) {
 	}
 }
 
-// Ping sends count concurrent UDP pings to a node and reports whether any got a response within the
-// probe timeout.
+// Ping sends the given number of concurrent UDP pings to a node, and reports whether any got a
+// response within the probe timeout.
 func (g *Gossip) Ping(id model.NodeID, count int) bool {
 	m, ok := g.Member(id)
 	if !ok || m.Address == "" {

@@ -50,7 +50,7 @@ func (g *Gossip) AbsentPeers() []ConfiguredPeer {
 }
 
 // PeerAddresses returns the addresses of the configured peers, and the peers that do not resolve.
-// ok is false until Settled is true.
+// The last result is the value of Settled.
 func (g *Gossip) PeerAddresses() (addresses, unresolved []string, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -112,8 +112,8 @@ func (g *Gossip) setConfigured(configured []ConfiguredPeer) {
 	maps.DeleteFunc(g.reached, func(a string, _ bool) bool { return !slices.Contains(g.peerAddresses, a) })
 }
 
-// warnPeer logs a problem with a configured peer. It is throttled because peers can be resolved
-// every second.
+// warnPeer logs a problem with a configured peer. It is throttled because peers may be resolved as
+// often as once a second.
 func (g *Gossip) warnPeer(msg, peer string, err error) {
 	if g.peerLog.allow(peer) {
 		g.opts.Logger.Warn(msg, "peer", peer, "err", err) //nolint:sloglint // every caller passes a constant

@@ -7,9 +7,9 @@ import (
 )
 
 // If UDP is blocked, memberlist falls back to TCP only for probes. Metadata changes then wait for
-// the next push/pull, up to minutes later, and a node that misses one probe cannot refute the
-// suspicion before it is declared dead. To compensate, this node runs a push/pull with each
-// affected member every second.
+// the next push/pull, up to minutes later. Also, a node that misses one probe does not learn that
+// it is suspected, and is declared dead before it can object. To compensate, this node runs a
+// push/pull with each affected member every second.
 const (
 	fallbackInterval = time.Second
 	// memberlist probes the members in turn. UDP counts as blocked once a member has not responded

@@ -17,8 +17,8 @@ const (
 	// maxMerge and maxMergeBytes limit one proposal.
 	maxMerge      = 64
 	maxMergeBytes = 512 << 10
-	// orphanAge is the age at which the leader merges another node's overlay, since that node may
-	// not return.
+	// orphanAge is how long the leader waits for a node to merge its own overlay. After that, the
+	// leader merges the overlay, because the node may never return.
 	orphanAge = 30 * time.Second
 	// claimWaitTimeout is how long an overlay waits for another node's claim on its key to end. It
 	// is slightly longer than a claim takes to expire.
@@ -119,11 +119,12 @@ func (d *Deliveries) mergeBatch(ctx context.Context) bool {
 	return progress
 }
 
-// shouldPostpone reports whether the overlay must wait for a claim on its key to end. Merging it
-// while another node is sending would leave it uncertain which alerts the receiver knows, for all
-// alerts of both notifications. After that send is settled, only the alerts in which the two differ
-// are uncertain. The case is common when a partition heals, because the overlay's alerts are
-// claimed as soon as they arrive.
+// shouldPostpone reports whether the overlay must wait for a claim on its key to end.
+//
+// If the overlay were merged while another node is sending, the ledger could not tell what the
+// receiver knows about any alert of the two notifications. Once that send is settled, the doubt is
+// limited to the alerts in which they differ. The case is common when a partition heals, because
+// another node claims the overlay's alerts as soon as they reach it.
 func (d *Deliveries) shouldPostpone(p pendingOverlay) bool {
 	e, ok := d.opts.Machine.View().Entry(p.overlay.Key)
 	if !ok || e.Claim == nil || e.Claim.Token == p.overlay.Delivery.Token {
