@@ -15,8 +15,8 @@ import (
 )
 
 // Bundle reads a configuration file, the templates that it names, and the tocsin.yml next to it. It
-// sets the texts and SHA256 of the version, and leaves the other fields to the caller. Tocsin is
-// nil only if that file does not exist.
+// sets the version's file contents and SHA256, and leaves the other fields to the caller. The
+// Tocsin field is nil if there is no tocsin.yml.
 //
 // Templates are named by their path relative to the file's directory, or by their full path if they
 // are outside it. As in Alertmanager, a pattern that matches nothing is not an error. A file that
@@ -42,15 +42,17 @@ func Bundle(path string) (*model.ConfigVersion, error) {
 	return v, nil
 }
 
-// HasRoute reports whether text has a top-level route, which identifies a main file regardless of
-// its name.
+// HasRoute reports whether text has a top-level route key. Only a main file has that key, so it
+// identifies a main file whatever the file is called.
 func HasRoute(text []byte) bool {
 	d, _ := newDocument(MainFile, text)
 	return d != nil && lookup(d.root, "route") != nil
 }
 
-// ExtensionsPath returns the path of the tocsin.yml that belongs to the main file at main.
-func ExtensionsPath(main string) string { return filepath.Join(filepath.Dir(main), ExtensionsFile) }
+// ExtensionsPath returns the path of the tocsin.yml that belongs to the main file at mainPath.
+func ExtensionsPath(mainPath string) string {
+	return filepath.Join(filepath.Dir(mainPath), ExtensionsFile)
+}
 
 // readTemplates reads each file that matches any of the globs, and returns them sorted by name.
 func readTemplates(dir string, globs []string) ([]model.ConfigFile, error) {
@@ -106,10 +108,10 @@ func TemplateGlobs(path string, v *model.ConfigVersion) (count int, empty []stri
 	return len(globs), empty
 }
 
-// LostTemplates reports the template patterns in v that match none of its files, but matched some
-// files of the previous version. That usually means that v was read on a machine that lacks a
-// directory. name is the file name to use in the problems, and dir is the directory that patterns
-// are relative to. previous may be nil.
+// LostTemplates reports each template pattern that matched files in the previous version but
+// matches none in v. That usually means that v was read on a machine without the template
+// directory. name is the file name to use in the problems. Relative patterns are resolved against
+// dir. The previous version may be nil.
 func LostTemplates(name, dir string, v, previous *model.ConfigVersion) Problems {
 	d, _ := newDocument(name, v.YAML)
 	if d == nil || previous == nil {

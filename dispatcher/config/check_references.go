@@ -9,8 +9,8 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// checkReferences checks the names of receivers and time intervals and all references to them, and
-// the restrictions on the root route.
+// checkReferences checks that receivers and time intervals have unique names, and that routes refer
+// only to names that exist. It also checks the restrictions on the root route.
 func (w *walker) checkReferences() {
 	receivers := w.uniqueNames([]string{"receivers"}, "receiver")
 	intervals := w.uniqueNames([]string{"mute_time_intervals", "time_intervals"}, "time interval")
@@ -101,16 +101,16 @@ func (w *walker) checkDefined(name *yaml.Node, defined []string, kind string) {
 // reservedPrefix starts the names of the route labels that Tocsin itself passes to templates.
 const reservedPrefix = "tocsin_"
 
-// checkReservedLabels reports route labels with a reserved name in the subtree of r. at is the YAML
-// node of r.
-func (w *walker) checkReservedLabels(r *amconfig.Route, at *yaml.Node) {
+// checkReservedLabels reports route labels with a reserved name in the subtree of r. routeNode is
+// the YAML node that r was parsed from.
+func (w *walker) checkReservedLabels(r *amconfig.Route, routeNode *yaml.Node) {
 	for name := range r.Labels {
 		if strings.HasPrefix(string(name), reservedPrefix) {
-			key, _ := pair(lookup(at, "labels"), string(name))
-			w.report(cmp.Or(key, at), "route labels that start with %s are reserved; rename %s", reservedPrefix, name)
+			key, _ := pair(lookup(routeNode, "labels"), string(name))
+			w.report(cmp.Or(key, routeNode), "route labels that start with %s are reserved; rename %s", reservedPrefix, name)
 		}
 	}
 	for i, child := range r.Routes {
-		w.checkReservedLabels(child, entry(at, "routes", i))
+		w.checkReservedLabels(child, entry(routeNode, "routes", i))
 	}
 }

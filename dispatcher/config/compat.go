@@ -12,9 +12,9 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// This file rewrites settings that Alertmanager's parser would reject: the additional email keys,
-// and settings that Alertmanager accepted up to 0.34, so that a working configuration keeps its
-// meaning.
+// This file rewrites two kinds of settings that Alertmanager's parser would reject. The first is
+// the email keys that only Tocsin accepts. The second is settings that Alertmanager accepted up to
+// 0.34, which are rewritten so that a working configuration keeps its meaning.
 
 // nameOutputs gives each unnamed output of event_recorder a number as its name.
 // It reports whether the document changed.
@@ -58,8 +58,9 @@ func (d *document) clampMonths() bool {
 	return len(d.warnings) > before
 }
 
-// clampInterval clamps the months of one interval, and reports whether none is left. Such an
-// interval must be removed: it should never match, but an interval without months matches all year.
+// clampInterval clamps the months of one interval, and reports whether that removed all of them.
+// The caller must then remove the interval: as written it never matched, but with an empty list of
+// months it would match all year.
 func (d *document) clampInterval(interval *yaml.Node) (neverMatches bool) {
 	months := lookup(interval, "months")
 	if len(elements(months)) == 0 {
@@ -106,8 +107,9 @@ func extraKeys(typ reflect.Type) []string {
 	return nil
 }
 
-// rewriteExtraKeys converts additional keys to Alertmanager's. It reports whether there were any,
-// and returns a problem for each that conflicts with a standard key.
+// rewriteExtraKeys converts Tocsin's additional keys to the equivalent Alertmanager keys. It
+// reports whether it found any. It returns a problem for each additional key whose equivalent is
+// set too.
 func (d *document) rewriteExtraKeys() (bool, Problems) {
 	rewritten := false
 	var problems Problems
@@ -172,9 +174,10 @@ func (d *document) rewriteSubject(mail, key, value *yaml.Node) *Problem {
 	return nil
 }
 
-// syntheticKey returns a key that counts as explicitly written at the position of the node at.
-func (d *document) syntheticKey(at *yaml.Node, key string) *yaml.Node {
-	k := textNode(at, key)
+// syntheticKey returns a new key node with the position of origin. The key counts as explicit, as
+// if the author had written it there.
+func (d *document) syntheticKey(origin *yaml.Node, key string) *yaml.Node {
+	k := textNode(origin, key)
 	k.Style = 0
 	d.explicit[k] = true
 	return k

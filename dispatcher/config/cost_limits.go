@@ -25,8 +25,8 @@ import (
 type limits struct {
 	// aliasedBytes is the number of bytes that aliases may add.
 	aliasedBytes int
-	// nodes limits the keys and values after aliases are expanded. work limits the total cost of
-	// regular expressions. Zero means no limit.
+	// nodes limits the number of keys and values after aliases are expanded, and the work field
+	// limits the total cost of the regular expressions. For both, zero means no limit.
 	nodes int
 	work  match.Work
 }
@@ -49,8 +49,8 @@ const (
 	maxProblems = 100
 )
 
-// stopped reports whether the walker should stop. If so, it has reported a problem, so that the
-// file does not pass as valid.
+// stopped reports whether the walker should stop early. Whenever it returns true, a problem has
+// been recorded, so that a partly checked file cannot pass as valid.
 func (w *walker) stopped() bool {
 	switch {
 	case w.gaveUp:
@@ -103,9 +103,11 @@ func maxDeliveries(r *amconfig.Route, inherited string, integrations map[string]
 }
 
 // dryRunTemplates renders each template of the routes and receivers once for a sample alert, and
-// reports the first that exceeds its budget. It takes the templates from the parsed configuration,
-// because the YAML document may encode a string differently, for example as !!binary. The templates
-// of a team's file share one budget, which limits the duration of the check.
+// reports the first template that exceeds its budget. The templates of a team's file share one
+// budget, which limits the duration of the check.
+//
+// The templates are taken from the parsed configuration instead of the YAML document, because the
+// document could hide a template by encoding it, for example as !!binary.
 func (c *checker) dryRunTemplates(box *sandbox.Sandbox) {
 	w, data, seen, failed := c.walker, sampleData(), make(map[string]bool), false
 	active := c.activeConfig()
@@ -135,8 +137,8 @@ func sampleData() *template.Data {
 	}
 }
 
-// checkRegexpCost reports regular expressions at p that are too expensive to match, before anything
-// compiles them. It returns true if the node must not be decoded.
+// checkRegexpCost reports the regular expressions at p that are too expensive to match. It runs
+// before anything compiles them. It returns true if the caller must skip decoding the node.
 func (w *walker) checkRegexpCost(p position) bool {
 	texts := []*yaml.Node{p.node}
 	switch deref(p.typ) {

@@ -12,12 +12,12 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// checkDecode decodes a node with Alertmanager's parser, and reports any error at the smallest
-// responsible part.
+// checkDecode decodes a node with Alertmanager's parser. If that fails, it reports the error at the
+// smallest part of the node that causes it.
 //
-// If skipFailed is set, the children that already have a problem are left out. That can itself
-// cause errors about missing keys, so in this mode an error is ignored unless it can be traced to
-// one child.
+// If skipFailed is set, the children that already have a problem are left out. Leaving them out can
+// itself cause errors about missing keys. In this mode, an error is therefore reported only if it
+// can be traced to one child.
 func (w *walker) checkDecode(p position, skipFailed bool) {
 	n := withoutNestedLists(p)
 	if skipFailed {
@@ -35,13 +35,14 @@ func (w *walker) checkDecode(p position, skipFailed bool) {
 	w.reportDecodeError(at, err, p)
 }
 
-// reportDecodeError reports the parser's error at a node, or better advice if there is any.
-func (w *walker) reportDecodeError(at *yaml.Node, err error, p position) {
+// reportDecodeError reports the parser's error at the node that caused it. For a common mistake, it
+// replaces the parser's text with advice.
+func (w *walker) reportDecodeError(culprit *yaml.Node, err error, p position) {
 	text := explain(err, p)
-	if better := advice(at, text, p); better != "" {
+	if better := advice(culprit, text, p); better != "" {
 		text = withKey(p.key, better)
 	}
-	w.report(at, "%s", text)
+	w.report(culprit, "%s", text)
 }
 
 // checkEntries decodes each entry of a list separately, and reports whether that found a problem.
@@ -59,9 +60,10 @@ func (w *walker) checkEntries(n *yaml.Node, p position, try func(*yaml.Node) err
 	return found
 }
 
-// withoutNestedLists returns the node at p without lists whose entries have their own unmarshaler,
-// such as a route's routes and a receiver's integrations. Those are checked separately, and
-// decoding them again at every level would take time proportional to the depth.
+// withoutNestedLists returns the node at p, minus any list whose entries have their own
+// unmarshaler. Examples are a route's child routes and a receiver's integrations. The entries are
+// checked separately. If they were left in, each would be decoded again for every one of its
+// ancestors.
 func withoutNestedLists(p position) *yaml.Node {
 	s := schemaOf(deref(p.typ))
 	if s == nil || p.node.Kind != yaml.MappingNode {
@@ -79,7 +81,8 @@ func withoutNestedLists(p position) *yaml.Node {
 	return &c
 }
 
-// withoutFailed returns n without the parts that have their own problems.
+// withoutFailed returns a copy of n without the parts for which a problem has already been
+// reported.
 func (w *walker) withoutFailed(n *yaml.Node) *yaml.Node {
 	width := 1
 	if n.Kind == yaml.MappingNode {
@@ -166,9 +169,10 @@ func parseBool(n *yaml.Node) bool {
 	return yamlv2.Unmarshal(text, &b) == nil && b
 }
 
-// checkIntegrations runs Alertmanager's parser on the global settings, and then on each integration
-// together with them. Parsing the integrations one at a time finds the problems of all of them, not
-// only of the first. Parts that already have a problem are skipped.
+// checkIntegrations runs Alertmanager's parser on the global settings alone, and then on each
+// integration combined with the global settings. The parser stops at its first error, so parsing
+// one integration at a time is the way to find the problems in all of them. Parts that already have
+// a problem are skipped.
 func (w *walker) checkIntegrations() {
 	key, global := pair(w.doc.root, "global")
 	if global != nil {
@@ -250,8 +254,9 @@ func parseUpstream(text []byte) (c *amconfig.Config, err error) {
 	return amconfig.Load(string(text))
 }
 
-// parseWhole runs Alertmanager's parser on the whole file. It reports any error that the earlier
-// checks missed at the smallest responsible node, or else at the start of the file.
+// parseWhole runs Alertmanager's parser on the whole file, to catch any error that the earlier
+// checks missed. It reports the error at the smallest node that causes it, or else at the start of
+// the file.
 func (w *walker) parseWhole() *amconfig.Config {
 	cfg, err := parseUpstream(w.doc.text)
 	if err == nil {

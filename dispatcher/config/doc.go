@@ -6,15 +6,16 @@
 //
 // # Validation
 //
-// Nothing is accepted that Alertmanager's parser rejects. The checks that run before that parser
-// exist to report all problems instead of only the first, to locate them, and to catch input on
-// which the parser would panic, such as an empty list entry. The known keys are derived from
-// Alertmanager's types by reflection, so this package does not list them.
+// A file is valid only if Alertmanager's parser accepts it. This package runs its own checks before
+// that parser for three reasons: to report all problems instead of only the first, to give their
+// positions, and to catch input on which the parser would panic, such as an empty list entry. The
+// known keys are derived from Alertmanager's types by reflection, so this package does not list
+// them.
 //
 // # Additional keys
 //
-// Many guides show subject and body in email_configs, although Alertmanager does not have them.
-// They are rewritten to headers.Subject and text, with html set to empty (compat.go).
+// Many guides show the keys subject and body in email_configs, although Alertmanager rejects them.
+// Tocsin rewrites them to headers.Subject and text, and sets html to the empty string (compat.go).
 //
 // A file that needs rewriting reaches Alertmanager's parser with its aliases and merges expanded;
 // any other file reaches it unchanged. Expansion changes one thing: if << merges two mappings that

@@ -9,8 +9,9 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// advice returns a better message for common mistakes that the parsers explain poorly, or "". node
-// is the responsible node, text is the parser's error, and p is the walker's position.
+// advice returns a better message for common mistakes that the parsers explain poorly, or "". Its
+// arguments are the node that caused the error, the text of the parser's error, and the walker's
+// position.
 func advice(node *yaml.Node, text string, p position) string {
 	switch {
 	case isUnquotedTemplate(node):
@@ -37,7 +38,8 @@ func advice(node *yaml.Node, text string, p position) string {
 }
 
 // wrappingRanges recognizes ranges that wrap around, such as november:february, by the parser's
-// error for them. first and last are the ends of the full range, for the suggested fix.
+// error for them. Each entry also has the last and first possible values, at which the suggested
+// fix splits the range.
 var wrappingRanges = [...]struct{ parserMessage, last, first string }{
 	{"is before start month", "december", "january"},
 	{"is always before start day", "-1", "1"},
@@ -87,8 +89,8 @@ func syntaxAdvice(line, parserError string) string {
 	return ""
 }
 
-// nearest returns the candidate with the smallest edit distance to word, if that is at most 2 and
-// at most a third of the word's length.
+// nearest returns the candidate with the smallest edit distance to word. It reports false if that
+// distance exceeds 2 or a third of the word's length.
 func nearest(word string, candidates []string) (string, bool) {
 	best, distance := "", min(2, len(word)/3)+1
 	for _, c := range slices.Sorted(slices.Values(candidates)) {

@@ -9,10 +9,11 @@ import (
 // culpritSearch finds the smallest part of a document that causes an error.
 type culpritSearch struct {
 	ctx context.Context
+	// try parses a variant of the document and returns the parser's error.
 	try func(*yaml.Node) error
-	// cost is the number of nodes that one call of try reads, and budget is the number that may
-	// still be read. Without a budget, the search would take time quadratic in the size of the
-	// document.
+	// cost is the number of nodes that each attempt parses. budget is the number of nodes that the
+	// remaining attempts may parse in total. Without a budget, the search would take time quadratic
+	// in the size of the document.
 	cost, budget int
 }
 
@@ -31,21 +32,21 @@ func textBytes(n *yaml.Node) int {
 	return total
 }
 
-// findCulprit returns the part of n that makes try fail. See culpritSearch.narrow.
+// findCulprit returns the part of n that causes the try function to fail. See culpritSearch.narrow.
 func findCulprit(ctx context.Context, n *yaml.Node, try func(*yaml.Node) error) *yaml.Node {
 	return (&culpritSearch{ctx: ctx, try: try, cost: countNodes(n) + textBytes(n)/bytesPerNode, budget: culpritBudget}).narrow(n)
 }
 
-// passes reports whether try succeeds for n. It returns false once the budget is exhausted.
+// passes reports whether s.try succeeds for n. It returns false once the budget is exhausted.
 func (s *culpritSearch) passes(n *yaml.Node) bool {
 	s.budget -= s.cost
 	return s.budget >= 0 && s.ctx.Err() == nil && s.try(n) == nil
 }
 
 // narrow returns the smallest part of n whose removal fixes the error. It prefers the last such key
-// or entry, because the later of two conflicting settings is usually the mistake. It returns n
-// itself if no single part is responsible, for example if a key is missing. For a scalar value, it
-// returns the key.
+// or entry, because the later of two conflicting settings is usually the mistake. If that part is a
+// scalar value in a mapping, narrow returns its key. If no single part is responsible, for example
+// because a key is missing, narrow returns n itself.
 func (s *culpritSearch) narrow(n *yaml.Node) *yaml.Node {
 	width := 1
 	if n.Kind == yaml.MappingNode {

@@ -35,9 +35,10 @@ var destinations = map[string][]string{
 	"wechat":     {"corp_id", "agent_id", "to_user", "to_party", "to_tag"},
 }
 
-// selectors lists the keys that can select an account, service or team at a destination. Most are
-// credentials, and rotating one must not repeat notifications. They are therefore used only to
-// distinguish a receiver's integrations that have the same destination.
+// selectors lists, by integration type, the keys that can select an account, service or team at a
+// destination. Most are credentials. If they were always part of the identity, rotating a
+// credential would repeat notifications. They are therefore used only when a receiver has several
+// integrations with the same destination.
 var selectors = map[string][]string{
 	"email":      {"smarthost"},
 	"incidentio": {"alert_source_token", "alert_source_token_file", "http_config"},
@@ -65,8 +66,8 @@ type integrationRef struct {
 	index int
 }
 
-// The number of hex digits taken from the destination hash and from the selector hash. They are too
-// few to reveal a secret.
+// These are the numbers of hex digits that an identity takes from the destination hash and from the
+// selector hash. So few digits cannot reveal a secret.
 const (
 	identityDigits = 10
 	selectorDigits = 4
@@ -111,9 +112,9 @@ func (ids *identities) add(name string, entries []*yaml.Node, typ reflect.Type) 
 	}
 }
 
-// SameDestination reports whether two identities have the same type and destination. An identity's
-// suffix changes when another integration with the same destination is added to the receiver or
-// removed from it.
+// SameDestination reports whether two identities have the same type and destination. It ignores
+// their suffixes, because a suffix changes when the receiver gains or loses another integration
+// with the same destination.
 func SameDestination(a, b string) bool {
 	destination := func(identity string) string {
 		if i := strings.IndexAny(identity, "-#"); i >= 0 {

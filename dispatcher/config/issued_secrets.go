@@ -12,16 +12,7 @@ var (
 	pagerDutyKey = regexp.MustCompile(`^[0-9A-Za-z]{32}$`)
 )
 
-// issuedFormats lists the keys under which a service accepts only credentials that it issued, and
-// the format of those credentials. A node that receives a join proof could guess a weak secret
-// offline, so a value counts as issued only if all of these hold:
-//
-//   - Its key is listed here. Other keys hold passwords that people choose, or widely known
-//     names such as Pushover's user_key and Rocket.Chat's token_id.
-//   - It has the listed format. Anything else is an unfilled placeholder.
-//   - It passes isPlausibleSecret, because examples from manuals have the format too.
-//
-// Values in a *_file count like inline ones. For URLs, see issuedInURL.
+// The same rules apply to a value that is read from a *_file. For URLs, see issuedInURL.
 var issuedFormats = map[string]*regexp.Regexp{
 	"incidentio.alert_source_token":               regexp.MustCompile(`^[0-9a-f]{64}$`),
 	"jira.http_config.basic_auth.password":        regexp.MustCompile(`^ATATT3[0-9A-Za-z_=-]{100,}$`),
@@ -42,7 +33,8 @@ var issuedFormats = map[string]*regexp.Regexp{
 	"sendgrid.net.auth_password":  regexp.MustCompile(`^SG\.[0-9A-Za-z_-]{22}\.[0-9A-Za-z_-]{43}$`),
 }
 
-// issuedAt returns text if a service issued it for the given key, or else "".
+// issuedAt returns text, without spaces, if it counts as an issued secret for the given key.
+// Otherwise it returns "".
 func issuedAt(keyPath, text string) string {
 	if format := issuedFormats[keyPath]; format == nil || !format.MatchString(text) || !isPlausibleSecret(text) {
 		return ""
@@ -53,8 +45,8 @@ func issuedAt(keyPath, text string) string {
 var (
 	// longRuns matches the candidates for tokens in a URL.
 	longRuns = regexp.MustCompile(`[0-9A-Za-z_-]{20,}`)
-	// knownTokens matches the URLs of services whose tokens could otherwise be mistaken for a word
-	// or its hash.
+	// knownTokens matches the URLs of well-known services. Their tokens might fail looksRandom,
+	// because they can resemble a word or a hash.
 	knownTokens = regexp.MustCompile(strings.Join([]string{
 		`/services/T\w+/B\w+/[0-9A-Za-z]{24}$`, // Slack
 		`/triggers/\w+/\d+/[0-9a-f]{32}$`,      // Slack's workflows
@@ -69,11 +61,12 @@ var (
 )
 
 // issuedInURL returns the tokens in the path and query of a URL, or "" if there are none. A token
-// is a run of at least 20 characters that looks random, or is in the URL of a known service. All
-// tokens of a URL form one secret, because anyone who sees one of them sees them all.
+// is a run of at least 20 letters, digits, hyphens and underscores. Tokens count only if one of
+// them looks random or the URL belongs to a known service. All tokens of a URL form one secret,
+// because anyone who sees one of them sees them all.
 //
-// A hand-picked password in a webhook's path is mistaken for a token if it mixes digits and cases
-// throughout.
+// A hand-picked password in a webhook's path is mistaken for a token if it mixes digits, upper case
+// and lower case throughout.
 func issuedInURL(text string) string {
 	text = userChosenParts.ReplaceAllString(text, "")
 	runs := slices.DeleteFunc(longRuns.FindAllString(text, -1), func(run string) bool { return !isPlausibleSecret(run) })
@@ -126,8 +119,9 @@ func isBase64Text(text string) bool {
 // hexadecimal matches runs that could be the hash of a word.
 var hexadecimal = regexp.MustCompile(`^[0-9a-fA-F]+$`)
 
-// looksRandom reports whether run is unlikely to have been chosen by a person: it is a UUID, or it
-// is neither a hash nor words with numbers.
+// looksRandom reports whether a person is unlikely to have chosen the string. That is true of a
+// UUID, and of a string that often switches between digits, upper case and lower case. Plain
+// hexadecimal is rejected, because it could be the hash of a word.
 func looksRandom(run string) bool {
 	return uuid.MatchString(run) || !hexadecimal.MatchString(run) && countClassChanges(run)*6 > len(run)
 }

@@ -26,13 +26,13 @@ type Proof struct {
 	// Secrets are the values that a service issued, and that therefore cannot be guessed. They are
 	// sorted and distinct, and there are at most 32. See issuedFormats.
 	Secrets []string
-	// Passwords is the concatenation of all masked values that are not in Secrets. It is "" if
-	// there are no such values, or if one of them cannot be read. They may have been chosen by
-	// people, so they must not be exposed to offline guessing.
+	// Passwords is the concatenation of all other masked values. People may have chosen these
+	// values, so they must not be exposed to offline guessing. Passwords is "" if there are no such
+	// values, or if a secret file cannot be read.
 	Passwords string
 	// Sensitive is set if the configuration contains any credential, even one that is too weak for
-	// Secrets. Every masked value counts as a credential, except the URL of an internal webhook
-	// without a user or query.
+	// Secrets. Every masked value counts as a credential, with one exception: a webhook URL that
+	// has an internal host and neither a user nor a query.
 	Sensitive bool
 }
 
@@ -42,9 +42,10 @@ const maxProofSecrets = 32
 // errUnparsed has no details, because the parser's error may quote a secret.
 var errUnparsed = errors.New("the configuration cannot be parsed; run `tocsin config check` to see why")
 
-// ProofOf extracts the proof from the files that every node has: the main file and tocsin.yml.
-// Secrets in tocsin.yml, and secrets embedded in other values, are used as passwords only if the
-// proof would otherwise be empty.
+// ProofOf extracts the proof from the files that every node has: the main file and tocsin.yml. It
+// normally uses only the secret fields of the main file. If that leaves the proof empty, it falls
+// back to the secrets in tocsin.yml and those embedded in other values, and treats them as
+// passwords.
 //
 // ProofOf reads secret files, resolving relative paths in HTTP settings against baseDir. If a file
 // cannot be read, it returns an error along with the proof from the rest of the version.
@@ -100,10 +101,11 @@ func sensitiveValues(d *document, typ reflect.Type) (texts []string) {
 }
 
 func proofIn(c *amconfig.Config) (Proof, error) {
-	// Global secrets count only where a receiver inherits them.
+	// A global secret enters the proof only through the receivers that inherit it. An unused one
+	// still makes the configuration sensitive.
 	var global, p proofCollector
 	global.visit(reflect.ValueOf(c.Global), "global")
-	p.guarded = global.guarded
+	p.sensitive = global.sensitive
 	for _, r := range c.Receivers {
 		v := reflect.ValueOf(r)
 		for i := range v.NumField() {
@@ -114,7 +116,7 @@ func proofIn(c *amconfig.Config) (Proof, error) {
 	}
 	slices.Sort(p.secrets)
 	secrets := slices.Compact(p.secrets)
-	out := Proof{Secrets: secrets[:min(len(secrets), maxProofSecrets)], Sensitive: p.guarded}
+	out := Proof{Secrets: secrets[:min(len(secrets), maxProofSecrets)], Sensitive: p.sensitive}
 	if p.err == nil {
 		slices.Sort(p.passwords)
 		out.Passwords = strings.Join(slices.Compact(p.passwords), "\x00")
@@ -126,7 +128,7 @@ func proofIn(c *amconfig.Config) (Proof, error) {
 type proofCollector struct {
 	secrets   []string
 	passwords []string // masked values that are not in secrets
-	guarded   bool
+	sensitive bool
 	err       error // the first error
 }
 
@@ -143,7 +145,7 @@ func (p *proofCollector) visit(v reflect.Value, keyPath string) {
 	case isSecret(v.Type()):
 		p.addSecret(keyPath, secretText(v), isSecretURL(v.Type()))
 	case v.Type() == reflect.TypeFor[url.Userinfo]():
-		p.guarded = true // a proxy's credentials
+		p.sensitive = true // a proxy's credentials
 	case v.Kind() == reflect.Slice:
 		for i := range v.Len() {
 			p.visit(v.Index(i), keyPath)
@@ -173,7 +175,7 @@ func (p *proofCollector) fields(v reflect.Value, keyPath string) {
 		case isFile && typ != nil && isSecret(typ):
 			p.addFile(keyPath+"."+key, v.Field(i).String(), isSecretURL(typ))
 		case name == "files": // files that hold the values of HTTP headers
-			p.guarded = p.guarded || v.Field(i).Len() > 0
+			p.sensitive = p.sensitive || v.Field(i).Len() > 0
 		default:
 			p.visit(v.Field(i), keyPath+"."+name)
 		}
@@ -198,7 +200,7 @@ func (p *proofCollector) addFile(keyPath, path string, isAddress bool) {
 	}
 	text, err := readSecret(path)
 	if err != nil {
-		p.guarded = true
+		p.sensitive = true
 		p.err = cmp.Or(p.err, fmt.Errorf("read secret: %w", err))
 		return
 	}
@@ -242,11 +244,11 @@ func (p *proofCollector) addSecret(keyPath, text string, isAddress bool) {
 	default:
 		p.passwords = append(p.passwords, text)
 	}
-	p.guarded = true
+	p.sensitive = true
 }
 
-// isInternalURL reports whether a URL has no user or query, and a host that is not on the public
-// internet.
+// isInternalURL reports whether a URL points to a host outside the public internet, and has neither
+// a user nor a query.
 func isInternalURL(rawURL string) bool {
 	u, err := url.Parse(rawURL)
 	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {

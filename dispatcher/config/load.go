@@ -17,7 +17,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Load compiles a version. The error is a Problems if the version is invalid.
+// Load compiles a version. If the version is invalid, the error has type Problems.
 func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	c := newChecker(MainFile, v.YAML)
 	c.checkVersionFiles(v, o)
@@ -49,7 +49,7 @@ type loader struct {
 	config  *Config
 }
 
-// prepare creates the Config and its templates, which receivers need.
+// prepare creates the Config and parses its templates. It must run before any receiver is built.
 func (l *loader) prepare() error {
 	c := &Config{Rev: l.version.Rev, Sum: l.version.Sum(), Hash: configHash(l.version.YAML), Upstream: l.checker.upstream}
 	t, err := newTemplates()
@@ -138,7 +138,8 @@ func intervalsOf(c *amconfig.Config) map[string][]timeinterval.TimeInterval {
 	return out
 }
 
-// Routes returns the routing tree of a version. The error is a Problems if the version is invalid.
+// Routes returns the routing tree of a version. If the version is invalid, the error has type
+// Problems.
 func Routes(v *model.ConfigVersion) (*route.Tree, error) {
 	if len(v.Teams) > 0 { // only Load knows which team files are skipped
 		loaded, err := Load(v, Options{Elsewhere: true})

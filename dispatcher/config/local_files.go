@@ -17,8 +17,8 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 )
 
-// File is a file, such as a password file, that the configuration refers to and that each node
-// reads locally.
+// File is a file that the configuration refers to, such as a password file. Each node reads its own
+// copy.
 type File struct {
 	// Path is the path to read. Name is the path relative to the configuration's directory, if the
 	// file is inside it.
@@ -30,7 +30,8 @@ type File struct {
 }
 
 // MAC returns an HMAC of the file's name and contents, ignoring leading and trailing white space.
-// Nodes can compare files this way without enabling offline guessing by anyone who lacks the key.
+// Nodes compare their files by MAC. Unlike a plain hash, a MAC is useless for guessing the contents
+// offline without the key.
 func (f File) MAC(key []byte) (string, error) {
 	content, err := os.ReadFile(f.Path)
 	if err != nil {
@@ -58,7 +59,7 @@ func localFiles(c any, dir string) []File {
 	return out
 }
 
-// namedFiles maps each path that c refers to to its YAML key.
+// namedFiles returns the file paths in c, each mapped to the YAML key under which it appears.
 func namedFiles(c any) map[string]string {
 	keys := make(map[string]string)
 	eachString(reflect.ValueOf(c), "", func(key, text string) {
@@ -98,8 +99,9 @@ func eachString(v reflect.Value, key string, visit func(key, text string)) {
 	}
 }
 
-// setDirectory resolves relative paths in HTTP settings against dir. As in Alertmanager,
-// incident.io's are excluded, and all other paths remain relative to the working directory.
+// setDirectory resolves relative paths in HTTP settings against dir. Like Alertmanager, it skips
+// the HTTP settings of incident.io. Those paths, and all paths outside HTTP settings, remain
+// relative to the working directory.
 func (c *Config) setDirectory(dir string) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -132,7 +134,7 @@ func setDirectories(list reflect.Value, dir string) {
 	}
 }
 
-// unreadablePath returns the path of the file that err failed to read, or "".
+// unreadablePath returns the path in err if err wraps an fs.PathError, or else "".
 func unreadablePath(err error) string {
 	var pathErr *fs.PathError
 	if errors.As(err, &pathErr) {

@@ -36,7 +36,8 @@ type secret struct {
 	hasSecretType, isURL bool
 }
 
-// mask returns a copy of a tree with its secrets masked, and the secrets. They are:
+// mask returns a copy of a tree with its secrets masked, and a list of those secrets. The following
+// count as secrets:
 //
 //   - values of Alertmanager's secret types;
 //   - credentials in any URL, such as that of a proxy;
@@ -52,8 +53,9 @@ type masker struct{ found []secret }
 // maskPosition describes a node's position in the tree.
 type maskPosition struct {
 	path, key string
-	// sentToService is set if the values here are sent to a service. hasSecretName is set if they
-	// are under a user-chosen key whose name marks them as secret.
+	// sentToService is set inside an integration or http_config, whose values are sent to a
+	// service. hasSecretName is set under a user-chosen key whose name suggests a secret, such as a
+	// header called X-Api-Key.
 	sentToService, hasSecretName bool
 }
 
@@ -139,8 +141,8 @@ var (
 	parameter       = regexp.MustCompile(`([?&])([^=&#]+)=([^&#]+)`)
 	// credentialsInText matches the scheme and credentials of a URL anywhere in a text.
 	credentialsInText = regexp.MustCompile(`(?i)\b((?:https?|socks5h?)://)([^\s/?#"<>|{}]+)@`)
-	// credentialsInURL matches the same in a value that is a URL. The credentials may contain
-	// unescaped characters, and the scheme may be missing.
+	// credentialsInURL matches the scheme and credentials of a value that is a single URL. The
+	// credentials may contain unescaped characters, and the scheme may be missing.
 	credentialsInURL = regexp.MustCompile(`(?s)^(\w+://|)(.+)@`)
 )
 
@@ -167,8 +169,8 @@ func maskServiceURL(text string, record func(string)) string {
 	})
 }
 
-// maskCredentials masks the password wherever pattern matches a scheme and credentials. A user name
-// without a password is a token, so it is masked instead.
+// maskCredentials masks the password wherever pattern matches a scheme and credentials. If there is
+// a user name but no password, the name is assumed to be a token and is masked.
 func maskCredentials(pattern *regexp.Regexp, text string, record func(string)) string {
 	return pattern.ReplaceAllStringFunc(text, func(found string) string {
 		m := pattern.FindStringSubmatch(found)
@@ -220,9 +222,11 @@ func (w *walker) checkMaskedValue(p position) {
 }
 
 // maskedText returns the configuration as Alertmanager displays it, but also masks the secrets that
-// Alertmanager misses. Alertmanager cannot always parse its own output: filling in a Slack token
-// leaves settings that it forbids. In that case maskedText masks the file as it was written
-// instead.
+// Alertmanager misses.
+//
+// The result must be parsable, and Alertmanager's own output sometimes is not. For example, the
+// defaults that it fills in for a Slack token are a combination that its parser rejects. In that
+// case maskedText masks the file as it was written instead.
 func maskedText(c *amconfig.Config, w *walker) string {
 	text, root := c.String(), w.doc.root
 	if _, err := parseUpstream([]byte(text)); err == nil {

@@ -17,7 +17,8 @@ import (
 // because the rest of a URL may be secret.
 type Target struct {
 	Receiver, Integration string
-	// Address is host:port. If it is unknown, it is "" and Problem explains why.
+	// Address is host:port. If the address cannot be determined, Address is "" and Problem explains
+	// why.
 	Address, Problem string
 	TLS              bool
 	// Proxy is set if Address is that of a proxy.
@@ -85,7 +86,8 @@ func targetOf(conf reflect.Value) Target {
 	return targetOfURL(raw, fields["http_config"])
 }
 
-// urlIn returns the URL in fields, or in a file that they name.
+// urlIn returns an integration's URL, given its fields by YAML key. It reads the URL from a file if
+// the integration is configured that way.
 func urlIn(fields map[string]reflect.Value) (string, error) {
 	for _, name := range []string{"webhook_url", "url", "api_url", "app_url"} {
 		if f, ok := fields[name]; ok {

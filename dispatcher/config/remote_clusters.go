@@ -16,8 +16,8 @@ import (
 )
 
 // checkForwarders reports a forwarding receiver that also has integrations, or that is the target
-// of a fallback or an escalation. A forwarded group repeats every few minutes (see addForwards), so
-// it must not also notify people.
+// of a fallback or an escalation. A forwarding receiver is notified again every few minutes (see
+// addForwards), which would flood any person on the same receiver.
 func (r *extensionsReader) checkForwarders() {
 	for name, n := range r.pairs(r.w.doc.root, "receivers", maxEntries) {
 		if at := receiverNode(r.mainRoot, name.Value); r.optional(n, "forward") != nil && at != r.mainRoot && hasIntegrations(at) {
@@ -31,8 +31,7 @@ func (r *extensionsReader) checkForwarders() {
 	}
 }
 
-// checkRemoteClusters checks the settings for forwarding targets and the partner that depend on
-// this node.
+// checkRemoteClusters runs the node-specific checks on the forwarding and partner settings.
 func (c *checker) checkRemoteClusters(o Options) {
 	for name, p := range c.extensions.Receivers {
 		if p.Forward != nil {
@@ -58,8 +57,9 @@ func (w *walker) checkRemoteCluster(n *yaml.Node, client *commoncfg.HTTPClientCo
 	}
 }
 
-// addForwards adds the forwarding integrations, and shortens the intervals of their routes so that
-// alerts are posted again after a quarter to a third of Forward.Valid has passed.
+// addForwards adds the forwarding integrations, and shortens the intervals of their routes. A
+// forwarded alert expires at the target cluster, so it must be posted again in time. With these
+// intervals, that happens after at most a third of its lifetime (Forward.Valid).
 func (l *loader) addForwards() error {
 	c := l.config
 	for name, r := range c.Receivers {
@@ -103,14 +103,15 @@ func (l *loader) addPartner() error {
 	if err != nil {
 		return l.redactError(fmt.Errorf("build the client for partner %q: %w", p.Name, err))
 	}
-	// Only the configured addresses are trusted to report which notifications were sent.
+	// Do not follow redirects: only the configured addresses are trusted to report which
+	// notifications were sent.
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	l.config.PartnerClient = client
 	return nil
 }
 
-// RoutesHash returns a hash of the routes and integrations that notify people. Clusters with the
-// same hash use the same keys for their notifications.
+// RoutesHash returns a hash of the routes and their integrations, leaving out those that forward.
+// Clusters with the same hash use the same keys for their notifications.
 func (c *Config) RoutesHash() string {
 	var lines []string
 	for r := range c.Routes.All() {

@@ -12,8 +12,8 @@ import (
 // secrets and inherited global settings. The contents of files are not compared. The result is
 // empty if either version is nil or invalid.
 //
-// Identities are not enough to compare two clusters: they exclude credentials, so a PagerDuty test
-// service and a production service have the same identity.
+// Comparing integration identities would not be enough, because identities exclude credentials. For
+// example, a PagerDuty test service and a production service have the same identity.
 func SameReceivers(a, b *model.ConfigVersion) map[string]bool {
 	same := make(map[string]bool)
 	theirs := receiversOf(b)

@@ -19,7 +19,7 @@ const maxTeams = 200
 // Team is a tenant that owns the alerts selected by its matchers.
 type Team struct {
 	Name string
-	// Matchers never match an empty label set.
+	// Matchers select the team's alerts. They never match an empty label set.
 	Matchers Matchers `yaml:"matchers"`
 	// LocalReceivers allows the team's receivers to connect to the node's own machine.
 	LocalReceivers bool `yaml:"local_receivers"`
@@ -46,7 +46,7 @@ func (ts Teams) Owner(ls alert.Labels) *Team {
 	return nil
 }
 
-// Limits returns the limits of the teams that have one, ordered by name.
+// Limits returns the alert limit of each team that sets MaxAlerts, ordered by team name.
 func (ts Teams) Limits() []alert.TeamLimit {
 	var all []alert.TeamLimit
 	for _, name := range slices.Sorted(maps.Keys(ts)) {
@@ -119,8 +119,8 @@ func (r *extensionsReader) checkPrefixUnused(t *Team, at *yaml.Node) {
 	}
 }
 
-// Deny returns the error for a request that goes beyond the team's scope. detail completes the
-// message.
+// Deny returns the error for a request that goes beyond the team's scope. The message reads "this
+// token is for the team NAME, and " followed by the detail argument.
 func (t *Team) Deny(detail string) *model.Error {
 	return &model.Error{
 		Kind:    model.ErrPermissionDenied,

@@ -16,9 +16,10 @@ import (
 	"tocsin/dispatcher/route"
 )
 
-// The author of a team's file chooses where its receivers send. The file must therefore have no
-// access to anything outside itself: it is parsed without the global settings of the main file, and
-// may not use a node's files, environment or cloud identity.
+// The author of a team's file chooses where its receivers send notifications, and so could have any
+// value that the file can reach sent to their own server. The file must therefore have no access to
+// anything outside itself. It is parsed without the global settings of the main file, and may not
+// use a node's files, environment or cloud identity.
 
 // maxTeamBytes limits the size of a team's file.
 const maxTeamBytes = 128 << 10
@@ -26,8 +27,8 @@ const maxTeamBytes = 128 << 10
 // teamSections are the top-level keys allowed in a team's file.
 var teamSections = []string{"route", "receivers", "inhibit_rules", "time_intervals", "mute_time_intervals"}
 
-// CheckTeam is like Check, for a team's file without the team's matchers and the cluster's
-// templates.
+// CheckTeam is like Check, for a team's file. It skips the checks that need the team's matchers or
+// the cluster's templates.
 func CheckTeam(name string, text []byte) Problems {
 	c := newTeamChecker(context.Background(), name, text)
 	if c.dryRun = true; c.walker != nil {
@@ -67,8 +68,8 @@ func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
 	return c
 }
 
-// forbiddenForTeams returns the reason why a team's file may not have the key at p, or "" if it
-// may.
+// forbiddenForTeams returns the reason why the key at p is forbidden in a team's file, or "" if it
+// is allowed.
 func forbiddenForTeams(parent, p position) string {
 	switch {
 	case parent.typ == configType && !slices.Contains(teamSections, p.key):
@@ -85,8 +86,9 @@ func forbiddenForTeams(parent, p position) string {
 	return ""
 }
 
-// checkTeamScope reports matchers that can match none of the team's alerts. They are harmless,
-// because the team's matchers are added to them, but are certainly a mistake.
+// checkTeamScope reports routes and inhibition rules whose matchers contradict the team's. They do
+// no harm: the team's matchers are added to theirs, so they never match. But they are certainly a
+// mistake.
 func (w *walker) checkTeamScope(t *Team, c *amconfig.Config) {
 	checkInScope := func(at *yaml.Node, list amcommon.Matchers, equal map[string]string) {
 		all := slices.Clone(labels.Matchers(list))
@@ -112,8 +114,9 @@ func (w *walker) checkTeamScope(t *Team, c *amconfig.Config) {
 	}
 }
 
-// checkTeamReceivers checks that a team's file defines the receivers that tocsin.yml names. It
-// marks a receiver as active if it is the target of a fallback or an escalation.
+// checkTeamReceivers checks that the team's file defines each of the team's receivers that
+// tocsin.yml refers to. It marks a receiver as active if it is the target of a fallback or an
+// escalation.
 func (c *checker) checkTeamReceivers(t *Team, e *Extensions) {
 	root, targets := c.walker.doc.root, e.targets()
 	for _, fullName := range slices.Concat(targets, slices.Collect(maps.Keys(e.Receivers))) {

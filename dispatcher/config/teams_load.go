@@ -14,7 +14,7 @@ import (
 )
 
 // addTeams merges the teams' files into the configuration. It skips each file that fails to load,
-// and returns the problems of all of them.
+// and returns the problems of the skipped files.
 func (l *loader) addTeams() (all Problems) {
 	c := l.config
 	merged, root := *c.Upstream, *c.Upstream.Route
@@ -42,7 +42,8 @@ func (l *loader) addTeams() (all Problems) {
 		merged.TimeIntervals = slices.Concat(merged.TimeIntervals, teamConfig.TimeIntervals)
 		merged.MuteTimeIntervals = slices.Concat(merged.MuteTimeIntervals, teamConfig.MuteTimeIntervals)
 	}
-	// Leading routes with continue must still see every alert, whatever a team does with it.
+	// Insert the teams' routes after the leading routes that have continue set. Those must still
+	// see every alert, even one that a team's route would consume.
 	insertAt := 0
 	for insertAt < len(root.Routes) && root.Routes[insertAt].Continue {
 		insertAt++
@@ -55,8 +56,8 @@ func (l *loader) addTeams() (all Problems) {
 	return all
 }
 
-// withoutKnownProblems removes from all the problems of team files that the active version already
-// skips.
+// withoutKnownProblems drops the problems of each unchanged team file that the active version
+// already skips. It returns the remaining problems.
 func (l *loader) withoutKnownProblems(all Problems) Problems {
 	if len(all) == 0 || l.options.Active == nil || l.checker.ctx.Err() != nil {
 		return all

@@ -27,7 +27,7 @@ type templates struct {
 	set  *template.Template
 	text *texttemplate.Template
 	html *htmltemplate.Template
-	// sandbox runs texts that call the set.
+	// sandbox runs template texts, which may call the templates in the set.
 	sandbox *sandbox.Sandbox
 }
 
@@ -77,8 +77,9 @@ func (t *templates) names() []string {
 }
 
 // inLoadOrder returns files in the order in which Alertmanager would read them: by glob, then by
-// name. Alertmanager reads a file once for each glob that matches it and the last definition wins,
-// so the last matching glob counts. Files that match no glob come last.
+// name. Alertmanager reads a file once for each glob that matches it, and the last definition of a
+// template wins. A file is therefore ranked by the last glob that it matches. Files that match no
+// glob come last.
 func inLoadOrder(files []model.ConfigFile, globs []string) []model.ConfigFile {
 	rank := func(f model.ConfigFile) int {
 		for i, g := range slices.Backward(globs) {
@@ -95,8 +96,9 @@ func inLoadOrder(files []model.ConfigFile, globs []string) []model.ConfigFile {
 	return out
 }
 
-// matchesGlob reports whether the named file could have matched glob. Names are relative to an
-// unknown directory, so only the trailing path elements that both have are compared.
+// matchesGlob reports whether the named file could have matched glob. File names are relative to an
+// unknown directory, so it compares only the ends of the two paths: as many elements as the shorter
+// one has.
 func matchesGlob(glob, name string) bool {
 	g, n := strings.Split(path.Clean(glob), "/"), strings.Split(path.Clean(name), "/")
 	last := min(len(g), len(n))
@@ -117,9 +119,9 @@ func (w *walker) addFiles(t *templates, files []model.ConfigFile) bool {
 	return allValid
 }
 
-// findUndefined reports calls of undefined templates in files. Calls that the configuration can
-// reach are returned in broken. The remaining calls are harmless for now, and are returned in
-// unused.
+// findUndefined finds the calls of undefined templates in the given files. The first result has the
+// calls that the configuration can reach, which would fail a notification. The second has the
+// remaining calls, which are harmless for now.
 func (t *templates) findUndefined(files []model.ConfigFile, c *amconfig.Config) (broken, unused Problems) {
 	var used map[string]bool
 	for _, f := range files {
@@ -172,8 +174,9 @@ func (w *walker) checkInlineTemplates(t *templates, texts []position, haveAllFil
 	return hasUndefined
 }
 
-// reportInText reports a problem at a line within a string. That position is only known for a
-// literal block; otherwise the start of the string is used.
+// reportInText reports a problem at a line within a string value. That line can be located in the
+// file only if the string is a literal block (|). For other strings, the problem points to the
+// start of the string.
 func (w *walker) reportInText(n *yaml.Node, line int, message string) {
 	p := w.doc.problem(n, message)
 	if n.Style&yaml.LiteralStyle != 0 && line > 0 {
@@ -224,8 +227,8 @@ type call struct {
 	caller string
 }
 
-// undefinedCalls returns the calls in text of templates that neither text nor the set defines,
-// sorted by line. name is the template name for text.
+// undefinedCalls parses text as a template with the given name, and returns its calls of undefined
+// templates, sorted by line. A template counts as defined if text or t defines it.
 func (t *templates) undefinedCalls(name, text string) ([]call, error) {
 	parsed, err := texttemplate.New(name).Funcs(texttemplate.FuncMap(template.DefaultFuncs)).Parse(text)
 	if err != nil {

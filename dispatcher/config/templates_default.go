@@ -56,9 +56,9 @@ func (t *templates) addWorstAlerts() error {
 	return nil
 }
 
-// defaultTemplates parses Alertmanager's templates once, because that costs more than the rest of a
-// small configuration. All sets share the trees. They are never modified, because HTML escaping
-// works on clones.
+// defaultTemplates returns Alertmanager's templates. It parses them only once, because parsing them
+// takes longer than loading the rest of a small configuration. All template sets share the parse
+// trees. That is safe because HTML escaping modifies only clones.
 var defaultTemplates = sync.OnceValues(func() ([]*texttemplate.Template, error) {
 	var parsed *texttemplate.Template
 	if _, err := template.FromGlobs(nil, func(text *texttemplate.Template, _ *htmltemplate.Template) { parsed = text }); err != nil {

@@ -14,18 +14,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ExtensionsFile is the name of the file, next to the main file, that configures the features only
-// Tocsin has.
+// ExtensionsFile is the name of the file that configures Tocsin's own features. It is in the same
+// directory as the main file.
 const ExtensionsFile = "tocsin.yml"
 
 // Extensions are the settings from tocsin.yml, with defaults filled in. The zero value means that
 // there is no such file. All receivers and heartbeats that they name exist, and all durations are
 // at least one second. The yaml tags define the valid keys.
 type Extensions struct {
-	// Receivers maps receiver names to policies. Their steps form no cycle.
+	// Receivers maps receiver names to policies. Fallbacks and escalations never form a cycle.
 	Receivers  map[string]Policy `yaml:"receivers"`
 	Heartbeats []Heartbeat       `yaml:"heartbeats"`
-	// Pings have distinct receivers.
+	// Pings has at most one entry per receiver.
 	Pings   []Ping   `yaml:"pings"`
 	Partner *Partner `yaml:"partner"`
 	Teams   Teams    `yaml:"teams"`
@@ -35,8 +35,8 @@ type Extensions struct {
 type Policy struct {
 	// Fallback is notified if notifications to the receiver keep failing.
 	Fallback *Step `yaml:"fallback"`
-	// Escalate lists the receivers to notify as long as nobody acknowledges the alerts. The steps
-	// are in ascending order of After, and no receiver appears twice.
+	// Escalate lists the receivers to notify if the alerts remain unacknowledged. The steps are in
+	// ascending order of their delays, and no receiver appears twice.
 	Escalate []Step   `yaml:"escalate"`
 	Limit    *Limit   `yaml:"limit"`
 	Forward  *Forward `yaml:"forward"`
@@ -48,9 +48,9 @@ type Policy struct {
 // notification.
 var incidentTypes = []string{"pagerduty", "opsgenie", "victorops", "incidentio", "jira"}
 
-// ResolvesMuted reports whether the integration that key names gets a resolved notification for
-// alerts that were muted or routed elsewhere after it had been notified of them. This only matters
-// if the integration has send_resolved.
+// ResolvesMuted reports whether an integration gets a resolved notification for alerts that it no
+// longer sees. These are alerts that it was notified of, and that were then muted or routed
+// elsewhere. The result matters only if the integration has send_resolved.
 func (e Extensions) ResolvesMuted(key model.DeliveryKey) bool {
 	if override := e.Receivers[key.Receiver].ResolveMuted; override != nil {
 		return *override && !notify.IsForward(key.Integration)
@@ -65,12 +65,13 @@ type Step struct {
 	To    string        `yaml:"to"`
 }
 
-// Limit caps the notifications of a receiver at Messages in each period of length Per. Messages is
-// at least 1.
+// Limit is a rate limit for the notifications of a receiver.
 type Limit struct {
-	Messages int           `yaml:"messages"`
-	Per      time.Duration `yaml:"per"`
-	// Always selects the alerts that are never delayed. It is never empty; the default is
+	// Messages is the number of notifications allowed in each period. It is at least 1.
+	Messages int `yaml:"messages"`
+	// Per is the length of the period.
+	Per time.Duration `yaml:"per"`
+	// Always selects the alerts that bypass the limit. It has at least one matcher; the default is
 	// severity="critical".
 	Always Matchers `yaml:"always"`
 }
@@ -81,7 +82,8 @@ type Forward struct {
 	To []string `yaml:"to"`
 	// Labels are added to alerts that lack them.
 	Labels map[string]string `yaml:"labels"`
-	// Valid is how long a posted alert keeps firing at the target. The default is 15m.
+	// Valid is the lifetime of a forwarded alert: how long it keeps firing at the target without
+	// being posted again. The default is 15m.
 	Valid time.Duration `yaml:"valid"`
 	// HTTPConfig is never nil. Its paths are relative to Options.BaseDir.
 	HTTPConfig *commoncfg.HTTPClientConfig `yaml:"http_config"`
@@ -101,8 +103,8 @@ type Heartbeat struct {
 	Labels map[string]string `yaml:"labels"`
 }
 
-// HeartbeatLost is the name of the alert for a lost heartbeat, and HeartbeatLabel holds the
-// heartbeat's name.
+// HeartbeatLost is the name of the alert for a lost heartbeat. HeartbeatLabel is the label of that
+// alert that holds the heartbeat's name.
 const (
 	HeartbeatLost  = "HeartbeatLost"
 	HeartbeatLabel = "heartbeat"
@@ -126,12 +128,14 @@ type Ping struct {
 // Partner is a second cluster that receives the same alerts.
 type Partner struct {
 	Name string `yaml:"name"`
-	// To and HTTPConfig are as in Forward.
+	// To and HTTPConfig have the same meaning as in the Forward type.
 	To         []string                    `yaml:"to"`
 	HTTPConfig *commoncfg.HTTPClientConfig `yaml:"http_config"`
-	// Home selects the alerts that this cluster notifies without delay. It is never empty.
+	// Home selects the alerts for which this cluster sends notifications without waiting for the
+	// partner. It has at least one matcher.
 	Home Matchers `yaml:"home"`
-	// After is how long all other alerts wait for an unreachable partner. The default is 1m.
+	// After is how long notifications for all other alerts are delayed if the partner is
+	// unreachable. The default is 1m.
 	After time.Duration `yaml:"after"`
 }
 
@@ -155,7 +159,8 @@ func newMatchers(list ...*labels.Matcher) Matchers {
 	return Matchers{List: list, set: match.NewSet(list)}
 }
 
-// targets returns the receivers that are notified without a route.
+// targets returns the receivers of all fallbacks, escalations and pings. They are notified even if
+// no route leads to them.
 func (e *Extensions) targets() []string {
 	var names []string
 	for _, p := range e.Receivers {

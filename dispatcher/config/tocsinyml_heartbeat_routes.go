@@ -11,8 +11,8 @@ import (
 	"tocsin/dispatcher/route"
 )
 
-// The checks in this file compare tocsin.yml with the routes. They reject a proposed version, but
-// Load skips them so that an active version still loads.
+// The checks in this file compare tocsin.yml with the routes. They apply only to a proposed
+// version. Load skips them, so that an active version still loads.
 
 // crossCheck checks a valid tocsin.yml against a valid main file.
 func (c *checker) crossCheck() {
@@ -22,6 +22,8 @@ func (c *checker) crossCheck() {
 	}
 	w := c.extWalker
 	for i, n := range elements(lookup(w.doc.root, "heartbeats")) {
+		// If routing depends on a label listed under "by", the route of the alert cannot be
+		// predicted. Warnings covers that case.
 		if h := &c.extensions.Heartbeats[i]; !routesBy(tree, h.By) {
 			c.checkLossNotified(tree, h, n)
 		}

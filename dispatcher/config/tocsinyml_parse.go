@@ -149,7 +149,8 @@ func (r *extensionsReader) receiver(n *yaml.Node) string {
 	return n.Value
 }
 
-// target is like receiver, but also checks that the receiver notifies someone. n may be nil.
+// target is like the receiver method, but also checks that the named receiver has an integration or
+// forwards. n may be nil.
 func (r *extensionsReader) target(n *yaml.Node) string {
 	if n == nil {
 		return ""

@@ -50,8 +50,8 @@ func tooLarge(file string, size, limit int) Problem {
 	return Problem{File: file, Message: fmt.Sprintf("the file has %d bytes; shorten it to at most %d", size, limit)}
 }
 
-// valueOf decodes a node. It returns the zero value if n is nil or invalid, which the walker has
-// already reported.
+// valueOf decodes a node. It returns the zero value if n is nil or invalid. It needs no error
+// result, because the walker has already reported invalid nodes.
 func valueOf[T any](n *yaml.Node) T {
 	var value, zero T
 	if n == nil {
@@ -71,8 +71,9 @@ func (r *extensionsReader) optional(n *yaml.Node, key string) *yaml.Node {
 	return nil
 }
 
-// required is like optional, but reports a missing key. It reports nothing if the mapping has an
-// unknown key, because that is probably a misspelling of the required key.
+// required is like the optional method, but reports a problem if the key is missing. If the mapping
+// has an unknown key, it adds no second problem, because the unknown key is probably a misspelling
+// of the required one.
 func (r *extensionsReader) required(n *yaml.Node, key, example string) *yaml.Node {
 	for i := 0; i < len(n.Content); i += 2 {
 		if r.w.discarded[n.Content[i]] {
@@ -85,8 +86,8 @@ func (r *extensionsReader) required(n *yaml.Node, key, example string) *yaml.Nod
 	return r.optional(n, key)
 }
 
-// items returns the valid entries of the list under key. If there are more than limit, it reports
-// that and returns none.
+// items returns the valid entries of the list under key. If the list is longer than the limit, it
+// reports a problem and returns nil.
 func (r *extensionsReader) items(n *yaml.Node, key string, limit int) []*yaml.Node {
 	list := elements(r.optional(n, key))
 	if len(list) > limit {
@@ -129,10 +130,10 @@ func (r *extensionsReader) checkUnique(texts []*yaml.Node) {
 	}
 }
 
-// duration returns the duration at n, or fallback if n is nil.
-func (r *extensionsReader) duration(n *yaml.Node, fallback time.Duration) time.Duration {
+// duration returns the duration at n, or defaultValue if n is nil.
+func (r *extensionsReader) duration(n *yaml.Node, defaultValue time.Duration) time.Duration {
 	if n == nil {
-		return fallback
+		return defaultValue
 	}
 	d := time.Duration(valueOf[prommodel.Duration](n))
 	if d < time.Second || d > maxDuration {

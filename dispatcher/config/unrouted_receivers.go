@@ -6,8 +6,9 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// keepUnrouted prepares the inactive receivers to be built on demand. Like Alertmanager, Load
-// neither builds them nor fails because of them, but they may still have incidents to resolve.
+// keepUnrouted prepares the inactive receivers to be built on demand. Like Alertmanager, Load does
+// not build them, so a broken one causes no error. They are still needed, because a receiver that
+// has lost its route may have open incidents to resolve.
 func (l *loader) keepUnrouted() {
 	c := l.config
 	c.unrouted = make(map[string]func() (*notify.Receiver, error))

@@ -124,8 +124,10 @@ func (c *checker) warnForwardOnly(r *route.Route, n *yaml.Node) {
 	}
 }
 
-// warnMixedGroups warns about routes in the subtree of r whose groups can mix values of a label in
-// partner.home. n is the node of r, and groupBySource is the node from which r inherits group_by.
+// warnMixedGroups warns about each route in the subtree of r that can put alerts with different
+// values of the label into one group. The label is one that partner.home matches on, so such a
+// group could belong to both clusters. n is the YAML node of r, and groupBySource is the node from
+// which r inherits group_by.
 func (c *checker) warnMixedGroups(label string, r *route.Route, n, groupBySource *yaml.Node) {
 	if slices.ContainsFunc(r.Matchers, func(m *labels.Matcher) bool { return m.Name == label && m.Type == labels.MatchEqual }) {
 		return
@@ -141,9 +143,10 @@ func (c *checker) warnMixedGroups(label string, r *route.Route, n, groupBySource
 	}
 }
 
-// warnBypassedProxies warns about requests that would not use a configured proxy. As in
-// Alertmanager, an http_config replaces the global one entirely, and OAuth 2.0 token requests have
-// their own proxy settings. If the proxy is the only way out, such requests fail.
+// warnBypassedProxies warns about requests that would bypass a configured proxy, and so fail on a
+// network without direct access. As in Alertmanager, that happens in two ways: an integration's
+// http_config replaces the global one entirely, and OAuth 2.0 token requests have their own proxy
+// settings.
 func (w *walker) warnBypassedProxies() {
 	const optOut = "or set proxy_from_environment: false to connect directly"
 	checkOAuth2 := func(client *yaml.Node) {

@@ -56,8 +56,8 @@ func setValue(mapping, key, value *yaml.Node) {
 	mapping.Content = append(mapping.Content, key, value)
 }
 
-// without returns a copy of a list without element i, or of a mapping without the pair whose key is
-// at index i.
+// without returns a copy of n with one item removed: element i of a list, or the pair of a mapping
+// whose key is at index i.
 func without(n *yaml.Node, i int) *yaml.Node {
 	width := 1
 	if n.Kind == yaml.MappingNode {
@@ -147,8 +147,8 @@ func entry(n *yaml.Node, key string, i int) *yaml.Node {
 	return n
 }
 
-// findValue returns the first scalar below n that refers to path, either exactly or as a relative
-// path.
+// findValue returns the first scalar below n whose value is the given path, or a relative form of
+// that path. It returns nil if there is none.
 func findValue(n *yaml.Node, path string) *yaml.Node {
 	if n.Kind == yaml.ScalarNode {
 		if n.Value == path || n.Value != "" && strings.HasSuffix(path, "/"+filepath.Clean(n.Value)) {

@@ -18,23 +18,26 @@ import (
 type walker struct {
 	ctx context.Context
 	doc *document
-	// gaveUp is set once stopped has returned true.
+	// gaveUp is set once the walker has stopped early; see the stopped method.
 	gaveUp bool
 	// work is the total cost of the regular expressions so far. maxWork is its limit, or zero for
 	// none.
 	work, maxWork match.Work
 	problems      Problems
-	// failed has the nodes with a problem at or below them. discarded has the failed nodes that
-	// need no further checks, and are left out when their parent is decoded.
+	// failed is the set of nodes with a problem at or below them. discarded is the subset that
+	// needs no further checks. A discarded node is left out when its parent is decoded.
 	failed, discarded map[*yaml.Node]bool
-	// secrets must not appear in any problem.
+	// secrets are the document's secret values, which are removed from the messages of all
+	// problems.
 	secrets []secret
 	// templates are the values that contain a template. placeholders are the values that refer to
 	// an environment variable.
 	templates, placeholders []position
-	// forbiddenReason, if set, returns the reason why the known key at p is not allowed, or "".
+	// forbiddenReason, if set, is called for each known key. It returns the reason why the key at p
+	// is forbidden, or "" if it is allowed.
 	forbiddenReason func(parent, p position) string
-	// decodeAs maps a type to a substitute, whose YAML syntax is checked instead.
+	// decodeAs maps a type to a substitute. Values of the type are checked as if they had the
+	// substitute type.
 	decodeAs map[reflect.Type]reflect.Type
 }
 
@@ -101,8 +104,8 @@ func (w *walker) visit(p position) {
 	}
 }
 
-// descends reports whether the walker visits the children of p. It does not for a list with its own
-// unmarshaler, whose elements are written differently from their Go type.
+// descends reports whether the walker visits the children of p. The walker skips the children of a
+// list that has its own unmarshaler, because their YAML form does not match their Go type.
 func (w *walker) descends(p position) bool {
 	t := deref(p.typ)
 	switch {

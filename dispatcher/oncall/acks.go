@@ -33,7 +33,7 @@ func NewAcks(index *ack.Index, w RecordWriter, catchUp CatchUpFunc, now func() t
 	return &Acks{index: index, writer: w, catchUp: catchUp, now: now}
 }
 
-// Of returns the acknowledgements that cover a at the given time, newest first.
+// Of returns the acknowledgements that cover the alert at the given time, newest first.
 func (s *Acks) Of(a *alert.Alert, now time.Time) []*model.Ack { return s.index.Of(a, now) }
 
 // Get returns the acknowledgement with the given ID, or nil.
@@ -45,7 +45,8 @@ type ActiveAck struct {
 	Alerts []*alert.Alert
 }
 
-// List returns the acknowledgements that cover an alert of the given groups at now, newest first.
+// List returns the acknowledgements that currently cover an alert in one of the given groups,
+// newest first.
 func (s *Acks) List(groups []dispatcher.GroupView, now time.Time) []ActiveAck {
 	var active []ActiveAck
 	indexByID := make(map[string]int)
@@ -95,8 +96,9 @@ func (s *Acks) Add(ctx context.Context, caller Caller, by, comment string, alert
 	return a, nil
 }
 
-// End removes an acknowledgement, so that its notifications repeat again, or returns
-// model.ErrNotFound. Without a quorum it can only end an acknowledgement that this node knows.
+// End removes an acknowledgement, so that notifications for its alerts repeat again. It returns
+// model.ErrNotFound if there is no such acknowledgement. Without a quorum it can end only
+// acknowledgements that have reached this node.
 func (s *Acks) End(ctx context.Context, caller Caller, id string) error {
 	staleErr := s.catchUp(ctx)
 	a := s.index.Get(id)

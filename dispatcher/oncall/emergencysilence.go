@@ -10,18 +10,20 @@ import (
 	"tocsin/fsm/model"
 )
 
-// maxEmergencyTTL limits a silence that is written without a quorum. Unreachable nodes do not know
-// the silence, and the author sees only one side of the partition.
+// maxEmergencyTTL limits the duration of an emergency silence, which is one written without a
+// quorum. It is short because unreachable nodes do not learn of the silence, and because its author
+// sees only one side of the partition.
 const maxEmergencyTTL = time.Hour
 
-// emergencyNote is appended to the comment of such a silence, because every client shows the comment.
+// emergencyNote is appended to the comment of an emergency silence, because every client shows the
+// comment.
 const emergencyNote = "(emergency silence: made without a quorum, so it lasts an hour at most, and nodes that were not reached did not know of it)"
 
 // writeEmergency applies a change on the reachable nodes, and returns the change as it was applied.
 func (s *Store) writeEmergency(ctx context.Context, actor model.Actor, change silence.Change) (silence.Change, error) {
 	if change.Put.ID != "" {
 		if err := s.putEmergency(ctx, actor, &change); err != nil {
-			return change, err // the silence that it would replace stays in effect
+			return change, err // skip the expiry, so that the old silence stays in effect
 		}
 	}
 	old, ok := s.Silence(change.Expire)
@@ -59,8 +61,8 @@ func (s *Store) isFull() bool {
 	return s.opts.MaxSilences > 0 && count >= s.opts.MaxSilences
 }
 
-// limitDuration shortens put to end within maxEmergencyTTL. A silence that already ends later keeps
-// its end, but cannot be extended.
+// limitDuration shortens the silence so that it ends within maxEmergencyTTL. An existing silence
+// that already ends later keeps its end time, but cannot be extended.
 func (s *Store) limitDuration(put *model.Silence) error {
 	latest := model.MillisOf(s.opts.Now().Add(maxEmergencyTTL))
 	if old, ok := s.Silence(put.ID); ok && old.EndsAt > latest {

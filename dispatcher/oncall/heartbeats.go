@@ -27,8 +27,8 @@ func (h *Heartbeats) List() model.Heartbeats {
 // Beat records a beat of the named heartbeat, received from the given address.
 func (h *Heartbeats) Beat(name, from string) error { return h.dispatcher.Heartbeats().Beat(name, from) }
 
-// Forget stops watching the sources of a heartbeat that have the given labels, returns them, and
-// records that in the audit log. It needs no quorum.
+// Forget stops watching those sources of the named heartbeat that have the given labels. It records
+// the action in the audit log, and returns the forgotten sources. It needs no quorum.
 func (h *Heartbeats) Forget(ctx context.Context, actor model.Actor, name string, labels map[string]string) ([]model.Heartbeat, error) {
 	forgotten, err := h.dispatcher.Heartbeats().Forget(name, labels)
 	if err == nil {

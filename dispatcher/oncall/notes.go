@@ -42,8 +42,8 @@ type Notes struct {
 	index noteIndex // guarded by mu
 }
 
-// NewNotes returns a Notes that reads from view and writes to w. view is called for every read, so
-// it must be cheap.
+// NewNotes returns a Notes that writes to w. It calls the view function for every read, so that
+// function must be cheap.
 func NewNotes(view func() ack.RecordView, w RecordWriter, now func() time.Time) *Notes {
 	return &Notes{view: view, writer: w, now: now}
 }

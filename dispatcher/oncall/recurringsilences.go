@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// ruleInterval is how often the leader evaluates the rules of silences. A window ends on time
-	// regardless; the interval only delays writing the next window.
+	// ruleInterval is how often the leader evaluates the rules of silences. The current window of a
+	// repeating silence ends on time regardless; the interval only delays writing the next window.
 	ruleInterval = 2 * time.Second
 	// ruleTimeout limits the write of one silence.
 	ruleTimeout = 10 * time.Second
 )
 
-// RunSilenceRules writes the next window of each repeating silence, and expires the silences that
-// last until their alerts resolve. It acts only while isLeader returns true, and returns nil when
-// ctx is done.
+// RunSilenceRules applies the rules of silences periodically. It writes the next window of each
+// repeating silence. It also expires each until-resolved silence once its alerts have resolved. It
+// acts only while isLeader returns true, and returns nil when ctx is done.
 func (s *Store) RunSilenceRules(ctx context.Context, alerts *alert.Store, isLeader func() bool) error {
 	allAlerts := func(yield func(*alert.Alert) bool) {
 		for record := range alerts.All() {

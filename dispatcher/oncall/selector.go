@@ -32,8 +32,9 @@ type AlertSelector struct {
 // suppressed alerts, because they cannot be acknowledged.
 //
 // It returns ErrEmptySelector if no field is set, and ErrAmbiguousFingerprint if one of
-// s.Fingerprints selects two alerts. A sender can construct such a collision, so that acknowledging
-// its alert would stop the escalation of another alert.
+// s.Fingerprints selects two alerts. Fingerprints are weak hashes, so a malicious sender can craft
+// an alert that collides with another. Acknowledging the crafted alert would then stop the
+// escalation of the real one.
 func (s *AlertSelector) Select(groups []dispatcher.GroupView) ([]*alert.Alert, error) {
 	if len(s.Matchers) == 0 && s.Group == "" && len(s.Fingerprints) == 0 {
 		return nil, ErrEmptySelector

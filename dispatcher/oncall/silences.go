@@ -51,8 +51,9 @@ func (s *Silences) Silence(id string) (*model.Silence, bool) { return s.store.Si
 func (s *Silences) Silences() iter.Seq[*model.Silence] { return s.store.Silences() }
 
 // Current returns the latest version of a silence that the caller is about to change, or
-// silence.ErrNotFound. Without a quorum it returns this node's copy, which allows an emergency
-// change; if there is no copy, it returns the error of catching up.
+// silence.ErrNotFound. Without a quorum it returns this node's copy, so that an emergency change is
+// possible. If this node has no copy either, the silence may still exist, so Current returns the
+// error from the failed attempt to catch up.
 func (s *Silences) Current(ctx context.Context, id string) (*model.Silence, error) {
 	staleErr := s.catchUp(ctx)
 	if known, ok := s.store.Silence(id); ok {
@@ -61,9 +62,12 @@ func (s *Silences) Current(ctx context.Context, id string) (*model.Silence, erro
 	return nil, cmp.Or(staleErr, silence.ErrNotFound)
 }
 
-// Put creates the silence requested, or changes the silence with its ID, and returns the resulting
-// ID. singleSet is set for a client that knows only one matcher set, so that it does not remove the
-// other sets by accident.
+// Put creates a silence, or changes an existing one if the request has an ID. It returns the ID of
+// the resulting silence.
+//
+// singleSet indicates a client that supports only one matcher set per silence. If such a client
+// leaves the first set unchanged, Put keeps the other sets, so that the client does not remove them
+// by accident.
 func (s *Silences) Put(ctx context.Context, caller Caller, requested model.Silence, singleSet bool) (id string, err error) {
 	err = retryOnConflict(func() (err error) {
 		requested := requested
@@ -109,14 +113,14 @@ func (s *Silences) Expire(ctx context.Context, caller Caller, id string) error {
 		}
 		now := model.MillisOf(s.now())
 		if known.IsOver(now) {
-			return staleErr // the cluster may have extended it
+			return staleErr // if this copy is stale, the silence may have been extended
 		}
 		return s.store.WriteSilence(ctx, caller.Actor, silence.Change{ID: id, Expire: id, At: now})
 	})
 }
 
-// maxAttempts limits how often a change is planned again because other clients change the same
-// silence concurrently.
+// maxAttempts limits how often a change is attempted while other clients are changing the same
+// silence.
 const maxAttempts = 4
 
 func retryOnConflict(attempt func() error) error {

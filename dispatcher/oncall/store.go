@@ -49,7 +49,7 @@ type StoreOptions struct {
 // It is safe for concurrent use.
 type Store struct {
 	opts StoreOptions
-	// lastView avoids an allocation in each call of SilenceView.
+	// lastView caches the result of SilenceView, which would otherwise allocate in each call.
 	lastView atomic.Pointer[View]
 }
 

@@ -19,15 +19,15 @@ func (m *Manager) Teams() config.Teams {
 	return nil
 }
 
-// loadActive makes the dispatcher run the active version, unless it does already. If the version
-// fails to load, the previous one keeps running.
+// loadActive makes the dispatcher run the active version, if it is running a different one. If the
+// version fails to load, the previous one keeps running.
 func (m *Manager) loadActive() {
 	active, previous := m.active(), m.Running()
 	if active == nil || previous != nil && previous.Rev == active.Rev {
 		return
 	}
-	// This comes first: a user who sees the new version running may edit the files at once, and
-	// that edit must count as newer than the version.
+	// Record the checksums before activating the version. A user who sees the new version running
+	// may edit the files at once, and that edit must count as newer than the version.
 	m.files.recordArrival(active)
 
 	loaded, err := m.activate(active)
@@ -48,8 +48,9 @@ func (m *Manager) loadActive() {
 	m.reportDrift()
 }
 
-// activate makes the dispatcher run v. If the dispatcher already runs the same files, typically as
-// version 0, only the version number changes.
+// activate makes the dispatcher run v. If the dispatcher already runs the same files, only the
+// version number changes. That typically happens when a node has been running its own files as
+// version 0, and they become the cluster's first version.
 func (m *Manager) activate(v *model.ConfigVersion) (*config.Config, error) {
 	m.loadMu.Lock()
 	defer m.loadMu.Unlock()

@@ -32,8 +32,9 @@ const (
 // each load on disk. If loads keep crashing, the node skips the team files that have changed since
 // the last successful load, until they change again.
 //
-// The record is not synced, because it must survive only the process, not the machine. Without a
-// usable disk, the node loads every file. A CrashGuard is safe for concurrent use.
+// The record is written without fsync, because it only has to survive a crash of the process, not
+// of the machine. If the disk is unusable, the node loads every file. A CrashGuard is safe for
+// concurrent use.
 type CrashGuard struct {
 	path   string
 	logger *slog.Logger
@@ -46,11 +47,13 @@ type CrashGuard struct {
 
 // loadState is the content of crashGuardFile. Each map holds file checksums by team name.
 type loadState struct {
-	// Loaded holds the files of the last successful load, and Loading those of an unfinished one.
+	// Loaded holds the files of the last successful load. Loading holds the files of a load that
+	// has not finished.
 	Loaded  map[string]string `json:"loaded,omitempty"`
 	Loading map[string]string `json:"loading,omitempty"`
-	// Rev is the version that Loading, or else LeftOut, belongs to. A starting node may first load
-	// older versions, which must not erase the record.
+	// Rev is the version that the Loading field describes. If that field is empty, it is the
+	// version that LeftOut describes. A starting node may first load older versions, and Rev keeps
+	// those loads from erasing the record.
 	Rev uint64 `json:"rev,omitempty"`
 	// Unfinished is the number of loads that began but never ended.
 	Unfinished int `json:"unfinished,omitempty"`
@@ -98,8 +101,9 @@ func (g *CrashGuard) LeaveOut(f model.ConfigFile) string {
 	return fmt.Sprintf("this node crashed while loading it; apply another file or roll it back with `tocsin config rollback REV --team %s`", f.Name)
 }
 
-// Begin records that v is being loaded. The caller must call end afterwards, but not with defer: a
-// panic must count as a crash. On a nil CrashGuard, Begin does nothing.
+// Begin records that v is being loaded. The caller must call the returned function when the load
+// has finished. It must not defer that call, because a panic has to count as a crash. On a nil
+// CrashGuard, Begin does nothing.
 func (g *CrashGuard) Begin(v *model.ConfigVersion) (end func(loaded bool)) {
 	if g == nil || len(v.Teams) == 0 && g.isEmpty() {
 		return func(bool) {}
@@ -136,8 +140,8 @@ func (g *CrashGuard) isEmpty() bool {
 	return len(g.state.Loaded)+len(g.state.Loading)+len(g.state.LeftOut) == 0
 }
 
-// update applies change to the state and writes it to disk, unless the previous write is still
-// hanging.
+// update modifies the state with the given function and writes it to disk. It waits at most
+// crashGuardWriteTimeout for the write, and skips the write if the previous one has not finished.
 func (g *CrashGuard) update(change func(*loadState)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

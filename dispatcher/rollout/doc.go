@@ -9,7 +9,7 @@
 //  4. Each node sees it in its state machine, and hands it to its dispatcher ([Manager.Run]).
 //
 // The ledger refuses claims from a node that runs another version, so a node that falls behind
-// cannot send by an outdated configuration (I13; see `tocsin help invariants`).
+// cannot send notifications based on an outdated configuration (I13; see `tocsin help invariants`).
 //
 // The cluster's version, not a node's file, is the source of truth. A reload proposes a file only
 // if it was edited after the active version arrived, so a stale copy cannot undo a change (see

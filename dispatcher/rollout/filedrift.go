@@ -14,7 +14,8 @@ type FileStatus struct {
 	Err error
 }
 
-// FileStatus reads this node's files, compares them with the active version, and checks them if they differ.
+// FileStatus reads this node's files and compares them with the active version. If they differ, it
+// also validates them.
 func (m *Manager) FileStatus() FileStatus {
 	status := m.compareFiles()
 	if status.Differs {
@@ -34,7 +35,7 @@ func (m *Manager) DifferingFile() string {
 	return ""
 }
 
-// compareFiles is like FileStatus, but does not check the files.
+// compareFiles is like FileStatus, but skips the validation.
 func (m *Manager) compareFiles() FileStatus {
 	active := m.active()
 	onDisk, err := config.Bundle(m.opts.File)

@@ -127,7 +127,7 @@ func (n *testNode) expectActive(rev uint64, yaml string) {
 
 func (n *testNode) expectDiffers(want float64) {
 	n.t.Helper()
-	if got := testutil.ToFloat64(n.manager.metrics.differs); got != want {
+	if got := testutil.ToFloat64(n.manager.metrics.fileDiffers); got != want {
 		n.t.Errorf("tocsin_config_file_differs is %v, want %v", got, want)
 	}
 }

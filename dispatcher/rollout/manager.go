@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// compareInterval is how often the local files are compared with the active version, and a
-	// version that failed to load is retried.
+	// compareInterval is how often the local files are compared with the active version. A version
+	// that failed to load is retried at the same interval.
 	compareInterval = time.Minute
 	// retryInterval is the time between attempts to propose the first version or to reload at
 	// startup. It is also how long a new node waits for a version before it runs its own file.
@@ -65,8 +65,9 @@ type Options struct {
 	// File is the path of this node's main configuration file.
 	File string
 	Load config.Options
-	// Previous is the configuration of the cluster that this node has left to join another, or nil.
-	// It runs instead of File until the new cluster's version arrives.
+	// Previous is set if this node has left one cluster to join another. It is the old cluster's
+	// configuration, which the node runs instead of its own file until the new cluster's version
+	// arrives.
 	Previous *model.ConfigVersion
 
 	Machine    *fsm.Machine
@@ -117,9 +118,9 @@ func New(o Options) *Manager {
 
 // Run loads each version that becomes active, until ctx is canceled.
 //
-// If the cluster has no version yet, Run proposes this node's files as the first. It does so only
-// once the node has caught up and importDone is closed, so that the cluster has the silences and
-// notification log of a replaced Alertmanager before it starts to notify.
+// If the cluster has no version yet, Run proposes this node's files as the first version. It waits
+// until the node has caught up and importDone is closed. That way, a cluster that replaces an
+// Alertmanager has imported its silences and notification log before it starts to notify.
 func (m *Manager) Run(ctx context.Context, importDone <-chan struct{}) {
 	atStart, _ := config.Bundle(m.opts.File) // reloadAtStart reports an unreadable file
 	var reload sync.WaitGroup
@@ -161,7 +162,7 @@ func (m *Manager) Run(ctx context.Context, importDone <-chan struct{}) {
 		case <-ready:
 			ready, maySeed = nil, true
 			m.seed(ctx)
-			m.loadActive() // before the reload, so that its success cannot hide the reload's failure
+			m.loadActive() // before the reload, or a successful load could overwrite a failed reload in the metrics
 			m.reportDrift()
 			reload.Go(func() { m.reloadAtStart(ctx, atStart) })
 		case <-retry.C:

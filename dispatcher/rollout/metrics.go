@@ -20,9 +20,9 @@ type metrics struct {
 	receivers    prometheus.Gauge
 	integrations prometheus.Gauge
 	rev          prometheus.Gauge
-	differs      prometheus.Gauge
+	fileDiffers  prometheus.Gauge
 	teams        *prometheus.GaugeVec
-	differing    atomic.Bool
+	wasDifferent atomic.Bool
 }
 
 func newMetrics(r prometheus.Registerer) *metrics {
@@ -36,7 +36,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		successTime:  gauge("alertmanager_config_last_reload_success_timestamp_seconds", "Timestamp of the last successful configuration reload."),
 		receivers:    gauge("alertmanager_receivers", "Number of configured receivers."),
 		rev:          gauge("tocsin_config_rev", "Version of the configuration that this node runs."),
-		differs:      gauge("tocsin_config_file_differs", "Whether this node's configuration file differs from the active version."),
+		fileDiffers:  gauge("tocsin_config_file_differs", "Whether this node's configuration file differs from the active version."),
 		integrations: gauge("alertmanager_integrations", "Number of configured integrations."),
 		teams: f.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "tocsin_team_config_ok", Help: "Whether a team's configuration file is loaded (1) or skipped (0).",
@@ -44,7 +44,8 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	}
 }
 
-// recordRunning records that this node runs c. The hash is withheld for delay; see hashMetric.
+// recordRunning records that this node runs c. The hash is exported only after the given delay; see
+// hashMetric.
 func (m *metrics) recordRunning(c *config.Config, delay time.Duration) {
 	m.hash.set(c.Hash, delay)
 	m.rev.Set(float64(c.Rev))
@@ -56,8 +57,9 @@ func (m *metrics) recordRunning(c *config.Config, delay time.Duration) {
 	m.integrations.Set(float64(integrations))
 	m.teams.Reset()
 	for name, t := range c.Extensions.Teams {
-		if ok := m.teams.WithLabelValues(name); t.Problem == "" {
-			ok.Set(1)
+		gauge := m.teams.WithLabelValues(name) // a new series starts at 0
+		if t.Problem == "" {
+			gauge.Set(1)
 		}
 	}
 }
@@ -75,12 +77,12 @@ func (m *metrics) recordReload(ok bool) {
 // the difference is new.
 func (m *metrics) recordDrift(differs bool) bool {
 	if !differs {
-		m.differs.Set(0)
-		m.differing.Store(false)
+		m.fileDiffers.Set(0)
+		m.wasDifferent.Store(false)
 		return false
 	}
-	m.differs.Set(1)
-	return !m.differing.Swap(true)
+	m.fileDiffers.Set(1)
+	return !m.wasDifferent.Swap(true)
 }
 
 // hashHoldDelay is how long a cluster node withholds the hash of a new configuration. It exceeds
@@ -97,10 +99,10 @@ const hashHoldDelay = 90 * time.Second
 type hashMetric struct {
 	desc *prometheus.Desc
 
-	mu    sync.Mutex
-	hash  float64   // guarded by mu
-	known bool      // guarded by mu
-	from  time.Time // when the hash is first exported; guarded by mu
+	mu       sync.Mutex
+	hash     float64   // guarded by mu
+	known    bool      // guarded by mu
+	exportAt time.Time // when the hash is first exported; guarded by mu
 }
 
 func newHashMetric(r prometheus.Registerer) *hashMetric {
@@ -119,7 +121,7 @@ func (m *hashMetric) set(hash float64, delay time.Duration) {
 	if m.known && m.hash == hash {
 		return
 	}
-	m.hash, m.known, m.from = hash, true, time.Now().Add(delay)
+	m.hash, m.known, m.exportAt = hash, true, time.Now().Add(delay)
 }
 
 // Describe implements prometheus.Collector.
@@ -129,7 +131,7 @@ func (m *hashMetric) Describe(ch chan<- *prometheus.Desc) { ch <- m.desc }
 func (m *hashMetric) Collect(ch chan<- prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.known && !time.Now().Before(m.from) {
+	if m.known && !time.Now().Before(m.exportAt) {
 		ch <- prometheus.MustNewConstMetric(m.desc, prometheus.GaugeValue, m.hash)
 	}
 }

@@ -19,7 +19,8 @@ type AlertState interface {
 	Status(a *alert.Alert, now time.Time) dispatcher.AlertStatus
 }
 
-// Acks reports until when an alert is acknowledged. The zero time means that it is not.
+// Acks reports when the acknowledgement of an alert ends. The zero time means that the alert is not
+// acknowledged.
 type Acks interface {
 	Until(a *alert.Alert, now time.Time) time.Time
 }

@@ -12,8 +12,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Apply makes v the active version, and returns its number once this node runs it. v needs only its
-// files, checksum, author and comment. Unless baseRev is 0, it must be the active version.
+// Apply makes v the active version, and returns its number once this node runs it. The caller needs
+// to set only the files, checksum, author and comment of v. A nonzero baseRev must be the number of
+// the active version.
 //
 // Apply returns a *config.InvalidError if this node or another voter cannot load v, and
 // model.ErrConflict if baseRev is not active.
@@ -34,8 +35,9 @@ func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigV
 	return rev, m.WaitLoaded(ctx, rev)
 }
 
-// proposeIfAccepted proposes a version that this node has checked, unless another voter cannot load
-// it. Such a voter would be refused all claims while the version is active (I13).
+// proposeIfAccepted asks the other voters to check a version, and proposes it if none objects. This
+// node must have checked it already. A voter that cannot load the active version could not send
+// notifications, because the ledger would refuse its claims (I13).
 func (m *Manager) proposeIfAccepted(ctx context.Context, actor model.Actor, put command.PutConfig) (uint64, error) {
 	if err := m.checkLostTemplates(&put.Version); err != nil {
 		return 0, err

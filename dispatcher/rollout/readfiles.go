@@ -7,9 +7,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ReadNew reads and checks the configuration at path before it first runs. Every file that it names
-// must exist, and settings that are valid but cannot work are logged as warnings. Files that path
-// does not provide, such as those of teams, are taken from active, which may be nil.
+// ReadNew reads and checks the configuration at path, as a candidate for a new version. Every file
+// that the configuration refers to must exist. Settings that are valid but cannot work are logged
+// as warnings. For the check, parts that are not on disk, such as team files, are taken from the
+// active version, which may be nil.
 func ReadNew(path string, active *model.ConfigVersion, load config.Options, log *slog.Logger) (*model.ConfigVersion, error) {
 	v, err := readFiles(path, active, requireFiles(load))
 	if err != nil {
@@ -21,8 +22,9 @@ func ReadNew(path string, active *model.ConfigVersion, load config.Options, log 
 	return v, nil
 }
 
-// readFiles reads the main file at path, its templates and tocsin.yml, and checks them on top of
-// active, which may be nil. The error lists every problem with its file, line and column.
+// readFiles reads the main file at path, its templates and tocsin.yml. It checks them together with
+// the remaining files of the active version, which may be nil. The error lists every problem with
+// its file, line and column.
 func readFiles(path string, active *model.ConfigVersion, load config.Options) (*model.ConfigVersion, error) {
 	v, err := config.Bundle(path)
 	if err != nil {

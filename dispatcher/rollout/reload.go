@@ -15,7 +15,8 @@ import (
 // reloadTimeout limits a reload, including the wait for this node to load the new version.
 const reloadTimeout = 30 * time.Second
 
-// errUnconfirmed reports a reload whose outcome depends on a version that may be out of date.
+// errUnconfirmed reports that this node could not catch up with the cluster during a reload. Its
+// copy of the active version may be out of date, so comparing the files with it proves nothing.
 var errUnconfirmed = errors.New("cannot compare the file with the cluster's configuration")
 
 // Reload proposes this node's files if they have been edited. If they match the active version, it
@@ -29,7 +30,8 @@ func (m *Manager) Reload(ctx context.Context, actor model.Actor) error {
 	defer cancel()
 	m.log.Info("Loading configuration file", "file", m.opts.File)
 	err := m.reload(ctx, actor)
-	// A stale or unconfirmed file is valid, and so is the running version: leave the metric alone.
+	// Leave the metric alone for a stale or unconfirmed file, because neither the file nor the
+	// running version is broken.
 	if !errors.Is(err, model.ErrConflict) && !errors.Is(err, errUnconfirmed) {
 		m.metrics.recordReload(err == nil)
 	}
@@ -52,7 +54,7 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor) error {
 			return err
 		}
 	}
-	for { // until no other proposal gets in first
+	for { // retry if another version is committed first
 		catchUpErr := m.opts.Proposer.CatchUp(ctx)
 		active := m.active()
 		next, err := m.files.mergeEdits(active, onDisk)
@@ -80,8 +82,9 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor) error {
 	}
 }
 
-// proposeEdits makes next the successor of active, and waits until this node runs it. onDisk holds
-// the files that next was built from. It returns model.ErrConflict if active has been replaced.
+// proposeEdits proposes a version with this node's edits as the successor of the active version,
+// and waits until this node runs it. onDisk holds the files that the new version was built from.
+// proposeEdits returns model.ErrConflict if another version has become active in the meantime.
 func (m *Manager) proposeEdits(ctx context.Context, actor model.Actor, active, next, onDisk *model.ConfigVersion) error {
 	next.Follow(active)
 	next.Comment = "reload of " + filepath.Base(m.opts.File)

@@ -13,25 +13,26 @@ import (
 // arrived. It is implemented by store.Local.
 type ChecksumStore interface {
 	// ConfigFileAt returns the checksum recorded for the named file and version rev. If there is
-	// none, it records and returns current.
-	ConfigFileAt(name string, rev uint64, current [32]byte) ([32]byte, error)
+	// none, it records and returns currentSum.
+	ConfigFileAt(name string, rev uint64, currentSum [32]byte) ([32]byte, error)
 	// SetConfigFileAt replaces the recorded checksum.
 	SetConfigFileAt(name string, rev uint64, sum [32]byte) error
 }
 
 // localFiles distinguishes this node's edited configuration files from stale ones.
 //
-// A file is edited if it has changed since the active version arrived at this node, or since the
-// two last matched. A file that differs from the active version but is not edited is stale. That
-// happens if a user edits the file on one node and reloads all nodes, if this node was down during
-// a change, or if it is new and has the default file of its package. Reloading a stale file must
-// not bring the old content back for the whole cluster.
+// A file is edited if it has changed since the active version arrived at this node, or since it
+// last matched that version. A file that differs from the active version but is not edited is
+// stale. For example, a user edits the file on one node and reloads all nodes; the copies on the
+// other nodes are then stale. So is the file of a node that was down during a change, and the
+// packaged default file on a new node. Reloading a stale file must not bring the old content back
+// for the whole cluster.
 //
 // Only the fact that a file changed matters, not its content, so a revert in Git is an edit like
 // any other. To run a stale file on purpose, use `tocsin config apply`.
 //
-// The main file and tocsin.yml are judged separately. Editing one does not bring back an old copy
-// of the other, and a version makes only those files stale that it changed.
+// The main file and tocsin.yml are tracked separately. Editing one does not bring back an old copy
+// of the other. Likewise, a new version that changes only one of them cannot make the other stale.
 type localFiles struct {
 	path      string
 	checksums ChecksumStore
@@ -41,7 +42,7 @@ type localFiles struct {
 // localFile is this node's copy of either the main file with its templates, or tocsin.yml.
 type localFile struct {
 	name, path string
-	// content holds this file only.
+	// content is a partial version that holds only this file.
 	content *model.ConfigVersion
 	// sum is the checksum of content, or zero if the file does not exist.
 	sum [32]byte
@@ -66,8 +67,9 @@ func (l localFiles) split(active, onDisk *model.ConfigVersion) []localFile {
 	return []localFile{main, extensions}
 }
 
-// mergeEdits returns active with the edited files of onDisk in place of its own, or active itself
-// if no file is edited. It returns model.ErrConflict if a file is stale.
+// mergeEdits returns a copy of the active version in which each edited file is replaced by its
+// content in onDisk. If no file is edited, it returns the same pointer that it was given as the
+// active version. It returns model.ErrConflict if a file is stale.
 func (l localFiles) mergeEdits(active, onDisk *model.ConfigVersion) (*model.ConfigVersion, error) {
 	if active == nil {
 		return onDisk, nil
@@ -87,7 +89,8 @@ func (l localFiles) mergeEdits(active, onDisk *model.ConfigVersion) (*model.Conf
 	return next, nil
 }
 
-// isEdited reports whether f differs from active and has changed since active arrived.
+// isEdited reports whether f differs from the active version and has changed since that version
+// arrived.
 func (l localFiles) isEdited(active *model.ConfigVersion, f localFile) (bool, error) {
 	if f.content.Over(active).SHA256 == active.SHA256 {
 		return false, nil
@@ -96,8 +99,8 @@ func (l localFiles) isEdited(active *model.ConfigVersion, f localFile) (bool, er
 	return onArrival != f.sum, err
 }
 
-// reconcile reports whether f matches active, apart from comments and layout. If so, it marks f as
-// unedited, so that the next change to it counts as an edit.
+// reconcile reports whether f matches the active version, apart from comments and layout. If so, it
+// marks f as unedited, so that the next change to it counts as an edit.
 func (l localFiles) reconcile(active *model.ConfigVersion, f localFile) bool {
 	if withFile := f.content.Over(active); withFile.SHA256 != active.SHA256 {
 		if diff, err := config.Compare(active, withFile); err != nil || !diff.Empty() {
@@ -108,7 +111,8 @@ func (l localFiles) reconcile(active *model.ConfigVersion, f localFile) bool {
 	return true
 }
 
-// recordArrival records the checksums of the files as v arrives, unless they are recorded already.
+// recordArrival records the checksums that the local files have when v arrives. Checksums that were
+// already recorded for v are kept.
 func (l localFiles) recordArrival(v *model.ConfigVersion) {
 	onDisk, err := config.Bundle(l.path)
 	if err != nil {

@@ -10,8 +10,9 @@ import (
 // errHasVersion reports that the cluster's version has arrived, so this node must not run its own.
 var errHasVersion = errors.New("the cluster has a configuration")
 
-// ensureRunning gives the dispatcher a configuration if neither it nor the cluster has one, so
-// that a node without a cluster still notifies. The cluster's version replaces it on arrival.
+// ensureRunning loads a local configuration if the dispatcher has none and the cluster has no
+// version either. That way, a node without a cluster still notifies. The cluster's version replaces
+// the local one when it arrives.
 func (m *Manager) ensureRunning() {
 	if m.Running() != nil || m.active() != nil {
 		return

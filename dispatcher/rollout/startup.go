@@ -41,9 +41,9 @@ func (m *Manager) tryCatchUp(ctx context.Context) bool {
 	return m.opts.Proposer.CatchUp(ctx) == nil
 }
 
-// hasPendingEdit reports whether the files still equal atStart, and a reload would either propose
-// them or report them as invalid. A member may run without a file, or with a stale one; neither
-// counts as a failed reload.
+// hasPendingEdit reports whether a reload at startup is needed. It is if the files are unchanged
+// since startup, and a reload would either propose them or report them as invalid. A missing or
+// stale file needs no reload: a member may run that way, so it must not show up as a failed reload.
 func (m *Manager) hasPendingEdit(atStart *model.ConfigVersion) bool {
 	active := m.active()
 	if active == nil {

@@ -9,7 +9,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// maxSubmitAttempts limits how often Submit rebuilds a change because another version got in first.
+// maxSubmitAttempts limits how often Submit rebuilds a change because another version was committed
+// first.
 const maxSubmitAttempts = 32
 
 // Versions is the part of [Manager] that a [Change] is applied to.
@@ -23,11 +24,11 @@ type Versions interface {
 type Change struct {
 	// Files holds the new files, as for [model.ConfigVersion.Over]. It is ignored if FromRev is set.
 	Files *model.ConfigVersion
-	// FromRev, if not 0, takes the files from that version instead.
+	// FromRev, if not 0, is an earlier version whose files are restored.
 	FromRev uint64
-	// Team, if set, restricts FromRev to that team's file.
+	// Team, if set, restores only that team's file from version FromRev.
 	Team string
-	// BaseRev, if not 0, makes the change fail unless that version is active.
+	// BaseRev, if not 0, is the version that must be active for the change to succeed.
 	BaseRev uint64
 	// Author is the name that the client gives. Author and Comment are optional.
 	Author, Comment string
@@ -36,9 +37,9 @@ type Change struct {
 // Submit applies c to the active version, and returns the resulting version once this node runs it.
 // If c changes nothing, it returns the active version and false.
 //
-// If another version gets in first, a change without a BaseRev is rebuilt on top of it, so that
-// concurrent changes to different files all take effect. The errors are those of [Manager.Apply]
-// and [Change.Build].
+// If another version is committed first, a change without a BaseRev is rebuilt on top of it, so
+// that concurrent changes to different files all take effect. The errors are those of
+// [Manager.Apply] and [Change.Build].
 func Submit(ctx context.Context, versions Versions, actor model.Actor, c Change) (v *model.ConfigVersion, changed bool, err error) {
 	for range maxSubmitAttempts {
 		v, changed, err = submitOnce(ctx, versions, actor, c)
@@ -85,7 +86,7 @@ func (c Change) Build(versions Versions, base *model.ConfigVersion) (*model.Conf
 	case c.Team == "":
 		return old.Texts(), nil
 	}
-	file := model.ConfigFile{Name: c.Team} // if old has no file for the team, an empty one removes it
+	file := model.ConfigFile{Name: c.Team} // an empty file removes the team's file, in case that version had none
 	if i := slices.IndexFunc(old.Teams, func(f model.ConfigFile) bool { return f.Name == c.Team }); i >= 0 {
 		file = old.Teams[i]
 	}
@@ -93,8 +94,9 @@ func (c Change) Build(versions Versions, base *model.ConfigVersion) (*model.Conf
 	return teamOnly.Over(base), nil
 }
 
-// authorOf returns the author to record for a version: the name that the client claims, followed
-// by its authenticated identity. A client on the node's own machine has no identity worth adding.
+// authorOf returns the author to record for a version: the name that the client claims, followed by
+// its authenticated identity. The identity is omitted for a client on the node's own machine,
+// because it does not name a person.
 func authorOf(actor model.Actor, claimed string) string {
 	isLocal := actor.Name == "" || actor.Name == model.ActorLocal || strings.HasPrefix(actor.Name, "unix")
 	switch {

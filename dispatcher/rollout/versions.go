@@ -5,8 +5,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Active returns the active version. Until the cluster has one, it returns the version 0 that this
-// node runs on its own, or nil.
+// Active returns the active version. Until the cluster has one, it returns the configuration that
+// this node runs on its own as version 0, or nil if there is none.
 func (m *Manager) Active() *model.ConfigVersion {
 	if active := m.active(); active != nil {
 		return active

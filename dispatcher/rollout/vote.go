@@ -11,11 +11,12 @@ import (
 	"tocsin/fsm/wire"
 )
 
-// proposedFile is the file name in problems of a version that was not read from this node's disk.
+// proposedFile is the file name that problems refer to if the version was not read from this node's
+// disk.
 const proposedFile = config.MainFile
 
-// Check returns the problems that prevent this node from running v, including files that v names
-// but this node lacks.
+// Check returns the problems that prevent this node from running v. A file that v refers to and
+// that is missing on this node is such a problem.
 func (m *Manager) Check(ctx context.Context, v *model.ConfigVersion) config.Problems {
 	return config.CheckVersionContext(ctx, proposedFile, v, requireFiles(m.opts.Load))
 }
@@ -69,9 +70,9 @@ func Vote(ctx context.Context, load config.Options, request []byte) (objection [
 	return json.Marshal(problems)
 }
 
-// checkLostTemplates rejects v if a template pattern that matches files in the active version
-// matches none in v. That usually means that the main file was copied without its template
-// directory. A version that has been active before is accepted.
+// checkLostTemplates rejects v if one of its template patterns matches files in the active version
+// but none in v. That usually means that the main file was copied without its template directory. A
+// version that has been active before is accepted, so that rollbacks work.
 func (m *Manager) checkLostTemplates(v *model.ConfigVersion) error {
 	lost := config.LostTemplates(proposedFile, m.opts.Load.BaseDir, v, m.active())
 	if len(lost) == 0 {
@@ -87,8 +88,8 @@ func (m *Manager) checkLostTemplates(v *model.ConfigVersion) error {
 	return &config.InvalidError{Problems: lost}
 }
 
-// requireFiles returns the options for checking a new version: every file that it names must exist.
-// An active version loads without those files, as in Alertmanager.
+// requireFiles returns the options for checking a new version: every file that it refers to must
+// exist. An active version, by contrast, loads even if such files are missing, as in Alertmanager.
 func requireFiles(load config.Options) config.Options {
 	load.NeedFiles = true
 	return load
