@@ -8,8 +8,9 @@ import (
 
 // Annotations is an immutable set of annotations, sorted by name. The zero value is empty.
 type Annotations struct {
-	// list has one annotation per element, so that alerts can share them individually. Annotations
-	// are long, and many are the same for all alerts of a rule.
+	// list holds each annotation as a separate Labels of one pair, so that alerts can share
+	// annotations individually. Sharing saves memory because annotations are long, and many are the
+	// same for all alerts of a rule.
 	list []Labels
 }
 
@@ -23,7 +24,7 @@ func NewAnnotations(m map[string]string) (as Annotations) {
 
 // Get returns the value of the named annotation, or "" if there is none.
 func (as Annotations) Get(name string) string {
-	for _, pair := range slices.Backward(as.list) { // the usual names, "summary" and PathAnnotation, sort late
+	for _, pair := range slices.Backward(as.list) { // search backward, because the usual names, "summary" and PathAnnotation, sort late
 		if n, v := pair.first(); n == name {
 			return v
 		} else if n < name {
@@ -58,7 +59,7 @@ func (as Annotations) Size() (n int) {
 // Map returns the annotations as a new map.
 func (as Annotations) Map() map[string]string { return maps.Collect(as.All()) }
 
-// Equal reports whether as and o have the same annotations.
+// Equal reports whether both sets have the same names and values.
 func (as Annotations) Equal(o Annotations) bool {
 	a, b := as.list, o.list
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))

@@ -14,7 +14,7 @@ const (
 	Changed
 	// Resolved means that the alert was firing until this update.
 	Resolved
-	// Refreshed means that at most the end time and the update time changed.
+	// Refreshed means that nothing changed other than the end time and the update time.
 	Refreshed
 )
 
@@ -48,8 +48,8 @@ type Change struct {
 type PutResult struct {
 	// Changes lists the changes in the order of the batch, except for refreshes.
 	Changes []Change
-	// Confirmed lists the alerts that were posted to this node for the first time, but were already
-	// known from another node or from before a restart.
+	// Confirmed lists the alerts that a client posted to this node for the first time. The store
+	// already had them, either from another node or from before a restart.
 	Confirmed []*Record
 	// Refreshed counts the refreshes. Limited counts the alerts that were dropped because their
 	// alertname or team is at its limit. Collided counts those that were dropped because a
@@ -62,8 +62,9 @@ type PutResult struct {
 // Drop describes a valid alert that the store rejected.
 type Drop struct {
 	Labels Labels
-	// Collided is set if another alert has the same hash. Otherwise the alert exceeded a limit:
-	// that of the team named in Team or, if Team is empty, that of its alertname.
+	// Collided is set if another alert has the same hash. Otherwise the alert exceeded a limit.
+	// Team then names the team that is at its limit, or is empty if the limit per alertname was
+	// reached.
 	Collided bool
 	Team     string
 }
@@ -95,11 +96,13 @@ func (o Origin) String() string {
 	}
 }
 
-// expiryGrace is how long before its end an alert is already treated as resolved when an update
-// moves that end. A group may drop an alert the moment it ends. If an update is classified just
-// before that moment and stored just after it, the update must not count as a mere refresh, because
-// no group would add the alert again. Ordinary refreshes are not affected, because Prometheus sends
-// them minutes before the end.
+// expiryGrace is the period before an alert's end in which extending the alert counts as Changed
+// rather than Refreshed.
+//
+// It closes a race. A group may drop an alert the moment it ends, and an update may be classified
+// just before that moment but stored just after it. If that update counted as a refresh, no group
+// would add the alert again. Ordinary refreshes are not affected, because Prometheus sends them
+// minutes before the end.
 const expiryGrace = 15 * time.Second
 
 func classifyChange(old, upd *Alert, now int64) ChangeKind {

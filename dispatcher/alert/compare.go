@@ -55,9 +55,9 @@ func (k *sortKey) compare(o *sortKey) int {
 	return CompareLabels(k.labels, o.labels)
 }
 
-// CompareLabels orders label sets as Alertmanager does. The smaller set sorts first. Otherwise the
-// first label that differs decides: the set with the lower name sorts last, and equal names are
-// ordered by value.
+// CompareLabels orders label sets as Alertmanager does. The set with fewer labels sorts first.
+// Between sets of equal size, the first label that differs decides. If its names differ, the set
+// with the lower name sorts last; otherwise the set with the lower value sorts first.
 func CompareLabels(a, b Labels) int {
 	x, y := a.cursor(), b.cursor()
 	if x.remaining != y.remaining {

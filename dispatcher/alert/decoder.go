@@ -23,10 +23,11 @@ type Finder interface {
 type DecoderOptions struct {
 	// Stored, if set, lets the decoder reuse the labels and annotations of stored alerts.
 	Stored Finder
-	// ValidName reports whether a label or annotation name is allowed. By default, any non-empty
-	// valid UTF-8 is.
+	// ValidName reports whether a label or annotation name is allowed. The default allows any
+	// non-empty string of valid UTF-8.
 	ValidName func(string) bool
-	// IsVital, if set, reports whether an alert's refreshes must never be shed.
+	// IsVital, if set, reports whether an alert is exempt from load shedding. See
+	// Arrival.Overloaded.
 	IsVital func(*Alert) bool
 	// MaxBytes limits the size of a body. The default is 64 MiB.
 	MaxBytes int
@@ -44,8 +45,8 @@ type Arrival struct {
 	Now time.Time
 	// ResolveTimeout is added to Now for alerts that have no end time.
 	ResolveTimeout time.Duration
-	// Overloaded makes the decoder drop a refresh if the alert will safely last until the next
-	// refresh.
+	// Overloaded turns on load shedding: the decoder drops a refresh if the stored alert will keep
+	// firing long enough without it.
 	Overloaded bool
 	// Buffer, if it is large enough, is used as the backing array of Batch.Alerts. It may be nil.
 	Buffer []Alert
@@ -56,16 +57,16 @@ type Batch struct {
 	// Alerts are the valid alerts, in the order of the body.
 	Alerts []Alert
 	// Invalid has an error for each invalid alert, in the order of the body. The error is a
-	// *BodyError if the alert violates the API's schema. Unlisted counts the invalid alerts beyond
-	// MaxInvalid.
+	// *BodyError if the alert violates the API's schema. Invalid holds at most MaxInvalid errors,
+	// and Unlisted counts the remaining invalid alerts.
 	Invalid  []error
 	Unlisted int
 	// Repaired counts the alerts that were accepted after removing an invalid generator URL or
 	// correcting the start time. FirstRepair describes the first of them.
 	Repaired    int
 	FirstRepair string
-	// Firing and Resolved count all alerts that conform to the schema, including otherwise invalid
-	// ones.
+	// Firing and Resolved count all alerts that conform to the schema, even if they fail later
+	// validation.
 	Firing, Resolved int
 	// Shed counts the refreshes that were dropped because of Arrival.Overloaded.
 	Shed int
@@ -182,8 +183,8 @@ func (d *Decoder) decodeArray(r *reader, arrival Arrival, b *Batch) error {
 	return r.readDelimiter()
 }
 
-// addAlert validates the alert that r has just read, which has index i in the body, and adds it or
-// its error to b.
+// addAlert validates the alert that r has just read, and adds the alert or its error to b. i is the
+// alert's index in the body.
 func (d *Decoder) addAlert(r *reader, i int, arrival Arrival, b *Batch) {
 	switch {
 	case r.malformed:
@@ -228,13 +229,15 @@ func (d *Decoder) addAlert(r *reader, i int, arrival Arrival, b *Batch) {
 	b.Alerts = append(b.Alerts, a)
 }
 
-// maxSkew is the largest clock error of a sender that is corrected for.
+// maxSkew is how far a sender's clock may be wrong for this package to compensate.
 const maxSkew = time.Minute
 
-// correctStart fixes a start time that is after the end time, and reports whether it did. Such
-// times occur if a sender's clock is ahead, or if it resolves an alert with a start time of "now".
-// Neither cause explains times that are in the past and far apart, so such an alert remains
-// invalid.
+// correctStart fixes a start time that is after the end time, and reports whether it did. This
+// happens if a sender's clock is ahead, or if the sender resolves an alert and gives the current
+// time as its start.
+//
+// If the start is more than maxSkew in the past and also more than maxSkew after the end, neither
+// cause explains it, so the alert remains invalid.
 func (a *Alert) correctStart() bool {
 	if a.StartsAt <= a.EndsAt {
 		return false
@@ -246,10 +249,11 @@ func (a *Alert) correctStart() bool {
 	return true
 }
 
-// canShed reports whether upd can be dropped under overload. That requires that upd only extends
-// the end of old, and that old will outlast the next two refreshes: old must have at least two
-// minutes left, and at least two thirds of the lifetime that upd would give it. With Prometheus's
-// default of one refresh a minute, every second refresh qualifies.
+// canShed reports whether upd, an update of the stored alert old, can be dropped under overload.
+// The update must change nothing but extend the end, and the stored alert must outlast the next two
+// refreshes. For that, it needs at least two minutes left, and at least two thirds of the lifetime
+// that the update would give it. With Prometheus's default of one refresh a minute, every second
+// refresh qualifies.
 func (d *Decoder) canShed(old, upd *Alert) bool {
 	remaining, newLifetime := old.EndsAt-upd.UpdatedAt, upd.EndsAt-upd.UpdatedAt
 	return old.EndsAt > upd.UpdatedAt && upd.EndsAt >= old.EndsAt && remaining >= max(int64(2*time.Minute), newLifetime/3*2) &&
@@ -257,8 +261,8 @@ func (d *Decoder) canShed(old, upd *Alert) bool {
 		(d.opts.IsVital == nil || !d.opts.IsVital(old))
 }
 
-// complete sets the labels, annotations and URL of a. It validates them in the same order as
-// Alertmanager.
+// complete validates the alert that r has read, and fills in the labels, annotations and URL. The
+// checks run in the same order as in Alertmanager.
 func (d *Decoder) complete(r *reader, stored, a *Alert) error {
 	if a.EndsAt < a.StartsAt {
 		return errors.New("start time must be before end time")

@@ -33,7 +33,8 @@ func Title(ls Labels, as Annotations) string {
 	return cmp.Or(strings.TrimSpace(text), strings.TrimSpace(ls.Get("alertname")+" "+Location(ls)))
 }
 
-// Location returns the values of all labels that are not generic, separated by spaces.
+// Location describes where an alert fires. It returns the values of all labels other than alertname
+// and severity, separated by spaces.
 func Location(ls Labels) string {
 	var values []string
 	for n, v := range ls.All() {

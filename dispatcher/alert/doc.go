@@ -15,12 +15,13 @@
 //	                                   │ GeneratorURL ├───▶ http://prometheus/graph?…        shared
 //	                                   └──────────────┘
 //
-// Updates look up a record by hash, and the decoder by the JSON of its labels. Listings read a
-// table that is sorted by fingerprint and has a Bloom filter of each alert's label values.
+// Updates look up a record by hash. The decoder looks it up by the JSON of its labels. Listings
+// read a table that is sorted by fingerprint and has a Bloom filter of each alert's label values.
 //
-// An alert's labels are stored as one string, which is also their JSON encoding. So is each
-// annotation, and alerts share the common ones. Everything to the right of the Record is
-// immutable, so readers need no lock and may keep an alert as long as they like.
+// An alert's labels are stored as one string, which contains their JSON encoding. Each annotation
+// is a string of the same kind, and alerts share the common ones. Everything to the right of the
+// Record in the diagram is immutable, so readers need no lock and may keep an alert as long as they
+// like.
 //
 // A refresh costs one comparison with the stored text, and one new Alert that reuses the labels
 // and annotations. A hash only locates a record; the labels are always compared as well.

@@ -28,7 +28,7 @@ func NewFilter(matchers []*labels.Matcher) Filter {
 	return Filter{terms, required}
 }
 
-// WithMatchFunc returns a copy of f that calls matches to apply a matcher to a value.
+// WithMatchFunc returns a copy of f that uses the given function to apply a matcher to a value.
 func (f Filter) WithMatchFunc(matches func(*labels.Matcher, string) bool) Filter {
 	terms := make([]term, len(f.terms))
 	for i, t := range f.terms {

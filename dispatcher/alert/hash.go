@@ -18,7 +18,7 @@ func (ls Labels) HashSelected(keep func(name string) bool) model.AlertHash {
 }
 
 // ImportedHash returns the hash that an imported notification log uses for these labels. A sender
-// can craft labels with any ImportedHash, so it must never identify an alert.
+// can craft labels that collide under this hash, so never use it to identify an alert.
 func (ls Labels) ImportedHash() model.AlertHash {
 	return model.ImportedHash(xxhash.Sum64(ls.appendText(make([]byte, 0, 512), anyName)))
 }

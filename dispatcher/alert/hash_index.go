@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 )
 
-// shardCount must be a power of two. A request locks a shard for only one alert at a time, so
-// contention is rare.
+// shardCount is the number of independently locked parts of the store. It must be a power of two. A
+// request locks a shard for only one alert at a time, so contention is rare.
 const shardCount = 64
 
-// index maps 64-bit keys to records. It is a hash table with linear probing: a lookup reads one
-// cache line where Go's map reads three, and memory latency dominates the cost of a refresh. The
-// zero index is empty.
+// index maps 64-bit keys to records. It is a hash table with linear probing, in which a lookup
+// reads one cache line, whereas Go's map reads three. That matters because memory latency dominates
+// the cost of a refresh. The zero index is empty.
 type index struct {
 	// mu must be held by callers of the methods.
 	mu    sync.RWMutex

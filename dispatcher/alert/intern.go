@@ -7,8 +7,11 @@ import (
 
 // internCache holds recently decoded annotations, so that alerts share the text of common
 // annotations. An eviction only costs an extra copy, so the cache needs no reference counts or
-// cleanup. An annotation enters as a candidate and becomes common when it is seen again. The many
-// annotations that are unique to one alert therefore evict only each other.
+// cleanup.
+//
+// Each bucket has two entries. An annotation starts in the candidate entry, and moves to the common
+// entry when it is seen again. Many annotations are unique to one alert; they stay candidates, and
+// so cannot evict a common one.
 var internCache [2048]struct {
 	sync.Mutex
 	common, candidate internEntry

@@ -18,7 +18,8 @@ func jsonKey(json []byte) (key uint64, size int) {
 	return maphash.Bytes(seed, json), len(json)
 }
 
-// add indexes r, unless parsing the JSON of its labels might give different labels.
+// add indexes r if its labels are plain (see isPlain). For other labels, parsing their JSON might
+// give a different result; for example, the decoder drops empty values.
 func (x *jsonIndex) add(r *Record) {
 	ls := r.Load().Labels
 	if !ls.isPlain() {
@@ -32,8 +33,8 @@ func (x *jsonIndex) add(r *Record) {
 	part.put(key, r)
 }
 
-// isPlain reports whether no name or value is empty or needs escaping. It looks for a zero byte in
-// the header entries, which only such names and values cause.
+// isPlain reports whether all names and values are non-empty and need no escaping. Any other name
+// or value puts a zero byte in the header entries, so it is enough to search for one.
 func (ls Labels) isPlain() bool {
 	c := ls.cursor()
 	return strings.IndexByte(ls.text[c.entry:c.json], 0) < 0

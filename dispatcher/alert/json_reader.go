@@ -30,8 +30,8 @@ type reader struct {
 	// value, unless omitProblem is set.
 	malformed, omitProblem bool
 	problem                error
-	// labelsFrom and annotationsFrom, if set, are stored alerts with the same labels or
-	// annotations. The corresponding pairs are then empty.
+	// labelsFrom, if set, is a stored alert with the same labels. The labels field is then empty,
+	// because parsing was skipped. annotationsFrom does the same for the annotations.
 	labelsFrom, annotationsFrom *Alert
 	// hash is the hash of labels. It is only set if labelsFrom is nil.
 	hash model.AlertHash
@@ -276,8 +276,8 @@ func isURI(b []byte) bool {
 	return err == nil
 }
 
-// checkURL reports whether the generator URL is valid, and if so, sets r.url. It does not validate
-// a URL again that equals the URL of stored, which may be nil.
+// checkURL reports whether the generator URL is valid, and if so, sets r.url. It skips validation
+// if the stored alert, which may be nil, has the same URL.
 func (r *reader) checkURL(stored *Alert) bool {
 	switch {
 	case r.url != "":

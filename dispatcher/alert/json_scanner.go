@@ -19,14 +19,14 @@ type scanner struct {
 	startDate, endDate cachedDate
 }
 
-// cachedDate is a date that parseTime has validated. Other times on that date need no calendar
-// arithmetic.
+// cachedDate is a date that parseTime has validated. Another time on the same date is computed by
+// adding its time of day to midnight, without calendar arithmetic.
 type cachedDate struct {
 	json     [len(`"2006-01-02T`)]byte
 	midnight int64 // nanoseconds since the Unix epoch, or 0 if unset
 }
 
-// skip consumes white space, and then c if it is next. It reports whether it consumed c.
+// skip consumes white space. If the next byte is c, it consumes that too and returns true.
 func (s *scanner) skip(c byte) bool {
 	for ; s.pos < len(s.body); s.pos++ {
 		switch s.body[s.pos] {
@@ -113,8 +113,8 @@ func (s *scanner) appendEscaped(dst []byte) []byte {
 	return dst
 }
 
-// scanAlert is the fast version of reader.readAlert. It skips parsing labels and annotations that
-// equal those of guess, which may be nil.
+// scanAlert is the fast version of reader.readAlert. guess is the stored alert that probably
+// matches, or nil. Labels and annotations that equal the guessed alert's are not parsed.
 func (s *scanner) scanAlert(r *reader, guess *Alert) {
 	r.reset()
 	var seen [fieldGenerator + 1]bool
@@ -144,8 +144,8 @@ func (s *scanner) scanAlert(r *reader, guess *Alert) {
 	r.hasLabels = seen[fieldLabels]
 }
 
-// skipIfEqual consumes the next object if it is not empty and is byte for byte the JSON of parts.
-// It reports whether it did.
+// skipIfEqual consumes the next object if it is byte for byte the JSON of the given labels, and
+// reports whether it did. An empty object never matches.
 func (s *scanner) skipIfEqual(parts ...Labels) bool {
 	rest, before := s.body[s.pos:], byte('{')
 	for _, ls := range parts {

@@ -23,7 +23,8 @@ type Labels struct {
 	//	header size │ count │ entry │ entry │ "job":"node","pod":"api-7d9"
 	//
 	// An entry normally has only the sizes of the name and value, which are then sliced from the
-	// JSON. If either needs escaping, or the name is empty, the entry contains them as well:
+	// JSON (first form below). If either needs escaping, or the name is empty, the entry also
+	// contains the name and value themselves (second form):
 	//
 	//	name size │ value size
 	//	0 │ JSON size │ name size │ name │ value size │ value
@@ -43,14 +44,15 @@ func NewLabels(m map[string]string) Labels {
 	return b.labels()
 }
 
-// builder accumulates Labels. Its JSON has one extra byte after the last label.
+// builder accumulates Labels. Its JSON has one extra byte after the last label, a comma or closing
+// brace, which the labels method removes.
 type builder struct {
 	count         int
 	entries, json []byte
 }
 
-// newBuilder must stay small enough to be inlined, so that typical labels are built on the caller's
-// stack.
+// newBuilder returns an empty builder. It must stay small enough to be inlined, so that typical
+// labels are built on the caller's stack.
 func newBuilder() builder { return builder{0, make([]byte, 0, 64), make([]byte, 0, 512)} }
 
 // appendLabel adds a label to b. Labels must be added in order of their names.
@@ -158,7 +160,7 @@ func (ls Labels) Map() map[string]string {
 // Equal reports whether ls and o have the same labels.
 func (ls Labels) Equal(o Labels) bool { return ls == o }
 
-// Select returns the labels for whose names keep returns true.
+// Select returns the subset of the labels whose names satisfy the predicate.
 func (ls Labels) Select(keep func(name string) bool) Labels {
 	b := newBuilder()
 	for n, v := range ls.All() {

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// LateThreshold is the delay between the arrival of a POST and its processing at which the POST
-// counts as late. See Store.Put.
+// LateThreshold is how long a POST may wait between arrival and processing before it counts as
+// late. See Store.Put.
 const LateThreshold = time.Second
 
-// nextState returns the result of applying incoming to old, the record's current alert. It returns
-// old itself if nothing changes.
+// nextState returns the result of applying the incoming update to old, the record's current alert.
+// If nothing changes, it returns the same pointer.
 func (r *Record) nextState(old, incoming *Alert, u *update) *Alert {
 	if incoming.IsMarker() && !old.IsMarker() {
 		return new(*incoming)
@@ -25,7 +25,7 @@ func (r *Record) nextState(old, incoming *Alert, u *update) *Alert {
 	return applyMerge(old, incoming)
 }
 
-// applyPost returns the result of applying a posted update to old.
+// applyPost returns the result of applying a posted update to the stored alert.
 func (r *Record) applyPost(old, incoming *Alert) *Alert {
 	if overtaken := incoming.UpdatedAt < r.arrived; overtaken {
 		if !overlaps(old, incoming) {
@@ -46,7 +46,7 @@ func (r *Record) applyPost(old, incoming *Alert) *Alert {
 	return &upd
 }
 
-// applyMerge returns the result of applying another node's version of the alert to old.
+// applyMerge returns the result of applying another node's version of the alert to the stored one.
 func applyMerge(old, incoming *Alert) *Alert {
 	switch {
 	case incoming.UpdatedAt == old.UpdatedAt:
@@ -67,7 +67,7 @@ func applyMerge(old, incoming *Alert) *Alert {
 	return &upd
 }
 
-// reuseIfSame returns old if upd has the same state, and otherwise a pointer to upd.
+// reuseIfSame returns the stored alert if upd has the same state, and otherwise a pointer to upd.
 func reuseIfSame(old *Alert, upd Alert) *Alert {
 	if sameState(old, &upd) {
 		return old
@@ -76,19 +76,22 @@ func reuseIfSame(old *Alert, upd Alert) *Alert {
 	return &upd
 }
 
-// overlaps reports whether incoming starts or ends strictly within old. Only then do both describe
-// the same occurrence of the alert.
+// overlaps reports whether the incoming alert starts or ends strictly between the old alert's start
+// and end. Only then do both describe the same occurrence of the alert.
 func overlaps(old, incoming *Alert) bool {
 	return old.StartsAt < incoming.EndsAt && incoming.EndsAt < old.EndsAt ||
 		old.StartsAt < incoming.StartsAt && incoming.StartsAt < old.EndsAt
 }
 
-// mergePosts merges two posted updates as Alertmanager does. The result is a copy of newer, with
-// the earlier of the two start times. If older ends later, its end time is kept in two cases: both
-// updates are resolved, or newer is firing and the sender set older's end explicitly. Whether an
-// update is resolved is evaluated at arrival, which is the time at which newer arrived.
+// mergePosts merges two posted updates as Alertmanager does. The result is a copy of the newer
+// update, with the earlier of the two start times. If the older update ends later, its end time
+// wins in two cases:
 //
-// Unlike in Alertmanager, a sender whose clock is ahead can resolve an alert; see endsSoon.
+//   - Both updates are resolved.
+//   - The newer update is firing, and the sender set the older update's end explicitly.
+//
+// Whether an update is resolved is evaluated at the newer update's arrival time. Unlike in
+// Alertmanager, a sender whose clock is ahead can resolve an alert; see endsSoon.
 func mergePosts(older, newer *Alert, arrival int64) Alert {
 	res := mergeStates(older, newer)
 	if older.EndsAt <= newer.EndsAt {
@@ -101,18 +104,19 @@ func mergePosts(older, newer *Alert, arrival int64) Alert {
 	return res
 }
 
-// endsSoon reports whether newer is meant to resolve older, although its end is still in the
-// future. The end must be within maxSkew, and must shorten older's remaining time by more than
-// three quarters, which a delayed refresh never does.
+// endsSoon reports whether the newer update is meant to resolve the alert, although its end is
+// still in the future. That happens if the sender's clock is ahead. The end must be within maxSkew,
+// and must shorten the alert's remaining time by more than three quarters. A delayed refresh never
+// shortens it that much.
 func endsSoon(older, newer *Alert, arrival int64) bool {
 	remaining := newer.EndsAt - arrival
 	return !newer.Timeout && remaining <= int64(maxSkew) && remaining < (older.EndsAt-arrival)/4
 }
 
-// mergeStates merges two nodes' states of the same occurrence. The result is a copy of newer, with
-// the earlier of the two start times. The end time of older is ignored, because newer already
-// reflects all updates on its node, and because skewed clocks make it impossible to know when each
-// state was resolved.
+// mergeStates merges two nodes' states of the same occurrence. The result is a copy of the newer
+// state, with the earlier of the two start times. The older state's end time is ignored for two
+// reasons: the newer state already reflects all updates on its node, and skewed clocks make it
+// impossible to know when each state was resolved.
 func mergeStates(older, newer *Alert) Alert {
 	res := *newer
 	res.StartsAt = min(older.StartsAt, newer.StartsAt)
@@ -121,31 +125,31 @@ func mergeStates(older, newer *Alert) Alert {
 
 // mergeEqual merges two states with the same UpdatedAt. It is commutative and idempotent. The later
 // end time wins, so in doubt the alert keeps firing.
-func mergeEqual(a, batch *Alert) Alert {
-	if compareContent(a, batch) > 0 {
-		a, batch = batch, a
+func mergeEqual(a, b *Alert) Alert {
+	if compareContent(a, b) > 0 {
+		a, b = b, a
 	}
 	res := *a
-	res.StartsAt = min(a.StartsAt, batch.StartsAt)
-	res.EndsAt = max(a.EndsAt, batch.EndsAt)
-	res.keptUntil = max(a.keptUntil, batch.keptUntil)
+	res.StartsAt = min(a.StartsAt, b.StartsAt)
+	res.EndsAt = max(a.EndsAt, b.EndsAt)
+	res.keptUntil = max(a.keptUntil, b.keptUntil)
 	return res
 }
 
-func compareContent(a, batch *Alert) int {
+func compareContent(a, b *Alert) int {
 	return cmp.Or(
-		compareBool(a.Timeout, batch.Timeout),
-		cmp.Compare(a.Annotations.Len(), batch.Annotations.Len()),
-		slices.CompareFunc(a.Annotations.list, batch.Annotations.list, CompareLabels),
-		cmp.Compare(a.GeneratorURL, batch.GeneratorURL),
+		compareBool(a.Timeout, b.Timeout),
+		cmp.Compare(a.Annotations.Len(), b.Annotations.Len()),
+		slices.CompareFunc(a.Annotations.list, b.Annotations.list, CompareLabels),
+		cmp.Compare(a.GeneratorURL, b.GeneratorURL),
 	)
 }
 
-func compareBool(a, batch bool) int {
+func compareBool(a, b bool) int {
 	switch {
-	case a == batch:
+	case a == b:
 		return 0
-	case batch:
+	case b:
 		return -1
 	default:
 		return 1
@@ -153,13 +157,13 @@ func compareBool(a, batch bool) int {
 }
 
 // sameContent reports whether a and b have the same start time, generator URL and annotations.
-func sameContent(a, batch *Alert) bool {
-	return a.StartsAt == batch.StartsAt &&
-		a.GeneratorURL == batch.GeneratorURL &&
-		a.Annotations.Equal(batch.Annotations)
+func sameContent(a, b *Alert) bool {
+	return a.StartsAt == b.StartsAt &&
+		a.GeneratorURL == b.GeneratorURL &&
+		a.Annotations.Equal(b.Annotations)
 }
 
 // sameState reports whether a and b have the same content and end, regardless of UpdatedAt.
-func sameState(a, batch *Alert) bool {
-	return a.EndsAt == batch.EndsAt && a.Timeout == batch.Timeout && sameContent(a, batch)
+func sameState(a, b *Alert) bool {
+	return a.EndsAt == b.EndsAt && a.Timeout == b.Timeout && sameContent(a, b)
 }

@@ -17,7 +17,7 @@ type pairs struct {
 	// spare is a scratch buffer for normalize.
 	spare []byte
 	// source is the JSON object that the scanner read the pairs from, without its opening brace. It
-	// is nil if the reader read them, or if they have changed since.
+	// is nil if the pairs came from the slower reader, or have changed since they were scanned.
 	source []byte
 	// validNames caches, by position, the names that validate has accepted.
 	validNames [32]string
@@ -110,7 +110,7 @@ func (p *pairs) equal(parts ...Labels) bool {
 
 // validate returns an error for the first invalid name. Values need no check, because they were
 // converted to valid UTF-8 when they were read. Most alerts have the same names as the previous
-// alert, and such names are not checked again.
+// alert, so validate skips the names that it has cached.
 func (p *pairs) validate(valid func(string) bool) error {
 	for i, s := range p.spans {
 		name, cached := p.name(s), &p.validNames[i%len(p.validNames)]
@@ -142,7 +142,8 @@ func (p *pairs) labels() Labels {
 }
 
 // isVerbatim reports whether p.source can be used unchanged as the JSON of Labels. Comparing
-// lengths is enough, because any space or escape makes the source longer. Only the first name can
+// lengths is enough, because any space or escape makes the source longer. An empty name needs a
+// special header entry, so it rules out the shortcut; the names are sorted, so only the first can
 // be empty.
 func (p *pairs) isVerbatim() bool {
 	const separators = 2

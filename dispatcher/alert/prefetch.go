@@ -45,7 +45,9 @@ func PrefetchTimes(records []*Record) {
 	runtime.KeepAlive(sum)
 }
 
-// prefetch follows the pointers of all alerts, one level at a time. Elements may be nil.
+// prefetch loads the alerts' labels and annotations into the CPU cache. It follows one level of
+// pointers for all alerts before the next level, so that the cache misses overlap. Elements may be
+// nil.
 func prefetch(alerts []*Alert) {
 	const cacheLine, maxBytes = 64, 1 << 10
 	var sum byte

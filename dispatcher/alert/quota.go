@@ -38,14 +38,15 @@ type teamQuota struct {
 	excess   int
 }
 
-// Limiting the number of alerts does not limit memory. The bytes by which a team's alerts exceed
-// ordinaryBytes are therefore limited too, to baseExcess plus excessPerAlert for each alert that
-// the team may have.
+// Limiting the number of alerts does not limit memory, so each team also has a byte limit. The
+// first ordinaryBytes of every alert are free, and the rest is the alert's excess. A team's total
+// excess may be at most baseExcess + excessPerAlert*TeamLimit.Max.
 const ordinaryBytes, baseExcess, excessPerAlert = 4 << 10, 32 << 20, 1 << 10
 
-// mergedFactor multiplies every limit for alerts from other nodes. Nodes that reach a limit at the
-// same time have accepted different alerts. Each node must also accept the alerts of its peers, or
-// it would miss their refreshes and resolutions. The value is enough for a cluster of five nodes.
+// mergedFactor multiplies every limit for alerts that come from other nodes. When several nodes
+// reach a limit at the same time, each may have accepted different alerts. Each node must still
+// accept the alerts of its peers, or it would miss their refreshes and resolutions. The value is
+// enough for a cluster of five nodes.
 const mergedFactor = 5
 
 // excess returns the number of bytes by which the alert exceeds ordinaryBytes.
@@ -53,8 +54,8 @@ func (a *Alert) excess() int {
 	return max(0, a.Labels.Size()+a.Annotations.Size()+len(a.GeneratorURL)-ordinaryBytes)
 }
 
-// fits reports whether the team stays within factor times its byte limit if a replaces the alert in
-// r.
+// fits reports whether the team can afford to store the alert in record r, in place of the current
+// one. The team's byte limit is multiplied by factor.
 func (t *teamQuota) fits(r *Record, a *Alert, factor int) bool {
 	growth := a.excess() - t.excessOf[r]
 	return growth <= 0 || ((t.excess+growth)/factor-baseExcess)/excessPerAlert <= t.limit.Max
@@ -71,7 +72,8 @@ func (t *teamQuota) setExcess(r *Record, excess int) {
 // quota tracks the alerts of one alertname or team. Alerts that have timed out still count as
 // firing until the next sweep.
 type quota struct {
-	// firing maps each firing alert to a lower bound of its end time. Refreshes do not update it.
+	// firing maps each firing alert to a lower bound of its end time. It is only a bound because
+	// refreshes extend an alert without updating this map.
 	firing map[*Record]int64
 	// nextEnd is a lower bound of the times in firing.
 	nextEnd int64
@@ -83,8 +85,8 @@ func newQuota() *quota {
 	return &quota{firing: make(map[*Record]int64), nextEnd: math.MaxInt64, stored: make(map[*Record]struct{})}
 }
 
-// SetTeamLimits replaces the limits of all teams. No alert may belong to more than one team. Alerts
-// that are firing at now are kept and counted, even if they exceed a limit.
+// SetTeamLimits replaces the limits of all teams. An alert must belong to at most one team. Alerts
+// that are already firing stay in the store and are counted, even if they exceed a limit.
 func (s *Store) SetTeamLimits(now time.Time, limits []TeamLimit) {
 	q := &s.quotas
 	q.mu.Lock()
@@ -107,7 +109,8 @@ func (s *Store) SetTeamLimits(now time.Time, limits []TeamLimit) {
 
 func (q *quotas) enabled() bool { return q.perName > 0 || q.hasTeams.Load() }
 
-// teamOf returns the quota of the team that owns a, or nil if no limited team does.
+// teamOf returns the quota of the alert's team, or nil if the alert belongs to no team with a
+// limit.
 func (q *quotas) teamOf(a *Alert) *teamQuota {
 	for _, t := range q.teams {
 		if t.limit.Owns(a.Labels) {
@@ -118,16 +121,18 @@ func (q *quotas) teamOf(a *Alert) *teamQuota {
 }
 
 // admit reports whether the limits allow r to change from old (nil for a new alert) to upd, and if
-// so, records the change. If not, team names the team that is at its limit, or is empty if the
-// limit per alertname was reached. Alerts that are already firing, or were raised by this node, are
-// always admitted.
+// so, records the change. On rejection, it also returns the name of the team that is at its limit,
+// or "" if the limit per alertname was reached. Alerts that are already firing, or were raised by
+// this node, are always admitted.
 //
-// A posted alert that is resolved and not yet stored is also checked against the number of stored
-// alerts. Otherwise an alert that was dropped while firing would be notified as resolved as soon as
-// the admitted alerts resolve, and a flood of resolved alerts would be unlimited.
+// If a client posts a new alert that is already resolved, the limit also applies to the number of
+// stored alerts, not just the firing ones. Without this check, nothing would limit a flood of
+// resolved alerts. Also, receivers could get a resolved notification for an alert that was dropped
+// while it was firing.
 //
-// If a stored alert grows beyond its team's byte limit, admit gives upd the annotations and URL of
-// old. Dropping the update instead would make the alert time out, or lose its resolution.
+// If an update would take a team over its byte limit, admit accepts it but restores the previous
+// annotations and URL. Dropping the update instead would make the alert time out, or lose its
+// resolution.
 func (q *quotas) admit(r *Record, old, upd *Alert, now int64, origin Origin) (team string, ok bool) {
 	if !q.enabled() || old != nil && !old.resolvedAt(now) && upd.end() >= old.end() && upd.excess() == old.excess() {
 		return "", true
@@ -211,8 +216,8 @@ func (n *quota) put(r *Record, a *Alert, resolved bool) {
 	n.nextEnd = min(n.nextEnd, a.end())
 }
 
-// hasCapacity reports whether r is already counted, or fewer than factor times limit alerts are
-// firing. It sweeps only if an alert may have timed out since the last sweep.
+// hasCapacity reports whether r is already counted, or fewer than factor*limit alerts are firing.
+// When the quota is full and an alert may have timed out, it sweeps first.
 func (n *quota) hasCapacity(r *Record, limit, factor int, now int64) bool {
 	if _, counted := n.firing[r]; counted {
 		return true

@@ -5,11 +5,11 @@ import "sync/atomic"
 // Record is the entry of one label set in a Store. All methods are safe for concurrent use.
 type Record struct {
 	alert atomic.Pointer[Alert]
-	// holds is the reference count, or retired after garbage collection.
+	// holds is the reference count. Garbage collection sets it to the special value retired.
 	holds atomic.Int32
-	// arrived is the original UpdatedAt of the last update posted to this node. The stored
-	// UpdatedAt can be later, because Put advances it past updates from other nodes. The field is
-	// guarded by the shard's lock.
+	// arrived is the original UpdatedAt of the last update that was posted to this node, or 0 if
+	// there was none. The stored alert's UpdatedAt can be later, because Put advances it past
+	// updates from other nodes. The field is guarded by the shard's lock.
 	arrived int64
 	// Memo lets the dispatcher cache values derived from the labels. The store does not use it.
 	Memo atomic.Pointer[any]
@@ -58,5 +58,5 @@ func (r *Record) Holds() int { return max(0, int(r.holds.Load())) }
 // isRetired reports whether the record has left the store.
 func (r *Record) isRetired() bool { return r.holds.Load() == retired }
 
-// retire marks the record as retired unless it is held, and reports whether it did.
+// retire marks the record as retired if it has no holds, and reports whether it did.
 func (r *Record) retire() bool { return r.holds.CompareAndSwap(0, retired) }

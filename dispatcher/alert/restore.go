@@ -6,18 +6,19 @@ import "time"
 // Alertmanager's default resolve_timeout.
 const maxRefreshWindow = 5 * time.Minute
 
-// Restore returns the state of a saved alert for a process that starts at now. ended reports
-// whether the alert had already ended while the previous process was running.
+// Restore returns the state of a saved alert for a process that starts at time now. The caller sets
+// ended if the alert had already ended while the previous process was running.
 //
-// An alert that was still firing may have been refreshed while the node was down. The time between
-// UpdatedAt and EndsAt is its refresh window, within which the sender promised a refresh;
-// Prometheus uses four times its resend interval. Restore therefore keeps the alert firing for one
-// refresh window after now, but for at most five minutes. During that time, an alert whose end has
-// passed is Kept: it is not resolved and inhibits other alerts, but it triggers no notification.
+// If the alert was still firing, the node may have missed refreshes while it was down. The time
+// between UpdatedAt and EndsAt is the alert's refresh window: the sender promised a refresh within
+// it. (Prometheus uses four times its resend interval.) Restore therefore keeps the alert firing
+// for one refresh window after the start, but for at most five minutes. If the alert's end passes
+// before then, the alert is "kept" (see Alert.Kept): it is not resolved and inhibits other alerts,
+// but it triggers no notification.
 //
-// Any new update from the sender, to this node or another, replaces the kept state. If another node
-// has a refresh from before now, that refresh is kept in the same way, because that node may have
-// been down too. The kept state is not part of the wire format.
+// Any new update from the sender, to this node or another, replaces the kept state. Another node
+// may also supply a refresh that predates this process. The alert is then kept in the same way,
+// because that node may have been down too. The kept state is not part of the wire format.
 //
 // The saved alert need not be the latest refresh, because all refreshes have the same refresh
 // window. See Drifted.
@@ -32,8 +33,8 @@ func Restore(a Alert, now time.Time, ended bool) Alert {
 	return a
 }
 
-// restoredAt returns the time passed to Restore, in nanoseconds, and whether Restore extended the
-// alert.
+// restoredAt returns the start time that was passed to Restore, in nanoseconds. It returns false if
+// Restore did not extend the alert.
 func (a *Alert) restoredAt() (int64, bool) {
 	return a.keptUntil - int64(a.refreshWindow()), a.keptUntil != 0
 }
@@ -45,8 +46,9 @@ func (a *Alert) Kept(now time.Time) bool {
 	return a.keptUntil > ns && a.EndsAt <= ns
 }
 
-// Outlived reports whether the alert was kept and then timed out without a refresh. A receiver that
-// was never notified of it needs no notification.
+// Outlived reports whether the alert was kept after a restart or suspension, and then timed out
+// without a refresh. If a receiver was never notified of such an alert, it needs no notification
+// now.
 func (a *Alert) Outlived(now time.Time) bool {
 	return a.keptUntil != 0 && a.resolvedAt(now.UnixNano())
 }
@@ -55,12 +57,13 @@ func (a *Alert) Outlived(now time.Time) bool {
 // rather than resolving it explicitly.
 func (a *Alert) TimedOut(now time.Time) bool { return a.canTimeOut() && a.resolvedAt(now.UnixNano()) }
 
-// minDrift is the largest change of the refresh window that is always attributed to request jitter.
+// minDrift is the minimum tolerance of Drifted. A change of the refresh window up to this size is
+// attributed to request jitter.
 const minDrift = 2 * time.Second
 
-// Drifted reports whether upd, a refresh of old, must be saved because Restore would treat the two
-// differently. That is the case if the refresh window has changed, or if the end is further away
-// than Restore can extend an alert.
+// Drifted reports whether a refresh must be saved, because Restore would treat it differently from
+// the old state. That is the case if the refresh window has changed. It is also the case if the end
+// has moved and is further away than Restore can extend an alert.
 func Drifted(old, upd *Alert) bool {
 	if old.canTimeOut() != upd.canTimeOut() || old.Timeout != upd.Timeout {
 		return true

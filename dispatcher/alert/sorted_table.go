@@ -63,8 +63,8 @@ func (t *table) add(r *Record) {
 	p.rows = append(p.rows, row{a.Fingerprint, labels, r})
 }
 
-// batches iterates over the records whose signature includes labels. The caller must not retain a
-// batch.
+// batches iterates over the records that may have all label values in the given signature. The
+// caller must not retain a batch.
 func (t *table) batches(labels signature) iter.Seq[[]*Record] {
 	return func(yield func([]*Record) bool) {
 		var batch []*Record

@@ -53,8 +53,8 @@ func NewStore(opts Options) *Store {
 	return &Store{opts: opts, metrics: newMetrics(opts), quotas: quotas{perName: opts.PerAlertnameLimit, names: make(map[string]*quota)}}
 }
 
-// Run calls GC every GCInterval until ctx is done. If collected is not nil, Run passes it the
-// removed records.
+// Run calls GC every GCInterval until ctx is done. It passes the removed records to the callback,
+// which may be nil.
 func (s *Store) Run(ctx context.Context, collected func([]*Record)) {
 	t := time.NewTicker(s.opts.GCInterval)
 	defer t.Stop()
@@ -96,8 +96,8 @@ func (s *Store) All() iter.Seq[*Record] {
 	}
 }
 
-// Candidates is like All, but skips most records that lack a label value that f requires. The
-// caller must still apply f. The records are prefetched.
+// Candidates is like All, but skips most of the records that cannot match the filter's equality
+// matchers. The caller must still apply the filter. The records are prefetched.
 func (s *Store) Candidates(f Filter) iter.Seq[*Record] {
 	return func(yield func(*Record) bool) {
 		for batch := range s.table.batches(f.required) {
@@ -113,23 +113,23 @@ func (s *Store) Candidates(f Filter) iter.Seq[*Record] {
 // GC removes the records that are resolved at now and not held. It returns them in order of their
 // fingerprints.
 func (s *Store) GC(now time.Time) []*Record {
-	var out []*Record
+	var removed []*Record
 	ns := now.UnixNano()
 	for i := range s.shards {
 		s.shards[i].mu.Lock()
-		out = s.shards[i].collect(out, ns)
+		removed = s.shards[i].collect(removed, ns)
 		s.shards[i].mu.Unlock()
 	}
 	for i := range s.table {
 		s.table[i].sweep()
 	}
 	s.byJSON.sweep()
-	slices.SortFunc(out, func(a, b *Record) int { return CompareFingerprint(a.Load(), b.Load()) })
-	s.size.Add(-int64(len(out)))
-	for _, r := range out {
+	slices.SortFunc(removed, func(a, b *Record) int { return CompareFingerprint(a.Load(), b.Load()) })
+	s.size.Add(-int64(len(removed)))
+	for _, r := range removed {
 		s.quotas.remove(r, r.Load())
 	}
-	return out
+	return removed
 }
 
 func (s *Store) shard(hash model.AlertHash) *index { return &s.shards[hash%shardCount] }

@@ -8,7 +8,7 @@ import (
 
 // subscribers is the list of a Store's subscribers.
 type subscribers struct {
-	mu      sync.Mutex                    // serializes writes to all
+	mu      sync.Mutex                    // serializes changes of the list
 	all     atomic.Pointer[[]*subscriber] // copy-on-write; nil if there are no subscribers
 	buffers sync.Pool                     // of *[]Change
 }
@@ -17,14 +17,14 @@ type subscriber struct {
 	notify func(changes []Change, from Origin)
 }
 
-// Subscribe registers notify to be called by every Put, Merge and Raise that changes something,
-// before it returns. notify receives the changes in the order of the batch, including refreshes,
+// Subscribe registers a callback. Every Put, Merge and Raise that changes something calls it before
+// returning. The callback receives the changes in the order of the batch. They include refreshes,
 // but not updates that had no effect. Calling cancel unsubscribes without waiting for calls in
 // progress.
 //
-// notify runs concurrently on the updating goroutines, with no store lock held. It must not block,
-// and must not retain changes, which is reused. Changes of one record can arrive out of order, so
-// use Record.Load for the current state.
+// The callback runs concurrently on the updating goroutines, with no store lock held. It must not
+// block, and must not retain the slice, which is reused. Changes of one record can arrive out of
+// order, so use Record.Load for the current state.
 func (s *Store) Subscribe(notify func(changes []Change, from Origin)) (cancel func()) {
 	sub := &subscriber{notify: notify}
 	s.subs.edit(func(all []*subscriber) []*subscriber { return append(slices.Clip(all), sub) })

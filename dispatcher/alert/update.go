@@ -9,9 +9,11 @@ import (
 // of any alert that lacks them. The store keeps copies, so the caller may reuse batch.
 //
 // A posted update supersedes everything previously received from other nodes. Posted updates are
-// ordered among themselves by UpdatedAt, so a request that was overtaken by a later one does not
-// undo it. An update that arrived LateThreshold or more before now may be older than the other
-// nodes' state, so it is applied as in Merge.
+// ordered among themselves by UpdatedAt, so a slow request cannot undo a later one that overtook
+// it.
+//
+// There is one exception. An update that has waited for LateThreshold or longer may be older than
+// the other nodes' state, so it is applied as in Merge.
 func (s *Store) Put(now time.Time, batch []Alert) PutResult {
 	return s.apply(now, batch, Posted)
 }
@@ -105,7 +107,8 @@ func (s *Store) admit(r *Record, old, upd *Alert, u *update) bool {
 	return false
 }
 
-// record adds c to the changes for subscribers and to the result, where a refresh is only counted.
+// record adds c to the changes for subscribers and to the result. The result only counts refreshes,
+// and lists all other changes.
 func (u *update) record(c Change) {
 	if u.published != nil {
 		*u.published = append(*u.published, c)

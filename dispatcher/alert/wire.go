@@ -30,8 +30,8 @@ var (
 	ErrWireVersion = errors.New("alert was encoded by a newer version of Tocsin")
 )
 
-// AppendWire appends the encoding of a to dst. It returns dst unchanged if a section would exceed
-// MaxWireSection.
+// AppendWire appends the alert's encoding to dst. It returns dst unchanged if a section would
+// exceed MaxWireSection.
 func AppendWire(dst []byte, a *Alert) []byte {
 	var flags byte
 	if a.Timeout {

@@ -22,7 +22,8 @@ type attempt struct {
 	startedAt time.Time
 	// check is Message.Check, and may be nil.
 	check func() error
-	// observed is set if all of the integration's writes go through mayWrite.
+	// observed is set if all of the integration's writes go through mayWrite. Only then can the
+	// attempt be sure that nothing was written.
 	observed bool
 	// commit is Message.Commit.
 	commit func() error
@@ -30,7 +31,8 @@ type attempt struct {
 	// connectTimeout limits the time to get a connection, for each request and for each of the
 	// transport's own retries. Zero means no limit.
 	connectTimeout time.Duration
-	// proxySecrets belongs to the integration and is read-only.
+	// proxySecrets are the proxy's credentials, to be masked in errors. They are shared with the
+	// integration, so they must not be modified.
 	proxySecrets secrets
 	// onlyRecipients restricts the email recipients. If it is empty, all recipients get the message.
 	onlyRecipients []string
@@ -46,7 +48,7 @@ type attempt struct {
 	// timedOutConnecting is set if connectTimer aborted the attempt.
 	timedOutConnecting bool
 	// wroteAt is when this process finished writing the last request. sentAt estimates when the
-	// last byte of a request left the machine, and is only updated once the response arrives.
+	// last byte of a request left the machine. It is updated when the response arrives.
 	wroteAt, sentAt time.Time
 	// written is set once any part of the message may have left the machine.
 	written bool
@@ -79,7 +81,7 @@ func attemptFrom(ctx context.Context) *attempt {
 	return att
 }
 
-// recordResponse records a response that arrived at now.
+// recordResponse records a response and the time of its arrival.
 func (att *attempt) recordResponse(resp *http.Response, now time.Time) {
 	att.mu.Lock()
 	defer att.mu.Unlock()
@@ -99,8 +101,9 @@ func (att *attempt) lastResponse() (status int, retryAfter time.Duration) {
 	return att.status, att.retryAfter
 }
 
-// mayWrite must be called right before any part of the message is written. If it returns an error,
-// nothing may be written.
+// mayWrite returns nil if the attempt may write, and records that it is about to. It must be called
+// right before any part of the message is written. If it returns an error, the caller must not
+// write.
 func (att *attempt) mayWrite() error {
 	if att == nil {
 		return nil
@@ -160,9 +163,9 @@ func (att *attempt) sentTime() time.Time {
 	return att.sentAt
 }
 
-// guard returns a copy of req that calls mayWrite as soon as it has a connection, right before it
-// is written. If the write is not allowed, guard cancels the attempt and closes the connection,
-// because nothing else stops the transport from writing the headers.
+// guard returns a copy of req that calls mayWrite as soon as the request has a connection, right
+// before it is written. If mayWrite fails, guard cancels the attempt and closes the connection.
+// Closing is the only way to stop the transport from writing the headers.
 func (att *attempt) guard(req *http.Request) *http.Request {
 	return req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
 		GetConn:      func(string) { att.startConnecting() },
@@ -189,8 +192,9 @@ func (att *attempt) guard(req *http.Request) *http.Request {
 	}))
 }
 
-// startConnecting starts the connect timeout. It can be called more than once per request, because
-// the transport retries a request that it wrote to a dead idle connection.
+// startConnecting releases the render slot, because rendering is over, and starts the connect
+// timeout. It can be called more than once per request: if the transport writes a request to an
+// idle connection that turns out to be dead, it retries on another.
 func (att *attempt) startConnecting() {
 	if att != nil && att.releaseRenderSlot != nil {
 		att.releaseRenderSlot()
@@ -258,10 +262,12 @@ func (att *attempt) wroteRequest() {
 	att.wroteAt = time.Now()
 }
 
-// updateSentAt is called when a response arrives, and records when the last byte of the request
-// left the machine. It asks the kernel, whose answer is correct even if this process was suspended
-// in between. If the connection is already closed, updateSentAt uses now, because wroteAt is
-// recorded before the transport flushes and may be too early. The caller must hold the lock.
+// updateSentAt records when the last byte of the request left the machine. It is called when the
+// response arrives, and the caller must hold att.mu.
+//
+// It asks the kernel, whose answer is correct even if this process has been suspended since the
+// write. If the connection is already closed, it uses the current time. It cannot use wroteAt then,
+// because wroteAt is recorded before the transport flushes, and may be too early.
 func (att *attempt) updateSentAt(now time.Time) {
 	at := now
 	if now.Sub(att.startedAt) < quickResponse {
@@ -278,8 +284,9 @@ func (att *attempt) updateSentAt(now time.Time) {
 	}
 }
 
-// quickResponse is the duration below which the end of an attempt counts as its send time. This
-// saves a system call and errs on the safe side; see Result.SentAt.
+// quickResponse is the response time below which updateSentAt does not ask the kernel, and uses the
+// arrival of the response as the send time. This saves a system call and errs on the safe side; see
+// Result.SentAt.
 const quickResponse = 50 * time.Millisecond
 
 // errNoConnection indicates that the connect timeout expired.

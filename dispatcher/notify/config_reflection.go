@@ -54,8 +54,8 @@ func clientOf(i upstream.Integration) *http.Client {
 	return searchClient(v, clientDepth)
 }
 
-// clientDepth is the number of fields to follow: the client belongs to the notifier, or to a bot
-// that the notifier holds.
+// clientDepth is how many levels of fields searchClient follows. The client belongs either to the
+// notifier, or to a bot inside the notifier.
 const clientDepth = 2
 
 var httpClientType = reflect.TypeFor[*http.Client]()

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 )
 
-// maxRead is the number of bytes that a peer may send between two writes, or in a whole SMTP
-// session. It covers the responses that roundTripper does not see: those from proxies, from token
-// endpoints, and to the AWS SDK's own client.
+// maxRead is the number of bytes that a peer may send between two of our writes, or in a whole SMTP
+// session. It protects against large responses that bypass roundTripper: responses from proxies and
+// token endpoints, and responses to the AWS SDK's own client.
 const maxRead = 1 << 20
 
 var errResponseTooLong = errors.New("the response is too long")
@@ -24,7 +24,8 @@ type limitedConn struct {
 // Read implements io.Reader.
 func (c *limitedConn) Read(p []byte) (int, error) { return readLimited(c.Conn, &c.read, p) }
 
-// readLimited reads from c and adds the bytes to total. It fails once total has reached maxRead.
+// readLimited reads from c and adds the number of bytes to the running total. It fails once the
+// total has reached maxRead.
 func readLimited(c net.Conn, total *atomic.Int64, p []byte) (int, error) {
 	if total.Load() >= maxRead {
 		return 0, errResponseTooLong
@@ -68,7 +69,7 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// dial is a DialFunc that tracks the connection. It fails after close.
+// dial is a DialFunc that tracks the new connection. It fails once cs has been closed.
 func (cs *connections) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	raw, err := cs.dialer.dial(ctx, network, address)
 	if err != nil {
@@ -94,8 +95,8 @@ func (cs *connections) close() {
 	cs.open, cs.closed = nil, true
 	cs.mu.Unlock()
 	for c := range open {
-		// A reset discards abandoned requests. It also skips TIME_WAIT, in which a burst of
-		// failures would exhaust the local ports.
+		// Close with a TCP reset, which discards abandoned requests. It also skips TIME_WAIT, so
+		// that a burst of failures cannot exhaust the local ports.
 		if tcp := tcpOf(c); tcp != nil {
 			_ = tcp.SetLinger(0)
 		}

@@ -9,16 +9,17 @@ import (
 	"tocsin/dispatcher/tcptime"
 )
 
-// A connection is dead if the peer's kernel has acknowledged nothing for ackTimeout, and still has
-// not after recheckInterval. This is the only sign of a partition on a reused connection. A
-// receiver that is merely slow keeps acknowledging, so it is not affected.
+// A connection is dead if the peer's kernel has acknowledged nothing for ackTimeout, and a second
+// check after recheckInterval confirms this. On a reused connection, missing acknowledgements are
+// the only sign of a partition. A receiver that is merely slow keeps acknowledging, so it is not
+// affected.
 const (
 	ackTimeout      = 4 * time.Second
 	recheckInterval = time.Second
 )
 
-// watch closes c if it dies before the next call of watch. c may be nil. The caller must hold the
-// lock.
+// watch starts a watchdog that closes c if the connection is dead. It stops the previous watchdog;
+// pass nil to do only that. The caller must hold att.mu.
 func (att *attempt) watch(c *net.TCPConn) {
 	if att.watchdog != nil {
 		att.watchdog.Stop()
@@ -45,10 +46,12 @@ func (att *attempt) watch(c *net.TCPConn) {
 	att.watchdog = timer
 }
 
-// resetOnClose makes c, which may be nil, discard its unsent data if it is closed before the
-// response arrives. Otherwise the kernel would keep retransmitting an abandoned request for
-// minutes, and the request could arrive after another node has sent a newer one. The connection of
-// the previous call reverts to closing normally. The caller must hold the lock.
+// resetOnClose makes c discard its unsent data if it is closed before the response arrives.
+// Otherwise the kernel would keep retransmitting an abandoned request for minutes, and the request
+// could arrive after another node has sent a newer one.
+//
+// The connection from the previous call reverts to closing normally; pass nil to do only that. The
+// caller must hold att.mu.
 func (att *attempt) resetOnClose(c *net.TCPConn) {
 	const drop, deliver = 0, -1
 	if att.conn != nil && att.conn != c {

@@ -12,10 +12,10 @@ import (
 // short enough for any header.
 const deliveryIDBytes = 16
 
-// DeliveryID returns the ID of a message: 32 hex digits of a SHA-256 hash of the cluster, the key,
-// the generation of the ledger entry that the message is based on, and its sorted alert sets. The
-// ID is the same on every retry, after a takeover, and on both sides of a partition if their views
-// are equal (I3).
+// DeliveryID returns the ID of a message: 32 hex digits of a SHA-256 hash of the arguments. baseGen
+// is the generation of the ledger entry that the message is based on, and the alert sets are
+// sorted. The ID is the same on every retry and after a takeover. It is also the same on both sides
+// of a partition, if they see the same ledger entry and alerts (I3).
 func DeliveryID(cluster model.ClusterID, key model.DeliveryKey, baseGen uint64, firing, resolved model.AlertSet) string {
 	b := make([]byte, 0, 512)
 	// Prefix each part with its length, so that different messages never have the same encoding.

@@ -20,7 +20,7 @@ type DialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 type dialer struct {
 	// base has the resolver and, for a team, the address check.
 	base net.Dialer
-	// override, if set, opens the connections instead of base.
+	// override, if set, opens the connections in place of the base dialer.
 	override  DialFunc
 	addresses *addressCache
 }
@@ -39,7 +39,7 @@ func newDialer(o Options) *dialer {
 // defaultConnectTimeout applies if the message has no ConnectTimeout.
 const defaultConnectTimeout = 30 * time.Second
 
-// dial connects to address, and reports the accepted connection to the attempt in ctx.
+// dial connects to the address. On success, it extends the connect timeout of the attempt in ctx.
 func (d *dialer) dial(ctx context.Context, network, address string) (c net.Conn, err error) {
 	att, timeout := attemptFrom(ctx), defaultConnectTimeout
 	if att != nil {
@@ -56,12 +56,12 @@ func (d *dialer) dial(ctx context.Context, network, address string) (c net.Conn,
 	return c, err
 }
 
-// dialWithin resolves address and connects to it. If DNS fails or takes more than half of timeout,
-// it falls back to the IP address that last worked, unless DNS reports that the name does not
-// exist.
+// dialWithin resolves the address and connects to it. If DNS fails or uses more than half of the
+// timeout, it falls back to the IP address that last worked. It does not fall back if DNS reports
+// that the name does not exist.
 func (d *dialer) dialWithin(ctx context.Context, network, address string, timeout time.Duration) (net.Conn, error) {
-	// A net.Dialer moves on from an unresponsive address to the next only if it has a timeout. The
-	// extra second lets the attempt's own timeout fire first.
+	// A net.Dialer needs a timeout in order to give up on an unresponsive IP address and try the
+	// next one. The extra second lets the attempt's own timeout fire first.
 	base := d.base
 	base.Timeout = timeout + time.Second
 	var resolved atomic.Bool

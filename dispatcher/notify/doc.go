@@ -15,9 +15,9 @@
 //
 // # Long and rejected messages
 //
-// A text that exceeds the service's limit (length_limit_table.go) is shortened (shorten.go). Lists omit the
-// least urgent alerts and end with a count and a link; titles are truncated. Webhooks and
-// incident.io omit whole alerts, and count them in truncatedAlerts.
+// A text that exceeds the service's limit (length_limit_table.go) is shortened (shorten.go). A list
+// of alerts omits the least urgent ones, and ends with their number and a link. A title is
+// truncated. Webhooks and incident.io omit whole alerts, and count them in truncatedAlerts.
 //
 // If a service rejects a message because of its content, Send falls back to simpler forms, down
 // to a short plain message that uses none of the configured templates (fallback_message.go).
@@ -25,7 +25,7 @@
 //
 // # Differences from Alertmanager
 //
-//   - Status 429 and 5xx are retried for every integration, and 400 for none. Retry-After is
+//   - Every integration retries after status 429 and 5xx, and gives up after 400. Retry-After is
 //     honored.
 //   - A Microsoft Teams response with status 200 and an error in its body is a failure.
 //   - Default Slack and Rocket.Chat messages name the most urgent alerts if severities differ.
@@ -45,10 +45,11 @@
 //
 // # Secrets
 //
-// Receivers often echo parts of a request in their errors. Secrets are masked before any text is
-// returned or logged. They are collected from the requests that were actually sent (secret_collect.go),
-// which covers values from files and templates, and are found in any common encoding (secret_mask.go).
+// Receivers often echo parts of a request in their errors, so secrets are masked before any text is
+// returned or logged. The secrets are collected from the requests that were actually sent
+// (secret_collect.go), and so include values from files and templates. Masking recognizes them in
+// any common encoding (secret_mask.go).
 //
-// Retries and takeovers have the same delivery ID (I3), and a Receiver is built from one
-// configuration and never changes (I13). See "tocsin help invariants".
+// The package upholds two invariants. Retries and takeovers have the same delivery ID (I3). A
+// Receiver is built from one configuration and never changes (I13). See "tocsin help invariants".
 package notify

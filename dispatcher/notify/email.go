@@ -23,8 +23,8 @@ import (
 )
 
 // emailNotifier sends email. It replaces Alertmanager's notifier, which honors its context only
-// while connecting, so that a hung SMTP server could block the sender past the end of its claim
-// (I9). Both send the same messages; a test compares them.
+// while connecting. With that notifier, a hung SMTP server could block the sender past the end of
+// its claim (I9). Both notifiers send the same messages; a test compares them.
 type emailNotifier struct {
 	conf    *email.EmailConfig
 	tmpl    *template.Template
@@ -90,7 +90,8 @@ func (m *emailNotifier) send(ctx context.Context, alerts []*upstreamalert.Alert)
 	return false, nil
 }
 
-// withContextError adds the context's error to err, if the end of the context aborted the session.
+// withContextError adds the context's error to err if the context has ended, because that is what
+// aborted the SMTP session.
 func withContextError(ctx context.Context, err error) error {
 	cause := context.Cause(ctx)
 	if cause == nil && errors.Is(err, os.ErrDeadlineExceeded) {
@@ -135,8 +136,8 @@ func (m *emailNotifier) messageID(ctx context.Context) string {
 	return "<" + rand.Text() + "@" + m.host + ">"
 }
 
-// threadID returns the ID of a fictitious message to which all of a group's emails reply, so that
-// mail clients show them as one thread.
+// threadID returns the ID of a fictitious message. All of a group's emails claim to be replies to
+// that message, so that mail clients show them as one thread.
 func (m *emailNotifier) threadID(ctx context.Context, now time.Time) (string, error) {
 	key, err := upstream.ExtractGroupKey(ctx)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// formatHeader encodes a header as ASCII and folds it. Lines have at most 78 characters where there
-// are spaces to break at, and never more than 998 (RFC 5322, section 2.1.1).
+// formatHeader encodes a header as ASCII and folds it. Lines are kept to 78 characters if there is
+// a space to break at, and always to 998 (RFC 5322, section 2.1.1).
 func formatHeader(name, value string) string {
 	if isAddressHeader(name) {
 		value = encodeAddresses(value)
@@ -56,8 +56,8 @@ const (
 	maxLine = 998
 )
 
-// fold breaks a header into lines. It does not break before the offset minOffset, at which the
-// header's name ends.
+// fold breaks a header into lines. minOffset is the length of the header's name and separator; the
+// first break comes no earlier than that.
 func fold(line string, minOffset int) string {
 	var b strings.Builder
 	for len(line) > foldAt {
@@ -71,9 +71,10 @@ func fold(line string, minOffset int) string {
 	return b.String() + line
 }
 
-// breakAt returns the offset at which to break line: the last space that keeps it short, or else
-// the next space, or else maxLine. It never breaks within leading white space, because RFC 5322,
-// section 3.2.2 forbids lines that contain nothing else.
+// breakAt returns the offset at which to break the line. It prefers the last space within foldAt
+// characters, then the next space after that, and as a last resort maxLine. It never breaks within
+// leading white space, because RFC 5322, section 3.2.2 forbids lines that consist only of white
+// space.
 func breakAt(line string, minOffset int) int {
 	minOffset = max(minOffset, len(line)-len(strings.TrimLeft(line, " \t"))+1)
 	at := strings.LastIndexByte(line[:foldAt+1], ' ')

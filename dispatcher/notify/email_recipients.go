@@ -29,8 +29,8 @@ func (att *attempt) setRejected(rejected []recipientError) {
 	att.rejected = rejected
 }
 
-// rejectedRecipients returns a warning about the recipients that did not get a delivered message,
-// and the addresses of those whose failure is temporary.
+// rejectedRecipients describes a message that reached only some recipients. It returns a warning
+// that lists the rejected ones, and the addresses whose rejection is temporary.
 func (att *attempt) rejectedRecipients() (warning string, pending []string) {
 	att.mu.Lock()
 	defer att.mu.Unlock()
@@ -47,8 +47,8 @@ func (att *attempt) rejectedRecipients() (warning string, pending []string) {
 	return warning, pending
 }
 
-// pendingDatum holds the addresses for which the last message failed temporarily, separated by
-// spaces.
+// pendingDatum is the data key for the addresses that temporarily rejected the last message. They
+// are separated by spaces.
 const pendingDatum = "tocsin.later"
 
 // HasPendingRecipients reports whether an integration's data lists recipients that have yet to get
@@ -64,7 +64,7 @@ func pendingRecipients(data model.Data) []string {
 	return nil
 }
 
-// withPending returns data with its pending recipients replaced by pending.
+// withPending returns a copy of data with a new list of pending recipients.
 func withPending(data model.Data, pending []string) model.Data {
 	data = slices.DeleteFunc(slices.Clone(data), func(d model.Datum) bool { return d.Key == pendingDatum })
 	if len(pending) == 0 {

@@ -39,8 +39,8 @@ func maskError(err error, att *attempt) *maskedError {
 	return masked
 }
 
-// RetryableFailure returns the result for a retryable attempt that failed outside of Send. err must
-// not contain secrets. unsent reports that no part of the message was written.
+// RetryableFailure returns the result for a retryable attempt that failed outside of Send. The
+// error must not contain secrets. The caller sets unsent if no part of the message was written.
 func RetryableFailure(err error, unsent bool) Result {
 	return Result{Err: err, Retryable: true, Unsent: unsent, Reason: reasonOf(context.Background(), outcome{err: err}, 0)}
 }
@@ -67,9 +67,9 @@ func verdictOf(retry bool, err error, reason upstream.Reason) upstream.NotifyVer
 	}
 }
 
-// withCause returns err with exactly one mention of cause, which is the reason why the request's
-// context ended. net/http sometimes returns the cause itself, and some of Alertmanager's notifiers
-// then append it a second time.
+// withCause returns err with a message that mentions the cause exactly once. The cause is the
+// reason why the request's context ended, or nil. It can be duplicated because net/http sometimes
+// returns the cause itself, and some of Alertmanager's notifiers then append it again.
 func withCause(err, cause error) error {
 	if cause == nil {
 		return err
@@ -93,8 +93,8 @@ func (e *rewordedError) Error() string { return e.text }
 
 func (e *rewordedError) Unwrap() error { return e.err }
 
-// reasonOf returns the reason label for a failed attempt: the notifier's reason if it gave one, or
-// else one derived from the last response or the context.
+// reasonOf returns the value of the reason label for a failed attempt. It uses the notifier's
+// reason if there is one, and otherwise derives the reason from the last response or the context.
 func reasonOf(ctx context.Context, o outcome, status int) string {
 	err := o.err
 	switch {

@@ -10,9 +10,9 @@ import (
 	amconfig "github.com/prometheus/alertmanager/config"
 )
 
-// optionalFields lists, by integration type, the configuration fields that a message does not need:
-// lists, links, appearance, and options that cause further requests. A service may reject any of
-// them.
+// optionalFields lists, by integration type, the configuration fields that a message can do
+// without: lists, links, appearance, and options that cause further requests. A bad value in any of
+// them can make a service reject the message, so the last fallback leaves them out.
 var optionalFields = map[string][]string{
 	"discord": {"Username", "AvatarURL"},
 	"mattermost": {

@@ -32,7 +32,8 @@ func IsForward(identity string) bool { return strings.HasPrefix(identity, forwar
 type ForwardConfig struct {
 	// To lists the base URLs of the target's nodes. It must not be empty.
 	To []*url.URL
-	// Labels are added to alerts that lack them.
+	// Labels are added to each forwarded alert. If the alert has a label of the same name, its
+	// value wins.
 	Labels map[string]string
 	// TTL is how long an alert keeps firing at the target unless it is posted again.
 	TTL  time.Duration
@@ -47,9 +48,11 @@ type forwarder struct {
 // SendResolved implements upstream.ResolvedSender.
 func (*forwarder) SendResolved() bool { return true }
 
-// BuildForward returns the integration through which a receiver forwards alerts. Its identity
-// depends only on the labels: different labels produce different alerts at the target, whereas a
-// new address receives all alerts with the next refresh.
+// BuildForward returns the integration through which a receiver forwards alerts.
+//
+// The integration's identity depends only on the labels, because different labels produce different
+// alerts at the target. A changed address needs no new identity: it receives all alerts with the
+// next refresh.
 func BuildForward(receiver string, f ForwardConfig, o Options) (*Integration, error) {
 	sum := sha256.Sum256([]byte(alert.NewLabels(f.Labels).String()))
 	i := &Integration{
@@ -88,12 +91,13 @@ func (i *Integration) ForwardTTL() time.Duration {
 const (
 	// forwardBatch is the number of alerts per request.
 	forwardBatch = 256
-	// forwardGrace is how long the remaining addresses may take after one has received all alerts.
+	// forwardGrace is how long to wait for the remaining addresses once one address has accepted
+	// all alerts.
 	forwardGrace = 2 * time.Second
 )
 
-// sendForward posts to all addresses concurrently. It succeeds if any of them accepts the alerts,
-// and reports the failures of the others in the warning.
+// sendForward posts to all addresses concurrently. It succeeds if any address accepts the alerts,
+// and then lists the addresses that failed in Result.Warning.
 func (i *Integration) sendForward(ctx context.Context, m *Message) Result {
 	f := i.forward
 	alerts := f.postable(m)
@@ -170,8 +174,8 @@ func (f *forwarder) postable(m *Message) []postableAlert {
 	return out
 }
 
-// postAll posts alerts in batches. It continues after a rejected batch, so that one alert that is
-// invalid at the target does not block the others.
+// postAll posts alerts in batches. It continues after a rejected batch, so that a single invalid
+// alert cannot block the rest.
 func (f *forwarder) postAll(ctx context.Context, target *url.URL, alerts []postableAlert) (retry bool, firstErr error) {
 	for batch := range slices.Chunk(alerts, forwardBatch) {
 		_, retry, err := f.post(ctx, target, batch)
@@ -183,7 +187,8 @@ func (f *forwarder) postAll(ctx context.Context, target *url.URL, alerts []posta
 	return false, firstErr
 }
 
-// post makes one request. date is the target's Date header, or zero if there is none.
+// post makes one request. It returns the time in the target's Date header, or the zero time if
+// there is none.
 func (f *forwarder) post(ctx context.Context, target *url.URL, alerts []postableAlert) (date time.Time, retry bool, err error) {
 	body, err := json.Marshal(alerts)
 	if err != nil {
@@ -210,8 +215,8 @@ type ProbeResult struct {
 	Ahead time.Duration
 }
 
-// Probe posts an empty list to all addresses concurrently, which has no effect on the target. It
-// returns nil if the integration does not forward.
+// Probe posts an empty list of alerts to all addresses concurrently. An empty list has no effect on
+// the target. Probe returns nil if the integration does not forward.
 func (i *Integration) Probe(ctx context.Context, now func() time.Time) []ProbeResult {
 	if i.forward == nil {
 		return nil
@@ -233,7 +238,8 @@ func (i *Integration) Probe(ctx context.Context, now func() time.Time) []ProbeRe
 	return out
 }
 
-// probe posts an empty list to one address and sets p.Status. date is the target's Date header.
+// probe posts an empty list to one address and sets p.Status. It returns the time in the target's
+// Date header.
 func (i *Integration) probe(ctx context.Context, target *url.URL, p *ProbeResult) (date time.Time, err error) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)

@@ -16,7 +16,7 @@ import (
 // digest describes a group without using the configured templates. It is the fallback when their
 // output is too long, fails to render, or is rejected.
 type digest struct {
-	// data describes the whole message. sorted has the same alerts as data, most urgent first.
+	// data describes the whole message. The sorted field has the same alerts, most urgent first.
 	data   *template.Data
 	sorted template.Alerts
 }
@@ -45,7 +45,7 @@ func (d *digest) text(subset *template.Data) string {
 	return b.String()
 }
 
-// maxWorst limits the number of alerts that worst lists.
+// maxWorst limits the number of alerts that digest.worst lists.
 const maxWorst = 5
 
 // worst lists the most urgent alerts of a group with mixed severities, because the title of such a
@@ -78,8 +78,8 @@ func (d *digest) state() string {
 	return state
 }
 
-// omittedNote returns the number of alerts after the first n and a link to them, or "" if there are
-// none.
+// omittedNote returns the note for a text that lists only the n most urgent alerts. The note counts
+// the omitted alerts and links to them. It is "" if no alert is omitted.
 func (d *digest) omittedNote(n int) string {
 	omitted := d.sorted[n:]
 	if len(omitted) == 0 {

@@ -22,9 +22,11 @@ import (
 // ledger keeps all keys that were used until the group resolves. Because these keys are secrets,
 // the ledger stores them encrypted. The encryption key is derived from the template's text.
 const (
-	// openPrefix begins the keys of all data that describe something still open at the service.
+	// openPrefix marks the data keys that describe something still open at the service, such as an
+	// incident or a Jira issue. See PersistentData.
 	openPrefix = "tocsin.open."
-	// keysDatum holds up to maxKeys encrypted keys, one per line.
+	// keysDatum is the data key for the incident keys: up to maxKeys of them, one per line,
+	// encrypted.
 	keysDatum = openPrefix + "keys"
 	maxKeys   = 32
 	// labelKey is the route label that overrides the configured key.
@@ -37,8 +39,9 @@ type incidentKey struct {
 	options Options
 }
 
-// makeKeysOverridable rewrites the templated keys in rc, which must be a copy, so that labelKey
-// overrides them. It returns the configured keys, indexed by their integration's configuration.
+// makeKeysOverridable rewrites the templated incident keys in rc, so that the route label labelKey
+// overrides them. It modifies rc, so pass a copy. It returns a map from each integration's
+// configuration to its original key.
 func makeKeysOverridable(rc amconfig.Receiver, o Options) map[any]*incidentKey {
 	keys := make(map[any]*incidentKey)
 	replace := func(conf any, text string) string {
@@ -72,8 +75,8 @@ func (k *incidentKey) render(ctx context.Context, m *Message) string {
 	return key
 }
 
-// SameIncidentKey reports whether i and o are configured with the same incident key. Keys in files
-// are not compared.
+// SameIncidentKey reports whether both integrations are configured with the same incident key. It
+// returns true if either reads its key from a file.
 func (i *Integration) SameIncidentKey(o *Integration) bool {
 	return i.key == nil || o.key == nil || i.key.text == o.key.text
 }
@@ -90,7 +93,7 @@ func (k *incidentKey) seal(keys []string) string {
 	return base64.RawStdEncoding.EncodeToString(k.cipher().Seal(nil, nil, []byte(strings.Join(keys, "\n")), nil))
 }
 
-// open is the inverse of seal. It returns nil if the template has changed since.
+// open is the inverse of seal. It returns nil if the keys were sealed under a different template.
 func (k *incidentKey) open(sealed string) []string {
 	raw, err := base64.RawStdEncoding.DecodeString(sealed)
 	if err == nil {

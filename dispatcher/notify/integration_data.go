@@ -14,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// PersistentData returns the part of an integration's data that survives a first notification,
-// which discards the rest.
+// PersistentData returns the part of an integration's data that describes something still open at
+// the service. When a group starts over with a first notification, only this part is kept.
 func PersistentData(data model.Data) model.Data {
 	var out model.Data
 	for _, d := range data {
@@ -35,8 +35,8 @@ func datum(data model.Data, key string) string {
 	return ""
 }
 
-// withDatum returns data with a new value for key, or without the key if value is empty. It returns
-// data unchanged if the result would exceed model.MaxDataBytes.
+// withDatum returns a copy of data in which the key has the given value. An empty value removes the
+// key. If the result would exceed model.MaxDataBytes, it returns the data unchanged.
 func withDatum(data model.Data, key, value string) model.Data {
 	out := slices.DeleteFunc(slices.Clone(data), func(d model.Datum) bool { return d.Key == key })
 	if value != "" {

@@ -18,10 +18,10 @@ import (
 	"github.com/prometheus/alertmanager/notify/jira"
 )
 
-// jiraNotifier maintains one Jira issue per group. It creates the same issues as Alertmanager, but
-// finds them by the key stored in the ledger, because Jira's search lags behind its writes. It
-// searches only for duplicates, and for groups without a key, such as those imported from
-// Alertmanager.
+// jiraNotifier maintains one Jira issue per group. It creates the same issues as Alertmanager.
+// Unlike Alertmanager, it finds an issue by the key stored in the ledger, because Jira's search
+// lags behind its writes. It uses the search to find duplicates, and for groups without a stored
+// key, such as those imported from Alertmanager.
 type jiraNotifier struct {
 	conf    *jira.JiraConfig
 	client  *http.Client
@@ -35,7 +35,7 @@ const (
 	maxIssues   = 32
 	// maxJiraResponse limits the bytes read from a response.
 	maxJiraResponse = 1 << 20
-	// duplicatesTimeout limits closeDuplicates.
+	// duplicatesTimeout limits the time that closeDuplicates may take.
 	duplicatesTimeout = 5 * time.Second
 )
 
@@ -78,7 +78,8 @@ type jiraSend struct {
 	render func(string) (string, error)
 	// label is the Jira label that identifies the group's issues.
 	label string
-	// plain is set if the full notification was rejected. Optional steps may then fail.
+	// plain is set if the full notification was rejected. Jira's rejections of optional steps are
+	// then ignored.
 	plain bool
 	// hasNewAlerts is set if the notification has alerts that the issue does not show yet.
 	hasNewAlerts bool
@@ -124,7 +125,7 @@ func (s *jiraSend) fire(ctx context.Context) error {
 	if issue == nil || issue.done() && !s.jira.shouldReopen(issue) {
 		return s.create(ctx, nil)
 	}
-	// The transition comes first, because many workflows do not let closed issues be edited.
+	// Reopen the issue before editing it, because many workflows forbid editing closed issues.
 	if issue.done() {
 		if err := s.transition(ctx, issue.Key, s.jira.conf.ReopenTransition); isJiraRejection(err) {
 			return s.create(ctx, nil)
@@ -178,9 +179,9 @@ func (s *jiraSend) resolve(ctx context.Context) error {
 	return nil
 }
 
-// closeDuplicates closes the group's other open issues. They exist if the response to a create
-// request was lost, or if both sides of a partition created one. A failure here does not fail the
-// notification.
+// closeDuplicates closes the group's other open issues. Such duplicates arise if the response to a
+// create request was lost, or if both sides of a partition created an issue. A failure here does
+// not fail the notification.
 func (s *jiraSend) closeDuplicates(ctx context.Context, closed string) {
 	if s.jira.conf.ResolveTransition == "" {
 		return
@@ -265,8 +266,8 @@ func (s *jiraSend) searchAll(ctx context.Context, firing bool) ([]jiraIssue, err
 	return found.Issues, nil
 }
 
-// reopenWindow returns the time after its closing during which an issue can be reopened, or 0 if
-// issues are never reopened.
+// reopenWindow returns how long a closed issue can still be reopened, or 0 if issues are never
+// reopened.
 func (n *jiraNotifier) reopenWindow() time.Duration {
 	if n.conf.ReopenTransition == "" {
 		return 0
@@ -305,7 +306,7 @@ func (s *jiraSend) create(ctx context.Context, openKeys []string) error {
 	return nil
 }
 
-// edit updates the fields of an issue that Tocsin manages.
+// edit updates the fields that Tocsin manages in the given issue.
 func (s *jiraSend) edit(ctx context.Context, key string) error {
 	fields, err := s.fields()
 	if err != nil {
@@ -348,11 +349,12 @@ func (n *jiraNotifier) url(path ...string) string { return n.conf.APIURL.JoinPat
 // errNotJSON means that a request succeeded, but its response cannot be decoded.
 var errNotJSON = errors.New("the response is not the expected JSON")
 
-// call makes one request. in and out are JSON bodies, and may be nil.
-func (n *jiraNotifier) call(ctx context.Context, method, url string, in, out any) error {
+// call makes one request. It encodes reqBody as JSON and decodes the response into respBody. Either
+// may be nil.
+func (n *jiraNotifier) call(ctx context.Context, method, url string, reqBody, respBody any) error {
 	var body bytes.Buffer
-	if in != nil {
-		if err := json.NewEncoder(&body).Encode(in); err != nil {
+	if reqBody != nil {
+		if err := json.NewEncoder(&body).Encode(reqBody); err != nil {
 			return err
 		}
 	}
@@ -371,11 +373,11 @@ func (n *jiraNotifier) call(ctx context.Context, method, url string, in, out any
 	switch {
 	case resp.StatusCode/100 != 2:
 		return &jiraError{resp.StatusCode, text}
-	case out == nil:
+	case respBody == nil:
 		return nil
 	case err != nil:
 		return jiraTransportError{err}
-	case json.Unmarshal(text, out) != nil:
+	case json.Unmarshal(text, respBody) != nil:
 		return errNotJSON
 	default:
 		return nil

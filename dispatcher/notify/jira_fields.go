@@ -14,12 +14,13 @@ import (
 const (
 	// labelsDatum holds the labels that Tocsin last set on the issue, separated by spaces.
 	labelsDatum = openPrefix + "labels"
-	// fieldPrefix begins the key of a datum that holds a hash of the value that Tocsin last set for
-	// a field.
+	// fieldPrefix plus a field's name is a data key. It holds a hash of the value that Tocsin last
+	// set for that field.
 	fieldPrefix = openPrefix + "field."
 )
 
-// fields renders the fields of a new issue. A plain message omits the custom fields that fail.
+// fields renders the fields of a new issue. A plain message omits any custom field that fails to
+// render.
 func (s *jiraSend) fields() (map[string]any, error) {
 	var failed error
 	render := func(key, text string) string {
@@ -62,8 +63,8 @@ func (s *jiraSend) fields() (map[string]any, error) {
 	return fields, failed
 }
 
-// description returns text in the form that the API accepts. Version 3 accepts only documents, so
-// other text is converted to a document with one paragraph per line.
+// description returns the text in the form that the API accepts. Version 3 of the API accepts only
+// JSON documents, so it converts other text to a document with one paragraph per line.
 func (n *jiraNotifier) description(text string) any {
 	if !strings.HasSuffix(strings.TrimRight(n.conf.APIURL.Path, "/"), "/3") {
 		return text
@@ -81,10 +82,10 @@ func (n *jiraNotifier) description(text string) any {
 	return map[string]any{"type": "doc", "version": 1, "content": paragraphs}
 }
 
-// editBody returns the body of an edit request. Tocsin overwrites the summary and description
-// unless enable_update is false. Users may change all other fields, so the request includes only
-// those whose rendered value has changed since the last notification. Labels are added and removed
-// individually.
+// editBody returns the body of an edit request. Tocsin overwrites the summary and description,
+// unless enable_update is false. People may have edited the other fields in Jira, so Tocsin writes
+// such a field only if its rendered value has changed since the last notification. For the same
+// reason, labels are added and removed individually.
 func (s *jiraSend) editBody(fields map[string]any) map[string]any {
 	set := make(map[string]any)
 	for key, value := range fields {
@@ -126,7 +127,8 @@ func (s *jiraSend) editBody(fields map[string]any) map[string]any {
 	return body
 }
 
-// rememberFields stores the state that editBody needs about the fields that were written.
+// rememberFields records the fields that were written, so that editBody can later tell which have
+// changed.
 func (s *jiraSend) rememberFields(fields map[string]any) {
 	labels, _ := fields["labels"].([]string)
 	s.store.SetStr(labelsDatum, strings.Join(labels, " "))
@@ -142,8 +144,8 @@ func valueHash(value any) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// dropRejectedFields removes the optional fields that Jira's error names, and reports whether there
-// were any.
+// dropRejectedFields removes the optional fields that are named in Jira's error response, and
+// reports whether it removed any.
 func dropRejectedFields(fields map[string]any, err error) bool {
 	e, ok := errors.AsType[*jiraError](err)
 	var body struct{ Errors map[string]any }

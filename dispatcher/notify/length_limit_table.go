@@ -11,9 +11,9 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// field describes a text of a message whose length the service limits.
+// field describes one text of a message, such as its title, and the service's length limit for it.
 type field struct {
-	// max is the maximum length, as measured by count.
+	// max is the maximum length, and the count function measures a text's length.
 	max   int
 	count func(string) int
 	// list is set if the text describes alerts one by one. An overlong list omits alerts; any other
@@ -46,8 +46,8 @@ func optionalField(limit int, count func(string) int) field {
 	return field{max: limit, count: count, optional: true}
 }
 
-// structuredField returns the field for machine-readable data, whose format only the configuration
-// knows.
+// structuredField returns the field for machine-readable data. Its format is defined by the
+// configured template, so Tocsin has no replacement for it.
 func structuredField(limit int, count func(string) int) field {
 	return field{max: limit, count: count, list: true, structured: true}
 }
@@ -273,7 +273,8 @@ func pagerdutySeverity(s string) string {
 	}
 }
 
-// opsgeniePriority returns "" for an unknown priority, which Opsgenie treats as P3.
+// opsgeniePriority normalizes a priority. It replaces an unknown priority with "", which Opsgenie
+// treats as P3.
 func opsgeniePriority(s string) string {
 	if s = strings.ToUpper(strings.TrimSpace(s)); len(s) == 2 && s[0] == 'P' && '1' <= s[1] && s[1] <= '5' {
 		return s
@@ -281,7 +282,7 @@ func opsgeniePriority(s string) string {
 	return ""
 }
 
-// pushoverPriority returns high priority for an unknown one.
+// pushoverPriority normalizes a priority. It replaces an unknown priority with "1" (high).
 func pushoverPriority(s string) string {
 	switch s = strings.TrimSpace(s); s {
 	case "-2", "-1", "0", "1", "2":

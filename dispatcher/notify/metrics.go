@@ -87,9 +87,10 @@ func NewMetrics(o MetricsOptions) *Metrics {
 	return m
 }
 
-// Prepare creates the series for receivers, so that they start at 0, and deletes those of
-// integrations that no longer exist. Other series keep their values. Without ReceiverNames it does
-// nothing, because NewMetrics creates all series. Calls must not overlap.
+// Prepare creates the series for the given receivers, so that they start at 0, and deletes the
+// series of integrations that no longer exist. Other series keep their values. It has an effect
+// only with ReceiverNames; otherwise NewMetrics has already created all series. Calls must not
+// overlap.
 func (m *Metrics) Prepare(receivers []*Receiver) {
 	if m == nil || !m.perReceiver {
 		return
@@ -134,7 +135,8 @@ func (m *Metrics) CountNotification(i *Integration) {
 	}
 }
 
-// CountFailure counts a notification that this node has given up on. reason is a Result.Reason.
+// CountFailure counts a notification that this node has given up on. The reason comes from
+// Result.Reason.
 func (m *Metrics) CountFailure(i *Integration, reason string) {
 	if m != nil {
 		m.failed.WithLabelValues(append(m.values(i), reason)...).Inc()

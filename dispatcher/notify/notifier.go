@@ -32,19 +32,19 @@ type notifier struct {
 	upstream upstream.Integration
 	// client is nil for email, and if the AWS SDK uses its own client.
 	client *http.Client
-	// webhook, if set, sends instead of upstream.
+	// webhook, if set, sends the messages in place of Alertmanager's notifier.
 	webhook *webhookSender
 	conns   connections
 	// cachesToken is set if the notifier caches an access token. delivered is set once it has
 	// delivered a message.
 	cachesToken bool
 	delivered   atomic.Bool
-	// secretFiles were read when the notifier was built, and secretSum is their checksum at that
-	// time.
+	// secretFiles names the files that were read when the notifier was built. secretSum is their
+	// checksum at that time, so that a changed secret triggers a rebuild.
 	secretFiles []string
 	secretSum   [sha256.Size]byte
-	// turn is a lock that serializes attempts, and current is the attempt that holds it. turn is
-	// nil if attempts may run concurrently.
+	// turn is a lock that serializes attempts, or nil if attempts may run concurrently. The field
+	// named current points to the attempt that acquired it last.
 	turn    chan struct{}
 	current atomic.Pointer[attempt]
 
@@ -109,8 +109,8 @@ func (n *notifier) adoptAWSClient() {
 	})))
 }
 
-// filesReadOnce returns the secret files that Alertmanager's notifier reads only when it is built.
-// All other secret files are read for each message.
+// filesReadOnce returns the secret files that Alertmanager's notifier reads once, at construction.
+// It reads all other secret files for each message.
 func filesReadOnce(conf any) []string {
 	switch c := conf.(type) {
 	case *rocketchat.RocketchatConfig:
@@ -182,16 +182,17 @@ func (cache *notifierCache) acquire(att *attempt, fresh bool) (*notifier, error)
 	}
 }
 
-// takeTurn records att as the current attempt, for requests whose context does not carry one. The
-// caller must hold n.turn, unless it is nil.
+// takeTurn records att as the current attempt, so that requests without an attempt in their context
+// can find it. If the notifier serializes attempts, the caller must hold n.turn.
 func (n *notifier) takeTurn(att *attempt) {
 	if n.turn != nil {
 		n.current.Store(att)
 	}
 }
 
-// use registers a user of the current notifier, building one if necessary. If built is true, the
-// caller holds the notifier's turn.
+// use returns the current notifier and counts the caller as one of its users. It builds a new
+// notifier if there is none, or if fresh is set. In that case it returns built = true, and the
+// caller already holds n.turn.
 func (cache *notifierCache) use(fresh bool) (n *notifier, built bool, err error) {
 	cache.mu.Lock()
 	if n = cache.current; n != nil && !fresh {
@@ -239,7 +240,8 @@ func (cache *notifierCache) release(n *notifier, failed bool) {
 		n.delivered.Store(true)
 	}
 	if n.turn != nil {
-		// Leave n.current set, so that a notifier that is still running finds its canceled context.
+		// Leave n.current set. If the notifier is still running, its next request then finds the
+		// attempt and sees that it was canceled.
 		<-n.turn
 	}
 	cache.leave(n)

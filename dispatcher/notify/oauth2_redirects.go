@@ -14,9 +14,10 @@ var errTokenRedirect = errors.New("the token endpoint responded with a redirect,
 // forbidTokenRedirects prevents the OAuth 2.0 token requests of rc from following redirects. It
 // modifies the integrations of rc, which must be the copies made by withLimits.
 //
-// Prometheus's HTTP client builds the token client internally and has no option for redirects. Only
-// the proxy function sees each request, so redirects are rejected there. As with clientOf, a test
-// fails if the private field changes.
+// Prometheus's HTTP client builds the token client internally and has no option for redirects. The
+// proxy function is the only hook that sees each request, so this function replaces it with one
+// that rejects redirects. That needs a private field; as with clientOf, a test fails if the field
+// changes.
 func forbidTokenRedirects(rc amconfig.Receiver) {
 	for _, name := range typeOrder {
 		for index := 0; name != "email" && configOf(rc, name, index) != nil; index++ {

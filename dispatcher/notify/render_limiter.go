@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// RenderLimiter limits the concurrent rendering of large messages to all CPUs but one. Without it,
-// all large groups of a tick render at once, and an urgent notification queues behind them whenever
-// it needs a CPU. It is safe for concurrent use. A nil RenderLimiter imposes no limit.
+// RenderLimiter limits how many large messages render at once, so that one CPU stays free. Without
+// it, all large groups of a tick render at once, and an urgent notification queues behind them
+// whenever it needs a CPU. It is safe for concurrent use. A nil RenderLimiter imposes no limit.
 type RenderLimiter struct{ slots chan struct{} }
 
 const (
-	// manyAlerts is the number of alerts from which a message needs a slot. A message of that size
-	// takes about 0.5 ms to render.
+	// A message with at least manyAlerts alerts needs a slot. A message of that size takes about
+	// 0.5 ms to render.
 	manyAlerts = 32
 	// slotTTL limits how long a message holds its slot, in case it is expensive to render or is
 	// blocked on something else.

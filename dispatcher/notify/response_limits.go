@@ -19,7 +19,7 @@ const (
 	bodyTimeout = 2 * time.Second
 )
 
-// limitedBody is a response body that returns limitErr once it has no bytes remaining.
+// limitedBody is a response body with a size limit. Reading beyond the limit returns limitErr.
 type limitedBody struct {
 	io.ReadCloser
 	remaining int
@@ -28,7 +28,8 @@ type limitedBody struct {
 	timer *time.Timer
 }
 
-// limitBody limits the size of the body, and the time to read it unless the outcome depends on it.
+// limitBody limits the size of the response body. If the status alone decides the outcome, it also
+// limits the time to read the body. That is always so for a status other than 2xx.
 func limitBody(resp *http.Response, statusDecides bool) {
 	if resp.Body == http.NoBody {
 		return

@@ -71,8 +71,8 @@ const (
 )
 
 // Backoff returns the delay after the given number of failed attempts, or 0 if there were none. The
-// delay starts at 500 ms and grows by 50% per failure, up to one minute. It is then scaled by a
-// factor between 0.5 and 1.5, which the argument random selects. random must be in [0, 1).
+// delay starts at 500 ms and grows by 50% per failure, up to one minute. It is then multiplied by
+// 0.5+random for jitter; the caller passes a random number in [0, 1).
 func Backoff(failed int, random float64) time.Duration {
 	if failed < 1 {
 		return 0
