@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	// alertBodies and otherBodies are the sizes of the budgets for posted alerts and for all other
-	// requests, as multiples of the maximum body size.
+	// alertBodies is the size of the budget for posted alerts, and otherBodies is the size of the
+	// budget for all other requests. Both are multiples of the maximum body size.
 	alertBodies, otherBodies = 8, 2
-	// A body counts as small up to 1/smallFraction of the maximum size, which is 1 MiB by default.
+	// A body counts as small if it has at most 1/smallFraction of the maximum size. By default,
+	// small means up to 1 MiB.
 	smallFraction = 32
-	// maxSignInBytes limits the only form that a caller without any role can post.
+	// maxSignInBytes limits the sign-in form. It is low because anyone may post this form.
 	maxSignInBytes = 16 << 10
 )
 
@@ -66,11 +67,13 @@ func (l *bodyLimits) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// bodyBudget limits the total number of bytes read from a set of request bodies. When it is
-// exhausted, it evicts a body that is still arriving. It picks the address that holds the most
-// bytes, and among that address's bodies the one with the largest product of size and age. A caller
-// that exhausts the budget therefore displaces its own requests, no matter how it times them.
-// Behind a proxy, where all requests share an address, slow and large requests are evicted first.
+// bodyBudget limits the total number of bytes read from a set of request bodies. When the budget is
+// exhausted, it evicts a body that is still arriving.
+//
+// To choose that body, it first finds the client address that holds the most bytes. From that
+// address, it picks the body with the largest product of size and age. A client that exhausts the
+// budget therefore displaces its own requests, no matter how it times them. Behind a proxy, where
+// all requests share an address, slow and large requests are evicted first.
 //
 // A body that has arrived completely cannot be evicted. If such bodies exhaust the budget, small
 // bodies may still use a reserve.
@@ -98,10 +101,10 @@ type limitedBody struct {
 	response http.ResponseWriter
 	caller   string
 	began    time.Time
-	// bytesRead is the number of bytes charged to the budget. released is set once the body is
-	// evicted or closed.
+	// bytesRead is the number of bytes charged to the budget.
 	bytesRead int64
-	released  bool
+	// released is set once the body has been evicted or closed.
+	released bool
 }
 
 func (bb *bodyBudget) newBody(w http.ResponseWriter, r *http.Request, limit int64) *limitedBody {
@@ -125,8 +128,8 @@ func (b *limitedBody) Close() error {
 	return nil
 }
 
-// charge adds n bytes of b to the budget, and reports whether b may continue. stillArriving is set
-// if further bytes may follow.
+// charge adds n bytes of b to the budget, and reports whether reading b may continue. stillArriving
+// is set if further bytes may follow.
 func (bb *bodyBudget) charge(b *limitedBody, n int64, stillArriving bool) bool {
 	bb.mu.Lock()
 	defer bb.mu.Unlock()
@@ -145,7 +148,8 @@ func (bb *bodyBudget) charge(b *limitedBody, n int64, stillArriving bool) bool {
 			}
 			break
 		}
-		// The deadline interrupts a blocked Read. Without it, the memory would stay in use.
+		// A deadline in the past interrupts the victim's blocked Read, so that its handler returns
+		// and frees the memory.
 		if delete(bb.arriving, victim); http.NewResponseController(victim.response).SetReadDeadline(time.Unix(1, 0)) == nil {
 			bb.release(victim)
 		}

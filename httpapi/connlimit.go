@@ -8,8 +8,9 @@ import (
 )
 
 // connLimit limits the number of open connections, to leave file descriptors for notifications,
-// peers and storage. A new connection is always accepted. It evicts the connection that has been
-// idle longest or, if all are busy, the one that has been busy longest.
+// peers and storage. A new connection is always accepted. At the limit, connLimit makes space by
+// closing the connection that has been idle longest. If all connections are busy, it closes the one
+// that has been busy longest.
 type connLimit struct {
 	limit int
 
@@ -19,12 +20,11 @@ type connLimit struct {
 	clock uint64
 }
 
-// connState is the state of a connection. since is the value of connLimit.clock when the state
-// began.
+// connState is the state of a connection.
 type connState struct {
 	busy  bool
-	idle  bool // between two requests; a new connection is neither busy nor idle
-	since uint64
+	idle  bool   // between two requests; a new connection is neither busy nor idle
+	since uint64 // the value of connLimit.clock when this state began
 }
 
 func newConnLimit(limit int) *connLimit {
@@ -56,7 +56,7 @@ func (c *connLimit) update(conn net.Conn, state http.ConnState) (evict net.Conn)
 		c.open[conn] = connState{since: c.clock}
 	case state == http.StateClosed || state == http.StateHijacked:
 		delete(c.open, conn)
-	case known: // an unknown connection has been evicted
+	case known: // ignore connections that were already evicted
 		c.open[conn] = connState{busy: state == http.StateActive, idle: state == http.StateIdle, since: c.clock}
 	}
 	return evict

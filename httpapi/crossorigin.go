@@ -15,8 +15,8 @@ import (
 const corsMaxAge = 600
 
 // useOriginChecks installs the cross-origin rules. Pages whose origin matches Web.CORSOrigin may
-// call API v2; other cross-origin requests may not change anything. Clients other than browsers are
-// not affected.
+// call API v2. All other cross-origin requests are restricted to safe methods, such as GET. The
+// rules affect only browsers.
 func (s *Server) useOriginChecks() error {
 	allowed, err := s.opts.Web.origin()
 	if err != nil {
@@ -55,8 +55,10 @@ func (s *Server) rejectCrossOrigin(next echo.HandlerFunc) echo.HandlerFunc {
 }
 
 // isOwnOriginBehindProxy reports whether a request comes from this node's web UI through a proxy
-// that rewrites Host. Over plain HTTP, browsers send no Sec-Fetch-Site, so the check relies on
-// Origin. Another site cannot forge X-Forwarded-Host, because that would need a preflight.
+// that rewrites Host. Such a request looks cross-origin: over plain HTTP, browsers send no
+// Sec-Fetch-Site, so the standard check compares Origin with Host. This function compares Origin
+// with X-Forwarded-Host and the external URL instead. Another site cannot forge X-Forwarded-Host,
+// because a custom header needs a preflight.
 func (s *Server) isOwnOriginBehindProxy(r *http.Request) bool {
 	origin, err := url.Parse(r.Header.Get("Origin"))
 	if err != nil || origin.Host == "" || r.Header.Get("Sec-Fetch-Site") != "" {

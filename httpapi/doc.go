@@ -8,11 +8,11 @@
 // It guarantees the following (see also `tocsin help invariants`):
 //
 //   - A POST of alerts never waits for the cluster or for a disk.
-//   - Reads need no quorum. Without a quorum, a write fails with 503 and Retry-After; only
-//     silences of up to an hour, and acknowledgements, are still accepted.
+//   - Reads need no quorum. Without a quorum, a node still accepts acknowledgements, and silences
+//     of up to an hour. Other writes fail with 503 and Retry-After.
 //   - A write is never decided on stale state (stalewrites.go).
 //   - An acknowledged write is visible on this node at once (I14).
 //   - Slow or idle clients cannot lock out other clients, health checks or the admin socket.
 //   - Metric labels have a fixed set of values.
-//   - No response except a backup contains a secret of the configuration.
+//   - Backups are the only responses that contain secrets from the configuration.
 package httpapi

@@ -45,7 +45,8 @@ func (s *Server) handleError(err error, c echo.Context) {
 	writePlainError(err, c)
 }
 
-// writePlainError writes an error outside the APIs, with the texts of Alertmanager's router.
+// writePlainError writes a plain-text error for a path outside the APIs. It uses the same texts as
+// Alertmanager's router.
 func writePlainError(err error, c echo.Context) {
 	status := http.StatusInternalServerError
 	var httpErr *echo.HTTPError
@@ -63,7 +64,8 @@ func writePlainError(err error, c echo.Context) {
 }
 
 // recoverPanics responds with 500 if a handler panics, instead of dropping the connection. If the
-// response has already begun, it is aborted, so that the client does not take it for complete.
+// response has already begun, it is aborted, so that the client does not mistake it for a complete
+// response.
 func (s *Server) recoverPanics(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {

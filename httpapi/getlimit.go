@@ -116,8 +116,8 @@ func (a *blockedWrites) end(w http.ResponseWriter) {
 	delete(a.since, w)
 }
 
-// evictSlowest aborts the response that has been blocked longest, if that exceeds
-// slowClientTimeout. It reports whether it aborted one.
+// evictSlowest aborts the response that has been blocked longest, provided that it has been blocked
+// for more than slowClientTimeout. It reports whether it aborted a response.
 func (a *blockedWrites) evictSlowest() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -51,8 +51,8 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 
 type routeKey struct{}
 
-// routeLabel receives the handler label of a request. It is atomic because a request that has timed
-// out may still be routed afterwards.
+// routeLabel receives the handler label of a request. It is atomic because http.TimeoutHandler runs
+// the router in another goroutine, which may set the label after the request has timed out.
 type routeLabel struct{ label atomic.Pointer[string] }
 
 // wrap returns a handler that measures every request to next.
@@ -73,8 +73,8 @@ func (m *metrics) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// setRoutes computes the handler label of each route: its pattern without the prefix, with
-// parameters written as in Alertmanager.
+// setRoutes computes the handler label of each route. The label is the route's pattern without the
+// prefix. Parameters are written as in Alertmanager, so ":id" becomes "{id}".
 func (m *metrics) setRoutes(prefix string, routes []*echo.Route) {
 	for _, r := range routes {
 		label := r.Path
@@ -94,7 +94,8 @@ func (m *metrics) setRoutes(prefix string, routes []*echo.Route) {
 	}
 }
 
-// recordRoute is the echo middleware that fills in the routeLabel for wrap.
+// recordRoute is the echo middleware that fills in the request's routeLabel, which metrics.wrap
+// then reads.
 func (m *metrics) recordRoute(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		if route, ok := c.Request().Context().Value(routeKey{}).(*routeLabel); ok {

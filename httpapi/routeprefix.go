@@ -28,7 +28,7 @@ func withPrefix(prefix string, h http.Handler) http.Handler {
 	})
 }
 
-// withPath returns a shallow copy of r whose path is rewritten by change.
+// withPath returns a shallow copy of r whose path has been passed through the given function.
 func withPath(r *http.Request, change func(string) string) *http.Request {
 	clone, u := *r, *r.URL
 	u.Path = change(u.Path)
@@ -41,10 +41,10 @@ func withPath(r *http.Request, change func(string) string) *http.Request {
 
 var repeatedSlashes = regexp.MustCompile("//+")
 
-// withCleanPath returns a handler that removes repeated and trailing slashes from the path. A
-// client whose base URL ends in a slash posts alerts to //api/v2/alerts, and not every client
-// follows the redirect that Alertmanager sends. Index pages keep their trailing slash, because
-// their links are relative to it.
+// withCleanPath returns a handler that removes repeated and trailing slashes from the path. For
+// example, a client whose base URL ends in a slash posts alerts to //api/v2/alerts. Alertmanager
+// responds with a redirect, but some clients do not follow it. Index pages keep their trailing
+// slash, because their links are relative to it.
 func withCleanPath(prefix string, h http.Handler) http.Handler {
 	clean := func(path string) string {
 		path = repeatedSlashes.ReplaceAllString(path, "/")

@@ -14,10 +14,13 @@ import (
 	"tocsin/httpapi/ingest"
 )
 
-// Connection limits. writeTimeout keeps a client that stops reading from holding a slot forever;
-// GET /alerts extends it while the client makes progress. idleTimeout exceeds the five minutes
-// after which Prometheus closes idle connections, so that Prometheus never writes to a connection
-// that this side is closing.
+// Connection limits.
+//
+// writeTimeout keeps a client that stops reading from holding a GET slot forever. GET /alerts
+// extends the timeout while the client makes progress.
+//
+// Prometheus closes idle connections after five minutes. idleTimeout is longer, so that Prometheus
+// never writes to a connection while the server is closing it.
 const (
 	readHeaderTimeout = 10 * time.Second
 	readTimeout       = time.Minute
@@ -26,8 +29,8 @@ const (
 	maxHeaderBytes    = 64 << 10
 )
 
-// serverSet holds the running HTTP servers. Each listener has its own, because exporter-toolkit
-// modifies the server that it is given.
+// serverSet holds the running HTTP servers. Each listener has its own server, because
+// exporter-toolkit modifies the http.Server passed to it.
 type serverSet struct {
 	mu     sync.Mutex
 	all    []*http.Server

@@ -22,8 +22,8 @@ const maxSocketConnections = 64
 // ErrSocketInUse is returned if another process is listening on the admin socket.
 var ErrSocketInUse = errors.New("another process is listening on it")
 
-// ListenSocket opens the admin socket at path, accessible only to its owner. It removes a stale
-// socket, but no other kind of file.
+// ListenSocket opens the admin socket at path, accessible only to its owner. It replaces a stale
+// socket, and returns an error if path is any other kind of file.
 func ListenSocket(path string) (net.Listener, error) {
 	if err := removeStaleSocket(path); err != nil {
 		return nil, fmt.Errorf("listen on the admin socket %s: %w", path, err)
@@ -60,8 +60,8 @@ func removeStaleSocket(path string) error {
 
 // ServeSocket serves requests on the admin socket until Shutdown is called, and then returns nil.
 // Every caller has the admin role, so the file mode is the only access control. The socket has no
-// TLS and no basic authentication. The route prefix is optional, because local commands do not know
-// it.
+// TLS and no basic authentication. Requests may omit the route prefix, because local commands do
+// not know it.
 func (s *Server) ServeSocket(l net.Listener) error {
 	srv := s.newHTTPServer()
 	srv.Handler = withPrefix(s.prefix, s.socketHandler)

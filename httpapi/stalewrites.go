@@ -14,8 +14,9 @@ import (
 // handler could respond with "no change", 404 or 409 from outdated local state. So the node first
 // catches up with the leader, and responds with 503 if it cannot.
 //
-// The node also catches up before an API GET with consistent=true, and before any request that a
-// newly joined node would otherwise authorize with the default access policy.
+// The node also catches up in two other cases: before an API GET with consistent=true, and before a
+// remote request while the node has just joined. Such a node lacks the cluster's access policy, and
+// would otherwise authorize the request with the default policy.
 func (s *Server) catchUp(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		if s.needsCurrentState(c) {
@@ -41,8 +42,8 @@ func (s *Server) needsCurrentState(c echo.Context) bool {
 	}
 }
 
-// worksWithoutQuorum lists the routes whose writes bypass catchUp. Any other route
-// needs a quorum, so a new one is safe by default.
+// worksWithoutQuorum lists the routes whose writes bypass catchUp. Writes to unlisted routes need a
+// quorum, so a new route is safe by default.
 var worksWithoutQuorum = map[string]bool{
 	// These change no replicated state.
 	"/api/v2/alerts":                        true,
@@ -54,8 +55,8 @@ var worksWithoutQuorum = map[string]bool{
 	admin.Path + "/heartbeats/:name/forget": true,
 	admin.Path + "/config/check":            true,
 
-	// These also serve a node that is in no cluster. Their handlers check for a quorum if they need
-	// one.
+	// These must also work on a node without a cluster. Their handlers check for a quorum if they
+	// need one.
 	"/-/reload":                true,
 	admin.Path + "/raft/admit": true,
 	admin.Path + "/raft/join":  true,

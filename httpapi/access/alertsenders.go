@@ -9,16 +9,16 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// PostsWindow is how long a poster, an address that posts alerts, is remembered. Prometheus resends
-// firing alerts within this time.
+// PostsWindow is how long a PosterLog remembers an address after its last request. Prometheus
+// resends firing alerts within this time.
 const PostsWindow = 5 * time.Minute
 
-// maxPosters limits each set of posters. The least recently seen address is evicted.
+// maxPosters limits the size of a posterSet. A full set evicts the least recently seen address.
 const maxPosters = 64
 
-// PosterLog records two sets of addresses in memory: those whose alerts this node rejected, and
-// those that post alerts without a token. A nil *PosterLog records nothing. It is safe for
-// concurrent use.
+// PosterLog tracks posters, which are the addresses that post alerts to this node. It keeps two
+// sets in memory: posters whose requests were rejected, and posters that use no token. A nil
+// *PosterLog records nothing. It is safe for concurrent use.
 type PosterLog struct {
 	now func() time.Time
 
@@ -45,7 +45,8 @@ func (p *PosterLog) Refused() []apitypes.AlertSender {
 	return p.refused.list(p.now())
 }
 
-// BlockedBy returns the posters without a token that the given policy would reject, newest first.
+// BlockedBy returns the posters that would be rejected under the given policy because they use no
+// token, newest first.
 func (p *PosterLog) BlockedBy(policy Policy) []apitypes.AlertSender {
 	if p == nil || policy.Anonymous.Allows(Ingest) {
 		return nil
@@ -86,11 +87,12 @@ const (
 	bucketWidth = PostsWindow / postBuckets
 )
 
-// postCounter counts the requests of one address. counts is a ring buffer indexed by bucket number,
-// and bucket is the number of the newest bucket, counted from the Unix epoch.
+// postCounter counts the recent requests of one address.
 type postCounter struct {
 	poster apitypes.AlertSender
+	// bucket is the number of the newest bucket, counted from the Unix epoch.
 	bucket int64
+	// counts is a ring buffer, indexed by bucket number modulo postBuckets.
 	counts [postBuckets]int
 }
 
@@ -122,7 +124,7 @@ func (p posterSet) evictIfFull() {
 	delete(p, oldest.poster.Address)
 }
 
-// list returns the posters seen within PostsWindow before now, and forgets older ones.
+// list returns the posters seen within the last PostsWindow, and deletes the older posters.
 func (p posterSet) list(now time.Time) []apitypes.AlertSender {
 	var out []apitypes.AlertSender
 	for address, t := range p {

@@ -13,12 +13,13 @@ const (
 	// An address may fail failureBurst times in a row, and after that once per failureInterval.
 	failureBurst    = 10
 	failureInterval = 6 * time.Second
-	// maxAddresses limits the tracked addresses. Further addresses share one limiter.
+	// maxAddresses limits the number of addresses with their own limiter. Further addresses share
+	// one.
 	maxAddresses = 4096
 )
 
-// throttle rate-limits failed attempts by address. Only failures count, so a caller with a valid
-// token is never slowed down by another caller behind the same address.
+// throttle rate-limits failed authentication attempts by address. Only failures count, so a caller
+// with a valid token is never slowed down by another caller behind the same address.
 type throttle struct {
 	now func() time.Time
 
@@ -36,7 +37,7 @@ func (t *throttle) allow(address string) bool {
 	defer t.mu.Unlock()
 	now := t.now()
 	if t.limiters[address] == nil && len(t.limiters) >= maxAddresses {
-		// A full limiter is equivalent to a new one.
+		// A limiter that has refilled completely is equivalent to a new one, so it can be deleted.
 		maps.DeleteFunc(t.limiters, func(_ string, l *rate.Limiter) bool { return l.TokensAt(now) >= failureBurst })
 		if len(t.limiters) >= maxAddresses {
 			address = ""

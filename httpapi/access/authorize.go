@@ -11,10 +11,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Authorize checks a write that does not arrive as an HTTP request. It returns ctx with the caller
-// that the token secret identifies, or with the anonymous caller if secret is empty. It returns an
-// error if the token is invalid, or if the caller lacks the required role. If the token belongs to
-// a team, the code that calls Authorize must limit the write to the team that TeamOf returns.
+// Authorize checks a write that does not arrive as an HTTP request, and returns a copy of ctx that
+// carries the caller. The token secret identifies the caller; an empty secret means an anonymous
+// caller. Authorize returns an error if the token is invalid or lacks the required role.
+//
+// Authorize does not know what the write affects. If the token belongs to a team, the calling code
+// must restrict the write to that team; see TeamOf.
 func (s *Store) Authorize(ctx context.Context, secret string, required Role, teams config.Teams) (context.Context, error) {
 	snap := s.current()
 	identity := caller{actor: model.Actor{Name: Anonymous}, role: snap.policy.Anonymous}
@@ -35,11 +37,11 @@ func (s *Store) Authorize(ctx context.Context, secret string, required Role, tea
 	return identity.attach(ctx), nil
 }
 
-// AuthorizeActor checks a write that some node accepted from actor at the given time, against this
-// node's tokens and policy. It returns an error if the token has been revoked, or if the actor
-// lacks the required role. The accepting node has already checked the secret, the password and the
-// team.
-func (s *Store) AuthorizeActor(actor model.Actor, at time.Time, required Role) error {
+// AuthorizeActor checks a write again that a node has accepted earlier, this time against this
+// node's tokens and policy. It returns an error if the actor's token has been revoked, if the token
+// had expired by acceptedAt, or if the actor lacks the required role. The accepting node has
+// already checked the secret, the password and the team.
+func (s *Store) AuthorizeActor(actor model.Actor, acceptedAt time.Time, required Role) error {
 	snap := s.current()
 	if actor.Name == Anonymous || actor.Name == Local && snap.policy.LoopbackOff {
 		return requireRole(required, "anonymous requests have", snap.policy.Anonymous)
@@ -49,7 +51,7 @@ func (s *Store) AuthorizeActor(actor model.Actor, at time.Time, required Role) e
 		return nil
 	}
 	for _, t := range snap.byID {
-		if t.Name == name && !t.Expired(at) {
+		if t.Name == name && !t.Expired(acceptedAt) {
 			return requireRole(required, "the token has", t.Role)
 		}
 	}
@@ -63,7 +65,7 @@ func requireRole(required Role, subject string, have Role) error {
 	return nil
 }
 
-// admission holds what Reauthorize needs to repeat the gate's check.
+// admission holds the arguments that Reauthorize needs in order to call Gate.admit again.
 type admission struct {
 	gate     *Gate
 	request  *http.Request
@@ -72,10 +74,10 @@ type admission struct {
 
 type admissionKey struct{}
 
-// Reauthorize checks the request of ctx again, against the current tokens and policy. Call it
-// before a write if the tokens or the policy may have changed since the request arrived, for
-// example because the node was behind or the client delayed the body. It returns nil if the request
-// is still allowed, or if ctx belongs to no request.
+// Reauthorize checks the request that ctx belongs to against the current tokens and policy. Call it
+// before a write if they may have changed since the request arrived, for example because the node
+// had to catch up or the client delayed the body. It returns nil if the request is still allowed,
+// or if ctx does not belong to a request.
 func Reauthorize(ctx context.Context) error {
 	a, ok := ctx.Value(admissionKey{}).(admission)
 	if !ok {
@@ -87,12 +89,13 @@ func Reauthorize(ctx context.Context) error {
 	return nil
 }
 
-// Revocable reports whether ctx belongs to a request that a change of tokens or policy could
-// forbid. That excludes the admin socket, posts of alerts, and routes that need no role.
+// Revocable reports whether the request that ctx belongs to should be checked again after a change
+// of tokens or policy. It returns false for requests on the admin socket, for posts of alerts, and
+// for routes that need no role.
 func Revocable(ctx context.Context) bool {
 	a, ok := ctx.Value(admissionKey{}).(admission)
 	return ok && a.required.role != None && !strings.HasPrefix(Actor(ctx).Name, "unix")
 }
 
-// Remote reports whether a request is Revocable and does not come from this node's own machine.
+// Remote reports whether the request is revocable (see Revocable) and its actor is not Local.
 func Remote(ctx context.Context) bool { return Revocable(ctx) && Actor(ctx).Name != Local }

@@ -32,9 +32,9 @@ func (c *caller) isTokenless() bool { return c.anonymous || c.actor.Name == Loca
 
 // The names of actors without credentials.
 const (
-	// Local is the actor of a request from the node's own machine.
+	// Local is the actor of a request over trusted loopback.
 	Local = model.ActorLocal
-	// Anonymous is the actor of any other request.
+	// Anonymous is the actor of a request from any untrusted address.
 	Anonymous = "anonymous"
 )
 

@@ -8,19 +8,22 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// TokenHeader carries a token if the Authorization header is used for something else.
+// TokenHeader is an alternative header for the token, for clients that need the Authorization
+// header for something else, such as a proxy.
 const TokenHeader = "X-Tocsin-Token"
 
 // credential holds the credentials of a request.
 type credential struct {
 	// secret is the token secret that was presented, or empty.
 	secret string
-	// user is a basic-auth user whose password exporter-toolkit has checked, or empty.
+	// user is the name of a basic-auth user, or empty. The password has been checked by
+	// exporter-toolkit.
 	user string
 }
 
-// credentialOf returns the credentials of r. With basic authentication the password is taken as a
-// token, whatever the user name, unless the name is a user of the web configuration.
+// credentialOf returns the credentials of r. Basic authentication has two uses. If the user is
+// listed in the web configuration file, the request comes from that user. With any other user name,
+// the password is treated as a token.
 func (g *Gate) credentialOf(r *http.Request) credential {
 	var c credential
 	scheme, value, _ := strings.Cut(r.Header.Get("Authorization"), " ")

@@ -1,18 +1,18 @@
 // Package access authenticates and authorizes HTTP requests.
 //
-// It defines the roles, the role that each route requires (routeroles.go), API tokens, and the policy
-// for anonymous requests. By default a node behaves like Alertmanager: anyone may read, post alerts
-// and change silences. Tocsin's own API is read-only for anonymous requests; changes need a token,
-// or must come from the node's own machine, over loopback or the admin socket.
+// It defines the roles, the role that each route requires (routeroles.go), API tokens, and the
+// policy for anonymous requests. By default a node behaves like Alertmanager: anyone may read, post
+// alerts and change silences. Tocsin's own API is read-only for anonymous requests. A change must
+// carry a token, or come from the node's own machine (over loopback or the admin socket).
 //
 //   - A secret has 256 random bits, and the cluster stores its SHA-256. A slow hash such as
 //     bcrypt would add nothing for such a secret, and would slow down every POST of alerts.
 //   - Tokens are looked up in the node's own state, so they work without a quorum. A revoked
 //     token is rejected as soon as the node has applied the revocation.
 //   - A token takes precedence over the caller's address, so an invalid token is rejected even
-//     on the node's own machine. Without a token, that machine has the admin role, so that
-//     operators cannot lock themselves out.
+//     on the node's own machine. A request from that machine without a token has the admin
+//     role, so that operators cannot lock themselves out.
 //   - A request with a forwarding header is never local, whatever address the header contains.
-//   - A team's token reads like a viewer, and writes only through teamRoutes.
+//   - A team's token can read whatever a viewer can, but writes only to the routes in teamRoutes.
 //   - A secret appears only in the response that creates it, never in a log or an audit entry.
 package access

@@ -48,8 +48,9 @@ func throttledError() *model.Error {
 	}
 }
 
-// noTokenError returns the error for an anonymous request that needs more than the anonymous role.
-// The error challenges the client for a token only if the cluster has tokens.
+// noTokenError returns the error for an anonymous request to a route that requires a higher role.
+// If the cluster has tokens, the error asks the client for one (401). Otherwise it denies access
+// (403).
 func noTokenError(required requirement, hasTokens, loopbackOff bool) *model.Error {
 	localHint := "requests from the node itself need no token"
 	if loopbackOff {

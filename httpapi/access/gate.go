@@ -30,15 +30,15 @@ type Options struct {
 	// CookieDomain is the domain whose hosts share the session cookie. If it is empty, the cookie
 	// is valid only for the requested host.
 	CookieDomain string
-	// Posters records who posts alerts. It is optional.
+	// Posters records the addresses that post alerts. It is optional.
 	Posters    *PosterLog
 	Now        func() time.Time
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
 
-// Gate authenticates requests, and admits those whose caller has the role that the route requires.
-// It is safe for concurrent use after Bind has returned.
+// Gate authenticates requests, and admits a request if its caller has the role that the route
+// requires. It is safe for concurrent use after Bind has returned.
 type Gate struct {
 	teams        func() config.Teams
 	store        *Store
@@ -50,7 +50,7 @@ type Gate struct {
 	logThrottle  *throttle
 	refused      *prometheus.CounterVec
 	posters      *PosterLog
-	// refusedPosts counts the rejected requests that posted alerts.
+	// refusedPosts counts the rejected POSTs of alerts.
 	refusedPosts *prometheus.CounterVec
 	requirements map[string]requirement
 }
@@ -79,7 +79,8 @@ func NewGate(o Options) *Gate {
 	return g
 }
 
-// Bind looks up the requirements of the routes. It must be called before the first request.
+// Bind looks up and stores the requirement of each route. It must be called before the first
+// request.
 func (g *Gate) Bind(routes []*echo.Route) {
 	for _, r := range routes {
 		g.requirements[r.Method+" "+r.Path] = requirementOf(r.Method, strings.TrimPrefix(r.Path, g.prefix))

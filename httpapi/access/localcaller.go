@@ -28,8 +28,8 @@ var forwardingHeaders = [...]string{
 	"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Forwarded-Server", "X-Real-Ip", "Via",
 }
 
-// identifyByAddress returns the caller of a request without credentials: an admin on the node's own
-// machine, and otherwise anonymous.
+// identifyByAddress identifies the caller by its connection alone, ignoring credentials. A caller
+// on the node's own machine is an admin, and any other caller is anonymous.
 func (g *Gate) identifyByAddress(r *http.Request, snap *snapshot) caller {
 	if p, ok := r.Context().Value(peerKey{}).(Peer); ok {
 		name := "unix"
@@ -50,8 +50,8 @@ func (g *Gate) identifyByAddress(r *http.Request, snap *snapshot) caller {
 //   - The request has no forwarding header.
 //   - It does not use HTTP/1.0. By default nginx proxies with HTTP/1.0, adds no header, and
 //     sets Host to the upstream address.
-//   - Host is a loopback name. After DNS rebinding it is the attacker's name, and behind a
-//     TCP proxy it is the machine's.
+//   - Host is a loopback name. After DNS rebinding, Host is the attacker's domain. Behind a
+//     TCP proxy, it is the machine's public name.
 func isLocal(r *http.Request) bool {
 	if !r.ProtoAtLeast(1, 1) {
 		return false

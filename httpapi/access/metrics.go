@@ -2,8 +2,8 @@ package access
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// expiryCollector exports the expiry time of each token that expires. The number of series is
-// limited, because the number of records is.
+// expiryCollector exports the expiry time of each token that has one. The limit on the number of
+// records also limits the number of series.
 type expiryCollector struct{ store *Store }
 
 var expiryDesc = prometheus.NewDesc(

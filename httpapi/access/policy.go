@@ -14,13 +14,14 @@ import (
 type Policy struct {
 	// Anonymous is the role of anonymous requests, at most Operator.
 	Anonymous Role
-	// LoopbackOff makes requests over loopback anonymous, too. It is needed behind a local proxy
-	// that sets no forwarding header. It does not affect the admin socket.
+	// LoopbackOff treats requests over loopback as anonymous instead of trusting them. Set it
+	// behind a local proxy that adds no forwarding header, because all proxied requests would look
+	// local. It does not affect the admin socket.
 	LoopbackOff bool
 }
 
-// DefaultAnonymous is the role of anonymous requests if no policy is set. It allows what
-// Alertmanager allows everyone.
+// DefaultAnonymous is the role of anonymous requests if no policy is set. It grants the same access
+// that Alertmanager grants to everyone.
 const DefaultAnonymous = Operator
 
 // policyName is the name of the policy record.
@@ -52,16 +53,17 @@ func decodePolicy(r model.Record, exists bool) (Policy, error) {
 func (s *Store) Policy() Policy { return s.current().policy }
 
 var (
-	// ErrAnonymous is returned for a policy that gives anonymous requests more than Operator.
+	// ErrAnonymous is returned for a policy that gives anonymous requests a role above Operator.
 	ErrAnonymous = errors.New("the role of anonymous requests must be none, ingest, viewer or operator")
-	// ErrLockedOut is returned for a policy that might leave no admin to revert it.
+	// ErrLockedOut is returned for a policy that could lock out every admin, so that nobody could
+	// revert it.
 	ErrLockedOut = errors.New("turning loopback off could lock out every admin: first create an admin token that never expires " +
 		"(`tocsin token create NAME --role admin`), or use the admin socket: `sudo tocsin access set --loopback off --address unix:///DIR/admin.sock`, where DIR is the node's --storage.path")
 )
 
-// ChangePolicy applies change to the current policy and stores the result. It returns ErrAnonymous
-// or ErrLockedOut if the result is not allowed, and model.ErrConflict if the policy was changed
-// concurrently.
+// ChangePolicy calls the given function to modify a copy of the current policy, and stores the
+// result. It returns ErrAnonymous or ErrLockedOut if the result is not allowed, and
+// model.ErrConflict if the policy was changed concurrently.
 func (s *Store) ChangePolicy(ctx context.Context, change func(*Policy)) error {
 	old := s.current()
 	p := old.policy
@@ -84,8 +86,9 @@ func (s *Store) ChangePolicy(ctx context.Context, change func(*Policy)) error {
 	return s.writer.PutRecord(ctx, Actor(ctx), record, model.AuditNote{Action: "access.set", Detail: detail})
 }
 
-// hasAdminWithoutLoopback reports whether an admin remains if loopback is not trusted: the caller
-// uses the admin socket, or there is an admin token that never expires.
+// hasAdminWithoutLoopback reports whether someone would keep admin access after loopback is turned
+// off. That is the case if the caller uses the admin socket, or if a cluster-wide admin token never
+// expires.
 func (s *Store) hasAdminWithoutLoopback(ctx context.Context) bool {
 	if name := Actor(ctx).Name; name == "unix" || strings.HasPrefix(name, "unix:") {
 		return true

@@ -10,13 +10,13 @@ type requirement struct {
 	role Role
 	// adminAPI is set for routes of Tocsin's own API, except acknowledgements and notes.
 	adminAPI bool
-	// webUI is set for routes of the web UI, the only ones that accept the session cookie.
+	// webUI is set for routes of the web UI. Only these routes accept the session cookie.
 	webUI bool
 	// openToTeams is set for the routes in teamRoutes.
 	openToTeams bool
 }
 
-// The API routes whose permission the web UI also checks; see MayCall.
+// These API routes are also passed to MayCall, to decide what a page or a report may include.
 const (
 	ReadAudit    = "GET " + adminPath + "/audit"
 	TestReceiver = "POST " + adminPath + "/receivers/:name/test"
@@ -49,8 +49,9 @@ func requirementOf(method, path string) requirement {
 	return req
 }
 
-// effectiveRole returns the role that applies on this route. Alertmanager lets anyone create
-// silences, but in Tocsin's own API an anonymous caller may only read or send a heartbeat.
+// effectiveRole returns the role that the caller has on this route. Anonymous callers are operators
+// by default, because Alertmanager lets anyone create silences. In Tocsin's own API they are
+// demoted to viewers, although they may still send heartbeats.
 func (req requirement) effectiveRole(role Role, anonymous bool) Role {
 	if anonymous && req.adminAPI && req.role != Ingest {
 		return min(role, Viewer)
@@ -58,8 +59,8 @@ func (req requirement) effectiveRole(role Role, anonymous bool) Role {
 	return role
 }
 
-// MayCall reports whether the caller in ctx may call an API route, given as "METHOD path". The web
-// UI uses it for content that belongs to another route.
+// MayCall reports whether the caller in ctx may call an API route, given as "METHOD path". Handlers
+// use it before they include data that another route protects, such as audit entries.
 func MayCall(ctx context.Context, route string) bool {
 	method, path, _ := strings.Cut(route, " ")
 	req := requirementOf(method, path)

@@ -22,8 +22,8 @@ const (
 	notesPath = adminPath + "/notes"
 )
 
-// routeTable lists the role that each route requires. A route that is missing requires Admin, and fails
-// a test.
+// routeTable lists the role that each route requires. An unlisted route requires Admin, and a test
+// fails if there is one.
 var routeTable = [...]Route{
 	// Health checks and static files.
 	{"GET", "/-/healthy", None},
@@ -44,7 +44,7 @@ var routeTable = [...]Route{
 	{"POST", "/sign-out", None},
 	{"GET", "/", Viewer},
 	{"GET", "/group", Viewer},
-	{"GET", "/ack", Operator}, // so that a link in a notification leads through the sign-in form
+	{"GET", "/ack", Operator}, // Operator, so that a link in a notification asks the user to sign in first
 	{"POST", "/ack", Operator},
 	{"POST", "/ack-end", Operator},
 	{"GET", "/note", Operator},

@@ -13,17 +13,19 @@ import (
 	"time"
 )
 
-// A session is a cookie that holds a token's ID, an expiry time, and the token's secret, encrypted
-// with a key derived from the hash of that secret. Every node has the hash, so every node accepts
-// the cookie, even without a quorum, and no session state is stored.
+// A session is a cookie that holds a token's ID, an expiry time, and the token's encrypted secret.
+// The encryption key is derived from the hash of the secret. Every node has that hash, so every
+// node accepts the cookie, even without a quorum, and no session state is stored.
 //
 //   - Revoking the token ends its sessions.
 //   - The cookie is valid only in the web UI. It does not reveal the secret, because only
 //     the nodes have the hash.
-//   - A stolen backup contains the hashes, but forging a cookie also takes the secret.
+//   - A stolen backup contains the hashes, but forging a cookie also requires the secret.
 const (
 	sessionCookie = "tocsin_session"
-	// domainCookie has a different name, or else an older host cookie would survive a sign-out.
+	// domainCookie replaces sessionCookie if the cookie is shared by a whole domain. It needs its
+	// own name, because otherwise an older cookie for a single host would keep the browser signed
+	// in after a sign-out.
 	domainCookie = "tocsin_domain_session"
 	// sessionTTL is how long a browser stays signed in.
 	sessionTTL = 30 * 24 * time.Hour
@@ -99,8 +101,9 @@ func (g *Gate) SignOut(r *http.Request) *http.Cookie {
 	return c
 }
 
-// newCookie returns a session cookie without a value. It sets no path, so the browser uses the
-// directory of the web UI, which may be known only to a proxy.
+// newCookie returns a session cookie without a value. It leaves Path empty, because a proxy may
+// serve the web UI under a path that the node does not know. The browser then defaults to the
+// directory of the request's URL.
 func (g *Gate) newCookie(r *http.Request) *http.Cookie {
 	c := &http.Cookie{
 		Name: sessionCookie, HttpOnly: true, SameSite: http.SameSiteLaxMode,

@@ -17,14 +17,14 @@ import (
 
 // Records is a snapshot of the replicated records. *fsm.View implements it.
 type Records interface {
-	// RecordRev changes whenever a record does.
+	// RecordRev returns a revision that changes whenever any record changes.
 	RecordRev() uint64
 	Record(kind model.RecordKind, name string) (model.Record, bool)
 	Records(kind model.RecordKind) iter.Seq[model.Record]
 }
 
-// Writer changes replicated records on behalf of actor, and adds note to the audit log. Its methods
-// return once this node has applied the change.
+// Writer changes replicated records on behalf of an actor, and adds the given note to the audit
+// log. Its methods return once this node has applied the change.
 type Writer interface {
 	PutRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error
 	DropRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error
@@ -152,8 +152,9 @@ const MaxTTL = 100 * 365 * 24 * time.Hour
 // ErrTokenSpec is returned for an invalid TokenSpec.
 var ErrTokenSpec = errors.New("cannot create token")
 
-// Create creates a token and returns it with its secret, which is not stored anywhere. It returns
-// ErrTokenSpec if spec is invalid, and model.ErrConflict if the name is taken.
+// Create creates a token and returns it together with its secret. The secret is not stored
+// anywhere. Create returns ErrTokenSpec if spec is invalid, and model.ErrConflict if the name is
+// taken.
 func (s *Store) Create(ctx context.Context, spec TokenSpec) (Token, string, error) {
 	switch {
 	case !tokenName.MatchString(spec.Name):

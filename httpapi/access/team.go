@@ -10,9 +10,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// teamRoutes lists the routes, beyond a viewer's, that a team's token may use if it has the
-// required role. The handler of each route must limit its changes to the team that TeamOf returns.
-// A new route is closed to teams until it is listed here.
+// teamRoutes lists the routes that are open to a team's token, in addition to the routes for
+// viewers. The token still needs the route's role. Each handler must restrict its changes to the
+// caller's team; see TeamOf. A new route is closed to teams until it is listed here.
 var teamRoutes = []string{
 	"POST /api/v1/alerts", "POST /api/v2/alerts",
 	"POST /api/v2/silences", "DELETE /api/v2/silence/:silenceID",
@@ -28,8 +28,9 @@ func isTeamRoute(method, path string) bool {
 	return slices.Contains(teamRoutes, method+" "+strings.TrimSuffix(path, "/"))
 }
 
-// resolveTeam replaces the name of the caller's team with its configuration. It returns an error if
-// the team does not exist, or if the route is closed to teams.
+// resolveTeam completes identity.team, which so far holds only a name, from the active
+// configuration. It returns an error if the team does not exist, or if the route is closed to
+// teams.
 func (g *Gate) resolveTeam(identity *caller, required requirement) *model.Error {
 	if identity.team == nil || required.role == None || required.role == Viewer {
 		return nil
@@ -45,8 +46,8 @@ func (g *Gate) resolveTeam(identity *caller, required requirement) *model.Error 
 	return nil
 }
 
-// TeamError returns the error for a request that reaches beyond the caller's team. detail completes
-// the message.
+// TeamError returns the error for a request that would affect something outside the caller's team.
+// The detail is appended to the message.
 func TeamError(t *config.Team, detail string) *model.Error {
 	err := t.Deny(detail)
 	err.Cause = reason(reasonRole)
@@ -55,8 +56,8 @@ func TeamError(t *config.Team, detail string) *model.Error {
 
 type teamKey struct{}
 
-// TeamOf returns the team of the request's token, or nil. On routes that require only Viewer, only
-// the team's Name is set.
+// TeamOf returns the team of the request's token, or nil. If the route requires Viewer or no role,
+// the team has only its Name set.
 func TeamOf(ctx context.Context) *config.Team {
 	t, _ := ctx.Value(teamKey{}).(*config.Team)
 	return t

@@ -16,12 +16,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Token is an API token. It is stored as a replicated record that holds only the hash of the
-// secret.
+// Token is an API token. It is stored as a replicated record, which contains the hash of the secret
+// but never the secret itself.
 type Token struct {
 	// Name is unique. It is the name of the record.
 	Name string `json:"-"`
-	// ID is the public part of the secret, by which the token is looked up.
+	// ID is used to look up the token. It is embedded in the secret, but is not confidential.
 	ID   string `json:"id"`
 	Hash []byte `json:"hash"`
 	Role Role   `json:"role"`

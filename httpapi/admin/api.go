@@ -20,13 +20,14 @@ type API struct {
 	now    func() time.Time
 }
 
-// New returns an API that calls svc. now is the clock by which tokens and acknowledgements expire.
+// New returns an API that calls svc. It uses the given clock to decide whether tokens and
+// acknowledgements have expired.
 func New(svc *backend.Services, logger *slog.Logger, now func() time.Time) *API {
 	return &API{svc: svc, why: svc.Why, logger: logger, now: now}
 }
 
-// Register adds the routes to g, the group of the API's base path. Package access defines the role
-// that each route requires.
+// Register adds the routes to g, which must be the echo group for Path. Package access defines the
+// role that each route requires.
 func (a *API) Register(g *echo.Group) {
 	g.GET("/status", a.getStatus, noStore)
 	g.GET("/doctor", a.getDoctor, noStore)

@@ -120,8 +120,8 @@ func (a *API) getDiff(c echo.Context) error {
 	return nil
 }
 
-// versionParam returns the version that a query parameter names, or the active version if it is
-// absent.
+// versionParam returns the version selected by the named query parameter. Without the parameter, it
+// returns the active version.
 func (a *API) versionParam(c echo.Context, name string) (*model.ConfigVersion, error) {
 	text := c.QueryParam(name)
 	if text == "" {
@@ -137,7 +137,7 @@ func (a *API) versionParam(c echo.Context, name string) (*model.ConfigVersion, e
 	return a.version(rev)
 }
 
-// previousVersion returns the version before v, or nil if v is the oldest that is retained.
+// previousVersion returns the version before v, or nil if v is the oldest retained version.
 func (a *API) previousVersion(v *model.ConfigVersion) (*model.ConfigVersion, error) {
 	all, err := a.svc.Versions.History(apitypes.MaxLimit)
 	if err != nil {

@@ -69,7 +69,7 @@ func destinations(places []plan.Place) []apitypes.Destination {
 	return out
 }
 
-// truncate returns at most MaxLimit elements of all, and sets *more if it leaves any out.
+// truncate returns the first MaxLimit elements of the slice, and sets *truncated if it had more.
 func truncate[T any](all []T, truncated *bool) []T {
 	if len(all) <= apitypes.MaxLimit {
 		return all

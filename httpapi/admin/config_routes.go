@@ -98,8 +98,8 @@ func labelParams(texts []string) (alert.Labels, error) {
 	return alert.NewLabels(set), nil
 }
 
-// routingTree returns the revision and the routing tree of the version in the query parameter
-// "rev".
+// routingTree returns the revision and the routing tree of a configuration version. The query
+// parameter "rev" selects the version.
 func (a *API) routingTree(c echo.Context) (uint64, *route.Tree, error) {
 	v, err := a.versionParam(c, "rev")
 	if err != nil {

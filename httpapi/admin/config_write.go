@@ -19,7 +19,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// Limits of a proposed version, far below the limit of a Raft entry.
+// These limits keep a proposed version far below the maximum size of a Raft entry.
 const (
 	maxYAMLBytes     = 4 << 20
 	maxTemplates     = 256
@@ -93,8 +93,8 @@ func (a *API) applyConfig(c echo.Context) error {
 	return nil
 }
 
-// proposalWarnings returns the warnings for the main files of v. A team gets none, because it
-// cannot change those files.
+// proposalWarnings returns the warnings for the main files of v. For a team's proposal it returns
+// nil, because a team cannot change those files.
 func proposalWarnings(p *apitypes.ConfigProposal, v *model.ConfigVersion) config.Problems {
 	if p.Team != "" {
 		return nil
@@ -105,8 +105,8 @@ func proposalWarnings(p *apitypes.ConfigProposal, v *model.ConfigVersion) config
 // maxConflictVersions limits the versions listed in a conflict response.
 const maxConflictVersions = 20
 
-// conflictError returns the error for a change based on an outdated version. It lists the versions
-// since base.
+// conflictError returns the error for a change based on an outdated version. The error lists the
+// versions that were applied after the base version.
 func (a *API) conflictError(base uint64) error {
 	versions, err := a.svc.Versions.History(maxConflictVersions)
 	if err != nil {
@@ -138,7 +138,8 @@ func revOf(v *model.ConfigVersion) uint64 {
 	return v.Rev
 }
 
-// buildProposal returns the version that results from applying p to active, which may be nil.
+// buildProposal returns the version that results from applying p to the active version, which may
+// be nil.
 func (a *API) buildProposal(p *apitypes.ConfigProposal, active *model.ConfigVersion) (*model.ConfigVersion, error) {
 	change, err := parseChange(p)
 	if err != nil {
@@ -200,8 +201,8 @@ func validateProposal(p *apitypes.ConfigProposal) error {
 	return nil
 }
 
-// baseRev returns the version that the change is based on, from the body or from If-Match. It
-// returns 0 if the change may be based on any version.
+// baseRev returns the revision that the change is based on, taken from the body or from If-Match.
+// It returns 0 if the change is unconditional.
 func baseRev(p *apitypes.ConfigProposal, ifMatch string) (uint64, error) {
 	if ifMatch == "" || ifMatch == "*" {
 		return p.BaseRev, nil

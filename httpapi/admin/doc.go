@@ -14,6 +14,6 @@
 // outdated version gets 409 and the field "since". A write without a quorum gets 503 and
 // Retry-After.
 //
-// No response except a backup contains a secret of the configuration. A token's secret appears
-// only in the response that creates it.
+// Backups are the only responses that contain secrets from the configuration. A token's secret
+// appears only in the response that creates it.
 package admin

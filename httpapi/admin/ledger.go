@@ -11,7 +11,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// The response of GET /ledger.
+// These types make up the response to GET /ledger.
 type (
 	entryJSON struct {
 		apitypes.DeliveryKey

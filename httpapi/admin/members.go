@@ -55,7 +55,8 @@ func (a *API) listPeers(c echo.Context) error {
 	return a.writePeers(c)
 }
 
-// changePeer returns the handler that applies verb to a member.
+// changePeer returns a handler that changes one member. The verb is "remove", "promote", "demote"
+// or "address".
 func (a *API) changePeer(verb string) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		id, err := url.PathUnescape(c.Param("id"))

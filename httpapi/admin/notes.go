@@ -57,7 +57,8 @@ func (a *API) addNote(c echo.Context) error {
 	return nil
 }
 
-// findStories returns the timelines of the groups that a note is for.
+// findStories returns the timeline of each group that has a matching alert. A new note is attached
+// to these groups.
 func (a *API) findStories(matchers []string) ([]*timeline.Story, error) {
 	ms, err := match.Parse(matchers)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// listReceivers returns the receivers in the order in which routes use them, followed by the
-// receivers that only tocsin.yml uses.
+// listReceivers returns the receivers in the order of their first use in the routing tree. The
+// receivers that only tocsin.yml uses come last.
 func listReceivers(running dispatcher.RunningConfig) []apitypes.Receiver {
 	out := []apitypes.Receiver{}
 	if running.Routes == nil {
@@ -47,8 +47,8 @@ func (a *API) getReceivers(c echo.Context) error {
 	return nil
 }
 
-// testReceiver sends a test notification. Like silences, it requires only the operator role: it
-// changes nothing, and on-call engineers need it.
+// testReceiver sends a test notification. The operator role is enough, because a test changes
+// nothing and on-call engineers need to run it.
 func (a *API) testReceiver(c echo.Context) error {
 	var body apitypes.TestReceiverRequest
 	if c.Request().ContentLength != 0 {

@@ -32,7 +32,8 @@ func (a *API) getSnapshot(c echo.Context) error {
 	a.logger.Info("Streaming backup", "from", c.RealIP())
 	err = a.svc.Backups.Write(c.Request().Context(), access.Actor(c.Request().Context()), newPacedWriter(w, backupPace()), stale)
 	if err != nil && w.Committed {
-		// The client detects the truncated file.
+		// It is too late to send an error status, but the client detects that the file is
+		// truncated.
 		a.logger.Error("Failed to stream backup", "from", c.RealIP(), "err", err)
 		return nil
 	}

@@ -5,17 +5,18 @@ import (
 	"time"
 )
 
-// pace is the minimum speed at which a client must download a backup. During a download the state
-// is pinned, so concurrent changes take extra disk space. A client that stops reading must not be
-// able to pin it for long.
+// pace is the minimum speed at which a client must download a backup. A download pins a snapshot of
+// the state, so concurrent changes take extra disk space until it ends. The minimum speed prevents
+// a stalled client from pinning the snapshot for long.
 //
 // Writing the backup to a file first would avoid this. But then a node with a full disk could not
 // be backed up, and the secrets would be on disk twice.
 type pace struct {
 	// chunkTimeout limits the time for writing one chunk.
 	chunkTimeout time.Duration
-	// minRate is the average speed, in bytes per second, that is required once grace has passed.
-	grace   time.Duration
+	// grace is the extra time that a client gets on top of what minRate allows.
+	grace time.Duration
+	// minRate is the required average speed, in bytes per second.
 	minRate int64
 	// totalTimeout limits the duration of the whole download.
 	totalTimeout time.Duration
@@ -29,8 +30,8 @@ func backupPace() pace {
 // chunkBytes is the size of each write, and thus the amount of data that one deadline covers.
 const chunkBytes = 64 << 10
 
-// pacedWriter extends the write deadline as long as the client reads fast enough. It enforces
-// nothing if the underlying writer has no deadlines.
+// pacedWriter extends the write deadline as long as the client reads fast enough. It has no effect
+// if the underlying writer does not support deadlines.
 type pacedWriter struct {
 	http.ResponseWriter
 	pace    pace

@@ -23,8 +23,8 @@ func (a *API) getOpenAPISpec(c echo.Context) error {
 	return c.Blob(http.StatusOK, "application/yaml", openAPISpec)
 }
 
-// getDoctor returns the diagnostic facts of all nodes. It makes every node open connections, which
-// is why it requires the operator role.
+// getDoctor responds with the diagnostic facts of all nodes. It requires the operator role because
+// it makes every node open network connections.
 func (a *API) getDoctor(c echo.Context) error {
 	if a.svc.Doctor == nil {
 		return &apiError{http.StatusNotFound, errorBody{Error: "this node reports no facts"}}

@@ -22,11 +22,11 @@ type Versions interface {
 	// DifferingFile returns the path of this node's configuration file if it differs from the
 	// active version, and otherwise "".
 	DifferingFile() string
-	// Check validates a proposed version, in which only the files are set.
+	// Check validates a proposed version. Only its file fields need to be set.
 	Check(context.Context, *model.ConfigVersion) config.Problems
-	// Apply makes v the active version, and returns its revision once this node runs it. It returns
-	// model.ErrConflict unless baseRev is 0 or the active revision, and a *config.InvalidError if a
-	// voter cannot load v.
+	// Apply makes v the active version, and returns its revision once this node runs it. A nonzero
+	// baseRev must equal the active revision, or Apply returns model.ErrConflict. If a voter cannot
+	// load v, Apply returns a *config.InvalidError.
 	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error)
 }
 
@@ -41,7 +41,7 @@ type Planner interface {
 // defaultResolveTimeout is Alertmanager's default. It applies until a configuration is loaded.
 const defaultResolveTimeout = 5 * time.Minute
 
-// ResolveTimeout returns the lifetime of an alert that is posted without an end.
+// ResolveTimeout returns the lifetime of an alert that is posted without an end time.
 func (s *Services) ResolveTimeout() time.Duration {
 	if c := s.Config(); c != nil {
 		return c.ResolveTimeout
@@ -57,8 +57,9 @@ func (s *Services) Teams() config.Teams {
 	return nil
 }
 
-// AlertmanagerVersion is the version of Alertmanager in go.mod, whose API, configuration and
-// templates Tocsin implements. Clients use it to select features, and some reject older versions.
+// AlertmanagerVersion is the version of Alertmanager in go.mod. Tocsin implements that version's
+// API, configuration and templates. Clients use the number to select features, and some reject
+// older versions.
 const AlertmanagerVersion = "0.35.1"
 
 // Config is the part of the active configuration that the APIs need. It is immutable.
@@ -68,7 +69,7 @@ type Config struct {
 	Original string
 	// Receivers lists all receivers in the configuration's order, including unused ones.
 	Receivers []Receiver
-	// ResolveTimeout is the lifetime of an alert that is posted without an end.
+	// ResolveTimeout is the lifetime of an alert that is posted without an end time.
 	ResolveTimeout time.Duration
 	Teams          config.Teams
 }

@@ -16,8 +16,8 @@ import (
 	"tocsin/httpapi/ingest"
 )
 
-// Services holds everything that the HTTP handlers need from the rest of the node. All fields are
-// required unless they are tagged as optional, and must be safe for concurrent use.
+// Services holds everything that the HTTP handlers need from the rest of the node. Every field must
+// be safe for concurrent use. Fields tagged as optional may be nil; the others are required.
 type Services struct {
 	// Alerts and notifications.
 
@@ -50,8 +50,8 @@ type Services struct {
 	Status func() model.Status
 	// Ready returns the reason why the node cannot accept alerts, or nil.
 	Ready func() error
-	// CatchUp waits until this node's state includes every acknowledged write, and then checks that
-	// the request of ctx is still authorized.
+	// CatchUp waits until this node's state includes every acknowledged write. It then checks that
+	// the request is still authorized, because the tokens or the policy may have changed.
 	CatchUp func(context.Context) error
 	// LacksState reports whether the node has joined a cluster but has not received its access
 	// policy yet. It must not block.
@@ -65,8 +65,8 @@ type Services struct {
 	Backups Backups
 	// Doctor gathers the diagnostic facts of all nodes, as a value that encodes to a JSON array.
 	Doctor func(context.Context) any `backend:"optional"`
-	// Partner returns the report for a partner cluster. sums holds the checksums of the buckets
-	// that the partner already has.
+	// Partner returns the report for a partner cluster. The report is divided into buckets, and
+	// sums holds the checksums of the buckets that the partner already has.
 	Partner func(sums []byte) (any, error) `backend:"optional"`
 
 	// Access control.
@@ -121,8 +121,9 @@ type Heartbeats interface {
 // Ledger provides this node's copy of the ledger and of the notification history.
 type Ledger interface {
 	Entries() iter.Seq[*model.Entry]
-	// Deliveries returns history entries, newest first. The first page begins with the notifications
-	// that were sent without a quorum and are not merged yet; their Seq is 0.
+	// Deliveries returns history entries, newest first. The first page begins with unmerged
+	// notifications, which were sent without a quorum and are not in the replicated history yet.
+	// Their Seq is 0.
 	Deliveries(model.HistoryQuery) ([]model.Delivery, error)
 }
 

@@ -44,8 +44,8 @@ func checkAdvertisedAddress(rep *report, n *Facts, all []*Facts) {
 	rep.okIfUnreported(CheckAddress, name, n.Self.Gossip+", "+n.Self.Raft)
 }
 
-// allLoopback reports whether every node advertises a loopback address, as a cluster on one machine
-// may.
+// allLoopback reports whether every node advertises a loopback address. That is normal for a
+// cluster on a single machine.
 func allLoopback(all []*Facts) bool {
 	for _, n := range all {
 		for _, p := range n.Peers {
@@ -75,7 +75,8 @@ func routableAddresses(addresses []string) []string {
 	return out
 }
 
-// unreachableFromAll reports whether other nodes probed n and all of them failed.
+// unreachableFromAll reports whether n's Raft port was probed at least once, and every probe
+// failed.
 func unreachableFromAll(n *Facts, all []*Facts) bool {
 	probed := false
 	for _, prober := range all {

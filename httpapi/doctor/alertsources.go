@@ -9,15 +9,16 @@ import (
 )
 
 const (
-	// minPosts is how often a source must have posted before a node that received none of these
-	// posts is reported.
+	// minPosts is the number of posts needed to judge a source. With fewer posts, it is too early
+	// to conclude that the source skips a node.
 	minPosts = 20
-	// sourceTimeout is how long a source may be silent before it counts as gone.
+	// sourceTimeout is how long a source may go without posting to a node before it counts as
+	// skipping that node.
 	sourceTimeout = 5 * time.Minute
 )
 
 // checkSources reports sources that post to only some nodes. Nodes share their alerts, so this is
-// harmless until the nodes that receive the posts fail.
+// harmless at first. But the alerts are lost if the receiving nodes fail.
 func checkSources(rep *report, nodes []*Facts) {
 	if len(nodes) < 2 {
 		return
@@ -80,7 +81,8 @@ func groupBySource(nodes []*Facts) map[string]*sourceActivity {
 	return out
 }
 
-// checkReplicaLabels reports labels that duplicate the alerts of replicated Prometheus servers.
+// checkReplicaLabels reports labels that differ between replicas of a Prometheus server, and
+// thereby turn one alert into several.
 func checkReplicaLabels(rep *report, nodes []*Facts) {
 	worst := map[string]ReplicaLabel{}
 	for _, n := range nodes {

@@ -67,7 +67,7 @@ func (rep *report) unknown(name, node, finding, fix string) {
 	*rep = append(*rep, Check{name, node, Unknown, finding, fix})
 }
 
-// okIfUnreported adds an OK result unless the check already has a result for the node.
+// okIfUnreported adds an OK result if the named check has no result for the node yet.
 func (rep *report) okIfUnreported(name, node, finding string) {
 	reported := slices.ContainsFunc(*rep, func(c Check) bool { return c.Name == name && c.Node == node })
 	if !reported {
@@ -75,7 +75,8 @@ func (rep *report) okIfUnreported(name, node, finding string) {
 	}
 }
 
-// okIfUnreportedAnywhere adds an OK result for the cluster unless the check already has a result.
+// okIfUnreportedAnywhere adds an OK result for the cluster if the named check has no result at all
+// yet.
 func (rep *report) okIfUnreportedAnywhere(name, finding string) {
 	if !slices.ContainsFunc(*rep, func(c Check) bool { return c.Name == name }) {
 		rep.ok(name, "", finding)

@@ -7,8 +7,8 @@ import (
 )
 
 func checkConfigFile(rep *report, n *Facts) {
-	// The operator must not copy the masked text into the file, because every reload would reject
-	// it.
+	// Warn the operator against copying the masked configuration into the file, because every
+	// reload would then fail.
 	const maskedAdvice = "do not overwrite it with the output of `tocsin config show`, in which secrets are masked"
 	name, c := n.name(), &n.Config
 	for _, problem := range c.LeftOut {
@@ -27,14 +27,16 @@ func checkConfigFile(rep *report, n *Facts) {
 	}
 }
 
-// LocalFile is a file that the configuration refers to and that each node reads from its own disk,
-// such as a password file.
+// LocalFile is a file named in the configuration, such as a password file. Each node reads it from
+// its own disk.
 type LocalFile struct {
 	Path string `json:"path"`
-	// Name identifies the file across nodes, whose configuration directories may differ.
+	// Name identifies the file across nodes. Path cannot, because their configuration directories
+	// may differ.
 	Name string `json:"name"`
-	// Digest is equal on two nodes if their files have the same content and Facts.Round is equal.
-	// It is empty if the content may differ between nodes, or if Error is set.
+	// Digest is a hash of the content. Digests from two nodes are comparable only if they have the
+	// same Facts.Round. Digest is empty if the file is allowed to differ between nodes, or if Error
+	// is set.
 	Digest string `json:"digest,omitempty"`
 	Error  string `json:"error,omitempty"`
 }
@@ -73,10 +75,10 @@ func checkLocalFiles(rep *report, nodes []*Facts) {
 	}
 }
 
-// fileCopies groups the nodes that have a file by its digest.
+// fileCopies describes the copies of one file on different nodes.
 type fileCopies struct {
 	path  string
-	nodes map[string][]string
+	nodes map[string][]string // node names by digest
 }
 
 func (c *fileCopies) String() string {

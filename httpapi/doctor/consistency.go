@@ -40,8 +40,8 @@ func checkVersions(rep *report, nodes []*Facts) {
 	}
 }
 
-// maxLag is the number of log entries by which a node may be behind. The facts of different nodes
-// are not collected at the same instant.
+// maxLag is the number of log entries by which a node may be behind. Some tolerance is needed
+// because the facts of different nodes are not collected at the same instant.
 const maxLag = 1000
 
 // checkLag reports nodes that are far behind the newest applied index.
@@ -60,8 +60,8 @@ func checkLag(rep *report, nodes []*Facts) {
 	}
 }
 
-// checkDivergence reports states that differ at the same log index. Each node compares for itself,
-// so equal findings are reported once.
+// checkDivergence reports nodes whose states differ at the same log index. Several nodes may detect
+// the same divergence, so duplicates are dropped.
 func checkDivergence(rep *report, nodes []*Facts) {
 	reported := make(map[string]bool)
 	for _, n := range nodes {

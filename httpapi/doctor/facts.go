@@ -19,12 +19,13 @@ type Facts struct {
 	Time time.Time `json:"time"`
 	// Next is the suggested fix for a node that is not a member, if one is known.
 	Next string `json:"next,omitempty"`
-	// JoinWarnings describes weak join policies, and members that joined without proving that they
-	// belong to the cluster.
+	// JoinWarnings has a warning if the join policy is weak, and one for each member that recently
+	// joined without proving that it belongs to the cluster.
 	JoinWarnings []string `json:"join_warnings,omitempty"`
-	// RefusedNodes have asked to join the cluster and were refused.
+	// RefusedNodes lists the nodes that asked to join the cluster and were refused.
 	RefusedNodes []model.RefusedNode `json:"refused_nodes,omitempty"`
-	// TLSProblem is set if --cluster.tls-config cannot be used.
+	// TLSProblem describes why --cluster.tls-config cannot be used. It is empty if there is no
+	// problem.
 	TLSProblem string `json:"tls_problem,omitempty"`
 	// OwnAddresses are the IP addresses of the node's machine.
 	OwnAddresses []string `json:"own_addresses,omitempty"`
@@ -32,19 +33,20 @@ type Facts struct {
 	Peers []PeerProbe `json:"peers,omitempty"`
 	// AbsentPeers describes each --cluster.peer at which no node was found.
 	AbsentPeers []string `json:"absent_peers,omitempty"`
-	// OtherClusterNodes gossip with this node but belong to another cluster.
+	// OtherClusterNodes lists the nodes that gossip with this node but belong to another cluster.
 	OtherClusterNodes []model.OtherClusterNode `json:"other_cluster_nodes,omitempty"`
-	// DuplicateNodes are members whose ID a second process uses.
+	// DuplicateNodes lists the members whose ID is also in use by a second process.
 	DuplicateNodes []model.DuplicateNode `json:"duplicate_nodes,omitempty"`
 	Receivers      []Target              `json:"receivers,omitempty"`
-	// Forwards are the addresses to which the node forwards alerts. Looped counts the forwarded
-	// alerts that it dropped because they were in a loop.
+	// Forwards holds the result of probing each forwarding target.
 	Forwards []Forward `json:"forwards,omitempty"`
-	Looped   int       `json:"forwards_looped,omitempty"`
+	// Looped counts the forwarded alerts that the node dropped because they were in a forwarding
+	// loop.
+	Looped int `json:"forwards_looped,omitempty"`
 	// Partner is nil if no partner cluster is configured.
 	Partner *Partner `json:"partner,omitempty"`
-	// Round identifies the diagnosis for which the digests in Files were computed. Each diagnosis
-	// uses a new key, so only digests with the same Round can be compared.
+	// Round identifies the run of `tocsin doctor` that computed the digests in Files. Each run uses
+	// a new hash key, so digests are comparable only within one Round.
 	Round   string      `json:"round,omitempty"`
 	Files   []LocalFile `json:"files,omitempty"`
 	Sources []Source    `json:"sources,omitempty"`
@@ -60,8 +62,8 @@ type Facts struct {
 	Failing []FailingIntegration `json:"failing,omitempty"`
 	// SlowSends lists the integrations that are slow to respond to this node.
 	SlowSends []SlowSend `json:"slow_sends,omitempty"`
-	// ApplyP99 is a lower limit for the 99th percentile of the time to apply a batch of log
-	// entries, in seconds. It is 0 if there are too few samples.
+	// ApplyP99 is the 99th percentile of the time to apply a batch of log entries, in seconds,
+	// rounded down to a histogram bucket. It is 0 if there are too few samples.
 	ApplyP99 float64 `json:"apply_p99_seconds,omitempty"`
 	// CertificateExpiry is the earliest expiry of the node's certificates, and LastBackup is the
 	// time of its last successful backup. Each is nil if there is none.
@@ -77,7 +79,7 @@ func (f *Facts) name() string { return cmp.Or(f.Node.Name, string(f.Node.ID)) }
 type PeerProbe struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
-	// Alive is set if gossip sees the peer.
+	// Alive is set if the gossip protocol considers the peer alive.
 	Alive     bool   `json:"alive"`
 	Raft      string `json:"raft_address"`
 	Gossip    string `json:"gossip_address"`
@@ -107,8 +109,8 @@ type Source struct {
 	Last  time.Time `json:"last"`
 }
 
-// ReplicaLabel is a label that makes the replicas of a Prometheus send the same alert under
-// different identities.
+// ReplicaLabel is a label that differs between the replicas of a Prometheus server. Because of it,
+// the same alert from two replicas counts as two alerts.
 type ReplicaLabel struct {
 	Label string `json:"label"`
 	// Values holds some of the label's values, sorted. Alerts is the number of duplicates that the
@@ -123,10 +125,10 @@ type Machine struct {
 	DataDir string      `json:"data_dir"`
 	Disks   []Disk      `json:"disks,omitempty"`
 	Sync    SyncLatency `json:"sync"`
-	// Modes lists the files and directories that other users can access.
+	// Modes lists the files and directories under DataDir that other users can access.
 	Modes []FileMode `json:"modes,omitempty"`
-	// OpenFiles is the number of files that the process has open, and FilesLimit is its limit. Each
-	// is 0 if unknown.
+	// OpenFiles is the number of files that the process has open, and FilesLimit is the number that
+	// it may open. Each is 0 if unknown.
 	OpenFiles  int    `json:"open_files,omitempty"`
 	FilesLimit uint64 `json:"files_limit,omitempty"`
 }
@@ -159,7 +161,7 @@ type FileMode struct {
 // ConfigFile compares a node's configuration file with the active version.
 type ConfigFile struct {
 	Path string `json:"path"`
-	// LeftOut describes the team files of the active version that do not load.
+	// LeftOut describes the team files that were skipped because they failed to load.
 	LeftOut []string `json:"teams_left_out,omitempty"`
 	// Differs is set if the file differs from the active version.
 	Differs bool `json:"differs"`
@@ -175,8 +177,8 @@ type Response struct {
 	// Facts is nil if Error is set.
 	Facts *Facts `json:"facts,omitempty"`
 	Error string `json:"error,omitempty"`
-	// TimedOut is set if the node did not respond in time. Removed is set if it is still running
-	// but is no longer a member.
+	// TimedOut is set if the node did not respond in time.
 	TimedOut bool `json:"timed_out,omitempty"`
-	Removed  bool `json:"removed,omitempty"`
+	// Removed is set if the node is still running but is no longer a member.
+	Removed bool `json:"removed,omitempty"`
 }

@@ -20,8 +20,8 @@ const (
 	maxModes = 20
 )
 
-// InspectMachine measures the host of the node with the given data directory. It writes a temporary
-// file there. Errors are recorded in the result.
+// InspectMachine examines the disks, permissions and open files of this node, whose data directory
+// is dir. It writes a temporary file there to measure the disk. Errors are recorded in the result.
 func InspectMachine(ctx context.Context, dir string) Machine {
 	m := Machine{DataDir: dir, Sync: measureSync(ctx, dir), Modes: findLooseModes(dir)}
 	seen := map[uint64]bool{}
@@ -97,7 +97,8 @@ func findLooseModes(dir string) []FileMode {
 	return out
 }
 
-// countOpenFiles returns the number of files that this process has open, and its limit.
+// countOpenFiles returns the number of files that this process has open, and the number that it may
+// open.
 func countOpenFiles() (open int, limit uint64) {
 	if entries, err := os.ReadDir("/proc/self/fd"); err == nil {
 		open = len(entries) - 1 // Do not count the descriptor of the directory itself.

@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// RefusedNodeFix returns the fix for a node that was refused admission. next is the step that the
-// refusing node suggested, if any.
-func RefusedNodeFix(next string) string {
-	if next == "" {
+// RefusedNodeFix returns the fix for a node that was refused admission. suggestion is the step that
+// the refusing node proposed, and may be empty.
+func RefusedNodeFix(suggestion string) string {
+	if suggestion == "" {
 		return "if it is yours, see the log of the node that refuses it"
 	}
-	return "if it is yours, " + next
+	return "if it is yours, " + suggestion
 }
 
-// checkRefusedNodes reports each node that was refused admission. A node that several members
-// refused is reported once.
+// checkRefusedNodes reports each node that was refused admission. It reports a node once, even if
+// several members refused it.
 func checkRefusedNodes(rep *report, nodes []*Facts) {
 	reported := map[string]bool{}
 	for _, n := range nodes {
@@ -28,8 +28,8 @@ func checkRefusedNodes(rep *report, nodes []*Facts) {
 	}
 }
 
-// checkJoinPolicy reports a weak join policy and members that joined without a proof. Equal
-// warnings from several nodes are reported once.
+// checkJoinPolicy reports a weak join policy, and members that joined without proving that they
+// belong to the cluster. Identical warnings from several nodes are reported once.
 func checkJoinPolicy(rep *report, n *Facts) {
 	for _, text := range n.JoinWarnings {
 		if !slices.ContainsFunc(*rep, func(c Check) bool { return c.Name == CheckJoinPolicy && c.Finding == text }) {

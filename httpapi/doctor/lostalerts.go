@@ -7,7 +7,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ongoingLossWindow is how long after the last dropped alert the check fails rather than warns.
+// ongoingLossWindow is how long a loss counts as ongoing after the last dropped alert. An ongoing
+// loss fails the check; an older loss only causes a warning.
 const ongoingLossWindow = 5 * time.Minute
 
 // checkLosses reports the posted alerts that a node dropped or repaired.

@@ -17,7 +17,7 @@ const (
 	// An fsync that takes longer than syncWarnLatency delays notifications noticeably. Above
 	// syncFailLatency, the disk is too slow for a cluster.
 	syncWarnLatency, syncFailLatency = 50 * time.Millisecond, 500 * time.Millisecond
-	// An alert storm may exhaust a limit of open files that is below minFilesLimit.
+	// A process that may open fewer than minFilesLimit files can run out of them in an alert storm.
 	minFilesLimit        = 4096
 	maxOpenFilesFraction = 0.8
 )

@@ -73,7 +73,7 @@ func DescribeOtherCluster(o *model.OtherClusterNode) (finding, fix string) {
 	}
 }
 
-// checkOtherClusters reports nodes of other clusters that gossip with n.
+// checkOtherClusters reports nodes that gossip with n although they belong to another cluster.
 func checkOtherClusters(rep *report, n *Facts) {
 	for i := range n.OtherClusterNodes {
 		finding, fix := DescribeOtherCluster(&n.OtherClusterNodes[i])

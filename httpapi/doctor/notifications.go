@@ -64,8 +64,8 @@ func checkReceivers(rep *report, nodes []*Facts) {
 	}
 }
 
-// groupByEndpoint groups the connection attempts by endpoint. It reports the integrations whose
-// address is not known in advance as Unknown.
+// groupByEndpoint groups the connection attempts by endpoint. If an integration's address is not
+// known before sending, it adds an Unknown result to rep instead.
 func groupByEndpoint(rep *report, nodes []*Facts) map[endpoint]*endpointResult {
 	endpoints := map[endpoint]*endpointResult{}
 	for _, n := range nodes {
@@ -101,17 +101,16 @@ func groupByEndpoint(rep *report, nodes []*Facts) map[endpoint]*endpointResult {
 type FailingIntegration struct {
 	Receiver    string `json:"receiver"`
 	Integration string `json:"integration"`
-	// Partly is set if notifications are delivered, but truncated or not to all recipients.
+	// Partly is set if notifications are delivered, but are truncated or miss some recipients.
 	Partly bool `json:"partly,omitempty"`
 	// Times counts the failures since the last success, within the inspected history. Since is the
-	// time of the first of them.
+	// time of the first of these failures.
 	Times int       `json:"times"`
 	Since time.Time `json:"since"`
 	Error string    `json:"error"`
 }
 
-// SlowSend describes the sends to one integration that have been in flight on a node for a long
-// time.
+// SlowSend describes one node's long-running sends to one integration.
 type SlowSend struct {
 	Receiver    string `json:"receiver"`
 	Integration string `json:"integration"`

@@ -15,9 +15,9 @@ type Forward struct {
 	// Status is the HTTP status, or 0 if there was no response.
 	Status int    `json:"status,omitempty"`
 	Error  string `json:"error,omitempty"`
-	// Ahead is how far the target's clock is ahead. Valid is how long a forwarded alert keeps
-	// firing in the target unless it is refreshed. Both are in seconds.
+	// Ahead is how many seconds the target's clock is ahead of this node's clock.
 	Ahead float64 `json:"clock_ahead_seconds"`
+	// Valid is how many seconds a forwarded alert keeps firing in the target without a refresh.
 	Valid float64 `json:"valid_seconds"`
 }
 
@@ -60,12 +60,12 @@ func checkForwards(rep *report, n *Facts) {
 // Partner describes the partner cluster, and how its configuration compares with this cluster's.
 type Partner struct {
 	model.PartnerStatus
-	// Mutual is set if the partner cluster is configured with a partner as well.
+	// Mutual is set if the partner cluster also has a partner configured.
 	Mutual     bool `json:"mutual"`
 	SameRoutes bool `json:"same_routes"`
-	// HomeInBoth holds the labels of a group that matches partner.home in both clusters, and
-	// HomeInNeither the labels of a group that matches it in neither. Each is empty if there is no
-	// such group.
+	// Each group should match partner.home in exactly one of the two clusters. HomeInBoth holds the
+	// labels of a group that matches in both, and HomeInNeither the labels of a group that matches
+	// in neither. Each is empty if there is no such group.
 	HomeInBoth    string `json:"home_in_both,omitempty"`
 	HomeInNeither string `json:"home_in_neither,omitempty"`
 }

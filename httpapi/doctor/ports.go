@@ -12,11 +12,11 @@ import (
 	"syscall"
 )
 
-// checkPorts reports the ports that nodes cannot reach on each other. hung holds the IDs of the
-// nodes that are hung.
-func checkPorts(rep *report, nodes []*Facts, hung map[string]bool) {
+// checkPorts reports the ports of its peers that each node cannot reach. hungIDs is the set of hung
+// nodes.
+func checkPorts(rep *report, nodes []*Facts, hungIDs map[string]bool) {
 	udp := findUDPLosses(nodes)
-	udp.hung = hung
+	udp.hung = hungIDs
 	for _, n := range nodes {
 		for i := range n.Peers {
 			checkPeerPorts(rep, n, &n.Peers[i], udp)
@@ -27,7 +27,7 @@ func checkPorts(rep *report, nodes []*Facts, hung map[string]bool) {
 	}
 }
 
-// The results of DescribeNetError that checks depend on.
+// DescribeNetError returns these descriptions, and some checks compare against them.
 const (
 	connectionRefused = "connection refused"
 	timedOut          = "timed out"
@@ -88,16 +88,16 @@ func DescribeNetError(err error) string {
 	return err.Error()
 }
 
-// link is the direction from one node to another, by ID.
+// link is a directed pair of node IDs: the sender of a ping and its target.
 type link struct{ from, to string }
 
-// udpLosses records the links on which only UDP fails. A lost ping does not show which machine
-// dropped the ping or its reply, but comparing the losses of all nodes often does.
+// udpLosses records the links on which TCP works but UDP fails. One lost ping does not show which
+// machine dropped the ping or its reply, but comparing the losses of all nodes often does.
 type udpLosses struct {
 	lost map[link]bool
 	// responded holds the facts of the nodes that responded, by ID.
 	responded map[string]*Facts
-	// hung holds the IDs of the nodes that are hung, and therefore reply to no ping.
+	// hung holds the IDs of the hung nodes. They do not reply to pings, even if the network works.
 	hung map[string]bool
 }
 
@@ -126,8 +126,7 @@ func (p udpLosses) lostElsewhere(node, exceptPeer string) bool {
 	return false
 }
 
-// pingSucceeded reports whether the node fromID has received a reply to its ping from the node
-// toID.
+// pingSucceeded reports whether node fromID pinged node toID and received a reply.
 func (p udpLosses) pingSucceeded(fromID, toID string) bool {
 	n := p.responded[fromID]
 	return n != nil && slices.ContainsFunc(n.Peers, func(r PeerProbe) bool { return r.ID == toID && r.GossipUDP == "" })

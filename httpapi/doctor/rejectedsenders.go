@@ -10,8 +10,8 @@ import (
 // RejectedSender is an address whose alerts a node recently rejected for lack of permission.
 type RejectedSender struct {
 	Address string `json:"address"`
-	// Posts counts the rejected requests, and Last is the time of the latest. Reason has the same
-	// values as the metric's label.
+	// Posts counts the rejected requests, and Last is the time of the latest. Reason is a value of
+	// the "reason" label of tocsin_alert_posts_refused_total.
 	Posts  int       `json:"posts"`
 	Last   time.Time `json:"last"`
 	Reason string    `json:"reason"`
@@ -40,9 +40,11 @@ func describeRejected(all []RejectedSender) (finding, fix string) {
 	return finding, "if the sender is a Prometheus, " + IngestFix(reasons...)
 }
 
-// IngestFix explains how to give a token to a Prometheus that is rejected for the given reasons. If
-// no reason is given, it assumes that the Prometheus has no token. Anonymous access is not
-// suggested if all senders have a token with the wrong role, because it would not help them.
+// IngestFix explains how to give a token to a Prometheus server whose alerts are rejected for the
+// given reasons. Without reasons, it assumes that the server has no token.
+//
+// It also suggests anonymous access as a stopgap. That suggestion is omitted if every reason is a
+// wrong role, because a valid token takes precedence over anonymous access.
 func IngestFix(reasons ...string) string {
 	fix := "run `tocsin token create prometheus --role ingest --to prometheus.token` on a node, " +
 		"copy the file to the Prometheus machine, and add `authorization: {credentials_file: FILE}` under alertmanagers in prometheus.yml"

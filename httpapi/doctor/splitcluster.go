@@ -8,8 +8,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// DescribeSplitCluster returns the finding and the fix for a node that has discovered r, a node on
-// the other side of a split. state is the state of the discovering node.
+// DescribeSplitCluster returns the finding and the fix for a split cluster. r is a node on the
+// other side of the split, and state is the state of the node that discovered r.
 func DescribeSplitCluster(r *model.SplitClusterNode, state model.NodeState) (finding, fix string) {
 	name := cmp.Or(r.Name, string(r.ID))
 	nameAndAddress := name

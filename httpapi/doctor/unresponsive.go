@@ -67,7 +67,8 @@ func checkUnresponsive(rep *report, resp *Response, nodes []*Facts) {
 	}
 }
 
-// allNonMembers reports whether there are nodes and none of them is a member of the cluster.
+// allNonMembers reports whether every node is outside the cluster. It returns false for an empty
+// list.
 func allNonMembers(nodes []*Facts) bool {
 	for _, n := range nodes {
 		if n.Node.Waiting == "" && n.Node.State != model.StateRemoved && n.Node.State != model.StateLeftBehind {

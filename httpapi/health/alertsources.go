@@ -23,8 +23,8 @@ const maxSources = 512
 // NewSources returns an empty Sources.
 func NewSources() *Sources { return &Sources{seen: make(map[string]*doctor.Source)} }
 
-// Record counts one request, given any of its alerts. All alerts of a request come from the same
-// source.
+// Record counts one request. Any alert of the request can be passed as a, because they all come
+// from the same source.
 func (s *Sources) Record(a *alert.Alert, now time.Time) {
 	if a.GeneratorURL == "" {
 		return // The generator URL is optional.

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// collectTimeout limits collecting this node's facts. clusterTimeout limits collecting the
-	// facts of all nodes.
+	// collectTimeout limits the time to collect this node's facts, and clusterTimeout the time to
+	// collect the facts of all nodes.
 	collectTimeout = 8 * time.Second
 	clusterTimeout = 12 * time.Second
 	// factsTTL is how long facts are cached, so that no client can make this node probe its peers
@@ -30,11 +30,12 @@ const (
 // Peers reaches the other nodes. *cluster.Node implements it.
 type Peers interface {
 	ProbePeers(ctx context.Context) []cluster.ProbeResult
-	// Examine sends request to all other nodes, which pass it to Collector.HandlePeerRequest.
+	// Examine sends the request to all other nodes, which pass it to Collector.HandlePeerRequest.
 	Examine(ctx context.Context, request []byte) []cluster.Examination
 }
 
-// CollectorOptions configures a [Collector]. All fields but Gatherer are required.
+// CollectorOptions configures a [Collector]. Gatherer is optional, and the other fields are
+// required.
 type CollectorOptions struct {
 	Peers   Peers
 	DataDir string
@@ -42,8 +43,9 @@ type CollectorOptions struct {
 	Sources *Sources
 	// Losses returns the posted alerts that were recently dropped or repaired.
 	Losses func() []model.Loss
-	// IsUnprovable reports whether the cluster has secrets, but none with which a new node could
-	// prove that it belongs to the cluster.
+	// IsUnprovable reports whether a new node has no way to prove that it belongs to the cluster.
+	// That happens if the cluster holds secrets, but the configuration file contains no secret that
+	// is suitable as a proof.
 	IsUnprovable func() bool
 	// CertificateExpiry returns the earliest expiry of the node's certificates, and LastBackup the
 	// time of its last scheduled backup. Each returns the zero time if there is none.
@@ -59,8 +61,8 @@ type Collector struct {
 	configs  Configs
 	opts     CollectorOptions
 
-	// slot guards the cache. It is a channel so that callers can stop waiting, because collecting
-	// takes seconds if the network drops packets.
+	// slot is a lock that guards cached and cachedAt. Collecting facts takes seconds if the network
+	// drops packets, so the lock is a channel, which lets a caller give up waiting.
 	slot     chan struct{}
 	cached   *doctor.Facts
 	cachedAt time.Time
@@ -71,7 +73,8 @@ func NewCollector(r *Reporter, o CollectorOptions) *Collector {
 	return &Collector{reporter: r, cluster: r.opts.Cluster, configs: r.opts.Configs, opts: o, slot: make(chan struct{}, 1)}
 }
 
-// acquireSlot waits for the slot until ctx is done. A free slot is taken even if ctx is done.
+// acquireSlot locks c.slot, or returns an error if ctx ends while it waits. If the slot is free, it
+// succeeds even if ctx has already ended.
 func (c *Collector) acquireSlot(ctx context.Context) error {
 	select {
 	case c.slot <- struct{}{}:
@@ -122,8 +125,8 @@ func (c *Collector) ownResponse(ctx context.Context, key []byte) doctor.Response
 	return doctor.Response{Facts: facts}
 }
 
-// HandlePeerRequest returns this node's facts, as JSON, to another node. key is the key for the
-// file digests.
+// HandlePeerRequest returns this node's facts, as JSON, to another node. The request consists of
+// the key for the file digests; see digestFiles.
 func (c *Collector) HandlePeerRequest(ctx context.Context, key []byte) ([]byte, error) {
 	facts, err := c.ownFacts(ctx, key)
 	if err != nil {
@@ -152,7 +155,7 @@ func (c *Collector) cachedFacts(ctx context.Context) (*doctor.Facts, error) {
 		return c.cached, nil
 	}
 	facts := c.collectFacts(ctx)
-	if ctx.Err() == nil { // Probes that were canceled would look like failures to the next caller.
+	if ctx.Err() == nil { // Do not cache canceled probes, which would look like failures to the next caller.
 		c.cached, c.cachedAt = facts, time.Now()
 	}
 	return facts, nil

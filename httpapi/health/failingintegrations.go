@@ -12,12 +12,12 @@ import (
 // historyLimit is the number of recent deliveries that are inspected.
 const historyLimit = 500
 
-// failureWindow is how recent its latest failure must be for an integration to count as failing.
-// Retries are at most a few minutes apart.
+// failureWindow is how long an integration counts as failing after its latest failure. Retries are
+// at most a few minutes apart, so an ongoing failure stays within the window.
 const failureWindow = 15 * time.Minute
 
-// partialFailureWindow replaces failureWindow for partial failures, which are not retried until the
-// next repeat.
+// partialFailureWindow replaces failureWindow for partial failures. It is longer because a partly
+// delivered notification is not retried before its repeat interval has passed.
 const partialFailureWindow = 24 * time.Hour
 
 // findFailing returns the failing integrations in a delivery history that is sorted newest first.

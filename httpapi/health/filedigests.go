@@ -7,17 +7,18 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// Nodes compare the files that the configuration refers to, such as passwords, without revealing
-// them. The collecting node sends a new random key to all nodes, and each responds with the MACs of
-// its files. The key never leaves the nodes, so the digests in an API response do not help to guess
-// a file. The collecting node does know the key, but gains nothing: as a member, it could apply a
-// configuration that sends it the files.
+// Nodes compare the files named in the configuration, such as password files, without revealing
+// their content. The collecting node sends a new random key to all nodes, and each responds with
+// the MACs of its files. The key is not part of the API response, so a client cannot use the
+// digests to guess a file's content. The collecting node does know the key, but gains nothing from
+// it: as a member, it could already obtain the files by applying a configuration that sends them
+// out.
 
 // fileKeyBytes is the size of the key.
 const fileKeyBytes = 32
 
-// digestFiles returns the digests of the files that the running configuration refers to. round is
-// derived from key, and identifies the digests that can be compared.
+// digestFiles returns the digests of the files named in the running configuration. It also returns
+// a short hash of the key, which becomes Facts.Round.
 func (c *Collector) digestFiles(key []byte) (round string, files []doctor.LocalFile) {
 	running := c.configs.Running()
 	if len(key) != fileKeyBytes || running == nil {

@@ -8,7 +8,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// unprovenWarningTTL is how long a node that joined without a proof causes a warning.
+// unprovenWarningTTL is how long to warn about a node that joined without proving that it belongs
+// to the cluster.
 const unprovenWarningTTL = 24 * time.Hour
 
 // joinWarnings returns one sentence for a weak join policy, and one for each member that recently

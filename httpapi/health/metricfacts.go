@@ -2,7 +2,7 @@ package health
 
 import "tocsin/httpapi/doctor"
 
-// The facts that only metrics record.
+// Some facts are recorded only in these metrics.
 const (
 	applyMetric  = "tocsin_fsm_apply_duration_seconds"
 	loopedMetric = "tocsin_forward_looped_total"

@@ -14,8 +14,8 @@ func (r *Reporter) describeNoCluster(waiting string) string {
 	return "This node has no cluster. " + r.describeNotifying() + ". It is waiting for: " + cmp.Or(waiting, "the other nodes") + "."
 }
 
-// describeNotifying explains which configuration a node without a cluster uses, and since when it
-// notifies.
+// describeNotifying explains which configuration a node without a cluster uses, and when it started
+// or will start to send notifications.
 func (r *Reporter) describeNotifying() string {
 	running := r.opts.Configs.Running()
 	if running == nil {

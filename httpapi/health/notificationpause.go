@@ -7,8 +7,8 @@ import (
 	prommodel "github.com/prometheus/common/model"
 )
 
-// pausedUntil returns the time until which this node deliberately sends no notifications, or the
-// zero time.
+// pausedUntil returns the time at which this node's notification pause ends, or the zero time if it
+// is not paused.
 func (r *Reporter) pausedUntil() time.Time {
 	delayEnd, pauseEnd := r.opts.Dispatcher.StartDelayEnd(), r.opts.Dispatcher.PausedUntil()
 	if delayEnd.After(pauseEnd) {
@@ -38,7 +38,7 @@ func (r *Reporter) describeStartDelay(until time.Time) string {
 		formatTime(until), prommodel.Duration(r.opts.StartDelay))
 }
 
-// timeOnlyWindow is how far from now a time may be and still be written without its date.
+// timeOnlyWindow is the distance from the current time within which formatTime omits the date.
 const timeOnlyWindow = 12 * time.Hour
 
 // formatTime formats t for use in a sentence.

@@ -45,8 +45,8 @@ func (c *Collector) probeForwards(ctx context.Context) []doctor.Forward {
 func (r *Reporter) partnerStatus() *model.PartnerStatus {
 	s, _ := r.opts.Partner.Status()
 	if s != nil {
-		_, away := r.opts.Dispatcher.SharedGroups()
-		s.Groups, s.TakenOver = len(away), r.opts.Dispatcher.HasTakenOver()
+		_, partnerGroups := r.opts.Dispatcher.SharedGroups()
+		s.Groups, s.TakenOver = len(partnerGroups), r.opts.Dispatcher.HasTakenOver()
 	}
 	return s
 }
@@ -66,11 +66,11 @@ func (r *Reporter) partnerFacts() *doctor.Partner {
 		return f
 	}
 	partnerHome := match.NewSet(matchers)
-	home, away := r.opts.Dispatcher.SharedGroups()
-	if i := slices.IndexFunc(home, partnerHome.Match); i >= 0 {
-		f.HomeInBoth = home[i].String()
+	localGroups, partnerGroups := r.opts.Dispatcher.SharedGroups()
+	if i := slices.IndexFunc(localGroups, partnerHome.Match); i >= 0 {
+		f.HomeInBoth = localGroups[i].String()
 	}
-	if rest := slices.DeleteFunc(away, partnerHome.Match); len(rest) > 0 {
+	if rest := slices.DeleteFunc(partnerGroups, partnerHome.Match); len(rest) > 0 {
 		f.HomeInNeither = rest[0].String()
 	}
 	return f

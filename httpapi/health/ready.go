@@ -14,14 +14,18 @@ var (
 	errNotMember = errors.New("this node is no longer a member of its cluster, and leaves notifications to the other nodes")
 )
 
-// Ready returns an error while alerts should go to other nodes, or while a rolling update must not
-// continue.
+// Ready returns nil if the node is ready. An error means that alerts should go to other nodes, or
+// that a rolling update must wait.
 //
-// A node without a cluster is ready once it notifies on its own. Otherwise, if each node is started
-// only when the previous one is ready, the nodes would never form a cluster. A node that has
-// discovered a cluster is not ready until it is a voter, because a rolling update could otherwise
-// take down the majority. A former member is ready only while it notifies, which it does if it
-// reaches no node with a quorum.
+// A node without a cluster is ready once it sends notifications on its own. This matters if each
+// node is started only after the previous one is ready, because the first node would otherwise wait
+// forever for the others.
+//
+// A node that has discovered a cluster becomes ready once it is a voter. If it were ready earlier,
+// a rolling update could take down the majority.
+//
+// A former member is ready while it sends notifications. It does so whenever it cannot reach a node
+// that has a quorum.
 func (r *Reporter) Ready() error {
 	s := r.opts.Cluster.Status()
 	notifying := !r.opts.Dispatcher.DegradedSince().IsZero() && !r.opts.Dispatcher.DefersToPeers() && r.opts.Configs.Running() != nil

@@ -15,8 +15,8 @@ import (
 const dialTimeout = 3 * time.Second
 
 // dial connects to address, performs a TLS handshake if withTLS is set, and closes the connection.
-// It returns a description of the error, or "". It does not verify certificates, because the
-// trusted CAs depend on the integration.
+// It returns a description of the error, or "" on success. It does not verify certificates, because
+// the trusted CAs depend on the integration.
 func dial(ctx context.Context, address string, withTLS bool) string {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()

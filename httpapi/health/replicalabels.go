@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// maxComparedAlerts limits the work. A sample is enough, because a misconfigured source labels
-	// all of its alerts.
+	// maxComparedAlerts limits the number of alerts to inspect. A sample is enough, because a
+	// misconfigured source adds the replica label to all of its alerts.
 	maxComparedAlerts = 5000
 	// maxValues limits the number of label values in a finding.
 	maxValues = 5
 )
 
-// duplicateKey is shared by alerts that differ only in one label. otherLabelsHash is the hash of
-// the remaining labels.
+// duplicateKey is equal for alerts that differ only in the value of one label. otherLabelsHash is
+// the hash of the remaining labels.
 type duplicateKey struct {
 	label           string
 	otherLabelsHash uint64
@@ -31,8 +31,9 @@ type duplicateSet struct {
 	example string
 }
 
-// findReplicaLabels returns the replica labels in which otherwise identical alerts differ, most
-// duplicates first. Prometheus should drop such labels with alert_relabel_configs.
+// findReplicaLabels returns the replica labels that cause duplicate alerts, ordered by descending
+// number of duplicates. Two alerts are duplicates if they differ only in such a label. Prometheus
+// should drop these labels with alert_relabel_configs.
 func findReplicaLabels(alerts iter.Seq[*alert.Alert]) []doctor.ReplicaLabel {
 	groups := map[duplicateKey]*duplicateSet{}
 	n := 0
@@ -71,7 +72,8 @@ func findReplicaLabels(alerts iter.Seq[*alert.Alert]) []doctor.ReplicaLabel {
 	return out
 }
 
-// addDuplicate adds a to its group if name is a replica label.
+// addDuplicate records one label of the alert in the matching duplicateSet. It ignores labels that
+// are not replica labels.
 func addDuplicate(groups map[duplicateKey]*duplicateSet, a *alert.Alert, name, value string) {
 	if !isReplicaLabel(name) {
 		return

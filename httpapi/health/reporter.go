@@ -40,7 +40,7 @@ type Dispatcher interface {
 	PausedUntil() time.Time
 	Pending() int
 	Pings() []model.Ping
-	SharedGroups() (home, away []alert.Labels)
+	SharedGroups() (localGroups, partnerGroups []alert.Labels)
 	SlowSends() []dispatcher.SlowSend
 	StartDelayEnd() time.Time
 }
@@ -83,7 +83,7 @@ type ReporterOptions struct {
 // Reporter describes the condition of a node. It is safe for concurrent use.
 type Reporter struct {
 	opts ReporterOptions
-	// failing is the latest result of failingIntegrations, which Run refreshes. It is nil at first.
+	// failing is the latest result of failingIntegrations. It is nil until Run first refreshes it.
 	failing atomic.Pointer[[]doctor.FailingIntegration]
 }
 
@@ -93,13 +93,15 @@ func NewReporter(o ReporterOptions) *Reporter { return &Reporter{opts: o} }
 // refreshInterval is how often Run reads the delivery history and checks for a cluster.
 const refreshInterval = 10 * time.Second
 
-// Run keeps the warnings about failing integrations current, and logs why the node sends no
-// notifications or has no cluster. It returns nil when ctx is done.
+// Run keeps the warnings about failing integrations current. It also logs when notifications are
+// paused by the start delay, and while the node has not joined a cluster. It returns nil when ctx
+// is done.
 func (r *Reporter) Run(ctx context.Context) error {
 	if until := r.opts.Dispatcher.StartDelayEnd(); !until.IsZero() {
 		r.opts.Logger.Info("Notifications are paused by --dispatch.start-delay", "until", until.UTC(), "delay", prommodel.Duration(r.opts.StartDelay))
 	}
-	// The loops are separate because reading the history hangs if the disk does.
+	// The two loops are separate so that a hung disk, which blocks reading the history, does not
+	// also stop the logging.
 	var wg sync.WaitGroup
 	wg.Go(func() { r.logNoCluster(ctx) })
 	poll(ctx, func() { r.failing.Store(new(r.failingIntegrations())) })

@@ -25,8 +25,8 @@ func (r *Reporter) Status() model.Status {
 	return s
 }
 
-// warnings returns one sentence for each problem that s has no field for. Viewers can read the
-// warnings, so the text does not name the senders of alerts.
+// warnings returns one sentence for each problem that the other fields of the status do not convey.
+// The sentences omit the addresses of alert senders, because any viewer can read them.
 func (r *Reporter) warnings(s *model.Status) (all []string) {
 	for _, p := range s.AbsentPeers {
 		all = append(all, fmt.Sprintf("--cluster.peer: %s; correct it, or remove it if that machine is gone", p))
@@ -69,7 +69,7 @@ func (r *Reporter) deliveryWarnings() (all []string) {
 	return all
 }
 
-// withNextStep appends next to text as a separate sentence.
+// withNextStep appends the suggested next step to the text, as a separate sentence.
 func withNextStep(text, next string) string {
 	if next == "" {
 		return text

@@ -21,14 +21,15 @@ func WithConn(ctx context.Context, c net.Conn) context.Context {
 
 // arrivalTime returns when the last byte of r reached this machine. r must have been read just now.
 //
-// A process that was suspended finds old requests in its sockets. If they were dated now, an alert
-// whose end has passed meanwhile would count as resolved, although its source has since resent it
-// to other nodes (I17). The kernel records when the data arrived.
+// A process that was suspended finds old requests in its sockets, and their alerts may have expired
+// while they waited. Stamping them with the current time would resolve them, even though the sender
+// has since refreshed them on other nodes (I17). So arrivalTime asks the kernel when the data
+// arrived.
 //
-// The kernel's timestamp is accurate only to a few milliseconds, so it is used only for late
-// requests. That keeps timely requests in the order in which they are read. Over HTTP/2 the
-// timestamp is that of the latest data on the connection, which may be another request or a ping. A
-// late request may then count as new.
+// The kernel's timestamp is accurate only to a few milliseconds, which could reorder requests. It
+// is therefore used only for late requests; the others get the current time. Over HTTP/2 the
+// timestamp belongs to the latest data on the connection, which may be another request or a ping. A
+// late request may then be mistaken for a new one.
 func arrivalTime(r *http.Request, now time.Time) time.Time {
 	c, _ := r.Context().Value(connKey{}).(net.Conn)
 	if t, ok := c.(*tls.Conn); ok {

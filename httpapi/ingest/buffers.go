@@ -9,7 +9,8 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// maxPreallocBytes limits the memory allocated for a body in advance, whatever its Content-Length.
+// maxPreallocBytes limits the memory allocated for a body in advance, even if its Content-Length is
+// larger.
 const maxPreallocBytes = 1 << 20
 
 // requestBuffers holds the memory of one request, for reuse by later ones.
@@ -27,8 +28,8 @@ func (r *requestBuffers) release() {
 	}
 }
 
-// readBody is io.ReadAll into body. It allocates at most once for a known length up to
-// maxPreallocBytes.
+// readBody is like io.ReadAll, but reuses the given buffer. It allocates at most once if the
+// Content-Length is known and is at most maxPreallocBytes.
 func readBody(r *http.Request, body []byte) ([]byte, error) {
 	size := min(max(r.ContentLength, 0), maxPreallocBytes)
 	body = slices.Grow(body[:0], int(size)+1)

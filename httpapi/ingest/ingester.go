@@ -35,7 +35,7 @@ type Options struct {
 	Changes *event.History
 	// Losses counts the alerts that are dropped or repaired; it may be nil.
 	Losses *Losses
-	// ResolveTimeout returns the lifetime of an alert that is posted without an end.
+	// ResolveTimeout returns the lifetime of an alert that is posted without an end time.
 	ResolveTimeout func() time.Duration
 	Registerer     prometheus.Registerer
 	Logger         *slog.Logger
@@ -72,10 +72,11 @@ func New(opts Options) *Ingester {
 	return in
 }
 
-// Ingest reads the body of r and dispatches its valid alerts, even if others are invalid. The
-// returned batch describes the invalid ones; its Alerts field is nil. If Ingest returns an error,
-// which is a read error or an *alert.BodyError, no alert was accepted. version is the API version,
-// "v1" or "v2".
+// Ingest reads the body of r and dispatches its valid alerts, even if other alerts are invalid.
+// version is the API version, "v1" or "v2".
+//
+// The returned batch describes the invalid alerts; its Alerts field is nil. An error means that no
+// alert was accepted. It is either a read error or an *alert.BodyError.
 func (in *Ingester) Ingest(r *http.Request, version string) (alert.Batch, error) {
 	span := tracing.StartFromRequest(r, tracing.SpanPostAlerts)
 	defer span.End()
@@ -108,8 +109,8 @@ func (in *Ingester) Ingest(r *http.Request, version string) (alert.Batch, error)
 	return batch, nil
 }
 
-// RecordRejected records that a POST of alerts was rejected as a whole. Ingest calls it for its own
-// errors.
+// RecordRejected records that a POST of alerts was rejected as a whole. Call it for requests that
+// are rejected before they reach Ingest; Ingest records its own errors.
 func (in *Ingester) RecordRejected(r *http.Request, err error) {
 	in.recordLoss(r, model.LossRequest, 1, err.Error())
 }

@@ -23,8 +23,9 @@ const (
 	lossLogInterval = time.Minute
 )
 
-// Losses counts the posted alerts that a node dropped or repaired, and remembers the recent ones,
-// because most senders ignore the response. It is safe for concurrent use. A nil Losses does nothing.
+// Losses counts the posted alerts that a node dropped or repaired. It also remembers the recent
+// losses for `tocsin doctor`, because most senders ignore the errors in the response. It is safe
+// for concurrent use. A nil *Losses does nothing.
 type Losses struct {
 	now      func() time.Time
 	counters map[model.LossReason]prometheus.Counter
@@ -34,7 +35,7 @@ type Losses struct {
 	logged map[model.LossReason]time.Time
 }
 
-// NewLosses returns an empty Losses, and registers its metrics unless reg is nil.
+// NewLosses returns an empty Losses, and registers its metrics with reg, which may be nil.
 func NewLosses(now func() time.Time, reg prometheus.Registerer) *Losses {
 	f := promauto.With(reg)
 	l := &Losses{now: now, recent: make(map[model.LossReason]model.Loss), logged: make(map[model.LossReason]time.Time)}

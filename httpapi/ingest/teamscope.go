@@ -28,8 +28,9 @@ func enforceTeam(ctx context.Context, b *alert.Batch) {
 		}
 		return true
 	})
-	// A team's own cluster may forward HeartbeatLost. That alert notifies, but must not count as a
-	// lost heartbeat of this cluster, which would stop all pings.
+	// A team's own cluster may forward a HeartbeatLost alert. That alert should cause a
+	// notification. But if it counted as a lost heartbeat of this cluster, it would stop all pings,
+	// so the annotation that marks it as one is removed.
 	for i := range b.Alerts {
 		if a := &b.Alerts[i]; a.Annotations.Get(config.LastBeatAnnotation) != "" {
 			kept := a.Annotations.Map()

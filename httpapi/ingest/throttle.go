@@ -9,18 +9,20 @@ import (
 )
 
 const (
-	// smallBodyBytes is the size up to which a request never waits, so that an alert from a quiet
-	// source overtakes a flood from another.
+	// smallBodyBytes is the largest body that bypasses the throttle. This lets an alert from a
+	// quiet source overtake a flood from another source.
 	smallBodyBytes = 16 << 10
-	// A request that has waited for shedDelay or longer treats the node as overloaded.
+	// shedDelay is the wait after which the node counts as overloaded. The request then skips its
+	// refreshes of alerts that are not about to expire.
 	shedDelay = 100 * time.Millisecond
-	// waitTimeout ends the wait, so that one expensive request cannot hold up all others. It is
-	// less than alert.LateThreshold.
+	// waitTimeout is the wait after which a request proceeds without a slot, so that one expensive
+	// request cannot hold up all others. It is less than alert.LateThreshold.
 	waitTimeout = 500 * time.Millisecond
 )
 
-// throttle lets large requests use all CPUs but one, which is left for notifications. The number of
-// waiting requests is limited by the server's budget for request bodies.
+// throttle limits the number of large requests that are processed at once, so that one CPU stays
+// free for notifications. The server's budget for request bodies limits the number of waiting
+// requests.
 type throttle struct {
 	slots        chan struct{}
 	waited, shed prometheus.Counter

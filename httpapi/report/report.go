@@ -55,7 +55,7 @@ func Build(src Sources, since, until time.Time) (apitypes.Report, error) {
 	return r, nil
 }
 
-// receiverKey identifies a group or an integration of a receiver.
+// receiverKey identifies either a group or an integration within a receiver.
 type receiverKey struct{ receiver, name string }
 
 // groupCount counts the notifications of a group by integration.
@@ -69,11 +69,11 @@ type counter struct {
 	from, to model.Millis
 	groups   map[receiverKey]*groupCount
 	failed   map[receiverKey]*apitypes.ReportFailure
-	// hasLaterSuccess holds the integrations with a success that is newer than the current entry.
+	// hasLaterSuccess holds the integrations that succeeded after the entry being counted.
 	hasLaterSuccess map[receiverKey]bool
 }
 
-// read counts history entries until it reaches one from before the period.
+// read counts history entries, newest first, until it reaches the start of the period.
 func (n *counter) read(deliveries func(model.HistoryQuery) ([]model.Delivery, error), r *apitypes.Report) error {
 	n.hasLaterSuccess = make(map[receiverKey]bool)
 	q := model.HistoryQuery{NoPings: true, Limit: pageSize}

@@ -7,7 +7,8 @@ import (
 	"os"
 )
 
-// ErrBusy is returned by a request body if too many bytes of other bodies are in memory.
+// ErrBusy is returned when reading a request body if the bodies of all requests together use too
+// much memory.
 var ErrBusy = errors.New("too many large requests are being read at once; try again in a second")
 
 // BodyError returns the status and message for an error from reading a request body. ok is false

@@ -33,7 +33,8 @@ func (vb *viewBuilder) acksOf(a *dispatcher.GroupedAlert) []*model.Ack {
 }
 
 // offerAck shows who has acknowledged a row's groups, and adds the button to acknowledge or
-// unacknowledge them. params are the query parameters that select those groups.
+// unacknowledge them. params are the query parameters that select the groups, as alternating names
+// and values.
 func (vb *viewBuilder) offerAck(r *row, groups []*why.Group, params ...string) {
 	var first *model.Ack
 	singleAck := true
@@ -81,8 +82,8 @@ func (u *UI) getAck(c echo.Context) error {
 	return u.show(c, "comment", frame{Title: "Acknowledge", Body: b})
 }
 
-// ackOfAll returns nil unless all of the alerts are acknowledged. If they are, it returns one of
-// their acknowledgements.
+// ackOfAll returns one of the alerts' acknowledgements if every alert is acknowledged, and nil
+// otherwise.
 func (vb *viewBuilder) ackOfAll(alerts []*dispatcher.GroupedAlert) (found *model.Ack) {
 	for _, a := range alerts {
 		acks := vb.acksOf(a)
@@ -125,7 +126,8 @@ func (u *UI) endAck(c echo.Context) error {
 	return c.Redirect(http.StatusSeeOther, afterAckURL(c.QueryParams(), "done", "stopped"))
 }
 
-// afterAckURL returns the view to show after a change: the group or the list.
+// afterAckURL returns the URL to redirect to after a change. That is the group's view if exactly
+// one group was selected, and otherwise the list of alerts.
 func afterAckURL(q url.Values, toastParams ...string) string {
 	if len(q["group"]) != 1 || q.Get("group") == "" {
 		return buildURL("./", toastParams...)
@@ -163,10 +165,11 @@ func (u *UI) showAlertsError(c echo.Context, err error) error {
 
 // commentBody holds the data for comment.html, the form for a note or an acknowledgement.
 type commentBody struct {
-	// Action is the form's target, or empty if there is nothing to submit. Back is the URL for
-	// closing it.
+	// Action is the form's target, or empty if there is nothing to submit. Back is the URL that
+	// closes the form.
 	Action, Back string
-	// Lead is the subject, Preview lists the affected alerts, and Hint explains the effect.
+	// Lead is the headline, Preview lists the affected alerts, and Hint explains the effect of
+	// submitting the form.
 	Lead, Hint string
 	Preview    preview
 	// Label is the caption of the comment field.

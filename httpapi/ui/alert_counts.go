@@ -7,7 +7,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// countChip is a count that toggles a filter of the list.
+// countChip is a button that shows a number of alerts, and toggles a filter for those alerts.
 type countChip struct {
 	Class, Sign, Label, URL string
 	N                       int
@@ -97,7 +97,8 @@ func (c *counts) counterFor(a *dispatcher.GroupedAlert) *int {
 	}
 }
 
-// severity returns the number of firing alerts with the named severity, or of all if name is empty.
+// severity returns the number of firing alerts with the named severity. If the name is empty, it
+// counts all firing alerts.
 func (c counts) severity(name string) int {
 	switch name {
 	case "":

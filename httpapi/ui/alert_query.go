@@ -30,10 +30,10 @@ type alertQuery struct {
 	// By is the label that sections are grouped by. If it is empty, they are grouped by severity.
 	By   string
 	Page int
-	// Problem describes matchers that could not be parsed, and are ignored.
+	// Problem is the error message if the matchers could not be parsed. They are then ignored.
 	Problem string
-	// Matchers holds the matchers of the search text if it has no other words, so that a silence
-	// can use them.
+	// Matchers holds the search text's matchers, for use in a silence. It is empty if the text also
+	// contains plain words, which a silence cannot express.
 	Matchers string
 
 	pattern  *regexp.Regexp
@@ -84,7 +84,8 @@ func (a *alertQuery) params() map[string]string {
 	return map[string]string{"q": a.Text, "receiver": a.Receiver, "severity": a.Severity, "state": a.State, "by": a.By}
 }
 
-// With returns the URL of the same query with one parameter replaced. An empty value removes it.
+// With returns the URL of the same query with one parameter replaced. An empty value removes the
+// parameter.
 func (a *alertQuery) With(name, value string) string {
 	params := a.params()
 	params[name] = value
@@ -100,8 +101,8 @@ func (a *alertQuery) With(name, value string) string {
 // PageURL returns the URL of another page of the same list.
 func (a *alertQuery) PageURL(page int) string { return a.With("page", strconv.Itoa(page)) }
 
-// silenceURL returns the URL of the form for a silence of the selected alerts. If only matchers
-// were typed, the form uses those.
+// silenceURL returns the URL of the form that silences the selected alerts. If the search consists
+// only of matchers, the form starts with the same matchers.
 func (a *alertQuery) silenceURL() string {
 	if a.Matchers != "" && a.Receiver == "" && a.Severity == "" {
 		return buildURL("silence-new", "filter", a.Matchers)
@@ -118,7 +119,7 @@ func (a *alertQuery) HiddenParams() map[string]string {
 	return kept
 }
 
-// search returns the groups with only the alerts that match the text and the receiver. Groups
+// search returns the groups, reduced to the alerts that match the text and the receiver. Groups
 // without a match are left out. It stops early if ctx ends, because matchers can be expensive.
 func (a *alertQuery) search(ctx context.Context, views []dispatcher.GroupView) []dispatcher.GroupView {
 	if a.Text == "" && a.Receiver == "" {
@@ -129,7 +130,7 @@ func (a *alertQuery) search(ctx context.Context, views []dispatcher.GroupView) [
 	})
 }
 
-// filterByState returns the groups with only the alerts of the selected severity and state.
+// filterByState returns the groups, reduced to the alerts with the selected severity and state.
 func (a *alertQuery) filterByState(views []dispatcher.GroupView) []dispatcher.GroupView {
 	if a.Severity == "" && a.State == "" {
 		return views

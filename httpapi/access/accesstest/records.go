@@ -18,7 +18,7 @@ type Records struct {
 	rev   uint64
 	all   []model.Record
 	audit []string
-	// Fail, if set, is returned by every change.
+	// Fail is the error that PutRecord and DropRecord return. If it is nil, they work normally.
 	Fail error
 }
 
