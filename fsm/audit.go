@@ -14,8 +14,8 @@ import (
 const (
 	// MaxAuditEntries is the number of entries that are retained.
 	MaxAuditEntries = 100_000
-	// auditDedupWindow is how many of the newest entries are searched for a repeated proposal. Only
-	// users' changes are audited, so this covers at least several hours.
+	// auditDedupWindow is how many of the newest entries are searched to detect a retried proposal.
+	// Only changes made by users are audited, so the window spans at least several hours.
 	auditDedupWindow = 512
 )
 
@@ -31,7 +31,7 @@ func newAuditRef(a *model.AuditEntry) auditRef {
 	return auditRef{a.Seq, a.Token, a.Outcome == command.CodeOK.String()}
 }
 
-// applySigned applies a user's change and adds it to the audit log. A repeated proposal is logged
+// applySigned applies a user's change and adds it to the audit log. A retried proposal is logged
 // only once.
 func (s *stage) applySigned(c command.Signed) command.Result {
 	r := command.Result{Code: command.CodeOK}

@@ -9,17 +9,17 @@ import (
 )
 
 // Checksum returns a hash of the whole state at Index, for comparison with other nodes (I5).
-// StateHash alone describes only the changes that were applied, and would miss a record that was
-// corrupted on disk. Checksum therefore also covers the content of every record, as it was read
-// from the state file or written since.
+// StateHash alone is not enough: it covers only the sequence of applied changes, and would miss a
+// record that was corrupted on disk. Checksum therefore also covers the content of every record, as
+// loaded from the state file or last written.
 func (v *View) Checksum() uint64 {
 	meta := v.meta()
 	return xxhash.Sum64(wire.Encode(&meta)) + v.contentSum
 }
 
-// ChecksumAt returns the View.Checksum that the state had after the log entry at index. ok is true
-// only for the last 1,024 entries, and only for entries from the index at which the machine was
-// last opened or restored.
+// ChecksumAt returns the View.Checksum that the state had after the log entry at index. Checksums
+// are kept in memory for the last 1,024 entries, and are discarded when the machine is reopened or
+// restored. The second result reports whether the checksum is available.
 func (m *Machine) ChecksumAt(index uint64) (sum uint64, ok bool) { return m.checksums.get(index) }
 
 // checksum is the View.Checksum at one index.
@@ -30,7 +30,7 @@ func checksumOf(v *View) checksum { return checksum{v.index, v.Checksum()} }
 // checksumRing holds the checksums of the newest log entries. It is safe for concurrent use.
 type checksumRing struct {
 	mu    sync.Mutex
-	slots [checksumsKept]checksum // by index modulo the length; guarded by mu
+	slots [checksumsKept]checksum // indexed by log index modulo checksumsKept; guarded by mu
 }
 
 const checksumsKept = 1024

@@ -43,7 +43,8 @@ func (m *Machine) ConfigVersion(rev uint64) (*model.ConfigVersion, error) {
 	return c, nil
 }
 
-// putConfig makes a version the active one. A repeated proposal gets the same result as the first.
+// putConfig makes a version the active one. A retried proposal gets the same result as the first
+// attempt.
 func (s *stage) putConfig(c command.PutConfig) command.Result {
 	for _, retained := range s.v.configs {
 		if retained.token == c.Token {

@@ -5,7 +5,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// collect deletes data that has passed its retention.
+// collect deletes data that is older than its retention period.
 func (s *stage) collect(c command.GC) command.Result {
 	if c.SilencesBefore > 0 {
 		s.collectSilences(c.SilencesBefore)
@@ -65,8 +65,8 @@ func (s *stage) collectEntries(cutoff model.Millis) {
 	}
 }
 
-// collectHistory deletes the oldest entries of the delivery history, up to the first that must be
-// kept.
+// collectHistory deletes entries from the delivery history, oldest first. It stops at the first
+// entry that must be kept.
 func (s *stage) collectHistory(c command.GC) {
 	var expired []uint64
 	for d, err := range s.tx.OldestDeliveries() {

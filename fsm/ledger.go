@@ -80,8 +80,9 @@ func (s *stage) mergeOverlay(o model.Overlay) command.Result {
 		s.putEntry(after)
 		s.addEarlierDeliveries(&before, &o)
 	}
-	// The overlay adds nothing to the history if it was saved before its send, if nothing had to be
-	// sent, or if its settlement arrived first.
+	// Add the overlay's delivery to the history, if it has one. It has none if the overlay was
+	// saved before the send, or if nothing had to be sent. If the claim's settlement arrived first,
+	// the delivery is in the history already.
 	if d := o.Delivery; verdict == ledger.Accepted && d.Outcome != 0 && !ledger.HasSettled(&before, d.Token) {
 		d.Key, d.Node = o.Key, o.Origin
 		d.Degraded = d.Degraded || d.Token.IsZero()
@@ -90,8 +91,8 @@ func (s *stage) mergeOverlay(o model.Overlay) command.Result {
 	return resultOf(after.Rev, verdict, command.CodeConflict)
 }
 
-// addEarlierDeliveries adds o.Earlier to the history. These are the deliveries of overlays that o
-// replaced before they could be merged.
+// addEarlierDeliveries adds o.Earlier to the history. These deliveries come from older overlays,
+// which o replaced before they could be merged.
 func (s *stage) addEarlierDeliveries(before *model.Entry, o *model.Overlay) {
 	mark := model.OverlayMark{Origin: o.Origin}
 	if i := slices.IndexFunc(before.Merged, func(m model.OverlayMark) bool { return m.Origin == o.Origin }); i >= 0 {
@@ -115,8 +116,8 @@ func resultOf(rev uint64, v ledger.Verdict, codeIfUnknown command.Code) command.
 	return command.Result{Code: command.CodeOK, Rev: rev}
 }
 
-// entry returns a copy of the ledger entry for k, or an entry with only its key set if there is
-// none.
+// entry returns a copy of the ledger entry for k. If none exists, it returns an empty entry with
+// that key.
 func (s *stage) entry(k model.DeliveryKey) model.Entry {
 	if e, ok := s.v.Entry(k); ok {
 		return *e

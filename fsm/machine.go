@@ -89,9 +89,9 @@ func (m *Machine) View() *View { return m.view.Load() }
 // entry yields a single CodeInvalid.
 //
 // Changes to the ledger and to silences reach the disk with the next Sync; until then, the Raft log
-// preserves them. Other changes are rare and are synced immediately, because a starting node needs
-// its cluster ID and members before it can trust its log, and a power failure must not bring back a
-// revoked token.
+// preserves them. Other changes are rare and are synced immediately, for two reasons. A starting
+// node needs its cluster ID and members before it can trust its log. And a power failure must not
+// bring back a revoked token.
 //
 // After any error the node must stop applying: either its disk has failed, or an entry needs a
 // newer release (command.ErrTooNew). If only the sync failed, the batch has been applied.
@@ -167,7 +167,8 @@ func (m *Machine) read() (v *View, err error) {
 	return v, err
 }
 
-// load builds a view from tx, and checks that this release may continue from it.
+// load builds a view from tx, and checks that this release supports the cluster's minimum command
+// version.
 func (m *Machine) load(tx *store.Tx) (*View, error) {
 	v, err := load(tx)
 	if err == nil && v.minVersion > m.maxVersion {
@@ -183,8 +184,8 @@ func (m *Machine) publish(v *View, c Change) {
 }
 
 // Close makes WaitApplied and later calls of ApplyBatch return ErrClosed. It does not wait for a
-// batch in progress, whose disk may hang. Views remain readable and the state file remains open.
-// Close may be called more than once.
+// batch in progress, because the batch may be stuck on a hung disk. Views remain readable and the
+// state file remains open. Close may be called more than once.
 func (m *Machine) Close() error {
 	if !m.closed.Swap(true) {
 		m.watch.close()

@@ -39,8 +39,8 @@ func (s *stage) removeNode(id model.NodeID) command.Result {
 	return command.Result{Code: command.CodeOK}
 }
 
-// setMinVersion raises the minimum command version. It is never lowered, because the log may
-// already contain commands of that version.
+// setMinVersion raises the minimum command version. The minimum is never lowered, because the log
+// may already contain commands that need the current one.
 func (s *stage) setMinVersion(v uint32) command.Result {
 	if v < s.v.minVersion {
 		return command.Result{

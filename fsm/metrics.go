@@ -96,7 +96,8 @@ func gauges(m *Machine) []prometheus.Collector {
 	return all
 }
 
-// startBatch starts timing a batch, and returns the function that records it.
+// startBatch starts timing a batch. Call the returned function once the batch is applied, to record
+// its metrics.
 func (x *metrics) startBatch(entries int) func([]decodedEntry, [][]command.Result) {
 	timer := prometheus.NewTimer(x.duration)
 	return func(batch []decodedEntry, results [][]command.Result) {

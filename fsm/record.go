@@ -46,8 +46,8 @@ func (v *View) RecordCount(k model.RecordKind) int {
 	return n
 }
 
-// setRecord creates or updates a record. If the record already has that body, it succeeds
-// regardless of BaseRev, so a proposal can be repeated.
+// setRecord creates or updates a record. If the stored body is already the requested one, it
+// succeeds regardless of BaseRev, so that a proposal is safe to retry.
 func (s *stage) setRecord(c command.PutRecord) command.Result {
 	old, exists := s.v.Record(c.Record, c.Name)
 	switch {

@@ -8,8 +8,8 @@ import (
 	"tocsin/fsm/wire"
 )
 
-// setSilence creates or updates a silence. If the silence already has that content, it succeeds
-// regardless of BaseRev, so a proposal can be repeated.
+// setSilence creates or updates a silence. If the stored silence already has the requested content,
+// it succeeds regardless of BaseRev, so that a proposal is safe to retry.
 func (s *stage) setSilence(c command.PutSilence) command.Result {
 	old, exists := s.v.Silence(c.Silence.ID)
 	switch {
@@ -26,8 +26,8 @@ func (s *stage) setSilence(c command.PutSilence) command.Result {
 	return command.Result{Code: command.CodeOK, Rev: s.index}
 }
 
-// expireSilence ends a silence at c.At. A pending silence never starts, and a repeating one gets no
-// further window.
+// expireSilence ends a silence at c.At. A pending silence then never starts, and a recurring
+// silence stops recurring.
 func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 	old, exists := s.v.Silence(c.ID)
 	if !exists {

@@ -104,7 +104,7 @@ func (v *View) Entry(key model.DeliveryKey) (*model.Entry, bool) {
 // searchKey is a reusable key for lookups in the tree of entries. One notification looks up the
 // same key about ten times, so the path hint from the previous lookup is usually right.
 type searchKey struct {
-	entry model.Entry // only Key is set; the tree makes it escape to the heap
+	entry model.Entry // only Key is set; pooled because passing it to the tree would allocate
 	last  btree.PathHint
 }
 

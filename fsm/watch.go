@@ -75,7 +75,7 @@ func (w *watch) close() {
 
 // Observe calls fn after each change has become visible in View. Calls are made in order, from the
 // goroutine that applies the log, so fn must not block or call ApplyBatch. A call may still be in
-// progress when cancel returns.
+// progress when the returned cancel function returns.
 func (m *Machine) Observe(fn func(Change)) (cancel func()) {
 	w := &m.watch
 	w.mu.Lock()

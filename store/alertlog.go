@@ -14,12 +14,12 @@ import (
 // last record of a key wins. An empty body deletes the alert. A corrupt file is rejected entirely,
 // because its readable part may show alerts as firing that resolved long ago.
 //
-// An AlertLog is not safe for concurrent use. It relies on the lock of the directory's [Local], and
-// keeps no file open between calls.
+// An AlertLog is not safe for concurrent use. It keeps no file open between calls, and takes no
+// lock of its own: the [Local] in the same directory keeps other processes out.
 type AlertLog struct {
 	path string
 	opts Options
-	// size is the end of the last complete record.
+	// size is the offset just after the last complete record.
 	size int64
 }
 
@@ -43,7 +43,7 @@ func OpenAlertLog(path string, o Options) (*AlertLog, error) {
 // Size returns the size of the file in bytes.
 func (l *AlertLog) Size() int64 { return l.size }
 
-// Read calls fn with the last record of each alert that has not been deleted. The body is valid
+// Read calls fn with the latest record of each alert, skipping deleted alerts. The body is valid
 // only until fn returns.
 func (l *AlertLog) Read(fn func(Record)) error {
 	last := make(map[uint64]int64)
@@ -78,7 +78,7 @@ func (l *AlertLog) Append(records iter.Seq[Record]) error {
 	return nil
 }
 
-// Rewrite atomically replaces the file with one that contains records. It returns ErrDiskFull if
+// Rewrite atomically replaces the file's content with the given records. It returns ErrDiskFull if
 // the disk is full.
 func (l *AlertLog) Rewrite(records iter.Seq[Record]) error {
 	size, err := alertsWAL.replace(l.path, l.opts, records)

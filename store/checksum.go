@@ -7,7 +7,8 @@ import (
 )
 
 // Checksum reads the whole state and returns the sum of the hashes of all records except Meta.
-// Unlike Meta.Hash it is never stored, so it reveals a record that was altered on disk.
+// Unlike Meta.Hash, it is computed from the data rather than stored, so it reveals a record that
+// was altered on disk.
 func (t *Tx) Checksum() (sum uint64) {
 	for b := range stateLayout.buckets {
 		for key, value := range t.ascend(bucket(b)) {

@@ -23,7 +23,7 @@ type database struct {
 
 	// writeMu is held while the file is changed or replaced. It is acquired before all other locks.
 	writeMu sync.Mutex
-	// noShrinkBefore is set after a failed compaction. Guarded by writeMu.
+	// noShrinkBefore delays the next compaction after one has failed. Guarded by writeMu.
 	noShrinkBefore time.Time
 
 	mu   sync.Mutex
@@ -36,11 +36,11 @@ type handle struct {
 	refs int // guarded by database.mu; the database holds one reference
 }
 
-// copyBatchBytes is the amount of data in each transaction of a copy.
+// copyBatchBytes is the amount of data to write per transaction when copying a database.
 const copyBatchBytes = 8 << 20
 
-// openDatabase opens or creates a file. It removes any draft, an unfinished replacement of the
-// file, that a crash has left behind.
+// openDatabase opens or creates a file. It also removes any draft left behind by a crash. A draft
+// is an unfinished replacement of the file.
 func openDatabase(path string, o Options, l layout) (*database, error) {
 	db, err := openFile(path, o, l)
 	if err != nil {
@@ -75,7 +75,7 @@ func (d *database) release(h *handle) error {
 	return h.db.Close()
 }
 
-// use keeps the live file open while fn runs.
+// use calls fn with the live database, which stays open until fn returns.
 func (d *database) use(fn func(*bbolt.DB) error) error {
 	h, err := d.acquire()
 	if err != nil {
@@ -104,8 +104,8 @@ func (d *database) size() (bytes, free int64, err error) {
 	return bytes, free, err
 }
 
-// replace calls fill to write a new file, and renames it into place. On error, the old file remains
-// in use. The caller must hold d.writeMu.
+// replace builds a new file with the fill callback, and renames it into place. On error, the old
+// file remains in use. The caller must hold d.writeMu.
 func (d *database) replace(fill func(*bbolt.DB) error) error {
 	draft := d.path + suffixDraft
 	if err := removeIfExists(draft); err != nil {

@@ -13,14 +13,15 @@
 //
 // # Corrupt files
 //
-// bbolt trusts its files: on a corrupt one it may panic, exhaust memory in its own check, or fault
-// on a mapping beyond the end of the file. So each file's page structure is verified first, with
-// ordinary reads under bbolt's lock. Then every key and value is read, and bbolt's own check runs.
-// Any failure is [ErrDamaged], and [SetAside] moves such a file out of the way.
+// bbolt trusts its files. Given a corrupt one, it may panic, exhaust memory in its consistency
+// check, or fault on a mapping beyond the end of the file. This package therefore first verifies
+// each file's page structure, using ordinary reads while holding bbolt's lock. It then reads every
+// key and value, and runs bbolt's check. Any failure is [ErrDamaged], and [SetAside] moves such a
+// file out of the way.
 //
-// Except in raft.db, the freelist is written with each commit. Otherwise bbolt would rebuild it by
-// scanning the file, and on a corrupt file that scan panics on a goroutine of its own, where the
-// panic cannot be recovered.
+// state.db and local.db write their freelist with each commit. Otherwise bbolt would rebuild the
+// freelist by scanning the file. On a corrupt file that scan panics in a separate goroutine, where
+// the panic cannot be recovered.
 //
 // The package supports I5, I11 and I14; see `tocsin help invariants`.
 package store

@@ -14,7 +14,8 @@ import (
 var (
 	// ErrDamaged reports a truncated or corrupt file; see [SetAside].
 	ErrDamaged = errors.New("the file is damaged")
-	// ErrNewerSchema reports a file that a newer release has written. It must not be modified.
+	// ErrNewerSchema reports a file that a newer release has written. Such a file must not be
+	// modified.
 	ErrNewerSchema = errors.New("the file was written by a newer version of tocsin")
 	// ErrLocked reports a file that another process has open.
 	ErrLocked = errors.New("the file is in use by another process")
@@ -49,7 +50,8 @@ func classify(err error) error {
 			return fmt.Errorf("%w: %w", sentinel, err)
 		}
 	}
-	// bbolt does not wrap the error from growing the file.
+	// Compare the text as well, because bbolt does not wrap the error that it gets when growing the
+	// file.
 	if strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
 		return fmt.Errorf("%w: %w", ErrDiskFull, err)
 	}

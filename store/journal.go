@@ -25,7 +25,7 @@ import (
 // (I15); only Sync waits. Pending changes are coalesced into one transaction, and failed writes are
 // retried.
 type Journal struct {
-	// db is for reading. Changes go through write, which tests replace.
+	// db is used only for reads. Changes go through the write function, which tests replace.
 	db           *database
 	write        func(changes) error
 	log          *slog.Logger
@@ -36,9 +36,8 @@ type Journal struct {
 
 	mu   sync.Mutex // guards the fields below
 	next *batch
-	// deferred holds the records of recently begun sends, which are neither in the file nor in the
-	// next batch. Most sends are settled before their record is due, so the record is never
-	// written.
+	// deferred holds the records of recently begun sends, until they are due to join the next
+	// batch. Most sends are settled before then, so their records are never written.
 	deferred map[model.Token]deferredSend
 	due      time.Time // time of the next write; zero if nothing is pending
 	// failing is set if the last write failed.
@@ -73,8 +72,8 @@ const (
 
 // The maximum time that each kind of change is delayed, so that it can share a transaction with
 // other changes. The record of a completed send is the most urgent, because losing it in a crash
-// would cause a duplicate. The record of a begun send only tells the next process how long to wait.
-// A deletion is the least urgent, because an obsolete record is harmless.
+// would cause a duplicate. The record of a begun send is less urgent: it only tells a restarted
+// node how long to wait. A deletion is the least urgent, because an obsolete record is harmless.
 const (
 	putDelay   = 5 * time.Millisecond
 	begunDelay = 50 * time.Millisecond
@@ -105,9 +104,9 @@ func (j *Journal) stop() {
 	<-j.done
 }
 
-// PutSend records a send under a claim, replacing any earlier record with its token. The first
+// PutSend records a send under a claim, replacing any earlier record with the same token. The first
 // record must have the phase SendBegun. Nothing is written during the first 50 ms of a send,
-// because the Raft log records a quick settlement sooner than this file could.
+// because a quick send is settled in the Raft log before the write to this file could finish.
 func (j *Journal) PutSend(s model.Send) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -149,11 +148,11 @@ func (j *Journal) DropOverlay(o model.Overlay) {
 	j.change(bucketOverlays, overlayKey(o), nil, dropDelay)
 }
 
-// PutWrite records a change that a user made without a quorum, replacing any earlier one with the
-// same name.
+// PutWrite records an offline write, which is a change that a user made without a quorum. It
+// replaces any earlier offline write with the same name.
 func (j *Journal) PutWrite(name string, b []byte) { j.change(bucketWrites, []byte(name), b, putDelay) }
 
-// DropWrite deletes the named change.
+// DropWrite deletes the named offline write.
 func (j *Journal) DropWrite(name string) { j.change(bucketWrites, []byte(name), nil, dropDelay) }
 
 // Sync waits until all changes made so far are on disk, the write fails, or ctx is canceled.
@@ -209,8 +208,9 @@ func (j *Journal) enqueueDeferred(d time.Duration) {
 	}
 }
 
-// writeWithin schedules the next write no later than delay from now. While writes are failing, only
-// Sync bypasses the retry interval. The caller must hold j.mu.
+// writeWithin makes sure that the next write starts within the given delay. While writes are
+// failing, the retry interval is used instead, except for the zero delay that Sync passes. The
+// caller must hold j.mu.
 func (j *Journal) writeWithin(delay time.Duration) {
 	if j.failing && delay > 0 {
 		delay = journalRetryInterval
@@ -234,8 +234,8 @@ func (j *Journal) run(ctx context.Context) {
 	}
 }
 
-// flush writes all pending changes, and the deferred sends that are due within d, in one
-// transaction.
+// flush writes all pending changes in one transaction. It includes the deferred sends that are due
+// within d.
 func (j *Journal) flush(d time.Duration) {
 	j.mu.Lock()
 	b := j.next
@@ -252,8 +252,8 @@ func (j *Journal) flush(d time.Duration) {
 	close(b.done)
 }
 
-// finishWrite records the outcome of writing b. After a failure, it requeues the changes that have
-// not been superseded.
+// finishWrite records the outcome of writing b. After a failure, it requeues b's changes; a newer
+// change to the same key takes precedence.
 func (j *Journal) finishWrite(b *batch) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -291,7 +291,7 @@ func (j *Journal) Overlays() ([]model.Overlay, error) {
 	return all, nil
 }
 
-// Writes returns the changes on disk that were passed to PutWrite.
+// Writes returns the offline writes on disk; see PutWrite.
 func (j *Journal) Writes() ([][]byte, error) {
 	var all [][]byte
 	err := j.db.view(func(tx *bbolt.Tx) error {

@@ -62,9 +62,10 @@ func (o Options) boltOptions() *bbolt.Options {
 	return b
 }
 
-// initialMmapSize returns a size large enough that the writer never has to wait for a slow snapshot
-// in order to grow the mapping. It costs only address space, except on Windows, where the file
-// itself grows to that size.
+// initialMmapSize returns the initial size of bbolt's memory mapping. Growing the mapping blocks
+// the writer until all readers have finished, including a slow snapshot, so the size is large
+// enough to avoid that. It costs only address space, except on Windows, where the file itself grows
+// to that size.
 func initialMmapSize() int {
 	switch {
 	case runtime.GOOS == "windows":

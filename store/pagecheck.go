@@ -27,8 +27,8 @@ const (
 )
 
 // pageChecker verifies the structure of a bbolt file with ordinary reads. bbolt trusts its pages,
-// so a corrupt one can make it panic, read unmapped memory, or loop while allocating. It does none
-// of that on a file that passes this check.
+// so a corrupt page can make it panic, read unmapped memory, or allocate in an endless loop. A file
+// that passes this check is safe to open.
 type pageChecker struct {
 	r        io.ReaderAt
 	size     uint64
@@ -39,7 +39,7 @@ type pageChecker struct {
 
 type boltMeta struct{ pageSize, root, freelist, limit, txid uint64 }
 
-// checkPages verifies the file r of the given size. It returns ErrDamaged or an error of r.
+// checkPages verifies the file r of the given size. It returns ErrDamaged or a read error.
 func checkPages(r io.ReaderAt, size int64) error {
 	p := &pageChecker{r: r, size: uint64(size)}
 	m, err := p.meta()
@@ -114,7 +114,8 @@ func (p *pageChecker) read(b []byte, offset uint64) error {
 	return nil
 }
 
-// load reads a page with its overflow pages. Loading a page twice is an error.
+// load reads a page with its overflow pages. Loading a page twice is an error, because each page
+// belongs in only one place.
 func (p *pageChecker) load(id uint64) (flags, count uint16, body []byte, err error) {
 	if id < 2 || id >= p.limit {
 		return 0, 0, nil, damaged("page %d is not in use", id)
@@ -162,7 +163,7 @@ func (p *pageChecker) freelist(id uint64) error {
 	return nil
 }
 
-// tree verifies the page id and all of its descendants.
+// tree verifies the page with the given ID, and all of its descendants.
 func (p *pageChecker) tree(id uint64) error {
 	flags, count, body, err := p.load(id)
 	if err != nil {
@@ -219,7 +220,8 @@ func (p *pageChecker) leaf(id uint64, body []byte, count int) error {
 	return nil
 }
 
-// bucket verifies a bucket, which either has its own pages or is inlined in value.
+// bucket verifies a bucket, given its value in the parent page. The bucket either has its own pages
+// or is stored inline in that value.
 func (p *pageChecker) bucket(id uint64, value []byte) error {
 	if len(value) < bucketHeader {
 		return damaged("page %d has a truncated bucket", id)

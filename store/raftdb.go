@@ -71,8 +71,8 @@ func createRaftDB(path string, o Options) error {
 	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
-// checkRaftDB verifies what raft-boltdb assumes: the page structure, and that its two buckets
-// exist.
+// checkRaftDB verifies the two things that raft-boltdb takes for granted: that the page structure
+// is valid, and that its buckets exist.
 func checkRaftDB(path string, o Options) error {
 	if info, err := os.Stat(path); err != nil {
 		return err

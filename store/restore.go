@@ -13,8 +13,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Restore replaces the whole state with the snapshot in r. If check is not nil, it can reject the
-// new state before it takes effect. On error, the old state remains in use.
+// Restore replaces the whole state with the snapshot in r. The optional check callback can reject
+// the new state before it takes effect. On error, the old state remains in use.
 //
 // It may return ErrNotSnapshot, ErrNewerSchema, ErrDamaged, ErrDiskFull or ErrClosed, and returns
 // ErrOtherCluster if the state has a cluster ID that differs from the snapshot's.
@@ -30,7 +30,8 @@ func (s *State) Restore(r io.Reader, check func(*Tx) error) error {
 }
 
 func (s *State) restore(r io.Reader, check func(*Tx) error) error {
-	// Flush first, so that no reader sees the old state's changes on top of the new file.
+	// Write out the unsynced changes first. Otherwise readers would see them on top of the new
+	// file.
 	if err := s.commit(s.unsynced.Load()); err != nil {
 		return err
 	}
@@ -86,7 +87,8 @@ func copyRecords(db *bbolt.DB, in *sumReader, h Header) error {
 	return verifyChecksum(in)
 }
 
-// verifyChecksum compares the checksum of the data read so far with the one that follows it.
+// verifyChecksum reads the snapshot's trailing checksum, and compares it with the hash of the data
+// read so far.
 func verifyChecksum(in *sumReader) error {
 	want := in.sum.Sum(nil)
 	var got [sha256.Size]byte
@@ -99,9 +101,9 @@ func verifyChecksum(in *sumReader) error {
 	return nil
 }
 
-// copyRecord copies one record of at most remaining bytes, and returns its length.
-func copyRecord(tx *bbolt.Tx, in *sumReader, remaining uint64) (uint64, error) {
-	bucket, b, k, n, err := readRecord(in, remaining)
+// copyRecord copies one record and returns its length, which must not exceed maxBytes.
+func copyRecord(tx *bbolt.Tx, in *sumReader, maxBytes uint64) (uint64, error) {
+	bucket, b, k, n, err := readRecord(in, maxBytes)
 	if err != nil {
 		return 0, err
 	}
@@ -111,9 +113,9 @@ func copyRecord(tx *bbolt.Tx, in *sumReader, remaining uint64) (uint64, error) {
 	return n, to.Put(b[:k:k], b[k:])
 }
 
-// readRecord reads one record of at most remaining bytes. data holds the record's key followed by
-// its value, and n is the number of bytes read.
-func readRecord(in *sumReader, remaining uint64) (bucket byte, data []byte, keyLen int, n uint64, err error) {
+// readRecord reads one record, whose length must not exceed maxBytes. The returned data holds the
+// record's key followed by its value, and n is the number of bytes read.
+func readRecord(in *sumReader, maxBytes uint64) (bucket byte, data []byte, keyLen int, n uint64, err error) {
 	start := in.n
 	if bucket, err = in.ReadByte(); err != nil {
 		return 0, nil, 0, 0, eofAsDamage(err)
@@ -127,7 +129,7 @@ func readRecord(in *sumReader, remaining uint64) (bucket byte, data []byte, keyL
 		return 0, nil, 0, 0, eofAsDamage(err)
 	}
 	if int(bucket) >= len(stateLayout.buckets) || key == 0 || key > bbolt.MaxKeySize || value > maxRecordBytes ||
-		in.n-start+key+value > remaining {
+		in.n-start+key+value > maxBytes {
 		return 0, nil, 0, 0, fmt.Errorf("%w: a record header is invalid", ErrDamaged)
 	}
 	data = make([]byte, key+value)
@@ -166,7 +168,7 @@ func verifyState(tx *Tx, h Header, check func(*Tx) error) error {
 	return check(tx)
 }
 
-// firstError returns the first error that records yields.
+// firstError returns the first error in the sequence.
 func firstError[T any](records iter.Seq2[T, error]) error {
 	for _, err := range records {
 		if err != nil {

@@ -12,8 +12,8 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// SetAside renames a corrupt file so that it can be examined later. The new name includes the time,
-// and a number if that is needed to avoid overwriting a file.
+// SetAside renames a corrupt file so that it can be examined later. The new name includes the time.
+// If that name is taken, a number is appended.
 func SetAside(path string, now time.Time) (newPath string, err error) {
 	base := path + ".damaged-" + now.UTC().Format("20060102T150405Z")
 	newPath = base

@@ -7,13 +7,14 @@ import (
 )
 
 const (
-	// A file is compacted if at least minFreeBytes and three quarters of it are free.
+	// A file is compacted if its free space is at least minFreeBytes, and also at least three
+	// quarters of its size.
 	minFreeBytes     = 4 << 20
 	shrinkRetryDelay = 10 * time.Minute
 )
 
-// shrink replaces a mostly free file with a compacted copy, because bbolt never returns space
-// itself. A failure only wastes space, so it is merely logged.
+// shrink replaces a mostly free file with a compacted copy, because bbolt never returns space to
+// the file system. A failure only wastes space, so it is merely logged.
 func (d *database) shrink() {
 	d.writeMu.Lock()
 	defer d.writeMu.Unlock()

@@ -175,7 +175,7 @@ func readHeader(r io.Reader) (h Header, err error) {
 	return h, nil
 }
 
-// readFull is like io.ReadFull, but reports an early end as ErrDamaged.
+// readFull is like io.ReadFull, but reports an unexpected EOF as ErrDamaged.
 func readFull(r io.Reader, b []byte) error {
 	_, err := io.ReadFull(r, b)
 	return eofAsDamage(err)

@@ -11,16 +11,16 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// State stores the replicated state. It consists of a file and the changes in memory that are not
-// synced yet; readers see both as one. The file always holds the result of some Update, so the
-// later ones can be replayed from the Raft log after a crash.
+// State stores the replicated state. It consists of a file, plus the unsynced changes in memory;
+// readers see the two combined. The file always holds the state as of some complete Update, so
+// later updates can be replayed from the Raft log after a crash.
 //
 // A State is safe for concurrent use.
 type State struct {
 	db *database
 
-	// updateMu is held while the field unsynced is replaced, and is acquired after db.writeMu. A
-	// tree is immutable once it is stored in that field.
+	// updateMu is held while replacing s.unsynced, and is acquired after db.writeMu. A tree is
+	// immutable once it is stored in s.unsynced.
 	updateMu sync.Mutex
 	unsynced atomic.Pointer[btree.BTreeG[*change]]
 }
@@ -32,7 +32,8 @@ type change struct {
 	deleted    bool
 }
 
-// maxUnsynced limits the changes in memory. If the limit is reached, Update calls Sync first.
+// maxUnsynced limits the number of changes in memory. If the limit is reached, Update calls Sync
+// first.
 const maxUnsynced = 1 << 16
 
 func newUnsynced() *btree.BTreeG[*change] {
@@ -56,8 +57,8 @@ func OpenState(path string, o Options) (*State, error) {
 // Path returns the path of the file.
 func (s *State) Path() string { return s.db.path }
 
-// Update runs fn in a write transaction, of which there is only one at a time. If fn returns nil,
-// its writes become visible to readers, and durable with the next Sync. Otherwise they are
+// Update runs fn in a write transaction. Only one such transaction runs at a time. If fn returns
+// nil, its writes become visible to readers, and durable with the next Sync. Otherwise they are
 // discarded.
 func (s *State) Update(fn func(*Tx) error) error {
 	if s.unsynced.Load().Len() >= maxUnsynced {
@@ -87,11 +88,12 @@ func (s *State) View(fn func(*Tx) error) error {
 	return fn(tx)
 }
 
-// begin starts a read transaction, which the caller must finish by calling end.
+// begin starts a read transaction. The caller must end it by calling the returned function.
 func (s *State) begin() (_ *Tx, end func() error, err error) {
 	for {
-		// If s.unsynced does not change while the file's transaction begins, the file holds nothing
-		// newer than that tree. Otherwise, try again.
+		// The tree and the file must be consistent. If s.unsynced is the same before and after the
+		// file's transaction begins, the file holds nothing newer than that tree. Otherwise, try
+		// again.
 		unsynced := s.unsynced.Load()
 		h, err := s.db.acquire()
 		if err != nil {
@@ -114,7 +116,7 @@ func (s *State) begin() (_ *Tx, end func() error, err error) {
 // Sync.
 func (s *State) Sync() error {
 	if s.unsynced.Load().Len() == 0 {
-		return nil // without waiting for a restore
+		return nil // return before taking the lock, which a restore may hold for a long time
 	}
 	s.db.writeMu.Lock()
 	defer s.db.writeMu.Unlock()

@@ -2,9 +2,9 @@ package store
 
 import "io"
 
-// SyncingWriter passes writes on to the writer in its field To, and calls Sync after every 2 MiB.
-// That keeps each sync short, which matters because a claim cannot commit until the Raft log is
-// synced, and that sync has to wait for this one on the same disk.
+// SyncingWriter wraps a writer, and calls Sync after every 2 MiB, so that each sync is short. A
+// long sync would delay the sync of the Raft log on the same disk, and with it every claim that is
+// waiting to commit.
 type SyncingWriter struct {
 	To       io.Writer
 	Sync     func() error

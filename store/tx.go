@@ -10,8 +10,10 @@ import (
 )
 
 // Schema is the version of the state file's layout. Files and snapshots with a newer version are
-// rejected. If version 2 is added, a file must stay at version 1 until it holds data that needs
-// version 2, because older nodes receive snapshots from newer nodes during a rolling upgrade.
+// rejected.
+//
+// During a rolling upgrade, older nodes receive snapshots from newer nodes. So if version 2 is ever
+// added, a file must stay at version 1 until it holds data that needs version 2.
 const Schema = 1
 
 // stateLayout lists the buckets of the state file. Snapshots refer to them by index, so new ones
@@ -42,9 +44,9 @@ func (b bucket) name() []byte { return []byte(stateLayout.buckets[b]) }
 
 func (b bucket) in(tx *bbolt.Tx) *bbolt.Bucket { return tx.Bucket(b.name()) }
 
-// Tx is a transaction on the state. It is valid only during the call that received it, and is not
-// safe for concurrent use. The records that it returns are copies. It must not be written to while
-// its records are being iterated.
+// Tx is a transaction on the state. It is valid only inside the callback that received it, and is
+// not safe for concurrent use. The records that it returns are copies. Do not write to a Tx while
+// iterating over its records.
 type Tx struct {
 	file     *bbolt.Tx // always read-only
 	unsynced *btree.BTreeG[*change]
@@ -54,7 +56,7 @@ type Tx struct {
 }
 
 func (t *Tx) put(b bucket, key, value []byte) error {
-	// A key that bbolt rejects would make every Sync fail.
+	// Reject an invalid key now. Once among the unsynced changes, it would make every Sync fail.
 	if len(key) == 0 || len(key) > bbolt.MaxKeySize {
 		return fmt.Errorf("write to %s: a key of %d bytes is not allowed", b.name(), len(key))
 	}
@@ -96,11 +98,11 @@ func (t *Tx) ascend(b bucket) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// descend yields the records of a bucket with numeric keys in descending order. If before is not 0,
-// it starts below that key.
-func (t *Tx) descend(b bucket, before uint64) iter.Seq2[[]byte, []byte] {
+// descend yields the records of a bucket with numeric keys, in descending order. A nonzero
+// beforeKey selects only the records with a lower key.
+func (t *Tx) descend(b bucket, beforeKey uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
-		from, c := encodeUint64(before-1), b.in(t.file).Cursor()
+		from, c := encodeUint64(beforeKey-1), b.in(t.file).Cursor()
 		w := mergeCursor{order: -1, next: c.Prev, changes: t.unsynced.Descend}
 		if w.key, w.value = c.Seek(from); w.key == nil {
 			w.key, w.value = c.Last()
@@ -133,7 +135,8 @@ func (w *mergeCursor) run(from *change, yield func(k, v []byte) bool) {
 	}
 }
 
-// fileUpTo yields the file's records that come before key, and skips the record with that key.
+// fileUpTo yields the file's records that precede the given key. It skips the record with that key,
+// because an unsynced change replaces it.
 func (w *mergeCursor) fileUpTo(key []byte, yield func(k, v []byte) bool) (more bool) {
 	for ; w.key != nil && bytes.Compare(w.key, key) != w.order; w.key, w.value = w.next() {
 		if !bytes.Equal(w.key, key) && !yield(w.key, w.value) {

@@ -8,8 +8,8 @@
 //
 // [Check] verifies the length and checksum of each part, that the manifest matches the records, and
 // that the archive has no trailing data. [Save] writes a temporary file, syncs it, reads it back
-// and renames it, so a file under its final name is complete. The state comes from a read
-// transaction, so a backup blocks no writes.
+// and renames it, so a file with the final name is always complete. The state is read in a
+// read-only transaction, so taking a backup does not block writes.
 //
 // The manifest contains no secrets, but the state includes the configuration, token hashes and the
 // CA's key. Files therefore have mode 0600, and should be encrypted.
@@ -19,14 +19,14 @@
 // [PlanRestore] is a pure function from two states to ordinary commands. A restore therefore goes
 // through the Raft log like any other change, and can be repeated.
 //
-// The backup provides the silences, the autopilot and backup settings, and the configuration, which
-// becomes a new version because version numbers never decrease. API tokens are restored only on
-// request, because some may have been revoked.
+// A restore takes the silences, the autopilot and backup settings, and the configuration from the
+// backup. The configuration is stored as a new version, because version numbers never decrease. API
+// tokens are restored only on request, because some may have been revoked since the backup.
 //
 // The running cluster keeps its ID, members, CA, join tokens, policies, history and audit log. If
-// the backup is an earlier state of the same cluster, the cluster also keeps its ledger, which is
-// more recent. Otherwise the backup's ledger is merged with all of its alerts in doubt, so that the
-// receivers are notified again of both firing and resolved alerts. A notification may therefore be
-// repeated, but none is lost. [ForNewCluster] does the same for a cluster that is bootstrapped from
-// a backup.
+// the backup is an earlier state of the same cluster, the cluster also keeps its own ledger, which
+// is more recent. Otherwise the backup's ledger is merged in. All of its alerts are marked as in
+// doubt, so that receivers are notified again of both firing and resolved alerts. A notification
+// may therefore be repeated, but none is lost. [ForNewCluster] treats the ledger in the same way
+// when a cluster is bootstrapped from a backup.
 package backup

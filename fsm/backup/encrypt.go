@@ -97,7 +97,7 @@ type nopCloser struct{ io.Writer }
 // Close does nothing.
 func (nopCloser) Close() error { return nil }
 
-// decrypt returns the plaintext of r, which is r itself if it is not encrypted.
+// decrypt returns a reader of the plaintext. If the input is unencrypted, that is r itself.
 func decrypt(r *bufio.Reader, k Key) (io.Reader, error) {
 	head, err := r.Peek(len(ageHeader))
 	if string(head) != ageHeader {
@@ -127,8 +127,8 @@ func decrypt(r *bufio.Reader, k Key) (io.Reader, error) {
 	return decryptReader{in}, nil
 }
 
-// decryptReader wraps the errors of a decrypting reader in decryptError, because age has no types
-// for them.
+// decryptReader wraps the errors of a decrypting reader in decryptError. They could not be
+// recognized otherwise, because age does not export types for them.
 type decryptReader struct{ r io.Reader }
 
 type decryptError struct{ error }

@@ -38,8 +38,7 @@ type Manifest struct {
 	Term    uint64          `json:"term"`
 	// StateHash is the rolling hash at Index, as 16 hexadecimal digits.
 	StateHash string `json:"state_hash"`
-	// Schema is the schema version of the state, and Commands the cluster's minimum command
-	// version.
+	// Schema is the schema version of the state. Commands is the cluster's minimum command version.
 	Schema   uint16 `json:"schema"`
 	Commands uint32 `json:"command_version"`
 	// ConfigRev is the active configuration version, or 0.
@@ -58,7 +57,7 @@ type Part struct {
 
 // Origin holds the fields of a manifest that do not come from the state.
 type Origin struct {
-	// Version is the Tocsin release, and Node the name of the node.
+	// Version is the Tocsin release. Node is the name of the node that creates the backup.
 	Version, Node string
 	Created       time.Time
 }
@@ -84,7 +83,8 @@ func (m *Manifest) describe(s *store.Summary) {
 	m.Parts = []Part{{Name: partState, Bytes: s.Bytes, SHA256: fmt.Sprintf("%x", s.Sum)}}
 }
 
-// firstMismatch returns the name of the first field that does not match s, or "".
+// firstMismatch returns the name of the first manifest field that disagrees with the summary of the
+// state. It returns "" if all fields agree.
 func (m *Manifest) firstMismatch(s *store.Summary) string {
 	var want Manifest
 	want.describe(s)
@@ -112,7 +112,8 @@ func (m *Manifest) firstMismatch(s *store.Summary) string {
 
 // parseManifest decodes a manifest, and rejects a backup that this release cannot restore.
 func parseManifest(b []byte) (Manifest, error) {
-	// Check the format first, because a newer one may have changed anything else.
+	// Decode only the format version first, because a newer format may have changed any other
+	// field.
 	var header struct {
 		Format  int    `json:"format"`
 		Version string `json:"tocsin_version"`

@@ -30,17 +30,18 @@ func Check(r io.Reader, k Key) (Manifest, error) {
 	return m, nil
 }
 
-// Read reads a backup, and calls use once with its manifest and state. The checksums are verified
-// only after use has returned, so call Check first if use has lasting effects.
-func Read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Manifest, error) {
-	m, err := read(r, k, use)
+// Read reads a backup, and passes its manifest and state to the consume callback. The checksums are
+// verified only after the callback has returned. If the callback has lasting effects, verify the
+// backup with Check first.
+func Read(r io.Reader, k Key, consume func(m Manifest, state io.Reader) error) (Manifest, error) {
+	m, err := read(r, k, consume)
 	if err != nil {
 		return Manifest{}, fmt.Errorf("read a backup: %w", classify(err))
 	}
 	return m, nil
 }
 
-func read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Manifest, error) {
+func read(r io.Reader, k Key, consume func(m Manifest, state io.Reader) error) (Manifest, error) {
 	plaintext, err := decrypt(bufio.NewReaderSize(r, 1<<16), k)
 	if err != nil {
 		return Manifest{}, err
@@ -63,7 +64,7 @@ func read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Mani
 	if err != nil {
 		return Manifest{}, err
 	}
-	if err := m.readState(parts, use); err != nil {
+	if err := m.readState(parts, consume); err != nil {
 		return Manifest{}, err
 	}
 	sums, err := readSmallPart(parts, partSums, maxSumsBytes)
@@ -77,8 +78,8 @@ func read(r io.Reader, k Key, use func(m Manifest, state io.Reader) error) (Mani
 	return m, checkEnd(parts, zip, in)
 }
 
-// readState passes the state to use, and verifies its length and checksum.
-func (m *Manifest) readState(parts *tar.Reader, use func(Manifest, io.Reader) error) error {
+// readState passes the state to the consume callback, and verifies the state's length and checksum.
+func (m *Manifest) readState(parts *tar.Reader, consume func(Manifest, io.Reader) error) error {
 	h, err := nextPart(parts, partState)
 	if err != nil {
 		return err
@@ -89,9 +90,9 @@ func (m *Manifest) readState(parts *tar.Reader, use func(Manifest, io.Reader) er
 	sum := sha256.New()
 	state := io.TeeReader(parts, sum)
 	// A corrupt state can look like a newer schema. The checksum tells the two apart.
-	useErr := use(*m, state)
-	if useErr != nil && !errors.Is(useErr, store.ErrNewerSchema) {
-		return useErr
+	consumeErr := consume(*m, state)
+	if consumeErr != nil && !errors.Is(consumeErr, store.ErrNewerSchema) {
+		return consumeErr
 	}
 	if _, err := io.Copy(io.Discard, state); err != nil {
 		return err
@@ -99,7 +100,7 @@ func (m *Manifest) readState(parts *tar.Reader, use func(Manifest, io.Reader) er
 	if fmt.Sprintf("%x", sum.Sum(nil)) != m.Parts[0].SHA256 {
 		return fmt.Errorf("%w: the checksum of its state does not match the manifest", ErrDamaged)
 	}
-	return useErr
+	return consumeErr
 }
 
 // nextPart advances to the next part of the archive, which must have the given name.
@@ -132,7 +133,8 @@ func readSmallPart(parts *tar.Reader, name string, maxBytes int64) ([]byte, erro
 	return io.ReadAll(parts)
 }
 
-// checkEnd reads the archive's trailers, to detect truncation there, and rejects any trailing data.
+// checkEnd reads the tar and gzip trailers, so that a truncated trailer is detected. It rejects any
+// data that follows them.
 func checkEnd(parts *tar.Reader, zip *gzip.Reader, in io.Reader) error {
 	if _, err := parts.Next(); !errors.Is(err, io.EOF) {
 		if err != nil {

@@ -15,11 +15,11 @@ import (
 
 // RestoreOptions configures [PlanRestore].
 type RestoreOptions struct {
-	// Now determines which silences have expired.
+	// Now is the current time, used to decide which silences have expired.
 	Now time.Time
 	// IsAncestor is the result of [IsAncestor].
 	IsAncestor bool
-	// Tokens also restores API tokens that no longer exist.
+	// Tokens enables restoring API tokens that have been deleted since the backup.
 	Tokens bool
 	// Name identifies the backup in the comment of a restored configuration, usually by its time.
 	Name string
@@ -32,14 +32,14 @@ type Plan struct {
 	// Config activates the backup's configuration. It is nil if that configuration is already
 	// active, or if the backup has none.
 	Config *command.PutConfig
-	// ConfigFrom is that configuration's version number in the backup.
+	// ConfigFrom is the version number that Config had in the backup.
 	ConfigFrom uint64
 	// Commands holds all other changes.
 	Commands []command.Command
-	Created  int // silences that are recreated
-	Changed  int // silences that are reverted
-	Expired  int // silences that are expired because the backup lacks them
-	Doubted  int // ledger entries that are put in doubt
+	Created  int // number of silences to recreate
+	Changed  int // number of silences to revert
+	Expired  int // number of silences to expire because the backup lacks them
+	Doubted  int // number of ledger entries to put in doubt
 	// Settings describes each changed setting. Tokens names the restored API tokens.
 	Settings []string
 	Tokens   []string
@@ -74,7 +74,7 @@ func (p *Plan) planConfig(live, backup *fsm.View, o RestoreOptions) {
 	v.Author, v.Comment = o.Author, fmt.Sprintf("version %d of the backup of %s", saved.Rev, o.Name)
 	p.ConfigFrom = saved.Rev
 	p.Config = &command.PutConfig{BaseRev: base, Version: v}
-	// Derive the token, so that a repeated restore is recognized as the same proposal.
+	// Use a deterministic token, so that a retried restore is recognized as the same proposal.
 	sum := sha256.Sum256(fmt.Appendf(nil, "restore %d %x %x", base, v.SHA256, live.Cluster()))
 	copy(p.Config.Token[:], sum[:])
 }
@@ -107,7 +107,7 @@ func (p *Plan) putSilence(s *model.Silence, base uint64) {
 	p.Commands = append(p.Commands, command.PutSilence{Silence: c, BaseRev: base})
 }
 
-// settings lists the kinds of record that a restore brings back, with their display names.
+// settings lists the kinds of record that are restored, with their display names.
 var settings = []struct {
 	kind model.RecordKind
 	name string
@@ -142,8 +142,8 @@ func (p *Plan) planRecords(live, backup *fsm.View, tokens bool) {
 	}
 }
 
-// Batches splits cmds into batches that each fit in a log entry. There is usually only one, which
-// makes the restore atomic.
+// Batches splits cmds into batches that each fit in a log entry. Usually a single batch is enough,
+// and the restore is then atomic.
 func Batches(cmds []command.Command) [][]command.Command {
 	const maxCommands, maxBytes = command.MaxCommands / 2, command.MaxBytes / 2
 	var out [][]command.Command
@@ -162,16 +162,16 @@ func Batches(cmds []command.Command) [][]command.Command {
 	return out
 }
 
-// IsAncestor reports whether backup is an earlier state of live, rather than a state of another
-// cluster or incarnation. It compares their delivery histories. The argument newest holds the
-// newest entries of the backup's history, and the function find looks up an entry in the live
-// history.
-func IsAncestor(live, backup *fsm.View, newest []model.Delivery, find func(seq uint64) (model.Delivery, bool)) bool {
+// IsAncestor reports whether the backup is an earlier state of the live cluster, rather than a
+// state of another cluster or incarnation. It does so by checking that the backup's latest
+// deliveries are also in the live history. The lookup function returns the live delivery with a
+// given sequence number.
+func IsAncestor(live, backup *fsm.View, latestDeliveries []model.Delivery, lookup func(seq uint64) (model.Delivery, bool)) bool {
 	if live.Cluster() != backup.Cluster() || backup.Index() > live.Index() {
 		return false
 	}
-	for _, delivery := range newest {
-		current, exists := find(delivery.Seq)
+	for _, delivery := range latestDeliveries {
+		current, exists := lookup(delivery.Seq)
 		if !exists || !bytes.Equal(wire.Encode(&current), wire.Encode(&delivery)) {
 			return false
 		}
@@ -180,7 +180,7 @@ func IsAncestor(live, backup *fsm.View, newest []model.Delivery, find func(seq u
 	return saved == nil || current != nil && cmp.Compare(current.Rev, saved.Rev) >= 0
 }
 
-// overlayOrigin returns the origin of the overlays that restore backup.
+// overlayOrigin returns the pseudo node ID that identifies overlays created from this backup.
 func overlayOrigin(backup *fsm.View) model.NodeID {
 	return model.NodeID(fmt.Sprintf("restore:%016x", backup.StateHash()))
 }
@@ -195,8 +195,8 @@ func (p *Plan) planLedger(backup *fsm.View) {
 	}
 }
 
-// doubtOverlay returns e as an overlay in which every alert that may have been notified as firing
-// is in doubt.
+// doubtOverlay converts e to an overlay that asserts nothing for certain. If an alert may have been
+// notified as firing, the overlay puts it in doubt.
 func doubtOverlay(e *model.Entry, from model.NodeID) model.Overlay {
 	maybe := e.Must.Union(e.Maybe)
 	if e.Claim != nil {
@@ -208,9 +208,9 @@ func doubtOverlay(e *model.Entry, from model.NodeID) model.Overlay {
 	}
 }
 
-// ForNewCluster returns the first commands of a cluster that is bootstrapped from backup. They
-// expire all claims, put the whole ledger in doubt, and remove the old members. doubted is the
-// number of affected entries.
+// ForNewCluster returns the first commands of a cluster that is bootstrapped from a backup. The
+// commands expire all claims, put the whole ledger in doubt, and remove the old members. The second
+// result is the number of ledger entries put in doubt.
 func ForNewCluster(backup *fsm.View) (cmds []command.Command, doubted int) {
 	for e := range backup.Claims() {
 		cmds = append(cmds, command.Expire{Expiry: model.Expiry{Key: e.Key, Token: e.Claim.Token}})

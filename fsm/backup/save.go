@@ -20,11 +20,12 @@ type Saved struct {
 	Manifest Manifest
 }
 
-// Save calls write to produce a backup, encrypts it with k, and atomically replaces the file at
-// path. The old file stays until the new one has been synced and read back.
+// Save runs the write callback to produce a backup, encrypts the backup with k, and atomically
+// replaces the file at path. The old file stays until the new one has been synced and read back.
 //
-// If k can decrypt the file, the file is read back with Check. Otherwise the backup is checked
-// before it is encrypted, and reading it back verifies only the file's checksum.
+// If k can decrypt the new file, Save verifies the file with Check. A key with only public
+// recipients cannot. In that case Save checks the plaintext on its way to encryption, and
+// afterwards verifies only the file's checksum.
 func Save(path string, k Key, write func(io.Writer) error) (Saved, error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+partialSuffix+"*") // 0600
 	if err != nil {
@@ -74,9 +75,9 @@ func (s *Saved) fill(f *os.File, k Key, write func(io.Writer) error) (err error)
 	return s.readBack(f, k, canCheck, sum.Sum(nil))
 }
 
-// readBack verifies the file's content against the checksum want, and runs Check on it if canCheck
-// is set.
-func (s *Saved) readBack(f *os.File, k Key, canCheck bool, want []byte) error {
+// readBack rereads the file and verifies that its SHA-256 is wantSum. If canCheck is set, it also
+// runs Check on the file.
+func (s *Saved) readBack(f *os.File, k Key, canCheck bool, wantSum []byte) error {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
@@ -92,14 +93,14 @@ func (s *Saved) readBack(f *os.File, k Key, canCheck bool, want []byte) error {
 	if _, err := io.Copy(io.Discard, in); err != nil {
 		return fmt.Errorf("verify the written file: %w", err)
 	}
-	if !bytes.Equal(sum.Sum(nil), want) {
+	if !bytes.Equal(sum.Sum(nil), wantSum) {
 		return fmt.Errorf("%w: the file read back differs from the data written", ErrDamaged)
 	}
 	s.Bytes = in.n
 	return nil
 }
 
-// writeAndCheck calls write with w, and runs Check on the data as it passes.
+// writeAndCheck runs the write callback, and streams its output both to w and to Check.
 func writeAndCheck(w io.Writer, write func(io.Writer) error) (Manifest, error) {
 	r, toChecker := io.Pipe()
 	var m Manifest

@@ -18,8 +18,8 @@ type State interface {
 	WriteTo(w io.Writer) (int64, error)
 }
 
-// Write writes an unencrypted backup of s to w. It reads s twice, because the manifest comes first
-// in the archive.
+// Write writes an unencrypted backup of s to w. It reads s twice, because the manifest describes
+// the state but precedes it in the archive.
 func Write(w io.Writer, s State, origin Origin) (Manifest, error) {
 	sum, err := summarize(s)
 	if err != nil {

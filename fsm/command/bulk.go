@@ -2,21 +2,21 @@ package command
 
 import "context"
 
-// Limits of one proposal of ProposeInBatches. They are far below those of a log entry, so that a
+// Limits of each batch in ProposeInBatches. They are far below the limits of a log entry, so that a
 // bulk import does not delay other writes.
 const (
 	bulkCommands = 256
 	bulkBytes    = 1 << 20
 )
 
-// Validate returns the error that proposing c on its own would cause, for example because it is too large.
+// Validate checks that c can be proposed. It returns an error if, for example, c is too large.
 func Validate(c Command) error {
 	_, err := Encode(Envelope{Proposer: "-", Commands: []Command{c}})
 	return err
 }
 
-// ProposeInBatches passes cmds to propose in batches of moderate size. It stops after the first
-// batch that fails or contains a rejected command; earlier batches remain applied.
+// ProposeInBatches proposes cmds in batches of moderate size. It stops after the first batch that
+// fails or contains a rejected command; earlier batches remain applied.
 func ProposeInBatches(ctx context.Context, propose func(context.Context, ...Command) ([]Result, error), cmds []Command) error {
 	for len(cmds) > 0 {
 		n, size := 0, 0

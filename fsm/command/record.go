@@ -6,13 +6,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// PutRecord creates or updates a record. If the record already has that body, it succeeds
-// regardless of BaseRev, so it can be repeated.
+// PutRecord creates or updates a record. If the stored body already equals Body, the command
+// succeeds regardless of BaseRev, so it is safe to retry.
 type PutRecord struct {
 	// Record is the record's kind, and Name is unique within that kind.
 	Record model.RecordKind `cbor:"1,keyasint,omitempty"`
 	Name   string           `cbor:"2,keyasint,omitempty"`
-	// BaseRev must be the record's current Rev, 0 to create it, or model.AnyRev.
+	// BaseRev must be the record's current Rev, 0 to create the record, or model.AnyRev.
 	BaseRev uint64 `cbor:"3,keyasint,omitempty"`
 	// Body is at most model.MaxRecordBytes long.
 	Body []byte `cbor:"4,keyasint,omitempty"`
@@ -59,13 +59,14 @@ func checkRecord(k model.RecordKind, n string) error {
 	return checkName("record name", n, false)
 }
 
-// NewPutRecord returns the command that writes r on top of revision r.Rev, with note as its audit
-// entry.
+// NewPutRecord returns an audited command that writes r, provided that the stored revision is
+// r.Rev.
 func NewPutRecord(r model.Record, note model.AuditNote) Signed {
 	return As(PutRecord{Record: r.Kind, Name: r.Name, BaseRev: r.Rev, Body: r.Body}, note.Action, r.Name, note.Detail)
 }
 
-// NewDropRecord returns the command that removes revision r.Rev of r, with note as its audit entry.
+// NewDropRecord returns an audited command that deletes r, provided that the stored revision is
+// r.Rev.
 func NewDropRecord(r model.Record, note model.AuditNote) Signed {
 	return As(DropRecord{Record: r.Kind, Name: r.Name, BaseRev: r.Rev}, note.Action, r.Name, note.Detail)
 }

@@ -7,7 +7,7 @@ type Code uint8
 
 // The codes. A command changes the state only if its code is CodeOK.
 const (
-	// CodeOK means that the command has taken effect, now or earlier.
+	// CodeOK means that the command has taken effect, possibly in an earlier attempt.
 	CodeOK Code = iota + 1
 	// CodeDenied means that a claim was not granted; see Result.Grant.
 	CodeDenied
@@ -49,7 +49,8 @@ type Result struct {
 // OK reports whether the command has taken effect.
 func (r Result) OK() bool { return r.Code == CodeOK }
 
-// Err returns nil if the command took effect, and otherwise a *model.Error with Detail as its message.
+// Err returns nil if the command took effect. Otherwise it returns a *model.Error whose message is
+// Detail.
 func (r Result) Err() error {
 	kind := model.ErrInvalid
 	switch r.Code {

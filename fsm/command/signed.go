@@ -7,8 +7,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Describe returns the text of the audit entry for c. It contains nothing that may be secret, such
-// as a record's body or a configuration file.
+// Describe returns the text of the audit entry for c. It leaves out anything that may be secret,
+// such as a record's body or a configuration file.
 func Describe(c Command) (action, target, detail string) {
 	switch c := c.(type) {
 	case Signed:
@@ -38,8 +38,8 @@ func Describe(c Command) (action, target, detail string) {
 	}
 }
 
-// SignedBy wraps c with its audit entry, which names the actor and the node that received the
-// request. It truncates fields that are too long.
+// SignedBy wraps c with an audit entry. The entry records the actor, and the node that received the
+// request. Fields that are too long are truncated.
 func SignedBy(actor model.Actor, node model.NodeID, token model.Token, c Command) Signed {
 	s := Signed{Command: c}
 	if signed, ok := c.(Signed); ok {
@@ -63,8 +63,8 @@ func truncate(s string, n int) string {
 	return strings.ToValidUTF8(s, "")
 }
 
-// Signed is a user's change together with its audit entry. The proposer supplies the entry's text,
-// so that all releases write the same entry.
+// Signed is a user's change together with its audit entry. No cryptographic signature is involved.
+// The proposer supplies the entry's text, so that all releases write the same entry.
 type Signed struct {
 	Who model.Actor `cbor:"1,keyasint"`
 	// Node is the node that received the request.

@@ -70,15 +70,15 @@ func (l *Log) MustApply(cmds ...command.Command) {
 	}
 }
 
-// Fail makes all proposals return err, until it is called with nil.
+// Fail makes all later proposals return err. Fail(nil) restores normal operation.
 func (l *Log) Fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.err = err
 }
 
-// BeforeNext calls f just before the next proposal is applied. f may propose commands itself, to
-// simulate another node that wins a race.
+// BeforeNext registers f to run just before the next proposal is applied. f may propose commands
+// itself, to simulate another node that wins a race.
 func (l *Log) BeforeNext(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,16 +7,16 @@ import (
 	"tocsin/fsm/model"
 )
 
-// importPrefix starts the origin of every overlay that Import returns.
+// importPrefix is the prefix of the Origin of every overlay that Import returns.
 const importPrefix = "import:"
 
-// Import returns the overlay that adds foreign, a ledger entry of the cluster source, to this
-// cluster's entry e. It returns false if e already includes foreign. e is the zero Entry if this
-// cluster has no entry for the key.
+// Import returns an overlay that adds another cluster's ledger entry to this cluster's entry e. If
+// this cluster has no entry for the key, pass the zero Entry as e. Import returns false if the
+// foreign entry has been imported already.
 //
 // The two clusters notified the same receiver independently, usually about alerts from different
-// sources. Unlike Merge, Import therefore trusts each side about the alerts that the other never
-// mentioned. An alert is in doubt if the sides contradict each other, or if the most recent
+// sources. So, unlike Merge, Import trusts a cluster about any alert that only that cluster
+// mentions. An alert is in doubt if the clusters contradict each other, or if the most recent
 // notification resolved the whole group.
 //
 // If two imports are based on the same revision, Merge puts their differences in doubt. Calling
@@ -56,7 +56,7 @@ func concurrentImports(e *model.Entry) []knowledge {
 	return parts
 }
 
-// unite returns what a receiver knows after independent senders have notified it.
+// unite returns what a receiver believes after independent senders have notified it.
 func unite(parts []knowledge) knowledge {
 	var all, last knowledge
 	for _, p := range parts {

@@ -8,7 +8,8 @@ import (
 
 // knowledge describes what a receiver believes after one branch of notifications. The set of alerts
 // that the receiver believes to be firing lies between two bounds: must ⊆ firing ⊆ must ∪ maybe
-// (I8). The receiver certainly believes the alerts in the field resolved to be resolved.
+// (I8). The third set, k.resolved, holds the alerts that the receiver certainly believes to be
+// resolved.
 type knowledge struct {
 	must, maybe, resolved model.AlertSet
 
@@ -25,10 +26,11 @@ func (k knowledge) storeIn(e *model.Entry) {
 	e.Stamp, e.Data = k.stamp, k.data
 }
 
-// delivered returns k after a notification has arrived. Firing alerts that the notification does
-// not mention move to k.maybe, because the sender may never have received them, while the receiver
-// still believes them to be firing. Imported hashes are dropped, since no notification could ever
-// resolve them.
+// delivered returns k, updated for a notification that has arrived.
+//
+// If the notification omits an alert that was firing before, that alert moves to k.maybe. The
+// sender may simply never have received the alert, and the receiver may still believe that it is
+// firing. Imported hashes are dropped, because no notification could ever resolve them.
 func (k knowledge) delivered(firing, resolved model.AlertSet) knowledge {
 	resolved = resolved.Minus(firing)
 	maybe, _ := k.must.Union(k.maybe).Minus(firing).Minus(resolved).CutImported()
@@ -45,8 +47,8 @@ func (k knowledge) delivered(firing, resolved model.AlertSet) knowledge {
 	}
 }
 
-// maybeDelivered returns k after a notification that may have arrived. The notification's resolved
-// alerts are removed from k.must, so that they are notified if they fire again.
+// maybeDelivered returns k, updated for a notification that may have arrived. The notification's
+// resolved alerts move from k.must to k.maybe, so that they are notified if they fire again.
 func (k knowledge) maybeDelivered(firing, resolved model.AlertSet) knowledge {
 	resolved = resolved.Minus(firing)
 	must := k.must.Minus(resolved)
@@ -59,37 +61,38 @@ func (k knowledge) maybeDelivered(firing, resolved model.AlertSet) knowledge {
 	}
 }
 
-// notSent returns k after a notification that was certainly not sent.
+// notSent returns k, updated for a notification that was certainly not sent.
 func (k knowledge) notSent(firing model.AlertSet) knowledge {
 	k.maybe = k.maybe.Union(firing.Minus(k.must))
 	k.resolved = k.resolved.Minus(firing)
 	return k
 }
 
-// Delivered returns e after a notification has arrived.
+// Delivered returns e, updated for a notification that has arrived.
 func Delivered(e model.Entry, firing, resolved model.AlertSet) model.Entry {
 	knowledgeOf(&e).delivered(firing, resolved).storeIn(&e)
 	e.Doubt = e.Doubt.Without(firing, resolved)
 	return e
 }
 
-// MaybeDelivered returns e after a notification that may have arrived. cause is recorded in
-// e.Doubt.
+// MaybeDelivered returns e, updated for a notification that may have arrived. The cause of the
+// uncertainty is recorded in e.Doubt.
 func MaybeDelivered(e model.Entry, cause model.Cause, firing, resolved model.AlertSet) model.Entry {
 	knowledgeOf(&e).maybeDelivered(firing, resolved).storeIn(&e)
 	e.Doubt = e.Doubt.With(cause, firing.Union(resolved))
 	return e
 }
 
-// NotSent returns e after a notification that was certainly not sent. Its firing alerts are added
-// to Maybe, so that they still get a resolved notification.
+// NotSent returns e, updated for a notification that was certainly not sent. The notification's
+// firing alerts are added to Maybe, so that they still get a resolved notification.
 func NotSent(e model.Entry, firing model.AlertSet) model.Entry {
 	knowledgeOf(&e).notSent(firing).storeIn(&e)
 	return e
 }
 
-// join returns what the receiver knows after concurrent branches: only what all of them agree on is
-// certain. The integration's data comes from the newest branch, with ties broken by compareData.
+// join returns what the receiver believes after concurrent branches. An alert's state is certain
+// only if all branches agree on it. The integration's data comes from the newest branch, with ties
+// broken by compareData.
 func join(branches []knowledge) knowledge {
 	j := branches[0]
 	all := j.must.Union(j.maybe)
@@ -118,8 +121,8 @@ func uncertain(branches []knowledge, joined knowledge) model.AlertSet {
 	return all.Minus(joined.must).Minus(joined.resolved).Minus(maybeInAll)
 }
 
-// compareData defines a total order on integration data, so that a tie is broken the same way in
-// any order of arrival.
+// compareData defines a total order on integration data, so that ties are broken in the same way
+// regardless of the order in which overlays arrive.
 func compareData(a, b model.Data) int {
 	for i := range min(len(a), len(b)) {
 		if c := cmp.Or(
@@ -139,7 +142,7 @@ func compareData(a, b model.Data) int {
 // revisions and claim are unchanged.
 //
 // A live claim is ignored. Merge would treat the claim's notification as concurrent with every
-// overlay, and without a quorum nobody can end the claim, so every degraded send would stay in
+// overlay. Since the claim cannot end without a quorum, every degraded send would then stay in
 // doubt. Instead, the caller must put the claim's alerts in doubt once, with [MaybeDelivered].
 func WithOverlays(e model.Entry, overlays []model.Overlay) model.Entry {
 	if len(overlays) == 0 {
@@ -153,8 +156,8 @@ func WithOverlays(e model.Entry, overlays []model.Overlay) model.Entry {
 	return withKnowledge(e, &f)
 }
 
-// WithSettlement returns e with the alert sets that it will have once s is applied, and without the
-// claim that s ends. Its revisions are unchanged.
+// WithSettlement returns e with the alert sets that it will have once s is applied. The settled
+// claim is removed, but the entry's revisions are unchanged.
 func WithSettlement(e model.Entry, s model.Settlement) model.Entry {
 	f, verdict := Settle(e, s, max(e.Stamp, s.Delivery.At))
 	if verdict != Accepted {
@@ -172,8 +175,8 @@ func withKnowledge(e model.Entry, f *model.Entry) model.Entry {
 	return e
 }
 
-// Stamped returns e with the timestamps Changed, Opened and Failing updated for a change at time
-// stamp.
+// Stamped returns e with its Changed, Opened and Failing timestamps updated for a change at the
+// given time.
 func Stamped(e model.Entry, stamp model.Millis) model.Entry {
 	since := func(previous model.Millis, holds bool) model.Millis {
 		if !holds {

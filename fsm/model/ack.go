@@ -16,8 +16,8 @@ type Ack struct {
 	Until Millis `cbor:"5,keyasint,omitempty"`
 	// Alerts holds the acknowledged alerts, at most MaxAckAlerts of them.
 	Alerts AlertSet `cbor:"6,keyasint,omitempty"`
-	// Newest is the latest start time among Alerts. An alert with a later start has resolved and
-	// fired again, and is not acknowledged.
+	// Newest is the latest start time among Alerts. If one of the alerts has a later start time, it
+	// has resolved and fired again, and the acknowledgement no longer covers it.
 	Newest Millis `cbor:"7,keyasint,omitempty"`
 	// Team is the team of the API token that created the acknowledgement, if any.
 	Team string `cbor:"8,keyasint,omitempty"`

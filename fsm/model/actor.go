@@ -1,7 +1,7 @@
 package model
 
-// ActorLocal is the [Actor] name for a request that comes from the node's own machine without a
-// token.
+// ActorLocal is the [Actor] name for a request that has no token and comes from the node's own
+// machine.
 const ActorLocal = "local"
 
 // Actor identifies who requested a change.

@@ -10,7 +10,7 @@ type AuditNote struct{ Action, Detail string }
 type AuditEntry struct {
 	// Seq numbers the entries, starting at 1.
 	Seq uint64 `cbor:"1,keyasint,omitempty"`
-	// Index is the index of the Raft log entry, and Stamp the leader's time for it.
+	// Index is the index of the Raft log entry. Stamp is the leader's timestamp for that entry.
 	Index uint64 `cbor:"2,keyasint,omitempty"`
 	Stamp Millis `cbor:"3,keyasint,omitempty"`
 	// Token identifies the proposal, so that a repeated proposal is recorded once.
@@ -42,7 +42,7 @@ type AuditQuery struct {
 	// Action is a whole action, or only the noun before its dot.
 	Action string
 	Target string
-	// Since is inclusive, and Until exclusive.
+	// Since and Until select a time range, which includes Since and excludes Until.
 	Since, Until Millis
 	// Before selects entries with a lower Seq. Pass the last Seq of one page to get the next.
 	Before uint64

@@ -7,22 +7,23 @@ type Claim struct {
 	BaseRev   uint64 `cbor:"3,keyasint,omitempty"`
 	BaseGen   uint64 `cbor:"4,keyasint,omitempty"`
 	ConfigRev uint64 `cbor:"5,keyasint,omitempty"`
-	// Rev is the entry's revision right after the grant. If the entry's revision differs, a holder
-	// that has not sent yet should release the claim and evaluate the group again.
+	// Rev is the entry's revision right after the grant. If the entry changes before the holder has
+	// sent the notification, the holder should release the claim and evaluate the group again.
 	Rev      uint64   `cbor:"6,keyasint,omitempty"`
 	Firing   AlertSet `cbor:"7,keyasint,omitempty"`
 	Resolved AlertSet `cbor:"8,keyasint,omitempty"`
 	Reason   Reason   `cbor:"9,keyasint,omitempty"`
-	// GrantedIndex is the log index of the grant, and GrantedStamp the leader's time for it.
+	// GrantedIndex is the log index of the grant. GrantedStamp is the leader's timestamp for that
+	// log entry.
 	GrantedIndex uint64 `cbor:"10,keyasint,omitempty"`
 	GrantedStamp Millis `cbor:"11,keyasint,omitempty"`
-	// Overtaken is set if the claim has expired and a notification may have been sent under a later
-	// one.
+	// Overtaken is set on an expired claim if a notification may have been sent under a later
+	// claim.
 	Overtaken bool `cbor:"12,keyasint,omitempty"`
 }
 
-// ClaimRequest asks for a claim. It is denied unless BaseRev is the entry's revision and ConfigRev
-// the active configuration.
+// ClaimRequest asks for a claim. To be granted, BaseRev must match the entry's revision, and
+// ConfigRev must match the active configuration version.
 type ClaimRequest struct {
 	Key       DeliveryKey `cbor:"1,keyasint"`
 	Token     Token       `cbor:"2,keyasint,omitzero"`
@@ -33,8 +34,8 @@ type ClaimRequest struct {
 	Resolved  AlertSet    `cbor:"7,keyasint,omitempty"`
 	Reason    Reason      `cbor:"8,keyasint,omitempty"`
 	// MinGap is the time, in milliseconds, that must have passed since the entry's last
-	// notification. It is slightly less than the group interval or, for a repeated notification,
-	// the repeat interval. It applies only while the entry is open.
+	// notification. It is slightly less than the group interval, or than the repeat interval if the
+	// notification is a repeat. It applies only while the entry is open.
 	MinGap int64 `cbor:"9,keyasint,omitempty"`
 }
 
@@ -85,7 +86,7 @@ type Grant struct {
 }
 
 // Settlement reports what the holder of a claim has sent. Firing and Resolved are the alerts that
-// the notification contained, and are subsets of the claim's.
+// the notification contained. They are subsets of the claim's Firing and Resolved.
 //
 // A settlement whose Delivery has no Outcome is called quiet: nothing was sent, but the entry's
 // alert sets are updated. The entry's Stamp and Data are unchanged, and nothing is added to the
@@ -111,13 +112,13 @@ type Release struct {
 	// arrived. If Failed is not set, nothing was sent.
 	Failed bool `cbor:"4,keyasint,omitempty"`
 	// Unsent is set if the attempt failed before anything was transmitted, for example because the
-	// connection was refused. Nothing is in doubt then.
+	// connection was refused. Such a failure causes no doubt.
 	Unsent    bool     `cbor:"7,keyasint,omitempty"`
 	NotBefore Millis   `cbor:"5,keyasint,omitempty"`
 	Delivery  Delivery `cbor:"6,keyasint"`
 }
 
-// Expiry is the leader's decision that a claim has run out.
+// Expiry is the leader's decision that a claim's lease has expired.
 type Expiry struct {
 	Key   DeliveryKey `cbor:"1,keyasint"`
 	Token Token       `cbor:"2,keyasint,omitzero"`

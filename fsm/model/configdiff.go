@@ -7,7 +7,8 @@ type ConfigDiff struct {
 	Text string `json:"diff"`
 	// Secrets lists the paths of the secrets that differ, which Text cannot show.
 	Secrets []string `json:"secrets,omitempty"`
-	// Silent is set if the files differ only in comments or formatting.
+	// Silent is set if the change is cosmetic: the files differ only in comments or formatting. It
+	// has nothing to do with silences.
 	Silent bool `json:"silent,omitempty"`
 }
 

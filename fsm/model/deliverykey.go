@@ -15,8 +15,9 @@ type DeliveryKey struct {
 	Group string `cbor:"1,keyasint,omitempty"`
 	// Receiver is the receiver's name.
 	Receiver string `cbor:"2,keyasint,omitempty"`
-	// Integration consists of the integration's type and a hash of its destination. Its position in
-	// the receiver does not matter, so reordering integrations repeats no notification.
+	// Integration consists of the integration's type and a hash of its destination. It omits the
+	// integration's position in the receiver, so that reordering integrations does not cause
+	// duplicate notifications.
 	Integration string `cbor:"3,keyasint,omitempty"`
 }
 
@@ -28,15 +29,16 @@ func (k DeliveryKey) String() string {
 // viaSeparator separates the group key from the name of the routed receiver in the result of Via.
 const viaSeparator = ` via "`
 
-// Via returns the key of the same group at an escalation or fallback receiver. It differs from the
-// key that a direct route to that receiver would have.
+// Via returns the key under which k's group is notified at an escalation or fallback receiver. The
+// key includes the original receiver's name, so that it cannot collide with the key of a direct
+// route to the same receiver.
 func (k DeliveryKey) Via(receiver string) DeliveryKey {
 	k.Group, k.Receiver = k.Group+viaSeparator+strconv.Quote(k.Receiver)[1:], receiver
 	return k
 }
 
-// Routed returns the receiver that the group is routed to, and its group key there. It is the
-// inverse of Via.
+// Routed is the inverse of Via. It returns the receiver that the group was originally routed to,
+// and the original group key.
 func (k DeliveryKey) Routed() (receiver, group string) {
 	if rest, quoted := strings.CutSuffix(k.Group, `"`); quoted {
 		if i := strings.LastIndex(rest, viaSeparator); i >= 0 {

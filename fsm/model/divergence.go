@@ -28,8 +28,9 @@ type ComparedNode struct {
 }
 
 // FindDivergence compares the checksums that some members had at one log index, and returns nil if
-// they are equal. members is the size of the whole cluster.
-func FindDivergence(index uint64, compared []ComparedNode, members int) *Divergence {
+// they are equal. A majority is determined from clusterSize, which includes the members that were
+// not compared.
+func FindDivergence(index uint64, compared []ComparedNode, clusterSize int) *Divergence {
 	counts := make(map[string]int)
 	for _, n := range compared {
 		counts[n.Checksum]++
@@ -40,7 +41,7 @@ func FindDivergence(index uint64, compared []ComparedNode, members int) *Diverge
 	d := &Divergence{Index: index}
 	var names []string
 	for _, n := range compared {
-		if counts[n.Checksum] > members/2 {
+		if counts[n.Checksum] > clusterSize/2 {
 			d.Majority = true
 		} else {
 			d.Nodes, names = append(d.Nodes, n), append(names, n.Name)

@@ -1,15 +1,17 @@
 package model
 
-// Doubt lists the alerts for which a notification may be a duplicate, and the cause (I3). It omits
-// alerts that are in Entry.Maybe only because the last notification did not mention them, or
-// because an attempt failed before transmitting anything. A Doubt is immutable.
+// Doubt lists the alerts for which a notification may be a duplicate, and the cause (I3). A Doubt
+// is immutable.
+//
+// An alert can be in Entry.Maybe without being listed here. That happens if the last notification
+// merely omitted the alert, or if an attempt failed before transmitting anything.
 type Doubt struct {
 	// Cause applies to the most recently added alerts. It is CauseNone if Alerts is empty.
 	Cause  Cause    `cbor:"1,keyasint,omitempty"`
 	Alerts AlertSet `cbor:"2,keyasint,omitempty"`
 }
 
-// With returns d with alerts added for cause c.
+// With returns a copy of d that also lists the given alerts, with c as the cause.
 func (d Doubt) With(c Cause, alerts AlertSet) Doubt {
 	if len(alerts) == 0 {
 		return d
@@ -17,7 +19,8 @@ func (d Doubt) With(c Cause, alerts AlertSet) Doubt {
 	return Doubt{c, d.Alerts.Union(alerts)}
 }
 
-// Without returns d after a notification about the given alerts has been delivered.
+// Without returns a copy of d without the given alerts. Call it once a notification about them has
+// been delivered.
 func (d Doubt) Without(notified ...AlertSet) Doubt {
 	for _, s := range notified {
 		if len(d.Alerts) > 0 {
@@ -30,7 +33,8 @@ func (d Doubt) Without(notified ...AlertSet) Doubt {
 	return d
 }
 
-// About returns the reason why a notification about alerts may be a duplicate, or CauseNone.
+// About returns the reason why a notification about the given alerts may be a duplicate, or
+// CauseNone.
 func (d Doubt) About(alerts AlertSet) Cause {
 	if !alerts.Intersects(d.Alerts) {
 		return CauseNone

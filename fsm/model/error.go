@@ -58,8 +58,8 @@ func Errorf(kind ErrorKind, format string, args ...any) error {
 }
 
 // NoQuorum returns the error for a write that was not applied because the cluster has no quorum.
-// leader is the name or address of the last known leader, or empty. Clients recognize the error
-// by the prefix "no quorum".
+// The argument is the name or address of the last known leader, or empty. Clients recognize the
+// error by the prefix "no quorum".
 func NoQuorum(leader string) *Error {
 	problem := "the cluster has no leader"
 	if leader != "" {
@@ -81,16 +81,17 @@ func (e *Error) Is(target error) bool { return target == e.Kind }
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// Temporary reports whether the failure lies with the cluster and not with the request, so that
-// the same request may succeed later.
+// Temporary reports whether the failure was caused by the cluster rather than by the request. If
+// so, the same request may succeed later.
 func (e *Error) Temporary() bool { return e.Kind == ErrUnavailable || e.Kind == ErrUnknownOutcome }
 
-// AsError returns err as clients may see it, or false if err is nil or an internal error.
+// AsError converts err to an *Error that may be shown to clients. It returns false if err is nil or
+// an internal error.
 //
 // The kind is that of the outermost *Error or ErrorKind in err's chain; an expired deadline counts
-// as ErrUnknownOutcome. The message is normally the whole text of err. For a temporary error, the
-// text that its wrappers added describes the cluster's internals, so that text appears only in
-// Cause.
+// as ErrUnknownOutcome. The message is normally the whole text of err. A temporary error is the
+// exception: the context that was added by wrapping it describes the cluster's internals, and so
+// appears only in Cause.
 func AsError(err error) (*Error, bool) {
 	var (
 		e     Error

@@ -54,7 +54,7 @@ type Ping struct {
 	// since.
 	Last    Time `json:"last,omitzero"`
 	Failing bool `json:"failing,omitempty"`
-	// Held is the reason why no pings are being sent, if any.
+	// Held is the reason why pings are being withheld. It is empty while they are being sent.
 	Held string `json:"held,omitempty"`
 }
 

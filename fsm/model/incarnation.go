@@ -5,7 +5,8 @@ package model
 type Incarnation struct {
 	Number uint64 `json:"number"` // 1 for the original cluster
 	Begun  Time   `json:"begun,omitzero"`
-	// By is the node that became the only voter, or on which the backup was restored.
+	// By is the node that started the incarnation, by becoming the only voter or by restoring a
+	// backup.
 	By         string `json:"by,omitempty"`
 	FromBackup bool   `json:"from_backup,omitempty"`
 }
@@ -18,8 +19,8 @@ type SplitClusterNode struct {
 	// Address is the node's cluster address, if known.
 	Address     string      `json:"address,omitempty"`
 	Incarnation Incarnation `json:"incarnation"`
-	// Relation compares that node's incarnation with this node's. It is IncarnationSame if that
-	// node is in a separate quorum within the same incarnation.
+	// Relation compares the other node's incarnation with this node's. IncarnationSame means that a
+	// single incarnation has split into separate quorums.
 	Relation Relation `json:"relation"`
 	Quorum   bool     `json:"quorum,omitempty"`
 }

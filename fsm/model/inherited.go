@@ -1,8 +1,8 @@
 package model
 
-// Inherited is data that a node brings from an Alertmanager or from its previous cluster. It takes
-// effect on that node alone until the cluster has imported it, so that silenced alerts stay
-// silenced and notifications are not repeated in the meantime. It is immutable once shared.
+// Inherited is data that a node brings from an Alertmanager or from its previous cluster. Until the
+// cluster has imported the data, the node applies it locally. That keeps silenced alerts silenced
+// and prevents repeated notifications in the meantime. An Inherited is immutable once shared.
 type Inherited struct {
 	// Silences is keyed by silence ID.
 	Silences map[string]*Silence

@@ -6,8 +6,8 @@ type JoinRequest struct {
 	Address string `json:"address"`
 	// Token is the text of a join token; empty if the cluster needs none.
 	Token string `json:"token,omitempty"`
-	// ImportToken is an API token of the cluster that is joined. The node imports its silences and
-	// acknowledgements with the role of this token, or anonymously if it is empty.
+	// ImportToken is an API token of the target cluster. The node imports its silences and
+	// acknowledgements with this token's role, or anonymously if the token is empty.
 	ImportToken string `json:"import_token,omitempty"`
 }
 
@@ -17,15 +17,16 @@ type JoinResult struct {
 	Message string `json:"message"`
 	// Pending reports that the join is in progress. Repeat the request to get its outcome.
 	Pending bool `json:"pending,omitempty"`
-	// Import is set if the node came from a cluster of its own.
+	// Import is set if the node previously ran as a single-node cluster.
 	Import *JoinImport `json:"import,omitempty"`
 }
 
-// JoinImport describes what a node brought from its single-node cluster into the one that it joined.
+// JoinImport describes the data that a node imported from its old single-node cluster when it
+// joined.
 type JoinImport struct {
 	Cluster ClusterID `json:"cluster_id"`
-	// Silences, Acks and Notifications count the node's unexpired silences, unexpired
-	// acknowledgements and ledger entries that the cluster now has.
+	// Silences, Acks and Notifications count the node's items that are now in the cluster:
+	// unexpired silences, unexpired acknowledgements and ledger entries.
 	Silences      int `json:"silences"`
 	Acks          int `json:"acknowledgements"`
 	Notifications int `json:"notifications"`
@@ -35,7 +36,7 @@ type JoinImport struct {
 	// reports whether it differs from the configuration that the node ran before.
 	ConfigVersion uint64 `json:"config_version"`
 	ConfigChanged bool   `json:"config_changed"`
-	// KeptIn is the directory, on the node, that holds the data of the previous cluster.
+	// KeptIn is the directory on the node where the previous cluster's data is kept.
 	KeptIn string `json:"kept_in"`
 }
 

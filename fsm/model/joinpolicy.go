@@ -17,14 +17,13 @@ const (
 // JoinPolicy determines which nodes may join.
 type JoinPolicy struct {
 	Require Requirement `json:"require"`
-	// OpenUntil is the end of the open period, in which nodes may join from any address. The period
-	// ends sooner once the cluster has enough members. OpenUntil is zero if there is no such
-	// period. The period exists because a node that bootstraps without peers does not know which
-	// addresses to expect.
+	// OpenUntil is the end of the open period, or zero if there is none. During this period, nodes
+	// may join from any address. It is needed because a node that bootstraps without peers does not
+	// know which addresses to expect. The period ends early once the cluster has enough members.
 	OpenUntil time.Time `json:"open_until,omitzero"`
-	// ClosedIn is the number of the incarnation in which the cluster reached enough members and so
-	// ended the open period. A cluster that is bootstrapped from a backup has a higher number, and
-	// is open again.
+	// ClosedIn is the number of the incarnation in which the open period ended because the cluster
+	// had enough members. A cluster that is bootstrapped from a backup has a higher incarnation
+	// number, and so is open again.
 	ClosedIn uint64 `json:"closed_in,omitempty"`
 	// Admitted lists the addresses that an operator has admitted.
 	Admitted []Admitted `json:"admitted,omitempty"`
@@ -37,7 +36,8 @@ type Admitted struct {
 	Address string    `json:"address"`
 	Until   time.Time `json:"until"`
 	By      string    `json:"by,omitempty"`
-	// Node is the node that has joined from the address, if any. It may repeat its request.
+	// Node is the node that has joined from the address, if any. That node may retry its join
+	// request.
 	Node NodeID `json:"node,omitempty"`
 }
 

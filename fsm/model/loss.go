@@ -7,17 +7,18 @@ type LossReason string
 const (
 	// LossInvalid means that the alert is invalid, or that its sender may not post it.
 	LossInvalid LossReason = "invalid"
-	// LossRequest means that a whole request was unreadable. It counts once, whatever it contained.
+	// LossRequest means that a whole request was unreadable. The request counts as one loss,
+	// however many alerts it contained.
 	LossRequest LossReason = "unreadable_request"
 	// LossAlertnameLimit and LossTeamLimit mean that too many alerts of that name or team are
 	// firing.
 	LossAlertnameLimit LossReason = "alertname_limit"
 	LossTeamLimit      LossReason = "team_limit"
-	// LossRepaired means that the alert was accepted without an invalid field. It has its own
-	// metric.
+	// LossRepaired means that the alert was accepted after an invalid field was removed. It is
+	// counted in a separate metric.
 	LossRepaired LossReason = "repaired"
 	// LossTeamOverflow means that the alert was put into an overflow group, because its team has
-	// too many groups. It has its own metric.
+	// too many groups. It is counted in a separate metric.
 	LossTeamOverflow LossReason = "team_overflow"
 )
 
@@ -28,7 +29,7 @@ type Loss struct {
 	Count  int        `json:"count"`
 	First  Time       `json:"first"`
 	Last   Time       `json:"last"`
-	// From is the address of the last sender, and Example describes its alert.
+	// From is the address of the last sender. Example describes an alert from that sender.
 	From    string `json:"from"`
 	Example string `json:"example"`
 }

@@ -1,7 +1,7 @@
 package model
 
-// OfflineChanges holds the changes that users made without a quorum, and that the cluster does not
-// have yet. It is immutable.
+// OfflineChanges holds the changes that users made without a quorum, until they have been
+// replicated. It is immutable.
 type OfflineChanges struct {
 	// Silences is keyed by silence ID.
 	Silences map[string]*Silence

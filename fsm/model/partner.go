@@ -21,8 +21,8 @@ type PartnerStatus struct {
 	LastContact Time   `json:"heard,omitzero"`
 	Error       string `json:"error,omitempty"`
 	// Groups is the number of groups whose notifications the partner normally sends. TakenOver is
-	// set if the partner has been unreachable for so long that this cluster sends them without
-	// waiting.
+	// set if the partner has been unreachable for so long that this cluster now sends those
+	// notifications without waiting for it.
 	Groups    int  `json:"groups"`
 	TakenOver bool `json:"taken_over"`
 	// ClockAhead is the number of seconds by which the partner's clock is ahead, or 0 if the

@@ -17,8 +17,8 @@ type Peer struct {
 	Version string `json:"version,omitempty"`
 	// ConfigRev is the configuration version that the node runs, or 0 if unknown.
 	ConfigRev uint64 `json:"config_rev,omitempty"`
-	// Degraded (it has no quorum), StorageFailed, Waiting (it has no cluster) and Draining (it is
-	// shutting down) are reported by the node itself.
+	// The node itself reports the following flags. Degraded means that it has no quorum, Waiting
+	// that it has no cluster, and Draining that it is shutting down.
 	Degraded      bool `json:"degraded,omitempty"`
 	StorageFailed bool `json:"storage_failed,omitempty"`
 	Waiting       bool `json:"-"`
@@ -26,7 +26,7 @@ type Peer struct {
 	// Unanswering is set for a voter that does not respond to the leader, and so does not count
 	// toward the quorum.
 	Unanswering bool `json:"unanswering,omitempty"`
-	// Silent is set if the node does not send notifications yet.
+	// Silent is set if the node has not started sending notifications yet.
 	Silent   bool `json:"silent,omitempty"`
 	Draining bool `json:"draining,omitempty"`
 	// Applied is the last applied index that the node reported, and Contact is the time of that

@@ -14,9 +14,9 @@ type Quorum struct {
 	// is the total.
 	Reachable int `json:"reachable"`
 	Voters    int `json:"voters"`
-	// Elsewhere is set if a reachable majority of the voters, not including this node, reports
-	// having a leader. If this node is not a member yet and knows no voters, one member's report is
-	// enough.
+	// Elsewhere is set if other nodes have a quorum: a majority of the voters, not counting this
+	// node, is reachable and reports having a leader. A node that has not joined yet may know no
+	// voters. For such a node, one member's report is enough.
 	Elsewhere bool `json:"-"`
 	// ElsewhereAt is the time of the last such report, or zero. Callers need it to judge how fresh
 	// Elsewhere is, because it takes several seconds to notice that a node has become unreachable.

@@ -3,7 +3,8 @@ package model
 // Security describes how the nodes authenticate each other, as seen by one node. It contains no
 // secrets.
 type Security struct {
-	// TLS is false only in tests. Own is set if the operator provides the certificates.
+	// TLS is set if traffic between nodes uses TLS, which only tests disable. Own is set if the
+	// operator provides the certificates.
 	TLS  bool       `json:"tls"`
 	Own  bool       `json:"own_certificates"`
 	Join JoinPolicy `json:"join"`

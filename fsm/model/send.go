@@ -1,7 +1,7 @@
 package model
 
-// Send is the record in a node's outbox of a notification that may have been sent under a claim. It
-// survives a restart, so that the node can still report the outcome of its claims.
+// Send is a record in a node's outbox. It describes a notification that may have been sent under a
+// claim. The record survives a restart, so that the node can still report the outcome of the claim.
 type Send struct {
 	Key   DeliveryKey `cbor:"1,keyasint"`
 	Token Token       `cbor:"2,keyasint,omitzero"`
@@ -17,7 +17,8 @@ type SendPhase uint8
 const (
 	// SendBegun means that the notification may be in flight or may have been sent.
 	SendBegun SendPhase = iota + 1
-	// SendDone means that the receiver has accepted it. The ledger may not know yet.
+	// SendDone means that the receiver has accepted the notification. The claim may not be settled
+	// yet.
 	SendDone
 )
 

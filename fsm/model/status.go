@@ -26,14 +26,15 @@ type NodeStatus struct {
 	ID    NodeID    `json:"id"`
 	Name  string    `json:"name"`
 	State NodeState `json:"state"`
-	// Ready is set once the node is a member and has applied the state that it joined with.
+	// Ready is set once the node is a member and has caught up with the cluster's state.
 	Ready bool `json:"ready"`
 	// Waiting is set while the node is not a member, and describes what it is waiting for. Next
 	// suggests what the operator can do about it.
 	Waiting string `json:"waiting,omitempty"`
 	Next    string `json:"-"`
-	// Joining is set if the node is a member but still lacks its vote, or the state that the leader
-	// had when the node started. SeesCluster is set if a waiting node has discovered a cluster.
+	// Joining is set if the node is a member but is still catching up: it either has no vote yet,
+	// or has not reached the state that the leader had when the node started. SeesCluster is set if
+	// a waiting node has discovered a cluster.
 	Joining     bool `json:"-"`
 	SeesCluster bool `json:"-"`
 	// NoCluster describes how a node without a cluster sends notifications, and what it is waiting
@@ -59,7 +60,7 @@ type NodeStatus struct {
 	// ConfigRev is the active configuration version, or 0 if there is none.
 	ConfigRev uint64 `json:"config_rev"`
 	// PendingDeliveries is the number of notifications in progress or queued on this node.
-	// PendingOverlays is the number that were sent without a quorum and are not merged yet.
+	// PendingOverlays is the number of overlays that are waiting to be merged into the ledger.
 	PendingDeliveries int `json:"pending_deliveries"`
 	PendingOverlays   int `json:"pending_overlays"`
 }
@@ -108,7 +109,7 @@ func (c *ClusterStatus) LeaderName() string {
 
 // OtherClusterNode is a node of another cluster.
 type OtherClusterNode struct {
-	// ID, Name and Cluster are empty if its gossip cannot be decrypted or decoded.
+	// ID, Name and Cluster are empty if the node's gossip cannot be decrypted or decoded.
 	ID      NodeID    `json:"id,omitempty"`
 	Name    string    `json:"name,omitempty"`
 	Cluster ClusterID `json:"cluster,omitempty"`
@@ -130,7 +131,8 @@ type DuplicateNode struct {
 
 // RefusedNode is a node whose request to join was denied.
 type RefusedNode struct {
-	// Address is the IP:port that the node advertised, or else the IP that it connected from.
+	// Address is the IP:port that the node advertised. If it advertised none, Address is the IP
+	// that it connected from.
 	Address string `json:"address"`
 	// Reason explains the denial, and Next suggests a fix. Neither contains text supplied by the
 	// node.

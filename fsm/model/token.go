@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// Token identifies a proposal. The proposer chooses it in advance, so a proposal with an unknown
-// outcome can be looked up, or repeated without being applied twice.
+// Token identifies a proposal. The proposer chooses the token in advance. If the outcome is
+// unknown, it can therefore look the proposal up, or retry without the risk of applying it twice.
 type Token [16]byte
 
 // ErrBadToken reports text that is not a valid token.

@@ -5,8 +5,8 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// offlineAuthorizer returns a function that checks whether an actor was allowed to make a change
-// that a node accepted without a quorum.
+// offlineAuthorizer returns a function that authorizes offline changes, which are changes that a
+// node accepted without a quorum. The function checks whether the actor had the operator role.
 func (n *Node) offlineAuthorizer() func(model.Actor, model.Millis) error {
 	tokens := access.NewStore(access.StoreOptions{Records: func() access.Records { return n.machine.View() }, Now: n.opts.Now})
 	return func(actor model.Actor, madeAt model.Millis) error {

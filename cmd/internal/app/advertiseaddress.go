@@ -9,11 +9,12 @@ import (
 	"time"
 )
 
-// resolvePeersTimeout limits resolving the names of the peers at startup.
+// resolvePeersTimeout is the time allowed for resolving the peers' names at startup.
 const resolvePeersTimeout = 3 * time.Second
 
-// detectAdvertiseAddress sets the advertised address to one that the peers can reach, unless the
-// flags specify it. It runs at every start, so a machine's address may change.
+// detectAdvertiseAddress finds an address at which the peers can reach this node, and advertises
+// it. An address from the flags takes precedence. Detection runs at every start, so the machine's
+// address is free to change between starts.
 func (o *Options) detectAdvertiseAddress() {
 	c := &o.Settings.Cluster
 	interfaces, err := net.InterfaceAddrs()
@@ -31,9 +32,9 @@ func (o *Options) detectAdvertiseAddress() {
 	}
 }
 
-// addressFacingPeers returns the address under which the peers see this machine. If one of peers is
-// among localIPs, that is the result. Otherwise it is the source address of the route to a peer. It
-// returns the zero Addr if there is neither.
+// addressFacingPeers returns the address at which the peers see this machine. The peer list often
+// includes this node, so a peer address that is also in localIPs is preferred. The second choice is
+// the source address of the route to a peer. If there is neither, it returns the zero Addr.
 func addressFacingPeers(peers, localIPs []netip.Addr, source func(netip.Addr) netip.Addr) netip.Addr {
 	peers = slices.DeleteFunc(slices.Clone(peers), netip.Addr.IsLoopback)
 	for _, p := range peers {
@@ -49,9 +50,10 @@ func addressFacingPeers(peers, localIPs []netip.Addr, source func(netip.Addr) ne
 	return netip.Addr{}
 }
 
-// sourceAddress returns the source address of the route to an address. It sends nothing.
-func sourceAddress(to netip.Addr) netip.Addr {
-	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9)))
+// sourceAddress returns the local address from which this machine would send packets to dest. It
+// sends no packet.
+func sourceAddress(dest netip.Addr) netip.Addr {
+	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(dest, 9)))
 	if err != nil {
 		return netip.Addr{}
 	}
@@ -105,8 +107,8 @@ func advertisedHost(advertiseAddr, bindAddr string, interfaces []net.Addr) strin
 	return privateHost(interfaces)
 }
 
-// privateHost returns the address of this machine that others most likely reach. It prefers private
-// IPv4, then private IPv6, then loopback.
+// privateHost returns the address at which other nodes are most likely to reach this machine. It
+// prefers private IPv4, then private IPv6, then loopback.
 func privateHost(interfaces []net.Addr) string {
 	ips := interfaceIPs(interfaces)
 	for _, matches := range []func(netip.Addr) bool{
@@ -121,7 +123,7 @@ func privateHost(interfaces []net.Addr) string {
 	return ""
 }
 
-// apiAddress returns the address of the API that this node advertises.
+// apiAddress returns the host:port that this node advertises for its HTTP API.
 func (n *Node) apiAddress() string {
 	if configured := n.opts.Settings.Web.AdvertiseAddress; configured != "" {
 		return configured

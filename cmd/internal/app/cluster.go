@@ -18,7 +18,8 @@ import (
 	"tocsin/store"
 )
 
-// leaveTimeout limits transferring leadership, leaving gossip and closing the log.
+// leaveTimeout is the total time allowed for transferring leadership, leaving gossip and closing
+// the Raft log.
 const leaveTimeout = 25 * time.Second
 
 // startCluster starts the cluster layer, and creates the services that write to it.
@@ -42,7 +43,8 @@ func (n *Node) startCluster() error {
 	n.cluster = node
 	n.closers.push("cluster files", closeTimeout, func(context.Context) error { return node.Close() })
 	n.startTask("cluster", leaveTimeout, node.Run)
-	// The following steps depend on the corrected clock.
+	// The remaining startup steps use the cluster's clock, so wait until it has been compared with
+	// the peers' clocks.
 	<-node.Peers.ClockSettled()
 	n.audit = auditlog.New(n.machine, node.Raft, n.opts.Logger)
 	n.proposer = proposer.New(proposer.Options{
@@ -84,9 +86,10 @@ func (n *Node) clusterOptions() cluster.Options {
 	}
 }
 
-// nodeName returns the value of --cluster.peer-name. The default is the host name, followed by the
-// cluster port unless that is the default port. If such a name would not be stable or unique,
-// nodeName returns "", and the node's ID is used as its name.
+// nodeName returns the value of --cluster.peer-name. The default is the host name, with the cluster
+// port appended if it differs from 9094. That default would be ambiguous on a host named localhost,
+// and unstable with port 0. In these cases nodeName returns "", and the node's ID serves as its
+// name.
 func nodeName(c *ClusterSettings) string {
 	host, err := os.Hostname()
 	_, port, _ := net.SplitHostPort(c.ListenAddress)
@@ -100,8 +103,9 @@ func nodeName(c *ClusterSettings) string {
 	}
 }
 
-// explainClusterError returns an error that names the flag to change if a listen address is in use,
-// and otherwise wraps err.
+// explainClusterError adds context to an error from opening the cluster. It tries to bind each
+// listen address, and if one fails, returns an error that names the flag to change. Otherwise it
+// wraps err.
 func (o *Options) explainClusterError(err error) error {
 	s := &o.Settings
 	for flag, address := range map[string]string{

@@ -17,10 +17,10 @@ import (
 	"tocsin/httpapi/backend"
 )
 
-// checkFirstConfig sets up the options for loading configurations. If the node has no other
-// configuration, it also validates --config.file, because the node will use that file to notify
-// until it has a cluster, or to bootstrap one. A node that was already a member needs no valid
-// file: it gets the cluster's version from its log or from its peers.
+// checkFirstConfig sets up the options for loading configurations. On a new node it also validates
+// --config.file, because the node will use that file to bootstrap a cluster, or to notify until it
+// has joined one. A node that has been a member skips the validation: it gets the cluster's
+// configuration from its Raft log or from its peers.
 func (n *Node) checkFirstConfig() error {
 	s := &n.opts.Settings
 	n.crashGuard = rollout.OpenCrashGuard(s.DataDir, n.opts.Logger)
@@ -51,8 +51,8 @@ func (n *Node) startRollout() error {
 		Registerer: n.opts.Registerer,
 	})
 	n.startTask("configuration", closeTimeout, func(ctx context.Context) error {
-		// Start returns only once the silences imported from Alertmanager are in effect on this
-		// node, so that no notification is sent without them.
+		// Rollout must wait until the silences imported from Alertmanager are in effect on this
+		// node. Otherwise a silenced alert could be notified. Start blocks until then.
 		imported := n.importer().Start(ctx)
 		n.rollout.Run(ctx, imported)
 		<-imported
@@ -61,7 +61,7 @@ func (n *Node) startRollout() error {
 	return nil
 }
 
-// importer returns the importer for an Alertmanager's files in the data directory.
+// importer returns an importer for the files that Alertmanager may have left in the data directory.
 func (n *Node) importer() *amimport.Importer {
 	s := &n.opts.Settings
 	return amimport.New(amimport.Options{

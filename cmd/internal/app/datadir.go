@@ -12,15 +12,15 @@ import (
 	"tocsin/store"
 )
 
-// The files in the data directory. It may also hold an Alertmanager's silences and nflog; see
-// package amimport.
+// Names of files in the data directory. The directory may also hold Alertmanager's silences and
+// nflog files; see package amimport.
 const (
 	stateFile  = "state.db"
 	localFile  = "local.db"
 	alertsFile = "alerts.wal"
 )
 
-// closeTimeout limits closing a file or stopping a task, unless it has its own timeout.
+// closeTimeout is the default time allowed for closing a file or stopping a task.
 const closeTimeout = 5 * time.Second
 
 // openData opens the files in the data directory, and the state machine.
@@ -65,8 +65,8 @@ func (n *Node) openLocal(path string) error {
 	return nil
 }
 
-// openOrReplace opens a file. It moves a damaged file aside and creates a new one, which the node
-// fills from its peers or its snapshots.
+// openOrReplace opens the file at path. If the file is damaged, it is moved aside and replaced by
+// an empty one, which the node then fills from its peers or its snapshots.
 func openOrReplace[F any](n *Node, path string, open func() (F, error)) (F, error) {
 	f, err := open()
 	if !errors.Is(err, store.ErrDamaged) {
@@ -82,7 +82,7 @@ func openOrReplace[F any](n *Node, path string, open func() (F, error)) (F, erro
 	return f, explainOpenError(path, err)
 }
 
-// explainOpenError adds the path and the most likely fix to err, which may be nil.
+// explainOpenError adds the path and the most likely fix to err. It returns nil if err is nil.
 func explainOpenError(path string, err error) error {
 	switch {
 	case err == nil:

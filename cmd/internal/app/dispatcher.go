@@ -25,7 +25,8 @@ func isPermanent(err error) bool {
 	return errors.Is(err, consensus.ErrRejected) || errors.Is(err, consensus.ErrTooLarge)
 }
 
-// DegradedSince returns the time since which the node has sent without a quorum, or the zero time.
+// DegradedSince returns the time at which the node started sending without a quorum. It returns the
+// zero time if the node is not in degraded mode.
 func (n *Node) DegradedSince() time.Time { return n.dispatcher.DegradedSince() }
 
 // startDispatcher starts the alert store, the alert exchange and the dispatcher.
@@ -65,8 +66,8 @@ func (n *Node) startDispatcher() error {
 		n.cluster.Offline.Writes.Observe(n.dispatcher.SilencesChanged)
 		return n.dispatcher.Run(ctx)
 	})
-	// Tell the other nodes that this node is draining, so that they take over its notifications
-	// before it stops sending.
+	// Closers run in reverse order, so this one runs before the dispatcher stops. It announces that
+	// this node is draining, so that the other nodes take over its notifications in time.
 	n.closers.push("draining", closeTimeout, func(context.Context) error {
 		n.cluster.Peers.SetDraining(true)
 		return nil

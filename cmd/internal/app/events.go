@@ -11,8 +11,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// openEvents creates the event recorder, if the feature is enabled. A configuration provides its
-// outputs later.
+// openEvents creates the event recorder, if the feature is enabled. The recorder has no outputs
+// until a configuration is applied.
 func (n *Node) openEvents() error {
 	if !n.opts.Features.EnableEventRecorder() {
 		return nil
@@ -47,7 +47,8 @@ func (n *Node) recordNewAlerts() {
 	n.closers.push("alert events", closeTimeout, func(context.Context) error { cancel(); return nil })
 }
 
-// recordStart records the start event, once the first configuration has provided the outputs.
+// recordStart records the start event on its first call. Call it after applying a configuration,
+// because the recorder has no outputs before that.
 func (n *Node) recordStart() {
 	n.startEventOnce.Do(func() { n.events.Started(Version(), version.BuildContext()) })
 }

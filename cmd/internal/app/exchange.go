@@ -10,7 +10,8 @@ import (
 	"tocsin/dispatcher/alertsync"
 )
 
-// exchangeStopTimeout limits sending the last alerts to the peers.
+// exchangeStopTimeout is the time allowed at shutdown for sending the remaining alerts to the
+// peers.
 const exchangeStopTimeout = 3 * time.Second
 
 // startExchange starts exchanging alerts with the other nodes.
@@ -45,9 +46,10 @@ func (n *Node) exchangePeers() []exchange.Peer {
 	return out
 }
 
-// swapOverlays exchanges overlays with p after a partition heals, before any alerts. Otherwise p
-// could receive an alert that this node has notified without a quorum, and notify it again. If p
-// responds with an error, the alerts are exchanged anyway.
+// swapOverlays exchanges overlays with a peer. It runs on each new connection, before any alert is
+// exchanged. The order matters after a partition heals: this node may have notified an alert
+// without a quorum, and a peer that received the alert before the overlay would notify it again. If
+// the peer responds with an error, the alerts are exchanged anyway.
 func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 	err := n.cluster.SwapOverlays(ctx, p.Address)
 	if remote := (*transport.RemoteError)(nil); errors.As(err, &remote) {
@@ -56,8 +58,8 @@ func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 	return err
 }
 
-// awaitAlertSync waits until this node has the alerts of the reachable nodes, and then enables
-// sending. It returns false if ctx is done first.
+// awaitAlertSync waits until this node has received the alerts of all reachable nodes, and then
+// enables sending. It returns false if ctx is done first.
 func (n *Node) awaitAlertSync(ctx context.Context) bool {
 	select {
 	case <-n.exchange.Synced():

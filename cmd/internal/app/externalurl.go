@@ -44,9 +44,9 @@ func cleanPrefix(path string) string {
 	return "/" + path
 }
 
-// selfURLMatcher returns a function that reports whether a URL leads to this node, as far as that
-// can be determined without network access. It recognizes only this node. That is enough, because
-// every voter runs the same check on a new configuration.
+// selfURLMatcher returns a function that reports whether a URL points to this node, as far as that
+// can be determined without network access. URLs of the other nodes are caught too, because every
+// voter runs the same check on a new configuration.
 func selfURLMatcher(external *url.URL, listeners []net.Listener) func(*url.URL) bool {
 	return func(u *url.URL) bool {
 		if u.Host == external.Host && strings.Trim(u.Path, "/") == strings.Trim(external.Path, "/") {
@@ -63,7 +63,7 @@ func listensAt(l net.Listener, u *url.URL) bool {
 	}
 	names := []string{host}
 	if net.ParseIP(host).IsUnspecified() {
-		machine, _ := os.Hostname() // after an error, only the addresses are compared
+		machine, _ := os.Hostname() // if this fails, only the IP addresses are compared
 		names = append(doctor.OwnAddresses(), machine)
 	}
 	if slices.Contains(names, "127.0.0.1") {

@@ -184,7 +184,8 @@ func (s flagSet) durationVar(p *time.Duration, name, help string) {
 	s.Var((*duration)(p), name, help)
 }
 
-// boolVar registers a flag and, as Alertmanager does, its --no- form. The --no- form is hidden.
+// boolVar registers a boolean flag. For compatibility with Alertmanager, it also registers a hidden
+// --no-NAME flag that negates it.
 func (s flagSet) boolVar(p *bool, name, help string) {
 	s.BoolVar(p, name, *p, help)
 	s.Var(&negation{p}, "no-"+name, "")
@@ -208,8 +209,8 @@ func (n *negation) Set(text string) error {
 	return nil
 }
 
-// duration accepts Go's durations ("1h30m", "0"), as Alertmanager's flags do, and also Prometheus'
-// ("5d").
+// duration is a pflag.Value that accepts Go's duration syntax ("1h30m", "0"), as Alertmanager's
+// flags do, and also the Prometheus syntax ("5d").
 type duration time.Duration
 
 func (d *duration) String() string { return time.Duration(*d).String() }

@@ -56,11 +56,11 @@ func (n *Node) startReporter() error {
 	return nil
 }
 
-// Examine returns the facts of all nodes of the cluster, for `tocsin doctor`.
+// Examine collects diagnostic facts from every node of the cluster, for `tocsin doctor`.
 func (n *Node) Examine(ctx context.Context) []doctor.Response { return n.collector.Load().Collect(ctx) }
 
-// examineForPeer returns this node's facts to another node. The cluster may call it before the
-// collector exists.
+// examineForPeer handles another node's request for this node's diagnostic facts. A request may
+// arrive during startup, before the collector exists.
 func (n *Node) examineForPeer(ctx context.Context, request []byte) ([]byte, error) {
 	c := n.collector.Load()
 	if c == nil {

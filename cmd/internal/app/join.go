@@ -10,8 +10,8 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// resumeJoin loads the progress of a join into another cluster. It must run before the data files
-// are opened, because it may move them.
+// resumeJoin loads the saved progress of joining another cluster. It may move the data files, so it
+// must run before they are opened.
 func (n *Node) resumeJoin() error {
 	dir := n.opts.Settings.DataDir
 	record, err := openOrReplace(n, filepath.Join(dir, datadir.JoinFile), func() (datadir.Join, error) { return datadir.ResumeJoin(dir) })

@@ -20,11 +20,11 @@ import (
 // errNoSystemdSockets is returned if socket activation is enabled but systemd passed no sockets.
 var errNoSystemdSockets = errors.New("systemd passed no sockets: is there a .socket unit?")
 
-// listenWeb opens the API's listeners. After an error, none stays open.
+// listenWeb opens the API's listeners. If one fails, it closes those that it has already opened.
 func listenWeb(w WebSettings) ([]net.Listener, error) {
 	if w.SystemdSocket {
 		ls, err := activation.Listeners()
-		// A descriptor that is not a stream socket comes as nil.
+		// Listeners returns nil for each descriptor that is not a stream socket.
 		ls = slices.DeleteFunc(ls, func(l net.Listener) bool { return l == nil })
 		if err == nil && len(ls) == 0 {
 			err = errNoSystemdSockets
@@ -75,8 +75,8 @@ func closeListeners(ls []net.Listener) {
 	}
 }
 
-// openListeners binds the API's addresses. It runs first, because other steps need the port, and a
-// port in use is the most common mistake.
+// openListeners binds the API's addresses. It runs early, because later steps need the port, and
+// because a port that is already in use is the most common reason for a failed start.
 func (n *Node) openListeners() error {
 	s := &n.opts.Settings
 	n.listeners = n.opts.Overrides.Listeners
@@ -99,8 +99,9 @@ func (n *Node) openListeners() error {
 	return nil
 }
 
-// openAdminSocket opens the admin socket, or returns nil if there is none. Failing to open the
-// default socket is not fatal, because the data directory's path may be too long for a socket.
+// openAdminSocket opens the admin socket, or returns nil if it is disabled. With the default path,
+// a failure is only logged, because the data directory's path may be too long for a Unix socket.
+// With a path that the operator chose, a failure is an error.
 func (n *Node) openAdminSocket() (net.Listener, error) {
 	settings := n.opts.Settings
 	settings.DataDir = n.opts.storagePath() // where clients look for the socket

@@ -12,16 +12,16 @@ import (
 	"tocsin/dispatcher"
 )
 
-// livenessTimeout limits one request to the node's own API.
+// livenessTimeout is the timeout of a request to the node's own API.
 const livenessTimeout = 5 * time.Second
 
-// checkLiveness checks that the API responds and that the dispatcher is not deadlocked. It ignores
-// the disk and the other nodes, because a node without them still notifies, and a restart would not
-// bring them back.
+// checkLiveness checks that the API responds and that the dispatcher is not deadlocked. It
+// deliberately ignores the disk and the other nodes: a node that has lost them still notifies, and
+// a restart would not bring them back.
 func (n *Node) checkLiveness(ctx context.Context) error {
 	n.dispatcher.Groups(dispatcher.GroupFilter{Receiver: func(string) bool { return false }})
 	if n.opts.Settings.Web.Server.ConfigFile != "" || n.WebAddress() == "" || n.listeners[0].Addr().Network() != "tcp" {
-		return probeHandler(ctx, n.web.Handler(), n.externalURL.Path) // over TLS a client may need a certificate
+		return probeHandler(ctx, n.web.Handler(), n.externalURL.Path) // avoids TLS, which may require a client certificate
 	}
 	return probeListener(ctx, n.listeners[0].Addr(), cmp.Or(n.opts.Settings.Web.Server.RoutePrefix, n.externalURL.Path))
 }
@@ -35,10 +35,11 @@ func probeHandler(ctx context.Context, api http.Handler, prefix string) error {
 		return err
 	}
 	api.ServeHTTP(discardWriter{http.Header{}}, req)
-	return nil // any response counts
+	return nil // any response shows that the API is alive
 }
 
-// probeListener sends a request to the API over TCP. Any response counts.
+// probeListener sends a request to the API over TCP. It succeeds on any response, whatever the
+// status.
 func probeListener(ctx context.Context, addr net.Addr, prefix string) error {
 	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
 	defer cancel()

@@ -14,8 +14,8 @@ import (
 	"tocsin/cluster/clock"
 )
 
-// tuneGC adjusts the garbage collector's target to the number of alerts, until ctx is done. It does
-// nothing if GOGC is set.
+// tuneGC keeps adjusting the garbage collector's target to suit the number of alerts, until ctx is
+// done. It does nothing if GOGC is set.
 func tuneGC(ctx context.Context, alerts func() int) {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -30,9 +30,10 @@ func tuneGC(ctx context.Context, alerts func() int) {
 	}
 }
 
-// gcPercent returns the value of GOGC for a number of alerts and a live heap of liveBytes. With
-// Go's default of 100, a large number of long-lived alerts would take twice their size, and a small
-// heap would be collected ten times in one burst of notifications.
+// gcPercent returns the GOGC value to use, given the number of alerts and the size of the live
+// heap. Go's default of 100 suits neither extreme. With many long-lived alerts, the process would
+// use twice the memory that they need. With a small heap, a single burst of notifications would
+// trigger ten collections.
 func gcPercent(alerts int, liveBytes uint64) int {
 	const manyAlerts, smallHeap = 20_000, 32 << 20
 	switch {
@@ -45,8 +46,9 @@ func gcPercent(alerts int, liveBytes uint64) int {
 	}
 }
 
-// limitMemory sets GOMEMLIMIT to a fraction of the container's memory, or else the machine's, and
-// refreshes it until ctx is done. If neither is known, it sets no limit.
+// limitMemory sets GOMEMLIMIT to a fraction of the container's memory limit or, outside a
+// container, of the machine's memory. It keeps refreshing the value until ctx is done. If neither
+// amount is known, it sets no limit.
 func limitMemory(ctx context.Context, s Settings, logger *slog.Logger) {
 	limit, err := memlimit.Set(
 		memlimit.WithRatio(s.MemLimitRatio),

@@ -42,7 +42,8 @@ type Node struct {
 	opts    Options
 	closers closers
 
-	// These channels signal the code that runs the node, normally Serve; see Left and Restart.
+	// These channels tell the node's owner, normally Serve, that the node must be stopped or
+	// restarted.
 	failed      chan error
 	failOnce    sync.Once
 	left        chan struct{}
@@ -97,9 +98,9 @@ type Node struct {
 	web         *httpapi.Server
 }
 
-// Open builds a node and starts it. When it returns, the API is being served; Ready reports when
-// the node has become a member of a cluster. After an error, everything that was opened is closed
-// again.
+// Open builds a node and starts it. When Open returns, the API is being served, but the node may
+// still be waiting to join a cluster; see Ready. If a step fails, Open closes everything that it
+// has opened.
 func Open(ctx context.Context, o Options) (*Node, error) {
 	o.setDefaults()
 	if err := o.Settings.Validate(); err != nil {
@@ -142,15 +143,16 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	return n, nil
 }
 
-// Close stops the parts of the node in the reverse order of their start. It may be called more than
-// once.
+// Close stops the parts of the node, in the reverse of the order in which they started. It may be
+// called more than once.
 func (n *Node) Close(ctx context.Context) error { return n.closers.closeAll(ctx) }
 
-// Left is closed when the node has left its cluster and must be stopped.
+// Left returns a channel that is closed when the node has left its cluster and must be stopped.
 func (n *Node) Left() <-chan struct{} { return n.left }
 
-// Restart is closed when the caller must close the node and open it again. That is needed to
-// complete a join, or to switch back to a data directory that has become writable again.
+// Restart returns a channel that is closed when the caller must close the node and open it again. A
+// restart is needed to complete a join, or to switch back to a data directory that has become
+// writable again.
 func (n *Node) Restart() <-chan struct{} { return n.restart }
 
 // requestRestart closes the Restart channel.
@@ -159,7 +161,7 @@ func (n *Node) requestRestart() { n.restartOnce.Do(func() { close(n.restart) }) 
 // requestStop closes the Left channel.
 func (n *Node) requestStop() { n.leaveOnce.Do(func() { close(n.left) }) }
 
-// Ready is closed when the node is a member of a cluster and has caught up.
+// Ready returns a channel that is closed once the node is a member of a cluster and has caught up.
 func (n *Node) Ready() <-chan struct{} { return n.cluster.Ready() }
 
 // Handler returns the handler of the HTTP API.
@@ -173,7 +175,7 @@ func (n *Node) WebAddress() string {
 	return n.listeners[0].Addr().String()
 }
 
-// GossipAddress returns the address that other nodes use as --cluster.peer.
+// GossipAddress returns the address that other nodes pass to --cluster.peer to reach this node.
 func (n *Node) GossipAddress() string { return n.cluster.Peers.GossipAddress() }
 
 // Cluster returns the node's cluster layer.
@@ -182,15 +184,15 @@ func (n *Node) Cluster() *cluster.Node { return n.cluster }
 // Machine returns the node's state machine.
 func (n *Node) Machine() *fsm.Machine { return n.machine }
 
-// Reload proposes the configuration file to the cluster, or restarts the timers of all groups if
-// the file is unchanged. It returns once this node runs the configuration.
+// Reload proposes the configuration file to the cluster. If the file is unchanged, it restarts the
+// timers of all groups instead. It returns once the configuration is in effect on this node.
 func (n *Node) Reload(ctx context.Context) error {
-	n.proofs.Refresh() // the file may now have the secrets that admit this node
+	n.proofs.Refresh() // the file may now contain the secrets that this node needs to join
 	return n.rollout.Reload(ctx, access.Actor(ctx))
 }
 
 // startTask runs f in a goroutine. Closing the node cancels f's context and waits up to timeout for
-// f to return. If f returns an error before that, the node has failed.
+// f to return. If f returns an error before it is canceled, the whole node fails.
 func (n *Node) startTask(name string, timeout time.Duration, f func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

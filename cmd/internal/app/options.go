@@ -19,13 +19,13 @@ type Options struct {
 	Settings Settings
 	// Logger defaults to discarding the log.
 	Logger *slog.Logger
-	// Registerer and Gatherer may be nil. Each node in a process needs its own.
+	// Registerer and Gatherer may be nil. Nodes in the same process must use separate registries.
 	Registerer prometheus.Registerer
 	Gatherer   prometheus.Gatherer
 	// Started is the start time of the process. It defaults to the time of Open.
 	Started time.Time
 	// Now is the machine's wall clock; nil means time.Now. Alerts and silences use cluster.Node.Now
-	// instead, which corrects this clock by the majority's.
+	// instead, which adjusts this clock to agree with the majority of the nodes.
 	Now func() time.Time
 	// Elapsed reads a clock that cannot be set and that keeps running while the machine is
 	// suspended. It defaults to the monotonic clock.
@@ -36,7 +36,8 @@ type Options struct {
 
 	Overrides Overrides
 
-	// web holds the HTTP listeners across restarts of the node; nil if the node owns them.
+	// web keeps the HTTP listeners open across restarts of the node. If it is nil, the node opens
+	// and closes its own listeners.
 	web *sharedListeners
 	// temp is set if Settings.DataDir is a temporary copy of --storage.path.
 	temp *datadir.TempCopy
@@ -46,7 +47,7 @@ type Options struct {
 type Overrides struct {
 	// NoWeb disables the HTTP listeners. Use Node.Handler instead.
 	NoWeb bool
-	// Listeners replaces the listeners that the settings name.
+	// Listeners are used instead of the listen addresses in the settings.
 	Listeners []net.Listener
 	// Transports, Timing, LogLimit and Security are passed to cluster.Open.
 	Transports cluster.Transports

@@ -48,9 +48,10 @@ func (n *Node) clusterSecurity() (cluster.Security, error) {
 	return s, err
 }
 
-// loadExternalCerts loads --cluster.tls-config. As with Alertmanager, a new node does not start if
-// the file is unusable, so that the person who installs it sees the error. A node that has a
-// configuration starts anyway, and notifies without a quorum until the files are restored.
+// loadExternalCerts loads --cluster.tls-config. As in Alertmanager, an unusable file stops a new
+// node from starting, so that the operator sees the error during installation. A node that already
+// has a cluster configuration starts anyway, and notifies without a quorum until the files are
+// restored.
 func (n *Node) loadExternalCerts(path string) (*pki.ExternalCerts, error) {
 	n.tlsFile = tlsfile.New(path)
 	err := n.tlsFile.Check()

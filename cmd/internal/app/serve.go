@@ -10,9 +10,9 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// Serve runs a node until ctx is done, the node leaves its cluster, or it fails. It restarts the
-// node when the node asks for that. Each value received from reload, which may be nil, reloads the
-// configuration file.
+// Serve runs a node until ctx is done, the node leaves its cluster, or the node fails. It restarts
+// the node whenever the node requests it. Each signal on the reload channel, which may be nil,
+// reloads the configuration file.
 func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 	o.setDefaults()
 	features, err := UseFeatures(o.Settings.Features, o.Logger)
@@ -51,7 +51,7 @@ var errRestart = errors.New("restart the node")
 func serveOnce(ctx context.Context, o Options, firstProbe time.Duration, reload <-chan os.Signal, systemd *systemdNotifier) (onCopy bool, err error) {
 	n, err := openOrCopy(ctx, o, firstProbe)
 	if cause := ctx.Err(); cause != nil && errors.Is(err, cause) {
-		return false, nil // asked to stop while it was starting
+		return false, nil // ctx was canceled during startup
 	}
 	if err != nil {
 		return false, err

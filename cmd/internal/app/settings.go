@@ -11,12 +11,12 @@ import (
 // Settings holds the flags of `tocsin server`; their help texts describe them. The zero value is
 // not usable, so start from DefaultSettings.
 type Settings struct {
-	// ConfigFile is the first configuration of a new cluster, and the file that a reload proposes.
+	// ConfigFile is the path of the configuration file. A new cluster starts with this file, and a
+	// reload proposes it to the cluster.
 	ConfigFile string
 	// DataDir is created with mode 0700 if it does not exist.
 	DataDir string
-	// Retention is how long expired silences and the entries and history of
-	// the notification log are kept.
+	// Retention is how long to keep expired silences, ledger entries and the notification history.
 	Retention time.Duration
 	// MaintenanceInterval is validated but unused.
 	MaintenanceInterval time.Duration
@@ -56,7 +56,7 @@ type AlertSettings struct {
 type DispatchSettings struct {
 	// MaintenanceInterval is validated but unused.
 	MaintenanceInterval time.Duration
-	// StartDelay counts from the start of the process.
+	// StartDelay is the minimum time from the start of the process until alerts are dispatched.
 	StartDelay time.Duration
 }
 
@@ -72,8 +72,8 @@ type WebSettings struct {
 	// AdvertiseAddress is the host:port at which browsers reach this particular node. It defaults to
 	// the node's IP address.
 	AdvertiseAddress string
-	// Server holds the settings that the HTTP server interprets. Open sets its ExternalURL and
-	// MaxConnections.
+	// Server holds the settings that are passed on to the HTTP server. Open sets its ExternalURL
+	// and MaxConnections.
 	Server httpapi.Web
 }
 
@@ -105,7 +105,7 @@ type RaftSettings struct {
 	BootstrapExpect int
 }
 
-// defaultClusterPort is the default cluster port.
+// defaultClusterPort is the default port of --cluster.listen-address.
 const defaultClusterPort = "9094"
 
 // DefaultAdminSocket is the name of the admin socket in the data directory.

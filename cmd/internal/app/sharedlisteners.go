@@ -15,8 +15,8 @@ import (
 // is not safe for concurrent use.
 type sharedListeners struct{ all []net.Listener }
 
-// open returns the listeners for one node. Closing them leaves the sockets open. If s is nil, the
-// node gets sockets of its own.
+// open returns the listeners for one run of the node. Closing them leaves the underlying sockets
+// open. If s is nil, open returns ordinary listeners instead.
 func (s *sharedListeners) open(w WebSettings) (_ []net.Listener, err error) {
 	if s == nil {
 		return listenWeb(w)
@@ -49,8 +49,8 @@ type deadlineListener interface {
 type borrowedListener struct {
 	deadlineListener
 	paused atomic.Bool
-	// parked is closed once Accept has noticed the pause and stopped accepting. closed is closed by
-	// Close.
+	// The parked channel is closed once Accept has noticed the pause and stopped accepting. The
+	// closed channel is closed by Close.
 	parked, closed      chan struct{}
 	parkOnce, closeOnce sync.Once
 }
@@ -81,7 +81,7 @@ func (l *borrowedListener) Close() error {
 	return l.pause()
 }
 
-// quiesceTimeout limits quiesceWeb.
+// quiesceTimeout is the longest that quiesceWeb waits.
 const quiesceTimeout = time.Second
 
 // quiesceWeb stops accepting connections and waits until the accepted ones are served. Without it,

@@ -17,8 +17,8 @@ type closers struct {
 
 type closer struct {
 	name string
-	// timeout limits the context that is passed to the close function. If the function has not
-	// returned closeGraceTimeout after that, it is abandoned.
+	// timeout is the timeout of the context that is passed to the close function. A function that
+	// is still running closeGraceTimeout later is abandoned.
 	timeout time.Duration
 	close   func(context.Context) error
 }
@@ -33,8 +33,7 @@ func (c *closers) push(name string, timeout time.Duration, cleanup func(context.
 	c.stack = append(c.stack, closer{name, timeout, cleanup})
 }
 
-// closeAll runs all closers, last pushed first. An error or a timeout of one closer does not keep
-// the others from running.
+// closeAll runs all closers, last pushed first. It continues even if a closer fails or times out.
 func (c *closers) closeAll(ctx context.Context) error {
 	var errs []error
 	for {

@@ -30,7 +30,8 @@ func (n *Node) openSilences() error {
 	return nil
 }
 
-// startSilenceRules starts the leader's loop for silences that repeat or last until resolved.
+// startSilenceRules starts the loop in which the leader maintains recurring silences, and silences
+// that last until their alerts resolve.
 func (n *Node) startSilenceRules() error {
 	isLeader := func() bool { return n.cluster.Status().Node.State == model.StateLeader }
 	n.startTask("silence rules", closeTimeout, func(ctx context.Context) error {

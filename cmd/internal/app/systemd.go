@@ -15,8 +15,8 @@ import (
 const (
 	// statusInterval is how often a changed status is sent to systemd.
 	statusInterval = time.Second
-	// pingsPerTimeout is the number of pings within the watchdog's timeout, so that one health
-	// check may fail.
+	// pingsPerTimeout is the number of pings per watchdog timeout. It is high enough that a single
+	// failed liveness check does not cause a restart.
 	pingsPerTimeout = 3
 )
 
@@ -24,7 +24,8 @@ const (
 // is set.
 //
 // It sends READY as soon as the API is served, even if the node is still waiting for its cluster.
-// Otherwise the nodes of a new cluster could not be started one after the other.
+// Otherwise, when the nodes of a new cluster are started one after the other, starting the first
+// would block forever.
 type systemdNotifier struct {
 	logger *slog.Logger
 	cancel context.CancelFunc
@@ -68,13 +69,13 @@ func (s *systemdNotifier) reload(apply func() error) {
 	s.notify(daemon.SdNotifyReady + status)
 }
 
-// stopping reports that the node is stopping, and ends the updates that ready started.
+// stopping reports that the node is stopping, and ends the status updates and watchdog pings.
 func (s *systemdNotifier) stopping() {
 	s.notify(daemon.SdNotifyStopping + "\nSTATUS=handing over to the other nodes")
 	s.endReports()
 }
 
-// restarting reports that the node is closed and opened again within this process.
+// restarting reports that the node is about to be closed and reopened within this process.
 func (s *systemdNotifier) restarting() {
 	s.endReports()
 	s.notify(daemon.SdNotifyWatchdog + "\nSTATUS=restarting")
@@ -96,8 +97,8 @@ func (s *systemdNotifier) updateStatus(ctx context.Context, n *Node, reported st
 	}
 }
 
-// pingWatchdog pings systemd while the node is alive. If the health check hangs, the pings stop and
-// systemd restarts the node.
+// pingWatchdog pings systemd after each successful liveness check. If the check keeps failing or
+// hangs, the pings stop and systemd restarts the node.
 func (s *systemdNotifier) pingWatchdog(ctx context.Context, n *Node, interval time.Duration) {
 	for tick := time.NewTicker(interval); ; {
 		if err := n.checkLiveness(ctx); err == nil {

@@ -8,10 +8,11 @@ import (
 	"tocsin/dispatcher/tracing"
 )
 
-// tracingStopTimeout limits exporting the last spans.
+// tracingStopTimeout is the time allowed at shutdown for exporting the remaining spans.
 const tracingStopTimeout = 6 * time.Second
 
-// startTracing starts the span exporter. A configuration provides its endpoint later.
+// startTracing starts the span exporter. The exporter has no endpoint until a configuration is
+// applied.
 func (n *Node) startTracing() error {
 	n.tracing = tracing.NewExporter(n.opts.Logger, filepath.Dir(n.opts.Settings.ConfigFile))
 	done := make(chan struct{})

@@ -11,21 +11,22 @@ import (
 	"tocsin/cluster/datadir"
 )
 
-// A node that cannot write its data directory at the start runs on a temporary copy. It then behaves
-// like a node whose disk fails while it runs (I15): it stays out of Raft, notifies, and reports the
-// error. When the directory can be written again, the node restarts on it.
+// If the data directory is unwritable at startup, the node runs on a temporary copy of it. It then
+// behaves like a node whose disk has failed at run time (I15): it stays out of Raft, notifies, and
+// reports the error. When the directory becomes writable, the node restarts and uses it again.
 
 const (
-	// probeInterval is how often the data directory is tested.
+	// probeInterval is how often the node probes whether the data directory is writable again.
 	probeInterval = 10 * time.Second
-	// probeBackoff delays the first test if a test passed but the restart on the directory failed
-	// anyway. A node without a quorum holds back notifications for a while after each start, so
-	// frequent restarts would keep it from ever sending.
+	// probeBackoff is the delay before the next probe when a probe succeeded, but the restarted
+	// node still could not write the directory. It prevents a restart loop. A node without a quorum
+	// holds back notifications for a while after each start, so in such a loop it would never send.
 	probeBackoff = 10 * time.Minute
 )
 
-// openOrCopy opens a node on its data directory, or on a temporary copy if the directory cannot be
-// written. In that case, it first tests the directory again after the delay firstProbe.
+// openOrCopy opens a node on its data directory, or on a temporary copy if the directory is
+// unwritable. A node on a copy keeps probing the directory; firstProbe is the delay before the
+// first attempt.
 func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node, error) {
 	parents := []string{os.TempDir(), "/dev/shm"}
 	n, cause := Open(ctx, o.withOwnRegistry())
@@ -59,8 +60,8 @@ func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node
 }
 
 // deferTempCopyClose registers a closer that copies data from the temporary copy back to the data
-// directory, after the node has closed its files. That data consists of the alerts, and the
-// notifications and silences that were recorded without a quorum.
+// directory, after the node has closed its files. It copies the alerts, and also any notifications
+// and silences recorded without a quorum.
 func (n *Node) deferTempCopyClose() error {
 	if temp := n.opts.temp; temp != nil {
 		n.closers.push("temporary copy of the data directory", closeTimeout, func(context.Context) error {
@@ -81,8 +82,8 @@ func (o *Options) storagePath() string {
 	return o.Settings.DataDir
 }
 
-// unwritableError marks an error that means that the data directory cannot be written. The system
-// error alone does not show that: binding a privileged port, for instance, also fails with EACCES.
+// unwritableError marks an error as caused by an unwritable data directory. The errno alone is
+// ambiguous: binding a privileged port, for instance, also fails with EACCES.
 type unwritableError struct{ error }
 
 func (e unwritableError) Unwrap() error { return e.error }

@@ -17,8 +17,7 @@ import (
 // ErrSettings is wrapped by every error about an invalid flag.
 var ErrSettings = errors.New("bad flag")
 
-// Validate returns all problems of the settings, each with the name of its flag. It performs no
-// I/O.
+// Validate returns an error that lists every invalid setting by its flag name. It performs no I/O.
 func (s *Settings) Validate() error {
 	var errs flagErrors
 	errs.checkPositive("--data.retention", s.Retention)
@@ -122,7 +121,7 @@ var (
 	domainName  = regexp.MustCompile(`^\.?([A-Za-z0-9][A-Za-z0-9-]*\.)+[A-Za-z][A-Za-z0-9-]*$`)
 )
 
-// checkBrowserNames checks the names under which browsers reach the nodes.
+// checkBrowserNames checks --web.advertise-address and --web.cookie-domain.
 func (c *flagErrors) checkBrowserNames(w *WebSettings) {
 	if w.AdvertiseAddress != "" && !hostAndPort.MatchString(w.AdvertiseAddress) {
 		c.addf("--web.advertise-address must be a host with its port, such as node1.example.com:9093, not %q", w.AdvertiseAddress)
@@ -132,9 +131,9 @@ func (c *flagErrors) checkBrowserNames(w *WebSettings) {
 	}
 }
 
-// dropEmptyPeers removes empty values of --cluster.peer, which a template with a missing variable
-// produces. It fails if that leaves a new node without peers, because the node would bootstrap its
-// own cluster.
+// dropEmptyPeers removes empty values of --cluster.peer, which typically come from a deployment
+// template with a missing variable. It fails if that leaves a new node without peers, because the
+// node would then bootstrap a separate cluster by accident.
 func (o *Options) dropEmptyPeers() error {
 	flagValues := o.Settings.Cluster.Peers
 	peers := slices.DeleteFunc(slices.Clone(flagValues), func(p string) bool { return p == "" })

@@ -26,8 +26,8 @@ func buildInfo() model.Build {
 	}
 }
 
-// registerBuildInfo registers the version of Tocsin, and the version of Alertmanager that it is
-// compatible with.
+// registerBuildInfo registers two build_info metrics: one with Tocsin's version, and one with the
+// compatible Alertmanager version.
 func registerBuildInfo(r prometheus.Registerer) error {
 	for program, version := range map[string]string{"tocsin": Version(), "alertmanager": backend.AlertmanagerVersion} {
 		labels := versioncollector.WithExtraConstLabels(prometheus.Labels{"version": version})

@@ -98,8 +98,8 @@ func (n *Node) webSettings() httpapi.Web {
 	return w
 }
 
-// maxConnections returns the limit of HTTP connections. It leaves half of the process's file
-// descriptors to notifications, other nodes and the disk.
+// maxConnections returns the maximum number of HTTP connections. It reserves half of the process's
+// file descriptors for notifications, connections to other nodes, and files.
 func maxConnections() int {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
@@ -112,8 +112,9 @@ func maxConnections() int {
 // requests.
 const firstConfigTimeout = 3 * time.Second
 
-// awaitConfig waits briefly for the configuration, so that the first API response is as complete as
-// any later one. The timeout is long enough for a node that finds no cluster to load its own file.
+// awaitConfig waits briefly for a configuration to be loaded, because API responses are incomplete
+// without one. The timeout is long enough for a node to give up on finding a cluster and load its
+// local file.
 func (n *Node) awaitConfig(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstConfigTimeout)
 	defer cancel()
@@ -131,7 +132,7 @@ func (n *Node) newDecoder() *alert.Decoder {
 	})
 }
 
-// serveWeb serves requests on all listeners, and on the admin socket unless it is nil.
+// serveWeb serves requests on all listeners, and on the admin socket if there is one.
 func (n *Node) serveWeb(socket net.Listener) {
 	var serving sync.WaitGroup
 	serve := func(f func() error) {
