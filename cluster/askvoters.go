@@ -22,7 +22,7 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []model.Objection {
 	defer cancel()
 	voters := n.Raft.Voters()
 	var (
-		mu         sync.Mutex // guards out
+		mu         sync.Mutex // guards objections
 		objections []model.Objection
 		wg         sync.WaitGroup
 	)
@@ -53,7 +53,7 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []model.Objection {
 	return objections
 }
 
-// handleQuestion serves another node's AskVoters.
+// handleQuestion serves a request from another node's AskVoters.
 func (n *Node) handleQuestion(ctx context.Context, body []byte) ([]byte, error) {
 	if n.opts.Question == nil {
 		return nil, nil

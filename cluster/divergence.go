@@ -16,9 +16,9 @@ import (
 )
 
 // Raft compares logs, not states, so it would never notice a violation of I5. Every member
-// therefore takes its own applied index, and asks all other members for the checksum of their state
-// at that index. The leader has no special role, because its state may be the wrong one and because
-// each node needs the result for its own status.
+// therefore periodically asks all other members for the checksum of their state at its own applied
+// index, and compares the checksums. The leader has no special role, because its state may be the
+// wrong one and because each node needs the result for its own status.
 const (
 	compareInterval = 10 * time.Second
 	// compareTimeout limits one comparison, including the wait for members that lag.
@@ -27,7 +27,8 @@ const (
 
 // checksumRequest is the body of transport.KindChecksum. The response is a model.ComparedNode.
 type checksumRequest struct {
-	// Node is the intended recipient. Another node may now have its address.
+	// Node is the intended recipient. The receiver checks it, because another node may have taken
+	// over the recipient's address.
 	Node  model.NodeID `json:"node"`
 	Index uint64       `json:"index"`
 }
@@ -69,9 +70,11 @@ func (n *Node) compareStates(ctx context.Context) {
 	}
 }
 
-// isResolved reports whether the divergence d, which may be nil, is over, given that the nodes in
-// agreeing have equal checksums. It is not over if a member named in d did not respond, or if no
-// other member responded, because stopping a node does not repair its state.
+// isResolved reports whether the divergence d, which may be nil, can be cleared. agreeing lists
+// this node and the members that responded, all of which have the same checksum.
+//
+// Stopping a node does not repair its state, so every member named in d must have responded. If
+// there are other members, at least one of them must have responded, too.
 func isResolved(d *model.Divergence, agreeing []model.ComparedNode, cfg consensus.Configuration) bool {
 	for _, s := range cfg.Servers {
 		responded := slices.ContainsFunc(agreeing, func(c model.ComparedNode) bool { return c.ID == s.ID })

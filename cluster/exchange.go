@@ -14,7 +14,7 @@ import (
 // Node provides the peers and connections for the alert exchange. Package exchange implements the
 // protocol.
 
-// ExchangePeer is another node that alerts are exchanged with.
+// ExchangePeer is a node with which this node exchanges alerts.
 type ExchangePeer struct {
 	ID model.NodeID
 	// Address is the node's advertised Raft address.
@@ -24,8 +24,9 @@ type ExchangePeer struct {
 	Alive bool
 }
 
-// ExchangePeers returns all other nodes of the cluster, ordered by ID: Raft's members, and live nodes
-// that only gossip knows. It returns none while this node has no cluster.
+// ExchangePeers returns all other nodes of the cluster, ordered by ID. These are the Raft members,
+// plus live nodes that are known only through gossip. It returns nil while this node has no
+// cluster.
 func (n *Node) ExchangePeers() []ExchangePeer {
 	if n.identity.Get().Cluster == "" {
 		return nil
@@ -42,8 +43,8 @@ func (n *Node) ExchangePeers() []ExchangePeer {
 
 // ExchangeListener returns a listener for the connections that other nodes open with DialExchange.
 // Connections arrive once Run has started. The listener refuses nodes of other clusters, but
-// accepts nodes of other incarnations of this cluster. The caller must close it before opening
-// another.
+// accepts nodes of other incarnations of this cluster. The caller must close the listener before
+// calling ExchangeListener again.
 func (n *Node) ExchangeListener() net.Listener {
 	return n.port.Listen(transport.ProtocolExchange)
 }

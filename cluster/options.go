@@ -40,7 +40,8 @@ type Options struct {
 	// optionally UDP for gossip. Empty disables clustering: the node is the only voter, there is no
 	// gossip, and Raft listens on a free loopback port.
 	GossipBind string
-	// GossipAdvertise is the advertised IP:port. By default it is detected.
+	// GossipAdvertise is the IP:port that is advertised for gossip. By default it is detected
+	// automatically.
 	GossipAdvertise string
 	// Peers lists the host:port of the other nodes, and may include this node. Package bootstrap
 	// describes how they form a cluster.
@@ -51,11 +52,12 @@ type Options struct {
 	// members.Manager.PrepareJoin. Such a node never bootstraps a cluster by itself.
 	Join datadir.Join
 
-	// RaftBind is an optional second host:port, which is advertised for all traffic except gossip.
-	// GossipBind accepts such traffic too, for nodes that know only the gossip address.
+	// RaftBind is an optional second host:port to listen on. If it is set, other nodes use it for
+	// all traffic except gossip. GossipBind still accepts that traffic, because some nodes know
+	// only the gossip address.
 	RaftBind string
-	// RaftAdvertise is the advertised host:port. It defaults to the gossip address or, if RaftBind
-	// is set, to the gossip host with the port of RaftBind.
+	// RaftAdvertise is the host:port that is advertised for all traffic except gossip. It defaults
+	// to the gossip address or, if RaftBind is set, to the gossip host with the port of RaftBind.
 	RaftAdvertise string
 	// APIAddress is the advertised host:port or URL of the HTTP API.
 	APIAddress string
@@ -76,9 +78,10 @@ type Options struct {
 	// refused. It must return soon after ctx ends.
 	Examine func(ctx context.Context, body []byte) ([]byte, error)
 
-	// Authorize checks a silence or acknowledgement that actor made without a quorum, at the time
-	// madeAt. It returns an error if the replicated state does not permit the change, which is then
-	// dropped. If Authorize is nil, all changes are permitted. It must not block.
+	// Authorize checks a silence or acknowledgement that was made without a quorum. actor is its
+	// author, and madeAt is when it was made. If the replicated state forbids the change, Authorize
+	// returns an error and the change is dropped. If Authorize is nil, all changes are permitted.
+	// It must not block.
 	Authorize func(actor model.Actor, madeAt model.Millis) error
 
 	// Machine is the replicated state machine.
@@ -91,7 +94,7 @@ type Options struct {
 	// Now returns the machine's wall clock, and defaults to time.Now. Node.Now corrects it.
 	Now func() time.Time
 	// Elapsed reads a monotonic clock that keeps running while the machine is suspended, such as
-	// clock.SinceBoot. It defaults to Go's monotonic clock, which may stop.
+	// clock.SinceBoot. It defaults to Go's monotonic clock, which may stop during a suspend.
 	Elapsed func() time.Duration
 
 	Security   Security
@@ -132,17 +135,18 @@ func (o *Options) setDefaults() error {
 	return o.Timing.SetDefaults()
 }
 
-// Security configures how nodes authenticate each other. With the zero value, addresses alone
-// decide which nodes may join.
+// Security configures how nodes authenticate each other. With the zero value, nodes are admitted
+// based on their addresses alone.
 type Security struct {
 	// JoinToken is the optional token with which this node joins or bootstraps a cluster.
 	JoinToken *pki.Token
-	// ExternalCerts holds certificates that the operator supplies, which replace those of the
-	// cluster's CA.
+	// ExternalCerts holds operator-supplied certificates. They are used instead of certificates
+	// from the cluster's CA.
 	ExternalCerts *pki.ExternalCerts
 	// TLSInTests enables TLS over Options.Transports, which are otherwise unencrypted.
 	TLSInTests bool
-	// Proofs returns the secrets of the configuration; see enroll.Options.Proofs.
+	// Proofs returns the secrets in the active configuration and in the configuration file; see
+	// enroll.Options.Proofs.
 	Proofs func() (active, file *enroll.Proof)
 }
 

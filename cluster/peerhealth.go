@@ -25,11 +25,12 @@ type Examination struct {
 // errNoAddress means that a member's address is unknown.
 var errNoAddress = errors.New("address unknown")
 
-// Examine passes body to Options.Examine on all other members, including members that gossip does
-// not see. It returns the results ordered by name, once all members have responded or ctx ends.
+// Examine passes body to Options.Examine on all other members, even those that gossip reports as
+// down. It waits until all members have responded or ctx ends, and returns the results ordered by
+// name.
 func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 	var (
-		mu      sync.Mutex // guards out
+		mu      sync.Mutex // guards results
 		results []Examination
 		wg      sync.WaitGroup
 	)
@@ -52,7 +53,7 @@ func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 	return results
 }
 
-// handleExamine serves another node's Examine.
+// handleExamine serves a request from another node's Examine.
 func (n *Node) handleExamine(ctx context.Context, body []byte) ([]byte, error) {
 	if n.opts.Examine == nil {
 		return nil, transport.Refusef("this node does not provide health reports")

@@ -10,14 +10,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ProbeResult holds the results of probing another node. A nil error means reachable. GossipTCP is
-// probed only if its address differs from the Raft address.
+// ProbeResult holds the results of probing another node's ports. A nil error means that the port is
+// reachable. GossipTCP is probed only if the gossip address differs from the Raft address.
 type ProbeResult struct {
 	Peer                          model.Peer
 	RaftTCP, GossipTCP, GossipUDP error
 }
 
-// probeTimeout limits ProbePeers. UDP counts as reachable if one of probePings pings succeeds.
+// probeTimeout limits ProbePeers. ProbePeers sends up to probePings UDP pings to each node, and a
+// single response proves that the port is reachable.
 const (
 	probeTimeout = 3 * time.Second
 	probePings   = 3

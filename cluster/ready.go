@@ -51,7 +51,7 @@ func (n *Node) isReady() bool {
 }
 
 // LacksState reports whether this node has been admitted to a cluster, but has not yet replicated
-// its own node record. While that is so, it may not have the cluster's access policy either.
+// its own node record. Such a node may also lack the cluster's access policy.
 func (n *Node) LacksState() bool {
 	if _, ok := n.opts.Machine.View().Node(n.self); ok {
 		return false

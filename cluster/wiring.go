@@ -14,12 +14,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// dialTimeout is short because TCP retries with a growing delay, so a new connection attempt
-// notices a restored link sooner than an old attempt does.
+// dialTimeout is short because TCP retransmits a connection request with a growing delay. After a
+// link is restored, a new connection attempt therefore succeeds sooner than a pending one.
 const dialTimeout = 2 * time.Second
 
-// wire creates the node's parts. Some parts depend on a part that is created later. They reach it
-// through a closure, which they must not call before wire returns.
+// wire creates the node's parts. Some parts depend on a part that is created later, and reach it
+// through a closure. These closures must not be called before wire returns.
 func (n *Node) wire(listeners []net.Listener) error {
 	isKnownHost := func(host string) bool { return n.Peers.IsKnownHost(host) }
 	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTimeout}
@@ -88,7 +88,7 @@ func (n *Node) staticMeta() gossip.Meta {
 	}
 }
 
-// raftPeers gives Raft access to Node.Peers, which is created after it.
+// raftPeers gives Node.Raft access to Node.Peers, which is created later.
 type raftPeers struct{ n *Node }
 
 // Address implements consensus.Others.

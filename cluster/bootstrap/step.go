@@ -11,7 +11,8 @@ import (
 // Step is the next action of a node without a cluster. Exactly one of Join, Bootstrap and Wait is
 // set.
 type Step struct {
-	// Join lists the members of an existing cluster that this node should ask to add it.
+	// Join lists the members of an existing cluster. This node should send its join request to
+	// them.
 	Join []Peer
 	// Bootstrap lists the voters of the cluster that this node should propose, with this node
 	// first.
@@ -19,7 +20,8 @@ type Step struct {
 	// Wait completes the sentence "the node is waiting for …". Advice is for the operator, and may
 	// be empty.
 	Wait, Advice string
-	// Enough is set if enough nodes are available to bootstrap, if necessary after GraceDelay.
+	// Enough is set if enough nodes are available to bootstrap. If some are missing, the bootstrap
+	// still waits for GraceDelay.
 	Enough bool
 }
 
@@ -54,8 +56,8 @@ func (v View) Next() Step {
 	return step
 }
 
-// findOneSidedPeer returns a trusted peer that could bootstrap a cluster and has polled its own
-// peers, but did not find this node among them.
+// findOneSidedPeer returns a peer that this node lists, but that does not list this node. It
+// considers only trusted peers that could bootstrap a cluster and have completed a poll.
 func (v View) findOneSidedPeer() (Peer, bool) {
 	if v.Expect > 0 {
 		return Peer{}, false
@@ -80,8 +82,8 @@ func rootCause(err error) string {
 }
 
 // untrustedPeers returns the addresses of the peers that responded without a proof, in two groups.
-// The peers in unaware do not list this node as a peer. They may well have the same secrets,
-// because a node sends proofs only to its configured peers. All the rest are in unproven.
+// The "unaware" peers do not list this node as a peer. They may well have the same secrets, because
+// a node sends proofs only to its configured peers. All other peers without a proof are "unproven".
 func (v View) untrustedPeers() (unproven, unaware []string) {
 	for _, p := range v.Peers {
 		switch {
@@ -138,9 +140,10 @@ func (v View) adviseAddPeer(addresses string) string {
 }
 
 const (
-	// GraceDelay is how long a sufficient set of nodes waits for the remaining ones.
+	// GraceDelay is how long a bootstrap waits for the missing nodes once enough nodes are
+	// available.
 	GraceDelay = 10 * time.Second
-	// AloneDelay is how long a node whose peers resolve only to itself waits for them to resolve to
-	// other nodes too.
+	// AloneDelay is how long a node waits before it bootstraps alone, if its peer names resolve
+	// only to itself. Meanwhile the names may start to resolve to other nodes too.
 	AloneDelay = time.Minute
 )

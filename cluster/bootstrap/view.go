@@ -17,8 +17,8 @@ type Node struct {
 	Cluster model.ClusterID `json:"cluster,omitempty"`
 	// Empty is set if the node has no Raft log, so that it can bootstrap a cluster.
 	Empty bool `json:"empty,omitempty"`
-	// Peers lists the node itself and its configured peers that responded. It is nil before the
-	// node's first poll.
+	// Peers lists the node's own ID and the IDs of those configured peers that responded to it. It
+	// is nil before the node's first poll.
 	Peers []model.NodeID `json:"peers,omitempty"`
 	// Commands is the newest command version that the node supports.
 	Commands uint32 `json:"commands,omitempty"`

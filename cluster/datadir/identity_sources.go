@@ -14,11 +14,11 @@ import (
 )
 
 // A node's ID is stored in three places: in node.json, in the Raft log next to the node's votes,
-// and in its certificate. If node.json is missing, damaged or copied from another node, it can
-// therefore be rewritten without the risk that a node votes twice under one ID.
+// and in its certificate. node.json can therefore be rebuilt from the other two if it is missing,
+// damaged or copied from another node. This is safe, because the ID stays with the votes, so the
+// node cannot vote twice under one ID.
 
-// identitySources holds the places in a data directory that name the node. Any of them may be
-// empty.
+// identitySources holds the node ID as found in each of these places. Any of them may be empty.
 type identitySources struct {
 	file        Identity
 	fileErr     error // the error from reading the identity file
@@ -50,7 +50,8 @@ func (src identitySources) resolve(m *fsm.Machine) Identity {
 	case file != "" && (log == file || log == ""):
 		return src.file
 	case log != "" && src.log.Last == 0 && src.log.Snapshot.Index == 0:
-		// The node may have forgotten a promise to bootstrap a cluster.
+		// The log is empty, and the node may have forgotten a promise to bootstrap a cluster, so it
+		// needs a new ID.
 		return Identity{Cluster: v.Cluster()}
 	case log != "" && (certificateID == log || certificateID == "" && file == ""):
 		return Identity{

@@ -34,7 +34,8 @@ func (s *IdentityStore) Get() Identity {
 	return s.current
 }
 
-// Update applies change to the identity. Run saves the result soon; call Save to wait for the disk.
+// Update calls the change function on the identity. Run saves the result soon; call Save to wait
+// for the disk.
 func (s *IdentityStore) Update(change func(*Identity)) {
 	s.mu.Lock()
 	before := s.current

@@ -13,9 +13,9 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// JoinFile records the move of a node from its single-node cluster into another cluster. Writing
-// the file commits the node to the move. The remaining steps are idempotent, and each start of the
-// node resumes them.
+// JoinFile records that a node is moving from its single-node cluster into another cluster. Writing
+// the file commits the node to the move. The remaining steps are idempotent, so the node can resume
+// them after a restart.
 const JoinFile = "join.json"
 
 // JoinPhase is the last completed step of a Join.
@@ -43,7 +43,8 @@ type Join struct {
 	Address string `json:"address"`
 	// Gossip holds the gossip addresses of the members.
 	Gossip []string `json:"gossip,omitempty"`
-	// KeptIn names the subdirectory for the old files. It is a complete data directory.
+	// KeptIn names the subdirectory that receives the old files. That subdirectory is a complete
+	// data directory.
 	KeptIn string `json:"kept_in"`
 	// Credentials is the new content of CredentialsFile, if there is one. It is secret, and is
 	// cleared in phase JoinImporting.
@@ -104,7 +105,8 @@ func ResumeJoin(dir string) (Join, error) {
 	return j, err
 }
 
-// moveAside moves the files that belong to a cluster into a subdirectory. The alerts stay.
+// moveAside moves the files that belong to the old cluster into a subdirectory with the given name.
+// The stored alerts stay in place.
 func moveAside(dir, name string) error {
 	path := filepath.Join(dir, StateFile)
 	if _, err := os.Lstat(path); err == nil {

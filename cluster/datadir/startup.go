@@ -15,10 +15,10 @@ import (
 
 // Startup checks and repairs a data directory before the node starts. Call Identify, then Repair.
 //
-// A node whose Raft log is damaged or missing may have forgotten votes or acknowledged entries, so
-// under its old ID it could vote twice in one term. It therefore sets the log aside and rejoins
-// under a new ID, as a non-voter. The exception is a node that was the only member: it continues
-// from its state or from its newest snapshot.
+// A node whose Raft log is damaged or missing may have forgotten its votes, or entries that it has
+// acknowledged. Under its old ID it could vote twice in one term. It therefore sets the log aside
+// and rejoins under a new ID, as a non-voter. A node that was the only member keeps its ID instead,
+// and continues from its state or from its newest snapshot.
 type Startup struct {
 	Dir     string // the data directory
 	Raft    consensus.Files
@@ -66,9 +66,9 @@ func (s *Startup) Identify() (Identity, error) {
 	return s.identity, s.identity.Save(s.Dir)
 }
 
-// Repair ensures that Raft can start, since Raft would panic on a damaged log. id is the result of
-// Identify. Repair returns the identity to use from now on. stateLost is set if the node was the
-// only member and has lost all state, so that it must bootstrap its cluster again.
+// Repair ensures that Raft can start; Raft would panic on a damaged log. It takes the result of
+// Identify, and returns the identity to use from now on. stateLost is set if the node was the only
+// member and has lost all state. The node must then bootstrap its cluster again.
 func (s *Startup) Repair(id Identity) (_ Identity, stateLost bool, err error) {
 	s.identity = id
 	logErr := s.raftErr
@@ -96,9 +96,9 @@ func (s *Startup) Repair(id Identity) (_ Identity, stateLost bool, err error) {
 	return id, false, err
 }
 
-// replay applies the committed log entries to the state, which Raft would do only once it has a
-// leader. It returns an error only if the state needs a damaged snapshot, in which case Raft can
-// never start.
+// replay applies the committed log entries to the state now, because Raft would apply them only
+// once it has a leader. It returns an error if the state needs a snapshot that is damaged, because
+// Raft could then never start. Other failures are only logged.
 func (s *Startup) replay() error {
 	_, err := s.Raft.Replay(s.Machine, s.raft, s.raft.Committed)
 	if err == nil || errors.Is(err, store.ErrDamaged) {

@@ -20,20 +20,21 @@ func IsUnwritable(err error) bool {
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
-// TempCopy is a consensus.DiskFaults that fails every write, which keeps the node out of Raft.
+// TempCopy is a temporary copy of an unwritable data directory, on which the node can run. It also
+// implements consensus.DiskFaults by failing every write, which keeps the node out of Raft.
 type TempCopy struct {
-	// Dir is the copy, and Original the data directory.
+	// Dir is the path of the copy. Original is the path of the data directory.
 	Dir, Original string
 
 	cause error
-	// copied describes the original files at the time of the copy, by name.
+	// copied maps the name of each original file to its metadata at the time of the copy.
 	copied map[string]fs.FileInfo
 }
 
 // NewTempCopy copies the files and the Raft directory of the data directory originalDir into a new
 // directory with mode 0700. It creates that directory in the first of parentDirs that has enough
-// space. cause is the error that made the copy necessary. Copies that earlier processes left behind
-// are removed.
+// space, and removes any copies left behind by earlier processes. The cause argument is the error
+// that made the copy necessary.
 //
 // It fails if originalDir cannot be read, or if it does not exist and permission to create it was
 // denied. Both are installation mistakes rather than disk failures.
@@ -46,7 +47,7 @@ func NewTempCopy(originalDir string, cause error, parentDirs ...string) (*TempCo
 		return nil, err
 	}
 	if errno, ok := errors.AsType[syscall.Errno](cause); ok {
-		cause = errno // without the path, which each layer has repeated
+		cause = errno // drop the path, which each wrapping error repeats
 	}
 	cause = fmt.Errorf("cannot write to %s: %w", originalDir, cause)
 	RemoveTempCopies(originalDir, parentDirs...)
@@ -69,7 +70,7 @@ func RemoveTempCopies(originalDir string, parentDirs ...string) {
 	for _, parent := range parentDirs {
 		old, _ := filepath.Glob(filepath.Join(parent, tempPattern(originalDir)))
 		for _, dir := range old {
-			_ = os.RemoveAll(dir) // It may belong to another user.
+			_ = os.RemoveAll(dir) // may fail if the copy belongs to another user
 		}
 	}
 }
@@ -83,8 +84,9 @@ func tempPattern(originalDir string) string {
 	return fmt.Sprintf("tocsin-%x-*", sum[:6])
 }
 
-// copyDir copies the regular files in the original's subdirectory dir, and the whole Raft
-// directory. Other directories hold backups and old data, which a node does not need.
+// copyDir copies the regular files in dir, which is relative to c.Original. Of the subdirectories,
+// it copies only the Raft directory, recursively. The others hold backups and old data, which a
+// node does not need.
 func (c *TempCopy) copyDir(dir string) error {
 	entries, err := os.ReadDir(filepath.Join(c.Original, dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -143,8 +145,9 @@ func (c *TempCopy) Probe(names ...string) error {
 	return errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name()))
 }
 
-// Close copies the named files back to the original directory, and removes the copy. It does not
-// overwrite an original that has changed since the copy was made. The files must be closed.
+// Close copies the named files back to the original directory, and removes the copy. If an original
+// file has changed since the copy was made, Close keeps it and returns an error. The caller must
+// close the files first.
 func (c *TempCopy) Close(names ...string) error {
 	var errs []error
 	for _, name := range names {

@@ -13,9 +13,9 @@ import (
 )
 
 // A node without a join token is admitted if it proves that it knows most secrets of the
-// configuration, because joining then reveals nothing new to it. If the configuration has too few
-// secrets for such a proof, the node is identified by its address instead: the address must be one
-// that an operator has admitted or configured, and the server connects back to verify it.
+// configuration. Such a node learns nothing new by joining. If the configuration has too few
+// secrets for this proof, the node is identified by its address instead. An operator must have
+// admitted or configured that address, and the server connects back to verify it.
 
 // applicant is a node that has sent an enrollment request.
 type applicant struct {
@@ -25,8 +25,8 @@ type applicant struct {
 }
 
 // admitWithoutToken applies the join policy to an applicant that has neither a token nor a
-// certificate. It returns the credential with which this node authenticates its response, and the
-// reason for admission. A refusal is an *unprovenError or pki.ErrTokenNeeded.
+// certificate. It returns the credential for authenticating this node's response, and the reason
+// for admission. If it refuses the applicant, the error is an *unprovenError or pki.ErrTokenNeeded.
 func (srv *Server) admitWithoutToken(ctx context.Context, c applicant) (cred credential, reason string, err error) {
 	switch srv.ca.JoinPolicy().Require {
 	case model.RequireNothing:
@@ -39,8 +39,8 @@ func (srv *Server) admitWithoutToken(ctx context.Context, c applicant) (cred cre
 	}
 }
 
-// authenticate checks that an applicant belongs to the cluster, by the rules in the documentation
-// of Proof. Its results are those of admitWithoutToken.
+// authenticate checks that an applicant belongs to the cluster, using the rules documented at
+// Proof. Its results have the same meaning as those of admitWithoutToken.
 func (srv *Server) authenticate(ctx context.Context, c applicant) (cred credential, reason string, err error) {
 	active, _ := srv.ca.proofs.get()
 	if active == nil {
@@ -65,7 +65,7 @@ func (srv *Server) authenticate(ctx context.Context, c applicant) (cred credenti
 	return cred, "", srv.explainRefusal(ctx, c, proven, total)
 }
 
-// explainRefusal returns the error for an applicant that failed authenticate.
+// explainRefusal returns the error for an applicant that authenticate has refused.
 func (srv *Server) explainRefusal(ctx context.Context, c applicant, proven bool, total int) error {
 	e := &unprovenError{reason: reasonSecrets, address: c.request.Address}
 	active, _ := srv.ca.proofs.get()
@@ -83,9 +83,12 @@ func (srv *Server) explainRefusal(ctx context.Context, c applicant, proven bool,
 	return e
 }
 
-// countSecrets returns how many secrets an applicant has proved that it knows, out of the total,
-// and a credential made of the same configuration's secrets. It tries the active configuration
-// first, and then this node's own file, which may be about to become the active configuration.
+// countSecrets returns how many of the configuration's secrets an applicant has proved that it
+// knows, and the total number of secrets. It also returns a credential made of those secrets, for
+// the response.
+//
+// It tries the active configuration first. If the applicant knows too few of its secrets, it tries
+// this node's configuration file, which may be about to become the active configuration.
 func (srv *Server) countSecrets(c applicant) (cred credential, proven, total int) {
 	switch {
 	case c.conn.agreedKey != nil:
@@ -136,14 +139,16 @@ func (srv *Server) isAdmittedAddress(req request) bool {
 	})
 }
 
-// isExpected reports whether an applicant has a known or admitted address, and listens there.
+// isExpected reports whether an applicant advertises a known or admitted address, and really
+// listens at that address.
 func (srv *Server) isExpected(ctx context.Context, c applicant) bool {
 	return (srv.isKnownAddress(ctx, c.request.Address) || srv.isAdmittedAddress(c.request)) && srv.verifyAddress(ctx, c)
 }
 
 // verifyAddress reports whether the applicant listens at the address that it advertises. It
-// connects back at most once per connection. The source address of the applicant's own connection
-// proves nothing, because it may be forwarded.
+// connects to that address, at most once per connection, and compares the public keys. The source
+// address of the applicant's own connection proves nothing, because the connection may have been
+// forwarded.
 func (srv *Server) verifyAddress(ctx context.Context, c applicant) bool {
 	if c.conn.addressVerified == nil {
 		key, err := srv.keyAt(ctx, c.request.Address)
@@ -170,8 +175,8 @@ func (srv *Server) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey,
 	return key, nil
 }
 
-// authorize decides whether a node gets a certificate. It returns the credential with which this
-// node authenticates its response, and the reason for admission.
+// authorize decides whether a node gets a certificate. It returns the credential for authenticating
+// this node's response, and the reason for admission.
 func (srv *Server) authorize(ctx context.Context, app applicant, node model.NodeID) (credential, string, error) {
 	if srv.ca.IsRemoved(node) {
 		return credential{}, "", fmt.Errorf("%w: %s", pki.ErrRemoved, node)
@@ -190,8 +195,8 @@ func (srv *Server) authorize(ctx context.Context, app applicant, node model.Node
 		}
 	}
 	// A server that is behind may still accept secrets or a policy that the cluster has replaced,
-	// so the applicant must wait. The exception is a member that has lost its certificate, because
-	// the quorum may depend on it.
+	// so it makes the applicant wait. However, a member that has lost its certificate is served
+	// even without a quorum, because the cluster may need that member to regain its quorum.
 	if !srv.raft.IsInSync(ctx) && (srv.raft.HasQuorum() || !srv.hasMember(node)) {
 		return credential{}, "", errBehind
 	}
@@ -202,8 +207,9 @@ func (srv *Server) authorize(ctx context.Context, app applicant, node model.Node
 	return cred, reason, err
 }
 
-// checkID refuses an applicant that uses a member's ID, unless it is that member or that member is
-// unreachable.
+// checkID keeps an applicant from taking the ID of a running member. It accepts a member's ID if
+// the member is unreachable, or if the applicant has the same key as the node at the member's
+// address.
 func (srv *Server) checkID(ctx context.Context, app applicant, node model.NodeID) error {
 	if !srv.hasMember(node) {
 		return nil

@@ -20,8 +20,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The node that proposes a new cluster creates its CA, issues a certificate to each initial member
-// that has promised to take part, and writes the CA to the replicated state once there is a leader.
+// The node that proposes a new cluster creates the cluster's CA. It issues a certificate to each
+// initial member that has promised to take part. The first leader then writes the CA to the
+// replicated state.
 
 // errTokenOfExistingCluster means that the join token is tied to a CA, and so cannot bootstrap a
 // cluster.
@@ -79,8 +80,8 @@ func (ca *CA) initialGossipRing() pki.Ring {
 	return ring
 }
 
-// Invite obtains the promise of initial member v, which listens at address, and issues its
-// certificate.
+// Invite asks the initial member v, at the given address, for its promise, and then issues a
+// certificate to it.
 func (cl *Client) Invite(ctx context.Context, address string, v bootstrap.Voter, proposal bootstrap.Proposal) error {
 	a, err := cl.ca.bootstrapAuthority(proposal.Cluster)
 	if err != nil {
@@ -142,8 +143,8 @@ func (ca *CA) checkBootstrapGrant(g *grantMessage, key *ecdsa.PrivateKey, cluste
 }
 
 // InitState writes a new cluster's CA, gossip key, join policy and bootstrap token to the
-// replicated state, unless they are already there. If the first leader is not the proposer, it
-// lacks the key of the proposer's CA, so it creates a second CA and the cluster trusts both.
+// replicated state, if they are missing. Only the proposer has the key of the first CA. If another
+// node becomes the first leader, it therefore creates a second CA, and the cluster trusts both.
 func (ca *CA) InitState(t *consensus.Term) error {
 	switch {
 	case ca.opts.Trust == nil:
@@ -274,8 +275,8 @@ func (srv *Server) handleInvite(ctx context.Context, app applicant) error {
 	return ec.send(response{Node: string(srv.self)}, cred)
 }
 
-// installBootstrapGrant installs the certificate of a new cluster, unless another proposer was
-// faster.
+// installBootstrapGrant installs the certificate of a new cluster. It fails if this node has
+// promised or joined another cluster meanwhile.
 func (srv *Server) installBootstrapGrant(g pki.Grant, cluster model.ClusterID, from string) error {
 	if !srv.bootstrapper.IsPromised(cluster) {
 		return transport.Refusef("this node has joined another cluster meanwhile")
@@ -283,8 +284,8 @@ func (srv *Server) installBootstrapGrant(g pki.Grant, cluster model.ClusterID, f
 	return srv.ca.installGrant(g, nil, srv.ca.opts.JoinToken, from)
 }
 
-// authenticateProposer checks that the proposer has the same join token as this node or, without
-// tokens, the same configuration.
+// authenticateProposer checks that the proposer has the same join token as this node. If neither
+// node has a token, it checks that they have the same configuration.
 func (srv *Server) authenticateProposer(ctx context.Context, app applicant) (credential, error) {
 	t, presented := srv.ca.opts.JoinToken, app.request.Token
 	switch {

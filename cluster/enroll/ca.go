@@ -21,14 +21,15 @@ type Options struct {
 	DataDir  string
 	Identity *datadir.IdentityStore
 	Machine  *fsm.Machine
-	// HasPeers is set if the node was started with --cluster.peer. A cluster that such a node
-	// bootstraps has no open period (see joinpolicy.go).
+	// HasPeers is set if the node was started with --cluster.peer. If such a node bootstraps a
+	// cluster, the cluster has no open period (see joinpolicy.go).
 	HasPeers bool
 	// JoinToken is the optional token with which this node joins or bootstraps a cluster.
 	JoinToken *pki.Token
-	// Proofs returns the secrets of the active configuration and of this node's own file. Each
-	// result is nil until it is loaded. Proofs must not block, and must be safe for concurrent use.
-	// If Proofs itself is nil, the configuration is treated as having no secrets.
+	// Proofs returns the secrets of the active configuration and of this node's configuration file.
+	// Each result is nil until that configuration is loaded. Proofs must not block, and must be
+	// safe for concurrent use. If Proofs itself is nil, the configuration is treated as having no
+	// secrets.
 	Proofs func() (active, file *Proof)
 
 	// Trust is nil if the nodes do not use TLS, which disables enrollment.
@@ -64,8 +65,8 @@ type Peers interface {
 type CA struct {
 	opts   Options
 	proofs proofSource
-	// gossipKey encrypts this node's gossip while it has no cluster. It becomes the key of a
-	// cluster that this node bootstraps.
+	// gossipKey encrypts this node's gossip while the node has no cluster. If the node bootstraps a
+	// cluster, this becomes the cluster's gossip key.
 	gossipKey pki.Item
 	guesses   guessLimit    // shared by Client and Server
 	changed   chan struct{} // signaled when the replicated records change
@@ -89,8 +90,8 @@ func (ca *CA) address() string { return ca.opts.Peers.Address(ca.opts.Self) }
 // cluster returns the cluster in this node's identity, or "".
 func (ca *CA) cluster() model.ClusterID { return ca.opts.Identity.Get().Cluster }
 
-// Cluster returns the cluster that issued this node's certificate or, if it has none, the cluster
-// in its identity.
+// Cluster returns the ID of the cluster that issued this node's certificate. If the node has no
+// certificate, it returns the cluster ID from the node's identity.
 func (ca *CA) Cluster() model.ClusterID {
 	if ca.opts.Trust != nil && ca.opts.Trust.Cluster() != "" {
 		return ca.opts.Trust.Cluster()

@@ -2,8 +2,8 @@ package enroll
 
 import "time"
 
-// CertificateExpiry returns the earlier of the expiry times of this node's certificate and of the
-// CA in use. It returns the zero time if the node has neither.
+// CertificateExpiry returns when this node's certificate or the active CA expires, whichever is
+// earlier. It returns the zero time if the node has neither.
 func (ca *CA) CertificateExpiry() time.Time {
 	node, signer := ca.expiryTimes()
 	if node.IsZero() || !signer.IsZero() && signer.Before(node) {
@@ -12,7 +12,7 @@ func (ca *CA) CertificateExpiry() time.Time {
 	return node
 }
 
-// expiryTimes returns the expiry times of this node's certificate and of the CA in use. Each is
+// expiryTimes returns the expiry times of this node's certificate and of the active CA. Each is
 // zero if there is no such certificate.
 func (ca *CA) expiryTimes() (node, signer time.Time) {
 	if ca.opts.Trust == nil {

@@ -36,13 +36,14 @@ type Client struct {
 	dialer transport.Dialer
 }
 
-// NewClient returns a Client that introduces this node by name and installs its certificates in ca.
+// NewClient returns a Client that introduces this node with the given name, and installs the
+// certificates that it obtains in ca.
 func NewClient(ca *CA, name string, dialer transport.Dialer) *Client {
 	return &Client{ca: ca, self: ca.opts.Self, name: name, trust: ca.opts.Trust, token: ca.opts.JoinToken, dialer: dialer}
 }
 
-// NeedsCertificate reports whether this node must enroll before it can join targetCluster, which is
-// empty if it is unknown.
+// NeedsCertificate reports whether this node must enroll before it can join targetCluster.
+// targetCluster may be empty if the cluster's ID is unknown.
 func (cl *Client) NeedsCertificate(targetCluster model.ClusterID) bool {
 	if cl.ca.IsDisabled() {
 		return false
@@ -164,7 +165,8 @@ func (cl *Client) checkGrant(ec *conn, g *grantMessage, key *ecdsa.PrivateKey, t
 	if _, err := bundle.Verify(ec.tls.PeerCertificates, verifyOpts); err != nil {
 		return pki.Grant{}, err
 	}
-	// A node that knows its cluster accepts a different CA only with a token.
+	// A node that already has its cluster's CA accepts a different CA only if a join token vouches
+	// for it.
 	if token == nil && wantName.Cluster != "" && pinned.Cluster() == cluster {
 		if _, err := pinned.Verify(ec.tls.PeerCertificates, verifyOpts); err != nil {
 			return pki.Grant{}, err
@@ -213,8 +215,8 @@ func (cl *Client) Identify(ctx context.Context, address string) (model.NodeID, m
 	return name.Node, name.Cluster
 }
 
-// Describe asks the node at address to describe itself. trusted is set if that node proved that it
-// has the same token or configuration, or if there is nothing to prove.
+// Describe asks the node at address to describe itself. The description is trusted if the remote
+// node proved that it has the same token or configuration, or if this node has no secrets to check.
 func (cl *Client) Describe(ctx context.Context, address string) (node bootstrap.Node, trusted bool, err error) {
 	ec, closeConn, err := cl.dial(ctx, address)
 	if err != nil {
@@ -241,10 +243,11 @@ var (
 )
 
 // EnrollElsewhere obtains a certificate for the given node ID from a member of another cluster,
-// under the same admission rules as Enroll. This node's own certificate stays in use. It returns a
-// Trust with the new certificate, and the content of the matching credentials file. If the CA is
-// disabled, it returns this node's own Trust and no credentials. If token is nil, Options.JoinToken
-// is used.
+// under the same admission rules as Enroll. This node's own certificate stays in use. If token is
+// nil, Options.JoinToken is used.
+//
+// It returns a Trust with the new certificate, and the content of the matching credentials file. If
+// the CA is disabled, it returns this node's own Trust and no credentials.
 func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pki.Token, node model.NodeID) (trust *pki.Trust, credentials []byte, err error) {
 	if cl.ca.IsDisabled() {
 		return cl.trust, nil, nil
@@ -278,8 +281,7 @@ func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pk
 	return trust, credentials, err
 }
 
-// CheckReachable returns an error if no node accepts connections at address. The node need not be a
-// member.
+// CheckReachable checks that a node accepts connections at address. The node need not be a member.
 func (cl *Client) CheckReachable(ctx context.Context, address string) error {
 	protocol := transport.ProtocolEnroll
 	if cl.ca.IsDisabled() {

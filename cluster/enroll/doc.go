@@ -1,8 +1,9 @@
 // Package enroll issues the certificates with which nodes authenticate each other.
 //
-// A node without a certificate uses a [Client] to request one from a member's [Server]. It needs a
-// join token, or must prove that it has the cluster's configuration (see [Proof]). The node that
-// bootstraps a cluster creates the CA and issues the certificates of the other initial members.
+// A node without a certificate uses a [Client] to request one from a member's [Server]. The node
+// must present a join token, or prove that it has the cluster's configuration (see [Proof]). The
+// node that bootstraps a cluster creates the CA and issues the certificates of the other initial
+// members.
 //
 // [CA] manages the CA keys, gossip keys, join tokens and join policy, which are all records in the
 // replicated state. Every member has the CA's key and can sign certificates. If only the leader

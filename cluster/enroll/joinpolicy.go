@@ -42,9 +42,10 @@ func encodePolicy(p model.JoinPolicy) []byte {
 	return b
 }
 
-// JoinPolicy returns the effective join policy. If the stored policy is unreadable, a token is
-// required. OpenUntil is zero once the open period has ended, or if the configuration has enough
-// secrets to identify a node. Unproven lists only the nodes that still need confirmation.
+// JoinPolicy returns the effective join policy. If the stored policy is unreadable, the result
+// requires a token. In the result, OpenUntil is zero if the open period has ended, or if the
+// configuration has enough secrets to identify a node. Unproven lists only the nodes that still
+// need confirmation.
 func (ca *CA) JoinPolicy() model.JoinPolicy {
 	p, _ := ca.joinPolicy()
 	p.Unproven = ca.stillUnproven(p.Unproven)
@@ -60,7 +61,8 @@ func (ca *CA) JoinPolicy() model.JoinPolicy {
 // openUntil returns the end of the open period, or zero if it is over.
 func openUntil(p model.JoinPolicy, state *fsm.View, now time.Time) time.Time {
 	if r, ok := incarnation.FromState(state); ok && r.Backup && r.Incarnation.Number() != p.ClosedIn {
-		// A cluster restored from a backup also starts on a node without peers.
+		// A cluster restored from a backup also starts on a node without peers, so it gets a new
+		// open period.
 		p.OpenUntil = r.Incarnation.StartedAt().Add(openTTL).UTC()
 	}
 	if p.Require != model.RequireConfiguration || !now.Before(p.OpenUntil) {
@@ -69,9 +71,9 @@ func openUntil(p model.JoinPolicy, state *fsm.View, now time.Time) time.Time {
 	return p.OpenUntil
 }
 
-// CloseIfComplete ends the open period permanently if memberCount, the size that the cluster is
-// about to have, is large enough. The cluster then stays closed even if a member leaves. Errors are
-// those of consensus.Raft.Propose.
+// CloseIfComplete ends the open period once the cluster is large enough. memberCount is the number
+// of members that the cluster is about to have. The cluster then stays closed even if a member
+// leaves. Errors are those of consensus.Raft.Propose.
 func (ca *CA) CloseIfComplete(ctx context.Context, memberCount int) error {
 	if p, _ := ca.joinPolicy(); ca.IsDisabled() || memberCount < openMembers || openUntil(p, ca.opts.Machine.View(), ca.opts.Now()).IsZero() {
 		return nil
@@ -148,7 +150,8 @@ func policyCommand(p model.JoinPolicy, rev uint64) command.PutRecord {
 	return command.PutRecord{Record: model.RecordPolicy, Name: recordJoin, BaseRev: rev, Body: encodePolicy(p)}
 }
 
-// updatePolicy applies change to the replicated policy, and retries on conflicts.
+// updatePolicy calls the change function on the replicated policy and stores the result. It retries
+// on conflicts.
 func (ca *CA) updatePolicy(ctx context.Context, change func(*model.JoinPolicy)) error {
 	for {
 		p, rev := ca.joinPolicy()
@@ -174,8 +177,8 @@ func (srv *Server) bindAdmittedAddress(ctx context.Context, req request) error {
 // A node is unproven if it joined during the open period without any proof. The status lists it
 // until an operator confirms it.
 
-// recordUnproven records an unproven node, unless it listens on this machine's loopback interface:
-// a local user has full access anyway.
+// recordUnproven records an applicant as unproven, if it gave no proof. It exempts an applicant
+// that listens on this machine's loopback interface, because a local user has full access anyway.
 func (srv *Server) recordUnproven(ctx context.Context, c applicant, proven bool) error {
 	addrPort, err := netip.ParseAddrPort(c.request.Address)
 	if proven || err == nil && addrPort.Addr().IsLoopback() && srv.verifyAddress(ctx, c) {
@@ -207,8 +210,8 @@ func (ca *CA) stillUnproven(recorded []model.Unproven) []model.Unproven {
 	})
 }
 
-// Confirm marks an unproven member as trusted, and returns a message for the operator. name is how
-// the message refers to the member.
+// Confirm marks an unproven member as trusted, and returns a message for the operator. The message
+// refers to the member by the given name.
 func (ca *CA) Confirm(ctx context.Context, actor model.Actor, id model.NodeID, name string) (message string, err error) {
 	p, rev := ca.joinPolicy()
 	remaining := slices.DeleteFunc(slices.Clone(p.Unproven), func(u model.Unproven) bool { return u.Node == id })

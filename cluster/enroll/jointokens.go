@@ -19,17 +19,17 @@ var (
 	// ErrExternalCertificates means that the operator supplies the certificates, so the cluster has
 	// no CA or join tokens of its own.
 	ErrExternalCertificates = model.Errorf(model.ErrInvalid, "the nodes use external certificates (--cluster.tls-config), so the cluster has no CA and no join tokens")
-	// ErrRotationInProgress means that a key rotation is in progress, or that another change to the
-	// same record came first.
+	// ErrRotationInProgress means that a key rotation is in progress, or that the same record was
+	// changed concurrently.
 	ErrRotationInProgress = model.Errorf(model.ErrConflict, "a key rotation is in progress; see `tocsin raft keys show`")
 	// errTooManyTokens means that the cluster already has maxJoinTokens tokens.
 	errTooManyTokens = model.Errorf(model.ErrLimit, "too many join tokens; revoke some")
 )
 
-// CreateJoinToken creates a token that expires after ttl and admits up to maxUses nodes, or any
-// number if maxUses is 0. The token's text appears only in the result, and cannot be retrieved
-// later. It returns ErrExternalCertificates, an error of consensus.Raft.Propose, or model.ErrLimit
-// if there are too many tokens.
+// CreateJoinToken creates a token that expires after ttl and admits up to maxUses nodes. A maxUses
+// of 0 means no limit. The token's text appears only in the result, and cannot be retrieved later.
+// CreateJoinToken returns ErrExternalCertificates, an error of consensus.Raft.Propose, or
+// model.ErrLimit if there are too many tokens.
 func (ca *CA) CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.Duration, maxUses int) (model.JoinToken, error) {
 	a, err := ca.requireAuthorities()
 	if err != nil {
@@ -55,7 +55,7 @@ func (ca *CA) CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.D
 	return out, ca.changeRecord(ctx, actor, command.As(cmd, "join_token.create", out.ID, detail))
 }
 
-// describeToken returns a token without its secret.
+// describeToken returns the description of a token, which omits the secret.
 func describeToken(id string, a pki.Admission) model.JoinToken {
 	out := model.JoinToken{ID: id, Created: model.At(a.Created), CreatedBy: a.By, Expires: model.At(a.Expires), Uses: a.Uses, Used: []model.JoinUse{}}
 	for _, u := range a.Used {

@@ -17,9 +17,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A rotation adds a key to a pki.Ring. The leader advances the ring by one step once all members
-// have reported the previous step. An unreachable member blocks the rotation until it returns or is
-// removed.
+// A rotation replaces a key in three steps. The new key is added to a pki.Ring, the nodes switch to
+// it, and the old key is dropped. The leader starts a step once all members have reported that they
+// completed the previous step. An unreachable member therefore blocks the rotation until it returns
+// or is removed.
 
 // errKeyKind means that a model.KeyKind is unknown.
 var errKeyKind = model.Errorf(model.ErrInvalid, "unknown kind of key")
@@ -65,8 +66,8 @@ func (ca *CA) RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyK
 	return ca.changeRecord(ctx, actor, command.As(cmd, "keys.rotate", string(kind), ""))
 }
 
-// withNewAuthority returns a copy of authorities with a new CA added, which will replace the active
-// CA.
+// withNewAuthority returns a copy of the ring with a new CA added. The new CA will replace the
+// active CA.
 func withNewAuthority(authorities pki.CARing, cluster model.ClusterID, now time.Time) (pki.CARing, error) {
 	newCA, err := pki.NewCA(cluster, now)
 	if err != nil {
@@ -150,7 +151,7 @@ func (ca *CA) ownKeys() nodeKeys {
 	return nodeKeys{Node: ca.opts.Self, Authorities: ca.opts.Trust.Report(), Gossip: gossip}
 }
 
-// memberKeys is a member's report. keys is zero if the member did not respond.
+// memberKeys is a member's name and report. The report is zero if the member did not respond.
 type memberKeys struct {
 	name string
 	keys nodeKeys

@@ -8,23 +8,23 @@ import (
 	"tocsin/cluster/pki"
 )
 
-// At most one password comparison may fail per guessInterval, with a burst of maxGuesses.
+// Failed password comparisons are limited to one per guessInterval, with a burst of maxGuesses.
 const (
 	guessInterval = time.Minute
 	maxGuesses    = 10
 )
 
-// guessLimit rate-limits password comparisons. A comparison counts as a guess before the peer can
-// learn anything from it, and is refunded if the passwords match. An attacker therefore gains
-// nothing from parallel or abandoned connections. The zero value is ready to use, and safe for
-// concurrent use.
+// guessLimit rate-limits password comparisons. Each comparison consumes a guess up front, before
+// the peer can learn anything from it. The guess is refunded if the passwords match. An attacker
+// therefore gains nothing from parallel or abandoned connections. The zero value is ready to use,
+// and safe for concurrent use.
 type guessLimit struct {
 	mu sync.Mutex
 	// fullAt is when all guesses are available again.
 	fullAt time.Time
 }
 
-// take consumes a guess, and reports whether one was available.
+// take consumes a guess if one is available, and reports whether it did.
 func (g *guessLimit) take() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -35,7 +35,7 @@ func (g *guessLimit) take() bool {
 	return true
 }
 
-// refund gives back the guess that a call to take has consumed.
+// refund undoes one successful call to take.
 func (g *guessLimit) refund() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -58,9 +58,9 @@ func (g *guessLimit) isAvailableLocked() bool {
 // guessing. A participant gets one guess per connection, so attempts are rate-limited and allowed only
 // from known addresses.
 
-// clientCredential returns the credential with which this node authenticates an outgoing
-// connection. If the configuration has only passwords, the credential is a key that both sides
-// derive from them. It has no key if the server declines the key agreement, or after too many
+// clientCredential returns the credential for authenticating an outgoing connection. If the
+// configuration's only secrets are passwords, the credential holds a key that both sides derive
+// from the passwords. That key is nil if the server declines the key agreement, or after too many
 // failed attempts.
 func (cl *Client) clientCredential(ec *conn, token *pki.Token) (credential, error) {
 	cred := cl.ca.proofs.credential(token)
@@ -79,8 +79,8 @@ func (cl *Client) clientCredential(ec *conn, token *pki.Token) (credential, erro
 		return cred, err
 	}
 	key, err := pace.Agree(pki.SideClient, resp.Share)
-	// The next message lets the server test its guess even if it never responds, so count the guess
-	// now.
+	// This node's next message lets the server test one password guess, even if the server never
+	// responds. Count the guess now for that reason.
 	if err == nil && cl.ca.guesses.take() {
 		cred.key, cred.onMatch = &key, sync.OnceFunc(cl.ca.guesses.refund)
 	}

@@ -33,8 +33,9 @@ type Proof struct {
 // proofSource is the type of Options.Proofs.
 type proofSource func() (active, file *Proof)
 
-// get returns the proofs of the active configuration and of this node's own file. Until the cluster
-// has a configuration, the file is the active one. Both are nil before anything is loaded.
+// get returns the proofs of the active configuration and of this node's configuration file. Until
+// the cluster has a configuration, the file counts as the active configuration. Both results are
+// nil before any configuration is loaded.
 func (p proofSource) get() (active, file *Proof) {
 	if p == nil {
 		return &Proof{}, nil
@@ -46,14 +47,15 @@ func (p proofSource) get() (active, file *Proof) {
 	return active, file
 }
 
-// isEmpty reports whether there is nothing to prove, so that peers are trusted by their address.
+// isEmpty reports whether the configuration is loaded and has no credentials. Peers are then
+// trusted by their address.
 func (p proofSource) isEmpty() bool {
 	active, _ := p.get()
 	return active != nil && len(active.Secrets) == 0 && !active.Sensitive
 }
 
-// credential holds the secrets with which a node authenticates itself on a connection: a join token
-// or, if there is no token, the secrets of its configuration.
+// credential holds the secrets that a node uses to authenticate itself on a connection. They come
+// from a join token or, if there is no token, from the node's configuration.
 type credential struct {
 	token  *pki.Token
 	key    *pki.TokenKey
@@ -79,8 +81,9 @@ func (p proofSource) credential(token *pki.Token) credential {
 	return credential{}
 }
 
-// checkPeer returns pki.ErrWrongToken or errUnprovenPeer if the peer had to prove that it knows the
-// credential, and did not.
+// checkPeer decides whether to trust the peer, given whether it has proved that it knows the
+// credential. If the proof is required and missing, checkPeer returns pki.ErrWrongToken or
+// errUnprovenPeer.
 func (c credential) checkPeer(proven bool) error {
 	switch {
 	case proven:

@@ -121,7 +121,7 @@ type envelope struct {
 	Shared [][]byte        `json:"shared,omitempty"`
 }
 
-// send writes v, with proofs that this node knows cred.
+// send writes the message v, together with proofs that this node knows cred.
 func (ec *conn) send(v any, cred credential) error {
 	body, err := json.Marshal(v)
 	if err != nil {
@@ -142,7 +142,8 @@ func (ec *conn) send(v any, cred credential) error {
 	return err
 }
 
-// receive reads a message into v, and returns it with its unverified proofs.
+// receive reads a message into v, and returns the message's envelope. The caller must verify the
+// proofs in the envelope.
 func (ec *conn) receive(v any) (envelope, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(ec, head[:]); err != nil {
@@ -168,8 +169,8 @@ func (ec *conn) provesKey(env envelope, key pki.TokenKey) bool {
 	return key.Verify(env.Proof, ec.remoteSide, ec.binding, env.Body)
 }
 
-// provesCredential reports whether the sender of env knows the token of cred, or most of its
-// secrets.
+// provesCredential reports whether the sender of env knows cred's key or, if cred has no key, most
+// of cred's secrets.
 func (ec *conn) provesCredential(env envelope, cred credential) bool {
 	if cred.key != nil {
 		return ec.provesKey(env, *cred.key)
@@ -177,8 +178,9 @@ func (ec *conn) provesCredential(env envelope, cred credential) bool {
 	return 2*cred.shared.CountProven(env.Shared, ec.remoteSide, ec.binding, env.Body) > len(cred.shared)
 }
 
-// roundTrip sends req and reads the response. proven is set if the server proved that it knows cred
-// too. A refusal is transport.ErrOtherCluster or errRefused, which may wrap an *unprovenError.
+// roundTrip sends req and reads the response. It also reports whether the server proved that it
+// knows cred. If the server refuses, the error is transport.ErrOtherCluster or errRefused; the
+// latter may wrap an *unprovenError.
 func (ec *conn) roundTrip(req request, cred credential) (resp response, proven bool, err error) {
 	if cred.token != nil {
 		req.Token = cred.token.ID.String()

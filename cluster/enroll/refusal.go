@@ -13,12 +13,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The server and the applicant show the same text for a refusal in their logs and status. Only the
-// refusalReason is sent, and each side derives the text from it.
+// The server and the applicant show the same text for a refusal in their logs and status. The
+// server sends only the refusalReason, and each side derives the text from it.
 
-// refusalReason classifies a refusal. It never says how many secrets matched, because an attacker
-// must not learn that some guesses were right. It may reveal that all secrets matched, because the
-// server's own proofs reveal that anyway.
+// refusalReason classifies a refusal. It hides how many secrets matched, because an attacker must
+// not learn that some guesses were right. A reason may imply that enough secrets matched. That is
+// harmless, because the server's own proofs reveal it anyway.
 type refusalReason string
 
 const (
@@ -57,8 +57,8 @@ func (e *unprovenError) Hint() string {
 	}
 }
 
-// sanitizeAddress returns s if it is a plain IP:port, and a placeholder otherwise, because
-// operators copy it into a shell.
+// sanitizeAddress returns s if it is a plain IP:port, and a placeholder otherwise. The address is
+// untrusted, and appears in commands that operators copy into a shell.
 func sanitizeAddress(s string) string {
 	if a, err := netip.ParseAddrPort(s); err == nil && a.Addr().Zone() == "" {
 		return a.String()
@@ -114,7 +114,7 @@ func (r *refusedNodes) prune() {
 	}
 }
 
-// list returns the refused nodes ordered by address, except those that have joined since.
+// list returns the refused nodes ordered by address. It omits nodes that have joined since.
 func (r *refusedNodes) list(isMember func(model.NodeID) bool) (all []model.RefusedNode) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

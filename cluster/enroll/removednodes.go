@@ -30,9 +30,9 @@ func (ca *CA) IsRemoved(id model.NodeID) bool {
 	return ok
 }
 
-// maxRemovals limits the list of removed nodes so that its record fits model.MaxRecordBytes; the
-// oldest entries are dropped. Entries never expire, because a removed node that keeps running has
-// the CA's key and can renew its own certificate.
+// maxRemovals limits the list of removed nodes so that its record fits model.MaxRecordBytes. When
+// the list is full, the oldest entries are dropped. Entries never expire otherwise, because a
+// removed node still has the CA's key and can keep renewing its own certificate.
 const maxRemovals = 256
 
 // SetRemoved adds a node to the list of removed nodes, or deletes it from the list. The caller must

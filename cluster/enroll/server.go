@@ -44,7 +44,7 @@ type Server struct {
 	bootstrapper Bootstrapper
 	log          *slog.Logger
 
-	lookups *rate.Limiter // limits the DNS lookups that nodes at unknown addresses cause
+	lookups *rate.Limiter // limits the DNS lookups triggered by applicants with unknown addresses
 	refused refusedNodes
 }
 
@@ -112,8 +112,9 @@ func (srv *Server) serveConn(ctx context.Context, c net.Conn, limit *transport.C
 			srv.refused.add(app, err)
 		}
 	}
-	// If the applicant had the right passwords, the refusal proves that this node knows them too,
-	// so that the applicant does not count the attempt as a failed guess.
+	// If the applicant had the right passwords, authenticate the refusal with the agreed key. The
+	// applicant then sees that the passwords matched, and does not count the attempt as a failed
+	// guess.
 	if ec.send(refusalResponse(err, busy), credential{key: ec.agreedKey}) == nil {
 		transport.Linger(c)
 	}
@@ -183,8 +184,8 @@ func (srv *Server) handleDescribe(app applicant) error {
 	return app.conn.send(response{Node: string(srv.self), Description: &node}, cred)
 }
 
-// tokenCredential returns a credential for the token with the given ID. It is empty if this node does
-// not know the token.
+// tokenCredential returns a credential for the token with the given ID. The credential is empty if
+// the token is unknown.
 func (srv *Server) tokenCredential(id string) credential {
 	if t := srv.ca.opts.JoinToken; t != nil && t.ID.String() == id {
 		key := t.Key()
@@ -254,6 +255,6 @@ type Bootstrapper interface {
 	Describe() bootstrap.Node
 	// Promise accepts a proposal to bootstrap a cluster, or returns the reason for refusing it.
 	Promise(bootstrap.Proposal) error
-	// IsPromised reports whether the promise for a cluster still holds.
+	// IsPromised reports whether this node's promise to join the given cluster still holds.
 	IsPromised(model.ClusterID) bool
 }

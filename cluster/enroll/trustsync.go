@@ -67,7 +67,8 @@ func (ca *CA) runSync(ctx context.Context) {
 	}
 }
 
-// installGrant saves a verified grant, starts to use it, and introduces the members to gossip.
+// installGrant saves a verified grant and starts to use it. It adds the members' addresses to
+// gossip as seeds.
 func (ca *CA) installGrant(g pki.Grant, members []string, token *pki.Token, from string) error {
 	if err := ca.opts.Trust.Adopt(g); err != nil {
 		return fmt.Errorf("save certificate: %w", err)
@@ -89,9 +90,10 @@ func (ca *CA) installGrant(g pki.Grant, members []string, token *pki.Token, from
 	return nil
 }
 
-// GossipKeys returns the gossip keys, with the primary key first. They come from the replicated
-// state or, if the state has none yet, from the grant that this node received when it enrolled. If
-// there is no grant either, the node uses a key of its own, and shared is false.
+// GossipKeys returns the gossip keys, with the primary key first, and reports whether they are
+// shared with a cluster. The keys come from the replicated state. If the state has none yet, they
+// come from the grant that this node received when it enrolled. If there is no grant either, the
+// node uses a key that it generated itself, which is not shared.
 func (ca *CA) GossipKeys() (keys [][]byte, shared bool) {
 	ring, _ := ca.gossipRing()
 	if len(ring.Items) == 0 {

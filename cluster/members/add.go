@@ -22,8 +22,9 @@ func (m *Manager) AddPeer(ctx context.Context, id model.NodeID, raftAddress stri
 	return err
 }
 
-// commandVersionOf returns the command version of a node that an operator adds. The node cannot be
-// queried before it is a member, so the version comes from gossip, or defaults to the cluster's.
+// commandVersionOf returns the command version of a node that an operator is adding. The node
+// cannot be queried before it is a member, so the version comes from gossip. If gossip has none,
+// the cluster's command version is assumed.
 func (m *Manager) commandVersionOf(id model.NodeID) uint32 {
 	if peer, ok := m.peers.Member(id); ok && peer.Meta.Commands > 0 {
 		return peer.Meta.Commands
@@ -86,18 +87,20 @@ func (m *Manager) checkCommandVersion(req joinRequest) error {
 }
 
 // setAddress changes a member's address without changing whether it votes.
-func (m *Manager) setAddress(ctx context.Context, t *consensus.Term, s consensus.Server, to string) error {
-	if s.Address == to {
+func (m *Manager) setAddress(ctx context.Context, t *consensus.Term, s consensus.Server, address string) error {
+	if s.Address == address {
 		return nil
 	}
-	s.Address = to
+	s.Address = address
 	return t.Add(ctx, s)
 }
 
-// removeReplaced removes the members that the joining node replaces: its own former ID if it lost
-// its log, and a dead member at its address. It never removes a live member. The joining node must
-// respond at the address that it advertises, so that a wrong address cannot cause the removal of a
-// member that is only restarting.
+// removeReplaced removes the members that the joining node replaces. These are the node's former
+// ID, if it lost its log, and any dead member that has the same address. A live member is never
+// removed.
+//
+// The joining node must respond at the address that it advertises. Otherwise a mistyped address
+// could remove a member that is only restarting.
 func (m *Manager) removeReplaced(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, req joinRequest) error {
 	for _, s := range cfg.Servers {
 		if s.ID != req.Replaces && s.Address != req.Address {

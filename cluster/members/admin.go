@@ -18,16 +18,16 @@ const (
 	adminLeaveTimeout = 25 * time.Second
 )
 
-// Admin makes the membership changes that operators request, and records each in the audit log.
-// Methods that return a string return a message for the operator. It is safe for concurrent use.
+// Admin makes the membership changes that operators request, and records each in the audit log. A
+// method's string result is a message for the operator. Admin is safe for concurrent use.
 type Admin struct {
 	manager *Manager
 	audit   *auditlog.Log
 	stop    func()
 }
 
-// NewAdmin returns an Admin. It calls stop, which must not block, after this node has left the
-// cluster.
+// NewAdmin returns an Admin. The Admin calls the stop function after this node has left the
+// cluster. The function must not block.
 func NewAdmin(m *Manager, log *auditlog.Log, stop func()) *Admin {
 	return &Admin{manager: m, audit: log, stop: stop}
 }
@@ -53,19 +53,19 @@ func (a *Admin) ChangePeer(ctx context.Context, actor model.Actor, idOrName stri
 	return message, err
 }
 
-// TransferLeadership makes the voter with the given ID or name the leader. If to is empty, any
-// other voter may become the leader.
-func (a *Admin) TransferLeadership(ctx context.Context, actor model.Actor, to model.NodeID) (message string, err error) {
-	if to != "" {
-		if to, err = a.manager.FindPeer(string(to)); err != nil {
+// TransferLeadership transfers leadership to target, which is a voter's ID or name. If target is
+// empty, any other voter may become the leader.
+func (a *Admin) TransferLeadership(ctx context.Context, actor model.Actor, target model.NodeID) (message string, err error) {
+	if target != "" {
+		if target, err = a.manager.FindPeer(string(target)); err != nil {
 			return "", err
 		}
-		if leader, _ := a.manager.raft.Leader(); leader == to {
-			return a.describeNode(to) + " is already the leader", nil
+		if leader, _ := a.manager.raft.Leader(); leader == target {
+			return a.describeNode(target) + " is already the leader", nil
 		}
 	}
-	err = a.runAudited(ctx, actor, command.Note("leadership.transfer", string(to), ""), adminChangeTimeout, func(ctx context.Context) error {
-		return a.manager.TransferLeadership(ctx, to)
+	err = a.runAudited(ctx, actor, command.Note("leadership.transfer", string(target), ""), adminChangeTimeout, func(ctx context.Context) error {
+		return a.manager.TransferLeadership(ctx, target)
 	})
 	leader, _ := a.manager.raft.Leader()
 	return a.describeNode(leader) + " is now the leader", err
@@ -99,9 +99,9 @@ func (a *Admin) SetAutopilot(ctx context.Context, actor model.Actor, settings mo
 	return a.manager.SetAutopilot(ctx, actor, settings)
 }
 
-// runAudited calls change and records the outcome in the audit log. The removal of this node is
-// recorded beforehand, because a removed node can no longer propose commands. runAudited ignores
-// the cancellation of ctx, so that every change gets its audit entry.
+// runAudited calls the change function and records the outcome in the audit log. The removal of
+// this node is recorded beforehand, because a removed node can no longer propose commands.
+// runAudited ignores the cancellation of ctx, so that every change gets its audit entry.
 func (a *Admin) runAudited(ctx context.Context, actor model.Actor, entry command.Signed, timeout time.Duration, change func(context.Context) error) error {
 	removesSelf := entry.Target == string(a.manager.self) && (entry.Action == "node.remove" || entry.Action == "node.leave")
 	if removesSelf {

@@ -21,9 +21,9 @@ var (
 )
 
 // Admit allows the node at address to join within the next hour, and returns a message for the
-// operator. If this node has no cluster, Admit first bootstraps one, because nodes that share no
-// secret cannot bootstrap together. If address is a member's ID or name instead, Admit confirms
-// that member (see enroll.CA.Confirm).
+// operator. If this node has no cluster, Admit first bootstraps a single-node cluster, because
+// nodes need a shared secret to bootstrap together. The address may also be a member's ID or name.
+// In that case Admit confirms the member (see enroll.CA.Confirm).
 //
 // It returns ErrAdmitAddress, ErrAmbiguous, a *consensus.NoQuorumError, or an error of
 // enroll.CA.AdmitAddress. It also fails if this node has no cluster but one of its peers does.
@@ -51,8 +51,8 @@ func (m *Manager) Admit(ctx context.Context, actor model.Actor, address string) 
 	return prefix + message, err
 }
 
-// bootstrapAlone bootstraps a single-node cluster and waits until it has a CA. It does nothing if
-// this node has a cluster, and fails if a peer has one.
+// bootstrapAlone bootstraps a single-node cluster and waits until the cluster has a CA. It does
+// nothing if this node already has a cluster, and fails if a peer has a cluster.
 func (m *Manager) bootstrapAlone(ctx context.Context) (message string, err error) {
 	if !m.isEmpty() {
 		return "", nil

@@ -10,20 +10,22 @@ import (
 	"tocsin/fsm/model"
 )
 
-// autopilot makes the membership changes that the leader starts by itself, during one term. A
-// single goroutine runs its tasks one after another. Manager.changeMu serializes them with the
-// requests of operators and joining nodes.
+// autopilot makes the leader's automatic membership changes during one term. A single goroutine
+// runs its tasks one after another. Manager.changeMu serializes the tasks with the requests of
+// operators and joining nodes.
 type autopilot struct {
 	m    *Manager
 	term *consensus.Term
 
 	// caughtUpCount counts the consecutive checks in which each non-voter was caught up.
 	caughtUpCount map[model.NodeID]int
-	// unreachableSince records when members that share a new node's name stopped responding.
+	// unreachableSince records when each member stopped responding. It tracks only members that
+	// have the same name as a new node, and may therefore be replaced by it.
 	unreachableSince map[model.NodeID]time.Time
 	// deadSince records when this leader first saw each member dead.
 	deadSince map[model.NodeID]time.Time
-	// betterLeaderSince is when another voter began to reach more voters than this node.
+	// betterLeaderSince is when another voter became better connected than this node, meaning that
+	// it reaches more voters.
 	betterLeaderSince time.Time
 }
 
@@ -62,7 +64,8 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 const changeTimeout = 5 * time.Second
 
 // hasChanged reports whether the current members differ from cfg. The autopilot probes nodes
-// without holding changeMu, so it must check this after taking the lock.
+// without holding changeMu, so the members may change meanwhile. It must therefore call hasChanged
+// after taking the lock.
 func (a *autopilot) hasChanged(cfg consensus.Configuration) bool {
 	return !slices.Equal(cfg.Servers, a.term.Configuration().Servers)
 }

@@ -20,13 +20,13 @@ import (
 	"tocsin/store"
 )
 
-// Package bootstrap decides which node proposes a new cluster, and with which voters. The proposer
-// starts Raft only after every other initial member has promised to accept no other proposal and
-// has received its certificate. Two nodes with different views of their peers therefore cannot
+// Package bootstrap decides which node proposes a new cluster, and with which voters. Before the
+// proposer starts Raft, every other initial member must have received its certificate and promised
+// to reject all other proposals. Two nodes with different views of their peers therefore cannot
 // bootstrap two clusters.
 
-// promiseTTL is how long a promise is binding. It exceeds the time that a proposer needs from the
-// first promise until its first log entry reaches the other nodes.
+// promiseTTL is how long a promise is binding. It must cover the time from the first promise until
+// the proposer's first log entry reaches the other nodes.
 const promiseTTL = 20 * time.Second
 
 // promise records the proposal that this node has accepted.
@@ -121,14 +121,15 @@ func isAmong(peers []bootstrap.Peer, id model.NodeID) bool {
 	return slices.ContainsFunc(peers, func(p bootstrap.Peer) bool { return p.Node.ID == id })
 }
 
-// bootstrapID returns the ID of the cluster being bootstrapped: the ID in the proposal that this
-// node has accepted or, if it has accepted none, the ID that it proposes itself.
+// bootstrapID returns the ID of the cluster being bootstrapped. If this node has accepted a
+// proposal, that is the proposal's cluster ID. Otherwise it is the ID for this node's own
+// proposals.
 func (m *Manager) bootstrapID() model.ClusterID {
 	return cmp.Or(m.identity.Get().Bootstrapping, m.proposedClusterID())
 }
 
-// IsPromised reports whether this node has promised to join the given new cluster and is still free
-// to do so.
+// IsPromised reports whether this node has promised to join the given new cluster, and has not
+// joined any cluster yet.
 func (m *Manager) IsPromised(cluster model.ClusterID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -175,8 +176,8 @@ func (m *Manager) bootstrapView() bootstrap.View {
 }
 
 // An initial member may crash or lose its disk before the first log entry is committed. The other
-// nodes then bootstrap without it. The Raft log that the aborted attempt leaves behind must not
-// keep a node out of the new cluster.
+// nodes then abort the attempt and bootstrap without that member. The aborted attempt leaves Raft
+// logs behind. A node discards such a log, because the log would keep it out of the new cluster.
 
 var (
 	// errBootstrapAborted means that the log holds the voter list of an aborted bootstrap.
@@ -184,18 +185,19 @@ var (
 	// errNoFirstLeader means that the log holds only the voter list, and no leader was ever
 	// elected.
 	errNoFirstLeader = errors.New("bootstrap elected no leader, and enough peers are available to try again")
-	// errVotedInAborted means that this node voted in an aborted bootstrap, or was killed while it
-	// began to write its log. Raft refuses to bootstrap on such a log.
+	// errVotedInAborted means that the log has no voter list but is not empty, so Raft refuses to
+	// bootstrap. This happens if the node voted in an aborted bootstrap, or was killed during the
+	// first write to its log.
 	errVotedInAborted = errors.New("the Raft log of an aborted bootstrap prevents a new bootstrap")
 )
 
-// firstElectionTimeout is how long an initial member waits for the first leader while enough peers
-// are available for another bootstrap.
+// firstElectionTimeout is how long an initial member waits for the first leader before it aborts
+// the bootstrap. The time runs only while enough peers are available for another attempt.
 const firstElectionTimeout = 5 * time.Second
 
-// abortBootstrap abandons the promised bootstrap if a peer belongs to another cluster, or if no
-// leader was ever elected and enough peers still have no Raft log. It reports whether it abandoned
-// the bootstrap.
+// abortBootstrap aborts the promised bootstrap if it has failed, and reports whether it did so. The
+// bootstrap has failed if a peer belongs to another cluster. It has also failed if no leader was
+// ever elected, and enough peers without a Raft log are available for another attempt.
 func (m *Manager) abortBootstrap(ctx context.Context) bool {
 	promised := m.identity.Get().Bootstrapping // empty once the node has joined or bootstrapped a cluster
 	if promised == "" || m.raft.HasQuorum() {
@@ -219,8 +221,9 @@ func (m *Manager) resetRaft(cause error) {
 	m.raft.Reset(cause, func() { m.setLogAside(cause) })
 }
 
-// setLogAside moves the Raft log of an aborted bootstrap out of the way. Unless this node is
-// already bootstrapping the next cluster, it also drops its certificate and its promise.
+// setLogAside moves the Raft log of an aborted bootstrap out of the way. It also drops this node's
+// certificate and promise. If the cause is errVotedInAborted it keeps both, because they already
+// belong to the next bootstrap.
 func (m *Manager) setLogAside(cause error) {
 	dropPromise := !errors.Is(cause, errVotedInAborted)
 	asidePath, err := store.SetAside(m.opts.Files.Dir, m.opts.WallNow())

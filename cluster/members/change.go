@@ -27,8 +27,8 @@ type Change struct {
 	Node model.NodeID `json:"node"`
 	// Address is the new address, for OpAddress.
 	Address string `json:"address,omitempty"`
-	// Force applies the change even if it would cost the quorum, or if the node advertises a
-	// different address.
+	// Force applies the change even if the cluster would lose its quorum, or if the node advertises
+	// an address other than Address.
 	Force bool `json:"force,omitempty"`
 }
 

@@ -8,9 +8,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The replicated state holds the newest command version that all members support. No command of a
-// newer version is proposed, because a member must stop applying the log when it meets a command
-// that it does not know. The leader raises the version once the last member has been upgraded.
+// The replicated state holds the cluster's command version, which is the newest version that all
+// members support. Nodes propose only commands up to that version, because an unknown command
+// forces a member to stop applying the log. The leader raises the version once the last member has
+// been upgraded.
 
 // versionsInterval is how often the leader checks the members' command versions.
 const versionsInterval = 500 * time.Millisecond
@@ -41,7 +42,7 @@ func (m *Manager) reportedVersion(id model.NodeID) uint32 {
 
 // raiseVersion raises the cluster's command version once all members support a newer one.
 func (a *autopilot) raiseVersion(ctx context.Context) {
-	// No member may join between the check and the proposal.
+	// Hold the lock, so that an older node cannot join between the check and the proposal.
 	a.m.changeMu.Lock()
 	defer a.m.changeMu.Unlock()
 	current, common := a.m.opts.Machine.View().MinVersion(), a.m.commonVersion()

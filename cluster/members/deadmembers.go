@@ -38,9 +38,9 @@ func autopilotSettings(v *fsm.View) model.Autopilot {
 // Autopilot returns the autopilot settings from this node's state.
 func (m *Manager) Autopilot() model.Autopilot { return autopilotSettings(m.opts.Machine.View()) }
 
-// SetAutopilot replaces the autopilot settings on behalf of actor. It returns ErrAutopilot unless
-// DeadAfterSeconds is between 10 minutes and 366 days and MinQuorum is between 1 and 99. Other
-// errors are those of consensus.Raft.Propose.
+// SetAutopilot replaces the autopilot settings on behalf of actor. DeadAfterSeconds must be between
+// 10 minutes and 366 days, and MinQuorum between 1 and 99; otherwise SetAutopilot returns
+// ErrAutopilot. Other errors are those of consensus.Raft.Propose.
 func (m *Manager) SetAutopilot(ctx context.Context, actor model.Actor, settings model.Autopilot) error {
 	switch {
 	case settings.DeadAfterSeconds < int64(minDeadAfter/time.Second) || settings.DeadAfterSeconds > 366*24*3600:
@@ -60,8 +60,9 @@ func (m *Manager) SetAutopilot(ctx context.Context, actor model.Actor, settings 
 	return err
 }
 
-// cleanUp removes at most one member that has been dead for long enough, if cleanup is enabled. The
-// time is not replicated, so each new leader starts counting again.
+// cleanUp removes at most one member that has been dead for long enough, if cleanup is enabled.
+// Only the leader's memory records how long a member has been dead, so each new leader starts
+// counting from zero.
 func (a *autopilot) cleanUp(ctx context.Context) {
 	settings, cfg := a.m.Autopilot(), a.term.Configuration()
 	alive := a.trackDead(cfg)

@@ -15,7 +15,7 @@ import (
 )
 
 // A node without a cluster discovers its peers by querying them on the cluster port. It cannot rely
-// on gossip, which is not authenticated yet and whose UDP port may be blocked.
+// on gossip, because gossip is not authenticated yet and the UDP port may be blocked.
 
 const (
 	// discoveryInterval is the time between two polls. It grows to slowDiscoveryInterval after
@@ -118,8 +118,8 @@ func (d *discovery) lastResponse(id model.NodeID) bootstrap.Node {
 	return bootstrap.Node{}
 }
 
-// respondingIDs returns the IDs of the peers that responded. It returns nil only before the first
-// poll.
+// respondingIDs returns the IDs of the peers that responded to the last poll. It returns nil before
+// the first poll, and an empty slice if no peer responded.
 func (d *discovery) respondingIDs() (out []model.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

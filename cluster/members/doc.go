@@ -8,7 +8,8 @@
 // member of a cluster may abandon that cluster and join another (joinothercluster.go).
 //
 // A node that has lost its Raft log joins under a new ID, because it may have voted under the old
-// one. It sends the old ID along, so that the leader can remove the voter that will never return.
+// ID and must not vote twice in a term. Its join request includes the old ID, so that the leader
+// can remove that member.
 //
 // # Changing members
 //
@@ -17,7 +18,8 @@
 // name, removes long-dead members if that is enabled, and transfers leadership to a better connected
 // voter.
 //
-// A removed node that keeps running still passes its alerts to the members, and sends notifications
-// only while it cannot reach a node with a quorum. The members refuse all its other requests. A
-// removed node still has the CA's key, so the CA must be rotated to lock out a compromised node.
+// A removed node that keeps running still passes its alerts to the members, but the members refuse
+// all its other requests. It sends notifications only while it cannot reach a node with a quorum.
+// Because a removed node still has the CA's key, the CA must be rotated to lock out a compromised
+// node.
 package members

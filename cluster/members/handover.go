@@ -21,8 +21,8 @@ func (m *Manager) HandOver(ctx context.Context) {
 
 const handOverTimeout = 4 * time.Second
 
-// awaitNextVoters waits until recently added nodes are promoted, if the remaining voters would
-// otherwise have no quorum.
+// awaitNextVoters waits until recently added nodes are promoted. It waits only if the other voters
+// would have no quorum once this node stops.
 func (m *Manager) awaitNextVoters(ctx context.Context) {
 	for m.raft.IsLeader() {
 		cfg, _ := m.raft.Configuration()

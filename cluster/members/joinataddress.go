@@ -74,7 +74,7 @@ func (m *Manager) renewAt(ctx context.Context, address string, token *pki.Token)
 	for _, p := range m.peers.ListPeers() {
 		isMemberAddress = isMemberAddress || p.Raft == address
 	}
-	if !isMemberAddress { // address may be a host name; only nodes of this cluster respond
+	if !isMemberAddress { // Ask the node, because address may be a member's host name. Only nodes of this cluster respond.
 		callCtx, cancel := context.WithTimeout(ctx, joinTimeout)
 		node, err := describeNode(callCtx, m.client, address)
 		cancel()

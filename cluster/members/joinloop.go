@@ -93,7 +93,7 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 	}
 	if joinAddress != "" {
 		members := []bootstrap.Peer{{Address: joinAddress}}
-		if joinAddress == m.opts.Join.Address { // that member may have failed since it admitted this node
+		if joinAddress == m.opts.Join.Address { // the member that admitted this node may have failed since, so try the others too
 			for _, address := range m.opts.Join.Gossip {
 				members = append(members, bootstrap.Peer{Address: address})
 			}
@@ -123,8 +123,8 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 	}
 }
 
-// membersOf returns the nodes of the given cluster among the gossip members and the discovered
-// peers. Gossip is needed because the first node of a cluster may have no configured peers.
+// membersOf returns the gossip members and discovered peers that belong to ownCluster. Gossip is
+// needed because the first node of a cluster may have no configured peers.
 func membersOf(ownCluster model.ClusterID, gossipMembers []gossip.Member, peers []bootstrap.Peer) []bootstrap.Peer {
 	out := slices.DeleteFunc(peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != ownCluster })
 	for _, peer := range gossipMembers {
@@ -175,9 +175,9 @@ func (m *Manager) encodeJoinRequest() ([]byte, error) {
 	})
 }
 
-// requestJoin asks the node at each of the addresses to add this node, and follows redirects to the
-// leader. It always returns an error, whose text completes the sentence "the node is waiting for
-// …". After a success, the text says that the node is waiting for the leader's log.
+// requestJoin sends a join request to each address in turn, and follows redirects to the leader. It
+// always returns an error. The error's text completes the sentence "the node is waiting for …".
+// Even after a successful request, the node is still waiting for the leader's log.
 func (m *Manager) requestJoin(ctx context.Context, addresses []string) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -219,8 +219,9 @@ func explainJoinError(address string, err error) error {
 	return fmt.Errorf("a leader to add this node; %s: %w", address, err)
 }
 
-// repeatJoin sends the join request again if a new member has lost its leader. The entry that added
-// the node may never have been committed, in which case no later leader knows about it.
+// repeatJoin sends the join request again if this node is a new member and has lost its leader. The
+// log entry that added the node may never have been committed. Later leaders would then not know
+// about the node.
 func (m *Manager) repeatJoin(ctx context.Context, cfg consensus.Configuration) {
 	if _, recorded := m.opts.Machine.View().Node(m.self); recorded || cfg.IsVoter(m.self) || m.raft.HasQuorum() {
 		return

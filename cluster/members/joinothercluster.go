@@ -30,10 +30,10 @@ import (
 const (
 	// prepareTimeout limits step 1.
 	prepareTimeout = 15 * time.Second
-	// expectedTTL is how long a leader waits for a node that passed step 1. Meanwhile the leader
-	// does not join another cluster itself.
+	// expectedTTL is how long a leader expects a node to join after the node has passed step 1.
+	// While the leader expects a node, it refuses to join another cluster itself.
 	expectedTTL = time.Minute
-	// maxExpected limits the number of nodes that a leader waits for.
+	// maxExpected limits the number of nodes that a leader expects at once.
 	maxExpected = 64
 )
 
@@ -53,7 +53,7 @@ type joinCheck struct {
 	Label string          `json:"label,omitempty"`
 }
 
-// expectedNode is a node that passed the check and is about to join.
+// expectedNode is a node that passed the joinCheck and is about to join.
 type expectedNode struct {
 	name        string
 	fromCluster model.ClusterID
@@ -70,9 +70,10 @@ func (m *Manager) IsAlone() bool {
 	return len(cfg.Servers) == 1 && cfg.Has(m.self)
 }
 
-// PrepareJoin commits this node, the only member of its cluster, to joining the cluster of the node
-// at r.Address. After it succeeds, the node keeps working but adds no members, and the caller must
-// restart it. After an error the node is unchanged. Calls must not overlap.
+// PrepareJoin commits this node to joining the cluster of the node at r.Address. This node must be
+// the only member of its own cluster. After PrepareJoin succeeds, the caller must restart the node;
+// until then the node keeps working, but refuses new members. After an error the node is unchanged.
+// Calls must not overlap.
 //
 // It returns ErrJoinSelf, ErrAlreadyMember, consensus.ErrRefused with the reason, an error of
 // pki.ParseToken, or a disk error. It also fails if clustering is disabled.
@@ -157,7 +158,8 @@ func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *
 	if node.Address == m.address() {
 		return "", pki.WithHint(fmt.Errorf("both nodes advertise the address %s", node.Address), addressAdvice)
 	}
-	// Use the advertised address, as this node will once it is a member.
+	// Call the advertised address instead of j.Address, because this node will use the advertised
+	// address once it is a member.
 	response, err := client.Call(ctx, node.Address, transport.KindCheckJoin, body)
 	refusal, refused := errors.AsType[*transport.RemoteError](err)
 	switch {
@@ -176,7 +178,8 @@ func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *
 
 const addressAdvice = "open the cluster port in the firewall, or restart the node with --cluster.advertise-address=IP:PORT"
 
-// guestClient returns an RPC client that introduces itself as node id, without a cluster.
+// guestClient returns an RPC client that introduces itself with the given node ID, as a node that
+// has no cluster.
 func (m *Manager) guestClient(id model.NodeID, trust *pki.Trust) *transport.Client {
 	dialer := m.opts.Dialer
 	if trust != nil {
@@ -198,8 +201,8 @@ func describeNode(ctx context.Context, client *transport.Client, address string)
 	return node, json.Unmarshal(b, &node)
 }
 
-// commitJoin writes j to disk, unless another node has joined this node's cluster meanwhile or is
-// about to join it.
+// commitJoin writes j to disk. It fails if another node has joined this node's cluster meanwhile,
+// or is about to join it.
 func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
@@ -215,7 +218,7 @@ func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
 		}
 	}
 	if err := j.Save(m.opts.DataDir); err != nil {
-		_ = os.Remove(filepath.Join(m.opts.DataDir, datadir.JoinFile)) // only the final sync may have failed
+		_ = os.Remove(filepath.Join(m.opts.DataDir, datadir.JoinFile)) // the file may exist, if only the final sync failed
 		return fmt.Errorf("record the join: %w", err)
 	}
 	m.departing = true
@@ -269,8 +272,8 @@ func (m *Manager) handleJoinCheck(ctx context.Context, t *consensus.Term, body [
 	return json.Marshal(gossip)
 }
 
-// addExpected records that the node in c is about to join, which keeps this node from leaving its
-// cluster meanwhile.
+// addExpected records that the node in c is about to join. While the record lasts, this node
+// refuses to leave its cluster.
 func (m *Manager) addExpected(c joinCheck) error {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()

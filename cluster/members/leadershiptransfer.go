@@ -13,13 +13,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A link may be broken between just two nodes, or in just one direction. A follower that the leader
-// cannot reach has no quorum even if it reaches all other nodes. The leader therefore transfers
-// leadership to a voter that reaches more voters than it does.
+// A link may be broken between just two nodes, or in just one direction. If the leader cannot reach
+// a follower, that follower has no quorum, even if it reaches all other nodes. The leader therefore
+// transfers leadership to a better connected voter: one that reaches more voters than the leader
+// does.
 const (
 	rebalanceInterval = time.Second
-	// rebalanceDelay is how long the other voter must have been better connected. It is longer than
-	// a restart of the unreachable node, and shorter than --cluster.peer-timeout.
+	// rebalanceDelay is how long the other voter must have been better connected. It is long enough
+	// that a node's restart causes no transfer, but shorter than --cluster.peer-timeout.
 	rebalanceDelay = 3 * time.Second
 	// minTransferInterval is the minimum time between two transfers by the autopilot.
 	minTransferInterval = 30 * time.Second
@@ -62,8 +63,9 @@ func (a *autopilot) allowTransfer() bool {
 	return true
 }
 
-// resignIfOutvoted transfers leadership if this node's state differs from the majority's. A leader's
-// state decides the results of writes, and reaches other nodes in snapshots.
+// resignIfOutvoted transfers leadership if this node's state differs from the majority's. Such a
+// node must not lead, because the leader's state decides the results of writes and is copied to
+// other nodes in snapshots.
 func (a *autopilot) resignIfOutvoted(ctx context.Context) {
 	if !a.m.opts.IsOutvoted(a.m.self) || !a.allowTransfer() {
 		return

@@ -42,9 +42,10 @@ func (m *Manager) checkLeave(force bool) error {
 	return nil
 }
 
-// Leave removes this node from its cluster and returns a message for the operator. It first
-// finishes its notifications and transfers leadership, so that no receiver is notified twice. It
-// returns ErrNotMember or an error of ChangeMember. After an error, the node remains a member.
+// Leave removes this node from its cluster and returns a message for the operator. The node first
+// finishes its notifications, so that no receiver is notified twice, and transfers leadership.
+// Leave returns ErrNotMember or an error of ChangeMember. After an error, the node remains a
+// member.
 func (m *Manager) Leave(ctx context.Context, force bool) (message string, err error) {
 	if err := m.checkLeave(force); err != nil {
 		return "", err
@@ -73,7 +74,7 @@ func (m *Manager) awaitDrained(ctx context.Context) {
 	}
 }
 
-// hasClaim reports whether node id holds a claim.
+// hasClaim reports whether the given node holds a claim.
 func hasClaim(v *fsm.View, id model.NodeID) bool {
 	for e := range v.Claims() {
 		if e.Claim != nil && e.Claim.Node == id {

@@ -49,7 +49,7 @@ type Options struct {
 
 	// Ready is closed when the node has caught up with its cluster.
 	Ready <-chan struct{}
-	// PendingOverlays returns the number of overlays that are not in the ledger yet.
+	// PendingOverlays returns the number of overlays that have yet to be merged into the ledger.
 	PendingOverlays func() int
 	// IsOutvoted reports whether a member's state differs from the majority's.
 	IsOutvoted func(model.NodeID) bool

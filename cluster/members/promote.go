@@ -56,7 +56,7 @@ func (m *Manager) isPromotable(id model.NodeID) bool {
 	return ok && peer.Alive && !m.IsDemoted(id) && peer.Meta.Has(gossip.FlagVoter) && !peer.Meta.Has(gossip.FlagStorageFailed) && !peer.Meta.Has(gossip.FlagDraining)
 }
 
-// promote makes s a voter, unless it has been demoted meanwhile or cfg is stale.
+// promote makes s a voter. It does nothing if cfg is stale or s is no longer promotable.
 func (a *autopilot) promote(ctx context.Context, cfg consensus.Configuration, s consensus.Server) {
 	a.m.changeMu.Lock()
 	defer a.m.changeMu.Unlock()
@@ -112,7 +112,8 @@ func (m *Manager) demoteMember(ctx context.Context, t *consensus.Term, cfg conse
 			return "", err
 		}
 	}
-	// Record the demotion first, or the autopilot would promote the node again at once.
+	// Record the demotion first, because otherwise the autopilot would promote the node again at
+	// once.
 	if err := m.setDemoted(ctx, t, s.ID, true); err != nil {
 		return "", err
 	}

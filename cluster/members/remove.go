@@ -19,7 +19,7 @@ func (m *Manager) remove(ctx context.Context, t *consensus.Term, id model.NodeID
 		return err
 	}
 	if id == m.self {
-		return nil // the next leader records it in recordPendingRemovals
+		return nil // the next leader records the removal in recordPendingRemovals
 	}
 	if len(t.Configuration().Servers) == 1 {
 		m.identity.Update(func(to *datadir.Identity) { to.HasOthers = false })
@@ -36,8 +36,9 @@ func (m *Manager) recordRemoval(ctx context.Context, t *consensus.Term, id model
 	return err
 }
 
-// recordPendingRemovals records the removals that the previous leader left unfinished, because it
-// removed itself or failed midway. Otherwise those nodes would still be trusted.
+// recordPendingRemovals records the removals that the previous leader left unfinished. That happens
+// if the leader removed itself, or failed midway. Until its removal is recorded, a node is still
+// trusted.
 func (m *Manager) recordPendingRemovals(ctx context.Context, t *consensus.Term) {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
@@ -85,8 +86,8 @@ func (m *Manager) keyRotationAdvice() string {
 		"replace them, or run `tocsin raft token require on`"
 }
 
-// checkQuorumWithout returns an error if the other voters would have no quorum without s, unless
-// force is set. verb names the operation in the error.
+// checkQuorumWithout returns an error if the other voters would have no quorum without s. If force
+// is set, it skips the check. The verb, such as "removing", is used in the error message.
 func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Server, force bool, verb string) error {
 	if !s.Voter || force {
 		return nil
@@ -99,8 +100,8 @@ func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Se
 	return nil
 }
 
-// countOtherVoters returns the number of voters other than excluded, and the names of the dead ones
-// among them.
+// countOtherVoters counts the voters, leaving out the excluded node. It also returns the names of
+// the counted voters that are dead.
 func (m *Manager) countOtherVoters(cfg consensus.Configuration, excluded model.NodeID) (voters int, missing []string) {
 	for _, s := range cfg.Servers {
 		if !s.Voter || s.ID == excluded {

@@ -9,7 +9,7 @@ import (
 
 // A node that returns with an empty data directory has a new ID, so it is a new member. If an old
 // member with the same name is unreachable, that member is removed before the new node is promoted.
-// Otherwise each such restart would leave behind a voter that never returns.
+// Otherwise each such restart would add a dead voter to the cluster.
 
 // replaceDelay is how long a member must be unreachable before a new node replaces it, so that a
 // machine that only reboots stays a member.
@@ -30,11 +30,12 @@ type sameNameMember struct {
 	presence presence
 }
 
-// chooseReplaced returns the member that a new node replaces next, or nil if there is none. wait is
-// set if the decision must be postponed because a member may still be alive.
+// chooseReplaced returns the member that a new node replaces next, or nil if there is none. The
+// wait result is true if the decision must be postponed because a member may still be alive.
 //
-// The name does not identify a member to replace if a live member has it too. If two dead voters
-// have the name, neither of them is removed.
+// If a live member has the name too, the name is not unique, so no member is replaced. Dead
+// non-voters are always replaced, but a dead voter is replaced only if it is the only voter with
+// the name.
 func chooseReplaced(sameName []sameNameMember) (next *consensus.Server, wait bool) {
 	voters := 0
 	for i := range sameName {

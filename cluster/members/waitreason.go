@@ -9,9 +9,9 @@ import (
 	"tocsin/cluster/pki"
 )
 
-// waitReason explains why a node has no cluster. event completes the sentence "the node is waiting
-// for …", and the optional advice is for the operator. The zero value means that the node is not
-// waiting.
+// waitReason explains why a node has no cluster. The event field completes the sentence "the node
+// is waiting for …". The advice field is an optional hint for the operator. The zero value means
+// that the node is not waiting.
 type waitReason struct{ event, advice string }
 
 func waitFor(err error) waitReason {
@@ -41,15 +41,16 @@ func (m *Manager) WasRemoved() bool {
 	return m.waiting.removed
 }
 
-// WaitingFor returns the event that a node without a cluster waits for, and advice for the operator.
-// Both are empty if the node is not waiting.
+// WaitingFor returns the event that this node is waiting for while it has no cluster, and advice
+// for the operator. Both are empty if the node is not waiting.
 func (m *Manager) WaitingFor() (event, advice string) {
 	m.waiting.mu.Lock()
 	defer m.waiting.mu.Unlock()
 	return m.waiting.reason.event, m.waiting.reason.advice
 }
 
-// SeesCluster reports whether a peer has a cluster, or a node of this node's former cluster is alive.
+// SeesCluster reports whether there is a cluster that this node might join. That is the case if a
+// peer has a cluster, or if another node of this node's former cluster is alive.
 func (m *Manager) SeesCluster() bool {
 	ownCluster := m.identity.Get().Cluster
 	return slices.ContainsFunc(m.bootstrapView().Peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" }) ||

@@ -36,13 +36,13 @@ func (ps *Peers) IsOwnAddress(address string) bool {
 	return err == nil && listensAt(ps.opts.Bind, address, interfaces)
 }
 
-// listensAt reports whether bind is a wildcard address that covers address, on a machine with the
-// given interfaces. All of 127.0.0.0/8 counts as local, because Debian maps the host name to
-// 127.0.1.1.
-func listensAt(bind, address string, interfaces []net.Addr) bool {
+// listensAt reports whether a socket bound to bindAddress accepts connections to address, on a
+// machine with the given interfaces. It handles only wildcard binds, and returns false for others.
+// All of 127.0.0.0/8 counts as local, because Debian maps the host name to 127.0.1.1.
+func listensAt(bindAddress, address string, interfaces []net.Addr) bool {
 	host, port, err := net.SplitHostPort(address)
-	bindHost, bindPort, boundErr := net.SplitHostPort(bind)
-	if err != nil || boundErr != nil || port != bindPort || bindHost != "" && !net.ParseIP(bindHost).IsUnspecified() {
+	bindHost, bindPort, bindErr := net.SplitHostPort(bindAddress)
+	if err != nil || bindErr != nil || port != bindPort || bindHost != "" && !net.ParseIP(bindHost).IsUnspecified() {
 		return false // not a wildcard on that port
 	}
 	hostIP := net.ParseIP(host)
@@ -52,16 +52,16 @@ func listensAt(bind, address string, interfaces []net.Addr) bool {
 	})
 }
 
-// knownHosts caches the hosts of members and configured peers, for which transport.ConnLimit
-// reserves half of its slots.
+// knownHosts caches the hosts of members and configured peers. transport.ConnLimit reserves half of
+// its slots for these hosts.
 type knownHosts struct {
 	mu        sync.Mutex // guards the fields below
 	updatedAt time.Time
 	set       map[string]bool
 }
 
-// knownHostsTTL is how long the hosts are cached. Without the cache, a flood of connections would
-// collect them again for each connection.
+// knownHostsTTL is how long the hosts are cached. Without the cache, IsKnownHost would rebuild the
+// set for every connection in a flood.
 const knownHostsTTL = time.Second
 
 // IsKnownHost reports whether host, an address without a port, belongs to a member or a configured

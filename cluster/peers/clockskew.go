@@ -16,8 +16,8 @@ const (
 )
 
 // ClockSettled returns a channel that is closed once the other nodes' clocks have been sampled, or
-// two seconds after Run began. Until then this machine's clock may be wrong without the node
-// knowing it.
+// at the latest two seconds after Run began. Before that, the node cannot tell whether this
+// machine's clock is wrong.
 func (ps *Peers) ClockSettled() <-chan struct{} { return ps.clockSettled }
 
 // compareClocks compares the voters' clocks or, if this node has no cluster, the clocks of all

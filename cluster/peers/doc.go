@@ -2,9 +2,9 @@
 // this node or any other has a quorum, in which order they send notifications, and whose clock is
 // right.
 //
-// Liveness combines gossip with TCP probes, so it is tracked even if either UDP or TCP is blocked,
-// and a killed node is noticed at once. A node that regains its quorum sends nothing until it has
-// caught up and compared clocks.
+// Liveness is derived from both gossip and TCP probes. It is therefore tracked even if either UDP
+// or TCP is blocked, and a killed node is noticed at once. A node that regains its quorum resumes
+// sending only after it has caught up and compared clocks.
 //
 // After a recovery, nodes of different incarnations exchange only alerts. A node of the older
 // incarnation leaves Raft. If neither incarnation is older, both nodes report that the cluster is

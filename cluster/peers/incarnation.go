@@ -12,13 +12,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A node's incarnation (see package incarnation) is in the replicated state, so a joining node has
-// it before it becomes a member.
+// The incarnation (see package incarnation) is stored in the replicated state, so a joining node
+// learns it before it becomes a member.
 //
-// Nodes of different incarnations exchange alerts, so that none is missed, and refuse all other
-// connections in the hello. A member that receives a hello from a newer incarnation retires: it
-// leaves Raft, and sends notifications only while it cannot reach a node with a quorum. If neither
-// incarnation descends from the other, both continue and log errors until an operator chooses one.
+// Nodes of different incarnations exchange alerts, so that no alert is missed. They refuse all
+// other connections when they read each other's hello. A member that receives a hello from a newer
+// incarnation retires: it leaves Raft, and sends notifications only while it cannot reach a node
+// with a quorum. If neither incarnation descends from the other, both keep running and log errors
+// until an operator chooses one.
 //
 // A hello without an incarnation comes from the first incarnation, or from a non-member.
 
@@ -58,9 +59,10 @@ func (ps *Peers) Hello() transport.Hello {
 	return h
 }
 
-// CheckHello returns ErrOtherIncarnation if the sender of h belongs to another incarnation, unless
-// the connection is for alerts only. reason is the explanation to send back, worded from the
-// sender's point of view. If the sender's incarnation is newer, this node retires.
+// CheckHello checks the incarnation in another node's hello. If the sender belongs to another
+// incarnation, CheckHello returns ErrOtherIncarnation and a reason to send back, which is worded
+// from the sender's point of view. A connection that carries only alerts is always accepted. If the
+// sender's incarnation is newer, this node retires.
 func (ps *Peers) CheckHello(h transport.Hello, address string, alertsOnly bool) (reason string, err error) {
 	current, ok := ps.currentIncarnation()
 	if !ok || h.Cluster == "" || h.Cluster != ps.opts.Identity.Get().Cluster {
@@ -72,8 +74,8 @@ func (ps *Peers) CheckHello(h transport.Hello, address string, alertsOnly bool) 
 	case err != nil:
 		relation = model.IncarnationUnrelated
 	case h.Incarnation == "" && !current.Incarnation.IsFirst() && !h.OtherIncarnation && !slices.Contains(current.LeftBehind, h.Node):
-		// The sender is not a member yet, or is in the first incarnation and will refuse this node
-		// itself.
+		// The hello has no incarnation, so the sender is either not a member yet or in the first
+		// incarnation. In the second case, the sender will refuse the connection on its side.
 		return "", nil
 	}
 	if relation == model.IncarnationSame {

@@ -8,12 +8,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Only the leader knows which voters count toward the quorum, because gossip may still see a node
-// that ignores heartbeats. The leader includes the list in its probe responses, so a follower's
-// copy is up to two seconds old.
+// Only the leader knows which voters count toward the quorum, because a node may look alive in
+// gossip while it ignores Raft's heartbeats. The leader includes the list of these voters in its
+// probe responses, so a follower's copy is up to two seconds old.
 
-// localFollowers returns the voters that follow this node, including itself. It returns none unless
-// this node is the leader.
+// localFollowers returns the voters that follow this node, including this node itself. The result
+// is empty if this node is not the leader.
 func (ps *Peers) localFollowers() []model.NodeID {
 	return slices.DeleteFunc(ps.opts.Raft.ReachableVoters(), func(id model.NodeID) bool { return id != ps.self && !ps.respondsToProbes(id) })
 }
@@ -47,9 +47,9 @@ func (ps *Peers) followers() (followerIDs []model.NodeID, ok bool) {
 	return followerIDs, len(followerIDs) > 0
 }
 
-// countFollowers returns the number of voters that follow the leader, and marks the other voters in
-// peers as Unanswering. If the leader's list is unknown, it returns the number of voters that
-// responded recently, but at most aliveCount.
+// countFollowers returns the number of voters that follow the leader. It sets Unanswering on the
+// other voters in the given slice. If the leader's list is unknown, it returns the number of voters
+// that responded recently, but at most aliveCount.
 func (ps *Peers) countFollowers(aliveCount int, peers []model.Peer) int {
 	followerIDs, ok := ps.followers()
 	if !ok {
@@ -69,8 +69,8 @@ func (ps *Peers) countFollowers(aliveCount int, peers []model.Peer) int {
 	return n
 }
 
-// BetterLeader returns a voter that reaches every voter that this node reaches, and at least one
-// more. It returns "" if there is none.
+// BetterLeader returns a voter that is better connected than this node, or "" if there is none.
+// Such a voter reaches all the voters that this node reaches, and at least one more.
 func (ps *Peers) BetterLeader() model.NodeID {
 	reached := map[model.NodeID]bool{ps.self: true}
 	voters := ps.opts.Raft.Voters()
@@ -95,18 +95,18 @@ func (ps *Peers) BetterLeader() model.NodeID {
 }
 
 // reachesMore reports whether the probed node, which has the given ID, reaches all the voters in
-// the set reached and at least one more.
-func (p probe) reachesMore(id model.NodeID, reached map[model.NodeID]bool, voters []model.NodeID) bool {
+// reachedBySelf and at least one more.
+func (p probe) reachesMore(id model.NodeID, reachedBySelf map[model.NodeID]bool, voters []model.NodeID) bool {
 	reachedByNode := map[model.NodeID]bool{id: true}
 	for _, otherID := range p.reaches {
 		reachedByNode[otherID] = true
 	}
 	reachesAnother := false
 	for _, v := range voters {
-		if reached[v] && !reachedByNode[v] {
+		if reachedBySelf[v] && !reachedByNode[v] {
 			return false
 		}
-		reachesAnother = reachesAnother || reachedByNode[v] && !reached[v]
+		reachesAnother = reachesAnother || reachedByNode[v] && !reachedBySelf[v]
 	}
 	return reachesAnother
 }

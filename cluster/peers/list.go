@@ -23,8 +23,8 @@ func (ps *Peers) FillStatus(s *model.Status) {
 	finishPeerList(s)
 }
 
-// AbsentPeers returns the configured peers at which no node was found. It omits members that are
-// down, because the status lists them by name.
+// AbsentPeers returns the configured peer addresses at which no node was found. It omits the
+// addresses of members that are down, because the status lists those members by name.
 func (ps *Peers) AbsentPeers(configured []string, members []model.Peer) (out []string) {
 	if ps.gossip == nil {
 		return nil
@@ -54,9 +54,9 @@ func finishPeerList(s *model.Status) {
 	fillLags(s.Peers)
 }
 
-// fillLags sets each member's lag behind the most advanced live member. It ignores non-members,
-// whose indexes refer to another log. A dead member is never the reference, because entries that
-// only a dead member has may never be committed.
+// fillLags sets how far each member lags behind the most advanced live member. It ignores
+// non-members, because their indexes refer to another log. It compares only with live members,
+// because a dead member may have entries that will never be committed.
 func fillLags(peers []model.Peer) {
 	var newest uint64
 	for i := range peers {
@@ -102,8 +102,8 @@ func roleOf(p *model.Peer, leader model.NodeID) model.Role {
 	}
 }
 
-// ListPeers returns the Raft members and the nodes that only gossip knows, ordered by ID. It works
-// without a leader.
+// ListPeers returns the Raft members and the nodes known only through gossip, ordered by ID. It
+// works without a leader.
 func (ps *Peers) ListPeers() []model.Peer {
 	peers := make(map[model.NodeID]*model.Peer)
 	peerFor := func(id model.NodeID) *model.Peer {
@@ -139,7 +139,8 @@ func (ps *Peers) ListPeers() []model.Peer {
 	return out
 }
 
-// fillFromState adds the members' replicated records, which cover members that gossip does not see.
+// fillFromState adds the details from the members' replicated records. These are available even for
+// members that gossip does not know.
 func fillFromState(view *fsm.View, peers map[model.NodeID]*model.Peer) {
 	for id, p := range peers {
 		r, ok := view.Node(id)

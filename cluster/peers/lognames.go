@@ -8,7 +8,7 @@ import (
 )
 
 // WithNodeNames returns a logger that prints each model.NodeID attribute as "name (ID)". nameOf
-// returns "" for an unknown node.
+// must return "" for an unknown node.
 func WithNodeNames(logger *slog.Logger, nameOf func(model.NodeID) string) *slog.Logger {
 	return slog.New(&namingHandler{logger.Handler(), nameOf})
 }
@@ -43,7 +43,7 @@ func (h *namingHandler) WithGroup(name string) slog.Handler {
 	return &namingHandler{h.Handler.WithGroup(name), h.nameOf}
 }
 
-// annotate adds the node's name to a if its value is a node ID.
+// annotate adds the node's name to the attribute, if the attribute's value is a node ID.
 func (h *namingHandler) annotate(a slog.Attr) slog.Attr {
 	if id, ok := a.Value.Any().(model.NodeID); ok {
 		return slog.String(a.Key, h.describe(id))

@@ -16,16 +16,16 @@ type localState struct {
 }
 
 // ConfigLoaded publishes the configuration version that this node runs. Until the first call, the
-// version in the state machine is published. A node that does not run the cluster's version ranks
-// last.
+// version in the state machine is published. A node that runs a version other than the cluster's
+// ranks last in the sending order.
 func (ps *Peers) ConfigLoaded(rev uint64) { ps.updateLocal(func() { ps.local.configRev = &rev }) }
 
-// EnableSending includes this node in the ranking. Until then it ranks last on all nodes, because
-// it may not have all alerts yet.
+// EnableSending includes this node in the sending order. Before that call, all nodes rank this node
+// last, because it may not have all alerts yet.
 func (ps *Peers) EnableSending() { ps.updateLocal(func() { ps.local.sending = true }) }
 
-// SetDraining sets whether the other nodes send notifications in place of this node. A draining
-// node keeps serving requests.
+// SetDraining sets whether this node is draining. A draining node leaves its notifications to the
+// other nodes, but keeps serving requests.
 func (ps *Peers) SetDraining(draining bool) { ps.updateLocal(func() { ps.local.draining = draining }) }
 
 func (ps *Peers) updateLocal(change func()) {

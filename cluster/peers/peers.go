@@ -70,9 +70,9 @@ func New(opts Options) *Peers {
 	return ps
 }
 
-// Start sets this node's gossip and advertised Raft address, and publishes its metadata. g is nil
-// if clustering is disabled. Start must be called before Run, and before the Peers is shared
-// between goroutines.
+// Start sets this node's gossip instance and its advertised Raft address, and publishes the node's
+// metadata. g is nil if clustering is disabled. Start must be called before Run, and before the
+// Peers is shared between goroutines.
 func (ps *Peers) Start(g *gossip.Gossip, address string) {
 	ps.gossip, ps.address = g, address
 	ps.PublishMeta()
@@ -133,7 +133,7 @@ func (ps *Peers) CanLead(id model.NodeID) bool {
 // IsSelf reports whether id is this node's ID.
 func (ps *Peers) IsSelf(id model.NodeID) bool { return id == ps.self }
 
-// IsAlive reports whether a node is alive. This node always is.
+// IsAlive reports whether a node is alive. It always returns true for this node's own ID.
 func (ps *Peers) IsAlive(id model.NodeID) bool {
 	m, ok := ps.Member(id)
 	return id == ps.self || ok && m.Alive

@@ -15,8 +15,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Liveness comes from two sources: gossip, and probes, which are TCP requests that every node sends
-// to every other. Liveness is therefore tracked even if either UDP or TCP is blocked.
+// Liveness comes from two sources: gossip and probes. A probe is a TCP request that every node
+// sends to every other node. Liveness is therefore tracked even if either UDP or TCP is blocked.
 //
 // A node that responds to probes is alive, whatever gossip reports. A node that refuses connections
 // and ignores gossip's pings counts as dead at once, whereas gossip alone would take seconds to
@@ -25,13 +25,13 @@ const (
 	probeInterval = 2 * time.Second
 	// minProbeInterval is the minimum time between two rounds of probes.
 	minProbeInterval = 100 * time.Millisecond
-	// probeTimeout limits one probe. Package clock discards slower samples too.
+	// probeTimeout limits one probe. Package clock would discard a slower clock sample anyway.
 	probeTimeout  = time.Second
 	probeAttempts = 3
 	// ProbeTTL is how long a node counts as alive after its last response to a probe.
 	ProbeTTL = 6 * time.Second
-	// reachableReportTTL is how long after its last response a node is reported to others as
-	// reachable. It is shorter than ProbeTTL because the report itself arrives late.
+	// reachableReportTTL is how long after a node's last response this node still tells others that
+	// it reaches that node. It is shorter than ProbeTTL because the report takes time to arrive.
 	reachableReportTTL = 3 * time.Second
 	probeRecordTTL     = 10 * time.Minute
 	// lostPingsBeforeGone is the number of gossip pings that must be lost before a node counts as
@@ -50,13 +50,13 @@ type probes struct {
 // probe is the latest result of probing one node.
 type probe struct {
 	meta        gossip.Meta
-	reaches     []model.NodeID // the nodes that respond to its probes
+	reaches     []model.NodeID // the nodes that the probed node reaches with its own probes
 	respondedAt time.Time      // zero if it has never responded
 	// applied is the applied index that the node reported, or 0.
 	applied uint64
 	// followers lists the voters that follow the node, if it is the leader.
 	followers []model.NodeID
-	goneSince time.Time // when it began to refuse connections and ignore pings, or zero
+	goneSince time.Time // when the node began to refuse connections and ignore pings, or zero
 }
 
 func newProbes() *probes {
@@ -210,9 +210,9 @@ func (ps *Peers) runProbes(ctx context.Context) {
 	}
 }
 
-// ProbeAll probes all nodes in parallel and compares their clocks. overdue is set if a node that
-// still counts as alive timed out. The next round should then start early, so that two lost packets
-// in a row do not make the node count as dead.
+// ProbeAll probes all nodes in parallel and compares their clocks. It returns true if a probe timed
+// out for a node that still counts as alive. The next round should then start early, because
+// otherwise two lost packets in a row would make the node count as dead.
 func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 	ps.probes.prune()
 	if ps.opts.HasNoCertificate() {
@@ -277,8 +277,8 @@ func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string)
 	return true
 }
 
-// checkGone marks a node that refuses connections as dead, unless it responds to gossip's pings, in
-// which case only its TCP port is blocked.
+// checkGone is called for a node that refuses connections. It marks the node as dead if the node
+// also ignores gossip's pings. If the node responds to a ping, only its TCP port is blocked.
 func (ps *Peers) checkGone(ctx context.Context, id model.NodeID) {
 	if s, _ := ps.probes.get(id); !s.goneSince.IsZero() {
 		return
@@ -341,8 +341,8 @@ func (ps *Peers) IsReachable(ctx context.Context, id model.NodeID, address strin
 }
 
 // HasTakenAddress reports whether the node newID responds at address while the node oldID no longer
-// responds. This proves at once that the old node is gone, which gossip may take 20 seconds to
-// notice after a partition.
+// responds. That proves at once that the old node is gone. After a partition, gossip may need 20
+// seconds to notice the same.
 func (ps *Peers) HasTakenAddress(ctx context.Context, newID, oldID model.NodeID, address string) bool {
 	resp, err := ps.sendProbe(ctx, address)
 	return err == nil && resp.meta.ID == newID && !ps.IsReachable(ctx, oldID, address)

@@ -35,10 +35,12 @@ func (ps *Peers) Quorum() model.Quorum {
 	return q
 }
 
-// quorumElsewhere reports whether a majority of the voters claims to have a leader, and when that
-// majority was last seen alive. If so, either this node can gossip but cannot take part in Raft, or
-// gossip has not yet noticed a partition, which takes five to ten seconds. A node of another
-// incarnation that has a quorum counts too, because it sends notifications.
+// quorumElsewhere reports whether a majority of the voters reports having a leader, and when that
+// majority was last seen alive. A node without a quorum can see such a majority for two reasons.
+// Either it can gossip but cannot take part in Raft, or gossip has not yet noticed a partition,
+// which takes five to ten seconds.
+//
+// A quorum in another incarnation counts too, because those nodes also send notifications.
 func (ps *Peers) quorumElsewhere() (contact time.Time, ok bool) {
 	if contact, ok := ps.split.quorumInOtherIncarnation(); ok {
 		return contact, true
@@ -60,8 +62,9 @@ func (ps *Peers) quorumElsewhere() (contact time.Time, ok bool) {
 	return contacts[len(voters)/2], true
 }
 
-// quorumReportTTL is how long a non-member trusts a member's report of a quorum. A non-member has
-// only gossip, which takes half a minute to notice a dead node.
+// quorumReportTTL is how long a non-member trusts a member's report of a quorum. The limit is
+// needed because a non-member relies on gossip alone, and gossip takes half a minute to notice a
+// dead node.
 const quorumReportTTL = 10 * time.Second
 
 // quorumOfMembers implements quorumElsewhere for a non-member, which does not know the voters. One
@@ -130,8 +133,8 @@ func (ps *Peers) refreshQuorum() (held bool) {
 	return held
 }
 
-// lossLogDelay is how long the quorum must be lost before that is logged. It is longer than an
-// election.
+// lossLogDelay is how long the quorum must be missing before the loss is logged. It is longer than
+// an election, so that elections are not logged as losses.
 const lossLogDelay = 5 * time.Second
 
 // lossLog holds the state of logQuorum.
@@ -173,11 +176,14 @@ func (ps *Peers) logQuorum(held bool) {
 	}
 }
 
-// A node that regains its quorum does not know which notifications were sent meanwhile. It sends
-// none until it has applied everything that the leader had when the quorum returned. Otherwise it
-// would request claims for notifications that other nodes settled long ago. It also waits until it
-// has compared its clock with the other nodes' clocks, because a wrong clock mutes too much or too
-// little, and a node that started alone has had nothing to compare with.
+// A node that regains its quorum does not know which notifications were sent meanwhile. It
+// therefore holds its own notifications until it has applied all entries that the leader had when
+// the quorum returned. Otherwise it would request claims for notifications that other nodes settled
+// long ago.
+//
+// The node also waits until it has compared its clock with the other nodes' clocks. A wrong clock
+// would mute too many or too few alerts, and a node that started alone has not been able to check
+// its clock yet.
 
 // quorumRegained marks this node as behind, and wakes runCatchUp.
 func (ps *Peers) quorumRegained() {

@@ -18,14 +18,17 @@ type candidates struct {
 	voters       []model.NodeID // from the Raft configuration
 }
 
-// Rank returns this node's zero-based position in the order in which nodes send for key, and the
+// Rank returns this node's zero-based position in the sending order for the given key, and the
 // number of nodes in that order. Nodes with the same view of the cluster compute the same order
 // (I10).
 //
-// With a quorum, the senders are the reachable voters that also have a quorum and run the current
-// configuration. If there are no such voters, all reachable voters are senders. Without a quorum,
-// the senders are the reachable nodes that also lack a quorum, and they rank after the nodes that
-// report one. A node that is not a sender ranks last.
+// If this node has a quorum, the senders are the reachable voters that also have a quorum and run
+// the current configuration. If there are no such voters, all reachable voters are senders.
+//
+// If this node has no quorum, the senders are the reachable nodes that also lack a quorum. They
+// rank after the nodes that report a quorum.
+//
+// In both cases, a node that is not a sender ranks last.
 func (ps *Peers) Rank(key model.DeliveryKey) (rank, total int) {
 	c := ps.ranks.Load()
 	if len(c.senders) <= 1 && c.includesSelf {
@@ -88,8 +91,8 @@ func (ps *Peers) refreshRanks() {
 	ps.ranks.Store(next)
 }
 
-// aliveSenders returns the metadata of the live nodes, except those that are starting, stopping or
-// not in a cluster yet.
+// aliveSenders returns the metadata of the live nodes that may send. It leaves out nodes that are
+// starting, stopping or not in a cluster yet.
 func (ps *Peers) aliveSenders() []gossip.Meta {
 	ownMeta := ps.Meta()
 	var out []gossip.Meta

@@ -34,9 +34,10 @@ func (sd *splitDetector) incarnationOf(current incarnation.Record, m *gossip.Mem
 	return theirs, current.Incarnation.RelationOf(theirs)
 }
 
-// quorumInOtherIncarnation reports whether a node of another incarnation has a quorum, and when it
-// was last seen alive. That node sends notifications only if it receives this node's alerts, so a
-// node that is reachable only by gossip does not count.
+// quorumInOtherIncarnation reports whether a node of another incarnation has a quorum, and when
+// that node was last seen alive. The node can notify about this node's alerts only if it receives
+// them. It therefore counts only if it has recently sent a hello; being reachable by gossip is not
+// enough.
 func (sd *splitDetector) quorumInOtherIncarnation() (contact time.Time, ok bool) {
 	current, known := sd.ps.currentIncarnation()
 	if !known {
@@ -67,17 +68,17 @@ func (sd *splitDetector) retire(newer sighting) {
 }
 
 // sighting describes a node that has this node's cluster ID but is in a different Raft group. There
-// are two possible causes. The cluster may have been recovered without one of the two nodes, so
-// that their incarnations differ. Or data directories were copied, so that both nodes have a
-// quorum, but neither is a member of the other's cluster.
+// are two possible causes. In the first, a recovery left out one of the two nodes, so their
+// incarnations differ. In the second, data directories were copied. Both nodes then have a quorum,
+// but neither is a member of the other's cluster.
 type sighting struct {
 	ID   model.NodeID
 	Name string
 	// Address is the node's Raft address, or the address that it connected from.
 	Address     string
 	Incarnation incarnation.Incarnation
-	// Relation relates its incarnation to this node's. It is IncarnationSame for copied data
-	// directories.
+	// Relation compares the other node's incarnation with this node's. It is IncarnationSame for
+	// copied data directories.
 	Relation model.Relation
 	// Quorum is set if the node reports a quorum.
 	Quorum bool
@@ -100,8 +101,9 @@ type splitDetector struct {
 	byID map[model.NodeID]*splitNode
 }
 
-// splitNode is the latest sighting of a node, with the times at which it was first seen, last seen
-// and last logged. helloAt is the time of its last hello, or zero if only gossip shows it.
+// splitNode is the latest sighting of a node, with the times at which the node was first seen, last
+// seen and last logged. helloAt is the time of its last hello, or zero if it was seen only in
+// gossip.
 type splitNode struct {
 	latest                                     sighting
 	firstSeenAt, lastSeenAt, loggedAt, helloAt time.Time
@@ -109,9 +111,11 @@ type splitNode struct {
 
 const (
 	// splitConfirmDelay is how long a node of the same incarnation must appear to be in a second
-	// cluster before it is reported, because a node that is being added or removed briefly appears
-	// that way too. It is also how long this node waits for the hello of a node of a newer
-	// incarnation before it logs an error.
+	// cluster before it is reported. The delay is needed because a node that is being added or
+	// removed briefly looks the same.
+	//
+	// If gossip shows a node of a newer incarnation, this node also waits this long for that node's
+	// hello before it logs an error.
 	splitConfirmDelay = 10 * time.Second
 	// splitNodeTTL is how long a node is remembered after it was last seen.
 	splitNodeTTL = 15 * time.Second
@@ -120,9 +124,9 @@ const (
 	maxSplitNodes    = 64
 )
 
-// record stores a sighting. A hello from a newer incarnation makes this node retire. Gossip alone
-// does not, because gossip reports nodes for a while after they are gone, and because this node's
-// alerts may not reach a node that only gossip shows.
+// record stores a sighting. A hello from a newer incarnation makes this node retire. A sighting in
+// gossip is not enough for that, for two reasons: gossip reports nodes for a while after they are
+// gone, and this node may be unable to send its alerts to a node that it sees only in gossip.
 func (sd *splitDetector) record(v sighting) {
 	if v.Relation == model.IncarnationNewer && v.byHello {
 		sd.retire(v)
@@ -175,8 +179,8 @@ func (m *splitNode) isConfirmed(now time.Time) bool {
 	return m.latest.Relation != model.IncarnationSame || now.Sub(m.firstSeenAt) >= splitConfirmDelay
 }
 
-// shouldLog reports whether to log the node. retired is set if this node has retired, and so has
-// already logged the newer incarnation.
+// shouldLog reports whether to log the node. The retired argument is true if this node has retired.
+// In that case it has already logged the newer incarnation.
 func (m *splitNode) shouldLog(now time.Time, retired bool) bool {
 	if m.latest.Relation == model.IncarnationNewer {
 		return !retired && now.Sub(m.firstSeenAt) >= splitConfirmDelay
@@ -232,7 +236,7 @@ func (sd *splitDetector) hasRecentHello(id model.NodeID) bool {
 	return m != nil && time.Since(m.helloAt) < ProbeTTL
 }
 
-// findInGossip returns the nodes of a second cluster that gossip shows.
+// findInGossip searches the gossip members for nodes of a second cluster.
 func (sd *splitDetector) findInGossip() (out []sighting) {
 	current, known := sd.ps.currentIncarnation()
 	if !known {

@@ -28,8 +28,8 @@ type DataDir struct {
 	Path   string
 	Now    func() time.Time // defaults to time.Now
 	Logger *slog.Logger     // defaults to no logging
-	// Actor is recorded in the audit entry that MakeOnlyVoter and Bootstrap write. If it has no
-	// name, they write none.
+	// Actor is recorded in the audit entries that MakeOnlyVoter and Bootstrap write. If its name is
+	// empty, they write no audit entry.
 	Actor model.Actor
 	// Permit, if set, is called by Bootstrap with the backup's cluster and members before any file
 	// is moved into place. An error aborts the bootstrap.
@@ -112,8 +112,8 @@ type auditedCommand struct {
 	node           model.NodeID
 }
 
-// withAudit attaches an audit entry by d.Actor to the command. No node is running, so the state is
-// the only place to record it.
+// withAudit attaches an audit entry to the command, with d.Actor as its author. The entry is stored
+// in the state, because no node is running that could log it.
 func (d DataDir) withAudit(c auditedCommand) command.Command {
 	if d.Actor.Name == "" {
 		return c.command
@@ -123,7 +123,7 @@ func (d DataDir) withAudit(c auditedCommand) command.Command {
 	return command.SignedBy(d.Actor, c.node, token, command.As(c.command, c.action, string(c.node), c.detail))
 }
 
-// formatMembers lists the names and IDs of all members other than excluded.
+// formatMembers lists the members' names and IDs, leaving out the excluded node.
 func formatMembers(members []Member, excluded model.NodeID) string {
 	var names []string
 	for _, m := range members {
@@ -134,8 +134,8 @@ func formatMembers(members []Member, excluded model.NodeID) string {
 	return cmp.Or(strings.Join(names, ", "), "none")
 }
 
-// chown gives all files to the owner of the directory, in case the command ran as root while the
-// service runs as another user.
+// chown gives all files to the owner of the directory. This is needed if the command ran as root
+// while the service runs as another user.
 func (d DataDir) chown() error {
 	info, err := os.Stat(d.Path)
 	if err != nil {

@@ -21,7 +21,7 @@ var ErrDirInUse = errors.New("the directory already contains a node's data")
 // BootstrapResult describes a cluster that was bootstrapped from a backup.
 type BootstrapResult struct {
 	Cluster model.ClusterID
-	// Node is the ID of its only member.
+	// Node is the ID of the cluster's only member.
 	Node model.NodeID
 	// Index and StateHash describe the backup, before the first command of the new incarnation.
 	Index, StateHash uint64
@@ -30,9 +30,9 @@ type BootstrapResult struct {
 	Doubted, Nodes int
 }
 
-// Bootstrap initializes an empty directory from a backup, as the only member of a new incarnation
-// of the backup's cluster. The node gets a new ID; other nodes join it with empty data directories.
-// The files are moved into place only once they are complete.
+// Bootstrap initializes an empty directory from a backup. The resulting node has a new ID, and is
+// the only member of a new incarnation of the backup's cluster. Other nodes join it with empty data
+// directories. The files are moved into place only once they are complete.
 //
 // It returns ErrDirInUse, an error of store.State.Restore or d.Permit, or a disk error.
 func (d DataDir) Bootstrap(state io.Reader) (BootstrapResult, error) {
@@ -60,7 +60,7 @@ func (d DataDir) bootstrap(state io.Reader) (out BootstrapResult, err error) {
 	if out, err = d.bootstrapIn(scratchDir, state); err != nil {
 		return out, err
 	}
-	// Move the identity last, because a directory without one belongs to no node.
+	// Move the identity file last, because it marks the directory as belonging to a node.
 	for _, name := range []string{datadir.RaftDir, datadir.StateFile, datadir.IdentityFile} {
 		if err := os.Rename(filepath.Join(scratchDir, name), filepath.Join(d.Path, name)); err != nil {
 			return out, err

@@ -104,7 +104,8 @@ func inspect(n *stoppedNode, raft consensus.Contents) NodeState {
 }
 
 // FinalState returns the state of a node that was the only member of its cluster. It first applies
-// the whole log, because the state file lags behind it after a crash. It fails like Inspect.
+// the whole log, because after a crash the state file lags behind the log. It returns the same
+// errors as Inspect.
 func (d DataDir) FinalState() (*fsm.View, error) {
 	n, _, raft, err := d.openAndInspect()
 	if err != nil {

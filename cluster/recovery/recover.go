@@ -26,9 +26,9 @@ type Result struct {
 	NewID model.NodeID `json:"new_node_id,omitempty"`
 }
 
-// MakeOnlyVoter applies the node's whole log and makes it the only voter of a new incarnation of
-// its cluster. It may be repeated after an interruption, and does nothing if the node is already
-// the only voter.
+// MakeOnlyVoter applies the node's whole log, and makes the node the only voter of a new
+// incarnation of its cluster. It may be repeated after an interruption, and does nothing if the
+// node is already the only voter.
 func (d DataDir) MakeOnlyVoter() (Result, error) {
 	out, err := d.makeOnlyVoter()
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // Rejoin resets the node, so that it joins the recovered cluster under a new ID. It backs up the
-// old files, and keeps the node's overlays, which are merged later.
+// old files. The node keeps its overlays, and merges them into the ledger after it has joined.
 func (d DataDir) Rejoin() (Result, error) {
 	out, err := d.rejoin()
 	if err != nil {
