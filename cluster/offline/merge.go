@@ -145,8 +145,9 @@ func (d *Deliveries) shouldPostpone(p pendingOverlay) bool {
 
 // rebase returns o in a form that this node's ledger can merge. An overlay's base is the ledger
 // revision that its node had seen. After a recovery, a non-member's revision numbers may refer to
-// the old incarnation, so the base of its overlay is cleared. A member's overlay keeps its base,
-// because without one its notification would count as uncertain and be resent repeatedly.
+// the old incarnation, so the base of its overlay is cleared. A member's overlay keeps its base.
+// Without a base, the ledger could not be sure what the receiver knows, and the notification would
+// be resent repeatedly.
 func (d *Deliveries) rebase(o model.Overlay) model.Overlay {
 	if incarnation.WasRecovered(d.opts.Machine.View()) && o.Origin != d.opts.Self && !d.opts.Ledger.HasMember(o.Origin) {
 		o.BaseRev, o.BaseGen = 0, 0

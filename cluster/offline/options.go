@@ -55,7 +55,8 @@ type Options struct {
 	Peers   Peers
 	File    File // if nil, data is kept only in memory
 	Logger  *slog.Logger
-	// Authorize returns an error if this node's state does not permit a write that the actor made
-	// at the given time. If Authorize is nil, all writes are permitted.
+	// Authorize checks a write against the access policy in this node's state. It returns an error
+	// if the actor was not permitted to make the write at the given time. If Authorize is nil, all
+	// writes are permitted.
 	Authorize func(actor model.Actor, madeAt model.Millis) error
 }

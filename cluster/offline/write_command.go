@@ -11,7 +11,7 @@ import (
 )
 
 // write is a user's change to a silence or an acknowledgement, as an audited command. The command's
-// Target is the ID of that object.
+// Target is the ID of the silence or acknowledgement.
 type write struct {
 	cmd command.Signed
 	// madeAt is when the change was made, by the cluster's clock. The later of two changes to a
@@ -57,7 +57,7 @@ func isAllowedOffline(c command.Signed) bool {
 }
 
 // rebase adapts the command to the state v, and reports whether it still needs to be applied. A
-// command that was applied once is never repeated, even if it has been undone since.
+// command is applied at most once, even if a later change has undone its effect.
 func (w write) rebase(v *fsm.View) (command.Signed, bool) {
 	next := w.cmd
 	if v.HasApplied(w.cmd.Token) {
@@ -78,24 +78,26 @@ func (w write) rebase(v *fsm.View) (command.Signed, bool) {
 		_, has := v.Record(c.Record, c.Name)
 		return next, !has
 	case command.DropRecord:
-		return next, true // even if the record is missing, since another node may still merge it
+		return next, true // even if the record is missing, because another node may yet merge its creation
 	default:
 		panic("BUG: stored a command that is not allowed offline")
 	}
 }
 
-// revBase distinguishes the revisions of offline silences from those in the replicated state.
+// revBase is added to the revisions of offline silences, to keep them apart from revisions in the
+// replicated state.
 const revBase = 1 << 62
 
-// changesOf returns the combined effect of the given writes, as the revision that follows old.
-func changesOf(writes map[string]write, old *model.OfflineChanges) *model.OfflineChanges {
-	next := &model.OfflineChanges{Silences: make(map[string]*model.Silence), Acks: make(map[string]model.Record), Rev: old.Rev + 1}
+// changesOf returns the combined effect of the given writes. The result succeeds the previous
+// changes, and has the next revision number.
+func changesOf(writes map[string]write, prevChanges *model.OfflineChanges) *model.OfflineChanges {
+	next := &model.OfflineChanges{Silences: make(map[string]*model.Silence), Acks: make(map[string]model.Record), Rev: prevChanges.Rev + 1}
 	for id, w := range writes {
 		switch c := w.cmd.Command.(type) {
 		case command.PutSilence:
 			s := c.Silence
 			s.Rev = revBase | next.Rev
-			if previous := old.Silences[id]; previous != nil && previous.UpdatedAt == s.UpdatedAt {
+			if previous := prevChanges.Silences[id]; previous != nil && previous.UpdatedAt == s.UpdatedAt {
 				s.Rev = previous.Rev
 			}
 			next.Silences[id] = &s

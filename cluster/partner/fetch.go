@@ -24,8 +24,8 @@ var (
 	errSelf  = errors.New("the partner has this cluster's own ID")
 )
 
-// exchange tries the partner's nodes in turn, starting with the last one that responded. It reports
-// whether the report was incomplete.
+// exchange fetches a report. It tries the partner's nodes in turn, starting with the last one that
+// responded. It returns true if the report was incomplete, so that there is more to fetch.
 func (l *Link) exchange(ctx context.Context, s *session) (more bool) {
 	c, old := s.config.Load(), s.partnerState.Load()
 	var failures []string

@@ -27,8 +27,8 @@ type Options struct {
 	Quorum func() model.Quorum
 	Now    func() time.Time
 	View   func() *fsm.View
-	// Shared reports whether both clusters can send the notifications of a key. Only such keys are
-	// reported.
+	// Shared reports whether both clusters can send the notifications of a key. Only shared keys
+	// are reported to the partner.
 	Shared func(model.DeliveryKey) bool
 	Logger *slog.Logger
 }
@@ -50,14 +50,15 @@ type Link struct {
 	wake    chan struct{}
 
 	mu sync.Mutex // guards the fields below
-	// localState caches the state that this node reports, and was built from localView. reports
-	// counts the calls of Report.
+	// localState caches the state that this node reports to the partner. It was built from
+	// localView. The reports field counts the calls of Report.
 	localState *state
 	localView  *fsm.View
 	reports    int
 }
 
-// session lasts as long as the configuration names the same partner.
+// session holds the state of the link to one partner. A new session starts when the partner's name
+// changes in the configuration.
 type session struct {
 	startedAt    time.Time
 	config       atomic.Pointer[Config]
@@ -138,9 +139,9 @@ func (l *Link) Report(sums []byte) (*Report, error) {
 	return r, nil
 }
 
-// LastContact returns the time of the partner's last report, with a monotonic reading. Until the
-// partner's state has been fetched completely once, it returns the time at which polling began, and
-// false.
+// LastContact returns the time of the partner's last report, with a monotonic reading. If the
+// partner's state has never been fetched completely, it returns the time at which polling began,
+// and false.
 func (l *Link) LastContact() (at time.Time, ok bool) {
 	s := l.current.Load()
 	if s == nil {
@@ -168,7 +169,8 @@ func (l *Link) IsFailing(key model.DeliveryKey) bool {
 	return s != nil && s.Failing
 }
 
-// Overlay returns the partner's notification for key, unless it is already in the ledger.
+// Overlay returns the partner's notification for key. It reports false if there is none, or if the
+// ledger already includes it.
 func (l *Link) Overlay(key model.DeliveryKey) (model.Overlay, bool) {
 	r, s := l.find(key)
 	if s == nil {
@@ -177,8 +179,8 @@ func (l *Link) Overlay(key model.DeliveryKey) (model.Overlay, bool) {
 	return r.overlay(l.opts.View(), s)
 }
 
-// Status returns the link's status, without the group count, and the partner's terms. The status is
-// nil if there is no partner.
+// Status returns the link's status and the partner's terms. It leaves the status's group count
+// unset. The status is nil if there is no partner.
 func (l *Link) Status() (*model.PartnerStatus, Terms) {
 	s := l.current.Load()
 	if s == nil {

@@ -19,8 +19,8 @@ type replica struct {
 	terms   Terms
 	// lastContact is when the last report arrived, with a monotonic reading.
 	lastContact time.Time
-	// clockAhead is how far the partner's clock is ahead, or 0 if the offset is within
-	// fetchTimeout.
+	// clockAhead is how far the partner's clock is ahead. Offsets within fetchTimeout are recorded
+	// as 0, because they could be due to the report's time in transit.
 	clockAhead time.Duration
 	// complete is set once all buckets have been fetched.
 	complete bool
@@ -45,8 +45,8 @@ func (r *replica) overlay(v *fsm.View, s *reportedEntry) (model.Overlay, bool) {
 	}
 	if self := selfOf(v); e.OwnRev == 0 || isCovered(model.Overlay{Origin: self.Origin, Epoch: self.Epoch, Seq: e.OwnRev}, s.Seen) {
 		o.BaseRev, o.BaseGen = e.Rev, e.Gen
-		// This cluster's failed attempts may have arrived, and the partner does not know about
-		// them.
+		// This cluster's failed attempts may have reached the receiver anyway. The partner does not
+		// know about them, so keep their alerts in Maybe.
 		o.Maybe = o.Maybe.Union(e.Maybe.Intersect(e.Doubt.Alerts).Minus(o.Must).Minus(o.Resolved))
 	}
 	return o, true
@@ -84,7 +84,8 @@ func (r *replica) changes(v *fsm.View, now model.Millis) iter.Seq[change] {
 
 func (r *replica) newEntries(v *fsm.View, b *bucket) (all []change) {
 	for i := range b.Sent {
-		// Merging during a live claim would leave the overlay in doubt, even if that send fails.
+		// Wait for a live claim to end. Merging now would leave the overlay's alerts in doubt, even
+		// if the claimed send fails.
 		if e, ok := v.Entry(b.Sent[i].Key); ok && e.Claim != nil {
 			continue
 		}
@@ -143,7 +144,7 @@ func endAck(v *fsm.View, id string) change {
 	return change{command.As(command.DropRecord{Record: model.RecordAck, Name: id, BaseRev: model.AnyRev}, "ack.end", id, "")}
 }
 
-// Limits on one proposal. Remaining changes follow after the next exchange.
+// Limits on one proposal. Any remaining changes are proposed after the next exchange.
 const (
 	maxMergeCommands = 2048
 	maxMergeBytes    = 1 << 20

@@ -14,7 +14,8 @@ import (
 
 const (
 	bucketCount = 128
-	// reportChunkBytes is the encoded size after which no further bucket is added to a report.
+	// reportChunkBytes is the target size of a report. Buckets are added until their encoded size
+	// reaches it.
 	reportChunkBytes = 256 << 10
 )
 
@@ -23,19 +24,20 @@ type Report struct {
 	Cluster model.ClusterID `json:"cluster"`
 	Now     model.Millis    `json:"now"`
 	Terms                   // embedded to flatten the JSON
-	// Buckets holds the buckets that differ from the request, by index. More is set if some did not
-	// fit.
+	// Buckets holds the buckets whose checksums differ from the request's, by index. More is set if
+	// some of them did not fit.
 	Buckets map[int]*bucket `json:"buckets,omitempty"`
 	More    bool            `json:"more,omitempty"`
 }
 
 // Terms holds the parts of the configuration that must be consistent between partners. This package
-// only transports them.
+// transports them, but does not compare them.
 type Terms struct {
 	// Routes is a hash of the routes and receivers.
 	Routes string `json:"routes"`
-	// Home lists the matchers of the alerts for which this cluster sends notifications first,
-	// without waiting for its partner. It is empty if the cluster has no partner.
+	// Home lists the matchers that select this cluster's home alerts. The cluster sends
+	// notifications for those alerts without waiting for its partner. Home is empty if the cluster
+	// has no partner.
 	Home []string `json:"home"`
 }
 
@@ -74,11 +76,12 @@ func (b *bucket) addToSum(name string, version ...uint64) {
 	b.Sum += xxhash.Sum64(text)
 }
 
-// stateOf builds the reported state from v. shared selects the keys that both clusters use.
-func stateOf(v *fsm.View, shared func(model.DeliveryKey) bool) *state {
+// stateOf builds the reported state from v. It includes only the ledger entries for which isShared
+// returns true.
+func stateOf(v *fsm.View, isShared func(model.DeliveryKey) bool) *state {
 	s, self := new(state), selfOf(v)
 	for e := range v.Entries() {
-		if (e.OwnRev > 0 || e.Attempt > 0) && shared(e.Key) {
+		if (e.OwnRev > 0 || e.Attempt > 0) && isShared(e.Key) {
 			s.bucketOf(e.Key.Group).addEntry(self, e)
 		}
 	}
@@ -109,8 +112,8 @@ func hasRecord(v *fsm.View, kind model.RecordKind, name string) bool {
 	return ok
 }
 
-// selfOf returns the origin and epoch of this cluster's overlays. A recovery may reuse revisions,
-// so it starts a new epoch.
+// selfOf returns the origin and epoch of this cluster's overlays. Each recovery starts a new epoch,
+// because revision numbers may be reused afterwards.
 func selfOf(v *fsm.View) model.OverlayMark {
 	self := model.OverlayMark{Origin: model.PartnerOrigin(v.Cluster())}
 	if r, ok := incarnation.FromState(v); ok && !r.Incarnation.IsFirst() {
@@ -152,13 +155,13 @@ func (s *state) sums() (all []byte) {
 }
 
 // differing returns the buckets whose checksums differ from sums, up to a total of about
-// reportChunkBytes. It starts at index first and wraps around, so that frequently changing buckets
-// do not starve the others.
-func (s *state) differing(sums []byte, first int) (buckets map[int]*bucket, more bool) {
+// reportChunkBytes. It starts at startIndex and wraps around. Callers vary startIndex so that
+// frequently changing buckets do not starve the others.
+func (s *state) differing(sums []byte, startIndex int) (buckets map[int]*bucket, more bool) {
 	buckets = make(map[int]*bucket)
 	size := 0
 	for n := range bucketCount {
-		i := (first + n) % bucketCount
+		i := (startIndex + n) % bucketCount
 		if i < len(sums)/8 && binary.BigEndian.Uint64(sums[8*i:]) == s[i].Sum {
 			continue
 		}

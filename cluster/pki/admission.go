@@ -31,7 +31,7 @@ type Use struct {
 	At   time.Time    `json:"at"`
 }
 
-// maxUsed limits the uses that are recorded for a token without a use limit.
+// maxUsed limits how many uses are recorded for a token that allows unlimited uses.
 const maxUsed = 256
 
 // NewAdmission returns the record to store for t.
@@ -44,9 +44,10 @@ func NewAdmission(t Token, uses int, by string, now time.Time) Admission {
 	return a
 }
 
-// Admit returns a copy of the admission that records the node's use of the token. hasProof must be
-// true only if the node has proved that it knows the secret. A node may repeat its request, because
-// the response may have been lost. Errors wrap ErrWrongToken, errTokenExpired or errTokenUsed.
+// Admit returns a copy of the admission with the node's use of the token recorded. hasProof tells
+// whether the node has proved that it knows the secret. A repeated request from the same node does
+// not count as another use, because the first response may have been lost. Errors wrap
+// ErrWrongToken, errTokenExpired or errTokenUsed.
 func (a Admission) Admit(node model.NodeID, hasProof bool, now time.Time) (Admission, error) {
 	switch {
 	case !hasProof:

@@ -23,7 +23,8 @@ type CA struct {
 const (
 	NodeLifetime = 90 * 24 * time.Hour
 	caLifetime   = 20 * 365 * 24 * time.Hour
-	// backdating is subtracted from NotBefore, for external tools whose clocks are behind.
+	// backdating is subtracted from NotBefore, so that external tools accept a new certificate even
+	// if their clocks are behind.
 	backdating = 24 * time.Hour
 )
 

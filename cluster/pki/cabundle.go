@@ -52,7 +52,7 @@ func (b Bundle) Has(f Fingerprint) bool {
 	return false
 }
 
-// Cluster returns the cluster of the CAs, or "" unless all belong to the same one.
+// Cluster returns the cluster that the CAs belong to, or "" if they do not all name the same one.
 func (b Bundle) Cluster() model.ClusterID {
 	var id model.ClusterID
 	for i, c := range b {
@@ -83,9 +83,10 @@ type VerifyOptions struct {
 	Removed func(model.NodeID) bool
 }
 
-// Verify checks a peer's certificate and returns the name in it. Proving possession of the key is
-// left to TLS. Errors wrap ErrNoCertificate, ErrProvisional, ErrForeign, ErrOtherCluster,
-// ErrUnknownCA, ErrExpired or ErrRemoved. With ErrRemoved, the name is returned too.
+// Verify checks a peer's certificate and returns the name in it. The TLS handshake, not Verify,
+// checks that the peer has the private key. Errors wrap ErrNoCertificate, ErrProvisional,
+// ErrForeign, ErrOtherCluster, ErrUnknownCA, ErrExpired or ErrRemoved. With ErrRemoved, the name is
+// returned too.
 //
 // NotBefore is not checked. The cluster's own CA signed the certificate, so the check would only
 // lock out nodes whose clocks are behind.

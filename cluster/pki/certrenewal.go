@@ -41,8 +41,9 @@ func (t *Trust) Adopt(g Grant) error {
 // whether anything changed. The node trusts all the CAs, and issues itself a certificate from the
 // CA in use when one is due. Call Follow after each change of the state, and periodically.
 //
-// rev is the log index of the last change to the CAs. A joining node replays older states, whose
-// CAs may have been retired, so a rev older than the current one is ignored.
+// rev is the log index of the last change to the CAs. Follow ignores the call if it has already
+// seen a later index, because a joining node replays older states whose CAs may have been retired
+// since.
 func (t *Trust) Follow(state CARing, rev uint64, gossip Ring) (changed bool, err error) {
 	changed, err = t.follow(state, rev, gossip)
 	if err != nil {

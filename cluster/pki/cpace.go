@@ -9,10 +9,11 @@ import (
 	"github.com/gtank/ristretto255"
 )
 
-// Pace is one side of a CPace exchange (draft-irtf-cfrg-cpace, ristretto255 with SHA-512), in which
-// two nodes derive the same key if they know the same password. An eavesdropper gets nothing to
-// test guesses against. A participant can test one password per exchange, and learns the result
-// only from a proof made with the key, so the caller must limit attempts.
+// Pace is one side of a CPace exchange (draft-irtf-cfrg-cpace, ristretto255 with SHA-512). In the
+// exchange, two nodes derive the same key if they know the same password. An eavesdropper learns
+// nothing that would help it test guesses. A participant can test one password per exchange: it
+// learns whether it guessed right when the other side uses the key in a proof. The caller must
+// therefore limit the number of exchanges.
 type Pace struct {
 	session []byte
 	secret  *ristretto255.Scalar
@@ -62,7 +63,7 @@ func (p *Pace) Agree(localSide Side, peerShare []byte) (TokenKey, error) {
 	return p.agree(peerShare, [][2]string{{string(client), string(SideClient)}, {string(server), string(SideServer)}})
 }
 
-// agree derives the key. shares holds each share with the name of its sender.
+// agree derives the key. The second argument lists both shares, each with the name of its sender.
 func (p *Pace) agree(peerShare []byte, shares [][2]string) (key TokenKey, err error) {
 	peerElement, err := ristretto255.NewIdentityElement().SetCanonicalBytes(peerShare)
 	if err != nil || peerElement.Equal(ristretto255.NewIdentityElement()) == 1 {

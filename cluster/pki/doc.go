@@ -18,6 +18,6 @@
 // # Joining
 //
 // A joining node and the cluster prove to each other that they know a secret, without revealing it
-// (see TokenKey.Proof). The secret is a join Token, the secrets of a common configuration
-// (SharedKeys), or a password (Pace).
+// (see TokenKey.Proof). The secret is a join Token, a set of secrets that both configurations
+// contain (SharedKeys), or a password (Pace).
 package pki

@@ -2,7 +2,8 @@ package pki
 
 import "errors"
 
-// hints maps each reason to its most likely fix. Operators read them on both sides of a refusal.
+// hints maps each reason for a refusal to its most likely fix. A hint is shown on both the refusing
+// and the refused node, so it must make sense on either.
 var hints = []struct {
 	err  error
 	text string

@@ -12,7 +12,8 @@ func (k identity) equal(o identity) bool {
 		k.Gossip.Using == o.Gossip.Using && slices.Equal(k.Gossip.IDs(), o.Gossip.IDs())
 }
 
-// identity is the secret data that a node saves in its data directory, and nowhere else.
+// identity holds a node's key, certificate and trusted CAs. It is secret, and is saved only in the
+// node's data directory.
 type identity struct {
 	// Key is in PKCS #8 form. Certificate and Bundle are DER-encoded.
 	Key         []byte   `json:"key"`
@@ -24,7 +25,7 @@ type identity struct {
 	Rev uint64 `json:"rev"`
 }
 
-// maxIdentityBytes limits the saved data that is parsed.
+// maxIdentityBytes limits the size of the saved data that parseIdentity accepts.
 const maxIdentityBytes = 64 << 10
 
 func parseIdentity(b []byte) (identity, error) {
@@ -43,7 +44,7 @@ func (k identity) encode() []byte {
 	return append(b, '\n')
 }
 
-// SavedName returns the name in the node certificate that b contains. b is the data passed to
+// SavedName returns the name in the node certificate, given the data that was passed to
 // Options.Save. Errors are ErrMalformed, ErrUnknownCA or those of NameOf.
 func SavedName(b []byte) (Name, error) {
 	k, err := parseIdentity(b)

@@ -129,8 +129,8 @@ func ParseToken(text string) (Token, error) {
 	return t, nil
 }
 
-// Key derives the key that the cluster stores instead of the token. It depends on every field, so
-// changing the expiry invalidates the token.
+// Key derives the key that the cluster stores instead of the token. The key depends on every field,
+// so a token with a tampered expiry is invalid.
 func (t Token) Key() TokenKey {
 	return TokenKey(t.derive("tocsin join 1\x00"+string(t.public()), sha256.Size))
 }

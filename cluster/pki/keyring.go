@@ -34,7 +34,7 @@ type Item struct {
 // maxRing limits the items in a ring.
 const maxRing = 4
 
-// Report lists the IDs that a node accepts, and the one that it uses.
+// Report lists the IDs of the ring items that a node accepts, and of the item that it uses.
 type Report struct {
 	Accepts []string `json:"accepts"`
 	Uses    string   `json:"uses"`
@@ -135,8 +135,8 @@ func gossipItem(key []byte, now time.Time) Item {
 // certificate and its Secret is the private key. A CA without a key is trusted but cannot sign.
 type CARing struct {
 	Ring // embedded to flatten the JSON
-	// RenewBefore makes nodes renew every certificate issued before this time. It is zero if that
-	// was never requested.
+	// RenewBefore makes nodes renew every certificate issued before this time. It is zero if no
+	// such renewal was ever requested.
 	RenewBefore time.Time `json:"fresh,omitzero"`
 }
 

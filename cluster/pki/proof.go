@@ -24,9 +24,9 @@ const (
 	SideServer Side = "answering"
 )
 
-// Proof returns a MAC that proves knowledge of k without revealing it. It is valid only for one
-// side, for the connection identified by binding (see Binding), and for the given transcript, so it
-// cannot be replayed or relayed.
+// Proof returns a MAC that proves knowledge of k without revealing it. The MAC covers the side, the
+// connection's binding (see Binding) and the transcript, so it cannot be replayed or relayed to
+// another connection.
 func (k TokenKey) Proof(side Side, binding, transcript []byte) []byte {
 	return k.proof(side, binding, sha256.Sum256(transcript))
 }

@@ -23,8 +23,8 @@ const (
 	maxRefusalKeys     = 1024
 )
 
-// Log counts a refusal and logs msg with the address, the reason and its hint, unless msg was
-// logged for the same host within the last minute. args are additional slog attributes.
+// Log counts a refusal and logs msg with the address, the reason and its hint. It logs the same
+// message for the same host at most once a minute. args are additional slog attributes.
 func (r *Refusals) Log(msg string, from net.Addr, reason error, args ...any) {
 	host := hostOf(from)
 	if !r.allow(msg + host) {

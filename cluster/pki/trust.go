@@ -31,7 +31,7 @@ type Trust struct {
 // Options configures a Trust. All fields except Saved and External are required.
 type Options struct {
 	Node model.NodeID
-	// Saved is the data last passed to Save, or nil. Save must replace it atomically.
+	// Saved is the data last passed to Save, or nil. Save must replace the stored data atomically.
 	Saved []byte
 	Save  func([]byte) error
 	// Now returns the wall clock time.
@@ -80,8 +80,8 @@ func keyPair(c *x509.Certificate, key *ecdsa.PrivateKey) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{c.Raw}, PrivateKey: key, Leaf: c}
 }
 
-// use validates k and makes it the current identity. The caller must hold t.mu, unless t is not
-// shared yet.
+// use validates k and makes it the current identity. The caller must hold t.mu, or be the only user
+// of t.
 func (t *Trust) use(k identity) error {
 	bundle, err := ParseBundle(k.Bundle)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// bindAttempts is how often Listen tries to find a port that is free for both TCP and UDP.
+	// bindAttempts is how many times Listen tries to find a port that is free for both TCP and UDP.
 	bindAttempts = 10
 	// packetBufferBytes is the requested size of the UDP receive buffer. Most systems grant less.
 	packetBufferBytes = 2 << 20
@@ -25,9 +25,9 @@ func Listen(address string) (net.Listener, net.PacketConn, error) {
 		if l, err = net.Listen("tcp", address); err != nil {
 			break
 		}
-		at := l.Addr().(*net.TCPAddr)
+		tcpAddr := l.Addr().(*net.TCPAddr)
 		var packets *net.UDPConn
-		if packets, err = net.ListenUDP("udp", &net.UDPAddr{IP: at.IP, Port: at.Port, Zone: at.Zone}); err == nil {
+		if packets, err = net.ListenUDP("udp", &net.UDPAddr{IP: tcpAddr.IP, Port: tcpAddr.Port, Zone: tcpAddr.Zone}); err == nil {
 			_ = packets.SetReadBuffer(packetBufferBytes)
 			return l, packets, nil
 		}

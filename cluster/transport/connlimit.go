@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// minIdleTime is how long a connection may stay idle before a new one can evict it.
+// minIdleTime is how long a connection is normally safe from eviction by a new one.
 const minIdleTime = time.Second
 
 // ConnLimit limits the number of unauthenticated connections. An attacker with many connections,
 // even from many addresses, must not lock out other nodes, so half of the slots are reserved for
 // known hosts.
 //
-// When no slot is free, a new connection evicts the oldest connection of the host that has the most
-// connections. The evicted connection must be older than minIdleTime, unless its host has at least
-// two more connections than the new connection's host.
+// When no slot is free, a new connection may evict another. The candidate is the oldest connection
+// of the host with the most connections. It is evicted if it is older than minIdleTime, or if its
+// host has at least two more connections than the new connection's host.
 //
 // ConnLimit is safe for concurrent use.
 type ConnLimit struct {
@@ -84,25 +84,25 @@ func (l *ConnLimit) add(c net.Conn, entry *limitedConn) (evicted net.Conn, ok bo
 
 // evictionCandidate returns the connection to close first, or nil if all are pinned. The caller
 // must hold l.mu.
-func (l *ConnLimit) evictionCandidate(known bool, perHost map[string]int) (out net.Conn) {
+func (l *ConnLimit) evictionCandidate(known bool, perHost map[string]int) (candidate net.Conn) {
 	for c, entry := range l.conns {
 		if entry.known != known || entry.pinned {
 			continue
 		}
-		if out == nil || perHost[entry.host] > perHost[l.conns[out].host] || perHost[entry.host] == perHost[l.conns[out].host] && entry.since.Before(l.conns[out].since) {
-			out = c
+		if candidate == nil || perHost[entry.host] > perHost[l.conns[candidate].host] || perHost[entry.host] == perHost[l.conns[candidate].host] && entry.since.Before(l.conns[candidate].since) {
+			candidate = c
 		}
 	}
-	return out
+	return candidate
 }
 
-// Pin sets whether c is protected from eviction. Pin a connection that has sent its request and is
-// waiting for this node.
-func (l *ConnLimit) Pin(c net.Conn, on bool) {
+// Pin sets whether c is protected from eviction. Pin a connection once the peer has sent its
+// request and is waiting for this node's response.
+func (l *ConnLimit) Pin(c net.Conn, pinned bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if entry := l.conns[c]; entry != nil {
-		entry.pinned = on
+		entry.pinned = pinned
 	}
 }
 

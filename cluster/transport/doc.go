@@ -16,10 +16,11 @@
 //
 // # Admission
 //
-// Every connection of a Port starts with an exchange of Hello messages. Raft's messages do not
-// name their cluster, so this is where a node of another cluster or incarnation, or a removed
-// node, is refused. The peer needs a valid certificate of this cluster (see package pki) that
-// matches the ID in its hello. Connections to a node that is removed later are closed.
+// Every connection of a Port starts with an exchange of Hello messages. Raft's own messages do not
+// name their cluster, so this exchange is where unwanted nodes are refused: those of another
+// cluster or incarnation, and removed ones. The peer needs a valid certificate of this cluster (see
+// package pki), and the certificate must match the ID in the peer's hello. If a node is removed
+// later, its connections are closed.
 //
 // # RPC
 //

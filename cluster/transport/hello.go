@@ -17,7 +17,7 @@ import (
 
 const (
 	helloTimeout         = 5 * time.Second
-	maxOtherClusterNodes = 256 // limits the nodes of other clusters that are logged
+	maxOtherClusterNodes = 256 // limits how many such nodes are logged
 	maxHelloBytes        = 4 << 10
 )
 
@@ -35,24 +35,25 @@ type Hello struct {
 	Removed bool `json:"removed,omitempty"`
 	// Reason is a human-readable explanation of a refusal.
 	Reason string `json:"why,omitempty"`
-	// Incarnation is the member's encoded cluster incarnation, in hexadecimal. It is empty in the
-	// first incarnation and for non-members.
+	// Incarnation identifies the incarnation of the sender's cluster, encoded in hexadecimal. It is
+	// empty in the first incarnation, and if the sender is not a member.
 	Incarnation string `json:"line,omitempty"`
 	// OtherIncarnation is set if the peer is refused because of its incarnation.
 	OtherIncarnation bool `json:"other_generation,omitempty"`
 }
 
 // isOtherCluster reports whether both nodes know their cluster and the clusters differ.
-func (h Hello) isOtherCluster(o Hello) bool {
-	return h.Cluster != "" && o.Cluster != "" && h.Cluster != o.Cluster
+func (h Hello) isOtherCluster(peer Hello) bool {
+	return h.Cluster != "" && peer.Cluster != "" && h.Cluster != peer.Cluster
 }
 
-// hasOtherBootstrap reports whether o has no cluster yet and has agreed to bootstrap a different
-// cluster than h's. An abandoned bootstrap can be revived from the log of the node that started it,
-// and nodes that have since joined another attempt must not vote in it.
-func (h Hello) hasOtherBootstrap(o Hello) bool {
+// hasOtherBootstrap reports whether the peer has no cluster yet, but has agreed to bootstrap a
+// different cluster than h's. This matters because the node that started an abandoned bootstrap
+// still has it in its log, and can revive it. Nodes that have since joined another attempt must not
+// vote in the revived one.
+func (h Hello) hasOtherBootstrap(peer Hello) bool {
 	local := cmp.Or(h.Cluster, h.Bootstrap)
-	return o.Cluster == "" && o.Bootstrap != "" && local != "" && o.Bootstrap != local
+	return peer.Cluster == "" && peer.Bootstrap != "" && local != "" && peer.Bootstrap != local
 }
 
 func writeHello(w io.Writer, h Hello) error {
@@ -175,7 +176,8 @@ func (p *Port) acceptHello(c net.Conn, protocol string) (net.Conn, error) {
 
 // checkNode returns an error if the ID that a node claims differs from the one in its certificate,
 // or if the node was removed. For certificates of the cluster's CA, verifyPeer has already checked
-// for removal. Operator-provided certificates name no node, so that check happens here.
+// for removal. Operator-provided certificates name no node, so checkNode checks the claimed ID for
+// removal instead.
 func (p *Port) checkNode(claimedID, certifiedID model.NodeID, alertsOnly bool) error {
 	if certifiedID != "" && certifiedID != claimedID {
 		return fmt.Errorf("node %s claims to be %s: %w", certifiedID, claimedID, ErrOtherNode)

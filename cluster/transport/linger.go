@@ -11,8 +11,9 @@ const (
 	lingerBytes   = 16 << 10
 )
 
-// Linger gives the peer time to read the last response before c is closed. Closing a TCP connection
-// with unread input resets it, which discards data that the peer has not read yet.
+// Linger gives the peer time to read the last response before c is closed. If a TCP connection is
+// closed while it has unread input, it is reset, and the peer loses any data that it has not read
+// yet.
 func Linger(c net.Conn) {
 	c = unwrapConn(c)
 	if half, ok := c.(interface{ CloseWrite() error }); ok {

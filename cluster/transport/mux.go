@@ -15,7 +15,8 @@ import (
 
 // MuxOptions configures a Mux.
 type MuxOptions struct {
-	// Listeners each serve all protocols. NewMux takes ownership of them.
+	// Listeners accept the connections. Each one serves all protocols. NewMux takes ownership of
+	// them.
 	Listeners []net.Listener
 	// TLS returns the configuration for each handshake. The Mux sets NextProtos. If TLS is nil,
 	// connections are not encrypted.

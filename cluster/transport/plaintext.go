@@ -12,8 +12,8 @@ import (
 // errNotTLS means that an incoming connection started with neither TLS nor gossip.
 var errNotTLS = errors.New("client does not use TLS")
 
-// notTLSMessage is sent to plaintext clients, typically a browser, a probe or a flag with the wrong
-// port.
+// notTLSMessage is sent to plaintext clients. Such a client is typically a browser, a health probe,
+// or a program that was given the wrong port.
 const notTLSMessage = "This is Tocsin's cluster port. It requires TLS and a certificate of the cluster. " +
 	"The API is on another port (9093 by default).\n"
 

@@ -22,8 +22,8 @@ var (
 	errRefusedByPeer = errors.New("refused by peer")
 	// ErrOtherCluster means that a node or its data belongs to another cluster.
 	ErrOtherCluster = errors.New("belongs to another cluster")
-	// ErrOtherNode means that a different node than expected listens at an address, for example
-	// because the machine lost its disk.
+	// ErrOtherNode means that the node at an address is not the expected one, for example because
+	// the machine lost its disk and came back as a new node.
 	ErrOtherNode = errors.New("another node has its address")
 )
 
@@ -97,21 +97,23 @@ func (p *Port) DialRaft(ctx context.Context, id model.NodeID, address string) (n
 // ListenRaft returns the listener for Raft connections.
 func (p *Port) ListenRaft() net.Listener { return p.Listen(ProtocolRaft) }
 
-// closeDelay gives a removed node time to learn of its removal.
+// closeDelay is how long a removed node's connections stay open, so that it can learn of its
+// removal.
 const closeDelay = time.Second
 
 // CloseRefused closes connections that would now be refused, because the peer was removed or its
-// certificate was issued by a retired CA. If a removal is too recent, CloseRefused returns the
-// delay after which to call it again. Otherwise it returns 0.
+// certificate was issued by a retired CA. A peer that was removed less than closeDelay ago keeps
+// its connections for now, and CloseRefused returns the delay after which to call it again.
+// Otherwise it returns 0.
 func (p *Port) CloseRefused() (retryAfter time.Duration) {
 	removed, now := p.opts.Removed(), p.opts.Now()
 	for _, c := range p.conns.all() {
-		at, isRemoved := removed[c.node]
+		removedAt, isRemoved := removed[c.node]
 		switch _, err := p.verifyPeer(c.Conn, c.alertsOnly); {
 		case errors.Is(err, pki.ErrUnknownCA):
 		case !isRemoved || c.alertsOnly:
 			continue
-		case now.Sub(at) < closeDelay:
+		case now.Sub(removedAt) < closeDelay:
 			retryAfter = closeDelay
 			continue
 		}

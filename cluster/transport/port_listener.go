@@ -9,7 +9,7 @@ import (
 // maxHellos limits the concurrent hello exchanges of a helloListener. See ConnLimit.
 const maxHellos = 64
 
-// helloListener accepts connections and returns those whose hello succeeded.
+// helloListener accepts connections and returns those that pass the hello exchange.
 type helloListener struct {
 	listener net.Listener
 	hello    func(net.Conn) (net.Conn, error)

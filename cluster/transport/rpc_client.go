@@ -13,8 +13,8 @@ import (
 type Client struct {
 	// Dial opens a connection to a peer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// OnDisconnect, if set, is called when an open connection fails for a reason other than the
-	// Client closing it. It must not block.
+	// OnDisconnect, if set, is called when an open connection fails. It is not called if the Client
+	// itself closed the connection. It must not block.
 	OnDisconnect func(address string)
 	// WriteTimeout limits the time to send one request. The default is 2 s.
 	WriteTimeout time.Duration
@@ -86,7 +86,7 @@ func (c *Client) Close() {
 }
 
 // connect returns the connection to address, dialing if there is none. Concurrent callers share one
-// dial. fresh is set if this call started the dial.
+// dial. The second result reports whether this call started the dial.
 func (c *Client) connect(ctx context.Context, address string) (_ *clientConn, fresh bool, err error) {
 	c.mu.Lock()
 	if c.closed {
@@ -259,9 +259,9 @@ func (p *clientConn) readResponses(conn net.Conn) error {
 	}
 }
 
-// unresponsiveTimeout is how long a connection may deliver no response at all while a request is
-// waiting. After that it is dropped, because a partition may have killed it silently, and the next
-// request must not wait on a dead connection too.
+// unresponsiveTimeout is how long a connection may stay completely silent while a request is
+// waiting. After that the connection is dropped. A partition may have broken it unnoticed, and
+// later requests would otherwise wait on it too.
 const unresponsiveTimeout = 2 * time.Second
 
 // failIfUnresponsive drops the connection if a request was sent at least unresponsiveTimeout ago
@@ -275,8 +275,8 @@ func (p *clientConn) failIfUnresponsive(sentAt time.Time) {
 	}
 }
 
-// fail closes the connection. Only the first error is kept, and fail reports whether err is the
-// first.
+// fail closes the connection. It records only the first error, and reports whether err was that
+// first error.
 func (p *clientConn) fail(err error) (first bool) {
 	p.mu.Lock()
 	if first = p.failed == nil; first {

@@ -81,8 +81,8 @@ func readFrame(r io.Reader, quota *budget) (frame, error) {
 	return f, err
 }
 
-// readBody reads n bytes. It allocates as data arrives, so that a header alone cannot reserve
-// memory.
+// readBody reads n bytes. It allocates as data arrives, so that a peer cannot tie up memory just by
+// announcing a large body.
 func readBody(r io.Reader, n int, quota *budget) ([]byte, error) {
 	var body bytes.Buffer
 	body.Grow(min(n, chunkBytes))

@@ -17,8 +17,8 @@ type Handler func(ctx context.Context, kind uint8, body []byte) ([]byte, error)
 // Server serves RPC requests from other nodes.
 type Server struct {
 	Handler Handler
-	// MaxRunning limits the concurrent handlers per connection. Further requests wait in the
-	// connection. The default is 256.
+	// MaxRunning limits the concurrent handlers per connection. At the limit, the server stops
+	// reading from the connection. The default is 256.
 	MaxRunning int
 	// MaxConns limits the open connections. Further ones are closed immediately. The default is 64.
 	MaxConns int
@@ -29,8 +29,8 @@ type Server struct {
 	// FrameTimeout limits the time from the first to the last byte of a request. The default is 10
 	// s.
 	FrameTimeout time.Duration
-	// MaxBytes limits the total size of the requests that are being read or handled. A connection
-	// that would exceed it is closed. The default is 64 MiB.
+	// MaxBytes limits the total size of the requests that are being read or handled. If a request
+	// would exceed the limit, its connection is closed. The default is 64 MiB.
 	MaxBytes int
 	Logger   *slog.Logger // default: discard
 }
