@@ -18,9 +18,9 @@ import (
 // Alertmanager removed them in 0.27: POST /alerts for old scripts, and GET /status for old
 // runbooks. The other paths respond with 410 and Alertmanager's text.
 //
-// Requests and responses have the format of Alertmanager 0.16 to 0.26, which ignores the
-// Content-Type of a request. The cluster status appears twice: as "clusterStatus", as in those
-// versions, and as "cluster", which many guides use.
+// Requests and responses have the format of Alertmanager 0.16 to 0.26. As in those versions, the
+// Content-Type of a request is ignored. The cluster status appears under two keys: "clusterStatus",
+// which those versions used, and "cluster", which many guides refer to.
 type apiV1 struct {
 	svc    *backend.Services
 	logger *slog.Logger
@@ -73,7 +73,8 @@ func (a *apiV1) postAlerts(c echo.Context) error {
 	return nil
 }
 
-// removed responds as Alertmanager does since 0.27.
+// removed handles the endpoints that no longer exist, with the same response as Alertmanager 0.27
+// and later.
 func (a *apiV1) removed(c echo.Context) error {
 	a.logger.Warn("Request to a removed API v1 endpoint", "path", c.Path(), "method", c.Request().Method, "from", c.RealIP())
 	respond.JSON(c.Response(), http.StatusGone, v1Failure{

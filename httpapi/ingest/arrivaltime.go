@@ -19,7 +19,8 @@ func WithConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// arrivalTime returns when the last byte of r reached this machine. r must have been read just now.
+// arrivalTime returns the time at which the last byte of r reached this machine. Call it right after
+// reading the body.
 //
 // A process that was suspended finds old requests in its sockets, and their alerts may have expired
 // while they waited. Stamping them with the current time would resolve them, even though the sender

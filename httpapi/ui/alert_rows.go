@@ -14,43 +14,47 @@ import (
 	"tocsin/dispatcher/why/timeline"
 )
 
-// row is a line of the alerts view. It shows one group, or a fold of similar groups.
+// row is a line of the alerts view. It shows either one group or a fold, which is a collapsible set
+// of similar groups.
 type row struct {
 	// ID is the group's ID or, for a fold, "f" followed by the ID of its first group.
 	ID string
 	// Kind is the CSS class of the severity, and Label its name.
 	Kind, Label string
-	// Held is set if the alerts are suppressed.
+	// Held is set if the alerts are suppressed: silenced, inhibited or muted.
 	Held  bool
 	Title string
-	// More counts the alerts besides the one in Title.
+	// More is the number of alerts in the row, not counting the one that Title describes.
 	More    int
 	Name    string
 	Chips   []chip
 	Links   []link
 	Verdict timeline.Verdict
 	Since   time.Time
-	// Again describes how often the alert has fired recently. Unsilenced is the time at which its
-	// silence expired, if that was within the last hour.
-	Again      string
-	Notes      int
+	// Again describes how often the alert has fired recently.
+	Again string
+	Notes int
+	// Unsilenced is the time at which the alert's silence expired, if that was within the last
+	// hour.
 	Unsilenced time.Time
-	// Where is the text that distinguishes a line from the other lines of its fold. Spread
-	// summarizes a fold, such as "3 alerts in 3 clusters".
+	// Where distinguishes this group from the other groups in its fold. Spread summarizes a fold,
+	// as in "3 alerts in 3 clusters".
 	Where, Spread string
-	Lines         []row
-	// MoreLines counts the groups of a fold that are not shown. Filter matches all of them.
+	// Lines holds one reduced row for each group that a fold shows.
+	Lines []row
+	// MoreLines counts the groups that a fold has no space for.
 	MoreLines int
-	Filter    string
-	// Silence is the URL of the silence form, or empty if that is not offered.
+	// Filter holds matchers for the row's group, or for all groups of its fold.
+	Filter string
+	// Silence is the URL of the silence form, or empty if the row has no such button.
 	Silence string
-	// Acked is set if all alerts of the row are acknowledged. Ack and Unack are the URLs of those
-	// actions, or empty if they are not offered.
+	// Acked is set if all alerts of the row are acknowledged. Ack and Unack are the URLs that start
+	// and end an acknowledgement. Each is empty if the row has no such button.
 	Acked      bool
 	Ack, Unack string
 }
 
-// chip is a label value that links to a filter for it.
+// chip shows a label value. Clicking it searches for Query, the matcher for that label.
 type chip struct{ Text, Query string }
 
 // link is a link from an annotation. Key is its keyboard shortcut.
@@ -81,7 +85,8 @@ func (vb *viewBuilder) groupLine(g *why.Group) row {
 	return r
 }
 
-// offerSilence sets r.Silence, unless the alerts are already suppressed.
+// offerSilence adds the silence button to the row if the caller may write and the alerts are still
+// firing.
 func (vb *viewBuilder) offerSilence(r *row) {
 	if vb.canWrite && !r.Held && r.Filter != "" {
 		r.Silence = buildURL("silence-new", "filter", r.Filter)
@@ -136,8 +141,8 @@ func groupFilter(ls alert.Labels) string {
 // maxLinks limits the annotation links of an alert.
 const maxLinks = 4
 
-// alertLinks returns the annotations that are URLs, with the runbook first, and then the generator
-// URL.
+// alertLinks returns links for the annotations that are URLs. The runbook comes first, and the
+// generator URL is added last.
 func alertLinks(a *dispatcher.GroupedAlert) []link {
 	var out []link
 	for n, v := range a.Alert.Annotations.All() {
@@ -173,7 +178,7 @@ func linkText(annotation string) string {
 	return string(first)
 }
 
-// safeURL returns its argument if that is an HTTP or HTTPS URL, and otherwise "".
+// safeURL returns the target if it is an HTTP or HTTPS URL, and otherwise "".
 func safeURL(target string) string {
 	if len(target) > maxURLBytes || !strings.HasPrefix(target, "http") {
 		return ""
@@ -185,8 +190,9 @@ func safeURL(target string) string {
 	return target
 }
 
-// A fold shows between minLines and maxLines of its groups. All folds of a page together aim for
-// pageLines lines, because collapsed lines account for most of the cost of rendering a page.
+// A fold shows between minLines and maxLines of its groups. Within that range, the folds of a page
+// share a total of pageLines lines, because these lines account for most of the cost of rendering a
+// page.
 const (
 	minLines  = 5
 	maxLines  = 40
@@ -234,8 +240,8 @@ func (vb *viewBuilder) foldRow(e entry) row {
 	return r
 }
 
-// describeSpread counts the values of the first label in which the groups of a fold differ, such as
-// "24 clusters".
+// describeSpread describes how the groups of a fold differ, as in "24 clusters". It picks the first
+// label that differs between the first two groups, and counts its values.
 func describeSpread(e entry) string {
 	for n, v := range e[0].View.Labels.All() {
 		if !alert.IsGenericLabel(n) && e[1].View.Labels.Get(n) != v {

@@ -27,18 +27,20 @@ type alertsBody struct {
 	Chips  []countChip
 	// Firing counts all firing alerts, regardless of the query.
 	Firing int
-	// By lists the labels that the view can be grouped by.
+	// By lists the labels that the user can choose to split the list into sections.
 	By       []choice
 	Sections []section
-	Held     []row
+	// Held lists the suppressed alerts.
+	Held []row
 	// MoreHeld counts the suppressed entries that are not shown.
 	MoreHeld int
 	// Resolved lists the groups that resolved in the last 24 hours.
 	Resolved []resolvedGroup
 	Silences int
 	NoConfig bool
-	// Silence is the URL for silencing the alerts that the query selects, and SilenceCount is their
-	// number. Silence is empty if the query selects everything, or if the caller may not write.
+	// Silence is the URL of the form that silences the selected alerts, and SilenceCount is the
+	// number of those alerts. Silence is empty if the query selects everything, or if the caller
+	// may not write.
 	Silence      string
 	SilenceCount int
 	// This page shows the entries numbered From to To, out of Total. Next is the number of the next
@@ -125,9 +127,9 @@ func (vb *viewBuilder) row(e entry) row {
 }
 
 func (vb *viewBuilder) activeSilences() int {
-	n, firstHeld := 0, model.MillisOf(vb.now)
+	n, now := 0, model.MillisOf(vb.now)
 	for s := range vb.ui.svc.Silences.Silences() {
-		if s.State(firstHeld) == model.SilenceActive {
+		if s.State(now) == model.SilenceActive {
 			n++
 		}
 	}
@@ -144,8 +146,7 @@ func (u *UI) getAlerts(c echo.Context) error {
 	return u.showCached(c, "alerts", a)
 }
 
-// showCached responds with a page that is rendered once for all callers with the same query and
-// role.
+// showCached responds with a cached page. Callers with the same query and role share the page.
 func (u *UI) showCached(c echo.Context, name string, a *alertQuery) error {
 	ctx := c.Request().Context()
 	actor := access.Actor(ctx)

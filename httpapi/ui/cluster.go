@@ -66,7 +66,8 @@ func (u *UI) getCluster(c echo.Context) error {
 	return u.show(c, "cluster", frame{Title: b.Title, Tab: "Cluster", Live: true, Body: b})
 }
 
-// describeTolerance returns how many nodes are up, and how many more may fail.
+// describeTolerance returns a title that says how many nodes are up, and a sentence about the
+// effect of further failures.
 func describeTolerance(up, voters int) (title, effect string) {
 	title = fmt.Sprintf("%d of %d nodes are up", up, voters)
 	switch spare := up - voters/2 - 1; {

@@ -21,9 +21,10 @@ type configBody struct {
 	From, To uint64
 	Lines    []diffLine
 	Secrets  []string
-	// Equivalent is set if the two versions are equivalent.
+	// Equivalent is set if the comparison found no differences.
 	Equivalent bool
-	// Rollback is set if To is not the active version and the caller may roll back to it.
+	// Rollback describes a rollback to the version in To. It is nil if that version is already
+	// active, or if the caller may not roll back.
 	Rollback *rollback
 }
 

@@ -27,7 +27,7 @@ type rollback struct {
 	URL string
 }
 
-// maxEffects limits the lines of each kind.
+// maxEffects limits the number of lines shown for each kind of effect.
 const maxEffects = 5
 
 // planRollback evaluates a rollback to v against the current alerts.
@@ -48,7 +48,7 @@ func (u *UI) planRollback(ctx context.Context, v *model.ConfigVersion, active ui
 	return r
 }
 
-// rollbackVersion returns a new version with the texts of old.
+// rollbackVersion returns a new version with the same files as the given version.
 func rollbackVersion(old *model.ConfigVersion) *model.ConfigVersion {
 	v := old.Texts()
 	v.Comment = fmt.Sprintf("rollback to version %d", old.Rev)
@@ -102,7 +102,7 @@ func describeEffects(p *plan.Plan) []string {
 	return out
 }
 
-// tally sums numbers by text, and keeps the texts in insertion order.
+// tally keeps a sum for each distinct text, and remembers the order in which the texts were added.
 type tally struct {
 	texts []string
 	n     map[string]int
@@ -120,7 +120,7 @@ func (t *tally) add(text string, n int) {
 
 func (t *tally) first() []string { return t.texts[:min(len(t.texts), maxEffects)] }
 
-// notifiedReceivers lists the receivers of the places that are not muted.
+// notifiedReceivers returns the receiver names of the unmuted places, joined for use in a sentence.
 func notifiedReceivers(places []plan.Place) string {
 	var names []string
 	for _, p := range places {
@@ -134,8 +134,8 @@ func notifiedReceivers(places []plan.Place) string {
 	return strings.Join(names, " and ")
 }
 
-// rollBack activates an old version again, unless the active version has changed since the view was
-// shown.
+// rollBack activates an old version again. It fails if the active version has changed since the
+// user loaded the view.
 func (u *UI) rollBack(c echo.Context) error {
 	rev, err := strconv.ParseUint(c.QueryParam("version"), 10, 64)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	prommodel "github.com/prometheus/common/model"
 )
 
-// silenceEnd returns the end of the silence in a form. The script sets the parameter "zone" to the
-// browser's offset from UTC, in minutes.
+// silenceEnd returns the end time that a silence form specifies. A time of day is read in the
+// browser's time zone: app.js sets the parameter "zone" to the offset from UTC, in minutes.
 func silenceEnd(q url.Values, now time.Time) (time.Time, error) {
 	minutes, err := strconv.Atoi(q.Get("zone"))
 	if err != nil || minutes < -14*60 || minutes > 14*60 {
@@ -28,8 +28,8 @@ func lengthText(q url.Values) string {
 	return q.Get("until")
 }
 
-// parseUntil parses a duration such as "2h" or "3d", or a time such as "09:00" or "Fri 18:00". It
-// returns the first such time after now.
+// parseUntil parses a duration such as "2h" or "3d", or a time such as "09:00" or "Fri 18:00". A
+// duration is added to the current time, and a time means its next occurrence.
 func parseUntil(text string, now time.Time) (time.Time, error) {
 	text = strings.TrimSpace(text)
 	if d, err := parseDuration(text); err == nil && d > 0 {

@@ -21,8 +21,8 @@ func (u *UI) showSilenceError(c echo.Context, err error) error {
 	})
 }
 
-// ShowUnavailable responds to a change that was rejected before its handler ran, with the
-// Alerts view and the reason.
+// ShowUnavailable shows the alerts view with an error message. The server calls it if it rejects a
+// change before the handler runs, for example without a quorum.
 func (u *UI) ShowUnavailable(c echo.Context, err error) error { return u.showAlertsError(c, err) }
 
 // describeError returns the status and the message for a failed change.

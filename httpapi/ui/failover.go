@@ -12,8 +12,8 @@ import (
 // maxNodes limits the other nodes that a page lists for failover.
 const maxNodes = 8
 
-// hostPattern matches a host name or an IPv4 address. A content security policy allows no other
-// form.
+// hostPattern matches a host name or an IPv4 address. These are the only hosts that a content
+// security policy can list.
 var hostPattern = regexp.MustCompile(`^[A-Za-z0-9.-]+$`)
 
 // otherNodes returns the advertised API addresses, as host:port, of the members that a browser can

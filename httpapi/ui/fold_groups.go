@@ -55,8 +55,8 @@ func foldGroups(groups []why.Group, sectionLabel string) []entry {
 // maxGroupByLabels limits the labels offered for grouping.
 const maxGroupByLabels = 8
 
-// labelsToGroupBy returns the labels in which groups differ, most common first. It always includes
-// the chosen label.
+// labelsToGroupBy returns the labels that have different values in different groups, most common
+// first. The label that the user has chosen is always included, as the last element.
 func labelsToGroupBy(views []dispatcher.GroupView, chosen string) []choice {
 	groups, values := make(map[string]int), make(map[string]string)
 	hasSeveralValues := make(map[string]bool)

@@ -20,9 +20,9 @@ import (
 const (
 	// maxText limits each text from an alert or a silence.
 	maxText = 500
-	// maxURLBytes limits each URL built from such text. A truncated URL is useless, so a longer one
-	// is left out. It is generous because Prometheus puts an alert's expression into the generator
-	// URL.
+	// maxURLBytes limits each URL built from such text. A longer URL is left out, because it would
+	// be useless if truncated. The limit is generous because Prometheus puts an alert's expression
+	// into the generator URL.
 	maxURLBytes = 2000
 )
 
@@ -51,12 +51,13 @@ func stripControls(text string) string {
 	}, text)
 }
 
-// age returns a <time> element with the distance between t and now. The script keeps it up to date.
+// age returns a <time> element that shows how far t is from the current time. app.js keeps it up to
+// date.
 func (u *UI) age(t time.Time) template.HTML {
 	return timeTag("", t, timeline.Span(u.now().Sub(t)))
 }
 
-// clock returns a <time> element with t as a time of day. The script converts it to local time.
+// clock returns a <time> element that shows t as a time of day. app.js converts it to local time.
 func (u *UI) clock(t time.Time) template.HTML {
 	text := t.UTC().Format("15:04")
 	if u.now().Sub(t).Abs() > 20*time.Hour {

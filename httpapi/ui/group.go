@@ -28,14 +28,14 @@ type groupBody struct {
 	story timeline.Story
 	// CanWrite is set if the caller may write notes.
 	CanWrite bool
-	// Gone is set if no alert of the group is firing. Only the timeline is shown then.
+	// Gone is set if the group has no firing alerts. In that case the view shows only the timeline.
 	Gone bool
 }
 
 // integrationStatus is the notification state of one integration.
 type integrationStatus struct {
-	// Name is the name of the integration, and To is its receiver. For an escalation, To also
-	// describes when the receiver is notified.
+	// Name is the name of the integration, and To is the name of its receiver. For an escalation,
+	// To also describes when the receiver is notified.
 	Name, To string
 	Outlook  dispatcher.Outlook
 }
@@ -55,7 +55,8 @@ type alertDetail struct {
 	Links        []link
 }
 
-// labelDetail is one label. Query is a matcher for it, or empty if that is too long for a URL.
+// labelDetail is one label. Query is a matcher for the label, or empty if the matcher is too long
+// for a URL.
 type labelDetail struct{ Name, Value, Query string }
 
 // maxAlerts limits the alerts shown for a group.

@@ -8,7 +8,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// health is the summary of the cluster that every view shows.
+// health summarizes the state of the cluster. Every view shows it.
 type health struct {
 	// Node is this node's name.
 	Node string

@@ -38,8 +38,8 @@ type failure struct {
 	Next        time.Time
 }
 
-// failedGroup is a group whose notification is waiting for a retry. Reached lists the integrations
-// that were notified.
+// failedGroup is a group whose notification is waiting for a retry. Reached lists the group's other
+// integrations that did receive it.
 type failedGroup struct{ ID, Title, Reached string }
 
 type integrationRow struct {
@@ -48,8 +48,8 @@ type integrationRow struct {
 	Sent, Failed   int
 	Last           time.Time
 	Hours          []hourBar
-	// Test is the URL that tests the receiver. It is empty if the caller may not test, or if an
-	// earlier row has the same button.
+	// Test is the URL that tests the receiver. It is empty if the caller may not test receivers, or
+	// if an earlier row already has the button for this receiver.
 	Test string
 }
 
@@ -69,7 +69,7 @@ type historyRow struct {
 // Limits of the notifications view.
 const (
 	historyRows = 50
-	// countedRows limits the notifications that are counted.
+	// countedRows limits the number of history entries that the integrations table is based on.
 	countedRows = 1000
 	maxGroups   = 5
 )
@@ -132,7 +132,7 @@ func (vb *viewBuilder) failing() []failure {
 	return out
 }
 
-// addFailure adds a group to the failure of its i-th integration.
+// addFailure records that the i-th integration of a group is failing.
 func (vb *viewBuilder) addFailure(failures map[string]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int) {
 	o := &all[i]
 	key := v.Receiver + "\xff" + o.Integration

@@ -11,13 +11,14 @@ import (
 	"tocsin/dispatcher"
 )
 
-// pageCache shares groups and rendered pages between browsers, since every open page polls. The
-// groups are read again only after a change, and never so often that it takes more than a fifth of
-// one CPU.
+// pageCache shares groups and rendered pages between browsers, because every open page polls the
+// node. It reads the groups again after a change, or when they reach maxAge. It spaces out the
+// reads so that they use at most a fifth of one CPU.
 type pageCache struct {
-	snapshotMu sync.Mutex // guards last, and is held while the groups are read
-	// last is nil at first, and after a change made through this UI.
-	last *snapshot
+	snapshotMu sync.Mutex // guards latest, and is held while the groups are read
+	// latest is the most recent snapshot. It is nil until the first read, and after a change made
+	// through this UI.
+	latest *snapshot
 
 	mu sync.Mutex // guards pages
 	// pages is keyed by query and role, and has at most maxCachedPages entries.
@@ -27,7 +28,7 @@ type pageCache struct {
 // snapshot holds the groups at one moment. It is immutable.
 type snapshot struct {
 	groups []dispatcher.GroupView
-	// rev is Services.Revision before the groups were read, and took is the duration of the read.
+	// rev is the value of Services.Revision just before the groups were read.
 	rev  uint64
 	at   time.Time
 	took time.Duration
@@ -35,22 +36,22 @@ type snapshot struct {
 
 // cacheEntry holds the latest page for one key.
 type cacheEntry struct {
-	renderMu sync.Mutex // held while last is checked and replaced
-	last     atomic.Pointer[cachedPage]
+	renderMu sync.Mutex // held while latest is checked and replaced
+	latest   atomic.Pointer[cachedPage]
 }
 
-// cachedPage is a page rendered from the snapshot taken at the given time. It is immutable.
+// cachedPage is a rendered page and the inputs that it was rendered from. It is immutable.
 type cachedPage struct {
 	page renderedPage
-	at   time.Time
-	// clusterState is the other input of the page: the cluster's health and nodes.
+	at   time.Time // identifies the snapshot
+	// clusterState encodes the cluster's health and nodes, which the page also shows.
 	clusterState string
 }
 
 const (
 	maxCachedPages = 16
-	// A snapshot is reused for minAge even after a change, and for maxAge without one. maxAge is
-	// needed because silences and alerts also expire with time.
+	// A snapshot is reused for at least minAge, even after a change. It is replaced after maxAge
+	// even if nothing changed, because silences and alerts also expire with time.
 	minAge = 500 * time.Millisecond
 	maxAge = 5 * time.Second
 )
@@ -61,20 +62,20 @@ func (u *UI) currentSnapshot() *snapshot {
 	s.snapshotMu.Lock()
 	defer s.snapshotMu.Unlock()
 	rev := u.svc.Revision()
-	if last := s.last; last != nil {
+	if last := s.latest; last != nil {
 		if age := time.Since(last.at); age < max(minAge, 5*last.took) || rev == last.rev && age < maxAge {
 			return last
 		}
 	}
 	began := time.Now()
 	groups := u.svc.Dispatcher.Groups(dispatcher.GroupFilter{})
-	s.last = &snapshot{groups: groups, rev: rev, at: began, took: time.Since(began)}
-	return s.last
+	s.latest = &snapshot{groups: groups, rev: rev, at: began, took: time.Since(began)}
+	return s.latest
 }
 
 // page returns the page for key, and renders it again if the snapshot or clusterState has changed.
-// While the page is being rendered, other callers get the previous page if it is recent, because
-// waiting callers would use up --web.get-concurrency.
+// While one caller renders the page, other callers get the previous page if it is recent. If they
+// waited instead, they would use up the slots of --web.get-concurrency.
 func (s *pageCache) page(key, clusterState string, getSnapshot func() *snapshot, render func(*snapshot) ([]byte, error)) (*renderedPage, error) {
 	s.mu.Lock()
 	p := s.pages[key]
@@ -87,14 +88,14 @@ func (s *pageCache) page(key, clusterState string, getSnapshot func() *snapshot,
 	}
 	s.mu.Unlock()
 	if !p.renderMu.TryLock() {
-		if e := p.last.Load(); e != nil && time.Since(e.at) < 2*maxAge {
+		if e := p.latest.Load(); e != nil && time.Since(e.at) < 2*maxAge {
 			return &e.page, nil
 		}
 		p.renderMu.Lock()
 	}
 	defer p.renderMu.Unlock()
 	snap := getSnapshot()
-	if e := p.last.Load(); e != nil && e.at.Equal(snap.at) && e.clusterState == clusterState {
+	if e := p.latest.Load(); e != nil && e.at.Equal(snap.at) && e.clusterState == clusterState {
 		return &e.page, nil
 	}
 	body, err := render(snap)
@@ -102,15 +103,15 @@ func (s *pageCache) page(key, clusterState string, getSnapshot func() *snapshot,
 		return nil, err
 	}
 	e := &cachedPage{renderedPage{body, computeETag(body)}, snap.at, clusterState}
-	p.last.Store(e)
+	p.latest.Store(e)
 	return &e.page, nil
 }
 
-// userPlaceholder stands for the user in the footer of a cached page, so that signed-in users can
-// share it.
+// userPlaceholder replaces the user's name in the footer of a cached page, so that different users
+// can share the page.
 const userPlaceholder = "(user)"
 
-// withUser returns a copy of a cached page with user in its footer.
+// withUser returns a copy of a cached page with the given user in its footer.
 func (m *renderedPage) withUser(user string) *renderedPage {
 	footer := bytes.LastIndex(m.body, []byte("<footer>"))
 	if footer < 0 {
@@ -126,5 +127,5 @@ func (s *pageCache) invalidate() {
 	defer s.snapshotMu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last, s.pages = nil, nil
+	s.latest, s.pages = nil, nil
 }

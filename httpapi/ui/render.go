@@ -33,11 +33,11 @@ type frame struct {
 	// Status is the HTTP status; 0 means 200. Toast reports the result of the previous action.
 	Status int
 	Toast  *toast
-	// User describes the caller. HasToken is set if the caller can sign out, and CanWrite if the
-	// caller may change silences.
+	// User describes the caller. HasToken is set if the caller signed in with a token, and so can
+	// sign out. CanWrite is set if the caller may change silences.
 	User               string
 	HasToken, CanWrite bool
-	// NeedsName makes the script ask for a name, because no token or user provides one.
+	// NeedsName makes app.js ask for the user's name. It is set if the caller is not signed in.
 	NeedsName       bool
 	Version, Assets string
 	Body            any
@@ -76,8 +76,8 @@ func (u *UI) writePage(c echo.Context, status int, page *renderedPage) error {
 	h.Set("Cache-Control", "no-store")
 	h.Set("Content-Security-Policy", contentSecurityPolicy(otherNodes(&now)))
 	h.Set("X-Content-Type-Options", "nosniff")
-	// With no-referrer, browsers send "Origin: null" with a form. Over plain HTTP that header is
-	// the only sign that the form is from this page.
+	// Do not use no-referrer, which makes browsers send "Origin: null" with a form. Over plain
+	// HTTP, the cross-origin check needs Origin to recognize forms from this page.
 	h.Set("Referrer-Policy", "same-origin")
 	if status != 0 {
 		return c.HTMLBlob(status, page.body)
@@ -95,8 +95,8 @@ type renderedPage struct {
 	etag string
 }
 
-// computeETag hashes a page, leaving out the current time and the text of <time> elements. The
-// script updates those, so they must not force a reload.
+// computeETag hashes a page, leaving out the current time and the text of <time> elements. app.js
+// updates these itself, so a change in them must not force a reload.
 func computeETag(page []byte) string {
 	h := fnv.New64a()
 	if i := bytes.Index(page, []byte("<head>")); i > 0 {
@@ -136,7 +136,8 @@ func describeUser(a model.Actor) string {
 // toast reports the result of an action. Undo is the URL that reverts it, or empty.
 type toast struct{ Text, Undo string }
 
-// buildURL returns the relative URL of a view. params holds pairs of name and value.
+// buildURL returns the relative URL of a view. params holds the query, as alternating names and
+// values.
 func buildURL(page string, params ...string) string {
 	q := url.Values{}
 	for i := 0; i+1 < len(params); i += 2 {

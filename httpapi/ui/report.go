@@ -15,7 +15,7 @@ import (
 // reportBody holds the data for report.html.
 type reportBody struct {
 	Report apitypes.Report
-	// Hours is the length of the reported period. Choices are the lengths on offer.
+	// Hours is the length of the reported period. Choices are the lengths that the user can select.
 	Hours              int
 	Choices            []int
 	Noisy              []noisyGroup

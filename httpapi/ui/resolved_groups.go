@@ -18,8 +18,8 @@ type resolvedGroup struct {
 // maxResolved limits the resolved groups shown.
 const maxResolved = 40
 
-// resolvedGroups returns the groups whose last notification resolved all their alerts within the
-// last 24 hours, newest first.
+// resolvedGroups returns the groups that resolved within the last 24 hours, newest first. A group
+// counts as resolved if its last notification left no alert firing.
 func (vb *viewBuilder) resolvedGroups() []resolvedGroup {
 	since := model.MillisOf(vb.now.Add(-24 * time.Hour))
 	var newest []resolvedGroup

@@ -18,7 +18,8 @@ import (
 
 // routingBody holds the data for routing.html.
 type routingBody struct {
-	// Labels is the text to test. Problem is set if it cannot be parsed.
+	// Labels holds the labels of the test alert, as the user typed them. Problem is the error
+	// message if they cannot be parsed.
 	Labels, Problem string
 	Matches         []routeMatch
 	Root            *routeNode

@@ -20,11 +20,11 @@ type Sessions interface {
 
 // signInBody holds the data for sign-in.html.
 type signInBody struct {
-	// Why explains why signing in is needed, or why it failed.
+	// Why tells the user why signing in is needed, or why it failed.
 	Why string
 	// Next is the view to show after signing in.
 	Next string
-	// Form is set if a token would grant access.
+	// Form is set to show the sign-in form, which is useful only if a token could grant access.
 	Form bool
 }
 
@@ -54,10 +54,10 @@ func (u *UI) signOut(c echo.Context) error {
 	return c.Redirect(http.StatusSeeOther, "./")
 }
 
-// safeRedirect returns next as a URL relative to the UI's directory, so that it cannot lead to
-// another site.
-func safeRedirect(next string) string {
-	u, err := url.Parse(next)
+// safeRedirect returns the target as a URL relative to the UI's directory, so that it cannot lead
+// to another site.
+func safeRedirect(target string) string {
+	u, err := url.Parse(target)
 	if err != nil || strings.ContainsAny(u.Path, `/\`) {
 		return "./"
 	}

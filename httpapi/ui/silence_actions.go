@@ -13,7 +13,7 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// expireSilence expires a silence. The next view offers to undo that.
+// expireSilence expires a silence, and redirects to the list, which offers to undo the change.
 func (u *UI) expireSilence(c echo.Context) error {
 	id := c.QueryParam("id")
 	s, err := u.svc.Silences.Current(c.Request().Context(), id)

@@ -52,8 +52,8 @@ type choice struct {
 type preview struct {
 	Problem     string
 	N, Critical int
-	// Firing counts the alerts that are not suppressed yet. Extra counts the firing alerts that the
-	// user did not select.
+	// Firing counts the matching alerts that are not suppressed yet. Extra counts how many of them
+	// would be silenced although the user did not select them.
 	Firing    int
 	Extra     int
 	Rows      []previewRow
@@ -124,8 +124,8 @@ func (vb *viewBuilder) matcherChoices(ms []*labels.Matcher) []choice {
 	return out
 }
 
-// formMatchers returns the matchers that are checked in the form. On first display, it returns
-// those of the parameter "filter".
+// formMatchers returns the matchers that are checked in the form. When the form is first displayed,
+// it takes them from the query parameter "filter".
 func formMatchers(q url.Values) []string {
 	texts := slices.DeleteFunc(slices.Clone(q["matcher"]), func(s string) bool { return strings.TrimSpace(s) == "" })
 	if len(texts) == 0 && !q.Has("for") {
@@ -244,7 +244,8 @@ func (u *UI) createSilence(c echo.Context, q url.Values) (string, error) {
 	return u.svc.Silences.Put(c.Request().Context(), access.Caller(c.Request().Context()), *s, false)
 }
 
-// setTimes sets the times and the rule of a new silence from its form.
+// setTimes sets the start and end of a new silence from its form. If the silence repeats or lasts
+// until resolved, setTimes also sets the annotations for that.
 func setTimes(s *model.Silence, q url.Values, now time.Time) error {
 	end, err := silenceEnd(q, now)
 	switch every := strings.TrimSpace(q.Get("every")); {

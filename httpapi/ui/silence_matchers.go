@@ -18,8 +18,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// selectAlerts splits the firing alerts into those that q selects, by group, alert name or search,
-// and the rest.
+// selectAlerts splits the firing alerts into selected and unselected alerts. The query can select
+// them by group, by alert name or by a search.
 func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected, unselected []*dispatcher.GroupedAlert) {
 	found := make(map[model.AlertHash]bool)
 	selectGroup := func(v *dispatcher.GroupView) {
@@ -52,15 +52,15 @@ func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected
 
 // Limits on the search for matchers.
 const (
-	// maxCandidates limits the labels whose combinations are tried.
+	// maxCandidates limits the number of labels to combine, because every combination is tried.
 	maxCandidates = 8
 	// maxValues limits the values that one matcher may list.
 	maxValues = 50
 )
 
 // minimalMatchers returns matchers that match all selected alerts and as few unselected alerts as
-// possible, preferring fewer matchers. The matchers always include the alert name, so that a
-// different alert on the same host is not silenced by accident.
+// possible. Among equally good results, it prefers the one with fewer matchers. The matchers always
+// include the alert name, so that a different alert on the same host is not silenced by accident.
 func minimalMatchers(selected, unselected []*dispatcher.GroupedAlert) []*labels.Matcher {
 	t := newMatcherSearch(commonMatchers(selected), unselected)
 	var best uint
@@ -97,8 +97,8 @@ func newMatcherSearch(matchers []*labels.Matcher, alerts []*dispatcher.GroupedAl
 	return t
 }
 
-// cost returns the number of alerts that a combination matches, its number of matchers, and their
-// total length.
+// cost ranks a combination; lower is better. It returns, in order of importance, the number of
+// unselected alerts that match, the number of matchers, and the total length of their values.
 func (t *matcherSearch) cost(set uint) [3]int {
 	cost := [3]int{0, bits.OnesCount(set)}
 	for _, m := range t.subset(set) {
@@ -126,8 +126,8 @@ func (t *matcherSearch) subset(set uint) []*labels.Matcher {
 	return out
 }
 
-// commonMatchers returns a matcher for each label that all alerts have: the alert name first, then
-// the labels with the fewest values.
+// commonMatchers returns a matcher for each label that all the alerts have. The alert name comes
+// first, followed by the labels with the fewest distinct values.
 func commonMatchers(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
 	values := make(map[string]map[string]bool)
 	alertsWithLabel := make(map[string]int)

@@ -40,8 +40,8 @@ type silenceRow struct {
 	// Alerts describes how many alerts the silence matches now. Unused is set if there are none.
 	Alerts string
 	Unused bool
-	// At is when the silence starts, expires or expired. The view shows the distance to At,
-	// followed by Suffix, as in "9 min left".
+	// At is when the silence starts, expires or expired. The view shows the time until or since
+	// then, followed by Suffix, as in "9 min left".
 	At      time.Time
 	Suffix  string
 	Actions []action
@@ -139,8 +139,8 @@ func silenceSectionOf(s *model.Silence, now model.Millis) int {
 	}
 }
 
-// sortedSilences returns the silences to list: unexpired ones by earliest end, then expired ones by
-// latest end.
+// sortedSilences returns the silences to list. Unexpired silences come first, starting with the
+// next to end. Expired silences follow, starting with the most recent.
 func (vb *viewBuilder) sortedSilences() []*model.Silence {
 	now := model.MillisOf(vb.now)
 	var all []*model.Silence
@@ -163,9 +163,12 @@ func (vb *viewBuilder) sortedSilences() []*model.Silence {
 	return all
 }
 
-// muteCount counts the alerts that a silence mutes now. critical counts the critical alerts that
-// nothing else suppresses.
-type muteCount struct{ alerts, critical int }
+// muteCount describes the alerts that one silence mutes now.
+type muteCount struct {
+	alerts int
+	// critical counts the critical alerts that would notify again without this silence.
+	critical int
+}
 
 func (vb *viewBuilder) muteCounts() map[string]muteCount {
 	out := make(map[string]muteCount)

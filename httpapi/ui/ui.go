@@ -35,7 +35,8 @@ type UI struct {
 
 	// templates is keyed by file name, without the extension.
 	templates map[string]func() *template.Template
-	// assetHash changes with the style sheet and the script, so that browsers can cache them.
+	// assetHash is a hash of the style sheet and the script. It is part of their URLs, so that
+	// browsers can cache them safely.
 	assetHash string
 	cache     pageCache
 }
@@ -63,8 +64,8 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 		if name == "wall" {
 			files = slices.Insert(files, 1, "web/alerts.html") // the wall board uses its row templates
 		}
-		// Parse on first use, to keep startup fast. Must is safe: the files are embedded, and the
-		// tests render every view.
+		// Parse on first use, to keep startup fast. template.Must is safe because the files are
+		// embedded, and the tests render every view.
 		u.templates[name] = sync.OnceValue(func() *template.Template {
 			return template.Must(template.New(name).Funcs(u.funcs()).ParseFS(web, files...))
 		})
@@ -87,7 +88,7 @@ func (u *UI) funcs() template.FuncMap {
 	}
 }
 
-// Register adds the routes to g, the group of the route prefix.
+// Register adds the routes to g, the echo group for the route prefix.
 func (u *UI) Register(g *echo.Group) {
 	gzip := middleware.GzipWithConfig(middleware.GzipConfig{Level: 4, MinLength: 1000})
 	g.GET("/", u.getAlerts, gzip)

@@ -22,7 +22,8 @@ type viewBuilder struct {
 	canTest bool
 	// foldLines is the number of groups that each fold shows.
 	foldLines int
-	// recent is evaluated when the first row needs it.
+	// recent returns the recent history of the alerts. It is computed once, when the first row
+	// needs it.
 	recent func() *why.Recent
 }
 

@@ -15,7 +15,8 @@ func (u *UI) getWall(c echo.Context) error {
 	return u.showCached(c, "wall", &alertQuery{})
 }
 
-// wallBody reduces b to its first unacknowledged rows, without buttons.
+// wallBody adapts the alerts view for the wall board. It keeps the first maxWallEntries
+// unacknowledged rows, and removes their buttons.
 func wallBody(b alertsBody) alertsBody {
 	remaining := maxWallEntries
 	for i := range b.Sections {

@@ -99,7 +99,7 @@ func (a *API) postAlerts(c echo.Context) error {
 	return handlerErrorf(http.StatusBadRequest, "%s", ingest.FormatErrors(&batch))
 }
 
-// alertsBodyError returns the response for a body from which no alert was accepted.
+// alertsBodyError returns the response for a request body that was rejected as a whole.
 func (a *API) alertsBodyError(c echo.Context, err error) error {
 	if status, text, ok := respond.BodyError(err); ok {
 		return requestErrorf(status, "%s", text)

@@ -14,7 +14,7 @@ func (a *API) getGroups(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx := c.Request().Context() // once the client has disconnected, nothing matches
+	ctx := c.Request().Context() // the filters reject everything after the client disconnects, to save work
 	groups := a.svc.Dispatcher.Groups(dispatcher.GroupFilter{
 		Receiver: func(name string) bool { return ctx.Err() == nil && s.receivers.matches(name) },
 		Alert: func(al *alert.Alert, st dispatcher.AlertStatus) bool {

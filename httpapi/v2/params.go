@@ -16,7 +16,7 @@ import (
 )
 
 // boolParam parses a boolean query parameter as go-openapi does. A missing or empty value is true,
-// the default of every such parameter. Unknown words are false.
+// because every boolean parameter of the API defaults to true. Unknown words are false.
 func boolParam(q url.Values, name string) bool {
 	v := q[name]
 	if len(v) == 0 || v[len(v)-1] == "" {
@@ -57,7 +57,7 @@ func parseFilter(q url.Values) (alert.Filter, error) {
 }
 
 // receiverFilter implements the query parameters "receiver" and "receiver_matchers". It caches its
-// results, and serves a single request.
+// results, so it must be used for only one request.
 type receiverFilter struct {
 	name     *regexp.Regexp
 	matchers []*labels.Matcher

@@ -100,8 +100,8 @@ type postableMatcher struct {
 	IsEqual *bool   `json:"isEqual"`
 }
 
-// maxSilenceBytes limits the body of a silence. Real silences have at most a few kilobytes, for a
-// regular expression over many host names.
+// maxSilenceBytes limits the body of a silence. Real silences have at most a few kilobytes, even
+// with a regular expression that lists many host names.
 const maxSilenceBytes = 1 << 20
 
 // readSilence decodes and validates a posted silence. Its errors are of type *requestError.
@@ -174,8 +174,8 @@ func missingFieldError(field string) error {
 	return requestErrorf(codeRequired, "%s in body is required", field)
 }
 
-// silence converts the validated body. As in Alertmanager, an empty start time is the Unix epoch,
-// which means now.
+// silence converts the validated body to a model.Silence. As in Alertmanager, an empty start time
+// decodes to the Unix epoch, so the silence starts immediately.
 func (s *postableSilence) silence() model.Silence {
 	out := model.Silence{
 		ID:        s.ID,

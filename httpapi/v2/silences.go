@@ -84,8 +84,8 @@ func hasMatchers(s *model.Silence, wanted []*labels.Matcher) bool {
 	})
 }
 
-// sortSilences sorts active silences first, by earliest end; then pending ones, by earliest start;
-// then expired ones, by latest end.
+// sortSilences sorts silences by state: active, then pending, then expired. Active silences are
+// ordered by earliest end, pending ones by earliest start, and expired ones by latest end.
 func sortSilences(list []*model.Silence, now model.Millis) {
 	rank := map[model.SilenceState]int{model.SilenceActive: 0, model.SilencePending: 1, model.SilenceExpired: 2}
 	slices.SortFunc(list, func(x, y *model.Silence) int {
@@ -157,7 +157,8 @@ func (a *API) silenceError(c echo.Context, err error) error {
 	case errors.Is(err, silence.ErrInvalid), errors.Is(err, oncall.ErrTooLarge):
 		return handlerErrorf(http.StatusBadRequest, "%v", err)
 	case errors.Is(err, model.ErrLimit) && errors.As(err, &e):
-		// The message is Alertmanager's, so leave out any text that was wrapped around it.
+		// Respond with e alone, without any wrapping text, so that the message matches
+		// Alertmanager's.
 		return handlerErrorf(http.StatusBadRequest, "%v", e)
 	case errors.Is(err, model.ErrLimit), errors.Is(err, model.ErrInvalid):
 		return handlerErrorf(http.StatusBadRequest, "%v", err)

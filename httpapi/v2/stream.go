@@ -15,11 +15,12 @@ import (
 )
 
 // streamWriter writes a JSON response in chunks, so that a listing of any length needs little
-// memory and starts early. One chunk is sent while the next is encoded, because writing to the
-// socket takes a third of the time.
+// memory and starts early. It sends each chunk in the background while it encodes the next, because
+// socket writes account for a third of a listing's time.
 type streamWriter struct {
 	buf []byte
-	// While the goroutine in sender is running, it owns the fields chunk, w, rc, sent and err.
+	// sender tracks the goroutine that sends a chunk. While that goroutine runs, it owns the fields
+	// from chunk to err.
 	sender sync.WaitGroup
 	chunk  []byte
 	w      http.ResponseWriter
@@ -27,8 +28,8 @@ type streamWriter struct {
 	sent   bool
 	err    error
 
-	// urls caches the JSON encoding of the first generator URLs in the response. All alerts of a
-	// rule share one URL.
+	// urls caches the JSON encoding of generator URLs, because all alerts of a rule have the same
+	// URL. It holds only the first few hundred URLs of a response.
 	urls map[string][]byte
 	// days caches formatted dates.
 	days [64]struct {
@@ -121,8 +122,8 @@ func appendStrings(dst []byte, ss []string) []byte {
 	return dst
 }
 
-// appendTime appends a time in nanoseconds since the Unix epoch as a JSON string,
-// in UTC with milliseconds; 0 is the zero time.
+// appendTime appends a time as a JSON string, in UTC with milliseconds. ns is in nanoseconds since
+// the Unix epoch, with 0 standing for the zero time.
 func (b *streamWriter) appendTime(dst []byte, ns int64) []byte {
 	if ns <= 0 {
 		return alert.Time(ns).AppendFormat(dst, `"2006-01-02T15:04:05.000Z"`)
