@@ -9,12 +9,12 @@ import (
 	"tocsin/store"
 )
 
-// loadBatch is the number of alerts that Load passes to merge in one call.
+// loadBatch is the number of alerts that Load passes to its callback at a time.
 const loadBatch = 1024
 
-// Load reads the file and passes its alerts to merge. It must be called once, before Run. Corrupt
-// records are logged and removed from the file; Prometheus and the peers will send those alerts
-// again.
+// Load reads the file and passes its alerts to the merge function. It must be called once, before
+// Run. Corrupt records are logged and removed from the file; Prometheus and the peers will send
+// those alerts again.
 func (s *Saver) Load(merge func([]alert.Alert) alert.PutResult) {
 	began, now := time.Now(), s.now()
 	var loaded, kept, corrupt int
@@ -28,7 +28,7 @@ func (s *Saver) Load(merge func([]alert.Alert) alert.PutResult) {
 			s.markDirty(model.AlertHash(r.Key))
 			return
 		}
-		if uint64(a.Hash) != r.Key { // imported under Alertmanager's hash; save it under ours
+		if uint64(a.Hash) != r.Key { // the record is keyed by Alertmanager's hash; rewrite it with Tocsin's
 			s.rewrite = true
 			s.wake()
 		}

@@ -3,8 +3,8 @@ package alertlog
 import "github.com/prometheus/client_golang/prometheus"
 
 type metrics struct {
-	loaded, last  prometheus.Gauge
-	saved, failed prometheus.Counter
+	loaded, lastSaved prometheus.Gauge
+	saved, failed     prometheus.Counter
 }
 
 func newMetrics(s *Saver, reg prometheus.Registerer) metrics {
@@ -12,7 +12,7 @@ func newMetrics(s *Saver, reg prometheus.Registerer) metrics {
 		loaded: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "tocsin_saved_alerts_loaded", Help: "Number of alerts loaded from disk at startup.",
 		}),
-		last: prometheus.NewGauge(prometheus.GaugeOpts{
+		lastSaved: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "tocsin_alerts_last_saved_timestamp_seconds", Help: "Timestamp of the last successful write of alerts to disk.",
 		}),
 		saved: prometheus.NewCounter(prometheus.CounterOpts{
@@ -23,7 +23,7 @@ func newMetrics(s *Saver, reg prometheus.Registerer) metrics {
 		}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.loaded, m.last, m.saved, m.failed, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		reg.MustRegister(m.loaded, m.lastSaved, m.saved, m.failed, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "tocsin_alerts_unsaved", Help: "Number of alerts waiting to be written to disk.",
 		}, func() float64 { return float64(s.pending()) }))
 	}

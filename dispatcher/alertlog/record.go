@@ -10,7 +10,7 @@ import (
 	"tocsin/store"
 )
 
-// A record is one of these bytes, followed by the alert's wire encoding.
+// A record consists of one of these flag bytes, followed by the alert's wire encoding.
 const (
 	flagNone = 0
 	// flagTimedOut marks an alert that had already timed out when it was saved.
@@ -19,8 +19,8 @@ const (
 
 var errCorruptRecord = errors.New("corrupt alert record")
 
-// appendRecord appends the record of a, as of now, to dst. It appends nothing if a is too large to
-// encode.
+// appendRecord appends an alert's record to dst. The flag byte reflects the alert's state at the
+// given time. appendRecord appends nothing if the alert is too large to encode.
 func appendRecord(dst []byte, a *alert.Alert, now time.Time) []byte {
 	var flags byte = flagNone
 	if a.TimedOut(now) {
@@ -35,7 +35,7 @@ func appendRecord(dst []byte, a *alert.Alert, now time.Time) []byte {
 	return dst
 }
 
-// decodeRecord returns the alert in r, adjusted for a process that starts at now; see
+// decodeRecord returns the alert in r, adjusted for a restart at the given time; see
 // [alert.Restore].
 func decodeRecord(r store.Record, now time.Time) (alert.Alert, error) {
 	if len(r.Body) == 0 || r.Body[0] > flagTimedOut {

@@ -23,10 +23,10 @@ import (
 // the set, so an alert that changes often is written once, and callers never wait for the disk
 // (I15).
 //
-// Transitions are written within batchDelay. Refreshes are skipped unless they would change the
-// outcome of a restart; see [alert.Drifted]. A timeout causes no update in the store, but a restart
-// must know which alerts had already ended, so Run periodically sweeps for timeouts and marks their
-// records.
+// Transitions, such as an alert firing or resolving, are written within batchDelay. A refresh is
+// written only if it would change the outcome of a restart; see [alert.Drifted]. When an alert
+// times out, the store reports no change. A restart must still know that the alert had already
+// ended, so Run periodically sweeps for timeouts and flags their records.
 //
 // The file is append-only, and is rewritten when more than half of it is obsolete. Changes wait for
 // the rewrite, which takes a few seconds for a million alerts.
@@ -44,18 +44,21 @@ type Saver struct {
 	dirtyLimit int
 	// dirty is the set of alerts whose records are out of date.
 	dirty map[model.AlertHash]struct{}
-	// order lists dirty in order of arrival, which matches the alerts' order in memory and is
-	// faster to read.
+	// order lists the members of the dirty set in order of arrival. That matches the alerts' order
+	// in memory, so reading them is faster than in map order.
 	order []model.AlertHash
-	// rewrite is set if the whole file must be rewritten, for example because dirty overflowed.
+	// rewrite is set if the whole file must be rewritten, for example because the dirty set
+	// overflowed.
 	rewrite bool
-	// writing is the number of alerts in the write in progress.
+	// writing is the number of alerts that are being written right now.
 	writing int
-	// compactAt is the file size at which compact next checks whether a rewrite is worthwhile.
+	// compactAt is the file size at which the compact method next checks whether a rewrite is
+	// worthwhile.
 	compactAt int64
 	// sweptAt is the time of the last sweep.
 	sweptAt time.Time
-	// nextEnd is a lower bound on the EndsAt of all firing alerts, in Unix nanoseconds.
+	// nextEnd is a lower bound on the EndsAt of all firing alerts, in Unix nanoseconds. No alert
+	// can time out earlier, so sweeps are skipped until then.
 	nextEnd int64
 	// failing is set while writes fail, so that an outage is logged only once.
 	failing bool
@@ -70,8 +73,8 @@ type File interface {
 }
 
 const (
-	// batchDelay is how long a change waits for others to share its write. It is therefore also the
-	// minimum time between writes.
+	// batchDelay is how long a change waits, so that later changes can be written together with it.
+	// It is therefore also the minimum time between writes.
 	batchDelay = 150 * time.Millisecond
 	// minCompactBytes is the file size below which the file is never compacted.
 	minCompactBytes = 1 << 20
@@ -230,15 +233,15 @@ func (s *Saver) recordFailure(err error) {
 
 func (s *Saver) recordSuccess(n int) {
 	s.metrics.saved.Add(float64(n))
-	s.metrics.last.Set(float64(s.now().UnixMilli()) / 1000)
+	s.metrics.lastSaved.Set(float64(s.now().UnixMilli()) / 1000)
 	if s.failing {
 		s.failing = false
 		s.log.Info("Resumed saving alerts")
 	}
 }
 
-// takeDirty empties the dirty set and returns its contents. If rewrite is true, the whole file must be
-// rewritten.
+// takeDirty empties the dirty set and returns its contents. It also reports whether the whole file
+// must be rewritten.
 func (s *Saver) takeDirty() (batch []model.AlertHash, rewrite bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,8 +9,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// urgentRefreshWindow determines which refreshes are sent immediately. If the previous end time was
-// this close, the alert could time out on a peer before the next periodic round.
+// urgentRefreshWindow determines which refreshes are sent to peers immediately. A refresh is urgent
+// if the alert's previous end time is less than this far away, because the alert could time out on
+// a peer before the next periodic exchange.
 const urgentRefreshWindow = 15 * time.Second
 
 // Store implements [exchange.Store] on top of an alert store. It is safe for concurrent use.
@@ -22,12 +23,14 @@ type Store struct {
 
 var _ exchange.Store = (*Store)(nil)
 
-// NewStore returns a Store that reads from alerts and passes the alerts of other nodes to merge.
+// NewStore returns a Store that reads from the given alert store. It passes alerts from other nodes
+// to the merge function.
 func NewStore(alerts *alert.Store, merge func([]alert.Alert) alert.PutResult, now func() time.Time) *Store {
 	return &Store{alerts: alerts, merge: merge, now: now}
 }
 
-// Subscribe forwards changes that originate on this node to x, until cancel is called.
+// Subscribe forwards changes that originate on this node to x, until the returned function is
+// called.
 func (s *Store) Subscribe(x *exchange.Exchange) (cancel func()) {
 	return s.alerts.Subscribe(func(changes []alert.Change, from alert.Origin) {
 		if from != alert.Merged {
@@ -52,9 +55,10 @@ func (s *Store) forward(x *exchange.Exchange, changes []alert.Change) {
 	x.Changed(transitions, refreshes, urgent)
 }
 
-// Entries yields the state of every alert. A resolved alert is offered to peers only while a group
-// has yet to notify about it. An alert that a restart keeps firing past its end is never offered: a
-// peer that lacks it dropped it long ago.
+// Entries yields the state of every alert, and whether to offer the alert to peers that lack it. A
+// resolved alert is offered only while some group still has to notify about it. An alert that is
+// kept firing past its end time because this node restarted is never offered, because a peer that
+// lacks it has dropped it long ago.
 func (s *Store) Entries() iter.Seq[exchange.Entry] {
 	return func(yield func(exchange.Entry) bool) {
 		now := s.now()
@@ -108,8 +112,8 @@ func (s *Store) Merge(bodies [][]byte) (refused int) {
 	return refused
 }
 
-// Refresh applies refreshes received from another node. It ignores those whose content differs from
-// the local alert.
+// Refresh applies refreshes received from another node. It ignores a refresh if its checksum does
+// not match the content of the local alert.
 func (s *Store) Refresh(states []exchange.State) {
 	batch := make([]alert.Alert, 0, len(states))
 	for _, state := range states {

@@ -9,16 +9,16 @@ import (
 	"tocsin/fsm/model"
 )
 
-// commands returns the commands that import files. If no configuration is available to interpret
-// the notification log, it returns an error along with the commands for the silences.
+// commands returns the commands that import the given files. If no configuration is available to
+// interpret the notification log, it returns an error along with the commands for the silences.
 func (im *Importer) commands(files map[string][]byte) ([]command.Command, []skipped, error) {
 	cmds, skips := im.silenceCommands(files[silencesFile])
 	notifications, moreSkips, err := im.notificationCommands(files[notificationLogFile])
 	return append(cmds, notifications...), append(skips, moreSkips...), err
 }
 
-// silenceCommands returns the commands that import Alertmanager's silences, except those of which
-// the cluster has the same or a newer revision.
+// silenceCommands returns the commands that import Alertmanager's silences. It omits a silence if
+// the cluster's copy is at least as recent.
 func (im *Importer) silenceCommands(text []byte) ([]command.Command, []skipped) {
 	all, skips, err := readSilences(bytes.NewReader(text), im.nowMillis(), model.Millis(im.opts.Retention.Milliseconds()))
 	if err != nil {

@@ -40,14 +40,14 @@ const maxFileBytes = 1 << 30
 // maxLoggedSkips limits how many skipped records are logged individually.
 const maxLoggedSkips = 100
 
-// Importer imports the files that an Alertmanager has left in the data directory. Until the cluster
-// has them, they take effect on this node alone, so that silenced alerts stay silenced and
-// notifications are not repeated.
+// Importer imports the files that an Alertmanager has left in the data directory. Until the import
+// is committed, their data takes effect on this node alone, so that silenced alerts stay silenced
+// and notifications are not repeated.
 //
-// An import is idempotent, and several nodes may each import their own directory. As between
-// Alertmanagers, the most recently updated silence and the newest notification win. The checksums
-// of imported files are recorded, so a directory is imported again only if an Alertmanager has
-// since written to it.
+// An import is idempotent, and several nodes may each import their own directory. Conflicts are
+// resolved as in an Alertmanager cluster: the most recently updated silence and the newest
+// notification win. The checksums of imported files are recorded, so a directory is imported again
+// only if an Alertmanager has since written to it.
 type Importer struct {
 	opts Options
 }
@@ -78,7 +78,8 @@ type Options struct {
 	Overlays Overlays
 	// Ready is closed when the node is a member of a cluster and has caught up.
 	Ready <-chan struct{}
-	// Inherited holds Alertmanager's data from Start until the cluster has it, and is then set to nil.
+	// Inherited is where the Importer publishes Alertmanager's data for this node's own use. Start
+	// sets it, and it is reset to nil once the cluster has the data.
 	Inherited *atomic.Pointer[model.Inherited]
 
 	Now    func() time.Time
@@ -120,7 +121,7 @@ func (im *Importer) Start(ctx context.Context) (ended <-chan struct{}) {
 	return done
 }
 
-// readFiles returns the contents of those of Alertmanager's files that exist, by name.
+// readFiles returns the contents of Alertmanager's files by name. It skips files that do not exist.
 func (im *Importer) readFiles() (map[string][]byte, error) {
 	out := make(map[string][]byte)
 	for _, name := range []string{silencesFile, notificationLogFile} {
@@ -149,9 +150,9 @@ func readFile(path string) ([]byte, error) {
 	return text, err
 }
 
-// run imports files, retrying until the cluster has accepted everything. logged holds the skipped
-// records that Start has already logged.
-func (im *Importer) run(ctx context.Context, files map[string][]byte, logged []skipped) error {
+// run imports the files, retrying until the cluster has accepted everything. loggedSkips holds the
+// skipped records that Start has already logged.
+func (im *Importer) run(ctx context.Context, files map[string][]byte, loggedSkips []skipped) error {
 	select {
 	case <-im.opts.Ready:
 	case <-ctx.Done():
@@ -162,7 +163,7 @@ func (im *Importer) run(ctx context.Context, files map[string][]byte, logged []s
 		done, skips, err := im.importOnce(ctx, files)
 		if err == nil {
 			im.opts.Inherited.Store(nil)
-			if !slices.Equal(skips, logged) { // the cluster's configuration differs from the local file
+			if !slices.Equal(skips, loggedSkips) { // the cluster's configuration differs from the local file
 				im.logSkipped(skips)
 			}
 			im.opts.Logger.Info("Imported Alertmanager data", "silences", done.Silences, "notifications", done.Notifications, "skipped", done.Skipped)

@@ -32,8 +32,8 @@ type keyMapper struct {
 }
 
 // readNotifications decodes Alertmanager's notification log, and returns the newest unexpired
-// notification for each key, sorted by key. Entries that match no group or integration are skipped.
-// If the error is errCorrupt, the results cover the readable part.
+// notification for each key, sorted by key. It skips entries whose group or integration is not in
+// the configuration. If the error is errCorrupt, the results cover the readable part of the log.
 func readNotifications(r io.Reader, mapper keyMapper, now model.Millis) ([]notification, []skipped, error) {
 	byKey := make(map[model.DeliveryKey]notification)
 	var out []skipped
@@ -100,8 +100,8 @@ func setOf(hashes []uint64) model.AlertSet {
 	return model.NewAlertSet(all...)
 }
 
-// dataOf converts the data that an integration keeps between notifications, up to
-// model.MaxDataBytes.
+// dataOf converts the data that an integration keeps between notifications. It truncates the data
+// at model.MaxDataBytes.
 func dataOf(kept map[string]*nflogpb.ReceiverDataValue) model.Data {
 	var out model.Data
 	size := 0

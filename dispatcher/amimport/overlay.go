@@ -11,9 +11,10 @@ const epoch = 1
 // overlay returns the overlay that merges the notification t into entry. entry is nil if the ledger
 // has no entry for the key. overlay returns false if entry is at least as recent as t.
 //
-// Between Alertmanagers, the newest notification replaces all earlier ones. The same applies here
-// if entry holds only imported data. Otherwise, alerts that Tocsin has sent and t does not mention
-// end up in doubt.
+// In an Alertmanager cluster, the newest notification replaces all earlier ones. The same applies
+// here if the entry holds only imported data. Otherwise Tocsin has sent notifications too. The
+// receiver may or may not still know the entry's alerts that t does not mention, so they move to
+// the Maybe set.
 func (t *notification) overlay(entry *model.Entry) (model.Overlay, bool) {
 	o := model.Overlay{
 		Key: t.Key, Origin: origin, Epoch: epoch, Seq: uint64(t.At), Stamp: t.At,

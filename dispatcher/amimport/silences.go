@@ -13,9 +13,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// readSilences decodes Alertmanager's silences file, and returns the silences sorted by ID. Expired
-// silences are included if they ended within retention before now. Silences that Tocsin cannot
-// represent are skipped. If the error is errCorrupt, the results cover the readable part.
+// readSilences decodes Alertmanager's silences file, and returns the silences sorted by ID. It
+// includes expired silences that are still within the retention period, and skips silences that
+// Tocsin cannot represent. If the error is errCorrupt, the results cover the readable part of the
+// file.
 func readSilences(r io.Reader, now, retention model.Millis) ([]model.Silence, []skipped, error) {
 	byID := make(map[string]model.Silence)
 	var out []skipped

@@ -46,7 +46,8 @@ func (c Caller) filterAlerts(alerts []*alert.Alert) ([]*alert.Alert, error) {
 	return owned, nil
 }
 
-// authorizeRecord returns an error unless the caller may remove a record that team wrote.
+// authorizeRecord checks that the caller may remove a record written by the named team. A caller
+// without a team may remove any record.
 func (c Caller) authorizeRecord(team string) error {
 	if c.Team != nil && c.Team.Name != team {
 		return c.Team.Deny("somebody outside of it wrote this")
@@ -54,8 +55,8 @@ func (c Caller) authorizeRecord(team string) error {
 	return nil
 }
 
-// AuthorizeSilence returns an error if the caller belongs to a team and s is not limited to that
-// team's alerts. s may be nil.
+// AuthorizeSilence checks that the caller may change s. For a caller with a team, every matcher set
+// of s must include the team's matchers, so that s affects only the team's alerts. s may be nil.
 func (c Caller) AuthorizeSilence(s *model.Silence) error {
 	if c.Team == nil || s == nil {
 		return nil
@@ -68,7 +69,8 @@ func (c Caller) AuthorizeSilence(s *model.Silence) error {
 	return nil
 }
 
-// restrictSilence adds the matchers of the caller's team to each matcher set of s.
+// restrictSilence adds the matchers of the caller's team to each matcher set of s. It returns an
+// error if a set contradicts them.
 func (c Caller) restrictSilence(s *model.Silence) error {
 	if c.Team == nil {
 		return nil
@@ -81,7 +83,7 @@ func (c Caller) restrictSilence(s *model.Silence) error {
 				return c.foreignAlertsError()
 			}
 		}
-		if len(set) > 0 { // an empty set must stay invalid
+		if len(set) > 0 { // an empty set is invalid, and must not become valid by gaining the team's matchers
 			s.MatcherSets[i] = slices.Concat(set, missingMatchers(c.Team, set))
 		}
 	}

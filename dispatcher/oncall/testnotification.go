@@ -9,7 +9,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// AuditLog records actions that are not commands. *auditlog.Log implements it.
+// AuditLog records actions that do not go through the Raft log as commands. *auditlog.Log
+// implements it.
 type AuditLog interface {
 	// RecordOrLog records entry, or logs it if the cluster has no quorum.
 	RecordOrLog(ctx context.Context, actor model.Actor, entry command.Signed)
@@ -29,8 +30,8 @@ func NewReceivers(d *dispatcher.Dispatcher, audit AuditLog) *Receivers {
 // RunningConfig returns the configuration that the dispatcher runs.
 func (r *Receivers) RunningConfig() dispatcher.RunningConfig { return r.dispatcher.RunningConfig() }
 
-// SendTest sends a test notification and records it in the audit log. It needs no quorum, because an
-// outage is when it matters most whether a receiver works.
+// SendTest sends a test notification and records it in the audit log. It needs no quorum, because
+// testing a receiver is most important during an outage.
 func (r *Receivers) SendTest(ctx context.Context, actor model.Actor, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
 	results, err := r.dispatcher.SendTest(ctx, t)
 	if err != nil {

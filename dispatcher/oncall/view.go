@@ -8,13 +8,15 @@ import (
 )
 
 // View is an immutable snapshot of the silences and acknowledgements that are in effect on this
-// node. If several of its sources have the same silence, the latest change wins.
+// node. It combines the three sources below. If several of them have the same silence, the latest
+// change wins.
 type View struct {
 	// State is the replicated state.
 	State *fsm.View
 	// Offline holds the changes that were made without a quorum.
 	Offline *model.OfflineChanges
-	// Inherited holds data that waits to be imported. It may be nil.
+	// Inherited holds data that is in effect on this node, but has not been imported into the
+	// cluster yet. It may be nil.
 	Inherited *model.Inherited
 }
 
@@ -29,7 +31,8 @@ func (v View) Silence(id string) (*model.Silence, bool) {
 	return latest, latest != nil
 }
 
-// unreplicated returns the silences that State may lack, by source and ID.
+// unreplicated returns the silences that the replicated state may lack. There is one map per
+// source, keyed by silence ID.
 func (v View) unreplicated() []map[string]*model.Silence {
 	var sources []map[string]*model.Silence
 	if len(v.Offline.Silences) > 0 {
@@ -72,8 +75,8 @@ func (v View) Silences() iter.Seq[*model.Silence] {
 	}
 }
 
-// SilenceLog implements silence.View. It returns nil while there are unreplicated silences, which
-// the log of State does not cover.
+// SilenceLog implements silence.View. It returns nil while there are unreplicated silences, because
+// the log covers only the replicated state.
 func (v View) SilenceLog() *model.SilenceLog {
 	if len(v.unreplicated()) > 0 {
 		return nil

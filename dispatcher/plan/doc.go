@@ -3,6 +3,6 @@
 // notification.
 //
 // [Compute] is a pure function of two configurations and the current alerts, silences and ledger.
-// What is actually sent also depends on the groups' timers, which a new configuration restarts, on
-// time intervals, and on alerts that arrive later.
+// The result is only a prediction. What is actually sent also depends on time intervals, on alerts
+// that arrive later, and on the groups' timers, which restart with a new configuration.
 package plan

@@ -17,7 +17,8 @@ import (
 // evaluation is the result of routing the current alerts with one configuration.
 type evaluation struct {
 	config *config.Config
-	// alerts holds the firing alerts, and places their destinations in the order of the routes.
+	// alerts holds the firing alerts. places holds the destinations of each, in the order of the
+	// routes.
 	alerts map[model.AlertHash]*alert.Alert
 	places map[model.AlertHash][]Place
 	groups map[groupKey]*group
@@ -34,8 +35,8 @@ type group struct {
 	ledgerKey     string
 	audience      dispatcher.Audience
 	firing, muted model.AlertSet
-	example       *alert.Alert // one of firing
-	// unacked is set if an alert in firing is not acknowledged.
+	example       *alert.Alert // an alert from the firing set
+	// unacked is set if any alert in the firing set is unacknowledged.
 	unacked bool
 }
 
@@ -124,8 +125,8 @@ func (ev *evaluation) addToGroup(sets map[*group]*groupHashes, a *alert.Alert, r
 	}
 }
 
-// intervalMuteReason returns Alertmanager's name for the reason why the time intervals of r mute
-// it, or "".
+// intervalMuteReason reports why the time intervals of r mute it, using Alertmanager's name for the
+// reason. It returns "" if r is not muted.
 func intervalMuteReason(c *config.Config, r *route.Route, now time.Time) string {
 	if len(r.ActiveTimeIntervals) > 0 {
 		if active, _, err := c.Intervals.Mutes(r.ActiveTimeIntervals, now); err == nil && !active {

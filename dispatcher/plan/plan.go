@@ -17,12 +17,13 @@ type Plan struct {
 	Alerts int
 	// Moves lists the alerts that would go to other receivers or groups.
 	Moves []Move
-	// Notifications lists the notifications that the change would cause, mostly at once.
+	// Notifications lists the notifications that the change would cause. Most would be sent
+	// immediately.
 	Notifications []Notification
 	// MissedResolved lists the receivers that would never get a resolved notification.
 	MissedResolved []MissedResolved
-	// Added, Removed and Changed are names of receivers. A receiver has changed if its integrations
-	// differ. A receiver that no route names never counts as changed.
+	// Added, Removed and Changed list names of receivers. A receiver has changed if its
+	// integrations differ. Only receivers that are in use before and after the change are compared.
 	Added, Removed, Changed []string
 	// Warnings describes the effects on heartbeats, escalations, limits and incident keys, in one
 	// sentence each.
@@ -39,7 +40,8 @@ type Place struct {
 	Muted string `json:"muted,omitempty"`
 }
 
-// Move counts the alerts that have the same places before the change, and the same places after it.
+// Move describes a set of alerts that the change reroutes in the same way: they share their old
+// places and their new places.
 type Move struct {
 	Alerts int
 	// Example is the labels of one of these alerts.
@@ -56,8 +58,8 @@ type Notification struct {
 	Example alert.Labels
 }
 
-// MissedResolved is an integration that was notified of alerts, and would never get their resolved
-// notification.
+// MissedResolved identifies an integration that was notified of firing alerts, but would never be
+// notified that they have resolved.
 type MissedResolved struct {
 	Key    model.DeliveryKey
 	Alerts int
@@ -167,8 +169,8 @@ func diffReceivers(before, after *config.Config) (added, removed, changed []stri
 	return added, removed, changed
 }
 
-// identitiesByReceiver returns the sorted identities of each receiver's integrations. They are nil
-// for a receiver that no route names.
+// identitiesByReceiver returns the sorted identities of each receiver's integrations. The list is
+// nil for an unused receiver, because its integrations are not built.
 func identitiesByReceiver(c *config.Config) map[string][]string {
 	out := make(map[string][]string)
 	if c == nil {

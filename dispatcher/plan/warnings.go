@@ -20,8 +20,9 @@ func findWarnings(in *Input, before, after *evaluation) []string {
 	return slices.Concat(escalationWarnings(in, before, after), heartbeatWarnings(before, after), limitWarnings(in, before, after), keyWarnings(in, before, after))
 }
 
-// keyWarnings warns of open incidents whose integration gets another routing key or API key. A
-// rotated key cannot be distinguished from the key of another service.
+// keyWarnings warns of open incidents whose integration gets a different routing key or API key. If
+// the new key belongs to another service, those incidents are never resolved. The key may merely
+// have been rotated, but there is no way to tell.
 func keyWarnings(in *Input, before, after *evaluation) (all []string) {
 	open := make(map[string]int)
 	for e := range in.Entries {
@@ -37,8 +38,9 @@ func keyWarnings(in *Input, before, after *evaluation) (all []string) {
 	return all
 }
 
-// escalationWarnings warns of receivers that would be notified at once, because escalation timers
-// do not restart with a new configuration.
+// escalationWarnings warns of receivers that the change would escalate to immediately. That can
+// happen because an escalation delay counts from the first notification, and does not restart with
+// a new configuration.
 func escalationWarnings(in *Input, before, after *evaluation) (all []string) {
 	groups := make(map[string]int)
 	for key := range after.groups {
@@ -81,7 +83,8 @@ func (ev *evaluation) escalatedTo(in *Input, key groupKey) (to []string) {
 	return to
 }
 
-// heartbeatWarnings warns of new and changed heartbeats that nothing would keep alive.
+// heartbeatWarnings warns of new and changed heartbeats that may be reported as lost: those that no
+// current alert matches, and those that rely on HTTP requests.
 func heartbeatWarnings(before, after *evaluation) (all []string) {
 	alerts := slices.Collect(maps.Values(after.alerts))
 	for _, h := range after.extensions().Heartbeats {
@@ -97,8 +100,9 @@ func heartbeatWarnings(before, after *evaluation) (all []string) {
 	return all
 }
 
-// limitWarnings counts the messages of the last day that exceeded a new or changed limit. The
-// history has no labels, so exempt alerts are counted too.
+// limitWarnings warns if a new or changed rate limit would have delayed messages in the last 24
+// hours. It may overcount: the history has no labels, so messages that are exempt from the limit
+// are counted too.
 func limitWarnings(in *Input, before, after *evaluation) (all []string) {
 	policies := after.extensions().Receivers
 	for _, name := range slices.Sorted(maps.Keys(policies)) {

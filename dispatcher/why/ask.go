@@ -74,8 +74,8 @@ func (ex *Explainer) explainEnded(e *Ended) timeline.Explanation {
 	return out
 }
 
-// matchingEnded returns the groups whose matching alerts have ended: first those that the
-// dispatcher still has, then those from this node's history.
+// matchingEnded returns the groups whose matching alerts have ended. Groups that are still in the
+// dispatcher come first, followed by groups from this node's history.
 func (ex *Explainer) matchingEnded(filter alert.Filter, selects func(*alert.Alert, dispatcher.AlertStatus) bool) []Ended {
 	var out []Ended
 	seen := make(map[string]bool)
@@ -93,9 +93,9 @@ func (ex *Explainer) matchingEnded(filter alert.Filter, selects func(*alert.Aler
 }
 
 // explainNoMatch returns the sentences for a query that matches no alert. They state how far back
-// the history goes and which alerts were dropped. With hints, they also mention similar alerts and
-// whether any alerts arrive at all.
-func (ex *Explainer) explainNoMatch(ms []*labels.Matcher, hints bool) []string {
+// the history goes and which alerts were dropped. If withHints is set, they also mention similar
+// alerts and whether any alerts arrive at all.
+func (ex *Explainer) explainNoMatch(ms []*labels.Matcher, withHints bool) []string {
 	now := ex.opts.Now()
 	if ex.opts.Dispatcher.RunningConfig().Routes == nil {
 		return []string{"There is no configuration yet, so no one is notified."}
@@ -105,7 +105,7 @@ func (ex *Explainer) explainNoMatch(ms []*labels.Matcher, hints bool) []string {
 	if len(drops) > 0 {
 		out = append([]string{"No alert like this was accepted since " + since + " UTC. It may be among the alerts that this node dropped; `tocsin doctor` says what to do."}, drops...)
 	}
-	if !hints {
+	if !withHints {
 		return out
 	}
 	if near := ex.describeNearMisses(ms); near != "" {
@@ -149,8 +149,8 @@ func (ex *Explainer) describeDrops(now time.Time) (out []string) {
 // maxNearValues is the maximum number of label values that describeNearMisses lists.
 const maxNearValues = 5
 
-// describeNearMisses finds alerts that match all matchers but one, and lists their values for that
-// matcher's label. It returns "" if there are none.
+// describeNearMisses finds alerts that fail exactly one of the matchers, and returns a sentence
+// that lists their values for that matcher's label. It returns "" if there are none.
 func (ex *Explainer) describeNearMisses(ms []*labels.Matcher) string {
 	values := make([]map[string]struct{}, len(ms))
 	ex.opts.Dispatcher.Groups(dispatcher.GroupFilter{Resolved: true, Alert: func(a *alert.Alert, _ dispatcher.AlertStatus) bool {
@@ -182,8 +182,8 @@ func (ex *Explainer) describeNearMisses(ms []*labels.Matcher) string {
 	return ""
 }
 
-// onlyMismatch returns the index of the only matcher that does not match ls. It returns false if
-// there is no such matcher, or several.
+// onlyMismatch reports whether ls fails exactly one of the matchers, and returns the index of that
+// matcher.
 func onlyMismatch(ms []*labels.Matcher, ls alert.Labels) (int, bool) {
 	miss := -1
 	for i, m := range ms {

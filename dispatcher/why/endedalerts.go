@@ -21,7 +21,7 @@ import (
 // Ended is a group whose alerts have ended. It is represented by the alert that ended last.
 type Ended struct {
 	Receiver, Group string
-	// More counts the other alerts of the group.
+	// More is the number of alerts in the group besides the one that represents it.
 	More int
 
 	last  *event.Change
@@ -30,8 +30,9 @@ type Ended struct {
 	view *dispatcher.GroupView
 }
 
-// Ended returns the groups with selected alerts that ended in the last 24 hours according to this
-// node's history, most recent first. The alerts are routed by the current configuration.
+// Ended returns the groups of the selected alerts that ended in the last 24 hours, most recent
+// first. It finds the alerts in this node's history, and routes them with the current
+// configuration.
 func (ex *Explainer) Ended(selects func(alert.Labels) bool) []Ended {
 	routes := ex.opts.Dispatcher.RunningConfig().Routes
 	if routes == nil {
@@ -79,8 +80,9 @@ func (ex *Explainer) ledgerKeys(changes []*event.Change) ledgerKeys {
 	return keys
 }
 
-// groupKey returns the ledger key of an alert's group on a route. That is a former key if the alert
-// was notified only before a route edit.
+// groupKey returns the ledger key of an alert's group on a route. Editing a route changes its keys.
+// If the alert was notified only before such an edit, groupKey returns the old key, under which the
+// notifications are recorded.
 func (k ledgerKeys) groupKey(routes *route.Tree, rt *route.Route, c *event.Change) string {
 	ownKey := rt.LedgerKey(rt.GroupLabels(c.Labels))
 	key, to := ownKey, dispatcher.Audience{Receiver: rt.Receiver, Labels: rt.GroupHash(c.Labels)}
@@ -97,7 +99,7 @@ func (k ledgerKeys) groupKey(routes *route.Tree, rt *route.Route, c *event.Chang
 }
 
 // lastEnds returns the changes that ended the selected alerts, oldest first. It omits alerts that
-// fire again.
+// have started firing again.
 func (ex *Explainer) lastEnds(selects func(alert.Labels) bool) []*event.Change {
 	last := make(map[model.AlertHash]*event.Change)
 	for c := range ex.opts.Changes.All() {
@@ -170,20 +172,21 @@ func (ex *Explainer) EndedStory(e *Ended) timeline.Story {
 // stateOver is the state of an alert that no longer fires.
 const stateOver = "over"
 
-// endStep describes the end of an alert and, unless it was notified, the reason why not.
-func endStep(c *event.Change, notified bool, unnotified string) timeline.Step {
+// endStep describes the end of an alert. If no one was notified of the alert, the step includes
+// unnotifiedReason.
+func endStep(c *event.Change, notified bool, unnotifiedReason string) timeline.Step {
 	s := timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: "Resolved"}
 	if c.Kind == event.TimedOut {
 		s.Text, s.Note = "Over, because its source stopped sending it", "The source did not report it as resolved."
 	}
 	if !notified {
-		s.Note = strings.TrimSpace(s.Note + " " + unnotified)
+		s.Note = strings.TrimSpace(s.Note + " " + unnotifiedReason)
 	}
 	return s
 }
 
-// unnotifiedReason explains why no one was notified while the alert fired. It returns "" if other
-// steps explain it.
+// unnotifiedReason explains why no one was notified while the alert fired. It returns "" if the
+// receiver has no integrations, because a separate step says so.
 func (e *Ended) unnotifiedReason(muteSteps []timeline.Step, integrations []string) string {
 	lasted := e.last.At.Sub(e.last.StartsAt)
 	switch {
@@ -199,8 +202,8 @@ func (e *Ended) unnotifiedReason(muteSteps []timeline.Step, integrations []strin
 	}
 }
 
-// endedFromView returns the Ended for a group whose alerts have all ended, but which the dispatcher
-// keeps until all integrations are notified.
+// endedFromView converts a dispatcher's group whose alerts have all ended. The dispatcher keeps
+// such a group until all of its integrations have been notified.
 func endedFromView(v *dispatcher.GroupView, now time.Time) Ended {
 	e := Ended{Receiver: v.Receiver, Group: v.LedgerKey, More: len(v.Alerts) - 1, route: v.Route, view: v}
 	for i := range v.Alerts {
@@ -228,7 +231,8 @@ func (ex *Explainer) Recorded(receiver, group string) timeline.Explanation {
 }
 
 // recordedMatches explains the closed groups in the ledger that may have contained a matching
-// alert, most recently notified first. Only the first MaxStories elements are filled in.
+// alert, most recently notified first. The result has one element per group, but only the first
+// MaxStories elements are filled in; the rest serve as a count.
 func (ex *Explainer) recordedMatches(ms []*labels.Matcher) []timeline.Explanation {
 	last := make(map[model.DeliveryKey]time.Time)
 	for e := range ex.opts.Entries() {
@@ -255,7 +259,8 @@ func (ex *Explainer) recordedMatches(ms []*labels.Matcher) []timeline.Explanatio
 }
 
 // mayContain reports whether a group with these labels may have contained an alert that matches all
-// matchers. At least one matcher must refer to a label of the group.
+// matchers. Only matchers on the group's labels can be checked. There must be at least one such
+// matcher, and all of them must match.
 func mayContain(groupLabels map[string]string, ms []*labels.Matcher) bool {
 	anyMatched := false
 	for _, m := range ms {

@@ -12,61 +12,62 @@ import (
 // stageStatus summarizes the integrations of one escalation stage.
 type stageStatus struct {
 	escalation *dispatcher.Escalation
-	// last is when the stage was last notified, and next is when it first will be. Either may be
-	// zero.
-	last, next time.Time
-	failed     bool
+	// lastSent is when the stage was last notified. firstDue is when an integration of the stage is
+	// due for its first notification. Either may be zero.
+	lastSent, firstDue time.Time
+	failed             bool
 }
 
 // stageStatuses returns the status of each stage of a group.
 func (ex *Explainer) stageStatuses(g *Group) (all []stageStatus) {
 	for _, e := range ex.opts.Dispatcher.Escalations(g.View) {
-		f := stageStatus{escalation: &e}
+		stage := stageStatus{escalation: &e}
 		for _, o := range e.Outlooks {
-			f.failed = f.failed || o.Failures > 0 && !o.Next.IsZero()
+			stage.failed = stage.failed || o.Failures > 0 && !o.Next.IsZero()
 			if o.Notified {
-				f.last = later(f.last, o.Last)
+				stage.lastSent = later(stage.lastSent, o.Last)
 			} else if e.Trigger != nil {
-				f.next = later(f.next, o.Next)
+				stage.firstDue = later(stage.firstDue, o.Next)
 			}
 		}
-		all = append(all, f)
+		all = append(all, stage)
 	}
 	return all
 }
 
 // escalationSteps describes the upcoming escalations and fallbacks.
 func (ex *Explainer) escalationSteps(g *Group) (steps []timeline.Step) {
-	for _, f := range ex.stageStatuses(g) {
-		s := timeline.Step{At: model.At(f.next), Kind: timeline.Next}
+	for _, stage := range ex.stageStatuses(g) {
+		s := timeline.Step{At: model.At(stage.firstDue), Kind: timeline.Next}
 		switch {
-		case f.next.IsZero():
+		case stage.firstDue.IsZero():
 			continue
-		case f.failed:
-			s.Text = "Receiver " + f.escalation.Stage.Receiver + " is tried again"
-		case f.escalation.Trigger.Fallback:
-			s.Text, s.Note = "Falls back to receiver "+f.escalation.Stage.Receiver, "Unless a message gets through to "+f.escalation.Trigger.From+", or somebody acknowledges."
+		case stage.failed:
+			s.Text = "Receiver " + stage.escalation.Stage.Receiver + " is tried again"
+		case stage.escalation.Trigger.Fallback:
+			s.Text, s.Note = "Falls back to receiver "+stage.escalation.Stage.Receiver, "Unless a message gets through to "+stage.escalation.Trigger.From+", or somebody acknowledges."
 		default:
-			s.Text, s.Note = "Escalates to receiver "+f.escalation.Stage.Receiver, "Unless somebody acknowledges."
+			s.Text, s.Note = "Escalates to receiver "+stage.escalation.Stage.Receiver, "Unless somebody acknowledges."
 		}
 		steps = append(steps, s)
 	}
 	return steps
 }
 
-// withEscalation adds the next stage to a verdict, or else the last stage that was notified. A
-// failure of the group's own receiver stays in front.
+// withEscalation adds the group's next escalation stage to a verdict. If none is pending, it adds
+// the last stage that was notified. If the group's own receiver has failed, the verdict still
+// begins with that failure.
 func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdict {
 	if !v.Failed && v.After == "" {
 		return v // the first notification is still to come
 	}
 	var next, last stageStatus
-	for _, f := range ex.stageStatuses(g) {
-		if !f.next.IsZero() && (next.escalation == nil || f.next.Before(next.next)) {
-			next = f
+	for _, stage := range ex.stageStatuses(g) {
+		if !stage.firstDue.IsZero() && (next.escalation == nil || stage.firstDue.Before(next.firstDue)) {
+			next = stage
 		}
-		if f.last.After(last.last) {
-			last = f
+		if stage.lastSent.After(last.lastSent) {
+			last = stage
 		}
 	}
 	if v.Failed && last.escalation != nil {
@@ -74,15 +75,15 @@ func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdi
 	}
 	switch {
 	case next.failed:
-		v.Then, v.At, v.After, v.Failed = "receiver "+next.escalation.Stage.Receiver+" not reached, next try in", model.At(next.next), "", true
+		v.Then, v.At, v.After, v.Failed = "receiver "+next.escalation.Stage.Receiver+" not reached, next try in", model.At(next.firstDue), "", true
 	case next.escalation != nil && next.escalation.Trigger.Fallback:
-		v.Then, v.At, v.After = "falls back to "+next.escalation.Stage.Receiver+" in", model.At(next.next), ""
+		v.Then, v.At, v.After = "falls back to "+next.escalation.Stage.Receiver+" in", model.At(next.firstDue), ""
 	case next.escalation != nil:
-		v.Then, v.At, v.After = "escalates to "+next.escalation.Stage.Receiver+" in", model.At(next.next), ""
+		v.Then, v.At, v.After = "escalates to "+next.escalation.Stage.Receiver+" in", model.At(next.firstDue), ""
 	case last.escalation != nil && v.Failed:
-		v.Then, v.At, v.After = "sent to "+last.escalation.Stage.Receiver+" instead", model.At(last.last), "ago"
+		v.Then, v.At, v.After = "sent to "+last.escalation.Stage.Receiver+" instead", model.At(last.lastSent), "ago"
 	case last.escalation != nil:
-		v.Then, v.At, v.After = "also sent to "+last.escalation.Stage.Receiver, model.At(last.last), "ago"
+		v.Then, v.At, v.After = "also sent to "+last.escalation.Stage.Receiver, model.At(last.lastSent), "ago"
 	}
 	return v
 }

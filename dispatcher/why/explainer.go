@@ -19,7 +19,8 @@ type Dispatcher interface {
 	Groups(dispatcher.GroupFilter) []dispatcher.GroupView
 	Outlook(*dispatcher.GroupView) []dispatcher.Outlook
 	Escalations(*dispatcher.GroupView) []dispatcher.Escalation
-	// MutingIntervals returns the time intervals that mute a route now, and until when.
+	// MutingIntervals returns the time intervals that mute a route now, and the time at which the
+	// muting ends.
 	MutingIntervals(*route.Route) (by []string, until time.Time)
 	// InhibitedBy returns the alert that inhibits the given alert, and the index of the rule.
 	InhibitedBy(*alert.Alert) (by *alert.Alert, rule int, ok bool)

@@ -9,13 +9,14 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// Group is a group of alerts with the fields by which lists are sorted.
+// Group is a group of alerts, together with the derived fields that lists are sorted by.
 type Group struct {
 	View *dispatcher.GroupView
 	// Lead is the alert that represents the group: the newest of those with the highest severity.
 	Lead     *dispatcher.GroupedAlert
 	Severity alert.Severity
-	// Shown counts the unmuted alerts, or all alerts if Held is set.
+	// Shown is the number of unmuted alerts. If all alerts are muted, it is the number of all
+	// alerts.
 	Shown int
 	// Held is set if all alerts are muted.
 	Held bool
@@ -54,8 +55,8 @@ const (
 	Silenced  = "silenced"
 )
 
-// StateOf returns Firing, or the first reason why a is muted, in the order in which the dispatcher
-// checks them.
+// StateOf returns the state of an alert: Firing, or else the reason why it is muted. If there are
+// several reasons, it returns the one that the dispatcher checks first.
 func StateOf(a *dispatcher.GroupedAlert) string {
 	switch s := a.Status; {
 	case s.State != dispatcher.StateSuppressed:
@@ -72,8 +73,9 @@ func StateOf(a *dispatcher.GroupedAlert) string {
 // Name returns the group's alertname label, or "" if it is not grouped by alertname.
 func (g *Group) Name() string { return g.View.Labels.Get("alertname") }
 
-// GroupID returns the ID of a group for use in URLs. Acknowledgement links use it, so a sender of
-// alerts must not be able to construct a group with the ID of another.
+// GroupID returns the ID of a group for use in URLs. The ID is a cryptographic hash, because
+// acknowledgement links use it: a sender of alerts must not be able to craft a group that has
+// another group's ID.
 func GroupID(receiver, ledgerKey string) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(receiver+"\xff"+ledgerKey)))
 }

@@ -8,7 +8,8 @@ import (
 	"tocsin/dispatcher"
 )
 
-// serviceNames holds the display names that are not simply the capitalized integration type.
+// serviceNames maps integration types to display names. Other types are displayed with their first
+// letter capitalized.
 var serviceNames = map[string]string{
 	"pagerduty": "PagerDuty", "opsgenie": "OpsGenie", "victorops": "VictorOps", "sns": "SNS", "msteams": "Teams",
 	"msteamsv2": "Teams", "wechat": "WeChat", "rocketchat": "Rocket.Chat", "incidentio": "incident.io", "jira": "Jira",
@@ -23,8 +24,8 @@ func IntegrationName(identity string) string {
 	return strings.ToUpper(kind[:1]) + kind[1:]
 }
 
-// IntegrationNames returns the display name for each outlook, and numbers integrations of the same
-// service.
+// IntegrationNames returns the display name of each outlook's integration. Integrations of the same
+// service are numbered, as in "Slack" and "Slack 2".
 func IntegrationNames(all []dispatcher.Outlook) []string {
 	ids := make([]string, len(all))
 	for i := range all {

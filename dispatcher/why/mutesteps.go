@@ -15,7 +15,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// lastFiringChanges returns the changes of an alert's latest firing, as seen by one of its groups.
+// lastFiringChanges returns an alert's state changes since it last started firing, as seen by one
+// of its groups.
 func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group string) []*event.Change {
 	var changes []*event.Change
 	for c := range ex.opts.Changes.All() {
@@ -43,7 +44,9 @@ func (ex *Explainer) muteSteps(all []*event.Change, rt *route.Route) []timeline.
 		var s timeline.Step
 		switch c.Kind {
 		case event.Silenced:
-			// The group observed the silence at a tick, or when the previous blocker ended.
+			// Prefer the silence's start time, because the group notices a silence only at its next
+			// tick. Use the time of the observation if the start is unknown or would be out of
+			// order.
 			s = ex.silencedStep(c.By)
 			if s.At.IsZero() || s.At.After(c.At) || len(out) > 0 && s.At.Before(out[len(out)-1].At.Time) {
 				s.At = model.At(c.At)
@@ -109,8 +112,9 @@ func (ex *Explainer) currentMuteStep(g *Group) timeline.Step {
 	}
 }
 
-// withCurrentMute appends the current state to the steps from muteSteps. current is nil if nothing
-// mutes the alert. If the last step already describes current, that step only gets its end time.
+// withCurrentMute appends the alert's present mute state to the steps from muteSteps. That state is
+// nil if nothing mutes the alert. If the last step already describes the same muting,
+// withCurrentMute updates that step instead of adding one.
 func withCurrentMute(all []timeline.Step, current *timeline.Step, now time.Time) []timeline.Step {
 	n := len(all)
 	wasMuted := n > 0 && all[n-1].Kind == timeline.Held
@@ -186,7 +190,8 @@ func describeAlert(ls alert.Labels) string {
 	return strings.Join(words, " ")
 }
 
-// lastSilence returns the silence that expires last, or nil if none is known.
+// lastSilence returns the silence that expires last among the given IDs, or nil if none of them is
+// known.
 func (ex *Explainer) lastSilence(ids []string) (last *model.Silence) {
 	for _, id := range ids {
 		if s, ok := ex.opts.Silence(id); ok && (last == nil || s.EndsAt > last.EndsAt) {

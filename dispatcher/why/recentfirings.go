@@ -8,16 +8,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Recent summarizes the last 24 hours of each alert for lists, based on this node's history. It is
-// immutable.
+// Recent summarizes the last 24 hours of each alert, for display in lists of alerts. It is built
+// from this node's history, and is immutable.
 type Recent struct {
 	// starts holds the start of each past firing of an alert, in ascending order.
 	starts map[model.AlertHash][]time.Time
-	// expired is when a silence stopped muting an alert, or the zero time while it still does.
+	// expired holds the time at which each alert stopped being silenced. The time is zero while the
+	// alert is still silenced.
 	expired map[model.AlertHash]time.Time
 }
 
-// Recent scans the whole history, so call it once per list.
+// Recent returns a summary of the recent history. It scans the whole history, so call it once per
+// list instead of once per alert.
 func (ex *Explainer) Recent() *Recent {
 	r := &Recent{make(map[model.AlertHash][]time.Time), make(map[model.AlertHash]time.Time)}
 	for c := range ex.opts.Changes.All() {
@@ -41,8 +43,8 @@ func (ex *Explainer) Recent() *Recent {
 	return r
 }
 
-// Again describes how often an alert has fired, up to and including the firing that startsAt at
-// startsAt, for example "9th time in 24 h". It returns "" for the first time.
+// Again describes how often an alert has fired, for example "9th time in 24 h". It counts up to and
+// including the firing with the given start time, and returns "" if that was the first.
 func (r *Recent) Again(hash model.AlertHash, startsAt time.Time) string {
 	n := 1
 	for _, earlier := range r.starts[hash] {
@@ -60,6 +62,6 @@ func (r *Recent) Again(hash model.AlertHash, startsAt time.Time) string {
 	return fmt.Sprintf("%d%s time in 24 h", n, suffix)
 }
 
-// SilenceExpired returns when the last silence that muted an alert expired, or the zero time if
-// none has since the alert started.
+// SilenceExpired returns when an alert stopped being silenced. It returns the zero time if that has
+// not happened since the alert started firing.
 func (r *Recent) SilenceExpired(hash model.AlertHash) time.Time { return r.expired[hash] }

@@ -13,8 +13,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A story reads at most maxHistory notifications, and shows the oldestShown oldest and the
-// newestShown newest of them.
+// A story reads at most maxHistory notifications. Of a long list, it shows only the first few
+// (oldestShown) and the last few (newestShown).
 const (
 	maxHistory  = 50
 	oldestShown = 2
@@ -25,11 +25,12 @@ const (
 type sentQuery struct {
 	receiver, group string
 	since           time.Time
-	// muteSteps describes when the alert was muted. A message sent at such a time was about other
-	// alerts.
+	// muteSteps describes when the alert was muted. Messages sent during those periods are left
+	// out, because they were about other alerts of the group.
 	muteSteps []timeline.Step
-	// resolvedAt is when the alert resolved. A later resolved notification is shown even if the
-	// alert was muted. It is zero unless the receiver gets such notifications.
+	// resolvedAt is when the alert resolved. A resolved notification sent after that time is shown
+	// even if the alert was muted. resolvedAt is set only if the receiver gets resolved
+	// notifications for muted alerts.
 	resolvedAt time.Time
 	// names maps the identities of integrations to their display names.
 	names map[string]string
@@ -44,13 +45,13 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 		return []timeline.Step{{At: model.At(ex.opts.Now()), Kind: timeline.Failed, Text: "The history cannot be read", Note: "The reason is in the log of this node."}}
 	}
 	var out []timeline.Step
-	tries := make(map[string]int)    // number of consecutive failures
-	failed := make(map[string]int)   // index of their step
-	first := make(map[string]string) // error of the first failure
+	tries := make(map[string]int)       // number of consecutive failures, by integration
+	failureStep := make(map[string]int) // index of the step that describes those failures
+	firstErr := make(map[string]string) // error of the first of those failures
 	for _, d := range slices.Backward(deliveries) {
 		at, id := model.AtMillis(d.At).Time, d.Key.Integration
-		closes := !q.resolvedAt.IsZero() && !at.Before(q.resolvedAt) && d.Firing == 0
-		if at.Before(q.since) || isMutedAt(q.muteSteps, at) && !closes {
+		isResolution := !q.resolvedAt.IsZero() && !at.Before(q.resolvedAt) && d.Firing == 0
+		if at.Before(q.since) || isMutedAt(q.muteSteps, at) && !isResolution {
 			continue
 		}
 		name := cmp.Or(q.names[id], IntegrationName(id))
@@ -64,13 +65,13 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 			continue
 		}
 		if tries[id] == 0 {
-			failed[id], out = len(out), append(out, s)
-			first[id] = s.Note
+			failureStep[id], out = len(out), append(out, s)
+			firstErr[id] = s.Note
 		}
-		step := &out[failed[id]]
+		step := &out[failureStep[id]]
 		step.Text, step.Note = s.Text, s.Note
-		if s.Note != first[id] { // the step has the time of the first failure
-			step.Note = fmt.Sprintf("first error: %s; last error, at %s UTC: %s", first[id], timeline.Clock(at, ex.opts.Now()), s.Note)
+		if s.Note != firstErr[id] { // the step has the time of the first failure
+			step.Note = fmt.Sprintf("first error: %s; last error, at %s UTC: %s", firstErr[id], timeline.Clock(at, ex.opts.Now()), s.Note)
 		}
 		if tries[id] += max(1, int(d.Tries)); tries[id] > 1 {
 			step.Text += fmt.Sprintf(" %d times", tries[id])
@@ -139,8 +140,8 @@ func MessageText(d *model.Delivery) string {
 	return strings.Join(parts, ", ")
 }
 
-// partnerSentSteps describes the last messages that the partner cluster sent, which are not in this
-// cluster's history.
+// partnerSentSteps describes the last messages that the partner cluster sent. This cluster's
+// history does not include them.
 func partnerSentSteps(out []dispatcher.Outlook) (steps []timeline.Step) {
 	for i, name := range IntegrationNames(out) {
 		if o := &out[i]; o.Notified && o.Partner.SentLast {

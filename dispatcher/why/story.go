@@ -24,7 +24,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	}
 	changes := ex.lastFiringChanges(a.Hash, g.View.Receiver, g.View.LedgerKey)
 	if n := len(changes); n > 0 && isEnd(changes[n-1]) {
-		changes = nil // the alert fires again, and only another node saw it start
+		changes = nil // these belong to the previous firing; this node did not see the current one start
 	}
 	startsAt := alert.Time(a.StartsAt)
 	s.Steps = append(receivedSteps(startsAt, changes), ex.routeStep(g.View.Route, a.Labels, g.View.Receiver, IntegrationNames(outlooks)))
@@ -61,9 +61,12 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	return s
 }
 
-// sortSteps sorts steps by time, and moves any step that precedes the alert's arrival up to that
-// arrival. But if a notification precedes the arrival at this node, as after a restart, the story
-// starts at startsAt, when the alert started firing.
+// sortSteps sorts steps by time. The first step must be the alert's arrival at this node. Any step
+// with an earlier time is given the time of the arrival.
+//
+// After a restart, the alert may arrive later than notifications or acknowledgements for it. In
+// that case sortSteps begins the story with a "Started firing" step at startsAt, so that those
+// steps keep their times.
 func sortSteps(steps []timeline.Step, startsAt time.Time) []timeline.Step {
 	if slices.ContainsFunc(steps, func(s timeline.Step) bool {
 		return (s.Kind == timeline.Sent || s.Kind == timeline.Failed || s.Kind == timeline.Acked) && !s.At.Before(startsAt) && s.At.Before(steps[0].At.Time)
@@ -83,8 +86,8 @@ func sortSteps(steps []timeline.Step, startsAt time.Time) []timeline.Step {
 
 func byTime(a, b timeline.Step) int { return a.At.Compare(b.At.Time) }
 
-// leadOutlook returns the group's outlooks from the perspective of its lead alert, which counts as
-// not notified if it joined after the last message.
+// leadOutlook returns the group's outlooks from the perspective of its lead alert. If that alert
+// joined the group after an integration's last message, the integration counts as not notified.
 func (ex *Explainer) leadOutlook(g *Group) []dispatcher.Outlook {
 	outlooks := ex.opts.Dispatcher.Outlook(g.View)
 	for i := range outlooks {
@@ -115,7 +118,8 @@ func receivedSteps(startsAt time.Time, changes []*event.Change) []timeline.Step 
 	return []timeline.Step{s}
 }
 
-// routeStep describes the route that an alert took, and its other receivers.
+// routeStep describes the route that an alert took, and names the receivers of any other routes
+// that it matches.
 func (ex *Explainer) routeStep(rt *route.Route, labels alert.Labels, receiver string, integrations []string) timeline.Step {
 	s := timeline.Step{Kind: timeline.Routed, Text: "The default route leads to receiver " + receiver, Note: strings.Join(integrations, ", ")}
 	running := ex.opts.Dispatcher.RunningConfig()
@@ -166,8 +170,9 @@ func noIntegrationsStep(receiver string) timeline.Step {
 	return timeline.Step{Kind: timeline.Failed, Text: "Receiver " + receiver + " has no integrations", Note: "Nothing was sent, and nothing will be."}
 }
 
-// Ack returns the newest acknowledgement of the group's lead alert, or nil unless all unmuted alerts
-// of the group are acknowledged.
+// Ack returns the newest acknowledgement of the group's lead alert if the whole group is
+// acknowledged, and nil otherwise. A group is acknowledged if it has unmuted alerts and all of them
+// are acknowledged.
 func (ex *Explainer) Ack(g *Group) *model.Ack {
 	now := ex.opts.Now()
 	isUnacked := func(a dispatcher.GroupedAlert) bool {

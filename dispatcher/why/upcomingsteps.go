@@ -95,8 +95,8 @@ func forwardStep(o *dispatcher.Outlook) timeline.Step {
 	return s
 }
 
-// withPartner names the partner cluster in the step of the next message, if the partner will send
-// that message.
+// withPartner adds the partner cluster's name to the step for the next message, if the partner will
+// send that message.
 func withPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step {
 	if p.SendsNext {
 		s.Text += " by partner " + p.Name

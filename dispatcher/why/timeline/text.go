@@ -109,7 +109,7 @@ func formatDue(d time.Duration) string {
 	return " in " + Span(d)
 }
 
-// Clock formats t in UTC, with the date if it differs from that of now.
+// Clock formats t in UTC. It includes the date if t is not on the current day.
 func Clock(t, now time.Time) string {
 	if t, now = t.UTC(), now.UTC(); t.YearDay() == now.YearDay() && t.Year() == now.Year() {
 		return t.Format("15:04:05")
@@ -145,14 +145,15 @@ func Span(d time.Duration) string {
 	}
 }
 
-// maxWord is the maximum length of a word in runes. It fits a URL, but keeps a 60 kB label from
-// hiding the rest.
+// maxWord is the length in runes at which a word is truncated. It is long enough for a URL, but
+// keeps a 60 kB label value from flooding the output.
 const maxWord = 500
 
-// wrap writes column followed by text, wrapped to width and indented to the end of column.
-func wrap(b *strings.Builder, column, text string) {
-	indent := strings.Repeat(" ", utf8.RuneCountInString(column))
-	line, empty := column, true
+// wrap writes the prefix followed by text, wrapped to the terminal's width. Continuation lines are
+// indented by the length of the prefix.
+func wrap(b *strings.Builder, prefix, text string) {
+	indent := strings.Repeat(" ", utf8.RuneCountInString(prefix))
+	line, empty := prefix, true
 	for _, word := range strings.Fields(text) {
 		if r := []rune(word); len(r) > maxWord {
 			word = string(r[:maxWord]) + "…"

@@ -7,10 +7,10 @@ type Answer struct {
 	// Now is the time of the query on the node's clock.
 	Now     model.Time    `json:"now"`
 	Stories []Explanation `json:"stories"`
-	// More counts the groups that are omitted.
+	// More is the number of matching groups that are omitted from Stories.
 	More int `json:"more_groups,omitempty"`
-	// Nothing is set if this node knows no matching alert. It holds sentences with hints, and
-	// Stories then come from the delivery history.
+	// Nothing is set if this node knows no matching alert. It holds sentences that suggest possible
+	// causes. In that case, any stories are built from the delivery history alone.
 	Nothing []string `json:"nothing,omitempty"`
 }
 
@@ -22,20 +22,26 @@ type Explanation struct {
 
 // Verdict summarizes a story in one line: who was notified, or why no one is.
 type Verdict struct {
-	// The fields are displayed in order. First is the main fact, and Then adds detail. At is
-	// displayed as a duration relative to now, followed by After. Note is a user's comment.
-	First string     `json:"first"`
-	Then  string     `json:"then,omitempty"`
-	At    model.Time `json:"at,omitzero"`
-	After string     `json:"after,omitempty"`
-	Note  string     `json:"note,omitempty"`
+	// The following five fields are displayed in order, as in "oncall: Slack. Notified 5 min ago."
+	//
+	// First is the main fact ("oncall: Slack").
+	First string `json:"first"`
+	// Then is the detail that follows it ("notified").
+	Then string `json:"then,omitempty"`
+	// At is displayed as its distance from the current time ("5 min").
+	At model.Time `json:"at,omitzero"`
+	// After is the text that follows the time ("ago").
+	After string `json:"after,omitempty"`
+	// Note is a user's comment, such as that of a silence.
+	Note string `json:"note,omitempty"`
 	// Failed is set if a notification that was due has failed.
 	Failed bool `json:"failed,omitempty"`
 }
 
 // Story is the timeline of a group of alerts, represented by its lead alert.
 type Story struct {
-	// Labels are those of the lead alert. More counts the other matching alerts of the group.
+	// Labels are the labels of the lead alert. More is the number of other matching alerts in the
+	// group.
 	Labels map[string]string `json:"labels"`
 	More   int               `json:"more_alerts,omitempty"`
 	// State is firing, silenced, inhibited, muted or over.
@@ -53,13 +59,15 @@ type Step struct {
 	// At is when the step happened, or will happen.
 	At   model.Time `json:"at"`
 	Kind Kind       `json:"kind"`
-	// Text describes the step, with matchers in backticks. Until is its future end, if known.
+	// Text describes the step, with matchers in backticks. Until is the time at which the described
+	// state will end, if known.
 	Text  string     `json:"text"`
 	Until model.Time `json:"until,omitzero"`
 	// Note adds detail to Text.
 	Note string `json:"note,omitempty"`
-	// Depending on the step, Silence is the ID of a silence, By holds the labels of an inhibiting
-	// alert, and Delivery is the sequence number of a notification in the history.
+	// The next three fields are set only for the steps that they apply to. Silence is the ID of a
+	// silence. By holds the labels of an inhibiting alert. Delivery is the sequence number of a
+	// notification in the history.
 	Silence  string            `json:"silence,omitempty"`
 	By       map[string]string `json:"by,omitempty"`
 	Delivery uint64            `json:"delivery,omitempty"`
