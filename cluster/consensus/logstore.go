@@ -110,7 +110,7 @@ func hasEntry(logs raft.LogStore, index, term uint64) bool {
 // A log that lacks the snapshot's last entry is discarded, because its entries may never have been
 // committed (Raft paper, figure 13). hashicorp/raft would keep them (issue 697). In addition, a
 // no-op placeholder is stored at the snapshot's index, because the library looks for that entry in
-// the log when a leader repeats a request. Without either step, the follower would reject all
+// the log when a leader repeats a request. Both steps are needed, or the follower would reject all
 // entries and receive the snapshot again and again.
 //
 // The placeholder is never applied. It is never sent either, because its predecessor is missing.
