@@ -1,5 +1,5 @@
-// Command bench measures a Tocsin binary and compares it with Alertmanager, if that is installed.
-// It reports the cost of ingesting, storing and listing alerts, notification latency, and how the
+// Command bench measures a Tocsin binary. If Alertmanager is installed, it compares the two. It
+// reports notification latency, the cost of ingesting, storing and listing alerts, and how those
 // costs scale.
 //
 // All servers run on loopback addresses and share the machine's CPUs with the load generator. CPU

@@ -12,7 +12,7 @@ import (
 // scale is the size of the load in one row of the growth table.
 type scale struct{ alerts, silences, routes, rules int }
 
-// scales vary one dimension at a time.
+// scales lists the loads to measure. They vary one dimension at a time.
 var scales = []scale{
 	{1000, 1, 10, 1},
 	{10_000, 1, 10, 1},
@@ -26,8 +26,9 @@ var scales = []scale{
 	{10_000, 1, 10, 1000},
 }
 
-// measureGrowth prints the CPU time per alert at each scale. A constant time per alert means that
-// the total is linear. A listing evaluates routes, inhibition rules and silences for every alert.
+// measureGrowth prints the CPU time per alert at each scale. If the time per alert stays constant,
+// the total cost grows linearly. Listings are included because they evaluate routes, inhibition
+// rules and silences for every alert.
 func measureGrowth(ctx context.Context, s setup, out io.Writer) error {
 	t := newTable(out, "alerts", "silences", "routes", "inhibition rules", "first POST, CPU-µs per alert", "refresh", "GET", "GET after one more silence")
 	for _, sc := range scales {
@@ -49,9 +50,9 @@ func (sc scale) measure(tb *testbed) []any {
 	list := func(times int) float64 {
 		return tb.cpu(func() { tb.timeListing(alertsPath, times, sc.alerts) }) * 1e6 / float64(times*sc.alerts)
 	}
-	first := tb.postCost(pods, 1) * 10
+	firstPost := tb.postCost(pods, 1) * 10
 	tb.pause(time.Second)
 	refresh, listed := tb.postCost(pods, rounds)*10, list(rounds)
 	tb.check(tb.client.Post(tb.ctx, url, load.Silence(sc.silences)))
-	return []any{sc.alerts, sc.silences, sc.routes, sc.rules, first, refresh, listed, list(1)}
+	return []any{sc.alerts, sc.silences, sc.routes, sc.rules, firstPost, refresh, listed, list(1)}
 }

@@ -23,10 +23,11 @@ type plan struct {
 	setup setup
 	// baseline is the program to compare with. Its Path is empty if there is none.
 	baseline     server.Program
-	rows         []string
+	selected     []string
 	repeats      int
 	soakDuration time.Duration
-	// checkGoals is set if baseline is Alertmanager, to which the goals refer.
+	// checkGoals is set if the baseline is Alertmanager. The goals are relative to Alertmanager, so
+	// they do not apply to other baselines.
 	checkGoals bool
 	// missed lists the rows that missed their goal.
 	missed []string
@@ -56,11 +57,11 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 	}
 	t := newTable(out, "work", p.baseline.Name, p.setup.program.Name, "ratio", "goal", "reached")
 	for _, m := range measurements {
-		if err == nil && slices.Contains(p.rows, m.name) {
+		if err == nil && slices.Contains(p.selected, m.name) {
 			err = p.compare(ctx, m, t, log)
 		}
 	}
-	if err = errors.Join(err, t.Flush()); err == nil && slices.Contains(p.rows, "growth") {
+	if err = errors.Join(err, t.Flush()); err == nil && slices.Contains(p.selected, "growth") {
 		err = measureGrowth(ctx, p.setup, out)
 	}
 	if err == nil && len(p.missed) > 0 {
@@ -114,19 +115,19 @@ func parse(args []string, log io.Writer) (plan, error) {
 	bin := fs.String("bin", "bin/tocsin", "the Tocsin binary")
 	am := fs.String("alertmanager", installed, "the Alertmanager binary; empty for none")
 	base := fs.String("base", "", "another Tocsin binary, to compare with instead of Alertmanager")
-	rows := fs.String("rows", strings.Join(names, ","), "what to measure")
+	selectedNames := fs.String("rows", strings.Join(names, ","), "what to measure")
 	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure each row")
 	fs.BoolVar(&p.setup.notify, "notify", false, "also send notifications for the bulk alerts of post, get, million and growth")
 	fs.DurationVar(&p.soakDuration, "long", 0, "instead, run at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
 	if err := fs.Parse(args); err != nil {
 		return p, err
 	}
-	p.setup.program, p.baseline, p.rows = server.Tocsin(*bin), server.Alertmanager(*am), strings.Split(*rows, ",")
+	p.setup.program, p.baseline, p.selected = server.Tocsin(*bin), server.Alertmanager(*am), strings.Split(*selectedNames, ",")
 	if p.checkGoals = *base == ""; !p.checkGoals {
 		p.baseline = server.Tocsin(*base)
 		p.baseline.Name = "base"
 	}
-	for _, name := range p.rows {
+	for _, name := range p.selected {
 		if !slices.Contains(names, name) {
 			return p, fmt.Errorf("-rows: %q is not one of %s", name, strings.Join(names, ", "))
 		}

@@ -9,15 +9,15 @@ import (
 	"tocsin/cmd/bench/load"
 )
 
-// row is a line of the table. Lower is better in every row.
+// row is a line of the result table. In every row, a lower value is better.
 type row struct {
 	title string
-	// goal is the highest allowed ratio of Tocsin's value to Alertmanager's in the same
-	// run; 0 means none.
+	// goal is the highest allowed ratio of Tocsin's value to Alertmanager's in the same run. It is
+	// 0 if the row has no such goal.
 	goal float64
 }
 
-// limits holds the absolute goals, by row title.
+// limits holds the goals that are absolute values rather than ratios, by row title.
 var limits = map[string]float64{changeCost: 2, listingAfterChanges: 2}
 
 const (
@@ -29,7 +29,8 @@ const (
 type measurement struct {
 	name  string
 	nodes int
-	// tocsinOnly is set if Alertmanager would need many gigabytes and minutes.
+	// tocsinOnly is set if the measurement skips Alertmanager, which would need many gigabytes of
+	// memory and many minutes.
 	tocsinOnly bool
 	// measure returns a value for each row.
 	measure func(*testbed) []float64
@@ -65,14 +66,14 @@ var measurements = []measurement{
 }
 
 const (
-	// defaultAlerts is the number of alerts unless a row states another.
+	// defaultAlerts is the number of alerts that most measurements use.
 	defaultAlerts = 50_000
-	// settleDelay allows for work that a server does after its last response.
+	// settleDelay is how long to wait for the background work that a server does after its last
+	// response.
 	settleDelay = 3 * time.Second
 )
 
-// postCost posts the alerts the given number of rounds, and returns the CPU seconds per 100,000
-// alerts.
+// postCost posts the alerts once per round, and returns the CPU seconds used per 100,000 alerts.
 func (tb *testbed) postCost(a load.Alerts, rounds int) float64 {
 	return tb.cpu(func() {
 		for range rounds {
@@ -95,8 +96,8 @@ func measureListings(tb *testbed) []float64 {
 	return []float64{tb.timeListing(alertsPath, 5, defaultAlerts), tb.timeListing(groupsPath, 5, defaultAlerts), tb.timeListing(filterPath, 21, defaultAlerts/50)}
 }
 
-// measureBurst measures a burst of 5,000 groups. Its CPU time includes the second after the last
-// webhook, in which deliveries settle.
+// measureBurst measures a burst of 5,000 groups. The CPU time includes one second after the last
+// webhook, because the servers are still recording the deliveries then.
 func measureBurst(tb *testbed) []float64 {
 	tb.pause(settleDelay)
 	var took time.Duration
@@ -122,8 +123,9 @@ func measureSilence(tb *testbed) []float64 {
 	})}
 }
 
-// measureSilenceChanges measures the cost of adding silences to 30,000 existing ones. The groups
-// have not flushed yet, unless -notify is set.
+// measureSilenceChanges measures the cost of adding silences to 30,000 existing ones. By default,
+// the groups are still in their group_wait during the measurement. With -notify, they have already
+// flushed.
 func measureSilenceChanges(tb *testbed) []float64 {
 	const silences, changes, writers, rounds = 30_000, 200, 16, 5
 	add := func(c *load.Client, i int) { tb.check(c.Post(tb.ctx, tb.node().URL+silencesPath, load.Silence(i))) }
@@ -168,8 +170,8 @@ func measureMillion(tb *testbed) []float64 {
 	return []float64{tb.resident() / (1 << 30), refresh, slowest}
 }
 
-// slowestProbe posts a single alert at each interval while work runs, and returns the longest
-// notification latency in milliseconds.
+// slowestProbe calls the given function and meanwhile posts a single alert at each interval. It
+// returns the longest notification latency of those alerts, in milliseconds.
 func (tb *testbed) slowestProbe(interval time.Duration, work func()) float64 {
 	var slowest time.Duration
 	var done atomic.Bool

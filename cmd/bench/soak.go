@@ -15,24 +15,25 @@ import (
 // alertPool is a set of firing alerts, divided into a hundred parts. Every second, the oldest part
 // resolves and a new part fires.
 type alertPool struct {
-	parts    []load.Alerts
-	next     int
-	replaced time.Time
+	parts      []load.Alerts
+	nextID     int
+	replacedAt time.Time
 }
 
 func (pool *alertPool) addPart() {
 	const part = defaultAlerts / 100
-	pool.parts = append(pool.parts, load.Pods(pool.next, part, time.Now()))
-	pool.next, pool.replaced = pool.next+part, time.Now()
+	pool.parts = append(pool.parts, load.Pods(pool.nextID, part, time.Now()))
+	pool.nextID, pool.replacedAt = pool.nextID+part, time.Now()
 }
 
-// drive posts alerts for d and returns the rate per second. It posts as fast as the server responds
-// for 80% of the time, and pauses for the rest. It calls sample about once a second.
+// drive posts alerts for d and returns the number of alerts posted per second. For 80% of the time,
+// it posts as fast as the server responds; for the rest, it pauses. It calls the given function
+// about once a second, to take a sample.
 func (pool *alertPool) drive(tb *testbed, d time.Duration, sample func()) int {
 	began, posted := time.Now(), 0
 	for time.Since(began) < d && tb.ctx.Err() == nil {
 		round := time.Now()
-		if time.Since(pool.replaced) >= time.Second {
+		if time.Since(pool.replacedAt) >= time.Second {
 			tb.post(pool.parts[0], 0)
 			pool.parts = pool.parts[1:]
 			pool.addPart()
@@ -51,8 +52,8 @@ func (pool *alertPool) drive(tb *testbed, d time.Duration, sample func()) int {
 type gauge struct {
 	name string
 	read func(server.Usage) float64
-	// summarize reduces samples to one level. It is the maximum for file sizes, which follow a
-	// sawtooth, and the median for other gauges.
+	// summarize reduces a series of samples to one number, called the level. File sizes rise and
+	// fall in a sawtooth, so they use the maximum. Other gauges use the median.
 	summarize func([]float64) float64
 	samples   []float64
 }
@@ -75,8 +76,9 @@ func newGauges(tb *testbed) []*gauge {
 func (g *gauge) level(from, to int) float64 { return g.summarize(slices.Clone(g.samples[from:to])) }
 
 // checkFlat prints the level of each gauge in each third of the run, and returns an error if any
-// gauge grew. The first third is the warm-up. The level in the last third may exceed the level in
-// the second by 20% plus 0.5, whereas steady growth from zero would add 50%.
+// gauge grew. The first third is a warm-up and is not checked. A gauge counts as grown if its level
+// in the last third exceeds that in the second by more than 20% plus 0.5. For comparison, steady
+// growth from zero would add 50%.
 func checkFlat(gauges []*gauge, out io.Writer) error {
 	t := newTable(out, "what", "first third", "second", "last", "flat")
 	var grew []string
@@ -95,14 +97,15 @@ func checkFlat(gauges []*gauge, out io.Writer) error {
 }
 
 // soak keeps one node at 80% load for d, with alerts that fire, are notified and resolve. It prints
-// the node's resource usage thirty times, and fails if it grows. File sizes level off after about
-// ten minutes, so a run much shorter than thirty minutes fails.
+// the node's resource usage thirty times, and fails if the usage grows. File sizes need about ten
+// minutes to level off, and only the first third of the run is a warm-up. A run much shorter than
+// thirty minutes therefore fails.
 func soak(ctx context.Context, s setup, d time.Duration, out io.Writer) error {
 	// Both durations are short, so that old alerts and history expire during the run.
 	s.notify, s.flags = true, []string{"--alerts.gc-interval=1m", "--data.retention=5m"}
 	return s.run(ctx, func(tb *testbed) {
 		var pool alertPool
-		for pool.next < defaultAlerts {
+		for pool.nextID < defaultAlerts {
 			pool.addPart()
 		}
 		gauges := newGauges(tb)
@@ -129,8 +132,8 @@ func (pool *alertPool) watch(tb *testbed, d time.Duration, gauges []*gauge, out 
 	fmt.Fprintln(out)
 	for part, began := 0, time.Now(); part < parts && tb.ctx.Err() == nil; part++ {
 		rate, from := 0, len(gauges[0].samples)
-		left := d/parts*time.Duration(part+1) - time.Since(began)
-		slowest := tb.slowestProbe(time.Second, func() { rate = pool.drive(tb, left, sample) })
+		remaining := d/parts*time.Duration(part+1) - time.Since(began)
+		slowest := tb.slowestProbe(time.Second, func() { rate = pool.drive(tb, remaining, sample) })
 		sample()
 		fmt.Fprintf(out, line, time.Since(began).Round(time.Second), rate, int(slowest))
 		for _, g := range gauges {

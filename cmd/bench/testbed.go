@@ -27,15 +27,16 @@ const (
 type setup struct {
 	program              server.Program
 	nodes, routes, rules int
-	// notify is set if the groups of load.Pods are notified during the measurement. The groups of
-	// load.Probes are always notified at once.
+	// notify is set if the alerts from load.Pods are notified during the measurement. The alerts
+	// from load.Probes are always notified immediately.
 	notify bool
 	flags  []string
 }
 
-// config returns a configuration in which the matching routes come last, so that an alert is first
-// tested against all other routes. Each inhibition rule has sources and targets, but no two alerts
-// have the same pod, so no alert is inhibited.
+// config returns the servers' configuration. The routes that match the load come last, so that an
+// alert is first tested against all other routes. Each inhibition rule matches both source and
+// target alerts, and so has to be evaluated. It never inhibits an alert, because no two alerts have
+// the same pod.
 func (s setup) config(sink string) string {
 	wait := "1h"
 	if s.notify {
@@ -63,15 +64,15 @@ route:
 	return b.String()
 }
 
-// testbed holds running servers, a client and a receiver. The first error cancels its context,
-// after which every step returns at once, so measurements need no error handling.
+// testbed holds running servers, a client and a receiver. The first error cancels its context, and
+// every later step returns immediately. Measurements therefore need no error handling.
 type testbed struct {
 	ctx     context.Context
 	fail    context.CancelCauseFunc
 	cluster *server.Cluster
 	client  *load.Client
 	sink    *load.Sink
-	// probed counts the alerts of load.Probes posted so far.
+	// probed is the number of probe alerts posted so far.
 	probed int
 }
 
@@ -109,8 +110,8 @@ func (tb *testbed) check(err error) {
 
 func (tb *testbed) node() *server.Server { return tb.cluster.Nodes[0] }
 
-// post sends the alerts to all nodes concurrently, as Prometheus does. The alerts end after
-// lifetime.
+// post sends the alerts to all nodes concurrently, as Prometheus does. The alerts expire after the
+// given lifetime.
 func (tb *testbed) post(a load.Alerts, lifetime time.Duration) {
 	var wg sync.WaitGroup
 	for _, n := range tb.cluster.Nodes {
@@ -119,7 +120,8 @@ func (tb *testbed) post(a load.Alerts, lifetime time.Duration) {
 	wg.Wait()
 }
 
-// probe posts n alerts with a group each, and returns the time until the last one is notified.
+// probe posts n alerts, each in its own group, and returns how long it took until all were
+// notified.
 func (tb *testbed) probe(n int) time.Duration {
 	probes := load.Probes(tb.probed, n)
 	tb.probed += n
@@ -130,8 +132,8 @@ func (tb *testbed) probe(n int) time.Duration {
 	return last.Sub(began)
 }
 
-// timeListing lists path repeatedly, and returns the median time in milliseconds. The response must
-// be large enough to hold the given number of alerts.
+// timeListing requests path repeatedly, and returns the median response time in milliseconds. It
+// fails the measurement if a response is too small to contain the expected number of alerts.
 func (tb *testbed) timeListing(path string, times, alerts int) float64 {
 	const minAlertSize = 300
 	return medianMillis(times, func(int) time.Duration {
@@ -144,7 +146,7 @@ func (tb *testbed) timeListing(path string, times, alerts int) float64 {
 	})
 }
 
-// cpu returns the CPU seconds that all nodes use during work.
+// cpu calls the given function and returns the CPU seconds that all nodes used meanwhile.
 func (tb *testbed) cpu(work func()) float64 {
 	before, err := tb.cluster.CPU()
 	tb.check(err)

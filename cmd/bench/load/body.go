@@ -16,14 +16,15 @@ const Lifetime = 4 * time.Minute
 // timeLayout is Prometheus's time format. In a body, it is also the placeholder for the end time.
 const timeLayout = "2006-01-02T15:04:05.000Z"
 
-// Alerts holds request bodies that lack only their end times.
+// Alerts holds prebuilt request bodies. The alerts' end times are filled in by EndingIn.
 type Alerts struct {
 	// Len counts the alerts.
 	Len    int
 	bodies [][]byte
 }
 
-// EndingIn yields the bodies. The alerts of each body end d after the moment that it is yielded.
+// EndingIn yields the request bodies. Just before it yields a body, it sets the end time of its
+// alerts to the current time plus d.
 func (a Alerts) EndingIn(d time.Duration) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for _, b := range a.bodies {
@@ -34,9 +35,9 @@ func (a Alerts) EndingIn(d time.Duration) iter.Seq[[]byte] {
 	}
 }
 
-// Pods returns n alerts about pods, whose numbers start at firstID, with 10 labels and 3
-// annotations. Each has its own instance, pod and description. There are 50 namespaces and 40
-// alertnames. The alerts started in the ten minutes before start.
+// Pods returns n alerts about pods, numbered from firstID. Each alert has 10 labels and 3
+// annotations, and its own instance, pod and description. The alerts are spread over 50 namespaces
+// and 40 alertnames. Their start times lie in the ten minutes before the given time.
 func Pods(firstID, n int, start time.Time) Alerts {
 	const format = `{"annotations":{"description":"Pod team-%02[1]d/%[2]s (app) is in waiting state (reason: CrashLoopBackOff).",` +
 		`"runbook_url":"https://runbooks.example.com/runbooks/kubernetes/kubepodcrashlooping","summary":"Pod is crash looping."},` +
@@ -71,8 +72,8 @@ func Silence(i int) []byte {
 
 func formatTime(t time.Time) string { return t.UTC().Format(timeLayout) }
 
-// batchAlerts returns n alerts in bodies of at most PerRequest. appendAlert appends the JSON of
-// alert i to b.
+// batchAlerts builds request bodies for n alerts, with at most PerRequest alerts in each.
+// appendAlert must append the JSON of alert i to b.
 func batchAlerts(n int, appendAlert func(b []byte, i int) []byte) Alerts {
 	out := Alerts{Len: n}
 	var b []byte

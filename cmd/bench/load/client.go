@@ -32,8 +32,8 @@ func NewClient(connections int) *Client {
 // Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// PostAll posts each body to url, using all connections. It stops at the first error or status
-// other than 200.
+// PostAll posts each body to url, using all connections. It stops as soon as a request fails or
+// gets a status other than 200.
 func (c *Client) PostAll(ctx context.Context, url string, bodies iter.Seq[[]byte]) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -100,8 +100,8 @@ func (c *Client) do(req *http.Request) (int64, error) {
 
 var buffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
 
-// discard drains r with a large buffer. With the 8 KiB of io.Discard, the reader would be the
-// bottleneck.
+// discard drains r using a large buffer. With the 8 KiB buffer of io.Discard, reading the response
+// would be the bottleneck of the benchmark.
 func discard(r io.Reader) (int64, error) {
 	buf := buffers.Get().(*[256 << 10]byte)
 	defer buffers.Put(buf)

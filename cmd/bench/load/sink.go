@@ -11,17 +11,17 @@ import (
 )
 
 // Sink receives webhooks. It does as little as possible, because it shares the CPUs with the
-// servers. It counts the notifications for Probes, which arrive at ProbePath, and discards all
-// others. The caller must call Close.
+// servers. It counts the notifications that arrive at ProbePath, which are for the alerts created
+// by [Probes], and discards all others. The caller must call Close.
 type Sink struct {
 	*httptest.Server
 	arrived chan struct{}
 
-	mu         sync.Mutex // guards what follows
-	seen       map[string]bool
-	last       time.Time
-	duplicates int
-	awaited    int
+	mu          sync.Mutex // guards the fields below
+	seen        map[string]bool
+	lastArrival time.Time
+	duplicates  int
+	awaited     int
 }
 
 // ProbePath is the path at which a Sink counts notifications.
@@ -56,7 +56,7 @@ func (s *Sink) receive(_ http.ResponseWriter, r *http.Request) {
 		s.duplicates++
 		return
 	}
-	s.seen[string(id)], s.last = true, time.Now()
+	s.seen[string(id)], s.lastArrival = true, time.Now()
 	if len(s.seen) < s.awaited {
 		return
 	}
@@ -74,7 +74,7 @@ func (s *Sink) Await(ctx context.Context, n int) (time.Time, error) {
 	for {
 		s.mu.Lock()
 		s.awaited = n
-		got, last := len(s.seen), s.last
+		got, last := len(s.seen), s.lastArrival
 		s.mu.Unlock()
 		if got >= n {
 			return last, nil

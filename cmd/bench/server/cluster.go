@@ -9,14 +9,14 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// Cluster is a set of servers that are peers.
+// Cluster is a set of servers that form a cluster.
 type Cluster struct{ Nodes []*Server }
 
 // clusterFlags select a free port and skip the settle time.
 var clusterFlags = []string{"--cluster.listen-address=127.0.0.1:0", "--cluster.settle-timeout=0s"}
 
-// StartCluster starts n servers one by one, each joining through the first, and waits until they
-// all see each other. The caller must call Stop.
+// StartCluster starts n servers one by one, and waits until they all see each other. Each new
+// server joins through the first one. The caller must call Stop.
 func StartCluster(ctx context.Context, p Program, config string, n int) (*Cluster, error) {
 	c := &Cluster{}
 	flags := clusterFlags
@@ -67,18 +67,18 @@ func (c *Cluster) CPU() (time.Duration, error) {
 func (c *Cluster) awaitPeers(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	var last error
+	var lastErr error
 	for {
 		peers, err := c.peers(ctx)
 		if err == nil {
 			return peers, nil
 		}
 		if ctx.Err() == nil {
-			last = err
+			lastErr = err
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("wait for %d nodes: %w", len(c.Nodes), last)
+			return nil, fmt.Errorf("wait for %d nodes: %w", len(c.Nodes), lastErr)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
@@ -101,7 +101,8 @@ func (c *Cluster) peers(ctx context.Context) ([]string, error) {
 	return peers, nil
 }
 
-// peers returns the addresses that a server lists, or an error if it is not ready.
+// peers returns the cluster addresses of the peers in the server's status. It fails if the server
+// is not ready.
 func (s *Server) peers(ctx context.Context) ([]string, error) {
 	api := testkit.NewClient(s.URL)
 	defer api.Close()

@@ -1,5 +1,2 @@
-// Package server runs Tocsin or Alertmanager for the benchmark, as child processes on loopback
-// addresses with temporary data directories, and reads their resource usage.
-//
-// It signals only the processes that it started, and they have exited when Stop returns.
+// The package signals only the processes that it started. Stop waits until they have exited.
 package server

@@ -17,7 +17,8 @@ import (
 type Program struct {
 	// Name is shown in tables.
 	Name string
-	// Path is the binary. Args are the arguments before the flags.
+	// Path is the path of the binary. Args holds the arguments that precede the flags, such as a
+	// subcommand.
 	Path string
 	Args []string
 }
@@ -37,7 +38,8 @@ type Server struct {
 	process  *testkit.Process // nil if it could not be started
 }
 
-// How long a server may take to listen, and to exit after SIGTERM before it is killed.
+// startTimeout is how long a server may take to start listening. stopTimeout is how long it may
+// take to exit after SIGTERM; it is then killed.
 const (
 	startTimeout = 20 * time.Second
 	stopTimeout  = 15 * time.Second

@@ -37,7 +37,7 @@ func (s *Server) Resident() (int64, error) {
 
 // Usage holds the resources that must not grow in a long run.
 type Usage struct {
-	// Files counts open descriptors.
+	// Files is the number of open file descriptors.
 	Goroutines, Files int64
 	// Disk holds the allocated bytes of each file, by base name. If several files have the same
 	// name, it holds the largest size.

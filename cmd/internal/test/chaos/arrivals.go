@@ -11,7 +11,8 @@ import (
 // arrival is a request that the sink received.
 type arrival struct {
 	Notification Notification
-	// Code is the status of the response, or 0 if the sender disconnected first.
+	// Code is the status of the response, or 0 if the sender disconnected before the sink
+	// responded.
 	Code int
 	// Problem is set if the request is not a valid notification.
 	Problem string

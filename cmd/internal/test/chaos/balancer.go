@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// balancer is a round-robin HTTP load balancer that skips nodes that refuse connections.
+// balancer is a round-robin HTTP load balancer. It skips a node while the node does not accept
+// connections.
 type balancer struct {
 	srv    *http.Server
 	cancel context.CancelFunc

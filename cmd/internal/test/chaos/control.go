@@ -13,8 +13,8 @@ const controlPort = 8081
 
 // control is a no-op server that provides a latency baseline, like the control group of an
 // experiment. The sources post to it as they do to the nodes, over the same switch and at the same
-// time. Its response times measure the load of the machine, whose CPUs are shared by the nodes, the
-// switch, other runs and the race detector.
+// time. Its response times therefore show how busy the machine is. That varies, because the nodes
+// share the CPUs with the switch, other runs and the race detector.
 type control struct{ srv *http.Server }
 
 func newControl(h *Host) (*control, error) {

@@ -1,13 +1,13 @@
 // Package chaos injects faults into a real cluster and counts the wrong notifications.
 //
-// Each run has its own network: three hosts with a server process each, two with alert sources that
-// behave like Prometheus, and one with a webhook receiver. A user-space Switch connects them, and
-// can drop or delay traffic by direction and kind. A Scenario describes how the sources reach the
-// nodes, which faults happen when, and the expected result. The same scenario runs on Tocsin and on
-// Alertmanager, with the same flags.
+// Each run has its own network of hosts. Three hosts run a server process each, two run alert
+// sources that behave like Prometheus, and one runs a webhook receiver. A user-space Switch
+// connects them, and can drop or delay traffic by direction and kind. A Scenario describes how the
+// sources reach the nodes, which faults happen when, and the expected result. The same scenario
+// runs on Tocsin and on Alertmanager, with the same flags.
 //
-// Only what the receiver sees is evaluated. The Workload defines when each alert fires, and
-// Evaluate compares it with the notifications to find four kinds of anomaly:
+// A run is judged only by the notifications that reach the receiver. The Workload defines when each
+// alert fires, and Evaluate compares it with the notifications to find four kinds of anomaly:
 //
 //   - missed: an alert fired for long enough and was never notified (I1)
 //   - duplicate: a notification has no new information (I2, I3)

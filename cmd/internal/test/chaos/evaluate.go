@@ -16,7 +16,8 @@ type Notification struct {
 	Firing, Resolved []string
 	// ID is the Idempotency-Key header, if there is one.
 	ID string
-	// Node is the sender. Duplicates are counted separately for each Receiver.
+	// Node is the node that sent the notification. Receiver matters because duplicates are counted
+	// separately for each receiver.
 	Node, Receiver string
 }
 
@@ -28,9 +29,11 @@ type Verdict struct {
 	Missed, Duplicates, FalseResolves, Unresolved []Anomaly
 	// SameID counts the duplicates that a receiver can detect by their ID.
 	SameID int
-	// PerState is the largest number of duplicates of one group in one state.
+	// PerState is the highest number of duplicates for any one state of a group. A state is a
+	// particular set of firing and resolved alerts.
 	PerState int
-	// First holds the first notification delay of each group, ordered by the group's start.
+	// First holds the delay of each group's first notification, ordered by when the group began to
+	// fire.
 	First []FirstDelay
 }
 
@@ -54,8 +57,8 @@ type FirstDelay struct {
 
 // Tolerances, in seconds.
 const (
-	// notifyDeadline is how long a change may go unnotified before it counts as missed: one group
-	// interval, plus time for another node to take over.
+	// notifyDeadline is the time within which a change must be notified, or it counts as missed. It
+	// allows for one group interval, plus time for another node to take over.
 	notifyDeadline = groupInterval + 10
 	// firstDeadline replaces notifyDeadline for the first alert of a group, which does not wait for
 	// a group interval.
@@ -82,7 +85,7 @@ func Evaluate(workload Workload, notifications []Notification) Verdict {
 	return e.verdict
 }
 
-// stateChange means that an alert fires, or resolves, for the nth time.
+// stateChange identifies the nth time that an alert fired or resolved.
 type stateChange struct {
 	alert  string
 	nth    int
@@ -101,7 +104,7 @@ type evaluator struct {
 	notifiedAt map[stateChange]float64 // time of the first notification
 	delivered  map[delivery]bool
 	states     map[string]int  // duplicates per state of each group
-	ids        map[string]bool // by group and ID
+	ids        map[string]bool // delivery IDs seen so far, keyed by group and ID
 	verdict    Verdict
 }
 
@@ -144,9 +147,9 @@ func (e *evaluator) add(notification Notification) {
 	e.ids[notification.Group+" "+notification.ID] = true
 }
 
-// changeOf returns the state change that notification reports for an alert. ok is false if that
-// change has not happened. In that case changeOf records a false resolve, unless the notification
-// reports a known alert as firing.
+// changeOf returns the state change that the notification reports for an alert. It returns false if
+// the workload has had no such change. If the alert is unknown, or is wrongly reported as resolved,
+// it also records a false resolve.
 func (e *evaluator) changeOf(notification Notification, instance string, firing bool) (f stateChange, ok bool) {
 	key := notification.Group + "/" + instance
 	a := e.alerts[key]
@@ -156,8 +159,8 @@ func (e *evaluator) changeOf(notification Notification, instance string, firing 
 	}
 	begun, ended := a.transitions(notification.At)
 	if firing {
-		// A resolved alert may still be notified as firing. That is stale rather than false, and a
-		// duplicate if it was notified before.
+		// An alert that has resolved may still be notified as firing. Such a notification is stale
+		// rather than false. If the firing was already notified, it counts as a duplicate.
 		return stateChange{key, begun, true}, begun > 0
 	}
 	if ended == 0 || a.firing(notification.At) && a.firing(notification.At-resolveGrace) {
@@ -206,7 +209,7 @@ func (e *evaluator) starts() map[string]float64 {
 	return from
 }
 
-// storeMin sets m[key] to v unless it already has a smaller value.
+// storeMin sets m[key] to the smaller of v and its current value, if it has one.
 func storeMin(m map[string]float64, key string, v float64) {
 	if old, had := m[key]; !had || v < old {
 		m[key] = v

@@ -30,8 +30,8 @@ func (h *Host) Addr() string { return addr(h.Octet) }
 
 func addr(octet byte) string { return fmt.Sprintf("%s%d", network, octet) }
 
-// newHost creates a host on the switch, whose addresses end in octet. It gets static ARP entries
-// for the hosts in peerOctets.
+// newHost creates a host and connects it to the switch. octet is the last byte of the host's IP and
+// MAC addresses. The host gets static ARP entries for the hosts in peerOctets.
 func (sw *Switch) newHost(ctx context.Context, prefix, name string, octet byte, peerOctets []byte) (*Host, error) {
 	h := &Host{Name: name, Octet: octet, ns: prefix + name}
 	if err := ip(ctx, "", "netns", "add", h.ns); err != nil {
@@ -47,7 +47,8 @@ func (sw *Switch) newHost(ctx context.Context, prefix, name string, octet byte, 
 	fmt.Fprintf(&script, "link set lo up\nlink set eth0 address %s\n"+
 		"addr add %s/24 dev eth0\nlink set eth0 up\n", mac(octet), h.Addr())
 	for _, o := range peerOctets {
-		// Without ARP, a partition causes timeouts rather than "host unreachable" errors.
+		// With static entries, no ARP requests are needed, so a partition causes timeouts rather
+		// than "host unreachable" errors.
 		fmt.Fprintf(&script, "neigh replace %s lladdr %s dev eth0 nud permanent\n", addr(o), mac(o))
 	}
 	if err := ip(ctx, script.String(), "-n", h.ns, "-batch", "-"); err != nil {
@@ -59,13 +60,13 @@ func (sw *Switch) newHost(ctx context.Context, prefix, name string, octet byte, 
 
 func mac(octet byte) string { return fmt.Sprintf("02:00:00:00:00:%02x", octet) }
 
-// remove deletes the namespace. It persists while a process is still in it.
+// remove deletes the host's namespace. The kernel keeps the namespace until its last process exits.
 func (h *Host) remove() {
 	_ = ip(context.Background(), "", "netns", "del", h.ns) // the suite's mount namespace cleans up anyway
 }
 
-// command returns the command line that runs argv on the host. ip execs the program, so the PID is
-// the program's.
+// command returns the command line that runs argv on the host. The ip command replaces itself with
+// the program, so the child's PID is the program's PID.
 func (h *Host) command(argv ...string) []string {
 	return append([]string{"ip", "netns", "exec", h.ns}, argv...)
 }

@@ -116,17 +116,18 @@ func (n *Node) Kill() error {
 	return n.await(10 * time.Second)
 }
 
-// Terminate sends SIGTERM and waits up to limit for the process to exit.
-func (n *Node) Terminate(limit time.Duration) error {
+// Terminate sends SIGTERM and waits for the process to exit. It fails if that takes longer than the
+// timeout.
+func (n *Node) Terminate(timeout time.Duration) error {
 	if err := n.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
-	return n.await(limit)
+	return n.await(timeout)
 }
 
-func (n *Node) await(limit time.Duration) error {
-	if _, ended := n.process.Wait(limit); !ended {
-		return fmt.Errorf("%s is still running after %v", n.Host.Name, limit)
+func (n *Node) await(timeout time.Duration) error {
+	if _, ended := n.process.Wait(timeout); !ended {
+		return fmt.Errorf("%s is still running after %v", n.Host.Name, timeout)
 	}
 	return nil
 }
@@ -134,11 +135,12 @@ func (n *Node) await(limit time.Duration) error {
 // requestTimeout limits requests to a node, which may hang.
 const requestTimeout = 5 * time.Second
 
-// Do sends a JSON request from the node's own host. See testkit.Client.DoJSON.
-func (n *Node) Do(ctx context.Context, method, path string, in, out any) error {
+// Do sends a JSON request to the node. The request originates on the node's own host, so partitions
+// do not affect it. See testkit.Client.DoJSON.
+func (n *Node) Do(ctx context.Context, method, path string, reqBody, respBody any) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := n.admin.DoJSON(ctx, method, path, in, out); err != nil {
+	if err := n.admin.DoJSON(ctx, method, path, reqBody, respBody); err != nil {
 		return fmt.Errorf("request to %s: %w", n.Host.Name, err)
 	}
 	return nil

@@ -15,9 +15,9 @@ import (
 
 // noise records delays that are unrelated to the fault under test.
 type noise struct {
-	// probes measure machine load. Each span lasts from when a probe was due until it finished. A
-	// probe does the work that a notification needs at each hop: a request through the switch and a
-	// synced write.
+	// probes holds one span per load probe, from when the probe was due until it finished. A probe
+	// does the same work as one hop of a notification: a request through the switch and a synced
+	// write. Its duration therefore shows how much the machine's load delays each hop.
 	probes []Span
 	// splitVotes are the times at which an election was restarted after a split vote. With Raft's
 	// random timeouts, about one election in a hundred has a split vote.
@@ -30,8 +30,8 @@ const (
 	electionRound = 2
 	// probeInterval is the pause between probes, in seconds.
 	probeInterval = 0.1
-	// hops is the number of network hops on a notification's path: the alert to a node, the claim
-	// to the leader and on to another node, and the webhook to the receiver.
+	// hops is the number of network hops on a notification's path. The alert travels to a node, the
+	// claim to the leader and from there to a follower, and the webhook to the receiver.
 	hops = 4
 )
 

@@ -8,8 +8,9 @@ import (
 	"slices"
 )
 
-// Record merges results into a file, replacing older results of the same scenario and system. It
-// returns the file's results in the order of All, so that a table can combine separate runs.
+// Record merges results into a file, replacing older results of the same scenario and system. This
+// lets a table combine separate runs. It returns all results in the file, in the same order as the
+// scenarios in [All].
 func Record(path string, newResults []Result) ([]Result, error) {
 	var all []Result
 	old, err := os.ReadFile(path)

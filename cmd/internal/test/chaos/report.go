@@ -28,7 +28,7 @@ func (tb *Testbed) report(result Result) {
 	tb.reportTraffic(f)
 }
 
-// wallTime formats a time of the run as it appears in the nodes' logs.
+// wallTime converts seconds since the start of the run to a wall-clock time, as in the nodes' logs.
 func (tb *Testbed) wallTime(at float64) string {
 	return tb.startTime.Add(seconds(at)).UTC().Format("15:04:05.000")
 }

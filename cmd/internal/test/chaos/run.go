@@ -24,7 +24,7 @@ type Result struct {
 
 // Workspace holds the names and directories that a run may use.
 type Workspace struct {
-	// Prefix makes the names of its namespaces unique.
+	// Prefix makes the names of the run's network namespaces unique.
 	Prefix string
 	// Dir is the directory for data, which the caller removes. Logs is the directory for logs,
 	// which is kept.
@@ -32,12 +32,12 @@ type Workspace struct {
 }
 
 // Run runs a scenario on a system.
-func Run(ctx context.Context, sc Scenario, sys System, at Workspace) Result {
-	result := Result{System: sys.Name, Scenario: sc.Name, Logs: at.Logs}
-	if result.Err = os.MkdirAll(at.Logs, 0o700); result.Err != nil {
+func Run(ctx context.Context, sc Scenario, sys System, ws Workspace) Result {
+	result := Result{System: sys.Name, Scenario: sc.Name, Logs: ws.Logs}
+	if result.Err = os.MkdirAll(ws.Logs, 0o700); result.Err != nil {
 		return result
 	}
-	tb, err := newTestbed(ctx, sys, at.Prefix, at.Dir, at.Logs)
+	tb, err := newTestbed(ctx, sys, ws.Prefix, ws.Dir, ws.Logs)
 	defer tb.close()
 	if err == nil {
 		err = tb.play(ctx, sc)
@@ -132,7 +132,7 @@ func (tb *Testbed) victimName() string {
 	return tb.Victim.Host.Name
 }
 
-// startBalancer starts the load balancer if wanted is set.
+// startBalancer starts the load balancer if the scenario uses one.
 func (tb *Testbed) startBalancer(wanted bool) (err error) {
 	if wanted {
 		tb.balancer, err = newBalancer(tb.hosts[balancerHost], tb.Nodes)
@@ -170,7 +170,7 @@ func (tb *Testbed) startSources(ctx context.Context, withControl bool) (stop fun
 	return func() { cancel(); wg.Wait() }
 }
 
-// sleepUntil waits until a time of the run.
+// sleepUntil waits until the given number of seconds after the start of the run.
 func (tb *Testbed) sleepUntil(ctx context.Context, at float64) error {
 	select {
 	case <-time.After(seconds(at - tb.Now())):

@@ -12,13 +12,13 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// All returns all scenarios, in the order of the table.
+// All returns all scenarios, in the order in which the result table lists them.
 func All() []Scenario {
 	return slices.Concat(healthyScenarios(), crashScenarios(), partitionScenarios(), lossScenarios(), sourceScenarios(), receiverScenarios(), pauseScenarios(), changeScenarios(), hostScenarios())
 }
 
-// The start of a fault, and the end of a long and of a brief fault, in seconds. A brief fault ends
-// before an isolated node starts to send without a quorum.
+// The times at which faults start and end, in seconds. A brief fault ends before an isolated node
+// starts to send without a quorum.
 const (
 	faultStart    = 24.0
 	faultEnd      = 58.0
@@ -59,8 +59,8 @@ func pickNode(i int) func(context.Context, *Testbed) error {
 	return func(_ context.Context, tb *Testbed) error { tb.Victim = tb.Nodes[i]; return nil }
 }
 
-// noAnomalies allows no anomalies, and limits the delay of all first notifications to maxDelay
-// seconds.
+// noAnomalies returns a Want that allows no anomalies and limits the delay of every first
+// notification to maxDelay seconds.
 func noAnomalies(maxDelay float64) Want { return Want{First: firstWithin(maxDelay)} }
 
 func healthyScenarios() []Scenario {
@@ -119,8 +119,8 @@ func killedWhileSending() Scenario {
 	}
 }
 
-// onNextSend makes the sender of the next notification the victim, calls inject on that node, and
-// then delays the receiver's response.
+// onNextSend sets a trap for the next notification. When it arrives, its sender becomes the victim,
+// and the fault is injected into that node. The receiver then responds after the given delay.
 func (tb *Testbed) onNextSend(inject func(*Node) error, delay time.Duration) {
 	injected := false
 	tb.Sink.Respond(func(_ int, m *testkit.Message) testkit.SinkResponse {
@@ -168,7 +168,8 @@ func isolateAll(at float64) Step {
 }
 
 func partitionScenarios() []Scenario {
-	// The majority notifies as usual, and the minority may repeat each state once.
+	// The majority side notifies as usual. The isolated node may send one duplicate for each state
+	// of a group.
 	minorityRepeats := func(extraDelay float64) Want {
 		return Want{PerState: 1, SameID: true, QuietFrom: faultEnd + 1, First: firstWithin(baseDelay + extraDelay)}
 	}
@@ -242,9 +243,9 @@ func sourceScenarios() []Scenario {
 			}
 			return nil
 		}},
-		// The sources retry every ten seconds, and TCP retransmits seven seconds later. So the
-		// first request to arrive after the heal is stale: it shows an alert as firing that has
-		// since resolved.
+		// The sources retry every ten seconds, and TCP retransmits a request seven seconds after it
+		// was sent. The first request to arrive after the partition heals is therefore stale: it
+		// reports an alert as firing although the alert has since resolved.
 		{Name: "sources cut from one node for a minute", Plan: Plan{From: faultStart, To: faultStart + 60}, Arrange: pickLeader, Want: noAnomalies(baseDelay + 0.5), Steps: []Step{
 			step(faultStart, "sources cut", func(tb *Testbed) { tb.SetSourceLinks(tb.Victim, Link{Cut: true}) }), heal(faultStart + 56),
 		}},
@@ -305,9 +306,9 @@ func pauseScenarios() []Scenario {
 	return []Scenario{frozen("follower frozen 40 s", pickFollower), frozen("leader frozen 40 s", pickLeader), frozenBeforeSend(pause, resolveDuringPause), during, after}
 }
 
-// pickFirstNodeAs returns a function that makes the first node the victim, and makes it the leader
-// if asLeader is set, and otherwise a follower. Alertmanager has no leader, so asLeader is ignored
-// for it.
+// pickFirstNodeAs returns a function that makes the first node the victim. If necessary, the
+// function transfers leadership, so that the node is the leader if asLeader is set, and a follower
+// otherwise. Alertmanager has no leader, so asLeader is ignored for it.
 func pickFirstNodeAs(asLeader bool) func(context.Context, *Testbed) error {
 	return func(ctx context.Context, tb *Testbed) error {
 		tb.Victim = tb.Nodes[0]

@@ -55,7 +55,8 @@ func diskScenarios() []Scenario {
 	var out []Scenario
 	for _, f := range diskFaults() {
 		for _, asLeader := range []bool{false, true} {
-			// A claim that the node holds when its disk breaks must expire first.
+			// If the node holds a claim when its disk breaks, the other nodes must wait for that
+			// claim to expire.
 			role, extraDelay := "follower", 12.0
 			if asLeader {
 				role, extraDelay = "leader", 15
@@ -74,7 +75,7 @@ func diskScenarios() []Scenario {
 	return out
 }
 
-// breakSyncs makes the syncs of some nodes fail or stall until restoreSyncs.
+// breakSyncs makes the syncs of the given nodes fail or stall until restoreSyncs is called.
 func (tb *Testbed) breakSyncs(syncFault fault.Sync, targets ...*Node) error {
 	for _, n := range targets {
 		f, err := fault.FailSync(n.PID(), syncFault)
@@ -109,8 +110,9 @@ func slowDiskScenarios() []Scenario {
 			{faultEnd, "fast syncs", func(_ context.Context, tb *Testbed) error { return tb.restoreSyncs() }},
 		}}
 	}
-	// If claims take longer than their timeout, nodes send without them after the grace period (I10),
-	// and a claim that was granted too late may have to expire first (I12).
+	// If claims take longer than their timeout, nodes send without a claim after the grace period
+	// (I10). A claim that is granted too late can delay the notification further, because it may
+	// have to expire first (I12).
 	degraded := Want{PerState: 2, First: firstWithin(baseDelay + 17.5 + 12)}
 	return []Scenario{
 		slow("slow fsync (1 s) of the follower", time.Second, pickFollower, victim, noAnomalies(baseDelay+12)),

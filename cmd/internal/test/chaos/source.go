@@ -13,14 +13,14 @@ import (
 
 // The sources mimic a Prometheus with short intervals. Untyped times are in seconds.
 const (
-	// resendInterval is how often an alert is posted.
+	// resendInterval is how often an alert is posted again.
 	resendInterval = 5.0
-	// validity is how long a posted alert is valid: four times the larger of the evaluation
-	// interval and the resend delay.
+	// validity is how long a posted alert stays valid. Prometheus uses four times its evaluation
+	// interval or its resend delay, whichever is larger.
 	validity = 4 * resendInterval
-	// resolvedFor is how long a resolved alert is resent.
-	resolvedFor = 900.0
-	postTimeout = 10 * time.Second
+	// resolvedResendPeriod is how long a source keeps resending an alert after it has resolved.
+	resolvedResendPeriod = 900.0
+	postTimeout          = 10 * time.Second
 	// maxQueued limits the alerts queued per target. The oldest are dropped.
 	maxQueued = 10000
 	// batchSize limits the alerts per request.
@@ -28,7 +28,7 @@ const (
 )
 
 // Source sends alerts like Prometheus. It repeatedly posts firing and resolved alerts to every
-// target, and drops requests that fail.
+// target. Failed requests are not retried.
 type Source struct {
 	alerts    []AlertTimeline
 	startTime time.Time
@@ -123,7 +123,7 @@ func (s *Source) due(now float64) []postable {
 		span := a.Firing[begun-1]
 		until := now + validity
 		if ended == begun {
-			if until = span.To; now > until+resolvedFor {
+			if until = span.To; now > until+resolvedResendPeriod {
 				continue
 			}
 		}

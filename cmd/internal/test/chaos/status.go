@@ -11,8 +11,8 @@ import (
 
 // clusterView is a node's view of its cluster.
 type clusterView struct {
-	// name is the node's own name in the cluster. leader is the Raft leader or, for Alertmanager,
-	// the first peer by name.
+	// name is the node's own name in the cluster. leader is the name of the Raft leader.
+	// Alertmanager has no leader, so the peer whose name sorts first is used.
 	name, leader string
 	// formed is set if the node sees all three members and is ready.
 	formed bool
@@ -61,8 +61,8 @@ func (n *Node) alertmanagerView(ctx context.Context) (clusterView, error) {
 }
 
 // awaitFormed waits until all nodes are members of one cluster.
-func (tb *Testbed) awaitFormed(ctx context.Context, limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+func (tb *Testbed) awaitFormed(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		formed := 0
@@ -76,7 +76,7 @@ func (tb *Testbed) awaitFormed(ctx context.Context, limit time.Duration) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("only %d of %d nodes see the full cluster after %v", formed, nodeCount, limit)
+			return fmt.Errorf("only %d of %d nodes see the full cluster after %v", formed, nodeCount, timeout)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Switch is an Ethernet switch in user space. Each host's interface is a TAP device whose other end
-// the Switch holds. The kernel's TCP runs on both sides, so retransmissions and half-open
+// Switch is an Ethernet switch in user space. Each host's interface is a TAP device, and the Switch
+// holds its other end. The hosts use the kernel's TCP stack, so retransmissions and half-open
 // connections are real. A Switch is safe for concurrent use.
 //
 // Hosts are identified by the last byte of their MAC address, which is also the last byte of their
@@ -112,10 +112,10 @@ func (sw *Switch) forward(from, to byte, frame []byte) {
 	case sw.delayed.Add(1) > maxDelayed:
 		sw.delayed.Add(-1)
 	default:
-		kept := append([]byte(nil), frame...)
+		frameCopy := append([]byte(nil), frame...)
 		time.AfterFunc(l.Delay, func() {
 			sw.delayed.Add(-1)
-			_, _ = out.Write(kept)
+			_, _ = out.Write(frameCopy)
 		})
 	}
 }

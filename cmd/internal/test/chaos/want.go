@@ -8,12 +8,12 @@ import (
 // Want limits the anomalies of a run. The zero value allows none.
 type Want struct {
 	Missed, Duplicates, FalseResolves, Unresolved int
-	// PerState limits how often the notification for one state of a group may be duplicated. If it
-	// is not zero, Duplicates is ignored.
+	// PerState limits the number of duplicates for any one state of a group, that is, for one set
+	// of firing and resolved alerts. If PerState is set, Duplicates is ignored.
 	PerState int
 	// SameID requires every duplicate to have the ID of the original.
 	SameID bool
-	// QuietFrom, if not zero, is the time from which no duplicates are allowed.
+	// QuietFrom, if set, is the time at which duplicates must stop.
 	QuietFrom float64
 	// First limits the delay of each group's first notification, depending on when the group began
 	// to fire.
@@ -22,8 +22,9 @@ type Want struct {
 	Posts *PostWant
 }
 
-// FirstWant limits the delay of the first notification of the groups that began to fire during
-// Span. MaxDelay is in seconds, and assumes an idle machine and no split vote; see type noise.
+// FirstWant limits how long a group may wait for its first notification. It applies to the groups
+// that began to fire during Span. MaxDelay is in seconds, and assumes an idle machine and no split
+// vote; see type noise for the allowance that is added.
 type FirstWant struct {
 	Span     Span
 	MaxDelay float64
@@ -37,7 +38,8 @@ type PostWant struct {
 	P99 float64
 }
 
-// baseDelay limits the first notification delay without faults: group_wait plus half a second.
+// baseDelay is the allowed delay of a first notification when there are no faults: group_wait plus
+// half a second.
 const baseDelay = 2.5
 
 // firstWithin returns a limit that applies to the first notifications of all groups.

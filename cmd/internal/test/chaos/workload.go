@@ -31,11 +31,11 @@ var forever = math.Inf(1)
 
 // Plan sets the timing of a standard workload.
 type Plan struct {
-	// From and To delimit the fault.
+	// From and To are the times at which the fault starts and ends.
 	From, To float64
 	// Length is when the run ends. The default is nearly two group intervals after To.
 	Length float64
-	// Shift delays the groups that begin during the fault.
+	// Shift is added to the start times of the groups that begin during the fault.
 	Shift float64
 }
 
@@ -50,8 +50,8 @@ const (
 // groupInterval is the default group_interval, in seconds.
 const groupInterval = 35.0
 
-// Workload returns the standard workload of thirty groups. Every third group has two alerts. If
-// such a group is steady, it gains a third alert during the fault.
+// Workload returns the standard workload of thirty groups. Every third group has two alerts instead
+// of one. Those that are among the steady groups gain a third alert during the fault.
 func (p Plan) Workload() Workload {
 	s := Workload{Length: p.Length}
 	if s.Length == 0 {
@@ -78,12 +78,13 @@ func (p Plan) Workload() Workload {
 	return s
 }
 
-// add adds a group with one alert. If multiple is set, the group has a second alert, and a third
-// that begins at thirdFrom unless the group has resolved by then.
-func (s *Workload) add(group string, source int, fires Span, multiple bool, thirdFrom float64) {
+// add adds a group with one alert. If multiAlert is set, the group gets a second alert. It then
+// also gets a third, which begins at thirdFrom, provided that the group is still firing at that
+// time.
+func (s *Workload) add(group string, source int, fires Span, multiAlert bool, thirdFrom float64) {
 	alert := AlertTimeline{Group: group, Instance: "a", Source: source, Firing: []Span{fires}}
 	s.Alerts = append(s.Alerts, alert)
-	if !multiple {
+	if !multiAlert {
 		return
 	}
 	alert.Instance = "b"
@@ -103,7 +104,7 @@ func (s Workload) Groups() int {
 	return len(seen)
 }
 
-// firing reports whether the alert fires at a time.
+// firing reports whether the alert is firing at the given time.
 func (a AlertTimeline) firing(at float64) bool {
 	for _, f := range a.Firing {
 		if f.From <= at && at < f.To {
@@ -113,7 +114,8 @@ func (a AlertTimeline) firing(at float64) bool {
 	return false
 }
 
-// transitions returns how often the alert has begun to fire and has resolved by a time.
+// transitions returns how many times the alert has begun to fire, and how many times it has
+// resolved, up to the given time.
 func (a AlertTimeline) transitions(at float64) (begun, ended int) {
 	for _, f := range a.Firing {
 		if f.From <= at {

@@ -67,8 +67,8 @@ func (c *Clock) Step(offset time.Duration) error {
 	return fmt.Errorf("step the clock of process %d: a thread was in clock_gettime on every attempt", c.pid)
 }
 
-// write pauses the process and replaces the code. done is false if a thread was paused inside that
-// code.
+// write pauses the process and replaces the code of clock_gettime. If a thread was paused inside
+// that function, replacing it would be unsafe, so write changes nothing and returns false.
 func (c *Clock) write(code []byte) (done bool, err error) {
 	if err := Pause(c.pid); err != nil {
 		return false, errors.Join(err, Resume(c.pid))
@@ -102,7 +102,7 @@ func (c *Clock) isOutsideCode(dir string) (bool, error) {
 	return pc < uint64(c.addr) || pc >= uint64(c.addr)+uint64(len(c.original)), nil
 }
 
-// withMemory calls do with the process's memory file.
+// withMemory opens /proc/PID/mem and passes it to the given function.
 func (c *Clock) withMemory(flag int, do func(*os.File) error) error {
 	operation := fmt.Sprintf("write into process %d", c.pid)
 	f, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", c.pid), flag, 0)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// machineCode returns an implementation of clock_gettime(clock, timespec) that makes the system
-// call and adds offset if the clock is CLOCK_REALTIME.
+// machineCode returns a replacement for clock_gettime(clock, timespec). The code makes the real
+// system call and, for CLOCK_REALTIME, adds the offset to the result.
 var machineCode = func(offset time.Duration) []byte {
 	sec, nsec := int64(offset/time.Second), int64(offset%time.Second)
 	if nsec < 0 {

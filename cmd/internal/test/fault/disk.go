@@ -29,9 +29,9 @@ type Disk struct {
 // fillerName is the file that Fill writes.
 const fillerName = ".filler"
 
-// cleanerScript waits for EOF on its input, which comes when the process that made the disk closes
-// it or exits for any reason. The script then thaws and unmounts the disk. Without it, processes
-// blocked on a frozen disk could never be killed.
+// cleanerScript thaws and unmounts the disk once its input reaches EOF. That happens when the disk
+// is closed, or when the process that made the disk exits for any reason. Without the script,
+// processes blocked on a frozen disk could never be killed.
 const cleanerScript = `cat >/dev/null; "$1" --unfreeze "$0" 2>/dev/null; umount --lazy "$0" 2>/dev/null; rm -f "$2"; exit 0`
 
 // MakeDisk creates dir and mounts a new disk of size bytes (at least 16 MiB) on it. The image file
@@ -82,7 +82,8 @@ func (d *Disk) startCleaner() error {
 		return err
 	}
 	d.cleaner = exec.Command("sh", "-c", cleanerScript, d.Dir, fsfreeze, d.image)
-	// The cleaner must survive signals to the test's process group, and keep no directory busy.
+	// The cleaner must survive signals to the test's process group. Its working directory is /, so
+	// that it does not prevent an unmount.
 	d.cleaner.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	d.cleaner.Dir = "/"
 	if d.cleanerStdin, err = d.cleaner.StdinPipe(); err != nil {
@@ -94,7 +95,7 @@ func (d *Disk) startCleaner() error {
 	return nil
 }
 
-// Fill uses up all free space, so that writes that allocate fail with ENOSPC.
+// Fill uses up all free space. Any write that needs more space then fails with ENOSPC.
 func (d *Disk) Fill() error {
 	f, err := os.OpenFile(filepath.Join(d.Dir, fillerName), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -118,7 +119,8 @@ func (d *Disk) Fill() error {
 			return errors.Join(errors.New("fill a disk: wrote more than the size of the image"), d.Free())
 		}
 	}
-	// Force delayed allocations. Data that does not fit can be dropped.
+	// Sync, so that the file system allocates the blocks now rather than later. It does not matter
+	// if some of the data does not fit.
 	if err := f.Sync(); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("fill a disk: %w", err)
 	}

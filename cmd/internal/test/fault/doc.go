@@ -9,8 +9,8 @@
 //
 // The package guarantees the following:
 //
-//  1. A fault is in effect when the function that starts it returns nil, and is over when
-//     the function that stops it returns.
+//  1. A fault is in effect as soon as the function that starts it returns nil. It is over as soon
+//     as the function that stops it returns.
 //  2. If the machine or the user's privileges do not allow a fault, the error wraps
 //     ErrUnsupported and nothing is changed.
 //  3. Disk and sync faults do not outlive the process that injected them, however it exits.

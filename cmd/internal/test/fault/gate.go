@@ -15,9 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Gate is a TCP listener that starts out shut: connections are neither accepted nor refused, as if
-// their SYN were lost. The client's kernel retransmits the SYN after 1 s, 3 s, 7 s and so on, so a
-// dial completes some time after Open, even if the dialing process is stopped.
+// Gate is a TCP listener that starts out shut. While it is shut, connections are neither accepted
+// nor refused, as if their SYN were lost. The client's kernel retransmits the SYN after 1 s, 3 s, 7
+// s and so on. A dial therefore completes some time after Open, even if the dialing process is
+// stopped.
 type Gate struct {
 	net.Listener
 	addr    netip.AddrPort
@@ -52,7 +53,8 @@ func NewGate(address string) (*Gate, error) {
 	return nil, errors.Join(unsupported("shut a gate", errors.New("the kernel accepts connections beyond the backlog")), g.Close())
 }
 
-// listenWithMinBacklog listens with gateBacklog. Package net always uses the maximum.
+// listenWithMinBacklog listens with gateBacklog. It makes the system calls itself, because package
+// net always uses the maximum backlog.
 func listenWithMinBacklog(at netip.AddrPort) (net.Listener, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -100,7 +102,8 @@ func (g *Gate) Close() error {
 	return g.Listener.Close()
 }
 
-// Dialing returns the first of pids that is connecting to the gate, or 0 if none is.
+// Dialing returns the first of the given processes that is trying to connect to the gate, or 0 if
+// there is none.
 func (g *Gate) Dialing(pids ...int) (pid int, err error) {
 	for _, pid := range pids {
 		dialing, err := isDialing(pid, g.addr)

@@ -41,14 +41,14 @@ func Kill(pid int) error {
 		return unsupported(fmt.Sprintf("kill process %d", pid), err)
 	}
 	for deadline := time.Now().Add(waitTimeout); ; {
-		left := max(0, time.Until(deadline))
-		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(left.Milliseconds()))
+		remaining := max(0, time.Until(deadline))
+		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(remaining.Milliseconds()))
 		switch {
 		case n > 0:
 			return nil
 		case err != nil && !errors.Is(err, unix.EINTR):
 			return fmt.Errorf("wait for the end of process %d: %w", pid, err)
-		case left == 0:
+		case remaining == 0:
 			return fmt.Errorf("process %d still exists %v after SIGKILL", pid, waitTimeout)
 		}
 	}

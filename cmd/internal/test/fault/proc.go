@@ -32,8 +32,8 @@ func threads(pid int) ([]string, error) {
 	return out, nil
 }
 
-// awaitAllThreads polls until check is true for every thread of a process. Threads that exit are
-// ignored.
+// awaitAllThreads polls until the given function returns true for every thread of a process.
+// Threads that exit meanwhile are ignored.
 func awaitAllThreads(pid int, state string, check func(dir string) (bool, error)) error {
 	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(pollInterval) {
 		all, err := allThreads(pid, check)
@@ -98,7 +98,7 @@ func statusField(dir, name string) (string, error) {
 	return "", fmt.Errorf("%s/status has no %s", dir, name)
 }
 
-// tracer returns the PID that traces a thread, or 0 if it is not traced.
+// tracer returns the PID of the process that is tracing a thread, or 0 if the thread is not traced.
 func tracer(dir string) (int, error) {
 	v, err := statusField(dir, "TracerPid")
 	if err != nil {

@@ -14,13 +14,13 @@ import (
 
 // Sync describes a fault in fsync and fdatasync.
 type Sync struct {
-	// Errno, if not zero, is returned without syncing.
+	// Errno, if set, makes each call fail with this error instead of syncing.
 	Errno syscall.Errno
 	// Delay is added before each call. It must be a whole number of microseconds.
 	Delay time.Duration
 }
 
-// SyncFault is a sync fault in effect.
+// SyncFault is a running fault injection, as started by FailSync.
 type SyncFault struct {
 	pid    int
 	strace *exec.Cmd

@@ -30,8 +30,8 @@ func NewTrap(duration time.Duration) *Trap {
 	return &Trap{duration: duration, done: make(chan struct{})}
 }
 
-// Trigger pauses the process on the first call, and reports whether this was the first call. It
-// returns once the process is stopped.
+// Trigger pauses the process and returns true once it has stopped. Only the first call has an
+// effect; later calls return false.
 func (t *Trap) Trigger(pid int) (first bool) {
 	t.once.Do(func() {
 		first = true

@@ -50,25 +50,25 @@ func (a Alert) Annotate(pairs ...string) Alert {
 	return a
 }
 
-// From sets the start time. A notified alert must match it exactly.
+// From sets the start time. In an expected alert, the notified start time must match it exactly.
 func (a Alert) From(at float64) Alert {
 	a.start = span{true, at, at}
 	return a
 }
 
-// FromIn sets the range in which the start time of a notified alert must lie.
+// FromIn sets a range for the start time of an expected alert.
 func (a Alert) FromIn(lo, hi float64) Alert {
 	a.start = span{true, lo, hi}
 	return a
 }
 
-// To sets the end time. An alert notified as resolved must match it exactly.
+// To sets the end time. In an expected resolved alert, the notified end time must match it exactly.
 func (a Alert) To(at float64) Alert {
 	a.end = span{true, at, at}
 	return a
 }
 
-// ToIn sets the range in which the end time of a notified alert must lie.
+// ToIn sets a range for the end time of an expected resolved alert.
 func (a Alert) ToIn(lo, hi float64) Alert {
 	a.end = span{true, lo, hi}
 	return a
@@ -115,8 +115,8 @@ func labelString(labels map[string]string) string {
 	return b.String()
 }
 
-// Fingerprint returns Alertmanager's fingerprint of a label set as 16 hexadecimal digits. It is
-// FNV-1a over name, 255, value, 255, in name order.
+// Fingerprint returns Alertmanager's fingerprint of a label set as 16 hexadecimal digits. It is the
+// FNV-1a hash of the labels, sorted by name, with a 0xff byte after each name and each value.
 func Fingerprint(labels map[string]string) string {
 	h := fnv.New64a()
 	for _, name := range slices.Sorted(maps.Keys(labels)) {

@@ -34,8 +34,9 @@ func (c *Client) state() (State, error) {
 	return out, err
 }
 
-// AwaitVoters waits until all running nodes count want voters and know the leader. Until then,
-// losing one node may lose the quorum.
+// AwaitVoters waits until all running nodes know the leader and report the given number of voters.
+// Call it before stopping a node: while some nodes are not voters yet, losing one node may break
+// the quorum.
 func (c *Cluster) AwaitVoters(t testing.TB, want int, timeout time.Duration) {
 	t.Helper()
 	ok := Eventually(timeout, 50*time.Millisecond, func() bool {
@@ -52,8 +53,8 @@ func (c *Cluster) AwaitVoters(t testing.TB, want int, timeout time.Duration) {
 	}
 }
 
-// AwaitReachable waits until all running nodes report want reachable voters. Followers learn that
-// number from the leader every two seconds.
+// AwaitReachable waits until all running nodes report the given number of reachable voters.
+// Followers learn that number from the leader every two seconds.
 func (c *Cluster) AwaitReachable(t testing.TB, want int, timeout time.Duration) {
 	t.Helper()
 	ok := Eventually(timeout, 50*time.Millisecond, func() bool {
@@ -69,8 +70,8 @@ func (c *Cluster) AwaitReachable(t testing.TB, want int, timeout time.Duration) 
 	}
 }
 
-// AwaitSettled waits until all earlier notifications are in every running node's ledger, which is
-// the case once no claim is live and all nodes have applied the same entries.
+// AwaitSettled waits until every running node's ledger contains all notifications sent so far. That
+// is the case once no claim is live and all nodes have applied the same entries.
 func (c *Cluster) AwaitSettled(t testing.TB, timeout time.Duration) {
 	t.Helper()
 	if !Eventually(timeout, 50*time.Millisecond, func() bool { return !slices.ContainsFunc(c.Running(), (*Node).hasLiveClaims) }) {
@@ -79,8 +80,8 @@ func (c *Cluster) AwaitSettled(t testing.TB, timeout time.Duration) {
 	c.AwaitAgreement(t, timeout)
 }
 
-// hasLiveClaims reports whether the node knows of a notification in progress. A sending node counts
-// its claim from before the send until it has recorded the result.
+// hasLiveClaims reports whether the node knows of a notification in progress. On the sending node,
+// a claim is live from before the send until the result has been recorded.
 func (n *Node) hasLiveClaims() bool {
 	live, ok := n.Metric("tocsin_claims_live")
 	return !ok || live > 0
@@ -113,7 +114,7 @@ func (c *Cluster) AwaitAgreement(t testing.TB, timeout time.Duration) {
 	}
 }
 
-// Eventually polls check and reports whether it returned true before the timeout.
+// Eventually polls the given function and reports whether it returned true before the timeout.
 func Eventually(timeout, interval time.Duration, check func() bool) bool {
 	deadline := time.Now().Add(timeout)
 	for {

@@ -30,7 +30,7 @@ type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 // NewClient returns a client that does not follow redirects.
 func NewClient(base string) *Client { return NewClientWithDialer(base, nil) }
 
-// NewClientWithDialer is like NewClient, but connects with dial.
+// NewClientWithDialer is like NewClient, but uses the given function to open connections.
 func NewClientWithDialer(base string, dial Dial) *Client {
 	// Unlike the default transport, this one ignores proxy settings.
 	tr := &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: 30 * time.Second}
@@ -90,21 +90,21 @@ func (c *Client) send(ctx context.Context, method, path, body string, header htt
 // Get sends a GET request.
 func (c *Client) Get(path string) Response { return c.Do(http.MethodGet, path, "", nil) }
 
-// DoJSON sends in as JSON and decodes the response into out. Either may be nil. A status other than
-// 2xx is an error.
-func (c *Client) DoJSON(ctx context.Context, method, path string, in, out any) error {
+// DoJSON sends reqBody as JSON and decodes the response into respBody. Either may be nil. A status
+// other than 2xx is an error.
+func (c *Client) DoJSON(ctx context.Context, method, path string, reqBody, respBody any) error {
 	body := ""
-	if in != nil {
-		body = encode(in)
+	if reqBody != nil {
+		body = encode(reqBody)
 	}
 	r := c.send(ctx, method, path, body, nil)
 	if r.Err != nil || r.Code/100 != 2 {
 		return fmt.Errorf("%s %s: %v", method, path, r)
 	}
-	if out == nil {
+	if respBody == nil {
 		return nil
 	}
-	if err := json.Unmarshal([]byte(r.Body), out); err != nil {
+	if err := json.Unmarshal([]byte(r.Body), respBody); err != nil {
 		return fmt.Errorf("%s %s: %w in %q", method, path, err, r.Body)
 	}
 	return nil
@@ -122,8 +122,8 @@ func (c *Client) PostAlerts(alerts ...APIAlert) Response {
 	return c.Do(http.MethodPost, "/api/v2/alerts", encode(alerts), nil)
 }
 
-// PutSilence creates or updates a silence and returns its ID, which is empty unless the status is
-// 200.
+// PutSilence creates or updates a silence and returns its ID. If the request fails, the ID is
+// empty.
 func (c *Client) PutSilence(s APISilence) (id string, r Response) {
 	r = c.Do(http.MethodPost, "/api/v2/silences", encode(s), nil)
 	var got struct{ SilenceID string }
@@ -136,8 +136,8 @@ func (c *Client) PutSilence(s APISilence) (id string, r Response) {
 }
 
 // PutReplicatedSilence is like PutSilence, but reports whether the silence was committed through
-// Raft. It is not if the node has no quorum, because the node then creates a local emergency
-// silence.
+// Raft. A 200 response alone does not show that, because a node without a quorum creates a local
+// emergency silence instead.
 func (c *Client) PutReplicatedSilence(s APISilence) (committed bool, r Response) {
 	id, r := c.PutSilence(s)
 	if r.Err != nil || r.Code != http.StatusOK || id == "" {

@@ -15,8 +15,8 @@ import (
 // Cluster is one or more nodes with the same configuration.
 type Cluster struct{ Nodes []*Node }
 
-// StartCluster starts n nodes one by one, each joining through the first node. After each start, it
-// allows 2 s per member for all nodes to list each other.
+// StartCluster starts n nodes one by one. Each new node joins through the first one. After each
+// start, it waits until all nodes list each other, with a timeout of 2 s per node.
 func StartCluster(t testing.TB, n int, o NodeOptions) *Cluster {
 	t.Helper()
 	c := &Cluster{}
@@ -74,7 +74,8 @@ func Loopback() string {
 	return fmt.Sprintf("127.%d.%d.%d", 64+n>>24%64, n>>16%256, 1+n%254)
 }
 
-// Sender identifies the node that sent m by its external URL. It returns nil if none matches.
+// Sender returns the node that sent m, judging by the message's external URL. It returns nil if no
+// node matches.
 func (c *Cluster) Sender(m *Message) *Node {
 	for _, n := range c.Nodes {
 		name, _, _ := strings.Cut(n.Name, "+")
@@ -85,7 +86,7 @@ func (c *Cluster) Sender(m *Message) *Node {
 	return nil
 }
 
-// AwaitMembers waits until every running node lists exactly want peers.
+// AwaitMembers waits until every running node lists exactly the given number of peers.
 func (c *Cluster) AwaitMembers(t testing.TB, want int, timeout time.Duration) {
 	t.Helper()
 	var peerCounts []int

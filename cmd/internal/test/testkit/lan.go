@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// LAN is a private network: a bridge with the test at address .1, and hosts in network namespaces.
+// LAN is a private network that connects hosts through a bridge. Each host is a network namespace.
+// The test itself has the address that ends in .1.
 type LAN struct {
 	t      testing.TB
 	name   string // one or two letters, because interface names are limited in length
@@ -44,7 +45,7 @@ func (l *LAN) Namespace(host string) string { return l.name + "-" + host }
 // Addr returns the address with the given last byte.
 func (l *LAN) Addr(lastOctet int) string { return fmt.Sprintf("%s.%d", l.prefix, lastOctet) }
 
-// AddHost creates a host, and returns the prefix that runs a command on it.
+// AddHost creates a host. It returns a command prefix that runs a command on that host.
 func (l *LAN) AddHost(name string, lastOctet int) []string {
 	l.t.Helper()
 	ns, port := l.Namespace(name), l.Port(name)

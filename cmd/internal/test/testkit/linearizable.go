@@ -19,9 +19,11 @@ import (
 )
 
 // CheckLinearizable updates the configuration and silences through all nodes of c, and fails the
-// test unless the history is linearizable. It calls injectFault repeatedly for the given duration;
-// injectFault must undo its damage before it returns. The nodes must have fixed addresses, and
-// their configuration version 1 must be config, which must have no global section.
+// test if the history of these operations is not linearizable. Meanwhile, it calls injectFault
+// repeatedly for the given duration. injectFault must undo its damage before it returns.
+//
+// The nodes must have fixed addresses. The config argument must be the text of their configuration
+// version 1, and must not have a global section.
 //
 // A node serves reads from its local state, which may be stale. But once it has acknowledged a
 // write, it has applied all earlier writes (I14). The check therefore models a read as a write
@@ -44,8 +46,8 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, duration time.Du
 	stop := func() { done.Store(true); wg.Wait() }
 	defer stop() // in case injectFault ends the test
 	var ids []string
-	// Clients that pick a random node all end up blocked on a suspended node, so also add one
-	// client per node that uses only that node.
+	// Clients that pick a random node would all end up blocked on a suspended node. To keep making
+	// progress, also add one dedicated client for each node.
 	clients := []func() *Client{h.anyNode, h.anyNode}
 	for _, n := range h.nodes {
 		clients = append(clients, func() *Client { return n })
@@ -74,16 +76,16 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, duration time.Du
 	h.check(t, faults)
 }
 
-// futureSilence returns a silence that starts in two hours. A node without a quorum neither creates
-// nor extends such a silence, so a 200 response means that it was committed.
+// futureSilence returns a silence that starts in two hours. A node without a quorum refuses to
+// create or extend such a silence, so a 200 response means that the write was committed.
 func futureSilence() APISilence {
 	s := NewSilence("a", "b", 3*time.Hour)
 	s.StartsAt, s.Comment = s.StartsAt.Add(2*time.Hour), "0 "
 	return s
 }
 
-// register is the state of a silence or of the configuration in the model. Only the configuration
-// uses rev, its version number.
+// register is the modeled state of one silence or of the configuration. rev is the configuration's
+// version number, and is unused for silences.
 type register struct{ value, rev int }
 
 // operation is a request and its response.

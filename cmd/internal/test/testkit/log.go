@@ -16,13 +16,13 @@ type Log struct {
 	mu       sync.Mutex
 	lines    []string
 	dropped  int
-	appended chan struct{} // closed and replaced at each line
+	appended chan struct{} // closed and replaced whenever a line is added
 	closed   bool
 }
 
 func newLog() *Log { return &Log{appended: make(chan struct{})} }
 
-// consume reads lines from r until EOF, and copies them to tee unless it is nil.
+// consume reads lines from r until EOF. If tee is not nil, it also copies them to tee.
 func (l *Log) consume(r io.Reader, tee io.Writer) {
 	br := bufio.NewReader(r)
 	for {
@@ -78,13 +78,13 @@ func (l *Log) Mark() int {
 	return l.dropped + len(l.lines)
 }
 
-// Wait returns the first line that matches. It returns false if the timeout expires or the output
-// ends first.
+// Wait waits for a matching line and returns the first one. It returns false if the timeout expires
+// or the output ends before a line matches.
 func (l *Log) Wait(timeout time.Duration, match func(string) bool) (line string, ok bool) {
 	return l.WaitAfter(0, timeout, match)
 }
 
-// WaitAfter is like Wait, but skips the lines before mark.
+// WaitAfter is like Wait, but starts at a position returned by [Log.Mark].
 func (l *Log) WaitAfter(mark int, timeout time.Duration, match func(string) bool) (line string, ok bool) {
 	deadline := time.NewTimer(timeout)
 	defer deadline.Stop()

@@ -14,9 +14,10 @@ const envInside = "TOCSIN_TEST_INSIDE"
 // Namespaces runs a suite in new network and mount namespaces, so that its networks and mounts
 // cannot leak or reach the outside.
 type Namespaces struct {
-	// Prepare does the setup that needs the host's network, such as building the binary, and
-	// records the result in an environment variable. It is called again inside the namespaces, and
-	// must do nothing if that variable is set. cleanup runs after the suite.
+	// Prepare does the setup that needs the host's network, such as building the binary. It is
+	// called twice: outside the namespaces, and again inside them. The first call must record its
+	// result in an environment variable, and the second must do nothing if that variable is set.
+	// The returned function is called after the suite.
 	Prepare func() (cleanup func(), err error)
 	// If PIDNamespace is set, the suite also gets a PID namespace, so that all child processes exit
 	// with the suite.
@@ -28,7 +29,8 @@ type Namespaces struct {
 func RunIsolated(suite func() int) int { return Namespaces{Prepare: prepareServer}.Run(suite) }
 
 // Run re-executes the test binary in the namespaces and returns the exit code. Without root
-// privileges it runs the suite directly; each test that needs root then skips or fails by itself.
+// privileges, it runs the suite directly, and leaves it to each test that needs root to skip or
+// fail.
 func (n Namespaces) Run(suite func() int) int {
 	cleanup, err := n.Prepare()
 	if err != nil {

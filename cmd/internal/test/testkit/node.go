@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// startTimeout applies to each phase of a node's start: listening, listing peers, being ready.
+// startTimeout is how long a node may take for each phase of its start: to listen, to list its
+// peers, and to become ready.
 const startTimeout = 30 * time.Second
 
 // Node is a server process and a client for its API.
@@ -50,8 +51,8 @@ type NodeOptions struct {
 	// Program is the path of an Alertmanager to start in place of the server
 	// under test.
 	Program string
-	// Host replaces the host in the listen address that the node logs. Set it if that address
-	// cannot be dialed.
+	// Host, if set, is used to reach the node instead of the host in its logged listen address. Set
+	// it if that address cannot be dialed.
 	Host string
 }
 
@@ -155,7 +156,8 @@ func (n *Node) awaitPeers(t testing.TB) {
 }
 
 // nodeFlags returns the default flags followed by o.Flags. The defaults are the flags that
-// Alertmanager's acceptance tests use, passed in the same form: name and value as two arguments.
+// Alertmanager's acceptance tests use. As in those tests, the name and the value are separate
+// arguments.
 func nodeFlags(p Program, o NodeOptions) []string {
 	defaults := [][2]string{
 		{"--config.file", filepath.Join(o.Dir, "config.yml")},

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Notification is an expected notification. Its status, common labels, common annotations and
-// fingerprints are derived from its alerts and checked too.
+// Notification is an expected notification. The expected status, common labels, common annotations
+// and fingerprints are derived from its alerts.
 type Notification struct {
 	Firing, Resolved []Alert
 	// Group holds the group labels.
@@ -20,8 +20,9 @@ type Notification struct {
 	// Reason is the notification reason, which Alertmanager sends since 0.30. If it is empty, any
 	// reason matches.
 	Reason string
-	// AllowExtra permits further alerts, and skips the checks of common labels and annotations. Use
-	// it only in scenarios about counts and times.
+	// AllowExtra permits alerts in addition to the expected ones, and skips the checks of common
+	// labels and annotations. Use it only in scenarios that test the number and timing of
+	// notifications.
 	AllowExtra bool
 }
 
@@ -117,7 +118,8 @@ func (d *diffs) pairs(field string, got, want map[string]string) {
 	}
 }
 
-// alert compares one expected alert and removes it from got.
+// alert compares an expected alert with the received alert that has the same labels. It deletes
+// that alert from the map, so that only unexpected alerts remain at the end.
 func (d *diffs) alert(got map[string]MessageAlert, want Alert, status string) {
 	id := want.String()
 	a, ok := got[id]
@@ -156,7 +158,7 @@ func (d *diffs) checkOrder(alerts []MessageAlert) {
 	}
 }
 
-// time checks that got lies within want, to the millisecond.
+// time checks that a received time lies within the expected span, to the millisecond.
 func (d *diffs) time(field string, got time.Time, want span) {
 	lo, hi := timeAt(d.t0, want.lo), timeAt(d.t0, want.hi)
 	if got.Before(lo) || got.After(hi) {

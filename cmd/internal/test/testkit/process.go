@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// envLogs names a directory that receives the full standard error of every process. By default only
-// failed tests show output, and only its last lines.
+// envLogs is the environment variable that names a directory for the full standard error of every
+// process. Without it, a test shows only the last lines of output, and only if it fails.
 const envLogs = "TOCSIN_TEST_LOGS"
 
 // Process is a child process of a test. It is killed when the test binary exits.
@@ -36,7 +36,7 @@ type Spec struct {
 	// Env is added to the test's own environment.
 	Env []string
 	Dir string
-	// Quiet suppresses the output when the test fails.
+	// Quiet keeps the process's output out of the test log if the test fails.
 	Quiet bool
 	// Output, if set, receives all output instead of Process.Log and Process.Out.
 	Output *os.File
@@ -67,11 +67,11 @@ func Run(spec Spec) (*Process, error) {
 	p.cmd = exec.Command(spec.Argv[0], spec.Argv[1:]...)
 	p.cmd.Dir = spec.Dir
 	p.cmd.Env = append(os.Environ(), spec.Env...)
-	// The death signal is tied to the parent thread, but the Go runtime keeps its threads, so the
-	// signal is sent only when this process exits.
+	// The kernel sends the death signal when the parent thread exits. The Go runtime keeps its
+	// threads, so in practice that happens only when this process exits.
 	//
-	// The child gets its own process group, which is never orphaned, so that the kernel does not
-	// resume it when a test suspends it.
+	// The child gets its own process group, because the kernel resumes stopped processes if their
+	// group becomes orphaned. The new group is never orphaned, so a test can suspend the child.
 	//
 	// The child stays in the test's session, because the kernel divides CPU time between sessions.
 	// In a session of its own, it would compete with running compilers regardless of their
@@ -118,7 +118,8 @@ func (p *Process) wait() {
 	_ = p.cmd.Wait() // the exit code is read from the process's state
 }
 
-// teeFile opens the process's log file in envLogs, or returns nil if that is unset.
+// teeFile opens a log file for the process in the directory named by envLogs. It returns nil if
+// that variable is unset.
 func teeFile(t testing.TB, name string) io.WriteCloser {
 	dir := os.Getenv(envLogs)
 	if dir == "" {

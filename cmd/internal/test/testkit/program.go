@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// These environment variables control the tests. Unless EnvBinary or envArgv is set, the server is
-// built from this module.
+// These environment variables control the tests. If neither EnvBinary nor envArgv is set, the
+// server is built from this module.
 const (
 	// EnvBinary is the path of a prebuilt tocsin binary.
 	EnvBinary = "TOCSIN_BINARY"
@@ -46,9 +46,11 @@ func (p Program) Tool(args ...string) []string {
 	return append([]string{p.Argv[0]}, args...)
 }
 
-// Main implements TestMain. It builds the server unless the environment names one, runs the tests
-// and returns the exit code. By default, six tests run in parallel. Tests mostly wait, but the
-// number is limited because three nodes use a tenth of a CPU, and a browser uses more.
+// Main implements TestMain. It prepares the server under test, runs the tests and returns the exit
+// code.
+//
+// By default, six tests run in parallel. The tests spend most of their time waiting, but more would
+// overload the machine: three nodes use a tenth of a CPU, and a browser uses more.
 func Main(m *testing.M) int {
 	flag.Parse()
 	if f := flag.Lookup("test.parallel"); f != nil && f.Value.String() == f.DefValue {
@@ -63,8 +65,8 @@ func Main(m *testing.M) int {
 	return m.Run()
 }
 
-// prepareServer builds the server into a temporary directory and sets EnvBinary, unless the environment
-// already names a server. The returned function removes the directory.
+// prepareServer builds the server into a temporary directory and sets EnvBinary. It does nothing if
+// the environment already names a server. The returned function removes the directory.
 func prepareServer() (func(), error) {
 	if os.Getenv(EnvBinary) != "" || os.Getenv(envArgv) != "" {
 		return func() {}, nil

@@ -26,18 +26,19 @@ type action struct {
 	do   func()
 }
 
-// want is a notification that a sink must receive between lo and hi.
+// want is an expected notification. The sink must receive it between the times lo and hi.
 type want struct {
 	sink         *Sink
 	lo, hi       float64
 	notification Notification
 }
 
-// latenessThreshold is how late an action may start before a failing scenario adds a note that the
-// machine is busy.
+// latenessThreshold is the delay of an action that indicates a busy machine. If a scenario fails
+// after a longer delay, it logs a note about it.
 const latenessThreshold = 150 * time.Millisecond
 
-// NewScenario returns an empty scenario. c may be nil if an action sets Cluster.
+// NewScenario returns an empty scenario. c may be nil if one of the scenario's actions sets the
+// Cluster field later.
 func NewScenario(t testing.TB, c *Cluster) *Scenario {
 	return &Scenario{t: t, Cluster: c}
 }
@@ -83,8 +84,8 @@ func (s *Scenario) Want(sink *Sink, lo, hi float64, n Notification) {
 	s.wants = append(s.wants, want{sink, lo, hi, n})
 }
 
-// Run plays the timeline until end, which must be after all actions and expectations. It then
-// compares the received notifications with the expected ones.
+// Run plays the timeline until the given time, which must be after all actions and expectations. It
+// then compares the received notifications with the expected ones.
 func (s *Scenario) Run(end float64) {
 	s.t.Helper()
 	s.t0 = time.Now().Round(time.Millisecond)

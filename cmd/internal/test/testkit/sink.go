@@ -40,10 +40,12 @@ type SinkResponse struct {
 type Arrival struct {
 	At     time.Time
 	Header http.Header
-	// Message is the decoded body. If the request is invalid, it is nil and Problem is set.
+	// Message is the decoded body. If the request is invalid, Message is nil and Problem gives the
+	// reason.
 	Message *Message
 	Problem string
-	// Code is the status of the response, or 0 if the sender disconnected first.
+	// Code is the status of the response, or 0 if the sender disconnected before the sink
+	// responded.
 	Code int
 }
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Need skips the test with the given reason unless available is true. With CI=true or
-// TOCSIN_REQUIRE_ALL=1 it fails the test instead, since a skip would go unnoticed.
+// Need skips the test with the given reason if a prerequisite is not available. With CI=true or
+// TOCSIN_REQUIRE_ALL=1, it fails the test instead, since a skip would go unnoticed.
 func Need(t testing.TB, available bool, reason string) {
 	t.Helper()
 	switch {
@@ -44,9 +44,9 @@ func NeedRoot(t testing.TB) {
 	Need(t, os.Geteuid() == 0, "this needs root (namespaces, mounts)")
 }
 
-// SkipOracle skips the test if the server under test is an Alertmanager that lacks feature. The
-// feature exists since Alertmanager 0.minor, or in no version if minor is 0. SkipOracle never skips
-// a test of Tocsin.
+// SkipOracle skips the test if the server under test is an Alertmanager that lacks the named
+// feature. minor is the version that introduced the feature, such as 27 for 0.27, or 0 if no
+// Alertmanager has it. SkipOracle never skips a test of Tocsin.
 func SkipOracle(t testing.TB, minor int, feature string) {
 	t.Helper()
 	p := UnderTest(t)
