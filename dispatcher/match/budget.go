@@ -7,20 +7,21 @@ import (
 )
 
 const (
-	// ShortValueLen is the length in bytes up to which a value is matched without charging the
-	// budget.
+	// ShortValueLen is the length in bytes of the longest value that is matched without charging
+	// the budget.
 	ShortValueLen = 256
-	// maxLongWork is the Work that one Budget allows for longer values. It takes about 0.2 seconds.
+	// maxLongWork is the Work that one Budget allows for longer values. That much work takes about
+	// 0.2 seconds.
 	maxLongWork = 32 * MaxWork
 )
 
 // Budget limits the work of regular expressions on long label values during one lookup for one
-// alert. Work assumes values of 64 characters, but a value can be megabytes long.
+// alert. MaxWork alone is not enough, because Work assumes values of 64 characters, and a value can
+// be megabytes long.
 //
-// A matcher that exceeds the budget does not match, even if it is negated. Such a matcher therefore
-// neither silences nor inhibits the alert, and on a route it leaves the alert with the parent
-// route, so that the alert is still notified. The result does not depend on timing, so all nodes
-// agree on it.
+// A matcher that exceeds the budget does not match, even if it is negated. This errs toward
+// notifying: the matcher neither silences nor inhibits the alert, and on a route it leaves the
+// alert with the parent route. The result does not depend on timing, so all nodes agree on it.
 //
 // The zero Budget is ready to use.
 type Budget struct {
@@ -31,8 +32,8 @@ type Budget struct {
 // Exceeded reports whether Allow has ever returned false.
 func (b *Budget) Exceeded() bool { return b.exceeded }
 
-// Allow reports whether an expression with the given work may be applied to value, and if so,
-// charges the budget.
+// Allow reports whether the budget covers applying an expression with the given work to the value.
+// If so, it charges the budget.
 func (b *Budget) Allow(w Work, value string) bool {
 	if len(value) <= ShortValueLen {
 		return true
@@ -46,7 +47,7 @@ func (b *Budget) Allow(w Work, value string) bool {
 	return true
 }
 
-// WorkOf returns the work of a matcher. It is zero unless the matcher has a regular expression.
+// WorkOf returns the work of a matcher's regular expression, or zero if it has none.
 func WorkOf(m *labels.Matcher) Work {
 	var w Work
 	if m.Type == labels.MatchRegexp || m.Type == labels.MatchNotRegexp {

@@ -7,16 +7,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Index finds the sets that can match an alert. Each set is indexed under the rarest of the labels
-// that it requires. T is the caller's identifier for a set. An Index is immutable.
+// Index finds the sets that can match an alert. Each set is indexed under one of the labels that it
+// requires, such as team="db"; the index picks the label that the fewest sets require. T is the
+// caller's identifier for a set. An Index is immutable.
 type Index[T any] struct {
 	names []valueIndex[T]
 	// unindexed has the items whose sets require no label. They are always candidates.
 	unindexed []T
 }
 
-// valueIndex has the items indexed under one label name, by label value. Index keeps these in a
-// slice, because even many sets use only a few distinct names.
+// valueIndex has the items indexed under one label name, by label value. Index keeps its
+// valueIndexes in a slice rather than a map, because there are only a few distinct names, even with
+// many sets.
 type valueIndex[T any] struct {
 	name  string
 	items map[string][]T

@@ -26,13 +26,14 @@ func UpstreamType(t model.MatchType) labels.MatchType {
 }
 
 // AddText is like Add, for the regular expressions in a comma-separated list of matchers. Call it
-// before Alertmanager's parsers: they compile the expressions, which alone can take seconds and
-// gigabytes. AddText ignores syntax errors, leaving them to those parsers. It counts literal values
-// as if they were expressions.
+// before Alertmanager's parsers, because they compile the expressions, and compiling alone can take
+// seconds and gigabytes. AddText ignores syntax errors, leaving them to those parsers. It counts
+// literal values as if they were expressions.
 func (w *Work) AddText(text string) error {
 	text = withoutExpressions(text)
 	before, highest := *w, *w
-	// Alertmanager tries both syntaxes before it chooses one, so count the more expensive result.
+	// Alertmanager tries both its UTF-8 and its classic syntax before it chooses one, so count the
+	// most expensive result.
 	for _, parser := range []func(string) (labels.Matchers, error){
 		parse.Matchers,
 		func(s string) (labels.Matchers, error) { return labels.ParseMatchers(s) },
@@ -57,8 +58,9 @@ func (w *Work) AddText(text string) error {
 	return nil
 }
 
-// withoutExpressions replaces the operators =~ and !~ with =, so that parsing text compiles
-// nothing. It adds a space so that a following ~ does not become part of the operator.
+// withoutExpressions replaces the operators =~ and !~ with =, so that the result can be parsed
+// without compiling any expression. It adds a space so that a following ~ does not become part of
+// the operator.
 func withoutExpressions(text string) string {
 	var out strings.Builder
 	quoted := false
@@ -88,8 +90,8 @@ func ToModel(m *labels.Matcher) model.Matcher {
 	return model.Matcher{Type: t, Name: m.Name, Value: m.Value}
 }
 
-// Parse parses matchers entered by a user. Each text may contain several. The error wraps ErrCostly
-// if the regular expressions together exceed MaxWork.
+// Parse parses matchers entered by a user. Each text may contain several matchers. The error wraps
+// ErrCostly if the regular expressions together exceed MaxWork.
 func Parse(texts []string) ([]*labels.Matcher, error) {
 	parse := compat.FallbackMatchersParser(promslog.NewNopLogger()) // the same parser as the CLI
 	var out []*labels.Matcher

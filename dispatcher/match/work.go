@@ -48,8 +48,9 @@ func CompileRegexp(expression string) (*regexp.Regexp, error) {
 
 func isCostly(err error) bool { return errors.Is(err, ErrCostly) }
 
-// positions is a bit set of the offsets in a value, modulo 64, at which a match can reach some
-// point of the expression.
+// positions is a bit set of offsets in a label value, modulo 64. It describes where in the value a
+// match can be when it reaches some point of the expression. After "ab?", for example, it can be at
+// offset 1 or 2.
 type positions uint64
 
 const anywhere = ^positions(0)
@@ -57,8 +58,8 @@ const anywhere = ^positions(0)
 func (p positions) count() Work               { return Work(bits.OnesCount64(uint64(p))) }
 func (p positions) after(runes int) positions { return positions(bits.RotateLeft64(uint64(p), runes)) }
 
-// walk adds the work of re for matches that start at from, and returns the positions at which they
-// can end.
+// walk adds the work of re for matches that start at the given positions. It returns the positions
+// at which those matches can end.
 func (w *Work) walk(re *syntax.Regexp, from positions) positions {
 	if *w > MaxWork {
 		return from
@@ -114,8 +115,8 @@ func (w *Work) repeat(re *syntax.Regexp, from positions) positions {
 	return ends
 }
 
-// overlap returns the largest number of prefixes of text that can end at the same position in a
-// value. It is 1 for most words, and len(text) for a repeated letter.
+// overlap returns how many partial matches of a literal can be in progress at one position in a
+// value. It is 1 for most words, and 4 for "aaaa".
 func overlap(text []rune) Work {
 	// border[i] is the length of the longest proper prefix of text[:i+1] that is also its suffix.
 	// depth[i] is the number of such prefixes, plus one for text[:i+1] itself.

@@ -23,9 +23,9 @@ const idempotencyKey = "Idempotency-Key"
 // roundTripper wraps the transport of an integration. It adds the delivery ID, records and limits
 // responses, and rejects redirects that would lose the message.
 type roundTripper struct {
-	// traced is Alertmanager's tracing transport, and next is the transport below it. Tracing
-	// doubles the cost of a request even when it is disabled, so traced is used only while it is
-	// enabled.
+	// The traced field is Alertmanager's tracing transport, and the next field is the transport
+	// that it wraps. The tracing layer doubles the cost of a request even when tracing is disabled,
+	// so RoundTrip then bypasses it.
 	next, traced http.RoundTripper
 	// addsIdempotencyKey adds the delivery ID as a header.
 	addsIdempotencyKey bool
@@ -40,19 +40,20 @@ type roundTripper struct {
 	// oauth2 is set if a request may wait for an OAuth 2.0 token. That wait ignores the request's
 	// context.
 	oauth2 bool
-	// current points to the attempt that is in progress, for notifiers that do not pass their
-	// context on to the request. Only notifiers with serialized sends store an attempt in it.
+	// current points to the attempt that is in progress. It is needed for notifiers that do not
+	// pass their context on to the request. It stays nil unless the notifier serializes its sends.
 	current *atomic.Pointer[attempt]
 }
 
-// wrapTransport installs a roundTripper in n.client and returns it. name is the integration's type.
+// wrapTransport installs a roundTripper for the named integration type in n.client, and returns it.
 func (n *notifier) wrapTransport(name string, settings *commoncfg.HTTPClientConfig) *roundTripper {
 	limitHeaders(n.client.Transport)
 	r := &roundTripper{
 		next: untraced(n.client.Transport), traced: n.client.Transport, current: &n.current,
 		statusInBody: name == "msteams", queryAsForm: name == "pushover", statusDecides: !readsBody(name), oauth2: settings.OAuth2 != nil,
 	}
-	// The client would repeat a Pushover request without its form.
+	// Pushover follows no redirects, because the client would repeat the request without the form
+	// body that asForm added.
 	r.followsRedirects = settings.FollowRedirects && !r.queryAsForm
 	n.client.Transport, n.cachesToken = r, r.oauth2 || name == "wechat"
 	return r
@@ -94,7 +95,9 @@ func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 		req = asForm(req)
 	}
 	if ctx := req.Context(); r.oauth2 && att.abort != nil {
-		// Aborting closes the connections, which ends the token request at the configured timeout.
+		// The token request ignores this request's context. When that context ends, for example at
+		// the configured timeout, abort the whole attempt. That closes its connections, and so ends
+		// the token request.
 		defer context.AfterFunc(ctx, func() { att.abort(context.Cause(ctx)) })()
 	}
 	resp, err := next.RoundTrip(req)
@@ -115,9 +118,9 @@ func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// asForm moves the query parameters of a Pushover request to its body. Most servers limit URLs to
-// about 8,000 bytes, and URLs get logged. It trims the credentials, which may come from files that
-// end with a newline.
+// asForm moves the query parameters of a Pushover request to its body, because most servers limit
+// URLs to about 8,000 bytes, and because URLs get logged. It also trims the credentials, which may
+// come from files that end with a newline.
 func asForm(req *http.Request) *http.Request {
 	values := req.URL.Query()
 	for _, key := range []string{"token", "user"} {
@@ -132,8 +135,8 @@ func asForm(req *http.Request) *http.Request {
 	return form
 }
 
-// teamsErrorStatus matches the status in the body of a 200 response from a Microsoft Teams webhook
-// that failed to pass the message on.
+// teamsErrorStatus matches an error status in the response body of a Microsoft Teams webhook. Such
+// a webhook responds with 200 even if it fails to pass the message on.
 var teamsErrorStatus = regexp.MustCompile(`endpoint returned HTTP error (\d{3})`)
 
 // applyBodyStatus replaces the status of resp with the one reported in its body, if any.

@@ -19,11 +19,11 @@ import (
 )
 
 // secrets is a set of strings that must not appear in errors. They are collected from the requests
-// that were sent, and only when there is a text to mask.
+// that were sent. Collection is deferred until there is a text to mask.
 type secrets map[string]struct{}
 
-// mask returns text with the attempt's secrets masked. err, which may be nil, supplies the secrets
-// of requests that got no response.
+// mask returns the text with the attempt's secrets masked. A request that got no response is known
+// only from its error, so mask also collects secrets from err, which may be nil.
 func (att *attempt) mask(text string, err error) string {
 	if text == "" {
 		return ""
@@ -65,7 +65,7 @@ var publicWords = func() map[string]bool {
 	return words
 }()
 
-// add adds text, both as it was sent and unescaped.
+// add adds a secret in two forms: as it was sent, and unescaped.
 func (s secrets) add(text string) {
 	for _, t := range []string{text, string(newMappedText(text).unescape().text)} {
 		if len(t) >= minSecretLen && !publicWords[t] {
@@ -109,8 +109,8 @@ func (s secrets) addForm(body []byte) {
 	}
 }
 
-// addJSON adds the string values of secret fields in a JSON document. It scans the document instead
-// of decoding it, because it may be large.
+// addJSON adds the string values of secret fields in a JSON document. The document may be large, so
+// addJSON scans it instead of decoding it.
 func (s secrets) addJSON(body []byte) {
 	var before []byte // the previous string
 	for {
@@ -144,8 +144,8 @@ func isSecretName(name []byte) bool {
 		func(part string) bool { return bytes.Contains(name, []byte(part)) })
 }
 
-// addURL adds the path and query of u, their components, and the password. If there is no password,
-// it adds the user name, which is then a token.
+// addURL adds the URL's path and query, their components, and the password. A user name without a
+// password is a token, so it is added too.
 func (s secrets) addURL(u *url.URL) {
 	if password, ok := u.User.Password(); ok {
 		s.add(password)
@@ -198,12 +198,12 @@ func (s secrets) addHeader(value string) {
 	}
 }
 
-// quotedInput matches the part of a net/http error that quotes an unparsable URL or response. It is
-// masked entirely, because it is unknown which request headers such a response echoes.
+// quotedInput matches the part of a net/http error that quotes an unparsable URL or response. That
+// part is masked entirely, because such a response could echo any request header.
 var quotedInput = regexp.MustCompile(`(?s)(?:"|line: ).+`)
 
-// addErrors adds the secrets of requests that are known only from the errors wrapped by err. These
-// are requests that got no response, and OAuth 2.0 token requests.
+// addErrors adds the secrets that it finds in err and in the errors that err wraps. Errors are the
+// only record of requests that got no response, and of OAuth 2.0 token requests.
 func (s secrets) addErrors(err error) {
 	switch e := err.(type) { //nolint:errorlint // addErrors visits each wrapped error itself
 	case nil:
@@ -242,9 +242,9 @@ func (att *attempt) addPassword(password string) {
 	att.passwords = append(att.passwords, password)
 }
 
-// proxySecrets returns the credentials that an integration sends to proxies. The transport adds
-// them below roundTripper, so they are not in the recorded requests. The result is empty unless
-// conf points to a struct with an HTTPConfig field.
+// proxySecrets returns the credentials that an integration sends to proxies. The recorded requests
+// lack them, because the transport adds them below roundTripper. conf is the integration's
+// configuration; if it has no HTTPConfig field, the result is empty.
 func proxySecrets(conf any) secrets {
 	v := reflect.Indirect(reflect.ValueOf(conf))
 	if v.Kind() != reflect.Struct || !v.FieldByName("HTTPConfig").IsValid() {

@@ -15,7 +15,7 @@ const (
 	// shorter secrets would garble too much ordinary text. They are still masked as part of the
 	// path, header or user:password pair in which they were sent.
 	minSecretLen = 4
-	// minEmbeddedLen is the length from which a secret is masked even inside a word.
+	// A secret of at least minEmbeddedLen bytes is masked even inside a word.
 	minEmbeddedLen = 8
 	// maxMaskedBytes is the length to which a text is truncated before masking.
 	maxMaskedBytes = 16 << 10
@@ -47,8 +47,9 @@ func (s secrets) mask(text string) string {
 	return out.String()
 }
 
-// find calls hide for each occurrence of a secret in text, either verbatim or under up to four
-// levels of escaping. It also searches base64 and hex encodings, nested at most maxDepth deep.
+// find reports the byte range of each secret in the text to the hide callback. It finds secrets
+// verbatim and under up to four levels of escaping. It also searches base64 and hex encodings,
+// nested at most maxDepth deep.
 func (s secrets) find(text string, maxDepth int, hide func(from, to int)) {
 	r := newMappedText(text)
 	for range 5 {
@@ -143,8 +144,8 @@ func (s secrets) inHex(run string, maxDepth int) (found bool) {
 	return found
 }
 
-// mappedText is a decoded text that maps back to the original. text[i] was decoded from the
-// original's bytes offsets[i] to offsets[i+1].
+// mappedText is a decoded text that maps back to the original. Byte i of the text was decoded from
+// original[offsets[i]:offsets[i+1]].
 type mappedText struct {
 	text    []byte
 	offsets []int
@@ -173,7 +174,8 @@ func (r mappedText) unescape() mappedText {
 	return out
 }
 
-// unescapeFirst decodes the first escape sequence or byte of text, and returns its length n.
+// unescapeFirst decodes the escape sequence or single byte at the start of the text. It also
+// returns the number of bytes consumed.
 func unescapeFirst(text []byte) (plain string, n int) {
 	switch c := text[0]; {
 	case c == '%' && len(text) >= 3:

@@ -17,16 +17,16 @@ import (
 // the receiver rejected the full one.
 const labelPlain = "tocsin_plain"
 
-// fitFunc is the template function that renders a length-limited text, so that Alertmanager's
-// notifiers never get one that is too long.
+// fitFunc names the template function that renders a text within its length limit. Alertmanager's
+// notifiers therefore never get a text that is too long.
 const fitFunc = "tocsin_fit"
 
-// WorstFunc is the template function that lists the most urgent alerts of a group, escaped for a
+// WorstFunc names the template function that lists the most urgent alerts of a group, escaped for a
 // service. Its output is empty if all alerts have the same severity.
 const WorstFunc = "tocsin_worst"
 
-// maxPlainLen limits each text of a plain message. It is short enough to pass even limits that are
-// not documented.
+// maxPlainLen limits each text of a plain message. It is low enough to satisfy even a service's
+// undocumented limits.
 const maxPlainLen = 1000
 
 // AddFuncs adds the functions that Build requires to the text and HTML halves of a template set. It
@@ -101,8 +101,8 @@ const (
 )
 
 // withFewerAlerts renders as many alerts as fit, most urgent first, followed by the number of
-// omitted ones. It returns "" if not even one fits. fullLen is the length of the text for all
-// alerts, or 0 if that is unknown.
+// omitted ones. It returns "" if even a single alert is too long. fullLen is the length of the text
+// for all alerts, or 0 if that is unknown.
 func (f field) withFewerAlerts(data *template.Data, render renderer, fullLen int) string {
 	d := newDigest(data)
 	alerts := d.sorted
@@ -150,14 +150,14 @@ func (f field) withShorterValues(data *template.Data, render renderer, text stri
 	return f.truncate(text, noEscape)
 }
 
-// truncate returns the longest prefix of text that fits after escaping, escaped and marked with an
-// ellipsis if it is incomplete.
+// truncate escapes the text and returns it if it fits. Otherwise it returns the longest prefix that
+// fits after escaping, followed by an ellipsis.
 func (f field) truncate(text string, escape func(string) string) string {
 	if f.count(escape(text)) <= f.max {
 		return escape(text)
 	}
 	all := []rune(text)
-	all = all[:min(len(all), f.max)] // no service counts a character as less than one
+	all = all[:min(len(all), f.max)] // every character has a length of at least 1
 	n := sort.Search(len(all), func(n int) bool { return f.count(escape(string(all[:n+1])+ellipsis)) > f.max })
 	return escape(string(all[:n]) + ellipsis)
 }
@@ -186,8 +186,8 @@ func isJSON(text string) bool {
 	return (strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[")) && json.Valid([]byte(text))
 }
 
-// shortenData returns a copy of data with only the given alerts, and with values truncated to
-// width.
+// shortenData returns a copy of data with only the given alerts, and with values truncated to the
+// given width.
 func shortenData(data *template.Data, alerts template.Alerts, width int) *template.Data {
 	short := *data
 	short.Alerts = alerts

@@ -19,8 +19,8 @@ type slackNotifier struct {
 	options   Options
 }
 
-// Notify implements upstream.Notifier. It does not check a plain message, because an incomplete
-// fallback is better than none.
+// Notify implements upstream.Notifier. It first executes the templates to detect errors. It skips
+// that check for a plain message, because an incomplete fallback is better than none.
 func (n *slackNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
 	if labels, _ := upstream.RouteLabels(ctx); labels[labelPlain] == "" {
 		data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)

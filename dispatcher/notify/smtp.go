@@ -138,8 +138,7 @@ func (m *emailNotifier) handshake(att *attempt, client *smtp.Client, tlsConfig *
 	return nil
 }
 
-// auth returns the first authentication mechanism that the server offers and for which a secret is
-// configured.
+// auth returns the first of the server's authentication mechanisms that has a configured secret.
 func (m *emailNotifier) auth(att *attempt, mechanisms string) (smtp.Auth, error) {
 	var errs error
 	for _, mechanism := range strings.Fields(mechanisms) {
@@ -173,7 +172,8 @@ func (m *emailNotifier) auth(att *attempt, mechanisms string) (smtp.Auth, error)
 	return nil, errs
 }
 
-// loadSecret returns the contents of file, or secret if file is "".
+// loadSecret returns the contents of the named file. If the name is empty, it returns the inline
+// secret.
 func loadSecret(file, secret string) (string, error) {
 	if file != "" {
 		content, err := os.ReadFile(file)
@@ -210,8 +210,9 @@ func (s *smtpSession) deliver(from string, to []string, text []byte) error {
 	return nil
 }
 
-// send transmits the message. The server accepts it only with the terminating line and discards an
-// incomplete message, so mayWrite is called right before that line.
+// send transmits the message. The server accepts a message only when it receives the terminating
+// line, and discards an incomplete one. That line is therefore the write that needs permission from
+// mayWrite.
 func (s *smtpSession) send(from string, to []string, text []byte) error {
 	if err := s.client.Mail(from); err != nil {
 		return fmt.Errorf("send from %s: %w", from, err)
@@ -235,7 +236,7 @@ func (s *smtpSession) send(from string, to []string, text []byte) error {
 	return nil
 }
 
-// addRecipients sends RCPT for each address. It fails only if the server rejects all of them.
+// addRecipients sends RCPT for each address. It succeeds if the server accepts at least one.
 func (s *smtpSession) addRecipients(to []string) error {
 	var rejected []recipientError
 	for _, addr := range to {

@@ -23,9 +23,10 @@ import (
 // snsOrder keeps a group's notifications in order at an SNS FIFO topic.
 //
 // Alertmanager's notifier derives both the deduplication ID and the message group from the group
-// key, so AWS drops a group's notifications for five minutes after each one. withSNSKeys gives the
-// notifier a different key for each notification. snsOrder then restores the message group in the
-// request and signs it again. This is not possible with the AWS SDK's own HTTP client.
+// key. After each notification, AWS therefore drops the group's next ones as duplicates for five
+// minutes. To avoid that, withSNSKeys gives the notifier a different key for each notification.
+// That also changes the message group, so snsOrder restores it in the request and signs the request
+// again. If the AWS SDK uses its own HTTP client, snsOrder cannot be installed.
 type snsOrder struct {
 	next http.RoundTripper
 	conf *sns.SNSConfig

@@ -9,8 +9,8 @@ import (
 
 var errForbiddenAddress = errors.New("a team's receiver cannot connect to the node's own machine or to a cloud's metadata service; see `tocsin help teams` to allow it")
 
-// metadataServices are the addresses outside the link-local ranges at which clouds serve
-// credentials.
+// metadataServices lists the addresses at which cloud providers serve credentials. Link-local
+// addresses are omitted, because checkTeamAddress rejects all of them.
 var metadataServices = []netip.Prefix{
 	netip.MustParsePrefix("fd00:ec2::/32"),          // AWS
 	netip.MustParsePrefix("fd20:ce::254/128"),       // Google Cloud
@@ -26,8 +26,9 @@ var metadataServices = []netip.Prefix{
 // 6052).
 var nat64 = netip.MustParsePrefix("64:ff9b::/96")
 
-// checkTeamAddress rejects metadata services, and loopback addresses, on which the node's API
-// treats every caller as an admin. It runs after name resolution, for each address that is dialed.
+// checkTeamAddress rejects the addresses that a team's receiver may not connect to, such as
+// metadata services and loopback. Loopback is dangerous because the node's API treats every caller
+// on it as an admin. The check runs after name resolution, for each address that is dialed.
 func checkTeamAddress(_, address string, _ syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)
 	ip := to.Addr().WithZone("").Unmap()

@@ -15,8 +15,8 @@ import (
 // renderer renders a text for the alerts in its data.
 type renderer = sandbox.Renderer
 
-// notTemplated reports whether Alertmanager never executes a configuration field as a template,
-// even if it looks like one.
+// notTemplated reports whether Alertmanager uses a configuration field literally, even if its value
+// looks like a template.
 func notTemplated(f reflect.StructField) bool {
 	t := f.Type
 	if t.Kind() == reflect.Pointer {
@@ -47,7 +47,7 @@ func withLimits(rc amconfig.Receiver) amconfig.Receiver {
 	return rc
 }
 
-// fitTemplate returns a template that renders text within limits[service][path].
+// fitTemplate wraps a template so that its output fits limits[service][path].
 func fitTemplate(service, path, text string) string {
 	return fmt.Sprintf("{{ %s %q %q %q . }}", fitFunc, service, path, text)
 }
@@ -67,8 +67,9 @@ func limitsKey(service string, conf any) string {
 	return service
 }
 
-// applyLimits returns v with fitTemplate applied to all texts at or below path that have a limit.
-// It copies the parts that it changes.
+// applyLimits returns v with fitTemplate applied to every text that has a limit. path locates v in
+// the service's configuration, as in the keys of the limits table. The parts that change are
+// copied.
 func applyLimits(v reflect.Value, service, path string) reflect.Value {
 	if _, ok := limits[service][path]; ok {
 		return mapStrings(v, func(text string) string { return fitTemplate(service, path, text) })

@@ -19,8 +19,8 @@ import (
 )
 
 // webhookSender sends the default JSON payload to a webhook or to incident.io. The payload is byte
-// for byte Alertmanager's, except that an oversized one keeps the most urgent alerts, and that
-// webhooks get two additional fields.
+// for byte Alertmanager's, with two differences: an oversized payload keeps the most urgent alerts,
+// and webhooks get two additional fields.
 type webhookSender struct {
 	// version is the payload's version field.
 	version string
@@ -46,8 +46,8 @@ const maxIncidentIOBytes = 512 * 1024
 // frameworks accept at most 100 KB.
 const maxPlainBytes = 90_000
 
-// newWebhookSender returns nil unless conf uses the default payload. Alertmanager's notifiers send
-// all other formats.
+// newWebhookSender returns a sender if conf configures incident.io or a webhook with the default
+// payload. Otherwise it returns nil, and Alertmanager's notifier sends the messages.
 func newWebhookSender(conf any, client *http.Client, o Options) *webhookSender {
 	h := &webhookSender{client: client, options: o, externalURL: o.Template.ExternalURL.String()}
 	switch c := conf.(type) {
@@ -69,8 +69,8 @@ func newWebhookSender(conf any, client *http.Client, o Options) *webhookSender {
 	return h
 }
 
-// notify sends alerts, like the Notify method of Alertmanager's notifiers. plain selects a short
-// payload, after the receiver has rejected the full one.
+// notify sends alerts, like the Notify method of Alertmanager's notifiers. The caller sets plain to
+// get a short payload, after the receiver has rejected the full one.
 func (h *webhookSender) notify(ctx context.Context, m *Message, alerts []MessageAlert, plain bool) upstream.NotifyVerdict {
 	url, err := h.renderURL(ctx, m)
 	if err != nil {
@@ -141,13 +141,13 @@ func (h *webhookSender) renderURL(ctx context.Context, m *Message) (string, erro
 	return url, nil
 }
 
-// invalidInURL matches valid percent escapes, stray percent signs, number signs and control
-// characters.
+// invalidInURL matches stray percent signs, number signs, spaces and control characters. It also
+// matches valid percent escapes, so that escapeInvalid can leave them alone.
 var invalidInURL = regexp.MustCompile(`%[0-9A-Fa-f]{2}|[%#\x00-\x20\x7f]`)
 
 // escapeInvalid escapes the characters that would make a rendered URL invalid, so that a label
-// value such as "90%" does not prevent the notification. It also escapes "#", because the rest of
-// the URL would be a fragment, which is never sent.
+// value such as "90%" does not prevent the notification. It also escapes "#", which would turn the
+// rest of the URL into a fragment. Fragments are never sent.
 func escapeInvalid(url string) string {
 	return invalidInURL.ReplaceAllStringFunc(url, func(s string) string {
 		if len(s) > 1 {

@@ -34,8 +34,8 @@ type webhookPayload struct {
 	Degraded   bool              `json:"degraded,omitempty"`
 }
 
-// encode returns the payload for a group's alerts. The payload lists only those in included, which
-// must be a subset of alerts, and counts the rest as truncated.
+// encode returns the payload for a group's alerts. The payload lists only the included subset, and
+// counts the rest as truncated.
 func (enc payloadEncoder) encode(m *Message, alerts, included []MessageAlert) []byte {
 	data := &template.Data{
 		Receiver: regexp.QuoteMeta(m.Receiver), Status: "resolved", Alerts: make(template.Alerts, len(included)),

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// maxGroupBytes is the size above which a group's labels are abbreviated. They are part of the
-	// group key, which every delivery repeats and which must fit in a claim.
+	// maxGroupBytes is the size above which a group's labels are abbreviated. The labels are part
+	// of the group key. Every delivery repeats that key, and it must fit in a claim.
 	maxGroupBytes = 32 << 10
 	// An abbreviation keeps at most maxKeptLabels labels, of at most maxKeptBytes each.
 	maxKeptLabels, maxKeptBytes = 32, 256
@@ -16,8 +16,9 @@ const (
 	digestLabel = "tocsin_group"
 )
 
-// abbreviate returns group unchanged unless it exceeds maxGroupBytes. In that case it returns the
-// first few short labels and a digest, so that different groups remain distinct.
+// abbreviate shortens group labels that exceed maxGroupBytes, and returns others unchanged. It
+// keeps the first few short labels and adds a hash of all of them, so that different groups remain
+// distinct.
 func abbreviate(group alert.Labels) alert.Labels {
 	if group.Size() <= maxGroupBytes {
 		return group

@@ -2,9 +2,9 @@ package route
 
 import "strconv"
 
-// NewDirect returns a route outside the tree that sends one of Tocsin's own alerts to a receiver.
-// Its key cannot collide with the keys in the tree, which all begin with "{}". The caller must set
-// the intervals.
+// NewDirect returns a direct route, which sends one of Tocsin's own alerts to a receiver without
+// going through the tree. Its key cannot collide with the keys in the tree, which all begin with
+// "{}". The caller must set the intervals.
 func NewDirect(alertname, receiver string) *Route {
 	r := &Route{Key: "{alertname=" + strconv.Quote(alertname) + "}", Receiver: receiver, DirectAlertName: alertname}
 	r.ID = r.Key + "/" + receiver

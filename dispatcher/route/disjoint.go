@@ -8,9 +8,9 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 )
 
-// Disjoint reports whether it can prove that no alert matches both a and b. It detects two cases
-// for a label: one list allows only a few values and the other list rejects them all, or the lists
-// require incompatible prefixes.
+// Disjoint reports whether two lists of matchers are certain to have no alert in common. A false
+// result proves nothing, because it detects only two cases: one list allows only a few values for a
+// label and the other rejects them all, or the lists require incompatible prefixes for a label.
 func Disjoint(a, b labels.Matchers) bool {
 	for _, x := range a {
 		for _, y := range b {
@@ -22,7 +22,7 @@ func Disjoint(a, b labels.Matchers) bool {
 	return false
 }
 
-// excludes reports whether y provably matches none of the values that x matches.
+// excludes reports whether y is certain to reject every value that x matches.
 func excludes(x, y *labels.Matcher) bool {
 	if x.Type == labels.MatchEqual {
 		return !y.Matches(x.Value)

@@ -18,9 +18,9 @@ func (r *Route) LedgerKey(group alert.Labels) string { return r.GroupKey(group) 
 // GroupKeyOf returns the group key that a ledger key was derived from.
 func GroupKeyOf(ledgerKey string) string { return ledgerKey[:strings.LastIndexByte(ledgerKey, '}')+1] }
 
-// ParseKeyLabels returns the group labels in a group key or ledger key, or nil if key is neither. A
-// key consists of the route key, a colon, labels such as {a="x", b="y"}, and an optional suffix
-// such as #2.
+// ParseKeyLabels returns the group labels in a group key or ledger key, or nil if the key is
+// malformed. A key consists of the route key, a colon, labels such as {a="x", b="y"}, and an
+// optional suffix such as #2.
 func ParseKeyLabels(key string) map[string]string {
 	offset := labelsOffset(key)
 	if offset < 0 {

@@ -13,8 +13,8 @@ import (
 	"tocsin/dispatcher/match"
 )
 
-// matcher is a label matcher compiled for speed. kind selects which of value, literals, prefix and
-// regexp is used.
+// matcher is a label matcher compiled for speed. Depending on its kind, it uses one of the fields
+// value, literals, prefix and regexp.
 type matcher struct {
 	name   string
 	kind   matcherKind
@@ -92,7 +92,6 @@ func (cm *matcher) matches(ls alert.Labels, b *match.Budget) bool {
 
 // prefixOf returns the prefix if re consists of a literal prefix followed by ".*".
 func prefixOf(re *syntax.Regexp) (string, bool) {
-	//
 	switch {
 	case isDotStar(re):
 		return "", true
@@ -110,9 +109,9 @@ func isDotStar(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpStar && re.Sub[0].Op == syntax.OpAnyCharNotNL
 }
 
-// isLiteral reports whether re can be matched by comparing strings. It excludes U+FFFD, which
-// package regexp also matches against invalid UTF-8, and surrogates, which become U+FFFD in a
-// string.
+// isLiteral reports whether re can be matched by comparing strings. That rules out two kinds of
+// character: U+FFFD, because package regexp also matches it against invalid UTF-8, and surrogates,
+// because they become U+FFFD in a string.
 func isLiteral(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpLiteral && re.Flags&syntax.FoldCase == 0 && !strings.ContainsRune(string(re.Rune), unicode.ReplacementChar)
 }

@@ -20,7 +20,7 @@ type Route struct {
 	ID string
 	// Idx is the route's index in a post-order traversal of the tree.
 	Idx int
-	// DirectAlertName is the name of the alert that a direct route is for; see NewDirect. It is
+	// DirectAlertName is the name of the alert that a direct route sends; see NewDirect. It is
 	// empty for configured routes.
 	DirectAlertName string
 
@@ -46,7 +46,8 @@ type Route struct {
 	Routes []*Route
 
 	compiled []matcher
-	// children indexes the positions in Routes by their matchers. It is nil if Routes is empty.
+	// children finds the child routes that can match an alert, as positions in Routes. It is nil if
+	// Routes is empty.
 	children *match.Index[int]
 	// keySuffix distinguishes the route from earlier ones with the same key and receiver. See
 	// LedgerKey.
@@ -71,12 +72,13 @@ func (r *Route) GroupHash(ls alert.Labels) model.AlertHash {
 
 func (r *Route) groupsBy(name string) bool { return r.GroupByAll || slices.Contains(r.GroupBy, name) }
 
-// maxRoutedBytes limits the size of an alert's labels times the number of its routes, because each
-// route creates a group and notifications that all repeat the labels. Beyond the limit, "continue"
-// has no effect.
+// maxRoutedBytes limits the size of an alert's labels, multiplied by the number of its routes. Each
+// route creates a group and notifications, and all of those repeat the labels. Once an alert
+// exceeds the limit, the routes' continue option is ignored.
 const maxRoutedBytes = 8 << 20
 
-// appendMatches appends the routes in the subtree of r that ls is routed to.
+// appendMatches routes an alert with the given labels through the subtree of r, and appends the
+// resulting routes.
 func (r *Route) appendMatches(dst []*Route, ls alert.Labels, b *match.Budget) []*Route {
 	for i := range r.compiled {
 		if !r.compiled[i].matches(ls, b) {

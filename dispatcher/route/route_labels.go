@@ -13,13 +13,13 @@ import (
 	"tocsin/dispatcher/sandbox"
 )
 
-// unknownReason is the notification reason that Alertmanager passes to route label templates,
-// because route labels are the same for all messages of a group.
+// unknownReason is the notification reason that Alertmanager passes to route label templates. There
+// is no specific reason, because route labels are the same for all messages of a group.
 const unknownReason = "unknown"
 
 // RenderLabels executes the templates of the route labels for a group and its alerts, as
 // Alertmanager does. Labels whose templates fail are omitted from the result and reported in the
-// error. tmpl must have a sandbox, in which all labels share one budget.
+// error. The template set must have a sandbox (see sandbox.New). All labels share one budget in it.
 func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
 	return r.renderLabels(tmpl, group, alerts, false)
 }

@@ -5,9 +5,9 @@ import amconfig "github.com/prometheus/alertmanager/config"
 // maxTreeSize is the largest estimated size, in bytes, of a tree that New builds.
 const maxTreeSize = 256 << 20
 
-// EstimateSize estimates the bytes needed by the tree of cr and one group on each route, without
-// building the tree. The result can far exceed the size of the configuration, because every route
-// repeats the matchers and labels of its ancestors.
+// EstimateSize estimates the memory, in bytes, that a routing configuration needs for its tree and
+// for one group on each route. It does not build the tree. The result can far exceed the size of
+// the configuration, because every route repeats the matchers and labels of its ancestors.
 func EstimateSize(cr *amconfig.Route) int { return subtreeSize(cr, 0) }
 
 func subtreeSize(cr *amconfig.Route, inherited int) int {

@@ -2,7 +2,8 @@ package route
 
 import "tocsin/dispatcher/alert"
 
-// StormAlertName is the name of the alert that notifies a receiver that it has reached its limit.
+// StormAlertName is the name of the alert that Tocsin sends to a receiver when the receiver reaches
+// its notification limit.
 const StormAlertName = "AlertStorm"
 
 // StormLabels returns the labels of the storm alert for a receiver.

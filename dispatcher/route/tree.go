@@ -186,7 +186,8 @@ func matchersOf(cr *amconfig.Route) (labels.Matchers, error) {
 	return ms, nil
 }
 
-// inherit returns a route with the options of cr. Options that cr does not set come from parent.
+// inherit returns a route with the options configured in cr. Unset options come from the parent
+// route.
 func inherit(cr *amconfig.Route, parent *Route) *Route {
 	r := &Route{
 		GroupWait: defaultGroupWait, GroupInterval: defaultGroupInterval, RepeatInterval: defaultRepeatInterval,

@@ -30,8 +30,9 @@ const (
 	cheapSteps, cheapMemory = 50_000, 512 << 10
 )
 
-// Route labels have a much smaller budget in a listing, which renders the labels of all groups and
-// keeps the results in memory together. In a message, only their output limit is lower.
+// Route labels have their own limits. In a listing, all limits are much lower, because a listing
+// renders the labels of all groups and keeps the results in memory together. In a message, only the
+// output limit is lower than usual.
 const (
 	// MaxLabelOutput is the total number of bytes that one group's route labels may render in a
 	// listing.
@@ -45,18 +46,21 @@ const (
 )
 
 // budget tracks the resources that the templates of one message may use. It must not refer to the
-// message's data. Only one goroutine at a time renders a message.
+// message's data, or the data would never be garbage collected (see Sandbox.budgets). Only one
+// goroutine at a time renders a message.
 type budget struct {
 	// dataSize is the extent of the message's data.
 	dataSize extent
-	// steps, output (in bytes) and spent are totals over all executions.
+	// These fields track the steps, the output bytes and the time that all executions have used
+	// together, and the limits for the first two.
 	steps, stepLimit    int
 	output, outputLimit int
 	spent               time.Duration
 	// memoryLimit is in bytes and applies to each execution.
 	memoryLimit int
-	// labels caches the route labels rendered so far, with nil for those in progress. The map is
-	// nil if the data's route labels are already rendered.
+	// labels caches the route labels rendered so far. A nil value marks a label that is being
+	// rendered, to detect cycles. The map itself is nil if the data's route labels are already
+	// rendered.
 	labels map[string]*string
 }
 
@@ -141,7 +145,7 @@ func (x *execution) timeLeft() time.Duration {
 	return executionTimeout - x.budget.spent - time.Since(x.startedAt)
 }
 
-// checkMemory returns an error unless n more bytes can be allocated.
+// checkMemory returns an error if allocating n more bytes would exceed the budget.
 func (x *execution) checkMemory(n int) error {
 	if n > x.budget.memoryLimit-x.allocated {
 		return x.fail("needs more than %d bytes of memory", x.budget.memoryLimit)
@@ -162,8 +166,8 @@ func (x *execution) allocate(n int) error {
 	return x.step(1 + n/bytesPerStep)
 }
 
-// chargeOutput charges for an output that stays in memory until the message is sent. If err is not
-// nil, it returns err instead.
+// chargeOutput charges for a template's output, which stays in memory until the message is sent. It
+// takes the results of rendering, and passes an error through unchanged.
 func (x *execution) chargeOutput(out string, err error) (string, error) {
 	if err != nil {
 		return "", err

@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/alertmanager/template"
 )
 
-// extent is the size of a value when it is printed. It can far exceed the value's memory: a list
-// that contains another list twice needs little more memory, but has twice the extent.
+// extent is the size of a value when it is printed. It can far exceed the value's memory. For
+// example, a list that contains the same inner list twice stores it once, but prints it twice.
 type extent struct {
 	bytes int
 	// values counts the strings and numbers, each of which printf can pad.

@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/alertmanager/template"
 )
 
-// maxGrowth is the largest ratio between the size of an ordinary function's result and that of its
-// arguments. JSON and JavaScript escape one byte as six.
+// maxGrowth is how many times larger than its arguments an ordinary function's result can be. The
+// worst case is JSON and JavaScript escaping, which turns one byte into six.
 const maxGrowth = 6
 
 // builtins are the functions of package template that allocate.
@@ -20,10 +20,11 @@ var builtins = texttemplate.FuncMap{
 	"html": texttemplate.HTMLEscaper, "js": texttemplate.JSEscaper, "urlquery": texttemplate.URLQueryEscaper,
 }
 
-// funcs returns the functions named in used, bound to the current execution of p.
+// funcs returns the functions that the program's templates use. Each function charges whichever
+// execution is running p at the time.
 //
-// To keep their signatures, the functions report an exceeded budget by panicking. Package template
-// converts the panic to an error.
+// The functions must keep their original signatures, so they report an exceeded budget by
+// panicking. Package template converts the panic to an error.
 func (p *program) funcs(all texttemplate.FuncMap, used map[string]bool) texttemplate.FuncMap {
 	funcs := texttemplate.FuncMap{
 		enterFunc: func(steps, depth int) bool {
@@ -109,8 +110,8 @@ func largestResult(name string, args []reflect.Value, size extent) float64 {
 	}
 }
 
-// padding returns the most bytes that a printf format adds to one value, and how often the
-// format can print the same argument.
+// padding analyzes a printf format. It returns the most bytes that the format can add to one value,
+// and how many times it can print the same argument.
 func padding(format string) (width, uses float64) {
 	const maxStar = 1e6 // package fmt ignores a larger width from an argument
 	uses = 1

@@ -11,8 +11,9 @@ import (
 	"text/template/parse"
 )
 
-// program is an instrumented copy of a text and the templates that it calls. Its functions are
-// bound to it, so it serves one execution at a time.
+// program is an instrumented copy of a template text, together with the templates that the text
+// calls. Its template functions charge the execution in field x, so a program serves one execution
+// at a time.
 type program struct {
 	template interface {
 		Execute(w io.Writer, data any) error
@@ -31,15 +32,15 @@ const (
 // allocatingMethods are the methods of a message's data that take no arguments but allocate.
 var allocatingMethods = []string{"Firing", "Resolved", "SortedPairs", "Names", "Values", "String", "GoString"}
 
-// maxEscapeWork limits the number of nodes that html/template visits before the first execution,
-// which cannot be interrupted.
+// maxEscapeWork limits the number of nodes that html/template visits when it adds escaping to a
+// template. That pass runs before the first execution and cannot be interrupted.
 const maxEscapeWork = 1 << 20
 
 func (s *Sandbox) parse(text string) (*texttemplate.Template, error) {
 	return texttemplate.New("").Funcs(s.funcs).Parse(text)
 }
 
-// compile returns a program that runs the named template of parsed.
+// compile returns a program that runs the named template from the parsed text.
 func (s *Sandbox) compile(parsed *texttemplate.Template, name string, html bool) (*program, error) {
 	c := compiler{
 		local: parsed, shared: s.defined,
@@ -72,8 +73,8 @@ func (s *Sandbox) compile(parsed *texttemplate.Template, name string, html bool)
 
 // compiler copies templates and inserts charges into the copies.
 type compiler struct {
-	// local has the text being compiled and the templates that it defines. shared has the templates
-	// of the set.
+	// The local set has the text being compiled and the templates that the text defines. The shared
+	// set has the sandbox's named templates.
 	local, shared *texttemplate.Template
 	trees         map[string]*parse.Tree
 	escapeWork    map[string]int
@@ -157,7 +158,8 @@ func (c *compiler) branch(n *parse.BranchNode) cost {
 	return total
 }
 
-// pipe inserts charges for the results of methods. Functions are charged by their wrappers.
+// pipe instruments a pipeline to charge for the results of method calls. Function calls need no
+// instrumentation, because their wrappers charge for them (see withCharge).
 func (c *compiler) pipe(p *parse.PipeNode) (total cost) {
 	if p == nil {
 		return total
@@ -226,9 +228,9 @@ func splitField(n parse.Node) (receiver parse.Node, name string) {
 	return nil, ""
 }
 
-// enterAction returns an action that charges steps and adjusts the depth. The action declares a
-// variable, because a declaration produces no output and html/template does not escape it. No
-// template can refer to the variable's name.
+// enterAction returns an action that charges steps and adjusts the depth. The action is a variable
+// declaration, because a declaration produces no output and html/template does not escape it. The
+// variable's name is not valid template syntax, so no template can refer to it.
 func enterAction(steps, depth int) []parse.Node {
 	p := pipeline(call(enterFunc, number(steps+1), number(depth)))
 	p.Decl = []*parse.VariableNode{{NodeType: parse.NodeVariable, Ident: []string{"$-"}}}

@@ -15,10 +15,11 @@ import (
 const (
 	// maxPatternBytes limits the work of parsing an expression.
 	maxPatternBytes = 32 << 10
-	// maxDirectWork limits an uninterruptible search, in instructions. It takes about 0.1 s.
+	// maxDirectWork limits a search that runs directly on a string, and so cannot be interrupted.
+	// It is in instructions; that many take about 0.1 s.
 	maxDirectWork = 1 << 23
-	// instructionsPerStep assumes that few instructions are active at each character. The timeout
-	// covers expressions for which that is false.
+	// instructionsPerStep converts instructions to budget steps. It assumes that few instructions
+	// are active at each character. If many are, executionTimeout stops the search.
 	instructionsPerStep = 128
 )
 
@@ -28,8 +29,9 @@ type expression struct {
 	tree *syntax.Regexp
 	// size is the approximate number of instructions.
 	size int
-	// continuation skips one character and captures the next match as its first group. It lets a
-	// search continue after a match, with that character as the context for ^ and \b.
+	// continuation is a variant of the expression for resuming a search in the middle of a text. It
+	// skips one character, which provides the context for ^ and \b, and captures the next match as
+	// its first group.
 	continuation *regexp.Regexp
 }
 
@@ -137,7 +139,7 @@ func (x *execution) replaceEach(e *expression, replacement, text string) (string
 	return string(out) + text[copied:], x.allocate(len(text) - copied)
 }
 
-// find returns the indexes of the first match at or after from, and of its groups.
+// find returns the indexes of the first match, and of its groups, starting at the given offset.
 func (x *execution) find(e *expression, text string, from int) ([]int, error) {
 	_, width := utf8.DecodeLastRuneInString(text[:from])
 	start := from - width
@@ -164,7 +166,8 @@ func (x *execution) find(e *expression, text string, from int) ([]int, error) {
 	return indexes[2:], r.err
 }
 
-// chargingReader reports EOF early, and sets err, when the budget is exceeded.
+// chargingReader reads a text and charges the budget for each character. When the budget is
+// exceeded, it sets its err field and reports EOF, which ends the search.
 type chargingReader struct {
 	text *strings.Reader
 	x    *execution

@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/alertmanager/template"
 )
 
-// Sandbox runs texts that can call the templates of one template set. It is safe for concurrent
-// use.
+// Sandbox runs texts, which are the template strings in a configuration. They can call the named
+// templates of one template set. A Sandbox is safe for concurrent use.
 type Sandbox struct {
 	// defined has the named templates. It is read-only.
 	defined *texttemplate.Template
@@ -37,9 +37,9 @@ type source struct {
 	html bool
 }
 
-// New returns a sandbox for the text and HTML halves of an Alertmanager template set, and adds the
-// functions that wrapped texts call. Templates may be added to the set until the first execution.
-// They can call Alertmanager's functions and those in extra.
+// New returns a sandbox for the text and HTML halves of an Alertmanager template set. It adds the
+// functions that wrapped texts call (see WrapAll) to both halves. Templates may be added to the set
+// until the first execution. They can call Alertmanager's functions and the extra ones.
 func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttemplate.FuncMap) *Sandbox {
 	s := &Sandbox{
 		defined: text, funcs: maps.Clone(texttemplate.FuncMap(template.DefaultFuncs)),
@@ -66,9 +66,12 @@ func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttem
 // Renderer executes one text with the given data.
 type Renderer = func(*template.Data) (string, error)
 
-// Render executes text, which may be wrapped (see WrapAll), under the budget of the message that
-// data describes. If fit is not nil, Render calls fit instead and returns its result. fit may
-// execute the text several times, with parts of the data, to find an output that is short enough.
+// Render executes a text, which may be wrapped (see WrapAll). It charges the budget of the message
+// that the data belongs to.
+//
+// If the fit callback is not nil, Render passes it a function that executes the text, and returns
+// the callback's result. The callback may execute the text several times, with parts of the data,
+// to find an output that is short enough.
 func (s *Sandbox) Render(text string, html bool, data *template.Data, fit func(Renderer) (string, error)) (string, error) {
 	x := s.begin(context.Background(), data)
 	defer x.end()
@@ -86,9 +89,9 @@ func (s *Sandbox) Render(text string, html bool, data *template.Data, fit func(R
 	return x.chargeOutput(fit(render))
 }
 
-// routeLabel renders one of data's route labels, whose values are templates. The label may use half
-// of the remaining steps and, in a message, half of the remaining output, so that one expensive
-// label does not make the next one fail.
+// routeLabel renders the named route label, whose value in the data is a template. The label may
+// use half of the remaining steps, so that one expensive label does not make the next one fail. In
+// a message, it is also limited to half of the remaining output.
 func (s *Sandbox) routeLabel(listing bool, name string, data *template.Data) (string, error) {
 	x := s.begin(context.Background(), data)
 	defer x.end()
@@ -106,9 +109,9 @@ func (s *Sandbox) routeLabel(listing bool, name string, data *template.Data) (st
 	return x.routeLabel(name)
 }
 
-// Check executes text, and each template that text defines, once under the budget of data.
-// It returns an error that wraps ErrBudget, or the error of ctx. Other failures depend on the
-// data, so Check ignores them.
+// Check tests whether a text stays within the budget for the given data. It executes the text once,
+// and also each template that the text defines. It returns an error that wraps ErrBudget, or the
+// error of ctx. Other failures depend on the data, so Check ignores them.
 func (s *Sandbox) Check(ctx context.Context, text string, data *template.Data) error {
 	x := s.begin(ctx, data)
 	defer x.end()
@@ -149,8 +152,8 @@ func (s *Sandbox) forget(key weak.Pointer[template.Data]) {
 	delete(s.budgets, key)
 }
 
-// lane returns the semaphore that limits the expensive executions of the team that owns a receiver.
-// A team's receivers are named "team/receiver".
+// lane returns the semaphore for the expensive executions of a receiver's team. A team's receivers
+// are named "team/receiver". Receivers without a team share one wider lane.
 func (s *Sandbox) lane(receiver string) chan struct{} {
 	team, _, ok := strings.Cut(receiver, "/")
 	width := 1
@@ -197,8 +200,8 @@ func (x *execution) execute(src source, data *template.Data) (string, error) {
 // maxErrorBytes limits the length of an error message, which can quote a value of any size.
 const maxErrorBytes = 1000
 
-// run executes p. Afterwards it refunds the memory that p was charged for, because all of that
-// memory except the output is garbage by then.
+// run executes p. Afterwards it refunds the memory that p was charged for, because by then only the
+// output is still in use.
 func (x *execution) run(p *program, data *template.Data) (string, error) {
 	allocated, depth := x.allocated, x.depth
 	p.x = x

@@ -14,9 +14,9 @@ const (
 	labelFunc = "tocsin_label"
 )
 
-// wrapText returns a template that runs text in the sandbox of the template set that executes it.
-// It returns a string without actions unchanged. It wraps even a string that does not parse,
-// because the string could become valid when it is embedded in a longer template.
+// wrapText returns a template that runs the given text in the sandbox. A text without actions is
+// returned unchanged. A text that does not parse is still wrapped, because it could become valid
+// when it is embedded in a longer template.
 func wrapText(text string) string {
 	if !strings.Contains(text, "{{") {
 		return text
@@ -48,8 +48,8 @@ func unwrap(text string) (inner string, isValue bool) {
 }
 
 // WrapAll returns a copy of v in which every template string runs in the sandbox. It descends into
-// exported fields, slices, and the keys and values of maps, except for fields for which skip
-// returns true. Parts without templates are shared with v.
+// exported fields, slices, and the keys and values of maps. It leaves a field alone if the skip
+// callback returns true for it. Parts without templates are shared with v.
 func WrapAll[T any](v T, skip func(reflect.StructField) bool) T {
 	wrapped, _ := wrapper{skip: skip}.value(reflect.ValueOf(v))
 	out, _ := wrapped.Interface().(T)
@@ -58,8 +58,8 @@ func WrapAll[T any](v T, skip func(reflect.StructField) bool) T {
 
 type wrapper struct {
 	skip func(reflect.StructField) bool
-	// freeForm is set inside a value of type any. Alertmanager parses the output of templates
-	// there as YAML.
+	// freeForm is set while the wrapper is inside a value of type `any`. Alertmanager parses the
+	// output of the templates in such a value as YAML.
 	freeForm bool
 }
 

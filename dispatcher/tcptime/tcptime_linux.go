@@ -26,9 +26,9 @@ func since(c *net.TCPConn, field func(*unix.TCPInfo) uint32) (time.Duration, boo
 	return time.Duration(field(i)) * time.Millisecond, true
 }
 
-// Stalled reports whether the peer has acknowledged nothing for limit, although data or window
-// probes were sent in that time. Unlike TCP_USER_TIMEOUT, it does not count a live peer that keeps
-// its window closed. It returns false if the state is unknown.
+// Stalled reports whether the peer has acknowledged nothing for the given duration, although data
+// or window probes were sent in that time. Unlike with TCP_USER_TIMEOUT, a live peer that keeps its
+// window closed does not count as stalled. Stalled returns false if the state is unknown.
 func Stalled(c *net.TCPConn, limit time.Duration) bool {
 	i := tcpInfo(c)
 	if i == nil || time.Duration(i.Last_ack_recv)*time.Millisecond < limit {
