@@ -1,2 +1,24 @@
-// - Matching skips a route without evaluating it if the alert lacks one of its required labels.
+// Package route assigns alerts to routes and groups.
+//
+// It compiles Alertmanager's routing configuration into a [Tree], matches labels against it, and
+// computes the keys of routes and groups. A Tree is immutable and safe for concurrent use.
+//
+// # Compatibility
+//
+// Keys, IDs, indexes, the order of matches, the inheritance of options and the text of group
+// keys are exactly Alertmanager's. Webhooks carry the group key, PagerDuty and Opsgenie identify
+// incidents by its hash, and an imported notification log is keyed by it. A property test
+// compares the two implementations.
+//
+// # Differences from Alertmanager
+//
+//   - Matching skips a route without evaluating it if the alert lacks one of its required labels.
+//   - A regular expression that is only a list of literals or a prefix is not executed.
+//   - An expression that is too expensive for a very long value does not match; see
+//     [match.Budget].
+//   - In Alertmanager, routes with the same key and receiver share a group key, so their groups
+//     overwrite each other in the notification log. [Route.LedgerKey] keeps them apart.
+//
+// Every alert has at least one route (I1), and each ledger key belongs to one group (I2). See
+// "tocsin help invariants".
 package route
