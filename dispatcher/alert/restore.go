@@ -12,7 +12,7 @@ const maxRefreshWindow = 5 * time.Minute
 // If the alert was still firing, the node may have missed refreshes while it was down. The time
 // between UpdatedAt and EndsAt is the alert's refresh window: the sender promised a refresh within
 // it. (Prometheus uses four times its resend interval.) Restore therefore keeps the alert firing
-// for one refresh window after the start, but for at most five minutes. If the alert's end passes
+// for one refresh window after the restart, but for at most five minutes. If the alert's end passes
 // before then, the alert is "kept" (see Alert.Kept): it is not resolved and inhibits other alerts,
 // but it triggers no notification.
 //
@@ -33,7 +33,7 @@ func Restore(a Alert, now time.Time, ended bool) Alert {
 	return a
 }
 
-// restoredAt returns the start time that was passed to Restore, in nanoseconds. It returns false if
+// restoredAt returns the restart time that was passed to Restore, in nanoseconds. It returns false if
 // Restore did not extend the alert.
 func (a *Alert) restoredAt() (int64, bool) {
 	return a.keptUntil - int64(a.refreshWindow()), a.keptUntil != 0
