@@ -36,9 +36,9 @@ func New(r Reader, p Proposer, logger *slog.Logger) *Log {
 	return &Log{reader: r, proposer: p, logger: logger}
 }
 
-// The stored outcome of an audit entry is the outcome of its command, and a command.Note always
-// succeeds. The outcome of an unsuccessful action is therefore stored as a suffix of the action's
-// name.
+// An audit entry stores the outcome of its command, but a command.Note always succeeds. If the
+// action that a Note describes has failed, the outcome is therefore stored as a suffix of the
+// action's name, as in "node.remove.refused".
 const (
 	suffixRefused = ".refused"
 	suffixFailed  = ".failed"
@@ -76,8 +76,9 @@ func (l *Log) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
 	return entries, nil
 }
 
-// Record adds an entry, which is made with command.Note. It ignores the cancellation of ctx, so
-// that an action is recorded even if the client has disconnected.
+// Record adds an entry to the audit log. The caller creates the entry with command.Note. Record
+// ignores the cancellation of ctx, so that an action is recorded even if the client has
+// disconnected.
 func (l *Log) Record(ctx context.Context, actor model.Actor, entry command.Signed) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
@@ -88,7 +89,7 @@ func (l *Log) Record(ctx context.Context, actor model.Actor, entry command.Signe
 	return err
 }
 
-// RecordOrLog is like Record, but logs the entry if it cannot be recorded.
+// RecordOrLog is like Record, but writes the entry to the process log if it cannot be recorded.
 func (l *Log) RecordOrLog(ctx context.Context, actor model.Actor, entry command.Signed) {
 	if err := l.Record(ctx, actor, entry); err != nil {
 		l.logger.Warn("Failed to record action in the audit log", "who", actor.Name, "from", actor.Address,
@@ -96,7 +97,8 @@ func (l *Log) RecordOrLog(ctx context.Context, actor model.Actor, entry command.
 	}
 }
 
-// RecordFailure records, on a best-effort basis, that the action of entry failed with cause.
+// RecordFailure records, on a best-effort basis, that the entry's action failed with the given
+// error.
 func (l *Log) RecordFailure(ctx context.Context, actor model.Actor, entry command.Signed, cause error) {
 	if errors.Is(cause, consensus.ErrRefused) {
 		entry.Action += suffixRefused

@@ -41,8 +41,8 @@ type View struct {
 	Self Node
 	// Peers excludes this node's own addresses.
 	Peers []Peer
-	// RequiredProof describes the proof that peers must give, and ProofAdvice is the advice if they
-	// do not.
+	// RequiredProof describes the proof that peers must give. ProofAdvice tells the operator what
+	// to do about a peer that fails to give it.
 	RequiredProof, ProofAdvice string
 	// Expect is the configured number of initial members. Zero means all peers and this node.
 	Expect int
@@ -50,8 +50,9 @@ type View struct {
 	EnoughFor time.Duration
 }
 
-// IsEnough reports whether the available nodes, out of the total, may bootstrap a cluster without
-// the missing nodes. They may if the missing nodes are fewer than a quorum of that cluster.
+// IsEnough reports whether a cluster may be bootstrapped when only some of its nodes are available.
+// It may if the missing nodes are fewer than a quorum of the available nodes. For example, two of
+// three nodes are enough, but three of five are not.
 func IsEnough(available, total int) bool { return total-available < available/2+1 }
 
 // ExpectedSize returns the number of nodes that the cluster should have.
@@ -95,13 +96,14 @@ func (v View) Candidates() []Peer {
 }
 
 // InitialMembers returns a set of candidates that all reach each other and are enough to bootstrap,
-// ordered by ID. It returns nil if there is no such set. Among several such sets it picks the one
-// with the lowest IDs, so that all nodes of that set agree on the proposer, no matter which other
+// ordered by ID. It returns nil if there is no such set. If there are several, it picks the set
+// with the lowest IDs. All nodes of that set then agree on the proposer, no matter which other
 // links are down.
 func (v View) InitialMembers() []Peer { return v.extend(nil, v.Candidates()) }
 
-// extend adds candidates to the chosen nodes until they form a result for InitialMembers, and
-// returns nil if that is impossible. Each candidate must reach all chosen nodes.
+// extend implements InitialMembers by backtracking. It adds candidates to the nodes chosen so far,
+// and returns the completed set, or nil if too few nodes remain. Each candidate must already reach
+// all chosen nodes.
 func (v View) extend(chosen, candidates []Peer) []Peer {
 	if !v.isEnough(len(chosen) + len(candidates)) {
 		return nil
@@ -114,7 +116,7 @@ func (v View) extend(chosen, candidates []Peer) []Peer {
 		return !slices.Contains(p.Node.Peers, next.Node.ID) || !slices.Contains(next.Node.Peers, p.Node.ID)
 	})
 	if all := v.extend(append(chosen, next), reached); all != nil || len(reached) == len(rest) {
-		return all // leaving out a node that reaches all candidates cannot help
+		return all // if this candidate reaches all the others, leaving it out cannot help
 	}
 	return v.extend(chosen, rest)
 }

@@ -27,13 +27,13 @@ type applicant struct {
 // admitWithoutToken applies the join policy to an applicant that has neither a token nor a
 // certificate. It returns the credential for authenticating this node's response, and the reason
 // for admission. If it refuses the applicant, the error is an *unprovenError or pki.ErrTokenNeeded.
-func (srv *Server) admitWithoutToken(ctx context.Context, c applicant) (cred credential, reason string, err error) {
+func (srv *Server) admitWithoutToken(ctx context.Context, app applicant) (cred credential, reason string, err error) {
 	switch srv.ca.JoinPolicy().Require {
 	case model.RequireNothing:
-		cred, _, _ = srv.countSecrets(c)
+		cred, _, _ = srv.countSecrets(app)
 		return cred, "the cluster is open", nil
 	case model.RequireConfiguration:
-		return srv.authenticate(ctx, c)
+		return srv.authenticate(ctx, app)
 	default:
 		return credential{}, "", pki.ErrTokenNeeded
 	}
@@ -41,41 +41,41 @@ func (srv *Server) admitWithoutToken(ctx context.Context, c applicant) (cred cre
 
 // authenticate checks that an applicant belongs to the cluster, using the rules documented at
 // Proof. Its results have the same meaning as those of admitWithoutToken.
-func (srv *Server) authenticate(ctx context.Context, c applicant) (cred credential, reason string, err error) {
+func (srv *Server) authenticate(ctx context.Context, app applicant) (cred credential, reason string, err error) {
 	active, _ := srv.ca.proofs.get()
 	if active == nil {
 		return cred, "", errNoConfiguration
 	}
-	cred, count, total := srv.countSecrets(c)
+	cred, count, total := srv.countSecrets(app)
 	proven := 2*count > total
 	switch {
 	case proven && total > 1:
 		return cred, "configuration secrets", nil
-	case srv.isAdmittedAddress(c.request) && srv.verifyAddress(ctx, c):
-		return cred, "admitted address", srv.bindAdmittedAddress(ctx, c.request)
+	case srv.isAdmittedAddress(app.request) && srv.verifyAddress(ctx, app):
+		return cred, "admitted address", srv.bindAdmittedAddress(ctx, app.request)
 	case total > 0 && !proven:
-		return cred, "", fmt.Errorf("%w (it knows %d of %d)", srv.explainRefusal(ctx, c, proven, total), count, total)
+		return cred, "", fmt.Errorf("%w (it knows %d of %d)", srv.explainRefusal(ctx, app, proven, total), count, total)
 	case total == 0 && active.Sensitive:
-		return cred, "", srv.explainRefusal(ctx, c, proven, total)
-	case srv.isExpected(ctx, c):
+		return cred, "", srv.explainRefusal(ctx, app, proven, total)
+	case srv.isExpected(ctx, app):
 		return cred, "known address", nil
 	case !srv.ca.JoinPolicy().OpenUntil.IsZero():
-		return cred, "open period of a new cluster", srv.recordUnproven(ctx, c, proven)
+		return cred, "open period of a new cluster", srv.recordUnproven(ctx, app, proven)
 	}
-	return cred, "", srv.explainRefusal(ctx, c, proven, total)
+	return cred, "", srv.explainRefusal(ctx, app, proven, total)
 }
 
 // explainRefusal returns the error for an applicant that authenticate has refused.
-func (srv *Server) explainRefusal(ctx context.Context, c applicant, proven bool, total int) error {
-	e := &unprovenError{reason: reasonSecrets, address: c.request.Address}
+func (srv *Server) explainRefusal(ctx context.Context, app applicant, proven bool, total int) error {
+	e := &unprovenError{reason: reasonSecrets, address: app.request.Address}
 	active, _ := srv.ca.proofs.get()
 	switch {
-	case srv.isAdmittedAddress(c.request):
+	case srv.isAdmittedAddress(app.request):
 		e.reason = reasonUnreachable
 	case total > 0 && !proven:
 	case !srv.isKnownAddress(ctx, e.address):
 		e.reason = reasonNotAdmitted
-	case !srv.verifyAddress(ctx, c):
+	case !srv.verifyAddress(ctx, app):
 		e.reason = reasonUnreachable
 	case active.Passwords == "":
 		e.reason = reasonNotAdmitted
@@ -89,11 +89,11 @@ func (srv *Server) explainRefusal(ctx context.Context, c applicant, proven bool,
 //
 // It tries the active configuration first. If the applicant knows too few of its secrets, it tries
 // this node's configuration file, which may be about to become the active configuration.
-func (srv *Server) countSecrets(c applicant) (cred credential, proven, total int) {
+func (srv *Server) countSecrets(app applicant) (cred credential, proven, total int) {
 	switch {
-	case c.conn.agreedKey != nil:
-		return credential{key: c.conn.agreedKey, usePasswords: true}, 1, 1
-	case c.conn.wrongPasswords:
+	case app.conn.agreedKey != nil:
+		return credential{key: app.conn.agreedKey, usePasswords: true}, 1, 1
+	case app.conn.wrongPasswords:
 		return credential{usePasswords: true}, 0, 1
 	}
 	active, file := srv.ca.proofs.get()
@@ -102,7 +102,7 @@ func (srv *Server) countSecrets(c applicant) (cred credential, proven, total int
 			continue
 		}
 		keys := pki.NewSharedKeys(p.Secrets)
-		count := keys.CountProven(c.envelope.Shared, c.conn.remoteSide, c.conn.binding, c.envelope.Body)
+		count := keys.CountProven(app.envelope.Shared, app.conn.remoteSide, app.conn.binding, app.envelope.Body)
 		if cred.shared == nil || 2*count > len(keys) {
 			cred, proven, total = credential{shared: keys}, count, len(keys)
 		}
@@ -141,25 +141,25 @@ func (srv *Server) isAdmittedAddress(req request) bool {
 
 // isExpected reports whether an applicant advertises a known or admitted address, and really
 // listens at that address.
-func (srv *Server) isExpected(ctx context.Context, c applicant) bool {
-	return (srv.isKnownAddress(ctx, c.request.Address) || srv.isAdmittedAddress(c.request)) && srv.verifyAddress(ctx, c)
+func (srv *Server) isExpected(ctx context.Context, app applicant) bool {
+	return (srv.isKnownAddress(ctx, app.request.Address) || srv.isAdmittedAddress(app.request)) && srv.verifyAddress(ctx, app)
 }
 
 // verifyAddress reports whether the applicant listens at the address that it advertises. It
 // connects to that address, at most once per connection, and compares the public keys. The source
 // address of the applicant's own connection proves nothing, because the connection may have been
 // forwarded.
-func (srv *Server) verifyAddress(ctx context.Context, c applicant) bool {
-	if c.conn.addressVerified == nil {
-		key, err := srv.keyAt(ctx, c.request.Address)
+func (srv *Server) verifyAddress(ctx context.Context, app applicant) bool {
+	if app.conn.addressVerified == nil {
+		key, err := srv.keyAt(ctx, app.request.Address)
 		if err != nil {
 			srv.log.Info("Joining node does not respond at its advertised address",
-				"node", truncate(string(c.request.Node)), "address", c.request.Address, "err", err)
+				"node", truncate(string(app.request.Node)), "address", app.request.Address, "err", err)
 		}
-		ok := err == nil && len(c.conn.tls.PeerCertificates) > 0 && key.Equal(c.conn.tls.PeerCertificates[0].PublicKey)
-		c.conn.addressVerified = &ok
+		ok := err == nil && len(app.conn.tls.PeerCertificates) > 0 && key.Equal(app.conn.tls.PeerCertificates[0].PublicKey)
+		app.conn.addressVerified = &ok
 	}
-	return *c.conn.addressVerified
+	return *app.conn.addressVerified
 }
 
 // keyAt returns the public key of the node that listens at address.

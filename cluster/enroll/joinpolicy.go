@@ -179,14 +179,14 @@ func (srv *Server) bindAdmittedAddress(ctx context.Context, req request) error {
 
 // recordUnproven records an applicant as unproven, if it gave no proof. It exempts an applicant
 // that listens on this machine's loopback interface, because a local user has full access anyway.
-func (srv *Server) recordUnproven(ctx context.Context, c applicant, proven bool) error {
-	addrPort, err := netip.ParseAddrPort(c.request.Address)
-	if proven || err == nil && addrPort.Addr().IsLoopback() && srv.verifyAddress(ctx, c) {
+func (srv *Server) recordUnproven(ctx context.Context, app applicant, proven bool) error {
+	addrPort, err := netip.ParseAddrPort(app.request.Address)
+	if proven || err == nil && addrPort.Addr().IsLoopback() && srv.verifyAddress(ctx, app) {
 		return nil
 	}
 	return srv.ca.updatePolicy(ctx, func(p *model.JoinPolicy) {
 		p.Unproven = append(p.Unproven, model.Unproven{
-			Node: c.request.Node, Name: truncate(c.request.Name), Address: c.conn.RemoteAddr().String(), At: srv.ca.opts.Now().UTC().Truncate(time.Second),
+			Node: app.request.Node, Name: truncate(app.request.Name), Address: app.conn.RemoteAddr().String(), At: srv.ca.opts.Now().UTC().Truncate(time.Second),
 		})
 	})
 }

@@ -87,10 +87,10 @@ type refusedNodes struct {
 }
 
 // add records that an applicant was refused.
-func (r *refusedNodes) add(c applicant, err error) {
-	node := model.RefusedNode{Address: sanitizeAddress(c.request.Address)}
+func (r *refusedNodes) add(app applicant, err error) {
+	node := model.RefusedNode{Address: sanitizeAddress(app.request.Address)}
 	if _, err := netip.ParseAddrPort(node.Address); err != nil {
-		node.Address, _, _ = net.SplitHostPort(c.conn.RemoteAddr().String())
+		node.Address, _, _ = net.SplitHostPort(app.conn.RemoteAddr().String())
 	}
 	node.Reason, node.Next = pki.Explain(err)
 	node.Reason = cmp.Or(node.Reason, "see the log of the node that refused it")
@@ -101,7 +101,7 @@ func (r *refusedNodes) add(c applicant, err error) {
 		r.byAddress = make(map[string]refusedNode)
 	}
 	if _, listed := r.byAddress[node.Address]; listed || len(r.byAddress) < maxRefused {
-		r.byAddress[node.Address] = refusedNode{status: node, id: c.request.Node, at: time.Now()}
+		r.byAddress[node.Address] = refusedNode{status: node, id: app.request.Node, at: time.Now()}
 	}
 }
 

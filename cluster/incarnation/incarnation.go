@@ -12,8 +12,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// MaxHistory is the maximum number of IDs in an Incarnation: its own and those of its ancestors. It
-// keeps the encoding below 64 bytes, because all gossip metadata must fit in 512 bytes.
+// MaxHistory is the maximum number of IDs in an Incarnation, counting its own ID and its ancestors'
+// IDs. The limit keeps the encoding below 64 bytes, because all gossip metadata must fit in 512
+// bytes.
 const MaxHistory = 6
 
 // idBytes is the length of an ID: four bytes of Unix seconds and four random bytes.
@@ -26,7 +27,7 @@ type id [idBytes]byte
 // Incarnation is one incarnation of a cluster. The zero value is the first.
 type Incarnation struct {
 	number uint64 // Number minus 1
-	ids    []id   // its own and its ancestors', newest first; nil for the first incarnation
+	ids    []id   // this incarnation's ID, then its ancestors' IDs, newest first; nil for the first incarnation
 }
 
 // ErrMalformed means that an encoded incarnation is invalid.
@@ -39,8 +40,8 @@ func (inc Incarnation) IsFirst() bool { return len(inc.ids) == 0 }
 // same number.
 func (inc Incarnation) Number() uint64 { return inc.number + 1 }
 
-// StartedAt returns when inc began, to the second, by the clock of the node that began it. It
-// returns zero for the first incarnation.
+// StartedAt returns when inc began, with a precision of one second. The time comes from the clock
+// of the recovered node. It is zero for the first incarnation.
 func (inc Incarnation) StartedAt() time.Time {
 	if inc.IsFirst() {
 		return time.Time{}
@@ -54,8 +55,8 @@ func (inc Incarnation) Next(now time.Time) Incarnation {
 	return Incarnation{number: inc.number + 1, ids: ids[:min(len(ids), MaxHistory)]}
 }
 
-// NextUnrelated returns a new incarnation with the next number but no ancestors, for a state that
-// does not continue from the end of inc.
+// NextUnrelated returns a new incarnation with the next number but no ancestors. It is for a state
+// that may lack the last writes of inc, such as a backup.
 func (inc Incarnation) NextUnrelated(now time.Time) Incarnation {
 	return Incarnation{number: inc.number + 1, ids: []id{newID(now)}}
 }
@@ -75,7 +76,8 @@ func (inc Incarnation) history() []id {
 	return inc.ids
 }
 
-// RelationOf returns whether other is the same as inc, newer, older or unrelated.
+// RelationOf returns how the given incarnation relates to inc. For example, it returns
+// model.IncarnationNewer if the given incarnation descends from inc.
 func (inc Incarnation) RelationOf(other Incarnation) model.Relation {
 	ours, theirs := inc.history(), other.history()
 	switch {

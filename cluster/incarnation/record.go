@@ -11,7 +11,8 @@ import (
 )
 
 // recordName names the model.RecordPolicy record that holds a Record. The first incarnation has no
-// such record. "line" is an older word for incarnation, which stays because it is stored.
+// such record. "line" is an older word for incarnation; the name is kept because it is part of the
+// stored state.
 const recordName = "line"
 
 // maxLeftBehind limits the length of Record.LeftBehind.
@@ -34,7 +35,8 @@ type Record struct {
 	Incarnation Incarnation `json:"-"`
 }
 
-// FromState returns the incarnation of v. ok is false if its record cannot be read.
+// FromState returns the incarnation that the state v belongs to. ok is false if the stored record
+// is unreadable.
 func FromState(v *fsm.View) (r Record, ok bool) {
 	record, found := v.Record(model.RecordPolicy, recordName)
 	if !found {
@@ -55,9 +57,11 @@ func WasRecovered(v *fsm.View) bool {
 }
 
 // BeginNext fills in r as the successor of the incarnation in v, and returns the command that
-// stores r. All members except r.Node are left behind. The new incarnation descends from the old
-// one only if it continues from the end of the log. It is unrelated if the old record cannot be
-// read, or if r.Backup is set, because a backup may lack later log entries.
+// stores r. All members other than r.Node are left behind.
+//
+// Normally the new incarnation descends from the old one. It is unrelated instead if the old record
+// is unreadable. It is also unrelated if r.Backup is set, because a backup may lack the last log
+// entries.
 func (r *Record) BeginNext(v *fsm.View, members []model.NodeID, now time.Time) (command.Command, error) {
 	previous, ok := FromState(v)
 	if ok && !r.Backup {

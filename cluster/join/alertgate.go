@@ -12,7 +12,7 @@ var errAlertsHeld = errors.New("this node is still importing its silences and no
 // DialFunc opens a connection of the alert exchange.
 type DialFunc = func(ctx context.Context, address string) (net.Conn, error)
 
-// GateDial returns a dial function that fails while the node holds its alerts back.
+// GateDial wraps a dial function so that it fails while the node withholds its alerts.
 func (s *State) GateDial(next DialFunc) DialFunc {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		if s.alertsHeld.Load() {
@@ -22,7 +22,7 @@ func (s *State) GateDial(next DialFunc) DialFunc {
 	}
 }
 
-// GateListener returns a listener that drops connections while the node holds its alerts back.
+// GateListener wraps a listener so that it drops connections while the node withholds its alerts.
 func (s *State) GateListener(l net.Listener) net.Listener { return gatedListener{l, &s.alertsHeld} }
 
 type gatedListener struct {

@@ -29,10 +29,10 @@ const (
 // A joining node imports three things: silences, acknowledgements and the ledger. It never imports
 // tokens, access settings, claims, members or the configuration.
 //
-// Admission to a cluster grants no role in its API, and anyone may have been able to create
-// silences on the single node. Silences and acknowledgements are therefore imported with the
-// permissions of an API token of the new cluster. Without such a token, they are imported with the
-// permissions of an anonymous request.
+// Being admitted to a cluster gives a node no role in the cluster's API. Moreover, the single-node
+// cluster may have let anyone create silences. Silences and acknowledgements are therefore imported
+// with the permissions of an API token of the new cluster. Without such a token, they are imported
+// with the permissions of an anonymous request.
 
 // The values of model.RefusedImport.Kind.
 const (
@@ -45,9 +45,9 @@ const (
 const (
 	// importTimeout limits one attempt to import.
 	importTimeout = time.Minute
-	// claimWaitTimeout is how long the import waits for claims on the imported ledger entries to
-	// end. It is a little longer than the lifetime of a claim. claimPollInterval is how often the
-	// import checks the claims.
+	// claimWaitTimeout is how long the import waits if a ledger entry to be imported is claimed. It
+	// is a little longer than the lifetime of a claim. claimPollInterval is how often the import
+	// checks the claims.
 	claimWaitTimeout  = 12 * time.Second
 	claimPollInterval = 100 * time.Millisecond
 )
@@ -122,7 +122,9 @@ func (j *Joiner) recordImport(report model.JoinImport) error {
 	for _, r := range report.Refused[:min(len(report.Refused), maxRefusedImports)] {
 		j.opts.Logger.Warn("Import refused", "kind", r.Kind, "id", r.ID, "summary", r.Summary, "reason", r.Reason)
 	}
-	return j.state.update(func(to *datadir.Join) { to.Phase, to.ImportToken, to.Import = datadir.JoinDone, "", &report })
+	return j.state.update(func(record *datadir.Join) {
+		record.Phase, record.ImportToken, record.Import = datadir.JoinDone, "", &report
+	})
 }
 
 func (im *importAttempt) refuse(item model.RefusedImport, reason error) {
@@ -130,17 +132,19 @@ func (im *importAttempt) refuse(item model.RefusedImport, reason error) {
 	im.report.Refused = append(im.report.Refused, item)
 }
 
-// plannedWrite is a silence or acknowledgement that the cluster lacks.
+// plannedWrite is a command that imports one silence or acknowledgement.
 type plannedWrite struct {
 	item    model.RefusedImport
 	command command.Signed
-	// count is incremented if the cluster accepts the write.
+	// count points to the report's counter that is incremented if the cluster accepts the write.
 	count *int
-	// check returns an error if the caller, an operator, may not make the write.
+	// check returns an error if the caller may not make this write. The caller is already known to
+	// have the operator role.
 	check func(oncall.Caller) error
 }
 
-// importWrites imports the selected silences and acknowledgements with the permissions of token.
+// importWrites imports silences and acknowledgements with the permissions of the given API token.
+// The selected function chooses the items by ID.
 func (im *importAttempt) importWrites(ctx context.Context, token string, selected func(id string) bool) error {
 	caller, authErr := im.opts.Authorize(ctx, token)
 	v, now := im.opts.Machine.View(), model.MillisOf(im.opts.Cluster.Now())
@@ -234,7 +238,8 @@ func (im *importAttempt) planAcks(v *fsm.View, now model.Millis, selected func(i
 			count:   &im.report.Acks,
 			check: func(caller oncall.Caller) error {
 				if caller.Team != nil {
-					// An acknowledgement holds hashes, so its alerts cannot be matched with the team's.
+					// An acknowledgement holds only hashes of its alerts, so there is no way to
+					// check that they belong to the team.
 					return caller.Team.Deny("a team's token cannot import acknowledgements")
 				}
 				return nil
@@ -245,9 +250,12 @@ func (im *importAttempt) planAcks(v *fsm.View, now model.Millis, selected func(i
 }
 
 // importLedger imports the ledger entries of the given receivers, which are configured identically
-// in both clusters. Any other receiver may have a different destination in this cluster, so an
-// imported entry would suppress a notification that never reached that destination. The import
-// repeats until nothing is left to do, because another node may be importing the same keys.
+// in both clusters. Other receivers are skipped, because they may have a different destination in
+// this cluster. An imported entry would then suppress a notification that the new destination has
+// never received.
+//
+// The import repeats until nothing is left to do, because another node may be importing the same
+// keys.
 func (im *importAttempt) importLedger(ctx context.Context, receivers map[string]bool) error {
 	entries := slices.DeleteFunc(slices.Clone(im.previous.entries), func(e model.Entry) bool { return !receivers[e.Key.Receiver] })
 	startedAt := time.Now()
@@ -261,7 +269,7 @@ func (im *importAttempt) importLedger(ctx context.Context, receivers map[string]
 			if existing, ok := v.Entry(old.Key); ok {
 				e = *existing
 			}
-			old.Stamp = min(old.Stamp, now) // a clock that ran ahead must not delay repeats
+			old.Stamp = min(old.Stamp, now) // a clock that ran ahead must not delay repeat notifications
 			overlay, due := rules.Import(e, old, im.previous.state.Cluster())
 			if !due || tooLarge[old.Key] {
 				continue

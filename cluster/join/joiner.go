@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// holdAlertsTimeout is how long a joining node withholds its alerts from the other members,
-	// counted while it sees the new cluster. Until the members have its silences and ledger, they
-	// would send unwanted notifications for those alerts. The node's own dispatcher waits too, as
-	// it does at every start until alerts are exchanged.
+	// holdAlertsTimeout is how long a joining node withholds its alerts from the other members. The
+	// time runs only while the node sees the new cluster's quorum. The alerts are withheld because
+	// the members lack the node's silences and ledger, and would send unwanted notifications. The
+	// node's own dispatcher waits too, because at every start it waits for the alert exchange.
 	holdAlertsTimeout = 30 * time.Second
-	// pendingJoinTimeout is how long Join waits for a pending join.
+	// pendingJoinTimeout is how long Join waits for a pending join to finish.
 	pendingJoinTimeout = 2 * time.Second
 )
 
@@ -53,18 +53,19 @@ type Options struct {
 	Raft    Raft
 	Machine *fsm.Machine
 	Quorum  func() model.Quorum
-	// CatchUp is like Raft.CatchUp, but then checks that the request of ctx is still authorized.
+	// CatchUp is like Raft.CatchUp, but then checks that the API request in ctx is still
+	// authorized.
 	CatchUp func(ctx context.Context) error
 	// WaitLoaded waits until this node runs at least the given version of the configuration.
 	WaitLoaded func(ctx context.Context, rev uint64) error
-	// Authorize returns the owner of an API token of the new cluster, or an error if it is not an
-	// operator's. An empty token stands for an anonymous request.
+	// Authorize returns the owner of an API token of the new cluster. It returns an error if the
+	// token lacks the operator role. An empty token stands for an anonymous request.
 	Authorize func(ctx context.Context, token string) (oncall.Caller, error)
 	// MaxSilences limits the number of silences. 0 means no limit.
 	MaxSilences uint32
 	// SilencesChanged is called when the previous cluster's silences stop being in effect.
 	SilencesChanged func()
-	// Restart asks the node's owner to close the node and open it again. It must not block.
+	// Restart asks the application to close the node and open it again. It must not block.
 	Restart func()
 	Logger  *slog.Logger
 }
@@ -82,8 +83,8 @@ func New(state *State, o Options) *Joiner {
 	return &Joiner{state: state, opts: o, busy: make(chan struct{}, 1)}
 }
 
-// Run performs step 3 of a join (see the package documentation) if it is due. It returns nil when
-// the import is done or ctx is done.
+// Run performs step 3 of a join (see the package documentation) if a join is pending. It returns
+// nil when the import is complete or ctx ends.
 func (j *Joiner) Run(ctx context.Context) error {
 	if !j.state.IsPending() {
 		return nil
@@ -141,9 +142,9 @@ func (j *Joiner) releaseAlerts(ctx context.Context) {
 
 // Join makes this node join the cluster of the node at r.Address. It is idempotent.
 //
-// If the node is the only member of its own cluster, the result is Pending and Options.Restart is called.
-// The reopened node completes the join by itself; call Join on it to get the outcome. The errors
-// are those of Options.Members.
+// If the node is the only member of its own cluster, Join calls Options.Restart and returns a
+// result with Pending set. The reopened node completes the join by itself; call Join again after
+// the restart to get the outcome. The errors are those of Options.Members.
 func (j *Joiner) Join(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	select {
 	case j.busy <- struct{}{}:
@@ -185,8 +186,9 @@ func (j *Joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResu
 	return admittedResult(record), nil
 }
 
-// resume waits briefly for a pending join to finish. If r has a different address, the join
-// continues at that address, in case the member that admitted this node is gone.
+// resume waits briefly for a pending join to finish. If r names a new address, the join continues
+// at that address. This lets the operator finish a join after the member that admitted this node
+// has failed.
 func (j *Joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	record := j.state.current()
 	if r.Address != record.Address {
@@ -195,9 +197,9 @@ func (j *Joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinRes
 		}
 	}
 	if r.Address != record.Address || r.ImportToken != "" && r.ImportToken != record.ImportToken {
-		err := j.state.update(func(to *datadir.Join) {
-			if to.IsPending() {
-				to.Address, to.ImportToken = r.Address, cmp.Or(r.ImportToken, to.ImportToken)
+		err := j.state.update(func(saved *datadir.Join) {
+			if saved.IsPending() {
+				saved.Address, saved.ImportToken = r.Address, cmp.Or(r.ImportToken, saved.ImportToken)
 			}
 		})
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 // previousCluster is the data of the single-node cluster that a node has left. It is immutable.
 type previousCluster struct {
 	dir string
-	// err is set, and the other fields are empty, if the data cannot be read.
+	// err is set if the data cannot be read. The fields below are then empty.
 	err error
 
 	state    *fsm.View
@@ -42,7 +42,8 @@ func (s *State) readPrevious() *previousCluster {
 	return p
 }
 
-// read loads the replicated state, and adds the writes and notifications that only the local file has.
+// read loads the replicated state. It adds the writes and notifications from the local file that
+// were never replicated.
 func (p *previousCluster) read(o *StateOptions) (err error) {
 	if p.state, err = (recovery.DataDir{Path: p.dir, Now: o.Now, Logger: o.Logger}).FinalState(); err != nil {
 		return err
@@ -68,8 +69,8 @@ func (p *previousCluster) read(o *StateOptions) (err error) {
 	return err
 }
 
-// finalEntries returns the ledger of a stopped cluster, ordered by key, with its claims ended and
-// its overlays merged. It omits entries that record no notification.
+// finalEntries returns the ledger of a stopped cluster, ordered by key. It merges the overlays into
+// the ledger, and settles or expires all claims. It omits entries that record no notification.
 func finalEntries(v *fsm.View, sends []model.Send, overlays []model.Overlay) []model.Entry {
 	byKey := make(map[model.DeliveryKey]model.Entry)
 	for e := range v.Entries() {

@@ -25,8 +25,8 @@ type StateOptions struct {
 	Logger    *slog.Logger
 }
 
-// State is the progress of a node's join. It exists before the node opens its files, because the
-// other parts of the node depend on it. It is safe for concurrent use.
+// State is the progress of a node's join. It is created before the node opens its files, because
+// the other parts of the node depend on it. It is safe for concurrent use.
 type State struct {
 	opts StateOptions
 	// done is closed when no import is pending.
@@ -56,8 +56,8 @@ func NewState(record datadir.Join, o StateOptions) *State {
 	return s
 }
 
-// awaitImport waits until no import is pending, and reports whether that happened before the
-// timeout.
+// awaitImport waits for a pending import to finish, and reports whether it finished before the
+// timeout. It returns true at once if no import is pending.
 func (s *State) awaitImport(ctx context.Context, timeout time.Duration) bool {
 	if !s.IsPending() {
 		return true
@@ -88,7 +88,7 @@ func (s *State) PendingRecord() datadir.Join {
 	return s.current()
 }
 
-// setRecord replaces the record with one that is already on disk.
+// setRecord replaces the record in memory. The caller must already have saved the new record.
 func (s *State) setRecord(record datadir.Join) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,9 +134,9 @@ type Records interface {
 	Records(kind model.RecordKind) iter.Seq[model.Record]
 }
 
-// AccessRecords returns the API tokens and access policy in force, given the node's current state.
-// The records of the previous cluster stay in force until the node has received the state of the
-// new cluster, so that a stalled join does not open a restricted API.
+// AccessRecords returns the API tokens and access policy that are in effect, given the node's
+// current state. The records of the previous cluster stay in effect until the node has received the
+// state of the new cluster. Otherwise a stalled join would leave a restricted API open to everyone.
 func (s *State) AccessRecords(current *fsm.View) Records {
 	if p := s.previous.Load(); p != nil && p.state != nil && current.Cluster() == "" {
 		return previousRecords{p.state}
@@ -145,7 +145,7 @@ func (s *State) AccessRecords(current *fsm.View) Records {
 }
 
 // previousRecords holds the records of the previous cluster. It sets the top bit of the revision,
-// so that readers that cache by revision never confuse the records of the two clusters.
+// because readers cache records by revision and must not confuse the two clusters.
 type previousRecords struct{ state *fsm.View }
 
 func (r previousRecords) RecordRev() uint64 { return r.state.RecordRev() | 1<<63 }

@@ -1,5 +1,6 @@
-// Package ledgerview reads which notifications have been sent, as far as this node knows.
+// Package ledgerview reports which notifications have been sent, as far as this node knows.
 //
-// The replicated ledger lacks notifications that were sent without a quorum, by a partner cluster,
-// or by an Alertmanager whose data is still being imported. This package adds them.
+// The replicated ledger lacks three kinds of notifications: those sent without a quorum, those sent
+// by a partner cluster, and those in Alertmanager data that is still being imported. This package
+// adds them.
 package ledgerview

@@ -13,7 +13,8 @@ type History struct {
 	unmerged func() []model.Overlay
 }
 
-// NewHistory returns a History. unmerged returns the overlays that are not in the ledger yet.
+// NewHistory returns a History. The unmerged function must return the overlays that are not in the
+// ledger yet.
 func NewHistory(m *fsm.Machine, unmerged func() []model.Overlay) *History {
 	return &History{machine: m, unmerged: unmerged}
 }

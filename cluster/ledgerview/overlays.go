@@ -21,9 +21,9 @@ type Partner interface {
 	Overlay(model.DeliveryKey) (model.Overlay, bool)
 }
 
-// WithExternal returns an OverlayStore that writes to local. Its Overlays method also returns the
-// notifications that the partner cluster has sent, and those in the data that is still being
-// imported. The function inherited returns that data, or nil if there is none.
+// WithExternal wraps an OverlayStore. Writes go to the wrapped store. Reads also return the
+// notifications that the partner cluster has sent, and the notifications in data that is still
+// being imported. The inherited function must return that data, or nil if there is none.
 func WithExternal(local OverlayStore, partner Partner, inherited func() *model.Inherited, state func() *fsm.View) OverlayStore {
 	return &combined{OverlayStore: local, partner: partner, inherited: inherited, state: state}
 }
@@ -55,7 +55,8 @@ func (c *combined) Overlays(key model.DeliveryKey) []model.Overlay {
 	return insertSorted(overlays, imported)
 }
 
-// insertSorted returns a copy of all with o inserted by origin.
+// insertSorted returns a copy of overlays, which is sorted by origin, with o inserted at the right
+// position.
 func insertSorted(overlays []model.Overlay, o model.Overlay) []model.Overlay {
 	i, _ := slices.BinarySearchFunc(overlays, o.Origin, func(a model.Overlay, n model.NodeID) int { return cmp.Compare(a.Origin, n) })
 	return slices.Insert(slices.Clone(overlays), i, o)

@@ -63,7 +63,7 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 	if err := m.ca.SetRemoved(ctx, t, req.ID, false); err != nil {
 		return nil, err
 	}
-	m.identity.Update(func(to *datadir.Identity) { to.HasOthers = true })
+	m.identity.Update(func(identity *datadir.Identity) { identity.HasOthers = true })
 	if err := m.identity.Save(); err != nil {
 		return nil, &transport.RemoteError{Code: transport.CodeBusy, Message: err.Error()}
 	}

@@ -64,7 +64,7 @@ func (m *Manager) bootstrapAlone(ctx context.Context) (message string, err error
 	m.bootstrapsAlone = true
 	m.mu.Unlock()
 	clusterID := m.proposedClusterID()
-	m.identity.Update(func(to *datadir.Identity) { to.Bootstrapping = clusterID })
+	m.identity.Update(func(identity *datadir.Identity) { identity.Bootstrapping = clusterID })
 	for !m.ca.IsInitialized() {
 		if !clock.Sleep(ctx, consensus.QuorumInterval) {
 			return "", m.raft.NoQuorum(ctx.Err())

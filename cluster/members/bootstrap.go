@@ -113,7 +113,7 @@ func (m *Manager) recordPromise(proposal bootstrap.Proposal, v bootstrap.View) e
 		return transport.Refusef("this node has already accepted another bootstrap proposal")
 	}
 	m.promise = promise{proposal.Cluster, time.Now().Add(promiseTTL)}
-	m.identity.Update(func(to *datadir.Identity) { to.Bootstrapping = proposal.Cluster })
+	m.identity.Update(func(identity *datadir.Identity) { identity.Bootstrapping = proposal.Cluster })
 	return nil
 }
 
@@ -236,7 +236,9 @@ func (m *Manager) setLogAside(cause error) {
 		// The node has forgotten its votes. A new cluster ID keeps it from voting in the aborted
 		// cluster again.
 		next := m.renewProposedClusterID()
-		m.identity.Update(func(to *datadir.Identity) { to.Member, to.HasOthers, to.Bootstrapping = false, false, next })
+		m.identity.Update(func(identity *datadir.Identity) {
+			identity.Member, identity.HasOthers, identity.Bootstrapping = false, false, next
+		})
 	}
 	if err != nil {
 		m.log.Error("Failed to reset the data directory; repair the disk and restart with an empty data directory", "err", err)

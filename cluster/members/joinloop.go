@@ -58,7 +58,7 @@ func (m *Manager) reconcile(ctx context.Context, cfg consensus.Configuration) {
 		}
 		m.MarkMember()
 		if len(cfg.Servers) > 1 {
-			m.identity.Update(func(to *datadir.Identity) { to.HasOthers = true })
+			m.identity.Update(func(identity *datadir.Identity) { identity.HasOthers = true })
 		}
 		if cfg.IsLastVoter(m.self) {
 			m.raft.StandForElection()
@@ -72,14 +72,14 @@ func (m *Manager) reconcile(ctx context.Context, cfg consensus.Configuration) {
 // identity.
 func (m *Manager) SaveClusterID() {
 	if id := m.opts.Machine.View().Cluster(); id != "" {
-		m.identity.Update(func(to *datadir.Identity) { to.Cluster, to.Bootstrapping = id, "" })
+		m.identity.Update(func(identity *datadir.Identity) { identity.Cluster, identity.Bootstrapping = id, "" })
 	}
 }
 
 // MarkMember records in the node's identity that it is a member, so that it can detect its removal
 // later.
 func (m *Manager) MarkMember() {
-	m.identity.Update(func(to *datadir.Identity) { to.Member, to.Replaces = true, "" })
+	m.identity.Update(func(identity *datadir.Identity) { identity.Member, identity.Replaces = true, "" })
 }
 
 // joinOrBootstrap makes one attempt to join or bootstrap a cluster.
@@ -141,7 +141,7 @@ func (m *Manager) joinMembers(ctx context.Context, members []bootstrap.Peer) wai
 	for i, peer := range members {
 		addresses[i] = peer.Address
 	}
-	m.identity.Update(func(to *datadir.Identity) { to.Bootstrapping = "" })
+	m.identity.Update(func(identity *datadir.Identity) { identity.Bootstrapping = "" })
 	if m.enroller.NeedsCertificate(members[0].Node.Cluster) {
 		address, err := m.enroller.EnrollAtAny(ctx, addresses)
 		if err != nil {

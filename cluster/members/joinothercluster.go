@@ -118,9 +118,9 @@ func (m *Manager) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir
 // nextID returns the ID under which this node joins another cluster. Retries use the same ID,
 // because a single-use join token and an admitted address are bound to the first ID that uses them.
 func (m *Manager) nextID() (model.NodeID, error) {
-	m.identity.Update(func(to *datadir.Identity) {
-		if to.NextID == "" {
-			to.NextID = datadir.NewNodeID()
+	m.identity.Update(func(identity *datadir.Identity) {
+		if identity.NextID == "" {
+			identity.NextID = datadir.NewNodeID()
 		}
 	})
 	return m.identity.Get().NextID, m.identity.Save()
@@ -223,7 +223,7 @@ func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
 	}
 	m.departing = true
 	// If the old data directory is ever restored, it must not join under the same ID again.
-	m.identity.Update(func(to *datadir.Identity) { to.NextID = "" })
+	m.identity.Update(func(identity *datadir.Identity) { identity.NextID = "" })
 	return nil
 }
 

@@ -22,7 +22,7 @@ func (m *Manager) remove(ctx context.Context, t *consensus.Term, id model.NodeID
 		return nil // the next leader records the removal in recordPendingRemovals
 	}
 	if len(t.Configuration().Servers) == 1 {
-		m.identity.Update(func(to *datadir.Identity) { to.HasOthers = false })
+		m.identity.Update(func(identity *datadir.Identity) { identity.HasOthers = false })
 	}
 	return m.recordRemoval(ctx, t, id)
 }

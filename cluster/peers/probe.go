@@ -182,8 +182,8 @@ func (ps *Peers) Member(id model.NodeID) (gossip.Member, bool) {
 func (ps *Peers) runProbes(ctx context.Context) {
 	var settle sync.Once
 	settled := func() { settle.Do(func() { close(ps.clockSettled) }) }
-	late := time.AfterFunc(clockSettleTimeout, settled)
-	defer late.Stop()
+	settleTimer := time.AfterFunc(clockSettleTimeout, settled)
+	defer settleTimer.Stop()
 	defer settled()
 	var skew skewLog
 	for {
@@ -218,7 +218,7 @@ func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 	if ps.opts.HasNoCertificate() {
 		return false // no node would accept the connection
 	}
-	var late atomic.Bool
+	var anyOverdue atomic.Bool
 	var wg sync.WaitGroup
 	for _, p := range ps.ListPeers() {
 		if p.Self || p.Raft == "" || !p.IsMember() && (!p.Alive || ps.opts.TLS && p.Waiting) {
@@ -231,12 +231,12 @@ func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 				return
 			}
 			if s, _ := ps.probes.get(p.ID); s.isAlive() {
-				late.Store(true)
+				anyOverdue.Store(true)
 			}
 		})
 	}
 	wg.Wait()
-	return late.Load()
+	return anyOverdue.Load()
 }
 
 // probeNode probes one node, and returns false if the probe timed out. It retries after a failure.

@@ -16,9 +16,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Tracker holds the secrets of the active configuration and of this node's own file. The node uses
-// them to authenticate other nodes and itself. Readers get the result of the last Refresh, and
-// never wait for a disk. It is safe for concurrent use.
+// Tracker holds the secrets of the active configuration and of this node's configuration file. The
+// node uses them to authenticate other nodes and itself. Readers get the result of the last
+// Refresh, so they never wait for a disk. It is safe for concurrent use.
 type Tracker struct {
 	file    string
 	baseDir string
@@ -29,19 +29,21 @@ type Tracker struct {
 
 	mu              sync.Mutex // guards the fields below
 	active, ownFile configProof
-	// withdrawn holds secrets that no longer prove anything unless the active version has them:
-	// those of the previous version, and those that this node's file had when the active version
-	// arrived.
+	// withdrawn holds the secrets from before the active version arrived: those of the previous
+	// version, and those that this node's file had at that time. Such a secret remains valid only
+	// if the active version has it too.
 	withdrawn []string
-	// secretFree holds the hashes of the stored files that are known to have no secrets.
+	// secretFree holds the hashes of the stored configuration files that are known to have no
+	// secrets.
 	secretFree map[[sha256.Size]byte]bool
 	// historyHasSecrets caches the result of stateHasSecrets for the version historyRev.
 	historyHasSecrets bool
 	historyRev        uint64
 }
 
-// New returns a Tracker for the configuration file at path and the versions in machine. Relative
-// paths in a configuration start at baseDir. It reads the secrets once before it returns.
+// New returns a Tracker for the configuration file at path and for the configuration versions in
+// the state machine. Relative paths in a configuration start at baseDir. New reads the secrets once
+// before it returns.
 func New(path, baseDir string, machine *fsm.Machine, logger *slog.Logger) *Tracker {
 	p := &Tracker{file: path, baseDir: baseDir, machine: machine, log: logger}
 	p.Refresh()
@@ -57,8 +59,8 @@ type snapshot struct {
 // configProof is the proof that is derived from one configuration.
 type configProof struct {
 	proof *enroll.Proof
-	// sum identifies the files from which proof was derived. problem is the last error in reading
-	// them.
+	// sum identifies the files that the proof was derived from. problem is the text of the last
+	// error from reading them.
 	sum     [sha256.Size]byte
 	problem string
 }
@@ -77,8 +79,8 @@ func (p *Tracker) Proofs() (active, file *enroll.Proof) {
 // refreshInterval is how often the files that hold secrets are read again.
 const refreshInterval = time.Minute
 
-// Run calls Refresh for each new version, and periodically, because files with secrets can change
-// on their own. It returns nil when ctx is done.
+// Run calls Refresh for each new version. It also calls Refresh periodically, because a file that
+// holds a secret can change without a new version. It returns nil when ctx is done.
 func (p *Tracker) Run(ctx context.Context) error {
 	changed := make(chan struct{}, 1)
 	defer p.machine.Observe(func(ch fsm.Change) {
@@ -124,7 +126,7 @@ func (p *Tracker) Refresh() {
 	}
 	r := &snapshot{rev: revOf(v), active: p.active.proof, file: p.fileProof()}
 	if v != nil && r.active == nil {
-		r.active = r.file // the version's secrets cannot be read here
+		r.active = r.file // this node cannot read the active version's secrets
 	}
 	if v != nil && r.active != nil && !r.active.Sensitive && p.stateHasSecrets(v.Rev) {
 		r.active = &enroll.Proof{Sensitive: true}
@@ -132,9 +134,9 @@ func (p *Tracker) Refresh() {
 	p.last.Store(r)
 }
 
-// fileProof returns the proof of this node's file without the withdrawn secrets. A secret that is
-// only in the file counts only if it was written after the active version arrived. A reload follows
-// the same rule.
+// fileProof returns the proof of this node's file, without the withdrawn secrets. A secret that
+// appears only in the file thus counts only if it was written after the active version arrived.
+// This matches a reload, which also uses the file only if it has changed since then.
 func (p *Tracker) fileProof() *enroll.Proof {
 	if p.ownFile.proof == nil {
 		return nil
@@ -147,7 +149,7 @@ func (p *Tracker) fileProof() *enroll.Proof {
 }
 
 // stateHasSecrets reports whether any stored version may contain a secret. Old versions matter
-// because a node that joins can read them too. rev is the active version.
+// because a joining node can read them too. rev is the number of the active version.
 func (p *Tracker) stateHasSecrets(rev uint64) bool {
 	if p.historyRev == rev {
 		return p.historyHasSecrets
@@ -171,8 +173,8 @@ func (p *Tracker) stateHasSecrets(rev uint64) bool {
 	return p.historyHasSecrets
 }
 
-// IsUnprovable reports whether the cluster has secrets to protect, but none that a new node could
-// use to authenticate itself.
+// IsUnprovable reports whether the cluster has credentials to protect, but none of them is suitable
+// for authenticating a new node.
 func (p *Tracker) IsUnprovable() bool {
 	active, _ := p.Proofs()
 	return active != nil && active.Sensitive && len(active.Secrets) == 0 && active.Passwords == ""
@@ -185,15 +187,15 @@ func (cp *configProof) secrets() []string {
 	return cp.proof.Secrets
 }
 
-// update derives the proof of v. After an error, the proof never has fewer secrets than before, and
-// never loses its Sensitive flag.
+// update derives the proof of v. After an error it keeps the previous secrets, and it may set the
+// Sensitive flag but never clears it.
 func (cp *configProof) update(v *model.ConfigVersion, baseDir string, log *slog.Logger) {
 	found, err := config.ProofOf(v, baseDir)
 	proof, old := enroll.Proof(found), cp.proof
 	if err == nil {
 		cp.problem = ""
 		if old != nil && cp.sum == v.Sum() && len(proof.Secrets) < len(old.Secrets) {
-			return // a file with a secret is being rewritten
+			return // a file that holds a secret is probably being rewritten; keep the old proof
 		}
 		cp.sum, cp.proof = v.Sum(), &proof
 		return

@@ -32,10 +32,11 @@ type Options struct {
 	Offline OfflineWrites
 	// Joining reports whether the node is moving to another cluster.
 	Joining func() bool
-	// Revocable reports whether the request of ctx could become unauthorized if the tokens or the
-	// access policy changed.
+	// Revocable reports whether the API request in ctx could become unauthorized if the tokens or
+	// the access policy changed.
 	Revocable func(ctx context.Context) bool
-	// Reauthorize checks the request of ctx, if there is one, against this node's current state.
+	// Reauthorize checks the permissions of the API request in ctx, if there is one, against this
+	// node's current state.
 	Reauthorize func(ctx context.Context) error
 	Now         func() time.Time
 }
@@ -53,8 +54,8 @@ func New(o Options) *Proposer { return &Proposer{opts: o} }
 var errJoining = model.Errorf(model.ErrUnavailable, "nothing was written: this node is joining another cluster; retry, or use a member of that cluster")
 
 // Propose applies cmds through the cluster, and returns once this node has applied them. Each
-// command gets an audit entry, unless actor is the zero Actor, which stands for Tocsin itself. The
-// errors are those of Options.Reauthorize and of consensus.Raft.Propose.
+// command gets an audit entry. The zero Actor stands for Tocsin itself, and its commands are not
+// audited. The errors are those of Options.Reauthorize and of consensus.Raft.Propose.
 func (p *Proposer) Propose(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error) {
 	if actor.Name != "" && p.opts.Joining() {
 		return nil, errJoining
@@ -69,9 +70,9 @@ func (p *Proposer) Propose(ctx context.Context, actor model.Actor, cmds ...comma
 	return p.opts.Raft.ProposeAs(ctx, actor, cmds...)
 }
 
-// reauthorize checks the request of ctx against the leader's tokens and access policy, so that a
-// node that is behind does not accept a revoked token. It usually costs one request to the leader
-// and no log entry.
+// reauthorize checks the API request in ctx against the leader's tokens and access policy. Without
+// this check, a lagging node could accept a revoked token. It usually costs one request to the
+// leader and no log entry.
 func (p *Proposer) reauthorize(ctx context.Context) error {
 	if !p.opts.Revocable(ctx) {
 		return nil
@@ -89,8 +90,8 @@ func (p *Proposer) reauthorize(ctx context.Context) error {
 	return p.opts.Reauthorize(ctx)
 }
 
-// ProposeOffline makes c take effect on this node and on the nodes that it reaches, and proposes c
-// to the cluster when the quorum is back.
+// ProposeOffline makes c take effect at once on this node and on all reachable nodes. The command
+// is proposed to the cluster when the quorum is back.
 func (p *Proposer) ProposeOffline(ctx context.Context, actor model.Actor, c command.Signed) error {
 	if p.opts.Joining() {
 		return errJoining
@@ -104,7 +105,7 @@ func (p *Proposer) ProposeOffline(ctx context.Context, actor model.Actor, c comm
 }
 
 // CatchUp waits until this node's state includes every acknowledged write, and then checks that
-// this state still permits the request of ctx.
+// this state still permits the API request in ctx.
 func (p *Proposer) CatchUp(ctx context.Context) error {
 	if err := p.opts.Raft.CatchUp(ctx); err != nil {
 		return err
@@ -112,12 +113,13 @@ func (p *Proposer) CatchUp(ctx context.Context) error {
 	return p.opts.Reauthorize(ctx)
 }
 
-// PutRecord creates r if r.Rev is 0, and otherwise replaces that revision.
+// PutRecord stores r. If r.Rev is 0, it creates the record. Otherwise it replaces the record,
+// provided that its revision is still r.Rev.
 func (p *Proposer) PutRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error {
 	return p.proposeOne(ctx, actor, command.NewPutRecord(r, note))
 }
 
-// DropRecord removes revision r.Rev of r.
+// DropRecord removes the record r, provided that its revision is still r.Rev.
 func (p *Proposer) DropRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error {
 	return p.proposeOne(ctx, actor, command.NewDropRecord(r, note))
 }

@@ -36,86 +36,86 @@ type BootstrapResult struct {
 //
 // It returns ErrDirInUse, an error of store.State.Restore or d.Permit, or a disk error.
 func (d DataDir) Bootstrap(state io.Reader) (BootstrapResult, error) {
-	out, err := d.bootstrap(state)
+	result, err := d.bootstrap(state)
 	if err != nil {
 		return BootstrapResult{}, fmt.Errorf("bootstrap a cluster in %s: %w", d.Path, err)
 	}
-	return out, nil
+	return result, nil
 }
 
-func (d DataDir) bootstrap(state io.Reader) (out BootstrapResult, err error) {
+func (d DataDir) bootstrap(state io.Reader) (result BootstrapResult, err error) {
 	if err := os.MkdirAll(d.Path, 0o700); err != nil {
-		return out, err
+		return result, err
 	}
 	for _, name := range []string{datadir.IdentityFile, datadir.StateFile, datadir.LocalFile, datadir.RaftDir} {
 		if _, err := os.Lstat(filepath.Join(d.Path, name)); !errors.Is(err, fs.ErrNotExist) {
-			return out, errors.Join(fmt.Errorf("%w: %s exists", ErrDirInUse, name), err)
+			return result, errors.Join(fmt.Errorf("%w: %s exists", ErrDirInUse, name), err)
 		}
 	}
 	scratchDir := filepath.Join(d.Path, ".founding")
 	if err := os.RemoveAll(scratchDir); err != nil {
-		return out, err
+		return result, err
 	}
 	defer os.RemoveAll(scratchDir)
-	if out, err = d.bootstrapIn(scratchDir, state); err != nil {
-		return out, err
+	if result, err = d.bootstrapIn(scratchDir, state); err != nil {
+		return result, err
 	}
 	// Move the identity file last, because it marks the directory as belonging to a node.
 	for _, name := range []string{datadir.RaftDir, datadir.StateFile, datadir.IdentityFile} {
 		if err := os.Rename(filepath.Join(scratchDir, name), filepath.Join(d.Path, name)); err != nil {
-			return out, err
+			return result, err
 		}
 	}
-	return out, errors.Join(d.chown(), atomicfile.SyncDir(d.Path))
+	return result, errors.Join(d.chown(), atomicfile.SyncDir(d.Path))
 }
 
 // bootstrapIn creates the node's files in the scratch directory dir.
-func (d DataDir) bootstrapIn(dir string, state io.Reader) (out BootstrapResult, err error) {
+func (d DataDir) bootstrapIn(dir string, state io.Reader) (result BootstrapResult, err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return out, err
+		return result, err
 	}
 	n, err := d.open(dir)
 	if err != nil {
-		return out, err
+		return result, err
 	}
 	defer func() { err = errors.Join(err, n.close()) }()
 	if err := n.raft.CreateDir(); err != nil {
-		return out, err
+		return result, err
 	}
 	m := n.machine
 	if err := m.Restore(state); err != nil {
-		return out, err
+		return result, err
 	}
 	v := m.View()
 	if v.Cluster() == "" {
-		return out, errors.New("the backup was made before its node had a cluster")
+		return result, errors.New("the backup was made before its node had a cluster")
 	}
-	out = BootstrapResult{Cluster: v.Cluster(), Index: v.Index(), StateHash: v.StateHash()}
+	result = BootstrapResult{Cluster: v.Cluster(), Index: v.Index(), StateHash: v.StateHash()}
 	var members []Member
 	for old := range v.Nodes() {
 		members = append(members, Member{ID: old.ID, Name: old.Name, Raft: old.Raft, API: old.API})
 	}
-	out.Nodes = len(members)
+	result.Nodes = len(members)
 	if d.Permit != nil {
-		if err := d.Permit(out.Cluster, members); err != nil {
+		if err := d.Permit(result.Cluster, members); err != nil {
 			return BootstrapResult{}, err
 		}
 	}
-	n.identity = datadir.Identity{ID: datadir.NewNodeID(), Cluster: out.Cluster, Member: true}
-	out.Node = n.identity.ID
+	n.identity = datadir.Identity{ID: datadir.NewNodeID(), Cluster: result.Cluster, Member: true}
+	result.Node = n.identity.ID
 	cmds, doubted := backup.ForNewCluster(v)
-	next := incarnation.Record{Node: out.Node, Backup: true}
+	next := incarnation.Record{Node: result.Node, Backup: true}
 	beginCmd, err := next.BeginNext(v, idsOf(members), d.now())
 	if err != nil {
-		return out, err
+		return result, err
 	}
-	note := auditedCommand{command: beginCmd, action: "cluster.found", node: out.Node, detail: "from a backup; dropped members: " + formatMembers(members, out.Node)}
+	note := auditedCommand{command: beginCmd, action: "cluster.found", node: result.Node, detail: "from a backup; dropped members: " + formatMembers(members, result.Node)}
 	if err := d.apply(m, append(cmds, d.withAudit(note))); err != nil {
-		return out, err
+		return result, err
 	}
-	out.Doubted = doubted
-	if err := n.raft.Rebuild(m, out.Node, m.View().Term()+1); err != nil {
-		return out, err
+	result.Doubted = doubted
+	if err := n.raft.Rebuild(m, result.Node, m.View().Term()+1); err != nil {
+		return result, err
 	}
-	return out, n.identity.Save(dir)
+	return result, n.identity.Save(dir)
 }

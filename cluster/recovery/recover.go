@@ -30,57 +30,57 @@ type Result struct {
 // incarnation of its cluster. It may be repeated after an interruption, and does nothing if the
 // node is already the only voter.
 func (d DataDir) MakeOnlyVoter() (Result, error) {
-	out, err := d.makeOnlyVoter()
+	result, err := d.makeOnlyVoter()
 	if err != nil {
-		return out, fmt.Errorf("recover %s: %w", d.Path, err)
+		return result, fmt.Errorf("recover %s: %w", d.Path, err)
 	}
-	return out, nil
+	return result, nil
 }
 
-func (d DataDir) makeOnlyVoter() (out Result, err error) {
+func (d DataDir) makeOnlyVoter() (result Result, err error) {
 	n, s, raft, err := d.openAndInspect()
 	if err != nil {
-		return out, err
+		return result, err
 	}
 	defer func() { err = errors.Join(err, n.close()) }()
-	out.NodeState = s
+	result.NodeState = s
 	if s.Alone && !s.LogMissing {
-		out.NothingToDo = true
-		return out, nil
+		result.NothingToDo = true
+		return result, nil
 	}
 	if s.Cluster == "" || s.LastIndex == 0 {
-		return out, fmt.Errorf("%w: this node was never a member of a cluster", datadir.ErrNoNode)
+		return result, fmt.Errorf("%w: this node was never a member of a cluster", datadir.ErrNoNode)
 	}
-	if out.Backup, err = d.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
-		return out, err
+	if result.Backup, err = d.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
+		return result, err
 	}
-	if out.Replayed, err = n.raft.Replay(n.machine, raft, raft.Last); err != nil {
-		return out, err
+	if result.Replayed, err = n.raft.Replay(n.machine, raft, raft.Last); err != nil {
+		return result, err
 	}
 	cmds, doubted := backup.ForNewCluster(n.machine.View())
 	next := incarnation.Record{Node: s.Node, Name: s.Name}
 	beginCmd, err := next.BeginNext(n.machine.View(), idsOf(s.Members), d.now())
 	if err != nil {
-		return out, err
+		return result, err
 	}
-	out.Incarnation = next.Incarnation.String()
+	result.Incarnation = next.Incarnation.String()
 	cmds = append(cmds, d.withAudit(auditedCommand{
 		command: beginCmd, action: "cluster.recover", node: s.Node,
-		detail: "the only voter, in incarnation " + out.Incarnation + "; left behind: " + formatMembers(s.Members, s.Node),
+		detail: "the only voter, in incarnation " + result.Incarnation + "; left behind: " + formatMembers(s.Members, s.Node),
 	}))
 	if err := d.apply(n.machine, cmds); err != nil {
-		return out, err
+		return result, err
 	}
-	out.Doubted = doubted
+	result.Doubted = doubted
 	if err := os.RemoveAll(n.raft.Dir); err != nil {
-		return out, err
+		return result, err
 	}
 	if err := n.raft.CreateDir(); err != nil {
-		return out, err
+		return result, err
 	}
 	if err := n.raft.Rebuild(n.machine, s.Node, max(n.machine.View().Term(), raft.Term)+1); err != nil {
-		return out, err
+		return result, err
 	}
 	n.identity.Member, n.identity.HasOthers, n.identity.Replaces = true, false, ""
-	return out, errors.Join(n.identity.Save(d.Path), d.chown())
+	return result, errors.Join(n.identity.Save(d.Path), d.chown())
 }

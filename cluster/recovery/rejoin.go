@@ -13,34 +13,34 @@ import (
 // Rejoin resets the node, so that it joins the recovered cluster under a new ID. It backs up the
 // old files. The node keeps its overlays, and merges them into the ledger after it has joined.
 func (d DataDir) Rejoin() (Result, error) {
-	out, err := d.rejoin()
+	result, err := d.rejoin()
 	if err != nil {
-		return out, fmt.Errorf("recover %s: %w", d.Path, err)
+		return result, fmt.Errorf("recover %s: %w", d.Path, err)
 	}
-	return out, nil
+	return result, nil
 }
 
-func (d DataDir) rejoin() (out Result, err error) {
+func (d DataDir) rejoin() (result Result, err error) {
 	if id, err := datadir.LoadIdentity(d.Path); err == nil && id.Replaces != "" && !d.exists(datadir.StateFile) && !d.exists(datadir.RaftDir) {
-		out.NothingToDo, out.NewID = true, id.ID
-		return out, nil
+		result.NothingToDo, result.NewID = true, id.ID
+		return result, nil
 	}
 	n, s, _, err := d.openAndInspect()
 	if err != nil {
-		return out, err
+		return result, err
 	}
 	id := n.identity
 	if err := n.close(); err != nil {
-		return out, err
+		return result, err
 	}
-	out.NodeState = s
-	if out.Backup, err = d.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
-		return out, err
+	result.NodeState = s
+	if result.Backup, err = d.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
+		return result, err
 	}
 	next := datadir.Identity{ID: datadir.NewNodeID(), Cluster: id.Cluster, Replaces: id.ID, HasOthers: true}
-	out.NewID = next.ID
+	result.NewID = next.ID
 	if err := next.Save(d.Path); err != nil {
-		return out, err
+		return result, err
 	}
-	return out, errors.Join(os.RemoveAll(filepath.Join(d.Path, datadir.RaftDir)), os.Remove(filepath.Join(d.Path, datadir.StateFile)), atomicfile.SyncDir(d.Path), d.chown())
+	return result, errors.Join(os.RemoveAll(filepath.Join(d.Path, datadir.RaftDir)), os.Remove(filepath.Join(d.Path, datadir.StateFile)), atomicfile.SyncDir(d.Path), d.chown())
 }

@@ -18,8 +18,8 @@ import (
 // Restore reads a backup from r, and makes the configuration, silences and settings of the cluster
 // match it; see [backup.PlanRestore]. It verifies the whole backup before it changes anything.
 //
-// It returns model.ErrInvalid if the backup is unusable, or belongs to another cluster and o.Force
-// is not set. A restore that fails midway can be repeated.
+// It returns model.ErrInvalid if the backup is unusable. It returns the same error for a backup of
+// another cluster, which only o.Force allows. A restore that fails midway can be repeated.
 func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o model.RestoreOptions) (model.RestoreResult, error) {
 	dir, err := os.MkdirTemp(s.opts.DataDir, uploadDirPrefix+"*") // 0700
 	if err != nil {
@@ -50,8 +50,9 @@ func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o
 	return result, err
 }
 
-// comparedDeliveries is how many of the backup's newest history entries must exist in the cluster
-// for the backup to count as an earlier state of it.
+// comparedDeliveries is how many of the backup's newest history entries are compared with the
+// cluster's history. If they all exist there, the backup can count as an earlier state of the
+// cluster.
 const comparedDeliveries = 20
 
 // restore plans how to restore the backup in backupState, and describes the plan in result. It then

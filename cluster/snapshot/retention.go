@@ -76,9 +76,9 @@ func (s *Service) saveAndPrune(schedule model.BackupSchedule) (backup.Saved, err
 	return saved, nil
 }
 
-// expiredBackups returns the files to delete so that keepCount backups remain. files is sorted by
-// name. justWritten is always kept. A file that sorts after justWritten was written while the clock
-// was ahead, so it counts as older.
+// expiredBackups returns the backups to delete so that keepCount remain. The paths must be sorted
+// by name. The justWritten backup is always kept. If a file sorts after justWritten, it was written
+// while the clock was ahead, so it counts as older.
 func expiredBackups(files []string, justWritten string, keepCount int) []string {
 	i := slices.Index(files, justWritten)
 	byAge := slices.Concat(files[i+1:], files[:i+1])

@@ -18,7 +18,8 @@ func (s *Service) Write(ctx context.Context, actor model.Actor, w io.Writer, all
 			return err
 		}
 	}
-	// A backup contains every secret, so the audit log records it if there is a quorum.
+	// A backup contains every secret, so it is recorded in the audit log. With allowStale, the
+	// backup proceeds even if that fails.
 	if _, err := s.opts.Proposer.Propose(ctx, actor, command.Note("snapshot.save", "", "")); err != nil && !allowStale {
 		return err
 	}

@@ -66,7 +66,8 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-// idleDelay is how long Run sleeps if there is no schedule. A change of the schedule wakes it.
+// idleDelay is how long Run sleeps if there is no schedule. A change of the schedule wakes Run
+// early.
 const idleDelay = time.Hour
 
 // untilNextBackup returns the time until the next backup is due. It also updates the metrics from
@@ -91,7 +92,8 @@ func (s *Service) untilNextBackup() time.Duration {
 	return s.atLeastMinDelay(min(interval, interval-time.Since(newest.ModTime())))
 }
 
-// atLeastMinDelay returns d, but at least one second, and at least retryDelay after a failure.
+// atLeastMinDelay raises d to the minimum delay, which is one second, or retryDelay after a failed
+// backup.
 func (s *Service) atLeastMinDelay(d time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -127,7 +129,7 @@ func (s *Service) Schedule() (model.BackupSchedule, model.LastBackup) {
 	schedule := scheduleOf(s.opts.Machine.View())
 	s.mu.Lock()
 	last := s.last
-	s.mu.Unlock() // before reading the directory, whose disk may hang
+	s.mu.Unlock() // unlock before reading the directory, because the disk may hang
 	if files := s.listBackups(s.backupDir(schedule)); last.File == "" && schedule.EverySeconds > 0 && len(files) > 0 {
 		newest := files[len(files)-1]
 		if info, err := os.Stat(newest); err == nil {
@@ -180,8 +182,8 @@ func validateSchedule(schedule model.BackupSchedule) error {
 	return backup.Key{Recipients: schedule.Recipients}.Check()
 }
 
-// LastSuccess returns the time of this node's last scheduled backup, or the zero time if there is
-// none or no schedule. Unlike Schedule, it does not access the disk.
+// LastSuccess returns the time of this node's last scheduled backup. It returns the zero time if
+// there is no such backup or no schedule. Unlike Schedule, it does not access the disk.
 func (s *Service) LastSuccess() time.Time {
 	if unix := s.lastSuccess.Load(); unix != 0 {
 		return time.Unix(unix, 0)

@@ -42,7 +42,7 @@ type Configs interface {
 	WaitLoaded(ctx context.Context, rev uint64) error
 }
 
-// Options configures a [Service]. All fields but Registerer are required.
+// Options configures a [Service]. Registerer is optional; all other fields are required.
 type Options struct {
 	// DataDir holds uploads during a restore, and is the base of a relative backup directory.
 	DataDir string

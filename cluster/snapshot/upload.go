@@ -16,8 +16,8 @@ import (
 // uploadDirPrefix starts the name of each temporary directory that holds an uploaded backup.
 const uploadDirPrefix = ".restore-"
 
-// removeUploads removes the uploads that a crash has left in dir. They are large and contain
-// secrets.
+// removeUploads removes the uploads that a crash has left in dir. They must not stay, because they
+// are large and contain secrets.
 func removeUploads(dir string, log *slog.Logger) {
 	uploads, _ := filepath.Glob(filepath.Join(dir, uploadDirPrefix+"*"))
 	for _, f := range uploads {
@@ -69,7 +69,8 @@ func openBackup(dir string) (*fsm.Machine, func(), error) {
 }
 
 // explainBackupError adds the most likely fix to an error from reading a backup. If err has several
-// causes, the first in the list wins: a backup may look corrupt only because the disk is full.
+// causes, the first match in the list below wins. The order matters, because a backup may look
+// corrupt only because the disk is full.
 func explainBackupError(err error) error {
 	for _, known := range []struct {
 		reason error

@@ -1,3 +1,3 @@
-// Package tlsfile reads the file of --cluster.tls-config, which names an operator's own
-// certificates for the connections between nodes. The format is Alertmanager's.
+// Package tlsfile reads the --cluster.tls-config file, which names operator-supplied certificates
+// for the connections between nodes. The format is Alertmanager's.
 package tlsfile

@@ -71,8 +71,8 @@ func (f *File) Run(ctx context.Context) error {
 	}
 }
 
-// Problem describes the error of the last Check, or returns "" if it succeeded or f is nil. It does
-// not access the disk, which may hang (I15).
+// Problem describes the error of the last Check. It returns "" if that check succeeded or f is nil.
+// It avoids the disk, because the disk may hang (I15).
 func (f *File) Problem() string {
 	if f == nil {
 		return ""
