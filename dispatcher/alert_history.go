@@ -17,8 +17,8 @@ type mutedAlert struct {
 	by     blocker
 }
 
-// recordMuting adds a history entry for each alert that was muted or unmuted, or whose blocker
-// changed, since the last inspection. m is the muter of v. The caller must hold g.inspectMu.
+// recordMuting adds a history entry for each alert whose mute reason or blocker has changed since
+// the last inspection. m must be the muter that v was built with. The caller must hold g.inspectMu.
 func (g *group) recordMuting(v *view, m *muter) {
 	if len(g.wasMuted) == 0 && len(v.muted) == 0 {
 		return
@@ -66,15 +66,16 @@ func (g *group) muteChange(s *viewedAlert, m *muter) event.Change {
 }
 
 // recordResolved adds a history entry for each change that resolved an alert.
-func (d *Dispatcher) recordResolved(all []alert.Change) {
-	for _, c := range all {
+func (d *Dispatcher) recordResolved(changes []alert.Change) {
+	for _, c := range changes {
 		if c.Kind == alert.Resolved {
 			d.opts.History.AddEnd(event.Resolved, d.opts.Now(), c.New)
 		}
 	}
 }
 
-// recordTimeout adds a history entry if an alert that the group drops has timed out.
+// recordTimeout adds a history entry if the alert has timed out. The group calls it when it drops
+// the alert.
 func (g *group) recordTimeout(a *alert.Alert, now time.Time) {
 	if at, ok := a.ExpiresAt(); ok && a.TimedOut(now) {
 		g.opts.History.AddEnd(event.TimedOut, at, a)

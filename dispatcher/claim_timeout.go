@@ -5,26 +5,28 @@ import "time"
 // minClaimTimeout is the timeout of a claim once the grace period is over.
 const minClaimTimeout = 500 * time.Millisecond
 
-// quorumWait limits how long one message waits for a claim. quorumState tracks the quorum for the
-// whole node, but a single message can starve even while that looks healthy.
+// quorumWait limits how long one message waits for a claim. It complements quorumState, which
+// tracks the quorum for the whole node: the claims of one message can keep failing while the node's
+// quorum looks healthy.
 type quorumWait struct {
 	// since is when the message started to wait for a quorum, or zero.
 	since time.Time
 	// rejected is set if the cluster will not grant a claim, so the message is sent without one.
-	// ineligibleSince is when the cluster started to deny all claims of this node.
+	// ineligibleSince is when the cluster first denied a claim because this node is ineligible.
 	rejected        bool
 	ineligibleSince time.Time
-	// firstTimeout is the start of the first claim that timed out despite a quorum. starvedAt is set
-	// once claims have timed out for a whole grace period; the message is then sent without a claim.
+	// firstTimeout is the start of the first claim that timed out despite a quorum. starvedAt is
+	// the end of the grace period that began then. It is set if claims are still timing out at that
+	// point, and the message is then sent without a claim.
 	firstTimeout, starvedAt time.Time
 	// failedAfterOutage is set if a claim got no response after the quorum had returned. The message
 	// does not wait for a second claim, because a flapping quorum could delay it forever.
 	failedAfterOutage bool
 }
 
-// adjustMode returns the node's mode m as it applies to this message. A message that cannot get a
-// claim is degraded even if the node is not. And a message waits for only one grace period, although
-// a flapping quorum starts a new one with each loss.
+// adjustMode returns the node's mode m, adjusted for this message in two ways. First, a message
+// that cannot get a claim is degraded even on a healthy node. Second, a message waits for at most
+// one grace period, even if a flapping quorum starts a new period with each loss.
 func (w *quorumWait) adjustMode(m mode, now time.Time) mode {
 	switch {
 	case m.degraded:
@@ -55,8 +57,8 @@ func (w *quorumWait) claimTimeout(m mode) time.Duration {
 }
 
 // claimTimedOut records that a claim timed out despite a quorum, and gives up on claims after
-// gracePeriod. quorumState cannot do that, because it starts over with each response, and on a slow
-// disk some claims succeed while others keep timing out.
+// gracePeriod. quorumState alone would miss this case, because any response resets its timer. On a
+// slow disk, for example, some claims succeed while others keep timing out.
 func (w *quorumWait) claimTimedOut(proposedAt, now time.Time, gracePeriod time.Duration) {
 	if w.firstTimeout.IsZero() {
 		w.firstTimeout = proposedAt

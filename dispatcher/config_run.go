@@ -13,7 +13,7 @@ import (
 )
 
 // configRun holds the groups and inhibition state that live as long as one configuration. A reload
-// starts a new run. Sends in flight finish, and everything else of the old run is dropped.
+// starts a new run and discards the old one, but lets its sends in flight finish.
 type configRun struct {
 	dispatcher *Dispatcher
 	opts       *Options
@@ -31,15 +31,16 @@ type configRun struct {
 	allowances map[*route.Route]*allowance
 	// pings holds one group per ping. populate sets it.
 	pings []*group
-	// formerKeys holds the ledger keys of former groups, as of the last scanLedger. closers is
-	// guarded by Dispatcher.applyMu.
+	// formerKeys holds the ledger keys whose alerts may have moved to another group, as of the last
+	// scanLedger.
 	formerKeys atomic.Pointer[map[Audience][]string]
-	closers    map[model.DeliveryKey]*group
-	// closersByGroupKey is an immutable copy of closers for the deliveries.
+	// closers is guarded by Dispatcher.applyMu.
+	closers map[model.DeliveryKey]*group
+	// closersByGroupKey is an immutable index of closers, which deliveries can read without a lock.
 	closersByGroupKey atomic.Pointer[map[string][]*group]
-	// first is set for the first run of the process. Its groups resume their timers from before the
-	// restart, whereas a reload resets them.
-	first bool
+	// isFirst is set for the first run of the process. Its groups resume their timers from before
+	// the restart, whereas a reload resets them.
+	isFirst bool
 	// ctx is canceled when the run ends. Sends in flight do not depend on it.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -55,10 +56,11 @@ type configRun struct {
 	closed bool
 }
 
-// newConfigRun returns the run that follows old, which is nil for the first run.
+// newConfigRun returns a run for the configuration s. It takes over the rate limiters of the
+// previous run, if there is one.
 func newConfigRun(d *Dispatcher, s Setup, ih *inhibit.Inhibitor, old *configRun) *configRun {
 	run := &configRun{
-		dispatcher: d, opts: &d.opts, setup: s, inhibitor: ih, blockers: newBlockers(), first: old == nil, stages: make(map[string][]Stage),
+		dispatcher: d, opts: &d.opts, setup: s, inhibitor: ih, blockers: newBlockers(), isFirst: old == nil, stages: make(map[string][]Stage),
 		populated: make(chan struct{}), groups: make(map[groupID]*group), closers: make(map[model.DeliveryKey]*group),
 		watchers: watchers{byKey: make(map[model.DeliveryKey][]*delivery)}, allowances: newAllowances(&s),
 	}
@@ -118,10 +120,11 @@ func (run *configRun) applyChanges(changes []alert.Change) {
 	run.scheduleGroups(toSchedule)
 }
 
-// firingSince returns the time from which the alert's group wait is counted. For an alert that was
-// resolved before, that is now, regardless of StartsAt: a Prometheus that could not connect for a
-// few seconds first sends its queued request, and only the next request reports that the alert has
-// resolved.
+// firingSince returns the time from which the alert's group wait is counted, which is normally
+// StartsAt. If a resolved alert fires again, it returns the current time instead, because the
+// update may be stale. A Prometheus that could not connect for a few seconds first sends its queued
+// request, in which the alert still fires. The full group wait leaves time for the next request,
+// which resolves the alert again.
 func firingSince(c alert.Change, now time.Time) time.Time {
 	if c.Old != nil && c.Old.Resolved(now) {
 		return now
@@ -140,27 +143,27 @@ func (run *configRun) onReposted(r *alert.Record) {
 	}
 }
 
-// addToGroups adds r to the group of each matching route. It appends to toSchedule the groups that
-// are new or had only muted alerts; the caller schedules them after the whole batch is grouped.
-// since is the time at which the alert started to fire.
-func (run *configRun) addToGroups(toSchedule []*group, r *alert.Record, since time.Time) []*group {
+// addToGroups adds r, which started to fire at startedAt, to the group of each matching route. It
+// appends to toSchedule the groups that are new or had only muted alerts. The caller schedules them
+// after it has grouped the whole batch.
+func (run *configRun) addToGroups(toSchedule []*group, r *alert.Record, startedAt time.Time) []*group {
 	if r.Load().IsMarker() {
 		return toSchedule
 	}
 	var buf [8]*route.Route
-	var exhausted *allowance // set once r is in the overflow group of this team's top route
+	var exhausted *allowance // the allowance whose top route already has r in its overflow group
 	for _, rt := range run.setup.Routes.AppendMatch(buf[:0], r.Load().Labels) {
 		a := run.allowances[rt]
 		if a != nil && a == exhausted {
 			continue
 		}
-		to := run.overflowRoute(a, rt, r)
-		if to != nil {
-			if rt = to; to == a.top {
+		overflowRoute := run.overflowRoute(a, rt, r)
+		if overflowRoute != nil {
+			if rt = overflowRoute; overflowRoute == a.top {
 				exhausted = a
 			}
 		}
-		if g := run.addToGroup(rt, r, to != nil, since); g != nil {
+		if g := run.addToGroup(rt, r, overflowRoute != nil, startedAt); g != nil {
 			toSchedule = append(toSchedule, g)
 		}
 	}
@@ -169,7 +172,7 @@ func (run *configRun) addToGroups(toSchedule []*group, r *alert.Record, since ti
 
 // addToGroup adds r to its group on route rt, or to the route's overflow group. It returns the
 // group if it is new or had only muted alerts, and nil otherwise.
-func (run *configRun) addToGroup(rt *route.Route, r *alert.Record, overflow bool, since time.Time) (fresh *group) {
+func (run *configRun) addToGroup(rt *route.Route, r *alert.Record, overflow bool, startedAt time.Time) (added *group) {
 	labels := r.Load().Labels
 	id, groupLabels := groupID{rt.Idx, rt.GroupHash(labels)}, func() alert.Labels { return rt.GroupLabels(labels) }
 	if overflow {
@@ -181,37 +184,37 @@ func (run *configRun) addToGroup(rt *route.Route, r *alert.Record, overflow bool
 		run.mu.RUnlock()
 		if g == nil {
 			var created bool
-			if g, created = run.createGroup(rt, groupLabels(), since); created {
-				fresh = g
+			if g, created = run.createGroup(rt, groupLabels(), startedAt); created {
+				added = g
 			}
 		} else if !scheduling {
-			run.advanceFirstTick(g, since)
+			run.advanceFirstTick(g, startedAt)
 		}
 		if g == nil {
-			return fresh
+			return added
 		}
-		if ok, first := g.insert(r); first {
+		if ok, restartsWait := g.insert(r); restartsWait {
 			return g
 		} else if ok {
-			return fresh
+			return added
 		}
 	}
 }
 
 // createGroup adds a group, or returns the existing one if another goroutine was faster. It returns
-// nil if the run is closed; the next run then has the alert.
-func (run *configRun) createGroup(rt *route.Route, labels alert.Labels, since time.Time) (g *group, created bool) {
-	fresh := newGroup(run, rt, labels)
+// nil if the run is closed, in which case the next run will group the alert.
+func (run *configRun) createGroup(rt *route.Route, labels alert.Labels, startedAt time.Time) (g *group, created bool) {
+	added := newGroup(run, rt, labels)
 	run.mu.Lock()
 	defer run.mu.Unlock()
-	if g := run.groups[fresh.id]; g != nil || run.closed {
+	if g := run.groups[added.id]; g != nil || run.closed {
 		return g, false
 	}
-	run.groups[fresh.id] = fresh
-	fresh.charge(fresh.cost())
+	run.groups[added.id] = added
+	added.charge(added.cost())
 	run.dispatcher.metrics.groups.Inc()
-	fresh.tickSlot.at = time.Now().Add(run.firstTickDelay(rt, since))
-	return fresh, true
+	added.tickSlot.at = time.Now().Add(run.firstTickDelay(rt, startedAt))
+	return added, true
 }
 
 // scheduleGroups makes each group tick after its group wait.
@@ -223,8 +226,8 @@ func (run *configRun) scheduleGroups(gs []*group) {
 	}
 }
 
-// scheduleFirstTick schedules the first tick of g, or leaves that to populate if it is still
-// running. It returns false if g was already scheduled.
+// scheduleFirstTick schedules the first tick of g. While populate is running it does nothing,
+// because populate schedules all groups at its end. It returns false if g was already scheduled.
 func (run *configRun) scheduleFirstTick(g *group) bool {
 	run.mu.Lock()
 	defer run.mu.Unlock()
@@ -238,23 +241,23 @@ func (run *configRun) scheduleFirstTick(g *group) bool {
 	return true
 }
 
-// advanceFirstTick moves the first tick of g forward if an alert that has fired since the given
-// time is due earlier. populate adds alerts in random order, so it must not matter which alert
-// creates the group.
-func (run *configRun) advanceFirstTick(g *group, since time.Time) {
+// advanceFirstTick moves the first tick of g to an earlier time if the group wait, counted from
+// startedAt, ends sooner. populate adds alerts in random order, so the first tick must not depend
+// on which alert created the group.
+func (run *configRun) advanceFirstTick(g *group, startedAt time.Time) {
 	run.mu.Lock()
 	defer run.mu.Unlock()
-	if at := time.Now().Add(run.firstTickDelay(g.route, since)); !run.scheduling && at.Before(g.tickSlot.at) {
+	if at := time.Now().Add(run.firstTickDelay(g.route, startedAt)); !run.scheduling && at.Before(g.tickSlot.at) {
 		g.tickSlot.at = at
 	}
 }
 
-// firstTickDelay returns how long a new group waits for an alert that has fired since the given
-// time. An alert older than the group wait does not wait at all. During populate, alerts keep the
-// time that they have already waited, so a reload does not restart the wait. The caller must hold
+// firstTickDelay returns how long a new group waits, given the start of its first alert. The delay
+// is zero for an alert older than the group wait. During populate, the time that the alert has
+// already waited is subtracted, so that a reload does not restart the wait. The caller must hold
 // run.mu.
-func (run *configRun) firstTickDelay(rt *route.Route, since time.Time) time.Duration {
-	remaining := since.Add(rt.GroupWait).Sub(run.opts.Now())
+func (run *configRun) firstTickDelay(rt *route.Route, startedAt time.Time) time.Duration {
+	remaining := startedAt.Add(rt.GroupWait).Sub(run.opts.Now())
 	switch {
 	case remaining < 0:
 		return 0

@@ -22,7 +22,7 @@ const (
 	actionSendDegraded
 )
 
-// checkInterval is how often the quorum is checked, also by a waiting delivery.
+// checkInterval is how often the dispatcher, and each waiting delivery, checks the quorum.
 const checkInterval = time.Second
 
 // decision is the result of delivery.decide.
@@ -30,35 +30,39 @@ type decision struct {
 	action action
 	// until is when actionWait ends at the latest.
 	until time.Time
-	// leftToPartner is set if the wait is for the partner cluster. The message is then not pending.
+	// leftToPartner is set if the delivery waits for the partner cluster to send. Such a message
+	// does not count as pending.
 	leftToPartner bool
-	// probe is set if the claim tests whether the ledger responds again. afterOutage is set if it is
-	// made because the quorum has just returned.
+	// probe is set if the claim tests whether the ledger responds again. afterOutage is set if the
+	// claim is attempted because the quorum has just returned.
 	probe, afterOutage bool
 
-	// The message. If reason is ReasonNone, nothing is sent, but the ledger must record that muted
-	// alerts have resolved. exempt holds the alerts in resolved that are notified although muted.
+	// These fields describe the message. If reason is ReasonNone, nothing is sent, but the ledger
+	// must record that muted alerts have resolved. exempt holds the resolved alerts that are
+	// notified even though they are muted.
 	reason                   model.Reason
 	firing, resolved, exempt model.AlertSet
 
-	// The facts that the decision is based on. now is on the monotonic clock.
+	// These fields are the inputs of the decision. now is on the monotonic clock.
 	now  time.Time
 	mode mode
 	// entry is the ledger's entry. base is what the receiver knows: entry plus overlays, unreported
 	// settlements and inherited alerts.
 	entry, base model.Entry
-	// last is the stamp of the last message according to knownEntry. base.Stamp can differ, because
-	// base omits superseded overlays.
-	last model.Millis
-	// overlays holds all overlays of the key, and marks identifies those that Options.Overlay has.
+	// lastStamp is the stamp of the last message according to knownEntry. base.Stamp can differ,
+	// because base omits superseded overlays.
+	lastStamp model.Millis
+	// overlays holds all overlays of the key. marks identifies the ones that came from
+	// Options.Overlay.
 	overlays []model.Overlay
 	marks    []model.OverlayMark
-	// unmerged is set if an overlay that is not superseded has yet to be merged into the ledger.
+	// unmerged is set if an overlay still has to be merged into the ledger. Superseded overlays do
+	// not count.
 	unmerged bool
 	// ignoreTimeouts is set if alerts that merely timed out are not notified as resolved.
 	ignoreTimeouts bool
 
-	// The changes that delivery.apply makes.
+	// These fields are the state changes that delivery.apply makes.
 	state  deliveryState
 	retain retention
 	limit  limitUpdate
@@ -72,8 +76,9 @@ func (dec *decision) waitUntil(t time.Time) decision {
 	return *dec
 }
 
-// deliveryState is what a delivery remembers between decisions, to decide when it may try again.
-// What the receiver knows is not here, but in the ledger. All times are monotonic.
+// deliveryState is what a delivery remembers between decisions, to decide when it may try again. It
+// says nothing about what the receiver knows, which is recorded in the ledger. All times are
+// monotonic.
 type deliveryState struct {
 	turn     turnState
 	backoff  backoffState
@@ -101,7 +106,7 @@ func (s *deliveryState) reset() {
 	s.quorum = quorumWait{}
 }
 
-// readLedger fills in the facts of a decision, above all what the receiver knows.
+// readLedger fills in the inputs of a decision, most importantly what the receiver knows.
 func (d *delivery) readLedger(v *view, dec *decision) {
 	if e, ok := d.opts.Ledger.Entry(d.key); ok {
 		dec.entry = *e
@@ -111,7 +116,7 @@ func (d *delivery) readLedger(v *view, dec *decision) {
 
 	local := &dec.state.overlays
 	dec.overlays = d.opts.Overlay.Overlays(d.key)
-	dec.marks, dec.last = marksOf(dec.overlays), ledger.WithOverlays(known, dec.overlays).Stamp
+	dec.marks, dec.lastStamp = marksOf(dec.overlays), ledger.WithOverlays(known, dec.overlays).Stamp
 	if dec.mode.degraded {
 		dec.overlays = local.withLast(dec.overlays)
 	}
@@ -134,10 +139,10 @@ func (d *delivery) readLedger(v *view, dec *decision) {
 	dec.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(dec.mode, dec.now)
 }
 
-// sentDespite reports whether a node that knew of claim c has sent without a quorum. That node's
-// overlay already records which alerts the claim leaves in doubt, so the caller must not add them
-// again. Otherwise they would be in doubt after every message, because no node can end the claim
-// without a quorum.
+// sentDespite reports whether a node has sent in degraded mode although it knew of claim c. That
+// node's overlay already records which alerts the claim leaves in doubt, so the caller must not add
+// them again. A claim cannot end without a quorum, so adding them would put the alerts back in
+// doubt after every message.
 func sentDespite(overlays []model.Overlay, c *model.Claim) bool {
 	return slices.ContainsFunc(overlays, func(o model.Overlay) bool { return o.BaseRev >= c.Rev })
 }
@@ -152,7 +157,8 @@ func (d *delivery) findMessage(v *view, dec *decision) bool {
 	reason := NeedsUpdate(&dec.base, s)
 	if reason == model.ReasonNone {
 		// An alert that resolved while it was muted gets no notification, as in Alertmanager. But
-		// the ledger must forget that the receiver knows it, or its next firing would get none either.
+		// the ledger must forget that the receiver knows the alert, or its next firing would count
+		// as already notified.
 		ended := dec.base.Must.Intersect(s.EndedMuted)
 		dec.firing = dec.base.Must.Minus(ended)
 		return len(ended) > 0
@@ -164,9 +170,10 @@ func (d *delivery) findMessage(v *view, dec *decision) bool {
 	return true
 }
 
-// defersToNextTick reports whether a message with this reason is not worth waiting for, because the
-// next tick will find it again. That holds for a repeat that the ledger has denied as too early, and
-// for a resend to missed recipients if there is no quorum or it has already failed at this tick.
+// defersToNextTick reports whether a message with this reason should be left to the next tick,
+// which will find it due again. There are two such messages. One is a repeat that the ledger has
+// denied as too early. The other is a resend to missed recipients, if the node is degraded or the
+// resend has already failed at this tick.
 func (dec *decision) defersToNextTick(reason model.Reason, v *view) bool {
 	switch reason {
 	case model.ReasonRepeat:

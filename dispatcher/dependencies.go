@@ -37,7 +37,7 @@ type Peers interface {
 	Quorum() model.Quorum
 }
 
-// Overlay stores the record of notifications sent without a quorum, until it is merged into the
+// Overlay stores the records of notifications sent without a quorum, until they are merged into the
 // ledger.
 type Overlay interface {
 	// Keep writes o to disk and syncs it. It waits for at most one second, because a hung disk must
@@ -49,13 +49,13 @@ type Overlay interface {
 	// Withdraw removes an overlay that Keep wrote for a message that was never sent. It does not
 	// block.
 	Withdraw(o model.Overlay)
-	// Overlays returns the unmerged overlays for key from all nodes: the newest of each origin,
-	// sorted by origin.
+	// Overlays returns the unmerged overlays for key: the newest one from each node, sorted by
+	// origin.
 	Overlays(key model.DeliveryKey) []model.Overlay
 }
 
-// Outbox records sends under claims on disk, so that they survive a restart. PutSend and DropSend
-// do not wait for the disk.
+// Outbox keeps a record on disk of each send under a claim, so that the record survives a restart.
+// PutSend and DropSend do not wait for the disk.
 type Outbox interface {
 	// PutSend writes s, and replaces an earlier record with the same token.
 	PutSend(s model.Send)
@@ -67,8 +67,8 @@ type Outbox interface {
 
 // Acks looks up acknowledgements.
 type Acks interface {
-	// Until returns the time at which the acknowledgement of a ends, or the zero time if a is not
-	// acknowledged at now.
+	// Until returns the time at which the alert's acknowledgement ends, or the zero time if the
+	// alert is not acknowledged at the given time.
 	Until(a *alert.Alert, now time.Time) time.Time
 }
 
@@ -78,12 +78,13 @@ func (noAcks) Until(*alert.Alert, time.Time) (none time.Time) { return none }
 
 // Silences looks up the silences that mute an alert.
 type Silences interface {
-	// Mutes returns the sorted IDs of the silences that match a and are active at now, or nil.
+	// Mutes returns the sorted IDs of the silences that match the alert and are active at the given
+	// time, or nil.
 	Mutes(a *alert.Alert, now time.Time) []string
 	// EndsAt returns the end of the silence with this ID, or the zero time if there is no such
 	// silence.
 	EndsAt(id string) time.Time
-	// Changed returns the IDs of the silences that changed since its last call. If all is true,
-	// any silence may have changed or gone.
+	// Changed returns the IDs of the silences that changed since the previous call. If the second
+	// result is true, any silence may have changed or been deleted.
 	Changed() (ids []string, all bool)
 }

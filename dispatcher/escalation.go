@@ -14,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Stage is an additional receiver of a group, reached by escalation or as a fallback. It is
-// notified while one of its triggers holds.
+// Stage is an additional receiver of a group, reached by escalation or as a fallback. A stage is
+// open, and gets notifications, while one of its triggers holds.
 type Stage struct {
 	Receiver string
 	Triggers []Trigger
@@ -23,9 +23,9 @@ type Stage struct {
 
 // Trigger is a condition for notifying a stage.
 type Trigger struct {
-	// If Fallback is set, the trigger holds when no message has reached the receiver From for the
-	// duration After. Otherwise it holds when an alert is still unacknowledged that long after From
-	// was notified.
+	// Fallback selects the condition. If it is true, the trigger holds once messages to From have
+	// been undeliverable for the duration After. If it is false, the trigger holds once an alert
+	// has stayed unacknowledged for that duration since From was notified.
 	Fallback bool
 	From     string
 	After    time.Duration
@@ -39,9 +39,9 @@ func (t Trigger) String() string {
 	return fmt.Sprintf("Nobody at %s acknowledged this within %s.", t.From, prommodel.Duration(t.After))
 }
 
-// Stages returns the stages of a group that is routed to routeReceiver: the receivers to which
-// routeReceiver escalates, directly or indirectly, and the fallbacks of all of these. A receiver
-// that is reached in several ways is one stage, so that it is notified once.
+// Stages returns the stages of a group that is routed to routeReceiver. They are its direct and
+// indirect escalation targets, and the fallback receivers of routeReceiver and of every stage. A
+// receiver that is reached in several ways becomes a single stage, so that it is notified once.
 func Stages(policies map[string]config.Policy, routeReceiver string) []Stage {
 	all := []Stage{{Receiver: routeReceiver, Triggers: []Trigger{{}}}}
 	stageOf := func(receiver string) *Stage {
@@ -127,10 +127,12 @@ func (g *group) unackedSince(before unacked, h model.AlertHash) time.Time {
 	return since
 }
 
-// FirstNotified returns when a receiver was first notified of a, or an attempt failed, according to
-// the entries of its integrations. It returns the zero time if neither happened. The ledger has
-// this time only for the first alerts of a group. For alerts that joined later, FirstNotified
-// returns their start, which is earlier.
+// FirstNotified returns the time of the first notification of an alert, given the entries of a
+// receiver's integrations. A failed attempt counts as a notification. It returns the zero time if
+// there was none.
+//
+// The ledger records this time only for the first alerts of a group. For an alert that joined
+// later, FirstNotified returns the alert's start time, which precedes its first notification.
 func FirstNotified(entries []model.Entry, a *alert.Alert) (first time.Time) {
 	for i := range entries {
 		if e := &entries[i]; e.Must.Has(a.Hash) || e.Attempt > 0 && e.Maybe.Has(a.Hash) {
@@ -140,8 +142,9 @@ func FirstNotified(entries []model.Entry, a *alert.Alert) (first time.Time) {
 	return first
 }
 
-// opensAt returns the monotonic time from which the stage is notified of the firing alerts, and the
-// trigger. The time is zero if the stage does not open. It reads the current acknowledgements (I22).
+// opensAt returns the monotonic time at which the stage opens for the firing alerts, and the
+// trigger that opens it. The time is zero if the stage stays closed. opensAt reads the current
+// acknowledgements, not those at the tick (I22).
 func (s *Stage) opensAt(v *view, firing model.AlertSet) (at time.Time, trigger Trigger) {
 	var oldest time.Time
 	allAcked := true
@@ -186,8 +189,8 @@ func (g *group) scheduleStages() {
 	}
 }
 
-// gateStage is the filter of a stage. The stage gets no new alerts or repeats until it opens, and
-// resolved notifications only for alerts that it knows.
+// gateStage is the filter of a stage. While the stage is closed, it gets no new alerts or repeats.
+// Whether open or closed, it gets resolved notifications only for alerts that it knows.
 func (d *delivery) gateStage(v *view, s Situation, base *model.Entry) Situation {
 	if d.stage == nil {
 		return s

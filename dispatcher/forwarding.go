@@ -11,9 +11,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A forwarding delivery posts alerts to another cluster, where they expire unless they are posted
-// again (I23). It needs no queue: the ledger records what the target last received, and the route's
-// repeat interval, which config.Load shortens, triggers the refreshes.
+// A forwarding delivery posts alerts to another cluster, the target. They expire there unless they
+// are refreshed (I23). Forwarding needs no queue, because the ledger records what the target last
+// received. The refreshes are ordinary repeats: config.Load shortens the route's repeat interval
+// for that purpose.
 
 // forwards reports whether the delivery posts alerts to another cluster.
 func (d *delivery) forwards() bool { return notify.IsForward(d.key.Integration) }
@@ -37,8 +38,8 @@ func (d *delivery) atTarget(base *model.Entry) model.AlertSet {
 	return base.Must.Union(base.Maybe)
 }
 
-// withForwarded adds to s the muted alerts that the target has, as firing or resolved. An
-// acknowledgement does not stop the refreshes.
+// withForwarded adds the muted alerts that the target already has to the firing or resolved alerts
+// of s. It also clears s.Acked, so that an acknowledgement does not stop the refreshes.
 func (d *delivery) withForwarded(v *view, s Situation, base *model.Entry) Situation {
 	if !d.forwards() {
 		return s

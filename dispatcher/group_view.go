@@ -13,8 +13,9 @@ import (
 )
 
 // view is a snapshot of a group at one tick. Notifications are built from a view, so an alert that
-// fires between two ticks waits for the next, whichever node sends and however often it retries. A
-// view is immutable, except for keepTimedOut and keepResolved.
+// starts to fire between two ticks waits for the next tick. That holds whichever node sends, and
+// however often it retries. Only the flags keepTimedOut and keepResolved change after a view is
+// built.
 type view struct {
 	group *group
 	// seq numbers the group's ticks. tick is the time of the tick on the monotonic clock, and now
@@ -31,21 +32,23 @@ type view struct {
 	// endedMuted holds the alerts that resolved while they were muted. As in Alertmanager, they get
 	// no notification.
 	endedMuted model.AlertSet
-	// unmuted holds the alerts in firing that were muted at the previous inspection.
+	// unmuted holds the firing alerts that were muted at the previous inspection.
 	unmuted model.AlertSet
-	// timedOut holds the alerts in resolved and endedMuted that Prometheus stopped posting without
-	// resolving them.
+	// timedOut holds the alerts that ended because Prometheus stopped posting them, not because it
+	// resolved them. Each is also in v.resolved or v.endedMuted.
 	timedOut model.AlertSet
-	// kept and outlived hold the alerts in firing and resolved, respectively, that timed out during
-	// a restart and have not been posted since (see alert.Restore).
+	// kept and outlived hold alerts that timed out during a restart and have not been posted since
+	// (see alert.Restore). Those in v.kept still count as firing, and those in v.outlived as
+	// resolved.
 	kept, outlived model.AlertSet
 	// unacked is nil in a group without stages.
 	unacked unacked
-	// keepTimedOut is set if an integration was not notified of the alerts in timedOut, so the
-	// group must not drop them.
+	// keepTimedOut is set if the timed-out alerts were withheld from an integration, so the group
+	// must not drop them.
 	keepTimedOut *atomic.Bool
-	// keepResolved is set if the group must not drop any resolved alert: an integration was
-	// notified of alerts that joined after this view, or its incident is still in use.
+	// keepResolved is set if the group must keep all its resolved alerts. That is necessary if an
+	// integration was notified of alerts that joined after this view, or if its incident is still
+	// in use.
 	keepResolved *atomic.Bool
 	// span is the span of the tick, or nil if tracing is off.
 	span *tracing.Span
@@ -104,12 +107,12 @@ func (v *view) classify(s *viewedAlert) {
 	}
 }
 
-// situation returns the unfiltered Situation of the view for a receiver that knows base. If
-// ignoreTimeouts is set, alerts that merely timed out are not resolved.
+// situation returns the unfiltered Situation of the view. base records what the receiver knows. If
+// ignoreTimeouts is set, alerts that merely timed out are treated as muted instead of resolved.
 //
-// An alert that was restored after a restart and has not been posted since fires only for receivers
-// that already know it. If it has timed out meanwhile, it is resolved only for receivers that may
-// know it as firing.
+// Two rules apply to an alert that was restored after a restart and has not been posted since. It
+// fires only for receivers that already know it. If it has timed out meanwhile, it is resolved only
+// for receivers that may know it as firing.
 func (v *view) situation(sendResolved, ignoreTimeouts bool, base *model.Entry) Situation {
 	s := Situation{
 		Firing: v.firing, Resolved: v.resolved, Muted: v.muted, EndedMuted: v.endedMuted,
@@ -167,10 +170,10 @@ func (v *view) find(h model.AlertHash) *viewedAlert {
 	return &v.alerts[i]
 }
 
-// endedSince returns the alerts that fired at the tick, have resolved since, and that another node
-// has already notified as resolved. A process resumes from a suspension with such an old view, and
-// must not notify them as firing again (I17). If the last notification is in doubt, the next tick
-// sends a resolved one.
+// endedSince returns the alerts that were firing at the tick, but have since resolved and been
+// notified as resolved by another node. This happens when a process resumes from a suspension with
+// an old view. It must not notify those alerts as firing again (I17). If the other node's
+// notification is in doubt, the next tick sends a resolved notification.
 func (v *view) endedSince(base *model.Entry) model.AlertSet {
 	notified := v.firing.Intersect(base.Resolved.Union(base.Maybe))
 	if len(notified) == 0 {
@@ -186,9 +189,9 @@ func (v *view) endedSince(base *model.Entry) model.AlertSet {
 	return ended
 }
 
-// joinedSince returns the alerts that joined the group after the tick, and that another node has
-// already notified. This view must not close the group just because it lacks them (I17). The next
-// tick has them.
+// joinedSince returns the alerts that joined the group after the tick and were already notified by
+// another node. This view lacks them, but must not report the group as resolved for that reason
+// (I17). The view of the next tick includes them.
 func (v *view) joinedSince(base *model.Entry) model.AlertSet {
 	if base.Must.SubsetOf(v.firing) && len(base.Maybe) == 0 {
 		return nil
@@ -197,10 +200,11 @@ func (v *view) joinedSince(base *model.Entry) model.AlertSet {
 	return v.group.filterMembers(base.Must.Union(base.Maybe).Minus(had))
 }
 
-// retention names the resolved alerts of a view that its group must keep for a later tick.
+// retention selects the alerts of a view that its group must keep for a later tick: the timed-out
+// ones, or all resolved ones.
 type retention struct{ timedOut, resolved bool }
 
-// retain stops the group from dropping the alerts that r names.
+// retain stops the group from dropping the alerts that r selects.
 func (v *view) retain(r retention) {
 	if r.timedOut {
 		v.keepTimedOut.Store(true)
@@ -210,8 +214,8 @@ func (v *view) retain(r retention) {
 	}
 }
 
-// canDrop reports whether the group can drop an alert of a concluded view. It must have been
-// resolved at the tick, and still be the same resolved occurrence at now.
+// canDrop reports whether the group can drop an alert of a concluded view. The alert must have been
+// resolved at the tick, and must not have fired again since.
 func (v *view) canDrop(s *viewedAlert, now time.Time) bool {
 	if !s.resolved || v.keepResolved.Load() || v.keepTimedOut.Load() && v.timedOut.Has(s.alert.Hash) {
 		return false

@@ -8,14 +8,15 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// hedgePolicy describes when a second attempt starts in parallel with one that has no result yet. A
-// slow receiver looks the same as a lost request, so the first attempt keeps running.
+// hedgePolicy describes when to start a second attempt while the first still has no result. The
+// first attempt keeps running, because a slow receiver is indistinguishable from a lost request.
 type hedgePolicy struct {
 	// delay is the time until the second attempt, or zero for none.
 	delay time.Duration
 	// interval is how long a second attempt runs before a new one replaces it.
 	interval time.Duration
-	// exclusive lets only one attempt deliver, for receivers that would show a duplicate.
+	// exclusive is set if at most one attempt may deliver the message, because the receiver would
+	// show a duplicate.
 	exclusive bool
 }
 
@@ -29,13 +30,13 @@ type hedgeResult struct {
 }
 
 // send delivers m with at most two concurrent attempts. The first success wins, and the other
-// attempt has ended or been abandoned when send returns. If all attempts fail, it returns the
-// result of the first. It returns at most twice abandonTimeout after ctx is canceled.
-func (s *supervisor) send(ctx context.Context, to Integration, m *notify.Message, hedge hedgePolicy) hedgeResult {
+// attempt has ended or been abandoned when send returns. If all attempts fail, send returns the
+// result of the first attempt. After ctx is canceled, it returns within twice abandonTimeout.
+func (s *supervisor) send(ctx context.Context, integration Integration, m *notify.Message, hedge hedgePolicy) hedgeResult {
 	var writer atomic.Pointer[notify.Message]
 	start := func(fresh bool) *attempt {
 		if !fresh && !hedge.exclusive {
-			return s.start(ctx, to, m)
+			return s.start(ctx, integration, m)
 		}
 		msg := *m
 		if msg.Fresh = fresh; hedge.exclusive {
@@ -46,9 +47,9 @@ func (s *supervisor) send(ctx context.Context, to Integration, m *notify.Message
 				return errLostRace
 			}
 		}
-		return s.start(ctx, to, &msg)
+		return s.start(ctx, integration, &msg)
 	}
-	r := race{supervisor: s, first: start(false), out: hedgeResult{attempts: 1}}
+	r := race{supervisor: s, first: start(false), outcome: hedgeResult{attempts: 1}}
 	var due <-chan time.Time
 	if hedge.delay > 0 {
 		timer := time.NewTimer(hedge.delay)
@@ -69,13 +70,13 @@ func (s *supervisor) send(ctx context.Context, to Integration, m *notify.Message
 			}
 			if r.stop(&r.second, errLostRace); !r.won && ctx.Err() == nil {
 				r.second, due = start(true), time.After(hedge.interval)
-				r.out.attempts++
+				r.outcome.attempts++
 			}
 		}
 	}
 	r.stopAll(errLostRace)
-	r.out.result.Unsent, r.out.duplicate = r.written == 0, r.won && r.written > 1
-	return r.out
+	r.outcome.result.Unsent, r.outcome.duplicate = r.written == 0, r.won && r.written > 1
+	return r.outcome
 }
 
 // race is the state of supervisor.send.
@@ -83,13 +84,13 @@ type race struct {
 	supervisor *supervisor
 	// first and second are nil unless they are running.
 	first, second *attempt
-	out           hedgeResult
+	outcome       hedgeResult
 	won           bool
 	// written counts the attempts that may have delivered the message.
 	written int
 }
 
-// result returns a.done, or a channel that never receives if a is nil.
+// result returns a.done. For a nil attempt it returns a nil channel, which blocks forever.
 func (a *attempt) result() <-chan notify.Result {
 	if a == nil {
 		return nil
@@ -103,7 +104,7 @@ func (r *race) finish(a **attempt, res notify.Result) {
 		r.written++
 	}
 	if !r.won && (res.Err == nil || a == &r.first) {
-		r.out.result, r.won = res, res.Err == nil
+		r.outcome.result, r.won = res, res.Err == nil
 	}
 }
 

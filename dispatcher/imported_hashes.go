@@ -3,8 +3,9 @@ package dispatcher
 import "tocsin/fsm/model"
 
 // withoutImported replaces the imported hashes in e (see model.AlertHash) with the hashes of the
-// group's alerts, so that alerts that Alertmanager notified are not notified again. An entry under
-// an alert's own hash is newer, and takes precedence. The caller must not hold g.mu.
+// group's alerts. That way, alerts already notified by Alertmanager are not notified again. If e
+// has an alert under both hashes, the alert's own hash is newer and takes precedence. The caller
+// must not hold g.mu.
 func (g *group) withoutImported(e model.Entry) model.Entry {
 	sets := [...]*model.AlertSet{&e.Must, &e.Maybe, &e.Resolved}
 	found := false

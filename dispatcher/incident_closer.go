@@ -17,13 +17,15 @@ import (
 
 // closerName marks the route of a closer.
 //
-// A closer is a hidden group with one delivery, for a ledger entry whose alerts have left its
-// group. It pins these alerts, never notifies them as firing, and settles the entry when all of
-// them have resolved. It cannot be muted.
+// Alerts can leave a group without resolving, for example after a route is edited. The receiver's
+// incident would then stay open forever. A closer prevents that. It is a hidden group with one
+// delivery, which takes over the old group's ledger entry. It pins the entry's alerts, never
+// notifies them as firing, and settles the entry when all of them have resolved. It cannot be
+// muted.
 const closerName = "closer"
 
-// syncClosers creates or updates a closer for each key in wanted, and retires all other closers.
-// The caller must hold Dispatcher.applyMu.
+// syncClosers creates or updates a closer for each key in recordsByKey, and retires all other
+// closers. The caller must hold Dispatcher.applyMu.
 func (run *configRun) syncClosers(recordsByKey map[model.DeliveryKey][]*alert.Record) {
 	for key, g := range run.closers {
 		if recordsByKey[key] == nil {
@@ -35,8 +37,8 @@ func (run *configRun) syncClosers(recordsByKey map[model.DeliveryKey][]*alert.Re
 		run.closersByGroupKey.Store(nil)
 		return
 	}
-	// The former route's interval is unknown. A short one is harmless, because resolved
-	// notifications wake no one.
+	// The former route's group interval is unknown. A short one is harmless, because resolved
+	// notifications do not page anyone.
 	interval := scanInterval
 	for rt := range run.setup.Routes.All() {
 		interval = min(interval, rt.GroupInterval)
@@ -61,10 +63,10 @@ func (run *configRun) syncClosers(recordsByKey map[model.DeliveryKey][]*alert.Re
 	}
 }
 
-// newCloser returns a closer for key, or nil if the entry needs a resolved notification that no
-// integration can send.
+// newCloser returns a closer for key. It returns nil if the entry needs a resolved notification,
+// but no configured integration can send it.
 func (run *configRun) newCloser(key model.DeliveryKey, interval time.Duration) *group {
-	var to Integration = noopIntegration(key.Integration)
+	var integration Integration = noopIntegration(key.Integration)
 	if run.setup.Extensions.ResolvesMuted(key) {
 		all := run.setup.Receivers[key.Receiver]
 		if all == nil && run.setup.Unrouted != nil {
@@ -72,9 +74,9 @@ func (run *configRun) newCloser(key model.DeliveryKey, interval time.Duration) *
 		}
 		i := slices.IndexFunc(all, func(i Integration) bool { return i.Identity() == key.Integration })
 		if i >= 0 {
-			to = all[i]
+			integration = all[i]
 		} else if t := findTwins(key.Integration, all); t != nil {
-			to = t
+			integration = t
 		} else {
 			return nil
 		}
@@ -83,7 +85,7 @@ func (run *configRun) newCloser(key model.DeliveryKey, interval time.Duration) *
 	rt := route.NewDirect(closerName, receiver)
 	rt.GroupInterval = interval
 	g := newEmptyGroup(run, rt, alert.NewLabels(route.ParseKeyLabels(ledgerKey)), ledgerKey)
-	g.closer = newDelivery(g, to, nil)
+	g.closer = newDelivery(g, integration, nil)
 	g.closer.key = key
 	g.deliveries = []*delivery{g.closer}
 	return g
@@ -116,9 +118,9 @@ func (d *delivery) gateCloser(v *view, s Situation, base *model.Entry) Situation
 	return s
 }
 
-// alertInUse reports whether a closer must wait for an alert. That is the case if the view lacks
-// the alert, or if a group that took the alert over from the closer's key has yet to notify this
-// integration of its resolution.
+// alertInUse reports whether a closer must wait for an alert. It must wait if its view lacks the
+// alert. It must also wait if another group has taken the alert over, and still owes this
+// integration the resolved notification.
 func (d *delivery) alertInUse(v *view, r *alert.Record) bool {
 	g, a := d.group, r.Load()
 	return v.find(a.Hash) == nil || slices.ContainsFunc(g.audience().routes(g.run.setup.Routes, a), func(rt *route.Route) bool {
@@ -127,8 +129,9 @@ func (d *delivery) alertInUse(v *view, r *alert.Record) bool {
 	})
 }
 
-// noopIntegration replaces an integration that keeps no incidents open. Its closer sends nothing,
-// but the ledger must forget the alerts, or they would count as notified if they came back.
+// noopIntegration stands in for an integration that has no incidents to close. Its closer sends
+// nothing. The closer is still needed to make the ledger forget the alerts, which would otherwise
+// count as already notified if they came back.
 type noopIntegration string
 
 func (u noopIntegration) Identity() string  { return string(u) }
@@ -140,9 +143,10 @@ func (noopIntegration) Send(context.Context, *notify.Message) notify.Result {
 	return notify.Result{Err: errors.New("a closer has nothing to send to this integration"), Unsent: true}
 }
 
-// twins replaces an identity that is no longer configured, if other integrations of the receiver
-// have the same destination. Any of them may have opened the incident, so all get the resolved
-// notification. A service ignores it if it has no such incident.
+// twins stands in for an integration that is no longer configured. It consists of the receiver's
+// other integrations with the same destination. Any of them may have opened the incident, so all of
+// them send the resolved notification. A service ignores that notification if it has no such
+// incident.
 type twins struct {
 	identity string
 	all      []Integration

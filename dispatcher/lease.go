@@ -19,8 +19,8 @@ const (
 var errLeaseExpired = errors.New("the lease expired")
 
 // lease is the period in which the holder of a claim may send. Its age is measured on both the
-// monotonic and the wall clock, and the larger value counts: the monotonic clock may stop while the
-// machine is suspended, and the wall clock may be set.
+// monotonic and the wall clock, and the larger value counts. Neither clock is enough alone: the
+// monotonic clock may stop while the machine is suspended, and the wall clock may be set back.
 type lease struct {
 	wallClock func() time.Time
 
@@ -51,8 +51,8 @@ func (l *lease) remaining() time.Duration {
 	return leaseTTL - max(mono.Sub(l.mono), wall.Sub(l.wall))
 }
 
-// covers reports whether the lease was valid at the given past time, counted from its last renewal.
-// The zero time means now.
+// covers reports whether the given past time was less than leaseTTL after the last renewal. The
+// zero time means now.
 func (l *lease) covers(at time.Time) bool {
 	mono, wall := l.clocks()
 	if !at.IsZero() {

@@ -11,7 +11,7 @@ import (
 // wake them.
 type watchers struct {
 	mu sync.Mutex // acquired after delivery.mu
-	// byKey has two deliveries for a key only while a group is being replaced.
+	// byKey normally has one delivery per key, and two while a group is being replaced.
 	byKey map[model.DeliveryKey][]*delivery
 }
 

@@ -90,8 +90,8 @@ func (s *stateCollector) emit(ch chan<- prometheus.Metric, counts map[State]int,
 	}
 }
 
-// countStates counts the firing members by state. If seen is not nil, it also records each member's
-// state there.
+// countStates counts the firing members by state. If the map is not nil, countStates also records
+// each member's state in it, unless it already holds a state of higher priority.
 func (g *group) countStates(now time.Time, seen map[model.AlertHash]State) map[State]int {
 	counts := make(map[State]int)
 	g.mu.Lock()

@@ -15,21 +15,21 @@ type Situation struct {
 	Muted model.AlertSet
 	// EndedMuted holds the alerts that resolved while they were muted. They get no notification.
 	EndedMuted model.AlertSet
-	// StaleView is set if other nodes have notified alerts that are newer than the view. Its
-	// resolved alerts then do not end the group.
+	// StaleView is set if other nodes have notified alerts that joined the group after the view was
+	// taken. The group is then still firing, even if all alerts of the view are resolved.
 	StaleView bool
 	// SendResolved is set if the integration wants resolved notifications.
 	SendResolved bool
 	// Acked is set if all alerts in Firing are acknowledged.
 	Acked bool
-	// Unfinished is set if the last message did not reach all recipients of the receiver.
+	// Unfinished is set if the last message missed some of the receiver's recipients.
 	Unfinished bool
 	// Repeat is the repeat interval. Tick is the time of the group's last tick, and Now is the
 	// current time, both on this node's wall clock.
 	Repeat    time.Duration
 	Tick, Now model.Millis
 
-	// exempt holds the alerts in Resolved that are notified although they are muted.
+	// exempt holds the resolved alerts that are notified even though they are muted.
 	exempt model.AlertSet
 	// retain tells the group which resolved alerts it must keep for a later tick.
 	retain retention
@@ -46,8 +46,8 @@ const maxClockSkew = model.Millis(60_000)
 //
 //   - Alerts in e.Maybe are notified again, whether they fire or are resolved, because the
 //     receiver may not know their state.
-//   - Muted alerts that still fire do not count as resolved, so the receiver gets no "all
-//     resolved" when only the rest of the group has resolved.
+//   - Muted alerts that still fire do not count as resolved. So the receiver gets no "all
+//     resolved" notification while the group has such an alert.
 //   - Acknowledged alerts are not repeated.
 //   - An entry more than a repeat interval in the future counts as old, so a wrong clock cannot
 //     delay a repeat forever.
@@ -87,11 +87,13 @@ func reasonForFiring(e *model.Entry) model.Reason {
 	return model.ReasonNewAlerts
 }
 
-// reasonForEmpty returns the reason for a group without unmuted firing alerts. The entry is closed
-// even if the integration wants no resolved notifications, so that the next alert is a first
-// notification. Nothing is due if no alert has resolved, or if the view is stale: the next tick
-// then has the firing alerts. Alerts that resolved while muted are no reason to repeat resolutions
-// that the receiver already has.
+// reasonForEmpty returns the reason for a group in which every alert is resolved or muted.
+//
+// It returns ReasonAllResolved even if the integration wants no resolved notifications. That closes
+// the entry, so that the next alert gets a first notification. Nothing is due if no alert has
+// resolved. Nothing is due for a stale view either, because the next tick will see the firing
+// alerts. If the receiver already has every resolution in s.Resolved, an alert that resolved while
+// muted does not cause them to be sent again.
 func reasonForEmpty(e *model.Entry, s Situation) model.Reason {
 	if len(s.Resolved) == 0 || s.StaleView {
 		return model.ReasonNone
@@ -106,7 +108,7 @@ func reasonForEmpty(e *model.Entry, s Situation) model.Reason {
 	return model.ReasonNone
 }
 
-// withoutNewOrRepeated holds back new alerts and repeats, but not the end of a known alert.
+// withoutNewOrRepeated holds back new alerts and repeats. Resolved notifications still pass.
 func (s Situation) withoutNewOrRepeated(base *model.Entry) Situation {
 	added := s.Firing.Minus(base.Must)
 	s.Firing, s.Muted, s.Acked = s.Firing.Minus(added), s.Muted.Union(added), true

@@ -27,13 +27,14 @@ type Outlook struct {
 	// ForwardTTL is how long forwarded alerts fire at the target, or 0 if the integration does not
 	// forward.
 	ForwardTTL time.Duration
-	// Failures counts the failed attempts since Last. If Sending is set, Node has been sending
-	// since SendingSince, without a result yet.
+	// Failures counts the failed attempts since the last delivered message. Sending is set while a
+	// send is in flight; Node is then the sender, and SendingSince is the start of the send.
 	Failures     int
 	Sending      bool
 	Node         model.NodeID
 	SendingSince time.Time
-	// Next is when the next message is due, or zero if none will be. Reason is its reason.
+	// Next is when the next message is due, or zero if none is expected. Reason is why it will be
+	// sent.
 	Next   time.Time
 	Reason model.Reason
 	// Limit is set while a message waits for the receiver's rate limit. Next is then unknown.
@@ -91,11 +92,11 @@ func (d *Dispatcher) newForecast(v *GroupView) *forecast {
 // stageOutlooks returns the outlooks of stage s, or those of the route's receiver if s is nil.
 func (f *forecast) stageOutlooks(s *Stage) (all []Outlook) {
 	pausedUntil := f.group.dispatcher.PausedUntil()
-	for _, to := range f.group.deliveries {
-		if to.stage != s {
+	for _, d := range f.group.deliveries {
+		if d.stage != s {
 			continue
 		}
-		o := f.outlook(to)
+		o := f.outlook(d)
 		if !o.Next.IsZero() {
 			o.Next = later(o.Next, pausedUntil)
 		}
@@ -104,18 +105,19 @@ func (f *forecast) stageOutlooks(s *Stage) (all []Outlook) {
 	return all
 }
 
-// forecast predicts the next message of a group. It assumes that the alerts do not change, and
-// checks each time at which a message can become due by itself: the next tick, the next repeat, and
-// the end of a silence, an acknowledgement or a time interval.
+// forecast predicts the next message of a group. It assumes that the alerts do not change. A
+// message can then become due only at a few times, and forecast checks each of them: the next tick,
+// the next repeat, and the end of a silence, an acknowledgement or a time interval.
 type forecast struct {
 	group   *group
 	records []*alert.Record
-	// now and tick, the group's next tick, are wall-clock times.
+	// now is the time of the forecast, and tick is the group's next tick. Both are on the wall
+	// clock.
 	now, tick time.Time
-	// monoNow is now on the monotonic clock.
+	// monoNow is the time of the forecast on the monotonic clock.
 	monoNow time.Time
-	// unacked holds the escalation timers at the next tick. stageOpens is when the current stage
-	// opens.
+	// unacked holds the escalation timers at the next tick. stageOpens is the opening time of the
+	// stage that is being forecast.
 	unacked    unacked
 	stageOpens time.Time
 	// asOf is the time at which timeouts and inhibition are evaluated.
@@ -220,8 +222,8 @@ func (f *forecast) tickFrom(at time.Time) time.Time {
 	return f.tick.Add((wait + every - 1) / every * every)
 }
 
-// unmutedFrom returns the first time at or after at when the route's time intervals do not mute it,
-// or the zero time if that is more than a week away.
+// unmutedFrom returns the earliest time, starting at the given one, at which no time interval mutes
+// the route. It returns the zero time if that is more than a week away.
 func (f *forecast) unmutedFrom(at time.Time) time.Time {
 	until, ok := f.group.run.nextUnmuted(f.group.route, at, week)
 	if !ok {
@@ -232,8 +234,8 @@ func (f *forecast) unmutedFrom(at time.Time) time.Time {
 
 const week = 7 * 24 * time.Hour
 
-// MutingIntervals returns the time intervals that mute the groups of rt now, and when they stop
-// doing so. until is zero if that is more than a week away.
+// MutingIntervals returns the names of the time intervals that mute the groups of rt now, and the
+// time at which the muting ends. That time is zero if it is more than a week away.
 func (d *Dispatcher) MutingIntervals(rt *route.Route) (by []string, until time.Time) {
 	run := d.readyRun()
 	if run == nil || rt == nil {

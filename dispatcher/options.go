@@ -35,15 +35,15 @@ type Options struct {
 	// Entries returns all entries of this node's applied state. If it is nil, a route edit causes
 	// duplicate notifications and leaves incidents open.
 	Entries func() iter.Seq[*model.Entry]
-	// IsPermanent reports whether a Ledger error is a rejection, which a retry cannot change. If it
-	// is nil, no error is permanent.
+	// IsPermanent reports whether a Ledger error is a rejection, so that retrying is pointless. If
+	// it is nil, all errors are retried.
 	IsPermanent func(error) bool
 	// IsBehind reports whether a Ledger error means that the cluster committed the request, but
-	// this node has not applied it yet. If it is nil, no error means that.
+	// this node has not applied it yet. It defaults to a function that returns false.
 	IsBehind func(error) bool
-	// InSync reports whether this node's alerts are in sync with its peers'. While they are not, an
-	// alert that merely timed out is not notified as resolved. It must not block. If it is nil, the
-	// node is always in sync.
+	// InSync reports whether this node's alerts are in sync with its peers'. While they are out of
+	// sync, resolved notifications are withheld for alerts that merely timed out. It must not
+	// block. If it is nil, the node is always in sync.
 	InSync func() bool
 	// ClusterID returns the cluster's ID, which is part of every delivery ID. It is called for each
 	// send. If it is nil, the ID is empty.

@@ -14,15 +14,18 @@ import (
 
 // sendTracker tracks this node's unfinished sends, and mirrors them in the outbox.
 //
-// A claim is in use from before it is proposed until it is clear that nothing was sent on it, or
-// the ledger has acknowledged the result. The ledger may have other claims of this node: some are
-// granted after the delivery gave up, and some belong to the previous process. They would block
-// their keys until they expire, so sweep releases them.
+// A claim is "in use" from just before it is proposed. It stays in use until the ledger has
+// acknowledged its result, or it is clear that nothing was sent on it. The ledger may also hold
+// unused claims of this node: some are granted after the delivery gave up, and some belong to the
+// previous process. They would block their keys until they expire, so sweep releases them.
 //
-// The outbox tells the next process which sends were started and which were delivered. That process
-// settles the delivered ones, and counts them as delivered until the ledger does. It lets the
-// claims of started sends expire. It releases claims without a record with their alerts in doubt,
-// in case the record did not reach the disk.
+// After a restart, the outbox tells the new process how far the send of each old claim got:
+//
+//   - If the message was delivered, the process settles the claim. Until then, it treats the
+//     message as delivered.
+//   - If the send had only started, the process lets the claim expire.
+//   - If there is no record, the process releases the claim. It puts the alerts in doubt, because
+//     a record may have been lost before it reached the disk.
 type sendTracker struct {
 	opts   *Options
 	quorum *quorumState
@@ -40,7 +43,7 @@ type trackedSend struct {
 	token model.Token // zero for a send without a claim
 	// recorded is set if the outbox has a record of the send.
 	recorded bool
-	// settlement or release is set to a result that the ledger has not acknowledged yet.
+	// If the ledger has yet to acknowledge the result of the send, one of these fields holds it.
 	settlement *model.Settlement
 	release    *model.Release
 }
@@ -64,7 +67,7 @@ func newSendTracker(opts *Options, quorum *quorumState) *sendTracker {
 	return s
 }
 
-// beginClaimed starts to track a send, with the token for a new claim.
+// beginClaimed starts to track a send, and generates the token for its claim.
 func (s *sendTracker) beginClaimed(key model.DeliveryKey) *trackedSend {
 	send := &trackedSend{key: key}
 	copy(send.token[:], s.process[:])
@@ -75,9 +78,9 @@ func (s *sendTracker) beginClaimed(key model.DeliveryKey) *trackedSend {
 	return send
 }
 
-// beginDegraded starts to track a send without a claim. It returns nil if the key already has one:
-// no claim prevents a second send, and a delivery from before a reload may still be sending when
-// its successor starts.
+// beginDegraded starts to track a send without a claim. It returns nil if such a send is already in
+// flight for the key. That can happen when a delivery from before a reload is still sending as its
+// successor starts, and there is no claim to keep the two apart.
 func (s *sendTracker) beginDegraded(key model.DeliveryKey) *trackedSend {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,7 +137,8 @@ func (s *sendTracker) releaseLater(send *trackedSend, r model.Release) {
 	s.outbox.DropSend(send.token)
 }
 
-// end stops tracking a send, unless its result is still to be reported.
+// end stops tracking a send. A send with an unacknowledged result stays until sweep has reported
+// it.
 func (s *sendTracker) end(send *trackedSend) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -155,8 +159,8 @@ func (s *sendTracker) forget(send *trackedSend) {
 	}
 }
 
-// withDelivered returns e as it will be once the messages that the previous process delivered are
-// settled.
+// withDelivered applies to e the settlements that the previous process left in the outbox, so that
+// their messages count as delivered before the ledger records them.
 func (s *sendTracker) withDelivered(e model.Entry) model.Entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,25 +173,25 @@ func (s *sendTracker) withDelivered(e model.Entry) model.Entry {
 }
 
 const (
-	// sweepInterval is short because a flapping quorum may last for only half a second, and claims
-	// expire meanwhile.
+	// sweepInterval is short so that sweep catches a flapping quorum, which may last for only half
+	// a second. Claims would expire while it waited for the next chance.
 	sweepInterval = 250 * time.Millisecond
-	// maxReports limits the reports in flight.
+	// maxReports limits the number of settlements and releases that sweep has in flight.
 	maxReports = 64
-	// oldClaimTTL is how long claims of the previous process may still appear once there is a
-	// quorum. It exceeds the lifetime of any claim that is not renewed.
+	// oldClaimTTL is how long a quorum must have been held before all claims of the previous
+	// process have certainly expired. It exceeds the lifetime of a claim that is not renewed.
 	oldClaimTTL = 30 * time.Second
 )
 
 // run sweeps periodically while there is a quorum, until ctx is canceled.
 func (s *sendTracker) run(ctx context.Context) {
-	var held time.Duration
+	var quorumAge time.Duration
 	for sleep(ctx, sweepInterval) {
 		if !s.opts.Peers.Quorum().Held {
 			continue
 		}
 		s.sweep(ctx)
-		if held += sweepInterval; held == oldClaimTTL {
+		if quorumAge += sweepInterval; quorumAge == oldClaimTTL {
 			s.forgetOldSends()
 		}
 	}
@@ -223,14 +227,15 @@ func (s *sendTracker) unreported() []*trackedSend {
 	return out
 }
 
-// unused returns a release for each claim of this node that is not in use. Nothing was sent on such
-// a claim of this process. That is likely for a claim of the previous process too, but its record
-// may not have reached the disk, so its alerts are put in doubt.
+// unused returns a release for each unused claim of this node. If this process made the claim,
+// nothing was sent on it. If the previous process made it, a send is unlikely but possible, because
+// the outbox record may have been lost. The release then puts the alerts in doubt.
 func (s *sendTracker) unused() []*trackedSend {
 	var out []*trackedSend
 	for e := range s.opts.Claims() {
 		c := e.Claim
-		// Check the ledger last: a claim whose send ended a moment ago is no longer live.
+		// Read the ledger again after checking the tracker. A send may have ended since Claims
+		// returned, and its claim needs no release.
 		if c.Node != s.opts.Node || s.has(e.Key, c.Token) || !s.isLive(e.Key, c.Token) {
 			continue
 		}
@@ -254,7 +259,7 @@ func (s *sendTracker) isLive(key model.DeliveryKey, token model.Token) bool {
 	return ok && e.Claim != nil && e.Claim.Token == token
 }
 
-// report sends the settlement or the release of send to the ledger.
+// report submits a send's settlement or release to the ledger.
 func (s *sendTracker) report(ctx context.Context, send *trackedSend) {
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
@@ -275,9 +280,10 @@ func (s *sendTracker) report(ctx context.Context, send *trackedSend) {
 	s.forget(send)
 }
 
-// shouldRetry reports whether the ledger can still use a result after it responded with err. A live
-// claim stays in use even if the result is rejected: it must expire, and not be released as if
-// nothing had been sent.
+// shouldRetry reports whether to report a result again after the ledger returned err. It does so
+// while the claim is live, even if the result was rejected. That keeps the claim in use until it
+// expires; otherwise sweep would release it as if nothing had been sent. A settlement is also
+// retried while the ledger remembers the expired claim, unless it was rejected.
 func (s *sendTracker) shouldRetry(send *trackedSend, err error) bool {
 	if s.isLive(send.key, send.token) {
 		return true
@@ -287,8 +293,8 @@ func (s *sendTracker) shouldRetry(send *trackedSend, err error) bool {
 		slices.ContainsFunc(e.ExpiredClaims, func(c model.Claim) bool { return c.Token == send.token })
 }
 
-// forgetOldSends drops the sends that the previous process had started. Their claims have expired
-// by now.
+// forgetOldSends drops the sends that the previous process started but did not finish. Their claims
+// have expired by now.
 func (s *sendTracker) forgetOldSends() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

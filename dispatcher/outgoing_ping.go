@@ -23,8 +23,8 @@ func (d *delivery) gatePing(s Situation, base *model.Entry) Situation {
 // always fires, so it exercises the whole path of a notification: tick, claim, send and settlement.
 const pingTicks = 4
 
-// pingFailures is the number of intervals for which a receiver may be unreachable before pings
-// stop.
+// pingFailures is how many ping intervals a receiver in Ping.Delivers may be unreachable for before
+// the ping is suppressed.
 const pingFailures = 5
 
 // startPings creates a hidden group for each ping. The ping alert is not in the store, so it is not
@@ -77,8 +77,8 @@ func (d *Dispatcher) Pings() []model.Ping {
 	var all []model.Ping
 	for _, g := range run.pings {
 		p := model.Ping{Receiver: g.ping.Receiver, Every: model.Seconds(g.ping.Every.Seconds()), Held: run.pingHoldReason(g.ping)}
-		for _, to := range g.direct {
-			known := to.knownEntry()
+		for _, dlv := range g.direct {
+			known := dlv.knownEntry()
 			p.Last, p.Failing = model.At(later(p.Last.Time, model.AtMillis(known.Stamp).Time)), p.Failing || known.Attempt > 0
 		}
 		all = append(all, p)

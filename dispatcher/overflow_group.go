@@ -16,11 +16,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A team's file multiplies its alerts by routes and integrations, so the groups of its routes have
-// a memory allowance, which grows with the number of its alerts. Beyond the allowance, an alert
-// that needs a new group joins its route's overflow group instead. When overflowReserve is used up
-// too, it joins only the overflow group of the team's top route. In both cases it stays there until
-// it resolves or the configuration is reloaded.
+// A team's file can multiply the memory for each alert by adding routes and integrations. So the
+// groups of a team's routes share a memory allowance, which grows with the number of the team's
+// alerts. Once the allowance is used up, an alert that needs a new group joins its route's overflow
+// group instead. Once overflowReserve is used up too, the alert joins only the overflow group of
+// the team's top route. In both cases it stays there until it resolves or the configuration is
+// reloaded.
 const (
 	baseAllowance, allowancePerAlert, maxAllowance = 32 << 20, 7 << 10, 256 << 20
 	overflowReserve                                = 16 << 20
@@ -32,9 +33,10 @@ const (
 // overflowLabels are the labels of every overflow group.
 var overflowLabels = alert.NewLabels(map[string]string{"tocsin_overflow": "true"})
 
-// messageLabels returns the group labels for a message about alerts. Templates may build keys and
-// URLs from them, so an overflow group adds the group_by labels of one alert to its own. It prefers
-// a firing alert, then the alert with the most such labels, then the newest.
+// messageLabels returns the group labels for a message about the given alerts. Templates may build
+// keys and URLs from the group_by labels, which an overflow group lacks. So it borrows them from
+// one of its alerts. It prefers a firing alert, then the alert with the most group_by labels, then
+// the newest.
 func (g *group) messageLabels(alerts []notify.MessageAlert) alert.Labels {
 	if !g.labels.Equal(overflowLabels) || len(alerts) == 0 {
 		return g.labels
@@ -62,10 +64,10 @@ func (g *group) messageLabels(alerts []notify.MessageAlert) alert.Labels {
 type allowance struct {
 	team string
 	top  *route.Route
-	// overflowed counts the alerts that joined overflow groups. first and last are the times at
-	// which the first and the last of these alerts joined.
-	overflowed  atomic.Int64
-	first, last atomic.Pointer[time.Time]
+	// overflowed counts the alerts that joined overflow groups. firstOverflow and lastOverflow are
+	// when the first and the last of them joined.
+	overflowed                  atomic.Int64
+	firstOverflow, lastOverflow atomic.Pointer[time.Time]
 
 	mu sync.Mutex // guards the fields below; no other lock is acquired under it
 	// used is in bytes. groupsOf counts the groups that each alert is in.
@@ -119,8 +121,8 @@ func (g *group) chargeMember(h model.AlertHash, n int) {
 	}
 }
 
-// cost estimates the bytes that the group needs without its members. It includes the route
-// labels, which a listing holds for all groups at once.
+// cost estimates the memory of the group in bytes, excluding its members. It includes the route
+// labels, because a listing holds those of all groups in memory at once.
 func (g *group) cost() int {
 	bytes, rendered := groupCost+g.labels.Size()+len(g.route.Key)+deliveryCost*len(g.deliveries), 0
 	for _, p := range g.route.Labels {
@@ -131,14 +133,15 @@ func (g *group) cost() int {
 	return bytes + rendered
 }
 
-// overflowRoute returns the route whose overflow group must take a record that matches rt, or nil
-// if the record belongs in its usual group. a is the allowance of rt, or nil.
+// overflowRoute decides where an alert that matches rt is grouped. It returns the route whose
+// overflow group takes the alert, or nil for the alert's usual group. The allowance is that of rt,
+// and may be nil.
 func (run *configRun) overflowRoute(a *allowance, rt *route.Route, r *alert.Record) *route.Route {
 	if a == nil {
 		return nil
 	}
-	left := a.remaining()
-	if left > 0 && a.overflowed.Load() == 0 {
+	remaining := a.remaining()
+	if remaining > 0 && a.overflowed.Load() == 0 {
 		return nil
 	}
 	has := func(g *group) bool { return g != nil && len(g.filterMembers(model.AlertSet{r.Load().Hash})) > 0 }
@@ -150,14 +153,14 @@ func (run *configRun) overflowRoute(a *allowance, rt *route.Route, r *alert.Reco
 		return rt
 	case has(run.findGroup(a.top, overflowLabels.Hash())):
 		return a.top
-	case left <= -overflowReserve:
+	case remaining <= -overflowReserve:
 		rt = a.top
-	case left > 0 || usual != nil:
+	case remaining > 0 || usual != nil:
 		return nil
 	}
 	now := run.opts.Now()
-	a.last.Store(&now)
-	a.first.CompareAndSwap(nil, &now)
+	a.lastOverflow.Store(&now)
+	a.firstOverflow.CompareAndSwap(nil, &now)
 	run.dispatcher.metrics.overflowed.Inc()
 	if a.overflowed.Add(1) == 1 {
 		run.opts.Logger.Warn("Team has too many groups; using overflow groups for further alerts", "team", a.team)
@@ -181,7 +184,7 @@ func (d *Dispatcher) Overflows() []model.Loss {
 	var all []model.Loss
 	for _, a := range teams {
 		all = append(all, model.Loss{
-			Reason: model.LossTeamOverflow, Count: int(a.overflowed.Load()), First: model.At(*a.first.Load()), Last: model.At(*a.last.Load()),
+			Reason: model.LossTeamOverflow, Count: int(a.overflowed.Load()), First: model.At(*a.firstOverflow.Load()), Last: model.At(*a.lastOverflow.Load()),
 			From: "team " + a.team, Example: "group " + overflowLabels.String(),
 		})
 	}

@@ -9,11 +9,11 @@ import (
 
 // overlayState is what a delivery remembers about overlays, beyond what Options.Overlay stores.
 type overlayState struct {
-	// sent counts the messages sent without a quorum since the entry's generation became gen. It
-	// keeps their delivery IDs distinct.
+	// gen is the entry's generation as last seen. sent counts the messages sent without a quorum in
+	// that generation, which keeps their delivery IDs distinct.
 	gen, sent uint64
-	// last is this node's last overlay for the key. localOnly is set if it is about a message that
-	// could not be sent, and that peers do not learn of.
+	// last is this node's last overlay for the key. localOnly is set if its message could not be
+	// sent. Such an overlay is not announced to the peers.
 	last      *model.Overlay
 	localOnly bool
 	// settledWith identifies the overlays that this node knew when it last settled a message.
@@ -45,8 +45,8 @@ func (s *overlayState) unsent(gen uint64) []model.Overlay {
 	return []model.Overlay{*s.last}
 }
 
-// withLast adds this node's last overlay if it is missing because it could not be written to disk.
-// Without it, the node would keep sending the same message.
+// withLast adds this node's last overlay to the list if it is missing, which happens when it could
+// not be written to disk. Without it, the node would keep sending the same message.
 func (s *overlayState) withLast(overlays []model.Overlay) []model.Overlay {
 	if s.last == nil {
 		return overlays
@@ -62,9 +62,9 @@ func (s *overlayState) withLast(overlays []model.Overlay) []model.Overlay {
 	return append(out, *s.last)
 }
 
-// withoutSuperseded removes the overlays that a later message of this node includes: those that its
-// own overlay is based on, and those known at its last settlement. Until they are merged, they
-// would make the node keep sending the same message.
+// withoutSuperseded removes the overlays that a later message of this node has superseded. These
+// are the overlays that its own overlay includes, and those that it knew at its last settlement. If
+// they stayed, the node would keep sending the same message until they are merged.
 func (s *overlayState) withoutSuperseded(overlays []model.Overlay, self model.NodeID) []model.Overlay {
 	if len(overlays) == 0 {
 		return nil
@@ -135,9 +135,9 @@ func (d *delivery) withdraw(doubt model.Overlay, before *model.Overlay) {
 	d.opts.Overlay.Announce(restored)
 }
 
-// newOverlay returns an overlay which records that the receiver knows newState. It supersedes
-// everything that this node knows: its own earlier overlays, those of its peers, and the ledger at
-// BaseRev.
+// newOverlay returns an overlay that records newState as what the receiver knows. It supersedes
+// everything that this node has seen: its own earlier overlays, those of its peers, and the ledger
+// entry at BaseRev.
 func (d *delivery) newOverlay(dec *decision, newState model.Entry, out *outgoing) model.Overlay {
 	var earlier []model.EarlierDelivery
 	for i := range dec.overlays {
@@ -157,7 +157,7 @@ func (d *delivery) newOverlay(dec *decision, newState model.Entry, out *outgoing
 func (d *delivery) writeOverlay(o model.Overlay) {
 	d.state.overlays.remember(o)
 	if err := d.opts.Overlay.Keep(o); err != nil {
-		d.dispatcher.metrics.overlaysLost.Inc()
+		d.dispatcher.metrics.overlayWriteFailures.Inc()
 		d.opts.Logger.Error("Failed to write overlay; sending anyway", "key", d.key.String(), "err", err)
 	}
 }

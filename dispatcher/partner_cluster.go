@@ -10,22 +10,22 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Two partner clusters receive the same alerts. Each cluster notifies at once for the groups whose
-// home it is, and delays the notifications of all other groups. The partner's notifications are
-// copied into the ledger, after which nothing is due here. The delay always ends, because even a
-// reachable partner may lack the alert (I24).
+// Two partner clusters receive the same alerts, and each group has its home in one of them. The
+// home cluster notifies at once, while the other cluster waits. The home cluster's notification is
+// copied into the waiting cluster's ledger, after which nothing is due there. The wait is always
+// limited, because even a reachable partner may lack the alert (I24).
 
 // Partner is this node's view of the partner cluster. Its methods must not block.
 type Partner interface {
-	// LastContact returns the monotonic time of the last contact with the partner. If there was none, it
-	// returns the time of the first attempt, and false.
+	// LastContact returns the monotonic time of the last contact with the partner. If there was
+	// none, it returns the time of the first attempt, and false.
 	LastContact() (at time.Time, contacted bool)
 	// IsFailing reports whether the partner's last attempt for key has failed.
 	IsFailing(key model.DeliveryKey) bool
 }
 
-// partnerTimeout is how long an exchange with the partner may take. After a start, all
-// notifications wait this long for the first exchange, because the partner may have sent them.
+// partnerTimeout is how long an exchange with the partner may take. After a start, notifications
+// wait up to this long for the first exchange, because the partner may already have sent them.
 const partnerTimeout = 5 * time.Second
 
 // IsShared reports whether partner clusters send for key on each other's behalf. Pings and
@@ -46,8 +46,8 @@ func (d *delivery) partnerSendsFirst() bool {
 }
 
 // partnerWait returns the time until which the delivery leaves its message to the partner, or the
-// zero time. It also postpones dec.mode.sendFrom, so that without a quorum the turns of the nodes
-// start after the partner's.
+// zero time if it need not wait. It also postpones dec.mode.sendFrom, so that degraded nodes start
+// to take turns only after the wait for the partner.
 func (d *delivery) partnerWait(dec *decision) time.Time {
 	if !d.isShared() {
 		return time.Time{}
@@ -73,9 +73,10 @@ func (d *delivery) partnerWait(dec *decision) time.Time {
 	return dec.now.Add(checkInterval) // the deadline moves with each contact
 }
 
-// withUnreported adds to base what an unreachable partner may have sent since its last report. An
-// alert in Must that started after the last known message has resolved in between, and the partner
-// may have notified that. An alert that is resolved by now may have been notified as firing.
+// withUnreported adds to base what an unreachable partner may have sent since its last report.
+// There are two cases. If an alert in Must started after the last known message, it must have
+// resolved in between, and the partner may have notified that resolution. If an alert has both
+// started and resolved since that message, the partner may have notified it as firing.
 func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
 	if !d.partnerSendsFirst() {
 		return base
@@ -84,7 +85,7 @@ func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
 	if time.Since(lastContact) < partnerTimeout {
 		return base
 	}
-	lost := d.opts.Now().Add(partnerTimeout - time.Since(lastContact))
+	lostAt := d.opts.Now().Add(partnerTimeout - time.Since(lastContact))
 	var firing, resolved model.AlertSet
 	for i := range v.alerts {
 		h, began := v.alerts[i].alert.Hash, alert.Time(v.alerts[i].alert.StartsAt)
@@ -92,16 +93,17 @@ func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
 		case millis(began) <= base.Stamp || began.After(v.now):
 		case v.firing.Has(h) && base.Must.Has(h):
 			resolved = append(resolved, h)
-		case v.resolved.Has(h) && d.integration.SendResolved() && d.stage == nil && began.Before(lost):
+		case v.resolved.Has(h) && d.integration.SendResolved() && d.stage == nil && began.Before(lostAt):
 			firing = append(firing, h)
 		}
 	}
 	return ledger.MaybeDelivered(base, model.CausePartition, firing, resolved)
 }
 
-// withoutOutdated holds back alerts whose state predates this node's start and contradicts a later
-// message, which the partner sent while this cluster was down (I17). The next post from Prometheus
-// releases them.
+// withoutOutdated holds back alerts whose state is out of date (I17). While this cluster was down,
+// the partner may have sent a newer message. So an alert is held back if it contradicts the last
+// message, and its state predates both that message and this node's start. The next post from
+// Prometheus releases it.
 func (d *delivery) withoutOutdated(v *view, s Situation, base *model.Entry) Situation {
 	if !d.isShared() {
 		return s
@@ -127,8 +129,8 @@ type PartnerOutlook struct {
 	// Name is empty if there is no partner.
 	Name string
 	// SentLast is set if the partner sent the last message. SendsNext is set if the next message is
-	// left to the partner, for After plus at most a group interval. Due is set if that message is
-	// due now.
+	// left to the partner, and Due is set if that message is due now. This cluster then waits for
+	// the duration After, plus at most a group interval.
 	SentLast, SendsNext, Due bool
 	After                    time.Duration
 }
@@ -144,8 +146,8 @@ func (d *delivery) partnerOutlook(base *model.Entry) PartnerOutlook {
 	return o
 }
 
-// HasTakenOver reports whether the partner has been unreachable for so long that no notification
-// waits for it.
+// HasTakenOver reports whether the partner has been unreachable for so long that this cluster sends
+// all notifications without waiting for it.
 func (d *Dispatcher) HasTakenOver() bool {
 	run := d.current.Load()
 	if run == nil || run.setup.Extensions.Partner == nil {
@@ -157,7 +159,7 @@ func (d *Dispatcher) HasTakenOver() bool {
 
 // SharedGroups returns the labels of the groups that either partner may notify, split into those
 // whose home is this cluster and those whose home is the partner.
-func (d *Dispatcher) SharedGroups() (home, away []alert.Labels) {
+func (d *Dispatcher) SharedGroups() (localGroups, partnerGroups []alert.Labels) {
 	run := d.current.Load()
 	if run == nil {
 		return nil, nil
@@ -166,10 +168,10 @@ func (d *Dispatcher) SharedGroups() (home, away []alert.Labels) {
 		switch {
 		case len(g.deliveries) == 0 || !g.deliveries[0].isShared():
 		case g.deliveries[0].partnerSendsFirst():
-			away = append(away, g.labels)
+			partnerGroups = append(partnerGroups, g.labels)
 		default:
-			home = append(home, g.labels)
+			localGroups = append(localGroups, g.labels)
 		}
 	}
-	return home, away
+	return localGroups, partnerGroups
 }

@@ -6,7 +6,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// This file has the path of a notification, from top to bottom:
+// This file follows a notification from top to bottom:
 //
 //	tick            take a view of a group, and offer it to each delivery
 //	process         until the receiver is up to date, repeat:
@@ -39,8 +39,8 @@ func (g *group) tick() {
 	}
 }
 
-// process works on the delivery until nothing is due, it has to wait, or its run has ended.
-// It blocks only if it is given a permit.
+// process works on the delivery until nothing is due, the delivery has to wait, or its run has
+// ended. With a nil permit it never blocks: if it has to send, it requests a permit and returns.
 func (d *delivery) process(p *permit) {
 	d.permit = p
 	for d.run.ctx.Err() == nil {
@@ -111,24 +111,24 @@ func (d *delivery) decide(v *view, now time.Time) decision {
 	return dec
 }
 
-// situation passes a view through the delivery's filters, and returns the input for NeedsUpdate.
-// It is called twice for each message: by decide, with fresh set to nil, and right before the send,
-// with the rechecked alerts of that decision. The filters that select the alerts of the message
-// run only the first time.
-func (d *delivery) situation(v *view, base *model.Entry, ignoreTimeouts bool, fresh *rechecked) Situation {
+// situation passes a view through the delivery's filters, and returns the input for NeedsUpdate. It
+// is called twice for each message. decide calls it first, with a nil recheck. compose calls it
+// again right before the send, with the rechecked alerts. Filters that select the alerts of the
+// message run only in the first call.
+func (d *delivery) situation(v *view, base *model.Entry, ignoreTimeouts bool, recheck *rechecked) Situation {
 	s := v.situation(d.integration.SendResolved(), ignoreTimeouts, base)
-	if fresh == nil {
+	if recheck == nil {
 		s = d.withoutOutdated(v, s, base) // partner_cluster.go
 	}
 	s = d.withForwarded(v, s, base) // forwarding.go
-	if fresh != nil {
-		s = d.withRechecked(v, s, fresh) // recheck_before_send.go
+	if recheck != nil {
+		s = d.withRechecked(v, s, recheck) // recheck_before_send.go
 	}
 	s = d.gateStage(v, s, base)  // escalation.go
 	s = d.gatePing(s, base)      // outgoing_ping.go
 	s = d.gateCloser(v, s, base) // incident_closer.go
 	s = d.keepIncidentOpen(s)    // resolve_muted.go
-	if fresh == nil {
+	if recheck == nil {
 		s = d.withMutedEnds(s, base) // resolve_muted.go
 	}
 	return s
@@ -172,8 +172,8 @@ func (d *delivery) sendClaimed(v *view, dec *decision) {
 		return
 	}
 
-	// The grant is in this node's own state, and so is every silence that was acknowledged before
-	// it. compose therefore checks the alerts again (I7).
+	// This node has applied the grant, so it has also applied every silence that was acknowledged
+	// before the grant. compose checks the alerts again to honor those silences (I7).
 	out := d.compose(v, dec, false)
 	if out != nil && out.silent {
 		d.settle(dec, send, out)

@@ -13,10 +13,11 @@ import (
 // process. A running dispatcher reads the clock every checkInterval.
 const minStall = 3 * checkInterval
 
-// stallClock is the dispatcher's wall clock. While the process or its machine is suspended, no
-// source can refresh an alert. So before the clock returns the new time, it makes the store keep
-// the alerts that timed out meanwhile. This is part of the clock because all timers fire at once
-// after a stall, and a separate watcher would race with the ticks that resolve the alerts.
+// stallClock is the dispatcher's wall clock. It also detects stalls, in which the process or its
+// machine was suspended. No source can refresh an alert during a stall, so a timeout in that period
+// means nothing. Before the clock returns the new time, it therefore makes the store keep the
+// alerts that timed out meanwhile. A separate watcher could not do this: all timers fire at once
+// after a stall, so it would race with the ticks that resolve the alerts.
 //
 // Setting the wall clock forward is indistinguishable from a stall, and is treated as one.
 type stallClock struct {
@@ -29,7 +30,7 @@ type stallClock struct {
 	resumeMu sync.Mutex
 }
 
-// start enables stall detection. From then on, now must be called every checkInterval.
+// start enables stall detection. Afterwards, c.now must be called at least every checkInterval.
 func (c *stallClock) start() { c.last.Store(c.wall().UnixNano()) }
 
 // now returns the time. The caller must not hold a lock of the store.

@@ -23,13 +23,13 @@ type quorumState struct {
 	// lostAt is the monotonic time at which the quorum was lost, or zero while it is held.
 	// heldSince is when it was last regained, or zero while it is lost.
 	lostAt, heldSince time.Time
-	// unansweredSince is when claims started to time out, whether or not a leader was known; a
+	// unansweredSince is when claims started to time out, whether or not a leader was known. Any
 	// response resets it. lastProbe is when a probe last started or a claim last timed out.
-	// lastTimeout and lastResponse are the times of the last timeout and response.
+	// lastTimeout and lastResponse are the times of the last timeout and the last response.
 	unansweredSince, lastProbe, lastTimeout, lastResponse time.Time
-	// interruptedSince is the start of the first claim that a quorum loss interrupted; a response
-	// resets it. interruptedBy is the time of the last loss that interrupted a claim.
-	interruptedSince, interruptedBy time.Time
+	// interruptedSince is the start of the first claim that a quorum loss interrupted. Any response
+	// resets it. lastInterruption is the time of the last loss that interrupted a claim.
+	interruptedSince, lastInterruption time.Time
 	// lastIsolated is the last time at which this node could reach no other voter.
 	lastIsolated time.Time
 	// sendingSince is the wall-clock time at which this node started to send without a quorum, or
@@ -45,10 +45,11 @@ type mode struct {
 	sendFrom time.Time
 	// gracePeriod is the longest time that a delivery waits for the quorum.
 	gracePeriod time.Duration
-	// quorumReturned is set if the node is still degraded, but has a quorum again under which no
-	// claim has timed out.
+	// quorumReturned is set if the node is still degraded, but the quorum is back and no claim has
+	// timed out since it returned.
 	quorumReturned bool
-	// stable is set if the quorum has been held for long enough to respond to a claim.
+	// stable is set if the quorum has been held for at least claimTimeout, so that claims can be
+	// expected to get a response.
 	stable bool
 	// peersSend is set if this node has no quorum, but other nodes have both a quorum and this
 	// node's alerts. They notify, and this node does not.
@@ -57,7 +58,7 @@ type mode struct {
 	isolated bool
 }
 
-// mode records the quorum q, and returns the sending mode at now.
+// mode records the quorum q, and returns the sending mode at the given time.
 func (s *quorumState) mode(q model.Quorum, now time.Time) mode {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,11 +95,13 @@ func (s *quorumState) mode(q model.Quorum, now time.Time) mode {
 // covers reconnecting, an election and a heartbeat.
 const healDelay = 2500 * time.Millisecond
 
-// gracePeriod returns how long notifications are paused after the quorum is lost. It covers the
-// peer timeout, because other nodes may still have a quorum and notify: gossip needs up to ten
-// seconds to notice an unreachable node, and an unresponsive leader is usually being replaced. Only
-// the single voter of a cluster has no peers to wait for. A node that does not know the voters yet
-// waits too, because it may have lost its Raft log.
+// gracePeriod returns how long notifications are paused after the quorum is lost.
+//
+// Other nodes may still have a quorum and notify. It takes time to find out: gossip needs up to ten
+// seconds to notice an unreachable node, and an unresponsive leader is usually being replaced. So
+// the period covers the peer timeout. It is shorter for the only voter of a cluster, which has no
+// peers to wait for. A node that does not know the voters yet gets the full period, because it may
+// be a member of a larger cluster that has lost its Raft log.
 func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {
 	if q.Voters != 1 {
 		return max(claimTimeout, s.peerTimeout+healDelay)
@@ -106,14 +109,14 @@ func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {
 	return claimTimeout
 }
 
-// isolationTTL is how long a node still counts as isolated after it has reached a peer, because
-// their alerts may not be in sync yet.
+// isolationTTL is how long an isolated node keeps that status after it reaches a peer again,
+// because their alerts may not be in sync yet.
 const isolationTTL = 15 * time.Second
 
-// update records whether there is a quorum. Each loss gets its own grace period, even if update was
-// not called in between, because peers may have sent while the quorum was back. Claim timeouts are
-// forgotten once the quorum has been back for claimTimeout; otherwise a node with nothing to claim
-// would stay degraded.
+// update records whether there is a quorum. Each loss gets its own grace period, because peers may
+// have sent while the quorum was back. That holds even if the quorum came and went between two
+// calls. Claim timeouts are forgotten once the quorum has been back for claimTimeout; otherwise a
+// node with nothing to claim would stay degraded.
 func (s *quorumState) update(q model.Quorum, now time.Time) {
 	if !q.Held {
 		s.heldSince = time.Time{}
@@ -125,7 +128,8 @@ func (s *quorumState) update(q model.Quorum, now time.Time) {
 			s.lostAt = later(s.lostAt, now.Add(-s.age(q.ElsewhereAt)))
 		}
 		if q.Reachable <= 1 && (q.Voters > 1 || q.Voters == 0 && now.Sub(s.lostAt) >= claimTimeout) {
-			// A node that has just started does not know the voters for a moment.
+			// Zero voters means that they are unknown. That is normal for a moment after a start,
+			// so it counts as isolation only after claimTimeout.
 			s.lastIsolated = now
 		}
 		return
@@ -143,7 +147,7 @@ func (s *quorumState) update(q model.Quorum, now time.Time) {
 // sameLossTolerance is how much two values of LostAt may differ and still describe the same loss.
 const sameLossTolerance = 100 * time.Millisecond
 
-// age returns the time since the wall-clock time at, clamped to between zero and one hour.
+// age returns the time since the given wall-clock time, clamped to between zero and one hour.
 func (s *quorumState) age(at time.Time) time.Duration {
 	if at.IsZero() {
 		return 0
@@ -189,16 +193,16 @@ func (s *quorumState) claimTimedOut(proposedAt time.Time) {
 	s.recordTimeout(proposedAt)
 }
 
-// claimInterrupted records that a claim got no response because the quorum was lost. One loss
-// interrupts all claims in flight, which predicts nothing about later claims. But if a second loss
-// comes before any response, claims are not getting through, and count as timed out.
+// claimInterrupted records that a claim got no response because the quorum was lost. A single loss
+// interrupts all claims in flight, and says nothing about later claims. But if a second loss comes
+// before any response, claims are evidently not getting through, so they count as timed out.
 func (s *quorumState) claimInterrupted(proposedAt time.Time, q model.Quorum) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
 	loss := now.Add(-s.age(q.LostAt.Time))
-	isNewLoss, isLongAfter := loss.Sub(s.interruptedBy) > sameLossTolerance, loss.Sub(s.interruptedBy) > s.gracePeriod(q)
-	s.interruptedBy = loss
+	isNewLoss, isLongAfter := loss.Sub(s.lastInterruption) > sameLossTolerance, loss.Sub(s.lastInterruption) > s.gracePeriod(q)
+	s.lastInterruption = loss
 	switch {
 	case !s.unansweredSince.IsZero():
 		s.recordTimeout(proposedAt)

@@ -14,9 +14,9 @@ import (
 
 // rateLimiter keeps one integration within the message limit of its receiver.
 //
-// Every node runs every delivery, so it sees each message in the ledger, whichever node sent it,
-// and counts for the whole cluster. All nodes sort the waiting deliveries in the same way, so they
-// admit the same ones.
+// The limit applies to the whole cluster. Every node runs every delivery, so every node sees and
+// counts each message in the ledger, whichever node sent it. All nodes sort the waiting deliveries
+// in the same way, so they admit the same ones.
 type rateLimiter struct {
 	schedule *schedule
 	run      *configRun
@@ -26,10 +26,10 @@ type rateLimiter struct {
 	slot slot
 
 	mu sync.Mutex // guards the fields below
-	// sent holds the wall-clock times of the messages within limit.Per, by group.
+	// sent holds the wall-clock times of the messages delivered in the last limit.Per, by group.
 	sent map[string][]time.Time
-	// queue has a ticket for each delivery with a message that is subject to the limit, so at most
-	// one per group.
+	// queue has a ticket for each delivery whose due message is subject to the limit. That is at
+	// most one per group.
 	queue map[*delivery]*ticket
 	// stormRaised is when this node last raised the storm alert.
 	stormRaised time.Time
@@ -39,26 +39,29 @@ type rateLimiter struct {
 type ticket struct {
 	// dueSince is when the message became due, in Unix nanoseconds. It orders the queue.
 	dueSince int64
-	// last is the stamp of the previous message. alerts is the number of firing alerts in this one.
-	last   model.Millis
-	alerts int
-	// notBefore is the earliest time of admission. admitted is the actual time, or zero.
+	// prevStamp is the stamp of the previous message. alerts is the number of firing alerts in the
+	// queued message.
+	prevStamp model.Millis
+	alerts    int
+	// notBefore is the earliest time at which the ticket may be admitted. admitted is when it was,
+	// or zero.
 	notBefore, admitted time.Time
 }
 
-// gatherDelay is how long a message waits for older messages of the same burst to queue.
+// gatherDelay is how long a new ticket waits before it can be admitted, so that older messages of
+// the same burst have time to join the queue.
 const gatherDelay = 100 * time.Millisecond
 
-// newRateLimiters returns the rate limiters of a run. They inherit the message counts from
-// previous, the limiters of the previous run.
+// newRateLimiters returns the rate limiters of a run. They inherit the message counts from the
+// limiters of the previous run.
 func newRateLimiters(run *configRun, previous map[model.DeliveryKey]*rateLimiter) map[model.DeliveryKey]*rateLimiter {
 	all := make(map[model.DeliveryKey]*rateLimiter)
 	for receiver, policy := range run.setup.Extensions.Receivers {
 		if policy.Limit == nil {
 			continue
 		}
-		for _, to := range run.setup.Receivers[receiver] {
-			key := model.DeliveryKey{Receiver: receiver, Integration: to.Identity()}
+		for _, integration := range run.setup.Receivers[receiver] {
+			key := model.DeliveryKey{Receiver: receiver, Integration: integration.Identity()}
 			l := &rateLimiter{
 				schedule: run.dispatcher.schedule, run: run, key: key, limit: policy.Limit,
 				sent: make(map[string][]time.Time), queue: make(map[*delivery]*ticket),
@@ -75,7 +78,8 @@ func newRateLimiters(run *configRun, previous map[model.DeliveryKey]*rateLimiter
 	return all
 }
 
-// countedMessage is the last message of a delivery that its rate limiter has counted or skipped.
+// countedMessage identifies the last message of a delivery that checkRateLimit has seen, whether or
+// not it counted against the limit.
 type countedMessage struct {
 	stamp model.Millis
 	must  model.AlertSet
@@ -83,11 +87,12 @@ type countedMessage struct {
 
 // limitUpdate is the part of a decision that concerns the rate limiter.
 type limitUpdate struct {
-	// delivered is set if a message that counts against the limit was delivered at stamp.
+	// delivered is set if a newly delivered message counts against the limit. stamp is the time of
+	// its delivery.
 	delivered bool
 	stamp     model.Millis
-	// queue is set if the due message is subject to the limit, and needs ticket. wait is set until
-	// it is admitted.
+	// queue is set if the due message is subject to the limit, so that the ticket must be queued.
+	// wait is set until the ticket is admitted.
 	queue, wait bool
 	ticket      ticket
 }
@@ -114,8 +119,8 @@ func (d *delivery) checkRateLimit(v *view, dec *decision) {
 		!l.applies(v, dec.firing, base.Must) || l.isExemptRepeatDue(v, dec) {
 		return
 	}
-	dec.limit.queue, dec.limit.wait = true, !l.isAdmitted(d, dec.last)
-	dec.limit.ticket = ticket{dueSince: dueSince(v, dec), last: dec.last, alerts: len(dec.firing)}
+	dec.limit.queue, dec.limit.wait = true, !l.isAdmitted(d, dec.lastStamp)
+	dec.limit.ticket = ticket{dueSince: dueSince(v, dec), prevStamp: dec.lastStamp, alerts: len(dec.firing)}
 }
 
 // isAdmitted reports whether d may send its next message. lastStamp is the stamp of its previous
@@ -124,7 +129,7 @@ func (l *rateLimiter) isAdmitted(d *delivery, lastStamp model.Millis) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := l.queue[d]
-	return t != nil && t.last == lastStamp && !t.admitted.IsZero()
+	return t != nil && t.prevStamp == lastStamp && !t.admitted.IsZero()
 }
 
 // update applies the result of checkRateLimit.
@@ -139,11 +144,12 @@ func (l *rateLimiter) update(d *delivery, u *limitUpdate) {
 	}
 }
 
-// applies reports whether the limit applies to a message about the firing alerts, if the receiver
-// already knows the alerts in known. A message with new alerts bypasses the limit if one of the new
-// alerts is exempt. A repeat bypasses it if any of its alerts is exempt.
-func (l *rateLimiter) applies(v *view, firing, known model.AlertSet) bool {
-	if added := firing.Minus(known); len(added) > 0 {
+// applies reports whether the limit applies to a message about the firing alerts. knownAlerts holds
+// the alerts that the receiver already knows. An alert is exempt if it matches limit.Always. A
+// message with new alerts bypasses the limit if one of the new alerts is exempt. A repeat bypasses
+// it if any of its alerts is exempt.
+func (l *rateLimiter) applies(v *view, firing, knownAlerts model.AlertSet) bool {
+	if added := firing.Minus(knownAlerts); len(added) > 0 {
 		firing = added
 	}
 	return len(firing) > 0 && !slices.ContainsFunc(firing, func(h model.AlertHash) bool {
@@ -152,8 +158,8 @@ func (l *rateLimiter) applies(v *view, firing, known model.AlertSet) bool {
 	})
 }
 
-// isExemptRepeatDue reports whether the repeat of an exempt alert is due. It must not wait just
-// because other alerts have joined its group.
+// isExemptRepeatDue reports whether the repeat of an exempt alert is due. That repeat must bypass
+// the limit even if the same message carries new alerts that are not exempt.
 func (l *rateLimiter) isExemptRepeatDue(v *view, dec *decision) bool {
 	known, now := dec.firing.Intersect(dec.base.Must), millis(v.now)
 	return !l.applies(v, known, nil) && NeedsUpdate(&dec.base, Situation{
@@ -161,8 +167,8 @@ func (l *rateLimiter) isExemptRepeatDue(v *view, dec *decision) bool {
 	}) == model.ReasonRepeat
 }
 
-// dueSince returns the position of a message in the queue, which is the same on all nodes: the
-// start of the oldest new alert, or the time at which the repeat became due.
+// dueSince returns the time that orders a message in the queue. It is the start of the oldest new
+// alert, or the time at which the repeat became due. Both are the same on all nodes.
 func dueSince(v *view, dec *decision) int64 {
 	last := model.AtMillis(dec.base.Stamp).Time
 	added := dec.firing.Minus(dec.base.Must)
@@ -189,13 +195,15 @@ func (l *rateLimiter) countMessage(d *delivery, stamp model.Millis) {
 	l.schedule.pushEarlier(&l.slot, time.Now().Add(l.limit.Per)) // to expire the record
 }
 
-// enqueue queues a delivery, unless it is queued for the same message. During a burst the queues of
-// the nodes differ, so the nodes take turns, and each sees the claims of the nodes before it.
+// enqueue queues a delivery. If it is already queued for the same message, it keeps its place.
+// During a burst the nodes' queues differ, so the nodes could admit different messages and exceed
+// the limit together. To prevent that, they admit in the order of their ranks, and each node sees
+// the claims of the nodes before it.
 func (l *rateLimiter) enqueue(d *delivery, t ticket) {
 	rank, nodes := l.run.opts.Peers.Rank(l.key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if queued := l.queue[d]; queued != nil && queued.last == t.last {
+	if queued := l.queue[d]; queued != nil && queued.prevStamp == t.prevStamp {
 		queued.alerts = t.alerts
 		return
 	}
@@ -249,14 +257,15 @@ func (l *rateLimiter) admit() {
 	}
 }
 
-// waiting returns the deliveries that still wait, oldest first. It wakes the rest, which are
-// admitted or whose message another node is sending or has sent. The caller must hold l.mu.
+// waiting returns the deliveries that still wait for admission, oldest first. It wakes all other
+// queued deliveries: those already admitted, and those whose message another node is sending or has
+// sent. The caller must hold l.mu.
 func (l *rateLimiter) waiting(now time.Time) []*delivery {
 	var all []*delivery
 	for d, t := range l.queue {
 		known := d.knownEntry()
 		switch {
-		case known.Stamp != t.last:
+		case known.Stamp != t.prevStamp:
 		case known.Claim != nil:
 			t.admitted = cmp.Or(t.admitted, now)
 		case t.admitted.IsZero():

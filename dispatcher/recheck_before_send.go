@@ -13,14 +13,18 @@ import (
 type rechecked struct {
 	firing, resolved, muted, endedMuted model.AlertSet
 	alerts                              []notify.MessageAlert
-	// ended holds the alerts in firing that have resolved since the tick.
+	// ended holds the firing alerts of the message that have resolved since the tick.
 	ended model.AlertSet
 }
 
-// recheck checks the alerts of a message again right before it is sent. It removes alerts that have
-// been muted since the tick (I7), unless they are in exempt, and resolved alerts that fire again,
-// which wait for the next tick. It adds none. A firing alert that has resolved since the tick is
-// still notified as firing, and as resolved at the next tick; see withoutEnded for the exception.
+// recheck checks the alerts of a message again right before it is sent. It only ever removes
+// alerts:
+//
+//   - An alert that has been muted since the tick is removed (I7), unless it is exempt.
+//   - A resolved alert that fires again is removed, and waits for the next tick.
+//
+// A firing alert that has resolved since the tick is still notified as firing, and then as resolved
+// at the next tick. See withoutEnded for the exception.
 func (v *view) recheck(firing, resolved, exempt model.AlertSet, now time.Time) rechecked {
 	m := v.group.run.newMuter(v.group.route, now)
 	n := rechecked{alerts: make([]notify.MessageAlert, 0, len(firing)+len(resolved))}
@@ -58,8 +62,8 @@ func (v *view) recheck(firing, resolved, exempt model.AlertSet, now time.Time) r
 	return n
 }
 
-// afterRecheck returns a copy of v without the alerts that recheck removed from firing and
-// resolved.
+// afterRecheck returns a copy of v that reflects a recheck of the given firing and resolved alerts.
+// Alerts that the recheck removed become muted.
 func (v *view) afterRecheck(n rechecked, firing, resolved model.AlertSet) *view {
 	updated := *v
 	updated.firing = v.firing.Minus(firing).Union(n.firing)
@@ -89,9 +93,9 @@ func (n rechecked) restrictTo(s Situation) rechecked {
 	return n
 }
 
-// withoutEnded treats the ended alerts as muted until the next tick. It is for a message that has
-// waited for the turns of other nodes. They may have notified that an alert resolved, so it must
-// not be notified as firing now (I17).
+// withoutEnded treats the alerts in n.ended as muted until the next tick. It is used for a degraded
+// send that has waited for the turns of other nodes. One of them may already have notified an alert
+// as resolved, and a firing notification must not follow that (I17).
 func (n rechecked) withoutEnded() rechecked {
 	n.firing, n.muted = n.firing.Minus(n.ended), n.muted.Union(n.ended)
 	n.alerts = slices.DeleteFunc(n.alerts, func(t notify.MessageAlert) bool { return n.ended.Has(t.Alert.Hash) })

@@ -9,9 +9,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Some receivers keep an incident open until they get a resolved notification. They get one when
-// none of the alerts that they know in a group fires any longer, even if the alerts are muted by
-// then, or a route edit has moved them elsewhere.
+// Some receivers keep an incident open until they get a resolved notification. They get it as soon
+// as all the alerts that they know in a group have resolved. That holds even if the alerts are
+// muted by then, or a route edit has moved them elsewhere.
 
 // resolvesMuted reports whether the receiver keeps incidents open, and therefore gets resolved
 // notifications even for muted alerts.
@@ -20,7 +20,7 @@ func (d *delivery) resolvesMuted() bool {
 }
 
 // withMutedEnds is the filter that notifies alerts as resolved although they are muted. It applies
-// to the alerts that the receiver knows, once none of them fires.
+// to the alerts that the receiver knows, once all of them have resolved.
 func (d *delivery) withMutedEnds(s Situation, base *model.Entry) Situation {
 	if len(s.EndedMuted) == 0 || len(s.Firing) > 0 || s.StaleView || !d.resolvesMuted() {
 		return s
@@ -32,11 +32,12 @@ func (d *delivery) withMutedEnds(s Situation, base *model.Entry) Situation {
 	return s
 }
 
-// An incident service identifies an incident by the group key. Ledger keys also contain the
-// receiver, the integration and the number of an identical route, so after a route edit several
-// entries, of closers and of live groups, can stand for one incident. None of them may resolve the
-// incident while an alert of another still fires. Integrations with the same destination are
-// assumed to share incidents, because their credentials may or may not select the same service.
+// An incident service identifies an incident by the group key. Ledger keys are more specific: they
+// also contain the receiver, the integration, and a number that tells identical routes apart. So
+// after a route edit, several entries can stand for one incident, some of closers and some of live
+// groups. The incident must stay open while an alert of any of these entries still fires.
+// Integrations with the same destination are assumed to share incidents, because it is impossible
+// to tell whether their credentials select the same service.
 
 // keepIncidentOpen removes the resolved alerts from s if notifying them would resolve an incident
 // that is still in use. The group retains these alerts and tries again at its next tick.
@@ -50,8 +51,8 @@ func (d *delivery) keepIncidentOpen(s Situation) Situation {
 }
 
 // incidentInUse reports whether another group has a firing alert that belongs to the delivery's
-// incident. Live groups wait only for closers, so that they behave like Alertmanager's until the
-// configuration changes.
+// incident. A closer waits for other closers and for live groups. A live group waits only for
+// closers, so that it behaves as in Alertmanager until the configuration changes.
 func (d *delivery) incidentInUse() bool {
 	g, run := d.group, d.run
 	shares := func(other *delivery) bool { return config.SameDestination(other.key.Integration, d.key.Integration) }
@@ -81,8 +82,8 @@ func (d *delivery) incidentInUse() bool {
 	return false
 }
 
-// anyFiring reports whether one of the alerts fires, or has merely timed out while this node cannot
-// trust timeouts.
+// anyFiring reports whether any of the alerts is firing. While this node cannot trust timeouts, an
+// alert that merely timed out counts as firing.
 func (d *Dispatcher) anyFiring(records []*alert.Record) bool {
 	now, ignoreTimeouts := d.opts.Now(), d.liveness.ignoreTimeouts(d.mode(), time.Now())
 	return slices.ContainsFunc(records, func(r *alert.Record) bool {
@@ -91,9 +92,10 @@ func (d *Dispatcher) anyFiring(records []*alert.Record) bool {
 	})
 }
 
-// owesResolved reports whether alert h is a member, and the group's delivery to the receiver and
-// integration of key has yet to conclude a view in which h is resolved. Other deliveries do not
-// count, so a failing sibling integration cannot keep an incident open.
+// owesResolved reports whether the group still has to notify an integration that alert h has
+// resolved. key selects the receiver and the integration. The notification is owed until their
+// delivery has concluded a view in which the alert is resolved. Other deliveries are ignored, so
+// that a failing integration cannot keep the incident of another open.
 func (g *group) owesResolved(key model.DeliveryKey, h model.AlertHash) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

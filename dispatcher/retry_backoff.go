@@ -16,12 +16,13 @@ const (
 	maxBackoff = time.Minute
 )
 
-// backoffState holds the delays that follow from earlier claims and sends.
+// backoffState holds the delays that result from earlier claims and sends.
 type backoffState struct {
 	// rev is the entry's revision as last seen, and revSeen is when it was first seen.
 	rev     uint64
 	revSeen time.Time
-	// The ledger denies claims with tooEarlyReason until tooEarlyUntil.
+	// After a "too early" denial, tooEarlyReason is the reason of the denied claim, and
+	// tooEarlyUntil is when the ledger will stop denying it.
 	tooEarlyUntil  time.Time
 	tooEarlyReason model.Reason
 	// pausedUntil delays the next action, to give the ledger time to change.
@@ -30,7 +31,7 @@ type backoffState struct {
 	lastSend, nextSend time.Time
 	// degradedFailures counts the failed sends without a quorum.
 	degradedFailures int
-	// minTimeout is the minimum timeout of the next send, after a slow one.
+	// minTimeout is the minimum timeout of the next send. It is set after a slow send has failed.
 	minTimeout time.Duration
 	// resendFailedTick is the tick at which a resend to missed recipients last failed.
 	resendFailedTick time.Time
@@ -70,8 +71,8 @@ func (d *delivery) backoffWait(dec *decision) time.Time {
 		at = later(at, b.tooEarlyUntil)
 	}
 	if dec.entry.NotBefore > 0 {
-		// NotBefore comes from another node's clock, which may be wrong. Limit its effect to the
-		// longest possible back-off since it was first seen (I16).
+		// NotBefore comes from another node's clock, which may be wrong. So wait no longer than the
+		// longest possible back-off, counted from when this node first saw the entry (I16).
 		wait := time.UnixMilli(int64(dec.entry.NotBefore)).Sub(d.opts.Now())
 		wait = min(wait, max(d.group.route.GroupInterval, maxBackoff)-time.Since(b.revSeen))
 		at = later(at, time.Now().Add(wait))
@@ -79,10 +80,10 @@ func (d *delivery) backoffWait(dec *decision) time.Time {
 	return at
 }
 
-// backoffDelay returns how long all nodes wait after this many consecutive failures. Each node
-// tries once without a delay, unless the receiver asked for one. After that the delay grows up to
-// the group interval, at which Alertmanager retries too. A permanent error waits for the full group
-// interval.
+// backoffDelay returns how long all nodes wait after this many consecutive failures. There is no
+// delay until each node has tried once, unless the receiver asked for one. After that the delay
+// grows up to the group interval, which is also Alertmanager's retry interval. After a permanent
+// error, the delay is the full group interval.
 func (d *delivery) backoffDelay(failures uint32, res notify.Result) time.Duration {
 	interval := d.group.route.GroupInterval
 	_, senders := d.opts.Peers.Rank(d.key)

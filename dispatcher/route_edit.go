@@ -16,18 +16,19 @@ import (
 // They depend only on the ledger, the alerts and the routes, so all nodes agree, even after a
 // restart.
 //
-//   - A group with the same receiver and labels continues under the former key until no alert is
-//     open under it (group.currentKey). The receiver notices nothing.
-//   - If it cannot, because groups were split or merged, the alerts that it inherits count as
-//     notified (Inherit).
-//   - A former key that no group continues is closed when its alerts have resolved (incident_closer.go).
+//   - A group with the same receiver and labels keeps using the former key until all alerts
+//     notified under it have resolved (group.currentKey). The receiver notices nothing.
+//   - If that is impossible because groups were split or merged, the new group inherits the
+//     moved alerts, which count as already notified (Inherit).
+//   - If no group takes over a former key, a closer settles its entry once its alerts have
+//     resolved (incident_closer.go).
 
-// scanInterval is how often the ledger is scanned for former keys. A reload scans at once; the
-// periodic scan finds entries and alerts that arrive later.
+// scanInterval is how often the ledger is scanned for former keys. A reload triggers a scan at
+// once. The periodic scan finds entries and alerts that arrive later.
 const scanInterval = 30 * time.Second
 
-// Audience identifies a group independently of its route's matchers, so it is stable when they are
-// edited.
+// Audience identifies a group by its receiver and labels. Unlike the group key, it stays the same
+// when the route's matchers are edited.
 type Audience struct {
 	// Receiver is the route's receiver, and Labels is the hash of the group's labels.
 	Receiver string
@@ -41,9 +42,9 @@ func AudienceOf(key model.DeliveryKey) Audience {
 }
 
 // routes returns the routes on which an alert reaches the audience.
-func (to Audience) routes(tree *route.Tree, a *alert.Alert) []*route.Route {
+func (audience Audience) routes(tree *route.Tree, a *alert.Alert) []*route.Route {
 	return slices.DeleteFunc(tree.Match(a.Labels), func(r *route.Route) bool {
-		return r.Receiver != to.Receiver || r.GroupHash(a.Labels) != to.Labels
+		return r.Receiver != audience.Receiver || r.GroupHash(a.Labels) != audience.Labels
 	})
 }
 
@@ -84,16 +85,16 @@ func (run *configRun) scanLedger() {
 		// Removing an escalation or a fallback moves the alerts away from its receiver, too.
 		dropped := name.Receiver != entry.Key.Receiver &&
 			!slices.ContainsFunc(run.stages[name.Receiver], func(s Stage) bool { return s.Receiver == entry.Key.Receiver })
-		// So does a change of identity, which happens when a twin of the integration is added or
-		// removed.
+		// A change of an integration's identity has the same effect. That happens when another
+		// integration with the same destination is added or removed.
 		dropped = dropped || run.setup.Extensions.ResolvesMuted(entry.Key) && !run.setup.hasIntegration(entry.Key.Receiver, entry.Key.Integration) &&
 			findTwins(entry.Key.Integration, run.setup.Receivers[entry.Key.Receiver]) != nil
 		if g := live[name]; g != nil && !dropped && !g.continuesKey && len(g.filterMembers(alerts)) == len(alerts) {
 			continue
 		}
-		to := AudienceOf(entry.Key)
-		if !slices.Contains(formerKeys[to], name.Group) {
-			formerKeys[to] = append(formerKeys[to], name.Group)
+		audience := AudienceOf(entry.Key)
+		if !slices.Contains(formerKeys[audience], name.Group) {
+			formerKeys[audience] = append(formerKeys[audience], name.Group)
 		}
 		records := run.dispatcher.storedRecords(alerts)
 		if slices.ContainsFunc(records, func(r *alert.Record) bool {
@@ -109,14 +110,16 @@ func (run *configRun) scanLedger() {
 	run.syncClosers(closing)
 }
 
-// isDisplaced reports whether an alert of an incident went to an overflow group instead of
-// usualGroup, the group of key. usualGroup may be nil. The caller must hold Dispatcher.applyMu.
+// isDisplaced reports whether an alert went to an overflow group instead of usualGroup, and so left
+// an incident open under key. usualGroup is the live group for key, or nil. The caller must hold
+// Dispatcher.applyMu.
 func (run *configRun) isDisplaced(a *alert.Alert, key model.DeliveryKey, usualGroup *group) bool {
 	has := func(g *group) bool { return g != nil && len(g.filterMembers(model.AlertSet{a.Hash})) > 0 }
 	if has(usualGroup) || !run.setup.Extensions.ResolvesMuted(key) {
 		return false
 	}
-	// The overflow group may drop the resolved alert before the closer has succeeded.
+	// An existing closer stays, because the overflow group may drop the resolved alert before the
+	// closer has sent its notification.
 	return run.closers[key] != nil || slices.ContainsFunc(run.setup.Routes.Match(a.Labels), func(rt *route.Route) bool {
 		team := run.allowances[rt]
 		return team != nil && (has(run.findGroup(rt, overflowLabels.Hash())) || has(run.findGroup(team.top, overflowLabels.Hash())))
@@ -164,8 +167,9 @@ func (g *group) notifiedUnder(key string) model.AlertSet {
 	return all
 }
 
-// currentKey returns the ledger key that the group must use now. That is its own key, unless its
-// alerts were notified only under a former key that it can continue.
+// currentKey returns the ledger key that the group must use now. That is normally the key derived
+// from its route. It is a former key if the group's alerts were notified only under that key, and
+// the group can continue it.
 func (g *group) currentKey() string {
 	formerKeys := g.formerKeys()
 	if len(formerKeys) == 0 && !g.continuesKey {
@@ -186,8 +190,8 @@ func (g *group) currentKey() string {
 	return ownKey
 }
 
-// canContinue reports whether the group has alerts that were notified under key, and no other
-// group could use that key (I2).
+// canContinue reports whether the group may take over a former key. Some of its alerts must have
+// been notified under the key, and it must be the only group that could use the key (I2).
 func (g *group) canContinue(key string) bool {
 	run, alerts := g.run, g.notifiedUnder(key)
 	if len(g.filterMembers(alerts)) == 0 {
@@ -206,7 +210,8 @@ func (g *group) canContinue(key string) bool {
 	return true
 }
 
-// rekey replaces the group with one that has another ledger key and ticks at once.
+// rekey replaces the group with a new group that uses the given ledger key. The new group ticks at
+// once.
 func (g *group) rekey(key string) {
 	run := g.run
 	next := newGroupWithKey(run, g.route, g.labels, key)
@@ -241,21 +246,22 @@ func (g *group) retire() {
 	}
 }
 
-// Inherit returns e with inherited alerts added to Must. An alert is inherited if it has left the
-// group of former, another entry of the same Audience, and the receiver certainly knows it from
-// there.
-func Inherit(e model.Entry, former *model.Entry, routes *route.Tree, alerts []*alert.Alert) model.Entry {
+// Inherit returns e with inherited alerts added to Must. formerEntry is another entry of the same
+// Audience. An alert is inherited if it is in formerEntry.Must, but is no longer routed to that
+// entry's group.
+func Inherit(e model.Entry, formerEntry *model.Entry, routes *route.Tree, alerts []*alert.Alert) model.Entry {
 	var inherited []model.AlertHash
 	for _, a := range alerts {
 		h := a.Hash
-		// An alert that started after the last notification has resolved and fired again.
-		if former.Must.Has(h) && !e.Must.Has(h) && !e.Maybe.Has(h) && !e.Resolved.Has(h) &&
-			millis(alert.Time(a.StartsAt)) <= former.Stamp && HasLeft(routes, a.Labels, former.Key) {
+		// If an alert started after the last notification, it has resolved and fired again since.
+		// The receiver does not know this occurrence.
+		if formerEntry.Must.Has(h) && !e.Must.Has(h) && !e.Maybe.Has(h) && !e.Resolved.Has(h) &&
+			millis(alert.Time(a.StartsAt)) <= formerEntry.Stamp && HasLeft(routes, a.Labels, formerEntry.Key) {
 			inherited = append(inherited, h)
 		}
 	}
 	if len(inherited) > 0 && len(e.Must) == 0 {
-		e.Stamp, e.Opened = former.Stamp, former.Opened
+		e.Stamp, e.Opened = formerEntry.Stamp, formerEntry.Opened
 	}
 	e.Must = e.Must.Union(model.NewAlertSet(inherited...))
 	return e
@@ -268,20 +274,20 @@ func (d *delivery) withInherited(v *view, base model.Entry) model.Entry {
 		if key == g.ledgerKey || d.forwards() {
 			continue
 		}
-		former := g.dispatcher.knownEntry(d.keyUnder(key))
-		// ended holds the alerts that are resolved under the former key, or that its closer will
-		// resolve.
-		ended := former.Resolved
+		formerEntry := g.dispatcher.knownEntry(d.keyUnder(key))
+		// Collect the alerts that are already resolved under the former key, or that the closer of
+		// that key will resolve.
+		ended := formerEntry.Resolved
 		if d.resolvesMuted() {
-			ended = ended.Union(former.Must)
+			ended = ended.Union(formerEntry.Must)
 		}
 		ended = ended.Intersect(v.resolved).Minus(base.Must).Minus(base.Maybe)
 		base.Resolved = base.Resolved.Union(ended)
 		var alerts []*alert.Alert
-		for _, h := range former.Must.Intersect(v.firing.Union(v.resolved)) {
+		for _, h := range formerEntry.Must.Intersect(v.firing.Union(v.resolved)) {
 			alerts = append(alerts, v.find(h).alert)
 		}
-		base = Inherit(base, &former, g.run.setup.Routes, alerts)
+		base = Inherit(base, &formerEntry, g.run.setup.Routes, alerts)
 	}
 	return base
 }

@@ -8,24 +8,26 @@ import (
 )
 
 // sendLimiter limits how many deliveries claim and send concurrently, so that hung receivers do not
-// delay the rest. Deliveries beyond the limits wait in a queue, each at most once.
+// delay the rest. A delivery needs a permit, and waits in a queue if none is available. Permits
+// come from three sources.
 //
-// Most permits come from a common pool. One integration or one team may hold a quarter of it. One
-// receiver, or all teams together, may hold half. An integration whose last send was slow gets a
-// permit only while half of the pool is free.
+// The first is a common pool, which provides most permits. One integration or one team may hold a
+// quarter of it. One receiver, or all teams together, may hold half. An integration whose last send
+// was slow gets a permit only while half of the pool is free.
 //
-// Several receivers that hang at the same time can still exhaust the pool. So there are also small
-// reserves for integrations with few sends in flight: one per team and one per integration type in
-// the main file, separately for each pace.
+// Several receivers that hang at the same time can still exhaust the pool. So the second source is
+// a set of small reserves, for integrations with few sends in flight. Each team has one reserve per
+// pace, and so does each integration type in the main configuration file.
 //
-// Receivers of one type can exhaust their reserve too. So each integration of the main file also
-// has one permit of its own, unless its last send was slow. The size of the main file limits the
-// number of these permits, and a hung receiver loses its permit after one send.
+// Receivers of one type can exhaust their reserve too. So the third source is one dedicated permit
+// for each integration of the main file. It is unavailable if the integration's last send was slow,
+// so a hung receiver loses it after one send. The size of the main file limits the number of
+// dedicated permits.
 type sendLimiter struct {
 	total int
 
 	mu sync.Mutex
-	// used counts all granted permits, pooled counts those from the common pool, and teams counts
+	// used counts all granted permits, and pooled counts those from the common pool. teams counts
 	// the pooled permits that teams hold.
 	used, pooled, teams int
 	lanes               map[laneKey]*lane
@@ -54,11 +56,11 @@ const (
 
 // lane is the limiter's state for one integration.
 type lane struct {
-	// receiver, team and reserve point into the limiter's maps. team is nil for the main file.
+	// receiver, team and reserve point to counters in the limiter's maps. team is nil for a
+	// receiver of the main file.
 	receiver, team *int
 	reserve        *[numPaces]int
-	// used counts the integration's permits. dedicated is 1 while the integration's own permit is
-	// in use.
+	// used counts the integration's permits. dedicated is 1 while its dedicated permit is in use.
 	used, dedicated int
 	queue           []*permit
 	pace            pace
@@ -126,14 +128,15 @@ func (l *sendLimiter) release(p *permit) {
 	}
 }
 
-// observe records the pace of the send under p, and the minimum timeout for the next send.
+// observe records the pace of the send that used permit p, and the minimum timeout for the
+// integration's next send.
 func (l *sendLimiter) observe(p *permit, pace pace, minTimeout time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p.lane.pace, p.lane.minTimeout = pace, minTimeout
 }
 
-// minTimeout returns the timeout that observe last recorded for the integration of p.
+// minTimeout returns the minimum timeout that was last recorded for the integration of p.
 func (l *sendLimiter) minTimeout(p *permit) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -266,8 +269,9 @@ func (l *sendLimiter) count(p *permit, delta int) {
 	}
 }
 
-// grantNext grants and returns the oldest permit of the first waiting lane that the limits allow,
-// or nil. That lane moves to the end, so that integrations take turns. The caller must hold l.mu.
+// grantNext finds the first waiting lane that is within the limits, and grants and returns its
+// oldest permit. It returns nil if there is no such lane. The lane moves to the end of l.waiting,
+// so that integrations take turns. The caller must hold l.mu.
 func (l *sendLimiter) grantNext() *permit {
 	for i, n := range l.waiting {
 		p := n.queue[0]

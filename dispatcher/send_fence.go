@@ -8,13 +8,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// errSuperseded means that another node has, or may have, sent for the same key since this message
-// was decided on.
+// errSuperseded means that another node has, or may have, sent for the same key since this node
+// decided to send.
 var errSuperseded = errors.New("the message may be outdated: its ledger entry or the quorum has changed")
 
 // fence stops a message whose decision is out of date. It is checked before each attempt, and again
-// right before the request is written. A process that was suspended in between therefore checks its
-// lease and the ledger first, so an older state cannot follow a newer one (I9, I17).
+// right before the request is written. So a process that resumes from a suspension checks its lease
+// and the ledger before it writes, and cannot send an old state after a newer one (I9, I17).
 type fence struct {
 	validate func() error
 	// closed is set once the fence has stopped the message.

@@ -18,8 +18,8 @@ type supervisor struct {
 	workers *workerPool
 
 	mu sync.Mutex
-	// abandoned counts the abandoned calls that are still running, and total is their sum. A reload
-	// creates new integrations, which start at zero.
+	// abandoned counts, for each integration, the abandoned calls that are still running. total is
+	// their sum. A reload creates new integrations, whose counts start at zero.
 	abandoned map[Integration]int
 	total     int
 }
@@ -28,8 +28,8 @@ const (
 	// abandonTimeout is how long a call may take to return after its context is canceled.
 	abandonTimeout = time.Second
 	// An integration gets no new attempt while maxAbandonedEach of its abandoned calls are running.
-	// Once maxAbandoned calls are running in total, an integration is blocked by even one abandoned
-	// call.
+	// Once maxAbandoned calls are running in total, a single abandoned call is enough to block an
+	// integration.
 	maxAbandonedEach = 32
 	maxAbandoned     = 1024
 )
@@ -47,8 +47,8 @@ func newSupervisor() *supervisor {
 
 // attempt is one call of Integration.Send.
 type attempt struct {
-	to     Integration
-	cancel context.CancelCauseFunc
+	integration Integration
+	cancel      context.CancelCauseFunc
 	// done receives the result.
 	done chan notify.Result
 	// ended is set when the call returns or is abandoned, whichever comes first.
@@ -56,19 +56,19 @@ type attempt struct {
 }
 
 // start begins an attempt. The caller must receive from its done channel, or call stop.
-func (s *supervisor) start(ctx context.Context, to Integration, m *notify.Message) *attempt {
-	a := &attempt{to: to, done: make(chan notify.Result, 1)}
+func (s *supervisor) start(ctx context.Context, integration Integration, m *notify.Message) *attempt {
+	a := &attempt{integration: integration, done: make(chan notify.Result, 1)}
 	ctx, a.cancel = context.WithCancelCause(ctx)
 	finish := func(res notify.Result) {
 		a.cancel(nil)
 		if a.ended.Swap(true) {
-			s.addAbandoned(to, -1)
+			s.addAbandoned(integration, -1)
 		}
 		a.done <- res
 	}
-	if s.isStuck(to) {
+	if s.isStuck(integration) {
 		finish(notify.RetryableFailure(errStuck, true))
-	} else if !s.workers.start(func() { finish(to.Send(ctx, m)) }) {
+	} else if !s.workers.start(func() { finish(integration.Send(ctx, m)) }) {
 		finish(notify.RetryableFailure(errStopped, true))
 	}
 	return a
@@ -87,23 +87,23 @@ func (s *supervisor) stop(a *attempt, cause error) notify.Result {
 	if a.ended.Swap(true) {
 		return <-a.done
 	}
-	s.addAbandoned(a.to, 1)
+	s.addAbandoned(a.integration, 1)
 	return notify.RetryableFailure(fmt.Errorf("%w: %w", cause, errAbandoned), false)
 }
 
-func (s *supervisor) addAbandoned(to Integration, n int) {
+func (s *supervisor) addAbandoned(integration Integration, n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.total += n
-	if s.abandoned[to] += n; s.abandoned[to] == 0 {
-		delete(s.abandoned, to)
+	if s.abandoned[integration] += n; s.abandoned[integration] == 0 {
+		delete(s.abandoned, integration)
 	}
 }
 
-func (s *supervisor) isStuck(to Integration) bool {
+func (s *supervisor) isStuck(integration Integration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.total > 0 && (s.abandoned[to] >= maxAbandonedEach || s.abandoned[to] > 0 && s.total >= maxAbandoned)
+	return s.total > 0 && (s.abandoned[integration] >= maxAbandonedEach || s.abandoned[integration] > 0 && s.total >= maxAbandoned)
 }
 
 // numAbandoned returns the number of abandoned calls that are still running.

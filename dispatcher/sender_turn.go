@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// turnInterval is the time between the turns of two consecutive ranks to claim.
+	// turnInterval is how much later than the preceding rank a node may claim.
 	turnInterval = 500 * time.Millisecond
 	// mergeTimeout is how long a claim waits for overlays to be merged once there is a quorum.
 	mergeTimeout = 5 * time.Second
@@ -15,15 +15,16 @@ const (
 
 // turnState tracks when it is this node's turn to send the message that is due.
 type turnState struct {
-	// dueSince is the tick since which the message is due. start is when the turns to claim
-	// started: at that tick, or at the last failure.
-	dueSince, start time.Time
+	// dueSince is the tick at which the message became due. turnsStart is when the nodes started to
+	// take turns to claim: at that tick, or at the last failure.
+	dueSince, turnsStart time.Time
 	// failures is the ledger's count of failed sends, as last seen.
 	failures uint32
 	// rateLimited is set while the message waits for the rate limiter. The turns start afterwards.
 	rateLimited bool
-	// claim is the last live claim seen, and claimSeen is when it was first seen. claimEnd is when
-	// its lease has certainly expired; it is set only without a quorum.
+	// claim is the token of the last live claim that this node saw, and claimSeen is when it first
+	// saw it. claimEnd is when the claim's lease has certainly expired; it is set only without a
+	// quorum.
 	claim               model.Token
 	claimSeen, claimEnd time.Time
 	// unmergedSince is when this node first saw both a quorum and unmerged overlays for the key.
@@ -37,16 +38,17 @@ type turnState struct {
 func (t *turnState) observe(tick time.Time, failures uint32, now time.Time) {
 	switch {
 	case t.rateLimited:
-		t.rateLimited, t.dueSince, t.start = false, now, now
+		t.rateLimited, t.dueSince, t.turnsStart = false, now, now
 	case t.dueSince.IsZero():
-		t.dueSince, t.start = tick, tick
+		t.dueSince, t.turnsStart = tick, tick
 	case t.failures != failures:
-		t.start = now
+		t.turnsStart = now
 	}
 	t.failures = failures
 }
 
-// reset forgets the message that was due. A claim can outlive it, and is kept.
+// reset forgets the message that was due. It keeps the fields about the live claim, which can
+// outlast the message.
 func (t *turnState) reset() {
 	*t = turnState{claim: t.claim, claimSeen: t.claimSeen, claimEnd: t.claimEnd}
 }
@@ -69,14 +71,14 @@ func (d *delivery) liveClaimWait(dec *decision) time.Time {
 		// A quorum that has just returned may be lost again before the claim ends.
 		return dec.now.Add(checkInterval)
 	case sends.isOwn(c.Token) && !sends.has(d.key, c.Token):
-		return time.Time{} // nothing is sent on it
+		return time.Time{} // this process made the claim, and is not sending on it
 	}
 	// Without a quorum the claim can neither be renewed nor expire, so time the lease locally.
 	turn.claimEnd = turn.claimSeen.Add(leaseTTL)
 	return earlier(turn.claimEnd, dec.now.Add(checkInterval))
 }
 
-// takeTurn sets the action of a decision whose message only has to wait for this node's turn.
+// takeTurn sets the action of a decision, once nothing but this node's turn can delay the message.
 func (d *delivery) takeTurn(dec *decision) {
 	turn := &dec.state.turn
 	if !dec.mode.degraded {
@@ -92,14 +94,15 @@ func (d *delivery) takeTurn(dec *decision) {
 	turn.unmergedSince = time.Time{}
 	switch {
 	case dec.mode.quorumReturned && !dec.state.quorum.failedAfterOutage:
-		// Ranks cannot be trusted for a send without a claim now. Until gossip has caught up with
-		// the new quorum, each node considers its peers ineligible and ranks itself first.
+		// Claim, because ranks are unreliable right after the quorum returns. Until gossip has
+		// caught up, each node considers its peers ineligible and ranks itself first, so all of
+		// them would send at once.
 		dec.action, dec.afterOutage = actionClaim, true
 	case d.dispatcher.quorum.mayProbe(dec.now):
 		dec.action, dec.probe = actionClaim, true
 	default:
-		// The turns start after the waits that all nodes share, which would otherwise use up part
-		// of the first rank's turn.
+		// Start the turns after the waits that all nodes share. Otherwise those waits would use up
+		// part of the first rank's turn.
 		turnsStart := later(later(turn.dueSince, dec.mode.sendFrom), turn.claimEnd)
 		rank, _ := d.opts.Peers.Rank(d.key)
 		dec.action = actionSendDegraded
@@ -115,7 +118,7 @@ func (t *turnState) claimAt(rank, nodes int, unmerged bool, now time.Time) time.
 	if nodes > 0 {
 		rank = ((rank-int(t.failures%uint32(nodes)))%nodes + nodes) % nodes
 	}
-	at := t.start.Add(time.Duration(rank) * turnInterval)
+	at := t.turnsStart.Add(time.Duration(rank) * turnInterval)
 	if !unmerged {
 		t.unmergedSince = time.Time{}
 		return at
@@ -127,9 +130,12 @@ func (t *turnState) claimAt(rank, nodes int, unmerged bool, now time.Time) time.
 }
 
 // degradedTurn computes when a node may send without a quorum. Nodes send in the order of their
-// ranks, one peer timeout apart. When gossip gives up on the nodes ahead, the remaining nodes move
-// up at the same moment, and by their new ranks they would all be due at once. So a node that moves
-// up waits another peer timeout for each node still ahead, but never longer than at its old rank.
+// ranks, one peer timeout apart.
+//
+// Ranks can change during the wait. When gossip declares the nodes ahead dead, all remaining nodes
+// move up at the same moment. Their new turns may already be in the past, so they would all send at
+// once. To prevent that, a node that moves up waits another peer timeout for each node still ahead
+// of it. It never waits longer than it would have at its old rank.
 type degradedTurn struct {
 	// rank is the last rank seen, maxRank is the largest, and movedUp is when the rank last
 	// decreased.

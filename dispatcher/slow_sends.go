@@ -39,7 +39,7 @@ type longSends struct {
 	began map[*delivery]time.Time
 }
 
-// add registers a send until remove is called.
+// add registers a send, and returns a function that unregisters it.
 func (l *longSends) add(d *delivery, began time.Time) (remove func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

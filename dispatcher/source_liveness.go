@@ -11,8 +11,8 @@ import (
 type sourceLiveness struct {
 	inSync func() bool
 	// lastPost is the Unix time in nanoseconds of the last post, or of the start of the process.
-	// outOfSyncSince is when this node's alerts went out of sync with its peers', in monotonic
-	// nanoseconds since started, or 0 while they are in sync.
+	// outOfSyncSince is when this node's alerts went out of sync with its peers', or 0 while they
+	// are in sync. It is in monotonic nanoseconds, counted from l.started.
 	lastPost       atomic.Int64
 	started        time.Time
 	outOfSyncSince atomic.Int64
@@ -31,8 +31,8 @@ func (l *sourceLiveness) recordPost(wall time.Time) { l.lastPost.Store(wall.Unix
 // alert exchange is considered broken, and timeouts count again.
 const syncTimeout = 30 * time.Second
 
-// ignoreTimeouts reports whether alerts that merely timed out must not be notified as resolved,
-// because this node is isolated or its alerts are out of sync.
+// ignoreTimeouts reports whether to withhold resolved notifications for alerts that merely timed
+// out. They are withheld while this node is isolated or its alerts are out of sync.
 func (l *sourceLiveness) ignoreTimeouts(m mode, now time.Time) bool {
 	if m.isolated {
 		return true
@@ -46,9 +46,9 @@ func (l *sourceLiveness) ignoreTimeouts(m mode, now time.Time) bool {
 	return m.degraded || time.Duration(at-l.outOfSyncSince.Load()) < syncTimeout
 }
 
-// asOf returns the time at which timeouts and inhibition are evaluated. On an isolated node that is
-// the time of the last post: if all sources go silent at once, the node is probably partitioned, so
-// alerts and inhibitions stay as they were.
+// asOf returns the time at which timeouts and inhibition are evaluated. That is normally the
+// current time. On an isolated node it is the time of the last post, which freezes alerts and
+// inhibitions: if all sources stop posting at once, the node is probably partitioned from them too.
 func (l *sourceLiveness) asOf(m mode, wall time.Time) time.Time {
 	if !m.isolated {
 		return wall

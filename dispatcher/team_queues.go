@@ -24,7 +24,7 @@ type teamQueues struct {
 }
 
 type teamQueue struct {
-	// queue holds each slot at most once, and queued is its index.
+	// queue holds each slot at most once. queued is the set of the slots in it.
 	queue   []*slot
 	queued  map[*slot]bool
 	workers int
@@ -34,8 +34,8 @@ func newTeamQueues(maxWorkers int, running *sync.WaitGroup) *teamQueues {
 	return &teamQueues{maxWorkers: maxWorkers, running: running, byTeam: make(map[string]*teamQueue)}
 }
 
-// fire fires s at once if it belongs to no team. Otherwise it queues s, which fires later unless
-// ctx is canceled first.
+// fire runs the slot at once if it belongs to no team. Otherwise it adds the slot to the team's
+// queue, from where it runs later unless ctx is canceled first.
 func (qs *teamQueues) fire(ctx context.Context, s *slot) {
 	team := s.owner.team()
 	if team == nil {
@@ -83,7 +83,7 @@ func (qs *teamQueues) next(ctx context.Context, team string) *slot {
 // ownership tracks whether one team owns all alerts that a group has ever had. It is safe for
 // concurrent use.
 type ownership struct {
-	first atomic.Pointer[config.Team]
+	firstOwner atomic.Pointer[config.Team]
 	// shared is set once an alert belongs to another team, or to none.
 	shared atomic.Bool
 }
@@ -93,10 +93,10 @@ func (o *ownership) observe(teams config.Teams, ls alert.Labels) {
 	if len(teams) == 0 || o.shared.Load() {
 		return
 	}
-	if t := o.first.Load(); t != nil && t.Matchers.Match(ls) {
+	if t := o.firstOwner.Load(); t != nil && t.Matchers.Match(ls) {
 		return
 	}
-	if t := teams.Owner(ls); t == nil || !o.first.CompareAndSwap(nil, t) && o.first.Load() != t {
+	if t := teams.Owner(ls); t == nil || !o.firstOwner.CompareAndSwap(nil, t) && o.firstOwner.Load() != t {
 		o.shared.Store(true)
 	}
 }
@@ -106,5 +106,5 @@ func (o *ownership) team() *config.Team {
 	if o == nil || o.shared.Load() {
 		return nil
 	}
-	return o.first.Load()
+	return o.firstOwner.Load()
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// schedule is the dispatcher's only timer: a heap of slots, earliest first. A slot is in it at most
-// once. All times are monotonic.
+// schedule is the dispatcher's only timer. It is a heap of slots, earliest first, and holds each
+// slot at most once. All times are monotonic.
 type schedule struct {
 	// notBefore is the end of the start delay. No slot fires before it.
 	notBefore time.Time
@@ -24,7 +24,8 @@ type slot struct {
 	fire func()
 	// run is the configRun whose end drops the slot, or nil.
 	run *configRun
-	// owner selects the team queue that fires the slot. If it is nil, the shared workers do.
+	// owner selects the team queue that fires the slot. If it is nil, a shared worker fires the
+	// slot.
 	owner *ownership
 
 	at time.Time
@@ -36,7 +37,7 @@ func newSchedule(notBefore time.Time) *schedule {
 	return &schedule{notBefore: notBefore, wake: make(chan struct{}, 1)}
 }
 
-// push schedules s for at, replacing any earlier or later time.
+// push schedules s for the given time, replacing its current time if it is already scheduled.
 func (q *schedule) push(s *slot, at time.Time) {
 	q.mu.Lock()
 	s.at = at
@@ -52,7 +53,7 @@ func (q *schedule) push(s *slot, at time.Time) {
 	}
 }
 
-// pushEarlier schedules s for at, unless it is already scheduled for an earlier time.
+// pushEarlier schedules s for the given time, unless it is already scheduled for an earlier one.
 func (q *schedule) pushEarlier(s *slot, at time.Time) {
 	q.mu.Lock()
 	if s.index == 0 {
@@ -63,7 +64,8 @@ func (q *schedule) pushEarlier(s *slot, at time.Time) {
 	q.advance(s, at)
 }
 
-// advance moves s to at if it is scheduled for a later time. It ignores an unscheduled slot.
+// advance reschedules s for the given time if that is earlier than its current time. It ignores an
+// unscheduled slot.
 func (q *schedule) advance(s *slot, at time.Time) {
 	q.mu.Lock()
 	early := s.index > 0 && at.Before(s.at)
@@ -113,8 +115,8 @@ func (q *schedule) drop(run *configRun) {
 	heap.Init(&q.slots)
 }
 
-// pop removes and returns one slot that is due at now. If none is, it returns how long to
-// wait.
+// pop removes and returns a slot that is due at the given time. If none is due, it returns how long
+// to wait.
 func (q *schedule) pop(now time.Time) (s *slot, wait time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -131,7 +133,7 @@ func (q *schedule) pop(now time.Time) (s *slot, wait time.Duration) {
 	return heap.Pop(&q.slots).(*slot), 0
 }
 
-// forever is the timeout of a wait that an event is expected to end.
+// forever is the timeout of a wait that some event is expected to end much sooner.
 const forever = time.Hour
 
 // run passes due slots to the workers, in order, until ctx is canceled. It blocks while all workers

@@ -17,9 +17,10 @@ import (
 // the same time.
 //
 // Silences can flap, and so can the alerts under a silence. Two rules keep that from flooding a
-// receiver. Only an alert that the receiver was never notified of advances the next tick. And while
-// the receiver knows of a firing alert, that tick is at least a group interval after the last
-// message. The ledger grants claims by the same rule, so it stops a node that ticks too early.
+// receiver. First, the tick happens early only for an alert that the receiver was never notified
+// of. Second, while the receiver knows of a firing alert, the early tick is at least a group
+// interval after the last message. The ledger grants claims by the same rule, so it stops a node
+// that ticks too early.
 
 // inspect takes a view of the group, and records the blockers of its firing alerts. When the first
 // blocker ends, the group is inspected again.
@@ -37,8 +38,9 @@ func (g *group) inspect(tick time.Time) *view {
 	if g.dead {
 		return v
 	}
-	// The order matters: blockers reports changes from now on, and unblockedAt finds those since
-	// the view was taken.
+	// Register the blockers before reading when they end, so that no change is missed. Later
+	// changes trigger another inspection, and unblockedAt sees the changes since the view was
+	// taken.
 	g.run.blockers.set(g, all, g.opts.Silences.EndsAt)
 	if first, ok := v.unblockedAt(all); ok {
 		wait := first.Sub(g.opts.Now())
@@ -53,9 +55,10 @@ func (g *group) inspect(tick time.Time) *view {
 	return v
 }
 
-// onUnblock is called when a blocker of the group has, or may have, ended. If a receiver was never
-// notified of an alert that is no longer muted, the group ticks after the group wait. That is often
-// long enough for a person to replace a silence, or for services to recover after their host.
+// onUnblock is called when a blocker of the group has, or may have, ended. If an alert is now
+// unmuted and some receiver was never notified of it, the group ticks after the group wait. The
+// wait is often long enough for a person to replace a silence, or for inhibited services to recover
+// once their host is back.
 func (g *group) onUnblock() {
 	if g.run.ctx.Err() != nil {
 		return
@@ -78,8 +81,8 @@ func (g *group) markMuted(alerts model.AlertSet) {
 	g.dispatcher.schedule.push(&g.unblockSlot, time.Now())
 }
 
-// tickIn moves the next tick forward so that it happens after the duration wait, but not before the
-// ledger would grant the group a claim.
+// tickIn moves the next tick to the given duration from now, if that is earlier. If the ledger
+// would not grant the group a claim by then, it uses the time at which it would.
 func (g *group) tickIn(wait time.Duration) {
 	if next, grantsNow := g.nextGrant(); !grantsNow {
 		wait = max(wait, next)
@@ -113,7 +116,7 @@ func (v *view) unblockedAt(all map[blocker]struct{}) (first time.Time, ok bool) 
 	return first, ok
 }
 
-// blockerEnd returns when b ends by itself, if that is known.
+// blockerEnd returns when b expires, if that is known.
 func (v *view) blockerEnd(b blocker) (at time.Time, known bool) {
 	run := v.group.run
 	switch {
@@ -139,12 +142,14 @@ func (run *configRun) reinspect(gs []*group) {
 	}
 }
 
-// SilencesChanged must be called after a silence was added, changed or removed. It does not block.
+// SilencesChanged notifies the dispatcher that a silence was added, changed or removed. It does not
+// block.
 func (d *Dispatcher) SilencesChanged() { d.schedule.push(&d.silenceSlot, time.Now()) }
 
 // onSilencesChanged schedules an inspection of the groups whose silences have changed.
 func (d *Dispatcher) onSilencesChanged() {
-	// The order matters: a run that starts after Changed has never seen the old silences.
+	// Call Changed before loading the run, so that no change is lost. If the run is replaced in
+	// between, the new run has only seen the new silences.
 	ids, all := d.opts.Silences.Changed()
 	if run := d.current.Load(); run != nil {
 		run.reinspect(run.blockers.changed(ids, all, d.opts.Silences.EndsAt))
@@ -177,8 +182,8 @@ func newBlockers() *blockers {
 	return &blockers{byBlocker: make(map[blocker]*blocked), byGroup: make(map[*group]map[blocker]struct{})}
 }
 
-// set replaces the blockers of g. expires returns the end of a silence.
-func (bs *blockers) set(g *group, all map[blocker]struct{}, expires func(id string) time.Time) {
+// set replaces the blockers of g. endsAt returns the end of a silence.
+func (bs *blockers) set(g *group, all map[blocker]struct{}, endsAt func(id string) time.Time) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
 	for b := range bs.byGroup[g] {
@@ -200,7 +205,7 @@ func (bs *blockers) set(g *group, all map[blocker]struct{}, expires func(id stri
 		if w == nil {
 			w = &blocked{groups: make(map[*group]struct{})}
 			if b.silence != "" {
-				w.until = expires(b.silence)
+				w.until = endsAt(b.silence)
 			}
 			bs.byBlocker[b] = w
 		}
@@ -219,11 +224,11 @@ func (bs *blockers) blockedBy(b blocker) []*group {
 }
 
 // changed returns the groups that are blocked by a silence whose end has changed. It checks the
-// silences in ids, or every silence if all is set.
-func (bs *blockers) changed(ids []string, all bool, expires func(id string) time.Time) []*group {
+// silences with the given IDs, or every silence if checkAll is set.
+func (bs *blockers) changed(ids []string, checkAll bool, endsAt func(id string) time.Time) []*group {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
-	if all {
+	if checkAll {
 		for b := range bs.byBlocker {
 			if b.silence != "" {
 				ids = append(ids, b.silence)
@@ -236,7 +241,7 @@ func (bs *blockers) changed(ids []string, all bool, expires func(id string) time
 		if w == nil {
 			continue
 		}
-		if until := expires(id); !until.Equal(w.until) {
+		if until := endsAt(id); !until.Equal(w.until) {
 			w.until = until
 			out = slices.AppendSeq(out, maps.Keys(w.groups))
 		}
@@ -245,8 +250,8 @@ func (bs *blockers) changed(ids []string, all bool, expires func(id string) time
 }
 
 // neverNotified reports whether v has a newly unmuted alert that the receiver was never notified
-// of. An alert that was only left out of the last message while it was muted can wait for the next
-// tick.
+// of. That excludes an alert that was notified earlier, and merely left out of later messages while
+// it was muted. Such an alert can wait for the next tick.
 func (d *delivery) neverNotified(v *view) bool {
 	base := d.withInherited(v, d.group.withoutImported(d.knownEntry()))
 	ignoreTimeouts := d.dispatcher.liveness.ignoreTimeouts(d.dispatcher.mode(), v.tick)

@@ -21,7 +21,7 @@ const workerIdleTimeout = time.Second
 
 func newWorkerPool() *workerPool { return &workerPool{idle: make(chan func())} }
 
-// start runs f on an idle worker or a new one. It returns false after close.
+// start runs f on an idle worker or a new one. It returns false if the pool is closed.
 func (s *workerPool) start(f func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

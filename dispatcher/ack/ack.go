@@ -11,16 +11,16 @@ import (
 	"tocsin/fsm/model"
 )
 
-// maxDuration is the default and maximum duration of an acknowledgement: one shift. After that, the
-// alerts must be acknowledged again.
+// maxDuration is the default and maximum duration of an acknowledgement: the length of an on-call
+// shift. After that, the alerts must be acknowledged again.
 const maxDuration = 8 * time.Hour
 
-// ErrInvalid is wrapped by all errors of New, which add the reason.
+// ErrInvalid is wrapped by every error that New returns. The wrapping error gives the reason.
 var ErrInvalid = errors.New("not acknowledged")
 
-// New returns an acknowledgement of alerts that are firing at now. A duration of 0 means
-// maxDuration. It accepts 1 to model.MaxAckAlerts alerts. author and comment may together have
-// model.MaxAckText bytes.
+// New returns an acknowledgement of the given firing alerts, starting now. A duration of 0 means
+// the maximum of eight hours. There must be 1 to model.MaxAckAlerts alerts. The author and the
+// comment together may have up to model.MaxAckText bytes.
 func New(author, comment string, alerts []*alert.Alert, duration time.Duration, now time.Time) (*model.Ack, error) {
 	if duration == 0 {
 		duration = maxDuration

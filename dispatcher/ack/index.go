@@ -37,14 +37,15 @@ type snapshot struct {
 	byID    map[string]*model.Ack
 }
 
-// NewIndex returns an Index over view, which is called for every query and must be cheap.
+// NewIndex returns an Index. It calls the view function on every query, so that function must be
+// cheap.
 func NewIndex(view func() RecordView, logger *slog.Logger) *Index {
 	ix := &Index{view: view, logger: logger}
 	ix.latest.Store(&snapshot{})
 	return ix
 }
 
-// Of returns the acknowledgements that cover a at now, newest first, or nil.
+// Of returns the acknowledgements that cover the alert at the given time, newest first, or nil.
 func (ix *Index) Of(a *alert.Alert, now time.Time) []*model.Ack {
 	var out []*model.Ack
 	for x := range ix.current().covering(a, now) {
@@ -53,8 +54,8 @@ func (ix *Index) Of(a *alert.Alert, now time.Time) []*model.Ack {
 	return out
 }
 
-// Until returns the end of the last acknowledgement that covers a at now, or the zero time if there
-// is none.
+// Until returns the latest end among the acknowledgements that cover the alert at the given time,
+// or the zero time if there is none.
 func (ix *Index) Until(a *alert.Alert, now time.Time) time.Time {
 	var last model.Millis
 	for x := range ix.current().covering(a, now) {
@@ -69,8 +70,8 @@ func (ix *Index) Until(a *alert.Alert, now time.Time) time.Time {
 // Get returns the acknowledgement with this ID, or nil.
 func (ix *Index) Get(id string) *model.Ack { return ix.current().byID[id] }
 
-// covering yields the unexpired acknowledgements of a. An alert that has resolved and fired again
-// has a later start, and is no longer covered.
+// covering yields the alert's unexpired acknowledgements. If the alert resolves and fires again, it
+// starts later than Ack.Newest, so the acknowledgement no longer covers it.
 func (snap *snapshot) covering(a *alert.Alert, now time.Time) iter.Seq[*model.Ack] {
 	return func(yield func(*model.Ack) bool) {
 		for _, x := range snap.byAlert[a.Hash] {

@@ -17,17 +17,18 @@ type Kind uint8
 
 // The kinds of changes.
 const (
-	// Received means that the alert was posted from the address By.
+	// Received means that the alert was posted. Change.By is the sender's address.
 	Received Kind = iota + 1
-	// Resolved means that its source resolved the alert.
+	// Resolved means that the sender resolved the alert.
 	Resolved
-	// TimedOut means that its source stopped sending the alert.
+	// TimedOut means that the sender stopped posting the alert.
 	TimedOut
-	// Silenced means that the silence with the ID By mutes the alert.
+	// Silenced means that a silence mutes the alert. Change.By is the silence's ID.
 	Silenced
-	// Inhibited means that the alert with the labels Source inhibits it. By explains the rule.
+	// Inhibited means that another alert inhibits the alert. Change.Source holds that alert's
+	// labels, and Change.By explains the rule.
 	Inhibited
-	// Muted means that the time intervals in By mute the alert.
+	// Muted means that time intervals mute the alert. Change.By lists their names.
 	Muted
 	// Unmuted means that nothing mutes the alert any longer.
 	Unmuted
@@ -42,8 +43,8 @@ type Change struct {
 	Labels       alert.Labels
 	By           string
 	Source       alert.Labels
-	// Receiver and Group, a ledger key, identify the group that observed the change. They are empty
-	// if it affects all groups.
+	// Receiver and Group identify the group that observed the change; Group is its ledger key. They
+	// are empty if the change affects all groups.
 	Receiver, Group string
 }
 
@@ -71,7 +72,7 @@ type History struct {
 	// only to copy the list.
 	chunks []chunk
 	bytes  int
-	// completeSince is the time after which no change is missing. lastPost and lastPostFrom
+	// completeSince is the time from which the history is complete. lastPost and lastPostFrom
 	// describe the latest post of alerts.
 	completeSince, lastPost time.Time
 	lastPostFrom            string
@@ -83,7 +84,8 @@ type chunk struct {
 	bytes   int
 }
 
-// entry stores a Change in a third of its size, because nearly every alert has one.
+// entry is the compact form of a Change, at a third of its size. The size matters because nearly
+// every alert has a change.
 type entry struct {
 	at, startsAt int64
 	hash         model.AlertHash
@@ -198,8 +200,8 @@ func (h *History) Since() time.Time {
 	return h.completeSince
 }
 
-// AddPost records the firing alerts that a post from the given address brought: new alerts, alerts
-// that fire again, and alerts that only other nodes had received so far.
+// AddPost records the firing alerts that a post from the given address introduced. These are new
+// alerts, alerts that fire again, and alerts that so far had only been posted to other nodes.
 func (h *History) AddPost(from string, res *alert.PutResult) {
 	if h == nil {
 		return

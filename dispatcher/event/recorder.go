@@ -25,7 +25,7 @@ import (
 type Recorder struct {
 	opts     RecorderOptions
 	upstream eventrecorder.Recorder
-	// ctx enables recording in Alertmanager's package.
+	// ctx carries the flag that enables recording in Alertmanager's package.
 	ctx context.Context
 }
 
@@ -188,8 +188,8 @@ func (r *Recorder) Silenced(ids []string, a *alert.Alert) {
 	}
 }
 
-// Inhibited records that a is inhibited at a tick of its group. sourceFingerprint identifies the
-// inhibiting alert.
+// Inhibited records that an alert is inhibited at a tick of its group. sourceFingerprint identifies
+// the inhibiting alert.
 func (r *Recorder) Inhibited(sourceFingerprint uint64, a *alert.Alert) {
 	if r == nil {
 		return

@@ -8,14 +8,14 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// IsBeat reports whether a post of a counts as a beat.
+// IsBeat reports whether posting this alert counts as a beat of some heartbeat.
 func (w *Watcher) IsBeat(a *alert.Alert) bool {
 	return slices.ContainsFunc(*w.heartbeats.Load(), func(h *heartbeat) bool { return h.matches(a) })
 }
 
-// Beat records a call from the given address to a heartbeat without matchers. Like a post of
-// alerts, it waits for neither the disk nor other nodes. The error wraps ErrUnknown or
-// errNotCallable.
+// Beat records a beat that a job sent directly, from the given address. Only a heartbeat without
+// matchers accepts such calls. Like a post of alerts, Beat waits for neither the disk nor other
+// nodes. The error wraps ErrUnknown or errNotCallable.
 func (w *Watcher) Beat(name, from string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -9,7 +9,8 @@ import (
 	"tocsin/dispatcher/config"
 )
 
-// writeBeat replaces the marker of a source, even if the clock was set back.
+// writeBeat replaces the marker of a source. The new marker always gets a later UpdatedAt than the
+// old one, so that it wins even if the clock was set back.
 func (w *Watcher) writeBeat(labels alert.Labels, b beat) {
 	a := b.marker(labels)
 	a.UpdatedAt = alert.Nanos(b.at)
@@ -26,8 +27,8 @@ func (w *Watcher) putMarker(marker alert.Alert) {
 	}
 }
 
-// trackMarker updates a source from its marker, and pins the marker while its heartbeat is
-// configured.
+// trackMarker updates a source from its marker. It keeps the marker pinned in the store for as long
+// as the source's heartbeat is configured.
 func (w *Watcher) trackMarker(marker *alert.Record) {
 	a := marker.Load()
 	h := w.find(a.Labels.Get(nameLabel))
@@ -45,9 +46,9 @@ func (w *Watcher) trackMarker(marker *alert.Record) {
 	}
 	s.heartbeat, s.lostLabels = h, lostLabels(h.config, a.Labels)
 	if b := parseBeat(a); b != s.beat {
-		s.beat, s.since = b, time.Now()
-		if h.since.IsZero() { // the beat is from before the start
-			s.since = s.since.Add(min(0, b.at.Sub(w.opts.Now())))
+		s.beat, s.silentSince = b, time.Now()
+		if h.firstCheck.IsZero() { // the heartbeat is not checked yet, so the beat predates this process
+			s.silentSince = s.silentSince.Add(min(0, b.at.Sub(w.opts.Now())))
 		}
 	}
 }
@@ -59,8 +60,9 @@ func (w *Watcher) dropMarker(marker *alert.Record) {
 	}
 }
 
-// The labels of a marker, in addition to the "by" labels. byLabel lists their names, so the sources
-// of a heartbeat are forgotten when its "by" changes.
+// A marker has these labels in addition to the heartbeat's "by" labels. The value of byLabel lists
+// the names of the "by" labels. If that list changes, the old markers no longer match, and their
+// sources are dropped.
 const (
 	nameLabel = "__heartbeat__"
 	byLabel   = "__by__"
@@ -103,7 +105,7 @@ func (b beat) marker(labels alert.Labels) alert.Alert {
 }
 
 func parseBeat(marker *alert.Alert) beat {
-	at, _ := time.Parse(time.RFC3339Nano, marker.Annotations.Get("at")) // written by marker
+	at, _ := time.Parse(time.RFC3339Nano, marker.Annotations.Get("at")) // beat.marker wrote it, so it is valid
 	return beat{event(marker.Annotations.Get("event")), at, marker.Annotations.Get("from")}
 }
 

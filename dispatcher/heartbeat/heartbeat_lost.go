@@ -15,17 +15,18 @@ import (
 )
 
 const (
-	// stallThreshold is the gap between two checks above which the process counts as suspended.
+	// If two checks are more than stallThreshold apart, the process is assumed to have been
+	// suspended.
 	stallThreshold = 3 * time.Second
-	// partitionFactor multiplies the timeout while the node is partitioned, and for catchUpDelay
-	// afterwards, during which the missed beats arrive.
+	// partitionFactor multiplies the timeout while the node is partitioned. It applies for another
+	// catchUpDelay after the partition heals, so that the missed beats can arrive.
 	partitionFactor = 3
 	catchUpDelay    = 5 * time.Second
-	// startGrace is the maximum time after a start in which no source is lost. If it were longer,
-	// restarts could hide that a nightly job is missing.
+	// startGrace is the longest grace period after a start, during which no source is declared
+	// lost. With a longer period, frequent restarts could hide that a nightly job is missing.
 	startGrace = 10 * time.Minute
-	// forgottenTTL is how long a forgotten source keeps its marker, so that absent nodes learn of
-	// it.
+	// forgottenTTL is how long a forgotten source keeps its marker, so that nodes that were down
+	// learn that it was forgotten.
 	forgottenTTL = 7 * 24 * time.Hour
 )
 
@@ -54,7 +55,7 @@ func (w *Watcher) Check() {
 		} else if s.beat.event != eventAdded || !s.isWatched() {
 			lost[s.lostLabels.Hash()] = false
 		}
-		if s.beat.event == eventForgotten && now.Sub(s.since) > forgottenTTL {
+		if s.beat.event == eventForgotten && now.Sub(s.silentSince) > forgottenTTL {
 			w.dropMarker(s.marker)
 		}
 	}
@@ -65,12 +66,12 @@ func (w *Watcher) Check() {
 // If the source became overdue during the suspension, its beat may have been lost, so it gets the
 // same grace period as after a start.
 func (s *source) resume(now time.Time, gap time.Duration) {
-	silentFor := now.Sub(s.since)
+	silentFor := now.Sub(s.silentSince)
 	remaining := s.timeout() - max(0, silentFor-gap)
 	if remaining > 0 && silentFor >= s.timeout() {
 		remaining = max(remaining, min(s.timeout(), startGrace))
 	}
-	s.since = now.Add(remaining - s.timeout())
+	s.silentSince = now.Add(remaining - s.timeout())
 }
 
 // drainInbox processes the store's changes since the last check.
@@ -93,10 +94,10 @@ func (w *Watcher) drainInbox(now time.Time) {
 				w.recordPost(h, a)
 			}
 		}
-		h.since = cmp.Or(h.since, now)
+		h.firstCheck = cmp.Or(h.firstCheck, now)
 		if labels := sourceLabels(h.config, alert.Labels{}); h.sources == 0 && w.sources[labels.Hash()] == nil {
-			// Use the oldest possible timestamp, so that it never replaces a beat that another node
-			// has.
+			// Give the placeholder the oldest possible timestamp, so that it never replaces a real
+			// beat on another node.
 			a := beat{event: eventAdded, at: w.opts.Now()}.marker(labels)
 			a.UpdatedAt = 1
 			w.putMarker(a)
@@ -115,10 +116,12 @@ func (w *Watcher) countSources() {
 	}
 }
 
-// firingAlert returns the HeartbeatLost alert of s if that alert fires and refers to the source's
-// last beat, and nil otherwise. An alert that is newer than the marker either arrived ahead of a
-// later marker, and is valid, or comes from a partitioned node that missed a beat. The times of the
-// beats distinguish these cases.
+// firingAlert returns the source's HeartbeatLost alert if it is firing and still valid, and nil
+// otherwise. The alert is valid if it names the last beat that this node knows.
+//
+// An alert that is newer than the marker may name a different beat. If that beat is later, its
+// marker has yet to arrive, and the alert is valid. If it is earlier, the alert comes from a
+// partitioned node that missed a beat.
 func (w *Watcher) firingAlert(s *source) *alert.Alert {
 	r, ok := w.opts.Store.Get(s.lostLabels.Hash())
 	if !ok {
@@ -147,7 +150,7 @@ func (w *Watcher) checkSource(s *source, now time.Time) (lost bool) {
 	if partitioned {
 		wait *= partitionFactor
 	}
-	if now.Sub(s.since) < wait || now.Sub(s.heartbeat.since) < min(wait, startGrace) {
+	if now.Sub(s.silentSince) < wait || now.Sub(s.heartbeat.firstCheck) < min(wait, startGrace) {
 		return false
 	}
 	w.opts.Logger.Warn("Heartbeat lost", "heartbeat", s.status().Source(), "last", s.beat.String(), "cut_off", partitioned)
@@ -156,14 +159,14 @@ func (w *Watcher) checkSource(s *source, now time.Time) (lost bool) {
 }
 
 // resolveRecovered resolves the alerts of sources that sent a beat, were forgotten, or are no
-// longer configured. lost has no key for a source that this node has never seen. A partitioned node
-// leaves the alerts of such sources alone, because its configuration may be old, or the marker
-// still in transit.
-func (w *Watcher) resolveRecovered(lost map[model.AlertHash]bool) {
+// longer configured. lostByAlert tells for each alert whether its source is lost. It has no key for
+// a source that this node has never seen. A partitioned node keeps the alerts of such sources
+// firing, because its configuration may be outdated, or the marker may still be in transit.
+func (w *Watcher) resolveRecovered(lostByAlert map[model.AlertHash]bool) {
 	now := w.opts.Now()
 	for r := range w.raised {
 		a := *r.Load()
-		switch isLost, known := lost[a.Hash]; {
+		switch isLost, known := lostByAlert[a.Hash]; {
 		case a.Resolved(now) || !isOwnLostAlert(&a):
 			delete(w.raised, r)
 		case isLost, !known && time.Since(w.lastPartitioned) < catchUpDelay:

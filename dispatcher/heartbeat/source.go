@@ -13,14 +13,15 @@ type source struct {
 	// marker is pinned in the store. beat is its content as last read.
 	marker *alert.Record
 	beat   beat
-	// since is the monotonic time from which the source counts as silent.
-	since time.Time
+	// silentSince is the monotonic time from which the source counts as silent.
+	silentSince time.Time
 	// lostLabels are the labels of the alert that is raised when the source is lost.
 	lostLabels alert.Labels
 }
 
-// isWatched reports whether the source can be lost. A heartbeat that was never received has one
-// placeholder source without labels.
+// isWatched reports whether the source can be declared lost. That is true for a source that has
+// sent a beat and is not forgotten. While a heartbeat has no such source, a placeholder source
+// without labels is watched instead.
 func (s *source) isWatched() bool {
 	return s.beat.event == eventReceived || s.beat.event == eventAdded && s.heartbeat.sources == 0
 }
@@ -36,6 +37,6 @@ func (s *source) status() model.Heartbeat {
 	return h
 }
 
-// lostAlertTTL is the timeout of a HeartbeatLost alert. A beat resolves the alert, so this only has
-// to exceed any outage of the whole cluster.
+// lostAlertTTL is the timeout of a HeartbeatLost alert. The alert is meant to fire until a beat
+// resolves it, so the timeout has to exceed any outage of the whole cluster.
 const lostAlertTTL = 30 * 24 * time.Hour

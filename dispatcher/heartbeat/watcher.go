@@ -21,7 +21,8 @@ type Options struct {
 	Store *alert.Store
 	// Raise stores and groups an alert that this node generated.
 	Raise func(alert.Alert)
-	// Connected reports whether this node receives the alerts that the majority receives.
+	// Connected reports whether this node is in contact with the majority, and so receives the same
+	// alerts.
 	Connected func() bool
 	// Now is the wall clock.
 	Now    func() time.Time
@@ -43,7 +44,8 @@ type Watcher struct {
 	opts       Options
 	heartbeats atomic.Pointer[[]*heartbeat]
 
-	// inbox has its own lock, because the store also reports the updates that are made under mu.
+	// inbox has its own lock, because the store also calls onStoreChange for updates that the
+	// Watcher makes while it holds mu.
 	inboxMu sync.Mutex
 	inbox   inbox
 
@@ -57,7 +59,7 @@ type Watcher struct {
 	lastCheck, lastPartitioned time.Time
 }
 
-// inbox collects the changed records between two checks. The size of the store limits it.
+// inbox collects the records that change between two checks. It cannot grow larger than the store.
 type inbox struct {
 	// generated holds markers and HeartbeatLost alerts. beats holds alerts that were posted to this
 	// node and match a heartbeat.
@@ -71,12 +73,12 @@ func newInbox() inbox {
 // heartbeat is the state of one configured heartbeat.
 type heartbeat struct {
 	config *config.Heartbeat
-	// since is when this process first checked the heartbeat. sources counts the sources that have
-	// sent a beat and are not forgotten. full is set once there were too many. All are guarded by
-	// Watcher.mu.
-	since   time.Time
-	sources int
-	full    bool
+	// firstCheck is when this process first checked the heartbeat. sources counts the sources that
+	// have sent a beat and are not forgotten. full is set once a source was ignored because of
+	// MaxSources. All are guarded by Watcher.mu.
+	firstCheck time.Time
+	sources    int
+	full       bool
 }
 
 func (h *heartbeat) isCallable() bool { return h.config.Matchers.Empty() }
@@ -95,7 +97,7 @@ func New(opts Options) *Watcher {
 }
 
 // onStoreChange queues the updates that concern heartbeats. Only a post to this node counts as a
-// beat: an alert from a peer may be old, and that peer sends its marker too.
+// beat. An alert from a peer may be old, and the peer's own marker records that beat anyway.
 func (w *Watcher) onStoreChange(changes []alert.Change, from alert.Origin) {
 	for _, c := range changes {
 		switch a := c.New; {
@@ -119,7 +121,7 @@ func (w *Watcher) Apply(heartbeats []config.Heartbeat) {
 	for i := range heartbeats {
 		all[i] = &heartbeat{config: &heartbeats[i]}
 		if old := w.find(all[i].config.Name); old != nil {
-			all[i].since = old.since
+			all[i].firstCheck = old.firstCheck
 		}
 	}
 	w.heartbeats.Store(&all)
@@ -127,7 +129,7 @@ func (w *Watcher) Apply(heartbeats []config.Heartbeat) {
 		w.trackMarker(s.marker)
 	}
 	if len(all) > 0 {
-		// Markers may have come from nodes that had this configuration first.
+		// Nodes that applied this configuration earlier may already have sent markers for it.
 		for r := range w.opts.Store.All() {
 			if r.Load().IsMarker() {
 				w.trackMarker(r)
@@ -146,9 +148,10 @@ func (w *Watcher) find(name string) *heartbeat {
 	return nil
 }
 
-// Forget stops watching the sources of a heartbeat that have all the given labels, until their next
-// beat, and returns them. A heartbeat without sources is still lost if no beat arrives in time. If
-// no source matches, the error wraps ErrUnknown.
+// Forget stops watching those sources of a heartbeat that have all the given labels, and returns
+// them. A forgotten source is watched again after its next beat. If no source is left, the
+// heartbeat as a whole is still declared lost unless a beat arrives in time. If no source matches,
+// the error wraps ErrUnknown.
 func (w *Watcher) Forget(name string, labels map[string]string) ([]model.Heartbeat, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -18,8 +18,8 @@ type Inhibitor struct {
 	targets *match.Index[int]
 }
 
-// New compiles the rules. It returns an error that names the first invalid rule, which a validated
-// configuration does not have.
+// New compiles the rules. If a rule is invalid, it returns an error that names the first such rule.
+// That cannot happen with a validated configuration.
 func New(rules []amcommon.InhibitRule) (*Inhibitor, error) {
 	ih := &Inhibitor{}
 	var bySource, byTarget []match.Entry[int]
@@ -63,7 +63,8 @@ func (ih *Inhibitor) IsTarget(ls alert.Labels) bool {
 	return slices.ContainsFunc(ih.targets.AppendCandidates(buf[:0], ls), func(i int) bool { return ih.rules[i].target.MatchWithin(&budget, ls) }) || budget.Exceeded()
 }
 
-// Inhibits returns an alert that inhibits a at now, from the first rule that has one.
+// Inhibits returns a source that inhibits the alert at the given time. The source comes from the
+// first rule that applies.
 func (ih *Inhibitor) Inhibits(a *alert.Alert, now time.Time) (by *alert.Alert, ok bool) {
 	by, _, ok = ih.Find(a, now)
 	return by, ok
@@ -94,8 +95,8 @@ func (ih *Inhibitor) Find(a *alert.Alert, now time.Time) (by *alert.Alert, index
 	return nil, 0, false
 }
 
-// Sweep drops the sources that resolved more than five minutes ago. Call it periodically: queries
-// only drop the sources that they come across.
+// Sweep drops the sources that resolved more than five minutes ago. Call it periodically, because
+// queries drop only the sources that they happen to visit.
 func (ih *Inhibitor) Sweep(now time.Time) {
 	for _, r := range ih.rules {
 		r.sources.sweep(now)

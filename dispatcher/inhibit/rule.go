@@ -54,8 +54,9 @@ func joinMatchers(equal map[string]string, regexps amcommon.MatchRegexps, ms amc
 	return append(out, ms...), nil
 }
 
-// appendKey appends to b the values of the rule's equal labels, with "" for a missing label. A long
-// key is replaced by its hash, because each rule keeps a copy.
+// appendKey appends an alert's index key to b. The key consists of the values of the labels in
+// r.equal, with "" for a missing label. A long key is replaced by its hash to save memory, because
+// each rule keeps a copy.
 func (r *rule) appendKey(b []byte, ls alert.Labels) []byte {
 	const maxKeyLength = 256
 	start := len(b)
@@ -69,9 +70,9 @@ func (r *rule) appendKey(b []byte, ls alert.Labels) []byte {
 	return b
 }
 
-// Explain describes in a sentence how the rule with this index makes source inhibit target. It
-// points out labels that neither alert has, because it is easy to overlook that they count as
-// equal.
+// Explain returns a sentence that describes why a rule lets the source alert inhibit the target
+// alert, given the rule's index and its "equal" list. It points out labels that neither alert has,
+// because it is easy to overlook that they count as equal.
 func Explain(rule int, equal []string, target, source alert.Labels) string {
 	text := fmt.Sprintf("By inhibition rule %d", rule+1)
 	if len(equal) == 0 {

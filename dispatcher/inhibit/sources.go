@@ -7,11 +7,11 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// resolvedTTL is how long a resolved source stays indexed. It is long enough for any update in
-// flight to arrive first.
+// resolvedTTL is how long a resolved source stays indexed. It is long enough that any update in
+// flight arrives before the source is dropped.
 const resolvedTTL = 5 * time.Minute
 
-// sourceIndex holds the source alerts of one rule, keyed by the values of its equal labels.
+// sourceIndex holds the source alerts of one rule, by the keys from rule.appendKey.
 type sourceIndex struct {
 	mu      sync.RWMutex
 	buckets map[string]*bucket
@@ -25,7 +25,8 @@ type bucket struct {
 	twoSided   recordSet
 }
 
-// recordSet is a set of sources. hint is the source that was firing at the last query.
+// recordSet is a set of sources. hint is the firing source that the last query found, which the
+// next query tries first.
 type recordSet struct {
 	records map[*alert.Record]struct{}
 	hint    *alert.Record
@@ -55,8 +56,8 @@ func (s *sourceIndex) add(key []byte, r *alert.Record, twoSided bool) {
 	set.records[r] = struct{}{}
 }
 
-// find returns a source that fires at now. If sourceOnly is set, it skips sources that also match
-// the target side.
+// find returns a source that is firing at the given time. If sourceOnly is set, it skips sources
+// that also match the target side.
 func (s *sourceIndex) find(key []byte, now time.Time, sourceOnly bool) (*alert.Alert, bool) {
 	s.mu.RLock()
 	b := s.buckets[string(key)]

@@ -17,8 +17,8 @@ type compiled struct {
 	sets    []match.Set
 }
 
-// compile compiles the matchers of s. On an error, which Validate rules out, it still returns a
-// silence that matches nothing.
+// compile compiles the matchers of s. If that fails, it returns both the error and a silence that
+// matches nothing. It cannot fail for a silence that passed Validate.
 func compile(s *model.Silence) (*compiled, error) {
 	c := &compiled{silence: s}
 	var sets []match.Set

@@ -15,8 +15,10 @@
 //
 // # Rules
 //
-// Annotations can give a silence a rule: it repeats, or it lasts until its alerts resolve.
-// The Silencer ignores rules. A silence always holds one window, and the leader's [Scheduler]
-// advances it through the Raft log. All nodes and clients therefore agree on when the silence is
-// active, and a failure to advance it mutes too little, never too much.
+// Annotations can give a silence a rule: it repeats, or it lasts until its alerts resolve. The
+// Silencer ignores rules, and looks only at a silence's start and end. For a repeating silence,
+// these describe one window. When the window is over, the leader's [Scheduler] moves them to the
+// next window through the Raft log. All nodes and clients therefore agree on when the silence is
+// active. If the update fails, alerts are notified that should have been muted, but no alert is
+// muted by mistake.
 package silence

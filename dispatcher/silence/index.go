@@ -12,7 +12,7 @@ import (
 )
 
 // snapshot holds the compiled silences of one view. It is immutable. It consists of layers, so that
-// one change among thousands of silences re-indexes only a few of them.
+// changing one silence among thousands requires re-indexing only a few.
 type snapshot struct {
 	rev uint64
 	log *model.SilenceLog
@@ -22,7 +22,7 @@ type snapshot struct {
 	// maxRev is the highest revision of a silence, and count is the number of silences.
 	maxRev uint64
 	count  int
-	// removedRev is the last rev at which a silence was removed.
+	// removedRev is the revision of the last snapshot in which a silence was removed.
 	removedRev uint64
 	// layers is ordered from the oldest and largest to the newest. A silence shadows silences with
 	// the same ID in older layers.
@@ -37,8 +37,8 @@ type layer struct {
 	maxRev uint64
 }
 
-// layerRatio is the minimum ratio between the sizes of two consecutive layers. 30,000 silences thus
-// need at most four layers, and a change re-indexes about 50 of them on average.
+// layerRatio is the minimum ratio between the sizes of two consecutive layers. With this ratio,
+// 30,000 silences need at most four layers, and a change re-indexes about 50 silences on average.
 const layerRatio = 32
 
 func newSnapshot() *snapshot { return &snapshot{} }
@@ -54,10 +54,11 @@ func (snap *snapshot) get(id string) *compiled {
 }
 
 // next returns the snapshot of v, and compiles only the silences that have changed. If inLog is
-// set, the silence log covers all changes, and written lists the changed silences. Silences that do
-// not compile mute nothing, and are named in the error.
-func (snap *snapshot) next(v View, written []*model.Silence, inLog bool) (*snapshot, error) {
-	candidates := slices.Values(written)
+// set, the silence log covers all changes, and loggedChanges lists the changed silences. Otherwise
+// all silences are compared. A silence that does not compile mutes nothing, and is named in the
+// error.
+func (snap *snapshot) next(v View, loggedChanges []*model.Silence, inLog bool) (*snapshot, error) {
+	candidates := slices.Values(loggedChanges)
 	if !inLog {
 		candidates = v.Silences()
 	}
@@ -96,8 +97,9 @@ func (snap *snapshot) next(v View, written []*model.Silence, inLog bool) (*snaps
 	return n, errs
 }
 
-// addLayer returns layers plus a new layer with the silences in byID, into which it merges the
-// layers that are not much larger. It takes ownership of byID, and does not modify layers.
+// addLayer returns the layers plus a new one with the silences in byID. Older layers that are less
+// than layerRatio times its size are merged into the new layer. addLayer takes ownership of byID,
+// and does not modify the slice.
 func addLayer(layers []layer, byID map[string]*compiled) []layer {
 	if len(byID) == 0 {
 		return layers
@@ -124,8 +126,8 @@ func (snap *snapshot) mayMatch(ls alert.Labels) bool {
 	return slices.ContainsFunc(snap.layers, func(x layer) bool { return x.index.HasCandidates(ls) })
 }
 
-// matching returns the silences that match the labels and have not expired at t, sorted by ID, and
-// the number of silences that it scanned.
+// matching returns the silences that match the labels and have not expired at t, sorted by ID. It
+// also returns the number of silences that it scanned.
 func (snap *snapshot) matching(ls alert.Labels, t model.Millis) (found []*compiled, scanned int) {
 	candidates := make([]*compiled, 0, 16)
 	for _, layer := range snap.layers {
@@ -134,8 +136,8 @@ func (snap *snapshot) matching(ls alert.Labels, t model.Millis) (found []*compil
 	return snap.filter(candidates, ls, t)
 }
 
-// isUnaffected reports whether a cache entry from an older snapshot, with no rewind since, is still
-// valid. It reads only the layers that have changed.
+// isUnaffected reports whether a cache entry from an older snapshot is still valid. It reads only
+// the layers that have changed. There must have been no rewind since that snapshot.
 func (snap *snapshot) isUnaffected(cached cacheEntry, ls alert.Labels) bool {
 	replaced := func(x layer) bool {
 		return slices.ContainsFunc(cached.found, func(c *compiled) bool { return x.byID[c.silence.ID] != nil })
@@ -145,8 +147,8 @@ func (snap *snapshot) isUnaffected(cached cacheEntry, ls alert.Labels) bool {
 	})
 }
 
-// matchingSince is like matching, but starts from previous, which is the result of an older
-// snapshot whose highest revision was maxRev. There must have been no rewind since.
+// matchingSince is like matching, but reuses the result from an older snapshot, and searches only
+// for silences with a revision above that snapshot's maxRev. There must have been no rewind since.
 func (snap *snapshot) matchingSince(previous []*compiled, maxRev uint64, ls alert.Labels, t model.Millis) (found []*compiled, scanned int) {
 	candidates := make([]*compiled, 0, 16)
 	for _, layer := range snap.layers {
@@ -158,8 +160,8 @@ func (snap *snapshot) matchingSince(previous []*compiled, maxRev uint64, ls aler
 	return snap.filter(append(candidates, previous...), ls, t)
 }
 
-// filter returns the candidates that are current, match, and have not expired at t, sorted by ID
-// and without duplicates.
+// filter returns the candidates that match the labels, sorted by ID and without duplicates. It
+// skips silences that have been replaced by a newer version, or have expired at t.
 func (snap *snapshot) filter(candidates []*compiled, ls alert.Labels, t model.Millis) (found []*compiled, scanned int) {
 	for _, c := range candidates {
 		if snap.get(c.silence.ID) != c || c.silence.State(t) == model.SilenceExpired {

@@ -19,7 +19,7 @@ const (
 	maxShardSize = 16384
 )
 
-// cacheEntry holds the silences that match one alert. rewinds, rev and maxRev are those of the
+// cacheEntry holds the silences that match one alert. rewinds, rev and maxRev are copied from the
 // snapshot in which they were found. Silences that had expired at queriedAt are omitted.
 type cacheEntry struct {
 	rewinds, rev, maxRev uint64

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics holds those of Alertmanager's silence metrics that apply to Tocsin.
+// metrics holds the subset of Alertmanager's silence metrics that applies to Tocsin.
 type metrics struct {
 	queries, scanned, skipped prometheus.Counter
 	duration                  prometheus.Histogram
@@ -44,7 +44,7 @@ func newMetrics(sr *Silencer) *metrics {
 	return m
 }
 
-// observeQuery records a query for which scanned of the total silences were matched against the
+// observeQuery records a query's duration, and how many of the silences it had to match against the
 // alert.
 func (m *metrics) observeQuery(took time.Duration, scanned, total int) {
 	m.duration.Observe(took.Seconds())

@@ -9,12 +9,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Change lists the commands to propose for a client's request: Put, preceded by Expire if that is
-// set.
+// Change lists the commands to propose for a client's request. If Expire is set, that silence is
+// expired first. Then Put is written.
 type Change struct {
 	// ID is the silence's ID after the change, for the response.
 	ID string
-	// Expire is the ID of a silence to expire first, at the time At, or "".
+	// Expire is the ID of the silence to expire, or "". At is the time at which it expires.
 	Expire string
 	At     model.Millis
 	// Put is the silence to write.
@@ -27,10 +27,12 @@ type Change struct {
 // ErrNotFound means that no silence has the ID. The text is part of the API.
 var ErrNotFound = errors.New("silence not found")
 
-// PlanChange returns the change that creates the silence requested or, if requested.ID is set,
-// updates the silence existing. existing is nil if no silence has that ID. A silence keeps its ID
-// unless the update alters what it muted before now. In that case it is expired, and replaced by a
-// silence with an ID from newID.
+// PlanChange returns the change that carries out a client's request. The request creates a silence
+// or, if it has an ID, updates one. The first argument is the stored silence with that ID, or nil
+// if there is none.
+//
+// An update normally keeps the ID. But if it would alter what the silence has muted in the past,
+// the silence is expired and replaced by one with an ID from newID.
 //
 // The error is ErrNotFound, or wraps ErrInvalid.
 func PlanChange(existing *model.Silence, requested model.Silence, now time.Time, newID func() string) (Change, error) {
@@ -61,7 +63,7 @@ func PlanChange(existing *model.Silence, requested model.Silence, now time.Time,
 	return p, nil
 }
 
-// canUpdate reports whether the silence old can be changed in place to requested.
+// canUpdate reports whether a silence can be updated in place, keeping its ID.
 func canUpdate(old, requested *model.Silence, now model.Millis) bool {
 	if !slices.EqualFunc(old.MatcherSets, requested.MatcherSets, slices.Equal[[]model.Matcher]) {
 		return false

@@ -26,7 +26,8 @@ var ruleAnnotations = []string{model.SilenceRepeat, model.SilenceZone, model.Sil
 // Window is one period in which a repeating silence is active.
 type Window struct{ Start, End time.Time }
 
-// applyTo sets the times of s to the part of the window that is not before now.
+// applyTo sets the start and end of s to those of the window. If the window has already begun, s
+// starts now.
 func (w Window) applyTo(s *model.Silence, now time.Time) {
 	s.StartsAt, s.EndsAt = model.Millis(max(w.Start.UnixMilli(), now.UnixMilli())), model.Millis(w.End.UnixMilli())
 }
@@ -46,8 +47,9 @@ func RuleText(s *model.Silence) string {
 	return text + " for " + s.Annotation(model.SilenceLength) + ", " + cmp.Or(s.Annotation(model.SilenceZone), "UTC")
 }
 
-// NextWindows returns up to n windows that follow the current window of s and have not ended at
-// now, in the rule's time zone. n must be at least 1. It returns an error if the rule is invalid.
+// NextWindows returns up to n windows after the current window of s, in the rule's time zone. It
+// skips windows that have already ended. n must be at least 1. It returns an error if the rule is
+// invalid.
 func NextWindows(s *model.Silence, now time.Time, n int) ([]Window, error) {
 	if !s.Repeats() {
 		return nil, nil
@@ -71,7 +73,7 @@ func Skip(s model.Silence, now time.Time) (model.Silence, error) {
 	return s, nil
 }
 
-// findWindows returns the first n windows of the rule of s for which wanted returns true.
+// findWindows returns the first n windows of the silence's rule that satisfy the predicate.
 func findWindows(s *model.Silence, n int, wanted func(Window) bool) ([]Window, error) {
 	days, length, err := parseRule(s)
 	if err != nil {
@@ -112,8 +114,9 @@ func parseRule(s *model.Silence) (calendar, time.Duration, error) {
 	return days, length, err
 }
 
-// applyRule validates the rule of requested, and gives a new rule its first window. If existing has
-// the same rule, the client's times are kept, so that the client can change the current window.
+// applyRule validates the rule of a requested silence, and gives a new rule its first window. If
+// the stored silence has the same rule, the client's times are kept, so that the client can change
+// the current window.
 func applyRule(existing, requested *model.Silence, now time.Time) error {
 	sameRule := existing != nil && !existing.IsOver(model.Millis(now.UnixMilli()))
 	if sameRule && len(requested.Annotations) == 0 { // the client may not know about annotations
@@ -133,9 +136,9 @@ func applyRule(existing, requested *model.Silence, now time.Time) error {
 	}
 }
 
-// FirstWindows completes the new rule of s from the silence's times, and sets s to its first
-// window. It returns that window and some of the following ones, or an error if the rule is
-// invalid.
+// FirstWindows prepares a new repeating silence. If the rule lacks a start or a window length, it
+// takes them from the silence's times. It then moves the silence to its first window. It returns
+// that window and some of the following ones, or an error if the rule is invalid.
 func FirstWindows(s *model.Silence, now time.Time) ([]Window, error) {
 	from, to := time.UnixMilli(int64(s.StartsAt)).UTC(), time.UnixMilli(int64(s.EndsAt))
 	annotate(s, model.SilenceSince, from.Format(time.RFC3339))

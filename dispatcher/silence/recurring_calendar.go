@@ -18,13 +18,14 @@ import (
 type calendar struct {
 	rule *rrule.RRule
 	zone *time.Location
-	// until is the latest start, or zero for no limit.
+	// until is the latest time at which a window may start, or zero for no limit.
 	until time.Time
 }
 
-// yearsAhead is added to all dates that package rrule sees. For a day that never comes, such as
-// February 30, it searches up to the year 9999. Weekdays and leap years repeat every 400 years, so
-// the offset makes that search twenty times shorter and changes nothing else.
+// yearsAhead is added to all dates that package rrule sees. If a rule asks for a day that never
+// comes, such as February 30, rrule searches up to the year 9999. The offset makes that search
+// twenty times shorter. It changes nothing else, because weekdays and leap years repeat every 400
+// years.
 const yearsAhead = 19 * 400
 
 // Limits of a rule.
@@ -39,20 +40,20 @@ var ruleParts = []string{"FREQ", "INTERVAL", "COUNT", "UNTIL", "BYMONTH", "BYMON
 // isRRule reports whether text is an RFC 5545 rule, as opposed to the short form "tue 22:00".
 func isRRule(text string) bool { return strings.Contains(text, "=") }
 
-// newCalendar parses a rule that starts at since, in the time zone of since.
-func newCalendar(text string, since time.Time) (calendar, error) {
+// newCalendar parses a rule that takes effect at ruleStart, and uses the time zone of ruleStart.
+func newCalendar(text string, ruleStart time.Time) (calendar, error) {
 	if len(text) > maxRuleBytes {
 		return calendar{}, fmt.Errorf("the rule is longer than %d bytes", maxRuleBytes)
 	}
 	o, err := parseWeekly(text)
 	if isRRule(text) {
-		o, err = parseRRule(text, since.Location())
+		o, err = parseRRule(text, ruleStart.Location())
 	}
 	if err != nil {
 		return calendar{}, fmt.Errorf("rule %q: %w", text, err)
 	}
-	c := calendar{zone: since.Location(), until: o.Until}
-	o.Dtstart, o.Until = toWall(since).Truncate(time.Minute).AddDate(yearsAhead, 0, 0), time.Time{}
+	c := calendar{zone: ruleStart.Location(), until: o.Until}
+	o.Dtstart, o.Until = toWall(ruleStart).Truncate(time.Minute).AddDate(yearsAhead, 0, 0), time.Time{}
 	if c.rule, err = rrule.NewRRule(*o); err != nil {
 		return calendar{}, fmt.Errorf("rule %q: %w", text, err)
 	}
@@ -85,7 +86,7 @@ func parseWeekly(text string) (*rrule.ROption, error) {
 	return o, nil
 }
 
-// parseWeekday returns the day whose name starts with name, or -1.
+// parseWeekday returns the weekday with the given name or abbreviation, or -1.
 func parseWeekday(name string) time.Weekday {
 	for day := range time.Saturday + 1 {
 		if len(name) >= 2 && strings.HasPrefix(strings.ToLower(day.String()), name) {
@@ -95,8 +96,8 @@ func parseWeekday(name string) time.Weekday {
 	return -1
 }
 
-// parseRRule parses an RFC 5545 rule with at most one window per day. Package rrule is slow or
-// wrong for some other rules, and panics on the 53rd Monday of a month.
+// parseRRule parses an RFC 5545 rule. It accepts only a subset, with at most one window per day.
+// Package rrule is slow or wrong for some other rules, and panics on the 53rd Monday of a month.
 func parseRRule(text string, zone *time.Location) (*rrule.ROption, error) {
 	text = strings.TrimPrefix(strings.ToUpper(strings.Join(strings.Fields(text), "")), "RRULE:")
 	for part := range strings.SplitSeq(text, ";") {
@@ -144,9 +145,9 @@ func toWall(t time.Time) time.Time {
 	return t.UTC().Add(time.Duration(offset) * time.Second)
 }
 
-// fromWall returns the instant at which clocks in zone show the time wall. If a daylight saving
-// transition repeats or skips that time, the offset from before the transition applies, as in RFC
-// 5545.
+// fromWall returns the instant at which clocks in the zone show the given wall-clock time. If a
+// daylight saving transition repeats or skips that time, the offset from before the transition
+// applies, as in RFC 5545.
 func fromWall(wall time.Time, zone *time.Location) time.Time {
 	byOffsetOn := func(day int) time.Time {
 		_, offset := wall.AddDate(0, 0, day).In(zone).Zone()

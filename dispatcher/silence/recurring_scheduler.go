@@ -11,9 +11,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Scheduler computes the changes that the rules of silences call for. The leader runs it. A change
-// of leader hands nothing over: windows follow from the replicated state, and a new Scheduler waits
-// for ResolveDelay again. It is not safe for concurrent use.
+// Scheduler computes the changes that the rules of silences require. The leader runs it. A new
+// leader needs nothing from the old one: it derives the windows from the replicated state, and
+// restarts the ResolveDelay of until-resolved silences. A Scheduler is not safe for concurrent use.
 type Scheduler struct {
 	alerts iter.Seq[*alert.Alert]
 	logger *slog.Logger
@@ -26,15 +26,15 @@ type Scheduler struct {
 	lastScan   time.Time
 }
 
-// NewScheduler returns a Scheduler. Each iteration over alerts must yield the current alerts,
-// including resolved ones.
+// NewScheduler returns a Scheduler. It iterates over the sequence repeatedly, and each iteration
+// must yield the current alerts, including resolved ones.
 func NewScheduler(alerts iter.Seq[*alert.Alert], logger *slog.Logger) *Scheduler {
 	return &Scheduler{alerts: alerts, logger: logger}
 }
 
-// Due returns the new versions of the silences that must change at now. Each has the Rev that it
-// replaces, so that it loses against a concurrent change by a user. A change that is not written is
-// returned again later.
+// Due returns the new versions of the silences that must change at the given time. Each carries the
+// Rev of the version that it replaces, so the write fails if a user has changed the silence
+// meanwhile. If a change is not written, a later call returns it again.
 func (sch *Scheduler) Due(v View, now time.Time) []model.Silence {
 	if sch.rev != v.SilenceRev() {
 		sch.refresh(v)
@@ -79,8 +79,9 @@ func (sch *Scheduler) advance(s *model.Silence, now time.Time) model.Silence {
 		}
 		next.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), func(p model.Pair) bool { return slices.Contains(ruleAnnotations, p.Name) })
 	}
-	// Do not set UpdatedAt to now. The later of two changes wins, and a user who expired the
-	// silence on a partitioned node must win over this change.
+	// Increase UpdatedAt as little as possible, instead of setting it to the current time. Of two
+	// conflicting changes the later one wins, and a user who expired the silence on a partitioned
+	// node must win over this change.
 	next.UpdatedAt++
 	return next
 }

@@ -31,12 +31,14 @@ type Silencer struct {
 
 	// mu is held while a snapshot is built, and guards the fields below.
 	mu sync.Mutex
-	// changed holds the IDs that Changed will return, unless anyChanged is set.
+	// changed holds the IDs that the next call of Changed returns. anyChanged is set if that list
+	// is incomplete.
 	changed    []string
 	anyChanged bool
 }
 
-// NewSilencer returns a Silencer over view, which is called for every query and must be cheap.
+// NewSilencer returns a Silencer. It calls the view function on every query, so that function must
+// be cheap.
 func NewSilencer(view func() View) *Silencer {
 	sr := &Silencer{view: view, logger: slog.New(slog.DiscardHandler)}
 	sr.snapshot.Store(newSnapshot())
@@ -51,7 +53,8 @@ func (sr *Silencer) WithLogger(logger *slog.Logger) *Silencer {
 	return sr
 }
 
-// Mutes returns the sorted IDs of the silences that match a and are active at now, or nil.
+// Mutes returns the sorted IDs of the silences that match the alert and are active at the given
+// time, or nil.
 func (sr *Silencer) Mutes(a *alert.Alert, now time.Time) []string {
 	snap := sr.current()
 	sr.metrics.queries.Inc()
@@ -74,8 +77,9 @@ func (sr *Silencer) EndsAt(id string) time.Time {
 // maxChanged limits the number of IDs that are buffered for Changed.
 const maxChanged = 1024
 
-// Changed returns the IDs of the silences that were added or changed since its last call. If all
-// is true, any silence may have changed or gone. It is meant for a single caller.
+// Changed returns the IDs of the silences that were added or changed since the previous call. If
+// the second result is true, any silence may have changed or been deleted. Each change is reported
+// once, so there must be only one caller.
 func (sr *Silencer) Changed() (ids []string, all bool) {
 	sr.current()
 	sr.mu.Lock()
@@ -85,8 +89,8 @@ func (sr *Silencer) Changed() (ids []string, all bool) {
 	return ids, all
 }
 
-// matching returns the silences in snap that match a and have not expired at t. It uses and updates
-// the cache.
+// matching returns the silences in snap that match the alert and have not expired at t. It uses and
+// updates the cache.
 func (sr *Silencer) matching(snap *snapshot, a *alert.Alert, t model.Millis) []*compiled {
 	cached, known := sr.cache.get(a.Hash)
 	known = known && cached.queriedAt <= t // if the clock was set back, an expired silence may be active again

@@ -11,7 +11,8 @@ import (
 const (
 	// MaxUntilResolved is the maximum duration of a silence that lasts until its alerts resolve.
 	MaxUntilResolved = 7 * 24 * time.Hour
-	// ResolveDelay is how long all alerts of such a silence must be resolved before it expires.
+	// ResolveDelay is how long such a silence stays active after the last of its alerts has
+	// resolved.
 	ResolveDelay = 10 * time.Minute
 )
 
@@ -25,8 +26,8 @@ func IsUntilResolved(s *model.Silence) bool {
 // usually seen.
 const scanInterval = 30 * time.Second
 
-// expireResolved returns expired versions of the silences whose alerts have not fired for
-// ResolveDelay.
+// expireResolved finds the until-resolved silences whose alerts have not fired for ResolveDelay,
+// and returns expired copies of them.
 func (sch *Scheduler) expireResolved(now time.Time) (due []model.Silence) {
 	at, before := model.Millis(now.UnixMilli()), sch.lastFiring
 	sch.lastScan, sch.lastFiring = now, make(map[string]time.Time)
@@ -47,11 +48,12 @@ func (sch *Scheduler) expireResolved(now time.Time) (due []model.Silence) {
 	return due
 }
 
-// lastFired returns when an alert that s matches last fired, or previous if that is later.
-func (sch *Scheduler) lastFired(s *model.Silence, previous, now time.Time) time.Time {
+// lastFired returns the last time at which any alert that matches s was firing. The result is never
+// earlier than lastKnown.
+func (sch *Scheduler) lastFired(s *model.Silence, lastKnown, now time.Time) time.Time {
 	matches, err := Matcher(s)
 	if err != nil {
-		return previous // it mutes nothing, and the Silencer has logged that
+		return lastKnown // the silence mutes nothing, and the Silencer has logged the error
 	}
 	for a := range sch.alerts {
 		if !matches(a.Labels) {
@@ -60,11 +62,11 @@ func (sch *Scheduler) lastFired(s *model.Silence, previous, now time.Time) time.
 		if !a.Resolved(now) {
 			return now
 		}
-		if end, _ := a.ExpiresAt(); end.After(previous) {
-			previous = end
+		if end, _ := a.ExpiresAt(); end.After(lastKnown) {
+			lastKnown = end
 		}
 	}
-	return previous
+	return lastKnown
 }
 
 func validateUntil(s *model.Silence, now time.Time) error {

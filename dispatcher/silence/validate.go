@@ -15,10 +15,10 @@ import (
 )
 
 var (
-	// ErrInvalid is wrapped by errors about invalid silences, which add the reason in
-	// Alertmanager's words.
+	// ErrInvalid is wrapped by errors about invalid silences. The wrapping error gives the reason,
+	// with Alertmanager's text.
 	ErrInvalid = errors.New("invalid silence")
-	// ErrEndBeforeStart means that a silence would not end after its start. The text is the
+	// ErrEndBeforeStart means that a silence's end is at or before its start. The text is the
 	// response of POST /silences.
 	ErrEndBeforeStart = errors.New("Failed to create silence: start time must be before end time") //nolint:staticcheck // Alertmanager's text
 	// ErrEndInPast means that a silence would have ended already. The text is the response of POST
@@ -113,10 +113,10 @@ func matchesEmpty(m model.Matcher) bool {
 	}
 }
 
-// FewAlerts is the number of alerts that a silence may match without a warning, even if there are
-// no other alerts.
+// FewAlerts is the number of alerts that a silence may always match without a warning, even if they
+// are all the alerts that there are.
 const FewAlerts = 10
 
 // MatchesNearlyAll reports whether a silence matches so many alerts that it may be a mistake: more
-// than FewAlerts, and at least 90% of all.
-func MatchesNearlyAll(matched, all int) bool { return matched > FewAlerts && matched*10 >= all*9 }
+// than FewAlerts, and at least 90% of the total.
+func MatchesNearlyAll(matched, total int) bool { return matched > FewAlerts && matched*10 >= total*9 }

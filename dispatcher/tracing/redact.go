@@ -10,8 +10,8 @@ import (
 	oteltrace "go.opentelemetry.io/otel/trace"
 )
 
-// Redact wraps p so that its spans contain no secrets. Alertmanager's HTTP clients create spans
-// too, and would record URLs, headers and error texts in them.
+// Redact wraps p so that its spans contain no secrets. This is needed because Alertmanager's HTTP
+// clients create spans too, and would record URLs, headers and error texts in them.
 func Redact(p oteltrace.TracerProvider) oteltrace.TracerProvider { return redactingProvider{p} }
 
 type redactingProvider struct{ oteltrace.TracerProvider }

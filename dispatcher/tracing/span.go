@@ -46,7 +46,8 @@ type Span struct {
 	ctx  context.Context
 }
 
-// Start starts a child of parent, which may have ended, or a new trace if parent is nil.
+// Start starts a child of the parent span, or a new trace if the parent is nil. The parent may
+// already have ended.
 func Start(parent *Span, name string) *Span {
 	ctx := context.Background()
 	if parent != nil {
@@ -73,7 +74,8 @@ func StartFromRequest(r *http.Request, name string) *Span {
 }
 
 // Enabled reports whether tracing is on, which is the case once Exporter.Apply has installed the
-// redacting provider. Unlike the tracer, it does not allocate when tracing is off.
+// redacting provider. Checking it first avoids the allocations that the tracer makes even when
+// tracing is off.
 func Enabled() bool {
 	_, ok := otel.GetTracerProvider().(redactingProvider)
 	return ok
@@ -124,15 +126,15 @@ func (s *Span) SetError(text string) {
 	}
 }
 
-// End ends the span. It can still get children afterwards.
+// End ends the span. Child spans can still be started afterwards.
 func (s *Span) End() {
 	if s != nil {
 		s.span.End()
 	}
 }
 
-// Context returns ctx with the span attached. Alertmanager's HTTP clients start a child of it, and
-// propagate that to the receiver.
+// Context returns ctx with the span attached. Alertmanager's HTTP clients start a child span from
+// it, and propagate the child to the receiver.
 func (s *Span) Context(ctx context.Context) context.Context {
 	if s == nil {
 		return ctx
