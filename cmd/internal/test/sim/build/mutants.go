@@ -69,6 +69,7 @@ var mutants = []mutant{
 	}},
 	{"alerts-are-not-exchanged", "reach", 3, []patch{
 		{"cmd/internal/app/exchange.go", "NewStore(n.alerts, n.dispatcher.Merge", "NewStore(n.alerts, func([]alert.Alert) alert.PutResult { return alert.PutResult{} }"},
+		{"cmd/internal/app/exchange.go", `"tocsin/dispatcher/alertsync"`, `"tocsin/dispatcher/alert"; "tocsin/dispatcher/alertsync"`},
 	}},
 	{"emergency-silence-is-forgotten", "emergency", 3, []patch{
 		{"cluster/offline/writes.go", "	if !needed {\n", "	if needed || !needed {\n"},
