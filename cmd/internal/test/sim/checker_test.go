@@ -87,6 +87,8 @@ type checker struct {
 	// exitVoters is the number of voters that each member saw then.
 	exitOverlays map[*member]bool
 	exitVoters   map[*member]int
+	// overlaysLostAt is when each member last lost pending overlays with its disk.
+	overlaysLostAt map[*member]time.Time
 	// overlaysLost is set if overlays were lost with a disk.
 	overlaysLost bool
 	// uncheckedSteps are the ledger changes that checkI8Steps has not seen yet.
@@ -154,6 +156,7 @@ func (c *checker) init(sim *simulation) {
 	c.doubts = make(map[string]model.AlertSet)
 	c.ledgerChanged = make(chan struct{}, 1)
 	c.exitOverlays = make(map[*member]bool)
+	c.overlaysLostAt = make(map[*member]time.Time)
 	c.exitVoters = make(map[*member]int)
 	c.excused = make(map[string]bool)
 	c.lostResolutions = make(map[string]bool)

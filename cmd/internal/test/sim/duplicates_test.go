@@ -172,7 +172,9 @@ func (sim *simulation) checkHistory(m *fsm.Machine) {
 		}
 	}
 	for _, rec := range sim.checker.degradedSent {
-		if len(entries[rec.id]) == 0 && !sim.checker.overlaysLost {
+		// The sender's disk had the only record until the overlay was merged.
+		lostWithDisk := rec.at.Before(sim.checker.overlaysLostAt[rec.from])
+		if len(entries[rec.id]) == 0 && !sim.checker.overlaysLost && !lostWithDisk {
 			sim.violate("I3", "the history does not have %s", rec)
 			return
 		}

@@ -84,6 +84,9 @@ func (sim *simulation) excuseLostOverlays(m *member) {
 	if !sim.checker.exitedWithOverlays(m) {
 		return
 	}
+	sim.checker.mu.Lock()
+	sim.checker.overlaysLostAt[m] = time.Now()
+	sim.checker.mu.Unlock()
 	for _, s := range sim.alerts {
 		b, _ := sim.receiverOf(s).beliefOf(s.name)
 		sim.checker.mu.Lock()
