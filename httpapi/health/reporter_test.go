@@ -10,6 +10,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
 )
 
 // fakeNode implements the methods that Ready and Run call.
@@ -98,4 +99,13 @@ func TestRunRefreshesDeliveryWarnings(t *testing.T) {
 			t.Errorf("after a success: warnings = %q, want none", got)
 		}
 	})
+}
+
+// A partly delivered notification is not retried, so the warning must not claim that it is.
+func TestPartialDeliveryWarning(t *testing.T) {
+	var r Reporter
+	r.failing.Store(&[]doctor.FailingIntegration{{Receiver: "team", Integration: "email", Partly: true, Times: 1}})
+	if got := r.deliveryWarnings(); len(got) != 1 || !strings.Contains(got[0], "truncated") || strings.Contains(got[0], "retrying") {
+		t.Errorf("warnings = %q, want one about truncation that promises no retry", got)
+	}
 }

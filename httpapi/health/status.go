@@ -63,8 +63,12 @@ func (r *Reporter) deliveryWarnings() (all []string) {
 		return nil
 	}
 	for _, f := range *failing {
-		all = append(all, fmt.Sprintf("notifications have been failing for %s/%s since %s, %d times; Tocsin keeps retrying; see `tocsin deliveries --outcome failed`",
-			f.Receiver, f.Integration, f.Since.UTC().Format(time.DateTime+" UTC"), f.Times))
+		details := fmt.Sprintf("%s/%s since %s, %d times", f.Receiver, f.Integration, f.Since.UTC().Format(time.DateTime+" UTC"), f.Times)
+		if f.Partly {
+			all = append(all, "notifications are truncated or miss some recipients at "+details+"; see `tocsin deliveries`")
+		} else {
+			all = append(all, "notifications have been failing for "+details+"; Tocsin keeps retrying; see `tocsin deliveries --outcome failed`")
+		}
 	}
 	return all
 }
