@@ -20,8 +20,9 @@ func IsUnwritable(err error) bool {
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
-// TempCopy is a temporary copy of an unwritable data directory, on which the node can run. It also
-// implements consensus.DiskFaults by failing every write, which keeps the node out of Raft.
+// TempCopy is a temporary copy of an unwritable data directory, on which the node can run. The node
+// must stay out of Raft: a vote or log entry in the copy would be lost, and the node could later
+// contradict it. TempCopy therefore implements consensus.DiskFaults by failing every write.
 type TempCopy struct {
 	// Dir is the path of the copy. Original is the path of the data directory.
 	Dir, Original string

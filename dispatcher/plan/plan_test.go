@@ -235,8 +235,8 @@ heartbeats: [{name: heard, matchers: [alertname=A]}, {name: typo, matchers: [ale
 		m.sent = append(m.sent, model.Delivery{At: model.Millis(now.Add(-minutes * time.Minute).UnixMilli())})
 	}
 	const want = `all would be notified at once of groups that nobody has acknowledged: 1
-Nothing matches heartbeat typo now: it would page in 5m
-Heartbeat job would page in 1h, unless it is called before
+Nothing matches heartbeat typo now: it would be reported as lost in 5m
+Heartbeat job would be reported as lost in 1h, unless it is called before
 Messages to db that were beyond this limit in the last 24 hours: 1`
 	if got := strings.Join(m.plan(withExtensions).Warnings, "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

@@ -92,9 +92,9 @@ func heartbeatWarnings(before, after *evaluation) (all []string) {
 		switch {
 		case slices.ContainsFunc(before.extensions().Heartbeats, isSameHeartbeat):
 		case h.Matchers.Empty():
-			all = append(all, fmt.Sprintf("Heartbeat %s would page in %s, unless it is called before", h.Name, prommodel.Duration(h.After)))
+			all = append(all, fmt.Sprintf("Heartbeat %s would be reported as lost in %s, unless it is called before", h.Name, prommodel.Duration(h.After)))
 		case !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return h.Matchers.Match(a.Labels) }):
-			all = append(all, fmt.Sprintf("Nothing matches heartbeat %s now: it would page in %s", h.Name, prommodel.Duration(h.After)))
+			all = append(all, fmt.Sprintf("Nothing matches heartbeat %s now: it would be reported as lost in %s", h.Name, prommodel.Duration(h.After)))
 		}
 	}
 	return all
