@@ -67,7 +67,7 @@ func (t *Trust) follow(state CARing, rev uint64, gossip Ring) (changed bool, err
 	if len(gossip.Items) > 0 {
 		next.Gossip = gossip
 	}
-	if signer != nil && t.needsRenewal(bundle, signer, state.RenewBefore) {
+	if signer != nil && t.needsRenewal(signer, state.RenewBefore) {
 		if err := t.renew(signer, &next, state.RenewBefore); err != nil {
 			return false, err
 		}
@@ -83,7 +83,7 @@ func (t *Trust) follow(state CARing, rev uint64, gossip Ring) (changed bool, err
 }
 
 // needsRenewal reports whether the node needs a new certificate. The caller must hold t.mu.
-func (t *Trust) needsRenewal(bundle Bundle, signer *CA, renewBefore time.Time) bool {
+func (t *Trust) needsRenewal(signer *CA, renewBefore time.Time) bool {
 	if t.leaf == nil {
 		return true
 	}
