@@ -144,8 +144,8 @@ func TestRenewedClaimLives(t *testing.T) {
 }
 
 // A new leader extends the live claims, so that each holder has time to stop sending even if the
-// old leader had just renewed its claim. The claims must still end as soon after the old leader's
-// death as I12 requires.
+// old leader had just renewed its claim. The claims must still expire within about 11 s of the old
+// leader's death (I12).
 func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		nodes := h.startThreeNodes()

@@ -14,9 +14,8 @@ const (
 	// A periodic comparison covers only updates that are at least settledAge old, because newer
 	// ones may still be in transit.
 	settledAge = 30 * time.Second
-	// compareCostFactor limits the share of time spent on requested comparisons. Before the next
-	// comparison, the link waits for the duration of the last one times this factor, and at least a
-	// second.
+	// compareCostFactor limits the share of time spent on requested comparisons. After a successful
+	// comparison that took d, the link waits at least max(1s, compareCostFactor*d).
 	compareCostFactor = 20
 	// maxPeerSilence is how long a peer may respond to requests without sending any of its own.
 	// After that, this node assumes that the peer cannot connect to it, and fetches the peer's
@@ -229,7 +228,7 @@ func (p *plan) addBucket(local, remote []Entry) {
 	}
 }
 
-// maxPull limits the alerts in one pull request.
+// maxPull is the maximum number of alerts fetched per request.
 const maxPull = 16384
 
 // pull fetches alerts.

@@ -38,8 +38,7 @@ func advice(node *yaml.Node, text string, p position) string {
 }
 
 // wrappingRanges recognizes ranges that wrap around, such as november:february, by the parser's
-// error for them. Each entry also has the last and first possible values, at which the suggested
-// fix splits the range.
+// error for them. The suggested fix splits from:to into from:last and first:to.
 var wrappingRanges = [...]struct{ parserMessage, last, first string }{
 	{"is before start month", "december", "january"},
 	{"is always before start day", "-1", "1"},

@@ -75,8 +75,8 @@ func message() *notify.Message {
 	}
 }
 
-// groupSender sends the notifications of one group. Each goes through a new integration, as if
-// another node sent it, and gets the previous notification's data, as it would from the ledger.
+// groupSender sends the notifications of one group. It simulates a change of node by creating a new
+// integration for each send. It carries Data over between sends, as the ledger does.
 type groupSender struct {
 	t      *testing.T
 	server *httptest.Server

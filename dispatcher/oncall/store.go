@@ -21,7 +21,8 @@ type Proposer interface {
 	// Propose returns once this node has applied cmds. If nothing was written for lack of a quorum,
 	// the error has a method NoQuorum that returns true.
 	Propose(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error)
-	// ProposeOffline applies c on the reachable nodes now, and in the cluster when it has a quorum.
+	// ProposeOffline applies c on the reachable nodes immediately. The cluster commits c once it
+	// has a quorum again.
 	ProposeOffline(ctx context.Context, actor model.Actor, c command.Signed) error
 }
 
@@ -121,12 +122,13 @@ func (s *Store) reportChange(change silence.Change) {
 	}
 }
 
-// PutRecord creates or replaces a record. An acknowledgement needs no quorum.
+// PutRecord creates or replaces a record. It requires a quorum unless the record is an
+// acknowledgement.
 func (s *Store) PutRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error {
 	return s.writeRecord(ctx, actor, r.Kind, command.NewPutRecord(r, note))
 }
 
-// DropRecord removes a record. An acknowledgement needs no quorum.
+// DropRecord removes a record. It requires a quorum unless the record is an acknowledgement.
 func (s *Store) DropRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error {
 	return s.writeRecord(ctx, actor, r.Kind, command.NewDropRecord(r, note))
 }

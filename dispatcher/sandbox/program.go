@@ -12,8 +12,8 @@ import (
 )
 
 // program is an instrumented copy of a template text, together with the templates that the text
-// calls. Its template functions charge the execution in field x, so a program serves one execution
-// at a time.
+// calls. Its template functions deduct their cost from the budget of the execution x, so a program
+// serves one execution at a time.
 type program struct {
 	template interface {
 		Execute(w io.Writer, data any) error
@@ -71,7 +71,8 @@ func (s *Sandbox) compile(parsed *texttemplate.Template, name string, html bool)
 	return p, nil
 }
 
-// compiler copies templates and inserts charges into the copies.
+// compiler copies templates, and inserts calls into the copies that account for the cost of running
+// them.
 type compiler struct {
 	// The local set has the text being compiled and the templates that the text defines. The shared
 	// set has the sandbox's named templates.

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Functions that wrapped texts call.
+// Names of the functions called by a wrapped template.
 const (
 	textFunc = "tocsin_text"
 	// valueFunc is like textFunc, for output that Alertmanager parses as YAML.
@@ -24,9 +24,10 @@ func wrapText(text string) string {
 	return callTemplate(textFunc, text)
 }
 
-// RouteLabel returns a template that renders the named route label of its data in the sandbox. All
-// route labels of that data are treated as templates, and each is rendered at most once. If listing
-// is set, the smaller budget for listings applies.
+// RouteLabel returns a template that renders the route label called name in the sandbox. The label
+// is taken from the data that the template is executed with. Every route label in the data is
+// itself a template, and is rendered at most once. Set listing when rendering for a list of groups,
+// which has a smaller budget.
 func RouteLabel(name string, listing bool) string {
 	return callTemplate(labelFunc+" "+strconv.FormatBool(listing), name)
 }

@@ -59,14 +59,14 @@ func checkRecord(k model.RecordKind, n string) error {
 	return checkName("record name", n, false)
 }
 
-// NewPutRecord returns an audited command that writes r, provided that the stored revision is
-// r.Rev.
+// NewPutRecord returns a command that writes r, provided that the stored revision is r.Rev. The
+// command's audit entry is built from note.
 func NewPutRecord(r model.Record, note model.AuditNote) Signed {
 	return As(PutRecord{Record: r.Kind, Name: r.Name, BaseRev: r.Rev, Body: r.Body}, note.Action, r.Name, note.Detail)
 }
 
-// NewDropRecord returns an audited command that deletes r, provided that the stored revision is
-// r.Rev.
+// NewDropRecord returns a command that deletes r, provided that the stored revision is r.Rev. The
+// command's audit entry is built from note.
 func NewDropRecord(r model.Record, note model.AuditNote) Signed {
 	return As(DropRecord{Record: r.Kind, Name: r.Name, BaseRev: r.Rev}, note.Action, r.Name, note.Detail)
 }

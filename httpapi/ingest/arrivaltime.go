@@ -22,10 +22,10 @@ func WithConn(ctx context.Context, c net.Conn) context.Context {
 // arrivalTime returns the time at which the last byte of r reached this machine. Call it right after
 // reading the body.
 //
-// A process that was suspended finds old requests in its sockets, and their alerts may have expired
-// while they waited. Stamping them with the current time would resolve them, even though the sender
-// has since refreshed them on other nodes (I17). So arrivalTime asks the kernel when the data
-// arrived.
+// A process that was suspended finds old requests in its sockets. The alerts in those requests may
+// have expired in the meantime, while the sender kept refreshing them on other nodes. With the
+// current time as their update time, the expired copies would override the newer ones and resolve
+// the alerts (I17). So arrivalTime asks the kernel when the data arrived.
 //
 // The kernel's timestamp is accurate only to a few milliseconds, which could reorder requests. It
 // is therefore used only for late requests; the others get the current time. Over HTTP/2 the

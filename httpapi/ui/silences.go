@@ -35,7 +35,8 @@ type silenceSection struct {
 
 type silenceRow struct {
 	ID, Comment, Matchers, By string
-	// Rule describes when the silence repeats, or that it lasts until resolved.
+	// Rule is the recurrence schedule or "until resolved", as display text. It is empty for an
+	// ordinary silence.
 	Rule string
 	// Alerts describes how many alerts the silence matches now. Unused is set if there are none.
 	Alerts string

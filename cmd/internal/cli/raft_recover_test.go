@@ -11,7 +11,8 @@ import (
 	"tocsin/fsm/backup"
 )
 
-// recover shows the node's state, requires the cluster ID, and is idempotent.
+// TestRecover checks that `tocsin raft recover` shows the node's state, requires the cluster ID,
+// and is idempotent.
 func TestRecover(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if got := run("", "raft", "recover", "--storage.path", dir); got.code != 1 || !strings.Contains(got.err, "is not a node's data directory; set --storage.path") {

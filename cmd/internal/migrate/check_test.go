@@ -186,7 +186,7 @@ func TestFlagsFromProcessList(t *testing.T) {
 	expectFindings(t, inspectAndCheck(t, Source{URL: u, Proc: proc}), want)
 }
 
-// Debian's Alertmanager has built-in paths, which Tocsin needs as flags.
+// Debian's Alertmanager has compiled-in default paths, which must be passed to Tocsin explicitly.
 func TestDebianDefaults(t *testing.T) {
 	writeConfigDir(t)
 	for flags, want := range map[string]string{

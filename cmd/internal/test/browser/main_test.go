@@ -35,7 +35,7 @@ func browser(t *testing.T) context.Context {
 
 var (
 	browserMu  sync.Mutex
-	browserCtx context.Context // guarded by starting
+	browserCtx context.Context // guarded by browserMu
 )
 
 func startBrowser(program string) (context.Context, error) {

@@ -14,8 +14,8 @@ import (
 )
 
 // domain is the parent domain of the nodes' host names, which the browser resolves to 127.0.0.1.
-// Browsers treat loopback addresses and localhost as secure even without TLS, but not these names.
-// With them, the tests see what users see over plain HTTP.
+// Browsers treat loopback addresses and localhost as secure even without TLS, so the tests use
+// another domain to get the behavior of plain HTTP.
 const domain = "tocsin.test"
 
 // siteURLs caches the result of siteURL for each *testkit.Node.

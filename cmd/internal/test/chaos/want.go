@@ -24,7 +24,7 @@ type Want struct {
 
 // FirstWant limits how long a group may wait for its first notification. It applies to the groups
 // that began to fire during Span. MaxDelay is in seconds, and assumes an idle machine and no split
-// vote; see type noise for the allowance that is added.
+// vote; noise.allowance adds a margin.
 type FirstWant struct {
 	Span     Span
 	MaxDelay float64
@@ -33,8 +33,8 @@ type FirstWant struct {
 // PostWant requires the sources' requests in a span to succeed quickly.
 type PostWant struct {
 	Span Span
-	// P99 limits the 99th percentile of the latency, in seconds. It assumes an idle machine; see
-	// type control.
+	// P99 limits the 99th percentile of the latency, in seconds. It assumes an idle machine;
+	// postAllowance adds a margin for load.
 	P99 float64
 }
 
