@@ -64,8 +64,10 @@ type checker struct {
 	// and lastNoQuorum is when none had.
 	cluster                  model.ClusterID
 	lastQuorum, lastNoQuorum time.Time
-	endedTokens              map[model.Token]bool
-	events                   map[string][]event
+	// lastTransfer is when a step last asked for a leadership transfer.
+	lastTransfer time.Time
+	endedTokens  map[model.Token]bool
+	events       map[string][]event
 	// doubts holds, for each key, the alerts that an event has put in doubt and that are still in
 	// doubt.
 	doubts map[string]model.AlertSet

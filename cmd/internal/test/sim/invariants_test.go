@@ -261,6 +261,16 @@ func (c *checker) checkI19(m *member, v *fsm.View) {
 	}
 }
 
+// transferGap is how long after a leadership transfer a member may report no quorum, because the new
+// leader's first heartbeat has not reached it yet.
+const transferGap = 500 * time.Millisecond
+
+func (c *checker) recordTransfer() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastTransfer = time.Now()
+}
+
 // checkI20 checks that a late node joins the existing cluster (I20).
 func (sim *simulation) checkI20() {
 	var withoutQuorum []string
@@ -277,8 +287,9 @@ func (sim *simulation) checkI20() {
 		sim.checkI19Majority()
 	}
 	since := min(sim.checker.healthyForLocked(), time.Since(sim.checker.lastNoQuorum))
+	transferring := time.Since(sim.checker.lastTransfer) < transferGap
 	sim.checker.mu.Unlock()
-	if len(withoutQuorum) > 0 && since > joinTime {
+	if len(withoutQuorum) > 0 && since > joinTime && !transferring {
 		sim.violateOnce("I20", "no fault for %v, and %v have not joined the cluster", since, withoutQuorum)
 	}
 }
