@@ -93,8 +93,8 @@ func (n *Network) Cut(from, to string) {
 	n.change(func(f *fault) { f.cut = true }, link{from, to, allProtocols})
 }
 
-// Mend undoes Cut.
-func (n *Network) Mend(from, to string) {
+// Reconnect undoes Cut.
+func (n *Network) Reconnect(from, to string) {
 	n.change(func(f *fault) { f.cut = false }, link{from, to, allProtocols})
 }
 

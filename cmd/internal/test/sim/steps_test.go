@@ -262,8 +262,8 @@ func (sim *simulation) doFlapLink(x step, a, _ *member, _ *source) {
 			time.Sleep(700 * time.Millisecond)
 			sim.checker.markDisturbed()
 			for _, o := range sim.members {
-				sim.net.Mend(a.host.ip, o.host.ip)
-				sim.net.Mend(o.host.ip, a.host.ip)
+				sim.net.Reconnect(a.host.ip, o.host.ip)
+				sim.net.Reconnect(o.host.ip, a.host.ip)
 			}
 			time.Sleep(700 * time.Millisecond)
 			sim.checker.markDisturbed()
