@@ -81,6 +81,17 @@ func searchClient(v reflect.Value, depth int) *http.Client {
 	return nil
 }
 
+// withConfig returns a copy of one of Alertmanager's notifiers that uses conf, which must have the
+// type of the notifier's configuration. The copy shares the HTTP client, which the notifiers'
+// constructors cannot do.
+func withConfig(i upstream.Integration, conf any) upstream.Notifier {
+	original := accessible(reflect.ValueOf(&i).Elem().FieldByName("notifier")).Elem().Elem()
+	c := reflect.New(original.Type())
+	c.Elem().Set(original)
+	accessible(c.Elem().FieldByName("conf")).Set(reflect.ValueOf(conf))
+	return c.Interface().(upstream.Notifier)
+}
+
 // accessible returns a readable and settable view of an unexported field.
 func accessible(field reflect.Value) reflect.Value {
 	return reflect.NewAt(field.Type(), unsafe.Pointer(field.UnsafeAddr())).Elem()

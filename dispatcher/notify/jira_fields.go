@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/prometheus/alertmanager/template"
 )
 
 const (
@@ -50,10 +48,7 @@ func (s *jiraSend) fields() (map[string]any, error) {
 		fields["priority"] = map[string]string{"name": name}
 	}
 	for key, value := range s.jira.conf.Fields {
-		rendered, err := template.DeepCopyWithTemplate(value, s.render)
-		if err == nil {
-			_, err = json.Marshal(rendered) // YAML has values that JSON lacks, such as .nan
-		}
+		rendered, err := valueRenderer{render: s.render}.encode(value)
 		if err == nil {
 			fields[key] = rendered
 		} else if !s.plain {

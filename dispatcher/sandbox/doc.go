@@ -7,7 +7,8 @@
 // produces exactly the same output as in Alertmanager.
 //
 // Alertmanager's notifiers execute the strings of their configuration themselves. [WrapAll]
-// replaces each such string with a call to a function that runs it in the sandbox.
+// replaces each such string with a call to a function that runs it in the sandbox. The sandbox also
+// parses the outputs that Alertmanager would parse as YAML, and charges for that.
 //
 // All templates of one message share one budget, which grows with the size of the message's data.
 // The sandbox identifies a message by its *template.Data pointer.

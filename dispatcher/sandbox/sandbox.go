@@ -67,7 +67,7 @@ func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttem
 type Renderer = func(*template.Data) (string, error)
 
 // Render executes a text, which may be wrapped (see WrapAll). It charges the budget of the message
-// that the data belongs to.
+// that the data belongs to. For a string of a free-form value, it returns JSON.
 //
 // If the fit callback is not nil, Render passes it a function that executes the text, and returns
 // the callback's result. The callback may execute the text several times, with parts of the data,
@@ -76,17 +76,14 @@ func (s *Sandbox) Render(text string, html bool, data *template.Data, fit func(R
 	x := s.begin(context.Background(), data)
 	defer x.end()
 	text, isValue := unwrap(text)
-	render := func(data *template.Data) (string, error) {
-		out, err := x.execute(source{text, html}, data)
-		if err == nil && isValue {
-			err = x.checkAliases(out)
-		}
-		return out, err
-	}
 	if fit == nil {
-		return x.chargeOutput(render(data))
+		fit = func(render Renderer) (string, error) { return render(data) }
 	}
-	return x.chargeOutput(fit(render))
+	out, err := fit(func(data *template.Data) (string, error) { return x.execute(source{text, html}, data) })
+	if err == nil && isValue {
+		out, err = x.toJSON(out)
+	}
+	return x.chargeOutput(out, err)
 }
 
 // routeLabel renders the named route label, whose value in the data is a template. The label may

@@ -215,7 +215,7 @@ func TestWrapAll(t *testing.T) {
 	}
 	original := build(text, text, text, "[&a x, *a]")
 	got := WrapAll(original, func(f reflect.StructField) bool { return f.Name == "Skipped" })
-	if want := build(wrapText(text), callTemplate(valueFunc, text), callTemplate(valueFunc, text), callTemplate(valueFunc, "[&a x, *a]")); !reflect.DeepEqual(got, want) {
+	if want := build(wrapText(text), wrapText(text), callTemplate(valueFunc, text), callTemplate(valueFunc, "[&a x, *a]")); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got.More[0], want.More[0])
 	}
 	if !reflect.DeepEqual(original, build(text, text, text, "[&a x, *a]")) {

@@ -9,7 +9,7 @@ import (
 // Names of the functions called by a wrapped template.
 const (
 	textFunc = "tocsin_text"
-	// valueFunc is like textFunc, for output that Alertmanager parses as YAML.
+	// valueFunc is like textFunc, but parses the output as YAML and returns it as JSON.
 	valueFunc = "tocsin_value"
 	labelFunc = "tocsin_label"
 )
@@ -51,6 +51,9 @@ func unwrap(text string) (inner string, isValue bool) {
 // WrapAll returns a copy of v in which every template string runs in the sandbox. It descends into
 // exported fields, slices, and the keys and values of maps. It leaves a field alone if the skip
 // callback returns true for it. Parts without templates are shared with v.
+//
+// A value of type `any` is free-form: each of its strings, except for map keys, renders as JSON.
+// Do not pass such a value to Alertmanager, which would parse the JSON again outside the budget.
 func WrapAll[T any](v T, skip func(reflect.StructField) bool) T {
 	wrapped, _ := wrapper{skip: skip}.value(reflect.ValueOf(v))
 	out, _ := wrapped.Interface().(T)
@@ -59,9 +62,9 @@ func WrapAll[T any](v T, skip func(reflect.StructField) bool) T {
 
 type wrapper struct {
 	skip func(reflect.StructField) bool
-	// freeForm is set while the wrapper is inside a value of type `any`. Alertmanager parses the
-	// output of the templates in such a value as YAML.
-	freeForm bool
+	// freeForm is set while the wrapper is inside a value of type `any`, and inKey while it is
+	// inside a map key.
+	freeForm, inKey bool
 }
 
 func (w wrapper) value(v reflect.Value) (_ reflect.Value, changed bool) {
@@ -76,7 +79,7 @@ func (w wrapper) value(v reflect.Value) (_ reflect.Value, changed bool) {
 	switch v.Kind() {
 	case reflect.String:
 		text := wrapText(v.String())
-		if w.freeForm && (text != v.String() || mayHaveAliases(text)) {
+		if w.freeForm && !w.inKey {
 			text = callTemplate(valueFunc, v.String())
 		}
 		out.SetString(text)
@@ -105,7 +108,7 @@ func (w wrapper) value(v reflect.Value) (_ reflect.Value, changed bool) {
 	case reflect.Map:
 		out.Set(reflect.MakeMap(v.Type()))
 		for key, item := range v.Seq2() {
-			key, newKey := w.value(key)
+			key, newKey := wrapper{skip: w.skip, inKey: true}.value(key)
 			item, newItem := w.value(item)
 			out.SetMapIndex(key, item)
 			changed = changed || newKey || newItem

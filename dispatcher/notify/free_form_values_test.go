@@ -1,0 +1,62 @@
+package notify_test
+
+import (
+	"encoding/json"
+	"runtime"
+	"strings"
+	"testing"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+)
+
+func TestDenseYAMLIsNotParsed(t *testing.T) {
+	const copied = "'{{ .CommonAnnotations.a }}'"
+	dense := func(n int) string { return "[" + strings.Repeat("{a},", n) + "]" }
+	for _, c := range []struct {
+		name, service, config string
+		items                 int
+	}{
+		{"payload", "webhook", "url: 'URL', payload: {a: [" + copied + "]}", 200_000},
+		{"literal", "webhook", "url: 'URL', payload: {a: '" + dense(20_000) + "'}", 1},
+		{"details", "pagerduty", "url: 'URL', routing_key: k, details: {a: " + copied + "}", 24_000},
+		{"fields", "jira", "api_url: 'URL', project: P, issue_type: Bug, fields: {a: " + copied + "}", 8000},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newFakeService(t, c.service)
+			text := "route: {receiver: r}\nreceivers: [{name: r, " + c.service + "_configs: [{" + strings.Replace(c.config, "URL", s.URL, 1) + "}]}]"
+			i, m := loadIntegrations(t, text, config.Options{})[0], kubernetesMessage(1)
+			m.Alerts[0].Alert.Annotations = alert.NewAnnotations(map[string]string{"a": dense(c.items)})
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			r := i.Send(t.Context(), m)
+			runtime.ReadMemStats(&after)
+			if r.Err != nil || !strings.Contains(r.Warning, "too expensive") {
+				t.Errorf("error %v, warning %.200q; want a fallback because of the budget", r.Err, r.Warning)
+			}
+			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 150<<20 {
+				t.Errorf("allocated %d bytes, want at most 150 MiB", allocated)
+			}
+		})
+	}
+}
+
+func TestLargePayloadStaysStructured(t *testing.T) {
+	for _, value := range []string{
+		`{{ .Alerts | toJson }}`,
+		`[{{ range .Alerts }}{labels: {{ .Labels | toJson }}, since: "{{ .StartsAt }}"}, {{ end }}]`,
+	} {
+		s := newFakeService(t, "webhook")
+		s.service.validate = func(*serviceRequest) string { return "" }
+		text := "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: '" + s.URL + "', max_alerts: 2000, payload: {all: '" + value + "'}}]}]"
+		if r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), kubernetesMessage(2001)); r.Err != nil || r.Warning != "" {
+			t.Fatalf("%s: error %v, warning %q; want neither", value, r.Err, r.Warning)
+		}
+		var got struct {
+			All []struct{ Labels map[string]string }
+		}
+		if err := json.Unmarshal([]byte(s.last(t).raw), &got); err != nil || len(got.All) != 2000 || got.All[0].Labels["namespace"] != "shop" {
+			t.Errorf("%s: got %d alerts (error %v), want 2000 with their labels", value, len(got.All), err)
+		}
+	}
+}

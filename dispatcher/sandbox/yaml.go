@@ -1,0 +1,140 @@
+package sandbox
+
+import (
+	"encoding/json"
+	"math"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/prometheus/alertmanager/template"
+)
+
+// These expressions match everything that a YAML parser could take for an anchor or an alias. An
+// ampersand is not an anchor if it follows a letter or digit, as in "R&D", or if the name after it
+// is followed by "=" or ";", as in "&a=1" and "&amp;".
+var (
+	yamlAnchor = regexp.MustCompile(`\B&([\w-]+)([=;]?)`)
+	yamlAlias  = regexp.MustCompile(`\*([\w-]+)`)
+)
+
+// Upper bounds, in bytes, on the memory that it takes to parse YAML and encode it as JSON.
+// TestParseCostIsAnUpperBound compares them with the real allocations.
+const (
+	// bytesPerChar is charged for every byte of the text, and bytesPerEscape for one that JSON
+	// writes as six.
+	bytesPerChar, bytesPerEscape = 24, 64
+	// bytesPerCollection is charged for a character that can start a map or a list, and
+	// bytesPerItem for one that can start any other node.
+	bytesPerCollection, bytesPerItem = 1280, 800
+)
+
+// toJSON parses a template's output as YAML, as Alertmanager does for a free-form value, and
+// returns the value as JSON. A parsed value can be hundreds of times larger than its text, so
+// toJSON charges for it first, and the value does not outlive the execution's slot in its lane.
+func (x *execution) toJSON(text string) (string, error) {
+	if text == "" {
+		return "null", nil // even if the budget is spent: this is what replaces a failed value
+	}
+	cost := parseCost(text)
+	if cost > cheapMemory && utf8.ValidString(text) && json.Valid([]byte(text)) {
+		return text, nil // parsing would only change its layout and the order of its keys
+	}
+	if err := x.chargeParse(text, cost); err != nil {
+		return "", err
+	}
+	value, err := template.DeepCopyWithTemplate(text, func(s string) (string, error) { return s, nil })
+	if err != nil {
+		return "", err
+	}
+	encoded, err := json.Marshal(value) // YAML has values that JSON lacks, such as .nan
+	return string(encoded), err
+}
+
+// parseCost returns an upper bound on the memory for parsing a text that has no aliases or tag
+// directives. Every node but the first needs an indicator character, so it counts those, even
+// within quotes.
+func parseCost(text string) int {
+	var cost int64
+	for i := range len(text) {
+		switch cost += bytesPerChar; text[i] {
+		case '{', '[', '?':
+			cost += bytesPerCollection
+		case ':':
+			if i == 0 || i+1 == len(text) || !inWord(text[i-1]) || !inWord(text[i+1]) { // not a time or URL
+				cost += bytesPerCollection
+			}
+		case ',', '&', '*':
+			cost += bytesPerItem
+		case '-':
+			if i+1 == len(text) || text[i+1] <= ' ' || text[i+1] >= utf8.RuneSelf {
+				cost += bytesPerCollection
+			}
+		case '<', '>', '\\':
+			cost += bytesPerEscape
+		default:
+			if text[i] < ' ' || text[i] >= utf8.RuneSelf {
+				cost += bytesPerEscape / 2
+			}
+		}
+	}
+	return int(min(cost, math.MaxInt32))
+}
+
+func inWord(c byte) bool {
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '/'
+}
+
+// chargeParse charges the text's parseCost, and the copies that the parser makes for aliases and
+// tag directives. It assumes the worst of both, because the parser cannot be interrupted.
+func (x *execution) chargeParse(text string, cost int) error {
+	const charsPerStep = 4
+	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
+		return x.fail("writes UTF-16, which could hide YAML aliases")
+	}
+	if err := x.allocateForParse(cost); err != nil {
+		return err
+	}
+	if strings.Contains(text, "%TAG") { // every tag gets two copies of its directive's prefix
+		for range strings.Count(text, "!") {
+			if err := x.allocateForParse(3 * len(text)); err != nil {
+				return err
+			}
+		}
+	}
+	if strings.Contains(text, "&") && strings.Contains(text, "*") {
+		for range countAliases(text) { // every alias can double the value
+			if err := x.allocateForParse(cost); err != nil {
+				return err
+			}
+			cost *= 2
+		}
+	}
+	return x.step(len(text) / charsPerStep)
+}
+
+// allocateForParse is like allocate, but its error says that YAML needs the memory.
+func (x *execution) allocateForParse(n int) error {
+	if n > x.budget.memoryLimit-x.allocated {
+		return x.fail("writes YAML that could need more than %d bytes of memory to parse", x.budget.memoryLimit)
+	}
+	return x.allocate(n)
+}
+
+// countAliases returns an upper bound on the number of YAML aliases in the text. It ignores aliases
+// that have no matching anchor.
+func countAliases(text string) int {
+	anchors := make(map[string]bool)
+	for _, m := range yamlAnchor.FindAllStringSubmatch(text, -1) {
+		if m[2] == "" {
+			anchors[m[1]] = true
+		}
+	}
+	n := 0
+	for _, m := range yamlAlias.FindAllStringSubmatch(text, -1) {
+		if anchors[m[1]] {
+			n++
+		}
+	}
+	return n
+}
