@@ -187,7 +187,7 @@ func (m *emailNotifier) compose(ctx context.Context, data *template.Data) ([]byt
 func (m *emailNotifier) writeHeaders(ctx context.Context, b *bytes.Buffer, data *template.Data, boundary string) error {
 	hasID := false
 	for _, name := range slices.Sorted(maps.Keys(m.headers)) {
-		value, err := m.tmpl.ExecuteTextString(m.headers[name], data)
+		value, err := m.renderHeader(name, data)
 		if err != nil {
 			return fmt.Errorf("render header %s: %w", name, err)
 		}
@@ -211,6 +211,22 @@ func (m *emailNotifier) writeHeaders(ctx context.Context, b *bytes.Buffer, data 
 	fmt.Fprintf(b, "Date: %s\r\n", now.Format(time.RFC1123Z))
 	fmt.Fprintf(b, "Content-Type: multipart/alternative;\r\n boundary=%s\r\nMIME-Version: 1.0\r\n\r\n", boundary)
 	return nil
+}
+
+// renderHeader renders the named header. In a plain message, a failing To or From header gets the
+// envelope's addresses, and any other failing header is empty.
+func (m *emailNotifier) renderHeader(name string, data *template.Data) (string, error) {
+	value, err := m.tmpl.ExecuteTextString(m.headers[name], data)
+	switch {
+	case err == nil || data.RouteLabels[labelPlain] == "":
+		return value, err
+	case name == "To":
+		return m.tmpl.ExecuteTextString(m.conf.To, data)
+	case name == "From":
+		return m.tmpl.ExecuteTextString(m.conf.From, data)
+	default:
+		return "", nil
+	}
 }
 
 func addPart(w *multipart.Writer, contentType, text string) error {

@@ -15,6 +15,7 @@ import (
 // them can make a service reject the message, so the last fallback leaves them out.
 var optionalFields = map[string][]string{
 	"discord": {"Username", "AvatarURL"},
+	"email":   {"Headers"},
 	"mattermost": {
 		"Fields", "Attachments", "Props", "Priority", "Type", "Username", "Color", "Fallback", "TitleLink", "Footer",
 		"FooterIcon", "AuthorName", "AuthorLink", "AuthorIcon", "IconURL", "IconEmoji", "ImageURL", "ThumbURL",

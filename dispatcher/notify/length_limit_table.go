@@ -22,6 +22,8 @@ type field struct {
 	// An optional field is left empty in a plain message. A structured field uses its configured
 	// template even in a plain message.
 	optional, structured bool
+	// A destination is never shortened, not even in a plain message.
+	destination bool
 	// sanitize, if set, converts any text to one that the service accepts.
 	sanitize func(string) string
 	// escape, if set, escapes plain text for the service's markup.
@@ -50,6 +52,13 @@ func optionalField(limit int, count func(string) int) field {
 // configured template, so Tocsin has no replacement for it.
 func structuredField(limit int, count func(string) int) field {
 	return field{max: limit, count: count, list: true, structured: true}
+}
+
+// destinationField returns the field for a destination that a message can do without, because the
+// service has a default or the message has other recipients. A plain message leaves it empty only if
+// its template fails.
+func destinationField() field {
+	return field{max: math.MaxInt, count: byteLen, structured: true, destination: true}
 }
 
 func (f field) withSanitizer(sanitize func(string) string) field {
@@ -128,6 +137,7 @@ var limits = map[string]map[string]field{
 		"Pretext":          optionalListField(16383, runes),
 		"Fields.Value":     optionalListField(16383, runes),
 		"Attachments.Text": optionalListField(16383, runes),
+		"Channel":          destinationField(),
 		"Props.Card":       optionalListField(16383, runes),
 	},
 	"msteams": {
@@ -193,6 +203,7 @@ var limits = map[string]map[string]field{
 		"Attributes": structuredField(1000, byteLen).withSanitizer(notEmpty),
 	},
 	"sns.PhoneNumber": {
+		"Subject":    titleField(99, runes).withSanitizer(asciiLine),
 		"Message":    bodyField(1600, byteLen),
 		"Attributes": structuredField(1000, byteLen).withSanitizer(notEmpty),
 	},
@@ -206,7 +217,12 @@ var limits = map[string]map[string]field{
 	},
 	"webex":   {"Message": bodyField(7439, byteLen)},
 	"webhook": {"Payload": structuredField(math.MaxInt, byteLen)},
-	"wechat":  {"Message": bodyField(2048, byteLen)},
+	"wechat": {
+		"Message": bodyField(2048, byteLen),
+		"ToUser":  destinationField(),
+		"ToParty": destinationField(),
+		"ToTag":   destinationField(),
+	},
 }
 
 // Length functions, for field.count.

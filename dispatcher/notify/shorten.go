@@ -36,7 +36,11 @@ func AddFuncs(text *texttemplate.Template, html *htmltemplate.Template) *sandbox
 		return limits[service]["Text"].escaped(newDigest(data).worst())
 	}})
 	text.Funcs(texttemplate.FuncMap{fitFunc: func(service, path, text string, data *template.Data) (string, error) {
-		return box.Render(text, false, data, func(render renderer) (string, error) { return limits[service][path].fit(data, render) })
+		out, err := box.Render(text, false, data, func(render renderer) (string, error) { return limits[service][path].fit(data, render) })
+		if err != nil {
+			return "", &templateError{err} // parsing a value can fail after fit has succeeded
+		}
+		return out, nil
 	}})
 	html.Funcs(htmltemplate.FuncMap{fitFunc: func(service, path, text string, data *template.Data) (htmltemplate.HTML, error) {
 		out, err := box.Render(text, true, data, func(render renderer) (string, error) { return limits[service][path].asHTML().fit(data, render) })
@@ -48,7 +52,7 @@ func AddFuncs(text *texttemplate.Template, html *htmltemplate.Template) *sandbox
 // fit renders data within the field's limit, omitting alerts and shortening values if necessary.
 func (f field) fit(data *template.Data, render renderer) (string, error) {
 	plain := data.RouteLabels[labelPlain] != ""
-	if plain {
+	if plain && !f.destination {
 		f.max = min(f.max, maxPlainLen)
 	}
 	if plain && !f.structured {

@@ -1,0 +1,165 @@
+package notify_test
+
+import (
+	htmltemplate "html/template"
+	"net/http/httptest"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	texttemplate "text/template"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+	"github.com/prometheus/alertmanager/template"
+
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
+)
+
+const failingTemplate = "{{ index .Alerts (len .CommonLabels.severity) }}"
+
+func TestFailingAddressHeaderDoesNotStopMail(t *testing.T) {
+	s := newMailServer(t)
+	for name, want := range map[string]string{
+		"Reply-To": "", "Cc": "", "Bcc": "", "Sender": "", "Resent-To": "",
+		"To": "a@example.com", "From": "Tocsin <alertmanager@example.com>",
+	} {
+		entry := "{to: a@example.com, headers: {Resent-Cc: kept@example.com, " + name + ": '" + failingTemplate + "'}}"
+		if r := loadIntegrations(t, mailConfig(s, entry), config.Options{})[0].Send(t.Context(), message()); r.Err != nil || r.Warning == "" {
+			t.Errorf("%s: error %v, warning %q; want only a warning", name, r.Err, r.Warning)
+			continue
+		}
+		if headers, _ := readMail(t, s.takeOnly(t).text); headers.Get(name) != want || headers.Get("Resent-Cc") != "kept@example.com" {
+			t.Errorf("headers = %q, want %s to be %q, and Resent-Cc to be kept", headers, name, want)
+		}
+	}
+	// This header uses up the budget, so the plain message cannot render its To header either.
+	const entry = `{to: '{{ "a@example.com" }}', headers: {Cc: '{{ range 99999999 }}{{ end }}'}}`
+	if r := loadIntegrations(t, mailConfig(s, entry), config.Options{})[0].Send(t.Context(), message()); r.Err != nil || s.count() != 1 {
+		t.Errorf("expensive header: error %v, %d emails; want one email", r.Err, s.count())
+	}
+}
+
+// stringSetters returns, by path, a function for each string in a value of type typ, which sets that
+// string. It creates the pointers, list items and map entries on the way.
+func stringSetters(typ reflect.Type, path, text string) map[string]func(reflect.Value) {
+	all := make(map[string]func(reflect.Value))
+	descend := func(typ reflect.Type, path string, child func(reflect.Value) reflect.Value) {
+		for p, set := range stringSetters(typ, path, text) {
+			all[p] = func(v reflect.Value) { set(child(v)) }
+		}
+	}
+	value := reflect.ValueOf(text)
+	switch typ.Kind() {
+	case reflect.String, reflect.Interface:
+		all[path] = func(v reflect.Value) { v.Set(value.Convert(typ)) }
+	case reflect.Map:
+		for p, entry := range map[string][2]string{path: {"A", text}, path + ".key": {text, "a"}} {
+			all[p] = func(v reflect.Value) {
+				v.Set(reflect.MakeMap(typ))
+				v.SetMapIndex(reflect.ValueOf(entry[0]), reflect.ValueOf(entry[1]))
+			}
+		}
+	case reflect.Pointer:
+		descend(typ.Elem(), path, func(v reflect.Value) reflect.Value {
+			if v.IsNil() {
+				v.Set(reflect.New(typ.Elem()))
+			}
+			return v.Elem()
+		})
+	case reflect.Slice:
+		descend(typ.Elem(), path, func(v reflect.Value) reflect.Value {
+			v.Set(reflect.MakeSlice(typ, 1, 1))
+			return v.Index(0)
+		})
+	case reflect.Struct:
+		for f := range typ.Fields() {
+			connection := slices.Contains([]string{"HTTPConfig", "TLSConfig", "Sigv4", "Smarthost", "Hello", "URL"}, f.Name) && f.Type != value.Type()
+			if f.IsExported() && !f.Anonymous && !connection && !strings.HasSuffix(f.Name, "File") && !strings.HasPrefix(f.Name, "Auth") || strings.HasPrefix(f.Name, "Author") {
+				descend(f.Type, strings.TrimPrefix(path+"."+f.Name, "."), func(v reflect.Value) reflect.Value { return v.FieldByIndex(f.Index) })
+			}
+		}
+	}
+	return all
+}
+
+// The test puts a failing template into each string of each integration in turn.
+func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
+	const sns = "api_url: 'URL', sigv4: {region: r, access_key: a, secret_key: hush}, "
+	const snsRequired = "APIUrl TopicARN PhoneNumber TargetARN"
+	mail := newMailServer(t)
+	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) { notify.AddFuncs(text, html) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	tmpl.ExternalURL = &url.URL{Scheme: "http", Host: "tocsin.example"}
+	// required lists the destinations and credentials, and options that are not templates.
+	for _, c := range []struct{ name, config, required string }{
+		{"discord", "webhook_url: 'URL'", ""},
+		{"email", "to: a@example.com", "To From Hello"},
+		{"incidentio", "url: 'URL', alert_source_token: k", ""},
+		{"jira", "api_url: 'URL', project: P, issue_type: Bug", "Project IssueType"},
+		{"mattermost", "webhook_url: 'URL'", ""},
+		{"msteams", "webhook_url: 'URL'", ""},
+		{"msteamsv2", "webhook_url: 'URL'", ""},
+		{"opsgenie", "api_url: 'URL', api_key: k", "APIKey"},
+		{"pagerduty", "url: 'URL', routing_key: k", "RoutingKey ServiceKey"},
+		{"pushover", "user_key: u, token: k", "UserKey Token"},
+		{"rocketchat", "api_url: 'URL', token: k, token_id: i", "Channel"},
+		{"slack", "api_url: 'URL'", ""},
+		{"sns", sns + "topic_arn: t", snsRequired},
+		{"sns", sns + "phone_number: '+1'", snsRequired},
+		{"telegram", "api_url: 'URL', bot_token: '1:hush', chat_id: 1", "BotToken"},
+		{"victorops", "api_url: 'URL', api_key: k, routing_key: r", "RoutingKey"},
+		{"webex", "api_url: 'URL', room_id: r", "RoomID"},
+		{"webhook", "url: 'URL'", ""},
+		{"wechat", "api_url: 'URL', api_secret: s, corp_id: c", "APISecret CorpID AgentID"},
+	} {
+		server := httptest.NewTLSServer(&fakeService{service: services[c.name]})
+		t.Cleanup(server.Close)
+		text := "route: {receiver: r}\nreceivers: [{name: r, " + c.name + "_configs: [{" + strings.Replace(c.config, "URL", server.URL, 1) +
+			", http_config: {authorization: {credentials: hush}, tls_config: {insecure_skip_verify: true}}}]}]"
+		switch c.name {
+		case "email":
+			text = mailConfig(mail, "{"+c.config+"}")
+		case "incidentio":
+			text = strings.Replace(text, "authorization: {credentials: hush}, ", "", 1)
+		}
+		load := func() (amconfig.Receiver, reflect.Value) {
+			loaded, err := amconfig.Load(text)
+			if err != nil {
+				t.Fatalf("%s: %v", c.name, err)
+			}
+			for f, v := range reflect.ValueOf(loaded.Receivers[0]).Fields() {
+				if strings.HasPrefix(f.Tag.Get("yaml"), c.name+"_configs") {
+					return loaded.Receivers[0], v.Index(0)
+				}
+			}
+			panic("no integration of type " + c.name)
+		}
+		_, conf := load()
+		for path, set := range stringSetters(conf.Type(), "", failingTemplate) {
+			if slices.Contains(strings.Fields(c.required), path) || strings.Contains(path, "URL.") {
+				continue
+			}
+			rc, conf := load()
+			set(conf)
+			r, err := notify.Build(rc, notify.Options{Template: tmpl, Identities: func(string, int) string { return c.name + "/1" }, Dial: dialOf(server, c.name)})
+			if err != nil {
+				t.Fatalf("%s %s: %v", c.name, path, err)
+			}
+			if r := r.Integrations[0].Send(t.Context(), message()); r.Err != nil {
+				t.Errorf("%s %s: %v", c.name, path, r.Err)
+			}
+		}
+	}
+}
+
+// dialOf redirects Pushover, whose URL is not configurable, to the server.
+func dialOf(server *httptest.Server, name string) notify.DialFunc {
+	if name != "pushover" {
+		return nil
+	}
+	return toServer(server).Dial
+}
