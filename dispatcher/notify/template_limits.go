@@ -15,6 +15,18 @@ import (
 // renderer renders a text for the alerts in its data.
 type renderer = sandbox.Renderer
 
+// templateUse returns which strings of a configuration field Alertmanager renders.
+func templateUse(f reflect.StructField) sandbox.Use {
+	switch {
+	case notTemplated(f):
+		return sandbox.Literal
+	case yamlKey(f) == "attributes": // of SNS
+		return sandbox.KeysAndValues
+	default:
+		return sandbox.Values
+	}
+}
+
 // notTemplated reports whether Alertmanager uses a configuration field literally, even if its value
 // looks like a template.
 func notTemplated(f reflect.StructField) bool {
@@ -36,7 +48,7 @@ func withLimits(rc amconfig.Receiver) amconfig.Receiver {
 		if !ok {
 			continue
 		}
-		list := reflect.ValueOf(sandbox.WrapAll(v.Field(i).Interface(), notTemplated))
+		list := reflect.ValueOf(sandbox.WrapAll(v.Field(i).Interface(), templateUse))
 		limited := reflect.MakeSlice(list.Type(), list.Len(), list.Len())
 		for j := range list.Len() {
 			c := list.Index(j)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	"unicode/utf8"
 
 	"github.com/prometheus/alertmanager/template"
 )
@@ -18,6 +19,9 @@ const (
 	baseSteps, stepsPerByte, maxSteps    = 500_000, 16, 40_000_000
 	baseMemory, memoryPerByte, maxMemory = 4 << 20, 64, 64 << 20
 	baseOutput, outputPerByte, maxOutput = 1 << 20, 16, 32 << 20
+	// maxTeamOutput replaces maxOutput for a team's receivers. Output stays in memory until the
+	// message is sent, and a team can have many messages in flight.
+	maxTeamOutput = 4 << 20
 
 	// executionTimeout catches work that the step count underestimates. It includes the time spent
 	// waiting for a lane; see enterLane.
@@ -65,12 +69,15 @@ type budget struct {
 }
 
 func newBudget(data *template.Data) *budget {
-	size := dataExtent(data)
+	size, outputCap := dataExtent(data), maxOutput
+	if teamOf(data.Receiver) != "" {
+		outputCap = maxTeamOutput
+	}
 	return &budget{
 		dataSize:    size,
 		stepLimit:   min(baseSteps+stepsPerByte*size.bytes, maxSteps),
 		memoryLimit: min(baseMemory+memoryPerByte*size.bytes, maxMemory),
-		outputLimit: min(baseOutput+outputPerByte*size.bytes, maxOutput),
+		outputLimit: min(baseOutput+outputPerByte*size.bytes, outputCap),
 	}
 }
 
@@ -169,14 +176,40 @@ func (x *execution) allocate(n int) error {
 // chargeOutput charges for a template's output, which stays in memory until the message is sent. It
 // takes the results of rendering, and passes an error through unchanged.
 func (x *execution) chargeOutput(out string, err error) (string, error) {
+	if err == nil {
+		err = x.chargeOutputBytes(len(out))
+	}
 	if err != nil {
 		return "", err
 	}
-	if len(out) > x.budget.outputLimit-x.budget.output {
-		return "", x.fail("writes more than %d bytes", x.budget.outputLimit)
-	}
-	x.budget.output += len(out)
 	return out, nil
+}
+
+func (x *execution) chargeOutputBytes(n int) error {
+	if n > x.budget.outputLimit-x.budget.output {
+		return x.fail("writes more than %d bytes", x.budget.outputLimit)
+	}
+	x.budget.output += n
+	return nil
+}
+
+// escapeGrowth returns how many bytes a text gains from the six-byte escapes, such as \u003c, that
+// encoding/json writes. The notifiers encode their messages after the sandbox has finished.
+func escapeGrowth(text string) (n int) {
+	for _, r := range text {
+		switch r {
+		case '\t', '\n', '\r':
+		case '<', '>', '&', utf8.RuneError:
+			n += 5
+		case '\u2028', '\u2029':
+			n += 3
+		default:
+			if r < ' ' {
+				n += 5
+			}
+		}
+	}
+	return n
 }
 
 // enterLane waits for a slot in the lane of the receiver's team. A lane is a semaphore for

@@ -83,6 +83,9 @@ func (s *Sandbox) Render(text string, html bool, data *template.Data, fit func(R
 	if err == nil && isValue {
 		out, err = x.toJSON(out)
 	}
+	if err == nil && !html { // only email has HTML; the other services take JSON
+		err = x.chargeOutputBytes(escapeGrowth(out))
+	}
 	return x.chargeOutput(out, err)
 }
 
@@ -149,13 +152,20 @@ func (s *Sandbox) forget(key weak.Pointer[template.Data]) {
 	delete(s.budgets, key)
 }
 
-// lane returns the semaphore for the expensive executions of a receiver's team. A team's receivers
-// are named "team/receiver". Receivers without a team share one wider lane.
+// teamOf returns the team of a receiver, or "". A team's receivers are named "team/receiver".
+func teamOf(receiver string) string {
+	if team, _, ok := strings.Cut(receiver, "/"); ok {
+		return team
+	}
+	return ""
+}
+
+// lane returns the semaphore for the expensive executions of a receiver's team. Receivers without a
+// team share one wider lane.
 func (s *Sandbox) lane(receiver string) chan struct{} {
-	team, _, ok := strings.Cut(receiver, "/")
-	width := 1
-	if !ok {
-		team, width = "", max(2, runtime.GOMAXPROCS(0))
+	team, width := teamOf(receiver), 1
+	if team == "" {
+		width = max(2, runtime.GOMAXPROCS(0))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -74,7 +74,9 @@ func TestBudgetGrowsWithTheMessage(t *testing.T) {
 	set, _ := newSet(t)
 	synctest.Test(t, func(t *testing.T) {
 		for _, text := range []string{`{{ template "email.default.html" . }}`, `{{ .Alerts.Firing | toJson }}`} {
-			if _, err := set.ExecuteHTMLString(wrapText(text), newData(3000)); err != nil {
+			data := newData(3000)
+			data.Receiver = "r" // a team's output is capped lower, though above the length limit of an email
+			if _, err := set.ExecuteHTMLString(wrapText(text), data); err != nil {
 				t.Errorf("%s: %v", text, err)
 			}
 		}
@@ -214,7 +216,7 @@ func TestWrapAll(t *testing.T) {
 		return &conf{Skipped: "{{ 1 }}", More: []*conf{{Text: text, Payload: map[string]any{key: []any{value, aliases, 1}}}}}
 	}
 	original := build(text, text, text, "[&a x, *a]")
-	got := WrapAll(original, func(f reflect.StructField) bool { return f.Name == "Skipped" })
+	got := WrapAll(original, func(f reflect.StructField) Use { return map[string]Use{"Skipped": Literal}[f.Name] })
 	if want := build(wrapText(text), wrapText(text), callTemplate(valueFunc, text), callTemplate(valueFunc, "[&a x, *a]")); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got.More[0], want.More[0])
 	}

@@ -48,20 +48,34 @@ func unwrap(text string) (inner string, isValue bool) {
 	return text, false
 }
 
+// Use says which strings of a struct field are templates.
+type Use int
+
+const (
+	// Values means that all strings are templates, except for map keys.
+	Values Use = iota
+	// KeysAndValues means that map keys are templates too.
+	KeysAndValues
+	// Literal means that no string is a template.
+	Literal
+)
+
 // WrapAll returns a copy of v in which every template string runs in the sandbox. It descends into
-// exported fields, slices, and the keys and values of maps. It leaves a field alone if the skip
-// callback returns true for it. Parts without templates are shared with v.
+// slices, maps and exported fields, and calls useOf for each field. Parts without templates are
+// shared with v.
 //
-// A value of type `any` is free-form: each of its strings, except for map keys, renders as JSON.
+// A value of type `any` is free-form: its map keys are templates, and its other strings render as JSON.
 // Do not pass such a value to Alertmanager, which would parse the JSON again outside the budget.
-func WrapAll[T any](v T, skip func(reflect.StructField) bool) T {
-	wrapped, _ := wrapper{skip: skip}.value(reflect.ValueOf(v))
+func WrapAll[T any](v T, useOf func(reflect.StructField) Use) T {
+	wrapped, _ := wrapper{useOf: useOf}.value(reflect.ValueOf(v))
 	out, _ := wrapped.Interface().(T)
 	return out
 }
 
 type wrapper struct {
-	skip func(reflect.StructField) bool
+	useOf func(reflect.StructField) Use
+	// use applies to the field that the wrapper is inside.
+	use Use
 	// freeForm is set while the wrapper is inside a value of type `any`, and inKey while it is
 	// inside a map key.
 	freeForm, inKey bool
@@ -95,7 +109,8 @@ func (w wrapper) value(v reflect.Value) (_ reflect.Value, changed bool) {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if f := v.Type().Field(i); f.IsExported() && !w.skip(f) {
+			f := v.Type().Field(i)
+			if w.use = w.useOf(f); f.IsExported() && w.use != Literal {
 				set(out.Field(i), v.Field(i))
 			}
 		}
@@ -108,7 +123,10 @@ func (w wrapper) value(v reflect.Value) (_ reflect.Value, changed bool) {
 	case reflect.Map:
 		out.Set(reflect.MakeMap(v.Type()))
 		for key, item := range v.Seq2() {
-			key, newKey := wrapper{skip: w.skip, inKey: true}.value(key)
+			newKey := false
+			if w.freeForm || w.use == KeysAndValues {
+				key, newKey = wrapper{useOf: w.useOf, inKey: true}.value(key)
+			}
 			item, newItem := w.value(item)
 			out.SetMapIndex(key, item)
 			changed = changed || newKey || newItem
