@@ -157,7 +157,11 @@ func (w *walker) checkRegexpCost(p position) bool {
 		if deref(p.typ) == regexpType {
 			check = work.Add
 		}
-		if err := check(n.Value); errors.Is(err, match.ErrCostly) {
+		text := n.Value
+		if n.Kind == yaml.ScalarNode {
+			_ = n.Decode(&text) // undoes !!binary; the parser reports any error
+		}
+		if err := check(text); errors.Is(err, match.ErrCostly) {
 			w.report(n, "%v", err)
 			w.discard(n)
 			found = true

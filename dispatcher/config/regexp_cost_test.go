@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"strings"
 	"testing"
@@ -31,5 +32,19 @@ inhibit_rules:
 	}
 	if fmt.Sprint(lines) != "[4 5 8 10]" {
 		t.Errorf("problems are in lines %v, want [4 5 8 10]", lines)
+	}
+}
+
+func TestExpressionsThatAreCostlyToCompile(t *testing.T) {
+	costly := "(?i)[" + strings.Repeat("B-𞥂", 40) + "]"
+	for _, route := range []string{
+		`match_re: {a: "` + costly + `"}`,
+		`match_re: {a: "x)(` + costly + `"}`,
+		`matchers: [!!binary ` + base64.StdEncoding.EncodeToString([]byte(`a=~"`+costly+`"`)) + `]`,
+	} {
+		problems := config.Check("c.yml", []byte("route: {receiver: r, routes: [{"+route+"}]}\nreceivers: [{name: r}]\n"))
+		if len(problems) != 1 || !strings.Contains(problems[0].Message, "too costly") {
+			t.Errorf("%.30s: got problems %.200v, want one about the cost", route, problems)
+		}
 	}
 }

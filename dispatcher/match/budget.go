@@ -1,6 +1,8 @@
 package match
 
 import (
+	"regexp/syntax"
+
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher/alert"
@@ -47,11 +49,14 @@ func (b *Budget) Allow(w Work, value string) bool {
 	return true
 }
 
-// WorkOf returns the work of a matcher's regular expression, or zero if it has none.
+// WorkOf returns the work of matching a matcher's regular expression, or zero if it has none.
 func WorkOf(m *labels.Matcher) Work {
 	var w Work
 	if m.Type == labels.MatchRegexp || m.Type == labels.MatchNotRegexp {
-		_ = w.Add(m.Value) // the expression is valid, and w is set even if it exceeds MaxWork
+		// The expression has been compiled before, so parsing it is affordable.
+		if re, err := syntax.Parse(m.Value, syntax.Perl); err == nil {
+			w.walk(re, 1)
+		}
 	}
 	return w
 }

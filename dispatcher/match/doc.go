@@ -4,7 +4,8 @@
 // alert. Routes, silences and inhibition rules share both. They are immutable once built.
 //
 // [Work] estimates the cost of regular expressions, so that silences, filters and
-// configurations all reject expensive ones by the same measure. [Budget] limits the cost of the
+// configurations all reject expensive ones by the same measure. It includes [CompileCost], which
+// must be checked before any untrusted expression is parsed. [Budget] limits the cost of the
 // accepted expressions on very long label values.
 //
 // A missing label matches like an empty one, as in Alertmanager. The API's filters have

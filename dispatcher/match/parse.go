@@ -1,10 +1,11 @@
 package match
 
 import (
+	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/prometheus/alertmanager/matcher/compat"
-	"github.com/prometheus/alertmanager/matcher/parse"
 	"github.com/prometheus/alertmanager/pkg/labels"
 	"github.com/prometheus/common/promslog"
 
@@ -27,28 +28,16 @@ func UpstreamType(t model.MatchType) labels.MatchType {
 
 // AddText is like Add, for the regular expressions in a comma-separated list of matchers. Call it
 // before Alertmanager's parsers, because they compile the expressions, and compiling alone can take
-// seconds and gigabytes. AddText ignores syntax errors, leaving them to those parsers. It counts
-// literal values as if they were expressions.
+// seconds and gigabytes. AddText ignores syntax errors, leaving them to those parsers.
 func (w *Work) AddText(text string) error {
-	text = withoutExpressions(text)
 	before, highest := *w, *w
 	// Alertmanager tries both its UTF-8 and its classic syntax before it chooses one, so count the
-	// most expensive result.
-	for _, parser := range []func(string) (labels.Matchers, error){
-		parse.Matchers,
-		func(s string) (labels.Matchers, error) { return labels.ParseMatchers(s) },
-		func(s string) (labels.Matchers, error) {
-			m, err := labels.ParseMatcher(s)
-			return labels.Matchers{m}, err
-		},
-	} {
-		ms, err := parser(text)
-		if err != nil {
-			continue
-		}
+	// most expensive result. Its parsers compile each expression as they reach it, so those before
+	// a syntax error count too.
+	for _, expressions := range [][]string{utf8Expressions(text), classicExpressions(splitClassic(text)...), classicExpressions(text)} {
 		*w = before
-		for _, m := range ms {
-			if err := w.Add(m.Value); isCostly(err) {
+		for _, expression := range expressions {
+			if err := w.Add(expression); isCostly(err) {
 				return err
 			}
 		}
@@ -58,27 +47,65 @@ func (w *Work) AddText(text string) error {
 	return nil
 }
 
-// withoutExpressions replaces the operators =~ and !~ with =, so that the result can be parsed
-// without compiling any expression. It adds a space so that a following ~ does not become part of
-// the operator.
-func withoutExpressions(text string) string {
-	var out strings.Builder
-	quoted := false
-	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
-		case c == '\\' && i+1 < len(text):
-			out.WriteByte(c)
-			i++
-		case c == '"':
-			quoted = !quoted
-		case !quoted && (c == '=' || c == '!') && i+1 < len(text) && text[i+1] == '~':
-			out.WriteString("= ")
-			i++
-			continue
+// utf8Expressions returns the values that follow =~ and !~ in the UTF-8 syntax.
+func utf8Expressions(text string) []string {
+	reserved := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("{}!=~,\\\"'`", r) }
+	var out []string
+	for text != "" {
+		isExpression := text[0] == '~'
+		if isExpression {
+			text = strings.TrimLeftFunc(text[1:], unicode.IsSpace)
 		}
-		out.WriteByte(text[i])
+		var value string
+		if strings.HasPrefix(text, `"`) {
+			quoted, err := strconv.QuotedPrefix(text)
+			if err != nil {
+				break
+			}
+			value, _ = strconv.Unquote(quoted)
+			text = text[len(quoted):]
+		} else if !isExpression {
+			text = text[1:]
+		} else if end := strings.IndexFunc(text, reserved); end >= 0 {
+			value, text = text[:end], text[end:]
+		} else {
+			value, text = text, ""
+		}
+		if isExpression {
+			out = append(out, value)
+		}
 	}
-	return out.String()
+	return out
+}
+
+// splitClassic splits a list of matchers in the classic syntax at the commas outside quotes.
+func splitClassic(text string) []string {
+	text = strings.TrimSuffix(strings.TrimPrefix(text, "{"), "}")
+	var out []string
+	start, quoted, escaped := 0, false, false
+	for i, c := range text {
+		if c == ',' && !quoted {
+			out, start = append(out, text[start:i]), i+1
+		} else if c != ',' { // in Alertmanager, a comma does not end an escape
+			quoted = quoted != (c == '"' && !escaped)
+			escaped = c == '\\' && !escaped
+		}
+	}
+	return append(out, strings.TrimSpace(text[start:]))
+}
+
+// classicExpressions returns the regular expressions of single matchers in the classic syntax. It
+// parses them with the operator =, which compiles nothing.
+func classicExpressions(matchers ...string) []string {
+	var out []string
+	for _, text := range matchers {
+		if i := strings.IndexAny(text, "=!"); i >= 0 && strings.HasPrefix(text[i+1:], "~") {
+			if m, err := labels.ParseMatcher(text[:i] + "= " + text[i+2:]); err == nil {
+				out = append(out, m.Value)
+			}
+		}
+	}
+	return out
 }
 
 // ToModel converts a matcher to the form in which silences store it.

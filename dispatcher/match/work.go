@@ -8,7 +8,7 @@ import (
 	"regexp/syntax"
 )
 
-// ErrCostly indicates that regular expressions would take too long to match.
+// ErrCostly indicates that regular expressions would take too long to compile or match.
 var ErrCostly = errors.New("regular expression is too costly to match")
 
 // MaxWork is the largest Work that is accepted. It allows an alternation of 10,000 host names, and
@@ -21,19 +21,28 @@ const MaxWork = 500_000
 // expensive. The zero value means no expressions.
 type Work int
 
-// Add adds the work of an expression. It returns a syntax error if the expression is invalid, or an
-// error that wraps ErrCostly if the total exceeds MaxWork. Add itself takes no longer than the most
-// expensive match that is allowed.
+// Add adds the work of an expression, or the equivalent of its CompileCost if that is more. It
+// returns a syntax error if the expression is invalid, or an error that wraps ErrCostly if the total
+// exceeds MaxWork. It checks the CompileCost before it parses the expression.
 func (w *Work) Add(expression string) error {
+	anchored := "^(?:" + expression + ")$"
+	least := *w + Work((CompileCost(anchored)+costPerWork-1)/costPerWork)
+	if least > MaxWork {
+		*w = least
+		return fmt.Errorf(`%w: %.40q: split long lists, and use fewer counted repetitions, optional parts, nested groups, Unicode classes such as \pL, or wide ranges after (?i)`, ErrCostly, expression)
+	}
 	re, err := syntax.Parse(expression, syntax.Perl)
 	if err != nil {
-		return err
+		// Alertmanager compiles only the anchored form, in which even "a)(b" is valid.
+		re, _ = syntax.Parse(anchored, syntax.Perl)
 	}
-	w.walk(re, 1)
-	if *w > MaxWork {
+	if re != nil {
+		w.walk(re, 1)
+	}
+	if *w = max(*w, least); *w > MaxWork {
 		return fmt.Errorf("%w: %.40q: write .* in place of counted repetitions such as .{0,1000}, or split long lists", ErrCostly, expression)
 	}
-	return nil
+	return err
 }
 
 // CompileRegexp compiles an expression that is anchored at both ends. It returns the same errors as

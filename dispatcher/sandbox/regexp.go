@@ -6,6 +6,8 @@ import (
 	"regexp/syntax"
 	"strings"
 	"unicode/utf8"
+
+	"tocsin/dispatcher/match"
 )
 
 // A search can take time proportional to the size of the expression times the length of the text,
@@ -13,7 +15,7 @@ import (
 // through a reader, so long searches read their text from a reader that charges the budget.
 
 const (
-	// maxPatternBytes limits the work of parsing an expression.
+	// maxPatternBytes limits the length of an expression.
 	maxPatternBytes = 32 << 10
 	// maxDirectWork limits a search that runs directly on a string, and so cannot be interrupted.
 	// It is in instructions; that many take about 0.1 s.
@@ -26,7 +28,6 @@ const (
 // expression is a compiled regular expression.
 type expression struct {
 	*regexp.Regexp
-	tree *syntax.Regexp
 	// size is the approximate number of instructions.
 	size int
 	// continuation is a variant of the expression for resuming a search in the middle of a text. It
@@ -43,11 +44,14 @@ func (x *execution) compileRegexp(pattern string) (*expression, error) {
 	if len(pattern) > maxPatternBytes {
 		return nil, x.fail("has a regular expression of more than %d bytes", maxPatternBytes)
 	}
+	if err := x.chargeCompilation(pattern); err != nil {
+		return nil, err
+	}
 	tree, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
 		return nil, err
 	}
-	e := &expression{tree: tree, size: instructions(tree)}
+	e := &expression{size: instructions(tree)}
 	// A search has up to two threads for each instruction, each with the positions of all groups.
 	if err := x.allocate(e.size * (64 + 32*tree.MaxCap())); err != nil {
 		return nil, err
@@ -63,6 +67,30 @@ func (x *execution) compileRegexp(pattern string) (*expression, error) {
 	}
 	x.expressions[pattern] = e
 	return e, nil
+}
+
+// chargeCompilation charges for parsing and compiling a pattern, which cannot be interrupted.
+func (x *execution) chargeCompilation(pattern string) error {
+	cost := match.CompileCost(pattern)
+	if cost > match.MaxCompileCost {
+		return x.fail("has a regular expression with too many repetitions, Unicode classes or case-insensitive ranges")
+	}
+	return x.allocate(cost)
+}
+
+// compileContinuation sets e.continuation. It uses the pattern's text, because printing a syntax
+// tree visits every character of every class.
+func (x *execution) compileContinuation(e *expression) (err error) {
+	for _, end := range []string{`)`, `\E)`} { // the pattern may end within \Q
+		pattern := `\A(?s:..*?)(` + e.String() + end
+		if err = x.chargeCompilation(pattern); err != nil {
+			return err
+		}
+		if e.continuation, err = regexp.Compile(pattern); err == nil {
+			break
+		}
+	}
+	return err
 }
 
 func instructions(re *syntax.Regexp) int {
@@ -149,8 +177,7 @@ func (x *execution) find(e *expression, text string, from int) ([]int, error) {
 		return indexes, r.err
 	}
 	if e.continuation == nil {
-		var err error
-		if e.continuation, err = regexp.Compile(`\A(?s:..*?)(` + e.tree.String() + `)`); err != nil {
+		if err := x.compileContinuation(e); err != nil {
 			return nil, err
 		}
 	}

@@ -109,6 +109,8 @@ func TestExpensiveTemplatesFail(t *testing.T) {
 		"quadratic search": big + `{{ reReplaceAll " *x| " "" $big }}`,
 		"long search":      big + `{{ match " {1000}x" $big }}`,
 		"large expression": `{{ match "` + strings.Repeat("a{1000}", 3000) + `" "" }}`,
+		"Unicode classes":  `{{ match "` + strings.Repeat(`\\pC`, 10900) + `" "" }}`,
+		"folded ranges":    `{{ match "(?i)[` + strings.Repeat("B-𞥂", 100) + `]" "" }}`,
 		"many groups":      `{{ match "` + strings.Repeat("(a?)", 5000) + `" "a" }}`,
 		"separator":        big + `{{ join $big (list` + strings.Repeat(" 1", 9999) + `) }}`,
 		"Join method":      `{{ $a := "x" }}{{ range 99 }}{{ $a = $.CommonLabels.Names.Join $a }}{{ end }}`,

@@ -143,7 +143,7 @@ func commonMatchers(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
 	}
 	var out []*labels.Matcher
 	for n, vs := range values {
-		if m := matcherForValues(n, vs); alertsWithLabel[n] == len(alerts) && len(vs) <= maxValues && n != alert.SeverityLabel && len(m.Value) <= maxURLBytes {
+		if m := matcherForValues(n, vs); m != nil && alertsWithLabel[n] == len(alerts) && len(vs) <= maxValues && n != alert.SeverityLabel && len(m.Value) <= maxURLBytes {
 			out = append(out, m)
 		}
 	}
@@ -153,7 +153,7 @@ func commonMatchers(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
 	return out[:min(len(out), maxCandidates)]
 }
 
-// matcherForValues returns a matcher for any of the values.
+// matcherForValues returns a matcher for any of the values, or nil if its expression is too long.
 func matcherForValues(name string, values map[string]bool) *labels.Matcher {
 	var texts []string
 	for v := range values {
@@ -166,7 +166,11 @@ func matcherForValues(name string, values map[string]bool) *labels.Matcher {
 	for i := range texts {
 		texts[i] = regexp.QuoteMeta(texts[i])
 	}
-	m, err := labels.NewMatcher(labels.MatchRegexp, name, strings.Join(texts, "|"))
+	expression := strings.Join(texts, "|")
+	if len(expression) > maxURLBytes { // too long to offer, and label values can be too long to compile
+		return nil
+	}
+	m, err := labels.NewMatcher(labels.MatchRegexp, name, expression)
 	if err != nil {
 		panic("BUG: compile quoted label values: " + err.Error())
 	}

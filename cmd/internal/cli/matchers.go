@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 	"github.com/prometheus/common/promslog"
 
+	"tocsin/dispatcher/match"
 	"tocsin/httpapi/client"
 )
 
@@ -38,6 +39,9 @@ func parseMatchers(args []string) ([]*labels.Matcher, error) {
 	parse := compat.FallbackMatcherParser(promslog.NewNopLogger())
 	var out []*labels.Matcher
 	for _, arg := range withAlertname(args) {
+		if err := new(match.Work).AddText(arg); err != nil {
+			return nil, usageErrorf("%w", err)
+		}
 		m, err := parse(arg, "command line")
 		if err != nil {
 			return nil, usageErrorf("matcher %q: %w", arg, err)
