@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tocsin/dispatcher/tcptime"
@@ -40,6 +41,8 @@ type attempt struct {
 	releaseRenderSlot func()
 	// notifier makes the requests.
 	notifier *notifier
+	// updating is set once the message is accepted and only optional updates remain.
+	updating atomic.Bool
 
 	mu sync.Mutex // guards the fields below
 	// connectTimer aborts the attempt after connectTimeout. It is nil unless the attempt is waiting

@@ -21,7 +21,8 @@
 //
 // If a service rejects a message because of its content, Send falls back to simpler forms, down
 // to a short plain message that uses none of the configured templates (fallback_message.go).
-// Result.Warning names the fallback that was used.
+// The last resort also bounds the size of the data (last_resort.go). Result.Warning names the
+// fallback that was used.
 //
 // # Differences from Alertmanager
 //

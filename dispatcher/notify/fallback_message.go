@@ -78,8 +78,18 @@ func hasOptional(conf reflect.Value, name string) bool {
 //  2. a short, plain message that does not use the configured templates
 //  3. the plain message without optionalFields; this step is skipped for a webhook, whose only
 //     optional field is its payload
+//
+// If a plain message is rejected and its data exceeds the bounds of Message.lastResort, it is
+// repeated within those bounds.
 func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
-	first := i.send(ctx, m, false)
+	editsEarlier := i.Name() == "slack" && len(m.previousData()) > 0
+	firstCtx := ctx
+	if editsEarlier {
+		var cancel context.CancelFunc
+		firstCtx, cancel = context.WithTimeout(ctx, optionalTimeout)
+		defer cancel()
+	}
+	first := i.send(firstCtx, m, false)
 	r, usedFallback := first, ""
 	retry := func(integration *Integration, m *Message, plain bool, description string) {
 		took, unsent := r.Took, r.Unsent
@@ -87,7 +97,17 @@ func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 		r.Took, r.Unsent = r.Took+took, r.Unsent && unsent
 	}
 	newMessage := m
-	if i.Name() == "slack" && len(m.previousData()) > 0 && (r.contentRejected || isOperationDenied(r)) {
+	lastResort := func(integration *Integration) {
+		if !r.contentRejected {
+			return
+		}
+		if short := newMessage.lastResort(i.SendResolved()); short != nil {
+			retry(integration, short, true, "sent with shortened alerts, because the whole message failed")
+		}
+	}
+	// A rate limit asks for a delay, not for another request.
+	editFailed := r.Retryable && !r.Unsent && r.Status != http.StatusTooManyRequests && ctx.Err() == nil
+	if editsEarlier && (r.contentRejected || isOperationDenied(r) || editFailed) {
 		newMessage = new(*m)
 		newMessage.Data = nil
 		retry(i, newMessage, false, "sent as a new message, because the earlier one could not be used")
@@ -96,15 +116,18 @@ func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 		if retry(i.withoutOptionalFields(), m, false, "sent as the default JSON, because the payload failed"); r.contentRejected {
 			retry(i.withoutOptionalFields(), m, true, "sent as the default JSON and shortened, because the payload failed")
 		}
+		lastResort(i.withoutOptionalFields())
 		// A receiver that expects the custom payload may reject the default JSON with any status.
 		r.contentRejected = r.contentRejected || r.Status == http.StatusInternalServerError || isOperationDenied(r)
 	}
 	if r.contentRejected {
 		retry(i, newMessage, true, "sent short and plain, because the whole message failed")
 	}
+	lastResort(i)
 	if r.contentRejected && i.Name() != "webhook" || i.Name() == "opsgenie" && isOperationDenied(r) {
 		if stripped := i.withoutOptionalFields(); stripped != nil {
 			retry(stripped, newMessage, true, "sent short and plain and without optional fields, because the whole message failed")
+			lastResort(stripped)
 		}
 	}
 	switch {

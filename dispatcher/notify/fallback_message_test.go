@@ -114,5 +114,8 @@ func maxRequestsPerAttempt(name string) int {
 	if name == "sns" { // the SDK has its own retries
 		return 3
 	}
+	if name == "jira" { // a search, then the creation
+		return 2
+	}
 	return 1
 }

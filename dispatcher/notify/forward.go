@@ -100,7 +100,6 @@ const (
 // and then lists the addresses that failed in Result.Warning.
 func (i *Integration) sendForward(ctx context.Context, m *Message) Result {
 	f := i.forward
-	alerts := f.postable(m)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make([]Result, len(f.conf.To))
@@ -109,7 +108,7 @@ func (i *Integration) sendForward(ctx context.Context, m *Message) Result {
 	for n, target := range f.conf.To {
 		posts.Go(func() {
 			results[n] = i.try(ctx, m, func(ctx context.Context) upstream.NotifyVerdict {
-				retry, err := f.postAll(ctx, target, alerts)
+				retry, err := f.postAll(ctx, target, m)
 				return verdictOf(retry, err, upstream.DefaultReason)
 			})
 			if results[n].Err == nil {
@@ -155,9 +154,9 @@ type postableAlert struct {
 	GeneratorURL string            `json:"generatorURL,omitempty"`
 }
 
-func (f *forwarder) postable(m *Message) []postableAlert {
-	out := make([]postableAlert, len(m.Alerts))
-	for n, t := range m.Alerts {
+func (f *forwarder) postable(m *Message, alerts []MessageAlert) []postableAlert {
+	out := make([]postableAlert, len(alerts))
+	for n, t := range alerts {
 		a := t.Alert
 		p := postableAlert{a.Labels.Map(), a.Annotations.Map(), alert.Time(a.StartsAt), m.Now.Add(f.conf.TTL), a.GeneratorURL}
 		for name, value := range f.conf.Labels {
@@ -176,15 +175,43 @@ func (f *forwarder) postable(m *Message) []postableAlert {
 
 // postAll posts alerts in batches. It continues after a rejected batch, so that a single invalid
 // alert cannot block the rest.
-func (f *forwarder) postAll(ctx context.Context, target *url.URL, alerts []postableAlert) (retry bool, firstErr error) {
-	for batch := range slices.Chunk(alerts, forwardBatch) {
-		_, retry, err := f.post(ctx, target, batch)
+func (f *forwarder) postAll(ctx context.Context, target *url.URL, m *Message) (retry bool, err error) {
+	return f.postBatches(ctx, target, m, m.Alerts, forwardBatch)
+}
+
+func (f *forwarder) postBatches(ctx context.Context, target *url.URL, m *Message, alerts []MessageAlert, size int) (retry bool, firstErr error) {
+	for batch := range slices.Chunk(alerts, size) {
+		_, retry, err := f.post(ctx, target, f.postable(m, batch))
+		if status, _ := attemptFrom(ctx).lastResponse(); err != nil && !retry && isContentError(err, status) {
+			retry, err = f.postSmaller(ctx, target, m, batch, err)
+		}
 		if retry {
 			return true, err
 		}
 		firstErr = cmp.Or(firstErr, err)
 	}
 	return false, firstErr
+}
+
+// postSmaller posts a rejected batch in halves, or a single rejected alert in its bounded form. If
+// the batch is too small for its size to be the cause, it returns the rejection.
+func (f *forwarder) postSmaller(ctx context.Context, target *url.URL, m *Message, batch []MessageAlert, rejection error) (retry bool, err error) {
+	if len(batch) == 1 {
+		short, cut := boundedAlert(batch[0].Alert, nil)
+		if !cut {
+			return false, rejection
+		}
+		_, retry, err = f.post(ctx, target, f.postable(m, []MessageAlert{{short, batch[0].Resolved}}))
+		return retry, err
+	}
+	size := 0
+	for _, t := range batch {
+		size += alertSize(t.Alert)
+	}
+	if size <= maxAlertsBytes {
+		return false, rejection
+	}
+	return f.postBatches(ctx, target, m, batch, (len(batch)+1)/2)
 }
 
 // post makes one request. It returns the time in the target's Date header, or the zero time if

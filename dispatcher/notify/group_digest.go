@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/prometheus/alertmanager/template"
@@ -39,7 +40,11 @@ func (d *digest) text(subset *template.Data) string {
 		a := &subset.Alerts[i]
 		b.WriteString("\n\n" + headline(a))
 		if rest := a.Labels.Remove([]string{prommodel.AlertNameLabel, alert.SeverityLabel}); len(rest) > 0 {
-			b.WriteString("\n" + rest.SortedPairs().String())
+			line := rest.SortedPairs().String()
+			if a.Labels[fingerprintName] != "" { // leave room for the other alerts
+				line = truncateValue(line, wideWidth)
+			}
+			b.WriteString("\n" + line)
 		}
 	}
 	return b.String()
@@ -70,7 +75,7 @@ func (d *digest) worst() string {
 func (d *digest) state() string {
 	state := "[RESOLVED]"
 	if n := len(d.data.Alerts.Firing()); n > 0 {
-		state = fmt.Sprintf("[FIRING:%d]", n)
+		state = fmt.Sprintf("[FIRING:%d]", n+d.count(labelOmittedFiring))
 	}
 	if d.data.RouteLabels[LabelDegraded] != "" {
 		state += " (sent without a quorum)"
@@ -78,14 +83,21 @@ func (d *digest) state() string {
 	return state
 }
 
+// count returns the number in a route label, or 0 if the label is not set.
+func (d *digest) count(label string) int {
+	n, _ := strconv.Atoi(d.data.RouteLabels[label])
+	return n
+}
+
 // omittedNote returns the note for a text that lists only the n most urgent alerts. The note counts
 // the omitted alerts and links to them. It is "" if no alert is omitted.
 func (d *digest) omittedNote(n int) string {
 	omitted := d.sorted[n:]
-	if len(omitted) == 0 {
+	total := len(omitted) + d.count(labelOmitted)
+	if total == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("\n\nand %d more", len(omitted))
+	text := fmt.Sprintf("\n\nand %d more", total)
 	critical := 0
 	for i := range omitted {
 		if urgency(&omitted[i]) == alert.Critical {
@@ -108,6 +120,9 @@ func headline(a *template.Alert) string {
 		state = a.Status
 	}
 	line := strings.ToUpper(state) + " " + a.Labels[prommodel.AlertNameLabel]
+	if fingerprint := a.Annotations[fingerprintName]; fingerprint != "" {
+		line += " (" + truncateValue(fingerprint, narrowWidth) + ")"
+	}
 	for _, name := range []string{"summary", "message", "title", "description"} {
 		if text := oneLine(a.Annotations[name]); text != "" {
 			return line + ": " + truncateValue(text, wideWidth)

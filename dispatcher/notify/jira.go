@@ -30,13 +30,11 @@ type jiraNotifier struct {
 
 const (
 	// issuesDatum holds the keys of the group's issues, separated by spaces, with the current one
-	// last. There are several only if Jira rejected an edit of an open issue.
+	// last. There are several only if Jira rejected an edit, or a lookup failed.
 	issuesDatum = openPrefix + "issues"
 	maxIssues   = 32
 	// maxJiraResponse limits the bytes read from a response.
 	maxJiraResponse = 1 << 20
-	// duplicatesTimeout limits the time that closeDuplicates may take.
-	duplicatesTimeout = 5 * time.Second
 )
 
 // jiraIssue is an issue as Jira returns it.
@@ -107,8 +105,13 @@ func (n *jiraNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) ups
 	if isJiraRejection(err) {
 		err = contentError{err}
 	}
-	// Integration.failureResult decides from the last response whether to retry.
-	return verdictOf(errors.As(err, new(jiraTransportError)), err, upstream.DefaultReason)
+	return verdictOf(isJiraOutage(err), err, upstream.DefaultReason)
+}
+
+// isJiraOutage reports whether the request that caused err may succeed later.
+func isJiraOutage(err error) bool {
+	e, ok := errors.AsType[*jiraError](err)
+	return ok && (e.status/100 == 5 || e.status == http.StatusTooManyRequests) || errors.As(err, new(jiraTransportError))
 }
 
 // jiraTransportError marks a request that got no complete response.
@@ -118,8 +121,17 @@ func (u jiraTransportError) Unwrap() error { return u.error }
 
 // fire updates the group's issue, reopens it, or creates one.
 func (s *jiraSend) fire(ctx context.Context) error {
-	issue, err := s.find(ctx, true)
-	if err != nil && !(s.plain && isJiraRejection(err)) {
+	lookupCtx := ctx
+	if s.hasNewAlerts {
+		var cancel context.CancelFunc
+		lookupCtx, cancel = optionalContext(ctx)
+		defer cancel()
+	}
+	issue, err := s.find(lookupCtx, true)
+	if err != nil && (s.hasNewAlerts || s.plain && isJiraRejection(err)) {
+		// A second issue is better than none. Both are closed when the group resolves.
+		return s.create(ctx, s.issues())
+	} else if err != nil {
 		return err
 	}
 	if issue == nil || issue.done() && !s.jira.shouldReopen(issue) {
@@ -136,12 +148,13 @@ func (s *jiraSend) fire(ctx context.Context) error {
 	if !slices.Contains(s.issues(), issue.Key) {
 		s.store.SetStr(issuesDatum, issue.Key)
 	}
+	if issue.done() {
+		s.tryEdit(ctx, issue.Key)
+		return nil
+	}
 	switch err := s.edit(ctx, issue.Key); {
 	case !isJiraRejection(err):
 		return err
-	case issue.done():
-		s.jira.options.Logger.Warn("Reopened a Jira issue, but failed to edit it", "issue", issue.Key)
-		return nil
 	case !s.plain:
 		return err
 	case s.hasNewAlerts:
@@ -151,32 +164,65 @@ func (s *jiraSend) fire(ctx context.Context) error {
 	}
 }
 
-// resolve closes the group's issues.
+// tryEdit edits an issue whose transition is the notification. It only logs a failure.
+func (s *jiraSend) tryEdit(ctx context.Context, key string) {
+	ctx, cancel := optionalContext(ctx)
+	defer cancel()
+	if err := s.edit(ctx, key); err != nil {
+		s.jira.options.Logger.Warn("Failed to edit a Jira issue", "issue", key, "err", maskError(err, attemptFrom(ctx)))
+	}
+}
+
+// resolve closes the group's issues. A failure to close one does not keep the others open.
 func (s *jiraSend) resolve(ctx context.Context) error {
 	keys := s.issues()
+	closed, err := s.resolveCurrent(ctx)
 	for _, key := range keys[:max(0, len(keys)-1)] {
-		if err := s.transition(ctx, key, s.jira.conf.ResolveTransition); err != nil && !isJiraRejection(err) {
-			return err
+		if e := s.transition(ctx, key, s.jira.conf.ResolveTransition); e != nil && !isJiraRejection(e) && !isJiraOutage(err) {
+			err = e
 		}
 	}
-	issue, err := s.find(ctx, false)
+	if err == nil && closed != "" {
+		s.closeDuplicates(ctx, closed)
+	}
+	return err
+}
+
+// resolveCurrent closes the group's current issue. It returns the issue's key, or "" if no issue
+// was open.
+func (s *jiraSend) resolveCurrent(ctx context.Context) (string, error) {
+	keys, lookupCtx := s.issues(), ctx
+	if len(keys) > 0 {
+		var cancel context.CancelFunc
+		lookupCtx, cancel = optionalContext(ctx)
+		defer cancel()
+	}
+	issue, err := s.find(lookupCtx, false)
+	if len(keys) > 0 && (err != nil || issue == nil) {
+		// The stored key is enough to close the issue, even if Jira cannot read or find it.
+		key := keys[len(keys)-1]
+		switch closeErr := s.transition(ctx, key, s.jira.conf.ResolveTransition); {
+		case closeErr == nil:
+			s.store.SetStr(issuesDatum, key)
+			return key, nil
+		case !isJiraRejection(closeErr):
+			return "", closeErr
+		case lookupCtx.Err() != nil: // the issue may be closed already, and Jira only slow
+			issue, err = s.find(ctx, false)
+		}
+	}
 	if err != nil || issue == nil {
-		return err
+		return "", err
 	}
 	s.store.SetStr(issuesDatum, issue.Key)
 	if issue.done() {
-		return nil
+		return "", nil
 	}
+	// Edit first, because many workflows forbid editing closed issues.
 	if !s.plain {
-		if err := s.edit(ctx, issue.Key); err != nil {
-			return err
-		}
+		s.tryEdit(ctx, issue.Key)
 	}
-	if err := s.transition(ctx, issue.Key, s.jira.conf.ResolveTransition); err != nil {
-		return err
-	}
-	s.closeDuplicates(ctx, issue.Key)
-	return nil
+	return issue.Key, s.transition(ctx, issue.Key, s.jira.conf.ResolveTransition)
 }
 
 // closeDuplicates closes the group's other open issues. Such duplicates arise if the response to a
@@ -186,7 +232,7 @@ func (s *jiraSend) closeDuplicates(ctx context.Context, closed string) {
 	if s.jira.conf.ResolveTransition == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, duplicatesTimeout)
+	ctx, cancel := optionalContext(ctx)
 	defer cancel()
 	issues, err := s.searchAll(ctx, false)
 	for _, issue := range issues {

@@ -33,6 +33,8 @@ type roundTripper struct {
 	statusInBody bool
 	// queryAsForm moves the query parameters to a form body.
 	queryAsForm bool
+	// updatesByPut is set if PUT requests are optional updates that follow an accepted message.
+	updatesByPut bool
 	// followsRedirects allows redirects that preserve the message.
 	followsRedirects bool
 	// statusDecides is set if the notifier ignores the body of a 2xx response.
@@ -50,6 +52,7 @@ func (n *notifier) wrapTransport(name string, settings *commoncfg.HTTPClientConf
 	limitHeaders(n.client.Transport)
 	r := &roundTripper{
 		next: untraced(n.client.Transport), traced: n.client.Transport, current: &n.current,
+		updatesByPut: name == "opsgenie",
 		statusInBody: name == "msteams", queryAsForm: name == "pushover", statusDecides: !readsBody(name), oauth2: settings.OAuth2 != nil,
 	}
 	// Pushover follows no redirects, because the client would repeat the request without the form
@@ -86,6 +89,12 @@ func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 		// Attach the attempt's context, so that the request is canceled with it.
 		req = req.WithContext(att.ctx)
 	}
+	if r.updatesByPut && req.Method == http.MethodPut {
+		att.updating.Store(true)
+		ctx, cancel := optionalContext(req.Context())
+		context.AfterFunc(att.ctx, cancel) // the body is read after RoundTrip returns
+		req = req.WithContext(ctx)
+	}
 	req = att.guard(req) // a copy: a round tripper must not modify its argument
 	if r.addsIdempotencyKey && att.deliveryID != "" {
 		req.Header = req.Header.Clone()
@@ -94,7 +103,7 @@ func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	if r.queryAsForm {
 		req = asForm(req)
 	}
-	if ctx := req.Context(); r.oauth2 && att.abort != nil {
+	if ctx := req.Context(); r.oauth2 && att.abort != nil && !isOptional(ctx) {
 		// The token request ignores this request's context. When that context ends, for example at
 		// the configured timeout, abort the whole attempt. That closes its connections, and so ends
 		// the token request.

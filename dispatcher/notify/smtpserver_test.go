@@ -35,6 +35,8 @@ type mailServer struct {
 	messages []receivedMail
 	// acceptBusy makes the server accept mail for busy@example.com, instead of failing temporarily.
 	acceptBusy bool
+	// requiredText makes the server reject messages that lack it.
+	requiredText string
 }
 
 func (s *mailServer) setAcceptBusy(accept bool) {
@@ -148,6 +150,9 @@ func (s *mailSession) Data(r io.Reader) error {
 	s.message.text = string(text)
 	s.server.mu.Lock()
 	defer s.server.mu.Unlock()
+	if !strings.Contains(strings.ReplaceAll(s.message.text, "=\r\n", ""), s.server.requiredText) {
+		return &smtp.SMTPError{Code: 552, Message: "message rejected"}
+	}
 	s.server.messages = append(s.server.messages, s.message)
 	return nil
 }

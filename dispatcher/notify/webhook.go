@@ -19,8 +19,8 @@ import (
 )
 
 // webhookSender sends the default JSON payload to a webhook or to incident.io. The payload is byte
-// for byte Alertmanager's, with two differences: an oversized payload keeps the most urgent alerts,
-// and webhooks get two additional fields.
+// for byte Alertmanager's, with three differences: an oversized payload keeps the most urgent
+// alerts, an overlong group key is shortened, and webhooks get two additional fields.
 type webhookSender struct {
 	// version is the payload's version field.
 	version string
@@ -170,10 +170,16 @@ func (h *webhookSender) body(enc payloadEncoder, m *Message, alerts []MessageAle
 	if plain {
 		limit = min(maxPlainBytes, len(body)/4)
 	}
-	if limit == 0 || len(body) <= limit {
+	if m.bounded || limit == 0 || len(body) <= limit {
 		return body
 	}
+	// One huge alert must not push out all the alerts after it.
 	sent = sortedByUrgency(sent)
+	for n, t := range sent {
+		if alertSize(t.Alert) > max(limit, maxPlainBytes)/2 {
+			sent[n].Alert, _ = boundedAlert(t.Alert, nil)
+		}
+	}
 	if len(enc.encode(m, alerts, sent[:1])) > limit {
 		enc.width = wideWidth
 	}

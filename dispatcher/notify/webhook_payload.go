@@ -56,7 +56,7 @@ func (enc payloadEncoder) encode(m *Message, alerts, included []MessageAlert) []
 		data.RouteLabels[LabelDegraded] = "true"
 	}
 	body := webhookPayload{Metadata: enc.metadata, Message: webhook.Message{
-		Data: data, Version: enc.version, GroupKey: m.GroupKey, TruncatedAlerts: uint64(len(alerts) - len(included)),
+		Data: data, Version: enc.version, GroupKey: boundedGroupKey(m.GroupKey), TruncatedAlerts: uint64(m.omitted + len(alerts) - len(included)),
 	}}
 	if enc.extended && m.DeliveryID != "" {
 		if body.DeliveryID, body.Degraded = m.DeliveryID, m.Degraded; m.Degraded {
