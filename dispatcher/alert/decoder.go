@@ -133,7 +133,15 @@ func (d *Decoder) Decode(body []byte, arrival Arrival) (Batch, error) {
 		return b, nil
 	}
 	b = Batch{Alerts: b.Alerts[:0]}
-	if err := d.decodeArray(r, arrival, &b); err != nil {
+	err := d.decodeArray(r, arrival, &b)
+	if err != nil {
+		if shallow := withoutDeepValues(body); shallow != nil {
+			r.open(shallow)
+			b = Batch{Alerts: b.Alerts[:0]}
+			err = d.decodeArray(r, arrival, &b)
+		}
+	}
+	if err != nil {
 		return Batch{}, err
 	}
 	return b, nil
