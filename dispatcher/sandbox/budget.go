@@ -26,6 +26,8 @@ const (
 	// executionTimeout catches work that the step count underestimates. It includes the time spent
 	// waiting for a lane; see enterLane.
 	executionTimeout = 10 * time.Second
+	// bytesPerStep is how many bytes one step can write, compare or hash.
+	bytesPerStep = 128
 	// maxDepth limits the nesting of actions across all template calls, and therefore the stack.
 	maxDepth = 2000
 
@@ -165,7 +167,6 @@ func (x *execution) checkMemory(n int) error {
 
 // allocate charges n bytes, and the steps that it takes to write them.
 func (x *execution) allocate(n int) error {
-	const bytesPerStep = 128
 	if err := x.checkMemory(n); err != nil {
 		return err
 	}

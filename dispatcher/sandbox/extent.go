@@ -122,3 +122,32 @@ func shallowSize(v reflect.Value) int {
 		return 0
 	}
 }
+
+// comparedSize returns the bytes that are read to compare or hash v. For a map, it counts the keys.
+func comparedSize(v reflect.Value) int {
+	if !v.IsValid() {
+		return 0
+	}
+	var e extent
+	switch v := v.Interface().(type) {
+	case template.Pair:
+		e.addStrings(v.Name, v.Value)
+	case []string:
+		e.addStrings(v...)
+	case template.Strings:
+		e.addStrings(v...)
+	case template.KV:
+		for key := range v {
+			e.addStrings(key)
+		}
+	case map[string]any:
+		for key := range v {
+			e.addStrings(key)
+		}
+	default:
+		if s := reflect.ValueOf(v); s.Kind() == reflect.String {
+			return s.Len()
+		}
+	}
+	return e.bytes
+}

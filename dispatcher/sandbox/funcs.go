@@ -38,6 +38,10 @@ func (p *program) funcs(all texttemplate.FuncMap, used map[string]bool) texttemp
 			must(p.x.allocate(shallowSize(v)))
 			return v
 		},
+		readFunc: func(v reflect.Value) reflect.Value {
+			must(p.x.step(comparedSize(v) / bytesPerStep))
+			return v
+		},
 		joinFunc: func(v any) any {
 			if list, ok := v.(template.Strings); ok {
 				return joiner{list, p.x}

@@ -26,6 +26,7 @@ type program struct {
 const (
 	enterFunc  = "tocsin_enter"
 	resultFunc = "tocsin_result"
+	readFunc   = "tocsin_read"
 	joinFunc   = "tocsin_joiner"
 )
 
@@ -135,7 +136,7 @@ func (c *compiler) list(l *parse.ListNode) (total cost) {
 			total.add(c.pipe(n.Pipe))
 		case *parse.TemplateNode:
 			total.add(c.pipe(n.Pipe))
-			total.add(cost{escapeWork: c.template(n.Name)})
+			total.add(cost{steps: len(n.Name) / bytesPerStep, escapeWork: c.template(n.Name)})
 		case *parse.IfNode:
 			total.add(c.branch(&n.BranchNode))
 		case *parse.WithNode:
@@ -155,22 +156,33 @@ func (c *compiler) branch(n *parse.BranchNode) cost {
 		total.steps, total.escapeWork = 0, 2*total.escapeWork+1
 	}
 	total.add(c.pipe(n.Pipe))
+	if n.NodeType == parse.NodeRange {
+		n.Pipe.Cmds = append(n.Pipe.Cmds, call(readFunc)) // range sorts the keys of a map
+	}
 	total.add(c.list(n.ElseList))
 	return total
 }
 
-// pipe instruments a pipeline to charge for the results of method calls. Function calls need no
-// instrumentation, because their wrappers charge for them (see withCharge).
+// pipe instruments a pipeline to charge for the results of method calls, and for the operands of
+// comparisons. Other function calls need no instrumentation, because their wrappers charge for them
+// (see withCharge).
 func (c *compiler) pipe(p *parse.PipeNode) (total cost) {
 	if p == nil {
 		return total
 	}
 	var commands []*parse.CommandNode
 	for i, cmd := range p.Cmds {
+		firstCompared, compares := comparedArgs(cmd.Args[0])
+		if compares && i > 0 {
+			commands = append(commands, call(readFunc))
+		}
 		for j, arg := range cmd.Args {
 			total.add(c.operand(arg))
 			if _, name := splitField(arg); j > 0 && slices.Contains(allocatingMethods, name) {
 				cmd.Args[j] = pipeline(command(arg), call(resultFunc))
+			}
+			if compares && j >= firstCompared && !isConstant(arg) {
+				cmd.Args[j] = pipeline(command(cmd.Args[j]), call(readFunc))
 			}
 		}
 		commands = append(commands, cmd)
@@ -195,14 +207,47 @@ func (c *compiler) operand(n parse.Node) cost {
 		return c.pipe(n)
 	case *parse.ChainNode:
 		total := c.operand(n.Node)
-		total.steps += len(n.Field)
+		total.steps += lookupSteps(n.Field)
 		return total
 	case *parse.FieldNode:
-		return cost{steps: len(n.Ident)}
+		return cost{steps: lookupSteps(n.Ident)}
 	case *parse.VariableNode:
-		return cost{steps: len(n.Ident)}
+		return cost{steps: lookupSteps(n.Ident)}
+	case *parse.StringNode:
+		return cost{steps: 1 + len(n.Text)/bytesPerStep}
 	}
 	return cost{steps: 1}
+}
+
+// lookupSteps returns the cost of looking up variables, fields or map keys by name.
+func lookupSteps(names []string) (steps int) {
+	for _, name := range names {
+		steps += 1 + len(name)/bytesPerStep
+	}
+	return steps
+}
+
+// comparedArgs reports whether a function or method compares or hashes its arguments, and from
+// which position on. Package template does not export these functions, so they cannot be wrapped.
+func comparedArgs(callee parse.Node) (first int, ok bool) {
+	if f, ok := callee.(*parse.IdentifierNode); ok {
+		switch f.Ident {
+		case "eq", "ne", "lt", "le", "gt", "ge":
+			return 1, true
+		case "index":
+			return 2, true
+		}
+	}
+	_, method := splitField(callee)
+	return 1, method == "Remove"
+}
+
+func isConstant(n parse.Node) bool {
+	switch n.(type) {
+	case *parse.NilNode, *parse.BoolNode, *parse.NumberNode, *parse.StringNode:
+		return true
+	}
+	return false
 }
 
 // splitField splits an operand such as .Labels.Names before its last field or method. The name

@@ -54,6 +54,8 @@ func TestOutputIsAlertmanagers(t *testing.T) {
 		`{{ define "__subject" }}{{ end }}{{ define "__alertmanager" }}mine{{ end }}{{ template "__subject" . }}{{ template "__alertmanager" }}`,
 		`{{ range .Alerts }}{{ (dict "a" . "root" $).a.StartsAt.Format "15:04" }} {{ .Labels.instance | reReplaceAll "(.*):.*" "$1" }}{{ else }}none{{ end }}`,
 		`<a href="/?q={{ .CommonLabels.job | urlquery }}" onclick="f({{ .GroupLabels.Names }})">{{ printf "%-8s|%*d|100%%" .Status 3 1 }}{{ .CommonLabels.job | safeHtml }}</a>`,
+		`{{ $d := dict "n" nil "i" 1 }}{{ eq $d.n nil }} {{ eq $d.none $d.n }} {{ $d.i | lt 0 }} {{ ne .CommonLabels.none "" }} {{ "job" | index .CommonLabels }}`,
+		`{{ range $k, $v := .CommonLabels }}{{ $k }}{{ eq $v $.Status "A" }}{{ end }}{{ range (dict).none }}x{{ else }}y{{ end }}{{ range 2 }}{{ . }}{{ end }}`,
 		`{{ routeLabels "raw" }} {{ .CommonLabels.none }} {{ print nil }} {{ match "^f" .Status }} {{ .Status | title | js }}`,
 	} {
 		for _, execute := range []func(string, any) (string, error){set.ExecuteTextString, set.ExecuteHTMLString} {
@@ -100,6 +102,13 @@ func TestExpensiveTemplatesFail(t *testing.T) {
 		"doubling dict":    `{{ $a := dict }}{{ range 99 }}{{ $a = dict "a" $a "b" $a }}{{ end }}{{ $a }}`,
 		"growing layout":   `{{ $a := "2" }}{{ $t := toDate "2" "22" }}{{ range 99 }}{{ $a = $t.Format $a }}{{ end }}`,
 		"repeated escapes": `{{ .Status` + strings.Repeat(" | toJson", 60) + ` }}`,
+		"eq":               big + `{{ eq $big` + strings.Repeat(" $big", 999) + ` }}`,
+		"piped lt":         big + `{{ range 999 }}{{ if $big | lt "" }}{{ end }}{{ end }}`,
+		"long key":         big + `{{ range 999 }}{{ index $.CommonLabels $big }}{{ end }}`,
+		"long literal":     `{{ range 999 }}{{ index $.CommonLabels "` + strings.Repeat("x", 99999) + `" }}{{ end }}`,
+		"long field":       `{{ range 999 }}{{ $.CommonLabels.` + strings.Repeat("x", 99999) + ` }}{{ end }}`,
+		"removed keys":     big + `{{ $l := stringSlice $big }}{{ range 999 }}{{ $_ := $.CommonLabels.Remove $l }}{{ end }}`,
+		"sorted keys":      big + `{{ $d := dict $big 1 }}{{ range 999 }}{{ range $d }}{{ end }}{{ end }}`,
 		"wide verb":        `{{ printf "%9999999s" "" }}`,
 		"padded list":      `{{ stringSlice` + strings.Repeat(` ""`, 1500) + ` | printf "%999999s" }}`,
 		"star":             `{{ printf "%*s" 999999 (list` + strings.Repeat(` ""`, 1500) + `) }}`,
