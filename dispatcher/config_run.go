@@ -23,6 +23,8 @@ type configRun struct {
 	inhibitor *inhibit.Inhibitor
 	blockers  *blockers
 	watchers  watchers
+	// calendars maps a *route.Route to its *muteCalendar.
+	calendars sync.Map
 	// stages holds the escalation stages of each receiver. rateLimiters is keyed by receiver and
 	// integration.
 	stages       map[string][]Stage

@@ -1,6 +1,7 @@
 package dispatcher_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -87,5 +88,25 @@ time_intervals:
 		if len(tc.notifications()) != 2 || tc.notifications()[0].at != 60*time.Minute+sec {
 			t.Errorf("notified %v, want two notifications at 1h0m1s", tc.notifications())
 		}
+	})
+}
+
+// The search for the end of a time interval must not grow with the group interval, and must still
+// find an end that is far away.
+func TestTimeIntervalWithLongGroupInterval(t *testing.T) {
+	conf := simpleConfig("1s", "200y", "200y") + `
+time_intervals:
+- name: night
+  time_intervals: [{times: [{start_time: "00:00", end_time: "03:07"}]}]
+- name: always
+  time_intervals: [` + strings.Repeat("{years: ['1999']},", 400) + `{}]
+`
+	conf = replaceOnce(conf, "  group_by", "  routes:\n  - matchers: [job = n]\n    mute_time_intervals: [night]\n  - matchers: [job = a]\n    mute_time_intervals: [always]\n  group_by")
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		for _, s := range []string{"night job=n", "always job=a"} {
+			tc.nodes[0].Post([]alert.Alert{newAlert(s, time.Now(), time.Now().Add(9*time.Hour), time.Now())})
+		}
+		tc.sleepUntil(190 * time.Minute)
+		tc.expect("3h7m1s hook firing night")
 	})
 }

@@ -223,7 +223,7 @@ func (f *forecast) tickFrom(at time.Time) time.Time {
 }
 
 // unmutedFrom returns the earliest time, starting at the given one, at which no time interval mutes
-// the route. It returns the zero time if that is more than a week away.
+// the route. It returns the zero time if that is more than a week later, or beyond calendarHorizon.
 func (f *forecast) unmutedFrom(at time.Time) time.Time {
 	until, ok := f.group.run.nextUnmuted(f.group.route, at, week)
 	if !ok {

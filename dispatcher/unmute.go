@@ -31,6 +31,11 @@ func (g *group) inspect(tick time.Time) *view {
 	v := g.newView(g.records(), tick, m)
 	g.recordMuting(v, m)
 	all := v.blockers()
+	// Search before taking g.mu, which a change of configuration and new alerts wait for.
+	var intervalsEnd time.Time
+	if _, ok := all[blocker{}]; ok {
+		intervalsEnd = v.intervalsEnd()
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	v.unmuted, g.muted = v.firing.Intersect(g.muted), v.muted
@@ -42,7 +47,7 @@ func (g *group) inspect(tick time.Time) *view {
 	// changes trigger another inspection, and unblockedAt sees the changes since the view was
 	// taken.
 	g.run.blockers.set(g, all, g.opts.Silences.EndsAt)
-	if first, ok := v.unblockedAt(all); ok {
+	if first, ok := v.unblockedAt(all, intervalsEnd); ok {
 		wait := first.Sub(g.opts.Now())
 		if wait <= 0 {
 			// The blocker has just ended, or a clock was set back. Avoid a busy loop.
@@ -106,24 +111,35 @@ func (v *view) blockers() map[blocker]struct{} {
 
 // unblockedAt returns the wall-clock time at which the first of the blockers ends. ok is false if
 // that is unknown or after the next tick.
-func (v *view) unblockedAt(all map[blocker]struct{}) (first time.Time, ok bool) {
+func (v *view) unblockedAt(all map[blocker]struct{}, intervalsEnd time.Time) (first time.Time, ok bool) {
 	tick := v.now.Add(v.group.route.GroupInterval)
 	for b := range all {
-		if at, known := v.blockerEnd(b); known && at.Before(tick) && (!ok || at.Before(first)) {
+		if at, known := v.blockerEnd(b, intervalsEnd); known && at.Before(tick) && (!ok || at.Before(first)) {
 			first, ok = at, true
 		}
 	}
 	return first, ok
 }
 
+// intervalsEnd returns when the route's time intervals stop muting the group. It looks at most an
+// hour ahead, so that the cost of a tick does not depend on the group interval. If the group is
+// muted throughout, it returns the end of that time, when the next inspection searches on.
+func (v *view) intervalsEnd() time.Time {
+	horizon := min(v.group.route.GroupInterval, time.Hour)
+	if at, ok := v.group.run.nextUnmuted(v.group.route, v.now, horizon); ok {
+		return at
+	}
+	return v.now.Add(horizon)
+}
+
 // blockerEnd returns when b expires, if that is known.
-func (v *view) blockerEnd(b blocker) (at time.Time, known bool) {
+func (v *view) blockerEnd(b blocker, intervalsEnd time.Time) (at time.Time, known bool) {
 	run := v.group.run
 	switch {
 	case b.silence != "":
 		return run.opts.Silences.EndsAt(b.silence), true
 	case b.source == 0:
-		return run.nextUnmuted(v.group.route, v.now, v.group.route.GroupInterval)
+		return intervalsEnd, true
 	case v.asOf.Before(v.now):
 		return time.Time{}, false // alerts do not time out on an isolated node
 	}

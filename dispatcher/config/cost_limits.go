@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,12 +30,15 @@ type limits struct {
 	// limits the total cost of the regular expressions. For both, zero means no limit.
 	nodes int
 	work  match.Work
+	// routeRanges limits the time ranges that one route evaluates, and fileRanges those of all
+	// routes together. See checkIntervalCost.
+	routeRanges, fileRanges int
 }
 
 // The limits for the main files and for a team's file.
 var (
-	mainLimits = limits{aliasedBytes: 16 << 20}
-	teamLimits = limits{aliasedBytes: 1 << 20, nodes: 20_000, work: match.MaxWork / 4}
+	mainLimits = limits{aliasedBytes: 16 << 20, routeRanges: 10_000, fileRanges: 1_000_000}
+	teamLimits = limits{aliasedBytes: 1 << 20, nodes: 20_000, work: match.MaxWork / 4, routeRanges: 1_000, fileRanges: 20_000}
 )
 
 const (
@@ -84,6 +88,38 @@ func (w *walker) checkTeamLimits(c *amconfig.Config) {
 	}
 	if n := maxDeliveries(c.Route, "", integrations); n > maxTeamDeliveries {
 		w.report(at, "one alert can cause %d notifications, but the limit for a team is %d; use fewer integrations, or fewer routes with continue", n, maxTeamDeliveries)
+	}
+}
+
+// checkIntervalCost reports routes whose time intervals are too expensive to evaluate. Each
+// reference to a time interval is charged for the name, its entries, and each range in them.
+func (w *walker) checkIntervalCost(c *amconfig.Config, l limits) {
+	ranges := make(map[string]int)
+	for name, entries := range intervalsOf(c) {
+		n := len(entries)
+		for _, e := range entries {
+			n += len(e.Times) + len(e.Weekdays) + len(e.DaysOfMonth) + len(e.Months) + len(e.Years)
+		}
+		ranges[name] = n
+	}
+	var largest, total int
+	var visit func(*amconfig.Route)
+	visit = func(r *amconfig.Route) {
+		n := 0
+		for _, name := range slices.Concat(r.MuteTimeIntervals, r.ActiveTimeIntervals) {
+			n += 1 + ranges[name]
+		}
+		largest, total = max(largest, n), total+n
+		for _, child := range r.Routes {
+			visit(child)
+		}
+	}
+	visit(c.Route)
+	switch at := lookup(w.doc.root, "route"); {
+	case largest > l.routeRanges:
+		w.report(at, "one route refers to %d time ranges, but the limit is %d; name each time interval once, and remove entries that are in the past", largest, l.routeRanges)
+	case total > l.fileRanges:
+		w.report(at, "these routes refer to %d time ranges together, but the limit is %d; use shorter time intervals, or name them in fewer routes", total, l.fileRanges)
 	}
 }
 

@@ -99,3 +99,24 @@ func TestACheckEndsWithItsContext(t *testing.T) {
 		t.Errorf("CheckVersionContext() = %v, want the check of teams/b.yml interrupted", got)
 	}
 }
+
+func TestTimeIntervalsAreChargedForEachReference(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		routes, references, entries int
+		team, main                  bool // whether the file is accepted
+	}{{100, 1, 50, true, true}, {1, 30, 30, false, true}, {300, 1, 300, false, true}, {1, 1000, 1000, false, false}} {
+		route := "{mute_time_intervals: [" + strings.Repeat("t,", c.references) + "]},"
+		file := []byte("route: {receiver: r, routes: [" + strings.Repeat(route, c.routes) + "]}\nreceivers: [{name: r}]\n" +
+			"time_intervals: [{name: t, time_intervals: [" + strings.Repeat("{years: ['2001']},", c.entries) + "]}]")
+		team, main := config.CheckTeam("b.yml", file), config.CheckVersion("a.yml", &model.ConfigVersion{YAML: file}, config.Options{})
+		for _, p := range []struct {
+			got      config.Problems
+			accepted bool
+		}{{team, c.team}, {main, c.main}} {
+			if refused := len(p.got) > 0 && strings.Contains(p.got.Error(), "time ranges"); refused == p.accepted {
+				t.Errorf("%+v: as a team's file: %v; as the main file: %v", c, team, main)
+			}
+		}
+	}
+}

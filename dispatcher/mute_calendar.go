@@ -1,0 +1,74 @@
+package dispatcher
+
+import (
+	"math/bits"
+	"sync"
+	"time"
+
+	"tocsin/dispatcher/route"
+)
+
+const (
+	// calendarHorizon is how far from now nextUnmuted searches, whatever its caller asks for.
+	calendarHorizon = 2 * week
+	// maxCalendarHours limits the size of a muteCalendar. It must cover calendarHorizon.
+	maxCalendarHours = 512
+)
+
+// muteCalendar caches when time intervals mute one route. The search for the end of the muting is
+// therefore paid once for the route, and not for each group, tick and request. Package config limits
+// the cost of evaluating one minute.
+type muteCalendar struct {
+	mu sync.Mutex
+	// unmuted maps the Unix time of an hour to a bit for each minute in which the route is not
+	// muted. Time intervals change only at full minutes.
+	unmuted map[int64]uint64
+}
+
+// nextUnmuted returns the earliest time, from the given one on, at which no time interval mutes rt.
+// It returns false if there is no such time within the horizon, or within calendarHorizon from now.
+// It also returns false if the run ends during the search.
+func (run *configRun) nextUnmuted(rt *route.Route, at time.Time, horizon time.Duration) (time.Time, bool) {
+	if reason, _ := run.mutingIntervals(rt, at); reason == notMuted {
+		return at, true
+	}
+	end := earlier(at.Add(horizon), run.opts.Now().Add(calendarHorizon))
+	for hour := at.Truncate(time.Hour); hour.Before(end) && run.ctx.Err() == nil; hour = hour.Add(time.Hour) {
+		minutes := run.unmutedMinutes(rt, hour)
+		if hour.Before(at) {
+			minutes &^= 1<<(at.Sub(hour)/time.Minute) - 1
+		}
+		if minutes == 0 {
+			continue
+		}
+		if first := hour.Add(time.Duration(bits.TrailingZeros64(minutes)) * time.Minute); first.Before(end) {
+			return first, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// unmutedMinutes returns a bit for each minute of the hour in which no time interval mutes rt.
+func (run *configRun) unmutedMinutes(rt *route.Route, hour time.Time) uint64 {
+	entry, ok := run.calendars.Load(rt)
+	if !ok {
+		entry, _ = run.calendars.LoadOrStore(rt, &muteCalendar{unmuted: make(map[int64]uint64)})
+	}
+	c := entry.(*muteCalendar)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	minutes, ok := c.unmuted[hour.Unix()]
+	if ok {
+		return minutes
+	}
+	for m := range time.Duration(60) {
+		if reason, _ := run.mutingIntervals(rt, hour.Add(m*time.Minute)); reason == notMuted {
+			minutes |= 1 << m
+		}
+	}
+	if len(c.unmuted) >= maxCalendarHours {
+		clear(c.unmuted)
+	}
+	c.unmuted[hour.Unix()] = minutes
+	return minutes
+}
