@@ -32,6 +32,8 @@ type attempt struct {
 	// connectTimeout limits the time to get a connection, for each request and for each of the
 	// transport's own retries. Zero means no limit.
 	connectTimeout time.Duration
+	// timeout is Message.Timeout.
+	timeout time.Duration
 	// proxySecrets are the proxy's credentials, to be masked in errors. They are shared with the
 	// integration, so they must not be modified.
 	proxySecrets secrets
@@ -43,6 +45,8 @@ type attempt struct {
 	notifier *notifier
 	// updating is set once the message is accepted and only optional updates remain.
 	updating atomic.Bool
+	// uploadCut is set if the receiver hung up during the last upload, and that upload was large.
+	uploadCut atomic.Bool
 
 	mu sync.Mutex // guards the fields below
 	// connectTimer aborts the attempt after connectTimeout. It is nil unless the attempt is waiting
@@ -66,7 +70,7 @@ type attempt struct {
 	responses  []*http.Response
 	// passwords were sent over protocols other than HTTP, and must be masked.
 	passwords []string
-	// rejected lists the email recipients that the server rejected while it accepted others.
+	// rejected lists the email recipients that did not get a message that others got.
 	rejected []recipientError
 }
 

@@ -66,7 +66,7 @@ func (m *emailNotifier) Notify(ctx context.Context, alerts ...*upstreamalert.Ale
 
 func (m *emailNotifier) send(ctx context.Context, alerts []*upstreamalert.Alert) (retry bool, err error) {
 	data := upstream.GetTemplateData(ctx, m.tmpl, alerts, m.logger)
-	from, to, err := m.addresses(data)
+	from, to, malformed, err := m.addresses(data)
 	if err != nil {
 		return false, err
 	}
@@ -80,14 +80,50 @@ func (m *emailNotifier) send(ctx context.Context, alerts []*upstreamalert.Alert)
 	if err != nil {
 		return false, err
 	}
-	session, retry, err := m.connect(ctx)
+	rejected, retry, err := m.deliver(ctx, from, to, text)
 	if err != nil {
 		return retry, withContextError(ctx, err)
 	}
-	if err = session.deliver(from, to, text); err != nil {
-		return !isPermanentSMTP(err), withContextError(ctx, err)
-	}
+	attemptFrom(ctx).setRejected(append(malformed, rejected...))
 	return false, nil
+}
+
+// firstRcptTimeout returns how long one recipient may keep the others waiting. The time doubles with
+// each session, so that a server that is slow for everyone still gets the message.
+func firstRcptTimeout(att *attempt) time.Duration {
+	const usual = 15 * time.Second
+	if att == nil || att.timeout <= 0 {
+		return usual
+	}
+	return min(usual, att.timeout/2)
+}
+
+// deliver sends text, and returns the recipients that did not get it. If a recipient ends or stalls
+// the session, deliver opens another for the rest. Nothing has been uploaded by then, so nobody
+// gets a duplicate.
+func (m *emailNotifier) deliver(ctx context.Context, from string, to []string, text []byte) (rejected []recipientError, retry bool, err error) {
+	for timeout := firstRcptTimeout(attemptFrom(ctx)); ; timeout = min(2*timeout, time.Hour) {
+		session, retry, err := m.connect(ctx)
+		if err != nil {
+			return nil, retry, err
+		}
+		session.rcptTimeout = timeout
+		err = session.deliver(from, to, text)
+		rejected = append(rejected, session.rejected...)
+		if err == nil {
+			return rejected, false, nil
+		}
+		if !session.blocked || ctx.Err() != nil {
+			return nil, !isPermanentSMTP(err), err
+		}
+		to = slices.DeleteFunc(to, func(addr string) bool {
+			return slices.ContainsFunc(session.rejected, func(e recipientError) bool { return e.addr == addr })
+		})
+		if len(to) == 0 {
+			err = allRejected(rejected)
+			return nil, !isPermanentSMTP(err), err
+		}
+	}
 }
 
 // withContextError adds the context's error to err if the context has ended, because that is what
@@ -102,30 +138,30 @@ func withContextError(ctx context.Context, err error) error {
 }
 
 // addresses renders and parses the sender and the recipients.
-func (m *emailNotifier) addresses(data *template.Data) (from string, to []string, err error) {
+func (m *emailNotifier) addresses(data *template.Data) (from string, to []string, malformed []recipientError, err error) {
 	sender, err := m.tmpl.ExecuteTextString(m.conf.From, data)
 	if err != nil {
-		return "", nil, fmt.Errorf("render from: %w", err)
+		return "", nil, nil, fmt.Errorf("render from: %w", err)
 	}
 	receivers, err := m.tmpl.ExecuteTextString(m.conf.To, data)
 	if err != nil {
-		return "", nil, fmt.Errorf("render to: %w", err)
+		return "", nil, nil, fmt.Errorf("render to: %w", err)
 	}
 	list, err := netmail.ParseAddressList(sender)
 	if err != nil {
-		return "", nil, fmt.Errorf("parse from: %w", err)
+		return "", nil, nil, fmt.Errorf("parse from: %w", err)
 	}
 	if len(list) != 1 {
-		return "", nil, fmt.Errorf("parse from: got %d addresses, want exactly one", len(list))
+		return "", nil, nil, fmt.Errorf("parse from: got %d addresses, want exactly one", len(list))
 	}
 	from = list[0].Address
-	if list, err = netmail.ParseAddressList(receivers); err != nil {
-		return "", nil, fmt.Errorf("parse to: %w", err)
+	if list, malformed, err = parseRecipients(receivers); err != nil {
+		return "", nil, nil, fmt.Errorf("parse to: %w", err)
 	}
 	for _, a := range list {
 		to = append(to, a.Address)
 	}
-	return from, to, nil
+	return from, to, malformed, nil
 }
 
 // messageID returns a Message-Id based on the delivery ID, or a random one if there is none.
@@ -193,6 +229,11 @@ func (m *emailNotifier) writeHeaders(ctx context.Context, b *bytes.Buffer, data 
 		}
 		if value == "" && data.RouteLabels[labelPlain] != "" {
 			continue
+		}
+		if name == "To" { // some servers reject a message with a malformed address in this header
+			if valid, malformed, _ := parseRecipients(value); len(malformed) > 0 {
+				value = joinAddresses(valid)
+			}
 		}
 		hasID = hasID || name == "Message-Id"
 		b.WriteString(formatHeader(name, value))

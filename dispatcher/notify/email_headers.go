@@ -44,6 +44,10 @@ func encodeAddresses(value string) string {
 	if err != nil {
 		return encoded
 	}
+	return joinAddresses(list)
+}
+
+func joinAddresses(list []*netmail.Address) string {
 	all := make([]string, len(list))
 	for i, a := range list {
 		all[i] = a.String()

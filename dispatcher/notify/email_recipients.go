@@ -1,23 +1,62 @@
 package notify
 
 import (
+	"errors"
 	"fmt"
-	"net/textproto"
+	netmail "net/mail"
 	"slices"
 	"strings"
 
 	"tocsin/fsm/model"
 )
 
-// recipientError is an SMTP server's rejection of one recipient.
+// recipientError is the reason why one recipient did not get a message.
 type recipientError struct {
-	addr  string
-	reply *textproto.Error
+	addr string
+	err  error
 }
 
-func (e recipientError) Error() string { return fmt.Sprintf("%s: %v", e.addr, e.reply) }
+func (e recipientError) Error() string { return fmt.Sprintf("%s: %v", e.addr, e.err) }
 
-func (e recipientError) Unwrap() error { return e.reply }
+func (e recipientError) Unwrap() error { return e.err }
+
+var errMalformedAddress = errors.New("malformed address")
+
+// isTemporary reports whether the recipient may get the message later.
+func (e recipientError) isTemporary() bool {
+	return !isPermanentSMTP(e) && !errors.Is(e, errMalformedAddress)
+}
+
+// allRejected returns the error for a message that reached nobody. It prefers a temporary failure,
+// so that the message is retried. The list must not be empty.
+func allRejected(rejected []recipientError) error {
+	return fmt.Errorf("send to %w", rejected[max(0, slices.IndexFunc(rejected, recipientError.isTemporary))])
+}
+
+// parseRecipients parses an address list. If the list is malformed, it returns the entries that are
+// valid by themselves, and an error for each of the others. It fails if no entry is valid.
+func parseRecipients(text string) (valid []*netmail.Address, malformed []recipientError, err error) {
+	if valid, err = netmail.ParseAddressList(text); err == nil {
+		return valid, nil, nil
+	}
+	const maxParts = 4 // a quoted name may contain commas
+	for parts := strings.Split(text, ","); len(parts) > 0; {
+		used, found := 1, false
+		for n := 1; n <= min(maxParts, len(parts)) && !found; n++ {
+			if a, err := netmail.ParseAddress(strings.Join(parts[:n], ",")); err == nil {
+				valid, used, found = append(valid, a), n, true
+			}
+		}
+		if entry := strings.TrimSpace(parts[0]); !found && entry != "" {
+			malformed = append(malformed, recipientError{fmt.Sprintf("%.100q", entry), errMalformedAddress})
+		}
+		parts = parts[used:]
+	}
+	if len(valid) == 0 {
+		return nil, nil, err
+	}
+	return valid, malformed, nil
+}
 
 // setRejected records the recipients that were rejected while others were accepted.
 func (att *attempt) setRejected(rejected []recipientError) {
@@ -37,7 +76,7 @@ func (att *attempt) rejectedRecipients() (warning string, pending []string) {
 	var all []string
 	for _, e := range att.rejected {
 		all = append(all, e.Error())
-		if !isPermanentSMTP(e) {
+		if e.isTemporary() {
 			pending = append(pending, e.addr)
 		}
 	}

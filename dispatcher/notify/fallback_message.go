@@ -80,7 +80,8 @@ func hasOptional(conf reflect.Value, name string) bool {
 //     optional field is its payload
 //
 // If a plain message is rejected and its data exceeds the bounds of Message.lastResort, it is
-// repeated within those bounds.
+// repeated within those bounds. Hanging up twice during the upload of a large message counts as a
+// rejection, but the failure stays retryable.
 func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 	editsEarlier := i.Name() == "slack" && len(m.previousData()) > 0
 	firstCtx := ctx
@@ -90,11 +91,19 @@ func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 		defer cancel()
 	}
 	first := i.send(firstCtx, m, false)
+	if first.uploadCut && !editsEarlier {
+		// One broken connection may be a restart. Two in a row suggest a size limit.
+		again := i.send(ctx, m, false)
+		again.Took, again.Unsent = again.Took+first.Took, again.Unsent && first.Unsent
+		again.contentRejected = again.contentRejected || again.uploadCut
+		first = again
+	}
 	r, usedFallback := first, ""
 	retry := func(integration *Integration, m *Message, plain bool, description string) {
 		took, unsent := r.Took, r.Unsent
 		r, usedFallback = integration.send(ctx, m, plain), description
 		r.Took, r.Unsent = r.Took+took, r.Unsent && unsent
+		r.contentRejected = r.contentRejected || r.uploadCut
 	}
 	newMessage := m
 	lastResort := func(integration *Integration) {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"text/template/parse"
 	"time"
 
 	amconfig "github.com/prometheus/alertmanager/config"
@@ -45,13 +46,14 @@ type incidentKey struct {
 func makeKeysOverridable(rc amconfig.Receiver, o Options) map[any]*incidentKey {
 	keys := make(map[any]*incidentKey)
 	replace := func(conf any, text string) string {
-		if text == "" || strings.Contains(text, "define") { // a definition cannot be nested
+		overridable := fmt.Sprintf("{{ with index .RouteLabels %q }}{{ . }}{{ else }}%s{{ end }}", labelKey, text)
+		if text == "" || !parses(overridable) { // a definition cannot be nested
 			return text
 		}
 		if keys[conf] = (&incidentKey{text, o}); !strings.Contains(text, "{{") {
 			return text
 		}
-		return fmt.Sprintf("{{ with index .RouteLabels %q }}{{ . }}{{ else }}%s{{ end }}", labelKey, text)
+		return overridable
 	}
 	for _, c := range rc.PagerdutyConfigs {
 		c.RoutingKey = commoncfg.Secret(replace(c, string(c.RoutingKey)))
@@ -64,6 +66,14 @@ func makeKeysOverridable(rc amconfig.Receiver, o Options) map[any]*incidentKey {
 		c.RoutingKey = replace(c, c.RoutingKey)
 	}
 	return keys
+}
+
+// parses reports whether text is a syntactically valid template.
+func parses(text string) bool {
+	tree := parse.New("")
+	tree.Mode = parse.SkipFuncCheck
+	_, err := tree.Parse(text, "", "", map[string]*parse.Tree{})
+	return err == nil
 }
 
 // render returns the key for m, or "" if the template fails.

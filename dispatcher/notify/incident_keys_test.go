@@ -10,7 +10,7 @@ import (
 )
 
 func TestResolveGoesToEveryKey(t *testing.T) {
-	const key = `'key-{{ .CommonLabels.severity }}'`
+	const key = `'key-{{ or .CommonLabels.severity "undefined" }}'`
 	for name, config := range map[string]string{
 		"pagerduty":    "pagerduty_configs: [{routing_key: " + key,
 		"pagerduty v1": "pagerduty_configs: [{service_key: " + key,

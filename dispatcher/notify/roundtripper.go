@@ -109,7 +109,7 @@ func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 		// the token request.
 		defer context.AfterFunc(ctx, func() { att.abort(context.Cause(ctx)) })()
 	}
-	resp, err := next.RoundTrip(req)
+	resp, err := att.upload(next, req)
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,6 @@ import (
 	"net/smtp"
 	"net/textproto"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +22,12 @@ type smtpSession struct {
 	conn    net.Conn
 	release func() bool
 	attempt *attempt // may be nil
+	// rcptTimeout limits the wait for each reply to RCPT, if there are several recipients.
+	rcptTimeout time.Duration
+	// rejected lists the recipients that failed in this session.
+	rejected []recipientError
+	// blocked is set if the session failed before the upload, and the rejected recipients may be why.
+	blocked bool
 }
 
 // connect opens a session, including the greeting, TLS and authentication. The bool reports whether
@@ -218,14 +223,16 @@ func (s *smtpSession) send(from string, to []string, text []byte) error {
 		return fmt.Errorf("send from %s: %w", from, err)
 	}
 	if err := s.addRecipients(to); err != nil {
+		s.blocked = true
 		return err
 	}
 	w, err := s.client.Data()
 	if err != nil {
+		s.blocked = len(s.rejected) > 0 && endsSession(err)
 		return fmt.Errorf("begin the message: %w", err)
 	}
 	if _, err := w.Write(text); err != nil {
-		return fmt.Errorf("write the message: %w", err)
+		return fmt.Errorf("write the message: %w", s.explainCutUpload(len(text), err))
 	}
 	if err := s.attempt.mayWrite(); err != nil {
 		return err
@@ -236,25 +243,60 @@ func (s *smtpSession) send(from string, to []string, text []byte) error {
 	return nil
 }
 
-// addRecipients sends RCPT for each address. It succeeds if the server accepts at least one.
+// explainCutUpload returns the reply that the server sent before it hung up during an upload of
+// size bytes. If there is none, it returns writeErr.
+func (s *smtpSession) explainCutUpload(size int, writeErr error) error {
+	var reply *textproto.Error
+	if errors.As(s.within(quitTimeout, func() error {
+		_, _, err := s.client.Text.ReadResponse(250)
+		return err
+	}), &reply) {
+		return asContentError(reply)
+	}
+	s.attempt.recordCutUpload(int64(size), writeErr)
+	return writeErr
+}
+
+// within calls f, and aborts the session if f takes longer than limit.
+func (s *smtpSession) within(limit time.Duration, f func() error) error {
+	timer := time.AfterFunc(limit, func() { _ = s.conn.SetDeadline(time.Unix(1, 0)) })
+	if err := f(); timer.Stop() {
+		return err
+	}
+	return fmt.Errorf("no reply within %v", limit)
+}
+
+// endsSession reports whether a command's error leaves the session unusable.
+func endsSession(err error) bool {
+	const closing = 421
+	var reply *textproto.Error
+	return !errors.As(err, &reply) || reply.Code == closing
+}
+
+// addRecipients sends RCPT for each address, and adds the failures to s.rejected. It succeeds if
+// the server accepts at least one address and the session is still usable. If it fails, s.rejected
+// is not empty.
 func (s *smtpSession) addRecipients(to []string) error {
-	var rejected []recipientError
 	for _, addr := range to {
-		err := s.client.Rcpt(addr)
+		var err error
+		if len(to) == 1 { // nobody else is waiting
+			err = s.client.Rcpt(addr)
+		} else {
+			err = s.within(s.rcptTimeout, func() error { return s.client.Rcpt(addr) })
+		}
 		if err == nil {
 			continue
 		}
-		var reply *textproto.Error
-		if !errors.As(err, &reply) {
+		// A server may hang up because of earlier rejections, which is not this recipient's fault.
+		if !endsSession(err) || len(s.rejected) == 0 {
+			s.rejected = append(s.rejected, recipientError{addr, err})
+		}
+		if endsSession(err) {
 			return fmt.Errorf("send to %s: %w", addr, err)
 		}
-		rejected = append(rejected, recipientError{addr, reply})
 	}
-	if len(rejected) < len(to) {
-		s.attempt.setRejected(rejected)
-		return nil
+	if len(to) > 0 && len(s.rejected) == len(to) {
+		return allRejected(s.rejected)
 	}
-	// All were rejected. Report the lowest code, so that any temporary failure causes a retry.
-	slices.SortStableFunc(rejected, func(a, b recipientError) int { return a.reply.Code - b.reply.Code })
-	return fmt.Errorf("send to %w", rejected[0])
+	return nil
 }
