@@ -34,6 +34,8 @@ const (
 	// An execution that needs more steps or memory than this counts as expensive, and must hold a
 	// slot in its lane.
 	cheapSteps, cheapMemory = 50_000, 512 << 10
+	// cheapText is the length in bytes above which a team's text is expensive to compile.
+	cheapText = 8 << 10
 )
 
 // Route labels have their own limits. In a listing, all limits are much lower, because a listing

@@ -189,6 +189,13 @@ func (x *execution) execute(src source, data *template.Data) (string, error) {
 	if err := x.step(1); err != nil {
 		return "", err
 	}
+	// Enter the lane before taking a program, or all of a team's messages would compile a long text
+	// at once.
+	if len(src.text) > cheapText && teamOf(x.data.Receiver) != "" {
+		if err := x.enterLane(); err != nil {
+			return "", err
+		}
+	}
 	pool := x.sandbox.pool(src)
 	p, _ := pool.Get().(*program)
 	if p == nil {

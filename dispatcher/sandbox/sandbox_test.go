@@ -235,3 +235,14 @@ func TestWrapAll(t *testing.T) {
 		t.Error("WrapAll modified its argument")
 	}
 }
+
+func TestLongTextIsCompiledInTheLane(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, s := newSet(t)
+		data := newData(1)
+		s.lane(data.Receiver) <- struct{}{}
+		if _, err := s.Render("{{ 1 }}"+strings.Repeat(" ", cheapText), false, data, nil); !errors.Is(err, ErrBudget) {
+			t.Errorf("error is %v, want a timeout while the lane is taken", err)
+		}
+	})
+}
