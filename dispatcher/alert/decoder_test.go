@@ -172,12 +172,17 @@ func TestDecodeEmpty(t *testing.T) {
 	}
 }
 
-func TestDecodeLimitsNesting(t *testing.T) {
-	body := `[{"labels": {"a": "b"}, "x": ` + strings.Repeat("[", 20_000) + strings.Repeat("]", 20_000) + `}]`
-	_, err := alert.NewDecoder(alert.DecoderOptions{}).Decode([]byte(body), arrival)
+func TestDecodeDeepUnknownField(t *testing.T) {
+	decoder := alert.NewDecoder(alert.DecoderOptions{})
+	unclosed := `[{"labels": {"a": "b"}, "x": ` + strings.Repeat("[", 20_000)
+	b, err := decoder.Decode([]byte(unclosed+strings.Repeat("]", 20_000)+`}]`), arrival)
+	if err != nil || len(b.Alerts) != 1 {
+		t.Errorf("20,000 levels of nesting: %d alerts, error = %v; want the alert", len(b.Alerts), err)
+	}
+	_, err = decoder.Decode([]byte(unclosed), arrival)
 	var bodyErr *alert.BodyError
 	if !errors.As(err, &bodyErr) || bodyErr.Code != alert.CodeParse {
-		t.Errorf("20,000 levels of nesting: error = %v, want CodeParse", err)
+		t.Errorf("20,000 unclosed levels: error = %v, want CodeParse", err)
 	}
 }
 
