@@ -103,6 +103,8 @@ type RaftSettings struct {
 	// BootstrapExpect is the number of nodes that bootstrap a new cluster. 0 means this node plus
 	// all nodes in ClusterSettings.Peers.
 	BootstrapExpect int
+	// AutoRecover allows membership changes that otherwise need an operator.
+	AutoRecover bool
 }
 
 // defaultClusterPort is the default port of --cluster.listen-address.

@@ -29,6 +29,8 @@ func newServerCmd(s Streams) *cobra.Command {
 	}
 	cmd.SetVersionTemplate(version.Print("tocsin") + "\n")
 	fs := app.RegisterFlags(cmd.Flags())
+	// Automatic recovery relies on a StatefulSet's guarantee that each name belongs to one pod.
+	fs.Settings.Raft.AutoRecover = os.Getenv("KUBERNETES_SERVICE_HOST") != ""
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := fs.Settings.Validate(); err != nil {
 			return usageError{err}
