@@ -125,6 +125,9 @@ func (s *Flags) Warnings() []string {
 			out = append(out, "--"+w.flag+" "+w.message)
 		}
 	}
+	if !s.Settings.IsClustered() && len(s.Settings.Cluster.Peers) > 0 {
+		out = append(out, "--cluster.peer has no effect: --cluster.listen-address is empty, so this node runs alone")
+	}
 	return out
 }
 

@@ -171,6 +171,16 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
+func TestWarningAboutPeersOfASingleNode(t *testing.T) {
+	s, err := parse(t, "--cluster.listen-address=", "--cluster.peer=am-0:9094", "--cluster.peer=am-1:9094")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := s.Warnings(); len(got) != 1 || !strings.HasPrefix(got[0], "--cluster.peer has no effect") {
+		t.Errorf("Warnings = %q, want one, about --cluster.peer", got)
+	}
+}
+
 func TestLogger(t *testing.T) {
 	for format, want := range map[string]string{
 		"logfmt": `level=WARN source=flags_test.go:`,

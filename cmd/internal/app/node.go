@@ -106,6 +106,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	if err := o.Settings.Validate(); err != nil {
 		return nil, err
 	}
+	o.Settings.Cluster.normalize()
 	if err := o.dropEmptyPeers(); err != nil {
 		return nil, err
 	}

@@ -55,6 +55,30 @@ func TestStopWhileStarting(t *testing.T) {
 	}
 }
 
+// A node bootstraps its cluster with the cluster flags that the operators and the community chart pass.
+func TestClusterFlagsOfKubernetesTools(t *testing.T) {
+	for name, configure := range map[string]func(*app.Settings){
+		"peers without a listen address": func(s *app.Settings) {
+			s.Cluster.ListenAddress, s.Raft.ListenAddress, s.Cluster.Peers = "", "", []string{"am-0.invalid:9094"}
+		},
+		"brackets around IPv4": func(s *app.Settings) {
+			s.Cluster.ListenAddress, s.Cluster.AdvertiseAddress = "[127.0.0.1]:0", "[127.0.0.1]:0"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n, err := openOnLoopback(t, configure)
+			if err != nil {
+				t.Fatal(err)
+			}
+			select {
+			case <-n.Ready():
+			case <-time.After(time.Minute):
+				t.Error("the node did not bootstrap a cluster")
+			}
+		})
+	}
+}
+
 // An empty --cluster.peer never makes a new node bootstrap a cluster. A member ignores it with a
 // warning.
 func TestEmptyPeers(t *testing.T) {

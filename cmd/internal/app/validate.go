@@ -53,8 +53,8 @@ func (s *Settings) validateCluster(errs *flagErrors) {
 		errs.addf("--raft.bootstrap-expect must not be negative, not %d", r.BootstrapExpect)
 	}
 	if !s.IsClustered() {
-		if len(c.Peers) > 0 || r.BootstrapExpect > 1 {
-			errs.addf("--cluster.peer and --raft.bootstrap-expect need a --cluster.listen-address")
+		if r.BootstrapExpect > 1 {
+			errs.addf("--raft.bootstrap-expect=%d needs a --cluster.listen-address", r.BootstrapExpect)
 		}
 		return
 	}
@@ -111,7 +111,7 @@ func (c *flagErrors) checkIPPort(flag, address string) {
 	if host, _, err := net.SplitHostPort(address); err == nil && host == "" {
 		return // only the port is given; the host is detected
 	}
-	if _, err := netip.ParseAddrPort(address); err != nil {
+	if _, err := netip.ParseAddrPort(canonicalAddress(address)); err != nil {
 		c.addf("%s %q is not IP:port (a host name is not enough: peers need an address)", flag, address)
 	}
 }
@@ -129,6 +129,24 @@ func (c *flagErrors) checkBrowserNames(w *WebSettings) {
 	if w.Server.CookieDomain != "" && !domainName.MatchString(w.Server.CookieDomain) {
 		c.addf("--web.cookie-domain must be a domain such as tocsin.example.com, not %q", w.Server.CookieDomain)
 	}
+}
+
+// normalize rewrites the settings that Alertmanager's charts and operators pass in an unusual form.
+func (c *ClusterSettings) normalize() {
+	c.AdvertiseAddress = canonicalAddress(c.AdvertiseAddress)
+	if c.ListenAddress == "" {
+		c.Peers = nil // the operators list a single replica as its own peer; Flags.Warnings reports it
+	}
+}
+
+// canonicalAddress removes the brackets around a host that is not an IPv6 address. Charts write
+// [$(POD_IP)]:9094 for both address families.
+func canonicalAddress(address string) string {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return address
+	}
+	return net.JoinHostPort(host, port)
 }
 
 // dropEmptyPeers removes empty values of --cluster.peer, which typically come from a deployment

@@ -19,6 +19,10 @@ func TestValidate(t *testing.T) {
 		"zero settle timeout": {func(s *Settings) { s.Cluster.SettleTimeout = 0 }, nil},
 		"peers without a listen address": {
 			func(s *Settings) { s.Cluster.ListenAddress, s.Cluster.Peers = "", []string{"a:1"} },
+			nil,
+		},
+		"bootstrap-expect without a listen address": {
+			func(s *Settings) { s.Cluster.ListenAddress, s.Raft.BootstrapExpect = "", 3 },
 			[]string{"--cluster.listen-address"},
 		},
 		"bootstrap-expect without peers": {

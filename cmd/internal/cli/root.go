@@ -31,7 +31,7 @@ func Main(args []string, s Streams) int {
 	}
 	s.Out, s.Err = escapingWriter{s.Out}, escapingWriter{s.Err}
 	root := newRootCmd(s)
-	root.SetArgs(args)
+	root.SetArgs(withImpliedServer(args))
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitOK
