@@ -64,7 +64,7 @@ func buildPackages(dir string) error {
 		binary := filepath.Join(dir, "tocsin-"+version)
 		for _, args := range [][]string{
 			{"build", "-trimpath", "-ldflags", flags, "-o", binary, "tocsin/cmd/tocsin"},
-			{"run", "-ldflags", flags, "tocsin/cmd/pack", "-binary", binary, "-version", version, "-out", dir},
+			{"run", "-ldflags", flags, "tocsin/cmd/pack", "packages", "-version", version, "-out", dir, binary},
 		} {
 			cmd := exec.CommandContext(ctx, "go", args...)
 			cmd.Env = append(os.Environ(), "CGO_ENABLED=0")

@@ -25,14 +25,17 @@ func rpmOf(version string) string {
 }
 
 // TestPackagesMatchInstall compares the paths, modes and owners in both packages with the files of
-// `tocsin install`.
+// `tocsin install` and the licences.
 func TestPackagesMatchInstall(t *testing.T) {
 	needMachines(t)
 	docs, err := cli.Docs()
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]string{}
+	want := map[string]string{
+		"/usr/share/licenses/tocsin/LICENSE": "-rw-r--r-- root/root",
+		"/usr/share/licenses/tocsin/NOTICE":  "-rw-r--r-- root/root",
+	}
 	for _, f := range install.Files(install.PackageLayout(), nil, docs) {
 		want[f.Path] = fmt.Sprint(f.Mode, " ", orRoot(f.Owner), "/", orRoot(f.Group))
 	}
