@@ -46,6 +46,25 @@ func Save(path string, k Key, write func(io.Writer) error) (Saved, error) {
 	return s, nil
 }
 
+// Stream runs the write callback to produce a backup, encrypts the backup with k, and writes it to w.
+// It verifies the backup on its way, so after an error w may hold a partial or damaged backup. The
+// result has no Path.
+func Stream(w io.Writer, k Key, write func(io.Writer) error) (Saved, error) {
+	counted := &countingWriter{w: w}
+	out, err := encrypt(counted, k)
+	if err != nil {
+		return Saved{}, fmt.Errorf("save a backup: %w", err)
+	}
+	m, err := writeAndCheck(out, write)
+	if err == nil {
+		err = out.Close()
+	}
+	if err != nil {
+		return Saved{}, fmt.Errorf("save a backup: %w", err)
+	}
+	return Saved{Bytes: counted.n, Manifest: m}, nil
+}
+
 const partialSuffix = ".partial-"
 
 // IsPartial reports whether name is a temporary file of Save. Such a file is either being written
@@ -131,6 +150,18 @@ type countingReader struct {
 // Read implements [io.Reader].
 func (c *countingReader) Read(b []byte) (int, error) {
 	n, err := c.r.Read(b)
+	c.n += int64(n)
+	return n, err
+}
+
+type countingWriter struct {
+	w io.Writer
+	n int64
+}
+
+// Write implements [io.Writer].
+func (c *countingWriter) Write(b []byte) (int, error) {
+	n, err := c.w.Write(b)
 	c.n += int64(n)
 	return n, err
 }

@@ -111,6 +111,12 @@ func terminalWidth(w io.Writer) int {
 	return width
 }
 
+// isTerminal reports whether a standard stream is a terminal.
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(f.Fd())
+}
+
 // printIfJSON prints v if the output format is JSON.
 func (con *console) printIfJSON(v any) error {
 	if con.output != formatJSON {

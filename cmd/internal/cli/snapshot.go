@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,6 +93,8 @@ func newSnapshotSaveCmd(r *remote) *cobra.Command {
 		Long: "Save a backup of the configuration, silences, notification state, history, audit log,\n" +
 			"settings and keys. Writes continue during the backup. FILE appears only after the\n" +
 			"backup has been written, synced and verified.\n\n" +
+			"If FILE is -, the backup goes to standard output and the summary to standard error.\n" +
+			"The output is then a valid backup only if the exit code is 0.\n\n" +
 			"The backup contains every secret in the configuration. Encrypt it if others can read it.",
 		Args: argsBetween(1, 1, "a file name"),
 	}
@@ -102,17 +105,27 @@ func newSnapshotSaveCmd(r *remote) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		name, con := args[0], *r.con
+		save := func(write func(io.Writer) error) (backup.Saved, error) { return backup.Save(args[0], k, write) }
+		if name == standardStream {
+			out := unescaped(con.stdout)
+			if con.width > 0 || isTerminal(out) {
+				return usageErrorf("cannot write a backup to a terminal\nHint: redirect standard output to a file, and run kubectl exec without -t")
+			}
+			name, con.stdout = "standard output", con.stderr
+			save = func(write func(io.Writer) error) (backup.Saved, error) { return backup.Stream(out, k, write) }
+		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			done := r.con.startProgress("saving the backup")
-			saved, err := backup.Save(args[0], k, func(w io.Writer) error { return c.Snapshot(ctx, w, stale) })
+			done := con.startProgress("saving the backup")
+			saved, err := save(func(w io.Writer) error { return c.Snapshot(ctx, w, stale) })
 			done()
 			if client.IsNoQuorum(err) && !stale {
 				return fmt.Errorf("%w\nHint: pass --stale to back up this node's local state", err)
 			}
 			if err != nil {
-				return withBackupHint(args[0], err)
+				return withBackupHint(name, err)
 			}
-			return r.con.printSaved(saved, k)
+			return con.printSaved(saved, k)
 		})
 	}
 	return cmd
@@ -123,13 +136,13 @@ func (con *console) printSaved(s backup.Saved, k backup.Key) error {
 	if k.Encrypts() {
 		suffix = ", encrypted"
 	}
-	con.printf("saved %s: %d bytes%s, verified\n\n", s.Path, s.Bytes, suffix)
+	con.printf("saved %s: %d bytes%s, verified\n\n", cmp.Or(s.Path, "to standard output"), s.Bytes, suffix)
 	return con.print(struct {
 		File     string          `json:"file"`
 		Bytes    int64           `json:"bytes"`
 		Sealed   bool            `json:"encrypted"`
 		Manifest backup.Manifest `json:"manifest"`
-	}{s.Path, s.Bytes, k.Encrypts(), s.Manifest}, func(t *table) { writeManifestRows(t, &s.Manifest) })
+	}{cmp.Or(s.Path, standardStream), s.Bytes, k.Encrypts(), s.Manifest}, func(t *table) { writeManifestRows(t, &s.Manifest) })
 }
 
 func newSnapshotInspectCmd(r *remote) *cobra.Command {
@@ -137,39 +150,18 @@ func newSnapshotInspectCmd(r *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "inspect FILE",
 		Short: "Verify a backup offline and show its contents",
+		Long:  "Verify a backup offline and show its contents. If FILE is -, read standard input.",
 		Args:  argsBetween(1, 1, "a file name"),
 	}
 	key.register(cmd, false)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		_, m, err := r.verifyBackup(args[0], &key)
+		src, err := r.verifyBackup(args[0], &key)
 		if err != nil {
 			return err
 		}
-		return r.con.print(m, func(t *table) { writeManifestRows(t, &m) })
+		return r.con.print(src.manifest, func(t *table) { writeManifestRows(t, &src.manifest) })
 	}
 	return cmd
-}
-
-// verifyBackup reads and verifies the whole backup at path. It returns the decryption key and the
-// manifest.
-func (r *remote) verifyBackup(path string, flags *keyFlags) (backup.Key, backup.Manifest, error) {
-	var none backup.Manifest
-	if err := r.con.checkOutput(); err != nil {
-		return backup.Key{}, none, err
-	}
-	k, err := flags.readKey()
-	if err != nil {
-		return k, none, err
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return k, none, err
-	}
-	defer f.Close()
-	done := r.con.startProgress("reading the backup")
-	defer done()
-	m, err := backup.Check(f, k)
-	return k, m, withBackupHint(path, err)
 }
 
 func writeManifestRows(t *table, m *backup.Manifest) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,7 +32,8 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 			"backup is still running. Start the restored node, then start the others with empty\n" +
 			"data directories and --cluster.peer. Notifications sent after the backup are unknown,\n" +
 			"so firing groups are notified again.\n\n" +
-			"The whole backup is verified before anything is changed.",
+			"The whole backup is verified before anything is changed. If FILE is -, the backup is\n" +
+			"read from standard input, and restoring to a running cluster requires --yes or --dry-run.",
 		Args: argsBetween(1, 1, "a file name"),
 	}
 	key.register(cmd, false)
@@ -44,20 +44,24 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 	fs.BoolVar(&o.Tokens, "api-tokens", false, "Also restore API tokens that were revoked after the backup.")
 	fs.StringVar(&dir, "storage.path", "", "Empty data directory in which to bootstrap a cluster from the backup.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		k, m, err := r.verifyBackup(args[0], &key)
+		needsConfirmation := dir == "" && !yes && !o.DryRun
+		if needsConfirmation && args[0] == standardStream {
+			return usageErrorf("cannot ask for confirmation, because the backup is on standard input\nHint: pass --dry-run to see the changes, then --yes to apply them")
+		}
+		src, err := r.verifyBackup(args[0], &key)
 		if err != nil {
 			return err
 		}
 		if dir != "" {
-			return r.bootstrapFromBackup(cmd.Context(), bootstrapOptions{dir, args[0], o.Force, o.DryRun}, k, &m)
+			return r.bootstrapFromBackup(cmd.Context(), bootstrapOptions{dir, o.Force, o.DryRun}, src)
 		}
-		if !yes && !o.DryRun {
-			if err := r.confirmRestore(cmd, args[0], k, o); err != nil {
+		if needsConfirmation {
+			if err := r.confirmRestore(cmd, src, o); err != nil {
 				return err
 			}
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			result, err := r.uploadBackup(ctx, c, args[0], k, o)
+			result, err := r.uploadBackup(ctx, c, src, o)
 			if err != nil {
 				return err
 			}
@@ -69,11 +73,11 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 
 // confirmRestore shows what a restore would change and asks for confirmation. It asks because a
 // restore expires the silences created after the backup, which can trigger notifications.
-func (r *remote) confirmRestore(cmd *cobra.Command, path string, k backup.Key, o model.RestoreOptions) error {
+func (r *remote) confirmRestore(cmd *cobra.Command, src *backupSource, o model.RestoreOptions) error {
 	o.DryRun = true
 	var preview model.RestoreResult
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
-		preview, err = r.uploadBackup(ctx, c, path, k, o)
+		preview, err = r.uploadBackup(ctx, c, src, o)
 		return err
 	})
 	if err != nil || preview.Changes == 0 {
@@ -86,16 +90,16 @@ func (r *remote) confirmRestore(cmd *cobra.Command, path string, k backup.Key, o
 	return r.con.confirm()
 }
 
-// uploadBackup decrypts the backup at path and sends it to a node, which restores it.
-func (r *remote) uploadBackup(ctx context.Context, c *client.Client, path string, k backup.Key, o model.RestoreOptions) (model.RestoreResult, error) {
-	f, err := os.Open(path)
+// uploadBackup decrypts the backup and sends it to a node, which restores it.
+func (r *remote) uploadBackup(ctx context.Context, c *client.Client, src *backupSource, o model.RestoreOptions) (model.RestoreResult, error) {
+	f, err := src.open()
 	if err != nil {
 		return model.RestoreResult{}, err
 	}
 	defer f.Close()
-	in, err := backup.Decrypt(f, k)
+	in, err := backup.Decrypt(f, src.key)
 	if err != nil {
-		return model.RestoreResult{}, withBackupHint(path, err)
+		return model.RestoreResult{}, withBackupHint(src.name, err)
 	}
 	message := "restoring the backup"
 	if o.DryRun {
@@ -149,18 +153,18 @@ func formatRestoreResult(d *model.RestoreResult) string {
 
 // bootstrapOptions holds the arguments of `snapshot restore --storage.path`.
 type bootstrapOptions struct {
-	dir, path     string
+	dir           string
 	force, dryRun bool
 }
 
 // bootstrapFromBackup creates a data directory from a backup. It fails if the original cluster is
 // still running, because two clusters with the same ID would both notify.
-func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, k backup.Key, m *backup.Manifest) error {
-	dir, path := o.dir, o.path
+func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, src *backupSource) error {
+	dir, m := o.dir, &src.manifest
 	if o.dryRun {
 		return usageErrorf("--dry-run cannot be combined with --storage.path\nHint: `tocsin snapshot inspect` shows what would be restored to %s", dir)
 	}
-	f, err := os.Open(path)
+	f, err := src.open()
 	if err != nil {
 		return err
 	}
@@ -169,7 +173,7 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, k 
 	done := r.con.startProgress("bootstrapping the cluster")
 	var result recovery.BootstrapResult
 	var unreachable []string
-	_, err = backup.Read(f, k, func(_ backup.Manifest, state io.Reader) (err error) {
+	_, err = backup.Read(f, src.key, func(_ backup.Manifest, state io.Reader) (err error) {
 		result, err = recovery.DataDir{Path: dir, Actor: localActor(), Permit: func(id model.ClusterID, old []recovery.Member) (err error) {
 			unreachable, err = r.checkMembersStopped(ctx, &recovery.NodeState{Cluster: id, Members: old}, o.force, "to add this machine, start it with an empty data directory and --cluster.peer; to restore the backup to that cluster, omit --storage.path")
 			return err
@@ -181,7 +185,7 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, k 
 	case errors.Is(err, recovery.ErrDirInUse):
 		return fmt.Errorf("%w\nHint: use an empty directory, or omit --storage.path to restore to a running cluster", err)
 	case err != nil:
-		return withBackupHint(path, err)
+		return withBackupHint(src.name, err)
 	}
 	if hash := fmt.Sprintf("%016x", result.StateHash); result.Index != m.Index || hash != m.StateHash {
 		return fmt.Errorf("BUG: the restored state is at index %d with hash %s, the backup at %d with %s", result.Index, hash, m.Index, m.StateHash)

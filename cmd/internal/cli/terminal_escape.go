@@ -40,7 +40,7 @@ func (v escapingWriter) Write(p []byte) (int, error) {
 }
 
 // unescaped returns the writer that an escapingWriter wraps. The terminal UI needs it to write its
-// own escape sequences, and so must sanitize untrusted text itself.
+// own escape sequences, and so must sanitize untrusted text itself. Binary output needs it too.
 func unescaped(w io.Writer) io.Writer {
 	if v, ok := w.(escapingWriter); ok {
 		return v.Writer
