@@ -3,7 +3,9 @@ package docs
 import (
 	"embed"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -22,23 +24,24 @@ var validJobName = regexp.MustCompile(`^[^"\\\n{}]{1,200}$`)
 
 // Rules returns a Prometheus rule file that monitors the given scrape job. An empty job matches
 // both alertmanager and tocsin.
-func Rules(job string) (string, error) {
+func Rules(job string) (string, error) { return joinRules(job, "alertmanager.yml", "tocsin.yml") }
+
+// RulesWithoutMixin is like Rules, but omits the alerts that Alertmanager's mixin also defines.
+func RulesWithoutMixin(job string) (string, error) { return joinRules(job, "tocsin.yml") }
+
+func joinRules(job string, names ...string) (string, error) {
 	if job != "" && !validJobName.MatchString(job) {
 		return "", fmt.Errorf("invalid job name %q: it must have at most 200 characters and no quotes, backslashes, braces or newlines", job)
 	}
-	names, err := ruleFiles.ReadDir("rules")
-	if err != nil {
-		return "", err
-	}
 	out := "groups:\n"
-	for _, n := range names {
-		text, err := ruleFiles.ReadFile("rules/" + n.Name())
+	for _, name := range names {
+		text, err := ruleFiles.ReadFile("rules/" + name)
 		if err != nil {
 			return "", err
 		}
 		head, groups, ok := strings.Cut(string(text), "groups:\n")
 		if !ok {
-			return "", fmt.Errorf("BUG: %s has no groups", n.Name())
+			return "", fmt.Errorf("BUG: %s has no groups", name)
 		}
 		out += head + groups
 	}
@@ -46,6 +49,24 @@ func Rules(job string) (string, error) {
 		out = strings.ReplaceAll(out, defaultJobMatcher, `job="`+job+`"`)
 	}
 	return out, nil
+}
+
+// PrometheusRule wraps a rule file in a prometheus-operator resource named tocsin, with the given
+// Kubernetes labels. The resource has no namespace.
+func PrometheusRule(rules string, labels map[string]string) string {
+	var b strings.Builder
+	b.WriteString("apiVersion: monitoring.coreos.com/v1\nkind: PrometheusRule\nmetadata:\n  name: tocsin\n")
+	if len(labels) > 0 {
+		b.WriteString("  labels:\n")
+	}
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		fmt.Fprintf(&b, "    %q: %q\n", name, labels[name])
+	}
+	b.WriteString("spec:\n")
+	for line := range strings.Lines(rules) {
+		b.WriteString("  " + line)
+	}
+	return b.String()
 }
 
 // Dashboard returns a Grafana dashboard as JSON.

@@ -112,7 +112,7 @@ func TestRulesForAJob(t *testing.T) {
 	}
 	promtool(t, "check", "rules", writeRuleFile(t, text))
 	for _, r := range parseRules(t, text) {
-		if strings.Contains(r.Expr, "=~") || strings.Count(r.Expr, `{job="pager-eu"}`) == 0 || strings.Count(r.Expr, "{") != strings.Count(r.Expr, `{job="pager-eu"}`) {
+		if strings.Contains(r.Expr, "=~") || strings.Count(r.Expr, `{job="pager-eu"`) == 0 || strings.Count(r.Expr, "{") != strings.Count(r.Expr, `{job="pager-eu"`) {
 			t.Errorf("%s has %s, want every selector to match exactly that job", r.Alert, r.Expr)
 		}
 	}

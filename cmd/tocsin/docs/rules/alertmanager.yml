@@ -57,10 +57,11 @@ groups:
       summary: The nodes of a cluster run different configurations.
       description: "The nodes of {{ $labels.job }} run {{ $value }} different configurations. `tocsin status` shows which node runs which version."
   - alert: AlertmanagerClusterDown
+    # On Kubernetes, the job also scrapes the sidecars that reload the configuration. They are not nodes.
     expr: |
-      count by (job) (avg_over_time(up{job=~"alertmanager|tocsin"}[5m]) < 0.5)
+      count by (job) (avg_over_time(up{job=~"alertmanager|tocsin",container!~".*reload.*"}[5m]) < 0.5)
         /
-      count by (job) (up{job=~"alertmanager|tocsin"})
+      count by (job) (up{job=~"alertmanager|tocsin",container!~".*reload.*"})
         >= 0.5
     for: 5m
     labels:
@@ -70,9 +71,9 @@ groups:
       description: "{{ $value | humanizePercentage }} of the nodes of {{ $labels.job }} were up for less than half of the last five minutes."
   - alert: AlertmanagerClusterCrashlooping
     expr: |
-      count by (job) (changes(process_start_time_seconds{job=~"alertmanager|tocsin"}[10m]) > 4)
+      count by (job) (changes(process_start_time_seconds{job=~"alertmanager|tocsin",container!~".*reload.*"}[10m]) > 4)
         /
-      count by (job) (up{job=~"alertmanager|tocsin"})
+      count by (job) (up{job=~"alertmanager|tocsin",container!~".*reload.*"})
         >= 0.5
     for: 5m
     labels:

@@ -138,6 +138,23 @@ tests:
     - { labels: '{alertname="AlertmanagerClusterDown",job="tocsin"}', value: 1 }
     - { labels: '{alertname="AlertmanagerClusterCrashlooping",job="alertmanager"}', value: 1 }
 
+- name: sidecars do not count as nodes
+  interval: 1m
+  input_series:
+  - { series: 'up{job="tocsin",instance="a:9093",container="alertmanager"}', values: '0x40' }
+  - { series: 'up{job="tocsin",instance="b:9093",container="alertmanager"}', values: '0x40' }
+  - { series: 'up{job="tocsin",instance="c:9093",container="alertmanager"}', values: '1x40' }
+  - { series: 'up{job="tocsin",instance="a:8080",container="config-reloader"}', values: '1x40' }
+  - { series: 'up{job="tocsin",instance="b:8080",container="config-reloader"}', values: '1x40' }
+  - { series: 'up{job="tocsin",instance="c:8080",container="config-reloader"}', values: '1x40' }
+  - { series: 'up{job="alertmanager",instance="x:9093",container="alertmanager"}', values: '1x40' }
+  - { series: 'up{job="alertmanager",instance="x:8080",container="config-reloader"}', values: '0x40' }
+  - { series: 'process_start_time_seconds{job="alertmanager",instance="x:8080",container="config-reloader"}', values: '0+10x40' }
+  promql_expr_test:
+  - eval_time: 30m
+    expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+    exp_samples: [{ labels: '{alertname="AlertmanagerClusterDown",job="tocsin"}', value: 1 }]
+
 - name: a node is cut off and sends alone; the others cannot lose another one
   interval: 1m
   input_series:
