@@ -1,5 +1,8 @@
 // Package amimport imports the silences and the notification log of an Alertmanager.
 //
+// The data comes from the files in the data directory ([Importer.Start]), or from the Alertmanagers
+// that are still running during a rolling update ([Importer.CopyFromPeers]).
+//
 // # Corrupt files
 //
 // Alertmanager refuses to start if a file ends in the middle of a record. This package imports

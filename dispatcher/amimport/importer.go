@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -50,6 +51,11 @@ const maxLoggedSkips = 100
 // only if an Alertmanager has since written to it.
 type Importer struct {
 	opts Options
+
+	mu sync.Mutex // guards the fields below
+	// pending holds the data of each source that the cluster has not imported yet.
+	pending [numSources]*model.Inherited
+	rev     uint64
 }
 
 // Proposer appends commands to the Raft log.
@@ -78,9 +84,11 @@ type Options struct {
 	Overlays Overlays
 	// Ready is closed when the node is a member of a cluster and has caught up.
 	Ready <-chan struct{}
-	// Inherited is where the Importer publishes Alertmanager's data for this node's own use. Start
-	// sets it, and it is reset to nil once the cluster has the data.
+	// Inherited is where the Importer publishes Alertmanager's data for this node's own use. It is
+	// reset to nil once the cluster has the data.
 	Inherited *atomic.Pointer[model.Inherited]
+	// SilencesChanged is called after each change of Inherited.
+	SilencesChanged func()
 
 	Now    func() time.Time
 	Logger *slog.Logger
@@ -111,7 +119,7 @@ func (im *Importer) Start(ctx context.Context) (ended <-chan struct{}) {
 		im.opts.Logger.Error("Failed to interpret Alertmanager's notification log; notifications may be repeated", "err", err)
 	}
 	im.logSkipped(skips)
-	im.opts.Inherited.Store(inheritedFrom(cmds))
+	im.publish(fromFiles, inheritedFrom(cmds))
 	go func() {
 		defer close(done)
 		if err := im.run(ctx, files, skips); err != nil && ctx.Err() == nil {
@@ -162,7 +170,7 @@ func (im *Importer) run(ctx context.Context, files map[string][]byte, loggedSkip
 	for {
 		done, skips, err := im.importOnce(ctx, files)
 		if err == nil {
-			im.opts.Inherited.Store(nil)
+			im.publish(fromFiles, nil)
 			if !slices.Equal(skips, loggedSkips) { // the cluster's configuration differs from the local file
 				im.logSkipped(skips)
 			}

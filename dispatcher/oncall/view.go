@@ -96,11 +96,11 @@ func (v View) combinedRev(stateRev uint64) uint64 {
 		offlineBits  = 20
 		inheritedBit = 1 << 63
 	)
-	rev := stateRev<<offlineBits | v.Offline.Rev&(1<<offlineBits-1)
+	rev, localRev := stateRev<<offlineBits, v.Offline.Rev
 	if v.Inherited != nil {
-		rev |= inheritedBit
+		rev, localRev = rev|inheritedBit, localRev+v.Inherited.Rev
 	}
-	return rev
+	return rev | localRev&(1<<offlineBits-1)
 }
 
 // Records implements ack.RecordView.

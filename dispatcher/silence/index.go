@@ -68,7 +68,8 @@ func (snap *snapshot) next(v View, loggedChanges []*model.Silence, inLog bool) (
 	for s := range candidates {
 		seen++
 		c := snap.get(s.ID)
-		if c != nil && c.silence.Rev == s.Rev {
+		// A silence that is still being imported has no revision, so only its time shows a change.
+		if c != nil && c.silence.Rev == s.Rev && c.silence.UpdatedAt == s.UpdatedAt {
 			continue
 		}
 		if c == nil {

@@ -4,6 +4,8 @@ package model
 // cluster has imported the data, the node applies it locally. That keeps silenced alerts silenced
 // and prevents repeated notifications in the meantime. An Inherited is immutable once shared.
 type Inherited struct {
+	// Rev increases whenever one Inherited replaces another.
+	Rev uint64
 	// Silences is keyed by silence ID.
 	Silences map[string]*Silence
 	// Sent holds the last notification for each delivery key.

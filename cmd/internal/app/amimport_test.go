@@ -1,9 +1,14 @@
 package app_test
 
 import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"tocsin/cluster/clustertest"
 	"tocsin/dispatcher/alert"
 )
 
@@ -84,5 +90,78 @@ func TestNewClusterImportsAllDirectories(t *testing.T) {
 		if got := tc.receiver.notificationsFor("OnlyTwo", "resolved"); len(got) != 1 {
 			t.Errorf("got %d resolved notifications, want 1", len(got))
 		}
+	})
+}
+
+// In a rolling update, the first node has no cluster. It honors the silences of the remaining
+// Alertmanager as they change, and later passes them to the cluster.
+func TestRollingUpdateFromAlertmanager(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := &testCluster{t: t, net: clustertest.New(1)}
+		tc.receiver = newFakeReceiver(t, tc.net.Host("10.0.0.100"))
+		t.Cleanup(tc.stop)
+		file := filepath.Join(t.TempDir(), "alertmanager.yml")
+		if err := os.WriteFile(file, []byte(testConfig), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		listen := func(host *clustertest.Host) net.Listener {
+			l, err := host.Listen(9093)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return l
+		}
+		start := func(i int) *testNode {
+			n := tc.newNode(i, 3, file)
+			n.opts.Settings.Raft.BootstrapExpect = 0
+			n.opts.Overrides.Listeners = []net.Listener{listen(n.host)}
+			tc.nodes = append(tc.nodes, n)
+			tc.start(n)
+			return n
+		}
+		silence := func(name string, duration time.Duration) string {
+			return fmt.Sprintf(`{"id":%[1]q,"matchers":[{"name":"alertname","value":%[1]q}],"startsAt":%[2]q,"updatedAt":%[2]q,"endsAt":%[3]q}`,
+				name, time.Now().Format(time.RFC3339), time.Now().Add(duration).Format(time.RFC3339))
+		}
+		wantNotified := func(name string, want int) {
+			t.Helper()
+			if got := len(tc.receiver.notificationsFor(name, "firing")); got != want {
+				t.Errorf("%s was notified %d times, want %d", name, got, want)
+			}
+		}
+
+		var silences atomic.Value
+		silences.Store(silence("Kept", time.Hour) + "," + silence("Expired", time.Hour))
+		api := http.NewServeMux()
+		api.HandleFunc("/api/v2/status", func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `{"cluster":{"name":"a","peers":[{"name":"a","address":"10.0.0.1:9094"}]}}`)
+		})
+		api.HandleFunc("/api/v2/silences", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, "[%s]", silences.Load()) })
+		alertmanager := &http.Server{Handler: api}
+		go alertmanager.Serve(listen(tc.net.Host("10.0.0.1")))
+		defer alertmanager.Close()
+
+		first := start(2)
+		tc.post(`{"alertname":"Kept"}`, time.Now().Add(time.Hour))
+		tc.post(`{"alertname":"Expired"}`, time.Now().Add(time.Hour))
+		time.Sleep(time.Minute)
+		if w := first.do(http.MethodGet, "/-/ready", ""); w.Code != http.StatusOK {
+			t.Errorf("the first node is not ready: %s", w.Body)
+		}
+		wantNotified("Expired", 0)
+		silences.Store(silence("Expired", 0))
+		time.Sleep(time.Minute)
+		wantNotified("Expired", 1)
+
+		second := start(1)
+		waitFor(t, time.Minute, "two nodes form a cluster", func() bool { return isClosed(first.Ready()) && isClosed(second.Ready()) })
+		silences.Store(silence("Late", time.Hour))
+		time.Sleep(5 * time.Second)
+		alertmanager.Close()
+		last := start(0)
+		waitFor(t, time.Minute, "the last node has all silences", func() bool { return last.Machine().View().SilenceCount() == 3 })
+		time.Sleep(time.Minute)
+		wantNotified("Kept", 0)
+		wantNotified("Expired", 1)
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"tocsin/cluster/datadir"
-	"tocsin/dispatcher/amimport"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/notify"
@@ -50,25 +49,17 @@ func (n *Node) startRollout() error {
 		Logger:     n.opts.Logger,
 		Registerer: n.opts.Registerer,
 	})
+	importer := n.importer()
+	n.copyFromAlertmanagers(importer)
 	n.startTask("configuration", closeTimeout, func(ctx context.Context) error {
 		// Rollout must wait until the silences imported from Alertmanager are in effect on this
 		// node. Otherwise a silenced alert could be notified. Start blocks until then.
-		imported := n.importer().Start(ctx)
+		imported := importer.Start(ctx)
 		n.rollout.Run(ctx, imported)
 		<-imported
 		return nil
 	})
 	return nil
-}
-
-// importer returns an importer for the files that Alertmanager may have left in the data directory.
-func (n *Node) importer() *amimport.Importer {
-	s := &n.opts.Settings
-	return amimport.New(amimport.Options{
-		DataDir: s.DataDir, Retention: s.Retention, ConfigFile: s.ConfigFile, Load: n.loadOpts,
-		Machine: n.machine, Proposer: n.cluster.Raft, Overlays: n.cluster.Offline, Ready: n.cluster.Ready(),
-		Inherited: &n.inherited, Now: n.opts.Now, Logger: n.opts.Logger,
-	})
 }
 
 func (n *Node) loadOptions() config.Options {

@@ -1,0 +1,86 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"tocsin/cluster/datadir"
+	"tocsin/cluster/gossip"
+	"tocsin/dispatcher/amimport"
+)
+
+// importer returns an importer for the data of the Alertmanagers that this node replaces.
+func (n *Node) importer() *amimport.Importer {
+	s := &n.opts.Settings
+	return amimport.New(amimport.Options{
+		DataDir: s.DataDir, Retention: s.Retention, ConfigFile: s.ConfigFile, Load: n.loadOpts,
+		Machine: n.machine, Proposer: n.cluster.Raft, Overlays: n.cluster.Offline, Ready: n.cluster.Ready(),
+		Inherited: &n.inherited, SilencesChanged: n.dispatcher.SilencesChanged, Now: n.opts.Now, Logger: n.opts.Logger,
+	})
+}
+
+// copyFromAlertmanagers starts copying data from the peers that still run Alertmanager, if this node
+// is new. The replicas of a StatefulSet have the same flags, so the peers are assumed to use this
+// node's web port, route prefix and cluster label.
+func (n *Node) copyFromAlertmanagers(importer *amimport.Importer) {
+	s, peers := &n.opts.Settings, n.cluster.Peers
+	_, port, err := net.SplitHostPort(n.WebAddress())
+	isNew := !datadir.WasMember(s.DataDir) && n.machine.View().Config() == nil && !n.joinState.IsPending()
+	if err != nil || !isNew || len(s.Cluster.Peers) == 0 || peers.Gossip() == nil {
+		return
+	}
+	prefix := strings.TrimSuffix(path.Join("/", cmp.Or(s.Web.Server.RoutePrefix, n.externalURL.Path)), "/")
+	options := amimport.PeerOptions{
+		Addresses: func() []string {
+			addresses, _, _ := peers.Gossip().PeerAddresses()
+			return slices.DeleteFunc(addresses, peers.IsOwnAddress)
+		},
+		APIURL: func(address string) string {
+			host, _, _ := net.SplitHostPort(address)
+			return (&url.URL{Scheme: "http", Host: net.JoinHostPort(host, port), Path: prefix}).String()
+		},
+		Transport: &http.Transport{
+			DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return n.dialPeer(ctx, address) },
+			DisableKeepAlives: true,
+		},
+		PullState: func(ctx context.Context, address string) ([]byte, error) {
+			state, err := n.pullState(ctx, address, s.Cluster.Label)
+			if err != nil && s.Cluster.Label != "" {
+				// Alertmanager has no label before 0.26. The operator adds the flag along with the image.
+				return n.pullState(ctx, address, "")
+			}
+			return state, err
+		},
+	}
+	n.startTask("copy from Alertmanagers", closeTimeout, func(ctx context.Context) error {
+		importer.CopyFromPeers(ctx, options)
+		return nil
+	})
+}
+
+func (n *Node) pullState(ctx context.Context, address, label string) ([]byte, error) {
+	conn, err := n.dialPeer(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return gossip.PullState(ctx, conn, label)
+}
+
+// peerDialTimeout limits a connection attempt, which can outlive the HTTP request that started it.
+const peerDialTimeout = 2 * time.Second
+
+func (n *Node) dialPeer(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, peerDialTimeout)
+	defer cancel()
+	if dial := n.opts.Overrides.Transports.Dial; dial != nil {
+		return dial(ctx, address)
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
