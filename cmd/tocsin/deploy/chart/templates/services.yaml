@@ -1,0 +1,27 @@
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "tocsin.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "tocsin.labels" . | nindent 4 }}
+    app.kubernetes.io/component: web
+spec:
+  selector: {{- include "tocsin.selector" . | nindent 4 }}
+  ports:
+    - {name: web, port: 9093, targetPort: web}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "tocsin.name" . }}-peers
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "tocsin.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  # A pod becomes ready by joining the cluster, so its name must resolve before that.
+  publishNotReadyAddresses: true
+  selector: {{- include "tocsin.selector" . | nindent 4 }}
+  ports:
+    - {name: web, port: 9093, targetPort: web}
+    - {name: cluster-tcp, port: 9094, protocol: TCP}
+    - {name: cluster-udp, port: 9094, protocol: UDP}

@@ -1,0 +1,122 @@
+{{- $name := include "tocsin.name" . -}}
+{{- $replicas := int .Values.replicas -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "tocsin.labels" . | nindent 4 }}
+spec:
+  replicas: {{ $replicas }}
+  serviceName: {{ $name }}-peers
+  # The first pod cannot form a quorum alone.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "tocsin.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "tocsin.labels" . | nindent 8 }}
+      annotations:
+        # A new configuration restarts the pods, and a start counts as a reload.
+        checksum/config: {{ list .Values.config .Values.extensions .Values.files | toJson | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext: {{ toJson .Values.podSecurityContext }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      {{- range $key := list "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
+      {{- with get $.Values $key }}
+      {{ $key }}: {{ toJson . }}
+      {{- end }}
+      {{- end }}
+      {{- if not .Values.affinity }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: {{ . }}
+                labelSelector:
+                  matchLabels: {{- include "tocsin.selector" $ | nindent 20 }}
+            {{- end }}
+      {{- end }}
+      containers:
+        - name: tocsin
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args:
+            - --config.file=/etc/alertmanager/config/alertmanager.yml
+            - --storage.path=/alertmanager
+            {{- if eq $replicas 1 }}
+            # Without a cluster port, a node that used to have peers continues alone.
+            - --cluster.listen-address=
+            {{- else }}
+            - --cluster.listen-address=[$(POD_IP)]:9094
+            {{- range until $replicas }}
+            - --cluster.peer={{ $name }}-{{ . }}.{{ $name }}-peers:9094
+            {{- end }}
+            {{- end }}
+            {{- with .Values.externalURL }}
+            - {{ printf "--web.external-url=%s" . | quote }}
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            # Commands run with kubectl exec have the admin role, whatever the access policy is.
+            - name: TOCSIN_ADDRESS
+              value: unix:///alertmanager/admin.sock
+          ports:
+            - {name: web, containerPort: 9093}
+            - {name: cluster-tcp, containerPort: 9094, protocol: TCP}
+            - {name: cluster-udp, containerPort: 9094, protocol: UDP}
+          readinessProbe:
+            httpGet: {path: "{{ include "tocsin.prefix" . }}/-/ready", port: web}
+            periodSeconds: 2
+            timeoutSeconds: 3
+            failureThreshold: 5
+          livenessProbe:
+            httpGet: {path: "{{ include "tocsin.prefix" . }}/-/healthy", port: web}
+            timeoutSeconds: 3
+            failureThreshold: 10
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /alertmanager}
+            - {name: config, mountPath: /etc/alertmanager/config, readOnly: true}
+            {{- range $i, $secret := .Values.secrets }}
+            - {name: secret-{{ $i }}, mountPath: "/etc/alertmanager/secrets/{{ $secret }}", readOnly: true}
+            {{- end }}
+      volumes:
+        - name: config
+          secret: {secretName: {{ $name }}}
+        {{- range $i, $secret := .Values.secrets }}
+        - name: secret-{{ $i }}
+          secret: {secretName: {{ quote $secret }}}
+        {{- end }}
+  {{- if not .Values.persistence.enabled }}
+        - name: data
+          emptyDir: {}
+  {{- else }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ .Values.persistence.size }}}}
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+  {{- end }}

@@ -1,0 +1,88 @@
+# See `tocsin help kubernetes` for a walkthrough.
+
+image:
+  # Where you pushed the image that `make image` builds.
+  repository: localhost/tocsin
+  # Defaults to the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets with registry credentials.
+  pullSecrets: []
+
+# 1, 3 or 5. Change it with `helm upgrade`, not `kubectl scale`, because the pods' arguments
+# depend on it.
+replicas: 3
+
+# The text of alertmanager.yml: --set-file config=alertmanager.yml
+config: |
+  route:
+    receiver: nobody
+  receivers:
+    - name: nobody
+
+# The text of tocsin.yml: --set-file extensions=tocsin.yml
+extensions: ""
+
+# More files for the directory of alertmanager.yml, such as templates, by file name.
+files: {}
+
+# Names of existing Secrets, each mounted at /etc/alertmanager/secrets/NAME.
+secrets: []
+
+# The URL at which people reach the web UI, for links in notifications. If it has a path, every
+# endpoint is served under that path.
+externalURL: ""
+
+# More flags for `tocsin server`, such as --log.level=debug.
+extraArgs: []
+
+# Kubernetes does not let you change these after the installation.
+persistence:
+  # Without volumes, the cluster loses its silences when all pods stop at once.
+  enabled: true
+  size: 1Gi
+  # Defaults to the cluster's default storage class.
+  storageClass: ""
+
+resources:
+  requests:
+    cpu: 50m
+    memory: 128Mi
+
+# On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65534
+  runAsGroup: 65534
+  fsGroup: 65534
+  # Otherwise every start makes the node's keys accessible to the group.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+
+podAnnotations: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+# Replaces the default, which prefers a different machine and zone for each pod.
+affinity: {}
+
+networkPolicy:
+  # Lets only Tocsin's own pods reach the cluster port, 9094.
+  enabled: false
+  # NetworkPolicy peers that may reach the API and web UI on port 9093. If empty, all may.
+  webFrom: []
+
+serviceMonitor:
+  # Requires prometheus-operator.
+  enabled: false
+  # Labels that your Prometheus selects, such as release: kube-prometheus-stack.
+  labels: {}
+
+ingress:
+  # Publishes externalURL. The API is open by default, so read `tocsin help access` first.
+  enabled: false
+  className: ""
+  annotations: {}
+  # Name of the Secret with the TLS certificate.
+  tlsSecret: ""
