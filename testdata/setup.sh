@@ -44,17 +44,6 @@ if [[ $EUID -ne 0 ]] || ! command -v apt-get >/dev/null; then
 	exit 0
 fi
 
-# Keep the installed services from starting, because the tests need their ports.
-policy=/usr/sbin/policy-rc.d
-if [[ ! -e $policy ]]; then
-	printf '#!/bin/sh\nexit 101\n' >"$policy"
-	chmod 755 "$policy"
-	trap 'rm -f "$policy"' EXIT
-fi
-
-echo "setup: installing ${missing[*]}"
-export DEBIAN_FRONTEND=noninteractive
-install() { apt-get install -qq -y --no-install-recommends "$@" >/dev/null; }
-install "${missing[@]}" || { apt-get update -qq && install "${missing[@]}"; }
+"$here/apt-install.sh" "${missing[@]}"
 "$here/machine-image.sh"
 "$here/axe-core.sh"

@@ -1,0 +1,7 @@
+// Package kubernetes tests the image and the Helm chart on a real Kubernetes. The pods are
+// installed, reconfigured, restarted, deleted and scaled. Alerts keep firing throughout, and each
+// must be notified once.
+//
+// Run the tests with `make test-kubernetes`, which starts the cluster with testdata/kubernetes.sh.
+// They are skipped anywhere else, so they never touch the cluster in your own kubeconfig.
+package kubernetes
