@@ -1,6 +1,6 @@
 // Package kubernetes tests the image and the Helm chart on a real Kubernetes. The pods are
 // installed, reconfigured, restarted, deleted and scaled. Alerts keep firing throughout, and each
-// must be notified once.
+// must be notified once, except for the repeats that `tocsin help kubernetes` lists.
 //
 // Run the tests with `make test-kubernetes`, which starts the cluster with testdata/kubernetes.sh.
 // They are skipped anywhere else, so they never touch the cluster in your own kubeconfig.

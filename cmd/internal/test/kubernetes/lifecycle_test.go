@@ -30,6 +30,9 @@ func TestLifecycle(t *testing.T) {
 				r.check(t, "Restarted", "first")
 			})
 			r.step(t, "delete two pods", func(t *testing.T) {
+				if !persistent {
+					r.allowRepeat(silenced) // the cluster is recovered
+				}
 				r.kubectl(t, "", "delete", "pod", "tocsin-1", "tocsin-2")
 				r.awaitCluster(t)
 				r.check(t, "Replaced", "first")
@@ -39,7 +42,7 @@ func TestLifecycle(t *testing.T) {
 				r.kubectl(t, backup, "exec", "-i", "tocsin-0", "--", "tocsin", "snapshot", "restore", "-", "--yes")
 				r.check(t, "Restored", "first")
 			})
-			r.step(t, "no duplicates", r.checkNoLateDuplicates)
+			r.step(t, "watch for late duplicates", r.watch)
 		})
 	}
 }
@@ -54,16 +57,19 @@ func TestScaling(t *testing.T) {
 		r.check(t, "Installed", "first")
 	})
 	r.step(t, "scale to three", func(t *testing.T) {
+		r.allowRepeat() // until the first pod joins them, the new pods know nothing of its state
 		r.deploy(t, 3, r.config("first"))
 		r.check(t, "ScaledUp", "first")
 	})
 	r.step(t, "scale to one", func(t *testing.T) {
+		r.allowRepeat(silenced) // the cluster gets a new ID
 		r.deploy(t, 1, r.config("first"))
 		r.check(t, "ScaledDown", "first")
 	})
 	r.step(t, "scale to three with the old volumes", func(t *testing.T) {
+		r.repeats["ScaledDown"]++ // the old volumes have no record of this notification
 		r.deploy(t, 3, r.config("first"))
 		r.check(t, "ScaledUpAgain", "first")
 	})
-	r.step(t, "no duplicates", r.checkNoLateDuplicates)
+	r.step(t, "watch for late duplicates", r.watch)
 }

@@ -56,6 +56,7 @@ type release struct {
 	pods      []*testkit.Client
 	replicas  int
 	silenceID string
+	repeats   map[string]int // by alert name, the extra notifications that allowRepeat permits
 
 	mu     sync.Mutex
 	firing []string // alert names
@@ -64,7 +65,7 @@ type release struct {
 // newRelease creates the namespace, in which Kubernetes rejects pods that are not hardened.
 func newRelease(t *testing.T, namespace string) *release {
 	t.Helper()
-	r := &release{namespace: namespace, sink: testkit.NewSinkAt(t, "hook", nodeIP+":0")}
+	r := &release{namespace: namespace, sink: testkit.NewSinkAt(t, "hook", nodeIP+":0"), repeats: map[string]int{}}
 	dialer := net.Dialer{Timeout: time.Second, Resolver: &net.Resolver{
 		PreferGo: true,
 		Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -118,9 +119,11 @@ func (r *release) firingAlerts() []string {
 }
 
 // step runs f as a subtest. Each step builds on the one before, so a failure ends the test.
+// Duplicate notifications fail the test, but do not end it.
 func (r *release) step(t *testing.T, name string, f func(t *testing.T)) {
 	t.Helper()
 	if t.Run(name, f) {
+		r.checkNotifications(t, name)
 		return
 	}
 	for _, args := range [][]string{
@@ -225,7 +228,7 @@ func (r *release) awaitSilence(t *testing.T) {
 }
 
 // check fires a new alert and waits for the given receiver to be notified. It also checks that the
-// silence has survived and that there are no duplicates so far.
+// silence has survived.
 func (r *release) check(t *testing.T, alert, receiver string) {
 	t.Helper()
 	r.fire(alert)
@@ -236,7 +239,6 @@ func (r *release) check(t *testing.T, alert, receiver string) {
 		return nil
 	})
 	r.awaitSilence(t)
-	r.checkNotifiedOnce(t)
 }
 
 // notified returns the receiver of each notification of an alert.
@@ -250,26 +252,37 @@ func (r *release) notified(alert string) []string {
 	return receivers
 }
 
-func (r *release) checkNotifiedOnce(t *testing.T) {
-	t.Helper()
+// allowRepeat permits one more notification of each alert that is firing now, except those named.
+// Call it only before an event for which the help topics announce that.
+func (r *release) allowRepeat(except ...string) {
 	for _, alert := range r.firingAlerts() {
-		want := 1
-		if alert == silenced {
-			want = 0
-		}
-		if got := len(r.notified(alert)); got != want {
-			t.Errorf("%s was notified %d times, want %d", alert, got, want)
+		if !slices.Contains(except, alert) {
+			r.repeats[alert]++
 		}
 	}
 }
 
-// checkNoLateDuplicates watches for as long as the last of three nodes would wait for its turn
-// without a quorum, which is twice --cluster.peer-timeout.
-func (r *release) checkNoLateDuplicates(t *testing.T) {
+// checkNotifications checks that no alert was notified too often.
+func (r *release) checkNotifications(t *testing.T, step string) {
 	t.Helper()
+	counts := map[string]int{}
+	for _, alert := range r.firingAlerts() {
+		limit := r.repeats[alert]
+		if alert != silenced {
+			limit++
+		}
+		counts[alert] = len(r.notified(alert))
+		if counts[alert] > limit {
+			t.Errorf("%s was notified %d times, want at most %d", alert, counts[alert], limit)
+		}
+	}
+	t.Logf("notifications after %q: %v", step, counts)
+}
+
+// watch waits for a late notification, for longer than the last of three nodes would wait for its
+// turn without a quorum. That is twice --cluster.peer-timeout.
+func (r *release) watch(*testing.T) {
 	r.sink.Await(len(r.sink.Accepted())+1, 35*time.Second)
-	r.checkNotifiedOnce(t)
-	t.Logf("%d notifications for the alerts %v", len(r.sink.Arrivals()), r.firingAlerts())
 }
 
 // await fails the test with f's last error unless f succeeds in time.
