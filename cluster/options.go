@@ -48,6 +48,10 @@ type Options struct {
 	Peers []string
 	// BootstrapExpect is the number of initial members. Zero means this node and all of Peers.
 	BootstrapExpect int
+	// AutoRecover makes a stopping node announce its shutdown and wait for a pending replacement,
+	// and makes the leader replace such a node without delay. It also enables
+	// members.Manager.AwaitRecovery.
+	AutoRecover bool
 	// Join is the pending join of a node that has left its own cluster; see
 	// members.Manager.PrepareJoin. Such a node never bootstraps a cluster by itself.
 	Join datadir.Join

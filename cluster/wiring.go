@@ -68,8 +68,8 @@ func (n *Node) wire(listeners []net.Listener) error {
 	n.Members = members.New(members.Options{
 		Self: n.self, Name: n.opts.Name, DataDir: n.opts.DataDir, ClusterLabel: n.opts.ClusterLabel,
 		BootstrapExpect: n.opts.BootstrapExpect, Join: n.opts.Join, HasPeers: len(n.opts.Peers) > 0, BootstrapAlone: n.stateLost,
-		ElectionTimeout: n.opts.Timing.ElectionTimeout,
-		Machine:         n.opts.Machine, Identity: n.identity, Files: n.files, Dialer: dialer, Port: n.port, Client: n.client,
+		ElectionTimeout: n.opts.Timing.ElectionTimeout, ConfiguredPeers: n.opts.Peers, AutoRecover: n.opts.AutoRecover,
+		Machine: n.opts.Machine, Identity: n.identity, Files: n.files, Dialer: dialer, Port: n.port, Client: n.client,
 		Raft: n.Raft, Peers: n.Peers, CA: n.CA, Enroller: n.enrollClient,
 		Ready:           n.ready,
 		PendingOverlays: func() int { return n.Offline.Pending() },

@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -22,6 +23,8 @@ type Node struct {
 	Peers []model.NodeID `json:"peers,omitempty"`
 	// Commands is the newest command version that the node supports.
 	Commands uint32 `json:"commands,omitempty"`
+	// Recovery is the node's autorecover.Report. It is empty unless automatic recovery is enabled.
+	Recovery json.RawMessage `json:"recovery,omitempty"`
 }
 
 // Peer is the result of querying one configured peer address.

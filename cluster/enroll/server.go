@@ -181,6 +181,9 @@ func (srv *Server) handleDescribe(app applicant) error {
 		cred = credential{}
 	}
 	node := srv.bootstrapper.Describe()
+	if cred.key == nil && len(cred.shared) == 0 && !srv.ca.proofs.isEmpty() {
+		node.Recovery = nil // it names the node's peers
+	}
 	return app.conn.send(response{Node: string(srv.self), Description: &node}, cred)
 }
 

@@ -64,6 +64,18 @@ func (g *Gossip) PeerAddresses() (addresses, unresolved []string, ok bool) {
 	return slices.Compact(addresses), unresolved, g.settled
 }
 
+// AddressesOf returns the addresses that the given elements of Options.Peers last resolved to.
+func (g *Gossip) AddressesOf(peers []string) (addresses []string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range g.configured {
+		if slices.Contains(peers, p.Peer) {
+			addresses = append(addresses, p.Addresses...)
+		}
+	}
+	return addresses
+}
+
 // RefreshPeers resolves the configured peers again and updates the result of PeerAddresses.
 func (g *Gossip) RefreshPeers(ctx context.Context) {
 	configured := g.resolvePeers(ctx)

@@ -27,6 +27,8 @@ type Record struct {
 	Node   model.NodeID `json:"node"`
 	Name   string       `json:"name,omitempty"`
 	Backup bool         `json:"backup,omitempty"`
+	// Automatic is set if the node recovered the cluster without an operator.
+	Automatic bool `json:"automatic,omitempty"`
 	// LeftBehind lists the members of earlier incarnations, which may return only under new IDs.
 	// The list is needed to recognize nodes of the first incarnation, because their messages name
 	// no incarnation.

@@ -167,6 +167,9 @@ func (m *Manager) Describe() bootstrap.Node {
 	if ids := m.discovery.respondingIDs(); ids != nil {
 		node.Peers = append([]model.NodeID{m.self}, ids...)
 	}
+	if m.recoversAutomatically() {
+		node.Recovery, _ = json.Marshal(m.recoveryView().Self) // a Report always encodes
+	}
 	return node
 }
 

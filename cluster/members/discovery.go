@@ -118,6 +118,13 @@ func (d *discovery) lastResponse(id model.NodeID) bootstrap.Node {
 	return bootstrap.Node{}
 }
 
+// lastResults returns the results of the last poll. They are shared and must not be modified.
+func (d *discovery) lastResults() []bootstrap.Peer {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.results
+}
+
 // respondingIDs returns the IDs of the peers that responded to the last poll. It returns nil before
 // the first poll, and an empty slice if no peer responded.
 func (d *discovery) respondingIDs() (out []model.NodeID) {

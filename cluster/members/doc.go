@@ -18,6 +18,9 @@
 // name, removes long-dead members if that is enabled, and transfers leadership to a better connected
 // voter.
 //
+// If automatic recovery is enabled, a node without a quorum polls its peers too (autorecover.go).
+// Package autorecover decides whether it recovers the cluster.
+//
 // A removed node that keeps running still passes its alerts to the members, but the members refuse
 // all its other requests. It sends notifications only while it cannot reach a node with a quorum.
 // Because a removed node still has the CA's key, the CA must be rotated to lock out a compromised

@@ -11,15 +11,67 @@ import (
 )
 
 // HandOver transfers leadership before this node stops, so that the other nodes need not wait for
-// an election timeout. It blocks for at most four seconds.
+// an election timeout. It blocks for at most four seconds, or for at most 20 seconds if automatic
+// recovery is enabled.
 func (m *Manager) HandOver(ctx context.Context) {
+	if m.opts.AutoRecover {
+		m.peers.AnnounceShutdown(ctx)
+		m.awaitReplacement(ctx)
+	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	m.awaitNextVoters(ctx)
 	m.raft.HandOver(ctx)
 }
 
-const handOverTimeout = 4 * time.Second
+const (
+	handOverTimeout = 4 * time.Second
+	// replacementTimeout leaves time to stop within Kubernetes' default grace period of 30 seconds.
+	replacementTimeout = 15 * time.Second
+)
+
+// awaitReplacement keeps this node in the quorum until the node that stopped before it is back or
+// has been replaced. A rolling update whose readiness probe is not /-/ready does not wait for that,
+// and would otherwise delete every copy of the state.
+func (m *Manager) awaitReplacement(ctx context.Context) {
+	if !m.isNeededForReplacement() {
+		return
+	}
+	m.log.Info("Delaying shutdown until a missing voter is back or replaced", "timeout", replacementTimeout)
+	ctx, cancel := context.WithTimeout(ctx, replacementTimeout)
+	defer cancel()
+	for clock.Sleep(ctx, consensus.QuorumInterval) && m.isNeededForReplacement() {
+	}
+}
+
+// isNeededForReplacement reports whether the quorum depends on this node, but may soon do without
+// it. It returns false if another voter is stopping too, as when the whole cluster shuts down.
+func (m *Manager) isNeededForReplacement() bool {
+	cfg, _ := m.raft.Configuration()
+	// An election does not end the wait.
+	hasQuorum := m.raft.WithoutQuorumFor() < 3*m.opts.ElectionTimeout
+	if voters, remaining := m.countRemainingVoters(); remaining > voters/2 || !cfg.IsVoter(m.self) || !hasQuorum || m.peers.Gossip() == nil {
+		return false
+	}
+	expected := false
+	for _, s := range cfg.Servers {
+		if s.ID == m.self {
+			continue
+		}
+		peer, _ := m.peers.Member(s.ID)
+		// A node that has left gossip still counts as alive for a few seconds after its last probe.
+		inGossip, _ := m.peers.Gossip().Member(s.ID)
+		switch draining := peer.Meta.Has(gossip.FlagDraining); {
+		case !s.Voter:
+			expected = expected || m.isPromotable(s.ID)
+		case draining && peer.Alive && inGossip.Alive:
+			return false
+		case draining || !peer.Alive:
+			expected = true
+		}
+	}
+	return expected
+}
 
 // awaitNextVoters waits until recently added nodes are promoted. It waits only if the other voters
 // would have no quorum once this node stops.

@@ -91,7 +91,9 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 	if m.shouldBootstrapAlone() {
 		return waitFor(m.bootstrapRaft(ctx, []consensus.Server{{ID: m.self, Address: m.address(), Voter: true}}))
 	}
-	if joinAddress != "" {
+	// The member at which this node enrolled may have been replaced since.
+	preferPeers := m.opts.AutoRecover && joinAddress != m.opts.Join.Address && len(m.bootstrapView().Next().Join) > 0
+	if joinAddress != "" && !preferPeers {
 		members := []bootstrap.Peer{{Address: joinAddress}}
 		if joinAddress == m.opts.Join.Address { // the member that admitted this node may have failed since, so try the others too
 			for _, address := range m.opts.Join.Gossip {

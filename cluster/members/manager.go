@@ -31,6 +31,9 @@ type Options struct {
 	Join            datadir.Join
 	// HasPeers is set if the node was started with --cluster.peer.
 	HasPeers bool
+	// ConfiguredPeers holds the values of --cluster.peer.
+	ConfiguredPeers []string
+	AutoRecover     bool
 	// BootstrapAlone makes the node bootstrap a single-node cluster even if it has peers.
 	BootstrapAlone bool
 	// ElectionTimeout is Raft's election timeout.

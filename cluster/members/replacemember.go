@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tocsin/cluster/consensus"
+	"tocsin/cluster/gossip"
 )
 
 // A node that returns with an empty data directory has a new ID, so it is a new member. If an old
@@ -12,7 +13,8 @@ import (
 // Otherwise each such restart would add a dead voter to the cluster.
 
 // replaceDelay is how long a member must be unreachable before a new node replaces it, so that a
-// machine that only reboots stays a member.
+// machine that only reboots stays a member. If automatic recovery is enabled, a member that has
+// announced its shutdown is replaced as soon as it stops responding.
 const replaceDelay = time.Minute
 
 // presence describes whether a member is alive.
@@ -20,7 +22,7 @@ type presence int
 
 const (
 	presenceDead        presence = iota
-	presenceUnreachable          // does not respond to the leader, but may come back
+	presenceUnreachable          // does not respond but may come back, or is about to stop
 	presenceAlive
 )
 
@@ -69,7 +71,14 @@ func (a *autopilot) sameNameMembers(ctx context.Context, cfg consensus.Configura
 
 // presenceOf probes a member directly, because gossip takes seconds to notice a dead node.
 func (a *autopilot) presenceOf(ctx context.Context, s consensus.Server) presence {
-	if s.ID == a.m.self || a.m.peers.IsReachable(ctx, s.ID, a.m.raft.Address(s.ID)) {
+	reachable := s.ID == a.m.self || a.m.peers.IsReachable(ctx, s.ID, a.m.raft.Address(s.ID))
+	peer, _ := a.m.peers.Member(s.ID)
+	switch stopping := a.m.opts.AutoRecover && peer.Meta.Has(gossip.FlagDraining); {
+	case stopping && reachable:
+		return presenceUnreachable // otherwise it would stay a voter beside the new node
+	case stopping:
+		return presenceDead
+	case reachable:
 		delete(a.unreachableSince, s.ID)
 		return presenceAlive
 	}
@@ -78,7 +87,7 @@ func (a *autopilot) presenceOf(ctx context.Context, s consensus.Server) presence
 		since = time.Now()
 		a.unreachableSince[s.ID] = since
 	}
-	if peer, ok := a.m.peers.Member(s.ID); ok && peer.Alive || time.Since(since) < replaceDelay {
+	if peer.Alive || time.Since(since) < replaceDelay {
 		return presenceUnreachable
 	}
 	return presenceDead

@@ -45,7 +45,7 @@ func (ps *Peers) incarnationStatus() *model.Incarnation {
 	}
 	return &model.Incarnation{
 		Number: rec.Incarnation.Number(), Begun: model.At(rec.Incarnation.StartedAt()),
-		By: cmp.Or(rec.Name, ps.NameOf(rec.Node), string(rec.Node)), FromBackup: rec.Backup,
+		By: cmp.Or(rec.Name, ps.NameOf(rec.Node), string(rec.Node)), FromBackup: rec.Backup, Automatic: rec.Automatic,
 	}
 }
 

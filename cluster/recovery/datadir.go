@@ -31,6 +31,9 @@ type DataDir struct {
 	// Actor is recorded in the audit entries that MakeOnlyVoter and Bootstrap write. If its name is
 	// empty, they write no audit entry.
 	Actor model.Actor
+	// Automatic is set if no operator is present who could repeat an interrupted recovery. RollBack
+	// can then undo it, and only the newest backups are kept.
+	Automatic bool
 	// Permit, if set, is called by Bootstrap with the backup's cluster and members before any file
 	// is moved into place. An error aborts the bootstrap.
 	Permit func(model.ClusterID, []Member) error
@@ -155,17 +158,30 @@ func (d DataDir) exists(name string) bool {
 	return err == nil
 }
 
-// backUp copies the named files into a new subdirectory, and returns its path.
-func (d DataDir) backUp(names ...string) (string, error) {
-	dir := filepath.Join(d.Path, "before-recovery-"+d.now().UTC().Format("20060102T150405.000Z"))
+// rewrittenFiles lists the files that a recovery changes.
+var rewrittenFiles = []string{datadir.IdentityFile, datadir.StateFile, datadir.RaftDir}
+
+// backUp copies rewrittenFiles into a new subdirectory, and returns its path.
+func (d DataDir) backUp() (string, error) {
+	prefix := "before-recovery-"
+	if d.Automatic {
+		prefix = automaticBackupPrefix
+		if err := d.pruneBackups(maxAutomaticBackups - 1); err != nil {
+			return "", err
+		}
+	}
+	dir := filepath.Join(d.Path, prefix+d.now().UTC().Format("20060102T150405.000Z"))
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", err
 	}
-	for _, name := range names {
+	for _, name := range rewrittenFiles {
 		err := datadir.CopyTree(filepath.Join(dir, name), filepath.Join(d.Path, name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("back up %s: %w", name, err)
+			return "", errors.Join(fmt.Errorf("back up %s: %w", name, err), os.RemoveAll(dir))
 		}
 	}
-	return dir, errors.Join(atomicfile.SyncDir(dir), atomicfile.SyncDir(d.Path))
+	if err := errors.Join(atomicfile.SyncDir(dir), atomicfile.SyncDir(d.Path)); err != nil || !d.Automatic {
+		return dir, err
+	}
+	return dir, atomicfile.Write(filepath.Join(d.Path, unfinishedFile), []byte(filepath.Base(dir)))
 }

@@ -30,11 +30,7 @@ type Result struct {
 // incarnation of its cluster. It may be repeated after an interruption, and does nothing if the
 // node is already the only voter.
 func (d DataDir) MakeOnlyVoter() (Result, error) {
-	result, err := d.makeOnlyVoter()
-	if err != nil {
-		return result, fmt.Errorf("recover %s: %w", d.Path, err)
-	}
-	return result, nil
+	return d.rewrite(d.makeOnlyVoter)
 }
 
 func (d DataDir) makeOnlyVoter() (result Result, err error) {
@@ -51,14 +47,14 @@ func (d DataDir) makeOnlyVoter() (result Result, err error) {
 	if s.Cluster == "" || s.LastIndex == 0 {
 		return result, fmt.Errorf("%w: this node was never a member of a cluster", datadir.ErrNoNode)
 	}
-	if result.Backup, err = d.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
+	if result.Backup, err = d.backUp(); err != nil {
 		return result, err
 	}
 	if result.Replayed, err = n.raft.Replay(n.machine, raft, raft.Last); err != nil {
 		return result, err
 	}
 	cmds, doubted := backup.ForNewCluster(n.machine.View())
-	next := incarnation.Record{Node: s.Node, Name: s.Name}
+	next := incarnation.Record{Node: s.Node, Name: s.Name, Automatic: d.Automatic}
 	beginCmd, err := next.BeginNext(n.machine.View(), idsOf(s.Members), d.now())
 	if err != nil {
 		return result, err

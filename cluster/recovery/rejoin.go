@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 
@@ -13,11 +12,7 @@ import (
 // Rejoin resets the node, so that it joins the recovered cluster under a new ID. It backs up the
 // old files. The node keeps its overlays, and merges them into the ledger after it has joined.
 func (d DataDir) Rejoin() (Result, error) {
-	result, err := d.rejoin()
-	if err != nil {
-		return result, fmt.Errorf("recover %s: %w", d.Path, err)
-	}
-	return result, nil
+	return d.rewrite(d.rejoin)
 }
 
 func (d DataDir) rejoin() (result Result, err error) {
@@ -34,7 +29,7 @@ func (d DataDir) rejoin() (result Result, err error) {
 		return result, err
 	}
 	result.NodeState = s
-	if result.Backup, err = d.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
+	if result.Backup, err = d.backUp(); err != nil {
 		return result, err
 	}
 	next := datadir.Identity{ID: datadir.NewNodeID(), Cluster: id.Cluster, Replaces: id.ID, HasOthers: true}

@@ -26,6 +26,7 @@ const (
 	KindChecksum                      // get the state checksum at a log index
 	KindReadIndex                     // like KindIndex, but verify leadership first; leader only
 	KindCheckJoin                     // check whether KindJoin would succeed; leader only
+	KindStopping                      // announce that the sender is shutting down
 )
 
 // Refusef returns a *RemoteError with CodeRefused, which tells the caller not to retry.

@@ -9,6 +9,8 @@ type Incarnation struct {
 	// backup.
 	By         string `json:"by,omitempty"`
 	FromBackup bool   `json:"from_backup,omitempty"`
+	// Automatic is set if that node recovered the cluster without an operator.
+	Automatic bool `json:"automatic,omitempty"`
 }
 
 // SplitClusterNode is a node on the other side of a split: it has the same cluster ID as this node,

@@ -65,6 +65,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		GossipAdvertise: c.AdvertiseAddress,
 		Peers:           c.Peers,
 		BootstrapExpect: s.Raft.BootstrapExpect,
+		AutoRecover:     s.Raft.AutoRecover,
 		Join:            n.joinState.PendingRecord(),
 		RaftBind:        s.Raft.ListenAddress,
 		RaftAdvertise:   s.Raft.AdvertiseAddress,

@@ -12,6 +12,7 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/cluster/auditlog"
+	"tocsin/cluster/autorecover"
 	"tocsin/cluster/exchange"
 	"tocsin/cluster/join"
 	"tocsin/cluster/partner"
@@ -66,6 +67,8 @@ type Node struct {
 	joinState *join.State
 	joiner    *join.Joiner
 	inherited atomic.Pointer[model.Inherited] // nil unless an import is pending
+	// recoveryStep is carried out when the node closes. It is nil unless a recovery is due.
+	recoveryStep atomic.Pointer[autorecover.Step]
 
 	// Configuration.
 	loadOpts   config.Options
@@ -114,6 +117,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	for _, step := range []func() error{
 		n.deferTempCopyClose,
 		n.openListeners,
+		n.prepareRecovery,
 		func() error { return markUnwritable(n.resumeJoin()) },
 		func() error { return markUnwritable(n.openData()) },
 		n.checkFirstConfig,
@@ -125,6 +129,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		n.startDispatcher,
 		n.startRollout,
 		n.startJoiner,
+		n.startAutoRecovery,
 		n.startBackups,
 		n.startReporter,
 		n.startSilenceRules,
@@ -152,8 +157,8 @@ func (n *Node) Close(ctx context.Context) error { return n.closers.closeAll(ctx)
 func (n *Node) Left() <-chan struct{} { return n.left }
 
 // Restart returns a channel that is closed when the caller must close the node and open it again. A
-// restart is needed to complete a join, or to switch back to a data directory that has become
-// writable again.
+// restart is needed to complete a join or an automatic recovery, or to switch back to a data
+// directory that has become writable again.
 func (n *Node) Restart() <-chan struct{} { return n.restart }
 
 // requestRestart closes the Restart channel.

@@ -113,6 +113,9 @@ func formatIncarnation(incarnation *model.Incarnation) string {
 	if incarnation.FromBackup {
 		format = "when the cluster was bootstrapped from a backup on %s"
 	}
+	if incarnation.Automatic {
+		format = "when %s recovered the cluster automatically; writes made shortly before may have been lost"
+	}
 	return fmt.Sprintf("incarnation %d began at %s, "+format, incarnation.Number, formatTime(incarnation.Begun), cmp.Or(incarnation.By, "a node"))
 }
 

@@ -63,7 +63,7 @@
 // A spare machine joins. Nodes leave or are removed, and return with an empty disk. Configurations
 // are applied and rolled back on any node, and backups are restored into the running cluster
 // (operator_test.go). The operator removes one node at a time, and never leaves fewer than two
-// voters. Upgrades and recovery from a lost quorum are not simulated.
+// voters. Upgrades and manual recovery from a lost quorum are not simulated.
 //
 // # Checks
 //
@@ -84,6 +84,9 @@
 // or partitioned in either direction. forward_test.go checks I23 there, partner_test.go checks I24,
 // and threesites_test.go spreads one cluster over three sites. These runs also take -sim.seed,
 // -sim.runs and -sim.log, but the seed determines only the schedule.
+//
+// autorecover_test.go checks I26 in the same way, on the pods of a simulated StatefulSet
+// (statefulset_test.go). Only these nodes use TLS and --raft.auto-recover.
 //
 // # Reproducing a run
 //

@@ -49,7 +49,7 @@ func (h *host) open(o app.Options) (*app.Node, error) {
 	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.dataDir(), endpoint.Address(clusterPort), peerTimeout
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return endpoint.Dial(ctx, address) }
 	o.Overrides = app.Overrides{
-		NoWeb: true, LogLimit: o.Overrides.LogLimit, ReceiverDial: dial,
+		NoWeb: true, LogLimit: o.Overrides.LogLimit, Security: o.Overrides.Security, ReceiverDial: dial,
 		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: endpoint.Dial, Resolve: endpoint.Resolve},
 	}
 	node, err := app.Open(context.Background(), o)

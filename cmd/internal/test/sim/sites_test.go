@@ -286,7 +286,9 @@ func (m *machine) start() {
 func (m *machine) kill() {
 	synctest.Wait()
 	m.host.crash(m.node, &m.site.sim.dying)
-	_ = m.web.Close()
+	if m.web != nil {
+		_ = m.web.Close()
+	}
 	m.node = nil
 }
 

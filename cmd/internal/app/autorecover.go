@@ -1,0 +1,87 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"tocsin/cluster/autorecover"
+	"tocsin/cluster/recovery"
+	"tocsin/fsm/model"
+)
+
+// An automatic recovery rewrites the data directory, which requires a stopped node. The node
+// therefore requests a restart, and carries out the recovery after it has closed its files. The
+// decision is never saved, so a node that crashes first decides again.
+
+// recoveryTimeout limits the time for backing up and rewriting the data directory.
+const recoveryTimeout = 10 * time.Minute
+
+// recoveryActor is the author of an automatic recovery in the audit log.
+const recoveryActor = "auto-recover"
+
+// prepareRecovery undoes an interrupted recovery, and registers the closer that carries out the
+// next one. It must run before the data files are opened.
+func (n *Node) prepareRecovery() error {
+	dir := recovery.DataDir{Path: n.opts.Settings.DataDir, Now: n.opts.Now, Logger: n.opts.Logger, Actor: model.Actor{Name: recoveryActor}, Automatic: true}
+	undone, err := dir.RollBack()
+	if err != nil {
+		return err
+	}
+	if undone {
+		n.opts.Logger.Warn("Undid an interrupted automatic recovery")
+	}
+	if !n.opts.Settings.Raft.AutoRecover {
+		return nil
+	}
+	n.closers.push("automatic recovery", recoveryTimeout, func(context.Context) error {
+		if step := n.recoveryStep.Load(); step != nil {
+			if err := n.applyRecovery(dir, *step); err != nil {
+				n.opts.Logger.Error("Failed to recover automatically; the data directory is unchanged", "err", err)
+			}
+		}
+		return nil
+	})
+	return nil
+}
+
+// startAutoRecovery restarts the node when it must recover or rejoin its cluster.
+func (n *Node) startAutoRecovery() error {
+	if !n.opts.Settings.Raft.AutoRecover || n.opts.temp != nil {
+		return nil
+	}
+	n.startTask("recovery check", closeTimeout, func(ctx context.Context) error {
+		if step := n.cluster.Members.AwaitRecovery(ctx); step.Action != autorecover.Wait {
+			n.opts.Logger.Warn("Restarting for an automatic recovery", "reason", step.Reason)
+			n.recoveryStep.Store(&step)
+			n.requestRestart()
+		}
+		return nil
+	})
+	return nil
+}
+
+var errLeaderFound = errors.New("the node found a leader while it was stopping")
+
+func (n *Node) applyRecovery(dir recovery.DataDir, step autorecover.Step) error {
+	if step.Action == autorecover.Rejoin {
+		result, err := dir.Rejoin()
+		if err == nil {
+			n.opts.Logger.Warn("Rejoining the recovered cluster under a new ID", "new", result.NewID, "backup", result.Backup)
+		}
+		return err
+	}
+	state, err := dir.Inspect()
+	if err != nil {
+		return err
+	}
+	if state.LastIndex > step.LastIndex {
+		return errLeaderFound
+	}
+	result, err := dir.MakeOnlyVoter()
+	if err == nil {
+		n.opts.Logger.Warn("Recovered the cluster automatically; writes that only the lost nodes had stored may have been lost",
+			"incarnation", result.Incarnation, "last_index", result.LastIndex, "backup", result.Backup)
+	}
+	return err
+}

@@ -1,0 +1,148 @@
+package sim_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"tocsin/cmd/internal/app"
+	"tocsin/fsm/model"
+)
+
+// statefulSet runs a site as Kubernetes would. A new pod has the name of its predecessor, but a new
+// address and an empty disk.
+type statefulSet struct {
+	*site
+	replicas int
+	// pods holds the current pod of each name. The site's machines also include deleted pods.
+	pods []*pod
+	all  []*pod
+	// recoveredAt is when a node first started in a new incarnation.
+	recoveredAt time.Time
+}
+
+type pod struct {
+	*machine
+	name string
+	// peers is the number of replicas in the pod's arguments.
+	peers int
+}
+
+func newStatefulSet(sim *multiSite, replicas int) *statefulSet {
+	s := &statefulSet{site: sim.newSite("pods", 0), replicas: replicas, pods: make([]*pod, replicas)}
+	s.writeFile("alertmanager.yml", hookConfig)
+	sim.everySecond = s.serveRestarts
+	for i := range replicas {
+		s.create(i)
+	}
+	s.awaitWhole("I19", time.Minute)
+	return s
+}
+
+// create starts a new pod with the given ordinal, whether or not its predecessor still runs.
+func (s *statefulSet) create(i int) *pod {
+	ip := fmt.Sprintf("10.1.0.%d", len(s.all)+1)
+	p := &pod{machine: &machine{site: s.site, host: host{network: s.sim.net, ip: ip, root: filepath.Join(s.dir, ip)}}, name: fmt.Sprint("am-", i), peers: s.replicas}
+	s.pods[i], s.all, s.machines = p, append(s.all, p), append(s.machines, p.machine)
+	s.sim.logf("create %s at %s", p.name, ip)
+	s.sim.net.Name(p.name+".svc", ip)
+	s.start(p)
+	return p
+}
+
+// nextIPs returns the addresses of the next n pods.
+func (s *statefulSet) nextIPs(n int) (ips []string) {
+	for i := range n {
+		ips = append(ips, fmt.Sprintf("10.1.0.%d", len(s.all)+1+i))
+	}
+	return ips
+}
+
+func (s *statefulSet) start(p *pod) {
+	o := app.Options{Settings: app.DefaultSettings()}
+	o.Settings.ConfigFile, o.Settings.Cluster.PeerName, o.Settings.Raft.AutoRecover = filepath.Join(s.dir, "alertmanager.yml"), p.name, true
+	o.Overrides.Security.TLSInTests = true
+	for i := range p.peers {
+		o.Settings.Cluster.Peers = append(o.Settings.Cluster.Peers, fmt.Sprintf("am-%d.svc:%d", i, clusterPort))
+	}
+	if *simLog {
+		o.Logger = slog.New(slog.NewTextHandler(s.sim.t.Output(), nil)).With("pod", p.name, "ip", p.host.ip)
+	}
+	var err error
+	p.node, err = p.host.open(o)
+	s.sim.must(err)
+	if s.recoveredAt.IsZero() && p.status().Cluster.Incarnation != nil {
+		s.recoveredAt = time.Now()
+	}
+}
+
+// stop shuts a pod's process down gracefully.
+func (s *statefulSet) stop(p *pod) {
+	s.sim.must(p.node.Close(context.Background()))
+	s.sim.net.Kill(p.host.ip)
+	p.node = nil
+}
+
+// delete stops or kills a pod. Its address then drops packets, and its name no longer resolves.
+func (s *statefulSet) delete(p *pod, graceful bool) {
+	s.sim.logf("delete %s at %s, graceful: %v", p.name, p.host.ip, graceful)
+	s.sim.net.Name(p.name + ".svc")
+	if graceful {
+		s.stop(p)
+	} else {
+		p.kill()
+	}
+	s.sim.net.Freeze(p.host.ip)
+}
+
+// serveRestarts restarts the nodes that request it, as app.Serve does.
+func (s *statefulSet) serveRestarts() {
+	for _, p := range s.all {
+		if p.node == nil {
+			continue
+		}
+		select {
+		case <-p.node.Restart():
+			s.sim.logf("%s at %s restarts itself", p.name, p.host.ip)
+			s.stop(p)
+			s.start(p)
+		default:
+		}
+	}
+}
+
+func (p *pod) status() model.Status { return p.node.Cluster().Status() }
+
+func ipsOf(pods []*pod) (ips []string) {
+	for _, p := range pods {
+		ips = append(ips, p.host.ip)
+	}
+	return ips
+}
+
+// isWhole reports whether the current pods, and no other nodes, are the voters of one cluster with
+// a quorum.
+func (s *statefulSet) isWhole() bool {
+	var want []model.NodeID
+	for _, p := range s.pods {
+		want = append(want, p.node.Cluster().ID())
+	}
+	slices.Sort(want)
+	return !slices.ContainsFunc(s.pods, func(p *pod) bool {
+		raft := p.node.Cluster().Raft
+		return !raft.HasQuorum() || p.node.Machine().View().Config() == nil || !slices.Equal(slices.Sorted(slices.Values(raft.Voters())), want)
+	})
+}
+
+func (s *statefulSet) awaitWhole(rule string, limit time.Duration) {
+	s.sim.t.Helper()
+	for began := time.Now(); !s.isWhole(); s.sim.advance(time.Second) {
+		if time.Since(began) > limit {
+			s.sim.violate("%s: the pods are not the voters of one cluster after %v", rule, limit)
+		}
+	}
+	s.sim.logf("the cluster is whole")
+}
