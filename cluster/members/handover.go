@@ -61,7 +61,7 @@ func (m *Manager) isNeededForReplacement() bool {
 		peer, _ := m.peers.Member(s.ID)
 		// A node that has left gossip still counts as alive for a few seconds after its last probe.
 		inGossip, _ := m.peers.Gossip().Member(s.ID)
-		switch draining := peer.Meta.Has(gossip.FlagDraining); {
+		switch draining := m.peers.HasAnnouncedShutdown(s.ID); {
 		case !s.Voter:
 			expected = expected || m.isPromotable(s.ID)
 		case draining && peer.Alive && inGossip.Alive:

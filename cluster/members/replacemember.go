@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/gossip"
 )
 
 // A node that returns with an empty data directory has a new ID, so it is a new member. If an old
@@ -73,7 +72,7 @@ func (a *autopilot) sameNameMembers(ctx context.Context, cfg consensus.Configura
 func (a *autopilot) presenceOf(ctx context.Context, s consensus.Server) presence {
 	reachable := s.ID == a.m.self || a.m.peers.IsReachable(ctx, s.ID, a.m.raft.Address(s.ID))
 	peer, _ := a.m.peers.Member(s.ID)
-	switch stopping := a.m.opts.AutoRecover && peer.Meta.Has(gossip.FlagDraining); {
+	switch stopping := a.m.opts.AutoRecover && a.m.peers.HasAnnouncedShutdown(s.ID); {
 	case stopping && reachable:
 		return presenceUnreachable // otherwise it would stay a voter beside the new node
 	case stopping:

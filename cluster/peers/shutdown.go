@@ -7,9 +7,10 @@ import (
 
 	"tocsin/cluster/gossip"
 	"tocsin/cluster/transport"
+	"tocsin/fsm/model"
 )
 
-// AnnounceShutdown sends this node's metadata to the live members. Call it after SetDraining.
+// AnnounceShutdown sends this node's metadata to the other members. Call it after SetDraining.
 // Gossip alone is not enough, because the message with which a node leaves replaces its pending
 // metadata. AnnounceShutdown blocks for at most a second, and ignores members that do not respond.
 func (ps *Peers) AnnounceShutdown(ctx context.Context) {
@@ -21,7 +22,7 @@ func (ps *Peers) AnnounceShutdown(ctx context.Context) {
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, p := range ps.ListPeers() {
-		if p.Self || !p.Alive || !p.IsMember() {
+		if p.Self || !p.IsMember() {
 			continue
 		}
 		wg.Go(func() {
@@ -47,4 +48,11 @@ func (ps *Peers) HandleShutdown(body []byte) error {
 		ps.Refresh()
 	}
 	return nil
+}
+
+// HasAnnouncedShutdown reports whether a node was draining when this node last heard from it
+// directly. It ignores gossip, which may deliver older metadata after the announcement.
+func (ps *Peers) HasAnnouncedShutdown(id model.NodeID) bool {
+	last, _ := ps.probes.get(id)
+	return last.meta.Has(gossip.FlagDraining)
 }
