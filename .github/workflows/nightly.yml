@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [sim, chaos, vulncheck]
+        target: [sim, chaos, vulncheck, release, image]
     runs-on: ubuntu-latest
     timeout-minutes: 120
     container:

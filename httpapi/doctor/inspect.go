@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 )
 
@@ -23,27 +22,9 @@ const (
 // InspectMachine examines the disks, permissions and open files of this node, whose data directory
 // is dir. It writes a temporary file there to measure the disk. Errors are recorded in the result.
 func InspectMachine(ctx context.Context, dir string) Machine {
-	m := Machine{DataDir: dir, Sync: measureSync(ctx, dir), Modes: findLooseModes(dir)}
-	seen := map[uint64]bool{}
-	for _, path := range []string{dir, filepath.Join(dir, "raft")} {
-		var st syscall.Stat_t
-		if err := syscall.Stat(path, &st); err == nil && seen[st.Dev] || err != nil && path != dir {
-			continue
-		}
-		seen[st.Dev] = true
-		m.Disks = append(m.Disks, inspectDisk(path))
-	}
+	m := Machine{DataDir: dir, Sync: measureSync(ctx, dir), Modes: findLooseModes(dir), Disks: inspectDisks(dir)}
 	m.OpenFiles, m.FilesLimit = countOpenFiles()
 	return m
-}
-
-func inspectDisk(path string) Disk {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(path, &st); err != nil {
-		return Disk{Path: path, Error: err.Error()}
-	}
-	unit := uint64(st.Bsize)
-	return Disk{Path: path, Free: st.Bavail * unit, Size: st.Blocks * unit, InodesFree: st.Ffree, Inodes: st.Files}
 }
 
 // measureSync times synced writes to a temporary file.
@@ -95,17 +76,4 @@ func findLooseModes(dir string) []FileMode {
 		return nil
 	})
 	return out
-}
-
-// countOpenFiles returns the number of files that this process has open, and the number that it may
-// open.
-func countOpenFiles() (open int, limit uint64) {
-	if entries, err := os.ReadDir("/proc/self/fd"); err == nil {
-		open = len(entries) - 1 // Do not count the descriptor of the directory itself.
-	}
-	var r syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err == nil {
-		limit = uint64(r.Cur)
-	}
-	return open, limit
 }

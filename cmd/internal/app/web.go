@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/prometheus/alertmanager/matcher/compat"
@@ -96,16 +95,6 @@ func (n *Node) webSettings() httpapi.Web {
 	w := n.opts.Settings.Web.Server
 	w.ExternalURL, w.MaxConnections = n.externalURL, maxConnections()
 	return w
-}
-
-// maxConnections returns the maximum number of HTTP connections. It reserves half of the process's
-// file descriptors for notifications, connections to other nodes, and files.
-func maxConnections() int {
-	var files syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
-		return httpapi.DefaultMaxConnections
-	}
-	return int(min(uint64(files.Cur)/2, httpapi.DefaultMaxConnections))
 }
 
 // firstConfigTimeout limits how long a starting node waits for a configuration before it serves

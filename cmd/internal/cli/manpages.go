@@ -39,6 +39,9 @@ func Docs() ([]install.Doc, error) {
 
 func appendManPages(cmd *cobra.Command, docs []install.Doc) ([]install.Doc, error) {
 	cmd.DisableAutoGenTag = true
+	if f := cmd.Flags().Lookup("author"); f != nil && f.DefValue == username() {
+		f.DefValue = "$USER" // not the user who happens to generate the man page
+	}
 	var b bytes.Buffer
 	date := buildDate()
 	header := &doc.GenManHeader{Section: "1", Source: "Tocsin " + app.Version(), Manual: "Tocsin", Date: &date}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"github.com/prometheus/common/version"
@@ -65,6 +66,7 @@ func newRootCmd(s Streams) *cobra.Command {
 	addSection(root, "Access control", newTokenCmd(s), newAccessCmd(s), newAuditCmd(s))
 	addSection(root, "Running a node", newServerCmd(s), newDevCmd(s), newInstallCmd(s), newUninstallCmd(s), newMigrateCmd(s))
 	root.AddCommand(newVersionCmd(s))
+	rejectNodeCommands(root, runtime.GOOS)
 	return root
 }
 

@@ -54,8 +54,8 @@ func (s fileStep) hasOwner(m *Machine, info fs.FileInfo) bool {
 		return true
 	}
 	uid, gid, err := m.lookupIDs(s.file.Owner, s.file.Group)
-	st, ok := info.Sys().(*syscall.Stat_t)
-	return err == nil && ok && int(st.Uid) == uid && int(st.Gid) == gid
+	fileUID, fileGID, ok := ownerOf(info)
+	return err == nil && ok && fileUID == uid && fileGID == gid
 }
 
 // Do implements Step.
@@ -167,8 +167,8 @@ func (r *savedFile) restore(path string) error {
 			return err
 		}
 	}
-	if st, ok := r.info.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
-		if err := os.Lchown(path, int(st.Uid), int(st.Gid)); err != nil {
+	if uid, gid, ok := ownerOf(r.info); ok && os.Geteuid() == 0 {
+		if err := os.Lchown(path, uid, gid); err != nil {
 			return err
 		}
 	}

@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // enableStep enables the service at boot.
@@ -80,11 +78,11 @@ func serviceStartTime(ctx context.Context, m *Machine) (time.Time, bool) {
 	_, value, _ := strings.Cut(out, "ExecMainStartTimestampMonotonic=")
 	value, _, _ = strings.Cut(value, "\n")
 	us, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
-	var now unix.Timespec
-	if err != nil || unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) != nil {
+	now, ok := monotonicTime()
+	if err != nil || !ok {
 		return time.Time{}, false
 	}
-	return time.Now().Add(time.Duration(us)*time.Microsecond - time.Duration(now.Nano())), true
+	return time.Now().Add(time.Duration(us)*time.Microsecond - now), true
 }
 
 // Do implements Step. It blocks until the node is ready, because systemctl does.
