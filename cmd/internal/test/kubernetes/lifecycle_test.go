@@ -22,6 +22,7 @@ func TestLifecycle(t *testing.T) {
 			})
 			r.step(t, "change the configuration", func(t *testing.T) {
 				r.deploy(t, 3, r.config("second"))
+				r.awaitConfig(t, "receiver: second")
 				r.check(t, "Rerouted", "second")
 			})
 			r.step(t, "rolling update", func(t *testing.T) {

@@ -207,6 +207,24 @@ func (r *release) awaitCluster(t *testing.T) {
 	t.Logf("%d of %[1]d voters after %v", r.replicas, time.Since(start).Round(time.Second))
 }
 
+// awaitConfig waits until all pods run a configuration that contains text. Pods without volumes
+// apply a new file only after the last of them has it.
+func (r *release) awaitConfig(t *testing.T, text string) {
+	t.Helper()
+	await(t, func() error {
+		for i, pod := range r.pods[:r.replicas] {
+			status, err := pod.Status()
+			if err != nil {
+				return err
+			}
+			if !strings.Contains(status.Config.Original, text) {
+				return fmt.Errorf("the configuration of pod %d does not contain %q", i, text)
+			}
+		}
+		return nil
+	})
+}
+
 // silence creates the silence that every later check expects, and fires the alert that it matches.
 func (r *release) silence(t *testing.T) {
 	t.Helper()
