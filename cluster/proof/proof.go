@@ -20,7 +20,7 @@ import (
 // node uses them to authenticate other nodes and itself. Readers get the result of the last
 // Refresh, so they never wait for a disk. It is safe for concurrent use.
 type Tracker struct {
-	file    string
+	files   config.Paths
 	baseDir string
 	machine *fsm.Machine
 	log     *slog.Logger
@@ -41,11 +41,11 @@ type Tracker struct {
 	historyRev        uint64
 }
 
-// New returns a Tracker for the configuration file at path and for the configuration versions in
+// New returns a Tracker for the node's configuration files and for the configuration versions in
 // the state machine. Relative paths in a configuration start at baseDir. New reads the secrets once
 // before it returns.
-func New(path, baseDir string, machine *fsm.Machine, logger *slog.Logger) *Tracker {
-	p := &Tracker{file: path, baseDir: baseDir, machine: machine, log: logger}
+func New(files config.Paths, baseDir string, machine *fsm.Machine, logger *slog.Logger) *Tracker {
+	p := &Tracker{files: files, baseDir: baseDir, machine: machine, log: logger}
 	p.Refresh()
 	return p
 }
@@ -113,8 +113,8 @@ func (p *Tracker) Refresh() {
 	if v != nil {
 		p.active.update(&model.ConfigVersion{YAML: v.YAML, Tocsin: v.Tocsin}, p.baseDir, p.log)
 	}
-	if text, err := os.ReadFile(p.file); err == nil { // otherwise keep the previous proof
-		extensions, _ := os.ReadFile(config.ExtensionsPath(p.file)) // it is optional
+	if text, err := os.ReadFile(p.files.Main); err == nil { // otherwise keep the previous proof
+		extensions, _ := p.files.ReadExtensions() // a reload reports the error
 		if fileVersion := (&model.ConfigVersion{YAML: text, Tocsin: extensions}); fileVersion.Sum() == p.active.sum {
 			p.ownFile = p.active
 		} else {

@@ -77,7 +77,7 @@ func TestRunTracksChanges(t *testing.T) {
 			return "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key: " + key + "}]}]\n"
 		}
 		fixture := newProofFixture(t, configWithKey(first))
-		p := &Tracker{file: fixture.file, machine: fixture.log.Machine, log: slog.New(slog.DiscardHandler)}
+		p := &Tracker{files: config.Paths{Main: fixture.file}, machine: fixture.log.Machine, log: slog.New(slog.DiscardHandler)}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- p.Run(ctx) }()
@@ -99,6 +99,19 @@ func TestRunTracksChanges(t *testing.T) {
 		fixture.applyFile()
 		expectProofs("after a reload", second, second)
 	})
+}
+
+// A credential in tocsin.yml counts wherever the file is.
+func TestProofFromExtensionsFile(t *testing.T) {
+	fixture := newProofFixture(t, "route: {receiver: r}\nreceivers: [{name: r}]\n")
+	files := config.Paths{Main: fixture.file, Extensions: filepath.Join(t.TempDir(), "extra.yaml")}
+	const text = "receivers: {r: {forward: {to: ['https://am.example.com'], http_config: {authorization: {credentials: 7b1c92f04ad84e6fb335}}}}}\n"
+	if err := os.WriteFile(files.Extensions, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, file := New(files, "", fixture.log.Machine, slog.New(slog.DiscardHandler)).Proofs(); file == nil || file.Passwords == "" {
+		t.Errorf("the file's proof is %v, want one with the credential", file)
+	}
 }
 
 // proofFixture is a node's configuration file and state.
@@ -147,7 +160,7 @@ func TestReplacedSecretsInTheOwnFileProveNothing(t *testing.T) {
 		fixture := newProofFixture(t, configWithKey(old))
 		fixture.applyFile()
 		start := func() *Tracker {
-			return &Tracker{file: fixture.file, machine: fixture.log.Machine, log: slog.New(slog.DiscardHandler)}
+			return &Tracker{files: config.Paths{Main: fixture.file}, machine: fixture.log.Machine, log: slog.New(slog.DiscardHandler)}
 		}
 		expectFileSecrets := func(when string, p *Tracker, file ...string) {
 			t.Helper()
@@ -196,7 +209,7 @@ func TestAnySecretInTheStateClosesTheCluster(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fixture := newProofFixture(t, open)
 			fixture.applyFile()
-			p := &Tracker{file: fixture.file, machine: fixture.log.Machine, log: slog.New(slog.DiscardHandler)}
+			p := &Tracker{files: config.Paths{Main: fixture.file}, machine: fixture.log.Machine, log: slog.New(slog.DiscardHandler)}
 			p.Refresh()
 			for _, v := range c.versions {
 				fixture.apply(v)

@@ -99,5 +99,5 @@ func (im *Importer) config() (*model.ConfigVersion, error) {
 	if active := im.opts.Machine.View().Config(); active != nil {
 		return active, nil
 	}
-	return config.Bundle(im.opts.ConfigFile)
+	return im.opts.ConfigFiles.Bundle()
 }

@@ -75,9 +75,9 @@ type Options struct {
 	DataDir string
 	// Retention is how long silences are kept after they end.
 	Retention time.Duration
-	// ConfigFile is used to interpret the notification log if the cluster has no configuration yet.
-	ConfigFile string
-	Load       config.Options
+	// ConfigFiles is used to interpret the notification log if the cluster has no configuration yet.
+	ConfigFiles config.Paths
+	Load        config.Options
 
 	Machine  *fsm.Machine
 	Proposer Proposer

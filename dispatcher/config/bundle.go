@@ -1,9 +1,7 @@
 package config
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,29 +12,29 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Bundle reads a configuration file, the templates that it names, and the tocsin.yml next to it. It
-// sets the version's file contents and SHA256, and leaves the other fields to the caller. The
-// Tocsin field is nil if there is no tocsin.yml.
+// Bundle is like [Paths.Bundle], for the main file at path and the tocsin.yml in its default location.
+func Bundle(path string) (*model.ConfigVersion, error) { return Paths{Main: path}.Bundle() }
+
+// Bundle reads the main file, the templates that it names, and tocsin.yml. It sets the version's
+// file contents and SHA256, and leaves the other fields to the caller. The Tocsin field is nil if
+// there is no tocsin.yml, which is an error only if p.Extensions is set.
 //
-// Templates are named by their path relative to the file's directory, or by their full path if they
-// are outside it. As in Alertmanager, a pattern that matches nothing is not an error. A file that
-// cannot be parsed is bundled without templates; use Check to find out why.
-func Bundle(path string) (*model.ConfigVersion, error) {
-	text, err := os.ReadFile(path)
+// Templates are named by their path relative to the main file's directory, or by their full path if
+// they are outside it. As in Alertmanager, a pattern that matches nothing is not an error. A file
+// that cannot be parsed is bundled without templates; use Check to find out why.
+func (p Paths) Bundle() (*model.ConfigVersion, error) {
+	text, err := os.ReadFile(p.Main)
 	if err != nil {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
 	v := &model.ConfigVersion{YAML: text}
-	if d, _ := newDocument(path, text); d != nil {
-		if v.Templates, err = readTemplates(filepath.Dir(path), globsOf(d.root)); err != nil {
+	if d, _ := newDocument(p.Main, text); d != nil {
+		if v.Templates, err = readTemplates(filepath.Dir(p.Main), globsOf(d.root)); err != nil {
 			return nil, err
 		}
 	}
-	// The main file may itself be named tocsin.yml.
-	if filepath.Base(path) != ExtensionsFile {
-		if v.Tocsin, err = os.ReadFile(ExtensionsPath(path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("read configuration: %w", err)
-		}
+	if v.Tocsin, err = p.ReadExtensions(); err != nil {
+		return nil, err
 	}
 	v.SHA256 = v.Sum()
 	return v, nil
@@ -49,9 +47,11 @@ func HasRoute(text []byte) bool {
 	return d != nil && lookup(d.root, "route") != nil
 }
 
-// ExtensionsPath returns the path of the tocsin.yml that belongs to the main file at mainPath.
-func ExtensionsPath(mainPath string) string {
-	return filepath.Join(filepath.Dir(mainPath), ExtensionsFile)
+// IsExtensions reports whether text has no route, but a top-level key that only tocsin.yml has. It
+// identifies a tocsin.yml whatever the file is called.
+func IsExtensions(text []byte) bool {
+	d, _ := newDocument(ExtensionsFile, text)
+	return d != nil && lookup(d.root, "route") == nil && hasExtensionsKey(d.root)
 }
 
 // readTemplates reads each file that matches any of the globs, and returns them sorted by name.

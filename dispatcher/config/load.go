@@ -68,6 +68,7 @@ func (l *loader) prepare() error {
 	c.masked = maskedText(c.Upstream, l.checker.walker)
 	c.Extensions = l.checker.extensions
 	c.setDirectory(l.options.BaseDir)
+	c.Extensions.setDirectory(l.options.extensionsDir())
 	c.Receivers = make(map[string]*notify.Receiver)
 	l.config = c
 	return nil

@@ -107,9 +107,6 @@ func (c *Config) setDirectory(dir string) {
 	if err != nil {
 		return
 	}
-	for _, client := range c.Extensions.clients() {
-		client.SetDirectory(dir)
-	}
 	c.Upstream.Global.HTTPConfig.SetDirectory(dir)
 	for _, r := range c.Upstream.Receivers {
 		v := reflect.ValueOf(r)
@@ -119,6 +116,17 @@ func (c *Config) setDirectory(dir string) {
 				setDirectories(v.Field(i), dir)
 			}
 		}
+	}
+}
+
+// setDirectory resolves the relative paths in tocsin.yml against dir.
+func (e *Extensions) setDirectory(dir string) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return
+	}
+	for _, client := range e.clients() {
+		client.SetDirectory(dir)
 	}
 }
 

@@ -14,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ExtensionsFile is the name of the file that configures Tocsin's own features. It is in the same
-// directory as the main file.
+// ExtensionsFile is the name of the file that configures Tocsin's own features. [Paths] says
+// where it is.
 const ExtensionsFile = "tocsin.yml"
 
 // Extensions are the settings from tocsin.yml, with defaults filled in. The zero value means that
@@ -85,7 +85,7 @@ type Forward struct {
 	// Valid is the lifetime of a forwarded alert: how long it keeps firing at the target without
 	// being posted again. The default is 15m.
 	Valid time.Duration `yaml:"valid"`
-	// HTTPConfig is never nil. Its paths are relative to Options.BaseDir.
+	// HTTPConfig is never nil. Its paths are relative to Options.ExtensionsDir.
 	HTTPConfig *commoncfg.HTTPClientConfig `yaml:"http_config"`
 }
 

@@ -37,9 +37,13 @@ type extensionsReader struct {
 	teams Teams
 }
 
-// readExtensions parses and checks tocsin.yml.
+// readExtensions parses and checks the tocsin.yml that belongs to the main file.
 func (c *checker) readExtensions(text []byte) {
-	name := ExtensionsPath(c.name)
+	c.readExtensionsAs(Paths{Main: c.name}.ExtensionsPath(), text)
+}
+
+// readExtensionsAs parses and checks tocsin.yml. name is the file name to use in the problems.
+func (c *checker) readExtensionsAs(name string, text []byte) {
 	if len(text) > maxExtensionsBytes {
 		c.parseProblems = append(c.parseProblems, tooLarge(name, len(text), maxExtensionsBytes))
 		return

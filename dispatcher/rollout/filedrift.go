@@ -1,6 +1,10 @@
 package rollout
 
-import "tocsin/dispatcher/config"
+import (
+	"errors"
+
+	"tocsin/dispatcher/config"
+)
 
 // FileStatus is the result of comparing this node's files with the active version.
 type FileStatus struct {
@@ -19,8 +23,12 @@ type FileStatus struct {
 func (m *Manager) FileStatus() FileStatus {
 	status := m.compareFiles()
 	if status.Differs {
-		if _, err := readFiles(m.opts.File, m.active(), m.opts.Load); err != nil {
-			status.Path, status.Invalid = m.opts.File, true
+		if _, err := readFiles(m.opts.Files, m.active(), m.opts.Load); err != nil {
+			status.Path, status.Invalid = m.opts.Files.Main, true
+			// Checking the main file would not find a tocsin.yml that is outside its default location.
+			if problems, _ := errors.AsType[config.Problems](err); len(problems) > 0 && problems[0].File == m.opts.Files.Extensions {
+				status.Path = m.opts.Files.Extensions
+			}
 		}
 	}
 	return status
@@ -38,8 +46,8 @@ func (m *Manager) DifferingFile() string {
 // compareFiles is like FileStatus, but skips the validation.
 func (m *Manager) compareFiles() FileStatus {
 	active := m.active()
-	onDisk, err := config.Bundle(m.opts.File)
-	status := FileStatus{Path: m.opts.File, Err: err}
+	onDisk, err := m.opts.Files.Bundle()
+	status := FileStatus{Path: m.opts.Files.Main, Err: err}
 	if err != nil || active == nil {
 		return status
 	}

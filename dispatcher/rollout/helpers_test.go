@@ -37,6 +37,8 @@ type testNode struct {
 	ready   chan struct{}
 	stop    func()
 
+	// extensions is the value of --config.extensions-file at the next start.
+	extensions string
 	// objections is the response of the other voters.
 	objections []model.Objection
 
@@ -73,8 +75,9 @@ func newStandaloneNode(t *testing.T, yaml string) *testNode {
 
 // start runs a new Manager, as after a restart.
 func (n *testNode) start() {
+	files := config.Paths{Main: n.file, Extensions: n.extensions}
 	n.manager = New(Options{
-		File: n.file, Load: config.Options{BaseDir: filepath.Dir(n.file)},
+		Files: files, Load: files.Options(config.Options{}),
 		Machine: n.log.Machine, Proposer: n, Cluster: n, Peers: n, Dispatcher: n, Checksums: n.local,
 		Logger: slog.New(slog.NewTextHandler(n.t.Output(), nil)),
 	})

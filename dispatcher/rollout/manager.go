@@ -62,9 +62,9 @@ type Dispatcher interface {
 
 // Options configures a [Manager]. All fields are required unless noted otherwise.
 type Options struct {
-	// File is the path of this node's main configuration file.
-	File string
-	Load config.Options
+	// Files locates this node's configuration files.
+	Files config.Paths
+	Load  config.Options
 	// Previous is set if this node has left one cluster to join another. It is the old cluster's
 	// configuration, which the node runs instead of its own file until the new cluster's version
 	// arrives.
@@ -109,7 +109,7 @@ func New(o Options) *Manager {
 	m := &Manager{
 		opts:    o,
 		log:     o.Logger,
-		files:   localFiles{path: o.File, checksums: o.Checksums, log: o.Logger},
+		files:   localFiles{paths: o.Files, checksums: o.Checksums, log: o.Logger},
 		metrics: newMetrics(o.Registerer),
 	}
 	m.lastLoad.Store(&loadOutcome{superseded: make(chan struct{})})
@@ -122,7 +122,7 @@ func New(o Options) *Manager {
 // until the node has caught up and importDone is closed. That way, a cluster that replaces an
 // Alertmanager has imported its silences and notification log before it starts to notify.
 func (m *Manager) Run(ctx context.Context, importDone <-chan struct{}) {
-	atStart, _ := config.Bundle(m.opts.File) // reloadAtStart reports an unreadable file
+	atStart, _ := m.opts.Files.Bundle() // reloadAtStart reports an unreadable file
 	var reload sync.WaitGroup
 	defer reload.Wait()
 

@@ -65,9 +65,9 @@ func (m *Manager) seed(ctx context.Context) {
 	if view.Config() != nil || view.Cluster() == "" {
 		return
 	}
-	file, err := readFiles(m.opts.File, nil, m.opts.Load)
+	file, err := readFiles(m.opts.Files, nil, m.opts.Load)
 	if err != nil {
-		m.log.Error("Failed to load the configuration file as the cluster's first version", "file", m.opts.File, "err", err)
+		m.log.Error("Failed to load the configuration file as the cluster's first version", "file", m.opts.Files.Main, "err", err)
 		return
 	}
 	file.Comment = "the configuration file of the first node"
@@ -82,7 +82,7 @@ func (m *Manager) seed(ctx context.Context) {
 	case err != nil:
 		m.log.Warn("Failed to propose the cluster's first configuration; retrying", "err", err)
 	case active != nil && active.Sum() == file.Sum():
-		m.log.Info("Stored the configuration file as the cluster's first version", "file", m.opts.File, "rev", rev)
+		m.log.Info("Stored the configuration file as the cluster's first version", "file", m.opts.Files.Main, "rev", rev)
 	}
 }
 

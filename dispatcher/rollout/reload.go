@@ -28,7 +28,7 @@ var errUnconfirmed = errors.New("cannot compare the file with the cluster's conf
 func (m *Manager) Reload(ctx context.Context, actor model.Actor) error {
 	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
-	m.log.Info("Loading configuration file", "file", m.opts.File)
+	m.log.Info("Loading configuration file", "file", m.opts.Files.Main)
 	err := m.reload(ctx, actor)
 	// Leave the metric alone for a stale or unconfirmed file, because neither the file nor the
 	// running version is broken.
@@ -36,16 +36,16 @@ func (m *Manager) Reload(ctx context.Context, actor model.Actor) error {
 		m.metrics.recordReload(err == nil)
 	}
 	if err != nil {
-		m.log.Error("Loading configuration file failed", "file", m.opts.File, "err", err)
+		m.log.Error("Loading configuration file failed", "file", m.opts.Files.Main, "err", err)
 		return err
 	}
-	m.log.Info("Completed loading of configuration file", "file", m.opts.File)
+	m.log.Info("Completed loading of configuration file", "file", m.opts.Files.Main)
 	return nil
 }
 
 func (m *Manager) reload(ctx context.Context, actor model.Actor) error {
 	checkedAgainst := m.active()
-	onDisk, err := ReadNew(m.opts.File, checkedAgainst, m.opts.Load, m.log)
+	onDisk, err := ReadNew(m.opts.Files, checkedAgainst, m.opts.Load, m.log)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor) error {
 			return m.rebuild(ctx, active.Rev)
 		}
 		if active != checkedAgainst {
-			if err := config.CheckVersion(m.opts.File, next, requireFiles(m.opts.Load)).Err(); err != nil {
+			if err := m.opts.Files.Check(next, requireFiles(m.opts.Load)).Err(); err != nil {
 				return err
 			}
 		}
@@ -87,7 +87,7 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor) error {
 // proposeEdits returns model.ErrConflict if another version has become active in the meantime.
 func (m *Manager) proposeEdits(ctx context.Context, actor model.Actor, active, next, onDisk *model.ConfigVersion) error {
 	next.Follow(active)
-	next.Comment = "reload of " + filepath.Base(m.opts.File)
+	next.Comment = "reload of " + filepath.Base(m.opts.Files.Main)
 	if next.MainRev != next.Rev {
 		next.Comment = "reload of " + config.ExtensionsFile
 	}
@@ -96,7 +96,7 @@ func (m *Manager) proposeEdits(ctx context.Context, actor model.Actor, active, n
 		return err
 	}
 	if err != nil {
-		return fmt.Errorf("propose the configuration file to the cluster: %w", withProblems(err, m.opts.File))
+		return fmt.Errorf("propose the configuration file to the cluster: %w", withProblems(err, m.opts.Files))
 	}
 	// Record the files as they were read: anything written since then is a new edit.
 	m.files.markUnedited(m.files.split(next, onDisk)...)
@@ -120,16 +120,19 @@ func (m *Manager) rebuild(ctx context.Context, rev uint64) error {
 }
 
 // withProblems appends the problems of a *config.InvalidError to its message, because the log and
-// POST /-/reload show only text. Problems in the main file are attributed to path.
-func withProblems(err error, path string) error {
+// POST /-/reload show only text. The problems name this node's files.
+func withProblems(err error, files config.Paths) error {
 	var invalid *config.InvalidError
 	if !errors.As(err, &invalid) {
 		return err
 	}
 	text := err.Error()
 	for _, p := range invalid.Problems {
-		if p.File == proposedFile {
-			p.File = path
+		switch p.File {
+		case proposedFile:
+			p.File = files.Main
+		case config.ExtensionsFile:
+			p.File = files.ExtensionsPath()
 		}
 		text += fmt.Sprintf("\n%s:%d:%d: %s", p.File, p.Line, p.Column, p.Message)
 	}

@@ -2,6 +2,8 @@ package rollout
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -79,6 +81,42 @@ func TestVersionThatAnotherNodeCannotLoad(t *testing.T) {
 		n.objections = nil
 		if err := n.reload(); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// The start, a reload and the file status all use the configured path of tocsin.yml.
+func TestExtensionsFileElsewhere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		n.stop()
+		n.extensions = filepath.Join(t.TempDir(), "extra.yaml")
+		write := func(text string) {
+			if err := os.WriteFile(n.extensions, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		const first, second = "receivers: {a: {limit: {messages: 1, per: 1m}}}\n", "receivers: {a: {limit: {messages: 2, per: 1m}}}\n"
+		write(first)
+		n.start()
+		if got := string(n.manager.active().Tocsin); got != first {
+			t.Errorf("after the start, tocsin.yml is %q, want %q", got, first)
+		}
+
+		write("receivers: {nobody: {}}\n")
+		if got, want := n.manager.FileStatus(), (FileStatus{Path: n.extensions, Differs: true, Invalid: true}); got != want {
+			t.Errorf("FileStatus() = %+v, want %+v", got, want)
+		}
+		if err := n.reload(); err == nil || !strings.Contains(err.Error(), n.extensions+":1:") {
+			t.Errorf("Reload returned %v, want a problem in %s", err, n.extensions)
+		}
+
+		write(second)
+		if got := n.manager.DifferingFile(); got != n.extensions {
+			t.Errorf("DifferingFile() = %q, want %q", got, n.extensions)
+		}
+		if err := n.reload(); err != nil || string(n.manager.active().Tocsin) != second {
+			t.Errorf("Reload returned %v, and tocsin.yml is %q, want %q", err, n.manager.active().Tocsin, second)
 		}
 	})
 }

@@ -34,7 +34,7 @@ type ChecksumStore interface {
 // The main file and tocsin.yml are tracked separately. Editing one does not bring back an old copy
 // of the other. Likewise, a new version that changes only one of them cannot make the other stale.
 type localFiles struct {
-	path      string
+	paths     config.Paths
 	checksums ChecksumStore
 	log       *slog.Logger
 }
@@ -53,12 +53,12 @@ type localFile struct {
 // split separates onDisk into the main file and tocsin.yml.
 func (l localFiles) split(active, onDisk *model.ConfigVersion) []localFile {
 	main := localFile{
-		name: config.MainFile, path: l.path, rev: cmp.Or(active.MainRev, active.Rev),
+		name: config.MainFile, path: l.paths.Main, rev: cmp.Or(active.MainRev, active.Rev),
 		content: &model.ConfigVersion{YAML: onDisk.YAML, Templates: onDisk.Templates},
 	}
 	main.sum = main.content.Sum()
 	extensions := localFile{
-		name: config.ExtensionsFile, path: config.ExtensionsPath(l.path), rev: cmp.Or(active.TocsinRev, active.Rev),
+		name: config.ExtensionsFile, path: l.paths.ExtensionsPath(), rev: cmp.Or(active.TocsinRev, active.Rev),
 		content: &model.ConfigVersion{Tocsin: onDisk.Tocsin},
 	}
 	if onDisk.Tocsin != nil {
@@ -114,7 +114,7 @@ func (l localFiles) reconcile(active *model.ConfigVersion, f localFile) bool {
 // recordArrival records the checksums that the local files have when v arrives. Checksums that were
 // already recorded for v are kept.
 func (l localFiles) recordArrival(v *model.ConfigVersion) {
-	onDisk, err := config.Bundle(l.path)
+	onDisk, err := l.paths.Bundle()
 	if err != nil {
 		return // reportDrift logs the error
 	}

@@ -25,17 +25,17 @@ func (m *Manager) ensureRunning() {
 			return
 		}
 	}
-	file, err := readFiles(m.opts.File, nil, m.opts.Load)
+	file, err := readFiles(m.opts.Files, nil, m.opts.Load)
 	if err == nil {
 		err = m.runStandalone(file)
 	}
 	switch last := m.lastLoad.Load().err; {
 	case err == nil:
-		m.log.Info("Running the local configuration file until the cluster has a configuration", "file", m.opts.File)
+		m.log.Info("Running the local configuration file until the cluster has a configuration", "file", m.opts.Files.Main)
 	case errors.Is(err, errHasVersion):
 	case last == nil || last.Error() != err.Error(): // report each failure once
 		m.publishOutcome(0, err)
-		m.log.Error("Failed to load the local configuration file; this node cannot send notifications", "file", m.opts.File, "err", err)
+		m.log.Error("Failed to load the local configuration file; this node cannot send notifications", "file", m.opts.Files.Main, "err", err)
 	}
 }
 
@@ -49,7 +49,7 @@ func (m *Manager) runStandalone(v *model.ConfigVersion) error {
 	}
 	loaded, err := m.loadLocked(v)
 	if err != nil {
-		return fmt.Errorf("load %s: %w", m.opts.File, err)
+		return fmt.Errorf("load %s: %w", m.opts.Files.Main, err)
 	}
 	v.Comment = "this node's own file, until it has a cluster"
 	m.standalone.Store(v)

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"time"
 
-	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
 
@@ -49,7 +48,7 @@ func (m *Manager) hasPendingEdit(atStart *model.ConfigVersion) bool {
 	if active == nil {
 		return false
 	}
-	onDisk, err := config.Bundle(m.opts.File)
+	onDisk, err := m.opts.Files.Bundle()
 	if err != nil {
 		return atStart == nil && !errors.Is(err, fs.ErrNotExist)
 	}

@@ -20,7 +20,7 @@ import (
 func (n *Node) importer() *amimport.Importer {
 	s := &n.opts.Settings
 	return amimport.New(amimport.Options{
-		DataDir: s.DataDir, Retention: s.Retention, ConfigFile: s.ConfigFile, Load: n.loadOpts,
+		DataDir: s.DataDir, Retention: s.Retention, ConfigFiles: s.configFiles(), Load: n.loadOpts,
 		Machine: n.machine, Proposer: n.cluster.Raft, Overlays: n.cluster.Offline, Ready: n.cluster.Ready(),
 		Inherited: &n.inherited, SilencesChanged: n.dispatcher.SilencesChanged, Now: n.opts.Now, Logger: n.opts.Logger,
 	})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 
 	"tocsin/cluster/datadir"
@@ -27,7 +26,7 @@ func (n *Node) checkFirstConfig() error {
 	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) || n.joinState.PreviousConfig() != nil {
 		return nil
 	}
-	if _, err := rollout.ReadNew(s.ConfigFile, nil, n.loadOpts, n.opts.Logger); err != nil {
+	if _, err := rollout.ReadNew(s.configFiles(), nil, n.loadOpts, n.opts.Logger); err != nil {
 		return fmt.Errorf("--config.file=%s cannot be the first configuration of this node:\n%w", s.ConfigFile, err)
 	}
 	return nil
@@ -36,7 +35,7 @@ func (n *Node) checkFirstConfig() error {
 // startRollout starts following the cluster's configuration.
 func (n *Node) startRollout() error {
 	n.rollout = rollout.New(rollout.Options{
-		File:       n.opts.Settings.ConfigFile,
+		Files:      n.opts.Settings.configFiles(),
 		Load:       n.loadOpts,
 		Previous:   n.joinState.PreviousConfig(),
 		Machine:    n.machine,
@@ -63,8 +62,7 @@ func (n *Node) startRollout() error {
 }
 
 func (n *Node) loadOptions() config.Options {
-	return config.Options{
-		BaseDir:     filepath.Dir(n.opts.Settings.ConfigFile),
+	return n.opts.Settings.configFiles().Options(config.Options{
 		ExternalURL: n.externalURL,
 		Active:      func() *model.ConfigVersion { return n.machine.View().Config() },
 		LeaveOut:    n.crashGuard.LeaveOut,
@@ -72,7 +70,7 @@ func (n *Node) loadOptions() config.Options {
 		Logger:      n.opts.Logger,
 		Dial:        n.opts.Overrides.ReceiverDial,
 		Metrics:     notify.NewMetrics(notify.MetricsOptions{Registerer: n.opts.Registerer, ReceiverNames: n.opts.Features.EnableReceiverNamesInMetrics()}),
-	}
+	})
 }
 
 // vote checks a version of the configuration that another node is about to propose.

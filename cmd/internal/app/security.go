@@ -15,7 +15,7 @@ import (
 // clusterSecurity loads the credentials with which nodes authenticate each other.
 func (n *Node) clusterSecurity() (cluster.Security, error) {
 	s := n.opts.Overrides.Security
-	n.proofs = proof.New(n.opts.Settings.ConfigFile, n.loadOpts.BaseDir, n.machine, n.opts.Logger)
+	n.proofs = proof.New(n.opts.Settings.configFiles(), n.loadOpts.BaseDir, n.machine, n.opts.Logger)
 	n.startTask("proofs", closeTimeout, n.proofs.Run)
 	s.Proofs = n.proofs.Proofs
 	c := &n.opts.Settings.Cluster

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tocsin/cluster/gossip"
+	"tocsin/dispatcher/config"
 	"tocsin/httpapi"
 )
 
@@ -14,6 +15,8 @@ type Settings struct {
 	// ConfigFile is the path of the configuration file. A new cluster starts with this file, and a
 	// reload proposes it to the cluster.
 	ConfigFile string
+	// ExtensionsFile is the path of tocsin.yml. Empty means the default of config.Paths.
+	ExtensionsFile string
 	// DataDir is created with mode 0700 if it does not exist.
 	DataDir string
 	// Retention is how long to keep expired silences, ledger entries and the notification history.
@@ -144,6 +147,11 @@ func DefaultSettings() Settings {
 			SettleTimeout: time.Minute,
 		},
 	}
+}
+
+// configFiles returns the locations of the node's configuration files.
+func (s *Settings) configFiles() config.Paths {
+	return config.Paths{Main: s.ConfigFile, Extensions: s.ExtensionsFile}
 }
 
 // adminSocketPath returns the path of the admin socket, or "" if it is disabled.

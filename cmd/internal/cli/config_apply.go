@@ -155,18 +155,22 @@ func readTeamProposal(p *apitypes.ConfigProposal, args []string) (sourcePaths, e
 }
 
 // readExtensionsFile returns the file's contents and true if it is a tocsin.yml. A file of that
-// name with a route is a main file instead. Files with other names are not opened, because they may
-// be pipes, which can be read only once.
+// name with a route is a main file instead. A file with another name is recognized by its keys,
+// unless it is a pipe, which can be read only once.
 func readExtensionsFile(file string) (string, bool) {
-	if filepath.Base(file) != config.ExtensionsFile {
+	if filepath.Base(file) == config.ExtensionsFile {
+		text, err := os.ReadFile(file)
+		return string(text), err == nil && !config.HasRoute(text)
+	}
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return "", false
 	}
 	text, err := os.ReadFile(file)
-	return string(text), err == nil && !config.HasRoute(text)
+	return string(text), err == nil && config.IsExtensions(text)
 }
 
 // readMainFile reads the main file and its templates into p. If p has no tocsin.yml yet, it also
-// adds the one in the main file's directory.
+// adds the one in the default location.
 func readMainFile(p *apitypes.ConfigProposal, paths sourcePaths) error {
 	file := paths[config.MainFile]
 	v, err := config.Bundle(file)
@@ -184,7 +188,7 @@ func readMainFile(p *apitypes.ConfigProposal, paths sourcePaths) error {
 		}
 	}
 	if text := string(v.Tocsin); v.Tocsin != nil && p.Tocsin == nil {
-		p.Tocsin, paths[config.ExtensionsFile] = &text, config.ExtensionsPath(file)
+		p.Tocsin, paths[config.ExtensionsFile] = &text, config.Paths{Main: file}.ExtensionsPath()
 	}
 	return nil
 }
@@ -219,7 +223,11 @@ func (con *console) printRejection(err error, paths sourcePaths) error {
 
 // printFileWarnings prints a node's warnings in the format of config check.
 func (con *console) printFileWarnings(warnings config.Problems, paths sourcePaths) {
-	all := misnamedExtensions(paths[config.MainFile])
+	explicit := paths[config.ExtensionsFile]
+	if filepath.Base(explicit) == config.ExtensionsFile {
+		explicit = "" // a tocsin.yaml next to this file is still ignored
+	}
+	all := misnamedExtensions(config.Paths{Main: paths[config.MainFile], Extensions: explicit})
 	for _, p := range warnings {
 		p.File = paths.path(p.File)
 		all = append(all, p)

@@ -13,12 +13,12 @@ import (
 )
 
 func newConfigCheckCmd(r *remote) *cobra.Command {
-	var team string
+	var team, extensions string
 	cmd := &cobra.Command{
 		Use:   "check FILE...",
 		Short: "Validate configuration files offline",
 		Long: "Validate configuration files without contacting a node. A main file is checked\n" +
-			"together with the tocsin.yml in the same directory.\n\n" +
+			"together with its tocsin.yml, which is located as `tocsin server` does.\n\n" +
 			"Referenced files (url_file, password_file, ca_file, templates) are read on this\n" +
 			"machine as the current user. They may exist only on the nodes, so an unreadable\n" +
 			"file is a warning (\"missing_files\" with -o json) and does not affect the exit code.\n" +
@@ -32,7 +32,7 @@ func newConfigCheckCmd(r *remote) *cobra.Command {
 			if err := config.InitMode(config.ModeDefault, nil); err != nil {
 				return err
 			}
-			failed, check := 0, r.checkConfigFile
+			failed, check := 0, func(file string) error { return r.checkConfigFile(config.Paths{Main: file, Extensions: extensions}) }
 			if team != "" {
 				check = r.checkTeamFile
 			}
@@ -52,6 +52,7 @@ func newConfigCheckCmd(r *remote) *cobra.Command {
 		},
 	}
 	addTeamFlag(cmd, &team)
+	cmd.Flags().StringVar(&extensions, "config.extensions-file", "", "Path of tocsin.yml, if it is not in its default location.")
 	return cmd
 }
 
@@ -68,40 +69,44 @@ func (r *remote) checkTeamFile(file string) error {
 
 // checkConfigFile validates a configuration file and prints a summary. If the file is invalid, the
 // returned error lists all problems.
-func (r *remote) checkConfigFile(file string) error {
+func (r *remote) checkConfigFile(files config.Paths) error {
+	file := files.Main
 	if text, ok := readExtensionsFile(file); ok {
 		return r.checkExtensionsFile(file, text)
 	}
-	v, err := config.Bundle(file)
+	v, err := files.Bundle()
 	if err != nil {
 		return err
 	}
-	o := config.Options{BaseDir: filepath.Dir(file), Elsewhere: true}
-	if err := config.CheckVersion(file, v, o).Err(); err != nil {
+	o := files.Options(config.Options{Elsewhere: true})
+	if err := files.Check(v, o).Err(); err != nil {
 		return err
 	}
 	loaded, err := config.Load(v, o)
 	if err != nil {
 		return err
 	}
-	missing, warnings := missingFiles(file, v, o), append(config.Warnings(file, v), misnamedExtensions(file)...)
+	missing, warnings := missingFiles(files, v, o), append(files.Warnings(v), misnamedExtensions(files)...)
 	r.con.printWarnings("warning: on this machine: ", missing)
 	r.con.printWarnings("warning: ", warnings)
 	return r.con.print(checkSummary(file, v, loaded, missing, warnings), func(t *table) {
 		t.row(fmt.Sprintf("%s: valid: %s, %s, %s", file,
 			pluralize(len(loaded.ReceiverNames), "receiver"), pluralize(len(loaded.InhibitRules), "inhibit rule"), pluralize(len(v.Templates), "template")))
 		if e := &loaded.Extensions; v.Tocsin != nil {
-			t.row(fmt.Sprintf("%s: valid: %s, %s, %s, %s", config.ExtensionsPath(file),
+			t.row(fmt.Sprintf("%s: valid: %s, %s, %s, %s", files.ExtensionsPath(),
 				pluralize(len(e.Receivers), "receiver"), pluralize(len(e.Heartbeats), "heartbeat"), pluralize(len(e.Pings), "ping"), pluralize(len(e.Teams), "team")))
 		}
 	})
 }
 
-// misnamedExtensions returns a warning if the directory of mainPath contains a tocsin.yaml, because
-// Tocsin reads only tocsin.yml. It returns nil if mainPath is empty.
-func misnamedExtensions(mainPath string) config.Problems {
-	file := filepath.Join(filepath.Dir(mainPath), "tocsin.yaml")
-	if text, err := os.ReadFile(file); mainPath == "" || err != nil || config.HasRoute(text) {
+// misnamedExtensions returns a warning if there is a tocsin.yaml where Tocsin looks for tocsin.yml.
+// It returns nil if there is no main file, or if tocsin.yml has an explicit path.
+func misnamedExtensions(files config.Paths) config.Problems {
+	if files.Main == "" || files.Extensions != "" {
+		return nil
+	}
+	file := filepath.Join(filepath.Dir(files.ExtensionsPath()), "tocsin.yaml")
+	if text, err := os.ReadFile(file); err != nil || config.HasRoute(text) {
 		return nil
 	}
 	return config.Problems{{File: file, Message: "this file is ignored; rename it to " + config.ExtensionsFile}}
@@ -112,7 +117,7 @@ func misnamedExtensions(mainPath string) config.Problems {
 func (r *remote) checkExtensionsFile(file, text string) error {
 	mainPath := filepath.Join(filepath.Dir(file), config.MainFile)
 	if _, err := os.Stat(mainPath); err == nil {
-		return r.checkConfigFile(mainPath)
+		return r.checkConfigFile(config.Paths{Main: mainPath, Extensions: file})
 	}
 	if err := config.CheckExtensions(file, []byte(text)).Err(); err != nil {
 		return err
@@ -158,9 +163,9 @@ func (con *console) printProblemsJSON(file string, err error) error {
 
 // missingFiles returns a problem for each referenced file, such as a password_file, that cannot be
 // read on this machine. The configuration must otherwise be valid.
-func missingFiles(file string, v *model.ConfigVersion, o config.Options) config.Problems {
+func missingFiles(files config.Paths, v *model.ConfigVersion, o config.Options) config.Problems {
 	o.NeedFiles, o.Elsewhere = true, false
-	return config.CheckVersion(file, v, o)
+	return files.Check(v, o)
 }
 
 func checkSummary(file string, v *model.ConfigVersion, c *config.Config, missing, warnings config.Problems) any {

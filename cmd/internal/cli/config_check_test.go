@@ -103,3 +103,24 @@ func TestConfigCheckWarnsOfInvalidEmail(t *testing.T) {
 		t.Errorf("got %+v, want warnings in the JSON and nothing on stderr", got)
 	}
 }
+
+func TestConfigCheckWithExtensionsFile(t *testing.T) {
+	main := filepath.Join(writeFiles(t, "main.yml", goodConfig), "main.yml")
+	dir := writeFiles(t, "good.yaml", "receivers: {team: {limit: {messages: 1, per: 1m}}}\n", "bad.yaml", "receivers: {nobody: {}}\n")
+	good, bad := filepath.Join(dir, "good.yaml"), filepath.Join(dir, "bad.yaml")
+	for _, c := range []struct {
+		args   []string
+		code   int
+		output string
+	}{
+		{[]string{main, "--config.extensions-file", good}, 0, good + ": valid: 1 receiver"},
+		{[]string{main, "--config.extensions-file", bad}, 1, bad + ":1:"},
+		{[]string{main, "--config.extensions-file", filepath.Join(dir, "none.yml")}, 1, "correct --config.extensions-file"},
+		{[]string{good}, 0, good + ": valid on its own"},
+	} {
+		got := run("", append([]string{"config", "check"}, c.args...)...)
+		if got.code != c.code || !strings.Contains(got.out+got.err, c.output) {
+			t.Errorf("config check %q = %+v, want exit code %d and %q", c.args, got, c.code, c.output)
+		}
+	}
+}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -21,8 +20,9 @@ import (
 
 // doctorFlags holds the flags of the doctor command. The paths are used only if no node responds.
 type doctorFlags struct {
-	dataDir, configFile string
-	showPassed          bool
+	dataDir    string
+	files      config.Paths
+	showPassed bool
 }
 
 func newDoctorCmd(s Streams) *cobra.Command {
@@ -43,7 +43,8 @@ Exit codes: 0 if all checks pass, 1 if there are warnings, 2 if a check fails.`,
 	defaults := app.DefaultSettings()
 	var f doctorFlags
 	cmd.Flags().StringVar(&f.dataDir, "storage.path", defaults.DataDir, "Data directory of the local node, checked if the node does not respond.")
-	cmd.Flags().StringVar(&f.configFile, "config.file", defaults.ConfigFile, "Configuration file of the local node, checked if the node does not respond.")
+	cmd.Flags().StringVar(&f.files.Main, "config.file", defaults.ConfigFile, "Configuration file of the local node, checked if the node does not respond.")
+	cmd.Flags().StringVar(&f.files.Extensions, "config.extensions-file", "", "Path of the local node's tocsin.yml, if it is not in its default location.")
 	cmd.Flags().BoolVar(&f.showPassed, "all", false, "Also show the checks that passed.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -166,16 +167,20 @@ func (f *doctorFlags) checkLocalNode(ctx context.Context) []doctor.Check {
 }
 
 func (f *doctorFlags) checkLocalConfig() doctor.Check {
-	c := doctor.Check{Name: doctor.CheckConfigFile, Node: "this machine", Result: doctor.OK, Finding: f.configFile + " can be loaded"}
-	file, err := config.Bundle(f.configFile)
+	c := doctor.Check{Name: doctor.CheckConfigFile, Node: "this machine", Result: doctor.OK, Finding: f.files.Main + " can be loaded"}
+	file, err := f.files.Bundle()
 	if err != nil {
 		c.Result, c.Finding, c.Fix = doctor.Unknown, err.Error(), "pass the same --config.file as the unit file"
 		return c
 	}
-	problems := config.CheckVersion(f.configFile, file, config.Options{BaseDir: filepath.Dir(f.configFile)})
+	problems := f.files.Check(file, f.files.Options(config.Options{}))
 	if err := problems.Err(); err != nil {
 		c.Result, c.Finding = doctor.Fail, fmt.Sprintf("%s, starting with: %s", pluralize(len(problems), "problem"), problems[0])
-		c.Fix = "`tocsin config check " + f.configFile + "` lists all problems; a node cannot bootstrap a cluster with this file"
+		args := f.files.Main
+		if f.files.Extensions != "" {
+			args += " --config.extensions-file=" + f.files.Extensions
+		}
+		c.Fix = "`tocsin config check " + args + "` lists all problems; a node cannot bootstrap a cluster with this file"
 	}
 	return c
 }

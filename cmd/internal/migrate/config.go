@@ -30,7 +30,7 @@ func (r *findings) checkConfig(am *Alertmanager) {
 			return
 		}
 		v = bundled
-		problems = config.CheckVersion(am.ConfigFile, v, config.Options{BaseDir: filepath.Dir(am.ConfigFile), Elsewhere: true})
+		problems = config.CheckVersion(am.ConfigFile, v, config.Paths{Main: am.ConfigFile}.Options(config.Options{Elsewhere: true}))
 	}
 	hasBlocker := false
 	for _, p := range problems {
@@ -99,7 +99,7 @@ func (r *findings) checkDuplicateRoutes(v *model.ConfigVersion, masked bool) {
 // checkFiles reports the files that the configuration references, such as a password_file. They are
 // not replicated, so each node needs its own copy.
 func (r *findings) checkFiles(am *Alertmanager, v *model.ConfigVersion) {
-	loaded, err := config.Load(v, config.Options{BaseDir: filepath.Dir(am.ConfigFile), Elsewhere: true})
+	loaded, err := config.Load(v, config.Paths{Main: am.ConfigFile}.Options(config.Options{Elsewhere: true}))
 	if err != nil {
 		r.add(Blocker, "config", "", "%v", err)
 		return
