@@ -110,8 +110,11 @@ func TemplateGlobs(path string, v *model.ConfigVersion) (count int, empty []stri
 
 // LostTemplates reports each template pattern that matched files in the previous version but
 // matches none in v. That usually means that v was read on a machine without the template
-// directory. name is the file name to use in the problems. Relative patterns are resolved against
-// dir. The previous version may be nil.
+// directory. A pattern is not reported if its directory exists on this machine and has no match,
+// because the templates were then deleted. [CheckVersion] finds receivers that still use them.
+//
+// name is the file name to use in the problems. Relative patterns are resolved against dir. The
+// previous version may be nil.
 func LostTemplates(name, dir string, v, previous *model.ConfigVersion) Problems {
 	d, _ := newDocument(name, v.YAML)
 	if d == nil || previous == nil {
@@ -122,13 +125,30 @@ func LostTemplates(name, dir string, v, previous *model.ConfigVersion) Problems 
 		if n.Kind != yaml.ScalarNode || countMatches(dir, n.Value, v.Templates) > 0 {
 			continue
 		}
-		if matchedBefore := countMatches(dir, n.Value, previous.Templates); matchedBefore > 0 {
+		if matchedBefore := countMatches(dir, n.Value, previous.Templates); matchedBefore > 0 && !templatesDeleted(dir, n.Value) {
 			out = append(out, d.problem(n, fmt.Sprintf(
 				"%s matches no file, but matches %d in the active version %d; copy the templates to the machine that read this file, or remove this line if they are no longer needed",
 				n.Value, matchedBefore, previous.Rev)))
 		}
 	}
 	return out
+}
+
+// templatesDeleted reports whether pattern matches no file although its directory can be read. If
+// the directory's path has wildcards, the part before them counts.
+func templatesDeleted(dir, pattern string) bool {
+	fixed := filepath.Dir(pattern)
+	for strings.ContainsAny(fixed, "*?[") {
+		fixed = filepath.Dir(fixed)
+	}
+	if !filepath.IsAbs(fixed) {
+		fixed = filepath.Join(dir, fixed)
+	}
+	if _, err := os.ReadDir(fixed); err != nil {
+		return false
+	}
+	found, err := readTemplates(dir, []string{pattern})
+	return err == nil && len(found) == 0
 }
 
 // countMatches returns the number of files that match pattern.

@@ -36,3 +36,23 @@ func TestLostTemplates(t *testing.T) {
 		t.Errorf("LostTemplates() without a previous version = %v, want nil", got)
 	}
 }
+
+func TestDeletedTemplatesAreNotLost(t *testing.T) {
+	dir := writeFiles(t, map[string]string{"emptied/other": "", "kept/a.tmpl": ""})
+	for _, c := range []struct {
+		pattern, before string
+		lost            bool
+	}{
+		{"emptied/*.tmpl", "emptied/a.tmpl", false},
+		{dir + "/emptied/*.tmpl", "emptied/a.tmpl", false},
+		{"emptied/*/*.tmpl", "emptied/team/a.tmpl", false},
+		{"missing/*.tmpl", "missing/a.tmpl", true},
+		{"kept/*.tmpl", "kept/a.tmpl", true}, // the version was read on another machine
+	} {
+		v := &model.ConfigVersion{YAML: []byte("templates: ['" + c.pattern + "']\n")}
+		previous := &model.ConfigVersion{YAML: v.YAML, Templates: []model.ConfigFile{{Name: c.before}}}
+		if got := config.LostTemplates("a.yml", dir, v, previous); (len(got) > 0) != c.lost {
+			t.Errorf("LostTemplates(%s) = %v, want a problem: %v", c.pattern, got, c.lost)
+		}
+	}
+}

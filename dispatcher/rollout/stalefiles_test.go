@@ -194,3 +194,28 @@ func TestReloadWithoutTheTemplates(t *testing.T) {
 		n.expectActive(3, templates+firstYAML)
 	})
 }
+
+// The last template is deleted, but its directory stays. Only a receiver that uses the template
+// blocks the reload.
+func TestReloadAfterDeletingTheLastTemplate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const (
+			templates = "templates: ['t/*.tmpl']\n"
+			usesIt    = "route: {receiver: a}\nreceivers: [{name: a, slack_configs: [{api_url: 'http://a', title: '{{ template \"mine\" . }}'}]}]\n"
+		)
+		n := newTestNode(t, firstYAML)
+		file := filepath.Join(filepath.Dir(n.file), "t", "a.tmpl")
+		n.write(templates + usesIt)
+		if err := errors.Join(os.Mkdir(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(`{{ define "mine" }}x{{ end }}`), 0o600), n.reload(), os.Remove(file)); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.reload(); err == nil || !strings.Contains(err.Error(), `there is no template "mine"`) {
+			t.Errorf("Reload returned %v, want an error about the template in use", err)
+		}
+		n.write(templates + secondYAML)
+		if err := n.reload(); err != nil {
+			t.Error(err)
+		}
+		n.expectActive(3, templates+secondYAML)
+	})
+}

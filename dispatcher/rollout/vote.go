@@ -71,8 +71,9 @@ func Vote(ctx context.Context, load config.Options, request []byte) (objection [
 }
 
 // checkLostTemplates rejects v if one of its template patterns matches files in the active version
-// but none in v. That usually means that the main file was copied without its template directory. A
-// version that has been active before is accepted, so that rollbacks work.
+// but none in v. That usually means that the main file was copied without its template directory.
+// It accepts v if the templates were deleted on this node, and also if v has been active before, so
+// that rollbacks work.
 func (m *Manager) checkLostTemplates(v *model.ConfigVersion) error {
 	lost := config.LostTemplates(proposedFile, m.opts.Load.BaseDir, v, m.active())
 	if len(lost) == 0 {
