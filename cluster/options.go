@@ -78,6 +78,10 @@ type Options struct {
 	// objection. If Question is nil, this node never objects. It must return soon after ctx ends.
 	Question func(ctx context.Context, body []byte) (objection []byte, err error)
 
+	// ConfigFiles is called when another node calls Node.ConfigFilesOfMembers. If it is nil, such
+	// requests are refused.
+	ConfigFiles func() model.ConfigFileSums
+
 	// Examine is called when another node calls Node.Examine. If it is nil, such requests are
 	// refused. It must return soon after ctx ends.
 	Examine func(ctx context.Context, body []byte) ([]byte, error)

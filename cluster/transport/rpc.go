@@ -27,6 +27,7 @@ const (
 	KindReadIndex                     // like KindIndex, but verify leadership first; leader only
 	KindCheckJoin                     // check whether KindJoin would succeed; leader only
 	KindStopping                      // announce that the sender is shutting down
+	KindConfigFiles                   // get the checksums of a node's own configuration files
 )
 
 // Refusef returns a *RemoteError with CodeRefused, which tells the caller not to retry.

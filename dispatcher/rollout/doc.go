@@ -13,6 +13,7 @@
 //
 // The cluster's version, not a node's file, is the source of truth. A reload proposes a file only
 // if it was edited after the active version arrived, so a stale copy cannot undo a change (see
-// stalefiles.go). A node that knows no version yet runs its own file as version 0, so that it
-// notifies even if the cluster never forms (I19).
+// stalefiles.go), or if all members have the same new file (see agreedfiles.go). A node that knows
+// no version yet runs its own file as version 0, so that it notifies even if the cluster never
+// forms (I19).
 package rollout

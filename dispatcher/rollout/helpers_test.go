@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,6 +42,9 @@ type testNode struct {
 	extensions string
 	// objections is the response of the other voters.
 	objections []model.Objection
+	// otherFiles holds the main files of the other members that respond.
+	otherFiles []string
+	memberDown atomic.Bool
 
 	applied    []uint64 // versions passed to Apply
 	renumbered uint64   // last version passed to Renumber
@@ -147,6 +151,13 @@ func (n *testNode) AskVoters(context.Context, []byte) []model.Objection { return
 func (*testNode) Quorum() model.Quorum                                  { return model.Quorum{Voters: 1} }
 func (n *testNode) ConfigLoaded(rev uint64)                             { n.announced = rev }
 func (n *testNode) Renumber(c *config.Config)                           { n.renumbered = c.Rev }
+
+func (n *testNode) ConfigFilesOfMembers(context.Context) (files []model.ConfigFileSums, complete bool) {
+	for _, yaml := range n.otherFiles {
+		files = append(files, sumsOf(&model.ConfigVersion{YAML: []byte(yaml)}))
+	}
+	return files, !n.memberDown.Load()
+}
 
 func (n *testNode) Apply(c *config.Config) error {
 	n.applied = append(n.applied, c.Rev)

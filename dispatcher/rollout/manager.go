@@ -42,6 +42,9 @@ type Cluster interface {
 	Ready() <-chan struct{}
 	// AskVoters calls [Vote] with request on every other reachable voter, and returns the objections.
 	AskVoters(ctx context.Context, request []byte) []model.Objection
+	// ConfigFilesOfMembers returns the result of [FileSums] on every other reachable member.
+	// complete is false if some member did not respond.
+	ConfigFilesOfMembers(ctx context.Context) (files []model.ConfigFileSums, complete bool)
 }
 
 // Peers exchanges state with the other nodes through gossip.

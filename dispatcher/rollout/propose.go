@@ -25,6 +25,7 @@ func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigV
 	if active := m.active(); active != nil && active.Rev == baseRev {
 		v.Follow(active)
 	}
+	v.ProposerFiles = FileSums(m.opts.Files)
 	rev, err := m.proposeIfAccepted(ctx, actor, command.PutConfig{BaseRev: baseRev, Token: newToken(), Version: *v})
 	if errors.Is(err, model.ErrConflict) {
 		return 0, model.Errorf(model.ErrConflict, "the configuration was changed concurrently")
@@ -72,6 +73,7 @@ func (m *Manager) seed(ctx context.Context) {
 	}
 	file.Comment = "the configuration file of the first node"
 	file.Follow(nil)
+	file.ProposerFiles = sumsOf(file)
 	m.files.markUnedited(m.files.split(file, file)...) // so that an immediate edit counts as newer
 
 	// This node's state may be behind. With Seed set, the state machine rejects the proposal if the

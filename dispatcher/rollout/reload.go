@@ -57,7 +57,16 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor) error {
 	for { // retry if another version is committed first
 		catchUpErr := m.opts.Proposer.CatchUp(ctx)
 		active := m.active()
-		next, err := m.files.mergeEdits(active, onDisk)
+		next, err := m.files.mergeEdits(active, onDisk, func(stale localFile) bool {
+			if catchUpErr != nil {
+				return false // this node's history and list of members may be out of date
+			}
+			agreed, _ := m.isAgreed(ctx, stale)
+			if agreed {
+				m.log.Info("All members have the same new configuration file; proposing it", "file", stale.path)
+			}
+			return agreed
+		})
 
 		// A node that is behind may still propose an edit, because the state machine checks the
 		// base version. But it must not conclude that the files are unchanged or stale (I14).
@@ -87,6 +96,7 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor) error {
 // proposeEdits returns model.ErrConflict if another version has become active in the meantime.
 func (m *Manager) proposeEdits(ctx context.Context, actor model.Actor, active, next, onDisk *model.ConfigVersion) error {
 	next.Follow(active)
+	next.ProposerFiles = sumsOf(onDisk)
 	next.Comment = "reload of " + filepath.Base(m.opts.Files.Main)
 	if next.MainRev != next.Rev {
 		next.Comment = "reload of " + config.ExtensionsFile

@@ -52,25 +52,23 @@ type localFile struct {
 
 // split separates onDisk into the main file and tocsin.yml.
 func (l localFiles) split(active, onDisk *model.ConfigVersion) []localFile {
+	sums := sumsOf(onDisk)
 	main := localFile{
-		name: config.MainFile, path: l.paths.Main, rev: cmp.Or(active.MainRev, active.Rev),
+		name: config.MainFile, path: l.paths.Main, sum: sums.Main, rev: cmp.Or(active.MainRev, active.Rev),
 		content: &model.ConfigVersion{YAML: onDisk.YAML, Templates: onDisk.Templates},
 	}
-	main.sum = main.content.Sum()
 	extensions := localFile{
-		name: config.ExtensionsFile, path: l.paths.ExtensionsPath(), rev: cmp.Or(active.TocsinRev, active.Rev),
+		name: config.ExtensionsFile, path: l.paths.ExtensionsPath(), sum: sums.Tocsin, rev: cmp.Or(active.TocsinRev, active.Rev),
 		content: &model.ConfigVersion{Tocsin: onDisk.Tocsin},
-	}
-	if onDisk.Tocsin != nil {
-		extensions.sum = extensions.content.Sum()
 	}
 	return []localFile{main, extensions}
 }
 
 // mergeEdits returns a copy of the active version in which each edited file is replaced by its
 // content in onDisk. If no file is edited, it returns the same pointer that it was given as the
-// active version. It returns model.ErrConflict if a file is stale.
-func (l localFiles) mergeEdits(active, onDisk *model.ConfigVersion) (*model.ConfigVersion, error) {
+// active version. A stale file counts as edited if accept returns true for it. Otherwise mergeEdits
+// returns model.ErrConflict.
+func (l localFiles) mergeEdits(active, onDisk *model.ConfigVersion, accept func(stale localFile) bool) (*model.ConfigVersion, error) {
 	if active == nil {
 		return onDisk, nil
 	}
@@ -82,7 +80,10 @@ func (l localFiles) mergeEdits(active, onDisk *model.ConfigVersion) (*model.Conf
 			return nil, err
 		case edited:
 			next = f.content.Over(next)
-		case !l.reconcile(active, f):
+		case l.reconcile(active, f):
+		case accept(f):
+			next = f.content.Over(next)
+		default:
 			return nil, staleFileError(active, f.path)
 		}
 	}

@@ -75,6 +75,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		LogLimit:        n.opts.Overrides.LogLimit,
 		Retention:       s.Retention,
 		Question:        n.vote,
+		ConfigFiles:     n.configFileSums,
 		Examine:         n.examineForPeer,
 		Authorize:       n.offlineAuthorizer(),
 		Machine:         n.machine,

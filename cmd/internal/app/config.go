@@ -78,6 +78,11 @@ func (n *Node) vote(ctx context.Context, request []byte) ([]byte, error) {
 	return rollout.Vote(ctx, n.loadOpts, request)
 }
 
+// configFileSums returns the checksums of this node's files, for another node's reload.
+func (n *Node) configFileSums() model.ConfigFileSums {
+	return rollout.FileSums(n.opts.Settings.configFiles())
+}
+
 // configTarget implements rollout.Dispatcher.
 type configTarget struct{ n *Node }
 
