@@ -12,10 +12,16 @@ import (
 // Node is a node's description of itself, in response to a discovery request.
 type Node struct {
 	ID model.NodeID `json:"id"`
+	// Name is the node's display name.
+	Name string `json:"name,omitempty"`
 	// Address is the node's advertised Raft address.
 	Address string `json:"address"`
 	// Cluster is the cluster that the node is a member of, if any.
 	Cluster model.ClusterID `json:"cluster,omitempty"`
+	// Members is the number of members of Cluster.
+	Members int `json:"members,omitempty"`
+	// Origin is the cluster from whose state Cluster began, if any.
+	Origin model.ClusterID `json:"origin,omitempty"`
 	// Empty is set if the node has no Raft log, so that it can bootstrap a cluster.
 	Empty bool `json:"empty,omitempty"`
 	// Peers lists the node's own ID and the IDs of those configured peers that responded to it. It

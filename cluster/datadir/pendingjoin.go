@@ -51,6 +51,8 @@ type Join struct {
 	Credentials []byte `json:"credentials,omitempty"`
 	// ImportToken is model.JoinRequest.ImportToken. It is secret, and is cleared in phase JoinDone.
 	ImportToken string `json:"import_token,omitempty"`
+	// Automatic is model.JoinRequest.Automatic.
+	Automatic bool `json:"automatic,omitempty"`
 	// Import is set in phase JoinDone.
 	Import *model.JoinImport `json:"import,omitempty"`
 }

@@ -29,12 +29,16 @@ import (
 var errTokenOfExistingCluster = errors.New("the join token belongs to an existing cluster; name one of its nodes with --cluster.peer, " +
 	"or bootstrap a new cluster with a token from `tocsin raft token create --offline`")
 
-// bootstrapAuthority returns the CA of the cluster that this node bootstraps, creating it on first
-// use.
+// bootstrapAuthority returns the CA of the cluster that this node bootstraps.
 func (ca *CA) bootstrapAuthority(cluster model.ClusterID) (*pki.CA, error) {
 	if t := ca.opts.JoinToken; t != nil && !t.CA.IsZero() {
 		return nil, errTokenOfExistingCluster
 	}
+	return ca.ownAuthority(cluster)
+}
+
+// ownAuthority returns this node's CA for a cluster whose state has none, creating it on first use.
+func (ca *CA) ownAuthority(cluster model.ClusterID) (*pki.CA, error) {
 	ca.mu.Lock()
 	defer ca.mu.Unlock()
 	if ca.bootstrapCA != nil && ca.bootstrapCA.Cluster() == cluster {
@@ -204,7 +208,7 @@ func (ca *CA) initialAuthorities() (pki.CARing, error) {
 			a.Items = append(a.Items, pki.Item{ID: id, Public: c.Raw})
 		}
 	}
-	signer, err := ca.bootstrapAuthority(cluster)
+	signer, err := ca.ownAuthority(cluster)
 	if err != nil {
 		return a, err
 	}

@@ -99,6 +99,9 @@ func (ca *CA) Cluster() model.ClusterID {
 	return ca.cluster()
 }
 
+// Trust returns this node's certificate and CAs, or nil if the nodes do not use TLS.
+func (ca *CA) Trust() *pki.Trust { return ca.opts.Trust }
+
 // IsDisabled reports whether the cluster has no CA of its own, because TLS is off or the operator
 // supplies the certificates.
 func (ca *CA) IsDisabled() bool { return ca.opts.Trust == nil || ca.opts.Trust.IsExternal() }

@@ -79,6 +79,9 @@ func (g *Gossip) OtherClusterNodes() []model.OtherClusterNode {
 	for _, m := range g.members {
 		if m.Alive && g.isOtherCluster(m.Meta) {
 			found.record(newSighting(m.Meta, m.Address))
+		} else if m.Alive && m.Meta.Cluster != "" && !m.Self {
+			// The node at this address has joined this cluster since it was seen.
+			maps.DeleteFunc(found, func(_ string, contact sighting) bool { return contact.node.Address == m.Address })
 		}
 	}
 	var out []model.OtherClusterNode

@@ -7,6 +7,8 @@
 //     joins with an empty Raft log.
 //  3. Joiner.Run imports the silences, acknowledgements and ledger from the old files.
 //
+// Step 1 begins at an operator's request, or automatically (autojoin.go).
+//
 // Until the import is done, the old silences and ledger stay in effect on this node, so that it
 // notifies correctly even if it never reaches the new cluster. An unfinished join resumes each time
 // the node starts. The package upholds I25; see `tocsin help invariants`.

@@ -27,18 +27,21 @@ const (
 )
 
 // A joining node imports three things: silences, acknowledgements and the ledger. It never imports
-// tokens, access settings, claims, members or the configuration.
+// claims or members. Only an automatic join imports tokens, access settings or the configuration;
+// see importsettings.go.
 //
 // Being admitted to a cluster gives a node no role in the cluster's API. Moreover, the single-node
 // cluster may have let anyone create silences. Silences and acknowledgements are therefore imported
 // with the permissions of an API token of the new cluster. Without such a token, they are imported
-// with the permissions of an anonymous request.
+// with the permissions of an anonymous request. An automatic join needs no permission if both
+// clusters have the same access settings.
 
 // The values of model.RefusedImport.Kind.
 const (
 	kindSilence      = "silence"
 	kindAck          = "acknowledgement"
 	kindNotification = "notification"
+	kindConfig       = "configuration"
 	kindData         = "data"
 )
 
@@ -56,7 +59,10 @@ const (
 type importAttempt struct {
 	opts     *Options
 	previous *previousCluster
-	report   model.JoinImport
+	ancestry ancestry
+	// trusted is set if the writes need no permission.
+	trusted bool
+	report  model.JoinImport
 }
 
 // importAll imports the previous cluster's data and records the join as done.
@@ -73,11 +79,18 @@ func (j *Joiner) importAll(ctx context.Context) error {
 	if err := j.opts.WaitLoaded(ctx, max(1, revOf(v.Config()))); err != nil && ctx.Err() != nil {
 		return err
 	}
+	im := importAttempt{
+		opts: &j.opts, previous: previous, ancestry: ancestryOf(previous.state, v),
+		report: model.JoinImport{Cluster: v.Cluster(), KeptIn: previous.dir},
+	}
+	if j.state.current().Automatic {
+		if err := im.importSettings(ctx); err != nil {
+			return err
+		}
+		im.trusted = im.hasSameAccess()
+	}
 	active, old := j.opts.Machine.View().Config(), j.state.PreviousConfig()
-	im := importAttempt{opts: &j.opts, previous: previous, report: model.JoinImport{
-		Cluster: v.Cluster(), KeptIn: previous.dir,
-		ConfigVersion: revOf(active), ConfigChanged: old != nil && active != nil && old.Sum() != active.Sum(),
-	}}
+	im.report.ConfigVersion, im.report.ConfigChanged = revOf(active), old != nil && active != nil && old.Sum() != active.Sum()
 	if previous.err != nil {
 		im.refuse(model.RefusedImport{Kind: kindData, ID: previous.dir}, previous.err)
 	}
@@ -107,6 +120,7 @@ func (j *Joiner) importRefused(ctx context.Context, last model.JoinImport, token
 	if err := j.opts.CatchUp(ctx); err != nil {
 		return err
 	}
+	im.ancestry = ancestryOf(im.previous.state, j.opts.Machine.View())
 	retry := make(map[string]bool)
 	im.report.Refused = slices.DeleteFunc(slices.Clone(last.Refused), func(r model.RefusedImport) bool {
 		retry[r.ID] = r.Kind == kindSilence || r.Kind == kindAck
@@ -146,10 +160,13 @@ type plannedWrite struct {
 // importWrites imports silences and acknowledgements with the permissions of the given API token.
 // The selected function chooses the items by ID.
 func (im *importAttempt) importWrites(ctx context.Context, token string, selected func(id string) bool) error {
-	caller, authErr := im.opts.Authorize(ctx, token)
+	caller, authErr := oncall.Caller{Actor: automaticActor}, error(nil)
+	if !im.trusted {
+		caller, authErr = im.opts.Authorize(ctx, token)
+	}
 	v, now := im.opts.Machine.View(), model.MillisOf(im.opts.Cluster.Now())
 	var allowed []plannedWrite
-	for _, w := range slices.Concat(im.planSilences(v, now, selected), im.planAcks(v, now, selected)) {
+	for _, w := range slices.Concat(im.planSilences(v, now, selected), im.planAcks(v, now, selected), im.planEndings(v, now, selected)) {
 		err := authErr
 		if err == nil {
 			err = errors.Join(w.check(caller), command.Validate(w.command.Command))
@@ -190,7 +207,7 @@ func (im *importAttempt) importWrites(ctx context.Context, token string, selecte
 func (im *importAttempt) planSilences(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []plannedWrite) {
 	for _, s := range im.previous.silences {
 		existing, exists := v.Silence(s.ID)
-		if !selected(s.ID) || s.IsOver(now) && (!exists || existing.IsOver(now)) {
+		if !selected(s.ID) || s.IsOver(now) && (!exists || existing.IsOver(now)) || !exists && im.ancestry.stale.Includes(s.Rev, s.UpdatedAt) {
 			continue
 		}
 		count := &im.report.Silences
@@ -225,7 +242,7 @@ func (im *importAttempt) planSilences(v *fsm.View, now model.Millis, selected fu
 func (im *importAttempt) planAcks(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []plannedWrite) {
 	for _, r := range im.previous.acks {
 		ack, err := model.AckOf(r)
-		if err != nil || !selected(r.Name) || ack.Until <= now {
+		if err != nil || !selected(r.Name) || ack.Until <= now || im.ancestry.stale.Includes(r.Rev, r.Stamp) {
 			continue
 		}
 		if _, exists := v.Record(model.RecordAck, r.Name); exists {
@@ -236,17 +253,19 @@ func (im *importAttempt) planAcks(v *fsm.View, now model.Millis, selected func(i
 			item:    model.RefusedImport{Kind: kindAck, ID: r.Name, Summary: "by " + ack.By},
 			command: command.As(command.PutRecord{Record: model.RecordAck, Name: r.Name, Body: r.Body}, "ack.import", r.Name, "by "+ack.By),
 			count:   &im.report.Acks,
-			check: func(caller oncall.Caller) error {
-				if caller.Team != nil {
-					// An acknowledgement holds only hashes of its alerts, so there is no way to
-					// check that they belong to the team.
-					return caller.Team.Deny("a team's token cannot import acknowledgements")
-				}
-				return nil
-			},
+			check:   authorizeAckImport,
 		})
 	}
 	return writes
+}
+
+// authorizeAckImport refuses a team's token. An acknowledgement holds only hashes of its alerts, so
+// there is no way to check that they belong to the team.
+func authorizeAckImport(caller oncall.Caller) error {
+	if caller.Team != nil {
+		return caller.Team.Deny("a team's token cannot import acknowledgements")
+	}
+	return nil
 }
 
 // importLedger imports the ledger entries of the given receivers, which are configured identically

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tocsin/cluster/datadir"
+	"tocsin/cluster/members"
 	"tocsin/dispatcher/oncall"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
@@ -28,6 +29,7 @@ const (
 // Members admits this node to another cluster. *members.Manager implements it.
 type Members interface {
 	IsAlone() bool
+	FindOtherCluster(ctx context.Context) (members.OtherCluster, bool)
 	PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Join, error)
 	JoinAt(ctx context.Context, address, token string) (message string, err error)
 }
@@ -58,6 +60,10 @@ type Options struct {
 	CatchUp func(ctx context.Context) error
 	// WaitLoaded waits until this node runs at least the given version of the configuration.
 	WaitLoaded func(ctx context.Context, rev uint64) error
+	// CheckConfig returns a *config.InvalidError if a voter cannot load v.
+	CheckConfig func(ctx context.Context, v *model.ConfigVersion) error
+	// AutoJoin makes the only member of a cluster join the cluster of its configured peers.
+	AutoJoin bool
 	// Authorize returns the owner of an API token of the new cluster. It returns an error if the
 	// token lacks the operator role. An empty token stands for an anonymous request.
 	Authorize func(ctx context.Context, token string) (oncall.Caller, error)
@@ -83,16 +89,19 @@ func New(state *State, o Options) *Joiner {
 	return &Joiner{state: state, opts: o, busy: make(chan struct{}, 1)}
 }
 
-// Run performs step 3 of a join (see the package documentation) if a join is pending. It returns
-// nil when the import is complete or ctx ends.
+// Run performs step 3 of a join (see the package documentation) if a join is pending. With
+// Options.AutoJoin it then watches for a cluster to join. It returns nil when it has nothing left to
+// do or ctx ends.
 func (j *Joiner) Run(ctx context.Context) error {
-	if !j.state.IsPending() {
-		return nil
+	if j.state.IsPending() {
+		var wg sync.WaitGroup
+		wg.Go(func() { j.releaseAlerts(ctx) })
+		j.finish(ctx)
+		wg.Wait()
 	}
-	var wg sync.WaitGroup
-	wg.Go(func() { j.releaseAlerts(ctx) })
-	j.finish(ctx)
-	wg.Wait()
+	if j.opts.AutoJoin {
+		j.autoJoin(ctx)
+	}
 	return nil
 }
 
@@ -181,7 +190,7 @@ func (j *Joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResu
 		return model.JoinResult{}, err
 	}
 	j.state.setRecord(record)
-	j.opts.Logger.Info("Admitted to another cluster; restarting to join it", "address", r.Address, "new_id", record.Node)
+	j.opts.Logger.Info("Admitted to another cluster; restarting to join it", "address", r.Address, "new_id", record.Node, "automatic", r.Automatic)
 	j.opts.Restart()
 	return admittedResult(record), nil
 }

@@ -15,6 +15,7 @@ import (
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/transport"
+	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/store"
@@ -160,9 +161,11 @@ func (m *Manager) InitCluster(t *consensus.Term) error {
 
 // Describe returns this node's response to a peer's discovery request.
 func (m *Manager) Describe() bootstrap.Node {
-	node := bootstrap.Node{ID: m.self, Address: m.address(), Commands: m.opts.Machine.MaxVersion(), Empty: m.isEmpty()}
+	node := bootstrap.Node{ID: m.self, Name: m.opts.Name, Address: m.address(), Commands: m.opts.Machine.MaxVersion(), Empty: m.isEmpty()}
 	if m.raft.IsMember() {
-		node.Cluster = m.identity.Get().Cluster
+		cfg, _ := m.raft.Configuration()
+		node.Cluster, node.Members = m.identity.Get().Cluster, len(cfg.Servers)
+		node.Origin = backup.ForkOf(m.opts.Machine.View()).Cluster
 	}
 	if ids := m.discovery.respondingIDs(); ids != nil {
 		node.Peers = append([]model.NodeID{m.self}, ids...)

@@ -5,7 +5,8 @@
 // A node without a cluster polls its peers (discovery.go). From their responses, package bootstrap
 // decides whether the node joins a cluster (joinloop.go), bootstraps one (bootstrap.go) or waits. An
 // operator can also give the address of a member to join through (joinataddress.go). The only
-// member of a cluster may abandon that cluster and join another (joinothercluster.go).
+// member of a cluster may abandon that cluster and join another (joinothercluster.go), which it can
+// find among its peers (findothercluster.go).
 //
 // A node that has lost its Raft log joins under a new ID, because it may have voted under the old
 // ID and must not vote twice in a term. Its join request includes the old ID, so that the leader

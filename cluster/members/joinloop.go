@@ -96,7 +96,12 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 	if joinAddress != "" && !preferPeers {
 		members := []bootstrap.Peer{{Address: joinAddress}}
 		if joinAddress == m.opts.Join.Address { // the member that admitted this node may have failed since, so try the others too
-			for _, address := range m.opts.Join.Gossip {
+			addresses := m.opts.Join.Gossip
+			if g := m.peers.Gossip(); g != nil && m.opts.Join.Automatic {
+				resolved, _, _ := g.PeerAddresses() // a replaced pod has a new address
+				addresses = slices.Concat(addresses, slices.DeleteFunc(resolved, m.peers.IsOwnAddress))
+			}
+			for _, address := range addresses {
 				members = append(members, bootstrap.Peer{Address: address})
 			}
 			// Shuffle, because one unreachable member can use up the whole timeout.

@@ -97,7 +97,7 @@ func (m *Manager) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir
 		return datadir.Join{}, m.raft.NoQuorum(ctx.Err())
 	}
 	j := datadir.Join{
-		Phase: datadir.JoinAdmitted, Address: r.Address, ImportToken: r.ImportToken,
+		Phase: datadir.JoinAdmitted, Address: r.Address, ImportToken: r.ImportToken, Automatic: r.Automatic,
 		KeptIn: "before-join-" + m.opts.WallNow().UTC().Format("20060102T150405.000Z"),
 	}
 	if j.Node, err = m.nextID(); err != nil {

@@ -9,6 +9,8 @@ type JoinRequest struct {
 	// ImportToken is an API token of the target cluster. The node imports its silences and
 	// acknowledgements with this token's role, or anonymously if the token is empty.
 	ImportToken string `json:"import_token,omitempty"`
+	// Automatic is set if the node has decided to join by itself. Clients cannot set it.
+	Automatic bool `json:"-"`
 }
 
 // JoinResult is the response to a JoinRequest.
@@ -42,7 +44,8 @@ type JoinImport struct {
 
 // RefusedImport is an item that a joining node could not import.
 type RefusedImport struct {
-	// Kind is "silence", "acknowledgement", "notification", or "data" if nothing could be read.
+	// Kind is "silence", "acknowledgement", "notification", "configuration", or "data" if nothing
+	// could be read.
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 	// Summary identifies the item for people, for example by a silence's matchers.

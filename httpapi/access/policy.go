@@ -25,7 +25,7 @@ type Policy struct {
 const DefaultAnonymous = Operator
 
 // policyName is the name of the policy record.
-const policyName = "access"
+const policyName = model.AccessPolicyRecord
 
 // policyRecord is the body of the policy record.
 type policyRecord struct {

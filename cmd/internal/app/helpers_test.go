@@ -121,9 +121,17 @@ func logLevel() slog.Level {
 // start opens the node on its host.
 func (tc *testCluster) start(n *testNode) {
 	tc.t.Helper()
-	stream, packets, err := n.host.Bind(clusterPort)
+	port := clusterPort
+	if !n.opts.Settings.IsClustered() {
+		port++ // Raft then listens where no other node looks for it
+	}
+	stream, packets, err := n.host.Bind(port)
 	if err != nil {
 		tc.t.Fatal(err)
+	}
+	if port != clusterPort {
+		packets.Close()
+		packets = nil
 	}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return n.host.Dial(ctx, address) }
 	n.opts.Overrides.NoWeb = true

@@ -28,13 +28,15 @@ func (n *Node) resumeJoin() error {
 func (n *Node) startJoiner() error {
 	tokens := n.newAccessStore()
 	n.joiner = join.New(n.joinState, join.Options{
-		Cluster:    n.cluster,
-		Members:    n.cluster.Members,
-		Raft:       n.cluster.Raft,
-		Machine:    n.machine,
-		Quorum:     n.cluster.Peers.Quorum,
-		CatchUp:    n.proposer.CatchUp,
-		WaitLoaded: n.rollout.WaitLoaded,
+		Cluster:     n.cluster,
+		Members:     n.cluster.Members,
+		Raft:        n.cluster.Raft,
+		Machine:     n.machine,
+		Quorum:      n.cluster.Peers.Quorum,
+		CatchUp:     n.proposer.CatchUp,
+		WaitLoaded:  n.rollout.WaitLoaded,
+		CheckConfig: n.rollout.CheckOnAllVoters,
+		AutoJoin:    n.opts.Settings.Raft.AutoRecover && len(n.opts.Settings.Cluster.Peers) > 0,
 		Authorize: func(ctx context.Context, token string) (oncall.Caller, error) {
 			ctx, err := tokens.Authorize(ctx, token, access.Operator, n.rollout.Teams())
 			if err != nil {
@@ -47,6 +49,7 @@ func (n *Node) startJoiner() error {
 		Restart:         n.requestRestart,
 		Logger:          n.opts.Logger,
 	})
-	n.startTask("import after a join", closeTimeout, n.joiner.Run)
+	n.startTask("join", closeTimeout, n.joiner.Run)
+	n.startStrandedCheck()
 	return nil
 }

@@ -51,6 +51,8 @@ type Node struct {
 	leaveOnce   sync.Once
 	restart     chan struct{}
 	restartOnce sync.Once
+	// stranded is set if the node must leave its cluster when it closes.
+	stranded atomic.Bool
 
 	// Storage.
 	state   *store.State
@@ -119,6 +121,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		n.openListeners,
 		n.prepareRecovery,
 		func() error { return markUnwritable(n.resumeJoin()) },
+		func() error { return markUnwritable(n.continueAlone()) },
 		func() error { return markUnwritable(n.openData()) },
 		n.checkFirstConfig,
 		n.startCluster,

@@ -126,6 +126,8 @@ const electionGracePeriod = 5 * time.Second
 func formatQuorum(st *model.Status) string {
 	c, q := &st.Cluster, &st.Cluster.Quorum
 	switch {
+	case !c.Enabled && q.Voters > 1:
+		return fmt.Sprintf("LOST: clustering is off, but this node's cluster has %d voters: set --cluster.listen-address, or --raft.auto-recover to continue alone", q.Voters)
 	case !c.Enabled:
 		return "alone: clustering is off"
 	case st.Node.State == model.StateRemoved:
@@ -143,6 +145,14 @@ func formatQuorum(st *model.Status) string {
 			next = "enough voters are up, but this node cannot reach a leader: `tocsin doctor` shows which ports are blocked"
 		}
 		return fmt.Sprintf("LOST since %s, %d of %d voters reachable, so silences last an hour at most and the configuration cannot be changed: %s", formatTime(q.LostAt), q.Reachable, q.Voters, next)
+	}
+	for _, o := range st.OtherClusterNodes {
+		if o.Peer && o.Cluster != "" {
+			return fmt.Sprintf("SPLIT: %d of %d nodes up, but the configured peer %s is in cluster %s, and both clusters notify. See Foreign", q.Reachable, q.Voters, o.Address, o.Cluster)
+		}
+		if o.Peer {
+			return fmt.Sprintf("SPLIT: %d of %d nodes up, but the configured peer %s may be in another cluster. See Foreign", q.Reachable, q.Voters, o.Address)
+		}
 	}
 	spare := q.Reachable - (q.Voters/2 + 1)
 	return fmt.Sprintf("healthy: %d of %d nodes up, %d may fail", q.Reachable, q.Voters, max(0, spare))

@@ -55,6 +55,9 @@ func TestStatus(t *testing.T) {
 	if got, want := withOtherCluster.run("status"), "Foreign    peer 10.0.0.9:9094 (am9) belongs to another cluster (c9): to join it, start this node with an empty data directory"; !strings.Contains(got.out, want) {
 		t.Errorf("want %q in\n%s", want, got.out)
 	}
+	if got := withOtherCluster.run("status"); strings.Contains(got.out, "healthy") || !strings.Contains(got.out, "10.0.0.9:9094 is in cluster c9") {
+		t.Errorf("a peer is in another cluster: want that cluster instead of \"healthy\" in\n%s", got.out)
+	}
 }
 
 // A node that is not a member must not report a lost quorum.

@@ -1,0 +1,102 @@
+package join
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/backup"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// Nobody watches an automatic join, so it must not reopen a restricted API, invalidate the token of
+// a Prometheus, or bring back a revoked token. It therefore also imports settings, but only if it
+// overwrites nobody's change: the cluster must be new, or unchanged since this node left it.
+
+// automaticActor is the author of the changes that an automatic join makes on its own authority.
+var automaticActor = model.Actor{Name: model.ActorLocal}
+
+// importSettings imports the access settings and the configuration, as far as the rule above allows.
+func (im *importAttempt) importSettings(ctx context.Context) error {
+	if im.previous.state == nil || im.ancestry.isStale() {
+		return nil
+	}
+	if err := im.importAccess(ctx); err != nil {
+		return err
+	}
+	return im.importConfig(ctx)
+}
+
+// importAccess replaces the cluster's API tokens and access policy with those of the previous
+// cluster.
+func (im *importAttempt) importAccess(ctx context.Context) error {
+	v := im.opts.Machine.View()
+	if sum := backup.AccessSum(v); sum != im.ancestry.returning.Access || sum == backup.AccessSum(im.previous.state) {
+		return nil
+	}
+	var cmds []command.Command
+	for _, r := range backup.AccessRecords(v) {
+		if _, kept := im.previous.state.Record(r.Kind, r.Name); !kept {
+			cmds = append(cmds, command.As(command.DropRecord{Record: r.Kind, Name: r.Name, BaseRev: r.Rev}, "access.import", r.Name, "revoked"))
+		}
+	}
+	for _, r := range backup.AccessRecords(im.previous.state) {
+		if current, _ := v.Record(r.Kind, r.Name); !bytes.Equal(current.Body, r.Body) {
+			put := command.PutRecord{Record: r.Kind, Name: r.Name, BaseRev: current.Rev, Body: r.Body}
+			cmds = append(cmds, command.As(put, "access.import", r.Name, r.Kind.String()))
+		}
+	}
+	return command.ProposeInBatches(ctx, func(ctx context.Context, batch ...command.Command) ([]command.Result, error) {
+		return im.opts.Raft.ProposeAs(ctx, automaticActor, batch...)
+	}, cmds)
+}
+
+// importConfig imports the whole configuration into the cluster that this node once left. A new
+// cluster has read the current files, so it gets only the teams' files, which are on no disk.
+func (im *importAttempt) importConfig(ctx context.Context) error {
+	active, old := im.opts.Machine.View().Config(), im.previous.state.Config()
+	if active == nil || old == nil {
+		return nil
+	}
+	var next *model.ConfigVersion
+	switch origin := im.ancestry.returning; {
+	case origin.Cluster != "" && active.Rev <= origin.ConfigRev:
+		next = old.Texts()
+	case origin.Cluster == "" && active.Rev == 1:
+		next = (&model.ConfigVersion{Teams: slices.Clone(old.Teams)}).Over(active)
+	}
+	if next == nil || next.Sum() == active.Sum() {
+		return nil
+	}
+	err := im.opts.CheckConfig(ctx, next)
+	if _, invalid := errors.AsType[*config.InvalidError](err); invalid && ctx.Err() == nil {
+		im.refuse(model.RefusedImport{Kind: kindConfig, ID: old.Hash()}, err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	next.Follow(active)
+	next.Author, next.Comment = old.Author, "imported from cluster "+string(im.previous.state.Cluster())
+	put := command.PutConfig{BaseRev: active.Rev, Version: *next}
+	_, _ = rand.Read(put.Token[:]) // never fails
+	results, err := im.opts.Raft.ProposeAs(ctx, automaticActor, put)
+	if err != nil {
+		return err
+	}
+	return results[0].Err()
+}
+
+// hasSameAccess reports whether both clusters have the same API tokens, access policy and
+// tocsin.yml. The cluster would then have accepted the previous cluster's writes too.
+func (im *importAttempt) hasSameAccess() bool {
+	v, previous := im.opts.Machine.View(), im.previous.state
+	if previous == nil || v.Config() == nil || previous.Config() == nil {
+		return false
+	}
+	return backup.AccessSum(v) == backup.AccessSum(previous) && bytes.Equal(v.Config().Tocsin, previous.Config().Tocsin)
+}

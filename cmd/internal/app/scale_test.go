@@ -1,0 +1,337 @@
+package app_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tocsin/cluster/datadir"
+	"tocsin/cluster/recovery"
+	"tocsin/fsm/model"
+)
+
+// These tests check that a StatefulSet with volumes can be scaled without an operator (I25).
+
+// newPods returns size stopped nodes with --raft.auto-recover.
+func newPods(t *testing.T, size int) *testCluster {
+	t.Helper()
+	tc := newPartitionedCluster(t, size)
+	tc.net.Heal()
+	for _, n := range tc.nodes {
+		withTLS(n)
+		n.opts.Settings.Raft.AutoRecover = true
+	}
+	return tc
+}
+
+// startPods starts or restarts nodes with the flags that prometheus-operator sets for the given
+// number of replicas, and waits until they are ready.
+func (tc *testCluster) startPods(replicas int, nodes ...*testNode) {
+	tc.t.Helper()
+	for _, n := range nodes {
+		tc.stopPods(n)
+		s := &n.opts.Settings
+		s.Cluster.ListenAddress, s.Cluster.Peers, s.Raft.BootstrapExpect = "", nil, 0
+		if replicas > 1 {
+			s.Cluster.ListenAddress = n.host.Address(clusterPort)
+			for _, peer := range tc.nodes[:replicas] {
+				s.Cluster.Peers = append(s.Cluster.Peers, peer.host.Address(clusterPort))
+			}
+		}
+		tc.start(n)
+	}
+	for _, n := range nodes {
+		waitFor(tc.t, time.Minute, n.ip+" is ready", func() bool { return isClosed(n.Ready()) && n.Machine().View().Config() != nil })
+	}
+}
+
+func (tc *testCluster) stopPods(nodes ...*testNode) {
+	for _, n := range nodes {
+		if n.Node != nil {
+			tc.closeNode(n)
+			n.Node = nil
+		}
+	}
+}
+
+// awaitMerge restarts nodes on demand, as Serve does, until they are the only voters of one cluster.
+func (tc *testCluster) awaitMerge(nodes ...*testNode) {
+	tc.t.Helper()
+	waitFor(tc.t, 4*time.Minute, "the clusters have merged", func() bool {
+		for _, n := range nodes {
+			if isClosed(n.Restart()) {
+				tc.reopen(n)
+			}
+		}
+		return !slices.ContainsFunc(nodes, func(n *testNode) bool {
+			s := n.Cluster().Status()
+			return !s.Cluster.Quorum.Held || s.Cluster.Quorum.Voters != len(nodes) || s.Node.Joining || s.Cluster.ID != nodes[0].clusterID()
+		})
+	})
+	time.Sleep(5 * time.Second) // for the import
+}
+
+func (n *testNode) clusterID() model.ClusterID { return n.Machine().View().Cluster() }
+
+func (n *testNode) wantSilences(t *testing.T, want map[string]bool) {
+	t.Helper()
+	for id, active := range want {
+		s, ok := n.Machine().View().Silence(id)
+		if got := ok && !s.IsOver(model.MillisOf(time.Now())); got != active {
+			t.Errorf("%s: silence %s (%+v) active = %t, want %t", n.ip, id, s, got, active)
+		}
+	}
+}
+
+func (n *testNode) wantTokens(t *testing.T, want map[string]int) {
+	t.Helper()
+	for token, status := range want {
+		if got := n.remoteStatus(http.MethodPost, "/api/v2/silences", silenceJSON(), token); got != status {
+			t.Errorf("%s: silence with token %q = %d, want %d", n.ip, token, got, status)
+		}
+	}
+}
+
+func TestScaleFromOneToThree(t *testing.T) {
+	for _, tls := range []bool{true, false} {
+		t.Run(fmt.Sprint("tls=", tls), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				tc := newPods(t, 3)
+				for _, n := range tc.nodes {
+					n.opts.Overrides.Security.TLSInTests = tls
+				}
+				first, second := tc.nodes[0], tc.nodes[1]
+				tc.startPods(1, first)
+				silence := first.addSilence(t, "alertname", "Muted")
+				token := first.createToken(t, "tokens", `{"name":"ann","role":"operator"}`)
+				first.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"viewer"}`)
+				first.fire(t, "Muted", "a")
+				first.fire(t, "Before", "a")
+				tc.startPods(3, tc.nodes[1:]...)
+
+				first.opts.Settings.Raft.AutoRecover = false
+				tc.startPods(3, first)
+				time.Sleep(20 * time.Second)
+				for _, n := range tc.nodes {
+					if others := n.Cluster().Status().OtherClusterNodes; len(others) == 0 || !others[0].Peer || isClosed(n.Restart()) {
+						t.Fatalf("without the flag, %s reports %+v; want a peer of another cluster, and no join", n.ip, others)
+					}
+				}
+
+				first.opts.Settings.Raft.AutoRecover = true
+				tc.startPods(3, first)
+				tc.awaitMerge(tc.nodes...)
+				second.wantSilences(t, map[string]bool{silence: true})
+				second.wantTokens(t, map[string]int{token: http.StatusOK, "": http.StatusUnauthorized})
+				if others := second.Cluster().Status().OtherClusterNodes; len(others) > 0 {
+					t.Errorf("after the join, the status still lists %+v", others)
+				}
+				time.Sleep(40 * time.Second)
+				tc.wantNotifications("after the join", map[string]int{"Muted": 0, "Before": 1})
+			})
+		})
+	}
+}
+
+func TestAutomaticJoinRespectsTheClustersAccessSettings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 3)
+		first, second := tc.nodes[0], tc.nodes[1]
+		tc.startPods(1, first)
+		silence := first.addSilence(t, "alertname", "Muted")
+		token := first.createToken(t, "tokens", `{"name":"ann","role":"admin"}`)
+		tc.startPods(3, tc.nodes[1:]...)
+		second.createToken(t, "tokens", `{"name":"bob","role":"admin"}`)
+		second.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"viewer"}`)
+		tc.startPods(3, first)
+		tc.awaitMerge(tc.nodes...)
+		second.wantSilences(t, map[string]bool{silence: false})
+		second.wantTokens(t, map[string]int{token: http.StatusUnauthorized, "": http.StatusUnauthorized})
+	})
+}
+
+func TestLoneNodesThatListEachOtherMerge(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		size        int
+		manual, won int // indexes of the node without the flag, and of the node that keeps its cluster
+	}{
+		{"two", 2, -1, 0},
+		{"four", 4, -1, 0},
+		{"only the first has the flag", 2, 1, 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				tc := newPods(t, c.size)
+				silences := make(map[string]bool)
+				for i, n := range tc.nodes {
+					n.opts.Settings.Raft.AutoRecover = i != c.manual
+					tc.startPods(1, n)
+					silences[n.addSilence(t, "alertname", n.ip)] = true
+				}
+				want := tc.nodes[c.won].clusterID()
+				tc.startPods(c.size, tc.nodes...)
+				tc.awaitMerge(tc.nodes...)
+				if got := tc.nodes[0].clusterID(); got != want {
+					t.Errorf("the nodes ended in cluster %s, want %s", got, want)
+				}
+				tc.nodes[0].wantSilences(t, silences)
+			})
+		})
+	}
+}
+
+// The volumes of the other two pods keep a state that is out of date, and has a quorum when they
+// return.
+func TestScaleFromThreeToOneAndBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 3)
+		first, second := tc.nodes[0], tc.nodes[1]
+		first.opts.Settings.Retention = time.Minute
+		tc.startPods(3, tc.nodes...)
+		old := first.clusterID()
+		kept, expired, forgotten := first.addSilence(t, "a", "kept"), first.addSilence(t, "a", "expired"), first.addSilence(t, "a", "forgotten")
+		revoked := first.createToken(t, "tokens", `{"name":"revoked","role":"operator"}`)
+		first.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"viewer"}`)
+		time.Sleep(time.Second)
+		tc.stopPods(tc.nodes[1:]...)
+
+		tc.startPods(1, first)
+		if !first.Cluster().Peers.Quorum().Held || first.clusterID() == old {
+			t.Fatalf("status = %+v, want a quorum in a new cluster", first.Cluster().Status().Cluster)
+		}
+		first.wantSilences(t, map[string]bool{kept: true, expired: true, forgotten: true})
+		if audit := first.mustDo(t, http.MethodGet, "/api/tocsin/v1/audit", ""); !strings.Contains(audit, "cluster.continue_alone") {
+			t.Errorf("audit log = %s, want cluster.continue_alone", audit)
+		}
+		first.mustDo(t, http.MethodDelete, "/api/v2/silence/"+forgotten, "")
+		waitFor(t, time.Hour, "the expired silence is deleted", func() bool { return first.Machine().View().SilenceCount() == 2 })
+		first.mustDo(t, http.MethodDelete, "/api/v2/silence/"+expired, "")
+		added := first.addSilence(t, "a", "added")
+		first.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/revoked", "")
+		created := first.createToken(t, "tokens", `{"name":"created","role":"operator"}`)
+		first.mustDo(t, http.MethodPost, "/api/tocsin/v1/config", `{"tocsin":"teams: {db: {matchers: [team=db]}}"}`)
+		wantConfig := first.Machine().View().Config().Sum()
+
+		tc.startPods(3, tc.nodes[1:]...)
+		meanwhile := second.addSilence(t, "a", "meanwhile")
+		tc.startPods(3, first)
+		tc.awaitMerge(tc.nodes...)
+		for _, n := range tc.nodes {
+			n.wantSilences(t, map[string]bool{kept: true, added: true, meanwhile: true, expired: false, forgotten: false})
+			n.wantTokens(t, map[string]int{created: http.StatusOK, revoked: http.StatusUnauthorized, "": http.StatusUnauthorized})
+			if n.Machine().View().Config().Sum() != wantConfig {
+				t.Errorf("%s does not have the configuration that was applied while the first node was alone", n.ip)
+			}
+		}
+	})
+}
+
+// The second pod returns with an old state and without a quorum, so it must give way to the first.
+func TestScaleFromThreeToOneToTwo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 3)
+		first, second := tc.nodes[0], tc.nodes[1]
+		first.opts.Settings.Retention = time.Minute
+		tc.startPods(3, tc.nodes...)
+		kept, forgotten := first.addSilence(t, "a", "kept"), first.addSilence(t, "a", "forgotten")
+		first.createToken(t, "tokens", `{"name":"revoked","role":"operator"}`)
+		time.Sleep(time.Second)
+		tc.stopPods(tc.nodes[1:]...)
+		tc.startPods(1, first)
+		first.mustDo(t, http.MethodDelete, "/api/v2/silence/"+forgotten, "")
+		first.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/revoked", "")
+		waitFor(t, time.Hour, "the expired silence is deleted", func() bool { return first.Machine().View().SilenceCount() == 1 })
+		want := first.clusterID()
+
+		tc.startPods(2, second, first)
+		tc.awaitMerge(first, second)
+		second.wantSilences(t, map[string]bool{kept: true, forgotten: false})
+		if tokens := second.Machine().View().RecordCount(model.RecordAPIToken); second.clusterID() != want || tokens != 0 {
+			t.Errorf("got cluster %s with %d tokens, want the first node's cluster %s with none", second.clusterID(), tokens, want)
+		}
+	})
+}
+
+// One node is started with an empty --cluster.listen-address by mistake. The others keep their
+// quorum, and their changes win when the node returns.
+func TestContinuingAloneLeavesTheOthersAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 3)
+		first, second := tc.nodes[0], tc.nodes[1]
+		tc.startPods(3, tc.nodes...)
+		old := first.clusterID()
+		silence := first.addSilence(t, "a", "b")
+		token := first.createToken(t, "tokens", `{"name":"ann","role":"operator"}`)
+
+		first.opts.Settings.Raft.AutoRecover = false
+		tc.startPods(1, first)
+		if first.clusterID() != old {
+			t.Fatal("the node left its cluster without --raft.auto-recover")
+		}
+		first.opts.Settings.Raft.AutoRecover = true
+		tc.startPods(1, first)
+		first.mustDo(t, http.MethodPost, "/api/tocsin/v1/config", `{"tocsin":"teams: {db: {matchers: [team=db]}}"}`)
+		second.mustDo(t, http.MethodPost, "/api/tocsin/v1/config", `{"tocsin":"teams: {web: {matchers: [team=web]}}"}`)
+		second.mustDo(t, http.MethodDelete, "/api/v2/silence/"+silence, "")
+		second.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/ann", "")
+		second.createToken(t, "tokens", `{"name":"bob","role":"admin"}`)
+		wantConfig := second.Machine().View().Config().Sum()
+
+		tc.startPods(3, first)
+		tc.awaitMerge(tc.nodes...)
+		first.wantSilences(t, map[string]bool{silence: false})
+		first.wantTokens(t, map[string]int{token: http.StatusUnauthorized})
+		if first.clusterID() != old || first.Machine().View().Config().Sum() != wantConfig {
+			t.Error("the cluster did not keep its ID and its configuration")
+		}
+	})
+}
+
+// The node crashes after each of the renames that swap its files.
+func TestContinuingAloneSurvivesACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 2)
+		n := tc.nodes[0]
+		tc.startPods(2, tc.nodes...)
+		old, silence := n.clusterID(), n.addSilence(t, "a", "b")
+		tc.stopPods(tc.nodes...)
+		prepared := n.opts.Settings.DataDir
+		result, err := recovery.DataDir{Path: prepared}.ContinueAlone()
+		if err != nil {
+			t.Fatal(err)
+		}
+		renames := [][2]string{{datadir.CredentialsFile, ".alone/" + datadir.CredentialsFile}}
+		for _, name := range []string{datadir.IdentityFile, datadir.StateFile, datadir.RaftDir} {
+			renames = append(renames, [2]string{name, ".alone/" + name}, [2]string{".alone/new/" + name, name})
+		}
+		for done := range len(renames) + 1 {
+			dir := t.TempDir()
+			if err := os.CopyFS(dir, os.DirFS(prepared)); err != nil {
+				t.Fatal(err)
+			}
+			for _, r := range renames[:done] {
+				if err := os.Rename(filepath.Join(dir, r[0]), filepath.Join(dir, r[1])); err != nil {
+					t.Fatal(err)
+				}
+			}
+			n.opts.Settings.DataDir = dir
+			tc.startPods(1, n)
+			n.wantSilences(t, map[string]bool{silence: true})
+			backups, _ := filepath.Glob(filepath.Join(dir, "before-alone-*"))
+			if n.clusterID() != result.Cluster || !n.Cluster().Peers.Quorum().Held || len(backups) != 1 {
+				t.Fatalf("after %d renames: status %+v, backups %v; want a quorum in cluster %s and one backup", done, n.Cluster().Status().Cluster, backups, result.Cluster)
+			}
+			if s, err := (recovery.DataDir{Path: backups[0]}).Inspect(); err != nil || s.Cluster != old || len(s.Members) != 2 {
+				t.Errorf("after %d renames: the backup is %+v (%v), want the member of cluster %s", done, s, err, old)
+			}
+			tc.stopPods(n)
+		}
+	})
+}

@@ -1,0 +1,74 @@
+package backup
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"tocsin/fsm"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// forkRecord names the model.RecordPolicy record that holds a Fork.
+const forkRecord = "fork"
+
+// Fork describes the state from which a node that left its cluster began a new one. If the two
+// clusters are joined later, it tells which side has changed what. The zero value stands for a
+// cluster that began empty.
+type Fork struct {
+	// Cluster is the cluster that the node left.
+	Cluster model.ClusterID `json:"cluster"`
+	// Index is the last log entry that the node knew to be committed, and At is when it left.
+	Index uint64       `json:"index"`
+	At    model.Millis `json:"at"`
+	// ConfigRev is the version of the configuration at that time, and Access the AccessSum.
+	ConfigRev uint64 `json:"config"`
+	Access    string `json:"access,omitempty"`
+}
+
+// ForkOf returns where the cluster of v separated from another. It returns the zero Fork if it
+// never did, or if the record is unreadable.
+func ForkOf(v *fsm.View) (f Fork) {
+	r, ok := v.Record(model.RecordPolicy, forkRecord)
+	if !ok || json.Unmarshal(r.Body, &f) != nil {
+		return Fork{}
+	}
+	return f
+}
+
+// Command returns the command that stores f.
+func (f Fork) Command() (command.Command, error) {
+	body, err := json.Marshal(f)
+	return command.PutRecord{Record: model.RecordPolicy, Name: forkRecord, BaseRev: model.AnyRev, Body: body}, err
+}
+
+// Includes reports whether the change at the given log index and time was made before the clusters
+// separated. The index alone is not enough, because a recovery of the other cluster may reuse it.
+func (f Fork) Includes(index uint64, at model.Millis) bool {
+	return index != 0 && index <= f.Index && at <= f.At
+}
+
+// AccessRecords returns the API tokens in v, followed by the access policy if there is one.
+func AccessRecords(v *fsm.View) []model.Record {
+	records := slices.Collect(v.Records(model.RecordAPIToken))
+	if policy, ok := v.Record(model.RecordPolicy, model.AccessPolicyRecord); ok {
+		records = append(records, policy)
+	}
+	return records
+}
+
+// AccessSum returns a checksum of AccessRecords, or "" if there are none.
+func AccessSum(v *fsm.View) string {
+	records := AccessRecords(v)
+	if len(records) == 0 {
+		return ""
+	}
+	h := sha256.New()
+	for _, r := range records {
+		fmt.Fprintf(h, "%d %q %x\n", r.Kind, r.Name, r.Body)
+	}
+	return hex.EncodeToString(h.Sum(nil))
+}
