@@ -129,7 +129,7 @@ func TestRoleMatrix(t *testing.T) {
 			{"anonymous with the role " + role.String(), roles, adminAPIRoles, anonymous},
 			{"loopback, where anonymous is " + role.String(), allRoles, allRoles, loopback},
 			{"the admin socket, where anonymous is " + role.String(), allRoles, allRoles, socket},
-			{"a wrong token, where anonymous is " + role.String(), badTokenRoles, publicOnly, bearer("wrong")},
+			{"a wrong token, where anonymous is " + role.String(), badTokenRoles, publicOnly, bearer("tocsin_wrong")},
 		})
 		if err := accesstest.SetPolicy(context.Background(), n.accessStore, access.Policy{Anonymous: role, LoopbackOff: true}); err != nil {
 			t.Fatal(err)
@@ -155,6 +155,9 @@ func (n *node) checkMatrix(t *testing.T, callers []matrixCaller) {
 			roles := c.roles
 			if need != access.Ingest && strings.HasPrefix(route.Path, admin.Path) && !isOpenLikeSilences(route.Path) || route.Path == "/receiver-test" {
 				roles = c.adminAPIRoles
+			}
+			if route.Path == "/-/reload" && strings.HasPrefix(c.name, "loopback") {
+				roles = []access.Role{roleOperator} // sidecars can always reload
 			}
 			status := n.statusOf(route.Method, route.Path, c.prepare)
 			refused := status == 401 || status == 403 || status == 429

@@ -82,7 +82,7 @@ func (s *Server) addRoutes() error {
 	e.Use(s.rejectOptions)
 	s.gate = access.NewGate(access.Options{
 		Store: s.svc.Access, Posters: s.svc.Posters, Teams: s.svc.Teams,
-		WebConfigFile: s.opts.Web.ConfigFile, CookieDomain: s.opts.Web.CookieDomain, Prefix: s.prefix,
+		WebConfigFile: s.opts.Web.ConfigFile, CookieDomain: s.opts.Web.CookieDomain, Prefix: s.prefix, ExternalURL: s.opts.Web.ExternalURL,
 		Now: s.opts.Now, Logger: s.opts.Logger, Registerer: s.opts.Registerer,
 	})
 	e.Use(s.gate.Middleware, s.catchUp)

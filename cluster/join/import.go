@@ -262,8 +262,8 @@ func (im *importAttempt) planAcks(v *fsm.View, now model.Millis, selected func(i
 // authorizeAckImport refuses a team's token. An acknowledgement holds only hashes of its alerts, so
 // there is no way to check that they belong to the team.
 func authorizeAckImport(caller oncall.Caller) error {
-	if caller.Team != nil {
-		return caller.Team.Deny("a team's token cannot import acknowledgements")
+	if caller.Scope.IsRestricted() {
+		return caller.Scope.Deny("a team's token cannot import acknowledgements")
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (l *loader) prepare() error {
 		c.Template.ExternalURL = &url.URL{}
 	}
 	c.masked = maskedText(c.Upstream, l.checker.walker)
-	c.Extensions = l.checker.extensions
+	c.Extensions, c.ExtensionsText = l.checker.extensions, l.version.Tocsin
 	c.setDirectory(l.options.BaseDir)
 	c.Extensions.setDirectory(l.options.extensionsDir())
 	c.Receivers = make(map[string]*notify.Receiver)
@@ -84,7 +84,7 @@ func (l *loader) compile() error {
 	c.InhibitRules = c.Upstream.InhibitRules
 	c.Intervals = timeinterval.NewIntervener(intervalsOf(c.Upstream))
 	c.ResolveTimeout = time.Duration(c.Upstream.Global.ResolveTimeout)
-	c.Files = localFiles([]any{c.Upstream, c.Extensions.clients()}, l.options.BaseDir)
+	c.Files = localFiles([]any{c.Upstream, c.Extensions.clients(), c.Extensions.Access}, l.options.BaseDir)
 	for _, rc := range c.Upstream.Receivers {
 		c.ReceiverNames = append(c.ReceiverNames, ReceiverName{Name: rc.Name, Labels: rc.Labels})
 	}

@@ -128,6 +128,7 @@ func (e *Extensions) setDirectory(dir string) {
 	for _, client := range e.clients() {
 		client.SetDirectory(dir)
 	}
+	e.Access.setDirectory(dir)
 }
 
 func setDirectories(list reflect.Value, dir string) {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
-	"tocsin/fsm/model"
 )
 
 // maxTeams limits the number of teams, because every pair of them is compared.
@@ -116,15 +114,5 @@ func (r *extensionsReader) checkPrefixUnused(t *Team, at *yaml.Node) {
 				r.w.report(at, "names that begin with %s/ are reserved for this team; rename %q in line %d of %s", t.Name, name.Value, name.Line, MainFile)
 			}
 		}
-	}
-}
-
-// Deny returns the error for a request that goes beyond the team's scope. The message reads "this
-// token is for the team NAME, and " followed by the detail argument.
-func (t *Team) Deny(detail string) *model.Error {
-	return &model.Error{
-		Kind:    model.ErrPermissionDenied,
-		Message: fmt.Sprintf("this token is for the team %s, and %s", t.Name, detail),
-		Hint:    "see `tocsin help teams`",
 	}
 }

@@ -29,6 +29,7 @@ type Extensions struct {
 	Pings   []Ping   `yaml:"pings"`
 	Partner *Partner `yaml:"partner"`
 	Teams   Teams    `yaml:"teams"`
+	Access  *Access  `yaml:"access"`
 }
 
 // Policy has the additional settings for one receiver.

@@ -77,7 +77,8 @@ func (s *Acks) List(groups []dispatcher.GroupView, now time.Time) []ActiveAck {
 // Add acknowledges firing alerts for ttl; 0 means the maximum. It skips the alerts that do not
 // belong to the caller's team. The errors include those of ack.New.
 func (s *Acks) Add(ctx context.Context, caller Caller, by, comment string, alerts []*alert.Alert, ttl time.Duration) (*model.Ack, error) {
-	alerts, err := caller.filterAlerts(alerts)
+	by = caller.Actor.Author(by)
+	alerts, team, err := caller.filterAlerts(alerts)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +86,7 @@ func (s *Acks) Add(ctx context.Context, caller Caller, by, comment string, alert
 	if err != nil {
 		return nil, err
 	}
-	a.Team = caller.teamName()
+	a.Team = team
 	detail := fmt.Sprintf("alerts: %d, until %s, by %s", len(a.Alerts), model.AtMillis(a.Until).UTC().Format(time.RFC3339), by)
 	if comment != "" {
 		detail += ": " + comment

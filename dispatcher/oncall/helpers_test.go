@@ -72,7 +72,7 @@ func teamCaller(t *testing.T, name string) oncall.Caller {
 		t.Fatal(err)
 	}
 	team := c.Extensions.Teams[name]
-	return oncall.Caller{Actor: model.Actor{Name: "token:" + name}, Team: team}
+	return oncall.Caller{Actor: model.Actor{Name: "token:" + name}, Scope: config.Scope{team}}
 }
 
 // newSilence returns a silence of the label name=value that starts now.

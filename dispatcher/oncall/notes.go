@@ -86,6 +86,7 @@ func (s *Notes) currentIndex() noteIndex {
 
 // Add attaches one note to all of the given groups.
 func (s *Notes) Add(ctx context.Context, caller Caller, by, text string, groups ...*timeline.Story) (*model.Note, error) {
+	by = caller.Actor.Author(by)
 	by, text = strings.TrimSpace(by), strings.TrimSpace(text)
 	switch {
 	case len(groups) == 0:
@@ -97,12 +98,14 @@ func (s *Notes) Add(ctx context.Context, caller Caller, by, text string, groups 
 	}
 	n := &model.Note{
 		ID: strings.ToLower(rand.Text()[:10]), By: by, Text: text, At: model.MillisOf(s.now()),
-		About: fmt.Sprintf("%.*s", maxNoteName, groups[0].Title()), Team: caller.teamName(),
+		About: fmt.Sprintf("%.*s", maxNoteName, groups[0].Title()),
 	}
 	for _, g := range groups {
-		if !caller.owns(alert.NewLabels(g.Labels)) {
+		team, ok := caller.Scope.Owner(alert.NewLabels(g.Labels))
+		if !ok {
 			return nil, caller.foreignAlertsError()
 		}
+		n.Team = cmp.Or(n.Team, team)
 		id := why.GroupID(g.Receiver, g.Group)
 		if len(s.Of(id)) >= maxGroupNotes {
 			return nil, fmt.Errorf("%w: the group has %d notes already: remove one first", ErrInvalidNote, maxGroupNotes)

@@ -69,6 +69,7 @@ func (s *Silences) Current(ctx context.Context, id string) (*model.Silence, erro
 // leaves the first set unchanged, Put keeps the other sets, so that the client does not remove them
 // by accident.
 func (s *Silences) Put(ctx context.Context, caller Caller, requested model.Silence, singleSet bool) (id string, err error) {
+	requested.CreatedBy = caller.Actor.Author(requested.CreatedBy)
 	err = retryOnConflict(func() (err error) {
 		requested := requested
 		var existing *model.Silence

@@ -1,6 +1,7 @@
 package oncall
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -15,79 +16,85 @@ import (
 // Caller is the author of a change.
 type Caller struct {
 	Actor model.Actor
-	// Team is set if the caller's token is bound to a team. Such a caller may only affect the
-	// team's alerts; anything else fails with model.ErrPermissionDenied.
-	Team *config.Team
+	// Scope holds the caller's teams, if it has any. Such a caller may only affect the alerts of
+	// these teams; anything else fails with model.ErrPermissionDenied.
+	Scope config.Scope
 }
-
-func (c Caller) teamName() string {
-	if c.Team == nil {
-		return ""
-	}
-	return c.Team.Name
-}
-
-// owns reports whether the caller may act on an alert with the given labels.
-func (c Caller) owns(l alert.Labels) bool { return c.Team == nil || c.Team.Matchers.Match(l) }
 
 func (c Caller) foreignAlertsError() error {
-	return c.Team.Deny("these alerts do not match " + c.Team.Matchers.String())
+	return c.Scope.Deny("these alerts do not match " + c.Scope.Matchers())
 }
 
-// filterAlerts returns the alerts that the caller owns. It fails if the caller owns none of them.
-func (c Caller) filterAlerts(alerts []*alert.Alert) ([]*alert.Alert, error) {
-	if c.Team == nil || len(alerts) == 0 {
-		return alerts, nil
+// filterAlerts returns the alerts that the caller owns, and the team that owns the first of them.
+// It fails if the caller owns none of them.
+func (c Caller) filterAlerts(alerts []*alert.Alert) (owned []*alert.Alert, team string, err error) {
+	if !c.Scope.IsRestricted() || len(alerts) == 0 {
+		return alerts, "", nil
 	}
-	owned := slices.DeleteFunc(slices.Clone(alerts), func(a *alert.Alert) bool { return !c.owns(a.Labels) })
+	for _, a := range alerts {
+		if owner, ok := c.Scope.Owner(a.Labels); ok {
+			owned, team = append(owned, a), cmp.Or(team, owner)
+		}
+	}
 	if len(owned) == 0 {
-		return nil, c.foreignAlertsError()
+		return nil, "", c.foreignAlertsError()
 	}
-	return owned, nil
+	return owned, team, nil
 }
 
 // authorizeRecord checks that the caller may remove a record written by the named team. A caller
 // without a team may remove any record.
 func (c Caller) authorizeRecord(team string) error {
-	if c.Team != nil && c.Team.Name != team {
-		return c.Team.Deny("somebody outside of it wrote this")
+	if !c.Scope.Includes(team) {
+		return c.Scope.Deny("somebody outside of it wrote this")
 	}
 	return nil
 }
 
-// AuthorizeSilence checks that the caller may change s. For a caller with a team, every matcher set
-// of s must include the team's matchers, so that s affects only the team's alerts. s may be nil.
+// AuthorizeSilence checks that the caller may change s. For a caller with teams, every matcher set
+// of s must include the matchers of one team, so that s affects only their alerts. s may be nil.
 func (c Caller) AuthorizeSilence(s *model.Silence) error {
-	if c.Team == nil || s == nil {
+	if !c.Scope.IsRestricted() || s == nil {
 		return nil
 	}
 	for _, set := range s.MatcherSets {
-		if len(missingMatchers(c.Team, set)) > 0 {
-			return c.Team.Deny("this silence does not have the matchers " + c.Team.Matchers.String())
+		if !slices.ContainsFunc(c.Scope, func(t *config.Team) bool { return len(missingMatchers(t, set)) == 0 }) {
+			return c.Scope.Deny("this silence does not have the matchers " + c.Scope.Matchers())
 		}
 	}
 	return nil
 }
 
 // restrictSilence adds the matchers of the caller's team to each matcher set of s. It returns an
-// error if a set contradicts them.
+// error if a set contradicts them, or if it could be meant for several of the caller's teams.
 func (c Caller) restrictSilence(s *model.Silence) error {
-	if c.Team == nil {
+	if !c.Scope.IsRestricted() {
 		return nil
 	}
 	s.MatcherSets = slices.Clone(s.MatcherSets)
 	for i, set := range s.MatcherSets {
-		for _, m := range set {
-			// Regular expressions are skipped, because their cost has not been checked yet.
-			if m.Type == model.MatchEqual && route.Disjoint(labels.Matchers{{Name: m.Name, Value: m.Value}}, c.Team.Matchers.List) {
-				return c.foreignAlertsError()
-			}
+		if len(set) == 0 {
+			continue // an empty set is invalid, and must not become valid by gaining a team's matchers
 		}
-		if len(set) > 0 { // an empty set is invalid, and must not become valid by gaining the team's matchers
-			s.MatcherSets[i] = slices.Concat(set, missingMatchers(c.Team, set))
+		teams := slices.DeleteFunc(slices.Clone(c.Scope), func(t *config.Team) bool { return contradicts(set, t) })
+		switch {
+		case len(teams) == 0:
+			return c.foreignAlertsError()
+		case len(teams) == 1:
+			s.MatcherSets[i] = slices.Concat(set, missingMatchers(teams[0], set))
+		case !slices.ContainsFunc(teams, func(t *config.Team) bool { return len(missingMatchers(t, set)) == 0 }):
+			return c.Scope.Deny("the silence must say which; add the matchers " + teams.Matchers())
 		}
 	}
 	return nil
+}
+
+// contradicts reports whether set certainly matches no alert of t. It skips regular expressions,
+// because their cost has not been checked yet.
+func contradicts(set []model.Matcher, t *config.Team) bool {
+	return slices.ContainsFunc(set, func(m model.Matcher) bool {
+		return m.Type == model.MatchEqual && route.Disjoint(labels.Matchers{{Name: m.Name, Value: m.Value}}, t.Matchers.List)
+	})
 }
 
 // missingMatchers returns the matchers of t that are not in set.

@@ -79,6 +79,8 @@ type Options struct {
 	Peers      Peers
 	Dispatcher Dispatcher
 	Checksums  ChecksumStore
+	// ProbeIssuer returns an error if a sign-in provider does not respond. It may be nil.
+	ProbeIssuer func(context.Context, *config.OIDC) error
 	// CrashGuard may be nil.
 	CrashGuard *CrashGuard
 

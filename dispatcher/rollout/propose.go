@@ -43,6 +43,9 @@ func (m *Manager) proposeIfAccepted(ctx context.Context, actor model.Actor, put 
 	if err := m.checkLostTemplates(&put.Version); err != nil {
 		return 0, err
 	}
+	if err := m.checkIssuer(ctx, &put.Version); err != nil {
+		return 0, err
+	}
 	if err := m.checkOnVoters(ctx, &put.Version); err != nil {
 		return 0, err
 	}

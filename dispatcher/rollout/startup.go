@@ -17,6 +17,7 @@ import (
 // this node's. It gives up if the files change in the meantime: that edit may be incomplete, and
 // needs a reload of its own.
 func (m *Manager) reloadAtStart(ctx context.Context, atStart *model.ConfigVersion) {
+	ctx = context.WithValue(ctx, atStartKey{}, true)
 	for m.hasPendingEdit(atStart, m.isNewToCluster) {
 		if m.tryCatchUp(ctx) && m.tryReload(ctx, atStart) {
 			return

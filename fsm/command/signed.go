@@ -110,6 +110,7 @@ func (c Signed) check() error {
 		max  int
 	}{
 		{"actor", len(c.Who.Name) + len(c.Who.Address), model.MaxActorBytes},
+		{"groups", len(c.Who.Groups), model.MaxGroupsBytes},
 		{"action", len(c.Action), model.MaxActionBytes},
 		{"target", len(c.Target), model.MaxTargetBytes},
 		{"detail", len(c.Detail), model.MaxDetailBytes},

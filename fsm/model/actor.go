@@ -1,8 +1,16 @@
 package model
 
+import "strings"
+
 // ActorLocal is the [Actor] name for a request that has no token and comes from the node's own
 // machine.
 const ActorLocal = "local"
+
+// UserPrefix begins the [Actor] name of a person or a basic-auth user.
+const UserPrefix = "user:"
+
+// MaxGroupsBytes limits [Actor.Groups].
+const MaxGroupsBytes = 2048
 
 // Actor identifies who requested a change.
 type Actor struct {
@@ -11,4 +19,17 @@ type Actor struct {
 	Name string `cbor:"1,keyasint,omitempty"`
 	// Address is the client's host, or empty for the node's own machine.
 	Address string `cbor:"2,keyasint,omitempty"`
+	// Person is set if the sign-in provider or the trusted proxy identified the actor.
+	Person bool `cbor:"3,keyasint,omitempty"`
+	// Groups lists the person's groups that a grant names, one per line. With them, another node
+	// can authorize a change that was made without a quorum.
+	Groups string `cbor:"4,keyasint,omitempty"`
+}
+
+// Author returns the author to show for the actor's change. A person cannot claim another name.
+func (a Actor) Author(claimed string) string {
+	if a.Person {
+		return strings.TrimPrefix(a.Name, UserPrefix)
+	}
+	return claimed
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,22 +17,25 @@ import (
 // caller. Authorize returns an error if the token is invalid or lacks the required role.
 //
 // Authorize does not know what the write affects. If the token belongs to a team, the calling code
-// must restrict the write to that team; see TeamOf.
+// must restrict the write to that team; see ScopeOf.
 func (s *Store) Authorize(ctx context.Context, secret string, required Role, teams config.Teams) (context.Context, error) {
 	snap := s.current()
-	identity := caller{actor: model.Actor{Name: Anonymous}, role: snap.policy.Anonymous}
+	identity := anonymousCaller("", snap.policy)
 	subject := "anonymous requests have"
 	if secret != "" {
 		t, err := s.find(snap, secret)
 		if err != nil {
 			return nil, err
 		}
-		identity, subject = caller{actor: model.Actor{Name: "token:" + t.Name}, role: t.Role}, "the token has"
-		if identity.team = teams[t.Team]; t.Team != "" && identity.team == nil {
-			return nil, fmt.Errorf("%s has no team %s", config.ExtensionsFile, t.Team)
+		identity, subject = tokenCaller(t), "the token has"
+		if t.Team != "" {
+			if teams[t.Team] == nil {
+				return nil, fmt.Errorf("%s has no team %s", config.ExtensionsFile, t.Team)
+			}
+			identity.scope = config.Scope{teams[t.Team]}
 		}
 	}
-	if err := requireRole(required, subject, identity.role); err != nil {
+	if err := requireRole(required, subject, identity.grants[0].role); err != nil {
 		return nil, err
 	}
 	return identity.attach(ctx), nil
@@ -39,23 +43,44 @@ func (s *Store) Authorize(ctx context.Context, secret string, required Role, tea
 
 // AuthorizeActor checks a write again that a node has accepted earlier, this time against this
 // node's tokens and policy. It returns an error if the actor's token has been revoked, if the token
-// had expired by acceptedAt, or if the actor lacks the required role. The accepting node has
-// already checked the secret, the password and the team.
+// had expired by acceptedAt, or if the actor lacks the required role. A person needs a grant with
+// that role. The accepting node has already checked the secret, the password, the groups and the
+// team.
 func (s *Store) AuthorizeActor(actor model.Actor, acceptedAt time.Time, required Role) error {
 	snap := s.current()
 	if actor.Name == Anonymous || actor.Name == Local && snap.policy.LoopbackOff {
 		return requireRole(required, "anonymous requests have", snap.policy.Anonymous)
 	}
+	if actor.Person {
+		if !slices.ContainsFunc(snap.configured.grantsOf(actor), func(g grant) bool { return g.role.Allows(required) }) {
+			return fmt.Errorf("requires the %s role, but no grant gives it to the user's groups", required)
+		}
+		return nil
+	}
 	name, ok := strings.CutPrefix(actor.Name, "token:")
 	if !ok {
 		return nil
 	}
+	// A stored token and one in tocsin.yml can have the same name. The latter counts even if this
+	// node cannot read its secret.
+	var roles []Role
 	for _, t := range snap.byID {
 		if t.Name == name && !t.Expired(acceptedAt) {
-			return requireRole(required, "the token has", t.Role)
+			roles = append(roles, t.Role)
 		}
 	}
-	return errUnknownToken
+	for _, t := range snap.configured.Tokens {
+		if t.Name == name {
+			roles = append(roles, roleNamed(t.Role))
+		}
+	}
+	err := errUnknownToken
+	for _, role := range roles {
+		if err = requireRole(required, "the token has", role); err == nil {
+			break
+		}
+	}
+	return err
 }
 
 func requireRole(required Role, subject string, have Role) error {
@@ -70,6 +95,8 @@ type admission struct {
 	gate     *Gate
 	request  *http.Request
 	required requirement
+	// scope is the scope with which the request was admitted.
+	scope config.Scope
 }
 
 type admissionKey struct{}
@@ -83,8 +110,14 @@ func Reauthorize(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	if _, err := a.gate.admit(a.request, a.required); err != nil {
+	identity, err := a.gate.admit(a.request, a.required)
+	if err != nil {
 		return err
+	}
+	// The handler has checked the write against the earlier scope, so that scope must still apply.
+	current := identity.scope
+	if current.IsRestricted() && (!a.scope.IsRestricted() || slices.ContainsFunc(a.scope, func(t *config.Team) bool { return !current.Includes(t.Name) })) {
+		return TeamError(current, "that has changed during this request; try again")
 	}
 	return nil
 }

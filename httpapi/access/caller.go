@@ -2,33 +2,58 @@ package access
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
 
+// grant is a role, in the whole cluster or in one team.
+type grant struct {
+	role Role
+	team string
+}
+
 // caller is the identity of a request.
 type caller struct {
 	actor model.Actor
-	role  Role
-	// team is the team of the caller's token, or nil.
-	team *config.Team
+	// grants has one entry, except for a person, who can have any number.
+	grants []grant
+	// scope holds the teams that the current request is restricted to.
+	scope config.Scope
 	// anonymous is set if the caller has no credentials and is not on a trusted local connection.
 	anonymous bool
+	// hasSession is set for a person who was identified by the session cookie.
+	hasSession bool
+	// hasUnknownBearer is set if the request has a bearer token that was ignored.
+	hasUnknownBearer bool
 }
 
+func anonymousCaller(address string, p Policy) caller {
+	return caller{actor: model.Actor{Name: Anonymous, Address: address}, grants: []grant{{role: p.Anonymous}}, anonymous: true}
+}
+
+func tokenCaller(t *Token) caller {
+	return caller{actor: model.Actor{Name: "token:" + t.Name}, grants: []grant{{role: t.Role, team: t.Team}}}
+}
+
+type callerKey struct{}
+
 // attach returns a copy of ctx that carries the caller.
-func (c *caller) attach(ctx context.Context) context.Context {
-	if c.team != nil {
-		ctx = context.WithValue(ctx, teamKey{}, c.team)
-	}
-	return WithRole(WithActor(ctx, c.actor), c.role)
+func (c caller) attach(ctx context.Context) context.Context {
+	return context.WithValue(WithActor(ctx, c.actor), callerKey{}, c)
+}
+
+// callerOf returns the caller in ctx. Without one, it returns a caller that has no role.
+func callerOf(ctx context.Context) caller {
+	c, _ := ctx.Value(callerKey{}).(caller)
+	return c
 }
 
 // isTokenless reports whether the caller is identified only by its address: it is anonymous, or
 // local over loopback.
-func (c *caller) isTokenless() bool { return c.anonymous || c.actor.Name == Local }
+func (c caller) isTokenless() bool { return c.anonymous || c.actor.Name == Local }
 
 // The names of actors without credentials.
 const (
@@ -60,16 +85,15 @@ func Actor(ctx context.Context) model.Actor {
 	return a
 }
 
-type roleKey struct{}
-
-// WithRole returns a copy of ctx that carries the caller's role.
-func WithRole(ctx context.Context, r Role) context.Context {
-	return context.WithValue(ctx, roleKey{}, r)
-}
-
 // May reports whether the caller in ctx has the permissions of the required role. A team's admin is
 // not an admin of the cluster. The web UI uses May to hide actions; the Gate enforces access.
 func May(ctx context.Context, required Role) bool {
-	r, _ := ctx.Value(roleKey{}).(Role)
-	return r.Allows(required) && (required != Admin || TeamOf(ctx) == nil)
+	return required == None || slices.ContainsFunc(callerOf(ctx).grants, func(g grant) bool {
+		return g.role.Allows(required) && (required != Admin || g.team == "")
+	})
+}
+
+// CanSignOut reports whether deleting the session cookie may sign the caller in ctx out.
+func CanSignOut(ctx context.Context) bool {
+	return callerOf(ctx).hasSession || strings.HasPrefix(Actor(ctx).Name, "token:")
 }

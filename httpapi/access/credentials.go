@@ -16,6 +16,8 @@ const TokenHeader = "X-Tocsin-Token"
 type credential struct {
 	// secret is the token secret that was presented, or empty.
 	secret string
+	// isBearer is set if secret is a bearer token, which may be meant for a proxy instead of Tocsin.
+	isBearer bool
 	// user is the name of a basic-auth user, or empty. The password has been checked by
 	// exporter-toolkit.
 	user string
@@ -29,7 +31,7 @@ func (g *Gate) credentialOf(r *http.Request) credential {
 	scheme, value, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch {
 	case strings.EqualFold(scheme, "Bearer"):
-		c.secret = strings.TrimSpace(value)
+		c.secret, c.isBearer = strings.TrimSpace(value), true
 	case strings.EqualFold(scheme, "Basic"):
 		user, password, ok := r.BasicAuth()
 		switch {
@@ -41,7 +43,7 @@ func (g *Gate) credentialOf(r *http.Request) credential {
 		}
 	}
 	if headerToken := r.Header.Get(TokenHeader); headerToken != "" {
-		c.secret = headerToken
+		c.secret, c.isBearer = headerToken, false
 	}
 	return c
 }

@@ -1,7 +1,9 @@
 package access
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 
 	"tocsin/fsm/model"
 )
@@ -48,9 +50,21 @@ func throttledError() *model.Error {
 	}
 }
 
-// noTokenError returns the error for an anonymous request to a route that requires a higher role.
-// If the cluster has tokens, the error asks the client for one (401). Otherwise it denies access
-// (403).
+// anonymousError returns the error for an anonymous request to a route that requires a higher role.
+func anonymousError(identity caller, required requirement, snap *snapshot) *model.Error {
+	c := snap.configured
+	err := noTokenError(required, snap.hasTokens() || c.provider != nil, snap.policy.LoopbackOff || c.Proxy != nil)
+	switch {
+	case identity.hasUnknownBearer:
+		err.Message += ", and the request has an unknown token"
+	case c.provider != nil && required.webUI:
+		err.Message = "this requires the " + required.role.String() + " role"
+	}
+	return err
+}
+
+// noTokenError asks the client for a token (401) if there is any that it could have. Otherwise it
+// denies access (403).
 func noTokenError(required requirement, hasTokens, loopbackOff bool) *model.Error {
 	localHint := "requests from the node itself need no token"
 	if loopbackOff {
@@ -73,9 +87,25 @@ func noTokenError(required requirement, hasTokens, loopbackOff bool) *model.Erro
 	return &model.Error{Kind: model.ErrPermissionDenied, Message: text, Cause: reason(reasonNoToken), Hint: hint}
 }
 
-func wrongRoleError(have, required Role) *model.Error {
+func wrongRoleError(identity caller, required Role) *model.Error {
+	if len(identity.grants) == 0 {
+		return noGrantError(identity.actor)
+	}
+	have := slices.MaxFunc(identity.grants, func(a, b grant) int { return cmp.Compare(a.role, b.role) }).role
+	hint := "create a suitable token with `tocsin token create --role " + required.String() + "` on a node"
+	if identity.actor.Person {
+		hint = grantHint
+	}
 	return &model.Error{
 		Kind: model.ErrPermissionDenied, Message: "this requires the " + required.String() + " role, but you have the " + have.String() + " role", Cause: reason(reasonRole),
-		Hint: "create a suitable token with `tocsin token create --role " + required.String() + "` on a node",
+		Hint: hint,
+	}
+}
+
+const grantHint = "an administrator can add one of your groups to access.grants in tocsin.yml"
+
+func noGrantError(person model.Actor) *model.Error {
+	return &model.Error{
+		Kind: model.ErrPermissionDenied, Message: SignedIn(person) + " is in no group that `access.grants` names", Cause: reason(reasonRole), Hint: grantHint,
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -30,6 +31,8 @@ type Options struct {
 	// CookieDomain is the domain whose hosts share the session cookie. If it is empty, the cookie
 	// is valid only for the requested host.
 	CookieDomain string
+	// ExternalURL is the URL at which browsers reach the node. Signing in with a provider needs it.
+	ExternalURL *url.URL
 	// Posters records the addresses that post alerts. It is optional.
 	Posters    *PosterLog
 	Now        func() time.Time
@@ -45,6 +48,7 @@ type Gate struct {
 	basicAuth    basicAuthUsers
 	prefix       string
 	cookieDomain string
+	externalURL  *url.URL
 	logger       *slog.Logger
 	failures     *throttle
 	logThrottle  *throttle
@@ -62,7 +66,7 @@ func NewGate(o Options) *Gate {
 	}
 	g := &Gate{
 		store: o.Store, teams: o.Teams, posters: o.Posters, basicAuth: basicAuthUsers{o.WebConfigFile}, logger: o.Logger,
-		prefix: o.Prefix, cookieDomain: strings.ToLower(strings.TrimPrefix(o.CookieDomain, ".")),
+		prefix: o.Prefix, externalURL: o.ExternalURL, cookieDomain: strings.ToLower(strings.TrimPrefix(o.CookieDomain, ".")),
 		failures: newThrottle(o.Now), logThrottle: newThrottle(o.Now), requirements: map[string]requirement{},
 		refused: promauto.With(o.Registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "tocsin_http_access_refused_total",
@@ -104,7 +108,7 @@ func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {
 		identity, err := g.admit(c.Request(), required)
 		ctx := identity.attach(c.Request().Context())
 		if required.role != Ingest { // posting alerts writes no replicated state, and must stay cheap
-			ctx = context.WithValue(ctx, admissionKey{}, admission{g, c.Request(), required})
+			ctx = context.WithValue(ctx, admissionKey{}, admission{g, c.Request(), required, identity.scope})
 		}
 		c.SetRequest(c.Request().WithContext(ctx))
 		if err != nil {
@@ -126,74 +130,83 @@ func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {
 // admit identifies the caller of r and checks it against the route's requirement.
 func (g *Gate) admit(r *http.Request, required requirement) (caller, *model.Error) {
 	snap := g.store.current()
-	identity, err := g.identify(r, snap, required)
-	if err != nil {
-		return identity, err
-	}
-	role := required.effectiveRole(identity.role, identity.anonymous)
-	switch {
-	case role.Allows(required.role):
-		denied := g.resolveTeam(&identity, required)
+	identity, denied := g.identify(r, snap, required)
+	if denied != nil {
 		return identity, denied
+	}
+	teams, ok := required.match(identity.grants, identity.anonymous)
+	switch {
+	case ok:
+		identity.scope, denied = g.resolveScope(teams, required)
+		return identity, denied
+	case identity.anonymous && required.reload && isLocal(r):
+		// Sidecars have no token, and a reload only applies the node's own files.
+		return caller{actor: model.Actor{Name: Local}, grants: []grant{{role: Operator}}}, nil
 	case identity.anonymous:
-		return identity, noTokenError(required, len(snap.byID) > 0, snap.policy.LoopbackOff)
+		return identity, anonymousError(identity, required, snap)
 	default:
-		return identity, wrongRoleError(role, required.role)
+		return identity, wrongRoleError(identity, required.role)
 	}
 }
 
-// identify returns the caller of r. As long as the cluster has no tokens, it ignores any token in
-// the request, as Alertmanager does.
+// identify returns the caller of r.
 func (g *Gate) identify(r *http.Request, snap *snapshot, required requirement) (caller, *model.Error) {
 	identity := g.identifyByAddress(r, snap)
 	creds := g.credentialOf(r)
-	if creds.user != "" {
-		identity.actor.Name = "user:" + creds.user
-		if identity.anonymous {
-			identity.role, identity.anonymous = Operator, false
-		}
+	found, denied := g.findToken(r, snap, required, creds)
+	if found == nil && denied == nil {
+		found, denied = g.findPerson(r, snap, required, creds)
 	}
-	if len(snap.byID) == 0 {
-		return identity, nil
-	}
-	t, err := g.findToken(r, snap, required, creds.secret)
-	if t == nil && err == nil {
-		return identity, nil
-	}
-	if err == nil {
-		identity.actor.Name = "token:" + t.Name
-		identity.role, identity.anonymous = t.Role, false
-		if t.Team != "" {
-			identity.team = &config.Team{Name: t.Team}
-		}
-		return identity, nil
-	}
-	denied := badTokenError(err)
-	if required.role == None || required.role == Ingest && snap.policy.Anonymous.Allows(Ingest) {
+	switch {
+	case found != nil:
+		found.actor.Address = identity.actor.Address
+		return *found, nil
+	case denied != nil && required.isOpenToAll(snap.policy):
 		// If anonymous requests may post alerts, an expired token must not cause alerts to be lost.
 		g.refused.WithLabelValues(reasonOf(denied)).Inc()
-		identity.actor.Name = Anonymous
-		identity.role, identity.anonymous = snap.policy.Anonymous, true
-		return identity, nil
-	}
-	if !g.failures.allow(remoteHost(r)) {
+		return anonymousCaller(identity.actor.Address, snap.policy), nil
+	case denied != nil && !g.failures.allow(remoteHost(r)):
 		return identity, throttledError()
+	case denied != nil:
+		return identity, denied
+	case creds.user != "":
+		identity.actor.Name = model.UserPrefix + creds.user
+		if identity.anonymous {
+			identity.grants, identity.anonymous = []grant{{role: Operator}}, false
+		}
+	case creds.isBearer && snap.hasTokens():
+		// The bearer may be a token that was removed from tocsin.yml. Its owner must not become an
+		// admin by being on the node's own machine.
+		identity = anonymousCaller(identity.actor.Address, snap.policy)
+		identity.hasUnknownBearer = true
 	}
-	return identity, denied
+	return identity, nil
 }
 
-// findToken returns the token for a secret or, in the web UI, for the session cookie. It returns
-// nil if the request has neither. An expired session is not an error: the browser is simply signed
-// out.
-func (g *Gate) findToken(r *http.Request, snap *snapshot, required requirement, secret string) (*Token, error) {
-	switch {
-	case secret != "":
-		return g.store.find(snap, secret)
-	case required.webUI:
-		return g.store.sessionToken(snap, r, g.newCookie(r).Name), nil
-	default:
+// findToken returns the caller for a secret or, in the web UI, for a token's session cookie. It
+// returns nil if the request has neither. An expired session is not an error: the browser is simply
+// signed out.
+//
+// As long as the cluster has no tokens, any token in the request is ignored, as in Alertmanager. An
+// unknown bearer token without Tocsin's prefix is always ignored, because proxies pass on their own.
+func (g *Gate) findToken(r *http.Request, snap *snapshot, required requirement, creds credential) (*caller, *model.Error) {
+	if !snap.hasTokens() {
 		return nil, nil
 	}
+	var t *Token
+	if creds.secret != "" {
+		var err error
+		if t, err = g.store.find(snap, creds.secret); err != nil && (!creds.isBearer || strings.HasPrefix(creds.secret, secretPrefix)) {
+			return nil, badTokenError(err)
+		}
+	}
+	if t == nil && required.webUI {
+		t = g.store.sessionToken(snap, r, g.newCookie(r).Name)
+	}
+	if t == nil {
+		return nil, nil
+	}
+	return new(tokenCaller(t)), nil
 }
 
 // reject counts and logs a denied request, and sets the response headers.

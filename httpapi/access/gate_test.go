@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/accesstest"
@@ -36,18 +38,26 @@ type fixture struct {
 	gate     *access.Gate
 	// lastActor is the actor of the last admitted request.
 	lastActor model.Actor
+	// lastContext is the context of that request.
+	lastContext context.Context
+	// file is the active tocsin.yml, and teams are its teams. dir holds its secret files.
+	file  []byte
+	teams config.Teams
+	dir   string
 }
 
 func newFixture(t *testing.T, webConfig string) *fixture {
 	t.Helper()
-	fx := &fixture{t: t, now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), registry: prometheus.NewRegistry(), echo: echo.New()}
+	fx := &fixture{t: t, now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), registry: prometheus.NewRegistry(), echo: echo.New(), dir: t.TempDir()}
 	clock := func() time.Time { return fx.now }
 	fx.store = access.NewStore(access.StoreOptions{
 		Records: func() access.Records { return &fx.records }, Writer: &fx.records, Now: clock,
+		File: func() []byte { return fx.file }, BaseDir: fx.dir,
 	})
 	fx.posters = access.NewPosterLog(clock)
 	g := access.NewGate(access.Options{
 		Store: fx.store, Posters: fx.posters, Now: clock, Logger: slog.New(slog.NewTextHandler(&fx.log, nil)), Registerer: fx.registry, WebConfigFile: webConfig,
+		Teams: func() config.Teams { return fx.teams }, ExternalURL: &url.URL{Scheme: "https", Host: "tocsin.example.com"},
 	})
 	fx.gate = g
 	fx.echo.HTTPErrorHandler = func(err error, c echo.Context) {
@@ -59,7 +69,8 @@ func newFixture(t *testing.T, webConfig string) *fixture {
 	}
 	fx.echo.Use(g.Middleware)
 	handler := func(c echo.Context) error {
-		fx.lastActor = access.Actor(c.Request().Context())
+		fx.lastContext = c.Request().Context()
+		fx.lastActor = access.Actor(fx.lastContext)
 		return c.NoContent(http.StatusOK)
 	}
 	fx.echo.GET("/-/healthy", handler)
@@ -68,6 +79,7 @@ func newFixture(t *testing.T, webConfig string) *fixture {
 	fx.echo.POST("/api/v2/silences", handler)
 	fx.echo.GET("/api/tocsin/v1/audit", handler)
 	fx.echo.POST("/api/tocsin/v1/config", handler)
+	fx.echo.POST("/-/reload", handler)
 	fx.echo.GET("/silences", handler)
 	fx.echo.POST("/receiver-test", handler)
 	fx.echo.GET("/nobody/listed/this", handler)
@@ -210,9 +222,10 @@ func TestWrongTokens(t *testing.T) {
 		secret[:20] + otherSecret[20:], "tocsin_", "tocsin_" + strings.Repeat("_", 56), "x", strings.Repeat("x", 60_000),
 	} {
 		from := fmt.Sprintf("10.0.1.%d:1", i)
-		fx.expect(401, "", getAlerts, "Authorization", "Bearer "+badSecret, "from", from)
+		fx.expect(401, "", getAudit, "Authorization", "Bearer "+badSecret, "from", from)
+		fx.expect(401, "", getAlerts, access.TokenHeader, badSecret, "from", from)
 		fx.expect(401, "", getAlerts, "Authorization", basicAuth("a", badSecret), "from", from)
-		fx.expect(401, "", getAlerts, "Authorization", "Bearer "+badSecret, "from", "127.0.0.1:1", "host", "localhost")
+		fx.expect(401, "", getAudit, "Authorization", "Bearer "+badSecret, "from", "127.0.0.1:1", "host", "localhost")
 		fx.now = fx.now.Add(time.Minute)
 	}
 	fx.expect(200, "anonymous", getHealthy, "Authorization", "Bearer x")

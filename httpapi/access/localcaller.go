@@ -29,20 +29,24 @@ var forwardingHeaders = [...]string{
 }
 
 // identifyByAddress identifies the caller by its connection alone, ignoring credentials. A caller
-// on the node's own machine is an admin, and any other caller is anonymous.
+// on the node's own machine is an admin, unless the connection could be the trusted proxy's. Any
+// other caller is anonymous.
 func (g *Gate) identifyByAddress(r *http.Request, snap *snapshot) caller {
 	if p, ok := r.Context().Value(peerKey{}).(Peer); ok {
 		name := "unix"
 		if p.UID >= 0 {
 			name += ":" + strconv.Itoa(p.UID)
 		}
-		return caller{actor: model.Actor{Name: name}, role: Admin}
+		return caller{actor: model.Actor{Name: name}, grants: []grant{{role: Admin}}}
 	}
-	if !snap.policy.LoopbackOff && isLocal(r) {
-		return caller{actor: model.Actor{Name: Local}, role: Admin}
+	if !snap.policy.LoopbackOff && isLocal(r) && !snap.configured.isFromProxy(r) {
+		return caller{actor: model.Actor{Name: Local}, grants: []grant{{role: Admin}}}
 	}
-	return caller{actor: model.Actor{Name: Anonymous, Address: remoteHost(r)}, role: snap.policy.Anonymous, anonymous: true}
+	return anonymousCaller(remoteHost(r), snap.policy)
 }
+
+// isOnSocket reports whether r arrived on the admin socket.
+func isOnSocket(r *http.Request) bool { return r.Context().Value(peerKey{}) != nil }
 
 // isLocal reports whether a request comes from this machine. The connection must come from a
 // loopback address, and nothing may suggest a proxy or DNS rebinding:

@@ -55,6 +55,8 @@ func (s *Store) Policy() Policy { return s.current().policy }
 var (
 	// ErrAnonymous is returned for a policy that gives anonymous requests a role above Operator.
 	ErrAnonymous = errors.New("the role of anonymous requests must be none, ingest, viewer or operator")
+	// ErrConfigured is returned for a change to something that tocsin.yml defines.
+	ErrConfigured = errors.New("the access block of tocsin.yml defines this: change it there, and apply the file")
 	// ErrLockedOut is returned for a policy that could lock out every admin, so that nobody could
 	// revert it.
 	ErrLockedOut = errors.New("turning loopback off could lock out every admin: first create an admin token that never expires " +
@@ -62,19 +64,23 @@ var (
 )
 
 // ChangePolicy calls the given function to modify a copy of the current policy, and stores the
-// result. It returns ErrAnonymous or ErrLockedOut if the result is not allowed, and
-// model.ErrConflict if the policy was changed concurrently.
+// result. It may call the function twice. It returns ErrAnonymous, ErrConfigured or ErrLockedOut if
+// the result is not allowed, and model.ErrConflict if the policy was changed concurrently.
 func (s *Store) ChangePolicy(ctx context.Context, change func(*Policy)) error {
 	old := s.current()
-	p := old.policy
+	p, stored := old.policy, old.storedPolicy
 	change(&p)
+	change(&stored) // the settings from tocsin.yml must not outlast that file
 	if p.Anonymous > Operator {
 		return ErrAnonymous
+	}
+	if old.configured.override(p) != p {
+		return ErrConfigured
 	}
 	if p.LoopbackOff && !old.policy.LoopbackOff && !s.hasAdminWithoutLoopback(ctx) {
 		return ErrLockedOut
 	}
-	body, err := json.Marshal(policyRecord(p))
+	body, err := json.Marshal(policyRecord(stored))
 	if err != nil {
 		return fmt.Errorf("encode the policy: %w", err)
 	}

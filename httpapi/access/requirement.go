@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"slices"
 	"strings"
 )
 
@@ -14,6 +15,8 @@ type requirement struct {
 	webUI bool
 	// openToTeams is set for the routes in teamRoutes.
 	openToTeams bool
+	// reload is set for the route that reloads the configuration file.
+	reload bool
 }
 
 // These API routes are also passed to MayCall, to decide what a page or a report may include.
@@ -42,6 +45,7 @@ var formRoutes = map[string]string{
 func requirementOf(method, path string) requirement {
 	role, _ := RequiredRole(method, path)
 	req := requirement{role: role, webUI: strings.Count(path, "/") == 1 && path != "/metrics", openToTeams: isTeamRoute(method, path)}
+	req.reload = path == "/-/reload"
 	if api, ok := formRoutes[method+" "+path]; ok {
 		_, path, _ = strings.Cut(api, " ")
 	}
@@ -59,11 +63,35 @@ func (req requirement) effectiveRole(role Role, anonymous bool) Role {
 	return role
 }
 
+// isOpenToAll reports whether the route must work whatever is wrong with the caller's credentials.
+// That holds for routes that need no role, and for alerts if anonymous requests may post them.
+func (req requirement) isOpenToAll(p Policy) bool {
+	return req.role == None || req.role == Ingest && p.Anonymous.Allows(Ingest)
+}
+
+// match reports whether any of the grants has the route's role. If only grants for teams have it,
+// match also returns the names of those teams.
+func (req requirement) match(grants []grant, anonymous bool) (teams []string, ok bool) {
+	if req.role == None {
+		return nil, true
+	}
+	for _, g := range grants {
+		switch {
+		case !req.effectiveRole(g.role, anonymous).Allows(req.role):
+		case g.team == "":
+			return nil, true
+		case !slices.Contains(teams, g.team):
+			teams = append(teams, g.team)
+		}
+	}
+	return teams, len(teams) > 0
+}
+
 // MayCall reports whether the caller in ctx may call an API route, given as "METHOD path". Handlers
 // use it before they include data that another route protects, such as audit entries.
 func MayCall(ctx context.Context, route string) bool {
 	method, path, _ := strings.Cut(route, " ")
 	req := requirementOf(method, path)
-	role, _ := ctx.Value(roleKey{}).(Role)
-	return req.effectiveRole(role, Actor(ctx).Name == Anonymous).Allows(req.role) && (TeamOf(ctx) == nil || req.openToTeams || req.role == Viewer)
+	teams, ok := req.match(callerOf(ctx).grants, Actor(ctx).Name == Anonymous)
+	return ok && (len(teams) == 0 || req.openToTeams || req.role == Viewer)
 }

@@ -41,6 +41,8 @@ var routeTable = [...]Route{
 	// The web UI.
 	{"GET", "/sign-in", None},
 	{"POST", "/sign-in", None},
+	{"GET", StartPath, None},
+	{"GET", CallbackPath, None},
 	{"POST", "/sign-out", None},
 	{"GET", "/", Viewer},
 	{"GET", "/group", Viewer},

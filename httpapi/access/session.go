@@ -35,7 +35,12 @@ const (
 func (t *Token) sessionCipher() cipher.AEAD {
 	key := hmac.New(sha256.New, t.Hash)
 	key.Write([]byte("tocsin session"))
-	block, err := aes.NewCipher(key.Sum(nil))
+	return newCipher(key.Sum(nil))
+}
+
+// newCipher returns AES-GCM with random nonces, for a key of 32 bytes.
+func newCipher(key []byte) cipher.AEAD {
+	block, err := aes.NewCipher(key)
 	if err != nil {
 		panic("BUG: create AES cipher: " + err.Error())
 	}

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"iter"
@@ -12,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
@@ -30,10 +33,13 @@ type Writer interface {
 	DropRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error
 }
 
-// Store holds the cluster's API tokens and its policy for anonymous requests. It is safe for
-// concurrent use.
+// Store holds the cluster's API tokens and its policy for anonymous requests, combined with the
+// access block of tocsin.yml. It is safe for concurrent use.
 type Store struct {
 	records func() Records
+	file    func() []byte
+	baseDir string
+	dial    notify.DialFunc
 	writer  Writer
 	now     func() time.Time
 	logger  *slog.Logger
@@ -44,19 +50,31 @@ type Store struct {
 
 // snapshot holds the decoded tokens and policy at one revision of the records.
 type snapshot struct {
-	rev    uint64
-	byID   map[string]*Token
-	policy Policy
+	rev        uint64
+	configured *configured
+	// byID holds the stored tokens and those of tocsin.yml.
+	byID map[string]*Token
+	// policy is storedPolicy with the overrides of tocsin.yml.
+	policy, storedPolicy Policy
 	// policyRev is the revision of the policy record, or 0 if there is none.
 	policyRev uint64
 }
 
-// StoreOptions configures a Store. Logger is optional, and Writer is needed only for changes.
+// hasTokens reports whether any token is defined, even one whose secret cannot be read.
+func (n *snapshot) hasTokens() bool { return len(n.byID) > 0 || len(n.configured.Tokens) > 0 }
+
+// StoreOptions configures a Store. Records and Now are required. Writer is needed only for changes.
 type StoreOptions struct {
 	Records func() Records
-	Writer  Writer
-	Now     func() time.Time
-	Logger  *slog.Logger
+	// File returns the text of the tocsin.yml that is in effect. It is called for each request, and
+	// the text must not be modified afterwards. Relative paths in it start at BaseDir.
+	File    func() []byte
+	BaseDir string
+	// Dial opens the connections to the sign-in provider. It is intended for tests.
+	Dial   notify.DialFunc
+	Writer Writer
+	Now    func() time.Time
+	Logger *slog.Logger
 }
 
 // NewStore returns a Store that reads o.Records.
@@ -64,28 +82,33 @@ func NewStore(o StoreOptions) *Store {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Store{records: o.Records, writer: o.Writer, now: o.Now, logger: o.Logger}
+	if o.File == nil {
+		o.File = func() []byte { return nil }
+	}
+	return &Store{records: o.Records, file: o.File, baseDir: o.BaseDir, dial: o.Dial, writer: o.Writer, now: o.Now, logger: o.Logger}
 }
 
-// current returns the tokens and policy, decoding them again if the records have changed.
+// current returns the tokens and policy, decoding them again if the records, tocsin.yml or the
+// secret files may have changed.
 func (s *Store) current() *snapshot {
-	records := s.records()
-	rev := records.RecordRev()
-	if n := s.cache.Load(); n != nil && n.rev == rev {
+	if n := s.cache.Load(); n != nil && n.rev == s.records().RecordRev() && n.configured.isCurrent(s.file(), s.now) {
 		return n
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := s.cache.Load(); n != nil && n.rev == rev {
-		return n
+	records, n, previous := s.records(), s.cache.Load(), &configured{}
+	if n != nil {
+		previous = n.configured
 	}
-	n := s.decode(records)
-	s.cache.Store(n)
+	if c := s.configure(s.file(), previous); n == nil || n.rev != records.RecordRev() || c != previous {
+		n = s.decode(records, c)
+		s.cache.Store(n)
+	}
 	return n
 }
 
-func (s *Store) decode(records Records) *snapshot {
-	n := &snapshot{rev: records.RecordRev(), byID: map[string]*Token{}}
+func (s *Store) decode(records Records, c *configured) *snapshot {
+	n := &snapshot{rev: records.RecordRev(), configured: c, byID: map[string]*Token{}}
 	for r := range records.Records(model.RecordAPIToken) {
 		t, err := decodeToken(r)
 		if err != nil {
@@ -99,7 +122,10 @@ func (s *Store) decode(records Records) *snapshot {
 	if err != nil {
 		s.logger.Error("Failed to read access policy; denying anonymous requests", "err", err)
 	}
-	n.policy, n.policyRev = p, r.Rev
+	for _, t := range c.byHash {
+		n.byID[t.ID] = t
+	}
+	n.policy, n.storedPolicy, n.policyRev = c.override(p), p, r.Rev
 	return n
 }
 
@@ -110,6 +136,9 @@ var (
 
 // find returns the token that secret belongs to.
 func (s *Store) find(n *snapshot, secret string) (*Token, error) {
+	if t := n.configured.byHash[sha256.Sum256([]byte(secret))]; t != nil {
+		return t, nil
+	}
 	id, ok := parseSecretID(secret)
 	if !ok {
 		return nil, errUnknownToken
@@ -157,8 +186,10 @@ var ErrTokenSpec = errors.New("cannot create token")
 // taken.
 func (s *Store) Create(ctx context.Context, spec TokenSpec) (Token, string, error) {
 	switch {
-	case !tokenName.MatchString(spec.Name):
+	case !config.TokenName.MatchString(spec.Name):
 		return Token{}, "", fmt.Errorf("%w: %w", ErrTokenSpec, errTokenName)
+	case s.current().configured.definesToken(spec.Name):
+		return Token{}, "", fmt.Errorf("%w: %s already defines a token with this name", ErrTokenSpec, config.ExtensionsFile)
 	case spec.Role == None || spec.Role > Partner:
 		return Token{}, "", fmt.Errorf("%w: the role must be ingest, viewer, operator, admin or partner", ErrTokenSpec)
 	case spec.Role == Partner && spec.Team != "":
@@ -186,9 +217,13 @@ func (s *Store) Create(ctx context.Context, spec TokenSpec) (Token, string, erro
 	return t, secret, nil
 }
 
-// Revoke deletes the named token. It returns false if there is no such token.
+// Revoke deletes the named token. It returns false if there is no such token, and ErrConfigured if
+// only tocsin.yml defines it.
 func (s *Store) Revoke(ctx context.Context, name string) (bool, error) {
 	r, ok := s.records().Record(model.RecordAPIToken, name)
+	if !ok && s.current().configured.definesToken(name) {
+		return true, ErrConfigured
+	}
 	if !ok {
 		return false, nil
 	}

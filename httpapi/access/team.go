@@ -12,7 +12,7 @@ import (
 
 // teamRoutes lists the routes that are open to a team's token, in addition to the routes for
 // viewers. The token still needs the route's role. Each handler must restrict its changes to the
-// caller's team; see TeamOf. A new route is closed to teams until it is listed here.
+// caller's team; see ScopeOf. A new route is closed to teams until it is listed here.
 var teamRoutes = []string{
 	"POST /api/v1/alerts", "POST /api/v2/alerts",
 	"POST /api/v2/silences", "DELETE /api/v2/silence/:silenceID",
@@ -28,51 +28,55 @@ func isTeamRoute(method, path string) bool {
 	return slices.Contains(teamRoutes, method+" "+strings.TrimSuffix(path, "/"))
 }
 
-// resolveTeam completes identity.team, which so far holds only a name, from the active
-// configuration. It returns an error if the team does not exist, or if the route is closed to
-// teams.
-func (g *Gate) resolveTeam(identity *caller, required requirement) *model.Error {
-	if identity.team == nil || required.role == None || required.role == Viewer {
-		return nil
+// resolveScope looks up the named teams in the active configuration. It returns an error if none of
+// them exists, or if the route is closed to teams. On a route for viewers, the teams have only
+// their Name set.
+func (g *Gate) resolveScope(names []string, required requirement) (config.Scope, *model.Error) {
+	var named config.Scope
+	for _, name := range names {
+		named = append(named, &config.Team{Name: name})
 	}
-	t := g.teams()[identity.team.Name]
 	switch {
+	case len(names) == 0 || required.role == Viewer:
+		return named, nil
 	case !required.openToTeams:
-		return TeamError(identity.team, "this request affects the whole cluster")
-	case t == nil:
-		return TeamError(identity.team, config.ExtensionsFile+" has no such team")
+		return named, TeamError(named, "this request affects the whole cluster")
 	}
-	identity.team = t
-	return nil
+	var scope config.Scope
+	for _, name := range names {
+		if t := g.teams()[name]; t != nil {
+			scope = append(scope, t)
+		}
+	}
+	if len(scope) == 0 {
+		return named, TeamError(named, config.ExtensionsFile+" has no such team")
+	}
+	return scope, nil
 }
 
-// TeamError returns the error for a request that would affect something outside the caller's team.
+// TeamError returns the error for a request that would affect something outside the caller's teams.
 // The detail is appended to the message.
-func TeamError(t *config.Team, detail string) *model.Error {
-	err := t.Deny(detail)
+func TeamError(scope config.Scope, detail string) *model.Error {
+	err := scope.Deny(detail)
 	err.Cause = reason(reasonRole)
 	return err
 }
 
-type teamKey struct{}
+// ScopeOf returns the teams that the request is restricted to. These are the teams in which the
+// caller has the route's role, unless the caller has that role in the whole cluster.
+func ScopeOf(ctx context.Context) config.Scope { return callerOf(ctx).scope }
 
-// TeamOf returns the team of the request's token, or nil. If the route requires Viewer or no role,
-// the team has only its Name set.
-func TeamOf(ctx context.Context) *config.Team {
-	t, _ := ctx.Value(teamKey{}).(*config.Team)
-	return t
-}
-
-// CheckReceiverTest returns an error if the caller belongs to a team that does not own the
+// CheckReceiverTest returns an error if the caller is restricted to teams that do not own the
 // receiver.
 func CheckReceiverTest(ctx context.Context, receiver string) error {
-	if t := TeamOf(ctx); t != nil && !t.Owns(receiver) {
-		return TeamError(t, "the names of its receivers begin with "+t.Name+"/")
+	scope := ScopeOf(ctx)
+	if scope.IsRestricted() && !slices.ContainsFunc(scope, func(t *config.Team) bool { return t.Owns(receiver) }) {
+		return TeamError(scope, "the names of its receivers begin with "+scope.Names()+"/")
 	}
 	return nil
 }
 
-// Caller returns the actor and the team of a request.
+// Caller returns the actor and the teams of a request.
 func Caller(ctx context.Context) oncall.Caller {
-	return oncall.Caller{Actor: Actor(ctx), Team: TeamOf(ctx)}
+	return oncall.Caller{Actor: Actor(ctx), Scope: ScopeOf(ctx)}
 }

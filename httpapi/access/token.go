@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
@@ -41,9 +40,6 @@ const (
 
 // secretLength is the length of a secret: the prefix, the ID, an underscore, and the random part.
 var secretLength = len(secretPrefix) + hex.EncodedLen(idBytes) + 1 + base64.RawURLEncoding.EncodedLen(secretBytes)
-
-// tokenName matches the valid names of tokens.
-var tokenName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 
 var (
 	errTokenName   = errors.New("the name must have 1 to 64 letters, digits, dots, dashes, underscores or at signs, and begin with a letter or a digit")

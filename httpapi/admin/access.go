@@ -69,6 +69,9 @@ func (a *API) createToken(c echo.Context) error {
 func (a *API) revokeToken(c echo.Context) error {
 	name := c.Param("name")
 	found, err := a.svc.Access.Revoke(c.Request().Context(), name)
+	if errors.Is(err, access.ErrConfigured) {
+		return &apiError{http.StatusConflict, errorBody{Error: err.Error()}}
+	}
 	if err != nil {
 		return err
 	}
@@ -114,7 +117,7 @@ func (a *API) setAccess(c echo.Context) error {
 	switch {
 	case errors.Is(err, access.ErrAnonymous):
 		return badRequest(err.Error(), "")
-	case errors.Is(err, access.ErrLockedOut):
+	case errors.Is(err, access.ErrLockedOut), errors.Is(err, access.ErrConfigured):
 		return &apiError{http.StatusConflict, errorBody{Error: err.Error()}}
 	case err != nil:
 		return err

@@ -34,8 +34,8 @@ func (a *API) readProposal(c echo.Context, p *apitypes.ConfigProposal) error {
 	if err := readBody(c, p); err != nil {
 		return err
 	}
-	if t := access.TeamOf(c.Request().Context()); t != nil && p.Team != t.Name {
-		return access.TeamError(t, "it changes only the team's file, with --team "+t.Name)
+	if scope := access.ScopeOf(c.Request().Context()); !scope.Includes(p.Team) {
+		return access.TeamError(scope, "it changes only the team's file, with --team "+scope.Names())
 	}
 	if p.Team != "" && a.svc.Teams()[p.Team] == nil {
 		return errNoTeam

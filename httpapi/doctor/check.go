@@ -106,6 +106,7 @@ const (
 	CheckDeliveries   = "deliveries"
 	CheckPaused       = "notifications"
 	CheckJoinPolicy   = "join policy"
+	CheckSignIn       = "sign-in"
 	CheckSources      = "sources"
 	CheckRejected     = "rejected alerts"
 	CheckDropped      = "dropped alerts"

@@ -37,6 +37,7 @@ func Diagnose(responses []Response) []Check {
 		checkLosses(&rep, n)
 		checkForwards(&rep, n)
 		checkPartner(&rep, n)
+		checkSignIn(&rep, n)
 	}
 	checkRefusedNodes(&rep, nodes)
 	checkSplitCluster(&rep, nodes)

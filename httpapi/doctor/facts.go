@@ -45,6 +45,8 @@ type Facts struct {
 	Looped int `json:"forwards_looped,omitempty"`
 	// Partner is nil if no partner cluster is configured.
 	Partner *Partner `json:"partner,omitempty"`
+	// SignIn is nil if no sign-in provider is configured.
+	SignIn *SignIn `json:"sign_in,omitempty"`
 	// Round identifies the run of `tocsin doctor` that computed the digests in Files. Each run uses
 	// a new hash key, so digests are comparable only within one Round.
 	Round   string      `json:"round,omitempty"`

@@ -13,6 +13,7 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/doctor"
 )
@@ -50,6 +51,8 @@ type CollectorOptions struct {
 	// CertificateExpiry returns the earliest expiry of the node's certificates, and LastBackup the
 	// time of its last scheduled backup. Each returns the zero time if there is none.
 	CertificateExpiry, LastBackup func() time.Time
+	// ProbeIssuer returns an error if a sign-in provider does not respond.
+	ProbeIssuer func(context.Context, *config.OIDC) error
 	// Gatherer provides the facts that exist only as metrics.
 	Gatherer prometheus.Gatherer
 }
@@ -202,6 +205,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 		}
 	})
 	wg.Go(func() { f.Receivers = c.probeReceivers(ctx) })
+	wg.Go(func() { f.SignIn = c.probeSignIn(ctx) })
 	wg.Go(func() { f.Forwards = c.probeForwards(ctx) })
 	wg.Go(func() { f.ReplicaLabels = findReplicaLabels(c.firingAlerts()) })
 	f.Partner = r.partnerFacts()

@@ -11,18 +11,18 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// enforceTeam rejects the alerts in b that do not belong to the caller's team.
+// enforceTeam rejects the alerts in b that do not belong to the caller's teams.
 func enforceTeam(ctx context.Context, b *alert.Batch) {
-	t := access.TeamOf(ctx)
-	if t == nil {
+	scope := access.ScopeOf(ctx)
+	if !scope.IsRestricted() {
 		return
 	}
 	b.Alerts = slices.DeleteFunc(b.Alerts, func(a alert.Alert) bool {
-		switch {
-		case !t.Matchers.Match(a.Labels):
-			b.Reject(access.TeamError(t, fmt.Sprintf("the alert %.100q does not match %.200s", a.Labels.Get("alertname"), t.Matchers)))
+		switch _, owned := scope.Owner(a.Labels); {
+		case !owned:
+			b.Reject(access.TeamError(scope, fmt.Sprintf("the alert %.100q does not match %.200s", a.Labels.Get("alertname"), scope.Matchers())))
 		case route.IsStorm(a.Labels): // a storm alert bypasses the routes, so it could reach any receiver
-			b.Reject(access.TeamError(t, "only Tocsin raises "+route.StormAlertName))
+			b.Reject(access.TeamError(scope, "only Tocsin raises "+route.StormAlertName))
 		default:
 			return false
 		}

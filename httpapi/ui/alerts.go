@@ -150,7 +150,7 @@ func (u *UI) getAlerts(c echo.Context) error {
 func (u *UI) showCached(c echo.Context, name string, a *alertQuery) error {
 	ctx := c.Request().Context()
 	actor := access.Actor(ctx)
-	key := fmt.Sprint(name, a.PageURL(a.Page), access.May(ctx, access.Operator), hasToken(actor), access.SignedIn(actor) == "")
+	key := fmt.Sprint(name, a.PageURL(a.Page), access.May(ctx, access.Operator), access.CanSignOut(ctx), access.SignedIn(actor) == "")
 	status := u.svc.Status()
 	page, err := u.cache.page(key, fmt.Sprint(clusterHealth(&status), otherNodes(&status)), u.currentSnapshot, func(snap *snapshot) ([]byte, error) {
 		ctx := context.WithoutCancel(ctx) // other callers may be waiting for this page

@@ -139,6 +139,16 @@ func (n *node) SignIn(_ *http.Request, secret string) (*http.Cookie, error) {
 
 func (n *node) SignOut(*http.Request) *http.Cookie { return &http.Cookie{Name: "session", MaxAge: -1} }
 
+func (n *node) ProviderLink(string) (provider, link string) { return "", "" }
+
+func (n *node) StartSignIn(http.ResponseWriter, *http.Request, string) (string, error) {
+	return "", model.ErrUnauthenticated
+}
+
+func (n *node) FinishSignIn(http.ResponseWriter, *http.Request) (access.SignInResult, error) {
+	return access.SignInResult{}, model.ErrUnauthenticated
+}
+
 func (n *node) History(int) ([]*model.ConfigVersion, error) { return n.versions, nil }
 
 // Deliveries returns the history entries that match q.
@@ -268,7 +278,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	e := echo.New()
 	e.Use(func(next echo.HandlerFunc) echo.HandlerFunc {
 		return func(c echo.Context) error {
-			ctx := access.WithActor(access.WithRole(c.Request().Context(), n.role), model.Actor{Name: "token:ann"})
+			ctx := access.WithActor(accesstest.WithRole(c.Request().Context(), n.role), model.Actor{Name: "token:ann"})
 			c.SetRequest(c.Request().WithContext(ctx))
 			return next(c)
 		}

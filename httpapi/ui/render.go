@@ -33,10 +33,10 @@ type frame struct {
 	// Status is the HTTP status; 0 means 200. Toast reports the result of the previous action.
 	Status int
 	Toast  *toast
-	// User describes the caller. HasToken is set if the caller signed in with a token, and so can
-	// sign out. CanWrite is set if the caller may change silences.
-	User               string
-	HasToken, CanWrite bool
+	// User describes the caller. CanSignOut is set if the caller has a session. CanWrite is set if
+	// the caller may change silences.
+	User                 string
+	CanSignOut, CanWrite bool
 	// NeedsName makes app.js ask for the user's name. It is set if the caller is not signed in.
 	NeedsName       bool
 	Version, Assets string
@@ -54,7 +54,7 @@ func (u *UI) show(c echo.Context, name string, f frame) error {
 
 func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
 	status, actor := u.svc.Status(), access.Actor(ctx)
-	f.Now, f.Assets, f.User, f.HasToken = u.now().UTC(), u.assetHash, cmp.Or(f.User, describeUser(actor)), hasToken(actor)
+	f.Now, f.Assets, f.User, f.CanSignOut = u.now().UTC(), u.assetHash, cmp.Or(f.User, describeUser(actor)), access.CanSignOut(ctx)
 	f.NeedsName = access.SignedIn(actor) == ""
 	if f.CanWrite = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
 		f.Tabs, f.Health, f.Version = tabs, clusterHealth(&status), status.Build.Version
@@ -118,8 +118,6 @@ func computeETag(page []byte) string {
 	h.Write(page)
 	return fmt.Sprintf(`W/"%x"`, h.Sum64())
 }
-
-func hasToken(a model.Actor) bool { return strings.HasPrefix(a.Name, "token:") }
 
 // describeUser returns the footer's description of the caller.
 func describeUser(a model.Actor) string {

@@ -16,6 +16,9 @@ import (
 type Sessions interface {
 	SignIn(r *http.Request, secret string) (*http.Cookie, error)
 	SignOut(r *http.Request) *http.Cookie
+	ProviderLink(next string) (provider, link string)
+	StartSignIn(w http.ResponseWriter, r *http.Request, next string) (target string, err error)
+	FinishSignIn(w http.ResponseWriter, r *http.Request) (access.SignInResult, error)
 }
 
 // signInBody holds the data for sign-in.html.
@@ -26,27 +29,67 @@ type signInBody struct {
 	Next string
 	// Form is set to show the sign-in form, which is useful only if a token could grant access.
 	Form bool
+	// Provider names the sign-in provider, and ProviderLink starts a sign-in with it. Both may be
+	// empty.
+	Provider, ProviderLink string
+	// Continue is the URL of the next view, for a user who is signed in and has read Why.
+	Continue string
+}
+
+// showSignIn shows the sign-in view with the body b.
+func (u *UI) showSignIn(c echo.Context, f frame, b signInBody) error {
+	b.Provider, b.ProviderLink = u.sessions.ProviderLink(b.Next)
+	f.Title, f.Body = "Sign in", b
+	return u.show(c, "sign-in", f)
 }
 
 func (u *UI) getSignIn(c echo.Context) error {
-	return u.show(c, "sign-in", frame{Title: "Sign in", Body: signInBody{Form: true}})
+	return u.showSignIn(c, frame{}, signInBody{Form: true})
 }
 
 func (u *UI) postSignIn(c echo.Context) error {
 	next, secret := c.FormValue("next"), c.FormValue("token")
 	if secret == "" {
-		return u.show(c, "sign-in", frame{Status: http.StatusBadRequest, Title: "Sign in", Body: signInBody{Next: next, Form: true}})
+		return u.showSignIn(c, frame{Status: http.StatusBadRequest}, signInBody{Next: next, Form: true})
 	}
 	cookie, err := u.sessions.SignIn(c.Request(), secret)
 	if err == nil {
 		c.SetCookie(cookie)
 		return c.Redirect(http.StatusSeeOther, safeRedirect(next))
 	}
+	return u.showSignInError(c, next, err)
+}
+
+// startSignIn sends the browser to the sign-in provider.
+func (u *UI) startSignIn(c echo.Context) error {
+	next := c.QueryParam("next")
+	target, err := u.sessions.StartSignIn(c.Response(), c.Request(), next)
+	if err != nil {
+		return u.showSignInError(c, next, err)
+	}
+	c.Response().Header().Set("Cache-Control", "no-store")
+	return c.Redirect(http.StatusSeeOther, target)
+}
+
+// finishSignIn receives the browser back from the sign-in provider.
+func (u *UI) finishSignIn(c echo.Context) error {
+	result, err := u.sessions.FinishSignIn(c.Response(), c.Request())
+	switch {
+	case err != nil:
+		return u.showSignInError(c, result.Next, err)
+	case result.Warning != "":
+		return u.showSignIn(c, frame{Status: http.StatusOK}, signInBody{Why: result.Warning, Continue: safeRedirect(result.Next)})
+	}
+	c.Response().Header().Set("Cache-Control", "no-store")
+	return c.Redirect(http.StatusSeeOther, safeRedirect(result.Next))
+}
+
+func (u *UI) showSignInError(c echo.Context, next string, err error) error {
 	status, reason := http.StatusUnauthorized, err.Error()
 	if r, ok := model.AsError(err); ok {
 		status, reason = respond.Status(r.Kind), r.Message
 	}
-	return u.show(c, "sign-in", frame{Status: status, Title: "Sign in", Body: signInBody{Why: "Not signed in: " + reason + ".", Next: next, Form: true}})
+	return u.showSignIn(c, frame{Status: status}, signInBody{Why: "Not signed in: " + reason + ".", Next: next, Form: true})
 }
 
 func (u *UI) signOut(c echo.Context) error {
@@ -71,12 +114,11 @@ func (u *UI) ShowDenied(c echo.Context, denied *model.Error) error {
 	if !b.Form {
 		b.Why += " " + strings.ToUpper(denied.Hint[:1]) + denied.Hint[1:] + "."
 	}
-	f := frame{Status: respond.Status(denied.Kind), Title: "Sign in"}
+	f := frame{Status: respond.Status(denied.Kind)}
 	if r.Method == http.MethodGet {
 		b.Next = r.URL.Path[strings.LastIndexByte(r.URL.Path, '/')+1:] + "?" + r.URL.RawQuery
 	} else {
 		f.Toast = &toast{Text: "Not saved: " + denied.Message + "."}
 	}
-	f.Body = b
-	return u.show(c, "sign-in", f)
+	return u.showSignIn(c, f, b)
 }

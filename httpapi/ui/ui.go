@@ -16,6 +16,7 @@ import (
 	"github.com/labstack/echo/v4/middleware"
 
 	"tocsin/dispatcher/why/timeline"
+	"tocsin/httpapi/access"
 	"tocsin/httpapi/backend"
 )
 
@@ -116,6 +117,8 @@ func (u *UI) Register(g *echo.Group) {
 	g.GET("/wall", u.getWall, gzip)
 	g.GET("/sign-in", u.getSignIn, gzip)
 	g.POST("/sign-in", u.postSignIn)
+	g.GET(access.StartPath, u.startSignIn)
+	g.GET(access.CallbackPath, u.finishSignIn)
 	g.POST("/sign-out", u.signOut)
 	g.GET("/app.css", asset("app.css", "text/css; charset=utf-8"), gzip)
 	g.GET("/app.js", asset("app.js", "text/javascript; charset=utf-8"), gzip)

@@ -12,6 +12,7 @@ import (
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/rollout"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access/sso"
 	"tocsin/httpapi/backend"
 )
 
@@ -23,6 +24,7 @@ func (n *Node) checkFirstConfig() error {
 	s := &n.opts.Settings
 	n.crashGuard = rollout.OpenCrashGuard(s.DataDir, n.opts.Logger)
 	n.loadOpts = n.loadOptions()
+	n.issuers = sso.NewProber(n.loadOpts.Dial)
 	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) || n.joinState.PreviousConfig() != nil {
 		return nil
 	}
@@ -35,18 +37,19 @@ func (n *Node) checkFirstConfig() error {
 // startRollout starts following the cluster's configuration.
 func (n *Node) startRollout() error {
 	n.rollout = rollout.New(rollout.Options{
-		Files:      n.opts.Settings.configFiles(),
-		Load:       n.loadOpts,
-		Previous:   n.joinState.PreviousConfig(),
-		Machine:    n.machine,
-		Proposer:   n.proposer,
-		Cluster:    n.cluster,
-		Peers:      n.cluster.Peers,
-		Dispatcher: configTarget{n},
-		Checksums:  n.local,
-		CrashGuard: n.crashGuard,
-		Logger:     n.opts.Logger,
-		Registerer: n.opts.Registerer,
+		Files:       n.opts.Settings.configFiles(),
+		Load:        n.loadOpts,
+		Previous:    n.joinState.PreviousConfig(),
+		Machine:     n.machine,
+		Proposer:    n.proposer,
+		Cluster:     n.cluster,
+		Peers:       n.cluster.Peers,
+		Dispatcher:  configTarget{n},
+		Checksums:   n.local,
+		ProbeIssuer: n.issuers.Probe,
+		CrashGuard:  n.crashGuard,
+		Logger:      n.opts.Logger,
+		Registerer:  n.opts.Registerer,
 	})
 	importer := n.importer()
 	n.copyFromAlertmanagers(importer)
@@ -91,6 +94,7 @@ func (t configTarget) Apply(c *config.Config) error {
 		return err
 	}
 	t.n.apiConfig.Store(apiConfigOf(c))
+	t.n.ownExtensions.Store(&c.ExtensionsText)
 	return nil
 }
 

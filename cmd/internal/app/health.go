@@ -51,6 +51,7 @@ func (n *Node) startReporter() error {
 		IsUnprovable:      n.proofs.IsUnprovable,
 		CertificateExpiry: n.cluster.CA.CertificateExpiry,
 		LastBackup:        n.backups.LastSuccess,
+		ProbeIssuer:       n.issuers.Probe,
 		Gatherer:          n.opts.Gatherer,
 	}))
 	return nil

@@ -32,6 +32,7 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/access/sso"
 	"tocsin/httpapi/backend"
 	"tocsin/httpapi/health"
 	"tocsin/httpapi/ingest"
@@ -77,6 +78,9 @@ type Node struct {
 	crashGuard *rollout.CrashGuard
 	rollout    *rollout.Manager
 	apiConfig  atomic.Pointer[backend.Config]
+	// ownExtensions is the tocsin.yml that the node last loaded, or else the one it started with.
+	ownExtensions atomic.Pointer[[]byte]
+	issuers       *sso.Prober
 
 	// Alerts and notifications.
 	alerts     *alert.Store
@@ -123,6 +127,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		func() error { return markUnwritable(n.resumeJoin()) },
 		func() error { return markUnwritable(n.continueAlone()) },
 		func() error { return markUnwritable(n.openData()) },
+		n.readOwnExtensions,
 		n.checkFirstConfig,
 		n.startCluster,
 		n.startTracing,

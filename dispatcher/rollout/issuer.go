@@ -1,0 +1,44 @@
+package rollout
+
+import (
+	"context"
+	"slices"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// atStartKey marks the context of the reload at startup.
+type atStartKey struct{}
+
+// checkIssuer rejects v if it introduces an OpenID Connect issuer that does not respond, which is
+// probably a typing error. An outage of the provider must not block anything else, so the provider
+// is not asked at startup, nor if a retained version has the same issuer.
+func (m *Manager) checkIssuer(ctx context.Context, v *model.ConfigVersion) error {
+	next := m.oidcOf(v)
+	if next == nil || m.opts.ProbeIssuer == nil || ctx.Value(atStartKey{}) != nil {
+		return nil
+	}
+	history, err := m.History(0)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(history, func(old *model.ConfigVersion) bool {
+		known := m.oidcOf(old)
+		return known != nil && known.Issuer == next.Issuer
+	}) {
+		return nil
+	}
+	if err := m.opts.ProbeIssuer(ctx, next); err != nil {
+		return &config.InvalidError{Problems: config.Problems{config.IssuerProblem(v.Tocsin, err.Error())}}
+	}
+	return nil
+}
+
+// oidcOf returns the provider that v names, or nil.
+func (m *Manager) oidcOf(v *model.ConfigVersion) *config.OIDC {
+	if a, _ := config.ParseAccess(v.Tocsin, m.opts.Load.ExtensionsDir); a != nil { // v has been checked already
+		return a.OIDC
+	}
+	return nil
+}

@@ -1,0 +1,193 @@
+package access_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+)
+
+const (
+	fileSecret = "0123456789abcdef0123456789abcdef"
+	postReload = "POST /-/reload"
+	proxyIP    = "10.0.0.5:1"
+)
+
+// configure makes text the active tocsin.yml, together with the teams db and web.
+func (fx *fixture) configure(text string) {
+	fx.t.Helper()
+	fx.file = []byte(text + "\nteams: {db: {matchers: [team=db]}, web: {matchers: [team=web]}}")
+	c, err := config.Load(&model.ConfigVersion{YAML: []byte("route: {receiver: r}\nreceivers: [{name: r}]"), Tocsin: fx.file}, config.Options{})
+	if err != nil {
+		fx.t.Fatal(err)
+	}
+	fx.teams = c.Extensions.Teams
+}
+
+func (fx *fixture) writeSecret(name, secret string) {
+	fx.t.Helper()
+	if err := os.WriteFile(filepath.Join(fx.dir, name), []byte(secret+"\n"), 0o600); err != nil {
+		fx.t.Fatal(err)
+	}
+}
+
+func TestConfiguredTokens(t *testing.T) {
+	fx := newFixture(t, "")
+	fx.writeSecret("ci", fileSecret)
+	fx.configure("access: {anonymous: none, tokens: [{name: ci, role: operator, secret_file: ci}, {name: lost, role: admin, secret_file: gone}]}")
+	fx.expect(401, "", getAlerts)
+	fx.expect(200, "token:ci", postSilence, "Authorization", "Bearer "+fileSecret)
+	fx.expect(200, "token:ci", postSilence, "Authorization", basicAuth("x", fileSecret))
+	fx.expect(403, "", postConfig, "Authorization", "Bearer "+fileSecret)
+	fx.expect(401, "", getAlerts, "Authorization", "Bearer ")
+	c := fx.signIn(fileSecret)
+	fx.expect(200, "token:ci", postReceiverTest, "Cookie", c.Name+"="+c.Value)
+
+	if _, err := fx.store.Revoke(t.Context(), "ci"); !errors.Is(err, access.ErrConfigured) {
+		t.Errorf("revoking a token of tocsin.yml: got %v, want ErrConfigured", err)
+	}
+	if _, _, err := fx.store.Create(t.Context(), access.TokenSpec{Name: "ci", Role: access.Admin}); !errors.Is(err, access.ErrTokenSpec) {
+		t.Errorf("creating a token with the name of one in tocsin.yml: got %v, want ErrTokenSpec", err)
+	}
+	for name, want := range map[string]bool{"token:ci": true, "token:lost": true, "token:other": false, access.Anonymous: false} {
+		if err := fx.store.AuthorizeActor(model.Actor{Name: name}, fx.now, access.Operator); (err == nil) != want {
+			t.Errorf("AuthorizeActor(%s) = %v, want allowed: %v", name, err, want)
+		}
+	}
+
+	// A new secret needs no reload, and the old one gives nothing, even over loopback.
+	fx.writeSecret("ci", fileSecret+"2")
+	fx.now = fx.now.Add(5 * time.Second)
+	fx.expect(200, "token:ci", postSilence, "Authorization", "Bearer "+fileSecret+"2")
+	fx.expect(401, "", getAlerts, "Authorization", "Bearer "+fileSecret, "from", "127.0.0.1:1", "host", "localhost")
+	fx.expect(401, "", postReceiverTest, "Cookie", c.Name+"="+c.Value)
+}
+
+func TestConfiguredPolicy(t *testing.T) {
+	fx := newFixture(t, "")
+	socket := access.WithActor(t.Context(), model.Actor{Name: "unix:0"})
+	fx.configure("access: {anonymous: viewer}")
+	if err := fx.store.ChangePolicy(socket, func(p *access.Policy) { p.Anonymous = access.Operator }); !errors.Is(err, access.ErrConfigured) {
+		t.Errorf("changing the anonymous role of tocsin.yml: got %v, want ErrConfigured", err)
+	}
+	if err := fx.store.ChangePolicy(socket, func(p *access.Policy) { p.LoopbackOff = true }); err != nil {
+		t.Fatal(err)
+	}
+	fx.expect(403, "", postSilence, "from", "127.0.0.1:1", "host", "localhost")
+	fx.expect(200, "local", postReload, "from", "127.0.0.1:1", "host", "localhost")
+	fx.expect(403, "", postReload, "from", "127.0.0.1:1", "host", "localhost", "X-Forwarded-For", "10.1.1.1")
+	fx.expect(403, "", postReload)
+
+	fx.configure("access: {loopback: true}")
+	if got := fx.store.Policy(); got != (access.Policy{Anonymous: access.Operator}) {
+		t.Errorf("policy = %+v, want the default anonymous role and loopback on", got)
+	}
+	fx.file = []byte("access: {key_of_a_newer_release: 1}")
+	fx.expect(403, "", getAlerts)
+}
+
+// A proxy may pass on a bearer token of its own.
+func TestForeignBearerIsNoToken(t *testing.T) {
+	fx := newFixture(t, "")
+	fx.token("ci", access.Admin, 0)
+	for range 20 { // more than the throttle allows for invalid tokens
+		fx.expect(200, "anonymous", postSilence, "Authorization", "Bearer eyJh.eyJp.c2ln")
+	}
+	fx.expect(401, "", postSilence, "Authorization", "Bearer tocsin_wrong")
+	fx.expect(401, "", postSilence, access.TokenHeader, "wrong")
+}
+
+const proxyConfig = `access:
+  anonymous: none
+  proxy: {from: [10.0.0.5, 127.0.0.1], user_header: X-User, groups_header: X-Groups}
+  grants:
+    - {groups: [sre], role: admin}
+    - {groups: [db], role: admin, team: db}
+    - {groups: [web, www], role: operator, team: web}
+    - {groups: [staff], role: viewer}`
+
+func proxied(groups string) []string {
+	return []string{"from", proxyIP, "X-User", "ann", "X-Groups", groups}
+}
+
+func TestProxyHeaders(t *testing.T) {
+	fx := newFixture(t, "")
+	fx.configure(proxyConfig)
+	fx.expect(200, "user:ann", postConfig, proxied("other, sre")...)
+	if want := (model.Actor{Name: "user:ann", Address: "10.0.0.5", Person: true, Groups: "sre"}); fx.lastActor != want {
+		t.Errorf("actor = %+v, want %+v", fx.lastActor, want)
+	}
+	fx.expect(403, "", postSilence, proxied("staff")...)
+	fx.expect(403, "", getAlerts, proxied("other")...)
+	fx.expect(200, "user:ann", getHealthy, proxied("")...)
+	fx.expect(403, "", getAlerts, "X-User", "ann", "X-Groups", "sre", "X-Forwarded-For", "10.0.0.5")
+	fx.expect(403, "", getAlerts, "from", proxyIP, "X-Groups", "sre")
+	fx.expect(401, "", getAlerts, "from", proxyIP, "X-User", strings.Repeat("a", 300), "X-Groups", "sre")
+
+	// A proxy on loopback is not the local admin, but a sidecar can still reload.
+	fx.expect(403, "", postConfig, "from", "127.0.0.1:1", "host", "localhost")
+	fx.expect(200, "local", postReload, "from", "127.0.0.1:1", "host", "localhost")
+	fx.expect(403, "", postReload, "from", "127.0.0.1:1", "host", "localhost", "X-User", "ann", "X-Groups", "staff")
+
+	fx.echo.Pre(func(next echo.HandlerFunc) echo.HandlerFunc {
+		return func(c echo.Context) error {
+			c.Request().Header.Add("X-User", "bob")
+			return next(c)
+		}
+	})
+	fx.expect(401, "", getAlerts, proxied("sre")...)
+}
+
+func TestSeveralGrants(t *testing.T) {
+	fx := newFixture(t, "")
+	fx.configure(proxyConfig)
+	for _, c := range []struct{ groups, request, teams string }{
+		{"db,www,staff", postSilence, "db or web"},
+		{"db,www,staff", postConfig, "db"},
+		{"db,www,staff", getAlerts, ""},
+		{"db,sre", postSilence, ""},
+	} {
+		fx.expect(200, "user:ann", c.request, proxied(c.groups)...)
+		if got := access.ScopeOf(fx.lastContext).Names(); got != c.teams {
+			t.Errorf("%s in %s is restricted to %q, want %q", c.request, c.groups, got, c.teams)
+		}
+	}
+	fx.expect(403, "", postConfig, proxied("web,staff")...)
+	fx.expect(403, "", postReload, proxied("db,staff")...)
+	fx.expect(200, "user:ann", getAlerts, proxied("db,staff")...)
+	if ctx := fx.lastContext; !access.May(ctx, access.Operator) || access.May(ctx, access.Admin) {
+		t.Error("a team's admin must count as an operator, but not as an admin of the cluster")
+	}
+}
+
+func TestPeopleAreAuthorizedAgain(t *testing.T) {
+	fx := newFixture(t, "")
+	admit := func(groups string) context.Context {
+		fx.configure(proxyConfig)
+		fx.expect(http.StatusOK, "user:ann", postSilence, proxied(groups)...)
+		return fx.lastContext
+	}
+	ctx := admit("sre,db")
+	if err := errors.Join(access.Reauthorize(ctx), fx.store.AuthorizeActor(access.Actor(ctx), fx.now, access.Operator)); err != nil {
+		t.Errorf("with unchanged grants: %v", err)
+	}
+	fx.configure(strings.Replace(proxyConfig, "[sre]", "[other]", 1))
+	if access.Reauthorize(ctx) == nil {
+		t.Error("a write for the whole cluster is allowed after the person was restricted to a team")
+	}
+	ctx = admit("sre")
+	fx.configure(strings.Replace(proxyConfig, "[sre], role: admin", "[sre], role: viewer", 1))
+	if access.Reauthorize(ctx) == nil || fx.store.AuthorizeActor(access.Actor(ctx), fx.now, access.Operator) == nil {
+		t.Error("a write is allowed after the grant was lowered")
+	}
+}
