@@ -16,7 +16,7 @@ const continueAloneTimeout = 10 * time.Minute
 // must run before they are opened.
 func (n *Node) continueAlone() error {
 	s := &n.opts.Settings
-	dir := recovery.DataDir{Path: s.DataDir, Now: n.opts.Now, Actor: model.Actor{Name: model.ActorLocal}}
+	dir := recovery.DataDir{Path: s.DataDir, Now: n.opts.Now, Actor: model.Actor{Name: recoveryActor}}
 	if err := n.finishContinueAlone(dir); err != nil {
 		return err
 	}
