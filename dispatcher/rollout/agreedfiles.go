@@ -10,7 +10,8 @@ import (
 
 // A node with an empty data directory cannot tell whether its file was edited, so the file counts as
 // stale. Without volumes, every restarted pod is such a node, and all pods could end up with one file
-// while the cluster runs another. A stale file is therefore applied if both of these hold:
+// while the cluster runs another. With Options.ApplyAgreedFiles, a stale file is therefore applied if
+// both of these hold:
 //
 //   - The file is new to the cluster. This keeps `tocsin config apply` and rollbacks in force until
 //     the files change.
@@ -80,7 +81,7 @@ func (m *Manager) isNewToCluster(f localFile) bool {
 // isAgreed reports whether f is new to the cluster and the same on all members. undecided is set if
 // the result depends on a member that did not respond.
 func (m *Manager) isAgreed(ctx context.Context, f localFile) (agreed, undecided bool) {
-	if !m.isNewToCluster(f) {
+	if !m.opts.ApplyAgreedFiles || !m.isNewToCluster(f) {
 		return false, false
 	}
 	others, complete := m.opts.Cluster.ConfigFilesOfMembers(ctx)

@@ -102,3 +102,19 @@ func TestStartWaitsForTheFilesOfAllMembers(t *testing.T) {
 		n.expectActive(3, firstYAML)
 	})
 }
+
+// After a recovery, the only member agrees with itself. Its old file must not replace the version
+// that came from a lost node.
+func TestSurvivorKeepsTheActiveVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		n.proposeElsewhere(secondYAML, secondYAML)
+		n.stop()
+		n.editedByHand = true
+		n.start()
+		if err := n.reload(); !errors.Is(err, model.ErrConflict) {
+			t.Errorf("Reload returned %v, want a conflict", err)
+		}
+		n.expectActive(2, secondYAML)
+	})
+}

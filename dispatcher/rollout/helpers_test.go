@@ -30,6 +30,9 @@ const (
 // testNode runs a Manager on a real state machine, and fakes its Cluster, Peers and Dispatcher.
 // It needs a synctest bubble.
 type testNode struct {
+	// editedByHand turns Options.ApplyAgreedFiles off at the next start.
+	editedByHand bool
+
 	t       *testing.T
 	manager *Manager
 	log     *fsmtest.Log
@@ -81,7 +84,7 @@ func newStandaloneNode(t *testing.T, yaml string) *testNode {
 func (n *testNode) start() {
 	files := config.Paths{Main: n.file, Extensions: n.extensions}
 	n.manager = New(Options{
-		Files: files, Load: files.Options(config.Options{}),
+		Files: files, Load: files.Options(config.Options{}), ApplyAgreedFiles: !n.editedByHand,
 		Machine: n.log.Machine, Proposer: n, Cluster: n, Peers: n, Dispatcher: n, Checksums: n.local,
 		Logger: slog.New(slog.NewTextHandler(n.t.Output(), nil)),
 	})

@@ -72,6 +72,9 @@ type Options struct {
 	// configuration, which the node runs instead of its own file until the new cluster's version
 	// arrives.
 	Previous *model.ConfigVersion
+	// ApplyAgreedFiles applies a stale file that all members have. It suits files that a deployment
+	// tool keeps alike. Files that people edit may agree only because the edited one's node is gone.
+	ApplyAgreedFiles bool
 
 	Machine    *fsm.Machine
 	Proposer   Proposer

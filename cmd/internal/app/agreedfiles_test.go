@@ -17,6 +17,7 @@ func TestChangeTakenBackWhileANodeIsReplaced(t *testing.T) {
 		p := statefulSet{newPartitionedCluster(t, 3)}
 		p.net.Heal()
 		for i, n := range p.nodes {
+			n.opts.Settings.Raft.AutoRecover = true
 			n.opts.Settings.ConfigFile = filepath.Join(t.TempDir(), "alertmanager.yml")
 			writeFile(t, n.opts.Settings.ConfigFile, testConfig)
 			p.start(i, n)

@@ -50,6 +50,8 @@ func (n *Node) startRollout() error {
 		CrashGuard:  n.crashGuard,
 		Logger:      n.opts.Logger,
 		Registerer:  n.opts.Registerer,
+
+		ApplyAgreedFiles: n.opts.Settings.Raft.AutoRecover,
 	})
 	importer := n.importer()
 	n.copyFromAlertmanagers(importer)

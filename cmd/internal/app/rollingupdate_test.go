@@ -33,7 +33,9 @@ func (p statefulSet) replace(i int) {
 	if err := old.Close(context.Background()); err != nil {
 		p.t.Fatal(err)
 	}
-	p.start(i, p.newNode(i+10, 3, old.opts.Settings.ConfigFile))
+	successor := p.newNode(i+10, 3, old.opts.Settings.ConfigFile)
+	successor.opts.Settings.Raft.AutoRecover = old.opts.Settings.Raft.AutoRecover
+	p.start(i, successor)
 	p.awaitReady(p.nodes[i])
 }
 
