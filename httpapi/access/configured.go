@@ -46,7 +46,7 @@ func (c *configured) isCurrent(text []byte, now func() time.Time) bool {
 }
 
 // configure returns the definitions in text. It reuses as much of the previous ones as it can. An
-// invalid access block denies all anonymous requests.
+// invalid access block denies all anonymous requests, also over loopback.
 func (s *Store) configure(text []byte, previous *configured) *configured {
 	if previous.isCurrent(text, s.now) {
 		return previous
@@ -56,8 +56,8 @@ func (s *Store) configure(text []byte, previous *configured) *configured {
 		c.Access = config.Access{}
 		switch a, err := config.ParseAccess(text, s.baseDir); {
 		case err != nil:
-			s.logger.Error("Failed to read the access block of tocsin.yml; denying anonymous requests", "err", err)
-			c.Anonymous = None.String()
+			s.logger.Error("Failed to read the access block of tocsin.yml; denying requests without a token, also over loopback", "err", err)
+			c.Anonymous, c.Loopback = None.String(), new(false)
 		case a != nil:
 			c.Access = *a
 		}

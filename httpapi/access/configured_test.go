@@ -96,6 +96,13 @@ func TestConfiguredPolicy(t *testing.T) {
 	fx.expect(403, "", getAlerts)
 }
 
+func TestInvalidBlockDistrustsLoopback(t *testing.T) {
+	fx := newFixture(t, "")
+	fx.file = []byte("access: {loopback: false, key_of_a_newer_release: 1}")
+	fx.expect(403, "", postConfig, "from", "127.0.0.1:1", "host", "localhost")
+	fx.expect(200, "local", postReload, "from", "127.0.0.1:1", "host", "localhost")
+}
+
 // A proxy may pass on a bearer token of its own.
 func TestForeignBearerIsNoToken(t *testing.T) {
 	fx := newFixture(t, "")
@@ -138,14 +145,21 @@ func TestProxyHeaders(t *testing.T) {
 	fx.expect(403, "", postConfig, "from", "127.0.0.1:1", "host", "localhost")
 	fx.expect(200, "local", postReload, "from", "127.0.0.1:1", "host", "localhost")
 	fx.expect(403, "", postReload, "from", "127.0.0.1:1", "host", "localhost", "X-User", "ann", "X-Groups", "staff")
+}
 
-	fx.echo.Pre(func(next echo.HandlerFunc) echo.HandlerFunc {
-		return func(c echo.Context) error {
-			c.Request().Header.Add("X-User", "bob")
-			return next(c)
-		}
-	})
-	fx.expect(401, "", getAlerts, proxied("sre")...)
+// A proxy that appends to a header passes on the client's own value too.
+func TestRepeatedProxyHeaderIsRejected(t *testing.T) {
+	for _, header := range []string{"X-User", "X-Groups"} {
+		fx := newFixture(t, "")
+		fx.configure(proxyConfig)
+		fx.echo.Pre(func(next echo.HandlerFunc) echo.HandlerFunc {
+			return func(c echo.Context) error {
+				c.Request().Header.Add(header, "staff")
+				return next(c)
+			}
+		})
+		fx.expect(401, "", getAlerts, proxied("sre")...)
+	}
 }
 
 func TestSeveralGrants(t *testing.T) {

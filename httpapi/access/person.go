@@ -90,10 +90,11 @@ func (g *Gate) findPerson(r *http.Request, snap *snapshot, required requirement,
 
 // proxiedPerson returns the person in the headers of a request from the trusted proxy.
 func (c *configured) proxiedPerson(h http.Header) (model.Actor, error) {
-	names := h.Values(c.Proxy.UserHeader)
-	if len(names) != 1 {
-		// The proxy appends to the header, so one of the values is the client's own.
-		return model.Actor{}, errors.New("the request has more than one " + c.Proxy.UserHeader + " header; make the proxy replace the header")
+	for _, name := range []string{c.Proxy.UserHeader, c.Proxy.GroupsHeader} {
+		if len(h.Values(name)) > 1 {
+			// The proxy appends to the header, so one of the values is the client's own.
+			return model.Actor{}, errors.New("the request has more than one " + name + " header; make the proxy replace the header")
+		}
 	}
 	var groups []string
 	for _, list := range h.Values(c.Proxy.GroupsHeader) {
@@ -101,7 +102,7 @@ func (c *configured) proxiedPerson(h http.Header) (model.Actor, error) {
 			groups = append(groups, strings.TrimSpace(g))
 		}
 	}
-	return c.newPerson(names[0], groups)
+	return c.newPerson(h.Get(c.Proxy.UserHeader), groups)
 }
 
 // badPersonError returns the response to a failed identification of a person. The details of an

@@ -34,7 +34,7 @@ func (n *Node) readOwnExtensions() error {
 	text, err := n.opts.Settings.configFiles().ReadExtensions()
 	if err != nil {
 		n.opts.Logger.Warn("Failed to read tocsin.yml; denying anonymous requests until the node has a configuration", "err", err)
-		text = []byte("access: {anonymous: none}")
+		text = []byte("access: {anonymous: none, loopback: false}")
 	}
 	n.ownExtensions.Store(&text)
 	return nil
