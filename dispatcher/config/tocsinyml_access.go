@@ -27,7 +27,7 @@ type Access struct {
 	Anonymous string        `yaml:"anonymous"`
 	Loopback  *bool         `yaml:"loopback"`
 	Tokens    []AccessToken `yaml:"tokens"`
-	// Grants give roles to the people whom Proxy or OIDC identifies.
+	// Grants give roles to the people identified by Proxy or OIDC.
 	Grants []Grant      `yaml:"grants"`
 	Proxy  *AccessProxy `yaml:"proxy"`
 	OIDC   *OIDC        `yaml:"oidc"`

@@ -53,7 +53,7 @@ func (c *configured) grantsOf(person model.Actor) []grant {
 	return all
 }
 
-// findPerson returns the person whom the proxy, a JWT or the session cookie names. It returns nil
+// findPerson returns the person named by the proxy, a JWT or the session cookie. It returns nil
 // if the request names nobody.
 func (g *Gate) findPerson(r *http.Request, snap *snapshot, required requirement, creds credential) (*caller, *model.Error) {
 	c := snap.configured

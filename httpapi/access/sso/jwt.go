@@ -12,7 +12,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 )
 
-// Person is somebody whom the provider vouches for.
+// Person is a user authenticated by the provider.
 type Person struct {
 	Name   string
 	Groups []string
