@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -50,23 +49,6 @@ func denseYAML(n int) map[string]string {
 		"aliases":       "[&a " + flow("{a}") + ",&b [*a,*a],*b]",
 		"tag directive": "%TAG ! " + strings.Repeat("x", 10*n) + "\n--- [" + strings.Repeat("!a a,", n/4) + "]",
 		"colons":        flow("a:b"), "anchored keys": flow("&a:b"), "quoted keys": flow(`"":b`),
-	}
-}
-
-func TestParseCostIsAnUpperBound(t *testing.T) {
-	_, s := newSet(t)
-	const n = 2000
-	for name, text := range denseYAML(n) {
-		x := s.begin(t.Context(), newData(3000))
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		_, err := x.toJSON(text)
-		runtime.ReadMemStats(&after)
-		x.end()
-		allocated := int(after.TotalAlloc - before.TotalAlloc)
-		if err != nil || allocated > x.allocated {
-			t.Errorf("%s: allocated %d bytes, but charged %d (error %v)", name, allocated, x.allocated, err)
-		}
 	}
 }
 

@@ -1,0 +1,27 @@
+// The race detector makes sync.Pool drop items at random and pads small allocations, so a program
+// built with it allocates more than the one that is released.
+//go:build !race
+
+package sandbox
+
+import (
+	"runtime"
+	"testing"
+)
+
+func TestParseCostIsAnUpperBound(t *testing.T) {
+	_, s := newSet(t)
+	const n = 2000
+	for name, text := range denseYAML(n) {
+		x := s.begin(t.Context(), newData(3000))
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := x.toJSON(text)
+		runtime.ReadMemStats(&after)
+		x.end()
+		allocated := int(after.TotalAlloc - before.TotalAlloc)
+		if err != nil || allocated > x.allocated {
+			t.Errorf("%s: allocated %d bytes, but charged %d (error %v)", name, allocated, x.allocated, err)
+		}
+	}
+}
