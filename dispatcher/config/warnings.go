@@ -105,6 +105,7 @@ func (c *checker) warnExtensions() {
 	}
 	root := lookup(c.walker.doc.root, "route")
 	c.warnForwardOnly(tree.Root(), root)
+	w.warnUnknownGroups(c.extensions.Access)
 	if p := c.extensions.Partner; p != nil {
 		for _, m := range p.Home.List {
 			c.warnMixedGroups(m.Name, tree.Root(), root, root)
@@ -181,4 +182,17 @@ func usesProxy(client *yaml.Node) bool {
 // mentionsProxy reports whether an http_config explicitly enables or disables a proxy.
 func mentionsProxy(client *yaml.Node) bool {
 	return lookup(client, "proxy_url") != nil || lookup(client, "proxy_from_environment") != nil
+}
+
+// warnUnknownGroups reports the grants that name groups if Tocsin never learns anyone's groups. a
+// may be nil.
+func (w *walker) warnUnknownGroups(a *Access) {
+	if a == nil || a.OIDC != nil || a.Proxy != nil && a.Proxy.GroupsHeader != "" {
+		return
+	}
+	for _, grant := range elements(lookup(lookup(w.doc.root, "access"), "grants")) {
+		if key, _ := pair(grant, "groups"); key != nil {
+			w.report(key, "this grant never matches, because nobody's groups are known; set access.proxy.groups_header, or add access.oidc")
+		}
+	}
 }

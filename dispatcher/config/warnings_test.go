@@ -104,3 +104,15 @@ receivers: [{name: r, slack_configs: [{api_url: 'http://x', channel: a, title: '
 		t.Errorf("CheckVersion(Elsewhere) = %v, want no problems", ps)
 	}
 }
+
+func TestGroupsWithoutSource(t *testing.T) {
+	version := func(source string) *model.ConfigVersion {
+		text := "access:\n  anonymous: none\n  grants: [{groups: [sre], role: admin}, {role: viewer}]\n  " + source
+		return &model.ConfigVersion{YAML: []byte("route: {receiver: r}\nreceivers: [{name: r}]"), Tocsin: []byte(text)}
+	}
+	const want = "tocsin.yml:3:13: this grant never matches"
+	wantWarnings(t, version(""), want)
+	wantWarnings(t, version("proxy: {from: [10.0.0.5], user_header: U}"), want)
+	wantWarnings(t, version("proxy: {from: [10.0.0.5], user_header: U, groups_header: G}"))
+	wantWarnings(t, version("oidc: {issuer: 'https://id', client_id: t, client_secret_file: s}"))
+}
