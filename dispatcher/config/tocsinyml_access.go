@@ -92,6 +92,13 @@ const (
 	minAccessSecret     = 16
 )
 
+// The roles that each part of the access block can name.
+var (
+	anonymousRoles = []string{"none", "ingest", "viewer", "operator"}
+	grantRoles     = []string{"ingest", "viewer", "operator", "admin"}
+	tokenRoles     = []string{"ingest", "viewer", "operator", "admin", "partner"}
+)
+
 // TokenName matches the valid names of API tokens.
 var TokenName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 
@@ -134,7 +141,7 @@ func (r *extensionsReader) access(root *yaml.Node) *Access {
 		return nil
 	}
 	a := &Access{
-		Anonymous: r.role(r.filled(n, "anonymous"), "none", "ingest", "viewer", "operator"),
+		Anonymous: r.role(r.filled(n, "anonymous"), anonymousRoles...),
 		Loopback:  valueOf[*bool](r.filled(n, "loopback")),
 	}
 	var names []*yaml.Node
@@ -146,7 +153,7 @@ func (r *extensionsReader) access(root *yaml.Node) *Access {
 	for _, e := range r.items(n, "grants", maxEntries) {
 		a.Grants = append(a.Grants, Grant{
 			Groups: r.texts(e, "groups", maxEntries), Team: r.team(r.filled(e, "team")),
-			Role: r.role(r.required(e, "role", "viewer"), "ingest", "viewer", "operator", "admin"),
+			Role: r.role(r.required(e, "role", "viewer"), grantRoles...),
 		})
 	}
 	if at := r.optional(n, "proxy"); at != nil {
@@ -221,7 +228,7 @@ func (r *extensionsReader) team(n *yaml.Node) string {
 
 func (r *extensionsReader) accessToken(n *yaml.Node) AccessToken {
 	t := AccessToken{
-		Role: r.role(r.required(n, "role", "ingest"), "ingest", "viewer", "operator", "admin", "partner"),
+		Role: r.role(r.required(n, "role", "ingest"), tokenRoles...),
 		Team: r.team(r.filled(n, "team")), SecretFile: r.text(r.required(n, "secret_file", "prometheus.token")),
 	}
 	if at := r.required(n, "name", "prometheus"); at != nil {

@@ -12,14 +12,32 @@ import (
 const durationPattern = `^(0|([0-9]+y)?([0-9]+w)?([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?([0-9]+ms)?)$`
 
 // ExtensionsSchema returns a JSON schema for tocsin.yml. The schema covers keys and types, and takes
-// them from the same source as [Check]. It accepts every valid file, but does not check required
-// keys, limits or references.
+// them from the same source as [Check]. It accepts every valid file, but does not check limits or
+// references. It checks required keys only in the access block.
 func ExtensionsSchema() *jsonschema.Schema {
 	s := jsonSchemaOf(extensionsType)
 	s.Schema = "http://json-schema.org/draft-07/schema#" // the draft that most editors support
 	s.Title = ExtensionsFile
 	s.Description = "Tocsin's own settings. See `tocsin help tocsin-yml`."
+	constrainAccess(s.Properties["access"].Properties)
 	return s
+}
+
+// constrainAccess adds the roles and the required keys to the properties of the access block.
+func constrainAccess(access map[string]*jsonschema.Schema) {
+	oneOf := func(roles []string) *jsonschema.Schema {
+		s := new(jsonschema.Schema)
+		for _, role := range roles {
+			s.Enum = append(s.Enum, role)
+		}
+		return s
+	}
+	token, grant := access["tokens"].Items, access["grants"].Items
+	access["anonymous"] = oneOf(anonymousRoles)
+	token.Properties["role"], token.Required = oneOf(tokenRoles), []string{"name", "role", "secret_file"}
+	grant.Properties["role"], grant.Required = oneOf(grantRoles), []string{"role"}
+	access["proxy"].Required = []string{"from", "user_header"}
+	access["oidc"].Required = []string{"issuer", "client_id", "client_secret_file"}
 }
 
 // jsonSchemaOf describes the YAML form of t, which must not be recursive. The library's own

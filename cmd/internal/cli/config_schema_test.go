@@ -82,6 +82,13 @@ func TestSchemaChecksKeysAndTypes(t *testing.T) {
 		"teams: {db: {max_alerts: many}}":             "integer",
 		"teams: {db: {matchers: {team: db}}}":         "array",
 		"pings: [{receiver: a, every: five minutes}]": "pattern",
+
+		"access: {anonymous: admin}":                  "enum",
+		"access: {grants: [{role: partner}]}":         "enum",
+		"access: {grants: [{groups: [sre]}]}":         "role",
+		"access: {tokens: [{name: a, role: ingest}]}": "secret_file",
+		"access: {proxy: {user_header: U}}":           "from",
+		"access: {oidc: {client_id: tocsin}}":         "issuer",
 	} {
 		var file any
 		if err := yaml.Unmarshal([]byte(text), &file); err != nil {
