@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -20,15 +21,40 @@ func newConfigReloadCmd(r *remote) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				done := r.con.startProgress("validating the configuration on all nodes")
+				before := latestRev(ctx, c)
 				err := c.Reload(ctx)
 				done()
 				if err != nil {
 					return err
 				}
+				after := latestRev(ctx, c)
 				return r.con.print(struct {
-					Reloaded bool `json:"reloaded"`
-				}{true}, func(t *table) { t.row("the active configuration matches the node's file") })
+					Reloaded bool   `json:"reloaded"`
+					Rev      uint64 `json:"rev,omitempty"`
+				}{true, after}, func(t *table) { t.row(describeReload(before, after)) })
 			})
 		},
+	}
+}
+
+// latestRev returns the node's newest version, or 0 if that is unknown. An error must not fail the
+// reload, because a local script may reload even if it may not read.
+func latestRev(ctx context.Context, c *client.Client) uint64 {
+	versions, err := c.ConfigHistory(ctx, 1)
+	if err != nil || len(versions) == 0 {
+		return 0
+	}
+	return versions[0].Rev
+}
+
+// describeReload summarizes a successful reload, given the newest version before and after it.
+func describeReload(before, after uint64) string {
+	switch after {
+	case 0:
+		return "the active configuration matches the node's file"
+	case before:
+		return fmt.Sprintf("nothing to change: version %d matches the node's file", after)
+	default:
+		return fmt.Sprintf("version %d is active and matches the node's file", after)
 	}
 }

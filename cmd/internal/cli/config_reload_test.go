@@ -1,8 +1,12 @@
 package cli_test
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"tocsin/cmd/internal/install"
@@ -34,9 +38,27 @@ func TestConfigReloadFromUnitFile(t *testing.T) {
 		{response{code: 500, body: "failed to reload config: /etc/a.yml:3:5: no such receiver\n"}, 1, "tocsin: /etc/a.yml:3:5: no such receiver\n"},
 		{response{code: 409, body: "failed to reload config: /etc/a.yml was not applied\n"}, 1, "tocsin: /etc/a.yml was not applied\n"},
 	} {
-		n := newFakeNode(t, map[string]response{"POST /-/reload": c.response})
+		n := newFakeNode(t, map[string]response{"POST /-/reload": c.response, "GET /api/tocsin/v1/config/history": {code: 401}})
 		if got := n.run(args...); got.code != c.code || got.out+got.err != c.want {
 			t.Errorf("got %+v, want exit code %d and output %q", got, c.code, c.want)
+		}
+	}
+}
+
+func TestConfigReloadNamesTheVersion(t *testing.T) {
+	var rev atomic.Uint64
+	rev.Store(3)
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			rev.Store(4)
+			return
+		}
+		fmt.Fprintf(w, `{"versions":[{"rev":%d}]}`, rev.Load())
+	}))
+	defer node.Close()
+	for _, want := range []string{"version 4 is active and matches the node's file\n", "nothing to change: version 4 matches the node's file\n"} {
+		if got := run("", "config", "reload", "--address", node.URL); got.code != 0 || got.out != want {
+			t.Errorf("got %+v, want %q", got, want)
 		}
 	}
 }
