@@ -63,12 +63,15 @@ func anonymousError(identity caller, required requirement, snap *snapshot) *mode
 	return err
 }
 
+// socketHint names the flag, because the CLI finds the socket only in the usual data directories.
+const socketHint = "use sudo and `--address unix:///DIR/admin.sock`, where DIR is the node's --storage.path"
+
 // noTokenError asks the client for a token (401) if there is any that it could have. Otherwise it
 // denies access (403).
 func noTokenError(required requirement, hasTokens, loopbackOff bool) *model.Error {
 	localHint := "requests from the node itself need no token"
 	if loopbackOff {
-		localHint = "on the node itself, `sudo tocsin` uses the admin socket, which needs no token"
+		localHint = "on the node itself, the admin socket needs no token: " + socketHint
 	}
 	if hasTokens {
 		return &model.Error{
@@ -82,7 +85,7 @@ func noTokenError(required requirement, hasTokens, loopbackOff bool) *model.Erro
 	}
 	hint := "run the command on the node itself, against 127.0.0.1 and not through a proxy, or create a token there with `tocsin token create`"
 	if loopbackOff {
-		hint = "loopback is not trusted (see `tocsin access show`): run the command with sudo on the node itself to use the admin socket, or create a token there with `tocsin token create`"
+		hint = "loopback is not trusted (see `tocsin access show`): on the node itself, use the admin socket to run the command or `tocsin token create`: " + socketHint
 	}
 	return &model.Error{Kind: model.ErrPermissionDenied, Message: text, Cause: reason(reasonNoToken), Hint: hint}
 }

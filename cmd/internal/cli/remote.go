@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,13 +85,20 @@ func (r *remote) resolveAddress(cmd *cobra.Command) string {
 	if explicit {
 		return r.address
 	}
-	for _, dir := range []string{install.DataDir, app.DefaultSettings().DataDir} {
+	return cmp.Or(findAdminSocket(isSocketReachable), r.address)
+}
+
+// findAdminSocket returns the address of the first reachable admin socket in one of the usual data
+// directories, or "" if there is none.
+func findAdminSocket(isReachable func(path string) bool) string {
+	const ansibleDir, imageDir = "/var/lib/alertmanager", "/alertmanager"
+	for _, dir := range []string{install.DataDir, app.DefaultSettings().DataDir, ansibleDir, imageDir} {
 		path, err := filepath.Abs(filepath.Join(dir, app.DefaultAdminSocket))
-		if err == nil && isSocketReachable(path) {
+		if err == nil && isReachable(path) {
 			return "unix://" + path
 		}
 	}
-	return r.address
+	return ""
 }
 
 // isSocketReachable reports whether the current user can connect to the Unix socket at path.
