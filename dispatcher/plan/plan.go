@@ -26,7 +26,7 @@ type Plan struct {
 	// integrations differ. Only receivers that are in use before and after the change are compared.
 	Added, Removed, Changed []string
 	// Warnings describes the effects on heartbeats, escalations, limits and incident keys, in one
-	// sentence each.
+	// sentence each. rollout.Planner adds those on access to the API.
 	Warnings []string
 }
 

@@ -75,8 +75,19 @@ func (m *Manager) loadLocked(v *model.ConfigVersion) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.running.Store(loaded)
+	for _, effect := range m.accessEffects(m.running.Swap(loaded), loaded) {
+		m.log.Warn("Configuration changed access to the API", "rev", loaded.Rev, "effect", effect)
+	}
 	return loaded, nil
+}
+
+// accessEffects describes how a change of the configuration affects access to the API. before is
+// nil if the node has just started.
+func (m *Manager) accessEffects(before, after *config.Config) []string {
+	if before == nil || m.opts.AccessEffects == nil {
+		return nil
+	}
+	return m.opts.AccessEffects(before.Extensions.Access, after.Extensions.Access)
 }
 
 // loadOutcome is the result of an attempt to load a version. It is immutable.

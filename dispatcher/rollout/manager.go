@@ -84,6 +84,9 @@ type Options struct {
 	Checksums  ChecksumStore
 	// ProbeIssuer returns an error if a sign-in provider does not respond. It may be nil.
 	ProbeIssuer func(context.Context, *config.OIDC) error
+	// AccessEffects describes how a new access block opens the API or rejects alerts, in one
+	// sentence each. It may be nil.
+	AccessEffects func(before, after *config.Access) []string
 	// CrashGuard may be nil.
 	CrashGuard *CrashGuard
 

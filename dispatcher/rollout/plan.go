@@ -48,9 +48,9 @@ func (p *Planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, er
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	view, now := opts.Machine.View(), opts.Cluster.Now()
-	return plan.Compute(plan.Input{
-		Old:      p.manager.Running(),
+	running, view, now := p.manager.Running(), opts.Machine.View(), opts.Cluster.Now()
+	effects, err := plan.Compute(plan.Input{
+		Old:      running,
 		New:      next,
 		Alerts:   p.alerts.All(),
 		Silenced: func(a *alert.Alert, _ time.Time) bool { return len(p.state.Status(a, now).SilencedBy) > 0 },
@@ -60,6 +60,11 @@ func (p *Planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, er
 		Entries:  view.Entries(),
 		Now:      now,
 	})
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	effects.Warnings = append(p.manager.accessEffects(running, next), effects.Warnings...)
+	return effects, nil
 }
 
 // Objections returns an error for each other voter that cannot load v; see [Manager.Objections].

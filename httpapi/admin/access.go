@@ -84,7 +84,7 @@ func (a *API) revokeToken(c echo.Context) error {
 func (a *API) getAccess(c echo.Context) error {
 	p := a.svc.Access.Policy()
 	respond.JSON(c.Response(), http.StatusOK, apitypes.AccessPolicy{
-		Anonymous: p.Anonymous.String(), Loopback: !p.LoopbackOff, Tokens: len(a.svc.Access.Tokens()),
+		Anonymous: p.Anonymous.String(), Loopback: !p.LoopbackOff, Tokens: len(a.svc.Access.Tokens()), AccessBlock: a.svc.Access.HasBlock(),
 		CutOff: a.svc.Posters.BlockedBy(p), Refused: a.svc.Posters.Refused(),
 	})
 	return nil

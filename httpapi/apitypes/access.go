@@ -49,6 +49,8 @@ type AccessPolicy struct {
 	Loopback bool `json:"loopback"`
 	// Tokens is the number of API tokens.
 	Tokens int `json:"tokens"`
+	// AccessBlock is set if tocsin.yml defines tokens or the role of anonymous requests.
+	AccessBlock bool `json:"access_block,omitempty"`
 	// CutOff lists the senders that the policy now locks out: they recently posted alerts to this
 	// node without a token.
 	CutOff []AlertSender `json:"cut_off,omitempty"`

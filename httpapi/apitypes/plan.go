@@ -19,7 +19,7 @@ type ConfigPlan struct {
 	Moves          []RoutingChange       `json:"moves"`
 	Notifications  []PlannedNotification `json:"notifications"`
 	MissedResolved []MissedResolved      `json:"missed_resolved"`
-	// Warnings describes the effects on heartbeats, escalations and limits.
+	// Warnings describes the effects on access to the API, heartbeats, escalations and limits.
 	Warnings []string `json:"warnings,omitempty"`
 	// FileWarnings lists settings that are valid but cannot work, such as an undeliverable email
 	// address.

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -51,4 +52,9 @@ func (n *Node) newAccessStore() *access.Store {
 		Now:     n.cluster.Now,
 		Logger:  n.opts.Logger,
 	})
+}
+
+// accessEffects describes what replacing the access block does under the cluster's stored policy.
+func (n *Node) accessEffects(before, after *config.Access) []string {
+	return access.DescribeChange(n.joinState.AccessRecords(n.machine.View()), before, after)
 }

@@ -51,6 +51,7 @@ func (n *Node) startRollout() error {
 		Logger:      n.opts.Logger,
 		Registerer:  n.opts.Registerer,
 
+		AccessEffects:    n.accessEffects,
 		ApplyAgreedFiles: n.opts.Settings.Raft.AutoRecover,
 	})
 	importer := n.importer()

@@ -122,7 +122,7 @@ func (con *console) printDenied(a *apitypes.AccessPolicy) {
 		con.printf("Anonymous requests are now denied for: %s.\n", strings.Join(denied, "; "))
 	}
 	if rejectsAnonymousAlerts(a) && len(a.CutOff)+len(a.Refused) == 0 {
-		con.printf("Hint: unless every Prometheus has a token, %s. `tocsin doctor` lists rejected senders.\n", doctor.IngestFix())
+		con.printf("Hint: unless every Prometheus has a token, %s. `tocsin doctor` lists rejected senders.\n", doctor.IngestFix(a.AccessBlock))
 	}
 }
 
@@ -147,6 +147,6 @@ func (con *console) printRejectedSenders(a *apitypes.AccessPolicy) {
 		con.printf("REFUSED: %s posted alerts to this node %s in the last 5 minutes, most recently at %s.\n", p.Address, pluralize(p.Posts, "time"), formatTime(p.Last))
 	}
 	if len(reasons) > 0 {
-		con.printf("Hint: %s. `tocsin doctor` lists rejected senders.\n", doctor.IngestFix(reasons...))
+		con.printf("Hint: %s. `tocsin doctor` lists rejected senders.\n", doctor.IngestFix(a.AccessBlock, reasons...))
 	}
 }

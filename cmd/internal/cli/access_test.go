@@ -48,6 +48,10 @@ func TestAccessListsRejectedSenders(t *testing.T) {
 			t.Errorf("%q is missing: %+v", want, got)
 		}
 	}
+	n.responses["GET /api/tocsin/v1/access"] = response{body: `{"anonymous":"none","access_block":true,"tokens":1,"posts_refused":[{"address":"10.0.0.8","posts":2,"reason":"no_token"}]}`}
+	if got := n.run("access", "show"); !strings.Contains(got.out, "access.tokens") || strings.Contains(got.out, "token create") || strings.Contains(got.out, "access set") {
+		t.Errorf("got %+v, want a hint to edit tocsin.yml, without commands that the block makes fail", got)
+	}
 	// Anonymous access does not help a sender whose token has the wrong role.
 	n.responses["GET /api/tocsin/v1/access"] = response{body: `{"anonymous":"viewer","tokens":1,"posts_refused":[{"address":"10.0.0.8","posts":2,"reason":"role"}]}`}
 	if got := n.run("access", "show"); !strings.Contains(got.out, "Hint: run `tocsin token create") || strings.Contains(got.out, "--anonymous") {

@@ -1,0 +1,48 @@
+package app_test
+
+import (
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestEmptyingAccessBlockWarns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const want = "This change opens the API: anonymous requests get the role operator instead of none"
+		log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { log.Close() })
+		tc := newTestClusterWith(t, 1, func(n *testNode) {
+			withAccessBlock(t)(n)
+			n.opts.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		})
+		n := tc.nodes[0]
+		waitFor(t, time.Minute, "the cluster has a configuration", func() bool { return n.Machine().View().Config() != nil })
+		synctest.Wait() // until the node has loaded it
+		if !n.Examine(t.Context())[0].Facts.AccessBlock {
+			t.Error("doctor does not know of the access block")
+		}
+		if w := n.do(http.MethodGet, "/api/tocsin/v1/access", ""); !strings.Contains(w.Body.String(), `"access_block":true`) {
+			t.Errorf("access = %d %s, want access_block", w.Code, w.Body)
+		}
+		if w := n.do(http.MethodPost, "/api/tocsin/v1/config/plan", `{"tocsin":""}`); !strings.Contains(w.Body.String(), want) {
+			t.Errorf("plan = %d %s, want %q", w.Code, w.Body, want)
+		}
+		if err := os.Truncate(filepath.Join(filepath.Dir(n.opts.Settings.ConfigFile), "tocsin.yml"), 0); err != nil {
+			t.Fatal(err)
+		}
+		if w := n.do(http.MethodPost, "/-/reload", ""); w.Code != http.StatusOK {
+			t.Fatalf("reload = %d %s, want 200", w.Code, w.Body)
+		}
+		if text, err := os.ReadFile(log.Name()); err != nil || strings.Count(string(text), "This change") != 1 || !strings.Contains(string(text), want) {
+			t.Errorf("got error %v, want a log with the one effect %q:\n%s", err, want, text)
+		}
+	})
+}
