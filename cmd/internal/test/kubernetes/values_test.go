@@ -15,6 +15,10 @@ func TestWrongValues(t *testing.T) {
 		"externalURL=example.com": "write it like https://",
 		"ingress.enabled=true":    "set externalURL",
 		`files.tocsin\.yml=x`:     "extensions for tocsin.yml",
+
+		"config=alertmanager.yml":           "--set-file config=alertmanager.yml",
+		"extensions=./tocsin.yml":           "--set-file extensions=./tocsin.yml",
+		"serviceMonitor.tokenSecret.name=a": "key",
 	} {
 		if _, err := run(t.Context(), "", "helm", "template", chart, "--set", value); err == nil {
 			t.Errorf("%s was accepted", value)
@@ -55,5 +59,14 @@ ingress: {enabled: true, className: nginx, tlsSecret: tls, annotations: {team: s
 		if !strings.Contains(objects, want) {
 			t.Errorf("the objects do not contain %s", want)
 		}
+	}
+}
+
+func TestServiceMonitorToken(t *testing.T) {
+	needCluster(t)
+	const want = `authorization: {credentials: {"key":"metrics","name":"tokens"}}`
+	objects, err := run(t.Context(), "serviceMonitor: {enabled: true, tokenSecret: {name: tokens, key: metrics}}", "helm", "template", chart, "--values=-")
+	if err != nil || !strings.Contains(objects, want) {
+		t.Errorf("got error %v, want objects that contain %s:\n%s", err, want, objects)
 	}
 }

@@ -21,9 +21,11 @@ config: |
     - name: nobody
 
 # The text of tocsin.yml: --set-file extensions=tocsin.yml
+# If an upgrade omits it, all its settings are removed, including the access block.
 extensions: ""
 
 # More files for the directory of alertmanager.yml, such as templates, by file name.
+# Escape the dots in the name: --set-file 'files.slack\.tmpl=slack.tmpl'
 files: {}
 
 # Names of existing Secrets, each mounted at /etc/alertmanager/secrets/NAME.
@@ -78,6 +80,9 @@ serviceMonitor:
   enabled: false
   # Labels that your Prometheus selects, such as release: kube-prometheus-stack.
   labels: {}
+  # The Secret and key of a viewer token, as {name: tocsin-tokens, key: metrics}. Required if
+  # anonymous requests may not read.
+  tokenSecret: {}
 
 ingress:
   # Publishes externalURL. The API is open by default, so read `tocsin help access` first.

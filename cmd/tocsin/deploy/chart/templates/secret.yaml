@@ -1,3 +1,9 @@
+{{- range $key := list "config" "extensions" }}
+{{- $text := get $.Values $key | default "" }}
+{{- if regexMatch `^[\w./~-]*\w$` $text }}
+{{- fail (printf "%s must be the text of a file, not its name: use --set-file %s=%s" $key $key $text) }}
+{{- end }}
+{{- end -}}
 apiVersion: v1
 kind: Secret
 metadata:

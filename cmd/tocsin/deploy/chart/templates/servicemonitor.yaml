@@ -11,5 +11,9 @@ spec:
     matchLabels: {{- include "tocsin.selector" . | nindent 6 }}
       app.kubernetes.io/component: web
   endpoints:
-    - {port: web, path: "{{ include "tocsin.prefix" . }}/metrics"}
+    - port: web
+      path: "{{ include "tocsin.prefix" . }}/metrics"
+      {{- with .Values.serviceMonitor.tokenSecret }}
+      authorization: {credentials: {{ toJson . }}}
+      {{- end }}
 {{- end }}
