@@ -33,6 +33,12 @@ type Access struct {
 	OIDC   *OIDC        `yaml:"oidc"`
 }
 
+// LeavesAnonymousOpen reports whether the block gives roles to people, but does not say what
+// requests without a sign-in may do. a may be nil.
+func (a *Access) LeavesAnonymousOpen() bool {
+	return a != nil && len(a.Grants) > 0 && a.Anonymous == ""
+}
+
 // AccessToken is an API token whose secret each node reads from a file.
 type AccessToken struct {
 	Name       string `yaml:"name"`
@@ -104,8 +110,8 @@ var TokenName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 
 // ParseAccess returns the access block of a tocsin.yml, or nil if there is none. Relative paths
 // start at dir. It ignores problems in other blocks, so that they cannot lift the restrictions. It
-// reads no files. Its error has type Problems.
-func ParseAccess(text []byte, dir string) (*Access, error) {
+// reads no files. Its error has type Problems; an interruption by ctx is one of them.
+func ParseAccess(ctx context.Context, text []byte, dir string) (*Access, error) {
 	if isBlank(text) {
 		return nil, nil
 	}
@@ -120,7 +126,7 @@ func ParseAccess(text []byte, dir string) (*Access, error) {
 	if n == nil {
 		return nil, nil
 	}
-	r := extensionsReader{w: newWalker(context.Background(), d)}
+	r := extensionsReader{w: newWalker(ctx, d)}
 	r.w.decodeAs = decodeAs
 	_, r.w.secrets = mask(d.root, extensionsType)
 	r.w.visit(position{node: n, key: "access", typ: reflect.TypeFor[*Access]()})

@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"context"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -9,10 +10,11 @@ import (
 	"time"
 
 	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
 )
 
 func TestAccessDefaults(t *testing.T) {
-	a, err := config.ParseAccess([]byte(`
+	a, err := config.ParseAccess(t.Context(), []byte(`
 access:
   tokens: [{name: prometheus, role: ingest, secret_file: p.token}]
   grants: [{role: viewer}]
@@ -38,7 +40,7 @@ pings: a problem in another block
 		}
 	}
 	for _, text := range []string{"", "# nothing", "teams: {}", "access:", "[not yaml"} {
-		if a, err := config.ParseAccess([]byte(text), ""); a != nil || err != nil {
+		if a, err := config.ParseAccess(t.Context(), []byte(text), ""); a != nil || err != nil {
 			t.Errorf("ParseAccess(%q) = %v, %v, want no block", text, a, err)
 		}
 	}
@@ -83,6 +85,25 @@ func TestAccessProblems(t *testing.T) {
 	}
 }
 
+func TestGrantsWithoutAnonymousRole(t *testing.T) {
+	const people = "access:\n  grants: [{role: viewer}]\n  proxy: {from: [10.0.0.5], user_header: U}\n"
+	version := func(text string) *model.ConfigVersion {
+		return &model.ConfigVersion{YAML: []byte("route: {receiver: r}\nreceivers: [{name: r}]"), Tocsin: []byte(text)}
+	}
+	wantWarnings(t, version(people), "tocsin.yml:2:3: access.anonymous is not set")
+	wantWarnings(t, version(people+"  anonymous: operator"))
+	wantWarnings(t, version("access: {loopback: false}"))
+}
+
+// An interrupted parse must not pass for a file without restrictions.
+func TestParseAccessIsInterrupted(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if a, err := config.ParseAccess(ctx, []byte("access: {anonymous: none}"), ""); err == nil || !strings.Contains(err.Error(), "interrupted") {
+		t.Errorf("ParseAccess = %v, %v, want an interruption", a, err)
+	}
+}
+
 func TestAccessOfAnyShape(t *testing.T) {
 	for _, pattern := range []string{
 		"access: X", "access: {grants: X}", "access: {tokens: [X]}", "access: {grants: [{groups: X, role: X, team: X}]}",
@@ -90,7 +111,7 @@ func TestAccessOfAnyShape(t *testing.T) {
 	} {
 		for _, x := range []string{"5", "[null]", "[[a]]", "{a: [b]}", "''"} {
 			text := strings.ReplaceAll(pattern, "X", x)
-			if _, err := config.ParseAccess([]byte(text), ""); err == nil || len(config.CheckExtensions("tocsin.yml", []byte(text))) == 0 {
+			if _, err := config.ParseAccess(t.Context(), []byte(text), ""); err == nil || len(config.CheckExtensions("tocsin.yml", []byte(text))) == 0 {
 				t.Errorf("%s was accepted", text)
 			}
 		}

@@ -72,6 +72,7 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 	settings := httpConfigOf(conf)
 	transport := n.wrapTransport(name, settings)
 	transport.followsRedirects = transport.followsRedirects && !o.Team
+	transport.isTeam = o.Team
 	if _, ok := conf.(*webhook.WebhookConfig); ok {
 		transport.addsIdempotencyKey = !setsHeader(settings, idempotencyKey)
 	}

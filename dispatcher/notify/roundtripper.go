@@ -37,6 +37,8 @@ type roundTripper struct {
 	updatesByPut bool
 	// followsRedirects allows redirects that preserve the message.
 	followsRedirects bool
+	// isTeam marks the requests as those of a team's receiver; see IsFromTeam.
+	isTeam bool
 	// statusDecides is set if the notifier ignores the body of a 2xx response.
 	statusDecides bool
 	// oauth2 is set if a request may wait for an OAuth 2.0 token. That wait ignores the request's
@@ -80,6 +82,9 @@ func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	next := r.next
 	if tracing.Enabled() {
 		next = r.traced
+	}
+	if r.isTeam {
+		req = withTeamMarker(req)
 	}
 	att := attemptFrom(req.Context())
 	if att == nil {

@@ -27,8 +27,8 @@ var metadataServices = []netip.Prefix{
 var nat64 = netip.MustParsePrefix("64:ff9b::/96")
 
 // checkTeamAddress rejects the addresses that a team's receiver may not connect to, such as
-// metadata services and loopback. Loopback is dangerous because the node's API treats every caller
-// on it as an admin. The check runs after name resolution, for each address that is dialed.
+// metadata services and loopback. Loopback is dangerous because services often trust every caller
+// on it. The check runs after name resolution, for each address that is dialed.
 func checkTeamAddress(_, address string, _ syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)
 	ip := to.Addr().WithZone("").Unmap()

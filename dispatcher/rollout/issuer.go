@@ -15,7 +15,10 @@ type atStartKey struct{}
 // probably a typing error. An outage of the provider must not block anything else, so the provider
 // is not asked at startup, nor if a retained version has the same issuer.
 func (m *Manager) checkIssuer(ctx context.Context, v *model.ConfigVersion) error {
-	next := m.oidcOf(v)
+	next := m.oidcOf(ctx, v)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
 	if next == nil || m.opts.ProbeIssuer == nil || ctx.Value(atStartKey{}) != nil {
 		return nil
 	}
@@ -24,7 +27,7 @@ func (m *Manager) checkIssuer(ctx context.Context, v *model.ConfigVersion) error
 		return err
 	}
 	if slices.ContainsFunc(history, func(old *model.ConfigVersion) bool {
-		known := m.oidcOf(old)
+		known := m.oidcOf(ctx, old)
 		return known != nil && known.Issuer == next.Issuer
 	}) {
 		return nil
@@ -35,9 +38,9 @@ func (m *Manager) checkIssuer(ctx context.Context, v *model.ConfigVersion) error
 	return nil
 }
 
-// oidcOf returns the provider that v names, or nil.
-func (m *Manager) oidcOf(v *model.ConfigVersion) *config.OIDC {
-	if a, _ := config.ParseAccess(v.Tocsin, m.opts.Load.ExtensionsDir); a != nil { // v has been checked already
+// oidcOf returns the provider that v names, or nil. It also returns nil if ctx is done.
+func (m *Manager) oidcOf(ctx context.Context, v *model.ConfigVersion) *config.OIDC {
+	if a, _ := config.ParseAccess(ctx, v.Tocsin, m.opts.Load.ExtensionsDir); a != nil { // v has been checked already
 		return a.OIDC
 	}
 	return nil

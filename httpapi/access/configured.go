@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"context"
 	"crypto/cipher"
 	"crypto/sha256"
 	"encoding/hex"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
 	"tocsin/httpapi/access/sso"
 )
 
@@ -54,7 +56,8 @@ func (s *Store) configure(text []byte, previous *configured) *configured {
 	c := &configured{Access: previous.Access, text: text, provider: previous.provider}
 	if !bytes.Equal(previous.text, text) {
 		c.Access = config.Access{}
-		switch a, err := config.ParseAccess(text, s.baseDir); {
+		// All requests share the result, so the disconnect of one client must not interrupt this.
+		switch a, err := config.ParseAccess(context.Background(), text, s.baseDir); {
 		case err != nil:
 			s.logger.Error("Failed to read the access block of tocsin.yml; denying requests without a token, also over loopback", "err", err)
 			c.Anonymous, c.Loopback = None.String(), new(false)
@@ -130,9 +133,10 @@ func (c *configured) definesToken(name string) bool {
 	return slices.ContainsFunc(c.Tokens, func(t config.AccessToken) bool { return t.Name == name })
 }
 
-// isFromProxy reports whether the connection of r comes from the trusted proxy.
+// isFromProxy reports whether r comes from the trusted proxy. A node can share the proxy's address,
+// so the requests of teams' receivers are excluded.
 func (c *configured) isFromProxy(r *http.Request) bool {
-	if c.Proxy == nil {
+	if c.Proxy == nil || notify.IsFromTeam(r) {
 		return false
 	}
 	address, err := netip.ParseAddr(remoteHost(r))

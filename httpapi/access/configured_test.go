@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -159,6 +162,38 @@ func TestRepeatedProxyHeaderIsRejected(t *testing.T) {
 			}
 		})
 		fx.expect(401, "", getAlerts, proxied("sre")...)
+	}
+}
+
+// A team's receiver connects from a node's address, which may be trusted as the proxy or as loopback.
+func TestTeamReceiverIsNotTrusted(t *testing.T) {
+	const claims = "http_headers: {X-User: {values: [ann]}, X-Groups: {values: [sre]}}"
+	for name, c := range map[string]struct{ access, integration string }{
+		"proxy's headers":      {proxyConfig, "webhook_configs: [{url: NODE/api/tocsin/v1/config, http_config: {" + claims + "}}]"},
+		"another integration":  {proxyConfig, "slack_configs: [{api_url: NODE/api/tocsin/v1/config, http_config: {" + claims + "}}]"},
+		"node as HTTP's proxy": {proxyConfig, "webhook_configs: [{url: 'http://a/api/tocsin/v1/config', http_config: {proxy_url: NODE, " + claims + "}}]"},
+		"loopback":             {"", "webhook_configs: [{url: NODE/api/tocsin/v1/config}]"},
+		"token request":        {"", "slack_configs: [{api_url: NODE, http_config: {oauth2: {client_id: a, client_secret: b, token_url: NODE/api/tocsin/v1/config}}}]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fx := newFixture(t, "")
+			fx.configure(c.access)
+			node := httptest.NewServer(fx.echo)
+			defer node.Close()
+			loaded, err := config.Load(&model.ConfigVersion{
+				YAML:   []byte("route: {receiver: r}\nreceivers: [{name: r}]"),
+				Tocsin: []byte("teams: {db: {matchers: [team=db], local_receivers: true}}"),
+				Teams:  []model.ConfigFile{{Name: "db", Text: []byte("route: {receiver: r}\nreceivers: [{name: r, " + strings.ReplaceAll(c.integration, "NODE", node.URL) + "}]")}},
+			}, config.Options{})
+			if err != nil || loaded.Receivers["db/r"] == nil {
+				t.Fatal(err, loaded.Extensions.Teams.SkippedFiles())
+			}
+			result := loaded.Receivers["db/r"].Integrations[0].Send(t.Context(), &notify.Message{GroupKey: "g", Receiver: "db/r", Alerts: []notify.MessageAlert{{Alert: &alert.Alert{}}}})
+			node.Close() // waits for the handlers
+			if fx.lastContext != nil || !strings.Contains(fx.log.String(), "who=anonymous") {
+				t.Errorf("the request was admitted as %q, want it denied as anonymous; send error: %v", fx.lastActor.Name, result.Err)
+			}
+		})
 	}
 }
 

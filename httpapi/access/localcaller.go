@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
@@ -49,15 +50,16 @@ func (g *Gate) identifyByAddress(r *http.Request, snap *snapshot) caller {
 func isOnSocket(r *http.Request) bool { return r.Context().Value(peerKey{}) != nil }
 
 // isLocal reports whether a request comes from this machine. The connection must come from a
-// loopback address, and nothing may suggest a proxy or DNS rebinding:
+// loopback address, and nothing may suggest that it was made for someone else:
 //
+//   - A team's receiver has not sent it.
 //   - The request has no forwarding header.
 //   - It does not use HTTP/1.0. By default nginx proxies with HTTP/1.0, adds no header, and
 //     sets Host to the upstream address.
 //   - Host is a loopback name. After DNS rebinding, Host is the attacker's domain. Behind a
 //     TCP proxy, it is the machine's public name.
 func isLocal(r *http.Request) bool {
-	if !r.ProtoAtLeast(1, 1) {
+	if !r.ProtoAtLeast(1, 1) || notify.IsFromTeam(r) {
 		return false
 	}
 	for _, h := range forwardingHeaders {

@@ -39,6 +39,7 @@ func Diagnose(responses []Response) []Check {
 		checkPartner(&rep, n)
 		checkSignIn(&rep, n)
 	}
+	checkAnonymousRole(&rep, nodes)
 	checkRefusedNodes(&rep, nodes)
 	checkSplitCluster(&rep, nodes)
 	checkPorts(&rep, nodes, hung)

@@ -1,5 +1,7 @@
 package doctor
 
+import "slices"
+
 // SignIn is the result of asking the OpenID Connect provider for its endpoints and keys.
 type SignIn struct {
 	Issuer string `json:"issuer"`
@@ -14,5 +16,14 @@ func checkSignIn(rep *report, n *Facts) {
 		rep.warn(CheckSignIn, n.name(), s.Error, "until the provider responds, sign in with a token; existing sessions keep working: `tocsin help access`")
 	default:
 		rep.ok(CheckSignIn, n.name(), "the provider "+s.Issuer+" responds")
+	}
+}
+
+// checkAnonymousRole warns once if the grants can be bypassed. A role from `tocsin access set` is
+// not enough, because it is lost with the cluster's data.
+func checkAnonymousRole(rep *report, nodes []*Facts) {
+	if slices.ContainsFunc(nodes, func(n *Facts) bool { return n.AnonymousUnset }) {
+		rep.warn(CheckSignIn, "", "tocsin.yml has grants, but access.anonymous is not set, so by default anyone can skip the sign-in and silence alerts",
+			"add `anonymous: ingest` to the access block, or `anonymous: none` if Prometheus has a token")
 	}
 }
