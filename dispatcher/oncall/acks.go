@@ -78,7 +78,7 @@ func (s *Acks) List(groups []dispatcher.GroupView, now time.Time) []ActiveAck {
 // belong to the caller's team. The errors include those of ack.New.
 func (s *Acks) Add(ctx context.Context, caller Caller, by, comment string, alerts []*alert.Alert, ttl time.Duration) (*model.Ack, error) {
 	by = caller.Actor.Author(by)
-	alerts, team, err := caller.filterAlerts(alerts)
+	alerts, teams, err := caller.filterAlerts(alerts)
 	if err != nil {
 		return nil, err
 	}
@@ -86,12 +86,12 @@ func (s *Acks) Add(ctx context.Context, caller Caller, by, comment string, alert
 	if err != nil {
 		return nil, err
 	}
-	a.Team = team
+	a.Teams = teams
 	detail := fmt.Sprintf("alerts: %d, until %s, by %s", len(a.Alerts), model.AtMillis(a.Until).UTC().Format(time.RFC3339), by)
 	if comment != "" {
 		detail += ": " + comment
 	}
-	if err := s.writer.PutRecord(ctx, caller.Actor, a.Record(), model.AuditNote{Action: "ack.create", Detail: detail}); err != nil {
+	if err := s.writer.PutRecord(ctx, caller.actorFor(a.Teams), a.Record(), model.AuditNote{Action: "ack.create", Detail: detail}); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -106,9 +106,9 @@ func (s *Acks) End(ctx context.Context, caller Caller, id string) error {
 	if a == nil {
 		return cmp.Or[error](staleErr, model.ErrNotFound)
 	}
-	if err := caller.authorizeRecord(a.Team); err != nil {
+	if err := caller.authorizeRecord(a.Teams); err != nil {
 		return err
 	}
 	r := model.Record{Kind: model.RecordAck, Name: a.ID, Rev: model.AnyRev}
-	return s.writer.DropRecord(ctx, caller.Actor, r, model.AuditNote{Action: "ack.end", Detail: "by " + a.By})
+	return s.writer.DropRecord(ctx, caller.actorFor(a.Teams), r, model.AuditNote{Action: "ack.end", Detail: "by " + a.By})
 }

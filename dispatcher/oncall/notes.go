@@ -105,14 +105,14 @@ func (s *Notes) Add(ctx context.Context, caller Caller, by, text string, groups 
 		if !ok {
 			return nil, caller.foreignAlertsError()
 		}
-		n.Team = cmp.Or(n.Team, team)
+		n.Teams = n.Teams.With(team)
 		id := why.GroupID(g.Receiver, g.Group)
 		if len(s.Of(id)) >= maxGroupNotes {
 			return nil, fmt.Errorf("%w: the group has %d notes already: remove one first", ErrInvalidNote, maxGroupNotes)
 		}
 		n.Groups = append(n.Groups, id)
 	}
-	if err := s.writer.PutRecord(ctx, caller.Actor, n.Record(), model.AuditNote{Action: "note.create", Detail: describeNote(n)}); err != nil {
+	if err := s.writer.PutRecord(ctx, caller.actorFor(n.Teams), n.Record(), model.AuditNote{Action: "note.create", Detail: describeNote(n)}); err != nil {
 		return nil, err
 	}
 	return n, nil
@@ -124,11 +124,11 @@ func (s *Notes) Remove(ctx context.Context, caller Caller, id string) error {
 		if n.ID != id {
 			continue
 		}
-		if err := caller.authorizeRecord(n.Team); err != nil {
+		if err := caller.authorizeRecord(n.Teams); err != nil {
 			return err
 		}
 		r := model.Record{Kind: model.RecordNote, Name: id, Rev: model.AnyRev}
-		return s.writer.DropRecord(ctx, caller.Actor, r, model.AuditNote{Action: "note.remove", Detail: describeNote(n)})
+		return s.writer.DropRecord(ctx, caller.actorFor(n.Teams), r, model.AuditNote{Action: "note.remove", Detail: describeNote(n)})
 	}
 	return model.ErrNotFound
 }

@@ -95,7 +95,7 @@ func (s *Silences) Put(ctx context.Context, caller Caller, requested model.Silen
 			return err
 		}
 		id = change.ID
-		return s.store.WriteSilence(ctx, caller.Actor, change)
+		return s.store.WriteSilence(ctx, caller.actorFor(caller.teamsOf(existing, &requested)), change)
 	})
 	return id, err
 }
@@ -116,7 +116,7 @@ func (s *Silences) Expire(ctx context.Context, caller Caller, id string) error {
 		if known.IsOver(now) {
 			return staleErr // if this copy is stale, the silence may have been extended
 		}
-		return s.store.WriteSilence(ctx, caller.Actor, silence.Change{ID: id, Expire: id, At: now})
+		return s.store.WriteSilence(ctx, caller.actorFor(caller.teamsOf(known)), silence.Change{ID: id, Expire: id, At: now})
 	})
 }
 

@@ -1,7 +1,6 @@
 package oncall
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -25,28 +24,37 @@ func (c Caller) foreignAlertsError() error {
 	return c.Scope.Deny("these alerts do not match " + c.Scope.Matchers())
 }
 
-// filterAlerts returns the alerts that the caller owns, and the team that owns the first of them.
-// It fails if the caller owns none of them.
-func (c Caller) filterAlerts(alerts []*alert.Alert) (owned []*alert.Alert, team string, err error) {
+// actorFor returns the actor of a change that affects the given teams. If the change is made without
+// a quorum, other nodes check the actor's role in these teams again.
+func (c Caller) actorFor(teams model.TeamSet) model.Actor {
+	if c.Scope.IsRestricted() {
+		c.Actor.Teams = teams
+	}
+	return c.Actor
+}
+
+// filterAlerts returns the alerts that the caller owns, and the teams that they belong to. It fails
+// if the caller owns none of them.
+func (c Caller) filterAlerts(alerts []*alert.Alert) (owned []*alert.Alert, teams model.TeamSet, err error) {
 	if !c.Scope.IsRestricted() || len(alerts) == 0 {
 		return alerts, "", nil
 	}
 	for _, a := range alerts {
 		if owner, ok := c.Scope.Owner(a.Labels); ok {
-			owned, team = append(owned, a), cmp.Or(team, owner)
+			owned, teams = append(owned, a), teams.With(owner)
 		}
 	}
 	if len(owned) == 0 {
 		return nil, "", c.foreignAlertsError()
 	}
-	return owned, team, nil
+	return owned, teams, nil
 }
 
-// authorizeRecord checks that the caller may remove a record written by the named team. A caller
-// without a team may remove any record.
-func (c Caller) authorizeRecord(team string) error {
-	if !c.Scope.Includes(team) {
-		return c.Scope.Deny("somebody outside of it wrote this")
+// authorizeRecord checks that the caller may remove a record written for the given teams. The
+// caller needs all of them. A caller without a team may remove any record.
+func (c Caller) authorizeRecord(teams model.TeamSet) error {
+	if !teams.Every(c.Scope.Includes) {
+		return c.Scope.Deny("somebody outside of it wrote this, or it also covers another team")
 	}
 	return nil
 }
@@ -58,11 +66,34 @@ func (c Caller) AuthorizeSilence(s *model.Silence) error {
 		return nil
 	}
 	for _, set := range s.MatcherSets {
-		if !slices.ContainsFunc(c.Scope, func(t *config.Team) bool { return len(missingMatchers(t, set)) == 0 }) {
+		if c.teamOf(set) == "" {
 			return c.Scope.Deny("this silence does not have the matchers " + c.Scope.Matchers())
 		}
 	}
 	return nil
+}
+
+// teamOf returns the name of the caller's team whose matchers are all in set, or "".
+func (c Caller) teamOf(set []model.Matcher) string {
+	for _, t := range c.Scope {
+		if len(missingMatchers(t, set)) == 0 {
+			return t.Name
+		}
+	}
+	return ""
+}
+
+// teamsOf returns the caller's teams that the silences affect. It skips silences that are nil.
+func (c Caller) teamsOf(silences ...*model.Silence) (teams model.TeamSet) {
+	for _, s := range silences {
+		if s == nil {
+			continue
+		}
+		for _, set := range s.MatcherSets {
+			teams = teams.With(c.teamOf(set))
+		}
+	}
+	return teams
 }
 
 // restrictSilence adds the matchers of the caller's team to each matcher set of s. It returns an

@@ -111,6 +111,7 @@ func (c Signed) check() error {
 	}{
 		{"actor", len(c.Who.Name) + len(c.Who.Address), model.MaxActorBytes},
 		{"groups", len(c.Who.Groups), model.MaxGroupsBytes},
+		{"teams", len(c.Who.Teams), model.MaxTeamSetBytes},
 		{"action", len(c.Action), model.MaxActionBytes},
 		{"target", len(c.Target), model.MaxTargetBytes},
 		{"detail", len(c.Detail), model.MaxDetailBytes},

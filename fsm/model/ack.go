@@ -19,8 +19,8 @@ type Ack struct {
 	// Newest is the latest start time among Alerts. If one of the alerts has a later start time, it
 	// has resolved and fired again, and the acknowledgement no longer covers it.
 	Newest Millis `cbor:"7,keyasint,omitempty"`
-	// Team is the team of the API token that created the acknowledgement, if any.
-	Team string `cbor:"8,keyasint,omitempty"`
+	// Teams names the teams that own Alerts, if the author's role was restricted to teams.
+	Teams TeamSet `cbor:"8,keyasint,omitempty"`
 }
 
 // Limits that keep an acknowledgement within MaxRecordBytes.

@@ -24,6 +24,9 @@ type Actor struct {
 	// Groups lists the person's groups that a grant names, one per line. With them, another node
 	// can authorize a change that was made without a quorum.
 	Groups string `cbor:"4,keyasint,omitempty"`
+	// Teams names the teams in which the actor needs its role for this change of a silence, an
+	// acknowledgement or a note. It is empty if the actor used a role in the whole cluster.
+	Teams TeamSet `cbor:"5,keyasint,omitempty"`
 }
 
 // Author returns the author to show for the actor's change. A person cannot claim another name.

@@ -13,8 +13,8 @@ type Note struct {
 	// Groups holds the IDs of the groups. About is a readable name of the first group.
 	Groups []string `cbor:"5,keyasint,omitempty"`
 	About  string   `cbor:"6,keyasint,omitempty"`
-	// Team is the team of the API token that created the note, if any.
-	Team string `cbor:"7,keyasint,omitempty"`
+	// Teams names the teams that own Groups, if the author's role was restricted to teams.
+	Teams TeamSet `cbor:"7,keyasint,omitempty"`
 }
 
 // NoteRetention is how long a note is kept: 30 days.

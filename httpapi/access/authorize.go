@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -43,19 +44,16 @@ func (s *Store) Authorize(ctx context.Context, secret string, required Role, tea
 
 // AuthorizeActor checks a write again that a node has accepted earlier, this time against this
 // node's tokens and policy. It returns an error if the actor's token has been revoked, if the token
-// had expired by acceptedAt, or if the actor lacks the required role. A person needs a grant with
-// that role. The accepting node has already checked the secret, the password, the groups and the
-// team.
+// had expired by acceptedAt, or if the actor lacks the required role in any of actor.Teams. The
+// accepting node has already checked the secret, the password and the groups, and has determined
+// the teams.
 func (s *Store) AuthorizeActor(actor model.Actor, acceptedAt time.Time, required Role) error {
 	snap := s.current()
 	if actor.Name == Anonymous || actor.Name == Local && snap.policy.LoopbackOff {
 		return requireRole(required, "anonymous requests have", snap.policy.Anonymous)
 	}
 	if actor.Person {
-		if !slices.ContainsFunc(snap.configured.grantsOf(actor), func(g grant) bool { return g.role.Allows(required) }) {
-			return fmt.Errorf("requires the %s role, but no grant gives it to the user's groups", required)
-		}
-		return nil
+		return requireGrant(required, actor.Teams, snap.configured.grantsOf(actor))
 	}
 	name, ok := strings.CutPrefix(actor.Name, "token:")
 	if !ok {
@@ -63,24 +61,32 @@ func (s *Store) AuthorizeActor(actor model.Actor, acceptedAt time.Time, required
 	}
 	// A stored token and one in tocsin.yml can have the same name. The latter counts even if this
 	// node cannot read its secret.
-	var roles []Role
+	var grants []grant
 	for _, t := range snap.byID {
 		if t.Name == name && !t.Expired(acceptedAt) {
-			roles = append(roles, t.Role)
+			grants = append(grants, grant{role: t.Role, team: t.Team})
 		}
 	}
 	for _, t := range snap.configured.Tokens {
 		if t.Name == name {
-			roles = append(roles, roleNamed(t.Role))
+			grants = append(grants, grant{role: roleNamed(t.Role), team: t.Team})
 		}
 	}
-	err := errUnknownToken
-	for _, role := range roles {
-		if err = requireRole(required, "the token has", role); err == nil {
-			break
-		}
+	if len(grants) == 0 {
+		return errUnknownToken
 	}
-	return err
+	return requireGrant(required, actor.Teams, grants)
+}
+
+// requireGrant returns an error unless the grants give the required role in all of the teams.
+func requireGrant(required Role, teams model.TeamSet, grants []grant) error {
+	isGranted := func(team string) bool {
+		return slices.ContainsFunc(grants, func(g grant) bool { return g.role.Allows(required) && (g.team == "" || g.team == team) })
+	}
+	if !teams.Every(isGranted) {
+		return fmt.Errorf("requires the %s role for %s, which the author no longer has", required, cmp.Or(teams, "the whole cluster"))
+	}
+	return nil
 }
 
 func requireRole(required Role, subject string, have Role) error {

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -105,6 +106,55 @@ func TestAccessBlockChanges(t *testing.T) {
 			audit, silences := leader.do("GET", "/api/tocsin/v1/audit", "").Body.String(), followers[0].do("GET", "/api/v2/silences", "").Body.String()
 			return strings.Contains(audit, `"user:ann"`) && strings.Contains(audit, `"token:ci"`) && !strings.Contains(audit, "user:bob") &&
 				strings.Contains(silences, `"createdBy":"ann"`) && !strings.Contains(silences, `"createdBy":"bob"`)
+		})
+	})
+}
+
+// A change made without a quorum is kept only if its author still has the role in the teams that it
+// affects. The block also omits the anonymous role, which doctor must report.
+func TestOfflineChangesAreCheckedByTeam(t *testing.T) {
+	const block = `teams: {db: {matchers: [team=db]}, web: {matchers: [team=web]}}
+access:
+  tokens: [{name: ci, role: operator, team: web, secret_file: ci.token}]
+  proxy: {from: [10.0.0.77], user_header: X-User, groups_header: X-Groups}
+  grants: [{groups: [dev], role: operator, team: db}, {groups: [dev], role: operator, team: web}, {groups: [sre], role: operator}]
+`
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestClusterWith(t, 3, withAccessBlock(t))
+		waitFor(t, time.Minute, "the cluster has a configuration", func() bool { return tc.nodes[2].Machine().View().Config() != nil })
+		leader, followers := tc.leader()
+		apply := func(text string) {
+			t.Helper()
+			if w := leader.applyExtensions(text); w.Code != http.StatusOK {
+				t.Fatalf("apply = %d %s, want 200", w.Code, w.Body)
+			}
+		}
+		apply(block)
+		time.Sleep(10 * time.Second)
+		if !slices.ContainsFunc(doctor.Diagnose(leader.Examine(t.Context())), func(c doctor.Check) bool {
+			return c.Result == doctor.Warn && strings.Contains(c.Finding, "access.anonymous is not set")
+		}) {
+			t.Error("doctor does not report that people can skip the sign-in")
+		}
+
+		tc.partition(followers[0], tc.nodes)
+		time.Sleep(time.Minute)
+		silence := func(team, comment string, headers ...string) {
+			t.Helper()
+			body := fmt.Sprintf(`{"matchers":[{"name":"team","value":%q,"isRegex":false}],"startsAt":"2000-01-01T00:00:00Z","endsAt":"2000-01-01T00:50:00Z","createdBy":"a","comment":%q}`, team, comment)
+			if w := followers[0].doRemote("POST", "/api/v2/silences", body, headers...); w.Code != http.StatusOK {
+				t.Fatalf("silence %q without a quorum = %d %s, want 200", comment, w.Code, w.Body)
+			}
+		}
+		silence("db", "kept", "X-User", "ann", "X-Groups", "dev")
+		silence("web", "lost the team", "X-User", "ann", "X-Groups", "dev")
+		silence("web", "lost the cluster", "X-User", "bob", "X-Groups", "sre")
+		silence("web", "lost the token's team", "Authorization", "Bearer "+blockSecret)
+		apply(strings.NewReplacer("operator, team: web", "operator, team: db", "[sre], role: operator", "[sre], role: operator, team: db").Replace(block))
+		tc.net.Heal()
+		waitFor(t, 5*time.Minute, "only the silence for db is merged", func() bool {
+			audit, silences := leader.do("GET", "/api/tocsin/v1/audit", "").Body.String(), followers[0].do("GET", "/api/v2/silences", "").Body.String()
+			return strings.Contains(audit, ": kept") && !strings.Contains(audit+silences, "lost the")
 		})
 	})
 }
