@@ -109,6 +109,6 @@ const grantHint = "an administrator can add one of your groups to access.grants 
 
 func noGrantError(person model.Actor) *model.Error {
 	return &model.Error{
-		Kind: model.ErrPermissionDenied, Message: SignedIn(person) + " is in no group that `access.grants` names", Cause: reason(reasonRole), Hint: grantHint,
+		Kind: model.ErrPermissionDenied, Message: "the user " + SignedIn(person) + " is in no group that `access.grants` names", Cause: reason(reasonRole), Hint: grantHint,
 	}
 }

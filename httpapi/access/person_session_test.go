@@ -253,3 +253,29 @@ func TestHungProvider(t *testing.T) {
 	close(release)
 	wg.Wait()
 }
+
+// The browser must not be sent to an endpoint that is missing, or that exposes the password.
+func TestUnusableAuthorizationEndpoint(t *testing.T) {
+	keys, err := mockoidc.DefaultKeypair()
+	if err != nil {
+		t.Fatal(err)
+	}
+	jwks, _ := keys.JWKS()
+	for endpoint, usable := range map[string]bool{"https://id/auth": true, "http://id/auth": false, "": false} {
+		issuer := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/keys" {
+				w.Write(jwks)
+				return
+			}
+			fmt.Fprintf(w, `{"issuer":"https://%s","jwks_uri":"https://%[1]s/keys","authorization_endpoint":%q}`, r.Host, endpoint)
+		}))
+		t.Cleanup(issuer.Close)
+		fx := newFixture(t, "")
+		fx.writeSecret("oidc", fileSecret)
+		fx.configure(strings.Replace(fmt.Sprintf(oidcConfig, issuer.URL, ""), "audiences: [grafana]", "http_config: {tls_config: {insecure_skip_verify: true}}", 1))
+		target, err := fx.gate.StartSignIn(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, access.StartPath, nil), "")
+		if (err == nil) != usable {
+			t.Errorf("with the endpoint %q, StartSignIn = %q, %v", endpoint, target, err)
+		}
+	}
+}

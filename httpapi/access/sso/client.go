@@ -28,11 +28,14 @@ func newClient(c *config.OIDC, dial notify.DialFunc) (*http.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("http_config: %w", err)
 	}
-	client.Transport = limitedTransport{next: client.Transport, needsTLS: strings.HasPrefix(strings.ToLower(c.Issuer), "https:")}
+	client.Transport = limitedTransport{next: client.Transport, needsTLS: usesTLS(c)}
 	// A redirect could send the client secret to another server.
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return client, nil
 }
+
+// usesTLS reports whether the issuer uses HTTPS. If so, all of its endpoints must use it too.
+func usesTLS(c *config.OIDC) bool { return strings.HasPrefix(strings.ToLower(c.Issuer), "https:") }
 
 // limitedTransport limits the size of responses, and prevents a downgrade to plain HTTP.
 type limitedTransport struct {

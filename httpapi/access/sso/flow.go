@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -28,6 +29,10 @@ func (p *Provider) Start(ctx context.Context, redirectURL string) (string, Flow,
 	m, err := p.refresh(ctx)
 	if err != nil {
 		return "", Flow{}, err
+	}
+	// A provider that only issues JWTs has no such endpoint. The browser would be redirected in a loop.
+	if u, err := url.Parse(m.endpoint.AuthURL); err != nil || u.Scheme != "https" && (u.Scheme != "http" || usesTLS(p.config)) {
+		return "", Flow{}, fmt.Errorf("%w: its authorization_endpoint %.200q is not an HTTPS URL", ErrUnavailable, m.endpoint.AuthURL)
 	}
 	f := Flow{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), RedirectURL: redirectURL}
 	return p.oauth2Config(m, f).AuthCodeURL(f.State, oidc.Nonce(f.Nonce), oauth2.S256ChallengeOption(f.Verifier)), f, nil
