@@ -163,3 +163,14 @@ func TestAckLink(t *testing.T) {
 	parsePage(t, get(h, "/ack?filter=cluster%3Dap")).expectText("form", "Nothing to acknowledge")
 	parsePage(t, get(h, "/ack?filter=a%3D~%22(%22")).expectText("form", "Invalid matcher")
 }
+
+// The link in an escalated notification names a receiver that no route leads to.
+func TestAckLinkOfEscalation(t *testing.T) {
+	t.Parallel()
+	n := newNode()
+	n.add("Down severity=critical", "Nobody can pay", time.Hour)
+	n.groups[0].Stages = []dispatcher.Stage{{Receiver: "leads"}}
+	h := n.handler(t)
+	parsePage(t, get(h, "/ack?receiver=leads&filter=alertname%3DDown")).expectText("form", "Acknowledge 1 critical alert")
+	parsePage(t, get(h, "/ack?receiver=other&filter=alertname%3DDown")).expectText("form", "Nothing to acknowledge")
+}

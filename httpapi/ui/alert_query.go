@@ -126,7 +126,7 @@ func (a *alertQuery) search(ctx context.Context, views []dispatcher.GroupView) [
 		return views
 	}
 	return filterAlerts(views, func(g *dispatcher.GroupView, x *dispatcher.GroupedAlert) bool {
-		return ctx.Err() == nil && a.matchesReceiver(g.Receiver) && a.matchers.Match(x.Alert.Labels) && a.containsWords(x)
+		return ctx.Err() == nil && a.matchesGroup(g) && a.matchers.Match(x.Alert.Labels) && a.containsWords(x)
 	})
 }
 
@@ -158,6 +158,12 @@ func filterAlerts(views []dispatcher.GroupView, keep func(*dispatcher.GroupView,
 		}
 	}
 	return out
+}
+
+// matchesGroup reports whether the group can notify the selected receiver. That includes its stages,
+// because the link in an escalated notification names the stage's receiver.
+func (a *alertQuery) matchesGroup(g *dispatcher.GroupView) bool {
+	return a.matchesReceiver(g.Receiver) || slices.ContainsFunc(g.Stages, func(s dispatcher.Stage) bool { return a.matchesReceiver(s.Receiver) })
 }
 
 func (a *alertQuery) matchesReceiver(receiver string) bool {

@@ -110,9 +110,9 @@ func safeRedirect(target string) string {
 // ShowDenied responds to a request that the gate has rejected, and offers to sign in.
 func (u *UI) ShowDenied(c echo.Context, denied *model.Error) error {
 	r := c.Request()
-	b := signInBody{Why: denied.Message + ".", Form: respond.Status(denied.Kind) != http.StatusForbidden || access.SignedIn(access.Actor(r.Context())) != ""}
+	b := signInBody{Why: sentence(denied.Message), Form: respond.Status(denied.Kind) != http.StatusForbidden || access.SignedIn(access.Actor(r.Context())) != ""}
 	if !b.Form {
-		b.Why += " " + strings.ToUpper(denied.Hint[:1]) + denied.Hint[1:] + "."
+		b.Why += " " + sentence(denied.Hint)
 	}
 	f := frame{Status: respond.Status(denied.Kind)}
 	if r.Method == http.MethodGet {

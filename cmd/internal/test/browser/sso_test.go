@@ -1,9 +1,13 @@
 package browser_test
 
 import (
+	"context"
+	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,7 +20,39 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestSingleSignOn follows the link in a notification through the provider to an acknowledgement.
+// escalationConfig has a second receiver, whose messages have the link of `tocsin help on-call`.
+const escalationConfig = `
+route: {receiver: team, group_by: [alertname], group_wait: 100ms, group_interval: 1s}
+receivers:
+  - {name: team, webhook_configs: [{url: "%s"}]}
+  - name: leads
+    slack_configs:
+      - api_url: %s
+        title_link: '{{ .ExternalURL }}/ack?receiver={{ .Receiver | urlquery }}{{ range .GroupLabels.SortedPairs }}&filter={{ printf "%%s=%%q" .Name .Value | urlquery }}{{ end }}'
+`
+
+// startSlack starts a fake Slack. It returns its URL, and a channel with the link in the first message.
+func startSlack(t *testing.T) (string, <-chan string) {
+	links := make(chan string, 1)
+	slack := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var message struct {
+			Attachments []struct {
+				Link string `json:"title_link"`
+			}
+		}
+		if json.NewDecoder(r.Body).Decode(&message) == nil && len(message.Attachments) > 0 {
+			select {
+			case links <- message.Attachments[0].Link:
+			default:
+			}
+		}
+		io.WriteString(w, "ok")
+	}))
+	t.Cleanup(slack.Close)
+	return slack.URL, links
+}
+
+// TestSingleSignOn follows the link in an escalation through the provider to an acknowledgement.
 // It then stops the provider, and checks that only new sign-ins fail.
 func TestSingleSignOn(t *testing.T) {
 	t.Parallel()
@@ -32,7 +68,8 @@ func TestSingleSignOn(t *testing.T) {
 	for name, text := range map[string]string{
 		"oidc.secret": provider.ClientSecret,
 		"ci.token":    token,
-		"tocsin.yml": fmt.Sprintf(`access:
+		"tocsin.yml": fmt.Sprintf(`receivers: {team: {escalate: [{after: 1s, to: leads}]}}
+access:
   anonymous: none
   tokens: [{name: ci, role: operator, secret_file: ci.token}]
   oidc: {issuer: %q, client_id: %q, client_secret_file: oidc.secret}
@@ -42,7 +79,8 @@ func TestSingleSignOn(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	node := testkit.StartNode(t, testkit.NodeOptions{Dir: dir, Config: fmt.Sprintf(config, sink.URL)})
+	slack, links := startSlack(t)
+	node := testkit.StartNode(t, testkit.NodeOptions{Dir: dir, Config: fmt.Sprintf(escalationConfig, sink.URL, slack)})
 	_, port, _ := net.SplitHostPort(strings.TrimPrefix(node.Base, "http://"))
 	site := "http://node." + domain + ":" + port
 	node.Terminate(t, waitTimeout)
@@ -57,25 +95,41 @@ func TestSingleSignOn(t *testing.T) {
 	}
 	notify("DiskFull")
 
-	p := openTab(t, site+"/ack?receiver=team&q=DiskFull")
+	var p *tab
+	select {
+	case link := <-links:
+		p = openTab(t, link)
+	case <-time.After(waitTimeout):
+		t.Fatal("DiskFull was not escalated")
+	}
 	p.awaitText("#provider", "Sign in with")
+	p.awaitText("[role=alert]", "This requires the operator role.")
+	p.screenshot("sign-in-1440")
+	p.resize(390, 844)
+	p.screenshot("sign-in-390")
+	p.resize(1440, 900)
 	p.click("#provider")
 	p.await("the link's view is shown", `location.pathname == "/ack" && document.readyState == "complete"`)
 	p.write("[name=comment]", "on it\r")
 	p.awaitText("#sec-crit .calm", "ann@example.com is on it")
-	if audit := node.Get("/api/tocsin/v1/audit?action=ack").Body; !strings.Contains(audit, `"who":"user:ann@example.com"`) {
-		t.Errorf("audit log = %s, want an acknowledgement by ann", audit)
-	}
 
 	provider.Server.Close()
 	node.Terminate(t, waitTimeout)
 	node.Restart(t)
 	notify("Down")
+	socket := testkit.NewClientWithDialer("http://node", func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, "admin.sock"))
+	})
+	defer socket.Close()
+	if audit := socket.Get("/api/tocsin/v1/audit?action=ack"); !strings.Contains(audit.Body, `"who":"user:ann@example.com"`) {
+		t.Errorf("audit log over the admin socket = %v, want an acknowledgement by ann", audit)
+	}
 	p.do(chromedp.Navigate(site + "/"))
 	p.awaitText("footer", "signed in as ann@example.com")
 	p.click("footer button")
 	p.click("#provider")
 	p.awaitText("[role=alert]", "the sign-in provider is unavailable")
+	p.screenshot("sign-in-provider-down")
 	p.write("[name=token]", token+"\r")
 	p.awaitText("footer", "signed in as ci")
 }
