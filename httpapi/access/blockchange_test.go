@@ -17,7 +17,7 @@ func TestDescribeChange(t *testing.T) {
 		if block == "" {
 			return nil
 		}
-		a, err := config.ParseAccess([]byte("access: {"+block+"}"), "/")
+		a, err := config.ParseAccess(t.Context(), []byte("access: {"+block+"}"), "/")
 		if err != nil {
 			t.Fatal(err)
 		}
