@@ -31,12 +31,18 @@ func TestMutants(t *testing.T) {
 			runBuilder(t, "-o", binary, "-mutant", name)
 			cmd := exec.Command(binary, "-test.run=^TestSimulation$", "-sim.menu="+menu, "-sim.nodes="+nodes, "-sim.rule="+rule,
 				fmt.Sprintf("-sim.runs=%d", *mutantRuns), fmt.Sprintf("-sim.procs=%d", *simProcs))
+			marker := "FAIL: seed"
+			if rule == "I26" {
+				// The patched runtime supports only one bubble at a time. The scenario runs a twentieth of the seeds.
+				cmd = exec.Command(binary, "-test.run=^TestAutoRecover$/^"+menu+"$", "-test.parallel=1", fmt.Sprintf("-sim.runs=%d", *mutantRuns))
+				marker = "VIOLATION I26"
+			}
 			cmd.Dir = sourceDir
 			out, err := cmd.CombinedOutput()
 			if err == nil {
 				t.Fatalf("the mutant was not caught in %d seeds with the faults %s", *mutantRuns, menu)
 			}
-			at := strings.Index(string(out), "FAIL: seed")
+			at := strings.Index(string(out), marker)
 			if at < 0 || !strings.Contains(string(out), "VIOLATION") {
 				t.Fatalf("the simulation failed without a violation:\n%s", out)
 			}

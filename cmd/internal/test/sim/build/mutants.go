@@ -4,6 +4,9 @@ package main
 //
 // faults lists the faults that expose the bug. Injecting only these finds it in far fewer seeds
 // than drawing from all faults. nodes is the cluster size that the bug needs.
+//
+// Only TestAutoRecover checks I26. For a mutant that must violate I26, faults names one of that
+// test's scenarios, and nodes is unused.
 type mutant struct {
 	name    string
 	faults  string
@@ -95,6 +98,9 @@ var mutants = []mutant{
 	{"old-votes-stay", "bootstrap", 3, []patch{
 		{"cluster/members/bootstrap.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
 	}},
+	{"unreachable-counts-as-lost", "partition", 0, []patch{
+		{"cluster/autorecover/step.go", "		if !responds && !v.hasSuccessor(m) &&", "		if voters < 0 && !responds && !v.hasSuccessor(m) &&"},
+	}},
 }
 
 // mustViolate names the invariant that has to catch a mutant. For other mutants any violation
@@ -103,6 +109,7 @@ var mustViolate = map[string]string{
 	"heartbeats-bypass-main-loop":     "I5",
 	"write-is-decided-on-stale-state": "I14",
 	"hung-disk-is-not-noticed":        "I15",
+	"unreachable-counts-as-lost":      "I26",
 }
 
 func findMutant(name string) (mutant, bool) {
