@@ -1,7 +1,8 @@
 // Package amimport imports the silences and the notification log of an Alertmanager.
 //
 // The data comes from the files in the data directory ([Importer.Start]), or from the Alertmanagers
-// that are still running during a rolling update ([Importer.CopyFromPeers]).
+// that are still running during a rolling update ([Importer.CopyFromPeers]). The same copy brings
+// the silences of a single Tocsin node to the new pods when a StatefulSet is scaled up.
 //
 // # Corrupt files
 //

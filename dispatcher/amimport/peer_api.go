@@ -3,7 +3,6 @@ package amimport
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -29,46 +28,62 @@ const (
 	maxSilenceBytes  = 1 << 20
 )
 
-var errNotAlertmanager = errors.New("the peer is not an Alertmanager")
-
 // peerAPI is a client for the HTTP API of a peer. It follows no redirects.
 type peerAPI struct {
 	transport http.RoundTripper
 	url       string
+	// findUnclustered is PeerOptions.Unclustered.
+	findUnclustered bool
 }
 
-// identify returns nil if the API belongs to an Alertmanager that gossips on the port of the given
-// address. It returns errNotAlertmanager if the API belongs to something else, and another error if
-// that is still unknown.
-func (a peerAPI) identify(ctx context.Context, address string) error {
+// peerKind is what responds at a peer's address.
+type peerKind int
+
+const (
+	// otherPeer has no data to copy.
+	otherPeer peerKind = iota
+	// alertmanagerPeer is an Alertmanager that gossips on the port of the peer's address.
+	alertmanagerPeer
+	// unclusteredPeer is a Tocsin node without a cluster port.
+	unclusteredPeer
+)
+
+// identify returns the kind of the peer with the given address, or an error if that is still unknown.
+func (a peerAPI) identify(ctx context.Context, address string) (peerKind, error) {
 	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
 	defer cancel()
 	// Tocsin serves the same API as Alertmanager, but only Tocsin has this path.
 	resp, err := a.get(ctx, "/-/quorum")
 	if err != nil {
-		return err
+		return otherPeer, err
 	}
 	resp.Body.Close()
-	if resp.StatusCode != http.StatusNotFound {
-		return errNotAlertmanager
+	isTocsin := resp.StatusCode != http.StatusNotFound
+	if isTocsin && !a.findUnclustered {
+		return otherPeer, nil
 	}
 	var status struct {
 		Cluster struct {
-			Name  string
-			Peers [maxPeers]struct{ Name, Address string }
+			Name, Status string
+			Peers        [maxPeers]struct{ Name, Address string }
 		}
 	}
 	err = a.decode(ctx, "/api/v2/status", maxStatusBytes, func(d *json.Decoder) error { return d.Decode(&status) })
-	if err != nil {
-		return err
+	switch {
+	case err != nil:
+		return otherPeer, err
+	case isTocsin && status.Cluster.Status == "disabled":
+		return unclusteredPeer, nil
+	case isTocsin:
+		return otherPeer, nil
 	}
 	// The peer's machine may also run an Alertmanager of another cluster.
 	for _, p := range status.Cluster.Peers {
 		if p.Name == status.Cluster.Name && portOf(p.Address) == portOf(address) {
-			return nil
+			return alertmanagerPeer, nil
 		}
 	}
-	return errNotAlertmanager
+	return otherPeer, nil
 }
 
 func portOf(address string) string {
@@ -134,11 +149,15 @@ type apiSilence struct {
 	ID, CreatedBy, Comment      string
 	StartsAt, EndsAt, UpdatedAt time.Time
 	Annotations                 map[string]string
-	Matchers                    []struct {
-		Name, Value string
-		IsRegex     bool
-		IsEqual     *bool // absent before Alertmanager 0.22
-	}
+	Matchers                    []apiMatcher
+	// MatcherSets replaces Matchers if a Tocsin node's silence has several sets.
+	MatcherSets [][]apiMatcher
+}
+
+type apiMatcher struct {
+	Name, Value string
+	IsRegex     bool
+	IsEqual     *bool // absent before Alertmanager 0.22
 }
 
 // record converts s to a record of Alertmanager's silences file.
@@ -146,8 +165,16 @@ func (s *apiSilence) record() *silencepb.MeshSilence {
 	out := &silencepb.Silence{
 		Id: s.ID, CreatedBy: s.CreatedBy, Comment: s.Comment, Annotations: s.Annotations,
 		StartsAt: timestamppb.New(s.StartsAt), EndsAt: timestamppb.New(s.EndsAt), UpdatedAt: timestamppb.New(s.UpdatedAt),
+		Matchers: matcherRecords(s.Matchers),
 	}
-	for _, m := range s.Matchers {
+	for _, set := range s.MatcherSets {
+		out.MatcherSets = append(out.MatcherSets, &silencepb.MatcherSet{Matchers: matcherRecords(set)})
+	}
+	return &silencepb.MeshSilence{Silence: out}
+}
+
+func matcherRecords(matchers []apiMatcher) (out []*silencepb.Matcher) {
+	for _, m := range matchers {
 		matcher := &silencepb.Matcher{Type: silencepb.Matcher_EQUAL, Name: m.Name, Pattern: m.Value}
 		switch negated := m.IsEqual != nil && !*m.IsEqual; {
 		case negated && m.IsRegex:
@@ -157,7 +184,7 @@ func (s *apiSilence) record() *silencepb.MeshSilence {
 		case m.IsRegex:
 			matcher.Type = silencepb.Matcher_REGEXP
 		}
-		out.Matchers = append(out.Matchers, matcher)
+		out = append(out, matcher)
 	}
-	return &silencepb.MeshSilence{Silence: out}
+	return out
 }

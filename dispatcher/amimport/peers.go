@@ -2,7 +2,6 @@ package amimport
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -34,6 +33,9 @@ type PeerOptions struct {
 	Transport http.RoundTripper
 	// PullState returns the gossip state of the peer with the given address.
 	PullState func(ctx context.Context, address string) ([]byte, error)
+	// Unclustered extends the copy to the silences of Tocsin peers without a cluster port. Such a peer
+	// is the first pod of a StatefulSet that is being scaled up, and joins only after its restart.
+	Unclustered bool
 }
 
 // CopyFromPeers imports the data of the configured peers that are Alertmanagers, and follows their
@@ -71,7 +73,7 @@ func (im *Importer) CopyFromPeers(ctx context.Context, o PeerOptions) {
 			ready = nil
 			if v := im.opts.Machine.View().Config(); v != nil && v.Stamp < model.MillisOf(started.Add(-clockTolerance)) {
 				if pending != nil {
-					im.opts.Logger.Warn("Discarded the data of Alertmanager peers, because this node has joined an existing cluster")
+					im.opts.Logger.Warn("Discarded the data copied from peers, because this node has joined an existing cluster")
 				}
 				im.publish(fromPeers, nil)
 				return
@@ -95,7 +97,7 @@ func (im *Importer) CopyFromPeers(ctx context.Context, o PeerOptions) {
 		done, _, err := im.importOnce(ctx, pending)
 		if err != nil {
 			if retry = time.After(retryInterval); ctx.Err() == nil && time.Since(warned) >= warnInterval {
-				im.opts.Logger.Warn("Failed to import the data of Alertmanager peers; retrying", "err", err)
+				im.opts.Logger.Warn("Failed to import the data copied from peers; retrying", "err", err)
 				warned = time.Now()
 			}
 			continue
@@ -119,7 +121,7 @@ type peerPoller struct {
 
 // peer is what the poller knows about one address.
 type peer struct {
-	// lastSeen is when the peer last responded as an Alertmanager, or zero.
+	// lastSeen is when the peer last responded as a source of data, or zero.
 	lastSeen time.Time
 	// ignored is set once the peer has responded as something else.
 	ignored bool
@@ -180,19 +182,26 @@ func (p *peerPoller) poll(ctx context.Context) (more bool) {
 	return more
 }
 
-// read adds the data of one peer to the copy, if the peer is an Alertmanager.
+// read adds the data of one peer to the copy, unless it is an otherPeer.
 func (p *peerPoller) read(ctx context.Context, address string, state *peer) {
-	api := peerAPI{transport: p.opts.Transport, url: p.opts.APIURL(address)}
-	if err := api.identify(ctx, address); err != nil {
-		state.ignored = errors.Is(err, errNotAlertmanager)
+	api := peerAPI{transport: p.opts.Transport, url: p.opts.APIURL(address), findUnclustered: p.opts.Unclustered}
+	kind, err := api.identify(ctx, address)
+	switch {
+	case kind == otherPeer:
+		state.ignored = err == nil
 		return
-	}
-	if state.lastSeen.IsZero() {
+	case !state.lastSeen.IsZero():
+	case kind == unclusteredPeer:
+		p.log.Info("Copying silences from a peer that has no cluster port yet", "peer", address)
+	default:
 		p.log.Info("Copying silences and notification log from an Alertmanager peer", "peer", address)
 	}
 	state.lastSeen = time.Now()
-	// The gossip state comes first, because its silences have fields that the API omits.
-	stateErr := p.readGossipState(ctx, address)
+	var stateErr error
+	if kind == alertmanagerPeer {
+		// The gossip state comes first, because its silences have fields that the API omits.
+		stateErr = p.readGossipState(ctx, address)
+	}
 	silencesErr := api.silences(ctx, p.copy.addSilence)
 	if stateErr == nil && silencesErr == nil || ctx.Err() != nil || time.Since(state.warned) < warnInterval {
 		return
@@ -202,7 +211,7 @@ func (p *peerPoller) read(ctx context.Context, address string, state *peer) {
 		p.log.Warn("Failed to copy the notification log from an Alertmanager peer; notifications may be repeated", "peer", address, "err", stateErr)
 	}
 	if silencesErr != nil {
-		p.log.Warn("Failed to copy silences from an Alertmanager peer", "peer", address, "err", silencesErr)
+		p.log.Warn("Failed to copy silences from a peer", "peer", address, "err", silencesErr)
 	}
 }
 

@@ -86,7 +86,7 @@ func (c *testCluster) copyFrom(p *fakePeer, dir string) (ready, ended chan struc
 		im.CopyFromPeers(c.t.Context(), PeerOptions{
 			Addresses: func() []string { return []string{peerAddress} },
 			APIURL:    func(string) string { return "http://10.0.0.1:9093" },
-			Transport: p,
+			Transport: p, Unclustered: true,
 			PullState: func(context.Context, string) ([]byte, error) {
 				if p.state == nil {
 					return nil, io.EOF
@@ -227,5 +227,24 @@ func TestCopyIsBounded(t *testing.T) {
 	}
 	if !errors.Is(err, errCopyTooLarge) || c.size > maxCopyBytes {
 		t.Errorf("the copy has %d bytes after the error %v, want errCopyTooLarge", c.size, err)
+	}
+}
+
+func TestCopyFromTocsinPeer(t *testing.T) {
+	for status, wantCopy := range map[string]bool{"disabled": true, "ready": false} {
+		synctest.Test(t, func(t *testing.T) {
+			sets := `{"matcherSets":[[{"name":"a","value":"1"}],[{"name":"b","value":"2"}]],`
+			responses := alertmanagerResponses(strings.Replace(silenceJSON("s1", "", time.Hour), "{", sets, 1))
+			responses["/-/quorum"], responses["/api/v2/status"] = "OK", `{"cluster":{"status":"`+status+`"}}`
+			c := newTestCluster(t, importYAML)
+			p := &fakePeer{responses: responses}
+			ready, ended := c.copyFrom(p, t.TempDir())
+			close(ready)
+			p.serve(nil)
+			<-ended
+			if s, copied := c.Log.Machine.View().Silence("s1"); copied != wantCopy || copied && len(s.MatcherSets) != 2 {
+				t.Errorf("cluster status %s: the silence is %+v, want a copy with both matcher sets: %t", status, s, wantCopy)
+			}
+		})
 	}
 }

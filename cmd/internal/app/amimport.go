@@ -28,7 +28,8 @@ func (n *Node) importer() *amimport.Importer {
 
 // copyFromAlertmanagers starts copying data from the peers that still run Alertmanager, if this node
 // is new. The replicas of a StatefulSet have the same flags, so the peers are assumed to use this
-// node's web port, route prefix and cluster label.
+// node's web port, route prefix and cluster label. It also copies the silences of a Tocsin peer that
+// has yet to be restarted with a cluster port.
 func (n *Node) copyFromAlertmanagers(importer *amimport.Importer) {
 	s, peers := &n.opts.Settings, n.cluster.Peers
 	_, port, err := net.SplitHostPort(n.WebAddress())
@@ -58,6 +59,7 @@ func (n *Node) copyFromAlertmanagers(importer *amimport.Importer) {
 			}
 			return state, err
 		},
+		Unclustered: s.Raft.AutoRecover,
 	}
 	n.startTask("copy from Alertmanagers", closeTimeout, func(ctx context.Context) error {
 		importer.CopyFromPeers(ctx, options)

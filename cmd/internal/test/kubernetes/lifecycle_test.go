@@ -58,7 +58,7 @@ func TestScaling(t *testing.T) {
 		r.check(t, "Installed", "first")
 	})
 	r.step(t, "scale to three", func(t *testing.T) {
-		r.allowRepeat() // until the first pod joins them, the new pods know nothing of its state
+		r.allowRepeat(silenced) // until the first pod joins them, the new pods have only its silences
 		r.deploy(t, 3, r.config("first"))
 		r.check(t, "ScaledUp", "first")
 	})
