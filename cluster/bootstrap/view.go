@@ -20,8 +20,8 @@ type Node struct {
 	Cluster model.ClusterID `json:"cluster,omitempty"`
 	// Members is the number of members of Cluster.
 	Members int `json:"members,omitempty"`
-	// Origin is the cluster from whose state Cluster began, if any.
-	Origin model.ClusterID `json:"origin,omitempty"`
+	// Origins lists the clusters from whose state Cluster began, directly or through each other.
+	Origins []model.ClusterID `json:"origins,omitempty"`
 	// Empty is set if the node has no Raft log, so that it can bootstrap a cluster.
 	Empty bool `json:"empty,omitempty"`
 	// Peers lists the node's own ID and the IDs of those configured peers that responded to it. It

@@ -32,6 +32,8 @@ const (
 	JoinImporting JoinPhase = "importing"
 	// JoinDone means that the cluster has the node's data.
 	JoinDone JoinPhase = "done"
+	// JoinAbandoned may follow JoinImporting instead. It means that the old files must be moved back.
+	JoinAbandoned JoinPhase = "abandoned"
 )
 
 // Join is the content of JoinFile.
@@ -90,8 +92,13 @@ func (j Join) Save(dir string) error {
 // ResumeJoin advances an admitted join to phase JoinImporting: it moves the files of the old
 // cluster aside and gives the node its new identity. It returns the join, which is the zero Join if
 // there never was one. It fails with store.ErrLocked if the node is running.
+//
+// If the join was abandoned, ResumeJoin restores the old files, and returns the zero Join.
 func ResumeJoin(dir string) (Join, error) {
 	j, err := loadJoin(dir)
+	if err == nil && j.Phase == JoinAbandoned {
+		return Join{}, moveBack(dir, j.KeptIn)
+	}
 	if err == nil && j.Phase == JoinAdmitted {
 		if err = moveAside(dir, j.KeptIn); err == nil {
 			j.Phase = JoinMoved
@@ -106,6 +113,9 @@ func ResumeJoin(dir string) (Join, error) {
 	}
 	return j, err
 }
+
+// clusterFiles lists the files that belong to a node's cluster. moveBack needs StateFile to be first.
+var clusterFiles = []string{StateFile, LocalFile, RaftDir, CredentialsFile, IdentityFile}
 
 // moveAside moves the files that belong to the old cluster into a subdirectory with the given name.
 // The stored alerts stay in place.
@@ -127,12 +137,39 @@ func moveAside(dir, name string) error {
 	if err := os.MkdirAll(keptDir, 0o700); err != nil {
 		return err
 	}
-	for _, file := range []string{StateFile, LocalFile, RaftDir, CredentialsFile, IdentityFile} {
-		if err := os.Rename(filepath.Join(dir, file), filepath.Join(keptDir, file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	return moveClusterFiles(dir, keptDir)
+}
+
+// moveBack undoes moveAside, and deletes JoinFile. It may be repeated after an interruption.
+func moveBack(dir, name string) error {
+	keptDir := filepath.Join(dir, name)
+	if _, err := os.Lstat(filepath.Join(keptDir, StateFile)); err == nil { // no file has been moved back yet
+		for _, file := range clusterFiles {
+			if err := os.RemoveAll(filepath.Join(dir, file)); err != nil {
+				return err
+			}
+		}
+		if err := atomicfile.SyncDir(dir); err != nil {
 			return err
 		}
 	}
-	return errors.Join(atomicfile.SyncDir(keptDir), atomicfile.SyncDir(dir))
+	if err := moveClusterFiles(keptDir, dir); err != nil {
+		return err
+	}
+	if err := errors.Join(os.Remove(filepath.Join(dir, JoinFile)), atomicfile.SyncDir(dir)); err != nil {
+		return err
+	}
+	_ = os.Remove(keptDir) // a leftover directory does no harm
+	return nil
+}
+
+func moveClusterFiles(fromDir, toDir string) error {
+	for _, file := range clusterFiles {
+		if err := os.Rename(filepath.Join(fromDir, file), filepath.Join(toDir, file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return errors.Join(atomicfile.SyncDir(toDir), atomicfile.SyncDir(fromDir))
 }
 
 func installIdentity(dir string, j Join) error {

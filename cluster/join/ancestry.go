@@ -19,6 +19,9 @@ type ancestry struct {
 	// stale is set if the cluster being joined began from the state of the previous cluster, or if
 	// both began from the same cluster.
 	stale backup.Fork
+	// known is the part of the shared past that the previous cluster is sure to have had. It is unset
+	// if the other cluster began from the previous one, whose last node may have lagged behind.
+	known backup.Fork
 }
 
 // ancestryOf compares the previous cluster's state, which may be nil, with the state of the cluster
@@ -27,13 +30,31 @@ func ancestryOf(previous, joined *fsm.View) (a ancestry) {
 	if previous == nil {
 		return a
 	}
-	switch ours, theirs := backup.ForkOf(previous), backup.ForkOf(joined); {
-	case ours.Cluster == joined.Cluster():
-		a.returning = ours
-	case theirs.Cluster == previous.Cluster(), theirs.Cluster == ours.Cluster:
-		a.stale = theirs
+	ours, theirs := backup.ForksOf(previous), backup.ForksOf(joined)
+	if fork, ok := forkFrom(joined.Cluster(), ours); ok {
+		return ancestry{returning: fork, known: fork}
+	}
+	if fork, ok := forkFrom(previous.Cluster(), theirs); ok {
+		return ancestry{stale: fork}
+	}
+	for _, our := range ours {
+		if their, ok := forkFrom(our.Cluster, theirs); ok {
+			// The shared past ends at the earlier fork. After it, an index means another change in each cluster.
+			shared := backup.Fork{Cluster: our.Cluster, Index: min(our.Index, their.Index), At: min(our.At, their.At)}
+			return ancestry{stale: shared, known: shared}
+		}
 	}
 	return a
+}
+
+// forkFrom returns the fork that left the given cluster.
+func forkFrom(cluster model.ClusterID, forks []backup.Fork) (backup.Fork, bool) {
+	for _, f := range forks {
+		if f.Cluster == cluster {
+			return f, true
+		}
+	}
+	return backup.Fork{}, false
 }
 
 func (a ancestry) isStale() bool { return a.stale.Cluster != "" }
@@ -41,7 +62,7 @@ func (a ancestry) isStale() bool { return a.stale.Cluster != "" }
 // planEndings plans the end of the cluster's silences and acknowledgements that this node ended,
 // and no longer stores, while it was alone.
 func (im *importAttempt) planEndings(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []plannedWrite) {
-	origin := im.ancestry.returning
+	origin := im.ancestry.known
 	if origin.Cluster == "" {
 		return nil
 	}

@@ -30,7 +30,9 @@ func (j *Joiner) autoJoin(ctx context.Context) {
 			foundAt, wait = time.Time{}, autoJoinInterval
 			continue
 		}
-		if foundAt.IsZero() {
+		// The patience begins only when the other node is able to join. A stranded member with an old
+		// state is not, until it has continued alone.
+		if foundAt.IsZero() || !other.MayJoinUs {
 			foundAt = time.Now()
 		}
 		if other.MayJoinUs && time.Since(foundAt) < autoJoinPatience {

@@ -165,7 +165,9 @@ func (m *Manager) Describe() bootstrap.Node {
 	if m.raft.IsMember() {
 		cfg, _ := m.raft.Configuration()
 		node.Cluster, node.Members = m.identity.Get().Cluster, len(cfg.Servers)
-		node.Origin = backup.ForkOf(m.opts.Machine.View()).Cluster
+		for _, fork := range backup.ForksOf(m.opts.Machine.View()) {
+			node.Origins = append(node.Origins, fork.Cluster)
+		}
 	}
 	if ids := m.discovery.respondingIDs(); ids != nil {
 		node.Peers = append([]model.NodeID{m.self}, ids...)

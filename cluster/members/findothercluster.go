@@ -84,7 +84,9 @@ func (m *Manager) isStranded(ctx context.Context, peerCount int) bool {
 		}
 		running++
 	}
-	return running >= peerCount && slices.ContainsFunc(outside, func(p bootstrap.Peer) bool { return p.Trusted && p.Node.Origin == ownCluster })
+	return running >= peerCount && slices.ContainsFunc(outside, func(p bootstrap.Peer) bool {
+		return p.Trusted && slices.Contains(p.Node.Origins, ownCluster)
+	})
 }
 
 // peersInOtherClusters queries the configured peers that gossip has found to be in another cluster.

@@ -27,6 +27,8 @@ const (
 	aloneCommittedDir = ".alone"
 	// newFilesDir is the subdirectory of both that holds the new files.
 	newFilesDir = "new"
+	// aloneBackupPrefix begins the final name of the directory.
+	aloneBackupPrefix = "before-alone-"
 )
 
 // AloneResult describes the cluster that ContinueAlone has prepared.
@@ -75,7 +77,7 @@ func (d DataDir) continueAlone() (result AloneResult, err error) {
 	}
 	scratchDir := filepath.Join(d.Path, aloneScratchDir)
 	dir := filepath.Join(scratchDir, newFilesDir)
-	if err := os.RemoveAll(scratchDir); err != nil {
+	if err := errors.Join(os.RemoveAll(scratchDir), d.pruneBackups(aloneBackupPrefix)); err != nil {
 		return result, err
 	}
 	defer os.RemoveAll(scratchDir)
@@ -101,6 +103,25 @@ func (d DataDir) continueAlone() (result AloneResult, err error) {
 	return result, atomicfile.SyncDir(d.Path)
 }
 
+// AbandonJoin returns a node with the pending join j to its previous cluster, and reports whether it
+// did. It does nothing if the node has received the other cluster's state, because ContinueAlone can
+// then begin from that state, or if the previous files are gone.
+func (d DataDir) AbandonJoin(j datadir.Join) (bool, error) {
+	s, err := d.Inspect()
+	hasNoState := errors.Is(err, datadir.ErrNoNode) || err == nil && s.ConfigRev == 0
+	if !hasNoState || !d.exists(filepath.Join(j.KeptIn, datadir.StateFile)) {
+		return false, nil
+	}
+	j.Phase = datadir.JoinAbandoned
+	if err = j.Save(d.Path); err == nil {
+		_, err = datadir.ResumeJoin(d.Path)
+	}
+	if err != nil {
+		return false, fmt.Errorf("abandon the join in %s: %w", d.Path, err)
+	}
+	return true, nil
+}
+
 // copyState copies the state file into dir, and applies the whole log to the copy.
 func (d DataDir) copyState(dir string, log consensus.Files, raft consensus.Contents) (origin backup.Fork, err error) {
 	if err := datadir.CopyTree(filepath.Join(dir, datadir.StateFile), filepath.Join(d.Path, datadir.StateFile)); err != nil {
@@ -114,11 +135,7 @@ func (d DataDir) copyState(dir string, log consensus.Files, raft consensus.Conte
 	if _, err := log.Replay(n.machine, raft, raft.Committed); err != nil {
 		return origin, err
 	}
-	v := n.machine.View()
-	origin = backup.Fork{Cluster: v.Cluster(), Index: v.Index(), At: model.MillisOf(d.now()), Access: backup.AccessSum(v)}
-	if c := v.Config(); c != nil {
-		origin.ConfigRev = c.Rev
-	}
+	origin = backup.NewFork(n.machine.View(), model.MillisOf(d.now()))
 	_, err = log.Replay(n.machine, raft, raft.Last)
 	return origin, err
 }
@@ -214,7 +231,7 @@ func (d DataDir) swapFiles() (backupDir string, err error) {
 	if err := os.RemoveAll(newDir); err != nil {
 		return "", err
 	}
-	backupDir = filepath.Join(d.Path, "before-alone-"+d.now().UTC().Format("20060102T150405.000Z"))
+	backupDir = filepath.Join(d.Path, aloneBackupPrefix+d.now().UTC().Format("20060102T150405.000Z"))
 	if err := os.Rename(oldDir, backupDir); err != nil {
 		return "", err
 	}

@@ -166,7 +166,7 @@ func (d DataDir) backUp() (string, error) {
 	prefix := "before-recovery-"
 	if d.Automatic {
 		prefix = automaticBackupPrefix
-		if err := d.pruneBackups(maxAutomaticBackups - 1); err != nil {
+		if err := d.pruneBackups(prefix); err != nil {
 			return "", err
 		}
 	}

@@ -86,13 +86,15 @@ func (d DataDir) restoreBackup() error {
 	return errors.Join(d.markFinished(), d.chown())
 }
 
-// pruneBackups deletes the oldest backups of automatic recoveries until at most keep remain.
-func (d DataDir) pruneBackups(keep int) error {
+// pruneBackups deletes the oldest backups with the given prefix, to make room for one more within
+// maxAutomaticBackups.
+func (d DataDir) pruneBackups(prefix string) error {
+	const keep = maxAutomaticBackups - 1
 	entries, err := os.ReadDir(d.Path) // sorted by name, and therefore by time
 	if err != nil {
 		return err
 	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !strings.HasPrefix(e.Name(), automaticBackupPrefix) })
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !strings.HasPrefix(e.Name(), prefix) })
 	for _, e := range entries[:max(0, len(entries)-keep)] {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(d.Path, e.Name())))
 	}

@@ -27,16 +27,34 @@ type Fork struct {
 	// ConfigRev is the version of the configuration at that time, and Access the AccessSum.
 	ConfigRev uint64 `json:"config"`
 	Access    string `json:"access,omitempty"`
+	// Earlier lists the forks that led to Cluster, newest first. Their own Earlier is empty.
+	Earlier []Fork `json:"earlier,omitempty"`
 }
 
-// ForkOf returns where the cluster of v separated from another. It returns the zero Fork if it
-// never did, or if the record is unreadable.
-func ForkOf(v *fsm.View) (f Fork) {
-	r, ok := v.Record(model.RecordPolicy, forkRecord)
-	if !ok || json.Unmarshal(r.Body, &f) != nil {
-		return Fork{}
+// maxEarlierForks limits Fork.Earlier.
+const maxEarlierForks = 15
+
+// NewFork returns the Fork of a cluster that begins from v at the given time.
+func NewFork(v *fsm.View, at model.Millis) Fork {
+	earlier := ForksOf(v)
+	f := Fork{Cluster: v.Cluster(), Index: v.Index(), At: at, Access: AccessSum(v), Earlier: earlier[:min(len(earlier), maxEarlierForks)]}
+	if c := v.Config(); c != nil {
+		f.ConfigRev = c.Rev
 	}
 	return f
+}
+
+// ForksOf returns the forks that led to the cluster of v, newest first. It returns nil if the cluster
+// began empty, or if the record is unreadable.
+func ForksOf(v *fsm.View) []Fork {
+	var f Fork
+	r, ok := v.Record(model.RecordPolicy, forkRecord)
+	if !ok || json.Unmarshal(r.Body, &f) != nil {
+		return nil
+	}
+	forks := append([]Fork{f}, f.Earlier...)
+	forks[0].Earlier = nil
+	return forks
 }
 
 // Command returns the command that stores f.

@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"tocsin/cluster/autorecover"
@@ -20,6 +21,21 @@ const recoveryTimeout = 10 * time.Minute
 // recoveryActor is the author of an automatic recovery in the audit log.
 const recoveryActor = "auto-recover"
 
+// recoveryRetryDelay is the time between a failure to rewrite the data directory and the next attempt.
+const recoveryRetryDelay = 10 * time.Minute
+
+// recoveryBackoff prevents a restart loop when a node cannot rewrite its data directory, for example
+// because the disk is full. A node without a quorum holds back notifications for a while after each
+// start, so in such a loop it might never send. It is safe for concurrent use.
+type recoveryBackoff struct{ failedAt atomic.Pointer[time.Time] }
+
+func (b *recoveryBackoff) recordFailure() { b.failedAt.Store(new(time.Now())) }
+
+func (b *recoveryBackoff) isOver() bool {
+	failedAt := b.failedAt.Load()
+	return failedAt == nil || time.Since(*failedAt) >= recoveryRetryDelay
+}
+
 // prepareRecovery undoes an interrupted recovery, and registers the closer that carries out the
 // next one. It must run before the data files are opened.
 func (n *Node) prepareRecovery() error {
@@ -35,10 +51,16 @@ func (n *Node) prepareRecovery() error {
 		return nil
 	}
 	n.closers.push("automatic recovery", recoveryTimeout, func(context.Context) error {
-		if step := n.recoveryStep.Load(); step != nil {
-			if err := n.applyRecovery(dir, *step); err != nil {
-				n.opts.Logger.Error("Failed to recover automatically; the data directory is unchanged", "err", err)
-			}
+		step := n.recoveryStep.Load()
+		if step == nil {
+			return nil
+		}
+		switch err := n.applyRecovery(dir, *step); {
+		case errors.Is(err, errLeaderFound):
+			n.opts.Logger.Warn("Canceled the automatic recovery", "reason", err)
+		case err != nil:
+			n.opts.recoveryBackoff.recordFailure()
+			n.opts.Logger.Error("Failed to recover automatically; the data directory is unchanged", "err", err, "retry_in", recoveryRetryDelay)
 		}
 		return nil
 	})
@@ -51,7 +73,11 @@ func (n *Node) startAutoRecovery() error {
 		return nil
 	}
 	n.startTask("recovery check", closeTimeout, func(ctx context.Context) error {
-		if step := n.cluster.Members.AwaitRecovery(ctx); step.Action != autorecover.Wait {
+		step := n.cluster.Members.AwaitRecovery(ctx)
+		for step.Action != autorecover.Wait && !n.opts.recoveryBackoff.isOver() {
+			step = n.cluster.Members.AwaitRecovery(ctx) // keep polling, because the other nodes need this node's report
+		}
+		if step.Action != autorecover.Wait {
 			n.opts.Logger.Warn("Restarting for an automatic recovery", "reason", step.Reason)
 			n.recoveryStep.Store(&step)
 			n.requestRestart()

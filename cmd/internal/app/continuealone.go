@@ -23,28 +23,37 @@ func (n *Node) continueAlone() error {
 	if !s.Raft.AutoRecover || n.opts.temp != nil {
 		return nil
 	}
-	if !s.IsClustered() && s.Raft.ListenAddress == "" {
+	if n.mustContinueAlone() {
 		n.prepareContinueAlone(dir, "--cluster.listen-address is empty")
 		return n.finishContinueAlone(dir)
 	}
 	n.closers.push("continuing alone", continueAloneTimeout, func(context.Context) error {
-		if n.stranded.Load() {
-			n.prepareContinueAlone(dir, "the cluster has no quorum, and a peer has continued without it")
+		if n.stranded.Load() && !n.prepareContinueAlone(dir, "the cluster has no quorum, and a peer has continued without it") {
+			n.opts.recoveryBackoff.recordFailure()
 		}
 		return nil
 	})
 	return nil
 }
 
-// prepareContinueAlone only logs a failure, because the node can still notify without a quorum.
-func (n *Node) prepareContinueAlone(dir recovery.DataDir, reason string) {
-	switch result, err := dir.ContinueAlone(); {
+// mustContinueAlone reports whether the node's flags tell it to be the only member of a cluster.
+func (n *Node) mustContinueAlone() bool {
+	s := &n.opts.Settings
+	return s.Raft.AutoRecover && n.opts.temp == nil && !s.IsClustered() && s.Raft.ListenAddress == ""
+}
+
+// prepareContinueAlone reports whether it has prepared a new cluster. It only logs a failure, because
+// the node can still notify without a quorum.
+func (n *Node) prepareContinueAlone(dir recovery.DataDir, reason string) bool {
+	result, err := dir.ContinueAlone()
+	switch {
 	case err != nil:
 		n.opts.Logger.Error("Failed to continue alone; this node has no quorum", "err", err, "next", "fix the cause and restart the node")
 	case result.Cluster != "":
 		n.opts.Logger.Warn("Continuing alone as a new cluster; recent writes may have been lost",
 			"reason", reason, "cluster", result.Cluster, "previous_cluster", result.Previous, "left_behind", result.LeftBehind)
 	}
+	return result.Cluster != ""
 }
 
 func (n *Node) finishContinueAlone(dir recovery.DataDir) error {
@@ -62,9 +71,12 @@ func (n *Node) startStrandedCheck() {
 		return
 	}
 	n.startTask("stranded check", closeTimeout, func(ctx context.Context) error {
-		if n.cluster.Members.AwaitStranded(ctx, len(s.Cluster.Peers)) {
-			n.stranded.Store(true)
-			n.requestRestart()
+		for n.cluster.Members.AwaitStranded(ctx, len(s.Cluster.Peers)) {
+			if n.opts.recoveryBackoff.isOver() {
+				n.stranded.Store(true)
+				n.requestRestart()
+				break
+			}
 		}
 		return nil
 	})

@@ -27,3 +27,6 @@ func CrashWhileLoading(dir string, v *model.ConfigVersion) {
 		rollout.OpenCrashGuard(dir, slog.New(slog.DiscardHandler)).Begin(v)
 	}
 }
+
+// SetDefaults prepares o as Serve does, so that the nodes opened with it belong to one process.
+func (o *Options) SetDefaults() { o.setDefaults() }

@@ -6,6 +6,7 @@ import (
 
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/join"
+	"tocsin/cluster/recovery"
 	"tocsin/dispatcher/oncall"
 	"tocsin/httpapi/access"
 )
@@ -17,6 +18,16 @@ func (n *Node) resumeJoin() error {
 	record, err := openOrReplace(n, filepath.Join(dir, datadir.JoinFile), func() (datadir.Join, error) { return datadir.ResumeJoin(dir) })
 	if err != nil {
 		return err
+	}
+	if record.IsPending() && n.mustContinueAlone() {
+		abandoned, err := recovery.DataDir{Path: dir, Now: n.opts.Now}.AbandonJoin(record)
+		if err != nil {
+			return err
+		}
+		if abandoned {
+			n.opts.Logger.Warn("Abandoned an unfinished join; continuing as the previous cluster", "reason", "--cluster.listen-address is empty")
+			record = datadir.Join{}
+		}
 	}
 	n.joinState = join.NewState(record, join.StateOptions{
 		DataDir: dir, LocalFile: localFile, Inherited: &n.inherited, Now: n.opts.Now, Logger: n.opts.Logger,

@@ -41,6 +41,8 @@ type Options struct {
 	web *sharedListeners
 	// temp is set if Settings.DataDir is a temporary copy of --storage.path.
 	temp *datadir.TempCopy
+	// recoveryBackoff outlives restarts of the node.
+	recoveryBackoff *recoveryBackoff
 }
 
 // Overrides lets tests replace parts of a node. The zero value replaces nothing.
@@ -70,6 +72,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.Started.IsZero() {
 		o.Started = time.Now()
+	}
+	if o.recoveryBackoff == nil {
+		o.recoveryBackoff = new(recoveryBackoff)
 	}
 }
 

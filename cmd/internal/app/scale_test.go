@@ -1,7 +1,9 @@
 package app_test
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -26,6 +28,14 @@ func newPods(t *testing.T, size int) *testCluster {
 	for _, n := range tc.nodes {
 		withTLS(n)
 		n.opts.Settings.Raft.AutoRecover = true
+	}
+	return tc
+}
+
+// withoutTLS makes a test much faster if its nodes poll each other for minutes.
+func (tc *testCluster) withoutTLS() *testCluster {
+	for _, n := range tc.nodes {
+		n.opts.Overrides.Security.TLSInTests = false
 	}
 	return tc
 }
@@ -333,5 +343,190 @@ func TestContinuingAloneSurvivesACrash(t *testing.T) {
 			}
 			tc.stopPods(n)
 		}
+	})
+}
+
+// The new pods notify before the first pod is restarted with a cluster port, so they need its silences.
+func TestNewPodsHonorTheSilencesOfTheFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 3)
+		first, second := tc.nodes[0], tc.nodes[1]
+		listen := func(nodes ...*testNode) {
+			for _, n := range nodes {
+				tc.stopPods(n)
+				l, err := n.host.Listen(9093)
+				if err != nil {
+					t.Fatal(err)
+				}
+				n.opts.Overrides.Listeners = []net.Listener{l}
+			}
+		}
+		listen(tc.nodes...)
+		tc.startPods(1, first)
+		early, expired := first.addSilence(t, "alertname", "Early"), first.addSilence(t, "alertname", "Expired")
+		tc.startPods(3, tc.nodes[1:]...)
+		tc.post(`{"alertname":"Early"}`, time.Now().Add(time.Hour))
+		late := first.addSilence(t, "alertname", "Late")
+		time.Sleep(5 * time.Second)
+		tc.post(`{"alertname":"Late"}`, time.Now().Add(time.Hour))
+		time.Sleep(40 * time.Second)
+		first.mustDo(t, http.MethodDelete, "/api/v2/silence/"+expired, "")
+
+		tc.stopPods(first)
+		first.opts.Overrides.Listeners = nil
+		tc.startPods(3, first)
+		tc.awaitMerge(tc.nodes...)
+		second.wantSilences(t, map[string]bool{early: true, late: true, expired: false})
+		tc.wantNotifications("after the join", map[string]int{"Early": 0, "Late": 0})
+	})
+}
+
+// A node that fails to rewrite its data directory, for example because the disk is full, must not
+// restart in a loop. It would never get to notify.
+func TestFailedRecoveryIsRetriedRarely(t *testing.T) {
+	for name, loseQuorum := range map[string]func(tc *testCluster){
+		"recovery": func(tc *testCluster) { tc.nodes[0].opts.Settings.DataDir = tc.t.TempDir() },
+		"stranded": func(tc *testCluster) { tc.startPods(1, tc.nodes[0]) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				tc := newPods(t, 2).withoutTLS()
+				first, second := tc.nodes[0], tc.nodes[1]
+				second.opts.SetDefaults()
+				tc.startPods(2, tc.nodes...)
+				tc.stopPods(first)
+				loseQuorum(tc)
+				tc.stopPods(first)
+				first.opts.Settings.Cluster = second.opts.Settings.Cluster
+				first.opts.Settings.Cluster.PeerName, first.opts.Settings.Cluster.ListenAddress = "node1", first.host.Address(clusterPort)
+				tc.start(first)
+				waitFor(t, 3*time.Minute, "the second node restarts", func() bool { return isClosed(second.Restart()) })
+
+				state := filepath.Join(second.opts.Settings.DataDir, datadir.StateFile)
+				hideErr := os.Rename(state, state+".hidden")
+				tc.stopPods(second)
+				if err := errors.Join(hideErr, os.Rename(state+".hidden", state)); err != nil {
+					t.Fatal(err)
+				}
+				tc.start(second)
+				second.fire(t, "Meanwhile", "a")
+				time.Sleep(9 * time.Minute)
+				if isClosed(second.Restart()) {
+					t.Fatal("the node restarts again soon after the failure")
+				}
+				if len(tc.receiver.notificationsFor("Meanwhile", "firing")) == 0 {
+					t.Error("the node did not notify")
+				}
+				tc.awaitMerge(tc.nodes...)
+			})
+		})
+	}
+}
+
+// The first pod has left its own cluster to join the others, which are scaled away before it gets
+// their state.
+func TestScaleDownDuringAJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 3)
+		first := tc.nodes[0]
+		tc.startPods(1, first)
+		own, silence := first.clusterID(), first.addSilence(t, "a", "b")
+		tc.startPods(3, tc.nodes[1:]...)
+		tc.startPods(3, first)
+		waitFor(t, time.Minute, "the first node is admitted", func() bool { return isClosed(first.Restart()) })
+		tc.stopPods(tc.nodes...)
+		tc.start(first)
+		time.Sleep(5 * time.Second)
+
+		tc.startPods(1, first)
+		if !first.Cluster().Peers.Quorum().Held || first.clusterID() != own {
+			t.Fatalf("status = %+v, want a quorum in cluster %s", first.Cluster().Status().Cluster, own)
+		}
+		added := first.addSilence(t, "a", "added")
+		tc.startPods(3, tc.nodes[1:]...)
+		tc.startPods(3, first)
+		tc.awaitMerge(tc.nodes...)
+		tc.nodes[1].wantSilences(t, map[string]bool{silence: true, added: true})
+	})
+}
+
+// As above, but the first pod has received the others' state, and has only its import left to do.
+func TestScaleDownBeforeTheImport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 3)
+		first := tc.nodes[0]
+		tc.startPods(1, first)
+		own := first.addSilence(t, "a", "own")
+		tc.startPods(3, tc.nodes[1:]...)
+		theirs := tc.nodes[1].addSilence(t, "a", "theirs")
+		tc.startPods(3, first)
+		tc.awaitMerge(tc.nodes...)
+		tc.stopPods(tc.nodes...)
+		record, err := datadir.ResumeJoin(first.opts.Settings.DataDir)
+		record.Phase, record.Import = datadir.JoinImporting, nil
+		if err := errors.Join(err, record.Save(first.opts.Settings.DataDir)); err != nil {
+			t.Fatal(err)
+		}
+
+		tc.startPods(1, first)
+		tc.awaitMerge(first)
+		first.wantSilences(t, map[string]bool{own: true, theirs: true, first.addSilence(t, "a", "added"): true})
+	})
+}
+
+// The third pod's volume waits while the first pod continues alone twice.
+func TestScaleDownToOneTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 3).withoutTLS()
+		first, second, third := tc.nodes[0], tc.nodes[1], tc.nodes[2]
+		first.opts.Settings.Retention = time.Minute
+		tc.startPods(3, tc.nodes...)
+		kept, forgotten := first.addSilence(t, "a", "kept"), first.addSilence(t, "a", "forgotten")
+		time.Sleep(time.Second)
+		tc.stopPods(second, third)
+		tc.startPods(1, first)
+		first.mustDo(t, http.MethodDelete, "/api/v2/silence/"+forgotten, "")
+		waitFor(t, time.Hour, "the expired silence is deleted", func() bool { return first.Machine().View().SilenceCount() == 1 })
+		for range 2 {
+			second.opts.Settings.DataDir = t.TempDir()
+			tc.startPods(2, first, second)
+			tc.awaitMerge(first, second)
+			tc.stopPods(second)
+			tc.startPods(1, first)
+		}
+		if backups, _ := filepath.Glob(filepath.Join(first.opts.Settings.DataDir, "before-alone-*")); len(backups) != 2 {
+			t.Errorf("the backups are %v, want the last two", backups)
+		}
+
+		tc.startPods(3, tc.nodes...)
+		tc.awaitMerge(tc.nodes...)
+		third.wantSilences(t, map[string]bool{kept: true, forgotten: false})
+	})
+}
+
+// Two nodes continue alone from the same cluster. The one that left first then uses log indexes that
+// the other had from their cluster.
+func TestJoinOfSiblingsKeepsTheChangesOfBoth(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 3).withoutTLS()
+		first, second := tc.nodes[0], tc.nodes[1]
+		second.opts.Settings.Retention = time.Minute
+		tc.startPods(3, tc.nodes...)
+		kept, forgotten := second.addSilence(t, "a", "kept"), second.addSilence(t, "a", "forgotten")
+		time.Sleep(time.Second)
+		tc.startPods(1, second)
+		want := map[string]bool{kept: true, forgotten: false, second.addSilence(t, "a", "alone"): true}
+		second.mustDo(t, http.MethodDelete, "/api/v2/silence/"+forgotten, "")
+		waitFor(t, time.Hour, "the expired silence is deleted", func() bool { return second.Machine().View().SilenceCount() == 2 })
+		waitFor(t, time.Minute, "the others have a quorum", func() bool { return first.Cluster().Peers.Quorum().Held })
+		for first.Machine().View().Index() <= second.Machine().View().Index() {
+			want[first.addSilence(t, "a", fmt.Sprint(len(want)))] = true
+		}
+		time.Sleep(time.Second)
+		tc.stopPods(tc.nodes[2])
+		tc.startPods(1, first)
+		tc.startPods(2, first, second)
+		tc.awaitMerge(first, second)
+		first.wantSilences(t, want)
 	})
 }
