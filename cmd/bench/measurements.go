@@ -57,6 +57,7 @@ var measurements = []measurement{
 	{name: "burst3", nodes: 3, measure: measureBurst, rows: burstRows("three nodes", 0)},
 	{name: "single", measure: measureSingleAlert, rows: []row{{"one alert to its webhook, p50, ms", 2}}},
 	{name: "silence", measure: measureSilence, rows: []row{{"making a silence, p50, ms", 3}}},
+	{name: "idle", nodes: 3, measure: measureIdle, rows: []row{{"idle, three nodes, millicores per node", 3}}},
 	{name: "silences", tocsinOnly: true, measure: measureSilenceChanges, rows: []row{{changeCost, 0}, {listingAfterChanges, 0}}},
 	{name: "million", tocsinOnly: true, measure: measureMillion, rows: []row{
 		{"1,000,000 alerts: resident, GiB", 0},
@@ -121,6 +122,14 @@ func measureSilence(tb *testbed) []float64 {
 		tb.check(tb.client.Post(tb.ctx, tb.node().URL+silencesPath, body))
 		return time.Since(began)
 	})}
+}
+
+// measureIdle measures a cluster that receives no requests. It first waits until the nodes have
+// stopped gossiping about their start.
+func measureIdle(tb *testbed) []float64 {
+	const warmUp, period = 15 * time.Second, 20 * time.Second
+	tb.pause(warmUp)
+	return []float64{tb.cpu(func() { tb.pause(period) }) * 1000 / period.Seconds() / float64(len(tb.cluster.Nodes))}
 }
 
 // measureSilenceChanges measures the cost of adding silences to 30,000 existing ones. By default,
