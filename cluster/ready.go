@@ -66,7 +66,7 @@ const recordInterval = time.Second
 // maintainRecord keeps this node's record in the replicated state up to date, so that other nodes
 // know its name and addresses without gossip.
 func (n *Node) maintainRecord(ctx context.Context) {
-	for clock.Sleep(ctx, recordInterval) {
+	for clock.Tick(ctx, recordInterval) {
 		if n.isReady() && n.Raft.HasQuorum() && n.Raft.IsMember() {
 			n.putRecord(ctx)
 		}

@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"context"
 	"iter"
 	"log/slog"
 	"time"
@@ -32,6 +33,9 @@ type Options struct {
 	// this node's applied state.
 	Outbox Outbox
 	Claims func() iter.Seq[*model.Entry]
+	// Pause, if set, waits between two checks of Claims, and returns false if ctx is done. It may wait
+	// for longer than d while there is a quorum and the ledger does not change.
+	Pause func(ctx context.Context, d time.Duration) bool
 	// Entries returns all entries of this node's applied state. If it is nil, a route edit causes
 	// duplicate notifications and leaves incidents open.
 	Entries func() iter.Seq[*model.Entry]

@@ -186,7 +186,7 @@ const (
 // run sweeps periodically while there is a quorum, until ctx is canceled.
 func (s *sendTracker) run(ctx context.Context) {
 	var quorumAge time.Duration
-	for sleep(ctx, sweepInterval) {
+	for s.pause(ctx) {
 		if !s.opts.Peers.Quorum().Held {
 			continue
 		}
@@ -195,6 +195,18 @@ func (s *sendTracker) run(ctx context.Context) {
 			s.forgetOldSends()
 		}
 	}
+}
+
+// pause waits for the next sweep. If no send is tracked, only a new claim can give sweep work, so
+// the wait may be longer while the ledger does not change.
+func (s *sendTracker) pause(ctx context.Context) bool {
+	s.mu.Lock()
+	idle := len(s.keys) == 0
+	s.mu.Unlock()
+	if idle && s.opts.Pause != nil {
+		return s.opts.Pause(ctx, sweepInterval)
+	}
+	return sleep(ctx, sweepInterval)
 }
 
 // sweep reports the results that the ledger has not acknowledged, and releases the claims

@@ -19,4 +19,6 @@
 //   - A single node, or one whose time was never confirmed, uses its machine's clock.
 //
 // A jump of more than two seconds is ignored at least until the next call of Clock.Judge.
+//
+// Sleep, Tick and Pacer time the loops of the other cluster packages.
 package clock

@@ -16,3 +16,9 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		return false
 	}
 }
+
+// Tick is like Sleep, but waits for at most d: until the wall clock reaches a multiple of d. Loops
+// that use Tick wake the process together instead of one by one, which saves CPU time.
+func Tick(ctx context.Context, d time.Duration) bool { return Sleep(ctx, untilTick(d)) }
+
+func untilTick(d time.Duration) time.Duration { return d - time.Duration(time.Now().UnixNano())%d }

@@ -20,7 +20,7 @@ type quorum struct {
 	lostAt                 time.Time // start of the current outage
 }
 
-// QuorumInterval is how often CheckQuorum must be called.
+// QuorumInterval is how long to Pause between two calls of CheckQuorum.
 const QuorumInterval = 100 * time.Millisecond
 
 // If two checks are suspendedGap or more apart, the process was probably suspended. There may have
@@ -70,7 +70,10 @@ func (r *Raft) WithoutQuorumFor() time.Duration {
 // call.
 func (r *Raft) CheckQuorum() (held, changed bool) {
 	held, confirmed := r.holdsQuorum()
-	return held, r.quorum.update(held, confirmed)
+	if changed = r.quorum.update(held, confirmed); changed {
+		r.Wake()
+	}
+	return held, changed
 }
 
 // holdsQuorum reports whether this node is the leader or has had contact with the leader within an

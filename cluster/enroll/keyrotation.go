@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
@@ -207,7 +206,7 @@ func (ca *CA) RunRotation(t *consensus.Term) {
 		return
 	}
 	wait, lastErr := rotationInterval, ""
-	for clock.Sleep(t.Context(), wait) {
+	for ca.opts.Raft.Pause(t.Context(), wait) {
 		err := ca.advanceKeys(t)
 		switch {
 		case t.Context().Err() != nil:

@@ -110,8 +110,6 @@ func (x *Exchange) Run(ctx context.Context) error {
 // pollPeers keeps one link running per peer until ctx is canceled.
 func (x *Exchange) pollPeers(ctx context.Context, links *sync.WaitGroup) {
 	x.lastPoll.Store(int64(time.Since(x.started)))
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
 	for {
 		if gap := x.sinceLastPoll(); gap > suspendedGap {
 			x.opts.Logger.Warn("Process was suspended; comparing alerts with peers", "duration", gap)
@@ -122,9 +120,7 @@ func (x *Exchange) pollPeers(ctx context.Context, links *sync.WaitGroup) {
 		x.lastPoll.Store(int64(time.Since(x.started)))
 		x.updateLinks(ctx, links, x.opts.Peers())
 		x.checkSyncTimeout()
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !x.opts.Pause(ctx, pollInterval) {
 			return
 		}
 	}

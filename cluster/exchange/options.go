@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"tocsin/cluster/clock"
 )
 
 // Peer is another node.
@@ -22,6 +24,9 @@ type Options struct {
 	Store Store
 	// Peers returns the currently known peers. It is called several times a second.
 	Peers func() []Peer
+	// Pause waits between two calls of Peers, and returns false if ctx is done. It may wait for
+	// longer than d, up to a second, while the peers do not change. The default is clock.Sleep.
+	Pause func(ctx context.Context, d time.Duration) bool
 	// ExpectPeers is set if other nodes are known to exist, even though Peers may not return them
 	// yet.
 	ExpectPeers bool
@@ -62,6 +67,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.QueueSize <= 0 {
 		o.QueueSize = 1 << 17
+	}
+	if o.Pause == nil {
+		o.Pause = clock.Sleep
 	}
 	if o.Now == nil {
 		o.Now = time.Now

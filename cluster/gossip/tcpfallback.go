@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"tocsin/cluster/clock"
 )
 
 // If UDP is blocked, memberlist falls back to TCP only for probes. Metadata changes then wait for
@@ -35,10 +37,7 @@ func (g *Gossip) runTCPFallback(ctx context.Context) {
 				_, _ = g.list.Join([]string{address}) // runJoin logs failures
 			})
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(fallbackInterval):
-		}
+		clock.Tick(ctx, fallbackInterval)
 	}
 }
 

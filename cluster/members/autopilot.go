@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
 	"tocsin/fsm/model"
 )
@@ -49,7 +48,7 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 		{interval: rebalanceInterval, run: a.resignIfOutvoted},
 		{interval: cleanupInterval, run: a.cleanUp, initialDelay: cleanupInterval},
 	}
-	for clock.Sleep(t.Context(), promoteInterval) {
+	for m.raft.Pause(t.Context(), promoteInterval) {
 		for i := range tasks {
 			task := &tasks[i]
 			if now := time.Now(); now.Sub(startedAt) >= task.initialDelay && !now.Before(task.next) {

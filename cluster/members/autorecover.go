@@ -28,7 +28,7 @@ func (m *Manager) recoversAutomatically() bool {
 // if ctx ends first, or if automatic recovery is disabled.
 func (m *Manager) AwaitRecovery(ctx context.Context) autorecover.Step {
 	logged := ""
-	for m.recoversAutomatically() && clock.Sleep(ctx, recoveryInterval) {
+	for m.recoversAutomatically() && clock.Tick(ctx, recoveryInterval) {
 		if m.raft.HasQuorum() {
 			m.identity.Update(func(identity *datadir.Identity) { identity.PeerCount = len(m.opts.ConfiguredPeers) })
 			logged = ""

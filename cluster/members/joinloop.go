@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"tocsin/cluster/bootstrap"
-	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/gossip"
@@ -35,7 +34,7 @@ func (m *Manager) Run(ctx context.Context) {
 		if cfg, raftRunning := m.raft.Configuration(); raftRunning {
 			m.reconcile(ctx, cfg)
 		}
-		if !clock.Sleep(ctx, max(reconcileInterval, m.enrollDelay)) {
+		if !m.raft.Pause(ctx, max(reconcileInterval, m.enrollDelay)) {
 			return
 		}
 	}

@@ -108,8 +108,8 @@ func (ps *Peers) watchGossip(ctx context.Context) {
 // pollQuorum refreshes the quorum, ranks and metadata periodically.
 func (ps *Peers) pollQuorum(ctx context.Context) {
 	lastLeaderAddress := ""
-	for clock.Sleep(ctx, consensus.QuorumInterval) {
-		ps.Refresh()
+	for ps.opts.Raft.Pause(ctx, consensus.QuorumInterval) {
+		ps.refresh()
 		ps.PublishMeta()
 		_, leaderAddress := ps.opts.Raft.Leader()
 		if lastLeaderAddress != "" && leaderAddress != lastLeaderAddress {

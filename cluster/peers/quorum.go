@@ -111,8 +111,14 @@ func (ps *Peers) countVoters() (alive, voters int) {
 	return alive, len(all)
 }
 
-// Refresh checks for a quorum, publishes any change, and recomputes the ranks.
+// Refresh checks for a quorum, publishes any change, and recomputes the ranks. Call it when a node's
+// state has changed. It also wakes the loops that poll the cluster's state.
 func (ps *Peers) Refresh() {
+	ps.opts.Raft.Wake()
+	ps.refresh()
+}
+
+func (ps *Peers) refresh() {
 	ps.logQuorum(ps.refreshQuorum())
 	ps.refreshRanks()
 }

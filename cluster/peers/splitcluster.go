@@ -261,7 +261,7 @@ func (sd *splitDetector) findInGossip() (out []sighting) {
 const splitInterval = time.Second
 
 func (sd *splitDetector) run(ctx context.Context) {
-	for clock.Sleep(ctx, splitInterval) {
+	for clock.Tick(ctx, splitInterval) {
 		sd.refresh()
 	}
 }

@@ -91,6 +91,7 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		BootCount:         n.cluster.Epoch(),
 		Outbox:            n.local.Journal,
 		Entries:           func() iter.Seq[*model.Entry] { return n.machine.View().Entries() },
+		Pause:             n.cluster.Raft.Pause,
 		Claims:            func() iter.Seq[*model.Entry] { return n.machine.View().Claims() },
 		IsPermanent:       isPermanent,
 		InSync:            func() bool { return n.exchange.IsInSync() },

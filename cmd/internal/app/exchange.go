@@ -21,6 +21,7 @@ func (n *Node) startExchange() {
 		Self:        string(n.cluster.ID()),
 		Store:       alerts,
 		Peers:       n.exchangePeers,
+		Pause:       n.cluster.Raft.Pause,
 		ExpectPeers: len(n.opts.Settings.Cluster.Peers) > 0 || n.joinState.IsPending(),
 		OnConnect:   n.swapOverlays,
 		Dial:        n.joinState.GateDial(n.cluster.DialExchange),

@@ -21,7 +21,7 @@ func tuneGC(ctx context.Context, alerts func() int) {
 		return
 	}
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	for percent, running := 100, true; running; running = clock.Sleep(ctx, time.Second) {
+	for percent, running := 100, true; running; running = clock.Tick(ctx, time.Second) {
 		metrics.Read(samples)
 		if want := gcPercent(alerts(), samples[0].Value.Uint64()); want != percent {
 			percent = want

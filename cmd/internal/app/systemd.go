@@ -89,7 +89,7 @@ func (s *systemdNotifier) endReports() {
 }
 
 func (s *systemdNotifier) updateStatus(ctx context.Context, n *Node, reported string) {
-	for clock.Sleep(ctx, statusInterval) {
+	for clock.Tick(ctx, statusInterval) {
 		if status := health.Summarize(n.cluster.Status()); status != reported {
 			reported = status
 			s.notify("STATUS=" + status)
