@@ -131,16 +131,22 @@ func (v View) hasSuccessor(m Member) bool {
 	return m.Name != "" && slices.ContainsFunc(v.Others, func(r Report) bool { return r.Name == m.Name && !v.isVoter(r.ID) })
 }
 
+// isSuccessor reports whether a responding node has taken the name of a missing member.
+func (v View) isSuccessor(r Report) bool {
+	return !v.isVoter(r.ID) && slices.ContainsFunc(v.Members, func(m Member) bool { return m.Name == r.Name && !v.responds(m.ID) })
+}
+
 // isPeerListComplete reports whether the current --cluster.peer list names exactly the responding
 // nodes, so that any other member must have been scaled away.
 //
 // A survivor may still run with an outdated list. Only the lists of new nodes, and lists that have
-// become shorter since the quorum was lost, are known to be current. The comparison uses names,
-// because DNS may omit a node that is merely unreachable.
+// become shorter since the quorum was lost, are known to be current. A successor counts as new even
+// if it has a log, because a leader can add it in the moment before it steps down. The comparison
+// uses names, because DNS may omit a node that is merely unreachable.
 func (v View) isPeerListComplete() bool {
 	responders, known := v.responders(), false
 	for _, witness := range responders {
-		if witness.HasLog() && !witness.FewerPeers {
+		if witness.HasLog() && !witness.FewerPeers && !v.isSuccessor(witness) {
 			continue
 		}
 		if !namesExactly(witness.Peers, responders) {

@@ -111,6 +111,10 @@ func TestNext(t *testing.T) {
 		},
 
 		"only the new pod has the shorter list": {base: scaledToTwo, want: Lead},
+		"the new pod with the shorter list has joined as a non-voter": {base: scaledToTwo, change: func(v *View) {
+			v.Members = append(v.Members, Member{"new1", "am-1", false})
+			v.Others[0].Cluster, v.Others[0].LastTerm, v.Others[0].LastIndex = "c", 2, 9
+		}, want: Lead},
 		"the peers are one service name": {
 			base: scaledToTwo, change: func(v *View) { v.Others[0].Peers = []string{"svc:9094"} }, reason: "am-2 does not respond",
 		},
