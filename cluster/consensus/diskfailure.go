@@ -18,8 +18,8 @@ type guardedLog struct {
 	log      Log
 	watchdog *watchdog
 	faults   DiskFaults
-	fail     func(error)            // returns after the engine is disconnected
-	onAppend func(lastIndex uint64) // called before entries are written
+	fail     func(error) // returns after the engine is disconnected
+	onAppend func()      // called before entries are written
 	// written counts the bytes of entries since the last snapshot.
 	written atomic.Int64
 }
@@ -65,9 +65,7 @@ func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 	for _, l := range logs {
 		g.written.Add(int64(len(l.Data)))
 	}
-	if len(logs) > 0 {
-		g.onAppend(logs[len(logs)-1].Index)
-	}
+	g.onAppend()
 	return g.write("append to the raft log", func() error { return g.log.StoreLogs(logs) })
 }
 

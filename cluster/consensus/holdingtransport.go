@@ -18,14 +18,15 @@ var errUnreachable = errors.New("node is unreachable")
 // holdingTransport holds replication requests to an unreachable follower, and sends them as soon as
 // a heartbeat succeeds. Raft itself would back off for up to ten seconds. During that time a
 // returning follower would receive heartbeats but not its missing entries, and consider itself up
-// to date. The transport also holds the repeated requests to idle followers.
+// to date.
 type holdingTransport struct {
 	*raft.NetworkTransport
 	ctx  context.Context // canceled when the engine disconnects
 	raft atomic.Pointer[raft.Raft]
-	idle *idleFollowers
 
-	mu sync.Mutex // guards unreachable
+	mu sync.Mutex // guards the fields below
+	// heartbeats holds the time of the last successful heartbeat to each reachable follower.
+	heartbeats map[raft.ServerID]time.Time
 	// unreachable holds the followers whose last request failed. Each channel is closed when a
 	// heartbeat succeeds.
 	unreachable map[raft.ServerID]chan struct{}
@@ -38,8 +39,11 @@ var (
 	_ raft.WithClose   = (*holdingTransport)(nil)
 )
 
-func newHoldingTransport(ctx context.Context, idle *idleFollowers, t *raft.NetworkTransport) *holdingTransport {
-	return &holdingTransport{NetworkTransport: t, ctx: ctx, idle: idle, unreachable: make(map[raft.ServerID]chan struct{})}
+func newHoldingTransport(ctx context.Context, t *raft.NetworkTransport) *holdingTransport {
+	return &holdingTransport{
+		NetworkTransport: t, ctx: ctx,
+		heartbeats: make(map[raft.ServerID]time.Time), unreachable: make(map[raft.ServerID]chan struct{}),
+	}
 }
 
 // SetHeartbeatHandler does nothing, as raft.Transport allows, so heartbeats queue with all other
@@ -54,19 +58,11 @@ const holdCheckInterval = 100 * time.Millisecond
 func (h *holdingTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	heartbeat := isHeartbeat(req)
 	if !heartbeat {
-		if h.idle.hold(h.ctx, id, req) && !h.isNeeded(id, req.Term) {
-			// Repeat the earlier response. Sending a former leader's request could delay an election,
-			// and an error would be logged after every leadership transfer.
-			*resp = raft.AppendEntriesResponse{Term: req.Term, LastLog: req.PrevLogEntry, Success: true}
-			return nil
-		}
 		if err := h.awaitReachable(id, req.Term); err != nil {
 			return err
 		}
 	}
-	sent := time.Now()
 	err := h.NetworkTransport.AppendEntries(id, target, req, resp)
-	h.idle.record(id, req, err == nil && resp.Success, time.Since(sent))
 	switch {
 	case err != nil:
 		h.setUnreachable(id)
@@ -88,9 +84,18 @@ func (h *holdingTransport) isReachable(id raft.ServerID) bool {
 	return h.unreachable[id] == nil
 }
 
+// lastHeartbeat returns the time at which the node last responded to a heartbeat, or the zero time
+// if a request has failed since.
+func (h *holdingTransport) lastHeartbeat(id raft.ServerID) time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.heartbeats[id]
+}
+
 func (h *holdingTransport) setUnreachable(id raft.ServerID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	delete(h.heartbeats, id)
 	if h.unreachable[id] == nil {
 		h.unreachable[id] = make(chan struct{})
 	}
@@ -99,6 +104,7 @@ func (h *holdingTransport) setUnreachable(id raft.ServerID) {
 func (h *holdingTransport) setReachable(id raft.ServerID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.heartbeats[id] = time.Now()
 	if recovered := h.unreachable[id]; recovered != nil {
 		close(recovered)
 		delete(h.unreachable, id)
