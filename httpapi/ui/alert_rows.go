@@ -72,7 +72,7 @@ func (vb *viewBuilder) groupRow(g *why.Group) row {
 func (vb *viewBuilder) groupLine(g *why.Group) row {
 	r := row{
 		ID: g.ID(), Kind: severityClass(g.Severity), Label: severityLabel(g.Severity), Held: g.Held,
-		Title: alertTitle(g.Lead), More: g.Shown - 1, Where: clip(alert.Location(g.View.Labels)),
+		Title: alertTitle(g.Lead), More: g.Shown - 1, Where: clip(alert.Where([]*alert.Alert{{Labels: g.View.Labels}}).String()),
 		Since: alert.Time(g.Lead.Alert.StartsAt), Verdict: vb.ui.svc.Why.Verdict(g),
 		Filter: groupFilter(g.View.Labels),
 	}
@@ -106,7 +106,10 @@ func severityLabel(s alert.Severity) string {
 
 // alertTitle returns the headline of an alert.
 func alertTitle(a *dispatcher.GroupedAlert) string {
-	return clip(alert.Title(a.Alert.Labels, a.Alert.Annotations))
+	if text := a.Alert.Summary(); text != "" {
+		return clip(text)
+	}
+	return clip(strings.TrimSpace(a.Alert.Name() + " " + alert.Where([]*alert.Alert{a.Alert}).String()))
 }
 
 // maxChips limits the labels in a row.

@@ -222,7 +222,11 @@ func severityOf(a *client.Alert) alert.Severity {
 }
 
 func titleOf(a *client.Alert) string {
-	return alert.Title(alert.NewLabels(a.Labels), alert.NewAnnotations(a.Annotations))
+	one := []*alert.Alert{{Labels: alert.NewLabels(a.Labels), Annotations: alert.NewAnnotations(a.Annotations)}}
+	if text := one[0].Summary(); text != "" {
+		return text
+	}
+	return strings.TrimSpace(one[0].Name() + " " + alert.Where(one).String())
 }
 
 func (con *console) writeAlertRows(t *table, alerts []client.Alert, names *suppressors) {

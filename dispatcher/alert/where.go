@@ -1,0 +1,286 @@
+package alert
+
+import (
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Location says where alerts fire, most specific part first, as in
+// {"node-21", "/var/lib/postgresql", "prod-eu1"}. The parts are untrusted text of any length.
+type Location []string
+
+// String joins the parts with " · ".
+func (l Location) String() string { return strings.Join(l, " · ") }
+
+// Subject splits the first part into its subject and its examples, as in "12 hosts" and
+// "(node-00, node-01, …)". Both are empty for an empty Location.
+func (l Location) Subject() (subject, examples string) {
+	if len(l) == 0 {
+		return "", ""
+	}
+	if i := strings.Index(l[0], " ("); i > 0 && strings.HasSuffix(l[0], examplesEnd) {
+		return l[0][:i], l[0][i+1:]
+	}
+	return l[0], ""
+}
+
+const (
+	examplesEnd = ", …)"
+	// maxNamed is the number of values that a part names. More values are counted.
+	maxNamed = 2
+	// maxPairs limits the name=value parts that Where, and then WhereEach, adds to a Location.
+	maxPairs = 3
+)
+
+// thingLabel is a label that names what is broken, with the noun that counts its values.
+type thingLabel struct{ name, noun string }
+
+// thingLabels is in order of preference.
+var thingLabels = []thingLabel{
+	{"persistentvolumeclaim", "volume"},
+	{"deployment", "deployment"},
+	{"statefulset", "stateful set"},
+	{"daemonset", "daemon set"},
+	{"job_name", "job"},
+	{"pod", "pod"},
+	{"node", "host"},
+	{"host", "host"},
+	{"instance", "host"},
+	{"service", "service"},
+	{"name", "name"},
+	{"job", "job"},
+}
+
+// partLabels name a part of the thing, in order of preference.
+var partLabels = []struct{ name, prefix string }{
+	{"mountpoint", ""},
+	{"device", ""},
+	{"datname", "database "},
+	{"queue", "queue "},
+	{"topic", "topic "},
+	{"container", "container "},
+}
+
+// Where describes where the alerts fire: the thing that is broken (a host, pod or service), its
+// part (a mount point or database), and its places (namespace, rack, zone and cluster). It uses only
+// labels that all alerts have. If none of them is well known, it lists shared labels as name=value.
+// The result may be empty, and does not depend on the order of the alerts.
+func Where(alerts []*Alert) Location {
+	var l Location
+	thing, things := findThing(alerts)
+	if len(things) > 0 {
+		l = append(l, describeThings(thing, things))
+	}
+	for _, part := range partLabels {
+		values := labelValues(alerts, part.name)
+		// Unless the thing is one pod, the container is usually that of the exporter.
+		if len(values) == 0 || part.name == "container" && (thing.name != "pod" || len(things) > 1) {
+			continue
+		}
+		if len(values) == 1 {
+			l = append(l, part.prefix+values[0])
+		}
+		break
+	}
+	if l = appendPlaces(l, alerts, thing, len(things)); len(l) > 0 {
+		return l
+	}
+	for n, v := range SharedLabels(alerts).All() {
+		if !IsGenericLabel(n) && n != "prometheus" && len(l) < maxPairs {
+			l = append(l, n+"="+v)
+		}
+	}
+	return l
+}
+
+// findThing returns the first of thingLabels that all alerts have, and its values.
+func findThing(alerts []*Alert) (thingLabel, []string) {
+	for _, thing := range thingLabels {
+		if thing.name == "pod" && !slices.ContainsFunc(alerts, func(a *Alert) bool { return !hasExporterPod(a) }) {
+			continue
+		}
+		if values := labelValues(alerts, thing.name); len(values) > 0 {
+			return thing, values
+		}
+	}
+	return thingLabel{}, nil
+}
+
+// hasExporterPod reports whether the pod label names the exporter rather than what it monitors.
+func hasExporterPod(a *Alert) bool {
+	job := a.Labels.Get("job")
+	return job != "" && strings.HasPrefix(a.Labels.Get("pod"), job)
+}
+
+func describeThings(thing thingLabel, values []string) string {
+	if thing.noun == "host" {
+		values = shortHosts(values)
+	}
+	if len(values) <= maxNamed {
+		return strings.Join(values, ", ")
+	}
+	if thing.name == "pod" { // generated names make poor examples
+		return countOf(len(values), thing.noun)
+	}
+	return countOf(len(values), thing.noun) + " (" + strings.Join(values[:maxNamed], ", ") + examplesEnd
+}
+
+// shortHosts removes the port and domain from each host, unless two hosts would then be equal.
+func shortHosts(hosts []string) []string {
+	short, seen := make([]string, len(hosts)), make(map[string]bool, len(hosts))
+	for i, host := range hosts {
+		if short[i] = ShortHost(host); seen[short[i]] {
+			return hosts
+		}
+		seen[short[i]] = true
+	}
+	return short
+}
+
+// ShortHost removes the port and domain from a host name, and the port from an IP address. It
+// leaves a URL unchanged.
+func ShortHost(address string) string {
+	if strings.Contains(address, "/") {
+		return address
+	}
+	host := address
+	if h, _, err := net.SplitHostPort(address); err == nil && h != "" {
+		host = h
+	}
+	if _, err := netip.ParseAddr(host); err == nil {
+		return host
+	}
+	if name, _, _ := strings.Cut(host, "."); name != "" {
+		return name
+	}
+	return host
+}
+
+func appendPlaces(l Location, alerts []*Alert, thing thingLabel, things int) Location {
+	// The namespace of a host's alert is that of the exporter.
+	if thing.noun != "host" {
+		switch namespaces := labelValues(alerts, "namespace"); {
+		case len(namespaces) == 1:
+			l = append(l, namespaces[0])
+		case len(namespaces) > 1 && (len(namespaces) != things || thing.name == "pod"):
+			l = append(l, countOf(len(namespaces), "namespace"))
+		}
+	}
+	for _, name := range []string{"rack", "zone"} {
+		if values := labelValues(alerts, name); len(values) == 1 {
+			l = append(l, name+" "+values[0])
+		}
+	}
+	switch clusters := labelValues(alerts, "cluster"); {
+	case len(clusters) > maxNamed:
+		l = append(l, countOf(len(clusters), "cluster"))
+	case len(clusters) > 0:
+		l = append(l, strings.Join(clusters, ", "))
+	}
+	return l
+}
+
+// labelValues returns the distinct values of a label in sorted order, or nil if an alert lacks it.
+func labelValues(alerts []*Alert, name string) []string {
+	values := make(map[string]struct{})
+	for _, a := range alerts {
+		v := a.Labels.Get(name)
+		if v == "" {
+			return nil
+		}
+		values[v] = struct{}{}
+	}
+	return slices.Sorted(maps.Keys(values))
+}
+
+// countOf formats a number greater than one, with thousands separators and the plural of noun.
+func countOf(n int, noun string) string {
+	s := strconv.Itoa(n)
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s + " " + noun + "s"
+}
+
+// SharedLabels returns the labels that have the same value in all alerts.
+func SharedLabels(alerts []*Alert) Labels {
+	if len(alerts) == 0 {
+		return Labels{}
+	}
+	first := alerts[0].Labels
+	return first.Select(func(name string) bool {
+		value := first.Get(name)
+		return !slices.ContainsFunc(alerts[1:], func(a *Alert) bool { return a.Labels.Get(name) != value })
+	})
+}
+
+// WhereEach returns the Location of each row of a list. If rows have the same Title and Location,
+// it adds, as name=value, the first label by name in which they differ.
+func WhereEach(rows [][]*Alert) []Location {
+	locations, alike := make([]Location, len(rows)), make(map[[2]string][]int)
+	for i, alerts := range rows {
+		locations[i] = Where(alerts)
+		key := [2]string{Title(alerts), locations[i].String()}
+		alike[key] = append(alike[key], i)
+	}
+	shared := make([]Labels, len(rows))
+	for _, same := range alike {
+		if len(same) > 1 {
+			for _, i := range same {
+				shared[i] = SharedLabels(rows[i])
+			}
+			tellApart(locations, shared, same, maxPairs)
+		}
+	}
+	return locations
+}
+
+// tellApart adds up to limit labels to the locations with the given indexes, until they differ.
+func tellApart(locations []Location, shared []Labels, same []int, limit int) {
+	if len(same) < 2 || limit == 0 {
+		return
+	}
+	name := firstDifference(shared, same)
+	if name == "" {
+		return
+	}
+	byValue := make(map[string][]int)
+	for _, i := range same {
+		value := shared[i].Get(name)
+		if value != "" {
+			locations[i] = append(locations[i], name+"="+value)
+		}
+		byValue[value] = append(byValue[value], i)
+	}
+	for _, still := range byValue {
+		tellApart(locations, shared, still, limit-1)
+	}
+}
+
+// firstDifference returns the first label by name in which the label sets with the given indexes
+// differ, or "" if they differ only in generic labels.
+func firstDifference(sets []Labels, indexes []int) (first string) {
+	compare := func(a, b Labels) {
+		for n, v := range a.All() {
+			if first != "" && n >= first {
+				return
+			}
+			if !IsGenericLabel(n) && b.Get(n) != v {
+				first = n
+			}
+		}
+	}
+	for _, i := range indexes[1:] {
+		compare(sets[indexes[0]], sets[i])
+		compare(sets[i], sets[indexes[0]])
+	}
+	return first
+}
+
+// IsGenericLabel reports whether the named label describes the kind of alert rather than where it
+// fires.
+func IsGenericLabel(name string) bool { return name == "alertname" || name == SeverityLabel }

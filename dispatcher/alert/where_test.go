@@ -1,0 +1,112 @@
+package alert_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"tocsin/dispatcher/alert"
+)
+
+// parseRow parses alerts of the form "a=1 b=2; a=3". The name "summary" sets that annotation.
+func parseRow(text string) (alerts []*alert.Alert) {
+	for one := range strings.SplitSeq(text, ";") {
+		labels := make(map[string]string)
+		for pair := range strings.FieldsSeq(one) {
+			name, value, _ := strings.Cut(pair, "=")
+			labels[name] = value
+		}
+		annotations := alert.NewAnnotations(map[string]string{"summary": labels["summary"]})
+		delete(labels, "summary")
+		alerts = append(alerts, &alert.Alert{Labels: alert.NewLabels(labels), Annotations: annotations})
+	}
+	return alerts
+}
+
+func TestWhere(t *testing.T) {
+	for _, c := range []struct{ alerts, want string }{
+		{"instance=node-21.example.com:9100 job=node-exporter pod=node-exporter-x namespace=monitoring container=exporter mountpoint=/var device=sda cluster=eu", "node-21 · /var · eu"},
+		{"pod=api-x job=kube-state-metrics instance=10.2.0.1:8443 container=app namespace=media cluster=eu", "api-x · container app · media · eu"},
+		{"deployment=api pod=x container=proxy namespace=shop", "api · shop"},
+		{"instance=pg:9187 datname=orders", "pg · database orders"},
+		{"instance=10.0.0.1:9100; instance=[::1]:9100", "10.0.0.1, ::1"},
+		{"instance=https://shop.example.com/health", "https://shop.example.com/health"},
+		{"instance=db.eu:9100; instance=db.us:9100", "db.eu:9100, db.us:9100"},
+		{"host=c rack=r0 zone=a; host=b rack=r0 zone=b; host=a rack=r0 zone=a", "3 hosts (a, b, …) · rack r0"},
+		{"host=a mountpoint=/ device=sda; host=a mountpoint=/var device=sda", "a"},
+		{"pod=a namespace=x container=c; pod=b namespace=y container=c; pod=c namespace=z container=c", "3 pods · 3 namespaces"},
+		{"service=a namespace=x; service=b namespace=y", "a, b"},
+		{"service=a namespace=x; service=a namespace=y", "a · 2 namespaces"},
+		{"job=etcd cluster=us; job=etcd cluster=eu", "etcd · eu, us"},
+		{"cluster=a; cluster=b; cluster=c", "3 clusters"},
+		{"host=a job=node; job=node", "node"},
+		{"alertname=A severity=critical prometheus=k8s env=prod shard=1; alertname=A env=prod shard=2", "env=prod"},
+		{"alertname=A", ""},
+	} {
+		alerts := parseRow(c.alerts)
+		for range 2 {
+			if got := alert.Where(alerts).String(); got != c.want {
+				t.Errorf("Where(%s) = %q, want %q", c.alerts, got, c.want)
+			}
+			slices.Reverse(alerts)
+		}
+	}
+	if got := alert.Where(nil); got != nil {
+		t.Errorf("Where(nil) = %q", got)
+	}
+}
+
+func TestLocationSubject(t *testing.T) {
+	for part, want := range map[string][2]string{
+		"1,200 hosts (a, b, …)": {"1,200 hosts", "(a, b, …)"},
+		"disk (old)":            {"disk (old)", ""},
+	} {
+		if subject, examples := (alert.Location{part, "eu"}).Subject(); [2]string{subject, examples} != want {
+			t.Errorf("Subject of %q = %q, %q, want %q", part, subject, examples, want)
+		}
+	}
+}
+
+func TestWhereEach(t *testing.T) {
+	for _, c := range []struct {
+		rows []string
+		want string
+	}{
+		{[]string{"host=a env=prod", "host=b env=test"}, "[a b]"},
+		{[]string{"host=a env=prod team=x", "host=a env=test team=y", "host=b env=prod"}, "[a · env=prod a · env=test b]"},
+		{[]string{"host=a env=prod shard=1", "host=a env=prod shard=2", "host=a env=test shard=1"}, "[a · env=prod · shard=1 a · env=prod · shard=2 a · env=test]"},
+		{[]string{"host=a", "host=a env=test"}, "[a a · env=test]"},
+		{[]string{"alertname=A host=a env=prod", "alertname=B host=a env=test"}, "[a a]"},
+		{[]string{"host=a cpu=0 env=prod; host=a cpu=1 env=prod", "host=a cpu=2 env=test; host=a cpu=3 env=test"}, "[a · env=prod a · env=test]"},
+		{[]string{"host=a severity=critical", "host=a severity=warning"}, "[a a]"},
+	} {
+		var rows [][]*alert.Alert
+		for _, text := range c.rows {
+			rows = append(rows, parseRow(text))
+		}
+		if got := fmt.Sprint(alert.WhereEach(rows)); got != c.want {
+			t.Errorf("WhereEach(%q) = %s, want %s", c.rows, got, c.want)
+		}
+	}
+}
+
+func TestTitle(t *testing.T) {
+	for _, c := range []struct{ alerts, want string }{
+		{"alertname=A summary=Down host=a; alertname=A summary=Down host=b", "Down"},
+		{"alertname=A summary=Down; alertname=B summary=Down", "Down"},
+		{"alertname=A summary=db1; alertname=A summary=db2", "A"},
+		{"alertname=A host=a", "A"},
+		{"alertname=A summary=Slow; alertname=B severity=page summary=Down", "Down (+1 rule)"},
+		{"alertname=C; alertname=A; alertname=B", "A (+2 rules)"},
+		{"host=a", "Unnamed alert"},
+	} {
+		if got := alert.Title(parseRow(c.alerts)); got != c.want {
+			t.Errorf("Title(%s) = %q, want %q", c.alerts, got, c.want)
+		}
+	}
+	a := alert.Alert{Annotations: alert.NewAnnotations(map[string]string{"summary": " ", "message": " Full\n"})}
+	if got := a.Summary(); got != "Full" {
+		t.Errorf("Summary() = %q, want the trimmed message", got)
+	}
+}
