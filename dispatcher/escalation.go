@@ -2,11 +2,8 @@ package dispatcher
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
-
-	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
@@ -33,10 +30,11 @@ type Trigger struct {
 
 // String returns the explanation that the stage's receiver gets.
 func (t Trigger) String() string {
-	if t.Fallback {
-		return fmt.Sprintf("Nothing got through to %s for %s.", t.From, prommodel.Duration(t.After))
-	}
-	return fmt.Sprintf("Nobody at %s acknowledged this within %s.", t.From, prommodel.Duration(t.After))
+	return notify.EscalationText(t.escalation())
+}
+
+func (t Trigger) escalation() *model.Escalation {
+	return &model.Escalation{Fallback: t.Fallback, From: t.From, After: model.Seconds(t.After.Seconds())}
 }
 
 // Stages returns the stages of a group that is routed to routeReceiver. They are its direct and
@@ -206,10 +204,10 @@ func (d *delivery) gateStage(v *view, s Situation, base *model.Entry) Situation 
 const escalationAnnotation = "escalation"
 
 // annotate adds escalationAnnotation to the alerts of a message, if the stage is open.
-func (s *Stage) annotate(v *view, firing model.AlertSet, alerts []notify.MessageAlert) {
+func (s *Stage) annotate(v *view, firing model.AlertSet, alerts []notify.MessageAlert) *model.Escalation {
 	at, trigger := s.opensAt(v, firing)
 	if at.IsZero() || at.After(v.tick) {
-		return
+		return nil
 	}
 	for i := range alerts {
 		a := *alerts[i].Alert
@@ -218,4 +216,5 @@ func (s *Stage) annotate(v *view, firing model.AlertSet, alerts []notify.Message
 		a.Annotations = alert.NewAnnotations(annotations)
 		alerts[i].Alert = &a
 	}
+	return trigger.escalation()
 }

@@ -3,7 +3,7 @@ package model
 // Reason is the reason why a notification is due. The names follow Alertmanager.
 type Reason uint8
 
-// The reasons, in the order in which they are checked.
+// The reasons.
 const (
 	ReasonNone Reason = iota
 	ReasonFirst
@@ -14,6 +14,15 @@ const (
 	// ReasonDoubt is specific to Tocsin: an earlier notification about these alerts may not have
 	// arrived, so it is sent again.
 	ReasonDoubt
+	// ReasonAckExpired and ReasonUnmuted apply to a receiver that escalates. It is notified again
+	// when the group needs an acknowledgement again, and the escalation timer restarts.
+	ReasonAckExpired
+	ReasonUnmuted
+	// ReasonEscalatedAgain is a further escalation or fallback to a receiver that already knows the
+	// alerts.
+	ReasonEscalatedAgain
+	// ReasonRetry appears only in the history: the receiver rejected the previous attempt.
+	ReasonRetry
 )
 
 // String returns the text that templates and the webhook's notification_reason field show.
@@ -31,6 +40,14 @@ func (r Reason) String() string {
 		return "repeat interval elapsed"
 	case ReasonDoubt:
 		return "delivery in doubt"
+	case ReasonAckExpired:
+		return "acknowledgement expired"
+	case ReasonUnmuted:
+		return "no longer muted"
+	case ReasonEscalatedAgain:
+		return "escalated again"
+	case ReasonRetry:
+		return "retry"
 	default:
 		return "none"
 	}
