@@ -1,6 +1,9 @@
 package fsm
 
 import (
+	"cmp"
+	"slices"
+
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -13,16 +16,50 @@ func (s *stage) collect(c command.GC) command.Result {
 	if c.EntriesBefore > 0 {
 		s.collectEntries(c.EntriesBefore)
 	}
-	s.collectRecords()
+	s.collectAcks(c.HistoryBefore)
+	s.collectRecords(c.HistoryBefore)
 	s.collectHistory(c)
 	return command.Result{Code: command.CodeOK}
 }
 
-// collectRecords deletes expired acknowledgements and notes.
-func (s *stage) collectRecords() {
-	var expired []model.Record
+// maxEndedAckBytes limits the combined size of the ended acknowledgements. It affects the state, so
+// all releases must use the same value.
+const maxEndedAckBytes = 2 << 20
+
+// collectAcks deletes the acknowledgements that ended before cutoff. It also deletes the oldest
+// ended ones beyond maxEndedAckBytes, or beyond three quarters of the room that the active ones
+// leave. So there is room for a new acknowledgement afterwards, unless all are active.
+func (s *stage) collectAcks(cutoff model.Millis) {
+	type endedAck struct {
+		record model.Record
+		until  model.Millis
+	}
+	var ended []endedAck
+	room := model.MaxRecords
 	for r := range s.v.Records(model.RecordAck) {
-		if a, err := model.AckOf(r); err != nil || a.Until <= s.stamp {
+		switch a, err := model.AckOf(r); {
+		case err != nil:
+			ended = append(ended, endedAck{r, -1})
+		case a.IsActive(s.stamp):
+			room--
+		default:
+			ended = append(ended, endedAck{r, a.Until})
+		}
+	}
+	slices.SortStableFunc(ended, func(a, b endedAck) int { return cmp.Compare(b.until, a.until) })
+	size := 0
+	for i, a := range ended {
+		if size += len(a.record.Body); a.until < cutoff || i >= room*3/4 || size > maxEndedAckBytes {
+			s.deleteRecord(a.record)
+		}
+	}
+}
+
+// collectRecords deletes expired notes, and the quorum losses that were recorded before cutoff.
+func (s *stage) collectRecords(cutoff model.Millis) {
+	var expired []model.Record
+	for r := range s.v.Records(model.RecordQuorumLoss) {
+		if r.Stamp < cutoff {
 			expired = append(expired, r)
 		}
 	}

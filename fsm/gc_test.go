@@ -34,15 +34,15 @@ func TestCollect(t *testing.T) {
 	}})
 	r.mustApply(10, command.Expire{Expiry: model.Expiry{Key: key(4), Token: token("y")}})
 
-	for id, until := range map[string]model.Millis{"1": 99, "2": 101} {
+	for id, until := range map[string]model.Millis{"1": 4, "2": 99, "3": 101} {
 		ack := model.Ack{ID: id, Until: until}
 		r.mustApply(10, command.PutRecord{Record: model.RecordAck, Name: id, Body: ack.Record().Body})
 	}
 	r.mustApply(10, command.PutRecord{Record: model.RecordPolicy, Name: "old"})
 
-	r.mustApply(100, command.GC{SilencesBefore: 20, EntriesBefore: 50})
-	if _, old := r.View().Record(model.RecordAck, "1"); old || r.View().RecordCount(model.RecordAck) != 1 || r.View().RecordCount(model.RecordPolicy) != 1 {
-		t.Error("GC must delete the expired acknowledgement and no other record")
+	r.mustApply(100, command.GC{SilencesBefore: 20, EntriesBefore: 50, HistoryBefore: 5})
+	if _, old := r.View().Record(model.RecordAck, "1"); old || r.View().RecordCount(model.RecordAck) != 2 || r.View().RecordCount(model.RecordPolicy) != 1 {
+		t.Error("GC must delete the acknowledgement that ended before the cutoff, and no other record")
 	}
 	var keys, ids string
 	for e := range r.View().Entries() {

@@ -18,6 +18,7 @@ import (
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/plan"
 	"tocsin/dispatcher/route"
@@ -83,6 +84,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: f, Losses: n.losses, ResolveTimeout: svc.ResolveTimeout,
 		Registerer: n.registry, Logger: logger, Now: time.Now,
 	})
+	svc.History = history.NewReader(history.Options{Deliveries: f.Deliveries, Groups: f.Groups, Now: time.Now})
 	svc.Why = why.New(why.Options{
 		Dispatcher: f, Silence: svc.Silences.Silence, Acks: svc.Acks.Of, Notes: svc.Notes.Of, Teams: svc.Teams,
 		History: f.Deliveries, Entries: f.Entries, Losses: n.losses.Recent, Status: svc.Status, Logger: logger, Now: time.Now,

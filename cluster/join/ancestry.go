@@ -1,8 +1,6 @@
 package join
 
 import (
-	"slices"
-
 	"tocsin/dispatcher/oncall"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
@@ -59,8 +57,8 @@ func forkFrom(cluster model.ClusterID, forks []backup.Fork) (backup.Fork, bool) 
 
 func (a ancestry) isStale() bool { return a.stale.Cluster != "" }
 
-// planEndings plans the end of the cluster's silences and acknowledgements that this node ended,
-// and no longer stores, while it was alone.
+// planEndings plans the end of the cluster's silences and acknowledgements that this node ended
+// while it was alone. For silences, it covers only those that the node no longer stores.
 func (im *importAttempt) planEndings(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []plannedWrite) {
 	origin := im.ancestry.known
 	if origin.Cluster == "" {
@@ -77,14 +75,14 @@ func (im *importAttempt) planEndings(v *fsm.View, now model.Millis, selected fun
 			check:   func(caller oncall.Caller) error { return caller.AuthorizeSilence(s) },
 		})
 	}
-	for r := range v.Records(model.RecordAck) {
-		stored := slices.ContainsFunc(im.previous.acks, func(ack model.Record) bool { return ack.Name == r.Name })
-		if stored || !selected(r.Name) || !origin.Includes(r.Rev, r.Stamp) {
+	for _, r := range im.previous.acks {
+		current, ok := v.Record(model.RecordAck, r.Name)
+		if !ok || !selected(r.Name) || !model.EndsAck(r, current) {
 			continue
 		}
 		writes = append(writes, plannedWrite{
-			item:    model.RefusedImport{Kind: kindAck, ID: r.Name, Summary: "removed"},
-			command: command.As(command.DropRecord{Record: r.Kind, Name: r.Name, BaseRev: r.Rev}, "ack.import", r.Name, "removed"),
+			item:    model.RefusedImport{Kind: kindAck, ID: r.Name, Summary: "ended"},
+			command: command.As(command.PutRecord{Record: r.Kind, Name: r.Name, BaseRev: current.Rev, Body: r.Body}, "ack.import", r.Name, "ended"),
 			count:   new(int),
 			check:   authorizeAckImport,
 		})

@@ -242,7 +242,7 @@ func (im *importAttempt) planSilences(v *fsm.View, now model.Millis, selected fu
 func (im *importAttempt) planAcks(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []plannedWrite) {
 	for _, r := range im.previous.acks {
 		ack, err := model.AckOf(r)
-		if err != nil || !selected(r.Name) || ack.Until <= now || im.ancestry.stale.Includes(r.Rev, r.Stamp) {
+		if err != nil || !selected(r.Name) || !ack.IsActive(now) || im.ancestry.stale.Includes(r.Rev, r.Stamp) {
 			continue
 		}
 		if _, exists := v.Record(model.RecordAck, r.Name); exists {

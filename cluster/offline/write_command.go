@@ -49,8 +49,6 @@ func isAllowedOffline(c command.Signed) bool {
 		return true
 	case command.PutRecord:
 		return c.Record == model.RecordAck
-	case command.DropRecord:
-		return c.Record == model.RecordAck
 	default:
 		return false
 	}
@@ -75,10 +73,8 @@ func (w write) rebase(v *fsm.View) (command.Signed, bool) {
 		next.Command = c
 		return next, true
 	case command.PutRecord:
-		_, has := v.Record(c.Record, c.Name)
-		return next, !has
-	case command.DropRecord:
-		return next, true // even if the record is missing, because another node may yet merge its creation
+		current, has := v.Record(c.Record, c.Name)
+		return next, !has || model.EndsAck(model.Record{Body: c.Body}, current)
 	default:
 		panic("BUG: stored a command that is not allowed offline")
 	}
@@ -103,8 +99,6 @@ func changesOf(writes map[string]write, prevChanges *model.OfflineChanges) *mode
 			next.Silences[id] = &s
 		case command.PutRecord:
 			next.Acks[id] = model.Record{Kind: c.Record, Name: c.Name, Body: c.Body}
-		case command.DropRecord:
-			next.Acks[id] = model.Record{Kind: c.Record, Name: c.Name}
 		}
 	}
 	return next

@@ -70,15 +70,6 @@ func (r *replica) changes(v *fsm.View, now model.Millis) iter.Seq[change] {
 				}
 			}
 		}
-		for receipt := range v.Records(model.RecordReceipt) {
-			id := receipt.Name
-			if !r.complete || slices.ContainsFunc(r.state.bucketOf(id).Acks, func(a model.Ack) bool { return a.ID == id }) {
-				continue
-			}
-			if !yield(append(endAck(v, id), command.DropRecord{Record: model.RecordReceipt, Name: id, BaseRev: model.AnyRev})) {
-				return
-			}
-		}
 	}
 }
 
@@ -117,31 +108,18 @@ func newSilences(v *fsm.View, b *bucket, now model.Millis) (all []change) {
 
 func newAcks(v *fsm.View, b *bucket, now model.Millis) (all []change) {
 	for _, a := range b.Acks {
-		if a.Until <= now || hasRecord(v, model.RecordReceipt, a.ID) || hasRecord(v, model.RecordAck, a.ID) {
-			continue
-		}
-		if max(v.RecordCount(model.RecordAck), v.RecordCount(model.RecordReceipt)) >= model.MaxRecords {
-			break
-		}
-		all = append(all, change{
-			command.As(command.PutRecord{Record: model.RecordAck, Name: a.ID, Body: a.Record().Body}, "ack.create", a.ID, "by "+a.By),
-			command.PutRecord{Record: model.RecordReceipt, Name: a.ID},
-		})
-	}
-	for _, id := range b.EndedAcks {
-		if c := endAck(v, id); c != nil {
-			all = append(all, c)
+		put := command.PutRecord{Record: model.RecordAck, Name: a.ID}
+		switch current, ok := v.Record(model.RecordAck, a.ID); {
+		case !ok && a.IsActive(now) && v.RecordCount(model.RecordAck) < model.MaxRecords:
+			// An ended acknowledgement is not copied, because it may have been garbage-collected here.
+			put.Body = a.Record().Body
+			all = append(all, change{command.As(put, "ack.create", a.ID, "by "+a.By)})
+		case ok && a.EndedBy != "" && model.EndsAck(a.Record(), current):
+			put.Body, put.BaseRev = a.Record().Body, current.Rev
+			all = append(all, change{command.As(put, "ack.end", a.ID, "by "+a.By)})
 		}
 	}
 	return all
-}
-
-// endAck returns the change that ends an acknowledgement, or nil if v does not have it.
-func endAck(v *fsm.View, id string) change {
-	if !hasRecord(v, model.RecordAck, id) {
-		return nil
-	}
-	return change{command.As(command.DropRecord{Record: model.RecordAck, Name: id, BaseRev: model.AnyRev}, "ack.end", id, "")}
 }
 
 // Limits on one proposal. Any remaining changes are proposed after the next exchange.

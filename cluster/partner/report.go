@@ -47,10 +47,7 @@ type bucket struct {
 	Sum      uint64          `json:"sum"`
 	Sent     []reportedEntry `json:"sent,omitempty"`
 	Silences []model.Silence `json:"silences,omitempty"`
-	// Acks lists this cluster's acknowledgements. EndedAcks lists the IDs of the partner's
-	// acknowledgements that were ended here.
-	Acks      []model.Ack `json:"acks,omitempty"`
-	EndedAcks []string    `json:"ended_acks,omitempty"`
+	Acks     []model.Ack     `json:"acks,omitempty"`
 }
 
 // reportedEntry is a ledger entry in a report. Its Seq is 0 if every attempt so far has failed.
@@ -91,25 +88,13 @@ func stateOf(v *fsm.View, isShared func(model.DeliveryKey) bool) *state {
 		b.addToSum(silence.ID, uint64(silence.UpdatedAt))
 	}
 	for r := range v.Records(model.RecordAck) {
-		if a, err := model.AckOf(r); err == nil && !hasRecord(v, model.RecordReceipt, r.Name) {
+		if a, err := model.AckOf(r); err == nil {
 			b := s.bucketOf(a.ID)
 			b.Acks = append(b.Acks, *a)
-			b.addToSum(a.ID)
-		}
-	}
-	for r := range v.Records(model.RecordReceipt) {
-		if !hasRecord(v, model.RecordAck, r.Name) {
-			b := s.bucketOf(r.Name)
-			b.EndedAcks = append(b.EndedAcks, r.Name)
-			b.addToSum(r.Name)
+			b.addToSum(a.ID, uint64(a.Until))
 		}
 	}
 	return s
-}
-
-func hasRecord(v *fsm.View, kind model.RecordKind, name string) bool {
-	_, ok := v.Record(kind, name)
-	return ok
 }
 
 // selfOf returns the origin and epoch of this cluster's overlays. Each recovery starts a new epoch,

@@ -35,6 +35,8 @@ type snapshot struct {
 	// byAlert holds the acknowledgements of each alert, newest first.
 	byAlert map[model.AlertHash][]*model.Ack
 	byID    map[string]*model.Ack
+	// all is sorted newest first.
+	all []*model.Ack
 }
 
 // NewIndex returns an Index. It calls the view function on every query, so that function must be
@@ -67,7 +69,23 @@ func (ix *Index) Until(a *alert.Alert, now time.Time) time.Time {
 	return time.UnixMilli(int64(last))
 }
 
-// Get returns the acknowledgement with this ID, or nil.
+// Past returns the acknowledgements of the alert's current firing that have ended by the given
+// time, newest first. Until is the end of each.
+func (ix *Index) Past(a *alert.Alert, now time.Time) []*model.Ack {
+	var out []*model.Ack
+	for _, x := range ix.current().byAlert[a.Hash] {
+		if !x.IsActive(model.MillisOf(now)) && startMillis(a) <= x.Newest {
+			out = append(out, x)
+		}
+	}
+	return out
+}
+
+// All returns all acknowledgements, including ended ones, newest first. The result must not be
+// modified.
+func (ix *Index) All() []*model.Ack { return ix.current().all }
+
+// Get returns the acknowledgement with this ID, which may have ended, or nil.
 func (ix *Index) Get(id string) *model.Ack { return ix.current().byID[id] }
 
 // covering yields the alert's unexpired acknowledgements. If the alert resolves and fires again, it
@@ -75,7 +93,7 @@ func (ix *Index) Get(id string) *model.Ack { return ix.current().byID[id] }
 func (snap *snapshot) covering(a *alert.Alert, now time.Time) iter.Seq[*model.Ack] {
 	return func(yield func(*model.Ack) bool) {
 		for _, x := range snap.byAlert[a.Hash] {
-			if now.UnixMilli() < int64(x.Until) && startMillis(a) <= x.Newest && !yield(x) {
+			if x.IsActive(model.MillisOf(now)) && startMillis(a) <= x.Newest && !yield(x) {
 				return
 			}
 		}
@@ -116,6 +134,7 @@ func (ix *Index) build(v RecordView) *snapshot {
 	}
 	slices.SortFunc(all, func(x, y *model.Ack) int { return cmp.Or(cmp.Compare(y.At, x.At), cmp.Compare(x.ID, y.ID)) })
 	snap.byAlert, snap.byID = make(map[model.AlertHash][]*model.Ack), make(map[string]*model.Ack, len(all))
+	snap.all = all
 	for _, a := range all {
 		snap.byID[a.ID] = a
 		for _, h := range a.Alerts {

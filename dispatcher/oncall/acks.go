@@ -36,8 +36,13 @@ func NewAcks(index *ack.Index, w RecordWriter, catchUp CatchUpFunc, now func() t
 // Of returns the acknowledgements that cover the alert at the given time, newest first.
 func (s *Acks) Of(a *alert.Alert, now time.Time) []*model.Ack { return s.index.Of(a, now) }
 
-// Get returns the acknowledgement with the given ID, or nil.
-func (s *Acks) Get(id string) *model.Ack { return s.index.Get(id) }
+// Get returns the active acknowledgement with the given ID, or nil.
+func (s *Acks) Get(id string) *model.Ack {
+	if a := s.index.Get(id); a != nil && a.IsActive(model.MillisOf(s.now())) {
+		return a
+	}
+	return nil
+}
 
 // ActiveAck is an acknowledgement together with those of its alerts that are still firing.
 type ActiveAck struct {
@@ -97,18 +102,21 @@ func (s *Acks) Add(ctx context.Context, caller Caller, by, comment string, alert
 	return a, nil
 }
 
-// End removes an acknowledgement, so that notifications for its alerts repeat again. It returns
-// model.ErrNotFound if there is no such acknowledgement. Without a quorum it can end only
+// End ends an acknowledgement now, so that notifications for its alerts repeat again. It returns
+// model.ErrNotFound if no such acknowledgement is active. Without a quorum it can end only
 // acknowledgements that have reached this node.
 func (s *Acks) End(ctx context.Context, caller Caller, id string) error {
 	staleErr := s.catchUp(ctx)
-	a := s.index.Get(id)
+	a := s.Get(id)
 	if a == nil {
 		return cmp.Or[error](staleErr, model.ErrNotFound)
 	}
 	if err := caller.authorizeRecord(a.Teams); err != nil {
 		return err
 	}
-	r := model.Record{Kind: model.RecordAck, Name: a.ID, Rev: model.AnyRev}
-	return s.writer.DropRecord(ctx, caller.actorFor(a.Teams), r, model.AuditNote{Action: "ack.end", Detail: "by " + a.By})
+	ended := *a
+	ended.Until, ended.EndedBy = max(a.At, model.MillisOf(s.now())), cmp.Or(caller.Actor.Name, "anonymous")
+	r := ended.Record()
+	r.Rev = model.AnyRev
+	return s.writer.PutRecord(ctx, caller.actorFor(a.Teams), r, model.AuditNote{Action: "ack.end", Detail: "by " + a.By})
 }

@@ -128,7 +128,7 @@ func (s *Store) PutRecord(ctx context.Context, actor model.Actor, r model.Record
 	return s.writeRecord(ctx, actor, r.Kind, command.NewPutRecord(r, note))
 }
 
-// DropRecord removes a record. It requires a quorum unless the record is an acknowledgement.
+// DropRecord removes a record. It requires a quorum.
 func (s *Store) DropRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error {
 	return s.writeRecord(ctx, actor, r.Kind, command.NewDropRecord(r, note))
 }

@@ -112,7 +112,7 @@ func (v View) Records(kind model.RecordKind) iter.Seq[model.Record] {
 			}
 		}
 		for _, r := range v.Offline.Acks {
-			if r.Kind == kind && r.Body != nil && !yield(r) {
+			if r.Kind == kind && !yield(r) {
 				return
 			}
 		}

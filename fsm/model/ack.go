@@ -4,6 +4,7 @@ import "tocsin/fsm/wire"
 
 // Ack is an acknowledgement: a user is working on some firing alerts, so their notifications are
 // not repeated. Unlike a silence, it does not suppress notifications about new or resolved alerts.
+// It stays in the state after its end, as a record of who worked on the alerts.
 type Ack struct {
 	// ID identifies the acknowledgement, and is the Name of the Record that stores it.
 	ID string `cbor:"1,keyasint,omitempty"`
@@ -21,13 +22,24 @@ type Ack struct {
 	Newest Millis `cbor:"7,keyasint,omitempty"`
 	// Teams names the teams that own Alerts, if the author's role was restricted to teams.
 	Teams TeamSet `cbor:"8,keyasint,omitempty"`
+	// EndedBy is the Actor.Name of the user who ended the acknowledgement early, in which case Until
+	// is the time of that. It is empty otherwise.
+	EndedBy string `cbor:"9,keyasint,omitempty"`
+	// Groups holds the IDs of at most MaxAckGroups groups that contained Alerts at the time.
+	Groups []string `cbor:"10,keyasint,omitempty"`
 }
+
+// IsActive reports whether a is in effect at the given time. An acknowledgement that a user has
+// ended is never in effect, even on a node whose clock is behind.
+func (a *Ack) IsActive(now Millis) bool { return a.EndedBy == "" && now < a.Until }
 
 // Limits that keep an acknowledgement within MaxRecordBytes.
 const (
 	MaxAckAlerts = 7000
 	// MaxAckText limits the combined size of By and Comment, in bytes.
 	MaxAckText = 4000
+	// MaxAckGroups limits Ack.Groups.
+	MaxAckGroups = 100
 )
 
 // Record encodes a as a record.
@@ -37,4 +49,16 @@ func (a *Ack) Record() Record { return Record{Kind: RecordAck, Name: a.ID, Body:
 func AckOf(r Record) (*Ack, error) {
 	a := &Ack{}
 	return a, wire.Decode(r.Body, a)
+}
+
+// EndsAck reports whether the record r should replace old, another copy of the same
+// acknowledgement, because a user ended it sooner. Copies thus converge on the earliest end, in
+// whichever order they are merged.
+func EndsAck(r, old Record) bool {
+	a, err := AckOf(r)
+	if err != nil || a.EndedBy == "" {
+		return false
+	}
+	was, err := AckOf(old)
+	return err != nil || was.EndedBy == "" || a.Until < was.Until
 }

@@ -5,8 +5,7 @@ package model
 type OfflineChanges struct {
 	// Silences is keyed by silence ID.
 	Silences map[string]*Silence
-	// Acks holds the records of acknowledgements by ID. A record without a body means that the
-	// acknowledgement was ended.
+	// Acks holds the records of acknowledgements by ID.
 	Acks map[string]Record
 	// Rev increases with each change.
 	Rev uint64

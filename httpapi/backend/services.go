@@ -9,6 +9,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
@@ -31,6 +32,7 @@ type Services struct {
 	Heartbeats Heartbeats
 	Ledger     Ledger
 	Why        *why.Explainer
+	History    *history.Reader
 	// Revision increases whenever alerts, silences, the configuration or the ledger change. It does
 	// not change merely because time passes.
 	Revision func() uint64

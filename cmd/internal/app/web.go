@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net"
 	"sync"
 	"time"
@@ -15,9 +16,11 @@ import (
 	"tocsin/cluster/members"
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/rollout"
 	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
 	"tocsin/httpapi"
 	"tocsin/httpapi/backend"
 	"tocsin/httpapi/ingest"
@@ -79,6 +82,11 @@ func (n *Node) webOptions() httpapi.Options {
 	svc.Ingester = ingest.New(ingest.Options{
 		Decoder: n.newDecoder(), Dispatcher: n.dispatcher, ResolveTimeout: svc.ResolveTimeout, Changes: n.changes, Losses: n.losses,
 		Registerer: n.opts.Registerer, Logger: n.opts.Logger, Now: n.cluster.Now,
+	})
+	svc.History = history.NewReader(history.Options{
+		Deliveries: svc.Ledger.Deliveries, Groups: n.dispatcher.Groups, Acks: n.acks.All, Silences: n.silences.Silences,
+		Records:  func(k model.RecordKind) iter.Seq[model.Record] { return n.machine.View().Records(k) },
+		Versions: n.rollout, Changes: n.changes, Retention: n.opts.Settings.Retention, Now: n.cluster.Now,
 	})
 	svc.Why = why.New(why.Options{
 		Dispatcher: n.dispatcher, Silence: svc.Silences.Silence, Acks: svc.Acks.Of, Notes: svc.Notes.Of, Teams: svc.Teams,

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"tocsin/cmd/internal/test/testkit"
-	"tocsin/fsm/model"
 )
 
 const (
@@ -221,8 +220,8 @@ func TestPartnersShareAcks(t *testing.T) {
 			for _, s := range sim.sites {
 				var got struct{ Acks []any }
 				s.machines[0].call("GET", "/api/tocsin/v1/acks", nil, &got)
-				if receipts := s.machines[0].node.Machine().View().RecordCount(model.RecordReceipt); len(got.Acks) != n || receipts > n {
-					sim.violate("%s has the acknowledgements %v and %d receipts, want %d acknowledgements and at most as many receipts", s.name, got.Acks, receipts, n)
+				if len(got.Acks) != n {
+					sim.violate("%s has the acknowledgements %v, want %d", s.name, got.Acks, n)
 				}
 			}
 			sim.wantQuiescence()

@@ -1,0 +1,188 @@
+package history
+
+import (
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
+)
+
+// Query selects a part of the past. The zero Query selects everything that is retained.
+type Query struct {
+	// From and Until select the runs and cluster events that overlap this period. A zero time leaves
+	// that side open. A selected run has all of its events, even those outside the period.
+	From, Until time.Time
+	// Group selects the runs that have or had this group ID.
+	Group string
+	// Match selects runs. It sees a run before Events and Muted are filled in, and may be nil.
+	Match func(*Run) bool
+}
+
+// History is the result of a Query. Its slices may be reordered, but the values that its runs point
+// to are shared and must not be modified.
+type History struct {
+	// Runs is sorted by start, oldest first.
+	Runs []*Run
+	// Versions, QuorumLosses and Outages are sorted by time, oldest first. Query.Group and
+	// Query.Match do not apply to Versions and QuorumLosses. Outages covers the selected runs.
+	Versions     []Version
+	QuorumLosses []model.QuorumLoss
+	Outages      []Outage
+}
+
+// Version is a configuration version that became active.
+type Version struct {
+	Rev             uint64
+	At              time.Time
+	Author, Comment string
+}
+
+// Outage is a period in which every notification to an integration failed.
+type Outage struct {
+	Receiver, Integration string
+	// From is the first failure. Until is the next success if Recovered is set, and otherwise the
+	// last failure.
+	From, Until time.Time
+	Recovered   bool
+	// Failures is the number of failed deliveries, and Error the error of the last one.
+	Failures int
+	Error    string
+	// FellBack is the number of runs that reached a fallback receiver meanwhile. FallbackTo names
+	// those receivers.
+	FellBack   int
+	FallbackTo []string
+}
+
+// Run is one group, from its first alert until its last alert ended.
+type Run struct {
+	// ID is the group's ID, Receiver the receiver of its route, and Group its ledger key. If a route
+	// edit moved the run, they are the latest ones, and FormerIDs holds the earlier IDs.
+	ID, Receiver, Group string
+	FormerIDs           []string
+
+	// Start is when the first alert began to fire. End is when the last one ended, and zero if Open
+	// is set. If EndUnknown is set, End is only the last time at which the group is known to have
+	// fired, so show it with "or later".
+	Start, End       time.Time
+	Open, EndUnknown bool
+
+	// Severity is that of the most severe alert. Name is the name of its rule, and Title its summary.
+	Severity    alert.Severity
+	Name, Title string
+	Where       alert.Location
+	// Labels holds the group's labels and the labels that its alerts share. Long lists are cut.
+	Labels alert.Labels
+	// Alerts holds the labels of some of the alerts, to search by. It has all firing alerts of an
+	// open run. Use Matches instead of reading it.
+	Alerts []alert.Labels
+	// Count is the largest number of alerts that are known to have fired at once.
+	Count int
+
+	// Events is sorted by time, oldest first.
+	Events []Event
+	// Muted holds the known periods in which all alerts were muted, oldest first. They do not
+	// overlap.
+	Muted []Mute
+}
+
+// Matches reports whether match accepts the run's labels, or the labels of one of its known alerts.
+func (r *Run) Matches(match func(alert.Labels) bool) bool {
+	for _, ls := range r.Alerts {
+		if match(ls) {
+			return true
+		}
+	}
+	return len(r.Alerts) == 0 && match(r.Labels)
+}
+
+// First returns the run's first event of one of the kinds, or nil.
+func (r *Run) First(kinds ...Kind) *Event {
+	for i := range r.Events {
+		for _, k := range kinds {
+			if r.Events[i].Kind == k {
+				return &r.Events[i]
+			}
+		}
+	}
+	return nil
+}
+
+// Reached reports whether any receiver accepted a notification of firing alerts.
+func (r *Run) Reached() bool { return r.First(Notified, Escalated, FellBack) != nil }
+
+// Kind is the kind of an Event.
+type Kind uint8
+
+// The kinds of events. Pings and refreshes of forwarded alerts are not events.
+const (
+	// Notified means that a receiver accepted a notification of firing alerts.
+	Notified Kind = iota + 1
+	// Escalated and FellBack replace Notified for the first notification that an escalation or
+	// fallback receiver accepted.
+	Escalated
+	FellBack
+	// NotifiedResolved means that a receiver accepted a notification without firing alerts.
+	NotifiedResolved
+	// Forwarded means that another cluster accepted new or resolved alerts.
+	Forwarded
+	// Failed means that a notification failed, or that its sender stopped responding.
+	Failed
+	// Acknowledged means that a user acknowledged some or all of the alerts.
+	Acknowledged
+	// AckEnded means that an acknowledgement expired or was ended while the group still fired.
+	AckEnded
+	// Silenced means that a silence began to mute the group.
+	Silenced
+	// Rerouted means that a configuration version changed the group's route.
+	Rerouted
+	// Ended means that the last alert ended. A run whose end is unknown has no such event.
+	Ended
+)
+
+// IsNotification reports whether a receiver accepted a notification. Forwarding does not count.
+func (k Kind) IsNotification() bool { return k >= Notified && k <= NotifiedResolved }
+
+// Event is something that happened to a run.
+type Event struct {
+	Kind Kind
+	At   time.Time
+	// Delivery is set for the kinds from Notified to Failed. It has the receiver, the integration,
+	// the reason, the error and the cause of an escalation.
+	Delivery *model.Delivery
+	// Ack is set for Acknowledged and AckEnded. It has the author, the comment and the end.
+	Ack *model.Ack
+	// Silence is set for Silenced.
+	Silence *model.Silence
+	// Reroute is set for Rerouted.
+	Reroute *Reroute
+}
+
+// Reroute describes how the route of a firing group changed.
+type Reroute struct {
+	// From and To are the receivers before and after. They may be equal.
+	From, To string
+	// One of the versions from FirstRev to LastRev made the change. They are usually equal.
+	FirstRev, LastRev uint64
+}
+
+// MuteKind is the reason why a group was muted.
+type MuteKind uint8
+
+// The reasons.
+const (
+	BySilence MuteKind = iota + 1
+	ByInhibition
+	ByTimeInterval
+)
+
+// Mute is a period in which a group was muted.
+type Mute struct {
+	Kind MuteKind
+	// Until is zero if the group is still muted.
+	From, Until time.Time
+	// By is the silence's author, the name of the inhibiting alert, or the names of the time
+	// intervals. It is empty if that is unknown.
+	By string
+	// Silence is set for BySilence, unless the silence has been deleted.
+	Silence *model.Silence
+}
