@@ -14,7 +14,8 @@ func newDevCmd(s Streams) *cobra.Command {
 		Use:   "dev",
 		Short: "Run a three-node demo cluster on this machine",
 		Long: "Run a three-node demo cluster with temporary data, receivers that print their\n" +
-			"notifications, and a simulated incident. Use the keyboard to kill and restart nodes.\n" +
+			"notifications, and a simulated incident that escalates unless you acknowledge it.\n" +
+			"Use the keyboard to kill and restart nodes, and to break a receiver.\n" +
 			"Ctrl-C stops the cluster and removes its data.",
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

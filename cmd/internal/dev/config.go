@@ -2,8 +2,8 @@ package dev
 
 import "fmt"
 
-// demoConfig returns a configuration that routes every alert to the sink.
-func demoConfig(sinkURL string) string {
+// mainConfig returns the demo's alertmanager.yml. Every receiver posts to the sink.
+func mainConfig(sinkURL string) string {
 	return fmt.Sprintf(`# Demo configuration. The intervals are short so that you can watch them pass.
 route:
   receiver: team
@@ -12,13 +12,22 @@ route:
   group_interval: 5s
   repeat_interval: 1h
   routes:
+    - matchers: [alertname="Watchdog"]
+      receiver: no-one
     - matchers: [severity="critical"]
       receiver: oncall
 receivers:
+  - name: no-one
   - name: team
     webhook_configs:
       - url: %[1]s
   - name: oncall
+    webhook_configs:
+      - url: %[1]s
+  - name: leads
+    webhook_configs:
+      - url: %[1]s
+  - name: sms
     webhook_configs:
       - url: %[1]s
 inhibit_rules:
@@ -27,3 +36,13 @@ inhibit_rules:
     equal: [instance]
 `, sinkURL)
 }
+
+// extensionsConfig is the demo's tocsin.yml.
+const extensionsConfig = `# Tocsin's own features. See "tocsin help tocsin-yml".
+receivers:
+  oncall:
+    escalate: [{after: 1m, to: leads}]  # if nobody acknowledges
+    fallback: {after: 15s, to: sms}     # if notifications to oncall keep failing
+heartbeats:
+  - {name: prometheus, matchers: [alertname="Watchdog"], by: [cluster], after: 2m, labels: {severity: critical}}
+`

@@ -40,8 +40,9 @@ type demo struct {
 	config string
 	nodes  []*node
 	server *http.Server
-	// incidents tracks the goroutines that simulate incidents.
-	incidents sync.WaitGroup
+	sink   *sink
+	// incidentStart is when the simulated incident began, or zero if none is in progress.
+	incidentStart time.Time
 }
 
 // Run runs the demo until ctx is canceled or the user quits.
@@ -76,8 +77,10 @@ func (d *demo) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(d.config, []byte(demoConfig("http://"+address+"/")), 0o600); err != nil {
-		return fmt.Errorf("write demo configuration: %w", err)
+	for path, text := range map[string]string{d.config: mainConfig("http://" + address + "/"), filepath.Join(d.dir, "tocsin.yml"): extensionsConfig} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			return fmt.Errorf("write demo configuration: %w", err)
+		}
 	}
 	if d.nodes, err = newNodes(d.dir); err != nil {
 		return err
@@ -103,14 +106,14 @@ func (d *demo) startSink() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("start the receiver: %w", err)
 	}
-	d.server = &http.Server{Handler: &sink{screen: d.screen, now: time.Now}, ReadHeaderTimeout: time.Minute}
+	d.sink = &sink{screen: d.screen, now: time.Now}
+	d.server = &http.Server{Handler: d.sink, ReadHeaderTimeout: time.Minute}
 	go func() { _ = d.server.Serve(l) }() // returns when stop closes the server
 	return l.Addr().String(), nil
 }
 
 // stop stops the nodes concurrently, then the receiver.
 func (d *demo) stop() {
-	d.incidents.Wait()
 	var wg sync.WaitGroup
 	for _, n := range d.nodes {
 		wg.Go(n.stop)
@@ -125,28 +128,27 @@ func (d *demo) stop() {
 func (d *demo) welcomeText(took time.Duration) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Three Tocsin nodes formed a cluster in %.1f s. Each serves the same web UI:\n\n", took.Seconds())
+	var addresses []string
 	for _, n := range d.nodes {
 		fmt.Fprintf(&b, "  %s   %s\n", n.name, n.url())
+		addresses = append(addresses, n.apiAddress)
 	}
-	command := func(comment, args string) {
-		fmt.Fprintf(&b, "\n  # %s\n  %s %s\n", comment, d.opts.Program, args+d.addressFlag())
+	b.WriteString("\nNotifications are printed here. Try these commands in another terminal:\n\n")
+	fmt.Fprintf(&b, "  export TOCSIN_ADDRESS=%s\n", strings.Join(addresses, ","))
+	for _, c := range []struct{ args, comment string }{
+		{"top", "watch the firing alerts"},
+		{"why " + diskAlmostFull.name, "who was notified, and who is next"},
+		{"ack " + diskAlmostFull.name + ` -c "on it"`, "stop the escalation"},
+		{"silence add " + podCrashing.name + ` -d 10m -c "known"`, "mute alerts"},
+		{"alert add DiskFull instance=db9 severity=critical", "three nodes, one notification"},
+		{"status", "how many nodes may fail"},
+		{"report", "what happened"},
+	} {
+		fmt.Fprintf(&b, "  %s %-50s # %s\n", d.opts.Program, c.args, c.comment)
 	}
-	b.WriteString("\nNotifications are printed here. Try these commands in another terminal:\n")
-	command("add an alert; the three nodes send one notification", `alert add DiskFull instance=db9 severity=critical --annotation summary="Disk of db9 is full"`)
-	command("silence it", `silence add DiskFull -d 10m -c "new disk is coming"`)
-	command("show the leader, and how many nodes may fail", "status")
-	command("edit the configuration, then apply it", "config apply "+d.config)
+	fmt.Fprintf(&b, "\nTo change the configuration, edit alertmanager.yml or the tocsin.yml next to it, then run:\n\n  %s config apply %s\n", d.opts.Program, d.config)
 	b.WriteString("\n" + keysHelp + "\n")
 	return b.String()
-}
-
-// addressFlag returns the --address flag for the examples, or "" if the first node listens on the
-// default port.
-func (d *demo) addressFlag() string {
-	if first := d.nodes[0]; first.apiAddress != "127.0.0.1:9093" {
-		return " --address " + strings.TrimSuffix(first.url(), "/")
-	}
-	return ""
 }
 
 // screen serializes the output of several goroutines.

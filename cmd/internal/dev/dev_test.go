@@ -76,8 +76,8 @@ func TestDemo(t *testing.T) {
 	}()
 
 	node3 := out.waitFor(t, `node3 .* (http://127\.0\.0\.1:\d+)/\n`)[1]
-	out.waitFor(t, `(?s)tocsin alert add DiskFull.*tocsin silence add DiskFull.*tocsin status`)
-	out.waitFor(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +firing +DiskFillsUp instance=db1 `)
+	out.waitFor(t, `(?s)export TOCSIN_ADDRESS=[\d.:]+,[\d.:]+,[\d.:]+\n.*tocsin top.*tocsin why .*tocsin ack .*tocsin report`)
+	out.waitFor(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +Filesystem is predicted .*\n +firing +NodeFilesystemSpaceFillingUp cluster=prod-eu instance=`)
 	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}

@@ -1,104 +1,73 @@
 package dev
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
-	"net/http"
-	"slices"
+	"maps"
 	"time"
 )
 
-// incidentAlert is an alert of the simulated incident. Its times are offsets from the start of the
-// incident.
-type incidentAlert struct {
-	start, end time.Duration
-	labels     map[string]string
-	summary    string
-}
+// rule is an alerting rule. As in kube-prometheus, its summary is fixed, and only the labels and
+// the description say where the problem is.
+type rule struct{ name, severity, summary string }
 
-// incident simulates a full disk that takes down a shop. The critical alert for db1 inhibits its
-// warning.
-var incident = []incidentAlert{
-	{0, 70 * time.Second, map[string]string{"alertname": "DiskFillsUp", "severity": "warning", "instance": "db1"}, "Disk of db1 is full in 4 hours"},
-	{10 * time.Second, 60 * time.Second, map[string]string{"alertname": "DiskFull", "severity": "critical", "instance": "db1"}, "Disk of db1 is full"},
-	{15 * time.Second, 75 * time.Second, map[string]string{"alertname": "CheckoutSlow", "severity": "warning", "instance": "shop1"}, "A checkout takes 4 s on shop1"},
-	{15 * time.Second, 75 * time.Second, map[string]string{"alertname": "CheckoutSlow", "severity": "warning", "instance": "shop2"}, "A checkout takes 5 s on shop2"},
-	{25 * time.Second, 65 * time.Second, map[string]string{"alertname": "CheckoutFails", "severity": "critical", "service": "shop"}, "12 % of all checkouts fail"},
-}
-
-const (
-	// As Prometheus does, the demo resends alerts periodically with an end time in the future.
-	resendInterval = 5 * time.Second
-	alertTTL       = 20 * time.Second
-	postTimeout    = 2 * time.Second
+var (
+	watchdog       = rule{"Watchdog", "none", "An alert that always fires, to show that Prometheus is running."}
+	diskFillingUp  = rule{"NodeFilesystemSpaceFillingUp", "warning", "Filesystem is predicted to run out of space within 24 hours."}
+	diskAlmostFull = rule{"NodeFilesystemAlmostOutOfSpace", "critical", "Filesystem has less than 3% space left."}
+	podCrashing    = rule{"KubePodCrashLooping", "warning", "Pod is crash looping."}
+	highErrorRate  = rule{"HighErrorRate", "critical", "More than 5% of requests fail."}
 )
 
-// startIncident posts the incident's alerts in the background until all have resolved.
-func (d *demo) startIncident(ctx context.Context) {
-	running := d.nodes[max(0, slices.IndexFunc(d.nodes, (*node).isRunning))]
-	d.screen.print("\nSimulating an incident: a disk fills up. Watch it at " + running.url() + "\n")
-	d.incidents.Go(func() {
-		tick := time.NewTicker(resendInterval)
-		defer tick.Stop()
-		for began := time.Now(); ; {
-			elapsed := time.Since(began)
-			alerts, stillFiring := alertsAt(elapsed, time.Now())
-			d.postAlerts(ctx, alerts)
-			if !stillFiring {
-				return
-			}
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
-		}
-	})
+// alert returns an alert of the rule, without times.
+func (r rule) alert(description string, labels map[string]string) postableAlert {
+	a := postableAlert{
+		Labels:      map[string]string{"alertname": r.name, "severity": r.severity, "cluster": "prod-eu"},
+		Annotations: map[string]string{"summary": r.summary, "description": description},
+	}
+	maps.Copy(a.Labels, labels)
+	return a
 }
 
-// postableAlert is an alert in the format that Prometheus posts.
-type postableAlert struct {
-	Labels      map[string]string `json:"labels"`
-	Annotations map[string]string `json:"annotations"`
-	StartsAt    time.Time         `json:"startsAt"`
-	EndsAt      time.Time         `json:"endsAt"`
+func diskAlert(r rule, host, mountpoint, available string) postableAlert {
+	return r.alert("Filesystem "+mountpoint+" on "+host+" has only "+available+" available space left.",
+		map[string]string{"job": "node-exporter", "instance": host, "mountpoint": mountpoint})
 }
 
-// alertsAt returns the alerts to post at the given offset into the incident. These are all alerts
-// that have started, including the resolved ones. stillFiring is false once every alert of the
-// incident has resolved.
-func alertsAt(elapsed time.Duration, now time.Time) (alerts []postableAlert, stillFiring bool) {
-	for _, s := range incident {
-		stillFiring = stillFiring || elapsed < s.end
-		if elapsed < s.start {
-			continue
-		}
-		ends := now.Add(alertTTL)
-		if elapsed >= s.end {
-			ends = now
-		}
-		alerts = append(alerts, postableAlert{s.labels, map[string]string{"summary": s.summary}, now.Add(s.start - elapsed), ends})
-	}
-	return alerts, stillFiring
+func podAlert(pod string) postableAlert {
+	return podCrashing.alert("Pod shop/"+pod+" is in the waiting state CrashLoopBackOff.",
+		map[string]string{"job": "kube-state-metrics", "namespace": "shop", "pod": pod})
 }
 
-// postAlerts posts alerts to every node.
-func (d *demo) postAlerts(ctx context.Context, alerts []postableAlert) {
-	body, err := json.Marshal(alerts)
-	if err != nil {
-		panic(err) // strings and times always encode
-	}
-	ctx, cancel := context.WithTimeout(ctx, postTimeout)
-	defer cancel()
-	for _, n := range d.nodes {
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.url()+"api/v2/alerts", bytes.NewReader(body))
-		if err != nil {
-			continue
+// incidentLength leaves enough time to try the commands after the escalation.
+const incidentLength = 5 * time.Minute
+
+// incident simulates a full database disk that takes down a shop. The critical alert for db1
+// inhibits its warning. The times are offsets from the start of the incident.
+var incident = []struct {
+	start, end time.Duration
+	alert      postableAlert
+}{
+	{0, incidentLength, diskAlert(diskFillingUp, "db1", "/var/lib/postgresql", "9.4%")},
+	{0, incidentLength, diskAlert(diskFillingUp, "logs2", "/var/log", "14.1%")},
+	{10 * time.Second, incidentLength, diskAlert(diskAlmostFull, "db1", "/var/lib/postgresql", "1.2%")},
+	{20 * time.Second, 2 * time.Minute, podAlert("checkout-7d9f8-4xk2p")},
+	{20 * time.Second, 2 * time.Minute, podAlert("checkout-7d9f8-m8zq5")},
+	{20 * time.Second, 3 * time.Minute, podAlert("cart-5c6b7-t9wd4")},
+	{40 * time.Second, 90 * time.Second, highErrorRate.alert("12% of the requests to checkout fail.", map[string]string{"namespace": "shop", "service": "checkout"})},
+}
+
+// incidentAlerts returns the alerts that have started by now in an incident that began at the given
+// time, including the resolved ones.
+func incidentAlerts(began, now time.Time) []postableAlert {
+	var alerts []postableAlert
+	for _, entry := range incident {
+		a := entry.alert
+		a.StartsAt, a.EndsAt = began.Add(entry.start), now.Add(alertTTL)
+		if end := began.Add(entry.end); !end.After(now) {
+			a.EndsAt = end
 		}
-		req.Header.Set("Content-Type", "application/json")
-		if resp, err := http.DefaultClient.Do(req); err == nil { // killed nodes are expected to fail
-			resp.Body.Close()
+		if !a.StartsAt.After(now) {
+			alerts = append(alerts, a)
 		}
 	}
+	return alerts
 }

@@ -6,11 +6,13 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 )
 
-const keysHelp = "Press 1, 2 or 3 to kill or restart that node, i to simulate an incident, q to quit."
+const keysHelp = "Press 1, 2 or 3 to kill or restart that node, f to break or repair the receiver oncall,\n" +
+	"i to simulate an incident, and q to quit."
 
-// interact handles key presses until ctx is canceled or the user quits.
+// interact handles key presses and sends alerts until ctx is canceled or the user quits.
 func (d *demo) interact(ctx context.Context) {
 	ctx, quit := context.WithCancel(ctx)
 	defer quit()
@@ -22,12 +24,17 @@ func (d *demo) interact(ctx context.Context) {
 		go readKeys(ctx, d.opts.Keys, keys)
 	}
 	if !d.opts.Quiet {
-		d.startIncident(ctx)
+		d.startIncident()
 	}
+	resend := time.NewTicker(resendInterval)
+	defer resend.Stop()
+	d.sendAlerts(ctx, time.Now())
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-resend.C:
+			d.sendAlerts(ctx, time.Now())
 		case k := <-keys:
 			if k == 'q' {
 				return
@@ -56,10 +63,24 @@ func readKeys(ctx context.Context, in io.Reader, keys chan<- byte) {
 func (d *demo) handleKey(ctx context.Context, key byte) {
 	switch {
 	case key == 'i':
-		d.startIncident(ctx)
+		d.startIncident()
+		d.sendAlerts(ctx, time.Now())
+	case key == 'f':
+		d.toggleReceiver()
 	case key >= '1' && key < '1'+clusterSize:
 		d.toggleNode(d.nodes[key-'1'])
 	}
+}
+
+// toggleReceiver breaks the receiver oncall if it works, and repairs it otherwise.
+func (d *demo) toggleReceiver() {
+	broken := !d.sink.broken.Load()
+	d.sink.broken.Store(broken)
+	if broken {
+		d.screen.print("\nThe receiver oncall now responds with 503. Add a critical alert, and it falls back to sms after 15 s.\n")
+		return
+	}
+	d.screen.print("\nThe receiver oncall works again.\n")
 }
 
 // toggleNode kills n if it is running, and starts it otherwise.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,6 +15,8 @@ import (
 type sink struct {
 	screen *screen
 	now    func() time.Time
+	// broken makes the notifications to the receiver oncall fail.
+	broken atomic.Bool
 }
 
 // webhookMessage holds the fields of a webhook payload that the demo prints.
@@ -22,10 +25,10 @@ type webhookMessage struct {
 	Receiver string `json:"receiver"`
 	Reason   string `json:"notification_reason"`
 	Alerts   []struct {
-		Status      string            `json:"status"`
-		Labels      map[string]string `json:"labels"`
-		Annotations map[string]string `json:"annotations"`
+		Status string            `json:"status"`
+		Labels map[string]string `json:"labels"`
 	} `json:"alerts"`
+	CommonAnnotations map[string]string `json:"commonAnnotations"`
 }
 
 const maxMessageBytes = 4 << 20
@@ -34,6 +37,10 @@ func (s *sink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var m webhookMessage
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxMessageBytes)).Decode(&m); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	if m.Receiver == "oncall" && s.broken.Load() {
+		http.Error(w, "simulated outage", http.StatusServiceUnavailable)
 		return
 	}
 	s.screen.print(m.format(s.now(), r.Header.Get("Idempotency-Key")))
@@ -50,12 +57,13 @@ func (m *webhookMessage) format(now time.Time, id string) string {
 		fmt.Fprintf(&b, ", delivery %s", id[:min(len(id), 12)])
 	}
 	b.WriteByte('\n')
-	for _, a := range m.Alerts {
-		fmt.Fprintf(&b, "          %-8s %s", a.Status, formatLabels(a.Labels))
-		if a.Annotations["summary"] != "" {
-			fmt.Fprintf(&b, ": %s", a.Annotations["summary"])
+	for _, name := range []string{"escalation", "summary"} {
+		if text := m.CommonAnnotations[name]; text != "" {
+			fmt.Fprintf(&b, "          %s\n", text)
 		}
-		b.WriteByte('\n')
+	}
+	for _, a := range m.Alerts {
+		fmt.Fprintf(&b, "          %-8s %s\n", a.Status, formatLabels(a.Labels))
 	}
 	return b.String()
 }

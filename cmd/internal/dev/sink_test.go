@@ -13,14 +13,17 @@ func TestSinkPrintsNotifications(t *testing.T) {
 	var out bytes.Buffer
 	s := &sink{screen: &screen{out: &out}, now: func() time.Time { return time.Date(2026, 11, 20, 8, 0, 0, 0, time.UTC) }}
 	r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`{"version":"4","status":"firing","receiver":"team","notification_reason":"first notification",
-		"alerts":[{"status":"firing","labels":{"severity":"critical","alertname":"DiskFull","instance":"db1"},"annotations":{"summary":"Disk of db1 is full"}},
+		"commonAnnotations":{"summary":"Disk is full.","escalation":"Nobody acknowledged."},
+		"alerts":[{"status":"firing","labels":{"severity":"critical","alertname":"DiskFull","instance":"db1"}},
 		{"status":"resolved","labels":{"alertname":"Slow"}}]}`))
 	r.Header.Set("Idempotency-Key", "0123456789abcdef")
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
 	want := `
 08:00:00  NOTIFICATION FIRING to team (first notification), delivery 0123456789ab
-          firing   DiskFull instance=db1 severity=critical: Disk of db1 is full
+          Nobody acknowledged.
+          Disk is full.
+          firing   DiskFull instance=db1 severity=critical
           resolved Slow
 `
 	if w.Code != http.StatusOK || out.String() != want {
@@ -30,5 +33,17 @@ func TestSinkPrintsNotifications(t *testing.T) {
 	s.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", strings.NewReader("nonsense")))
 	if w.Code != http.StatusBadRequest {
 		t.Errorf("invalid JSON: got status %d, want 400", w.Code)
+	}
+}
+
+func TestBrokenSinkFailsOnlyOncall(t *testing.T) {
+	s := &sink{screen: &screen{out: new(bytes.Buffer)}, now: time.Now}
+	s.broken.Store(true)
+	for receiver, want := range map[string]int{"oncall": http.StatusServiceUnavailable, "sms": http.StatusOK} {
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`{"receiver":"`+receiver+`"}`)))
+		if w.Code != want {
+			t.Errorf("%s: got status %d, want %d", receiver, w.Code, want)
+		}
 	}
 }

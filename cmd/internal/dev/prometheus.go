@@ -1,0 +1,76 @@
+package dev
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// As Prometheus does, the demo resends alerts periodically with an end time in the future.
+	resendInterval = 5 * time.Second
+	alertTTL       = 4 * resendInterval
+	postTimeout    = 2 * time.Second
+)
+
+// postableAlert is an alert in the format that Prometheus posts.
+type postableAlert struct {
+	Labels      map[string]string `json:"labels"`
+	Annotations map[string]string `json:"annotations"`
+	StartsAt    time.Time         `json:"startsAt,omitzero"`
+	EndsAt      time.Time         `json:"endsAt"`
+}
+
+// startIncident starts the simulated incident, unless it is in progress.
+func (d *demo) startIncident() {
+	if !d.incidentStart.IsZero() {
+		d.screen.print("\nThe incident is still in progress. It ends at " + d.incidentStart.Add(incidentLength).Format(time.TimeOnly) + ".\n")
+		return
+	}
+	d.incidentStart = time.Now()
+	running := d.nodes[max(0, slices.IndexFunc(d.nodes, (*node).isRunning))]
+	d.screen.print("\nSimulating an incident: a disk fills up. Watch it at " + running.url() + "\n" +
+		"Critical alerts go to oncall, and escalate to leads after a minute unless you acknowledge them.\n")
+}
+
+// sendAlerts posts the Watchdog alert, and the alerts of the incident if one is in progress.
+func (d *demo) sendAlerts(ctx context.Context, now time.Time) {
+	beat := watchdog.alert("Tocsin notifies oncall if this alert stops arriving.", nil)
+	beat.EndsAt = now.Add(alertTTL)
+	alerts := []postableAlert{beat}
+	if !d.incidentStart.IsZero() {
+		alerts = append(alerts, incidentAlerts(d.incidentStart, now)...)
+		if now.Sub(d.incidentStart) >= incidentLength {
+			d.incidentStart = time.Time{}
+		}
+	}
+	d.postAlerts(ctx, alerts)
+}
+
+// postAlerts posts alerts to every node.
+func (d *demo) postAlerts(ctx context.Context, alerts []postableAlert) {
+	body, err := json.Marshal(alerts)
+	if err != nil {
+		panic(err) // strings and times always encode
+	}
+	ctx, cancel := context.WithTimeout(ctx, postTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, n := range d.nodes {
+		wg.Go(func() {
+			req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.url()+"api/v2/alerts", bytes.NewReader(body))
+			if err != nil {
+				return
+			}
+			req.Header.Set("Content-Type", "application/json")
+			if resp, err := http.DefaultClient.Do(req); err == nil { // killed nodes are expected to fail
+				resp.Body.Close()
+			}
+		})
+	}
+	wg.Wait()
+}
