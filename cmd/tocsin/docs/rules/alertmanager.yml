@@ -35,19 +35,23 @@ groups:
       summary: A node fails to send notifications.
       description: "{{ $labels.instance }} fails to send {{ $value | humanizePercentage }} of its {{ $labels.integration }} notifications ({{ $labels.reason }}). Other nodes take over the notifications that it cannot send."
   - alert: AlertmanagerClusterFailedToSendAlerts
-    # A node with nothing to send has no failure ratio (0 / 0), so min ignores it.
+    # A node with nothing to send has no failure ratio (0 / 0), so min ignores it. The ratio stays
+    # high for 15 minutes after an outage, so a recent failure is required too. A rejected
+    # notification is retried once per group_interval, and 7 minutes cover the default of 5.
     expr: |
       min by (job, integration) (
         sum by (job, instance, integration) (rate(alertmanager_notifications_failed_total{job=~"alertmanager|tocsin"}[15m]))
           /
         sum by (job, instance, integration) (rate(alertmanager_notifications_total{job=~"alertmanager|tocsin"}[15m]))
       ) > 0.01
+        and
+      sum by (job, integration) (rate(alertmanager_notifications_failed_total{job=~"alertmanager|tocsin"}[7m])) > 0
     for: 5m
     labels:
       severity: critical
     annotations:
-      summary: All nodes fail to send notifications.
-      description: "Every node of {{ $labels.job }} that sends {{ $labels.integration }} notifications fails at least {{ $value | humanizePercentage }} of the time. Run `tocsin deliveries --outcome failed` for details."
+      summary: Some notifications fail on every node that sends them.
+      description: "In the last 15 minutes, at least {{ $value | humanizePercentage }} of the {{ $labels.integration }} notifications failed on each node of {{ $labels.job }} that sent any. Run `tocsin deliveries --outcome failed` for details."
   - alert: AlertmanagerConfigInconsistent
     expr: count by (job) (count_values by (job) ("config_hash", alertmanager_config_hash{job=~"alertmanager|tocsin"})) != 1
     for: 20m

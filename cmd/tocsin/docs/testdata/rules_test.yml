@@ -112,6 +112,26 @@ tests:
     - { labels: '{alertname="AlertmanagerFailedToSendAlerts",integration="slack",severity="warning"}', value: 2 }
     - { labels: '{alertname="AlertmanagerClusterFailedToSendAlerts",integration="slack",severity="critical"}', value: 1 }
 
+- name: an outage that ended 8 minutes ago is not critical
+  interval: 1m
+  input_series:
+  - { series: 'alertmanager_notifications_total{job="tocsin",instance="a",integration="slack"}', values: '0+10x40' }
+  - { series: 'alertmanager_notifications_failed_total{job="tocsin",instance="a",integration="slack",reason="other"}', values: '0+10x20 200x20' }
+  promql_expr_test:
+  - eval_time: 28m
+    expr: count by (alertname) (ALERTS)
+    exp_samples: [{ labels: '{alertname="AlertmanagerFailedToSendAlerts"}', value: 1 }]
+
+- name: a notification that is rejected at each group_interval is critical
+  interval: 1m
+  input_series:
+  - { series: 'alertmanager_notifications_total{job="tocsin",instance="a",integration="slack"}', values: '0x4 1x4 2x4 3x4 4x4' }
+  - { series: 'alertmanager_notifications_failed_total{job="tocsin",instance="a",integration="slack",reason="clientError"}', values: '0x4 1x4 2x4 3x4 4x4' }
+  promql_expr_test:
+  - eval_time: 20m
+    expr: count by (alertname) (ALERTS{alertstate="firing",severity="critical"})
+    exp_samples: [{ labels: '{alertname="AlertmanagerClusterFailedToSendAlerts"}', value: 1 }]
+
 - name: configurations that differ
   interval: 1m
   input_series:
