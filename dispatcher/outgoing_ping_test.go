@@ -28,3 +28,30 @@ func TestPings(t *testing.T) {
 		expectPings(5, "a notification does not get through to hook")
 	})
 }
+
+// A silence on a lost heartbeat releases the pings until the silence ends.
+func TestSilencedLossHoldsNoPings(t *testing.T) {
+	const tocsinYAML = `
+heartbeats: [{name: prom, matchers: [alertname="Watchdog"], by: [job]}]
+pings: [{receiver: snitch, heard: [prom]}]`
+	withCluster(t, 3, withTocsinYAML(tocsinYAML), func(tc *testCluster) {
+		expectHeld := func(want bool) {
+			t.Helper()
+			tc.clearNotifications()
+			time.Sleep(2 * minute)
+			if pings, held := tc.sentTo("snitch"), tc.nodes[1].Pings()[0].Held; (len(pings) == 0) != want || (held != "") != want {
+				t.Errorf("got %v, held %q; want held = %t", pings, held, want)
+			}
+		}
+		tc.postBeats(2*minute, "Watchdog job=eu")
+		tc.sleepUntil(10 * minute)
+		expectHeld(true)
+		tc.silences.put("work", "HeartbeatLost", tc.t0, tc.t0.Add(20*minute))
+		expectHeld(false)
+		if got := tc.nodes[1].Heartbeats().List()[0].State(); got != "lost, silenced" {
+			t.Errorf("state = %q, want lost, silenced", got)
+		}
+		tc.sleepUntil(21 * minute)
+		expectHeld(true)
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tocsin/dispatcher/config"
@@ -24,6 +25,8 @@ type rateLimiter struct {
 	limit    *config.Limit
 	// slot triggers the next call of admit. It is scheduled while deliveries wait.
 	slot slot
+	// held is the number of deliveries that the last call of admit left waiting.
+	held atomic.Int64
 
 	mu sync.Mutex // guards the fields below
 	// sent holds the wall-clock times of the messages delivered in the last limit.Per, by group.
@@ -76,6 +79,16 @@ func newRateLimiters(run *configRun, previous map[model.DeliveryKey]*rateLimiter
 		}
 	}
 	return all
+}
+
+// RateLimited returns the number of notifications that wait for the limit of their receiver.
+func (d *Dispatcher) RateLimited() (count int) {
+	if run := d.readyRun(); run != nil {
+		for _, l := range run.rateLimiters {
+			count += int(l.held.Load())
+		}
+	}
+	return count
 }
 
 // countedMessage identifies the last message of a delivery that checkRateLimit has seen, whether or
@@ -251,6 +264,7 @@ func (l *rateLimiter) admit() {
 		}
 		d.setLimited(i >= capacity)
 	}
+	l.held.Store(int64(len(held)))
 	l.raiseStormAlert(held, now)
 	if len(l.queue) > 0 {
 		l.schedule.pushEarlier(&l.slot, next)

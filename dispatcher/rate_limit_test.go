@@ -68,6 +68,20 @@ func TestLimit(t *testing.T) {
 	}
 }
 
+func TestRateLimitedCountsWaitingNotifications(t *testing.T) {
+	withCluster(t, 1, limitConfig, func(tc *testCluster) {
+		tc.postStorm(15)
+		tc.sleepUntil(5 * minute)
+		if got := tc.nodes[0].RateLimited(); got != 5 {
+			t.Errorf("%d notifications wait in the first period, want 5", got)
+		}
+		tc.sleepUntil(15 * minute)
+		if got := tc.nodes[0].RateLimited(); got != 0 {
+			t.Errorf("%d notifications wait in the second period, want 0", got)
+		}
+	})
+}
+
 func TestCriticalAndResolvedAlertsBypassTheLimit(t *testing.T) {
 	withCluster(t, 1, limitConfig, func(tc *testCluster) {
 		tc.postStorm(5000)

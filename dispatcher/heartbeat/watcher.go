@@ -24,6 +24,8 @@ type Options struct {
 	// Connected reports whether this node is in contact with the majority, and so receives the same
 	// alerts.
 	Connected func() bool
+	// Silenced reports whether a silence mutes the alert now. It must not call the Watcher.
+	Silenced func(*alert.Alert) bool
 	// Now is the wall clock.
 	Now    func() time.Time
 	Logger *slog.Logger
@@ -181,7 +183,9 @@ func (w *Watcher) List() []model.Heartbeat {
 	for _, s := range w.sources {
 		if s.isWatched() {
 			h := s.status()
-			h.Lost = w.firingAlert(s) != nil
+			if a := w.firingAlert(s); a != nil {
+				h.Lost, h.Silenced = true, w.opts.Silenced(a)
+			}
 			all = append(all, h)
 		}
 	}
@@ -193,12 +197,16 @@ func sortBySource(all []model.Heartbeat) []model.Heartbeat {
 	return all
 }
 
-// Lost reports whether a source of the heartbeat is lost.
+// Lost reports whether a source of the heartbeat is lost. It ignores a source whose HeartbeatLost
+// alert is silenced, because that loss is expected.
 func (w *Watcher) Lost(name string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, s := range w.sources {
-		if s.heartbeat.config.Name == name && s.isWatched() && w.firingAlert(s) != nil {
+		if s.heartbeat.config.Name != name || !s.isWatched() {
+			continue
+		}
+		if a := w.firingAlert(s); a != nil && !w.opts.Silenced(a) {
 			return true
 		}
 	}

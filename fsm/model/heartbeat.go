@@ -22,6 +22,9 @@ type Heartbeat struct {
 	Last Time   `json:"last,omitzero"`
 	From string `json:"from,omitempty"`
 	Lost bool   `json:"lost"`
+	// Silenced is set if the source is lost and a silence mutes its HeartbeatLost alert. Such a loss
+	// holds no pings.
+	Silenced bool `json:"silenced,omitempty"`
 }
 
 // Source returns the name and labels in the form that `tocsin heartbeat forget` accepts.
@@ -36,6 +39,8 @@ func (h Heartbeat) Source() string {
 // State returns a short description of the heartbeat's state.
 func (h Heartbeat) State() string {
 	switch {
+	case h.Silenced:
+		return "lost, silenced"
 	case h.Lost:
 		return "lost"
 	case h.Last.IsZero():

@@ -63,6 +63,9 @@ type NodeStatus struct {
 	// PendingOverlays is the number of overlays that are waiting to be merged into the ledger.
 	PendingDeliveries int `json:"pending_deliveries"`
 	PendingOverlays   int `json:"pending_overlays"`
+	// RateLimited is the number of notifications that wait for the limit of their receiver. They are
+	// not part of PendingDeliveries.
+	RateLimited int `json:"rate_limited_deliveries,omitempty"`
 }
 
 // NodeState is the state of a node within its cluster.

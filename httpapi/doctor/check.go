@@ -104,6 +104,8 @@ const (
 	CheckForwards     = "forwarding"
 	CheckPartner      = "partner"
 	CheckDeliveries   = "deliveries"
+	CheckHeartbeats   = "heartbeats"
+	CheckPings        = "pings"
 	CheckPaused       = "notifications"
 	CheckJoinPolicy   = "join policy"
 	CheckSignIn       = "sign-in"

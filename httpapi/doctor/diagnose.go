@@ -49,6 +49,8 @@ func Diagnose(responses []Response) []Check {
 	checkLocalFiles(&rep, nodes)
 	checkReceivers(&rep, nodes)
 	checkDeliveries(&rep, nodes)
+	checkHeartbeats(&rep, nodes)
+	checkPings(&rep, nodes)
 	checkSources(&rep, nodes)
 	checkReplicaLabels(&rep, nodes)
 	return rep

@@ -78,6 +78,14 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"node has no cluster": {func(a, _, _ *doctor.Facts) {
 			a.Node.State, a.Cluster.Quorum.Held, a.Node.Waiting, a.Node.NoCluster = "waiting", false, "the others", "This node has no cluster. It notifies using its own file."
 		}, doctor.CheckMember, "a", doctor.Fail, "It notifies using its own file", "--cluster.peer"},
+		"lost heartbeat": {func(a, b, _ *doctor.Facts) {
+			a.LostHeartbeats = []model.Heartbeat{{Name: "prom", Labels: map[string]string{"cluster": "us"}, Last: model.At(now), Lost: true}}
+			b.LostHeartbeats = append(a.LostHeartbeats, model.Heartbeat{Name: "backup", Lost: true, Silenced: true})
+		}, doctor.CheckHeartbeats, "", doctor.Fail, "prom cluster=us is lost: it was last received at 2026-11-21 08:00:00 UTC", "heartbeat forget prom cluster=us"},
+		"held pings": {func(a, b, _ *doctor.Facts) {
+			a.Pings = []model.Ping{{Receiver: "snitch", Held: "heartbeat prom is lost"}, {Receiver: "other"}}
+			b.Pings = a.Pings
+		}, doctor.CheckPings, "", doctor.Fail, "pings to snitch are held", "heartbeats"},
 		"anyone can join": {
 			func(a, b, _ *doctor.Facts) {
 				a.JoinWarnings = []string{"anyone who reaches port 9094 can join"}

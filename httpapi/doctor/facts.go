@@ -68,6 +68,10 @@ type Facts struct {
 	Failing []FailingIntegration `json:"failing,omitempty"`
 	// SlowSends lists the integrations that are slow to respond to this node.
 	SlowSends []SlowSend `json:"slow_sends,omitempty"`
+	// Heartbeats counts the watched sources of heartbeats. LostHeartbeats lists those that are lost.
+	Heartbeats     int               `json:"heartbeats,omitempty"`
+	LostHeartbeats []model.Heartbeat `json:"lost_heartbeats,omitempty"`
+	Pings          []model.Ping      `json:"pings,omitempty"`
 	// ApplyP99 is the 99th percentile of the time to apply a batch of log entries, in seconds,
 	// rounded down to a histogram bucket. It is 0 if there are too few samples.
 	ApplyP99 float64 `json:"apply_p99_seconds,omitempty"`

@@ -221,6 +221,12 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	if file.Err != nil {
 		f.Config.Error = file.Err.Error()
 	}
+	for _, h := range r.opts.Dispatcher.Heartbeats().List() {
+		if f.Heartbeats++; h.Lost {
+			f.LostHeartbeats = append(f.LostHeartbeats, h)
+		}
+	}
+	f.Pings = r.opts.Dispatcher.Pings()
 	f.Failing = r.failingIntegrations()
 	for _, s := range r.opts.Dispatcher.SlowSends() {
 		f.SlowSends = append(f.SlowSends, doctor.SlowSend{Receiver: s.Receiver, Integration: s.Integration, Sends: s.Sends, Seconds: int(s.Waiting.Seconds())})
@@ -246,10 +252,10 @@ func (c *Collector) statusFacts() *doctor.Facts {
 	}
 	f.Node.Started = model.At(r.opts.Started)
 	f.Node.Paused, f.Node.PausedUntil = r.describePause(), model.At(r.pausedUntil())
-	if !r.opts.Admission.UsesExternalCertificates() {
+	if r.usesJoinPolicy(&s) {
 		policy := r.opts.Admission.JoinPolicy()
 		f.JoinWarnings = joinWarnings(policy, r.opts.Cluster.Now())
-		if policy.Require == model.RequireConfiguration && s.Cluster.Enabled && c.opts.IsUnprovable() {
+		if policy.Require == model.RequireConfiguration && c.opts.IsUnprovable() {
 			f.JoinWarnings = append(f.JoinWarnings, "a new or replaced node will need `tocsin raft admit ADDRESS` or a join token: "+
 				"the cluster holds secrets, but --config.file has none by which a node could prove itself")
 		}

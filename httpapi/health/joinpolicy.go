@@ -12,6 +12,12 @@ import (
 // to the cluster.
 const unprovenWarningTTL = 24 * time.Hour
 
+// usesJoinPolicy reports whether the join policy decides who can join through this node. Without a
+// cluster port, nobody can.
+func (r *Reporter) usesJoinPolicy(s *model.Status) bool {
+	return s.Cluster.Enabled && !r.opts.Admission.UsesExternalCertificates()
+}
+
 // joinWarnings returns one sentence for a weak join policy, and one for each member that recently
 // joined without a proof.
 func joinWarnings(p model.JoinPolicy, now time.Time) (all []string) {

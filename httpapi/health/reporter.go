@@ -13,6 +13,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/heartbeat"
 	"tocsin/dispatcher/rollout"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
@@ -36,10 +37,12 @@ type Dispatcher interface {
 	DefersToPeers() bool
 	DegradedSince() time.Time
 	HasTakenOver() bool
+	Heartbeats() *heartbeat.Watcher
 	Overflows() []model.Loss
 	PausedUntil() time.Time
 	Pending() int
 	Pings() []model.Ping
+	RateLimited() int
 	SharedGroups() (localGroups, partnerGroups []alert.Labels)
 	SlowSends() []dispatcher.SlowSend
 	StartDelayEnd() time.Time

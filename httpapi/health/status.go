@@ -16,6 +16,7 @@ func (r *Reporter) Status() model.Status {
 	s.Node.Started = model.At(r.opts.Started)
 	s.Node.PendingDeliveries, s.Node.DegradedSince = r.opts.Dispatcher.Pending(), model.At(r.opts.Dispatcher.DegradedSince())
 	s.Node.PausedUntil, s.Node.Paused = model.At(r.pausedUntil()), r.describePause()
+	s.Node.RateLimited = r.opts.Dispatcher.RateLimited()
 	s.Partner = r.partnerStatus()
 	s.Node.Warnings = r.warnings(&s)
 	if s.Node.State == model.StateWaiting {
@@ -34,7 +35,7 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 	for _, n := range s.RefusedNodes {
 		all = append(all, fmt.Sprintf("a node at %s was refused admission to the cluster: %s", n.Address, withNextStep(n.Reason, doctor.RefusedNodeFix(n.Next))))
 	}
-	if !r.opts.Admission.UsesExternalCertificates() {
+	if r.usesJoinPolicy(s) {
 		all = append(all, joinWarnings(r.opts.Admission.JoinPolicy(), r.opts.Cluster.Now())...)
 	}
 	if p := s.Partner; p != nil && p.TakenOver {

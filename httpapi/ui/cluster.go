@@ -34,7 +34,7 @@ type nodeRow struct {
 
 func (u *UI) getCluster(c echo.Context) error {
 	st := u.svc.Status()
-	b := clusterBody{Pending: st.Node.PendingDeliveries, Heartbeats: u.svc.Heartbeats.List()}
+	b := clusterBody{Pending: st.Node.PendingDeliveries + st.Node.RateLimited, Heartbeats: u.svc.Heartbeats.List()}
 	voters, up := 0, 0
 	var down []string
 	for i := range st.Peers {

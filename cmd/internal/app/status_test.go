@@ -52,3 +52,16 @@ func TestWarningEndsWithRemovedReceiver(t *testing.T) {
 		waitFor(t, 11*time.Second, "the status is silent about an address that is no longer used", func() bool { return !warned() })
 	})
 }
+
+// Without a cluster port nobody can join, so neither the status nor doctor warns about it.
+func TestNoJoinWarningWithoutClustering(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestClusterWith(t, 1, func(n *testNode) { n.opts.Settings.Cluster.ListenAddress = "" }).nodes[0]
+		if status := n.mustDo(t, http.MethodGet, "/api/tocsin/v1/status", ""); strings.Contains(status, "may join") {
+			t.Errorf("status = %s, want no warning about joining", status)
+		}
+		if got := n.Examine(t.Context())[0].Facts.JoinWarnings; len(got) > 0 {
+			t.Errorf("doctor warns %q, want no warning about joining", got)
+		}
+	})
+}

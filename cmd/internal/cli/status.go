@@ -98,8 +98,11 @@ func formatStatus(st *model.Status, verbose bool) string {
 // history.
 func formatPending(n *model.NodeStatus) string {
 	text := "no notifications"
-	if n.PendingDeliveries > 0 {
-		text = pluralize(n.PendingDeliveries, "notification")
+	if all := n.PendingDeliveries + n.RateLimited; all > 0 {
+		text = pluralize(all, "notification")
+	}
+	if n.RateLimited > 0 {
+		text += fmt.Sprintf(", %d of them held by a receiver's limit", n.RateLimited)
 	}
 	if n.PendingOverlays > 0 {
 		text += "; not in the history yet: " + pluralize(n.PendingOverlays, "group") + " notified without a quorum"
@@ -155,7 +158,11 @@ func formatQuorum(st *model.Status) string {
 		}
 	}
 	spare := q.Reachable - (q.Voters/2 + 1)
-	return fmt.Sprintf("healthy: %d of %d nodes up, %d may fail", q.Reachable, q.Voters, max(0, spare))
+	state := "healthy"
+	if missing := q.Voters - q.Reachable; missing > 0 {
+		state = "held, but " + pluralize(missing, "node") + " unreachable"
+	}
+	return fmt.Sprintf("%s: %d of %d nodes up, %d may fail", state, q.Reachable, q.Voters, max(0, spare))
 }
 
 func formatConfigVersion(st *model.Status) string {

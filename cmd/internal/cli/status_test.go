@@ -74,3 +74,16 @@ func TestStatusOfNonMember(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusNamesDeadNodesAndLimits(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(`{"held":true,"reachable":2,"voters":3}`, `,"rate_limited_deliveries":178`)}})
+	got := n.run("status").out
+	for _, want := range []string{
+		"Quorum     held, but 1 node unreachable: 2 of 3 nodes up, 0 may fail\n",
+		"Pending    179 notifications, 178 of them held by a receiver's limit\n",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("want %q in\n%s", want, got)
+		}
+	}
+}

@@ -24,7 +24,7 @@ func TestHelpThreeSites(t *testing.T) {
 	d.nodes["node2"].Kill()
 	d.clusters["node"].Post(t, firingAlert("SiteDown"))
 	d.awaitNotification("oncall", "SiteDown", "firing")
-	d.awaitOutput("node5", "tocsin status", "healthy: 3 of 5 nodes up")
+	d.awaitOutput("node5", "tocsin status", "held, but 2 nodes unreachable: 3 of 5 nodes up")
 }
 
 // TestHelpTwoSites checks that each notification is sent once while a site fails and returns (I24).

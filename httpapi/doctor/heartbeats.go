@@ -1,0 +1,50 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// checkHeartbeats reports each lost source of a heartbeat once, however many nodes consider it lost.
+func checkHeartbeats(rep *report, nodes []*Facts) {
+	reported := map[string]bool{}
+	for _, n := range nodes {
+		for _, h := range n.LostHeartbeats {
+			if reported[h.Source()] {
+				continue
+			}
+			reported[h.Source()] = true
+			finding := fmt.Sprintf("heartbeat %s is lost: it was never received", h.Source())
+			if !h.Last.IsZero() {
+				finding = fmt.Sprintf("heartbeat %s is lost: it was last received at %s", h.Source(), h.Last.UTC().Format(time.DateTime+" UTC"))
+			}
+			if h.Silenced {
+				rep.ok(CheckHeartbeats, "", finding+", and its alert is silenced")
+				continue
+			}
+			rep.fail(CheckHeartbeats, "", finding, "check its source. During planned work, silence its HeartbeatLost alert; "+
+				"if the source is permanently gone, run `tocsin heartbeat forget "+h.Source()+"`")
+		}
+	}
+	if slices.ContainsFunc(nodes, func(n *Facts) bool { return n.Heartbeats > 0 }) {
+		rep.okIfUnreportedAnywhere(CheckHeartbeats, "no heartbeat is lost")
+	}
+}
+
+// checkPings reports each receiver whose pings are held. checkDeliveries reports pings that fail.
+func checkPings(rep *report, nodes []*Facts) {
+	reported := map[string]bool{}
+	for _, n := range nodes {
+		for _, p := range n.Pings {
+			if p.Held != "" && !reported[p.Receiver] {
+				reported[p.Receiver] = true
+				rep.fail(CheckPings, "", fmt.Sprintf("pings to %s are held, so it will raise an alarm: %s", p.Receiver, p.Held),
+					"see the \"heartbeats\" and \"deliveries\" checks; pings resume once the cause is gone")
+			}
+		}
+	}
+	if slices.ContainsFunc(nodes, func(n *Facts) bool { return len(n.Pings) > 0 }) {
+		rep.okIfUnreportedAnywhere(CheckPings, "no pings are held")
+	}
+}
