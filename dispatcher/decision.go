@@ -85,6 +85,7 @@ type deliveryState struct {
 	quorum   quorumWait
 	overlays overlayState
 	counted  countedMessage
+	ackWait  ackWait
 }
 
 // observe updates the state for a message that is due, given its ledger entry.
@@ -104,6 +105,7 @@ func (s *deliveryState) reset() {
 	s.turn.reset()
 	s.backoff.reset()
 	s.quorum = quorumWait{}
+	s.ackWait = ackWait{}
 }
 
 // readLedger fills in the inputs of a decision, most importantly what the receiver knows.

@@ -23,6 +23,8 @@ type Options struct {
 	// Acks suppresses repeats. If it is nil, no alert is acknowledged.
 	Acks  Acks
 	Store *alert.Store
+	// AckRecorder is required for a Setup that has AckSources.
+	AckRecorder AckRecorder
 	// Partner is required for a Setup that names a partner cluster.
 	Partner Partner
 	// Node is this node's ID.

@@ -38,6 +38,7 @@ func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	if err := l.addPartner(); err != nil {
 		return nil, err
 	}
+	l.addAckSources()
 	return l.config, nil
 }
 
@@ -84,7 +85,7 @@ func (l *loader) compile() error {
 	c.InhibitRules = c.Upstream.InhibitRules
 	c.Intervals = timeinterval.NewIntervener(intervalsOf(c.Upstream))
 	c.ResolveTimeout = time.Duration(c.Upstream.Global.ResolveTimeout)
-	c.Files = localFiles([]any{c.Upstream, c.Extensions.clients(), c.Extensions.Access}, l.options.BaseDir)
+	c.Files = localFiles([]any{c.Upstream, c.Extensions.clients(), c.Extensions.serviceAPIs(), c.Extensions.Access}, l.options.BaseDir)
 	for _, rc := range c.Upstream.Receivers {
 		c.ReceiverNames = append(c.ReceiverNames, ReceiverName{Name: rc.Name, Labels: rc.Labels})
 	}

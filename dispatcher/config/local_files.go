@@ -128,6 +128,10 @@ func (e *Extensions) setDirectory(dir string) {
 	for _, client := range e.clients() {
 		client.SetDirectory(dir)
 	}
+	for _, api := range e.serviceAPIs() {
+		api.APIKeyFile = commoncfg.JoinDir(dir, api.APIKeyFile)
+		api.HTTPConfig.SetDirectory(dir)
+	}
 	e.Access.setDirectory(dir)
 }
 

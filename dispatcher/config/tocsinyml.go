@@ -41,6 +41,8 @@ type Policy struct {
 	Escalate []Step   `yaml:"escalate"`
 	Limit    *Limit   `yaml:"limit"`
 	Forward  *Forward `yaml:"forward"`
+	// AcksFrom lists the services whose acknowledgements stop an escalation. It may be nil.
+	AcksFrom *AcksFrom `yaml:"acks_from"`
 	// ResolveMuted overrides the default of Extensions.ResolvesMuted.
 	ResolveMuted *bool `yaml:"resolve_muted"`
 }

@@ -102,6 +102,7 @@ func (r *extensionsReader) policy(name string, n *yaml.Node) Policy {
 		step := r.step(name, n)
 		p.Fallback = &step
 	}
+	p.AcksFrom = r.acksFrom(name, r.optional(n, "acks_from"))
 	p.ResolveMuted = valueOf[*bool](r.optional(n, "resolve_muted"))
 	if n := r.optional(n, "limit"); n != nil {
 		p.Limit = r.limit(n)

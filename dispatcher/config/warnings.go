@@ -27,6 +27,7 @@ func Warnings(name string, v *model.ConfigVersion) Problems {
 	w.warnEmailAddresses()
 	w.warnBypassedProxies()
 	c.warnExtensions()
+	c.warnIgnoredAcks(v.Teams)
 	for _, w := range c.walkers() {
 		for _, p := range w.placeholders {
 			w.report(p.node, "%s", withKey(p.key, placeholderMessage(p.node, p)))

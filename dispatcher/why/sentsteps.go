@@ -120,6 +120,9 @@ func deliveryStep(d *model.Delivery, name string) timeline.Step {
 		if d.Error != "" {
 			s.Note += ". " + d.Error
 		}
+		if d.AckLookupError != "" {
+			s.Note += ". The lookup of acknowledgements failed: " + d.AckLookupError
+		}
 	case model.OutcomeExpired:
 		s.Kind, s.Text, s.Note = timeline.Failed, name+" may not have been notified", "The sending node stopped responding. Another node took over."
 	default:

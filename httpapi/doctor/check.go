@@ -106,6 +106,7 @@ const (
 	CheckDeliveries   = "deliveries"
 	CheckHeartbeats   = "heartbeats"
 	CheckPings        = "pings"
+	CheckAckSources   = "acks_from"
 	CheckPaused       = "notifications"
 	CheckJoinPolicy   = "join policy"
 	CheckSignIn       = "sign-in"

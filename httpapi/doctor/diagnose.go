@@ -36,6 +36,7 @@ func Diagnose(responses []Response) []Check {
 		checkRejected(&rep, n)
 		checkLosses(&rep, n)
 		checkForwards(&rep, n)
+		checkAckSources(&rep, n)
 		checkPartner(&rep, n)
 		checkSignIn(&rep, n)
 	}

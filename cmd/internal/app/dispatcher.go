@@ -12,6 +12,7 @@ import (
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
@@ -85,6 +86,7 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		Overlay:           ledgerview.WithExternal(n.cluster.Offline, n.partner, n.inherited.Load, n.machine.View),
 		Silences:          silencer.WithLogger(n.opts.Logger).Register(n.opts.Registerer),
 		Acks:              n.acks,
+		AckRecorder:       oncall.NewAcks(n.acks, n.silences, n.proposer.CatchUp, n.cluster.Now),
 		Partner:           n.partner,
 		Store:             n.alerts,
 		Node:              n.cluster.ID(),
